@@ -35,36 +35,51 @@ func (a *storeApplier) Apply(argv [][]byte, ran func()) error {
 	return nil
 }
 
-// One goroutine parsing, applying and relaying a stream that lies in memory.
+// setsInMemory is how many SETs applySets applies.
+const setsInMemory = 2000
+
+// applySets returns a function that parses, applies and relays a stream that lies in memory.
+func applySets(t testing.TB, to Applier) func() {
+	e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Apply: to}, DefaultOptions())
+	require.NoError(t, err)
+	e.Stream.restart(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
+	l := newLink(e, "", 0)
+	var buf []byte
+	for i := range setsInMemory {
+		buf = resp.AppendCommandStrings(buf, "SET", fmt.Sprintf("key:%012d", i*7919%100000), string(make([]byte, 64)))
+	}
+	var p resp.Parser
+	return func() {
+		for kept, next, more := 0, 0, true; more; {
+			if kept, next, more, err = l.apply(&p, buf, kept, next); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestApplyDoesNotAllocate(t *testing.T) {
+	apply := applySets(t, nothing{})
+	for range 20 { // fills the backlog
+		apply()
+	}
+	require.Zero(t, testing.AllocsPerRun(20, apply))
+}
+
 func BenchmarkApply(b *testing.B) {
-	for _, kind := range []string{"nothing", "store"} {
-		b.Run(kind, func(b *testing.B) {
-			e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Apply: &storeApplier{s: newStore(b, false), now: wallMs()}}, DefaultOptions())
-			require.NoError(b, err)
-			if kind == "nothing" {
-				e.deps.Apply = nothing{}
-			}
-			e.Stream.restart(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
-			l := newLink(e, "", 0)
-			var buf []byte
-			const n = 2000
-			for i := range n {
-				buf = resp.AppendCommandStrings(buf, "SET", fmt.Sprintf("key:%012d", i*7919%100000), string(make([]byte, 64)))
-			}
+	run := func(name string, to Applier) {
+		b.Run(name, func(b *testing.B) {
+			apply := applySets(b, to)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				if i%n != 0 {
-					continue
-				}
-				var p resp.Parser
-				for kept, next, more := 0, 0, true; more; {
-					if kept, next, more, err = l.apply(&p, buf, kept, next); err != nil {
-						b.Fatal(err)
-					}
+				if i%setsInMemory == 0 {
+					apply()
 				}
 			}
 		})
 	}
+	run("nothing", nothing{})
+	run("store", &storeApplier{s: newStore(b, false), now: wallMs()})
 }
 
 type nothing struct{}

@@ -85,6 +85,8 @@ type link struct {
 	argv    [][]byte
 	ahead   ahead
 	passing []span // of the unit being received, what is not for the append-only file
+	applied []byte // while a command is applied, what was not appended yet, up to its end; nil once appendApplied has
+	last    span   // where in applied that command is
 	inMulti bool
 	multiDB int // database at the end of the open transaction
 }
@@ -624,7 +626,10 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	unit := kept // end of the last whole unit
 	askAck := false
 	e.applyMu.Lock()
-	mixed := !e.opts.Load().ReadOnly && e.Stream.Tapped()
+	var ran func()
+	if !e.opts.Load().ReadOnly && e.Stream.Tapped() {
+		ran = l.appendApplied
+	}
 	known := 0 // of l.ahead, those that come next
 	for i := range applyBatch {
 		if i%store.WarmAhead == 0 {
@@ -660,22 +665,15 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		}
 		more = true
 		if len(args) > 0 {
-			here, appended := span{next - kept, next + n - kept}, false
-			var ran func()
-			if mixed {
-				ran = func() {
-					if appended = true; !e.deps.Apply.Lasting() {
-						l.passing = append(l.passing, here)
-					}
-					l.append(buf[kept : next+n])
-					kept = next + n
-				}
-			}
+			l.last, l.applied = span{next - kept, next + n - kept}, buf[kept:next+n]
 			ack, lasting := l.command(args, ran)
 			askAck = ack || askAck
-			if !lasting && !appended {
-				l.passing = append(l.passing, here)
+			if l.applied == nil {
+				kept = next + n
+			} else if !lasting {
+				l.passing = append(l.passing, l.last)
 			}
+			l.applied = nil
 		}
 		next += n
 		if !l.inMulti {
@@ -695,6 +693,15 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		l.askAck()
 	}
 	return unit, next, more, nil
+}
+
+// appendApplied appends all up to the end of the command that has just run. REQUIRES: applyMu, and that command's stripes.
+func (l *link) appendApplied() {
+	if !l.e.deps.Apply.Lasting() {
+		l.passing = append(l.passing, l.last)
+	}
+	l.append(l.applied)
+	l.applied = nil
 }
 
 // append appends whole units, the first of what was not appended yet. REQUIRES: applyMu.

@@ -425,9 +425,10 @@ const (
 func (w *worker) begin(flags command.Flags) {
 	if flags&command.WholeDB != 0 {
 		w.txn.BeginAll(w.d.store, w.nowMs)
-	} else {
-		w.txn.Begin(w.d.store, w.nowMs, w.slots...)
+		return
 	}
+	w.txn.Begin(w.d.store, w.nowMs, w.slots...)
+	w.tellSpot()
 }
 
 func (w *worker) tryLock(flags command.Flags) bool {
@@ -437,10 +438,15 @@ func (w *worker) tryLock(flags command.Flags) bool {
 	if !w.txn.TryBegin(w.d.store, w.nowMs, w.slots...) {
 		return false
 	}
+	w.tellSpot()
+	return true
+}
+
+// tellSpot saves the Txn that has just begun from hashing the call's one key again.
+func (w *worker) tellSpot() {
 	if w.sole > 0 {
 		w.txn.Know(w.argv[w.sole], w.spot)
 	}
-	return true
 }
 
 // collect fills w.slots with the slots the call touches. In a cluster they must be one.
