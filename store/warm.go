@@ -21,7 +21,8 @@ const warmCalls = 4
 // for all of them at a time. A lookup follows three addresses, each found at the one before; done one key
 // after the other, every step waits for main memory. A Warmer takes the first step for all keys,
 // then the second, then the third, and waits for none of them. For several calls of one key it goes on within the key's
-// value, if that is a large one (value.Warmer).
+// value, if that is a large one (value.Warmer). (Tried: to gather the addresses of a step and ask for them in one tight loop. That
+// was 5 % slower.)
 //
 // It changes nothing and its result is only a hint. It takes the stripes' locks for moments,
 // one at a time but with Hold, and leaves keys alone whose stripe is locked. The zero value is ready; it is used by one
@@ -73,6 +74,7 @@ func (w *Warmer) Run(s *Store) {
 		it := &items[i]
 		if tab := w.enter(s, it); tab != nil {
 			arena.Prefetch(uintptr(unsafe.Pointer(tab)))
+			arena.Prefetch(uintptr(unsafe.Pointer(&tab.dir0))) // tables do not begin where lines do
 			w.leave(it)
 		} else {
 			it.st = nil
@@ -90,7 +92,8 @@ func (w *Warmer) Run(s *Store) {
 		i := uintptr(tagOf(it.Hash, tab.bits) * (uint64(tab.keys) >> tab.bits) >> 16)
 		w.leave(it)
 		arena.Prefetch(seg)
-		arena.Prefetch(seg + segHeader + 8*i)
+		arena.Prefetch(seg + segHeader + 8*i - 32) // the search goes a few words either way
+		arena.Prefetch(seg + segHeader + 8*i + 32)
 	}
 	for i := range items {
 		it := &items[i]
@@ -103,6 +106,7 @@ func (w *Warmer) Run(s *Store) {
 		if b != 0 {
 			arena.Prefetch(b)
 			arena.Prefetch(b + 64)
+			arena.Prefetch(b + 96) // half of the entries of a hundred bytes reach into a third line
 		}
 	}
 	for i := range items {
