@@ -160,7 +160,8 @@ const wholeArgs = 64
 
 // Whole takes the request that buf begins with if it lies there whole and is of the usual kind: multibulk, of at most
 // wholeArgs arguments, within lim, of a client that is authenticated. It appends the arguments, sub-slices of buf, to argv. n is the
-// request's length, 0 if it is of another kind, which is for Parser.Next to judge: what Whole takes, Next takes the same way.
+// request's length, 0 if it is of another kind, which is for Parser.Next to judge: what Whole takes, Next takes the same way,
+// and AppendCommand makes the same bytes of it again.
 func Whole(buf []byte, argv [][]byte, lim Limits) (args [][]byte, n int) {
 	words, at := wholeHeader(buf, 0, '*')
 	if words == 0 || words > wholeArgs {

@@ -81,6 +81,7 @@ func TestWholeAgreesWithTheParser(t *testing.T) {
 		agreed++
 		require.Equal(t, m, n, "%q", wire)
 		require.Equal(t, argv, args, "%q", wire)
+		require.Equal(t, wire[:n], AppendCommand(nil, args...), "such bytes go into the stream as they are")
 	}
 	require.Greater(t, agreed, 5000)
 }

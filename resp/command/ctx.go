@@ -283,11 +283,25 @@ func (e *Effects) Append(db int, argv ...[]byte) {
 	e.append(db, e.Withhold, argv)
 }
 
-func (e *Effects) append(db int, withheld Targets, argv [][]byte) {
-	if e.Off || withheld == ToAll {
-		return
+// AppendEncoded is Append of a command as resp.AppendCommand writes it.
+func (e *Effects) AppendEncoded(db int, encoded []byte) {
+	if e.wanted(e.Withhold) {
+		e.Buf = append(e.Buf, encoded...)
+		e.mark(db, e.Withhold)
 	}
-	e.Buf = resp.AppendCommand(e.Buf, argv...)
+}
+
+func (e *Effects) append(db int, withheld Targets, argv [][]byte) {
+	if e.wanted(withheld) {
+		e.Buf = resp.AppendCommand(e.Buf, argv...)
+		e.mark(db, withheld)
+	}
+}
+
+func (e *Effects) wanted(withheld Targets) bool { return !e.Off && withheld != ToAll }
+
+// mark ends the command that was put into Buf.
+func (e *Effects) mark(db int, withheld Targets) {
 	e.Marks = append(e.Marks, EffectMark{db, len(e.Buf), withheld})
 	e.Partly = e.Partly || withheld != 0
 }

@@ -117,9 +117,9 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	}
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
-	w.noted = l.Note
+	w.noted, w.request = l.Note, request{argv, l.Request}
 	w.serve(c, argv)
-	w.noted = server.Note{}
+	w.noted, w.request = server.Note{}, request{}
 	w.holdReply(c)
 	if now := c.sess.Account(); before != now {
 		sc.SetUnauthenticated(now == nil)

@@ -257,6 +257,17 @@ func TestPlainCommandsAndTheirStream(t *testing.T) {
 	assert.EqualValues(t, 5, r.d.Commands(), "refused calls are not run")
 }
 
+// The bytes of a request stand for its own call only, and those of an inline request for none.
+func TestRequestsAsTheyCameInTheStream(t *testing.T) {
+	r := newRig(t, nil, nil)
+	bulk := func(line string) string {
+		return strings.TrimSuffix(string(resp.AppendCommandStrings(nil, strings.Fields(line)...)), "\r\n")
+	}
+	r.dial().send(bulk("set a 1"), bulk("MULTI"), bulk("INCR a"), bulk("EXEC"), bulk("GETDEL a"), bulk("SET b 2"), "SET c 3").want(
+		"+OK", "+OK", "+QUEUED", "*1", ":2", "$1", "2", "+OK", "+OK")
+	assert.Equal(t, "set a 1\n--\nINCR a\n--\nDEL a\n--\nSET b 2\n--\nSET c 3\n--", r.tape.take())
+}
+
 // Who is told that something was written finds it at the replicas, should this process be killed now.
 func TestRepliesLeaveBehindTheStream(t *testing.T) {
 	r := newRig(t, nil, nil)

@@ -30,6 +30,7 @@ type worker struct {
 	sole     int             // index of the call's one key, if it can have no other
 	spot     store.Spot      // where that belongs; slots[0] is its slot
 	noted    server.Note     // what foresee has noted of the call that begins; see collect
+	request  request         // what the client has sent, while that is served
 	channels bool            // slots are, at least in part, those of shard channels
 	spare    command.Effects // scratch of settle
 	events   []keyEvent
@@ -62,6 +63,12 @@ type worker struct {
 	keeper   keeper
 	waker    // see wake.go
 	warmer   store.Warmer
+}
+
+// request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
+type request struct {
+	argv    [][]byte
+	encoded []byte
 }
 
 // tally is calls of one command in a row that the counters do not have yet.
@@ -580,7 +587,11 @@ func (w *worker) settle(dirty int64, base, events int) {
 		w.settleExpired(base, events)
 	}
 	if changed && !ctx.Quiet() && ctx.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
-		ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)
+		if r := &w.request; r.encoded != nil && same(r.argv, ctx.Argv) { // not a nested call, nor that of a client who was woken
+			ctx.Effects.AppendEncoded(w.client.sess.DB(), r.encoded)
+		} else {
+			ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)
+		}
 	}
 	w.noteStale(w.client.cache.Load())
 	w.fireEvents()

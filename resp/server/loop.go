@@ -44,6 +44,9 @@ type Loop struct {
 	Turn uint64
 	// Note is what Foresee has left in the Next of the request that is being executed, else zero. On the loop only.
 	Note Note
+	// Request is the request that is being executed as it came, if that is known to be what resp.AppendCommand makes of its
+	// words, else nil. On the loop only.
+	Request []byte
 	// Context is the handler's. On the loop only.
 	Context any
 
@@ -568,10 +571,11 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		var argv [][]byte
 		if len(known) > 0 && !c.unauth {
 			argv, l.Note = known[0].Argv, known[0].Note
+			l.Request = buf[used : used+known[0].n]
 			used += known[0].n
 			known = known[1:]
 		} else {
-			known, l.Note = nil, Note{}
+			known, l.Note, l.Request = nil, Note{}, nil // in an interlude they were another's
 			lim.Unauthenticated = c.unauth
 			args, n, bad := c.parser.Next(buf[used:], l.argv, lim)
 			if bad != "" {
@@ -594,6 +598,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		c.cur = buf[used:]
 		l.commands++
 		l.srv.handler.Command(c, argv)
+		l.Request = nil
 		executed++
 		if c.duePushes() {
 			c.takePushes() // the command's own pushes stand right behind its reply

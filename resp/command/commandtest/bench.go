@@ -162,6 +162,7 @@ type Side struct {
 	txn   store.Txn
 	ctx   command.Ctx
 	slots []slot.Slot
+	said  [][]byte // the words of the calls that run, as they were at first
 	refs  []command.KeyRef
 
 	// events of the present call. quiet keeps none, for measuring.
@@ -259,7 +260,11 @@ func (s *Side) call(cmd *command.Command, argv [][]byte) {
 	c := &s.ctx
 	dirty, mark, events := s.txn.Dirty(), len(c.Effects.Marks), len(s.events)
 	c.Reset(cmd, argv)
+	said := len(s.said)
+	s.said = append(s.said, argv...)
 	cmd.Run(c)
+	asSaid := slices.EqualFunc(s.said[said:], argv, bytes.Equal)
+	s.said = s.said[:said]
 	if len(c.Argv) != len(argv) || &c.Argv[0] != &argv[0] {
 		panic("commandtest: " + cmd.FullName() + " left other words than it was called with: MONITOR and SLOWLOG would show them")
 	}
@@ -267,6 +272,9 @@ func (s *Side) call(cmd *command.Command, argv [][]byte) {
 		s.settleExpired(mark, events)
 	}
 	if s.txn.Dirty() != dirty && !c.Quiet() && cmd.Flags&(command.Write|command.MayReplicate) != 0 {
+		if !asSaid {
+			panic("commandtest: " + cmd.FullName() + " changed its words without PropagateAs: the stream would have those that came")
+		}
 		c.Effects.Append(c.Sess.DB(), argv...)
 	}
 }
