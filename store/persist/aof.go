@@ -603,7 +603,7 @@ func (s *session) run() {
 			return
 		}
 		if s.sync(false) || rest {
-			continue
+			s.a.Commit() // by way of the select: there may always be more, and others wait for an answer
 		}
 		timer.Reset(s.nap())
 		// Writes come together meanwhile.
@@ -650,7 +650,6 @@ func (s *session) run() {
 			asked.done <- s.flush(asked.sync)
 		}
 		if stop {
-			s.write(false)
 			_ = s.flush(true) // a failure was told
 			s.close()
 			s.a.o.Synced(s.a.o.Total())
@@ -661,12 +660,13 @@ func (s *session) run() {
 
 // WriteNow writes what is in the stream, as Redis does before it answers: then kill -9 loses nothing. It is for event
 // loops, which it saves the waking of another goroutine, and holds none up for longer than a write to the kernel's
-// cache takes: while the file is being synced, or changed, or fails, the session's goroutine does it.
-// The caller's policy is not always.
+// cache takes: while the file is being synced, or changed, or fails, or is written by another, the next round or the session's
+// goroutine does it. The caller's policy is not always.
 func (a *AOF) WriteNow() {
 	s := a.writer.Load()
 	if s == nil || !s.io.TryLock() {
-		return // whoever has the lock writes, or the next round
+		a.Commit() // whoever has the lock may have looked before this round appended
+		return
 	}
 	leave := s.inSync || s.writeErr != nil || s.closed
 	clean := s.clean()
@@ -697,7 +697,7 @@ func (a *AOF) SyncNow() (again bool) {
 	if s.gather.wait(a.o.Now(), a.o.Total()) > 0 {
 		return true
 	}
-	if alive, rest := s.write(true); !alive || rest || s.sync(true) {
+	if alive, rest := s.write(true); !alive || s.sync(true) || rest {
 		a.Commit()
 	}
 	return false
@@ -753,8 +753,9 @@ func (s *session) look(loop bool) (p []byte, whole bool, t *turn, skip, ok bool)
 	return p, whole, nil, t.based, ok
 }
 
-// write writes what there is, under appendfsync always not much more than a batch: then there may be
-// more. alive is false when the stream left its history. loop: an event loop writes, and leaves to the
+// write writes what there is when it begins, under appendfsync always about a batch at most: then there may be more. It must not
+// go on until nothing is left, which with several event loops may be never.
+// alive is false when the stream left its history. loop: an event loop writes, and leaves to the
 // session's goroutine what could take long.
 func (s *session) write(loop bool) (alive, more bool) {
 	a := s.a
@@ -762,7 +763,11 @@ func (s *session) write(loop bool) (alive, more bool) {
 		return true, false
 	}
 	st := a.o.Settings()
-	for wrote := 0; wrote < batchBytes || st.Fsync != FsyncAlways; {
+	end := a.o.Total()
+	if st.Fsync == FsyncAlways {
+		end = min(end, s.at.total+batchBytes)
+	}
+	for {
 		before, clean := s.at, s.clean()
 		p, whole, t, skip, ok := s.look(loop)
 		if s.at != before && clean && !loop {
@@ -787,6 +792,8 @@ func (s *session) write(loop bool) (alive, more bool) {
 		case skip: // a base holds it
 			s.advance(len(p), whole)
 			continue
+		case s.at.total >= end:
+			return true, true
 		}
 		if err := s.prefix(st); err != nil {
 			s.writeFailed(err)
@@ -812,7 +819,6 @@ func (s *session) write(loop bool) (alive, more bool) {
 			s.advance(n, whole && n == len(p))
 			s.lastWrite = began
 			a.size.Add(int64(n))
-			wrote += n
 		}
 		if err != nil {
 			if n < len(p) && n > 0 {
@@ -823,7 +829,6 @@ func (s *session) write(loop bool) (alive, more bool) {
 		}
 		s.writeWorks()
 	}
-	return true, true
 }
 
 // writeEvent is what a write is called by how much it has the disk for itself.
@@ -916,12 +921,13 @@ func (s *session) awaitSync() {
 	}
 }
 
-// flush writes and, with sync, makes durable all there is.
+// flush writes and, with sync, makes durable all there is when it begins.
 func (s *session) flush(sync bool) error {
 	s.lastFail = time.Time{} // try now
-	for before := int64(-1); s.at.total != before; {
-		before = s.at.total
-		s.write(false)
+	for end := s.a.o.Total(); ; {
+		if _, more := s.write(false); !more || s.at.total >= end {
+			break
+		}
 	}
 	if s.writeErr != nil {
 		return s.writeErr

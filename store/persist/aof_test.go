@@ -27,6 +27,8 @@ type feed struct {
 	mu   sync.Mutex
 	all  []byte     // guarded by mu
 	taps []*feedTap // guarded by mu
+
+	endless atomic.Bool // while anything is written more is appended, as by other event loops
 }
 
 type feedTap struct {
@@ -96,8 +98,17 @@ func (t *feedTap) Look() ([]byte, bool, bool) {
 	t.idle = len(p) == 0
 	return p, true, !t.ended
 }
+
+func (t *feedTap) Advance(n int) {
+	t.f.mu.Lock()
+	t.pos += n
+	t.f.mu.Unlock()
+	if t.f.endless.Load() {
+		t.f.append("SET", "other", "loop")
+	}
+}
+
 func (t *feedTap) Ready() <-chan struct{} { return t.ready }
-func (t *feedTap) Advance(n int)          { t.f.mu.Lock(); t.pos += n; t.f.mu.Unlock() }
 func (t *feedTap) Place() (int64, int64)  { return int64(t.pos), int64(t.pos) }
 func (t *feedTap) Close()                 {}
 
@@ -324,6 +335,42 @@ func TestAOFWritesRewritesAndLoads(t *testing.T) {
 			require.Equal(t, n.state(), m.state())
 			_ = last
 		}
+	}
+}
+
+// With many event loops there is no moment in which everything has been written. Nobody may wait for one.
+func TestAOFUnderWritesThatNeverPause(t *testing.T) {
+	for name, fsync := range map[string]FsyncPolicy{"always": FsyncAlways, "everysec": FsyncEverySec} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = fsync })
+			require.NoError(t, w.open())
+			w.feed.endless.Store(true)
+			defer w.feed.endless.Store(false)
+			ends := func(what string, f func() error) {
+				done := make(chan error, 1)
+				go func() { done <- f() }()
+				select {
+				case err := <-done:
+					require.NoError(t, err, what)
+				case <-time.After(20 * time.Second):
+					t.Fatal(what, "does not end")
+				}
+			}
+			for _, val := range []string{"first", "second"} {
+				ends("a loop's round", func() error { w.set("k", val); return nil })
+				ends("the wait for a sync", func() error { w.committed(w.feed.total()); return nil })
+			}
+			before := w.feed.total()
+			ends("Flush", func() error { return w.aof.Flush(true) })
+			require.GreaterOrEqual(t, w.synced.Load(), before)
+			_, err := w.aof.Rewrite(false)
+			require.NoError(t, err)
+			w.rewritten()
+			ends("Close", w.aof.Close)
+			n := w.again(w.disk.PowerCut(func(int) int { return 0 }))
+			require.NoError(t, n.load())
+			require.Equal(t, "second", n.state()["k"])
+		})
 	}
 }
 
