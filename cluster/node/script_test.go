@@ -96,6 +96,30 @@ func TestSlowScriptThatWroteCannotBeKilled(t *testing.T) {
 	assert.Equal(t, "v", others[0].do("GET", "key"))
 }
 
+// Short scripts that overlap leave no moment in which all stripes are free. Who needs all of them gets one made.
+func TestScriptsMakeWayForWhoNeedsAllStripes(t *testing.T) {
+	const loops = 6
+	s := serve(t, "io-threads", strconv.Itoa(loops))
+	var runners []*client
+	for range loops - 1 {
+		runners = append(runners, s.dial())
+	}
+	c := s.dial()
+	const calls = 300
+	for i, r := range runners {
+		key := strconv.Itoa(i)
+		require.Equal(t, "OK", r.do("SET", key, "v"))
+	}
+	for i, r := range runners {
+		call := request("EVAL_RO", "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end for i = 1, 5e5 do end return 1", "1", strconv.Itoa(i))
+		_, err := r.Write([]byte(strings.Repeat(string(call), calls)))
+		require.NoError(t, err)
+	}
+	eventually(t, func() bool { return s.store.Stats().Hits >= 2*loops }, "they run")
+	require.Equal(t, "OK", c.do("FLUSHDB"))
+	require.Less(t, s.store.Stats().Hits, int64(calls*len(runners)/2), "scripts that came first")
+}
+
 func TestShutdownEndsASlowScriptThatWrote(t *testing.T) {
 	p := launch(t, t.TempDir(), "--save", "", "--io-threads", "2", "--busy-reply-threshold", "5")
 	runner, other := p.dial(), p.dial()

@@ -93,6 +93,7 @@ type Dispatcher struct {
 	scriptLimit     atomic.Int64 // see SetScriptLimit, in ns
 	scriptsAllowAll atomic.Bool  // see SetScriptsAllowAll
 	scripts         atomic.Int64 // calls under way that run a script, from before they lock
+	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
 	scriptPulse     atomic.Int64 // clock when a script was last seen running
 	scriptSlow      func(name string, ms int64)
 	denied          func(*session.Session, acl.Denial)

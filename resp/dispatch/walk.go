@@ -297,6 +297,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		return true
 	}
 	if flags&command.RunsScript != 0 {
+		w.makeWay()
 		d.scripts.Add(1) // before it locks; see noScript
 		defer d.scripts.Add(-1)
 		if c.trusted || d.router == nil && gates&GateMoving != 0 {
@@ -367,19 +368,40 @@ func (w *worker) lock(flags command.Flags) bool {
 	return false
 }
 
-func (w *worker) lockOnce(flags command.Flags) bool {
-	for wait := lockWaitLeast; !w.tryLock(flags); wait = min(2*wait, lockWaitMost) {
-		if w.noScript(flags) {
-			w.begin(flags)
-			w.waits.Store(false)
-			return true
+func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) || w.awaitLock(flags) }
+
+// awaitLock is lockOnce when somebody else has had a stripe.
+func (w *worker) awaitLock(flags command.Flags) bool {
+	starves := false
+	defer func() {
+		if starves {
+			w.d.starving.Add(-1)
 		}
+	}()
+	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
 		if w.within || Gate(w.d.gates.Load())&GateBusy != 0 {
 			return false
 		}
+		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
+			starves = true
+			w.d.starving.Add(1)
+		}
+		time.Sleep(wait)
+		if w.tryLock(flags) {
+			return true
+		}
+	}
+	w.begin(flags)
+	w.waits.Store(false)
+	return true
+}
+
+// makeWay keeps a script from beginning while a call starves: scripts that overlap never leave all stripes free at once. That
+// call waits only for those that run, and gives up when one of them runs over its time.
+func (w *worker) makeWay() {
+	for wait := lockWaitLeast; w.d.starving.Load() > 0 && !w.within; wait = min(2*wait, lockWaitMost) {
 		time.Sleep(wait)
 	}
-	return true
 }
 
 // noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
