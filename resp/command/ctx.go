@@ -315,3 +315,13 @@ func (e *Effects) Clear() {
 	e.Marks = e.Marks[:0]
 	e.Withhold, e.Partly = 0, false
 }
+
+// effectsKept is how many bytes of Buf Shrink leaves.
+const effectsKept = 4 << 20
+
+// Shrink gives up the memory that a huge unit has left behind, and with it that unit's effects.
+func (e *Effects) Shrink() {
+	if cap(e.Buf) > effectsKept {
+		e.Buf, e.Marks = nil, nil
+	}
+}

@@ -268,6 +268,17 @@ func TestRequestsAsTheyCameInTheStream(t *testing.T) {
 	assert.Equal(t, "set a 1\n--\nINCR a\n--\nDEL a\n--\nSET b 2\n--\nSET c 3\n--", r.tape.take())
 }
 
+func TestHugeWriteLeavesNoHugeBuffer(t *testing.T) {
+	r := newRig(t, nil, nil)
+	r.dial().send("*3", "$3", "SET", "$1", "k", "$5000000", strings.Repeat("x", 5000000)).want("+OK")
+	l := r.srv.Conns()[0].Loop()
+	require.Eventually(t, func() bool {
+		kept := make(chan int)
+		l.Post(func() { kept <- r.d.EffectsBytes(l) })
+		return <-kept == 0
+	}, time.Minute, time.Millisecond)
+}
+
 // Who is told that something was written finds it at the replicas, should this process be killed now.
 func TestRepliesLeaveBehindTheStream(t *testing.T) {
 	r := newRig(t, nil, nil)

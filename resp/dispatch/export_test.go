@@ -10,3 +10,8 @@ func (d *Dispatcher) Scripts() int64 { return d.scripts.Load() }
 
 // Owed is how many keys l's worker serves later because a script holds their stripes. On l.
 func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].owed) }
+
+// EffectsBytes is the memory that l's worker keeps for effects. On l.
+func (d *Dispatcher) EffectsBytes(l *server.Loop) int {
+	return cap(d.workers[l.Index()].ctx.Effects.Buf)
+}

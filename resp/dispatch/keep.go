@@ -47,6 +47,8 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if tick {
 		w.keeper.large = d.store.UsedBytes() > warmFrom
+		w.ctx.Effects.Shrink()
+		w.spare.Shrink()
 		w.redirectParked()
 		w.expire()
 		w.expireOwn()
