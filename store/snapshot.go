@@ -31,6 +31,8 @@ type Image struct {
 	// Payload as Entry.Payload, nil when Object is set. Int encoding: 8 bytes little endian.
 	Payload []byte
 	Object  value.Object
+	// Shared tells a Sink that Object is a clone: its memory is the live value's, but for what that changes from now on.
+	Shared bool
 }
 
 // Sink receives pre-images while a snapshot runs.
@@ -123,7 +125,7 @@ func (t *Txn) preImage(p *place, gone bool) {
 		sn.image(img, p.st, p.b, p.slot, p.space)
 		if o := (Entry{p.b, t, p.st}).Object(); o != nil {
 			if img.Object = o; !gone {
-				img.Object = o.Clone()
+				img.Object, img.Shared = o.Clone(), true
 			}
 			img.Encoding = o.Encoding()
 		}

@@ -159,6 +159,7 @@ type Values struct {
 	RDBCompression                    bool
 	RDBChecksum                       bool
 	RDBDelSyncFiles                   bool
+	SnapshotMemoryLimit               int64
 	RDBSaveIncrementalFsync           bool
 	RDBKeySaveDelay                   int64
 	KeyLoadDelay                      int64

@@ -276,11 +276,13 @@ func (n *Node) saveSettings(v *Values) persist.Settings {
 	return s
 }
 
-// leastPreImages is how many bytes of old images a snapshot may hold at least.
-const leastPreImages = 256 << 20
-
-// preImageBound is what a snapshot may hold of them: a tenth of maxmemory, but not little.
-func preImageBound(v *Values) int64 { return max(leastPreImages, v.MaxMemory/10) }
+// preImageBound is how many bytes of old images a snapshot may hold; 0: as the size of the data suggests.
+func preImageBound(v *Values) int64 {
+	if v.SnapshotMemoryLimit == 0 && v.MaxMemory > 0 {
+		return snapshot.PreImageBound(v.MaxMemory)
+	}
+	return v.SnapshotMemoryLimit
+}
 
 func (f *front) serverOptions(v *Values) server.Options {
 	return server.Options{

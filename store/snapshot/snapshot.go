@@ -36,6 +36,10 @@
 // at most queueBatches batches of about walkBatchBytes. What the store keeps of detached tables
 // (FLUSHALL) is not new memory and not counted here: see Progress.DetachedBytes.
 //
+// A large key that is always being written must not make every snapshot fail. So the largest image does not count against the
+// bound, and a collection that lives on counts for what its first change copies. What later changes copy of it before a
+// reader has it is not counted: its size at most.
+//
 // # Locks
 //
 // The walk holds one stripe's lock per step, for at most holdEntries looked at or holdBytes copied
@@ -53,6 +57,7 @@ import (
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
 const (
@@ -69,9 +74,12 @@ const (
 	// shards divide the writers that hand over pre-images.
 	shards = 16
 
-	// DefaultMaxPreImageBytes bounds pre-images when Options does not.
-	DefaultMaxPreImageBytes = 256 << 20
+	// firstEditBytes is about what a collection copies when it is first changed after a clone was made: two chunks.
+	firstEditBytes = 16 << 10
 )
+
+// PreImageBound is the usual Options.MaxPreImageBytes for so many bytes of data: a tenth of them, and 256 MiB at least.
+func PreImageBound(dataBytes int64) int64 { return max(256<<20, dataBytes/10) }
 
 var (
 	// ErrPreImages aborts a snapshot whose readers are too slow for the writers.
@@ -85,7 +93,7 @@ var (
 // Options are fixed for one snapshot.
 type Options struct {
 	// MaxPreImageBytes bounds the memory held for old images of changed entries; 0 means
-	// DefaultMaxPreImageBytes.
+	// PreImageBound of what the store holds at the cut.
 	MaxPreImageBytes int64
 	// Lockstep has the reader that Read runs walk itself, whenever it asks for a batch, so that a
 	// snapshot keeps one core busy, not two, and wakes no second thread for each batch; and event loops help in
@@ -143,7 +151,8 @@ type Snapshot struct {
 	slotsDone atomic.Int64
 	images    atomic.Int64 // pre-images so far
 	held      atomic.Int64 // bytes of pre-images not yet taken by all readers
-	heldPeak  atomic.Int64
+	heldPeak  stat.Level
+	largest   stat.Level  // bytes of the largest pre-image so far
 	over      atomic.Bool // Run has returned
 }
 
@@ -417,11 +426,14 @@ func (k sink) PreImage(img *store.Image) {
 	before := b.bytes()
 	b.add(img)
 	cost := b.bytes() - before
-	if img.Object != nil {
+	if img.Shared {
+		cost += min(img.Object.MemBytes(), firstEditBytes)
+	} else if img.Object != nil {
 		cost += img.Object.MemBytes()
 	}
 	b.held += cost
-	full := b.bytes() >= imageBatchBytes
+	// No reader can take what waits here for more, so all shards together keep a quarter of the bound at most.
+	full := b.bytes() >= imageBatchBytes || b.held >= min(walkBatchBytes, sp.maxHeld/4/shards)
 	if full {
 		sh.batch = nil
 	}
@@ -430,11 +442,10 @@ func (k sink) PreImage(img *store.Image) {
 		sp.makeReady(b)
 	}
 	sp.images.Add(1)
+	sp.largest.Max(cost)
 	held := sp.held.Add(cost)
-	for peak := sp.heldPeak.Load(); held > peak && !sp.heldPeak.CompareAndSwap(peak, held); {
-		peak = sp.heldPeak.Load()
-	}
-	if held > sp.maxHeld {
-		sp.Abort(fmt.Errorf("%w of %d bytes", ErrPreImages, sp.maxHeld))
+	sp.heldPeak.Max(held)
+	if held-sp.largest.Load() > sp.maxHeld {
+		sp.Abort(fmt.Errorf("%w of %d bytes (snapshot-memory-limit)", ErrPreImages, sp.maxHeld))
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const nowMs = 1_700_000_000_000
@@ -405,6 +406,64 @@ func TestAbortsAtTheMemoryBound(t *testing.T) {
 
 	sp, st, want := cut(t, src, Options{})
 	finish(t, sp, st, want)
+}
+
+// heavy is a collection that says it takes so many bytes.
+type heavy int64
+
+func (heavy) Type() value.Type         { return value.ZSet }
+func (heavy) Encoding() value.Encoding { return value.Skiplist }
+func (heavy) Len() int                 { return 1 }
+func (h heavy) MemBytes() int64        { return int64(h) }
+func (h heavy) Clone() value.Object    { return h }
+
+// Large keys that are written all the time must not make every snapshot fail.
+func TestLargeValuesDoNotAbort(t *testing.T) {
+	const bound = 1 << 20
+	collection := func(size heavy) func(*store.Txn, []byte) {
+		return func(t *store.Txn, key []byte) { t.SetObject(key, size, store.NoExpire) }
+	}
+	text := func(t *store.Txn, key []byte) { t.SetString(key, make([]byte, 2*bound), store.NoExpire) }
+	edit := func(t *store.Txn, key []byte) { t.Edit(key) }
+	for name, c := range map[string]struct {
+		keys         int
+		make, change func(*store.Txn, []byte)
+		drained      bool
+		want         error
+	}{
+		"collections that are edited share their memory": {keys: 20, make: collection(2 * bound), change: edit},
+		"one value may be beyond the bound":              {keys: 1, make: text, change: text},
+		"two may not":                                    {keys: 2, make: text, change: text, want: ErrPreImages},
+		"collections that are replaced count":            {keys: 20, make: collection(bound / 4), change: collection(1), want: ErrPreImages},
+		"until a reader has taken them":                  {keys: 20, make: collection(bound / 4), change: collection(1), drained: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStore(t)
+			for i := range c.keys {
+				update(s, 0, fmt.Sprint(i), c.make)
+			}
+			sp, err := NewSource(s).Begin(ForSave, 1000, Options{MaxPreImageBytes: bound, Lockstep: true}, nil)
+			require.NoError(t, err)
+			err = sp.Read(context.Background(), false, func(in *Stream) (err error) {
+				for i := range c.keys {
+					update(s, 0, fmt.Sprint(i), c.change)
+					if c.drained {
+						b, err := in.Next(context.Background())
+						require.NoError(t, err)
+						require.Equal(t, 1, b.Len(), "it comes before the walk goes on")
+					}
+				}
+				for err == nil {
+					_, err = in.Next(context.Background())
+				}
+				if errors.Is(err, io.EOF) {
+					return nil
+				}
+				return err
+			})
+			require.ErrorIs(t, err, c.want)
+		})
+	}
 }
 
 func TestPreImagesAreDrainedDuringTheWalk(t *testing.T) {

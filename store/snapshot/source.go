@@ -60,7 +60,7 @@ func NewSource(s *store.Store) *Source {
 // the store. REQUIRES: the caller has no Txn open. The error is a *BusyError.
 func (c *Source) Begin(p Purpose, nowMs int64, o Options, atCut func(*store.Txn)) (*Snapshot, error) {
 	if o.MaxPreImageBytes <= 0 {
-		o.MaxPreImageBytes = DefaultMaxPreImageBytes
+		o.MaxPreImageBytes = PreImageBound(c.store.UsedBytes())
 	}
 	c.mu.Lock()
 	if c.busy {
