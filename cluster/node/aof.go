@@ -49,7 +49,7 @@ func (n *Node) buildAOF() {
 		UsedMemory: func() int64 { return n.memoryNow().used },
 		Total:      func() int64 { return n.repl.Stream.Total() },
 		Synced: func(total int64) {
-			n.synced.Store(total)
+			n.synced.Max(total) // sessions and rewrites tell it, in any order
 			n.releaseReplies()
 			n.repl.AOFSynced()
 		},
@@ -189,7 +189,7 @@ func (c commit) Least() int64 {
 }
 
 // RoundEnded lets one write, or sync, serve all clients of the round. A loop whose clients are too far ahead of the
-// file waits, as it would in a write of its own.
+// file, in bytes or in time, waits, as it would in a write of its own.
 func (c commit) RoundEnded() (again bool) {
 	a := c.n.aof
 	if a.Lag() > 0 {
@@ -199,11 +199,29 @@ func (c commit) RoundEnded() (again bool) {
 			a.WriteNow()
 		}
 	}
-	for a.Lag() > persist.MaxAOFLag && a.Failed() == nil && !c.n.stopping.Load() {
-		a.Commit()
-		time.Sleep(time.Millisecond)
-	}
+	c.n.awaitAOF(nil, func() bool {
+		return a.Lag() > persist.MaxAOFLag || a.Overdue() && !c.n.repl.IsReplica() // whose primary has those writes
+	})
 	return again
+}
+
+// awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
+// before event loops do, so that a replica goes on answering.
+func (n *Node) awaitApplying(done <-chan struct{}) {
+	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
+	n.disp.AwaitUnpaused(done)
+}
+
+// awaitAOF waits while a file that can be written is behind, or until done is closed.
+func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
+	for behind() && n.aof.Failed() == nil && !n.stopping.Load() {
+		n.aof.Commit()
+		select {
+		case <-time.After(time.Millisecond):
+		case <-done:
+			return
+		}
+	}
 }
 
 func (s saver) RewriteAOF(later bool) (bool, resp.Error) {

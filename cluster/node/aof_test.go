@@ -20,6 +20,7 @@ import (
 
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/persist"
 )
 
 // writer is one client that counts upwards in two keys at a time until its connection breaks.
@@ -194,10 +195,11 @@ func TestRepliesWaitForTheDisk(t *testing.T) {
 	require.Less(t, longest, 200_000, "no round waited for the disk")
 }
 
-// faulty is a disk that can be told to fail.
+// faulty is a disk that can be told to fail, or to hang.
 type faulty struct {
 	disk.FS
-	err atomic.Pointer[error]
+	hangs sync.RWMutex // locked: writes wait
+	err   atomic.Pointer[error]
 }
 
 type faultyFile struct {
@@ -224,6 +226,8 @@ func (f *faulty) Create(path string) (disk.File, error) {
 }
 
 func (f faultyFile) Write(p []byte) (int, error) {
+	f.on.hangs.RLock()
+	defer f.on.hangs.RUnlock()
 	if err := f.on.err.Load(); err != nil {
 		return 0, *err
 	}
@@ -292,6 +296,51 @@ func TestReplicaHasAnAppendOnlyFile(t *testing.T) {
 	_ = replica.aof.Close()
 	again := replica.again("appendonly", "yes")
 	require.Equal(t, want, again.dial().do("DEBUG", "DIGEST"))
+}
+
+// What a replica's disk has not taken is kept by its primary, which has limits for that.
+func TestReplicaWaitsForItsDisk(t *testing.T) {
+	t.Parallel()
+	primary := serve(t, "repl-diskless-sync-delay", "0")
+	d := &faulty{FS: disk.OS{}}
+	replica := buildOn(t, d, t.TempDir(), proc.FreePort(t), "appendonly", "yes", "auto-aof-rewrite-percentage", "0")
+	require.NoError(t, replica.Start())
+	p, r := primary.dial(), replica.dial()
+	require.Equal(t, "OK", r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port)))
+	eventually(t, func() bool { return r.info("master_link_status") == "up" && !replica.aof.Waiting() }, "it follows")
+	p.do("SET", "k", "v")
+	require.Equal(t, "[0 1]", p.do("WAITAOF", "0", "1", "0"))
+
+	d.hangs.Lock()
+	goOn := sync.OnceFunc(d.hangs.Unlock)
+	defer goOn()
+	megabyte := strings.Repeat("x", 1<<20)
+	for range persist.MaxAOFLag>>20 + 4 {
+		require.Equal(t, "OK", p.do("SET", "k", megabyte))
+	}
+	require.Equal(t, "0", p.do("WAIT", "1", "1000"))
+	require.Less(t, replica.aof.Lag(), int64(persist.MaxAOFLag), "or its readers would be held up")
+	goOn()
+	require.Equal(t, "1", p.do("WAIT", "1", "0"))
+}
+
+// Under everysec kill -9 costs two seconds at most, also when the disk hangs: later writes are not answered.
+func TestNothingIsAnsweredTwoSecondsAheadOfTheFile(t *testing.T) {
+	t.Parallel()
+	d := &faulty{FS: disk.OS{}}
+	s := buildOn(t, d, t.TempDir(), proc.FreePort(t), "appendonly", "yes", "io-threads", "2")
+	require.NoError(t, s.Start())
+	first, c := s.dial(), s.dial() // on a loop each
+	require.Equal(t, "PONG", c.do("PING"))
+	d.hangs.Lock()
+	goOn := sync.OnceFunc(d.hangs.Unlock)
+	defer goOn()
+	first.send("SET", "first", "v")
+	eventually(t, s.aof.Overdue, "it waits for long")
+	var resumed atomic.Bool
+	time.AfterFunc(300*time.Millisecond, func() { resumed.Store(true); goOn() })
+	require.Equal(t, "OK", c.do("SET", "k", "v"))
+	require.True(t, resumed.Load(), "it was answered while the disk hung")
 }
 
 // What proves the data complete across a crash: appendfsync always does, everysec only an orderly end.

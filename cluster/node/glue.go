@@ -530,7 +530,7 @@ func (n *Node) replDeps() repl.Deps {
 		Shipped:       true,
 		TLS:           n.dialWith(func(v *Values) bool { return v.TLSReplication }),
 		HoldWrites:    func(on bool) { n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) },
-		AwaitUnpaused: func(done <-chan struct{}) { n.disp.AwaitUnpaused(done) },
+		AwaitUnpaused: n.awaitApplying,
 		Fsynced:       func() (int64, bool) { return n.aof.Fsynced() },
 		Strict:        n.newStrict(),
 	}

@@ -48,7 +48,7 @@ type Node struct {
 	loader    *persist.Loader
 	aof       *persist.AOF
 	always    atomic.Bool                  // appendfsync always is in force
-	synced    atomic.Int64                 // what is on disk, as Stream.Need counts
+	synced    stat.Level                   // what is on disk, as Stream.Need counts
 	strict    *strict                      // nil in async mode
 	aofNow    derived[persist.AOFSettings] // see aofSettings
 	limitsNow derived[values.Limits]       // see limits

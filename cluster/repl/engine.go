@@ -45,7 +45,7 @@ type Deps struct {
 	// Apply executes our primary's commands.
 	Apply Applier
 	// AwaitUnpaused returns when what our primary sends may be applied, at once if nothing speaks
-	// against it (CLIENT PAUSE), or when done is closed. nil: always at once.
+	// against it (CLIENT PAUSE, a disk that is far behind), or when done is closed. nil: always at once.
 	AwaitUnpaused func(done <-chan struct{})
 	// HoldWrites holds clients' writes back while a FAILOVER runs, or lets them go. When it has returned, with on, none
 	// is under way.

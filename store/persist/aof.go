@@ -161,13 +161,15 @@ var (
 
 // AOF is the append only file of a node. See the package documentation.
 type AOF struct {
-	o   AOFOptions
-	now chan struct{} // capacity 1: a round has ended, clients wait
+	o    AOFOptions
+	born time.Time     // immutable; see age
+	now  chan struct{} // capacity 1: a round has ended, clients wait
 
 	writer  atomic.Pointer[session]
 	on      atomic.Bool  // state is not AOFOff
 	durable atomic.Int64 // position up to which the stream is on disk; -1: no position
 	written atomic.Int64 // the stream's count of bytes that are in a file
+	owed    atomic.Int64 // the age since which bytes wait that a write has seen; 0: none do. Written under the session's io
 	size    atomic.Int64 // of base and incremental files
 	delayed atomic.Int64
 	syncing atomic.Bool // a sync runs beside the writer
@@ -215,7 +217,7 @@ func NewAOF(o AOFOptions) *AOF {
 	if o.Quiesce == nil {
 		o.Quiesce = func() func() { return func() {} }
 	}
-	a := &AOF{o: o, now: make(chan struct{}, 1), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
+	a := &AOF{o: o, born: o.Now(), now: make(chan struct{}, 1), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
 	a.dir, a.bad = a.openDir()
 	close(a.ended)
 	a.durable.Store(-1)
@@ -283,13 +285,23 @@ func (a *AOF) Commit() {
 // SetFlushSleep makes every write to the file wait before, for tests.
 func (a *AOF) SetFlushSleep(d time.Duration) { a.sleep.Store(int64(d)) }
 
-// Lag is how many bytes are in the stream and not in a file yet.
+// Lag is how many bytes are in the stream and not in a file yet. Between two sessions there are none: the next base will have them.
 func (a *AOF) Lag() int64 {
-	if !a.on.Load() {
+	if !a.on.Load() || a.writer.Load() == nil {
 		return 0
 	}
 	return max(0, a.o.Total()-a.written.Load())
 }
+
+// Overdue reports whether, under everysec, bytes have waited to be written for longer than that may lose. Clients are to be held up
+// then, as Redis puts a write off for no longer.
+func (a *AOF) Overdue() bool {
+	since := a.owed.Load()
+	return since != 0 && a.age()-since > int64(delayedAfter) && a.Lag() > 0 && a.o.Settings().Fsync == FsyncEverySec
+}
+
+// age is a clock that never goes back and is above 0, in nanoseconds.
+func (a *AOF) age() int64 { return int64(a.o.Now().Sub(a.born)) + 1 }
 
 // Open begins to write, once the data has been loaded and before anybody may change it. Without a
 // base one is made of what there is.
@@ -526,6 +538,7 @@ type session struct {
 	head     []byte // written before the next bytes of the stream
 	second   int64  // of the last annotation
 	syncDone chan syncResult
+	behind   bool // run has left more unwritten than an event loop should take on
 	inSync   bool // a sync runs
 	lastSync time.Time
 	told     bool // of the running sync that it takes long
@@ -590,8 +603,10 @@ func (s *session) run() {
 	defer gather.Stop()
 	s.io.Lock()
 	defer s.io.Unlock()
+	s.a.o.Synced(s.synced.Load().total) // no sync will come for what was before the cut
 	for {
 		alive, rest := s.write(false)
+		s.behind = rest && s.a.Lag() > batchBytes
 		if s.writeErr != nil && s.a.Lag() > mostHeld {
 			s.a.o.Listener(AOFProblem{Err: errHeld})
 			alive = false
@@ -668,7 +683,7 @@ func (a *AOF) WriteNow() {
 		a.Commit() // whoever has the lock may have looked before this round appended
 		return
 	}
-	leave := s.inSync || s.writeErr != nil || s.closed
+	leave := !s.forLoops()
 	clean := s.clean()
 	if !leave {
 		alive, rest := s.write(true)
@@ -690,7 +705,7 @@ func (a *AOF) SyncNow() (again bool) {
 		return false
 	}
 	defer s.io.Unlock()
-	if s.inSync || s.writeErr != nil || s.closed || s.syncTook > quickSync || a.sleep.Load() > 0 {
+	if !s.forLoops() || s.syncTook > quickSync || a.sleep.Load() > 0 {
 		a.Commit()
 		return false
 	}
@@ -703,6 +718,9 @@ func (a *AOF) SyncNow() (again bool) {
 	return false
 }
 
+// forLoops reports whether an event loop may expect a write to be quick.
+func (s *session) forLoops() bool { return !s.inSync && !s.behind && s.writeErr == nil && !s.closed }
+
 // nap is how long nothing need be done unless something happens.
 func (s *session) nap() time.Duration {
 	now := s.a.o.Now()
@@ -712,8 +730,8 @@ func (s *session) nap() time.Duration {
 	case s.inSync:
 		return delayedAfter
 	case !s.clean():
-		if wait := s.gather.wait(now, s.at.total); wait > 0 && s.a.o.Settings().Fsync == FsyncAlways {
-			return wait
+		if s.a.o.Settings().Fsync == FsyncAlways {
+			return s.gather.wait(now, s.at.total)
 		}
 		// Also under no, and while no-appendfsync-on-rewrite holds: the settings may change.
 		if left := syncEvery - now.Sub(s.lastSync); left > 0 {
@@ -763,7 +781,15 @@ func (s *session) write(loop bool) (alive, more bool) {
 		return true, false
 	}
 	st := a.o.Settings()
-	end := a.o.Total()
+	age, end := a.age(), a.o.Total()
+	a.owed.CompareAndSwap(0, age)
+	defer func() {
+		if more {
+			a.owed.Store(age) // what is left came since
+		} else {
+			a.owed.Store(0)
+		}
+	}()
 	if st.Fsync == FsyncAlways {
 		end = min(end, s.at.total+batchBytes)
 	}

@@ -374,6 +374,29 @@ func TestAOFUnderWritesThatNeverPause(t *testing.T) {
 	}
 }
 
+// Between two sessions nobody writes: what comes then goes into the next base, and nobody is to wait for it.
+func TestAOFHoldsNobodyUpBeforeItsCut(t *testing.T) {
+	w := newWorld(t, disktest.New())
+	other, err := w.source.Begin(snapshot.ForSave, 1000, snapshot.Options{}, nil)
+	require.NoError(t, err)
+	require.NoError(t, w.aof.Enable())
+	before := w.set("k", "v")
+	lag := w.aof.Lag()
+	other.Drop(errors.New("over"))
+	require.Zero(t, lag, "event loops wait while there is much")
+
+	w.change(func(st *AOFSettings) { st.Pace.Micros = time.Hour.Microseconds }) // the base does not get done
+	w.aof.Cron()
+	w.await(func() bool { return w.synced.Load() >= before })
+}
+
+// The time to gather writes may run out between a session's look at it and its nap.
+func TestNoNapBeforeASyncThatClientsWaitFor(t *testing.T) {
+	s := &session{a: newWorld(t, disktest.New()).aof, at: place{1, 1}, lastSync: time.Now()}
+	s.synced.Store(&place{})
+	require.Zero(t, s.nap())
+}
+
 // TestAOFPowerCut cuts the power at random moments of random lives, with whatever part of the unsynced bytes and
 // names the dice let arrive. What comes up again is the data as of one write, and under appendfsync
 // always nothing that a client could know of is missing.

@@ -26,11 +26,12 @@
 // session takes it from a Tap, writes and syncs it. Under everysec and no the event loops write at the end of a round,
 // before the replies leave (WriteNow), so that kill -9 loses nothing; while the session's goroutine syncs, a write may
 // block, so it is left to that goroutine, as Redis puts it off, and aof_delayed_fsync counts the syncs that take over two
-// seconds. No loop waits for a sync, or at all unless clients are MaxAOFLag ahead.
+// seconds. A loop that finds another writing leaves its bytes to the next who comes, within gatherTime. No loop waits for a sync, or at
+// all unless clients are MaxAOFLag or two seconds (Overdue) ahead; a replica stops applying at half of MaxAOFLag.
 //
 // CPU per SET of 64 bytes, 50 clients, on a busy machine, November 2026, without the file / writing in the round / in a
 // goroutine every 10 ms / every 1 ms: P=1 11.7 / 15 / 13.3 / 20 µs, P=16 1.15 / 1.85 / 1.65 / 2.7 µs. Waking a goroutine
-// is what costs.
+// is what costs. At P=16 the write is 6 % of the profile on ext4, with or without fallocate ahead of it or dropping synced pages behind it.
 //
 // Under always everything that came together is written and synced at once, then Options.Synced lets go the
 // replies that wait for it (dispatch.Commit). An error there ends the node, as in Redis: what clients wait for cannot
