@@ -291,7 +291,7 @@ func TestSnapshotThatAbortsFailsTheSave(t *testing.T) {
 	close(b.fs.Gate)
 	b.saver.Wait()
 	said := b.said()
-	require.Contains(t, said, "Background saving aborted: pre-images reached their memory bound of 65536 bytes")
+	require.Contains(t, said, "Background saving aborted: pre-images reached their memory bound of 65536 bytes (snapshot-memory-limit)")
 	require.Contains(t, said, "Background saving error")
 	require.True(t, b.saver.Failed())
 	require.Equal(t, "the old file", string(b.fs.Content("/data/dump.rdb")))

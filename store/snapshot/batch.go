@@ -17,7 +17,8 @@ type Batch struct {
 	data    []byte // keys and payloads, back to back
 	items   []item
 	objects []value.Object
-	held    int64 // what it counts as held pre-images; 0 in a batch of the walk
+	held    int64         // what it counts as held pre-images; 0 in a batch of the walk
+	taken   chan struct{} // closed when no reader has it any more; nil when nobody waits for that
 
 	sp   *Snapshot
 	room int          // what it was made for; immutable
@@ -111,6 +112,9 @@ func (sp *Snapshot) take(n int) *Batch {
 func (b *Batch) release() {
 	if b.refs.Add(-1) > 0 {
 		return
+	}
+	if b.taken != nil {
+		close(b.taken)
 	}
 	sp := b.sp
 	if b.held != 0 {

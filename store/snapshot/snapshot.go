@@ -33,7 +33,8 @@
 // byte or forestalls one, and only the first is certain. Letting the writer walk its slot
 // itself (as DESIGN once had it) would hold the same bytes in another place. At the bound the
 // snapshot aborts; the client never waits and never fails. Besides, each reader's queue holds
-// at most queueBatches batches of about walkBatchBytes. What the store keeps of detached tables
+// at most queueBatches batches of about walkBatchBytes; behind one that is larger than all those the walk waits.
+// What the store keeps of detached tables
 // (FLUSHALL) is not new memory and not counted here: see Progress.DetachedBytes.
 //
 // A large key that is always being written must not make every snapshot fail. So the largest image does not count against the
@@ -379,6 +380,11 @@ func (sp *Snapshot) pass(b *Batch) error {
 		return ErrNoReader
 	}
 	b.refs.Store(int32(len(readers)))
+	var taken chan struct{}
+	if len(b.data) > queueBatches*walkBatchBytes { // a full queue by itself
+		taken = make(chan struct{})
+	}
+	b.taken = taken
 	for _, st := range readers {
 		select {
 		case st.queue <- b:
@@ -387,6 +393,13 @@ func (sp *Snapshot) pass(b *Batch) error {
 			}
 		case <-st.left:
 			b.release()
+		case <-sp.aborted:
+			return sp.abort.reason
+		}
+	}
+	if taken != nil {
+		select {
+		case <-taken:
 		case <-sp.aborted:
 			return sp.abort.reason
 		}

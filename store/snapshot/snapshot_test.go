@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -464,6 +465,24 @@ func TestLargeValuesDoNotAbort(t *testing.T) {
 			require.ErrorIs(t, err, c.want)
 		})
 	}
+}
+
+// The walk is some batches ahead of its reader, but not with a copy of a huge value in each.
+func TestHugeValuesComeOneAtATime(t *testing.T) {
+	s := newStore(t)
+	for i := range 3 {
+		set(s, 0, fmt.Sprint(i), strings.Repeat("x", queueBatches*walkBatchBytes+1), store.NoExpire)
+	}
+	sp, st, _ := cut(t, NewSource(s), Options{})
+	ran := make(chan error, 1)
+	go func() { ran <- sp.Run(context.Background()) }()
+	_, err := st.Next(context.Background())
+	require.NoError(t, err)
+	require.Never(t, func() bool { return sp.Progress().KeysDone > 1 }, 200*time.Millisecond, time.Millisecond)
+	rest, err := read(t, st)
+	require.NoError(t, err)
+	require.Len(t, rest, 2)
+	require.NoError(t, <-ran)
 }
 
 func TestPreImagesAreDrainedDuringTheWalk(t *testing.T) {
