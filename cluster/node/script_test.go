@@ -105,13 +105,13 @@ func TestScriptsMakeWayForWhoNeedsAllStripes(t *testing.T) {
 		runners = append(runners, s.dial())
 	}
 	c := s.dial()
-	const calls = 300
+	const calls = 500
 	for i, r := range runners {
 		key := strconv.Itoa(i)
 		require.Equal(t, "OK", r.do("SET", key, "v"))
 	}
 	for i, r := range runners {
-		call := request("EVAL_RO", "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end for i = 1, 5e5 do end return 1", "1", strconv.Itoa(i))
+		call := request("EVAL_RO", "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end for i = 1, 1e6 do end return 1", "1", strconv.Itoa(i))
 		_, err := r.Write([]byte(strings.Repeat(string(call), calls)))
 		require.NoError(t, err)
 	}

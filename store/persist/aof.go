@@ -294,7 +294,7 @@ func (a *AOF) Lag() int64 {
 }
 
 // Overdue reports whether, under everysec, bytes have waited to be written for longer than that may lose. Clients are to be held up
-// then, as Redis puts a write off for no longer.
+// then, as Redis puts a write off for no longer. The sync at a rewrite's turn to the next file does not count.
 func (a *AOF) Overdue() bool {
 	since := a.owed.Load()
 	return since != 0 && a.age()-since > int64(delayedAfter) && a.Lag() > 0 && a.o.Settings().Fsync == FsyncEverySec
@@ -605,7 +605,7 @@ func (s *session) run() {
 	defer s.io.Unlock()
 	s.a.o.Synced(s.synced.Load().total) // no sync will come for what was before the cut
 	for {
-		alive, rest := s.write(false)
+		alive, rest := s.write(s.a.o.Total(), false)
 		s.behind = rest && s.a.Lag() > batchBytes
 		if s.writeErr != nil && s.a.Lag() > mostHeld {
 			s.a.o.Listener(AOFProblem{Err: errHeld})
@@ -686,7 +686,7 @@ func (a *AOF) WriteNow() {
 	leave := !s.forLoops()
 	clean := s.clean()
 	if !leave {
-		alive, rest := s.write(true)
+		alive, rest := s.write(a.o.Total(), true)
 		leave = !alive || rest
 	}
 	s.io.Unlock()
@@ -712,7 +712,7 @@ func (a *AOF) SyncNow() (again bool) {
 	if s.gather.wait(a.o.Now(), a.o.Total()) > 0 {
 		return true
 	}
-	if alive, rest := s.write(true); !alive || s.sync(true) || rest {
+	if alive, rest := s.write(a.o.Total(), true); !alive || s.sync(true) || rest {
 		a.Commit()
 	}
 	return false
@@ -771,17 +771,17 @@ func (s *session) look(loop bool) (p []byte, whole bool, t *turn, skip, ok bool)
 	return p, whole, nil, t.based, ok
 }
 
-// write writes what there is when it begins, under appendfsync always about a batch at most: then there may be more. It must not
+// write writes up to end, a Total and so the end of a unit, under appendfsync always about a batch at most: then there may be more. It must not
 // go on until nothing is left, which with several event loops may be never.
 // alive is false when the stream left its history. loop: an event loop writes, and leaves to the
 // session's goroutine what could take long.
-func (s *session) write(loop bool) (alive, more bool) {
+func (s *session) write(end int64, loop bool) (alive, more bool) {
 	a := s.a
 	if s.writeErr != nil && a.o.Now().Sub(s.lastFail) < retryAfter {
 		return true, false
 	}
 	st := a.o.Settings()
-	age, end := a.age(), a.o.Total()
+	age, enough := a.age(), end
 	a.owed.CompareAndSwap(0, age)
 	defer func() {
 		if more {
@@ -791,7 +791,7 @@ func (s *session) write(loop bool) (alive, more bool) {
 		}
 	}()
 	if st.Fsync == FsyncAlways {
-		end = min(end, s.at.total+batchBytes)
+		enough = min(end, s.at.total+batchBytes)
 	}
 	for {
 		before, clean := s.at, s.clean()
@@ -805,7 +805,11 @@ func (s *session) write(loop bool) (alive, more bool) {
 		case t != nil && loop:
 			return true, true
 		case t != nil:
-			if err := s.turnTo(t); err != nil {
+			a.owed.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
+			err := s.turnTo(t)
+			age = a.age()
+			a.owed.Store(age)
+			if err != nil {
 				s.writeFailed(err)
 				a.mu.Lock()
 				s.turns = slices.Insert(s.turns, 0, t) // again later
@@ -818,8 +822,10 @@ func (s *session) write(loop bool) (alive, more bool) {
 		case skip: // a base holds it
 			s.advance(len(p), whole)
 			continue
-		case s.at.total >= end:
+		case s.at.total >= enough:
 			return true, true
+		case s.at.total+int64(len(p)) >= end:
+			p, whole = p[:end-s.at.total], true
 		}
 		if err := s.prefix(st); err != nil {
 			s.writeFailed(err)
@@ -951,7 +957,7 @@ func (s *session) awaitSync() {
 func (s *session) flush(sync bool) error {
 	s.lastFail = time.Time{} // try now
 	for end := s.a.o.Total(); ; {
-		if _, more := s.write(false); !more || s.at.total >= end {
+		if _, more := s.write(end, false); !more || s.at.total >= end {
 			break
 		}
 	}
@@ -976,6 +982,7 @@ func (s *session) flush(sync bool) error {
 func (s *session) close() {
 	s.awaitSync()
 	s.closed = true
+	s.a.owed.Store(0)
 	s.a.writer.CompareAndSwap(s, nil)
 	s.tap.Close()
 	_ = s.log.Close()

@@ -31,6 +31,9 @@ type feed struct {
 	endless atomic.Bool // while anything is written more is appended, as by other event loops
 }
 
+// endlessBlock is how much of an endless feed is seen at a time: like the blocks of a real stream it ends inside a command.
+const endlessBlock = 33
+
 type feedTap struct {
 	f     *feed
 	pos   int
@@ -96,14 +99,18 @@ func (t *feedTap) Look() ([]byte, bool, bool) {
 	defer t.f.mu.Unlock()
 	p := t.f.all[t.pos:]
 	t.idle = len(p) == 0
+	if t.f.endless.Load() && len(p) > endlessBlock {
+		return p[:endlessBlock], false, !t.ended
+	}
 	return p, true, !t.ended
 }
 
 func (t *feedTap) Advance(n int) {
 	t.f.mu.Lock()
 	t.pos += n
+	little := len(t.f.all)-t.pos < 10*endlessBlock
 	t.f.mu.Unlock()
-	if t.f.endless.Load() {
+	if t.f.endless.Load() && little {
 		t.f.append("SET", "other", "loop")
 	}
 }
@@ -342,7 +349,7 @@ func TestAOFWritesRewritesAndLoads(t *testing.T) {
 func TestAOFUnderWritesThatNeverPause(t *testing.T) {
 	for name, fsync := range map[string]FsyncPolicy{"always": FsyncAlways, "everysec": FsyncEverySec} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = fsync })
+			w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync, st.LoadTruncated = fsync, false })
 			require.NoError(t, w.open())
 			w.feed.endless.Store(true)
 			defer w.feed.endless.Store(false)
