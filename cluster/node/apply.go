@@ -37,7 +37,7 @@ func (n *Node) bindConfig() {
 		"repl-disable-tcp-nodelay", "tls-replication", "tls-port",
 		"masteruser", "masterauth", "bind-source-addr", "replica-announce-ip", "replica-announce-port", "replica-announced",
 		"replica-priority", "replica-serve-stale-data", "min-replicas-to-write", "min-replicas-max-lag", "cluster-strict-min-in-sync",
-		"client-output-buffer-limit", "repl-diskless-load", "rdb-del-sync-files", "save", "appendonly", "dir", "dbfilename")
+		"client-output-buffer-limit", "repl-diskless-load", "rdb-del-sync-files", "rdb-save-incremental-fsync", "save", "appendonly", "dir", "dbfilename")
 	memory := func(_, v *Values) error {
 		n.weighBesides()
 		n.disp.SetMemory(memoryLimits(v))

@@ -600,6 +600,7 @@ func replOptions(v *Values) repl.Options {
 	o.BacklogTTL = time.Duration(v.ReplBacklogTTL) * time.Second
 	o.PingPeriod = time.Duration(v.ReplPingReplicaPeriod) * time.Second
 	o.Timeout = time.Duration(v.ReplTimeout) * time.Second
+	o.IncrementalSync = v.RDBSaveIncrementalFsync
 	o.DisklessSync = v.ReplDisklessSync
 	o.DualChannel = v.DualChannelReplicationEnabled
 	o.DisklessSyncDelay = time.Duration(v.ReplDisklessSyncDelay) * time.Second

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	values "github.com/sextantdb/sextant/store/value"
 )
 
 // A full sync from a primary. repl-diskless-load says which way it comes:
@@ -36,6 +37,7 @@ func loadModes() map[DisklessLoad]repl.LoadMode {
 func (n *Node) replTarget() repl.Target {
 	return repl.StoreTarget{
 		Store: n.store, Now: nowMs, Room: roomFor, Libraries: n.libraries.replace,
+		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {
 			if how == repl.LoadAside {

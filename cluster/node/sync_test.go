@@ -593,3 +593,15 @@ func TestStopsAtOnce(t *testing.T) {
 		require.Equal(t, "OK", c.do("REPLICAOF", "NO", "ONE"))
 	}
 }
+
+func TestFullSyncKeepsCollectionsAsCompactAsConfigured(t *testing.T) {
+	t.Parallel()
+	primary := serve(t, "hash-max-listpack-entries", "1000", "repl-diskless-sync-delay", "0")
+	p, r := primary.dial(), serve(t, "hash-max-listpack-entries", "1000").dial()
+	for i := range 600 {
+		p.do("HSET", "h", strconv.Itoa(i), "v")
+	}
+	require.Equal(t, "OK", r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port)))
+	eventually(t, func() bool { return r.info("master_link_status") == "up" }, "the link is up")
+	require.Equal(t, "listpack", r.do("OBJECT", "ENCODING", "h"))
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/snapshot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Exclusive makes Deps.Exclusive of a store.
@@ -69,6 +70,8 @@ type StoreTarget struct {
 	Room func(bytes int64) bool
 	// Policy says which access clocks of the file are used. nil: none.
 	Policy func() store.Policy
+	// Limits say which collections stay compact. nil: Redis' defaults.
+	Limits func() value.Limits
 	// Libraries replaces the function libraries; called with every stripe held, and may not fail
 	// for code it took before. nil: a full sync that has some is refused.
 	Libraries func(code [][]byte) error
@@ -84,8 +87,14 @@ type StoreTarget struct {
 // reclaimBudget bounds one step of freeing the replaced data.
 const reclaimBudget = 1 << 12
 
-// Databases implements Target.
-func (t StoreTarget) Databases() int { return t.Store.Databases() }
+// Reading implements Target.
+func (t StoreTarget) Reading() rdb.ReaderOptions {
+	o := rdb.ReaderOptions{Databases: t.Store.Databases()}
+	if t.Limits != nil {
+		o.Limits = t.Limits()
+	}
+	return o
+}
 
 // CanShadow implements Target.
 func (t StoreTarget) CanShadow(bytes int64) bool {

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -13,7 +14,8 @@ import (
 // with the last who has it open.
 type rdbFile struct {
 	*os.File
-	temp string // its name while it has only this one; "" when it has none, or its final one
+	out  io.Writer // what is to be in it is written here
+	temp string    // its name while it has only this one; "" when it has none, or its final one
 }
 
 // createRDB opens an empty one for writing and reading. There may be one of each purpose at a time.
@@ -24,7 +26,7 @@ func createRDB(o *Options, purpose string, keep bool) (*rdbFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &rdbFile{File: f, temp: name}
+	out := &rdbFile{File: f, out: disk.Paced(f, keep && o.IncrementalSync), temp: name}
 	if !keep {
 		if err := out.unname(); err != nil {
 			_ = f.Close()

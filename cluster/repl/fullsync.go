@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,8 @@ import (
 const (
 	// chunkQueue bounds how many pieces of a snapshot wait for one replica.
 	chunkQueue = 8
+	// chunkBytes bounds a piece: what a replica must take within repl-timeout.
+	chunkBytes = 256 << 10
 	// retrySave is how long a failed snapshot is not tried again.
 	retrySave = time.Second
 )
@@ -392,7 +395,7 @@ func (g *group) Write(p []byte) (int, error) {
 	}
 	g.bytes += int64(len(p))
 	if g.file != nil {
-		if _, err := g.file.f.Write(p); err != nil {
+		if _, err := g.file.f.out.Write(p); err != nil {
 			return 0, err
 		}
 	}
@@ -410,9 +413,16 @@ func (g *group) Write(p []byte) (int, error) {
 	if alive == 0 && !g.wanted {
 		return 0, errNobody
 	}
-	if streams == 0 {
-		return len(p), nil
+	if streams > 0 {
+		for piece := range slices.Chunk(p, chunkBytes) {
+			g.pass(piece)
+		}
 	}
+	return len(p), nil
+}
+
+// pass queues a copy of p for each replica that is sent the snapshot while it is made.
+func (g *group) pass(p []byte) {
 	c, reused := g.chunks.Get().(*chunk)
 	if !reused {
 		c = &chunk{pool: &g.chunks}
@@ -438,7 +448,6 @@ func (g *group) Write(p []byte) (int, error) {
 		}
 	}
 	c.release()
-	return len(p), nil
 }
 
 // whole sees to it that the file has everything, durably if it is to stay.

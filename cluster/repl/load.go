@@ -14,9 +14,10 @@ import (
 
 // Target is where a full sync goes.
 type Target interface {
-	// Begin makes a data set to load into. Databases is how many an RDB may have.
+	// Begin makes a data set to load into.
 	Begin(how LoadHow) (Dataset, error)
-	Databases() int
+	// Reading is how an RDB is read for it: how many databases there are, and which collections stay compact.
+	Reading() rdb.ReaderOptions
 	// Empty reports whether clients see no key at all.
 	Empty() bool
 	// CanShadow reports whether Begin works other than LoadInPlace, for data of about that many bytes (0: unknown).
@@ -238,7 +239,7 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	}
 	defer f.Close()
 	defer func() { _ = f.unname() }()
-	out := bufio.NewWriterSize(f, 256<<10)
+	out := bufio.NewWriterSize(f.out, 256<<10)
 	nothing := func(*rdb.Record) error { return nil }
 	_, bytes, err := l.parse(io.TeeReader(src, out), src.finish, nothing)
 	if err != nil {
@@ -293,7 +294,8 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 // that follows, used what the primary's data took there, 0 if it does not say.
 func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rdb.Record) error) (db int, used int64, err error) {
 	keys := 0
-	r := rdb.NewReader(src, rdb.ReaderOptions{Databases: l.e.deps.Target.Databases()})
+	o := l.e.deps.Target.Reading()
+	r := rdb.NewReader(src, o)
 	var rec rdb.Record
 	for {
 		if err := r.Next(&rec); err != nil {
@@ -310,7 +312,7 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 			n, err := strconv.ParseInt(string(rec.Text), 10, 64)
 			switch {
 			case err != nil || n < 0:
-			case string(rec.Key) == "repl-stream-db" && n < int64(l.e.deps.Target.Databases()):
+			case string(rec.Key) == "repl-stream-db" && n < int64(o.Databases):
 				db = int(n)
 			case string(rec.Key) == "used-mem":
 				used = n

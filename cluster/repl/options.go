@@ -79,6 +79,8 @@ type Options struct {
 	TempDir string
 	// RDBPath is the node's RDB file, which an RDB that went through a file becomes (dir, dbfilename). "": none does.
 	RDBPath string
+	// IncrementalSync is rdb-save-incremental-fsync, for such a file.
+	IncrementalSync bool
 	// SavePoints says that the node saves by itself: what replicas no longer wait for is worth having as a file.
 	SavePoints bool
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/value"
@@ -331,7 +332,7 @@ func (a *AOF) writeBase(ctx context.Context, st AOFSettings, temp string, snap *
 		if err != nil {
 			return fmt.Errorf("Opening the temp file for AOF rewrite in rewriteAppendOnlyFile(): %w", err)
 		}
-		out := &pacedWriter{file: file, off: !st.IncrementalSync}
+		out := disk.Paced(file, st.IncrementalSync)
 		if st.RDBPreamble {
 			_, err = WriteStream(ctx, out, snap, in, o)
 		} else {

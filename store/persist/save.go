@@ -416,7 +416,7 @@ func (p *Saver) write(ctx context.Context, st Settings, snap *snapshot.Snapshot,
 		return err
 	}
 	step := "rdbSaveRio"
-	bytes, err := WriteStream(ctx, &pacedWriter{file: file, off: !st.IncrementalSync}, snap, in, o)
+	bytes, err := WriteStream(ctx, disk.Paced(file, st.IncrementalSync), snap, in, o)
 	if err == nil {
 		step, err = "fsync", file.Sync()
 	}
