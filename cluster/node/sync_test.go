@@ -171,7 +171,9 @@ func TestRoomForTwoDataSets(t *testing.T) {
 }
 
 func TestBoundOfPreImages(t *testing.T) {
-	require.EqualValues(t, 256<<20, preImageBound(&Values{}))
+	require.Zero(t, preImageBound(&Values{}), "the size of the data decides")
+	require.EqualValues(t, 256<<20, preImageBound(&Values{MaxMemory: 1 << 20}))
+	require.EqualValues(t, 5<<20, preImageBound(&Values{MaxMemory: 1 << 40, SnapshotMemoryLimit: 5 << 20}))
 	require.EqualValues(t, 256<<20, preImageBound(&Values{MaxMemory: 1 << 30}))
 	require.EqualValues(t, 1<<30, preImageBound(&Values{MaxMemory: 10 << 30}))
 }

@@ -418,6 +418,17 @@ func (heavy) Len() int                 { return 1 }
 func (h heavy) MemBytes() int64        { return int64(h) }
 func (h heavy) Clone() value.Object    { return h }
 
+func TestBoundFollowsTheData(t *testing.T) {
+	for data, want := range map[heavy]int64{1: 256 << 20, 10 << 30: 1 << 30} {
+		s := newStore(t)
+		update(s, 0, "k", func(t *store.Txn, key []byte) { t.SetObject(key, data, store.NoExpire) })
+		sp, err := NewSource(s).Begin(ForSave, 1000, Options{}, nil)
+		require.NoError(t, err)
+		sp.Drop(ErrNoReader)
+		require.InDelta(t, want, sp.maxHeld, 1<<10)
+	}
+}
+
 // Large keys that are written all the time must not make every snapshot fail.
 func TestLargeValuesDoNotAbort(t *testing.T) {
 	const bound = 1 << 20
