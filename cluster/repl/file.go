@@ -14,7 +14,7 @@ import (
 // with the last who has it open.
 type rdbFile struct {
 	*os.File
-	out  io.Writer // what is to be in it is written here
+	out  io.Writer // File, synced in steps if it is to stay
 	temp string    // its name while it has only this one; "" when it has none, or its final one
 }
 
@@ -35,6 +35,9 @@ func createRDB(o *Options, purpose string, keep bool) (*rdbFile, error) {
 	}
 	return out, nil
 }
+
+// Write appends p, as rdb-save-incremental-fsync says.
+func (f *rdbFile) Write(p []byte) (int, error) { return f.out.Write(p) }
 
 // unname removes the temporary name, if there is one.
 func (f *rdbFile) unname() error {

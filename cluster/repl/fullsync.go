@@ -395,7 +395,7 @@ func (g *group) Write(p []byte) (int, error) {
 	}
 	g.bytes += int64(len(p))
 	if g.file != nil {
-		if _, err := g.file.f.out.Write(p); err != nil {
+		if _, err := g.file.f.Write(p); err != nil {
 			return 0, err
 		}
 	}

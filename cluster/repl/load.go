@@ -239,7 +239,7 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	}
 	defer f.Close()
 	defer func() { _ = f.unname() }()
-	out := bufio.NewWriterSize(f.out, 256<<10)
+	out := bufio.NewWriterSize(f, 256<<10)
 	nothing := func(*rdb.Record) error { return nil }
 	_, bytes, err := l.parse(io.TeeReader(src, out), src.finish, nothing)
 	if err != nil {

@@ -169,7 +169,6 @@ type AOF struct {
 	on      atomic.Bool  // state is not AOFOff
 	durable atomic.Int64 // position up to which the stream is on disk; -1: no position
 	written atomic.Int64 // the stream's count of bytes that are in a file
-	owed    atomic.Int64 // the age since which bytes wait that a write has seen; 0: none do. Written under the session's io
 	size    atomic.Int64 // of base and incremental files
 	delayed atomic.Int64
 	syncing atomic.Bool // a sync runs beside the writer
@@ -296,7 +295,11 @@ func (a *AOF) Lag() int64 {
 // Overdue reports whether, under everysec, bytes have waited to be written for longer than that may lose. Clients are to be held up
 // then, as Redis puts a write off for no longer. The sync at a rewrite's turn to the next file does not count.
 func (a *AOF) Overdue() bool {
-	since := a.owed.Load()
+	s := a.writer.Load()
+	if s == nil {
+		return false
+	}
+	since := s.owed.Load()
 	return since != 0 && a.age()-since > int64(delayedAfter) && a.Lag() > 0 && a.o.Settings().Fsync == FsyncEverySec
 }
 
@@ -530,6 +533,7 @@ type session struct {
 
 	turns  []*turn               // guarded by a.mu; in order. Several when a rewrite begins before this has come to the last one's turn
 	synced atomic.Pointer[place] // everything before it is on disk; written under io
+	owed   atomic.Int64          // the AOF's age since which bytes wait that a write has seen, 0 when none do; written under io
 
 	log      *aof.Log
 	at       place  // everything before it is in a file
@@ -782,12 +786,12 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 	}
 	st := a.o.Settings()
 	age, enough := a.age(), end
-	a.owed.CompareAndSwap(0, age)
+	s.owed.CompareAndSwap(0, age)
 	defer func() {
 		if more {
-			a.owed.Store(age) // what is left came since
+			s.owed.Store(age) // what is left came since
 		} else {
-			a.owed.Store(0)
+			s.owed.Store(0)
 		}
 	}()
 	if st.Fsync == FsyncAlways {
@@ -805,10 +809,10 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 		case t != nil && loop:
 			return true, true
 		case t != nil:
-			a.owed.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
+			s.owed.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
 			err := s.turnTo(t)
 			age = a.age()
-			a.owed.Store(age)
+			s.owed.Store(age)
 			if err != nil {
 				s.writeFailed(err)
 				a.mu.Lock()
@@ -982,7 +986,6 @@ func (s *session) flush(sync bool) error {
 func (s *session) close() {
 	s.awaitSync()
 	s.closed = true
-	s.a.owed.Store(0)
 	s.a.writer.CompareAndSwap(s, nil)
 	s.tap.Close()
 	_ = s.log.Close()
