@@ -10,7 +10,8 @@
 // most 6 %, and from 2 KiB on 12.5 % apart. Blocks beyond 32 KiB are runs of pages (spans), beyond 2 MiB mappings
 // of their own. Slabs fill from their start, so pages never used are never resident; an
 // emptied slab goes back to the arena at once, and Arena.Release gives free pages back to
-// the system when the owner's housekeeping finds it is time.
+// the system when the owner's housekeeping finds it is time. The kernel's pages may be larger
+// than the arena's (16 or 64 KiB on arm64); Release returns only those that are entirely free.
 //
 // # Blocks and refs
 //

@@ -3,6 +3,7 @@ package arena
 import (
 	"fmt"
 	"math/bits"
+	"os"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -18,6 +19,10 @@ const (
 
 // Arena is the central page allocator. Its methods may be called from any goroutine.
 type Arena struct {
+	// Immutable after NewArena.
+	systemPage int                       // the kernel's page size, a multiple of pageSize
+	discard    func(addr uintptr, n int) // returns whole system pages to the kernel
+
 	mapped atomic.Int64 // bytes mapped from the system
 	free   atomic.Int64 // bytes of free pages, resident or not
 
@@ -41,7 +46,7 @@ type chunk struct {
 
 // NewArena makes an empty arena; nothing is mapped until it is needed.
 func NewArena() *Arena {
-	return &Arena{byAddr: map[uintptr]*chunk{}, huge: map[uintptr]int{}}
+	return &Arena{systemPage: os.Getpagesize(), discard: discard, byAddr: map[uintptr]*chunk{}, huge: map[uintptr]int{}}
 }
 
 // Mapped is how many bytes are mapped from the system; Free how many of them are free pages.
@@ -207,7 +212,7 @@ func (a *Arena) newChunk() *chunk {
 		unmap(addr+chunkSize, int(end-addr-chunkSize))
 	}
 	// Huge pages would make memory resident that no block is in; measured, they gain nothing.
-	advise(addr, chunkSize, unix.MADV_NOHUGEPAGE)
+	disableHugePages(addr, chunkSize)
 	c := &chunk{addr: addr, nfree: chunkPages, run: chunkPages, index: len(a.chunks)}
 	for i := range c.free {
 		c.free[i] = ^uint64(0)
@@ -243,23 +248,34 @@ func (a *Arena) Release(maxBytes int64) (given int64) {
 			continue
 		}
 		spare = spare || c.nfree == chunkPages
-		for at := 0; at < chunkPages && given < maxBytes; {
-			if w := c.dirty[at>>6] >> (at & 63); w == 0 {
-				at = (at>>6 + 1) << 6
-				continue
-			} else if skip := bits.TrailingZeros64(w); skip > 0 {
-				at += skip
-				continue
-			}
-			end := at
-			for end < chunkPages && c.dirty[end>>6]&(1<<(end&63)) != 0 {
-				c.dirty[end>>6] &^= 1 << (end & 63)
-				end++
-			}
-			dontNeed(c.addr+uintptr(at)<<pageBits, (end-at)<<pageBits)
-			given += int64(end-at) << pageBits
-			at = end
+		given += a.discardDirty(c, maxBytes-given)
+	}
+	return given
+}
+
+// discardDirty returns about maxBytes of c's dirty pages to the kernel. The kernel discards whole system pages, so a dirty
+// page that shares one with a page in use stays dirty until that page is free too. REQUIRES: mu held.
+func (a *Arena) discardDirty(c *chunk, maxBytes int64) (given int64) {
+	step := a.systemPage / pageSize
+	mask := uint64(1)<<step - 1
+	for at := 0; at < chunkPages && given < maxBytes; {
+		if c.dirty[at>>6]>>(at&63) == 0 {
+			at = (at>>6 + 1) << 6
+			continue
 		}
+		end := at
+		for ; end < chunkPages; end += step {
+			m := mask << (end & 63)
+			if c.free[end>>6]&m != m || c.dirty[end>>6]&m == 0 {
+				break
+			}
+			given += int64(bits.OnesCount64(c.dirty[end>>6]&m)) * pageSize
+			c.dirty[end>>6] &^= m
+		}
+		if end > at {
+			a.discard(c.addr+uintptr(at)<<pageBits, (end-at)<<pageBits)
+		}
+		at = end + step
 	}
 	return given
 }
@@ -280,15 +296,4 @@ func unmap(addr uintptr, n int) {
 	if err := unix.MunmapPtr(pointer(addr), uintptr(n)); err != nil {
 		panic(fmt.Sprintf("arena: unmap of %d bytes: %v", n, err))
 	}
-}
-
-// dontNeed drops the pages' content; they read as zero afterwards. A refusal (locked
-// memory) costs memory, not correctness.
-func dontNeed(addr uintptr, n int) {
-	advise(addr, n, unix.MADV_DONTNEED)
-}
-
-// advise is madvise as a raw system call: an ordinary one wakes the runtime's monitor thread, see resp/server.
-func advise(addr uintptr, n, advice int) {
-	_, _, _ = unix.RawSyscall(unix.SYS_MADVISE, addr, uintptr(n), uintptr(advice))
 }

@@ -1,10 +1,8 @@
 package arena
 
 import (
-	"sync/atomic"
+	"os"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // A page that is touched for the first time costs a fault: a quarter of a microsecond on a bare machine, up to 27 µs on
@@ -22,17 +20,8 @@ func Prefault(b []byte) {
 	}
 }
 
-// refusals says that the system does not know the request (Linux before 5.14).
-var refusals atomic.Bool
-
 func prefault(addr uintptr, n int) {
-	if refusals.Load() {
-		return
-	}
-	from := addr &^ (pageSize - 1)
-	to := (addr + uintptr(n) + pageSize - 1) &^ (pageSize - 1)
-	// A raw call: an ordinary one wakes the runtime's monitor thread.
-	if _, _, err := unix.RawSyscall(unix.SYS_MADVISE, from, to-from, unix.MADV_POPULATE_WRITE); err == unix.EINVAL {
-		refusals.Store(true)
-	}
+	mask := uintptr(os.Getpagesize() - 1)
+	from, to := addr&^mask, (addr+uintptr(n)+mask)&^mask
+	populate(from, int(to-from))
 }
