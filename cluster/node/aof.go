@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
@@ -13,7 +12,6 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/stat"
 )
 
 // The append only file. persist.AOF writes and loads it; here it is given the stream, the commands and
@@ -46,7 +44,7 @@ func (n *Node) buildAOF() {
 		Mark:       func() (int64, int) { return n.repl.Mark() },
 		Quiesce:    func() func() { return n.repl.Quiesce() },
 		Libraries:  func() [][]byte { return n.libraries.all() },
-		UsedMemory: func() int64 { return n.memoryNow().used },
+		UsedMemory: func() int64 { return n.memoryNow().Used },
 		Total:      func() int64 { return n.repl.Stream.Total() },
 		Synced: func(total int64) {
 			n.synced.Max(total) // sessions and rewrites tell it, in any order
@@ -258,45 +256,5 @@ func (n *Node) reloadAOF() resp.Error {
 }
 
 func (d debugger) SetAOFFlushSleep(t time.Duration) { d.n.aof.SetFlushSleep(t) }
-
-func (n *Node) infoAOF(s *stat.Section) {
-	gauge := func(name, help string, f func(persist.AOFInfo) int64) {
-		s.Int(name, help, stat.Gauge, func() int64 { return f(n.aof.Info()) })
-	}
-	status := func(name string, ok func(persist.AOFInfo) bool) {
-		s.Text(name, "", func() string {
-			if ok(n.aof.Info()) {
-				return "ok"
-			}
-			return "err"
-		})
-	}
-	gauge("aof_enabled", "the append only file is on", func(i persist.AOFInfo) int64 { return flagInt(i.Enabled) })
-	gauge("aof_rewrite_in_progress", "", func(i persist.AOFInfo) int64 { return flagInt(i.RewriteInProgress) })
-	gauge("aof_rewrite_scheduled", "a rewrite waits for another snapshot", func(i persist.AOFInfo) int64 { return flagInt(i.RewriteScheduled) })
-	gauge("aof_last_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.LastRewriteSeconds })
-	gauge("aof_current_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.CurrentRewriteSeconds })
-	status("aof_last_bgrewrite_status", func(i persist.AOFInfo) bool { return i.LastRewriteOK })
-	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.aof.Info().Rewrites })
-	gauge("aof_rewrites_consecutive_failures", "", func(i persist.AOFInfo) int64 { return i.RewriteFailures })
-	status("aof_last_write_status", func(i persist.AOFInfo) bool { return i.LastWriteOK })
-	gauge("aof_last_cow_size", "most bytes of old images in the last rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })
-	s.OnReset(n.aof.ResetStats)
-}
-
-// aofSizes are the fields INFO has while the append only file is on.
-func (n *Node) aofSizes(emit func(name, value string)) {
-	i := n.aof.Info()
-	if !i.Enabled {
-		return
-	}
-	num := func(name string, v int64) { emit(name, strconv.FormatInt(v, 10)) }
-	num("aof_current_size", i.CurrentSize)
-	num("aof_base_size", i.BaseSize)
-	num("aof_pending_rewrite", flagInt(i.RewriteScheduled))
-	num("aof_buffer_length", i.LagBytes)
-	num("aof_pending_bio_fsync", i.PendingSync)
-	num("aof_delayed_fsync", i.DelayedSyncs)
-}
 
 var _ dispatch.Commit = commit{}

@@ -3,13 +3,12 @@ package node
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
-	"github.com/sextantdb/sextant/store/snapshot"
-	"github.com/sextantdb/sextant/store/stat"
 )
 
 // bindConfig says what CONFIG SET of a directive does besides changing the value. Directives
@@ -18,7 +17,7 @@ func (n *Node) bindConfig() {
 	c := n.cfg
 	sockets := func(_, v *Values) error { return n.srv.Apply(serverSettings(v)) }
 	c.OnChange(func(_, v *Values) error {
-		if room := clientsFit(v.MaxClients); room < v.MaxClients {
+		if room := process.RaiseFileLimit(v.MaxClients); room < v.MaxClients {
 			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", max(room, 1))
 		}
 		return nil
@@ -69,8 +68,8 @@ func (n *Node) bindConfig() {
 		}
 	}
 	c.OnChange(func(old, v *Values) error {
-		err := n.readSecrets(v)
-		if err == nil && busTLS(old) != busTLS(v) {
+		err := n.tls.Load(v)
+		if err == nil && tlsconf.BusEnabled(old) != tlsconf.BusEnabled(v) {
 			err = errors.New("the nodes of a cluster cannot change between TLS and none while they run: put tls-cluster into the configuration file and restart")
 		}
 		if err == nil {
@@ -83,7 +82,7 @@ func (n *Node) bindConfig() {
 	c.OnChange(rebind("Failed to bind to specified addresses."), "bind")
 	c.OnChange(rebind("Unable to listen on this port. Check server logs."), "port", "tls-port")
 	c.OnChange(func(_, _ *Values) error { n.refreshGates(); return nil }, "stop-writes-on-bgsave-error", "save")
-	adjust := func(_, v *Values) error { return n.oomScore.apply(v, n.repl.IsReplica()) }
+	adjust := func(_, v *Values) error { return n.oomScore.Apply(v, n.repl.IsReplica()) }
 	c.OnChange(adjust, "oom-score-adj", "oom-score-adj-values")
 	c.OnChange(func(old, v *Values) error {
 		if old.AppendOnly != v.AppendOnly {
@@ -102,7 +101,7 @@ func (n *Node) bindConfig() {
 	c.OnChange(func(_, v *Values) error { n.disp.SetGate(dispatch.GateProtected, v.ProtectedMode); return nil }, "protected-mode")
 	c.OnChange(func(_, v *Values) error { n.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels); return nil }, "acl-pubsub-default")
 	c.OnChange(func(_, v *Values) error { n.aclLog.SetMax(aclLogMax(v)); return nil }, "acllog-max-len")
-	c.OnChange(func(_, v *Values) error { n.log.SetLevel(logLevelName(v)); return nil }, "loglevel")
+	c.OnChange(func(_, v *Values) error { n.log.SetLevel(v.LogLevel.String()); return nil }, "loglevel")
 	c.OnChange(func(_, v *Values) error { n.slowlog.SetSlower(v.SlowlogLogSlowerThan); return nil }, "slowlog-log-slower-than")
 	c.OnChange(func(_, v *Values) error { n.slowlog.SetMaxLen(v.SlowlogMaxLen); return nil }, "slowlog-max-len")
 	c.OnChange(func(_, v *Values) error { n.latency.SetThreshold(v.LatencyMonitorThreshold); return nil }, "latency-monitor-threshold")
@@ -129,124 +128,3 @@ func (n *Node) bindConfig() {
 			"cluster-replica-validity-factor", "repl-ping-replica-period", "cluster-strict-ack-timeout", "cluster-preferred-endpoint-type")
 	}
 }
-
-// registerInfo fills the sections of INFO.
-func (n *Node) registerInfo() {
-	s := &n.sections
-	n.infoServer(s.server, n.ending.deadlineMs.Load)
-	n.infoClients(s.clients, n.busConnections, func() int64 { return int64(n.mem().Watched) })
-	n.infoMemory(s.memory)
-	n.infoPersistence(s.persistence)
-	n.infoStats(s.stats)
-	n.repl.Register(s.replication)
-	n.infoCPU(s.cpu)
-	n.commands.RegisterCommandstats(s.commandstats)
-	n.commands.RegisterErrorstats(s.errorstats)
-	n.commands.RegisterLatencystats(s.latencystats)
-	s.cluster.Text("cluster_enabled", "", func() string { return strconv.FormatInt(flagInt(n.agent != nil), 10) })
-	if n.agent != nil {
-		n.infoStrict(s.cluster)
-	}
-	n.repl.RegisterExtra(n.stats.Section("replication_links", "Replication_links", stat.Everything))
-	if n.agent != nil {
-		n.agent.Stats(n.stats.Section("cluster_bus", "Cluster_bus", stat.Everything))
-		n.infoBus(n.stats.Section("cluster_links", "Cluster_links", stat.Everything))
-		n.infoFanout(n.stats.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
-	}
-	n.infoKeyspace(s.keyspace)
-	(&keySizes{n: n}).register(s.keysizes)
-	n.infoDebug(s.debug)
-}
-
-func (n *Node) infoBus(s *stat.Section) {
-	w := &n.wire.net.Stats
-	s.Counted("cluster_frames_in", "frames received on the bus", &w.FramesIn)
-	s.Counted("cluster_frames_out", "frames sent on the bus", &w.FramesOut)
-	s.Counted("cluster_bytes_in", "bytes received on the bus", &w.BytesIn)
-	s.Counted("cluster_bytes_out", "bytes sent on the bus", &w.BytesOut)
-	s.Counted("cluster_dials", "bus connections dialed", &w.Dials)
-	s.Counted("cluster_dial_failures", "dials that failed", &w.DialFails)
-	s.Counted("cluster_accepts", "bus connections accepted", &w.Accepts)
-	s.Int("cluster_rejects", "bus connections refused, for whatever reason", stat.Count, func() (sum int64) {
-		for i := range w.Rejects {
-			sum += w.Rejects[i].Load()
-		}
-		return sum
-	})
-	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because the proof did not fit the secret", &w.Rejects[link.BadProof])
-	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &w.Rejects[link.WrongAuth])
-	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &w.DroppedBytes)
-	s.Counted("cluster_bad_frames", "frames that were no message", &n.badFrames)
-}
-
-func (n *Node) infoPersistence(s *stat.Section) {
-	gauge := func(name, help string, f func() int64) { s.Int(name, help, stat.Gauge, f) }
-	gauge("loading", "the data set is being loaded", func() int64 {
-		return flagInt(n.loading())
-	})
-	gauge("async_loading", "a full sync is being loaded beside the old data", func() int64 {
-		return flagInt(n.repl.Status().Beside)
-	})
-	gauge("current_cow_peak", "most bytes of old images in the snapshot now running", func() int64 { return n.saver.Info().PreImageBytesPeak })
-	gauge("current_cow_size", "bytes of old images held now", func() int64 { return n.saver.Info().PreImageBytes })
-	gauge("current_cow_size_age", "", zero)
-	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.saver.Info().Percent })
-	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.saver.Info().KeysProcessed })
-	gauge("current_save_keys_total", "keys of the running snapshot", func() int64 { return n.saver.Info().KeysTotal })
-	gauge("rdb_changes_since_last_save", "", func() int64 { return n.saver.Info().ChangesSinceLastSave })
-	gauge("rdb_bgsave_in_progress", "", func() int64 {
-		// A snapshot for replicas counts, as in Redis, where any child that writes an RDB does.
-		purpose, busy := n.source.Busy()
-		return flagInt(n.saver.Info().BgsaveInProgress || n.saving.Load() > 0 || busy && purpose == snapshot.ForSync || n.repl.Saving())
-	})
-	gauge("rdb_last_save_time", "Unix time", func() int64 { return n.saver.Info().LastSaveTime })
-	s.Text("rdb_last_bgsave_status", "", func() string {
-		if n.saver.Failed() {
-			return "err"
-		}
-		return "ok"
-	})
-	gauge("rdb_last_bgsave_time_sec", "", func() int64 { return n.saver.Info().LastBgsaveSeconds })
-	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.saver.Info().CurrentBgsaveSeconds })
-	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.saver.Info().Saves })
-	s.OnReset(n.saver.ResetStats)
-	gauge("rdb_last_cow_size", "most bytes of old images in the last snapshot", func() int64 { return n.saver.Info().LastPreImageBytes })
-	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.loader.Last().Expired })
-	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.loader.Last().Keys })
-	n.infoAOF(s)
-	gauge("module_fork_in_progress", "", zero)
-	gauge("module_fork_last_cow_size", "", zero)
-	s.Rows("sizes of the append only file", n.aofSizes)
-	s.Rows("progress of loading", func(emit func(name, value string)) {
-		p := n.loader.Progress()
-		if !p.Loading {
-			return
-		}
-		num := func(name string, v int64) { emit(name, strconv.FormatInt(v, 10)) }
-		num("loading_start_time", p.StartUnix)
-		num("loading_total_bytes", p.TotalBytes)
-		num("loading_rdb_used_mem", p.UsedMemory)
-		num("loading_loaded_bytes", p.LoadedBytes)
-		emit("loading_loaded_perc", strconv.FormatFloat(p.Percent, 'f', 2, 64))
-		num("loading_eta_seconds", p.ETASeconds)
-	})
-}
-
-func logLevelName(v *Values) string {
-	for _, l := range logLevelNames {
-		if l.value == v.LogLevel {
-			return l.name
-		}
-	}
-	return "notice"
-}
-
-// backlogBytes is the memory of the replication stream.
-func (n *Node) backlogBytes() int64 { return n.repl.Stream.HeldBytes() }
-
-func (n *Node) infoReplTraffic(s *stat.Section) {
-	s.Counted("total_net_repl_input_bytes", "bytes received over replication links", &n.repl.Counters.InputBytes)
-	s.Counted("total_net_repl_output_bytes", "bytes sent over replication links", &n.repl.Counters.OutputBytes)
-}
-
-func (n *Node) infoSyncs(s *stat.Section) { n.repl.RegisterStats(s) }

@@ -12,6 +12,8 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
 // wire joins the agent and its connections: messages become frames and frames messages.
@@ -53,8 +55,8 @@ func (n *Node) openBus(v *Values) error {
 	if v.ClusterBusAuth == BusAuthHMAC && v.ClusterBusSecret != "" {
 		o.Auth, o.Secret = link.AuthHMAC, []byte(v.ClusterBusSecret)
 	}
-	if busTLS(v) {
-		o.Auth, o.TLS = link.AuthTLS, n.busConfig()
+	if tlsconf.BusEnabled(v) {
+		o.Auth, o.TLS = link.AuthTLS, n.tls.Bus()
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error
@@ -228,12 +230,23 @@ func (n *Node) busConnections() int64 {
 	return n.wire.net.Stats.Links.Load()
 }
 
-// leastSecret is the least length of a secret of the bus (bus/link's bound).
-const leastSecret = 16
-
-func validBusSecret(s string) error {
-	if s != "" && len(s) < leastSecret {
-		return fmt.Errorf("cluster-bus-secret must have at least %d characters, or none", leastSecret)
-	}
-	return nil
+func (n *Node) infoBus(s *stat.Section) {
+	w := &n.wire.net.Stats
+	s.Counted("cluster_frames_in", "frames received on the bus", &w.FramesIn)
+	s.Counted("cluster_frames_out", "frames sent on the bus", &w.FramesOut)
+	s.Counted("cluster_bytes_in", "bytes received on the bus", &w.BytesIn)
+	s.Counted("cluster_bytes_out", "bytes sent on the bus", &w.BytesOut)
+	s.Counted("cluster_dials", "bus connections dialed", &w.Dials)
+	s.Counted("cluster_dial_failures", "dials that failed", &w.DialFails)
+	s.Counted("cluster_accepts", "bus connections accepted", &w.Accepts)
+	s.Int("cluster_rejects", "bus connections refused, for whatever reason", stat.Count, func() (sum int64) {
+		for i := range w.Rejects {
+			sum += w.Rejects[i].Load()
+		}
+		return sum
+	})
+	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because the proof did not fit the secret", &w.Rejects[link.BadProof])
+	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &w.Rejects[link.WrongAuth])
+	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &w.DroppedBytes)
+	s.Counted("cluster_bad_frames", "frames that were no message", &n.badFrames)
 }

@@ -1,11 +1,15 @@
 package node
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -41,9 +45,9 @@ type front struct {
 	channels *channel.Registry
 	disp     *dispatch.Dispatcher
 	srv      *server.Server
-	repl     *repl.Engine            // nil in a Sentinel
-	secrets  atomic.Pointer[secrets] // nil: nothing uses TLS; written by readSecrets
-	title    *titleSpace             // nil: not ours to change. Set by run before Start
+	repl     *repl.Engine // nil in a Sentinel
+	tls      tlsconf.Provider
+	title    *process.Title // nil: not ours to change. Set by run before Start
 
 	// Atomics, any goroutine.
 	attackTold atomic.Int64 // Unix ms of the last warning about cross protocol scripting
@@ -52,7 +56,7 @@ type front struct {
 // begin makes what needs nothing else.
 func (f *front) begin(cfg *Config, log *Log) {
 	v := cfg.Now()
-	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.mode(), randomHex(20), time.Now(), loopCount(int(v.IOThreads))
+	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(int(v.IOThreads))
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
 	f.slowlog, f.latency = observe.NewSlowlog(v.SlowlogLogSlowerThan, v.SlowlogMaxLen), observe.NewLatency(v.LatencyMonitorThreshold)
 	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
@@ -67,7 +71,7 @@ func (f *front) connDeps(role func() string) conn.Deps {
 	v := f.cfg.Now()
 	return conn.Deps{
 		Clients: clients{f}, Tracking: tracker{f}, Users: f.acl, Databases: int(v.Databases), ClusterMode: v.ClusterEnabled,
-		Node: conn.Node{Version: redisVersion, Mode: f.mode, Role: role},
+		Node: conn.Node{Version: CompatVersion, Mode: f.mode, Role: role},
 	}
 }
 
@@ -77,7 +81,7 @@ func (f *front) makeTable(families [][]command.Command) error {
 	f.table, err = command.New(f.cfg.Renames, families...)
 	var rename *command.RenameError
 	if errors.As(err, &rename) {
-		return refusedLine(f.cfg.renameLines[rename.At], err)
+		return config.RenameError(f.cfg, rename.At, err)
 	}
 	if err != nil {
 		return fmt.Errorf("building the command table: %w", err)
@@ -99,3 +103,20 @@ func (f *front) eachLink(do func(*repl.Conn)) {
 }
 
 func (f *front) dropLink(id int64) bool { return f.repl != nil && f.repl.DropConn(id) }
+
+// showTitle updates the process title if this server owns the process.
+func (f *front) showTitle(v *Values) {
+	if f.title != nil && v.SetProcTitle {
+		f.title.Set(config.Title(f.cfg, v, f.title.Program))
+	}
+}
+
+// dialWith returns a source of TLS settings for outgoing connections. It yields nil while on is false.
+func (f *front) dialWith(on func(*Values) bool) func() *tls.Config {
+	return func() *tls.Config {
+		if on(f.cfg.Now()) {
+			return f.tls.Dial()
+		}
+		return nil
+	}
+}

@@ -59,6 +59,9 @@ func serve(t testing.TB, directives ...string) *testNode {
 	return s
 }
 
+// confName is the configuration file that build reads if the directory has one.
+const confName = "node.conf"
+
 // build makes a node and does not start it.
 func build(t testing.TB, dir string, port int, directives ...string) *testNode {
 	t.Helper()
@@ -76,6 +79,9 @@ func buildOn(t testing.TB, d disk.FS, dir string, port int, directives ...string
 		if directives[i+1] == "" {
 			args = append(args, "")
 		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, confName)); err == nil {
+		args = append([]string{confName}, args...)
 	}
 	cfg, err := Load(args, dir, strings.NewReader(""))
 	require.NoError(t, err)
@@ -216,28 +222,28 @@ func (c *client) closed() {
 }
 
 // process is a server in a process of its own; Out and Err are apart.
-type process struct {
+type child struct {
 	*proc.Process
 	t    testing.TB
 	port int
 }
 
 // spawn starts this binary with arguments as redis-server's.
-func spawn(t testing.TB, env []string, args ...string) *process {
+func spawn(t testing.TB, env []string, args ...string) *child {
 	t.Helper()
 	p := prepare(t, env, args...)
 	p.Start()
 	return p
 }
 
-func prepare(t testing.TB, env []string, args ...string) *process {
-	p := &process{t: t, Process: proc.Prepare(t, append([]string{os.Args[0]}, args...)...)}
+func prepare(t testing.TB, env []string, args ...string) *child {
+	p := &child{t: t, Process: proc.Prepare(t, append([]string{os.Args[0]}, args...)...)}
 	p.Env, p.Err = append([]string{asServer + "=1"}, env...), new(proc.Output)
 	return p
 }
 
 // launch starts a process that serves, and waits until it does.
-func launch(t testing.TB, dir string, args ...string) *process {
+func launch(t testing.TB, dir string, args ...string) *child {
 	t.Helper()
 	port := proc.FreePort(t)
 	p := prepare(t, nil, append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--enable-debug-command", "yes"}, args...)...)
@@ -246,10 +252,10 @@ func launch(t testing.TB, dir string, args ...string) *process {
 	return p
 }
 
-func (p *process) dial() *client { return dialTo(p.t, "tcp", "127.0.0.1:"+strconv.Itoa(p.port)) }
+func (p *child) dial() *client { return dialTo(p.t, "tcp", "127.0.0.1:"+strconv.Itoa(p.port)) }
 
 // code waits for the end and returns the exit code.
-func (p *process) code() int { p.t.Helper(); return p.Code(patience) }
+func (p *child) code() int { p.t.Helper(); return p.Code(patience) }
 
 // realRedis starts a real server and returns a client and its port.
 func realRedis(t testing.TB, args ...string) (*client, int) {
@@ -266,4 +272,9 @@ func write(t testing.TB, dir, name, text string) string {
 	path := filepath.Join(dir, name)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
+}
+
+// conf writes a configuration file and returns its path.
+func conf(t testing.TB, lines ...string) string {
+	return write(t, t.TempDir(), "redis.conf", strings.Join(lines, "\n"))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime"
 	"strconv"
@@ -16,21 +15,20 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
-	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp/server"
 )
-
-// daemonMark is the environment variable by which the process that daemonize starts knows itself.
-const daemonMark = "SEXTANT_DAEMON"
 
 // Main runs a server with the arguments of redis-server and returns its exit code.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) == 1 && (args[0] == "-v" || args[0] == "--version") {
-		fmt.Fprintf(stdout, "Sextant server v=%s (speaks Redis %s) bits=%d go=%s\n", sextantVersion, redisVersion, strconv.IntSize, runtime.Version())
+		fmt.Fprintf(stdout, "Sextant server v=%s (speaks Redis %s) bits=%d go=%s\n", config.Version, CompatVersion, strconv.IntSize, runtime.Version())
 		return 0
 	}
 	if len(args) == 1 && args[0] == "--check-system" {
-		return checkSystem(thisSystem(), stdout)
+		return process.CheckSystem(process.ThisSystem(), stdout)
 	}
 	cwd, err := os.Getwd()
 	if err != nil {
@@ -38,7 +36,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	args = cloned(args)
-	title := claimTitle()
+	title := process.ClaimTitle()
 	var given bytes.Buffer // what came from standard input: a daemon is told it again
 	cfg, err := Load(args, cwd, io.TeeReader(stdin, &given))
 	if err != nil {
@@ -46,19 +44,15 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	v := cfg.Now()
-	if v.Daemonize && os.Getenv(daemonMark) == "" && supervisor(v) == "no" { // a supervisor watches the process it started
-		return daemonize(given.Bytes(), stderr)
+	if process.ShouldDaemonize(v) {
+		return process.Daemonize(given.Bytes(), stderr)
 	}
 	if err := os.Chdir(v.Dir); err != nil {
-		fmt.Fprintf(stderr, "Can't chdir to '%s': %s\n", v.Dir, reason(err))
+		fmt.Fprintf(stderr, "Can't chdir to '%s': %s\n", v.Dir, config.Strerror(err))
 		return 1
 	}
-	log := NewLog(stdout, v.LogFile, logLevelName(v), false)
-	if v.SyslogEnabled {
-		log.AlsoTo(newSyslog(v, log.level, "", ""))
-	}
-	log.KeepCrashes(v.CrashLogEnabled)
-	if err := log.Check(); err != nil {
+	log, err := logging.Open(v, stdout)
+	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1
 	}
@@ -73,7 +67,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return run(cfg, log, title, stderr)
 }
 
-// cloned are the arguments in memory of their own: see claimTitle.
+// cloned are the arguments in memory of their own: see process.ClaimTitle.
 func cloned(args []string) []string {
 	own := make([]string, len(args))
 	for i, a := range args {
@@ -99,23 +93,23 @@ func compose(cfg *Config, log *Log) (program, error) {
 }
 
 // run is a program's life from construction to exit.
-func run(cfg *Config, log *Log, title *titleSpace, stderr io.Writer) int {
+func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	v := cfg.Now()
 	log.Notice("oO0OoO0OoO0Oo Sextant is starting oO0OoO0OoO0Oo")
-	log.Notice("Sextant version=%s, speaks Redis=%s, bits=%d, pid=%d, just started", sextantVersion, redisVersion, strconv.IntSize, os.Getpid())
+	log.Notice("Sextant version=%s, speaks Redis=%s, bits=%d, pid=%d, just started", config.Version, CompatVersion, strconv.IntSize, os.Getpid())
 	for _, w := range cfg.Warnings {
 		log.Warning("%s", w)
 	}
-	if v.AlwaysShowLogo || log.onTerminal() && !v.SyslogEnabled {
-		log.Raw(banner(sextantVersion, cfg.mode(), int(v.Port), os.Getpid()))
+	if v.AlwaysShowLogo || log.IsTerminal() && !v.SyslogEnabled {
+		log.Raw(banner(config.Version, cfg.Mode(), int(v.Port), os.Getpid()))
 	} else {
-		log.Notice("Running mode=%s, port=%d.", cfg.mode(), v.Port)
+		log.Notice("Running mode=%s, port=%d.", cfg.Mode(), v.Port)
 	}
-	beSupervised(v, log)
-	if !fitClients(cfg, log) {
+	process.NotifyStarting(v, log)
+	if !process.CapMaxClients(cfg, log) {
 		return 1
 	}
-	if w := thisSystem().backlogWarning(v.TCPBacklog); w != "" && v.Port != 0 {
+	if w := process.ThisSystem().BacklogWarning(v.TCPBacklog); w != "" && v.Port != 0 {
 		log.Warning("WARNING: %s", w)
 	}
 
@@ -126,7 +120,7 @@ func run(cfg *Config, log *Log, title *titleSpace, stderr io.Writer) int {
 	}
 	n.face().title = title
 	n.face().showTitle(v)
-	if err := writePIDFile(v); err != nil {
+	if err := process.WritePIDFile(v); err != nil {
 		log.Warning("%v", err)
 	}
 	signals := make(chan os.Signal, 4)
@@ -136,14 +130,14 @@ func run(cfg *Config, log *Log, title *titleSpace, stderr io.Writer) int {
 	if err := n.Start(); err != nil {
 		log.Warning("%v", err)
 		fmt.Fprintln(stderr, err)
-		removePIDFile(v, log)
+		process.RemovePIDFile(v, log)
 		return 1
 	}
-	notifySystemd(v, readiness(v))
+	process.NotifySystemd(v, process.ReadyStatus(v))
 
 	code := <-n.Over()
-	notifySystemd(v, "STOPPING=1\n")
-	removePIDFile(v, log)
+	process.NotifySystemd(v, "STOPPING=1\n")
+	process.RemovePIDFile(v, log)
 	n.Stop()
 	log.Notice("Sextant is now ready to exit, bye bye...")
 	return code
@@ -170,121 +164,21 @@ func explain(err error, log *Log, stderr io.Writer) {
 	}
 }
 
-// obey carries out signals: both ask for an orderly end. SIGINT while that is under way, which is a
-// person's second Ctrl-C, ends the node at once; a SIGTERM that init systems repeat does not.
-func (n *Node) obey(signals <-chan os.Signal) {
-	for s := range signals {
-		v := n.cfg.Now()
-		name, flags := "SIGTERM", v.ShutdownOnSigterm
-		if s == syscall.SIGINT {
-			name, flags = "SIGINT", v.ShutdownOnSigint
-		}
-		if n.ending.underWay() {
-			if s == syscall.SIGINT {
-				n.log.Warning("You insist... exiting now.")
-				n.finish(1)
-			}
-			continue
-		}
-		n.beginShutdown("Received "+name+" scheduling shutdown...", flags.Options(), func(resp.Error) {
-			n.log.Warning("SIGTERM received but errors trying to shut down the server, check the logs for more information")
-		})
-	}
-}
-
-// daemonize starts this program again in a session of its own, without a terminal, gives it the
-// configuration that came from standard input, and leaves it alone.
-func daemonize(given []byte, stderr io.Writer) int {
-	exe, err := os.Executable()
-	if err != nil {
-		fmt.Fprintf(stderr, "Can't daemonize: %v\n", err)
-		return 1
-	}
-	child := exec.Command(exe, os.Args[1:]...)
-	child.Args[0] = os.Args[0]
-	child.Env = append(os.Environ(), daemonMark+"=1")
-	child.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	in, err := child.StdinPipe()
-	if err == nil {
-		err = child.Start()
-	}
-	if err == nil {
-		_, err = in.Write(given)
-		in.Close()
-	}
-	if err != nil {
-		fmt.Fprintf(stderr, "Can't daemonize: %v\n", err)
-		return 1
-	}
-	return 0
-}
-
-func writePIDFile(v *Values) error {
-	name := v.PIDFile
-	if name == "" {
-		if !v.Daemonize {
-			return nil
-		}
-		name = "/var/run/redis.pid"
-	}
-	if err := os.WriteFile(name, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
-		return fmt.Errorf("Failed to write PID file: %w", reason(err))
-	}
-	return nil
-}
-
-func removePIDFile(v *Values, log *Log) {
-	name := v.PIDFile
-	if name == "" {
-		if !v.Daemonize {
-			return
-		}
-		name = "/var/run/redis.pid"
-	}
-	log.Notice("Removing the pid file.")
-	_ = os.Remove(name) // it may never have been written
-}
-
-// spareFiles are the descriptors a node needs beside its clients'.
-const spareFiles = 64
-
-// clientsFit makes room for the connections of so many clients, and returns for how many there is: the system may allow fewer files.
-func clientsFit(clients int64) int64 {
-	var lim syscall.Rlimit
-	want := uint64(clients + spareFiles)
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &lim) != nil || lim.Cur >= want {
-		return clients
-	}
-	if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: want, Max: max(lim.Max, want)}) == nil {
-		return clients
-	}
-	if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: lim.Max, Max: lim.Max}) == nil {
-		lim.Cur = lim.Max
-	}
-	return int64(lim.Cur) - spareFiles
-}
-
-// fitClients lowers maxclients to what the system allows: a client too many is told so, and the node can still open its own files.
-// False: there is no room for any.
-func fitClients(cfg *Config, log *Log) bool {
-	wanted := cfg.Now().MaxClients
-	room := clientsFit(wanted)
-	switch {
-	case room <= 0:
-		log.Warning("Your current 'ulimit -n' of %d is not enough for the server to start. Please increase your open file limit to at least %d. Exiting.",
-			room+spareFiles, wanted+spareFiles)
-		return false
-	case room < wanted:
-		log.Warning("You requested maxclients of %d requiring at least %d max file descriptors; the system allows %d. maxclients has been reduced to %d. "+
-			"If you need more, increase 'ulimit -n'.", wanted, wanted+spareFiles, room+spareFiles, room)
-		cfg.Change(func(v *Values) { v.MaxClients = room })
-	}
-	return true
-}
-
 // stopServer sends what was answered and closes the connections, for at most a second.
 func (n *Node) stopServer() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = n.srv.Stop(ctx) // what is unsent after a second stays unsent
+}
+
+// banner is printed at start. Tools look for " PID: " in it.
+func banner(version, mode string, port, pid int) string {
+	return fmt.Sprintf(`
+       N
+       |          Sextant %s, speaks Redis %s
+   W --+-- E      Mode: %s
+      /|\         Port: %d
+     / S \        PID: %d
+
+`, version, CompatVersion, mode, port, pid)
 }

@@ -1,8 +1,18 @@
 package node
 
 import (
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"strings"
 	"sync/atomic"
+	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/info"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -69,4 +79,119 @@ func (n *Node) recountBesides() {
 	if now := nowMs(); n.weighedMs.Swap(now) != now {
 		n.weighBesides()
 	}
+}
+
+// roomFor reports whether the machine, or the control group we are in, has memory for bytes
+// more and a quarter on top. Where that cannot be found out it has.
+func roomFor(bytes int64) bool {
+	return min(availableMemory("/proc/meminfo"), groupMemory("/sys/fs/cgroup")) >= bytes+bytes/4
+}
+
+const unknownMemory = 1<<63 - 1
+
+// availableMemory is MemAvailable of a meminfo file.
+func availableMemory(name string) int64 {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return unknownMemory
+	}
+	for line := range strings.Lines(string(b)) {
+		if f := strings.Fields(line); len(f) >= 2 && f[0] == "MemAvailable:" {
+			if kb, err := strconv.ParseInt(f[1], 10, 64); err == nil {
+				return kb << 10
+			}
+		}
+	}
+	return unknownMemory
+}
+
+// groupMemory is what a control group (version 2) has left of its bound.
+func groupMemory(dir string) int64 {
+	read := func(name string) (int64, bool) {
+		b, err := os.ReadFile(dir + "/" + name)
+		if err != nil {
+			return 0, false
+		}
+		v, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max" is none
+		return v, err == nil
+	}
+	most, bounded := read("memory.max")
+	used, known := read("memory.current")
+	if !bounded || !known {
+		return unknownMemory
+	}
+	return most - used
+}
+
+// memoryPeak is kept by whoever asks or evicts; it never falls until CONFIG RESETSTAT.
+type memoryPeak struct{ n atomic.Int64 }
+
+func (p *memoryPeak) see(n int64) int64 {
+	for {
+		old := p.n.Load()
+		if n <= old {
+			return old
+		}
+		if p.n.CompareAndSwap(old, n) {
+			return n
+		}
+	}
+}
+
+func (n *Node) memoryNow() (m info.Memory) {
+	k := n.store.Stats()
+	m.Backlog = n.backlogBytes()
+	m.Clients, m.Replicas = n.clientBytes()
+	m.Startup = n.startupBytes
+	// used_memory is the keyspace by its own account and what stands beside it; Go's own
+	// heap beyond that (code, stacks, tables of the node) is the startup share.
+	m.Used = m.Startup + k.UsedBytes + m.Backlog + m.Clients // what replicas wait for is in the backlog's blocks
+	m.Peak = n.peak.see(m.Used)
+	m.RSS = process.ResidentBytes()
+	m.Overhead = min(m.Used, m.Startup+n.mem().tables()+m.Backlog+m.Clients)
+	m.Dataset = m.Used - m.Overhead
+	m.Allocated = n.mem().blocks()
+	m.Active = max(k.MappedBytes-k.FreeBytes, m.Allocated)
+	m.Resident = k.MappedBytes
+	return m
+}
+
+// backlogBytes is the memory of the replication stream.
+func (n *Node) backlogBytes() int64 { return n.repl.Stream.HeldBytes() }
+
+// memoryAdmin implements the MEMORY subcommands that act on the node.
+type memoryAdmin struct{ n *Node }
+
+func (m memoryAdmin) Stats() (s admin.MemoryStats) {
+	n := m.n
+	now := n.memoryNow()
+	k := n.store.Stats()
+	s = admin.MemoryStats{
+		Peak: now.Peak, Total: now.Used, Startup: now.Startup, ReplicationBacklog: now.Backlog,
+		ClientsReplicas: now.Replicas, ClientsNormal: now.Clients, Keyspace: k, RSS: now.RSS,
+		AllocatorActive: now.Active, AllocatorAllocated: now.Allocated, AllocatorResident: now.Resident,
+		Clients: n.srv.Stats.Connected.Load(),
+	}
+	for db := range n.store.Databases() {
+		if keys := n.store.DBSize(db); keys > 0 {
+			s.KeysCount += keys
+			s.DBs = append(s.DBs, admin.DBMemory{DB: db, MainBytes: keys * 16, ExpiresBytes: n.store.Expires(db) * 8})
+		}
+	}
+	return s
+}
+
+func (m memoryAdmin) Purge() {
+	m.n.store.ReleaseFree(1 << 62)
+	debug.FreeOSMemory()
+}
+
+func (m memoryAdmin) AllocatorStats() string {
+	k := m.n.store.Stats()
+	var g runtime.MemStats
+	runtime.ReadMemStats(&g)
+	return fmt.Sprintf("arena: mapped %d, blocks %d (asked %d), free %d, tables %d, moved %d blocks\n"+
+		"go heap: in use %d, idle %d, released %d, collections %d, pause total %v\n",
+		k.MappedBytes, m.n.mem().blocks(), m.n.mem().asked(), k.FreeBytes, m.n.mem().tables(), m.n.moved(),
+		g.HeapInuse, g.HeapIdle, g.HeapReleased, g.NumGC, time.Duration(g.PauseTotalNs))
 }

@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -20,6 +18,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/info"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -29,7 +30,6 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/stat"
 	values "github.com/sextantdb/sextant/store/value"
@@ -40,7 +40,6 @@ type Node struct {
 	front
 
 	// Immutable after New.
-	sections  sections
 	fanout    *fanout.Fanout // nil outside cluster mode
 	rerouted  chan struct{}  // capacity 1: slots may have another owner; nil outside cluster mode
 	source    *snapshot.Source
@@ -72,10 +71,10 @@ type Node struct {
 	badFrames  stat.Counter // cluster_bad_frames
 	sample     sampler
 	peak       memoryPeak
-	rates      rates
+	info       *info.Node
 	saving     atomic.Int32 // saves asked for whose cut is not made yet
 	unwanted   atomic.Bool  // one of them is to be stopped once it has begun (BGSAVE CANCEL)
-	oomScore   oomScore
+	oomScore   process.OOMScore
 	paused     atomic.Uint64
 	besides    atomic.Int64 // see weighBesides
 	weighedMs  atomic.Int64 // Unix time
@@ -122,14 +121,13 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			n.release()
 		}
 	}()
-	if err := n.readSecrets(v); err != nil {
+	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
 	n.heart.n, n.heart.ask, n.watchdog.n = n, make(chan struct{}, 1), n
 	if err = n.pulse.start(); err != nil {
 		return nil, err
 	}
-	n.sections = newSections(&n.stats)
 	n.newChannels(v.ClusterEnabled)
 
 	n.store, err = store.New(store.Options{
@@ -252,41 +250,9 @@ func evictFor(tenacity int64) time.Duration {
 	return time.Duration(50e3 * float64(min(tenacity, 10)) * math.Pow(1.15, float64(max(tenacity-10, 0))))
 }
 
-func (n *Node) buildPersistence() {
-	n.saver = persist.NewSaver(persist.Options{
-		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
-		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
-		Replication: func() *rdb.Replication { return n.repl.Position() },
-		UsedMemory:  func() int64 { return n.memoryNow().used },
-		Quiesce:     func() func() { return n.repl.Quiesce() },
-		Libraries:   n.libraries.all,
-	})
-	n.loader = persist.NewLoader(persist.LoaderOptions{Store: n.store, FS: n.cfg.Disk, Now: time.Now, Listener: n.persistEvent})
-}
-
-func (n *Node) saveSettings(v *Values) persist.Settings {
-	s := persist.Settings{
-		Dir: v.Dir, Filename: v.DBFilename, Compress: v.RDBCompression, Checksum: v.RDBChecksum,
-		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
-		MaxPreImageBytes: preImageBound(v),
-	}
-	for _, p := range v.Save {
-		s.SavePoints = append(s.SavePoints, persist.SavePoint{Seconds: p.Seconds, Changes: p.Changes})
-	}
-	return s
-}
-
-// preImageBound is how many bytes of old images a snapshot may hold; 0: as the size of the data suggests.
-func preImageBound(v *Values) int64 {
-	if v.SnapshotMemoryLimit == 0 && v.MaxMemory > 0 {
-		return snapshot.PreImageBound(v.MaxMemory)
-	}
-	return v.SnapshotMemoryLimit
-}
-
 func (f *front) serverOptions(v *Values) server.Options {
 	return server.Options{
-		Bind: v.Bind, Port: tcpPort(v), TLSPort: tlsPort(v), TLS: f.serverTLS(func(s *secrets) *tls.Config { return s.clients }),
+		Bind: v.Bind, Port: tcpPort(v), TLSPort: tlsPort(v), TLS: f.tls.Clients(),
 		UnixSocket: v.UnixSocket, UnixGroup: v.UnixSocketGroup, UnixPerm: fs.FileMode(v.UnixSocketPerm),
 		Loops: f.loops, Brisk: f.cfg.Alone, OneByOne: !v.IOUring, Events: f.serverEvent, Settings: serverSettings(v),
 	}
@@ -482,7 +448,7 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 		}
 		n.refreshGates()
 		n.weighBesides()
-		n.rates.note(n.reading)
+		n.info.SampleRates()
 		if n.agent != nil {
 			sweep.run()
 		}
@@ -507,7 +473,7 @@ func (n *Node) refreshGates() {
 	if v.StopWritesOnBgsaveError && len(v.Save) > 0 && n.saver.Failed() {
 		misconf = resp.ErrMisconfRDB
 	} else if err := n.aof.Failed(); err != nil {
-		misconf = resp.ErrMisconfAOF(reason(err).Error())
+		misconf = resp.ErrMisconfAOF(config.Strerror(err).Error())
 	}
 	n.disp.SetMisconf(misconf)
 }
@@ -524,7 +490,7 @@ func (n *Node) roleChanged() {
 	n.disp.SetView(view)
 	n.disp.SetGate(dispatch.GateReadOnly, replica && n.cfg.Now().ReplicaReadOnly)
 	n.disp.TrackOwnExpiry(replica && !n.cfg.Now().ReplicaReadOnly)
-	if err := n.oomScore.apply(n.cfg.Now(), replica); err != nil {
+	if err := n.oomScore.Apply(n.cfg.Now(), replica); err != nil {
 		n.log.Warning("%v", err)
 	}
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -30,11 +29,11 @@ func TestRefusalsOfAProcess(t *testing.T) {
 		want       []string
 	}{
 		{"unknown directive", "# first line\nnosuch 1\n", "", []string{
-			"*** FATAL CONFIG FILE ERROR (Redis " + redisVersion + ") ***\nReading the configuration file, at line 2\n>>> 'nosuch 1'\nBad directive or wrong number of arguments\n"}},
+			"*** FATAL CONFIG FILE ERROR (Redis " + CompatVersion + ") ***\nReading the configuration file, at line 2\n>>> 'nosuch 1'\nBad directive or wrong number of arguments\n"}},
 		{"bad value", "maxmemory 1zz\n", "", []string{"at line 1\n>>> 'maxmemory 1zz'\nargument must be a memory value\n"}},
 		{"no such dir", "\n\ndir /none/of/these\n", "", []string{"at line 3\n>>> 'dir /none/of/these'\nNo such file or directory\n"}},
 		{"renamed what is not there", "port 0\nunixsocket s\nrename-command GET old\nrename-command GET older\n", "", []string{
-			"*** FATAL CONFIG FILE ERROR (Redis " + redisVersion + ") ***\nReading the configuration file, at line 4\n>>> 'rename-command GET older'\nNo such command in rename-command\n"}},
+			"*** FATAL CONFIG FILE ERROR (Redis " + CompatVersion + ") ***\nReading the configuration file, at line 4\n>>> 'rename-command GET older'\nNo such command in rename-command\n"}},
 		{"port taken", fmt.Sprintf("bind 127.0.0.1\nport %d\n", busy), "", []string{fmt.Sprintf("Failed listening on port %d (tcp), aborting", busy)}},
 		{"bus port too high", "port 60001\nbind 127.0.0.1\ncluster-enabled yes\n", "", []string{"too high for cluster mode", "70001"}},
 		{"strict mode alone", "cluster-consistency strict\nport 0\nunixsocket s\n", "", []string{"cluster-consistency strict needs cluster-enabled yes"}},
@@ -360,45 +359,8 @@ func TestListensNowhere(t *testing.T) {
 	require.Contains(t, p.Err.String(), "Failed opening Unix socket: listen on unix socket "+missing)
 }
 
-// The system log gets every line at its level, under the name and facility that were configured.
-func TestSyslog(t *testing.T) {
+func TestCheckSystemFlag(t *testing.T) {
 	t.Parallel()
-	name := filepath.Join(t.TempDir(), "syslog")
-	log := NewLog(io.Discard, "", "notice", false)
-	log.AlsoTo(newSyslog(&Values{SyslogIdent: "sextant-7000", SyslogFacility: 3 /* local2 */}, log.level, "unixgram", name))
-	log.Notice("nobody listens yet")
-	heard := datagrams(t, name)
-	log.Verbose("below the level")
-	log.Notice("a notice of %d", 1)
-	require.Regexp(t, `^<149>.* sextant-7000\[\d+\]: a notice of 1\n$`, heard())
-	log.Warning("a warning")
-	require.Regexp(t, `^<148>.* sextant-7000\[\d+\]: a warning\n$`, heard())
-}
-
-// What the machine should be told before it serves.
-func TestCheckSystem(t *testing.T) {
-	t.Parallel()
-	check := func(files uint64, settings map[string]string) (int, string) {
-		root := t.TempDir()
-		for name, value := range settings {
-			require.NoError(t, os.MkdirAll(filepath.Join(root, filepath.Dir(name)), 0o755))
-			require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(value+"\n"), 0o644))
-		}
-		var out strings.Builder
-		return checkSystem(system{root: root, files: files}, &out), out.String()
-	}
-	const fine = "[slow-clocksource]...OK\n[overcommit]...OK\n[tcp-backlog]...OK\n[open-files]...OK\n"
-	code, out := check(1<<20, nil) // nothing is known
-	require.Equal(t, 0, code)
-	require.Equal(t, fine, out)
-	code, out = check(1<<20, map[string]string{clocksourceFile: "tsc", somaxconnFile: "4096", overcommitFile: "1"})
-	require.Equal(t, 0, code)
-	require.Equal(t, fine, out)
-	code, out = check(1024, map[string]string{clocksourceFile: "hpet", somaxconnFile: "128", overcommitFile: "2"})
-	require.Equal(t, 1, code)
-	require.Equal(t, 4, strings.Count(out, "...WARNING:\n"))
-	require.Contains(t, out, "The TCP backlog setting of 511 cannot be enforced because /proc/sys/net/core/somaxconn is set to the lower value of 128.")
-
 	p := spawn(t, nil, "--check-system")
 	p.code()
 	require.Contains(t, p.Out.String(), "[slow-clocksource]...")

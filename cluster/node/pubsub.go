@@ -172,14 +172,3 @@ func (e events) Keyspace(from any, _ command.EventClass, event string, db int, k
 		e.n.channels.Publish(from, append(b, event...), key)
 	}
 }
-
-// infoPubSub adds the numbers of subscriptions to INFO's stats.
-func (f *front) infoPubSub(s *stat.Section) {
-	kind := func(name, help string, k channel.Kind) {
-		s.Int(name, help, stat.Gauge, func() int64 { return f.channels.Names(k) })
-	}
-	kind("pubsub_channels", "channels with subscribers", channel.Channel)
-	kind("pubsub_patterns", "patterns with subscribers", channel.Pattern)
-	kind("pubsubshard_channels", "shard channels with subscribers", channel.Shard)
-	s.Int("pubsub_subscription_bytes", "memory of the subscriptions", stat.Gauge, f.channels.Bytes)
-}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/sentinel"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -23,7 +24,6 @@ import (
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/stat"
 )
 
 // Sentinel is a process in Sentinel mode: a front without data behind it, and a Watcher.
@@ -40,7 +40,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 		return nil, errors.New("Sentinel needs config file on disk to save state. Exiting...")
 	}
 	if err := syscall.Access(cfg.File(), 2); err != nil {
-		return nil, fmt.Errorf("Sentinel config file %s is not writable: %w. Exiting...", cfg.File(), reason(err))
+		return nil, fmt.Errorf("Sentinel config file %s is not writable: %w. Exiting...", cfg.File(), config.Strerror(err))
 	}
 	if err := notYet(v); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 			s.Stop()
 		}
 	}()
-	if err := s.readSecrets(v); err != nil {
+	if err := s.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
 	s.channels = channel.New(nil)
@@ -62,7 +62,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	}
 	var wrong *sentinel.StatementError
 	if s.watcher, wrong = watch.New(s.watchOptions(v)); wrong != nil {
-		return nil, refusedLine(cfg.statementLines[wrong.At], wrong)
+		return nil, config.StatementError(cfg, wrong.At, wrong)
 	}
 	if err := s.makeTable(s.families()); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (s *Sentinel) watchOptions(v *Values) watch.Options {
 			s.channels.Publish(nil, []byte(name), []byte(message))
 		},
 		Log:      s.logEvent,
-		LogLevel: func() string { return logLevelName(s.cfg.Now()) }, SetLogLevel: s.setLogLevel,
+		LogLevel: func() string { return s.cfg.Now().LogLevel.String() }, SetLogLevel: s.setLogLevel,
 		TLS: s.dialWith(func(v *Values) bool { return v.TLSReplication }), LocalAddr: v.BindSourceAddr,
 		Exit: os.Exit,
 	}
@@ -115,7 +115,7 @@ func (s *Sentinel) setLogLevel(level string) bool {
 	if err := s.cfg.Set([]admin.Param{{Name: "loglevel", Value: level}}, false, true); err != "" {
 		return false
 	}
-	s.log.SetLevel(logLevelName(s.cfg.Now()))
+	s.log.SetLevel(s.cfg.Now().LogLevel.String())
 	return true
 }
 
@@ -131,7 +131,7 @@ func (s *Sentinel) families() [][]command.Command {
 		}),
 		admin.Commands(admin.Deps{
 			Table: func() *command.Table { return s.table }, Stats: &s.stats, Shutdown: end{s.over},
-			Commands: func() *observe.Commands { return s.commands }, Version: redisVersion,
+			Commands: func() *observe.Commands { return s.commands }, Version: CompatVersion,
 		}),
 		new(repl.Engine).Commands(),
 		s.watcher.Commands(),
@@ -175,19 +175,6 @@ func (e end) Begin(admin.ShutdownOptions, func(resp.Error)) {
 }
 
 func (e end) Abort() bool { return false }
-
-func (s *Sentinel) registerInfo() {
-	section := func(name, title string) *stat.Section { return s.stats.Section(name, title, stat.Default) }
-	s.infoServer(section("server", "Server"), zero)
-	s.infoClients(section("clients", "Clients"), zero, zero)
-	stats := section("stats", "Stats")
-	s.infoCalls(stats)
-	s.infoPubSub(stats)
-	s.infoConnections(stats)
-	s.infoDenials(stats)
-	s.infoCPU(section("cpu", "CPU"))
-	s.watcher.Register(section("sentinel", "Sentinel"))
-}
 
 // Start serves and begins to watch. An error means that the file cannot be written.
 func (s *Sentinel) Start() error {

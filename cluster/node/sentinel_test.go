@@ -21,7 +21,7 @@ func TestASentinelsFileIsRewritten(t *testing.T) {
 		"sentinel known-slave m 10.0.0.3 6379")
 	c, err := Load([]string{path, "--Sentinel", "--loglevel", "verbose"}, t.TempDir(), nil)
 	require.NoError(t, err)
-	require.Equal(t, "sentinel", c.mode())
+	require.Equal(t, "sentinel", c.Mode())
 	require.False(t, c.Now().ProtectedMode, "others must reach it")
 	require.Len(t, c.Statements, 4)
 	require.NoError(t, c.Keep([]sentinel.Statement{
@@ -38,7 +38,7 @@ func TestASentinelsFileIsRewritten(t *testing.T) {
 	again, err := Load([]string{path, "--sentinel"}, c.Now().Dir, nil)
 	require.NoError(t, err)
 	require.ElementsMatch(t, c.Statements, again.Statements)
-	require.EqualValues(t, sentinelPort, mustLoad(t, "--sentinel").Now().Port)
+	require.EqualValues(t, 26379, mustLoad(t, "--sentinel").Now().Port)
 }
 
 func mustLoad(t *testing.T, args ...string) *Config {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -205,7 +205,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 	n.log.Notice("Calling fsync() on the AOF file.")
 	n.aof.CancelRewrite(errEnding)
 	if err := n.aof.Flush(true); err != nil {
-		n.log.Warning("Fail to fsync the AOF file: %v.", reason(err))
+		n.log.Warning("Fail to fsync the AOF file: %v.", config.Strerror(err))
 		return fmt.Errorf("the AOF file: %w", err)
 	}
 	return nil
@@ -235,109 +235,24 @@ func (n *Node) finish(code int) {
 	}
 }
 
-// The clean mark is a file that names what is on disk as it was written at an orderly end: the RDB file,
-// or with appendonly the append only files. It is taken away before the node serves again, so it proves that they
-// hold everything this node ever acknowledged. Under appendfsync always the append only file proves that by itself, as
-// long as the mark says so: it is there from when the first acknowledgement under that rule could
-// be given until the rule ends.
-func cleanMark(v *Values) string { return v.Path(v.DBFilename) + ".complete" }
-
-const alwaysMark = "always\n"
-
-func (n *Node) fileStamp(v *Values) (string, error) {
-	if v.AppendOnly {
-		return n.aof.Stamp(), nil
+// obey carries out signals: both ask for an orderly end. SIGINT while that is under way, which is a
+// person's second Ctrl-C, ends the node at once; a SIGTERM that init systems repeat does not.
+func (n *Node) obey(signals <-chan os.Signal) {
+	for s := range signals {
+		v := n.cfg.Now()
+		name, flags := "SIGTERM", v.ShutdownOnSigterm
+		if s == syscall.SIGINT {
+			name, flags = "SIGINT", v.ShutdownOnSigint
+		}
+		if n.ending.underWay() {
+			if s == syscall.SIGINT {
+				n.log.Warning("You insist... exiting now.")
+				n.finish(1)
+			}
+			continue
+		}
+		n.beginShutdown("Received "+name+" scheduling shutdown...", flags.Options(), func(resp.Error) {
+			n.log.Warning("SIGTERM received but errors trying to shut down the server, check the logs for more information")
+		})
 	}
-	st, err := os.Stat(v.Path(v.DBFilename))
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%d %d\n", st.Size(), st.ModTime().UnixNano()), nil
-}
-
-func (n *Node) leaveCleanMark(v *Values) error {
-	stamp, err := n.fileStamp(v)
-	if err != nil {
-		return err
-	}
-	return writeMark(v, stamp)
-}
-
-// writeMark is atomic: a mark that is torn names nothing.
-func writeMark(v *Values, stamp string) error {
-	if err := os.WriteFile(cleanMark(v), []byte(stamp), 0o644); err != nil {
-		return fmt.Errorf("writing the mark of an orderly end: %w", err)
-	}
-	return syncDir(v.Dir)
-}
-
-// hasCleanMark reports whether what is on disk is complete.
-func (n *Node) hasCleanMark(v *Values) bool {
-	mark, err := os.ReadFile(cleanMark(v))
-	if err != nil || len(mark) == 0 {
-		return false
-	}
-	if string(mark) == alwaysMark {
-		return v.AppendOnly && n.aof.Present()
-	}
-	stamp, err := n.fileStamp(v)
-	return err == nil && stamp == string(mark)
-}
-
-// dropCleanMark takes the mark away before anything is acknowledged that the files do not
-// hold, or, under appendfsync always, says that they will. An attempt to start that fails before leaves it.
-func (n *Node) dropCleanMark(v *Values) error {
-	if v.AppendOnly && v.AppendFsync == FsyncAlways {
-		return writeMark(v, alwaysMark)
-	}
-	return removeMark(v)
-}
-
-func removeMark(v *Values) error {
-	err := os.Remove(cleanMark(v))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = syncDir(v.Dir)
-	}
-	if err != nil {
-		return fmt.Errorf("taking away the mark of an orderly end, which would be found again after a crash: %w", err)
-	}
-	return nil
-}
-
-// changeDir is CONFIG SET dir. No mark may stay behind, nor be found, that vouches for files which are not followed any more.
-func (n *Node) changeDir(old, v *Values) error {
-	if err := os.Chdir(v.Dir); err != nil {
-		return reason(err)
-	}
-	if old.AppendOnly && v.AppendOnly {
-		n.log.Warning("The append only file stays in %s until appendonly is set to no and to yes again. Do that before a start with the new dir.", old.Dir)
-	}
-	if n.agent != nil {
-		n.log.Warning("%s stays in %s. Stop the node and move the file before a start with the new dir.", v.ClusterConfigFile, old.Dir)
-	}
-	return errors.Join(removeMark(old), removeMark(v))
-}
-
-// markAlways follows a change of appendfsync or appendonly while the node serves. The mark comes only once
-// everything acknowledged before is on disk.
-func (n *Node) markAlways() {
-	v := n.cfg.Now()
-	if !v.AppendOnly || v.AppendFsync != FsyncAlways || n.aof.Waiting() || n.aof.Flush(true) != nil {
-		return
-	}
-	if err := writeMark(v, alwaysMark); err != nil {
-		n.log.Warning("%v", err)
-	}
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(filepath.Clean(dir))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }

@@ -108,7 +108,7 @@ func (n *Node) endWrites() {
 
 // infoStrict is what INFO cluster tells besides.
 func (n *Node) infoStrict(s *stat.Section) {
-	s.Text("cluster_consistency", "", says(consistencyNames[n.cfg.Now().ClusterConsistency].name))
+	s.Text("cluster_consistency", "", n.cfg.Now().ClusterConsistency.String)
 	if n.strict == nil {
 		return
 	}

@@ -289,7 +289,7 @@ func TestResetStatForgetsTheCommands(t *testing.T) {
 // The kernel's inclination to kill us follows the directive and is given back.
 func TestOOMScore(t *testing.T) {
 	read := func() int {
-		b, err := os.ReadFile(oomScoreFile)
+		b, err := os.ReadFile("/proc/self/oom_score_adj")
 		require.NoError(t, err)
 		n, err := strconv.Atoi(strings.TrimSpace(string(b)))
 		require.NoError(t, err)

@@ -2,9 +2,6 @@ package node
 
 import (
 	"context"
-	"os"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -73,45 +70,3 @@ func (n *Node) filling() bool { return n.loading() || n.repl.Status().Beside }
 // loading reports whether the data set is incomplete: a file is being loaded, or a full sync
 // in place of the old data.
 func (n *Node) loading() bool { return n.loadingNow.Load() || n.syncing.Load() }
-
-// roomFor reports whether the machine, or the control group we are in, has memory for bytes
-// more and a quarter on top. Where that cannot be found out it has.
-func roomFor(bytes int64) bool {
-	return min(availableMemory("/proc/meminfo"), groupMemory("/sys/fs/cgroup")) >= bytes+bytes/4
-}
-
-const unknownMemory = 1<<63 - 1
-
-// availableMemory is MemAvailable of a meminfo file.
-func availableMemory(name string) int64 {
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return unknownMemory
-	}
-	for line := range strings.Lines(string(b)) {
-		if f := strings.Fields(line); len(f) >= 2 && f[0] == "MemAvailable:" {
-			if kb, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-				return kb << 10
-			}
-		}
-	}
-	return unknownMemory
-}
-
-// groupMemory is what a control group (version 2) has left of its bound.
-func groupMemory(dir string) int64 {
-	read := func(name string) (int64, bool) {
-		b, err := os.ReadFile(dir + "/" + name)
-		if err != nil {
-			return 0, false
-		}
-		v, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max" is none
-		return v, err == nil
-	}
-	most, bounded := read("memory.max")
-	used, known := read("memory.current")
-	if !bounded || !known {
-		return unknownMemory
-	}
-	return most - used
-}

@@ -489,8 +489,8 @@ func TestRoleInsideTransaction(t *testing.T) {
 func TestRewriteInsideTransactionNamesTheNewPrimary(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := build(t, dir, proc.FreePort(t))
-	s.cfg.file = write(t, dir, "sextant.conf", "replicaof old 1\n")
+	write(t, dir, confName, "replicaof 127.0.0.1 2\n")
+	s := build(t, dir, proc.FreePort(t), "replicaof", "no one")
 	require.NoError(t, s.Start())
 	c := s.dial()
 	for words, want := range map[string]string{"127.0.0.1 1": "\nreplicaof 127.0.0.1 1\n", "NO ONE": ""} {
@@ -498,7 +498,7 @@ func TestRewriteInsideTransactionNamesTheNewPrimary(t *testing.T) {
 		require.Equal(t, "QUEUED", c.do(append([]string{"REPLICAOF"}, strings.Fields(words)...)...))
 		require.Equal(t, "QUEUED", c.do("CONFIG", "REWRITE"))
 		require.Equal(t, "[OK OK]", c.do("EXEC"))
-		text, err := os.ReadFile(s.cfg.file)
+		text, err := os.ReadFile(s.cfg.File())
 		require.NoError(t, err)
 		require.Contains(t, "\n"+string(text), want)
 		require.Equal(t, want != "", strings.Contains(string(text), "replicaof"))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -63,7 +64,7 @@ func (f *front) loadUsers(v *Values) error {
 func (f *front) readACLFile(name string) ([]acl.Change, error) {
 	text, err := os.ReadFile(f.cfg.Now().Path(name))
 	if err != nil {
-		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, reason(err))
+		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
 	}
 	return f.acl.Load(name, string(text))
 }
@@ -86,7 +87,7 @@ func (f *front) saveACLFile() resp.Error {
 		return resp.ErrNoACLFile
 	}
 	text := strings.Join(f.acl.Lines(), "\n") + "\n"
-	if err := replaceFile(v.Path(v.ACLFile), text); err != nil {
+	if err := config.ReplaceFile(v.Path(v.ACLFile), text); err != nil {
 		f.log.Warning("ACL SAVE: %v", err)
 		return resp.ErrACLSave
 	}

@@ -92,6 +92,11 @@ var law = []pkg{
 	{"cluster/migrate", false, "cluster/topology store store/rdb store/slot resp resp/client resp/command resp/session"},
 	{"cluster/console", false, "cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
+	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk"},
+	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
+	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},
+	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config resp/client"},
+	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
 	{"cluster/node", false, "..."},
 	{"cmd/sextant", false, "cluster/node cluster/manage resp resp/client store/slot bus"},
 }
@@ -104,11 +109,11 @@ var sets = map[string]string{
 var outside = []struct{ pkg, homes, why string }{
 	{"github.com/tidwall/redcon", "resp resp/server", "the wire format of requests is resp's"},
 	{"github.com/hashicorp/go-msgpack", "bus", "the wire format of the bus is bus's"},
-	{"go.uber.org/zap", "cluster/node", "packages emit typed events; node writes the log"},
+	{"go.uber.org/zap", "cluster/node cluster/node/internal/logging", "packages emit typed events; node writes the log"},
 	{"github.com/spf13/cobra", "cmd/sextant", "the command line is cmd's"},
 	{"github.com/redis/go-redis", "", "a client for tests only"},
 	{"github.com/redis/rueidis", "", "a client for tests only"},
-	{"github.com/youmark/pkcs8", "cluster/node", "keys are read where their directives are"},
+	{"github.com/youmark/pkcs8", "cluster/node/internal/tlsconf", "keys are read where their directives are"},
 	{"testing", "resp/command/commandtest resp/client/tlstest", "test code does not belong in the product"},
 }
 

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+)
+
+// cleanMark returns the path of the file that proves the data on disk holds every acknowledged write. A
+// graceful shutdown stamps it with the identity of the RDB or AOF files, and startup removes it before
+// serving. Under appendfsync always it contains alwaysMark for as long as that policy holds.
+func cleanMark(v *Values) string { return v.Path(v.DBFilename) + ".complete" }
+
+const alwaysMark = "always\n"
+
+func (n *Node) fileStamp(v *Values) (string, error) {
+	if v.AppendOnly {
+		return n.aof.Stamp(), nil
+	}
+	st, err := os.Stat(v.Path(v.DBFilename))
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%d %d\n", st.Size(), st.ModTime().UnixNano()), nil
+}
+
+func (n *Node) leaveCleanMark(v *Values) error {
+	stamp, err := n.fileStamp(v)
+	if err != nil {
+		return err
+	}
+	return writeMark(v, stamp)
+}
+
+// writeMark need not be atomic: a torn mark matches no file.
+func writeMark(v *Values, stamp string) error {
+	if err := os.WriteFile(cleanMark(v), []byte(stamp), 0o644); err != nil {
+		return fmt.Errorf("writing the mark of an orderly end: %w", err)
+	}
+	return syncDir(v.Dir)
+}
+
+// hasCleanMark reports whether what is on disk is complete.
+func (n *Node) hasCleanMark(v *Values) bool {
+	mark, err := os.ReadFile(cleanMark(v))
+	if err != nil || len(mark) == 0 {
+		return false
+	}
+	if string(mark) == alwaysMark {
+		return v.AppendOnly && n.aof.Present()
+	}
+	stamp, err := n.fileStamp(v)
+	return err == nil && stamp == string(mark)
+}
+
+// dropCleanMark removes the mark, or replaces it with alwaysMark. It runs just before the node acknowledges
+// writes, so a failed start keeps the mark.
+func (n *Node) dropCleanMark(v *Values) error {
+	if v.AppendOnly && v.AppendFsync == FsyncAlways {
+		return writeMark(v, alwaysMark)
+	}
+	return removeMark(v)
+}
+
+func removeMark(v *Values) error {
+	err := os.Remove(cleanMark(v))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = syncDir(v.Dir)
+	}
+	if err != nil {
+		return fmt.Errorf("taking away the mark of an orderly end, which would be found again after a crash: %w", err)
+	}
+	return nil
+}
+
+// changeDir applies CONFIG SET dir. It removes the marks in both directories, since neither is current.
+func (n *Node) changeDir(old, v *Values) error {
+	if err := os.Chdir(v.Dir); err != nil {
+		return config.Strerror(err)
+	}
+	if old.AppendOnly && v.AppendOnly {
+		n.log.Warning("The append only file stays in %s until appendonly is set to no and to yes again. Do that before a start with the new dir.", old.Dir)
+	}
+	if n.agent != nil {
+		n.log.Warning("%s stays in %s. Stop the node and move the file before a start with the new dir.", v.ClusterConfigFile, old.Dir)
+	}
+	return errors.Join(removeMark(old), removeMark(v))
+}
+
+// markAlways writes alwaysMark after a policy change, once all earlier writes are on disk.
+func (n *Node) markAlways() {
+	v := n.cfg.Now()
+	if !v.AppendOnly || v.AppendFsync != FsyncAlways || n.aof.Waiting() || n.aof.Flush(true) != nil {
+		return
+	}
+	if err := writeMark(v, alwaysMark); err != nil {
+		n.log.Warning("%v", err)
+	}
+}
+
+func syncDir(dir string) error {
+	d, err := os.Open(filepath.Clean(dir))
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.Sync()
+}

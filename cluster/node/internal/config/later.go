@@ -1,0 +1,61 @@
+package config
+
+// laterDirectives lists Redis 8 and Valkey 9 directives that are accepted and ignored, so that a node can
+// start from the configuration file of the server it replaces.
+var laterDirectives = [...]struct{ name, initial, why string }{
+	{"active-defrag-cycle-us", "500", "defragmentation paces itself"},
+	{"aof-load-corrupt-tail-max-size", "0", "a corrupt file is refused, a torn one cut (aof-load-truncated)"},
+	{"array-slice-size", "4096", "there are no arrays"},
+	{"array-sparse-kmax", "10", "there are no arrays"},
+	{"array-sparse-kmin", "5", "there are no arrays"},
+	{"cluster-announce-client-ipv4", "", "all clients get cluster-announce-ip"},
+	{"cluster-announce-client-ipv6", "", "all clients get cluster-announce-ip"},
+	{"cluster-announce-client-port", "0", "all clients get cluster-announce-port"},
+	{"cluster-announce-client-tls-port", "0", "all clients get cluster-announce-tls-port"},
+	{"cluster-blacklist-ttl", "60", "a forgotten node is kept out for a minute"},
+	{"cluster-compatibility-sample-ratio", "0", "nothing is sampled"},
+	{"cluster-config-save-behavior", "sync", "votes are always made durable"},
+	{"cluster-manual-failover-timeout", "5000", "a handover gives up after five seconds"},
+	{"cluster-slot-migration-handoff-max-lag-bytes", "1048576", "slots move key by key"},
+	{"cluster-slot-migration-log-max-len", "1000", "slots move key by key"},
+	{"cluster-slot-migration-write-pause-timeout", "10000", "slots move key by key"},
+	{"cluster-slot-stats-enabled", "no", "there are no statistics by slot"},
+	{"commandlog-large-reply-max-len", "128", "only slow commands are logged"},
+	{"commandlog-large-request-max-len", "128", "only slow commands are logged"},
+	{"commandlog-reply-larger-than", "1048576", "only slow commands are logged"},
+	{"commandlog-request-larger-than", "1048576", "only slow commands are logged"},
+	{"extended-redis-compatibility", "no", "tools see a Redis 7.2 anyway"},
+	{"hash-seed", "", "seeds are chosen at the start"},
+	{"import-mode", "no", "REPLICAOF brings a data set over"},
+	{"key-memory-histograms", "no", "INFO keysizes counts elements"},
+	{"log-format", "legacy", "the log is Redis' of old"},
+	{"log-timestamp-format", "legacy", "the log is Redis' of old"},
+	{"lookahead", "16", "requests are always looked at ahead"},
+	{"max-new-connections-per-cycle", "10", "connections are accepted as they come"},
+	{"max-new-tls-connections-per-cycle", "1", "handshakes have goroutines of their own"},
+	{"mptcp", "no", "clients use plain TCP"},
+	{"prefetch-batch-max-size", "16", "requests are always looked at ahead"},
+	{"rdb-version-check", "strict", "what can be read is read, and the rest refused"},
+	{"rdma-bind", "", "there is no RDMA"},
+	{"rdma-completion-vector", "-1", "there is no RDMA"},
+	{"rdma-port", "0", "there is no RDMA"},
+	{"rdma-rx-size", "1048576", "there is no RDMA"},
+	{"repl-mptcp", "no", "replicas use plain TCP"},
+	{"replica-full-sync-buffer-limit", "0", "see client-output-buffer-limit"},
+	{"slot-migration-max-failover-repl-bytes", "0", "slots move key by key"},
+	{"slowlog-entry-max-argc", "32", "that is how many words are kept"},
+	{"slowlog-entry-max-string-len", "128", "that is how much of a word is kept"},
+	{"stream-idmp-duration", "100", "producers are not remembered"},
+	{"stream-idmp-maxsize", "100", "producers are not remembered"},
+	{"tls-auth-clients-user", "off", "users log in with AUTH"},
+	{"tls-auto-reload-interval", "0", "CONFIG SET reads certificates anew"},
+	{"vset-force-single-threaded-execution", "no", "there are no vector sets"},
+}
+
+func ignoredLaterDirectives() (all []*directive) {
+	for i, d := range laterDirectives {
+		all = append(all, text(d.name, "", d.initial, mutable|hidden|ignored, nil,
+			func(v *Values) *string { return &v.Later[i] }, "Accepted, of Redis 8 or Valkey 9: "+d.why+"."))
+	}
+	return all
+}

@@ -1,0 +1,273 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// FatalError is a configuration error that prevents startup. Its text is formatted for standard error.
+type FatalError struct{ text string }
+
+func (e *FatalError) Error() string { return e.text }
+
+// Load parses redis-server style arguments; see node.Load.
+func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
+	c := newConfig(cwd)
+	if i := slices.IndexFunc(args, func(a string) bool { return strings.EqualFold(a, "--sentinel") }); i >= 0 {
+		args = slices.Delete(slices.Clone(args), i, i+1)
+		c.forSentinel()
+	}
+	file, fromStdin, options := splitCommandLine(args)
+	var content strings.Builder
+	if file != "" {
+		if !filepath.IsAbs(file) {
+			file = filepath.Join(cwd, file)
+		}
+		c.file = file
+		if err := readConfigFiles(&content, file, cwd); err != nil {
+			return nil, err
+		}
+	}
+	if fromStdin {
+		endLine(&content)
+		if _, err := io.Copy(&content, stdin); err != nil {
+			return nil, &FatalError{fmt.Sprintf("Fatal error, can't read config from stdin: %v\n", err)}
+		}
+	}
+	if options != "" {
+		content.WriteString("\n" + options)
+	}
+	v := *c.Now()
+	if err := c.parse(&v, content.String(), setting{cwd: cwd, reading: &fileState{}}); err != nil {
+		return nil, err
+	}
+	if err := c.validate(&v); err != nil {
+		return nil, err
+	}
+	c.now.Store(&v)
+	return c, nil
+}
+
+// splitCommandLine turns arguments into the name of the file, whether stdin is to be read,
+// and the options as lines of a configuration file.
+func splitCommandLine(args []string) (file string, stdin bool, options string) {
+	i := 0
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		file, i = args[0], 1
+	}
+	var b strings.Builder
+	// valued says that the last option has a value, so that the next word that begins with
+	// -- is an option again; until then it is a value ("--requirepass --secret").
+	valued := true
+	for ; i < len(args); i++ {
+		a := args[i]
+		last := i == len(args)-1
+		switch {
+		case a == "-" && (i == 0 || last):
+			stdin = true
+		case valued && strings.HasPrefix(a, "--"):
+			if b.Len() > 0 {
+				b.WriteByte('\n')
+			}
+			b.WriteString(a[2:] + " ")
+			words, ok := resp.SplitArgs([]byte(a), nil)
+			valued = !ok || len(words) != 1
+			// A list that came out empty leaves "--save" alone; it means no save points.
+			if !valued && strings.EqualFold(a, "--save") && (last || strings.HasPrefix(args[i+1], "--")) {
+				b.WriteString(`""`)
+				valued = true
+			}
+		default:
+			b.WriteString(quote(a) + " ")
+			valued = true
+		}
+	}
+	return file, stdin, b.String()
+}
+
+// readConfigFiles appends the files that match name. A glob pattern may match none.
+func readConfigFiles(b *strings.Builder, name, cwd string) error {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(cwd, name)
+	}
+	paths := []string{name}
+	if strings.ContainsAny(name, "*?[") {
+		var err error
+		if paths, err = filepath.Glob(name); err != nil {
+			paths = nil
+		}
+	}
+	for _, p := range paths {
+		text, err := os.ReadFile(p)
+		if err != nil {
+			return &FatalError{fmt.Sprintf("Fatal error, can't open config file '%s': %v\n", p, Strerror(err))}
+		}
+		endLine(b)
+		b.Write(text)
+	}
+	return nil
+}
+
+// endLine terminates an unterminated last line.
+func endLine(b *strings.Builder) {
+	if b.Len() > 0 && b.String()[b.Len()-1] != '\n' {
+		b.WriteByte('\n')
+	}
+}
+
+// maxIncludeDepth stops include cycles.
+const maxIncludeDepth = 16
+
+// parse reads the lines of text into v.
+func (c *Config) parse(v *Values, text string, in setting) error {
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.Trim(line, " \t\r\n")
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		if err := c.parseLine(v, line, in); err != nil {
+			var fatal *FatalError
+			if errors.As(err, &fatal) {
+				return fatal
+			}
+			return lineError(lineAt(i, line), err)
+		}
+		for len(c.renameLines) < len(c.Renames) {
+			c.renameLines = append(c.renameLines, lineAt(i, line))
+		}
+		for len(c.statementLines) < len(c.Statements) {
+			c.statementLines = append(c.statementLines, lineAt(i, line))
+		}
+	}
+	return nil
+}
+
+func lineAt(i int, line string) string {
+	return fmt.Sprintf("Reading the configuration file, at line %d\n>>> '%s'\n", i+1, line)
+}
+
+func lineError(where string, err error) *FatalError {
+	return &FatalError{fatalHead + where + err.Error() + "\n"}
+}
+
+const fatalHead = "\n*** FATAL CONFIG FILE ERROR (Redis " + CompatVersion + ") ***\n"
+
+// obsolete lists removed directives that Redis still accepts silently.
+var obsolete = []string{"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands"}
+
+func (c *Config) parseLine(v *Values, line string, in setting) error {
+	words, ok := split(line)
+	if !ok {
+		return errors.New("Unbalanced quotes in configuration line")
+	}
+	if len(words) == 0 {
+		return nil // white space of a kind that Trim leaves
+	}
+	name, args := strings.ToLower(words[0]), words[1:]
+	if d := c.byName[name]; d != nil {
+		if d.flags&multi == 0 && len(args) != 1 {
+			return errArgCount
+		}
+		if d.flags&multi != 0 && len(args) == 1 && args[0] != "" {
+			if args, ok = split(args[0]); !ok {
+				return errors.New("Unbalanced quotes in configuration line")
+			}
+		}
+		return d.set(v, args, in)
+	}
+	switch {
+	case len(args) == 1 && slices.Contains(obsolete, name):
+		return nil
+	case name == "include" && len(args) == 1:
+		return c.include(v, args[0], in)
+	case name == "rename-command" && len(args) == 2:
+		c.Renames = append(c.Renames, command.Rename{From: args[0], To: args[1]})
+		return nil
+	case name == "user" && len(args) >= 1:
+		return c.declare(args)
+	case name == "loadmodule" && len(args) >= 1:
+		return errors.New("Modules are not supported: everything runs in one Go program, which cannot load them")
+	case name == "sentinel" && !c.Sentinel:
+		return errors.New("sentinel directive while not in sentinel mode")
+	case name == "sentinel" && len(args) > 0:
+		c.Statements = append(c.Statements, args)
+		return nil
+	}
+	return errors.New("Bad directive or wrong number of arguments")
+}
+
+// declare reads a user line.
+func (c *Config) declare(words []string) error {
+	for _, u := range c.Users {
+		if u.Name == words[0] {
+			return fmt.Errorf("Error in user declaration '%s': %w", words[0], acl.ErrDuplicate)
+		}
+	}
+	u, err := acl.Declare(words)
+	if err != nil {
+		var rule *acl.RuleError
+		if errors.As(err, &rule) {
+			return fmt.Errorf("Error in user declaration '%s': %w", rule.Rule, rule.Why)
+		}
+		return fmt.Errorf("Error in user declaration '%s': %w", words[0], err)
+	}
+	c.Users = append(c.Users, u)
+	return nil
+}
+
+func (c *Config) include(v *Values, name string, in setting) error {
+	if in.reading.depth >= maxIncludeDepth {
+		return fmt.Errorf("files include each other more than %d deep", maxIncludeDepth)
+	}
+	in.reading.depth++
+	defer func() { in.reading.depth-- }()
+	var content strings.Builder
+	if err := readConfigFiles(&content, name, in.cwd); err != nil {
+		return err
+	}
+	return c.parse(v, content.String(), in)
+}
+
+func split(line string) (words []string, ok bool) {
+	parts, ok := resp.SplitArgs([]byte(line), nil)
+	words = make([]string, len(parts))
+	for i, p := range parts {
+		words[i] = string(p)
+	}
+	return words, ok
+}
+
+// validate runs the checks that involve more than one directive.
+func (c *Config) validate(v *Values) error {
+	if v.LogFile != "" {
+		f, err := os.OpenFile(v.Path(v.LogFile), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+		if err != nil {
+			return &FatalError{fatalHead + fmt.Sprintf("Can't open the log file: %v\n", Strerror(err))}
+		}
+		_ = f.Close() // nothing was written
+	}
+	if v.ClusterEnabled && v.ReplicaOf.Host != "" {
+		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n"}
+	}
+	if v.ClusterEnabled && v.Databases > 1 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", v.Databases))
+		v.Databases = 1
+	}
+	v.Hz = min(max(v.Hz, 1), 500)
+	return nil
+}
+
+// RenameError reports err against the line that declared c.Renames[i].
+func RenameError(c *Config, i int, err error) error { return lineError(c.renameLines[i], err) }
+
+// StatementError reports err against the line that declared c.Statements[i].
+func StatementError(c *Config, i int, err error) error { return lineError(c.statementLines[i], err) }

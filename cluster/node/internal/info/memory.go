@@ -1,0 +1,78 @@
+package info
+
+import (
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// Memory is a node's memory accounting in bytes, as reported by INFO memory and MEMORY STATS.
+type Memory struct {
+	Used, RSS, Peak, Startup, Overhead, Dataset int64
+	Allocated, Active, Resident                 int64 // arena: live blocks, pages with live blocks, all pages
+	Backlog, Clients, Replicas                  int64
+}
+
+func (n *Node) registerMemory(s, stats *stat.Section) {
+	now := stat.Sampled(s, n.Memory)
+	both := func(name, help string, f func(Memory) int64) {
+		now.Int(name, help, stat.Gauge, f)
+		now.Text(name+"_human", "", func(m Memory) string { return human(f(m)) })
+	}
+	both("used_memory", "bytes of data and buffers", func(m Memory) int64 { return m.Used })
+	both("used_memory_rss", "resident bytes of the process", func(m Memory) int64 { return m.RSS })
+	both("used_memory_peak", "most bytes of used_memory so far", func(m Memory) int64 { return m.Peak })
+	now.Text("used_memory_peak_perc", "", func(m Memory) string { return percent(m.Used, m.Peak) })
+	now.Int("used_memory_overhead", "bytes that are not keys and values", stat.Gauge, func(m Memory) int64 { return m.Overhead })
+	now.Int("used_memory_startup", "bytes used when the node started", stat.Gauge, func(m Memory) int64 { return m.Startup })
+	now.Int("used_memory_dataset", "bytes of keys and values", stat.Gauge, func(m Memory) int64 { return m.Dataset })
+	now.Text("used_memory_dataset_perc", "", func(m Memory) string { return percent(m.Dataset, m.Used-m.Startup) })
+	now.Int("allocator_allocated", "bytes of the arena's blocks", stat.Gauge, func(m Memory) int64 { return m.Allocated })
+	now.Int("allocator_active", "bytes of its pages that have blocks", stat.Gauge, func(m Memory) int64 { return m.Active })
+	now.Int("allocator_resident", "bytes the arena holds from the system", stat.Gauge, func(m Memory) int64 { return m.Resident })
+	total := process.SystemMemory()
+	s.Int("total_system_memory", "", stat.Gauge, func() int64 { return total })
+	s.Text("total_system_memory_human", "", constant(human(total)))
+	scripts := func(name, help string, f func(lua.Numbers) int64) {
+		s.Int(name, help, stat.Gauge, func() int64 { return f(n.Scripts.Numbers()) })
+	}
+	vms := func(m lua.Numbers) int64 { return m.EvalVMBytes + m.FunctionVMBytes }
+	code := func(m lua.Numbers) int64 { return m.ScriptBytes + m.FunctionBytes }
+	scripts("used_memory_vm_eval", "bytes of idle machines for scripts", func(m lua.Numbers) int64 { return m.EvalVMBytes })
+	scripts("used_memory_lua", "", func(m lua.Numbers) int64 { return m.EvalVMBytes })
+	s.Text("used_memory_lua_human", "", func() string { return human(n.Scripts.Numbers().EvalVMBytes) })
+	scripts("used_memory_scripts_eval", "bytes of cached scripts", func(m lua.Numbers) int64 { return m.ScriptBytes })
+	scripts("number_of_cached_scripts", "", func(m lua.Numbers) int64 { return m.Scripts })
+	stats.Int("evicted_scripts", "scripts of EVAL that made room for others", stat.Count, func() int64 { return n.Scripts.Numbers().EvictedScripts })
+	scripts("number_of_functions", "", func(m lua.Numbers) int64 { return m.Functions })
+	scripts("number_of_libraries", "", func(m lua.Numbers) int64 { return m.Libraries })
+	scripts("used_memory_vm_functions", "bytes of idle machines for functions", func(m lua.Numbers) int64 { return m.FunctionVMBytes })
+	scripts("used_memory_vm_total", "", vms)
+	s.Text("used_memory_vm_total_human", "", func() string { return human(vms(n.Scripts.Numbers())) })
+	scripts("used_memory_functions", "bytes of function libraries", func(m lua.Numbers) int64 { return m.FunctionBytes })
+	scripts("used_memory_scripts", "", code)
+	s.Text("used_memory_scripts_human", "", func() string { return human(code(n.Scripts.Numbers())) })
+	s.Int("maxmemory", "bound of used_memory, 0 for none", stat.Gauge, func() int64 { return n.Config.Now().MaxMemory })
+	s.Text("maxmemory_human", "", func() string { return human(n.Config.Now().MaxMemory) })
+	s.Text("maxmemory_policy", "", func() string { return n.Config.Now().MaxMemoryPolicy.String() })
+	now.Float("allocator_frag_ratio", "bytes of pages in use per byte of blocks", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.Active, m.Allocated) })
+	now.Int("allocator_frag_bytes", "bytes of pages in use that are in no block", stat.Gauge, func(m Memory) int64 { return m.Active - m.Allocated })
+	now.Float("allocator_rss_ratio", "", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.Resident, m.Active) })
+	now.Int("allocator_rss_bytes", "bytes of free pages", stat.Gauge, func(m Memory) int64 { return m.Resident - m.Active })
+	now.Float("rss_overhead_ratio", "", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.RSS, m.Resident) })
+	now.Int("rss_overhead_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Resident })
+	now.Float("mem_fragmentation_ratio", "resident bytes per byte of used_memory", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.RSS, m.Used) })
+	now.Int("mem_fragmentation_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Used })
+	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 { return max(0, m.Backlog-n.Config.Now().ReplBacklogSize) })
+	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Backlog })
+	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Backlog })
+	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
+	now.Int("mem_clients_normal", "", stat.Gauge, func(m Memory) int64 { return m.Clients })
+	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
+	s.Int("mem_aof_buffer", "", stat.Gauge, zero)
+	s.Text("mem_allocator", "", constant("sextant-arena"))
+	s.Int("mem_go_heap", "bytes of Go's heap", stat.Gauge, n.GoHeap)
+	s.Int("active_defrag_running", "", stat.Gauge, zero)
+	s.Int("lazyfree_pending_objects", "keys flushed and not yet freed", stat.Gauge, func() int64 { return n.Store.Stats().LazyPending })
+	s.Int("lazyfreed_objects", "keys and large values freed in the background", stat.Count, func() int64 { return n.Store.Stats().LazyFreed })
+}

@@ -1,0 +1,102 @@
+package info
+
+import (
+	"strconv"
+
+	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/snapshot"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+func (n *Node) registerPersistence(s *stat.Section) {
+	gauge := func(name, help string, f func() int64) { s.Int(name, help, stat.Gauge, f) }
+	gauge("loading", "the data set is being loaded", func() int64 {
+		return boolInt(n.Loading())
+	})
+	gauge("async_loading", "a full sync is being loaded beside the old data", func() int64 {
+		return boolInt(n.Repl.Status().Beside)
+	})
+	gauge("current_cow_peak", "most bytes of old images in the snapshot now running", func() int64 { return n.Saver.Info().PreImageBytesPeak })
+	gauge("current_cow_size", "bytes of old images held now", func() int64 { return n.Saver.Info().PreImageBytes })
+	gauge("current_cow_size_age", "", zero)
+	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.Saver.Info().Percent })
+	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.Saver.Info().KeysProcessed })
+	gauge("current_save_keys_total", "keys of the running snapshot", func() int64 { return n.Saver.Info().KeysTotal })
+	gauge("rdb_changes_since_last_save", "", func() int64 { return n.Saver.Info().ChangesSinceLastSave })
+	gauge("rdb_bgsave_in_progress", "", func() int64 {
+		// A snapshot for replicas counts, as in Redis, where any child that writes an RDB does.
+		purpose, busy := n.Snapshots.Busy()
+		return boolInt(n.Saver.Info().BgsaveInProgress || n.SavePending() || busy && purpose == snapshot.ForSync || n.Repl.Saving())
+	})
+	gauge("rdb_last_save_time", "Unix time", func() int64 { return n.Saver.Info().LastSaveTime })
+	s.Text("rdb_last_bgsave_status", "", func() string {
+		if n.Saver.Failed() {
+			return "err"
+		}
+		return "ok"
+	})
+	gauge("rdb_last_bgsave_time_sec", "", func() int64 { return n.Saver.Info().LastBgsaveSeconds })
+	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.Saver.Info().CurrentBgsaveSeconds })
+	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.Saver.Info().Saves })
+	s.OnReset(n.Saver.ResetStats)
+	gauge("rdb_last_cow_size", "most bytes of old images in the last snapshot", func() int64 { return n.Saver.Info().LastPreImageBytes })
+	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.Loader.Last().Expired })
+	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.Loader.Last().Keys })
+	n.registerAOF(s)
+	gauge("module_fork_in_progress", "", zero)
+	gauge("module_fork_last_cow_size", "", zero)
+	s.Rows("sizes of the append only file", n.aofSizes)
+	s.Rows("progress of loading", func(emit func(name, value string)) {
+		p := n.Loader.Progress()
+		if !p.Loading {
+			return
+		}
+		num := func(name string, v int64) { emit(name, strconv.FormatInt(v, 10)) }
+		num("loading_start_time", p.StartUnix)
+		num("loading_total_bytes", p.TotalBytes)
+		num("loading_rdb_used_mem", p.UsedMemory)
+		num("loading_loaded_bytes", p.LoadedBytes)
+		emit("loading_loaded_perc", strconv.FormatFloat(p.Percent, 'f', 2, 64))
+		num("loading_eta_seconds", p.ETASeconds)
+	})
+}
+
+func (n *Node) registerAOF(s *stat.Section) {
+	gauge := func(name, help string, f func(persist.AOFInfo) int64) {
+		s.Int(name, help, stat.Gauge, func() int64 { return f(n.AOF.Info()) })
+	}
+	status := func(name string, ok func(persist.AOFInfo) bool) {
+		s.Text(name, "", func() string {
+			if ok(n.AOF.Info()) {
+				return "ok"
+			}
+			return "err"
+		})
+	}
+	gauge("aof_enabled", "the append only file is on", func(i persist.AOFInfo) int64 { return boolInt(i.Enabled) })
+	gauge("aof_rewrite_in_progress", "", func(i persist.AOFInfo) int64 { return boolInt(i.RewriteInProgress) })
+	gauge("aof_rewrite_scheduled", "a rewrite waits for another snapshot", func(i persist.AOFInfo) int64 { return boolInt(i.RewriteScheduled) })
+	gauge("aof_last_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.LastRewriteSeconds })
+	gauge("aof_current_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.CurrentRewriteSeconds })
+	status("aof_last_bgrewrite_status", func(i persist.AOFInfo) bool { return i.LastRewriteOK })
+	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.AOF.Info().Rewrites })
+	gauge("aof_rewrites_consecutive_failures", "", func(i persist.AOFInfo) int64 { return i.RewriteFailures })
+	status("aof_last_write_status", func(i persist.AOFInfo) bool { return i.LastWriteOK })
+	gauge("aof_last_cow_size", "most bytes of old images in the last rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })
+	s.OnReset(n.AOF.ResetStats)
+}
+
+// aofSizes are the fields INFO has while the append only file is on.
+func (n *Node) aofSizes(emit func(name, value string)) {
+	i := n.AOF.Info()
+	if !i.Enabled {
+		return
+	}
+	num := func(name string, v int64) { emit(name, strconv.FormatInt(v, 10)) }
+	num("aof_current_size", i.CurrentSize)
+	num("aof_base_size", i.BaseSize)
+	num("aof_pending_rewrite", boolInt(i.RewriteScheduled))
+	num("aof_buffer_length", i.LagBytes)
+	num("aof_pending_bio_fsync", i.PendingSync)
+	num("aof_delayed_fsync", i.DelayedSyncs)
+}

@@ -1,0 +1,104 @@
+package info
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
+	s.Text("redis_version", "", constant(config.CompatVersion))
+	s.Text("server_name", "", constant("sextant"))
+	s.Text("sextant_version", "", constant(config.Version))
+	s.Text("redis_git_sha1", "", constant("00000000"))
+	s.Text("redis_git_dirty", "", constant("0"))
+	s.Text("redis_build_id", "", constant(buildID()))
+	s.Text("redis_mode", "", constant(f.Config.Mode()))
+	var u unix.Utsname
+	_ = unix.Uname(&u)
+	s.Text("os", "", constant(fmt.Sprintf("%s %s %s", unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Release[:]), unix.ByteSliceToString(u.Machine[:]))))
+	s.Text("arch_bits", "", constant(strconv.Itoa(strconv.IntSize)))
+	s.Text("monotonic_clock", "", constant("POSIX clock_gettime"))
+	s.Text("multiplexing_api", "", constant("epoll"))
+	s.Text("go_version", "", constant(runtime.Version()))
+	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return int64(os.Getpid()) })
+	s.Text("process_supervised", "", func() string { return process.Supervisor(f.Config.Now()) })
+	s.Text("run_id", "", constant(f.RunID))
+	s.Int("tcp_port", "", stat.Gauge, func() int64 {
+		v := f.Config.Now()
+		return cmp.Or(v.Port, v.TLSPort)
+	})
+	s.Rows("shutdown_in_milliseconds: how long an orderly end waits for replicas yet", func(emit func(name, value string)) {
+		if deadline := deadlineMs(); deadline != 0 {
+			emit("shutdown_in_milliseconds", strconv.FormatInt(deadline-time.Now().UnixMilli(), 10))
+		}
+	})
+	s.Int("server_time_usec", "Unix time in microseconds", stat.Gauge, func() int64 { return time.Now().UnixMicro() })
+	s.Int("uptime_in_seconds", "time since the start", stat.Gauge, func() int64 { return int64(time.Since(f.Started).Seconds()) })
+	s.Text("uptime_in_days", "", func() string { return strconv.Itoa(int(time.Since(f.Started).Hours() / 24)) })
+	s.Int("hz", "housekeeping rounds a second", stat.Gauge, func() int64 { return f.Config.Now().Hz })
+	s.Text("configured_hz", "", func() string { return strconv.FormatInt(f.Config.Now().Hz, 10) })
+	s.Text("lru_clock", "", func() string { return strconv.FormatInt(time.Now().Unix()&(1<<24-1), 10) })
+	s.Text("executable", "", func() string { p, _ := os.Executable(); return p })
+	s.Text("config_file", "", func() string {
+		if p := f.Config.File(); p != "" {
+			abs, _ := filepath.Abs(p)
+			return abs
+		}
+		return ""
+	})
+	s.Int("event_loops", "event loops serving clients", stat.Gauge, func() int64 { return int64(f.Loops) })
+	s.Text("io_threads_active", "", constant("0"))
+	s.Text("availability_zone", "", func() string { return f.Config.Now().AvailabilityZone })
+	s.Rows("", func(emit func(a, b string)) {
+		v := f.Config.Now()
+		at := ""
+		for _, b := range v.Bind {
+			at += ",bind=" + b
+		}
+		if v.Port != 0 {
+			emit("listener0", "name=tcp"+at+",port="+strconv.FormatInt(v.Port, 10))
+		}
+		if v.UnixSocket != "" {
+			emit("listener1", "name=unix,bind="+v.UnixSocket)
+		}
+		if v.TLSPort != 0 {
+			emit("listener2", "name=tls"+at+",port="+strconv.FormatInt(v.TLSPort, 10))
+		}
+	})
+}
+
+func buildID() string { return strings.ReplaceAll(runtime.Version(), ".", "") }
+
+func (f *Frontend) registerCPU(s *stat.Section) {
+	rusage := func(who int, system bool) func() float64 {
+		return func() float64 {
+			var r unix.Rusage
+			if unix.Getrusage(who, &r) != nil {
+				return 0
+			}
+			t := r.Utime
+			if system {
+				t = r.Stime
+			}
+			return float64(t.Sec) + float64(t.Usec)/1e6
+		}
+	}
+	s.Float("used_cpu_sys", "seconds of system time", stat.Count, 6, rusage(unix.RUSAGE_SELF, true))
+	s.Float("used_cpu_user", "seconds of user time", stat.Count, 6, rusage(unix.RUSAGE_SELF, false))
+	s.Float("used_cpu_sys_children", "", stat.Count, 6, rusage(unix.RUSAGE_CHILDREN, true))
+	s.Float("used_cpu_user_children", "", stat.Count, 6, rusage(unix.RUSAGE_CHILDREN, false))
+	s.Float("used_cpu_sys_main_thread", "", stat.Count, 6, rusage(unix.RUSAGE_SELF, true))
+	s.Float("used_cpu_user_main_thread", "", stat.Count, 6, rusage(unix.RUSAGE_SELF, false))
+}

@@ -1,0 +1,62 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+)
+
+// OOMScore manages /proc/self/oom_score_adj. The zero value is ready to use.
+type OOMScore struct {
+	mu      sync.Mutex
+	changed bool // guarded by mu, like base: base is what it was before we changed it
+	base    int
+}
+
+const oomScoreFile = "/proc/self/oom_score_adj"
+
+// Apply sets the score for the given role, or restores the original if oom-score-adj is off.
+func (o *OOMScore) Apply(v *config.Values, replica bool) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if v.OOMScoreAdj == config.OOMScoreNo {
+		if !o.changed {
+			return nil
+		}
+		o.changed = false
+		return writeOOMScore(o.base)
+	}
+	if !o.changed {
+		b, err := os.ReadFile(oomScoreFile)
+		if err != nil {
+			return errOOMScore(err)
+		}
+		if o.base, err = strconv.Atoi(strings.TrimSpace(string(b))); err != nil {
+			return errOOMScore(err)
+		}
+		o.changed = true
+	}
+	score := v.OOMScoreAdjValues[0]
+	if replica {
+		score = v.OOMScoreAdjValues[1]
+	}
+	if v.OOMScoreAdj == config.OOMScoreRelative {
+		score += o.base
+	}
+	return writeOOMScore(min(max(score, -1000), 1000))
+}
+
+func writeOOMScore(n int) error {
+	if err := os.WriteFile(oomScoreFile, []byte(strconv.Itoa(n)+"\n"), 0); err != nil {
+		return errOOMScore(err)
+	}
+	return nil
+}
+
+func errOOMScore(err error) error {
+	return fmt.Errorf("Failed to set current oom_score_adj. Check server logs. (%w)", err)
+}

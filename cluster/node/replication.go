@@ -1,0 +1,161 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"io"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/snapshot"
+)
+
+// replDeps is what replication needs.
+func (n *Node) replDeps() repl.Deps {
+	return repl.Deps{
+		Follows: func(host string, port int) {
+			// CONFIG GET shows it and CONFIG REWRITE keeps it.
+			n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{host, port} })
+			if n.agent == nil {
+				n.disp.SetRedirect(primaryAddr(host, port))
+			}
+			n.refreshGates()                 // a link that is not up yet may make us stale
+			if n.cfg.Now().ReplicaReadOnly { // inside EXEC, before the role has changed: scripts ask
+				n.disp.SetGate(dispatch.GateReadOnly, host != "" || n.repl.IsReplica())
+			}
+		},
+		Pulse: n.pulse.hear(), Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, ClusterMode: n.cfg.Now().ClusterEnabled,
+		Detach: func(c *command.Ctx) (net.Conn, []byte, []byte, error) {
+			d, err := dispatch.Detach(c)
+			if err != nil {
+				return nil, nil, nil, err
+			}
+			return d.Conn, d.Unread, d.Unsent, nil
+		},
+		Leads:     n.leadsHook(),
+		Exclusive: n.exclusive,
+		Save:      n.saveForReplicas,
+		Target:    n.replTarget(),
+		Supersede: func(rename func() error) error { return n.saver.Supersede(rename) },
+		Name: func(argv [][]byte) string {
+			if cmd, _ := n.table.Find(argv); cmd != nil {
+				return cmd.LowerName()
+			}
+			return "<unknown>"
+		},
+		Pause:         process.Suspend,
+		Apply:         &lateApplier{n: n},
+		Shipped:       true,
+		TLS:           n.dialWith(func(v *Values) bool { return v.TLSReplication }),
+		HoldWrites:    func(on bool) { n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) },
+		AwaitUnpaused: n.awaitApplying,
+		Fsynced:       func() (int64, bool) { return n.aof.Fsynced() },
+		Strict:        n.newStrict(),
+	}
+}
+
+// primaryAddr formats the address for client redirects, or returns "" if there is no primary.
+func primaryAddr(host string, port int) string {
+	if host == "" {
+		return ""
+	}
+	return host + ":" + strconv.Itoa(port)
+}
+
+// lateApplier makes the applier when it is first needed: replication is built before dispatch.
+type lateApplier struct {
+	n *Node
+	a *dispatch.Applier // owned by replication's one applying goroutine
+}
+
+func (l *lateApplier) get() *dispatch.Applier {
+	if l.a == nil {
+		l.a = l.n.disp.NewApplier(session.Primary)
+	}
+	return l.a
+}
+
+func (l *lateApplier) Apply(argv [][]byte, ran func()) error { return l.get().ApplyWith(argv, ran) }
+func (l *lateApplier) Ahead(next [][][]byte)                 { l.get().Ahead(next) }
+func (l *lateApplier) Lasting() bool                         { return l.get().Lasting() }
+func (l *lateApplier) Reset()                                { l.get().Reset() }
+func (l *lateApplier) Select(db int)                         { l.get().Select(db) }
+
+// saveForReplicas writes the snapshot for a full sync.
+func (n *Node) saveForReplicas(ctx context.Context, w io.Writer, req repl.SaveRequest) error {
+	o := snapshot.Options{MaxPreImageBytes: preImageBound(n.cfg.Now()), Lockstep: persist.Lockstep()}
+	var changes int64
+	cut := req.Cut
+	req.Cut = func() rdb.Replication {
+		changes = n.store.Stats().Changes
+		return cut()
+	}
+	err := repl.SaveFrom(n.source, o, nowMs, n.writeRDB)(ctx, w, req)
+	if err != nil || req.Rename == nil {
+		return err
+	}
+	return n.saver.Adopt(changes, req.Rename)
+}
+
+// writeRDB encodes the snapshot for a full sync.
+func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req repl.SaveRequest) error {
+	v := n.cfg.Now()
+	var libs [][]byte
+	if !req.SkipFunctions {
+		libs = n.libraries.all()
+	}
+	_, err := persist.WriteStream(ctx, w, snap, in, persist.StreamOptions{
+		Libraries: libs, SkipData: req.SkipData, Valkey: req.Valkey,
+		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		Info: rdb.Info{CreatedUnix: time.Now().Unix(), UsedMemory: n.memoryNow().Used, Replication: &at},
+	})
+	return err
+}
+
+func replOptions(v *Values) repl.Options {
+	o := repl.DefaultOptions()
+	o.BacklogBytes = v.ReplBacklogSize
+	o.BacklogTTL = time.Duration(v.ReplBacklogTTL) * time.Second
+	o.PingPeriod = time.Duration(v.ReplPingReplicaPeriod) * time.Second
+	o.Timeout = time.Duration(v.ReplTimeout) * time.Second
+	o.IncrementalSync = v.RDBSaveIncrementalFsync
+	o.DisklessSync = v.ReplDisklessSync
+	o.DualChannel = v.DualChannelReplicationEnabled
+	o.DisklessSyncDelay = time.Duration(v.ReplDisklessSyncDelay) * time.Second
+	if v.ClusterEnabled {
+		// Replicas of a cluster come one by one and their shard is at risk until they are there.
+		o.DisklessSyncDelay = 0
+	}
+	o.DisklessSyncMaxReplicas = int(v.ReplDisklessSyncMaxReplicas)
+	o.DisklessLoad = loadModes()[v.ReplDisklessLoad]
+	o.DisableTCPNoDelay = v.ReplDisableTCPNodelay
+	o.MasterUser, o.MasterAuth = v.MasterUser, v.MasterAuth
+	o.BindSource = v.BindSourceAddr
+	o.ListenPort = int(v.Port)
+	if v.TLSReplication {
+		o.ListenPort = int(v.TLSPort)
+	}
+	o.AnnounceIP, o.AnnouncePort = v.ReplicaAnnounceIP, int(v.ReplicaAnnouncePort)
+	o.Announced = v.ReplicaAnnounced
+	o.Priority = int(v.ReplicaPriority)
+	o.ReadOnly, o.ServeStale = v.ReplicaReadOnly, v.ReplicaServeStaleData
+	o.MinReplicas = int(v.MinReplicasToWrite)
+	o.MinCopies = int(v.ClusterStrictMinInSync)
+	o.MinReplicasMaxLag = time.Duration(v.MinReplicasMaxLag) * time.Second
+	l := v.ClientOutputBufferLimit.Replica
+	o.HardLimit, o.SoftLimit, o.SoftTime = l.HardBytes, l.SoftBytes, time.Duration(l.SoftSeconds)*time.Second
+	o.TempDir = v.Dir
+	o.SavePoints = len(v.Save) > 0
+	if o.SavePoints || v.AppendOnly || !v.RDBDelSyncFiles {
+		o.RDBPath = v.Path(v.DBFilename)
+	}
+	return o
+}

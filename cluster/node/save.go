@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/snapshot"
+)
+
+func (n *Node) buildPersistence() {
+	n.saver = persist.NewSaver(persist.Options{
+		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
+		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
+		Replication: func() *rdb.Replication { return n.repl.Position() },
+		UsedMemory:  func() int64 { return n.memoryNow().Used },
+		Quiesce:     func() func() { return n.repl.Quiesce() },
+		Libraries:   n.libraries.all,
+	})
+	n.loader = persist.NewLoader(persist.LoaderOptions{Store: n.store, FS: n.cfg.Disk, Now: time.Now, Listener: n.persistEvent})
+}
+
+func (n *Node) saveSettings(v *Values) persist.Settings {
+	s := persist.Settings{
+		Dir: v.Dir, Filename: v.DBFilename, Compress: v.RDBCompression, Checksum: v.RDBChecksum,
+		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		MaxPreImageBytes: preImageBound(v),
+	}
+	for _, p := range v.Save {
+		s.SavePoints = append(s.SavePoints, persist.SavePoint{Seconds: p.Seconds, Changes: p.Changes})
+	}
+	return s
+}
+
+// preImageBound returns the limit on a snapshot's copy-on-write memory; 0 derives it from the data size.
+func preImageBound(v *Values) int64 {
+	if v.SnapshotMemoryLimit == 0 && v.MaxMemory > 0 {
+		return snapshot.PreImageBound(v.MaxMemory)
+	}
+	return v.SnapshotMemoryLimit
+}
+
+// saver implements admin.Saver. Handlers call it with stripes locked, so blocking work runs on goroutines.
+type saver struct{ n *Node }
+
+func (s saver) LastSave() int64 { return s.n.saver.LastSave() }
+
+func (s saver) Save(done func(resp.Error)) {
+	s.n.goes(func() { done(saveError(s.n.saver.Save(context.Background()))) })
+}
+
+func saveError(err error) resp.Error {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, persist.ErrInProgress):
+		return resp.ErrSaveInProgress
+	}
+	return resp.Errorf("ERR %v", err)
+}
+
+func (s saver) BGSave(schedule bool) (bool, resp.Error) {
+	n := s.n
+	purpose, busy := n.source.Busy()
+	if rewriting := n.aof.Rewriting(); busy || rewriting { // it may not have made its cut yet
+		if rewriting || purpose == snapshot.ForRewrite {
+			if schedule {
+				n.saver.Schedule()
+				return true, ""
+			}
+			return false, admin.ErrChildActive
+		}
+		return false, resp.ErrSaveInProgress
+	}
+	if n.saving.Add(1) > 1 {
+		n.saving.Add(-1)
+		return false, resp.ErrSaveInProgress
+	}
+	n.unwanted.Store(false)
+	n.goes(func() {
+		defer n.saving.Add(-1)
+		_, _ = n.saver.Background(true) // a failure is told by its event and by INFO
+		if n.unwanted.Swap(false) {
+			n.saver.Abandon()
+		}
+	})
+	return false, ""
+}
+
+func (s saver) CancelBGSave() (running, scheduled bool) {
+	n := s.n
+	if n.saving.Load() > 0 {
+		n.unwanted.Store(true) // it may not have begun yet
+		running = true
+	}
+	if n.saver.Abandon() || running {
+		n.log.Notice("Background saving will be aborted due to user request")
+		return true, false
+	}
+	if n.saver.Unschedule() {
+		n.log.Notice("Scheduled background saving will be cancelled due to user request")
+		return false, true
+	}
+	return false, false
+}
+
+func (s saver) Flushed() bool {
+	s.n.saver.Abandon()
+	return len(s.n.cfg.Now().Save) > 0
+}
+
+func (s saver) SaveEmpty(done func(resp.Error)) {
+	n := s.n
+	n.goes(func() {
+		n.saver.Wait()
+		if err := n.saver.Save(context.Background()); err != nil {
+			n.saver.Schedule() // another save came first, or it failed and has said why
+		}
+		done("")
+	})
+}
+
+func (s saver) Reload(o admin.ReloadOptions, done func(resp.Error)) {
+	s.n.goes(func() { done(s.n.reload(o)) })
+}
+
+// reload is DEBUG RELOAD.
+func (n *Node) reload(o admin.ReloadOptions) resp.Error {
+	v := n.cfg.Now()
+	defer func() { n.disp.Changed(nowMs()) }() // once clients are let in again
+	// First nothing may change any more: what came behind the save would be lost.
+	thaw := n.repl.Freeze()
+	defer thaw()
+	n.setLoading(&n.loadingNow, true)
+	defer n.setLoading(&n.loadingNow, false)
+	n.disp.Fence(nowMs())
+	if !o.NoSave {
+		n.saver.Cancel()
+		if err := n.saver.Save(context.Background()); err != nil {
+			return saveError(err)
+		}
+	}
+	if !o.NoFlush {
+		n.empty()
+	}
+	var libs collector
+	_, err := n.loader.File(context.Background(), v.Path(v.DBFilename), persist.LoadOptions{
+		Library: libs.add, KeepExpired: true, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, Merge: o.NoFlush,
+		Pace: n.loadPace(), Limits: limitsOf(v),
+	})
+	if err != nil {
+		return resp.Errorf("ERR Error trying to load the RDB dump, check server logs: %v", err)
+	}
+	n.saver.MarkClean()
+	if err := n.libraries.reload(libs.code, o); err != nil {
+		return resp.Errorf("ERR Error trying to load the RDB dump, check server logs: %v", err)
+	}
+	if o.NoSave || o.NoFlush {
+		n.aof.Reschedule() // this data is not what was written
+	}
+	return ""
+}
+
+func (n *Node) empty() {
+	var t store.Txn
+	t.BeginAll(n.store, nowMs())
+	t.FlushAll()
+	t.End()
+	n.disp.AllStale(nil)
+}
