@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
@@ -35,41 +34,33 @@ var fsyncPolicies = map[AppendFsync]persist.FsyncPolicy{
 	FsyncAlways: persist.FsyncAlways, FsyncEverySecond: persist.FsyncEverySec, FsyncNo: persist.FsyncNo,
 }
 
-// buildAOF reads the manifest. Nothing is written before startAOF.
-func (n *Node) buildAOF() {
-	n.aof = persist.NewAOF(persist.AOFOptions{
-		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
-		Settings:   func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) },
-		Tap:        func() (persist.Tap, int) { return n.repl.Tap() },
-		Mark:       func() (int64, int) { return n.repl.Mark() },
-		Quiesce:    func() func() { return n.repl.Quiesce() },
-		Libraries:  func() [][]byte { return n.libraries.all() },
-		UsedMemory: func() int64 { return n.memoryNow().Used },
-		Total:      func() int64 { return n.repl.Stream.Total() },
-		Synced: func(total int64) {
-			n.synced.Max(total) // sessions and rewrites tell it, in any order
-			n.releaseReplies()
-			n.repl.AOFSynced()
-		},
-		Trouble: n.aofTrouble,
-		Slow: func(event string, took time.Duration) {
-			observer{&n.front}.Worked(event, took.Nanoseconds())
-		},
-		Whole: func(whole bool) {
-			if whole {
-				n.markAlways()
-			} else if err := removeMark(n.cfg.Now()); err != nil {
-				n.log.Warning("%v", err)
-			}
-		},
-		Fatal:  func(error) { n.finish(1) },
-		Saving: func() bool { return n.saver.Info().BgsaveInProgress },
-	})
+// aofObserver implements persist.AOFObserver.
+type aofObserver struct{ n *Node }
+
+func (o aofObserver) Synced(total int64) {
+	o.n.synced.Max(total)
+	o.n.releaseReplies()
+	o.n.repl.AOFSynced()
 }
 
-// aofTrouble: clients' writes are refused while the file cannot be written, or let in again. A primary's cannot be
-// refused: a replica that must keep them ends, as in Redis, unless it is told not to mind.
-func (n *Node) aofTrouble() {
+func (o aofObserver) Complete(complete bool) {
+	if complete {
+		o.n.markAlways()
+	} else if err := removeMark(o.n.cfg.Now()); err != nil {
+		o.n.log.Warning("%v", err)
+	}
+}
+
+func (o aofObserver) Latency(event string, took time.Duration) {
+	observer{&o.n.front}.Worked(event, took.Nanoseconds())
+}
+
+func (o aofObserver) Fatal(error) { o.n.finish(1) }
+
+// HealthChanged refuses client writes while the file cannot be written. A replica cannot refuse its
+// primary's writes, so it exits unless replica-ignore-disk-write-errors is set.
+func (o aofObserver) HealthChanged() {
+	n := o.n
 	n.refreshGates()
 	if n.aof.Failed() == nil || !n.repl.IsReplica() {
 		return
@@ -223,7 +214,7 @@ func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
 }
 
 func (s saver) RewriteAOF(later bool) (bool, resp.Error) {
-	scheduled, err := s.n.aof.Rewrite(later)
+	scheduled, err := s.n.persist.Rewrite(later)
 	if err != nil {
 		return false, admin.ErrRewriteInProgress
 	}

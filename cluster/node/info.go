@@ -16,7 +16,7 @@ func (f *front) infoSources() info.Frontend {
 func (n *Node) registerInfo() {
 	n.info = &info.Node{
 		Frontend: n.infoSources(),
-		Store:    n.store, Repl: n.repl, Snapshots: n.source, Saver: n.saver, Loader: n.loader, AOF: n.aof,
+		Store:    n.store, Repl: n.repl, Snapshots: n.source, Persist: n.persist,
 		Scripts: n.scripts, Mover: n.mover,
 
 		Memory:             n.memoryNow,
@@ -29,7 +29,6 @@ func (n *Node) registerInfo() {
 		ShutdownDeadlineMs: n.ending.deadlineMs.Load,
 		Loading:            n.loading,
 		Stopping:           n.stopping.Load,
-		SavePending:        func() bool { return n.saving.Load() > 0 },
 		Go:                 n.goes,
 	}
 	cluster := n.info.Register(&n.stats)

@@ -28,6 +28,7 @@ import (
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
@@ -43,6 +44,7 @@ type Node struct {
 	fanout    *fanout.Fanout // nil outside cluster mode
 	rerouted  chan struct{}  // capacity 1: slots may have another owner; nil outside cluster mode
 	source    *snapshot.Source
+	persist   *persist.Manager // owns saver, loader and aof
 	saver     *persist.Saver
 	loader    *persist.Loader
 	aof       *persist.AOF
@@ -72,8 +74,6 @@ type Node struct {
 	sample     sampler
 	peak       memoryPeak
 	info       *info.Node
-	saving     atomic.Int32 // saves asked for whose cut is not made yet
-	unwanted   atomic.Bool  // one of them is to be stopped once it has begun (BGSAVE CANCEL)
 	oomScore   process.OOMScore
 	paused     atomic.Uint64
 	besides    atomic.Int64 // see weighBesides
@@ -141,14 +141,14 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts} // before whoever takes its methods
-	n.buildAOF()
-	n.cleanStart = n.hasCleanMark(v)
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
 	if err != nil {
 		return nil, err
 	}
+	n.buildPersistence()
+	n.cleanStart = n.hasCleanMark(v)
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err
@@ -162,7 +162,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n.buildDispatch(v)
-	n.buildPersistence()
+	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
 	if n.srv, err = server.New(n.serverOptions(v), n.disp); err != nil {
 		return nil, err
 	}
@@ -533,11 +533,8 @@ func (n *Node) release() {
 	if n.repl != nil {
 		n.repl.Close()
 	}
-	if n.saver != nil {
-		n.saver.Close() // a BGSAVE just answered may have its goroutine yet to run
-	}
-	if n.aof != nil {
-		_ = n.aof.Close() // told
+	if n.persist != nil {
+		_ = n.persist.Close() // failures are logged
 	}
 	n.pulse.close()
 	n.background.Wait()

@@ -12,7 +12,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
-	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
@@ -21,44 +20,23 @@ import (
 // replDeps is what replication needs.
 func (n *Node) replDeps() repl.Deps {
 	return repl.Deps{
-		Follows: func(host string, port int) {
-			// CONFIG GET shows it and CONFIG REWRITE keeps it.
-			n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{host, port} })
-			if n.agent == nil {
-				n.disp.SetRedirect(primaryAddr(host, port))
-			}
-			n.refreshGates()                 // a link that is not up yet may make us stale
-			if n.cfg.Now().ReplicaReadOnly { // inside EXEC, before the role has changed: scripts ask
-				n.disp.SetGate(dispatch.GateReadOnly, host != "" || n.repl.IsReplica())
-			}
-		},
-		Pulse: n.pulse.hear(), Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, ClusterMode: n.cfg.Now().ClusterEnabled,
-		Detach: func(c *command.Ctx) (net.Conn, []byte, []byte, error) {
-			d, err := dispatch.Detach(c)
-			if err != nil {
-				return nil, nil, nil, err
-			}
-			return d.Conn, d.Unread, d.Unsent, nil
-		},
-		Leads:     n.leadsHook(),
-		Exclusive: n.exclusive,
-		Save:      n.saveForReplicas,
-		Target:    n.replTarget(),
-		Supersede: func(rename func() error) error { return n.saver.Supersede(rename) },
-		Name: func(argv [][]byte) string {
-			if cmd, _ := n.table.Find(argv); cmd != nil {
-				return cmd.LowerName()
-			}
-			return "<unknown>"
-		},
-		Pause:         process.Suspend,
-		Apply:         &lateApplier{n: n},
-		Shipped:       true,
-		TLS:           n.dialWith(func(v *Values) bool { return v.TLSReplication }),
-		HoldWrites:    func(on bool) { n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) },
-		AwaitUnpaused: n.awaitApplying,
-		Fsynced:       func() (int64, bool) { return n.aof.Fsynced() },
-		Strict:        n.newStrict(),
+		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
+		Storage: replStorage{n}, Target: n.replTarget(), Shipped: true,
+		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: process.Suspend, Follows: n.primaryChanged,
+		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(),
+	}
+}
+
+// primaryChanged updates the configuration and the gates for a new primary; host is "" on promotion.
+func (n *Node) primaryChanged(host string, port int) {
+	// CONFIG GET shows it and CONFIG REWRITE keeps it.
+	n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{Host: host, Port: port} })
+	if n.agent == nil {
+		n.disp.SetRedirect(primaryAddr(host, port))
+	}
+	n.refreshGates()                 // a link that is not up yet may make us stale
+	if n.cfg.Now().ReplicaReadOnly { // inside EXEC, before the role has changed: scripts ask
+		n.disp.SetGate(dispatch.GateReadOnly, host != "" || n.repl.IsReplica())
 	}
 }
 
@@ -70,27 +48,43 @@ func primaryAddr(host string, port int) string {
 	return host + ":" + strconv.Itoa(port)
 }
 
-// lateApplier makes the applier when it is first needed: replication is built before dispatch.
-type lateApplier struct {
-	n *Node
-	a *dispatch.Applier // owned by replication's one applying goroutine
-}
+// replApplier implements repl.Applier.
+type replApplier struct{ *dispatch.Applier }
 
-func (l *lateApplier) get() *dispatch.Applier {
-	if l.a == nil {
-		l.a = l.n.disp.NewApplier(session.Primary)
+func (a replApplier) Apply(argv [][]byte, ran func()) error { return a.ApplyWith(argv, ran) }
+
+// replDispatcher implements repl.Dispatcher.
+type replDispatcher struct{ n *Node }
+
+func (d replDispatcher) HoldWrites(on bool) { d.n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) }
+
+func (d replDispatcher) AwaitUnpaused(done <-chan struct{}) { d.n.awaitApplying(done) }
+
+func (replDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
+	d, err := dispatch.Detach(c)
+	if err != nil {
+		return nil, nil, nil, err
 	}
-	return l.a
+	return d.Conn, d.Unread, d.Unsent, nil
 }
 
-func (l *lateApplier) Apply(argv [][]byte, ran func()) error { return l.get().ApplyWith(argv, ran) }
-func (l *lateApplier) Ahead(next [][][]byte)                 { l.get().Ahead(next) }
-func (l *lateApplier) Lasting() bool                         { return l.get().Lasting() }
-func (l *lateApplier) Reset()                                { l.get().Reset() }
-func (l *lateApplier) Select(db int)                         { l.get().Select(db) }
+func (d replDispatcher) CommandName(argv [][]byte) string {
+	if cmd, _ := d.n.table.Find(argv); cmd != nil {
+		return cmd.LowerName()
+	}
+	return "<unknown>"
+}
 
-// saveForReplicas writes the snapshot for a full sync.
-func (n *Node) saveForReplicas(ctx context.Context, w io.Writer, req repl.SaveRequest) error {
+// replStorage implements repl.Storage.
+type replStorage struct{ n *Node }
+
+func (s replStorage) Exclusive(f func())                  { s.n.exclusive(f) }
+func (s replStorage) Supersede(rename func() error) error { return s.n.saver.Supersede(rename) }
+func (s replStorage) Fsynced() (int64, bool)              { return s.n.aof.Fsynced() }
+
+// Save writes the snapshot for a full sync.
+func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest) error {
+	n := s.n
 	o := snapshot.Options{MaxPreImageBytes: preImageBound(n.cfg.Now()), Lockstep: persist.Lockstep()}
 	var changes int64
 	cut := req.Cut

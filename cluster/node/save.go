@@ -10,20 +10,18 @@ import (
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 )
 
 func (n *Node) buildPersistence() {
-	n.saver = persist.NewSaver(persist.Options{
+	n.persist = persist.NewManager(persist.Options{
 		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
-		Replication: func() *rdb.Replication { return n.repl.Position() },
+		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },
-		Quiesce:     func() func() { return n.repl.Quiesce() },
 		Libraries:   n.libraries.all,
-	})
-	n.loader = persist.NewLoader(persist.LoaderOptions{Store: n.store, FS: n.cfg.Disk, Now: time.Now, Listener: n.persistEvent})
+	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
+	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 }
 
 func (n *Node) saveSettings(v *Values) persist.Settings {
@@ -59,6 +57,8 @@ func saveError(err error) resp.Error {
 	switch {
 	case err == nil:
 		return ""
+	case errors.Is(err, persist.ErrOtherChild):
+		return admin.ErrChildActive
 	case errors.Is(err, persist.ErrInProgress):
 		return resp.ErrSaveInProgress
 	}
@@ -66,48 +66,18 @@ func saveError(err error) resp.Error {
 }
 
 func (s saver) BGSave(schedule bool) (bool, resp.Error) {
-	n := s.n
-	purpose, busy := n.source.Busy()
-	if rewriting := n.aof.Rewriting(); busy || rewriting { // it may not have made its cut yet
-		if rewriting || purpose == snapshot.ForRewrite {
-			if schedule {
-				n.saver.Schedule()
-				return true, ""
-			}
-			return false, admin.ErrChildActive
-		}
-		return false, resp.ErrSaveInProgress
-	}
-	if n.saving.Add(1) > 1 {
-		n.saving.Add(-1)
-		return false, resp.ErrSaveInProgress
-	}
-	n.unwanted.Store(false)
-	n.goes(func() {
-		defer n.saving.Add(-1)
-		_, _ = n.saver.Background(true) // a failure is told by its event and by INFO
-		if n.unwanted.Swap(false) {
-			n.saver.Abandon()
-		}
-	})
-	return false, ""
+	scheduled, err := s.n.persist.BGSave(schedule)
+	return scheduled, saveError(err)
 }
 
 func (s saver) CancelBGSave() (running, scheduled bool) {
-	n := s.n
-	if n.saving.Load() > 0 {
-		n.unwanted.Store(true) // it may not have begun yet
-		running = true
+	switch running, scheduled = s.n.persist.CancelBGSave(); {
+	case running:
+		s.n.log.Notice("Background saving will be aborted due to user request")
+	case scheduled:
+		s.n.log.Notice("Scheduled background saving will be cancelled due to user request")
 	}
-	if n.saver.Abandon() || running {
-		n.log.Notice("Background saving will be aborted due to user request")
-		return true, false
-	}
-	if n.saver.Unschedule() {
-		n.log.Notice("Scheduled background saving will be cancelled due to user request")
-		return false, true
-	}
-	return false, false
+	return running, scheduled
 }
 
 func (s saver) Flushed() bool {

@@ -42,7 +42,7 @@ const setsInMemory = 2000
 func applySets(t testing.TB, to Applier) func() {
 	e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Apply: to}, DefaultOptions())
 	require.NoError(t, err)
-	e.Stream.restart(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
+	e.Stream.Reset(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
 	l := newLink(e, "", 0)
 	var buf []byte
 	for i := range setsInMemory {
@@ -129,7 +129,7 @@ func BenchmarkReplica(b *testing.B) {
 				p.e.Stream.Append(e)
 			}
 			for end := p.e.Stream.Offset(); acked() < end; {
-				p.e.Stream.control(getackBytes)
+				p.e.Stream.AppendControl(getackBytes)
 				time.Sleep(2 * time.Millisecond)
 			}
 			b.StopTimer()

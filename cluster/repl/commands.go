@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // Commands is the replication family of the command table.
@@ -209,7 +211,7 @@ func (e *Engine) psync(c *command.Ctx) {
 			}
 		}
 	}
-	conn, unread, unsent, err := e.deps.Detach(c)
+	conn, unread, unsent, err := e.disp.Detach(c)
 	if err != nil {
 		if cursor != nil {
 			cursor.Close()
@@ -261,12 +263,12 @@ func (e *Engine) tryPartial(name, id string, asked int64) (cursor *Cursor, now s
 		e.emit(EvPartialRefused, "Full resync requested by replica %s", name)
 		return nil, ""
 	}
-	cursor, now, why := e.Stream.resume(id, asked-1, asked)
+	cursor, now, why := e.Stream.Resume(id, asked-1)
 	switch {
 	case cursor != nil:
 		return cursor, now
-	case why != lackOfBacklog:
-		e.emit(EvPartialRefused, "%s", why)
+	case !errors.Is(why, journal.ErrNotInBacklog):
+		e.emit(EvPartialRefused, "Partial resynchronization not accepted: %v", why)
 		return nil, ""
 	}
 	e.emit(EvPartialRefused, "Unable to partial resync with replica %s for lack of backlog (Replica request was: %d).", name, asked)
@@ -546,7 +548,7 @@ func (e *Engine) waitaofCommand(c *command.Ctx) {
 		c.Fail(resp.ErrWaitAOFOnReplica)
 		return
 	}
-	if _, on := e.fsynced(); local > 0 && !on {
+	if _, on := e.storage.Fsynced(); local > 0 && !on {
 		c.Fail(resp.ErrWaitAOFNoAOF)
 		return
 	}

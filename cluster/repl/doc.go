@@ -3,11 +3,11 @@
 // primary we follow. Engine ties them together; its Commands are the family of PSYNC, REPLCONF,
 // REPLICAOF, ROLE, WAIT. cluster/node builds it, hands it what it needs (Deps) and tells it
 // roles; dispatch appends to its Stream. It must not know the cluster machine, the agent, or
-// how requests are dispatched: connections come by Deps.Detach, commands go by Applier.
+// how requests are dispatched: connections come by Dispatcher.Detach, commands go by Applier.
 //
 // # Reading order
 //
-// stream.go (the bytes, and who receives which), engine.go (roles, history, periodic work), replica.go, ship.go and
+// store/journal (the stream), deps.go, engine.go (roles, history, periodic work), replica.go, ship.go and
 // fullsync.go (the primary's side; both sides touch sockets through bus/wire), link.go and load.go (the replica's side), dual.go (a
 // full sync by two connections, both sides), failover.go, wait.go, insync.go (strict mode), commands.go, info.go, dataset.go (how store and store/snapshot become Save and Target).
 //
@@ -20,7 +20,7 @@
 //
 // # Locks
 //
-// In this order, each only while holding nothing to its right: Engine.roleMu → Engine.applyMu →
+// In this order, each only while holding nothing to its right: Engine.roleMu → the journal's apply lock →
 // stripes of the store → Engine.mu → Stream.mu. Command handlers may hold stripes (inside
 // EXEC), so they take Engine.mu and Stream.mu only; what needs more waits until the stripes are
 // free (Ctx.AfterUnlock). Nothing is written to a socket under any of them.

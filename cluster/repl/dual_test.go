@@ -65,7 +65,7 @@ func TestDualChannelSync(t *testing.T) {
 			c.do("INCR", "n")
 			require.Eventually(t, func() bool { n, _ := strconv.Atoi(r.field("replicas_repl_buffer_size")); return n > 200_000 }, 10*time.Second,
 				time.Millisecond, "the replica keeps what the primary need not")
-			_, _, _, kept := p.e.Stream.backlogState()
+			_, _, _, kept := p.e.Stream.Backlog()
 			require.Less(t, kept, int64(100_000))
 			require.Equal(t, "1", p.field("sync_partial_err"), "the very first question, with the replica's own id")
 			release()

@@ -19,8 +19,8 @@ func (e *Engine) Behind() (n int) {
 // ChangeID begins a new history that continues no old one, and drops the replicas, which will
 // need a full sync (DEBUG CHANGE-REPL-ID).
 func (e *Engine) ChangeID() {
-	e.deps.Exclusive(func() {
-		e.Stream.rebrand(History{ID: e.newID(), ID2: NoID, Second: -1}, false)
+	e.storage.Exclusive(func() {
+		e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, e.replica.Load())
 	})
 	e.dropAll("the replication id was changed on request")
 }

@@ -13,108 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/stat"
 )
-
-// Deps is what the node gives an Engine. Immutable. What may be nil says so.
-type Deps struct {
-	// Listen takes events for the log and the metrics.
-	Listen Listener
-	// Rand is where replication ids and end marks come from.
-	Rand io.Reader
-	// Now is the wall clock in Unix ms.
-	Now func() int64
-	// ClusterMode refuses REPLICAOF: the cluster says whom to follow.
-	ClusterMode bool
-
-	// Detach takes a client's connection out of its event loop for good: what was read and
-	// not used yet, and what was not written yet. It is called from a handler.
-	Detach func(c *command.Ctx) (conn net.Conn, unread, unsent []byte, err error)
-	// Exclusive runs f with every stripe held. Roles change inside it: whoever writes must look
-	// at IsReplica again once it holds its stripes.
-	Exclusive func(f func())
-	// Save writes the data set as of one instant as RDB; see SaveRequest.
-	Save func(ctx context.Context, w io.Writer, req SaveRequest) error
-	// Target takes the data set of a full sync.
-	Target Target
-	// Supersede runs rename, which puts the RDB received from our primary in the place of the node's, while nobody else
-	// is about to do that. nil: nobody ever is.
-	Supersede func(rename func() error) error
-	// Apply executes our primary's commands.
-	Apply Applier
-	// AwaitUnpaused returns when what our primary sends may be applied, at once if nothing speaks
-	// against it (CLIENT PAUSE, a disk that is far behind), or when done is closed. nil: always at once.
-	AwaitUnpaused func(done <-chan struct{})
-	// HoldWrites holds clients' writes back while a FAILOVER runs, or lets them go. When it has returned, with on, none
-	// is under way.
-	HoldWrites func(on bool)
-	// Dial opens the connection to our primary; nil: TCP from Options.BindSource.
-	Dial func(ctx context.Context, addr, bindSource string) (net.Conn, error)
-	// TLS is asked at each dial how to speak TLS with our primary; nil, or an answer of nil: in the clear.
-	TLS func() *tls.Config
-	// Leads says whether this node leads its shard as the given member, "" when it does or why
-	// not; see Engine.Expect. nil: this node is in no cluster.
-	Leads func(Member) string
-	// Pulse brings the beats of the Engine's periodic work, ten a second. nil: it has a ticker of its own.
-	Pulse <-chan time.Time
-	// Fsynced is the offset up to which the append-only file is on disk; nil or false: it is off.
-	Fsynced func() (int64, bool)
-	// Shipped: whoever appends to the Stream calls Ship, as event loops do. Else what is appended is sent by a goroutine
-	// that is woken for it.
-	Shipped bool
-	// Pause stops the process (PauseSyncs). nil: it cannot be.
-	Pause func()
-	// Name is the name of the command that words call, as the log has it. nil: the first word.
-	Name func(argv [][]byte) string
-	// Strict is nil unless the node is in strict mode.
-	Strict *Strict
-	// Follows, if not nil, is told whom we follow from now on; "" is nobody. Roles cannot be changed
-	// from it, all else of the Engine may be called.
-	Follows func(host string, port int)
-}
-
-func (d *Deps) follows(host string, port int) {
-	if d.Follows != nil {
-		d.Follows(host, port)
-	}
-}
-
-// SaveRequest asks for one RDB. Save may wait until another snapshot has ended, or ctx has.
-type SaveRequest struct {
-	// SkipData and SkipFunctions leave that part out (REPLCONF rdb-filter-only).
-	SkipData, SkipFunctions bool
-	// Valkey: it is for a Valkey from 9.0 on.
-	Valkey bool
-	// Quiesce must be called right before the stripes are taken for the cut, and what it
-	// returns after they were given back.
-	Quiesce func() (release func())
-	// Cut must be called once with every stripe held. It returns what belongs into the head.
-	Cut func() rdb.Replication
-	// Whole, if not nil, must be called when everything has been written.
-	Whole func() error
-	// Rename, if not nil, must be called after Whole: what was written becomes the node's RDB file, unless a save of later
-	// data is that already.
-	Rename func() error
-}
-
-// Applier executes the stream of our primary: as the primary's commands, without the gates that
-// refuse clients, without propagating what they do. One goroutine calls it, in order.
-type Applier interface {
-	// Apply executes one command. MULTI, EXEC and SELECT come too; a transaction takes effect at
-	// its EXEC. argv is valid during the call. An error says that the command failed here. ran, if not nil, is to be called
-	// when the effect has been made and cannot be seen yet: with its stripes held.
-	Apply(argv [][]byte, ran func()) error
-	// Ahead tells the commands that come next, as the slices that Apply will be given, but for those that are not for it. It
-	// is a hint, and changes nothing that anybody could see. Nil: for now there is none.
-	Ahead(next [][][]byte)
-	// Lasting reports whether the command applied last is for the append-only file too.
-	Lasting() bool
-	// Reset forgets an unfinished transaction; Select makes db the current database.
-	Reset()
-	Select(db int)
-}
 
 // Counters count since the start or CONFIG RESETSTAT; the first three are fields of INFO stats.
 type Counters struct {
@@ -134,8 +36,10 @@ type Engine struct {
 	// Counters count.
 	Counters Counters
 
-	deps Deps
-	opts atomic.Pointer[Options]
+	deps    Deps
+	disp    Dispatcher // immutable after Start
+	storage Storage    // immutable
+	opts    atomic.Pointer[Options]
 
 	member       atomic.Pointer[Member] // whom our primary must be; nil: anybody
 	replica      atomic.Bool            // we follow a primary; written under roleMu and all stripes
@@ -155,17 +59,11 @@ type Engine struct {
 	// roleMu orders changes of role.
 	roleMu sync.Mutex
 
-	// applyMu is held by the link while the data is ahead of the stream's offset, and by
-	// whoever needs both to agree (Quiesce).
-	applyMu sync.Mutex
-	quiet   atomic.Bool // applyMu is held by Quiesce
-
 	mu sync.Mutex
 	// Guarded by mu.
 	started    bool
 	closed     bool
 	valid      bool // the stream's history and offset are those of our data, also for a new primary
-	streamDB   int  // database selected in the primary's stream at Stream.Offset
 	link       *link
 	promise    promise
 	downSince  int64 // Unix ms the link went down; 0: never was up, or is up
@@ -223,23 +121,31 @@ func New(d Deps, o Options) (*Engine, error) {
 		deps: d, quit: make(chan struct{}), kick: make(chan struct{}, 1),
 		handshakes: map[int64]*handshake{},
 	}
+	e.disp, e.storage = callbacks{&e.deps}, d.Storage
+	if e.storage == nil {
+		e.storage = callbacks{&e.deps}
+	}
 	e.opts.Store(&o)
 	e.sideGrace.Store(int64(sideGrace))
 	id, err := e.randomHex()
 	if err != nil {
 		return nil, err
 	}
-	e.Stream = newStream(id, max(o.BacklogBytes, MinBacklogBytes), o.hardLimit(), d.Shipped)
+	e.Stream = journal.New(id, o.BacklogBytes, o.hardLimit(), d.Shipped)
 	e.lonely = d.Now()
 	e.lastPing = e.lonely
 	return e, nil
 }
 
+// Attach connects the engine to command execution. Call it before Start. It is separate from New because
+// the dispatcher's command table includes the engine's Commands.
+func (e *Engine) Attach(d Dispatcher, a Applier) { e.disp, e.deps.Apply = d, a }
+
 // Start begins to work. Follow before it makes a node start as a replica.
 func (e *Engine) Start() {
 	if e.deps.Strict != nil && !e.replica.Load() {
 		e.ensureBacklog() // what replicas must acknowledge must be in the stream before they come
-		e.deps.Exclusive(func() {
+		e.storage.Exclusive(func() {
 			e.mu.Lock()
 			e.leadLocked()
 			e.mu.Unlock()
@@ -297,7 +203,7 @@ func (e *Engine) Configure(o Options) error {
 	e.countCopiesLocked()
 	e.commitLocked()
 	e.mu.Unlock()
-	e.Stream.resize(o.BacklogBytes, o.hardLimit())
+	e.Stream.SetLimits(o.BacklogBytes, o.hardLimit())
 	e.kickSyncs()
 	return nil
 }
@@ -372,64 +278,39 @@ func (e *Engine) Stale() bool {
 	return !e.Status().LinkUp
 }
 
-// Quiesce waits until our data and the stream's offset agree and keeps it so until release is
-// called. Whoever makes a cut of the data (BGSAVE too) and notes the offset calls it before
-// taking the stripes. On a primary the stripes alone would do.
-func (e *Engine) Quiesce() (release func()) {
-	e.applyMu.Lock()
-	e.quiet.Store(true)
-	return func() {
-		e.quiet.Store(false)
-		e.applyMu.Unlock()
-	}
-}
+// Quiesce calls Stream.Quiesce.
+func (e *Engine) Quiesce() (release func()) { return e.Stream.Quiesce() }
 
 // Position is what an RDB says about the stream, or nil when the data belongs to no history
 // that somebody could continue. On a replica whose caller did not Quiesce it is also nil when
 // commands are being applied, because a file with an offset behind its data would have some
 // of them applied twice; such a file costs a full sync. REQUIRES: every stripe.
 func (e *Engine) Position() *rdb.Replication {
-	if e.replica.Load() && !e.quiet.Load() {
-		// Not in the order of locks, but it does not wait. Once the link is seen outside of a batch,
-		// it cannot apply anything while the caller has the stripes.
-		if !e.applyMu.TryLock() {
-			return nil
-		}
-		defer e.applyMu.Unlock()
-	}
-	h, off := e.Stream.History()
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	valid, _, _, _ := e.Stream.Backlog()
 	if e.replica.Load() {
-		if !e.valid {
+		release, ok := e.Stream.TryQuiesce()
+		if !ok {
 			return nil
 		}
-		return &rdb.Replication{StreamDB: e.streamDB, ID: h.ID, Offset: off}
+		defer release()
+		e.mu.Lock()
+		valid = e.valid
+		e.mu.Unlock()
 	}
-	if active, _, _, _ := e.Stream.backlogState(); !active {
+	if !valid {
 		return nil
 	}
-	e.Stream.mu.Lock()
-	db := max(e.Stream.db, 0)
-	e.Stream.mu.Unlock()
+	h, off := e.Stream.History()
+	db, _ := e.Stream.Selected()
 	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
 }
 
 // Tap opens a cursor for the append-only file at the end of the stream. db is the database selected
 // there, or -1: the stream says it itself before it matters. REQUIRES: every stripe, after Quiesce.
-func (e *Engine) Tap() (c *Cursor, db int) { return e.Stream.Tap(), e.selected() }
+func (e *Engine) Tap() (c *Cursor, db int) { return e.Stream.Tap(), e.Stream.TapDB() }
 
 // Mark is the stream's end, with db as of Tap. REQUIRES: as Tap.
-func (e *Engine) Mark() (total int64, db int) { return e.Stream.Mark(), e.selected() }
-
-func (e *Engine) selected() int {
-	if !e.replica.Load() {
-		return -1
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.streamDB
-}
+func (e *Engine) Mark() (total int64, db int) { return e.Stream.Mark(), e.Stream.TapDB() }
 
 // Resume continues where the data that was loaded at the start left off: a replica will ask
 // its primary to go on from there, a primary accepts the replicas it had as far as they are
@@ -442,13 +323,13 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if asReplica {
-		e.valid, e.streamDB = true, r.StreamDB
-		e.Stream.restart(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
-		e.Stream.relaysFrom(r.StreamDB)
+		e.valid = true
+		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
+		e.Stream.Relay(r.StreamDB)
 		return nil
 	}
 	h, _ := e.Stream.History()
-	e.Stream.restart(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
+	e.Stream.Reset(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
 	e.resumed = &r
 	e.lonely = e.deps.Now()
 	return nil
@@ -457,14 +338,14 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 // ensureBacklog begins to keep what replicas will need. A primary that kept nothing so far
 // counted nothing either, so its history begins now, under a new id.
 func (e *Engine) ensureBacklog() {
-	if active, _, _, _ := e.Stream.backlogState(); active {
+	if active, _, _, _ := e.Stream.Backlog(); active {
 		return
 	}
 	id := ""
 	if !e.replica.Load() {
 		id = e.newID()
 	}
-	if e.Stream.keep(id) {
+	if e.Stream.EnableBacklog(id) {
 		h, _ := e.Stream.History()
 		e.emit(EvBacklog, "Replication backlog created, my new replication IDs are '%s' and '%s'", h.ID, h.ID2)
 	}
@@ -530,19 +411,18 @@ func (e *Engine) followLocked(host string, port int) {
 	resumed := e.resumed
 	e.resumed, e.promise = nil, promise{}
 	e.mu.Unlock()
-	streamDB := 0
 	rebranded := false
 	if old != nil {
 		old.stop()
 	} else if !e.replica.Load() {
-		e.deps.Exclusive(func() {
+		e.storage.Exclusive(func() {
+			streamDB := max(e.Stream.TapDB(), 0) // set if Resume made us a replica
 			if resumed != nil && e.Stream.Offset() == resumed.Offset {
-				e.Stream.rebrand(History{ID: resumed.ID, ID2: NoID, Second: -1}, true)
+				e.Stream.ReplaceHistory(History{ID: resumed.ID, ID2: NoID, Second: -1}, true)
 				streamDB = resumed.StreamDB
 				rebranded = true
 			}
-			e.Stream.relay()
-			e.Stream.relaysFrom(streamDB)
+			e.Stream.Relay(streamDB)
 			e.replica.Store(true)
 		})
 		e.finishWaiters()
@@ -562,7 +442,7 @@ func (e *Engine) followLocked(host string, port int) {
 	if old == nil && started {
 		// We were a primary: the data is the stream's up to here, as a new primary that was our
 		// replica will confirm by knowing the id.
-		e.valid, e.streamDB = true, streamDB
+		e.valid = true
 	}
 	if old != nil && linkState(old.state.Load()) == linkConnected {
 		e.downSince = e.deps.Now()
@@ -606,12 +486,12 @@ func (e *Engine) promoteLocked() {
 	}
 	id := e.newID()
 	now := e.deps.Now()
-	e.deps.Exclusive(func() {
+	e.storage.Exclusive(func() {
 		e.dropAll("") // before the first byte of the new history: they must ask for its name
 		if wrote {
-			e.Stream.rebrand(History{ID: id, ID2: NoID, Second: -1}, false) // our replicas must copy all
+			e.Stream.ReplaceHistory(History{ID: id, ID2: NoID, Second: -1}, false) // our replicas must copy all
 		} else {
-			e.Stream.rename(id, false)
+			e.Stream.ForkHistory(id, false)
 		}
 		e.mu.Lock()
 		e.link, e.valid, e.downSince, e.lonely = nil, false, 0, now
@@ -630,7 +510,7 @@ func (e *Engine) promoteLocked() {
 func (e *Engine) PauseFeed(on bool) {
 	e.paused.Store(on)
 	if !on && e.getackWanted.Load() {
-		e.Stream.signal()
+		e.Stream.Signal()
 	}
 }
 
@@ -668,12 +548,12 @@ func (e *Engine) refreshGoodLocked() { e.good.Store(int32(e.goodLocked(e.opts.Lo
 func (e *Engine) runPump() {
 	for {
 		select {
-		case <-e.Stream.wake:
+		case <-e.Stream.Signals():
 		case <-e.quit:
 			return
 		}
 		e.Ship()
-		for _, c := range e.Stream.overrun() {
+		for _, c := range e.Stream.TakeOverruns() {
 			if r := e.readerOf(c); r != nil {
 				e.dropIfLagging(r)
 			}
@@ -752,13 +632,13 @@ func (e *Engine) cron(now int64) {
 	if len(e.replicas) > 0 {
 		e.lonely = now
 	} else if !isReplica && o.BacklogTTL > 0 && e.deps.Strict == nil && now-e.lonely > o.BacklogTTL.Milliseconds() {
-		if active, _, _, _ := e.Stream.backlogState(); active {
-			freed = e.Stream.forget(e.newID())
+		if active, _, _, _ := e.Stream.Backlog(); active {
+			freed = e.Stream.DropBacklog(e.newID())
 		}
 	}
 	e.mu.Unlock()
 	if ping {
-		e.Stream.control(pingBytes)
+		e.Stream.AppendControl(pingBytes)
 	}
 	e.Ship() // what a loop that does not come to its round's end has appended
 	if freed {

@@ -206,7 +206,7 @@ func (e *Engine) startFailover(f failover) resp.Error {
 			return
 		}
 		e.PauseFeed(true)
-		e.deps.HoldWrites(true)
+		e.disp.HoldWrites(true)
 		e.mu.Lock()
 		e.failover.held = e.failoverTurn == turn && e.failover.state == failoverWaits
 		e.mu.Unlock()
@@ -303,7 +303,7 @@ func (e *Engine) letWritesGoLocked() {
 		return // another has begun
 	}
 	e.PauseFeed(false)
-	e.deps.HoldWrites(false)
+	e.disp.HoldWrites(false)
 }
 
 // handsOver reports whether l is the link over which the FAILOVER under way is to be told to its target.

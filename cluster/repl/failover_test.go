@@ -139,7 +139,7 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 
 	before := p.e.Stream.Offset()
 	p.e.getackWanted.Store(true)
-	p.e.Stream.signal()
+	p.e.Stream.Signal()
 	p.e.PauseFeed(false)
 	require.Eventually(t, func() bool { return p.e.Stream.Offset() == before+int64(len(getackBytes)) }, time.Minute, time.Millisecond)
 }

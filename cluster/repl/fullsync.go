@@ -276,7 +276,7 @@ func (e *Engine) runSync(parent context.Context) error {
 	e.emit(EvFullSync, "Starting BGSAVE for SYNC with target: %s", target)
 
 	began := e.deps.Now()
-	err := e.deps.Save(ctx, g, SaveRequest{
+	err := e.storage.Save(ctx, g, SaveRequest{
 		SkipData: want.skipData, SkipFunctions: want.skipFunc, Valkey: want.dialect(),
 		Quiesce: e.Quiesce,
 		Cut:     func() rdb.Replication { return g.cut(want) },
@@ -354,10 +354,7 @@ func (g *group) cut(want handshake) rdb.Replication {
 			cursors = append(cursors, &r.cursor)
 		}
 	}
-	h, off, db := e.Stream.cut(cursors)
-	if e.replica.Load() {
-		db = e.streamDB
-	}
+	h, off, db := e.Stream.Cut(cursors)
 	for _, r := range g.replicas {
 		t := &transfer{}
 		if !r.prePsync {

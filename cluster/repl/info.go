@@ -53,7 +53,7 @@ func (e *Engine) Register(s *stat.Section) {
 		return h.Second
 	})
 	backlog := func(pick func(active bool, size, first, length int64) int64) func() int64 {
-		return func() int64 { return pick(e.Stream.backlogState()) }
+		return func() int64 { return pick(e.Stream.Backlog()) }
 	}
 	s.Int("repl_backlog_active", "1 while a backlog is kept", stat.Gauge, backlog(func(active bool, _, _, _ int64) int64 {
 		if active {

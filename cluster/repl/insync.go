@@ -111,7 +111,7 @@ func (e *Engine) leadLocked() {
 	s := &e.inSync
 	s.told, s.done, s.caught, s.asked, s.short = e.Stream.Offset(), -1, 0, nil, 0
 	e.countCopiesLocked()
-	e.deps.Strict.Led(e.Stream.barrier)
+	e.deps.Strict.Led(e.barrier)
 	e.commitLocked()
 }
 
@@ -138,7 +138,7 @@ func (e *Engine) commitLocked() {
 	}
 	if all >= max(s.done, 0) { // also when it is the same: something may have been put for the append only file alone
 		s.done = all
-		e.deps.Strict.Committed(e.Stream.totalAt(all))
+		e.deps.Strict.Committed(e.Stream.TotalAt(all))
 	}
 	if s.caught != e.caughtLocked() {
 		e.deps.Strict.Changed()
@@ -163,7 +163,7 @@ func (e *Engine) InSync() (token uint64, caught, late uint64) {
 	defer e.mu.Unlock()
 	s := &e.inSync
 	s.caught = e.caughtLocked()
-	s.asked = append(s.asked, asked{now, e.Stream.askedFor()})
+	s.asked = append(s.asked, asked{now, e.Stream.NeededOffset()})
 	for len(s.asked) > 1 && now-s.asked[1].at > s.need.AckTimeout.Milliseconds() {
 		s.asked = slices.Delete(s.asked, 0, 1)
 	}

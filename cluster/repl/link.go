@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -42,7 +43,7 @@ const (
 
 	// readBytes is what is read at once; the buffer is larger only while a longer unit is in it.
 	readBytes = 256 << 10
-	// applyBatch bounds how many commands are applied in one hold of applyMu: what a cut waits
+	// applyBatch bounds how many commands are applied in one journal batch: what a cut waits
 	// for at most.
 	applyBatch = 1024
 
@@ -84,9 +85,10 @@ type link struct {
 
 	argv    [][]byte
 	ahead   ahead
-	passing []span // of the unit being received, what is not for the append-only file
-	applied []byte // while a command is applied, what was not appended yet, up to its end; nil once appendApplied has
-	last    span   // where in applied that command is
+	db      int            // database selected after the last whole unit
+	passing []journal.Span // of the unit being received, what is not for the append-only file
+	applied []byte         // while a command is applied, what was not appended yet, up to its end; nil once appendApplied has
+	last    journal.Span   // where in applied that command is
 	inMulti bool
 	multiDB int // database at the end of the open transaction
 }
@@ -434,12 +436,10 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		if len(newID) == len(NoID) && newID != h.ID {
 			e.emit(EvLink, "Master replication ID changed to %s", newID)
 			e.dropAll("the history has a new id")
-			e.deps.Exclusive(func() { e.Stream.rename(newID, true) })
+			e.storage.Exclusive(func() { e.Stream.ForkHistory(newID, true) })
 		}
-		e.Stream.keep("")
-		e.mu.Lock()
-		db := e.streamDB
-		e.mu.Unlock()
+		e.Stream.EnableBacklog("")
+		db, _ := e.Stream.Selected()
 		l.resetApplier(db)
 		e.emit(EvLinkUp, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return conn, buffered(in), nil
@@ -500,7 +500,7 @@ func (l *link) appendAck(buf []byte) []byte {
 	var off, fack [20]byte
 	offset := l.e.Stream.Offset()
 	l.owesFack.Store(true) // first, or a sync that ends right now would go unnoticed
-	f, on := l.e.fsynced()
+	f, on := l.e.storage.Fsynced()
 	on = on && f >= 0
 	if s := l.e.deps.Strict; s != nil {
 		if on && f < offset && s.Durable() {
@@ -541,13 +541,11 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 			if l.stopped.Load() {
 				return l.ctx.Err()
 			}
-			if e.deps.AwaitUnpaused != nil {
-				e.unapplied.Store(int64(end - kept))
-				e.deps.AwaitUnpaused(l.ctx.Done())
-				e.unapplied.Store(0)
-				if l.stopped.Load() {
-					return l.ctx.Err()
-				}
+			e.unapplied.Store(int64(end - kept))
+			e.disp.AwaitUnpaused(l.ctx.Done())
+			e.unapplied.Store(0)
+			if l.stopped.Load() {
+				return l.ctx.Err()
 			}
 			var err error
 			if kept, next, more, err = l.apply(&p, buf[:end], kept, next); err != nil {
@@ -625,7 +623,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	e := l.e
 	unit := kept // end of the last whole unit
 	askAck := false
-	e.applyMu.Lock()
+	e.Stream.BeginApply()
 	var ran func()
 	if !e.opts.Load().ReadOnly && e.Stream.Tapped() {
 		ran = l.appendApplied
@@ -649,7 +647,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 			l.argv = args
 		}
 		if bad != "" || n > 0 && len(args) > 0 && buf[next] != '*' {
-			e.applyMu.Unlock()
+			e.Stream.EndApply()
 			e.mu.Lock()
 			e.valid = false
 			e.mu.Unlock()
@@ -665,7 +663,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		}
 		more = true
 		if len(args) > 0 {
-			l.last, l.applied = span{next - kept, next + n - kept}, buf[kept:next+n]
+			l.last, l.applied = journal.Span{From: next - kept, To: next + n - kept}, buf[kept:next+n]
 			ack, lasting := l.command(args, ran)
 			askAck = ack || askAck
 			if l.applied == nil {
@@ -687,7 +685,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	if unit > kept {
 		l.append(buf[kept:unit])
 	}
-	e.applyMu.Unlock()
+	e.Stream.EndApply()
 	e.Ship()
 	if askAck {
 		l.askAck()
@@ -695,7 +693,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	return unit, next, more, nil
 }
 
-// appendApplied appends all up to the end of the command that has just run. REQUIRES: applyMu, and that command's stripes.
+// appendApplied appends all up to the end of the command that has just run. REQUIRES: BeginApply, and that command's stripes.
 func (l *link) appendApplied() {
 	if !l.e.deps.Apply.Lasting() {
 		l.passing = append(l.passing, l.last)
@@ -704,22 +702,22 @@ func (l *link) appendApplied() {
 	l.applied = nil
 }
 
-// append appends whole units, the first of what was not appended yet. REQUIRES: applyMu.
+// append appends whole units, the first of what was not appended yet. REQUIRES: BeginApply.
 func (l *link) append(units []byte) {
 	here := len(l.passing) // those of a transaction that has not ended are not yet to be appended
-	for here > 0 && l.passing[here-1].from >= len(units) {
+	for here > 0 && l.passing[here-1].From >= len(units) {
 		here--
 	}
-	l.e.Stream.AppendRaw(units, l.passing[:here], l.e.selected())
+	l.e.Stream.AppendRaw(units, l.passing[:here], l.db)
 	rest := l.passing[:0]
 	for _, v := range l.passing[here:] {
-		rest = append(rest, span{v.from - len(units), v.to - len(units)})
+		rest = append(rest, journal.Span{From: v.From - len(units), To: v.To - len(units)})
 	}
 	l.passing = rest
 }
 
 // command applies one command of the stream. It reports whether that asks for an acknowledgement, and whether it is
-// for the append-only file. ran is Applier's. REQUIRES: applyMu.
+// for the append-only file. ran is Applier's. REQUIRES: BeginApply.
 func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	e := l.e
 	switch name := args[0]; {
@@ -727,7 +725,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		db, err := strconv.Atoi(string(args[1]))
 		if err == nil {
 			if l.multiDB = db; !l.inMulti {
-				e.setStreamDB(db)
+				l.db = db
 			}
 		}
 	case is(name, "MULTI"):
@@ -735,7 +733,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		l.multiDB = -1
 	case is(name, "EXEC"), is(name, "DISCARD"):
 		if l.inMulti && l.multiDB >= 0 && is(name, "EXEC") {
-			e.setStreamDB(l.multiDB)
+			l.db = l.multiDB
 		}
 		l.inMulti = false
 	case is(name, "PING"):
@@ -745,7 +743,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	}
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
 		e.Counters.ApplyErrors.Inc()
-		e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, e.nameOf(args))
+		e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, e.disp.CommandName(args))
 	}
 	return false, e.deps.Apply.Lasting()
 }
@@ -754,21 +752,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 func (l *link) resetApplier(db int) {
 	l.e.deps.Apply.Reset()
 	l.e.deps.Apply.Select(db)
-	l.inMulti, l.passing = false, nil
-}
-
-func (e *Engine) setStreamDB(db int) {
-	e.mu.Lock()
-	e.streamDB = db
-	e.mu.Unlock()
-}
-
-// nameOf is the name of the command that words call, for the log.
-func (e *Engine) nameOf(argv [][]byte) string {
-	if e.deps.Name != nil {
-		return e.deps.Name(argv)
-	}
-	return strings.ToLower(string(argv[0]))
+	l.db, l.inMulti, l.passing = db, false, nil
 }
 
 // is compares a word of a request with an upper-case name.
@@ -781,6 +765,25 @@ func is(word []byte, name string) bool {
 			c -= 'a' - 'A'
 		}
 		if c != name[i] {
+			return false
+		}
+	}
+	return true
+}
+
+func equalFold(a, b string) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	for i := range len(a) {
+		x, y := a[i], b[i]
+		if 'A' <= x && x <= 'Z' {
+			x += 'a' - 'A'
+		}
+		if 'A' <= y && y <= 'Z' {
+			y += 'a' - 'A'
+		}
+		if x != y {
 			return false
 		}
 	}

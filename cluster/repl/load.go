@@ -196,10 +196,10 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	}
 	release := e.Quiesce()
 	err = ds.Install(func() {
-		e.Stream.restart(History{ID: id, ID2: NoID, Second: -1}, offset, true)
+		e.Stream.Reset(History{ID: id, ID2: NoID, Second: -1}, offset, true)
 		e.mu.Lock()
-		e.valid, e.streamDB = true, db
-		e.Stream.relaysFrom(db)
+		e.valid = true
+		e.Stream.Relay(db)
 		e.mu.Unlock()
 	})
 	release()
@@ -276,11 +276,7 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 		return fmt.Errorf("Failed trying to sync the temp DB to disk in MASTER <-> REPLICA synchronization: %w", err)
 	}
 	rename := func() error { return f.rename(path) }
-	if l.e.deps.Supersede != nil {
-		err = l.e.deps.Supersede(rename)
-	} else {
-		err = rename()
-	}
+	err = l.e.storage.Supersede(rename)
 	if err != nil {
 		return fmt.Errorf("Failed trying to rename the temp DB into %s in MASTER <-> REPLICA synchronization: %w", filepath.Base(path), err)
 	}

@@ -713,3 +713,27 @@ func newFakePrimary(t *testing.T, payload string) (port int) {
 	t.Cleanup(func() { l.Close(); wg.Wait() })
 	return l.Addr().(*net.TCPAddr).Port
 }
+
+func effects(db int, commands ...[]string) *command.Effects {
+	e := new(command.Effects)
+	for _, c := range commands {
+		e.Buf = resp.AppendCommandStrings(e.Buf, c...)
+		e.Marks = append(e.Marks, command.EffectMark{DB: db, End: len(e.Buf)})
+	}
+	return e
+}
+
+// all reads everything a cursor has.
+func all(t *testing.T, c *Cursor) []byte {
+	t.Helper()
+	var got []byte
+	for {
+		p, ok := c.Next()
+		require.True(t, ok)
+		if p == nil {
+			return got
+		}
+		got = append(got, p...)
+		c.Advance(len(p))
+	}
+}

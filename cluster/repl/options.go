@@ -106,9 +106,6 @@ func (o *Options) hardLimit() int64 {
 	return max(o.HardLimit, o.BacklogBytes)
 }
 
-// MinBacklogBytes is the smallest backlog, as in Redis.
-const MinBacklogBytes = 16 << 10
-
 // Validate says what is wrong with o.
 func (o *Options) Validate() error {
 	switch {

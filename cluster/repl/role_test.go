@@ -79,7 +79,8 @@ func TestPromotionUnderLoad(t *testing.T) {
 		was := n()
 		// A sibling that follows the old primary further knows what the data was at that offset:
 		// here the stream itself does, INCR by INCR.
-		c, _, why := r.e.Stream.resume(h.ID, r.e.Stream.start(), r.e.Stream.start()+1)
+		_, _, first, _ := r.e.Stream.Backlog()
+		c, _, why := r.e.Stream.Resume(h.ID, first)
 		require.NotNil(t, c, "%s", why)
 		last := n()
 		c.Close()
@@ -256,9 +257,9 @@ func TestPositionOfAReplica(t *testing.T) {
 	release := r.e.Quiesce()
 	require.NotNil(t, r.e.Position())
 	release()
-	r.e.applyMu.Lock() // as the link does while it applies
+	r.e.Stream.BeginApply() // as the link does while it applies
 	require.Nil(t, r.e.Position())
-	r.e.applyMu.Unlock()
+	r.e.Stream.EndApply()
 	require.NotNil(t, r.e.Position())
 }
 

@@ -59,7 +59,7 @@ func (e *Engine) Ship() {
 		return
 	}
 	if e.getackWanted.Load() && !e.paused.Load() && e.getackWanted.Swap(false) {
-		e.Stream.control(getackBytes)
+		e.Stream.AppendControl(getackBytes)
 	}
 	end := e.Stream.Offset()
 	for _, r := range *list {

@@ -24,7 +24,7 @@ func shippingEngine(t *testing.T, opts ...nodeOption) (*Engine, net.Conn) {
 	}
 	e, err := New(Deps{Listen: func(Event) {}, Rand: rand.Reader, Now: wallMs, Apply: nothing{}, Shipped: true}, o)
 	require.NoError(t, err)
-	e.Stream.keep("")
+	e.Stream.EnableBacklog("")
 	ours, theirs := tcpPair(t)
 	admitOnline(t, e, ours)
 	t.Cleanup(func() { theirs.Close(); e.Close() })
@@ -47,7 +47,7 @@ func tcpPair(t *testing.T) (ours, theirs net.Conn) {
 func admitOnline(t *testing.T, e *Engine, ours net.Conn) *Replica {
 	t.Helper()
 	h, end := e.Stream.History()
-	c, _, why := e.Stream.resume(h.ID, end, end+1)
+	c, _, why := e.Stream.Resume(h.ID, end)
 	require.Empty(t, why)
 	return e.admit(ours, nil, nil, handshake{}, false, c, "")
 }
@@ -169,9 +169,7 @@ func TestAReplicaMayEndWhileItIsSentTo(t *testing.T) {
 		e.dropAll("")
 		running.Wait()
 		require.Eventually(t, func() bool {
-			e.Stream.mu.Lock()
-			defer e.Stream.mu.Unlock()
-			return len(e.Stream.cursors) == 0
+			return e.Stream.Cursors() == 0
 		}, time.Minute, time.Millisecond)
 		theirs.Close()
 		e.Close()
@@ -193,7 +191,7 @@ func TestALoopShipsNoMoreThanThereWas(t *testing.T) {
 	go io.Copy(io.Discard, theirs)
 	r := e.replicas[0]
 	append1 := func() int64 {
-		return e.Stream.Append(effects(0, []string{"SET", "k", string(make([]byte, 2*maxBlock))}))
+		return e.Stream.Append(effects(0, []string{"SET", "k", string(make([]byte, 2*(256<<10)))}))
 	}
 	end := append1()
 	e.Ship()

@@ -56,17 +56,10 @@ func (e *Engine) acksLocked(fsynced bool) ackCounts {
 
 // local is 1 when our own file holds everything up to offset.
 func (e *Engine) local(offset int64) int {
-	if off, on := e.fsynced(); on && off >= offset {
+	if off, on := e.storage.Fsynced(); on && off >= offset {
 		return 1
 	}
 	return 0
-}
-
-func (e *Engine) fsynced() (int64, bool) {
-	if e.deps.Fsynced == nil {
-		return 0, false
-	}
-	return e.deps.Fsynced()
 }
 
 // AOFSynced tells that Fsynced has moved: WAITAOF may be waiting for it.
@@ -103,7 +96,7 @@ func (e *Engine) wakeWaitersLocked() (out answers) {
 		acks := applied
 		local := 0
 		if w.aof {
-			if _, on := e.fsynced(); w.local > 0 && !on {
+			if _, on := e.storage.Fsynced(); w.local > 0 && !on {
 				out = append(out, func() {
 					w.ticket.Finish(func(out *resp.Writer) { out.Error(resp.ErrWaitAOFNoAOF) })
 				})
@@ -174,7 +167,7 @@ func (e *Engine) wait(c *command.Ctx, w *waiter, timeoutMs int64) {
 	// Whoever ships next asks once for all who began to wait meanwhile.
 	e.getackWanted.Store(true)
 	if !e.deps.Shipped {
-		e.Stream.signal()
+		e.Stream.Signal()
 	}
 }
 

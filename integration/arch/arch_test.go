@@ -40,7 +40,8 @@ var law = []pkg{
 	{"store/rdb", false, "store/value"},
 	{"store/aof", false, "store/stat store/disk"},
 	{"store/snapshot", false, "store store/slot store/value store/stat"},
-	{"store/persist", false, "store store/slot store/value store/stat store/snapshot store/rdb store/aof store/disk"},
+	{"store/journal", false, "resp/command"},
+	{"store/persist", false, "store store/journal store/slot store/value store/stat store/snapshot store/rdb store/aof store/disk"},
 
 	{"resp", true, ""},
 	{"resp/glob", true, ""},
@@ -87,7 +88,7 @@ var law = []pkg{
 	{"cluster/manage", true, "cluster/topology store/slot"},
 	{"cluster/sim", true, "cluster/core cluster/topology bus store/slot"},
 	{"cluster/agent", false, "cluster/core cluster/topology bus bus/link resp resp/command resp/session store store/disk store/slot store/stat"},
-	{"cluster/repl", false, "store store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
+	{"cluster/repl", false, "store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
 	{"cluster/fanout", false, "bus resp/channel store/stat"},
 	{"cluster/migrate", false, "cluster/topology store store/rdb store/slot resp resp/client resp/command resp/session"},
 	{"cluster/console", false, "cluster/topology"},

@@ -401,7 +401,7 @@ func TestAOFHoldsNobodyUpBeforeItsCut(t *testing.T) {
 func TestNoNapBeforeASyncThatClientsWaitFor(t *testing.T) {
 	s := &session{a: newWorld(t, disktest.New()).aof, at: place{1, 1}, lastSync: time.Now()}
 	s.synced.Store(&place{})
-	require.Zero(t, s.nap())
+	require.Zero(t, s.idleTimeout())
 }
 
 // TestAOFPowerCut cuts the power at random moments of random lives, with whatever part of the unsynced bytes and

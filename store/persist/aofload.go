@@ -397,7 +397,7 @@ func (a *AOF) Info() AOFInfo {
 	in := AOFInfo{
 		Enabled: a.state != AOFOff, RewriteInProgress: a.job != nil, RewriteScheduled: a.scheduled,
 		LastRewriteSeconds: a.stats.took, CurrentRewriteSeconds: -1, LastRewriteOK: !a.stats.failed,
-		LastPeakBytes: a.stats.peak, Rewrites: a.stats.rewrites, RewriteFailures: int64(a.flaws), BaseSize: a.baseSize,
+		LastPeakBytes: a.stats.peak, Rewrites: a.stats.rewrites, RewriteFailures: int64(a.failures), BaseSize: a.baseSize,
 	}
 	if a.job != nil {
 		in.CurrentRewriteSeconds = int64(now.Sub(a.job.began) / time.Second)

@@ -1,13 +1,9 @@
 package persist
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"strconv"
 	"time"
 
 	"github.com/sextantdb/sextant/store"
@@ -15,7 +11,6 @@ import (
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // rewrite is one rewrite under way.
@@ -43,8 +38,8 @@ const (
 )
 
 // holds reports whether a rewrite must wait; tell is then the number of minutes to be logged once.
-func (l *rewriteLimit) holds(flaws int, now int64) (held bool, tell int64) {
-	if flaws < limitAfter {
+func (l *rewriteLimit) holds(failures int, now int64) (held bool, tell int64) {
+	if failures < limitAfter {
 		*l = rewriteLimit{}
 		return false, 0
 	}
@@ -134,7 +129,7 @@ func (a *AOF) Cron() {
 	if a.state != AOFOn || a.job != nil || grown < st.RewritePercentage || !rested(now, a.restUntil, grown, st.RewritePercentage) {
 		return
 	}
-	held, tell := a.limit.holds(a.flaws, now.Unix())
+	held, tell := a.limit.holds(a.failures, now.Unix())
 	if tell > 0 {
 		a.o.Listener(AOFRewriteLimited{Minutes: tell})
 	}
@@ -216,8 +211,8 @@ func (a *AOF) perform(j *rewrite) error {
 	a.mu.Lock()
 	total := int64(0)
 	if s := j.sess; s != nil && a.sess == s {
-		for _, t := range s.turns { // this rewrite's and those before it
-			t.based = true
+		for _, t := range s.rotations { // this rewrite's and those before it
+			t.covered = true
 		}
 		if initial {
 			a.state = AOFOn
@@ -231,8 +226,8 @@ func (a *AOF) perform(j *rewrite) error {
 	a.mu.Unlock()
 	a.Commit() // the writer may have waited for a disk that works
 	if total > 0 {
-		a.o.Synced(total)
-		a.o.whole(true)
+		a.observer.Synced(total)
+		a.observer.Complete(true)
 	}
 	if !a.o.Settings().KeepHistory {
 		a.dropHistory()
@@ -281,7 +276,7 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 		o.Info.UsedMemory = a.o.UsedMemory()
 	}
 	var refused error
-	release := a.o.Quiesce()
+	release := a.journal.Quiesce()
 	snap, err := a.o.Source.Begin(snapshot.ForRewrite, a.o.Now().UnixMilli(),
 		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: Lockstep()}, func(*store.Txn) {
 			if a.o.Libraries != nil {
@@ -294,10 +289,10 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 			}
 			switch {
 			case a.state == AOFOn && a.sess != nil && next.File.Seq != 0:
-				total, db := a.o.Mark()
-				a.sess.turns = append(a.sess.turns, &turn{total: total, log: next, db: db})
+				total, db := a.journal.mark()
+				a.sess.rotations = append(a.sess.rotations, &rotation{total: total, log: next, db: db})
 			case a.state == AOFWaiting && a.sess == nil && next.File.Seq == 0:
-				tap, db := a.o.Tap()
+				tap, db := a.journal.tap()
 				a.begin(tap, db, next)
 			default:
 				refused = errAOFOff // the state changed since the file was made
@@ -389,7 +384,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 	}
 	switch {
 	case err == nil:
-		a.stats.failed, a.flaws = false, 0
+		a.stats.failed, a.failures = false, 0
 		a.restUntil = now.Add(restTimes * now.Sub(j.began))
 		a.stats.rewrites++
 	case busy:
@@ -397,7 +392,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 	case cancelled:
 	default:
 		a.stats.failed = true
-		a.flaws++
+		a.failures++
 	}
 	if !busy {
 		a.stats.took = now.Unix() - j.began.Unix()
@@ -459,107 +454,4 @@ func (a *AOF) Reschedule() {
 		a.scheduled = true
 	}
 	a.mu.Unlock()
-}
-
-// commandWriter writes entries as commands.
-type commandWriter struct {
-	out *bufio.Writer
-	num [20]byte
-	db  int
-	buf []byte
-}
-
-func (w *commandWriter) head(words int) {
-	_ = w.out.WriteByte('*') // bufio keeps the first error for Flush
-	_, _ = w.out.Write(strconv.AppendInt(w.num[:0], int64(words), 10))
-	_, _ = w.out.WriteString("\r\n")
-}
-
-func (w *commandWriter) word(b []byte) {
-	_ = w.out.WriteByte('$')
-	_, _ = w.out.Write(strconv.AppendInt(w.num[:0], int64(len(b)), 10))
-	_, _ = w.out.WriteString("\r\n")
-	_, _ = w.out.Write(b)
-	_, _ = w.out.WriteString("\r\n")
-}
-
-func (w *commandWriter) call(words ...[]byte) {
-	w.head(len(words))
-	for _, b := range words {
-		w.word(b)
-	}
-}
-
-// writeCommands writes everything in as commands (aof-use-rdb-preamble no): strings as SET, everything else
-// as RESTORE of its DUMP payload, which keeps every type and encoding exact, in one command that is never torn; but hashes with fields
-// that expire field by field, since Redis and Valkey do not read each other's payloads of those.
-func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o StreamOptions, ts int64) (err error) {
-	passed := in.Write(ctx, dst, func(out io.Writer) {
-		w := &commandWriter{out: bufio.NewWriterSize(out, 256<<10), db: -1}
-		if ts != 0 {
-			fmt.Fprintf(w.out, "#TS:%d\r\n", ts)
-		}
-		for _, code := range o.Libraries {
-			w.call([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), code)
-		}
-		failed := func() error { _, err := w.out.Write(nil); return err }
-		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) { w.entry(img, o) }); err == nil {
-			err = w.out.Flush()
-		}
-	})
-	if err == nil {
-		err = passed
-	}
-	return err
-}
-
-func (w *commandWriter) entry(img *store.Image, o StreamOptions) {
-	if img.DB != w.db {
-		w.db = img.DB
-		w.call([]byte("SELECT"), strconv.AppendInt(nil, int64(img.DB), 10))
-	}
-	v := rdb.Value{Type: img.Type, Encoding: img.Encoding, Payload: img.Payload, Object: img.Object}
-	expires := img.ExpireAt != store.NoExpire
-	if v.IsString() && v.Object == nil {
-		n := 3
-		if expires {
-			n = 5
-		}
-		w.head(n)
-		w.word([]byte("SET"))
-		w.word(img.Key)
-		if img.Encoding == value.Int {
-			w.word(strconv.AppendInt(nil, int64(binary.LittleEndian.Uint64(img.Payload)), 10))
-		} else {
-			w.word(img.Payload)
-		}
-		if expires {
-			w.word([]byte("PXAT"))
-			w.word(strconv.AppendInt(nil, max(img.ExpireAt, 1), 10))
-		}
-		return
-	}
-	at := int64(0)
-	if expires {
-		at = max(img.ExpireAt, 1)
-	}
-	if v.TimedFields() {
-		w.timedHash(img, at)
-		return
-	}
-	w.buf = rdb.AppendPayload(w.buf[:0], &v, rdb.WriterOptions{Compress: o.Compress})
-	w.call([]byte("RESTORE"), img.Key, strconv.AppendInt(nil, at, 10), w.buf, []byte("ABSTTL"))
-}
-
-func (w *commandWriter) timedHash(img *store.Image, keyAt int64) {
-	value.HashOf(img.Encoding, img.Payload, img.Object, 0).EachTimed(func(field, val []byte, at int64) bool {
-		w.call([]byte("HSET"), img.Key, field, val)
-		if at != 0 {
-			w.call([]byte("HPEXPIREAT"), img.Key, strconv.AppendInt(nil, at, 10), []byte("FIELDS"), []byte("1"), field)
-		}
-		return true
-	})
-	if keyAt != 0 {
-		w.call([]byte("PEXPIREAT"), img.Key, strconv.AppendInt(nil, keyAt, 10))
-	}
 }

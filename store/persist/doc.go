@@ -1,6 +1,6 @@
 // Package persist keeps the keyspace on disk: it saves RDB files on demand, in the background
 // and by save points (Saver), loads them (Loader), and writes, rewrites and loads the append only file
-// (AOF). The node constructs them; the commands SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN, WAITAOF, DEBUG
+// (AOF). Manager builds them and arbitrates between them; the commands SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN, WAITAOF, DEBUG
 // RELOAD and LOADAOF, INFO and full syncs use them. It must not know clients or the cluster: what it needs of
 // them are functions in its options.
 //
@@ -22,7 +22,7 @@
 //
 // # The append only file
 //
-// Dispatch appends what changes the data to one stream (cluster/repl.Stream) that replicas and this file share. A
+// Dispatch appends what changes the data to the journal, which replicas and this file share. A
 // session takes it from a Tap, writes and syncs it. Under everysec and no the event loops write at the end of a round,
 // before the replies leave (WriteNow), so that kill -9 loses nothing; while the session's goroutine syncs, a write may
 // block, so it is left to that goroutine, as Redis puts it off, and aof_delayed_fsync counts the syncs that take over two
@@ -33,7 +33,7 @@
 // goroutine every 10 ms / every 1 ms: P=1 11.7 / 15 / 13.3 / 20 µs, P=16 1.15 / 1.85 / 1.65 / 2.7 µs. Waking a goroutine
 // is what costs. At P=16 the write is 6 % of the profile on ext4, with or without fallocate ahead of it or dropping synced pages behind it.
 //
-// Under always everything that came together is written and synced at once, then Options.Synced lets go the
+// Under always everything that came together is written and synced at once, then AOFObserver.Synced lets go the
 // replies that wait for it (dispatch.Commit). An error there ends the node, as in Redis: what clients wait for cannot
 // be had. Else an error closes the gate for writes until the disk works; after a failed sync a rewrite follows,
 // because the kernel forgets what it could not write.

@@ -39,9 +39,7 @@ type Node struct {
 	Store     *store.Store
 	Repl      *repl.Engine
 	Snapshots *snapshot.Source
-	Saver     *persist.Saver
-	Loader    *persist.Loader
-	AOF       *persist.AOF
+	Persist   *persist.Manager
 	Scripts   *lua.Engine
 	Mover     *migrate.Mover
 
@@ -50,7 +48,7 @@ type Node struct {
 	GoHeap, DefragMoves, WatchedKeys func() int64
 	BusConnections, BusMemory        func() int64
 	ShutdownDeadlineMs               func() int64 // Unix time; 0 unless a shutdown is waiting for replicas
-	Loading, Stopping, SavePending   func() bool
+	Loading, Stopping                func() bool
 	Go                               func(func()) // starts a goroutine that the node waits for when it stops
 
 	rates rates

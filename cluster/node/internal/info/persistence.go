@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -16,38 +15,34 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	gauge("async_loading", "a full sync is being loaded beside the old data", func() int64 {
 		return boolInt(n.Repl.Status().Beside)
 	})
-	gauge("current_cow_peak", "most bytes of old images in the snapshot now running", func() int64 { return n.Saver.Info().PreImageBytesPeak })
-	gauge("current_cow_size", "bytes of old images held now", func() int64 { return n.Saver.Info().PreImageBytes })
+	gauge("current_cow_peak", "most bytes of old images in the snapshot now running", func() int64 { return n.Persist.Saver.Info().PreImageBytesPeak })
+	gauge("current_cow_size", "bytes of old images held now", func() int64 { return n.Persist.Saver.Info().PreImageBytes })
 	gauge("current_cow_size_age", "", zero)
-	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.Saver.Info().Percent })
-	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.Saver.Info().KeysProcessed })
-	gauge("current_save_keys_total", "keys of the running snapshot", func() int64 { return n.Saver.Info().KeysTotal })
-	gauge("rdb_changes_since_last_save", "", func() int64 { return n.Saver.Info().ChangesSinceLastSave })
-	gauge("rdb_bgsave_in_progress", "", func() int64 {
-		// A snapshot for replicas counts, as in Redis, where any child that writes an RDB does.
-		purpose, busy := n.Snapshots.Busy()
-		return boolInt(n.Saver.Info().BgsaveInProgress || n.SavePending() || busy && purpose == snapshot.ForSync || n.Repl.Saving())
-	})
-	gauge("rdb_last_save_time", "Unix time", func() int64 { return n.Saver.Info().LastSaveTime })
+	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.Persist.Saver.Info().Percent })
+	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.Persist.Saver.Info().KeysProcessed })
+	gauge("current_save_keys_total", "keys of the running snapshot", func() int64 { return n.Persist.Saver.Info().KeysTotal })
+	gauge("rdb_changes_since_last_save", "", func() int64 { return n.Persist.Saver.Info().ChangesSinceLastSave })
+	gauge("rdb_bgsave_in_progress", "", func() int64 { return boolInt(n.Persist.Saving() || n.Repl.Saving()) })
+	gauge("rdb_last_save_time", "Unix time", func() int64 { return n.Persist.Saver.Info().LastSaveTime })
 	s.Text("rdb_last_bgsave_status", "", func() string {
-		if n.Saver.Failed() {
+		if n.Persist.Saver.Failed() {
 			return "err"
 		}
 		return "ok"
 	})
-	gauge("rdb_last_bgsave_time_sec", "", func() int64 { return n.Saver.Info().LastBgsaveSeconds })
-	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.Saver.Info().CurrentBgsaveSeconds })
-	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.Saver.Info().Saves })
-	s.OnReset(n.Saver.ResetStats)
-	gauge("rdb_last_cow_size", "most bytes of old images in the last snapshot", func() int64 { return n.Saver.Info().LastPreImageBytes })
-	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.Loader.Last().Expired })
-	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.Loader.Last().Keys })
+	gauge("rdb_last_bgsave_time_sec", "", func() int64 { return n.Persist.Saver.Info().LastBgsaveSeconds })
+	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.Persist.Saver.Info().CurrentBgsaveSeconds })
+	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.Persist.Saver.Info().Saves })
+	s.OnReset(n.Persist.Saver.ResetStats)
+	gauge("rdb_last_cow_size", "most bytes of old images in the last snapshot", func() int64 { return n.Persist.Saver.Info().LastPreImageBytes })
+	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.Persist.Loader.Last().Expired })
+	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.Persist.Loader.Last().Keys })
 	n.registerAOF(s)
 	gauge("module_fork_in_progress", "", zero)
 	gauge("module_fork_last_cow_size", "", zero)
 	s.Rows("sizes of the append only file", n.aofSizes)
 	s.Rows("progress of loading", func(emit func(name, value string)) {
-		p := n.Loader.Progress()
+		p := n.Persist.Loader.Progress()
 		if !p.Loading {
 			return
 		}
@@ -63,11 +58,11 @@ func (n *Node) registerPersistence(s *stat.Section) {
 
 func (n *Node) registerAOF(s *stat.Section) {
 	gauge := func(name, help string, f func(persist.AOFInfo) int64) {
-		s.Int(name, help, stat.Gauge, func() int64 { return f(n.AOF.Info()) })
+		s.Int(name, help, stat.Gauge, func() int64 { return f(n.Persist.AOF.Info()) })
 	}
 	status := func(name string, ok func(persist.AOFInfo) bool) {
 		s.Text(name, "", func() string {
-			if ok(n.AOF.Info()) {
+			if ok(n.Persist.AOF.Info()) {
 				return "ok"
 			}
 			return "err"
@@ -79,16 +74,16 @@ func (n *Node) registerAOF(s *stat.Section) {
 	gauge("aof_last_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.LastRewriteSeconds })
 	gauge("aof_current_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.CurrentRewriteSeconds })
 	status("aof_last_bgrewrite_status", func(i persist.AOFInfo) bool { return i.LastRewriteOK })
-	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.AOF.Info().Rewrites })
+	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.Persist.AOF.Info().Rewrites })
 	gauge("aof_rewrites_consecutive_failures", "", func(i persist.AOFInfo) int64 { return i.RewriteFailures })
 	status("aof_last_write_status", func(i persist.AOFInfo) bool { return i.LastWriteOK })
 	gauge("aof_last_cow_size", "most bytes of old images in the last rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })
-	s.OnReset(n.AOF.ResetStats)
+	s.OnReset(n.Persist.AOF.ResetStats)
 }
 
 // aofSizes are the fields INFO has while the append only file is on.
 func (n *Node) aofSizes(emit func(name, value string)) {
-	i := n.AOF.Info()
+	i := n.Persist.AOF.Info()
 	if !i.Enabled {
 		return
 	}

@@ -1,4 +1,4 @@
-package repl
+package journal
 
 import (
 	"fmt"
@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
 // receiver is one who reads the stream, and what it has been told, as commands with their databases.
@@ -43,7 +42,7 @@ func (r *receiver) take(rnd *rand.Rand, rest []byte) []byte {
 	}
 	var parser resp.Parser
 	for {
-		args, n, bad := parser.Next(rest, nil, streamLimits)
+		args, n, bad := parser.Next(rest, nil, resp.Limits{})
 		require.Empty(r.t, bad)
 		if n == 0 {
 			return rest
@@ -70,25 +69,25 @@ func (r *receiver) take(rnd *rand.Rand, rest []byte) []byte {
 func TestTargets(t *testing.T) {
 	for seed := range uint64(30) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		s := newStream("A", MinBacklogBytes, 0, true)
-		require.True(t, s.keep(""))
-		replica, _, _ := s.resume("A", 0, 1)
+		s := New("A", MinBacklogBytes, 0, true)
+		require.True(t, s.EnableBacklog(""))
+		replica, _, _ := s.Resume("A", 0)
 		rs := [2]*receiver{{t: t, c: replica}, {t: t, c: s.Tap()}}
-		masks := [2]command.Targets{command.ToReplicas, command.ToAOF}
+		masks := [2]Targets{ToReplicas, ToAOF}
 		var want [2][]string
 		var rest [2][]byte
 		lastTotal := int64(0)
 		for i := range 300 {
 			if rnd.IntN(10) == 0 {
-				require.True(t, s.control(pingBytes))
+				require.True(t, s.AppendControl(resp.AppendCommandStrings(nil, "PING")))
 				want[0] = append(want[0], fmt.Sprintf("%d:PING", -1))
 				continue
 			}
-			e := new(command.Effects)
+			e := new(Effects)
 			e.Apart = rnd.IntN(4) == 0
 			var unit [2][]string
 			for j := range 1 + rnd.IntN(3) {
-				e.Withhold = command.Targets(rnd.IntN(4))
+				e.Withhold = Targets(rnd.IntN(4))
 				db := rnd.IntN(3)
 				value := strings.Repeat("x", rnd.IntN(3000))
 				e.Append(db, []byte("SET"), fmt.Append(nil, i, ".", j), []byte(value))
@@ -134,11 +133,11 @@ func TestTargets(t *testing.T) {
 // What clients write to a writable replica goes to its append-only file, in its place, and not to its replicas; what
 // passes in the primary's stream goes to its replicas only.
 func TestTargetsOfARelay(t *testing.T) {
-	s := newStream("A", MinBacklogBytes, 0, true)
-	s.restart(History{ID: "A", ID2: NoID, Second: -1}, 100, true)
-	s.relaysFrom(2)
+	s := New("A", MinBacklogBytes, 0, true)
+	s.Reset(History{ID: "A", ID2: NoID, Second: -1}, 100, true)
+	s.Relay(2)
 	require.False(t, s.Active(), "nobody receives what clients write")
-	replica, _, _ := s.resume("A", 100, 101)
+	replica, _, _ := s.Resume("A", 100)
 	r := &receiver{t: t, c: replica, db: 2}
 	a := &receiver{t: t, c: s.Tap(), db: 2}
 	require.True(t, s.Active())
@@ -148,10 +147,10 @@ func TestTargetsOfARelay(t *testing.T) {
 	s.AppendRaw(set("a"), nil, 2)
 	s.Append(effects(5, []string{"SET", "mine", "1"}))
 	unit := resp.AppendCommandStrings(set("b"), "PUBLISH", "c", "m")
-	passing := []span{{len(set("b")), len(unit)}}
+	replicaOnly := []Span{{len(set("b")), len(unit)}}
 	unit = append(unit, set("d")...)
-	s.AppendRaw(unit, passing, 2)
-	require.False(t, s.control(pingBytes), "a replica says nothing of its own")
+	s.AppendRaw(unit, replicaOnly, 2)
+	require.False(t, s.AppendControl(resp.AppendCommandStrings(nil, "PING")), "a replica says nothing of its own")
 	s.AppendRaw(resp.AppendCommandStrings(nil, "SELECT", "3"), nil, 3)
 	s.Append(effects(3, []string{"SET", "mine", "2"}))
 

@@ -1,4 +1,4 @@
-package repl
+package journal
 
 import (
 	"bytes"
@@ -11,14 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
-func effects(db int, commands ...[]string) *command.Effects {
-	e := new(command.Effects)
+func effects(db int, commands ...[]string) *Effects {
+	e := new(Effects)
 	for _, c := range commands {
 		e.Buf = resp.AppendCommandStrings(e.Buf, c...)
-		e.Marks = append(e.Marks, command.EffectMark{DB: db, End: len(e.Buf)})
+		e.Marks = append(e.Marks, EffectMark{DB: db, End: len(e.Buf)})
 	}
 	return e
 }
@@ -39,10 +38,10 @@ func all(t *testing.T, c *Cursor) []byte {
 }
 
 func TestAppendSaysSelectWhenTheDatabaseChanges(t *testing.T) {
-	s := newStream("a", MinBacklogBytes, 0, true)
+	s := New("a", MinBacklogBytes, 0, true)
 	require.False(t, s.Active())
 	require.Zero(t, s.Append(effects(0, []string{"SET", "k", "v"})), "nobody wants the stream")
-	require.True(t, s.keep("b"))
+	require.True(t, s.EnableBacklog("b"))
 	c := s.Tap()
 	s.Append(effects(0, []string{"SET", "k", "v"}))
 	s.Append(effects(0, []string{"DEL", "k"}))
@@ -64,7 +63,7 @@ func TestAppendSaysSelectWhenTheDatabaseChanges(t *testing.T) {
 	require.EqualValues(t, len(want), off)
 	require.Equal(t, off, s.Offset())
 
-	_, at, db := s.cut(nil)
+	_, at, db := s.Cut(nil)
 	require.Equal(t, off, at)
 	require.Equal(t, 11, db)
 	s.Append(effects(11, []string{"DEL", "y"}))
@@ -76,8 +75,8 @@ func TestAppendSaysSelectWhenTheDatabaseChanges(t *testing.T) {
 func TestStreamAgainstModel(t *testing.T) {
 	for seed := range uint64(40) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		s := newStream("a", MinBacklogBytes, 0, true)
-		s.keep("")
+		s := New("a", MinBacklogBytes, 0, true)
+		s.EnableBacklog("")
 		size := int64(MinBacklogBytes)
 		var model []byte
 		type reader struct {
@@ -96,9 +95,9 @@ func TestStreamAgainstModel(t *testing.T) {
 				model = append(model, p...)
 			case 4:
 				pos := int64(rnd.IntN(len(model) + 2))
-				c, _, why := s.resume("A", pos, pos+1)
+				c, _, why := s.Resume("A", pos)
 				if c == nil {
-					require.Equal(t, lackOfBacklog, why)
+					require.ErrorIs(t, why, ErrNotInBacklog)
 					require.True(t, pos > int64(len(model)) || pos < int64(len(model))-size, "position %d of %d", pos, len(model))
 					continue
 				}
@@ -120,7 +119,7 @@ func TestStreamAgainstModel(t *testing.T) {
 				}
 				if rnd.IntN(4) == 0 {
 					size = int64(MinBacklogBytes << rnd.IntN(4))
-					s.resize(size, 0)
+					s.SetLimits(size, 0)
 					size = MinBacklogBytes // what was trimmed is gone
 				}
 			}
@@ -129,7 +128,7 @@ func TestStreamAgainstModel(t *testing.T) {
 			for _, r := range readers {
 				lowest = min(lowest, r.pos)
 			}
-			active, sz, first, length := s.backlogState()
+			active, sz, first, length := s.Backlog()
 			require.True(t, active)
 			require.EqualValues(t, s.Offset()-first, length)
 			require.LessOrEqual(t, first, lowest)
@@ -139,10 +138,10 @@ func TestStreamAgainstModel(t *testing.T) {
 }
 
 func TestPartialSyncRules(t *testing.T) {
-	s := newStream("new", MinBacklogBytes, 0, true)
-	s.restart(History{ID: "old", ID2: NoID, Second: -1}, 100, false)
+	s := New("new", MinBacklogBytes, 0, true)
+	s.Reset(History{ID: "old", ID2: NoID, Second: -1}, 100, false)
 	s.AppendRaw(make([]byte, 50), nil, 0)
-	s.rename("new", false) // byte 151 is the first of the new id
+	s.ForkHistory("new", false) // byte 151 is the first of the new id
 	s.AppendRaw(make([]byte, 50), nil, 0)
 	for _, c := range []struct {
 		id    string
@@ -159,28 +158,28 @@ func TestPartialSyncRules(t *testing.T) {
 		{"else", 151, false, "Replication ID mismatch (Replica asked for 'else', my replication IDs are 'new' and 'old')"},
 		{NoID, 1, false, "mismatch"},
 	} {
-		cur, now, why := s.resume(c.id, c.asked-1, c.asked)
+		cur, now, why := s.Resume(c.id, c.asked-1)
 		require.Equal(t, c.ok, cur != nil, "%s %d", c.id, c.asked)
 		if c.ok {
 			require.Equal(t, "new", now)
 			require.Len(t, all(t, cur), int(201-c.asked))
 			cur.Close()
 		} else {
-			require.Contains(t, string(why), c.why)
+			require.ErrorContains(t, why, c.why)
 		}
 	}
 }
 
 func TestSlowCursorIsOverrunAndOnlyIt(t *testing.T) {
-	s := newStream("a", MinBacklogBytes, 100<<10, true)
-	s.keep("")
-	slow, _, _ := s.resume("a", 0, 1)
-	quick, _, _ := s.resume("a", 0, 1)
+	s := New("a", MinBacklogBytes, 100<<10, true)
+	s.EnableBacklog("")
+	slow, _, _ := s.Resume("a", 0)
+	quick, _, _ := s.Resume("a", 0)
 	for range 20 {
 		s.AppendRaw(make([]byte, 8<<10), nil, 0)
 		all(t, quick)
 	}
-	require.Equal(t, []*Cursor{slow}, s.overrun())
+	require.Equal(t, []*Cursor{slow}, s.TakeOverruns())
 	slow.Close()
 	s.AppendRaw(make([]byte, 64<<10), nil, 0)
 	all(t, quick)
@@ -188,8 +187,8 @@ func TestSlowCursorIsOverrunAndOnlyIt(t *testing.T) {
 }
 
 func TestAppendDoesNotAllocate(t *testing.T) {
-	s := newStream("a", 1<<20, 0, true)
-	s.keep("")
+	s := New("a", 1<<20, 0, true)
+	s.EnableBacklog("")
 	e := effects(0, []string{"SET", "key:000000000001", string(make([]byte, 64))})
 	other := effects(7, []string{"SET", "key:000000000001", string(make([]byte, 64))})
 	for range 40000 {
@@ -200,8 +199,8 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 
 // Cursors on other goroutines see every byte in order while several goroutines append.
 func TestStreamConcurrently(t *testing.T) {
-	s := newStream("a", MinBacklogBytes, 0, true)
-	s.keep("")
+	s := New("a", MinBacklogBytes, 0, true)
+	s.EnableBacklog("")
 	const writers, each = 4, 3000
 	var readers, appenders sync.WaitGroup
 	total := make(chan int64, 1)
@@ -210,7 +209,7 @@ func TestStreamConcurrently(t *testing.T) {
 	_, tail := s.History()
 	done := make(chan struct{})
 	for i := range results {
-		c, _, _ := s.resume("a", tail, tail+1)
+		c, _, _ := s.Resume("a", tail)
 		readers.Add(1)
 		go func() {
 			defer readers.Done()
@@ -269,11 +268,11 @@ func TestStreamConcurrently(t *testing.T) {
 func BenchmarkAppend(b *testing.B) {
 	for _, replicas := range []int{0, 1, 3} {
 		b.Run(fmt.Sprint("replicas=", replicas), func(b *testing.B) {
-			s := newStream("a", 1<<20, 0, true)
-			s.keep("")
+			s := New("a", 1<<20, 0, true)
+			s.EnableBacklog("")
 			var cursors []*Cursor
 			for range replicas {
-				c, _, _ := s.resume("a", s.Offset(), s.Offset()+1)
+				c, _, _ := s.Resume("a", s.Offset())
 				defer c.Close()
 				cursors = append(cursors, c)
 			}

@@ -1,0 +1,127 @@
+package repl
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"time"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// Deps are an Engine's dependencies. Listen, Rand, Now, Storage and Target are required.
+type Deps struct {
+	// Listen receives events for the log and the metrics.
+	Listen Listener
+	// Rand is the source of replication IDs and end marks.
+	Rand io.Reader
+	// Now returns the wall clock in Unix milliseconds.
+	Now func() int64
+	// Pulse drives periodic work, ten times a second. If nil, the Engine uses its own ticker.
+	Pulse <-chan time.Time
+
+	Storage Storage
+	// Target receives the data of a full sync.
+	Target Target
+	// Apply executes the primary's commands. Engine.Attach sets it.
+	Apply Applier
+	// Shipped means that writers call Ship after appending, as event loops do. Otherwise a goroutine sends.
+	Shipped bool
+
+	// Dial connects to the primary. If nil, the Engine dials TCP from Options.BindSource.
+	Dial func(ctx context.Context, addr, bindSource string) (net.Conn, error)
+	// TLS returns the configuration for the next dial, or nil for plain TCP.
+	TLS func() *tls.Config
+	// Pause suspends the process; see PauseSyncs.
+	Pause func()
+	// Follows is called with the new primary, or with "" on promotion. It must not change the role.
+	Follows func(host string, port int)
+
+	// ClusterMode refuses REPLICAOF.
+	ClusterMode bool
+	// Leads returns "" if this node is the primary of its shard as the given member, or else the reason
+	// why not; see Engine.Expect.
+	Leads func(Member) string
+	// Strict is nil unless the node is in strict mode.
+	Strict *Strict
+
+	// The 0.1.0 form of Storage, used when that is nil. Supersede and Fsynced are optional.
+	Exclusive func(f func())
+	Save      func(ctx context.Context, w io.Writer, req SaveRequest) error
+	Supersede func(rename func() error) error
+	Fsynced   func() (int64, bool)
+
+	// The 0.1.0 form of Dispatcher, used unless Attach is called. AwaitUnpaused and Name are optional.
+	Detach        func(c *command.Ctx) (conn net.Conn, unread, unsent []byte, err error)
+	HoldWrites    func(on bool)
+	AwaitUnpaused func(done <-chan struct{})
+	Name          func(argv [][]byte) string
+}
+
+// Storage is the node's data, in memory and on disk.
+type Storage interface {
+	// Exclusive runs f with all stripes locked. Roles change inside it, so a writer must check IsReplica
+	// again once it holds its stripes.
+	Exclusive(f func())
+	// Save writes a snapshot in RDB format.
+	Save(ctx context.Context, w io.Writer, req SaveRequest) error
+	// Supersede runs rename, which replaces the node's RDB file, while no save can do the same.
+	Supersede(rename func() error) error
+	// Fsynced returns the offset up to which the append-only file is durable, and whether it is enabled.
+	Fsynced() (offset int64, on bool)
+}
+
+// Dispatcher controls the node's clients.
+type Dispatcher interface {
+	// Detach removes the calling client's connection from its event loop and returns its buffered bytes.
+	Detach(c *command.Ctx) (conn net.Conn, unread, unsent []byte, err error)
+	// HoldWrites pauses or resumes client writes for FAILOVER. Pausing waits for running writes.
+	HoldWrites(on bool)
+	// AwaitUnpaused blocks while CLIENT PAUSE or disk backpressure is in effect, or until done is closed.
+	AwaitUnpaused(done <-chan struct{})
+	// CommandName returns the name of a command for the log.
+	CommandName(argv [][]byte) string
+}
+
+func (d *Deps) follows(host string, port int) {
+	if d.Follows != nil {
+		d.Follows(host, port)
+	}
+}
+
+// SaveRequest asks for one RDB. Save may wait until another snapshot has ended, or ctx has.
+type SaveRequest struct {
+	// SkipData and SkipFunctions leave that part out (REPLCONF rdb-filter-only).
+	SkipData, SkipFunctions bool
+	// Valkey: it is for a Valkey from 9.0 on.
+	Valkey bool
+	// Quiesce must be called right before the stripes are taken for the cut, and what it
+	// returns after they were given back.
+	Quiesce func() (release func())
+	// Cut must be called once with every stripe held. It returns what belongs into the head.
+	Cut func() rdb.Replication
+	// Whole, if not nil, must be called when everything has been written.
+	Whole func() error
+	// Rename, if not nil, must be called after Whole: what was written becomes the node's RDB file, unless a save of later
+	// data is that already.
+	Rename func() error
+}
+
+// Applier executes the stream of our primary: as the primary's commands, without the gates that
+// refuse clients, without propagating what they do. One goroutine calls it, in order.
+type Applier interface {
+	// Apply executes one command. MULTI, EXEC and SELECT come too; a transaction takes effect at
+	// its EXEC. argv is valid during the call. An error says that the command failed here. ran, if not nil, is to be called
+	// when the effect has been made and cannot be seen yet: with its stripes held.
+	Apply(argv [][]byte, ran func()) error
+	// Ahead tells the commands that come next, as the slices that Apply will be given, but for those that are not for it. It
+	// is a hint, and changes nothing that anybody could see. Nil: for now there is none.
+	Ahead(next [][][]byte)
+	// Lasting reports whether the command applied last is for the append-only file too.
+	Lasting() bool
+	// Reset forgets an unfinished transaction; Select makes db the current database.
+	Reset()
+	Select(db int)
+}

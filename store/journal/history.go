@@ -1,0 +1,110 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// History identifies a replication history. Offsets are comparable between nodes with the same ID. ID2 is
+// the ID before the last promotion, valid up to but excluding byte number Second.
+type History struct {
+	ID, ID2 string
+	Second  int64 // -1 when there is no ID2
+}
+
+// NoID is the placeholder for an absent replication ID.
+const NoID = "0000000000000000000000000000000000000000"
+
+// History returns the current history and offset atomically.
+func (s *Stream) History() (History, int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.history, s.offset
+}
+
+// Reset moves to offset in history h after the data was replaced. It ends every cursor.
+func (s *Stream) Reset(h History, offset int64, relaying bool) {
+	s.mu.Lock()
+	s.history, s.shift, s.offset = h, s.shift+s.offset-offset, offset
+	s.putAt, s.putShift, s.needed = offset, s.shift, offset
+	s.reselect()
+	s.relaying = relaying
+	s.dropBlocks()
+	s.backlog = true
+	for _, c := range s.cursors {
+		c.ended = true
+		c.notify()
+	}
+	s.cursors, s.idle, s.taps = nil, nil, 0
+	s.updateActive()
+	s.mu.Unlock()
+}
+
+// ReplaceHistory assigns the current data and offset to an unrelated history. It ends the cursors of
+// replicas; taps continue.
+func (s *Stream) ReplaceHistory(h History, relaying bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.history, s.relaying, s.backlog = h, relaying, true
+	s.from = s.offset
+	s.reselect()
+	var kept []*Cursor
+	for _, c := range s.cursors {
+		if !c.replica {
+			kept = append(kept, c)
+			continue
+		}
+		c.ended = true // it keeps its block until it is closed: it may be being read
+	}
+	s.cursors = kept
+	s.trim()
+	s.updateActive()
+}
+
+// ForkHistory continues under a new ID. The old one stays valid up to here as ID2.
+func (s *Stream) ForkHistory(id string, relaying bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.history = History{ID: id, ID2: s.history.ID, Second: s.offset + 1}
+	s.reselect()
+	s.relaying = relaying
+	s.updateActive()
+}
+
+// ErrNotInBacklog means that the history matches but the requested position is not retained.
+var ErrNotInBacklog = errors.New("lack of backlog")
+
+// Resume opens a replica's cursor at position pos of history id and returns the current history ID.
+// Error texts match the Redis log, which numbers bytes from one.
+func (s *Stream) Resume(id string, pos int64) (c *Cursor, current string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := &s.history
+	switch {
+	case strings.EqualFold(id, h.ID):
+	case h.ID2 == NoID || !strings.EqualFold(id, h.ID2):
+		return nil, "", fmt.Errorf("Replication ID mismatch (Replica asked for '%s', my replication IDs are '%s' and '%s')", id, h.ID, h.ID2)
+	case pos+1 > h.Second:
+		return nil, "", fmt.Errorf("Requested offset for second ID was %d, but I can reply up to %d", pos+1, h.Second)
+	}
+	if !s.backlog || pos < s.start() || pos > s.offset {
+		return nil, "", ErrNotInBacklog
+	}
+	return s.attach(pos, true), h.ID, nil
+}
+
+// Cut opens replica cursors at the end of the journal for a full sync, and returns that position. REQUIRES:
+// Quiesce and all stripes.
+func (s *Stream) Cut(cursors []**Cursor) (h History, offset int64, db int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range cursors {
+		*c = s.attach(s.offset, true)
+	}
+	db = s.selectedLocked()
+	if !s.relaying {
+		s.reselect()
+	}
+	return s.history, s.offset, db
+}

@@ -1,0 +1,106 @@
+package persist
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/snapshot"
+)
+
+// FsyncPolicy is appendfsync.
+type FsyncPolicy uint8
+
+const (
+	FsyncEverySec FsyncPolicy = iota
+	FsyncAlways
+	FsyncNo
+)
+
+// AOFSettings are the AOF directives. DirName and Filename are read once. A new Dir takes effect when the
+// AOF is next enabled, or rewritten while disabled. The other fields take effect immediately.
+type AOFSettings struct {
+	Dir, DirName, Filename string // dir, appenddirname, appendfilename
+	Fsync                  FsyncPolicy
+	NoFsyncOnRewrite       bool  // no-appendfsync-on-rewrite
+	RewritePercentage      int64 // auto-aof-rewrite-percentage; 0: never by itself
+	RewriteMinSize         int64 // auto-aof-rewrite-min-size
+	LoadTruncated          bool  // aof-load-truncated
+	RDBPreamble            bool  // aof-use-rdb-preamble
+	IncrementalSync        bool  // aof-rewrite-incremental-fsync
+	Timestamps             bool  // aof-timestamp-enabled
+	KeepHistory            bool  // aof-disable-auto-gc
+	Compress, Checksum     bool
+	Policy                 store.Policy
+	Pace                   Pace // rdb-key-save-delay
+	MaxPreImageBytes       int64
+}
+
+// AOFOptions are fixed for the life of an AOF.
+type AOFOptions struct {
+	Store    *store.Store
+	Source   *snapshot.Source
+	Journal  *journal.Stream
+	Observer AOFObserver
+	Settings func() AOFSettings
+	FS       disk.FS // nil selects disk.OS
+	Now      func() time.Time
+	PID      int
+	Listener Listener // optional
+
+	// Libraries and UsedMemory are optional; see Options.
+	Libraries  func() [][]byte
+	UsedMemory func() int64
+	// Saving reports whether an RDB file is being written, for no-appendfsync-on-rewrite. NewManager sets it.
+	Saving func() bool
+
+	// The 0.1.0 form of Journal, used when that is nil. db is as for Stream.TapDB. Quiesce is optional.
+	Tap     func() (t Tap, db int)
+	Mark    func() (total int64, db int)
+	Quiesce func() (release func())
+	Total   func() int64
+
+	// The 0.1.0 form of Observer, used when that is nil. Trouble, Whole and Slow are optional.
+	Synced  func(total int64)
+	Trouble func()
+	Whole   func(whole bool)
+	Fatal   func(err error)
+	Slow    func(event string, took time.Duration)
+}
+
+// AOFObserver is notified of changes that affect clients. Its methods may be called from any goroutine.
+type AOFObserver interface {
+	// Synced reports that replies up to a journal total need not wait for the disk. Calls may be out of order.
+	Synced(total int64)
+	// HealthChanged reports that the result of AOF.Failed has changed.
+	HealthChanged()
+	// Complete reports that the files no longer hold the node's data, or that they hold it again.
+	Complete(complete bool)
+	// Fatal reports an I/O error under appendfsync always. The node must stop.
+	Fatal(err error)
+	// Latency reports the duration of a step, under the name of its Redis latency event.
+	Latency(event string, took time.Duration)
+}
+
+// Tap reads the journal. See journal.Cursor for its methods.
+type Tap interface {
+	Look() (p []byte, whole, ok bool)
+	Ready() <-chan struct{}
+	Advance(n int)
+	Place() (pos, total int64)
+	Close()
+}
+
+// writeLog is the part of the journal that the AOF uses.
+type writeLog interface {
+	tap() (t Tap, db int)
+	mark() (total int64, db int)
+	Quiesce() (release func())
+	Total() int64
+}
+
+type journalLog struct{ *journal.Stream }
+
+func (j journalLog) tap() (Tap, int)    { return j.Tap(), j.TapDB() }
+func (j journalLog) mark() (int64, int) { return j.Mark(), j.TapDB() }

@@ -1,0 +1,190 @@
+package persist
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/store/aof"
+)
+
+type syncResult struct {
+	log *aof.Log
+	at  place
+	err error
+}
+
+// SyncNow writes and fsyncs on the calling event loop under appendfsync always. If fsync is slow, it is
+// left to the session's goroutine so that the loop can serve readers. again asks the loop to call back
+// immediately, because the group commit is waiting for more clients.
+func (a *AOF) SyncNow() (again bool) {
+	s := a.writer.Load()
+	if s == nil || !s.io.TryLock() {
+		a.Commit() // the lock holder looks again
+		return false
+	}
+	defer s.io.Unlock()
+	if !s.canWriteInline() || s.syncTook > quickSync || a.sleep.Load() > 0 {
+		a.Commit()
+		return false
+	}
+	if s.gather.wait(a.o.Now(), a.journal.Total()) > 0 {
+		return true
+	}
+	if alive, rest := s.write(a.journal.Total(), true); !alive || s.sync(true) || rest {
+		a.Commit()
+	}
+	return false
+}
+
+// sync does what appendfsync asks for. more reports that the stream may hold more than was written. loop: as of write.
+func (s *session) sync(loop bool) (more bool) {
+	a := s.a
+	st := a.o.Settings()
+	now := a.o.Now()
+	if s.clean() {
+		return false
+	}
+	switch st.Fsync {
+	case FsyncAlways:
+		if s.gather.wait(now, s.at.total) > 0 {
+			return false
+		}
+		s.awaitSync()
+		from, to := s.synced.Load(), s.at
+		sync := s.log.Sync
+		if loop {
+			sync = s.log.QuickSync
+		}
+		err := sync()
+		a.observer.Latency("aof-fsync-always", a.o.Now().Sub(now))
+		if err != nil {
+			s.syncFailed(err)
+			return false
+		}
+		s.syncRecovered()
+		ended := a.o.Now()
+		s.syncTook = ended.Sub(now)
+		s.gather.synced(from.total, to.total, a.journal.Total(), now, ended)
+		s.markSynced(to)
+		select {
+		case <-a.now: // whole rounds have ended meanwhile
+			return true
+		default:
+			return false
+		}
+	case FsyncEverySec:
+		if s.syncRunning {
+			if !s.slowLogged && now.Sub(s.lastSync) >= delayedAfter {
+				s.slowLogged = true
+				a.delayed.Add(1)
+				a.o.Listener(AOFSyncSlow{})
+			}
+			return false
+		}
+		if now.Sub(s.lastSync) < syncEvery || st.NoFsyncOnRewrite && a.childActive() {
+			return false
+		}
+		if s.syncErr != nil && now.Sub(s.lastFail) < retryAfter {
+			return false
+		}
+		s.syncRunning, s.slowLogged, s.lastSync = true, false, now
+		a.syncing.Store(true)
+		log, at := s.log, s.at
+		go func() { s.syncDone <- syncResult{log, at, log.Sync()} }()
+	}
+	return false
+}
+
+// flush writes everything appended so far and, with sync, makes it durable.
+func (s *session) flush(sync bool) error {
+	s.lastFail = time.Time{} // try now
+	for end := s.a.journal.Total(); ; {
+		if _, more := s.write(end, false); !more || s.at.total >= end {
+			break
+		}
+	}
+	if s.writeErr != nil {
+		return s.writeErr
+	}
+	if !sync {
+		return nil
+	}
+	s.awaitSync()
+	if !s.clean() {
+		if err := s.log.Sync(); err != nil {
+			s.syncFailed(err)
+			return err
+		}
+		s.syncRecovered()
+		s.markSynced(s.at)
+	}
+	return nil
+}
+
+// clean reports that nothing is to be synced.
+func (s *session) clean() bool { return s.synced.Load().total >= s.at.total }
+
+// awaitSync waits for the background fsync, if there is one.
+func (s *session) awaitSync() {
+	if s.syncRunning {
+		s.endSync(<-s.syncDone)
+	}
+}
+
+func (s *session) endSync(r syncResult) {
+	s.syncRunning = false
+	s.a.syncing.Store(false)
+	if r.err != nil {
+		s.syncFailed(r.err)
+		return
+	}
+	s.syncRecovered()
+	s.markSynced(r.at)
+}
+
+// markSynced records a successful fsync up to at.
+func (s *session) markSynced(at place) {
+	a := s.a
+	s.synced.Store(&at)
+	a.mu.Lock()
+	if a.state == AOFOn && a.sess == s {
+		a.durable.Store(at.pos)
+	}
+	a.mu.Unlock()
+	a.observer.Synced(at.total)
+}
+
+func (s *session) syncFailed(err error) {
+	a := s.a
+	if s.syncErr == nil {
+		a.o.Listener(AOFSyncFailed{Err: err})
+	}
+	s.syncErr, s.lastFail = err, a.o.Now()
+	a.fail(err)
+	if a.o.Settings().Fsync == FsyncAlways {
+		a.o.Listener(AOFFatal{Text: fmt.Sprintf("Can't persist AOF for fsync error when the AOF fsync policy is 'always': %v. Exiting...", err)})
+		a.observer.Fatal(err)
+	}
+}
+
+// syncRecovered: the kernel drops pages that it could not write and reports that once, so what a later sync says
+// is no proof for them. A rewrite puts everything into a new file.
+func (s *session) syncRecovered() {
+	if s.syncErr == nil {
+		return
+	}
+	s.syncErr = nil
+	s.a.o.Listener(AOFWriteWorks{})
+	s.a.fail(s.writeErr)
+	s.a.mu.Lock()
+	s.a.scheduled = true
+	s.a.mu.Unlock()
+}
+
+// childActive reports whether a snapshot is being written to a file.
+func (a *AOF) childActive() bool {
+	a.mu.Lock()
+	busy := a.job != nil
+	a.mu.Unlock()
+	return busy || a.o.Saving != nil && a.o.Saving()
+}

@@ -1,0 +1,271 @@
+package persist
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/store/aof"
+)
+
+// WriteNow writes pending journal bytes on the calling event loop, before its replies are sent, so that a
+// killed process loses no acknowledged write. If the write could block (during an fsync, a rotation, an
+// error or another write), it is left to the session's goroutine. Use SyncNow under appendfsync always.
+func (a *AOF) WriteNow() {
+	s := a.writer.Load()
+	if s == nil || !s.io.TryLock() {
+		a.Commit() // the lock holder may have looked before this round appended
+		return
+	}
+	leave := !s.canWriteInline()
+	clean := s.clean()
+	if !leave {
+		alive, rest := s.write(a.journal.Total(), true)
+		leave = !alive || rest
+	}
+	s.io.Unlock()
+	if leave || clean {
+		a.Commit() // it has to write, or to sync in a second
+	}
+}
+
+// rotation is a switch to the next incremental file at a journal total.
+type rotation struct {
+	total   int64
+	log     *aof.Log
+	db      int
+	covered bool // a base holds what is before pos: it need not be written any more
+}
+
+// canWriteInline reports whether an event loop may expect a write to be quick.
+func (s *session) canWriteInline() bool {
+	return !s.syncRunning && !s.behind && s.writeErr == nil && !s.closed
+}
+
+// write writes up to the total end, or about one batch under appendfsync always. It needs the bound because
+// other event loops may append forever. alive is false if the tap has ended. loop means that the caller is
+// an event loop, which does not rotate files.
+func (s *session) write(end int64, loop bool) (alive, more bool) {
+	a := s.a
+	if s.writeErr != nil && a.o.Now().Sub(s.lastFail) < retryAfter {
+		return true, false
+	}
+	st := a.o.Settings()
+	age, enough := a.age(), end
+	s.pendingSince.CompareAndSwap(0, age)
+	defer func() {
+		if more {
+			s.pendingSince.Store(age) // what is left came since
+		} else {
+			s.pendingSince.Store(0)
+		}
+	}()
+	if st.Fsync == FsyncAlways {
+		enough = min(end, s.at.total+batchBytes)
+	}
+	for {
+		before, clean := s.at, s.clean()
+		p, whole, t, skip, ok := s.look(loop)
+		if s.at != before && clean && !loop {
+			s.markSynced(s.at) // nothing that it moved over is for the file
+		}
+		switch {
+		case !ok:
+			return false, false
+		case t != nil && loop:
+			return true, true
+		case t != nil:
+			s.pendingSince.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
+			err := s.rotate(t)
+			age = a.age()
+			s.pendingSince.Store(age)
+			if err != nil {
+				s.writeFailed(err)
+				a.mu.Lock()
+				s.rotations = slices.Insert(s.rotations, 0, t) // again later
+				a.mu.Unlock()
+				return true, false
+			}
+			continue
+		case len(p) == 0:
+			return true, false
+		case skip: // a base holds it
+			s.advance(len(p), whole)
+			continue
+		case s.at.total >= enough:
+			return true, true
+		case s.at.total+int64(len(p)) >= end:
+			p, whole = p[:end-s.at.total], true
+		}
+		if err := s.prefix(st); err != nil {
+			s.writeFailed(err)
+			return true, false
+		}
+		if ns := a.sleep.Load(); ns > 0 {
+			time.Sleep(time.Duration(ns))
+		}
+		began := a.o.Now()
+		var n int
+		var err error
+		if loop {
+			n, err = s.log.QuickWrite(p)
+		} else {
+			n, err = s.log.Write(p)
+		}
+		if took := a.o.Now().Sub(began); took >= slowWrite {
+			a.observer.Latency(s.writeEvent(), took)
+		}
+		if n > 0 {
+			s.advance(n, whole && n == len(p))
+			s.lastWrite = began
+			a.size.Add(int64(n))
+		}
+		if err != nil {
+			if n < len(p) && n > 0 {
+				err = fmt.Errorf("%w (nwritten=%d, expected=%d)", err, n, len(p))
+			}
+			s.writeFailed(err)
+			return true, false
+		}
+		s.writeRecovered()
+	}
+}
+
+// look is Tap.Look, limited to the next rotation. t is set when that rotation is due.
+func (s *session) look(loop bool) (p []byte, whole bool, t *rotation, skip, ok bool) {
+	a := s.a
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t = s.nextRotation()
+	switch {
+	case t == nil:
+	case loop:
+		return nil, false, t, false, true
+	case s.at.total >= t.total:
+		s.rotations = s.rotations[1:]
+		return nil, true, t, false, true
+	}
+	p, whole, ok = s.tap.Look()
+	s.moved()
+	if t == nil {
+		return p, whole, nil, false, ok
+	}
+	if s.at.total >= t.total { // what only replicas receive reached up to there
+		s.rotations = s.rotations[1:]
+		return nil, true, t, false, ok
+	}
+	if s.at.total+int64(len(p)) > t.total {
+		p, whole = p[:t.total-s.at.total], true
+	}
+	return p, whole, nil, t.covered, ok
+}
+
+// writeEvent returns the latency event name for a write.
+func (s *session) writeEvent() string {
+	switch {
+	case s.syncRunning:
+		return "aof-write-pending-fsync"
+	case s.a.childActive():
+		return "aof-write-active-child"
+	}
+	return "aof-write-alone"
+}
+
+func (s *session) advance(n int, whole bool) {
+	s.tap.Advance(n)
+	s.at.pos, s.at.total = s.tap.Place()
+	s.whole = whole
+	s.a.written.Store(s.at.total)
+}
+
+// moved records the tap's position after it skipped replica-only bytes.
+func (s *session) moved() {
+	s.at.pos, s.at.total = s.tap.Place()
+	s.a.written.Store(s.at.total)
+}
+
+// prefix writes the timestamp annotation and the initial SELECT of a file.
+func (s *session) prefix(st AOFSettings) error {
+	if len(s.head) > 0 {
+		return s.writeHead()
+	}
+	if !s.whole {
+		return nil
+	}
+	var b []byte
+	sec := s.second
+	if st.Timestamps {
+		if now := s.a.o.Now().Unix(); now != sec {
+			sec = now
+			b = fmt.Appendf(b, "#TS:%d\r\n", sec)
+		}
+	}
+	if s.firstDB >= 0 {
+		db := fmt.Sprint(s.firstDB)
+		b = fmt.Appendf(b, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db)
+	}
+	if len(b) == 0 {
+		return nil
+	}
+	s.head, s.second, s.firstDB = append(s.head, b...), sec, -1
+	return s.writeHead()
+}
+
+func (s *session) writeHead() error {
+	n, err := s.log.Write(s.head)
+	s.a.size.Add(int64(n))
+	s.head = s.head[n:]
+	return err
+}
+
+// nextRotation returns the first pending rotation, or nil. REQUIRES: a.mu.
+func (s *session) nextRotation() *rotation {
+	if len(s.rotations) == 0 {
+		return nil
+	}
+	return s.rotations[0]
+}
+
+// rotate makes the current file durable and switches to the next one.
+func (s *session) rotate(t *rotation) error {
+	s.awaitSync()
+	if !s.clean() {
+		if !t.covered {
+			if err := s.log.Sync(); err != nil {
+				return err
+			}
+		}
+		s.markSynced(s.at)
+	}
+	_ = s.log.Close() // it is on disk, or of no use
+	s.log, s.firstDB, s.second, s.whole, s.head = t.log, t.db, 0, true, nil
+	if s.writeErr != nil || s.syncErr != nil {
+		s.writeErr, s.syncErr = nil, nil // they were the old file's
+		s.a.o.Listener(AOFWriteWorks{})
+		s.a.fail(nil)
+	}
+	return nil
+}
+
+func (s *session) writeFailed(err error) {
+	a := s.a
+	if s.writeErr == nil || a.o.Now().Sub(s.lastLogged) >= logInterval {
+		s.lastLogged = a.o.Now()
+		a.o.Listener(AOFWriteFailed{Err: err})
+	}
+	s.writeErr, s.lastFail = err, a.o.Now()
+	a.fail(err)
+	if a.o.Settings().Fsync == FsyncAlways {
+		a.o.Listener(AOFFatal{Text: "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting..."})
+		a.observer.Fatal(err)
+	}
+}
+
+func (s *session) writeRecovered() {
+	if s.writeErr == nil {
+		return
+	}
+	s.writeErr = nil
+	s.a.o.Listener(AOFWriteWorks{})
+	s.a.fail(s.syncErr)
+}
