@@ -47,7 +47,7 @@ type Conn struct {
 	unauth      bool
 	noIdle      bool
 	paused      int   // depth of Pause
-	closeWhy    error // set: in loop.doomed
+	closeWhy    error // set: in loop.toClose
 	afterReply  error // set: close for this reason once everything is sent; no more input is executed
 	gone        bool  // Closed was called, or is being called
 	detached    bool
@@ -61,7 +61,7 @@ type Conn struct {
 	wantsWrite  bool   // waiting for the socket to take more
 	readIn      uint64 // Loop.rounds when it was last read from
 	parser      resp.Parser
-	muchIn      bool   // the last read brought muchInput or more
+	muchIn      bool   // the last read brought batchReadSize or more
 	in          []byte // input kept between turns; begins with the incomplete or not yet executed request
 	cur         []byte // during a turn: input behind the running command
 	queue       []chunk
@@ -151,7 +151,7 @@ func (c *Conn) Numbers() Numbers {
 		PushWaiting: waiting,
 	}
 	unsent := c.outBytes.Load() + waiting
-	n.Obl = min(unsent, uncounted)
+	n.Obl = min(unsent, exemptOutput)
 	if n.Omem = countedOutput(unsent); n.Omem > 0 {
 		n.Oll = max(c.outChunks.Load(), 1)
 	}
@@ -228,7 +228,7 @@ func (c *Conn) pushLocked(from *Loop, b []byte, shared bool) bool {
 		c.CloseAsync(ErrOutputLimit)
 		return false
 	case from == c.loop:
-		from.touched(c)
+		from.markDirty(c)
 	case first:
 		c.loop.wakeFor(c)
 	}
@@ -254,7 +254,7 @@ func (c *Conn) Do(f func()) {
 		c.inDo = true
 		f()
 		c.inDo = false
-		c.loop.touched(c)
+		c.loop.markDirty(c)
 	})
 }
 
@@ -291,7 +291,7 @@ func (c *Conn) Close(why error) {
 	if c.closeWhy == nil && !c.gone {
 		c.closeWhy = why
 		c.asyncWhy.CompareAndSwap(nil, &why) // others on this loop may ask in this very round: see Doomed
-		c.loop.doom(c)
+		c.loop.scheduleClose(c)
 	}
 }
 
@@ -302,7 +302,7 @@ func (c *Conn) closeAfterReply(why error) {
 	if c.afterReply == nil {
 		c.afterReply = why
 	}
-	c.loop.touched(c)
+	c.loop.markDirty(c)
 }
 
 // busy reports whether something of the connection runs further up the stack; see Interlude.
@@ -359,7 +359,7 @@ func (c *Conn) HoldUntil(off int64) {
 		c.heldBack = true
 		c.Pause()
 	}
-	c.loop.held(c)
+	c.loop.trackHolds(c)
 }
 
 // Held returns the number of holds that are not released yet.

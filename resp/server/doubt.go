@@ -51,7 +51,7 @@ func (c *Conn) recant(err resp.Error) (replies int64) {
 		c.heldBack = false
 		c.Resume()
 	}
-	c.loop.lend(c)
+	c.loop.acquireOutput(c)
 	in := resp.NewReader(held, resp.ReadLimits{})
 	for {
 		v, bad := in.ReadValue()
@@ -65,7 +65,7 @@ func (c *Conn) recant(err resp.Error) (replies int64) {
 		c.Out.Error(err)
 		replies++
 	}
-	c.loop.touched(c)
+	c.loop.markDirty(c)
 	return replies
 }
 

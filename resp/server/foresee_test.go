@@ -55,6 +55,7 @@ func TestForeseesRequestsOfSeveralConnections(t *testing.T) {
 	s := serve(t, h, nil)
 	a, b := dial(t, s), dial(t, s)
 	eventually(t, "both are open", func() bool { return len(s.Conns()) == 2 })
+	skipOnStreams(t, s, "streams are served one at a time")
 	held(s.Conns()[0], func() {
 		a.send(request("ECHO", "1") + request("PING") + request("ECHO", "2") + "*2\r\n$4\r\nECHO\r\n")
 		b.send(request("ECHO", "3"))
@@ -71,7 +72,7 @@ func TestForeseesLongPipelinesPieceByPiece(t *testing.T) {
 	s := serve(t, h, nil)
 	c := dial(t, s)
 	eventually(t, "it is open", func() bool { return len(s.Conns()) == 1 })
-	n := 2*foreseen + 2
+	n := 2*prefetchBatch + 2
 	held(s.Conns()[0], func() { c.send(strings.Repeat(request("ECHO", "x"), n)) })
 	c.expect(strings.Repeat("$1\r\nx\r\n", n))
 	var sizes, since []int
@@ -83,8 +84,8 @@ func TestForeseesLongPipelinesPieceByPiece(t *testing.T) {
 			done++
 		}
 	}
-	require.Equal(t, []int{foreseen, foreseen, 2}, sizes)
-	require.Equal(t, []int{0, foreseen, 2 * foreseen}, since)
+	require.Equal(t, []int{prefetchBatch, prefetchBatch, 2}, sizes)
+	require.Equal(t, []int{0, prefetchBatch, 2 * prefetchBatch}, since)
 	require.Equal(t, n, done)
 }
 

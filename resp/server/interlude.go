@@ -6,7 +6,7 @@ type interlude struct {
 	argv  [][]byte
 	ahead ahead
 	deep  ahead
-	group []reading
+	group []pendingRead
 	ready []*Conn
 }
 
@@ -24,23 +24,23 @@ func (l *Loop) Interlude() {
 	}
 	in := l.inner
 	if in == nil {
-		in = &interlude{rbuf: make([]byte, 2*readRoom), argv: make([][]byte, 0, 64)}
+		in = &interlude{rbuf: make([]byte, 2*readSize), argv: make([][]byte, 0, 64)}
 		l.inner = in
 	}
 	// What was read for others before the running command began comes first.
 	for i := range l.group {
 		if r := l.group[i]; r.c != nil {
-			l.group[i] = reading{known: r.known}
+			l.group[i] = pendingRead{known: r.known}
 			if c := r.c; !c.gone && c.closeWhy == nil && c.afterReply == nil {
 				c.in = append(c.in[:0:0], r.buf...)
 				l.makeReady(c)
 			}
 		}
 	}
-	rbuf, rused, group, argv, first, deep, readyNow := l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readyNow
+	rbuf, rused, group, argv, first, deep, readySpare := l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare
 	l.poll.setAside()
 	l.rounds++
-	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readyNow = in.rbuf, 0, in.group[:0], in.argv, in.ahead, in.deep, in.ready[:0]
+	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = in.rbuf, 0, in.group[:0], in.argv, in.ahead, in.deep, in.ready[:0]
 	nowMs, mono, turn := l.NowMs, l.Mono, l.Turn
 	l.NowMs, l.Mono = l.srv.opts.Clock()
 
@@ -49,18 +49,18 @@ func (l *Loop) Interlude() {
 		l.takeConns()
 	}
 	l.poll.serve()
-	l.takeReady()
+	l.serveReady()
 	l.srv.handler.BeforeWrite(l)
 	l.releaseHolds()
 	l.flushDirty()
 
-	in.group, in.argv, in.ahead, in.deep, in.ready = l.group, l.argv, l.ahead, l.deep, l.readyNow
-	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readyNow = rbuf, rused, group, argv, first, deep, readyNow
+	in.group, in.argv, in.ahead, in.deep, in.ready = l.group, l.argv, l.ahead, l.deep, l.readySpare
+	l.rbuf, l.rused, l.group, l.argv, l.ahead, l.deep, l.readySpare = rbuf, rused, group, argv, first, deep, readySpare
 	l.NowMs, l.Mono, l.Turn = nowMs, mono, turn
 	l.poll.takeUp()
 }
 
-// takeConns is takeMail for connections, new ones and others, only. The round that follows looks at the rest, and at those that
+// takeConns is drainMailbox for connections, new ones and others, only. The round that follows looks at the rest, and at those that
 // are busy.
 func (l *Loop) takeConns() {
 	l.mailbox.Lock()
@@ -87,7 +87,7 @@ func (l *Loop) takeConns() {
 		if s, ok := c.sock.(inward); ok {
 			l.serveStream(c, s)
 		}
-		l.touched(c)
+		l.markDirty(c)
 	}
 	if len(busy) > 0 {
 		l.mailbox.Lock()
@@ -95,6 +95,6 @@ func (l *Loop) takeConns() {
 		l.mailbox.Unlock()
 	}
 	if more || len(busy) > 0 {
-		l.leftMail = true
+		l.mailPending = true
 	}
 }

@@ -53,7 +53,29 @@ func TestInterludeForgetsNoInput(t *testing.T) {
 		c := dial(s)
 		c.send("PING\r\n")
 		c.expect("+PONG\r\n")
-		atOnce(s, func() { c.send("SLOW\r\n" + strings.Repeat("\r\n", readRoom/2) + "PING\r\n") })
+		atOnce(s, func() { c.send("SLOW\r\n" + strings.Repeat("\r\n", readSize/2) + "PING\r\n") })
 		c.expect("+OK\r\n+PONG\r\n")
 	})
+}
+
+// SCRIPT KILL usually arrives on a new connection.
+func TestInterludeServesNewConnections(t *testing.T) {
+	h := newToy()
+	started := make(chan struct{})
+	h.onCmd = func(c *Conn, argv [][]byte) bool {
+		if string(argv[0]) != "SLOW" {
+			return false
+		}
+		close(started)
+		for t.Context().Err() == nil {
+			c.Loop().Interlude()
+		}
+		return true
+	}
+	s := serve(t, h, func(o *Options) { o.Loops = 1 })
+	dial(t, s).send("SLOW\r\n")
+	<-started
+	c := dial(t, s)
+	c.send("PING\r\n")
+	c.expect("+PONG\r\n")
 }

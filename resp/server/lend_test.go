@@ -19,11 +19,12 @@ func TestLargeOutputBuffersAreLentAgain(t *testing.T) {
 	want := "$" + strconv.Itoa(len(big)) + "\r\n" + big + "\r\n"
 	c.send(request("SET", "big", big))
 	c.expect("+OK\r\n")
+	skipOnStreams(t, s, "a stream takes a large reply in pieces, so the buffer is not reused whole")
 	l := s.Conns()[0].loop
-	larges := func() (at []*byte) {
+	largePool := func() (at []*byte) {
 		done := make(chan struct{})
 		l.Post(func() {
-			for _, b := range l.larges {
+			for _, b := range l.largePool {
 				at = append(at, unsafe.SliceData(b))
 			}
 			close(done)
@@ -35,12 +36,12 @@ func TestLargeOutputBuffersAreLentAgain(t *testing.T) {
 	for last, i := []*byte(nil), 0; i < 50; i++ {
 		c.send(request("GET", "big"))
 		c.expect(want)
-		now := larges()
+		now := largePool()
 		if len(now) > 0 && slices.Equal(last, now) {
 			again++
 		}
 		last = now
 	}
 	require.Positive(t, again, "a tick between two of the calls may take the buffer, not between all")
-	eventually(t, "given up", func() bool { return len(larges()) == 0 })
+	eventually(t, "given up", func() bool { return len(largePool()) == 0 })
 }

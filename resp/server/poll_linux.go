@@ -1,3 +1,5 @@
+//go:build !portable
+
 package server
 
 import (
@@ -250,7 +252,7 @@ func (p *poller) serve() {
 		if ev.Events&^uint32(unix.EPOLLOUT) != 0 {
 			p.loop.readable(w.conn)
 			if w.conn.tls {
-				p.loop.lookAgain(w.conn, w.conn.sock.(inward))
+				p.loop.requeueIfReadable(w.conn, w.conn.sock.(inward))
 			}
 		}
 	}

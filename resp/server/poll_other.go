@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || portable
 
 package server
 
@@ -61,7 +61,12 @@ func (p *poller) send([]*Conn) {}
 func (p *poller) close() { p.ticker.Stop() }
 
 // acceptor is a listener with a goroutine that accepts from it.
-type acceptor struct{ nl net.Listener }
+// Guarded by Server.mu.
+type acceptor struct {
+	nl    net.Listener
+	muted bool
+	start func() // starts the goroutine for nl
+}
 
 func newAcceptor(nl net.Listener, _ int) (acceptor, error) { return acceptor{nl: nl}, nil }
 
@@ -71,34 +76,57 @@ func (a *acceptor) close() { a.nl.Close() }
 const acceptPause = 50 * time.Millisecond
 
 func (l *Loop) serve(ln *listener) {
-	go func() {
-		for {
-			nc, err := ln.nl.Accept()
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			if err != nil {
-				l.srv.Stats.AcceptFails.Inc()
-				l.srv.opts.Events(AcceptFailed{Listener: ln.name(), Err: err})
-				time.Sleep(acceptPause)
-				continue
-			}
-			if tc, ok := nc.(*net.TCPConn); ok {
-				idle := time.Duration(l.srv.settings.Load().TCPKeepAlive) * time.Second
-				tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: idle / 3, Count: 3})
-			}
-			if ln.tls {
-				l.srv.secure(nc, ln.name())
-			} else {
-				l.srv.Adopt(nc)
-			}
-		}
-	}()
+	ln.start = func() { go l.accept(ln, ln.nl) }
+	ln.start()
 }
 
-// mute and unmute are not to be had here: a listener is closed or open.
-func (a *acceptor) mute() error      { return errors.ErrUnsupported }
-func (a *acceptor) unmute(int) error { return errors.ErrUnsupported }
+func (l *Loop) accept(ln *listener, nl net.Listener) {
+	for {
+		nc, err := nl.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			l.srv.Stats.AcceptFails.Inc()
+			l.srv.opts.Events(AcceptFailed{Listener: ln.name(), Err: err})
+			time.Sleep(acceptPause)
+			continue
+		}
+		if tc, ok := nc.(*net.TCPConn); ok {
+			idle := time.Duration(l.srv.settings.Load().TCPKeepAlive) * time.Second
+			tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: idle / 3, Count: 3})
+		}
+		if ln.tls {
+			l.srv.secure(nc, ln.name())
+		} else {
+			l.srv.Adopt(nc)
+		}
+	}
+}
+
+// mute frees the address of a TCP listener.
+func (a *acceptor) mute() error {
+	a.muted = true
+	return a.nl.Close()
+}
+
+// unmute listens on the address again.
+func (a *acceptor) unmute(int) error {
+	if !a.muted {
+		return nil
+	}
+	addr, network := a.nl.Addr().(*net.TCPAddr), "tcp6"
+	if addr.IP.To4() != nil {
+		network = "tcp4"
+	}
+	nl, err := net.ListenTCP(network, addr)
+	if err != nil {
+		return err
+	}
+	a.nl, a.muted = nl, false
+	a.start()
+	return nil
+}
 
 func (l *Loop) unserve(ln *listener) { ln.close() }
 

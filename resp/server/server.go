@@ -24,6 +24,7 @@
 // On Linux the loop polls its own epoll descriptor with raw system calls. When nothing is there it waits for a moment inside
 // that call (Options.Brisk), and parks by showing that descriptor to Go's poller when the moment is over. Elsewhere, and for any
 // net.Conn given to Adopt, two goroutines per connection carry bytes to and from the loop behind the same interface.
+// The build tag "portable" selects that path on Linux, so that it can be tested there.
 //
 // TLS has its handshake on a goroutine of its own, and is spoken on the loop after that (tlsSocket): with two goroutines per
 // connection it served 1,100 requests a second at P=1, on the loop 31,000.
@@ -345,7 +346,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		return nil
 	}
 	for _, l := range s.loops {
-		l.Post(l.stopGently)
+		l.Post(l.stopGracefully)
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -453,7 +454,7 @@ func (s *Server) adoptStream(nc net.Conn) error {
 	l := s.nextLoop()
 	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
 	_, c.tls = nc.(*tls.Conn)
-	if !l.post(func() {
+	if !l.postOpen(func() {
 		l.adopt(c)
 		sock.start(func() { l.wakeFor(c) })
 	}) {

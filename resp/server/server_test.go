@@ -417,7 +417,7 @@ func TestSoftOutputLimitNeedsTime(t *testing.T) {
 	c.send(request("SET", "v", strings.Repeat("x", 1<<20)) + strings.Repeat(request("GET", "v"), 30))
 	eventually(t, "output waits", func() bool { return len(s.Conns()) == 1 && s.Conns()[0].Numbers().Omem > 1<<20 })
 	waiting := s.Conns()[0].Numbers()
-	require.EqualValues(t, uncounted, waiting.Obl)
+	require.EqualValues(t, exemptOutput, waiting.Obl)
 	require.GreaterOrEqual(t, waiting.BufferBytes, waiting.Obl+waiting.Omem)
 	now.Add(5000)
 	ticks := h.ticks.Load()
@@ -1349,4 +1349,12 @@ func TestClientMemory(t *testing.T) {
 	kept.expectEnd()
 	require.Eventually(t, func() bool { return s.clientBytes.Load() == 0 }, time.Minute, time.Millisecond)
 	require.EqualValues(t, 6, s.Stats.Evicted.Load())
+}
+
+// skipOnStreams skips a test of an optimization that the portable network path lacks. s must have a connection.
+func skipOnStreams(t *testing.T, s *Server, why string) {
+	t.Helper()
+	if s.Conns()[0].FD() < 0 {
+		t.Skip(why)
+	}
 }

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package server
 
 import (
@@ -16,8 +18,8 @@ type together struct {
 }
 
 const (
-	togetherMost = 64             // connections served by one call; a power of two
-	slotEvery    = muchInput + 64 // so that the beginnings of slots do not compete for the same lines of the cache
+	togetherMost = 64                 // connections served by one call; a power of two
+	slotEvery    = batchReadSize + 64 // so that the beginnings of slots do not compete for the same lines of the cache
 )
 
 // newTogether returns nil where there is no io_uring.
@@ -51,8 +53,8 @@ func (p *poller) receive() {
 		l.together++
 		t.events[i].Events = 0
 		c := t.conns[i]
-		if n, err := readResult(res); l.received(c, n, err) {
-			l.group = append(l.group, reading{c: c, buf: t.slot(i)[:n:n]})
+		if n, err := readResult(res); l.recordRead(c, n, err) {
+			l.group = append(l.group, pendingRead{c: c, buf: t.slot(i)[:n:n]})
 		}
 	}
 	t.forget()
@@ -89,7 +91,7 @@ func (p *poller) send(dirty []*Conn) {
 			l.together++
 			c := t.conns[i]
 			n, err := writeResult(res)
-			n, _, _ = l.sent(c, n, n, err)
+			n, _, _ = l.recordWrite(c, n, n, err)
 			c.outSent += n
 		}
 		t.forget()
@@ -99,11 +101,11 @@ func (p *poller) send(dirty []*Conn) {
 // sendsPlainly reports whether all that c is to get is in Out, and may go without a look at limits.
 func (c *Conn) sendsPlainly() bool {
 	pending := c.Out.Len()
-	return pending > 0 && pending <= uncounted && c.outSent == 0 && c.softSinceMs == 0 && len(c.queue) == 0 && len(c.holds) == 0 &&
+	return pending > 0 && pending <= exemptOutput && c.outSent == 0 && c.softSinceMs == 0 && len(c.queue) == 0 && len(c.holds) == 0 &&
 		!c.wantsWrite && !c.busy() && !c.gone && c.closeWhy == nil && !c.duePushes() && c.plain()
 }
 
-func (t *together) slot(i int) []byte { return t.slots[i*slotEvery:][:muchInput:muchInput] }
+func (t *together) slot(i int) []byte { return t.slots[i*slotEvery:][:batchReadSize:batchReadSize] }
 
 // forget ends the service of conns.
 func (t *together) forget() {

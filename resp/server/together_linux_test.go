@@ -1,3 +1,5 @@
+//go:build !portable
+
 package server
 
 import (
@@ -49,7 +51,7 @@ func TestManyAtOnce(t *testing.T) {
 			return true
 		}
 		s := serve(h)
-		big := strings.Repeat("b", 3*muchInput)
+		big := strings.Repeat("b", 3*batchReadSize)
 		type step struct{ say, hear string }
 		kinds := []func(i int) []step{
 			func(i int) []step {

@@ -1,0 +1,130 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+const (
+	pooledOut    = 64 << 10  // largest buffer in outputPool
+	pooledOuts   = 256       // buffers in outputPool
+	pooledLarge  = 512 << 10 // largest buffer in largePool: a turn's output plus one reply
+	pooledLarges = 64        // buffers in largePool
+	pooledHuge   = 32 << 20  // bytes in hugePool
+	keptInput    = 4 << 10   // largest input buffer that an idle connection keeps
+)
+
+// bufferPools holds a loop's free buffers by size. Owned by the loop.
+type bufferPools struct {
+	outputPool [][]byte
+	largePool  [][]byte
+	largeIdle  int      // minimum length of largePool since the last tick
+	hugePool   [][]byte // input buffers above pooledLarge
+	hugeBytes  int      // total capacity of hugePool
+	hugeIdle   int      // minimum length of hugePool since the last tick
+}
+
+// acquireOutput gives c an output buffer: a large one if its last output was large.
+func (l *Loop) acquireOutput(c *Conn) {
+	if c.Out.Cap() > 0 {
+		return
+	}
+	if c.muchOut && len(l.largePool) > 0 {
+		c.Out.Swap(l.takeLarge())
+		return
+	}
+	if n := len(l.outputPool); n > 0 {
+		c.Out.Swap(l.outputPool[n-1])
+		l.outputPool[n-1] = nil
+		l.outputPool = l.outputPool[:n-1]
+		return
+	}
+	c.Out.Swap(make([]byte, 0, 1024))
+}
+
+// releaseOutput returns c's output buffer to the pool once everything is sent.
+func (l *Loop) releaseOutput(c *Conn) {
+	buf := c.Out.Swap(nil)
+	c.muchOut = len(buf) > pooledOut/2
+	switch {
+	case cap(buf) > pooledOut:
+		l.recycle(buf)
+	case cap(buf) > 0 && len(l.outputPool) < pooledOuts:
+		l.outputPool = append(l.outputPool, buf[:0])
+	}
+	c.outSent = 0
+}
+
+// newChunk returns the next buffer for a long reply.
+func (l *Loop) newChunk() []byte {
+	if len(l.largePool) > 0 {
+		return l.takeLarge()
+	}
+	return make([]byte, 0, resp.ChunkBytes+pooledOut)
+}
+
+// takeLarge removes a buffer from largePool, which must not be empty.
+func (l *Loop) takeLarge() []byte {
+	last := len(l.largePool) - 1
+	buf := l.largePool[last]
+	l.largePool[last] = nil
+	l.largePool = l.largePool[:last]
+	l.largeIdle = min(l.largeIdle, last)
+	return buf
+}
+
+// recycle pools buf if it is large or huge and its pool has room.
+func (l *Loop) recycle(buf []byte) {
+	if cap(buf) > pooledOut && cap(buf) <= pooledLarge && len(l.largePool) < pooledLarges {
+		l.largePool = append(l.largePool, buf[:0])
+	}
+	if cap(buf) > pooledLarge && l.hugeBytes+cap(buf) <= pooledHuge {
+		l.hugePool = append(l.hugePool, buf[:0])
+		l.hugeBytes += cap(buf)
+	}
+}
+
+// trimPools frees the large and huge buffers that were not used since the last tick.
+func (l *Loop) trimPools() {
+	if l.largeIdle > 0 {
+		l.largePool = slices.Delete(l.largePool, 0, l.largeIdle)
+	}
+	l.largeIdle = len(l.largePool)
+	for _, buf := range l.hugePool[:l.hugeIdle] {
+		l.hugeBytes -= cap(buf)
+	}
+	l.hugePool = slices.Delete(l.hugePool, 0, l.hugeIdle)
+	l.hugeIdle = len(l.hugePool)
+}
+
+// growInput makes room after in for another read. It reaches the announced size need in a few steps, so that each byte is
+// copied about once, but allocates at most a small multiple of what the client has sent.
+func (l *Loop) growInput(in []byte, need int) []byte {
+	if cap(in)-len(in) >= maxCarry || cap(in) >= need && cap(in) > len(in) {
+		return in
+	}
+	grown := l.copyInput(in, need)
+	l.recycle(in)
+	return grown
+}
+
+// copyInput copies in to a buffer of the next size.
+func (l *Loop) copyInput(in []byte, need int) []byte {
+	want := max(len(in)+readSize, 2*len(in))
+	if need > len(in) {
+		want = min(max(need, len(in)+len(in)/8), 4*want) // capacity counts toward maxmemory-clients
+	}
+	if last := len(l.largePool) - 1; last >= 0 && cap(l.largePool[last]) >= want && cap(l.largePool[last]) <= 2*want {
+		return append(l.takeLarge(), in...)
+	}
+	for i, buf := range l.hugePool {
+		if have := cap(buf); have >= want && have <= 2*want || have >= need && have <= 2*need {
+			l.hugePool = slices.Delete(l.hugePool, i, i+1)
+			l.hugeBytes -= have
+			l.hugeIdle = min(l.hugeIdle, len(l.hugePool))
+			return append(buf, in...)
+		}
+	}
+	return append(make([]byte, 0, want), in...)
+}

@@ -1,0 +1,60 @@
+package server
+
+import "slices"
+
+// maxHolds is the number of held replies at which a connection is paused.
+const maxHolds = 1 << 16
+
+func (l *Loop) trackHolds(c *Conn) {
+	if !c.holding {
+		c.holding = true
+		l.holding = append(l.holding, c)
+		l.hasHolds.Store(true)
+	}
+}
+
+// releaseHolds marks connections dirty whose first held reply may be sent. It runs before any write, and repeats if a
+// Release raced with setting hasHolds.
+func (l *Loop) releaseHolds() {
+	for len(l.holding) > 0 {
+		released := l.srv.released.Load()
+		kept := l.holding[:0]
+		for _, c := range l.holding {
+			if l.releaseUntil(c, released); c.gone || len(c.holds) == 0 {
+				c.holding = false
+				continue
+			}
+			kept = append(kept, c)
+		}
+		clear(l.holding[len(kept):])
+		l.holding = kept
+		l.hasHolds.Store(len(kept) > 0)
+		if l.srv.released.Load() == released {
+			return
+		}
+	}
+}
+
+func (l *Loop) releaseUntil(c *Conn, released int64) {
+	if c.gone || len(c.holds) == 0 || c.holds[0].off > released {
+		return
+	}
+	l.markDirty(c)
+	n := 0
+	for n < len(c.holds) && c.holds[n].off <= released {
+		n++
+	}
+	c.holds = slices.Delete(c.holds, 0, n)
+	if c.heldBack && len(c.holds) < maxHolds/2 {
+		c.heldBack = false
+		c.Resume()
+	}
+}
+
+// sendable returns the stream position up to which output may be sent.
+func (c *Conn) sendable() int64 {
+	if len(c.holds) > 0 {
+		return c.holds[0].start
+	}
+	return c.position()
+}

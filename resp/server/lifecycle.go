@@ -1,0 +1,121 @@
+package server
+
+import "slices"
+
+// adopt registers c with the loop and the handler.
+func (l *Loop) adopt(c *Conn) {
+	c.at = len(l.all)
+	l.all = append(l.all, c)
+	l.srv.mu.Lock()
+	l.srv.mu.conns[c.id] = c
+	l.srv.mu.Unlock()
+	l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
+	c.Out.Chunk = l.chunkFunc
+	l.acquireOutput(c)
+	l.srv.handler.Opened(c)
+	l.markDirty(c)
+	if l.stopping {
+		c.Close(ErrStopped)
+	}
+}
+
+func (l *Loop) scheduleClose(c *Conn) { l.toClose = append(l.toClose, c) }
+
+// closeScheduled closes the connections passed to scheduleClose.
+func (l *Loop) closeScheduled() {
+	for i := 0; i < len(l.toClose); i++ { // Closed may close other connections
+		c := l.toClose[i]
+		l.toClose[i] = nil
+		l.closeConn(c, c.closeWhy)
+	}
+	l.toClose = l.toClose[:0]
+}
+
+// closeConn unregisters c and notifies the handler. It closes the descriptor last, because another loop may reuse the number
+// immediately.
+func (l *Loop) closeConn(c *Conn, why error) {
+	if c.gone {
+		return
+	}
+	c.gone = true
+	c.account(0)
+	if !c.detached {
+		c.sock.forget()
+	}
+	last := len(l.all) - 1
+	l.all[c.at] = l.all[last]
+	l.all[c.at].at = c.at
+	l.all[last] = nil
+	l.all = l.all[:last]
+	s := l.srv
+	s.mu.Lock()
+	delete(s.mu.conns, c.id)
+	s.mu.Unlock()
+	c.mu.Lock()
+	c.dropPushesLocked()
+	c.mu.Unlock()
+	s.countClosed(why)
+	s.handler.Closed(c, why)
+	c.Out.TakeFull()
+	c.Out.Swap(nil)
+	c.in, c.cur, c.queue, c.holds = nil, nil, nil, nil
+	if !c.detached {
+		c.sock.close()
+	}
+	s.open.Add(-1)
+	s.Stats.Connected.Add(-1)
+	s.opts.Events(ConnClosed{ID: c.id, Addr: c.addr, Why: why})
+}
+
+func (s *Server) countClosed(why error) {
+	switch why {
+	case ErrOutputLimit:
+		s.Stats.OutputLimit.Inc()
+	case ErrQueryLimit:
+		s.Stats.QueryLimit.Inc()
+	case ErrUnauthOutput, ErrUnauthTimeout:
+		s.Stats.UnauthLimit.Inc()
+	case ErrIdle:
+		s.Stats.IdleClosed.Inc()
+	case ErrProtocol:
+		s.Stats.BadProtocol.Inc()
+	}
+}
+
+func (l *Loop) detach(c *Conn) (*Detached, error) {
+	if c.gone || c.detached || c.closeWhy != nil {
+		return nil, ErrClosedByServer
+	}
+	if len(c.holds) > 0 {
+		return nil, ErrHeld // the new owner would send them
+	}
+	if c.hasPush.Load() {
+		c.takePushes()
+	}
+	d := &Detached{}
+	if c.inTurn {
+		d.Unread = slices.Clone(c.cur)
+	} else {
+		d.Unread = slices.Clone(c.in)
+	}
+	c.queueFull()
+	for i, next := range c.queue {
+		if i == 0 {
+			next.b = next.b[c.queueOff:]
+		}
+		d.Unsent = append(d.Unsent, next.b...)
+	}
+	d.Unsent = append(d.Unsent, c.Out.Bytes()[c.outSent:]...)
+	c.sock.forget()
+	nc, unread, unsent, err := c.sock.detach()
+	c.detached = true
+	if err != nil {
+		c.Close(err)
+		return nil, err
+	}
+	d.Conn = nc
+	d.Unread = append(d.Unread, unread...)
+	d.Unsent = append(unsent, d.Unsent...) // bytes buffered in the socket come first
+	c.Close(ErrDetached)
+	return d, nil
+}

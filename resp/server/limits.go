@@ -1,0 +1,103 @@
+package server
+
+import "math"
+
+const (
+	exemptOutput = 16 << 10 // output that class limits ignore, like Redis' fixed buffer, so that small replies always pass
+	replyBlock   = 20 << 10 // unit for counting the rest: the allocation size of a Redis reply block
+	idleScan     = 1000     // minimum number of connections checked for timeouts per tick
+)
+
+// checkInput closes c if its unexecuted input exceeds the limit, and reports whether it did.
+func (l *Loop) checkInput(c *Conn, unexecuted int) (over bool) {
+	set := l.srv.settings.Load()
+	limit := int64(set.QueryBuffer)
+	if c.unauth {
+		limit = min(limit, int64(set.UnauthQuery))
+	}
+	if int64(unexecuted) > limit {
+		l.limitHit(c, ErrQueryLimit, int64(unexecuted), limit)
+		return true
+	}
+	return false
+}
+
+// checkOutput enforces the limits of c's class and reports whether c stays open. As in Redis, output counts even if the
+// client could read it in this round.
+func (l *Loop) checkOutput(c *Conn, set *Settings) bool {
+	lim := &set.Output[c.Class()]
+	if lim.Hard == 0 && lim.Soft == 0 {
+		return true
+	}
+	pending := countedOutput(int64(c.Pending()))
+	if lim.Hard > 0 && pending >= lim.Hard {
+		l.limitHit(c, ErrOutputLimit, pending, lim.Hard)
+		return false
+	}
+	if lim.Soft == 0 || pending < lim.Soft {
+		c.softSinceMs = 0
+		return true
+	}
+	if c.softSinceMs == 0 {
+		c.softSinceMs = l.NowMs
+		return true
+	}
+	if (l.NowMs-c.softSinceMs)/1000 <= int64(lim.SoftSeconds) {
+		return true
+	}
+	l.limitHit(c, ErrOutputLimit, pending, lim.Soft)
+	return false
+}
+
+// countedOutput returns how much of the unsent output counts toward class limits.
+func countedOutput(unsent int64) int64 {
+	if unsent <= exemptOutput {
+		return 0
+	}
+	return (unsent - exemptOutput + replyBlock - 1) / replyBlock * replyBlock
+}
+
+// hardLimitBytes returns the largest unsent output that stays below a hard limit.
+func hardLimitBytes(limit int64) int64 {
+	return exemptOutput + (min(limit, math.MaxInt32<<16)-1)/replyBlock*replyBlock
+}
+
+// checkTimeouts checks a share of the connections for timeouts and soft output limits. Each connection is checked about once
+// a second, or more often if there are few.
+func (l *Loop) checkTimeouts() {
+	set := l.srv.settings.Load()
+	n := min(len(l.all), max(idleScan, len(l.all)/set.Hz))
+	for range n {
+		if l.scanAt >= len(l.all) {
+			l.scanAt = 0
+		}
+		c := l.all[l.scanAt]
+		l.scanAt++
+		l.checkConnTimeouts(c, set)
+	}
+}
+
+func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
+	if c.gone || c.closeWhy != nil {
+		return
+	}
+	if c.Pending() > 0 && !l.checkOutput(c, set) {
+		return
+	}
+	if set.UnauthTimeout > 0 && c.unauth && l.NowMs-c.createdMs > int64(set.UnauthTimeout)*1000 {
+		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
+		return
+	}
+	if set.IdleTimeout > 0 && !c.noIdle && c.paused == 0 && c.Class() == ClassNormal &&
+		(l.NowMs-c.lastMs.Load())/1000 > int64(set.IdleTimeout) {
+		l.limitHit(c, ErrIdle, 0, int64(set.IdleTimeout))
+	}
+}
+
+func (l *Loop) limitHit(c *Conn, why error, bytes, limit int64) {
+	if c.closeWhy != nil || c.gone {
+		return
+	}
+	l.srv.opts.Events(LimitHit{ID: c.id, Addr: c.addr, Class: c.Class(), Why: why, Bytes: bytes, Limit: limit})
+	c.Close(why)
+}

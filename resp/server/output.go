@@ -1,0 +1,219 @@
+package server
+
+const (
+	chunkBytes = 64 << 10  // unsent output of this size moves to the chunk queue
+	maxWrite   = 256 << 10 // bytes per write call, which occupies a processor while the kernel copies
+	maxFlush   = 1 << 20   // bytes per connection and round, so that one large reply does not delay other clients
+)
+
+func (l *Loop) markDirty(c *Conn) {
+	if !c.dirty && !c.gone {
+		c.dirty = true
+		l.dirty = append(l.dirty, c)
+	}
+}
+
+func (l *Loop) flushDirty() {
+	var waiting []*Conn
+	if len(l.dirty) > 1 {
+		l.poll.send(l.dirty)
+	}
+	for i := 0; i < len(l.dirty); i++ { // a handler may append to the list
+		c := l.dirty[i]
+		l.dirty[i] = nil
+		if c.busy() { // see Interlude: its partial reply is sent when the command ends
+			waiting = append(waiting, c)
+			continue
+		}
+		c.dirty = false
+		if !c.gone && c.closeWhy == nil {
+			l.flush(c)
+		}
+		l.settle(c)
+	}
+	l.dirty = append(l.dirty[:0], waiting...)
+}
+
+// flush applies the output limits and sends the output that is not held.
+func (l *Loop) flush(c *Conn) {
+	if c.duePushes() {
+		c.takePushes()
+	}
+	c.queueFull()
+	set := l.srv.settings.Load()
+	if c.Pending() > 0 && (!l.checkOutput(c, set) || !c.wantsWrite && !l.send(c)) {
+		return
+	}
+	pending := c.Pending()
+	if pending == 0 {
+		l.releaseOutput(c)
+		if c.afterReply != nil {
+			c.Close(c.afterReply)
+		}
+	}
+	if pending == 0 && c.outBytes.Load() == 0 {
+		return
+	}
+	c.outBytes.Store(int64(pending))
+	c.outChunks.Store(int64(len(c.queue)))
+	c.outMem.Store(int64(c.queueCap + c.Out.Cap()))
+	if c.unauth && pending > set.UnauthOutput {
+		l.limitHit(c, ErrUnauthOutput, int64(pending), int64(set.UnauthOutput))
+	}
+}
+
+// send writes until the socket is full. It returns false if the connection failed.
+func (l *Loop) send(c *Conn) bool {
+	end := c.sendable()
+	rest := c.sentTotal + maxFlush
+	for len(c.queue) > 0 && c.sentTotal < end {
+		first := c.queue[0]
+		left := first.b[c.queueOff:]
+		n, again, ok := l.write(c, left[:min(int64(len(left)), end-c.sentTotal)])
+		if !ok {
+			return false
+		}
+		c.queueOff += n
+		c.queueBytes -= n
+		if c.queueOff == len(first.b) {
+			c.queueCap -= cap(first.b)
+			if first.own {
+				l.recycle(first.b)
+			}
+			c.queue[0] = chunk{}
+			c.queue = c.queue[1:]
+			c.queueOff = 0
+		}
+		if again || c.sentTotal >= rest && c.sentTotal < end {
+			return l.awaitWritable(c)
+		}
+	}
+	if len(c.queue) == 0 {
+		c.queue = nil
+	}
+	for c.sentTotal < end {
+		left := c.Out.Bytes()[c.outSent:]
+		n, again, ok := l.write(c, left[:min(int64(len(left)), end-c.sentTotal)])
+		if !ok {
+			return false
+		}
+		c.outSent += n
+		if again || c.sentTotal >= rest && c.sentTotal < end {
+			return l.awaitWritable(c)
+		}
+	}
+	if c.wantsWrite {
+		return l.watchWritable(c, false)
+	}
+	return true
+}
+
+// write makes one write call. again reports a full socket; a short write implies that and saves a call.
+func (l *Loop) write(c *Conn, p []byte) (n int, again, ok bool) {
+	p = p[:min(len(p), maxWrite)]
+	n, err := c.sock.write(p)
+	return l.recordWrite(c, n, len(p), err)
+}
+
+// recordWrite accounts for an attempt to write size bytes.
+func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, ok bool) {
+	switch {
+	case err == errAgain:
+		return 0, true, true
+	case err != nil:
+		c.Close(err)
+		return 0, false, false
+	}
+	l.netOut += int64(n)
+	l.writes++
+	if c.lastMs.Load() != l.NowMs {
+		c.lastMs.Store(l.NowMs)
+	}
+	c.sentTotal += int64(n)
+	return n, n < size, true
+}
+
+// awaitWritable waits for the client to read. Large unsent output moves to the queue, so that it is not copied when Out
+// grows.
+func (l *Loop) awaitWritable(c *Conn) bool {
+	if rest := c.Out.Bytes()[c.outSent:]; len(rest) >= chunkBytes {
+		c.toQueue()
+	} else if c.outSent > 0 {
+		buf := c.Out.Bytes()
+		copy(buf, rest)
+		c.Out.Truncate(len(rest))
+		c.outSent = 0
+	}
+	return c.wantsWrite || l.watchWritable(c, true)
+}
+
+func (l *Loop) watchWritable(c *Conn, on bool) bool {
+	if err := c.sock.wantWrite(on); err != nil {
+		c.Close(err)
+		return false
+	}
+	c.wantsWrite = on
+	return true
+}
+
+// writable resumes sending after awaitWritable.
+func (l *Loop) writable(c *Conn) {
+	if c.gone || c.closeWhy != nil {
+		return
+	}
+	if l.watchWritable(c, false) {
+		l.markDirty(c)
+	}
+}
+
+// duePushes reports whether pushes can be appended now. They must follow the output of pending Do functions.
+func (c *Conn) duePushes() bool { return c.hasPush.Load() && c.posted.Load() == 0 }
+
+// takePushes appends the pending pushes to the output.
+func (c *Conn) takePushes() {
+	c.loop.acquireOutput(c)
+	c.mu.Lock()
+	if len(c.mu.chunks) > 0 {
+		c.toQueue()
+		c.loop.acquireOutput(c)
+		for _, b := range c.mu.chunks {
+			c.enqueue(b, false)
+		}
+		c.mu.chunks = nil
+	}
+	c.Out.Raw(c.mu.pushed)
+	if cap(c.mu.pushed) <= keptInput {
+		c.mu.pushed = c.mu.pushed[:0]
+	} else {
+		c.mu.pushed = nil
+	}
+	c.mu.bytes = 0
+	c.hasPush.Store(false)
+	c.mu.Unlock()
+}
+
+// toQueue moves the contents of Out to the chunk queue.
+func (c *Conn) toQueue() {
+	c.queueFull()
+	if c.Out.Len() == c.outSent {
+		c.Out.Truncate(0)
+	} else {
+		c.enqueue(c.Out.Swap(nil)[c.outSent:], true)
+	}
+	c.outSent = 0
+}
+
+// queueFull moves Out's completed chunks to the chunk queue.
+func (c *Conn) queueFull() {
+	for _, b := range c.Out.TakeFull() {
+		c.enqueue(b[c.outSent:], true)
+		c.outSent = 0
+	}
+}
+
+// enqueue appends b, which must not be empty, to the chunk queue.
+func (c *Conn) enqueue(b []byte, own bool) {
+	c.queue = append(c.queue, chunk{b, own})
+	c.queueBytes += len(b)
+	c.queueCap += cap(b)
+}
