@@ -49,6 +49,8 @@ type Ctx struct {
 	// the store. It is nobody's between calls, and empty when one begins; a handler that grew it puts it back.
 	Scratch []byte
 
+	repeated int // bytes that Repeat has written in this unit
+
 	later []func() // see AfterUnlock
 
 	quiet bool // the handler decided itself what is propagated, perhaps nothing
@@ -132,6 +134,7 @@ func (c *Ctx) AfterUnlock(f func()) { c.later = append(c.later, f) }
 // Unlocked runs what AfterUnlock was given. The one who holds the stripes calls it, once they
 // are unlocked.
 func (c *Ctx) Unlocked() {
+	c.repeated = 0
 	for len(c.later) > 0 {
 		f := c.later[0]
 		c.later = c.later[1:]
