@@ -25,6 +25,7 @@ type client struct {
 	w       *worker
 	out     *resp.Writer
 	trusted bool // the link to our primary, or a loader: no gates, no routing, its effects are not sent on
+	local   bool // see Local
 
 	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone
 

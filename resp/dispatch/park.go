@@ -50,6 +50,10 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		w.stays = true
 		return t
 	}
+	if w.client.local {
+		p.TimedOut(c.Out)
+		return timedOut{}
+	}
 	t := &ticket{
 		w: w, c: w.client, p: p, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking,
 		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),

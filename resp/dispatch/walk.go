@@ -324,7 +324,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	w.txn.SelectDB(c.sess.DB())
 	w.txn.SetView(c.view(d, gates))
 	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
-	if c.conn == nil {
+	if c.conn == nil && !c.local {
 		ctx.Nested = 1 // whoever has no connection cannot be parked
 	}
 	ctx.Effects.Clear()
