@@ -32,6 +32,8 @@ type Writer struct {
 	buf     []byte   // the end of the output
 	full    [][]byte // what stands before buf, in order
 	fullLen int      // len of all of full
+
+	overflowed bool
 }
 
 // ChunkBytes is the length from which on a Writer with a Chunk begins another slice.
@@ -39,6 +41,9 @@ const ChunkBytes = 256 << 10
 
 // Full reports whether the output is so long that its client will be closed for it: whoever answers without end stops then.
 func (w *Writer) Full() bool { return w.Max > 0 && w.Len() >= w.Max }
+
+// Overflowed reports whether output was dropped because of Max. The output is then not valid RESP and must not be sent.
+func (w *Writer) Overflowed() bool { return w.overflowed }
 
 // NewWriter returns a writer that appends to buf.
 func NewWriter(buf []byte, proto int) *Writer { return &Writer{Proto: proto, buf: buf} }
@@ -132,6 +137,16 @@ func (w *Writer) Bulk(b []byte) {
 		return
 	}
 	w.buf = appendBulk(w.buf, b)
+}
+
+// BulkCopy is like Bulk and returns a copy of b that is valid until the next write, even if the output is dropped.
+func (w *Writer) BulkCopy(b []byte) []byte {
+	w.Bulk(b)
+	if w.overflowed || len(b) > ChunkBytes {
+		return slices.Clone(b)
+	}
+	end := len(w.buf) - len("\r\n")
+	return w.buf[end-len(b) : end]
 }
 
 // largeBulk writes a bulk string that goes through several slices, which are used again and again: one for all of it would be new memory
