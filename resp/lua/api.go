@@ -132,7 +132,8 @@ func (in api) words(c *vm.Call) (argv [][]byte, problem string) {
 		}
 	}
 	if cap(b) < need {
-		b = make([]byte, 0, need+need/2)
+		in.vm.CheckSize(need)
+		b = make([]byte, 0, need+min(need/2, keptArgs))
 	}
 	for _, a := range c.Args {
 		from := len(b)
@@ -199,11 +200,14 @@ func (in api) log(c *vm.Call) {
 		in.raise(c, "Invalid debug level.")
 	}
 	var parts []string
+	size := 0
 	for _, a := range c.Args[1:] {
 		if s, ok := a.ToString(); ok {
 			parts = append(parts, s)
+			size += len(s)
 		}
 	}
+	in.vm.CheckSize(size)
 	in.e.o.Log(level, strings.Join(parts, " "))
 }
 

@@ -84,15 +84,18 @@ func (in *interp) toLua(b []byte, depth int) (vm.Value, []byte) {
 			return vm.False, rest
 		}
 		t := m.NewTable(int(n), 0)
+		m.Pin(t.Value())
 		for i := range n {
 			var v vm.Value
 			v, rest = in.toLua(rest, depth+1)
 			t.SetInt(int(i)+1, v)
 		}
+		m.Unpin()
 		return t.Value(), rest
 	case resp.KindMap:
 		n := atoi(head)
 		t := m.NewTable(0, int(n))
+		m.Pin(t.Value())
 		for range n {
 			var k, v vm.Value
 			k, rest = in.toLua(rest, depth+1)
@@ -101,10 +104,12 @@ func (in *interp) toLua(b []byte, depth int) (vm.Value, []byte) {
 				t.Set(k, v)
 			}
 		}
+		m.Unpin()
 		return in.tagged("map", t.Value()), rest
 	case resp.KindSet:
 		n := atoi(head)
 		t := m.NewTable(0, int(n))
+		m.Pin(t.Value())
 		for range n {
 			var k vm.Value
 			k, rest = in.toLua(rest, depth+1)
@@ -112,6 +117,7 @@ func (in *interp) toLua(b []byte, depth int) (vm.Value, []byte) {
 				t.Set(k, vm.True)
 			}
 		}
+		m.Unpin()
 		return in.tagged("set", t.Value()), rest
 	case '|': // attributes are not shown to scripts
 		for range 2 * atoi(head) {
@@ -176,8 +182,20 @@ func (in *interp) reply(v vm.Value, out *resp.Writer) Outcome {
 			return o
 		}
 	}
+	in.replyStart = out.Len()
 	in.toRESP(v, out, 0)
+	if in.replyFull(out) && !out.Full() {
+		out.Truncate(in.replyStart)
+		out.Error(resp.ErrScriptReplyTooLong)
+		return Outcome{Err: resp.ErrScriptReplyTooLong}
+	}
 	return Outcome{}
+}
+
+// replyFull reports whether the script's reply has reached a limit. A small table that refers to itself or repeats a
+// value expands to a reply of any size.
+func (in *interp) replyFull(out *resp.Writer) bool {
+	return out.Full() || int64(out.Len()-in.replyStart) > in.vm.Limit()
 }
 
 func oneLine(s string) string {
@@ -263,7 +281,7 @@ func (in *interp) tableToRESP(t *vm.Table, out *resp.Writer, depth int) {
 				in.toRESP(k, out, depth+1)
 				in.toRESP(v, out, depth+1)
 				n++
-				return true
+				return !in.replyFull(out)
 			})
 			out.EndMap(mark, n)
 			return
@@ -273,14 +291,14 @@ func (in *interp) tableToRESP(t *vm.Table, out *resp.Writer, depth int) {
 			u.Each(func(k, _ vm.Value) bool {
 				in.toRESP(k, out, depth+1)
 				n++
-				return true
+				return !in.replyFull(out)
 			})
 			out.EndSet(mark, n)
 			return
 		}
 	}
 	mark, n := out.Defer(), 0
-	for v := t.GetInt(1); !v.IsNil(); v = t.GetInt(n + 1) {
+	for v := t.GetInt(1); !v.IsNil() && !in.replyFull(out); v = t.GetInt(n + 1) {
 		in.toRESP(v, out, depth+1)
 		n++
 	}

@@ -37,6 +37,7 @@ type debugger struct {
 	line     int
 	lines    []string // not sent yet
 	maxLen   int      // of values and replies shown; 0: no bound
+	unsent   int      // bytes in lines
 	hinted   bool
 	gone     bool    // the person
 	began    float64 // seconds, when the run went on
@@ -51,25 +52,25 @@ func (e *Engine) Debug(s *Script, keys, args [][]byte, h Host, con Console, seco
 	d := &debugger{in: in, con: con, commands: debugCommands(), step: true, maxLen: defaultMaxLen, limit: seconds, src: strings.Split(strings.TrimRight(s.Body, "\r\n"), "\n")}
 	in.debug = d
 	_, code, _ := shebang(s.Body)
-	p, cerr := vm.CompileDebug(code, "@user_script")
+	p, cerr := vm.CompileWith(code, "@user_script", vm.CompileOptions{MemoryLimit: e.MemoryLimit(), Debug: true})
 	if cerr != nil {
-		panic("lua: a script compiles once and not twice: " + cerr.Error())
+		o := Outcome{Err: errCompile(cerr)}
+		out.Error(o.Err)
+		return o
 	}
 	in.begin(h)
 	m := in.vm
 	m.Line = d.at
 	m.Interrupt = d.interrupt
 	d.began = e.o.Seconds()
-	m.Globals.Set(in.keysName, in.array(keys).Value())
-	m.Globals.Set(in.argvName, in.array(args).Value())
-	v, err := m.Call(m.Load(p))
+	v, err := in.eval(p, keys, args)
 	var o Outcome
 	if err != nil {
 		o = in.failed(err, s.SHA, out)
 	} else {
 		o = in.reply(v, out)
 	}
-	d.say("<endsession>")
+	d.say(endSession)
 	d.send()
 	return o
 }
@@ -121,7 +122,21 @@ func (d *debugger) stop(reason string) {
 	d.began = d.in.e.o.Seconds()
 }
 
-func (d *debugger) say(line string) { d.lines = append(d.lines, oneLine(line)) }
+func (d *debugger) say(line string) {
+	const lineOverhead = 32
+	switch {
+	case d.unsent < maxShownBytes || line == endSession:
+		d.lines = append(d.lines, oneLine(line))
+		d.unsent += len(line) + lineOverhead
+	case d.lines[len(d.lines)-1] != outputCut:
+		d.lines = append(d.lines, outputCut)
+	}
+}
+
+const (
+	endSession = "<endsession>"
+	outputCut  = "<hint> Further output was dropped."
+)
 
 // sayLong is say for what may be long.
 func (d *debugger) sayLong(line string) {
@@ -138,7 +153,7 @@ func (d *debugger) sayLong(line string) {
 
 func (d *debugger) send() {
 	d.con.Send(d.lines)
-	d.lines = d.lines[:0]
+	d.lines, d.unsent = nil, 0
 }
 
 // sayLine shows a line of the script, marked when the run is there or a breakpoint is.
@@ -465,8 +480,9 @@ func (in *interp) debugSay(c *vm.Call) {
 		return
 	}
 	var shown []string
-	for _, v := range c.Args {
-		shown = append(shown, showForPeople(v))
+	for i, size := 0, 0; i < len(c.Args) && size < maxShownBytes; i++ {
+		shown = append(shown, showForPeople(c.Args[i]))
+		size += len(shown[i])
 	}
 	d.say("<debug> line " + strconv.Itoa(d.line) + ": " + strings.Join(shown, ", "))
 }

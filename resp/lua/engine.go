@@ -73,6 +73,9 @@ func New(o Options) *Engine {
 	return e
 }
 
+// MemoryLimit returns the current value of Options.MemoryLimit.
+func (e *Engine) MemoryLimit() int64 { return e.o.MemoryLimit() }
+
 const shaLen = 40
 
 // Find returns the script with this SHA1, in any case, or nil.
@@ -126,7 +129,7 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 		}
 		return s, ""
 	}
-	s, err := compile(sha, body)
+	s, err := compile(sha, body, e.MemoryLimit())
 	if err != "" {
 		return nil, err
 	}
@@ -205,6 +208,9 @@ func (e *Engine) seed() int32 {
 // give puts a machine back.
 func (e *Engine) give(in *interp) {
 	in.reset()
+	if in.weighed > in.vm.Limit() {
+		return // state that functions keep between calls has outgrown the limit; the next call starts afresh
+	}
 	e.mu.Lock()
 	if p := e.poolOf(in.functions); in.epoch == e.epoch && len(p.idle) < idleMachines {
 		p.idle = append(p.idle, in)

@@ -26,11 +26,12 @@ type interp struct {
 	host  Host      // of the run going on, else nil
 	debug *debugger // of a machine that is debugged, else nil
 
-	proto    int // what redis.setresp chose
-	argv     [][]byte
-	argBytes []byte
-	epoch    uint64 // Engine.epoch when it was taken
-	weighed  int64  // UsedBytes when it was given back
+	proto      int // what redis.setresp chose
+	argv       [][]byte
+	argBytes   []byte
+	replyStart int    // length of the output before the script's reply
+	epoch      uint64 // Engine.epoch when it was taken
+	weighed    int64  // UsedBytes when it was given back
 
 	functions  bool // runs functions of libraries, not scripts
 	front      *vm.Table
@@ -136,7 +137,7 @@ func (in *interp) reset() {
 		in.argv = nil
 	}
 	clear(in.argv[:cap(in.argv)])
-	if in.vm.MadeBytes() > weighFrom {
+	if in.vm.MadeBytes() > weighFrom || in.vm.UsedBytes() > in.weighed+weighFrom {
 		in.vm.Settle()
 	}
 	in.weighed = in.vm.UsedBytes()
@@ -161,14 +162,26 @@ func (e *Engine) Eval(s *Script, keys, args [][]byte, h Host, out *resp.Writer) 
 	in := e.take(false)
 	defer e.give(in)
 	in.begin(h)
-	m := in.vm
-	m.Globals.Set(in.keysName, in.array(keys).Value())
-	m.Globals.Set(in.argvName, in.array(args).Value())
-	v, err := m.Call(m.Load(s.proto))
+	v, err := in.eval(s.proto, keys, args)
 	if err != nil {
 		return in.failed(err, s.SHA, out)
 	}
 	return in.reply(v, out)
+}
+
+func (in *interp) eval(p *vm.Proto, keys, args [][]byte) (vm.Value, *vm.Error) {
+	m := in.vm
+	if err := m.Protect(func() {
+		m.Globals.Set(in.keysName, in.array(keys).Value())
+		m.Globals.Set(in.argvName, in.array(args).Value())
+	}); err != nil {
+		return vm.Nil, err
+	}
+	v, err := m.Call(m.Load(p))
+	// Left in place, they would count against the next script.
+	m.Globals.Set(in.keysName, vm.False)
+	m.Globals.Set(in.argvName, vm.False)
+	return v, err
 }
 
 func (in *interp) begin(h Host) {

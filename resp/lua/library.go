@@ -119,7 +119,7 @@ const (
 // Load makes a library of code and puts it in force; replace: in the place of one with the same name.
 func (e *Engine) Load(code []byte, replace bool) (name string, err resp.Error) {
 	now := e.Libraries()
-	l, old, err := e.build(string(code), now, replace)
+	l, old, err := e.build(string(code), now, replace, e.MemoryLimit())
 	if err != "" {
 		return "", err
 	}
@@ -132,7 +132,7 @@ func (e *Engine) Load(code []byte, replace bool) (name string, err resp.Error) {
 }
 
 // build compiles and runs code, beside the set into which the library shall come.
-func (e *Engine) build(code string, beside *Libraries, replace bool) (l, old *Library, err resp.Error) {
+func (e *Engine) build(code string, beside *Libraries, replace bool, compileLimit int64) (l, old *Library, err resp.Error) {
 	engine, name, rest, err := metadata(code)
 	if err != "" {
 		return nil, nil, err
@@ -146,7 +146,7 @@ func (e *Engine) build(code string, beside *Libraries, replace bool) (l, old *Li
 	if old = beside.byName[name]; old != nil && !replace {
 		return nil, nil, resp.Errorf("ERR Library '%s' already exists", name)
 	}
-	p, cerr := vm.Compile(rest, "@user_function")
+	p, cerr := vm.CompileWith(rest, "@user_function", vm.CompileOptions{MemoryLimit: compileLimit})
 	if cerr != nil {
 		return nil, nil, resp.Errorf("ERR Error compiling function: %s", cerr.Error())
 	}
@@ -237,7 +237,7 @@ func (in *interp) load(l *Library, first bool) resp.Error {
 	in.loading = &loading{lib: l, first: first, funcs: map[string]*vm.Func{}}
 	in.frontMeta.SetString("__index", in.libraryAPI.Value())
 	m.SetLimit(in.e.o.MemoryLimit())
-	before := m.Interrupt
+	before, roots := m.Interrupt, len(m.Roots)
 	if in.e.o.LoadInterrupt != nil && first {
 		m.Interrupt = in.e.o.LoadInterrupt()
 	}
@@ -249,6 +249,8 @@ func (in *interp) load(l *Library, first bool) resp.Error {
 	funcs := in.loading.funcs
 	in.loading = nil
 	if err != nil {
+		clear(m.Roots[roots:])
+		m.Roots = m.Roots[:roots]
 		text := "ERR " + showValue(err.Value)
 		if t := err.Value.AsTable(); t != nil {
 			text, _ = in.errorText(t)
@@ -258,9 +260,6 @@ func (in *interp) load(l *Library, first bool) resp.Error {
 		return resp.Errorf("ERR Error registering functions: %s", text)
 	}
 	in.loaded[l] = funcs
-	for _, f := range funcs {
-		m.Roots = append(m.Roots, f.Value())
-	}
 	return ""
 }
 
@@ -297,6 +296,7 @@ func (in api) register(c *vm.Call) {
 		in.raise(c, problem)
 	}
 	in.loading.funcs[f.Name] = callback.AsFunc()
+	in.vm.Roots = append(in.vm.Roots, callback, in.vm.NewString(f.Name), in.vm.NewString(f.Description))
 	if in.loading.first {
 		in.loading.lib.Functions = append(in.loading.lib.Functions, f)
 	}
@@ -375,7 +375,11 @@ func (e *Engine) Call(f *Function, keys, args [][]byte, h Host, out *resp.Writer
 		funcs = in.loaded[f.Library]
 	}
 	in.begin(h)
-	v, err := in.vm.Call(funcs[f.Name], in.array(keys).Value(), in.array(args).Value())
+	var keyTable, argTable *vm.Table
+	if err := in.vm.Protect(func() { keyTable, argTable = in.array(keys), in.array(args) }); err != nil {
+		return in.failed(err, f.Name, out)
+	}
+	v, err := in.vm.Call(funcs[f.Name], keyTable.Value(), argTable.Value())
 	if err != nil {
 		return in.failed(err, f.Name, out)
 	}
@@ -410,7 +414,7 @@ const (
 func (e *Engine) Restore(codes [][]byte, policy Policy) resp.Error {
 	set := noLibraries()
 	for _, code := range codes {
-		l, _, err := e.build(string(code), set, false)
+		l, _, err := e.build(string(code), set, false, e.MemoryLimit())
 		if err != "" {
 			return err
 		}
@@ -446,7 +450,7 @@ type Prepared struct{ set *Libraries }
 func (e *Engine) Prepare(codes [][]byte) (Prepared, error) {
 	set := noLibraries()
 	for _, code := range codes {
-		l, _, err := e.build(string(code), set, false)
+		l, _, err := e.build(string(code), set, false, 0) // stored libraries compile whatever their size
 		if err != "" {
 			return Prepared{}, err
 		}

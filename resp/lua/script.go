@@ -85,19 +85,23 @@ func Digest(body []byte) string {
 }
 
 // compile makes a script of its text.
-func compile(sha string, body []byte) (*Script, resp.Error) {
+func compile(sha string, body []byte, limit int64) (*Script, resp.Error) {
 	s := &Script{SHA: sha, Body: string(body)}
 	flags, code, err := shebang(s.Body)
 	if err != "" {
 		return nil, err
 	}
 	s.Flags = flags
-	p, cerr := vm.Compile(code, "@user_script")
+	p, cerr := vm.CompileWith(code, "@user_script", vm.CompileOptions{MemoryLimit: limit})
 	if cerr != nil {
-		return nil, resp.Errorf("ERR Error compiling script (new function): %s", cerr.Error())
+		return nil, errCompile(cerr)
 	}
 	s.proto = p
 	return s, ""
+}
+
+func errCompile(err error) resp.Error {
+	return resp.Errorf("ERR Error compiling script (new function): %s", err.Error())
 }
 
 // Declared are the flags in the first line of a script; ok is false when that line is wrong.

@@ -11,6 +11,9 @@ import (
 // maxShownDepth is how deep tables are shown.
 const maxShownDepth = 10
 
+// maxShownBytes limits one shown table, and the debugger's output between two stops.
+const maxShownBytes = 4 << 20
+
 // showForPeople shows a value as the debugger does.
 func showForPeople(v vm.Value) string { return string(appendShown(nil, v, 0)) }
 
@@ -63,7 +66,7 @@ func appendTable(b []byte, t *vm.Table, depth int) []byte {
 			b = append(appendShown(append(b, '['), k, depth+1), "]="...)
 		}
 		b = appendShown(b, v, depth+1)
-		return true
+		return len(b) < maxShownBytes
 	})
 	return append(b, '}')
 }

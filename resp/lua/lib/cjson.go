@@ -19,14 +19,14 @@ type jsonConfig struct {
 	decodeInvalid           bool
 	keepBuffer              bool
 	precision               int
-	buf                     []byte
+	buf                     *[]byte // shared by all instances in a machine
 }
 
 // Where the stack of PUC Lua would end, whatever depth is asked for.
 const deepestJSON = 2600
 
-func newJSON(m *vm.VM) *vm.Table {
-	cfg := &jsonConfig{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, decodeInvalid: true, keepBuffer: true, precision: 14}
+func newJSON(m *vm.VM, buf *[]byte) *vm.Table {
+	cfg := &jsonConfig{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, decodeInvalid: true, keepBuffer: true, precision: 14, buf: buf}
 	t := m.NewTable(0, 0)
 	m.AddFunctions(t, map[string]vm.GoFunc{
 		"encode": func(c *vm.Call) { jsonEncode(c, cfg) }, "decode": func(c *vm.Call) { jsonDecode(c, cfg) },
@@ -42,7 +42,7 @@ func newJSON(m *vm.VM) *vm.Table {
 		"encode_keep_buffer":      func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.keepBuffer) },
 		"encode_invalid_numbers":  func(c *vm.Call) { noMoreThan(c, 1); invalidOption(c, &cfg.encodeInvalid) },
 		"decode_invalid_numbers":  func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.decodeInvalid) },
-		"new":                     func(c *vm.Call) { c.Push1(newJSON(c.VM()).Value()) },
+		"new":                     func(c *vm.Call) { c.Push1(newJSON(c.VM(), buf).Value()) },
 	})
 	t.SetString("null", vm.Null)
 	t.SetString("_NAME", vm.String("cjson"))
@@ -50,7 +50,7 @@ func newJSON(m *vm.VM) *vm.Table {
 	return t
 }
 
-func openJSON(m *vm.VM) { m.Globals.SetString("cjson", newJSON(m).Value()) }
+func openJSON(m *vm.VM) { m.Globals.SetString("cjson", newJSON(m, new([]byte)).Value()) }
 
 func noMoreThan(c *vm.Call, n int) {
 	if len(c.Args) > n {
@@ -113,10 +113,9 @@ func oneArgument(c *vm.Call) {
 }
 
 type jsonEncoder struct {
-	c    *vm.Call
-	cfg  *jsonConfig
-	b    []byte
-	paid int // len(b) when it was charged last
+	c   *vm.Call
+	cfg *jsonConfig
+	b   []byte
 }
 
 // keptJSON is how much of the buffer stays with the machine.
@@ -124,11 +123,11 @@ const keptJSON = 64 << 10
 
 func jsonEncode(c *vm.Call, cfg *jsonConfig) {
 	oneArgument(c)
-	e := jsonEncoder{c: c, cfg: cfg, b: cfg.buf[:0]}
+	e := jsonEncoder{c: c, cfg: cfg, b: (*cfg.buf)[:0]}
 	e.value(c.Args[0], 0)
 	c.PushString(string(e.b))
 	if cap(e.b) <= keptJSON {
-		cfg.buf = e.b
+		*cfg.buf = e.b
 	}
 }
 
@@ -136,16 +135,8 @@ func (e *jsonEncoder) fail(v vm.Value, why string) {
 	e.c.Errorf("Cannot serialise %s: %s", v.TypeName(), why)
 }
 
-// pay charges the whole buffer each time it has doubled: nobody weighs what it was charged before.
-func (e *jsonEncoder) pay() {
-	if n := len(e.b); n > 4096 && n >= 2*e.paid {
-		e.c.VM().Reserve(n)
-		e.paid = n
-	}
-}
-
 func (e *jsonEncoder) value(v vm.Value, depth int) {
-	e.pay()
+	e.c.Hold(len(e.b))
 	if s, ok := v.AsString(); ok {
 		e.str(s)
 		return
@@ -169,6 +160,7 @@ func (e *jsonEncoder) value(v vm.Value, depth int) {
 	if depth++; depth > e.cfg.encodeDepth || depth > deepestJSON {
 		e.c.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 	}
+	e.c.ReserveDepth(depth)
 	n := e.length(t)
 	if n <= 0 {
 		e.object(t, depth)
@@ -273,6 +265,7 @@ func (e *jsonEncoder) str(s string) {
 			e.b = append(e.b, `\r`...)
 		default:
 			if c < 0x20 || c == 0x7f {
+				e.c.Hold(len(e.b))
 				e.b = append(e.b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
 			} else {
 				e.b = append(e.b, c)
@@ -564,6 +557,7 @@ func (d *jsonDecoder) hex4(i int) (n int, ok bool) {
 }
 
 func (d *jsonDecoder) descend() {
+	d.c.ReserveDepth(d.depth)
 	if d.depth++; d.depth > d.cfg.decodeDepth || d.depth > deepestJSON {
 		d.c.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 	}
@@ -585,6 +579,7 @@ func (d *jsonDecoder) value() vm.Value {
 func (d *jsonDecoder) object() vm.Value {
 	d.descend()
 	t := d.c.VM().NewTable(0, 0)
+	d.c.VM().Pin(t.Value())
 	d.next()
 	for d.tok != jsonObjectEnd {
 		if d.tok != jsonString {
@@ -606,6 +601,7 @@ func (d *jsonDecoder) object() vm.Value {
 			d.fail("object key string")
 		}
 	}
+	d.c.VM().Unpin()
 	d.depth--
 	return t.Value()
 }
@@ -613,6 +609,7 @@ func (d *jsonDecoder) object() vm.Value {
 func (d *jsonDecoder) array() vm.Value {
 	d.descend()
 	t := d.c.VM().NewTable(0, 0)
+	d.c.VM().Pin(t.Value())
 	if d.next(); d.tok != jsonArrayEnd {
 		for i := 1; ; i++ {
 			t.SetInt(i, d.value())
@@ -625,6 +622,7 @@ func (d *jsonDecoder) array() vm.Value {
 			d.next()
 		}
 	}
+	d.c.VM().Unpin()
 	d.depth--
 	return t.Value()
 }

@@ -35,9 +35,8 @@ func openMsgpack(m *vm.VM) {
 }
 
 type packer struct {
-	c    *vm.Call
-	b    []byte
-	paid int
+	c *vm.Call
+	b []byte
 }
 
 func msgPack(c *vm.Call) {
@@ -66,10 +65,7 @@ func (p *packer) size(n, most int, fixed, w8, w16, w32 byte) {
 }
 
 func (p *packer) value(v vm.Value, depth int) {
-	if n := len(p.b); n > 4096 && n >= 2*p.paid { // as jsonEncoder.pay
-		p.c.VM().Reserve(n)
-		p.paid = n
-	}
+	p.c.Hold(len(p.b))
 	if s, ok := v.AsString(); ok {
 		p.size(len(s), 31, 0xa0, 0xd9, 0xda, 0xdb)
 		p.b = append(p.b, s...)
@@ -164,6 +160,7 @@ func msgUnpack(c *vm.Call, limit, offset int) {
 	var vals []vm.Value
 	for n := 0; u.at < len(s) && (all || n < limit); n++ {
 		vals = append(vals, u.value(0))
+		c.VM().Pin(vals[n])
 		if len(vals) > mostUnpacked {
 			u.overflow()
 		}
@@ -212,6 +209,7 @@ func (u *unpacker) value(depth int) vm.Value {
 	if depth > deepestUnpack {
 		u.overflow()
 	}
+	u.c.ReserveDepth(depth)
 	b := u.take(1)[0]
 	switch b {
 	case 0xc0:
@@ -259,17 +257,22 @@ func (u *unpacker) value(depth int) vm.Value {
 
 func (u *unpacker) array(n, depth int) vm.Value {
 	t := u.c.VM().NewTable(0, 0)
+	u.c.VM().Pin(t.Value())
 	for i := 1; i <= n; i++ {
 		t.SetInt(i, u.value(depth+1))
 	}
+	u.c.VM().Unpin()
 	return t.Value()
 }
 
 func (u *unpacker) hash(n, depth int) vm.Value {
 	t := u.c.VM().NewTable(0, 0)
+	u.c.VM().Pin(t.Value())
 	for range n {
 		k := u.value(depth + 1)
+		u.c.VM().Pin(k)
 		v := u.value(depth + 1)
+		u.c.VM().Unpin()
 		if k.IsNil() {
 			u.c.Throw(vm.String("table index is nil"))
 		}
@@ -278,5 +281,6 @@ func (u *unpacker) hash(n, depth int) vm.Value {
 		}
 		t.Set(k, v)
 	}
+	u.c.VM().Unpin()
 	return t.Value()
 }

@@ -145,7 +145,7 @@ func structPack(c *vm.Call) {
 		}
 		pad := f.pad(total, opt, size)
 		total += pad
-		c.VM().Reserve(pad + size)
+		c.Hold(total + size)
 		b = append(b, make([]byte, pad)...)
 		order := binary.ByteOrder(binary.LittleEndian)
 		if f.big {
@@ -176,7 +176,7 @@ func structPack(c *vm.Call) {
 			if len(s) < size {
 				c.ArgError(arg, "string too short")
 			}
-			c.VM().Reserve(size)
+			c.Hold(total + size)
 			b = append(b, s[:size]...)
 			if opt == 's' {
 				b = append(b, 0)

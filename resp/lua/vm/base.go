@@ -72,7 +72,7 @@ func baseCollect(c *Call) {
 	case "count":
 		c.Push1(Number(float64(vm.UsedBytes()) / 1024))
 	case "collect":
-		vm.Settle()
+		vm.meter.weigh(0)
 		c.Push1(Int(0))
 	case "step":
 		c.Push1(True)
@@ -127,16 +127,6 @@ func baseLoadString(c *Call) {
 	load(c, src, c.OptStr(2, src))
 }
 
-func load(c *Call, src, name string) {
-	c.th.vm.meter.charge(int64(len(src)) * codeFactor)
-	p, err := Compile(src, name)
-	if err != nil {
-		c.Push(Nil, String(err.Error()))
-		return
-	}
-	c.Push1(c.th.vm.Load(p).Value())
-}
-
 func baseLoad(c *Call) {
 	fn := c.Func(1)
 	name := c.OptStr(2, "=(load)")
@@ -156,7 +146,7 @@ func baseLoad(c *Call) {
 		if s == "" {
 			break
 		}
-		c.th.vm.Reserve(len(s))
+		c.Hold(b.Len() + len(s))
 		b.WriteString(s)
 	}
 	load(c, b.String(), name)
@@ -330,7 +320,7 @@ func (c *Call) toString(v Value) Value {
 	case KindString:
 		return v
 	case KindNumber:
-		return String(FormatNumber(v.num()))
+		return c.th.vm.NewString(FormatNumber(v.num()))
 	case KindBool:
 		if v.n != 0 {
 			return String("true")
@@ -341,7 +331,7 @@ func (c *Call) toString(v Value) Value {
 	case KindUserdata:
 		return String("userdata: (nil)")
 	}
-	return String(fmt.Sprintf("%s: 0x%014x", v.TypeName(), uint64(objectID(v))<<4))
+	return c.th.vm.NewString(fmt.Sprintf("%s: 0x%014x", v.TypeName(), uint64(objectID(v))<<4))
 }
 
 func objectID(v Value) uint32 {
@@ -374,6 +364,7 @@ func baseUnpack(c *Call) {
 	if n <= 0 || n > math.MaxInt32 || len(c.Args)+n > maxCStack {
 		c.Errorf("too many results to unpack")
 	}
+	c.Hold(n * int(valueBytes))
 	for ; i <= j; i++ {
 		c.Push1(t.GetInt(i))
 	}

@@ -12,12 +12,12 @@ type Proto struct {
 	argCell  bool
 	upvals   []upvalue
 	body     []stmtFn
-	bytes    int  // about what the code takes
+	chunk    *chunk
 	debug    bool // made by CompileDebug
 }
 
 // Bytes is about how much memory the code takes.
-func (p *Proto) Bytes() int { return p.bytes }
+func (p *Proto) Bytes() int { return int(p.chunk.bytes) }
 
 type (
 	evalFn  func(f *frame) Value
@@ -46,16 +46,15 @@ func runBlock(f *frame, body []stmtFn) signal {
 	return sigNext
 }
 
-// codeFactor is how many bytes of closures a byte of source becomes, about.
-const codeFactor = 12
-
 // Compile compiles a chunk. source is its name as PUC has it: "@file", "=name", or the text itself.
-func Compile(src, source string) (p *Proto, err error) { return compile(src, source, false) }
+func Compile(src, source string) (p *Proto, err error) { return compile(src, source, false, &chunk{}) }
 
 // CompileDebug is Compile for a debugger: the code tells VM.Line where it is.
-func CompileDebug(src, source string) (p *Proto, err error) { return compile(src, source, true) }
+func CompileDebug(src, source string) (p *Proto, err error) {
+	return compile(src, source, true, &chunk{})
+}
 
-func compile(src, source string, debug bool) (p *Proto, err error) {
+func compile(src, source string, debug bool, k *chunk) (p *Proto, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			e, ok := r.(syntaxError)
@@ -65,19 +64,22 @@ func compile(src, source string, debug bool) (p *Proto, err error) {
 			err = e
 		}
 	}()
-	ps := &parser{lexer: lexer{src: src, source: source}, debug: debug}
+	k.charge(chunkBytes + len(source) + len(src)*sourceFactor)
+	ps := &parser{lexer: lexer{src: src, source: source, chunk: k}, debug: debug}
 	tree := ps.parse()
-	c := &compiler{source: source, debug: debug}
-	p = c.function(tree)
-	p.bytes = len(src)*codeFactor + 256
-	return p, nil
+	c := &compiler{source: source, debug: debug, chunk: k}
+	return c.function(tree), nil
 }
 
 func (e syntaxError) Error() string { return string(e) }
 
 type compiler struct {
-	source string
-	debug  bool
+	source   string
+	debug    bool
+	chunk    *chunk
+	depth    int    // levels of nested code around the current node
+	proto    *Proto // the function being compiled
+	nextTemp int    // its first free temporary register
 }
 
 func (c *compiler) function(fn *function) *Proto {
@@ -92,8 +94,11 @@ func (c *compiler) function(fn *function) *Proto {
 	} else if fn.arg != nil && fn.arg.captured {
 		p.cells = append(p.cells, fn.arg.slot)
 	}
-	p.body = c.block(fn.body)
-	p.regs = fn.most
+	p.chunk, p.regs = c.chunk, fn.most
+	inner := *c
+	inner.proto, inner.nextTemp = p, fn.most
+	inner.depth += -c.depth & (levelsPerUnit - 1) // a call starts a new stack unit
+	p.body = inner.block(fn.body)
 	return p
 }
 
@@ -141,7 +146,7 @@ func declareFn(v *local) func(f *frame, x Value) {
 	return func(f *frame, x Value) { f.regs[slot] = x }
 }
 
-func (c *compiler) statement(s stmtNode) stmtFn {
+func (c *compiler) compileStatement(s stmtNode) stmtFn {
 	switch s := s.(type) {
 	case *stmtLocal:
 		return c.localStatement(s)
@@ -354,7 +359,7 @@ func (c *compiler) ifStatement(s *stmtIf) stmtFn {
 }
 
 func (c *compiler) numFor(s *stmtNumFor) stmtFn {
-	from, to := c.expr(s.from), c.expr(s.to)
+	from, to := c.operand(s.from, s.to, s.step), c.operand(s.to, s.step)
 	step := func(*frame) Value { return Number(1) }
 	if s.step != nil {
 		step = c.expr(s.step)
@@ -506,7 +511,7 @@ func (c *compiler) returnStatement(s *stmtReturn) stmtFn {
 				return sigTail
 			}
 		case *exprDots:
-			return func(f *frame) signal { f.rets = f.varargs; return sigReturn }
+			return func(f *frame) signal { f.setResults(f.varargs); return sigReturn }
 		}
 		e := c.expr(s.exprs[0])
 		return func(f *frame) signal {
@@ -520,9 +525,8 @@ func (c *compiler) returnStatement(s *stmtReturn) stmtFn {
 		th := f.th
 		base := th.top
 		push(f)
-		f.many = append(f.many[:0], th.stack[base:th.top]...)
+		f.setResults(th.stack[base:th.top])
 		th.top = base
-		f.rets = f.many
 		return sigReturn
 	}
 }
@@ -570,10 +574,9 @@ func (c *compiler) assign(s *stmtAssign) stmtFn {
 }
 
 func (c *compiler) assignOne(t, e exprNode) stmtFn {
-	val := c.expr(e)
-	switch t := t.(type) {
-	case *exprIndex:
-		obj, name, line := c.expr(t.obj), describe(t.obj), t.line
+	if t, ok := t.(*exprIndex); ok {
+		obj, name, line := c.operand(t.obj, t.key, e), describe(t.obj), t.line
+		key, val := c.operand(t.key, e), c.expr(e)
 		if k, ok := t.key.(*exprConst); ok {
 			key := k.v
 			return func(f *frame) signal {
@@ -582,14 +585,15 @@ func (c *compiler) assignOne(t, e exprNode) stmtFn {
 				return sigNext
 			}
 		}
-		key := c.expr(t.key)
 		return func(f *frame) signal {
 			o := obj(f)
 			k := key(f)
 			f.setIndex(o, k, val(f), line, name)
 			return sigNext
 		}
-	case *exprLocal:
+	}
+	val := c.expr(e)
+	if t, ok := t.(*exprLocal); ok {
 		if slot := t.v.slot; !t.v.captured {
 			return func(f *frame) signal { f.regs[slot] = val(f); return sigNext }
 		}
@@ -642,15 +646,17 @@ func (c *compiler) closure(fn *function) evalFn {
 func (c *compiler) callParts(e exprNode) (fn evalFn, push pushFn, line int32, name string) {
 	switch e := e.(type) {
 	case *exprCall:
-		return c.expr(e.fn), c.push(e.args), e.line, describe(e.fn)
+		return c.operand(e.fn, e.args...), c.push(e.args), e.line, describe(e.fn)
 	case *exprMethod:
 		obj, key, line, objName := c.expr(e.obj), strValue(e.name), e.line, describe(e.obj)
+		slot := c.temp()
 		rest := c.push(e.args)
 		// The object is left on the stack by looking the method up; the arguments follow.
 		return func(f *frame) Value {
 			o := obj(f)
-			fv := f.index(o, key, line, objName)
 			f.th.push(o)
+			fv := f.index(o, key, line, objName)
+			f.regs[slot] = fv // see operand
 			return fv
 		}, rest, line, "method '" + e.name.s + "'"
 	}
@@ -666,7 +672,7 @@ func (c *compiler) multiOrNil(e exprNode) multiFn {
 	return nil
 }
 
-func (c *compiler) multi(e exprNode) multiFn {
+func (c *compiler) compileMulti(e exprNode) multiFn {
 	if _, ok := e.(*exprDots); ok {
 		return func(f *frame) []Value { return f.varargs }
 	}
@@ -681,7 +687,7 @@ func (c *compiler) multi(e exprNode) multiFn {
 	}
 }
 
-func (c *compiler) expr(e exprNode) evalFn {
+func (c *compiler) compileExpr(e exprNode) evalFn {
 	switch e := e.(type) {
 	case *exprConst:
 		v := e.v
@@ -741,7 +747,7 @@ func (c *compiler) expr(e exprNode) evalFn {
 }
 
 func (c *compiler) indexExpr(e *exprIndex) evalFn {
-	obj, line, name := c.expr(e.obj), e.line, describe(e.obj)
+	obj, line, name := c.operand(e.obj, e.key), e.line, describe(e.obj)
 	if k, ok := e.key.(*exprConst); ok {
 		if s := k.v.str(); s != nil {
 			return func(f *frame) Value {
@@ -807,7 +813,9 @@ func (c *compiler) tableExpr(e *exprTable) evalFn {
 		for _, isKeyed := range order {
 			if isKeyed {
 				key := keys[k](f)
+				th.push(key)
 				f.setIndex(t.Value(), key, keyed[k](f), line, "")
+				th.top--
 				k++
 				continue
 			}
@@ -858,8 +866,7 @@ func (c *compiler) unary(e *exprUn) evalFn {
 	}
 }
 
-// cond compiles an expression of which only the truth matters.
-func (c *compiler) cond(e exprNode) condFn {
+func (c *compiler) compileCond(e exprNode) condFn {
 	switch e := e.(type) {
 	case *exprAt:
 		at, x := c.at(e.at), c.cond(e.e)
@@ -888,7 +895,7 @@ func (c *compiler) cond(e exprNode) condFn {
 }
 
 func (c *compiler) compare(e *exprBin) condFn {
-	l, r, line := c.expr(e.l), c.expr(e.r), e.line
+	l, r, line := c.operand(e.l, e.r), c.expr(e.r), e.line
 	switch e.op {
 	case tkEq:
 		return func(f *frame) bool {
@@ -985,7 +992,7 @@ func (c *compiler) concat(e *exprBin) evalFn {
 }
 
 func (c *compiler) arithmetic(e *exprBin) evalFn {
-	l, r, line, names := c.expr(e.l), c.expr(e.r), e.line, [2]string{describe(e.l), describe(e.r)}
+	l, r, line, names := c.operand(e.l, e.r), c.expr(e.r), e.line, [2]string{describe(e.l), describe(e.r)}
 	if k, ok := e.r.(*exprConst); ok && k.v.isNumber() {
 		n, kv := k.v.num(), k.v
 		switch e.op {

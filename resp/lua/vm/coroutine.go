@@ -42,6 +42,7 @@ func (th *Thread) resume(t *Thread, args []Value) ([]Value, *Error) {
 		}
 		return nil, &Error{Value: String("cannot resume " + status + " coroutine")}
 	}
+	vm.meter.charge(int64(len(args)) * valueBytes)
 	co.in = append([]Value(nil), args...)
 	if co.next == nil {
 		if len(vm.open) >= maxThreads {
@@ -69,13 +70,19 @@ func (th *Thread) resume(t *Thread, args []Value) ([]Value, *Error) {
 		co.status = "suspended"
 		return out, nil
 	}
-	co.status = "dead"
-	delete(vm.open, t)
-	t.stack, t.frames, t.top, t.depth = nil, nil, 0, 0
-	if co.err != nil {
-		th.caught(co.err)
+	out, err := co.out, co.err
+	t.finish()
+	if err != nil {
+		th.caught(err)
 	}
-	return co.out, co.err
+	return out, err
+}
+
+// finish releases everything that a dead coroutine holds.
+func (t *Thread) finish() {
+	delete(t.vm.open, t)
+	*t.co = coroutine{status: "dead"}
+	*t = Thread{kind: t.kind, id: t.id, vm: t.vm, co: t.co}
 }
 
 // CloseCoroutines ends what scripts have begun and not ended.
@@ -85,8 +92,7 @@ func (vm *VM) CloseCoroutines() {
 		vm.cur = t
 		t.co.stop()
 		vm.cur = cur
-		t.co.status = "dead"
-		delete(vm.open, t)
+		t.finish()
 	}
 }
 
@@ -137,7 +143,7 @@ func coStatus(c *Call) {
 
 func coWrap(c *Call) {
 	t := c.create(c.Func(1)).thread()
-	c.Push1(c.th.vm.NewFunc("", func(c *Call) {
+	c.Push1(c.th.vm.newClosure(func(c *Call) {
 		out, err := c.th.resume(t, c.Args)
 		if err != nil {
 			v := err.Value
@@ -147,5 +153,5 @@ func coWrap(c *Call) {
 			c.th.throw(v)
 		}
 		c.Push(out...)
-	}).Value())
+	}, Value{p: threadPointer(t)}))
 }

@@ -27,6 +27,9 @@ func (e *Error) Error() string {
 
 // throw raises v as it is.
 func (th *Thread) throw(v Value) {
+	if s, ok := v.AsString(); ok {
+		th.vm.meter.charge(strBytes + int64(len(s))) // messages can quote the script's strings
+	}
 	e := &Error{Value: v}
 	e.Source, e.Line = th.position()
 	panic(e)

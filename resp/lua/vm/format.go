@@ -25,7 +25,6 @@ func strFormat(c *Call) {
 		}
 		spec, n := c.parseSpec(format[i:])
 		i += n
-		before := b.Len()
 		conv := byte(0)
 		if i < len(format) {
 			conv = format[i]
@@ -40,7 +39,9 @@ func strFormat(c *Call) {
 		case 'e', 'E', 'f', 'g', 'G':
 			spec.float(&b, c.Num(arg), conv)
 		case 'q':
-			quote(&b, c.Str(arg))
+			s := c.Str(arg)
+			c.Hold(b.Len() + len(s) + 3*strings.Count(s, "\x00"))
+			quote(&b, s)
 		case 's':
 			s := c.Str(arg)
 			if spec.precision >= 0 && spec.precision < len(s) {
@@ -54,7 +55,7 @@ func strFormat(c *Call) {
 		default:
 			c.Errorf("invalid option '%%%s' to 'format'", strings.TrimRight(string([]byte{conv}), "\x00"))
 		}
-		c.th.vm.Reserve(b.Len() - before)
+		c.Hold(b.Len())
 	}
 	c.PushString(b.String())
 }

@@ -70,6 +70,7 @@ func (t token) String() string {
 type lexer struct {
 	src    string
 	source string // the chunk's name
+	chunk  *chunk
 	at     int
 	line   int32
 
@@ -114,6 +115,7 @@ func cString(s string) string {
 }
 
 func (l *lexer) next() {
+	l.chunk.charge(tokenBytes)
 	l.lastLine = l.line
 	if l.ahead {
 		l.ahead = false

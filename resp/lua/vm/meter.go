@@ -22,8 +22,11 @@ func (m *Meter) setLimit(bytes int64) {
 		bytes = math.MaxInt64 / 2
 	}
 	m.limit = bytes
-	m.budget = bytes / 4
+	m.renewBudget()
 }
+
+// renewBudget shrinks the budget as live memory nears the limit. Its floor keeps measuring from dominating the run.
+func (m *Meter) renewBudget() { m.budget = min(max(m.limit-m.live, m.limit/16), m.limit/4) }
 
 // charge counts n bytes that are about to be made, or throws.
 func (m *Meter) charge(n int64) {
@@ -43,9 +46,35 @@ func (m *Meter) weigh(n int64) {
 		m.budget = 0
 		m.vm.throwFatal(ErrMemory)
 	}
-	m.budget = max(m.limit/4, n)
-	m.made = n
+	m.live += n
+	m.renewBudget()
+	m.vm.ticks = 0 // allocating this much took time: check Interrupt
 }
+
+// Hold declares that the running built-in function has n bytes in a buffer of its own. They count toward the limit until
+// it returns or calls PushString. Call it before the buffer grows.
+func (c *Call) Hold(n int) {
+	if more := int64(n) - c.held; more > 0 {
+		c.th.vm.meter.charge(more)
+		c.held += more
+	}
+}
+
+// Pin makes v count toward the limit while only Go code refers to it, until Unpin or the end of the running built-in function.
+func (vm *VM) Pin(v Value) { vm.cur.push(v) }
+
+// Unpin undoes the last Pin.
+func (vm *VM) Unpin() { vm.cur.top-- }
+
+// CheckSize ends the script if a temporary copy of n bytes would by itself exceed the limit.
+func (vm *VM) CheckSize(n int) {
+	if int64(n) > vm.meter.limit {
+		vm.throwFatal(ErrMemory)
+	}
+}
+
+// Limit returns the memory limit in bytes, which is huge if none was set.
+func (vm *VM) Limit() int64 { return vm.meter.limit }
 
 // UsedBytes is about how much the VM holds.
 func (vm *VM) UsedBytes() int64 { return vm.meter.live + vm.meter.made }
@@ -56,20 +85,21 @@ func (vm *VM) MadeBytes() int64 { return vm.meter.made }
 // Settle weighs what is left after a run, so that garbage of one does not count for the next.
 func (vm *VM) Settle() {
 	vm.meter.live = vm.measure()
-	vm.meter.made, vm.meter.budget = 0, vm.meter.limit/4
+	vm.meter.made = 0
+	vm.meter.renewBudget()
 }
 
-// measure weighs what can be reached: globals, libraries' roots, the stacks of the running threads.
+// measure weighs what can be reached: globals, libraries' roots, the stacks of all started threads.
 func (vm *VM) measure() int64 {
 	m := &vm.meter
-	m.round++
-	w := weigher{round: m.round}
+	m.round = m.round%(sharedMark-1) + 1 // never 0, which new objects have
+	w := weigher{round: m.round, chunks: map[*chunk]bool{}}
 	w.table(vm.Globals)
 	w.table(vm.stringMeta)
 	for _, v := range vm.Roots {
 		w.value(v)
 	}
-	for t := vm.cur; t != nil; t = t.resumer {
+	for t := range vm.open { // their goroutines keep them alive
 		w.value(Value{p: threadPointer(t)})
 	}
 	w.value(Value{p: threadPointer(vm.main)})
@@ -83,9 +113,10 @@ func (vm *VM) measure() int64 {
 }
 
 type weigher struct {
-	round uint16
-	sum   int64
-	todo  []Value
+	round  uint16
+	sum    int64
+	todo   []Value
+	chunks map[*chunk]bool // private chunks already counted
 }
 
 func (w *weigher) table(t *Table) {
@@ -98,11 +129,9 @@ func (w *weigher) table(t *Table) {
 func (w *weigher) value(v Value) {
 	switch v.Kind() {
 	case KindString:
-		if s := (*Str)(v.p); !s.hashed || s.seen != math.MaxUint16 {
-			if s.seen != w.round {
-				s.seen = w.round
-				w.sum += strBytes + int64(len(s.s))
-			}
+		if s := (*Str)(v.p); s.seen != sharedMark && s.seen != w.round {
+			s.seen = w.round
+			w.sum += strBytes + int64(len(s.s))
 		}
 	case KindTable:
 		w.table((*Table)(v.p))
@@ -134,15 +163,17 @@ func (w *weigher) open(v Value) {
 			w.value(e)
 		}
 		for i := range t.nodes {
-			if n := &t.nodes[i]; !n.val.IsNil() {
-				w.value(n.key)
-				w.value(n.val)
-			}
+			w.value(t.nodes[i].key) // a deleted key stays in its node until the next rehash
+			w.value(t.nodes[i].val)
 		}
 	case KindFunction:
 		f := (*Func)(v.p)
 		w.sum += funcBytes + int64(len(f.upvals))*8
 		w.table(f.env)
+		if p := f.proto; p != nil && p.chunk.private && !w.chunks[p.chunk] {
+			w.chunks[p.chunk] = true
+			w.sum += p.chunk.bytes
+		}
 		for _, c := range f.upvals {
 			w.value(Value{p: cellPointer(c)})
 		}
@@ -150,28 +181,31 @@ func (w *weigher) open(v Value) {
 		w.sum += cellBytes
 		w.value((*cell)(v.p).v)
 	case KindThread:
-		t := (*Thread)(v.p)
-		w.sum += threadBytes + int64(len(t.stack))*valueBytes
-		for _, e := range t.stack[:t.top] {
-			w.value(e)
-		}
-		for _, fr := range t.frames[:t.depth] {
-			w.sum += frameBytes
-			for _, e := range fr.regs {
-				w.value(e)
-			}
-			for _, e := range fr.varargs {
-				w.value(e)
-			}
-			for _, e := range fr.call.rets {
-				w.value(e)
-			}
-			for _, e := range fr.call.Args {
-				w.value(e)
-			}
-			if fr.fn != nil {
-				w.value(funcValue(fr.fn))
-			}
-		}
+		w.thread((*Thread)(v.p))
+	}
+}
+
+func (w *weigher) thread(t *Thread) {
+	t.dropDead()
+	w.sum += threadBytes + int64(t.stackUnits)*stackUnitBytes
+	w.values(t.stack[:t.top]) // registers and arguments are parts of the stacks
+	for _, old := range t.oldStacks {
+		w.values(old)
+	}
+	for _, f := range t.frames {
+		w.sum += frameBytes + f.call.held
+		w.values(f.call.rets)
+		w.value(funcValue(f.fn))
+	}
+	if t.co != nil {
+		w.value(t.co.fn)
+		w.values(t.co.in)
+	}
+}
+
+func (w *weigher) values(all []Value) {
+	w.sum += int64(cap(all)) * valueBytes
+	for _, v := range all {
+		w.value(v)
 	}
 }

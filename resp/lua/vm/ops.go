@@ -232,7 +232,8 @@ func (f *frame) concatSlow(vals []Value, names []string, line int32) Value {
 		b, okB := acc.ToString()
 		if okA && okB {
 			f.line = line
-			acc = f.th.vm.NewString(a + b)
+			f.th.vm.Reserve(len(a) + len(b))
+			acc = String(a + b)
 			continue
 		}
 		h := f.th.metamethod(left, strConcat)

@@ -124,7 +124,13 @@ func (p *parser) round(body []stmtNode, line int32, anew, again bool) []stmtNode
 	if anew && len(body) > 0 {
 		body[0].(*stmtAt).fresh = true
 	}
-	return append(body, &stmtAt{line: line, active: slices.Clone(p.fn.active), fresh: again || len(body) == 0})
+	return append(body, &stmtAt{line: line, active: p.snapshot(len(p.fn.active)), fresh: again || len(body) == 0})
+}
+
+// snapshot copies the first n locals in scope, for a debugger.
+func (p *parser) snapshot(n int) []*local {
+	p.chunk.charge(8 * n)
+	return slices.Clone(p.fn.active[:n])
 }
 
 func (p *parser) ends() bool {
@@ -149,7 +155,7 @@ func (p *parser) block() (body []stmtNode) {
 			case *stmtRepeat:
 				line = 0 // nothing happens at its first word
 			}
-			s = &stmtAt{s: s, line: line, active: slices.Clone(p.fn.active[:active])}
+			s = &stmtAt{s: s, line: line, active: p.snapshot(active)}
 		}
 		body = append(body, s)
 		p.accept(';')
@@ -241,7 +247,7 @@ func (p *parser) ifStatement(line int32) stmtNode {
 		line := p.line
 		cond := p.expr()
 		if p.debug && len(s.conds) > 0 {
-			cond = &exprAt{cond, &stmtAt{line: line, active: slices.Clone(p.fn.active)}}
+			cond = &exprAt{cond, &stmtAt{line: line, active: p.snapshot(len(p.fn.active))}}
 		}
 		s.conds = append(s.conds, cond)
 		p.expect(tkThen)
@@ -314,7 +320,7 @@ func (p *parser) functionStatement(line int32) stmtNode {
 	for p.tok == '.' || p.tok == ':' {
 		method = p.tok == ':'
 		p.next()
-		target = &exprIndex{target, &exprConst{strValue(constStr(p.name()))}, line}
+		target = &exprIndex{target, &exprConst{strValue(p.chunk.constant(p.name()))}, line}
 		if method {
 			break
 		}
@@ -425,7 +431,7 @@ func (p *parser) resolve(name string) exprNode {
 	if i := p.capture(p.fn, name); i >= 0 {
 		return &exprUpval{i, name}
 	}
-	return &exprGlobal{constStr(name), p.lastLine}
+	return &exprGlobal{p.chunk.constant(name), p.lastLine}
 }
 
 // capture returns the number of fn's upvalue called name, making it if a function around has such a local, or -1.
@@ -449,6 +455,7 @@ func (p *parser) capture(fn *function, name string) int {
 	} else if u.index = p.capture(outer, name); u.index < 0 {
 		return -1
 	}
+	p.chunk.charge(tokenBytes)
 	fn.upvals = append(fn.upvals, u)
 	if len(fn.upvals) > maxUpvalues {
 		p.limit(maxUpvalues, "upvalues")
@@ -485,7 +492,7 @@ func (p *parser) primary() exprNode {
 		switch p.tok {
 		case '.':
 			p.next()
-			e = &exprIndex{e, &exprConst{strValue(constStr(p.name()))}, line}
+			e = &exprIndex{e, &exprConst{strValue(p.chunk.constant(p.name()))}, line}
 		case '[':
 			p.next()
 			key := p.expr()
@@ -493,7 +500,7 @@ func (p *parser) primary() exprNode {
 			e = &exprIndex{e, key, line}
 		case ':':
 			p.next()
-			name := constStr(p.name())
+			name := p.chunk.constant(p.name())
 			e = &exprMethod{e, name, p.args(), line}
 		case '(', tkString, '{':
 			e = &exprCall{e, p.args(), line}
@@ -509,7 +516,7 @@ func (p *parser) args() []exprNode {
 	case tkString:
 		s := p.text
 		p.next()
-		return []exprNode{&exprConst{strValue(constStr(s))}}
+		return []exprNode{&exprConst{strValue(p.chunk.constant(s))}}
 	case '{':
 		return []exprNode{p.table()}
 	case '(':
@@ -541,7 +548,7 @@ func (p *parser) table() exprNode {
 			p.expect('=')
 			t.keys, t.vals, t.order = append(t.keys, key), append(t.vals, p.expr()), append(t.order, true)
 		case p.tok == tkName && p.peek() == '=':
-			key := &exprConst{strValue(constStr(p.name()))}
+			key := &exprConst{strValue(p.chunk.constant(p.name()))}
 			p.expect('=')
 			t.keys, t.vals, t.order = append(t.keys, key), append(t.vals, p.expr()), append(t.order, true)
 		default:
@@ -564,7 +571,7 @@ func (p *parser) simple() exprNode {
 	case tkString:
 		s := p.text
 		p.next()
-		return &exprConst{strValue(constStr(s))}
+		return &exprConst{strValue(p.chunk.constant(s))}
 	case tkNil:
 		p.next()
 		return &exprConst{Nil}

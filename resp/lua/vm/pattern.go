@@ -142,6 +142,7 @@ func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxMatchDepth {
 		m.c.Errorf("pattern too complex")
 	}
+	m.c.th.reserveStack(m.depth / 8)
 	defer func() { m.depth-- }()
 	vm := m.c.th.vm
 	for {

@@ -36,7 +36,10 @@ func (vm *VM) openString() {
 func (vm *VM) StringMeta() *Table { return vm.stringMeta }
 
 // PushString adds a new string as a result.
-func (c *Call) PushString(s string) { c.Push1(c.th.vm.NewString(s)) }
+func (c *Call) PushString(s string) {
+	c.held = 0 // s replaces the buffer it was built in
+	c.Push1(c.th.vm.NewString(s))
+}
 
 func (c *Call) mapped(f func(byte) byte) {
 	s := c.Str(1)
@@ -67,6 +70,7 @@ func strByte(c *Call) {
 	if j-i+1+len(c.Args) > maxCStack {
 		c.Errorf("string slice too long")
 	}
+	c.Hold((j - i) * int(valueBytes))
 	for ; i <= j; i++ {
 		c.Push1(Int(int(s[i-1])))
 	}
@@ -91,7 +95,7 @@ func strRep(c *Call) {
 		return
 	}
 	if n > (1<<40)/len(s) {
-		c.th.vm.Reserve(1 << 50) // more than there can be
+		c.th.vm.throwFatal(ErrMemory)
 	}
 	c.th.vm.Reserve(n * len(s))
 	c.Push1(String(strings.Repeat(s, n)))
@@ -171,7 +175,7 @@ func strFind(c *Call, find bool) {
 func strGmatch(c *Call) {
 	s, p := c.Str(1), c.Str(2)
 	at := 0
-	c.Push1(c.th.vm.NewFunc("", func(c *Call) {
+	c.Push1(c.th.vm.newClosure(func(c *Call) {
 		m := matcher{c: c, src: s, pat: p}
 		for i := at; i <= len(s); i++ {
 			m.level = 0
@@ -185,7 +189,7 @@ func strGmatch(c *Call) {
 		}
 		at = len(s) + 1
 		c.Push1(Nil)
-	}).Value())
+	}, c.Args[:2]...))
 }
 
 func strGsub(c *Call) {
@@ -203,7 +207,6 @@ func strGsub(c *Call) {
 	}
 	m := matcher{c: c, src: s, pat: p}
 	var b bytes.Buffer
-	charged := 0
 	n, i := 0, 0
 	for n < most {
 		m.level = 0
@@ -221,15 +224,12 @@ func strGsub(c *Call) {
 		default:
 			e = -2
 		}
-		if n := b.Len(); n >= 2*charged { // the whole, each time it has doubled: nobody weighs what was charged before
-			c.th.vm.Reserve(n)
-			charged = n
-		}
+		c.Hold(b.Len())
 		if e == -2 || anchor {
 			break
 		}
 	}
-	c.th.vm.Reserve(len(s) - i)
+	c.Hold(b.Len() + len(s) - i)
 	b.WriteString(s[i:])
 	c.Push(String(b.String()), Int(n))
 }
@@ -240,9 +240,7 @@ func (m *matcher) replace(b *bytes.Buffer, i, e int, repl Value) {
 	switch repl.Kind() {
 	case KindTable:
 		th := m.c.th
-		th.depth-- // messages about the table have the position of gsub's caller
-		v = th.frames[th.depth-1].index(repl, m.capture(0, i, e), th.frames[th.depth-1].line, "")
-		th.depth++
+		v = th.frames[th.depth-1].index(repl, m.capture(0, i, e), -1, "")
 	case KindFunction:
 		th := m.c.th
 		base := th.top
@@ -263,6 +261,7 @@ func (m *matcher) replace(b *bytes.Buffer, i, e int, repl Value) {
 				b.WriteByte(0) // what C finds behind the end
 				return
 			}
+			m.c.Hold(b.Len())
 			switch d := text[k]; {
 			case d == '0':
 				b.WriteString(m.src[i:e])

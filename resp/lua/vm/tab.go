@@ -71,10 +71,12 @@ func tabForeach(c *Call) {
 		if k.IsNil() {
 			return
 		}
+		c.th.push(k)
 		if rets := c.Call(fn, k, v); len(rets) > 0 && !rets[0].IsNil() {
 			c.Push1(rets[0])
 			return
 		}
+		c.th.top--
 		key = k
 	}
 }
@@ -99,10 +101,8 @@ func tabInsert(c *Call) {
 		pos := c.Int(2)
 		e = max(e, pos)
 		vm := c.th.vm
-		if vm.ticks -= (e - pos) / 16; vm.ticks < 0 {
-			vm.tick()
-		}
 		for i := e; i > pos; i-- {
+			vm.step(1)
 			t.SetInt(i, t.GetInt(i-1))
 		}
 		t.SetInt(pos, c.Arg(3))
@@ -119,11 +119,9 @@ func tabRemove(c *Call) {
 		return
 	}
 	vm := c.th.vm
-	if vm.ticks -= (e - pos) / 16; vm.ticks < 0 {
-		vm.tick()
-	}
 	c.Push1(t.GetInt(pos))
 	for ; pos < e; pos++ {
+		vm.step(1)
 		t.SetInt(pos, t.GetInt(pos+1))
 	}
 	t.SetInt(e, Nil)
@@ -157,7 +155,17 @@ type sorter struct {
 	cmp Value
 }
 
+// less pins both values, because the comparison may remove them from the table.
 func (s *sorter) less(a, b Value) bool {
+	th := s.c.th
+	th.push(a)
+	th.push(b)
+	less := s.compare(a, b)
+	th.top -= 2
+	return less
+}
+
+func (s *sorter) compare(a, b Value) bool {
 	if s.cmp.IsNil() {
 		th := s.c.th
 		if a.isNumber() && b.isNumber() {

@@ -1,6 +1,9 @@
 package vm
 
-import "unsafe"
+import (
+	"slices"
+	"unsafe"
+)
 
 // Bounds of a thread. They are PUC's, but for calls between Lua functions, which need Go's stack here.
 const (
@@ -49,6 +52,10 @@ type Thread struct {
 	goDepth int
 	resumer *Thread // who waits for this coroutine
 	co      *coroutine
+
+	nesting    int       // stack units of the nested code that is running; see stack.go
+	stackUnits int       // peak stack units, which the meter counts
+	oldStacks  [][]Value // outgrown stacks, where running functions may still have their registers
 }
 
 // Func is a closure of a Proto, or a Go function.
@@ -108,13 +115,19 @@ type Call struct {
 	Args []Value
 	th   *Thread
 	rets []Value
+	held int64 // see Hold
 }
 
 // VM is the machine.
 func (c *Call) VM() *VM { return c.th.vm }
 
 // Push adds a result.
-func (c *Call) Push(v ...Value) { c.rets = append(c.rets, v...) }
+func (c *Call) Push(v ...Value) {
+	if len(c.rets)+len(v) > cap(c.rets) {
+		c.th.vm.meter.charge(int64(len(v)) * valueBytes)
+	}
+	c.rets = append(c.rets, v...)
+}
 
 // Push1 adds one result.
 func (c *Call) Push1(v Value) { c.rets = append(c.rets, v) }
@@ -173,8 +186,18 @@ func (vm *VM) Reserve(n int) { vm.meter.charge(int64(n)) }
 
 // NewFunc makes a built-in function; name is for messages.
 func (vm *VM) NewFunc(name string, fn GoFunc) *Func {
+	vm.meter.charge(funcBytes)
 	vm.ids++
 	return &Func{kind: KindFunction, id: vm.ids, goFn: fn, name: name, env: vm.Globals}
+}
+
+// newClosure makes an anonymous built-in function whose Go closure refers to the captured values.
+func (vm *VM) newClosure(fn GoFunc, captured ...Value) Value {
+	f := vm.NewFunc("", fn)
+	for _, v := range captured {
+		f.upvals = append(f.upvals, &cell{kind: kindCell, v: v})
+	}
+	return f.Value()
 }
 
 // Load makes a function of a compiled chunk.
@@ -201,10 +224,27 @@ func (vm *VM) Call(fn *Func, args ...Value) (result Value, err *Error) {
 	return result, err
 }
 
+// Protect runs f, which allocates in the VM outside a call, and returns the error if the memory limit stops it.
+func (vm *VM) Protect(f func()) (err *Error) {
+	defer func() { err = asError(recover()) }()
+	f()
+	return nil
+}
+
+// asError converts the result of recover. A panic that is not a Lua error continues.
+func asError(r any) *Error {
+	e, ok := r.(*Error)
+	if !ok && r != nil {
+		panic(r)
+	}
+	return e
+}
+
 // Clean forgets what a run has left on the stack, so that the garbage collector can have it.
 func (vm *VM) Clean() {
 	th := vm.main
 	th.top, th.depth, th.goDepth = 0, 0, 0
+	th.nesting, th.stackUnits, th.oldStacks = 0, keptStackUnits, nil
 	if len(th.stack) > keptStack {
 		th.stack = make([]Value, firstStack)
 	} else {
@@ -215,7 +255,7 @@ func (vm *VM) Clean() {
 		}
 	}
 	if len(th.frames) > keptFrames {
-		th.frames = th.frames[:keptFrames:keptFrames]
+		th.frames = slices.Clone(th.frames[:keptFrames])
 	}
 	for _, f := range th.frames {
 		f.forget()
@@ -244,13 +284,10 @@ func (f *frame) forget() {
 
 // protect calls fn and turns an error into a value. The results are valid until the next call.
 func (th *Thread) protect(fn Value, args []Value, base int) (rets []Value, err *Error) {
-	depth, goDepth, top := th.depth, th.goDepth, th.top
+	depth, goDepth, top, nesting := th.depth, th.goDepth, th.top, th.nesting
 	defer func() {
-		if r := recover(); r != nil {
-			e, ok := r.(*Error)
-			if !ok {
-				panic(r)
-			}
+		if e := asError(recover()); e != nil {
+			th.nesting = nesting
 			th.vm.cur = th
 			th.unwind(depth, goDepth, top)
 			rets, err = nil, e
@@ -281,18 +318,28 @@ func (th *Thread) grow(n int) {
 	th.vm.meter.charge(int64(size) * valueBytes)
 	stack := make([]Value, size)
 	copy(stack, th.stack[:th.top])
-	th.stack = stack
+	th.stack, th.oldStacks = stack, append(th.oldStacks, th.stack)
 }
 
 func (th *Thread) frame() *frame {
 	if th.depth == len(th.frames) {
-		th.frames = append(th.frames, &frame{th: th})
-		f := th.frames[th.depth]
-		f.call.th = th
+		th.addFrame()
 	}
 	f := th.frames[th.depth]
 	th.depth++
 	return f
+}
+
+func (th *Thread) addFrame() {
+	th.reserveStack(1)
+	th.frames = append(th.frames, &frame{th: th, call: Call{th: th}})
+}
+
+// step counts n units of a built-in function's work toward the next check of Interrupt.
+func (vm *VM) step(n int) {
+	if vm.ticks -= n; vm.ticks < 0 {
+		vm.tick()
+	}
 }
 
 // tick is called when vm.ticks has run out.
@@ -327,7 +374,7 @@ func (th *Thread) call(fv Value, base int) []Value {
 		}
 		c := &fr.call
 		c.Args = th.stack[base:th.top:th.top]
-		c.rets = c.rets[:0]
+		c.rets, c.held = c.rets[:0], 0
 		fr.line, fr.callName = -1, ""
 		fn.goFn(c)
 		th.goDepth--

@@ -66,7 +66,7 @@ func Bool(b bool) Value {
 type Str struct {
 	kind   Kind
 	hashed bool
-	seen   uint16 // the last round of the meter that met the string; not used in constants
+	seen   uint16 // the last round of the meter that met the string, or sharedMark
 	hash   uint32
 	s      string
 }
@@ -76,7 +76,7 @@ func String(s string) Value { return Value{unsafe.Pointer(&Str{kind: KindString,
 
 // constStr makes a string that several VMs may share.
 func constStr(s string) *Str {
-	return &Str{kind: KindString, hashed: true, hash: hashString(s), s: s}
+	return &Str{kind: KindString, hashed: true, seen: sharedMark, hash: hashString(s), s: s}
 }
 
 func strValue(s *Str) Value     { return Value{unsafe.Pointer(s), 0} }
