@@ -58,7 +58,6 @@ var law = []pkg{
 	{"resp/lua", false, "resp resp/lua/vm resp/lua/lib resp/observe"},
 	{"resp/session", false, "resp resp/acl"},
 	{"resp/command", true, "resp resp/acl resp/session store store/slot store/value"},
-	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/session store store/slot store/value"},
 	{"resp/command/generic", false, "+family store/rdb resp/glob"},
 	{"resp/command/str", false, "+family"},
 	{"resp/command/bitmap", false, "+family"},
@@ -77,6 +76,7 @@ var law = []pkg{
 	{"resp/command/users", false, "+family"},
 	{"resp/command/admin", false, "+family resp/observe store/stat resp/glob store/rdb"},
 	{"resp/dispatch", false, "resp resp/acl resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat"},
+	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/dispatch resp/session store store/value"},
 
 	{"bus", true, "store/slot"},
 	{"bus/wire", false, ""},

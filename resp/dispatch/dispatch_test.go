@@ -537,6 +537,7 @@ func TestKeysUnderWay(t *testing.T) {
 	r.d.HoldKeys(0, [][]byte{[]byte("k")})
 	txn.End()
 	a.send("INCR k") // would fail: it holds a string that is no number
+	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
 	c.send("MULTI", "SET k w", "SET other x", "EXEC").read(len("+OK\r\n+QUEUED\r\n+QUEUED\r\n"))
 	b.send("GET k", "SET other w", "EXISTS k other").want("$1", "v", "+OK", ":2")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 2 }, time.Minute, time.Millisecond)
