@@ -10,10 +10,11 @@ import (
 
 // Seen is one node's picture of the cluster.
 type Seen struct {
-	Addr  string // whom we asked
-	Want  string // the id by which others know who should be there; "" when nobody does
-	Err   string // why it could not be asked
-	Nodes []Node
+	Addr   string // whom we asked
+	Want   string // the id by which others know who should be there; "" when nobody does
+	Err    string // why it could not be asked
+	Nodes  []Node
+	Status Status
 }
 
 // Report is the outcome of a check.
@@ -23,6 +24,7 @@ type Report struct {
 	Missing  string   `json:"slots_missing,omitempty"` // the other slots, as ranges
 	Problems []string `json:"problems"`
 	Warnings []string `json:"warnings"`
+	Advice   []string `json:"next_steps,omitempty"` // set by Diagnose
 }
 
 // OK reports whether nothing is wrong. Warnings do not count.
@@ -73,7 +75,7 @@ func Check(seen []Seen) *Report {
 	for i := range seen {
 		s := &seen[i]
 		if s.Err != "" {
-			problem("%s cannot be asked: %s", s.Addr, s.Err)
+			problem("%s is unreachable: %s", s.Addr, s.Err)
 			continue
 		}
 		if me := self(s.Nodes); s.Want != "" && me != "" && me != s.Want {

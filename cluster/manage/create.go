@@ -3,6 +3,7 @@ package manage
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -171,24 +172,34 @@ func score(places []Place, replicas []Assignment) (total int) {
 }
 
 // improve exchanges the primaries of two replicas as long as that makes the score better.
-func (p *Plan) improve(places []Place) {
-	for better := true; better && p.Score > 0; {
+// Levels are the failure domains of the nodes, most important first; the last one is the hosts.
+func (p *Plan) improve(levels ...[]Place) {
+	scores := func() (out []int) {
+		for _, level := range levels {
+			out = append(out, score(level, p.Replicas))
+		}
+		return out
+	}
+	best := scores()
+	for better := true; better && slices.Max(best) > 0; {
 		better = false
 		for i := range p.Replicas {
 			for j := i + 1; j < len(p.Replicas); j++ {
 				a, b := &p.Replicas[i], &p.Replicas[j]
-				if a.Primary == b.Primary || places[a.Replica].Host == places[b.Replica].Host {
+				apart := func(level []Place) bool { return level[a.Replica].Host != level[b.Replica].Host }
+				if a.Primary == b.Primary || !slices.ContainsFunc(levels, apart) {
 					continue
 				}
 				a.Primary, b.Primary = b.Primary, a.Primary
-				if s := score(places, p.Replicas); s < p.Score {
-					p.Score, better = s, true
+				if s := scores(); slices.Compare(s, best) < 0 {
+					best, better = s, true
 				} else {
 					a.Primary, b.Primary = b.Primary, a.Primary
 				}
 			}
 		}
 	}
+	p.Score = best[len(best)-1]
 }
 
 // PrimaryOf returns whom node follows in the plan, or -1 for a primary.

@@ -5,40 +5,7 @@ import "fmt"
 // Home is the primary that a new replica on host should follow: of those with slots one with fewest replicas, and of those
 // one on another host. nil when there is none.
 func Home(nodes []Node, host string, not ...string) *Node {
-	replicas := map[string]int{}
-	for i := range nodes {
-		if nodes[i].Replica() && !nodes[i].Has("fail") {
-			replicas[nodes[i].Primary]++
-		}
-	}
-	var best *Node
-	worse := func(n *Node) (count, shared int) {
-		if n.Host == host {
-			shared = 1
-		}
-		return replicas[n.ID], shared
-	}
-next:
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Replica() || n.Has("fail") || n.Has("noaddr") || n.Has("handshake") || n.Slots.Empty() {
-			continue
-		}
-		for _, id := range not {
-			if n.ID == id {
-				continue next
-			}
-		}
-		if best == nil {
-			best = n
-			continue
-		}
-		count, shared := worse(n)
-		if least, on := worse(best); count < least || count == least && shared < on {
-			best = n
-		}
-	}
-	return best
+	return HomeInZone(nodes, host, "", not...)
 }
 
 // Find returns the node with an id or an address, or nil.
@@ -101,7 +68,7 @@ func Remove(nodes []Node, name string) (*Removal, error) {
 		if !n.Replica() || n.Primary != gone.ID {
 			continue
 		}
-		home := Home(left, n.Host, gone.ID)
+		home := HomeInZone(left, n.Host, n.Zone, gone.ID)
 		if home == nil {
 			return nil, fmt.Errorf("there is no other primary for its replica %s", n.Addr())
 		}

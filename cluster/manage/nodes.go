@@ -1,6 +1,6 @@
 // Package manage plans what an operator does to a whole cluster: create, check, reshard,
-// rebalance. What was found out about nodes goes in, verdicts and steps come out; the
-// command line performs them. It is pure: it must not know connections, clocks or dice of
+// rebalance. What was found out about nodes goes in, verdicts and steps come out;
+// package admin performs them. It is pure: it must not know connections, clocks or dice of
 // its own.
 package manage
 
@@ -28,6 +28,8 @@ type Node struct {
 	// Open slots, on the line of the node that was asked.
 	Migrating []OpenSlot
 	Importing []OpenSlot
+	// Zone is the availability zone. CLUSTER NODES does not report it; the caller fills it in.
+	Zone string
 }
 
 // OpenSlot is a slot in classic migration and the other side's id.

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -26,6 +27,8 @@ type Fact struct {
 	LockedOut bool
 	// BusErr says why its bus port cannot be reached from here, "" when it can.
 	BusErr string
+	// Zone is its availability-zone, or "".
+	Zone string
 }
 
 // Reach is one node's attempt to reach another's two ports.
@@ -49,6 +52,7 @@ func (p Problem) String() string { return p.Addr + ": " + p.What + "\n    " + p.
 func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 	byAddr, byID := map[string]int{}, map[string]int{}
 	versions := map[string][]string{}
+	joining := slices.ContainsFunc(facts, func(f Fact) bool { return f.Member })
 	for i, f := range facts {
 		add := func(what, do string, args ...any) { out = append(out, Problem{f.Addr, what, fmt.Sprintf(do, args...)}) }
 		if first, twice := byAddr[f.Addr]; twice {
@@ -84,7 +88,10 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 			add(fmt.Sprintf("its bus port %d cannot be reached from here: %s", f.CPort, f.BusErr),
 				"Open the port (client port + 10000 unless cluster-port says otherwise), or set cluster-port.")
 		}
-		key := f.Server + " " + f.Version
+		key := f.Server
+		if !joining { // versions may differ during a rolling upgrade
+			key += " " + f.Version
+		}
 		versions[key] = append(versions[key], f.Addr)
 	}
 	if p, mixed := mixedVersions(versions); mixed {
@@ -137,5 +144,5 @@ func mixedVersions(versions map[string][]string) (Problem, bool) {
 	}
 	sort.Strings(all)
 	return Problem{"all nodes", "do not run the same server: " + strings.Join(all, "; "),
-		"A cluster needs one version on all its nodes; a redis-server speaks another bus protocol than Sextant."}, true
+		"A new cluster needs one version on all its nodes; a redis-server speaks another bus protocol than Sextant."}, true
 }

@@ -3,109 +3,68 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
-	"strconv"
+	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 
-// checkWithin bounds a whole check.
-const checkWithin = 30 * time.Second
+const checkTimeout = 30 * time.Second
 
-// everyone asks the node at addr, and every node it knows, how they see the cluster. nodes are as
-// the first one sees them. Who loads its data set is waited for as long as patience. The remotes are the caller's to close, on an
-// error too.
-func everyone(ctx context.Context, p *progress, addr string, l login, patience time.Duration) (rs []*remote, seen []manage.Seen, nodes []manage.Node, err error) {
-	first, err := resolve(addr)
-	if err != nil {
-		return nil, nil, nil, err
+func checkCommand(t *terminal) *cobra.Command {
+	var l login
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "check host:port",
+		Short: "Check that a cluster is healthy and serves all slots",
+		Long: "Check that all nodes are reachable and agree, that the cluster has a quorum, and that every slot\n" +
+			"is served and none is open. Otherwise, name the problems and the next step, and exit with status 1.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return check(t, args[0], &l, asJSON) },
 	}
-	p.each("asking nodes", []*remote{first}, func(int, *remote) { nodes, err = first.look(ctx, l, patience) })
-	if err != nil {
-		return []*remote{first}, nil, nil, faultf("Start the node, or correct the address.", "%s: %s", addr, plain(err))
-	}
-	var ids []string // of rs
-	for i := range nodes {
-		n := &nodes[i]
-		switch {
-		case n.Has("myself"):
-			rs, ids = append(rs, first), append(ids, n.ID)
-		case n.Has("noaddr") || n.Has("handshake"):
-		default:
-			rs, ids = append(rs, &remote{addr: net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), ip: n.Host, port: n.Port}), append(ids, n.ID)
-		}
-	}
-	seen = make([]manage.Seen, len(rs))
-	p.each("asking nodes", rs, func(i int, r *remote) {
-		seen[i] = manage.Seen{Addr: r.addr, Want: ids[i]}
-		var err error
-		if seen[i].Nodes, err = r.look(ctx, l, patience); err != nil {
-			seen[i].Err = plain(err)
-		}
-	})
-	return rs, seen, nodes, nil
+	l.flags(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return c
 }
 
-// look connects, unless it stands, and asks for CLUSTER NODES, each time within askWithin. Who refuses it for now, as while loading
-// its data set, is asked again for as long as patience.
-func (r *remote) look(ctx context.Context, l login, patience time.Duration) (nodes []manage.Node, err error) {
-	err = r.whenAble(ctx, patience, func() (err error) {
-		ctx, cancel := context.WithTimeout(ctx, askWithin)
-		defer cancel()
-		if r.conn == nil {
-			if err := r.dial(ctx, l); err != nil {
-				return err
-			}
-		}
-		nodes, err = r.nodes(ctx)
+func check(t *terminal, addr string, l *login, asJSON bool) error {
+	bar := &progress{t: t}
+	opts, err := l.options(t, bar)
+	if err != nil {
 		return err
-	})
-	return nodes, err
-}
-
-// aboutFailed is what to do about failed nodes.
-const aboutFailed = "must be started again, replaced by a replica (CLUSTER FAILOVER TAKEOVER), or taken out with sextant cluster del-node."
-
-// check is `sextant cluster check`: it asks every node that the named one knows.
-func check(t *terminal, addr string, l login, asJSON bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), checkWithin)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
-	rs, seen, _, err := everyone(ctx, &progress{t: t}, addr, l, askWithin)
-	defer each(rs, func(_ int, r *remote) { r.close() })
+	report, nodes, err := admin.Check(ctx, opts, addr)
+	bar.clear()
 	if err != nil {
 		return err
 	}
-	report := manage.Check(seen)
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`
 			*manage.Report
 		}{report.OK(), report})
 		if !report.OK() {
-			return errTold
+			return errReported
 		}
 		return nil
 	}
 	fmt.Fprintf(t.out, ">>> Performing Cluster Check (using node %s)\n", addr)
-	if res, err := outcome(ctx, rs); err == nil {
-		fmt.Fprint(t.out, res.table())
-	}
+	printNodes(t.out, nodes...)
 	if report.Agree {
 		fmt.Fprintln(t.out, "[OK] All nodes agree about slots configuration.")
 	}
-	for _, w := range report.Warnings {
-		fmt.Fprintln(t.out, "[WARNING] "+w)
-	}
+	printLines(t.out, "[WARNING] ", report.Warnings)
 	if report.Missing == "" && report.Covered > 0 {
 		fmt.Fprintln(t.out, "[OK] All 16384 slots covered.")
 	}
-	for _, p := range report.Problems {
-		fmt.Fprintln(t.out, "[ERR] "+p)
-	}
+	printLines(t.out, "[ERR] ", report.Problems)
 	if !report.OK() {
-		return faultf("sextant cluster fix closes open slots and assigns missing ones; failed nodes "+aboutFailed,
-			"the cluster has %d problems", len(report.Problems))
+		return admin.Errorf(strings.Join(report.Advice, "\n"), "problems found: %d", len(report.Problems))
 	}
 	return nil
 }

@@ -6,27 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
-	"time"
 
-	"github.com/sextantdb/sextant/resp/client"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/resp/client"
 )
 
-// fault is an error with what to do about it. Every error a user sees is one, or names its
-// own remedy.
-type fault struct {
-	What string `json:"error"`
-	Do   string `json:"advice,omitempty"`
-}
-
-func (f *fault) Error() string { return f.What }
-
-func faultf(do, what string, args ...any) error { return &fault{fmt.Sprintf(what, args...), do} }
-
-// errTold ends a command that has said everything already.
-var errTold = errors.New("")
+// errReported fails a command that has already printed its error.
+var errReported = errors.New("")
 
 // runTools runs everything but the server.
 func runTools(args []string, t *terminal) int {
@@ -39,19 +28,19 @@ func runTools(args []string, t *terminal) int {
 	if err == nil {
 		return 0
 	}
-	if errors.Is(err, errTold) {
+	if errors.Is(err, errReported) {
 		return 1
 	}
-	var f *fault
+	var f *admin.Error
 	if !errors.As(err, &f) {
-		f = &fault{What: err.Error(), Do: "See " + cmd.CommandPath() + " --help."} // cobra's own
+		f = &admin.Error{Message: err.Error(), Advice: "See " + cmd.CommandPath() + " --help."} // cobra's own
 	}
 	if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
 		printJSON(t, f)
 	} else {
-		fmt.Fprintln(t.err, "sextant: "+f.What)
-		if f.Do != "" {
-			fmt.Fprintln(t.err, f.Do)
+		fmt.Fprintln(t.err, "sextant: "+f.Message)
+		if f.Advice != "" {
+			fmt.Fprintln(t.err, f.Advice)
 		}
 	}
 	return 1
@@ -94,7 +83,7 @@ func tools(t *terminal) *cobra.Command {
 	cluster := &cobra.Command{Use: "cluster", Short: "Make, check and run clusters",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return faultf("There are create, check, fix, add-node, del-node, reshard, rebalance and up: see sextant cluster --help.", "unknown command %q", "cluster "+args[0])
+				return admin.Errorf("sextant cluster --help lists the commands.", "unknown command %q", "cluster "+args[0])
 			}
 			return c.Help()
 		}}
@@ -124,18 +113,24 @@ func (l *login) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&l.anyone, "insecure", false, "trust any certificate")
 }
 
+// options returns the connection options that the flags describe.
+func (l *login) options(t *terminal, bar *progress) (admin.Options, error) {
+	err := l.complete(t)
+	return admin.Options{User: l.user, Password: l.pass, TLS: l.tls, Progress: bar.set}, err
+}
+
 // complete fills the password in from the terminal or the environment, and reads the certificates.
 func (l *login) complete(t *terminal) error {
 	if l.ask {
 		f, ok := t.in.(*os.File)
 		if !ok || !t.asks {
-			return faultf("Use the variable REDISCLI_AUTH instead.", "--askpass needs a terminal")
+			return admin.Errorf("Use the variable REDISCLI_AUTH instead.", "--askpass needs a terminal")
 		}
 		fmt.Fprint(t.err, "Please input password: ")
 		b, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(t.err)
 		if err != nil {
-			return faultf("", "reading the password: %v", err)
+			return admin.Errorf("", "reading the password: %v", err)
 		}
 		l.pass = string(b)
 	}
@@ -148,7 +143,7 @@ func (l *login) complete(t *terminal) error {
 func (l *login) readCertificates() error {
 	if !l.secure {
 		if l.ca+l.cert+l.certKey != "" || l.anyone {
-			return faultf("Add --tls.", "--cacert, --cert, --key and --insecure are for TLS only")
+			return admin.Errorf("Add --tls.", "--cacert, --cert, --key and --insecure are for TLS only")
 		}
 		return nil
 	}
@@ -156,14 +151,14 @@ func (l *login) readCertificates() error {
 	if !l.anyone {
 		roots, err := client.Authorities(l.ca, "")
 		if err != nil {
-			return faultf("Name a PEM file with --cacert.", "%v", err)
+			return admin.Errorf("Name a PEM file with --cacert.", "%v", err)
 		}
 		client.Trust(l.tls, roots)
 	}
 	if l.cert != "" || l.certKey != "" {
 		pair, err := tls.LoadX509KeyPair(l.cert, l.certKey)
 		if err != nil {
-			return faultf("Name the PEM files of a certificate and its key with --cert and --key.", "the certificate cannot be used: %v", err)
+			return admin.Errorf("Name the PEM files of a certificate and its key with --cert and --key.", "the certificate cannot be used: %v", err)
 		}
 		l.tls.Certificates = []tls.Certificate{pair}
 	}
@@ -184,80 +179,4 @@ func (l *login) tlsFlags() (flags string) {
 		}
 	}
 	return flags
-}
-
-func createCommand(t *terminal) *cobra.Command {
-	var l login
-	var replicas int
-	var o createOptions
-	c := &cobra.Command{
-		Use:   "create host:port ... [--replicas N]",
-		Short: "Make a cluster of nodes that run already",
-		Long: "Make a cluster of nodes that run already, are empty and have cluster-enabled yes. Everything\n" +
-			"is checked before anything is written: that all nodes answer, differ, are empty, and reach\n" +
-			"each other's client and bus ports. Then the plan is shown, and asked about.",
-		Args: cobra.MinimumNArgs(1),
-		RunE: func(_ *cobra.Command, addrs []string) error {
-			if err := l.complete(t); err != nil {
-				return err
-			}
-			o.replicas, o.login = replicas, l
-			return create(t, addrs, o)
-		},
-	}
-	l.flags(c)
-	c.Flags().IntVar(&replicas, "replicas", 0, "replicas of each primary")
-	c.Flags().IntVar(&replicas, "cluster-replicas", 0, "the same, as redis-cli calls it")
-	_ = c.Flags().MarkHidden("cluster-replicas")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask, accept the plan")
-	c.Flags().DurationVar(&o.limit, "timeout", time.Minute, "give up after this time, with the reason")
-	c.Flags().BoolVar(&o.json, "json", false, "print the result as JSON")
-	return c
-}
-
-func checkCommand(t *terminal) *cobra.Command {
-	var l login
-	var asJSON bool
-	c := &cobra.Command{
-		Use:   "check host:port",
-		Short: "Check a cluster: agreement, coverage, open slots, failed nodes",
-		Args:  cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := l.complete(t); err != nil {
-				return err
-			}
-			return check(t, args[0], l, asJSON)
-		},
-	}
-	l.flags(c)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
-	return c
-}
-
-func upCommand(t *terminal) *cobra.Command {
-	o := upOptions{limit: 45 * time.Second}
-	c := &cobra.Command{
-		Use:   "up [-- --directive value ...]",
-		Short: "Run a whole cluster on this machine, each node a process of its own",
-		Long: "Run a whole cluster on this machine, each node a process of its own, until Ctrl-C. Data stays\n" +
-			"in the directory: the same command brings the same cluster back. Directives after -- are\n" +
-			"given to every node.",
-		RunE: func(c *cobra.Command, directives []string) error {
-			for _, name := range []string{"nodes", "replicas", "port"} {
-				o.given = o.given || c.Flags().Changed(name)
-			}
-			if len(directives) > 0 && !strings.HasPrefix(directives[0], "--") {
-				return faultf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
-			}
-			o.directives = directives
-			return up(t, o)
-		},
-	}
-	c.Flags().IntVar(&o.nodes, "nodes", 6, "number of nodes")
-	c.Flags().IntVar(&o.replicas, "replicas", 1, "replicas of each primary")
-	c.Flags().IntVar(&o.port, "port", 7000, "client port of the first node; bus ports are 10000 above")
-	c.Flags().StringVar(&o.dir, "dir", "", "where data and logs are kept (default: up-<port> in the user's state directory)")
-	c.Flags().DurationVar(&o.limit, "timeout", o.limit, "give up after this time, with the reason")
-	c.Flags().BoolVar(&o.json, "json", false, "print one JSON line when the cluster is up, and one for each event after")
-	return c
 }

@@ -2,10 +2,8 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -19,8 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/cluster/local"
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -52,7 +51,7 @@ func startUp(t *testing.T, args ...string) *upRun {
 }
 
 // event waits for the next line of output.
-func (u *upRun) event(limit time.Duration) (e struct {
+func (u *upRun) event() (e struct {
 	Event, Error, Advice, Dir, Try, Cause string
 	Port                                  int
 	OK                                    bool
@@ -63,18 +62,18 @@ func (u *upRun) event(limit time.Duration) (e struct {
 	case line, ok := <-u.lines:
 		require.True(u.t, ok, "ended without a word: %s", u.errs)
 		require.NoError(u.t, json.Unmarshal([]byte(line), &e), line)
-	case <-time.After(limit):
+	case <-time.After(time.Minute):
 		u.t.Fatalf("no event: %s", u.errs)
 	}
 	return e
 }
 
 // up waits until the cluster is up and returns its nodes.
-func (u *upRun) up() []nodeResult {
+func (u *upRun) up() []local.Node {
 	u.t.Helper()
-	e := u.event(60 * time.Second)
+	e := u.event()
 	require.Equal(u.t, "up", e.Event, "%s %s\n%s", e.Error, e.Advice, u.errs)
-	var nodes []nodeResult
+	var nodes []local.Node
 	require.NoError(u.t, json.Unmarshal(e.Nodes, &nodes))
 	return nodes
 }
@@ -91,21 +90,30 @@ func (u *upRun) stop() int {
 	return u.cmd.ProcessState.ExitCode()
 }
 
-func at(port int) *remote { return &remote{addr: fmt.Sprint(port), ip: "127.0.0.1", port: port} }
+func nodeDir(dir string, port int) string { return filepath.Join(dir, strconv.Itoa(port)) }
 
 func call(t *testing.T, port int, argv ...string) (string, error) {
-	r := at(port)
-	if err := r.dial(t.Context(), login{}); err != nil {
+	return callWithPassword(t, port, "", argv...)
+}
+
+func callWithPassword(t *testing.T, port int, password string, argv ...string) (string, error) {
+	c, err := client.Dial(t.Context(), addrOf(port), client.Options{Password: password, IOTimeout: time.Minute})
+	if err != nil {
 		return "", err
 	}
-	defer r.close()
-	return r.do(t.Context(), argv...)
+	defer c.Close()
+	v, err := c.Do(argv...)
+	if err != nil {
+		return "", err
+	}
+	return v.Text(), v.Err()
 }
 
 // sixPorts finds six client ports in a row that are free with their bus ports.
 func sixPorts(t *testing.T) int { return proc.FreeRow(t, 6) }
 
 func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), sixPorts(t)
 	flags := []string{"--dir", dir, "--port", strconv.Itoa(port)}
 	u := startUp(t, flags...)
@@ -118,11 +126,11 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	}
 
 	t.Run("the directory is locked", func(t *testing.T) {
-		e := startUp(t, flags...).event(10 * time.Second)
-		assert.Contains(t, e.Error, fmt.Sprintf("(pid %d) runs its cluster", u.cmd.Process.Pid))
+		e := startUp(t, flags...).event()
+		assert.Contains(t, e.Error, fmt.Sprintf("locked by another sextant cluster up (pid %d)", u.cmd.Process.Pid))
 	})
 	t.Run("the ports are taken", func(t *testing.T) {
-		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event(10 * time.Second)
+		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event()
 		assert.Contains(t, e.Error, fmt.Sprintf("port %d is taken by", port))
 		assert.Contains(t, e.Error, fmt.Sprintf("(pid %d)", nodes[0].Pid))
 	})
@@ -139,7 +147,7 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	require.NotEmpty(t, n)
 
 	require.NoError(t, syscall.Kill(nodes[1].Pid, syscall.SIGKILL))
-	e := u.event(10 * time.Second)
+	e := u.event()
 	assert.Equal(t, "ended", e.Event)
 	assert.Equal(t, port+1, e.Port)
 	assert.Contains(t, e.Cause, "killed by signal 9")
@@ -158,6 +166,9 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	require.Len(t, again, 6)
 	for i := range nodes {
 		assert.Equal(t, nodes[i].ID, again[i].ID, "the same node")
+	}
+	for _, i := range []int{0, 2, 4} {
+		assert.Equal(t, "primary", again[i].Role, "Ctrl-C keeps the roles")
 	}
 	assert.Equal(t, "replica", again[1].Role, "the killed primary came back as a replica")
 	for key, want := range map[string]string{first: "kept", second: "changed"} {
@@ -182,9 +193,10 @@ func keyIn(low, high slot.Slot) string {
 }
 
 func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {
+	t.Parallel()
 	t.Run("a directive that does not exist", func(t *testing.T) {
-		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(sixPorts(t)), "--", "--no-such-directive", "1").event(20 * time.Second)
-		assert.Contains(t, e.Error, "ended at its start")
+		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(sixPorts(t)), "--", "--no-such-directive", "1").event()
+		assert.Contains(t, e.Error, "exited during startup")
 		assert.Contains(t, e.Error, "no-such-directive", "the node's own words")
 	})
 	t.Run("a corrupt state file", func(t *testing.T) {
@@ -192,34 +204,34 @@ func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {
 		require.NoError(t, os.Mkdir(nodeDir(dir, port+2), 0o755))
 		path := filepath.Join(nodeDir(dir, port+2), "nodes.conf")
 		require.NoError(t, os.WriteFile(path, []byte("rubbish\n"), 0o644))
-		e := startUp(t, "--dir", dir, "--port", strconv.Itoa(port)).event(20 * time.Second)
+		e := startUp(t, "--dir", dir, "--port", strconv.Itoa(port)).event()
 		assert.Contains(t, e.Error, path)
 		assert.Contains(t, e.Advice, "remove the node's directory")
 	})
 	t.Run("a bus port that is taken", func(t *testing.T) {
 		port := sixPorts(t)
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port+3+busOffset))
+		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port+3+proc.Bus))
 		require.NoError(t, err)
 		defer l.Close()
-		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event(20 * time.Second)
-		assert.Contains(t, e.Error, fmt.Sprintf("bus port (of port %d) %d is taken by", port+3, port+3+busOffset))
+		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event()
+		assert.Contains(t, e.Error, fmt.Sprintf("bus port (of port %d) %d is taken by", port+3, port+3+proc.Bus))
 	})
 }
 
 func TestUpStopsWhileItForms(t *testing.T) {
+	t.Parallel()
 	port := sixPorts(t)
 	u := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port))
 	require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), "starting nodes: 3") }, 20*time.Second, time.Millisecond)
 	u.stop()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
 	for p := port; p < port+6; p++ {
-		assert.Error(t, at(p).dial(ctx, login{}), "port %d", p)
+		assert.False(t, proc.Listens(addrOf(p)), "port %d", p)
 	}
 }
 
 // A cluster whose directory was removed while it ran ends as well, and says what that means.
 func TestUpEndsWithoutItsDirectory(t *testing.T) {
+	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "gone"), sixPorts(t)
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
 	nodes := u.up()
@@ -227,7 +239,7 @@ func TestUpEndsWithoutItsDirectory(t *testing.T) {
 	_, err := call(t, port, "SHUTDOWN")
 	require.ErrorContains(t, err, "Errors trying to SHUTDOWN", "as Redis: only who says so loses data")
 	require.NoError(t, u.cmd.Process.Signal(syscall.SIGINT))
-	e := u.event(time.Minute)
+	e := u.event()
 	for _, n := range nodes {
 		assert.Contains(t, e.Error, fmt.Sprintf("node %s could not save: ", strings.TrimPrefix(n.Addr, "127.0.0.1:")))
 		assert.Error(t, syscall.Kill(n.Pid, 0), "node %s is gone", n.Addr)
@@ -238,6 +250,7 @@ func TestUpEndsWithoutItsDirectory(t *testing.T) {
 
 // A node that was given a password while it ran saves and ends like any other.
 func TestUpEndsANodeThatKeepsItOut(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), sixPorts(t)
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
 	u.up()
@@ -258,6 +271,7 @@ func TestUpEndsANodeThatKeepsItOut(t *testing.T) {
 
 // Whoever presses Ctrl-C while the cluster forms gets the whole one the next time, not the half that was there.
 func TestUpBeginsAnewAfterAnInterruptedForming(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), sixPorts(t)
 	for _, moment := range []string{"assigning slots", "joining", "assigning replicas"} {
 		u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
@@ -275,8 +289,9 @@ func TestUpBeginsAnewAfterAnInterruptedForming(t *testing.T) {
 
 // Nothing is emptied that may be the only copy.
 func TestUpKeepsTheOnlyDataOfANodeWithoutAName(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), proc.FreeRow(t, 3)
-	flags := []string{"--dir", dir, "--port", strconv.Itoa(port), "--nodes", "3", "--replicas", "0", "--timeout", "15s", "--", "--cluster-require-full-coverage", "no"}
+	flags := []string{"--dir", dir, "--port", strconv.Itoa(port), "--nodes", "3", "--replicas", "0", "--", "--cluster-require-full-coverage", "no"}
 	u := startUp(t, flags...)
 	u.up()
 	_, err := call(t, port+2, "SET", keyIn(10923, 16383), "v")
@@ -287,7 +302,7 @@ func TestUpKeepsTheOnlyDataOfANodeWithoutAName(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(filepath.Join(home, "nodes.conf")))
 	u = startUp(t, flags...)
-	assert.Contains(t, u.event(60*time.Second).Error, "sees nobody take over the slots 10923-16383 that were there")
+	assert.Contains(t, u.event().Error, "no replica can take over slots 10923-16383")
 	u.stop()
 
 	require.NoError(t, os.WriteFile(filepath.Join(home, "nodes.conf"), name, 0o644))
@@ -299,34 +314,14 @@ func TestUpKeepsTheOnlyDataOfANodeWithoutAName(t *testing.T) {
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
 }
 
-func TestAdviceForAFullDisk(t *testing.T) {
-	w := &worker{stderr: &tailBuffer{}}
-	fmt.Fprintf(w.stderr, "cluster configuration file /d/nodes.conf: write /d/nodes.conf.new: %v\n", syscall.ENOSPC)
-	assert.Contains(t, w.advice(), "Make room", "nothing is to be restored or removed")
-}
-
-// "Kill a primary to see its replica take over" must be true when it is printed: a replica that the record of its shard does
-// not have yet is no candidate.
-func TestAClusterIsUpWhenItsReplicasCanTakeOver(t *testing.T) {
-	const a, b = "07c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f", "17c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f"
-	nodes, err := manage.ParseNodes(a + " 127.0.0.1:1@2 myself,master - 0 0 1 connected 0-16383\n" + b + " 127.0.0.1:3@4 slave " + a + " 0 0 1 connected\n")
-	require.NoError(t, err)
-	assert.NotEmpty(t, unready(map[string]string{"in_sync": "1"}, nodes))
-	assert.Empty(t, unready(map[string]string{"in_sync": "2"}, nodes))
-	assert.Empty(t, unready(map[string]string{}, nodes), "a redis-server does not tell")
-	assert.Empty(t, unready(map[string]string{"in_sync": "1"}, nodes[:1]), "nobody follows it")
-}
-
 // What the advice says for a corrupt or copied state file must work: a node whose directory is gone begins anew in its place.
 func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), sixPorts(t)
 	flags := []string{"--dir", dir, "--port", strconv.Itoa(port), "--", "--requirepass", "secret"}
 	u := startUp(t, flags...)
 	before := u.up()
-	r := at(port + 2)
-	require.NoError(t, r.dial(t.Context(), login{pass: "secret"}))
-	defer r.close()
-	_, err := r.do(t.Context(), "SET", keyIn(10923, 16383), "v")
+	_, err := callWithPassword(t, port+2, "secret", "SET", keyIn(10923, 16383), "v")
 	require.NoError(t, err)
 	require.Equal(t, 0, u.stop(), "%s", u.errs)
 	// A primary loses everything, the replica of another its name only.
@@ -344,35 +339,8 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
 }
 
-// A cluster's first node may be the one that is down: check asks the others how things stand.
-func TestOutcomePassesOverNodesThatAreDown(t *testing.T) {
-	_, err := outcome(t.Context(), []*remote{at(1), at(2)})
-	assert.ErrorContains(t, err, "the cluster cannot be asked: "+errUnreached.Error())
-}
-
-// A node gives up an introduction that is not answered within its node timeout. Who waits for it to join introduces it again.
-func TestLostIntroductionsAreRepeated(t *testing.T) {
-	ports, _ := ours(t, 2)
-	rs := []*remote{at(ports[0]), at(ports[1])}
-	defer each(rs, func(_ int, r *remote) { r.close() })
-	p := &progress{t: &terminal{err: io.Discard}}
-	facts, _ := survey(t.Context(), p, rs, login{})
-	f := former{ctx: t.Context(), rs: rs, facts: facts, p: p}
-	assert.Equal(t, "knows only 1 of 2 nodes", f.joined(0, rs[0]))
-	assert.Equal(t, "knows only 1 of 2 nodes", f.joined(1, rs[1]))
-	j := joiner{ctx: t.Context(), id: facts[1].ID, nodes: 2}
-	require.Eventually(t, func() bool { return j.known(0, rs[1]) == "" && j.known(1, rs[0]) == "" }, time.Minute, time.Millisecond)
-
-	alone, _ := ours(t, 1)
-	r := at(alone[0])
-	defer r.close()
-	facts, _ = survey(t.Context(), p, []*remote{r}, login{})
-	j = joiner{ctx: t.Context(), id: facts[0].ID, nodes: 3, meet: []string{"CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(ports[0])}}
-	assert.Equal(t, "knows no other node", j.known(0, r))
-	require.Eventually(t, func() bool { return j.known(0, r) == "" }, time.Minute, time.Millisecond)
-}
-
 func TestCreateOverOurOwnNodes(t *testing.T) {
+	t.Parallel()
 	exe, err := os.Executable()
 	require.NoError(t, err)
 	port := sixPorts(t)

@@ -1,32 +1,22 @@
-package main
+package local
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 )
 
-// nodeAttr puts a node into a process group of its own, so that Ctrl-C reaches us alone and we
-// stop all nodes in order; and ends it when we die without having done so.
-func nodeAttr() *syscall.SysProcAttr {
+// processAttr gives a node its own process group, so that Ctrl-C reaches only the supervisor, and
+// terminates the node if the supervisor dies.
+func processAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }
 
-// launcher starts processes, all on one thread that lives as long as we do: the kernel sends
-// Pdeathsig when the thread ends that started the process.
-func (s *squad) launcher() {
-	runtime.LockOSThread()
-	for f := range s.launch {
-		f()
-	}
-}
-
-// listener names the process that listens on a port, "" when it cannot be known.
-func listener(port int) string {
+// portOwner names the process that listens on a port, or returns "" if it is unknown.
+func portOwner(port int) string {
 	inodes := map[string]bool{}
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		b, _ := os.ReadFile(table)

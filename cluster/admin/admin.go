@@ -1,0 +1,73 @@
+// Package admin runs the operator's cluster commands against live nodes: create, check, fix,
+// add-node, del-node, reshard and rebalance.
+//
+// A command that changes a cluster has two phases. Its Plan function inspects the nodes and changes
+// nothing; Plan.Apply carries the plan out. The caller shows the plan and asks for confirmation in
+// between. Package manage makes the decisions. This package uses only the client protocol, so it
+// also works with Redis and Valkey nodes, and it prints nothing.
+package admin
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+)
+
+// Options say how to connect to the nodes and where to report progress.
+type Options struct {
+	User, Password string
+	TLS            *tls.Config // nil: plain TCP
+	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
+	Progress func(phase string, done, total int)
+}
+
+// Plan is a change that has been checked but not yet made. It holds no connections.
+type Plan[R any] struct {
+	// Warnings are the risks and limitations that the operator should see first.
+	Warnings []string
+	// Steps describe the change. There are none if there is nothing to do.
+	Steps []string
+
+	session *session
+	apply   func(context.Context) (R, error)
+}
+
+// Apply makes the change and waits until the nodes agree on it. Call it at most once.
+func (p *Plan[R]) Apply(ctx context.Context) (R, error) {
+	defer p.session.disconnect()
+	return p.apply(ctx)
+}
+
+func (p *Plan[R]) stepf(format string, args ...any) {
+	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan[R]) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Node describes a cluster member in a result.
+type Node struct {
+	Addr    string `json:"addr"`
+	ID      string `json:"id"`
+	Role    string `json:"role"`              // "primary" or "replica"
+	Slots   string `json:"slots,omitempty"`   // ranges
+	Primary string `json:"primary,omitempty"` // the address of a replica's primary
+	Zone    string `json:"zone,omitempty"`
+
+	// SlotSummary is Slots, abbreviated if there are many ranges.
+	SlotSummary string `json:"-"`
+}
+
+// Error is a failure together with the operator's next step.
+type Error struct {
+	Message string `json:"error"`
+	Advice  string `json:"advice,omitempty"`
+}
+
+func (e *Error) Error() string { return e.Message }
+
+// Errorf returns an *Error with a formatted message.
+func Errorf(advice, format string, args ...any) error {
+	return &Error{Message: fmt.Sprintf(format, args...), Advice: advice}
+}

@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// inView makes a condition of a test on a node's CLUSTER NODES reply.
+func inView(test func(nodes []manage.Node) error) condition {
+	return func(ctx context.Context, r *remote) error {
+		nodes, err := r.nodes(ctx)
+		if err != nil {
+			return err
+		}
+		return test(nodes)
+	}
+}
+
+// introduced sends CLUSTER MEET to a node for as long as it knows no other. One MEET is not
+// enough, because a node abandons a handshake after its node timeout.
+func introduced(seed *remote, busPort int) condition {
+	return func(ctx context.Context, r *remote) error {
+		nodes, err := r.nodes(ctx)
+		if err != nil || len(nodes) > 1 || r == seed {
+			return err
+		}
+		return r.do(ctx, meetCommand(seed, busPort)...)
+	}
+}
+
+func meetCommand(seed *remote, busPort int) []string {
+	return []string{"CLUSTER", "MEET", seed.ip, strconv.Itoa(seed.port), strconv.Itoa(busPort)}
+}
+
+// connectedTo holds on a node that has a bus connection to each of peers.
+func connectedTo(peers []manage.Fact) condition {
+	return inView(func(nodes []manage.Node) error {
+		for _, peer := range peers {
+			switch n := manage.Find(nodes, peer.ID); {
+			case n == nil:
+				return fmt.Errorf("it does not know %s", peer.Addr)
+			case n.Has("handshake"):
+				return fmt.Errorf("it is still in handshake with %s", peer.Addr)
+			case !n.Linked:
+				return fmt.Errorf("it has no bus connection to %s", peer.Addr)
+			}
+		}
+		return nil
+	})
+}
+
+// seesReplicas holds on a node that sees the given assignment, from replica id to primary id.
+func seesReplicas(primaryOf map[string]string) condition {
+	return inView(func(nodes []manage.Node) error {
+		for i := range nodes {
+			if want, ok := primaryOf[nodes[i].ID]; ok && nodes[i].Primary != want {
+				return fmt.Errorf("it does not see %s as a replica of %s", nodes[i].Addr(), want)
+			}
+		}
+		return nil
+	})
+}
+
+// synchronized holds on a replica whose replication link is up, and on a primary.
+func synchronized(ctx context.Context, r *remote) error {
+	nodes, err := r.nodes(ctx)
+	if err != nil || !myself(nodes).Replica() {
+		return err
+	}
+	info, err := r.info(ctx, "INFO", "replication")
+	if err == nil && info["master_link_status"] != "up" {
+		return errors.New("it has not synchronized with its primary")
+	}
+	return err
+}
+
+// ready holds on a node that serves requests and is prepared for a failover.
+func ready(ctx context.Context, r *remote) error {
+	status, err := r.status(ctx)
+	if err != nil {
+		return err
+	}
+	return inView(status.Ready)(ctx, r)
+}
+
+// forgot sends CLUSTER FORGET for each of ids that a node still knows.
+func forgot(ids ...string) condition {
+	return func(ctx context.Context, r *remote) error {
+		nodes, err := r.nodes(ctx)
+		for _, id := range ids {
+			if n := manage.Find(nodes, id); n != nil {
+				err = fmt.Errorf("it still knows %s", n.Addr())
+				if refused := r.do(ctx, "CLUSTER", "FORGET", id); refused != nil {
+					err = fmt.Errorf("CLUSTER FORGET: %w", refused)
+				}
+			}
+		}
+		return err
+	}
+}
+
+// voteReleased holds once id is not a voter. It also holds without a quorum, when the voters
+// cannot change.
+func voteReleased(id string) condition {
+	return func(ctx context.Context, r *remote) error {
+		status, err := r.status(ctx)
+		if err == nil && !status.QuorumLost && slices.Contains(status.Voters, id) {
+			return fmt.Errorf("it still counts %s as a voter", id)
+		}
+		return err
+	}
+}
+
+// failedOver holds on a node that sees no slots on any of ids.
+func failedOver(ids ...string) condition {
+	return inView(func(nodes []manage.Node) error {
+		for _, id := range ids {
+			if n := manage.Find(nodes, id); n != nil && !n.Slots.Empty() {
+				return fmt.Errorf("no replica has taken over slots %s from %s", n.Slots.Brief(), n.Addr())
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Ensure makes the nodes at addrs one working cluster and returns them in that order. It is for a
+// supervisor that owns all the nodes: without asking, it resets a partly formed cluster that has no
+// keys, and turns a node that lost its cluster state into a replica. Formed says that an earlier
+// call succeeded for the same data directories.
+func Ensure(ctx context.Context, opts Options, addrs []string, replicas int, formed bool) ([]Node, error) {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	rs, err := s.resolveAll(ctx, addrs)
+	if err != nil {
+		return nil, err
+	}
+	facts, _ := s.survey(ctx, rs)
+	begun, hasKeys, complete := false, false, true
+	for _, f := range facts {
+		if f.Err != "" || f.Loading { // its empty facts would make it look like a new node
+			return nil, preflightError(manage.Preflight([]manage.Fact{f}, nil))
+		}
+		begun = begun || f.Known > 1 || f.Slots > 0
+		hasKeys = hasKeys || f.Keys > 0
+		complete = complete && f.Known >= len(facts) && f.Slots == slot.Count
+	}
+	switch {
+	case formed && begun, complete && hasKeys:
+		if err := s.resume(ctx, rs, facts); err != nil {
+			return nil, err
+		}
+		return listMembers(ctx, rs[0], facts)
+	case begun && !hasKeys:
+		for _, r := range rs {
+			if err := s.run(ctx, r, "CLUSTER", "RESET", "HARD"); err != nil {
+				return nil, err
+			}
+		}
+	}
+	c, err := s.newCreation(ctx, rs, replicas)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.form(ctx); err != nil {
+		return nil, err
+	}
+	return listMembers(ctx, rs[0], c.facts)
+}
+
+// resume waits until restarted nodes serve again. A node that knows no other has lost its cluster
+// state: the members forget its old identity and add it as a replica.
+func (s *session) resume(ctx context.Context, rs []*remote, facts []manage.Fact) error {
+	var members []*remote
+	var memberFacts []manage.Fact
+	var strays []int
+	for i, f := range facts {
+		if f.Known > 1 {
+			members, memberFacts = append(members, rs[i]), append(memberFacts, f)
+		} else {
+			strays = append(strays, i)
+		}
+	}
+	if len(members) == 0 {
+		return Errorf("Restore the nodes.conf files.", "all nodes have lost their cluster state")
+	}
+	for _, i := range strays {
+		if err := s.forgetOldIdentity(ctx, members, facts[i]); err != nil {
+			return err
+		}
+	}
+	for _, i := range strays {
+		if err := s.await(ctx, "resuming", members, synchronized, ready); err != nil {
+			return err
+		}
+		nodes, err := members[0].nodes(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %s", members[0].addr, explain(err))
+		}
+		// The members serve the slots, so any keys here are stale. The node claimed their slots at startup.
+		for _, argv := range [][]string{{"FLUSHALL"}, {"CLUSTER", "RESET"}} {
+			if err := s.run(ctx, rs[i], argv...); err != nil {
+				return err
+			}
+		}
+		members, memberFacts = slices.Insert(members, 0, rs[i]), slices.Insert(memberFacts, 0, facts[i])
+		if err := s.join(ctx, members, memberFacts, manage.Home(nodes, rs[i].ip)); err != nil {
+			return err
+		}
+	}
+	return s.await(ctx, "resuming", rs, synchronized, ready)
+}
+
+// forgetOldIdentity removes the member whose address stray now has, once a replica has taken over
+// its slots. Without such a replica it fails, because stray may hold the only copy of the data.
+func (s *session) forgetOldIdentity(ctx context.Context, members []*remote, stray manage.Fact) error {
+	c, err := s.refresh(ctx, &cluster{entry: members[0]}, busyTimeout)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for i := range c.nodes {
+		n := &c.nodes[i]
+		if n.ID == stray.ID || n.Addr() != stray.Addr && !n.Has("noaddr") {
+			continue
+		}
+		if !n.Slots.Empty() && len(manage.SurvivingReplicas(c.seen, c.nodes, n.ID)) == 0 {
+			return Errorf("Restore its nodes.conf. Its data has not been touched.",
+				"%s has lost its cluster state, and no replica can take over slots %s", stray.Addr, n.Slots.Brief())
+		}
+		ids = append(ids, n.ID)
+	}
+	return s.await(ctx, "replacing the old "+stray.Addr, members, failedOver(ids...), forgot(ids...))
+}

@@ -1,0 +1,187 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+const (
+	// settleTimeout bounds the time for a change to reach all nodes.
+	settleTimeout = 30 * time.Second
+	// handoverGrace is how long Check tolerates a primary that is briefly not serving.
+	handoverGrace = time.Second
+)
+
+// cluster is a snapshot of an existing cluster.
+type cluster struct {
+	entry   *remote            // the node that the operator named
+	nodes   []manage.Node      // the members according to entry
+	seen    []manage.Seen      // the view of each member that has an address
+	remotes map[string]*remote // by node id, for each of seen
+}
+
+// inspect queries the node at addr and every node that it knows. It waits up to patience for a
+// node that is loading.
+func (s *session) inspect(ctx context.Context, addr string, patience time.Duration) (*cluster, error) {
+	entry, err := s.resolve(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return s.refresh(ctx, &cluster{entry: entry}, patience)
+}
+
+// refresh takes a new snapshot over the connections of an old one.
+func (s *session) refresh(ctx context.Context, old *cluster, patience time.Duration) (c *cluster, err error) {
+	c = &cluster{entry: old.entry, remotes: map[string]*remote{}}
+	s.each("querying nodes", []*remote{c.entry}, func(_ int, r *remote) {
+		err = r.retryWhileBusy(ctx, patience, func() (err error) {
+			c.nodes, err = r.nodes(ctx)
+			return err
+		})
+	})
+	if err != nil {
+		return nil, Errorf("Start the node, or correct the address.", "%s: %s", c.entry.addr, explain(err))
+	}
+	var rs []*remote
+	for i := range c.nodes {
+		n := &c.nodes[i]
+		r := old.remotes[n.ID]
+		switch {
+		case n.Has("myself"):
+			r = c.entry
+		case n.Has("noaddr") || n.Has("handshake"):
+			continue
+		case r == nil || r.ip != n.Host || r.port != n.Port:
+			r = s.newRemote(n.Host, n.Port)
+		}
+		rs, c.remotes[n.ID] = append(rs, r), r
+		c.seen = append(c.seen, manage.Seen{Addr: r.addr, Want: n.ID})
+	}
+	s.each("querying nodes", rs, func(i int, r *remote) {
+		seen := &c.seen[i]
+		if err := r.retryWhileBusy(ctx, patience, func() error { return r.readView(ctx, seen) }); err != nil {
+			seen.Nodes, seen.Err = nil, explain(err)
+		} else if info, err := r.info(ctx, "INFO", "server"); err == nil {
+			manage.Find(c.nodes, seen.Want).Zone = info["availability_zone"]
+		}
+	})
+	return c, nil
+}
+
+func (r *remote) readView(ctx context.Context, seen *manage.Seen) (err error) {
+	if seen.Nodes, err = r.nodes(ctx); err != nil {
+		return err
+	}
+	if seen.Status, err = r.status(ctx); err != nil && errorCode(err) != "NOPERM" {
+		return err
+	}
+	// PING fails with MISCONF exactly when writes do.
+	if _, err := r.call(ctx, queryTimeout, "PING"); errorCode(err) == "MISCONF" {
+		seen.Status.PersistError = err.Error()
+	}
+	return nil
+}
+
+// reachable reports whether a member answered under its own id.
+func (c *cluster) reachable(id string) bool { return manage.Reachable(c.seen, id) }
+
+// live returns the reachable members, without the given ids.
+func (c *cluster) live(except ...string) (rs []*remote) {
+	for i := range c.seen {
+		if id := c.seen[i].Want; c.reachable(id) && !slices.Contains(except, id) {
+			rs = append(rs, c.remotes[id])
+		}
+	}
+	return rs
+}
+
+// status returns the entry node's status.
+func (c *cluster) status() manage.Status {
+	for i := range c.seen {
+		if c.remotes[c.seen[i].Want] == c.entry {
+			return c.seen[i].Status
+		}
+	}
+	return manage.Status{}
+}
+
+// placement returns the members with the unreachable ones marked as failed, so that a plan does
+// not rely on a node whose failure the cluster has yet to detect.
+func (c *cluster) placement() []manage.Node {
+	nodes := slices.Clone(c.nodes)
+	for i := range nodes {
+		if n := &nodes[i]; !c.reachable(n.ID) {
+			n.Flags = append(slices.Clip(n.Flags), "fail")
+		}
+	}
+	return nodes
+}
+
+// myself returns the line of the node that produced a CLUSTER NODES reply.
+func myself(nodes []manage.Node) *manage.Node {
+	for i := range nodes {
+		if nodes[i].Has("myself") {
+			return &nodes[i]
+		}
+	}
+	return &manage.Node{}
+}
+
+// describe converts n, one of nodes, to a result.
+func describe(nodes []manage.Node, n *manage.Node) Node {
+	out := Node{Addr: n.Addr(), ID: n.ID, Role: "primary", Slots: n.Slots.String(), SlotSummary: n.Slots.Brief(), Zone: n.Zone}
+	if n.Replica() {
+		out.Role = "replica"
+		if primary := manage.Find(nodes, n.Primary); primary != nil {
+			out.Primary = primary.Addr()
+		}
+	}
+	return out
+}
+
+// refreshUntil takes snapshots for up to limit until done accepts one, and returns the last
+// complete snapshot. It begins with c itself.
+func (s *session) refreshUntil(ctx context.Context, c *cluster, limit time.Duration, done func(*cluster) bool) *cluster {
+	for end := time.Now().Add(limit); !done(c) && time.Now().Before(end) && pause(ctx); {
+		if next, err := s.refresh(ctx, c, limit); err == nil && !expired(ctx) {
+			c = next
+		}
+	}
+	return c
+}
+
+// settle waits until judge finds no problem, so that the next command may use any node.
+func (s *session) settle(ctx context.Context, c *cluster, judge func([]manage.Seen) *manage.Report) error {
+	c, err := s.refresh(ctx, c, busyTimeout)
+	if err != nil {
+		return Errorf("Run sextant cluster check on another node.", "the change was made, but cannot be verified: %v", err)
+	}
+	c = s.refreshUntil(ctx, c, settleTimeout, func(c *cluster) bool { return judge(c.seen).OK() })
+	if report := judge(c.seen); !report.OK() {
+		return Errorf("Run sextant cluster check for details.", "the change was made, but the cluster is not healthy: %s", report.Problems[0])
+	}
+	return nil
+}
+
+// Check reports the health and the members of the cluster that the node at addr belongs to.
+func Check(ctx context.Context, opts Options, addr string) (*manage.Report, []Node, error) {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	c, err := s.inspect(ctx, addr, queryTimeout)
+	if err != nil {
+		return nil, nil, err
+	}
+	if manage.Check(c.seen).OK() {
+		c = s.refreshUntil(ctx, c, handoverGrace, func(c *cluster) bool { return manage.Diagnose(c.seen).OK() })
+	}
+	var members []Node
+	for i := range c.nodes {
+		if n := &c.nodes[i]; c.remotes[n.ID] != nil {
+			members = append(members, describe(c.nodes, n))
+		}
+	}
+	return manage.Diagnose(c.seen), members, nil
+}

@@ -1,0 +1,211 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// batchSlots is the number of slots open at once, and so the most that an interrupted run leaves open.
+	batchSlots = 256
+	// stallTimeout bounds a move that makes no progress. It covers replyTimeout plus a failover at
+	// the default node timeout.
+	stallTimeout = time.Minute
+	// gossipTimeout is how long any error is retried, because nodes learn of a failover one by one.
+	gossipTimeout = 2 * time.Second
+)
+
+// mover migrates slots key by key. The command's goroutine owns it.
+type mover struct {
+	*session
+	MoveOptions
+	cluster   *cluster // as it was when the plan was made
+	primaries []string // ids, at that time
+	total     int      // slots to move
+
+	successors  map[string]string // from a planned primary to the current one, after a failover
+	slots, keys int               // moved so far
+	interrupted bool              // a MIGRATE may have been cut off and left keys on both nodes
+}
+
+func newMover(s *session, c *cluster, o MoveOptions, total int) *mover {
+	o.KeyTimeout, o.Pipeline = cmp.Or(o.KeyTimeout, DefaultKeyTimeout), cmp.Or(o.Pipeline, DefaultPipeline)
+	m := &mover{session: s, MoveOptions: o, cluster: c, total: total, successors: map[string]string{}}
+	for i := range c.nodes {
+		if n := &c.nodes[i]; !n.Replica() && c.reachable(n.ID) {
+			m.primaries = append(m.primaries, n.ID)
+		}
+	}
+	return m
+}
+
+// moveWithRetry moves one batch. It retries temporary errors and follows failovers on both sides.
+func (m *mover) moveWithRetry(ctx context.Context, planned manage.Transfers) error {
+	b := planned
+	b.From, b.To = cmp.Or(m.successors[b.From], b.From), cmp.Or(m.successors[b.To], b.To)
+	defer func() { m.successors[planned.From], m.successors[planned.To] = b.From, b.To }()
+	var lastProgress time.Time
+	var lastErr error
+	for keys := -1; ; pause(ctx) {
+		err := m.move(ctx, &b)
+		if err == nil {
+			return nil
+		}
+		if expired(ctx) {
+			return cmp.Or(lastErr, err)
+		}
+		lastErr = err
+		outcome, why := m.classify(ctx, &b, err)
+		if m.keys > keys || outcome == moveRedirected {
+			keys, lastProgress = m.keys, time.Now()
+		}
+		switch stalled := time.Since(lastProgress); {
+		case outcome == moveCommitted:
+			m.slots += b.Slots.Len()
+			return nil
+		case stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
+			return err
+		}
+		m.progress("moving slots, waiting: "+why, m.slots, m.total)
+	}
+}
+
+// moveOutcome classifies an attempt that returned an error.
+type moveOutcome int
+
+const (
+	moveFailed     moveOutcome = iota
+	moveRetryable              // the error is temporary
+	moveRedirected             // the source or the target failed over
+	moveCommitted              // the target owns the slots despite the error
+)
+
+// classify also updates b to name the current primaries of both shards.
+func (m *mover) classify(ctx context.Context, b *manage.Transfers, err error) (outcome moveOutcome, why string) {
+	why = explain(err)
+	if isBusy(err) || errorCode(err) == resp.ErrClusterDown.Code() {
+		outcome = moveRetryable
+	}
+	if errorCode(err) == "" { // a connection error: the command may or may not have run
+		outcome, m.interrupted = moveRetryable, true
+	}
+	for _, id := range []*string{&b.From, &b.To} {
+		addr, primary := m.cluster.remotes[*id].addr, m.currentPrimary(ctx, *id)
+		if primary == nil {
+			outcome, why = moveRetryable, "the shard of "+addr+" has no primary"
+			continue
+		}
+		if primary.ID != *id {
+			outcome, why = moveRedirected, primary.Addr()+" has replaced "+addr
+			m.interrupted, *id = true, primary.ID
+		}
+		left := b.Slots
+		if left.Subtract(&primary.Slots); id == &b.To && left.Empty() {
+			return moveCommitted, ""
+		}
+	}
+	return outcome, why
+}
+
+// currentPrimary returns the primary of the shard that id belonged to, or nil if it has none. It
+// asks that node first, because its view is the most recent.
+func (m *mover) currentPrimary(ctx context.Context, id string) *manage.Node {
+	for _, witness := range append([]string{id}, m.primaries...) {
+		nodes, err := m.cluster.remotes[witness].nodes(ctx)
+		if err != nil {
+			continue
+		}
+		if n := manage.Leader(m.cluster.nodes, nodes, id); n != nil && m.cluster.remotes[n.ID] != nil {
+			return n
+		}
+		break
+	}
+	return nil
+}
+
+// move makes one attempt to move a batch.
+func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
+	from, to := m.cluster.remotes[b.From], m.cluster.remotes[b.To]
+	// The target comes first, so that it accepts the clients that the source redirects.
+	if _, err := to.pipeline(ctx, perSlot(&b.Slots, "SETSLOT", "IMPORTING", b.From)); err != nil {
+		return err
+	}
+	if _, err := from.pipeline(ctx, perSlot(&b.Slots, "SETSLOT", "MIGRATING", b.To)); err != nil {
+		return err
+	}
+	counts, err := from.pipeline(ctx, perSlot(&b.Slots, "COUNTKEYSINSLOT"))
+	if err != nil {
+		return err
+	}
+	for i, s := range slotList(&b.Slots) {
+		if counts[i].Int > 0 {
+			if err := m.drain(ctx, from, b.To, s); err != nil {
+				return err
+			}
+		}
+		m.progress("moving slots", m.slots+i+1, m.total)
+	}
+	if err := m.assign(ctx, b); err != nil {
+		return err
+	}
+	m.slots += b.Slots.Len()
+	return nil
+}
+
+// drain migrates all keys of an open slot. It terminates because new keys go to the target.
+func (m *mover) drain(ctx context.Context, from *remote, toID string, s slot.Slot) error {
+	to := manage.Find(m.cluster.nodes, toID)
+	for {
+		keys, err := from.call(ctx, replyTimeout, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(s)), strconv.Itoa(m.Pipeline))
+		if err != nil || len(keys.Elems) == 0 {
+			return err
+		}
+		argv := []string{"MIGRATE", to.Host, strconv.Itoa(to.Port), "", "0", strconv.FormatInt(m.KeyTimeout.Milliseconds(), 10)}
+		if m.Replace || m.interrupted { // the source's copy is the current one for as long as it exists
+			argv = append(argv, "REPLACE")
+		}
+		if m.Password != "" && m.User != "" {
+			argv = append(argv, "AUTH2", m.User, m.Password)
+		} else if m.Password != "" {
+			argv = append(argv, "AUTH", m.Password)
+		}
+		argv = append(argv, "KEYS")
+		for _, k := range keys.Elems {
+			argv = append(argv, k.Text())
+		}
+		if _, err := from.call(ctx, m.KeyTimeout+replyTimeout, argv...); err != nil {
+			return err
+		}
+		m.keys += len(keys.Elems)
+	}
+}
+
+// assign transfers the ownership of drained slots: in one step, or slot by slot on servers without
+// CLUSTER MOVESLOTSRANGE.
+func (m *mover) assign(ctx context.Context, b *manage.Transfers) error {
+	remotes := m.cluster.remotes
+	// The source receives the command, because it refuses if it still has keys in the slots.
+	err := remotes[b.From].do(ctx, appendRanges([]string{"CLUSTER", "MOVESLOTSRANGE", b.To}, b.Slots.Ranges()...)...)
+	if err == nil || !strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+		return err
+	}
+	commands := perSlot(&b.Slots, "SETSLOT", "NODE", b.To)
+	for _, id := range []string{b.To, b.From} {
+		if _, err := remotes[id].pipeline(ctx, commands); err != nil {
+			return err
+		}
+	}
+	for _, id := range m.primaries {
+		if id != b.From && id != b.To {
+			_, _ = remotes[id].pipeline(ctx, commands) // optional: gossip carries the change too
+		}
+	}
+	return nil
+}

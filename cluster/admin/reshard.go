@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// MoveOptions control how keys are moved.
+type MoveOptions struct {
+	Replace    bool          // overwrite keys that already exist on the target
+	KeyTimeout time.Duration // the timeout of one MIGRATE; 0 means DefaultKeyTimeout
+	Pipeline   int           // keys per MIGRATE; 0 means DefaultPipeline
+}
+
+// The defaults of MoveOptions.
+const (
+	DefaultKeyTimeout = time.Minute
+	DefaultPipeline   = 100
+)
+
+// Moved is the result of a reshard or rebalance.
+type Moved struct {
+	Slots   int     `json:"slots"`
+	Keys    int     `json:"keys"`
+	Seconds float64 `json:"seconds"`
+}
+
+// PlanReshard plans to move count slots to the primary with the id to. From lists the ids of the
+// sources, or "all".
+func PlanReshard(ctx context.Context, opts Options, addr string, from []string, to string, count int, o MoveOptions) (*Plan[Moved], error) {
+	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+		var sources []manage.Node
+		for _, n := range nodes {
+			if n.ID != to && !n.Replica() && !n.Slots.Empty() && (slices.Contains(from, "all") || slices.Contains(from, n.ID)) {
+				sources = append(sources, n)
+			}
+		}
+		for _, id := range from {
+			if id != "all" && manage.Find(sources, id) == nil {
+				return nil, fmt.Errorf("%q is not the id of another primary with slots", id)
+			}
+		}
+		if n := manage.Find(nodes, to); n == nil || n.ID != to || n.Replica() {
+			return nil, fmt.Errorf("%q is not the id of a primary of this cluster", to)
+		}
+		return manage.Reshard(sources, to, count)
+	})
+}
+
+// PlanRebalance plans to distribute the slots over the primaries by weight.
+func PlanRebalance(ctx context.Context, opts Options, addr string, goal manage.RebalanceOptions, o MoveOptions) (*Plan[Moved], error) {
+	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+		_, moves, err := manage.Rebalance(nodes, goal)
+		return moves, err
+	})
+}
+
+func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, choose func([]manage.Node) ([]manage.Move, error)) (*Plan[Moved], error) {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	c, err := s.inspect(ctx, addr, busyTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if report := manage.Check(c.seen); !report.OK() {
+		return nil, Errorf("Repair it first: sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
+	}
+	moves, err := choose(c.nodes)
+	if err != nil {
+		return nil, Errorf(listAdvice, "%v", err)
+	}
+	plan, batches := &Plan[Moved]{session: s}, manage.Group(moves, batchSlots)
+	for _, b := range batches {
+		plan.stepf("%s -> %s: slots %s", c.remotes[b.From].addr, c.remotes[b.To].addr, b.Slots.Brief())
+	}
+	plan.apply = func(ctx context.Context) (Moved, error) {
+		if len(moves) == 0 {
+			return Moved{}, nil
+		}
+		m, start := newMover(s, c, o, len(moves)), time.Now()
+		for i, b := range batches {
+			if err := m.moveWithRetry(ctx, b); err != nil {
+				return Moved{}, Errorf("Slots may be left open. Run sextant cluster fix, then repeat this command.", "%s: %s", plan.Steps[i], explain(err))
+			}
+		}
+		result := Moved{m.slots, m.keys, time.Since(start).Seconds()}
+		return result, s.settle(ctx, c, manage.Check)
+	}
+	return plan, nil
+}
