@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // The append only file. persist.AOF writes and loads it; here it is given the stream, the commands and
@@ -24,7 +25,7 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC,
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: v.ClusterEnabled,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
@@ -74,11 +75,11 @@ func (o aofObserver) HealthChanged() {
 }
 
 // loadAOF loads the append only file. The error is persist.ErrNoAOF when there is none.
-func (n *Node) loadAOF(ctx context.Context) error {
+func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 	v := n.cfg.Now()
 	var libs collector
 	applier := n.disp.NewApplier(session.InReplay)
-	_, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
+	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
 		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
 		Known:  func(name []byte) bool { return n.table.Get(string(name)) != nil || dispatch.Later(name) },
 		Loaded: func() error { return n.libraries.replace(libs.code) },
@@ -88,10 +89,10 @@ func (n *Node) loadAOF(ctx context.Context) error {
 		},
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n.saver.MarkClean()
-	return nil
+	return got.Replication, nil
 }
 
 // startAOF begins to write it, behind what was loaded.
@@ -236,7 +237,7 @@ func (n *Node) reloadAOF() resp.Error {
 	err := n.aof.Flush(false)
 	if err == nil {
 		n.empty()
-		err = n.loadAOF(context.Background())
+		_, err = n.loadAOF(context.Background())
 	}
 	if err != nil && !errors.Is(err, persist.ErrNoAOF) {
 		n.log.Warning("%v", err)

@@ -31,6 +31,7 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/stat"
 	values "github.com/sextantdb/sextant/store/value"
@@ -80,9 +81,10 @@ type Node struct {
 	weighedMs  atomic.Int64 // Unix time
 	cronPaused atomic.Bool
 	noChecksum atomic.Bool
-	gateMu     sync.Mutex  // orders changes of GateLoading; taken before Dispatcher's; see setLoading
-	loadingNow atomic.Bool // a file is being loaded
-	syncing    atomic.Bool // a full sync is being loaded in place of the old data
+	gateMu     sync.Mutex                      // orders changes of GateLoading; taken before Dispatcher's; see setLoading
+	loadedAt   atomic.Pointer[rdb.Replication] // position of the data loaded at startup; nil if unknown
+	loadingNow atomic.Bool                     // a file is being loaded
+	syncing    atomic.Bool                     // a full sync is being loaded in place of the old data
 	libraries  libraries
 	scripts    *lua.Engine // immutable
 	stopping   atomic.Bool
@@ -371,7 +373,12 @@ func (n *Node) goes(f func()) {
 func (n *Node) load() error {
 	v := n.cfg.Now()
 	if v.AppendOnly {
-		if err := n.loadAOF(n.loadCtx); !errors.Is(err, persist.ErrNoAOF) {
+		at, err := n.loadAOF(n.loadCtx)
+		if at != nil && v.ClusterEnabled {
+			n.loadedAt.Store(at)
+			n.repl.ResumeOffset(*at)
+		}
+		if !errors.Is(err, persist.ErrNoAOF) {
 			return err
 		}
 	}
@@ -395,6 +402,7 @@ func (n *Node) load() error {
 		return fmt.Errorf("Fatal error loading the DB: %w. Exiting.", err)
 	}
 	if got.Replication != nil {
+		n.loadedAt.Store(got.Replication)
 		if err := n.repl.Resume(*got.Replication, replica); err != nil {
 			n.log.Warning("Replication cannot go on from the RDB file: %v", err)
 		} else if !replica && !dead.Empty() {

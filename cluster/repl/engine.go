@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -70,6 +69,7 @@ type Engine struct {
 	replicas   []*Replica
 	nextID     int64
 	resumed    *rdb.Replication // what Resume was told as a primary; nil once we followed somebody
+	loaded     *loadedPosition  // nil if unknown
 	lonely     int64            // Unix ms since when there is no replica
 	waiters    []*waiter
 	handshakes map[int64]*handshake
@@ -147,7 +147,11 @@ func (e *Engine) Start() {
 		e.ensureBacklog() // what replicas must acknowledge must be in the stream before they come
 		e.storage.Exclusive(func() {
 			e.mu.Lock()
+			before := e.Stream.Offset()
 			e.leadLocked()
+			if e.loaded != nil {
+				e.loaded.offset += e.Stream.Offset() - before // the barrier changes no data
+			}
 			e.mu.Unlock()
 		})
 	}
@@ -281,59 +285,12 @@ func (e *Engine) Stale() bool {
 // Quiesce calls Stream.Quiesce.
 func (e *Engine) Quiesce() (release func()) { return e.Stream.Quiesce() }
 
-// Position is what an RDB says about the stream, or nil when the data belongs to no history
-// that somebody could continue. On a replica whose caller did not Quiesce it is also nil when
-// commands are being applied, because a file with an offset behind its data would have some
-// of them applied twice; such a file costs a full sync. REQUIRES: every stripe.
-func (e *Engine) Position() *rdb.Replication {
-	valid, _, _, _ := e.Stream.Backlog()
-	if e.replica.Load() {
-		release, ok := e.Stream.TryQuiesce()
-		if !ok {
-			return nil
-		}
-		defer release()
-		e.mu.Lock()
-		valid = e.valid
-		e.mu.Unlock()
-	}
-	if !valid {
-		return nil
-	}
-	h, off := e.Stream.History()
-	db, _ := e.Stream.Selected()
-	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
-}
-
 // Tap opens a cursor for the append-only file at the end of the stream. db is the database selected
 // there, or -1: the stream says it itself before it matters. REQUIRES: every stripe, after Quiesce.
 func (e *Engine) Tap() (c *Cursor, db int) { return e.Stream.Tap(), e.Stream.TapDB() }
 
 // Mark is the stream's end, with db as of Tap. REQUIRES: as Tap.
 func (e *Engine) Mark() (total int64, db int) { return e.Stream.Mark(), e.Stream.TapDB() }
-
-// Resume continues where the data that was loaded at the start left off: a replica will ask
-// its primary to go on from there, a primary accepts the replicas it had as far as they are
-// not ahead. A node that does not know yet which it will be resumes as a primary: if it is told to
-// follow before anything was written, it asks as a replica would. Call it before Start and Follow.
-func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
-	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
-		return errors.New("the file's replication id, offset or database is not usable")
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if asReplica {
-		e.valid = true
-		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
-		e.Stream.Relay(r.StreamDB)
-		return nil
-	}
-	h, _ := e.Stream.History()
-	e.Stream.Reset(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
-	e.resumed = &r
-	e.lonely = e.deps.Now()
-	return nil
-}
 
 // ensureBacklog begins to keep what replicas will need. A primary that kept nothing so far
 // counted nothing either, so its history begins now, under a new id.
@@ -631,7 +588,7 @@ func (e *Engine) cron(now int64) {
 	}
 	if len(e.replicas) > 0 {
 		e.lonely = now
-	} else if !isReplica && o.BacklogTTL > 0 && e.deps.Strict == nil && now-e.lonely > o.BacklogTTL.Milliseconds() {
+	} else if !isReplica && o.BacklogTTL > 0 && e.deps.Strict == nil && !e.deps.ClusterMode && now-e.lonely > o.BacklogTTL.Milliseconds() {
 		if active, _, _, _ := e.Stream.Backlog(); active {
 			freed = e.Stream.DropBacklog(e.newID())
 		}

@@ -221,7 +221,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 // abandonHistory says that our data is about to be no one's.
 func (e *Engine) abandonHistory() {
 	e.mu.Lock()
-	e.valid = false
+	e.valid, e.loaded = false, nil
 	e.mu.Unlock()
 }
 

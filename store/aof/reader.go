@@ -53,6 +53,7 @@ type Reader struct {
 	from int64 // offset of the next record
 	pos  int64 // what was taken from in
 	ts   int64
+	repl positionTracker
 
 	buf   []byte // of the words
 	start int    // in buf, of the record's
@@ -89,6 +90,7 @@ func (r *Reader) next() ([][]byte, error) {
 		if text, ok := bytes.CutPrefix(line, []byte("#TS:")); ok {
 			r.ts, _ = strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64) // it only informs
 		}
+		r.repl.annotation(line)
 		r.from = r.pos
 		line, err = r.line()
 	}
@@ -120,6 +122,7 @@ func (r *Reader) next() ([][]byte, error) {
 		r.argv = append(r.argv, buf[at:end:end])
 		at = end
 	}
+	r.repl.record(r.argv[first:], r.pos-r.from)
 	r.from = r.pos
 	return r.argv[first:len(r.argv):len(r.argv)], nil
 }

@@ -28,7 +28,7 @@ func (s *Stream) EnableBacklog(newID string) bool {
 	s.backlog = true
 	s.from = s.offset
 	if newID != "" {
-		s.history = History{ID: newID, ID2: NoID, Second: -1}
+		s.setHistory(History{ID: newID, ID2: NoID, Second: -1})
 	}
 	s.updateActive()
 	return true
@@ -43,7 +43,7 @@ func (s *Stream) DropBacklog(newID string) bool {
 		return false
 	}
 	s.backlog = false
-	s.history = History{ID: newID, ID2: NoID, Second: -1}
+	s.setHistory(History{ID: newID, ID2: NoID, Second: -1})
 	if s.taps == 0 {
 		s.dropBlocks()
 	}

@@ -1,6 +1,9 @@
 package journal
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Cursor is one reader's position. Only one goroutine may read from it at a time.
 type Cursor struct {
@@ -10,6 +13,7 @@ type Cursor struct {
 	ready chan struct{} // of taps only; capacity 1
 
 	// Guarded by s.mu; of taps only.
+	id      string   // history ID at pos
 	shift   int64    // total minus pos
 	detours []detour // not yet taken, in order; none is before pos
 
@@ -27,6 +31,7 @@ type detour struct {
 	at   int64
 	put  []byte
 	skip int64
+	id   string // if set, the history ID from here on
 }
 
 // Tap opens a cursor at the end for a receiver that is not a replica (the append-only file);
@@ -35,7 +40,7 @@ func (s *Stream) Tap() *Cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.attach(s.offset, false)
-	c.shift = s.shift
+	c.id, c.shift = s.history.ID, s.shift
 	s.taps++
 	s.reselect()
 	s.total = s.offset + s.shift
@@ -118,6 +123,15 @@ func (c *Cursor) Place() (pos, total int64) {
 	return c.pos, c.pos + c.shift
 }
 
+// Origin describes the bytes that Look returned: their history ID, and whether they are tap-only.
+func (c *Cursor) Origin() (id string, tapOnly bool) {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	return c.id, c.atDetour()
+}
+
+func (c *Cursor) atDetour() bool { return len(c.detours) > 0 && c.detours[0].at == c.pos }
+
 // Ready gets a token when there is something to Look at again, and when the cursor has ended.
 func (c *Cursor) Ready() <-chan struct{} { return c.ready }
 
@@ -125,7 +139,7 @@ func (c *Cursor) Ready() <-chan struct{} { return c.ready }
 func (c *Cursor) Advance(n int) {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	if len(c.detours) > 0 && c.detours[0].at == c.pos { // the bytes were tap-only
+	if c.atDetour() { // the bytes were tap-only
 		c.detours[0].put = c.detours[0].put[n:]
 		c.shift += int64(n)
 		return
@@ -179,6 +193,7 @@ func (c *Cursor) next() (p []byte, ok bool) {
 			return d.put, true
 		}
 		c.pos += d.skip
+		c.id = cmp.Or(d.id, c.id)
 		c.detours = c.detours[1:]
 	}
 	for int(c.pos-c.b.start) >= len(c.b.buf) && c.b.next != nil {

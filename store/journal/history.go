@@ -46,7 +46,8 @@ func (s *Stream) Reset(h History, offset int64, relaying bool) {
 func (s *Stream) ReplaceHistory(h History, relaying bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.history, s.relaying, s.backlog = h, relaying, true
+	s.setHistory(h)
+	s.relaying, s.backlog = relaying, true
 	s.from = s.offset
 	s.reselect()
 	var kept []*Cursor
@@ -66,7 +67,7 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 func (s *Stream) ForkHistory(id string, relaying bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.history = History{ID: id, ID2: s.history.ID, Second: s.offset + 1}
+	s.setHistory(History{ID: id, ID2: s.history.ID, Second: s.offset + 1})
 	s.reselect()
 	s.relaying = relaying
 	s.updateActive()
@@ -107,4 +108,14 @@ func (s *Stream) Cut(cursors []**Cursor) (h History, offset int64, db int) {
 		s.reselect()
 	}
 	return s.history, s.offset, db
+}
+
+// setHistory changes the history. Taps see the new ID when they reach this position. REQUIRES: mu.
+func (s *Stream) setHistory(h History) {
+	s.history = h
+	for _, c := range s.cursors {
+		if !c.replica {
+			c.detours = append(c.detours, detour{at: s.offset, id: h.ID})
+		}
+	}
 }

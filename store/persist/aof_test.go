@@ -18,6 +18,7 @@ import (
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk/disktest"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/snapshot"
 )
@@ -121,13 +122,14 @@ func (t *feedTap) Close()                 {}
 
 // world is a node reduced to its data: a store, its stream, a disk.
 type world struct {
-	t      *testing.T
-	store  *store.Store
-	source *snapshot.Source
-	feed   feed
-	disk   *disktest.Disk
-	aof    *AOF
-	loader *Loader
+	t       *testing.T
+	store   *store.Store
+	source  *snapshot.Source
+	feed    feed
+	journal *journal.Stream // replaces feed if AOFSettings.Positions is set
+	disk    *disktest.Disk
+	aof     *AOF
+	loader  *Loader
 
 	settings atomic.Pointer[AOFSettings]
 	synced   atomic.Int64 // what clients need not wait for
@@ -158,8 +160,12 @@ func makeWorld(t *testing.T, d *disktest.Disk, change ...func(*AOFSettings)) *wo
 		f(&st)
 	}
 	w.settings.Store(&st)
+	if st.Positions {
+		w.journal = journal.New("first", 0, 0, true)
+	}
 	w.aof = NewAOF(AOFOptions{
-		Store: s, Source: w.source, FS: d, Now: time.Now, PID: 42, Listener: w.hear,
+		Journal: w.journal,
+		Store:   s, Source: w.source, FS: d, Now: time.Now, PID: 42, Listener: w.hear,
 		Settings: func() AOFSettings { return *w.settings.Load() },
 		Tap:      w.feed.tap, Mark: func() (int64, int) { return w.feed.total(), 0 }, Total: w.feed.total,
 		Synced: func(n int64) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/value"
@@ -21,13 +22,16 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 	passed := in.Write(ctx, dst, func(out io.Writer) {
 		w := &commandWriter{out: bufio.NewWriterSize(out, 256<<10), db: -1}
 		if ts != 0 {
-			fmt.Fprintf(w.out, "#TS:%d\r\n", ts)
+			_, _ = fmt.Fprintf(w.out, "#TS:%d\r\n", ts)
 		}
 		for _, code := range o.Libraries {
 			w.call([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), code)
 		}
 		failed := func() error { _, err := w.out.Write(nil); return err }
 		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) { w.entry(img, o) }); err == nil {
+			if r := o.Info.Replication; r != nil {
+				_, _ = w.out.Write(aof.Position{ID: r.ID, Offset: r.Offset, Local: true}.AppendTo(nil))
+			}
 			err = w.out.Flush()
 		}
 	})

@@ -48,6 +48,8 @@ type AOFLoadResult struct {
 	Failed          int64 // of the commands; only the first toldFailures are events
 	Base            Loaded
 	Truncated       bool // the end of the last file was cut
+	// Replication is the position of the last loaded write, or nil if the files do not record one.
+	Replication *rdb.Replication
 }
 
 // Load loads the append only file into an empty store that no client sees, through loader for progress. When
@@ -179,7 +181,7 @@ func (l *aofFile) preamble(ctx context.Context, in io.Reader) (rest io.Reader, o
 	if err != nil {
 		return nil, 0, fmt.Errorf("Error reading the RDB %s %s, AOF loading aborted: %w", what, l.f.Name, err)
 	}
-	l.got.Base = got
+	l.got.Base, l.got.Replication = got, got.Replication
 	if l.o.Loaded != nil {
 		if err := l.o.Loaded(); err != nil {
 			return nil, 0, err
@@ -210,6 +212,9 @@ func (l *aofFile) commands(ctx context.Context, r *aof.Reader) error {
 			at = b.Ends[i]
 		}
 		if b.Err != nil {
+			if p := r.Position(); p.ID != "" {
+				l.got.Replication = &rdb.Replication{ID: p.ID, Offset: p.Offset}
+			}
 			return l.end(b.Err, at, b.ErrAt)
 		}
 		if at-reported >= progressBytes {

@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 )
 
@@ -30,6 +31,7 @@ type AOFSettings struct {
 	RDBPreamble            bool  // aof-use-rdb-preamble
 	IncrementalSync        bool  // aof-rewrite-incremental-fsync
 	Timestamps             bool  // aof-timestamp-enabled
+	Positions              bool  // record replication positions; needs AOFOptions.Journal
 	KeepHistory            bool  // aof-disable-auto-gc
 	Compress, Checksum     bool
 	Policy                 store.Policy
@@ -49,9 +51,10 @@ type AOFOptions struct {
 	PID      int
 	Listener Listener // optional
 
-	// Libraries and UsedMemory are optional; see Options.
-	Libraries  func() [][]byte
-	UsedMemory func() int64
+	// Replication, Libraries and UsedMemory are optional; see Options.
+	Replication func() *rdb.Replication
+	Libraries   func() [][]byte
+	UsedMemory  func() int64
 	// Saving reports whether an RDB file is being written, for no-appendfsync-on-rewrite. NewManager sets it.
 	Saving func() bool
 

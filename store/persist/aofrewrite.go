@@ -279,6 +279,9 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 	release := a.journal.Quiesce()
 	snap, err := a.o.Source.Begin(snapshot.ForRewrite, a.o.Now().UnixMilli(),
 		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: Lockstep()}, func(*store.Txn) {
+			if st.Positions && a.o.Replication != nil {
+				o.Info.Replication = a.o.Replication()
+			}
 			if a.o.Libraries != nil {
 				o.Libraries = a.o.Libraries()
 			}

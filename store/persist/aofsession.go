@@ -26,11 +26,12 @@ type session struct {
 	pendingSince atomic.Int64          // AOF.age of the oldest unwritten bytes, or 0; written under io
 
 	log         *aof.Log
-	at          place  // everything before it is in a file
-	whole       bool   // at is the end of a unit
-	firstDB     int    // the database that is to be selected before anything else; -1: the stream says so
-	head        []byte // written before the next bytes of the stream
-	second      int64  // of the last annotation
+	at          place        // everything before it is in a file
+	whole       bool         // at is the end of a unit
+	firstDB     int          // the database that is to be selected before anything else; -1: the stream says so
+	head        []byte       // written before the next bytes of the stream
+	second      int64        // of the last annotation
+	position    aof.Position // what a reader of the file computes at its end
 	syncDone    chan syncResult
 	behind      bool // run has left more unwritten than an event loop should take on
 	syncRunning bool // a sync runs

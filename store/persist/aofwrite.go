@@ -3,9 +3,11 @@ package persist
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // WriteNow writes pending journal bytes on the calling event loop, before its replies are sent, so that a
@@ -117,6 +119,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 		}
 		if n > 0 {
 			s.advance(n, whole && n == len(p))
+			s.position.Offset = s.at.pos
 			s.lastWrite = began
 			a.size.Add(int64(n))
 		}
@@ -184,31 +187,36 @@ func (s *session) moved() {
 	s.a.written.Store(s.at.total)
 }
 
-// prefix writes the timestamp annotation and the initial SELECT of a file.
+// prefix writes what must precede the next journal bytes: annotations, and the initial SELECT of a file.
 func (s *session) prefix(st AOFSettings) error {
-	if len(s.head) > 0 {
-		return s.writeHead()
-	}
-	if !s.whole {
-		return nil
-	}
-	var b []byte
-	sec := s.second
-	if st.Timestamps {
-		if now := s.a.o.Now().Unix(); now != sec {
-			sec = now
-			b = fmt.Appendf(b, "#TS:%d\r\n", sec)
+	if st.Timestamps && s.whole {
+		if now := s.a.o.Now().Unix(); now != s.second {
+			s.head, s.second = fmt.Appendf(s.head, "#TS:%d\r\n", now), now
 		}
 	}
-	if s.firstDB >= 0 {
-		db := fmt.Sprint(s.firstDB)
-		b = fmt.Appendf(b, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db)
+	var at aof.Position
+	if c, ok := s.tap.(*journal.Cursor); ok && st.Positions {
+		at.Offset = s.at.pos
+		at.ID, at.Local = c.Origin()
 	}
-	if len(b) == 0 {
+	if s.firstDB >= 0 {
+		s.annotate(aof.Position{ID: at.ID, Offset: at.Offset, Local: true})
+		db := strconv.Itoa(s.firstDB)
+		s.head, s.firstDB = fmt.Appendf(s.head, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db), -1
+	}
+	s.annotate(at)
+	if len(s.head) == 0 {
 		return nil
 	}
-	s.head, s.second, s.firstDB = append(s.head, b...), sec, -1
 	return s.writeHead()
+}
+
+// annotate queues a position annotation unless a reader can derive it. The two differ only at the start
+// of a file and at journal detours, which lie between commands.
+func (s *session) annotate(at aof.Position) {
+	if at.ID != "" && at != s.position {
+		s.head, s.position = at.AppendTo(s.head), at
+	}
 }
 
 func (s *session) writeHead() error {
@@ -239,6 +247,7 @@ func (s *session) rotate(t *rotation) error {
 	}
 	_ = s.log.Close() // it is on disk, or of no use
 	s.log, s.firstDB, s.second, s.whole, s.head = t.log, t.db, 0, true, nil
+	s.position = aof.Position{}
 	if s.writeErr != nil || s.syncErr != nil {
 		s.writeErr, s.syncErr = nil, nil // they were the old file's
 		s.a.o.Listener(AOFWriteWorks{})

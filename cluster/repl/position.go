@@ -1,0 +1,74 @@
+package repl
+
+import (
+	"errors"
+
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// Position returns the replication position to store in a snapshot, or nil if there is none. On a replica
+// it is also nil during a batch, when the data is ahead of the offset; Quiesce prevents that.
+// REQUIRES: all stripes.
+func (e *Engine) Position() *rdb.Replication {
+	replica := e.replica.Load()
+	if replica {
+		release, ok := e.Stream.TryQuiesce()
+		if !ok {
+			return nil
+		}
+		defer release()
+	}
+	h, off := e.Stream.History()
+	db, _ := e.Stream.Selected()
+	backlog, _, _, _ := e.Stream.Backlog()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch l := e.loaded; {
+	case e.deps.ClusterMode && l != nil && l.id == h.ID && l.offset == off:
+		return new(l.at)
+	case replica && !e.valid, !replica && !backlog:
+		return nil
+	}
+	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
+}
+
+// Resume continues where the data that was loaded at the start left off: a replica will ask
+// its primary to go on from there, a primary accepts the replicas it had as far as they are
+// not ahead. A node that does not know yet which it will be resumes as a primary: if it is told to
+// follow before anything was written, it asks as a replica would. Call it before Start and Follow.
+func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
+	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
+		return errors.New("the file's replication id, offset or database is not usable")
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if asReplica {
+		e.valid = true
+		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
+		e.Stream.Relay(r.StreamDB)
+		return nil
+	}
+	h, _ := e.Stream.History()
+	e.Stream.Reset(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
+	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset}
+	e.lonely = e.deps.Now()
+	return nil
+}
+
+// ResumeOffset continues counting from the position of data loaded from an append-only file. Unlike Resume,
+// it permits no partial sync, because operators edit and repair these files. Call it before Start.
+func (e *Engine) ResumeOffset(r rdb.Replication) {
+	h, _ := e.Stream.History()
+	e.Stream.Reset(h, r.Offset, false)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.loaded = &loadedPosition{at: r, id: h.ID, offset: r.Offset}
+}
+
+// loadedPosition is the position of the data loaded at startup. While the journal is still at id and
+// offset, a cluster node saves that position again: its peers do not know the new ID.
+type loadedPosition struct {
+	at     rdb.Replication
+	id     string
+	offset int64
+}

@@ -1,0 +1,80 @@
+package aof
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Position is a replication position. It is stored as an annotation, which Redis skips:
+//
+//	#REPL:<id>:<offset>[:local]
+//
+// The data before the annotation is at that offset. Each following record in the same file advances
+// the offset by its length, unless the annotation is marked local.
+type Position struct {
+	ID     string // empty if the position is unknown
+	Offset int64
+	Local  bool // the following records are not part of the replication stream
+}
+
+const (
+	positionPrefix = "#REPL:"
+	localSuffix    = ":local"
+)
+
+// AppendTo appends the annotation for p to b.
+func (p Position) AppendTo(b []byte) []byte {
+	b = fmt.Appendf(b, "%s%s:%d", positionPrefix, p.ID, p.Offset)
+	if p.Local {
+		b = append(b, localSuffix...)
+	}
+	return append(b, "\r\n"...)
+}
+
+// Position returns the position after the last complete command or transaction that was read.
+func (r *Reader) Position() Position { return r.repl.committed }
+
+// positionTracker follows the position while a file is read.
+type positionTracker struct {
+	current, committed Position
+	inMulti            bool
+}
+
+func (t *positionTracker) annotation(line []byte) {
+	rest, ok := bytes.CutPrefix(line, []byte(positionPrefix))
+	if !ok {
+		return
+	}
+	text, local := strings.CutSuffix(string(rest), localSuffix)
+	id, digits, _ := strings.Cut(text, ":")
+	offset, err := strconv.ParseUint(digits, 10, 62)
+	if err != nil {
+		t.current.Local = true // stop counting: the position must never be too high
+		return
+	}
+	t.current = Position{ID: id, Offset: int64(offset), Local: local}
+	if !t.inMulti {
+		t.committed = t.current
+	}
+}
+
+func (t *positionTracker) record(argv [][]byte, size int64) {
+	if t.current.ID == "" {
+		return
+	}
+	if !t.current.Local {
+		t.current.Offset += size
+	}
+	switch {
+	case len(argv) > 1:
+	case bytes.EqualFold(argv[0], []byte("MULTI")):
+		t.inMulti = true
+	case bytes.EqualFold(argv[0], []byte("EXEC")):
+		t.inMulti = false
+	}
+	if !t.inMulti {
+		t.committed = t.current
+	}
+}
