@@ -24,7 +24,8 @@ const (
 type Writer struct {
 	// Proto is RESP2 or RESP3 (0 counts as RESP2). HELLO sets it; each method chooses its form by it.
 	Proto int
-	// Max is how long the output may become before Full says so; 0 is no bound.
+	// Max limits the length of the output; 0 is no limit. A write that would exceed it is dropped, like all later ones:
+	// see Overflowed. The framing of the last value may exceed it by a few bytes.
 	Max int
 	// Chunk, unless nil, returns an empty slice to go on in when the present one holds ChunkBytes.
 	Chunk func() []byte
@@ -40,10 +41,28 @@ type Writer struct {
 const ChunkBytes = 256 << 10
 
 // Full reports whether the output is so long that its client will be closed for it: whoever answers without end stops then.
-func (w *Writer) Full() bool { return w.Max > 0 && w.Len() >= w.Max }
+func (w *Writer) Full() bool { return w.overflowed || w.Max > 0 && w.Len() >= w.Max }
 
 // Overflowed reports whether output was dropped because of Max. The output is then not valid RESP and must not be sent.
 func (w *Writer) Overflowed() bool { return w.overflowed }
+
+// SetOverflowed sets what Overflowed reports. Truncate does not clear it, because handlers truncate in order to rearrange a
+// reply; the owner clears it after discarding the whole reply.
+func (w *Writer) SetOverflowed(on bool) { w.overflowed = on }
+
+// reserve prepares for a write of about n bytes and reports whether it may proceed.
+func (w *Writer) reserve(n int) bool {
+	return w.Max == 0 && len(w.buf) < ChunkBytes || w.reserveSlow(n)
+}
+
+func (w *Writer) reserveSlow(n int) bool {
+	if w.Max > 0 && (w.overflowed || n > w.Max-w.Len()) {
+		w.overflowed = true
+		return false
+	}
+	w.goOn()
+	return true
+}
 
 // NewWriter returns a writer that appends to buf.
 func NewWriter(buf []byte, proto int) *Writer { return &Writer{Proto: proto, buf: buf} }
@@ -90,7 +109,7 @@ func (w *Writer) TakeFull() [][]byte {
 	return full
 }
 
-// goOn begins another slice if the present one is long enough. The methods that write what a long reply is made of call it.
+// goOn begins another slice if the present one is long enough.
 func (w *Writer) goOn() {
 	if len(w.buf) >= ChunkBytes && w.Chunk != nil {
 		w.full = append(w.full, w.buf)
@@ -109,29 +128,51 @@ func (w *Writer) join() {
 }
 
 // OK writes +OK.
-func (w *Writer) OK() { w.buf = redcon.AppendOK(w.buf) }
+func (w *Writer) OK() {
+	if !w.reserve(1) {
+		return
+	}
+	w.buf = redcon.AppendOK(w.buf)
+}
 
 // Simple writes a status reply. CR and LF in s become spaces.
-func (w *Writer) Simple(s string) { w.buf = redcon.AppendString(w.buf, s) }
+func (w *Writer) Simple(s string) {
+	if !w.reserve(len(s)) {
+		return
+	}
+	w.buf = redcon.AppendString(w.buf, s)
+}
 
 // Error writes an error reply. e carries its prefix ("ERR …"); CR and LF become spaces, and white space at the end
 // that came from such a line end is cut, as Redis does.
 func (w *Writer) Error(e Error) {
+	if !w.reserve(len(e)) {
+		return
+	}
 	w.buf = redcon.AppendError(w.buf, strings.TrimRight(string(e), "\r\n"))
 }
 
 // Int writes an integer reply.
 func (w *Writer) Int(n int64) {
-	w.goOn()
+	if !w.reserve(1) {
+		return
+	}
 	w.buf = redcon.AppendInt(w.buf, n)
 }
 
 // Uint writes an integer reply of an unsigned number.
-func (w *Writer) Uint(n uint64) { w.buf = redcon.AppendUint(w.buf, n) }
+func (w *Writer) Uint(n uint64) {
+	if !w.reserve(1) {
+		return
+	}
+	w.buf = redcon.AppendUint(w.buf, n)
+}
 
 // Bulk writes a bulk string. A nil slice is the empty string; see Null.
 func (w *Writer) Bulk(b []byte) {
-	w.goOn()
+	if !w.reserve(len(b)) {
+		return
+	}
 	if len(b) > ChunkBytes && w.Chunk != nil {
 		w.largeBulk(b)
 		return
@@ -172,7 +213,7 @@ func (w *Writer) Bulks(all [][]byte) {
 	for _, b := range all {
 		size += len(b) + bulkFrame
 	}
-	if size > ChunkBytes && w.Chunk != nil {
+	if size > ChunkBytes && w.Chunk != nil || w.Max > 0 {
 		for _, b := range all {
 			w.Bulk(b)
 		}
@@ -203,7 +244,9 @@ func appendBulk(dst, b []byte) []byte {
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
-	w.goOn()
+	if !w.reserve(len(s)) {
+		return
+	}
 	w.buf = redcon.AppendBulkString(w.buf, s)
 }
 
@@ -221,6 +264,9 @@ func (w *Writer) BulkUint(n uint64) {
 
 // Null writes the null reply: $-1 in RESP2, _ in RESP3.
 func (w *Writer) Null() {
+	if !w.reserve(1) {
+		return
+	}
 	if w.Proto >= RESP3 {
 		w.buf = append(w.buf, "_\r\n"...)
 	} else {
@@ -230,6 +276,9 @@ func (w *Writer) Null() {
 
 // NullArray writes the null of commands that otherwise answer with an array: *-1 in RESP2, _ in RESP3.
 func (w *Writer) NullArray() {
+	if !w.reserve(1) {
+		return
+	}
 	if w.Proto >= RESP3 {
 		w.buf = append(w.buf, "_\r\n"...)
 	} else {
@@ -239,7 +288,9 @@ func (w *Writer) NullArray() {
 
 // Array begins an array of n elements.
 func (w *Writer) Array(n int) {
-	w.goOn()
+	if !w.reserve(1) {
+		return
+	}
 	w.buf = redcon.AppendArray(w.buf, n)
 }
 
@@ -292,7 +343,9 @@ func (w *Writer) DoubleText(text []byte) {
 		w.Bulk(text)
 		return
 	}
-	w.goOn()
+	if !w.reserve(len(text)) {
+		return
+	}
 	w.buf = append(w.buf, ',')
 	w.buf = append(w.buf, text...)
 	w.buf = append(w.buf, '\r', '\n')
@@ -300,6 +353,9 @@ func (w *Writer) DoubleText(text []byte) {
 
 // Bool writes #t or #f; in RESP2 :1 or :0.
 func (w *Writer) Bool(b bool) {
+	if !w.reserve(1) {
+		return
+	}
 	switch {
 	case w.Proto >= RESP3 && b:
 		w.buf = append(w.buf, "#t\r\n"...)
@@ -318,6 +374,9 @@ func (w *Writer) BigNumber(digits string) {
 		w.BulkString(digits)
 		return
 	}
+	if !w.reserve(len(digits)) {
+		return
+	}
 	w.buf = append(w.buf, '(')
 	w.buf = append(w.buf, digits...)
 	w.buf = append(w.buf, '\r', '\n')
@@ -327,6 +386,9 @@ func (w *Writer) BigNumber(digits string) {
 func (w *Writer) Verbatim(format, text string) {
 	if w.Proto < RESP3 {
 		w.BulkString(text)
+		return
+	}
+	if !w.reserve(len(text)) {
 		return
 	}
 	w.header('=', int64(len(text)+4))
@@ -344,12 +406,19 @@ func (w *Writer) Verbatim(format, text string) {
 
 // Raw appends bytes that are RESP already.
 func (w *Writer) Raw(b []byte) {
-	w.goOn()
+	if !w.reserve(len(b)) {
+		return
+	}
 	w.buf = append(w.buf, b...)
 }
 
 // RawString appends a string that is RESP already.
-func (w *Writer) RawString(s string) { w.buf = append(w.buf, s...) }
+func (w *Writer) RawString(s string) {
+	if !w.reserve(len(s)) {
+		return
+	}
+	w.buf = append(w.buf, s...)
+}
 
 // Mark is the place of an aggregate whose length is told later. The zero value is not a Mark.
 type Mark struct{ at int }
@@ -362,7 +431,7 @@ const deferredRoom = 4
 // EndSet and EndPush. Nested ones must be ended innermost first; nothing written before the Mark may be truncated between.
 func (w *Writer) Defer() Mark {
 	m := Mark{at: w.Len()}
-	w.buf = append(w.buf, "*0\r\n"...)
+	w.RawString("*0\r\n")
 	return m
 }
 
@@ -403,6 +472,9 @@ func (w *Writer) EndNullArray(m Mark) {
 }
 
 func (w *Writer) end(m Mark, kind byte, n int) {
+	if w.overflowed {
+		return
+	}
 	var tmp [24]byte
 	head := append(tmp[:0], kind)
 	head = strconv.AppendInt(head, int64(n), 10)
@@ -434,6 +506,9 @@ func (w *Writer) sliceOf(mark int) (in *[]byte, at int) {
 }
 
 func (w *Writer) header(kind byte, n int64) {
+	if !w.reserve(1) {
+		return
+	}
 	w.buf = append(w.buf, kind)
 	w.buf = strconv.AppendInt(w.buf, n, 10)
 	w.buf = append(w.buf, '\r', '\n')

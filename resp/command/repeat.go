@@ -11,16 +11,16 @@ const (
 )
 
 // Repeat calls write count times, for a reply whose size follows an argument and not the stored data (SRANDMEMBER with a
-// negative count). begin is Out.Len before the reply's header. Repeat stops at the writer's limit. If the writer has none,
-// it replaces a reply above maxRepeatedBytes with an error.
+// negative count). begin is Out.Len before the reply's header. Repeat stops at the writer's limit. Without an output limit,
+// and in scripts, it replaces a reply above maxRepeatedBytes with an error.
 func (c *Ctx) Repeat(begin int, count int64, write func()) {
-	if c.Out.Max > 0 {
+	if c.Out.Max > 0 && !c.InScript {
 		for ; count > 0 && !c.Out.Full(); count-- {
 			write()
 		}
 		return
 	}
-	for room := maxRepeatedBytes - c.repeated; count > 0; count-- {
+	for room := maxRepeatedBytes - c.repeated; count > 0 && !c.Out.Full(); count-- {
 		if count > int64((room-(c.Out.Len()-begin))/minElementBytes) {
 			c.Out.Truncate(begin)
 			c.Fail(errReplyTooLong)

@@ -60,7 +60,8 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		return g.out.Bytes()
 	}
 	w.ctx.InScript, w.ctx.Standing = true, command.StandingClock{}
-	for flags := cmd.FlagsOf(argv); g.out.Len() == 0; {
+	g.out.Max = w.script.rules.MaxReplyBytes
+	for flags := cmd.FlagsOf(argv); g.out.Len() == 0 && !g.out.Full(); {
 		w.d.AwaitUnpaused(g.quit)
 		gates := Gate(w.d.gates.Load())
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
@@ -69,7 +70,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 			time.Sleep(lockWaitMost) // a key of it is under way to another node
 		}
 	}
-	return g.out.Bytes()
+	return scriptReply(&g.out)
 }
 
 // Allowed says whether the caller may run a command.

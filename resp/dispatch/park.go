@@ -190,7 +190,7 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 		t.w.d.observer.Failed(t.w.index, t.cmd, resp.Error(bytes.TrimSpace(text[1:])))
 	}
 	if t.silent {
-		out.Truncate(mark)
+		discardReply(out, mark)
 	}
 	if t.keyed() || t.p.Data || t.cmd.Flags&command.Write != 0 {
 		t.w.d.hold(t.c)

@@ -156,11 +156,23 @@ func (w *worker) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
 	c.Out, c.InScript = &s.out, true
 	c.Effects.Withhold = s.withheld
 	w.ended = 0 // the time since the last call is the script's own
+	s.out.Max = s.rules.MaxReplyBytes
 	w.Call(c, cmd, argv)
 	c.Effects.Withhold = 0
 	c.Out, c.InScript = out, false
 	w.txn.SelectDB(c.Sess.DB())
-	return s.out.Bytes()
+	return scriptReply(&s.out)
+}
+
+// scriptReply returns the reply in out, or an error reply if it reached the limit.
+func scriptReply(out *resp.Writer) []byte {
+	full := out.Full()
+	out.Max = 0
+	if full {
+		discardReply(out, 0)
+		out.Error(resp.ErrScriptReplyTooLong)
+	}
+	return out.Bytes()
 }
 
 // admitScript is the whole list of reasons to refuse a call of a script, in Redis' order.

@@ -95,10 +95,11 @@ type waker struct {
 
 // answer is a reply on its way to a client that was parked.
 type answer struct {
-	t      *ticket
-	reply  []byte
-	offset int64 // the stream's, behind what the call did; 0: it did nothing
-	anew   bool  // no reply: the call walks anew
+	t          *ticket
+	reply      []byte
+	offset     int64 // the stream's, behind what the call did; 0: it did nothing
+	overflowed bool  // the reply exceeded the client's output limit
+	anew       bool  // no reply: the call walks anew
 }
 
 // enter puts t in the queues of its keys. REQUIRES: the stripes of all keys of its call held.
@@ -360,8 +361,7 @@ func (w *worker) rerun(t *ticket) {
 	defer func() { w.client, w.argv, w.asking = client, argv, asking }() // eviction happens in the middle of a walk
 	gates := Gate(d.gates.Load())
 	w.client, w.argv, w.asking = c, t.argv, t.asking
-	w.reply.Truncate(0)
-	w.reply.Proto = c.sess.Proto()
+	w.reply.Proto, w.reply.Max = c.sess.Proto(), c.conn.ReplyLimit()
 	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, &w.reply, c.face, 0
 	ctx.Effects.Clear()
 	ctx.Effects.Off = !d.sink.Active()
@@ -389,13 +389,26 @@ func (w *worker) rerun(t *ticket) {
 	if w.stays {
 		return
 	}
-	a := answer{t: t, reply: bytes.Clone(w.reply.Bytes())}
+	a := w.takeAnswer(t)
 	if !ctx.Effects.Empty() {
 		ctx.Effects.Apart = false
 		a.offset = w.publish(&ctx.Effects)
 	}
 	t.remove()
 	w.answers = append(w.answers, a)
+}
+
+// takeAnswer moves the contents of w.reply into an answer for t.
+func (w *worker) takeAnswer(t *ticket) answer {
+	a := answer{t: t, overflowed: w.reply.Full()}
+	if !a.overflowed {
+		a.reply = bytes.Clone(w.reply.Bytes())
+	}
+	discardReply(&w.reply, 0)
+	if w.reply.Cap() > keptReply {
+		w.reply.Swap(nil)
+	}
+	return a
 }
 
 // whereNow routes the call being run again: "" is here. REQUIRES: stripes held.
@@ -432,6 +445,9 @@ func (a answer) send() {
 			a.t.c.sess.WriteOffset = a.offset
 		}
 		w.Raw(a.reply)
+		if a.overflowed {
+			w.SetOverflowed(true)
+		}
 	})
 }
 
@@ -453,9 +469,9 @@ func (w *worker) redirectParked() {
 			}
 			t.remove()
 			d.observer.Rejected(w.index, t.cmd, v.Err)
-			w.reply.Truncate(0)
+			w.reply.Max = 0
 			w.reply.Error(v.Err)
-			w.answers = append(w.answers, answer{t: t, reply: bytes.Clone(w.reply.Bytes())})
+			w.answers = append(w.answers, w.takeAnswer(t))
 		}
 		w.txn.End()
 		w.sendAnswers()

@@ -118,8 +118,14 @@ func (w *worker) serve(c *client, argv [][]byte) {
 	}
 	if s.Any(session.ReplySkipping | session.ReplyOff) {
 		s.Clear(session.ReplySkipping)
-		c.out.Truncate(mark)
+		discardReply(c.out, mark)
 	}
+}
+
+// discardReply removes the reply that starts at mark. A discarded reply does not count toward the output limit.
+func discardReply(out *resp.Writer, mark int) {
+	out.SetOverflowed(false)
+	out.Truncate(mark)
 }
 
 // walk is the order of things. The gates are looked at before the call and again under its

@@ -250,9 +250,10 @@ func (c *Conn) Do(f func()) {
 		if c.gone {
 			return
 		}
-		c.mark = c.position()
+		c.beginReply()
 		c.inDo = true
 		f()
+		c.endReply()
 		c.inDo = false
 		c.loop.markDirty(c)
 	})

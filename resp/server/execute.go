@@ -82,9 +82,6 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 	}
 	l.acquireOutput(c)
 	l.Turn++
-	if c.Out.Max = 0; set.Output[c.Class()].Hard > 0 {
-		c.Out.Max = int(hardLimitBytes(set.Output[c.Class()].Hard)) + 1
-	}
 	c.inTurn = true
 	if len(known) > 0 && !c.unauth {
 		c.parser.Reset() // it may hold partial state for the first of them
@@ -122,10 +119,11 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 				l.argv = argv[:0]
 			}
 		}
-		c.mark = c.position()
 		c.cur = buf[used:]
 		l.commands++
+		c.beginReply()
 		l.srv.handler.Command(c, argv)
+		c.endReply()
 		l.Request = nil
 		executed++
 		if c.duePushes() {

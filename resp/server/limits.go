@@ -1,6 +1,9 @@
 package server
 
-import "math"
+import (
+	"errors"
+	"math"
+)
 
 const (
 	exemptOutput = 16 << 10 // output that class limits ignore, like Redis' fixed buffer, so that small replies always pass
@@ -20,6 +23,58 @@ func (l *Loop) checkInput(c *Conn, unexecuted int) (over bool) {
 		return true
 	}
 	return false
+}
+
+// ReplyLimit returns the amount of unsent output at which the connection is closed, or 0 if there is no limit. Any goroutine.
+func (c *Conn) ReplyLimit() int {
+	limit, _ := c.replyLimit(c.loop.srv.settings.Load())
+	return int(limit)
+}
+
+// replyLimit returns the lower of the class's hard limit and maxmemory-clients, and the reason for closing at it.
+func (c *Conn) replyLimit(set *Settings) (limit int64, why error) {
+	class := c.Class()
+	if hard := set.Output[class].Hard; hard > 0 {
+		limit, why = hardLimitBytes(hard)+1, ErrOutputLimit
+	}
+	if set.ClientMemory > 0 && class != ClassReplica && !c.keep.Load() {
+		// Client memory is counted after a round's writes, which send up to maxFlush.
+		if evictAt := min(set.ClientMemory, math.MaxInt64-maxFlush) + maxFlush; limit == 0 || evictAt < limit {
+			return evictAt, ErrEvicted
+		}
+	}
+	return limit, why
+}
+
+// beginReply marks the start of a reply and has the writer enforce the connection's limit while the reply is built.
+func (c *Conn) beginReply() {
+	c.mark = c.position()
+	if limit, _ := c.replyLimit(c.loop.srv.settings.Load()); limit > 0 {
+		c.Out.Max = max(int(limit)-(c.queueBytes-c.outSent), 1)
+	}
+}
+
+// endReply closes the connection if the reply reached the limit.
+func (c *Conn) endReply() {
+	if c.Out.Full() {
+		c.replyOverflowed()
+	}
+	c.Out.Max = 0
+}
+
+func (c *Conn) replyOverflowed() {
+	set := c.loop.srv.settings.Load()
+	reached, why := c.replyLimit(set)
+	if errors.Is(why, ErrEvicted) {
+		c.loop.srv.Stats.Evicted.Inc()
+		c.loop.limitHit(c, ErrEvicted, reached, set.ClientMemory)
+	} else {
+		c.loop.limitHit(c, ErrOutputLimit, countedOutput(reached), set.Output[c.Class()].Hard)
+	}
+	// Free the reply now: many connections can reach their limit in one round.
+	for _, chunk := range c.Out.TakeFull() {
+		c.loop.recycle(chunk)
+	}
 }
 
 // checkOutput enforces the limits of c's class and reports whether c stays open. As in Redis, output counts even if the

@@ -181,7 +181,10 @@ func (c *Conn) takePushes() {
 		}
 		c.mu.chunks = nil
 	}
+	limit := c.Out.Max
+	c.Out.Max = 0 // pushes were checked against the limit when they were queued
 	c.Out.Raw(c.mu.pushed)
+	c.Out.Max = limit
 	if cap(c.mu.pushed) <= keptInput {
 		c.mu.pushed = c.mu.pushed[:0]
 	} else {

@@ -125,7 +125,7 @@ func (f family) answerRandom(c *command.Ctx, h value.HashView, count int64, pair
 		c.Out.Array(0)
 		return
 	}
-	n := -count
+	n, begin := -count, c.Out.Len()
 	if count > 0 {
 		n = min(count, size)
 	}
@@ -145,9 +145,7 @@ func (f family) answerRandom(c *command.Ctx, h value.HashView, count int64, pair
 	}
 	switch {
 	case count < 0 || count == 1:
-		for i := int64(0); i < n && !c.Out.Full(); i++ {
-			h.Random(f.Rand, put)
-		}
+		c.Repeat(begin, n, func() { h.Random(f.Rand, put) })
 	case n == size:
 		h.Each(func(field, val []byte) bool { put(field, val); return true })
 	case n > size/3 || h.Compact():

@@ -154,11 +154,7 @@ func (f family) move(c *command.Ctx, fromFront, toFront bool) (done bool) {
 	}
 	it := src.q.From(i, false)
 	it.Next()
-	element := it.Element()
-	mark := c.Out.Len()
-	c.Out.Bulk(element)
-	reply := c.Out.From(mark)
-	dst.push(toFront, reply[len(reply)-2-len(element):len(reply)-2])
+	dst.push(toFront, c.Out.BulkCopy(it.Element()))
 	src, _ = f.open(c, c.Argv[1])
 	src.begin()
 	src.q.Delete(i, 1)
@@ -176,11 +172,7 @@ func (ed *edit) rotate(fromFront, toFront bool) {
 	}
 	it := ed.q.From(i, false)
 	it.Next()
-	element := it.Element()
-	mark := c.Out.Len()
-	c.Out.Bulk(element)
-	reply := c.Out.From(mark)
-	element = reply[len(reply)-2-len(element) : len(reply)-2]
+	element := c.Out.BulkCopy(it.Element())
 	ed.begin()
 	ed.q.Delete(i, 1)
 	ed.q.Expect(ed.lim, element)

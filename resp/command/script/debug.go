@@ -33,7 +33,7 @@ type DebugHost interface {
 
 func (f *family) debug(c *command.Ctx, s *lua.Script, readOnly bool, keys, args [][]byte) {
 	d := DebugSession{
-		Sync: c.Sess.Any(session.DebugSync), Rules: rules(s.SHA, true, readOnly, s.Flags), engine: f.Engine, script: s,
+		Sync: c.Sess.Any(session.DebugSync), Rules: f.rules(s.SHA, true, readOnly, s.Flags), engine: f.Engine, script: s,
 		keys: cloned(keys), args: cloned(args), proto: c.Sess.Proto(),
 	}
 	c.DontPropagate()

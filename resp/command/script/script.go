@@ -320,7 +320,7 @@ func split(c *command.Ctx) (keys, args [][]byte, ok bool) {
 
 func (f *family) run(c *command.Ctx, s *lua.Script, readOnly bool, keys, args [][]byte) {
 	h := host{c, c.Host.(command.Scripts)}
-	if err := h.s.BeginScript(c, rules(s.SHA, true, readOnly, s.Flags)); err != "" {
+	if err := h.s.BeginScript(c, f.rules(s.SHA, true, readOnly, s.Flags)); err != "" {
 		c.Fail(err)
 		return
 	}
@@ -332,11 +332,11 @@ func (f *family) run(c *command.Ctx, s *lua.Script, readOnly bool, keys, args []
 	h.done(o)
 }
 
-func rules(name string, eval, readOnly bool, flags lua.Flags) command.ScriptRules {
+func (f *family) rules(name string, eval, readOnly bool, flags lua.Flags) command.ScriptRules {
 	return command.ScriptRules{
 		Name: name, Eval: eval, ReadOnlyCall: readOnly, Compat: flags&lua.Compat != 0, NoWrites: flags&lua.NoWrites != 0,
 		AllowOOM: flags&lua.AllowOOM != 0, AllowStale: flags&lua.AllowStale != 0, NoCluster: flags&lua.NoCluster != 0,
-		AnyCrossSlot: flags&lua.AllowCrossSlot != 0,
+		AnyCrossSlot: flags&lua.AllowCrossSlot != 0, MaxReplyBytes: int(f.Engine.MemoryLimit()),
 	}
 }
 
@@ -355,7 +355,7 @@ func (f *family) fcall(c *command.Ctx, readOnly bool) {
 		return
 	}
 	h := host{c, c.Host.(command.Scripts)}
-	if err := h.s.BeginScript(c, rules(fn.Name, false, readOnly, fn.Flags)); err != "" {
+	if err := h.s.BeginScript(c, f.rules(fn.Name, false, readOnly, fn.Flags)); err != "" {
 		c.Fail(err)
 		return
 	}

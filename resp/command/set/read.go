@@ -77,11 +77,9 @@ func (f family) srandmember(c *command.Ctx) {
 	case size == 0 || count == 0:
 		c.Out.Array(0)
 	case count < 0 || count == 1:
-		n := max(count, -count)
+		n, begin := max(count, -count), c.Out.Len()
 		c.Out.Array(int(n))
-		for i := 0; i < int(n) && !c.Out.Full(); i++ {
-			c.Out.Bulk(s.Random(f.Rand, digits[:]))
-		}
+		c.Repeat(begin, n, func() { c.Out.Bulk(s.Random(f.Rand, digits[:])) })
 	case count >= size:
 		c.Out.Array(int(size))
 		s.Each(func(m []byte) bool { c.Out.Bulk(m); return true })

@@ -148,7 +148,7 @@ func zscan(c *command.Ctx) {
 		}
 	})
 	c.Out.EndArray(list, n)
-	if next != 0 {
+	if next != 0 && !c.Out.Overflowed() {
 		// The cursor stands before what it took to find it.
 		found := append([]byte(nil), c.Out.From(mark)...)
 		c.Out.Truncate(mark)
@@ -244,28 +244,13 @@ func (f family) zrandmember(c *command.Ctx) {
 
 func (f family) pick(n int) int { return int(f.Rand() % uint64(n)) }
 
-// repeatedMax bounds the reply of a ZRANDMEMBER that repeats members, in bytes: Redis closes
-// the connection when its output buffer is beyond its limits; here the call fails.
-const repeatedMax = 1 << 30
-
-const errReplyTooLong resp.Error = "ERR reply is too long"
-
 // withRepetition answers count members, each chosen anew.
 func (f family) withRepetition(c *command.Ctx, z *value.SortedSet, count int64, withScores bool, answer func([]byte, float64)) {
 	begin := c.Out.Len()
-	if count > repeatedMax {
-		c.Fail(errReplyTooLong)
-		return
-	}
 	beginMembers(c, int(count), withScores)
-	for ; count > 0 && !c.Out.Full(); count-- {
+	c.Repeat(begin, count, func() {
 		it := z.From(f.pick(z.Len()), false)
 		it.Next()
 		answer(it.Member(), it.Score())
-		if c.Out.Len()-begin > repeatedMax {
-			c.Out.Truncate(begin)
-			c.Fail(errReplyTooLong)
-			return
-		}
-	}
+	})
 }
