@@ -40,7 +40,7 @@ var law = []pkg{
 	{"store/rdb", false, "store/value"},
 	{"store/aof", false, "store/stat store/disk"},
 	{"store/snapshot", false, "store store/slot store/value store/stat"},
-	{"store/journal", false, "resp/command"},
+	{"store/journal", false, "store resp"},
 	{"store/persist", false, "store store/journal store/slot store/value store/stat store/snapshot store/rdb store/aof store/disk"},
 
 	{"resp", true, ""},
@@ -57,7 +57,7 @@ var law = []pkg{
 	{"resp/lua/lib", true, "resp/lua/vm"},
 	{"resp/lua", false, "resp resp/lua/vm resp/lua/lib resp/observe"},
 	{"resp/session", false, "resp resp/acl"},
-	{"resp/command", true, "resp resp/acl resp/session store store/slot store/value"},
+	{"resp/command", true, "store/journal resp resp/acl resp/session store store/slot store/value"},
 	{"resp/command/generic", false, "+family store/rdb resp/glob"},
 	{"resp/command/str", false, "+family"},
 	{"resp/command/bitmap", false, "+family"},

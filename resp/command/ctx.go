@@ -106,7 +106,7 @@ func (c *Ctx) PropagateAs(argv ...[]byte) {
 	if c.Cmd.Passing() {
 		withhold |= ToAOF
 	}
-	c.Effects.append(c.Txn.DB(), withhold, argv)
+	c.Effects.AppendExcept(c.Txn.DB(), withhold, argv)
 }
 
 // DontPropagate says that the call, although it changed something, sends nothing.
@@ -247,84 +247,3 @@ const (
 	EventModule                          // d
 	EventNew                             // n
 )
-
-// Effects is what one unit (a command, EXEC, a script) does to the data set, as commands in
-// the replication stream's form. It is reused: Clear keeps the memory.
-type Effects struct {
-	// Buf holds the commands, RESP-encoded, one behind the other.
-	Buf []byte
-	// Marks has one entry per command.
-	Marks []EffectMark
-	// Off makes Append do nothing: nobody takes the stream.
-	Off bool
-	// Withhold says who is not to receive what is appended from now on; from everybody: Append does nothing.
-	Withhold Targets
-	// Partly reports that something was withheld from somebody.
-	Partly bool
-	// Apart says that the commands do not belong together: no MULTI around them.
-	Apart bool
-}
-
-// EffectMark says which database a command in Effects.Buf is for and where it ends.
-type EffectMark struct {
-	DB       int
-	End      int
-	Withheld Targets
-}
-
-// Targets are receivers of effects. The numbers are those of redis.set_repl.
-type Targets uint8
-
-const (
-	ToAOF Targets = 1 << iota
-	ToReplicas
-	ToAll = ToAOF | ToReplicas
-)
-
-// Append adds one command for database db.
-func (e *Effects) Append(db int, argv ...[]byte) {
-	e.append(db, e.Withhold, argv)
-}
-
-// AppendEncoded is Append of a command as resp.AppendCommand writes it.
-func (e *Effects) AppendEncoded(db int, encoded []byte) {
-	if e.wanted(e.Withhold) {
-		e.Buf = append(e.Buf, encoded...)
-		e.mark(db, e.Withhold)
-	}
-}
-
-func (e *Effects) append(db int, withheld Targets, argv [][]byte) {
-	if e.wanted(withheld) {
-		e.Buf = resp.AppendCommand(e.Buf, argv...)
-		e.mark(db, withheld)
-	}
-}
-
-func (e *Effects) wanted(withheld Targets) bool { return !e.Off && withheld != ToAll }
-
-// mark ends the command that was put into Buf.
-func (e *Effects) mark(db int, withheld Targets) {
-	e.Marks = append(e.Marks, EffectMark{db, len(e.Buf), withheld})
-	e.Partly = e.Partly || withheld != 0
-}
-
-// Empty reports whether there is nothing to propagate.
-func (e *Effects) Empty() bool { return len(e.Marks) == 0 }
-
-// Clear forgets the effects.
-func (e *Effects) Clear() {
-	e.Buf = e.Buf[:0]
-	e.Marks = e.Marks[:0]
-	e.Withhold, e.Partly = 0, false
-}
-
-// effectsKept is how many bytes of Buf Shrink leaves.
-const effectsKept = 4 << 20
-
-// Shrink gives up the memory that a huge unit has left behind, and with it that unit's effects.
-func (e *Effects) Shrink() {
-	if cap(e.Buf) > effectsKept {
-		e.Buf, e.Marks = nil, nil
-	}
-}

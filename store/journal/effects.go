@@ -1,17 +1,103 @@
 package journal
 
-import "github.com/sextantdb/sextant/resp/command"
-
-// The unit that Append takes.
-type (
-	Effects    = command.Effects
-	EffectMark = command.EffectMark
-	Targets    = command.Targets
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
 )
 
-// Values of Targets.
+// Effects holds the writes of one unit (a command, transaction or script) as RESP commands. It is reusable.
+type Effects struct {
+	// Buf holds the commands, RESP-encoded.
+	Buf []byte
+	// Marks has one entry per command.
+	Marks []EffectMark
+	// Off makes Append do nothing: the journal has no reader.
+	Off bool
+	// Withhold excludes readers from the commands appended next.
+	Withhold Targets
+	// Partly reports that at least one command excludes a reader.
+	Partly bool
+	// Apart says that the commands do not belong together: no MULTI around them.
+	Apart bool
+}
+
+// EffectMark says which database a command in Effects.Buf is for and where it ends.
+type EffectMark struct {
+	DB       int
+	End      int
+	Withheld Targets
+}
+
+// Targets is a set of journal readers. The values match redis.set_repl.
+type Targets uint8
+
 const (
-	ToAOF      = command.ToAOF
-	ToReplicas = command.ToReplicas
-	ToAll      = command.ToAll
+	ToAOF Targets = 1 << iota
+	ToReplicas
+	ToAll = ToAOF | ToReplicas
 )
+
+// Append adds one command for database db.
+func (e *Effects) Append(db int, argv ...[]byte) {
+	e.AppendExcept(db, e.Withhold, argv)
+}
+
+// AppendEncoded is Append of a command as resp.AppendCommand writes it.
+func (e *Effects) AppendEncoded(db int, encoded []byte) {
+	if e.wanted(e.Withhold) {
+		e.Buf = append(e.Buf, encoded...)
+		e.mark(db, e.Withhold)
+	}
+}
+
+// AppendExcept is Append with withheld in place of e.Withhold.
+func (e *Effects) AppendExcept(db int, withheld Targets, argv [][]byte) {
+	if e.wanted(withheld) {
+		e.Buf = resp.AppendCommand(e.Buf, argv...)
+		e.mark(db, withheld)
+	}
+}
+
+func (e *Effects) wanted(withheld Targets) bool { return !e.Off && withheld != ToAll }
+
+// mark ends the command that was put into Buf.
+func (e *Effects) mark(db int, withheld Targets) {
+	e.Marks = append(e.Marks, EffectMark{db, len(e.Buf), withheld})
+	e.Partly = e.Partly || withheld != 0
+}
+
+// Empty reports whether there is nothing to propagate.
+func (e *Effects) Empty() bool { return len(e.Marks) == 0 }
+
+// Clear forgets the effects.
+func (e *Effects) Clear() {
+	e.Buf = e.Buf[:0]
+	e.Marks = e.Marks[:0]
+	e.Withhold, e.Partly = 0, false
+}
+
+// effectsKept is how many bytes of Buf Shrink leaves.
+const effectsKept = 4 << 20
+
+// Shrink frees an oversized buffer, discarding its effects.
+func (e *Effects) Shrink() {
+	if cap(e.Buf) > effectsKept {
+		e.Buf, e.Marks = nil, nil
+	}
+}
+
+var wordHDel = []byte("HDEL")
+
+// AppendExpired adds deletions for the keys and hash fields that expired in t, regardless of Withhold.
+// deletion is DEL or UNLINK.
+func (e *Effects) AppendExpired(t *store.Txn, deletion []byte) {
+	if e.Off {
+		return
+	}
+	for _, k := range t.Expired() {
+		e.AppendExcept(k.DB, 0, [][]byte{deletion, k.Key})
+	}
+	for _, n := range t.ExpiredFields() {
+		e.AppendExcept(n.DB, 0, append([][]byte{wordHDel, n.Key}, n.Fields...))
+	}
+}
