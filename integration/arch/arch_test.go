@@ -327,3 +327,19 @@ func TestLawHasNoDeadRules(t *testing.T) {
 		}
 	}
 }
+
+// A raw system call that blocks stalls garbage collection, and with it every goroutine. Packages that
+// touch data files must not make one.
+func TestNoRawSyscallsOnFiles(t *testing.T) {
+	fset, all := load(t)
+	for _, dir := range []string{"store/disk", "store/aof", "store/rdb", "store/persist", "cluster/repl"} {
+		for _, f := range all[dir].files {
+			ast.Inspect(f, func(n ast.Node) bool {
+				if s, ok := n.(*ast.SelectorExpr); ok && strings.HasPrefix(s.Sel.Name, "RawSyscall") {
+					assert.Fail(t, "raw system call", "%s", fset.Position(n.Pos()))
+				}
+				return true
+			})
+		}
+	}
+}

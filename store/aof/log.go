@@ -12,9 +12,8 @@ type Log struct {
 	File File
 	Path string
 
-	f     disk.File
-	quick disk.QuickWriter // f, if it is one, else nil
-	size  int64
+	f    disk.File
+	size int64
 }
 
 // CreateLog makes an empty file.
@@ -36,9 +35,7 @@ func OpenLog(fsys disk.FS, path string, f File) (*Log, error) {
 }
 
 func newLog(path string, f File, out disk.File, size int64) *Log {
-	l := &Log{File: f, Path: path, f: out, size: size}
-	l.quick, _ = out.(disk.QuickWriter)
-	return l
+	return &Log{File: f, Path: path, f: out, size: size}
 }
 
 // Size is the length of the file.
@@ -46,18 +43,8 @@ func (l *Log) Size() int64 { return l.size }
 
 // Write appends p. When it fails, n bytes of p are in the file for good: 0 if what was written of
 // it could be cut off again. Either way the next Write goes on behind them.
-func (l *Log) Write(p []byte) (n int, err error) { return l.add(p, l.f.Write) }
-
-// QuickWrite is Write as disk.QuickWriter does it, if the file can.
-func (l *Log) QuickWrite(p []byte) (n int, err error) {
-	if l.quick == nil {
-		return l.Write(p)
-	}
-	return l.add(p, l.quick.QuickWrite)
-}
-
-func (l *Log) add(p []byte, write func([]byte) (int, error)) (n int, err error) {
-	n, err = write(p)
+func (l *Log) Write(p []byte) (n int, err error) {
+	n, err = l.f.Write(p)
 	if err == nil {
 		l.size += int64(n)
 		return n, nil
@@ -75,13 +62,11 @@ func (l *Log) add(p []byte, write func([]byte) (int, error)) (n int, err error) 
 // Sync makes what was written before durable.
 func (l *Log) Sync() error { return l.f.Sync() }
 
-// QuickSync is Sync as disk.QuickWriter does it, if the file can.
-func (l *Log) QuickSync() error {
-	if l.quick == nil {
-		return l.Sync()
-	}
-	return l.quick.QuickSync()
-}
-
 // Close closes the file without syncing it.
 func (l *Log) Close() error { return l.f.Close() }
+
+// QuickWrite is Write; see disk.QuickWriter.
+func (l *Log) QuickWrite(p []byte) (n int, err error) { return l.Write(p) }
+
+// QuickSync is Sync; see disk.QuickWriter.
+func (l *Log) QuickSync() error { return l.Sync() }

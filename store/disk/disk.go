@@ -48,14 +48,15 @@ type File interface {
 	Truncate(size int64) error
 }
 
-// QuickWriter is a File that can write and sync without telling Go's scheduler. That makes the call much cheaper for the
-// rest of the process (an ordinary one wakes the runtime's monitor thread), but while it blocks it occupies a processor and
-// holds up the collector: it is for what fits the system's cache, and for disks whose syncs are short.
+// QuickWriter is kept for programs written against release 0.1.0. Its methods are now the same as Write and
+// Sync: file I/O that bypasses the Go scheduler stalls the whole process when the disk hangs.
 type QuickWriter interface {
-	// QuickWrite is Write, QuickSync is Sync.
 	QuickWrite(p []byte) (int, error)
 	QuickSync() error
 }
+
+func (f file) QuickWrite(p []byte) (int, error) { return f.Write(p) }
+func (f file) QuickSync() error                 { return f.Sync() }
 
 // OS is the real FS.
 type OS struct{}

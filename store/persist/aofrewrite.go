@@ -21,6 +21,7 @@ type rewrite struct {
 	done   chan struct{} // closed at the end
 
 	snap       *snapshot.Snapshot // guarded by AOF.mu; nil before the cut
+	cutAt      int64              // guarded by AOF.mu: journal total at the cut
 	again      bool               // guarded by AOF.mu: another one is to begin when this one has ended
 	committing bool               // guarded by AOF.mu: it can no longer be stopped
 	sess       *session           // guarded by AOF.mu: whose commands come behind the new base; nil: none are written
@@ -110,23 +111,24 @@ func (a *AOF) tryScheduled() {
 	}
 }
 
-// Cron begins a rewrite that was asked for, or that the growth of the file asks for. The caller calls it some
-// times a second, but not while the data is being loaded. It takes no stripe.
+// Cron starts a rewrite that is scheduled, needed after a failed fsync, or due to the file's growth. Call it
+// several times a second, except while loading. It locks no stripes.
 func (a *AOF) Cron() {
 	a.tryScheduled()
-	st := a.o.Settings()
-	size := a.size.Load()
-	if st.RewritePercentage == 0 || size <= st.RewriteMinSize {
-		return
-	}
 	if _, busy := a.o.Source.Busy(); busy {
 		return
 	}
-	now := a.o.Now()
+	st, size, now := a.o.Settings(), a.size.Load(), a.o.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.state != AOFOn || a.job != nil {
+		return
+	}
 	grown := growth(size, a.baseSize)
-	if a.state != AOFOn || a.job != nil || grown < st.RewritePercentage || !rested(now, a.restUntil, grown, st.RewritePercentage) {
+	large := st.RewritePercentage > 0 && size > st.RewriteMinSize && grown >= st.RewritePercentage &&
+		rested(now, a.restUntil, grown, st.RewritePercentage)
+	repair := a.sess != nil && a.sess.needsRewrite() && a.Failed() == nil
+	if !large && !repair {
 		return
 	}
 	held, tell := a.limit.holds(a.failures, now.Unix())
@@ -136,7 +138,11 @@ func (a *AOF) Cron() {
 	if held {
 		return
 	}
-	a.o.Listener(AOFGrown{Percent: grown})
+	if repair {
+		a.o.Listener(AOFProblem{Err: errNeedsRewrite})
+	} else {
+		a.o.Listener(AOFGrown{Percent: grown})
+	}
 	a.startLocked()
 }
 
@@ -209,24 +215,23 @@ func (a *AOF) perform(j *rewrite) error {
 	}
 	_, all := a.dir.Sizes()
 	a.mu.Lock()
-	total := int64(0)
+	completed := false // the files hold all data for the first time, or again
 	if s := j.sess; s != nil && a.sess == s {
 		for _, t := range s.rotations { // this rewrite's and those before it
 			t.covered = true
 		}
+		completed = initial || s.needsRewrite()
+		s.baseTo = j.cutAt
 		if initial {
 			a.state = AOFOn
-			at := s.synced.Load()
-			a.durable.Store(at.pos)
-			total = at.total
 		}
 	}
 	a.size.Store(all)
 	a.baseSize = all
 	a.mu.Unlock()
 	a.Commit() // the writer may have waited for a disk that works
-	if total > 0 {
-		a.observer.Synced(total)
+	if completed {
+		j.sess.publishDurable()
 		a.observer.Complete(true)
 	}
 	if !a.o.Settings().KeepHistory {
@@ -301,7 +306,7 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 				refused = errAOFOff // the state changed since the file was made
 				return
 			}
-			j.sess = a.sess
+			j.sess, j.cutAt = a.sess, a.journal.Total()
 		})
 	release()
 	if err != nil {

@@ -25,6 +25,10 @@ type session struct {
 	synced       atomic.Pointer[place] // everything before it is on disk; written under io
 	pendingSince atomic.Int64          // AOF.age of the oldest unwritten bytes, or 0; written under io
 
+	// Journal totals, guarded by a.mu. An fsync failed for bytes before suspectTo; the base covers those
+	// before baseTo. See needsRewrite.
+	suspectTo, baseTo int64
+
 	log         *aof.Log
 	at          place        // everything before it is in a file
 	whole       bool         // at is the end of a unit
@@ -128,7 +132,7 @@ func (s *session) run() {
 			s.a.observer.Synced(s.a.journal.Total())
 			return
 		}
-		if s.sync(false) || rest {
+		if s.sync() || rest {
 			s.a.Commit() // by way of the select: there may always be more, and others wait for an answer
 		}
 		timer.Reset(s.idleTimeout())

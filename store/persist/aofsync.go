@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,14 +31,14 @@ func (a *AOF) SyncNow() (again bool) {
 	if s.gather.wait(a.o.Now(), a.journal.Total()) > 0 {
 		return true
 	}
-	if alive, rest := s.write(a.journal.Total(), true); !alive || s.sync(true) || rest {
+	if alive, rest := s.write(a.journal.Total(), true); !alive || s.sync() || rest {
 		a.Commit()
 	}
 	return false
 }
 
-// sync does what appendfsync asks for. more reports that the stream may hold more than was written. loop: as of write.
-func (s *session) sync(loop bool) (more bool) {
+// sync does what appendfsync asks for. more reports that the stream may hold more than was written.
+func (s *session) sync() (more bool) {
 	a := s.a
 	st := a.o.Settings()
 	now := a.o.Now()
@@ -51,11 +52,7 @@ func (s *session) sync(loop bool) (more bool) {
 		}
 		s.awaitSync()
 		from, to := s.synced.Load(), s.at
-		sync := s.log.Sync
-		if loop {
-			sync = s.log.QuickSync
-		}
-		err := sync()
+		err := s.log.Sync()
 		a.observer.Latency("aof-fsync-always", a.o.Now().Sub(now))
 		if err != nil {
 			s.syncFailed(err)
@@ -118,6 +115,11 @@ func (s *session) flush(sync bool) error {
 		s.syncRecovered()
 		s.markSynced(s.at)
 	}
+	s.a.mu.Lock()
+	defer s.a.mu.Unlock()
+	if s.needsRewrite() {
+		return errNeedsRewrite
+	}
 	return nil
 }
 
@@ -144,14 +146,36 @@ func (s *session) endSync(r syncResult) {
 
 // markSynced records a successful fsync up to at.
 func (s *session) markSynced(at place) {
-	a := s.a
 	s.synced.Store(&at)
+	s.publishDurable()
+}
+
+// publishDurable reports the synced position as durable, unless the files may have a hole before it.
+func (s *session) publishDurable() {
+	a := s.a
 	a.mu.Lock()
-	if a.state == AOFOn && a.sess == s {
+	at, intact := s.synced.Load(), !s.needsRewrite()
+	if intact && a.state == AOFOn && a.sess == s {
 		a.durable.Store(at.pos)
 	}
 	a.mu.Unlock()
-	a.observer.Synced(at.total)
+	if intact {
+		a.observer.Synced(at.total)
+	}
+}
+
+var errNeedsRewrite = errors.New("an fsync of the append only file failed and the file has not been rewritten yet")
+
+// needsRewrite reports whether a failed fsync may have lost data that no base covers. The kernel drops the
+// pages it could not write and reports that only once, so a later successful fsync proves nothing.
+// REQUIRES: a.mu.
+func (s *session) needsRewrite() bool { return s.suspectTo > s.baseTo }
+
+// markSuspect records that anything written so far may be missing from the disk.
+func (s *session) markSuspect() {
+	s.a.mu.Lock()
+	defer s.a.mu.Unlock()
+	s.suspectTo = s.at.total
 }
 
 func (s *session) syncFailed(err error) {
@@ -159,6 +183,7 @@ func (s *session) syncFailed(err error) {
 	if s.syncErr == nil {
 		a.o.Listener(AOFSyncFailed{Err: err})
 	}
+	s.markSuspect()
 	s.syncErr, s.lastFail = err, a.o.Now()
 	a.fail(err)
 	if a.o.Settings().Fsync == FsyncAlways {
@@ -167,8 +192,7 @@ func (s *session) syncFailed(err error) {
 	}
 }
 
-// syncRecovered: the kernel drops pages that it could not write and reports that once, so what a later sync says
-// is no proof for them. A rewrite puts everything into a new file.
+// syncRecovered accepts writes again. Cron then starts the rewrite that makes them durable.
 func (s *session) syncRecovered() {
 	if s.syncErr == nil {
 		return
@@ -176,9 +200,6 @@ func (s *session) syncRecovered() {
 	s.syncErr = nil
 	s.a.o.Listener(AOFWriteWorks{})
 	s.a.fail(s.writeErr)
-	s.a.mu.Lock()
-	s.a.scheduled = true
-	s.a.mu.Unlock()
 }
 
 // childActive reports whether a snapshot is being written to a file.

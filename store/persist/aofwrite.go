@@ -107,13 +107,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			time.Sleep(time.Duration(ns))
 		}
 		began := a.o.Now()
-		var n int
-		var err error
-		if loop {
-			n, err = s.log.QuickWrite(p)
-		} else {
-			n, err = s.log.Write(p)
-		}
+		n, err := s.log.Write(p)
 		if took := a.o.Now().Sub(began); took >= slowWrite {
 			a.observer.Latency(s.writeEvent(), took)
 		}
@@ -240,6 +234,7 @@ func (s *session) rotate(t *rotation) error {
 	if !s.clean() {
 		if !t.covered {
 			if err := s.log.Sync(); err != nil {
+				s.markSuspect()
 				return err
 			}
 		}

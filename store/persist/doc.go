@@ -36,7 +36,7 @@
 // Under always everything that came together is written and synced at once, then AOFObserver.Synced lets go the
 // replies that wait for it (dispatch.Commit). An error there ends the node, as in Redis: what clients wait for cannot
 // be had. Else an error closes the gate for writes until the disk works; after a failed sync a rewrite follows,
-// because the kernel forgets what it could not write.
+// because the kernel forgets what it could not write. Until it completes, no further write is reported durable.
 //
 // A rewrite: a next incremental file is named in the manifest → the cut, at which the session learns the place in the stream
 // where it goes on in that file → the snapshot's walk into a new base, synced → rename → manifest, by which the old base and the files
