@@ -27,6 +27,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -76,6 +77,10 @@ type Options struct {
 	ChannelsDown func() bool
 	// Rerouted, if not nil, is told that slots may have another owner, or nodes another role.
 	Rerouted func(old, now *topology.View)
+	// Rerouting, if not nil, gets a View before any request is routed by it.
+	Rerouting func(*topology.View)
+	// Tombstones, if not nil, lists the deleted keys of a slot that a migration target may still hold. Command handlers call it.
+	Tombstones func(*store.Txn, slot.Slot) [][]byte
 
 	// Pulse brings a beat at each whole multiple of sampleEvery on Clock, shortly after it: the loop sets no timer of its
 	// own for what is not due before the next. nil: it always does.
@@ -634,6 +639,9 @@ func (a *Agent) publish(v *topology.View) {
 	if old != nil && old.same(v, a.endpoint) {
 		a.view.Store(v)
 		return
+	}
+	if a.opt.Rerouting != nil {
+		a.opt.Rerouting(v)
 	}
 	a.mu.Lock()
 	a.reroute(v, a.endpoint)

@@ -155,6 +155,7 @@ func (a *Agent) ask(c *command.Ctx, cmd core.Admin) {
 	}
 	forget := func() {}
 	ticket := c.Park(command.Park{
+		Data:      a.opt.Strict != nil && setsMark(cmd.Kind),
 		TimeoutMs: parkFor.Milliseconds(),
 		TimedOut:  func(w *resp.Writer) { w.Error(errUndecided) },
 		Gone:      func() { forget() }, // runs on this goroutine, later
@@ -269,7 +270,7 @@ func clusterMoveSlots(a *Agent, c *command.Ctx) {
 	}
 	cmd := core.Admin{Kind: core.AdminMoveSlots, Node: string(c.Argv[2]), Slots: slots}
 	for _, s := range slots {
-		cmd.SlotKeys += c.Txn.CountInSlot(s)
+		cmd.SlotKeys += a.countKeys(c.Txn, s)
 	}
 	a.ask(c, cmd)
 }
@@ -404,7 +405,7 @@ func clusterSetSlot(a *Agent, c *command.Ctx) {
 	if words == 5 {
 		cmd.Node = string(c.Argv[4])
 	}
-	cmd.SlotKeys = c.Txn.CountInSlot(s)
+	cmd.SlotKeys = a.countKeys(c.Txn, s)
 	a.ask(c, cmd)
 }
 
@@ -429,7 +430,7 @@ func clusterVoters(a *Agent, c *command.Ctx) {
 	a.ask(c, cmd)
 }
 
-func clusterCountKeys(_ *Agent, c *command.Ctx) {
+func clusterCountKeys(a *Agent, c *command.Ctx) {
 	n, ok := c.Int(2)
 	if !ok {
 		return
@@ -438,10 +439,10 @@ func clusterCountKeys(_ *Agent, c *command.Ctx) {
 		c.Fail("ERR Invalid slot")
 		return
 	}
-	c.Out.Int(int64(c.Txn.CountInSlot(slot.Slot(n))))
+	c.Out.Int(int64(a.countKeys(c.Txn, slot.Slot(n))))
 }
 
-func clusterGetKeys(_ *Agent, c *command.Ctx) {
+func clusterGetKeys(a *Agent, c *command.Ctx) {
 	n, ok := c.Int(2)
 	if !ok {
 		return
@@ -461,6 +462,12 @@ func clusterGetKeys(_ *Agent, c *command.Ctx) {
 			sent++
 			return int64(sent) < most
 		})
+	}
+	for _, key := range a.tombstones(c.Txn, slot.Slot(n)) {
+		if int64(sent) < most {
+			c.Out.Bulk(key)
+			sent++
+		}
 	}
 	c.Out.EndArray(mark, sent)
 }

@@ -83,7 +83,7 @@ func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
 			r.addrs[i][tls] = " " + e.host(n) + ":" + strconv.Itoa(int(n.ClientPort(tls != 0)))
 		}
 	}
-	for _, o := range v.OpenSlots {
+	for _, o := range slices.Concat(v.OpenSlots, v.PrimaryOpen) { // one of them is empty
 		a := ask{slot: o.Slot, importing: o.Importing}
 		if i, ok := v.Find(o.Peer); ok {
 			for tls, addr := range r.addrs[i] {
@@ -129,7 +129,7 @@ func (r *routes) same(v *topology.View, e Endpoint) bool {
 	o := r.view
 	if r.endpoint != e || o.Me != v.Me || o.State != v.State || o.Serving != v.Serving || o.ReadsWhenDown != v.ReadsWhenDown ||
 		o.Role != v.Role || o.Primary != v.Primary || o.Opened != v.Opened || o.Giving != v.Giving || !slices.Equal(o.OpenSlots, v.OpenSlots) ||
-		len(o.Nodes) != len(v.Nodes) {
+		!slices.Equal(o.PrimaryOpen, v.PrimaryOpen) || len(o.Nodes) != len(v.Nodes) {
 		return false
 	}
 	if o.Owner != v.Owner && (o.Owner == nil || v.Owner == nil || *o.Owner != *v.Owner) {
@@ -172,6 +172,10 @@ func (a *Agent) Route(q command.RouteQuery) command.Verdict {
 		return a.leased(r, q, command.Verdict{})
 	}
 	if q.ReadOnly && !q.Write && owner == r.primary && (a.opt.Strict == nil || a.opt.Strict.ReplicaReads()) {
+		if len(r.asks) > 0 { // a key that is missing from a migrating slot may be on the target
+			v, _ := r.open(true, q)
+			return v
+		}
 		return command.Verdict{}
 	}
 	return command.Verdict{Kind: command.Refuse, Err: r.elsewhere(q.Slot, owner, q.TLS)}

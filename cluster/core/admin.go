@@ -94,6 +94,9 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.adminSlots(a)
 	case AdminSetSlotMigrating, AdminSetSlotImporting, AdminSetSlotNode, AdminSetSlotStable:
 		m.setSlot(a)
+	case AdminInheritMarks:
+		m.inheritMarks(a.Marks)
+		m.reply(a.Tok, "")
 	case AdminMoveSlots:
 		m.moveSlots(a)
 	case AdminBumpEpoch:

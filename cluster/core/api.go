@@ -302,11 +302,12 @@ const (
 	AdminReset
 	AdminSaveConfig
 	AdminCountFailureReports
-	AdminMoveSlots // Slots to Node in one change of the map
-	AdminVoters    // set the voters: forms the set when there is none, else changes it step by step
-	AdminLoaded    // the data set that the node has started with has keys of Slots
-	AdminStray     // there are keys of Slots, which other shards have: may they be deleted? See stray
-	AdminDiscard   // strict mode: the data is about to be given up for a copy; once answered it may
+	AdminMoveSlots    // Slots to Node in one change of the map
+	AdminVoters       // set the voters: forms the set when there is none, else changes it step by step
+	AdminLoaded       // the data set that the node has started with has keys of Slots
+	AdminStray        // there are keys of Slots, which other shards have: may they be deleted? See stray
+	AdminDiscard      // strict mode: the data is about to be given up for a copy; once answered it may
+	AdminInheritMarks // Marks arrived in the replication stream
 )
 
 // FailoverMode of AdminFailover.
@@ -334,6 +335,7 @@ type Admin struct {
 	Mode   FailoverMode
 	Hard   bool
 	Voters []bus.NodeID
+	Marks  *topology.Marks
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
 	// What the data side holds at the moment of the command.

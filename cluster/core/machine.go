@@ -111,6 +111,8 @@ type Machine struct {
 	openIn   bus.ShardID     // whose slots they are of
 	openOf   bus.NodeID      // whose they are: mine, or my primary's
 	openDirt bool            // my shard is to be told
+
+	inherited inherited
 	// slots that DELSLOTS has put aside here, until when: see assign.go
 	aside    slot.Set
 	asideEnd Mono

@@ -13,10 +13,58 @@ import (
 // stand at both ends, each with writes that were acknowledged. Without the mark of one that is imported he would send
 // clients back to where they were sent from.
 //
-// So a primary tells the nodes of its shard all its marks when they change, with each ping, and with the barrier of a
-// handover, behind which they do not change. Replicas keep them as their own, and show and use them once they lead. This is as
-// asynchronous as the data are: a mark set less than a trip through the network before its primary died may be lost, but keys
-// are moved only after both ends have answered.
+// A primary therefore writes its marks into the replication stream, ahead of every write that depends on them (inheritMarks).
+// Replicas keep them as their own. It also sends them over the bus: when they change, with each ping and with the barrier of a
+// handover. That copy is not ordered with the data, so a replica uses it only until the stream has brought marks from the same
+// primary. Release 0.1.0 has only the bus copy.
+
+// inherited describes the last marks that arrived in the replication stream.
+type inherited struct {
+	from bus.NodeID
+	// mapVersion is the primary's slot map version for as long as this node's map is older, and zero otherwise.
+	mapVersion uint64
+	// closed are slots that the primary no longer marks, possibly because they have changed owner. Under the older map they must
+	// stay open, or this node would serve a slot whose keys have left, or refuse one whose keys have arrived.
+	closed slot.Set
+}
+
+// inheritMarks takes marks from the replication stream; nil means that a full sync brought none. It also applies just after an
+// election, while the data side is still applying the old primary's stream.
+func (m *Machine) inheritMarks(marks *topology.Marks) {
+	if marks == nil || marks.Shard != m.me.row.Shard {
+		m.inherited.from = bus.NodeID{}
+		return
+	}
+	old := m.open
+	m.open, m.inherited = slices.Clone(marks.Open), inherited{from: marks.Primary}
+	if marks.MapVersion > m.slots.ver {
+		m.inherited.mapVersion = marks.MapVersion
+		for _, o := range old {
+			if _, marked := m.findOpen(o.Slot); !marked {
+				m.inherited.closed.Add(o.Slot)
+				m.mark(o)
+			}
+		}
+	}
+	m.closeOpen()
+	m.openChanged()
+}
+
+// marksAhead reports whether the marks belong to a newer slot map than this node has, so that its map cannot close them.
+func (m *Machine) marksAhead() bool { return m.inherited.mapVersion != 0 }
+
+// catchUpMarks follows a new slot map. A primary stops waiting at any new map: it may have inherited the version from a voter set
+// that no longer exists.
+func (m *Machine) catchUpMarks() {
+	in := &m.inherited
+	if !m.marksAhead() || m.slots.ver < in.mapVersion && m.isReplica() {
+		return
+	}
+	if m.isReplica() { // a primary may have moved keys under these marks since
+		m.dropOpen(&in.closed)
+	}
+	*in = inherited{from: in.from}
+}
 
 // openSlots is what the primary tells p, nil when p is of no interest.
 func (m *Machine) openSlots(p *peer) *bus.OpenSlots {
@@ -42,7 +90,7 @@ func (m *Machine) openSlots(p *peer) *bus.OpenSlots {
 
 // learnOpen takes the marks of my primary.
 func (m *Machine) learnOpen(p *peer, b *bus.OpenSlots) {
-	if b == nil || !m.isReplica() || m.myPrimary() != p.row.ID {
+	if b == nil || !m.isReplica() || m.myPrimary() != p.row.ID || m.inherited.from == p.row.ID {
 		return
 	}
 	var open []topology.Open
@@ -55,7 +103,7 @@ func (m *Machine) learnOpen(p *peer, b *bus.OpenSlots) {
 	slices.SortFunc(open, func(a, b topology.Open) int { return int(a.Slot) - int(b.Slot) })
 	open = slices.CompactFunc(open, func(a, b topology.Open) bool { return a.Slot == b.Slot })
 	if m.openOf = p.row.ID; !slices.Equal(open, m.open) {
-		m.open = open
+		m.open, m.inherited, m.viewDirty = open, inherited{}, true
 		m.saveSoon("self")
 	}
 }
@@ -63,6 +111,9 @@ func (m *Machine) learnOpen(p *peer, b *bus.OpenSlots) {
 // openChanged: the marks of this node are others than before.
 func (m *Machine) openChanged() {
 	m.saveSoon("self")
+	if m.cfg.Strict && slices.ContainsFunc(m.open, func(o topology.Open) bool { return !o.Importing }) {
+		m.save("self") // after a power failure the keys reveal a lost IMPORTING mark, but nothing reveals a lost MIGRATING mark
+	}
 	m.viewDirty, m.openDirt = true, true
 }
 
@@ -92,7 +143,7 @@ func (m *Machine) openBy() bus.NodeID {
 func (m *Machine) keepOpen() {
 	if m.openIn != m.me.row.Shard {
 		m.openIn, m.viewDirty = m.me.row.Shard, true
-		m.left = slot.Set{}
+		m.left, m.inherited = slot.Set{}, inherited{}
 		if len(m.open) > 0 {
 			m.open = nil
 			m.save("self")
@@ -102,7 +153,7 @@ func (m *Machine) keepOpen() {
 	if m.openOf == of {
 		return
 	}
-	m.openOf, m.viewDirty = of, true
+	m.openOf, m.viewDirty, m.inherited.from = of, true, bus.NodeID{}
 	if of == m.self { // what my predecessor had open
 		m.closeOpen()
 		m.openDirt = true
@@ -126,10 +177,15 @@ func (m *Machine) renameOpen() {
 	}
 }
 
-// shownOpen are the marks that this node goes by.
-func (m *Machine) shownOpen() []topology.Open {
+// shownOpen returns the marks as a primary's own or as those of a replica's primary.
+func (m *Machine) shownOpen() (own, primary []topology.Open) {
 	if m.isReplica() {
-		return nil // it migrates nothing, and SETSLOT is refused there
+		return nil, slices.Clone(m.open)
 	}
-	return slices.Clone(m.open)
+	return slices.Clone(m.open), nil
+}
+
+// imports reports whether any slot is marked as importing.
+func (m *Machine) imports() bool {
+	return slices.ContainsFunc(m.open, func(o topology.Open) bool { return o.Importing })
 }

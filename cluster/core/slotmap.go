@@ -731,6 +731,7 @@ func (m *Machine) learnSlots(next slotMap) {
 	} else if m.slotsDue == 0 {
 		m.slotsDue = m.now + m.tickEvery()
 	}
+	m.catchUpMarks()
 	m.closeOpen()
 	m.tickTold()
 	if _, owns := m.slots.first(m.me.row.Shard); owned && !owns {
@@ -742,7 +743,7 @@ func (m *Machine) learnSlots(next slotMap) {
 // firstSlots has this node ask for its shard's first record when the shard has none and owns slots, or is importing some.
 func (m *Machine) firstSlots() {
 	_, owns := m.slots.first(m.me.row.Shard)
-	owns = owns || slices.ContainsFunc(m.open, func(o topology.Open) bool { return o.Importing })
+	owns = owns || m.imports()
 	if owns && m.rec(m.me.row.Shard).IsZero() && m.me.row.Primary.IsZero() {
 		m.lead.newShard = true
 	}
@@ -750,6 +751,9 @@ func (m *Machine) firstSlots() {
 
 // closeOpen ends classic migration marks that the map has overtaken.
 func (m *Machine) closeOpen() {
+	if m.marksAhead() {
+		return
+	}
 	kept := m.open[:0]
 	for _, o := range m.open {
 		owner := m.ownerNode(o.Slot)
@@ -778,7 +782,7 @@ func (m *Machine) closeOpen() {
 // first of them (S29). Its own configuration allows that, as in Redis: a replica leaves an empty primary that stays, and
 // one that would stay follows its primary when that goes (tickFollow).
 func (m *Machine) drained(had slot.Slot) {
-	if !m.cfg.ReplicaMigration {
+	if !m.cfg.ReplicaMigration || m.imports() { // a replica would discard the keys imported so far
 		return
 	}
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {

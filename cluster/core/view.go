@@ -17,7 +17,7 @@ func (m *Machine) publish() {
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
-	v.OpenSlots = m.shownOpen()
+	v.OpenSlots, v.PrimaryOpen = m.shownOpen()
 	for _, o := range v.OpenSlots {
 		v.Opened.Add(o.Slot)
 	}

@@ -11,11 +11,15 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // chunk is how much is written under one time limit: a large value over a slow path is no
 // broken connection.
 const chunk = 64 << 10
+
+var emptyPayload = rdb.AppendPayload(nil, &rdb.Value{Type: value.String, Encoding: value.Raw}, rdb.WriterOptions{})
 
 // conn is a connection to a target that is not in use.
 type conn struct {
@@ -109,13 +113,13 @@ func timedOut(err error) bool {
 // been closed by the other end: when not a single reply came, and not for lack of time, it is
 // tried once more.
 func (m *Mover) exchange(h *handover) resp.Error {
+	if h.open {
+		return m.transfer(h)
+	}
 	for again := true; ; again = false {
 		c, err := m.take(h.addr, h.timeout)
-		switch {
-		case errors.Is(err, syscall.ECONNREFUSED): // Redis notices when it writes
-			return errWriting
-		case err != nil:
-			return errConnect
+		if err != nil {
+			return dialFailure(err)
 		}
 		stop := context.AfterFunc(m.ctx, func() { c.Close() })
 		answer, replies, ioErr := h.talk(c, m.opt.Clustered)
@@ -125,19 +129,40 @@ func (m *Mover) exchange(h *handover) resp.Error {
 			return answer
 		}
 		c.Close()
-		var w writeError
-		writing := errors.As(ioErr, &w)
 		if replies == 0 && again && !timedOut(ioErr) {
 			continue
 		}
-		switch {
-		case answer != "":
-			return answer
-		case writing:
-			return errWriting
-		}
-		return errReading
+		return ioFailure(answer, ioErr)
 	}
+}
+
+func dialFailure(err error) resp.Error {
+	if errors.Is(err, syscall.ECONNREFUSED) { // Redis notices when it writes
+		return errWriting
+	}
+	return errConnect
+}
+
+// ioFailure is the reply for a broken connection. answer is the target's first error before it broke, if any.
+func ioFailure(answer resp.Error, err error) resp.Error {
+	switch {
+	case answer != "":
+		return answer
+	case errors.As(err, new(writeError)):
+		return errWriting
+	}
+	return errReading
+}
+
+func targetFailure(err error) resp.Error {
+	return resp.Error("ERR Target instance replied with error: " + err.Error())
+}
+
+func (r *request) authCall() []string {
+	if r.user != "" {
+		return []string{"AUTH", r.user, r.pass}
+	}
+	return []string{"AUTH", r.pass}
 }
 
 type writeError struct{ error }
@@ -150,11 +175,7 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 	heads := 0
 	if h.auth {
 		heads++
-		if h.user != "" {
-			buf = resp.AppendCommandStrings(buf, "AUTH", h.user, h.pass)
-		} else {
-			buf = resp.AppendCommandStrings(buf, "AUTH", h.pass)
-		}
+		buf = resp.AppendCommandStrings(buf, h.authCall()...)
 	}
 	if c.db != h.targetDB {
 		heads++
@@ -164,7 +185,7 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 	go func() { sent <- h.send(c, buf, asking) }()
 	note := func(v resp.Value) {
 		if e := v.Err(); e != nil && answer == "" {
-			answer = resp.Error("ERR Target instance replied with error: " + e.Error())
+			answer = targetFailure(e)
 		}
 	}
 	for range heads {
@@ -183,6 +204,7 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 		replies++
 		note(v)
 		h.items[i].taken = v.Err() == nil && !refused
+		h.inDoubt = h.inDoubt || refused || v.Err() != nil && resp.Error(v.Err().Error()).Code() == resp.ErrInDoubt.Code()
 	}
 	if err != nil {
 		c.Close() // the sender may be waiting for room
@@ -204,7 +226,11 @@ func (h *handover) send(c *conn, buf []byte, asking bool) error {
 	for i := range h.items {
 		it := &h.items[i]
 		argv := [][]byte{name, it.key, []byte(itoa(it.ttlMs)), it.payload}
-		if h.replace {
+		if it.payload == nil {
+			// An expiry time in the past deletes the key, and needs no permission beyond RESTORE.
+			argv = [][]byte{name, it.key, []byte("1"), emptyPayload, []byte("ABSTTL")}
+		}
+		if h.replace || it.unconfirmed && h.logged() {
 			argv = append(argv, []byte("REPLACE"))
 		}
 		buf = resp.AppendCommand(buf, argv...)

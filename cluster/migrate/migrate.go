@@ -1,7 +1,7 @@
 // Package migrate hands keys to another server: the MIGRATE command, which redis-cli --cluster
 // reshard and rebalance and our own tools move slots with. cluster/node builds one Mover and
-// joins it to the walk of a request by three functions. It must not know who owns which slot,
-// nor why a key is moved.
+// joins it to the walk of a request by three functions. It must not know the cluster machine or
+// the replication engine.
 //
 // # One MIGRATE
 //
@@ -16,9 +16,17 @@
 // deletion, though the node serves everything else meanwhile. Redis stops for the whole
 // exchange instead. Inside MULTI and scripts the exchange happens under the stripes.
 //
-// What the target has taken when the connection breaks before its reply is here as well: the
-// client hears IOERR, and a second MIGRATE needs REPLACE. The same when this node loses its
-// shard in between.
+// If the connection breaks before the target's reply, the client gets IOERR and a key may exist at
+// both ends. Outside an open slot a second MIGRATE then needs REPLACE, as in Redis.
+//
+// # Open slots
+//
+// Either shard may fail over while a slot is open, so transfer.go adds these steps:
+//
+//  1. Enter the keys in the Ledger and wait until the source's replicas have the entry.
+//  2. If a key was sent before, close the abandoned connections on the target.
+//  3. Send the keys and wait until the target's replicas have them.
+//  4. Delete the keys and their ledger entries in one unit, and wait for the source's replicas.
 //
 // # Concurrency
 //
@@ -29,10 +37,12 @@ package migrate
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -60,7 +70,7 @@ const (
 	errNotDeleted resp.Error = "IOERR the target has the keys, but this node may not delete its own any more"
 )
 
-// Options join a Mover to its node. All but LocalAddr and TLS are needed.
+// Options join a Mover to its node. All but LocalAddr, TLS, Cluster and Busy are needed.
 type Options struct {
 	// Hold has writes to keys of a database wait, under their stripes; LetGo lets them go on.
 	Hold  func(db int, keys [][]byte)
@@ -76,6 +86,10 @@ type Options struct {
 	LocalAddr func() string
 	// TLS is asked at each dial how to speak TLS with the target; an answer of nil: in the clear.
 	TLS func() *tls.Config
+	// Cluster is nil outside cluster mode.
+	Cluster *Cluster
+	// Busy runs work that encodes values of about size bytes, which can take seconds.
+	Busy func(size int64, work func())
 }
 
 // Mover carries MIGRATEs out.
@@ -90,14 +104,19 @@ type Mover struct {
 
 	mu struct {
 		sync.Mutex
-		idle   []*conn // oldest first
+		idle   []*conn         // oldest first
+		active map[string]bool // client names of the running transfers
 		closed bool
 	}
 }
 
 // New returns a Mover that is running.
 func New(o Options) *Mover {
+	if o.Busy == nil {
+		o.Busy = func(_ int64, work func()) { work() }
+	}
 	m := &Mover{opt: o, queue: make(chan *handover, maxQueued), room: make(chan struct{}, maxRunning)}
+	m.mu.active = map[string]bool{}
 	m.ctx, m.end = context.WithCancel(context.Background())
 	m.work.Add(1)
 	go m.run()
@@ -237,9 +256,11 @@ func parse(c *command.Ctx) (r request, ok bool) {
 // item is one key under way.
 type item struct {
 	key     []byte
-	ttlMs   int64 // 0: none
-	payload []byte
-	taken   bool // the target has it
+	ttlMs   int64  // 0: none
+	payload []byte // nil for a tombstone: the target must delete its copy
+	taken   bool   // the target has it
+	// unconfirmed is set if the key was in the ledger before this MIGRATE.
+	unconfirmed bool
 }
 
 // handover is one MIGRATE.
@@ -249,6 +270,14 @@ type handover struct {
 	slots  slot.Set
 	items  []item
 	ticket command.Ticket
+
+	open    bool // the keys are moved, not copied, out of a slot that has mark
+	mark    topology.Open
+	inDoubt bool // the target may have stored items that are not marked as taken
+}
+
+func (h *handover) anyTaken() bool {
+	return slices.ContainsFunc(h.items, func(it item) bool { return it.taken })
 }
 
 func (h *handover) names() (keys [][]byte) {
@@ -258,35 +287,55 @@ func (h *handover) names() (keys [][]byte) {
 	return keys
 }
 
+// read encodes the keys of a request. REQUIRES: stripes held.
+func (m *Mover) read(c *command.Ctx, r request) *handover {
+	h := &handover{request: r, db: c.Txn.DB()}
+	h.keys = nil
+	cl := m.opt.Cluster
+	tracked := cl != nil && !r.copy && len(r.keys) > 0
+	if tracked {
+		v := cl.View()
+		h.mark, h.open = v.OpenSlot(slot.Of(r.keys[0])) // in a cluster all keys share a slot
+		if v.Role == topology.RoleReplica {             // demoted since the call was routed: the transfer will fail its lease check
+			h.mark.Importing, h.open = true, true
+		}
+	}
+	var size int64
+	for _, key := range r.keys {
+		it := item{key: append([]byte{}, key...), unconfirmed: tracked && cl.Ledger.Unconfirmed(key)}
+		if e, found := c.Read(key); found {
+			if at := e.ExpireAt(); at > 0 {
+				it.ttlMs = max(at-c.Txn.Now(), 1)
+			}
+			v := rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
+			size += v.MemBytes()
+			m.opt.Busy(size, func() { it.payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: m.opt.Compress()}) })
+		} else if !it.unconfirmed || !h.logged() {
+			continue
+		}
+		h.items = append(h.items, it)
+		h.slots.Add(slot.Of(key))
+	}
+	return h
+}
+
 func (m *Mover) migrate(c *command.Ctx) {
 	r, ok := parse(c)
 	if !ok {
 		return
 	}
-	h := &handover{request: r, db: c.Txn.DB()}
-	for _, key := range r.keys {
-		e, found := c.Read(key)
-		if !found {
-			continue
-		}
-		it := item{key: append([]byte(nil), key...)}
-		if at := e.ExpireAt(); at > 0 {
-			it.ttlMs = max(at-c.Txn.Now(), 1)
-		}
-		v := rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
-		it.payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: m.opt.Compress()})
-		h.items = append(h.items, it)
-		h.slots.Add(slot.Of(key))
-	}
-	h.keys = nil
+	h := m.read(c, r)
 	c.DontPropagate()
 	if len(h.items) == 0 {
 		c.Out.Simple("NOKEY")
 		return
 	}
+	if h.logged() {
+		m.opt.Cluster.Ledger.begin(h.names())
+	}
 	if c.Nested > 0 || c.Conn == nil {
 		err := m.exchange(h)
-		h.delete(c)
+		m.conclude(c, h)
 		h.answer(c.Out, err)
 		c.Err = err
 		return
@@ -296,6 +345,7 @@ func (m *Mover) migrate(c *command.Ctx) {
 	select {
 	case m.queue <- h:
 	default:
+		m.conclude(c, h)
 		m.opt.LetGo(h.db, h.names())
 		h.ticket.Finish(func(w *resp.Writer) { w.Error(errBusy) })
 	}
@@ -334,19 +384,20 @@ func (m *Mover) carryOut(h *handover) {
 		err = errNotDeleted
 	}
 	m.opt.LetGo(h.db, h.names())
+	if h.open && err == "" && !m.opt.Cluster.Strict { // strict mode holds the reply by itself
+		// The caller may give the slot away next, and a promoted replica should not still have these keys. They are safe on the
+		// target whatever the result.
+		m.commit(h)
+	}
 	h.ticket.Finish(func(w *resp.Writer) { h.answer(w, err) })
 }
 
 // finish deletes what was taken. While writes are held back it waits: the target has the keys,
 // and whoever holds the writes counts on nothing going on.
 func (m *Mover) finish(h *handover) bool {
-	taken := false
-	for i := range h.items {
-		taken = taken || h.items[i].taken
-	}
-	for taken {
+	for h.anyTaken() || h.logged() && !h.inDoubt {
 		m.unit.Lock()
-		done := m.opt.Unit(h.db, &h.slots, h.delete)
+		done := m.opt.Unit(h.db, &h.slots, func(c *command.Ctx) { m.conclude(c, h) })
 		m.unit.Unlock()
 		if done {
 			break

@@ -85,7 +85,7 @@ func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 		Loaded: func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{
 			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy,
-			Pace: n.loadPace(), Library: libs.add, Limits: limitsOf(v),
+			Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
 		},
 	})
 	if err != nil {

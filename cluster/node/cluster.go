@@ -91,6 +91,7 @@ func (n *Node) agentOptions() agent.Options {
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart,
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.reroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
+		Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones,
 		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.clusterEvents,
 		Fatal: func(err error) {
 			n.log.Warning("The cluster state cannot be saved any more: %v. Exiting.", err)
@@ -127,6 +128,7 @@ func (n *Node) assume(r core.RoleChange) {
 		// First nothing may come in any more. Afterwards the data is nobody's history.
 		n.repl.Promote(nil)
 		n.empty()
+		n.migration.Clear()
 		n.repl.ChangeID()
 	}
 	switch {
@@ -179,6 +181,7 @@ func (n *Node) hold(tok uint64) {
 
 func (n *Node) letGo() {
 	n.paused.Store(0)
+	n.migration.writeMarks()
 	n.repl.PauseFeed(false)
 	n.disp.HoldWrites(dispatch.HoldHandover, false, nowMs())
 }

@@ -53,6 +53,8 @@ func (n *Node) genericOptions() generic.Options {
 		LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },
 		Limits:        n.limits,
 		SkipChecksum:  n.noChecksum.Load,
+		Busy:          n.longWork.run,
+		DiscardCopy:   n.migration.discardCopy,
 		Refused:       func(why error) { n.log.Warning("RESTORE refused a payload: %v", why) },
 	}
 }

@@ -141,5 +141,5 @@ func (h *heart) silent() core.Mono {
 	if last == 0 || h.n.disp.Busy() != "" {
 		return 0
 	}
-	return agent.BootTime() - core.Mono(last)
+	return min(agent.BootTime()-core.Mono(last), h.n.longWork.idleFor())
 }

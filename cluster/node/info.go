@@ -34,6 +34,7 @@ func (n *Node) registerInfo() {
 	cluster := n.info.Register(&n.stats)
 	if n.agent != nil {
 		n.infoStrict(cluster)
+		n.migration.register(cluster)
 		n.agent.Stats(n.stats.Section("cluster_bus", "Cluster_bus", stat.Everything))
 		n.infoBus(n.stats.Section("cluster_links", "Cluster_links", stat.Everything))
 		n.infoFanout(n.stats.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))

@@ -15,6 +15,8 @@ func (n *Node) newMover() *migrate.Mover {
 			return n.units.Run(nowMs(), db, slots, f)
 		},
 		Primary:   func() bool { return !n.repl.IsReplica() && !n.stopping.Load() },
+		Cluster:   n.migration.cluster(),
+		Busy:      n.longWork.run,
 		Clustered: n.cfg.Now().ClusterEnabled,
 		Compress:  func() bool { return n.cfg.Now().RDBCompression },
 		LocalAddr: func() string { return n.cfg.Now().BindSourceAddr },

@@ -62,6 +62,8 @@ type Node struct {
 	watchdog  watchdog
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
+	migration *migration
+	longWork  longWork
 	units     *dispatch.Units // of mover
 	quit      chan struct{}   // closed when the node stops
 	over      chan int        // takes the exit code once
@@ -143,6 +145,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts} // before whoever takes its methods
+	n.migration = newMigration(n)
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
@@ -224,7 +227,7 @@ func (n *Node) buildDispatch(v *Values) {
 		},
 	}
 	if n.agent != nil {
-		o.Router = n.agent
+		o.Router, o.Unconfirmed = n.agent, n.migration.Unconfirmed
 	}
 	n.disp = dispatch.New(o)
 	n.units = n.disp.NewUnits()
@@ -387,7 +390,7 @@ func (n *Node) load() error {
 	var dead command.Effects
 	got, err := n.loader.File(n.loadCtx, v.Path(v.DBFilename), persist.LoadOptions{
 		KeepExpired: replica, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy, AtStart: true,
-		Pace: n.loadPace(), Library: libs.add, Limits: limitsOf(v),
+		Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),
 		Expired: func(db int, key []byte) { dead.Append(db, []byte("DEL"), key) },
 	})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -459,6 +462,7 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 		n.info.SampleRates()
 		if n.agent != nil {
 			sweep.run()
+			n.migration.maintain()
 		}
 		if !n.stopping.Load() {
 			n.saver.Cron()
@@ -491,6 +495,7 @@ func (n *Node) refreshGates() {
 func (n *Node) roleChanged() {
 	replica := n.repl.IsReplica()
 	n.log.SetReplica(replica)
+	n.migration.setRole(!replica)
 	view := store.ViewPrimary
 	if replica {
 		view = store.ViewReplica

@@ -23,7 +23,7 @@ func (n *Node) replDeps() repl.Deps {
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Target: n.replTarget(), Shipped: true,
 		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: process.Suspend, Follows: n.primaryChanged,
-		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(),
+		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}
 }
 
@@ -87,12 +87,19 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 	n := s.n
 	o := snapshot.Options{MaxPreImageBytes: preImageBound(n.cfg.Now()), Lockstep: persist.Lockstep()}
 	var changes int64
+	var migration []byte
 	cut := req.Cut
 	req.Cut = func() rdb.Replication {
 		changes = n.store.Stats().Changes
-		return cut()
+		at := cut()
+		migration = n.migration.Snapshot()
+		return at
 	}
-	err := repl.SaveFrom(n.source, o, nowMs, n.writeRDB)(ctx, w, req)
+	write := func(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req repl.SaveRequest) error {
+		info := rdb.Info{CreatedUnix: time.Now().Unix(), UsedMemory: n.memoryNow().Used, Replication: &at, Migration: string(migration)}
+		return n.writeRDB(ctx, w, snap, in, info, req)
+	}
+	err := repl.SaveFrom(n.source, o, nowMs, write)(ctx, w, req)
 	if err != nil || req.Rename == nil {
 		return err
 	}
@@ -100,7 +107,7 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 }
 
 // writeRDB encodes the snapshot for a full sync.
-func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req repl.SaveRequest) error {
+func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, info rdb.Info, req repl.SaveRequest) error {
 	v := n.cfg.Now()
 	var libs [][]byte
 	if !req.SkipFunctions {
@@ -109,7 +116,7 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, snap *snapshot.Snapsho
 	_, err := persist.WriteStream(ctx, w, snap, in, persist.StreamOptions{
 		Libraries: libs, SkipData: req.SkipData, Valkey: req.Valkey,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
-		Info: rdb.Info{CreatedUnix: time.Now().Unix(), UsedMemory: n.memoryNow().Used, Replication: &at},
+		Info: info,
 	})
 	return err
 }

@@ -20,6 +20,7 @@ func (n *Node) buildPersistence() {
 		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },
 		Libraries:   n.libraries.all,
+		Migration:   n.migration.Snapshot,
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 }

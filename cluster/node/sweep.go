@@ -16,6 +16,9 @@ type sweeper struct {
 	s     *dispatch.Sweeper
 	owner *topology.SlotTable // swept for this slot table already
 	ready <-chan struct{}     // closed when the machine knows what was loaded: see claimLoaded
+	// served are the slots that this node has owned as a primary and has not swept since. Only their keys are known to be
+	// obsolete. Keys of any other foreign slot may be the only copies, imported under a mark that was lost or cleared.
+	served slot.Set
 }
 
 // foreign reports whether another shard serves sl and this node may delete its keys: it leads
@@ -37,24 +40,49 @@ func (w *sweeper) run() {
 		return
 	}
 	v := w.n.agent.View()
-	if v.Owner == w.owner || !v.Leading {
+	if !v.Leading || w.n.repl.IsReplica() {
+		w.owner, w.served = nil, slot.Set{}
+		return
+	}
+	if v.Owner == w.owner {
 		return
 	}
 	now, deleted := nowMs(), 0
-	stray := w.n.held(now, func(sl slot.Slot) bool { return foreign(v, sl) })
-	if len(stray) > 0 {
-		// Some may be what is left of a migration: those are marked now, and are not foreign any more.
-		if r, ok := w.n.agent.DoWait(core.Admin{Kind: core.AdminStray, Slots: stray}, strayWithin); !ok || r.Err != "" {
-			return
+	var lost, unknown []slot.Slot
+	for _, sl := range w.n.held(now, func(sl slot.Slot) bool { return foreign(v, sl) }) {
+		if w.served.Has(sl) {
+			lost = append(lost, sl)
+		} else {
+			unknown = append(unknown, sl)
 		}
 	}
+	// The machine marks the unknown slots as importing, and also those that were lost in the middle of a migration.
+	if !w.report(core.AdminLoaded, unknown) || !w.report(core.AdminStray, lost) {
+		return
+	}
 	w.owner = v.Owner
-	for _, sl := range stray {
+	for sl := range slot.Slot(slot.Count) {
+		if v.MyShardOwns(sl) {
+			w.served.Add(sl)
+		} else if _, owned := v.OwnerOf(sl); owned {
+			w.served.Remove(sl)
+		}
+	}
+	for _, sl := range lost {
 		deleted += w.s.Slot(sl, now, func() bool { return foreign(w.n.agent.View(), sl) })
 	}
 	if deleted > 0 {
 		w.n.log.Notice("cluster: %d keys of slots that other nodes serve now were deleted", deleted)
 	}
+}
+
+// report tells the machine that these slots have keys here, and returns whether it has acted on that.
+func (w *sweeper) report(kind core.AdminKind, slots []slot.Slot) bool {
+	if len(slots) == 0 {
+		return true
+	}
+	r, ok := w.n.agent.DoWait(core.Admin{Kind: kind, Slots: slots}, strayWithin)
+	return ok && r.Err == ""
 }
 
 // strayWithin bounds a wait for the machine's answer; the next run asks again.

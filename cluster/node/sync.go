@@ -33,7 +33,7 @@ func loadModes() map[DisklessLoad]repl.LoadMode {
 // replTarget is the keyspace as the goal of full syncs.
 func (n *Node) replTarget() repl.Target {
 	return repl.StoreTarget{
-		Store: n.store, Now: nowMs, Room: roomFor, Libraries: n.libraries.replace,
+		Store: n.store, Now: nowMs, Room: roomFor, Libraries: n.libraries.replace, Migration: n.migration.replace,
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {

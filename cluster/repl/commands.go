@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // Commands is the replication family of the command table.
@@ -286,6 +287,14 @@ func clientOf(c *command.Ctx) string {
 }
 
 func (e *Engine) replconf(c *command.Ctx) {
+	if record := rdb.MigrationRecord(c.Argv); record != nil && c.Obeys() && e.deps.Migration != nil {
+		if err := e.deps.Migration(record, c.Sess.Has(session.Primary)); err != nil {
+			c.Fail(resp.Errorf("ERR %v", err))
+			return
+		}
+		c.Out.OK()
+		return
+	}
 	if len(c.Argv)%2 == 0 {
 		c.Fail(resp.ErrSyntax)
 		return

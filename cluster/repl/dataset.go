@@ -75,6 +75,8 @@ type StoreTarget struct {
 	// Libraries replaces the function libraries; called with every stripe held, and may not fail
 	// for code it took before. nil: a full sync that has some is refused.
 	Libraries func(code [][]byte) error
+	// Migration replaces the slot migration state; record is nil if the sync has none. Called with every stripe held. May be nil.
+	Migration func(record []byte) error
 	// Loading is told before a load begins, or the old data goes for it, and when that load has ended: clients are to be
 	// kept away in between as LoadHow says. nil: nobody keeps them away.
 	Loading func(how LoadHow, on bool)
@@ -135,6 +137,8 @@ type storeDataset struct {
 	pace func() // nil: none
 	txn  store.Txn
 	libs [][]byte
+
+	migration []byte
 }
 
 // flush empties where the data goes. What was there is freed by housekeeping: whoever changes
@@ -175,6 +179,9 @@ func (d *storeDataset) Put(rec *rdb.Record) error {
 			return errors.New("the data has function libraries, which are not supported")
 		}
 		d.libs = append(d.libs, append([]byte(nil), rec.Text...))
+		return nil
+	case rdb.KindAux:
+		d.migration = append([]byte(nil), rec.Text...)
 		return nil
 	case rdb.KindKey:
 	default:
@@ -225,6 +232,12 @@ func (d *storeDataset) Install(at func()) error {
 		if err := d.t.Libraries(d.libs); err != nil {
 			d.txn.End()
 			return fmt.Errorf("loading function libraries: %w", err)
+		}
+	}
+	if d.t.Migration != nil {
+		if err := d.t.Migration(d.migration); err != nil {
+			d.txn.End()
+			return err
 		}
 	}
 	if d.how != LoadInPlace {

@@ -46,6 +46,8 @@ type Deps struct {
 	Leads func(Member) string
 	// Strict is nil unless the node is in strict mode.
 	Strict *Strict
+	// Migration applies a slot migration record from the primary or from the append-only file. May be nil.
+	Migration func(record []byte, fromPrimary bool) error
 
 	// The 0.1.0 form of Storage, used when that is nil. Supersede and Fsynced are optional.
 	Exclusive func(f func())

@@ -738,7 +738,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		l.inMulti = false
 	case is(name, "PING"):
 		return false, false
-	case is(name, "REPLCONF"):
+	case is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
 		return len(args) > 1 && is(args[1], "GETACK"), false
 	}
 	if err := e.deps.Apply.Apply(args, ran); err != nil {

@@ -40,7 +40,7 @@ const (
 // Dataset is a data set being loaded by one goroutine. One successful Install or
 // one Discard ends it.
 type Dataset interface {
-	// Put takes a record of kind KindKey, KindSize or KindFunction.
+	// Put takes a record of kind KindKey, KindSize or KindFunction, or the field rdb.AuxMigration.
 	Put(rec *rdb.Record) error
 	// Install makes it what clients see and calls at in the same critical section, with every
 	// stripe held. After an error nothing has changed and Discard must be called.
@@ -307,6 +307,10 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 		case rdb.KindAux:
 			n, err := strconv.ParseInt(string(rec.Text), 10, 64)
 			switch {
+			case string(rec.Key) == rdb.AuxMigration:
+				if err := put(&rec); err != nil {
+					return 0, 0, err
+				}
 			case err != nil || n < 0:
 			case string(rec.Key) == "repl-stream-db" && n < int64(o.Databases):
 				db = int(n)

@@ -120,6 +120,8 @@ type View struct {
 	// OpenSlots are sorted by slot; Opened holds the same for a quick test.
 	OpenSlots []Open
 	Opened    slot.Set
+	// PrimaryOpen are, on a replica, the open slots of its primary, sorted by slot.
+	PrimaryOpen []Open
 	// Giving are slots that this node gives to another shard, or has given to one whose primary may not know
 	// it yet; nil when there are none. It is shared by successive Views while nothing changes.
 	Giving *Giving

@@ -90,7 +90,7 @@ var law = []pkg{
 	{"cluster/agent", false, "cluster/core cluster/topology bus bus/link resp resp/command resp/session store store/disk store/slot store/stat"},
 	{"cluster/repl", false, "store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
 	{"cluster/fanout", false, "bus resp/channel store/stat"},
-	{"cluster/migrate", false, "cluster/topology store store/rdb store/slot resp resp/client resp/command resp/session"},
+	{"cluster/migrate", false, "cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
 	{"cluster/console", false, "cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk"},

@@ -26,6 +26,9 @@ type Options struct {
 	Shipper  Shipper     // nil: what is in the stream goes on by itself
 	Observer Observer    // nil: nobody counts
 	Events   Broadcaster // nil: nobody listens
+	// Unconfirmed reports whether a key of a migrating slot is served here even if it does not exist, because the target may
+	// hold a stale copy. nil: never.
+	Unconfirmed func(key []byte) bool
 	// Loops is the number of event loops that will call Command.
 	Loops int
 	// Clock returns nanoseconds that only go up, for durations. nil: the system's.
@@ -61,6 +64,7 @@ type Dispatcher struct {
 	store    *store.Store
 	acl      *acl.List
 	router   Router
+	retained func(key []byte) bool // Options.Unconfirmed
 	sink     Sink
 	shipper  Shipper
 	observer Observer
@@ -131,7 +135,7 @@ type Stats struct {
 // New returns a Dispatcher that lets everything in; open and close its gates with SetGate.
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
-		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router,
+		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, retained: o.Unconfirmed,
 		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock, other: o.OtherBytes,
 	}
 	if d.feed = o.Feed; d.feed == nil {

@@ -41,6 +41,7 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 			w.txn.End()
 			continue
 		}
+		w.admitted = w.admitted[:0]
 		if v.Kind == command.Local {
 			return true
 		}
@@ -89,6 +90,11 @@ func (w *worker) redirect(c *client, cmd *command.Command, err resp.Error) {
 	w.reject(c, cmd, err)
 }
 
+// hasKey reports whether a key of an open slot is on this node. REQUIRES: its stripe is held.
+func (w *worker) hasKey(v command.Verdict, key []byte) bool {
+	return w.txn.Exists(key) || v.Kind == command.Migrating && w.d.retained != nil && w.d.retained(key)
+}
+
 // openSlot decides about a call on a slot in classic migration by which of its keys are here.
 // REQUIRES: stripes held.
 func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) resp.Error {
@@ -109,8 +115,11 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 				first = key
 			}
 			several = several || !bytes.Equal(key, first)
-			if w.txn.Exists(key) {
+			if w.hasKey(v, key) {
 				here++
+				if v.Kind == command.Migrating && cmd.Flags&command.RunsScript != 0 {
+					w.admitted = append(w.admitted, string(key))
+				}
 			} else {
 				missing++
 			}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,8 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	}
 	if d.router != nil && len(w.slots) > 0 && !trusted {
 		s.slot = int(w.slots[0])
+	} else {
+		w.admitted = w.admitted[:0]
 	}
 	c.Standing = command.StandingClock{}
 	c.DontPropagate() // its commands propagate themselves
@@ -229,6 +232,17 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	return ""
 }
 
+// scriptKeysHere reports whether all keys of a script's call in an open slot are on this node. An undeclared key that is missing
+// may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, w.refs are the call's.
+func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
+	for _, r := range w.refs {
+		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !w.hasKey(v, key) && !slices.Contains(w.admitted, string(key)) {
+			return false
+		}
+	}
+	return true
+}
+
 // routeScript lets a script touch only keys that are here and whose stripe it holds, or can have.
 func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	s, d := &w.script, w.d
@@ -246,27 +260,27 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 		}
 	}
 	if int(at) == s.slot && s.slow == nil {
-		return "" // routed with the script, and its stripe has been held since
+		// Routed with the script, and its stripe has been held since.
+		if len(w.admitted) > 0 && !w.scriptKeysHere(command.Verdict{Kind: command.Migrating}, argv) {
+			return resp.ErrScriptNotLocal
+		}
+		return ""
 	}
 	v := d.router.Route(command.RouteQuery{
 		Slot: at, Write: flags&(command.Write|command.MayReplicate) != 0, ReadOnly: c.Sess.Any(session.ReadOnly),
 		Asking: w.asking, Several: len(w.refs) > 1, Mono: w.mono,
 	})
-	switch v.Kind {
-	case command.Refuse:
+	if v.Kind == command.Refuse {
 		return scriptRoute(v.Err, cmd)
-	case command.Migrating, command.Importing:
-		for _, r := range w.refs {
-			if w.txn.Holds(at) && !w.txn.Exists(argv[r.Index]) {
-				return scriptRoute(v.Err, cmd)
-			}
-		}
 	}
 	if !s.rules.Compat && !s.rules.AnyCrossSlot && !w.txn.Holds(at) {
 		return resp.ErrScriptCrossSlot
 	}
 	if !w.stray(c, at) {
 		return resp.ErrScriptCrossSlot
+	}
+	if v.Kind != command.Local && !w.scriptKeysHere(v, argv) {
+		return scriptRoute(v.Err, cmd)
 	}
 	if !s.rules.Compat && !s.rules.AnyCrossSlot {
 		if s.slot >= 0 && s.slot != int(at) {

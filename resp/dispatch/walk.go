@@ -37,6 +37,7 @@ type worker struct {
 	names    []byte // keys of events
 	tracked  int    // touched notes of the open Txn that noteStale has taken; 0 while none is open
 	reads    []command.KeyRef
+	admitted []string         // the keys that a script declared, if its slot is migrating
 	found    *command.Command // of the call being walked
 
 	stale      []staleKey // to be told when the unit has ended

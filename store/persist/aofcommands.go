@@ -24,6 +24,9 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 		if ts != 0 {
 			_, _ = fmt.Fprintf(w.out, "#TS:%d\r\n", ts)
 		}
+		if o.Info.Migration != "" {
+			w.call(rdb.MigrationCommand([]byte(o.Info.Migration))...)
+		}
 		for _, code := range o.Libraries {
 			w.call([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), code)
 		}

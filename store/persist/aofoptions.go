@@ -51,7 +51,8 @@ type AOFOptions struct {
 	PID      int
 	Listener Listener // optional
 
-	// Replication, Libraries and UsedMemory are optional; see Options.
+	// Migration, Replication, Libraries and UsedMemory are optional; see Options.
+	Migration   func() []byte
 	Replication func() *rdb.Replication
 	Libraries   func() [][]byte
 	UsedMemory  func() int64

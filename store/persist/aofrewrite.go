@@ -287,6 +287,9 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 			if st.Positions && a.o.Replication != nil {
 				o.Info.Replication = a.o.Replication()
 			}
+			if a.o.Migration != nil {
+				o.Info.Migration = string(a.o.Migration())
+			}
 			if a.o.Libraries != nil {
 				o.Libraries = a.o.Libraries()
 			}

@@ -57,6 +57,8 @@ type LoadOptions struct {
 	Drop func(slot.Slot) bool
 	// Library takes the code of a function library, which is valid during the call. Without it a file with one is refused.
 	Library func(code []byte) error
+	// Migration, when set, takes the field rdb.AuxMigration.
+	Migration func(record []byte) error
 	// AtStart adds the line Redis logs after loading at the start.
 	AtStart bool
 	// Progress, when set, is called every progressBytes on the loading goroutine (a replica
@@ -268,7 +270,13 @@ func (l *load) run(ctx context.Context) error {
 				return err
 			}
 		case rdb.KindAux:
-			l.aux(string(rec.Key), string(rec.Text))
+			if string(rec.Key) != rdb.AuxMigration {
+				l.aux(string(rec.Key), string(rec.Text))
+			} else if l.o.Migration != nil {
+				if err := l.o.Migration(rec.Text); err != nil {
+					return err
+				}
+			}
 		case rdb.KindFunction:
 			if l.o.Library == nil {
 				return fmt.Errorf("function libraries are not supported (RDB offset %d)", rec.Offset)

@@ -32,8 +32,8 @@ func NewManager(o Options, j *journal.Stream, settings func() AOFSettings, obser
 		AOF: NewAOF(AOFOptions{
 			Store: o.Store, Source: o.Source, Journal: j, Observer: observer, Settings: settings,
 			FS: o.FS, Now: o.Now, PID: o.PID, Listener: o.Listener, Libraries: o.Libraries, UsedMemory: o.UsedMemory,
-			Replication: o.Replication,
-			Saving:      func() bool { return saver.Info().BgsaveInProgress },
+			Replication: o.Replication, Migration: o.Migration,
+			Saving: func() bool { return saver.Info().BgsaveInProgress },
 		}),
 	}
 }

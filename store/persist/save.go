@@ -49,6 +49,8 @@ type Options struct {
 	Replication func() *rdb.Replication
 	// Libraries returns the code of the function libraries; called as Replication. May be nil.
 	Libraries func() [][]byte
+	// Migration returns the slot migration state, or nil; called with all stripes held. May be nil.
+	Migration func() []byte
 	// UsedMemory is what INFO calls used_memory. May be nil.
 	UsedMemory func() int64
 }
@@ -324,6 +326,9 @@ func (p *Saver) start(ctx context.Context, background bool) error {
 			changes = p.o.Store.Stats().Changes
 			if p.o.Replication != nil {
 				info.Replication = p.o.Replication()
+			}
+			if p.o.Migration != nil {
+				info.Migration = string(p.o.Migration())
 			}
 			if p.o.Libraries != nil {
 				libraries = p.o.Libraries()

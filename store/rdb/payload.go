@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 )
 
 // A DUMP payload is one value: its type byte, its bytes as in a file, the version (two bytes)
@@ -16,14 +17,29 @@ var (
 	ErrPayloadData   = errors.New("Bad data format")
 )
 
+// compressors keeps LZF tables between payloads: a table is 16 KB, far more than a typical value.
+var compressors = sync.Pool{New: func() any { return new(lzfCompressor) }}
+
 // AppendPayload appends the DUMP payload of a value to dst.
 func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
 	e := Encoder{buf: dst, compress: o.Compress}
+	if o.Compress {
+		e.lzf = compressors.Get().(*lzfCompressor)
+		defer compressors.Put(e.lzf)
+	}
 	from := len(dst)
 	rdbType, body := writerOf(v.Type).write(v)
 	e.Byte(rdbType)
 	body(&e, v)
 	return appendFooter(e.buf, from)
+}
+
+// MemBytes returns roughly how much memory the value takes.
+func (v *Value) MemBytes() int64 {
+	if v.Object != nil {
+		return v.Object.MemBytes()
+	}
+	return int64(len(v.Payload))
 }
 
 // ParsePayload reads a DUMP payload, as RESTORE gets it. The value's bytes may alias payload.

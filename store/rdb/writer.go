@@ -16,6 +16,8 @@ type Info struct {
 
 	// Replication, when set, lets whoever loads the file continue with a partial sync.
 	Replication *Replication
+	// Migration, if not empty, is written as the field AuxMigration.
+	Migration string
 }
 
 // Replication is the place in the stream of writes at which the data was saved.
@@ -91,6 +93,9 @@ func (w *Writer) Begin(in Info) {
 		base = 1
 	}
 	w.auxInt("aof-base", base)
+	if in.Migration != "" {
+		w.Aux(AuxMigration, in.Migration)
+	}
 }
 
 // Aux writes a field that readers who do not know it must skip.

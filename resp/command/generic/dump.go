@@ -18,7 +18,7 @@ func (f family) dump(c *command.Ctx) {
 		return
 	}
 	v := rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
-	c.Out.Bulk(rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress()}))
+	f.Busy(v.MemBytes(), func() { c.Out.Bulk(rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress()})) })
 }
 
 // restoreOptions are the words behind RESTORE's payload; idle and freq are -1 when not said.
@@ -69,7 +69,19 @@ func (f family) limits() value.Limits {
 	return *f.Limits()
 }
 
+func (f family) restoreAsking(c *command.Ctx) {
+	if f.DiscardCopy != nil && !c.Obeys() && f.DiscardCopy(c, c.Argv[1]) {
+		c.Out.OK()
+		return
+	}
+	f.restore(c)
+}
+
 func (f family) restore(c *command.Ctx) {
+	f.Busy(int64(len(c.Argv[3])), func() { f.restoreValue(c) })
+}
+
+func (f family) restoreValue(c *command.Ctx) {
 	o, ok := parseRestore(c)
 	if !ok {
 		return

@@ -33,6 +33,11 @@ type Options struct {
 	// Limits say which collections stay compact when RESTORE makes them; nil stands for Redis'
 	// defaults.
 	Limits func() *value.Limits
+	// Busy runs work that encodes or decodes a value of about size bytes, which can take seconds. May be nil.
+	Busy func(size int64, work func())
+	// DiscardCopy reports whether RESTORE-ASKING brings back a stale copy of a key, which is then acknowledged but not stored.
+	// May be nil.
+	DiscardCopy func(c *command.Ctx, key []byte) bool
 }
 
 // family is Options as the receiver of the handlers that need them.
@@ -40,6 +45,9 @@ type family struct{ Options }
 
 // Commands are the entries of the family.
 func Commands(o Options) []command.Command {
+	if o.Busy == nil {
+		o.Busy = func(_ int64, work func()) { work() }
+	}
 	f := family{o}
 	const (
 		look     = command.RO | command.ReadsValue
@@ -159,7 +167,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "RESTORE-ASKING", Since: "3.0.0", Group: command.Server, Arity: -4, ACL: command.CatDangerous,
-			Flags: command.Write | command.DenyOOM | command.Asking, Args: payloadArgs, Reply: "OK", Run: f.restore,
+			Flags: command.Write | command.DenyOOM | command.Asking, Args: payloadArgs, Reply: "OK", Run: f.restoreAsking,
 			Keys: []command.KeySpec{command.At(1, replace)},
 			Doc: command.Doc{Summary: "RESTORE into a slot that is being imported; nodes say it to each other.",
 				Complexity: "O(n) for n elements or bytes, O(n*log n) for sorted sets", SysCmd: true,

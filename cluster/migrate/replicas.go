@@ -1,0 +1,41 @@
+package migrate
+
+import (
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// Replicas describes the replicas of one primary in an asynchronous cluster.
+type Replicas struct {
+	Healthy, Failed int // members of the shard, by the failure detector
+	Electable       int // members that the shard's record allows to be promoted
+	Online          int // replication links, including those of servers outside the cluster
+}
+
+// ReplicasOf counts the other members of a primary's shard. It takes all healthy ones as electable and leaves Online zero.
+func ReplicasOf(v *topology.View, primary bus.NodeID) (r Replicas) {
+	at, ok := v.Find(primary)
+	if !ok {
+		return r
+	}
+	for i := range v.Nodes {
+		switch n := &v.Nodes[i]; {
+		case i == at || n.Handshake || n.Shard != v.Nodes[at].Shard:
+		case n.Health == topology.Failed:
+			r.Failed++
+		default:
+			r.Healthy++
+		}
+	}
+	r.Electable = r.Healthy
+	return r
+}
+
+// Needed returns how many acknowledgements show that a write will survive a failover. A healthy, electable member counts even
+// while its link is down. Acknowledgements are anonymous, so other online replicas count too: they must not stand in for a member.
+func (r Replicas) Needed() int {
+	if r.Healthy == 0 {
+		return 0
+	}
+	return max(min(r.Healthy, r.Electable), r.Online-r.Failed)
+}
