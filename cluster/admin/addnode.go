@@ -56,9 +56,16 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 		added.Role, added.Primary = "replica", primary.Addr()
 		as = fmt.Sprintf("a replica of %s (%s)", primary.Addr(), primary.ID)
 		plan.warnOfSharedZone(&facts[0], primary.Addr(), primary.Zone)
+	} else {
+		plan.warnOfLibraries(ctx, c.entry, newcomer)
 	}
 	plan.stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, len(c.nodes), as)
 	plan.apply = func(ctx context.Context) (Node, error) {
+		if primary == nil {
+			if err := copyLibraries(ctx, c.entry, newcomer); err != nil {
+				return Node{}, Errorf("The node has not joined.", "%v", err)
+			}
+		}
 		if err := s.join(ctx, rs, facts, primary); err != nil {
 			return Node{}, Errorf("The node may have joined: see sextant cluster check. sextant cluster del-node removes it again.", "%v", err)
 		}

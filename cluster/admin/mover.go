@@ -93,7 +93,7 @@ func (m *mover) classify(ctx context.Context, b *manage.Transfers, err error) (o
 	if isBusy(err) || errorCode(err) == resp.ErrClusterDown.Code() {
 		outcome = moveRetryable
 	}
-	if errorCode(err) == "" { // a connection error: the command may or may not have run
+	if inDoubt(err) {
 		outcome, m.interrupted = moveRetryable, true
 	}
 	for _, id := range []*string{&b.From, &b.To} {
@@ -112,6 +112,13 @@ func (m *mover) classify(ctx context.Context, b *manage.Transfers, err error) (o
 		}
 	}
 	return outcome, why
+}
+
+// inDoubt reports whether a command may or may not have run: a connection broke, here or between the nodes, or a node could not
+// replicate the write. MIGRATE passes the target's error on inside its own.
+func inDoubt(err error) bool {
+	code := errorCode(err)
+	return code == "" || code == "IOERR" || strings.Contains(err.Error(), string(resp.ErrInDoubt))
 }
 
 // currentPrimary returns the primary of the shard that id belonged to, or nil if it has none. It
@@ -133,6 +140,9 @@ func (m *mover) currentPrimary(ctx context.Context, id string) *manage.Node {
 // move makes one attempt to move a batch.
 func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	from, to := m.cluster.remotes[b.From], m.cluster.remotes[b.To]
+	if err := copyLibraries(ctx, from, to); err != nil {
+		return err
+	}
 	// The target comes first, so that it accepts the clients that the source redirects.
 	if _, err := to.pipeline(ctx, perSlot(&b.Slots, "SETSLOT", "IMPORTING", b.From)); err != nil {
 		return err

@@ -74,7 +74,10 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 		return nil, Errorf(listAdvice, "%v", err)
 	}
 	plan, batches := &Plan[Moved]{session: s}, manage.Group(moves, batchSlots)
-	for _, b := range batches {
+	for i, b := range batches {
+		if i == 0 || b.From != batches[i-1].From || b.To != batches[i-1].To {
+			plan.warnOfLibraries(ctx, c.remotes[b.From], c.remotes[b.To])
+		}
 		plan.stepf("%s -> %s: slots %s", c.remotes[b.From].addr, c.remotes[b.To].addr, b.Slots.Brief())
 	}
 	plan.apply = func(ctx context.Context) (Moved, error) {

@@ -277,3 +277,21 @@ func TestRedisReplicasIgnoreMigrationRecords(t *testing.T) {
 	}
 	require.Equal(t, strconv.Itoa(len(followers)), m.source.info("sync_full"))
 }
+
+func functionLibrary(name, result string) string {
+	return fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return '%s' end)", name, result)
+}
+
+func TestFunctionsArriveBeforeSlots(t *testing.T) {
+	m := newSlotMove(t, 0)
+	added := newGrid(t, 1).nodes[0]
+	require.Equal(t, "early", m.source.try("FUNCTION", "LOAD", functionLibrary("early", "v1")))
+	m.run(binary, "cluster", "add-node", added.addr(), m.source.addr(), "--yes")
+	require.Equal(t, "early", m.source.try("FUNCTION", "LOAD", "REPLACE", functionLibrary("early", "v2")))
+	require.Equal(t, "late", m.source.try("FUNCTION", "LOAD", functionLibrary("late", "v1")))
+	out := m.run(binary, "cluster", "reshard", m.source.addr(), "--from", m.source.id(), "--to", added.id(), "--slots", "1", "--yes")
+	require.Contains(t, out, `function library "early" differs`)
+	for _, name := range []string{"early", "late"} {
+		require.Equal(t, "v1", added.try("FCALL", name, 1, inSlot0("moved")))
+	}
+}
