@@ -159,7 +159,7 @@ func explain(err error, log *Log, stderr io.Writer) {
 		log.Warning("%v", used)
 		fmt.Fprintln(stderr, used)
 	default:
-		log.Warning("%v", err)
+		log.WarningLines(err.Error())
 		fmt.Fprintln(stderr, err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -48,7 +47,7 @@ func (f *front) loadUsers(v *Values) error {
 		}
 		var lines []string
 		for _, u := range f.acl.Users() {
-			lines = append(lines, u.Name+" "+u.Text())
+			lines = append(lines, config.JoinArgs(strings.Split(u.Name+" "+u.Text(), " ")...))
 		}
 		return lines
 	}
@@ -62,11 +61,11 @@ func (f *front) loadUsers(v *Values) error {
 }
 
 func (f *front) readACLFile(name string) ([]acl.Change, error) {
-	text, err := os.ReadFile(f.cfg.Now().Path(name))
+	text, err := config.ReadText(f.cfg.Now().Path(name))
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
 	}
-	return f.acl.Load(name, string(text))
+	return f.acl.Load(name, text)
 }
 
 func (f *front) loadACLFile() ([]acl.Change, resp.Error) {

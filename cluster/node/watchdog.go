@@ -52,7 +52,7 @@ func (w *watchdog) run(period time.Duration, stop <-chan struct{}) {
 			case <-signs:
 				missing--
 			case <-late.C:
-				w.n.log.Warning("--- WATCHDOG TIMER EXPIRED ---\n%s--------", stacks())
+				w.n.log.WarningLines("--- WATCHDOG TIMER EXPIRED ---\n" + stacks() + "--------")
 			case <-stop:
 				return
 			case <-w.n.quit:

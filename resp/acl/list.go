@@ -82,7 +82,7 @@ func (l *List) Users() []*User {
 	return users
 }
 
-// Lines are all users as lines of an ACL file or of redis.conf.
+// Lines are all users as lines of an ACL file, which has no quoting.
 func (l *List) Lines() []string {
 	var lines []string
 	for _, u := range l.Users() {
@@ -171,9 +171,10 @@ func (l *List) Load(file, text string) ([]Change, error) {
 	defer l.mu.Unlock()
 	users := map[string]*User{}
 	var wrong strings.Builder
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.Trim(line, " \t\r\n")
-		if line == "" {
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		l.loadLine(users, &wrong, file, i+1, strings.Split(line, " "))

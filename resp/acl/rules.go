@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Catalog says which commands and categories there are. Immutable.
@@ -218,7 +219,7 @@ func (e editor) one(rule string) error {
 		// Words are what stands between spaces, as in a line of rules. Redis takes quotes here, and then
 		// writes lines that it reads otherwise. For the same reason no word may end like a selector.
 		s := &Selector{allChannels: e.open}
-		for _, w := range strings.Fields(rule[1 : len(rule)-1]) {
+		for _, w := range strings.FieldsFunc(rule[1:len(rule)-1], isASCIISpace) {
 			if strings.HasSuffix(w, ")") {
 				return ErrSyntax
 			}
@@ -452,6 +453,8 @@ func lowered(s string) string {
 	}
 	return string(b)
 }
+
+func isASCIISpace(r rune) bool { return r <= unicode.MaxASCII && unicode.IsSpace(r) }
 
 // hasSpaces reports whether s would not stay one word in a line of rules.
 func hasSpaces(s string) bool { return strings.ContainsAny(s, " \t\n\v\f\r\x00") }

@@ -291,8 +291,10 @@ func bindDirective(name, alias string, f directiveFlags, at func(*Values) *[]str
 				return nil, false
 			case len(addresses) == 0:
 				return []string{`""`}, true
+			case len(addresses) == 1: // the parser splits a lone argument again
+				return []string{JoinArgs(JoinArgs(addresses...))}, true
 			default:
-				return []string{strings.Join(addresses, " ")}, true
+				return []string{JoinArgs(addresses...)}, true
 			}
 		},
 	}
@@ -532,7 +534,7 @@ func replicaofDirective(name, alias string, f directiveFlags, at func(*Values) *
 			if at(v).Host == "" || v.ClusterEnabled {
 				return nil, false
 			}
-			return []string{render(v)}, true
+			return []string{JoinArgs(at(v).Host, strconv.Itoa(at(v).Port))}, true
 		},
 	}
 }

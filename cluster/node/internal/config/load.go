@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,7 +40,10 @@ func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
 	}
 	if fromStdin {
 		endLine(&content)
-		if _, err := io.Copy(&content, stdin); err != nil {
+		raw, readErr := io.ReadAll(stdin)
+		text, err := decodeText(raw)
+		content.WriteString(text)
+		if err := cmp.Or(readErr, err); err != nil {
 			return nil, &FatalError{fmt.Sprintf("Fatal error, can't read config from stdin: %v\n", err)}
 		}
 	}
@@ -107,12 +111,12 @@ func readConfigFiles(b *strings.Builder, name, cwd string) error {
 		}
 	}
 	for _, p := range paths {
-		text, err := os.ReadFile(p)
+		text, err := ReadText(p)
 		if err != nil {
 			return &FatalError{fmt.Sprintf("Fatal error, can't open config file '%s': %v\n", p, Strerror(err))}
 		}
 		endLine(b)
-		b.Write(text)
+		b.WriteString(text)
 	}
 	return nil
 }
@@ -129,7 +133,7 @@ const maxIncludeDepth = 16
 
 // parse reads the lines of text into v.
 func (c *Config) parse(v *Values, text string, in setting) error {
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range splitLines(text) {
 		line = strings.Trim(line, " \t\r\n")
 		if line == "" || line[0] == '#' {
 			continue

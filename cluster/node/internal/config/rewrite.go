@@ -25,11 +25,11 @@ func (c *Config) rewrite(all bool) resp.Error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old, err := os.ReadFile(c.file)
+	old, err := ReadText(c.file)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return resp.Errorf("ERR Rewriting config file: %v", Strerror(err))
 	}
-	if err := ReplaceFile(c.file, c.rewritten(string(old), all)); err != nil {
+	if err := ReplaceFile(c.file, c.rewritten(old, all)); err != nil {
 		return resp.Errorf("ERR Rewriting config file: %v", Strerror(err))
 	}
 	return ""
@@ -37,12 +37,9 @@ func (c *Config) rewrite(all bool) resp.Error {
 
 // rewritten returns the file contents old, updated with the current values.
 func (c *Config) rewritten(old string, all bool) string {
-	var lines []string
+	lines := splitLines(old)
 	at := map[string][]int{} // primary name → its lines not yet used
 	signed := false
-	if old != "" {
-		lines = strings.Split(strings.TrimSuffix(old, "\n"), "\n")
-	}
 	for i, line := range lines {
 		line = strings.Trim(line, "\r\n\t ")
 		lines[i] = line
@@ -107,11 +104,7 @@ func (c *Config) rewritten(old string, all bool) string {
 		}
 	}
 	for _, s := range c.Statements {
-		words := make([]string, len(s))
-		for i, w := range s {
-			words[i] = quoteIfNeeded(w)
-		}
-		place("sentinel "+s.Kind(), "sentinel "+strings.Join(words, " "))
+		place("sentinel "+s.Kind(), "sentinel "+JoinArgs(s...))
 	}
 	for _, left := range at { // lines of what has fewer values now
 		for _, i := range left {
@@ -140,12 +133,4 @@ func (c *Config) Keep(statements []sentinel.Statement) error {
 		return err
 	}
 	return nil
-}
-
-// quoteIfNeeded quotes word unless it parses back unchanged without quotes.
-func quoteIfNeeded(word string) string {
-	if words, ok := split(word); ok && len(words) == 1 && words[0] == word {
-		return word
-	}
-	return quote(word)
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode"
+	"unicode/utf8"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -172,17 +174,39 @@ func (l *Log) Verbose(format string, a ...any) { l.log(levelVerbose, format, a) 
 func (l *Log) Notice(format string, a ...any)  { l.log(levelNotice, format, a) }
 func (l *Log) Warning(format string, a ...any) { l.log(levelWarning, format, a) }
 
+// log writes a formatted message as exactly one line, so that user text in an argument cannot forge another.
 func (l *Log) log(level zapcore.Level, format string, a []any) {
-	if !l.level.Enabled(level) {
-		return
+	switch {
+	case !l.level.Enabled(level):
+	case len(a) == 0:
+		l.logLines(level, format)
+	default:
+		l.z.Log(level, escape(fmt.Sprintf(strings.TrimRight(format, "\n"), a...)))
 	}
-	text := format
-	if len(a) > 0 {
-		text = fmt.Sprintf(format, a...)
+}
+
+// WarningLines logs each line of a trusted multi-line text, such as a stack dump.
+func (l *Log) WarningLines(text string) { l.log(levelWarning, text, nil) }
+
+func (l *Log) logLines(level zapcore.Level, text string) {
+	for line := range strings.SplitSeq(strings.TrimRight(text, "\n"), "\n") {
+		l.z.Log(level, escape(line))
 	}
-	for _, line := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
-		l.z.Log(level, line)
+}
+
+// escape replaces unprintable characters other than tab, and invalid UTF-8, with Go escape sequences.
+func escape(s string) string {
+	var b strings.Builder
+	for s != "" {
+		r, size := utf8.DecodeRuneInString(s)
+		char := s[:size]
+		if r == utf8.RuneError || r != '\t' && !unicode.IsGraphic(r) {
+			char = strings.Trim(strconv.Quote(char), `"`)
+		}
+		b.WriteString(char)
+		s = s[size:]
 	}
+	return b.String()
 }
 
 // Raw writes text without a prefix.
