@@ -35,6 +35,7 @@ type conn struct {
 	nc        net.Conn
 	rw        io.ReadWriter // nc, by raw system calls where that can be
 	peer      Peer
+	evidence  evidence
 	self      bus.NodeID // who we were in the handshake
 	node      *node
 	box       *outbox
@@ -69,7 +70,7 @@ type conn struct {
 func (n *Net) newConn(nc net.Conn, self bus.NodeID, p Peer, k keys) *conn {
 	p.Addr = nc.RemoteAddr().String()
 	p.IP, p.LocalIP = hostOf(nc.RemoteAddr()), hostOf(nc.LocalAddr())
-	c := &conn{net: n, nc: nc, rw: nc, peer: p, self: self, box: newOutbox(&n.budget), createdMs: time.Now().UnixMilli(),
+	c := &conn{net: n, nc: nc, rw: nc, peer: p, evidence: k.peer, self: self, box: newOutbox(&n.budget), createdMs: time.Now().UnixMilli(),
 		done: make(chan struct{}), read: make(chan struct{})}
 	if w := wire.New(nc); w != nil {
 		c.rw = w

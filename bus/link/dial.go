@@ -229,6 +229,10 @@ func (n *Net) Serve(l net.Listener) {
 		l.Close()
 		return
 	}
+	if len(n.mu.listeners) == 0 && n.opts.Access != nil {
+		n.running.Add(1)
+		go n.reviewLoop()
+	}
 	n.mu.listeners = append(n.mu.listeners, l)
 	n.running.Add(1)
 	n.mu.Unlock()
@@ -287,7 +291,7 @@ func (n *Net) welcome(nc net.Conn) {
 }
 
 func (n *Net) welcomeFailed(nc net.Conn, err error) {
-	if n.closed.Load() || errors.Is(err, ErrDuplicate) {
+	if n.closed.Load() || errors.Is(err, ErrDuplicate) || errors.Is(err, errProbe) {
 		return
 	}
 	reason := Silent

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -19,9 +20,9 @@ const (
 	Myself               // a node dialed itself
 	Busy                 // too many connections or handshakes
 	Rubbish              // not our protocol
-	BadProof             // the proof does not fit the secret
+	BadProof             // the proof does not fit the secret or a password
 	Silent               // closed or timed out in the middle
-	PublicAddress        // AuthNone with an address that is neither loopback nor private
+	PublicAddress        // AuthNone with an address that is neither loopback nor private, or not loopback in protected mode
 	BadFrame             // authenticated, but a frame is too long or its MAC is wrong
 	AcceptFailed         // the operating system gave no connection
 	TLSFailed            // the TLS handshake failed
@@ -40,7 +41,7 @@ func (r Reason) String() string {
 type EventKind uint8
 
 const (
-	// Unauthenticated: the Net was made with AuthNone; whoever reaches the bus port can change the cluster.
+	// Unauthenticated: the Net was made with AuthNone and needs no password; whoever reaches the bus port can change the cluster.
 	Unauthenticated EventKind = iota
 	// Rejected: a connection from or to Host was refused for Reason. Told once per host and reason until a
 	// connection with that host succeeds.
@@ -67,6 +68,8 @@ var (
 	ErrDead       = errors.New("link: nothing heard for too long")
 	ErrStuck      = errors.New("link: nothing could be sent for too long")
 	ErrFrame      = errors.New("link: bad frame")
+
+	errProbe = errors.New("link: the connection was a probe")
 )
 
 // refusal is the error of a handshake that was understood and refused, by us or by the far end.
@@ -74,12 +77,14 @@ type refusal struct {
 	reason Reason
 	who    bus.NodeID // who answered, for NotExpected
 	theirs bool       // the far end refused us
+	detail string     // replaces the text of reason
 }
 
 func (r *refusal) Error() string {
-	text := "link: refused: " + r.reason.String()
+	why := cmp.Or(r.detail, r.reason.String())
+	text := "link: refused: " + why
 	if r.theirs {
-		text = "link: the far end refused: " + r.reason.String()
+		text = "link: the far end refused: " + why
 	}
 	if !r.who.IsZero() {
 		text += fmt.Sprintf(" (node %s answered)", r.who)

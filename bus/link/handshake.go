@@ -17,11 +17,12 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// The handshake is four messages of fixed size, so that a stranger can make us read 120 bytes and no more. D dials, A
+// The handshake is four messages of fixed size, so that a stranger can make us read 120 bytes and no more (441 with the
+// key exchange of exchange.go). D dials, A
 // accepts; K is derived from the secret; integers are big-endian.
 //
-//	D → A  hello   "SXTB" version purpose auth 0 | cluster 8 | id D 20 | id expected 20 | nonce D 32
-//	A → D  answer  "SXTB" version status auth 0 | cluster 8 | id A 20 | nonce A 32 | HMAC(K, "acceptor" hello answer…)
+//	D → A  hello   "SXTB" version purpose auth flags | cluster 8 | id D 20 | id expected 20 | nonce D 32
+//	A → D  answer  "SXTB" version status auth flags | cluster 8 | id A 20 | nonce A 32 | HMAC(K, "acceptor" hello answer…)
 //	D → A  proof   HMAC(K, "dialer" hello answer)
 //	A → D  welcome status
 //
@@ -88,7 +89,7 @@ func headFault(b []byte) error {
 
 // secure puts TLS around nc if asked to, and refuses public addresses when nothing is proven.
 func (n *Net) secure(ctx context.Context, nc net.Conn, dialed bool) (net.Conn, error) {
-	if n.opts.Auth == AuthNone && !isPrivate(nc.RemoteAddr()) {
+	if n.opts.Auth == AuthNone && n.opts.Access == nil && !isPrivate(nc.RemoteAddr()) {
 		return nil, &refusal{reason: PublicAddress}
 	}
 	if n.opts.Auth != AuthTLS {
@@ -106,7 +107,8 @@ func (n *Net) secure(ctx context.Context, nc net.Conn, dialed bool) (net.Conn, e
 	return tc, nil
 }
 
-// clientHandshake dials. It asks commit, with the id of who answered, before it proves itself.
+// clientHandshake dials. It asks commit, with the id of who answered, before it proves itself. A nil commit makes it a probe,
+// which stops there and returns no connection.
 func (n *Net) clientHandshake(ctx context.Context, raw net.Conn, expect bus.NodeID, purpose Purpose, commit func(bus.NodeID) bool) (*conn, error) {
 	nc, err := n.secure(ctx, raw, true)
 	if err != nil {
@@ -117,6 +119,12 @@ func (n *Net) clientHandshake(ctx context.Context, raw net.Conn, expect bus.Node
 	putHead(h[:], byte(purpose), n.opts.Auth, self)
 	copy(h[36:], expect[:])
 	crand.Read(h.nonce())
+	if n.opts.Access != nil {
+		h[flagsAt] |= flagExchange
+	}
+	if commit == nil {
+		h[flagsAt] |= flagProbe
+	}
 	if _, err := nc.Write(h[:]); err != nil {
 		return nil, fmt.Errorf("link: hello: %w", err)
 	}
@@ -135,12 +143,20 @@ func (n *Net) clientHandshake(ctx context.Context, raw net.Conn, expect bus.Node
 	switch {
 	case a.auth() != n.opts.Auth:
 		return nil, &refusal{reason: WrongAuth}
-	case !hmac.Equal(a.proof(), keys.proof("acceptor")):
+	case n.opts.Access == nil && !hmac.Equal(a.proof(), keys.proof("acceptor")):
 		return nil, &refusal{reason: BadProof}
 	case peer.ID == self.ID:
 		return nil, &refusal{reason: Myself}
 	case !expect.IsZero() && peer.ID != expect:
 		return nil, &refusal{reason: NotExpected, who: peer.ID}
+	}
+	if n.opts.Access != nil {
+		if keys, err = n.dialerExchange(nc, &h, &a); err != nil {
+			return nil, err
+		}
+	}
+	if commit == nil {
+		return nil, nil
 	}
 	if !commit(peer.ID) {
 		return nil, ErrDuplicate
@@ -181,7 +197,8 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 	}
 	err = headFault(h[:])
 	peer := h.identity()
-	status := accepted
+	status, detail := accepted, ""
+	exchange := n.opts.Access != nil && h[flagsAt]&flagExchange != 0
 	var refused *refusal
 	switch {
 	case errors.As(err, &refused):
@@ -194,20 +211,34 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 		status = Myself
 	case !h.expected().IsZero() && h.expected() != self.ID:
 		status = NotExpected
+	case n.opts.Access != nil && !exchange && !n.admitKeyless(nc.RemoteAddr(), &h):
+		status, detail = WrongAuth, keylessDetail
 	}
 	var a answer
 	putHead(a[:], byte(status), n.opts.Auth, self)
 	if status != accepted {
 		_, _ = nc.Write(a[:]) // it may help the dialer; it does not matter if it fails
-		return nil, &refusal{reason: status, who: peer.ID}
+		return nil, &refusal{reason: status, who: peer.ID, detail: detail}
 	}
 	crand.Read(a.nonce())
 	keys := n.keysFor(&h, &a)
 	copy(a.proof(), keys.proof("acceptor"))
+	if exchange {
+		a[flagsAt] = flagExchange
+		key := n.opts.Access.Keys.public()
+		copy(a.proof(), key[:])
+	}
 	if _, err := nc.Write(a[:]); err != nil {
 		return nil, fmt.Errorf("link: answer: %w", err)
 	}
-	keys = n.keysFor(&h, &a)
+	if exchange {
+		if keys, err = n.acceptorExchange(nc, &h, &a); err != nil {
+			return nil, err
+		}
+	}
+	if h[flagsAt]&flagProbe != 0 {
+		return nil, errProbe
+	}
 	var proof [proofLen]byte
 	if _, err := io.ReadFull(nc, proof[:]); err != nil {
 		return nil, fmt.Errorf("link: proof: %w", err)
@@ -220,8 +251,9 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 
 // keys are what both ends of one connection derive from the secret and the handshake.
 type keys struct {
-	secret     []byte // nil: nothing is proven, frames have no MAC
-	transcript []byte // hello and what the answer's proof is about
+	secret     []byte   // nil: nothing is proven, frames have no MAC
+	transcript []byte   // hello and what the answer's proof is about
+	peer       evidence // from the key exchange
 }
 
 func (n *Net) keysFor(h *hello, a *answer) keys {
@@ -257,13 +289,4 @@ func (k keys) derive(purpose string) []byte {
 		panic("link: " + err.Error()) // only for lengths that are never asked for
 	}
 	return key
-}
-
-// isPrivate reports whether an address cannot be reached from the internet. Connections without IP addresses are local.
-func isPrivate(a net.Addr) bool {
-	ta, ok := a.(*net.TCPAddr)
-	if !ok {
-		return true
-	}
-	return ta.IP.IsLoopback() || ta.IP.IsPrivate() || ta.IP.IsLinkLocalUnicast()
 }

@@ -21,7 +21,7 @@
 //
 // # Bounds
 //
-// Nothing a stranger sends is kept: before a connection is authenticated exactly 120 bytes are read from it, into a
+// Nothing a stranger sends is kept: before a connection is authenticated at most 441 bytes are read from it, into a
 // fixed buffer, within HandshakeTimeout, on at most MaxHandshakes connections at once. A frame's length is checked before its bytes
 // are read. Each outgoing queue has a byte budget; a frame that does not fit is dropped and counted. Dials are spaced by an
 // exponential backoff with jitter. Strangers, wrong versions and rubbish are dropped, counted, and told once (Event).
@@ -89,7 +89,7 @@ func (c Channel) purpose() Purpose {
 type Auth uint8
 
 const (
-	// AuthNone proves nothing. It is allowed between loopback and private addresses only.
+	// AuthNone proves nothing unless Options.Access is set. Without proof it is allowed between loopback and private addresses only.
 	AuthNone Auth = iota
 	// AuthHMAC proves knowledge of Options.Secret and protects each frame by a MAC and a counter.
 	AuthHMAC
@@ -145,6 +145,7 @@ type Options struct {
 	Auth   Auth
 	Secret []byte      // of AuthHMAC
 	TLS    *tls.Config // of AuthTLS: certificates for both roles, client certificates required
+	Access *Access     // of AuthNone; optional
 	Owner  Owner
 	// Events takes what a log wants to know; nil drops it. It is called on any goroutine and must not block.
 	Events func(Event)
@@ -210,6 +211,8 @@ func (o Options) Validate() error {
 		return errors.New("link: the secret of hmac authentication is shorter than 16 bytes")
 	case o.Auth == AuthTLS && (o.TLS == nil || o.TLS.ClientAuth != tls.RequireAndVerifyClientCert):
 		return errors.New("link: tls authentication needs a configuration that requires and verifies client certificates")
+	case o.Access != nil && o.Auth != AuthNone:
+		return errors.New("link: Access cannot be combined with a secret or TLS")
 	case o.Auth > AuthTLS:
 		return fmt.Errorf("link: unknown %v", o.Auth)
 	case o.LocalAddr != "" && net.ParseIP(o.LocalAddr) == nil:
@@ -240,9 +243,10 @@ type Net struct {
 	Stats Stats
 
 	// Immutable after construction.
-	opts   Options
-	ctx    context.Context
-	cancel context.CancelFunc
+	opts     Options
+	ctx      context.Context
+	cancel   context.CancelFunc
+	dialBack chan Target // members to probe; see review.go
 
 	dead       atomic.Int64 // DeadAfter as SetTimes left it, ns
 	beat       atomic.Int64 // Heartbeat likewise
@@ -284,7 +288,7 @@ func New(opts Options) (*Net, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Net{opts: opts.withDefaults()}
+	n := &Net{opts: opts.withDefaults(), dialBack: make(chan Target, maxDialBacks)}
 	n.dead.Store(int64(n.opts.DeadAfter))
 	n.beat.Store(int64(n.opts.Heartbeat))
 	for ch := range n.budget {
@@ -296,7 +300,7 @@ func New(opts Options) (*Net, error) {
 	n.mu.targets = make(map[string]*target)
 	n.mu.nodes = make(map[bus.NodeID]*node)
 	n.mu.told = make(map[string]bool)
-	if opts.Auth == AuthNone {
+	if opts.Auth == AuthNone && (opts.Access == nil || !opts.Access.Policy().Required) {
 		n.opts.Events(Event{Kind: Unauthenticated})
 	}
 	return n, nil

@@ -1,10 +1,12 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -36,7 +38,7 @@ func (a *Agent) prober() {
 		case <-a.quit:
 			return
 		case p := <-a.probe:
-			client, bus := reach(p.ip, p.port), reach(p.ip, p.cport)
+			client, bus := reach(p.ip, p.port), a.reachBus(p.ip, p.cport)
 			p.done(func(w *resp.Writer) {
 				w.Array(2)
 				w.BulkString(client)
@@ -44,6 +46,22 @@ func (a *Agent) prober() {
 			})
 		}
 	}
+}
+
+// Prober is a Transport that can test whether a peer would accept this node.
+type Prober interface {
+	Probe(ctx context.Context, addr string) error
+}
+
+// reachBus is like reach, and also reports a refused handshake.
+func (a *Agent) reachBus(ip string, port int) string {
+	result := reach(ip, port)
+	if prober, ok := a.links.(Prober); ok && result == "ok" {
+		if err := prober.Probe(context.Background(), net.JoinHostPort(ip, strconv.Itoa(port))); err != nil {
+			return "handshake failed: " + strings.TrimPrefix(err.Error(), "link: ")
+		}
+	}
+	return result
 }
 
 // reach is "ok", or why a port cannot be reached, in a few plain words.

@@ -24,6 +24,7 @@ type wire struct {
 	codecs sync.Pool // of *bus.Codec; frames of different nodes come at once
 
 	listeners []net.Listener // immutable after openBus
+	access    *link.Access   // likewise; nil with a secret or TLS
 
 	deaf    atomic.Uint64 // a bit for each bus.Kind that is not listened to (DEBUG DROP-CLUSTER-PACKET-FILTER)
 	hangsUp atomic.Bool   // and then the link is closed (DEBUG CLOSE-CLUSTER-LINK-ON-PACKET-DROP)
@@ -60,6 +61,12 @@ func (n *Node) openBus(v *Values) error {
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error
+	if o.Auth == link.AuthNone {
+		if w.access, err = n.busAccess(v); err != nil {
+			return err
+		}
+		o.Access = w.access
+	}
 	if w.net, err = link.New(o); err != nil {
 		return err
 	}
@@ -116,19 +123,21 @@ func (w *wire) Identify(self bus.NodeID, cluster bus.ClusterID) {
 func (w *wire) SetPeers(peers []core.Peer) {
 	targets := make([]link.Target, 0, len(peers))
 	for _, p := range peers {
-		t := link.Target{ID: p.ID}
-		port := strconv.Itoa(int(p.CPort))
-		if p.IP != "" {
-			t.Addrs = append(t.Addrs, net.JoinHostPort(p.IP, port))
-		}
-		if p.Host != "" {
-			t.Addrs = append(t.Addrs, net.JoinHostPort(p.Host, port))
-		}
-		if len(t.Addrs) > 0 {
+		if t := busTarget(p); len(t.Addrs) > 0 {
 			targets = append(targets, t)
 		}
 	}
 	w.net.SetPeers(targets)
+}
+
+func busTarget(p core.Peer) link.Target {
+	t := link.Target{ID: p.ID}
+	for _, host := range []string{p.IP, p.Host} {
+		if host != "" {
+			t.Addrs = append(t.Addrs, net.JoinHostPort(host, strconv.Itoa(int(p.CPort))))
+		}
+	}
+	return t
 }
 
 func (w *wire) HangUp() { w.net.HangUp() }
@@ -213,7 +222,7 @@ func (w *wire) LinkDown(p link.Peer, why error) {
 func (n *Node) linkEvent(e link.Event) {
 	switch e.Kind {
 	case link.Unauthenticated:
-		n.log.Notice("cluster: the bus asks for no authentication (no cluster-bus-secret); it accepts nodes at loopback and private addresses only")
+		n.log.Notice("cluster: the bus asks for no authentication (no cluster-bus-secret, no password required); it accepts new nodes at loopback addresses and, unless protected mode applies, at private ones")
 	case link.Rejected:
 		if e.Reason == link.Silent { // somebody looked whether the port answers, as `cluster create` does
 			n.log.Verbose("cluster: connection with %s ended before it said who it is: %v", e.Host, e.Err)
@@ -248,5 +257,6 @@ func (n *Node) infoBus(s *stat.Section) {
 	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because the proof did not fit the secret", &w.Rejects[link.BadProof])
 	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &w.Rejects[link.WrongAuth])
 	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &w.DroppedBytes)
+	s.Int("cluster_bus_keyless_members", "members admitted without bus authentication because they run release 0.1.0", stat.Gauge, n.wire.keylessMembers)
 	s.Counted("cluster_bad_frames", "frames that were no message", &n.badFrames)
 }

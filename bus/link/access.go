@@ -1,0 +1,128 @@
+package link
+
+import (
+	"crypto/sha256"
+	"net"
+	"net/netip"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// Access restricts a bus that has neither a secret nor TLS as the node's client port is restricted.
+//
+// A node joins by proving a password. From then on the members recognize it by its node key, so that changing passwords
+// cannot split the cluster. A node that has no key on record for a member takes the one it finds by dialing the member's
+// address. Release 0.1.0 has no keys; a member found to run it is recorded as keyless until it shows one.
+//
+// The functions are called on any goroutine.
+type Access struct {
+	Policy func() Policy
+	// Members lists the other nodes of the cluster.
+	Members func() []Target
+	Keys    *Keyring
+	// Save stores the encoded keyring durably. It is retried after an error.
+	Save func(encoded []byte) error
+}
+
+// Policy says which peers must authenticate.
+type Policy struct {
+	// Required applies to all peers, Protected only to those that connect from a non-loopback address.
+	Required, Protected bool
+	// Passwords are the SHA-256 hashes of the passwords that admit a peer. A dialer offers the first maxOffered.
+	Passwords [][sha256.Size]byte
+}
+
+// restriction is the reason why a peer must authenticate. The values are part of the handshake.
+type restriction uint8
+
+const (
+	unrestricted restriction = iota
+	passwordRequired
+	protectedMode
+	publicAddress
+)
+
+func (p Policy) restriction(remote net.Addr, dialed bool) restriction {
+	tcp, isTCP := remote.(*net.TCPAddr)
+	switch {
+	case p.Required:
+		return passwordRequired
+	case p.Protected && !dialed && isTCP && !tcp.IP.IsLoopback():
+		return protectedMode
+	case !isPrivate(remote):
+		return publicAddress
+	}
+	return unrestricted
+}
+
+func (r restriction) refusal(theirs bool) *refusal {
+	switch r {
+	case protectedMode:
+		return &refusal{reason: PublicAddress, theirs: theirs,
+			detail: "protected mode admits loopback peers only; set a password or cluster-bus-secret on all nodes, or protected-mode no"}
+	case publicAddress:
+		return &refusal{reason: PublicAddress, theirs: theirs,
+			detail: "a public address needs authentication; set a password or cluster-bus-secret on all nodes"}
+	}
+	return &refusal{reason: BadProof, theirs: theirs,
+		detail: "the nodes have no password in common; give them the same requirepass, masterauth or cluster-bus-secret"}
+}
+
+// evidence is what a handshake and the keyring say about a peer.
+type evidence struct {
+	key      nodeKey // the key it proved; keyless for release 0.1.0
+	password bool    // it proved a password
+	dialed   bool    // this node chose the address: a member's, or one given to CLUSTER MEET
+	expected bool    // this node dialed it by node id
+	private  bool    // its address is loopback or private
+
+	member    bool
+	known     bool // the keyring has a record for it, which is recorded
+	recorded  nodeKey
+	upgrading bool // some member is recorded as keyless
+}
+
+// authenticates reports whether the evidence admits a peer that is under a restriction.
+func (e evidence) authenticates() bool {
+	pinned := e.known && e.recorded != keyless
+	matches := e.member && e.known && e.recorded == e.key
+	if e.key == keyless {
+		// A member may roll back only while another keyless member leaves the bus open anyway.
+		return e.private && (matches || e.dialed && (!pinned || e.upgrading))
+	}
+	return e.password || matches || e.member && e.expected && !pinned
+}
+
+// admit completes e from the keyring, decides, and records the key of an admitted member.
+func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
+	access := n.opts.Access
+	var member Target
+	for _, m := range access.Members() {
+		if m.ID == id {
+			member, e.member = m, true
+		}
+	}
+	e.recorded, e.known = access.Keys.lookup(id)
+	e.upgrading = access.Keys.Keyless() > 0
+	admitted := r == unrestricted || e.authenticates()
+	switch {
+	case e.member && admitted:
+		access.Keys.record(id, e.key)
+	case e.member && !e.dialed:
+		n.requestProbe(member)
+	}
+	return admitted
+}
+
+// sharedAddressSpace (RFC 6598) is not routed on the internet. Pod networks and VPNs use it.
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// isPrivate reports whether an address cannot be reached from the internet. Connections without IP addresses are local.
+func isPrivate(a net.Addr) bool {
+	tcp, ok := a.(*net.TCPAddr)
+	if !ok {
+		return true
+	}
+	ip := tcp.AddrPort().Addr().Unmap()
+	return ip.IsLoopback() || ip.IsPrivate() || ip.IsLinkLocalUnicast() || sharedAddressSpace.Contains(ip)
+}

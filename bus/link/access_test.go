@@ -1,0 +1,162 @@
+package link
+
+import (
+	"crypto/sha256"
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// guardedNode is a node with Access whose policy and members a test can change.
+type guardedNode struct {
+	*testNode
+	keys    *Keyring
+	policy  atomic.Pointer[Policy]
+	members atomic.Pointer[[]Target]
+}
+
+func startGuarded(t testing.TB, id byte, passwords ...string) *guardedNode {
+	keys, err := NewKeyring()
+	require.NoError(t, err)
+	g := &guardedNode{keys: keys}
+	g.setPasswords(passwords...)
+	g.setMembers()
+	g.testNode = start(t, id, func(o *Options) {
+		o.Auth, o.HandshakeTimeout = AuthNone, o.DeadAfter*10
+		o.Access = &Access{
+			Policy: func() Policy { return *g.policy.Load() }, Members: func() []Target { return *g.members.Load() },
+			Keys: keys, Save: func([]byte) error { return nil },
+		}
+	})
+	return g
+}
+
+// startKeyless starts a node that shakes hands as release 0.1.0 does.
+func startKeyless(t testing.TB, id byte) *testNode {
+	return start(t, id, func(o *Options) { o.Auth, o.HandshakeTimeout = AuthNone, o.DeadAfter*10 })
+}
+
+func (g *guardedNode) setMembers(members ...Target) { g.members.Store(&members) }
+
+func (g *guardedNode) setPasswords(passwords ...string) {
+	p := Policy{Required: len(passwords) > 0}
+	for _, password := range passwords {
+		p.Passwords = append(p.Passwords, sha256.Sum256([]byte(password)))
+	}
+	g.policy.Store(&p)
+}
+
+func TestJoiningNeedsACommonPassword(t *testing.T) {
+	a := startGuarded(t, 1, "one", "two")
+	for _, stranger := range []*guardedNode{startGuarded(t, 2), startGuarded(t, 3, "wrong")} {
+		require.ErrorContains(t, stranger.Probe(t.Context(), a.addr), "no password in common")
+		require.ErrorContains(t, a.Probe(t.Context(), stranger.addr), "no password in common")
+	}
+	require.ErrorContains(t, startKeyless(t, 4).Probe(t.Context(), a.addr), WrongAuth.String())
+
+	b := startGuarded(t, 5, "three", "two")
+	require.NoError(t, b.Probe(t.Context(), a.addr))
+	require.Empty(t, a.history(), "a probe creates no link")
+	b.SetPeers([]Target{a.target()})
+	linked(t, a.testNode, b.testNode)
+	require.True(t, b.Send(a.id, Control, []byte("hello")))
+	soon(t, "frame", func() bool { return len(a.got(b.id)) == 1 })
+	require.NotNil(t, a.standing(b.id, ForControl).inMAC)
+}
+
+func TestMembersAreRecognizedByKey(t *testing.T) {
+	t.Parallel()
+	a, b := startGuarded(t, 1, "new"), startGuarded(t, 2, "old")
+	a.setMembers(b.target())
+	b.setMembers(a.target())
+	b.SetPeers([]Target{a.target()})
+	linked(t, a.testNode, b.testNode)
+
+	for _, sameID := range []*testNode{startGuarded(t, 2, "old").testNode, startKeyless(t, 2)} {
+		require.Error(t, sameID.Probe(t.Context(), a.addr))
+		require.Error(t, a.probe(t.Context(), sameID.addr, b.id))
+	}
+	require.NoError(t, startGuarded(t, 2, "new").Probe(t.Context(), a.addr), "the password replaces a lost key")
+
+	a.setMembers()
+	soon(t, "a forgotten member is disconnected", func() bool { return len(a.Links()) == 0 })
+	require.Error(t, b.Probe(t.Context(), a.addr))
+}
+
+func TestKeylessMembersAreAdmittedUntilUpgraded(t *testing.T) {
+	a, old, other := startGuarded(t, 1, "pw"), startKeyless(t, 2), startKeyless(t, 3)
+	a.setMembers(old.target(), other.target())
+	for _, member := range []*testNode{old, other} {
+		member.SetPeers([]Target{a.target()})
+		linked(t, a.testNode, member)
+	}
+	require.Equal(t, 2, a.keys.Keyless())
+
+	old.Close()
+	upgraded, rolledBack := startGuarded(t, 2, "pw"), startKeyless(t, 2)
+	require.NoError(t, upgraded.Probe(t.Context(), a.addr))
+	require.NoError(t, a.probe(t.Context(), rolledBack.addr, old.id))
+
+	other.Close()
+	soon(t, "upgrade", func() bool {
+		return upgraded.Probe(t.Context(), a.addr) == nil && startGuarded(t, 3, "pw").Probe(t.Context(), a.addr) == nil && a.keys.Keyless() == 0
+	})
+	require.ErrorContains(t, a.probe(t.Context(), rolledBack.addr, old.id), "0.1.0")
+}
+
+func TestRestrictionsByAddress(t *testing.T) {
+	for ip, want := range map[string][2]restriction{ // without and with protected mode
+		"127.0.0.1":       {unrestricted, unrestricted},
+		"::1":             {unrestricted, unrestricted},
+		"10.0.0.1":        {unrestricted, protectedMode},
+		"100.64.0.0":      {unrestricted, protectedMode},
+		"100.127.255.255": {unrestricted, protectedMode},
+		"100.128.0.0":     {publicAddress, protectedMode},
+	} {
+		addr := &net.TCPAddr{IP: net.ParseIP(ip)}
+		require.Equal(t, want[0], Policy{}.restriction(addr, false), ip)
+		require.Equal(t, want[0], Policy{Protected: true}.restriction(addr, true), ip)
+		require.Equal(t, want[1], Policy{Protected: true}.restriction(addr, false), ip)
+		require.Equal(t, passwordRequired, Policy{Required: true}.restriction(addr, false), ip)
+	}
+}
+
+func FuzzKeyring(f *testing.F) {
+	k, err := NewKeyring()
+	require.NoError(f, err)
+	k.record(nodeID(1), k.public())
+	k.record(nodeID(2), keyless)
+	_, err = ParseKeyring(k.encodeLocked())
+	require.NoError(f, err)
+	f.Add(k.encodeLocked())
+	f.Fuzz(func(t *testing.T, encoded []byte) {
+		if k, err := ParseKeyring(encoded); err == nil {
+			again, err := ParseKeyring(k.encodeLocked())
+			require.NoError(t, err)
+			require.Equal(t, k.members, again.members)
+			require.Equal(t, k.public(), again.public())
+		}
+	})
+}
+
+// No fixed byte sequence gets past a node that requires a password.
+func FuzzExchange(f *testing.F) {
+	a := startGuarded(f, 1, "pw")
+	for _, flags := range []byte{0, flagExchange} {
+		seed := make([]byte, 500)
+		putHead(seed, byte(ForControl), AuthNone, Identity{ID: nodeID(2)})
+		seed[flagsAt], seed[helloLen] = flags, 9
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		near, far := net.Pipe()
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		go func() { _, _ = far.Write(input); _ = far.Close() }()
+		_, err := a.serverHandshake(t.Context(), near)
+		require.Error(t, err)
+		require.NoError(t, near.Close())
+	})
+}

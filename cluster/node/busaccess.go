@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/resp/acl"
+)
+
+// keyFileSuffix follows cluster-config-file in the name of the bus keyring.
+const keyFileSuffix = ".keys"
+
+// busAccess extends the node's passwords and protected mode to a bus without a secret or TLS.
+func (n *Node) busAccess(v *Values) (*link.Access, error) {
+	path := v.Path(v.ClusterConfigFile) + keyFileSuffix
+	keys, err := loadKeyring(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the cluster bus keys in %s (remove the file to rejoin by password): %w", path, err)
+	}
+	failing := false // owned by the goroutine that calls Save
+	save := func(encoded []byte) error {
+		err := config.ReplaceFile(path, string(encoded))
+		if err != nil && !failing {
+			n.log.Warning("Cannot save the cluster bus keys, will retry: %v", err)
+		}
+		failing = err != nil
+		return err
+	}
+	return &link.Access{Policy: n.busPolicy, Members: n.busMembers, Keys: keys, Save: save}, nil
+}
+
+func loadKeyring(path string) (*link.Keyring, error) {
+	encoded, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && len(encoded) == 0:
+		return link.NewKeyring()
+	case err != nil:
+		return nil, err
+	}
+	return link.ParseKeyring(encoded)
+}
+
+// busPolicy admits peers that know masterauth or the password of a user who may add nodes.
+func (n *Node) busPolicy() link.Policy {
+	v, def := n.cfg.Now(), n.acl.Default().User()
+	p := link.Policy{Protected: v.ProtectedMode && def.NoPass}
+	add := func(hash [sha256.Size]byte) {
+		if !slices.Contains(p.Passwords, hash) {
+			p.Passwords = append(p.Passwords, hash)
+		}
+	}
+	if v.MasterAuth != "" {
+		add(sha256.Sum256([]byte(v.MasterAuth)))
+	}
+	for _, u := range append([]*acl.User{def}, n.acl.Users()...) {
+		if !n.mayAddNodes(u) {
+			continue
+		}
+		for _, text := range u.Passwords() {
+			if hash, err := hex.DecodeString(text); err == nil {
+				add([sha256.Size]byte(hash))
+			}
+		}
+	}
+	p.Required = v.ClusterBusAuth != BusAuthNone && (!def.Open() || !n.mayAddNodes(def) && len(p.Passwords) > 0)
+	return p
+}
+
+func (n *Node) mayAddNodes(u *acl.User) bool {
+	meet := n.table.Get("cluster|meet")
+	return u.Enabled && (u.MayAll() || meet != nil && slices.ContainsFunc(u.Selectors(), func(s *acl.Selector) bool {
+		return s.MayRun(meet.ID(), nil)
+	}))
+}
+
+func (n *Node) busMembers() []link.Target {
+	nodes := n.agent.View().Nodes
+	members := make([]link.Target, 0, len(nodes))
+	for i := range nodes {
+		if m := &nodes[i]; !m.Myself && !m.Handshake {
+			members = append(members, busTarget(core.Peer{ID: m.ID, IP: m.IP, Host: m.Host, CPort: m.CPort}))
+		}
+	}
+	return members
+}
+
+// keylessMembers counts the members that cannot authenticate on the bus.
+func (w *wire) keylessMembers() int64 {
+	if w.access == nil {
+		return 0
+	}
+	return int64(w.access.Keys.Keyless())
+}
+
+// Probe implements agent.Prober.
+func (w *wire) Probe(ctx context.Context, addr string) error { return w.net.Probe(ctx, addr) }
