@@ -82,8 +82,10 @@ func removeMark(v *Values) error {
 
 // changeDir applies CONFIG SET dir. It removes the marks in both directories, since neither is current.
 func (n *Node) changeDir(old, v *Values) error {
-	if err := os.Chdir(v.Dir); err != nil {
-		return config.Strerror(err)
+	if !n.cfg.Embedded {
+		if err := os.Chdir(v.Dir); err != nil {
+			return config.Strerror(err)
+		}
 	}
 	if old.AppendOnly && v.AppendOnly {
 		n.log.Warning("The append only file stays in %s until appendonly is set to no and to yes again. Do that before a start with the new dir.", old.Dir)

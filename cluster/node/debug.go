@@ -41,6 +41,9 @@ func (d debugger) Crash(how admin.Crash) {
 // Restart starts the program again with the same arguments.
 func (d debugger) Restart(graceful bool, delay time.Duration) resp.Error {
 	n := d.n
+	if n.cfg.Embedded {
+		return resp.Errorf("ERR an embedded node cannot restart its process")
+	}
 	exe, err := os.Executable()
 	if err != nil {
 		return resp.Errorf("ERR %v", err)

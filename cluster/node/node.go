@@ -184,8 +184,10 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.openConsole(v); err != nil {
 		return nil, err
 	}
-	runtime.GC()
-	n.startupBytes = goHeap()
+	if !cfg.Embedded { // the host's heap must not count towards maxmemory
+		runtime.GC()
+		n.startupBytes = goHeap()
+	}
 	return n, nil
 }
 
@@ -542,6 +544,9 @@ func (n *Node) release() {
 	}
 	if n.wire != nil {
 		n.wire.net.Close()
+		for _, l := range n.wire.listeners {
+			_ = l.Close() // still open if the node never started
+		}
 	}
 	if n.repl != nil {
 		n.repl.Close()

@@ -49,6 +49,8 @@ type Config struct {
 	Disk disk.FS
 	// Alone means that the node owns the process, with GOMAXPROCS set for its event loops. Immutable like Disk.
 	Alone bool
+	// Embedded means that the node shares the process with a host program. Immutable like Disk.
+	Embedded bool
 
 	now atomic.Pointer[Values]
 

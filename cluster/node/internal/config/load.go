@@ -50,8 +50,19 @@ func Load(args []string, cwd string, stdin io.Reader) (*Config, error) {
 	if options != "" {
 		content.WriteString("\n" + options)
 	}
+	return c.load(content.String(), cwd)
+}
+
+// Parse reads text in redis.conf syntax on top of the defaults, as adjusted by defaults.
+func Parse(text, dir string, defaults func(*Values)) (*Config, error) {
+	c := newConfig(dir)
+	c.Change(defaults)
+	return c.load(text, dir)
+}
+
+func (c *Config) load(text, cwd string) (*Config, error) {
 	v := *c.Now()
-	if err := c.parse(&v, content.String(), setting{cwd: cwd, reading: &fileState{}}); err != nil {
+	if err := c.parse(&v, text, setting{cwd: cwd, reading: &fileState{}}); err != nil {
 		return nil, err
 	}
 	if err := c.validate(&v); err != nil {

@@ -119,6 +119,13 @@ func New(std io.Writer, file, level string, json bool) *Log {
 	return l
 }
 
+// FromZap returns a log that sends messages at or above level to z.
+func FromZap(z *zap.Logger, level string) *Log {
+	l := New(io.Discard, "", level, false)
+	l.z = z.WithOptions(zap.WithCaller(false)) // the caller would always be this package
+	return l
+}
+
 // Check reports whether the log can be written, before the node starts.
 func (l *Log) Check() error {
 	f := l.core.out
