@@ -19,14 +19,14 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 158
-//	ping, 6 node rows                             794
-//	lease request                                 159
-//	vote request                                  175
-//	accept, record of 3 members                   260
-//	node row alone                                106
-//	table hashes (64 buckets)                     629
-//	publish, 16-byte channel, 64-byte payload     136
+//	ping, no news                                 160
+//	ping, 6 node rows                             802
+//	lease request                                 161
+//	vote request                                  178
+//	accept, record of 3 members                   262
+//	node row alone                                107
+//	table hashes (64 buckets)                     630
+//	publish, 16-byte channel, 64-byte payload     137
 package bus
 
 import (
@@ -181,6 +181,8 @@ type Header struct {
 	Epoch uint64
 	// Table is the hash of the sender's node table and shard records.
 	Table uint64
+	// Protocol is the highest cluster protocol that the sender supports; 0 means Protocol1.
+	Protocol uint8
 }
 
 // Member is a node in one life of its data.
@@ -245,6 +247,8 @@ const (
 	RowFormed                          // it knows the voters: its slots are in the decided map, and no longer here
 	RowMigrateTo                       // had replicas once: other shards may lend it one (S12)
 	RowStrict                          // cluster-consistency strict
+	RowProtocol2                       // supports Protocol2; a flag, because protocol 1 nodes drop unknown fields when they relay a row
+	RowLeaving                         // is shutting down or being reset, and gives up its vote
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The
@@ -269,6 +273,7 @@ type Row struct {
 	// Life is Header.Boot of the process that made this version.
 	Life uint64
 	Name string // what people call the node, for logs
+	Zone string // availability-zone
 }
 
 // Newer reports whether r takes the place of o.
@@ -297,13 +302,16 @@ type Ban struct {
 type StatFlags uint16
 
 const (
-	StatLinkUp  StatFlags = 1 << iota // replica: the link to the primary is up
-	StatSynced                        // replica: holds a whole copy of its primary's data
-	StatLoading                       // is loading a data set
-	StatEmpty                         // holds no key and has none to load
-	StatStuck                         // does not serve: its event loops or its store do not answer
-	StatForgot                        // is named as a voter and has forgotten its promises: its seat must be given anew
-	StatNewSet                        // has had new voters decided, and may be the only one who knows
+	StatLinkUp        StatFlags = 1 << iota // replica: the link to the primary is up
+	StatSynced                              // replica: holds a whole copy of its primary's data
+	StatLoading                             // is loading a data set
+	StatEmpty                               // holds no key and has none to load
+	StatStuck                               // does not serve: its event loops or its store do not answer
+	StatForgot                              // is named as a voter and has forgotten its promises: its seat must be given anew
+	StatNewSet                              // has had new voters decided, and may be the only one who knows
+	StatCannotPersist                       // cannot write its data files
+	StatRestored                            // holds data files that an operator has put in place
+	StatStale                               // replica: its data is too old for an automatic failover
 )
 
 // Stat is a node's own replication position. It rides on pings, leases and vote requests.
@@ -315,6 +323,8 @@ type Stat struct {
 	Second  int64 // offset up to which ReplID2 is valid too
 	Offset  int64
 	Flags   StatFlags
+	// Unchanged identifies the history that this primary inherited, until its first write; otherwise 0.
+	Unchanged uint64
 }
 
 // SlotSpan gives the slots of one shard.

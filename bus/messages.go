@@ -77,7 +77,7 @@ type MeetAck struct {
 	Tok     uint64
 	Refuse  string
 	YouAre  string
-	// Known: the receiver's slots are what the cluster's map gives to its shard already.
+	// Known: the receiver's slots are what the cluster's map gives to its shard already, or unassigned.
 	Known bool
 }
 
@@ -112,11 +112,12 @@ type SlotMap struct {
 // VoterSet tells (or, with Ask, asks) the decided voter set. It is also the answer to a
 // request of an older version (R11).
 type VoterSet struct {
-	_struct bool `codec:",toarray"`
-	Ask     bool
-	Ver     uint64
-	Set     []NodeID
-	Made    Ballot // of version 1: see Form. Who is locked to it knows the rest of what has been installed
+	_struct  bool `codec:",toarray"`
+	Ask      bool
+	Ver      uint64
+	Set      []NodeID
+	Made     Ballot       // of version 1: see Form. Who is locked to it knows the rest of what has been installed
+	Weighted *WeightedSet // replaces Set in protocol 2
 }
 
 // LeaseReq asks a voter for the lease of a shard.
@@ -173,6 +174,8 @@ type VoteReq struct {
 	Cand    Member
 	Reason  VoteReason
 	Stat    Stat
+	// Released is an epoch whose primary has given up its lease for good; 0 = none.
+	Released uint64
 }
 
 // VoteAck is a vote; it carries what the voter had accepted.
@@ -258,14 +261,17 @@ type Frozen struct {
 	Next     []NodeID // next set already accepted here, if any
 	Regs     []Register
 	Slots    SlotReg
+	Weighted *WeightedSet // replaces Next in protocol 2
+	Leases   *LeaseState  // nil from a protocol 1 node
 }
 
 // SetAccept proposes the members of version Ver+1.
 type SetAccept struct {
-	_struct bool `codec:",toarray"`
-	Ver     uint64
-	Ballot  Ballot
-	Next    []NodeID
+	_struct  bool `codec:",toarray"`
+	Ver      uint64
+	Ballot   Ballot
+	Next     []NodeID
+	Weighted *WeightedSet // replaces Next in protocol 2
 }
 
 // SetAccepted accepts it.
@@ -288,6 +294,9 @@ type Install struct {
 	// With Decided: see Form.
 	Made    Ballot
 	Cluster ClusterID
+
+	Weighted *WeightedSet // replaces Set in protocol 2
+	Leases   *LeaseState  // nil: any lease may run for a whole node timeout
 }
 
 // Installed answers Install.
@@ -396,6 +405,7 @@ const (
 	HandoverReady                       // replica: I have everything up to Offset
 	HandoverGo                          // primary: my lease is given back, take it
 	HandoverAbort                       // either: it is off, Why says why
+	HandoverOffer                       // primary: please ask for a handover
 )
 
 // Handover is the talk of a manual failover between the replica and its primary.

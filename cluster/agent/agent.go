@@ -57,6 +57,8 @@ type Options struct {
 	DataPresent bool
 	// DataComplete says that the data set is proven complete; see core.Boot.
 	DataComplete bool
+	// RestoredFrom marks replaced data files; see core.Boot.
+	RestoredFrom uint64
 	Core         core.Config
 	Endpoint     Endpoint
 	// Strict is nil in async mode (cluster-consistency).
@@ -190,6 +192,10 @@ func Open(o Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := core.ValidateState(loaded); err != nil {
+		file.close()
+		return nil, fmt.Errorf("Unrecoverable error: cluster configuration file %s: %w", path, err)
+	}
 	a := &Agent{
 		opt: o, file: file, endpoint: o.Endpoint, repaired: loaded.Repaired,
 		inbox: make(chan core.Input, maxInbox), admin: make(chan adminCall, maxAdmin), poke: make(chan struct{}, 1),
@@ -198,7 +204,7 @@ func Open(o Options) (*Agent, error) {
 	}
 	a.timeout.Store(int64(o.Core.NodeTimeout))
 	a.stats.setFile(file)
-	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, Local: o.Local(), WallMs: o.WallMs()}
+	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, RestoredFrom: o.RestoredFrom, Local: o.Local(), WallMs: o.WallMs()}
 	m, first := core.New(o.Core, boot, o.Clock())
 	a.machine, a.wake = m, first.Wake
 	if first.Save != nil {

@@ -56,7 +56,7 @@ func Commands(a *Agent) []command.Command {
 	const id = "node-id"
 	slaves := sub("SLAVES", "3.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas)
 	slaves.Doc.Deprecated, slaves.Doc.ReplacedBy = "5.0.0", "`CLUSTER REPLICAS`"
-	const slotNode = "[bulk | nil, int, bulk, {'ip'?: bulk, 'hostname'?: bulk}]"
+	const slotNode = "[bulk | nil, int, bulk, {'ip'?: bulk, 'hostname'?: bulk, 'availability-zone'?: bulk}]"
 	slots := sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Tells which nodes serve which slots.",
 		"O(N), N nodes", unstable, clusterSlots)
 	slots.Doc.Deprecated, slots.Doc.ReplacedBy = "7.0.0", "`CLUSTER SHARDS`"
@@ -114,10 +114,10 @@ func Commands(a *Agent) []command.Command {
 				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE)", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
 				sub("SHARDS", "7.0.0", 2, command.Loading|command.Stale, "", "[{'slots': [int...], 'nodes': [{'id': bulk, 'port'?: int, 'tls-port'?: int, "+
 					"'ip': bulk, 'endpoint': bulk, 'hostname'?: bulk, 'role': 'master' | 'replica', 'replication-offset': int, "+
-					"'health': 'fail' | 'loading' | 'online'}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards),
+					"'health': 'fail' | 'loading' | 'online', 'availability-zone'?: bulk}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards),
 				slaves,
 				slots,
-				sub("VOTERS", "7.2.0", -2, admin, "[node-id...]", "OK | [bulk...]", "Tells or sets the nodes that decide about failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters),
+				sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Tells or sets the nodes that decide about failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters),
 			}},
 	}
 }
@@ -418,6 +418,14 @@ func clusterVoters(a *Agent, c *command.Ctx) {
 		}
 		return
 	}
+	switch one := len(c.Argv) == 3; {
+	case one && command.Is(c.Argv[2], "AUTO"):
+		a.ask(c, core.Admin{Kind: core.AdminAutoVoters})
+		return
+	case one && command.Is(c.Argv[2], "RECOVER"):
+		a.ask(c, core.Admin{Kind: core.AdminRecover})
+		return
+	}
 	cmd := core.Admin{Kind: core.AdminVoters}
 	for _, word := range c.Argv[2:] {
 		id, ok := bus.ParseNodeID(string(word))
@@ -534,5 +542,6 @@ SHARDS
     List the shards with their slots and nodes.
 SLOTS
     List ranges of slots with the nodes that serve them: start, end, primary, replicas.
-VOTERS [<node-id> ...]
-    Tell or set the nodes that decide about failovers.`
+VOTERS [AUTO|RECOVER|<node-id> ...]
+    List or pin the nodes that decide about failovers. AUTO makes votes follow roles again.
+    RECOVER replaces a lost quorum by the reachable nodes; writes on the other nodes are lost.`

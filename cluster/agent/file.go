@@ -24,16 +24,17 @@ import (
 //
 // It is owned by the agent's loop.
 type stateFile struct {
-	path    string
-	f       *os.File // locked; written at the end
-	created bool     // the file did not exist before, and nothing was saved yet
-	log     topology.Log
-	gen     uint64
-	size    int64 // bytes in the file
-	whole   int64 // bytes of it when this generation began
-	records []topology.Record
-	at      map[string]int // key → index in records
-	lagging bool           // written, but no fsync has begun since
+	path      string
+	f         *os.File // locked; written at the end
+	created   bool     // the file did not exist before, and nothing was saved yet
+	log       topology.Log
+	gen       uint64
+	size      int64 // bytes in the file
+	whole     int64 // bytes of it when this generation began
+	reserveAt int64 // size at which more space is reserved
+	records   []topology.Record
+	at        map[string]int // key → index in records
+	lagging   bool           // written, but no fsync has begun since
 	// aside gets the outcome of an fsync that runs beside the loop; nil when none does.
 	aside chan error
 	wrote func(bytes int, whole bool)
@@ -142,12 +143,21 @@ func (s *stateFile) append(recs []topology.Record, durably bool) error {
 		return err
 	}
 	s.size += int64(len(b))
+	s.keepReserve()
 	s.wrote(len(b), false)
 	s.lagging = true
 	if !durably {
 		return nil
 	}
 	return s.sync()
+}
+
+// keepReserve renews the reserved space after every 64 KiB written.
+func (s *stateFile) keepReserve() {
+	if s.size >= s.reserveAt {
+		s.reserveAt = s.size + 64<<10
+		reserve(s.f, s.size)
+	}
 }
 
 // sync makes durable what was written.
@@ -207,6 +217,8 @@ func (s *stateFile) rewrite() error {
 	s.f.Close()  // its lock goes; the named file's is ours already
 	s.f, s.size, s.whole, s.lagging = f, int64(len(b)), int64(len(b)), false
 	s.gen++
+	s.reserveAt = 0
+	s.keepReserve()
 	s.wrote(len(b), true)
 	return syncDir(filepath.Dir(s.path))
 }

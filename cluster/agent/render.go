@@ -80,6 +80,9 @@ func slotsNode(w *resp.Writer, n *topology.Node, e Endpoint, tls bool) {
 	if host {
 		pairs++
 	}
+	if n.Zone != "" {
+		pairs++
+	}
 	w.Map(pairs)
 	if ip {
 		w.BulkString("ip")
@@ -88,6 +91,10 @@ func slotsNode(w *resp.Writer, n *topology.Node, e Endpoint, tls bool) {
 	if host {
 		w.BulkString("hostname")
 		w.BulkString(n.Host)
+	}
+	if n.Zone != "" {
+		w.BulkString("availability-zone")
+		w.BulkString(n.Zone)
 	}
 }
 
@@ -143,6 +150,9 @@ func shardNode(w *resp.Writer, n *topology.Node, e Endpoint) {
 	text("role", role)
 	number("replication-offset", n.Offset)
 	text("health", n.HealthText())
+	if n.Zone != "" {
+		text("availability-zone", n.Zone)
+	}
 	w.EndMap(mark, pairs)
 }
 

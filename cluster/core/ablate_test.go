@@ -48,7 +48,7 @@ func TestAblationsBite(t *testing.T) {
 		}},
 		"noquarantine: restarted voters have forgotten whom they leased": {AblateNoQuarantine, func(n *net) bool {
 			n.isolate(0, true)
-			for _, i := range []int{1, 2} {
+			for _, i := range []int{1, 2, 4, 5} {
 				n.nodes[i].kill()
 				n.nodes[i].start(true)
 			}
@@ -65,7 +65,7 @@ func TestAblationsBite(t *testing.T) {
 			n.nodes[0].start(false)
 			return watched(n, 5*Second, lost)
 		}},
-		"any-replica: a replica that never was in sync wins (its empty data stops it as well)": {AblateAnyReplica | AblateAnyOffset, func(n *net) bool {
+		"any-replica: a replica that never was in sync wins (its empty data stops it as well)": {AblateAnyReplica | AblateAnyOffset | AblateStaleWins, func(n *net) bool {
 			n.nodes[3].local = Local{Empty: true}
 			n.nodes[3].kill()
 			n.run(100 * Millisecond)
@@ -88,6 +88,7 @@ func TestAblationsBite(t *testing.T) {
 			return n.nodes[1].m.vote.reg(was.Shard).Promised < was.Promised
 		}},
 		"nofsync-record: a voter forgets a record": {AblateNoRecordSave, func(n *net) bool {
+			n.pin(0, 1, 2) // a voter change would save the record
 			n.nodes[3].ok(Admin{Kind: AdminFailover})
 			n.run(Second)
 			was := *n.nodes[1].m.vote.reg(n.nodes[3].m.me.row.Shard)
@@ -123,11 +124,11 @@ func TestAblationsBite(t *testing.T) {
 			row.ID = id
 			row.Ver = 1 << 40
 			n.nodes[1].step(Input{Kind: InTick})
-			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: n.nodes[1].m.header(1), Body: &bus.Table{Rows: []bus.Row{row}}}})
+			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.Table{Rows: []bus.Row{row}}}})
 			return n.nodes[0].m.find(id) != nil
 		}},
 		"no-cluster-id: a node of another cluster is listened to": {AblateNoClusterID, func(n *net) bool {
-			h := n.nodes[1].m.header(1)
+			h := n.nodes[1].m.header(n.nodes[1].m.voterVer)
 			h.Cluster, h.Epoch = 77, 1000
 			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: h, Body: &bus.Ping{Reply: true}}})
 			return n.nodes[0].m.epoch >= 1000

@@ -86,8 +86,19 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminMeet:
 		m.startMeet(a.IP, a.Port, a.CPort)
 		m.reply(a.Tok, "")
-	case AdminForget:
-		m.reply(a.Tok, m.forget(a))
+	case AdminForget, AdminReset, AdminLeave:
+		m.depart(a)
+	case AdminStay:
+		m.stay()
+		m.reply(a.Tok, "")
+	case AdminRecover:
+		m.reply(a.Tok, m.recoverQuorum())
+	case AdminAutoVoters:
+		if m.pinned {
+			m.orderVoters([]bus.NodeID{}, a.Tok)
+		} else {
+			m.reply(a.Tok, "")
+		}
 	case AdminReplicate:
 		m.reply(a.Tok, m.replicate(a))
 	case AdminAddSlots, AdminDelSlots, AdminFlushSlots:
@@ -105,8 +116,6 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.reply(a.Tok, m.setConfigEpoch(a))
 	case AdminFailover:
 		m.failover(a)
-	case AdminReset:
-		m.reply(a.Tok, m.reset(a))
 	case AdminSaveConfig:
 		m.saveAll = true
 		m.reply(a.Tok, "")
@@ -260,11 +269,7 @@ func (m *Machine) loaded(a *Admin) {
 		return
 	}
 	m.event(EvSlotMap, bus.NodeID{}, 0, "I have keys for unassigned slots %s: taking responsibility for them", free.String())
-	add := Admin{Kind: AdminAddSlots, Tok: a.Tok}
-	for n, ok := free.Next(0); ok; n, ok = free.Next(int(n) + 1) {
-		add.Slots = append(add.Slots, n)
-	}
-	m.adminSlots(&add)
+	m.adminSlots(&Admin{Kind: AdminAddSlots, Tok: a.Tok, Slots: slotList(&free)})
 }
 
 // stray marks those of the slots that went elsewhere before a migration had ended as imported, as loaded does: the keys that had not
@@ -278,14 +283,6 @@ func (m *Machine) stray(a *Admin) {
 		}
 	}
 	m.reply(a.Tok, "")
-}
-
-func (m *Machine) assigned(s slot.Slot) bool {
-	if m.formed() {
-		_, ok := m.slots.at(s)
-		return ok
-	}
-	return m.ownerNode(s) != nil
 }
 
 // dropOpen removes the migration marks of slots.
@@ -545,14 +542,21 @@ func (m *Machine) failover(a *Admin) {
 
 // ---- reset ----
 
-func (m *Machine) reset(a *Admin) string {
+func (m *Machine) resetRefusal(a *Admin) string {
 	if !a.Hard && len(m.vote.gone) >= maxGone {
 		return "ERR this node has left too many clusters to keep its name, use CLUSTER RESET HARD"
 	}
-	replica := m.isReplica()
-	if !replica && a.Keys > 0 {
+	if !m.isReplica() && a.Keys > 0 {
 		return "ERR CLUSTER RESET can't be called with master nodes containing keys"
 	}
+	return ""
+}
+
+func (m *Machine) reset(a *Admin) string {
+	if why := m.resetRefusal(a); why != "" {
+		return why
+	}
+	replica := m.isReplica()
 	m.event(EvReset, m.self, m.epoch, "hard %v, %d nodes forgotten", a.Hard, len(m.nodes)-1)
 	if replica && !m.off(AblateNoIncarnation) {
 		m.inc++ // the data goes: this is another member, and sets that name the old one mean nobody (H5)
@@ -566,7 +570,8 @@ func (m *Machine) reset(a *Admin) string {
 	m.handStop("reset")
 	m.lead = lead{heardAt: m.now}
 	m.change, m.prop, m.form = changer{}, slotProp{round: m.prop.round}, former{}
-	m.recs, m.voters, m.voterVer, m.slots = nil, nil, 0, mapOf(0, nil)
+	m.recs, m.voterConfig, m.voterVer, m.slots = nil, voterConfig{}, 0, mapOf(0, nil)
+	m.forgotten, m.rejoin, m.sawTable = nil, nil, false
 	m.bans, m.meets, m.news, m.open, m.left = nil, nil, nil, nil, slot.Set{}
 	m.given, m.giving = nil, nil
 	m.cluster, m.joining = bus.ClusterID(m.rng.next()|1), false
@@ -608,10 +613,14 @@ func (m *Machine) adminVoters(a *Admin) {
 			return
 		}
 	}
+	m.orderVoters(set, a.Tok)
+}
+
+func (m *Machine) orderVoters(set []bus.NodeID, tok uint64) {
 	until := m.now + max(10*Second, 4*m.t())
 	if !m.formed() {
-		m.form.want, m.form.tok, m.form.until = set, a.Tok, until
+		m.form.want, m.form.tok, m.form.until = set, tok, until
 		return
 	}
-	m.change.want, m.change.wantTok, m.change.until = set, a.Tok, until
+	m.change.want, m.change.wantTok, m.change.until = set, tok, until
 }

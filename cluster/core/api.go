@@ -32,6 +32,7 @@ type Config struct {
 	TLSPort uint16
 	CPort   uint16 // bus port
 	Name    string // cluster-announce-human-nodename, for logs
+	Zone    string // availability-zone
 
 	NodeTimeout  Mono // T; default 15 s
 	DriftPPM     int64
@@ -100,6 +101,8 @@ const (
 	AblateExpandBehind                             // strict, R3: who enters the set need not have everything
 	AblateColdSilence                              // strict, R4: silence ends a member's right, as in async mode
 	AblateKeepDiscarded                            // strict, R10: who has given its data up is the same member
+	AblateStaticVoters                             // the node supports only protocol 1, in which votes do not follow promotions
+	AblateStaleWins                                // a restarted node's data does not count against a replica's (fresh.go)
 	ablationEnd
 )
 
@@ -107,7 +110,7 @@ var ablationNames = []string{
 	"any-replica", "no-incarnation", "any-offset", "first-record", "no-fence", "nolease-wait", "no-lease-check",
 	"lease-from-receipt", "noquarantine", "nofsync-promise", "nofsync-record", "voter-accepts-old", "no-freeze",
 	"no-copy", "no-version", "install-noquarantine", "no-cluster-id", "no-ban", "no-slot-ballot", "no-lives", "found-anew", "recall-alone",
-	"shrink-early", "expand-behind", "cold-silence", "keep-discarded",
+	"shrink-early", "expand-behind", "cold-silence", "keep-discarded", "static-voters", "stale-wins",
 }
 
 // Ablations lists every rule that can be switched off, by name.
@@ -128,6 +131,9 @@ type Boot struct {
 	DataComplete bool
 	Local        Local
 	WallMs       int64
+	// RestoredFrom is not 0 if this node was a primary at its clean shutdown and its data files have
+	// been replaced since. It identifies the history that the node led then; see Local.Unchanged.
+	RestoredFrom uint64
 }
 
 // InputKind says what happened.
@@ -185,6 +191,12 @@ type Local struct {
 	// stripe that is not let go. The bus has goroutines of its own and would keep a lease that
 	// nobody can serve under.
 	Silent Mono
+	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
+	Starting bool
+	// CannotPersist is true while a disk error makes the node refuse writes.
+	CannotPersist bool
+	// Unchanged identifies the history that this node inherited at its promotion, until its first write.
+	Unchanged uint64
 }
 
 // Effects is what must happen now, in field order.
@@ -303,11 +315,15 @@ const (
 	AdminSaveConfig
 	AdminCountFailureReports
 	AdminMoveSlots    // Slots to Node in one change of the map
-	AdminVoters       // set the voters: forms the set when there is none, else changes it step by step
+	AdminVoters       // set the voters: forms the set when there is none, else changes it
 	AdminLoaded       // the data set that the node has started with has keys of Slots
 	AdminStray        // there are keys of Slots, which other shards have: may they be deleted? See stray
 	AdminDiscard      // strict mode: the data is about to be given up for a copy; once answered it may
 	AdminInheritMarks // Marks arrived in the replication stream
+	AdminLeave        // the node is shutting down; answered when it has handed over what it can
+	AdminStay         // the shutdown was cancelled
+	AdminAutoVoters   // CLUSTER VOTERS AUTO
+	AdminRecover      // CLUSTER VOTERS RECOVER
 )
 
 // FailoverMode of AdminFailover.
@@ -336,6 +352,8 @@ type Admin struct {
 	Hard   bool
 	Voters []bus.NodeID
 	Marks  *topology.Marks
+	// Handover makes AdminLeave hand the shard to a replica, not only the vote to other nodes.
+	Handover bool
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
 	// What the data side holds at the moment of the command.
@@ -388,13 +406,14 @@ const (
 	EvStuck   // this node's data path has stopped answering, or answers again
 	EvEra     // the voters are replaced without a majority of them
 	EvMixed   // another node is in strict mode and this one is not, or the other way round
+	EvRestore // replaced data files are, or are not, served
 )
 
 var eventNames = [...]string{
 	"node-added", "node-removed", "node-address", "node-suspect", "node-reported", "node-failed", "node-back", "cluster-state",
 	"cluster-id", "voter-set", "formation", "election-started", "election-won", "election-lost", "vote-granted",
 	"vote-refused", "lease-lost", "lease-held", "role", "record", "slot-map", "slots-lost", "epoch", "handover",
-	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed",
+	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore",
 }
 
 func (k EventKind) String() string { return eventNames[k] }
@@ -435,4 +454,5 @@ type Inspect struct {
 	SlotVer  uint64
 	SlotReg  bus.SlotReg
 	Electing bool
+	Weights  []uint16 // by index of Voters; nil: one vote each
 }

@@ -43,13 +43,17 @@ func (m *Machine) adminSlots(a *Admin) {
 		m.aside = slot.Set{}
 	}
 	del := a.Kind != AdminAddSlots
+	var abandoned []bus.ShardID
+	if !del {
+		abandoned = m.abandonedShards()
+	}
 	var set, owned slot.Set
 	for _, s := range a.Slots {
 		if s >= slot.Count {
 			m.reply(a.Tok, "ERR Invalid or out of range slot")
 			return
 		}
-		has := m.assigned(s)
+		has := m.assigned(s, abandoned)
 		switch {
 		case del && !has:
 			m.reply(a.Tok, fmt.Sprintf("ERR Slot %d is already unassigned", s))
@@ -75,8 +79,11 @@ func (m *Machine) adminSlots(a *Admin) {
 	case del:
 		m.unassign(a, set)
 	default:
+		if !owned.Empty() && m.quorumLost() { // redis-cli --cluster fix takes the slots of unreachable primaries
+			m.beginEra("CLUSTER ADDSLOTS")
+		}
 		m.prop.keep(&set)
-		m.wantSlots(slotOp{tok: a.Tok, set: set, to: m.me.row.Shard, free: true, taken: owned})
+		m.wantSlots(slotOp{tok: a.Tok, set: set, to: m.me.row.Shard, free: true, taken: owned, abandoned: abandoned})
 	}
 }
 

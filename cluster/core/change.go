@@ -2,17 +2,17 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 )
 
-// Changing the voter set (R11). Version k+1 is decided by a majority of version k under a
+// Changing the voter set (R11). Version k+1 is decided by a quorum of version k under a
 // ballot: FREEZE is the prepare phase (members stop answering anything else and hand over
 // their state), SET-ACCEPT the accept phase, INSTALL starts version k+1 with the merged state.
 // Any node may take over a change that stalls, with a greater ballot: it finds an accepted
-// successor set or proposes one itself. Consecutive versions differ by at most one member, or by one
-// for one: a set that waits for its dead member to go, with a successor in it that may die as well,
-// is a set of four with a majority of three. When a majority is lost, nothing but an operator's word helps: era.go.
+// successor set or proposes one itself. Any configuration may follow any other. policy.go decides when to change.
+// When a majority is lost, nothing but an operator's word helps: era.go.
 
 type changePhase uint8
 
@@ -24,27 +24,29 @@ const (
 )
 
 type changer struct {
-	phase    changePhase
-	ver      uint64 // the version being replaced
-	old      []bus.NodeID
-	next     []bus.NodeID
-	ballot   bus.Ballot
-	round    uint64
-	frozen   []*bus.Frozen
-	accepted []bool
-	done     []bus.NodeID
-	merged   *bus.Install // immutable once made: it has been sent
-	at       Mono
-	begun    Mono
-	retryAt  Mono
-	goneAt   Mono // since when the policy wants a change
-	setAt    Mono // when the version I know became known to me
-	want     []bus.NodeID
-	wantTok  uint64
-	until    Mono
-	before   []bus.NodeID // the voters of the version I knew before
-	askedAt  Mono
-	asked    int
+	phase     changePhase
+	ver       uint64 // the version being replaced
+	old       voterConfig
+	next      voterConfig
+	adopted   bus.Ballot // highest ballot under which a frozen voter had accepted next
+	ballot    bus.Ballot
+	round     uint64
+	frozen    []*voter // by index of old voter; nil: no answer yet
+	accepted  []bool
+	done      []bus.NodeID
+	merged    *voter // the state that the next version starts with
+	at        Mono
+	begun     Mono
+	retryAt   Mono
+	dueSince  Mono // since when the policy wants a change
+	setAt     Mono // when the version I know became known to me
+	want      []bus.NodeID
+	wantTok   uint64
+	until     Mono
+	before    voterConfig // the voters of the version I knew before
+	planStamp uint64      // Machine.planStamp at setAt
+	askedAt   Mono
+	asked     int
 }
 
 func without(ids []bus.NodeID, id bus.NodeID) (out []bus.NodeID) {
@@ -62,87 +64,6 @@ func with(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
 	return out
 }
 
-func sameIDs(a, b []bus.NodeID) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
-}
-
-func (m *Machine) tickChange() {
-	c := &m.change
-	if !m.formed() {
-		return
-	}
-	m.countGone()
-	m.recall()
-	if c.want != nil && m.now > c.until {
-		m.reply(c.wantTok, "ERR the voter set could not be changed in time")
-		c.want, c.wantTok = nil, 0
-	}
-	if c.phase != changeIdle {
-		m.continueChange()
-		return
-	}
-	if m.now < c.retryAt {
-		return
-	}
-	if m.vote.frozen && m.vote.ver == m.voterVer {
-		// somebody began and fell silent: finish it
-		patience := clamp(m.t()/4, 50*Millisecond, Second)
-		for i, v := range m.vote.set {
-			if v == m.self {
-				patience += Mono(i) * patience / 2
-			}
-		}
-		if m.now-m.vote.frozenAt > patience {
-			m.beginChange(m.vote.set, "finishing a stalled change")
-		}
-		return
-	}
-	if c.want != nil {
-		if next := stepTo(m.voters, c.want, m.inReach); next != nil {
-			m.beginChange(next, "operator")
-		} else {
-			m.reply(c.wantTok, "")
-			c.want, c.wantTok = nil, 0
-		}
-		return
-	}
-	if !m.coordinates() {
-		c.goneAt = 0
-		return
-	}
-	if id := m.forgetful(); !id.IsZero() && m.now-c.setAt > m.t() {
-		m.beginChange(m.voters, id.Short()+" has forgotten its promises: the same set anew")
-		return
-	}
-	if !m.cfg.AutoVoters {
-		c.goneAt = 0
-		return
-	}
-	if c.setAt > 0 && m.now-c.setAt < 2*m.t() {
-		return // a fresh set votes only after T: changes in a row, against an operator's, would leave no time to elect anyone
-	}
-	next, why := m.autoVoters()
-	if next == nil {
-		c.goneAt = 0
-		return
-	}
-	if c.goneAt == 0 {
-		c.goneAt = m.now
-	}
-	if m.now-c.goneAt >= clamp(m.t()/2, 100*Millisecond, 2*Second) {
-		c.goneAt = 0
-		m.beginChange(next, why)
-	}
-}
-
 // forgetful is a voter that may not vote, because it has forgotten what it promised. With the next
 // version of the set it starts anew from what the others remember (R11).
 func (m *Machine) forgetful() (id bus.NodeID) {
@@ -155,149 +76,50 @@ func (m *Machine) forgetful() (id bus.NodeID) {
 	return id
 }
 
-// coordinates: the first voter in reach looks after the set.
-func (m *Machine) coordinates() bool {
-	for _, v := range m.voters {
-		if v == m.self {
-			return true
-		}
-		if p := m.find(v); p != nil && !p.suspect && !p.failed {
-			return false
-		}
-	}
-	return false
-}
-
-// stepTo is the next set on the way from one to another: a new voter takes the place of one that
-// goes, those out of reach first, so that no set on the way depends on more of them.
-func stepTo(from, to []bus.NodeID, inReach func(bus.NodeID) bool) []bus.NodeID {
-	var leaves bus.NodeID
-	for _, id := range from {
-		if !has(to, id) && (leaves.IsZero() || inReach(leaves) && !inReach(id)) {
-			leaves = id
-		}
-	}
-	for _, id := range to {
-		if !has(from, id) {
-			return with(without(from, leaves), id)
-		}
-	}
-	if leaves.IsZero() {
-		return nil
-	}
-	return without(from, leaves)
-}
-
 func (m *Machine) inReach(id bus.NodeID) bool {
 	p := m.find(id)
 	return p != nil && (p == m.me || !p.suspect && !p.failed && p.heardAt > 0)
 }
 
-// autoVoters is the policy: an odd number of voters, the primaries with slots up to 7; with
-// fewer than 3 of those, witnesses and then replicas join up to 3. Voters that work stay,
-// whatever they have become; one that is gone for long is replaced.
-func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
-	var spare [3]bus.NodeID // best addition per class: primary, witness, replica
-	primaries, able := 0, 0
-	for _, p := range m.nodes {
-		if p.row.Ver == 0 {
-			continue
-		}
-		class := 2
-		leader := m.primaryOf(p.row.Shard)
-		if leader == p && m.formedSlots(p.row.Shard) {
-			class = 0
-			primaries++
-		} else if p.row.Flags&bus.RowWitness != 0 {
-			class = 1
-		} else if leader == p || leader == nil {
-			continue // an empty primary: neither data nor a declared witness
-		}
-		able++
-		up := p == m.me || !p.suspect && !p.failed && p.heardAt > 0 && m.silent(p) < m.t()/2
-		// One that was silent just now is no successor: what was heard since may have been under way
-		// when it died, and a dead member more beside a lost one takes the set's majority away.
-		up = up && (p.suspectAt == 0 || m.now-p.suspectAt > 2*m.t())
-		if up && spare[class].IsZero() && !has(m.voters, p.row.ID) {
-			spare[class] = p.row.ID
-		}
-	}
-	target := min(primaries, maxVoters)
-	if target < 3 {
-		target = min(3, able)
-	}
-	if target%2 == 0 {
-		target--
-	}
-	target = max(target, 1)
-	var gone, surplus bus.NodeID
-	needless := -1 // of surplus
-	for _, v := range m.voters {
-		p := m.find(v)
-		if p == nil || p != m.me && (p.failed || p.suspect) && m.silent(p) > max(5*m.t(), 5*Second) {
-			gone = v
-		}
-		// One that is out of reach goes first: without a living one in its place, two voters of three could become one of two.
-		rank := 0
-		switch {
-		case !m.inReach(v):
-			rank = 2
-		case m.primaryOfNode(p) != p || !m.formedSlots(p.row.Shard):
-			rank = 1
-		}
-		if rank >= max(needless, 1) || surplus.IsZero() {
-			surplus, needless = v, rank
-		}
-	}
-	add := bus.NodeID{}
-	for i := range spare {
-		if !spare[i].IsZero() && add.IsZero() && (i == 0 || primaries < 3 || !gone.IsZero()) {
-			add = spare[i]
-		}
-	}
-	switch n := len(m.voters); {
-	case n > target && !gone.IsZero():
-		return without(m.voters, gone), "a voter is gone"
-	case n > target:
-		return without(m.voters, surplus), "more voters than wanted"
-	case !gone.IsZero() && !add.IsZero():
-		return with(without(m.voters, gone), add), "a voter is gone"
-	case n < target && !add.IsZero():
-		return with(m.voters, add), "fewer voters than wanted"
-	}
-	return nil, ""
+// deciding reports whether this node is coordinating a change that is not chosen yet.
+func (c *changer) deciding() bool { return c.phase == changeFreezing || c.phase == changeAccepting }
+
+// installPending reports whether this node has had a version chosen that no quorum has installed yet.
+func (m *Machine) installPending() bool {
+	c := &m.change
+	return c.phase == changeInstalling && m.voterVer <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return has(c.done, id) })
 }
 
-func (m *Machine) primaryOfNode(p *peer) *peer {
-	if p == nil {
-		return nil
-	}
-	return m.primaryOf(p.row.Shard)
-}
-
-func (m *Machine) beginChange(next []bus.NodeID, why string) {
+func (m *Machine) beginChange(ver uint64, old, next voterConfig, why string) {
 	c := &m.change
 	c.round = m.nextRound(max(c.round, m.vote.promised.Round))
-	c.phase, c.ver, c.old, c.next = changeFreezing, m.voterVer, m.voters, next
-	c.ballot = bus.Ballot{Round: c.round, By: m.self}
-	c.frozen, c.accepted, c.done = make([]*bus.Frozen, len(c.old)), make([]bool, len(c.old)), nil
-	c.begun, c.at = m.now, m.now
-	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d: %s; next %s", c.ver, why, shorts(next))
-	m.toVoters(&bus.Freeze{Ver: c.ver, Ballot: c.ballot})
+	c.phase, c.ver, c.old, c.next = changeFreezing, ver, old, next
+	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: m.self}, bus.Ballot{}
+	c.frozen, c.accepted, c.done = make([]*voter, len(old.voters)), make([]bool, len(old.voters)), nil
+	c.begun = m.now
+	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d: %s; next %s", c.ver, why, next.describe())
+	m.sendChange()
 }
 
 func (m *Machine) endChange(why string) {
 	c := &m.change
 	if why != "" {
 		m.refuse("voter-change", fmt.Sprintf("version %d: %s", c.ver, why))
+		c.retryAt = m.now + m.retryEvery() + m.rng.upTo(m.retryEvery())
 	}
 	c.phase = changeIdle
-	c.retryAt = m.now + m.retryEvery() + m.rng.upTo(m.retryEvery())
+}
+
+// changeOvertaken reports whether another coordinator has completed the change.
+func (m *Machine) changeOvertaken() bool {
+	c := &m.change
+	needsInstall := m.vote.ver == c.ver && has(m.voters, m.self)
+	return m.voterVer > c.ver+1 || m.voterVer > c.ver && c.deciding() && !needsInstall
 }
 
 func (m *Machine) continueChange() {
 	c := &m.change
-	if m.voterVer > c.ver && c.phase != changeInstalling || m.voterVer > c.ver+1 {
+	if m.changeOvertaken() {
 		m.endChange("") // somebody else did it
 		return
 	}
@@ -309,32 +131,41 @@ func (m *Machine) continueChange() {
 		}
 		return
 	}
-	if m.now-c.at < m.retryEvery() {
-		return
+	if c.phase == changeFreezing {
+		m.proposeConfig()
 	}
+	if m.now-c.at >= m.retryEvery() {
+		m.sendChange()
+	}
+}
+
+// sendChange sends the current phase's request to the nodes that have not answered it.
+func (m *Machine) sendChange() {
+	c := &m.change
 	c.at = m.now
-	switch c.phase {
-	case changeInstalling:
+	if c.phase == changeInstalling {
+		install := c.merged.installMsg(m.now)
 		for _, id := range c.targets() {
 			if !has(c.done, id) {
-				m.send(id, c.merged)
+				m.send(id, install)
 			}
 		}
-	default:
-		for i, v := range c.old {
-			if c.phase == changeFreezing && c.frozen[i] == nil {
-				m.send(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot})
-			} else if c.phase == changeAccepting && !c.accepted[i] {
-				m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: c.next})
-			}
+		return
+	}
+	next, weighted := c.next.wireForm()
+	for i, v := range c.old.voters {
+		if c.phase == changeFreezing && c.frozen[i] == nil {
+			m.send(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot})
+		} else if c.phase == changeAccepting && !c.accepted[i] {
+			m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: next, Weighted: weighted})
 		}
 	}
 }
 
 // targets are the members of both versions.
 func (c *changer) targets() []bus.NodeID {
-	out := append([]bus.NodeID(nil), c.next...)
-	for _, id := range c.old {
+	out := append([]bus.NodeID(nil), c.next.voters...)
+	for _, id := range c.old.voters {
 		if !has(out, id) {
 			out = append(out, id)
 		}
@@ -357,7 +188,7 @@ func (m *Machine) onFreeze(p *peer, b *bus.Freeze) {
 	v := &m.vote
 	if v.ver == 0 || b.Ver != v.ver {
 		if b.Ver < v.ver {
-			m.sendVer(p.row.ID, &bus.VoterSet{Ver: v.ver, Set: v.set, Made: m.form.made}, v.ver)
+			m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
 		}
 		return
 	}
@@ -368,16 +199,18 @@ func (m *Machine) onFreeze(p *peer, b *bus.Freeze) {
 	v.promised = b.Ballot
 	v.frozen, v.frozenAt = true, m.now
 	m.save("voter")
+	next, weighted := v.next.wireForm()
 	m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Promised: v.promised,
-		Accepted: v.accepted, Next: v.next, Regs: v.wire(), Slots: v.slots}, v.ver)
+		Accepted: v.accepted, Next: next, Weighted: weighted, Regs: v.wire(), Slots: v.slots, Leases: v.exportLeases(m.now)}, v.ver)
 }
 
 func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
 	v := &m.vote
-	if v.ver == 0 || b.Ver != v.ver || b.Ballot.Less(v.promised) || len(b.Next) == 0 || len(b.Next) > maxVoters+1 {
+	next := configOf(b.Next, b.Weighted)
+	if v.ver == 0 || b.Ver != v.ver || b.Ballot.Less(v.promised) || len(next.voters) == 0 {
 		return
 	}
-	v.promised, v.accepted, v.next = b.Ballot, b.Ballot, b.Next
+	v.promised, v.accepted, v.next = b.Ballot, b.Ballot, next
 	v.frozen, v.frozenAt = true, m.now
 	m.save("voter")
 	m.sendVer(p.row.ID, &bus.SetAccepted{Ver: b.Ver, Ballot: b.Ballot}, v.ver)
@@ -387,7 +220,7 @@ func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
 
 func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 	c := &m.change
-	i := indexOf(c.old, p.row.ID)
+	i := indexOf(c.old.voters, p.row.ID)
 	if c.phase != changeFreezing || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
@@ -396,77 +229,49 @@ func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 		m.endChange("a greater ballot was promised")
 		return
 	}
-	c.frozen[i] = b
-	n := 0
-	var top *bus.Frozen
-	for _, f := range c.frozen {
-		if f == nil {
-			continue
-		}
-		n++
-		if len(f.Next) > 0 && (top == nil || top.Accepted.Less(f.Accepted)) {
-			top = f
-		}
+	c.frozen[i] = new(voter)
+	c.frozen[i].merge(b.Regs, &b.Slots)
+	c.frozen[i].importLeases(b.Leases, m.now, m.t())
+	if next := configOf(b.Next, b.Weighted); len(next.voters) > 0 && c.adopted.Less(b.Accepted) {
+		c.next, c.adopted = next, b.Accepted
 	}
-	if n < len(c.old)/2+1 {
-		return
-	}
-	if top != nil {
-		c.next = top.Next
-	}
-	c.merged = mergeFrozen(c.frozen)
-	c.merged.Ver, c.merged.Set = c.ver+1, c.next
-	c.phase, c.at = changeAccepting, m.now
-	for _, v := range c.old {
-		m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: c.next})
-	}
+	m.proposeConfig()
 }
 
-// mergeFrozen takes the maximum of everything promised and accepted.
-func mergeFrozen(fs []*bus.Frozen) *bus.Install {
-	out := new(bus.Install)
-	var v voter
-	for _, f := range fs {
-		if f == nil {
-			continue
-		}
-		for i := range f.Regs {
-			r := v.reg(f.Regs[i].Shard)
-			r.Promised = max(r.Promised, f.Regs[i].Promised)
-			if f.Regs[i].Rec.Newer(&r.Rec) || r.Rec.IsZero() {
-				r.Rec = f.Regs[i].Rec
-			}
-		}
-		if out.Slots.Promised.Less(f.Slots.Promised) {
-			out.Slots.Promised = f.Slots.Promised
-		}
-		if olderMap(&out.Slots, &f.Slots) {
-			out.Slots.Accepted, out.Slots.Ver, out.Slots.Spans = f.Slots.Accepted, f.Slots.Ver, f.Slots.Spans
+// proposeConfig starts the accept phase once a quorum is frozen.
+func (m *Machine) proposeConfig() {
+	c := &m.change
+	if !c.old.isQuorum(func(i int) bool { return c.frozen[i] != nil }) {
+		return
+	}
+	c.merged = &voter{ver: c.ver + 1, config: c.next}
+	moreExpected := false
+	for i, f := range c.frozen {
+		if f != nil {
+			c.merged.merge(f.wire(), &f.slots)
+		} else if m.responsive(c.old.voters[i]) {
+			moreExpected = true
 		}
 	}
-	out.Regs = v.wire()
-	return out
+	c.merged.mergeLeases(c.old, c.frozen, m.now)
+	quarantined := slices.ContainsFunc(c.merged.regs, func(r reg) bool { return r.unknownUntil > m.now })
+	if quarantined && moreExpected && m.now-c.begun < m.tickEvery()/2 {
+		return // another answer may lift the quarantine
+	}
+	c.phase = changeAccepting
+	m.sendChange()
 }
 
 func (m *Machine) onSetAccepted(p *peer, b *bus.SetAccepted) {
 	c := &m.change
-	i := indexOf(c.old, p.row.ID)
+	i := indexOf(c.old.voters, p.row.ID)
 	if c.phase != changeAccepting || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
 	c.accepted[i] = true
-	n := 0
-	for _, a := range c.accepted {
-		if a {
-			n++
-		}
-	}
-	if n < len(c.old)/2+1 {
-		return
-	}
-	c.phase, c.at, c.begun = changeInstalling, m.now, m.now
-	for _, id := range c.targets() {
-		m.send(id, c.merged)
+	if c.old.isQuorum(func(i int) bool { return c.accepted[i] }) {
+		c.phase, c.begun = changeInstalling, m.now
+		m.sendChange()
 	}
 }
 
@@ -476,28 +281,19 @@ func (m *Machine) onInstalled(p *peer, b *bus.Installed) {
 		if !has(c.done, p.row.ID) {
 			c.done = append(c.done, p.row.ID)
 		}
-		n, all := 0, true
-		for _, id := range c.targets() {
-			if !has(c.done, id) {
-				all = false
-			} else if has(c.next, id) {
-				n++
-			}
-		}
-		if n >= len(c.next)/2+1 {
+		if !m.installPending() {
 			m.learnVoters(c.ver+1, c.next)
 		}
-		if all {
+		if !slices.ContainsFunc(c.targets(), func(id bus.NodeID) bool { return !has(c.done, id) }) {
 			m.endChange("")
-			c.retryAt = m.now
 		}
 		return
 	}
 	// A member that missed its INSTALL: the state of anyone who has installed the version will do,
-	// since the newcomer has neither promised nor accepted anything in it, and votes only T from now.
+	// since the newcomer has neither promised nor accepted anything in it, and is given the running leases.
 	v := &m.vote
-	if b.Ver < v.ver && v.ver >= m.voterVer && has(v.set, p.row.ID) && p != m.me {
-		m.sendVer(p.row.ID, &bus.Install{Ver: v.ver, Set: v.set, Regs: v.wire(), Slots: v.slots}, v.ver)
+	if b.Ver < v.ver && v.ver >= m.voterVer && has(v.config.voters, p.row.ID) && p != m.me {
+		m.sendVer(p.row.ID, v.installMsg(m.now), v.ver)
 	}
 }
 
@@ -513,10 +309,13 @@ func (m *Machine) askInstall() {
 	// before have it too: they made it, and installed it to know that they are out. Whoever has not
 	// been told who they were asks everyone in turn.
 	ids := without(m.voters, m.self)
-	for _, id := range c.before {
+	for _, id := range c.before.voters {
 		if id != m.self && !has(ids, id) {
 			ids = append(ids, id)
 		}
+	}
+	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !m.responsive(id) }); len(live) > 0 {
+		ids = live
 	}
 	if k := c.asked % (len(ids) + 1); k < len(ids) {
 		m.sendVer(ids[k], &bus.Installed{Ver: m.vote.ver}, m.vote.ver)
@@ -526,4 +325,6 @@ func (m *Machine) askInstall() {
 }
 
 // askRound is after how many questions of askInstall everyone has been asked.
-func (m *Machine) askRound() int { return (len(m.voters) + len(m.change.before) + 1) * len(m.nodes) }
+func (m *Machine) askRound() int {
+	return (len(m.voters) + len(m.change.before.voters) + 1) * len(m.nodes)
+}

@@ -16,7 +16,7 @@ func (m *Machine) refreshOwners() {
 	if !m.ownerDirt {
 		return
 	}
-	m.ownerDirt = false
+	m.ownerDirt, m.plan.valid = false, false
 	var tab topology.SlotTable
 	for i := range tab {
 		tab[i] = topology.NoOwner

@@ -217,8 +217,8 @@ func TestAHandoverIsOutrun(t *testing.T) {
 		if heard {
 			m.learnRec(&rec, false)
 		} else {
-			for _, v := range m.voters[:2] {
-				m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(1), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: rec}})
+			for _, v := range m.voters {
+				m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: rec}})
 			}
 		}
 		require.Equal(t, idle, m.lead.phase)
@@ -237,7 +237,7 @@ func TestABarrierOfAnotherHistory(t *testing.T) {
 	l := Local{ReplID: bus.NodeID{77}, Offset: 100, LinkUp: true}
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
 	m.handBegin(p.id)
-	m.Step(n.now, Input{Kind: InMsg, From: p.id, Msg: &bus.Msg{Header: p.m.header(1),
+	m.Step(n.now, Input{Kind: InMsg, From: p.id, Msg: &bus.Msg{Header: p.m.header(p.m.voterVer),
 		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
 	require.Equal(t, bus.HandoverBarrier, m.hand.step)
 	l.ReplID, l.Offset = p.local.ReplID, 50
@@ -306,7 +306,7 @@ func BenchmarkStep(b *testing.B) {
 	n.create(3, 1)
 	m := n.nodes[0].m
 	from := n.nodes[1].m
-	msg := &bus.Msg{Header: from.header(1), Body: &bus.Ping{Stat: from.stat()}}
+	msg := &bus.Msg{Header: from.header(from.voterVer), Body: &bus.Ping{Stat: from.stat()}}
 	msg.Table = m.tableHash
 	now := n.now
 	b.ReportAllocs()

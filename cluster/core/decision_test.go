@@ -59,7 +59,9 @@ func TestBaseRecord(t *testing.T) {
 		"R5 twice":                             {[]*bus.VoteAck{ack(5, 0), ack(4, 0), ack(3, 0), ack(3, 0), ack(3, 0)}, 5, [2]uint64{3, 0}},
 		"not passed over when silence may":     {[]*bus.VoteAck{ack(5, 0), ack(3, 0), ack(3, 0)}, 5, [2]uint64{5, 0}},
 	} {
-		got := baseRec(tc.votes, tc.voters, false)
+		byVoter := make([]*bus.VoteAck, tc.voters)
+		copy(byVoter, tc.votes)
+		got := baseRec(byVoter, voterConfig{voters: make([]bus.NodeID, tc.voters)}, false)
 		require.Equal(t, tc.want, [2]uint64{got.Epoch, got.Seq}, name)
 	}
 }
@@ -85,14 +87,6 @@ func TestSlotMapDiffAndSpans(t *testing.T) {
 	}
 }
 
-func TestColdStartOrder(t *testing.T) {
-	full, empty := &bus.Stat{Offset: 5}, &bus.Stat{Offset: 9, Flags: bus.StatEmpty}
-	require.True(t, moreData(full, empty))
-	require.False(t, moreData(empty, full))
-	require.True(t, moreData(&bus.Stat{Offset: 6}, full))
-	require.False(t, moreData(full, full))
-}
-
 func TestHistoryRanks(t *testing.T) {
 	lease := &bus.Stat{ReplID: nid(3), ReplID2: nid(2), Second: 100}
 	require.Equal(t, 2, history(&bus.Stat{ReplID: nid(3), Offset: 500}, lease))
@@ -100,37 +94,6 @@ func TestHistoryRanks(t *testing.T) {
 	require.Equal(t, 0, history(&bus.Stat{ReplID: nid(2), Offset: 101}, lease))
 	require.Equal(t, 0, history(&bus.Stat{ReplID: nid(1)}, lease))
 	require.Equal(t, 2, history(&bus.Stat{ReplID: nid(1)}, &bus.Stat{}))
-}
-
-func TestStepTo(t *testing.T) {
-	ids := func(bs ...byte) (out []bus.NodeID) {
-		for _, b := range bs {
-			out = append(out, nid(b))
-		}
-		return out
-	}
-	set, to := ids(1, 2, 3), ids(3, 4, 5)
-	steps := 0
-	all := func(bus.NodeID) bool { return true }
-	for next := stepTo(set, to, all); next != nil; next = stepTo(set, to, all) {
-		diff := 0
-		for _, id := range next {
-			if !has(set, id) {
-				diff++
-			}
-		}
-		for _, id := range set {
-			if !has(next, id) {
-				diff++
-			}
-		}
-		require.Equal(t, 2, diff, "one for one")
-		require.Len(t, next, 3)
-		set = next
-		steps++
-	}
-	require.Equal(t, to, set)
-	require.Equal(t, 2, steps)
 }
 
 // The vote decision, refusal by refusal.
@@ -147,9 +110,9 @@ func TestJudgeVote(t *testing.T) {
 	require.Equal(t, "lease-runs", m.judgeVote(p, r, req(bus.VoteSilence)).why)
 	r.leaseUntil = 0
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteSilence)))
-	m.vote.quiet, m.vote.bootAt = true, m.now
+	m.vote.quarantine(m.now + m.t())
 	require.Equal(t, "voter-started-lately", m.judgeVote(p, r, req(bus.VoteHandover)).why)
-	m.vote.quiet = false
+	r.unknownUntil = 0
 	require.Equal(t, "shard-has-a-record", m.judgeVote(p, r, req(bus.VoteNewShard)).why)
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteCold)), "a member")
 	cold := req(bus.VoteCold)
@@ -185,7 +148,7 @@ func TestABetterSiblingIsTold(t *testing.T) {
 	r.Rec.Seq++
 	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(better.id, q.statInc))
 	r.leaseUntil = 0
-	e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: cand.m.header(1),
+	e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: cand.m.header(cand.m.voterVer),
 		Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.find(cand.id).stat}}})
 	var told *bus.Msg
 	for _, x := range e.Send {
@@ -225,6 +188,7 @@ func TestARecordThatWasPassedOver(t *testing.T) {
 	n := newNet(t, 6, 2*Second)
 	n.create(3, 1)
 	n.run(Second)
+	n.pin(0, 1, 2)
 	voter, x := n.nodes[1].m, n.nodes[3]
 	m, shard := x.m, n.nodes[0].m.me.row.Shard
 	r, p := voter.vote.reg(shard), voter.find(x.id)
@@ -254,7 +218,7 @@ func TestARecordThatWasPassedOver(t *testing.T) {
 		}
 		m.lead.votes[i] = nil
 		if v != m.self {
-			m.asLeader(m.find(v), &bus.Msg{Header: voter.header(1), Body: &bus.VoteAck{Shard: shard, Epoch: m.lead.epoch, Rec: rec}})
+			m.asLeader(m.find(v), &bus.Msg{Header: voter.header(voter.voterVer), Body: &bus.VoteAck{Shard: shard, Epoch: m.lead.epoch, Rec: rec}})
 		}
 		if i == 1 { // the first two say no more than that it may have been chosen
 			m.lead.phase, m.lead.pend = voting, nil
@@ -291,7 +255,7 @@ func TestARecordOfNoVote(t *testing.T) {
 		require.Equal(t, want, reason)
 		m.elect(rec, reason)
 		for _, v := range m.voters[1:] {
-			m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(1), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: *rec}})
+			m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: *rec}})
 		}
 	}
 	require.Equal(t, accepting, m.lead.phase)
@@ -347,7 +311,7 @@ func TestALostVoteIsGivenAgain(t *testing.T) {
 	r := voter.m.vote.reg(shard)
 	r.leaseUntil = 0
 	ask := func(life uint64) bus.Kind {
-		h := cand.m.header(1)
+		h := cand.m.header(cand.m.voterVer)
 		h.Boot = life
 		e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: h,
 			Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.find(cand.id).stat}}})
@@ -377,7 +341,7 @@ func FuzzStep(f *testing.F) {
 	var lg = base.log
 	disk := lg.Begin(1, state)
 	for k := bus.Kind(1); int(k) < bus.Kinds; k++ {
-		frame, err := codec.Append(nil, &bus.Msg{Header: n.nodes[1].m.header(1), Body: bus.NewBody(k)})
+		frame, err := codec.Append(nil, &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: bus.NewBody(k)})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -392,7 +356,7 @@ func FuzzStep(f *testing.F) {
 		&bus.Freeze{Ver: 1, Ballot: bus.Ballot{Round: 3, By: n.nodes[1].id}},
 		&bus.Table{Want: 1<<64 - 1, Recs: []bus.Rec{{Shard: shard, Epoch: 70, Primary: bus.NewMember(n.nodes[1].id, 1), ISR: []bus.Member{bus.NewMember(n.nodes[1].id, 1)}}}},
 	} {
-		frame, _ := codec.Append(nil, &bus.Msg{Header: n.nodes[1].m.header(1), Body: b})
+		frame, _ := codec.Append(nil, &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: b})
 		f.Add(frame, uint8(1))
 	}
 	f.Fuzz(func(t *testing.T, frames []byte, from uint8) {
@@ -508,7 +472,7 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	n.run(Second)
 	voter, first := n.nodes[1], n.nodes[0]
 	life, ver := first.m.life, first.m.voterVer
-	h := first.m.header(1)
+	h := first.m.header(first.m.voterVer)
 	h.Boot += 1 << 32
 	voter.m.Step(n.now, Input{Kind: InMsg, From: first.id, Msg: &bus.Msg{Header: h, Body: &bus.Ping{}}})
 	last := n.now
@@ -521,7 +485,7 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	require.True(t, first.m.inc > 1, "the other may have acknowledged writes")
 	require.Zero(t, first.m.vote.ver, "and may have voted")
 	n.until(10*Second, "its seat is given anew", func() bool { return first.m.vote.ver > ver })
-	require.True(t, sameIDs(first.m.voters, voter.m.voters) && has(first.m.voters, first.id))
+	require.True(t, first.m.sameConfig(voter.m.voterConfig) && has(first.m.voters, first.id))
 	n.until(10*Second, "all is well", func() bool {
 		for _, x := range n.nodes {
 			if x.view.State != topology.StateOK || x.m.find(first.id).suspect || x.m.forgetful() != (bus.NodeID{}) {
@@ -539,7 +503,7 @@ func TestAnOlderLifeStaysOut(t *testing.T) {
 	n.create(3, 1)
 	n.run(Second)
 	hears, first := n.nodes[1], n.nodes[0]
-	h := first.m.header(1)
+	h := first.m.header(first.m.voterVer)
 	h.Boot += 1 << 32
 	for range 100 {
 		hears.m.Step(n.now, Input{Kind: InMsg, From: first.id, Msg: &bus.Msg{Header: h, Body: &bus.Ping{}}})
@@ -557,9 +521,10 @@ func TestTwinsDoNotBothLead(t *testing.T) {
 			n := newNet(t, 6, 2*Second)
 			n.create(3, 1)
 			n.run(Second)
+			n.pin(0, 1, 2)
 			voter, first := n.nodes[1], n.nodes[0]
 			life, epoch := first.m.life, first.m.rec(first.m.me.row.Shard).Epoch
-			h := first.m.header(1)
+			h := first.m.header(first.m.voterVer)
 			h.Boot = life + 1<<32
 			if !firstGoesOn {
 				first.kill()
@@ -792,7 +757,7 @@ func TestHearsayIsNotPassedOn(t *testing.T) {
 	n.create(3, 1)
 	helper, told, asker, dead := n.nodes[0], n.nodes[1], n.nodes[2], n.nodes[5]
 	answers := func(m *Machine) bool {
-		e := m.Step(n.now, Input{Kind: InMsg, From: asker.id, Msg: &bus.Msg{Header: asker.m.header(1), Body: &bus.Probe{Target: dead.id}}})
+		e := m.Step(n.now, Input{Kind: InMsg, From: asker.id, Msg: &bus.Msg{Header: asker.m.header(asker.m.voterVer), Body: &bus.Probe{Target: dead.id}}})
 		return slices.ContainsFunc(e.Send, func(x Envelope) bool {
 			b, ok := x.Msg.Body.(*bus.Ping)
 			return ok && x.To == asker.id && b.For == dead.id
@@ -801,7 +766,7 @@ func TestHearsayIsNotPassedOn(t *testing.T) {
 	require.True(t, answers(told.m))
 	dead.kill()
 	n.run(Second)
-	told.m.Step(n.now, Input{Kind: InMsg, From: helper.id, Msg: &bus.Msg{Header: helper.m.header(1), Body: &bus.Ping{Reply: true, For: dead.id}}})
+	told.m.Step(n.now, Input{Kind: InMsg, From: helper.id, Msg: &bus.Msg{Header: helper.m.header(helper.m.voterVer), Body: &bus.Ping{Reply: true, For: dead.id}}})
 	require.Zero(t, told.m.silent(told.m.find(dead.id)))
 	require.False(t, answers(told.m))
 }

@@ -6,7 +6,7 @@ import (
 
 // Going on without a majority of the voters. When most of them are gone for good nobody can be elected, and no rule can tell that from a
 // partition: only an operator knows. His word is CLUSTER FAILOVER TAKEOVER at a replica that has not heard a majority for lostAfter. As long as
-// one can be reached, the order means what it always does.
+// one can be reached, the order means what it always does. recover.go has the other commands with this effect.
 //
 // The replica begins a new era: it installs new voters, chosen among the nodes in reach, with the records and the slot map that it knows. These
 // are decided by that, as in a cluster's first set (form.go). From there on all goes as ever: the TAKEOVER itself is an ordinary election,
@@ -38,31 +38,30 @@ func (m *Machine) tickEra() {
 	if m.now-m.change.setAt <= lostAfter*m.t() { // else two who cannot hear each other's voters, only of them, replace them in turn
 		return
 	}
-	var lost []bus.NodeID
-	for _, id := range m.voters {
-		if p := m.find(id); p == nil || m.silent(p) > lostAfter*m.t() {
-			lost = append(lost, id)
-		}
+	if m.quorumLost() {
+		m.beginEra("CLUSTER FAILOVER TAKEOVER")
+		l.orderUntil = m.now + 3*m.t() // the new voters vote T from now
 	}
-	if len(m.voters)-len(lost) > len(m.voters)/2 {
-		return
-	}
+}
+
+// beginEra replaces the voters by the reachable nodes. order names the operator's command.
+func (m *Machine) beginEra(order string) {
 	set := []bus.NodeID{m.self}
 	for _, p := range m.gossip {
-		if len(set) < len(m.voters) && m.inReach(p.row.ID) && p.ver == m.voterVer {
+		if len(set) < maxVoters && m.inReach(p.row.ID) && p.ver == m.voterVer {
 			set = append(set, p.row.ID)
 		}
 	}
-	set = set[:len(set)-1+len(set)%2] // an odd number; autoVoters sees to the rest
-	sortIDs(set)
-	m.event(EvEra, bus.NodeID{}, 0, "CLUSTER FAILOVER TAKEOVER goes on WITHOUT A MAJORITY OF THE VOTERS: %d of %d have not been heard for %d ms (%s); new voters: %s. "+
+	config := m.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
+	m.event(EvEra, bus.NodeID{}, 0, "%s goes on WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
 		"If the others are not dead but cut off, both sides take writes now, and what is written on theirs will be lost when they come back",
-		len(lost), len(m.voters), lostAfter*m.t()/Millisecond, shorts(lost), shorts(set))
+		order, shorts(m.missingVoters()), shorts(config.voters))
 
 	ver := (max(m.voterVer, m.slots.ver)>>eraCount+1)<<eraCount | m.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
 	first := bus.Ballot{Round: 1, By: m.self}
-	b := &bus.Install{Ver: ver, Set: set, Decided: true, Cluster: m.cluster,
+	b := &bus.Install{Ver: ver, Decided: true, Cluster: m.cluster,
 		Slots: bus.SlotReg{Promised: first, Accepted: first, Ver: ver, Spans: m.slots.spans()}}
+	b.Set, b.Weighted = config.wireForm()
 	for _, r := range m.recs {
 		r.VoterVer = ver
 		b.Regs = append(b.Regs, bus.Register{Shard: r.Shard, Promised: r.Epoch, Rec: r})
@@ -71,7 +70,6 @@ func (m *Machine) tickEra() {
 		m.send(p.row.ID, b)
 	}
 	m.install(b)
-	l.orderUntil = m.now + 3*m.t() // they vote T from now
 }
 
 // enterEra forgets what was decided and promised in the last one.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
@@ -53,7 +54,7 @@ func (m *Machine) silent(p *peer) Mono {
 // stuck: this node's data path has not answered for so long that whoever waits for it should be
 // served elsewhere. Its lease is not renewed, and it tells the others not to count its messages
 // as signs of life: from then on all goes as if the process had been stopped.
-func (m *Machine) stuck() bool { return m.local.Silent > m.t()/4 }
+func (m *Machine) stuck() bool { return m.local.Silent > m.t()/4 || m.local.Starting }
 
 // stuckChanged tells everyone at once; whoever held me for failed hears that I am back.
 func (m *Machine) stuckChanged() {
@@ -202,7 +203,9 @@ func (m *Machine) report(p *peer, by bus.NodeID) {
 		return
 	}
 	n := len(m.electors())
-	if len(kept) < n/2+1 {
+	if !m.electorate().quorumOf(func(id bus.NodeID) bool {
+		return slices.ContainsFunc(kept, func(r report) bool { return r.by == id })
+	}) {
 		return
 	}
 	m.fail(p, fmt.Sprintf("%d of %d electors suspect it", len(kept), n))
@@ -268,17 +271,6 @@ func (m *Machine) tellFails(p *peer) {
 	}
 }
 
-// majority says whether more than half of the electors are in reach.
-func (m *Machine) majority() (reach, need int) {
-	electors := m.electors()
-	for _, id := range electors {
-		if p := m.find(id); p != nil && !p.suspect && !p.failed {
-			reach++
-		}
-	}
-	return reach, len(electors)/2 + 1
-}
-
 // judgeState decides what clients are told of the cluster (S9), with its reason.
 func (m *Machine) judgeState() {
 	if !m.viewDirty {
@@ -287,7 +279,7 @@ func (m *Machine) judgeState() {
 	m.refreshOwners()
 	state, reason := m.stateNow()
 	if state != m.state || reason != m.reason {
-		if state != m.state {
+		if state != m.state || m.formed() && reason == m.quorumRefusal() {
 			m.event(EvClusterState, bus.NodeID{}, m.epoch, "cluster state is %s %s", state, reason)
 		}
 		m.state, m.reason = state, reason
@@ -299,8 +291,8 @@ func (m *Machine) stateNow() (topology.State, string) {
 	if m.isOlder() {
 		return topology.StateFail, olderReason
 	}
-	if reach, need := m.majority(); reach < need {
-		return topology.StateFail, fmt.Sprintf("%d voting nodes in reach, %d needed", reach, need)
+	if why := m.quorumRefusal(); why != "" {
+		return topology.StateFail, why
 	}
 	if m.cfg.FullCoverage {
 		missing, down := slot.Count, 0

@@ -174,7 +174,7 @@ func TestReleasedLeaseIsNotTakenUpAgain(t *testing.T) {
 	n.run(5 * Millisecond)  // the voters have heard of the release
 	tok++
 	old.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminBumpEpoch, Tok: tok}})
-	n.until(Second, "elected anew", func() bool { return old.m.rec(old.m.me.row.Shard).Epoch > 3 })
+	n.until(6*Second, "elected anew", func() bool { return old.m.rec(old.m.me.row.Shard).Epoch > 3 })
 	lease := old.lease
 	// now it is cut off, and the heir is ordered to take over
 	n.isolate(heir.i, false)

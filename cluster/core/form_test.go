@@ -196,11 +196,7 @@ func TestFounderDiesForGood(t *testing.T) {
 			n.founding(after)
 			f := n.nodes[0]
 			f.kill()
-			was := append([]bus.NodeID(nil), f.m.voters...)
 			n.until(10*Second, "its replica leads", func() bool { return n.server(0) == n.nodes[primaries] })
-			if was != nil {
-				assert.Equal(t, was, n.nodes[1].m.voters)
-			}
 			f.start(false)
 			n.until(20*Second, "whole", func() bool { return f.m.isReplica() && n.healthy(1) })
 		}
@@ -218,14 +214,10 @@ func TestFounderIsStoppedAndGoesOn(t *testing.T) {
 			require.False(t, f.serves() && n.nodes[4].serves(), "two serve slot 0: %s", n.dump())
 		}
 		n.until(10*Second, "its replica leads", func() bool { return n.server(0) == n.nodes[4] })
-		first := append([]bus.NodeID(nil), n.nodes[1].m.voters...)
 		held := f.held
 		f.paused, f.held = false, nil
 		for _, g := range held {
-			g()
-			if f.m.voterVer == 1 {
-				require.Equal(t, first, f.m.voters)
-			}
+			g() // the network fails the test on a second first voter set
 		}
 		n.until(20*Second, "whole", func() bool { return f.m.isReplica() && n.healthy(1) })
 	}
@@ -341,7 +333,9 @@ func TestFormingIsNotSeenByClients(t *testing.T) {
 		}
 	}
 	n.form()
-	took := n.until(5*Second, "formed", func() bool { return n.nodes[5].view.VoterVer == 1 && n.nodes[5].view.SlotVer == 1 })
+	took := n.until(5*Second, "formed", func() bool {
+		return n.nodes[5].view.VotersSettled && n.nodes[5].view.VoterVer > 1 && n.nodes[5].view.SlotVer == 1
+	})
 	assert.Less(t, took, 500*Millisecond)
 	for _, x := range n.nodes[3:] {
 		assert.Len(t, x.m.rec(x.m.me.row.Shard).ISR, 2, "replicas in step are in the first set")

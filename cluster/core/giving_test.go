@@ -65,7 +65,7 @@ func TestNobodyCirclesWhileSlotsMove(t *testing.T) {
 			n.create(3, 0)
 			n.run(Second)
 			from, to := n.nodes[0], n.nodes[1]
-			first := slot.Slot(0)
+			first, waited := slot.Slot(0), false
 			for round := range 10 {
 				moved := slotsOf(int(first), int(first)+3)
 				first += 4
@@ -93,10 +93,11 @@ func TestNobodyCirclesWhileSlotsMove(t *testing.T) {
 					}
 					return true
 				})
-				assert.Equal(t, !c.marked, seen["waits"], "only what is not being imported waits")
+				waited = waited || seen["waits"] // not when the target hears of the map first
 				n.check, n.noise, n.delay = nil, nil, Millisecond
 				n.run(Second)
 			}
+			assert.Equal(t, !c.marked, waited, "only what is not being imported waits")
 		})
 	}
 }
@@ -163,7 +164,7 @@ func TestEarlyMessagesDoNotTellWhatIsPublished(t *testing.T) {
 		{&bus.SlotAccept{Ballot: bus.Ballot{Round: 1, By: to.id}, Ver: 9}, 1},
 		{&bus.Ping{Reply: true}, 9},
 	} {
-		h := to.m.header(1)
+		h := to.m.header(to.m.voterVer)
 		h.SlotVer = 9
 		x.step(Input{Kind: InMsg, From: to.id, Msg: &bus.Msg{Header: h, Body: c.body}})
 		assert.Equal(t, c.want, x.m.find(to.id).slotVer, fmt.Sprintf("%T", c.body))

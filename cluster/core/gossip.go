@@ -2,7 +2,6 @@ package core
 
 import (
 	"math/bits"
-	"sort"
 
 	"github.com/sextantdb/sextant/bus"
 )
@@ -297,6 +296,7 @@ func (m *Machine) rehash(p *peer) {
 
 // compare begins an exchange when the other's table has differed twice in a row.
 func (m *Machine) compare(p *peer, msg *bus.Msg) {
+	m.sawTable = m.sawTable || msg.VoterVer > 0 && msg.Table == m.tableHash
 	if msg.Table == m.tableHash || m.find(p.row.ID) != p {
 		p.mismatch = 0
 		return
@@ -381,6 +381,7 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
+	m.sawTable = m.sawTable || p.ver > 0 && b.Want == ^uint64(0) // the last piece of a whole table
 	if b.Want != 0 && m.find(p.row.ID) != nil {
 		m.sendTable(p, b.Want, 0)
 	}
@@ -391,7 +392,7 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 func (m *Machine) onVoterSet(p *peer, b *bus.VoterSet) {
 	if b.Ask {
 		if m.formed() {
-			m.send(p.row.ID, &bus.VoterSet{Ver: m.voterVer, Set: m.voters, Made: m.form.made})
+			m.send(p.row.ID, m.voterSet(m.voterVer, m.voterConfig))
 		}
 		return
 	}
@@ -402,13 +403,19 @@ func (m *Machine) onVoterSet(p *peer, b *bus.VoterSet) {
 			return
 		}
 	}
-	m.learnVoters(b.Ver, b.Set)
+	m.learnVoters(b.Ver, configOf(b.Set, b.Weighted))
+}
+
+func (m *Machine) voterSet(ver uint64, c voterConfig) *bus.VoterSet {
+	b := &bus.VoterSet{Ver: ver, Made: m.form.made}
+	b.Set, b.Weighted = c.wireForm()
+	return b
 }
 
 // learnVoters takes a decided voter set. Answers of other versions never count (R11), so
 // whatever was being collected starts over.
-func (m *Machine) learnVoters(ver uint64, set []bus.NodeID) {
-	if ver <= m.voterVer || len(set) == 0 || len(set) > maxVoters+1 { // one more while a voter is replaced
+func (m *Machine) learnVoters(ver uint64, config voterConfig) {
+	if ver <= m.voterVer || len(config.voters) == 0 {
 		return
 	}
 	first := m.voterVer == 0
@@ -419,12 +426,14 @@ func (m *Machine) learnVoters(ver uint64, set []bus.NodeID) {
 		m.enterEra(ver)
 	}
 	m.voterVer, m.joining = ver, false
-	m.change.before, m.change.asked = m.voters, 0
-	m.voters = append([]bus.NodeID(nil), set...)
-	sort.Slice(m.voters, func(i, j int) bool { return m.voters[i].Less(m.voters[j]) })
-	m.event(EvVoterSet, bus.NodeID{}, 0, "voter set %d has %d members: %s", ver, len(set), shorts(m.voters))
+	if config.weighted() && !m.weighted() && m.me.row.Zone != "" {
+		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without its zone
+	}
+	m.change.before, m.change.asked, m.change.planStamp = m.voterConfig, 0, m.planStamp()
+	m.voterConfig = config
+	m.event(EvVoterSet, bus.NodeID{}, 0, "version %d is in force (protocol %d), votes: %s", ver, config.protocol(), config.describe())
 	m.save("voters")
-	m.change.goneAt = 0
+	m.change.dueSince = 0
 	if !first {
 		m.change.setAt = m.now
 	}
@@ -438,7 +447,7 @@ func (m *Machine) learnVoters(ver uint64, set []bus.NodeID) {
 	}
 	m.viewDirty, m.peersDirt, m.roleDirt, m.ownerDirt = true, true, true, true
 	for _, p := range m.gossip { // whoever hears it asks for it if its own is older
-		m.send(p.row.ID, &bus.VoterSet{Ver: ver, Set: m.voters, Made: m.form.made})
+		m.send(p.row.ID, m.voterSet(ver, config))
 	}
 }
 

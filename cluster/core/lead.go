@@ -15,6 +15,7 @@ type lead struct {
 	heardAt  Mono   // start of this life: silence is counted from here
 	fedAt    Mono   // when the primary's stream last came, or this node was no replica
 	tooOld   bool   // what my data lacks kept me from standing at the last look
+	synced   bool   // this process has replicated or led its shard
 	newShard bool   // my shard owns slots and needs its first record
 
 	phase   phase
@@ -231,14 +232,15 @@ func (m *Machine) leaseRefusal() string {
 func (l *lead) newVersion(m *Machine) {
 	l.acked = make([]Mono, len(m.voters))
 	l.renewAt = m.now
+	l.nacks = make([]bool, len(m.voters))
 	l.passed = bus.Rec{}
 	if l.pend != nil {
 		l.pendAcks = make([]bool, len(m.voters))
 		l.pendAt = 0
 	}
 	if l.phase == voting {
-		l.phase = idle
-		l.electAt = m.now + 5*Millisecond
+		m.seeEpoch(l.epoch) // the new voters may have inherited promises for it
+		l.phase, l.electAt = idle, m.now
 	}
 }
 
@@ -457,10 +459,10 @@ func (m *Machine) leaseAcked(i int, tsend int64) {
 		t = m.now
 	}
 	l.acked[i] = max(l.acked[i], t)
-	newest := append([]Mono(nil), l.acked...)
-	sort.Slice(newest, func(a, b int) bool { return newest[a] > newest[b] })
-	if at := newest[len(m.voters)/2]; at > 0 {
-		l.exp, l.lent = max(l.exp, at+m.leaseSpan()), false
+	for _, at := range l.acked {
+		if at > 0 && (l.lent || at+m.leaseSpan() > l.exp) && m.isQuorum(func(i int) bool { return l.acked[i] >= at }) {
+			l.exp, l.lent = max(l.exp, at+m.leaseSpan()), false
+		}
 	}
 }
 
@@ -475,7 +477,7 @@ func (m *Machine) leaseSpan() Mono {
 // stand says why this node should ask for its shard now, or why not.
 func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 	l := &m.lead
-	if l.orderUntil > m.now {
+	if l.orderUntil > m.now && (l.order != bus.VoteBump || l.orderTok != 0) {
 		return l.order, ""
 	}
 	// The first record of a shard may be at the voters, while this node did not live to hear of it.
@@ -495,17 +497,26 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 	if rec.Primary.ID == m.self && rec.Primary.Inc == m.inc && rec.Epoch >= l.fence {
 		return 0, "leading" // with a greater fence I lost a candidacy, and lead again only by votes
 	}
+	if m.me.leaving() {
+		return 0, "leaving"
+	}
+	if m.restoring() {
+		if ok, _ := m.mayRestoreOver(b); !ok || m.local.Empty {
+			return 0, "restore-waits"
+		}
+		return bus.VoteTakeover, ""
+	}
 	if m.cfg.NoFailover && rec.Primary.ID != m.self && !(rec.IsZero() && l.newShard) {
 		return 0, "no-failover"
-	}
-	if m.tooOld(rec) {
-		return 0, "data-too-old"
 	}
 	if rec.Primary.ID != m.self && (b == rec || b.Primary.ID == rec.Primary.ID) {
 		if p := m.find(rec.Primary.ID); p != nil && p.statInc <= rec.Primary.Inc &&
 			m.now-max(p.heardAt, l.heardAt, p.addedAt) < m.t() {
 			return 0, "primary-heard"
 		}
+	}
+	if m.tooOld(b) && !m.supersedesMember(b, m.copyOf(m.me)) {
+		return 0, "data-too-old"
 	}
 	if b.Has(m.member()) || m.off(AblateAnyReplica) {
 		return bus.VoteSilence, ""
@@ -522,28 +533,16 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 			return 0, "not-in-set"
 		}
 	}
-	if m.local.Empty && m.someoneFuller(b) {
+	if m.someoneFuller(b) {
 		return 0, "empty"
 	}
 	return bus.VoteCold, ""
 }
 
-// tooOld: the primary went on for so long after its stream had ended here that an operator should decide whether what is missing
-// may be lost. What has passed since its death does not count. In strict mode its set says so.
-func (m *Machine) tooOld(rec *bus.Rec) bool {
-	p := m.find(rec.Primary.ID)
-	return m.cfg.MaxDataAge > 0 && !m.cfg.Strict && p != nil && p != m.me && p.heardAt-max(m.lead.fedAt, m.lead.heardAt) > m.cfg.MaxDataAge
-}
-
 func (m *Machine) someoneFuller(rec *bus.Rec) bool {
-	mine := m.stat()
-	for _, q := range m.nodes {
-		if q != m.me && q.row.Shard == rec.Shard && q.statAt > 0 && m.silent(q) <= m.t()/2 &&
-			moreData(&q.stat, &mine) {
-			return true
-		}
-	}
-	return false
+	return m.local.Empty && slices.ContainsFunc(m.nodes, func(q *peer) bool {
+		return m.reports(q, rec.Shard) && m.shardView(rec).compare(m.copyOf(q), m.copyOf(m.me)) > 0
+	})
 }
 
 // rank is how many live siblings look better than me; between equals the last primary comes
@@ -580,7 +579,7 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 		for i, v := range m.voters {
 			if waited := l.waits[i] > 0 && m.now >= l.waits[i] && l.asksAfterWaits(); waited || again && l.votes[i] == nil && l.waits[i] == 0 {
 				l.waits[i] = 0
-				m.send(v, m.voteReq(rec))
+				m.askVote(v, rec)
 			}
 		}
 		if m.now-l.begun >= clamp(m.t()/2, 50*Millisecond, Second) {
@@ -622,7 +621,22 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 func (l *lead) asksAfterWaits() bool { return l.phase == voting && l.reason == bus.VoteSilence }
 
 func (m *Machine) voteReq(rec *bus.Rec) *bus.VoteReq {
-	return &bus.VoteReq{Shard: m.me.row.Shard, Epoch: m.lead.epoch, Cand: m.member(), Reason: m.lead.reason, Stat: m.stat()}
+	b := &bus.VoteReq{Shard: m.me.row.Shard, Epoch: m.lead.epoch, Cand: m.member(), Reason: m.lead.reason, Stat: m.stat()}
+	switch {
+	case m.hand.role == handReplica && m.hand.step == bus.HandoverGo:
+		b.Released = m.hand.epoch
+	case rec.Primary == m.member() && m.lead.fence > rec.Epoch:
+		b.Released = rec.Epoch
+	}
+	return b
+}
+
+// askVote requests a vote. A candidate casts its own vote last, when that completes a quorum: a
+// promise made in a hopeless round would keep it from renewing the current primary's lease.
+func (m *Machine) askVote(voter bus.NodeID, rec *bus.Rec) {
+	if voter != m.self || m.isQuorum(func(i int) bool { return m.lead.votes[i] != nil || m.voters[i] == m.self }) {
+		m.send(voter, m.voteReq(rec))
+	}
 }
 
 // elect begins a round of votes.
@@ -635,7 +649,9 @@ func (m *Machine) elect(rec *bus.Rec, reason bus.VoteReason) {
 	l.nacks = make([]bool, len(m.voters))
 	m.save("self") // R4: the fence is durable when the votes are there
 	m.event(EvElectionStarted, m.self, l.epoch, "reason %s, offset %d, record epoch %d seq %d", reason, m.local.Offset, rec.Epoch, rec.Seq)
-	m.toVoters(m.voteReq(rec))
+	for _, v := range m.voters {
+		m.askVote(v, rec)
+	}
 }
 
 // maxWiden bounds how wide pauses between lost rounds are drawn: 8 retries.
@@ -714,23 +730,16 @@ func (m *Machine) believed(rec *bus.Rec) *bus.Rec {
 // enough leases have run out.
 func (m *Machine) maybeWait(rec *bus.Rec, why string) {
 	l := &m.lead
-	need := len(m.voters)/2 + 1
-	var waits []Mono
-	got := 0
-	for i, w := range l.waits {
-		if w > 0 {
-			waits = append(waits, w)
-		}
-		if l.votes[i] != nil {
-			got++
-		}
-	}
-	if l.lostVoters() <= len(m.voters)-need || len(waits) == 0 {
+	if !m.blocks(l.lostVoter) {
 		return
 	}
-	sort.Slice(waits, func(a, b int) bool { return waits[a] < waits[b] })
-	k := min(max(need-1-got, 0), len(waits)-1)
-	wait := waits[k] - m.now + 2*Millisecond
+	ready := slices.Max(l.waits)
+	for _, at := range l.waits {
+		if at > 0 && at < ready && m.isQuorum(func(i int) bool { return l.waits[i] <= at && m.responsive(m.voters[i]) }) {
+			ready = at
+		}
+	}
+	wait := max(ready-m.now, 0) + 2*Millisecond
 	if p := m.find(rec.Primary.ID); p != nil && p.statInc > rec.Primary.Inc {
 		// The lease they speak of died with the process that held it. They may not have heard of
 		// the new one yet; then they will know soon.
@@ -751,7 +760,7 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		// One voter that has promised more does not end it: two candidates would starve each
 		// other, each with a majority behind it and the other one's own vote against it.
 		l.nacks[i] = true
-		if l.lostVoters() > len(m.voters)-(len(m.voters)/2+1) {
+		if m.blocks(func(i int) bool { return l.lostVoter(i) || !m.votes(m.voters[i]) }) {
 			m.lose(rec, "nack: "+b.Why, 0)
 		}
 	}
@@ -763,38 +772,28 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 	}
 }
 
-// lostVoters is how many voters this phase can no longer count on.
-func (l *lead) lostVoters() (n int) {
-	for i, no := range l.nacks {
-		if no || l.phase == voting && i < len(l.waits) && l.waits[i] > 0 {
-			n++
-		}
-	}
-	return n
-}
+// lostVoter reports whether this phase can no longer count on voter i.
+func (l *lead) lostVoter(i int) bool { return l.nacks[i] || l.phase == voting && l.waits[i] > 0 }
 
 // nacked lets a primary that can never renew again stand for election anew, when nobody took
-// its shard: a candidate may have died with its promises collected.
+// its shard: a candidate may have died with its promises collected. While its lease lasts, it moves
+// to a higher epoch instead, so that every voter can renew the lease again.
 func (l *lead) nacked(m *Machine, b *bus.Nack) {
 	if l.exp <= m.now {
 		l.fence = max(l.fence, m.rec(m.me.row.Shard).Epoch+1)
+	} else if l.orderUntil <= m.now && m.hand.role == handNone && !b.Rec.Newer(m.rec(b.Shard)) {
+		l.order, l.orderUntil = bus.VoteBump, m.now+m.t()/2
 	}
 }
 
 // maybeWin looks for a majority of votes, finds the base record, and proposes the next.
 func (m *Machine) maybeWin(rec *bus.Rec) {
 	l := &m.lead
-	need := len(m.voters)/2 + 1
-	var got []*bus.VoteAck
-	for _, v := range l.votes {
-		if v != nil {
-			got = append(got, v)
-		}
-	}
-	if len(got) < need {
+	if !m.isQuorum(func(i int) bool { return l.votes[i] != nil }) {
+		m.askVote(m.self, rec)
 		return
 	}
-	base := baseRec(got, len(m.voters), m.off(AblateFirstRecord))
+	base := baseRec(l.votes, m.voterConfig, m.off(AblateFirstRecord))
 	if h := l.hint; h.Newer(base) && h.Epoch < l.epoch { // whoever told of it: too few can hold it, or a vote would have it as its base
 		l.passed, l.hint = h, *base
 	}
@@ -819,13 +818,16 @@ func (m *Machine) maybeWin(rec *bus.Rec) {
 	}
 	clear(l.nacks)
 	l.begun = m.now
-	l.fence = max(l.fence, l.epoch) // R4: fence before proposing; on disk since elect
+	if l.reason != bus.VoteBump || base.Newer(rec) { // a primary serves through its own epoch change
+		l.fence = max(l.fence, l.epoch) // R4: fence before proposing; on disk since elect
+	}
 	m.proposeRec(next)
 }
 
 // baseRec is R4 with R5: the highest accepted record among the votes, passing over those
 // that too few voters can hold for them to have been chosen.
-func baseRec(votes []*bus.VoteAck, voters int, first bool) *bus.Rec {
+func baseRec(byVoter []*bus.VoteAck, config voterConfig, first bool) *bus.Rec {
+	votes := slices.DeleteFunc(slices.Clone(byVoter), func(v *bus.VoteAck) bool { return v == nil })
 	base := &votes[0].Rec
 	if first {
 		return base
@@ -835,17 +837,14 @@ func baseRec(votes []*bus.VoteAck, voters int, first bool) *bus.Rec {
 			base = &v.Rec
 		}
 	}
-	for need := voters/2 + 1; ; {
-		holders, silent := 0, voters-len(votes)
+	for {
 		var next *bus.Rec
 		for _, v := range votes {
-			if !base.Newer(&v.Rec) {
-				holders++
-			} else if next == nil || v.Rec.Newer(next) {
+			if base.Newer(&v.Rec) && (next == nil || v.Rec.Newer(next)) {
 				next = &v.Rec
 			}
 		}
-		if holders+silent >= need || next == nil || next.IsZero() {
+		if config.isQuorum(func(i int) bool { return byVoter[i] == nil || !base.Newer(&byVoter[i].Rec) }) || next == nil || next.IsZero() {
 			return base
 		}
 		base = next
@@ -873,6 +872,11 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 		}
 	case bus.VoteTakeover:
 		next.Forced = !in
+		if cold = m.restoring(); cold && l.orderUntil <= m.now {
+			if ok, _ := m.mayRestoreOver(base); !ok {
+				return nil, "another primary may have accepted writes since the shutdown"
+			}
+		}
 	case bus.VoteCold:
 		if why := m.coldBar(base); why != "" && cold {
 			return nil, why
@@ -910,13 +914,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 		}
 		l.acked[i] = max(l.acked[i], Mono(b.TSend))
 	}
-	n := 0
-	for _, a := range l.pendAcks {
-		if a {
-			n++
-		}
-	}
-	if n < len(m.voters)/2+1 {
+	if !m.isQuorum(func(i int) bool { return l.pendAcks[i] }) {
 		return
 	}
 	rec := *l.pend
@@ -955,7 +953,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 // orderStep begins what an operator ordered of a primary (BUMPEPOCH).
 func (m *Machine) orderStep(rec *bus.Rec) {
 	l := &m.lead
-	if l.orderUntil > m.now && l.order == bus.VoteBump && m.now >= l.electAt && l.pend == nil {
+	if l.orderUntil > m.now && l.order == bus.VoteBump && m.now >= l.electAt && l.pend == nil && m.hand.role == handNone {
 		m.elect(rec, bus.VoteBump)
 	}
 }

@@ -177,6 +177,10 @@ func (m *Machine) tickOlder() {
 			m.rest()
 			return
 		}
+		if m.newerIsGone() { // checked a round later, so that a node that still hears it can object
+			m.succeed()
+			return
+		}
 		s.sentAt = m.now
 		m.chooseGossip()
 		for _, p := range m.gossip {
@@ -205,21 +209,18 @@ func (m *Machine) onOlder(p *peer, b *bus.Older) {
 	if !has(s.gone, p.row.ID) {
 		s.gone = append(s.gone, p.row.ID)
 	}
-	judges := without(m.electors(), m.self)
-	if len(judges) == 0 { // alone among the voters: then the word of whoever is there
+}
+
+// newerIsGone reports whether enough nodes have promised to ignore the newer process.
+func (m *Machine) newerIsGone() bool {
+	judges := m.electorate()
+	if len(without(judges.voters, m.self)) == 0 { // alone among the voters: then the word of whoever is there
+		judges = voterConfig{}
 		for _, q := range m.nodes {
-			if q != m.me {
-				judges = append(judges, q.row.ID)
-			}
+			judges.voters = append(judges.voters, q.row.ID)
 		}
 	}
-	n := 0
-	for _, id := range s.gone {
-		n += b2i(has(judges, id))
-	}
-	if n >= len(judges)/2+1 {
-		m.succeed()
-	}
+	return len(m.newer.gone) > 0 && judges.excludes(m.self, func(id bus.NodeID) bool { return has(m.newer.gone, id) })
 }
 
 func b2i(b bool) int {
@@ -304,12 +305,10 @@ func (m *Machine) countGone() {
 }
 
 func (m *Machine) majorityAgrees() bool {
-	others, n := without(m.voters, m.self), 0
-	for _, id := range others {
-		p := m.find(id)
-		n += b2i(p != nil && m.agrees(p))
+	if len(without(m.voters, m.self)) == 0 {
+		return m.allAgree()
 	}
-	return n > len(others)/2 || len(others) == 0 && m.allAgree()
+	return m.excludes(m.self, func(id bus.NodeID) bool { p := m.find(id); return p != nil && m.agrees(p) })
 }
 
 // recall gives a voter that has forgotten its promises its seat back, when there are too few others in the set who have kept
@@ -319,22 +318,22 @@ func (m *Machine) recall() {
 	if m.vote.ver >= m.voterVer || !has(m.voters, m.self) || !m.forgot(m.voterVer) && m.change.asked <= m.askRound() {
 		return
 	}
-	sure := 0
-	for _, id := range m.voters {
+	remembers := func(id bus.NodeID) bool {
 		p := m.find(id)
-		sure += b2i(p != nil && p != m.me && p.stat.Flags&bus.StatForgot == 0)
+		return p != nil && p != m.me && p.stat.Flags&bus.StatForgot == 0
 	}
-	if sure > len(m.voters)/2 || !m.allAgree() && !m.off(AblateRecallAlone) {
+	if m.quorumOf(remembers) || !m.allAgree() && !m.off(AblateRecallAlone) {
 		return // the others give it anew, or cannot yet be asked
 	}
-	v := voter{ver: m.voterVer, set: m.voters, frozen: true, frozenAt: m.now, bootAt: m.now, quiet: true, gone: m.vote.gone,
+	v := voter{ver: m.voterVer, config: m.voterConfig, frozen: true, frozenAt: m.now, bootAt: m.now, gone: m.vote.gone,
 		slots: bus.SlotReg{Ver: m.slots.ver, Spans: m.slots.spans()}}
 	for i := range m.recs {
 		r := v.reg(m.recs[i].Shard)
 		r.Promised, r.Rec = m.recs[i].Epoch, m.recs[i]
 	}
+	v.quarantine(m.now + m.t())
 	m.vote, m.saveAll = v, true
-	m.event(EvVoterSet, m.self, 0, "version %d has no majority that remembers: I begin anew with what all %d nodes know", v.ver, len(m.nodes))
+	m.event(EvVoterSet, m.self, 0, "version %d lost its quorum state; rebuilding it from all %d nodes", v.ver, len(m.nodes))
 }
 
 // allAgree: every node that I know agrees with me.

@@ -92,9 +92,9 @@ type Machine struct {
 
 	// decided knowledge
 	voterVer uint64
-	voters   []bus.NodeID // sorted
-	recs     []bus.Rec    // sorted by shard
-	slots    slotMap
+	voterConfig
+	recs  []bus.Rec // sorted by shard
+	slots slotMap
 
 	local Local
 
@@ -104,6 +104,16 @@ type Machine struct {
 	form   former
 	change changer
 	hand   handover
+
+	plan          voterPlan
+	offer         offer
+	departures    []departure  // oldest first
+	forgotten     []bus.NodeID // voters with slots that an operator has removed; durable
+	rejoin        []slot.Slot  // claims with which a formed cluster has admitted this node
+	sawTable      bool         // the node table has matched that of a member of the formed cluster
+	searching     bool         // see searchPeers
+	restoredFrom  uint64       // Boot.RestoredFrom, until the restore has ended
+	savedProtocol int          // of the current generation of the state file
 
 	// classic migration marks: see open.go
 	open     []topology.Open // sorted by slot
@@ -221,7 +231,7 @@ func (m *Machine) member() bus.Member { return bus.NewMember(m.self, m.inc) }
 // New starts a node. The Effects are to be performed like those of a Step.
 func New(cfg Config, boot Boot, now Mono) (*Machine, Effects) {
 	m := &Machine{cfg: cfg.withDefaults(), rng: rng{cfg.Seed}, codec: bus.NewCodec(), now: now, wall: boot.WallMs,
-		dirty: map[string]bool{}, local: boot.Local}
+		dirty: map[string]bool{}, local: boot.Local, restoredFrom: boot.RestoredFrom}
 	m.roleDirt, m.viewDirty, m.ownerDirt, m.peersDirt = true, true, true, true
 	if boot.State == nil || boot.State.Fresh {
 		m.fresh()
@@ -249,6 +259,13 @@ func (m *Machine) fresh() {
 	m.announce(m.me)
 }
 
+func (m *Machine) ownProtocol() uint8 {
+	if m.off(AblateStaticVoters) {
+		return bus.Protocol1
+	}
+	return bus.Protocol2
+}
+
 // announce puts the configured addresses into my row.
 func (m *Machine) announce(p *peer) {
 	c := &m.cfg
@@ -257,6 +274,10 @@ func (m *Machine) announce(p *peer) {
 	}
 	p.row.Host, p.row.Name, p.row.Port, p.row.TLSPort, p.row.CPort = c.Host, c.Name, c.Port, c.TLSPort, c.CPort
 	p.row.Flags &^= bus.RowNoFailover | bus.RowWitness | bus.RowStrict
+	p.row.Zone = c.Zone
+	if m.ownProtocol() >= bus.Protocol2 {
+		p.row.Flags |= bus.RowProtocol2
+	}
 	if c.Strict {
 		p.row.Flags |= bus.RowStrict
 	}
@@ -316,8 +337,9 @@ func (m *Machine) reconfig(c Config) {
 	c.Seed, c.Ablate = m.cfg.Seed, m.cfg.Ablate
 	old := m.cfg
 	m.cfg = c.withDefaults()
+	m.plan.valid = false
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
-		old.NoFailover != c.NoFailover || old.Witness != c.Witness {
+		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone {
 		m.changed(func(r *bus.Row) {
 			if c.IP == "" && old.IP != "" {
 				r.IP = "" // was announced, not seen: the others say what it is
@@ -337,6 +359,7 @@ func (m *Machine) settle() {
 			m.tick()
 			continue
 		}
+		m.departureStep()
 		if m.isOlder() {
 			break
 		}
@@ -344,6 +367,10 @@ func (m *Machine) settle() {
 			m.tickSlotProp()
 		}
 		m.leadStep()
+		m.restoreStep()
+		if m.viewDirty {
+			m.considerChange()
+		}
 		if len(m.selfBox) == 0 {
 			break
 		}
@@ -388,6 +415,10 @@ func (m *Machine) tick() {
 	m.tickGiving()
 	m.tickForm()
 	m.tickEra()
+	m.tickForgotten()
+	m.tickRejoin()
+	m.tickSearch()
+	m.tickPersistence()
 	m.tickChange()
 	m.tickHandover()
 	m.tickOrphans()
@@ -420,7 +451,7 @@ func early(k bus.Kind) bool {
 
 func (m *Machine) header(ver uint64) bus.Header {
 	return bus.Header{Cluster: m.cluster, From: m.self, Inc: m.inc, Boot: m.life, VoterVer: ver,
-		SlotVer: m.slots.ver, Epoch: m.epoch, Table: m.tableHash}
+		SlotVer: m.slots.ver, Epoch: m.epoch, Table: m.tableHash, Protocol: m.ownProtocol()}
 }
 
 func (m *Machine) toVoters(body bus.Body) {
@@ -584,10 +615,14 @@ func (m *Machine) onLocal(l *Local) {
 	if old.LinkUp || l.LinkUp || !m.isReplica() {
 		m.lead.fedAt = m.now
 	}
+	m.lead.synced = m.lead.synced || l.LinkUp || m.lead.held
 	was := m.me.stat
 	m.me.stat = m.stat()
 	m.me.statAt = m.now
-	if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 {
+	if old.Starting && !l.Starting {
+		m.lead.renewAt = m.now
+		m.follow(func(*bus.Row) {}) // announces the loaded position and refutes a FAIL
+	} else if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 && !l.Starting {
 		m.stuckChanged()
 	}
 	if was.ReplID != m.me.stat.ReplID || (was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
@@ -609,7 +644,17 @@ func (m *Machine) onLocal(l *Local) {
 }
 
 func (m *Machine) stat() bus.Stat {
-	s := bus.Stat{Shard: m.me.row.Shard, ReplID: m.local.ReplID, ReplID2: m.local.ReplID2, Second: m.local.Second, Offset: m.local.Offset}
+	s := bus.Stat{Shard: m.me.row.Shard, ReplID: m.local.ReplID, ReplID2: m.local.ReplID2, Second: m.local.Second, Offset: m.local.Offset,
+		Unchanged: m.local.Unchanged}
+	if m.local.CannotPersist {
+		s.Flags |= bus.StatCannotPersist
+	}
+	if m.restoring() {
+		s.Flags |= bus.StatRestored
+	}
+	if m.lead.tooOld {
+		s.Flags |= bus.StatStale
+	}
 	if m.local.LinkUp {
 		s.Flags |= bus.StatLinkUp
 	}
@@ -628,7 +673,7 @@ func (m *Machine) stat() bus.Stat {
 	if m.formed() && has(m.voters, m.self) && m.forgot(m.voterVer) {
 		s.Flags |= bus.StatForgot
 	}
-	if m.change.phase == changeInstalling {
+	if m.installPending() {
 		s.Flags |= bus.StatNewSet
 	}
 	return s

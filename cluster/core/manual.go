@@ -188,6 +188,8 @@ func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 	h := &m.hand
 	switch b.Step {
+	case bus.HandoverOffer:
+		m.onOffer(p)
 	case bus.HandoverAsk:
 		if h.role == handPrimary && h.tok == b.Tok {
 			return // a repeat
@@ -195,6 +197,9 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 		if why := m.mayHandOver(p, b); why != "" {
 			m.refuse("handover", why)
 			m.send(p.row.ID, &bus.Handover{Step: bus.HandoverAbort, Shard: b.Shard, Tok: b.Tok, Why: why})
+			return
+		}
+		if m.lead.phase != idle { // the epoch is changing; the replica asks again
 			return
 		}
 		if m.givesAway() { // the heir asks again until its window ends, and this takes a few round trips

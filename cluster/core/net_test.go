@@ -3,6 +3,7 @@ package core
 import (
 	"container/heap"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -32,6 +33,8 @@ type net struct {
 	loss   uint64
 	jitter Mono
 	check  func(*tnode)
+
+	firstVoters map[bus.ClusterID][]bus.NodeID
 }
 
 type tnode struct {
@@ -82,6 +85,7 @@ func (q *evq) Pop() any     { o := *q; x := o[len(o)-1]; *q = o[:len(o)-1]; retu
 func newNet(t testing.TB, nodes int, timeout Mono) *net {
 	n := &net{t: t, now: Second, cut: map[[2]int]bool{}, cfg: DefaultConfig(), seed: 1, delay: Millisecond, sent: map[bus.Kind]int{}, codec: bus.NewCodec()}
 	n.cfg.NodeTimeout = timeout
+	n.firstVoters = map[bus.ClusterID][]bus.NodeID{}
 	for range nodes {
 		n.addNode()
 	}
@@ -207,6 +211,12 @@ func (x *tnode) perform(e Effects) {
 	x.lease = e.Lease
 	if e.View != nil {
 		x.view = e.View
+	}
+	if x.m.voterVer == 1 {
+		if first := n.firstVoters[x.m.cluster]; first != nil && !slices.Equal(first, x.m.voters) {
+			n.t.Fatalf("node %d knows another first voter set", x.i)
+		}
+		n.firstVoters[x.m.cluster] = x.m.voters
 	}
 	if e.Role != nil {
 		x.role = *e.Role
@@ -469,6 +479,21 @@ func (n *net) create(primaries, replicas int) {
 		n.nodes[i].ok(Admin{Kind: AdminReplicate, Node: n.nodes[i%primaries].id.String()})
 	}
 	n.until(20*Second, "formed, in sync and ok", func() bool { return n.agree(total, total) && n.healthy(replicas) })
+}
+
+// pin fixes the voters at the given nodes, with one vote each.
+func (n *net) pin(voters ...int) {
+	for _, x := range n.nodes {
+		x.cfg.AutoVoters = false
+		c := x.cfg
+		x.step(Input{Kind: InReconfig, Config: &c})
+	}
+	a := Admin{Kind: AdminVoters}
+	for _, i := range voters {
+		a.Voters = append(a.Voters, n.nodes[i].id)
+	}
+	n.nodes[0].ok(a)
+	n.run(50 * Millisecond)
 }
 
 // agree: the first total nodes print the same slot map and know `known` nodes.

@@ -17,6 +17,7 @@ func TestHeirsGoOnWithOpenSlots(t *testing.T) {
 		"death":    func(x, _ *tnode) { x.kill() },
 		"restart and death": func(x, heir *tnode) {
 			heir.kill()
+			heir.cfg.MaxDataAge = 0 // it may stand without having synchronized again
 			heir.start(true)
 			x.kill()
 		},

@@ -16,6 +16,8 @@ import (
 //
 //	self             identity, counters and fence as text, then my own row
 //	node.<id>        another node's row
+//	protocol         the cluster protocol, once it is 2
+//	addr.<id>        in protocol 2: a node's address as editable text, which overrides its row
 //	voters, slots    the decided voter set and slot map I know
 //	rec.<shard>      a decided record I know
 //	pend             the next record of my shard, proposed by me as its primary
@@ -55,7 +57,8 @@ func (m *Machine) takeSave() *Save {
 	if m.slotsDue != 0 && m.now >= m.slotsDue {
 		m.saveSoon("slots")
 	}
-	if m.saveAll {
+	if m.saveAll || m.savedProtocol != m.stateProtocol() {
+		m.savedProtocol = m.stateProtocol()
 		m.saveAll, m.slotsDue = false, 0
 		m.saveTok++
 		clear(m.dirty)
@@ -67,7 +70,7 @@ func (m *Machine) takeSave() *Save {
 	keys := make([]string, 0, len(m.dirty))
 	lazy := true
 	for k, now := range m.dirty {
-		keys = append(keys, k)
+		keys = append(append(keys, k), m.addressKeys(k)...)
 		lazy = lazy && !now
 		if k == "slots" {
 			m.slotsDue = 0
@@ -83,6 +86,26 @@ func (m *Machine) takeSave() *Save {
 	return s
 }
 
+// stateProtocol is the protocol that a program must support to start from this node's state.
+func (m *Machine) stateProtocol() int {
+	return max(m.protocol(), m.vote.config.protocol(), m.vote.next.protocol())
+}
+
+// addressKeys lists the address records that accompany the given records.
+func (m *Machine) addressKeys(keys ...string) (out []string) {
+	if m.stateProtocol() < bus.Protocol2 {
+		return nil
+	}
+	for _, key := range keys {
+		if id, ok := strings.CutPrefix(key, "node."); ok {
+			out = append(out, topology.AddressKey+"."+id)
+		} else if key == "self" {
+			out = append(out, topology.AddressKey+"."+m.self.String())
+		}
+	}
+	return out
+}
+
 // Records is the whole durable state, for a new generation of the file.
 func (m *Machine) Records() (out []topology.Record) {
 	keys := []string{"self"}
@@ -90,6 +113,9 @@ func (m *Machine) Records() (out []topology.Record) {
 		if p != m.me && p.row.Ver != 0 {
 			keys = append(keys, "node."+p.row.ID.String())
 		}
+	}
+	if m.stateProtocol() >= bus.Protocol2 {
+		keys = append(append(keys, m.addressKeys(keys...)...), topology.ProtocolKey)
 	}
 	if m.formed() {
 		keys = append(keys, "voters")
@@ -134,7 +160,19 @@ func (m *Machine) encode(key string) string {
 	kind, name, _ := strings.Cut(key, ".")
 	id, _ := bus.ParseNodeID(name)
 	switch kind {
+	case topology.ProtocolKey:
+		return strconv.Itoa(m.stateProtocol())
+	case topology.AddressKey:
+		if p := m.find(id); p != nil {
+			return formatAddress(&p.row)
+		}
 	case "self":
+		row := m.me.row
+		row.Flags &^= bus.RowProtocol2 | bus.RowLeaving // they describe this process, not the next one
+		var forgotten []string
+		for _, id := range m.forgotten {
+			forgotten = append(forgotten, id.String())
+		}
 		var open []string
 		for _, o := range m.open {
 			dir := ">"
@@ -143,15 +181,15 @@ func (m *Machine) encode(key string) string {
 			}
 			open = append(open, fmt.Sprintf("%d%s%s", o.Slot, dir, o.Peer))
 		}
-		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s row=%s", m.self, m.cluster, m.boot, m.inc,
-			m.epoch, m.savedFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), m.pack(&bus.Table{Rows: []bus.Row{m.me.row}}))
+		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s row=%s", m.self, m.cluster, m.boot, m.inc,
+			m.epoch, m.savedFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","), m.pack(&bus.Table{Rows: []bus.Row{row}}))
 	case "node":
 		if p := m.find(id); p != nil && p != m.me {
 			return m.pack(&bus.Table{Rows: []bus.Row{p.row}})
 		}
 	case "voters":
 		if m.formed() {
-			return m.pack(&bus.VoterSet{Ver: m.voterVer, Set: m.voters, Made: m.form.made})
+			return m.pack(m.voterSet(m.voterVer, m.voterConfig))
 		}
 	case "slots":
 		if m.slots.ver > 0 {
@@ -171,9 +209,10 @@ func (m *Machine) encode(key string) string {
 		for _, g := range v.gone {
 			gone = append(gone, fmt.Sprintf("%s:%d", g.cluster, g.ver))
 		}
+		next, weighted := v.next.wireForm()
 		return fmt.Sprintf("ver=%d gone=%s %s", v.ver, strings.Join(gone, ","),
-			m.pack(&bus.Frozen{Ver: v.ver, OK: v.frozen, Promised: v.promised, Accepted: v.accepted, Next: v.next})) +
-			" " + m.pack(&bus.VoterSet{Ver: v.ver, Set: v.set, Made: m.form.made})
+			m.pack(&bus.Frozen{Ver: v.ver, OK: v.frozen, Promised: v.promised, Accepted: v.accepted, Next: next, Weighted: weighted})) +
+			" " + m.pack(m.voterSet(v.ver, v.config))
 	case "reg":
 		for i := range m.vote.regs {
 			if m.vote.regs[i].Shard == id {
@@ -216,9 +255,7 @@ func fields(s string) map[string]string {
 	return out
 }
 
-// restore continues from a state file. Records it cannot read are skipped: what they held
-// comes back by gossip, and the file's own checksums caught damage before. (A voter's own
-// promises are the exception that matters, and they are text of this package's making.)
+// restore continues from a state file that ValidateState has accepted.
 func (m *Machine) restore(b Boot) {
 	m.slots = mapOf(0, nil)
 	id, cluster, ok := Peek(b.State)
@@ -233,9 +270,14 @@ func (m *Machine) restore(b Boot) {
 	for _, r := range b.State.Records {
 		m.restoreRecord(r)
 	}
+	for _, r := range b.State.Records {
+		name, isAddress := strings.CutPrefix(r.Key, topology.AddressKey+".")
+		if id, _ := bus.ParseNodeID(name); isAddress && m.find(id) != nil {
+			_ = parseAddress(r.Value, &m.find(id).row) // checked by ValidateState
+		}
+	}
 	if m.vote.ver > m.voterVer { // a torn write kept what was installed and lost that it is known
-		m.voterVer, m.voters = m.vote.ver, append([]bus.NodeID(nil), m.vote.set...)
-		sortIDs(m.voters)
+		m.voterVer, m.voterConfig = m.vote.ver, m.vote.config
 	}
 	if m.vote.ver == 0 { // registers of a set that was not installed to the end
 		m.vote.regs, m.vote.slots = nil, bus.SlotReg{}
@@ -259,7 +301,7 @@ func (m *Machine) restore(b Boot) {
 	if m.off(AblateNoIncarnation) {
 		m.inc = 1
 	}
-	m.vote.quiet = m.vote.ver > 0
+	m.vote.quarantine(m.now + m.t())
 	m.vote.mapSeen = m.vote.slots.Ver
 	if m.me.row.Shard.IsZero() {
 		m.me.row.Shard = m.rng.id()
@@ -302,6 +344,11 @@ func (m *Machine) restoreRecord(r topology.Record) {
 		if t, ok := m.unpack(f["row"]).(*bus.Table); ok && len(t.Rows) == 1 && t.Rows[0].ID == m.self {
 			m.me.row = t.Rows[0]
 		}
+		for _, name := range strings.Split(f["forgotten"], ",") {
+			if id, ok := bus.ParseNodeID(name); ok {
+				m.forgotten = append(m.forgotten, id)
+			}
+		}
 		for _, o := range strings.Split(f["open"], ",") {
 			i := strings.IndexAny(o, "<>")
 			if i < 0 {
@@ -325,12 +372,13 @@ func (m *Machine) restoreRecord(r topology.Record) {
 		}
 		if len(f) == 4 {
 			if b, ok := m.unpack(f[2]).(*bus.Frozen); ok {
-				m.vote.ver, m.vote.frozen, m.vote.promised, m.vote.accepted, m.vote.next = b.Ver, b.OK, b.Promised, b.Accepted, b.Next
+				m.vote.ver, m.vote.frozen, m.vote.promised, m.vote.accepted, m.vote.next = b.Ver, b.OK, b.Promised, b.Accepted, configOf(b.Next, b.Weighted)
 			}
 			if b, ok := m.unpack(f[3]).(*bus.VoterSet); ok {
-				m.vote.set, m.form.made = b.Set, b.Made
+				m.vote.config, m.form.made = configOf(b.Set, b.Weighted), b.Made
 			}
 		}
+	case topology.ProtocolKey, topology.AddressKey:
 	default:
 		m.restoreBody(m.unpack(r.Value))
 	}
@@ -353,7 +401,7 @@ func (m *Machine) restoreBody(body bus.Body) {
 		}
 	case *bus.VoterSet:
 		if b.Ver > m.voterVer {
-			m.voterVer, m.voters, m.form.made = b.Ver, b.Set, b.Made
+			m.voterVer, m.voterConfig, m.form.made = b.Ver, configOf(b.Set, b.Weighted), b.Made
 		}
 	case *bus.SlotMap:
 		m.slots = mapOf(b.Ver, b.Spans)

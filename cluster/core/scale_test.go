@@ -25,7 +25,7 @@ func TestPartialMesh(t *testing.T) {
 	for _, x := range n.nodes {
 		links = max(links, len(x.m.gossip))
 	}
-	require.Less(t, links, 26, "log2(40)+4 peers, 7 voters and the shard")
+	require.Less(t, links, 31, "log2(40)+4 peers and 20 voters")
 	before, msgs := n.bytes, n.count()
 	n.run(10 * Second)
 	t.Logf("at most %d connections; idle: %d bytes/s and %d messages/s a node", links, (n.bytes-before)/400, (n.count()-msgs)/400)

@@ -189,15 +189,16 @@ func (s *slotMap) diff(old *slotMap) (out []bus.SlotSpan) {
 
 // slotOp is a wanted change.
 type slotOp struct {
-	tok   uint64 // admin reply, 0 = none
-	set   slot.Set
-	to    bus.ShardID // zero: unassign
-	from  bus.ShardID // only what this shard has of set; zero: all of it
-	free  bool        // ADDSLOTS: only unassigned slots may be taken, and
-	taken slot.Set    // these, which DELSLOTS has put aside
-	until Mono
-	after Mono // of told: when it becomes a proposal
-	err   string
+	tok       uint64 // admin reply, 0 = none
+	set       slot.Set
+	to        bus.ShardID   // zero: unassign
+	from      bus.ShardID   // only what this shard has of set; zero: all of it
+	free      bool          // ADDSLOTS: only unassigned slots may be taken, and
+	taken     slot.Set      // these, which DELSLOTS has put aside
+	abandoned []bus.ShardID // and those of these shards
+	until     Mono
+	after     Mono // of told: when it becomes a proposal
+	err       string
 	// counted are those of set that were giver's, the shard of this node, when the change was asked for. They
 	// had no keys, and must not get any before the change is decided or dead: see leaving.
 	counted slot.Set
@@ -239,12 +240,13 @@ func (op *slotOp) run(s *slotMap) {
 				break
 			}
 			at = int(n) + 1
-			_, owned := s.at(n)
-			if op.free && owned && !op.taken.Has(n) {
+			owner, owned := s.at(n)
+			applied := op.offered && owner == op.to // by an earlier attempt
+			if op.free && owned && !op.taken.Has(n) && !has(op.abandoned, owner) && !applied {
 				op.err = fmt.Sprintf("ERR Slot %d is already busy", n)
 				return
 			}
-			if !op.free && !owned {
+			if !op.free && !owned && !applied {
 				op.err = fmt.Sprintf("ERR Slot %d is already unassigned", n)
 				return
 			}
@@ -305,7 +307,7 @@ func (sp *slotProp) newVersion(m *Machine) {
 	if sp.phase != slotIdle {
 		sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 		sp.ops, sp.phase = nil, slotIdle
-		sp.retryAt = m.now + m.retryEvery()
+		sp.retryAt = m.now
 	}
 }
 
@@ -523,18 +525,16 @@ func (m *Machine) onSlotPromise(p *peer, b *bus.SlotPromise) {
 		return
 	}
 	sp.promises[i] = b
-	n := 0
 	var base *bus.SlotPromise
 	for _, pr := range sp.promises {
 		if pr == nil {
 			continue
 		}
-		n++
 		if base == nil || olderMap(&base.Reg, &pr.Reg) {
 			base = pr
 		}
 	}
-	if n < len(m.voters)/2+1 {
+	if !m.isQuorum(func(i int) bool { return sp.promises[i] != nil }) {
 		return
 	}
 	m.proposeMap(mapOf(base.Reg.Ver, base.Reg.Spans))
@@ -577,13 +577,7 @@ func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 		return
 	}
 	sp.accepted[i] = true
-	n := 0
-	for _, a := range sp.accepted {
-		if a {
-			n++
-		}
-	}
-	if n < len(m.voters)/2+1 {
+	if !m.isQuorum(func(i int) bool { return sp.accepted[i] }) {
 		return
 	}
 	ops := sp.ops
@@ -662,7 +656,7 @@ func (m *Machine) voterGone() bool {
 		if p == nil || p == m.me {
 			continue
 		}
-		heard, wait := max(p.heardAt, p.addedAt), m.t()/2+Mono(i)*m.t()/20
+		heard, wait := max(p.heardAt, p.addedAt), m.t()/2+Mono(i)*m.t()/Mono(max(20, 3*len(m.voters)))
 		if m.vote.turnAt > heard { // another is at it, or was: on a slow disk it takes its time
 			wait = min(wait+m.t()/4, m.t()*9/10)
 		}

@@ -127,7 +127,7 @@ func TestBallotIsHandedOnOnce(t *testing.T) {
 	answer := &bus.SlotTurn{Tok: a.m.prop.tok, Ballot: ballot, Ver: a.m.slots.ver}
 	move(c, 2)
 	require.Equal(t, ballot, c.m.prop.ballot)
-	a.step(Input{Kind: InMsg, From: b.id, Msg: &bus.Msg{Header: b.m.header(1), Body: answer}})
+	a.step(Input{Kind: InMsg, From: b.id, Msg: &bus.Msg{Header: b.m.header(b.m.voterVer), Body: answer}})
 	assert.False(t, a.m.prop.held, "the network repeats itself")
 
 	// Who has it does not answer: a greater one is prepared, and the old one is worth nothing.
@@ -236,7 +236,7 @@ func TestNobodyBeginsToServeWhatMayHaveLeft(t *testing.T) {
 	from, heir, voter := n.nodes[0], n.nodes[3], n.nodes[1]
 	shard := from.m.me.row.Shard
 	answer := func(x *tnode, life uint64, body bus.Body) bus.Kind {
-		h := x.m.header(1)
+		h := x.m.header(x.m.voterVer)
 		h.Boot = life
 		for _, e := range voter.m.Step(n.now, Input{Kind: InMsg, From: x.id, Msg: &bus.Msg{Header: h, Body: body}}).Send {
 			if k := e.Msg.Kind(); e.To == x.id && (k == bus.KindVoteAck || k == bus.KindVoteWait || k == bus.KindLeaseAck) {
@@ -272,7 +272,7 @@ func TestMapsUnderOneBallotAreOrdered(t *testing.T) {
 	x, by := n.nodes[0], n.nodes[1]
 	ballot := bus.Ballot{Round: 1 << 50, By: by.id}
 	offer := func(ver uint64, first uint16) {
-		x.step(Input{Kind: InMsg, From: by.id, Msg: &bus.Msg{Header: by.m.header(1), Body: &bus.SlotAccept{Ballot: ballot, Ver: ver,
+		x.step(Input{Kind: InMsg, From: by.id, Msg: &bus.Msg{Header: by.m.header(by.m.voterVer), Body: &bus.SlotAccept{Ballot: ballot, Ver: ver,
 			Spans: []bus.SlotSpan{{Shard: by.m.me.row.Shard, Slots: []uint16{first, first}}}}}})
 	}
 	offer(7, 7)

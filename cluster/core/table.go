@@ -15,6 +15,7 @@ type peer struct {
 	addedAt  Mono
 	seenIP   string // where its connection comes from
 	linked   bool
+	closedAt Mono   // when its last connection closed
 	pinging  bool   // is in m.gossip
 	heardAt  Mono   // last valid message, or word of a helper that had one; 0 = never
 	ownAt    Mono   // last valid message: what helpers say is not passed on
@@ -113,6 +114,7 @@ func (m *Machine) follow(f func(*bus.Row)) {
 		// Without this it could come back and lead with another shard's data, and while it is
 		// elsewhere a cold start would wait for it for ever.
 		m.inc++
+		m.lead.synced, m.restoredFrom = false, 0
 		m.save("self")
 	}
 	m.me.row.Inc = m.inc
@@ -206,6 +208,9 @@ func (m *Machine) remove(id bus.NodeID, left Mono) {
 	i, ok := m.index(id)
 	if !ok || id == m.self {
 		return
+	}
+	if left > 0 {
+		m.noteForgotten(m.nodes[i])
 	}
 	m.mixHash(id, m.nodes[i].hash)
 	m.nodes = append(m.nodes[:i], m.nodes[i+1:]...)
@@ -379,7 +384,7 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 		m.dropped(msg.From, "meet names somebody else")
 		return
 	}
-	theirs, known := b.Slots, m.agreesWithMap(&b.Row)
+	theirs, known := b.Slots, m.agreesWithMap(&b.Row) || m.claimsUnassigned(&b.Row)
 	if known {
 		theirs = 0
 	}
@@ -393,6 +398,9 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 		m.admit(&b.Row, msg, addr)
 	} else {
 		m.refuse("meet", refuse)
+		if b.Formed && !m.ofFormed() && addr != "" { // only the formed cluster can tell whether my slots are unassigned
+			m.startMeet(addr, b.Row.Port, b.Row.CPort)
+		}
 	}
 	m.send(msg.From, &bus.MeetAck{Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: b.Tok, Refuse: refuse, YouAre: addr, Known: known})
 }
@@ -407,6 +415,8 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 	mine := m.claimed()
 	if b.Known && !m.formed() {
 		mine = 0
+		claims, _ := bus.SetOf(m.me.row.Slots)
+		m.rejoin = slotList(&claims)
 	}
 	adopt, refuse := mayJoin(m.cluster, msg.Cluster, m.ofFormed(), b.Formed, mine, b.Slots)
 	if b.Refuse != "" {
@@ -514,6 +524,7 @@ func (m *Machine) peerList() []Peer {
 		}
 		out = append(out, Peer{ID: p.row.ID, IP: ip, Host: p.row.Host, CPort: p.row.CPort})
 	}
+	out = append(out, m.searchPeers(out)...)
 	for _, x := range m.meets {
 		out = append(out, Peer{IP: x.ip, CPort: x.cport})
 	}
@@ -585,6 +596,9 @@ func (m *Machine) onLink(id bus.NodeID, addr string, up bool) {
 			}
 		}
 		return
+	}
+	if !up {
+		p.closedAt = m.now
 	}
 	if p.linked != up {
 		p.linked = up

@@ -17,6 +17,11 @@ func (m *Machine) publish() {
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
+	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.missingVoters(), m.votersSettled()
+	v.HasQuorum = m.electorate().quorumOf(m.votes)
+	for i := range m.voters {
+		v.VoterWeights = append(v.VoterWeights, m.weight(i))
+	}
 	v.OpenSlots, v.PrimaryOpen = m.shownOpen()
 	for _, o := range v.OpenSlots {
 		v.Opened.Add(o.Slot)
@@ -63,7 +68,7 @@ func (m *Machine) publish() {
 	}
 	v.Serving, v.NotServing = m.serving()
 	v.Incarnation = m.inc
-	v.Leading = !m.isReplica() && (!m.formed() || m.leads(m.rec(m.me.row.Shard)))
+	v.Leading = !m.isReplica() && (!m.formed() || m.leads(&v.Rec) || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
 	m.view, m.out.View = v, v
 }
 
@@ -95,7 +100,7 @@ func (m *Machine) serving() (bool, string) {
 
 func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	r := &p.row
-	n := topology.Node{ID: r.ID, Shard: r.Shard, IP: r.IP, Host: r.Host, Name: r.Name, Port: r.Port, TLSPort: r.TLSPort, CPort: r.CPort,
+	n := topology.Node{ID: r.ID, Shard: r.Shard, IP: r.IP, Host: r.Host, Name: r.Name, Zone: r.Zone, Port: r.Port, TLSPort: r.TLSPort, CPort: r.CPort,
 		Myself: p == m.me, NoFail: r.Flags&bus.RowNoFailover != 0, Witness: r.Flags&bus.RowWitness != 0,
 		Voter: has(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
 		PingMs: p.pingMs, PongMs: p.pongMs, Epoch: r.Epoch, Offset: p.stat.Offset,
@@ -113,6 +118,9 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Health = topology.Suspect
 	}
 	if m.replicaNode(p) {
+		if r.Primary.IsZero() && (!n.Linked || n.Health != topology.Online) {
+			return n // replaced while down: shown as a primary without slots until it returns, as in Redis
+		}
 		n.Role, n.Primary = topology.RoleReplica, r.Primary
 		if rec := m.rec(r.Shard); m.formed() && !rec.IsZero() {
 			n.Primary, n.Epoch = rec.Primary.ID, rec.Epoch
@@ -166,6 +174,8 @@ func (m *Machine) deriveRole() {
 		p := m.find(r.Primary)
 		switch {
 		case p == nil:
+		case m.restoring():
+			r.Primary = bus.NodeID{} // a sync would overwrite the restored data
 		case m.formed() && p.statInc > rec.Primary.Inc && !rec.IsZero() && !m.off(AblateNoIncarnation):
 			r.Primary = bus.NodeID{} // it restarted without its data: whoever has data must keep it (H5)
 		default:

@@ -11,18 +11,18 @@ import (
 // is durable before an answer leaves (R8).
 type voter struct {
 	ver      uint64 // version installed here, 0 = none
-	set      []bus.NodeID
+	config   voterConfig
 	frozen   bool       // a change of this version is under way: nothing is answered (R11)
 	promised bus.Ballot // of the change
 	accepted bus.Ballot // ballot of next
-	next     []bus.NodeID
+	next     voterConfig
 	regs     []reg // sorted by shard
 	slots    bus.SlotReg
-	mapSeen  uint64 // version of slots at the start of this life
-	slotsAt  Mono   // when slots was accepted last
-	turnAt   Mono   // when another node last began an attempt at the map
-	bootAt   Mono   // start or install of this voter: no votes for T
-	quiet    bool   // the quarantine is for all shards; in a cluster's very first set it is for those without a lease
+	mapSeen  uint64     // version of slots at the start of this life
+	slotsAt  Mono       // when slots was accepted last
+	turnAt   Mono       // when another node last began an attempt at the map
+	bootAt   Mono       // when this voter's volatile state began
+	ahead    []*bus.Msg // requests of a version that is not installed yet, at most maxAhead
 	frozenAt Mono
 	// After CLUSTER RESET, or when another process has spoken in its name, this node has forgotten
 	// what it promised in a cluster's sets up to a version: it must not be taken back into them
@@ -43,10 +43,13 @@ const maxGone = 64
 type reg struct {
 	bus.Register
 	leaseUntil Mono
+	leaseEpoch uint64     // no lease of a higher epoch was granted
 	holder     bus.NodeID // who has it
 	life       uint64     // and in which life (peer.boot)
 	lease      bus.Stat   // the primary's position at its last lease
 	denyUntil  Mono       // an operator forces a failover: the lease is not renewed
+	// unknownUntil is when leases end that this voter has no record of, for example after a restart.
+	unknownUntil Mono
 	// voted is who has this voter's promise, and votedLife in which life. Volatile.
 	voted     bus.Member
 	votedLife uint64
@@ -82,12 +85,19 @@ func (v *voter) wire() (out []bus.Register) {
 
 const maxShards = maxNodes
 
+// maxAhead bounds the requests that wait for an INSTALL. Senders repeat the ones that are dropped.
+const maxAhead = 64
+
 // asVoter handles requests to this node as a voter.
 func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 	v := &m.vote
 	switch b := msg.Body.(type) {
 	case *bus.Freeze:
-		m.onFreeze(p, b)
+		if b.Ver > v.ver {
+			v.postpone(msg)
+		} else if msg.Protocol >= bus.Protocol2 || !v.next.weighted() { // a protocol 1 node would overlook the accepted value
+			m.onFreeze(p, b)
+		}
 		return
 	case *bus.SetAccept:
 		m.onSetAccept(p, b)
@@ -103,14 +113,15 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 	}
 	if !m.off(AblateNoVersion) {
 		if msg.VoterVer < v.ver {
-			m.sendVer(p.row.ID, &bus.VoterSet{Ver: v.ver, Set: v.set, Made: m.form.made}, v.ver)
+			m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
 			return
 		}
 		if msg.VoterVer > v.ver {
+			v.postpone(msg)
 			return
 		}
 	}
-	if v.ver == 0 || !has(v.set, m.self) || v.frozen && !m.off(AblateNoFreeze) || len(v.regs) > maxShards {
+	if v.ver == 0 || !has(v.config.voters, m.self) || v.frozen && !m.off(AblateNoFreeze) || len(v.regs) > maxShards {
 		return
 	}
 	switch b := msg.Body.(type) {
@@ -119,7 +130,7 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 	case *bus.LeaseRelease:
 		r := v.reg(b.Shard)
 		if b.Epoch >= r.Promised && (r.Rec.Primary.ID == p.row.ID || r.Rec.IsZero()) {
-			r.leaseUntil = 0
+			r.leaseUntil, r.unknownUntil = 0, 0
 		}
 	case *bus.VoteReq:
 		m.voterVote(p, b)
@@ -154,10 +165,9 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 	}
 }
 
-// unlet: the first set has formed, and who owned the shard's slots may not know it: it serves until it has
-// heard nothing for T from a majority of owners that know of no voters either (leaseDeadline).
-func (v *voter) unlet(r *reg) bool {
-	return v.ver == 1 && r.holder.IsZero() && !r.Rec.IsZero()
+// postpone keeps a request that has overtaken the INSTALL of its version.
+func (v *voter) postpone(msg *bus.Msg) {
+	v.ahead = append(v.ahead[max(0, len(v.ahead)-maxAhead+1):], msg)
 }
 
 func (m *Machine) nack(p *peer, r *reg, epoch uint64, why string) {
@@ -185,7 +195,7 @@ func (m *Machine) voterLease(p *peer, b *bus.LeaseReq, msg *bus.Msg) {
 		r.Promised = b.Epoch
 		m.saveReg(r, AblateNoPromiseSave)
 	}
-	r.grant(p, m.now+m.t(), &b.Stat)
+	r.grant(p, b.Epoch, m.now+m.t(), &b.Stat)
 	m.sendVer(p.row.ID, &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend}, m.vote.ver)
 }
 
@@ -209,12 +219,13 @@ type voteRefusal struct {
 // judgeVote is the voter's whole decision but for the promise itself.
 func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	v := &m.vote
-	holder := b.Reason == bus.VoteBump && r.Rec.Primary == b.Cand && !m.otherLife(p, r)
-	if !m.off(AblateNoLeaseWait) {
+	holder := b.Reason == bus.VoteBump && r.Rec.Primary == b.Cand && !m.otherLife(p, r) && r.denyUntil <= m.now
+	released := b.Released != 0 && b.Released >= r.leaseEpoch && !m.otherLife(p, r)
+	if !m.off(AblateNoLeaseWait) && !released {
 		if left := m.leaseLeft(r); left > 0 && !holder {
 			return &voteRefusal{why: "lease-runs", wait: left, num: int64(left / Millisecond)}
 		}
-		if left := v.bootAt + m.t() - m.now; (v.quiet || v.unlet(r)) && left > 0 && !m.leaseVoid(r) && !m.off(AblateNoQuarantine) {
+		if left := r.unknownUntil - m.now; left > 0 && !m.leaseVoid(r) && !m.off(AblateNoQuarantine) {
 			return &voteRefusal{why: "voter-started-lately", wait: left, num: int64(left / Millisecond)}
 		}
 	}
@@ -235,6 +246,9 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	if m.off(AblateAnyOffset) || b.Reason == bus.VoteForce {
 		return nil
 	}
+	if b.Reason == bus.VoteHandover && released {
+		return nil // the barrier proves that the candidate has everything
+	}
 	no := m.judgeOffset(r, b)
 	if no != nil && !r.proves(b) && m.judgeCold(p, r, b) == nil {
 		return nil // a member by a record that this voter has not got, or an empty one, and it might start cold
@@ -245,7 +259,9 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 // proves: by r the candidate is a member that holds something.
 func (r *reg) proves(b *bus.VoteReq) bool { return r.Rec.Has(b.Cand) && !bare(&b.Stat, &r.lease) }
 
-func (r *reg) grant(p *peer, until Mono, s *bus.Stat) {
+// grant replaces all earlier leases: they had ended when the primary of epoch was elected.
+func (r *reg) grant(p *peer, epoch uint64, until Mono, s *bus.Stat) {
+	r.leaseEpoch, r.unknownUntil = epoch, 0
 	r.leaseUntil, r.holder, r.life, r.lease = until, p.row.ID, p.boot, *s
 }
 
@@ -322,7 +338,7 @@ func (m *Machine) judgeOffset(r *reg, b *bus.VoteReq) *voteRefusal {
 	for _, q := range m.nodes {
 		if q.row.ID == b.Cand.ID || q.row.Shard != b.Shard || m.silent(q) > m.t()/2 || q.statAt == 0 ||
 			q.stat.Shard != b.Shard || q.stat.Flags&bus.StatLoading != 0 || r.Rec.Primary.ID == q.row.ID ||
-			q.row.Flags&bus.RowNoFailover != 0 || !r.Rec.Has(bus.NewMember(q.row.ID, q.statInc)) {
+			!m.mayStand(q, &r.Rec) || !r.Rec.Has(m.incarnationOf(q)) {
 			continue
 		}
 		theirs := history(&q.stat, &r.lease)
@@ -330,7 +346,7 @@ func (m *Machine) judgeOffset(r *reg, b *bus.VoteReq) *voteRefusal {
 			return &voteRefusal{why: "better-sibling", wait: clamp(m.t()/10, 20*Millisecond, 500*Millisecond), num: q.stat.Offset, better: q.row.ID}
 		}
 	}
-	return nil
+	return m.fresherOutsider(r, dataCopy{b.Cand.ID, b.Stat})
 }
 
 // judgeCold allows a leader without proof of its data only when no member of the last set
@@ -352,7 +368,8 @@ func (m *Machine) judgeCold(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	if r.proves(b) {
 		return m.judgeOffset(r, b)
 	}
-	if why, left := m.coldWait(&r.Rec, &r.lease, r.holder == r.Rec.Primary.ID && hasAll(&b.Stat, &r.lease)); why != "" {
+	cand := dataCopy{b.Cand.ID, b.Stat}
+	if why, left := m.coldWait(&r.Rec, cand, &r.lease, r.holder == r.Rec.Primary.ID && hasAll(&b.Stat, &r.lease)); why != "" {
 		return &voteRefusal{why: why, wait: clamp(left, m.t()/4, m.t()), num: int64(r.Rec.Epoch)}
 	}
 	// In strict mode whoever is, or was about to be, a member by another record is the better one whatever others hold: it had all
@@ -362,14 +379,13 @@ func (m *Machine) judgeCold(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 		member = member || m.cfg.Strict && o.Shard == b.Shard && o.Has(b.Cand)
 	}
 	for _, q := range m.nodes {
-		if q.row.Shard != b.Shard || q.statAt == 0 || m.silent(q) > m.t()/2 {
+		if q.row.ID == cand.id || !m.reports(q, b.Shard) {
 			continue
 		}
 		if _, in := r.Rec.HasID(q.row.ID); in && q.stat.Flags&bus.StatLoading != 0 {
 			return &voteRefusal{why: "a-member-is-loading", wait: m.t() / 4, num: q.stat.Offset}
 		}
-		if q.row.ID != b.Cand.ID && !member &&
-			q.row.Flags&bus.RowNoFailover == 0 && moreData(&q.stat, &b.Stat) {
+		if !member && m.mayStand(q, &r.Rec) && m.shardView(&r.Rec).compare(m.copyOf(q), cand) > 0 {
 			return &voteRefusal{why: "better-sibling", wait: m.t() / 10, num: q.stat.Offset, better: q.row.ID}
 		}
 	}
@@ -387,13 +403,16 @@ func hasAll(s, last *bus.Stat) bool {
 // coldBar is coldWait for this node itself.
 func (m *Machine) coldBar(rec *bus.Rec) string {
 	s := m.stat()
-	why, _ := m.coldWait(rec, &s, m.local.Synced || m.local.Empty)
+	why, _ := m.coldWait(rec, m.copyOf(m.me), &s, m.local.Synced || m.local.Empty)
 	return why
 }
 
 // coldWait says which member of a record still stands in the way of a cold start. last is what the shard is known to have had: by
 // the primary's lease, or by what the candidate holds itself. whole: the candidate has all that the primary was last known to have.
-func (m *Machine) coldWait(rec *bus.Rec, last *bus.Stat, whole bool) (why string, left Mono) {
+func (m *Machine) coldWait(rec *bus.Rec, cand dataCopy, last *bus.Stat, whole bool) (why string, left Mono) {
+	if m.supersedesMember(rec, cand) {
+		return "", 0
+	}
 	for _, x := range rec.ISR {
 		q := m.find(x.ID)
 		inc, s := m.inc, m.stat()
@@ -413,6 +432,9 @@ func (m *Machine) coldWait(rec *bus.Rec, last *bus.Stat, whole bool) (why string
 			return "a-member-may-return", m.t()
 		}
 		grace := m.cfg.ColdGrace
+		if m.primaryReturned(rec) {
+			grace = min(grace, 2*m.t())
+		}
 		if whole && x == rec.Primary {
 			grace = min(grace, m.t()) // its lease is over
 		}
@@ -421,15 +443,6 @@ func (m *Machine) coldWait(rec *bus.Rec, last *bus.Stat, whole bool) (why string
 		}
 	}
 	return "", 0
-}
-
-// moreData orders what came back: data before none, then the longer history. Between equals
-// the voters have no opinion; candidates come forward in the order of their ids.
-func moreData(a, b *bus.Stat) bool {
-	if ae, be := a.Flags&bus.StatEmpty != 0, b.Flags&bus.StatEmpty != 0; ae != be {
-		return be
-	}
-	return a.Offset > b.Offset
 }
 
 // voterVote answers a vote request: NACK for good, WAIT until then, or a durable promise.
@@ -497,7 +510,7 @@ func (m *Machine) voterAccept(p *peer, b *bus.Accept) {
 	}
 	lease := b.TSend // 0 in the answer: accepted, but no lease
 	if b.Rec.Epoch >= r.Promised && r.denyUntil <= m.now && b.TSend != 0 && !m.otherLife(p, r) && !m.unsure() {
-		r.grant(p, m.now+m.t(), &b.Stat)
+		r.grant(p, b.Rec.Epoch, m.now+m.t(), &b.Stat)
 	} else {
 		lease = 0
 	}
@@ -507,52 +520,42 @@ func (m *Machine) voterAccept(p *peer, b *bus.Accept) {
 // ---- installing a version ----
 
 func (m *Machine) mayInstall(b *bus.Install) bool {
-	if len(b.Set) == 0 || len(b.Set) > maxVoters+1 {
+	set := configOf(b.Set, b.Weighted).voters
+	if len(set) == 0 {
 		return false
 	}
-	if has(b.Set, m.self) && m.forgot(b.Ver) {
+	if has(set, m.self) && m.forgot(b.Ver) {
 		m.refuse("install", fmt.Sprintf("version %d: this node has forgotten its promises", b.Ver))
 		return false
 	}
 	return true
 }
 
-// install takes the merged state of version b.Ver and starts to vote in it, T from now.
+// install takes the merged state of version b.Ver and starts to vote in it.
 func (m *Machine) install(b *bus.Install) {
 	v := &m.vote
-	old := v.ver
+	old, config := v.ver, configOf(b.Set, b.Weighted)
 	if Era(b.Ver) != Era(m.voterVer) {
-		m.learnVoters(b.Ver, b.Set) // what this node has promised until now is void
+		m.learnVoters(b.Ver, config) // what this node has promised until now is void
 	}
 	if !m.off(AblateNoCopy) {
+		v.merge(b.Regs, &b.Slots)
 		for i := range b.Regs {
-			in := &b.Regs[i]
-			r := v.reg(in.Shard)
-			r.Promised = max(r.Promised, in.Promised)
-			if in.Rec.Newer(&r.Rec) || r.Rec.IsZero() {
-				r.Rec = in.Rec
-			}
-			m.save("reg." + in.Shard.String())
-		}
-		if olderMap(&v.slots, &b.Slots) {
-			v.slots.Accepted, v.slots.Ver, v.slots.Spans = b.Slots.Accepted, b.Slots.Ver, b.Slots.Spans
-		}
-		if v.slots.Promised.Less(b.Slots.Promised) {
-			v.slots.Promised = b.Slots.Promised
+			m.save("reg." + b.Regs[i].Shard.String())
 		}
 		m.save("slotreg")
 	}
-	v.ver, v.set, v.frozen = b.Ver, b.Set, false
-	v.promised, v.accepted, v.next = bus.Ballot{}, bus.Ballot{}, nil
+	v.ver, v.config, v.frozen = b.Ver, config, false
+	v.promised, v.accepted, v.next = bus.Ballot{}, bus.Ballot{}, voterConfig{}
 	if !m.off(AblateInstallNoQuarantine) {
-		v.bootAt, v.quiet = m.now, v.quiet || b.Ver > 1
+		v.importLeases(b.Leases, m.now, m.t())
 	}
 	m.save("voter")
 	m.event(EvVoterSet, bus.NodeID{}, 0, "installed version %d (was %d), %d shards", b.Ver, old, len(b.Regs))
 	if b.Decided { // an era's first set decides records and map by being installed
 		m.form.made = b.Made
 		m.takeID(b.Cluster, "the voter set was made under it")
-		m.learnVoters(b.Ver, b.Set)
+		m.learnVoters(b.Ver, config)
 		if b.Slots.Ver > m.slots.ver {
 			m.learnSlots(mapOf(b.Slots.Ver, b.Slots.Spans))
 		}
@@ -560,5 +563,37 @@ func (m *Machine) install(b *bus.Install) {
 			m.learnRec(&b.Regs[i].Rec, true)
 		}
 	}
-	m.learnVoters(b.Ver, b.Set)
+	m.learnVoters(b.Ver, config)
+	m.plan.valid = false
+	ahead := v.ahead
+	v.ahead = nil
+	for _, msg := range ahead {
+		if p := m.find(msg.From); p != nil && msg.Boot >= p.newest() {
+			m.asVoter(p, msg)
+		}
+	}
+}
+
+// merge takes the maximum of everything promised and accepted.
+func (v *voter) merge(regs []bus.Register, slots *bus.SlotReg) {
+	for i := range regs {
+		r := v.reg(regs[i].Shard)
+		r.Promised = max(r.Promised, regs[i].Promised)
+		if regs[i].Rec.Newer(&r.Rec) || r.Rec.IsZero() {
+			r.Rec = regs[i].Rec
+		}
+	}
+	if olderMap(&v.slots, slots) {
+		v.slots.Accepted, v.slots.Ver, v.slots.Spans = slots.Accepted, slots.Ver, slots.Spans
+	}
+	if v.slots.Promised.Less(slots.Promised) {
+		v.slots.Promised = slots.Promised
+	}
+}
+
+// installMsg is an INSTALL with this voter's state.
+func (v *voter) installMsg(now Mono) *bus.Install {
+	b := &bus.Install{Ver: v.ver, Regs: v.wire(), Slots: v.slots, Leases: v.exportLeases(now)}
+	b.Set, b.Weighted = v.config.wireForm()
+	return b
 }

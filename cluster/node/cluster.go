@@ -45,6 +45,7 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	c.Seed = seed
 	c.IP, c.Host, c.Name = v.ClusterAnnounceIP, v.ClusterAnnounceHostname, v.ClusterAnnounceHumanNodename
 	c.Port, c.CPort = uint16(v.Port), uint16(busPort(v))
+	c.Zone = v.AvailabilityZone
 	c.TLSPort = uint16(v.TLSPort)
 	if v.ClusterAnnouncePort != 0 {
 		c.Port = uint16(v.ClusterAnnouncePort)
@@ -88,7 +89,7 @@ func (n *Node) agentOptions() agent.Options {
 	_, err := os.Stat(v.Path(v.DBFilename))
 	present := err == nil || v.AppendOnly && n.aof.Present()
 	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart,
+		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(),
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.reroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones,
@@ -102,14 +103,24 @@ func (n *Node) agentOptions() agent.Options {
 
 // localReport is what the cluster machine knows of the data.
 func (n *Node) localReport() core.Local {
+	if !n.started.Load() {
+		return core.Local{Starting: true, Loading: true}
+	}
 	// The token first: an offset read behind it is at least that of the last write before the pause.
 	paused := n.paused.Load()
 	st := n.repl.Status()
+	if st.Synced || st.Loading || n.agent.View().Leading {
+		n.pastLoaded.Store(true)
+	}
+	// Until the node has a role, its copy ranks by what it loaded: expiring keys must not advance it.
+	if at := n.loadedAt.Load(); at != nil && !n.pastLoaded.Load() {
+		st.ID, st.ID2, st.Offset = at.ID, "", at.Offset
+	}
 	keys := n.store.DBSize(0)
 	l := core.Local{
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
 		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Paused: paused,
-		Silent: n.heart.silent(),
+		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedHistory(),
 	}
 	if n.strict != nil {
 		l.InSync, l.Caught, l.Late = n.repl.InSync()
@@ -124,6 +135,7 @@ func (n *Node) clusterRole(r core.RoleChange) { n.roles.putRole(r) }
 
 // assume makes the data side what the machine says.
 func (n *Node) assume(r core.RoleChange) {
+	n.restoreFollowsRole(r)
 	if r.Flush {
 		// First nothing may come in any more. Afterwards the data is nobody's history.
 		n.repl.Promote(nil)

@@ -92,6 +92,7 @@ var clusterLevels = map[core.EventKind]func(*Log, string, ...any){
 	core.EvNodeReported: (*Log).Verbose,
 	core.EvNodeFailed:   (*Log).Warning, core.EvLeaseLost: (*Log).Warning, core.EvSlotsLost: (*Log).Warning,
 	core.EvTwin: (*Log).Warning, core.EvStuck: (*Log).Warning, core.EvEra: (*Log).Warning, core.EvMixed: (*Log).Warning,
+	core.EvRestore: (*Log).Warning,
 }
 
 // clusterEvents logs what happened, and to which node. It is called on the agent's loop, after

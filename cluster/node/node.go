@@ -73,28 +73,32 @@ type Node struct {
 	cleanStart   bool // the data on disk is proven complete
 
 	// Counters and small states; atomics, any goroutine.
-	badFrames  stat.Counter // cluster_bad_frames
-	sample     sampler
-	peak       memoryPeak
-	info       *info.Node
-	oomScore   process.OOMScore
-	paused     atomic.Uint64
-	besides    atomic.Int64 // see weighBesides
-	weighedMs  atomic.Int64 // Unix time
-	cronPaused atomic.Bool
-	noChecksum atomic.Bool
-	gateMu     sync.Mutex                      // orders changes of GateLoading; taken before Dispatcher's; see setLoading
-	loadedAt   atomic.Pointer[rdb.Replication] // position of the data loaded at startup; nil if unknown
-	loadingNow atomic.Bool                     // a file is being loaded
-	syncing    atomic.Bool                     // a full sync is being loaded in place of the old data
-	libraries  libraries
-	scripts    *lua.Engine // immutable
-	stopping   atomic.Bool
-	ending     ending
-	loadCtx    context.Context // of the load at the start; ended by endLoad
-	endLoad    context.CancelCauseFunc
-	background sync.WaitGroup
-	stopped    sync.Once
+	badFrames     stat.Counter // cluster_bad_frames
+	sample        sampler
+	peak          memoryPeak
+	info          *info.Node
+	oomScore      process.OOMScore
+	paused        atomic.Uint64
+	besides       atomic.Int64 // see weighBesides
+	weighedMs     atomic.Int64 // Unix time
+	cronPaused    atomic.Bool
+	noChecksum    atomic.Bool
+	gateMu        sync.Mutex                      // orders changes of GateLoading; taken before Dispatcher's; see setLoading
+	loadedAt      atomic.Pointer[rdb.Replication] // position of the data loaded at startup; nil if unknown
+	started       atomic.Bool                     // a cluster node has loaded its data and can take a role
+	pastLoaded    atomic.Bool                     // the node has led or replicated since the load
+	cannotPersist atomic.Bool                     // writes are refused with MISCONF
+	restore       restoreState
+	loadingNow    atomic.Bool // a file is being loaded
+	syncing       atomic.Bool // a full sync is being loaded in place of the old data
+	libraries     libraries
+	scripts       *lua.Engine // immutable
+	stopping      atomic.Bool
+	ending        ending
+	loadCtx       context.Context // of the load at the start; ended by endLoad
+	endLoad       context.CancelCauseFunc
+	background    sync.WaitGroup
+	stopped       sync.Once
 }
 
 func randomHex(bytes int) string {
@@ -154,6 +158,9 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.buildPersistence()
 	n.cleanStart = n.hasCleanMark(v)
+	if v.ClusterEnabled {
+		n.detectRestore(v)
+	}
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err
@@ -321,9 +328,20 @@ func (n *Node) Start() error {
 	}
 	n.setLoading(&n.loadingNow, true)
 	n.srv.Start()
+	beat, claimed := n.pulse.hear(), make(chan struct{})
+	if n.agent != nil {
+		n.pulse.call(n.wire.net.Pulse)
+		n.pulse.call(n.heart.glance)
+		n.agent.Start(n.wire) // a loading node votes, and its shard knows that it is coming
+		n.wire.serve()
+	}
+	n.goes(n.pulse.run)
 	err := n.load()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
+	}
+	if err == nil && n.agent != nil {
+		err = n.restoreLoaded(n.cfg.Now())
 	}
 	if err == nil {
 		err = n.startAOF(n.cfg.Now())
@@ -345,19 +363,13 @@ func (n *Node) Start() error {
 	n.roleChanged()
 	n.repl.Start()
 	n.goes(n.runRoles)
-	beat, claimed := n.pulse.hear(), make(chan struct{})
-	if n.agent != nil {
-		n.pulse.call(n.wire.net.Pulse)
-		n.pulse.call(n.heart.glance)
-	}
 	n.goes(func() { n.runCron(beat, claimed) })
-	n.goes(n.pulse.run)
 	n.watchdog.set(v)
 	if n.agent != nil {
 		n.goes(n.heart.run)
 		n.goes(n.runShardChannels)
-		n.agent.Start(n.wire)
-		n.wire.serve()
+		n.started.Store(true)
+		n.agent.Poke()
 		n.goes(func() { n.claimLoaded(claimed) })
 	}
 	n.ready(v)
@@ -490,6 +502,7 @@ func (n *Node) refreshGates() {
 		misconf = resp.ErrMisconfAOF(config.Strerror(err).Error())
 	}
 	n.disp.SetMisconf(misconf)
+	n.cannotPersist.Store(misconf != "")
 }
 
 // roleChanged brings gates, log letter and the clients' view in line with the role. It runs
@@ -554,6 +567,7 @@ func (n *Node) release() {
 	if n.persist != nil {
 		_ = n.persist.Close() // failures are logged
 	}
+	n.recordShutdown()
 	n.pulse.close()
 	n.background.Wait()
 	if n.store != nil {

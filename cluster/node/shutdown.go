@@ -95,6 +95,7 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 			n.log.Warning("Errors trying to shut down the server. Check the logs for more information.")
 		}
 		n.stopping.Store(false)
+		n.stayInCluster()
 		n.disp.HoldWrites(dispatch.HoldShutdown, false, nowMs())
 		e.mu.Lock()
 		told := e.failed
@@ -116,6 +117,10 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
+	led, err := n.leaveCluster(ctx, o)
+	if err != nil {
+		return err
+	}
 	n.stopping.Store(true)
 	n.disp.HoldWrites(dispatch.HoldShutdown, true, nowMs())
 	if limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second; !o.Now && limit > 0 {
@@ -129,6 +134,9 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 			return fmt.Errorf("Error trying to save the DB, can't exit: %w", err)
 		}
 		n.log.Warning("Error trying to save the DB, but shutdown is forced: %v", err)
+	}
+	if n.agent != nil && !n.loading() && n.restore.from.Load() == 0 {
+		n.restore.atExit.Store(&shutdownRecord{Led: led, Unchanged: n.unchangedHistory()})
 	}
 	return nil
 }

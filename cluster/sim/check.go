@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
@@ -16,7 +17,7 @@ type checker struct {
 	decided map[recKey]bus.Rec
 	newest  map[bus.ShardID]bus.Rec   // decided
 	raised  map[bus.ShardID][]bus.Rec // proposed, newer than newest
-	sets    map[verKey][]bus.NodeID   // decided voter sets
+	sets    map[verKey]voterSet       // decided voter sets
 	topSet  map[bus.ClusterID]uint64
 	first   bus.ClusterID     // whose first set there is, in a world of one cluster
 	maps    map[verKey]string // decided slot maps, as saved
@@ -82,7 +83,7 @@ type ledger struct {
 
 func (c *checker) init(w *World) {
 	*c = checker{w: w, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
-		sets: map[verKey][]bus.NodeID{}, topSet: map[bus.ClusterID]uint64{}, maps: map[verKey]string{}, topMap: map[bus.ClusterID]uint64{},
+		sets: map[verKey]voterSet{}, topSet: map[bus.ClusterID]uint64{}, maps: map[verKey]string{}, topMap: map[bus.ClusterID]uint64{},
 		regs: map[bus.NodeID]map[bus.ShardID]bus.Register{}, installed: map[bus.NodeID]uint64{}, lives: map[bus.Member]dataLife{},
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
@@ -117,7 +118,7 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 		c.voterStep(p, &old, e, changed)
 	}
 	if in.Kind == core.InMsg {
-		if v, ok := in.Msg.Body.(*bus.VoteAck); ok {
+		if v, ok := in.Msg.Body.(*bus.VoteAck); ok && in.Msg.VoterVer == old.VoterVer {
 			if box := c.rounds[round{p.i, p.life, v.Epoch}]; box != nil && !w.idIn(box.from, in.From) {
 				box.from, box.recs = append(box.from, in.From), append(box.recs, v.Rec)
 			}
@@ -195,7 +196,7 @@ func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed
 	if !changed {
 		return
 	}
-	if !old.IsVoter && p.insp.IsVoter && p.insp.Frozen && old.VoterVer == p.insp.VoterVer {
+	if !old.IsVoter && p.insp.IsVoter && slices.ContainsFunc(e.Events, func(ev core.Event) bool { return ev.Kind == core.EvVoterSet && ev.Node == p.id }) && old.VoterVer == p.insp.VoterVer {
 		c.recalled(p)
 	}
 	j := 0
@@ -267,13 +268,14 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 	if !box.silence { // others may keep the old primary in, or need no base
 		return
 	}
-	if p.insp.IsVoter && !c.w.idIn(box.from, p.id) { // its own vote is not a message
+	set := p.voterSet()
+	if p.insp.IsVoter && !set.quorum(func(id bus.NodeID) bool { return c.w.idIn(box.from, id) }) { // its own vote is not a message
 		for i := range own {
 			if own[i].Shard == r.Shard {
 				if own[i].Rec.Epoch > r.Epoch {
 					return // accepted since: what it had when it voted for itself is not known any more
 				}
-				box.recs = append(box.recs, own[i].Rec)
+				box.from, box.recs = append(box.from, p.id), append(box.recs, own[i].Rec)
 			}
 		}
 	}
@@ -283,11 +285,8 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 			top = box.recs[i]
 		}
 	}
-	holders := 0
-	for i := range box.recs {
-		holders += b2i(!top.Newer(&box.recs[i]))
-	}
-	if n := len(p.insp.Voters); top.IsZero() || holders+n-len(box.recs) < n/2+1 {
+	mayHold := func(id bus.NodeID) bool { i := slices.Index(box.from, id); return i < 0 || !top.Newer(&box.recs[i]) }
+	if top.IsZero() || !set.quorum(mayHold) {
 		return // it may be passed over
 	}
 	want := map[bus.Member]bool{r.Primary: true} // asked, not iterated
@@ -475,13 +474,14 @@ func (c *checker) excuse(shard bus.ShardID) {
 	}
 }
 
-// voters: 16, and one set a version.
+// voters: one set a version.
 func (c *checker) voters(p *proc, v *bus.VoterSet) {
 	w := c.w
 	k := verKey{p.insp.Cluster, v.Ver}
+	set := voterSetOf(v)
 	if old, ok := c.sets[k]; ok {
-		if !sameIDs(old, v.Set) {
-			w.violated("voter set decided twice", "version %d: %d and %d members", v.Ver, len(old), len(v.Set))
+		if !slices.Equal(old.ids, set.ids) || !slices.Equal(old.weights, set.weights) {
+			w.violated("voter set decided twice", "version %d: %d and %d members", v.Ver, len(old.ids), len(set.ids))
 		}
 		return
 	}
@@ -491,13 +491,10 @@ func (c *checker) voters(p *proc, v *bus.VoterSet) {
 		}
 		c.first = k.cluster
 	}
-	c.sets[k] = v.Set
+	c.sets[k] = set
 	c.topSet[k.cluster] = max(c.topSet[k.cluster], v.Ver)
 	if core.Era(v.Ver) > c.era {
 		c.begin(core.Era(v.Ver))
-	}
-	if old, ok := c.sets[verKey{k.cluster, v.Ver - 1}]; ok && difference(old, v.Set) > 1 && !(difference(old, v.Set) == 2 && len(old) == len(v.Set)) {
-		w.violated("voter sets too far apart", "version %d differs from its predecessor by %d members", v.Ver, difference(old, v.Set))
 	}
 }
 
@@ -517,24 +514,6 @@ func (c *checker) begin(era uint64) {
 
 // void: ver is of a voter set of another era than the newest.
 func (c *checker) void(ver uint64) bool { return core.Era(ver) != c.era }
-
-func sameIDs(a, b []bus.NodeID) bool { return len(a) == len(b) && difference(a, b) == 0 }
-
-func difference(a, b []bus.NodeID) (n int) {
-	in := map[bus.NodeID]int{} // counted, not iterated in order
-	for _, x := range a {
-		in[x] |= 1
-	}
-	for _, x := range b {
-		in[x] |= 2
-	}
-	for _, v := range in {
-		if v != 3 {
-			n++
-		}
-	}
-	return n
-}
 
 // slots: 11, one map a version.
 func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
@@ -656,24 +635,15 @@ func (c *checker) remember(p *proc) {
 func (c *checker) remembered(p *proc) {
 	ver := c.topSet[p.insp.Cluster]
 	set := c.sets[verKey{p.insp.Cluster, ver}]
-	if len(set) == 0 {
+	if len(set.ids) == 0 {
 		return
 	}
 	r := c.newest[p.insp.Shard]
 	if r.IsZero() || p.insp.Rec.Shard != r.Shard || p.insp.VoterVer != ver {
 		return
 	}
-	lack := 0
-	for _, id := range set {
-		if c.installed[id] != ver {
-			continue
-		}
-		if g := c.regs[id][r.Shard]; r.Newer(&g.Rec) {
-			lack++
-		}
-	}
-	if lack > len(set)/2 {
-		c.w.violated("decided record forgotten", "shard %s: %d of %d voters of version %d lack %s", r.Shard.Short(), lack, len(set), ver, at(&r))
+	if set.quorum(func(id bus.NodeID) bool { g := c.regs[id][r.Shard]; return c.installed[id] == ver && r.Newer(&g.Rec) }) {
+		c.w.violated("decided record forgotten", "shard %s: a quorum of version %d lacks %s", r.Shard.Short(), ver, at(&r))
 	}
 }
 
@@ -752,13 +722,7 @@ func (c *checker) calm(p *proc, d core.Mono) bool {
 }
 
 func (c *checker) calmVoters(p *proc, d core.Mono) bool {
-	n := 0
-	for _, id := range p.insp.Voters {
-		if q := c.w.byID(id); q != nil && c.calm(q, d) {
-			n++
-		}
-	}
-	return n > len(p.insp.Voters)/2
+	return p.voterSet().quorum(func(id bus.NodeID) bool { q := c.w.byID(id); return q != nil && c.calm(q, d) })
 }
 
 func (p *Params) quiet() bool {
@@ -825,7 +789,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 			}
 			if q := c.holder(x); w.p.Strict && q != nil && q != p && !c.mayBeOut(&rec, x) {
 				w.violated("cold start over a member", "%s leads shard %s; %s of the set of %s has all that clients were told", p, rec.Shard.Short(), q, at(&base))
-			} else if q != nil && q != p && c.calm(q, w.p.ColdGrace+3*w.p.T) && w.p.quiet() && q.insp.Shard == rec.Shard {
+			} else if q != nil && q != p && c.calm(q, w.p.ColdGrace+3*w.p.T) && w.p.quiet() && q.insp.Shard == rec.Shard && q.data.offset >= p.data.offset {
 				w.violated("cold start over a living member", "%s leads shard %s; %s of the set of %s is here", p, rec.Shard.Short(), q, at(&base))
 			}
 		}

@@ -82,6 +82,9 @@ func (d *disk) crash(torn uint64) {
 // load reads the file as a start does. A damaged tail is cut off; a damaged middle refuses.
 func (d *disk) load(dataPresent bool) (*topology.Loaded, error) {
 	l, err := topology.Decode(d.file, dataPresent && len(d.file) > 0)
+	if err == nil {
+		err = core.ValidateState(l)
+	}
 	if err != nil {
 		return nil, err
 	}

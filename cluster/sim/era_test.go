@@ -15,7 +15,7 @@ func withLostMajority(pl *Plan) {
 	p := pl.params()
 	r := stream(pl.Seed, forFaults+200)
 	kind := pick(r, faultCrash, faultPause, faultSplit)
-	away := pl.Primaries/2 + 1
+	away := pl.Primaries*3/4 + 1 // primaries hold two thirds of the votes
 	from, long := p.T/2, r.in(8*p.T, 12*p.T)
 	var fs []Fault
 	side := make([]int, 2*pl.Primaries)

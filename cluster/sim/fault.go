@@ -425,13 +425,8 @@ func (w *World) spared(p *proc) bool {
 			continue
 		}
 		set := c.sets[verKey{p.insp.Cluster, ver - back}]
-		gone := 0
-		for _, id := range set {
-			if q := w.byID(id); id == p.id || q == nil || q.lost {
-				gone++
-			}
-		}
-		if w.idIn(set, p.id) && gone > (len(set)-1)/2 {
+		stays := func(id bus.NodeID) bool { q := w.byID(id); return q != nil && q != p && !q.lost }
+		if w.idIn(set.ids, p.id) && !set.quorum(stays) {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ import "github.com/sextantdb/sextant/bus"
 // frameSize estimates an encoded frame without encoding it; TestSizeEstimate holds it
 // against bus.Codec. Most of a frame is ids of 20 bytes (22 encoded).
 func frameSize(m *bus.Msg) int {
-	const head, id, stat = 52, 22, 97
+	const head, id, stat = 53, 22, 98
 	row := func(r *bus.Row) int { return 76 + len(r.IP) + len(r.Host) + len(r.Name) + 3*len(r.Slots) }
 	rec := func(r *bus.Rec) int { return 58 + 26*len(r.ISR) }
 	spans := func(ss []bus.SlotSpan) (n int) {
@@ -19,6 +19,18 @@ func frameSize(m *bus.Msg) int {
 			n += 28 + rec(&rs[i].Rec)
 		}
 		return n
+	}
+	weighted := func(w *bus.WeightedSet) int {
+		if w == nil {
+			return 1
+		}
+		return 4 + (id+1)*len(w.Voters)
+	}
+	leases := func(s *bus.LeaseState) int {
+		if s == nil {
+			return 1
+		}
+		return 2 + (40+stat)*len(s.Leases)
 	}
 	n := head
 	switch b := m.Body.(type) {
@@ -55,7 +67,7 @@ func frameSize(m *bus.Msg) int {
 	case *bus.SlotMap:
 		n += 6 + spans(b.Spans)
 	case *bus.VoterSet:
-		n += 5 + id*len(b.Set)
+		n += 5 + id*len(b.Set) + weighted(b.Weighted)
 	case *bus.LeaseReq:
 		n += 30 + stat
 	case *bus.LeaseAck:
@@ -75,11 +87,11 @@ func frameSize(m *bus.Msg) int {
 	case *bus.AcceptAck:
 		n += 34
 	case *bus.Frozen:
-		n += 90 + id*len(b.Next) + regs(b.Regs) + spans(b.Slots.Spans) + 52
+		n += 90 + weighted(b.Weighted) + leases(b.Leases) + id*len(b.Next) + regs(b.Regs) + spans(b.Slots.Spans) + 52
 	case *bus.SetAccept:
-		n += 28 + id*len(b.Next)
+		n += 28 + id*len(b.Next) + weighted(b.Weighted)
 	case *bus.Install:
-		n += 56 + id*len(b.Set) + regs(b.Regs) + spans(b.Slots.Spans)
+		n += 56 + weighted(b.Weighted) + leases(b.Leases) + id*len(b.Set) + regs(b.Regs) + spans(b.Slots.Spans)
 	case *bus.SlotPromise:
 		n += 80 + spans(b.Reg.Spans)
 	case *bus.SlotAccept:

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,8 +24,9 @@ import (
 //
 // where the checksum covers everything after it up to the line end. The first line of a
 // generation is `sextant-cluster <format> <generation>`, the second `self …`. Later values
-// of a key replace earlier ones; an empty value removes the key. Values of node rows are
-// readable text, voter state is base64 of its bus encoding.
+// of a key replace earlier ones; an empty value removes the key. Node rows and voter state
+// are base64 of their bus encoding. Format 2 adds `addr.<id>` records, whose value is outside
+// the checksum so that scripts can replace addresses as text.
 //
 // Decode decides what a damaged file means (H16):
 //
@@ -35,8 +37,27 @@ import (
 //	empty file, but data present               refused: a new identity would orphan the data
 //	sequence gap                               refused: lines are missing
 
-// ConfFormat is the version in a generation's first line.
-const ConfFormat = 1
+// The version in a generation's first line. A file stays in format 1, which release 0.1.0 reads,
+// until it has a record with ProtocolKey.
+const (
+	ConfFormat  = 1
+	ConfFormat2 = 2
+)
+
+// Keys that the file format itself depends on.
+const (
+	ProtocolKey = "protocol"
+	AddressKey  = "addr" // followed by a dot and a node id
+)
+
+// checksum covers a line's sequence number, key and, unless it is an address, value.
+func checksum(body []byte) uint32 {
+	if _, rest, _ := bytes.Cut(body, []byte{' '}); bytes.HasPrefix(rest, []byte(AddressKey+".")) {
+		_, value, _ := bytes.Cut(rest, []byte{' '})
+		body = body[:len(body)-len(value)]
+	}
+	return crc32.Checksum(body, castagnoli)
+}
 
 // Record is one keyed value of the durable state.
 type Record struct {
@@ -53,7 +74,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Begin encodes the start of a new generation with its whole state.
 func (l *Log) Begin(generation uint64, all []Record) []byte {
 	l.next = 0
-	head := Record{"sextant-cluster", strconv.Itoa(ConfFormat) + " " + strconv.FormatUint(generation, 10)}
+	format := ConfFormat
+	if slices.ContainsFunc(all, func(r Record) bool { return r.Key == ProtocolKey }) {
+		format = ConfFormat2
+	}
+	head := Record{"sextant-cluster", strconv.Itoa(format) + " " + strconv.FormatUint(generation, 10)}
 	return l.Append(l.Append(nil, head), all...)
 }
 
@@ -65,7 +90,7 @@ func (l *Log) Append(dst []byte, recs ...Record) []byte {
 		dst = append(strconv.AppendUint(dst, l.next, 10), ' ')
 		dst = append(append(dst, r.Key...), ' ')
 		dst = append(dst, clean(r.Value)...)
-		sum := binary.BigEndian.AppendUint32(nil, crc32.Checksum(dst[body:], castagnoli))
+		sum := binary.BigEndian.AppendUint32(nil, checksum(dst[body:]))
 		hex.Encode(dst[body-len("00000000 "):], sum)
 		dst = append(dst, '\n')
 		l.next++
@@ -190,8 +215,8 @@ func (l *Loaded) header(r Record) error {
 	if r.Key != "sextant-cluster" || err != nil {
 		return fmt.Errorf("not a Sextant cluster state file")
 	}
-	if format != strconv.Itoa(ConfFormat) {
-		return fmt.Errorf("format %s is not understood, this program writes format %d", format, ConfFormat)
+	if format != strconv.Itoa(ConfFormat) && format != strconv.Itoa(ConfFormat2) {
+		return fmt.Errorf("format %s is not understood, this program reads formats %d and %d", format, ConfFormat, ConfFormat2)
 	}
 	l.Generation = n
 	return nil
@@ -202,7 +227,7 @@ func decodeLine(line []byte) (seq uint64, r Record, why string) {
 	if _, err := strconv.ParseUint(string(sum), 16, 32); !ok || err != nil || len(sum) != 8 {
 		return 0, r, "no checksum"
 	}
-	if got := fmt.Sprintf("%08x", crc32.Checksum(body, castagnoli)); got != string(sum) {
+	if got := fmt.Sprintf("%08x", checksum(body)); got != string(sum) {
 		return 0, r, fmt.Sprintf("checksum is %s, should be %s", got, sum)
 	}
 	n, rest, _ := strings.Cut(string(body), " ")

@@ -185,7 +185,7 @@ func (v *View) Shards() (out []Shard) {
 			out = append(out, Shard{ID: n.Shard})
 		}
 		s := &out[k]
-		if n.Role == RolePrimary {
+		if n.Role == RolePrimary && len(s.Slots) == 0 { // a replaced primary that is down comes after its successor
 			s.Nodes = append([]int{i}, s.Nodes...)
 			s.Slots = append(s.Slots, n.Ranges...)
 		} else {
@@ -235,6 +235,14 @@ func (v *View) Info() []Field {
 			out = append(out, Field{"cluster_stats_messages_" + bus.Kind(k).String() + "_received", num(n)})
 		}
 	}
+	quorum := "lost"
+	if v.HasQuorum {
+		quorum = "ok"
+	}
+	var weights []string
+	for i, w := range v.VoterWeights {
+		weights = append(weights, v.Voters[i].String()+"="+strconv.Itoa(w))
+	}
 	out = append(out, Field{"cluster_stats_messages_received", num(received)},
 		Field{"cluster_id", v.Cluster.String()},
 		Field{"cluster_voter_set_version", num(v.VoterVer)},
@@ -244,7 +252,12 @@ func (v *View) Info() []Field {
 		Field{"shard_seq", num(v.Rec.Seq)},
 		Field{"in_sync", strconv.Itoa(len(v.Rec.ISR))},
 		Field{"possible_loss", flag(v.Rec.Forced)},
-		Field{"cluster_serving", flag(v.Serving)})
+		Field{"cluster_serving", flag(v.Serving)},
+		Field{"cluster_protocol", strconv.Itoa(v.Protocol)},
+		Field{"cluster_quorum", quorum},
+		Field{"cluster_voter_weights", strings.Join(weights, ",")},
+		Field{"cluster_voters_missing", joinIDs(v.MissingVoters)},
+		Field{"cluster_voters_settled", flag(v.VotersSettled)})
 	if v.Reason != "" {
 		out = append(out, Field{"cluster_fail_reason", v.Reason})
 	}

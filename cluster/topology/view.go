@@ -57,6 +57,7 @@ type Node struct {
 	IP        string
 	Host      string
 	Name      string // what people call it; only for logs
+	Zone      string // availability-zone
 	Port      uint16
 	TLSPort   uint16
 	CPort     uint16
@@ -160,6 +161,12 @@ type View struct {
 	Sent         [bus.Kinds]uint64
 	Received     [bus.Kinds]uint64
 	Refusals     []Refusal // named refusals with their last numbers, sorted by name
+
+	Protocol      int   // cluster protocol in force
+	VoterWeights  []int // by index of Voters
+	MissingVoters []bus.NodeID
+	HasQuorum     bool
+	VotersSettled bool // the voter configuration matches the current roles
 }
 
 // Refusal is a decision's "no" with its numbers.

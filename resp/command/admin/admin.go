@@ -143,6 +143,8 @@ type ShutdownOptions struct {
 	Save  SaveMode
 	Now   bool // do not wait for replicas
 	Force bool // end even if saving fails
+	// Safe refuses to stop a cluster primary that keeps its slots. Failover hands them to a replica even with Now.
+	Safe, Failover bool
 }
 
 // SaveMode says whether SHUTDOWN saves.

@@ -242,9 +242,10 @@ func TestSaving(t *testing.T) {
 	do(c, "SAVE")
 	require.Equal(t, "save", b.take())
 	for call, want := range map[string]string{
-		"SHUTDOWN":                  "shutdown {0 false false}",
-		"SHUTDOWN SAVE NOW":         "shutdown {1 true false}",
-		"SHUTDOWN NOSAVE FORCE":     "shutdown {2 false true}",
+		"SHUTDOWN":                  "shutdown {0 false false false false}",
+		"SHUTDOWN SAVE NOW":         "shutdown {1 true false false false}",
+		"SHUTDOWN NOSAVE FORCE":     "shutdown {2 false true false false}",
+		"SHUTDOWN SAFE FAILOVER":    "shutdown {0 false false true true}",
 		"SHUTDOWN ABORT":            "abort",
 		"SHUTDOWN SAVE NOSAVE":      "",
 		"SHUTDOWN ABORT NOW":        "",

@@ -200,6 +200,10 @@ func (f *family) shutdown(c *command.Ctx) {
 			o.Now = true
 		case command.Is(word, "FORCE"):
 			o.Force = true
+		case command.Is(word, "SAFE"):
+			o.Safe = true
+		case command.Is(word, "FAILOVER"):
+			o.Failover = true
 		case command.Is(word, "ABORT"):
 			abort = true
 		default:

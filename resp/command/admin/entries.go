@@ -106,7 +106,7 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "SHUTDOWN", Since: "1.0.0", Arity: -1, Flags: operator | always | command.NoMulti | command.InSentinel | command.AllowBusy,
-			Args: "[save-selector=NOSAVE|SAVE] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0]", Reply: "OK | none", Run: f.shutdown,
+			Args: "[save-selector=NOSAVE|SAVE] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] [SAFE@9.0.0] [FAILOVER@9.0.0]", Reply: "OK | none", Run: f.shutdown,
 			Doc: command.Doc{Summary: "Saves, if asked or configured to, and ends the node.", Complexity: "O(n) for n keys, when saving",
 				History: []string{"7.0.0: Added the NOW, FORCE and ABORT modifiers."}},
 		},

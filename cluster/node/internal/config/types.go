@@ -222,6 +222,7 @@ func (f ShutdownFlags) Options() (o admin.ShutdownOptions) {
 		o.Save = admin.SaveNever
 	}
 	o.Now, o.Force = f&ShutdownNow != 0, f&ShutdownForce != 0
+	o.Safe, o.Failover = f&ShutdownSafe != 0, f&ShutdownFailover != 0
 	return o
 }
 

@@ -1,0 +1,51 @@
+package core
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// Finding nodes whose addresses have changed while they were down.
+
+// tickSearch turns the search for moved nodes on while no quorum answers.
+func (m *Machine) tickSearch() {
+	search := m.formed() && m.now-m.lead.heardAt > 2*m.retryEvery() && !m.quorumOf(m.responsive)
+	if search != m.searching {
+		m.searching, m.peersDirt = search, true
+	}
+}
+
+// searchPeers dials the addresses of silent peers without expecting a particular id, because
+// nodes may have restarted with each other's addresses. Messages from unknown nodes are still dropped.
+func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
+	for _, p := range peers {
+		if m.searching && p.IP != "" && !m.responsive(p.ID) {
+			out = append(out, Peer{IP: p.IP, CPort: p.CPort})
+		}
+	}
+	return out
+}
+
+// formatAddress renders a row's address for the state file, where operators may edit it.
+func formatAddress(r *bus.Row) string {
+	if r.IP == "" || strings.ContainsAny(r.IP, "\r\n@") {
+		return "" // the encoded row keeps what a line of text cannot
+	}
+	return fmt.Sprintf("%s:%d@%d", r.IP, r.Port, r.CPort)
+}
+
+// parseAddress is the inverse of formatAddress. It leaves r unchanged on an error.
+func parseAddress(text string, r *bus.Row) error {
+	addr, busPort, _ := strings.Cut(text, "@")
+	colon := strings.LastIndexByte(addr, ':')
+	port, errPort := strconv.ParseUint(addr[colon+1:], 10, 16)
+	cport, errBus := strconv.ParseUint(busPort, 10, 16)
+	if colon < 1 || errPort != nil || errBus != nil {
+		return fmt.Errorf("%q is not an address of the form ip:port@bus-port", text)
+	}
+	r.IP, r.Port, r.CPort = addr[:colon], uint16(port), uint16(cport)
+	return nil
+}

@@ -1,0 +1,149 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// Planned departures. A node that is shut down, reset or forgotten first gives up what the rest
+// of the cluster depends on: its shard, then its vote. Every wait is bounded, and none happens
+// without a quorum.
+
+const (
+	// leaveNotice delays a handover on shutdown, while writes continue. When all nodes are stopped
+	// together, the replicas announce their own shutdown meanwhile and the roles stay as they are.
+	leaveNotice = 100 * Millisecond
+	// voteHandoverWindow bounds the wait for one configuration change.
+	voteHandoverWindow = Second
+)
+
+type departureStep uint8
+
+const (
+	handingShard departureStep = iota // AdminLeave: until a replica has taken over
+	settling                          // until the configuration matches the topology
+	confirming                        // AdminForget: the same, after the node was removed
+)
+
+// departure is an AdminLeave, AdminReset or AdminForget that is waiting.
+type departure struct {
+	cmd   Admin
+	step  departureStep
+	until Mono
+}
+
+// offer is a primary's invitation to a replica to ask for a handover.
+type offer struct {
+	nextAt Mono
+	turn   int // rotates over the replicas when one does not take it up
+}
+
+func (m *Machine) setLeaving(on bool) {
+	if on != m.me.leaving() {
+		m.follow(func(r *bus.Row) { r.Flags ^= bus.RowLeaving })
+	}
+}
+
+func (m *Machine) depart(a *Admin) {
+	d := departure{cmd: *a, step: settling, until: m.now + voteHandoverWindow}
+	switch {
+	case a.Kind == AdminLeave:
+		m.setLeaving(true)
+		if m.hand.role == handReplica && m.hand.step < bus.HandoverReady {
+			m.handAbort("the replica is shutting down")
+		}
+		if a.Handover {
+			d.step, d.until, m.offer.nextAt = handingShard, m.now+handoverWindow, m.now+leaveNotice
+		}
+	case a.Kind == AdminReset && has(m.voters, m.self) && m.resetRefusal(a) == "":
+		m.setLeaving(true)
+	}
+	m.departures = append(m.departures, d)
+}
+
+// stay cancels AdminLeave.
+func (m *Machine) stay() {
+	m.departures = slices.DeleteFunc(m.departures, func(d departure) bool {
+		if d.cmd.Kind == AdminLeave {
+			m.reply(d.cmd.Tok, "ERR the shutdown was cancelled")
+		}
+		return d.cmd.Kind == AdminLeave
+	})
+	m.setLeaving(false)
+}
+
+// departureStep advances the oldest waiting departures.
+func (m *Machine) departureStep() {
+	for len(m.departures) > 0 && m.advance(&m.departures[0]) {
+		m.departures = m.departures[1:]
+	}
+}
+
+// advance reports whether d is finished.
+func (m *Machine) advance(d *departure) bool {
+	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.isOlder() && m.quorumOf(m.responsive) }
+	if d.step == handingShard {
+		if patient() && (m.hand.role != handNone || m.offerHandover()) {
+			return false
+		}
+		d.step, d.until = settling, m.now+voteHandoverWindow
+	}
+	if patient() && (!m.votersSettled() || m.change.deciding() || m.installPending()) {
+		return false
+	}
+	refusal := ""
+	switch {
+	case d.cmd.Kind == AdminReset:
+		if refusal = m.reset(&d.cmd); refusal != "" {
+			m.setLeaving(false)
+		}
+	case d.cmd.Kind == AdminForget && d.step == settling:
+		if refusal = m.forget(&d.cmd); refusal == "" {
+			d.step, d.until = confirming, m.now+voteHandoverWindow
+			return m.advance(d)
+		}
+	}
+	m.reply(d.cmd.Tok, refusal)
+	return true
+}
+
+// successors lists the replicas that could take this primary's shard, most advanced first.
+func (m *Machine) successors() (out []*peer) {
+	rec := m.rec(m.me.row.Shard)
+	if !m.leads(rec) || !m.lead.held {
+		return nil
+	}
+	for _, p := range m.nodes {
+		if p != m.me && m.reports(p, rec.Shard) && m.mayStand(p, rec) && p.row.Flags&bus.RowProtocol2 != 0 &&
+			p.stat.Flags&(bus.StatLinkUp|bus.StatCannotPersist) == bus.StatLinkUp {
+			out = append(out, p)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b *peer) int { return int(min(max(b.stat.Offset-a.stat.Offset, -1), 1)) })
+	return out
+}
+
+// offerHandover invites a replica to take the shard. It reports whether there is one to invite.
+func (m *Machine) offerHandover() bool {
+	all := m.successors()
+	if len(all) > 0 && m.now >= m.offer.nextAt {
+		m.send(all[m.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: m.me.row.Shard})
+		m.offer = offer{nextAt: m.now + m.retryEvery(), turn: m.offer.turn + 1}
+	}
+	return len(all) > 0
+}
+
+// tickPersistence hands the shard over while this primary refuses writes because of its disk.
+func (m *Machine) tickPersistence() {
+	if m.local.CannotPersist && m.hand.role == handNone {
+		m.offerHandover()
+	}
+}
+
+func (m *Machine) onOffer(p *peer) {
+	if m.isReplica() && m.myPrimary() == p.row.ID && m.hand.role == handNone && !m.local.CannotPersist &&
+		m.mayStand(m.me, m.rec(m.me.row.Shard)) {
+		m.handBegin(p.row.ID)
+	}
+}

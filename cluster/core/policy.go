@@ -1,0 +1,244 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// This file decides when the voter configuration changes and which node coordinates the change.
+// weights.go computes the configuration; change.go runs the protocol.
+
+// voterPlan caches plannedVoters until the topology changes.
+type voterPlan struct {
+	valid  bool
+	config voterConfig
+}
+
+// protocolSupported is the highest cluster protocol that every known node supports.
+func (m *Machine) protocolSupported() int {
+	if slices.ContainsFunc(m.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
+		return bus.Protocol1
+	}
+	return bus.Protocol2
+}
+
+// configFor gives each of ids one vote, in the protocol that all nodes support.
+func (m *Machine) configFor(ids []bus.NodeID) voterConfig {
+	if m.protocolSupported() == bus.Protocol1 {
+		return configOf(ids[:min(len(ids), maxVoters)], nil)
+	}
+	return equalWeights(ids[:min(len(ids), maxWeightedVoters)])
+}
+
+func (p *peer) leaving() bool { return p.row.Flags&bus.RowLeaving != 0 }
+
+// responsive reports whether a request to the node is likely to be answered. A node whose data
+// path is loading or stuck is responsive: it still votes.
+func (m *Machine) responsive(id bus.NodeID) bool {
+	p := m.find(id)
+	if p == nil || p == m.me {
+		return p != nil
+	}
+	last := max(p.ownAt, p.statAt)
+	return last > 0 && last >= p.closedAt && m.now-last <= m.t()/2
+}
+
+// votingShards lists the shards that own slots and the witnesses, without nodes that are leaving.
+// A primary votes for as long as it owns slots.
+func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
+	nominate := func(p *peer) nominee {
+		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: has(m.voters, p.row.ID)}
+	}
+	index := map[bus.ShardID]int{}
+	for _, shard := range m.slots.owners() {
+		p := m.primaryOf(shard)
+		// The register may show a promotion that gossip has not delivered yet.
+		if r := m.vote.findReg(shard); r != nil && r.Rec.Newer(m.rec(shard)) {
+			p = m.find(r.Rec.Primary.ID)
+		}
+		if p != nil && p.row.Shard == shard {
+			index[shard] = len(shards)
+			shards = append(shards, votingShard{primary: nominate(p)})
+			shards[len(shards)-1].primary.primary = true
+		}
+	}
+	for _, p := range m.nodes {
+		switch i, member := index[p.row.Shard]; {
+		case p.leaving():
+		case member && shards[i].primary.id != p.row.ID:
+			shards[i].replicas = append(shards[i].replicas, nominate(p))
+		case !member && p.row.Flags&bus.RowWitness != 0:
+			witnesses = append(witnesses, nominate(p))
+		}
+	}
+	return shards, witnesses
+}
+
+// owners lists the shards that own at least one slot.
+func (s *slotMap) owners() (ids []bus.ShardID) {
+	owns, last := make([]bool, len(s.shards)), uint16(topology.NoOwner)
+	for _, o := range &s.owner {
+		if o != last && int(o) < len(owns) {
+			owns[o], last = true, o
+		}
+	}
+	for i, id := range s.shards {
+		if owns[i] {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func primariesOf(shards []votingShard) (ids []bus.NodeID) {
+	for _, s := range shards {
+		ids = append(ids, s.primary.id)
+	}
+	sortIDs(ids)
+	return ids
+}
+
+// plannedVoters is the configuration that the current topology calls for.
+func (m *Machine) plannedVoters() voterConfig {
+	if !m.plan.valid || m.ownerDirt {
+		m.refreshOwners()
+		m.plan = voterPlan{valid: true, config: m.computePlan()}
+	}
+	return m.plan.config
+}
+
+func (m *Machine) computePlan() voterConfig {
+	shards, witnesses := m.votingShards()
+	lost := func(id bus.NodeID) bool { p := m.find(id); return p == nil || p.failed || p.leaving() }
+	mixed := m.protocolSupported() == bus.Protocol1
+	switch {
+	case len(shards) == 0, m.slots.ver == 0, mixed && !m.weighted():
+		return m.voterConfig
+	case mixed: // a protocol 1 node has joined
+		return m.configFor(primariesOf(shards))
+	case !m.cfg.AutoVoters, m.pinned && !slices.ContainsFunc(m.voters, lost):
+		return m.voterConfig
+	}
+	return planVoters(shards, witnesses)
+}
+
+// votersSettled reports whether the configuration in force matches the topology.
+func (m *Machine) votersSettled() bool {
+	return m.formed() && m.plannedVoters().sameConfig(m.voterConfig)
+}
+
+// orderedVoters is the configuration that CLUSTER VOTERS asks for. Naming the primaries, as
+// cluster creation does, or naming no node selects the automatic policy.
+func (m *Machine) orderedVoters(ids []bus.NodeID) voterConfig {
+	shards, _ := m.votingShards()
+	primaries := primariesOf(shards)
+	automatic := m.cfg.AutoVoters && len(ids) == min(len(primaries), maxVoters) &&
+		!slices.ContainsFunc(ids, func(id bus.NodeID) bool { return !has(primaries, id) })
+	c := m.configFor(ids)
+	if len(ids) == 0 || automatic && c.weighted() {
+		c = m.voterConfig
+		c.pinned = false
+		return c
+	}
+	c.pinned = c.weighted()
+	return c
+}
+
+// coordinatorRank is the number of responsive voters of c that precede this node.
+func (m *Machine) coordinatorRank(c voterConfig) (rank Mono) {
+	for _, id := range c.voters {
+		rank += Mono(b2i(id.Less(m.self) && m.responsive(id)))
+	}
+	return rank
+}
+
+func (m *Machine) tickChange() {
+	c := &m.change
+	if !m.formed() {
+		return
+	}
+	m.countGone()
+	m.recall()
+	if c.want != nil && m.now > c.until {
+		m.reply(c.wantTok, "ERR the voter set could not be changed in time")
+		c.want, c.wantTok = nil, 0
+	}
+	if c.phase != changeIdle {
+		m.continueChange()
+	}
+	m.considerChange()
+}
+
+// considerChange starts a change if one is due and it is this node's turn. The first responsive
+// voter acts at once; the others act later, in case the first cannot.
+func (m *Machine) considerChange() {
+	c, v := &m.change, &m.vote
+	if !m.formed() || c.deciding() || m.installPending() || m.now < c.retryAt {
+		return
+	}
+	// A frozen voter needs the change completed. So does one that has heard of the next version
+	// but finds no node that has installed it.
+	if v.frozen && (v.ver == m.voterVer || v.ver+1 == m.voterVer && has(m.voters, m.self)) {
+		patience := clamp(m.t()/4, 50*Millisecond, Second)
+		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.responsive) {
+			m.beginChange(v.ver, v.config, v.config, "completing a stalled change")
+		}
+		return
+	}
+	next, why, delay := m.dueChange()
+	if why == "" {
+		c.dueSince = 0
+		return
+	}
+	if c.dueSince == 0 {
+		c.dueSince = m.now
+	}
+	if m.now-c.dueSince >= delay && m.quorumOf(m.responsive) && next.quorumOf(m.mayAnswer) {
+		c.dueSince = 0
+		m.beginChange(m.voterVer, m.voterConfig, next, why)
+	}
+}
+
+// mayAnswer is responsive, extended to healthy nodes outside this node's part of a partial mesh.
+func (m *Machine) mayAnswer(id bus.NodeID) bool {
+	p := m.find(id)
+	return m.responsive(id) || p != nil && !p.pinging && !has(m.voters, m.self) && !p.suspect && !p.failed
+}
+
+// dueChange returns the next configuration, the reason for it ("" if none is due), and how long
+// this node lets it stay due before acting.
+func (m *Machine) dueChange() (next voterConfig, why string, delay Mono) {
+	c := &m.change
+	if c.want != nil && m.slots.ver > 0 {
+		if next = m.orderedVoters(c.want); !next.sameConfig(m.voterConfig) {
+			return next, "requested by an operator", 0
+		}
+		m.reply(c.wantTok, "")
+		c.want, c.wantTok = nil, 0
+	}
+	if !has(m.voters, m.self) || m.vote.ver != m.voterVer {
+		return next, "", 0
+	}
+	rank := m.coordinatorRank(m.voterConfig)
+	if next = m.plannedVoters(); !next.sameConfig(m.voterConfig) {
+		delay = rank * 2 * m.retryEvery()
+		if next.sameConfig(c.before) && c.planStamp == m.planStamp() {
+			delay += m.t() // another node has just replaced it: let gossip reconcile the two views
+		}
+		return next, "roles or members changed", delay
+	}
+	if id := m.forgetful(); !id.IsZero() && m.now-c.setAt > m.t() {
+		return next, id.Short() + " lost its voter state", rank * m.t()
+	}
+	if !m.weighted() && m.cfg.AutoVoters && rank == 0 && (c.setAt == 0 || m.now-c.setAt >= 2*m.t()) {
+		ids, why := m.autoVoters()
+		return configOf(ids, nil), why, clamp(m.t()/2, 100*Millisecond, 2*Second)
+	}
+	return next, "", 0
+}
+
+// planStamp changes whenever a node row, a shard record or the slot map does.
+func (m *Machine) planStamp() uint64 { return m.tableHash ^ mix(m.slots.ver) }

@@ -1,0 +1,86 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// autoVoters is the voter policy of protocol 1. It applies while a node of release 0.1.0 is a
+// member, and must agree with that release because either may coordinate.
+//
+// It keeps an odd number of voters: up to seven primaries, topped up to three with witnesses and
+// replicas. A voter keeps its vote whatever its role, until it has been down for five node timeouts.
+func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
+	var spare [3]bus.NodeID // best addition per class: primary, witness, replica
+	primaries, able := 0, 0
+	for _, p := range m.nodes {
+		if p.row.Ver == 0 {
+			continue
+		}
+		class := 2
+		leader := m.primaryOf(p.row.Shard)
+		if leader == p && m.formedSlots(p.row.Shard) {
+			class = 0
+			primaries++
+		} else if p.row.Flags&bus.RowWitness != 0 {
+			class = 1
+		} else if leader == p || leader == nil {
+			continue // an empty primary: neither data nor a declared witness
+		}
+		able++
+		up := p == m.me || !p.suspect && !p.failed && p.heardAt > 0 && m.silent(p) < m.t()/2
+		// A recently suspected node is not a safe replacement: its last messages may predate its death.
+		up = up && (p.suspectAt == 0 || m.now-p.suspectAt > 2*m.t())
+		if up && spare[class].IsZero() && !has(m.voters, p.row.ID) {
+			spare[class] = p.row.ID
+		}
+	}
+	target := min(primaries, maxVoters)
+	if target < 3 {
+		target = min(3, able)
+	}
+	if target%2 == 0 {
+		target--
+	}
+	target = max(target, 1)
+	var gone, surplus bus.NodeID
+	needless := -1 // of surplus
+	for _, v := range m.voters {
+		p := m.find(v)
+		if p == nil || p != m.me && (p.failed || p.suspect) && m.silent(p) > max(5*m.t(), 5*Second) {
+			gone = v
+		}
+		// Remove unreachable voters first, or two of three could become one of two.
+		rank := 0
+		switch {
+		case !m.inReach(v):
+			rank = 2
+		case m.primaryOfNode(p) != p || !m.formedSlots(p.row.Shard):
+			rank = 1
+		}
+		if rank >= max(needless, 1) || surplus.IsZero() {
+			surplus, needless = v, rank
+		}
+	}
+	add := bus.NodeID{}
+	for i := range spare {
+		if !spare[i].IsZero() && add.IsZero() && (i == 0 || primaries < 3 || !gone.IsZero()) {
+			add = spare[i]
+		}
+	}
+	switch n := len(m.voters); {
+	case n > target && !gone.IsZero():
+		return without(m.voters, gone), "a voter is gone"
+	case n > target:
+		return without(m.voters, surplus), "more voters than wanted"
+	case !gone.IsZero() && !add.IsZero():
+		return with(without(m.voters, gone), add), "a voter is gone"
+	case n < target && !add.IsZero():
+		return with(m.voters, add), "fewer voters than wanted"
+	}
+	return nil, ""
+}
+
+func (m *Machine) primaryOfNode(p *peer) *peer {
+	if p == nil {
+		return nil
+	}
+	return m.primaryOf(p.row.Shard)
+}

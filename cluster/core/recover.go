@@ -1,0 +1,152 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Recovery from permanent losses: of a quorum (see era.go for the mechanism) and of whole shards.
+
+// quorumLost reports whether no quorum has been heard for lostAfter node timeouts.
+func (m *Machine) quorumLost() bool {
+	return m.slots.ver > 0 && m.formed() && !m.quorumOf(func(id bus.NodeID) bool {
+		p := m.find(id)
+		return p != nil && (m.silent(p) <= lostAfter*m.t() || m.responsive(id))
+	})
+}
+
+// recoverQuorum is CLUSTER VOTERS RECOVER.
+func (m *Machine) recoverQuorum() (refusal string) {
+	switch {
+	case !m.formed():
+		return "ERR the cluster has no voters yet"
+	case m.quorumOf(m.responsive):
+		return "ERR a quorum of the voters is reachable"
+	case !m.quorumLost():
+		return fmt.Sprintf("TRYAGAIN The missing voters have been silent for less than %d ms", lostAfter*m.t()/Millisecond)
+	}
+	m.beginEra("CLUSTER VOTERS RECOVER")
+	return ""
+}
+
+// tickForgotten follows the Redis procedure for a lost majority: once an operator has forgotten
+// so many primaries that the survivors are a majority of the rest, the survivors continue.
+func (m *Machine) tickForgotten() {
+	m.forgotten = slices.DeleteFunc(m.forgotten, func(id bus.NodeID) bool { return !has(m.voters, id) || m.find(id) != nil })
+	if len(m.forgotten) == 0 || !m.quorumLost() {
+		return
+	}
+	shards, _ := m.votingShards()
+	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.mayAnswer(id) })
+	if 2*len(alive) > len(shards) && alive[0] == m.self {
+		m.beginEra("CLUSTER FORGET")
+	}
+}
+
+// noteForgotten remembers that an operator has removed a voter that owned slots.
+func (m *Machine) noteForgotten(p *peer) {
+	if has(m.voters, p.row.ID) && m.primaryOf(p.row.Shard) == p && m.formedSlots(p.row.Shard) {
+		m.forgotten = append(m.forgotten, p.row.ID)
+		m.save("self")
+	}
+}
+
+// votes reports whether a voter counts toward the quorum that the cluster state is judged by.
+func (m *Machine) votes(id bus.NodeID) bool {
+	p := m.find(id)
+	return p != nil && (!p.suspect && !p.failed || m.formed() && m.responsive(id))
+}
+
+// missingVoters lists the voters that do not count toward the quorum now.
+func (m *Machine) missingVoters() []bus.NodeID {
+	return slices.DeleteFunc(slices.Clone(m.voters), m.votes)
+}
+
+// quorumRefusal explains a missing quorum and the next step, or returns "".
+func (m *Machine) quorumRefusal() string {
+	c := m.electorate()
+	have, need := c.tally(func(i int) bool { return m.votes(c.voters[i]) })
+	if have >= need {
+		return ""
+	}
+	if !m.formed() {
+		return fmt.Sprintf("%d voting nodes in reach, %d needed", have, need)
+	}
+	var names []string
+	for _, id := range m.missingVoters() {
+		where := "forgotten"
+		if p := m.find(id); p != nil {
+			where = fmt.Sprintf("%s:%d", p.row.IP, p.row.Port)
+		}
+		names = append(names, fmt.Sprintf("%s (%s)", id.Short(), where))
+	}
+	return fmt.Sprintf("no quorum: %d votes reachable, %d needed; missing voters: %s. Restart them, or run 'sextant cluster fix' if they are lost for good",
+		have, need, strings.Join(names, ", "))
+}
+
+// electorate is the quorum system of failure detection.
+func (m *Machine) electorate() voterConfig {
+	if m.formed() {
+		return m.voterConfig
+	}
+	return voterConfig{voters: m.electors()}
+}
+
+// abandonedShards lists the shards whose primary was forgotten and that have no live node left.
+// Their slots count as unassigned. The map changes only when another shard claims them, so a
+// primary that was forgotten by mistake keeps its slots if it returns first.
+func (m *Machine) abandonedShards() (out []bus.ShardID) {
+	if !m.formed() || !m.tableComplete() {
+		return nil
+	}
+	for _, shard := range m.slots.shards {
+		live := func(p *peer) bool { return p.row.Shard == shard && !p.suspect && !p.failed }
+		if m.primaryOf(shard) == nil && !slices.ContainsFunc(m.nodes, live) {
+			out = append(out, shard)
+		}
+	}
+	return out
+}
+
+// tableComplete reports whether a node missing from the table is gone, rather than not heard of yet.
+func (m *Machine) tableComplete() bool { return m.sawTable || has(m.voters, m.self) }
+
+// assigned reports whether s belongs to a shard other than the abandoned ones.
+func (m *Machine) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
+	if !m.formed() {
+		return m.ownerNode(s) != nil
+	}
+	shard, ok := m.slots.at(s)
+	return ok && !has(abandoned, shard)
+}
+
+// claimsUnassigned reports whether a joining node claims only slots that no shard serves, as a
+// node does that was started from the backup of a lost shard.
+func (m *Machine) claimsUnassigned(row *bus.Row) bool {
+	claims, ok := bus.SetOf(row.Slots)
+	if !ok || !m.formed() || m.slots.ver == 0 || claims.Empty() {
+		return false
+	}
+	abandoned := m.abandonedShards()
+	return !slices.ContainsFunc(slotList(&claims), func(s slot.Slot) bool { return m.assigned(s, abandoned) })
+}
+
+// tickRejoin asks the voters for the slots with which this node was admitted.
+func (m *Machine) tickRejoin() {
+	if m.rejoin != nil && m.formed() && m.slots.ver > 0 && m.tableComplete() {
+		slots := m.rejoin
+		m.rejoin = nil
+		m.loaded(&Admin{Kind: AdminLoaded, Slots: slots})
+	}
+}
+
+func slotList(set *slot.Set) (out []slot.Slot) {
+	for s, ok := set.Next(0); ok; s, ok = set.Next(int(s) + 1) {
+		out = append(out, s)
+	}
+	return out
+}

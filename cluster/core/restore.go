@@ -1,0 +1,42 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// Restores. An operator who replaces a primary's data files after a clean shutdown wants them
+// served, although replicas hold newer data. The restored node takes its shard by force, unless a
+// successor has accepted writes since the shutdown: those are never discarded.
+
+// restoring reports whether this node holds restored data that may still take its shard.
+func (m *Machine) restoring() bool { return m.restoredFrom != 0 }
+
+// mayRestoreOver reports whether the primary of rec has accepted no write since this node stopped.
+// If known is false, that primary has not reported yet.
+func (m *Machine) mayRestoreOver(rec *bus.Rec) (ok, known bool) {
+	p := m.find(rec.Primary.ID)
+	if p == nil || p == m.me || p.row.Shard != rec.Shard {
+		return true, true
+	}
+	if !m.reports(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0 {
+		return false, false
+	}
+	return p.stat.Unchanged == m.restoredFrom, true
+}
+
+// restoreStep ends a restore that has succeeded or cannot succeed.
+func (m *Machine) restoreStep() {
+	if !m.restoring() || m.local.Loading {
+		return
+	}
+	rec := m.rec(m.me.row.Shard)
+	switch ok, known := m.mayRestoreOver(rec); {
+	case rec.IsZero() || m.leads(rec):
+	case m.local.Empty:
+		m.event(EvRestore, m.self, rec.Epoch, "the replaced data files hold no keys; not treating them as a restore")
+	case known && !ok:
+		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary has accepted writes "+
+			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
+	default:
+		return
+	}
+	m.restoredFrom, m.roleDirt = 0, true
+}

@@ -1,0 +1,134 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file maps a cluster's topology to its voter configuration. It is pure.
+// docs/cluster-protocol.md derives the weights.
+
+// committeeSize is the number of voters when there are too many primaries for all to vote.
+const committeeSize = 9
+
+// nominee is a node that may be given a vote.
+type nominee struct {
+	id         bus.NodeID
+	zone, host string
+	primary    bool
+	failed     bool
+	incumbent  bool // votes in the current configuration
+}
+
+// votingShard is a shard that owns slots.
+type votingShard struct {
+	primary  nominee
+	replicas []nominee
+}
+
+// planVoters returns the configuration for a topology, or an empty one if there is no shard.
+func planVoters(shards []votingShard, witnesses []nominee) voterConfig {
+	if len(shards) == 0 {
+		return voterConfig{}
+	}
+	var all []nominee
+	for _, s := range shards {
+		all = append(append(all, s.primary), s.replicas...)
+	}
+	var c voterConfig
+	switch {
+	case len(shards) == 1:
+		return singleShardVoters(shards[0].primary, slices.Concat(witnesses, shards[0].replicas))
+	case len(all) <= maxWeightedVoters:
+		c = weighShards(shards)
+	case len(shards) <= maxWeightedVoters:
+		for _, s := range shards {
+			c = c.plus(s.primary.id, 1)
+		}
+	default:
+		return electCommittee(all)
+	}
+	// An even number of shards leaves room for one vote that breaks a tie between two halves.
+	if len(shards)%2 == 0 && len(witnesses) > 0 && len(c.voters) < maxWeightedVoters {
+		c = c.plus(witnesses[0].id, 1)
+	}
+	return c
+}
+
+// weighShards gives each replica one vote and each primary enough votes that a majority of
+// the primaries, together with one replica of every other shard, is always a quorum.
+//
+// Count live weight minus dead weight. A shard with k replicas and a primary of weight lead+k
+// contributes at least +lead while its primary lives, and at least -(lead+2k-2) when a single
+// replica is left. Live primaries outnumber dead ones, so lead must exceed the sum of 2k-2 over
+// the largest minority of shards.
+func weighShards(shards []votingShard) (c voterConfig) {
+	counts := make([]int, len(shards))
+	for i, s := range shards {
+		counts[i] = len(s.replicas)
+	}
+	slices.Sort(counts)
+	slices.Reverse(counts)
+	lead := 1
+	for _, k := range counts[:(len(shards)-1)/2] {
+		lead += max(2*k-2, 0)
+	}
+	for _, s := range shards {
+		weight := lead + len(s.replicas)
+		if len(s.replicas) == 0 {
+			weight = lead + 2*counts[0] // as much as the largest shard in total
+		}
+		c = c.plus(s.primary.id, weight)
+		for _, r := range s.replicas {
+			c = c.plus(r.id, 1)
+		}
+	}
+	return c
+}
+
+// singleShardVoters gives one vote to each live node, and the tie-break to the primary. A single
+// shard can fail over only if its primary is not a quorum alone, so failed nodes are dropped to
+// let the primary outlive its replicas.
+func singleShardVoters(primary nominee, others []nominee) (c voterConfig) {
+	for _, n := range others {
+		if !n.failed && len(c.voters) < committeeSize-1 {
+			c = c.plus(n.id, 1)
+		}
+	}
+	if len(c.voters) < 2 {
+		c = voterConfig{}
+	}
+	return c.plus(primary.id, 1+len(c.voters)%2)
+}
+
+// electCommittee spreads committeeSize votes evenly over zones, then over hosts. With fewer than
+// three failure domains no spread survives the loss of each, so the votes stay with primaries and
+// the domain with the most primaries gets the odd vote.
+func electCommittee(all []nominee) (c voterConfig) {
+	domain := func(n nominee) string { return cmp.Or(n.zone, n.host) }
+	pool := slices.DeleteFunc(all, func(n nominee) bool { return n.failed })
+	primaries := map[string]int{}
+	for _, n := range pool {
+		primaries[domain(n)] += b2i(n.primary)
+	}
+	if len(primaries) < 3 {
+		pool = slices.DeleteFunc(pool, func(n nominee) bool { return !n.primary })
+	} else {
+		clear(primaries)
+	}
+	perDomain, perHost := map[string]int{}, map[string]int{}
+	for len(pool) > 0 && len(c.voters) < committeeSize {
+		best := slices.MinFunc(pool, func(a, b nominee) int {
+			return cmp.Or(perDomain[domain(a)]-perDomain[domain(b)], primaries[domain(b)]-primaries[domain(a)],
+				perHost[a.host]-perHost[b.host], b2i(b.primary)-b2i(a.primary),
+				b2i(b.incumbent)-b2i(a.incumbent), a.id.Compare(b.id))
+		})
+		perDomain[domain(best)]++
+		perHost[best.host]++
+		c = c.plus(best.id, 1)
+		pool = slices.DeleteFunc(pool, func(n nominee) bool { return n.id == best.id })
+	}
+	return c
+}
