@@ -20,11 +20,11 @@
 //
 //	message                                     bytes
 //	ping, no news                                 160
-//	ping, 6 node rows                             802
+//	ping, 6 node rows                             814
 //	lease request                                 161
 //	vote request                                  178
 //	accept, record of 3 members                   262
-//	node row alone                                107
+//	node row alone                                109
 //	table hashes (64 buckets)                     630
 //	publish, 16-byte channel, 64-byte payload     137
 package bus

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // Finding nodes whose addresses have changed while they were down.
@@ -31,7 +32,7 @@ func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 
 // formatAddress renders a row's address for the state file, where operators may edit it.
 func formatAddress(r *bus.Row) string {
-	if r.IP == "" || strings.ContainsAny(r.IP, "\r\n@") {
+	if r.IP == "" || topology.Word(r.IP) != r.IP {
 		return "" // the encoded row keeps what a line of text cannot
 	}
 	return fmt.Sprintf("%s:%d@%d", r.IP, r.Port, r.CPort)

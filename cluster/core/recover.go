@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -80,7 +81,7 @@ func (m *Machine) quorumRefusal() string {
 	for _, id := range m.missingVoters() {
 		where := "forgotten"
 		if p := m.find(id); p != nil {
-			where = fmt.Sprintf("%s:%d", p.row.IP, p.row.Port)
+			where = fmt.Sprintf("%s:%d", topology.Word(p.row.IP), p.row.Port)
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", id.Short(), where))
 	}

@@ -18,10 +18,13 @@ type ablation struct {
 	within int                     // seeds, from 1
 	stuck  bool                    // only convergence can show it
 	run    func(Plan, bool) Result // nil: the cluster has formed before
+	seenAs string                  // the violation; "": any
 }
 
 var ablations = map[string]ablation{
-	"no-lives": {rule: core.AblateNoLives, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
+	"static-voters": {rule: core.AblateStaticVoters, kinds: []faultKind{faultCrash}, within: 30, shape: operated, run: RunOperations, seenAs: "unavailable"},
+	"stale-wins":    {rule: core.AblateStaleWins, kinds: []faultKind{faultCrash}, within: 30, shape: operated, run: RunOperations, seenAs: "stale copy won"},
+	"no-lives":      {rule: core.AblateNoLives, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
 	"recall-alone": {rule: core.AblateRecallAlone, within: 300, shape: twoNodes, after: withLoneTwin,
 		tune:  func(p *Params) { p.Redial = max(p.Redial, 8*(p.LatMax+p.Jitter)) }, // else neither of the two gets a word in
 		kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump, faultFailover, faultCrash, faultPause, faultCut, faultCutBoth, faultIsolate, faultLinkReset}},
@@ -167,7 +170,7 @@ func TestAblationsBite(t *testing.T) {
 			}
 			for seed := uint64(1); seed <= uint64(a.within); seed++ {
 				r := run(planFor(a, seed, true), false)
-				if r.Violation == nil || !a.stuck && (r.Violation.Name == "not converged" || r.Violation.Name == "not formed") {
+				if r.Violation == nil || a.seenAs != "" && r.Violation.Name != a.seenAs || !a.stuck && (r.Violation.Name == "not converged" || r.Violation.Name == "not formed") {
 					continue // stuck, perhaps for want of the rule: not what the rule is for
 				}
 				if on := run(planFor(a, seed, false), false); on.Violation == nil {

@@ -23,6 +23,7 @@ type checker struct {
 	maps    map[verKey]string // decided slot maps, as saved
 	topMap  map[bus.ClusterID]uint64
 	owner   []bus.ShardID // by key, of the newest map
+	shards  []bus.ShardID // that own slots in it
 
 	regs      map[bus.NodeID]map[bus.ShardID]bus.Register // what each voter has spoken from
 	installed map[bus.NodeID]uint64
@@ -529,6 +530,10 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 		return
 	}
 	c.topMap[k.cluster] = v.Ver
+	c.shards = nil
+	for i := range v.Spans {
+		c.shards = append(c.shards, v.Spans[i].Shard)
+	}
 	for key := range c.owner {
 		s := c.w.slotOf(key)
 		var to bus.ShardID
@@ -751,6 +756,9 @@ func (c *checker) won(p *proc, ev core.Event) {
 		if !in {
 			w.violated("winner was not in the set", "%s inc %d wins epoch %d of shard %s (%s); the set of %s was %v", p, me.Inc, rec.Epoch, rec.Shard.Short(), why, at(&base), c.members(&base))
 		}
+	}
+	if w.operated && !w.p.Strict {
+		c.freshest(p, &base)
 	}
 	old := c.holder(base.Primary)
 	calm := 3 * w.p.T

@@ -43,6 +43,7 @@ type Params struct {
 	On                     [faultKinds]bool // the fault kinds of this seed
 	Strict                 bool             // no acknowledged write is lost
 	InPlace                bool             // a full sync throws the old data away first
+	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
 	// Rules that are switched off, by tests only.
 	Ablate core.Ablation
 }
@@ -119,7 +120,7 @@ func (p *Params) config(i int) core.Config {
 	c.NodeTimeout = p.T
 	c.FullCoverage, c.ReplicaMigration, c.AutoVoters = p.FullCoverage, p.ReplicaMigration, true
 	c.ColdGrace, c.MeshLimit = p.ColdGrace, p.MeshLimit
-	c.MaxDataAge = 0 // no operator is here: every shard must be served again
+	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
 	c.Strict = p.Strict
 	c.Ablate = p.Ablate

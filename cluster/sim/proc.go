@@ -73,15 +73,16 @@ type proc struct {
 	armed   []trap
 	replies map[uint64]core.AdminReply
 
-	touched  core.Mono // last time a fault was felt here
-	sent     uint64
-	epoch    uint64 // greatest epoch it has saved
-	leads    ledger
-	looked   bool                     // insp is newer than what the checker has compared
-	dataLife int                      // lives of the data set
-	kept     keepData                 // at the last death
-	grew     core.Mono                // last time its data grew by replication
-	missed   map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
+	touched    core.Mono // last time a fault was felt here
+	sent       uint64
+	epoch      uint64 // greatest epoch it has saved
+	leads      ledger
+	looked     bool                     // insp is newer than what the checker has compared
+	syncedLife int                      // the last life in which it replicated or served
+	dataLife   int                      // lives of the data set
+	kept       keepData                 // at the last death
+	grew       core.Mono                // last time its data grew by replication
+	missed     map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
 }
 
 // trap is a BUGGIFY point that will go off once.
@@ -243,6 +244,9 @@ func (p *proc) pass() {
 	if now >= p.sample {
 		p.sample = now + sampleEvery
 		l := p.data.report()
+		if l.LinkUp || p.serves() {
+			p.syncedLife = p.life
+		}
 		batch = append(batch, p.step(core.Input{Kind: core.InLocal, Local: &l}))
 	} else if now >= p.wake {
 		batch = append(batch, p.step(core.Input{Kind: core.InTick}))

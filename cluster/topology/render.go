@@ -33,14 +33,14 @@ func (v *View) nodeLine(b *strings.Builder, i int, tls bool) {
 	n := &v.Nodes[i]
 	b.WriteString(n.ID.String())
 	b.WriteByte(' ')
-	b.WriteString(n.IP)
+	b.WriteString(Word(n.IP))
 	b.WriteByte(':')
 	b.WriteString(strconv.Itoa(int(n.ClientPort(tls))))
 	b.WriteByte('@')
 	b.WriteString(strconv.Itoa(int(n.CPort)))
 	if n.Host != "" {
 		b.WriteByte(',')
-		b.WriteString(n.Host)
+		b.WriteString(Word(n.Host))
 	}
 	b.WriteByte(' ')
 	b.WriteString(n.FlagsText())
@@ -78,6 +78,16 @@ func (v *View) nodeLine(b *strings.Builder, i int, tls bool) {
 			b.WriteByte(']')
 		}
 	}
+}
+
+// Word replaces the characters of an announced address that would end a field or a line.
+func Word(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r <= ' ' || r > '~' || r == ',' || r == '@' {
+			return '?'
+		}
+		return r
+	}, s)
 }
 
 // ClientPort is the port for clients that speak TLS, or for the others; a node that has only one kind is shown with that.

@@ -1,0 +1,206 @@
+package core
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// sixWithData forms three shards with a 2 s timeout. Node 3 replicates node 0 up to offset 100.
+func sixWithData(t *testing.T) (n *net, primary, replica *tnode) {
+	n = newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	primary, replica = n.nodes[0], n.nodes[3]
+	primary.local.Offset, primary.local.Keys, primary.local.Empty = 100, 1, false
+	n.run(Second)
+	return n, primary, replica
+}
+
+// crash is kill with the data left on disk.
+func (x *tnode) crash() {
+	kept := x.local
+	x.kill()
+	x.local = kept
+	x.local.LinkUp, x.local.Synced = false, false
+}
+
+func TestCopyOrder(t *testing.T) {
+	v := shardView{rec: &bus.Rec{ISR: []bus.Member{bus.NewMember(nid(1), 1)}}, primary: nid(7)}
+	ascending := []dataCopy{
+		{nid(1), bus.Stat{Flags: bus.StatEmpty}},
+		{nid(2), bus.Stat{Offset: 900, ReplID: nid(6)}}, // an abandoned branch
+		{nid(1), bus.Stat{Offset: 5}},
+		{nid(2), bus.Stat{Offset: 6, ReplID: nid(7)}},
+		{nid(1), bus.Stat{Offset: 9, Flags: bus.StatEmpty}}, // flushed
+		{nid(1), bus.Stat{Offset: 1, Flags: bus.StatRestored}},
+	}
+	for i, c := range ascending {
+		for _, older := range ascending[:i] {
+			require.Positive(t, v.compare(c, older))
+			require.Negative(t, v.compare(older, c))
+		}
+	}
+}
+
+func TestRestartedPrimaryWinsOnlyWithNewerData(t *testing.T) {
+	for offset, wins := range map[int64]bool{50: false, 100: false, 150: true} {
+		n, primary, _ := sixWithData(t)
+		primary.crash()
+		primary.local.Offset = offset
+		primary.start(false)
+		n.until(2*Second, "served", func() bool { return n.server(0) != nil })
+		require.Equal(t, wins, primary.serves(), "offset %d", offset)
+	}
+}
+
+func TestStaleReplicaWaitsForALoadingPrimary(t *testing.T) {
+	for _, restarted := range []bool{false, true} {
+		n, primary, replica := sixWithData(t)
+		replica.unfed, primary.local.Offset = true, 200
+		n.run(Second)
+		primary.crash()
+		if restarted {
+			replica.crash()
+			replica.start(true)
+			n.run(25 * Second)
+		}
+		loaded := primary.local
+		primary.local = Local{Starting: true, Loading: true}
+		primary.start(false)
+		n.run(25 * Second)
+		require.Nil(t, n.server(0))
+		primary.local = loaded
+		n.until(2*Second, "the primary serves", primary.serves)
+	}
+}
+
+// A restarted voter must sit out one node timeout. That must not spread through a voter change.
+func TestVoterChangesDoNotDelayAnElection(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	primary.kill()
+	died, version := n.now, replica.m.voterVer
+	n.check = func(x *tnode) { require.True(t, x.i != 1 || x.lease > n.now) }
+	for x := n.nodes[4]; n.now-died < 1900*Millisecond; n.run(150 * Millisecond) {
+		x.ok(Admin{Kind: AdminLeave})
+		x.crash()
+		x.start(true)
+	}
+	n.until(2200*Millisecond-(n.now-died), "promoted", replica.serves)
+	require.Greater(t, replica.m.voterVer, version+5)
+}
+
+// Voters that promised an epoch to a failed candidate must renew the primary's lease again.
+func TestAFailedCandidacyCostsNoVotes(t *testing.T) {
+	n, primary, _ := sixWithData(t)
+	for _, i := range []int{3, 4} {
+		n.nodes[i].m.vote.reg(primary.m.me.row.Shard).Promised = 50
+	}
+	n.check = func(*tnode) { require.True(t, primary.view.Serving && primary.lease > n.now) }
+	n.run(Second)
+	n.nodes[1].kill()
+	n.nodes[2].kill()
+	n.run(3 * Second)
+	require.True(t, n.healthy(0))
+}
+
+func TestRollingShutdownsHandOverAtOnce(t *testing.T) {
+	n, _, _ := sixWithData(t)
+	for _, x := range n.nodes {
+		began := n.now
+		x.ok(Admin{Kind: AdminLeave, Handover: true})
+		require.Less(t, n.now-began, 300*Millisecond)
+		require.NotContains(t, x.view.Voters, x.id)
+		x.crash()
+		require.True(t, n.healthy(0))
+		x.start(true)
+		n.run(100 * Millisecond)
+	}
+}
+
+func TestStoppingAllNodesKeepsRoles(t *testing.T) {
+	n, _, _ := sixWithData(t)
+	for _, x := range n.nodes {
+		x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminLeave, Handover: true, Tok: 1 << 40}})
+		n.run(10 * Millisecond)
+	}
+	n.run(300 * Millisecond)
+	for _, x := range n.nodes {
+		require.Contains(t, x.replies, uint64(1<<40))
+		require.Equal(t, x.i < 3, x.serves())
+	}
+}
+
+func TestPinnedVoters(t *testing.T) {
+	n, x, _ := sixWithData(t)
+	pin := Admin{Kind: AdminVoters, Voters: []bus.NodeID{n.nodes[3].id, n.nodes[4].id, n.nodes[5].id}}
+	for _, unpin := range []func(){func() { x.ok(Admin{Kind: AdminAutoVoters}) }, n.nodes[5].kill} {
+		x.ok(pin)
+		n.run(5 * Second)
+		require.ElementsMatch(t, pin.Voters, x.view.Voters)
+		unpin()
+		n.until(5*Second, "automatic", func() bool { return len(x.view.Voters) == 6 })
+	}
+}
+
+// A minority must not continue alone because of a command that does not ask for that.
+func TestMinorityNeedsAnOperatorsOrder(t *testing.T) {
+	n, x, _ := sixWithData(t)
+	require.Contains(t, x.admin(Admin{Kind: AdminRecover}).Err, "quorum of the voters is reachable")
+	n.isolate(0, true)
+	n.run(3 * Second)
+	require.Contains(t, x.admin(Admin{Kind: AdminRecover}).Err, "TRYAGAIN")
+	for _, y := range n.nodes[2:] {
+		x.ok(Admin{Kind: AdminForget, Node: y.id.String()})
+	}
+	n.run(10 * Second)
+	require.False(t, x.view.HasQuorum)
+	x.ok(Admin{Kind: AdminRecover})
+	require.True(t, x.view.HasQuorum)
+}
+
+func TestStateFileVersionsAndAddresses(t *testing.T) {
+	require.Contains(t, string(newNet(t, 1, Second).nodes[0].disk), "sextant-cluster 1 ")
+	_, x, _ := sixWithData(t)
+	require.Contains(t, string(x.disk), "sextant-cluster 2 ")
+	state, err := topologyDecode(bytes.ReplaceAll(x.disk, []byte("127.0.0.1"), []byte("fd00::7")))
+	require.NoError(t, err)
+	require.NoError(t, ValidateState(state))
+	m, _ := New(x.cfg, Boot{State: state}, Second)
+	for _, node := range m.View().Nodes {
+		require.Equal(t, "fd00::7", node.IP)
+	}
+	for key, value := range map[string]string{"protocol": "3", "future": "x", "slots": "YwcAAA", "addr.00": "nowhere", "voter": "ver=1"} {
+		require.ErrorContains(t, ValidateState(&topology.Loaded{Records: []topology.Record{{Key: key, Value: value}}}), key)
+	}
+}
+
+// Any configured text survives a restart, and adds no line or column to CLUSTER NODES.
+func TestAnnouncedTextStaysText(t *testing.T) {
+	r := rng{3}
+	text := func() string {
+		const alphabet = "a1 \t\r\n,:@=[]\"\\\x00\xff"
+		b := make([]byte, 1+r.next()%6)
+		for i := range b {
+			b[i] = alphabet[r.next()%uint64(len(alphabet))]
+		}
+		return string(b)
+	}
+	n, x, y := sixWithData(t)
+	for range 100 {
+		c := x.cfg
+		c.IP, c.Host, c.Name, c.Zone = text(), text(), text(), text()
+		x.step(Input{Kind: InReconfig, Config: &c})
+		n.run(5 * Millisecond)
+		state, err := topologyDecode(y.disk)
+		require.NoError(t, err)
+		require.NoError(t, ValidateState(state))
+		m, _ := New(y.cfg, Boot{State: state}, Second)
+		row := m.find(x.id).row
+		require.Equal(t, []string{c.IP, c.Host, c.Name, c.Zone}, []string{row.IP, row.Host, row.Name, row.Zone})
+		require.Len(t, bytes.Fields([]byte(m.View().NodesText(false))), 6*8+3)
+	}
+}

@@ -1,0 +1,198 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// OperatorPlan draws a cluster on a reliable network for RunOperations.
+func OperatorPlan(seed uint64) Plan {
+	r := stream(seed, forFaults)
+	pl := Plan{Seed: seed, Primaries: pick(r, 2, 3, 3, 3, 4, 5), Replicas: 1, Clients: 2}
+	if pl.Primaries <= 3 {
+		pl.Replicas = pick(r, 1, 1, 2)
+	}
+	pl.Tune = func(p *Params) {
+		p.T, p.ColdGrace, p.MaxDataAge = core.Second, 10*core.Second, 1000*core.Second
+		p.LatMin, p.LatMax, p.Jitter, p.FsyncMax, p.RoleDelay = ms/10, 2*ms, ms, 3*ms, ms
+		p.SlowPct, p.LossPct, p.DupPct, p.Reorder, p.Bandwidth = 0, 0, 0, false, 0
+		p.Redial, p.ReplEvery, p.ReplTimeout, p.FullMin, p.FullMax, p.ClientEvery = 50*ms, 10*ms, 3*core.Second, 5*ms, 50*ms, 30*ms
+		p.AutoVoters, p.FullCoverage, p.ReplicaMigration, p.MeshLimit = true, true, false, 64
+		p.Strict = seed%4 == 0
+	}
+	return pl
+}
+
+// operationsPerRun is the length of an operator's sequence.
+const operationsPerRun = 25
+
+// operator performs random maintenance. Nodes that it stops stay down until it starts them again.
+type operator struct {
+	w *World
+	r *rng
+}
+
+// RunOperations plays a random sequence of failovers, stops, crashes, starts, replacements and
+// scaling steps, and checks the availability and freshest-copy invariants after each.
+func RunOperations(pl Plan, traced bool) Result {
+	w := newWorld(pl, traced)
+	for range pl.Primaries * (1 + pl.Replicas) {
+		w.add().start(false)
+	}
+	served := w.form()
+	w.phase, w.operated = faulty, true
+	w.addClients()
+	w.run(2 * w.p.T)
+	o := operator{w, stream(pl.Seed, forFaults+300)}
+	for i := 0; i < operationsPerRun && w.bad == nil; i++ {
+		step := pick(o.r, o.start, o.start, o.start, o.start, o.crash)
+		if served {
+			step = pick(o.r, o.failover, o.failover, o.shutdown, o.shutdown, o.crash, o.crash, o.bounce, o.start, o.start, o.replace, o.scaleOut, o.scaleIn)
+		}
+		step()
+		served = w.requireAvailable(3*w.p.T, served)
+		w.run(pick(o.r, w.p.T/10, w.p.T/10, w.p.T/2, 2*w.p.T))
+	}
+	return w.result()
+}
+
+// choose returns a random node that satisfies ok, or nil.
+func (o operator) choose(ok func(*proc) bool) *proc {
+	all := slices.DeleteFunc(slices.Clone(o.w.procs), func(p *proc) bool { return p.retired || !ok(p) })
+	if len(all) == 0 {
+		return nil
+	}
+	return pick(o.r, all...)
+}
+
+func isUp(p *proc) bool { return p.up }
+
+// call runs a command and requires that it succeeds.
+func (o operator) call(p *proc, a core.Admin) {
+	o.w.log("--- operator at %s: command %d %.8s", p, a.Kind, a.Node)
+	tok := p.admin(a)
+	if !o.w.until(10*o.w.p.T, func() bool { _, ok := p.replies[tok]; return ok }) || p.replies[tok].Err != "" {
+		o.w.violated("command failed", "%s, command %d: %q\n%s", p, a.Kind, p.replies[tok].Err, o.w.dump())
+	}
+}
+
+func (o operator) failover() {
+	if p := o.choose(func(p *proc) bool { return p.up && p.data.link != nil && p.data.link.up }); p != nil {
+		o.call(p, core.Admin{Kind: core.AdminFailover})
+	}
+}
+
+func (o operator) shutdown() {
+	if p := o.choose(isUp); p != nil {
+		o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
+		p.crash(keepAll, 0, false)
+	}
+}
+
+// kill leaves p's data whole, but without proof of that, or empty. Strict mode waits for proof by
+// design, so it is run with a log that is always synced.
+func (o operator) kill(p *proc) {
+	keep := keepAll
+	if !o.w.p.Strict {
+		keep, p.settled = pick(o.r, keepAll, keepAll, keepNone), false
+	}
+	p.crash(keep, 0, o.r.pct(30))
+}
+
+// crash kills up to three nodes at the same instant.
+func (o operator) crash() {
+	for range pick(o.r, 1, 1, 2, 3) {
+		if p := o.choose(isUp); p != nil {
+			o.kill(p)
+		}
+	}
+}
+
+// bounce kills a node that a supervisor restarts at once.
+func (o operator) bounce() {
+	if p := o.choose(isUp); p != nil {
+		o.kill(p)
+		o.w.run(o.r.in(0, o.w.p.T/4))
+		p.start(true)
+	}
+}
+
+func (o operator) start() {
+	for range pick(o.r, 1, 1, 3) {
+		if p := o.choose(func(p *proc) bool { return !p.up }); p != nil {
+			p.start(true)
+		}
+	}
+}
+
+// join adds a new node to the cluster.
+func (o operator) join(via *proc) *proc {
+	p := o.w.add()
+	p.start(false)
+	o.call(p, core.Admin{Kind: core.AdminMeet, IP: via.ip, Port: 7000, CPort: 17000})
+	o.w.run(o.w.p.T / 2)
+	return p
+}
+
+// remove is del-node: all other nodes forget p, then p is switched off.
+func (o operator) remove(p *proc) {
+	for _, q := range o.w.procs {
+		if _, known := q.view.Find(p.id); q != p && q.up && known {
+			o.call(q, core.Admin{Kind: core.AdminForget, Node: p.id.String()})
+		}
+	}
+	p.crash(keepAll, 0, false)
+	p.retired = true
+}
+
+// replace swaps a replica, up or down, for a new node, in either order.
+func (o operator) replace() {
+	primary := o.choose((*proc).serves)
+	if primary == nil {
+		return
+	}
+	old := o.w.replicasOf(primary)
+	if len(old) > 0 && o.r.pct(50) {
+		o.remove(pick(o.r, old...))
+		old = nil
+	}
+	o.call(o.join(primary), core.Admin{Kind: core.AdminReplicate, Node: primary.id.String()})
+	if len(old) > 0 {
+		o.remove(pick(o.r, old...))
+	}
+}
+
+func slotsOf(v *topology.View) (out []slot.Slot) {
+	for _, r := range v.Nodes[v.Me].Ranges {
+		out = append(out, slots(int(r.First), int(r.Last))...)
+	}
+	return out
+}
+
+func (o operator) scaleOut() {
+	from := o.choose((*proc).serves)
+	if from == nil || len(o.w.primaries()) >= 6 {
+		return
+	}
+	p, owned := o.join(from), slotsOf(from.view)
+	if o.r.pct(70) {
+		o.call(o.join(p), core.Admin{Kind: core.AdminReplicate, Node: p.id.String()})
+	}
+	o.call(from, core.Admin{Kind: core.AdminMoveSlots, Node: p.id.String(), Slots: owned[:len(owned)/2]})
+	o.w.until(o.w.p.T, p.serves)
+}
+
+func (o operator) scaleIn() {
+	from := o.choose((*proc).serves)
+	to := o.choose(func(p *proc) bool { return p != from && p.serves() })
+	if to == nil || len(o.w.primaries()) <= 2 {
+		return
+	}
+	o.call(from, core.Admin{Kind: core.AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(from.view)})
+	for _, p := range append(o.w.replicasOf(from), from) {
+		o.remove(p)
+	}
+}

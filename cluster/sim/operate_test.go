@@ -1,0 +1,91 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestOperations(t *testing.T) {
+	var total Counts
+	n := uint64(seedCount(30, 10))
+	for seed := *simSeed; seed < *simSeed+n; seed++ {
+		pl := OperatorPlan(seed)
+		r := RunOperations(pl, *simTrace)
+		if r.Violation != nil {
+			t.Errorf("seed %d: %s", seed, report(pl, r))
+		}
+		total.add(&r.Counts)
+	}
+	require.Greater(t, total.Elections, 2*n)
+}
+
+// operated replaces a drawn plan by an operator's, keeping the rule that is switched off.
+func operated(pl *Plan) {
+	ablate := pl.params().Ablate
+	*pl = OperatorPlan(pl.Seed)
+	tune := pl.Tune
+	pl.Tune = func(p *Params) { tune(p); p.Ablate = ablate }
+}
+
+// sixNodes forms three shards; node i+3 replicates node i.
+func sixNodes(t *testing.T, tune func(*Params)) operator {
+	w := newWorld(Plan{Seed: 1, Primaries: 3, Replicas: 1, Clients: 2, Tune: func(p *Params) { *p = calmParams(); tune(p) }}, false)
+	for range 6 {
+		w.add().start(false)
+	}
+	require.True(t, w.form())
+	w.addClients()
+	w.run(w.p.T)
+	return operator{w, stream(1, forFaults)}
+}
+
+// There are 26 ways to lose at most one node of each of three shards. The eight sets of three
+// come in complementary pairs, of which a safe system survives one each, so 22 is the optimum.
+func TestSixNodesSurvive22FailureSets(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		survived := 0
+		for set := 1; set < 27; set++ {
+			o := sixNodes(t, func(p *Params) { p.Strict = strict })
+			w := o.w
+			for shard := range set % 4 { // after zero to three failovers
+				o.call(w.procs[shard+3], core.Admin{Kind: core.AdminFailover})
+				w.run(w.p.T / 10)
+			}
+			digits := set
+			for _, p := range w.primaries() {
+				if victim := []*proc{nil, p, w.replicasOf(p)[0]}[digits%3]; victim != nil {
+					victim.crash(keepNone, 0, false)
+				}
+				digits /= 3
+			}
+			w.run(w.p.T * 11 / 10)
+			require.Nil(t, w.bad)
+			survived += b2i(w.slotsServed() == slot.Count)
+		}
+		require.Equal(t, 22, survived, "strict %v", strict)
+	}
+}
+
+func TestProtocolFollowsTheOldestMember(t *testing.T) {
+	o := sixNodes(t, func(p *Params) { p.Ablate = core.AblateStaticVoters })
+	w := o.w
+	for _, p := range w.procs {
+		require.Equal(t, bus.Protocol1, p.view.Protocol)
+		p.crash(keepAll, 0, false)
+		p.cfg.Ablate = 0
+		p.start(true)
+		require.True(t, w.requireAvailable(w.p.T, true), "%v", w.bad)
+	}
+	require.Equal(t, bus.Protocol2, w.procs[0].view.Protocol)
+
+	old := o.join(w.procs[0])
+	require.Equal(t, bus.Protocol1, w.procs[0].view.Protocol)
+	o.remove(old)
+	require.True(t, w.requireAvailable(w.p.T, true), "%v", w.bad)
+	require.Equal(t, bus.Protocol2, w.procs[0].view.Protocol)
+}
