@@ -1,6 +1,7 @@
 package info
 
 import (
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -23,6 +24,10 @@ func (f *Frontend) registerClients(s *stat.Section, bus, watched func() int64) {
 	s.Int("total_watched_keys", "keys under WATCH", stat.Gauge, watched)
 	s.Int("total_blocking_keys", "keys that clients wait for", stat.Gauge, f.Dispatcher.Stats.BlockingKeys.Load)
 	s.Int("total_blocking_keys_on_nokey", "keys whose end clients wait for, too", stat.Gauge, f.Dispatcher.Stats.BlockingKeysOnNoKey.Load)
+	s.Text("paused_actions", "which commands are paused: none, write or all", func() string {
+		mode, _ := f.Dispatcher.Paused()
+		return [...]string{0: "none", dispatch.PauseWrites: "write", dispatch.PauseAll: "all"}[mode]
+	})
 }
 
 func (f *Frontend) trackingGauge(of func(*tracking.Table) int64) func() int64 {

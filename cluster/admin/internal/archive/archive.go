@@ -1,0 +1,199 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Archive is a backup on disk. Reading it takes memory for one value at a time.
+type Archive struct {
+	Manifest
+	// Progress counts the bytes read or written. Any goroutine may read or reset it.
+	Progress atomic.Int64
+
+	dir string
+}
+
+// Contents is what Verify found.
+type Contents struct {
+	Keys      int64 // in the files of the shards that owned them
+	InTransit int64 // in the files of shards that were importing them
+	Obsolete  int64 // left in a shard that had given their slot away; not restored
+	Largest   int64 // bytes of the largest key and value, as stored
+	Libraries map[string]string
+	Conflicts []string // libraries whose code differs between shards; the first shard's is kept
+	Unchecked []string // files that have no checksum at all
+
+	archive *Archive
+	shards  []shardContents
+}
+
+type shardContents struct {
+	keys, inTransit int64
+	slots           slot.Set
+	ledger          *migrate.Ledger
+}
+
+// Size returns the total size of the RDB files that exist.
+func (a *Archive) Size() (bytes int64) {
+	for _, s := range a.Shards {
+		if info, err := os.Stat(filepath.Join(a.dir, s.File)); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
+// Verify decodes every value and compares the files with the manifest.
+func (a *Archive) Verify(ctx context.Context) (*Contents, error) {
+	c, err := a.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range a.Shards {
+		if a.Format != 0 && c.shards[i].keys != s.Keys {
+			return nil, fmt.Errorf("%q has %d keys in its slots, but the manifest says %d", s.File, c.shards[i].keys, s.Keys)
+		}
+	}
+	return c, nil
+}
+
+func (a *Archive) survey(ctx context.Context) (*Contents, error) {
+	c := &Contents{archive: a, Libraries: map[string]string{}}
+	for _, s := range a.Shards {
+		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
+		err := a.scan(ctx, &s, func(r *rdb.Reader, rec *rdb.Record) (err error) {
+			switch {
+			case rec.Kind == rdb.KindKey:
+				at := slot.Of(rec.Key)
+				switch {
+				case found.slots.Has(at):
+					found.keys++
+				case importing.Has(at):
+					found.inTransit++
+				default:
+					c.Obsolete++
+					return nil
+				}
+				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
+			case rec.Kind == rdb.KindFunction:
+				c.addLibrary(string(rec.Text))
+			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
+				_, err = found.ledger.Apply(rec.Text)
+			case rec.Kind == rdb.KindEnd && r.Unchecked() && a.Format == 0:
+				c.Unchecked = append(c.Unchecked, s.File)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		c.Keys, c.InTransit, c.shards = c.Keys+found.keys, c.InTransit+found.inTransit, append(c.shards, found)
+	}
+	return c, nil
+}
+
+func (c *Contents) addLibrary(code string) {
+	shebang, _, _ := strings.Cut(code, "\n")
+	_, name, _ := strings.Cut(shebang, "=") // name is the only attribute that a library can have
+	name = strings.Trim(name, " \t\r\"'")
+	if known, ok := c.Libraries[name]; !ok {
+		c.Libraries[name] = code
+	} else if known != code && !slices.Contains(c.Conflicts, name) {
+		c.Conflicts = append(c.Conflicts, name)
+	}
+}
+
+// EachKey calls visit for the keys to restore. If a key is visited twice, the later value is the right one: keys in transit come
+// first, because the slot's owner serves a key for as long as it has it.
+func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Record) error) error {
+	for _, inTransit := range []bool{true, false} {
+		for i, s := range c.archive.Shards {
+			slots := c.shards[i].slots
+			if inTransit {
+				if c.shards[i].inTransit == 0 {
+					continue
+				}
+				slots = s.Importing.set()
+				slots.Subtract(&c.shards[i].slots)
+			}
+			err := c.archive.scan(ctx, &s, func(_ *rdb.Reader, rec *rdb.Record) error {
+				at := slot.Of(rec.Key)
+				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.Key) {
+					return nil
+				}
+				return visit(at, rec)
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// staleCopy reports whether the owner of a slot had sent key without confirmation, and may have deleted it since.
+func (c *Contents) staleCopy(at slot.Slot, key []byte) bool {
+	for i := range c.shards {
+		if s := &c.shards[i]; s.slots.Has(at) {
+			return s.ledger.Unconfirmed(key)
+		}
+	}
+	return false
+}
+
+// scan reads one file to its end and checks its checksums.
+func (a *Archive) scan(ctx context.Context, s *Shard, visit func(*rdb.Reader, *rdb.Record) error) error {
+	f, err := openRegular(filepath.Join(a.dir, s.File))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	sum := sha256.New()
+	in := io.TeeReader(f, io.MultiWriter(sum, meter{ctx, &a.Progress}))
+	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: math.MaxInt32})
+	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
+		if err := r.Next(rec); err != nil {
+			return fmt.Errorf("%q: %w", s.File, err)
+		}
+		if rec.Kind == rdb.KindKey && rec.DB != 0 {
+			return fmt.Errorf("%q has keys in database %d, but a cluster has only database 0", s.File, rec.DB)
+		}
+		if err := visit(r, rec); err != nil {
+			return err
+		}
+	}
+	switch rest, err := io.Copy(io.Discard, in); {
+	case err != nil:
+		return err
+	case rest > 0 || len(r.Rest()) > 0: // for example an append-only file with an RDB preamble
+		return fmt.Errorf("%q has data after the end of the RDB", s.File)
+	case a.Format != 0 && (hex.EncodeToString(sum.Sum(nil)) != s.SHA256 || r.Offset() != s.Bytes):
+		return fmt.Errorf("%q does not match the size and SHA-256 checksum in the manifest", s.File)
+	}
+	return nil
+}
+
+// meter counts bytes, and stops a copy when its context ends.
+type meter struct {
+	ctx   context.Context
+	bytes *atomic.Int64
+}
+
+func (m meter) Write(p []byte) (int, error) {
+	m.bytes.Add(int64(len(p)))
+	return len(p), context.Cause(m.ctx)
+}

@@ -1,0 +1,172 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// RestoreOptions allow a restore into a cluster that is not empty.
+type RestoreOptions struct {
+	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
+	Flush   bool // delete all keys and libraries first
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	Keys      int64   `json:"keys"`
+	Expired   int64   `json:"expired"` // keys whose expiry time had passed; not counted in Keys
+	Libraries int     `json:"libraries"`
+	Seconds   float64 `json:"seconds"`
+}
+
+// PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
+func PlanRestore(ctx context.Context, opts Options, addr, path string, o RestoreOptions) (*Plan[Restored], error) {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	c, err := s.inspect(ctx, addr, busyTimeout)
+	if err != nil {
+		return nil, err
+	}
+	contents, info, err := s.openBackup(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	existing, err := o.preflight(ctx, c, contents)
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan[Restored]{session: s, Warnings: info.Warnings}
+	if o.Flush {
+		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
+	} else if existing > 0 {
+		plan.warnf("the cluster has %d keys; those that are also in the backup will be overwritten", existing)
+	}
+	if !info.Time.IsZero() {
+		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
+	}
+	plan.stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	plan.apply = func(ctx context.Context) (Restored, error) {
+		c, err := s.refresh(ctx, c, busyTimeout) // verification and confirmation may have taken long
+		if err == nil {
+			_, err = o.preflight(ctx, c, contents)
+		}
+		if err != nil {
+			return Restored{}, err
+		}
+		result, err := s.restore(ctx, c, contents, o.Flush)
+		if err != nil {
+			return result, Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.", "%v", err)
+		}
+		return result, nil
+	}
+	return plan, nil
+}
+
+// preflight checks that the cluster can take the backup, and returns how many keys it has now.
+func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *archive.Contents) (keys int64, err error) {
+	if report := manage.Check(c.seen); !report.OK() {
+		return 0, Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
+	}
+	const notEmpty = "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
+	_, primaries := c.primaries()
+	for _, r := range primaries {
+		size, err := r.call(ctx, replyTimeout, "DBSIZE")
+		if err != nil {
+			return 0, fmt.Errorf("%s: DBSIZE: %w", r.addr, err)
+		}
+		keys += size.Int
+		for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
+			if limit, err := strconv.ParseInt(r.setting(ctx, name), 10, 64); err == nil && contents.Largest > limit {
+				return 0, Errorf("Nothing was changed. Raise "+name+" on all nodes.", "the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.addr, limit)
+			}
+		}
+		if o.Flush || o.Replace || len(contents.Libraries) == 0 {
+			continue
+		}
+		libraries, err := r.libraries(ctx)
+		if err != nil {
+			return 0, err
+		}
+		for name, code := range libraries {
+			if saved, ok := contents.Libraries[name]; ok && saved != code {
+				return 0, Errorf(notEmpty, "%s has a different version of function library %q", r.addr, name)
+			}
+		}
+	}
+	if keys > 0 && !o.Flush && !o.Replace {
+		return 0, Errorf(notEmpty, "the cluster is not empty: it has %d keys", keys)
+	}
+	return keys, nil
+}
+
+func (s *session) restore(ctx context.Context, c *cluster, contents *archive.Contents, flush bool) (Restored, error) {
+	began := time.Now()
+	nodes, rs := c.primaries()
+	var setup [][]string
+	if flush {
+		setup = [][]string{{"FLUSHALL"}, {"FUNCTION", "FLUSH"}}
+	}
+	for _, code := range contents.Libraries {
+		setup = append(setup, []string{"FUNCTION", "LOAD", "REPLACE", code})
+	}
+	before := make([]map[string]string, len(rs))
+	err := onAll(rs, func(i int, r *remote) (err error) {
+		for _, argv := range setup {
+			if _, err := r.call(ctx, loadTimeout, argv...); err != nil {
+				return fmt.Errorf("%s: %w", argv[0], err)
+			}
+		}
+		before[i], err = r.info(ctx, "INFO")
+		return err
+	})
+	if err != nil {
+		return Restored{}, err
+	}
+	var l loader
+	report := func() { s.progress("restoring keys", int(l.stored.Load()), int(contents.Keys+contents.InTransit)) }
+	if err := reporting(report, func() error { return l.load(ctx, contents, nodes, rs) }); err != nil {
+		return Restored{}, err
+	}
+	s.progress("waiting for replicas", 0, len(rs))
+	err = onAll(rs, func(i int, r *remote) error { return confirmRestore(ctx, r, before[i]) })
+	return Restored{Keys: l.stored.Load() - l.expired, Expired: l.expired, Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds()}, err
+}
+
+// confirmRestore waits until a primary's healthy replicas have all that r has written, and checks that the primary has kept it.
+// before is its INFO from the start.
+func confirmRestore(ctx context.Context, r *remote, before map[string]string) error {
+	for {
+		nodes, err := r.nodes(ctx)
+		if err != nil {
+			return err
+		}
+		id, replicas := myself(nodes).ID, 0
+		for i := range nodes {
+			if nodes[i].Primary == id && !nodes[i].Has("fail") {
+				replicas++
+			}
+		}
+		acks, err := r.call(ctx, replyTimeout, "WAIT", strconv.Itoa(replicas), "1000")
+		if err != nil {
+			return fmt.Errorf("waiting for replicas: %w", err)
+		}
+		if acks.Int >= int64(replicas) {
+			break
+		}
+	}
+	switch after, err := r.info(ctx, "INFO"); {
+	case err != nil:
+		return err
+	case after["role"] != "master" || after["master_replid2"] != before["master_replid2"]:
+		return errors.New("its shard failed over during the restore")
+	case after["evicted_keys"] != before["evicted_keys"]:
+		return errors.New("it evicted keys during the restore: maxmemory is too low")
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+)
+
+const backupTimeout = 24 * time.Hour
+
+func backupCommand(t *terminal) *cobra.Command {
+	var v verb
+	var o admin.BackupOptions
+	c := &cobra.Command{
+		Use:   "backup host:port directory",
+		Short: "Save all shards at one point in time as RDB files",
+		Long: "Save all shards at one point in time to a new or empty directory: one RDB file per shard and a\n" +
+			"manifest with checksums. Writes pause only until every primary has started its snapshot.",
+		Args: cobra.ExactArgs(2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if o.MaxPause < time.Millisecond {
+				return admin.Errorf("", "--max-pause must be at least 1ms")
+			}
+			bar := &progress{t: t}
+			opts, err := v.options(t, bar)
+			if err != nil {
+				return err
+			}
+			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to remove partial files
+			defer stop()
+			ctx, cancel := context.WithTimeout(ctx, v.timeout)
+			defer cancel()
+			info, err := admin.Backup(ctx, opts, args[0], args[1], o)
+			if bar.clear(); err == nil {
+				printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
+			}
+			return err
+		},
+	}
+	v.flags(c, backupTimeout)
+	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
+	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
+	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
+	return c
+}
+
+func verifyBackupCommand(t *terminal) *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "verify-backup path",
+		Short: "Check a backup's checksums and decode all its values",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			bar := &progress{t: t}
+			info, err := admin.VerifyBackup(context.Background(), admin.Options{Progress: bar.set}, args[0])
+			if bar.clear(); err == nil {
+				printBackup(t, info, asJSON, "verified")
+			}
+			return err
+		},
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return c
+}
+
+func printBackup(t *terminal, info admin.BackupInfo, asJSON bool, outcome string) {
+	printLines(t.err, "[WARNING] ", info.Warnings)
+	if asJSON {
+		printJSON(t, struct {
+			OK bool `json:"ok"`
+			admin.BackupInfo
+		}{true, info})
+		return
+	}
+	fmt.Fprintf(t.out, "[OK] %d keys of %d shards (%d bytes) %s.\n", info.Keys, info.Shards, info.Bytes, outcome)
+}
+
+func restoreCommand(t *terminal) *cobra.Command {
+	var v verb
+	var o admin.RestoreOptions
+	c := &cobra.Command{
+		Use:   "restore host:port path",
+		Short: "Load a backup into a cluster with any number of shards",
+		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
+			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
+			"before anything is written. The cluster must be empty, unless --flush or --replace is given.",
+		Args: cobra.ExactArgs(2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
+				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
+			})
+			switch {
+			case err != nil:
+			case v.json:
+				printJSON(t, struct {
+					OK bool `json:"ok"`
+					admin.Restored
+				}{true, done})
+			default:
+				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.\n", done.Keys, done.Libraries, done.Seconds, done.Expired)
+			}
+			return err
+		},
+	}
+	v.flags(c, backupTimeout)
+	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
+	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite what the backup has and keep everything else")
+	c.MarkFlagsMutuallyExclusive("flush", "replace")
+	return c
+}
