@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/hkdf"
 	"crypto/hmac"
@@ -97,7 +98,11 @@ func (n *Net) secure(ctx context.Context, nc net.Conn, dialed bool) (net.Conn, e
 	}
 	var tc *tls.Conn
 	if dialed {
-		tc = tls.Client(nc, n.opts.TLS)
+		config := n.opts.TLS
+		if n.opts.DialTLS != nil {
+			config = cmp.Or(n.opts.DialTLS(), config)
+		}
+		tc = tls.Client(nc, config)
 	} else {
 		tc = tls.Server(nc, n.opts.TLS)
 	}

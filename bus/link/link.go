@@ -145,8 +145,10 @@ type Options struct {
 	Auth   Auth
 	Secret []byte      // of AuthHMAC
 	TLS    *tls.Config // of AuthTLS: certificates for both roles, client certificates required
-	Access *Access     // of AuthNone; optional
-	Owner  Owner
+	// DialTLS, if set, supplies the configuration of each outgoing connection in place of TLS.
+	DialTLS func() *tls.Config
+	Access  *Access // of AuthNone; optional
+	Owner   Owner
 	// Events takes what a log wants to know; nil drops it. It is called on any goroutine and must not block.
 	Events func(Event)
 	Seed   uint64 // of the jitter

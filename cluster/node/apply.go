@@ -78,7 +78,8 @@ func (n *Node) bindConfig() {
 		n.log.Warning("Failed to configure TLS: %v", err)
 		return errors.New("Unable to update TLS configuration. Check server logs.")
 	}, "tls-port", "tls-cluster", "tls-replication", "tls-auth-clients", "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file",
-		"tls-client-key-file", "tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-protocols", "tls-ciphers", "tls-session-caching")
+		"tls-client-key-file", "tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-protocols", "tls-ciphers", "tls-session-caching",
+		"tls-auth-clients-user", "tls-auto-reload-interval")
 	c.OnChange(rebind("Failed to bind to specified addresses."), "bind")
 	c.OnChange(rebind("Unable to listen on this port. Check server logs."), "port", "tls-port")
 	c.OnChange(func(_, _ *Values) error { n.refreshGates(); return nil }, "stop-writes-on-bgsave-error", "save")

@@ -57,7 +57,7 @@ func (n *Node) openBus(v *Values) error {
 		o.Auth, o.Secret = link.AuthHMAC, []byte(v.ClusterBusSecret)
 	}
 	if tlsconf.BusEnabled(v) {
-		o.Auth, o.TLS = link.AuthTLS, n.tls.Bus()
+		o.Auth, o.TLS, o.DialTLS = link.AuthTLS, n.tls.Bus(), n.tls.Dial
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error

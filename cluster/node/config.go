@@ -28,6 +28,7 @@ type (
 	AppendFsync      = config.AppendFsync
 	DisklessLoad     = config.DisklessLoad
 	TLSAuthClients   = config.TLSAuthClients
+	CertUserField    = config.CertUserField
 	OOMScoreAdj      = config.OOMScoreAdj
 	ACLPubsubDefault = config.ACLPubsubDefault
 	SanitizeDump     = config.SanitizeDump
@@ -145,4 +146,11 @@ const (
 	ShutdownForce    = config.ShutdownForce
 	ShutdownSafe     = config.ShutdownSafe
 	ShutdownFailover = config.ShutdownFailover
+)
+
+// Values of CertUserField.
+const (
+	CertUserOff = config.CertUserOff
+	CertUserCN  = config.CertUserCN
+	CertUserURI = config.CertUserURI
 )

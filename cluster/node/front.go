@@ -46,7 +46,7 @@ type front struct {
 	disp     *dispatch.Dispatcher
 	srv      *server.Server
 	repl     *repl.Engine // nil in a Sentinel
-	tls      tlsconf.Provider
+	tls      *tlsconf.Provider
 	title    *process.Title // nil: not ours to change. Set by run before Start
 
 	// Atomics, any goroutine.
@@ -59,6 +59,8 @@ func (f *front) begin(cfg *Config, log *Log) {
 	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(int(v.IOThreads))
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
 	f.slowlog, f.latency = observe.NewSlowlog(v.SlowlogLogSlowerThan, v.SlowlogMaxLen), observe.NewLatency(v.LatencyMonitorThreshold)
+	f.tls = tlsconf.New(log)
+	config.WarnIgnored(cfg, func(name, why string) { log.Warning("%s is set but has no effect. %s", name, why) })
 	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
 	f.acl.RequirePass(v.RequirePass)
 }

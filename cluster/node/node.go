@@ -231,6 +231,7 @@ func (n *Node) buildDispatch(v *Values) {
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: events{n}, Denied: n.denied, Fill: n.source.Gaps.Fill,
+		CertUser: n.certUser,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warning("Slow script detected: still in execution after %d milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: %s.", ms, name)
 		},
@@ -570,6 +571,7 @@ func (n *Node) release() {
 	n.recordShutdown()
 	n.pulse.close()
 	n.background.Wait()
+	n.tls.Close()
 	if n.store != nil {
 		n.store.Close()
 	}

@@ -72,6 +72,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	}
 	s.disp = dispatch.New(dispatch.Options{
 		Table: s.table, Store: s.store, ACL: s.acl, Observer: observer{&s.front}, Loops: s.loops, Feed: s.feed, Channels: s.channels, Denied: s.denied,
+		CertUser: s.certUser,
 	})
 	s.disp.SetGate(dispatch.GateProtected, v.ProtectedMode)
 	if s.srv, err = server.New(s.serverOptions(v), s.disp); err != nil {
@@ -196,6 +197,7 @@ func (s *Sentinel) Stop() {
 		defer cancel()
 		_ = s.srv.Stop(ctx) // what is unsent after a second stays unsent
 	}
+	s.tls.Close()
 	if s.watcher != nil {
 		s.watcher.Stop()
 	}

@@ -2,11 +2,13 @@ package node
 
 import (
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -126,4 +128,20 @@ func (k clients) AuthFailed(c *command.Ctx, user []byte) {
 		where = acl.InMulti
 	}
 	k.f.denied(c.Sess, acl.Denial{Reason: acl.DeniedAuth, Context: where, Object: string(c.Argv[0]), User: string(user)})
+}
+
+// certUser implements tls-auth-clients-user. It returns nil if the certificate names no enabled user.
+func (f *front) certUser(s *session.Session, cert *x509.Certificate) *acl.Account {
+	names := tlsconf.UserNames(cert, f.cfg.Now().TLSAuthClientsUser)
+	for _, name := range names {
+		if account := f.acl.Get(name); account != nil {
+			if u := account.User(); u != nil && u.Enabled {
+				return account
+			}
+		}
+	}
+	if len(names) > 0 {
+		f.denied(s, acl.Denial{Reason: acl.DeniedTLSCert, User: names[0]})
+	}
+	return nil
 }

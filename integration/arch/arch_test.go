@@ -96,7 +96,7 @@ var law = []pkg{
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
 	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},
-	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config resp/client"},
+	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config cluster/node/internal/logging resp/client"},
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store/rdb store/slot"},

@@ -12,10 +12,11 @@ const (
 	DeniedKey
 	DeniedAuth
 	DeniedChannel
+	DeniedTLSCert
 	numReasons
 )
 
-var reasonNames = [numReasons]string{DeniedCommand: "command", DeniedKey: "key", DeniedAuth: "auth", DeniedChannel: "channel"}
+var reasonNames = [numReasons]string{DeniedCommand: "command", DeniedKey: "key", DeniedAuth: "auth", DeniedChannel: "channel", DeniedTLSCert: "tls-cert"}
 
 func (r Reason) String() string { return reasonNames[r] }
 

@@ -102,6 +102,12 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 	d.mu.Lock()
 	d.mu.clients[c.sess.ID] = c
 	d.mu.Unlock()
+	if cert := sc.PeerCertificate(); cert != nil && d.certUser != nil {
+		if account := d.certUser(&c.sess, cert); account != nil {
+			c.sess.SetAccount(account)
+			sc.SetUnauthenticated(false)
+		}
+	}
 }
 
 // Command implements server.Handler.

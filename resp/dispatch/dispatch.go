@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"crypto/x509"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,8 @@ type Options struct {
 	ScriptSlow func(name string, ms int64)
 	// Denied is told of every call that ACL rules refuse, on the client's loop. nil: nobody is.
 	Denied func(s *session.Session, d acl.Denial)
+	// CertUser, if set, returns the user that a new client's certificate authenticates, or nil.
+	CertUser func(s *session.Session, cert *x509.Certificate) *acl.Account
 	// Recount brings OtherBytes up to date before a call is refused for want of memory. nil: it is
 	// always up to date.
 	Recount func()
@@ -100,6 +103,7 @@ type Dispatcher struct {
 	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
 	scriptPulse     atomic.Int64 // clock when a script was last seen running
 	scriptSlow      func(name string, ms int64)
+	certUser        func(*session.Session, *x509.Certificate) *acl.Account
 	denied          func(*session.Session, acl.Denial)
 
 	lots []lot // by stripe, guarded by it: see wake.go
@@ -173,6 +177,7 @@ func New(o Options) *Dispatcher {
 		d.other = func() int64 { return 0 }
 	}
 	d.scriptSlow = o.ScriptSlow
+	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}

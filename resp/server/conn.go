@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/x509"
 	"errors"
 	"net"
 	"sync"
@@ -40,6 +41,7 @@ type Conn struct {
 	addr      string
 	localAddr string
 	unix, tls bool
+	cert      *x509.Certificate
 	createdMs int64
 	sock      socket
 

@@ -453,7 +453,9 @@ func (s *Server) adoptStream(nc net.Conn) error {
 	sock := newStreamSocket(nc)
 	l := s.nextLoop()
 	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
-	_, c.tls = nc.(*tls.Conn)
+	if tc, ok := nc.(*tls.Conn); ok {
+		c.setTLS(tc)
+	}
 	if !l.postOpen(func() {
 		l.adopt(c)
 		sock.start(func() { l.wakeFor(c) })

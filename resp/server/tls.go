@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"runtime"
 	"time"
@@ -73,4 +74,14 @@ func (g *greeted) wait(act func([]byte) (int, error), p []byte) (int, error) {
 	g.left -= time.Since(began)
 	g.computing <- struct{}{}
 	return n, err
+}
+
+// PeerCertificate returns the client's verified certificate, or nil.
+func (c *Conn) PeerCertificate() *x509.Certificate { return c.cert }
+
+func (c *Conn) setTLS(tc *tls.Conn) {
+	c.tls = true
+	if chains := tc.ConnectionState().VerifiedChains; len(chains) > 0 {
+		c.cert = chains[0][0]
+	}
 }

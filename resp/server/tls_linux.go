@@ -146,7 +146,7 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier) {
 	sock := &tlsSocket{fdSocket: fdSocket{num: fd, poll: l.poll}, tc: tc, carrier: under, more: true}
 	under.Conn, under.sock = nil, &sock.fdSocket
 	c := s.newConn(l, sock, peer, local, false)
-	c.tls = true
+	c.setTLS(tc)
 	if !l.postOpen(func() {
 		l.adoptFD(c)
 		l.wakeFor(c) // the first request may have come with the end of the handshake

@@ -10,6 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"math/big"
+	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
@@ -38,6 +39,7 @@ func (a *Authority) make(name string, by *x509.Certificate, byKey *ecdsa.Private
 	require.NoError(a.t, err)
 	c := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature}
+	c.URIs = []*url.URL{{Scheme: "spiffe", Host: "test", Path: "/" + name}}
 	if by == nil {
 		by, byKey, c.IsCA, c.KeyUsage = c, key, true, c.KeyUsage|x509.KeyUsageCertSign
 	}

@@ -47,8 +47,6 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"slowlog-entry-max-string-len", "128", "that is how much of a word is kept"},
 	{"stream-idmp-duration", "100", "producers are not remembered"},
 	{"stream-idmp-maxsize", "100", "producers are not remembered"},
-	{"tls-auth-clients-user", "off", "users log in with AUTH"},
-	{"tls-auto-reload-interval", "0", "CONFIG SET reads certificates anew"},
 	{"vset-force-single-threaded-execution", "no", "there are no vector sets"},
 }
 

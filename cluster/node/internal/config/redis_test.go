@@ -44,7 +44,7 @@ func notInTheirs(name string) bool {
 		return true // names of 7.4 and later; 7.0 has them with an underscore
 	case "commandlog-execution-slower-than", "commandlog-slow-execution-max-len":
 		return true // Valkey's names of the directives for the slow log
-	case "primaryauth", "primaryuser", "unixsocketgroup", "availability-zone":
+	case "primaryauth", "primaryuser", "unixsocketgroup", "availability-zone", "tls-auth-clients-user", "tls-auto-reload-interval":
 		return true // from Valkey
 	}
 	return strings.HasPrefix(name, "cluster-strict-") || slices.Contains([]string{

@@ -90,6 +90,17 @@ const (
 
 var tlsAuthClientsNames = []named[TLSAuthClients]{{"no", TLSAuthNo}, {"yes", TLSAuthYes}, {"optional", TLSAuthOptional}}
 
+// CertUserField selects the field of a client certificate that names an ACL user.
+type CertUserField uint8
+
+const (
+	CertUserOff CertUserField = iota
+	CertUserCN
+	CertUserURI
+)
+
+var certUserNames = []named[CertUserField]{{"CN", CertUserCN}, {"URI", CertUserURI}, {"off", CertUserOff}}
+
 // OOMScoreAdj selects how oom_score_adj is set.
 type OOMScoreAdj uint8
 

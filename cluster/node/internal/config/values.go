@@ -32,6 +32,8 @@ type Values struct {
 	TLSCluster             bool
 	TLSReplication         bool
 	TLSAuthClients         TLSAuthClients
+	TLSAuthClientsUser     CertUserField
+	TLSAutoReloadInterval  int64
 	TLSCertFile            string
 	TLSKeyFile             string
 	TLSKeyFilePass         string

@@ -119,6 +119,7 @@ func (f *Frontend) registerDenials(s *stat.Section) {
 	denied("acl_access_denied_cmd", "calls refused for their command", acl.DeniedCommand)
 	denied("acl_access_denied_key", "calls refused for a key", acl.DeniedKey)
 	denied("acl_access_denied_channel", "calls refused for a channel", acl.DeniedChannel)
+	denied("acl_access_denied_tls_cert", "client certificates that named no enabled user", acl.DeniedTLSCert)
 }
 
 func (n *Node) registerDebug(s *stat.Section) {

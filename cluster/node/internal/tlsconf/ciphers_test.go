@@ -1,35 +1,59 @@
 package tlsconf
 
 import (
+	"bytes"
 	"crypto/tls"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-func TestTLSDirectives(t *testing.T) {
-	for _, c := range []struct {
-		protocols   string
-		least, most uint16
-	}{{"", tls.VersionTLS12, tls.VersionTLS13}, {"TLSv1.3", tls.VersionTLS13, tls.VersionTLS13}, {"tlsv1.2 TLSv1", tls.VersionTLS10, tls.VersionTLS12}} {
-		least, most, err := tlsVersions(c.protocols)
-		require.NoError(t, err)
-		require.Equal(t, [2]uint16{c.least, c.most}, [2]uint16{least, most}, c.protocols)
+func suiteNames(ids []uint16) (names []string) {
+	for _, id := range ids {
+		names = append(names, openSSLName(tls.CipherSuiteName(id)))
 	}
-	_, _, err := tlsVersions("SSLv3")
-	require.ErrorContains(t, err, `"sslv3" is none of`)
+	return names
+}
 
-	for list, want := range map[string][]uint16{
-		"":                                       nil,
-		"DEFAULT:!MEDIUM":                        nil,
-		"ECDHE-RSA-AES128-GCM-SHA256:AES256-SHA": {tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_CBC_SHA},
-		"ECDHE-ECDSA-CHACHA20-POLY1305 HIGH":     {tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256},
-		"DES-CBC3-SHA:ECDHE-RSA-AES128-SHA:!aNULL": {tls.TLS_RSA_WITH_3DES_EDE_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA},
+func TestParseCiphers(t *testing.T) {
+	for _, c := range []struct{ list, want, skipped string }{
+		{"ECDSA+AESGCM:!AES128:!aNULL", "ECDHE-ECDSA-AES256-GCM-SHA384", ""},
+		{"DHE-RSA-AES128-GCM-SHA256:AES256-SHA", "AES256-SHA", "DHE-RSA-AES128-GCM-SHA256"},
+		{"!AES:!aRSA", "ECDHE-ECDSA-CHACHA20-POLY1305", ""},
+		{"ALL:!HIGH", "", ""},
+		{"DES-CBC3-SHA", "DES-CBC3-SHA", ""},
+		{"AES128-SHA@SECLEVEL=3:!SHA-1:+RSA:!", "AES128-SHA", "@SECLEVEL=3 !SHA-1 +RSA !"},
 	} {
-		got, err := cipherSuites(list)
-		require.NoError(t, err)
-		require.Equal(t, want, got, list)
+		ids, skipped := parseCiphers(c.list)
+		require.Equal(t, c.want, strings.Join(suiteNames(ids), " "), c.list)
+		require.Equal(t, c.skipped, strings.Join(skipped, " "), c.list)
 	}
-	_, err = cipherSuites("DHE-RSA-CAMELLIA128-SHA")
-	require.ErrorContains(t, err, "is not to be had")
+}
+
+func TestCipherListsAgreeWithOpenSSL(t *testing.T) {
+	if out, _ := exec.Command("openssl", "version").Output(); !bytes.HasPrefix(out, []byte("OpenSSL 3")) {
+		t.Skip("needs OpenSSL 3")
+	}
+	lists := []string{"HIGH:!SHA1:!AES128", "DEFAULT:!ECDHE-RSA-AES128-SHA", "ALL:-AES:AESGCM", "ALL:!AES:AESGCM", "EECDH+aRSA+AES256",
+		"ALL:!" + strings.Join(strings.Fields(absentGroups), ":!")}
+	for names := range cipherGroups {
+		for name := range strings.FieldsSeq(names) {
+			if name != "DEFAULT" {
+				lists = append(lists, "ALL:-"+name+":ECDHE-RSA-CHACHA20-POLY1305")
+			}
+		}
+	}
+	all, _ := parseCiphers("ALL")
+	for _, list := range lists {
+		out, err := exec.Command("openssl", "ciphers", list).Output()
+		require.NoError(t, err, list)
+		theirs := strings.Split(strings.TrimSpace(string(out)), ":")
+		want := slices.DeleteFunc(suiteNames(all), func(name string) bool { return !slices.Contains(theirs, name) })
+		ids, _ := parseCiphers(list)
+		assert.ElementsMatch(t, want, suiteNames(ids), list)
+	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
-// certificate reads a certificate chain and its key, which password opens if it is encrypted.
+// loadKeyPair reads a certificate chain and its key, which may be encrypted with password.
 func loadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 	chain, err := os.ReadFile(certFile)
 	if err != nil {
@@ -33,7 +33,7 @@ func loadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 	return c, nil
 }
 
-// decrypted is a key file with its key in the clear. A key that is not encrypted stays as it is.
+// decryptKey returns a PEM key without encryption.
 func decryptKey(file []byte, password string) ([]byte, error) {
 	for rest := file; ; {
 		var block *pem.Block

@@ -2,91 +2,86 @@
 package tlsconf
 
 import (
+	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
 
-// Provider holds the TLS settings in effect. The zero value has TLS disabled. It is safe for concurrent use.
-type Provider struct{ current atomic.Pointer[configs] }
+// Provider holds the TLS settings in effect. It is safe for concurrent use.
+type Provider struct {
+	log     *logging.Log
+	current atomic.Pointer[configs] // nil while TLS is disabled; written under mu
 
-// secrets is what TLS connections are made with: certificates, keys, and whom to trust. It is immutable, and made anew when a
-// tls-… directive changes; connections that stand keep what they were made with.
-type configs struct {
-	clients *tls.Config // of the TLS port
-	bus     *tls.Config // of accepted bus connections, which must always show a certificate
-	dial    *tls.Config // of connections to other nodes
+	mu         sync.Mutex
+	stopReload context.CancelFunc // guarded by mu
 }
 
-// enabled reports whether any connection is to use TLS.
-func enabled(v *config.Values) bool {
-	return v.TLSPort != 0 || v.TLSReplication || v.TLSCluster || BusEnabled(v)
-}
+// New returns a Provider with TLS disabled.
+func New(log *logging.Log) *Provider { return &Provider{log: log, stopReload: func() {}} }
 
-// BusEnabled reports whether the cluster bus uses TLS.
-func BusEnabled(v *config.Values) bool {
-	return v.ClusterEnabled && (v.TLSCluster || v.ClusterBusAuth == config.BusAuthTLS)
-}
-
-// newConfigs reads the files that the configuration names; nil when nothing wants TLS.
-func newConfigs(v *config.Values) (*configs, error) {
-	if !enabled(v) {
-		return nil, nil
-	}
-	if v.TLSCertFile == "" || v.TLSKeyFile == "" {
-		return nil, errors.New("TLS needs tls-cert-file and tls-key-file")
-	}
-	own, err := loadKeyPair(v.TLSCertFile, v.TLSKeyFile, v.TLSKeyFilePass)
-	if err != nil {
-		return nil, err
-	}
-	outward := own
-	if v.TLSClientCertFile != "" || v.TLSClientKeyFile != "" {
-		if outward, err = loadKeyPair(v.TLSClientCertFile, v.TLSClientKeyFile, v.TLSClientKeyFilePass); err != nil {
-			return nil, err
-		}
-	}
-	trusted, err := client.Authorities(v.TLSCACertFile, v.TLSCACertDir)
-	if err != nil {
-		return nil, err
-	}
-	if trusted == nil && (v.TLSReplication || BusEnabled(v) || v.TLSAuthClients != config.TLSAuthNo) {
-		return nil, errors.New("tls-ca-cert-file or tls-ca-cert-dir must say whom to trust, or else tls-auth-clients be no, and tls-replication and tls-cluster too")
-	}
-	base := &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted, SessionTicketsDisabled: !v.TLSSessionCaching,
-		DynamicRecordSizingDisabled: true} // replies leave in one piece
-	if base.MinVersion, base.MaxVersion, err = tlsVersions(v.TLSProtocols); err != nil {
-		return nil, err
-	}
-	if base.CipherSuites, err = cipherSuites(v.TLSCiphers); err != nil {
-		return nil, err
-	}
-	s := &configs{clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
-	s.clients.ClientAuth = [...]tls.ClientAuthType{
-		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
-	}[v.TLSAuthClients]
-	s.bus.ClientAuth = tls.RequireAndVerifyClientCert
-	s.dial.Certificates = []tls.Certificate{outward}
-	client.Trust(s.dial, trusted)
-	return s, nil
-}
-
-// Load puts the tls-… directives of v in force for connections to come.
+// Load applies v to future connections. If it fails, the previous settings stay in effect.
 func (p *Provider) Load(v *config.Values) error {
 	s, err := newConfigs(v)
-	if err == nil {
-		p.current.Store(s)
+	if err != nil {
+		return err
 	}
-	return err
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopReload()
+	p.current.Store(s)
+	if s == nil {
+		return nil
+	}
+	for _, w := range s.warnings {
+		p.log.Warning("%s", w)
+	}
+	if v.TLSAutoReloadInterval > 0 {
+		var ctx context.Context
+		ctx, p.stopReload = context.WithCancel(context.Background())
+		go p.runReload(ctx, v)
+	}
+	return nil
+}
+
+// Close stops the periodic reload.
+func (p *Provider) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopReload()
+}
+
+func (p *Provider) runReload(ctx context.Context, v *config.Values) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Duration(v.TLSAutoReloadInterval) * time.Second):
+		}
+		s, err := newConfigs(v)
+		p.mu.Lock()
+		switch {
+		case ctx.Err() != nil: // superseded while reading
+		case err != nil:
+			p.log.Warning("TLS reload failed, keeping the previous certificates: %v", err)
+		case !s.sameFiles(p.current.Load()):
+			p.current.Store(s)
+			p.log.Notice("TLS certificates reloaded")
+		}
+		p.mu.Unlock()
+	}
 }
 
 // errNoTLS ends a connection that began before TLS was switched off.
 var errNoTLS = errors.New("TLS is not configured any more")
 
-// server is a configuration that asks for pick's part of the secrets at each handshake.
+// server returns a configuration that looks up the current settings at each handshake.
 func (p *Provider) server(pick func(*configs) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		if s := p.current.Load(); s != nil {
@@ -96,23 +91,10 @@ func (p *Provider) server(pick func(*configs) *tls.Config) *tls.Config {
 	}}
 }
 
-// Bus serves both ends of the bus' connections.
+// Bus returns the configuration for accepted cluster bus connections.
 func (p *Provider) Bus() *tls.Config {
 	c := p.server(func(s *configs) *tls.Config { return s.bus })
 	c.ClientAuth = tls.RequireAndVerifyClientCert
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if s := p.current.Load(); s != nil {
-			return &s.dial.Certificates[0], nil
-		}
-		return nil, errNoTLS
-	}
-	c.InsecureSkipVerify = true // VerifyConnection does
-	c.VerifyConnection = func(state tls.ConnectionState) error {
-		if s := p.current.Load(); s != nil {
-			return s.dial.VerifyConnection(state)
-		}
-		return errNoTLS
-	}
 	return c
 }
 
@@ -127,4 +109,17 @@ func (p *Provider) Dial() *tls.Config {
 		return s.dial
 	}
 	return nil
+}
+
+// UserNames returns the ACL user names that a certificate claims, in order of preference.
+func UserNames(cert *x509.Certificate, field config.CertUserField) (names []string) {
+	switch {
+	case field == config.CertUserCN && cert.Subject.CommonName != "":
+		names = append(names, cert.Subject.CommonName)
+	case field == config.CertUserURI:
+		for _, uri := range cert.URIs {
+			names = append(names, uri.String())
+		}
+	}
+	return names
 }

@@ -1,0 +1,118 @@
+package tlsconf
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+// configs is an immutable set of TLS configurations. Open connections keep the set they started with.
+type configs struct {
+	clients  *tls.Config // of the TLS port
+	bus      *tls.Config // of accepted bus connections, which must always show a certificate
+	dial     *tls.Config // of connections to other nodes
+	warnings []string
+}
+
+// enabled reports whether any connection is to use TLS.
+func enabled(v *config.Values) bool {
+	return v.TLSPort != 0 || v.TLSReplication || v.TLSCluster || BusEnabled(v)
+}
+
+// BusEnabled reports whether the cluster bus uses TLS.
+func BusEnabled(v *config.Values) bool {
+	return v.ClusterEnabled && (v.TLSCluster || v.ClusterBusAuth == config.BusAuthTLS)
+}
+
+// newConfigs reads the files that v names. It returns nil if TLS is disabled.
+func newConfigs(v *config.Values) (*configs, error) {
+	if !enabled(v) {
+		return nil, nil
+	}
+	if v.TLSCertFile == "" || v.TLSKeyFile == "" {
+		return nil, errors.New("TLS needs tls-cert-file and tls-key-file")
+	}
+	path := func(name string) string {
+		if name == "" {
+			return ""
+		}
+		return v.Path(name)
+	}
+	own, err := loadKeyPair(path(v.TLSCertFile), path(v.TLSKeyFile), v.TLSKeyFilePass)
+	if err != nil {
+		return nil, err
+	}
+	outward := own
+	if v.TLSClientCertFile != "" || v.TLSClientKeyFile != "" {
+		if outward, err = loadKeyPair(path(v.TLSClientCertFile), path(v.TLSClientKeyFile), v.TLSClientKeyFilePass); err != nil {
+			return nil, err
+		}
+	}
+	trusted, err := client.Authorities(path(v.TLSCACertFile), path(v.TLSCACertDir))
+	if err != nil {
+		return nil, err
+	}
+	if trusted == nil && (v.TLSReplication || BusEnabled(v) || v.TLSAuthClients != config.TLSAuthNo) {
+		return nil, errors.New("tls-ca-cert-file or tls-ca-cert-dir is required when tls-auth-clients, tls-replication or tls-cluster is enabled")
+	}
+	base := &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted, SessionTicketsDisabled: !v.TLSSessionCaching,
+		DynamicRecordSizingDisabled: true} // replies leave in one piece
+	versions, err := parseVersions(v.TLSProtocols)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	if v.TLSCiphers != "" {
+		var skipped []string
+		base.CipherSuites, skipped = parseCiphers(v.TLSCiphers)
+		if len(base.CipherSuites) == 0 && slices.Min(versions) < tls.VersionTLS13 {
+			return nil, fmt.Errorf("tls-ciphers %q selects no supported cipher suite", v.TLSCiphers)
+		}
+		if len(skipped) > 0 {
+			warnings = append(warnings, "tls-ciphers: skipping unsupported terms: "+strings.Join(skipped, ", "))
+		}
+	}
+	if v.TLSAuthClientsUser != config.CertUserOff && v.TLSAuthClients == config.TLSAuthNo {
+		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
+	}
+	s := &configs{warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
+	s.clients.ClientAuth = [...]tls.ClientAuthType{
+		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
+	}[v.TLSAuthClients]
+	s.bus.ClientAuth = tls.RequireAndVerifyClientCert
+	s.dial.Certificates = []tls.Certificate{outward}
+	client.Trust(s.dial, trusted)
+	for _, c := range []*tls.Config{s.clients, s.bus, s.dial} {
+		restrictVersions(c, versions)
+	}
+	return s, nil
+}
+
+// sameFiles reports whether both hold the same certificates, and therefore the same keys.
+func (s *configs) sameFiles(other *configs) bool {
+	sameChain := func(a, b *tls.Config) bool {
+		return slices.EqualFunc(a.Certificates[0].Certificate, b.Certificates[0].Certificate, bytes.Equal)
+	}
+	return sameChain(s.clients, other.clients) && sameChain(s.dial, other.dial) && s.clients.ClientCAs.Equal(other.clients.ClientCAs)
+}
+
+// restrictVersions limits c to versions. crypto/tls takes only a range, so gaps are checked in the handshake.
+func restrictVersions(c *tls.Config, versions []uint16) {
+	c.MinVersion, c.MaxVersion = slices.Min(versions), slices.Max(versions)
+	verify := c.VerifyConnection
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		if !slices.Contains(versions, state.Version) {
+			return fmt.Errorf("%s is not in tls-protocols", tls.VersionName(state.Version))
+		}
+		if verify == nil {
+			return nil
+		}
+		return verify(state)
+	}
+}
