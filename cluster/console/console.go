@@ -75,7 +75,7 @@ func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 	mux.HandleFunc("GET /readyz", health(from.Ready))
 	c.http = http.Server{
 		Handler: c.limit(mux), ReadHeaderTimeout: patience, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Minute,
-		MaxHeaderBytes: 16 << 10,
+		MaxHeaderBytes: 16 << 10, ConnState: new(connLimit).track,
 	}
 	go func() {
 		if err := c.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
