@@ -124,3 +124,11 @@ func TestFileEncodings(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "a\rb", c.Now().RequirePass)
 }
+
+func TestInfoFieldIsOneLine(t *testing.T) {
+	t.Parallel()
+	c := serve(t).dial()
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "availability-zone", "a\nrole:forged"))
+	require.Equal(t, "a role:forged", c.info("availability_zone"))
+	require.Equal(t, "master", c.info("role"))
+}

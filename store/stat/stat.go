@@ -275,7 +275,7 @@ func (r *Registry) Info(args ...string) []byte {
 			b.WriteString("\r\n")
 		}
 		b.WriteString("# " + s.title + "\r\n")
-		s.each(func(name, value string) { b.WriteString(name + ":" + value + "\r\n") })
+		s.each(func(name, value string) { b.WriteString(oneLine.Replace(name+":"+value) + "\r\n") })
 	}
 	return []byte(b.String())
 }
@@ -357,3 +357,6 @@ func (r *Registry) Metrics() []byte {
 
 // escaper makes a label's value of any text.
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// oneLine keeps user text in a field from starting another line of INFO.
+var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
