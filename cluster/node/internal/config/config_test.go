@@ -387,13 +387,11 @@ func TestValuesSurviveTextRoundTrips(t *testing.T) {
 	require.NotEmpty(t, c.Describe())
 	for _, d := range c.Describe() {
 		require.NotEmpty(t, d.Doc, d.Name)
-		require.True(t, d.NoEffect == strings.HasPrefix(d.Doc, "Accepted;") || d.Name == "socket-mark-id", d.Name)
 	}
 }
 
 // A directive does what its doc says or says that it does nothing: every value is read somewhere
-// outside the configuration itself. The strict mode is refused at the start as long as it is not built;
-// so nobody reads what belongs to it yet.
+// outside the configuration itself.
 func TestDirectivesAreNotIgnored(t *testing.T) {
 	read := map[string]bool{}
 	for _, dir := range []string{"../..", "../*"} {
@@ -435,7 +433,7 @@ func TestDirectivesAreNotIgnored(t *testing.T) {
 				ret := f.Body.List[0].(*ast.ReturnStmt)
 				if at, ok := ret.Results[0].(*ast.UnaryExpr); ok {
 					checked++
-					if !strings.HasPrefix(name, "cluster-strict-") && name != "cluster-voters" {
+					if name != "cluster-voters" {
 						require.Equal(t, effect[name], read[at.X.(*ast.SelectorExpr).Sel.Name], "%s is read, and is not said to be without an effect", name)
 					}
 				}

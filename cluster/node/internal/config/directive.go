@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 // directive is one entry of the table.
 type directive struct {
 	name, alias, doc string
+	accepts          string // the valid values, for the reference page; may be empty
 	flags            directiveFlags
 	// initial sets the default.
 	initial func(*Values)
@@ -115,6 +117,12 @@ func integer(name, alias string, as notation, low, high, initial int64, f direct
 			return nil
 		},
 	}
+	switch {
+	case high < math.MaxInt32:
+		d.accepts = as.format(low) + " to " + as.format(high)
+	case low > 0:
+		d.accepts = "at least " + as.format(low)
+	}
 	if as == memory || as == memoryOrPercent {
 		d.lines = func(v *Values) ([]string, bool) {
 			n := *at(v)
@@ -192,7 +200,7 @@ func text(name, alias, initial string, f directiveFlags, valid func(string) erro
 func quote(s string) string { return string(observe.AppendQuoted(nil, []byte(s))) }
 
 func choice[T ~uint8](name, alias string, names []named[T], initial string, f directiveFlags, at func(*Values) *T, doc string) *directive {
-	d := &directive{name: name, alias: alias, doc: doc, flags: f}
+	d := &directive{name: name, alias: alias, doc: doc, flags: f, accepts: joinNames(names)}
 	d.set = func(v *Values, words []string, _ setting) error {
 		for _, n := range names {
 			if strings.EqualFold(n.name, words[0]) {
@@ -221,11 +229,15 @@ func nameOf[T comparable](names []named[T], value T) string {
 }
 
 func notOneOf[T any](names []named[T]) error {
+	return errors.New("argument(s) must be one of the following: " + joinNames(names))
+}
+
+func joinNames[T any](names []named[T]) string {
 	all := make([]string, len(names))
 	for i, n := range names {
 		all[i] = n.name
 	}
-	return errors.New("argument(s) must be one of the following: " + strings.Join(all, ", "))
+	return strings.Join(all, ", ")
 }
 
 var errArgCount = errors.New("wrong number of arguments")
@@ -233,6 +245,7 @@ var errArgCount = errors.New("wrong number of arguments")
 func shutdownDirective(name, alias string, f directiveFlags, at func(*Values) *ShutdownFlags, doc string) *directive {
 	return &directive{
 		name: name, alias: alias, doc: doc, flags: f,
+		accepts: joinNames(shutdownNames),
 		initial: func(v *Values) { *at(v) = 0 },
 		get: func(v *Values) string {
 			if *at(v) == 0 {

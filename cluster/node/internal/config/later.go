@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // laterDirectives lists Redis 8 and Valkey 9 directives that are accepted and ignored, so that a node can
 // start from the configuration file of the server it replaces.
 var laterDirectives = [...]struct{ name, initial, why string }{
@@ -16,44 +18,44 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"cluster-compatibility-sample-ratio", "0", "nothing is sampled"},
 	{"cluster-config-save-behavior", "sync", "votes are always made durable"},
 	{"cluster-manual-failover-timeout", "5000", "a handover gives up after five seconds"},
-	{"cluster-slot-migration-handoff-max-lag-bytes", "1048576", "slots move key by key"},
-	{"cluster-slot-migration-log-max-len", "1000", "slots move key by key"},
-	{"cluster-slot-migration-write-pause-timeout", "10000", "slots move key by key"},
+	{"cluster-slot-migration-handoff-max-lag-bytes", "1048576", "the limits of slot migration are not configurable"},
+	{"cluster-slot-migration-log-max-len", "1000", "the limits of slot migration are not configurable"},
+	{"cluster-slot-migration-write-pause-timeout", "10000", "the limits of slot migration are not configurable"},
 	{"cluster-slot-stats-enabled", "no", "there are no statistics by slot"},
 	{"commandlog-large-reply-max-len", "128", "only slow commands are logged"},
 	{"commandlog-large-request-max-len", "128", "only slow commands are logged"},
 	{"commandlog-reply-larger-than", "1048576", "only slow commands are logged"},
 	{"commandlog-request-larger-than", "1048576", "only slow commands are logged"},
-	{"extended-redis-compatibility", "no", "tools see a Redis 7.2 anyway"},
+	{"extended-redis-compatibility", "no", "the node always reports itself as Redis 7.2"},
 	{"hash-seed", "", "seeds are chosen at the start"},
-	{"import-mode", "no", "REPLICAOF brings a data set over"},
+	{"import-mode", "no", "use REPLICAOF to import data"},
 	{"key-memory-histograms", "no", "INFO keysizes counts elements"},
-	{"log-format", "legacy", "the log is Redis' of old"},
-	{"log-timestamp-format", "legacy", "the log is Redis' of old"},
-	{"lookahead", "16", "requests are always looked at ahead"},
+	{"log-format", "legacy", "the log always has the legacy format"},
+	{"log-timestamp-format", "legacy", "the log always has the legacy format"},
+	{"lookahead", "16", "pipelined requests are always prefetched"},
 	{"max-new-connections-per-cycle", "10", "connections are accepted as they come"},
 	{"max-new-tls-connections-per-cycle", "1", "handshakes have goroutines of their own"},
 	{"mptcp", "no", "clients use plain TCP"},
-	{"prefetch-batch-max-size", "16", "requests are always looked at ahead"},
-	{"rdb-version-check", "strict", "what can be read is read, and the rest refused"},
+	{"prefetch-batch-max-size", "16", "pipelined requests are always prefetched"},
+	{"rdb-version-check", "strict", "a file is refused only if it cannot be read"},
 	{"rdma-bind", "", "there is no RDMA"},
 	{"rdma-completion-vector", "-1", "there is no RDMA"},
 	{"rdma-port", "0", "there is no RDMA"},
 	{"rdma-rx-size", "1048576", "there is no RDMA"},
 	{"repl-mptcp", "no", "replicas use plain TCP"},
 	{"replica-full-sync-buffer-limit", "0", "see client-output-buffer-limit"},
-	{"slot-migration-max-failover-repl-bytes", "0", "slots move key by key"},
-	{"slowlog-entry-max-argc", "32", "that is how many words are kept"},
-	{"slowlog-entry-max-string-len", "128", "that is how much of a word is kept"},
-	{"stream-idmp-duration", "100", "producers are not remembered"},
-	{"stream-idmp-maxsize", "100", "producers are not remembered"},
+	{"slot-migration-max-failover-repl-bytes", "0", "the limits of slot migration are not configurable"},
+	{"slowlog-entry-max-argc", "32", "the limit is always 32 arguments"},
+	{"slowlog-entry-max-string-len", "128", "the limit is always 128 bytes"},
+	{"stream-idmp-duration", "100", "idempotent stream producers are not supported"},
+	{"stream-idmp-maxsize", "100", "idempotent stream producers are not supported"},
 	{"vset-force-single-threaded-execution", "no", "there are no vector sets"},
 }
 
 func ignoredLaterDirectives() (all []*directive) {
 	for i, d := range laterDirectives {
 		all = append(all, text(d.name, "", d.initial, mutable|hidden|ignored, nil,
-			func(v *Values) *string { return &v.Later[i] }, "Accepted, of Redis 8 or Valkey 9: "+d.why+"."))
+			func(v *Values) *string { return &v.Later[i] }, strings.ToUpper(d.why[:1])+d.why[1:]+"."))
 	}
 	return all
 }

@@ -1,0 +1,84 @@
+package config
+
+import (
+	"cmp"
+	flags "flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var update = flags.Bool("update", false, "regenerate docs/configuration.md")
+
+const (
+	referencePath = "../../../../docs/configuration.md"
+	regenerate    = "go test ./cluster/node/internal/config -update"
+	referenceMark = "<!-- The rest of this page is generated: " + regenerate + " -->\n"
+)
+
+// sections maps the first directive of each part of the table to its heading.
+var sections = map[string]string{
+	"bind": "Network", "tls-cluster": "TLS", "availability-zone": "Process", "requirepass": "Security",
+	"databases": "Memory and data types", "slowlog-log-slower-than": "Monitoring", "save": "Persistence",
+	"replicaof": "Replication", "cluster-enabled": "Cluster", "cluster-consistency": "Sextant extensions",
+}
+
+func reference() string {
+	c := newConfig(".")
+	escape := strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`).Replace
+	var active, inactive strings.Builder
+	for _, d := range c.table {
+		if title := sections[d.name]; title != "" {
+			fmt.Fprintf(&active, "\n## %s\n\n| Directive | Default | `CONFIG SET` | Description |\n|---|---|---|---|\n", title)
+		}
+		name, doc := "`"+d.name+"`", escape(d.doc)
+		if d.alias != "" {
+			name += ", `" + d.alias + "`"
+		}
+		if d.flags&warned != 0 {
+			doc += " Setting it logs a warning."
+		}
+		if d.flags&ignored != 0 {
+			fmt.Fprintf(&inactive, "| %s | %s |\n", name, doc)
+			continue
+		}
+		if d.accepts != "" {
+			doc += " Values: " + d.accepts + "."
+		}
+		settable := "yes"
+		switch {
+		case d.flags&fixed != 0:
+			settable = "no"
+		case d.flags&protected != 0:
+			settable = "protected"
+		}
+		value := d.get(c.Now())
+		if d.lines != nil {
+			if lines, _ := d.lines(c.Now()); len(lines) > 0 {
+				value = strings.Join(lines, " ")
+			}
+		}
+		fmt.Fprintf(&active, "| %s | `%s` | %s | %s |\n", name, cmp.Or(value, `""`), settable, doc)
+	}
+	for _, name := range obsolete {
+		fmt.Fprintf(&inactive, "| `%s` | Obsolete in Redis; accepted in files only. |\n", name)
+	}
+	return active.String() + "\n## Accepted and ignored\n\n" +
+		"These directives have **no effect**. They are accepted so that Redis and Valkey configuration files load.\n\n" +
+		"| Directive | Reason |\n|---|---|\n" + inactive.String()
+}
+
+func TestReferenceIsCurrent(t *testing.T) {
+	page, err := os.ReadFile(referencePath)
+	require.NoError(t, err)
+	intro, generated, found := strings.Cut(string(page), referenceMark)
+	require.True(t, found, "the page has lost its marker")
+	if *update {
+		require.NoError(t, os.WriteFile(referencePath, []byte(intro+referenceMark+reference()), 0o644))
+		return
+	}
+	require.True(t, generated == reference(), "docs/configuration.md is stale; run: "+regenerate)
+}
