@@ -1,4 +1,8 @@
+# Run as `scripts/check.sh lint`, which pins the version and selects the files added since release 0.1.0.
 version: "2"
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   default: none
   enable: [errcheck, govet, staticcheck, unused, ineffassign, misspell, unconvert, errorlint]
@@ -24,7 +28,5 @@ linters:
   exclusions:
     presets: [std-error-handling]
     rules:
-      - path: _test\.go|commandtest|integration/
-        linters: [errcheck, errorlint]
       - text: field _struct is unused # it tells the codec how to write the struct
         linters: [unused]

@@ -1,15 +1,30 @@
-#!/bin/sh
-# Runs the cluster simulator over new seeds until the time is up.
+#!/usr/bin/env bash
+# Runs the long randomized tests on new seeds: the cluster simulator and, beside it, the availability
+# tests, which apply the same operator sequences to real Sextant and Redis processes.
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #
-# Plans that break an invariant are shrunk and left as files in $SOAK_DIR (default: a new
-# directory under /tmp). Copy them to cluster/sim/testdata to keep them for ever.
-set -eu
+# Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
+# simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test.
+set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/lib.sh
+
 duration=${1:-10m}
 seed=${2:-$(date +%s)000000}
-dir=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
-echo "seeds from $seed for $duration; failing plans go to $dir"
-exec nice go test ./cluster/sim -count=1 -v -timeout 0 -run '^TestSoak$' \
-	-sim.duration="$duration" -sim.seed="$seed" -sim.keep="$dir"
+export SEXTANT_SOAK=1 SOAK_DIR=${SOAK_DIR:-$(mktemp -d /tmp/sextant-soak.XXXXXX)}
+mkdir -p "$SOAK_DIR"
+install_peers
+echo "seeds from $seed for $duration; failures go to $SOAK_DIR"
+
+set -m # gives the simulator its own process group, for the trap
+nice -n 19 go test ./cluster/sim -count=1 -v -timeout 0 -run '^TestSoak$' \
+  -sim.duration="$duration" -sim.seed="$seed" -sim.keep="$SOAK_DIR" </dev/null &
+simulator=$!
+set +m
+trap 'kill -- -$simulator 2>/dev/null || true' EXIT
+
+status=0
+go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
+wait $simulator || status=1
+exit $status

@@ -1,75 +1,99 @@
 #!/usr/bin/env bash
-# Installs what the tests need from apt (redis-server and redis-tools, as peers and clients; systemd, to check the unit file),
-# where micromamba is installed also later servers to exchange data with,
-# and runs all of them: formatting, vet, the race detector where concurrency is touched, the
-# rest without it. Needs Go and, on a fresh machine, root for apt.
+# Runs the static checks and all tests, then lists what failed and what was skipped. It needs Go and
+# a C compiler. Missing tools, and the servers to compare with, go into the user's cache directory.
 #
 #   scripts/test.sh           everything
-#   scripts/test.sh --quick   without the race run and the cluster tests
+#   scripts/test.sh --quick   formatting, vet and tests, without the race detector and the cluster tests
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/lib.sh
 
-quick=no
-[ "${1:-}" = --quick ] && quick=yes
+case "$*" in
+  '' | --quick) ;;
+  *) echo "usage: scripts/test.sh [--quick]" >&2; exit 2 ;;
+esac
 
-need() { command -v "$1" >/dev/null 2>&1; }
-install() {
-  sudo=
-  [ "$(id -u)" = 0 ] || sudo=sudo
-  echo "== installing $*"
-  export DEBIAN_FRONTEND=noninteractive
-  # The packages would start servers of their own; the tests start theirs.
-  $sudo mkdir -p /etc/redis
-  $sudo apt-get update -qq
-  printf '#!/bin/sh\nexit 101\n' | $sudo tee /usr/sbin/policy-rc.d >/dev/null
-  $sudo chmod +x /usr/sbin/policy-rc.d
-  result=0
-  $sudo apt-get install -y -qq "$@" >/dev/null || result=$?
-  $sudo rm -f /usr/sbin/policy-rc.d
-  return $result
+work=$(mktemp -d)
+export SEXTANT_SKIPPED=$work/skipped SEXTANT_TEST_BINARY=$work/sextant
+touch "$SEXTANT_SKIPPED" "$work/failed"
+trap 'for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done; rm -rf "$work"' EXIT
+
+# background COMMAND... starts a job in its own process group, so that the trap can end all of it.
+background() {
+  set -m
+  "$@" </dev/null &
+  set +m
 }
-if ! need redis-server || ! need redis-cli || ! need redis-benchmark || ! need redis-check-rdb; then
-  install redis-server redis-tools
-fi
-if ! need systemd-analyze; then
-  install --no-install-recommends systemd || echo "systemd cannot be installed here: its unit file is not checked"
-fi
 
-# Later servers to exchange data with: integration/compat (TestLaterServers) does without where there is no micromamba.
-export SEXTANT_PEERS=${SEXTANT_PEERS:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/sextant-peers}
-if need micromamba; then
-  for peer in redis-server=8.8.0 valkey-server=9.1.0; do
-    [ -x "$SEXTANT_PEERS/$peer/bin/redis-server" ] && continue
-    echo "== installing $peer from conda-forge"
-    timeout 120 micromamba create -y -q -p "$SEXTANT_PEERS/$peer" --override-channels -c conda-forge "$peer" >/dev/null ||
-      { echo "$peer cannot be installed here: nothing is tried with it"; rm -rf "${SEXTANT_PEERS:?}/$peer"; }
+# step NAME COMMAND... runs a command at the priority in $niceness and records a failure.
+step() {
+  local name=$1 start=$SECONDS result=ok
+  shift
+  nice -n "${niceness:-0}" "$@" >"$work/$name.log" 2>&1 || { result=FAILED; echo "FAILED: $name" >>"$work/failed"; }
+  echo "== $name: $result after $((SECONDS - start)) s"
+  cat "$work/$name.log"
+}
+
+# tests NAME ARGUMENTS... is a step that runs go test. The result cache is off, because it does not
+# see the servers that tests start.
+tests() {
+  local name=$1
+  shift
+  step "$name" gotestsum --format standard-quiet --hide-summary skipped,failed --jsonfile "$work/$name.json" -- -count=1 -vet=off -timeout 20m "$@"
+}
+
+packages() { go list ./... | grep -E "$@"; }
+
+# The race detector is for packages with goroutines of their own, so it leaves out these.
+sequential='/(slot|value|glob|core|sentinel|topology|sim)$'
+external='/(manage|rdb|integration/[a-z]+)$'
+clusters='/integration/(cluster|availability)$'
+
+# This work has no deadlines. It uses the CPU time that is left while the other tests wait.
+compute_jobs() {
+  local niceness=19
+  step compile-race go list -race -test -export -f '{{""}}' $(packages -v "$sequential|$external")
+  step static scripts/check.sh
+  tests sequential $(packages "$sequential")
+}
+
+# The tests of integration/cluster mostly wait for node timeouts, so they run in several processes.
+cluster_tests() {
+  local shard shards=3 names
+  names=$(go test -vet=off -list . ./integration/cluster | grep -E '^(Test|Example|Fuzz)') || shards=1
+  for shard in $(seq $shards); do
+    tests "cluster-$shard" ./integration/cluster -run "^($(awk "NR % $shards == $shard - 1" <<<"$names" | paste -sd'|'))\$" &
   done
+  wait
+}
+
+install_peers
+debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
+go_tool gotest.tools/gotestsum v1.13.0
+echo "== building the server"
+
+if [ "$*" = --quick ]; then
+  go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
+  skip "lint, apidiff, cross-builds, race detector, portable network path and cluster tests: --quick"
+  step static scripts/check.sh format vet
+  tests quick $(packages -v "$clusters")
+else
+  go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
+  scripts/release-binary.sh >/dev/null
+  background compute_jobs
+  compute=$!
+  background cluster_tests
+  wait $!
+  tests availability ./integration/availability
+  tests external $(packages "$external" | grep -Ev "$clusters")
+  tests race -race -p 3 $(packages -v "$sequential|$external")
+  tests portable -tags portable ./resp/server ./resp/dispatch
+  # The race detector allocates, so allocations are counted without it.
+  tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+  wait $compute
 fi
 
-# The profile in cmd/sextant is for the server that the tests of whole processes build. Tests themselves do without: for one
-# main package under test all that it imports would be compiled twice.
-nopgo=-pgo=off
-
-echo "== gofmt, vet"
-unformatted=$(gofmt -l .)
-if [ -n "$unformatted" ]; then
-  printf 'not gofmt-ed:\n%s\n' "$unformatted" >&2
-  exit 1
-fi
-go vet $nopgo ./...
-
-if [ $quick = yes ]; then
-  exec go test $nopgo $(go list ./... | grep -v /integration/cluster)
-fi
-
-# Packages whose tests are about goroutines run under the race detector; the pure ones, the
-# simulator, which is one goroutine by design, and the tests of whole processes run without it.
-plain='/(slot|value|glob|core|sentinel|topology|manage|sim|rdb|integration/[a-z]+)$'
-echo "== tests with the race detector"
-go test $nopgo -race -timeout 15m $(go list ./... | grep -Ev "$plain")
-echo "== tests without it"
-# Tests of whole processes build the binary themselves, which Go's cache of results does not see.
-go test $nopgo -count=1 -timeout 15m $(go list ./... | grep -E "$plain")
-# The race detector allocates itself, so what may not allocate is counted without it.
-echo "== tests of allocations"
-go test $nopgo -timeout 15m -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+echo "== summary after $SECONDS s"
+gotestsum --format none --raw-command -- cat "$work"/*.json || true
+cat "$SEXTANT_SKIPPED" "$work/failed"
+[ ! -s "$work/failed" ]

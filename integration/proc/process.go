@@ -173,7 +173,11 @@ func Start(cmd *exec.Cmd) error {
 }
 
 // MainWithSextant is TestMain for tests of the built program: it builds it once, says where, and runs the tests.
+// If SEXTANT_TEST_BINARY names a binary, the tests use that one instead.
 func MainWithSextant(m *testing.M, binary *string) {
+	if *binary = os.Getenv("SEXTANT_TEST_BINARY"); *binary != "" {
+		os.Exit(m.Run())
+	}
 	dir, err := os.MkdirTemp("", "sextant-test-")
 	if err != nil {
 		panic(err)

@@ -1,0 +1,90 @@
+// Command apicheck prints the incompatible changes between the exported APIs of two source trees
+// of one module, and fails if there are any.
+//
+//	apicheck OLD_DIR NEW_DIR
+//
+// It is golang.org/x/exp/apidiff plus support for a type that moved to another package and left an
+// alias. The apidiff command rejects such a type without comparing its fields and methods. This is
+// a module of its own so that the server does not depend on x/exp and x/tools.
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"log"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 3 {
+		log.Fatal("usage: apicheck OLD_DIR NEW_DIR")
+	}
+	changes, err := incompatibleChanges(os.Args[1], os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	if len(changes) > 0 {
+		log.Fatal(strings.Join(changes, "\n"))
+	}
+}
+
+func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
+	before, err := load(oldDir)
+	if err != nil {
+		return nil, err
+	}
+	after, err := load(newDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, old := range before.Packages {
+		if i := slices.IndexFunc(after.Packages, func(p *types.Package) bool { return p.Path() == old.Path() }); i >= 0 {
+			undoMoves(old, after.Packages[i])
+		}
+	}
+	for _, c := range apidiff.ModuleChanges(before, after).Changes {
+		if !c.Compatible {
+			changes = append(changes, c.Message)
+		}
+	}
+	slices.Sort(changes)
+	return changes, nil
+}
+
+// load returns the packages in dir that other modules can import.
+func load(dir string) (*apidiff.Module, error) {
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedModule}, "./...")
+	if err != nil {
+		return nil, err
+	}
+	if packages.PrintErrors(all) > 0 || len(all) == 0 {
+		return nil, fmt.Errorf("cannot load the packages in %s", dir)
+	}
+	module := &apidiff.Module{Path: all[0].Module.Path}
+	for _, p := range all {
+		if p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
+			module.Packages = append(module.Packages, p.Types)
+		}
+	}
+	return module, nil
+}
+
+// undoMoves gives each type that old defined, and that current has as an alias, its old package and name.
+func undoMoves(old, current *types.Package) {
+	for _, name := range old.Scope().Names() {
+		was, _ := old.Scope().Lookup(name).(*types.TypeName)
+		is, _ := current.Scope().Lookup(name).(*types.TypeName)
+		if was == nil || is == nil || was.IsAlias() {
+			continue
+		}
+		if moved, ok := types.Unalias(is.Type()).(*types.Named); ok && moved.Obj().Pkg() != nil && moved.Obj().Pkg() != current {
+			*moved.Obj() = *types.NewTypeName(is.Pos(), current, name, moved)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+# Shared by the test scripts, which source it from the repository root.
+# shellcheck shell=bash
+
+# The release that programs and data must stay compatible with.
+release=4cd26b3
+
+# Everything the scripts download or build goes here. They change nothing else on the machine.
+cache=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}
+tools=$cache/sextant-tools
+export SEXTANT_PEERS=${SEXTANT_PEERS:-$cache/sextant-peers}
+
+# With the same flags everywhere, all steps share compiled packages. Profile-guided optimization
+# recompiles every package, so only the server that the process tests run is built with it.
+export GOFLAGS="${GOFLAGS:-} -trimpath -pgo=off -buildvcs=false"
+
+have() { command -v "$1" >/dev/null 2>&1; }
+
+# skip REASON reports a step that cannot run here. scripts/test.sh repeats the list at its end.
+skip() { echo "SKIPPED: $*" | tee -a "${SEXTANT_SKIPPED:-/dev/null}"; }
+
+# conda_install DIR PACKAGE=VERSION
+conda_install() {
+  have micromamba || return 1
+  echo "== installing $2 from conda-forge"
+  timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2" >/dev/null || { rm -rf "$1"; return 1; }
+}
+
+# go_tool PACKAGE VERSION [conda] puts that version of a Go program on PATH. With "conda", it
+# prefers the prebuilt package of the same name.
+go_tool() {
+  local name=${1##*/}
+  local dir=$tools/$name-${2#v}
+  PATH=$dir/bin:$PATH
+  [ ! -x "$dir/bin/$name" ] || return 0
+  if [ "${3:-}" = conda ] && conda_install "$dir" "$name=${2#v}"; then return 0; fi
+  echo "== building $name $2"
+  GOTOOLCHAIN=$(go env GOVERSION) GOBIN=$dir/bin go install "$1@$2"
+}
+
+# debian_tool PACKAGE PROGRAM... puts the programs on PATH if any is missing. It unpacks the package
+# and its missing dependencies into the cache, which needs no root and starts no service.
+debian_tool() {
+  local package=$1 dir=$tools/$1 program missing=
+  shift
+  for program; do have "$program" || missing=yes; done
+  [ -n "$missing" ] || return 0
+  PATH=$dir/bin:$PATH
+  [ ! -d "$dir/bin" ] || return 0
+  have apt-get || return 1
+  echo "== unpacking $package"
+  rm -rf "$dir"
+  mkdir -p "$dir"/apt/{lists,archives}/partial "$dir/wrappers"
+  local deb libs apt=(apt-get -qq -o "Dir::State::Lists=$dir/apt/lists" -o "Dir::Cache=$dir/apt"
+    -o Debug::NoLocking=1 -o "APT::Sandbox::User=$(id -un)")
+  "${apt[@]}" update && "${apt[@]}" install -y --download-only --reinstall --no-install-recommends "$package" >/dev/null || return 1
+  for deb in "$dir"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$dir/root" || return 1; done
+  # redis-server is a link to this program; its own package adds only the service.
+  [ "$package" != redis-tools ] || ln -s redis-check-rdb "$dir/root/usr/bin/redis-server"
+  libs=$(find "$dir/root" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
+  for program; do
+    printf '#!/bin/bash\nLD_LIBRARY_PATH=%q SYSTEMD_UNIT_PATH=%q exec %q "$@"\n' "$libs" \
+      "$dir/root/lib/systemd/system:$dir/root/usr/lib/systemd/system:" "$dir/root/usr/bin/$program" >"$dir/wrappers/$program"
+    chmod +x "$dir/wrappers/$program"
+  done
+  rm -rf "$dir/apt"
+  mv "$dir/wrappers" "$dir/bin"
+}
+
+# install_peers provides the servers and clients that the tests compare with.
+install_peers() {
+  local peer
+  debian_tool redis-tools redis-server redis-cli redis-benchmark redis-check-rdb redis-check-aof ||
+    { echo "The tests need redis-server and its tools on PATH." >&2; return 1; }
+  for peer in redis-server=8.8.0 valkey-server=9.1.0; do
+    [ -x "$SEXTANT_PEERS/$peer/bin/redis-server" ] || conda_install "$SEXTANT_PEERS/$peer" "$peer" ||
+      skip "tests against $peer: it could not be installed with micromamba"
+  done
+}
+
+have_release() { git cat-file -e "$release^{commit}" 2>/dev/null; }
+
+# unpack_release DIR
+unpack_release() { mkdir -p "$1" && git archive "$release" | tar -x -C "$1"; }
