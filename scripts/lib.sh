@@ -56,6 +56,7 @@ debian_tool() {
   for deb in "$dir"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$dir/root" || return 1; done
   # redis-server is a link to this program; its own package adds only the service.
   [ "$package" != redis-tools ] || ln -s redis-check-rdb "$dir/root/usr/bin/redis-server"
+  find "$dir/root" -path '*/systemd/system/*' -type l -delete # systemd-analyze warns of relocated aliases
   libs=$(find "$dir/root" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
   for program; do
     printf '#!/bin/bash\nLD_LIBRARY_PATH=%q SYSTEMD_UNIT_PATH=%q exec %q "$@"\n' "$libs" \

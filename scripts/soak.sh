@@ -4,6 +4,8 @@
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #
+# After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
+#
 # Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
 # simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test.
 set -euo pipefail
@@ -27,4 +29,6 @@ trap 'kill -- -$simulator 2>/dev/null || true' EXIT
 status=0
 go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
 wait $simulator || status=1
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSmallClusters' \
+  -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 exit $status

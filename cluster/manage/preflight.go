@@ -100,8 +100,11 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 	for _, r := range reach {
 		for _, port := range []struct{ what, got string }{{"client port", r.Client}, {"bus port", r.Bus}} {
 			if port.got != "ok" {
-				out = append(out, Problem{facts[r.From].Addr, fmt.Sprintf("cannot reach the %s of %s: %s", port.what, facts[r.To].Addr, port.got),
-					"Every node must reach both ports of every other: look at bind, firewalls and address translation."})
+				advice := "Every node must reach both ports of every other: look at bind, firewalls and address translation."
+				if strings.HasPrefix(port.got, "handshake failed") {
+					advice = "All nodes need the same password, cluster-bus-secret or tls-cluster setting; without any, set protected-mode no."
+				}
+				out = append(out, Problem{facts[r.From].Addr, fmt.Sprintf("cannot reach the %s of %s: %s", port.what, facts[r.To].Addr, port.got), advice})
 			}
 		}
 	}

@@ -352,7 +352,7 @@ func TestStopEndsWithParkedAndPausedClients(t *testing.T) {
 	eventually(t, func() bool { return c.info("blocked_clients") == "2" }, "both wait")
 	began := time.Now()
 	s.Stop()
-	require.Less(t, time.Since(began), 5*time.Second)
+	require.Less(t, time.Since(began), patience, "Stop does not wait for the pause of 100 s")
 	a.closed()
 	b.closed()
 }

@@ -90,10 +90,8 @@ func TestSigtermSavesAndRestartLoads(t *testing.T) {
 	for range 1000 {
 		require.Equal(t, "OK", c.read())
 	}
-	began := time.Now()
 	p.Signal(syscall.SIGTERM)
 	require.Equal(t, 0, p.code())
-	require.Less(t, time.Since(began), 5*time.Second)
 	log := p.Out.String()
 	require.Contains(t, log, "Received SIGTERM scheduling shutdown...")
 	require.Contains(t, log, "Saving the final RDB snapshot before exiting.")

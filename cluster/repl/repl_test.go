@@ -444,12 +444,12 @@ func TestWait(t *testing.T) {
 	rc := follow(t, r, p.port)
 	up(t, r)
 	began := time.Now()
-	for i := range 20 {
+	for i := range 60 { // a minute with periodic acknowledgements alone
 		c.do("SET", "k", strconv.Itoa(i))
 		require.Equal(t, int64(1), c.do("WAIT", "1", "10000"))
 		require.Equal(t, strconv.Itoa(i), r.dump()["0/k"])
 	}
-	require.Less(t, time.Since(began), 5*time.Second, "acknowledgements are asked for, not waited for")
+	require.Less(t, time.Since(began), 30*time.Second, "acknowledgements are asked for, not waited for")
 	require.Equal(t, int64(1), c.do("WAIT", "2", "20"))
 	require.Equal(t, []any{int64(0), int64(0)}, c.do("WAITAOF", "0", "1", "20"))
 	require.Equal(t, "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.", c.do("WAITAOF", "1", "0", "0"))

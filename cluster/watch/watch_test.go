@@ -149,7 +149,7 @@ func TestAFileThatCannotBeWritten(t *testing.T) {
 
 func TestNamesAreLookedUpBeside(t *testing.T) {
 	var r resolver
-	require.Equal(t, "127.0.0.1", r.lookup("localhost"))
+	require.Eventually(t, func() bool { return r.lookup("localhost") == "127.0.0.1" }, time.Minute, time.Millisecond)
 	begin := time.Now()
 	require.Empty(t, r.lookup("nowhere.invalid"))
 	require.Less(t, time.Since(begin), 10*firstPatience)

@@ -225,10 +225,11 @@ func TestCreateWithAPassword(t *testing.T) {
 }
 
 func TestCreateEndsInTimeWithTheReason(t *testing.T) {
+	t.Parallel()
 	addrs, procs := peers(t, 3, "--cluster-enabled", "yes")
 	// A node that stops in the middle: it answered the survey, then nothing more.
 	slow := &terminal{in: &stopper{procs[2]}, out: io.Discard, err: new(bytes.Buffer), asks: true}
-	code := run(append([]string{"sextant", "cluster", "create", "--timeout", "3s"}, addrs...), slow)
+	code := run(append([]string{"sextant", "cluster", "create", "--timeout", "5s"}, addrs...), slow)
 	procs[2].Signal(syscall.SIGCONT)
 	assert.Equal(t, 1, code)
 	assert.Contains(t, slow.err.(*bytes.Buffer).String(), addrs[2])

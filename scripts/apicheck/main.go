@@ -9,6 +9,7 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"go/types"
 	"log"
@@ -19,6 +20,9 @@ import (
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
+
+//go:embed accepted.txt
+var accepted string
 
 func main() {
 	log.SetFlags(0)
@@ -49,12 +53,16 @@ func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
 		}
 	}
 	for _, c := range apidiff.ModuleChanges(before, after).Changes {
-		if !c.Compatible {
+		if !c.Compatible && !isAccepted(c.Message) {
 			changes = append(changes, c.Message)
 		}
 	}
 	slices.Sort(changes)
 	return changes, nil
+}
+
+func isAccepted(message string) bool {
+	return slices.ContainsFunc(strings.Split(accepted, "\n"), func(line string) bool { return line != "" && strings.HasPrefix(message, line) })
 }
 
 // load returns the packages in dir that other modules can import.
