@@ -73,7 +73,7 @@ func (m *Machine) Check() error {
 func (m *Machine) Inspect() Inspect {
 	rec := m.rec(m.me.row.Shard)
 	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.leads(rec), Rec: *rec,
-		Epoch: m.lead.fence, Lease: m.leaseDeadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights,
+		Epoch: m.lead.fence, Lease: m.leaseDeadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.vote.ver,
 		IsVoter: m.vote.ver > 0 && has(m.vote.config.voters, m.self), Frozen: m.vote.frozen, Regs: m.vote.wire(),
 		SlotVer: m.slots.ver, SlotReg: m.vote.slots, Electing: m.lead.phase != idle}
 }

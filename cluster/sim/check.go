@@ -180,7 +180,7 @@ func (c *checker) events(p *proc, e *core.Effects) {
 // voterStep: R8 and R11 at one voter.
 func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed bool) {
 	w := c.w
-	if old.Frozen && p.insp.Frozen && old.SlotReg.Promised == p.insp.SlotReg.Promised {
+	if old.Frozen && p.insp.Frozen && old.Installed == p.insp.Installed && old.SlotReg.Promised == p.insp.SlotReg.Promised {
 		for i := range e.Send {
 			answers := false
 			switch b := e.Send[i].Msg.Body.(type) {

@@ -344,6 +344,7 @@ var differences = map[string]string{
 	"GEOSEARCHSTORE argument_versions": "the same",
 	"SET arguments":                    "IFEQ, of Valkey 8.1 and Redis 8.4",
 	"SHUTDOWN arguments":               "SAFE and FAILOVER, of Valkey 9",
+	"SHUTDOWN argument_versions":       "the same",
 	"ACL|WHOAMI reply":                 "7.2 answers null as well, where nobody is logged in",
 	"LMOVE reply":                      "7.2 answers null as well, without a source", "OBJECT|FREQ reply": "null without a key, in 7.2 too",
 	"OBJECT|IDLETIME reply": "null without a key, in 7.2 too", "OBJECT|REFCOUNT reply": "null without a key, in 7.2 too",
