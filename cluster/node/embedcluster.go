@@ -20,7 +20,7 @@ import (
 type ClusterOptions struct {
 	// Options apply to every node. Node i keeps its data in the subdirectory "node-i" of Dir.
 	Options
-	// Shards is the number of primaries. The default is 3.
+	// Shards is the number of primaries. The default and minimum is 3.
 	Shards int
 	// NodesPerShard counts a primary and its replicas. The default is 2.
 	NodesPerShard int
