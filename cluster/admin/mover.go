@@ -15,6 +15,8 @@ import (
 const (
 	// batchSlots is the number of slots open at once, and so the most that an interrupted run leaves open.
 	batchSlots = 256
+	// parallelSlots is the number of slots drained at once. A MIGRATE spends most of its time waiting for replicas.
+	parallelSlots = 4
 	// stallTimeout bounds a move that makes no progress. It covers replyTimeout plus a failover at
 	// the default node timeout.
 	stallTimeout = time.Minute
@@ -154,13 +156,8 @@ func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	if err != nil {
 		return err
 	}
-	for i, s := range slotList(&b.Slots) {
-		if counts[i].Int > 0 {
-			if err := m.drain(ctx, from, b.To, s); err != nil {
-				return err
-			}
-		}
-		m.progress("moving slots", m.slots+i+1, m.total)
+	if err := m.drainAll(ctx, from, b, counts); err != nil {
+		return err
 	}
 	if err := m.assign(ctx, b); err != nil {
 		return err
@@ -169,8 +166,49 @@ func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	return nil
 }
 
+// drainAll drains the slots of a batch, several at a time. counts are their numbers of keys.
+func (m *mover) drainAll(ctx context.Context, from *remote, b *manage.Transfers, counts []resp.Value) (err error) {
+	type result struct {
+		conn *remote
+		keys int
+		err  error
+	}
+	results := make(chan result, parallelSlots) // also the pool of idle connections
+	for range parallelSlots {
+		results <- result{conn: &remote{addr: from.addr, ip: from.ip, port: from.port, opts: from.opts}}
+	}
+	collect := func() *remote {
+		r := <-results
+		m.keys, err = m.keys+r.keys, cmp.Or(err, r.err)
+		return r.conn
+	}
+	for i, s := range slotList(&b.Slots) {
+		if counts[i].Int > 0 {
+			r := result{conn: collect()}
+			if err != nil {
+				results <- r
+				break
+			}
+			go func() {
+				r.err = m.migrateKeys(ctx, r.conn, b.To, s, &r.keys)
+				results <- r
+			}()
+		}
+		m.progress("moving slots", m.slots+i+1, m.total)
+	}
+	for range parallelSlots {
+		collect().disconnect()
+	}
+	return err
+}
+
 // drain migrates all keys of an open slot. It terminates because new keys go to the target.
 func (m *mover) drain(ctx context.Context, from *remote, toID string, s slot.Slot) error {
+	return m.migrateKeys(ctx, from, toID, s, &m.keys)
+}
+
+// migrateKeys is drain for any goroutine: it counts in moved, and only reads m.
+func (m *mover) migrateKeys(ctx context.Context, from *remote, toID string, s slot.Slot, moved *int) error {
 	to := manage.Find(m.cluster.nodes, toID)
 	for {
 		keys, err := from.call(ctx, replyTimeout, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(s)), strconv.Itoa(m.Pipeline))
@@ -193,7 +231,7 @@ func (m *mover) drain(ctx context.Context, from *remote, toID string, s slot.Slo
 		if _, err := from.call(ctx, m.KeyTimeout+replyTimeout, argv...); err != nil {
 			return err
 		}
-		m.keys += len(keys.Elems)
+		*moved += len(keys.Elems)
 	}
 }
 

@@ -66,7 +66,7 @@ func decode(b []byte) (r record, marks *topology.Marks, err error) {
 	if !primaryOK || !shardOK {
 		return r, nil, fmt.Errorf("invalid migration record: writer %.50q, shard %.50q", r.Writer, r.Marks.Shard)
 	}
-	marks = &topology.Marks{Primary: primary, Shard: bus.ShardID(shard), MapVersion: r.Marks.MapVersion}
+	marks = &topology.Marks{Primary: primary, Shard: shard, MapVersion: r.Marks.MapVersion}
 	var next slot.Slot
 	for _, span := range r.Marks.Open {
 		peer, ok := bus.ParseNodeID(span.Peer)
