@@ -168,6 +168,11 @@ type Options struct {
 	Budget [numChannels]int
 }
 
+const defaultMaxHandshakes = 64
+
+// Descriptors returns how many connections a Net with default options can have open for a number of peers.
+func Descriptors(peers int) int { return defaultMaxHandshakes + maxProbes + peers*int(numPurposes) }
+
 var defaultBudget = [numChannels]int{Control: 4 << 20, Bulk: 8 << 20, PubSub: 32 << 20}
 
 func (o Options) withDefaults() Options {
@@ -187,7 +192,7 @@ func (o Options) withDefaults() Options {
 	defDur(&o.RedialMin, 100*time.Millisecond)
 	defDur(&o.RedialMax, 5*time.Second)
 	defInt(&o.MaxLinks, 4096)
-	defInt(&o.MaxHandshakes, 64)
+	defInt(&o.MaxHandshakes, defaultMaxHandshakes)
 	for ch := range o.Budget {
 		defInt(&o.Budget[ch], defaultBudget[ch])
 	}

@@ -17,7 +17,7 @@ func (n *Node) bindConfig() {
 	c := n.cfg
 	sockets := func(_, v *Values) error { return n.srv.Apply(serverSettings(v)) }
 	c.OnChange(func(_, v *Values) error {
-		if room := process.RaiseFileLimit(v.MaxClients); room < v.MaxClients {
+		if room := process.RaiseFileLimit(v.MaxClients, reservedFiles(v)); room < v.MaxClients {
 			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", max(room, 1))
 		}
 		return nil

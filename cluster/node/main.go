@@ -106,7 +106,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 		log.Notice("Running mode=%s, port=%d.", cfg.Mode(), v.Port)
 	}
 	process.NotifyStarting(v, log)
-	if !process.CapMaxClients(cfg, log) {
+	if !process.CapMaxClients(cfg, log, reservedFiles(v)) {
 		return 1
 	}
 	if w := process.ThisSystem().BacklogWarning(v.TCPBacklog); w != "" && v.Port != 0 {

@@ -175,7 +175,9 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.buildDispatch(v)
 	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
-	if n.srv, err = server.New(n.serverOptions(v), n.disp); err != nil {
+	serverOptions := n.serverOptions(v)
+	serverOptions.SpareFiles = n.spareFiles
+	if n.srv, err = server.New(serverOptions, n.disp); err != nil {
 		return nil, err
 	}
 	if err := n.srv.Listen(); err != nil {

@@ -476,11 +476,25 @@ func (ln *listener) acceptSome(l *Loop) {
 				ln.failing = true
 				l.srv.opts.Events(AcceptFailed{Listener: ln.name(), Err: os.NewSyscallError("accept4", err)})
 			}
+			ln.rest(l)
 			return
 		}
 		ln.failing = false
 		l.accepted(ln, fd, sa)
 	}
+}
+
+// rest stops polling the listener for acceptPause.
+func (ln *listener) rest(l *Loop) {
+	gen := l.poll.table[ln.lfd].gen
+	_ = l.poll.ctl(unix.EPOLL_CTL_MOD, ln.lfd, 0, gen) // cannot fail for a registered descriptor
+	time.AfterFunc(acceptPause, func() {
+		l.postOpen(func() {
+			if l.poll.table[ln.lfd].gen == gen {
+				_ = l.poll.ctl(unix.EPOLL_CTL_MOD, ln.lfd, unix.EPOLLIN, gen)
+			}
+		})
+	})
 }
 
 func (l *Loop) accepted(ln *listener, fd int, sa unix.Sockaddr) {
@@ -495,6 +509,13 @@ func (l *Loop) accepted(ln *listener, fd int, sa unix.Sockaddr) {
 		if own, err := unix.Getsockname(fd); err == nil {
 			local = sockaddrName(own)
 		}
+	}
+	if s.inReserve(fd, addr) {
+		if !ln.tls {
+			_, _ = unix.Write(fd, s.rejection())
+		}
+		unix.Close(fd)
+		return
 	}
 	if ln.tls {
 		tuneTCP(fd, s.settings.Load().TCPKeepAlive)

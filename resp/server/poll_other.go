@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -72,8 +73,13 @@ func newAcceptor(nl net.Listener, _ int) (acceptor, error) { return acceptor{nl:
 
 func (a *acceptor) close() { a.nl.Close() }
 
-// acceptPause is how long accepting rests after an error such as too many open files.
-const acceptPause = 50 * time.Millisecond
+// descriptor returns the number of an accepted socket, or 0 if it is closed.
+func descriptor(nc net.Conn) (fd int) {
+	if raw, err := nc.(syscall.Conn).SyscallConn(); err == nil {
+		_ = raw.Control(func(n uintptr) { fd = int(n) })
+	}
+	return fd
+}
 
 func (l *Loop) serve(ln *listener) {
 	ln.start = func() { go l.accept(ln, ln.nl) }
@@ -90,6 +96,13 @@ func (l *Loop) accept(ln *listener, nl net.Listener) {
 			l.srv.Stats.AcceptFails.Inc()
 			l.srv.opts.Events(AcceptFailed{Listener: ln.name(), Err: err})
 			time.Sleep(acceptPause)
+			continue
+		}
+		if l.srv.inReserve(descriptor(nc), peerName(nc.RemoteAddr(), nc.LocalAddr())) {
+			if !ln.tls {
+				_, _ = nc.Write(l.srv.rejection())
+			}
+			nc.Close()
 			continue
 		}
 		if tc, ok := nc.(*net.TCPConn); ok {

@@ -472,10 +472,8 @@ func (s *Server) admit(addr string, say func(text []byte)) bool {
 	set := s.settings.Load()
 	if n := s.open.Add(1); set.MaxClients > 0 && n > int64(set.MaxClients) {
 		s.open.Add(-1)
-		s.Stats.Accepted.Inc()
-		s.Stats.Rejected.Inc()
-		say([]byte("-" + string(set.MaxClientsText) + "\r\n"))
-		s.opts.Events(ConnRejected{Addr: addr, Reason: set.MaxClientsText})
+		s.countRejected(addr)
+		say(s.rejection())
 		return false
 	}
 	s.Stats.Accepted.Inc()

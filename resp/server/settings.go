@@ -35,6 +35,10 @@ type Options struct {
 	// OneByOne makes a system call for each read and write, also where io_uring could serve several connections with one.
 	OneByOne bool
 
+	// SpareFiles returns how many descriptors clients must leave free, of which at most half the process's limit is
+	// honored; nil means none. It is called for each new connection.
+	SpareFiles func() int
+
 	// Clock returns wall time in milliseconds and nanoseconds of CLOCK_BOOTTIME; nil means the system's.
 	Clock func() (nowMs, mono int64)
 

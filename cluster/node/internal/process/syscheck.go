@@ -63,7 +63,7 @@ var systemChecks = []struct {
 	}},
 	{"tcp-backlog", func(s System) string { return s.BacklogWarning(511) }},
 	{"open-files", func(s System) string {
-		if want := uint64(10000 + spareFiles); s.files < want {
+		if want := uint64(10000 + BaseFiles); s.files < want {
 			return fmt.Sprintf("Only %d files may be open, %d are needed for the default of 10000 clients: raise 'ulimit -n', or LimitNOFILE in the systemd unit.", s.files, want)
 		}
 		return ""

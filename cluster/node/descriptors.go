@@ -1,0 +1,38 @@
+package node
+
+import (
+	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/server"
+)
+
+const (
+	freeFiles    = 32 // the part of process.BaseFiles that stays free for files opened later
+	consoleFiles = 32 // connections to http-port
+	plannedPeers = 8  // cluster size assumed for maxclients; spareFiles follows the real one
+)
+
+// reservedFiles returns the number of descriptors that maxclients must leave to the node.
+func reservedFiles(v *Values) int64 {
+	return int64(process.BaseFiles + loopCount(int(v.IOThreads))*server.FilesPerLoop + socketFiles(v, plannedPeers))
+}
+
+// spareFiles returns the number of descriptors that the node may still need.
+func (n *Node) spareFiles() int {
+	peers := 0
+	if n.agent != nil {
+		peers = len(n.agent.View().Nodes) - 1
+	}
+	return freeFiles + max(socketFiles(n.cfg.Now(), peers)-int(n.busConnections()), 0)
+}
+
+// socketFiles returns the most descriptors that the bus and the console use.
+func socketFiles(v *Values, peers int) (files int) {
+	if v.ClusterEnabled {
+		files += link.Descriptors(peers)
+	}
+	if v.HTTPPort != 0 {
+		files += consoleFiles
+	}
+	return files
+}
