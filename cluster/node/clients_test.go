@@ -430,3 +430,10 @@ func TestCachingHoldsForACallSetAside(t *testing.T) {
 	require.Equal(t, "OK", b.do("SET", "k", "w"))
 	require.Equal(t, "[invalidate [k]]", a.read())
 }
+
+func TestHelloNamesTheZone(t *testing.T) {
+	c := serve(t).dial()
+	require.NotContains(t, c.do("HELLO"), "availability_zone")
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "availability-zone", "east"))
+	require.Contains(t, c.do("HELLO"), "availability_zone east]")
+}

@@ -73,7 +73,7 @@ func (f *front) connDeps(role func() string) conn.Deps {
 	v := f.cfg.Now()
 	return conn.Deps{
 		Clients: clients{f}, Tracking: tracker{f}, Users: f.acl, Databases: int(v.Databases), ClusterMode: v.ClusterEnabled,
-		Node: conn.Node{Version: CompatVersion, Mode: f.mode, Role: role},
+		Node: conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}
 }
 

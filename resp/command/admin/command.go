@@ -365,6 +365,7 @@ func categoryNamed(name string) command.Categories {
 
 func (f *family) commandGetKeys(withFlags bool) func(*command.Ctx) {
 	return func(c *command.Ctx) {
+		defer c.Redact(3, len(c.Argv)) // the command's arguments may hold secrets
 		argv := c.Argv[2:]
 		cmd, err := f.Table().Find(argv)
 		switch {

@@ -48,6 +48,11 @@ func (f *family) configGet(c *command.Ctx) {
 }
 
 func (f *family) configSet(c *command.Ctx) {
+	defer func() {
+		if c.Err != "" { // a name may be misspelled or missing, so any word may be a secret
+			c.Redact(2, len(c.Argv))
+		}
+	}()
 	if len(c.Argv)%2 != 0 {
 		c.Fail(resp.ErrSyntax)
 		return

@@ -29,6 +29,8 @@ type Node struct {
 	Mode    string // standalone, cluster or sentinel; with sentinel HELLO has no role field
 	// Role is "master" or "replica" now.
 	Role func() string
+	// Zone, if not nil, returns availability-zone. HELLO omits an empty one.
+	Zone func() string
 }
 
 // Users is the list of users; *acl.List is one.

@@ -132,6 +132,12 @@ func setProto(c *command.Ctx, proto int) {
 
 // hello checks all its words before it changes anything but the user.
 func (f *family) hello(c *command.Ctx) {
+	parsed := false
+	defer func() {
+		if !parsed { // any word may be a misplaced password
+			c.Redact(1, len(c.Argv))
+		}
+	}()
 	proto, rest := c.Sess.Proto(), c.Argv[1:]
 	if len(rest) > 0 {
 		n, ok := parseInt(rest[0])
@@ -165,6 +171,7 @@ func (f *family) hello(c *command.Ctx) {
 			return
 		}
 	}
+	parsed = true
 	if user != nil && !f.authenticate(c, user, password) {
 		return
 	}
@@ -186,6 +193,13 @@ func (f *family) greet(c *command.Ctx) {
 	if sentinel {
 		fields--
 	}
+	zone := ""
+	if f.Node.Zone != nil {
+		zone = f.Node.Zone()
+	}
+	if zone != "" {
+		fields++
+	}
 	w.Map(fields)
 	w.BulkString("server")
 	w.BulkString("redis") // clients choose their behaviour by it
@@ -203,6 +217,10 @@ func (f *family) greet(c *command.Ctx) {
 	}
 	w.BulkString("modules")
 	w.Array(0)
+	if zone != "" {
+		w.BulkString("availability_zone")
+		w.BulkString(zone)
+	}
 }
 
 // validName reports whether s holds printable ASCII without spaces, so that a line of CLIENT

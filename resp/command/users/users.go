@@ -339,6 +339,7 @@ func (f *family) log(c *command.Ctx) {
 }
 
 func (f *family) dryRun(c *command.Ctx) {
+	defer c.Redact(4, len(c.Argv)) // the command's arguments may hold secrets
 	a := f.Users.Get(string(c.Argv[2]))
 	if a == nil || a.User() == nil {
 		c.Fail(resp.Errorf("ERR User '%s' not found", c.Argv[2]))
