@@ -26,10 +26,12 @@ package channel
 import (
 	"hash/maphash"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/resp/internal/prefixmap"
 )
 
 // Kind says what a subscription is to.
@@ -85,18 +87,18 @@ type stripe struct {
 	_     [64]byte            // keep neighbours' locks off this one's cache line
 }
 
-// patterns are few and looked at by every message, so they are a list.
+// patterns are indexed by their literal prefix, so that a message is matched only against those that can fit.
 type patterns struct {
-	mu   sync.RWMutex        // guards both
-	list []*members          // in no particular order
-	find map[string]*members // by pattern
+	mu       sync.RWMutex // guards both
+	byPrefix prefixmap.Map[[]*members]
+	find     map[string]*members // by pattern
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
 // patterns.
 type members struct {
 	name string
-	at   int // in patterns.list
+	at   int // in its list of patterns.byPrefix
 	list []*membership
 }
 
@@ -173,12 +175,38 @@ func (e *members) push(from any, m *Message) int {
 func (p *patterns) deliver(from any, channel, payload []byte) (n int) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	for _, e := range p.list {
-		if glob.Match(e.name, channel) {
-			n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
+	for list := range p.byPrefix.Matching(channel) {
+		for _, e := range *list {
+			if glob.Match(e.name, channel) {
+				n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
+			}
 		}
 	}
 	return n
+}
+
+// literalPrefix returns the part of a pattern before its first special character.
+func literalPrefix(pattern string) string {
+	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
+}
+
+func (p *patterns) index(e *members) {
+	list := p.byPrefix.Ensure(literalPrefix(e.name))
+	e.at, *list = len(*list), append(*list, e)
+}
+
+func (p *patterns) unindex(e *members) {
+	prefix := literalPrefix(e.name)
+	list := p.byPrefix.Ensure(prefix)
+	last := len(*list) - 1
+	moved := (*list)[last]
+	(*list)[e.at], moved.at = moved, e.at
+	if *list = slices.Delete(*list, last, last+1); last == 0 {
+		p.byPrefix.Delete(prefix)
+	}
 }
 
 // Names returns how many names of a kind have subscribers.
@@ -241,9 +269,9 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 		defer p.mu.Unlock()
 		m.of = p.find[name]
 		if m.of == nil {
-			m.of = &members{name: name, at: len(p.list)}
+			m.of = &members{name: name}
 			p.find[name] = m.of
-			p.list = append(p.list, m.of)
+			p.index(m.of)
 			r.appeared(k, name)
 		}
 		m.join()
@@ -275,11 +303,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if m.leave() {
-			last := len(p.list) - 1
-			p.list[m.of.at] = p.list[last]
-			p.list[m.of.at].at = m.of.at
-			p.list[last] = nil
-			p.list = p.list[:last]
+			p.unindex(m.of)
 			delete(p.find, name)
 			r.vanished(k, name)
 		}

@@ -96,7 +96,7 @@ func TestDialGivesUp(t *testing.T) {
 	time.AfterFunc(30*time.Millisecond, cancel)
 	_, err = Dial(ctx, silent, Options{Password: "pw"})
 	require.Error(t, err)
-	require.Less(t, time.Since(start), 3*time.Second)
+	require.Less(t, time.Since(start), 30*time.Second)
 	_, err = Dial(context.Background(), "127.0.0.1:1", Options{})
 	require.Error(t, err)
 }

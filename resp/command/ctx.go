@@ -203,6 +203,9 @@ type Park struct {
 	// Missing says that any change of one of Keys makes it ready, its deletion and a value of
 	// another type too (XREADGROUP, whose group goes with the key).
 	Missing bool
+	// Group, if not empty, names clients that compete for the same data (a consumer group): when one of them parks
+	// again, the later ones are not run.
+	Group string
 	// Again is the call to be run again, where that is not the call as it came (XREAD from "$").
 	Again [][]byte
 	// Data says that the client waits for replicas: CLIENT UNBLOCK and a change of the node's

@@ -57,9 +57,9 @@ type waitKey struct {
 // any. Guarded by the key's stripe.
 type queue struct {
 	id      waitKey
-	tickets list.List // of *ticket, seq ascending
-	missing int       // how many of them wait for the key's end as well
-	noted   *worker   // who has it among its ready keys last
+	classes []*classQueue
+	missing int     // how many tickets wait for the key's end as well
+	noted   *worker // who has it among its ready keys last
 }
 
 // lot is what is kept by key of one stripe. Guarded by it.
@@ -70,9 +70,10 @@ type lot struct {
 
 // place is where a ticket stands.
 type place struct {
-	lot *lot
-	q   *queue
-	at  *list.Element
+	lot   *lot
+	q     *queue
+	class *classQueue
+	at    *list.Element
 }
 
 // readyKey is a key that was changed and has a queue.
@@ -121,7 +122,9 @@ func (w *worker) enter(t *ticket) {
 			q = &queue{id: waitKey{t.db, string(key)}}
 			l.queues[q.id] = q
 			d.Stats.BlockingKeys.Add(1)
-		} else if q.tickets.Len() > 0 && q.tickets.Back().Value == t {
+		}
+		class := q.ofClass(classOf(t))
+		if class.tickets.Len() > 0 && class.tickets.Back().Value == t {
 			continue // a key named twice
 		}
 		if t.p.Missing {
@@ -129,7 +132,7 @@ func (w *worker) enter(t *ticket) {
 				d.Stats.BlockingKeysOnNoKey.Add(1)
 			}
 		}
-		t.places = append(t.places, place{l, q, q.tickets.PushBack(t)})
+		t.places = append(t.places, place{l, q, class, class.tickets.PushBack(t)})
 	}
 	d.store.NoteTouched(1)
 }
@@ -138,13 +141,16 @@ func (w *worker) enter(t *ticket) {
 func (t *ticket) remove() {
 	d := t.w.d
 	for _, p := range t.places {
-		p.q.tickets.Remove(p.at)
+		if p.class.tickets.Remove(p.at); p.class.tickets.Len() == 0 {
+			i := slices.Index(p.q.classes, p.class)
+			p.q.classes = slices.Delete(p.q.classes, i, i+1)
+		}
 		if t.p.Missing {
 			if p.q.missing--; p.q.missing == 0 {
 				d.Stats.BlockingKeysOnNoKey.Add(-1)
 			}
 		}
-		if p.q.tickets.Len() == 0 {
+		if len(p.q.classes) == 0 {
 			delete(p.lot.queues, p.q.id)
 			d.Stats.BlockingKeys.Add(-1)
 		}
@@ -268,7 +274,7 @@ func (w *worker) noteDatabase(db int) {
 		}
 	}
 	sort.Slice(all, func(i, j int) bool {
-		return all[i].tickets.Front().Value.(*ticket).seq < all[j].tickets.Front().Value.(*ticket).seq
+		return all[i].oldest() < all[j].oldest()
 	})
 	for _, q := range all {
 		q.noted = w
@@ -288,42 +294,32 @@ func (w *worker) serveQueue(r readyKey) bool {
 	if q.noted == w {
 		q.noted = nil
 	}
-	last := q.tickets.Back().Value.(*ticket).seq
-	for e := q.tickets.Front(); e != nil; {
-		t := e.Value.(*ticket)
-		switch {
+	last := w.d.tickets.Load()
+	for next := make(cursors, 0, 4).seek(q, 0); len(next) > 0; {
+		e := next[len(next)-1]
+		next = next[:len(next)-1]
+		switch t := ticketAt(e); {
 		case t.seq > last:
 			return true
-		case !w.serves(r, t):
-			e = e.Next()
+		case !w.serves(r, t): // nor the rest of its class
 		case !w.txn.Holds(t.slots...):
 			if !w.relock(t.slots...) {
 				return false
 			}
-			e = w.firstFrom(r, t.seq)
+			next = next.seek(w.queueOf(r), t.seq)
 		default:
-			e = e.Next() // of t's queues only t is taken out
+			e = e.Next() // rerun removes no ticket but t
 			w.rerun(t)
 			w.noteReady()
+			if drained := w.stays && t.p.Group != ""; e != nil && !drained {
+				next = next.insert(e)
+			}
 		}
 	}
 	return true
 }
 
 func (w *worker) queueOf(r readyKey) *queue { return w.d.lots[w.d.store.Stripe(r.slot)].queues[r.id] }
-
-// firstFrom is the first place in r's queue of a ticket not older than seq.
-func (w *worker) firstFrom(r readyKey, seq uint64) *list.Element {
-	q := w.queueOf(r)
-	if q == nil {
-		return nil
-	}
-	e := q.tickets.Front()
-	for e != nil && e.Value.(*ticket).seq < seq {
-		e = e.Next()
-	}
-	return e
-}
 
 // serves reports whether what stands at a ready key is what t waits for.
 func (w *worker) serves(r readyKey, t *ticket) bool {
@@ -462,9 +458,9 @@ func (w *worker) redirectParked() {
 		if !w.reach(slot.Slot(stripe)) {
 			continue // at the next tick
 		}
-		for _, t := range d.lots[stripe].all() {
+		for _, t := range d.lots[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
 			v := w.verdict(t)
-			if v.Kind != command.Refuse || v.Err == resp.ErrTryAgain { // the slot is about to be given away: then there is more to say
+			if !endsWait(v) {
 				continue
 			}
 			t.remove()
@@ -478,6 +474,9 @@ func (w *worker) redirectParked() {
 	}
 }
 
+// endsWait reports whether a verdict unblocks a client. TRYAGAIN does not: a redirection follows when the slot has moved.
+func endsWait(v command.Verdict) bool { return v.Kind == command.Refuse && v.Err != resp.ErrTryAgain }
+
 // verdict is what the router says about the slot a ticket waits in: in a cluster it is one.
 func (w *worker) verdict(t *ticket) command.Verdict {
 	w.asking = t.asking
@@ -487,11 +486,16 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 	return w.d.router.Route(w.query(t.c, t.cmd.Flags, t.cmd.Flags))
 }
 
-// all is the tickets in l, the oldest first.
-func (l *lot) all() (all []*ticket) {
+// tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
+func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
 	for _, q := range l.queues {
-		for e := q.tickets.Front(); e != nil; e = e.Next() {
-			all = append(all, e.Value.(*ticket))
+		for _, class := range q.classes {
+			if !wanted(ticketAt(class.tickets.Front())) {
+				continue
+			}
+			for e := class.tickets.Front(); e != nil; e = e.Next() {
+				all = append(all, ticketAt(e))
+			}
 		}
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].seq < all[j].seq })
@@ -521,7 +525,7 @@ func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
 	x.BeginAll(d.store, nowMs)
 	var all []*ticket
 	for i := range d.lots {
-		for _, t := range d.lots[i].all() {
+		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
 			if t.places != nil {
 				t.remove()
 				all = append(all, t)

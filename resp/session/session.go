@@ -75,8 +75,9 @@ type Session struct {
 	redirect atomic.Int64
 	subs     [3]atomic.Int32 // numbers of subscriptions: channels, patterns, shard channels
 
-	queue   []Queued // owner only
-	watches []Watch  // owner only
+	queue   []Queued             // owner only
+	watches []Watch              // owner only
+	watched map[watchID]struct{} // owner only; indexes watches[scannedWatches:]
 
 	// WriteOffset is the offset of the stream behind this client's last write, for WAIT.
 	// Owner only.
@@ -273,8 +274,33 @@ func (s *Session) Watches() []Watch { return s.watches }
 // Watching is their number. Any goroutine.
 func (s *Session) Watching() int { return int(s.watching.Load()) }
 
+// scannedWatches is the number of watches that are searched linearly, which spares typical transactions a map.
+const scannedWatches = 16
+
+type watchID struct {
+	db  int
+	key string
+}
+
+// IsWatching reports whether the session watches key in database db.
+func (s *Session) IsWatching(db int, key []byte) bool {
+	for _, w := range s.watches[:min(len(s.watches), scannedWatches)] {
+		if w.DB == db && string(w.Key) == string(key) {
+			return true
+		}
+	}
+	_, found := s.watched[watchID{db, string(key)}]
+	return found
+}
+
 // AddWatch remembers a watched key.
 func (s *Session) AddWatch(w Watch) {
+	if len(s.watches) == scannedWatches {
+		s.watched = map[watchID]struct{}{}
+	}
+	if s.watched != nil {
+		s.watched[watchID{w.DB, string(w.Key)}] = struct{}{}
+	}
 	s.watches = append(s.watches, w)
 	s.watchedB.Add(int64(watchBytes + len(w.Key)))
 	s.watching.Store(int32(len(s.watches)))
@@ -282,7 +308,7 @@ func (s *Session) AddWatch(w Watch) {
 
 // DropWatches forgets them. The caller has given Seen back to the store.
 func (s *Session) DropWatches() {
-	s.watches = nil
+	s.watches, s.watched = nil, nil
 	s.watching.Store(0)
 	s.watchedB.Store(0)
 }

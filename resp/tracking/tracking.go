@@ -32,8 +32,11 @@ import (
 	"bytes"
 	"hash/maphash"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp/internal/prefixmap"
 )
 
 // State is how a client tracks.
@@ -59,6 +62,8 @@ type Receiver interface {
 type Client struct {
 	to    atomic.Pointer[Receiver]
 	bytes atomic.Int64 // of its prefixes; written under the prefixes' mutex
+
+	prefixes []*prefix // guarded by that mutex
 }
 
 // prefixBytes is what a prefix costs its client besides its name, here and in its maps.
@@ -104,9 +109,10 @@ type Table struct {
 
 	prefixes struct {
 		sync.Mutex
-		list  []*prefix // sorted by name
-		count atomic.Int64
-		dirty atomic.Bool // some prefix has changed keys
+		byName  prefixmap.Map[prefix]
+		pending []*prefix // those with changed keys
+		count   atomic.Int64
+		dirty   atomic.Bool // some prefix has changed keys
 	}
 }
 
@@ -150,12 +156,14 @@ func (t *Table) Enter() { t.clients.Add(1) }
 // it was the last.
 func (t *Table) Exit(c *Client) {
 	t.prefixes.Lock()
-	t.prefixes.list = slices.DeleteFunc(t.prefixes.list, func(p *prefix) bool {
-		delete(p.clients, c)
-		return len(p.clients) == 0
-	})
+	for _, p := range c.prefixes {
+		if delete(p.clients, c); len(p.clients) == 0 {
+			t.prefixes.byName.Delete(p.name)
+		}
+	}
+	c.prefixes = nil
 	c.bytes.Store(0)
-	t.prefixes.count.Store(int64(len(t.prefixes.list)))
+	t.prefixes.count.Store(int64(t.prefixes.byName.Len()))
 	t.prefixes.Unlock()
 	if t.clients.Add(-1) == 0 {
 		t.forget(func() bool { return t.clients.Load() > 0 }) // what others have read since must stay
@@ -169,13 +177,14 @@ func (c *Client) Close() { c.to.Store(nil) }
 func (t *Table) Join(c *Client, name string) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	i, ok := slices.BinarySearchFunc(t.prefixes.list, name, func(p *prefix, name string) int { return bytes.Compare([]byte(p.name), []byte(name)) })
-	if !ok {
-		t.prefixes.list = slices.Insert(t.prefixes.list, i, &prefix{name: name, clients: map[*Client]struct{}{}, changed: map[string]*Client{}})
-		t.prefixes.count.Store(int64(len(t.prefixes.list)))
+	p := t.prefixes.byName.Ensure(name)
+	if p.clients == nil {
+		p.name, p.clients = name, map[*Client]struct{}{}
+		t.prefixes.count.Add(1)
 	}
-	if all := t.prefixes.list[i].clients; !has(all, c) {
-		all[c] = struct{}{}
+	if !has(p.clients, c) {
+		p.clients[c] = struct{}{}
+		c.prefixes = append(c.prefixes, p)
 		c.bytes.Add(int64(prefixBytes + len(name)))
 	}
 }
@@ -186,11 +195,10 @@ func has(all map[*Client]struct{}, c *Client) bool { _, ok := all[c]; return ok 
 func (t *Table) PrefixesOf(c *Client) (names []string) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	for _, p := range t.prefixes.list {
-		if has(p.clients, c) {
-			names = append(names, p.name)
-		}
+	for _, p := range c.prefixes {
+		names = append(names, p.name)
 	}
+	slices.Sort(names)
 	return names
 }
 
@@ -294,11 +302,13 @@ func (t *Table) send(from any, to Receiver, s State, m *Message) {
 func (t *Table) gather(key []byte, by *Client) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	for _, p := range t.prefixes.list {
-		if len(p.name) <= len(key) && string(key[:len(p.name)]) == p.name {
-			p.changed[string(key)] = by
+	for p := range t.prefixes.byName.Matching(key) {
+		if p.changed == nil {
+			p.changed = map[string]*Client{}
+			t.prefixes.pending = append(t.prefixes.pending, p)
 			t.prefixes.dirty.Store(true)
 		}
+		p.changed[string(key)] = by
 	}
 }
 
@@ -310,10 +320,8 @@ func (t *Table) Flush(from any) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
 	t.prefixes.dirty.Store(false)
-	for _, p := range t.prefixes.list {
-		if len(p.changed) == 0 {
-			continue
-		}
+	slices.SortFunc(t.prefixes.pending, func(a, b *prefix) int { return strings.Compare(a.name, b.name) })
+	for _, p := range t.prefixes.pending {
 		all := p.keys(nil)
 		m := newMessage(all)
 		for c := range p.clients {
@@ -328,8 +336,9 @@ func (t *Table) Flush(from any) {
 				t.send(from, to, s, newMessage(others))
 			}
 		}
-		clear(p.changed)
+		p.changed = nil
 	}
+	t.prefixes.pending = nil
 }
 
 // keys lists the changed keys but those that c changed last, sorted.

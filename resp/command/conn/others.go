@@ -84,7 +84,7 @@ func (f *family) list(c *command.Ctx) {
 				return
 			}
 			var info Info
-			if f.Clients.Get(id, &info) {
+			if (c.Out.Max == 0 || len(lines) <= c.Out.Max) && f.Clients.Get(id, &info) {
 				f.running(c, &info)
 				lines = append(info.appendLine(lines), '\n')
 			}
@@ -267,12 +267,17 @@ func (f *family) kill(c *command.Ctx) {
 		}
 	}
 	var ids []int64
-	f.Clients.Each(func(info *Info) bool {
+	collect := func(info *Info) bool {
 		if filter.fits(info, c.Sess.ID) {
 			ids = append(ids, info.Sess.ID)
 		}
 		return true
-	})
+	}
+	if filter.id == 0 {
+		f.Clients.Each(collect)
+	} else if info := new(Info); f.Clients.Get(filter.id, info) {
+		collect(info)
+	}
 	killed, me := int64(0), false
 	for _, id := range ids {
 		if id == c.Sess.ID {

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
@@ -123,7 +124,11 @@ func (f *family) track(c *command.Ctx, o trackingOptions) resp.Error {
 // collision refuses prefixes of which a key could have two.
 func collision(prefixes, existing []string) resp.Error {
 	overlap := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+	suspects := overlapping(slices.Concat(prefixes, existing))
 	for i, p := range prefixes {
+		if !suspects[p] {
+			continue
+		}
 		for _, have := range existing {
 			if overlap(p, have) {
 				return resp.Errorf("ERR Prefix '%s' overlaps with an existing prefix '%s'. Prefixes for a single client must not overlap.", p, have)
@@ -136,6 +141,20 @@ func collision(prefixes, existing []string) resp.Error {
 		}
 	}
 	return ""
+}
+
+// overlapping sorts all and returns the elements that are, or have, a prefix among the others.
+func overlapping(all []string) map[string]bool {
+	slices.Sort(all)
+	found := map[string]bool{}
+	for root, i := 0, 1; i < len(all); i++ {
+		if strings.HasPrefix(all[i], all[root]) {
+			found[all[root]], found[all[i]] = true, true
+		} else {
+			root = i
+		}
+	}
+	return found
 }
 
 func caching(c *command.Ctx) {

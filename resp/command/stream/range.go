@@ -237,7 +237,7 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 // park waits for one of the streams. A group may also go, and its key, which is an answer too.
 func (r *readCall) park(c *command.Ctx, ids []after) {
 	p := command.Park{
-		Keys: c.Argv[r.keys : r.keys+r.n], Type: value.Stream, Missing: r.group != nil,
+		Keys: c.Argv[r.keys : r.keys+r.n], Type: value.Stream, Missing: r.group != nil, Group: string(r.group),
 		TimeoutMs: r.timeoutMs, TimedOut: (*resp.Writer).NullArray,
 	}
 	for i := range ids {

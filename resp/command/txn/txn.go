@@ -113,23 +113,12 @@ func watch(c *command.Ctx) {
 		return // EXEC will refuse whatever else happens
 	}
 	for _, key := range c.Argv[1:] {
-		if !watching(c, key) {
+		if !c.Sess.IsWatching(c.Txn.DB(), key) { // the first WATCH of a key counts
 			w := &store.Watch{}
 			c.Txn.Watch(key, w)
 			c.Sess.AddWatch(session.Watch{DB: c.Txn.DB(), Key: bytes.Clone(key), Seen: w})
 		}
 	}
-}
-
-// watching reports whether key of the current database is watched: what it was the first time
-// counts.
-func watching(c *command.Ctx, key []byte) bool {
-	for _, w := range c.Sess.Watches() {
-		if w.DB == c.Txn.DB() && bytes.Equal(w.Key, key) {
-			return true
-		}
-	}
-	return false
 }
 
 func unwatch(c *command.Ctx) {

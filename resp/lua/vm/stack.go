@@ -37,7 +37,7 @@ func nested[F ~func(*frame) R, R Value | []Value | bool | signal](c *compiler, c
 	return func(f *frame) R {
 		th := f.th
 		if th.nesting++; th.nesting > maxNesting {
-			f.failf(f.line, "stack overflow")
+			f.failf(max(f.fn.proto.line, 1), "stack overflow")
 		}
 		th.reserveStack(0)
 		result := code(f)

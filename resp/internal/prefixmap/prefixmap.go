@@ -1,0 +1,64 @@
+// Package prefixmap is a map that finds the keys that are prefixes of a name, with one lookup per distinct key length.
+package prefixmap
+
+import (
+	"iter"
+	"slices"
+)
+
+// Map maps prefixes to values. The zero value is empty. It is not safe for concurrent changes.
+type Map[V any] struct {
+	values  map[string]*V
+	lengths []lengthCount // ascending
+}
+
+type lengthCount struct{ length, keys int }
+
+// Len returns the number of prefixes.
+func (m *Map[V]) Len() int { return len(m.values) }
+
+// Ensure returns the value of prefix, adding a zero value if there is none.
+func (m *Map[V]) Ensure(prefix string) *V {
+	if v := m.values[prefix]; v != nil {
+		return v
+	}
+	if m.values == nil {
+		m.values = map[string]*V{}
+	}
+	v := new(V)
+	m.values[prefix] = v
+	m.count(len(prefix), 1)
+	return v
+}
+
+// Delete removes prefix.
+func (m *Map[V]) Delete(prefix string) {
+	if m.values[prefix] != nil {
+		delete(m.values, prefix)
+		m.count(len(prefix), -1)
+	}
+}
+
+func (m *Map[V]) count(length, delta int) {
+	i, found := slices.BinarySearchFunc(m.lengths, length, func(c lengthCount, n int) int { return c.length - n })
+	if !found {
+		m.lengths = slices.Insert(m.lengths, i, lengthCount{length: length})
+	}
+	if m.lengths[i].keys += delta; m.lengths[i].keys == 0 {
+		m.lengths = slices.Delete(m.lengths, i, i+1)
+	}
+}
+
+// Matching yields the values of the prefixes of name, shortest first.
+func (m *Map[V]) Matching(name []byte) iter.Seq[*V] {
+	return func(yield func(*V) bool) {
+		for _, c := range m.lengths {
+			if c.length > len(name) {
+				return
+			}
+			if v := m.values[string(name[:c.length])]; v != nil && !yield(v) {
+				return
+			}
+		}
+	}
+}
