@@ -210,6 +210,11 @@ type request struct {
 }
 
 func parse(c *command.Ctx) (r request, ok bool) {
+	defer func() {
+		if !ok { // any word may be a misplaced password
+			c.Redact(1, len(c.Argv))
+		}
+	}()
 	argv := c.Argv
 	r.keys = argv[3:4]
 	for i := 6; i < len(argv); i++ {
@@ -233,6 +238,10 @@ func parse(c *command.Ctx) (r request, ok bool) {
 				return r, false
 			}
 			r.keys = argv[i+1:]
+			if at := slices.IndexFunc(r.keys, func(k []byte) bool { return command.Is(k, "AUTH") || command.Is(k, "AUTH2") }); at >= 0 {
+				r.keys = slices.Clone(r.keys) // they are keys, but were probably meant as credentials
+				c.Redact(i+at+2, len(argv))
+			}
 			i = len(argv)
 		default:
 			c.Fail(resp.ErrSyntax)
