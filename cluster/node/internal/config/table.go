@@ -43,7 +43,7 @@ func directives() []*directive {
 			"How many clients may be connected at once."),
 		flag("protected-mode", "", true, mutable,
 			func(v *Values) *bool { return &v.ProtectedMode },
-			"Without a password, accept only connections from this host."),
+			"Without a password, accept clients and new cluster bus peers from this host only."),
 		text("bind-source-addr", "", "", mutable, nil,
 			func(v *Values) *string { return &v.BindSourceAddr },
 			"Local address of outgoing connections."),
@@ -375,7 +375,7 @@ func directives() []*directive {
 			"Milliseconds after which a script counts as slow and others are answered BUSY."),
 		integer("script-memory-limit", "", memory, 0, math.MaxInt64, 256<<20, mutable,
 			func(v *Values) *int64 { return &v.ScriptMemoryLimit },
-			"Bytes that the values of one running script may take before it is ended; 0 is no bound."),
+			"Memory of one running script: values, stacks and loaded code. It also limits compiling, replies and buffered writes. 0 is no limit."),
 
 		// Monitoring.
 		integer("slowlog-log-slower-than", "commandlog-execution-slower-than", number, -1, math.MaxInt64, 10000, mutable,
