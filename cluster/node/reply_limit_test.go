@@ -81,3 +81,10 @@ func TestInflatedRepliesHaveADefaultLimit(t *testing.T) {
 	require.Contains(t, c.do(mget...), "exceeds script-memory-limit")
 	require.Equal(t, "1000001", c.do("EVAL", "return #redis.call('get', 'k')", "0"))
 }
+
+func TestBufferedWritesOfAScriptAreLimited(t *testing.T) {
+	c := serve(t, "script-memory-limit", "1mb", "appendonly", "yes").dial()
+	const script = "for i = 1, ARGV[1] do redis.call('set', i % ARGV[2], ('x'):rep(1e4)) end return 1"
+	require.Contains(t, c.do("EVAL", script, "0", "10000", "1"), "exceed script-memory-limit")
+	require.Equal(t, "1", c.do("EVAL", script, "0", "1000", "1000"), "a script may load more data than its limit")
+}

@@ -13,8 +13,8 @@ type ScriptRules struct {
 	NoWrites, AllowOOM, AllowStale, NoCluster, AnyCrossSlot bool
 	// ReadOnlyCall says that it was called by EVAL_RO or its like.
 	ReadOnlyCall bool
-	// MaxReplyBytes limits the reply of each command that it calls; 0 is no limit.
-	MaxReplyBytes int
+	// MemoryLimit limits the reply of each command that it calls, and its buffered writes; 0 is no limit.
+	MemoryLimit int
 }
 
 // RunningScript is a script that runs over busy-reply-threshold.

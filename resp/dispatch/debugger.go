@@ -60,7 +60,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		return g.out.Bytes()
 	}
 	w.ctx.InScript, w.ctx.Standing = true, command.StandingClock{}
-	g.out.Max = w.script.rules.MaxReplyBytes
+	g.out.Max = w.script.rules.MemoryLimit
 	for flags := cmd.FlagsOf(argv); g.out.Len() == 0 && !g.out.Full(); {
 		w.d.AwaitUnpaused(g.quit)
 		gates := Gate(w.d.gates.Load())

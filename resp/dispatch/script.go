@@ -26,6 +26,7 @@ type scriptRun struct {
 	strayed  bool            // it touched a slot whose stripe it did not hold
 	apart    bool            // each of its calls is a unit of its own; see Debugger
 	anew     bool            // it could not have that stripe, and is run again with all
+	dataPeak int64           // see effectsOverLimit
 	start    int64
 	served   int64       // when the loop last served others
 	slow     *slowScript // set from busy-reply-threshold on
@@ -159,7 +160,7 @@ func (w *worker) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
 	c.Out, c.InScript = &s.out, true
 	c.Effects.Withhold = s.withheld
 	w.ended = 0 // the time since the last call is the script's own
-	s.out.Max = s.rules.MaxReplyBytes
+	s.out.Max = s.rules.MemoryLimit
 	w.Call(c, cmd, argv)
 	c.Effects.Withhold = 0
 	c.Out, c.InScript = out, false
@@ -218,6 +219,9 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if s.oom && !s.dirty && flags&command.DenyOOM != 0 {
 		return resp.ErrOOM
 	}
+	if flags&(command.Write|command.MayReplicate) != 0 && w.effectsOverLimit(len(c.Effects.Buf)) {
+		return resp.ErrScriptWritesTooLong
+	}
 	if !s.apart {
 		if err := w.reachScript(c, cmd, argv, flags); err != "" {
 			return err
@@ -241,6 +245,18 @@ func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
 		}
 	}
 	return true
+}
+
+// effectsOverLimit reports whether a script has buffered too many writes for the AOF and replicas. They leave as one
+// transaction at its end, so rewriting one key in a loop would use unbounded memory. The allowance of twice the data set
+// lets a script load or delete any amount of data.
+func (w *worker) effectsOverLimit(buffered int) bool {
+	s := &w.script
+	if s.rules.MemoryLimit == 0 || int64(buffered-s.rules.MemoryLimit) <= 2*s.dataPeak {
+		return false
+	}
+	s.dataPeak = max(s.dataPeak, w.d.store.UsedBytes(), w.txn.UsedBytes())
+	return int64(buffered-s.rules.MemoryLimit) > 2*s.dataPeak
 }
 
 // routeScript lets a script touch only keys that are here and whose stripe it holds, or can have.

@@ -137,10 +137,15 @@ func (in *interp) reset() {
 		in.argv = nil
 	}
 	clear(in.argv[:cap(in.argv)])
-	if in.vm.MadeBytes() > weighFrom || in.vm.UsedBytes() > in.weighed+weighFrom {
+	if in.grown() {
 		in.vm.Settle()
 	}
 	in.weighed = in.vm.UsedBytes()
+}
+
+// grown reports whether the machine has allocated enough to be measured again.
+func (in *interp) grown() bool {
+	return in.vm.MadeBytes() > weighFrom || in.vm.UsedBytes() > in.weighed+weighFrom
 }
 
 // weighFrom is how many bytes a machine makes between two weighings of what is left.
@@ -178,9 +183,10 @@ func (in *interp) eval(p *vm.Proto, keys, args [][]byte) (vm.Value, *vm.Error) {
 		return vm.Nil, err
 	}
 	v, err := m.Call(m.Load(p))
-	// Left in place, they would count against the next script.
-	m.Globals.Set(in.keysName, vm.False)
-	m.Globals.Set(in.argvName, vm.False)
+	if in.grown() { // left in place, large arguments would count against the next script
+		m.Globals.Set(in.keysName, vm.False)
+		m.Globals.Set(in.argvName, vm.False)
+	}
 	return v, err
 }
 

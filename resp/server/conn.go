@@ -252,6 +252,7 @@ func (c *Conn) Do(f func()) {
 		if c.gone {
 			return
 		}
+		c.mark = c.position()
 		c.beginReply()
 		c.inDo = true
 		f()

@@ -121,9 +121,14 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		}
 		c.cur = buf[used:]
 		l.commands++
-		c.beginReply()
+		c.mark = c.position()
+		if l.srv.settings.Load().limitsReplies(c.Class()) {
+			c.beginReply()
+		}
 		l.srv.handler.Command(c, argv)
-		c.endReply()
+		if c.Out.Max != 0 {
+			c.endReply()
+		}
 		l.Request = nil
 		executed++
 		if c.duePushes() {

@@ -46,23 +46,22 @@ func (c *Conn) replyLimit(set *Settings) (limit int64, why error) {
 	return limit, why
 }
 
-// beginReply marks the start of a reply and has the writer enforce the connection's limit while the reply is built.
+// limitsReplies reports whether replyLimit can be non-zero for a class. It is cheap enough to call for every request.
+func (s *Settings) limitsReplies(class Class) bool { return s.Output[class].Hard|s.ClientMemory != 0 }
+
+// beginReply has the writer enforce the connection's limit until endReply.
 func (c *Conn) beginReply() {
-	c.mark = c.position()
-	if limit, _ := c.replyLimit(c.loop.srv.settings.Load()); limit > 0 {
-		c.Out.Max = max(int(limit)-(c.queueBytes-c.outSent), 1)
+	if limit := c.ReplyLimit(); limit > 0 {
+		c.Out.Max = max(limit-(c.queueBytes-c.outSent), 1)
 	}
 }
 
 // endReply closes the connection if the reply reached the limit.
 func (c *Conn) endReply() {
-	if c.Out.Full() {
-		c.replyOverflowed()
+	full := c.Out.Full()
+	if c.Out.Max = 0; !full {
+		return
 	}
-	c.Out.Max = 0
-}
-
-func (c *Conn) replyOverflowed() {
 	set := c.loop.srv.settings.Load()
 	reached, why := c.replyLimit(set)
 	if errors.Is(why, ErrEvicted) {

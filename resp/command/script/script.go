@@ -336,7 +336,7 @@ func (f *family) rules(name string, eval, readOnly bool, flags lua.Flags) comman
 	return command.ScriptRules{
 		Name: name, Eval: eval, ReadOnlyCall: readOnly, Compat: flags&lua.Compat != 0, NoWrites: flags&lua.NoWrites != 0,
 		AllowOOM: flags&lua.AllowOOM != 0, AllowStale: flags&lua.AllowStale != 0, NoCluster: flags&lua.NoCluster != 0,
-		AnyCrossSlot: flags&lua.AllowCrossSlot != 0, MaxReplyBytes: int(f.Engine.MemoryLimit()),
+		AnyCrossSlot: flags&lua.AllowCrossSlot != 0, MemoryLimit: int(f.Engine.MemoryLimit()),
 	}
 }
 

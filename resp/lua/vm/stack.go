@@ -72,6 +72,14 @@ func (c *compiler) operand(e exprNode, later ...exprNode) evalFn {
 		return eval
 	}
 	slot := c.temp()
+	if up, ok := e.(*exprUpval); ok { // the usual callee; this saves a closure call
+		i := up.index
+		return func(f *frame) Value {
+			v := f.fn.upvals[i].v
+			f.regs[slot] = v
+			return v
+		}
+	}
 	return func(f *frame) Value {
 		v := eval(f)
 		f.regs[slot] = v

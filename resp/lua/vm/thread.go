@@ -321,13 +321,11 @@ func (th *Thread) grow(n int) {
 	th.stack, th.oldStacks = stack, append(th.oldStacks, th.stack)
 }
 
-func (th *Thread) frame() *frame {
-	if th.depth == len(th.frames) {
-		th.addFrame()
+// setNil is clear for a few values, where it is faster than the call into the runtime.
+func setNil(values []Value) {
+	for i := 0; i < len(values); i++ {
+		values[i] = Value{}
 	}
-	f := th.frames[th.depth]
-	th.depth++
-	return f
 }
 
 func (th *Thread) addFrame() {
@@ -366,7 +364,11 @@ func (th *Thread) call(fv Value, base int) []Value {
 	if th.depth >= maxDepth {
 		th.throw(String(th.where(0) + "stack overflow"))
 	}
-	fr := th.frame()
+	if th.depth == len(th.frames) {
+		th.addFrame()
+	}
+	fr := th.frames[th.depth]
+	th.depth++
 	fr.fn = fn
 	if fn.goFn != nil {
 		if th.goDepth++; th.goDepth > maxGoDepth {
@@ -409,7 +411,7 @@ func (th *Thread) call(fv Value, base int) []Value {
 			if sig == sigReturn {
 				rets = fr.rets
 			}
-			clear(fr.regs)
+			setNil(fr.regs)
 		}
 		th.depth--
 		th.top = base
@@ -439,7 +441,7 @@ func (th *Thread) enter(fr *frame, p *Proto, base int) {
 	}
 	fr.regs = th.stack[base : base+p.regs : base+p.regs]
 	if nargs < p.regs {
-		clear(fr.regs[nargs:])
+		setNil(fr.regs[nargs:])
 	}
 	if nargs > p.params {
 		clear(fr.regs[p.params:min(nargs, p.regs)])
