@@ -115,8 +115,11 @@ func (l *Loop) copyInput(in []byte, need int) []byte {
 	if need > len(in) {
 		want = min(max(need, len(in)+len(in)/8), 4*want) // capacity counts toward maxmemory-clients
 	}
-	if last := len(l.largePool) - 1; last >= 0 && cap(l.largePool[last]) >= want && cap(l.largePool[last]) <= 2*want {
-		return append(l.takeLarge(), in...)
+	for i, buf := range slices.Backward(l.largePool) {
+		if cap(buf) >= want && cap(buf) <= 2*want {
+			l.largePool = append(slices.Delete(l.largePool, i, i+1), buf)
+			return append(l.takeLarge(), in...)
+		}
 	}
 	for i, buf := range l.hugePool {
 		if have := cap(buf); have >= want && have <= 2*want || have >= need && have <= 2*need {
