@@ -62,8 +62,6 @@ type Receiver interface {
 type Client struct {
 	to    atomic.Pointer[Receiver]
 	bytes atomic.Int64 // of its prefixes; written under the prefixes' mutex
-
-	prefixes []*prefix // guarded by that mutex
 }
 
 // prefixBytes is what a prefix costs its client besides its name, here and in its maps.
@@ -109,10 +107,11 @@ type Table struct {
 
 	prefixes struct {
 		sync.Mutex
-		byName  prefixmap.Map[prefix]
-		pending []*prefix // those with changed keys
-		count   atomic.Int64
-		dirty   atomic.Bool // some prefix has changed keys
+		byName   prefixmap.Map[prefix]
+		byClient map[*Client][]*prefix
+		pending  []*prefix // those with changed keys
+		count    atomic.Int64
+		dirty    atomic.Bool // some prefix has changed keys
 	}
 }
 
@@ -131,6 +130,7 @@ type prefix struct {
 // New makes an empty table. find finds a connected client by its id.
 func New(find func(id int64) Receiver) *Table {
 	t := &Table{seed: maphash.MakeSeed(), find: find}
+	t.prefixes.byClient = map[*Client][]*prefix{}
 	for i := range t.stripes {
 		t.stripes[i].keys = map[string]*readers{}
 	}
@@ -156,12 +156,12 @@ func (t *Table) Enter() { t.clients.Add(1) }
 // it was the last.
 func (t *Table) Exit(c *Client) {
 	t.prefixes.Lock()
-	for _, p := range c.prefixes {
+	for _, p := range t.prefixes.byClient[c] {
 		if delete(p.clients, c); len(p.clients) == 0 {
 			t.prefixes.byName.Delete(p.name)
 		}
 	}
-	c.prefixes = nil
+	delete(t.prefixes.byClient, c)
 	c.bytes.Store(0)
 	t.prefixes.count.Store(int64(t.prefixes.byName.Len()))
 	t.prefixes.Unlock()
@@ -184,7 +184,7 @@ func (t *Table) Join(c *Client, name string) {
 	}
 	if !has(p.clients, c) {
 		p.clients[c] = struct{}{}
-		c.prefixes = append(c.prefixes, p)
+		t.prefixes.byClient[c] = append(t.prefixes.byClient[c], p)
 		c.bytes.Add(int64(prefixBytes + len(name)))
 	}
 }
@@ -195,7 +195,7 @@ func has(all map[*Client]struct{}, c *Client) bool { _, ok := all[c]; return ok 
 func (t *Table) PrefixesOf(c *Client) (names []string) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	for _, p := range c.prefixes {
+	for _, p := range t.prefixes.byClient[c] {
 		names = append(names, p.name)
 	}
 	slices.Sort(names)
