@@ -172,7 +172,7 @@ func TestMigrateHidesThePassword(t *testing.T) {
 	require.Equal(t, "[NOKEY]", c.do("EXEC"))
 	call := `"MIGRATE" "127.0.0.1" "1" "nosuch" "0" "10" `
 	for _, want := range []string{
-		call + `"AUTH" "(redacted)"`, call + `"COPY" "AUTH2" "(redacted)" "(redacted)"`, call + `"AUTH" "(redacted)" "NONSENSE"`,
+		call + `"AUTH" "(redacted)"`, call + `"COPY" "AUTH2" "(redacted)" "(redacted)"`, `"MIGRATE"` + strings.Repeat(` "(redacted)"`, 8),
 		`"MULTI"`, call + `"AUTH" "(redacted)"`, `"EXEC"`,
 	} {
 		require.True(t, strings.HasSuffix(m.read(), "] "+want), want)
