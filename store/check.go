@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -61,8 +60,7 @@ func (s *Store) checkLocked(st *stripe) {
 					must(st.objects[get32(b, off)] != nil, "key %q without its object", key)
 				case f&flagOutline != 0:
 					values++
-					r := arena.Ref(get64(b, off))
-					must(arena.Ref(get64(st.values.At(r), 0)) == arena.Ref(w&refMask), "a value of %q with another owner", key)
+					must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
 				}
 				entries++
 				asked += int64(entrySize(b))
@@ -110,7 +108,7 @@ func (s *Store) checkLocked(st *stripe) {
 	must(garbage == st.garbageKeys.Load(), "%d detached keys counted as %d", garbage, st.garbageKeys.Load())
 	e := st.entries.Stats()
 	must(e.Blocks == int64(entries) && e.Asked == asked, "%d entries of %d bytes in %d blocks of %d", entries, asked, e.Blocks, e.Asked)
-	must(st.values.Stats().Blocks == int64(values), "%d large values in %d blocks", values, st.values.Stats().Blocks)
+	must(st.values.stats.Blocks == int64(values), "%d large values in %d blocks", values, st.values.stats.Blocks)
 	must(st.tables.Stats().Blocks == int64(segments), "%d segments in %d blocks", segments, st.tables.Stats().Blocks)
-	must(len(st.objects)-len(st.freeObjects) == objects, "%d objects of %d handles", objects, len(st.objects)-len(st.freeObjects))
+	must(st.liveObjects == objects, "%d objects of %d handles", objects, st.liveObjects)
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"unsafe"
 
@@ -20,22 +21,19 @@ import (
 //	[4]    length of the key, if flagLongKey
 //	key
 //	payload: the value's bytes; or with flagObject a 4-byte handle; or with flagOutline an
-//	8-byte ref into the values heap and the 8-byte length there
-//
-// A block of the values heap begins with the 8-byte ref of its entry, so that moving it can
-// redirect its owner.
+//	8-byte handle of the stripe's values and the 8-byte length there
 const (
 	flagExpire  = 1 << iota
 	flagObject  // the payload is a handle of the stripe's objects
-	flagOutline // the payload lies in a block of the values heap
+	flagOutline // the payload lies in the stripe's values
 	flagLongKey
 	flagMark // see Store.mark
 
 	entryHeader = 8
-	valueHeader = 8
 
-	// inlineMax is the longest payload kept within the entry.
-	inlineMax = 4096
+	// inlineMax is the longest payload kept within the entry. Longer ones would need the larger slabs, and each stripe would
+	// keep a partly filled one per size class.
+	inlineMax = 720
 )
 
 type block = unsafe.Pointer
@@ -189,7 +187,7 @@ func (st *stripe) payload(b block) []byte {
 	case f&flagObject != 0:
 		return nil
 	case f&flagOutline != 0:
-		return span(st.values.At(arena.Ref(get64(b, off))), valueHeader, int(get64(b, off+8)))
+		return slices.Clip(st.values.bytes(get64(b, off))[:get64(b, off+8)])
 	}
 	return span(b, off, n)
 }
@@ -262,7 +260,7 @@ func (e Entry) MemoryUsage() int64 {
 	case f&flagObject != 0:
 		n += e.st.objects[get32(e.b, off)].MemBytes()
 	case f&flagOutline != 0:
-		n += int64(e.st.values.Size(arena.Ref(get64(e.b, off))))
+		n += e.st.values.blocks[get64(e.b, off)].Size()
 	}
 	return n
 }

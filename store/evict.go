@@ -1,6 +1,8 @@
 package store
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -381,6 +383,7 @@ func (t *Txn) Evict(key []byte) bool {
 		return false
 	}
 	t.discard(&p)
+	p.st.freeDropped(math.MaxInt) // or the caller would evict more keys than necessary
 	t.changed(&p, key)
 	return true
 }

@@ -280,6 +280,5 @@ func (t *Txn) setExpire(p *place, at int64) {
 	if at != NoExpire {
 		put64(b, entryHeader, uint64(at))
 	}
-	p.ownValue()
 	p.noteExpire(t.s, old, at)
 }

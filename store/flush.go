@@ -121,7 +121,7 @@ func (t *Txn) SwapDB(a, b int) {
 	t.noteDatabase(b)
 }
 
-// Reclaim frees detached tables of the stripes held, up to budget keys or a few more, and
+// Reclaim frees detached tables and large deleted objects of the stripes held, up to budget keys and blocks or a few more, and
 // returns how many keys are left there to be freed (FLUSHALL SYNC calls it until 0;
 // housekeeping calls it in steps). What a running snapshot still has to walk does not count.
 func (t *Txn) Reclaim(budget int) (left int64) {
@@ -137,6 +137,8 @@ func (t *Txn) Reclaim(budget int) (left int64) {
 				kept = append(kept, tab)
 			}
 		}
+		budget = st.freeDying(budget)
+		left += int64(len(st.dying))
 		clear(st.garbage[len(kept):])
 		if st.garbage = kept; len(kept) == 0 {
 			st.garbage = nil
@@ -155,7 +157,9 @@ func (t *Txn) reap(st *stripe, tab *detached, budget *int) bool {
 		g := st.seg(r)
 		for _, w := range g.all() {
 			b := st.entryAt(w)
-			st.freeValue(b)
+			if st.freeValue(b) != nil {
+				*budget -= st.freeDropped(max(*budget, 1))
+			}
 			st.entries.Free(arena.Ref(w&refMask), entrySize(b))
 		}
 		n := int(g.n)

@@ -130,7 +130,7 @@ func (z *sim) val() []byte {
 	n := z.r.IntN(60)
 	switch z.r.IntN(20) {
 	case 0:
-		n = 3000 + z.r.IntN(3000) // around inlineMax
+		n = 500 + z.r.IntN(1+z.r.IntN(5500)) // around inlineMax, and beyond
 	case 1:
 		n = z.r.IntN(100_000) // spans
 	case 2, 3, 4:

@@ -39,8 +39,8 @@ type Image struct {
 type Sink interface {
 	// PreImage is called under a stripe's lock, before the first change after the cut of
 	// an entry the walk has not reached; at most once per entry. Key and Payload are valid
-	// only during the call: the sink copies them. Object belongs to the sink (the store
-	// passes a clone, or the object itself when the key goes away). It must not block on
+	// only during the call: the sink copies them. Object belongs to the sink (which should
+	// pass it to value.Release). It must not block on
 	// anything but a short mutex and must not call the store. Calls of different stripes
 	// run at the same time.
 	PreImage(*Image)
@@ -117,15 +117,16 @@ func (sn *Snapshot) image(img *Image, st *stripe, b block, sl slot.Slot, space i
 }
 
 // preImage hands the image of the entry at p to the sink and marks it. gone: the entry is
-// about to be removed or overwritten, so its object can be given away.
+// about to be removed or overwritten, so the sink becomes the only user of its object.
 func (t *Txn) preImage(p *place, gone bool) {
 	sn := t.s.snap
 	if !sn.aborted.Load() && sn.db[p.space] != unsaved {
 		img := &t.img
 		sn.image(img, p.st, p.b, p.slot, p.space)
 		if o := (Entry{p.b, t, p.st}).Object(); o != nil {
-			if img.Object = o; !gone {
-				img.Object, img.Shared = o.Clone(), true
+			img.Object, img.Shared = o, !gone
+			if !gone || value.Blocks(o) != nil { // the store frees its own kinds of object
+				img.Object = o.Clone()
 			}
 			img.Encoding = o.Encoding()
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -43,6 +44,7 @@ type Store struct {
 	stripeMask uint16
 	seed       [2]uint64
 	arena      *arena.Arena
+	pool       *pool.Pool
 	stripes    []stripe
 
 	// Written with all stripes held, read with any one held.
@@ -68,16 +70,26 @@ type Store struct {
 type stripe struct {
 	mu sync.Mutex
 
-	entries arena.Heap // the keys' blocks
-	values  arena.Heap // large string values
-	tables  arena.Heap // segments of tables
+	entries arena.Heap  // the keys' blocks
+	values  largeValues // payloads beyond inlineMax
+	tables  arena.Heap  // segments of tables
 
 	objects     []value.Object // by handle; nil is free
-	objectSizes []int64        // by handle; MemBytes as last asked
+	objectSizes []objectSize   // by handle; MemBytes as last asked
 	freeObjects []uint32       // free handles
-	objectBytes int64          // sum of objectSizes
+	liveObjects int            // handles in use
+	objectBytes objectSize     // sum of objectSizes
 	goBytes     int64          // tables' directories and headers on Go's heap
 	fixedBytes  int64          // slots' lists of tables: a constant per database in use that no eviction gives back, so not part of used
+
+	pool         *pool.Pool   // the store's
+	visitor      pool.Visitor // scratch
+	compaction   compaction
+	repacking    repacking
+	dropped      pool.Collection // the object that last lost its key in the open Txn; see objects.go
+	dying        []dyingObject   // to be freed by Reclaim
+	dyingBytes   int64           // of their remaining blocks
+	dyingObjects atomic.Int64    // len(dying)
 
 	mark    int64                 // see Txn.SetMark
 	watches map[watchKey]*watched // keys under WATCH; nil when none
@@ -90,7 +102,7 @@ type stripe struct {
 	// parts[space] is the part of a space in this stripe, nil until it has had a key.
 	parts []atomic.Pointer[part]
 
-	used, hits, misses, expired, expiredFields, changes, nextExpire, heldBytes, lazyFreed atomic.Int64
+	used, hits, misses, expired, expiredFields, changes, nextExpire, heldBytes, heapBytes, lazyFreed atomic.Int64
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }
@@ -125,6 +137,7 @@ func New(o Options) (*Store, error) {
 		arena:      arena.NewArena(),
 		stripes:    make([]stripe, o.Stripes),
 	}
+	s.pool = pool.New(s.arena)
 	numbers := o.Databases
 	if o.Shadow {
 		numbers *= 2
@@ -138,7 +151,8 @@ func New(o Options) (*Store, error) {
 	}
 	for i := range s.stripes {
 		st := &s.stripes[i]
-		st.entries, st.values, st.tables = *s.arena.NewHeap(), *s.arena.NewHeap(), *s.arena.NewHeap()
+		st.entries, st.tables, st.pool = *s.arena.NewHeap(), *s.arena.NewHeap(), s.pool
+		st.visitor.Attach(&st.values, s.pool)
 		st.parts = make([]atomic.Pointer[part], numbers)
 		st.rand = mix(o.RandSeed+uint64(i)+1, 0x9e3779b97f4a7c15) | 1
 		st.nextExpire.Store(never)
@@ -148,7 +162,7 @@ func New(o Options) (*Store, error) {
 }
 
 // Close gives all memory back to the system. REQUIRES: no Txn open, none begun later.
-func (s *Store) Close() { s.arena.Close() }
+func (s *Store) Close() { s.pool.Close() }
 
 // Databases is the number of databases, those of the shadow left out.
 func (s *Store) Databases() int { return s.databases }
@@ -234,11 +248,13 @@ type Stats struct {
 	Changes       int64 // as Changes; rdb_changes_since_last_save is a difference of two
 
 	LazyPending int64 // lazyfree_pending_objects: keys detached and not yet freed
-	LazyFreed   int64 // lazyfreed_objects: keys so freed, and large values left to the collector
+	LazyFreed   int64 // lazyfreed_objects: keys so freed, and large collections
 
 	UsedBytes   int64 // as UsedBytes
+	HeapBytes   int64 // what objects take of the Go heap; UsedBytes reserves half as much again for garbage
 	MappedBytes int64 // memory the arena holds from the system
 	FreeBytes   int64 // of it, whole pages that are free
+	DirtyBytes  int64 // of those, pages that ReleaseFree has not returned yet
 }
 
 // Stats returns the counters since New or the last ResetStats, and the gauges of now.
@@ -249,13 +265,15 @@ func (s *Store) Stats() (x Stats) {
 		x.Misses += st.misses.Load()
 		x.ExpiredKeys += st.expired.Load()
 		x.ExpiredFields += st.expiredFields.Load()
-		x.LazyPending += st.garbageKeys.Load()
+		x.LazyPending += st.garbageKeys.Load() + st.dyingObjects.Load()
+		x.HeapBytes += st.heapBytes.Load()
 		x.LazyFreed += st.lazyFreed.Load()
 	}
 	x.Changes = s.Changes()
 	x.UsedBytes = s.UsedBytes()
 	x.MappedBytes = s.arena.Mapped()
 	x.FreeBytes = s.arena.Free()
+	x.DirtyBytes = s.arena.Dirty()
 	return x
 }
 
@@ -274,7 +292,7 @@ func (s *Store) ResetStats() {
 // MemStats is where the memory of the stripes held went (MEMORY STATS, MEMORY DOCTOR).
 type MemStats struct {
 	Entries, Values, Tables arena.Stats // blocks in the arena
-	Objects                 int64       // bytes of objects on Go's heap
+	Objects                 int64       // bytes of objects, in the arena and on Go's heap
 	Directories             int64       // bytes of tables' directories on Go's heap
 	Garbage                 int64       // bytes detached and not yet freed, within the above
 	Watched                 int         // keys under WATCH
@@ -284,9 +302,9 @@ type MemStats struct {
 func (t *Txn) MemStats() (m MemStats) {
 	t.eachStripe(func(st *stripe) {
 		m.Entries.Add(st.entries.Stats())
-		m.Values.Add(st.values.Stats())
+		m.Values.Add(st.values.stats)
 		m.Tables.Add(st.tables.Stats())
-		m.Objects += st.objectBytes
+		m.Objects += st.objectBytes.used()
 		m.Directories += st.goBytes + st.fixedBytes
 		m.Garbage += st.garbageBytes()
 		m.Watched += len(st.watches)
@@ -296,7 +314,7 @@ func (t *Txn) MemStats() (m MemStats) {
 
 // usedNow is what the stripe holds. REQUIRES: its lock.
 func (st *stripe) usedNow() int64 {
-	return st.entries.BlockBytes() + st.values.BlockBytes() + st.tables.BlockBytes() + st.objectBytes + st.goBytes
+	return st.entries.BlockBytes() + st.values.stats.Block + st.tables.BlockBytes() + st.objectBytes.used() + st.dyingBytes + st.goBytes
 }
 
 // random returns a number in [0, n). REQUIRES: the stripe's lock, n > 0.
@@ -318,41 +336,6 @@ func (s *Store) partOf(st *stripe, space int) *part {
 		st.fixedBytes += int64(len(p.tables)) * 8
 	}
 	return p
-}
-
-// putObject stores o and returns its handle.
-func (st *stripe) putObject(o value.Object) uint32 {
-	var h uint32
-	if n := len(st.freeObjects); n > 0 {
-		h = st.freeObjects[n-1]
-		st.freeObjects = st.freeObjects[:n-1]
-		st.objects[h] = o
-	} else {
-		h = uint32(len(st.objects))
-		st.objects = append(st.objects, o)
-		st.objectSizes = append(st.objectSizes, 0)
-	}
-	st.measure(h)
-	return h
-}
-
-// measure counts what the object of a handle holds now.
-func (st *stripe) measure(h uint32) {
-	n := int64(0)
-	if o := st.objects[h]; o != nil {
-		n = o.MemBytes()
-	}
-	st.objectBytes += n - st.objectSizes[h]
-	st.objectSizes[h] = n
-}
-
-// takeObject removes and returns the object of a handle.
-func (st *stripe) takeObject(h uint32) value.Object {
-	o := st.objects[h]
-	st.objects[h] = nil
-	st.measure(h)
-	st.freeObjects = append(st.freeObjects, h)
-	return o
 }
 
 // garbageBytes estimates what detached tables hold: their share of the stripe's blocks.

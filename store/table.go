@@ -185,7 +185,7 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 		panic("store: a segment overflows: the hash has failed")
 	}
 	if n == int(p.seg.cap) {
-		p.seg = st.resizeSegment(tab, p.dir, n+1+n>>4)
+		p.seg = st.resizeSegment(tab, p.dir, n+1)
 	}
 	p.seg.n++
 	w := p.seg.all()
@@ -199,9 +199,16 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	}
 }
 
+// segmentBytes is the size of a segment for n words. Capacities come in four steps per doubling, because each size in use
+// costs every stripe a partly filled slab.
+func segmentBytes(n int) int {
+	step := max(4, 1<<bits.Len(uint(n))>>3)
+	return arena.ClassSize(segHeader + 8*((n+step-1)&^(step-1)))
+}
+
 // newSegment allocates a segment with room for n words or a few more, and none in it.
 func (st *stripe) newSegment(tab *table, n int, g segment) arena.Ref {
-	size := arena.ClassSize(segHeader + 8*n)
+	size := segmentBytes(n)
 	r := st.tables.Alloc(size)
 	g.n, g.volatile, g.cap, g.slot, g.space = 0, 0, uint16(min((size-segHeader)/8, segLimit)), tab.slot, uint16(tab.space)
 	*st.seg(r) = g
@@ -338,7 +345,7 @@ func (s *Store) remove(p *place, at int64) {
 	if g.depth > 0 && n < segMax/4 && s.merge(p.st, tab, p.dir) {
 		return
 	}
-	if want := n + n>>4 + 1; want < int(g.cap)*3/4 && arena.ClassSize(segHeader+8*want) < p.st.tables.Size(tab.dir[p.dir]) {
+	if want := n + n>>4 + 1; want < int(g.cap)*3/4 && segmentBytes(want) < p.st.tables.Size(tab.dir[p.dir]) {
 		p.st.resizeSegment(tab, p.dir, want)
 	}
 }

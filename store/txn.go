@@ -364,8 +364,14 @@ func (t *Txn) End() {
 
 // publish makes the stripe's memory count readable without its lock.
 func (t *Txn) publish(st *stripe) {
+	if st.dropped != nil {
+		st.freeDropped(freeBudget)
+	}
 	if n := st.usedNow(); n != st.used.Load() {
 		st.used.Store(n)
+	}
+	if n := st.objectBytes.heap + handleBytes*int64(len(st.objects)-st.liveObjects); n != st.heapBytes.Load() {
+		st.heapBytes.Store(n)
 	}
 	if t.s.snap != nil {
 		st.heldBytes.Store(st.garbageBytes())

@@ -91,7 +91,7 @@ const lazyElements = 64
 // releaseValue frees what b owns besides itself. b's payload is meaningless afterwards.
 func (st *stripe) releaseValue(b block) {
 	if o := st.freeValue(b); o != nil && o.Len() > lazyElements {
-		st.lazyFreed.Add(1) // the collector's work from here on
+		st.lazyFreed.Add(1)
 	}
 }
 
@@ -103,9 +103,9 @@ func (st *stripe) freeValue(b block) value.Object {
 	}
 	off, _ := inlineAt(b)
 	if f&flagObject != 0 {
-		return st.takeObject(get32(b, off))
+		return st.dropObject(get32(b, off))
 	}
-	st.values.Free(arena.Ref(get64(b, off)), valueHeader+int(get64(b, off+8)))
+	st.values.free(get64(b, off))
 	return nil
 }
 
@@ -122,14 +122,6 @@ func (t *Txn) discard(p *place) {
 	p.b = nil
 }
 
-// ownValue makes the large value of the entry at p refer back to it.
-func (p *place) ownValue() {
-	if entryFlags(p.b)&flagOutline != 0 {
-		off, _ := inlineAt(p.b)
-		put64(p.st.values.At(arena.Ref(get64(p.b, off))), 0, uint64(p.ref))
-	}
-}
-
 // putBytes stores a payload, inline or beside the entry.
 func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding, val []byte, at int64) bool {
 	sh := shape{typ: typ, enc: enc, expire: at, inline: len(val)}
@@ -143,11 +135,10 @@ func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding,
 	}
 	sh.flags, sh.inline = flagOutline, 16
 	payload, existed := t.put(p, key, &sh)
-	r := p.st.values.Alloc(valueHeader + len(val))
-	copy(span(p.st.values.At(r), valueHeader, len(val)), val)
-	binary.LittleEndian.PutUint64(payload, uint64(r))
+	r := p.st.values.alloc(len(val))
+	copy(p.st.values.bytes(r), val)
+	binary.LittleEndian.PutUint64(payload, r)
 	binary.LittleEndian.PutUint64(payload[8:], uint64(len(val)))
-	p.ownValue()
 	if enc == value.ListpackEx {
 		t.s.noteFields(p)
 	}
@@ -195,7 +186,7 @@ func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload
 	return existed
 }
 
-// SetObject makes key hold o. The store owns o from then on.
+// SetObject makes key hold o. The store owns o from then on, and frees it when the key is deleted or overwritten.
 func (t *Txn) SetObject(key []byte, o value.Object, at int64) bool {
 	var p place
 	existed := t.putObject(&p, key, o, at)
@@ -343,17 +334,17 @@ func (t *Txn) stretch(p *place, n int) []byte {
 	b, st := p.b, p.st
 	off, inline := inlineAt(b)
 	if entryFlags(b)&flagOutline != 0 {
-		r, old := arena.Ref(get64(b, off)), int(get64(b, off+8))
-		if !st.values.Resize(r, valueHeader+old, valueHeader+n) {
-			to := st.values.AllocRoom(valueHeader+n, valueHeader+room(n))
-			copy(span(st.values.At(to), 0, valueHeader+old), span(st.values.At(r), 0, valueHeader+old))
-			st.values.Free(r, valueHeader+old)
-			put64(b, off, uint64(to))
+		r, old := get64(b, off), int(get64(b, off+8))
+		if n > len(st.values.bytes(r)) {
+			to := st.values.alloc(room(n))
+			copy(st.values.bytes(to), st.values.bytes(r)[:old])
+			st.values.free(r)
+			put64(b, off, to)
 			r = to
 		}
 		put64(b, off+8, uint64(n))
 		*at8(b, 0) = uint8(value.String)<<4 | uint8(value.Raw)
-		return span(st.values.At(r), valueHeader, n)
+		return st.values.bytes(r)[:n:n]
 	}
 	var digits [20]byte
 	text := span(b, off, inline)
@@ -372,13 +363,12 @@ func (t *Txn) stretch(p *place, n int) []byte {
 	if len(text) > 0 {
 		spare = room(n)
 	}
-	r := st.values.AllocRoom(valueHeader+n, valueHeader+spare)
-	to := span(st.values.At(r), valueHeader, n)
+	r := st.values.alloc(spare)
+	to := st.values.bytes(r)[:n:n]
 	copy(to, text)
 	payload := p.reshape(value.Raw, flagOutline, 16, 16)
-	binary.LittleEndian.PutUint64(payload, uint64(r))
+	binary.LittleEndian.PutUint64(payload, r)
 	binary.LittleEndian.PutUint64(payload[8:], uint64(n))
-	p.ownValue()
 	return to
 }
 
@@ -447,7 +437,7 @@ func (t *Txn) Move(key []byte, dstDB int) bool {
 }
 
 // transfer moves the entry at p, found under src in the current database, to dst in
-// dstDB. Its large value or object moves along without being copied if it can.
+// dstDB. Its large value or object moves along without being copied.
 func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	t.changing(p) // an object is cloned for the snapshot: it lives on under dst
 	from, b, st := t.db, p.b, p.st
@@ -465,22 +455,18 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 			t.settle()
 			o := st.takeObject(h)
 			h = q.st.putObject(o)
+			if c := &st.compaction; c.requested || c.running { // o may still have blocks on the Go heap
+				q.st.compaction.requested = true
+			}
 		}
 		binary.LittleEndian.PutUint32(payload, h)
 	case sh.flags&flagOutline != 0:
-		r, n := arena.Ref(get64(b, off)), int(get64(b, off+8))
+		r, n := get64(b, off), int(get64(b, off+8))
 		if st != q.st {
-			to, ok := q.st.values.Adopt(&st.values, r, valueHeader+n)
-			if !ok {
-				to = q.st.values.Alloc(valueHeader + n)
-				copy(span(q.st.values.At(to), valueHeader, n), span(st.values.At(r), valueHeader, n))
-				st.values.Free(r, valueHeader+n)
-			}
-			r = to
+			r = q.st.values.adopt(&st.values, r)
 		}
-		binary.LittleEndian.PutUint64(payload, uint64(r))
+		binary.LittleEndian.PutUint64(payload, r)
 		binary.LittleEndian.PutUint64(payload[8:], uint64(n))
-		q.ownValue()
 	default:
 		copy(payload, span(b, off, inline))
 	}

@@ -127,6 +127,9 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go n.obey(signals)
+	if node, ok := n.(*Node); ok {
+		go node.paceCollector()
+	}
 	if err := n.Start(); err != nil {
 		log.Warning("%v", err)
 		fmt.Fprintln(stderr, err)

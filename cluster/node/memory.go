@@ -2,11 +2,8 @@ package node
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -50,13 +47,13 @@ func (n *Node) sampleMemory() {
 		m := t.MemStats()
 		t.End()
 		sum.Entries.Add(m.Entries)
-		sum.Values.Add(m.Values)
 		sum.Tables.Add(m.Tables)
 		sum.Objects += m.Objects
 		sum.Directories += m.Directories
 		sum.Garbage += m.Garbage
 		sum.Watched += m.Watched
 	}
+	sum.Values = n.store.PoolStats() // includes the blocks of collections
 	n.sample.p.Store(sum)
 }
 
@@ -79,48 +76,6 @@ func (n *Node) recountBesides() {
 	if now := nowMs(); n.weighedMs.Swap(now) != now {
 		n.weighBesides()
 	}
-}
-
-// roomFor reports whether the machine, or the control group we are in, has memory for bytes
-// more and a quarter on top. Where that cannot be found out it has.
-func roomFor(bytes int64) bool {
-	return min(availableMemory("/proc/meminfo"), groupMemory("/sys/fs/cgroup")) >= bytes+bytes/4
-}
-
-const unknownMemory = 1<<63 - 1
-
-// availableMemory is MemAvailable of a meminfo file.
-func availableMemory(name string) int64 {
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return unknownMemory
-	}
-	for line := range strings.Lines(string(b)) {
-		if f := strings.Fields(line); len(f) >= 2 && f[0] == "MemAvailable:" {
-			if kb, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-				return kb << 10
-			}
-		}
-	}
-	return unknownMemory
-}
-
-// groupMemory is what a control group (version 2) has left of its bound.
-func groupMemory(dir string) int64 {
-	read := func(name string) (int64, bool) {
-		b, err := os.ReadFile(dir + "/" + name)
-		if err != nil {
-			return 0, false
-		}
-		v, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max" is none
-		return v, err == nil
-	}
-	most, bounded := read("memory.max")
-	used, known := read("memory.current")
-	if !bounded || !known {
-		return unknownMemory
-	}
-	return most - used
 }
 
 // memoryPeak is kept by whoever asks or evicts; it never falls until CONFIG RESETSTAT.
@@ -152,7 +107,7 @@ func (n *Node) memoryNow() (m info.Memory) {
 	m.Dataset = m.Used - m.Overhead
 	m.Allocated = n.mem().blocks()
 	m.Active = max(k.MappedBytes-k.FreeBytes, m.Allocated)
-	m.Resident = k.MappedBytes
+	m.Resident = m.Active + k.DirtyBytes
 	return m
 }
 

@@ -156,16 +156,6 @@ func TestFirstSyncSaysLoading(t *testing.T) {
 }
 
 func TestRoomForTwoDataSets(t *testing.T) {
-	dir := t.TempDir()
-	meminfo := write(t, dir, "meminfo", "MemTotal: 4096 kB\nMemAvailable:    100 kB\n")
-	require.EqualValues(t, 100<<10, availableMemory(meminfo))
-	require.EqualValues(t, unknownMemory, availableMemory(filepath.Join(dir, "none")))
-	require.EqualValues(t, unknownMemory, groupMemory(dir))
-	write(t, dir, "memory.current", "1000\n")
-	write(t, dir, "memory.max", "max\n")
-	require.EqualValues(t, unknownMemory, groupMemory(dir))
-	write(t, dir, "memory.max", "3000\n")
-	require.EqualValues(t, 2000, groupMemory(dir))
 	require.True(t, roomFor(1))
 	require.False(t, roomFor(1<<60))
 }

@@ -5,35 +5,44 @@ import (
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // How much of the time between two ticks housekeeping may take. At 10 ticks a second 20 ms
 // are a fifth of one core, and only while there is that much to do.
 const (
-	expireBudgetNs = 20e6 // with active-expire-effort 1
-	expireEffortNs = 5e6  // what each further step of it adds
-	tidyBudgetNs   = 5e6
-	tidySliceNs    = 200e3   // of it, between two rounds: what a request may wait for
-	expireStep     = 256     // keys looked at per lock hold
-	reclaimStep    = 512     // keys freed per lock hold
-	defragStep     = 128     // blocks moved per lock hold
-	releaseStep    = 8 << 20 // bytes given back to the system per tick
+	expireBudgetNs  = 20e6 // with active-expire-effort 1
+	expireEffortNs  = 5e6  // what each further step of it adds
+	tidyBudgetNs    = 5e6
+	tidySliceNs     = 200e3   // of it, between two rounds: what a request may wait for
+	catchUpBudgetNs = 50e6    // replaces tidyBudgetNs while freeing or compaction is behind
+	catchUpSliceNs  = 2e6     // the longest slice then; a slice takes as long as the round before it
+	expireStep      = 256     // keys looked at per lock hold
+	reclaimStep     = 512     // keys freed per lock hold
+	defragStep      = 128     // blocks moved per lock hold
+	releaseStep     = 1 << 20 // bytes given back to the system between two rounds
+	releaseMin      = 8 << 20 // and per tick,
+	releaseShare    = 16      // or this fraction of what is free, if that is more
 )
 
 // keeper is where a worker's housekeeping stands. Owned by the worker.
 type keeper struct {
-	stripe  int   // next stripe for tidying
-	todo    int   // stripes to tidy before this tick's tidying is complete
-	tidyNs  int64 // what it may still take
-	evictor store.Evictor
-	short   bool // makeRoom ran out of time
-	large   bool // the data set is larger than warmFrom
+	stripe    int   // next stripe for tidying
+	todo      int   // stripes to tidy before this tick's tidying is complete
+	tidyNs    int64 // what it has taken in this tick
+	tidiedAt  int64 // when its last slice ended
+	behind    bool  // it may take catchUpBudgetNs
+	release   int64 // bytes to give back to the system in this tick
+	level     int64 // memory in use after the last eviction or at the last tick
+	evicted   int64 // bytes evicted since compactAfterEviction last worked
+	compacted int   // the stripe that it worked on
+	evictor   store.Evictor
+	short     bool // makeRoom ran out of time
+	large     bool // the data set is larger than warmFrom
 }
 
 // Housekeeping implements server.Handler: each loop looks after its share of the stripes.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
-	if w := d.workers[l.Index()]; tick || w.keeper.todo > 0 || w.keeper.short {
+	if w := d.workers[l.Index()]; tick || w.keeper.todo > 0 || w.keeper.release > 0 || w.keeper.short {
 		w.keep(l, tick)
 	}
 	d.shipper.Ship()
@@ -46,20 +55,31 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	d := w.d
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if tick {
+		w.keeper.level = d.store.UsedBytes() + d.other()
 		w.keeper.large = d.store.UsedBytes() > warmFrom
 		w.ctx.Effects.Shrink()
 		w.spare.Shrink()
 		w.redirectParked()
 		w.expire()
 		w.expireOwn()
-		w.tidy(w.keeper.tidyNs) // rounds were few since the last tick, so nobody waits
-		w.keeper.todo, w.keeper.tidyNs = (d.store.Stripes()-w.index+len(d.workers)-1)/len(d.workers), tidyBudgetNs
+		w.tidy(tidyBudgetNs - w.keeper.tidyNs) // rounds were few since the last tick, so nobody waits
+		w.keeper.todo, w.keeper.tidyNs = (d.store.Stripes()-w.index+len(d.workers)-1)/len(d.workers), 0
+		w.keeper.behind = false
 	}
-	w.tidy(min(w.keeper.tidyNs, tidySliceNs))
+	slice := int64(tidySliceNs)
+	if w.keeper.behind {
+		slice = min(max(slice, d.clock()-w.keeper.tidiedAt), catchUpSliceNs)
+	}
+	if w.tidy(slice); w.keeper.behind && w.keeper.todo > 0 {
+		l.Again()
+	}
 	d.tracking.Flush(l)
 	if tick && w.index == 0 {
 		d.tracking.Trim(l)
-		d.store.ReleaseFree(releaseStep)
+		w.keeper.release = max(releaseMin, d.store.Stats().DirtyBytes/releaseShare)
+	}
+	if w.releaseFree() {
+		l.Again()
 	}
 	if tick && w.index == 0 || w.keeper.short { // nobody may be asking, and still the bound holds (CONFIG SET maxmemory)
 		w.keeper.short = false
@@ -129,17 +149,20 @@ func (w *worker) tidy(ns int64) {
 	mine := (d.store.Stripes() - w.index + len(d.workers) - 1) / len(d.workers)
 	for start := d.clock(); k.todo > 0; {
 		if !w.txn.TryBeginStripe(d.store, w.nowMs, w.index+k.stripe*len(d.workers)) {
+			k.behind = false // do not spin while a script holds the stripe
 			return
 		}
 		left := w.txn.Reclaim(reclaimStep)
 		_, more := w.txn.Defrag(defragStep)
+		k.behind = k.behind || left > 0 || more && w.txn.Fragmented(d.store.UsedBytes())
 		w.txn.End()
 		if left == 0 && !more {
 			k.stripe = (k.stripe + 1) % mine
 			k.todo--
 		}
-		if spent := d.clock() - start; spent > ns {
-			if k.tidyNs -= spent; k.tidyNs <= 0 {
+		k.tidiedAt = d.clock()
+		if spent := k.tidiedAt - start; spent > ns {
+			if k.tidyNs += spent; k.tidyNs >= catchUpBudgetNs || k.tidyNs >= tidyBudgetNs && !k.behind {
 				k.todo = 0 // go on with the same stripe at the next tick
 			}
 			return
@@ -147,84 +170,14 @@ func (w *worker) tidy(ns int64) {
 	}
 }
 
-// makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
-// on. It reports false when nothing may go that would make room. A replica ignores maxmemory (replica-ignore-maxmemory): it
-// has what its primary has.
-func (w *worker) makeRoom() bool {
-	d, k := w.d, &w.keeper
-	limit := d.limits.maxMemory.Load()
-	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || store.View(d.view.Load()) != store.ViewPrimary {
-		d.over(false)
-		return true
-	}
-	start, most := d.clock(), d.limits.evictNs.Load()
-	defer func() {
-		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
-		d.over(d.store.UsedBytes()+d.other() > limit)
-	}()
-	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
-		if store.View(d.view.Load()) != store.ViewPrimary {
-			return true
-		}
-		policy := store.Policy(d.limits.policy.Load())
-		if tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
-			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
-			d.recount()
-			return d.store.UsedBytes()+d.other() <= limit
-		}
-		if k.evictor.Wants(policy) {
-			tries++
-			if w.txn.TryBeginStripe(d.store, w.nowMs, k.evictor.Next(d.store, policy)) {
-				k.evictor.Sample(&w.txn, int(d.limits.samples.Load()))
-				w.txn.End()
-			}
-		}
-		db, key, ok := k.evictor.Best()
-		if !ok {
-			continue
-		}
-		gone, allowed := w.evict(db, key)
-		if !allowed {
-			return true
-		}
-		if !gone {
-			continue
-		}
-		tries = 0
-		if evicted++; evicted%16 == 0 && d.clock()-start > most {
-			k.short = true
-			return true
+// releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.
+func (w *worker) releaseFree() (more bool) {
+	k := &w.keeper
+	if k.release > 0 {
+		given := w.d.store.ReleaseFree(releaseStep)
+		if k.release -= given; given < releaseStep {
+			k.release = 0
 		}
 	}
-	return true
-}
-
-// evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
-// replica, in the meantime.
-func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
-	e := &w.ctx.Effects
-	if !w.reach(slot.Of(key)) {
-		return false, true // a script has it; others may go
-	}
-	if Gate(w.d.gates.Load())&GatePause != 0 || store.View(w.d.view.Load()) != store.ViewPrimary {
-		w.txn.End()
-		return false, false
-	}
-	w.txn.SelectDB(db)
-	e.Clear()
-	e.Off = !w.d.sink.Active()
-	if gone = w.txn.Evict(key); gone {
-		w.d.Stats.Evicted.Inc()
-		e.Append(db, w.d.evictWord(), key)
-		w.note(command.EventEvicted, "evicted", db, key)
-	}
-	if w.txn.HasExpired() { // its time had come
-		w.settleExpired(0, 0)
-	}
-	if !e.Empty() {
-		w.publish(e)
-	}
-	w.fireEvents()
-	w.conclude()
-	return gone, true
+	return k.release > 0
 }

@@ -1,22 +1,20 @@
 package arena
 
-import "math/bits"
-
 const (
 	pageBits = 12
 	pageSize = 1 << pageBits
 
 	// slabMax is the largest block cut from a slab; larger ones are spans.
-	slabMax = 32 << 10
+	slabMax = (256<<10 - slabHeader) / 8 &^ 7
 
 	// spanMax is the largest span within a chunk; larger ones are mapped on their own.
 	spanMax = 2 << 20
 
-	// Classes: 8, 16 … 128, then sixteen steps to each doubling up to fineMax, where most blocks are small collections of
-	// much the same size, and eight up to slabMax.
-	fineMax = 2 << 10
-	fine    = 16 + 4*16
-	classes = fine + 4*8
+	// classes is the number of size classes; see buildClasses.
+	classes = 116
+
+	// slabMinBlocks is the fewest blocks in a slab, unless it is of the largest kind.
+	slabMinBlocks = 10
 )
 
 // ClassSize is the size of the block that a request of n bytes gets: for n beyond the
@@ -28,49 +26,35 @@ func ClassSize(n int) int {
 	return (n+spanHeader+pageSize-1)&^(pageSize-1) - spanHeader
 }
 
+// Classes is the number of size classes.
+const Classes = classes
+
+// Class is the number of the size class of n bytes. ok is false if n exceeds the largest.
+func Class(n int) (class int, ok bool) { return classOf(min(n, slabMax)), n <= slabMax }
+
 // classOf is the smallest class that holds n bytes. REQUIRES: n <= slabMax.
-func classOf(n int) int {
-	if n <= 128 {
-		if n <= 8 {
-			return 0
-		}
-		return (n+7)>>3 - 1
-	}
-	// With 2^k < n <= 2^(k+1), the step is 2^(k-4) or 2^(k-3).
-	k := bits.Len(uint(n-1)) - 1
-	if n <= fineMax {
-		return 16 + (k-7)*16 + (n-1-1<<k)>>(k-4)
-	}
-	return fine + (k-11)*8 + (n-1-1<<k)>>(k-3)
-}
+func classOf(n int) int { return int(classIndex[(n+7)>>3]) }
 
 // classSize, slabKind and slabBlocks are tables over classes, constant after start.
-var classSize, slabKind, slabBlocks = buildClasses()
+var classSize, slabKind, slabBlocks, classIndex = buildClasses()
 
 // slabSizes by kind: larger blocks come in larger slabs so that the tail is small.
-var slabSizes = [3]int{16 << 10, 64 << 10, 256 << 10}
+var slabSizes = [3]int{8 << 10, 32 << 10, 256 << 10}
 
-func buildClasses() (size [classes]uint32, kind [classes]uint8, blocks [classes]uint32) {
-	for i := range size {
-		switch {
-		case i < 16:
-			size[i] = uint32(i+1) * 8
-		case i < fine:
-			k := (i-16)/16 + 7
-			size[i] = 1<<k + uint32((i-16)%16+1)<<(k-4)
-		default:
-			k := (i-fine)/8 + 11
-			size[i] = 1<<k + uint32((i-fine)%8+1)<<(k-3)
+// buildClasses spaces the classes 8 bytes or about 4 % apart, and then widens each as far as its number of blocks per slab
+// allows. Slabs therefore have no unused tail, which would be resident without counting as used memory.
+func buildClasses() (size [classes]uint32, kind [classes]uint8, blocks [classes]uint32, index [slabMax/8 + 1]uint8) {
+	for i, last, k := 0, 0, 0; last < slabMax; i++ {
+		n := last + max(8, last/24&^7)
+		if (slabSizes[k]-slabHeader)/n < slabMinBlocks && k+1 < len(slabSizes) {
+			k++
 		}
-		switch {
-		case size[i] <= 2<<10:
-			kind[i] = 0
-		case size[i] <= 8<<10:
-			kind[i] = 1
-		default:
-			kind[i] = 2
+		room := slabSizes[k] - slabHeader
+		n = room / (room / n) &^ 7
+		size[i], kind[i], blocks[i] = uint32(n), uint8(k), uint32(room/n)
+		for ; last < n; last += 8 {
+			index[last/8+1] = uint8(i)
 		}
-		blocks[i] = (16<<10<<(2*kind[i]) - slabHeader) / size[i]
 	}
 	return
 }
@@ -100,6 +84,6 @@ type Ref uint64
 const RefBits = 48
 
 const (
-	slabHeader = 64
+	slabHeader = 32
 	spanHeader = 16
 )

@@ -2,7 +2,10 @@
 
 package arena
 
-import "unsafe"
+import (
+	"math/bits"
+	"unsafe"
+)
 
 // Checked reports whether this is the checking variant.
 const Checked = false
@@ -11,8 +14,9 @@ const Checked = false
 // slab sizes, see slabSizes.
 const kindSpan = 3
 
-// bins sort the slabs of a class that have free blocks by how full they are, in quarters.
-const bins = 4
+// bins sort the slabs of a class that have free blocks by how full they are: more than a half free, a quarter, an eighth,
+// a sixteenth, or less. Defrag works among nearly full slabs, so that is where it needs the resolution.
+const bins = 5
 
 // Heap is a set of blocks with one owner, whose lock guards it.
 type Heap struct {
@@ -22,13 +26,43 @@ type Heap struct {
 	evacAt uint32          // the next block of evac to look at
 	empty  *slab           // the slab emptied last; it may be in use again
 	scan   int             // the class Defrag looks at next
-	class  *[classes]class // 4.5 KB, nil until the first block: most heaps of a small node have none. Not in Stats
+	class  *[classes]class // 5.5 KB, nil until the first block: most heaps of a small node have none. Not in Stats
 }
 
 type class struct {
 	bin   [bins]*slab // heads of the lists of slabs with a free block
 	slabs int32
 	live  int32 // blocks in use
+}
+
+// fullest is the slab that serves the next allocation, or nil if all are full.
+func (c *class) fullest() *slab {
+	for b := bins - 1; b >= 0; b-- {
+		if s := c.bin[b]; s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// excess is the number of free blocks of class number ci beyond those that are tolerated: a slab's worth, or 1/32 of the
+// blocks in use.
+func (c *class) excess(ci int) int64 {
+	per := int64(slabBlocks[ci])
+	return int64(c.slabs)*per - int64(c.live) - max(per+per/8, int64(c.live)/32)
+}
+
+// Recoverable is about how many bytes compaction can return to the arena.
+func (h *Heap) Recoverable() (n int64) {
+	if h.class != nil {
+		for ci := range h.class {
+			if h.class[ci].slabs < 2 {
+				continue
+			}
+			n += max(0, h.class[ci].excess(ci)) * int64(classSize[ci])
+		}
+	}
+	return n
 }
 
 // slab is the header at a slab's start, in mapped memory: its pointers point to other
@@ -42,6 +76,8 @@ type slab struct {
 	used       uint32 // blocks ever used: those from here on are untouched memory
 	head       uint32 // first free block below used, +1; 0 is none
 }
+
+const _ = slabHeader - unsafe.Sizeof(slab{}) // the header fits
 
 // NewHeap makes an empty heap.
 func (a *Arena) NewHeap() *Heap { return &Heap{a: a} }
@@ -89,12 +125,7 @@ func (h *Heap) AllocRoom(n, room int) Ref {
 	}
 	ci := classOf(room)
 	c := &h.class[ci]
-	var s *slab
-	for b := bins - 1; b >= 0; b-- {
-		if s = c.bin[b]; s != nil {
-			break
-		}
-	}
+	s := c.fullest()
 	if s == nil {
 		s = h.newSlab(ci)
 	}
@@ -194,7 +225,7 @@ func (h *Heap) Defrag(budget int, move func(Ref) bool) (moved int, more bool) {
 			return moved, false
 		}
 		s := h.evac
-		var live [256]byte // one bit a block; the smallest class has 2040 of them
+		var live [128]byte // one bit a block; the smallest class has 1020 of them
 		s.liveBits(&live)
 		kind := uintptr(slabKind[s.class])
 		for ; h.evac == s && h.evacAt < s.used && moved < budget; h.evacAt++ {
@@ -221,8 +252,7 @@ func (h *Heap) Defrag(budget int, move func(Ref) bool) (moved int, more bool) {
 	return moved, true
 }
 
-// pickVictim chooses the next slab to empty, if any class wastes enough to bother: free
-// blocks for more than one whole slab, and more than 1/16 of the blocks in use.
+// pickVictim chooses the next slab to empty, if any class has excess free blocks.
 func (h *Heap) pickVictim() bool {
 	if h.class == nil {
 		return false
@@ -230,12 +260,10 @@ func (h *Heap) pickVictim() bool {
 	for range classes {
 		h.scan = (h.scan + 1) % classes
 		c := &h.class[h.scan]
-		per := int32(slabBlocks[h.scan])
-		idle := c.slabs*per - c.live
-		if idle < per+per/4 || idle*16 < c.live {
+		if c.excess(h.scan) <= 0 {
 			continue
 		}
-		for b := range c.bin[:3] { // never a slab over three quarters full
+		for b := range c.bin {
 			if s := c.bin[b]; s != nil {
 				h.unlink(s)
 				if s.live == 0 {
@@ -286,8 +314,14 @@ func (h *Heap) rebin(s *slab) {
 
 func (h *Heap) link(s *slab) { h.linkAt(s, s.wantBin()) }
 
-// wantBin is the quarter s is filled to, or bins when it is full.
-func (s *slab) wantBin() uint8 { return uint8(s.live * bins / slabBlocks[s.class]) }
+// wantBin is the bin that s belongs in, or bins when it is full.
+func (s *slab) wantBin() uint8 {
+	blocks := slabBlocks[s.class]
+	if s.live == blocks {
+		return bins
+	}
+	return uint8(min(bits.Len32(blocks/(blocks-s.live)), bins) - 1)
+}
 
 func (h *Heap) linkAt(s *slab, b uint8) {
 	s.bin = b
@@ -317,7 +351,7 @@ func (h *Heap) unlink(s *slab) {
 }
 
 func slabOf(r Ref) *slab {
-	return (*slab)(pointer(uintptr(r) &^ (uintptr(16<<10)<<(2*(r&7)) - 1)))
+	return (*slab)(pointer(uintptr(r) &^ (uintptr(slabSizes[r&7]) - 1)))
 }
 
 // block is the address of block i.
@@ -326,7 +360,7 @@ func (s *slab) block(i uint32) unsafe.Pointer {
 }
 
 // liveBits sets the bits of the blocks in use.
-func (s *slab) liveBits(live *[256]byte) {
+func (s *slab) liveBits(live *[128]byte) {
 	for i := uint32(0); i < s.used; i++ {
 		live[i>>3] |= 1 << (i & 7)
 	}

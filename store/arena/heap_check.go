@@ -144,6 +144,9 @@ func (h *Heap) Adopt(from *Heap, r Ref, n int) (Ref, bool) {
 
 func (h *Heap) Trim() {}
 
+// Recoverable is zero, because this variant has no slabs.
+func (h *Heap) Recoverable() int64 { return 0 }
+
 // Defrag moves up to budget blocks, wherever they lie, in the order of their birth.
 func (h *Heap) Defrag(budget int, move func(Ref) bool) (moved int, more bool) {
 	var todo []Ref

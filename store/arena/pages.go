@@ -25,12 +25,14 @@ type Arena struct {
 
 	mapped atomic.Int64 // bytes mapped from the system
 	free   atomic.Int64 // bytes of free pages, resident or not
+	dirty  atomic.Int64 // bytes of free pages that may be resident
 
 	mu     sync.Mutex
 	chunks []*chunk           // guarded by mu; in the order they were mapped
 	byAddr map[uintptr]*chunk // guarded by mu; by address / chunkSize
 	first  int                // guarded by mu; no chunk before it has a free page
 	huge   map[uintptr]int    // guarded by mu; mappings of their own: address -> bytes
+	grown  int64              // guarded by mu; bytes that offsetGrowth has yet to act on
 }
 
 // chunk is chunkSize bytes of mapped memory, aligned to chunkSize. Guarded by Arena.mu.
@@ -53,6 +55,9 @@ func NewArena() *Arena {
 func (a *Arena) Mapped() int64 { return a.mapped.Load() }
 func (a *Arena) Free() int64   { return a.free.Load() }
 
+// Dirty is how many bytes of free pages may still be resident.
+func (a *Arena) Dirty() int64 { return a.dirty.Load() }
+
 // Close unmaps everything. REQUIRES: no block is used any more.
 func (a *Arena) Close() {
 	a.mu.Lock()
@@ -66,6 +71,7 @@ func (a *Arena) Close() {
 	a.chunks, a.byAddr, a.huge, a.first = nil, map[uintptr]*chunk{}, map[uintptr]int{}, 0
 	a.mapped.Store(0)
 	a.free.Store(0)
+	a.dirty.Store(0)
 }
 
 // allocSlab returns the pages of a slab of the kind, aligned to its size.
@@ -78,22 +84,37 @@ func (a *Arena) allocSlab(kind uint8) uintptr {
 		if c.nfree < n || c.none[kind] {
 			continue
 		}
-		if at, _, ok := c.take(n, n); ok {
-			return a.taken(c, at, n)
+		if at, dirty, ok := c.take(n, n); ok {
+			return a.taken(c, at, n, dirty)
 		}
 		c.none[kind] = true
 	}
 	c := a.newChunk()
 	at, _, _ := c.take(n, n)
-	return a.taken(c, at, n)
+	return a.taken(c, at, n, 0)
 }
 
-func (a *Arena) taken(c *chunk, at, n int) uintptr {
+func (a *Arena) taken(c *chunk, at, n, dirty int) uintptr {
+	a.dirty.Add(-int64(dirty) * pageSize)
 	a.free.Add(-int64(n) * pageSize)
 	for a.first < len(a.chunks) && a.chunks[a.first].nfree == 0 {
 		a.first++
 	}
+	a.offsetGrowth(n - dirty)
 	return c.addr + uintptr(at)<<pageBits
+}
+
+// offsetGrowth accounts for pages that are about to become resident. If many dirty pages lie unused, typically in gaps too
+// small for the current allocations, it discards as many of those, so that the process does not grow. REQUIRES: mu held.
+func (a *Arena) offsetGrowth(pages int) {
+	const batchBytes, dirtyMinBytes, dirtyShare = 1 << 20, 2 << 20, 64
+	if a.grown += int64(pages) * pageSize; a.grown < batchBytes {
+		return
+	}
+	if a.Dirty() > max(dirtyMinBytes, (a.Mapped()-a.Free())/dirtyShare) {
+		a.releaseLocked(a.grown)
+	}
+	a.grown = 0
 }
 
 // allocSpan returns n pages in a row. warm: they have been used before, and the system has most likely not taken them back.
@@ -102,6 +123,7 @@ func (a *Arena) allocSpan(n int) (addr uintptr, warm bool) {
 	defer a.mu.Unlock()
 	if n > spanMax/pageSize {
 		size := n * pageSize
+		a.offsetGrowth(n)
 		addr := mmap(size)
 		a.huge[addr] = size
 		a.mapped.Add(int64(size))
@@ -112,13 +134,13 @@ func (a *Arena) allocSpan(n int) (addr uintptr, warm bool) {
 		if c.run < n {
 			continue
 		}
-		if at, warm, ok := c.take(n, 1); ok {
-			return a.taken(c, at, n), warm
+		if at, dirty, ok := c.take(n, 1); ok {
+			return a.taken(c, at, n, dirty), dirty == n
 		}
 	}
 	c := a.newChunk()
 	at, _, _ := c.take(n, 1)
-	return a.taken(c, at, n), false
+	return a.taken(c, at, n, 0), false
 }
 
 // release gives back what allocSlab or allocSpan returned.
@@ -148,15 +170,15 @@ func (a *Arena) release(addr uintptr, n int) {
 		c.dirty[i>>6] |= 1 << (i & 63)
 	}
 	c.nfree += n
+	a.dirty.Add(int64(n) * pageSize)
 	c.run = chunkPages
 	a.free.Add(int64(n) * pageSize)
 	c.none = [3]bool{}
 	a.first = min(a.first, c.index)
 }
 
-// take finds the lowest aligned run of n free pages and marks it used. warm: all of them were dirty.
-func (c *chunk) take(n, align int) (at int, warm, ok bool) {
-	longest := 0
+// take finds the lowest aligned run of n free pages and marks it used. dirty of them were dirty.
+func (c *chunk) take(n, align int) (at, dirty int, ok bool) {
 	for at+n <= chunkPages {
 		if c.free[at>>6] == 0 {
 			at = (at>>6 + 1) << 6
@@ -168,23 +190,21 @@ func (c *chunk) take(n, align int) (at int, warm, ok bool) {
 			continue
 		}
 		end := c.runEnd(at, at+n)
-		longest = max(longest, end-at)
 		if end-at >= n {
-			warm = true
 			for i := at; i < at+n; i++ {
-				warm = warm && c.dirty[i>>6]&(1<<(i&63)) != 0
+				dirty += int(c.dirty[i>>6] >> (i & 63) & 1)
 				c.free[i>>6] &^= 1 << (i & 63)
 				c.dirty[i>>6] &^= 1 << (i & 63)
 			}
 			c.nfree -= n
-			return at, warm, true
+			return at, dirty, true
 		}
 		at = (end + align) &^ (align - 1)
 	}
 	if align == 1 {
-		c.run = longest
+		c.run = n - 1 // the search skips the last n-1 pages, so it cannot tell more
 	}
-	return 0, false, false
+	return 0, 0, false
 }
 
 // runEnd is the end of the run of free pages that begins at from, at most limit.
@@ -229,6 +249,10 @@ func (a *Arena) newChunk() *chunk {
 func (a *Arena) Release(maxBytes int64) (given int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	return a.releaseLocked(maxBytes)
+}
+
+func (a *Arena) releaseLocked(maxBytes int64) (given int64) {
 	spare := false
 	for i := len(a.chunks) - 1; i >= 0 && given < maxBytes; i-- {
 		c := a.chunks[i]
@@ -250,6 +274,7 @@ func (a *Arena) Release(maxBytes int64) (given int64) {
 		spare = spare || c.nfree == chunkPages
 		given += a.discardDirty(c, maxBytes-given)
 	}
+	a.dirty.Add(-given)
 	return given
 }
 

@@ -17,6 +17,7 @@ type Batch struct {
 	data    []byte // keys and payloads, back to back
 	items   []item
 	objects []value.Object
+	pinned  int64         // bytes of the objects
 	held    int64         // what it counts as held pre-images; 0 in a batch of the walk
 	taken   chan struct{} // closed when no reader has it any more; nil when nobody waits for that
 
@@ -85,6 +86,7 @@ func (b *Batch) add(img *store.Image) {
 	b.data = append(b.data, img.Key...)
 	if img.Object != nil {
 		b.objects = append(b.objects, img.Object)
+		b.pinned += img.Object.MemBytes()
 		it.object = int32(len(b.objects))
 	} else {
 		b.data = append(b.data, img.Payload...)
@@ -113,6 +115,7 @@ func (b *Batch) release() {
 	if b.refs.Add(-1) > 0 {
 		return
 	}
+	b.releaseObjects()
 	if b.taken != nil {
 		close(b.taken)
 	}
@@ -121,8 +124,7 @@ func (b *Batch) release() {
 		sp.held.Add(-b.held)
 	}
 	if cap(b.data) <= 2*walkBatchBytes { // do not keep a giant's memory
-		clear(b.objects)
-		b.data, b.items, b.objects, b.held = b.data[:0], b.items[:0], b.objects[:0], 0
+		b.data, b.items, b.held = b.data[:0], b.items[:0], 0
 		sp.free.Lock()
 		if sp.free.bytes+b.room <= freeBytes {
 			sp.free.batches = append(sp.free.batches, b)
@@ -130,4 +132,16 @@ func (b *Batch) release() {
 		}
 		sp.free.Unlock()
 	}
+}
+
+// releaseObjects lets the store free what only b's objects still use. b may be nil. REQUIRES: no reader has b.
+func (b *Batch) releaseObjects() {
+	if b == nil {
+		return
+	}
+	for _, o := range b.objects {
+		value.Release(o)
+	}
+	clear(b.objects)
+	b.objects, b.pinned = b.objects[:0], 0
 }

@@ -59,6 +59,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const (
@@ -299,7 +300,7 @@ func (sp *Snapshot) next() (*Batch, error) {
 		if w.slot == slot.Count {
 			sp.collect()
 		}
-		if b := w.batch; b.bytes() >= walkBatchBytes-holdBytes {
+		if b := w.batch; b.bytes()+b.pinned >= walkBatchBytes-holdBytes {
 			w.batch = nil
 			return sp.counted(b), nil
 		}
@@ -377,6 +378,7 @@ func (sp *Snapshot) pass(b *Batch) error {
 	sp.streams.Unlock()
 	sp.readers = readers
 	if len(readers) == 0 {
+		b.releaseObjects()
 		return ErrNoReader
 	}
 	b.refs.Store(int32(len(readers)))
@@ -385,7 +387,7 @@ func (sp *Snapshot) pass(b *Batch) error {
 		taken = make(chan struct{})
 	}
 	b.taken = taken
-	for _, st := range readers {
+	for i, st := range readers {
 		select {
 		case st.queue <- b:
 			if st.hasLeft() {
@@ -394,6 +396,9 @@ func (sp *Snapshot) pass(b *Batch) error {
 		case <-st.left:
 			b.release()
 		case <-sp.aborted:
+			for range readers[i:] {
+				b.release()
+			}
 			return sp.abort.reason
 		}
 	}
@@ -409,12 +414,17 @@ func (sp *Snapshot) pass(b *Batch) error {
 
 // dropImages forgets what an aborted walk has not passed on.
 func (sp *Snapshot) dropImages() {
+	sp.walk.batch.releaseObjects()
 	sp.ready.Lock()
+	for _, b := range sp.ready.batches {
+		b.releaseObjects()
+	}
 	sp.ready.batches = nil
 	sp.ready.Unlock()
 	for i := range sp.shard {
 		sh := &sp.shard[i]
 		sh.mu.Lock()
+		sh.batch.releaseObjects()
 		sh.batch = nil
 		sh.mu.Unlock()
 	}
@@ -427,6 +437,7 @@ type sink struct{ *Snapshot }
 func (k sink) PreImage(img *store.Image) {
 	sp := k.Snapshot
 	if sp.reason() != nil {
+		value.Release(img.Object)
 		return
 	}
 	sh := &sp.shard[img.Slot%shards]

@@ -60,18 +60,20 @@ func (h HashView) Len() int {
 		n = h.p.Len() / h.stride()
 	}
 	if h.Due() {
+		if h.t != nil {
+			return n - h.t.countDue(h.now)
+		}
 		n = 0
 		h.each(func(_, _ []byte, _ int64) bool { n++; return true })
 	}
 	return n
 }
 
-// NextExpiry is a time before which no field expires, Never if none has a time. It may be too
-// early, never too late.
+// NextExpiry is the first time at which a field expires, Never if none has a time.
 func (h HashView) NextExpiry() int64 {
 	switch {
-	case h.t != nil && h.t.next != 0:
-		return h.t.next
+	case h.t != nil && h.t.firstTime() != 0:
+		return h.t.firstTime()
 	case h.t == nil && h.timed && h.p.First() != h.p.End():
 		if at := h.p.Get(h.p.Next(h.p.Next(h.p.First()))).Int; at != 0 {
 			return at
@@ -80,17 +82,8 @@ func (h HashView) NextExpiry() int64 {
 	return Never
 }
 
-// FirstExpiry is NextExpiry, exactly: the first time at which a field expires. It looks through a
-// large hash.
-func (h HashView) FirstExpiry() int64 {
-	if h.t == nil {
-		return h.NextExpiry()
-	}
-	if at := h.t.firstTime(); at != 0 {
-		return at
-	}
-	return Never
-}
+// FirstExpiry is the same as NextExpiry.
+func (h HashView) FirstExpiry() int64 { return h.NextExpiry() }
 
 // Due reports whether there may be fields that are not shown.
 func (h HashView) Due() bool { return h.now != 0 && h.NextExpiry() < h.now }
@@ -175,7 +168,7 @@ func (h HashView) timeAt(i int) int64 {
 // Each visits all fields until fn returns false. The bytes are valid during the call.
 func (h HashView) Each(fn func(field, val []byte) bool) {
 	switch {
-	case h.t != nil && h.t.next == 0:
+	case h.t != nil && h.t.firstTime() == 0:
 		h.t.each(fn)
 	case h.timed || h.t != nil:
 		h.each(func(field, val []byte, _ int64) bool { return fn(field, val) })
@@ -224,6 +217,13 @@ func (h HashView) each(fn func(field, val []byte, at int64) bool) {
 func (h HashView) Random(rnd func() uint64, fn func(field, val []byte)) {
 	switch {
 	case h.Due():
+		// Counting takes time in proportion to the hash, so it is for one where nearly every field has expired.
+		for tries := 0; h.t != nil && tries < h.t.n/8; tries++ {
+			if field, val := h.t.random(rnd); h.Has(field) {
+				fn(field, val)
+				return
+			}
+		}
 		i := int(rnd() % uint64(h.Len()))
 		h.each(func(field, val []byte, _ int64) bool {
 			if i--; i < 0 {
@@ -308,7 +308,7 @@ func (e *HashEdit) SetKeeping(field, val []byte) bool {
 		e.convert()
 	}
 	if e.t != nil {
-		if e.t.next != 0 {
+		if e.t.firstTime() != 0 {
 			if _, at, ok := e.t.get(field); ok && e.gone(at) {
 				e.t.remove(field)
 			}

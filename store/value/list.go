@@ -1,8 +1,6 @@
 package value
 
 import (
-	"slices"
-
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 	"github.com/sextantdb/sextant/store/value/internal/quicklist"
 )
@@ -31,7 +29,6 @@ func (l *LargeList) EachNode(fn func(b []byte, plain bool)) { l.l.EachNode(fn) }
 // AddNode adds the elements of a listpack that has been checked, or with plain set one element,
 // behind the last. b is copied.
 func (l *LargeList) AddNode(b []byte, plain bool) {
-	b = slices.Clone(b)
 	if plain {
 		l.l.AddPlain(b)
 	} else if n := listpack.Pack(b).Len(); n > 0 {

@@ -46,7 +46,7 @@ func BenchmarkTableSet(b *testing.B) {
 				}
 				t.set(calls[at][0], val)
 			}
-			b.ReportMetric(float64(t.mem)/float64(t.n), "B/item")
+			b.ReportMetric(float64(t.MemBytes())/float64(t.n), "B/item")
 		})
 	}
 }

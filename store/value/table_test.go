@@ -13,31 +13,33 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 // checkTable compares t with the model and with its own counts.
 func checkTable(t *testing.T, tab *table, model map[string]string) {
 	t.Helper()
 	require.Equal(t, len(model), tab.Len())
-	n, mem, deep := 0, int64(8*len(tab.dir)), 0
-	tab.eachChunk(func(c *chunk) bool {
-		mem += c.bytes()
-		if c.big != nil {
-			big := 0
-			for _, s := range c.big.at {
-				big += cap(s)
+	n, mem, deep := 0, int64(0), int32(0)
+	slots := 0
+	tab.eachChunk(func(c chunk) bool {
+		mem += c.block.Size()
+		slots += len(c.bigs())
+		for _, b := range c.bigs() {
+			if b != nil {
+				mem += b.Size()
 			}
-			require.Equal(t, big, c.big.bytes)
-			require.NotZero(t, big)
 		}
 		if c.depth == tab.bits {
 			deep++
 		}
-		at := make([]int, 0, len(c.offs))
-		for i, off := range c.offs {
+		at := make([]int, 0, len(c.offs()))
+		for i, off := range c.offs() {
 			key, _ := c.str(int(off))
-			require.Equal(t, byte(hashOf(key)), c.tags[i])
-			require.Same(t, c, tab.at(hashOf(key)))
+			require.Equal(t, byte(hashOf(key)), c.tags()[i])
+			require.True(t, c == tab.at(hashOf(key)))
 			at = append(at, int(off))
 		}
 		slices.Sort(at)
@@ -45,20 +47,21 @@ func checkTable(t *testing.T, tab *table, model map[string]string) {
 		for _, off := range at {
 			require.Equal(t, end, off, "no holes")
 			_, end = c.str(off)
-			if c.data[off]&timed != 0 {
+			if c.data()[off]&timed != 0 {
 				end += timeBytes
 			}
 			if tab.hasValues() {
 				_, end = c.str(end)
 			}
 		}
-		require.Equal(t, end, len(c.data))
-		require.LessOrEqual(t, len(c.tags), chunkItems)
-		n += len(c.tags)
+		require.Equal(t, end, len(c.data()))
+		require.LessOrEqual(t, len(c.tags()), chunkItems)
+		n += len(c.tags())
 		return true
 	})
 	require.Equal(t, tab.n, n)
-	require.Equal(t, tab.mem, mem)
+	require.Equal(t, tab.owner.Bytes(), mem)
+	require.Equal(t, tab.bigSlots, slots)
 	require.Equal(t, tab.deep, deep)
 	require.Len(t, tab.dir, 1<<tab.bits)
 	seen := map[string]string{}
@@ -132,8 +135,7 @@ func TestTableModel(t *testing.T) {
 	}
 }
 
-// Values that grow in place must not overflow a chunk.
-func TestFullChunksAreDividedInPlace(t *testing.T) {
+func TestFullChunksAreSplit(t *testing.T) {
 	for _, typ := range []Type{Hash, Set} {
 		tab, model := newTable(typ), map[string]string{}
 		val := bytes.Repeat([]byte{'v'}, 64)
@@ -141,15 +143,14 @@ func TestFullChunksAreDividedInPlace(t *testing.T) {
 		for i := range 5000 {
 			key := fmt.Appendf(nil, "key:%d", i)
 			c := tab.at(hashOf(key))
-			whole, depth := c.full() && c.divisible(), c.depth
+			whole, depth := c.full(), c.depth
 			tab.set(key, val)
 			if model[string(key)] = string(val); typ == Set {
 				model[string(key)] = ""
 			}
 			if whole {
 				divided++
-				require.Equal(t, depth+1, c.depth)
-				require.Contains(t, tab.dir, c, "it keeps a half")
+				require.Greater(t, tab.at(hashOf(key)).depth, depth)
 			}
 		}
 		require.Greater(t, divided, 20)
@@ -304,26 +305,30 @@ func TestTableDoesNotAllocateWithoutNeed(t *testing.T) {
 	}))
 }
 
-// The count of memory is what Go's heap has grown by.
+// The count of memory is what Go's heap and the pool have grown by.
 func TestMemBytes(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() || arena.Checked {
 		t.Skip()
 	}
 	heap := func() int64 {
 		runtime.GC()
+		runtime.GC() // the second one drops recycled blocks
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
 	for _, size := range []int{0, 10, 100, 1000} {
+		p := pool.New(arena.NewArena())
+		defer p.Close()
 		before := heap()
 		tab := newTable(Hash)
+		new(pool.Visitor).Attach(tab, p)
 		val := bytes.Repeat([]byte("x"), size)
-		const n = 50000
+		const n = 100_000
 		for i := range n {
 			tab.set(fmt.Appendf(nil, "field:%012d", i), val)
 		}
-		grown := heap() - before
+		grown := heap() - before + p.Stats().Block
 		assert.InEpsilon(t, grown, tab.MemBytes(), 0.06)
 		t.Logf("fields of 18, values of %d: %.1f bytes each, %d counted", size, float64(grown)/n, tab.MemBytes()/n)
 		runtime.KeepAlive(tab)

@@ -87,8 +87,8 @@ func (e Encoding) String() string {
 	return "unknown"
 }
 
-// Object is a value too large or too linked to be one compact byte string: it lives on
-// Go's heap behind a handle (arena memory may not hold Go pointers). All calls happen
+// Object is a value too large or too linked to be one compact byte string: a Go value behind a
+// handle, whose elements move to the arena when it is stored. All calls happen
 // under the lock of the stripe that owns the key, except those on a Clone.
 type Object interface {
 	Type() Type
@@ -100,7 +100,7 @@ type Object interface {
 	MemBytes() int64
 	// Clone returns an independent copy. Snapshots call it under the stripe's lock at
 	// the first edit after a cut and read the copy on another goroutine, so large
-	// objects should share chunks copy-on-write instead of copying them all.
+	// objects should share chunks copy-on-write instead of copying them all. See Release.
 	Clone() Object
 }
 

@@ -31,6 +31,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -425,11 +426,7 @@ func EntryBytes(s []byte) int {
 func (p Pack) splice(at, old, n, elements int) Pack {
 	size := len(p)
 	if d := n - old; d > 0 {
-		p = append(p, p[size-min(d, size):]...) // grows by up to its own size
-		for len(p) < size+d {
-			p = append(p, 0)
-		}
-		p = p[:size+d]
+		p = slices.Grow(p, d)[:size+d]
 	}
 	copy(p[at+n:], p[at+old:size])
 	p = p[:size+n-old]

@@ -4,15 +4,14 @@
 //
 // The row is a slice of pointers with room at both ends, so both ends are O(1), and the way to
 // an index walks over counts, not over elements, from the nearer end. A Clone copies the row and
-// shares the nodes: each carries the generation it was made in, and a List changes in place only
-// those of its own.
+// shares the nodes: a node whose block is shared (see package pool) is copied before it is changed.
 package quicklist
 
 import (
 	"bytes"
 	"slices"
 
-	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
 
@@ -53,8 +52,7 @@ func (l Limit) plain(s []byte) bool {
 
 // node is a piece of the list. It has at least one element.
 type node struct {
-	gen   uint64
-	mem   []byte // mem[lo:] is the listpack, of a plain node the element itself
+	mem   []byte // a block; mem[lo:] is the listpack, of a plain node the element itself
 	n     int32
 	lo    uint32 // the room before it: elements that come and go at the front move nothing
 	plain bool
@@ -62,17 +60,16 @@ type node struct {
 
 func (nd *node) pack() listpack.Pack { return nd.mem[nd.lo:] }
 
-// setPack takes back what pack() has become.
-func (nd *node) setPack(p listpack.Pack) {
-	if at := int(nd.lo); len(p) > 0 && at < len(nd.mem) && &p[0] == &nd.mem[at] {
+// setPack takes back what pack() has become. A listpack that outgrew its block moves to a new one.
+func (nd *node) setPack(o *pool.Owner, p listpack.Pack) {
+	if at := int(nd.lo); &p[0] == &nd.mem[at] {
 		nd.mem = nd.mem[:at+len(p)]
 		return
 	}
-	nd.mem, nd.lo = p, 0
+	nd.mem, nd.lo = o.Replace(nd.mem, p, len(p)/8), 0
 }
 
 const (
-	roomUnit  = 1024 // Go allocates multiples of it, up to 8 KiB, without loss
 	nodeBytes = 48
 	listBytes = 96
 )
@@ -80,80 +77,107 @@ const (
 // List is a list. The zero value is not usable; see New. One goroutine at a time may use it,
 // except that a Clone may be used beside its origin.
 type List struct {
-	gen   uint64 // above that of every node shared with a clone
+	owner pool.Owner
 	row   row
-	n     int   // elements
-	bytes int64 // of the nodes
+	n     int // elements
 }
 
 // New makes an empty list.
-func New() *List { return &List{gen: 1} }
+func New() *List { return new(List) }
 
 // Len is the number of elements.
 func (l *List) Len() int { return l.n }
 
 // Bytes is the memory held, as if nothing were shared.
-func (l *List) Bytes() int64 { return listBytes + l.bytes + int64(cap(l.row.all))*8 }
+func (l *List) Bytes() int64 {
+	return listBytes + l.owner.Bytes() + int64(l.row.len())*nodeBytes + int64(cap(l.row.all))*8
+}
 
 // Clone returns an independent copy that shares what neither changes.
 func (l *List) Clone() *List {
-	l.gen++
 	c := *l
+	c.owner = l.owner.Clone()
 	c.row = row{slices.Clone(l.row.nodes()), 0, l.row.len()}
 	return &c
 }
 
-func (nd *node) bytes() int64 { return nodeBytes + int64(cap(nd.mem)) }
+// Owner implements pool.Collection.
+func (l *List) Owner() *pool.Owner { return &l.owner }
+
+// Walk implements pool.Collection. The cursor is a node number.
+func (l *List) Walk(cursor uint64, v *pool.Visitor) uint64 {
+	for k := int(cursor); k < l.row.len(); k++ {
+		if v.Spent() {
+			return uint64(k)
+		}
+		if mem := v.VisitBytes(l.row.at(k).mem); mem != nil {
+			moved := *l.row.at(k) // a clone may have the node
+			moved.mem = mem
+			l.row.set(k, &moved)
+		}
+	}
+	return 0
+}
+
+func (l *List) shared(nd *node) bool { return l.owner.Shared(pool.Of(nd.mem)) }
+
+// drop removes the nodes from to to-1 with their elements.
+func (l *List) drop(from, to int) {
+	for _, nd := range l.row.nodes()[from:to] {
+		l.n -= int(nd.n)
+		l.owner.Free(pool.Of(nd.mem))
+	}
+	l.row.remove(from, to)
+}
 
 // own makes node k one that may be changed.
 func (l *List) own(k int) *node {
 	nd := l.row.at(k)
-	if nd.gen == l.gen {
+	if !l.shared(nd) {
 		return nd
 	}
-	l.bytes -= nd.bytes()
 	own := *nd
-	own.gen = l.gen
-	own.mem, own.lo = append(make([]byte, 0, len(nd.pack())+len(nd.pack())/8), nd.pack()...), 0
+	own.mem, own.lo = l.owner.Replace(nd.mem, nd.pack(), 0), 0
 	l.row.set(k, &own)
-	l.bytes += own.bytes()
 	return &own
 }
 
 // edit replaces the listpack of node k by what change makes of it; count is by how much its
 // number of elements grows. A node without elements goes.
 func (l *List) edit(k, count int, change func(listpack.Pack) listpack.Pack) {
-	nd := l.own(k)
-	l.n += count
-	if nd.n += int32(count); nd.n == 0 {
-		l.bytes -= nd.bytes()
-		l.row.remove(k, k+1)
+	if int(l.row.at(k).n)+count == 0 {
+		l.drop(k, k+1)
 		return
 	}
-	l.bytes -= nd.bytes()
-	nd.setPack(change(nd.pack()))
-	l.bytes += nd.bytes()
+	nd := l.own(k)
+	l.n += count
+	nd.n += int32(count)
+	nd.setPack(&l.owner, change(nd.pack()))
+	if inner := k > 0 && k < l.row.len()-1; inner && len(nd.pack()) < cap(nd.mem)/2 {
+		l.fit(k)
+	}
 }
 
 // newNode makes a node of one element, with room for that many bytes, before the element if front.
 func (l *List) newNode(s []byte, limit Limit, room int, front bool) *node {
-	nd := &node{gen: l.gen, n: 1}
+	nd := &node{n: 1}
 	if limit.plain(s) {
 		nd.plain = true
-		nd.mem = append(nd.mem, s...)
+		nd.mem = l.store(s)
 	} else {
-		room = max(room, listpack.EmptyBytes+listpack.EntryBytes(s))
+		room = pool.Room(max(room, listpack.EmptyBytes+listpack.EntryBytes(s)))
 		if front {
 			nd.lo = uint32(room - listpack.EmptyBytes - listpack.EntryBytes(s))
 		}
-		mem := make([]byte, room)
-		arena.Prefault(mem)
+		mem := l.owner.Alloc(room).Bytes()
 		nd.mem = mem[:int(nd.lo)+len(listpack.New(mem[nd.lo:]).Append(s))]
 	}
-	l.bytes += nd.bytes()
 	l.n++
 	return nd
 }
+
+// store copies b to a new block.
+func (l *List) store(b []byte) []byte { return append(l.owner.Make(len(b)), b...) }
 
 // takes reports whether s may be added to node k.
 func (l *List) takes(k int, s []byte, limit Limit) bool {
@@ -169,11 +193,9 @@ func (l *List) Push(s []byte, front bool, limit Limit) {
 	}
 	if l.n > 0 && l.takes(end, s, limit) {
 		nd := l.own(end)
-		was := cap(nd.mem)
-		nd.push(s, front)
+		nd.push(&l.owner, s, front)
 		nd.n++
 		l.n++
-		l.bytes += int64(cap(nd.mem) - was)
 		return
 	}
 	room := 0
@@ -181,7 +203,7 @@ func (l *List) Push(s []byte, front bool, limit Limit) {
 		l.fit(end)
 		if full := l.row.at(end); l.row.len() > 1 && !full.plain {
 			// A list that grows this way will fill the next node too: no growing step by step.
-			room = (len(full.pack()) + roomUnit - 1) &^ (roomUnit - 1)
+			room = len(full.pack())
 		}
 	}
 	nd := l.newNode(s, limit, room, front)
@@ -193,7 +215,7 @@ func (l *List) Push(s []byte, front bool, limit Limit) {
 }
 
 // push adds s at an end of the listpack of a node that is no plain one.
-func (nd *node) push(s []byte, front bool) {
+func (nd *node) push(o *pool.Owner, s []byte, front bool) {
 	size := listpack.EntryBytes(s)
 	pack := nd.pack()
 	behind := cap(nd.mem) - len(nd.mem)
@@ -201,20 +223,22 @@ func (nd *node) push(s []byte, front bool) {
 		// The spare room is on the other side, or there is too little: then it grows by half on this one.
 		mem, lo := nd.mem[:cap(nd.mem)], (int(nd.lo)+behind)/2
 		if spare := int(nd.lo) + behind; spare < 2*size || spare < len(pack)/8 {
-			room := size + len(pack)/2
-			mem, lo = make([]byte, len(pack)+room), 0
+			mem, lo = o.Alloc(pool.Room(size+len(pack)*3/2)).Bytes(), 0
 			if front {
-				lo = room
+				lo = len(mem) - len(pack)
 			}
 		}
 		copy(mem[lo:], pack)
+		if &mem[0] != &nd.mem[0] {
+			o.Free(pool.Of(nd.mem))
+		}
 		nd.mem, nd.lo = mem[:lo+len(pack)], uint32(lo)
 	}
 	if front {
 		listpack.PrependBefore(nd.mem, int(nd.lo), s)
 		nd.lo -= uint32(size)
 	} else {
-		nd.setPack(nd.pack().Append(s))
+		nd.setPack(o, nd.pack().Append(s))
 	}
 }
 
@@ -227,27 +251,22 @@ func (nd *node) shift(count int) {
 // fit gives back what a node that has been filled holds in reserve.
 func (l *List) fit(k int) {
 	nd := l.row.at(k)
-	if pack := nd.pack(); nd.gen == l.gen && cap(nd.mem)-len(pack) >= len(pack)/8 {
-		l.bytes -= nd.bytes()
-		nd.mem, nd.lo = append(make([]byte, 0, len(pack)), pack...), 0
-		l.bytes += nd.bytes()
+	if pack := nd.pack(); !l.shared(nd) && cap(nd.mem) > pool.Room(len(pack)+len(pack)/32) {
+		nd.mem, nd.lo = l.owner.Replace(nd.mem, pack, 0), 0
 	}
 }
 
-// AddPack adds the elements of a listpack behind the last, as a node of its own. The List owns
-// it from then on. REQUIRES: it has n > 0 elements.
+// AddPack adds the elements of a listpack behind the last, as a node of its own. It is copied.
+// REQUIRES: it has n > 0 elements.
 func (l *List) AddPack(p listpack.Pack, n int) {
-	nd := &node{gen: l.gen, mem: p, n: int32(n)}
-	l.bytes += nd.bytes()
+	nd := &node{mem: l.store(p), n: int32(n)}
 	l.n += n
 	l.row.insert(l.row.len(), nd)
 }
 
-// AddPlain adds one element behind the last, as a node of its own. The List owns s from then
-// on.
+// AddPlain adds one element behind the last, as a node of its own. s is copied.
 func (l *List) AddPlain(s []byte) {
-	nd := &node{gen: l.gen, mem: s, n: 1, plain: true}
-	l.bytes += nd.bytes()
+	nd := &node{mem: l.store(s), n: 1, plain: true}
 	l.n++
 	l.row.insert(l.row.len(), nd)
 }
@@ -342,11 +361,9 @@ func (l *List) split(k, off int) {
 			rest = rest.Append(v.Str)
 		}
 	}
-	behind := &node{gen: l.gen, mem: rest, n: nd.n - int32(off)}
-	l.bytes += behind.bytes() - nd.bytes()
-	nd.mem, nd.lo = append([]byte(nil), pack.Truncate(at, off)...), 0
+	behind := &node{mem: l.store(rest), n: nd.n - int32(off)}
+	nd.mem, nd.lo = l.owner.Replace(nd.mem, pack.Truncate(at, off), 0), 0
 	nd.n = int32(off)
-	l.bytes += nd.bytes()
 	l.row.insert(k+1, behind)
 }
 
@@ -361,12 +378,9 @@ func (l *List) Delete(i, count int) {
 		if off == 0 && count >= int(nd.n) { // whole nodes, in one go
 			to := k
 			for ; to < l.row.len() && count >= int(l.row.at(to).n); to++ {
-				nd = l.row.at(to)
-				count -= int(nd.n)
-				l.n -= int(nd.n)
-				l.bytes -= nd.bytes()
+				count -= int(l.row.at(to).n)
 			}
-			l.row.remove(k, to)
+			l.drop(k, to)
 			continue
 		}
 		here := min(count, int(nd.n)-off)

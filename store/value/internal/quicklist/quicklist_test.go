@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -59,10 +60,10 @@ func check(t *testing.T, l *List, want []string) {
 			require.EqualValues(t, nd.n, count)
 		}
 		n += int(nd.n)
-		size += nd.bytes()
+		size += pool.Of(nd.mem).Size()
 	}
 	require.Equal(t, l.n, n)
-	require.Equal(t, size, l.bytes, "memory count")
+	require.Equal(t, size, l.owner.Bytes(), "memory count")
 	for i, nd := range l.row.all {
 		require.Equal(t, i >= l.row.lo && i < l.row.hi, nd != nil)
 	}

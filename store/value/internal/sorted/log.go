@@ -3,7 +3,7 @@ package sorted
 import (
 	"encoding/binary"
 
-	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 const (
@@ -12,9 +12,10 @@ const (
 	unit = 4
 	// unitBits of a ref are the place within the chunk, the others the chunk's number.
 	unitBits = 12
-	chunkMax = unit << unitBits
+	// chunkMax leaves room for the headers of the block and the slab in a size class of 16 KiB.
+	chunkMax = unit<<unitBits - 16
 	// chunkMin is what the first chunk begins with.
-	chunkMin = 512
+	chunkMin = 128
 	// ownChunk is the longest record that shares a chunk with others.
 	ownChunk = chunkMax / 4
 
@@ -26,8 +27,8 @@ const (
 // and the bytes of a member, padded to units. What is in data stays as it is: clones share
 // it. Only the Set that began a chunk appends to it.
 type chunk struct {
-	data []byte
-	live int32 // bytes of data that belong to members of the set
+	data []byte // a block
+	live int32  // bytes of data that belong to members of the set
 }
 
 func recordBytes(n int) int {
@@ -38,7 +39,7 @@ func recordBytes(n int) int {
 	return (size + unit - 1) &^ (unit - 1)
 }
 
-// member is the bytes behind a ref. They stay what they are for ever.
+// member is the bytes behind a ref. They are valid until the set changes.
 func (s *Set) member(ref uint32) []byte {
 	p := s.chunks[ref>>unitBits].data[ref&(1<<unitBits-1)*unit:]
 	n := int(p[0])
@@ -65,11 +66,8 @@ func (s *Set) append(member []byte) uint32 {
 		return number << unitBits
 	}
 	if s.cur == 0 || len(s.chunks[s.cur].data)+size > chunkMax {
-		first := chunkMax
-		if s.used == 0 {
-			first = max(chunkMin, size)
-		}
-		s.cur = s.newChunk(first)
+		s.seal()
+		s.cur = s.newChunk(max(size, chunkMin, int(min(s.live/8, chunkMax))))
 	}
 	at := len(s.chunks[s.cur].data)
 	s.write(s.cur, member, size)
@@ -77,10 +75,7 @@ func (s *Set) append(member []byte) uint32 {
 }
 
 func (s *Set) newChunk(room int) (number uint32) {
-	c := chunk{data: make([]byte, room)}
-	arena.Prefault(c.data)
-	c.data = c.data[:0]
-	s.bytes += int64(room)
+	c := chunk{data: s.owner.Make(room)}
 	if k := len(s.free); k > 0 {
 		number, s.free = s.free[k-1], s.free[:k-1]
 		s.chunks[number] = c
@@ -97,10 +92,7 @@ func (s *Set) write(number uint32, member []byte, size int) {
 	c := &s.chunks[number]
 	at := len(c.data)
 	if at+size > cap(c.data) {
-		bigger := make([]byte, at, min(max(2*cap(c.data), at+size), chunkMax))
-		copy(bigger, c.data)
-		s.bytes += int64(cap(bigger) - cap(c.data))
-		c.data = bigger
+		c.data = s.owner.Replace(c.data, c.data, min(size+at/2, chunkMax-at))
 	}
 	p := c.data[at : at+size]
 	copy(p[binary.PutUvarint(p, uint64(len(member))):], member)
@@ -117,11 +109,25 @@ func (s *Set) release(ref uint32) {
 	size := recordBytes(len(s.member(ref)))
 	c.live -= int32(size)
 	s.live -= int64(size)
+	s.dropIfDead(number)
+}
+
+// seal stops appending to the current chunk.
+func (s *Set) seal() {
+	if number := s.cur; number != 0 {
+		s.cur = 0
+		s.dropIfDead(number)
+	}
+}
+
+// dropIfDead frees a sealed chunk that has no members.
+func (s *Set) dropIfDead(number uint32) {
+	c := &s.chunks[number]
 	if c.live != 0 || number == s.cur {
 		return
 	}
 	s.used -= int64(len(c.data))
-	s.bytes -= int64(cap(c.data))
+	s.owner.Free(pool.Of(c.data))
 	*c = chunk{}
 	s.free = append(s.free, number)
 	if number == s.victim {

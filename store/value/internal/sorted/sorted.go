@@ -23,15 +23,20 @@
 // and copies the rest first. Chunks of the log need no copy: what is written stays.
 package sorted
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/store/internal/pool"
+)
 
 // Set is a sorted set. The zero value is not usable; see New. One goroutine at a time may
 // use it, except that a Clone may be used beside its origin.
 type Set struct {
-	// gen is above the gen of every node and segment that is shared with a clone.
+	// gen is above the gen of every inner node that is shared with a clone.
 	gen   uint64
 	n     int
-	bytes int64
+	bytes int64      // of the Set and its inner nodes
+	owner pool.Owner // of leaves, segments and chunks
 
 	root   kid // of the tree; empty when n is 0
 	height int // 0: root is a leaf
@@ -55,7 +60,7 @@ const setBytes = 256
 func New() *Set {
 	s := &Set{gen: 1, bytes: setBytes}
 	s.chunks = make([]chunk, 1, 2)
-	s.dir = []*segment{s.newSegment(0, segMin)}
+	s.dir = []*segment{s.newSegment(0, 0)}
 	return s
 }
 
@@ -64,15 +69,17 @@ func (s *Set) Len() int { return s.n }
 
 // Bytes is the memory held, as if nothing were shared.
 func (s *Set) Bytes() int64 {
-	return s.bytes + int64(cap(s.chunks))*chunkEntryBytes + int64(cap(s.dir))*8 + int64(cap(s.free))*4
+	return s.bytes + s.owner.Bytes() + int64(cap(s.chunks))*chunkEntryBytes + int64(cap(s.dir))*8 + int64(cap(s.free))*4
 }
 
 // Clone returns an independent copy that shares what neither changes.
 func (s *Set) Clone() *Set {
 	s.gen++
 	c := *s
+	c.owner = s.owner.Clone()
 	c.dir, c.chunks, c.free = slices.Clone(s.dir), slices.Clone(s.chunks), slices.Clone(s.free)
-	c.cur, c.victim = 0, 0
+	c.victim = 0
+	c.seal()
 	return &c
 }
 
@@ -81,7 +88,7 @@ func (s *Set) Score(member []byte) (float64, bool) {
 	tag := hash(member)
 	g := s.segmentOf(tag)
 	if i := s.find(g, tag, member); i >= 0 {
-		return g.slots[i].score, true
+		return g.slots()[i].score, true
 	}
 	return 0, false
 }
@@ -105,12 +112,12 @@ func (s *Set) Put(member []byte, score float64) (existed bool) {
 	tag := hash(member)
 	g := s.segmentOf(tag)
 	if i := s.find(g, tag, member); i >= 0 {
-		old, ref := g.slots[i].score, g.slots[i].ref
+		old, ref := g.slots()[i].score, g.slots()[i].ref
 		if old == score {
 			return true
 		}
 		g = s.ownSegment(tag)
-		g.slots[i].score = score
+		g.slots()[i].score = score
 		if !s.rescore(&s.root, s.height, old, score, member) {
 			s.treeDelete(old, member)
 			s.treeInsert(score, ref, member)
@@ -133,7 +140,7 @@ func (s *Set) Remove(member []byte) (float64, bool) {
 	if i < 0 {
 		return 0, false
 	}
-	score, ref := g.slots[i].score, g.slots[i].ref
+	score, ref := g.slots()[i].score, g.slots()[i].ref
 	s.treeDelete(score, member)
 	s.removeSlot(tag, i)
 	s.release(ref)
@@ -167,7 +174,7 @@ func (s *Set) forget(ref uint32) {
 func (s *Set) tidy() {
 	const perCall = 4
 	if s.victim == 0 {
-		if s.used < 4*chunkMax || s.used-s.live < s.used*2/5 {
+		if s.used < chunkMax || s.used-s.live < s.used*2/5 {
 			return
 		}
 		if s.victim, s.walked = s.sparsest(), 0; s.victim == 0 {
@@ -182,9 +189,9 @@ func (s *Set) tidy() {
 		s.walked += size
 		tag := hash(member)
 		if i := s.findRef(s.segmentOf(tag), tag, ref); i >= 0 {
-			score := s.segmentOf(tag).slots[i].score
+			score := s.segmentOf(tag).slots()[i].score
 			to := s.append(member)
-			s.ownSegment(tag).slots[i].ref = to
+			s.ownSegment(tag).slots()[i].ref = to
 			s.relocate(&s.root, s.height, score, member, to)
 			s.release(ref) // may give the victim up
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -75,11 +76,16 @@ func check(t *testing.T, s *Set, m model) {
 	seen := map[*segment]bool{}
 	inTable := 0
 	bytes := int64(setBytes + nodes*nodeBytes)
+	for rank := 0; rank < s.n; {
+		var k *kid
+		k, rank = s.leafAt(rank, false)
+		bytes += k.leaf.block.Size() - nodeBytes
+	}
 	for _, g := range s.dir {
 		if !seen[g] {
 			seen[g] = true
 			inTable += g.n
-			bytes += segmentBytes + slotBytes*int64(len(g.slots))
+			bytes += g.block.Size()
 		}
 	}
 	require.Equal(t, s.n, inTable)
@@ -87,11 +93,13 @@ func check(t *testing.T, s *Set, m model) {
 	for _, c := range s.chunks {
 		live += int64(c.live)
 		used += int64(len(c.data))
-		bytes += int64(cap(c.data))
+		if c.data != nil {
+			bytes += pool.Of(c.data).Size()
+		}
 	}
 	require.Equal(t, s.live, live)
 	require.Equal(t, s.used, used)
-	require.Equal(t, bytes, s.bytes, "memory count")
+	require.Equal(t, bytes, s.bytes+s.owner.Bytes(), "memory count")
 	for i := 0; i < len(want); i += 1 + len(want)/50 {
 		rank, score, ok := s.Rank([]byte(want[i].member))
 		require.True(t, ok)

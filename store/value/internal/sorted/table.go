@@ -7,16 +7,16 @@ import (
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 const (
-	segMin = 16  // slots of the first segment at the beginning
-	segMax = 512 // slots of a segment that must be split rather than grow
+	segMin = 4   // fewest slots of a segment
+	segMax = 512 // a segment is split rather than grown much beyond this many slots
 	// maxDepth bounds the directory; beyond it segments grow. No honest hash gets there.
 	maxDepth = 24
 
-	slotBytes    = 16
-	segmentBytes = 64
+	slotBytes = 16
 )
 
 // seed makes the places of members unknown to those who choose them. Set once, before main.
@@ -26,12 +26,35 @@ var seed = maphash.MakeSeed()
 func hash(member []byte) uint32 { return uint32(maphash.Bytes(seed, member)) }
 
 // segment is an open-addressing table of the members whose tags begin with the same bits.
-// slots has a power of two of them; at least a quarter is empty.
+// It lives in a block, where its slots follow it. At least a fifth of them are empty.
 type segment struct {
-	gen   uint64
-	depth uint8 // how many bits of the tag all its members share
+	block pool.Block
+	size  int // slots
 	n     int
-	slots []entry
+	depth uint8 // how many bits of the tag all its members share
+}
+
+func (g *segment) slots() []entry {
+	return unsafe.Slice((*entry)(unsafe.Add(unsafe.Pointer(g), unsafe.Sizeof(*g))), g.size)
+}
+
+// home is the slot where the search for tag begins. The multiplication spreads the low bits, in which the tags differ.
+func (g *segment) home(tag uint32) int { return int(uint64(tag*0x9e3779b1) * uint64(g.size) >> 32) }
+
+// after is the slot that is probed after slot i.
+func (g *segment) after(i int) int {
+	if i++; i == g.size {
+		return 0
+	}
+	return i
+}
+
+// distance is the number of probes from one slot to another.
+func (g *segment) distance(from, to int) int {
+	if to < from {
+		to += g.size
+	}
+	return to - from
 }
 
 // entry is a slot of a segment; ref 0 means empty.
@@ -40,12 +63,26 @@ type entry struct {
 	score    float64
 }
 
-func (s *Set) newSegment(depth uint8, slots int) *segment {
-	s.bytes += segmentBytes + slotBytes*int64(slots)
-	return &segment{gen: s.gen, depth: depth, slots: make([]entry, slots)}
+// newSegment makes an empty segment that the given number of members fill to three fifths.
+func (s *Set) newSegment(depth uint8, members int) *segment {
+	head := pool.SizeOf[segment]()
+	b := s.owner.Alloc(pool.Room(head + slotBytes*max(segMin, members*5/3)))
+	clear(b.Bytes())
+	g := pool.As[segment](b)
+	g.depth, g.size = depth, (b.Len()-head)/slotBytes
+	return g
 }
 
-func (s *Set) dropSegment(g *segment) { s.bytes -= segmentBytes + slotBytes*int64(len(g.slots)) }
+// resize rebuilds g, the segment of tag, for a number of members.
+func (s *Set) resize(g *segment, tag uint32, members int) *segment {
+	to := s.newSegment(g.depth, members)
+	g.each(to.put)
+	s.enter(to, tag)
+	s.dropSegment(g)
+	return to
+}
+
+func (s *Set) dropSegment(g *segment) { s.owner.Free(&g.block) }
 
 // place is where a tag's segment stands in the directory.
 func (s *Set) place(tag uint32) uint32 { return uint32(uint64(tag) << s.depth >> 32) }
@@ -54,14 +91,13 @@ func (s *Set) segmentOf(tag uint32) *segment { return s.dir[s.place(tag)] }
 
 // find is the slot of member, or -1.
 func (s *Set) find(g *segment, tag uint32, member []byte) int {
-	mask := uint32(len(g.slots) - 1)
-	for i := tag & mask; ; i = (i + 1) & mask {
-		e := &g.slots[i]
+	for i := g.home(tag); ; i = g.after(i) {
+		e := &g.slots()[i]
 		if e.ref == 0 {
 			return -1
 		}
 		if e.tag == tag && bytes.Equal(s.member(e.ref), member) {
-			return int(i)
+			return i
 		}
 	}
 }
@@ -78,15 +114,14 @@ func (s *Set) Warm(members [][]byte) {
 	}
 	for _, tag := range tags[:len(members)] {
 		g := s.segmentOf(tag)
-		at := uintptr(unsafe.Pointer(&g.slots[tag&uint32(len(g.slots)-1)]))
+		at := uintptr(unsafe.Pointer(&g.slots()[g.home(tag)]))
 		arena.Prefetch(at)
 		arena.Prefetch(at + 64)
 	}
 	for _, tag := range tags[:len(members)] {
 		g := s.segmentOf(tag)
-		mask := uint32(len(g.slots) - 1)
-		for i := tag & mask; g.slots[i].ref != 0; i = (i + 1) & mask {
-			if e := &g.slots[i]; e.tag == tag {
+		for i := g.home(tag); g.slots()[i].ref != 0; i = g.after(i) {
+			if e := &g.slots()[i]; e.tag == tag {
 				arena.Prefetch(uintptr(unsafe.Pointer(&s.chunks[e.ref>>unitBits].data[e.ref&(1<<unitBits-1)*unit])))
 				break
 			}
@@ -96,13 +131,12 @@ func (s *Set) Warm(members [][]byte) {
 
 // findRef is find for a member that is known by its ref.
 func (s *Set) findRef(g *segment, tag, ref uint32) int {
-	mask := uint32(len(g.slots) - 1)
-	for i := tag & mask; ; i = (i + 1) & mask {
-		switch g.slots[i].ref {
+	for i := g.home(tag); ; i = g.after(i) {
+		switch g.slots()[i].ref {
 		case 0:
 			return -1
 		case ref:
-			return int(i)
+			return i
 		}
 	}
 }
@@ -110,14 +144,11 @@ func (s *Set) findRef(g *segment, tag, ref uint32) int {
 // ownSegment is segmentOf for changing it. Slots keep their places.
 func (s *Set) ownSegment(tag uint32) *segment {
 	g := s.segmentOf(tag)
-	if g.gen == s.gen {
-		return g
+	if s.owner.Shared(&g.block) {
+		g = pool.As[segment](s.owner.Move(&g.block))
+		s.enter(g, tag)
 	}
-	own := *g
-	own.gen = s.gen
-	own.slots = slices.Clone(g.slots)
-	s.enter(&own, tag)
-	return &own
+	return g
 }
 
 // enter puts g into all its places, which are those of tag.
@@ -131,36 +162,35 @@ func (s *Set) enter(g *segment, tag uint32) {
 
 func (s *Set) insertSlot(tag, ref uint32, score float64) {
 	g := s.ownSegment(tag)
-	for (g.n+1)*4 > len(g.slots)*3 {
+	for (g.n+1)*5 > g.size*4 {
 		g = s.makeRoom(g, tag)
 	}
 	g.put(entry{tag, ref, score})
 }
 
 func (g *segment) put(e entry) {
-	mask := uint32(len(g.slots) - 1)
-	i := e.tag & mask
-	for g.slots[i].ref != 0 {
-		i = (i + 1) & mask
+	i := g.home(e.tag)
+	for g.slots()[i].ref != 0 {
+		i = g.after(i)
 	}
-	g.slots[i] = e
+	g.slots()[i] = e
 	g.n++
 }
 
-// makeRoom doubles a small segment and halves a large one. It returns that of tag.
+// makeRoom grows a small segment and halves a large one. It returns that of tag.
 func (s *Set) makeRoom(g *segment, tag uint32) *segment {
-	if len(g.slots) < segMax || g.depth == maxDepth {
-		bigger := s.newSegment(g.depth, 2*len(g.slots))
-		g.each(bigger.put)
-		s.enter(bigger, tag)
-		s.dropSegment(g)
-		return bigger
+	if g.size < segMax*3/4 || g.depth == maxDepth {
+		return s.resize(g, tag, g.n+segMin)
 	}
 	if g.depth == s.depth {
 		s.doubleDirectory()
 	}
 	bit := uint32(1) << (31 - g.depth)
-	low, high := s.newSegment(g.depth+1, segMax), s.newSegment(g.depth+1, segMax)
+	upper := 0
+	for _, e := range g.slots() {
+		upper += int(e.tag >> (31 - g.depth) & 1) // the tag of an empty slot is 0
+	}
+	low, high := s.newSegment(g.depth+1, g.n-upper), s.newSegment(g.depth+1, upper)
 	g.each(func(e entry) {
 		if e.tag&bit == 0 {
 			low.put(e)
@@ -187,7 +217,7 @@ func (s *Set) doubleDirectory() {
 }
 
 func (g *segment) each(fn func(entry)) {
-	for _, e := range g.slots {
+	for _, e := range g.slots() {
 		if e.ref != 0 {
 			fn(e)
 		}
@@ -197,39 +227,31 @@ func (g *segment) each(fn func(entry)) {
 // removeSlot empties slot i of tag's segment.
 func (s *Set) removeSlot(tag uint32, i int) {
 	g := s.ownSegment(tag)
-	mask := uint32(len(g.slots) - 1)
-	hole := uint32(i)
-	for j := (hole + 1) & mask; g.slots[j].ref != 0; j = (j + 1) & mask {
+	hole := i
+	for j := g.after(hole); g.slots()[j].ref != 0; j = g.after(j) {
 		// An entry may move to the hole if that is not before where its search begins.
-		if home := g.slots[j].tag & mask; (j-home)&mask >= (j-hole)&mask {
-			g.slots[hole] = g.slots[j]
+		if home := g.home(g.slots()[j].tag); g.distance(home, j) >= g.distance(hole, j) {
+			g.slots()[hole] = g.slots()[j]
 			hole = j
 		}
 	}
-	g.slots[hole] = entry{}
+	g.slots()[hole] = entry{}
 	g.n--
-	if g.n < len(g.slots)/8 {
+	if g.n < g.size/4 {
 		s.shrink(g, tag)
 	}
 }
 
-// shrink joins a sparse segment with its other half, or halves it when it is the only one.
+// shrink joins a sparse segment with its other half, or else makes it smaller.
 func (s *Set) shrink(g *segment, tag uint32) {
-	if g.depth == 0 {
-		if len(g.slots) > segMin {
-			smaller := s.newSegment(0, len(g.slots)/2)
-			g.each(smaller.put)
-			s.enter(smaller, tag)
-			s.dropSegment(g)
+	other := s.segmentOf(tag ^ uint32(1)<<(32-g.depth))
+	if other == g || other.depth != g.depth || g.n+other.n > segMax/2 {
+		if g.size > 4*segMin {
+			s.resize(g, tag, g.n)
 		}
 		return
 	}
-	bit := uint32(1) << (32 - g.depth)
-	other := s.segmentOf(tag ^ bit)
-	if other.depth != g.depth || g.n+other.n > segMax/2 {
-		return
-	}
-	both := s.newSegment(g.depth-1, segMax)
+	both := s.newSegment(g.depth-1, g.n+other.n)
 	g.each(both.put)
 	other.each(both.put)
 	s.enter(both, tag)

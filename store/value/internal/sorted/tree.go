@@ -1,10 +1,14 @@
 package sorted
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/sextantdb/sextant/store/internal/pool"
+)
 
 const (
-	leafMax  = 84 // a leaf is 1,024 bytes, a size that Go allocates without loss
-	innerMax = 31 // the same for inner nodes
+	leafMax  = 83 // a leaf fills a size class of the arena
+	innerMax = 31 // an inner node is 1,024 bytes, a size that Go allocates without loss
 
 	leafMin   = leafMax / 3
 	innerMin  = innerMax / 3
@@ -14,9 +18,9 @@ const (
 	maxHeight = 16
 )
 
-// leaf holds members in order. It has no pointer: the collector does not look into it.
+// leaf holds members in order. It lives in a block.
 type leaf struct {
-	gen    uint64
+	block  pool.Block
 	n      int
 	scores [leafMax]float64
 	refs   [leafMax]uint32
@@ -59,10 +63,8 @@ func (s *Set) behind(score float64, ref uint32, thanScore float64, thanMember []
 // own makes the node of k one that may be changed.
 func (s *Set) own(k *kid) {
 	switch {
-	case k.leaf != nil && k.leaf.gen != s.gen:
-		own := *k.leaf
-		own.gen = s.gen
-		k.leaf = &own
+	case k.leaf != nil && s.owner.Shared(&k.leaf.block):
+		k.leaf = pool.As[leaf](s.owner.Move(&k.leaf.block))
 	case k.inner != nil && k.inner.gen != s.gen:
 		own := *k.inner
 		own.gen = s.gen
@@ -114,8 +116,18 @@ func (s *Set) indexIn(l *leaf, score float64, member []byte) int {
 }
 
 func (s *Set) newLeaf() *leaf {
-	s.bytes += nodeBytes
-	return &leaf{gen: s.gen}
+	l := pool.As[leaf](s.owner.Alloc(pool.SizeOf[leaf]()))
+	l.n = 0
+	return l
+}
+
+// dropNode frees the node of k, but not the nodes below it.
+func (s *Set) dropNode(k *kid) {
+	if k.leaf != nil {
+		s.owner.Free(&k.leaf.block)
+	} else if k.inner != nil {
+		s.bytes -= nodeBytes
+	}
 }
 
 func (s *Set) newInner() *inner {
@@ -253,8 +265,8 @@ func (s *Set) delete(k *kid, height int, score float64, member []byte) {
 func (s *Set) mend(in *inner, i int) bool {
 	k := &in.kids[i]
 	if k.n == 0 {
+		s.dropNode(k)
 		in.remove(i)
-		s.bytes -= nodeBytes
 		return true
 	}
 	if k.leaf != nil && k.leaf.n >= leafMin || k.inner != nil && k.inner.n >= innerMin {
@@ -280,8 +292,8 @@ func (s *Set) join(in *inner, i int) bool {
 		return false
 	}
 	a.refresh()
+	s.dropNode(b)
 	in.remove(i + 1)
-	s.bytes -= nodeBytes
 	return true
 }
 
@@ -290,9 +302,7 @@ func (s *Set) trimRoot() {
 	for {
 		switch {
 		case s.root.n == 0:
-			if s.root.leaf != nil || s.root.inner != nil {
-				s.bytes -= nodeBytes
-			}
+			s.dropNode(&s.root)
 			s.root, s.height = kid{}, 0
 			return
 		case s.root.inner != nil && s.root.inner.n == 1:

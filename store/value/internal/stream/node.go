@@ -4,6 +4,7 @@ import (
 	"math"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
 
@@ -17,9 +18,8 @@ import (
 //
 // The numbers of live and deleted entries stand in the struct too.
 type node struct {
-	gen        uint64
 	id         ID
-	pack       listpack.Pack
+	pack       listpack.Pack // a block; the node is shared with a clone if the block is
 	live, dead int32
 	head       int32 // position of the first entry
 	fields     int32 // k
@@ -30,21 +30,34 @@ const (
 	flagSameFields = 2
 )
 
-func (nd *node) key() ID      { return nd.id }
-func (nd *node) bytes() int64 { return int64(unsafe.Sizeof(*nd)) + int64(cap(nd.pack)) }
+func (nd *node) key() ID { return nd.id }
+
+// nodeBytes is what a node takes of the Go heap.
+const nodeBytes = (int64(unsafe.Sizeof(node{})) + 15) &^ 15
+
+// setPack takes back the edited listpack. One that outgrew its block moves to a new one.
+func (nd *node) setPack(o *pool.Owner, p listpack.Pack) {
+	if unsafe.SliceData(p) != unsafe.SliceData(nd.pack) {
+		p = o.Replace(nd.pack, p, 0)
+	}
+	nd.pack = p
+}
+
+// entryBytes estimates the size of an entry whose names and values have total bytes.
+func entryBytes(fields [][]byte, total int) int { return total + 4*len(fields) + 16 }
 
 // newNode makes a node of one entry, with room for that many bytes.
-func newNode(gen uint64, id ID, fields [][]byte, room int) *node {
-	nd := &node{gen: gen, id: id, live: 1, fields: int32(len(fields) / 2)}
-	p := listpack.New(make([]byte, 0, room))
+func newNode(o *pool.Owner, id ID, fields [][]byte, room int) *node {
+	nd := &node{id: id, pack: o.Make(room), live: 1, fields: int32(len(fields) / 2)}
+	p := listpack.New(nd.pack)
 	p = p.AppendInt(1).AppendInt(0).AppendInt(int64(nd.fields))
 	for i := 0; i < len(fields); i += 2 {
 		p = p.Append(fields[i])
 	}
 	p = p.AppendInt(0)
 	nd.head = int32(p.End())
-	nd.pack = p
-	nd.put(id, fields, true)
+	nd.setPack(o, p)
+	nd.put(o, id, fields, true)
 	return nd
 }
 
@@ -66,9 +79,9 @@ func (nd *node) full(total int, l *Limits) bool {
 }
 
 // append adds an entry.
-func (nd *node) append(id ID, fields [][]byte) {
-	nd.recount(nd.live+1, nd.dead)
-	nd.put(id, fields, nd.same(fields))
+func (nd *node) append(o *pool.Owner, id ID, fields [][]byte) {
+	nd.recount(o, nd.live+1, nd.dead)
+	nd.put(o, id, fields, nd.same(fields))
 }
 
 // same reports whether fields have the names of the master entry.
@@ -93,7 +106,7 @@ func (nd *node) master() int {
 }
 
 // put writes an entry behind the last.
-func (nd *node) put(id ID, fields [][]byte, same bool) {
+func (nd *node) put(o *pool.Owner, id ID, fields [][]byte, same bool) {
 	p := nd.pack
 	n := int64(len(fields) / 2)
 	flags, count := int64(0), 4+2*n
@@ -110,11 +123,11 @@ func (nd *node) put(id ID, fields [][]byte, same bool) {
 		}
 		p = p.Append(fields[i+1])
 	}
-	nd.pack = p.AppendInt(count)
+	nd.setPack(o, p.AppendInt(count))
 }
 
 // recount sets the numbers of entries.
-func (nd *node) recount(live, dead int32) {
+func (nd *node) recount(o *pool.Owner, live, dead int32) {
 	p := nd.pack
 	was := len(p)
 	at := p.First()
@@ -125,7 +138,8 @@ func (nd *node) recount(live, dead int32) {
 		p = p.ReplaceInt(p.Next(at), int64(dead))
 	}
 	nd.head += int32(len(p) - was)
-	nd.pack, nd.live, nd.dead = p, live, dead
+	nd.live, nd.dead = live, dead
+	nd.setPack(o, p)
 }
 
 // entry is an entry in its node.
@@ -184,8 +198,8 @@ func (nd *node) before(at int) int {
 func (nd *node) lastID() ID { return nd.read(nd.before(nd.pack.End())).id }
 
 // mark marks the entry at a position as deleted. Flags take the same room before and after.
-func (nd *node) mark(at int) {
-	nd.pack = nd.pack.ReplaceInt(at, nd.pack.Get(at).Int|flagDeleted)
+func (nd *node) mark(o *pool.Owner, at int) {
+	nd.setPack(o, nd.pack.ReplaceInt(at, nd.pack.Get(at).Int|flagDeleted))
 }
 
 // NodeCheck is what CheckNode has found.

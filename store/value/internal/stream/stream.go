@@ -31,6 +31,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
 
@@ -55,8 +56,9 @@ func (l *Limits) nodeBytes() int {
 type Stream struct {
 	gen   uint64 // not below that of anything in it; what is below is shared with a clone
 	nodes index[*node]
-	n     int // live entries
-	mem   int64
+	n     int        // live entries
+	mem   int64      // bytes on the Go heap
+	owner pool.Owner // of the nodes' listpacks
 
 	// Last is the highest id ever given out: new ones are above it, and Last is not below the id of
 	// any entry.
@@ -84,7 +86,7 @@ func New() *Stream {
 func (s *Stream) Len() int { return s.n }
 
 // MemBytes is the memory held, as if nothing were shared.
-func (s *Stream) MemBytes() int64 { return s.mem }
+func (s *Stream) MemBytes() int64 { return s.mem + s.owner.Bytes() }
 
 // Nodes is the number of nodes, Pages that of the index.
 func (s *Stream) Nodes() int { return s.nodes.n }
@@ -97,8 +99,11 @@ func (s *Stream) Clone() *Stream {
 	s.gen++
 	s.nodes.shared, s.groupsShared = true, true
 	c := *s
+	c.owner = s.owner.Clone()
 	return &c
 }
+
+func (s *Stream) shared(nd *node) bool { return s.owner.Shared(pool.Of(nd.pack)) }
 
 // EachNode visits the nodes in order: the id that the others in it count from, and the listpack.
 func (s *Stream) EachNode(fn func(id ID, pack []byte)) {
@@ -110,7 +115,7 @@ func (s *Stream) EachNode(fn func(id ID, pack []byte)) {
 }
 
 // AddNode adds a node that CheckNode has passed, behind the last; one without live entries is
-// left out. The Stream owns pack from then on. It reports false, and adds nothing, if the node's ids do
+// left out. pack is copied. It reports false, and adds nothing, if the node's ids do
 // not lie above those before. It does not change Last, Added and MaxDeleted.
 func (s *Stream) AddNode(id ID, pack []byte, c NodeCheck) bool {
 	if s.nodes.n > 0 && c.FirstID.Compare(s.tail().lastID()) <= 0 {
@@ -119,9 +124,9 @@ func (s *Stream) AddNode(id ID, pack []byte, c NodeCheck) bool {
 	if c.Live == 0 {
 		return true
 	}
-	nd := &node{gen: s.gen, id: id, pack: pack, live: int32(c.Live), dead: int32(c.Dead)}
+	nd := &node{id: id, pack: append(s.owner.Make(len(pack)), pack...), live: int32(c.Live), dead: int32(c.Dead)}
 	nd.seekHead()
-	s.mem += nd.bytes()
+	s.mem += nodeBytes
 	s.nodes.add(s.gen, nd, &s.mem)
 	s.n += c.Live
 	if s.First.IsZero() {
@@ -159,13 +164,16 @@ func (s *Stream) edge(last bool) ID {
 // own makes the node that stands at a place of the index one that may be changed.
 func (s *Stream) own(at place) *node {
 	nd := s.nodes.at(at)
-	if nd.gen == s.gen {
+	if !s.shared(nd) {
 		return nd
 	}
-	c := *nd
-	c.gen = s.gen
-	c.pack = append(make(listpack.Pack, 0, len(nd.pack)), nd.pack...)
-	s.mem += c.bytes() - nd.bytes()
+	return s.replace(at, s.owner.Replace(nd.pack, nd.pack, 0))
+}
+
+// replace puts a copy of a shared node, with pack as its listpack, in the node's place.
+func (s *Stream) replace(at place, pack []byte) *node {
+	c := *s.nodes.at(at)
+	c.pack = pack
 	s.nodes.set(s.gen, at, &c, &s.mem)
 	return &c
 }
@@ -181,22 +189,21 @@ func (s *Stream) Append(id ID, fields [][]byte, l *Limits) {
 	if s.nodes.n > 0 {
 		nd := s.tail()
 		if !nd.full(total, l) {
-			if nd.gen != s.gen {
-				nd = s.own(s.nodes.lastPlace())
+			nd = s.own(s.nodes.lastPlace())
+			if need := entryBytes(fields, total); cap(nd.pack)-len(nd.pack) < need {
+				nd.pack = s.owner.Replace(nd.pack, nd.pack, need+len(nd.pack)/2)
 			}
-			was := cap(nd.pack)
-			nd.append(id, fields)
-			s.mem += int64(cap(nd.pack) - was)
+			nd.append(&s.owner, id, fields)
 			s.appended(id)
 			return
 		}
-		if nd.gen == s.gen {
+		if !s.shared(nd) {
 			s.fit(nd)
 		}
-		room = cap(nd.pack)
+		room = min(len(nd.pack), l.nodeBytes())
 	}
-	nd := newNode(s.gen, id, fields, room)
-	s.mem += nd.bytes()
+	nd := newNode(&s.owner, id, fields, max(room, entryBytes(fields, total))+listpack.EmptyBytes)
+	s.mem += nodeBytes
 	s.nodes.add(s.gen, nd, &s.mem)
 	s.appended(id)
 }
@@ -210,13 +217,10 @@ func (s *Stream) appended(id ID) {
 	s.Added++
 }
 
-// fit gives back what a node that has been filled holds in reserve, if that is much: the sizes
-// that memory comes in are up to a fifth apart.
+// fit gives back what a node that has been filled holds in reserve.
 func (s *Stream) fit(nd *node) {
-	if size := len(nd.pack); cap(nd.pack)-size >= size/4 {
-		s.mem -= nd.bytes()
-		nd.pack = append(listpack.Pack(nil), nd.pack...)
-		s.mem += nd.bytes()
+	if size := len(nd.pack); cap(nd.pack) > pool.Room(size+size/32) {
+		nd.pack = s.owner.Replace(nd.pack, nd.pack, 0)
 	}
 }
 
@@ -237,10 +241,8 @@ func (s *Stream) Delete(id ID) bool {
 		s.drop(at)
 	} else {
 		nd = s.own(at)
-		was := cap(nd.pack)
-		nd.mark(it.from)
-		nd.recount(nd.live-1, nd.dead+1)
-		s.mem += int64(cap(nd.pack) - was)
+		nd.mark(&s.owner, it.from)
+		nd.recount(&s.owner, nd.live-1, nd.dead+1)
 		s.n--
 	}
 	if id.Compare(s.MaxDeleted) > 0 {
@@ -256,7 +258,8 @@ func (s *Stream) Delete(id ID) bool {
 func (s *Stream) drop(at place) {
 	nd := s.nodes.at(at)
 	s.n -= int(nd.live)
-	s.mem -= nd.bytes()
+	s.mem -= nodeBytes
+	s.owner.Free(pool.Of(nd.pack))
 	s.nodes.remove(s.gen, at, &s.mem)
 }
 
@@ -331,7 +334,6 @@ func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
 func (s *Stream) trimWithin(t *Trim) (taken int64) {
 	nd := s.nodes.first()
 	owned := false
-	was := int64(0)
 	for at := int(nd.head); at != nd.pack.End(); {
 		e := nd.read(at)
 		if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(s.n) <= t.MaxLen {
@@ -340,9 +342,8 @@ func (s *Stream) trimWithin(t *Trim) (taken int64) {
 		if e.flags&flagDeleted == 0 {
 			if !owned {
 				nd, owned = s.own(place{}), true
-				was = nd.bytes()
 			}
-			nd.mark(at)
+			nd.mark(&s.owner, at)
 			taken++
 			s.n--
 		}
@@ -351,8 +352,7 @@ func (s *Stream) trimWithin(t *Trim) (taken int64) {
 	if taken == 0 {
 		return 0
 	}
-	nd.recount(nd.live-int32(taken), nd.dead+int32(taken))
-	s.mem += nd.bytes() - was
+	nd.recount(&s.owner, nd.live-int32(taken), nd.dead+int32(taken))
 	if nd.live == 0 { // its last entry, a deleted one, is beyond MinID
 		s.drop(place{})
 	}
@@ -477,14 +477,14 @@ func (s *Stream) CheckMem() {
 	n := 0
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
-			mem += nd.bytes()
+			mem += nodeBytes + pool.Of(nd.pack).Size()
 			n += int(nd.live)
 		}
 	}
 	for _, g := range s.groups {
 		mem += g.allBytes()
 	}
-	if mem != s.mem || n != s.n {
+	if mem != s.MemBytes() || n != s.n {
 		panic("stream: the counts are wrong")
 	}
 }

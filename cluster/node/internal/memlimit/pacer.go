@@ -1,0 +1,89 @@
+package memlimit
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// Interval is how often Pacer.Step should be called.
+const Interval = 100 * time.Millisecond
+
+const (
+	minHeadroom = 10 << 20 // garbage that is always allowed
+	quietSteps  = 10       // the process is quiet after this many steps in a row
+	quietBytes  = 64 << 10 // that each allocated less than this
+	restFactor  = 2        // after a forced collection the pacer rests this many times as long as it took
+)
+
+// Usage is what the node knows about its memory, in bytes.
+type Usage struct {
+	Budget  int64 // maxmemory, else the cgroup's limit, else Unlimited
+	Dataset int64 // keys and values
+	Headers int64 // of collections, on the Go heap; Dataset reserves half as much again for garbage
+	Arena   int64 // arena pages in use
+}
+
+// Pacer limits the garbage on the Go heap to a share of the budget, and returns the heap's free memory to the system after
+// deletes. It changes process-wide settings, so a process has at most one. It is owned by one goroutine.
+//
+// It sets GOGC and not a memory limit, because a heap that outgrows a memory limit makes the collector run continuously.
+type Pacer struct {
+	percent   int
+	restUntil time.Time
+
+	allocated int64 // the runtime's cumulative count at the last step
+	quiet     int   // steps in a row with little allocation
+	garbage   int64 // allocated since the last forced collection
+	heapData  int64 // the highest Dataset-Arena since then
+	headers   int64 // the highest Headers since then
+}
+
+// Step adjusts the collector. It may block for a whole collection.
+func (p *Pacer) Step(u Usage) {
+	samples := [...]metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(samples[:])
+	live, allocated := int64(samples[0].Value.Uint64()), int64(samples[1].Value.Uint64())
+	// SetGCPercent stops the world, so small changes are skipped.
+	if want := gcPercent(u, live); max(want-p.percent, p.percent-want) > want/8 && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(want)
+		p.percent = want
+	}
+	if start := time.Now(); p.observe(u, live, allocated) && start.After(p.restUntil) {
+		if p.quiet >= quietSteps {
+			runtime.GC() // a sync.Pool keeps its content through one collection
+		}
+		debug.FreeOSMemory()
+		p.garbage, p.heapData, p.headers = 0, u.Dataset-u.Arena, u.Headers
+		p.restUntil = time.Now().Add(restFactor * time.Since(start))
+	}
+}
+
+// gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus most of the dataset's reserve. Heap that the
+// dataset does not explain, such as scripts and client buffers, is allowed more, so that a small budget cannot
+// make the collector run continuously.
+func gcPercent(u Usage, live int64) int {
+	headroom := max(minHeadroom, max(u.Budget, u.Dataset)/25, (live-u.Dataset)/2) + u.Headers*2/5
+	if headroom >= live {
+		return 100
+	}
+	return int(headroom * 100 / live)
+}
+
+// observe records one step and reports whether a forced collection would return enough memory. The collector is driven by
+// allocation, so it notices neither deleted data nor the garbage that a burst of requests leaves behind.
+func (p *Pacer) observe(u Usage, live, allocated int64) bool {
+	if p.quiet++; allocated-p.allocated >= quietBytes {
+		p.quiet = 0
+	}
+	p.garbage += allocated - p.allocated
+	p.allocated = allocated
+	p.heapData = max(p.heapData, u.Dataset-u.Arena)
+	if p.headers = max(p.headers, u.Headers); p.headers-u.Headers > max(1<<20, p.headers/8) {
+		return true
+	}
+	deleted := p.heapData - (u.Dataset - u.Arena)
+	return deleted > max(minHeadroom, u.Dataset/32) || p.quiet >= quietSteps && p.garbage+deleted > max(minHeadroom/2, live/16)
+}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"cmp"
+	"os"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
+)
+
+// cgroupInterval is how often the cgroup's limit is read, because a container can be resized while it runs.
+const cgroupInterval = 10 * time.Second
+
+func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
+
+// roomFor reports whether the host and the cgroup have memory for bytes more and a quarter on top.
+func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
+
+// paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
+func (n *Node) paceCollector() {
+	var (
+		pacer   memlimit.Pacer
+		checked [2]int64 // the last maxmemory and cgroup limit that were compared
+	)
+	step, reread := time.Tick(memlimit.Interval), time.Tick(cgroupInterval)
+	for limit := systemLimits().Cgroup; ; {
+		maxMemory, k := n.cfg.Now().MaxMemory, n.store.Stats()
+		if now := [2]int64{maxMemory, limit}; now != checked {
+			checked = now
+			n.checkCgroupLimit(maxMemory, limit)
+		}
+		pacer.Step(memlimit.Usage{
+			Budget:  min(cmp.Or(maxMemory, limit), limit),
+			Dataset: k.UsedBytes, Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+		})
+		select {
+		case <-n.quit:
+			return
+		case <-reread:
+			limit = systemLimits().Cgroup
+		case <-step:
+		}
+	}
+}
+
+func (n *Node) checkCgroupLimit(maxMemory, limit int64) {
+	switch need := memlimit.Footprint(maxMemory); {
+	case limit == memlimit.Unlimited:
+	case maxMemory == 0:
+		n.log.Notice("The cgroup limits memory to %d MB and maxmemory is not set. The kernel may kill the process at that limit", limit>>20)
+	case need > limit:
+		n.log.Warning("WARNING: with maxmemory %d MB the process can use %d MB, but its cgroup allows %d MB. Lower maxmemory or raise the limit",
+			maxMemory>>20, need>>20, limit>>20)
+	}
+}

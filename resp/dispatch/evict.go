@@ -1,0 +1,146 @@
+package dispatch
+
+import (
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// Writes may exceed maxmemory by overshootMin bytes or by 1/overshootShare of it before they wait for eviction.
+	overshootMin   = 1 << 20
+	overshootShare = 128
+
+	// For every compactEvery bytes evicted, a fragmented stripe gets up to compactSteps steps of compaction.
+	compactEvery = 32 << 10
+	compactSteps = 16
+	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
+)
+
+// reclaim frees one step of deleted data and reports whether there was any.
+func (w *worker) reclaim() bool {
+	s := w.d.store
+	for stripe := range s.Stripes() {
+		if s.Reclaimable(stripe) && w.reach(slot.Slot(stripe)) {
+			left := w.txn.Reclaim(reclaimStep)
+			w.txn.End()
+			if left > 0 || !s.Reclaimable(stripe) { // otherwise a snapshot still needs it
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
+// on. It reports false when nothing may go that would make room. A replica ignores maxmemory (replica-ignore-maxmemory): it
+// has what its primary has.
+func (w *worker) makeRoom() bool {
+	d, k := w.d, &w.keeper
+	limit := d.limits.maxMemory.Load()
+	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || store.View(d.view.Load()) != store.ViewPrimary {
+		d.over(false)
+		return true
+	}
+	start, most := d.clock(), d.limits.evictNs.Load()
+	before := d.store.UsedBytes()
+	// The time limit spreads a backlog, as after CONFIG SET maxmemory, over many calls. It must not let writes outrun eviction.
+	ceiling := max(k.level, limit+max(overshootMin, limit/overshootShare))
+	outOfTime := func() bool { return d.clock()-start > most && d.store.UsedBytes()+d.other() <= ceiling }
+	defer func() {
+		w.compactAfterEviction(before - d.store.UsedBytes())
+		k.level = d.store.UsedBytes() + d.other()
+		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
+		d.over(k.level > limit)
+	}()
+	for w.reclaim() && d.store.UsedBytes()+d.other() > limit { // deleted data goes before live keys
+		if outOfTime() {
+			k.short = true
+			return true
+		}
+	}
+	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
+		if store.View(d.view.Load()) != store.ViewPrimary {
+			return true
+		}
+		policy := store.Policy(d.limits.policy.Load())
+		if tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
+			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
+			d.recount()
+			return d.store.UsedBytes()+d.other() <= limit
+		}
+		if k.evictor.Wants(policy) {
+			tries++
+			// Wait for the stripe (slot n lies in stripe n): it may hold the only evictable keys.
+			if w.reach(slot.Slot(k.evictor.Next(d.store, policy))) {
+				k.evictor.Sample(&w.txn, int(d.limits.samples.Load()))
+				w.txn.End()
+			}
+		}
+		db, key, ok := k.evictor.Best()
+		if !ok {
+			continue
+		}
+		gone, allowed := w.evict(db, key)
+		if !allowed {
+			return true
+		}
+		if !gone {
+			continue
+		}
+		tries = 0
+		if evicted++; evicted%16 == 0 && outOfTime() {
+			k.short = true
+			return true
+		}
+	}
+	return true
+}
+
+// evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
+// replica, in the meantime.
+func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
+	e := &w.ctx.Effects
+	if !w.reach(slot.Of(key)) {
+		return false, true // a script has it; others may go
+	}
+	if Gate(w.d.gates.Load())&GatePause != 0 || store.View(w.d.view.Load()) != store.ViewPrimary {
+		w.txn.End()
+		return false, false
+	}
+	w.txn.SelectDB(db)
+	e.Clear()
+	e.Off = !w.d.sink.Active()
+	if gone = w.txn.Evict(key); gone {
+		w.d.Stats.Evicted.Inc()
+		e.Append(db, w.d.evictWord(), key)
+		w.note(command.EventEvicted, "evicted", db, key)
+	}
+	if w.txn.HasExpired() { // its time had come
+		w.settleExpired(0, 0)
+		gone = true
+	}
+	if !e.Empty() {
+		w.publish(e)
+	}
+	w.fireEvents()
+	w.conclude()
+	return gone, true
+}
+
+// compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
+// that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
+func (w *worker) compactAfterEviction(freed int64) {
+	s, k := w.d.store, &w.keeper
+	for k.evicted = min(k.evicted+max(freed, 0), compactBurst); k.evicted >= compactEvery; k.evicted -= compactEvery {
+		k.compacted = (k.compacted + 1) % s.Stripes()
+		if !w.txn.TryBeginStripe(s, w.nowMs, k.compacted) {
+			continue
+		}
+		for step, more := 0, true; step < compactSteps && more && w.txn.Fragmented(s.UsedBytes()); step++ {
+			_, more = w.txn.Defrag(defragStep)
+		}
+		w.txn.End()
+	}
+}

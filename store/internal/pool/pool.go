@@ -1,0 +1,142 @@
+// Package pool manages the blocks of large values. It keeps them in the arena, where freed memory is reusable at once and
+// does not wait for the garbage collector. The store and the collection types use it; it does not know what a block holds.
+//
+// # Ownership
+//
+// Every block belongs to the Owner of one collection. A collection is in one of three states:
+//
+//   - Detached: it is new, and allocates on the Go heap. Temporary results and partly decoded values need no cleanup.
+//   - Attached: it is stored under a key, and allocates from the Pool. The store must Free it.
+//   - Clone: it borrows the blocks of another collection and allocates on the Go heap. It never frees a pooled block.
+//
+// Cloning starts a new generation. Blocks of earlier generations are shared, and both sides copy them before writing. While a
+// clone exists, the shared blocks that the original frees are kept on a lease, until the last clone is released.
+//
+// A block must not contain pointers: the collector scans neither kind of block.
+package pool
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/arena"
+)
+
+// Pool is the source of blocks for one store. It is safe for concurrent use.
+type Pool struct {
+	// Poison makes the pool overwrite freed blocks, so that tests notice a use after free. Set it before the first allocation.
+	Poison bool
+
+	arena *arena.Arena
+	heap  *arena.Shared
+	moves atomic.Int64
+
+	mu     sync.Mutex
+	leases map[*Owner]*lease // guarded by mu; by the original's Owner
+	closed bool              // guarded by mu
+	active int               // guarded by mu; leases whose blocks have not all been freed yet
+}
+
+// lease keeps the blocks that the clones of one collection may still read.
+type lease struct {
+	pool   *Pool
+	origin *Owner
+
+	clones  int      // guarded by pool.mu
+	retired []*Block // guarded by pool.mu; freed by the original
+}
+
+// pin is one clone's share of a lease. If the clone is dropped without Release, the collector ends it.
+type pin struct {
+	lease   *lease
+	cleanup runtime.Cleanup
+}
+
+// New makes a pool that allocates from a and takes over closing it.
+func New(a *arena.Arena) *Pool {
+	return &Pool{arena: a, heap: a.NewShared(), leases: map[*Owner]*lease{}}
+}
+
+// Close closes the arena as soon as no clone borrows from it.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed = true; p.active == 0 {
+		p.arena.Close()
+	}
+}
+
+// Stats counts the pooled blocks, including those kept for clones.
+func (p *Pool) Stats() arena.Stats {
+	s := p.heap.Stats()
+	s.Moves = p.moves.Load()
+	return s
+}
+
+// Recoverable is about how many bytes compaction can return to the arena.
+func (p *Pool) Recoverable() int64 { return p.heap.Recoverable() }
+
+// Trim returns cached empty slabs to the arena.
+func (p *Pool) Trim() { p.heap.Trim() }
+
+func (p *Pool) free(b *Block) {
+	n := b.Len()
+	b.kill(p.Poison)
+	p.heap.Free(unsafe.Pointer(b), headerBytes+n)
+}
+
+// pin registers one more clone of origin.
+func (p *Pool) pin(origin *Owner) *pin {
+	p.mu.Lock()
+	l := p.leases[origin]
+	if l == nil {
+		l = &lease{pool: p, origin: origin}
+		p.leases[origin] = l
+		p.active++
+	}
+	l.clones++
+	p.mu.Unlock()
+	h := &pin{lease: l}
+	h.cleanup = runtime.AddCleanup(h, (*lease).unpin, l)
+	return h
+}
+
+func (h *pin) release() {
+	h.cleanup.Stop()
+	h.lease.unpin()
+	runtime.KeepAlive(h) // or the cleanup could have been queued before Stop
+}
+
+func (l *lease) unpin() {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.clones--; l.clones > 0 {
+		return
+	}
+	delete(p.leases, l.origin)
+	if len(l.retired) > 0 {
+		p.mu.Unlock()
+		for _, b := range l.retired {
+			p.free(b)
+		}
+		l.retired = nil
+		p.mu.Lock()
+	}
+	if p.active--; p.closed && p.active == 0 {
+		p.arena.Close()
+	}
+}
+
+// retire puts b on origin's lease. It reports false if origin has no clone left.
+func (p *Pool) retire(origin *Owner, b *Block) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.leases[origin]
+	if l != nil {
+		l.retired = append(l.retired, b)
+	}
+	return l != nil
+}
