@@ -206,6 +206,16 @@ func (q *Sequence) Index(i, count int, s []byte, back bool) int {
 	return -1
 }
 
+// Matches visits the indexes of the elements equal to s among the first count or, with back, among the last count in reverse
+// order, until fn returns false.
+func (q *Sequence) Matches(s []byte, count int, back bool, fn func(i int) bool) {
+	if q.large != nil {
+		q.large.l.Matches(s, count, back, fn)
+	} else if count > 0 {
+		quicklist.PackMatches(q.pack, s, count, back, fn)
+	}
+}
+
 // ListIter walks a Sequence. It is valid until the list changes.
 type ListIter struct {
 	pack  listpack.Pack

@@ -147,34 +147,20 @@ func lpos(c *command.Ctx) {
 		all = c.Out.Defer()
 	}
 	answered := 0
-	left, at, step := int64(n), 0, 1
-	if o.back {
-		at, step = n-1, -1
-	}
 	if o.maxLen > 0 {
-		left = min(left, o.maxLen)
+		n = int(min(int64(n), o.maxLen))
 	}
-	for matches := int64(1); ; matches++ {
-		i := q.Index(at, int(left), c.Argv[2], o.back)
-		if i < 0 {
-			break
-		}
-		left -= int64(step*(i-at) + 1)
-		at = i + step
-		if matches < o.rank {
-			continue
+	q.Matches(c.Argv[2], n, o.back, func(i int) bool {
+		if o.rank--; o.rank > 0 {
+			return true
 		}
 		c.Out.Int(int64(i))
-		if one {
-			return
-		}
-		if answered++; int64(answered) == o.count {
-			break
-		}
-	}
-	if one {
+		answered++
+		return !one && int64(answered) != o.count
+	})
+	if one && answered == 0 {
 		c.Out.Null()
-	} else {
+	} else if !one {
 		c.Out.EndArray(all, answered)
 	}
 }

@@ -198,6 +198,8 @@ func (s *call) read(e store.Entry, from, to int) (all []element) {
 
 // weigh finds what each element is ordered by; false: something is not a number.
 func (s *call) weigh(c *command.Ctx, all []element) bool {
+	const longWeight = 128
+	long := map[string]*element{} // equal elements share one copy of a long weight
 	good := true
 	for i := range all {
 		e := &all[i]
@@ -206,6 +208,13 @@ func (s *call) weigh(c *command.Ctx, all []element) bool {
 			var is bool
 			if by, is = lookUp(c, s.by, e.text); !is {
 				continue
+			}
+			if len(by) > longWeight {
+				if same := long[string(e.text)]; same != nil {
+					*e = *same
+					continue
+				}
+				long[string(e.text)] = e
 			}
 		}
 		switch {

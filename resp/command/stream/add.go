@@ -313,7 +313,15 @@ func (t *trimWords) minds() bool { return t.refs == "DELREF" || t.refs == "ACKED
 // and XDEL, which all of them know.
 func (t *trimWords) trimMinding(c *command.Ctx, s *value.StreamLog) int64 {
 	key := c.Argv[1]
-	ids := s.Oldest(&t.StreamTrim, func(id value.StreamID) bool { return t.refs == "ACKED" && held(s, id) })
+	delivered := value.StreamMaxID // to every group
+	if t.refs == "ACKED" {
+		for _, g := range s.Groups() {
+			if g.Last.Compare(delivered) < 0 {
+				delivered = g.Last
+			}
+		}
+	}
+	ids := s.OldestUpTo(delivered, &t.StreamTrim, func(id value.StreamID) bool { return t.refs == "ACKED" && held(s, id) })
 	if len(ids) == 0 {
 		return 0
 	}

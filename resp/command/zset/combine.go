@@ -230,17 +230,33 @@ func (co *combination) eachCommon(fn func(member []byte, score float64) bool) {
 	})
 }
 
+// diff either looks each member of the first input up in the others, or removes the others' members from a copy, whichever
+// takes fewer steps.
 func (co *combination) diff() value.SortedSet {
+	first, lookUp, subtract := &co.sources[0], co.sources[1:], []source(nil)
+	total := 0
+	for i := range co.sources {
+		total += co.sources[i].len()
+	}
+	if first.len()*len(lookUp)/4 > total {
+		lookUp, subtract = nil, lookUp
+	}
 	out := value.NewZSet(nil, 1, 1, &value.Limits{})
-	co.sources[0].each(func(member []byte, score float64) bool {
-		for i := range co.sources[1:] {
-			if _, there := co.sources[1+i].score(member); there {
+	first.each(func(member []byte, score float64) bool {
+		for i := range lookUp {
+			if _, there := lookUp[i].score(member); there {
 				return true
 			}
 		}
 		out.Put(member, score, &value.Limits{})
 		return true
 	})
+	for i := range subtract {
+		subtract[i].each(func(member []byte, _ float64) bool {
+			out.Remove(member)
+			return out.Len() > 0
+		})
+	}
 	return out
 }
 

@@ -342,3 +342,15 @@ func BenchmarkScore(b *testing.B) {
 		s.Score(fmt.Appendf(buf[:0], "m%d", r.IntN(1000000)))
 	}
 }
+
+// Every member of a log chunk may be gone by the time the chunk is full.
+func TestShortLivedMembersLeaveNoChunks(t *testing.T) {
+	s := New()
+	s.Put([]byte("stays"), 0)
+	for i := range 5000 {
+		member := fmt.Appendf(nil, "%0100d", i)
+		s.Put(member, 1)
+		s.Remove(member)
+	}
+	require.Less(t, s.Bytes(), int64(4*chunkMax))
+}

@@ -24,6 +24,7 @@ type Group struct {
 	pel   index[Pending]
 	slots []*Consumer // by Owner; nil ones are free
 	order []Owner     // by name
+	free  []Owner     // the nil slots
 }
 
 // Owner is the number of a consumer within its group, as long as it exists.
@@ -98,8 +99,8 @@ func (g *Group) CreateConsumer(name []byte, now int64) (Owner, bool) {
 	}
 	g.s.mem -= g.tableBytes()
 	o := Owner(len(g.slots))
-	if len(g.order) < len(g.slots) {
-		o = Owner(slices.Index(g.slots, nil))
+	if n := len(g.free); n > 0 {
+		o, g.free = g.free[n-1], g.free[:n-1]
 	} else {
 		g.slots = append(g.slots, nil)
 	}
@@ -121,8 +122,9 @@ func (g *Group) RemoveConsumer(o Owner) int {
 	}
 	i, _ := g.find([]byte(c.Name))
 	g.order = slices.Delete(g.order, i, i+1)
-	g.s.mem -= c.headBytes() + c.pel.bytes()
-	g.slots[o] = nil
+	g.s.mem -= c.headBytes() + c.pel.bytes() + g.tableBytes()
+	g.slots[o], g.free = nil, append(g.free, o)
+	g.s.mem += g.tableBytes()
 	return c.pel.n
 }
 
@@ -256,7 +258,7 @@ func (g *Group) copy(s *Stream) *Group {
 	c := *g
 	c.gen, c.s = s.gen, s
 	s.mem -= g.tableBytes()
-	c.slots, c.order = slices.Clone(g.slots), slices.Clone(g.order)
+	c.slots, c.order, c.free = slices.Clone(g.slots), slices.Clone(g.order), slices.Clone(g.free)
 	s.mem += c.tableBytes()
 	c.pel.shared = true
 	return &c
@@ -264,7 +266,7 @@ func (g *Group) copy(s *Stream) *Group {
 
 // What things take, for the account of memory.
 
-func (g *Group) tableBytes() int64 { return 8*int64(cap(g.slots)) + 4*int64(cap(g.order)) }
+func (g *Group) tableBytes() int64 { return 8*int64(cap(g.slots)) + 4*int64(cap(g.order)+cap(g.free)) }
 func (g *Group) headBytes() int64 {
 	return int64(unsafe.Sizeof(*g)) + int64(len(g.Name)) + g.tableBytes()
 }

@@ -307,6 +307,11 @@ func (s *Stream) Trim(t *Trim) (taken int64) {
 
 // Oldest are the entries that Trim would take if it left those alone that are to be spared, and took as many others instead.
 func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
+	return s.OldestUpTo(MaxID, t, spared)
+}
+
+// OldestUpTo is Oldest when every entry after last is spared. It does not read those.
+func (s *Stream) OldestUpTo(last ID, t *Trim, spared func(ID) bool) (ids []ID) {
 	left := s.n
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
@@ -316,7 +321,7 @@ func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
 			}
 			for at := int(nd.head); at != nd.pack.End(); {
 				e := nd.read(at)
-				if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(left) <= t.MaxLen {
+				if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(left) <= t.MaxLen || e.id.Compare(last) > 0 {
 					return ids
 				}
 				if e.flags&flagDeleted == 0 && !spared(e.id) {
