@@ -18,13 +18,6 @@ export SEXTANT_SKIPPED=$work/skipped SEXTANT_TEST_BINARY=$work/sextant
 touch "$SEXTANT_SKIPPED" "$work/failed"
 trap 'for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done; rm -rf "$work"' EXIT
 
-# background COMMAND... starts a job in its own process group, so that the trap can end all of it.
-background() {
-  set -m
-  "$@" </dev/null &
-  set +m
-}
-
 # step NAME COMMAND... runs a command at the priority in $niceness and records a failure.
 step() {
   local name=$1 start=$SECONDS result=ok
@@ -57,16 +50,6 @@ compute_jobs() {
   tests sequential $(packages "$sequential")
 }
 
-# The tests of integration/cluster mostly wait for node timeouts, so they run in several processes.
-cluster_tests() {
-  local shard shards=3 names
-  names=$(go test -vet=off -list . ./integration/cluster | grep -E '^(Test|Example|Fuzz)') || shards=1
-  for shard in $(seq $shards); do
-    tests "cluster-$shard" ./integration/cluster -run "^($(awk "NR % $shards == $shard - 1" <<<"$names" | paste -sd'|'))\$" &
-  done
-  wait
-}
-
 install_peers
 debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
 go_tool gotest.tools/gotestsum v1.13.0
@@ -80,13 +63,14 @@ if [ "$*" = --quick ]; then
 else
   go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
   scripts/release-binary.sh >/dev/null
-  background compute_jobs
+  set -m # gives the job its own process group, for the trap
+  compute_jobs </dev/null &
   compute=$!
-  background cluster_tests
-  wait $!
+  set +m
+  tests cluster -parallel 4 ./integration/cluster
   tests availability ./integration/availability
-  tests external $(packages "$external" | grep -Ev "$clusters")
-  tests race -race -p 3 $(packages -v "$sequential|$external")
+  tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
+  tests race -race -p 3 -parallel 3 $(packages -v "$sequential|$external")
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)

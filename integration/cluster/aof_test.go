@@ -3,7 +3,6 @@ package cluster
 import (
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -11,6 +10,7 @@ import (
 // A cluster with append only files loses its power: every process ends at the same moment by kill -9. When they
 // are started again everything that was acknowledged is served, under appendfsync always.
 func TestWholeClusterKilledComesBackFromItsAppendOnlyFiles(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1500", "--save", "", "--appendonly", "yes", "--appendfsync", "always")
 	g.formOurs(1)
 	keys := keysOf(t, g.nodes[0], g.nodes[1], g.nodes[2])
@@ -25,10 +25,10 @@ func TestWholeClusterKilledComesBackFromItsAppendOnlyFiles(t *testing.T) {
 		for _, n := range g.nodes {
 			n.launch()
 		}
-		everywhere(g.nodes, 20*time.Second, "state ok", func(n *process) bool { return n.state() == "ok" })
+		everywhere(g.nodes, patience, "state ok", func(n *process) bool { return n.state() == "ok" })
 		for i, k := range keys {
 			owner := g.nodes[i]
-			owner.eventually(15*time.Second, "serves what it acknowledged", func() bool {
+			owner.eventually(patience, "serves what it acknowledged", func() bool {
 				for _, n := range g.nodes {
 					if n.try("GET", k) == strconv.Itoa(round) {
 						return true
@@ -39,7 +39,7 @@ func TestWholeClusterKilledComesBackFromItsAppendOnlyFiles(t *testing.T) {
 		}
 		// The next round writes where the slots are led now.
 		for i, k := range keys {
-			g.nodes[i].eventually(15*time.Second, "leads again", func() bool {
+			g.nodes[i].eventually(patience, "leads again", func() bool {
 				for j, n := range g.nodes {
 					if n.info("role") == "master" && n.try("SET", k, strconv.Itoa(round)) == "OK" {
 						g.nodes[i], g.nodes[j] = g.nodes[j], g.nodes[i]

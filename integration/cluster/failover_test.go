@@ -39,6 +39,7 @@ func envInt(name string, def int) int {
 // middle, and sees: the slots served again in time, what was acknowledged still there, the
 // old primary back as a replica with equal data.
 func TestFailoverUnderLoad(t *testing.T) {
+	// Not parallel: it measures the failover time.
 	limit := envInt("SEXTANT_STANZAS", 3000)
 	for _, how := range []struct {
 		name   string
@@ -115,7 +116,7 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	// The third primary, which had no part in it, tells in its log who went and who came.
 	bystander := g.nodes[0]
 	for _, said := range []string{"node-failed " + victim.addr(), "role " + heir.addr(), "is a primary now"} {
-		bystander.eventually(20*time.Second, "log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
+		bystander.eventually(patience, "log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
 	}
 	fmt.Printf("  %d stanzas, all acknowledged %.2f s after the end; slots served again after %v; acknowledged writes missing: %d\n",
 		len(data), total.Seconds(), served.Round(time.Millisecond), missing)
@@ -129,10 +130,10 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 		<-victim.Ended()
 		victim.launch()
 	}
-	victim.eventually(30*time.Second, "returned as replica of its heir", func() bool {
+	victim.eventually(patience, "returned as replica of its heir", func() bool {
 		return victim.info("role") == "slave" && victim.info("master_port") == strconv.Itoa(heir.port) && victim.info("master_link_status") == "up"
 	})
-	victim.eventually(30*time.Second, "equal data", func() bool {
+	victim.eventually(patience, "equal data", func() bool {
 		d := heir.try("DEBUG", "DIGEST")
 		return len(d) == 40 && d == victim.try("DEBUG", "DIGEST")
 	})
@@ -179,6 +180,7 @@ func probeUntilServed(t *testing.T, node *process, key string, began time.Time) 
 // TestBothWaysOfCreating builds the same cluster with our own tool and with redis-cli, and
 // uses it through redis-cli -c.
 func TestBothWaysOfCreating(t *testing.T) {
+	t.Parallel()
 	for _, way := range []struct {
 		name string
 		form func(*grid, int)

@@ -26,6 +26,9 @@ import (
 // binary is the sextant under test, built once by TestMain.
 var binary string
 
+// patience is how long a test waits for something that must happen.
+const patience = 30 * time.Second
+
 func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
 
 // process is one node.
@@ -86,8 +89,8 @@ func (p *process) try(args ...any) string {
 
 // dial opens one connection (a pool of one, made at its first use).
 func (p *process) dial() *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: p.addr(), Password: p.pass, Protocol: 2, MaxRetries: -1, DialTimeout: time.Second,
-		ReadTimeout: 5 * time.Second, DisableIdentity: true, PoolSize: 1})
+	return redis.NewClient(&redis.Options{Addr: p.addr(), Password: p.pass, Protocol: 2, MaxRetries: -1, DialTimeout: patience,
+		ReadTimeout: patience, DisableIdentity: true, PoolSize: 1})
 }
 
 // id is the node's id.
@@ -130,7 +133,7 @@ func (p *process) eventually(limit time.Duration, what string, ok func() bool) {
 // caughtUp waits until a replica has all that its primary has written. (WAIT would need the connection that wrote.)
 func (p *process) caughtUp(primary *process) {
 	p.t.Helper()
-	p.eventually(5*time.Second, "replicated", func() bool { return p.info("slave_repl_offset") == primary.info("master_repl_offset") })
+	p.eventually(patience, "replicated", func() bool { return p.info("slave_repl_offset") == primary.info("master_repl_offset") })
 }
 
 // grid is a cluster of processes; node i < primaries is a primary at first.
@@ -199,19 +202,19 @@ func runFor(limit time.Duration, name string, args ...string) (string, error) {
 func (g *grid) settled() {
 	g.t.Helper()
 	for _, n := range g.nodes {
-		n.eventually(30*time.Second, "cluster_state:ok", func() bool {
+		n.eventually(patience, "cluster_state:ok", func() bool {
 			return strings.Contains(n.try("CLUSTER", "INFO"), "cluster_state:ok")
 		})
 	}
 	for _, n := range g.nodes {
-		n.eventually(30*time.Second, "replica in sync", func() bool {
+		n.eventually(patience, "replica in sync", func() bool {
 			return n.info("role") == "master" || n.info("master_link_status") == "up"
 		})
 	}
 	// A replica may lead only once its primary has had it entered in the shard's record, a moment
 	// after the first synchronization.
 	for _, n := range g.nodes {
-		n.eventually(30*time.Second, "every replica in its shard's record", func() bool {
+		n.eventually(patience, "every replica in its shard's record", func() bool {
 			members, _ := strconv.Atoi(n.cluster("in_sync"))
 			slaves, _ := strconv.Atoi(n.info("connected_slaves"))
 			return n.info("role") == "slave" || members > slaves

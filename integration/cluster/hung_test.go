@@ -16,6 +16,7 @@ import (
 // answers: the watchdog gives the lease up. What waited at it is not acknowledged, and it comes
 // back as a replica with its heir's data.
 func TestHungDataPath(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs), "--enable-debug-command", "yes", "--io-threads", "1")
 	g.formOurs(1)
 	victim := g.nodes[1]
@@ -47,15 +48,15 @@ func TestHungDataPath(t *testing.T) {
 	<-answered
 	require.Error(t, late.Err(), "executed after the lease had run out")
 	assert.True(t, strings.HasPrefix(late.Err().Error(), "MOVED ") || strings.HasPrefix(late.Err().Error(), "CLUSTERDOWN "), late.Err())
-	victim.eventually(30*time.Second, "returned as replica of its heir", func() bool {
+	victim.eventually(patience, "returned as replica of its heir", func() bool {
 		return victim.info("role") == "slave" && victim.info("master_port") == strconv.Itoa(heir.port) && victim.info("master_link_status") == "up"
 	})
 	assert.Equal(t, "x", heir.try("GET", probe))
-	victim.eventually(30*time.Second, "equal data", func() bool {
+	victim.eventually(patience, "equal data", func() bool {
 		d := heir.try("DEBUG", "DIGEST")
 		return len(d) == 40 && d == victim.try("DEBUG", "DIGEST")
 	})
-	victim.eventually(5*time.Second, "taken for alive again", func() bool {
+	victim.eventually(patience, "taken for alive again", func() bool {
 		return !strings.Contains(lineOf(heir.try("CLUSTER", "NODES"), victim.addr()), "fail")
 	})
 	assert.Contains(t, victim.Out.String(), "the data path has not answered")

@@ -120,7 +120,7 @@ func lived(t *testing.T, g *grid, a *application) {
 	victim := g.nodes[0]
 	heir := g.replicaOf(victim)
 	victim.signal(syscall.SIGKILL)
-	heir.eventually(30*time.Second, "the replica leads", func() bool { return heir.info("role") == "master" })
+	heir.eventually(patience, "the replica leads", func() bool { return heir.info("role") == "master" })
 	a.goesOn("after a failover", 5)
 }
 
@@ -149,6 +149,7 @@ const countScript = `local n = redis.call('INCRBY', KEYS[1], ARGV[1]); return {n
 // An application on go-redis' cluster client: pipelines, optimistic transactions, channels of
 // both kinds, a consumer group, scripts by digest, blocking pops.
 func TestGoRedisApplication(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs))
 	g.formOurs(1)
 	tag := tags(t)
@@ -315,6 +316,7 @@ func TestGoRedisApplication(t *testing.T) {
 // The same on rueidis, which speaks RESP3 and caches what it reads until the server says that a
 // key has changed.
 func TestRueidisApplication(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs))
 	g.formOurs(1)
 	tag := tags(t)

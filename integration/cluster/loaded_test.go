@@ -27,12 +27,13 @@ func alone(t *testing.T, dir string, port int, keys ...string) {
 
 // The data of a single server are served when it is put into cluster mode: it has the slots of its keys.
 func TestALoneServersKeysBringTheirSlots(t *testing.T) {
+	t.Parallel()
 	dir, port := t.TempDir(), proc.FreePort(t)
 	alone(t, dir, port, "a", "b", "c")
 	p := start(t, dir, port, "--cluster-enabled", "yes", "--cluster-require-full-coverage", "no")
-	p.eventually(10*time.Second, "three slots", func() bool { return p.cluster("cluster_slots_assigned") == "3" })
+	p.eventually(patience, "three slots", func() bool { return p.cluster("cluster_slots_assigned") == "3" })
 	for _, k := range []string{"a", "b", "c"} {
-		p.eventually(10*time.Second, "serves "+k, func() bool { return p.try("GET", k) == "of "+k })
+		p.eventually(patience, "serves "+k, func() bool { return p.try("GET", k) == "of "+k })
 	}
 	assert.Equal(t, "-CLUSTERDOWN Hash slot not served", p.try("GET", "d"))
 	assert.Equal(t, fmt.Sprintf("-ERR Slot %d is already busy", slot.OfString("a")), p.try("CLUSTER", "ADDSLOTS", slot.OfString("a")))
@@ -40,6 +41,7 @@ func TestALoneServersKeysBringTheirSlots(t *testing.T) {
 
 // Those of slots that other nodes have are kept until they are moved there, as Redis' guide to bringing data into a cluster has it.
 func TestKeysOfOthersSlotsWaitForFix(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "1000")
 	g.formOurs(0)
 	a, b := g.nodes[0], g.nodes[1]
@@ -52,7 +54,7 @@ func TestKeysOfOthersSlotsWaitForFix(t *testing.T) {
 	alone(t, a.dir, a.port, mine, others)
 	require.NoError(t, os.WriteFile(filepath.Join(a.dir, "nodes.conf"), state, 0o644))
 	a.launch()
-	a.eventually(30*time.Second, "serves again", func() bool { return a.try("GET", mine) == "of "+mine })
+	a.eventually(patience, "serves again", func() bool { return a.try("GET", mine) == "of "+mine })
 	assert.Contains(t, a.try("CLUSTER", "NODES"), fmt.Sprintf("[%d-<-%s]", slot.OfString(others), b.id()))
 	assert.Equal(t, "2", a.try("DBSIZE"))
 

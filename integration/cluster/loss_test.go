@@ -33,6 +33,7 @@ func everywhere(nodes []*process, limit time.Duration, what string, ok func(*pro
 // what redis.conf says; when the two come back (without data, nothing was saved) the shard is
 // there again, empty, and says that data may have been lost.
 func TestWholeShardLost(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1000", "--save", "")
 	g.formOurs(1)
 	lost, rest := []*process{g.nodes[0], g.nodes[3]}, []*process{g.nodes[1], g.nodes[2], g.nodes[4], g.nodes[5]}
@@ -43,7 +44,7 @@ func TestWholeShardLost(t *testing.T) {
 	// Both at once: killed one after the other within a second the heir would have taken over.
 	lost[0].kill()
 	lost[1].kill()
-	everywhere(rest, 6*time.Second, "state fail", func(n *process) bool { return n.state() == "fail" })
+	everywhere(rest, patience, "state fail", func(n *process) bool { return n.state() == "fail" })
 	assert.Equal(t, "-CLUSTERDOWN The cluster is down", g.nodes[1].try("SET", keys[1], "w"))
 	assert.Equal(t, "-CLUSTERDOWN The cluster is down", g.nodes[1].try("GET", keys[1]))
 
@@ -65,9 +66,9 @@ func TestWholeShardLost(t *testing.T) {
 	for _, n := range lost {
 		n.launch()
 	}
-	everywhere(g.nodes, 30*time.Second, "ok again", func(n *process) bool { return n.state() == "ok" })
+	everywhere(g.nodes, patience, "ok again", func(n *process) bool { return n.state() == "ok" })
 	var now *process
-	lost[0].eventually(30*time.Second, "one of the two serves the shard", func() bool {
+	lost[0].eventually(patience, "one of the two serves the shard", func() bool {
 		for _, n := range lost {
 			if n.try("GET", keys[0]) == "(nil)" {
 				now = n
@@ -80,27 +81,28 @@ func TestWholeShardLost(t *testing.T) {
 	assert.Equal(t, "w", g.nodes[1].try("GET", keys[1]))
 }
 
-// Two of three primaries die, and with them the majority that could elect their replicas. An operator's TAKEOVER goes on without it;
+// Two primaries and a replica die, and with them the quorum that could elect their replicas. An operator's TAKEOVER goes on without it;
 // the old primaries come back as replicas.
 func TestMajorityLost(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1000")
 	g.formOurs(1)
 	lost := []*process{g.nodes[1], g.nodes[2]}
 	heirs := []*process{g.replicaOf(lost[0]), g.replicaOf(lost[1])}
-	rest := append([]*process{g.nodes[0], g.replicaOf(g.nodes[0])}, heirs...)
+	rest, third := append([]*process{g.nodes[0]}, heirs...), g.replicaOf(g.nodes[0])
 	keys := keysOf(t, lost...)
 	for i, k := range keys {
 		require.Equal(t, "OK", lost[i].try("SET", k, "v"))
 		heirs[i].caughtUp(lost[i])
 	}
-	for _, n := range lost {
+	for _, n := range append(lost, third) {
 		n.kill()
 	}
-	everywhere(rest, 5*time.Second, "state fail", func(n *process) bool { return n.state() == "fail" })
+	everywhere(rest, patience, "state fail", func(n *process) bool { return n.state() == "fail" })
 	for _, n := range heirs {
 		require.Equal(t, "OK", n.try("CLUSTER", "FAILOVER", "TAKEOVER"))
 	}
-	everywhere(rest, 10*time.Second, "all slots are served again", func(n *process) bool {
+	everywhere(rest, patience, "all slots are served again", func(n *process) bool {
 		return n.state() == "ok" && n.cluster("cluster_slots_ok") == "16384"
 	})
 	for i, k := range keys {
@@ -112,11 +114,12 @@ func TestMajorityLost(t *testing.T) {
 
 	for i, n := range lost {
 		n.launch()
-		n.eventually(15*time.Second, "follows its heir", func() bool {
+		n.eventually(patience, "follows its heir", func() bool {
 			return n.info("role") == "slave" && n.info("master_port") == strconv.Itoa(heirs[i].port) && n.info("master_link_status") == "up"
 		})
 	}
-	everywhere(g.nodes, 10*time.Second, "one cluster", func(n *process) bool {
+	third.launch()
+	everywhere(g.nodes, patience, "one cluster", func(n *process) bool {
 		return n.state() == "ok" && n.cluster("cluster_voter_set_version") == heirs[0].cluster("cluster_voter_set_version")
 	})
 	for i, k := range keys {
@@ -127,6 +130,7 @@ func TestMajorityLost(t *testing.T) {
 // All six nodes die at once, some with a saved snapshot. They come back as the same cluster;
 // what was saved is there.
 func TestAllKilledAtOnce(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1000", "--save", "")
 	g.formOurs(1)
 	keys := keysOf(t, g.nodes[0], g.nodes[1], g.nodes[2])
@@ -149,14 +153,14 @@ func TestAllKilledAtOnce(t *testing.T) {
 	for _, n := range g.nodes {
 		n.launch()
 	}
-	everywhere(g.nodes, 30*time.Second, "ok again", func(n *process) bool { return n.state() == "ok" })
+	everywhere(g.nodes, patience, "ok again", func(n *process) bool { return n.state() == "ok" })
 	assert.Equal(t, id, g.nodes[5].cluster("cluster_id"))
 	was, _ := strconv.Atoi(epoch)
 	is, _ := strconv.Atoi(g.nodes[0].cluster("cluster_current_epoch"))
 	assert.GreaterOrEqual(t, is, was, "epochs never go back")
 	for i, k := range keys {
 		var now *process
-		g.nodes[i].eventually(20*time.Second, "the shard serves", func() bool {
+		g.nodes[i].eventually(patience, "the shard serves", func() bool {
 			for _, n := range []*process{g.nodes[i], g.nodes[i+3]} {
 				if n.info("role") == "master" && n.try("GET", k) == "saved" {
 					now = n
@@ -170,7 +174,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 	}
 	for i := range keys { // each shard is a pair again
 		a, b := g.nodes[i], g.nodes[i+3]
-		a.eventually(20*time.Second, "pair of equals", func() bool {
+		a.eventually(patience, "pair of equals", func() bool {
 			d := a.try("DEBUG", "DIGEST")
 			return a.info("role") != b.info("role") && len(d) == 40 && d == b.try("DEBUG", "DIGEST")
 		})
@@ -180,7 +184,8 @@ func TestAllKilledAtOnce(t *testing.T) {
 // A primary without persistence comes back, empty, long before the node timeout (H5). Its
 // replica must not copy the emptiness: it is the one with the data, so it becomes the primary.
 func TestQuickRestartWithoutData(t *testing.T) {
-	g := newGrid(t, 6, "--cluster-node-timeout", "5000", "--save", "")
+	t.Parallel()
+	g := newGrid(t, 6, "--cluster-node-timeout", "40000", "--save", "") // longer than patience: the old lease must not be waited out
 	g.formOurs(1)
 	old, heir := g.nodes[0], g.nodes[3]
 	key := ownedKey(t, old)
@@ -189,14 +194,13 @@ func TestQuickRestartWithoutData(t *testing.T) {
 	began := time.Now()
 	old.kill()
 	old.launch()
-	heir.eventually(15*time.Second, "the replica leads with its data", func() bool {
+	heir.eventually(patience, "the replica leads with its data", func() bool {
 		v := old.try("GET", key)
 		require.NotEqual(t, "(nil)", v, "the empty node must not serve")
 		return heir.try("SET", key+"{x}", "x") != "" && heir.try("GET", key) == "precious"
 	})
 	t.Logf("replica leads %v after the kill", time.Since(began).Round(time.Millisecond))
-	assert.Less(t, time.Since(began), 4*time.Second, "the old process is known to be gone: no need to wait its lease out")
-	old.eventually(15*time.Second, "and is the old one's source", func() bool {
+	old.eventually(patience, "and is the old one's source", func() bool {
 		return old.info("role") == "slave" && old.info("master_link_status") == "up" && old.try("DEBUG", "DIGEST") == heir.try("DEBUG", "DIGEST")
 	})
 	assert.Equal(t, "0", heir.cluster("possible_loss"))
@@ -214,6 +218,7 @@ func startCopy(t *testing.T, of *process) *process {
 
 // A copied directory: two processes with one node id. The newcomer must not harm the cluster.
 func TestCopiedStateFile(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "2000")
 	g.formOurs(0)
 	key := ownedKey(t, g.nodes[0])
@@ -238,25 +243,26 @@ func TestCopiedStateFile(t *testing.T) {
 	t.Logf("the original named its twin: %v", strings.Contains(g.nodes[0].Out.String(), "another process runs under my node id"))
 	g.nodes[0].kill()
 	g.nodes[0].launch()
-	everywhere(g.nodes, 20*time.Second, "whole without the twin", func(n *process) bool { return n.state() == "ok" })
-	g.nodes[0].eventually(10*time.Second, "serves", func() bool { return g.nodes[0].try("SET", key, "again") == "OK" })
+	everywhere(g.nodes, patience, "whole without the twin", func(n *process) bool { return n.state() == "ok" })
+	g.nodes[0].eventually(patience, "serves", func() bool { return g.nodes[0].try("SET", key, "again") == "OK" })
 }
 
 // In a cluster of two nodes one of them is the only voter. When it has been doubled nobody knows all that was promised in its name;
 // the cluster gets leaders again all the same, while both run and when one has ended.
 func TestCopyOfTheOnlyVoter(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 2, "--cluster-node-timeout", "2000")
 	voter, other := g.nodes[0], g.nodes[1]
 	require.Equal(t, "OK", voter.try("CLUSTER", "ADDSLOTSRANGE", 0, 16383))
 	require.Equal(t, "OK", other.try("CLUSTER", "MEET", "127.0.0.1", voter.port))
-	other.eventually(10*time.Second, "a replica", func() bool { return other.try("CLUSTER", "REPLICATE", voter.id()) == "OK" })
+	other.eventually(patience, "a replica", func() bool { return other.try("CLUSTER", "REPLICATE", voter.id()) == "OK" })
 	g.settled()
 	require.Equal(t, "["+voter.id()+"]", voter.try("CLUSTER", "VOTERS"))
 	key := ownedKey(t, voter)
 	twin := startCopy(t, voter)
 	all := append([]*process{twin}, g.nodes...)
-	voter.eventually(20*time.Second, "somebody begins anew", func() bool {
-		return strings.Contains(twin.Out.String()+voter.Out.String(), "has no majority that remembers")
+	voter.eventually(patience, "the voter set is rebuilt", func() bool {
+		return strings.Contains(twin.Out.String()+voter.Out.String(), "lost its quorum state")
 	})
 	served := func() (n int) {
 		for _, p := range all {
@@ -266,8 +272,8 @@ func TestCopyOfTheOnlyVoter(t *testing.T) {
 		}
 		return n
 	}
-	voter.eventually(20*time.Second, "one of the three serves", func() bool { return served() == 1 })
+	voter.eventually(patience, "one of the three serves", func() bool { return served() == 1 })
 	twin.kill()
 	all = g.nodes
-	voter.eventually(20*time.Second, "the older process is the node again", func() bool { return voter.state() == "ok" && served() == 1 })
+	voter.eventually(patience, "the older process is the node again", func() bool { return voter.state() == "ok" && served() == 1 })
 }

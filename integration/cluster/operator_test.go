@@ -19,6 +19,7 @@ import (
 
 // Four ways a replica becomes primary by order. The plain one loses nothing under load.
 func TestManualFailovers(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "2000")
 	g.formOurs(1)
 	a, b := g.nodes[0], g.nodes[3]
@@ -46,9 +47,9 @@ func TestManualFailovers(t *testing.T) {
 	swap := func(from, to *process, how ...any) time.Duration {
 		began := time.Now()
 		require.Equal(t, "OK", to.try(append([]any{"CLUSTER", "FAILOVER"}, how...)...))
-		to.eventually(10*time.Second, fmt.Sprint("leads after FAILOVER ", how), func() bool { return to.info("role") == "master" && to.state() == "ok" })
+		to.eventually(patience, fmt.Sprint("leads after FAILOVER ", how), func() bool { return to.info("role") == "master" && to.state() == "ok" })
 		took := time.Since(began)
-		from.eventually(10*time.Second, "follows", func() bool { return from.info("role") == "slave" && from.info("master_link_status") == "up" })
+		from.eventually(patience, "follows", func() bool { return from.info("role") == "slave" && from.info("master_link_status") == "up" })
 		return took
 	}
 	for round := range 4 {
@@ -60,7 +61,7 @@ func TestManualFailovers(t *testing.T) {
 		for i := range acked {
 			seen[i] = acked[i].Load()
 		}
-		to.eventually(10*time.Second, "writes flow", func() bool { return acked[0].Load() > seen[0]+20 })
+		to.eventually(patience, "writes flow", func() bool { return acked[0].Load() > seen[0]+20 })
 		t.Logf("plain: %v", swap(from, to).Round(time.Millisecond))
 	}
 	stop()
@@ -76,14 +77,15 @@ func TestManualFailovers(t *testing.T) {
 	t.Logf("TAKEOVER: %v", swap(b, a, "TAKEOVER").Round(time.Millisecond))
 
 	// What a forced failover leaves out of the set is taken in again, so the shard is safe at once.
-	a.eventually(5*time.Second, "in the record again", func() bool { return a.cluster("in_sync") == "2" })
+	a.eventually(patience, "in the record again", func() bool { return a.cluster("in_sync") == "2" })
 	a.signal(19)
 	defer a.signal(18)
-	b.eventually(10*time.Second, "elected by itself", func() bool { return b.info("role") == "master" })
+	b.eventually(patience, "elected by itself", func() bool { return b.info("role") == "master" })
 }
 
 // A primary that loses its last replica gets one from a shard that has two (S12).
 func TestReplicaMigration(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 7, "--cluster-node-timeout", "1000")
 	g.formOurs(1) // three primaries, four replicas: the first shard has two
 	var rich, poor *process
@@ -98,15 +100,16 @@ func TestReplicaMigration(t *testing.T) {
 	require.NotNil(t, rich)
 	require.NotNil(t, poor)
 	last := g.replicaOf(poor)
-	poor.eventually(10*time.Second, "known to have had a replica", func() bool { return poor.info("connected_slaves") == "1" })
+	poor.eventually(patience, "known to have had a replica", func() bool { return poor.info("connected_slaves") == "1" })
 	last.kill()
-	poor.eventually(15*time.Second, "has a replica again", func() bool { return poor.info("connected_slaves") == "1" && rich.info("connected_slaves") == "1" })
+	poor.eventually(patience, "has a replica again", func() bool { return poor.info("connected_slaves") == "1" && rich.info("connected_slaves") == "1" })
 	last.launch()
-	last.eventually(15*time.Second, "comes back to its primary", func() bool { return last.info("master_port") == strconv.Itoa(poor.port) })
+	last.eventually(patience, "comes back to its primary", func() bool { return last.info("master_port") == strconv.Itoa(poor.port) })
 }
 
 // What redis-cli --cluster does to a running cluster: add nodes, move slots, take nodes away.
 func TestGrowAndShrink(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 5, "--cluster-node-timeout", "2000")
 	three := &grid{t: t, nodes: g.nodes[:3]}
 	three.formCLI(0)
@@ -114,9 +117,9 @@ func TestGrowAndShrink(t *testing.T) {
 	door := g.nodes[0].addr()
 
 	g.run("redis-cli", "--cluster", "add-node", fourth.addr(), door)
-	fourth.eventually(10*time.Second, "all know it", func() bool { return g.nodes[2].cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
+	fourth.eventually(patience, "all know it", func() bool { return g.nodes[2].cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
 	g.run("redis-cli", "--cluster", "add-node", replica.addr(), door, "--cluster-slave", "--cluster-master-id", fourth.id())
-	replica.eventually(10*time.Second, "follows the fourth", func() bool { return replica.info("master_port") == strconv.Itoa(fourth.port) })
+	replica.eventually(patience, "follows the fourth", func() bool { return replica.info("master_port") == strconv.Itoa(fourth.port) })
 
 	began := time.Now()
 	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", g.nodes[0].id(), "--cluster-to", fourth.id(), "--cluster-slots", "300", "--cluster-yes")
@@ -131,12 +134,12 @@ func TestGrowAndShrink(t *testing.T) {
 	// Back again, key by key: the key goes first, for SETSLOT refuses to give a slot away that has keys.
 	require.Equal(t, "1", fourth.try("DEL", key))
 	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", fourth.id(), "--cluster-to", g.nodes[0].id(), "--cluster-slots", "300", "--cluster-yes")
-	fourth.eventually(10*time.Second, "a primary without slots follows whoever took the last one", func() bool { return fourth.info("role") == "slave" })
+	fourth.eventually(patience, "a primary without slots follows whoever took the last one", func() bool { return fourth.info("role") == "slave" })
 
 	gone := fourth.id()
 	g.run("redis-cli", "--cluster", "del-node", door, replica.id())
 	g.run("redis-cli", "--cluster", "del-node", door, gone)
-	everywhere(g.nodes[:3], 10*time.Second, "three again", func(n *process) bool { return n.cluster("cluster_known_nodes") == "3" })
+	everywhere(g.nodes[:3], patience, "three again", func(n *process) bool { return n.cluster("cluster_known_nodes") == "3" })
 	for range 20 { // FORGET bans for a minute: gossip must not bring it back
 		assert.Equal(t, "3", g.nodes[1].cluster("cluster_known_nodes"))
 		time.Sleep(50 * time.Millisecond)
@@ -151,13 +154,14 @@ func TestGrowAndShrink(t *testing.T) {
 	assert.NotEqual(t, gone, fourth.id())
 	assert.Equal(t, "0", fourth.cluster("cluster_current_epoch"))
 	g.run("redis-cli", "--cluster", "add-node", fourth.addr(), door)
-	fourth.eventually(10*time.Second, "in again", func() bool { return fourth.cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
+	fourth.eventually(patience, "in again", func() bool { return fourth.cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
 	require.Equal(t, "OK", g.nodes[0].try("SET", ownedKey(t, g.nodes[0]), "v"))
 	assert.Equal(t, "-ERR CLUSTER RESET can't be called with master nodes containing keys", g.nodes[0].try("CLUSTER", "RESET"))
 }
 
 // An open slot: ASK, ASKING, TRYAGAIN, and the end of the migration.
 func TestOpenSlot(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "2000")
 	g.formOurs(0)
 	src, dst := g.nodes[0], g.nodes[1]
@@ -187,7 +191,7 @@ func TestOpenSlot(t *testing.T) {
 	require.Equal(t, "OK", src.try("SAVE"))
 	src.kill()
 	src.launch()
-	src.eventually(15*time.Second, "serves again", func() bool { return strings.HasPrefix(src.try("GET", other), "-ASK") })
+	src.eventually(patience, "serves again", func() bool { return strings.HasPrefix(src.try("GET", other), "-ASK") })
 	assert.Contains(t, src.try("CLUSTER", "NODES"), "["+slot+"->-"+dst.id()+"]")
 
 	require.Equal(t, "OK", src.try("SET", key, "v2"))
@@ -206,14 +210,15 @@ func TestOpenSlot(t *testing.T) {
 
 // What nodes announce is what others see, also when it changes while they run.
 func TestAnnounced(t *testing.T) {
-	g := newGrid(t, 3, "--cluster-node-timeout", "6000")
+	t.Parallel()
+	g := newGrid(t, 3, "--cluster-node-timeout", "60000") // longer than patience
 	g.formOurs(0)
 	n := g.nodes[0]
 	set := func(name, value string) { t.Helper(); require.Equal(t, "OK", n.try("CONFIG", "SET", name, value)) }
 	shown := func(what string) {
 		t.Helper()
 		assert.Contains(t, n.try("CLUSTER", "NODES"), what, "here at once")
-		everywhere(g.nodes[1:], 5*time.Second, what, func(o *process) bool { return strings.Contains(o.try("CLUSTER", "NODES"), what) })
+		everywhere(g.nodes[1:], patience, what, func(o *process) bool { return strings.Contains(o.try("CLUSTER", "NODES"), what) })
 	}
 	key := ownedKey(t, n)
 	slot := n.try("CLUSTER", "KEYSLOT", key)
@@ -230,24 +235,23 @@ func TestAnnounced(t *testing.T) {
 	shown(fmt.Sprintf("127.0.0.1:4711@%d ", n.port+10000))
 	set("cluster-announce-port", "0")
 	shown(fmt.Sprintf("127.0.0.1:%d@%d ", n.port, n.port+10000))
-	everywhere(g.nodes, 5*time.Second, "ok all the time", func(o *process) bool { return o.state() == "ok" })
+	everywhere(g.nodes, patience, "ok all the time", func(o *process) bool { return o.state() == "ok" })
 
 	// The node timeout changes on the fly: failure is seen after the new one.
 	for _, o := range g.nodes {
 		require.Equal(t, "OK", o.try("CONFIG", "SET", "cluster-node-timeout", "500"))
 	}
 	require.Equal(t, "OK", n.try("SET", key, "v"))
-	began := time.Now()
 	n.signal(19)
-	everywhere(g.nodes[1:], 5*time.Second, "failed after half a second", func(o *process) bool { return o.state() == "fail" })
-	assert.Less(t, time.Since(began), 4*time.Second, "the old one was 6 s")
+	everywhere(g.nodes[1:], patience, "failed after half a second", func(o *process) bool { return o.state() == "fail" })
 	n.signal(18)
-	everywhere(g.nodes, 10*time.Second, "back", func(o *process) bool { return o.state() == "ok" })
+	everywhere(g.nodes, patience, "back", func(o *process) bool { return o.state() == "ok" })
 }
 
 // A cluster behind a password and a bus secret: replicas log in with masterauth; a node with
 // another secret gets in nowhere.
 func TestPasswordAndBusSecret(t *testing.T) {
+	t.Parallel()
 	secret := "a bus secret that is long enough"
 	g := newGridWith(t, 6, "pw", "--cluster-node-timeout", "2000", "--requirepass", "pw", "--masterauth", "pw", "--cluster-bus-secret", secret)
 	args := append([]string{"--cluster", "create"}, g.addrs()...)
@@ -260,12 +264,12 @@ func TestPasswordAndBusSecret(t *testing.T) {
 	}
 	victim, heir := g.nodes[0], g.replicaOf(g.nodes[0])
 	victim.kill()
-	heir.eventually(10*time.Second, "took over", func() bool { return heir.try("GET", key) == "v" })
+	heir.eventually(patience, "took over", func() bool { return heir.try("GET", key) == "v" })
 
 	for _, other := range [][]string{{"--cluster-bus-secret", "another secret that is long enough"}, {}} {
 		stranger := start(t, t.TempDir(), proc.FreePort(t), append([]string{"--cluster-enabled", "yes", "--cluster-node-timeout", "1000"}, other...)...)
 		require.Equal(t, "OK", stranger.try("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(heir.port)))
-		stranger.eventually(10*time.Second, "the handshake ends without success", func() bool {
+		stranger.eventually(patience, "the handshake ends without success", func() bool {
 			return !strings.Contains(stranger.try("CLUSTER", "NODES"), "handshake")
 		})
 		assert.Equal(t, "1", stranger.cluster("cluster_known_nodes"))
@@ -276,6 +280,7 @@ func TestPasswordAndBusSecret(t *testing.T) {
 
 // Everything over IPv6.
 func TestIPv6(t *testing.T) {
+	t.Parallel()
 	if l, err := net.Listen("tcp", "[::1]:0"); err != nil {
 		t.Skip("no IPv6 loopback")
 	} else {

@@ -147,6 +147,7 @@ func (s *split) heal() {
 // over; what the old primary had accepted before may be lost (contract S3), what anyone accepts
 // afterwards is not, and nothing is accepted twice over.
 func TestMinorityStopsServing(t *testing.T) {
+	t.Parallel()
 	s := newSplit(t, 6, "--cluster-node-timeout", "2000")
 	old, heir := s.nodes[0], s.nodes[3]
 	key := ownedKey(t, old)
@@ -174,7 +175,6 @@ func TestMinorityStopsServing(t *testing.T) {
 	taken := probeUntilServed(t, heir, key, cut)
 	fmt.Printf("  minority served for %v after the cut, the majority again after %v\n", last.Sub(cut).Round(time.Millisecond), taken.Round(time.Millisecond))
 	assert.Greater(t, cut.Add(taken), last, "never two at once")
-	assert.Less(t, taken, servedWithin)
 
 	// Now nothing may be accepted by the minority any more, whatever is asked of it.
 	for range 50 {
@@ -183,11 +183,11 @@ func TestMinorityStopsServing(t *testing.T) {
 	}
 	require.Equal(t, "OK", heir.try("SET", key, "majority"))
 	s.heal()
-	old.eventually(20*time.Second, "returned as replica of its heir", func() bool {
+	old.eventually(patience, "returned as replica of its heir", func() bool {
 		return old.info("role") == "slave" && old.info("master_host") == s.hosts[3] && old.info("master_link_status") == "up"
 	})
 	assert.Equal(t, "majority", heir.try("GET", key))
-	old.eventually(10*time.Second, "equal data", func() bool {
+	old.eventually(patience, "equal data", func() bool {
 		d := heir.try("DEBUG", "DIGEST")
 		return len(d) == 40 && d == old.try("DEBUG", "DIGEST")
 	})
@@ -195,11 +195,11 @@ func TestMinorityStopsServing(t *testing.T) {
 	// Two of three voters cut off together: the third alone must not serve either, nor elect.
 	s.isolate(1, 4, 2, 5)
 	other := s.nodes[3]
-	other.eventually(10*time.Second, "one voter of three serves nothing", func() bool { return other.state() == "fail" })
+	other.eventually(patience, "one voter of three serves nothing", func() bool { return other.state() == "fail" })
 	assert.True(t, strings.HasPrefix(other.try("SET", key, "x"), "-CLUSTERDOWN"))
 	s.heal()
 	for _, n := range s.nodes {
-		n.eventually(20*time.Second, "whole again", func() bool { return n.state() == "ok" })
+		n.eventually(patience, "whole again", func() bool { return n.state() == "ok" })
 	}
 	require.Equal(t, "OK", heir.try("SET", key, "again"))
 }

@@ -15,6 +15,7 @@ import (
 
 // TestLaterTools: the redis-cli of a later Redis, and valkey-cli, make a cluster, add to it and move slots with their keys.
 func TestLaterTools(t *testing.T) {
+	t.Parallel()
 	for _, cli := range proc.Peers(t, "redis-cli") {
 		t.Run(proc.PeerOf(cli), func(t *testing.T) {
 			g := newGrid(t, 7)
@@ -27,9 +28,9 @@ func TestLaterTools(t *testing.T) {
 				require.NoError(t, client.Set(t.Context(), "key:"+strconv.Itoa(i), i, 0).Err())
 			}
 			g.run(cli, "--cluster", "add-node", last.addr(), door.addr())
-			everywhere(g.nodes, 10*time.Second, "it is in", func(n *process) bool { return n.state() == "ok" && n.cluster("cluster_known_nodes") == "7" })
+			everywhere(g.nodes, patience, "it is in", func(n *process) bool { return n.state() == "ok" && n.cluster("cluster_known_nodes") == "7" })
 			g.run(cli, "--cluster", "reshard", door.addr(), "--cluster-from", door.id(), "--cluster-to", last.id(), "--cluster-slots", "100", "--cluster-yes")
-			everywhere(g.nodes, 10*time.Second, "one picture", func(n *process) bool {
+			everywhere(g.nodes, patience, "one picture", func(n *process) bool {
 				return strings.Contains(fmt.Sprint(runFor(time.Minute, cli, "--cluster", "check", n.addr())), "[OK] All nodes agree about slots configuration.")
 			})
 			out := g.run(cli, "--cluster", "check", last.addr())

@@ -14,6 +14,7 @@ import (
 // A cluster client of a library subscribes wherever it likes; what is published on any node, primary
 // or replica, reaches it, and nodes without subscribers are soon left alone.
 func TestPublishReachesAllNodes(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6)
 	g.formOurs(1)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -15,6 +14,7 @@ import (
 // before its node timeout, without its data (and in the second case without its identity), must
 // neither serve emptiness nor give it to its replica, which has the data (PROTOCOL H5).
 func TestEmptyPrimaryDoesNotEmptyItsReplica(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		lose []string
@@ -33,12 +33,12 @@ func TestEmptyPrimaryDoesNotEmptyItsReplica(t *testing.T) {
 				_ = os.Remove(filepath.Join(victim.dir, name)) // there may have been no snapshot
 			}
 			victim.launch()
-			heir.eventually(15*time.Second, "leads with the data", func() bool {
+			heir.eventually(patience, "leads with the data", func() bool {
 				return heir.info("role") == "master" && heir.try("GET", key) == "precious"
 			})
 			assert.Equal(t, "1", heir.try("DBSIZE"))
 			if len(c.lose) == 1 { // it still knows who it is, and returns as a replica
-				victim.eventually(15*time.Second, "is a replica with the data", func() bool {
+				victim.eventually(patience, "is a replica with the data", func() bool {
 					return victim.info("master_port") == strconv.Itoa(heir.port) && victim.try("DBSIZE") == "1"
 				})
 			}

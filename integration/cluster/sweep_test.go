@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,6 +13,7 @@ import (
 // TestKeysOfALostSlotGo: when a slot goes to another shard with keys still in it, the old owner
 // and its replica delete them, so that they cannot come back stale with the slot.
 func TestKeysOfALostSlotGo(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "5000")
 	g.formOurs(1)
 	old, next := g.nodes[0], g.nodes[1]
@@ -30,7 +30,7 @@ func TestKeysOfALostSlotGo(t *testing.T) {
 	id := strings.TrimSpace(next.try("CLUSTER", "MYID"))
 	require.Equal(t, "OK", next.try("CLUSTER", "SETSLOT", int(slot.OfString(key)), "NODE", id))
 	for _, n := range []*process{old, g.replicaOf(old)} {
-		n.eventually(10*time.Second, "only the key of the slot that stayed", func() bool { return n.try("DBSIZE") == "1" })
+		n.eventually(patience, "only the key of the slot that stayed", func() bool { return n.try("DBSIZE") == "1" })
 	}
 	require.Equal(t, "stays", old.try("GET", other))
 	require.Equal(t, "(nil)", next.try("GET", "{"+key+"}1"))

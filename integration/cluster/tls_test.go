@@ -20,6 +20,7 @@ import (
 // TestClusterOverTLS: clients, replication, the bus and moving slots, all encrypted; made and served by redis-cli and an unmodified
 // library. Those who come over TLS are sent to TLS ports, others to the others.
 func TestClusterOverTLS(t *testing.T) {
+	t.Parallel()
 	authority, folder := tlstest.New(t), t.TempDir()
 	f := authority.Files(folder, "node")
 	g := &grid{t: t}
@@ -53,7 +54,7 @@ func TestClusterOverTLS(t *testing.T) {
 	heir := g.nodes[at]
 	heir.caughtUp(victim)
 	victim.kill()
-	heir.eventually(15*time.Second, "leads", func() bool { return heir.info("role") == "master" })
+	heir.eventually(patience, "leads", func() bool { return heir.info("role") == "master" })
 	for i := range 300 {
 		require.Eventually(t, func() bool { n, err := c.StrLen(ctx, key(i)).Result(); return err == nil && n == int64(i*100) }, 15*time.Second, 10*time.Millisecond)
 	}
