@@ -97,7 +97,7 @@ func (s *session) resume(ctx context.Context, rs []*remote, facts []manage.Fact)
 }
 
 // forgetOldIdentity removes the member whose address stray now has, once a replica has taken over
-// its slots. Without such a replica it fails, because stray may hold the only copy of the data.
+// its slots. It fails if stray may hold the only or the newest copy of the data.
 func (s *session) forgetOldIdentity(ctx context.Context, members []*remote, stray manage.Fact) error {
 	c, err := s.refresh(ctx, &cluster{entry: members[0]}, busyTimeout)
 	if err != nil {
@@ -109,11 +109,20 @@ func (s *session) forgetOldIdentity(ctx context.Context, members []*remote, stra
 		if n.ID == stray.ID || n.Addr() != stray.Addr && !n.Has("noaddr") {
 			continue
 		}
-		if !n.Slots.Empty() && len(manage.SurvivingReplicas(c.seen, c.nodes, n.ID)) == 0 {
+		switch {
+		case n.Slots.Empty():
+		case len(manage.SurvivingReplicas(c.seen, c.nodes, n.ID)) == 0:
 			return Errorf("Restore its nodes.conf. Its data has not been touched.",
 				"%s has lost its cluster state, and no replica can take over slots %s", stray.Addr, n.Slots.Brief())
+		case stray.Keys > 0:
+			return Errorf("Restore its nodes.conf, or delete its directory to continue with the replica's data.",
+				"%s has lost its cluster state, and its keys may be newer than its replica's", stray.Addr)
+		default:
+			if err := s.replacePrimary(ctx, c, n); err != nil {
+				return err
+			}
 		}
 		ids = append(ids, n.ID)
 	}
-	return s.await(ctx, "replacing the old "+stray.Addr, members, failedOver(ids...), forgot(ids...))
+	return s.await(ctx, "forgetting the old "+stray.Addr, members, forgot(ids...))
 }

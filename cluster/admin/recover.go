@@ -92,10 +92,8 @@ func (s *session) recoverQuorum(ctx context.Context, c *cluster, r *manage.Recov
 	if err != nil {
 		return errors.New("CLUSTER VOTERS RECOVER failed on " + c.entry.addr + ": " + explain(err))
 	}
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout+time.Duration(2+len(r.Failovers))*failover)
-	defer cancel()
 	for _, n := range r.Failovers {
-		if err := s.replacePrimary(ctx, c, n, failover); err != nil {
+		if err := s.replacePrimary(ctx, c, n); err != nil {
 			return err
 		}
 	}
@@ -103,35 +101,40 @@ func (s *session) recoverQuorum(ctx context.Context, c *cluster, r *manage.Recov
 	for _, n := range r.Gone {
 		gone = append(gone, n.ID)
 	}
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout+failover)
+	defer cancel()
 	return s.await(ctx, "removing lost nodes", survivors, forgot(gone...))
 }
 
-// replacePrimary waits for a replica of the dead primary to be elected. A replica that was out of
-// sync does not stand for election, so after patience the most advanced one is promoted by force.
-func (s *session) replacePrimary(ctx context.Context, c *cluster, dead *manage.Node, patience time.Duration) error {
-	phase := "replacing " + dead.Addr()
-	election, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	err := s.await(election, phase, c.live(), failedOver(dead.ID))
-	if err == nil || expired(ctx) {
-		return err
-	}
-	var best *remote
-	var bestOffset int64
-	for _, n := range manage.SurvivingReplicas(c.seen, c.nodes, dead.ID) {
-		info, err := c.remotes[n.ID].info(ctx, "INFO", "replication")
-		if info["role"] == "master" { // elected just now
-			best = nil
+// replacePrimary promotes a replica of a primary that is gone for good. A replica that has not
+// synchronized since it started does not stand for election by itself. FORCE makes it stand, and
+// TAKEOVER promotes it if the voters refuse.
+func (s *session) replacePrimary(ctx context.Context, c *cluster, dead *manage.Node) (err error) {
+	for _, mode := range []string{"FORCE", "TAKEOVER"} {
+		if replica := c.successor(ctx, dead.ID); replica != nil {
+			_ = s.run(ctx, replica, "CLUSTER", "FAILOVER", mode) // it may have been elected meanwhile; await decides
+		}
+		attempt, cancel := context.WithTimeout(ctx, c.failoverTimeout(ctx))
+		err = s.await(attempt, "replacing "+dead.Addr(), c.live(), failedOver(dead.ID))
+		cancel()
+		if err == nil || expired(ctx) {
 			break
+		}
+	}
+	return err
+}
+
+// successor returns the most advanced replica of a primary, or nil if one has been promoted already.
+func (c *cluster) successor(ctx context.Context, primary string) (best *remote) {
+	var bestOffset int64
+	for _, n := range manage.SurvivingReplicas(c.seen, c.nodes, primary) {
+		info, err := c.remotes[n.ID].info(ctx, "INFO", "replication")
+		if info["role"] == "master" {
+			return nil
 		}
 		if offset, _ := strconv.ParseInt(info["slave_repl_offset"], 10, 64); err == nil && (best == nil || offset > bestOffset) {
 			best, bestOffset = c.remotes[n.ID], offset
 		}
 	}
-	if best != nil {
-		if err := s.run(ctx, best, "CLUSTER", "FAILOVER", "TAKEOVER"); err != nil {
-			return err
-		}
-	}
-	return s.await(ctx, phase, c.live(), failedOver(dead.ID))
+	return best
 }

@@ -324,6 +324,12 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 	_, err := callWithPassword(t, port+2, "secret", "SET", keyIn(10923, 16383), "v")
 	require.NoError(t, err)
 	require.Equal(t, 0, u.stop(), "%s", u.errs)
+	state := filepath.Join(nodeDir(dir, port+2), "nodes.conf")
+	require.NoError(t, os.Rename(state, state+".kept"))
+	u = startUp(t, flags...)
+	assert.Contains(t, u.event().Error, "its keys may be newer than its replica's")
+	u.stop()
+	require.NoError(t, os.Rename(state+".kept", state))
 	// A primary loses everything, the replica of another its name only.
 	require.NoError(t, os.RemoveAll(nodeDir(dir, port+1)))
 	require.NoError(t, os.Remove(filepath.Join(nodeDir(dir, port+5), "nodes.conf")))
