@@ -1,0 +1,34 @@
+package availability
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// fillDisk limits the size of a primary's files, and writes until it refuses.
+func fillDisk(c *cluster, tag string) {
+	primary := c.primaryOf(tag)
+	require.NoError(c.t, unix.Prlimit(primary.process.PID(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 1 << 20, Max: 1 << 20}, nil))
+	c.await("writes fail", func() bool { return primary.do("SET", tag, strings.Repeat("x", 300<<10)) != "OK" })
+}
+
+func TestPrimaryWithAFullDiskHandsOver(t *testing.T) {
+	t.Parallel()
+	c, _, replicas := sixNodes(t, shortTimeout, "--appendonly", "yes")
+	fillDisk(c, c.tags[0])
+	assert.Equal(t, replicas[0].addr(), c.primaryOf(c.tags[0]).addr())
+	assert.Empty(t, c.missing())
+}
+
+func TestCheckFailsWhenAPrimaryCannotPersist(t *testing.T) {
+	t.Parallel()
+	c, nodes := threeNodes(t, "--appendonly", "yes")
+	fillDisk(c, c.tags[0])
+	out := c.toolFails("check", nodes[1].addr())
+	assert.Contains(t, out, nodes[0].addr()+" refuses writes: MISCONF")
+	assert.Contains(t, out, "Free or repair the disk")
+}
