@@ -56,7 +56,7 @@ func openState(path string, dataPresent bool) (*stateFile, *topology.Loaded, err
 		s.close()
 		return nil, nil, fmt.Errorf("Can't read the cluster configuration file %s: %w", path, err)
 	}
-	loaded, err := topology.Decode(b, dataPresent && !s.created)
+	loaded, err := decodeState(path, b, dataPresent && !s.created)
 	if err != nil {
 		s.close()
 		return nil, nil, fmt.Errorf("Unrecoverable error: cluster configuration file %s: %w", path, err)

@@ -85,9 +85,9 @@ func TestStateFileDamage(t *testing.T) {
 		}), true, "", false, "lines are missing"},
 		{"bit flip in the identity", edit(func(b []byte) []byte { b[lineStart(b, 1)+12] ^= 1; return b[:lineStart(b, 2)] }), true, "", false, "identity"},
 		{"empty, with data", edit(func([]byte) []byte { return nil }), true, "", false, "data files are present"},
-		{"a nodes.conf of Redis", edit(func([]byte) []byte {
-			return []byte("07c37dfeb235213a872192d90877d0cd55635b91 127.0.0.1:30004@31004 myself,master - 0 0 1 connected\nvars currentEpoch 6 lastVoteEpoch 0\n")
-		}), false, "", false, "line 1"},
+		{"a truncated nodes.conf of Redis", edit(func([]byte) []byte {
+			return []byte("07c37dfeb235213a872192d90877d0cd55635b91 127.0.0.1:30004@31004 myself,master - 0 0 1 connected\n")
+		}), false, "", false, "truncated"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := saved(t, 3)

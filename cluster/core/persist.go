@@ -320,6 +320,9 @@ func (m *Machine) restore(b Boot) {
 	if m.vote.frozen {
 		m.vote.frozenAt = m.now
 	}
+	if b.State.Original != "" {
+		m.event(EvFormation, m.self, 0, "converted a Redis cluster configuration of %d nodes; the original is kept in %s", len(m.nodes), b.State.Original)
+	}
 	if b.State.Repaired != "" {
 		m.event(EvDropped, m.self, 0, "state file repaired: %s", b.State.Repaired)
 	}

@@ -121,6 +121,8 @@ type Loaded struct {
 	Repaired string
 	Keep     int
 	Log      Log // ready to append
+	// Original is where a Redis nodes.conf was copied, if the records were converted from one.
+	Original string
 }
 
 // RefusedError says why a state file must not be used, and where it is broken.

@@ -129,6 +129,14 @@ func TestBackupDuringMigration(t *testing.T) {
 	require.Contains(t, m.refused("backup", door, dir, "--wait", "0"), "no reachable primary")
 }
 
+// sourceServers returns the servers to import from: all of them in a soak run, and otherwise one.
+func sourceServers(t *testing.T) []string {
+	if os.Getenv("SEXTANT_SOAK") == "" {
+		return []string{proc.Redis(t)}
+	}
+	return append([]string{proc.Redis(t)}, proc.Peers(t, "redis-server")...)
+}
+
 // newPeerGrid starts and forms a cluster of Redis or Valkey servers.
 func newPeerGrid(t *testing.T, server string, replicas int, directives ...string) *grid {
 	g := &grid{t: t}
@@ -147,7 +155,7 @@ func newPeerGrid(t *testing.T, server string, replicas int, directives ...string
 
 func TestRestoreFromRedisAndValkey(t *testing.T) {
 	t.Parallel()
-	for _, server := range append([]string{proc.Redis(t)}, proc.Peers(t, "redis-server")...) {
+	for _, server := range sourceServers(t) {
 		t.Run(proc.PeerOf(server), func(t *testing.T) {
 			t.Parallel()
 			from, to := newPeerGrid(t, server, 0), newGrid(t, 4)

@@ -130,6 +130,7 @@ func readFromReplica(p *process, key string) string {
 }
 
 func TestMigrationSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	for _, victim := range []string{"source", "target"} {
 		t.Run(victim, func(t *testing.T) {
 			t.Parallel()
@@ -157,6 +158,7 @@ func TestMigrationSurvivesFailover(t *testing.T) {
 }
 
 func TestUnconfirmedKeysSurviveRestart(t *testing.T) {
+	t.Parallel()
 	for name, directives := range map[string][]string{
 		"rdb":          {"--save", "3600 1"},
 		"aof":          {"--appendonly", "yes", "--appendfsync", "always"},
@@ -186,6 +188,7 @@ func TestUnconfirmedKeysSurviveRestart(t *testing.T) {
 }
 
 func TestDelayedRestoreIsFenced(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 0)
 	m.open()
 	deliver := m.interrupt("deleted", "changed")
@@ -199,6 +202,7 @@ func TestDelayedRestoreIsFenced(t *testing.T) {
 
 // Clearing the marks must neither expose the moved keys to the sweeper nor let stale copies return.
 func TestAbandonedMigrationIsReturned(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 0)
 	m.open()
 	require.Equal(t, "OK", m.migrate(m.target.port, migrationPatience, "moved"))
@@ -216,6 +220,7 @@ func TestAbandonedMigrationIsReturned(t *testing.T) {
 }
 
 func TestAsyncMigrationWaitsForReplicas(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 1)
 	m.open()
 	for copies, primary := range []*process{m.source, m.target} {
@@ -247,6 +252,7 @@ func TestAsyncMigrationWaitsForReplicas(t *testing.T) {
 }
 
 func TestScriptCannotRecreateMigratedKey(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 0)
 	m.open()
 	require.Equal(t, "OK", m.migrate(m.target.port, migrationPatience, "moved"))
@@ -257,6 +263,7 @@ func TestScriptCannotRecreateMigratedKey(t *testing.T) {
 }
 
 func TestRedisReplicasIgnoreMigrationRecords(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 0)
 	m.open()
 	m.interrupt("deleted", "changed")()
@@ -283,6 +290,7 @@ func functionLibrary(name, result string) string {
 }
 
 func TestFunctionsArriveBeforeSlots(t *testing.T) {
+	t.Parallel()
 	m := newSlotMove(t, 0)
 	added := newGrid(t, 1).nodes[0]
 	require.Equal(t, "early", m.source.try("FUNCTION", "LOAD", functionLibrary("early", "v1")))

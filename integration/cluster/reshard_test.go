@@ -100,6 +100,7 @@ func (c *counters) end() {
 
 // The unmodified redis-cli, and our own tool, move slots with keys there and back while clients write.
 func TestReshardUnderWrites(t *testing.T) {
+	t.Parallel()
 	for name, tool := range map[string]func(g *grid, a, b *process){
 		"redis-cli": func(g *grid, a, b *process) {
 			out := g.run("redis-cli", "--cluster", "reshard", a.addr(), "--cluster-from", a.id(), "--cluster-to", b.id(), "--cluster-slots", "200", "--cluster-yes", "--cluster-pipeline", "20")
@@ -145,6 +146,7 @@ func reshardUnderWrites(t *testing.T, tool func(g *grid, a, b *process)) {
 // While slots are moved their old and their new shard get other primaries, by order and by the death of one. The tool says what it
 // waits for, and goes on with whoever leads then.
 func TestReshardGoesOnThroughFailovers(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "2000")
 	g.formOurs(1)
 	client := g.client()
@@ -203,6 +205,7 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 // A reshard that was broken off leaves an open slot with keys on both sides; redis-cli --cluster
 // fix finishes it. Meanwhile single keys work through ASK, several through TRYAGAIN.
 func TestFixHalfMovedSlot(t *testing.T) {
+	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "5000")
 	g.formOurs(0)
 	a, b := g.nodes[0], g.nodes[1]
