@@ -9,14 +9,15 @@
 // store.go (Options, Store, stripes), txn.go (Txn: begin, end, notes), entry.go (Entry: one
 // key as seen in a Txn, and its block), table.go (the keys of one slot), read.go, write.go,
 // then one file per subject: walk.go, expire.go, evict.go, watch.go, flush.go, snapshot.go,
-// shadow.go, defrag.go. check.go says what always holds. model_test.go is the specification by a map.
+// shadow.go, values.go, objects.go, defrag.go, compact.go, repack.go.
+// check.go says what always holds. model_test.go is the specification by a map.
 //
 // # Locks
 //
 // A stripe is slot & (stripes-1). Its one mutex guards that slot in every database, the
 // stripe's arena heap, its object handles and its watches. A Txn locks the stripes it was
 // begun with in ascending order and holds them until End; no other lock is taken before a
-// stripe's lock. Under it come only the arena's span lock, inside the arena, and then what
+// stripe's lock. Under it come only the locks inside the pool and the arena, and then what
 // the caller's own order says: stripes ascending → sink mutex → client push queue. What the
 // caller keeps by key (dispatch: the queues of clients that wait for it) may be guarded by the
 // key's stripe, Store.Stripe.
@@ -25,8 +26,8 @@
 //
 // # Lifetime of bytes
 //
-// Entry, its key and its payload alias arena memory, which the collector does not know. They are valid until the next change
-// made through the same Txn, or its End. Whoever needs bytes longer copies them.
+// Entry, its key, its payload and the elements of its Object alias arena memory, which the collector does not know.
+// They are valid until the next change made through the same Txn, or its End. Whoever needs bytes longer copies them.
 //
 // # Housekeeping
 //
@@ -37,15 +38,6 @@
 //
 // # Memory
 //
-// Bytes per key of 2 M keys of 16 bytes with values of 64 (TestBytesPerKey; redis-server
-// 7.0.15 on the same machine, filled with the same keys):
-//
-//	                                      RSS   blocks  slabs   Redis RSS
-//	loaded                                103     97.5   100.9        169
-//	overwritten with 32–96 bytes          118    100.8   103.5        234
-//	the same, free pages released         106    100.8   103.5
-//
-// An entry of 88 bytes and its share of a table, 8.5, make the 97. Defrag moved one block
-// for every five overwrites. An expiry time takes 8 bytes more, finding it when it has come
-// some 0.2.
+// A key of 16 bytes with a value of 64 takes an entry of 88 bytes and about 9 bytes of its table
+// (TestBytesPerKey). An expiry time takes 8 bytes more, finding it when it has come some 0.2.
 package store

@@ -70,6 +70,7 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 func (w *Warmer) Run(s *Store) {
 	items := w.items[:w.n]
 	w.n, w.added, w.last = 0, 0, nil
+	large := false // many values lie outside their entries
 	for i := range items {
 		it := &items[i]
 		if tab := w.enter(s, it); tab != nil {
@@ -102,12 +103,16 @@ func (w *Warmer) Run(s *Store) {
 			continue
 		}
 		b := uintptr(it.entry(tab))
+		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Stats().Blocks
 		w.leave(it)
 		if b != 0 {
 			arena.Prefetch(b)
 			arena.Prefetch(b + 64)
 			arena.Prefetch(b + 96) // half of the entries of a hundred bytes reach into a third line
 		}
+	}
+	if large {
+		w.prefetchValues(s, items)
 	}
 	for i := range items {
 		it := &items[i]
@@ -129,6 +134,33 @@ func (w *Warmer) Run(s *Store) {
 		}
 	}
 	w.held = [MaxStripes / 64]uint64{}
+}
+
+// Large values are prefetched once more than one key in largeShare has one.
+const largeShare = 8
+
+// prefetchValues follows the entries to their large values in two passes: first the handles, then the blocks.
+func (w *Warmer) prefetchValues(s *Store, items []warm) {
+	for pass := range 2 {
+		for i := range items {
+			it := &items[i]
+			tab := w.enter(s, it)
+			if tab == nil {
+				continue
+			}
+			if b := it.entry(tab); b != nil && entryFlags(b)&flagOutline != 0 {
+				off, _ := inlineAt(b)
+				if handle := &it.st.values.blocks[get64(b, off)]; pass == 0 {
+					arena.Prefetch(uintptr(unsafe.Pointer(handle)))
+				} else {
+					for line := range uintptr(4) {
+						arena.Prefetch(uintptr(unsafe.Pointer(*handle)) + 64*line)
+					}
+				}
+			}
+			w.leave(it)
+		}
+	}
 }
 
 // entry is the first entry that may be the key's, or nil. REQUIRES: the stripe's lock.

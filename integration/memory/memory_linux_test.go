@@ -1,0 +1,109 @@
+// Package memory_test checks the resident size of the built server against maxmemory.
+package memory_test
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+var binary string
+
+func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
+
+// A shape returns the command that writes one key, without the key.
+type shape func(*rand.Rand) []string
+
+var filler = strings.Repeat("v", 1<<20)
+
+// collection writes n distinct elements of about size bytes, each preceded by its number if pairs is set.
+func collection(verb string, n, size int, pairs bool) shape {
+	words := []string{verb}
+	for i := range n {
+		if pairs {
+			words = append(words, strconv.Itoa(i*7919%n))
+		}
+		words = append(words, strconv.Itoa(i)+filler[:size])
+	}
+	return func(*rand.Rand) []string { return words }
+}
+
+// stringsBetween writes strings whose sizes are spread logarithmically.
+func stringsBetween(least, most float64) shape {
+	return func(r *rand.Rand) []string {
+		return []string{"SET", filler[:int(least*math.Pow(most/least, r.Float64()))]}
+	}
+}
+
+func TestResidentSizeFollowsMaxmemory(t *testing.T) {
+	maxMB := 200
+	hashes, lists := collection("HSET", 2000, 200, true), collection("RPUSH", 1000, 100, false)
+	workloads := map[string][]shape{"large hashes": {hashes}, "lists": {lists}}
+	if os.Getenv("SEXTANT_SOAK") != "" {
+		maxMB = 400
+		workloads["sets"] = []shape{collection("SADD", 2000, 30, false)}
+		workloads["sorted sets"] = []shape{collection("ZADD", 2000, 30, true)}
+		workloads["small hashes"] = []shape{collection("HSET", 3, 100, true)}
+		workloads["small streams"] = []shape{func(*rand.Rand) []string { return []string{"XADD", "*", "f", filler[:400]} }}
+		workloads["mixed strings"] = []shape{stringsBetween(16, 128<<10)}
+		workloads["changing sizes"] = []shape{stringsBetween(200, 400), stringsBetween(64<<10, 1<<20), hashes, lists}
+	}
+	for name, phases := range workloads {
+		t.Run(name, func(t *testing.T) {
+			ctx, port := t.Context(), strconv.Itoa(proc.FreePort(t))
+			p := proc.Prepare(t, binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
+				"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random")
+			c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: time.Minute})
+			defer func() { _ = c.Close() }()
+			p.Serve(time.Minute, func() bool { return proc.Listens(c.Options().Addr) && c.DBSize(ctx).Err() == nil })
+
+			r := rand.New(rand.NewPCG(1, 2))
+			for _, next := range phases {
+				for range 2 * maxMB {
+					writeMegabyte(t, c, r, next)
+				}
+			}
+			peak := statusMB(t, p, "VmHWM")
+			require.LessOrEqual(t, peak, maxMB*115/100+30)
+
+			start := time.Now()
+			require.NoError(t, c.FlushAllAsync(ctx).Err())
+			require.Eventually(t, func() bool { return statusMB(t, p, "VmRSS") < 50 }, time.Minute, 50*time.Millisecond)
+			t.Logf("maxmemory %d MB: peak %d MB, below 50 MB %.1f s after FLUSHALL", maxMB, peak, time.Since(start).Seconds())
+		})
+	}
+}
+
+func writeMegabyte(t *testing.T, c *redis.Client, r *rand.Rand, next shape) {
+	pipe := c.Pipeline()
+	for sent := 0; sent < 1<<20; {
+		words := next(r)
+		args := []any{words[0], r.Uint64()}
+		for _, w := range words[1:] {
+			args, sent = append(args, w), sent+len(w)
+		}
+		pipe.Do(t.Context(), args...)
+	}
+	_, err := pipe.Exec(t.Context())
+	require.NoError(t, err)
+}
+
+func statusMB(t *testing.T, p *proc.Process, field string) int {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	require.NoError(t, err)
+	_, rest, _ := strings.Cut(string(status), field+":")
+	var kb int
+	_, err = fmt.Sscan(rest, &kb)
+	require.NoError(t, err)
+	return kb >> 10
+}
