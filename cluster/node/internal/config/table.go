@@ -297,7 +297,7 @@ func directives() []*directive {
 			"Free overwritten values in the background."),
 		flag("lazyfree-lazy-user-del", "", false, mutable|ignored,
 			func(v *Values) *bool { return &v.LazyfreeLazyUserDel },
-			"The values DEL removes are always freed in the background."),
+			"The largest values that DEL removes are always freed in the background."),
 		flag("lazyfree-lazy-user-flush", "", false, mutable,
 			func(v *Values) *bool { return &v.LazyfreeLazyUserFlush },
 			"Let FLUSHALL and FLUSHDB without an option behave as ASYNC."),
