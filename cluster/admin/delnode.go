@@ -102,6 +102,11 @@ func (o DelOptions) mayDropSlots(c *cluster, n *manage.Node) error {
 // remove reassigns a node's replicas as in primaryOf, makes the others forget it, and resets it.
 func (s *session) remove(ctx context.Context, c *cluster, id string, primaryOf map[string]string) error {
 	const again = "Run the command again to continue."
+	if n := manage.Find(c.nodes, id); !n.Slots.Empty() {
+		if err := s.verifyStillGone(ctx, c, n); err != nil {
+			return err
+		}
+	}
 	others := c.live(id)
 	for replica, primary := range primaryOf {
 		if err := s.run(ctx, c.remotes[replica], "CLUSTER", "REPLICATE", primary); err != nil {

@@ -85,12 +85,18 @@ func (s *session) planRecovery(c *cluster, r *manage.Recovery, o MoveOptions) *P
 // recoverQuorum leaves a cluster that consists of the survivors, with the lost slots unassigned.
 func (s *session) recoverQuorum(ctx context.Context, c *cluster, r *manage.Recovery) (err error) {
 	failover, survivors := c.failoverTimeout(ctx), c.live()
+	if err := s.verifyStillGone(ctx, c, r.Gone...); err != nil {
+		return err
+	}
 	// The node replies TRYAGAIN until the leases that the missing voters granted have expired.
 	s.each("recovering the quorum", []*remote{c.entry}, func(_ int, entry *remote) {
 		err = entry.retryWhileBusy(ctx, busyTimeout+3*failover, func() error { return entry.do(ctx, "CLUSTER", "VOTERS", "RECOVER") })
 	})
 	if err != nil {
 		return errors.New("CLUSTER VOTERS RECOVER failed on " + c.entry.addr + ": " + explain(err))
+	}
+	if err := s.verifyStillGone(ctx, c, r.Gone...); err != nil {
+		return err
 	}
 	for _, n := range r.Failovers {
 		if err := s.replacePrimary(ctx, c, n); err != nil {
@@ -104,6 +110,20 @@ func (s *session) recoverQuorum(ctx context.Context, c *cluster, r *manage.Recov
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout+failover)
 	defer cancel()
 	return s.await(ctx, "removing lost nodes", survivors, forgot(gone...))
+}
+
+// verifyStillGone fails if a node whose data the plan gives up has returned since the plan was made.
+func (s *session) verifyStillGone(ctx context.Context, c *cluster, gone ...*manage.Node) error {
+	c, err := s.refresh(ctx, c, busyTimeout)
+	if err != nil {
+		return err
+	}
+	for _, n := range gone {
+		if c.reachable(n.ID) || !manage.Gone(c.seen, n.ID) {
+			return Errorf("Run sextant cluster check.", "%s is back, so the plan is out of date; no node was removed", n.Addr())
+		}
+	}
+	return nil
 }
 
 // replacePrimary promotes a replica of a primary that is gone for good. A replica that has not

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin"
 )
 
 func TestForgettingDeadPrimariesFreesTheirSlots(t *testing.T) {
@@ -161,5 +164,24 @@ func TestDeadReplicaIsReplaced(t *testing.T) {
 	assert.Equal(t, squatter.id, squatter.must("CLUSTER", "MYID"))
 	c.tool("check", entry)
 	c.kill(primaries[1])
+	c.requireServing()
+}
+
+func TestNodeThatReturnsBeforeConfirmationIsKept(t *testing.T) {
+	t.Parallel()
+	c, nodes := threeNodes(t, durable...)
+	ctx, entry := t.Context(), nodes[0].addr()
+	c.kill(nodes[1:]...)
+	c.awaitSuspected(nodes[1:]...)
+	fix, err := admin.PlanFix(ctx, admin.Options{}, entry, admin.MoveOptions{})
+	require.NoError(t, err)
+	removal, err := admin.PlanDelNode(ctx, admin.Options{}, entry, nodes[1].id, admin.DelOptions{DropSlots: true})
+	require.NoError(t, err)
+
+	c.start(nodes[1:]...)
+	_, err = fix.Apply(ctx)
+	assert.ErrorContains(t, err, "is back")
+	_, err = removal.Apply(ctx)
+	assert.ErrorContains(t, err, "is back")
 	c.requireServing()
 }
