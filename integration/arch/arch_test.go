@@ -104,7 +104,8 @@ var law = []pkg{
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store/rdb store/slot"},
-	{"cluster/admin", false, "cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
+	{"cluster/admin/internal/replay", false, "resp store/rdb store/value"},
+	{"cluster/admin", false, "cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }

@@ -1,0 +1,287 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+const (
+	// DefaultCutoverPause and DefaultHold are the defaults of ImportOptions.MaxPause and Hold.
+	DefaultCutoverPause = 900 * time.Millisecond
+	DefaultHold         = time.Hour
+
+	// importAttempts bounds the full copies after target failures, and those of one shard that never catches up.
+	importAttempts = 4
+	// cutoverAttempts bounds the write pauses that one request causes.
+	cutoverAttempts = 3
+	// failoverPatience is how long a shard of the source or the target may be without a primary.
+	failoverPatience = 2 * time.Minute
+)
+
+// ImportOptions describe a live import.
+type ImportOptions struct {
+	Source   Options // how to connect to the source
+	Flush    bool    // accept a target that has keys or libraries, and delete them
+	NoVerify bool    // compare the data only on request
+
+	MaxPause time.Duration // abandon a cutover that takes longer
+	Hold     time.Duration // how long the source stays paused after the cutover
+
+	AutoCutover     bool            // cut over as soon as all shards are ready
+	Cutover, Verify <-chan struct{} // requests; a cutover waits until all shards are ready
+	// Status, if set, is called on the caller's goroutine once a second and for each event.
+	Status func(ImportStatus)
+}
+
+// ImportStatus is an event or a progress report.
+type ImportStatus struct {
+	Event  string        `json:"event,omitempty"`
+	Ready  bool          `json:"ready,omitempty"`
+	Shards []ShardStatus `json:"shards,omitempty"`
+}
+
+// ShardStatus is the progress of one source shard.
+type ShardStatus struct {
+	Addr     string `json:"addr"`
+	Phase    string `json:"phase"`
+	LagBytes int64  `json:"lag_bytes"` // -1 while connecting or copying
+	Copied   int64  `json:"copied"`    // keys of the snapshot
+	Commands int64  `json:"commands"`  // writes in the stream
+	Recopied int64  `json:"recopied"`  // keys read from the source after the snapshot
+	Verified int64  `json:"verified"`  // keys that the latest verification found equal
+	Repaired int64  `json:"repaired"`  // keys that any verification found different
+}
+
+const (
+	phaseConnecting = "connecting"
+	phaseCopying    = "copying"
+	phaseCatchingUp = "catching up"
+	phaseVerifying  = "verifying"
+	phaseReady      = "ready"
+)
+
+// Imported is the result of an import.
+type Imported struct {
+	PauseMs     float64       `json:"pause_ms"`     // from the start of the write pause until the target was complete
+	PausedUntil time.Time     `json:"paused_until"` // when the source accepts writes again
+	Shards      []ShardStatus `json:"shards"`
+}
+
+// An import treats an error in one of three ways. An *Error ends it. A targetLost starts it over, because the target may lack
+// acknowledged writes or have applied unacknowledged ones. Any other error makes one follower reconnect to the source.
+type targetLost struct{ error }
+
+func isFatal(err error) bool {
+	_, ok := errors.AsType[*Error](err)
+	return ok
+}
+
+func isTargetLost(err error) bool {
+	_, ok := errors.AsType[targetLost](err)
+	return ok
+}
+
+// importer coordinates one follower for each source shard. The command's goroutine owns it.
+type importer struct {
+	ImportOptions
+	session   *session
+	target    *cluster
+	sources   []*sourceShard
+	followers []*follower
+}
+
+// PlanImport plans to copy the Redis or Valkey server at from, or its whole cluster, into the cluster of the node at addr, and to
+// follow its writes. Apply returns after the cutover.
+func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOptions) (_ *Plan[Imported], err error) {
+	o.MaxPause, o.Hold = cmp.Or(o.MaxPause, DefaultCutoverPause), cmp.Or(o.Hold, DefaultHold)
+	if o.MaxPause < time.Millisecond || o.Hold < o.MaxPause {
+		return nil, Errorf("", "--max-pause must be at least 1ms, and --hold at least as long")
+	}
+	s := &session{Options: opts}
+	defer s.disconnect()
+	im := &importer{ImportOptions: o, session: s}
+	if im.target, err = s.inspect(ctx, addr, busyTimeout); err != nil {
+		return nil, err
+	}
+	existing, err := im.checkTarget(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var keys int64
+	if im.sources, keys, err = surveySource(ctx, &im.Source, from); err != nil {
+		return nil, Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
+	}
+	plan := &Plan[Imported]{session: s, apply: im.run}
+	if o.Flush {
+		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
+	}
+	plan.stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
+	plan.stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
+	return plan, nil
+}
+
+// checkTarget returns how many keys the target has, provided that the import may use it.
+func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
+	if report := manage.Check(im.target.seen); !report.OK() {
+		return 0, Errorf("Nothing was changed. sextant cluster check lists the problems.", "the target is not healthy: %s", report.Problems[0])
+	}
+	_, rs := im.target.primaries()
+	for _, r := range rs {
+		info, err := r.info(ctx, "INFO", "server")
+		if err != nil {
+			return 0, fmt.Errorf("%s: INFO: %w", r.addr, err)
+		}
+		if info["server_name"] != "sextant" {
+			return 0, Errorf("Nothing was changed. Name the source with --from.", "the target %s is not a Sextant node", r.addr)
+		}
+		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"DBSIZE"}, {"FUNCTION", "LIST"}})
+		switch {
+		case err != nil:
+			return 0, err
+		case len(importClients(replies[0])) > 0:
+			return 0, Errorf("Nothing was changed. CLIENT LIST shows its connections as "+importClientName+".", "another import is writing to %s", r.addr)
+		case !im.Flush && (replies[1].Int > 0 || len(replies[2].Elems) > 0):
+			return 0, Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.addr, replies[1].Int, len(replies[2].Elems))
+		}
+		keys += replies[1].Int
+	}
+	return keys, nil
+}
+
+func (im *importer) run(ctx context.Context) (Imported, error) {
+	if _, err := im.checkTarget(ctx); err != nil { // the confirmation may have taken long
+		return Imported{}, err
+	}
+	for n := 1; ; n++ {
+		result, err := im.attempt(ctx)
+		if err == nil {
+			return result, nil
+		}
+		if isTargetLost(err) && n < importAttempts && !expired(ctx) {
+			im.report(ImportStatus{Event: fmt.Sprintf("starting over, because the target may have lost writes: %v", err)})
+			if err = im.awaitTarget(ctx); err == nil {
+				continue
+			}
+		}
+		advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."
+		if e, ok := errors.AsType[*Error](err); ok && e.Advice != "" {
+			advice = e.Advice + "\n" + advice
+		}
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			err = errors.New("--timeout has passed")
+		}
+		return Imported{}, Errorf(advice, "the import stopped: %v", err)
+	}
+}
+
+// awaitTarget waits until every slot of the target has a primary that serves it and is not migrating it.
+func (im *importer) awaitTarget(ctx context.Context) (err error) {
+	for end := time.Now().Add(failoverPatience); time.Now().Before(end) && pause(ctx); {
+		im.session.disconnect()
+		for _, entry := range im.target.remotes {
+			var c *cluster
+			if c, err = im.session.refresh(ctx, &cluster{entry: entry, remotes: im.target.remotes}, 0); err != nil {
+				continue
+			}
+			nodes, rs := c.primaries()
+			if _, err = describeShards(c.nodes, nodes); err == nil {
+				err = onAll(rs, func(i int, r *remote) error { return checkOwner(ctx, r, &nodes[i].Slots) })
+			}
+			if err == nil {
+				im.target = c
+				return nil
+			}
+			break
+		}
+	}
+	return fmt.Errorf("the target did not recover: %w", cmp.Or(err, ctx.Err()))
+}
+
+// attempt empties the target and runs the followers until the cutover or the first failure.
+func (im *importer) attempt(ctx context.Context) (Imported, error) {
+	_, rs := im.target.primaries()
+	if err := onAll(rs, func(_ int, r *remote) error { return resetTarget(ctx, r) }); err != nil {
+		return Imported{}, err
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	events := make(chan string, 64)
+	im.followers = nil
+	for _, source := range im.sources {
+		f := newFollower(source, newTargetWriter(im.target, &source.slots), !im.NoVerify, events)
+		im.followers = append(im.followers, f)
+		running.Go(func() { fail(f.run(ctx)) })
+	}
+	return im.supervise(ctx, events)
+}
+
+// supervise reports progress and serves the operator's requests.
+func (im *importer) supervise(ctx context.Context, events <-chan string) (Imported, error) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	requested, failures := im.AutoCutover, 0
+	for {
+		select {
+		case <-ctx.Done():
+			return Imported{}, context.Cause(ctx)
+		case event := <-events:
+			im.report(ImportStatus{Event: event})
+			continue
+		case <-im.Verify:
+			for _, f := range im.followers {
+				f.verifyRequested.Store(true)
+			}
+			im.report(ImportStatus{Event: "verification requested"})
+		case <-im.Cutover:
+			requested, failures = true, 0
+			im.report(ImportStatus{Event: "cutover requested"})
+		case <-tick.C:
+		}
+		status := im.status()
+		if im.report(status); !status.Ready || !requested {
+			continue
+		}
+		result, err := im.cutover(ctx, status.Shards)
+		if err == nil {
+			return result, nil
+		}
+		if ctx.Err() != nil {
+			continue
+		}
+		failures++
+		requested = failures < cutoverAttempts
+		im.report(ImportStatus{Event: fmt.Sprintf("cutover attempt %d of %d failed, the source stays in use: %v", failures, cutoverAttempts, err)})
+		if !requested && im.AutoCutover {
+			return Imported{}, err
+		}
+		tick.Reset(time.Second)
+	}
+}
+
+func (im *importer) status() ImportStatus {
+	status := ImportStatus{Ready: true}
+	for _, f := range im.followers {
+		verifying := f.verifyRequested.Load()
+		shard := *f.published.Load()
+		if verifying && shard.Phase == phaseReady {
+			shard.Phase = phaseVerifying
+		}
+		status.Shards = append(status.Shards, shard)
+		status.Ready = status.Ready && shard.Phase == phaseReady
+	}
+	return status
+}
+
+func (im *importer) report(status ImportStatus) {
+	if im.Status != nil {
+		im.Status(status)
+	}
+}

@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// cutover pauses writes on the source and completes the target. On success the source stays paused, so that a client that has not
+// switched yet cannot make a write that the target would miss.
+func (im *importer) cutover(ctx context.Context, shards []ShardStatus) (Imported, error) {
+	s := &session{Options: im.Source}
+	defer s.disconnect()
+	for _, shard := range shards {
+		if _, err := s.resolve(ctx, shard.Addr); err != nil {
+			return Imported{}, err
+		}
+	}
+	// A rehearsal opens the connections, leaves little to do during the pause, and finds most failures without one.
+	rehearsal, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	if _, err := im.complete(rehearsal, s.remotes); err != nil {
+		return Imported{}, err
+	}
+	began := time.Now()
+	paused, cancel := context.WithTimeout(ctx, im.MaxPause)
+	defer cancel()
+	shards, err := im.fence(paused, s.remotes)
+	if err == nil {
+		return Imported{PauseMs: float64(time.Since(began).Microseconds()) / 1000, PausedUntil: began.Add(im.Hold).UTC(), Shards: shards}, nil
+	}
+	if expired(paused) {
+		err = fmt.Errorf("it did not finish within the --max-pause of %v: %w", im.MaxPause, err)
+	}
+	if err := onAll(s.remotes, func(_ int, r *remote) error { return r.do(context.WithoutCancel(ctx), "CLIENT", "UNPAUSE") }); err != nil {
+		im.report(ImportStatus{Event: fmt.Sprintf("the source may still be paused; run CLIENT UNPAUSE on its primaries: %v", err)})
+	}
+	return Imported{}, err
+}
+
+// fence starts with a pause that expires by itself, and extends it only once the target is complete.
+func (im *importer) fence(ctx context.Context, sources []*remote) ([]ShardStatus, error) {
+	var after [2][]ShardStatus
+	for i, length := range []time.Duration{im.MaxPause, im.Hold} {
+		err := onAll(sources, func(_ int, r *remote) error {
+			// Await the reply past the deadline, so that CLIENT UNPAUSE cannot overtake this command on a new connection.
+			return r.do(context.WithoutCancel(ctx), "CLIENT", "PAUSE", strconv.FormatInt(length.Milliseconds(), 10), "WRITE")
+		})
+		if err == nil {
+			after[i], err = im.complete(ctx, sources)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !slices.EqualFunc(after[0], after[1], func(a, b ShardStatus) bool { return a.Commands == b.Commands }) {
+		return nil, errors.New("the source accepted writes during the pause")
+	}
+	return after[1], nil
+}
+
+// complete returns when the target's primaries and healthy replicas have all that the sources had at the call.
+func (im *importer) complete(ctx context.Context, sources []*remote) ([]ShardStatus, error) {
+	libraries, err := mergeLibraries(ctx, sources)
+	if err != nil {
+		return nil, err
+	}
+	_, targets := im.target.primaries()
+	if err := onAll(targets, func(_ int, r *remote) error { return setLibraries(ctx, r, libraries) }); err != nil {
+		return nil, err
+	}
+	shards := make([]ShardStatus, len(sources))
+	return shards, onAll(sources, func(i int, r *remote) (err error) {
+		if shards[i], err = im.followers[i].drain(ctx); err == nil && shards[i].Addr != r.addr {
+			return errors.New("its shard failed over")
+		}
+		return err
+	})
+}
+
+// mergeLibraries returns the function libraries of all the nodes.
+func mergeLibraries(ctx context.Context, rs []*remote) (map[string]string, error) {
+	each := make([]map[string]string, len(rs))
+	err := onAll(rs, func(i int, r *remote) (err error) {
+		each[i], err = r.libraries(ctx)
+		return err
+	})
+	all := map[string]string{}
+	for i, libraries := range each {
+		for name, code := range libraries {
+			if other, ok := all[name]; ok && other != code {
+				return nil, fmt.Errorf("function library %q differs between %s and another shard", name, rs[i].addr)
+			}
+			all[name] = code
+		}
+	}
+	return all, err
+}
+
+// setLibraries gives a primary and its healthy replicas exactly these libraries.
+func setLibraries(ctx context.Context, r *remote, want map[string]string) error {
+	have, err := r.libraries(ctx)
+	if err != nil {
+		return err
+	}
+	var commands [][]string
+	for name, code := range have {
+		if want[name] != code {
+			commands = append(commands, []string{"FUNCTION", "DELETE", name})
+		}
+	}
+	for name, code := range want {
+		if have[name] != code {
+			commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", code})
+		}
+	}
+	if _, err := r.pipeline(ctx, commands); err != nil || len(commands) == 0 {
+		return err
+	}
+	return awaitReplicas(ctx, r)
+}

@@ -1,0 +1,191 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+)
+
+const (
+	// headInterval is how often a follower measures its lag and checks both ends.
+	headInterval = 500 * time.Millisecond
+	// recopyBackoff times the length of a recopy passes before the next, so that a large key cannot keep the source busy.
+	recopyBackoff = 4
+)
+
+// follower keeps the target's copy of one source shard current.
+//
+// Each key on the target is in one of three states. Normally it has the source's value at offset, and commands are replayed on it.
+// A stale key has an unknown value, and waits to be read from the source. It is then ahead: it has the value at a later offset,
+// and commands up to that offset are skipped. So each command takes effect exactly once.
+type follower struct {
+	// Safe for concurrent use.
+	verifyCopies    bool
+	events          chan<- string
+	barriers        chan *barrier
+	verifyRequested atomic.Bool
+	published       atomic.Pointer[ShardStatus]
+
+	// Owned by run.
+	source       *sourceShard
+	target       *targetWriter
+	status       ShardStatus
+	table        replay.Table
+	history, db  string // the replication id ("" without a complete snapshot) and the selected database
+	offset       int64  // all commands up to here are applied or queued in target
+	fullSyncs    int    // since the follower last caught up
+	exceptions   replay.Exceptions
+	expiries     replay.Expiries
+	verification *verification // nil if none is running
+}
+
+// barrier asks a follower to apply all that the source has now.
+type barrier struct {
+	ctx    context.Context
+	done   chan ShardStatus // closed if the link breaks first
+	offset int64            // owned by the follower
+}
+
+func newFollower(source *sourceShard, target *targetWriter, verify bool, events chan<- string) *follower {
+	f := &follower{source: source, target: target, verifyCopies: verify, events: events, barriers: make(chan *barrier)}
+	f.status.Addr = source.primary.addr
+	f.publish(phaseConnecting)
+	return f
+}
+
+func (f *follower) publish(phase string) {
+	if f.status.Phase = phase; phase == phaseConnecting || phase == phaseCopying {
+		f.status.LagBytes = -1
+	}
+	f.published.Store(new(f.status))
+}
+
+// eventf drops the event if the reporter is behind.
+func (f *follower) eventf(format string, args ...any) {
+	select {
+	case f.events <- f.status.Addr + ": " + fmt.Sprintf(format, args...):
+	default:
+	}
+}
+
+// drain waits for a barrier. Any goroutine may call it.
+func (f *follower) drain(ctx context.Context) (ShardStatus, error) {
+	b := &barrier{ctx: ctx, done: make(chan ShardStatus, 1)}
+	for requests := f.barriers; ; requests = nil {
+		select {
+		case requests <- b:
+		case status, ok := <-b.done:
+			if !ok || status.Phase == phaseVerifying {
+				return status, errors.New("the replication link was interrupted")
+			}
+			return status, nil
+		case <-ctx.Done():
+			return ShardStatus{}, errors.New("the target or one of its replicas has not caught up")
+		}
+	}
+}
+
+// pacing is the schedule of one call of follow.
+type pacing struct {
+	head                 int64 // the source's offset at the last poll
+	caughtUp             bool  // the follower is less than one headInterval behind
+	nextPoll, nextRecopy time.Time
+	barrier              *barrier
+}
+
+// follow applies the stream. It returns nil when batches is closed.
+func (f *follower) follow(ctx context.Context, batches <-chan []replay.Command) (err error) {
+	p := &pacing{head: f.offset + 1}
+	defer func() {
+		if p.barrier != nil {
+			close(p.barrier.done)
+		}
+	}()
+	wake := time.NewTimer(0)
+	defer wake.Stop()
+	for err == nil {
+		select {
+		case batch, ok := <-batches:
+			if !ok {
+				return nil
+			}
+			for range len(batches) {
+				batch = append(batch, <-batches...)
+			}
+			err = f.apply(ctx, batch)
+		case p.barrier = <-f.barriers:
+			p.barrier.offset, err = f.source.head(ctx)
+		case <-wake.C:
+		}
+		if err == nil {
+			err = f.maintain(ctx, p)
+		}
+		if v := f.verification; v != nil && len(v.expected) == 0 {
+			wake.Reset(0)
+		} else {
+			wake.Reset(pollInterval)
+		}
+	}
+	return err
+}
+
+// maintain does the work that is due between two batches of the stream.
+func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
+	if err := f.target.flush(ctx); err != nil {
+		return err
+	}
+	if began := time.Now(); began.After(p.nextRecopy) || f.exceptions.StaleCount() >= writeBatchCommands {
+		if err := f.recopy(ctx); err != nil {
+			return err
+		}
+		p.nextRecopy = time.Now().Add(max(pollInterval, recopyBackoff*time.Since(began)))
+	}
+	if time.Now().After(p.nextPoll) {
+		p.caughtUp = f.offset >= p.head
+		if err := f.target.check(ctx); err != nil {
+			return err
+		}
+		if p.head, err = f.source.head(ctx); err != nil {
+			return err
+		}
+		f.status.LagBytes, p.nextPoll = max(p.head-f.offset, 0), time.Now().Add(headInterval)
+	}
+	if p.caughtUp {
+		f.fullSyncs = 0
+	}
+	if err := f.verify(ctx); err != nil {
+		return err
+	}
+	switch {
+	case f.verification != nil:
+		f.publish(phaseVerifying)
+	case p.caughtUp:
+		f.publish(phaseReady)
+	default:
+		f.publish(phaseCatchingUp)
+	}
+	return f.passBarrier(ctx, p)
+}
+
+func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
+	if b := p.barrier; b == nil || b.ctx.Err() != nil || f.offset < b.offset {
+		return nil
+	}
+	if err := f.recopy(ctx); err != nil {
+		return err
+	}
+	if done, err := f.target.replicated(ctx); err != nil || !done {
+		return err
+	}
+	if err := f.target.check(ctx); err != nil {
+		return err
+	}
+	f.status.LagBytes = 0
+	p.barrier.done <- f.status
+	p.barrier = nil
+	return nil
+}

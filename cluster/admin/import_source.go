@@ -1,0 +1,278 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// One read of keys from the source stays within both limits, unless a single value is larger.
+const (
+	fetchKeys  = 256
+	fetchBytes = 4 << 20
+)
+
+var errSlotsChanged = errors.New("its slots are migrating or have changed")
+
+// sourceShard is a shard of the source cluster, or a standalone primary with its replicas. One follower owns it.
+type sourceShard struct {
+	opts      *Options
+	clustered bool
+	slots     slot.Set
+
+	primary  *remote
+	replicas []string // the candidates after a failover
+	history  string   // the primary's replication id
+}
+
+// surveySource returns the shards of the source and their number of keys.
+func surveySource(ctx context.Context, opts *Options, addr string) (shards []*sourceShard, keys int64, err error) {
+	s := &session{Options: *opts}
+	defer s.disconnect()
+	entry, err := s.resolve(ctx, addr)
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := entry.info(ctx, "INFO")
+	if err != nil {
+		return nil, 0, fmt.Errorf("%s: %s", addr, explain(err))
+	}
+	if info["cluster_enabled"] != "1" {
+		shards = []*sourceShard{{opts: opts, primary: entry, slots: slot.SetOf(slot.Range{Last: slot.Count - 1})}}
+	} else {
+		c, err := s.refresh(ctx, &cluster{entry: entry}, busyTimeout)
+		if err != nil {
+			return nil, 0, err
+		}
+		nodes, rs := c.primaries()
+		if _, err := describeShards(c.nodes, nodes); err != nil {
+			return nil, 0, err
+		}
+		for i, n := range nodes {
+			if n.Slots.Empty() {
+				continue
+			}
+			shard := &sourceShard{opts: opts, clustered: true, primary: rs[i], slots: n.Slots}
+			for j := range c.nodes {
+				if c.nodes[j].Primary == n.ID {
+					shard.addCandidate(c.nodes[j].Addr())
+				}
+			}
+			shards = append(shards, shard)
+		}
+	}
+	var primaries []*remote
+	for _, shard := range shards {
+		n, err := shard.preflight(ctx)
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", shard.primary.addr, err)
+		}
+		keys, primaries = keys+n, append(primaries, shard.primary)
+	}
+	_, err = mergeLibraries(ctx, primaries)
+	return shards, keys, err
+}
+
+func (s *sourceShard) preflight(ctx context.Context) (keys int64, err error) {
+	info, err := s.primary.info(ctx, "INFO")
+	if err != nil {
+		return 0, err
+	}
+	if info["server_name"] == "sextant" {
+		return 0, errors.New("it is a Sextant node; use backup and restore")
+	}
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	if n, _ := strconv.Atoi(major); n < 7 {
+		return 0, fmt.Errorf("it runs Redis %s, and a live import needs 7.0 or later", info["redis_version"])
+	}
+	for name, text := range info {
+		if db, ok := strings.CutPrefix(name, "db"); ok && db != "0" && attribute(text, "keys") != "" {
+			return 0, replay.OtherDatabase(db)
+		}
+	}
+	keys, _ = strconv.ParseInt(attribute(info["db0"], "keys"), 10, 64)
+	_, err = s.head(ctx)
+	return keys, err
+}
+
+// attribute returns one value of a list like "a=1,b=2" or "a=1 b=2".
+func attribute(list, name string) string {
+	for item := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ' ' }) {
+		if value, ok := strings.CutPrefix(item, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// checkOwner checks that a cluster node serves exactly these slots and is not migrating any.
+func checkOwner(ctx context.Context, r *remote, slots *slot.Set) error {
+	nodes, err := r.nodes(ctx)
+	if err != nil {
+		return err
+	}
+	if me := myself(nodes); me.Replica() {
+		return errors.New("it is not a primary")
+	} else if me.Slots != *slots || len(me.Migrating)+len(me.Importing) > 0 {
+		return errSlotsChanged
+	}
+	info, err := r.info(ctx, "CLUSTER", "INFO")
+	if err == nil && info["cluster_state"] != "ok" {
+		return errors.New("it reports that the cluster is down")
+	}
+	return err
+}
+
+func slotsMoving(detail string) error {
+	return Errorf("Let the resharding finish first.", "%v: %s", replay.ErrSlotsMoving, detail)
+}
+
+// head returns the primary's replication offset, provided that it still leads the shard, and notes its replicas.
+func (s *sourceShard) head(ctx context.Context) (int64, error) {
+	info, err := s.primary.info(ctx, "INFO", "replication")
+	if err != nil {
+		return 0, err
+	}
+	if info["role"] != "master" {
+		return 0, fmt.Errorf("it is a replica of %s", primaryOf(info))
+	}
+	if s.clustered {
+		if err := checkOwner(ctx, s.primary, &s.slots); errors.Is(err, errSlotsChanged) {
+			return 0, slotsMoving("see CLUSTER NODES on " + s.primary.addr)
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	for name, text := range info {
+		if port := attribute(text, "port"); strings.HasPrefix(name, "slave") && port != "" && port != "0" {
+			s.addCandidate(net.JoinHostPort(attribute(text, "ip"), port))
+		}
+	}
+	s.history = info["master_replid"]
+	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
+}
+
+func primaryOf(info map[string]string) string {
+	return net.JoinHostPort(info["master_host"], info["master_port"])
+}
+
+func (s *sourceShard) addCandidate(addr string) {
+	if !slices.Contains(s.replicas, addr) {
+		s.replicas = append(s.replicas, addr)
+	}
+}
+
+// locate finds the shard's primary. In a cluster that is the owner of its slots. Otherwise it is the primary that continues the
+// known replication history, or the one that the previous primary now follows. Failing that, it is still the previous primary.
+func (s *sourceShard) locate(ctx context.Context) error {
+	nodes := &session{Options: *s.opts}
+	defer nodes.disconnect()
+	successor := ""
+	for _, addr := range append([]string{s.primary.addr}, s.replicas...) {
+		r, err := nodes.resolve(ctx, addr)
+		if err != nil {
+			continue
+		}
+		info, err := r.info(ctx, "INFO", "replication")
+		if err != nil {
+			continue
+		}
+		if info["role"] != "master" {
+			if s.addCandidate(primaryOf(info)); addr == s.primary.addr {
+				successor = primaryOf(info)
+			}
+			continue
+		}
+		found := addr == successor || info["master_replid"] == s.history || info["master_replid2"] == s.history
+		if s.clustered {
+			found = checkOwner(ctx, r, &s.slots) == nil
+		}
+		if found {
+			s.primary = r.clone()
+			break
+		}
+	}
+	_, err := s.head(ctx)
+	return err
+}
+
+// clone returns another client of the same node.
+func (r *remote) clone() *remote { return &remote{addr: r.addr, ip: r.ip, port: r.port, opts: r.opts} }
+
+// fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing) and the
+// replication offset at which it had that state. The offsets ascend.
+func (s *sourceShard) fetch(ctx context.Context, keys []string, visit func(key string, rec *rdb.Record, offset int64)) (n int, err error) {
+	var commands [][]string
+	for _, key := range keys[:min(len(keys), fetchKeys)] {
+		commands = append(commands, []string{"MEMORY", "USAGE", key})
+	}
+	sizes, err := s.ask(ctx, commands)
+	if err != nil {
+		return 0, err
+	}
+	commands = nil
+	for total := int64(0); n < len(sizes) && (n == 0 || total+sizes[n].Int <= fetchBytes); n++ {
+		total += sizes[n].Int
+		commands = append(commands, [][]string{{"MULTI"}, {"DUMP", keys[n]}, {"PEXPIRETIME", keys[n]}, {"ROLE"}, {"EXEC"}}...)
+	}
+	replies, err := s.ask(ctx, commands)
+	if err != nil {
+		return 0, err
+	}
+	for i, key := range keys[:n] {
+		exec := replies[(i+1)*len(replies)/n-1].Elems
+		if len(exec) != 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
+			return 0, errors.New("it is no longer a primary")
+		}
+		rec, err := decodeKey(key, exec[0], exec[1])
+		if err != nil {
+			return 0, err
+		}
+		visit(key, rec, exec[2].Elems[1].Int)
+	}
+	return n, nil
+}
+
+// ask runs commands on the primary in one round trip, and fails on an error reply.
+func (s *sourceShard) ask(ctx context.Context, commands [][]string) ([]resp.Value, error) {
+	replies, err := s.primary.exchange(ctx, replyTimeout, commands...)
+	for i, v := range replies {
+		if err := v.Err(); err != nil {
+			return nil, fmt.Errorf("%s: %w", commands[i][0], err)
+		}
+	}
+	return replies, err
+}
+
+// decodeKey reads the replies to DUMP and PEXPIRETIME. It returns nil for a missing key.
+func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
+	if dump.IsNull() || expiry.Int == -2 {
+		return nil, nil
+	}
+	v, err := rdb.ParsePayload(dump.Str, rdb.ReaderOptions{})
+	if err != nil {
+		return nil, Errorf("", "key %.100q holds unsupported data: %v", key, err)
+	}
+	return &rdb.Record{Key: []byte(key), Value: v, Attributes: rdb.Attributes{ExpireAt: max(expiry.Int, 0)}}, nil
+}
+
+// scan runs one step of SCAN and returns the keys in slots. The last step returns the cursor "0".
+func (r *remote) scan(ctx context.Context, cursor string, slots *slot.Set) (next string, keys []string, err error) {
+	v, err := r.call(ctx, replyTimeout, "SCAN", cursor, "COUNT", strconv.Itoa(4*fetchKeys))
+	if err != nil {
+		return "", nil, err
+	}
+	if len(v.Elems) != 2 {
+		return "", nil, errors.New("malformed reply to SCAN")
+	}
+	return v.Elems[0].Text(), slices.DeleteFunc(v.Elems[1].Texts(), func(key string) bool { return !slots.Has(slot.OfString(key)) }), nil
+}

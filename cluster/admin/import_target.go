@@ -1,0 +1,249 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	importClientName = "sextant-import"
+	// A follower sends its queued commands when they reach either limit.
+	writeBatchCommands = 4096
+	writeBatchBytes    = 1 << 20
+)
+
+// importClients returns the ids of an import's connections in a reply to CLIENT LIST.
+func importClients(list resp.Value) (ids []string) {
+	for line := range strings.Lines(list.Text()) {
+		if attribute(line, "name") == importClientName {
+			ids = append(ids, attribute(line, "id"))
+		}
+	}
+	return ids
+}
+
+// resetTarget empties a primary. It first closes the connections of an earlier attempt, which may still have commands in flight.
+func resetTarget(ctx context.Context, r *remote) error {
+	list, err := r.call(ctx, replyTimeout, "CLIENT", "LIST")
+	if err != nil {
+		return targetError(err)
+	}
+	var commands [][]string
+	for _, id := range importClients(list) {
+		commands = append(commands, []string{"CLIENT", "KILL", "ID", id})
+	}
+	_, err = r.pipeline(ctx, append(commands, []string{"FLUSHALL", "ASYNC"}, []string{"FUNCTION", "FLUSH"}))
+	return targetError(err)
+}
+
+// targetError classifies a failure at the target by whether starting over can help.
+func targetError(err error) error {
+	if err == nil || isFatal(err) {
+		return err
+	}
+	switch errorCode(err) {
+	case "ERR", "OOM", "MISCONF", "NOAUTH", "WRONGPASS", resp.NoPerm:
+		return Errorf("", "the target refused a command: %v", err)
+	}
+	return targetLost{err}
+}
+
+// A replyHandler gets the replies to a request, and the node's time in Unix milliseconds after it ran them.
+type replyHandler func(replies []resp.Value, now int64) error
+
+// request is a group of queued commands for one key.
+type request struct {
+	key      string
+	commands int
+	handle   replyHandler // nil if any error reply is a failure
+}
+
+// targetLane is the queue for one primary.
+type targetLane struct {
+	slots    slot.Set
+	before   map[string]string // INFO at the start
+	commands [][]string
+	requests []request
+}
+
+// targetWriter sends one follower's commands to the target's primaries. It never repeats a command, and is unusable after an error.
+type targetWriter struct {
+	remotes         []*remote
+	lanes           []*targetLane // parallel to remotes
+	owners          [slot.Count]*targetLane
+	commands, bytes int // queued in all lanes
+	payload         []byte
+}
+
+// newTargetWriter returns a writer for slots, all of which must have a reachable primary in c.
+func newTargetWriter(c *cluster, slots *slot.Set) *targetWriter {
+	w := &targetWriter{}
+	nodes, rs := c.primaries()
+	for i, n := range nodes {
+		if n.Slots.Intersects(slots) {
+			l := &targetLane{slots: n.Slots}
+			w.remotes, w.lanes = append(w.remotes, rs[i].clone()), append(w.lanes, l)
+			for _, s := range slotList(&n.Slots) {
+				w.owners[s] = l
+			}
+		}
+	}
+	return w
+}
+
+func (w *targetWriter) open(ctx context.Context) error {
+	return targetError(onAll(w.remotes, func(i int, r *remote) (err error) {
+		if err = r.do(ctx, "CLIENT", "SETNAME", importClientName); err == nil {
+			w.lanes[i].before, err = r.info(ctx, "INFO", "replication", "stats")
+		}
+		return err
+	}))
+}
+
+func (w *targetWriter) close() {
+	for _, r := range w.remotes {
+		r.disconnect()
+	}
+}
+
+// check fails if a primary may have lost something that it acknowledged. A restart shows as a broken connection.
+func (w *targetWriter) check(ctx context.Context) error {
+	return targetError(onAll(w.remotes, func(i int, r *remote) error {
+		l := w.lanes[i]
+		switch now, err := r.info(ctx, "INFO", "replication", "stats"); {
+		case err != nil:
+			return err
+		case now["evicted_keys"] != l.before["evicted_keys"]:
+			return Errorf("Raise its maxmemory.", "the target evicted keys")
+		case now["master_replid2"] != l.before["master_replid2"]:
+			return errors.New("its shard failed over")
+		}
+		return checkOwner(ctx, r, &l.slots)
+	}))
+}
+
+// replicated reports whether the healthy replicas have all that w has written. It waits for them briefly.
+func (w *targetWriter) replicated(ctx context.Context) (all bool, err error) {
+	done := make([]bool, len(w.remotes))
+	err = onAll(w.remotes, func(i int, r *remote) (err error) {
+		done[i], err = replicasCaughtUp(ctx, r)
+		return err
+	})
+	return !slices.Contains(done, false), targetError(err)
+}
+
+func (w *targetWriter) queue(key string, handle replyHandler, commands ...[]string) {
+	l := w.owners[slot.OfString(key)]
+	l.commands, l.requests = append(l.commands, commands...), append(l.requests, request{key, len(commands), handle})
+	w.commands += len(commands)
+	for _, argv := range commands {
+		for _, arg := range argv {
+			w.bytes += len(arg)
+		}
+	}
+}
+
+// store queues a key's whole state. A nil rec deletes the key.
+func (w *targetWriter) store(key string, rec *rdb.Record) {
+	if rec == nil {
+		w.queue(key, nil, []string{"UNLINK", key})
+		return
+	}
+	w.payload = rdb.AppendPayload(w.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
+	w.queue(key, nil, restoreCommand(rec, w.payload))
+	if cap(w.payload) > writeBatchBytes {
+		w.payload = nil
+	}
+}
+
+func (w *targetWriter) full() bool {
+	return w.commands >= writeBatchCommands || w.bytes >= writeBatchBytes
+}
+
+// flush sends the queued commands, and then calls their handlers on the caller's goroutine.
+func (w *targetWriter) flush(ctx context.Context) error {
+	if w.commands == 0 {
+		return nil
+	}
+	w.commands, w.bytes = 0, 0
+	replies := make([][]resp.Value, len(w.lanes))
+	err := onAll(w.remotes, func(i int, r *remote) (err error) {
+		if l := w.lanes[i]; len(l.commands) > 0 {
+			replies[i], err = r.exchange(ctx, stallTimeout, append(l.commands, []string{"TIME"})...)
+		}
+		if n := len(replies[i]); err != nil && n > 0 && replies[i][n-1].Err() != nil {
+			return replies[i][n-1].Err() // why the node closed the connection
+		}
+		return err
+	})
+	for i, l := range w.lanes {
+		if err == nil && len(l.commands) > 0 {
+			if err = l.deliver(replies[i]); err != nil {
+				err = fmt.Errorf("%s: %w", w.remotes[i].addr, err)
+			}
+		}
+		l.commands, l.requests = nil, nil
+	}
+	return targetError(err)
+}
+
+func (l *targetLane) deliver(replies []resp.Value) error {
+	clock := replies[len(replies)-1]
+	if len(clock.Elems) != 2 {
+		return fmt.Errorf("TIME: %w", resp.Error(clock.Text()))
+	}
+	seconds, _ := clock.Elems[0].Number()
+	micros, _ := clock.Elems[1].Number()
+	for _, req := range l.requests {
+		var err error
+		if own := replies[:req.commands]; req.handle == nil {
+			err = firstError(own)
+		} else {
+			err = req.handle(own, seconds*1000+micros/1000)
+		}
+		if err != nil {
+			return fmt.Errorf("key %.100q: %w", req.key, err)
+		}
+		replies = replies[req.commands:]
+	}
+	return nil
+}
+
+func firstError(replies []resp.Value) error {
+	for _, v := range replies {
+		if err := v.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wipe deletes the keys in slots. The target's shards may also hold keys of other source shards, so it cannot use FLUSHALL.
+func (w *targetWriter) wipe(ctx context.Context, slots *slot.Set) error {
+	if err := w.flush(ctx); err != nil {
+		return err
+	}
+	for _, r := range w.remotes {
+		for cursor, more := "0", true; more; more = cursor != "0" {
+			next, keys, err := r.scan(ctx, cursor, slots)
+			if err != nil {
+				return targetError(fmt.Errorf("%s: %w", r.addr, err))
+			}
+			for _, key := range keys {
+				w.store(key, nil)
+			}
+			if err := w.flush(ctx); err != nil {
+				return err
+			}
+			cursor = next
+		}
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+const (
+	// clockSkewMillis is how far the source's clock may be ahead of the target's before an expiry counts as a difference.
+	clockSkewMillis = 1000
+	// namedRepairs is how many repaired keys of a shard are reported by name.
+	namedRepairs = 10
+)
+
+// verification is one pass over the source's keys, and then over the target's to find extra ones. It needs no pause: it reads a key
+// from the source together with the replication offset, and from the target when the stream reaches that offset.
+type verification struct {
+	nodes    []*remote // still to scan
+	cursor   string    // in nodes[0]
+	keys     []string  // scanned, and still to read from the source
+	repaired []string  // found different, and to be compared once more
+	expected []expectation
+}
+
+type expectation struct {
+	key      string
+	digest   replay.Digest
+	offset   int64
+	repaired bool
+}
+
+// verify advances the verification by one batch of keys. REQUIRES: nothing is queued for the target.
+func (f *follower) verify(ctx context.Context) (err error) {
+	if f.verifyRequested.Load() {
+		f.verification = &verification{nodes: append([]*remote{f.source.primary}, f.target.remotes...), cursor: "0"}
+		f.status.Verified = 0
+		f.publish(phaseVerifying) // first, so that the shard never looks ready in between
+		f.verifyRequested.Store(false)
+	}
+	switch v := f.verification; {
+	case v == nil || len(v.expected) > 0:
+	case len(v.repaired) > 0:
+		if err = f.recopy(ctx); err == nil {
+			v.repaired, err = f.expect(ctx, v.repaired, true)
+		}
+	case len(v.keys) > 0:
+		v.keys, err = f.expect(ctx, v.keys, false)
+	case len(v.nodes) > 0:
+		err = f.scanNext(ctx, v)
+	default:
+		f.verification = nil
+	}
+	if err != nil {
+		return err
+	}
+	f.queueComparisons()
+	return f.target.flush(ctx)
+}
+
+func (f *follower) scanNext(ctx context.Context, v *verification) error {
+	r := v.nodes[0]
+	cursor, keys, err := r.scan(ctx, v.cursor, &f.source.slots)
+	if v.cursor = cursor; cursor == "0" {
+		v.nodes = v.nodes[1:]
+	}
+	if r == f.source.primary {
+		v.keys = keys
+		return err
+	}
+	if err != nil {
+		return targetError(fmt.Errorf("%s: %w", r.addr, err))
+	}
+	var commands [][]string
+	for _, key := range keys {
+		commands = append(commands, []string{"EXISTS", key})
+	}
+	replies, err := f.source.ask(ctx, commands)
+	for i, exists := range replies {
+		if exists.Int == 0 {
+			v.keys = append(v.keys, keys[i])
+		}
+	}
+	return err
+}
+
+// expect reads some of keys from the source and returns the rest.
+func (f *follower) expect(ctx context.Context, keys []string, repaired bool) ([]string, error) {
+	v := f.verification
+	n, err := f.source.fetch(ctx, keys, func(key string, rec *rdb.Record, offset int64) {
+		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired})
+	})
+	return keys[n:], err
+}
+
+// queueComparisons queues a read from the target for each expectation that the stream has reached.
+func (f *follower) queueComparisons() {
+	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.offset; v.expected = v.expected[1:] {
+		want := v.expected[0]
+		f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
+			[]string{"DUMP", want.key}, []string{"PEXPIRETIME", want.key})
+	}
+}
+
+func (f *follower) compare(want expectation, replies []resp.Value, now int64) error {
+	if err := firstError(replies); err != nil {
+		return err
+	}
+	rec, err := decodeKey(want.key, replies[0], replies[1])
+	switch got := replay.DigestOf(rec); {
+	case err != nil:
+		return err
+	case got == want.digest:
+		if rec != nil {
+			f.status.Verified++
+		}
+	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it
+	case want.digest.ExpiresBy(now) || got.ExpiresBy(now+clockSkewMillis):
+		f.exceptions.MarkStale(want.key)
+	case want.repaired:
+		return Errorf("Check that no other client writes to the target.", "it still differs from the source after a second copy")
+	default:
+		f.exceptions.MarkStale(want.key)
+		f.verification.repaired = append(f.verification.repaired, want.key)
+		if f.status.Repaired++; f.status.Repaired <= namedRepairs {
+			f.eventf("key %.100q differs on the target; copying it again", want.key)
+		}
+	}
+	return nil
+}

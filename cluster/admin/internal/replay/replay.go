@@ -1,0 +1,128 @@
+// Package replay turns the replication stream of a Redis or Valkey primary into single-key steps that a cluster of any shape can
+// apply, and compares values. Package admin uses it for a live import. It opens no connections.
+package replay
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+// ErrSlotsMoving reports a slot migration at the source.
+var ErrSlotsMoving = errors.New("slots are moving at the source")
+
+// Step is a change to one key.
+type Step struct {
+	Key  string
+	Argv []string // nil if the key has to be copied from the source
+}
+
+// Effect is what one command of the stream does to the data.
+type Effect struct {
+	Steps []Step
+	Flush bool // it deletes all keys of the shard
+	// Opaque means that the source has to name the keys that the command wrote, and that those have to be copied.
+	Opaque bool
+}
+
+// Table has the key's position for each command, or "command|subcommand", that takes exactly one key.
+type Table map[string]int
+
+// NewTable reads the reply to COMMAND.
+func NewTable(commands resp.Value) Table {
+	t := Table{}
+	t.add(commands)
+	return t
+}
+
+func (t Table) add(commands resp.Value) {
+	const name, flags, firstKey, lastKey, subcommands = 0, 2, 3, 4, 9
+	for _, c := range commands.Elems {
+		if e := c.Elems; len(e) > subcommands {
+			if e[firstKey].Int > 0 && e[firstKey].Int == e[lastKey].Int && !slices.Contains(e[flags].Texts(), "movablekeys") {
+				t[strings.ToUpper(e[name].Text())] = int(e[firstKey].Int)
+			}
+			t.add(e[subcommands])
+		}
+	}
+}
+
+// OtherDatabase is the error for data outside database 0.
+func OtherDatabase(db string) error {
+	return fmt.Errorf("the source uses database %s, but a Sextant cluster has only database 0", db)
+}
+
+// Translate returns the effect of a command that ran in database db. The command's name is in upper case.
+func (t Table) Translate(db string, argv []string) (e Effect, err error) {
+	name, args := argv[0], argv[1:]
+	switch name {
+	case "PING", "REPLCONF", "SELECT", "MULTI", "EXEC", "PUBLISH", "SPUBLISH", "SCRIPT", "FUNCTION":
+		return e, nil
+	case "FLUSHALL", "FLUSHDB":
+		return Effect{Flush: name == "FLUSHALL" || db == "0"}, nil
+	case "CLUSTER", "TRIMSLOTS":
+		return e, ErrSlotsMoving
+	case "MOVE", "SWAPDB":
+		return e, fmt.Errorf("the source ran %s, but a Sextant cluster has only database 0", name)
+	}
+	if db != "0" {
+		return e, OtherDatabase(db)
+	}
+	run := func(argv ...string) { e.Steps = append(e.Steps, Step{Key: argv[1], Argv: argv}) }
+	recopy := func(key string) { e.Steps = append(e.Steps, Step{Key: key}) }
+	switch n := len(args); {
+	case name == "DEL" || name == "UNLINK":
+		for _, key := range args {
+			run("UNLINK", key)
+		}
+	case (name == "MSET" || name == "MSETNX") && n%2 == 0: // a command that failed is not in the stream
+		for pair := range slices.Chunk(args, 2) {
+			run("SET", pair[0], pair[1])
+		}
+	case name == "SMOVE" && n == 3:
+		run("SREM", args[0], args[2])
+		run("SADD", args[1], args[2])
+	case name == "RPOPLPUSH" && n == 2, name == "LMOVE" && n == 4:
+		switch {
+		case args[0] == args[1]:
+			run(argv...)
+			return e, nil
+		case n == 4 && strings.EqualFold(args[2], "LEFT"):
+			run("LPOP", args[0])
+		default:
+			run("RPOP", args[0])
+		}
+		recopy(args[1])
+	case name == "COPY" && n >= 2:
+		for i := 2; i+1 < n; i++ {
+			if strings.EqualFold(args[i], "DB") && args[i+1] != "0" {
+				return e, OtherDatabase(args[i+1])
+			}
+		}
+		recopy(args[1])
+	case strings.HasPrefix(name, "RESTORE") && n > 0: // the payload may hold expiry times or unsupported data
+		recopy(args[0])
+	default:
+		at := t[name]
+		if at == 0 && n > 0 {
+			at = t[name+"|"+strings.ToUpper(args[0])]
+		}
+		if e.Opaque = at == 0 || at > n; !e.Opaque {
+			e.Steps = []Step{{Key: argv[at], Argv: argv}}
+		}
+	}
+	return e, nil
+}
+
+// WrittenKeys returns a copy step for each key that a reply to COMMAND GETKEYSANDFLAGS does not mark as read-only.
+func WrittenKeys(keys resp.Value) (steps []Step) {
+	for _, k := range keys.Elems {
+		if len(k.Elems) == 2 && !slices.Contains(k.Elems[1].Texts(), "RO") {
+			steps = append(steps, Step{Key: k.Elems[0].Text()})
+		}
+	}
+	return steps
+}
