@@ -5,7 +5,7 @@ import (
 )
 
 // Going on without a majority of the voters. When most of them are gone for good nobody can be elected, and no rule can tell that from a
-// partition: only an operator knows. His word is CLUSTER FAILOVER TAKEOVER at a replica that has not heard a majority for lostAfter. As long as
+// partition: only an operator knows. His word is CLUSTER FAILOVER TAKEOVER at a replica that has not heard a quorum for T. As long as
 // one can be reached, the order means what it always does. recover.go has the other commands with this effect.
 //
 // The replica begins a new era: it installs new voters, chosen among the nodes in reach, with the records and the slot map that it knows. These
@@ -16,8 +16,8 @@ import (
 // right in everything, or the nodes would believe in a mixture: whoever hears of its voters forgets the records and promises of
 // his own era, and is told those that count. Two eras that were begun at once end in the same way: one of them wins.
 
-// lostAfter is for how many node timeouts a majority of the voters must have been silent.
-const lostAfter = 2
+// eraSpacing is the least number of node timeouts between the last voter change and a TAKEOVER's era.
+const eraSpacing = 2
 
 // A version of the voter set counts, from below: changes made by majorities, 24 bits; a number drawn for the era, since two may
 // begin at once, 24 bits; eras.
@@ -35,7 +35,7 @@ func (m *Machine) tickEra() {
 	if l.order != bus.VoteTakeover || l.orderUntil <= m.now || m.slots.ver == 0 {
 		return
 	}
-	if m.now-m.change.setAt <= lostAfter*m.t() { // else two who cannot hear each other's voters, only of them, replace them in turn
+	if m.now-m.change.setAt <= eraSpacing*m.t() { // else two who cannot hear each other's voters, only of them, replace them in turn
 		return
 	}
 	if m.quorumLost() {

@@ -368,7 +368,7 @@ func (m *Machine) expand(rec *bus.Rec) *bus.Rec {
 			continue
 		}
 		q := m.find(x.ID)
-		if q != nil && q.row.Ver != 0 && q.row.Shard != rec.Shard {
+		if q == nil && m.banned(x.ID) || q != nil && q.row.Ver != 0 && q.row.Shard != rec.Shard {
 			return m.nextRec(rec, x.ID, bus.Member{})
 		}
 	}

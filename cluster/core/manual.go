@@ -175,12 +175,23 @@ func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 		return "another shard"
 	case !m.formed() && m.form.lock != nil:
 		return formingErr
-	case m.formed() && !m.lead.held:
-		return "no lease"
-	case m.formed() && !rec.Has(bus.NewMember(p.row.ID, p.statInc)):
-		return "the replica is not in the set: it does not hold all data yet"
 	case m.hand.role != handNone && m.hand.tok != b.Tok && m.hand.peer != p.row.ID:
 		return "another handover is under way"
+	}
+	return ""
+}
+
+// handoverWaits names an obstacle that usually passes within a few round trips.
+func (m *Machine) handoverWaits(p *peer) string {
+	switch {
+	case m.formed() && !m.lead.held:
+		return "no lease"
+	case m.formed() && !m.rec(m.me.row.Shard).Has(m.incarnationOf(p)):
+		return "the replica is not in the set: it does not hold all data yet"
+	case m.lead.phase != idle:
+		return "the epoch is changing"
+	case m.givesAway():
+		return "waits until the slots that are being given away are decided"
 	}
 	return ""
 }
@@ -199,11 +210,8 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 			m.send(p.row.ID, &bus.Handover{Step: bus.HandoverAbort, Shard: b.Shard, Tok: b.Tok, Why: why})
 			return
 		}
-		if m.lead.phase != idle { // the epoch is changing; the replica asks again
-			return
-		}
-		if m.givesAway() { // the heir asks again until its window ends, and this takes a few round trips
-			m.refuse("handover", "waits until the slots that are being given away are decided")
+		if why := m.handoverWaits(p); why != "" { // the replica asks again until its window ends
+			m.refuse("handover", why)
 			return
 		}
 		if h.role != handNone {

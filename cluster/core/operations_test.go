@@ -134,6 +134,25 @@ func TestStoppingAllNodesKeepsRoles(t *testing.T) {
 	}
 }
 
+func TestFailoverWaitsUntilTheReplicaIsInSync(t *testing.T) {
+	n, _, replica := sixWithData(t)
+	replica.kill()
+	replica.unfed = true
+	replica.start(false)
+	n.run(100 * Millisecond)
+	replica.ok(Admin{Kind: AdminFailover})
+	n.run(Second)
+	replica.unfed = false
+	n.until(Second, "promoted", replica.serves)
+}
+
+func TestForgottenReplicaLeavesVotersAndInSyncSet(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	primary.ok(Admin{Kind: AdminForget, Node: replica.id.String()})
+	require.NotContains(t, primary.view.Voters, replica.id)
+	n.until(Second, "removed", func() bool { return len(primary.view.Rec.ISR) == 1 })
+}
+
 func TestPinnedVoters(t *testing.T) {
 	n, x, _ := sixWithData(t)
 	pin := Admin{Kind: AdminVoters, Voters: []bus.NodeID{n.nodes[3].id, n.nodes[4].id, n.nodes[5].id}}
@@ -151,7 +170,7 @@ func TestMinorityNeedsAnOperatorsOrder(t *testing.T) {
 	n, x, _ := sixWithData(t)
 	require.Contains(t, x.admin(Admin{Kind: AdminRecover}).Err, "quorum of the voters is reachable")
 	n.isolate(0, true)
-	n.run(3 * Second)
+	n.run(1200 * Millisecond)
 	require.Contains(t, x.admin(Admin{Kind: AdminRecover}).Err, "TRYAGAIN")
 	for _, y := range n.nodes[2:] {
 		x.ok(Admin{Kind: AdminForget, Node: y.id.String()})

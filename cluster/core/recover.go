@@ -12,11 +12,11 @@ import (
 
 // Recovery from permanent losses: of a quorum (see era.go for the mechanism) and of whole shards.
 
-// quorumLost reports whether no quorum has been heard for lostAfter node timeouts.
+// quorumLost reports whether no quorum has been heard for a node timeout.
 func (m *Machine) quorumLost() bool {
 	return m.slots.ver > 0 && m.formed() && !m.quorumOf(func(id bus.NodeID) bool {
 		p := m.find(id)
-		return p != nil && (m.silent(p) <= lostAfter*m.t() || m.responsive(id))
+		return p != nil && (m.silent(p) <= m.t() || m.responsive(id))
 	})
 }
 
@@ -28,7 +28,7 @@ func (m *Machine) recoverQuorum() (refusal string) {
 	case m.quorumOf(m.responsive):
 		return "ERR a quorum of the voters is reachable"
 	case !m.quorumLost():
-		return fmt.Sprintf("TRYAGAIN The missing voters have been silent for less than %d ms", lostAfter*m.t()/Millisecond)
+		return fmt.Sprintf("TRYAGAIN The missing voters have been silent for less than %d ms", m.t()/Millisecond)
 	}
 	m.beginEra("CLUSTER VOTERS RECOVER")
 	return ""
