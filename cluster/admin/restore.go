@@ -141,24 +141,8 @@ func (s *session) restore(ctx context.Context, c *cluster, contents *archive.Con
 // confirmRestore waits until a primary's healthy replicas have all that r has written, and checks that the primary has kept it.
 // before is its INFO from the start.
 func confirmRestore(ctx context.Context, r *remote, before map[string]string) error {
-	for {
-		nodes, err := r.nodes(ctx)
-		if err != nil {
-			return err
-		}
-		id, replicas := myself(nodes).ID, 0
-		for i := range nodes {
-			if nodes[i].Primary == id && !nodes[i].Has("fail") {
-				replicas++
-			}
-		}
-		acks, err := r.call(ctx, replyTimeout, "WAIT", strconv.Itoa(replicas), "1000")
-		if err != nil {
-			return fmt.Errorf("waiting for replicas: %w", err)
-		}
-		if acks.Int >= int64(replicas) {
-			break
-		}
+	if err := awaitReplicas(ctx, r); err != nil {
+		return err
 	}
 	switch after, err := r.info(ctx, "INFO"); {
 	case err != nil:

@@ -88,7 +88,7 @@ func tools(t *terminal) *cobra.Command {
 			return c.Help()
 		}}
 	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), upCommand(t))
-	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t))
+	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), importCommand(t))
 	root.AddCommand(cluster)
 	return root
 }

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+)
+
+const importTimeout = 7 * 24 * time.Hour
+
+func importCommand(t *terminal) *cobra.Command {
+	var v verb
+	var source login
+	var from string
+	var o admin.ImportOptions
+	c := &cobra.Command{
+		Use:   "import host:port --from host:port",
+		Short: "Copy a running Redis or Valkey and follow its writes until the cutover",
+		Long: "Copy a running Redis or Valkey cluster, or a standalone primary, into an empty Sextant cluster, follow\n" +
+			"its writes and verify the data. SIGUSR2 verifies again. SIGUSR1 cuts over: the tool pauses writes on\n" +
+			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if err := source.readCertificates(); err != nil {
+				return admin.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
+			}
+			o.Source = admin.Options{User: source.user, Password: cmp.Or(source.pass, os.Getenv("SEXTANT_FROM_AUTH")), TLS: source.tls}
+			running, stop := context.WithCancel(context.Background())
+			defer stop()
+			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
+			o.Status = importReporter(t, v.json, o.AutoCutover)
+			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Imported], error) {
+				return admin.PlanImport(ctx, opts, args[0], from, o)
+			})
+			if err == nil {
+				printImported(t, done, v.json)
+			}
+			return err
+		},
+	}
+	v.flags(c, importTimeout)
+	f := c.Flags()
+	f.StringVar(&from, "from", "", "any node of the source cluster, or a standalone primary")
+	f.StringVar(&source.user, "from-user", "", "like --user, for the source")
+	f.StringVar(&source.pass, "from-pass", "", "password of the source (better: the variable SEXTANT_FROM_AUTH)")
+	f.BoolVar(&source.secure, "from-tls", false, "like --tls, for the source")
+	f.StringVar(&source.ca, "from-cacert", "", "like --cacert, for the source")
+	f.StringVar(&source.cert, "from-cert", "", "like --cert, for the source")
+	f.StringVar(&source.certKey, "from-key", "", "like --key, for the source")
+	f.BoolVar(&source.anyone, "from-insecure", false, "like --insecure, for the source")
+	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys and function libraries first")
+	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")
+	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as all shards are ready")
+	f.DurationVar(&o.MaxPause, "max-pause", admin.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
+	f.DurationVar(&o.Hold, "hold", admin.DefaultHold, "how long writes on the source stay paused after the cutover")
+	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
+	return c
+}
+
+// requestsBy turns a signal into requests until ctx ends.
+func requestsBy(ctx context.Context, sig os.Signal) <-chan struct{} {
+	signals, requests := make(chan os.Signal, 1), make(chan struct{}, 1)
+	signal.Notify(signals, sig)
+	go func() {
+		defer signal.Stop(signals)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-signals:
+				if len(requests) == 0 {
+					requests <- struct{}{}
+				}
+			}
+		}
+	}()
+	return requests
+}
+
+// importReporter prints events, and the shards whose status has changed, on standard error.
+func importReporter(t *terminal, asJSON, autoCutover bool) func(admin.ImportStatus) {
+	var last admin.ImportStatus
+	return func(status admin.ImportStatus) {
+		switch {
+		case asJSON:
+			printJSON(&terminal{out: t.err}, status)
+		case status.Event != "":
+			fmt.Fprintln(t.err, ">>> "+status.Event)
+		default:
+			for _, s := range status.Shards {
+				lag := "unknown"
+				if s.LagBytes >= 0 {
+					lag = fmt.Sprintf("%d bytes", s.LagBytes)
+				}
+				if !slices.Contains(last.Shards, s) {
+					fmt.Fprintf(t.err, "  %-21s %-11s lag %s, %d copied, %d commands, %d recopied, %d verified, %d repaired\n",
+						s.Addr, s.Phase, lag, s.Copied, s.Commands, s.Recopied, s.Verified, s.Repaired)
+				}
+			}
+			if status.Ready && !last.Ready && !autoCutover {
+				fmt.Fprintf(t.err, ">>> Ready. To cut over: kill -USR1 %d\n", os.Getpid())
+			}
+			last = status
+		}
+	}
+}
+
+func printImported(t *terminal, done admin.Imported, asJSON bool) {
+	if asJSON {
+		printJSON(t, struct {
+			OK bool `json:"ok"`
+			admin.Imported
+		}{true, done})
+		return
+	}
+	fmt.Fprintf(t.out, "[OK] The target is complete; the cutover took %.1f ms. Switch the applications now.\n", done.PauseMs)
+	fmt.Fprintf(t.out, "Writes on the source stay paused until %s, or until CLIENT UNPAUSE on:\n", done.PausedUntil.Format(time.RFC3339))
+	for _, s := range done.Shards {
+		fmt.Fprintln(t.out, "  "+s.Addr)
+	}
+}

@@ -1,0 +1,304 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
+)
+
+// liveImport is a running sextant cluster import.
+type liveImport struct {
+	*process
+	read int // the output that await has consumed
+}
+
+func startImport(to *grid, from string, flags ...string) *liveImport {
+	argv := append([]string{binary, "cluster", "import", to.nodes[0].addr(), "--from", from, "--yes", "--max-pause", "20s"}, flags...)
+	im := &liveImport{process: &process{t: to.t, Process: proc.Prepare(to.t, argv...)}}
+	im.Start()
+	return im
+}
+
+// await waits for texts to be printed, in order.
+func (im *liveImport) await(texts ...string) {
+	im.t.Helper()
+	for _, text := range texts {
+		im.eventually(2*patience, text, func() bool { return im.HasEnded() || strings.Contains(im.Out.String()[im.read:], text) })
+		at := strings.Index(im.Out.String()[im.read:], text)
+		require.GreaterOrEqual(im.t, at, 0, "the import ended without %q", text)
+		im.read += at + len(text)
+	}
+}
+
+func (im *liveImport) verifyAndCutOver() {
+	im.t.Helper()
+	im.Signal(syscall.SIGUSR2)
+	im.await("verification requested")
+	im.Signal(syscall.SIGUSR1)
+	im.await("[OK]")
+	require.Zero(im.t, im.Code(patience))
+}
+
+func startPeer(t *testing.T, server string, directives ...string) *process {
+	p := &process{t: t, port: proc.FreePort(t), dir: t.TempDir()}
+	p.Process = proc.Prepare(t, append([]string{server, "--port", strconv.Itoa(p.port), "--bind", "127.0.0.1", "--dir", p.dir,
+		"--save", "", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb"}, directives...)...)
+	p.launch()
+	return p
+}
+
+func words(line string) (argv []any) {
+	for word := range strings.FieldsSeq(line) {
+		argv = append(argv, word)
+	}
+	return argv
+}
+
+func (p *process) must(lines ...string) {
+	p.t.Helper()
+	for _, line := range lines {
+		require.Regexp(p.t, "^[^-]", p.try(words(line)...), line)
+	}
+}
+
+// importWrites are transactions. @ stands for a key prefix and # for a number. Older servers reject some of them.
+var importWrites = []string{
+	"INCR @n", "APPEND @a #", "INCRBYFLOAT @f 0.5", "MSET @n # @m #", "DEL @m @a", "RENAME @m @r", "COPY @h @hc REPLACE", "INCR @r",
+	"RPUSH @l # #", "LMOVE @l @l2 LEFT RIGHT", "RPOPLPUSH @l2 @l", "RPOPLPUSH @l @l", "LPUSH @l2 #", "SORT @l LIMIT 0 5 STORE @sorted",
+	"SADD @s # 1", "SPOP @s", "SMOVE @s @s2 1", "SUNIONSTORE @su @s @s2", "ZINCRBY @z 1.5 #", "ZUNIONSTORE @zu 2 @z @s", "ZMPOP 2 @zu @z MIN",
+	"HINCRBY @h # 1", "HEXPIRE @h 9999 FIELDS 1 #", "HSETEX @h EX 9999 FIELDS 1 # 1", "HINCRBYFLOAT @h # 1", "MSETEX 2 @m 1 @r 2 EX 9999",
+	"BITOP XOR @b @a @n", "SETBIT @b # 1", "PFADD @p #", "PFCOUNT @p", "PFMERGE @p2 @p", "EXPIRE @l 9999", "PERSIST @l", "SET @n # EX 9999",
+	"XADD @x MAXLEN ~ 20 * f #", "XGROUP CREATE @x g 0 MKSTREAM", "XREADGROUP GROUP g c COUNT 1 STREAMS @x >", "XAUTOCLAIM @x g d 0 0 COUNT 1",
+	"INCR @n;RPUSH @l #;DECR @m", "EVAL redis.call('incr',KEYS[1])redis.call('incr',KEYS[2]) 2 @n @m", "PUBLISH @c #",
+	"PEXPIRE @t 1;INCR @t;PERSIST @t",
+}
+
+// writeRandomly writes until the test ends. The returned function waits for some more writes.
+func writeRandomly(t *testing.T, c redis.UniversalClient, prefix string) (more func()) {
+	var writer sync.WaitGroup
+	var written atomic.Int64
+	writer.Go(func() {
+		for rng, ctx := rand.New(rand.NewPCG(1, 2)), t.Context(); ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
+			fill := strings.NewReplacer("@", fmt.Sprintf(prefix, rng.IntN(8)), "#", strconv.Itoa(rng.IntN(20)))
+			lines := strings.Split(fill.Replace(importWrites[rng.IntN(len(importWrites))]), ";")
+			pipe := c.Pipeline()
+			if len(lines) > 1 {
+				pipe = c.TxPipeline()
+			}
+			for _, line := range lines {
+				pipe.Do(ctx, words(line)...)
+			}
+			if _, err := pipe.Exec(ctx); err == nil {
+				written.Add(1)
+			}
+		}
+	})
+	t.Cleanup(func() {
+		_ = c.Close()
+		writer.Wait()
+	})
+	return func() {
+		goal := written.Load() + 500
+		require.Eventually(t, func() bool { return written.Load() > goal }, 2*patience, 5*time.Millisecond)
+	}
+}
+
+// contentsOf reads all keys of the running primaries with ordinary commands.
+func contentsOf(t *testing.T, nodes ...*process) map[string]string {
+	all, ctx := map[string]string{}, context.Background()
+	reads := map[string]string{"string": "GET @", "list": "LRANGE @ 0 -1", "zset": "ZRANGE @ 0 -1 WITHSCORES", "stream": "XRANGE @ - +"}
+	for _, p := range nodes {
+		if p.HasEnded() || p.info("role") != "master" {
+			continue
+		}
+		c := p.dial()
+		for _, key := range c.Keys(ctx, "*").Val() {
+			switch kind := c.Type(ctx, key).Val(); kind {
+			case "set":
+				all[key] = fmt.Sprint(slices.Sorted(slices.Values(c.SMembers(ctx, key).Val())))
+			case "hash":
+				all[key] = fmt.Sprint(c.HGetAll(ctx, key).Val())
+			default:
+				argv := words(reads[kind])
+				argv[1] = key
+				all[key] = fmt.Sprint(c.Do(ctx, argv...).Val())
+			}
+			all[key] += fmt.Sprint(" expires ", c.Do(ctx, "PEXPIRETIME", key).Val())
+		}
+		require.NoError(t, c.Close())
+	}
+	require.NotEmpty(t, all)
+	return all
+}
+
+func forEachSource(t *testing.T, test func(t *testing.T, server string)) {
+	t.Parallel()
+	for _, server := range sourceServers(t) {
+		t.Run(proc.PeerOf(server), func(t *testing.T) {
+			t.Parallel()
+			test(t, server)
+		})
+	}
+}
+
+func TestImportClusterAcrossSourceFailover(t *testing.T) {
+	forEachSource(t, func(t *testing.T, server string) {
+		from, to := newPeerGrid(t, server, 1), newGrid(t, 4)
+		to.formOurs(0)
+		from.writeSample()
+		more := writeRandomly(t, from.client(), "{%d}")
+		more()
+		im := startImport(to, from.nodes[0].addr())
+		im.await("Ready")
+		require.Equal(t, "lib", from.nodes[1].try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
+		from.nodes[1].must("FLUSHALL")
+
+		successor := from.replicaOf(from.nodes[0])
+		successor.eventually(patience, "in sync", func() bool { return successor.info("master_link_status") == "up" })
+		from.nodes[0].kill()
+		successor.must("CLUSTER FAILOVER TAKEOVER")
+		im.await(successor.addr())
+		more()
+		im.verifyAndCutOver()
+		require.NotContains(t, im.Out.String(), "differs")
+		require.Equal(t, contentsOf(t, from.nodes...), contentsOf(t, to.nodes...))
+		for _, n := range to.nodes {
+			require.Contains(t, n.try("FUNCTION", "LIST"), "lib")
+		}
+	})
+}
+
+func TestImportStandaloneAcrossTargetFailover(t *testing.T) {
+	forEachSource(t, func(t *testing.T, server string) {
+		from, to := startPeer(t, server), newGrid(t, 6, "--cluster-node-timeout", "2000")
+		to.formOurs(1)
+		more := writeRandomly(t, from.dial(), "%d:")
+		im := startImport(to, from.addr())
+		im.await("Ready")
+		to.nodes[0].kill()
+		im.await("starting over", "verified")
+		im.Signal(syscall.SIGUSR2)
+		im.await("verification requested", "Ready")
+		from.must("CLIENT KILL TYPE replica")
+		im.await("resumed")
+		more()
+		im.verifyAndCutOver()
+		require.NotContains(t, im.Out.String(), "differs")
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+	})
+}
+
+func TestImportKeepsWhatExpiresOnTheTargetWhileLagging(t *testing.T) {
+	forEachSource(t, func(t *testing.T, server string) {
+		from, to := startPeer(t, server), newGrid(t, 3)
+		to.formOurs(0)
+		im := startImport(to, from.addr(), "--no-verify")
+		im.await("Ready")
+		im.Freeze()
+		from.must("SET counter 41 PX 500", "INCR counter", "EXPIRE counter 9999", "RPUSH list a", "PEXPIRE list 500", "PERSIST list", "HSET h f 41 g 1")
+		if from.try(words("HPEXPIRE h 500 FIELDS 1 f")...) == "[1]" {
+			from.must("HINCRBY h f 1", "HPERSIST h FIELDS 1 f")
+		}
+		from.must("SET clock 1 PX 500")
+		from.eventually(patience, "expiry", func() bool { return from.try("EXISTS", "clock") == "0" })
+		im.Signal(syscall.SIGCONT)
+		im.Signal(syscall.SIGUSR1)
+		im.await("[OK]")
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+	})
+}
+
+func TestImportDropsWritesThatASourceFailoverLost(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	replica := startPeer(t, proc.Redis(t), "--replicaof", "127.0.0.1", strconv.Itoa(from.port))
+	to.formOurs(0)
+	from.must("SET kept 1")
+	replica.eventually(patience, "in sync", func() bool { return replica.try("GET", "kept") == "1" })
+	im := startImport(to, from.addr(), "--no-verify")
+	im.await("Ready")
+	replica.must("REPLICAOF NO ONE")
+	from.must("INCR kept", "SET lost 1")
+	im.await("2 commands")
+	from.kill()
+	im.await("copying the shard again")
+	im.Signal(syscall.SIGUSR1)
+	im.await("[OK]")
+	require.Equal(t, map[string]string{"kept": "1 expires -1"}, contentsOf(t, to.nodes...))
+}
+
+func TestImportOverTLSRepairsDifferences(t *testing.T) {
+	t.Parallel()
+	files, port := tlstest.New(t).Files(t.TempDir(), "source"), strconv.Itoa(proc.FreePort(t))
+	from := startPeer(t, proc.Redis(t), "--tls-port", port, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
+	from.must("MSET changed 1 missing 1 timed 1", "HSET hash f 1", "ACL SETUSER importer on >secret %R~* +ping +info +role +command +psync +replconf "+
+		"+scan +exists +dump +pexpiretime +memory|usage +multi +exec +function|list +cluster|nodes +cluster|info +client|pause +client|unpause")
+	to := newGrid(t, 3)
+	to.formOurs(0)
+	im := startImport(to, "127.0.0.1:"+port, "--from-user", "importer", "--from-pass", "secret",
+		"--from-tls", "--from-cacert", files.CA, "--from-cert", files.Cert, "--from-key", files.Key)
+	im.await("Ready")
+	require.Contains(t, to.refused("import", to.nodes[0].addr(), "--from", from.addr(), "--yes", "--flush"), "another import")
+	to.redisCLI(0, "INCR changed\nDEL missing\nEXPIRE timed 9999\nHSET hash f 2\nSET extra 1\n")
+	im.verifyAndCutOver()
+	require.Contains(t, im.Out.String(), "5 repaired")
+	require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+}
+
+func TestImportStops(t *testing.T) {
+	t.Parallel()
+	from, single, to := newPeerGrid(t, proc.Redis(t), 0), startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	door := to.nodes[0].addr()
+	require.Contains(t, to.refused("import", from.nodes[0].addr(), "--from", door, "--yes", "--flush"), "not a Sextant node")
+	single.must("MSET a 1 b 2")
+	for _, c := range []struct {
+		source         *process
+		cause, message string
+	}{
+		{from.nodes[0], "CLUSTER SETSLOT 0 MIGRATING " + from.nodes[1].id(), "slots are moving"},
+		{single, "MOVE a 3", "only database 0"},
+	} {
+		im := startImport(to, c.source.addr())
+		im.await("Ready")
+		c.source.must(c.cause)
+		im.await(c.message)
+		require.Equal(t, 1, im.Code(patience))
+		everywhere(to.nodes, patience, "disconnected", func(p *process) bool { return !strings.Contains(p.try("CLIENT", "LIST"), "sextant-import") })
+		require.Contains(t, to.refused("import", door, "--from", c.source.addr(), "--yes", "--flush"), c.message)
+	}
+	require.Contains(t, to.refused("import", door, "--from", single.addr(), "--yes"), "not empty")
+}
+
+func TestImportPausesTheSourceOnlyAfterACompleteCutover(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	from.must("ACL SETUSER default -client|pause")
+	im := startImport(to, from.addr())
+	im.await("Ready")
+	im.Signal(syscall.SIGUSR1)
+	im.await("cutover attempt 3 of 3 failed")
+	from.must("SET before 1", "ACL SETUSER default +client|pause")
+	im.verifyAndCutOver()
+	late := make(chan string, 1)
+	go func() { late <- from.try("SET", "after", 1) }()
+	from.eventually(patience, "a paused write", func() bool { return from.info("blocked_clients") == "1" })
+	require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+	from.must("CLIENT UNPAUSE")
+	require.Equal(t, "OK", <-late)
+}
