@@ -104,6 +104,26 @@ func TestLeavingNodesHandOverTheirVotes(t *testing.T) {
 	}
 }
 
+// With the long node timeout, this also shows that a voter change blocks neither writes nor failovers.
+func TestAllNodesAreReplacedOneAtATime(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, longTimeout)
+	replace := func(old, primary *node) *node {
+		c.tool("del-node", primary.addr(), old.id, "--yes")
+		c.kill(old)
+		n := c.newNode().start()
+		c.tool("add-node", n.addr(), primary.addr(), "--replica-of", primary.id, "--yes")
+		c.requireServing()
+		return n
+	}
+	for i, primary := range primaries {
+		successor := replace(replicas[i], primary)
+		c.failover(primary, successor)
+		replace(primary, successor)
+	}
+	assert.NotContains(t, c.tool("check", c.running()[0].addr()), "missing voters")
+}
+
 func TestScaleInFromSevenShardsToThree(t *testing.T) {
 	t.Parallel()
 	proc.Redis(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestForgettingDeadPrimariesFreesTheirSlots(t *testing.T) {
@@ -164,6 +165,19 @@ func TestDeadReplicaIsReplaced(t *testing.T) {
 	assert.Equal(t, squatter.id, squatter.must("CLUSTER", "MYID"))
 	c.tool("check", entry)
 	c.kill(primaries[1])
+	c.requireServing()
+}
+
+func TestRedisCLIRecoversALostMajority(t *testing.T) {
+	t.Parallel()
+	proc.Redis(t)
+	c := newCluster(t, shortTimeout)
+	nodes := c.formSkewed() // redis-cli repairs one slot at a time
+	c.write()
+	c.kill(nodes[1:]...)
+	c.awaitSuspected(nodes[1:]...)
+	c.acked = map[string][]string{c.tags[0]: c.acked[c.tags[0]]}
+	c.mustRun("sh", "-c", "yes yes | redis-cli --cluster fix "+nodes[0].addr()+" --cluster-fix-with-unreachable-masters")
 	c.requireServing()
 }
 

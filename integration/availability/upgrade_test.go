@@ -132,3 +132,21 @@ func TestStateFileOfALaterVersionIsRefused(t *testing.T) {
 		assert.Equal(t, edited, n.readFile("nodes.conf"), "the file stays usable for the later version")
 	}
 }
+
+func TestNodeOfTheReleaseJoinsANewCluster(t *testing.T) {
+	t.Parallel()
+	release := proc.Release(t)
+	c, primaries, _ := sixNodes(t, shortTimeout)
+	old, entry := c.newNode(), primaries[0].addr()
+	old.binary = release
+	c.tool("add-node", old.start().addr(), entry, "--replica-of", entry, "--yes")
+	c.awaitAll("falls back to protocol 1", func(n *node) bool { return n.info("cluster_protocol") != "2" && n.info("cluster_state") == "ok" })
+	c.await("the old node is in sync", func() bool { return primaries[0].info("in_sync") == "3" }) // 0.1.0 does not retry a handover
+	c.failover(primaries[0], old)
+	c.outliveLeases()
+	c.requireServing()
+	c.failover(old, primaries[0])
+	c.tool("del-node", entry, old.id, "--yes")
+	c.kill(old)
+	c.requireUpgraded()
+}
