@@ -20,11 +20,11 @@
 //
 //	message                                     bytes
 //	ping, no news                                 160
-//	ping, 6 node rows                             814
+//	ping, 6 node rows                             820
 //	lease request                                 161
 //	vote request                                  178
 //	accept, record of 3 members                   262
-//	node row alone                                109
+//	node row alone                                110
 //	table hashes (64 buckets)                     630
 //	publish, 16-byte channel, 64-byte payload     137
 package bus
@@ -274,6 +274,8 @@ type Row struct {
 	Life uint64
 	Name string // what people call the node, for logs
 	Zone string // availability-zone
+	// Unchanged is the final Stat.Unchanged of a primary that has shut down; otherwise 0.
+	Unchanged uint64
 }
 
 // Newer reports whether r takes the place of o.
@@ -323,7 +325,7 @@ type Stat struct {
 	Second  int64 // offset up to which ReplID2 is valid too
 	Offset  int64
 	Flags   StatFlags
-	// Unchanged identifies the history that this primary inherited, until its first write; otherwise 0.
+	// Unchanged is an epoch after which the shard has accepted no write; 0 if this primary has.
 	Unchanged uint64
 }
 

@@ -57,10 +57,10 @@ type Options struct {
 	DataPresent bool
 	// DataComplete says that the data set is proven complete; see core.Boot.
 	DataComplete bool
-	// RestoredFrom marks replaced data files; see core.Boot.
-	RestoredFrom uint64
-	Core         core.Config
-	Endpoint     Endpoint
+	// RestoredFrom and LedIn describe the last clean shutdown; see core.Boot.
+	RestoredFrom, LedIn uint64
+	Core                core.Config
+	Endpoint            Endpoint
 	// Strict is nil in async mode (cluster-consistency).
 	Strict *Strict
 
@@ -204,7 +204,7 @@ func Open(o Options) (*Agent, error) {
 	}
 	a.timeout.Store(int64(o.Core.NodeTimeout))
 	a.stats.setFile(file)
-	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, RestoredFrom: o.RestoredFrom, Local: o.Local(), WallMs: o.WallMs()}
+	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, RestoredFrom: o.RestoredFrom, LedIn: o.LedIn, Local: o.Local(), WallMs: o.WallMs()}
 	m, first := core.New(o.Core, boot, o.Clock())
 	a.machine, a.wake = m, first.Wake
 	if first.Save != nil {

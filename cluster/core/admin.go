@@ -91,6 +91,9 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminStay:
 		m.stay()
 		m.reply(a.Tok, "")
+	case AdminStopped:
+		m.follow(func(r *bus.Row) { r.Unchanged = uint64(a.Epoch) })
+		m.reply(a.Tok, "")
 	case AdminRecover:
 		m.reply(a.Tok, m.recoverQuorum())
 	case AdminAutoVoters:

@@ -132,8 +132,10 @@ type Boot struct {
 	Local        Local
 	WallMs       int64
 	// RestoredFrom is not 0 if this node was a primary at its clean shutdown and its data files have
-	// been replaced since. It identifies the history that the node led then; see Local.Unchanged.
+	// been replaced since. It is the epoch in which the node led then.
 	RestoredFrom uint64
+	// LedIn is the same epoch if the data files have not been replaced.
+	LedIn uint64
 }
 
 // InputKind says what happened.
@@ -195,7 +197,9 @@ type Local struct {
 	Starting bool
 	// CannotPersist is true while a disk error makes the node refuse writes.
 	CannotPersist bool
-	// Unchanged identifies the history that this node inherited at its promotion, until its first write.
+	// Truncated is true if the data files were cut short, which rules out a restore.
+	Truncated bool
+	// Unchanged repeats RoleChange.Unchanged until this primary's first write.
 	Unchanged uint64
 }
 
@@ -258,6 +262,8 @@ type RoleChange struct {
 	Epoch      uint64
 	// Promoted: this node was a replica and leads now: keep the data, shift the replid.
 	Promoted bool
+	// Unchanged, with Promoted, is an epoch after which the shard has accepted no write; 0 = unknown.
+	Unchanged uint64
 	// Flush: drop the data (CLUSTER RESET of a replica).
 	Flush bool
 }
@@ -324,6 +330,7 @@ const (
 	AdminStay         // the shutdown was cancelled
 	AdminAutoVoters   // CLUSTER VOTERS AUTO
 	AdminRecover      // CLUSTER VOTERS RECOVER
+	AdminStopped      // after AdminLeave: writes have ended, and Epoch is the final Local.Unchanged
 )
 
 // FailoverMode of AdminFailover.

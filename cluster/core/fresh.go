@@ -104,7 +104,7 @@ func (m *Machine) fresherOutsider(r *reg, cand dataCopy) *voteRefusal {
 		case primary && c.is(bus.StatRestored):
 			return &voteRefusal{why: "primary-was-restored", wait: m.t() / 4}
 		case !m.comparesCopies():
-		case primary && c.is(bus.StatLoading) && cand.stat.Offset < r.lease.Offset:
+		case primary && c.is(bus.StatLoading):
 			return &voteRefusal{why: "a-member-is-loading", wait: m.t() / 4, num: r.lease.Offset}
 		case !r.Rec.Has(m.incarnationOf(q)) && m.mayStand(q, &r.Rec) && v.covers(c, cand) && v.compare(c, cand) > 0:
 			return &voteRefusal{why: "better-sibling", wait: m.t() / 10, num: c.stat.Offset, better: c.id}
@@ -156,6 +156,9 @@ func (m *Machine) tooOld(rec *bus.Rec) bool {
 	p, l := m.find(rec.Primary.ID), &m.lead
 	if m.cfg.MaxDataAge == 0 || m.cfg.Strict || p == nil || p == m.me || m.primaryReturned(rec) {
 		return false
+	}
+	if rec.Has(m.member()) && m.stoppedUnchanged(p, m.lead.ledIn) {
+		return false // this node handed over to p, and nothing was written afterwards
 	}
 	r := m.vote.findReg(rec.Shard)
 	nothingToLose := p.stat.Flags&bus.StatEmpty != 0 && r != nil && r.lease.Flags&bus.StatEmpty != 0

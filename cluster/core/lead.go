@@ -10,13 +10,15 @@ import (
 
 // lead is this node's part in its shard: holding the lease as primary, or getting elected.
 type lead struct {
-	was      bool   // led at the last look
-	fence    uint64 // highest epoch this node stood with: nothing older is led or followed
-	heardAt  Mono   // start of this life: silence is counted from here
-	fedAt    Mono   // when the primary's stream last came, or this node was no replica
-	tooOld   bool   // what my data lacks kept me from standing at the last look
-	synced   bool   // this process has replicated or led its shard
-	newShard bool   // my shard owns slots and needs its first record
+	was       bool   // led at the last look
+	fence     uint64 // highest epoch this node stood with: nothing older is led or followed
+	heardAt   Mono   // start of this life: silence is counted from here
+	fedAt     Mono   // when the primary's stream last came, or this node was no replica
+	tooOld    bool   // what my data lacks kept me from standing at the last look
+	synced    bool   // this process has replicated or led its shard
+	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
+	ledIn     uint64 // Boot.LedIn
+	newShard  bool   // my shard owns slots and needs its first record
 
 	phase   phase
 	epoch   uint64
@@ -501,7 +503,9 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 		return 0, "leaving"
 	}
 	if m.restoring() {
-		if ok, _ := m.mayRestoreOver(b); !ok || m.local.Empty {
+		if ok, known := m.mayRestoreOver(b); !known && m.now-l.heardAt > m.t() {
+			return 0, "data-too-old"
+		} else if !ok || m.local.Empty || m.local.Truncated {
 			return 0, "restore-waits"
 		}
 		return bus.VoteTakeover, ""
@@ -598,6 +602,7 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 	if old := no == "data-too-old"; old != l.tooOld {
 		if l.tooOld = old; old {
 			m.refuse("election", "data-too-old: see cluster-replica-validity-factor, and CLUSTER FAILOVER FORCE")
+			m.event(EvElectionLost, m.self, rec.Epoch, "not standing, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss")
 		}
 	}
 	if no != "" {
@@ -812,6 +817,9 @@ func (m *Machine) maybeWin(rec *bus.Rec) {
 		}
 		return
 	}
+	if l.unchanged = base.Epoch; l.reason == bus.VoteHandover && m.hand.unchanged != 0 {
+		l.unchanged = m.hand.unchanged
+	}
 	l.phase = accepting
 	if l.released { // what was acknowledged before is no lease any more
 		l.acked = make([]Mono, len(m.voters))
@@ -865,7 +873,11 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 	if l.reason == bus.VoteHandover && m.isOutrun(base) {
 		return nil, outrun
 	}
-	switch l.reason {
+	reason := l.reason
+	if p := m.find(base.Primary.ID); reason == bus.VoteForce && !in && !m.cfg.Strict && (p == nil || p.suspect || p.failed) {
+		reason = bus.VoteTakeover // the operator accepts a copy that is not proven complete
+	}
+	switch reason {
 	case bus.VoteNewShard:
 		if !base.IsZero() && !in {
 			return nil, "shard-has-a-record"

@@ -41,7 +41,7 @@ type offer struct {
 
 func (m *Machine) setLeaving(on bool) {
 	if on != m.me.leaving() {
-		m.follow(func(r *bus.Row) { r.Flags ^= bus.RowLeaving })
+		m.follow(func(r *bus.Row) { r.Flags, r.Unchanged = r.Flags^bus.RowLeaving, 0 })
 	}
 }
 

@@ -239,7 +239,7 @@ func New(cfg Config, boot Boot, now Mono) (*Machine, Effects) {
 		m.restore(boot)
 	}
 	m.vote.bootAt = now
-	m.lead.heardAt = now
+	m.lead.heardAt, m.lead.ledIn = now, boot.LedIn
 	m.tickAt = now
 	m.saveAll = true
 	m.me.boot = m.life

@@ -33,15 +33,16 @@ const (
 )
 
 type handover struct {
-	role   handRole
-	peer   bus.NodeID
-	tok    uint64
-	step   bus.HandoverStep
-	offset int64
-	replID bus.ReplID // the history in which offset counts
-	until  Mono
-	at     Mono
-	epoch  uint64 // of the primary that stops its writes; from the barrier on both sides know it
+	role      handRole
+	peer      bus.NodeID
+	tok       uint64
+	step      bus.HandoverStep
+	offset    int64
+	replID    bus.ReplID // the history in which offset counts
+	until     Mono
+	at        Mono
+	epoch     uint64 // of the primary that stops its writes; from the barrier on both sides know it
+	unchanged uint64 // the primary's Local.Unchanged at the barrier
 }
 
 // outrun is why a replica has no right to the shard any more.
@@ -73,7 +74,7 @@ func (m *Machine) handSend(step bus.HandoverStep, why string) {
 	h.at = m.now
 	b := &bus.Handover{Step: step, Shard: m.me.row.Shard, Epoch: h.epoch, Tok: h.tok, Offset: h.offset, ReplID: h.replID, Why: why}
 	if step == bus.HandoverBarrier {
-		b.Open = m.openSlots(m.find(h.peer))
+		b.Open, b.Unchanged = m.openSlots(m.find(h.peer)), m.local.Unchanged
 	}
 	m.send(h.peer, b)
 }
@@ -225,6 +226,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverAsk {
 			m.learnOpen(p, b.Open)
 			h.step, h.offset, h.replID, h.epoch = bus.HandoverBarrier, b.Offset, b.ReplID, b.Epoch
+			h.unchanged = b.Unchanged
 			m.handLocal()
 		}
 	case bus.HandoverReady:

@@ -60,8 +60,7 @@ func TestRestartedPrimaryWinsOnlyWithNewerData(t *testing.T) {
 func TestStaleReplicaWaitsForALoadingPrimary(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		n, primary, replica := sixWithData(t)
-		replica.unfed, primary.local.Offset = true, 200
-		n.run(Second)
+		replica.unfed, primary.local.Offset = true, 200 // after the last lease renewal
 		primary.crash()
 		if restarted {
 			replica.crash()
@@ -151,6 +150,18 @@ func TestForgottenReplicaLeavesVotersAndInSyncSet(t *testing.T) {
 	primary.ok(Admin{Kind: AdminForget, Node: replica.id.String()})
 	require.NotContains(t, primary.view.Voters, replica.id)
 	n.until(Second, "removed", func() bool { return len(primary.view.Rec.ISR) == 1 })
+}
+
+func TestForcePromotesARestartedReplica(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.crash()
+	primary.crash()
+	replica.start(false)
+	n.run(10 * Second)
+	require.False(t, replica.serves())
+	replica.ok(Admin{Kind: AdminFailover, Mode: FailoverForce})
+	n.until(Second, "promoted", replica.serves)
+	require.True(t, replica.view.Rec.Forced)
 }
 
 func TestPinnedVoters(t *testing.T) {

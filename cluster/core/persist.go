@@ -169,6 +169,7 @@ func (m *Machine) encode(key string) string {
 	case "self":
 		row := m.me.row
 		row.Flags &^= bus.RowProtocol2 | bus.RowLeaving // they describe this process, not the next one
+		row.Unchanged = 0
 		var forgotten []string
 		for _, id := range m.forgotten {
 			forgotten = append(forgotten, id.String())

@@ -114,7 +114,7 @@ func (m *Machine) follow(f func(*bus.Row)) {
 		// Without this it could come back and lead with another shard's data, and while it is
 		// elsewhere a cold start would wait for it for ever.
 		m.inc++
-		m.lead.synced, m.restoredFrom = false, 0
+		m.lead.synced, m.lead.ledIn, m.restoredFrom = false, 0, 0
 		m.save("self")
 	}
 	m.me.row.Inc = m.inc

@@ -202,5 +202,8 @@ func (m *Machine) deriveRole() {
 	m.lastRole.Promoted = false
 	m.event(EvRole, r.Primary, r.Epoch, "%s, promoted %v", r.Role, r.Promoted)
 	out := r
+	if r.Promoted {
+		out.Unchanged = m.lead.unchanged
+	}
 	m.out.Role = &out
 }

@@ -93,6 +93,7 @@ func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 		return nil, err
 	}
 	n.saver.MarkClean()
+	n.restore.truncated.Store(got.Truncated)
 	return got.Replication, nil
 }
 

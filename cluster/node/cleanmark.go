@@ -51,7 +51,9 @@ func (n *Node) hasCleanMark(v *Values) bool {
 		return false
 	}
 	if string(mark) == alwaysMark {
-		return v.AppendOnly && n.aof.Present()
+		// This mark cannot show that the files were cut short. An async cluster compares copies instead.
+		compares := v.ClusterEnabled && v.ClusterConsistency != ConsistencyStrict
+		return v.AppendOnly && n.aof.Present() && !compares
 	}
 	stamp, err := n.fileStamp(v)
 	return err == nil && stamp == string(mark)

@@ -89,7 +89,7 @@ func (n *Node) agentOptions() agent.Options {
 	_, err := os.Stat(v.Path(v.DBFilename))
 	present := err == nil || v.AppendOnly && n.aof.Present()
 	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(),
+		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(), LedIn: n.restore.ledIn.Load(),
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.reroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones,
@@ -120,7 +120,7 @@ func (n *Node) localReport() core.Local {
 	l := core.Local{
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
 		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Paused: paused,
-		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedHistory(),
+		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
 	}
 	if n.strict != nil {
 		l.InSync, l.Caught, l.Late = n.repl.InSync()

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"io/fs"
 	"os"
@@ -25,7 +24,7 @@ import (
 type shutdownRecord struct {
 	AppendOnly  bool   `json:"appendonly"`
 	Fingerprint string `json:"fingerprint"`
-	Led         uint64 `json:"led"`       // the history the node led when the shutdown began; 0 on a replica
+	Led         uint64 `json:"led"`       // the epoch in which the node led when the shutdown began; 0 on a replica
 	Unchanged   uint64 `json:"unchanged"` // core.Local.Unchanged
 }
 
@@ -34,22 +33,17 @@ type restoreState struct {
 	from      atomic.Uint64                  // core.Boot.RestoredFrom, until the node has a role again
 	inherited atomic.Pointer[inheritance]    // nil once the node has written or follows another
 	atExit    atomic.Pointer[shutdownRecord] // set by a clean shutdown
+	ledIn     atomic.Uint64                  // core.Boot.LedIn
+	truncated atomic.Bool                    // core.Local.Truncated
 }
 
-// inheritance is the history that a primary took over, and the store's change count at that time.
+// inheritance is core.RoleChange.Unchanged, and the store's change count at the promotion.
 type inheritance struct {
-	history uint64
+	epoch   uint64
 	changes int64
 }
 
 func shutdownRecordPath(v *Values) string { return v.Path(v.ClusterConfigFile) + ".shutdown" }
-
-// historyKey abbreviates a replication id. It is never 0.
-func historyKey(id string) uint64 {
-	h := fnv.New64a()
-	_, _ = io.WriteString(h, id) // a hash never fails
-	return h.Sum64() | 1
-}
 
 // fingerprint identifies the data files by size and by the bytes at both ends, so that a copied
 // directory keeps its fingerprint. It is empty if there is no data file.
@@ -121,9 +115,10 @@ func (n *Node) detectRestore(v *Values) {
 	switch {
 	case err != nil || now == "" || r.AppendOnly != v.AppendOnly:
 	case now == r.Fingerprint:
-		n.restore.inherited.Store(&inheritance{history: r.Unchanged})
+		n.restore.ledIn.Store(r.Led)
+		n.restore.inherited.Store(&inheritance{epoch: r.Unchanged})
 	case r.Led != 0:
-		n.log.Warning("The data files were replaced after the last shutdown. Treating them as a restore of this shard.")
+		n.log.Warning("The data files were replaced after the last shutdown. Attempting a restore of this shard.")
 		n.cleanStart = false
 		n.restore.from.Store(r.Led)
 	default:
@@ -135,9 +130,9 @@ func (n *Node) detectRestore(v *Values) {
 // restoreLoaded runs after the load, before the node writes to its data files.
 func (n *Node) restoreLoaded(v *Values) error {
 	if i := n.restore.inherited.Load(); i != nil {
-		n.inherit(i.history)
+		n.inherit(i.epoch)
 	}
-	if n.restore.from.Load() != 0 {
+	if n.restore.from.Load() != 0 && !n.restore.truncated.Load() {
 		return nil // the restore must survive a restart until it is decided
 	}
 	return removeShutdownRecord(v)
@@ -155,8 +150,8 @@ func removeShutdownRecord(v *Values) error {
 	return disk.OS{}.SyncDir(filepath.Dir(path))
 }
 
-func (n *Node) inherit(history uint64) {
-	n.restore.inherited.Store(&inheritance{history, n.store.Stats().Changes})
+func (n *Node) inherit(epoch uint64) {
+	n.restore.inherited.Store(&inheritance{epoch, n.store.Stats().Changes})
 }
 
 // restoreFollowsRole runs before the data side takes a new role.
@@ -167,7 +162,7 @@ func (n *Node) restoreFollowsRole(r core.RoleChange) {
 	case r.Role == topology.RoleReplica:
 		return // the election is still open
 	case n.repl.IsReplica():
-		n.inherit(historyKey(n.repl.Status().ID))
+		n.inherit(r.Unchanged)
 	}
 	if n.restore.from.Swap(0) != 0 {
 		if err := removeShutdownRecord(n.cfg.Now()); err != nil {
@@ -176,8 +171,8 @@ func (n *Node) restoreFollowsRole(r core.RoleChange) {
 	}
 }
 
-// unchangedHistory is core.Local.Unchanged.
-func (n *Node) unchangedHistory() uint64 {
+// unchangedAfter is core.Local.Unchanged.
+func (n *Node) unchangedAfter() uint64 {
 	i := n.restore.inherited.Load()
 	if i == nil || n.loading() {
 		return 0
@@ -186,5 +181,5 @@ func (n *Node) unchangedHistory() uint64 {
 		n.restore.inherited.CompareAndSwap(i, nil)
 		return 0
 	}
-	return i.history
+	return i.epoch
 }

@@ -135,9 +135,7 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 		}
 		n.log.Warning("Error trying to save the DB, but shutdown is forced: %v", err)
 	}
-	if n.agent != nil && !n.loading() && n.restore.from.Load() == 0 {
-		n.restore.atExit.Store(&shutdownRecord{Led: led, Unchanged: n.unchangedHistory()})
-	}
+	n.finishLeaving(led)
 	return nil
 }
 

@@ -1,0 +1,41 @@
+package availability
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPrimaryWithATornAOFLosesToItsReplica(t *testing.T) {
+	t.Parallel()
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		t.Run(sig.String(), func(t *testing.T) {
+			t.Parallel()
+			c, primaries, replicas := sixNodes(t, shortTimeout, "--appendonly", "yes", "--appendfsync", "always")
+			c.write()
+			c.signal(sig, primaries[0])
+			logs, err := filepath.Glob(primaries[0].path("appendonlydir/*.incr.aof"))
+			require.NoError(t, err)
+			last := logs[len(logs)-1]
+			text, err := os.ReadFile(last)
+			require.NoError(t, err)
+			require.NoError(t, os.Truncate(last, int64(bytes.LastIndexByte(text, '$'))))
+			c.start(primaries[0])
+			primaries[0].awaitReplicating(replicas[0])
+			c.requireServing()
+		})
+	}
+}
+
+func TestFormerPrimaryServesWhenItsIdleSuccessorStaysDown(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
+	c.stop(primaries[0])
+	c.stop(replicas[0])
+	c.start(primaries[0])
+	c.requireServing()
+}
