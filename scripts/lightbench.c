@@ -4,8 +4,8 @@
 //     cc -O2 -o /tmp/lightbench scripts/lightbench.c
 //     /tmp/lightbench -p 6379 -c 50 -P 16 -n 5000000 -r 1000000 SET key:__rand_int__ value
 //
-// Arguments and output are those of redis-benchmark as far as they are here, so that ../shared/tools/perf takes it:
-// PERF_BENCH=/tmp/lightbench. Each client has one batch of P requests on its way; a latency is that of a batch.
+// Arguments and output are those of redis-benchmark, as far as they are implemented.
+// Each client has one batch of P requests on its way; a latency is that of a batch.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <netinet/tcp.h>

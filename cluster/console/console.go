@@ -4,7 +4,7 @@
 //
 //	/            the cluster as this node sees it
 //	/cluster     the same as JSON; its fields are those of Picture
-//	/metrics     every number of INFO, and commands, errors and replicas by name
+//	/metrics     most numeric INFO fields, and commands, errors and replicas by name
 //	/livez       200 while commands can be executed at all, else 503 and why
 //	/readyz      200 while this node is of use to clients, else 503 and why
 //

@@ -1,5 +1,4 @@
-// Package readme holds the command table of the code against what is written about it: the
-// README's table, which is made from it, and what Redis 7.2 says of its own commands.
+// Package readme checks the manual against the code, and the command table against Redis 7.2.
 package readme
 
 import (
@@ -16,10 +15,10 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-var update = flag.Bool("update", false, "write the table into the README")
+var update = flag.Bool("update", false, "write the table into docs/commands.md")
 
 const (
-	path  = "../../README.md"
+	path  = "../../docs/commands.md"
 	begin = "<!-- commands: written by go test ./integration/readme -update -->\n"
 	end   = "<!-- end of commands -->\n"
 )
@@ -48,12 +47,12 @@ func table(t *testing.T) string {
 	}
 	sort.Strings(order)
 	var b strings.Builder
-	b.WriteString("| group | of 7.2 | commands |\n|---|---|---|\n")
+	b.WriteString("| Group | Of Redis 7.2 | Commands |\n|---|---|---|\n")
 	for _, g := range order {
 		sort.Strings(names[g])
 		count := fmt.Sprintf("%d of %d", have[g], groups[g])
 		if own[g] > 0 {
-			count += fmt.Sprintf(", %d of our own", own[g])
+			count += fmt.Sprintf(", %d additional", own[g])
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", g, count, strings.Join(names[g], ", "))
 	}
@@ -78,7 +77,7 @@ func TestReadmeTableIsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	readme := string(b)
 	i, j := strings.Index(readme, begin), strings.Index(readme, end)
-	require.True(t, i >= 0 && j > i, "the README has no place for the table")
+	require.True(t, i >= 0 && j > i, "the page has no place for the table")
 	want := readme[:i+len(begin)] + table(t) + readme[j:]
 	if *update {
 		require.NoError(t, os.WriteFile(path, []byte(want), 0o644))

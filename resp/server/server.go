@@ -47,25 +47,10 @@
 // fetched at a time: a lookup follows addresses from cache line to cache line, and waiting for each was a third of
 // the CPU at P=16.
 //
-// # Figures
+// # System calls
 //
-// sextant server against redis-server 7.0.15 in the same run, 2026-12-19, a virtual machine with two cores and no other work, 1 M
-// keys of 16 and values of 64 bytes, 50 clients. Requests per second as a ratio, the median of 3 to 5 rounds [and their range]; redis-benchmark
-// is the slower end at P=16, scripts/lightbench.c is not:
-//
-//	           P=1, redis-benchmark  p99    P=16, redis-benchmark  P=16, lightbench
-//	PING       1.09 [0.99–1.11]      0.66
-//	SET        0.99 [0.87–1.18]      0.63   1.77 [1.72–1.93]       3.00 [2.97–3.03]
-//	GET        1.02 [0.76–1.13]      0.67   1.88 [1.71–2.24]       2.93 [2.87–3.04]
-//	INCR       1.08 [0.77–1.32]             1.46 [1.04–1.58]       1.77 [1.42–1.86]
-//	LPUSH      1.09 [0.94–1.15]             1.10 [1.02–1.13]       1.56 [1.54–1.59]
-//	HSET       1.00 [0.76–1.07]             1.75 [1.68–2.04]       2.01 [1.85–2.16]
-//	ZADD       1.00 [1.00–1.03]             2.21 [2.11–2.39]       3.18 [2.60–3.98]
-//	three nodes, redis-benchmark --cluster: 1.13 [1.06–1.21], p99 0.65
-//
-// Of P=1, nine tenths are system calls, more than half write alone. Tried and not kept: 10 µs of polling before parking (CPU per
-// operation 10 % up, no gain on a busy machine), huge pages for the arena (no difference on one machine, GET P=16 a fifth slower
-// on another). An idle connection costs 0.9 KB of RSS (Redis: 1.4 KB, 7.8 KB once it has sent something).
+// Without pipelines, system calls dominate the cost of a request. Busy polling before parking costs CPU without raising
+// throughput on a busy machine. Measurements are in docs/performance.md.
 //
 // The loop makes raw system calls only. An ordinary one wakes the runtime's monitor thread, which looks around every 20 µs
 // from then on; one a round cost 1.3 µs per operation at P=1.
