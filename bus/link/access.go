@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 )
@@ -70,11 +71,12 @@ func (r restriction) refusal(theirs bool) *refusal {
 
 // evidence is what a handshake and the keyring say about a peer.
 type evidence struct {
-	key      nodeKey // the key it proved; keyless for release 0.1.0
-	password bool    // it proved a password
-	dialed   bool    // this node chose the address: a member's, or one given to CLUSTER MEET
-	expected bool    // this node dialed it by node id
-	private  bool    // its address is loopback or private
+	key      nodeKey           // the key it proved; keyless for release 0.1.0
+	password bool              // it proved a password
+	proved   [sha256.Size]byte // which one, on an accepted connection
+	dialed   bool              // this node chose the address: a member's, or one given to CLUSTER MEET
+	expected bool              // this node dialed it by node id
+	private  bool              // its address is loopback or private
 
 	member    bool
 	known     bool // the keyring has a record for it, which is recorded
@@ -112,6 +114,11 @@ func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
 		n.requestProbe(member)
 	}
 	return admitted
+}
+
+// wants reports whether the peer that answered a dial may serve the target.
+func (n *Net) wants(t Target, peer bus.NodeID) bool {
+	return !t.MembersOnly || n.opts.Access == nil || slices.ContainsFunc(n.opts.Access.Members(), func(m Target) bool { return m.ID == peer })
 }
 
 // sharedAddressSpace (RFC 6598) is not routed on the internet. Pod networks and VPNs use it.

@@ -107,6 +107,24 @@ func TestKeylessMembersAreAdmittedUntilUpgraded(t *testing.T) {
 	require.ErrorContains(t, a.probe(t.Context(), rolledBack.addr, old.id), "0.1.0")
 }
 
+func TestAddressSearchLinksOnlyMembers(t *testing.T) {
+	a, other := startGuarded(t, 1, "pw"), startKeyless(t, 2)
+	a.SetPeers([]Target{{Addrs: []string{other.addr}, MembersOnly: true}})
+	soon(t, "a second dial", func() bool { return a.Stats.Dials.Load() >= 2 })
+	require.Empty(t, a.Links())
+	a.setMembers(Target{ID: other.id})
+	linked(t, a.testNode, other)
+}
+
+func TestPasswordRotationDisconnectsNonMembers(t *testing.T) {
+	t.Parallel()
+	a, b := startGuarded(t, 1, "old"), startGuarded(t, 2, "old")
+	b.SetPeers([]Target{a.target()})
+	linked(t, a.testNode, b.testNode)
+	a.setPasswords("new")
+	soon(t, "disconnected", func() bool { return len(a.Links()) == 0 })
+}
+
 func TestRestrictionsByAddress(t *testing.T) {
 	for ip, want := range map[string][2]restriction{ // without and with protected mode
 		"127.0.0.1":       {unrestricted, unrestricted},

@@ -20,6 +20,9 @@ func (t Target) key(p Purpose) string {
 			who = t.Addrs[0]
 		}
 	}
+	if t.MembersOnly {
+		who = "search " + who
+	}
 	return p.String() + " " + who
 }
 
@@ -194,7 +197,7 @@ func (n *Net) dial(t *target, addr string) (*conn, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer n.uncommit(t)
-	c, err := n.clientHandshake(ctx, nc, t.want.ID, t.purpose, func(peer bus.NodeID) bool { return n.commit(t, peer) })
+	c, err := n.clientHandshake(ctx, nc, t.want.ID, t.purpose, func(peer bus.NodeID) bool { return n.wants(t.want, peer) && n.commit(t, peer) })
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}

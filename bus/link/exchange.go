@@ -134,7 +134,7 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	for _, password := range policy.Passwords {
 		want := k.passwordProof("dialer", password)
 		if slices.ContainsFunc(o.Passwords[:], func(p proof) bool { return sameProof(p, want) }) {
-			e.password, v.Password = true, k.passwordProof("acceptor", password)
+			e.password, e.proved, v.Password = true, password, k.passwordProof("acceptor", password)
 			break
 		}
 	}

@@ -137,6 +137,8 @@ type Owner interface {
 type Target struct {
 	ID    bus.NodeID // zero: whoever answers at the addresses (MEET)
 	Addrs []string   // host:port, tried in this order
+	// MembersOnly, with a zero ID, accepts only nodes that Access.Members lists.
+	MembersOnly bool
 }
 
 // Options are a Net's constants.

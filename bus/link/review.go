@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -97,7 +98,7 @@ func (n *Net) review() {
 	conns := n.connsLocked()
 	n.mu.Unlock()
 	for _, c := range conns {
-		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password {
+		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password && slices.Contains(access.Policy().Passwords, c.evidence.proved) {
 			continue
 		}
 		if r := access.Policy().restriction(c.nc.RemoteAddr(), false); r != unrestricted {

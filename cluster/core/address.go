@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,11 +21,12 @@ func (m *Machine) tickSearch() {
 }
 
 // searchPeers dials the addresses of silent peers without expecting a particular id, because
-// nodes may have restarted with each other's addresses. Messages from unknown nodes are still dropped.
+// nodes may have restarted with each other's addresses.
 func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 	for _, p := range peers {
-		if m.searching && p.IP != "" && !m.responsive(p.ID) {
-			out = append(out, Peer{IP: p.IP, CPort: p.CPort})
+		if m.searching && p.IP != "" && !m.responsive(p.ID) &&
+			!slices.ContainsFunc(m.meets, func(x meet) bool { return x.ip == p.IP && x.cport == p.CPort }) {
+			out = append(out, Peer{IP: p.IP, CPort: p.CPort, MembersOnly: true})
 		}
 	}
 	return out

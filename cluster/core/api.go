@@ -287,6 +287,8 @@ type Peer struct {
 	IP    string
 	Host  string
 	CPort uint16
+	// MembersOnly, with a zero ID, searches for known nodes instead of meeting a new one.
+	MembersOnly bool
 }
 
 // Envelope is one message on its way. To is zero for a message to a MEET address.

@@ -131,7 +131,7 @@ func (w *wire) SetPeers(peers []core.Peer) {
 }
 
 func busTarget(p core.Peer) link.Target {
-	t := link.Target{ID: p.ID}
+	t := link.Target{ID: p.ID, MembersOnly: p.MembersOnly}
 	for _, host := range []string{p.IP, p.Host} {
 		if host != "" {
 			t.Addrs = append(t.Addrs, net.JoinHostPort(host, strconv.Itoa(int(p.CPort))))
