@@ -50,7 +50,8 @@ debian_tool() {
   echo "== unpacking $package"
   rm -rf "$dir"
   mkdir -p "$dir"/apt/{lists,archives}/partial "$dir/wrappers"
-  local deb libs apt=(apt-get -qq -o "Dir::State::Lists=$dir/apt/lists" -o "Dir::Cache=$dir/apt"
+  printf '#clear APT::Update::Post-Invoke;\n#clear APT::Update::Post-Invoke-Success;\n' >"$dir/apt/no-hooks"
+  local deb libs apt=(apt-get -qq -c "$dir/apt/no-hooks" -o "Dir::State::Lists=$dir/apt/lists" -o "Dir::Cache=$dir/apt"
     -o Debug::NoLocking=1 -o "APT::Sandbox::User=$(id -un)")
   "${apt[@]}" update && "${apt[@]}" install -y --download-only --reinstall --no-install-recommends "$package" >/dev/null || return 1
   for deb in "$dir"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$dir/root" || return 1; done

@@ -63,7 +63,7 @@ func startInstance(ctx context.Context, o Options, dir dataDir, clustered bool) 
 	return in, nil
 }
 
-var errFatal = errors.New("the node stopped after a fatal error; see its log")
+var errFatal = errors.New("the node stopped after a fatal error; Options.Logger receives the cause")
 
 // run owns the node's lifecycle, so that a shutdown never starts on a stopped node.
 func (in *Instance) run(kill <-chan struct{}) error {
@@ -89,7 +89,7 @@ func (in *Instance) run(kill <-chan struct{}) error {
 
 // interrupt ends running scripts and any graceful shutdown. Both use the store, which Stop frees.
 func (n *Node) interrupt() {
-	n.disp.DropScripts()
+	n.disp.EndScripts()
 	n.saver.Close()
 	for n.ending.underWay() {
 		shutdown{n}.Abort()

@@ -75,6 +75,13 @@ func TestEmbeddedCloseInterruptsShutdown(t *testing.T) {
 	}
 }
 
+func TestEmbeddedCloseEndsAScriptThatIsNotBusyYet(t *testing.T) {
+	in, c := embedded(t, Options{Config: "busy-reply-threshold 0"})
+	c.send("EVAL", "while true do end", "0")
+	eventually(t, in.node.disp.ScriptAlive, "the script runs")
+	require.NoError(t, in.Close())
+}
+
 func TestEmbeddedNodeLeavesTheHostAlone(t *testing.T) {
 	heap := make([]byte, 64<<20)
 	defer runtime.KeepAlive(heap)

@@ -39,8 +39,8 @@ type Cluster struct {
 // StartCluster starts a cluster, or resumes the one in o.Dir, and returns once all slots are served and
 // all replicas are in sync. ctx bounds only the start.
 func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
-	if o.Shards < 0 || o.NodesPerShard < 0 {
-		return nil, errors.New("the numbers of shards and nodes must not be negative")
+	if cmp.Or(o.Shards, 3) < 3 || o.NodesPerShard < 0 {
+		return nil, errors.New("a cluster needs at least 3 shards, and NodesPerShard must not be negative")
 	}
 	dir, err := openDataDir(o.Dir)
 	if err != nil {
@@ -107,6 +107,9 @@ func (c *Cluster) Restart(ctx context.Context, i int) error {
 	defer c.mu.Unlock()
 	if c.closed {
 		return errors.New("the cluster is shut down")
+	}
+	if i < 0 || i >= len(c.nodes) {
+		return fmt.Errorf("the cluster has no node %d", i)
 	}
 	_ = c.nodes[i].Close() // an earlier fatal error does not prevent a restart
 	in, err := c.startNode(ctx, i)

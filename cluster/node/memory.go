@@ -138,7 +138,9 @@ func (m memoryAdmin) Stats() (s admin.MemoryStats) {
 
 func (m memoryAdmin) Purge() {
 	m.n.store.ReleaseFree(1 << 62)
-	debug.FreeOSMemory()
+	if !m.n.cfg.Embedded { // the Go heap belongs to the host program
+		debug.FreeOSMemory()
+	}
 }
 
 func (m memoryAdmin) AllocatorStats() string {

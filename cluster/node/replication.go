@@ -19,10 +19,14 @@ import (
 
 // replDeps is what replication needs.
 func (n *Node) replDeps() repl.Deps {
+	pause := process.Suspend
+	if n.cfg.Embedded {
+		pause = nil // it would stop the host program
+	}
 	return repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Target: n.replTarget(), Shipped: true,
-		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: process.Suspend, Follows: n.primaryChanged,
+		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: pause, Follows: n.primaryChanged,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}
 }

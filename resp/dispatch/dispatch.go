@@ -102,6 +102,7 @@ type Dispatcher struct {
 	scripts         atomic.Int64 // calls under way that run a script, from before they lock
 	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
 	scriptPulse     atomic.Int64 // clock when a script was last seen running
+	scriptsEnded    atomic.Bool  // see EndScripts
 	scriptSlow      func(name string, ms int64)
 	certUser        func(*session.Session, *x509.Certificate) *acl.Account
 	denied          func(*session.Session, acl.Denial)

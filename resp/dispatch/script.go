@@ -433,6 +433,10 @@ func (w *worker) ScriptInterrupt(c *command.Ctx) string {
 	if s.anew {
 		return "the script is run again with all stripes"
 	}
+	if d.scriptsEnded.Load() {
+		c.Effects.Clear()
+		return "Script killed because the node is closing."
+	}
 	now := d.clock()
 	d.scriptPulse.Store(now)
 	if s.slow == nil {
@@ -554,6 +558,9 @@ func (d *Dispatcher) DropScripts() {
 		s.die.Store(true)
 	}
 }
+
+// EndScripts interrupts every script from now on, however long it has run. The node must end without saving.
+func (d *Dispatcher) EndScripts() { d.scriptsEnded.Store(true) }
 
 // Busy is what clients are told while a script runs over its time; "" when none does. Any goroutine.
 func (d *Dispatcher) Busy() resp.Error {
