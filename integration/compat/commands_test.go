@@ -38,7 +38,8 @@ var described = map[string]string{
 	"hscan docs tokens":       "NOVALUES of 7.4", "zscan docs tokens": "NOSCORES of Valkey 8.1", "set docs tokens": "IFEQ of Valkey 8.1",
 	"geosearch docs tokens": "BYPOLYGON, of Valkey 9", "geosearchstore docs tokens": "the same",
 	"xadd docs tokens": "KEEPREF and its like, of 8.2", "xtrim docs tokens": "the same",
-	"zinter docs tokens": "COUNT, of 8.8", "zinterstore docs tokens": "the same", "zunion docs tokens": "the same", "zunionstore docs tokens": "the same",
+	"shutdown docs tokens": "SAFE and FAILOVER, of Valkey 9",
+	"zinter docs tokens":   "COUNT, of 8.8", "zinterstore docs tokens": "the same", "zunion docs tokens": "the same", "zunionstore docs tokens": "the same",
 	"sort docs keys": "ours are told for arguments that are keys, not for patterns of keys", "sort_ro docs keys": "as SORT",
 }
 
