@@ -10,7 +10,7 @@ tools=$cache/sextant-tools
 export SEXTANT_PEERS=${SEXTANT_PEERS:-$cache/sextant-peers}
 
 # With the same flags everywhere, all steps share compiled packages. Profile-guided optimization
-# recompiles every package, so only the server that the process tests run is built with it.
+# would recompile every package.
 export GOFLAGS="${GOFLAGS:-} -trimpath -pgo=off -buildvcs=false"
 
 have() { command -v "$1" >/dev/null 2>&1; }

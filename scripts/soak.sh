@@ -31,4 +31,5 @@ go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$durat
 wait $simulator || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSmallClusters' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
+go test ./cluster/sim -count=1 -timeout 0 || status=1
 exit $status

@@ -41,27 +41,29 @@ packages() { go list ./... | grep -E "$@"; }
 sequential='/(slot|value|glob|core|sentinel|topology|sim)$'
 external='/(manage|rdb|integration/[a-z]+)$'
 clusters='/integration/(cluster|availability)$'
+# One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
+race=(-race -gcflags=./cluster/core=-race=false)
 
 # This work has no deadlines. It uses the CPU time that is left while the other tests wait.
 compute_jobs() {
   local niceness=19
-  step compile-race go list -race -test -export -f '{{""}}' $(packages -v "$sequential|$external")
+  step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$external")
   step static scripts/check.sh
-  tests sequential $(packages "$sequential")
+  tests sequential $(packages "$sequential" | grep -v '/sim$')
+  tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
 }
 
 install_peers
 debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
 go_tool gotest.tools/gotestsum v1.13.0
 echo "== building the server"
+go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
 
 if [ "$*" = --quick ]; then
-  go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
   skip "lint, apidiff, cross-builds, race detector, portable network path and cluster tests: --quick"
   step static scripts/check.sh format vet
   tests quick $(packages -v "$clusters")
 else
-  go build -pgo=auto -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
   scripts/release-binary.sh >/dev/null
   set -m # gives the job its own process group, for the trap
   compute_jobs </dev/null &
@@ -70,7 +72,7 @@ else
   tests cluster -parallel 4 ./integration/cluster
   tests availability ./integration/availability
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
-  tests race -race -p 3 -parallel 3 $(packages -v "$sequential|$external")
+  tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)
