@@ -89,7 +89,7 @@ func (m *Machine) advance(d *departure) bool {
 		}
 		d.step, d.until = settling, m.now+voteHandoverWindow
 	}
-	if patient() && (!m.votersSettled() || m.change.deciding() || m.installPending()) {
+	if patient() && (!m.votersSettled() || m.change.deciding() || m.installPending() || m.repliesWaitForMe()) {
 		return false
 	}
 	refusal := ""
@@ -106,6 +106,13 @@ func (m *Machine) advance(d *departure) bool {
 	}
 	m.reply(d.cmd.Tok, refusal)
 	return true
+}
+
+// repliesWaitForMe reports whether a strict-mode primary that keeps serving still requires this
+// leaving node's acknowledgements.
+func (m *Machine) repliesWaitForMe() bool {
+	rec := m.rec(m.me.row.Shard)
+	return m.cfg.Strict && m.me.leaving() && rec.Has(m.member()) && m.responsive(rec.Primary.ID) && !m.find(rec.Primary.ID).leaving()
 }
 
 // successors lists the replicas that could take this primary's shard, most advanced first.

@@ -73,10 +73,10 @@ func (m *Machine) ackTimeout() Mono {
 	return min(m.t()/4, Second/2)
 }
 
-// shrink takes out a member that keeps replies waiting.
+// shrink takes out a member that keeps replies waiting, or that is shutting down and soon would.
 func (m *Machine) shrink(rec *bus.Rec) *bus.Rec {
 	for _, x := range rec.ISR {
-		if m.reported(m.local.Late, x) {
+		if q := m.find(x.ID); m.reported(m.local.Late, x) || m.cfg.Strict && q != nil && q != m.me && q.leaving() && !m.me.leaving() {
 			return m.nextRec(rec, x.ID, bus.Member{})
 		}
 	}
@@ -89,6 +89,7 @@ func (m *Machine) joins(who bus.Member) bool {
 	switch {
 	case !m.cfg.Strict, m.off(AblateExpandBehind):
 		return true
+	case m.find(who.ID).leaving():
 	case who == l.joining:
 		return m.reported(m.local.Caught, who)
 	case l.joining.ID.IsZero() && m.now >= l.joinAt && len(l.inSync.Members) < maxInSync:

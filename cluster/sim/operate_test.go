@@ -71,6 +71,16 @@ func TestSixNodesSurvive22FailureSets(t *testing.T) {
 	}
 }
 
+// Otherwise the shard's replies would wait for the acknowledgement timeout.
+func TestStrictNodeLeavesTheInSyncSetBeforeItStops(t *testing.T) {
+	o := sixNodes(t, func(p *Params) { p.Strict = true })
+	for _, p := range []*proc{o.w.procs[0], o.w.procs[4]} {
+		o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
+		require.Nil(t, o.w.bad)
+		require.Empty(t, o.w.replicasOf(p)[0].data.strict.set.Members)
+	}
+}
+
 func TestProtocolFollowsTheOldestMember(t *testing.T) {
 	o := sixNodes(t, func(p *Params) { p.Ablate = core.AblateStaticVoters })
 	w := o.w
