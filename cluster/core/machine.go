@@ -12,6 +12,9 @@
 // them when most are lost) → manual.go, orphan.go →
 // admin.go → view.go → persist.go.
 //
+// docs/cluster-protocol.md is the specification. Voting power is in quorum.go, weights.go, policy.go
+// and leases.go; the choice between copies in fresh.go and restore.go; planned stops in leave.go.
+//
 // # Two regimes
 //
 // Before a voter set exists, rows claim slots and the greater epoch wins, as in Redis. From
@@ -26,21 +29,12 @@
 // Config.Ablate switches single rules off (Ablations lists them by name). Check holds after
 // every Step; Inspect gives the facts for invariants over several nodes.
 //
-// # Figures (this package's tests; virtual network of 1 ms, no loss; T = cluster-node-timeout)
-//
-//	primary killed, T = 2 s: slots served again after          2.0 s
-//	primary killed, 40 nodes in a partial mesh, T = 2 s        2.0 s
-//	FAIL known everywhere, 6 nodes, T = 2 s                    2.1 s
-//	redis-cli --cluster create, 6 nodes, T = 15 s, to formed   2.3 s
-//	idle, 6 nodes, T = 2 s, per node                           3.1 KB/s, 22 messages/s
-//	idle, 120 nodes, T = 15 s, per node                        2.5 KB/s, 11 messages/s, 19 connections
-//
 // # Limits
 //
 // A record is kept for ever, also when its shard has lost its slots and its nodes: some 200
-// bytes at each node. FREEZE and INSTALL carry all records in one frame, good for some 5,000
-// shards. When a majority of the voters is gone for good nothing is decided any more until an
-// operator orders a TAKEOVER; then nobody keeps two primaries apart (era.go).
+// bytes at each node. FREEZE and INSTALL carry all records and leases in one frame, which bounds the
+// number of shards at a few thousand. Without a quorum nothing is decided until an operator recovers
+// it (recover.go, era.go).
 package core
 
 import (
