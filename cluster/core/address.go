@@ -40,6 +40,14 @@ func formatAddress(r *bus.Row) string {
 	return fmt.Sprintf("%s:%d@%d", r.IP, r.Port, r.CPort)
 }
 
+// overrideAddress applies an address record that ValidateState has accepted. An edited row gets a
+// lower version, so that gossip corrects a wrong edit.
+func overrideAddress(r *bus.Row, text string) {
+	if text != formatAddress(r) && parseAddress(text, r) == nil && r.Ver > 1 {
+		r.Ver--
+	}
+}
+
 // parseAddress is the inverse of formatAddress. It leaves r unchanged on an error.
 func parseAddress(text string, r *bus.Row) error {
 	addr, busPort, _ := strings.Cut(text, "@")

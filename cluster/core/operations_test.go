@@ -208,6 +208,14 @@ func TestStateFileVersionsAndAddresses(t *testing.T) {
 	}
 }
 
+func TestGossipCorrectsAWrongAddressEdit(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.crash()
+	replica.disk = bytes.ReplaceAll(replica.disk, []byte(":7000@"), []byte(":7999@"))
+	replica.start(true)
+	n.until(5*Second, "corrected", func() bool { return replica.role.Port == primary.cfg.Port })
+}
+
 // Any configured text survives a restart, and adds no line or column to CLUSTER NODES.
 func TestAnnouncedTextStaysText(t *testing.T) {
 	r := rng{3}

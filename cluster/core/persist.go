@@ -274,7 +274,7 @@ func (m *Machine) restore(b Boot) {
 	for _, r := range b.State.Records {
 		name, isAddress := strings.CutPrefix(r.Key, topology.AddressKey+".")
 		if id, _ := bus.ParseNodeID(name); isAddress && m.find(id) != nil {
-			_ = parseAddress(r.Value, &m.find(id).row) // checked by ValidateState
+			overrideAddress(&m.find(id).row, r.Value)
 		}
 	}
 	if m.vote.ver > m.voterVer { // a torn write kept what was installed and lost that it is known
