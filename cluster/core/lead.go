@@ -503,9 +503,9 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 		return 0, "leaving"
 	}
 	if m.restoring() {
-		if ok, known := m.mayRestoreOver(b); !known && m.now-l.heardAt > m.t() {
+		if path := m.restorePathOver(b); path == restoreUndecided && m.now-l.heardAt > m.t() {
 			return 0, "data-too-old"
-		} else if !ok || m.local.Empty || m.local.Truncated {
+		} else if path != restoreByTakeover || m.local.Empty || m.local.Truncated {
 			return 0, "restore-waits"
 		}
 		return bus.VoteTakeover, ""
@@ -735,7 +735,7 @@ func (m *Machine) believed(rec *bus.Rec) *bus.Rec {
 // enough leases have run out.
 func (m *Machine) maybeWait(rec *bus.Rec, why string) {
 	l := &m.lead
-	if !m.blocks(l.lostVoter) {
+	if !m.roundIsLost() {
 		return
 	}
 	ready := slices.Max(l.waits)
@@ -765,7 +765,7 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		// One voter that has promised more does not end it: two candidates would starve each
 		// other, each with a majority behind it and the other one's own vote against it.
 		l.nacks[i] = true
-		if m.blocks(func(i int) bool { return l.lostVoter(i) || !m.votes(m.voters[i]) }) {
+		if m.roundIsLost() {
 			m.lose(rec, "nack: "+b.Why, 0)
 		}
 	}
@@ -777,8 +777,11 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 	}
 }
 
-// lostVoter reports whether this phase can no longer count on voter i.
-func (l *lead) lostVoter(i int) bool { return l.nacks[i] || l.phase == voting && l.waits[i] > 0 }
+// roundIsLost reports whether the voters that refused, deferred or are down rule out a quorum in this phase.
+func (m *Machine) roundIsLost() bool {
+	l := &m.lead
+	return m.blocks(func(i int) bool { return l.nacks[i] || l.phase == voting && l.waits[i] > 0 || !m.votes(m.voters[i]) })
+}
 
 // nacked lets a primary that can never renew again stand for election anew, when nobody took
 // its shard: a candidate may have died with its promises collected. While its lease lasts, it moves
@@ -817,7 +820,7 @@ func (m *Machine) maybeWin(rec *bus.Rec) {
 		}
 		return
 	}
-	if l.unchanged = base.Epoch; l.reason == bus.VoteHandover && m.hand.unchanged != 0 {
+	if l.unchanged = base.Epoch; l.reason == bus.VoteHandover && m.hand.unchanged != 0 && !m.restoring() {
 		l.unchanged = m.hand.unchanged
 	}
 	l.phase = accepting
@@ -877,6 +880,9 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 	if p := m.find(base.Primary.ID); reason == bus.VoteForce && !in && !m.cfg.Strict && (p == nil || p.suspect || p.failed) {
 		reason = bus.VoteTakeover // the operator accepts a copy that is not proven complete
 	}
+	if reason == bus.VoteHandover && m.restoring() {
+		reason = bus.VoteTakeover // the other copies become obsolete
+	}
 	switch reason {
 	case bus.VoteNewShard:
 		if !base.IsZero() && !in {
@@ -885,7 +891,7 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 	case bus.VoteTakeover:
 		next.Forced = !in
 		if cold = m.restoring(); cold && l.orderUntil <= m.now {
-			if ok, _ := m.mayRestoreOver(base); !ok {
+			if m.restorePathOver(base) != restoreByTakeover {
 				return nil, "another primary may have accepted writes since the shutdown"
 			}
 		}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -30,6 +31,7 @@ const (
 type departure struct {
 	cmd   Admin
 	step  departureStep
+	began Mono
 	until Mono
 }
 
@@ -46,7 +48,7 @@ func (m *Machine) setLeaving(on bool) {
 }
 
 func (m *Machine) depart(a *Admin) {
-	d := departure{cmd: *a, step: settling, until: m.now + voteHandoverWindow}
+	d := departure{cmd: *a, step: settling, began: m.now, until: m.now + voteHandoverWindow}
 	switch {
 	case a.Kind == AdminLeave:
 		m.setLeaving(true)
@@ -95,6 +97,9 @@ func (m *Machine) advance(d *departure) bool {
 	refusal := ""
 	switch {
 	case d.cmd.Kind == AdminReset:
+		if m.me.statAt > d.began { // clients may have written during the wait
+			d.cmd.Keys = m.local.Keys
+		}
 		if refusal = m.reset(&d.cmd); refusal != "" {
 			m.setLeaving(false)
 		}
@@ -127,7 +132,7 @@ func (m *Machine) successors() (out []*peer) {
 			out = append(out, p)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *peer) int { return int(min(max(b.stat.Offset-a.stat.Offset, -1), 1)) })
+	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
 	return out
 }
 

@@ -159,7 +159,9 @@ func (m *Machine) handLocal() {
 		h.step, h.offset, h.replID = bus.HandoverBarrier, m.local.Offset, m.local.ReplID
 		m.event(EvHandover, h.peer, h.epoch, "writes stand still at offset %d", h.offset)
 		m.handSend(bus.HandoverBarrier, "")
-	case h.role == handReplica && h.step == bus.HandoverBarrier && m.local.ReplID == h.replID && m.local.Offset >= h.offset:
+	case h.role == handReplica && h.step == bus.HandoverBarrier && m.restoring() && !unchangedAfter(h.unchanged, m.restoredFrom):
+		m.handAbort("the primary has accepted writes since the restored node stopped")
+	case h.role == handReplica && h.step == bus.HandoverBarrier && (m.restoring() || m.local.ReplID == h.replID && m.local.Offset >= h.offset):
 		h.step = bus.HandoverReady
 		m.event(EvHandover, h.peer, h.epoch, "offset %d reached, barrier %d", m.local.Offset, h.offset)
 		m.handSend(bus.HandoverReady, "")
@@ -187,7 +189,7 @@ func (m *Machine) handoverWaits(p *peer) string {
 	switch {
 	case m.formed() && !m.lead.held:
 		return "no lease"
-	case m.formed() && !m.rec(m.me.row.Shard).Has(m.incarnationOf(p)):
+	case m.formed() && !m.rec(m.me.row.Shard).Has(m.incarnationOf(p)) && !m.copyOf(p).is(bus.StatRestored):
 		return "the replica is not in the set: it does not hold all data yet"
 	case m.lead.phase != idle:
 		return "the epoch is changing"

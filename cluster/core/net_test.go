@@ -149,11 +149,13 @@ func (n *net) dump() string {
 	return b.String() + strings.Join(tail, "\n")
 }
 
-func (x *tnode) start(complete bool) {
+func (x *tnode) start(complete bool) { x.boot(Boot{DataComplete: complete}) }
+
+func (x *tnode) boot(boot Boot) {
 	n := x.n
 	n.seed++
 	x.cfg.Seed = n.seed
-	boot := Boot{DataComplete: complete, WallMs: x.wall(), Local: x.local}
+	boot.WallMs, boot.Local = x.wall(), x.local
 	loaded, err := topology.Decode(x.disk, !x.local.Empty)
 	if err != nil {
 		n.t.Fatalf("node %d: %v", x.i, err)

@@ -152,6 +152,17 @@ func TestForgottenReplicaLeavesVotersAndInSyncSet(t *testing.T) {
 	n.until(Second, "removed", func() bool { return len(primary.view.Rec.ISR) == 1 })
 }
 
+func TestWaitingResetSeesNewKeys(t *testing.T) {
+	n, _, _ := sixWithData(t)
+	x := n.nodes[1]
+	n.isolate(1, true) // the FORGET, and the RESET behind it, wait for the voters
+	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminForget, Node: n.nodes[4].id.String(), Tok: 1 << 41}})
+	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminReset, Tok: 1 << 40}})
+	x.local.Keys, x.local.Empty = 1, false
+	n.run(3 * Second)
+	require.Contains(t, x.replies[1<<40].Err, "containing keys")
+}
+
 func TestForcePromotesARestartedReplica(t *testing.T) {
 	n, primary, replica := sixWithData(t)
 	replica.crash()

@@ -7,26 +7,42 @@ import (
 )
 
 // Restores. An operator who replaces a primary's data files after a clean shutdown wants them
-// served, although replicas hold newer data. The restored node takes its shard by force, unless a
-// successor has accepted writes since the shutdown: those are never discarded.
+// served, although replicas hold newer data. The restored node takes its shard back, unless a
+// successor has accepted writes since the shutdown. A successor that can still serve must confirm
+// that behind a handover barrier, because its last ping may predate a write.
+
+// restorePath is how a restored node can take its shard.
+type restorePath uint8
+
+const (
+	restoreUndecided  restorePath = iota // the successor has not reported yet
+	restoreRefused                       // the successor may have accepted writes
+	restoreByHandover                    // the successor reports no writes, but can still accept them
+	restoreByTakeover                    // no other process can serve under the record
+)
 
 // restoring reports whether this node holds restored data that may still take its shard.
 func (m *Machine) restoring() bool { return m.restoredFrom != 0 }
 
-// mayRestoreOver reports whether the primary of rec has accepted no write since this node stopped.
-// If known is false, that primary has not reported yet.
-func (m *Machine) mayRestoreOver(rec *bus.Rec) (ok, known bool) {
+// restorePathOver decides how this node can replace the primary of rec.
+func (m *Machine) restorePathOver(rec *bus.Rec) restorePath {
 	p := m.find(rec.Primary.ID)
 	switch {
 	case p == m.me:
-		return true, true
-	case p == nil || p.row.Shard != rec.Shard: // its replicas may hold its writes
-		return !slices.ContainsFunc(m.nodes, func(q *peer) bool { return q != m.me && q.row.Shard == rec.Shard }), true
-	case m.reports(p, rec.Shard) && p.stat.Flags&bus.StatLoading == 0:
-		return unchangedAfter(p.stat.Unchanged, m.restoredFrom), true
+	case p == nil || p.row.Shard != rec.Shard:
+		if slices.ContainsFunc(m.nodes, func(q *peer) bool { return q != m.me && q.row.Shard == rec.Shard }) {
+			return restoreRefused // its replicas may hold its writes
+		}
+	case !m.reports(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0:
+		if !m.stoppedUnchanged(p, m.restoredFrom) {
+			return restoreUndecided
+		}
+	case !unchangedAfter(p.stat.Unchanged, m.restoredFrom):
+		return restoreRefused
+	case !m.primaryReturned(rec):
+		return restoreByHandover
 	}
-	ok = m.stoppedUnchanged(p, m.restoredFrom)
-	return ok, ok
+	return restoreByTakeover
 }
 
 func unchangedAfter(unchanged, epoch uint64) bool { return unchanged != 0 && unchanged <= epoch }
@@ -38,23 +54,28 @@ func (m *Machine) stoppedUnchanged(p *peer, epoch uint64) bool {
 		m.quorumOf(func(id bus.NodeID) bool { q := m.find(id); return q == m.me || q != nil && m.agrees(q) })
 }
 
-// restoreStep ends a restore that has succeeded or cannot succeed.
+// restoreStep asks the successor for a handover, and ends a restore that has succeeded or cannot succeed.
 func (m *Machine) restoreStep() {
 	if !m.restoring() || m.local.Loading {
 		return
 	}
 	rec := m.rec(m.me.row.Shard)
-	switch ok, known := m.mayRestoreOver(rec); {
+	switch path := m.restorePathOver(rec); {
 	case rec.IsZero() || m.leads(rec):
 	case m.local.Empty:
 		m.event(EvRestore, m.self, rec.Epoch, "the replaced data files hold no keys; not treating them as a restore")
 	case m.local.Truncated:
 		m.event(EvRestore, m.self, rec.Epoch, "the AOF ended in the middle of a command; treating it as damaged, not as a restore")
-	case known && !ok:
+	case path == restoreRefused:
 		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary may have accepted writes "+
 			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
 	default:
+		if path == restoreByHandover && m.hand.role == handNone && m.now >= m.offer.nextAt && !m.me.leaving() {
+			m.offer.nextAt = m.now + m.retryEvery()
+			m.handBegin(rec.Primary.ID)
+		}
 		return
 	}
+	m.handAbort("the restore has ended")
 	m.restoredFrom, m.roleDirt = 0, true
 }

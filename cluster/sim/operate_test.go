@@ -24,6 +24,11 @@ func TestOperations(t *testing.T) {
 	require.Greater(t, total.Elections, 2*n)
 }
 
+// In this sequence one voter defers a cold candidate while the others are down.
+func TestOperationsWithADeferredColdStart(t *testing.T) {
+	require.Nil(t, RunOperations(OperatorPlan(1025), false).Violation)
+}
+
 // operated replaces a drawn plan by an operator's, keeping the rule that is switched off.
 func operated(pl *Plan) {
 	ablate := pl.params().Ablate
