@@ -261,9 +261,8 @@ func TestCopyOfTheOnlyVoter(t *testing.T) {
 	key := ownedKey(t, voter)
 	twin := startCopy(t, voter)
 	all := append([]*process{twin}, g.nodes...)
-	voter.eventually(patience, "the voter set is rebuilt", func() bool {
-		return strings.Contains(twin.Out.String()+voter.Out.String(), "lost its quorum state")
-	})
+	// The cluster recovers by a failover or by rebuilding the voter set, depending on which process the replica hears first.
+	voter.eventually(patience, "the older process stops serving", func() bool { return voter.try("SET", key, "v") != "OK" })
 	served := func() (n int) {
 		for _, p := range all {
 			if p.try("SET", key, "v") == "OK" {
