@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // cleanMark returns the path of the file that proves the data on disk holds every acknowledged write. A
@@ -39,9 +40,9 @@ func (n *Node) leaveCleanMark(v *Values) error {
 // writeMark need not be atomic: a torn mark matches no file.
 func writeMark(v *Values, stamp string) error {
 	if err := os.WriteFile(cleanMark(v), []byte(stamp), 0o644); err != nil {
-		return fmt.Errorf("writing the mark of an orderly end: %w", err)
+		return fmt.Errorf("writing the clean shutdown marker: %w", err)
 	}
-	return syncDir(v.Dir)
+	return disk.OS{}.SyncDir(filepath.Clean(v.Dir))
 }
 
 // hasCleanMark reports whether what is on disk is complete.
@@ -69,15 +70,8 @@ func (n *Node) dropCleanMark(v *Values) error {
 }
 
 func removeMark(v *Values) error {
-	err := os.Remove(cleanMark(v))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = syncDir(v.Dir)
-	}
-	if err != nil {
-		return fmt.Errorf("taking away the mark of an orderly end, which would be found again after a crash: %w", err)
+	if err := removeDurably(cleanMark(v)); err != nil {
+		return fmt.Errorf("removing the clean shutdown marker: %w", err)
 	}
 	return nil
 }
@@ -109,11 +103,14 @@ func (n *Node) markAlways() {
 	}
 }
 
-func syncDir(dir string) error {
-	d, err := os.Open(filepath.Clean(dir))
+// removeDurably removes a file, if it exists, and syncs its directory.
+func removeDurably(path string) error {
+	err := os.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	defer d.Close()
-	return d.Sync()
+	return disk.OS{}.SyncDir(filepath.Dir(path))
 }

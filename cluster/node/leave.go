@@ -52,7 +52,7 @@ func (n *Node) finishLeaving(led uint64) {
 	if n.agent == nil || n.loading() || n.restore.from.Load() != 0 {
 		return
 	}
-	r := &shutdownRecord{Led: led, Unchanged: n.unchangedAfter()}
+	r := &shutdownRecord{Led: led, Unchanged: n.unchangedAfter(), Offset: n.repl.Stream.Offset()}
 	n.restore.atExit.Store(r)
 	if r.Unchanged != 0 {
 		n.agent.DoWait(core.Admin{Kind: core.AdminStopped, Epoch: int64(r.Unchanged)}, leaveTimeout)

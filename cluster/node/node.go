@@ -395,6 +395,7 @@ func (n *Node) load() error {
 	if v.AppendOnly {
 		at, err := n.loadAOF(n.loadCtx)
 		if at != nil && v.ClusterEnabled {
+			at.Offset = max(at.Offset, n.restore.offset.Load())
 			n.loadedAt.Store(at)
 			n.repl.ResumeOffset(*at)
 		}

@@ -9,12 +9,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/store/disk"
 )
 
 // Restore detection. A cluster node records a fingerprint of its data files at a clean shutdown.
@@ -26,6 +24,7 @@ type shutdownRecord struct {
 	Fingerprint string `json:"fingerprint"`
 	Led         uint64 `json:"led"`       // the epoch in which the node led when the shutdown began; 0 on a replica
 	Unchanged   uint64 `json:"unchanged"` // core.Local.Unchanged
+	Offset      int64  `json:"offset"`    // the final replication offset, including the PINGs that an AOF omits
 }
 
 // restoreState is safe for concurrent use.
@@ -34,6 +33,7 @@ type restoreState struct {
 	inherited atomic.Pointer[inheritance]    // nil once the node has written or follows another
 	atExit    atomic.Pointer[shutdownRecord] // set by a clean shutdown
 	ledIn     atomic.Uint64                  // core.Boot.LedIn
+	offset    atomic.Int64                   // shutdownRecord.Offset, if the data files are complete
 	truncated atomic.Bool                    // core.Local.Truncated
 }
 
@@ -116,6 +116,9 @@ func (n *Node) detectRestore(v *Values) {
 	case err != nil || now == "" || r.AppendOnly != v.AppendOnly:
 	case now == r.Fingerprint:
 		n.restore.ledIn.Store(r.Led)
+		if n.cleanStart {
+			n.restore.offset.Store(r.Offset)
+		}
 		n.restore.inherited.Store(&inheritance{epoch: r.Unchanged})
 	case r.Led != 0:
 		n.log.Warning("The data files were replaced after the last shutdown. Attempting a restore of this shard.")
@@ -138,17 +141,7 @@ func (n *Node) restoreLoaded(v *Values) error {
 	return removeShutdownRecord(v)
 }
 
-func removeShutdownRecord(v *Values) error {
-	path := shutdownRecordPath(v)
-	err := os.Remove(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return disk.OS{}.SyncDir(filepath.Dir(path))
-}
+func removeShutdownRecord(v *Values) error { return removeDurably(shutdownRecordPath(v)) }
 
 func (n *Node) inherit(epoch uint64) {
 	n.restore.inherited.Store(&inheritance{epoch, n.store.Stats().Changes})

@@ -121,9 +121,14 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 	if err != nil {
 		return err
 	}
+	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
+	patient := !o.Now && limit > 0
+	if patient && !o.Force {
+		n.awaitInitialAOF(ctx, limit)
+	}
 	n.stopping.Store(true)
 	n.disp.HoldWrites(dispatch.HoldShutdown, true, nowMs())
-	if limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second; !o.Now && limit > 0 {
+	if patient {
 		n.awaitReplicas(ctx, limit)
 	}
 	if !n.ending.decided(ctx) {
@@ -152,6 +157,19 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 			n.repl.TellLagging()
 		}
 	}()
+	pollUntil(ctx, limit, func() bool { return n.repl.Behind() == 0 })
+}
+
+// awaitInitialAOF waits, at most for limit, for the rewrite that follows a full sync or turns the AOF on.
+func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
+	if n.aof.Waiting() {
+		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
+		pollUntil(ctx, limit, func() bool { return !n.aof.Waiting() })
+	}
+}
+
+// pollUntil returns when done reports true, ctx ends or limit has passed.
+func pollUntil(ctx context.Context, limit time.Duration, done func() bool) {
 	deadline := time.NewTimer(limit)
 	defer deadline.Stop()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -163,7 +181,7 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 		case <-deadline.C:
 			return
 		case <-tick.C:
-			if n.repl.Behind() == 0 {
+			if done() {
 				return
 			}
 		}
