@@ -105,6 +105,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		Voter: has(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
 		PingMs: p.pingMs, PongMs: p.pongMs, Epoch: r.Epoch, Offset: p.stat.Offset,
 		Loading: p.stat.Flags&bus.StatLoading != 0, Suspects: len(p.reports), Ranges: own.ranges, SlotCount: own.count}
+	n.InSync = m.holdsCurrentCopy(p)
 	if n.IP == "" {
 		n.IP = p.seenIP
 	}
@@ -131,6 +132,17 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Epoch = rec.Epoch
 	}
 	return n
+}
+
+// holdsCurrentCopy reports whether p can lead its shard without a cold start. In a partial mesh the
+// record may name a newer incarnation than this node has heard from.
+func (m *Machine) holdsCurrentCopy(p *peer) bool {
+	rec := m.rec(p.row.Shard)
+	if rec.IsZero() {
+		return !m.replicaNode(p)
+	}
+	member, listed := rec.HasID(p.row.ID)
+	return listed && member.Inc >= m.incarnationOf(p).Inc && (member == rec.Primary || !m.copyOf(p).is(bus.StatLoading|bus.StatStale))
 }
 
 // reorder sorts handshake entries into the node list and moves the owners' indexes along.

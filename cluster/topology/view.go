@@ -81,6 +81,8 @@ type Node struct {
 	// while nothing moves. SlotCount is how many slots they are.
 	Ranges    []slot.Range
 	SlotCount int
+	// InSync is true if the running process is in its shard's in-sync set and its data is usable.
+	InSync bool
 }
 
 // Owns reports whether n owns s.

@@ -85,6 +85,7 @@ var law = []pkg{
 	{"bus/link", false, "bus bus/wire store/stat"},
 
 	{"cluster/topology", true, "bus store/slot"},
+	{"cluster/internal/tolerance", true, "cluster/topology bus store/slot"},
 	{"cluster/core", true, "cluster/topology bus store/slot"},
 	{"cluster/sentinel", true, "resp resp/glob"},
 	{"cluster/manage", true, "cluster/topology store/slot"},
@@ -105,7 +106,7 @@ var law = []pkg{
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store/rdb store/slot"},
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/value"},
-	{"cluster/admin", false, "cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
+	{"cluster/admin", false, "cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }
