@@ -11,10 +11,10 @@ import (
 // Errors of Decode. A frame that fails is dropped and counted; it never harms the node.
 var (
 	ErrFrameSize   = errors.New("bus: frame longer than 1 MiB or shorter than its header")
-	ErrWireVersion = errors.New("bus: wire version not understood")
+	ErrWireVersion = errors.New("bus: unsupported wire version")
 	ErrKind        = errors.New("bus: unknown message kind")
-	ErrShape       = errors.New("bus: not the msgpack arrays this kind is made of")
-	ErrTrailing    = errors.New("bus: bytes after the message")
+	ErrShape       = errors.New("bus: malformed message")
+	ErrTrailing    = errors.New("bus: trailing bytes after the message")
 )
 
 // Codec encodes and decodes frames. It is owned by one goroutine; make one per goroutine.

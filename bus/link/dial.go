@@ -258,7 +258,7 @@ func (n *Net) Serve(l net.Listener) {
 			n.Stats.Accepts.Inc()
 			if n.handshakes.Add(1) > int64(n.opts.MaxHandshakes) {
 				n.handshakes.Add(-1)
-				n.reject(Busy, hostOf(nc.RemoteAddr()), errors.New("too many handshakes at once"))
+				n.reject(Busy, hostOf(nc.RemoteAddr()), errors.New("too many concurrent handshakes"))
 				nc.Close()
 				continue
 			}

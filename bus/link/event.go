@@ -32,8 +32,8 @@ const (
 )
 
 func (r Reason) String() string {
-	return [numReasons]string{"accepted", "wrong protocol version", "wrong authentication mode", "another node id expected",
-		"a node dialed itself", "busy", "rubbish", "wrong secret", "silent", "public address without authentication",
+	return [numReasons]string{"accepted", "wrong protocol version", "wrong authentication mode", "unexpected node ID",
+		"the node connected to itself", "busy", "not the cluster bus protocol", "wrong secret", "no handshake received", "public address without authentication",
 		"bad frame", "accept failed", "TLS handshake failed", "duplicate"}[min(r, numReasons-1)]
 }
 
@@ -59,14 +59,14 @@ type Event struct {
 // Why a connection ended, besides network errors.
 var (
 	ErrClosed    = errors.New("link: closed")
-	ErrDuplicate = errors.New("link: another connection to the node stands")
+	ErrDuplicate = errors.New("link: duplicate connection to the node")
 	// ErrUnreliable: its user has given it up; see Break.
-	ErrUnreliable = errors.New("link: the far end does not answer what must be answered")
-	ErrNoPeer     = errors.New("link: the node is no peer any more")
-	ErrIdentity   = errors.New("link: own identity")
+	ErrUnreliable = errors.New("link: the peer did not acknowledge a required message")
+	ErrNoPeer     = errors.New("link: the node is no longer a peer")
+	ErrIdentity   = errors.New("link: this node's identity changed")
 	ErrTooMany    = errors.New("link: too many connections")
-	ErrDead       = errors.New("link: nothing heard for too long")
-	ErrStuck      = errors.New("link: nothing could be sent for too long")
+	ErrDead       = errors.New("link: read timeout")
+	ErrStuck      = errors.New("link: write timeout")
 	ErrFrame      = errors.New("link: bad frame")
 
 	errProbe = errors.New("link: the connection was a probe")
@@ -82,9 +82,9 @@ type refusal struct {
 
 func (r *refusal) Error() string {
 	why := cmp.Or(r.detail, r.reason.String())
-	text := "link: refused: " + why
+	text := "link: handshake rejected: " + why
 	if r.theirs {
-		text = "link: the far end refused: " + why
+		text = "link: handshake rejected by the peer: " + why
 	}
 	if !r.who.IsZero() {
 		text += fmt.Sprintf(" (node %s answered)", r.who)

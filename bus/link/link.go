@@ -225,7 +225,7 @@ func (o Options) Validate() error {
 	case o.Auth > AuthTLS:
 		return fmt.Errorf("link: unknown %v", o.Auth)
 	case o.LocalAddr != "" && net.ParseIP(o.LocalAddr) == nil:
-		return fmt.Errorf("link: source address %q is no IP", o.LocalAddr)
+		return fmt.Errorf("link: source address %q is not an IP address", o.LocalAddr)
 	}
 	return nil
 }

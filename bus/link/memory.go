@@ -16,14 +16,14 @@ type Memory struct {
 // NewMemory makes an empty network.
 func NewMemory() *Memory { return &Memory{listeners: make(map[string]*memoryListener)} }
 
-var errNobody = errors.New("memory: nobody listens there")
+var errNobody = errors.New("memory: connection refused")
 
 // Listen listens on "host:port" of the network.
 func (m *Memory) Listen(addr string) (net.Listener, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.listeners[addr] != nil {
-		return nil, errors.New("memory: address taken: " + addr)
+		return nil, errors.New("memory: address in use: " + addr)
 	}
 	l := &memoryListener{net: m, addr: memoryAddr(addr), queue: make(chan net.Conn), done: make(chan struct{})}
 	m.listeners[addr] = l

@@ -530,7 +530,7 @@ func (a *Agent) feedAdmin(call adminCall) {
 	}
 }
 
-const errBusy resp.Error = "ERR Too many cluster commands are waiting for their outcome"
+const errBusy resp.Error = "ERR Too many cluster commands are pending"
 
 func (a *Agent) step(in core.Input) {
 	a.stats.steps.Inc()

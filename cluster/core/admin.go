@@ -265,13 +265,13 @@ func (m *Machine) loaded(a *Admin) {
 		}
 	}
 	if !strange.Empty() {
-		m.event(EvSlotMap, bus.NodeID{}, 0, "I have keys for slots %s, which are assigned to other nodes: setting them to importing state", strange.String())
+		m.event(EvSlotMap, bus.NodeID{}, 0, "this node has keys in slots %s, which belong to other nodes; marking them as importing", strange.String())
 	}
 	if free.Empty() {
 		m.reply(a.Tok, "")
 		return
 	}
-	m.event(EvSlotMap, bus.NodeID{}, 0, "I have keys for unassigned slots %s: taking responsibility for them", free.String())
+	m.event(EvSlotMap, bus.NodeID{}, 0, "this node has keys in unassigned slots %s; claiming them", free.String())
 	m.adminSlots(&Admin{Kind: AdminAddSlots, Tok: a.Tok, Slots: slotList(&free)})
 }
 
@@ -325,7 +325,7 @@ func (m *Machine) setSlot(a *Admin) {
 		return
 	}
 	if a.Kind != AdminSetSlotNode && m.hand.role == handPrimary { // the heir has been told what is open, or is just being told
-		m.reply(a.Tok, "TRYAGAIN No slots can be opened or closed now: "+handingOver)
+		m.reply(a.Tok, "TRYAGAIN Slot migration state cannot be changed now: "+handingOver)
 		return
 	}
 	owner := m.ownerNode(a.Slot)
@@ -521,7 +521,7 @@ func (m *Machine) failover(a *Admin) {
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
 	}
-	m.handStop("a new one was ordered")
+	m.handStop("superseded by a new CLUSTER FAILOVER")
 	m.reply(a.Tok, "")
 	switch {
 	case a.Mode == FailoverPlain:
@@ -547,7 +547,7 @@ func (m *Machine) failover(a *Admin) {
 
 func (m *Machine) resetRefusal(a *Admin) string {
 	if !a.Hard && len(m.vote.gone) >= maxGone {
-		return "ERR this node has left too many clusters to keep its name, use CLUSTER RESET HARD"
+		return "ERR this node has been reset too many times to keep its ID, use CLUSTER RESET HARD"
 	}
 	if !m.isReplica() && a.Keys > 0 {
 		return "ERR CLUSTER RESET can't be called with master nodes containing keys"
@@ -560,7 +560,7 @@ func (m *Machine) reset(a *Admin) string {
 		return why
 	}
 	replica := m.isReplica()
-	m.event(EvReset, m.self, m.epoch, "hard %v, %d nodes forgotten", a.Hard, len(m.nodes)-1)
+	m.event(EvReset, m.self, m.epoch, "hard reset: %v, %d nodes forgotten", a.Hard, len(m.nodes)-1)
 	if replica && !m.off(AblateNoIncarnation) {
 		m.inc++ // the data goes: this is another member, and sets that name the old one mean nobody (H5)
 	}

@@ -97,7 +97,7 @@ func (m *Machine) beginChange(ver uint64, old, next voterConfig, why string) {
 	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: m.self}, bus.Ballot{}
 	c.frozen, c.accepted, c.done = make([]*voter, len(old.voters)), make([]bool, len(old.voters)), nil
 	c.begun = m.now
-	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d: %s; next %s", c.ver, why, next.describe())
+	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
 	m.sendChange()
 }
 
@@ -127,7 +127,7 @@ func (m *Machine) continueChange() {
 		if c.phase == changeInstalling {
 			m.endChange("") // decided; whoever is missing asks for it
 		} else {
-			m.endChange("no majority of voters answered")
+			m.endChange("a quorum of voters did not reply")
 		}
 		return
 	}
@@ -226,7 +226,7 @@ func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 	}
 	if !b.OK {
 		c.round = max(c.round, b.Promised.Round)
-		m.endChange("a greater ballot was promised")
+		m.endChange("superseded by a higher ballot")
 		return
 	}
 	c.frozen[i] = new(voter)

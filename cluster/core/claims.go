@@ -171,7 +171,7 @@ func (m *Machine) yield() {
 		return
 	}
 	mine.Subtract(&lost)
-	m.event(EvSlotsLost, taker.row.ID, taker.row.Epoch, "slots %s were taken by a greater epoch than %d", lost.String(), m.me.row.Epoch)
+	m.event(EvSlotsLost, taker.row.ID, taker.row.Epoch, "slots %s were claimed with a config epoch above this node's %d", lost.String(), m.me.row.Epoch)
 	left := mine.Empty()
 	m.changed(func(r *bus.Row) {
 		r.Slots = bus.Pairs(mine.Ranges())
@@ -188,7 +188,7 @@ func (m *Machine) resolve() {
 	for _, p := range m.nodes {
 		if p != m.me && len(p.row.Slots) > 0 && claimEpoch(p) == claimEpoch(m.me) && m.self.Less(p.row.ID) {
 			m.epoch = max(m.epoch, 1) + 1
-			m.event(EvEpoch, p.row.ID, m.epoch, "epoch %d collides, now %d", m.me.row.Epoch, m.epoch)
+			m.event(EvEpoch, p.row.ID, m.epoch, "another primary also has epoch %d; now using %d", m.me.row.Epoch, m.epoch)
 			m.changed(func(r *bus.Row) { r.Epoch = m.epoch })
 			return
 		}

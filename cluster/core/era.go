@@ -53,8 +53,8 @@ func (m *Machine) beginEra(order string) {
 		}
 	}
 	config := m.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
-	m.event(EvEra, bus.NodeID{}, 0, "%s goes on WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
-		"If the others are not dead but cut off, both sides take writes now, and what is written on theirs will be lost when they come back",
+	m.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
+		"If the missing voters are partitioned rather than down, both sides now accept writes, and theirs will be lost when they reconnect",
 		order, shorts(m.missingVoters()), shorts(config.voters))
 
 	ver := (max(m.voterVer, m.slots.ver)>>eraCount+1)<<eraCount | m.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
@@ -75,8 +75,8 @@ func (m *Machine) beginEra(order string) {
 // enterEra forgets what was decided and promised in the last one.
 func (m *Machine) enterEra(ver uint64) {
 	if m.formed() {
-		m.event(EvEra, bus.NodeID{}, 0, "an operator has had the voters replaced without a majority of them: version %d after %d. "+
-			"What was decided or written without the new ones since is void", ver, m.voterVer)
+		m.event(EvEra, bus.NodeID{}, 0, "an operator replaced the voters without a quorum: version %d follows %d. "+
+			"Decisions and writes made since then under the old voters are discarded", ver, m.voterVer)
 	}
 	for i := range m.recs {
 		m.mixHash(m.recs[i].Shard, recHash(&m.recs[i]))

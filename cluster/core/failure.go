@@ -59,11 +59,11 @@ func (m *Machine) stuck() bool { return m.local.Silent > m.t()/4 || m.local.Star
 // stuckChanged tells everyone at once; whoever held me for failed hears that I am back.
 func (m *Machine) stuckChanged() {
 	if m.stuck() {
-		m.event(EvStuck, m.self, m.epoch, "the data path has not answered for %d ms: the lease is not renewed", m.local.Silent/Millisecond)
+		m.event(EvStuck, m.self, m.epoch, "command processing has been stalled for %d ms; not renewing the lease", m.local.Silent/Millisecond)
 		m.pushNow = true
 		return
 	}
-	m.event(EvStuck, m.self, m.epoch, "the data path answers again")
+	m.event(EvStuck, m.self, m.epoch, "command processing has resumed")
 	m.lead.renewAt = m.now
 	m.changed(func(*bus.Row) {})
 }
@@ -98,7 +98,7 @@ func (m *Machine) tickFailure() {
 		}
 		if !p.suspect {
 			p.suspect, p.suspectAt = true, m.now
-			m.event(EvNodeSuspect, p.row.ID, 0, "silent for %d ms", quiet/Millisecond)
+			m.event(EvNodeSuspect, p.row.ID, 0, "no message for %d ms", quiet/Millisecond)
 			m.viewDirty = true
 			m.peersDirt = m.peersDirt || !m.mesh
 		} else if m.now-p.suspectAt < m.pingEvery() {
@@ -196,7 +196,7 @@ func (m *Machine) report(p *peer, by bus.NodeID) {
 	}
 	p.reports = kept
 	if fresh && by != m.self {
-		m.event(EvNodeReported, p.row.ID, 0, "%d of %d electors suspect it", len(kept), len(m.electors()))
+		m.event(EvNodeReported, p.row.ID, 0, "%d of %d voting nodes cannot reach it", len(kept), len(m.electors()))
 		m.out.Events[len(m.out.Events)-1].By = by
 	}
 	if p.failed || !p.suspect || !m.elector(m.self) {
@@ -208,7 +208,7 @@ func (m *Machine) report(p *peer, by bus.NodeID) {
 	}) {
 		return
 	}
-	m.fail(p, fmt.Sprintf("%d of %d electors suspect it", len(kept), n))
+	m.fail(p, fmt.Sprintf("%d of %d voting nodes cannot reach it", len(kept), n))
 	m.note(news{fail: p.row.ID}, true)
 }
 
@@ -248,12 +248,12 @@ func (m *Machine) learnFail(f *bus.FailNote) {
 		return // they are right
 	}
 	if p == m.me {
-		m.event(EvNodeBack, m.self, 0, "%s says I failed: refuted", f.By.Short())
+		m.event(EvNodeBack, m.self, 0, "refuted a failure report about this node from %s", f.By.Short())
 		m.changed(func(r *bus.Row) { r.Ver = max(r.Ver, f.Ver) })
 		return
 	}
 	if !p.failed && (p.heardAt == 0 || m.silent(p) > m.t()/4) {
-		m.fail(p, "told by "+f.By.Short())
+		m.fail(p, "reported by "+f.By.Short())
 		m.note(news{fail: f.ID}, false)
 	}
 }
@@ -304,7 +304,7 @@ func (m *Machine) stateNow() (topology.State, string) {
 			}
 		}
 		if missing+down > 0 {
-			return topology.StateFail, fmt.Sprintf("%d slots without an owner, %d with a failed one", missing, down)
+			return topology.StateFail, fmt.Sprintf("%d slots are unassigned, %d are on a failed primary", missing, down)
 		}
 	} else if len(m.electors()) == 0 {
 		return topology.StateFail, "no slot is assigned"

@@ -148,19 +148,19 @@ func (m *Machine) formRefusal() string {
 			return fmt.Sprintf("epoch %d is claimed twice", p.row.Epoch)
 		case p == m.me, m.missing(p):
 		case p.heardAt == 0 || p.suspect || p.failed || m.silent(p) > m.t()/2+m.pingEvery():
-			return id + " has not been heard"
+			return id + " has not responded"
 		case p.table != m.tableHash:
-			return id + " sees another node table"
+			return id + " has a different node table"
 		case p.ver > 0:
 			return id + " is in a formed cluster"
 		}
 		epochs[claimEpoch(p)] = true
 	}
 	if here < len(owners)/2+1 {
-		return fmt.Sprintf("%d of %d slot owners are in reach", here, len(owners))
+		return fmt.Sprintf("%d of %d slot owners are reachable", here, len(owners))
 	}
 	if len(m.meets) > 0 {
-		return "a MEET is under way"
+		return "a CLUSTER MEET is in progress"
 	}
 	return ""
 }
@@ -373,19 +373,19 @@ func (m *Machine) mayLock(b *bus.Form) string {
 		}
 		if sp.Shard == m.me.row.Shard && m.me.row.Primary.IsZero() {
 			if set != mine {
-				return "it gives me other slots than I claim"
+				return "the proposal assigns different slots to this node"
 			}
 			mine = set
 			for _, r := range b.Regs {
 				if r.Shard == sp.Shard && (r.Rec.Primary != m.member() || r.Rec.Epoch != claimEpoch(m.me)) {
-					return "it gives me another epoch or incarnation"
+					return "the proposal has a different epoch or incarnation for this node"
 				}
 			}
 			return ""
 		}
 	}
 	if !mine.Empty() {
-		return "it leaves out my slots"
+		return "the proposal omits this node's slots"
 	}
 	return ""
 }
@@ -407,7 +407,7 @@ func (m *Machine) onForm(p *peer, b *bus.Form) {
 	case m.formed():
 		ack.Refuse = "a voter set exists"
 	case ballotOf(b).Less(f.promised):
-		ack.Refuse, ack.Promised = "it listens to "+f.promised.By.Short(), f.promised.Round
+		ack.Refuse, ack.Promised = "already promised to "+f.promised.By.Short(), f.promised.Round
 	case b.Step == bus.FormAsk:
 		m.listen(b)
 		ack.Lock = f.lock
@@ -493,10 +493,10 @@ func (m *Machine) proposeAsked() {
 		again := *old
 		again.Founder, again.Ballot, again.Peers = a.form.Founder, a.form.Ballot, a.form.Peers
 		a.form = &again
-		what = "finishing what " + old.Founder.Short() + " has proposed:"
+		what = "completing the proposal of " + old.Founder.Short() + ":"
 	}
 	a.ask, a.acks = nil, make([]bool, len(a.acks))
-	m.event(EvFormation, m.self, 0, "%s voter set 1 of %d to %d slot owners", what, len(a.form.Set), len(a.form.Peers))
+	m.event(EvFormation, m.self, 0, "%s the first voter set (%d voters) to %d slot owners", what, len(a.form.Set), len(a.form.Peers))
 	m.tellAttempt()
 }
 

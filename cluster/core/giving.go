@@ -166,9 +166,9 @@ func (m *Machine) givesAway() bool {
 }
 
 // handingOver is why a primary changes nothing about its slots for a moment.
-const handingOver = "the shard is being handed over"
+const handingOver = "a planned failover is in progress"
 
-const deposedErr = "TRYAGAIN This node has lost its lease as a primary before its slots were given away"
+const deposedErr = "TRYAGAIN This primary lost its lease before the slots were reassigned"
 
 // deposed: another node may have become the primary, and have keys in slots that are empty here.
 func (m *Machine) deposed() bool { return m.isReplica() || m.leaseRefusal() != "" }
@@ -180,7 +180,7 @@ func (m *Machine) mayGive() string {
 		why = handingOver
 	}
 	if why != "" {
-		why = "TRYAGAIN No slots can be given away now: " + why
+		why = "TRYAGAIN Slots cannot be reassigned now: " + why
 	}
 	return why
 }

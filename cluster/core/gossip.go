@@ -188,7 +188,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		}
 	}
 	if alive && (p.suspect || p.failed) {
-		m.back(p, "it was heard")
+		m.back(p, "received a message from it")
 	}
 	m.seeEpoch(msg.Epoch)
 	m.viewStale = true
@@ -229,7 +229,7 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 				q.plainAt = m.now
 			}
 			if q.suspect {
-				m.back(q, "it was heard by "+p.row.ID.Short())
+				m.back(q, "reported reachable by "+p.row.ID.Short())
 			}
 		}
 	}
@@ -431,7 +431,7 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 	}
 	m.change.before, m.change.asked, m.change.planStamp = m.voterConfig, 0, m.planStamp()
 	m.voterConfig = config
-	m.event(EvVoterSet, bus.NodeID{}, 0, "version %d is in force (protocol %d), votes: %s", ver, config.protocol(), config.describe())
+	m.event(EvVoterSet, bus.NodeID{}, 0, "version %d is active (protocol %d), votes: %s", ver, config.protocol(), config.describe())
 	m.save("voters")
 	m.change.dueSince = 0
 	if !first {

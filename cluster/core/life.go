@@ -99,9 +99,9 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 	ask, _ := msg.Body.(*bus.Older)
 	if msg.Boot < p.boot && !p.twin {
 		p.twin, p.twinUpTo = true, max(p.row.Inc, p.statInc)
-		m.event(EvTwin, p.row.ID, 0, "a process of node %s that was started before its newest one is still heard; it is not listened to. Was its directory copied?", p.row.ID.Short())
+		m.event(EvTwin, p.row.ID, 0, "ignoring an older process that also uses node ID %s. Check whether its data directory was copied", p.row.ID.Short())
 	}
-	m.dropped(p.row.ID, "from an earlier life of its sender")
+	m.dropped(p.row.ID, "sent before the sender's last restart")
 	if m.now-p.toldOlder < m.tickEvery() || m.off(AblateNoLives) {
 		return
 	}
@@ -139,11 +139,11 @@ func (m *Machine) supersede(life, inc uint64) {
 	if !first {
 		return
 	}
-	m.event(EvTwin, m.self, 0, "another process runs under my node id, or ran: others know life %x of this node, mine is %x. Was the directory copied, or an old "+
-		"state file restored? This process serves nothing until the other one is gone; stop one of the two", life, m.life)
+	m.event(EvTwin, m.self, 0, "the cluster knows a newer process with this node's ID (boot ID %x; this process has %x). The data directory was copied, or an old "+
+		"nodes.conf was restored. Refusing requests until the other process is gone; stop one of the two", life, m.life)
 	m.refuse("older-life", olderReason)
 	m.save("self")
-	m.handStop("another process is this node")
+	m.handStop("another process uses this node's ID")
 	m.prop.newVersion(m)
 	m.reply(m.change.wantTok, "ERR "+olderReason)
 	m.reply(m.form.tok, "ERR "+olderReason)
@@ -195,7 +195,7 @@ func (m *Machine) onOlder(p *peer, b *bus.Older) {
 	s := &m.newer
 	if b.Twin && b.Life == m.life && !m.isOlder() && !m.disowned {
 		m.disowned = true
-		m.event(EvTwin, m.self, 0, "another process under my node id has been at work, of which I know nothing. Was the directory copied, or an old state file put back? I go on as incarnation %d", m.inc+1)
+		m.event(EvTwin, m.self, 0, "another process has used this node's ID. The data directory was copied, or an old nodes.conf was restored. Continuing as incarnation %d", m.inc+1)
 		m.disown(b.Inc)
 		return
 	}
@@ -238,7 +238,7 @@ func (m *Machine) succeed() {
 	m.me.boot = m.life
 	m.disown(m.newer.inc)
 	m.newer = superseded{}
-	m.event(EvTwin, m.self, 0, "nobody hears life %x of this node any more: it is mine again, as life %x and incarnation %d", was, m.life, m.inc)
+	m.event(EvTwin, m.self, 0, "the other process with this node's ID (boot ID %x) is gone; resuming with boot ID %x, incarnation %d", was, m.life, m.inc)
 }
 
 // disown: another process has spoken in this node's name, up to incarnation inc. What this one holds

@@ -501,7 +501,7 @@ func (m *Machine) seeEpoch(e uint64) {
 // onMsg judges whether a message is listened to at all.
 func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	if msg == nil || msg.Body == nil || from == m.self || msg.From != from {
-		m.dropped(from, "message does not come from whom it names")
+		m.dropped(from, "the sender ID does not match the connection")
 		return
 	}
 	m.received[msg.Kind()]++

@@ -33,7 +33,7 @@ func (m *Machine) tickOrphans() {
 		return
 	}
 	m.orphans = 0
-	m.event(EvReplicaMigrated, target.row.ID, 0, "joining the orphaned primary %s", target.row.ID.Short())
+	m.event(EvReplicaMigrated, target.row.ID, 0, "primary %s has no working replica", target.row.ID.Short())
 	m.changed(func(r *bus.Row) { r.Shard, r.Primary = target.row.Shard, target.row.ID })
 }
 

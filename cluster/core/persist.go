@@ -262,7 +262,7 @@ func (m *Machine) restore(b Boot) {
 	id, cluster, ok := Peek(b.State)
 	if !ok {
 		m.fresh()
-		m.event(EvDropped, m.self, 0, "state file without identity: starting fresh")
+		m.event(EvDropped, m.self, 0, "the cluster state file has no node ID; starting as a new node")
 		return
 	}
 	m.self, m.cluster = id, cluster

@@ -67,13 +67,13 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 	}
 	switch n := len(m.voters); {
 	case n > target && !gone.IsZero():
-		return without(m.voters, gone), "a voter is gone"
+		return without(m.voters, gone), "a voter left the cluster"
 	case n > target:
-		return without(m.voters, surplus), "more voters than wanted"
+		return without(m.voters, surplus), "too many voters"
 	case !gone.IsZero() && !add.IsZero():
-		return with(without(m.voters, gone), add), "a voter is gone"
+		return with(without(m.voters, gone), add), "a voter left the cluster"
 	case n < target && !add.IsZero():
-		return with(m.voters, add), "fewer voters than wanted"
+		return with(m.voters, add), "too few voters"
 	}
 	return nil, ""
 }

@@ -28,7 +28,7 @@ func (m *Machine) recoverQuorum() (refusal string) {
 	case m.quorumOf(m.responsive):
 		return "ERR a quorum of the voters is reachable"
 	case !m.quorumLost():
-		return fmt.Sprintf("TRYAGAIN The missing voters have been silent for less than %d ms", m.t()/Millisecond)
+		return fmt.Sprintf("TRYAGAIN The missing voters have been unreachable for less than %d ms", m.t()/Millisecond)
 	}
 	m.beginEra("CLUSTER VOTERS RECOVER")
 	return ""
@@ -75,7 +75,7 @@ func (m *Machine) quorumRefusal() string {
 		return ""
 	}
 	if !m.formed() {
-		return fmt.Sprintf("%d voting nodes in reach, %d needed", have, need)
+		return fmt.Sprintf("%d voting nodes reachable, %d needed", have, need)
 	}
 	var names []string
 	for _, id := range m.missingVoters() {

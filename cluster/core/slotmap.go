@@ -229,7 +229,7 @@ func (op *slotOp) run(s *slotMap) {
 	}
 	for n, ok := op.counted.Next(0); ok; n, ok = op.counted.Next(int(n) + 1) {
 		if owner, _ := s.at(n); owner != op.giver && owner != op.to { // whoever has it now may have keys in it
-			op.err = fmt.Sprintf("ERR Slot %d has got another owner meanwhile", n)
+			op.err = fmt.Sprintf("ERR Slot %d changed owner during the operation", n)
 			return
 		}
 	}
@@ -314,7 +314,7 @@ func (sp *slotProp) newVersion(m *Machine) {
 // wantSlots queues a change of the map.
 func (m *Machine) wantSlots(op slotOp) {
 	if len(m.prop.queue) >= maxSlotOps {
-		m.reply(op.tok, "ERR too many slot changes are under way")
+		m.reply(op.tok, "ERR too many slot changes are in progress")
 		return
 	}
 	op.until = m.now + max(slotOpWindow, 2*m.t())
@@ -325,7 +325,7 @@ func (m *Machine) wantSlots(op slotOp) {
 // expectSlots is wantSlots for a change that another node has probably made already.
 func (m *Machine) expectSlots(op slotOp) {
 	if len(m.prop.told) >= maxSlotOps {
-		m.reply(op.tok, "ERR too many slot changes are under way")
+		m.reply(op.tok, "ERR too many slot changes are in progress")
 		return
 	}
 	op.after = m.now + m.retryEvery()
@@ -408,7 +408,7 @@ func (m *Machine) tickSlotProp() {
 	case sp.phase == slotAccepting && m.deposed() && sp.gives():
 		m.slotRetry("this node has lost its lease") // in the queue they become void
 	case sp.phase != slotIdle && m.now-sp.begun > m.t():
-		m.slotRetry("no majority answered")
+		m.slotRetry("a quorum of voters did not reply")
 	case sp.phase != slotIdle && m.now-sp.at >= m.retryEvery():
 		sp.at = m.now
 		for i, v := range m.voters {
@@ -521,7 +521,7 @@ func (m *Machine) onSlotPromise(p *peer, b *bus.SlotPromise) {
 	}
 	if !b.OK {
 		sp.round = max(sp.round, b.Reg.Promised.Round)
-		m.slotRetry("a greater ballot was promised")
+		m.slotRetry("superseded by a higher ballot")
 		return
 	}
 	sp.promises[i] = b
@@ -573,7 +573,7 @@ func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 		return
 	}
 	if !b.OK {
-		m.slotRetry("a greater ballot was promised")
+		m.slotRetry("superseded by a higher ballot")
 		return
 	}
 	sp.accepted[i] = true
@@ -719,7 +719,7 @@ func (m *Machine) learnSlots(next slotMap) {
 	old := m.slots
 	m.slots = next
 	m.ownerDirt, m.viewDirty = true, true
-	m.event(EvSlotMap, bus.NodeID{}, 0, "slot map version %d", next.ver)
+	m.event(EvSlotMap, bus.NodeID{}, 0, "now at version %d", next.ver)
 	if m.handOn(&old) {
 		m.saveSoon("slots") // started anew, it must not take them for its own
 	} else if m.slotsDue == 0 {
@@ -781,7 +781,7 @@ func (m *Machine) drained(had slot.Slot) {
 	}
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {
 		if p := m.primaryOf(to); p != nil && p != m.me {
-			m.event(EvRole, p.row.ID, 0, "my shard has no slot left: following %s", p.row.ID.Short())
+			m.event(EvRole, p.row.ID, 0, "this shard has no slots left; replicating %s", p.row.ID.Short())
 			m.changed(func(r *bus.Row) { r.Shard, r.Primary = to, p.row.ID })
 		}
 	}

@@ -118,9 +118,9 @@ func (m *Machine) discard() (refusal string) {
 	}
 	if rec, l := m.rec(m.me.row.Shard), &m.lead; m.formed() {
 		if rec.Primary == m.member() || l.fence > rec.Epoch && m.now-l.begun < 3*m.t() {
-			return "ERR what this node holds may be what its shard is led by"
+			return "ERR this node may hold the shard's authoritative copy of the data"
 		}
-		m.lose(rec, "the data is given up", m.t()/4)
+		m.lose(rec, "the local data is being discarded", m.t()/4)
 	}
 	m.inc++ // also without voters, who may be known before it has other data
 	m.changed(func(*bus.Row) {})

@@ -146,13 +146,13 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 	}
 	reborn := p.row.Life != 0 && row.Life > p.row.Life
 	if p.failed {
-		m.back(p, "it refuted")
+		m.back(p, "it refuted the failure report")
 	}
 	if p.row.Ver != 0 && (p.row.IP != row.IP || p.row.Port != row.Port || p.row.CPort != row.CPort || p.row.Host != row.Host) {
 		m.event(EvNodeAddress, row.ID, 0, "address changed from %s:%d to %s:%d", p.row.IP, p.row.Port, row.IP, row.Port)
 	}
 	if m.cfg.Strict != (row.Flags&bus.RowStrict != 0) && (p.row.Ver == 0 || (p.row.Flags^row.Flags)&bus.RowStrict != 0) {
-		m.event(EvMixed, row.ID, 0, "this node and another differ in cluster-consistency: what the one that is not strict leads can lose acknowledged writes")
+		m.event(EvMixed, row.ID, 0, "the peer has a different cluster-consistency setting; a shard whose primary is not strict can lose acknowledged writes")
 	}
 	claims := p.row.Slots
 	if p.row = *row; row.Flags&bus.RowFormed != 0 && !m.formed() {
@@ -187,7 +187,7 @@ func (m *Machine) add(id bus.NodeID) *peer {
 	copy(m.nodes[i+1:], m.nodes[i:])
 	m.nodes[i] = p
 	m.byID[id] = p
-	m.event(EvNodeAdded, id, 0, "now %d nodes", len(m.nodes))
+	m.event(EvNodeAdded, id, 0, "%d nodes known", len(m.nodes))
 	m.ownerDirt = true // indexes have moved
 	m.rowsChanged()
 	return p
@@ -219,7 +219,7 @@ func (m *Machine) remove(id bus.NodeID, left Mono) {
 		p.reports = dropReport(p.reports, id)
 	}
 	m.save("node." + id.String())
-	m.event(EvNodeRemoved, id, 0, "now %d nodes", len(m.nodes))
+	m.event(EvNodeRemoved, id, 0, "%d nodes known", len(m.nodes))
 	if m.form.lock != nil && m.form.lock.Founder == id {
 		m.form.lock = nil // the operator's word: this founder will not come back
 		m.save("form")
@@ -373,7 +373,7 @@ func (m *Machine) takeID(c bus.ClusterID, why string) {
 	if c == m.cluster {
 		return
 	}
-	m.event(EvClusterID, bus.NodeID{}, 0, "cluster id %s gives way to %s: %s", m.cluster, c, why)
+	m.event(EvClusterID, bus.NodeID{}, 0, "%s replaced by %s (%s)", m.cluster, c, why)
 	m.cluster = c
 	m.save("self")
 	m.viewDirty = true
@@ -381,7 +381,7 @@ func (m *Machine) takeID(c bus.ClusterID, why string) {
 
 func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 	if b.Row.ID != msg.From || b.Row.ID == m.self {
-		m.dropped(msg.From, "meet names somebody else")
+		m.dropped(msg.From, "the MEET message describes a node other than its sender")
 		return
 	}
 	theirs, known := b.Slots, m.agreesWithMap(&b.Row) || m.claimsUnassigned(&b.Row)
@@ -391,7 +391,7 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 	adopt, refuse := mayJoin(m.cluster, msg.Cluster, m.ofFormed(), b.Formed, m.claimed(), theirs)
 	if refuse == "" {
 		if adopt {
-			m.adopt(msg.Cluster, msg.From, b.Formed, "met by "+msg.From.Short())
+			m.adopt(msg.Cluster, msg.From, b.Formed, "CLUSTER MEET from "+msg.From.Short())
 		}
 		m.youAre(b.YouAre)
 		m.unban(msg.From)
@@ -467,7 +467,7 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 // cluster counts without its having heard so is shown the map, and finds its claims in it.
 func (m *Machine) joinCluster(p *peer, msg *bus.Msg) bool {
 	if m.tellsOfLock(msg.Body) {
-		m.takeID(msg.Cluster, "what I agreed to was installed under it")
+		m.takeID(msg.Cluster, "the accepted voter set was installed with that ID")
 		return true
 	}
 	mine := m.claimed()
@@ -480,7 +480,7 @@ func (m *Machine) joinCluster(p *peer, msg *bus.Msg) bool {
 		return false
 	}
 	if adopt {
-		m.adopt(msg.Cluster, msg.From, msg.VoterVer > 0, "heard from "+p.row.ID.Short())
+		m.adopt(msg.Cluster, msg.From, msg.VoterVer > 0, "learned from "+p.row.ID.Short())
 		return true
 	}
 	if m.now-p.toldAt >= m.tickEvery() { // it must adopt mine: let it hear the id
@@ -503,7 +503,7 @@ func (m *Machine) youAre(ip string) {
 	if ip == "0.0.0.0" || ip == "::" || m.me.row.IP != "" && loopback(ip) && !loopback(m.me.row.IP) {
 		return
 	}
-	m.event(EvNodeAddress, m.self, 0, "my address is %s (was %q)", ip, m.me.row.IP)
+	m.event(EvNodeAddress, m.self, 0, "this node's address is %s (was %q)", ip, m.me.row.IP)
 	m.changed(func(r *bus.Row) { r.IP = ip })
 }
 

@@ -73,7 +73,7 @@ func (m *Machine) publish() {
 }
 
 // notElected: the record names this node, in another life of its data or in an epoch that is over for it.
-const notElected = "not the primary of record in this incarnation"
+const notElected = "this node must win an election before it serves as primary again"
 
 // serving: whether this node may execute writes for its shard, lease aside.
 func (m *Machine) serving() (bool, string) {
@@ -87,7 +87,7 @@ func (m *Machine) serving() (bool, string) {
 	case rec.IsZero() && m.now < m.lead.lentUntil:
 		return true, "" // the voter set has just formed
 	case rec.IsZero():
-		return false, "the shard has no record yet"
+		return false, "the shard has not elected a primary yet"
 	case !m.leads(rec):
 		return false, notElected
 	case m.lead.released:
@@ -212,7 +212,11 @@ func (m *Machine) deriveRole() {
 	m.roleKnown = true
 	m.lastRole = r
 	m.lastRole.Promoted = false
-	m.event(EvRole, r.Primary, r.Epoch, "%s, promoted %v", r.Role, r.Promoted)
+	if r.Promoted {
+		m.event(EvRole, r.Primary, r.Epoch, "%s (promoted)", r.Role)
+	} else {
+		m.event(EvRole, r.Primary, r.Epoch, "%s", r.Role)
+	}
 	out := r
 	if r.Promoted {
 		out.Unchanged = m.lead.unchanged

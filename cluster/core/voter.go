@@ -485,7 +485,7 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 	r.denyUntil = 0
 	m.saveReg(r, AblateNoPromiseSave)
 	m.seeEpoch(b.Epoch)
-	m.event(EvVoteGranted, p.row.ID, b.Epoch, "for shard %s, offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
+	m.event(EvVoteGranted, p.row.ID, b.Epoch, "shard %s, candidate offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
 	m.sendVer(p.row.ID, &bus.VoteAck{Shard: b.Shard, Epoch: b.Epoch, Rec: r.Rec, Offset: r.lease.Offset}, v.ver)
 }
 
@@ -525,7 +525,7 @@ func (m *Machine) mayInstall(b *bus.Install) bool {
 		return false
 	}
 	if has(set, m.self) && m.forgot(b.Ver) {
-		m.refuse("install", fmt.Sprintf("version %d: this node has forgotten its promises", b.Ver))
+		m.refuse("install", fmt.Sprintf("version %d: this node lost its voter state", b.Ver))
 		return false
 	}
 	return true
@@ -554,7 +554,7 @@ func (m *Machine) install(b *bus.Install) {
 	m.event(EvVoterSet, bus.NodeID{}, 0, "installed version %d (was %d), %d shards", b.Ver, old, len(b.Regs))
 	if b.Decided { // an era's first set decides records and map by being installed
 		m.form.made = b.Made
-		m.takeID(b.Cluster, "the voter set was made under it")
+		m.takeID(b.Cluster, "the voter set was created with that ID")
 		m.learnVoters(b.Ver, config)
 		if b.Slots.Ver > m.slots.ver {
 			m.learnSlots(mapOf(b.Slots.Ver, b.Slots.Spans))

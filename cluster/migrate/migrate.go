@@ -67,7 +67,7 @@ const (
 	errWriting    resp.Error = "IOERR error or timeout writing to target instance"
 	errReading    resp.Error = "IOERR error or timeout reading to target instance"
 	errBusy       resp.Error = "IOERR too many keys are being moved already"
-	errNotDeleted resp.Error = "IOERR the target has the keys, but this node may not delete its own any more"
+	errNotDeleted resp.Error = "IOERR the target received the keys, but this node can no longer delete its copies"
 )
 
 // Options join a Mover to its node. All but LocalAddr, TLS, Cluster and Busy are needed.

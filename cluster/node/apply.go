@@ -70,7 +70,7 @@ func (n *Node) bindConfig() {
 	c.OnChange(func(old, v *Values) error {
 		err := n.tls.Load(v)
 		if err == nil && tlsconf.BusEnabled(old) != tlsconf.BusEnabled(v) {
-			err = errors.New("the nodes of a cluster cannot change between TLS and none while they run: put tls-cluster into the configuration file and restart")
+			err = errors.New("tls-cluster cannot be changed on a running cluster node: set it in the configuration file and restart")
 		}
 		if err == nil {
 			return nil

@@ -171,11 +171,11 @@ func (n *Node) leads(m repl.Member) string {
 	v := n.agent.View()
 	switch self := v.Self.String(); {
 	case m.Node != self:
-		return "I am node " + self
+		return "this is node " + self
 	case m.Incarnation != v.Incarnation:
-		return fmt.Sprintf("I am in incarnation %d, not %d", v.Incarnation, m.Incarnation)
+		return fmt.Sprintf("this node is in incarnation %d, not %d", v.Incarnation, m.Incarnation)
 	case !v.Leading:
-		return "I do not lead my shard"
+		return "this node is not the primary of its shard"
 	}
 	return ""
 }

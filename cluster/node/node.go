@@ -205,7 +205,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 func notYet(v *Values) error {
 	switch {
 	case v.ClusterConsistency == ConsistencyStrict && !v.ClusterEnabled:
-		return errors.New("cluster-consistency strict needs cluster-enabled yes: without a cluster nobody keeps an old primary from answering")
+		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
 	case tcpPort(v) == 0 && tlsPort(v) == 0 && v.UnixSocket == "":
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}

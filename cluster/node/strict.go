@@ -145,7 +145,7 @@ func (n *Node) doubt(when string) {
 func (n *Node) discard() error {
 	r, ok := n.agent.DoWait(core.Admin{Kind: core.AdminDiscard}, 10*time.Second)
 	if !ok {
-		return errors.New("the cluster machine does not answer")
+		return errors.New("the cluster state machine is not responding")
 	}
 	if r.Err != "" {
 		return errors.New(r.Err)

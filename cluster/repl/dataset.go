@@ -116,7 +116,7 @@ func (t StoreTarget) Empty() bool {
 // Begin implements Target.
 func (t StoreTarget) Begin(how LoadHow) (Dataset, error) {
 	if how != LoadInPlace && !t.Store.HasShadow() {
-		return nil, errors.New("the store has no shadow")
+		return nil, errors.New("the store has no staging keyspace to load into")
 	}
 	d := &storeDataset{t: t, how: how}
 	if t.Pace != nil {

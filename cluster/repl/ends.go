@@ -22,7 +22,7 @@ func (e *Engine) ChangeID() {
 	e.storage.Exclusive(func() {
 		e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, e.replica.Load())
 	})
-	e.dropAll("the replication id was changed on request")
+	e.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
 }
 
 // Freeze stops our link to a primary: nothing of it is applied or acknowledged from here on,

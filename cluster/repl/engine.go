@@ -215,7 +215,7 @@ func (e *Engine) Configure(o Options) error {
 func (e *Engine) randomHex() (string, error) {
 	var b [20]byte
 	if _, err := io.ReadFull(e.deps.Rand, b[:]); err != nil {
-		return "", fmt.Errorf("drawing a replication id: %w", err)
+		return "", fmt.Errorf("generating a replication ID: %w", err)
 	}
 	return hex.EncodeToString(b[:]), nil
 }
@@ -384,7 +384,7 @@ func (e *Engine) followLocked(host string, port int) {
 		})
 		e.finishWaiters()
 		if rebranded {
-			e.dropAll("our history is the one of our file now")
+			e.dropAll("the replication history was replaced by that of the loaded RDB file")
 		}
 		if started {
 			e.emit(EvLink, "Before turning into a replica, using my own master parameters to synthesize a cached master: I may be able to synchronize with the new master with just a partial transfer.")

@@ -31,6 +31,21 @@ const (
 	EvApplyError                      // a command of the primary's stream failed here
 )
 
+var eventNames = [...]string{
+	EvReplicaAsks: "sync-requested", EvPartialOK: "partial-sync-accepted", EvPartialRefused: "partial-sync-refused",
+	EvFullSync: "full-sync", EvReplicaOnline: "replica-online", EvReplicaLost: "replica-lost", EvReplicaDropped: "replica-dropped",
+	EvBacklog: "backlog", EvLink: "link", EvLinkUp: "link-up", EvLinkDown: "link-down", EvLinkError: "link-error",
+	EvLoad: "load", EvRole: "role", EvApplyError: "apply-error",
+}
+
+// String returns the name of the event in structured logs.
+func (k EventKind) String() string {
+	if int(k) < len(eventNames) {
+		return eventNames[k]
+	}
+	return "unknown"
+}
+
 // Listener takes events. It is called from any goroutine, also under locks, so it must not
 // block and must not call the Engine.
 type Listener func(Event)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -294,21 +293,21 @@ func (e *Engine) runSync(parent context.Context) error {
 	g.finish(err)
 	if err == nil && g.keep != "" {
 		if err := syncName(g.keep); err != nil {
-			e.warn(EvFullSync, "The name of %s may not survive a power cut: %v", g.keep, err)
+			e.warn(EvFullSync, "Cannot fsync the directory of %s; the file may not survive a power failure: %v", g.keep, err)
 		}
 	}
 	switch {
 	case err == nil:
 		if up := g.alive(); g.file == nil {
-			e.emit(EvFullSync, "Diskless rdb transfer, done reading from pipe, %d replicas still up.", up)
+			e.emit(EvFullSync, "Diskless rdb transfer, snapshot complete, %d replicas still up.", up)
 		}
 		e.emit(EvFullSync, "Background RDB transfer terminated with success: %d bytes in %d ms", g.bytes, e.deps.Now()-began)
 	case errors.Is(err, errNobody):
 		if g.file == nil {
-			e.warn(EvFullSync, "Diskless rdb transfer, last replica dropped, killing fork child.")
+			e.warn(EvFullSync, "Diskless rdb transfer, last replica dropped, cancelling the snapshot.")
 			e.warn(EvFullSync, "Background RDB transfer error: %v", err)
 		} else {
-			e.emit(EvFullSync, "Killing running RDB child: nobody waits for it any more")
+			e.emit(EvFullSync, "Cancelling the snapshot for replication: no replica is waiting for it")
 		}
 		return nil
 	default:
@@ -381,14 +380,14 @@ func (g *group) cut(want handshake) rdb.Replication {
 	return rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
 }
 
-var errNobody = errors.New("no replica is left to take the snapshot")
+var errNobody = errors.New("all replicas waiting for the snapshot disconnected")
 
 // Write passes a piece of the snapshot on. The slowest replica paces it; one that takes
 // nothing for repl-timeout is dropped by its own writer.
 func (g *group) Write(p []byte) (int, error) {
 	if g.bytes == 0 {
 		g.e.pausePoint()
-		g.e.emit(EvFullSync, "Background RDB transfer started by pid %d", os.Getpid())
+		g.e.emit(EvFullSync, "Background RDB transfer started")
 	}
 	g.bytes += int64(len(p))
 	if g.file != nil {

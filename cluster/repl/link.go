@@ -174,7 +174,7 @@ var errConnectTimeout = errors.New("Timeout connecting to the MASTER...")
 var errMasterTimeout = errors.New("MASTER timeout: no data nor PING received...")
 
 // errStream ends a link whose stream cannot be understood.
-var errStream = errors.New("the primary's stream is damaged")
+var errStream = errors.New("the replication stream is corrupt")
 
 // timedConn keeps the deadline of reads and the time of the last byte up to date, and counts. One goroutine reads.
 type timedConn struct {
@@ -263,7 +263,6 @@ func (l *link) attempt() error {
 // handshake says who we are and what we understand.
 func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	e := l.e
-	e.emit(EvLink, "Non blocking connect for SYNC fired the event.")
 	reply, err := ask(l.send, in, "PING")
 	if err != nil {
 		return err
@@ -317,7 +316,7 @@ func (l *link) introduce(send func([]byte) error, in *bufio.Reader, o *Options) 
 			return err
 		}
 		if reply[0] == '-' {
-			return fmt.Errorf("MASTER is not the member of the cluster whose data may be copied: %s", reply)
+			return fmt.Errorf("The primary failed the cluster identity check, not synchronizing: %s", reply)
 		}
 	}
 	return nil
@@ -435,7 +434,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		newID := strings.TrimSpace(args)
 		if len(newID) == len(NoID) && newID != h.ID {
 			e.emit(EvLink, "Master replication ID changed to %s", newID)
-			e.dropAll("the history has a new id")
+			e.dropAll("the replication ID changed")
 			e.storage.Exclusive(func() { e.Stream.ForkHistory(newID, true) })
 		}
 		e.Stream.EnableBacklog("")

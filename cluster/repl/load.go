@@ -163,7 +163,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	if inPlace {
 		if s := e.deps.Strict; s != nil {
 			if err := s.Discard(); err != nil {
-				return fmt.Errorf("the data is kept: %w", err)
+				return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
 			}
 		}
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
@@ -182,15 +182,23 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		return fmt.Errorf("preparing for the data of MASTER: %w", err)
 	}
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
-	db, _, err := l.parse(src, finish, ds.Put)
+	keys := 0
+	db, _, err := l.parse(src, finish, func(rec *rdb.Record) error {
+		if rec.Kind == rdb.KindKey {
+			keys++
+		}
+		return ds.Put(rec)
+	})
 	if err != nil || l.stopped.Load() {
-		e.warn(EvLoad, "Internal error in RDB: %v", err)
-		ds.Discard()
-		if err == nil {
+		if err != nil {
+			e.warn(EvLoad, "Internal error in RDB: %v", err)
+		} else {
 			err = l.ctx.Err()
 		}
+		ds.Discard()
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
+	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", keys)
 	if !inPlace {
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Swapping active DB with loaded DB")
 	}
@@ -207,7 +215,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		ds.Discard()
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
-	e.dropAll("our data is another primary's now")
+	e.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
 		if err := s.Replaced(); err != nil {
@@ -289,7 +297,6 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 // parse reads one RDB and passes its records to put. db is the database selected in the stream
 // that follows, used what the primary's data took there, 0 if it does not say.
 func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rdb.Record) error) (db int, used int64, err error) {
-	keys := 0
 	o := l.e.deps.Target.Reading()
 	r := rdb.NewReader(src, o)
 	var rec rdb.Record
@@ -302,7 +309,6 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 		}
 		switch rec.Kind {
 		case rdb.KindEnd:
-			l.e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", keys)
 			return db, used, finish(r.Rest())
 		case rdb.KindAux:
 			n, err := strconv.ParseInt(string(rec.Text), 10, 64)
@@ -320,9 +326,6 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 		case rdb.KindKey, rdb.KindSize, rdb.KindFunction:
 			if err := put(&rec); err != nil {
 				return 0, 0, err
-			}
-			if rec.Kind == rdb.KindKey {
-				keys++
 			}
 		}
 	}

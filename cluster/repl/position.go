@@ -38,7 +38,7 @@ func (e *Engine) Position() *rdb.Replication {
 // follow before anything was written, it asks as a replica would. Call it before Start and Follow.
 func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
-		return errors.New("the file's replication id, offset or database is not usable")
+		return errors.New("the file has an invalid replication ID, offset or database")
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -136,7 +136,7 @@ func (m *Machine) unfit(r *replica) string {
 	case !r.link.connected(ofReplica):
 		return "it is not connected"
 	case m.now-r.link.wellAt > 5*m.times.Ping:
-		return fmt.Sprintf("it has not answered well for %d ms", m.now-r.link.wellAt)
+		return fmt.Sprintf("it has sent no valid reply for %d ms", m.now-r.link.wellAt)
 	case r.said.priority == 0:
 		return "its priority is 0"
 	case r.infoAt == 0:
@@ -144,7 +144,7 @@ func (m *Machine) unfit(r *replica) string {
 	case m.now-r.infoAt > infoAge:
 		return fmt.Sprintf("its INFO is %d ms old, more than %d", m.now-r.infoAt, infoAge)
 	case r.said.lostFor > lost:
-		return fmt.Sprintf("it was without its primary for %d ms, more than %d", r.said.lostFor, lost)
+		return fmt.Sprintf("it was disconnected from its primary for %d ms, more than %d", r.said.lostFor, lost)
 	}
 	return ""
 }

@@ -144,8 +144,8 @@ func Decode(file []byte, dataPresent bool) (*Loaded, error) {
 		return &Loaded{Fresh: true}, nil
 	}
 	if ofRedis(file) {
-		return nil, &RefusedError{1, 0, "a Redis has written it, whose nodes Sextant's cannot join; move it away, or name another cluster-config-file, " +
-			"and make a new cluster: the data files beside it can be used"}
+		return nil, &RefusedError{1, 0, "the file is in Redis format; move it away or set another cluster-config-file, " +
+			"then create a new cluster. The data files can be reused"}
 	}
 	out := &Loaded{}
 	at := map[string]int{}
@@ -153,7 +153,7 @@ func Decode(file []byte, dataPresent bool) (*Loaded, error) {
 		end := bytes.IndexByte(file[off:], '\n')
 		var seq uint64
 		var rec Record
-		why := "no line end"
+		why := "missing newline"
 		if end >= 0 {
 			seq, rec, why = decodeLine(file[off : off+end])
 		}
@@ -162,7 +162,7 @@ func Decode(file []byte, dataPresent bool) (*Loaded, error) {
 		}
 		if why != "" {
 			if goodLineAfter(file[off:]) {
-				return nil, &RefusedError{line, off, why + ", and good records follow: the middle is corrupt"}
+				return nil, &RefusedError{line, off, why + ", and valid records follow: the middle is corrupt"}
 			}
 			if line <= 2 && end < 0 && !dataPresent {
 				return &Loaded{Fresh: true}, nil // the very first write was cut off: nothing was ever said under that name

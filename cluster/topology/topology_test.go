@@ -184,8 +184,8 @@ func TestStateFileVerdicts(t *testing.T) {
 		"zeroes with data":            {make([]byte, 512), true, false, "the file is empty but data files are present"},
 		"first write torn, new":       {file[:len(lines[0])+3], false, true, ""},
 		"first write torn, data":      {file[:len(lines[0])+3], true, false, "identity"},
-		"a redis nodes.conf, no data": {[]byte("07c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f 127.0.0.1:1@2 myself,master - 0 0 1 connected\n"), false, false, "a Redis has written it"},
-		"a redis nodes.conf":          {[]byte("07c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f 127.0.0.1:1@2 myself,master - 0 0 1 connected\nvars currentEpoch 1\n"), true, false, "a Redis has written it"},
+		"a redis nodes.conf, no data": {[]byte("07c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f 127.0.0.1:1@2 myself,master - 0 0 1 connected\n"), false, false, "in Redis format"},
+		"a redis nodes.conf":          {[]byte("07c3ab9ff0e1d2c3b4a5968778695a4b3c2d1e0f 127.0.0.1:1@2 myself,master - 0 0 1 connected\nvars currentEpoch 1\n"), true, false, "in Redis format"},
 		"lines missing":               {append(append([]byte{}, lines[0]...), bytes.Join(lines[2:], nil)...), true, false, "lines are missing"},
 	} {
 		l, err := Decode(tc.file, tc.data)

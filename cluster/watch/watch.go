@@ -128,7 +128,7 @@ func (w *Watcher) do(f func(*sentinel.Machine, sentinel.Millis)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.over {
-		return errors.New("the Sentinel is ending")
+		return errors.New("Sentinel is shutting down")
 	}
 	f(w.m, w.o.Now())
 	return w.performLocked(w.m.Take())

@@ -276,8 +276,8 @@ func TestFixHalfMovedSlot(t *testing.T) {
 	assert.Equal(t, "0", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
 
 	for _, n := range g.nodes {
-		_, since, _ := strings.Cut(n.Out.String(), "slot map version 1")
-		assert.NotContains(t, since, "slots without an owner")
+		_, since, _ := strings.Cut(n.Out.String(), "now at version 1")
+		assert.NotContains(t, since, "slots are unassigned")
 	}
 }
 

@@ -167,7 +167,7 @@ func TestLaterServers(t *testing.T) {
 					replica.stop()
 					from := sextantServer(t, "--dir", dir, "--appendonly", "yes")
 					sameEverything(t, primary, from, "from the append only file")
-					require.NotContains(t, from.Out.String(), "What it did is missing")
+					require.NotContains(t, from.Out.String(), "Its changes are missing")
 				}
 			})
 		}

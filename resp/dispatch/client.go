@@ -55,7 +55,7 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 
 // ErrCrossProtocol closes a connection that speaks HTTP: a web page makes a browser inside the
 // network post commands to us, line by line. Nothing behind the first such line is run.
-var ErrCrossProtocol = errors.New("HTTP on the port for clients")
+var ErrCrossProtocol = errors.New("HTTP request on the client port")
 
 func crossProtocol(word []byte) bool { return command.Is(word, "POST") || command.Is(word, "HOST:") }
 

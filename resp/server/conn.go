@@ -14,14 +14,14 @@ import (
 var (
 	ErrClosedByServer = errors.New("closed by the server")
 	ErrStopped        = errors.New("server stopped")
-	ErrIdle           = errors.New("idle too long")
+	ErrIdle           = errors.New("idle timeout")
 	ErrUnauthTimeout  = errors.New("not authenticated in time")
 	ErrUnauthOutput   = errors.New("too much unread output before authentication")
 	ErrOutputLimit    = errors.New("output buffer limit reached")
 	ErrQueryLimit     = errors.New("query buffer limit reached")
 	ErrEvicted        = errors.New("evicted, clients use too much memory")
 	ErrProtocol       = errors.New("protocol error")
-	ErrDetached       = errors.New("handed over to another owner")
+	ErrDetached       = errors.New("connection detached")
 	ErrHeld           = errors.New("earlier replies on this connection are held back")
 )
 

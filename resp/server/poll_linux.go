@@ -413,7 +413,7 @@ func newAcceptor(nl net.Listener, backlog int) (acceptor, error) {
 func ownDescriptor(socket any) (fd int, err error) {
 	sc, ok := socket.(syscall.Conn)
 	if !ok {
-		return -1, errors.New("a socket without a descriptor")
+		return -1, errors.New("the socket has no file descriptor")
 	}
 	raw, err := sc.SyscallConn()
 	if err != nil {

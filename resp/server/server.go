@@ -199,7 +199,7 @@ func (s *Server) Rebind(bind []string, port, tlsPort int) error {
 		}
 		for _, ln := range b.muted {
 			if unmute := ln.unmute(s.Settings().TCPBacklog); unmute != nil {
-				return fmt.Errorf("%w; %s is not listened on any more: %w", err, ln.name(), unmute)
+				return fmt.Errorf("%w; no longer listening on %s: %w", err, ln.name(), unmute)
 			}
 		}
 		return err

@@ -97,7 +97,7 @@ const (
 	mostCipher = 2 * encryptMost
 )
 
-var errUnheard = errors.New("the client asks for new keys and does not read the answers")
+var errUnheard = errors.New("the client requests TLS key updates without reading the responses")
 
 func (c *carrier) Close() error {
 	if c.Conn != nil {
@@ -218,7 +218,7 @@ func (s *tlsSocket) close() { s.tc.Close() }
 func (s *tlsSocket) detach() (net.Conn, []byte, []byte, error) {
 	if s.ahead {
 		s.close()
-		return nil, nil, nil, errors.New("the client has not read what it was sent")
+		return nil, nil, nil, errors.New("the client has unread output")
 	}
 	nc, _, _, err := s.fdSocket.detach()
 	if err != nil {

@@ -28,7 +28,7 @@ func (e *FormatError) Error() string {
 	if e.Reason != "" {
 		return fmt.Sprintf("%v: %s in the record at offset %d", e.Err, e.Reason, e.Offset)
 	}
-	return fmt.Sprintf("%v: the record at offset %d is not whole", e.Err, e.Offset)
+	return fmt.Sprintf("%v: the record at offset %d is incomplete", e.Err, e.Offset)
 }
 
 func (e *FormatError) Unwrap() error { return e.Err }
@@ -102,7 +102,7 @@ func (r *Reader) next() ([][]byte, error) {
 	}
 	words, ok := number(line, '*')
 	if !ok || words < 1 || words > mostWords {
-		return nil, r.bad("'%s' is not the head of a command", line)
+		return nil, r.bad("'%s' is not a valid command header", line)
 	}
 	r.ends, r.start = r.ends[:0], len(r.buf)
 	for range words {
@@ -164,7 +164,7 @@ func (r *Reader) word(n int64) error {
 		return r.broken(err, nil, 0)
 	}
 	if end != [2]byte{'\r', '\n'} {
-		return r.bad("a word is not followed by the end of a line")
+		return r.bad("an argument is not followed by CRLF")
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func (r *Reader) broken(err error, line []byte, head byte) error {
 		return err
 	}
 	if len(line) > 0 && line[0] != head && line[0] != '#' {
-		return r.bad("'%s' is not the head of a command", line)
+		return r.bad("'%s' is not a valid command header", line)
 	}
 	return &FormatError{Offset: r.from, Err: ErrTruncated}
 }

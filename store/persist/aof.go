@@ -55,9 +55,9 @@ const (
 var ErrAOFInProgress = errors.New("Background append only file rewriting already in progress")
 
 var (
-	errAOFOff      = errors.New("the append only file was switched off")
+	errAOFOff      = errors.New("the AOF was disabled")
 	errNewHistory  = errors.New("the data was replaced")
-	errBufferLimit = errors.New("AOF writing given up until the disk works: too much is kept in memory for it")
+	errBufferLimit = errors.New("AOF writes suspended until the disk recovers: the AOF buffer limit was reached")
 )
 
 // AOF is the append only file of a node. See the package documentation.

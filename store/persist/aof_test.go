@@ -729,7 +729,7 @@ func TestAOFFilesThatAreNoGood(t *testing.T) {
 		"torn record in MULTI":   {files: files{two: set("a", "1") + recordOf("MULTI") + set("b", "2") + "*1\r\n"}, want: files{"a": "1"}, cut: len(set("a", "1"))},
 		"torn in the middle":     {files: files{one: set("a", "1")[:10], two: set("b", "2")}, fails: "the truncated file is not the last file"},
 		"torn before nothing":    {files: files{one: set("a", "1") + set("b", "2")[:9], two: ""}, want: files{"a": "1"}},
-		"garbage":                {files: files{two: set("a", "1") + "!!!" + set("b", "2")}, fails: "Bad file format reading the append only file a.aof.2.incr.aof: '!!!*3' is not the head of a command in the record at offset 27"},
+		"garbage":                {files: files{two: set("a", "1") + "!!!" + set("b", "2")}, fails: "Bad file format reading the append only file a.aof.2.incr.aof: '!!!*3' is not a valid command header in the record at offset 27"},
 		"zeros at the end":       {files: files{two: set("a", "1") + "\x00\x00\x00"}, want: files{"a": "1"}, cut: len(set("a", "1"))},
 		"zeros within a record":  {files: files{two: set("a", "1") + "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\n1\x00\x00\x00\x00\x00\x00"}, want: files{"a": "1"}, cut: len(set("a", "1"))},
 		"zeros before something": {files: files{two: set("a", "1") + "\x00\x00\x00" + set("b", "1")}, fails: "Bad file format"},

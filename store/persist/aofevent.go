@@ -105,10 +105,10 @@ func (e AOFMigrated) String() string {
 	return fmt.Sprintf("Successfully migrated an old-style AOF file (%s) into the AOF directory (%s).", e.Name, e.Dir)
 }
 func (e AOFHistoryRemoved) String() string {
-	return fmt.Sprintf("Removing the history file %s in the background", e.Name)
+	return fmt.Sprintf("Removing the history file %s", e.Name)
 }
 func (e AOFTempRemoved) String() string {
-	return fmt.Sprintf("Removing the temp incr aof file %s in the background", e.Name)
+	return fmt.Sprintf("Removing the temp incr aof file %s", e.Name)
 }
 func (e AOFWriteFailed) String() string {
 	return fmt.Sprintf("Error writing to the AOF file: %v", e.Err)
@@ -130,7 +130,7 @@ func (AOFEnabled) String() string {
 func (AOFScheduleDropped) String() string {
 	return "AOF was disabled but there is a scheduled AOF background, cancel it."
 }
-func (AOFRewriteKilled) String() string   { return "Killing running AOF rewrite child" }
+func (AOFRewriteKilled) String() string   { return "Cancelling the running AOF rewrite" }
 func (AOFRewriteDone) String() string     { return "Background AOF rewrite terminated with success" }
 func (AOFRewriteFinished) String() string { return "Background AOF rewrite finished successfully" }
 func (AOFRewriteFailed) String() string   { return "Background AOF rewrite terminated with error" }
@@ -138,7 +138,7 @@ func (e AOFRewriteCancelled) String() string {
 	return fmt.Sprintf("Background AOF rewrite cancelled: %v", e.Reason)
 }
 func (e AOFRewriteStarted) String() string {
-	return fmt.Sprintf("Background append only file rewriting started by pid %d", e.PID)
+	return "Background append only file rewriting started"
 }
 func (e AOFBaseWritten) String() string {
 	return fmt.Sprintf("Successfully created the temporary AOF base file %s", e.Name)
@@ -201,14 +201,14 @@ func (e AOFRevertedMulti) String() string {
 	return fmt.Sprintf("Revert incomplete MULTI/EXEC transaction in AOF file %s", e.Name)
 }
 func (e AOFCut) String() string {
-	return fmt.Sprintf("!!! Warning: short read while loading the AOF file %s!!! Truncating the AOF %s at offset %d, %d bytes are gone. "+
+	return fmt.Sprintf("!!! Warning: short read while loading the AOF file %s!!! Truncating the AOF %s at offset %d, %d bytes discarded. "+
 		"AOF %s loaded anyway because aof-load-truncated is enabled", e.Name, e.Name, e.Offset, e.Bytes, e.Name)
 }
 func (AOFCommandFailed) Level() Level { return Warning }
 func (e AOFCommandFailed) String() string {
-	text := fmt.Sprintf("The command '%s' at offset %d of the AOF file %s failed: %v. What it did is missing.", e.Command, e.Offset, e.File, e.Err)
+	text := fmt.Sprintf("The command '%s' at offset %d of the AOF file %s failed: %v. Its changes are missing from the data set.", e.Command, e.Offset, e.File, e.Err)
 	if e.Last {
-		text += " More of these are not told."
+		text += " Further failures are not logged."
 	}
 	return text
 }

@@ -346,7 +346,7 @@ func reasonOf(err error) string {
 	if errors.As(err, &f) && f.Reason != "" {
 		return f.Reason
 	}
-	return "the record there is not whole"
+	return "the record is incomplete"
 }
 
 // unreadable is the error for bytes that are no records.

@@ -162,7 +162,7 @@ func (a *AOF) startLocked() {
 }
 
 // errBusy: another snapshot came first.
-var errBusy = errors.New("another snapshot is being read")
+var errBusy = errors.New("another snapshot is in progress")
 
 // perform does a rewrite from its cut to the new manifest.
 func (a *AOF) perform(j *rewrite) error {
@@ -336,7 +336,7 @@ func (a *AOF) writeBase(ctx context.Context, st AOFSettings, temp string, snap *
 		path := a.dir.Path(temp)
 		file, err := a.o.FS.Create(path)
 		if err != nil {
-			return fmt.Errorf("Opening the temp file for AOF rewrite in rewriteAppendOnlyFile(): %w", err)
+			return fmt.Errorf("Opening the temp file for AOF rewrite: %w", err)
 		}
 		out := disk.Paced(file, st.IncrementalSync)
 		if st.RDBPreamble {

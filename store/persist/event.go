@@ -95,11 +95,11 @@ func (e SavePointReached) String() string {
 	return fmt.Sprintf("%d changes in %d seconds. Saving...", e.Changes, e.Seconds)
 }
 func (e BackgroundStarted) String() string {
-	return fmt.Sprintf("Background saving started by pid %d", e.PID)
+	return "Background saving started"
 }
 func (Saved) String() string { return "DB saved on disk" }
 func (e PreImages) String() string {
-	return fmt.Sprintf("Pre-images for RDB: peak %d MB, %d entries changed during the save", e.PeakBytes>>20, e.Count)
+	return fmt.Sprintf("Copy-on-write memory for RDB: peak %d MB, %d entries changed during the save", e.PeakBytes>>20, e.Count)
 }
 func (BackgroundDone) String() string   { return "Background saving terminated with success" }
 func (BackgroundFailed) String() string { return "Background saving error" }

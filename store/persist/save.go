@@ -76,7 +76,7 @@ var processors = runtime.GOMAXPROCS(0)
 var errCancelled = errors.New("cancelled")
 
 // ErrClosed is the refusal of a save after Close.
-var ErrClosed = errors.New("the server is ending")
+var ErrClosed = errors.New("the server is shutting down")
 
 // Saver writes the RDB file: on demand (Save, Background) and by save points (Cron).
 type Saver struct {

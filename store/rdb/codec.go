@@ -32,7 +32,7 @@ type codec struct {
 }
 
 // errEmpty is a value without an element.
-var errEmpty = errors.New("a key with nothing in it")
+var errEmpty = errors.New("empty key")
 
 // codecs has one line for each data type.
 var codecs = [...]codec{

@@ -14,8 +14,8 @@ func TestPayloadsThatNoWriterWrites(t *testing.T) {
 		body    string
 		says    string
 	}{
-		{TypeListQuicklist2, "\x01\x01\x00", "Quicklist node of no bytes."},
-		{TypeListQuicklist2, "\x01\x02\x00", "Quicklist node of no bytes."},
+		{TypeListQuicklist2, "\x01\x01\x00", "Empty quicklist node."},
+		{TypeListQuicklist2, "\x01\x02\x00", "Empty quicklist node."},
 		{TypeHashZipmap, asString([]byte("\x00\xff")), "Zipmap integrity check failed."},
 	} {
 		_, err := ParsePayload(footed(c.rdbType, c.body), ReaderOptions{})

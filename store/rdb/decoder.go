@@ -282,7 +282,7 @@ func (d *Decoder) compressed(from int64) ([]byte, error) {
 		return nil, err
 	}
 	if n > packedLen*lzfMaxRatio { // no overflow: packedLen bytes have really been read
-		return nil, d.Corrupt(from, "%d compressed bytes cannot give %d", packedLen, n)
+		return nil, d.Corrupt(from, "%d compressed bytes cannot expand to %d", packedLen, n)
 	}
 	if uint64(cap(d.scratch)) < n || cap(d.scratch) > scratchKeep {
 		d.scratch = make([]byte, n)

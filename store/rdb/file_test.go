@@ -238,7 +238,7 @@ func TestRefusals(t *testing.T) {
 		"version 15":                {"REDIS0015\xff", "Can't handle RDB format version 15"},
 		"before Valkey had its own": {"VALKEY011\xff", "Can't handle RDB format version 11"},
 		"a later Valkey":            {"VALKEY081\xff", "Can't handle RDB format version 81"},
-		"slots on their way":        {"VALKEY080\xf3\x01k", "end or cancel the migration there first (RDB offset 9)"},
+		"slots on their way":        {"VALKEY080\xf3\x01k", "finish or cancel the migration, then save again (RDB offset 9)"},
 		"a type of nobody":          {"VALKEY080\x96\x01k\x01", "Unknown RDB encoding type 150"},
 		"version of letters":        {"REDIS00x1\xff", "not a number"},
 		"too many databases":        {"REDIS0010\xfe\x10\xff", "more than 16 databases (RDB offset 9)"},
@@ -248,7 +248,7 @@ func TestRefusals(t *testing.T) {
 		"value of a module":         {"REDIS0010\x07\x01k\x81\x60\xb0\xc6\x94\xb2\x29\x3c\x01", "no matching module type"},
 		"value of an old module":    {"REDIS0010\x06\x01k\x01", "Pre-release module format"},
 		"no such type":              {"REDIS0010\x08\x01k\x01", "offset 9: Unknown RDB encoding type 8"},
-		"data of a module":          {"REDIS0010\xf3\x01k\x01", "a key with data of a module beside its value"},
+		"data of a module":          {"REDIS0010\xf3\x01k\x01", "key metadata from modules is not supported"},
 		"wrong checksum":            {"REDIS0010\xff12345678", "offset 10: RDB CRC error"},
 		"string encoding":           {"REDIS0010\x00\xc4", "offset 10: unknown string encoding 4"},
 	} {

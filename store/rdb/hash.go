@@ -182,7 +182,7 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 				return err
 			}
 			if at := first + after - 1; after != 0 && (at < first || at > math.MaxInt64 || at == 0) {
-				return d.Corrupt(from, "a field that expires at no time")
+				return d.Corrupt(from, "invalid hash field expiry time")
 			}
 		}
 		field, err := d.String()
@@ -206,7 +206,7 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 			case err != nil:
 				return err
 			case int64(at) < -1:
-				return d.Corrupt(from, "a field that expires at no time")
+				return d.Corrupt(from, "invalid hash field expiry time")
 			case int64(at) != -1:
 				h.SetExpiry(d.element, pastIfNotPositive(int64(at)))
 			}

@@ -107,7 +107,7 @@ func (d *Decoder) readNode() (b []byte, plain bool, err error) {
 		return nil, false, d.Corrupt(from, "Quicklist integrity check failed.")
 	}
 	if b, err = d.String(); err == nil && len(b) == 0 {
-		return nil, false, d.Corrupt(from, "Quicklist node of no bytes.")
+		return nil, false, d.Corrupt(from, "Empty quicklist node.")
 	}
 	if err != nil || kind == nodePlain {
 		return b, true, err

@@ -193,9 +193,9 @@ func (r *Reader) Next(rec *Record) error {
 			return &UnsupportedError{Offset: at, Reason: "The RDB file contains AUX module data I can't load: no matching module '" + moduleName(id) + "'"}
 		case opKeyMeta:
 			if d.valkey { // those slots have some of their keys, and the rest comes to nobody who reads this
-				return &UnsupportedError{Offset: at, Reason: "slots were being moved to the Valkey that this is from: end or cancel the migration there first"}
+				return &UnsupportedError{Offset: at, Reason: "the file was saved during a Valkey slot migration: finish or cancel the migration, then save again"}
 			}
-			return &UnsupportedError{Offset: at, Reason: "a key with data of a module beside its value"}
+			return &UnsupportedError{Offset: at, Reason: "key metadata from modules is not supported"}
 		case opEOF:
 			rec.Kind = KindEnd
 			return r.end()

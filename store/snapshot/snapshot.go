@@ -85,7 +85,7 @@ func PreImageBound(dataBytes int64) int64 { return max(256<<20, dataBytes/10) }
 
 var (
 	// ErrPreImages aborts a snapshot whose readers are too slow for the writers.
-	ErrPreImages = errors.New("pre-images reached their memory bound")
+	ErrPreImages = errors.New("copy-on-write memory reached its limit")
 	// ErrNoReader aborts a snapshot that all readers have left, or that none has joined.
 	ErrNoReader = errors.New("no reader is left")
 	// ErrStarted refuses a reader that comes after Run has begun.

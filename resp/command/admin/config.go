@@ -92,7 +92,7 @@ func (f *family) moduleEntry() command.Command {
 			},
 		}
 	}
-	const unsupported resp.Error = "ERR Modules are not supported: everything runs in one Go program, which cannot load them"
+	const unsupported resp.Error = "ERR Modules are not supported"
 	return container("MODULE", "4.0.0", "modules",
 		help("5.0.0", 0,
 			"LIST",

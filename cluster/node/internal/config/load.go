@@ -210,7 +210,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 	case name == "user" && len(args) >= 1:
 		return c.declare(args)
 	case name == "loadmodule" && len(args) >= 1:
-		return errors.New("Modules are not supported: everything runs in one Go program, which cannot load them")
+		return errors.New("Modules are not supported")
 	case name == "sentinel" && !c.Sentinel:
 		return errors.New("sentinel directive while not in sentinel mode")
 	case name == "sentinel" && len(args) > 0:

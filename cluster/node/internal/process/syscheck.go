@@ -49,8 +49,8 @@ var systemChecks = []struct {
 	{"slow-clocksource", func(s System) string {
 		switch c := s.read(clocksourceFile); c {
 		case "hpet", "acpi_pm", "jiffies", "xen":
-			return fmt.Sprintf("The clock source %q needs a system call for every look at the clock, which slows every command down. "+
-				"If 'tsc' or 'kvm-clock' stands in /%s, write it into current_clocksource beside it.", c, filepath.Join(filepath.Dir(clocksourceFile), "available_clocksource"))
+			return fmt.Sprintf("The clock source %q needs a system call for every clock read, which slows every command down. "+
+				"If 'tsc' or 'kvm-clock' is listed in /%s, write it into current_clocksource beside it.", c, filepath.Join(filepath.Dir(clocksourceFile), "available_clocksource"))
 		}
 		return ""
 	}},
