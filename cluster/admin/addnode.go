@@ -10,7 +10,7 @@ import (
 // AddOptions choose the role of a new node. The default is a primary without slots.
 type AddOptions struct {
 	Replica   bool   // replicate the primary that gains most from another replica
-	ReplicaOf string // replicate the primary with this id or address
+	ReplicaOf string // replicate the primary with this address or id prefix
 }
 
 // PlanAddNode plans to add the running, empty node at newAddr to the cluster of the node at addr.
@@ -44,7 +44,7 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 	if problems := manage.Preflight(facts, reach); len(problems) > 0 {
 		return nil, preflightError(problems)
 	}
-	primary, err := role.choosePrimary(c.placement(), newcomer.ip, facts[0].Zone)
+	primary, err := role.choosePrimary(ctx, c.placement(), newcomer.ip, facts[0].Zone)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 	return plan, nil
 }
 
-const listAdvice = "sextant cluster check lists the nodes and their slots."
+const listAdvice = "sextant cluster status lists the nodes, their ids and their slots."
 
 func (p *Plan[R]) warnOfUnreachable(c *cluster, exceptID string) {
 	for i := range c.seen {
@@ -85,11 +85,11 @@ func (p *Plan[R]) warnOfUnreachable(c *cluster, exceptID string) {
 }
 
 // choosePrimary returns nil if the new node is to be a primary itself.
-func (o AddOptions) choosePrimary(nodes []manage.Node, host, zone string) (primary *manage.Node, err error) {
+func (o AddOptions) choosePrimary(ctx context.Context, nodes []manage.Node, host, zone string) (primary *manage.Node, err error) {
 	switch {
 	case o.ReplicaOf != "":
-		if primary = manage.Find(nodes, o.ReplicaOf); primary == nil || primary.Replica() {
-			return nil, Errorf(listAdvice, "%q is not a primary of this cluster", o.ReplicaOf)
+		if primary, err = findPrimary(ctx, nodes, o.ReplicaOf); err != nil {
+			return nil, err
 		}
 		if primary.Has("fail") {
 			return nil, Errorf("Start it, or name the node that replaced it.", "primary %s is unreachable", primary.Addr())

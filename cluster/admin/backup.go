@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -42,7 +43,7 @@ func Backup(ctx context.Context, opts Options, addr, dir string, o BackupOptions
 	}
 	w, err := archive.Create(dir)
 	if err != nil {
-		return BackupInfo{}, Errorf("Name a new or empty directory that you can write to.", "%v", err)
+		return BackupInfo{}, Errorf(directoryAdvice, "%v", err)
 	}
 	info, err := s.backup(ctx, c, w, o)
 	if err != nil {
@@ -50,6 +51,34 @@ func Backup(ctx context.Context, opts Options, addr, dir string, o BackupOptions
 		return info, Errorf("No backup was written. See sextant cluster check and the logs of the nodes.", "%v", err)
 	}
 	return info, nil
+}
+
+const directoryAdvice = "Name a new or empty directory that you can write to."
+
+// PreviewBackup describes what Backup would do, without pausing writes or creating a file.
+func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o BackupOptions) (steps []string, err error) {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	c, err := s.inspect(ctx, addr, busyTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if files, err := os.ReadDir(dir); len(files) > 0 {
+		return nil, Errorf(directoryAdvice, "%s is not empty", dir)
+	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, Errorf(directoryAdvice, "%v", err)
+	}
+	steps = []string{fmt.Sprintf("pause writes for at most %v", cmp.Or(o.MaxPause, DefaultMaxPause))}
+	for i := range c.nodes {
+		switch n := &c.nodes[i]; {
+		case n.Slots.Empty():
+		case c.reachable(n.ID):
+			steps = append(steps, fmt.Sprintf("%s: save slots %s in %s", n.Addr(), n.Slots.Brief(), dir))
+		default:
+			return nil, Errorf(listAdvice, "primary %s is unreachable", n.Addr())
+		}
+	}
+	return steps, nil
 }
 
 func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o BackupOptions) (BackupInfo, error) {

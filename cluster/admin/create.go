@@ -26,7 +26,7 @@ func PlanCreate(ctx context.Context, opts Options, addrs []string, replicas int)
 	}
 	plan := &Plan[[]Node]{session: s, apply: func(ctx context.Context) ([]Node, error) {
 		if err := c.form(ctx); err != nil {
-			return nil, Errorf("The cluster may be partly formed. Send CLUSTER RESET HARD to each node before you try again.", "%v", err)
+			return nil, Errorf("The cluster may be partly formed. Run the same command again to continue.", "%v", err)
 		}
 		return listMembers(ctx, rs[0], c.facts)
 	}}
@@ -37,9 +37,10 @@ func PlanCreate(ctx context.Context, opts Options, addrs []string, replicas int)
 // creation is a new cluster that has passed the preflight checks. Layout indexes rs and facts.
 type creation struct {
 	*session
-	rs     []*remote
-	facts  []manage.Fact
-	layout *manage.Plan
+	rs      []*remote
+	facts   []manage.Fact
+	layout  *manage.Plan
+	earlier []manage.Node // see earlierProgress
 }
 
 func (s *session) newCreation(ctx context.Context, rs []*remote, replicas int) (*creation, error) {
@@ -52,6 +53,11 @@ func (s *session) newCreation(ctx context.Context, rs []*remote, replicas int) (
 	if err != nil {
 		return nil, Errorf("Name more nodes, or ask for fewer replicas.", "%v", err)
 	}
+	c := &creation{session: s, rs: rs, facts: facts, layout: layout}
+	c.earlier = c.earlierProgress(ctx)
+	for i := range c.earlier {
+		facts[i].Known, facts[i].Slots = 1, 0 // the node counts as empty
+	}
 	problems := manage.Preflight(facts, reach)
 	if replicas > 0 {
 		problems = append(problems, manage.LockedOut(facts)...)
@@ -59,11 +65,14 @@ func (s *session) newCreation(ctx context.Context, rs []*remote, replicas int) (
 	if len(problems) > 0 {
 		return nil, preflightError(problems)
 	}
-	return &creation{s, rs, facts, layout}, nil
+	return c, nil
 }
 
 // describe writes the layout in the format of redis-cli --cluster create.
 func (c *creation) describe(plan *Plan[[]Node]) {
+	if c.earlier != nil {
+		plan.warnf("an earlier run has applied some or all of this plan; only the remaining steps are run")
+	}
 	plan.stepf(">>> Performing hash slots allocation on %d nodes...", len(c.rs))
 	for i, r := range c.layout.Slots {
 		plan.stepf("Master[%d] -> Slots %d - %d", i, r.First, r.Last)
@@ -104,10 +113,13 @@ func (c *creation) form(ctx context.Context) error {
 	var primaries []string
 	for i, p := range c.layout.Primaries {
 		c.progress("assigning slots", i, len(c.layout.Primaries))
+		primaries = append(primaries, c.facts[p].ID)
+		if c.hasRole(p) {
+			continue
+		}
 		if err := c.run(ctx, c.rs[p], appendRanges([]string{"CLUSTER", "ADDSLOTSRANGE"}, c.layout.Slots[i])...); err != nil {
 			return err
 		}
-		primaries = append(primaries, c.facts[p].ID)
 	}
 	for i, r := range c.rs {
 		_ = r.do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1)) // optional: nodes resolve epoch collisions
@@ -126,6 +138,9 @@ func (c *creation) form(ctx context.Context) error {
 	for i, a := range c.layout.Replicas {
 		c.progress("assigning replicas", i, len(c.layout.Replicas))
 		primaryOf[c.facts[a.Replica].ID] = c.facts[a.Primary].ID
+		if c.hasRole(a.Replica) {
+			continue
+		}
 		if err := c.run(ctx, c.rs[a.Replica], "CLUSTER", "REPLICATE", c.facts[a.Primary].ID); err != nil {
 			return err
 		}
@@ -134,7 +149,7 @@ func (c *creation) form(ctx context.Context) error {
 		// This only saves time: the nodes also form a voter set on their own, and may have done so.
 		_ = c.rs[c.layout.Primaries[0]].do(ctx, votersCommand(primaries)...)
 	}
-	return c.await(ctx, "agreeing", c.rs, connectedTo(c.facts), seesReplicas(primaryOf), synchronized, ready)
+	return c.await(ctx, "waiting for agreement", c.rs, connectedTo(c.facts), seesReplicas(primaryOf), synchronized, ready)
 }
 
 func votersCommand(ids []string) []string {

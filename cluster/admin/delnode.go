@@ -23,7 +23,7 @@ type Removed struct {
 	Replicas []Node `json:"replicas,omitempty"` // its former replicas, with their new primaries
 }
 
-// PlanDelNode plans to remove the node with the given id or address from the cluster of the node
+// PlanDelNode plans to remove the node with the given address or id prefix from the cluster of the node
 // at addr.
 func PlanDelNode(ctx context.Context, opts Options, addr, name string, o DelOptions) (*Plan[Removed], error) {
 	s := &session{Options: opts}
@@ -33,18 +33,21 @@ func PlanDelNode(ctx context.Context, opts Options, addr, name string, o DelOpti
 		return nil, err
 	}
 	plan, nodes := &Plan[Removed]{session: s}, c.placement()
-	if n := manage.Find(nodes, name); n != nil && !n.Slots.Empty() {
+	n, err := findNode(ctx, nodes, name)
+	if err != nil {
+		return nil, err
+	}
+	if !n.Slots.Empty() {
 		if err := o.mayDropSlots(c, n); err != nil {
 			return nil, err
 		}
 		plan.warnf("the keys of slots %s are lost. Afterwards, restore them from a backup or assign the slots with sextant cluster fix", n.Slots.Brief())
 		n.Slots = slot.Set{}
 	}
-	removal, err := manage.Remove(nodes, name)
+	removal, err := manage.Remove(nodes, n.ID)
 	if err != nil {
 		return nil, Errorf(listAdvice, "%v", err)
 	}
-	n := removal.Node
 	result := Removed{ID: n.ID, Addr: n.Addr(), Reset: c.reachable(n.ID)}
 	if len(c.live(n.ID)) == 0 {
 		return nil, Errorf("Name another node of the cluster as the first argument.", "no other node is reachable")

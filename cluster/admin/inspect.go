@@ -43,7 +43,7 @@ func (s *session) refresh(ctx context.Context, old *cluster, patience time.Durat
 		})
 	})
 	if err != nil {
-		return nil, Errorf("Start the node, or correct the address.", "%s: %s", c.entry.addr, explain(err))
+		return nil, Errorf(s.advice(err), "%s: %s", c.entry.addr, explain(err))
 	}
 	var rs []*remote
 	for i := range c.nodes {

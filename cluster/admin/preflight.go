@@ -29,6 +29,7 @@ func (s *session) survey(ctx context.Context, rs []*remote) ([]manage.Fact, []ma
 		err := r.retryWhileBusy(ctx, busyTimeout, func() error { return r.readFact(ctx, f) })
 		if f.Loading = isLoading(err); err != nil && !f.Loading {
 			f.Err, f.NoAuth = explain(err), errorCode(err) == "NOAUTH" || errorCode(err) == "WRONGPASS"
+			f.Advice = s.advice(err)
 		}
 	})
 	reach := make([][]manage.Reach, len(rs))

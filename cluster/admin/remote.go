@@ -50,6 +50,9 @@ func (r *remote) connect(ctx context.Context) (err error) {
 	}
 	opts := client.Options{Timeout: queryTimeout, Username: r.opts.User, Password: r.opts.Password, TLS: r.opts.TLS}
 	r.conn, err = client.Dial(ctx, r.endpoint(), opts)
+	if errorCode(err) == "ERR" && strings.Contains(err.Error(), "unknown command") {
+		return resp.Error("ERR the server does not support AUTH") // its reply quotes the password
+	}
 	if err != nil && strings.Contains(err.Error(), "without any password configured") {
 		// A password from the environment may be meant for other servers.
 		opts.Username, opts.Password = "", ""
@@ -194,6 +197,8 @@ func explain(err error) string {
 		return "it is still loading its data set"
 	case isBusy(err):
 		return strings.TrimPrefix(err.Error(), resp.ErrTryAgain.Code()+" ")
+	case errorCode(err) == "WRONGPASS":
+		return "authentication failed (WRONGPASS): wrong user or password, or the user is disabled"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	case errors.As(err, &netErr) && netErr.Timeout():

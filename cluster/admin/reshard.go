@@ -29,31 +29,53 @@ type Moved struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// PlanReshard plans to move count slots to the primary with the id to. From lists the ids of the
-// sources, or "all".
+// PlanReshard plans to move count slots to the primary to. From lists the sources, or "all".
+// Nodes are named by address or id prefix.
 func PlanReshard(ctx context.Context, opts Options, addr string, from []string, to string, count int, o MoveOptions) (*Plan[Moved], error) {
 	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+		target, err := findPrimary(ctx, nodes, to)
+		if err != nil {
+			return nil, err
+		}
+		named := map[string]bool{}
+		for _, name := range from {
+			if name == "all" {
+				continue
+			}
+			n, err := findPrimary(ctx, nodes, name)
+			if err != nil {
+				return nil, err
+			}
+			if n == target || n.Slots.Empty() {
+				return nil, fmt.Errorf("the source %s must be another primary with slots", n.Addr())
+			}
+			named[n.ID] = true
+		}
 		var sources []manage.Node
 		for _, n := range nodes {
-			if n.ID != to && !n.Replica() && !n.Slots.Empty() && (slices.Contains(from, "all") || slices.Contains(from, n.ID)) {
+			if n.ID != target.ID && !n.Replica() && !n.Slots.Empty() && (slices.Contains(from, "all") || named[n.ID]) {
 				sources = append(sources, n)
 			}
 		}
-		for _, id := range from {
-			if id != "all" && manage.Find(sources, id) == nil {
-				return nil, fmt.Errorf("%q is not the id of another primary with slots", id)
-			}
-		}
-		if n := manage.Find(nodes, to); n == nil || n.ID != to || n.Replica() {
-			return nil, fmt.Errorf("%q is not the id of a primary of this cluster", to)
-		}
-		return manage.Reshard(sources, to, count)
+		return manage.Reshard(sources, target.ID, count)
 	})
 }
 
 // PlanRebalance plans to distribute the slots over the primaries by weight.
 func PlanRebalance(ctx context.Context, opts Options, addr string, goal manage.RebalanceOptions, o MoveOptions) (*Plan[Moved], error) {
 	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+		byID := map[string]float32{}
+		for name, weight := range goal.Weights {
+			n, err := findPrimary(ctx, nodes, name)
+			if err != nil {
+				return nil, err
+			}
+			if _, twice := byID[n.ID]; twice {
+				return nil, fmt.Errorf("%s is given two weights", n.Addr())
+			}
+			byID[n.ID] = weight
+		}
+		goal.Weights = byID
 		_, moves, err := manage.Rebalance(nodes, goal)
 		return moves, err
 	})

@@ -28,7 +28,7 @@ func (s *session) newRemote(ip string, port int) *remote {
 
 // resolve parses host:port and looks up the IP address, which CLUSTER MEET needs.
 func (s *session) resolve(ctx context.Context, addr string) (*remote, error) {
-	const advice = "Name nodes as host:port."
+	const advice = "Name the node as host:port, or with a redis:// or rediss:// URL."
 	colon := strings.LastIndexByte(addr, ':') // like redis-cli, accept IPv6 without brackets
 	if colon < 1 {
 		return nil, Errorf(advice, "%q is not an address", addr)

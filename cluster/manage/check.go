@@ -80,7 +80,7 @@ func Check(seen []Seen) *Report {
 		}
 		if me := self(s.Nodes); s.Want != "" && me != "" && me != s.Want {
 			r.Agree = false
-			problem("%s answers as another node, %s: %s lived there, and its state is not in that directory. Put it back, or send CLUSTER FORGET %s to all nodes, "+
+			problem("%s answers as another node, %s: expected %s. Restore that node's nodes.conf, or send CLUSTER FORGET %s to all nodes, "+
 				"then CLUSTER MEET and CLUSTER REPLICATE for the new one", s.Addr, me, s.Want, s.Want)
 			continue
 		}
@@ -112,7 +112,7 @@ func Check(seen []Seen) *Report {
 		}
 	}
 	if first == nil {
-		problem("no node could be asked")
+		problem("no node is reachable")
 		return r
 	}
 	replicas := map[string]int{}
@@ -123,9 +123,9 @@ func Check(seen []Seen) *Report {
 		}
 		switch {
 		case n.Has("fail") && !n.Slots.Empty():
-			problem("%s (%s) is failed and no replica has taken its place: nobody serves its slots %s", n.Addr(), n.ID, n.Slots.Brief())
+			problem("%s (%s) has failed and no replica has replaced it: slots %s are unavailable", n.Addr(), n.ID, n.Slots.Brief())
 		case n.Has("fail"):
-			problem("%s (%s) is failed", n.Addr(), n.ID)
+			problem("%s (%s) has failed", n.Addr(), n.ID)
 		case n.Has("fail?"):
 			warn("%s (%s) is suspected to have failed", n.Addr(), n.ID)
 		case n.Has("handshake"):
@@ -136,7 +136,7 @@ func Check(seen []Seen) *Report {
 	}
 	for i := range first.Nodes {
 		if n := &first.Nodes[i]; !n.Slots.Empty() && !n.Has("fail") && replicas[n.ID] == 0 {
-			warn("%s has no working replica: its slots %s depend on it alone", n.Addr(), n.Slots.Brief())
+			warn("%s has no working replica: it holds the only copy of slots %s", n.Addr(), n.Slots.Brief())
 		}
 	}
 	if r.Covered = covered.Len(); r.Covered < slot.Count {
@@ -168,5 +168,5 @@ func difference(a, b []Node) string {
 			return "only the second has " + l
 		}
 	}
-	return "the same lines in another number"
+	return "one of them lists a node twice"
 }

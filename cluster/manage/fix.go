@@ -130,7 +130,7 @@ func Fix(seen []Seen, keys KeyCounts) (steps []Repair, stuck []string) {
 		return nil, []string{"no primary answers"}
 	}
 	for _, n := range l.failed {
-		stuck = append(stuck, fmt.Sprintf("%s (%s) does not answer and has slots %s: start it again or, if it is gone for good, send CLUSTER FAILOVER TAKEOVER to a replica of it",
+		stuck = append(stuck, fmt.Sprintf("%s (%s) is unreachable and owns slots %s: start it again or, if it is gone for good, send CLUSTER FAILOVER TAKEOVER to one of its replicas",
 			n.Addr(), n.ID, n.Slots.Brief()))
 	}
 	p := &repairs{at: map[Repair]*Repair{}}
@@ -148,7 +148,7 @@ func Fix(seen []Seen, keys KeyCounts) (steps []Repair, stuck []string) {
 		}
 		for _, m := range marks {
 			if l.dead[m.peer] && m.peer != owner {
-				stuck = append(stuck, fmt.Sprintf("slot %d: it is open between %s and %s, which does not answer and may have keys of it: start it again", at, l.names[m.node], l.names[m.peer]))
+				stuck = append(stuck, fmt.Sprintf("slot %d: it is open between %s and %s, which is unreachable and may hold some of its keys: start it again", at, l.names[m.node], l.names[m.peer]))
 				closed[m] = true
 			}
 		}

@@ -57,7 +57,7 @@ func Remove(nodes []Node, name string) (*Removal, error) {
 	case gone == nil:
 		return nil, fmt.Errorf("no node of this cluster has the id or address %q", name)
 	case !gone.Slots.Empty() && gone.Has("fail"):
-		return nil, fmt.Errorf("%s is failed and its slots %s have no other owner", gone.Addr(), gone.Slots.Brief())
+		return nil, fmt.Errorf("%s has failed and its slots %s have no other owner", gone.Addr(), gone.Slots.Brief())
 	case !gone.Slots.Empty():
 		return nil, fmt.Errorf("%s serves %d slots", gone.Addr(), gone.Slots.Len())
 	}

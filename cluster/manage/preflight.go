@@ -29,6 +29,8 @@ type Fact struct {
 	BusErr string
 	// Zone is its availability-zone, or "".
 	Zone string
+	// Advice is the next step for Err, if the caller knows one.
+	Advice string
 }
 
 // Reach is one node's attempt to reach another's two ports.
@@ -61,11 +63,14 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 		}
 		byAddr[f.Addr] = i
 		switch {
+		case f.Advice != "":
+			add(f.Err, "%s", f.Advice)
+			continue
 		case f.NoAuth:
 			add(f.Err, "Give the password with -a, --askpass or in the variable REDISCLI_AUTH.")
 			continue
 		case f.Err != "":
-			add(f.Err, "Start the node, or correct the address; see that no firewall stands between.")
+			add(f.Err, "Start the node, or check the address and any firewall.")
 			continue
 		}
 		if !f.Enabled {
@@ -86,7 +91,7 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 		}
 		if f.BusErr != "" {
 			add(fmt.Sprintf("its bus port %d cannot be reached from here: %s", f.CPort, f.BusErr),
-				"Open the port (client port + 10000 unless cluster-port says otherwise), or set cluster-port.")
+				"Open the port (client port + 10000 by default), or set cluster-port.")
 		}
 		key := f.Server
 		if !joining { // versions may differ during a rolling upgrade
@@ -100,7 +105,7 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 	for _, r := range reach {
 		for _, port := range []struct{ what, got string }{{"client port", r.Client}, {"bus port", r.Bus}} {
 			if port.got != "ok" {
-				advice := "Every node must reach both ports of every other: look at bind, firewalls and address translation."
+				advice := "Every node must reach both ports of every other: check bind, firewalls and address translation."
 				if strings.HasPrefix(port.got, "handshake failed") {
 					advice = "All nodes need the same password, cluster-bus-secret or tls-cluster setting; without any, set protected-mode no."
 				}
@@ -115,8 +120,8 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 func LockedOut(facts []Fact) (out []Problem) {
 	for _, f := range facts {
 		if f.LockedOut {
-			out = append(out, Problem{f.Addr, "has a requirepass but no masterauth: as a replica it could not log in at its primary",
-				"Set masterauth to the password of the others, with CONFIG SET and in its configuration."})
+			out = append(out, Problem{f.Addr, "has a requirepass but no masterauth: as a replica it could not authenticate to its primary",
+				"Set masterauth to the cluster's password, with CONFIG SET and in its configuration."})
 		}
 	}
 	return out
@@ -147,5 +152,5 @@ func mixedVersions(versions map[string][]string) (Problem, bool) {
 	}
 	sort.Strings(all)
 	return Problem{"all nodes", "do not run the same server: " + strings.Join(all, "; "),
-		"A new cluster needs one version on all its nodes; a redis-server speaks another bus protocol than Sextant."}, true
+		"A new cluster needs one version on all its nodes. Redis and Sextant nodes cannot share a cluster."}, true
 }

@@ -46,7 +46,7 @@ func Reshard(sources []Node, target string, n int) (moves []Move, err error) {
 		sorted = append(sorted, &sources[i])
 	}
 	if n < 1 || n > total {
-		return nil, fmt.Errorf("%d slots are wanted, the sources have %d", n, total)
+		return nil, fmt.Errorf("cannot move %d slots: the sources have %d", n, total)
 	}
 	sort.SliceStable(sorted, func(i, j int) bool { return sorted[i].Slots.Len() > sorted[j].Slots.Len() })
 	for i, s := range sorted {
@@ -104,6 +104,9 @@ func Rebalance(nodes []Node, o RebalanceOptions) (transfers []Transfer, moves []
 		if !given {
 			w = 1
 		}
+		if math.IsNaN(float64(w)) || math.IsInf(float64(w), 0) {
+			return nil, nil, fmt.Errorf("the weight of %s is not a finite number", n.ID)
+		}
 		if w < 0 {
 			return nil, nil, fmt.Errorf("the weight of %s is negative", n.ID)
 		}
@@ -119,7 +122,7 @@ func Rebalance(nodes []Node, o RebalanceOptions) (transfers []Transfer, moves []
 		}
 	}
 	if weights == 0 {
-		return nil, nil, fmt.Errorf("the weights add up to nothing")
+		return nil, nil, fmt.Errorf("at least one weight must be greater than 0")
 	}
 	over, sum := false, 0
 	for _, l := range loads {

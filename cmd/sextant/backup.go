@@ -19,7 +19,7 @@ func backupCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.BackupOptions
 	c := &cobra.Command{
-		Use:   "backup host:port directory",
+		Use:   "backup ENTRY directory",
 		Short: "Save all shards at one point in time as RDB files",
 		Long: "Save all shards at one point in time to a new or empty directory: one RDB file per shard and a\n" +
 			"manifest with checksums. Writes pause only until every primary has started its snapshot.",
@@ -37,6 +37,13 @@ func backupCommand(t *terminal) *cobra.Command {
 			defer stop()
 			ctx, cancel := context.WithTimeout(ctx, v.timeout)
 			defer cancel()
+			if v.dryRun {
+				steps, err := admin.PreviewBackup(ctx, opts, args[0], args[1], o)
+				if bar.clear(); err != nil {
+					return err
+				}
+				return printDryRun(t, v.json, nil, steps)
+			}
 			info, err := admin.Backup(ctx, opts, args[0], args[1], o)
 			if bar.clear(); err == nil {
 				printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
@@ -86,7 +93,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.RestoreOptions
 	c := &cobra.Command{
-		Use:   "restore host:port path",
+		Use:   "restore ENTRY path",
 		Short: "Load a backup into a cluster with any number of shards",
 		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
 			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
@@ -111,7 +118,7 @@ func restoreCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, backupTimeout)
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
-	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite what the backup has and keep everything else")
+	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
 	c.MarkFlagsMutuallyExclusive("flush", "replace")
 	return c
 }

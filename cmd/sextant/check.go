@@ -18,7 +18,7 @@ func checkCommand(t *terminal) *cobra.Command {
 	var l login
 	var asJSON bool
 	c := &cobra.Command{
-		Use:   "check host:port",
+		Use:   "check ENTRY",
 		Short: "Check that a cluster is healthy and serves all slots",
 		Long: "Check that all nodes are reachable and agree, that the cluster has a quorum, and that every slot\n" +
 			"is served and none is open. Otherwise, name the problems and the next step, and exit with status 1.",

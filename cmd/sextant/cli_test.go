@@ -169,7 +169,8 @@ func TestCreateAndCheckWithRealServers(t *testing.T) {
 	assert.Equal(t, 0, code, out)
 	assert.JSONEq(t, `{"ok":true,"agree":true,"slots_covered":16384,"problems":[],"warnings":[]}`, out)
 
-	code, _, errs = sextant("", append(args, "--yes")...)
+	must(t, append(args, "--yes")...) // as after an interruption in the last step
+	code, _, errs = sextant("", append(args, "--yes", "--replicas", "0")...)
 	assert.Equal(t, 1, code)
 	assert.Contains(t, errs, "is not empty: it knows 5 other nodes and has 16384 slots assigned")
 	assert.Contains(t, errs, "6 preflight checks failed")

@@ -13,13 +13,15 @@ import (
 
 func createCommand(t *terminal) *cobra.Command {
 	v := verb{planOnStdout: true}
+	v.entry.allNodes = true
 	var replicas int
 	c := &cobra.Command{
 		Use:   "create host:port ... [--replicas N]",
 		Short: "Create a cluster from running nodes",
 		Long: "Create a cluster from running, empty nodes that have cluster-enabled yes. Nothing changes until\n" +
 			"all nodes have passed the preflight checks and you have accepted the plan. The copies of a shard\n" +
-			"are placed in different availability zones and on different hosts where possible.",
+			"are placed in different availability zones and on different hosts where possible.\n\n" +
+			"If the command is interrupted, run it again with the same arguments.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, addrs []string) error {
 			nodes, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[[]admin.Node], error) {
@@ -41,7 +43,5 @@ func createCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, time.Minute)
 	c.Flags().IntVar(&replicas, "replicas", 0, "replicas of each primary")
-	c.Flags().IntVar(&replicas, "cluster-replicas", 0, "redis-cli's name for --replicas")
-	_ = c.Flags().MarkHidden("cluster-replicas")
 	return c
 }

@@ -12,7 +12,7 @@ import (
 func fixCommand(t *terminal) *cobra.Command {
 	var v moveVerb
 	c := &cobra.Command{
-		Use:   "fix host:port",
+		Use:   "fix ENTRY",
 		Short: "Finish interrupted slot migrations, assign uncovered slots, recover a lost quorum",
 		Long: "Repair a cluster. The plan and its risks are shown first.\n\n" +
 			"A migration that is open on both nodes is finished, stray keys return to the owner of their slot, and\n" +

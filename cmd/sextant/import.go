@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -23,17 +22,24 @@ func importCommand(t *terminal) *cobra.Command {
 	var from string
 	var o admin.ImportOptions
 	c := &cobra.Command{
-		Use:   "import host:port --from host:port",
+		Use:   "import ENTRY --from host:port",
 		Short: "Copy a running Redis or Valkey and follow its writes until the cutover",
 		Long: "Copy a running Redis or Valkey cluster, or a standalone primary, into an empty Sextant cluster, follow\n" +
 			"its writes and verify the data. SIGUSR2 verifies again. SIGUSR1 cuts over: the tool pauses writes on\n" +
 			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			from, err := source.adopt(from)
+			if err != nil {
+				return err
+			}
+			if err := source.readPassword(t, "SEXTANT_FROM_AUTH", "the source's password"); err != nil {
+				return err
+			}
 			if err := source.readCertificates(); err != nil {
 				return admin.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
 			}
-			o.Source = admin.Options{User: source.user, Password: cmp.Or(source.pass, os.Getenv("SEXTANT_FROM_AUTH")), TLS: source.tls}
+			o.Source = admin.Options{User: source.user, Password: source.pass, TLS: source.tls}
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
@@ -49,9 +55,11 @@ func importCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, importTimeout)
 	f := c.Flags()
-	f.StringVar(&from, "from", "", "any node of the source cluster, or a standalone primary")
+	f.StringVar(&from, "from", "", "address or URL of a node of the source cluster, or of a standalone primary")
 	f.StringVar(&source.user, "from-user", "", "like --user, for the source")
-	f.StringVar(&source.pass, "from-pass", "", "password of the source (better: the variable SEXTANT_FROM_AUTH)")
+	f.StringVar(&source.pass, "from-pass", "", "password of the source (prefer SEXTANT_FROM_AUTH)")
+	f.BoolVar(&source.ask, "from-askpass", false, "like --askpass, for the source")
+	impliedFlag(c, "copy", "")
 	f.BoolVar(&source.secure, "from-tls", false, "like --tls, for the source")
 	f.StringVar(&source.ca, "from-cacert", "", "like --cacert, for the source")
 	f.StringVar(&source.cert, "from-cert", "", "like --cert, for the source")

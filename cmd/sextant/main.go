@@ -31,6 +31,7 @@ type terminal struct {
 // run finds out which of the two programs is meant. A server's arguments pass as they are:
 // they are directives, not flags of ours.
 func run(argv []string, t *terminal) int {
+	argv = slices.Concat(argv[:1], verbFirst(argv[1:]))
 	if args, server := serverArgs(argv); server {
 		if len(args) == 1 && (args[0] == "-h" || args[0] == "--help") { // only alone, as in redis-server
 			_, _ = io.WriteString(t.out, serverUsage)
@@ -48,10 +49,10 @@ const serverUsage = `Usage: sextant server [/path/redis.conf] [--directive value
        sextant sentinel /path/sentinel.conf [--directive value ...]
 
 The arguments are those of redis-server. Later ones override earlier ones and the file.
-With "-" more configuration is read from standard input.
+"-" reads more configuration from standard input.
 
 Examples:
-       sextant server                      (port 6379, everything else at its default)
+       sextant server                      (default settings, port 6379)
        sextant server /etc/redis/6379.conf
        sextant server --port 7000 --cluster-enabled yes --dir /var/lib/node7000
        echo 'maxmemory 128mb' | sextant server -
@@ -83,6 +84,8 @@ func serverArgs(argv []string) ([]string, bool) {
 		return nil, false
 	case strings.HasPrefix(first, "-"):
 		return args, true
+	case strings.Contains(first, "://"): // not a file, and the server would log its password
+		return nil, false
 	case strings.ContainsRune(first, '/') || strings.HasSuffix(first, ".conf"):
 		return args, true
 	}

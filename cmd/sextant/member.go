@@ -12,9 +12,10 @@ import (
 
 func addNodeCommand(t *terminal) *cobra.Command {
 	v := verb{planOnStdout: true}
+	v.entry.position = 1
 	var role admin.AddOptions
 	c := &cobra.Command{
-		Use:   "add-node new:port existing:port [--replica | --replica-of ID]",
+		Use:   "add-node host:port ENTRY [--replica | --replica-of NODE]",
 		Short: "Add a running node to a cluster, as a primary or a replica",
 		Long: "Add a running, empty node that has cluster-enabled yes to a cluster, as a primary without slots or\n" +
 			"as a replica. Other nodes may be down or run another version.",
@@ -38,7 +39,7 @@ func addNodeCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, time.Minute)
 	c.Flags().BoolVar(&role.Replica, "replica", false, "replicate a primary with few replicas, in another zone and on another host if possible")
-	c.Flags().StringVar(&role.ReplicaOf, "replica-of", "", "replicate the primary with this node id or address")
+	c.Flags().StringVar(&role.ReplicaOf, "replica-of", "", "replicate the primary with this address or id prefix")
 	return c
 }
 
@@ -46,9 +47,9 @@ func delNodeCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.DelOptions
 	c := &cobra.Command{
-		Use:   "del-node host:port ID",
+		Use:   "del-node ENTRY NODE",
 		Short: "Remove a node without slots from a cluster",
-		Long: "Remove a live or dead node, given by its id or address. Its replicas move to other primaries, its\n" +
+		Long: "Remove a live or dead node, given by address or id prefix. Its replicas move to other primaries, its\n" +
 			"vote is handed over, and all nodes forget it. If it is reachable it is reset: it gets a new id and\n" +
 			"has no data. Move the slots of a primary away first: sextant cluster rebalance --weight ID=0.",
 		Args: cobra.ExactArgs(2),

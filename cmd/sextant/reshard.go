@@ -55,7 +55,7 @@ func reshardCommand(t *terminal) *cobra.Command {
 	var from, to string
 	var count int
 	c := &cobra.Command{
-		Use:   "reshard host:port --to ID --slots N [--from ID,...|all]",
+		Use:   "reshard ENTRY --to NODE --slots N [--from NODE,...|all]",
 		Short: "Move slots and their keys to one primary, online",
 		Long: "Move slots and their keys to one primary while the cluster serves clients. Each source gives\n" +
 			"slots in proportion to how many it has. Ownership changes in batches.",
@@ -67,8 +67,8 @@ func reshardCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c)
-	c.Flags().StringVar(&from, "from", "all", "comma-separated node ids of the sources, or all")
-	c.Flags().StringVar(&to, "to", "", "node id of the target")
+	c.Flags().StringVar(&from, "from", "all", "comma-separated addresses or id prefixes of the sources, or all")
+	c.Flags().StringVar(&to, "to", "", "address or id prefix of the target")
 	c.Flags().IntVar(&count, "slots", 0, "number of slots to move")
 	_ = c.MarkFlagRequired("to")
 	_ = c.MarkFlagRequired("slots")
@@ -80,10 +80,15 @@ func rebalanceCommand(t *terminal) *cobra.Command {
 	var weights map[string]string
 	goal := manage.RebalanceOptions{Weights: map[string]float32{}}
 	c := &cobra.Command{
-		Use:   "rebalance host:port [--weight ID=W,...]",
+		Use:   "rebalance ENTRY [--weight NODE=W,...]",
 		Short: "Distribute slots and their keys evenly over the primaries, online",
-		Args:  cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		Args:  cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			for _, pair := range args[1:] { // redis-cli separates weights with spaces
+				if len(weights) == 0 || c.Flags().Set("weight", pair) != nil {
+					return admin.Errorf("Usage: "+c.UseLine(), "too many arguments")
+				}
+			}
 			for id, text := range weights {
 				weight, err := strconv.ParseFloat(text, 32)
 				if err != nil {
@@ -97,7 +102,7 @@ func rebalanceCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c)
-	c.Flags().StringToStringVar(&weights, "weight", nil, "weights of nodes; the default is 1")
+	c.Flags().StringToStringVar(&weights, "weight", nil, "weights by address or id prefix; the default is 1")
 	c.Flags().Float32Var(&goal.Threshold, "threshold", 2, "tolerated imbalance in percent")
 	c.Flags().BoolVar(&goal.UseEmpty, "use-empty-masters", false, "also give slots to primaries that have none")
 	return c

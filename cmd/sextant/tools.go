@@ -25,7 +25,7 @@ func runTools(args []string, t *terminal) int {
 	root.SetOut(t.out)
 	root.SetErr(t.err)
 	cmd, err := root.ExecuteC()
-	if err == nil {
+	if err == nil || errors.Is(err, errDryRun) {
 		return 0
 	}
 	if errors.Is(err, errReported) {
@@ -35,6 +35,7 @@ func runTools(args []string, t *terminal) int {
 	if !errors.As(err, &f) {
 		f = &admin.Error{Message: err.Error(), Advice: "See " + cmd.CommandPath() + " --help."} // cobra's own
 	}
+	f.Message, f.Advice = redact(f.Message, args), redact(f.Advice, args)
 	if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
 		printJSON(t, f)
 	} else {
@@ -55,32 +56,35 @@ func printJSON(t *terminal, v any) {
 func tools(t *terminal) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "sextant",
-		Short: "A datastore that speaks Redis Cluster",
-		Long: "sextant is a server that Redis clients and redis-cli use, alone or as a cluster.\n\n" +
-			"  sextant cluster up                        six nodes on this machine, to try\n" +
-			"  sextant server /path/redis.conf           one node, as redis-server is started\n" +
-			"  sextant sentinel /path/sentinel.conf      watch nodes that are no cluster, as redis-sentinel does\n" +
-			"  sextant cluster create a:6379 b:6379 ...  a cluster of nodes that run already",
+		Short: "A datastore compatible with Redis Cluster",
+		Long: "Sextant is a sharded in-memory datastore, compatible with Redis Cluster.\n\n" +
+			"  sextant cluster up                        start a six-node test cluster on this machine\n" +
+			"  sextant server /path/redis.conf           run one node\n" +
+			"  sextant sentinel /path/sentinel.conf      run a Sentinel for standalone nodes\n" +
+			"  sextant cluster create a:6379 b:6379 ...  create a cluster from running nodes\n" +
+			"  sextant cluster status a:6379             show health and failure tolerance",
 		SilenceUsage: true, SilenceErrors: true,
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.AddCommand(&cobra.Command{
 		Use:   "server [/path/redis.conf] [--directive value ...] [-]",
-		Short: "Run one node; takes exactly what redis-server takes",
+		Short: "Run one node, with the arguments of redis-server",
 		Long: "Run one node. The arguments are those of redis-server: a configuration file, directives\n" +
-			"with two dashes before them, and \"-\" to read more configuration from standard input.",
+			"written as --name value, and \"-\" to read more configuration from standard input.",
 		DisableFlagParsing: true, // main passes the words on before they get here
 		Run:                func(*cobra.Command, []string) {},
 	})
 	root.AddCommand(&cobra.Command{
 		Use:   "sentinel /path/sentinel.conf [--directive value ...]",
-		Short: "Run a Sentinel; takes exactly what redis-sentinel takes",
-		Long: "Run a Sentinel. It watches primaries with replicas, and promotes a replica when a primary is down and enough\n" +
-			"Sentinels agree. The arguments are those of redis-sentinel; what it learns is written into its configuration file.",
+		Short: "Run a Sentinel, with the arguments of redis-sentinel",
+		Long: "Run a Sentinel. It monitors standalone primaries, and promotes a replica when a primary is down and enough\n" +
+			"Sentinels agree. The arguments are those of redis-sentinel. It saves its state in its configuration file.",
 		DisableFlagParsing: true, // as above
 		Run:                func(*cobra.Command, []string) {},
 	})
-	cluster := &cobra.Command{Use: "cluster", Short: "Make, check and run clusters",
+	cluster := &cobra.Command{Use: "cluster", Short: "Create, inspect and operate clusters",
+		Long: "Create, inspect and operate clusters.\n\n" +
+			"ENTRY is any running node: host:port, redis://[[user:]password@]host[:port], or rediss:// for TLS.\n" +
+			"NODE is a member's address, id or id prefix. The flag names of redis-cli --cluster also work.",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return admin.Errorf("sextant cluster --help lists the commands.", "unknown command %q", "cluster "+args[0])
@@ -89,7 +93,9 @@ func tools(t *terminal) *cobra.Command {
 		}}
 	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), upCommand(t))
 	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), importCommand(t))
-	root.AddCommand(cluster)
+	root.AddCommand(cluster, versionCommand(t))
+	root.SetGlobalNormalizationFunc(canonicalFlag)
+	root.SetFlagErrorFunc(flagError)
 	return root
 }
 
@@ -97,21 +103,28 @@ func tools(t *terminal) *cobra.Command {
 type login struct {
 	user, pass string
 	ask        bool
+	entry      entry
 
 	secure, anyone    bool
 	ca, cert, certKey string
+	caDir, sni        string
 	tls               *tls.Config // of complete; nil: in the clear
 }
 
 func (l *login) flags(c *cobra.Command) {
-	c.Flags().StringVarP(&l.pass, "pass", "a", "", "password of the nodes (better: the variable REDISCLI_AUTH)")
-	c.Flags().StringVar(&l.user, "user", "", "user to authenticate as, with a password")
-	c.Flags().BoolVar(&l.ask, "askpass", false, "ask for the password on the terminal")
-	c.Flags().BoolVar(&l.secure, "tls", false, "speak TLS with the nodes")
-	c.Flags().StringVar(&l.ca, "cacert", "", "file of the authorities that are trusted, with --tls (default: the system's)")
-	c.Flags().StringVar(&l.cert, "cert", "", "file of the certificate to show, with --tls")
-	c.Flags().StringVar(&l.certKey, "key", "", "file of its private key")
-	c.Flags().BoolVar(&l.anyone, "insecure", false, "trust any certificate")
+	c.Flags().StringVarP(&l.pass, "pass", "a", "", "password (prefer REDISCLI_AUTH: other users can see arguments)")
+	c.Flags().StringVar(&l.user, "user", "", "ACL user name")
+	c.Flags().BoolVar(&l.ask, "askpass", false, "prompt for the password")
+	c.Flags().BoolVar(&l.secure, "tls", false, "connect with TLS")
+	c.Flags().StringVar(&l.ca, "cacert", "", "CA certificate file (default: the system trust store)")
+	c.Flags().StringVar(&l.cert, "cert", "", "client certificate file")
+	c.Flags().StringVar(&l.certKey, "key", "", "private key file for --cert")
+	c.Flags().BoolVar(&l.anyone, "insecure", false, "skip verification of server certificates")
+	c.Flags().StringVar(&l.caDir, "cacertdir", "", "directory of CA certificates")
+	c.Flags().StringVar(&l.sni, "sni", "", "server name to send in the TLS handshake")
+	impliedFlag(c, "no-auth-warning", "")
+	impliedFlag(c, "follow-redirects", "c")
+	l.acceptEntry(c)
 }
 
 // options returns the connection options that the flags describe.
@@ -122,12 +135,20 @@ func (l *login) options(t *terminal, bar *progress) (admin.Options, error) {
 
 // complete fills the password in from the terminal or the environment, and reads the certificates.
 func (l *login) complete(t *terminal) error {
+	if err := l.readPassword(t, "REDISCLI_AUTH", "password"); err != nil {
+		return err
+	}
+	return l.readCertificates()
+}
+
+// readPassword prompts if the flags ask for it, and falls back to an environment variable.
+func (l *login) readPassword(t *terminal, variable, prompt string) error {
 	if l.ask {
 		f, ok := t.in.(*os.File)
 		if !ok || !t.asks {
-			return admin.Errorf("Use the variable REDISCLI_AUTH instead.", "--askpass needs a terminal")
+			return admin.Errorf("Set "+variable+" instead.", "--askpass needs a terminal")
 		}
-		fmt.Fprint(t.err, "Please input password: ")
+		fmt.Fprint(t.err, "Please input "+prompt+": ")
 		b, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(t.err)
 		if err != nil {
@@ -136,21 +157,21 @@ func (l *login) complete(t *terminal) error {
 		l.pass = string(b)
 	}
 	if l.pass == "" {
-		l.pass = os.Getenv("REDISCLI_AUTH")
+		l.pass = os.Getenv(variable)
 	}
-	return l.readCertificates()
+	return nil
 }
 
 func (l *login) readCertificates() error {
 	if !l.secure {
-		if l.ca+l.cert+l.certKey != "" || l.anyone {
-			return admin.Errorf("Add --tls.", "--cacert, --cert, --key and --insecure are for TLS only")
+		if l.ca+l.caDir+l.cert+l.certKey+l.sni != "" || l.anyone {
+			return admin.Errorf("Add --tls.", "--cacert, --cacertdir, --sni, --cert, --key and --insecure are for TLS only")
 		}
 		return nil
 	}
-	l.tls = &tls.Config{InsecureSkipVerify: l.anyone}
+	l.tls = &tls.Config{InsecureSkipVerify: l.anyone, ServerName: l.sni}
 	if !l.anyone {
-		roots, err := client.Authorities(l.ca, "")
+		roots, err := client.Authorities(l.ca, l.caDir)
 		if err != nil {
 			return admin.Errorf("Name a PEM file with --cacert.", "%v", err)
 		}
@@ -174,7 +195,7 @@ func (l *login) tlsFlags() (flags string) {
 	if l.anyone {
 		flags += " --insecure"
 	}
-	for _, f := range [][2]string{{"--cacert", l.ca}, {"--cert", l.cert}, {"--key", l.certKey}} {
+	for _, f := range [][2]string{{"--cacert", l.ca}, {"--cacertdir", l.caDir}, {"--sni", l.sni}, {"--cert", l.cert}, {"--key", l.certKey}} {
 		if f[1] != "" {
 			flags += " " + f[0] + " " + f[1]
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -18,6 +19,7 @@ import (
 type verb struct {
 	login
 	yes, json bool
+	dryRun    bool
 	timeout   time.Duration
 	// planOnStdout prints the plan on standard output, like redis-cli, and omits it with --json.
 	planOnStdout bool
@@ -26,6 +28,7 @@ type verb struct {
 func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
 	v.login.flags(c)
 	c.Flags().BoolVarP(&v.yes, "yes", "y", false, "accept the plan without asking")
+	c.Flags().BoolVar(&v.dryRun, "dry-run", false, "show the plan and change nothing")
 	c.Flags().BoolVar(&v.json, "json", false, "print the result as JSON")
 	c.Flags().DurationVar(&v.timeout, "timeout", timeout, "time limit, not counting the wait for confirmation")
 }
@@ -47,6 +50,9 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	}
 	remaining := time.Until(deadline)
 	bar.clear()
+	if v.dryRun {
+		return none, printDryRun(t, v.json, plan.Warnings, plan.Steps)
+	}
 	printLines(t.err, "[WARNING] ", plan.Warnings)
 	if !v.planOnStdout {
 		printLines(t.err, "", plan.Steps)
@@ -63,14 +69,36 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	return plan.Apply(applying)
 }
 
+// errDryRun ends a command successfully after its plan has been printed.
+var errDryRun = errors.New("dry run")
+
+func printDryRun(t *terminal, asJSON bool, warnings, steps []string) error {
+	if asJSON {
+		printJSON(t, struct {
+			OK       bool     `json:"ok"`
+			DryRun   bool     `json:"dry_run"`
+			Warnings []string `json:"warnings"`
+			Steps    []string `json:"steps"`
+		}{true, true, append([]string{}, warnings...), append([]string{}, steps...)})
+		return errDryRun
+	}
+	printLines(t.err, "[WARNING] ", warnings)
+	printLines(t.out, "", steps)
+	if len(steps) == 0 {
+		fmt.Fprintln(t.out, "Nothing to do.")
+	}
+	fmt.Fprintln(t.out, "Dry run: nothing was changed.")
+	return errDryRun
+}
+
 func confirm(t *terminal) error {
 	if !t.asks {
-		return admin.Errorf("Review the plan, then add --yes to accept it.", "there is no terminal to ask on; nothing was changed")
+		return admin.Errorf("Review the plan, then add --yes to accept it.", "confirmation is required, but there is no terminal to ask on; nothing was changed")
 	}
 	fmt.Fprint(t.err, "Can I set the above configuration? (type 'yes' to accept): ")
 	line, _ := bufio.NewReader(t.in).ReadString('\n')
 	if strings.TrimSpace(line) != "yes" {
-		return admin.Errorf("", "not accepted; nothing was changed")
+		return admin.Errorf("", "the plan was not accepted; nothing was changed")
 	}
 	return nil
 }
