@@ -123,7 +123,7 @@ func (m *Machine) learnRec(r *bus.Rec, origin bool) {
 	}
 	m.seeEpoch(r.Epoch)
 	m.note(news{rec: r.Shard}, origin)
-	m.event(EvRecord, r.Primary.ID, r.Epoch, "shard %s is led by %s inc %d, seq %d, set of %d", r.Shard.Short(), r.Primary.ID.Short(), r.Primary.Inc, r.Seq, len(r.ISR))
+	m.event(EvRecord, r.Primary.ID, r.Epoch, "shard %s has primary %s (incarnation %d), sequence %d, in-sync set of %d", r.Shard.Short(), r.Primary.ID.Short(), r.Primary.Inc, r.Seq, len(r.ISR))
 	if r.Shard == m.me.row.Shard && m.isOutrun(r) {
 		m.handStop(outrun)
 	}
@@ -341,7 +341,7 @@ func (m *Machine) primaryStep(rec *bus.Rec) {
 	if held := m.now < l.exp && !l.released; held != l.held {
 		l.held = held
 		if held {
-			m.event(EvLeaseHeld, m.self, rec.Epoch, "for %d ms", (l.exp-m.now)/Millisecond)
+			m.event(EvLeaseHeld, m.self, rec.Epoch, "valid for %d ms", (l.exp-m.now)/Millisecond)
 		} else {
 			m.event(EvLeaseLost, m.self, rec.Epoch, "expired %d ms ago", (m.now-l.exp)/Millisecond)
 			m.refuse("serve-lease-expired", fmt.Sprintf("epoch=%d", rec.Epoch))
@@ -587,12 +587,12 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 			}
 		}
 		if m.now-l.begun >= clamp(m.t()/2, 50*Millisecond, Second) {
-			m.lose(rec, "no majority of voters answered", 0)
+			m.lose(rec, "a quorum of voters did not reply", 0)
 		}
 		return
 	case accepting:
 		if l.tries++; m.now-l.begun >= m.t() {
-			m.lose(rec, "no majority of voters accepted the record", 0)
+			m.lose(rec, "a quorum of voters did not accept the shard record", 0)
 			return
 		}
 		m.resend()
@@ -602,7 +602,7 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 	if old := no == "data-too-old"; old != l.tooOld {
 		if l.tooOld = old; old {
 			m.refuse("election", "data-too-old: see cluster-replica-validity-factor, and CLUSTER FAILOVER FORCE")
-			m.event(EvElectionLost, m.self, rec.Epoch, "not standing, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss")
+			m.event(EvElectionLost, m.self, rec.Epoch, "not starting an election, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss")
 		}
 	}
 	if no != "" {
@@ -653,7 +653,7 @@ func (m *Machine) elect(rec *bus.Rec, reason bus.VoteReason) {
 	l.votes, l.waits = make([]*bus.VoteAck, len(m.voters)), make([]Mono, len(m.voters))
 	l.nacks = make([]bool, len(m.voters))
 	m.save("self") // R4: the fence is durable when the votes are there
-	m.event(EvElectionStarted, m.self, l.epoch, "reason %s, offset %d, record epoch %d seq %d", reason, m.local.Offset, rec.Epoch, rec.Seq)
+	m.event(EvElectionStarted, m.self, l.epoch, "reason %s, replication offset %d, previous epoch %d, sequence %d", reason, m.local.Offset, rec.Epoch, rec.Seq)
 	for _, v := range m.voters {
 		m.askVote(v, rec)
 	}
@@ -675,7 +675,7 @@ func (m *Machine) lose(rec *bus.Rec, why string, wait Mono) {
 	}
 	l.phase, l.pend = idle, nil
 	l.electAt = m.now + wait
-	m.event(EvElectionLost, m.self, l.epoch, "%s; again in %d ms", why, wait/Millisecond)
+	m.event(EvElectionLost, m.self, l.epoch, "%s; retrying in %d ms", why, wait/Millisecond)
 	m.refuse("election", fmt.Sprintf("epoch=%d,%s", l.epoch, why))
 }
 
@@ -766,7 +766,7 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		// other, each with a majority behind it and the other one's own vote against it.
 		l.nacks[i] = true
 		if m.roundIsLost() {
-			m.lose(rec, "nack: "+b.Why, 0)
+			m.lose(rec, "rejected by a voter: "+b.Why, 0)
 		}
 	}
 	if other := b.Rec.Epoch == rec.Epoch && b.Rec.Primary != rec.Primary; l.was && b.Epoch == rec.Epoch && (b.Promised > rec.Epoch || other) && l.phase == idle {
@@ -902,7 +902,7 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 		next.Forced = cold || base.Forced
 	default:
 		if never := base.IsZero() && m.rec(next.Shard).IsZero(); !in && !never { // never: what was hinted at was not chosen
-			return nil, fmt.Sprintf("not-in-set: epoch %d seq %d, my incarnation %d", base.Epoch, base.Seq, m.inc)
+			return nil, fmt.Sprintf("not-in-set: the in-sync set of epoch %d, sequence %d lacks this node's incarnation %d", base.Epoch, base.Seq, m.inc)
 		}
 		next.Forced = base.Forced
 	}
@@ -943,7 +943,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 	}
 	acked := l.acked
 	l.phase = idle
-	m.event(EvElectionWon, m.self, rec.Epoch, "reason %s, %d ms after it began, offset %d, set of %d", l.reason, (m.now-l.begun)/Millisecond, m.local.Offset, len(rec.ISR))
+	m.event(EvElectionWon, m.self, rec.Epoch, "reason %s, took %d ms, replication offset %d, in-sync set of %d", l.reason, (m.now-l.begun)/Millisecond, m.local.Offset, len(rec.ISR))
 	m.learnRec(&rec, true)
 	if l.orderTok != 0 {
 		m.replyText(l.orderTok, fmt.Sprintf("BUMPED %d", rec.Epoch))

@@ -46,7 +46,7 @@ type handover struct {
 }
 
 // outrun is why a replica has no right to the shard any more.
-const outrun = "the shard has been led since its writes stood still"
+const outrun = "the shard had another election after writes were paused"
 
 // isOutrun: r is of a later epoch than the barrier, and not my own.
 func (m *Machine) isOutrun(r *bus.Rec) bool {
@@ -157,13 +157,13 @@ func (m *Machine) handLocal() {
 	switch {
 	case h.role == handPrimary && h.step == bus.HandoverAsk && m.local.Paused == h.tok:
 		h.step, h.offset, h.replID = bus.HandoverBarrier, m.local.Offset, m.local.ReplID
-		m.event(EvHandover, h.peer, h.epoch, "writes stand still at offset %d", h.offset)
+		m.event(EvHandover, h.peer, h.epoch, "writes paused at offset %d", h.offset)
 		m.handSend(bus.HandoverBarrier, "")
 	case h.role == handReplica && h.step == bus.HandoverBarrier && m.restoring() && !unchangedAfter(h.unchanged, m.restoredFrom):
 		m.handAbort("the primary has accepted writes since the restored node stopped")
 	case h.role == handReplica && h.step == bus.HandoverBarrier && (m.restoring() || m.local.ReplID == h.replID && m.local.Offset >= h.offset):
 		h.step = bus.HandoverReady
-		m.event(EvHandover, h.peer, h.epoch, "offset %d reached, barrier %d", m.local.Offset, h.offset)
+		m.event(EvHandover, h.peer, h.epoch, "caught up to offset %d; the primary paused at %d", m.local.Offset, h.offset)
 		m.handSend(bus.HandoverReady, "")
 	}
 }
@@ -175,11 +175,11 @@ func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 	case m.formed() && !m.leads(rec), !m.formed() && !m.me.row.Primary.IsZero():
 		return "not the primary"
 	case b.Shard != m.me.row.Shard:
-		return "another shard"
+		return "the replica belongs to another shard"
 	case !m.formed() && m.form.lock != nil:
 		return formingErr
 	case m.hand.role != handNone && m.hand.tok != b.Tok && m.hand.peer != p.row.ID:
-		return "another handover is under way"
+		return "another planned failover is in progress"
 	}
 	return ""
 }
@@ -188,13 +188,13 @@ func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 func (m *Machine) handoverWaits(p *peer) string {
 	switch {
 	case m.formed() && !m.lead.held:
-		return "no lease"
+		return "the primary holds no lease"
 	case m.formed() && !m.rec(m.me.row.Shard).Has(m.incarnationOf(p)) && !m.copyOf(p).is(bus.StatRestored):
-		return "the replica is not in the set: it does not hold all data yet"
+		return "the replica is not in the in-sync set yet"
 	case m.lead.phase != idle:
 		return "the epoch is changing"
 	case m.givesAway():
-		return "waits until the slots that are being given away are decided"
+		return "waiting for a slot reassignment to commit"
 	}
 	return ""
 }
@@ -218,12 +218,12 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 			return
 		}
 		if h.role != handNone {
-			m.handStop("asked anew")
+			m.handStop("superseded by a new request")
 		}
 		m.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
 			until: m.now + handoverWindow, at: m.now, epoch: m.rec(m.me.row.Shard).Epoch}
 		m.out.Pause = &Pause{Tok: b.Tok}
-		m.event(EvHandover, p.row.ID, m.hand.epoch, "asked to hand over: stopping writes")
+		m.event(EvHandover, p.row.ID, m.hand.epoch, "requested by the replica; pausing writes")
 	case bus.HandoverBarrier:
 		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverAsk {
 			m.learnOpen(p, b.Open)
@@ -238,7 +238,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 			m.save("self")
 			m.lead.held = false
 			m.viewDirty = true
-			m.event(EvHandover, p.row.ID, h.epoch, "lease given back at offset %d", h.offset)
+			m.event(EvHandover, p.row.ID, h.epoch, "lease released at offset %d", h.offset)
 			if m.formed() {
 				m.toVoters(&bus.LeaseRelease{Shard: b.Shard, Epoch: h.epoch})
 			}
@@ -258,7 +258,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 	case bus.HandoverAbort:
 		if h.role != handNone && h.tok == b.Tok && h.peer == p.row.ID {
 			m.refuse("handover", b.Why)
-			m.handStop("the other side: " + b.Why)
+			m.handStop("aborted by the peer: " + b.Why)
 		}
 	}
 }
@@ -268,6 +268,6 @@ func (m *Machine) takeClaims(p *peer) {
 	m.hand = handover{}
 	m.epoch++
 	slots := p.row.Slots
-	m.event(EvElectionWon, m.self, m.epoch, "took the claims of %s without voters", p.row.ID.Short())
+	m.event(EvElectionWon, m.self, m.epoch, "took over the slots of %s without a vote, because no voter set exists yet", p.row.ID.Short())
 	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = slots, m.epoch, bus.NodeID{} })
 }

@@ -22,7 +22,7 @@ type shutdown struct{ n *Node }
 
 var (
 	errShutdownAborted = errors.New("Shutdown manually aborted.")
-	errEnding          = errors.New("the node is ending")
+	errEnding          = errors.New("the node is shutting down")
 	errInitialAOF      = errors.New("Writing initial AOF, can't exit.")
 )
 

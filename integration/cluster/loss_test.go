@@ -240,7 +240,7 @@ func TestCopiedStateFile(t *testing.T) {
 	twin.kill()
 	// Whether the one that was pushed aside hears of the other's row, and says so, depends on who
 	// gossips first; that it recovers does not.
-	t.Logf("the original named its twin: %v", strings.Contains(g.nodes[0].Out.String(), "another process runs under my node id"))
+	t.Logf("the original named its twin: %v", strings.Contains(g.nodes[0].Out.String(), "a newer process with this node's ID"))
 	g.nodes[0].kill()
 	g.nodes[0].launch()
 	everywhere(g.nodes, patience, "whole without the twin", func(n *process) bool { return n.state() == "ok" })
