@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/watch"
 	"github.com/sextantdb/sextant/resp/command"
@@ -19,7 +20,8 @@ import (
 
 // families are the node's families, as New puts them into the table.
 func (n *Node) families() [][]command.Command {
-	return families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps())
+	return withWorkloadCommands(&n.workload,
+		families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps()))
 }
 
 // families are the families of a server.
@@ -33,7 +35,8 @@ func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *r
 // DocTable returns the combined command table of a server and a Sentinel, for documentation and tests. Its
 // handlers must not be called.
 func DocTable() (*command.Table, error) {
-	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{})
+	all := withWorkloadCommands(new(workload.Recorder),
+		families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{}))
 	return command.New(nil, append(all, new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
@@ -72,6 +75,7 @@ func (n *Node) adminDeps() admin.Deps {
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n},
 		Shutdown: shutdown{n}, Debug: debugger{n}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
+		LargeRequests: n.largeRequests, LargeReplies: n.largeReplies,
 		Monitor:    func(c *command.Ctx) error { return n.disp.Monitor(c) },
 		Commands:   func() *observe.Commands { return n.commands },
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },

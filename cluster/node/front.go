@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
+	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -49,6 +50,9 @@ type front struct {
 	tls      *tlsconf.Provider
 	title    *process.Title // nil: not ours to change. Set by run before Start
 
+	largeRequests, largeReplies *observe.Slowlog // of COMMANDLOG; they measure bytes instead of microseconds
+	workload                    workload.Recorder
+
 	// Atomics, any goroutine.
 	attackTold atomic.Int64 // Unix ms of the last warning about cross protocol scripting
 }
@@ -59,6 +63,8 @@ func (f *front) begin(cfg *Config, log *Log) {
 	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(int(v.IOThreads))
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
 	f.slowlog, f.latency = observe.NewSlowlog(v.SlowlogLogSlowerThan, v.SlowlogMaxLen), observe.NewLatency(v.LatencyMonitorThreshold)
+	f.largeRequests = observe.NewSlowlog(v.CommandlogRequestLargerThan, v.CommandlogLargeRequestMaxLen)
+	f.largeReplies = observe.NewSlowlog(v.CommandlogReplyLargerThan, v.CommandlogLargeReplyMaxLen)
 	f.tls = tlsconf.New(log)
 	config.WarnIgnored(cfg, func(name, why string) { log.Warning("%s is set but has no effect. %s", name, why) })
 	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
@@ -93,6 +99,8 @@ func (f *front) makeTable(families [][]command.Command) error {
 		names[c.ID()] = c.LowerName()
 	}
 	f.commands = observe.NewCommands(names, f.loops+1)
+	f.commands.SetTracking(f.cfg.Now().LatencyTracking)
+	f.commands.SetPercentiles(f.cfg.Now().LatencyTrackingInfoPercentiles)
 	f.acl.SetCatalog(f.table.Catalog())
 	return nil
 }

@@ -32,6 +32,7 @@ func (n *Node) registerInfo() {
 		Go:                 n.goes,
 	}
 	cluster := n.info.Register(&n.stats)
+	n.registerWorkload()
 	if n.agent != nil {
 		n.infoStrict(cluster)
 		n.migration.register(cluster)

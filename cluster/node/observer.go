@@ -20,7 +20,13 @@ func (o observer) Called(worker int, c *command.Ctx, ns int64) {
 	}
 	us := ns / 1000
 	if c.Cmd.Flags&command.SkipSlowlog == 0 && f.slowlog.Slow(us) {
-		o.slow(c, us)
+		logCommand(f.slowlog, c, us)
+	}
+	if f.largeReplies.Slow(int64(c.ReplyBytes)) || f.largeRequests.Slow(observe.MaxRequestBytes(c.Argv)) {
+		o.large(c)
+	}
+	if f.workload.Active() {
+		f.workload.Record(c, ns)
 	}
 	event := observe.EventCommand
 	if c.Cmd.Flags&command.Fast != 0 {
@@ -44,12 +50,25 @@ func (o observer) Worked(event string, ns int64) {
 	}
 }
 
-func (o observer) slow(c *command.Ctx, us int64) {
+// large logs a client's call if its request or reply reaches the threshold.
+func (o observer) large(c *command.Ctx) {
+	if c.Cmd.Flags&command.SkipSlowlog != 0 || c.InScript || c.Conn == nil {
+		return
+	}
+	if size := observe.RequestBytes(c.Argv); o.f.largeRequests.Slow(size) {
+		logCommand(o.f.largeRequests, c, size)
+	}
+	if size := int64(c.ReplyBytes); o.f.largeReplies.Slow(size) {
+		logCommand(o.f.largeReplies, c, size)
+	}
+}
+
+func logCommand(log *observe.Slowlog, c *command.Ctx, amount int64) {
 	addr := ""
 	if c.Conn != nil {
 		addr = c.Conn.Addr()
 	}
-	o.f.slowlog.Add(time.Now().Unix(), us, c.Argv, addr, c.Sess.Name())
+	log.Add(time.Now().Unix(), amount, c.Argv, addr, c.Sess.Name())
 }
 
 func (o observer) Rejected(worker int, cmd *command.Command, err resp.Error) {

@@ -103,6 +103,7 @@ func (n *Node) reroute(old, now *topology.View) {
 	for _, line := range roleLines(old, now) {
 		n.log.Notice("%s", line)
 	}
+	n.workload.TopologyChanged()
 	select {
 	case n.rerouted <- struct{}{}:
 	default:

@@ -102,6 +102,7 @@ var law = []pkg{
 	{"cluster/node/internal/memlimit", false, ""},
 	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},
 	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config cluster/node/internal/logging resp/client"},
+	{"cluster/node/internal/workload", false, "+family cluster/node/internal/config cluster/topology resp/observe"},
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store/rdb store/slot"},

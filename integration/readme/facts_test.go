@@ -364,6 +364,19 @@ const (
 
 // ours are commands that 7.2 does not have, and why we have them.
 var ours = map[string]string{
+	"CLUSTER|SLOT-STATS": "of Valkey 8 and Redis 8.2",
+	"HOTKEYS":            "of Redis 8.6",
+	"HOTKEYS|GET":        "of Redis 8.6",
+	"HOTKEYS|HELP":       "of Redis 8.6",
+	"HOTKEYS|RESET":      "of Redis 8.6",
+	"HOTKEYS|START":      "of Redis 8.6",
+	"HOTKEYS|STOP":       "of Redis 8.6",
+	"COMMANDLOG":         "of Valkey 8.1",
+	"COMMANDLOG|GET":     "of Valkey 8.1",
+	"COMMANDLOG|HELP":    "of Valkey 8.1",
+	"COMMANDLOG|LEN":     "of Valkey 8.1",
+	"COMMANDLOG|RESET":   "of Valkey 8.1",
+
 	"MSETEX":      "Redis 8.4 and Valkey 9.1 have it",
 	"DELIFEQ":     "Valkey 9.0 has it",
 	"XDELEX":      "Redis 8.2 and Valkey 9.2 have it",

@@ -45,6 +45,8 @@ type Ctx struct {
 	Effects Effects
 	// Err is the error the call answered, "" when it did not fail; for the statistics.
 	Err resp.Error
+	// ReplyBytes is the size of the reply once the handler has returned; for the statistics.
+	ReplyBytes int
 	// Scratch is memory for handlers to build things in: a compact value on its way back into
 	// the store. It is nobody's between calls, and empty when one begins; a handler that grew it puts it back.
 	Scratch []byte
@@ -166,7 +168,7 @@ func (s *StandingClock) Ask(txnMs, nowMicros int64) int64 {
 func (c *Ctx) Reset(cmd *Command, argv [][]byte) {
 	c.Cmd, c.Argv = cmd, argv
 	c.quiet = false
-	c.Err, c.ErrCounted = "", false
+	c.Err, c.ErrCounted, c.ReplyBytes = "", false, 0
 	if c.Scratch = c.Scratch[:0]; cap(c.Scratch) > scratchKept {
 		c.Scratch = nil
 	}

@@ -561,7 +561,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	if cmd.Flags&command.RunsScript != 0 && w.d.feed.Active() { // before what it calls, and also when it cannot be run
 		w.showMonitors("", argv)
 	}
+	mark := ctx.Out.Len()
 	cmd.Run(ctx)
+	ctx.ReplyBytes = max(ctx.Out.Len()-mark, 0)
 	if w.client.sess.Any(session.Tracking) {
 		w.noteStale(w.client.cache.Load()) // before: what a reading call changes itself (PFCOUNT) is in its reply
 		w.remember(cmd, argv)

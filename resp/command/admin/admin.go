@@ -27,7 +27,10 @@ type Deps struct {
 	Debug    Debug
 	Memory   Memory
 	Slowlog  *observe.Slowlog
-	Latency  *observe.Latency
+	// LargeRequests and LargeReplies are the other logs of COMMANDLOG. They are optional.
+	LargeRequests, LargeReplies *observe.Slowlog
+
+	Latency *observe.Latency
 	// Monitor turns the caller's client into a monitor.
 	Monitor func(*command.Ctx) error
 	// Commands are the per-command statistics; called at run time only, since they are made from the table.

@@ -54,6 +54,7 @@ func Commands(d Deps) []command.Command {
 		f.debugEntry(),
 		f.memoryEntry(),
 		f.slowlogEntry(),
+		f.commandlogEntry(),
 		f.latencyEntry(),
 		f.moduleEntry(),
 		{

@@ -51,12 +51,24 @@ func (f *family) slowlogGet(c *command.Ctx) {
 		return
 	case len(c.Argv) == 3:
 		var ok bool
-		if n, ok = value.ParseInt(c.Argv[2]); !ok || n < -1 {
-			c.Fail("ERR count should be greater than or equal to -1")
+		if n, ok = logCount(c); !ok {
 			return
 		}
 	}
-	entries := f.Slowlog.Get(n)
+	writeLogEntries(c, f.Slowlog.Get(n))
+}
+
+// logCount parses the count of SLOWLOG GET and COMMANDLOG GET, or fails the call.
+func logCount(c *command.Ctx) (int64, bool) {
+	n, ok := value.ParseInt(c.Argv[2])
+	if !ok || n < -1 {
+		c.Fail("ERR count should be greater than or equal to -1")
+		return 0, false
+	}
+	return n, true
+}
+
+func writeLogEntries(c *command.Ctx, entries []observe.SlowEntry) {
 	c.Out.Array(len(entries))
 	for _, e := range entries {
 		c.Out.Array(6)

@@ -42,6 +42,9 @@ func notInTheirs(name string) bool {
 	switch name {
 	case "server-cpulist", "bio-cpulist", "aof-rewrite-cpulist", "bgsave-cpulist":
 		return true // names of 7.4 and later; 7.0 has them with an underscore
+	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",
+		"cluster-slot-stats-enabled":
+		return true // from Valkey
 	case "commandlog-execution-slower-than", "commandlog-slow-execution-max-len":
 		return true // Valkey's names of the directives for the slow log
 	case "primaryauth", "primaryuser", "unixsocketgroup", "availability-zone", "tls-auth-clients-user", "tls-auto-reload-interval":

@@ -144,6 +144,11 @@ type Values struct {
 
 	SlowlogLogSlowerThan           int64
 	SlowlogMaxLen                  int64
+	CommandlogRequestLargerThan    int64
+	CommandlogLargeRequestMaxLen   int64
+	CommandlogReplyLargerThan      int64
+	CommandlogLargeReplyMaxLen     int64
+	ClusterSlotStatsEnabled        SlotStats
 	LatencyMonitorThreshold        int64
 	LatencyTracking                bool
 	LatencyTrackingInfoPercentiles []float64
