@@ -319,7 +319,8 @@ func TestKeyAccessFitsFlags(t *testing.T) {
 
 // differences are the columns of an entry that are meant to differ from 7.2, and why.
 var differences = map[string]string{
-	"CLIENT|KILL arguments":            "MAXAGE, of 7.4; 7.2 calls each of the filters optional, though one must be there",
+	"CLIENT|LIST arguments":            "the filters of Valkey 9",
+	"CLIENT|KILL arguments":            "MAXAGE, of 7.4, and the filters of Valkey 9; 7.2 calls each of the filters optional, though one must be there",
 	"BGSAVE arguments":                 "CANCEL, of Valkey 8.1",
 	"BGSAVE argument_versions":         "CANCEL, of Valkey 8.1, stands beside SCHEDULE",
 	"HSCAN arguments":                  "NOVALUES, of 7.4",

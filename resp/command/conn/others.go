@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
@@ -12,8 +13,6 @@ import (
 
 const (
 	errClientID      resp.Error = "ERR client-id should be greater than 0"
-	errMaxAgeInt     resp.Error = "ERR maxage is not an integer or out of range"
-	errMaxAge        resp.Error = "ERR maxage should be greater than 0"
 	errInvalidClient resp.Error = "ERR Invalid client ID"
 	errUnblockReason resp.Error = "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
 	errPauseMode     resp.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"
@@ -34,7 +33,7 @@ func parseKind(word []byte) (kind, bool) {
 	switch {
 	case command.Is(word, "NORMAL"):
 		return normalKind, true
-	case command.Is(word, "MASTER"):
+	case command.Is(word, "MASTER"), command.Is(word, "PRIMARY"):
 		return primaryKind, true
 	case command.Is(word, "SLAVE"), command.Is(word, "REPLICA"):
 		return replicaKind, true
@@ -62,49 +61,41 @@ func errUnknownKind(word []byte) resp.Error {
 	return resp.Errorf("ERR Unknown client type '%s'", word)
 }
 
-// list answers CLIENT LIST [TYPE type | ID id ...].
+// list answers CLIENT LIST.
 func (f *family) list(c *command.Ctx) {
 	var lines []byte
+	add := func(info *Info) {
+		if c.Out.Max == 0 || len(lines) <= c.Out.Max {
+			f.running(c, info)
+			lines = append(info.appendLine(lines), '\n')
+		}
+	}
 	args := c.Argv[2:]
+	byID := len(args) > 1 && command.Is(args[0], "ID")
+	filter, err := f.parseFilter(args, false)
 	switch {
-	case len(args) == 0:
-		lines = f.lines(c, anyKind)
-	case len(args) == 2 && command.Is(args[0], "TYPE"):
-		k, ok := parseKind(args[1])
-		if !ok {
-			c.Fail(errUnknownKind(args[1]))
-			return
-		}
-		lines = f.lines(c, k)
-	case len(args) > 1 && command.Is(args[0], "ID"):
+	case byID && !slices.ContainsFunc(args[1:], notInt): // Redis's form lists clients in the order given
+		var info Info
 		for _, word := range args[1:] {
-			id, ok := parseInt(word)
-			if !ok {
-				c.Fail(errInvalidClient)
-				return
-			}
-			var info Info
-			if (c.Out.Max == 0 || len(lines) <= c.Out.Max) && f.Clients.Get(id, &info) {
-				f.running(c, &info)
-				lines = append(info.appendLine(lines), '\n')
+			if id, _ := parseInt(word); f.Clients.Get(id, &info) {
+				add(&info)
 			}
 		}
-	default:
-		c.Fail(resp.ErrSyntax)
+	case byID && (err == resp.ErrSyntax || err == errClientID):
+		c.Fail(errInvalidClient)
 		return
+	case err != "":
+		c.Fail(err)
+		return
+	default:
+		f.eachMatch(filter, c.Sess.ID, add)
 	}
 	c.Out.Verbatim("txt", string(lines))
 }
 
-func (f *family) lines(c *command.Ctx, k kind) (lines []byte) {
-	f.Clients.Each(func(info *Info) bool {
-		if k == anyKind || info.kind() == k {
-			f.running(c, info)
-			lines = append(info.appendLine(lines), '\n')
-		}
-		return true
-	})
-	return lines
+func notInt(word []byte) bool {
+	_, ok := parseInt(word)
+	return !ok
 }
 
 func (f *family) info(c *command.Ctx) {
@@ -228,56 +219,19 @@ func (i *Info) flags() string {
 	return string(letters)
 }
 
-// killFilter is what must be true of a client for CLIENT KILL to close it.
-type killFilter struct {
-	id          int64 // 0: any
-	kind        kind
-	user        string // "": any
-	addr, laddr []byte // nil: any
-	skipMe      bool
-	maxAge      int64 // seconds since it connected; 0: any
-}
-
-func (k *killFilter) fits(i *Info, me int64) bool {
-	switch {
-	case k.addr != nil && string(k.addr) != i.Addr,
-		k.laddr != nil && string(k.laddr) != i.LocalAddr,
-		k.kind != anyKind && k.kind != i.kind(),
-		k.id != 0 && k.id != i.Sess.ID,
-		k.skipMe && me == i.Sess.ID,
-		k.maxAge != 0 && i.AgeSeconds < k.maxAge:
-		return false
-	}
-	if k.user != "" {
-		a := i.Sess.Account()
-		return a != nil && a.Name == k.user
-	}
-	return true
-}
-
 // kill answers CLIENT KILL in its old form, one address, and its new one, filters.
 func (f *family) kill(c *command.Ctx) {
-	filter := killFilter{addr: c.Argv[2]}
-	old := len(c.Argv) == 3
-	if !old {
-		var err resp.Error
-		if filter, err = f.parseKill(c.Argv[2:]); err != "" {
-			c.Fail(err)
-			return
-		}
+	args, old := c.Argv[2:], len(c.Argv) == 3
+	if old {
+		args = [][]byte{[]byte("ADDR"), c.Argv[2]}
+	}
+	filter, err := f.parseFilter(args, !old)
+	if err != "" {
+		c.Fail(err)
+		return
 	}
 	var ids []int64
-	collect := func(info *Info) bool {
-		if filter.fits(info, c.Sess.ID) {
-			ids = append(ids, info.Sess.ID)
-		}
-		return true
-	}
-	if filter.id == 0 {
-		f.Clients.Each(collect)
-	} else if info := new(Info); f.Clients.Get(filter.id, info) {
-		collect(info)
-	}
+	f.eachMatch(filter, c.Sess.ID, func(info *Info) { ids = append(ids, info.Sess.ID) })
 	killed, me := int64(0), false
 	for _, id := range ids {
 		if id == c.Sess.ID {
@@ -298,50 +252,6 @@ func (f *family) kill(c *command.Ctx) {
 	if me {
 		closeAfterReply(c)
 	}
-}
-
-func (f *family) parseKill(words [][]byte) (k killFilter, err resp.Error) {
-	k.skipMe = true
-	for ; len(words) > 0; words = words[2:] {
-		if len(words) == 1 {
-			return k, resp.ErrSyntax
-		}
-		val := words[1]
-		var ok bool
-		switch word := words[0]; {
-		case command.Is(word, "ID"):
-			if k.id, ok = parseInt(val); !ok || k.id < 1 {
-				return k, errClientID
-			}
-		case command.Is(word, "TYPE"):
-			if k.kind, ok = parseKind(val); !ok {
-				return k, errUnknownKind(val)
-			}
-		case command.Is(word, "MAXAGE"):
-			if k.maxAge, ok = parseInt(val); !ok {
-				return k, errMaxAgeInt
-			}
-			if k.maxAge < 1 {
-				return k, errMaxAge
-			}
-		case command.Is(word, "ADDR"):
-			k.addr = val
-		case command.Is(word, "LADDR"):
-			k.laddr = val
-		case command.Is(word, "USER"):
-			if f.Users.Get(string(val)) == nil {
-				return k, resp.Errorf("ERR No such user '%s'", val)
-			}
-			k.user = string(val)
-		case command.Is(word, "SKIPME") && command.Is(val, "YES"):
-			k.skipMe = true
-		case command.Is(word, "SKIPME") && command.Is(val, "NO"):
-			k.skipMe = false
-		default:
-			return k, resp.ErrSyntax
-		}
-	}
-	return k, ""
 }
 
 func (f *family) unblock(c *command.Ctx) {
@@ -430,12 +340,15 @@ func clientHelp(c *command.Ctx) {
 		"      Leave out this connection (default: yes).",
 		"    * MAXAGE <seconds>",
 		"      Connections that are at least so old.",
-		"LIST [options ...]",
-		"    Describe connections. Options are:",
-		"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-		"      Connections of this type.",
-		"    * ID <id> [<id> ...]",
-		"      Connections with these ids.",
+		"    * IDLE <seconds>",
+		"      Connections that have been idle for at least that long.",
+		"    * ID <id> [<id> ...], NAME <name>, IP <ip>, DB <db>, LIB-NAME <name>, LIB-VER <version>",
+		"      Connections with that property.",
+		"    * FLAGS <letters>, CAPA <letters>",
+		"      Connections with all of these flags or capabilities.",
+		"    The prefix NOT- negates any option except SKIPME, MAXAGE and IDLE.",
+		"LIST [<option> <value> [...]]",
+		"    Describe connections. The options are those of KILL, but SKIPME defaults to no.",
 		"UNPAUSE",
 		"    End the pause.",
 		"PAUSE <timeout> [WRITE|ALL]",
