@@ -20,11 +20,11 @@
 //
 //	message                                     bytes
 //	ping, no news                                 160
-//	ping, 6 node rows                             820
+//	ping, 6 node rows                             826
 //	lease request                                 161
 //	vote request                                  178
 //	accept, record of 3 members                   262
-//	node row alone                                110
+//	node row alone                                111
 //	table hashes (64 buckets)                     630
 //	publish, 16-byte channel, 64-byte payload     137
 package bus
@@ -276,6 +276,16 @@ type Row struct {
 	Zone string // availability-zone
 	// Unchanged is the final Stat.Unchanged of a primary that has shut down; otherwise 0.
 	Unchanged uint64
+	Client    *ClientAddr // nil if nothing is overridden; immutable
+}
+
+// ClientAddr overrides the address that a node shows to clients. Zero fields override nothing.
+type ClientAddr struct {
+	_struct bool `codec:",toarray"`
+	IPv4    string
+	IPv6    string
+	Port    uint16
+	TLSPort uint16
 }
 
 // Newer reports whether r takes the place of o.

@@ -21,14 +21,21 @@ func clusterInfo(a *Agent, c *command.Ctx) {
 // overTLS reports whether the client that asks is to see the TLS ports.
 func overTLS(c *command.Ctx) bool { return c.Sess.Any(session.TLS) }
 
-func clusterNodes(a *Agent, c *command.Ctx) { c.Out.Verbatim("txt", a.View().NodesText(overTLS(c))) }
+// clientView returns the view with the addresses that apply to the calling client.
+func clientView(a *Agent, c *command.Ctx) *topology.View {
+	return a.View().ForClient(c.Sess.Any(session.IPv6))
+}
+
+func clusterNodes(a *Agent, c *command.Ctx) {
+	c.Out.Verbatim("txt", clientView(a, c).NodesText(overTLS(c)))
+}
 
 func clusterMyID(a *Agent, c *command.Ctx) { c.Out.BulkString(a.View().Self.String()) }
 
 func clusterMyShardID(a *Agent, c *command.Ctx) { c.Out.BulkString(a.View().Shard.String()) }
 
 func clusterReplicas(a *Agent, c *command.Ctx) {
-	v := a.View()
+	v := clientView(a, c)
 	at, ok := findNode(v, c.Argv[2])
 	switch {
 	case !ok:
@@ -46,7 +53,7 @@ func clusterReplicas(a *Agent, c *command.Ctx) {
 }
 
 func clusterSlots(a *Agent, c *command.Ctx) {
-	v := a.View()
+	v := clientView(a, c)
 	e := a.routes.Load().endpoint
 	ranges := v.Slots()
 	c.Out.Array(len(ranges))
@@ -99,7 +106,7 @@ func slotsNode(w *resp.Writer, n *topology.Node, e Endpoint, tls bool) {
 }
 
 func clusterShards(a *Agent, c *command.Ctx) {
-	v := a.View()
+	v := clientView(a, c)
 	e := a.routes.Load().endpoint
 	shards := v.Shards()
 	c.Out.Array(len(shards))

@@ -55,16 +55,16 @@ type routes struct {
 	readsDown bool
 	opened    slot.Set
 	giving    *topology.Giving
-	leaving   slot.Set    // of mine, held before they are given away; opened has them too
-	asks      []ask       // of opened slots, by slot
-	addrs     [][2]string // of the nodes, for clients without and with TLS: see forTLS
+	leaving   slot.Set            // of mine, held before they are given away; opened has them too
+	asks      []ask               // of opened slots, by slot
+	addrs     [][audiences]string // of the nodes, by audience
 }
 
 // ask is a slot in classic migration.
 type ask struct {
 	slot      slot.Slot
 	importing bool
-	errs      [2]resp.Error // migrating: the redirection, for clients without and with TLS
+	errs      [audiences]resp.Error // migrating: the redirection, by audience
 }
 
 func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
@@ -76,18 +76,18 @@ func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
 	if v.Role == topology.RoleReplica && v.Primary >= 0 {
 		r.primary = uint16(v.Primary)
 	}
-	r.addrs = make([][2]string, len(v.Nodes))
-	for i := range v.Nodes {
-		n := &v.Nodes[i]
-		for tls := range r.addrs[i] {
-			r.addrs[i][tls] = " " + e.host(n) + ":" + strconv.Itoa(int(n.ClientPort(tls != 0)))
+	r.addrs = make([][audiences]string, len(v.Nodes))
+	for to := range audiences {
+		nodes := v.ForClient(to&viaIPv6 != 0).Nodes
+		for i := range nodes {
+			r.addrs[i][to] = " " + e.host(&nodes[i]) + ":" + strconv.Itoa(int(nodes[i].ClientPort(to&viaTLS != 0)))
 		}
 	}
 	for _, o := range slices.Concat(v.OpenSlots, v.PrimaryOpen) { // one of them is empty
 		a := ask{slot: o.Slot, importing: o.Importing}
 		if i, ok := v.Find(o.Peer); ok {
-			for tls, addr := range r.addrs[i] {
-				a.errs[tls] = resp.Error("ASK " + strconv.Itoa(int(o.Slot)) + addr)
+			for to, addr := range r.addrs[i] {
+				a.errs[to] = resp.Error("ASK " + strconv.Itoa(int(o.Slot)) + addr)
 			}
 		}
 		r.asks = append(r.asks, a)
@@ -108,12 +108,23 @@ func (r *routes) withhold(s *slot.Set) {
 	}
 }
 
-// forTLS is the place of what clients with TLS are told.
-func forTLS(tls bool) int {
-	if tls {
-		return 1
+// audience is how a client connected, which selects the addresses in its redirections.
+type audience uint8
+
+const (
+	viaTLS audience = 1 << iota
+	viaIPv6
+	audiences // the number of combinations
+)
+
+func audienceOf(q command.RouteQuery) (to audience) {
+	if q.TLS {
+		to |= viaTLS
 	}
-	return 0
+	if q.IPv6 {
+		to |= viaIPv6
+	}
+	return to
 }
 
 func noOwners() *topology.SlotTable {
@@ -137,7 +148,7 @@ func (r *routes) same(v *topology.View, e Endpoint) bool {
 	}
 	for i := range v.Nodes {
 		a, b := &o.Nodes[i], &v.Nodes[i]
-		if a.ID != b.ID || a.IP != b.IP || a.Host != b.Host || a.Port != b.Port || a.TLSPort != b.TLSPort || a.Role != b.Role {
+		if a.ID != b.ID || a.IP != b.IP || a.Host != b.Host || a.Port != b.Port || a.TLSPort != b.TLSPort || a.Client != b.Client || a.Role != b.Role {
 			return false
 		}
 	}
@@ -178,7 +189,7 @@ func (a *Agent) Route(q command.RouteQuery) command.Verdict {
 		}
 		return command.Verdict{}
 	}
-	return command.Verdict{Kind: command.Refuse, Err: r.elsewhere(q.Slot, owner, q.TLS)}
+	return command.Verdict{Kind: command.Refuse, Err: r.elsewhere(q.Slot, owner, audienceOf(q))}
 }
 
 // routeChannels routes a call on shard channels. They hold no data: every node of the owner's
@@ -192,7 +203,7 @@ func (a *Agent) routeChannels(r *routes, owner uint16, q command.RouteQuery) com
 	case owner == r.me, owner == r.primary && !q.Write, r.giving.Has(q.Slot) && !q.Write:
 		return command.Verdict{}
 	}
-	return command.Verdict{Kind: command.Refuse, Err: r.elsewhere(q.Slot, owner, q.TLS)}
+	return command.Verdict{Kind: command.Refuse, Err: r.elsewhere(q.Slot, owner, audienceOf(q))}
 }
 
 // whenDown is the refusal of a cluster that does not work: everything, or with
@@ -212,7 +223,7 @@ func (r *routes) open(mine bool, q command.RouteQuery) (command.Verdict, bool) {
 	i, ok := slices.BinarySearchFunc(r.asks, q.Slot, func(a ask, s slot.Slot) int { return int(a.slot) - int(s) })
 	switch {
 	case ok && mine && !r.asks[i].importing && r.asks[i].errs[0] != "":
-		return command.Verdict{Kind: command.Migrating, Err: r.asks[i].errs[forTLS(q.TLS)]}, true
+		return command.Verdict{Kind: command.Migrating, Err: r.asks[i].errs[audienceOf(q)]}, true
 	case ok && !mine && r.asks[i].importing && q.Asking:
 		return command.Verdict{Kind: command.Importing, Err: resp.ErrTryAgain}, true
 	case mine && r.leaving.Has(q.Slot):
@@ -240,17 +251,17 @@ func (a *Agent) leased(r *routes, q command.RouteQuery, v command.Verdict) comma
 }
 
 // elsewhere is where a call on another shard's slot is sent.
-func (r *routes) elsewhere(s slot.Slot, owner uint16, tls bool) resp.Error {
+func (r *routes) elsewhere(s slot.Slot, owner uint16, to audience) resp.Error {
 	switch {
 	case r.giving == nil:
 	case r.giving.Ask.Has(s):
-		return resp.Error("ASK " + strconv.Itoa(int(s)) + r.addrs[owner][forTLS(tls)])
+		return resp.Error("ASK " + strconv.Itoa(int(s)) + r.addrs[owner][to])
 	case r.giving.Hold.Has(s):
 		return resp.ErrTryAgain
 	}
-	return r.moved(s, owner, tls)
+	return r.moved(s, owner, to)
 }
 
-func (r *routes) moved(s slot.Slot, owner uint16, tls bool) resp.Error {
-	return resp.Error("MOVED " + strconv.Itoa(int(s)) + r.addrs[owner][forTLS(tls)])
+func (r *routes) moved(s slot.Slot, owner uint16, to audience) resp.Error {
+	return resp.Error("MOVED " + strconv.Itoa(int(s)) + r.addrs[owner][to])
 }

@@ -168,7 +168,7 @@ func (m *Machine) forget(a *Admin) string {
 	case m.isReplica() && m.myPrimary() == p.row.ID:
 		return "ERR Can't forget my master!"
 	}
-	m.remove(p.row.ID, banTime)
+	m.remove(p.row.ID, m.cfg.BanTime)
 	m.note(news{ban: p.row.ID}, true)
 	return ""
 }
@@ -533,7 +533,7 @@ func (m *Machine) failover(a *Admin) {
 		if a.Mode == FailoverTakeover {
 			m.lead.order = bus.VoteTakeover
 		}
-		m.lead.orderUntil = m.now + max(handoverWindow, 3*m.t())
+		m.lead.orderUntil = m.now + max(m.cfg.HandoverTimeout, 3*m.t())
 		if !primary.failed && !primary.suspect && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.

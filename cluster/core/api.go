@@ -30,9 +30,10 @@ type Config struct {
 	Host    string
 	Port    uint16
 	TLSPort uint16
-	CPort   uint16 // bus port
-	Name    string // cluster-announce-human-nodename, for logs
-	Zone    string // availability-zone
+	CPort   uint16         // bus port
+	Name    string         // cluster-announce-human-nodename, for logs
+	Zone    string         // availability-zone
+	Client  bus.ClientAddr // cluster-announce-client-*
 
 	NodeTimeout  Mono // T; default 15 s
 	DriftPPM     int64
@@ -57,6 +58,10 @@ type Config struct {
 	ColdGrace Mono
 	// MeshLimit is the number of nodes up to which everyone pings everyone. Default 64.
 	MeshLimit int
+	// HandoverTimeout is cluster-manual-failover-timeout. Default 5 s.
+	HandoverTimeout Mono
+	// BanTime is cluster-blacklist-ttl. Default 60 s.
+	BanTime Mono
 
 	// Ablate switches protecting rules off, one bit a rule. Only tests and the simulator set
 	// it: each rule has a test that sees a checker bite without it.

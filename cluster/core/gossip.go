@@ -245,7 +245,7 @@ func (m *Machine) learnBan(b *bus.Ban) {
 	if b.ID == m.self || m.banned(b.ID) {
 		return
 	}
-	left := min(Mono(b.LeftMs)*Millisecond, banTime)
+	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime)
 	if left <= 0 {
 		return
 	}
@@ -426,8 +426,8 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 		m.enterEra(ver)
 	}
 	m.voterVer, m.joining = ver, false
-	if config.weighted() && !m.weighted() && m.me.row.Zone != "" {
-		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without its zone
+	if config.weighted() && !m.weighted() && (m.me.row.Zone != "" || m.me.row.Client != nil) {
+		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without these fields
 	}
 	m.change.before, m.change.asked, m.change.planStamp = m.voterConfig, 0, m.planStamp()
 	m.voterConfig = config

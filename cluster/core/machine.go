@@ -196,6 +196,12 @@ func (c Config) withDefaults() Config {
 	if c.NodeTimeout <= 0 {
 		c.NodeTimeout = 15 * Second
 	}
+	if c.HandoverTimeout <= 0 {
+		c.HandoverTimeout = handoverWindow
+	}
+	if c.BanTime <= 0 {
+		c.BanTime = banTime
+	}
 	if c.MeshLimit <= 0 {
 		c.MeshLimit = 64
 	}
@@ -268,7 +274,10 @@ func (m *Machine) announce(p *peer) {
 	}
 	p.row.Host, p.row.Name, p.row.Port, p.row.TLSPort, p.row.CPort = c.Host, c.Name, c.Port, c.TLSPort, c.CPort
 	p.row.Flags &^= bus.RowNoFailover | bus.RowWitness | bus.RowStrict
-	p.row.Zone = c.Zone
+	p.row.Zone, p.row.Client = c.Zone, nil
+	if client := c.Client; client != (bus.ClientAddr{}) {
+		p.row.Client = &client
+	}
 	if m.ownProtocol() >= bus.Protocol2 {
 		p.row.Flags |= bus.RowProtocol2
 	}
@@ -333,7 +342,7 @@ func (m *Machine) reconfig(c Config) {
 	m.cfg = c.withDefaults()
 	m.plan.valid = false
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
-		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone {
+		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone || old.Client != c.Client {
 		m.changed(func(r *bus.Row) {
 			if c.IP == "" && old.IP != "" {
 				r.IP = "" // was announced, not seen: the others say what it is

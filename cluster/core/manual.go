@@ -82,7 +82,7 @@ func (m *Machine) handSend(step bus.HandoverStep, why string) {
 // handBegin starts a handover at the replica.
 func (m *Machine) handBegin(primary bus.NodeID) {
 	m.hand = handover{role: handReplica, peer: primary, tok: m.rng.next() | 1, step: bus.HandoverAsk,
-		until: m.now + handoverWindow, epoch: m.rec(m.me.row.Shard).Epoch}
+		until: m.now + m.cfg.HandoverTimeout, epoch: m.rec(m.me.row.Shard).Epoch}
 	m.event(EvHandover, primary, m.hand.epoch, "asking the primary to hand over")
 	m.handSend(bus.HandoverAsk, "")
 }
@@ -221,7 +221,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 			m.handStop("superseded by a new request")
 		}
 		m.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
-			until: m.now + handoverWindow, at: m.now, epoch: m.rec(m.me.row.Shard).Epoch}
+			until: m.now + m.cfg.HandoverTimeout, at: m.now, epoch: m.rec(m.me.row.Shard).Epoch}
 		m.out.Pause = &Pause{Tok: b.Tok}
 		m.event(EvHandover, p.row.ID, m.hand.epoch, "requested by the replica; pausing writes")
 	case bus.HandoverBarrier:

@@ -105,6 +105,9 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		Voter: has(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
 		PingMs: p.pingMs, PongMs: p.pongMs, Epoch: r.Epoch, Offset: p.stat.Offset,
 		Loading: p.stat.Flags&bus.StatLoading != 0, Suspects: len(p.reports), Ranges: own.ranges, SlotCount: own.count}
+	if r.Client != nil {
+		n.Client = *r.Client
+	}
 	n.InSync = m.holdsCurrentCopy(p)
 	if n.IP == "" {
 		n.IP = p.seenIP

@@ -6,6 +6,8 @@ import (
 	"math"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -48,7 +50,7 @@ func (o aofObserver) Complete(complete bool) {
 	if complete {
 		o.n.markAlways()
 	} else if err := removeMark(o.n.cfg.Now()); err != nil {
-		o.n.log.Warning("%v", err)
+		o.n.log.Warn("{error}", zap.Error(err))
 	}
 }
 
@@ -119,7 +121,7 @@ func (n *Node) switchAOF(v *Values) error {
 		return nil
 	}
 	if err := n.aof.Enable(); err != nil {
-		n.log.Warning("%v", err)
+		n.log.Warn("{error}", zap.Error(err))
 		return errors.New("Unable to turn on AOF. Check server logs.")
 	}
 	return nil
@@ -242,7 +244,7 @@ func (n *Node) reloadAOF() resp.Error {
 		_, err = n.loadAOF(context.Background())
 	}
 	if err != nil && !errors.Is(err, persist.ErrNoAOF) {
-		n.log.Warning("%v", err)
+		n.log.Warn("{error}", zap.Error(err))
 		n.finish(1)
 		return resp.Errorf("ERR Error trying to load the AOF files, check server logs: %v", err)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -50,7 +52,8 @@ func (n *Node) bindConfig() {
 		return nil
 	}, "tracking-table-max-keys")
 	c.OnChange(func(_, v *Values) error { n.showTitle(v); return nil }, "proc-title-template", "port", "tls-port", "bind")
-	c.OnChange(memory, "maxmemory", "maxmemory-policy", "maxmemory-samples", "maxmemory-eviction-tenacity", "lfu-log-factor", "lfu-decay-time")
+	c.OnChange(memory, "maxmemory", "maxmemory-policy", "maxmemory-samples", "maxmemory-eviction-tenacity", "lfu-log-factor", "lfu-decay-time",
+		"replica-ignore-maxmemory")
 	c.OnChange(func(_, v *Values) error { n.disp.SetExpireEffort(v.ActiveExpireEffort); return nil }, "active-expire-effort")
 	c.OnChange(func(_, v *Values) error { n.log.KeepCrashes(v.CrashLogEnabled); return nil }, "crash-log-enabled")
 	rebind := func(refusal string) func(_, v *Values) error {
@@ -63,7 +66,7 @@ func (n *Node) bindConfig() {
 			if bind := (*server.BindError)(nil); errors.As(err, &bind) {
 				port = int64(bind.Port)
 			}
-			n.log.Warning("Failed listening on port %d: %v", port, err)
+			n.log.Warn("Failed listening on port {port}: {error}", zap.Int64("port", port), zap.Error(err))
 			return errors.New(refusal)
 		}
 	}
@@ -75,7 +78,7 @@ func (n *Node) bindConfig() {
 		if err == nil {
 			return nil
 		}
-		n.log.Warning("Failed to configure TLS: %v", err)
+		n.log.Warn("Failed to configure TLS: {error}", zap.Error(err))
 		return errors.New("Unable to update TLS configuration. Check server logs.")
 	}, "tls-port", "tls-cluster", "tls-replication", "tls-auth-clients", "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file",
 		"tls-client-key-file", "tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-protocols", "tls-ciphers", "tls-session-caching",
@@ -103,6 +106,7 @@ func (n *Node) bindConfig() {
 	c.OnChange(func(_, v *Values) error { n.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels); return nil }, "acl-pubsub-default")
 	c.OnChange(func(_, v *Values) error { n.aclLog.SetMax(aclLogMax(v)); return nil }, "acllog-max-len")
 	c.OnChange(func(_, v *Values) error { n.log.SetLevel(v.LogLevel.String()); return nil }, "loglevel")
+	c.OnChange(func(_, v *Values) error { n.log.SetFormat(v); return nil }, "log-format", "log-timestamp-format")
 	c.OnChange(func(_, v *Values) error { n.slowlog.SetSlower(v.SlowlogLogSlowerThan); return nil }, "slowlog-log-slower-than")
 	c.OnChange(func(_, v *Values) error { n.slowlog.SetMaxLen(v.SlowlogMaxLen); return nil }, "slowlog-max-len")
 	c.OnChange(func(_, v *Values) error { n.latency.SetThreshold(v.LatencyMonitorThreshold); return nil }, "latency-monitor-threshold")
@@ -124,6 +128,8 @@ func (n *Node) bindConfig() {
 			n.wire.net.SetTimes(linkTimes(v))
 			return nil
 		}, "tls-port", "cluster-node-timeout", "cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-bus-port",
+			"cluster-announce-client-ipv4", "cluster-announce-client-ipv6", "cluster-announce-client-port", "cluster-announce-client-tls-port",
+			"cluster-blacklist-ttl", "cluster-manual-failover-timeout",
 			"cluster-announce-hostname", "cluster-announce-human-nodename", "cluster-replica-no-failover", "cluster-require-full-coverage",
 			"cluster-allow-reads-when-down", "cluster-allow-replica-migration", "cluster-migration-barrier",
 			"cluster-replica-validity-factor", "repl-ping-replica-period", "cluster-strict-ack-timeout", "cluster-preferred-endpoint-type")

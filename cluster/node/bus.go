@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
@@ -157,7 +159,7 @@ func (w *wire) Send(e *core.Envelope) {
 		frame, err := codec.Append(nil, e.Msg) // the connections keep the frame
 		w.codecs.Put(codec)
 		if err != nil {
-			w.n.log.Warning("cluster: a %v message could not be encoded: %v", e.Msg.Kind(), err)
+			w.n.log.Warn("Cannot encode a cluster bus message of type {kind}: {error}", zap.Stringer("kind", e.Msg.Kind()), zap.Error(err))
 			return
 		}
 		w.last, w.frame = e.Msg, frame
@@ -199,7 +201,8 @@ func (w *wire) Frame(from link.Peer, purpose link.Purpose, frame []byte) {
 	if err != nil {
 		w.n.badFrames.Inc()
 		if w.n.badFrames.Load() == 1 {
-			w.n.log.Warning("cluster: a frame from %s (%s) is no message of ours: %v (counted as cluster_bad_frames from now on)", from.ID, from.Addr, err)
+			w.n.log.Warn("Invalid cluster bus frame from {peer_id} ({peer_addr}): {error}. Further ones are only counted, in cluster_bad_frames",
+				zap.Stringer("peer_id", from.ID), zap.String("peer_addr", from.Addr), zap.Error(err))
 		}
 		return
 	}
@@ -215,20 +218,22 @@ func (w *wire) Frame(from link.Peer, purpose link.Purpose, frame []byte) {
 
 func (w *wire) LinkUp(p link.Peer) { w.n.agent.LinkUp(p.ID, p.IP) }
 func (w *wire) LinkDown(p link.Peer, why error) {
-	w.n.log.Verbose("cluster: connection with %s (%s) lost: %v", p.ID, p.Addr, why)
+	w.n.log.Detail("Cluster bus connection with {peer_id} ({peer_addr}) lost: {error}",
+		zap.Stringer("peer_id", p.ID), zap.String("peer_addr", p.Addr), zap.Error(why))
 	w.n.agent.LinkDown(p.ID)
 }
 
 func (n *Node) linkEvent(e link.Event) {
 	switch e.Kind {
 	case link.Unauthenticated:
-		n.log.Notice("cluster: the bus asks for no authentication (no cluster-bus-secret, no password required); it accepts new nodes at loopback addresses and, unless protected mode applies, at private ones")
+		n.log.Notice("The cluster bus has no authentication (no cluster-bus-secret or password). It accepts new nodes from loopback addresses and, unless protected mode applies, from private ones")
 	case link.Rejected:
 		if e.Reason == link.Silent { // somebody looked whether the port answers, as `cluster create` does
-			n.log.Verbose("cluster: connection with %s ended before it said who it is: %v", e.Host, e.Err)
+			n.log.Detail("Cluster bus connection with {peer_addr} closed before the handshake: {error}",
+				zap.String("peer_addr", e.Host), zap.Error(e.Err))
 			return
 		}
-		n.log.Warning("cluster: connection with %s refused: %v", e.Host, e.Err)
+		n.log.Warn("Cluster bus connection with {peer_addr} refused: {error}", zap.String("peer_addr", e.Host), zap.Error(e.Err))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -30,7 +32,7 @@ func (n *Node) busAccess(v *Values) (*link.Access, error) {
 	save := func(encoded []byte) error {
 		err := config.ReplaceFile(path, string(encoded))
 		if err != nil && !failing {
-			n.log.Warning("Cannot save the cluster bus keys, will retry: %v", err)
+			n.log.Warn("Cannot save the cluster bus keys, will retry: {error}", zap.Error(err))
 		}
 		failing = err != nil
 		return err

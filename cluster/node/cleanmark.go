@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -84,10 +86,12 @@ func (n *Node) changeDir(old, v *Values) error {
 		}
 	}
 	if old.AppendOnly && v.AppendOnly {
-		n.log.Warning("The append only file stays in %s until appendonly is set to no and to yes again. Do that before a start with the new dir.", old.Dir)
+		n.log.Warn("The AOF stays in {dir} until appendonly is turned off and on again. Do that before restarting with the new dir.",
+			zap.String("dir", old.Dir))
 	}
 	if n.agent != nil {
-		n.log.Warning("%s stays in %s. Stop the node and move the file before a start with the new dir.", v.ClusterConfigFile, old.Dir)
+		n.log.Warn("{file} stays in {dir}. Stop the node and move the file before restarting with the new dir.",
+			zap.String("file", v.ClusterConfigFile), zap.String("dir", old.Dir))
 	}
 	return errors.Join(removeMark(old), removeMark(v))
 }
@@ -99,7 +103,7 @@ func (n *Node) markAlways() {
 		return
 	}
 	if err := writeMark(v, alwaysMark); err != nil {
-		n.log.Warning("%v", err)
+		n.log.Warn("{error}", zap.Error(err))
 	}
 }
 

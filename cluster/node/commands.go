@@ -3,6 +3,8 @@ package node
 import (
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -58,7 +60,8 @@ func (n *Node) genericOptions() generic.Options {
 		SkipChecksum:  n.noChecksum.Load,
 		Busy:          n.longWork.run,
 		DiscardCopy:   n.migration.discardCopy,
-		Refused:       func(why error) { n.log.Warning("RESTORE refused a payload: %v", why) },
+		Validated:     n.payloadsValidated.Inc,
+		Refused:       func(why error) { n.log.Warn("RESTORE refused a payload: {error}", zap.Error(why)) },
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -20,9 +22,9 @@ func (n *Node) openConsole(v *Values) error {
 	}
 	addr := net.JoinHostPort(v.HTTPBind, strconv.FormatInt(v.HTTPPort, 10))
 	var err error
-	n.console, err = console.Start(addr, from, func(err error) { n.log.Warning("HTTP is not served any more: %v", err) })
+	n.console, err = console.Start(addr, from, func(err error) { n.log.Warn("The HTTP server stopped: {error}", zap.Error(err)) })
 	if err == nil {
-		n.log.Notice("Metrics, health and the state of the cluster are at http://%s", addr)
+		n.log.Info("Serving metrics, health checks and the console at http://{addr}", zap.String("addr", addr))
 	}
 	return err
 }

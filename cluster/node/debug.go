@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -25,7 +27,8 @@ func (d debugger) ChangeReplicationID()         { d.n.goes(d.n.repl.ChangeID) }
 func (d debugger) Log(text string)              { d.n.log.Warning("%s", text) }
 
 func (d debugger) Crash(how admin.Crash) {
-	d.n.log.Warning("Crash report: DEBUG asked for a crash")
+	d.n.log.Warning("Crash report: crash requested by the DEBUG command")
+	d.n.log.Flush()
 	switch how {
 	case admin.CrashSegfault:
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSEGV)
@@ -58,13 +61,14 @@ func (d debugger) Restart(graceful bool, delay time.Duration) resp.Error {
 			n.disp.HoldWrites(dispatch.HoldShutdown, true, nowMs()) // what is saved is everything
 			defer n.disp.HoldWrites(dispatch.HoldShutdown, false, nowMs())
 			if err := n.saveAtEnd(admin.ShutdownOptions{}); err != nil {
-				n.log.Warning("Restart: %v", err)
+				n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))
 				return
 			}
 		}
+		n.log.Flush()
 		// exec keeps pid, standard streams and arguments; descriptors are close-on-exec.
 		if err := syscall.Exec(exe, append([]string{os.Args[0]}, os.Args[1:]...), os.Environ()); err != nil {
-			n.log.Warning("Restart: %v", err)
+			n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))
 		}
 	})
 	return ""

@@ -26,17 +26,18 @@ func TestClusterLogNamesNodes(t *testing.T) {
 		{ID: b, IP: "10.0.0.2", Port: 7001, Role: topology.RoleReplica, Primary: c},
 		{ID: c, IP: "10.0.0.3", Port: 7002, Epoch: 9, Ranges: slots},
 	}}
-	assert.Equal(t, []string{
-		"cluster: role 10.0.0.2:7001 (0b000000) is a replica of 10.0.0.3:7002 (0c000000) now",
-		"cluster: role 10.0.0.3:7002 (0c000000) is a primary now, epoch 9, slots 0-99 200",
-	}, roleLines(old, now))
-	assert.Empty(t, roleLines(now, now))
+	var out strings.Builder
+	log := NewLog(&out, "", "notice", true)
+	logRoleChanges(log, now, now)
+	assert.Empty(t, out.String())
+	logRoleChanges(log, old, now)
+	assert.Contains(t, out.String(), "Node 10.0.0.2:7001 (0b000000) is now a replica of 10.0.0.3:7002 (0c000000)")
+	assert.Contains(t, out.String(), "Node 10.0.0.3:7002 (0c000000) is now a primary: epoch 9, slots 0-99 200")
+	assert.Contains(t, out.String(), `"peer_addr":"10.0.0.3:7002","epoch":9`)
 
-	assert.Equal(t, "cluster: node-failed 10.0.0.2:7001 (0b000000): 2 of 3 electors suspect it",
-		eventLine(now, core.Event{Kind: core.EvNodeFailed, Node: b, Text: "2 of 3 electors suspect it"}))
-	assert.Equal(t, "cluster: lease-lost expired 5 ms ago", eventLine(now, core.Event{Kind: core.EvLeaseLost, Node: a, Text: "expired 5 ms ago"}))
-	assert.Equal(t, "cluster: node-added 0d000000: now 4 nodes", eventLine(now, core.Event{Kind: core.EvNodeAdded, Node: bus.NodeID{0xd}, Text: "now 4 nodes"}))
-	assert.Equal(t, "cluster: reset hard true", eventLine(nil, core.Event{Kind: core.EvReset, Node: a, Text: "hard true"}))
+	assert.Contains(t, clusterMessage(now, core.Event{Kind: core.EvNodeFailed, Node: b, Text: "why"}), "10.0.0.2:7001 (0b000000) is down: why")
+	assert.Equal(t, "Added node 0d000000: {id}", clusterMessage(nil, core.Event{Kind: core.EvNodeAdded, Node: bus.NodeID{0xd}, Text: "{id}"}))
+	assert.Equal(t, "Cluster state changed: fail. No quorum", clusterMessage(now, core.Event{Kind: core.EvClusterState, Text: "cluster state is fail no quorum"}))
 }
 
 // Behind an id stands what people call the node, in Redis' words for what happens between nodes.
@@ -44,7 +45,8 @@ func TestClusterLogKnowsHumanNames(t *testing.T) {
 	a, b := bus.NodeID{0xa}, bus.NodeID{0xb}
 	v := &topology.View{Nodes: []topology.Node{{ID: a, Name: "blue"}, {ID: b}}}
 	said := func(e core.Event) string {
-		return strings.NewReplacer(a.String(), "A", b.String(), "B").Replace(redisWords(v, &e))
+		first := strings.SplitAfter(clusterMessage(v, e), ".")[0]
+		return strings.NewReplacer(a.String(), "A", b.String(), "B").Replace(first)
 	}
 	assert.Equal(t, "Marking node A (blue) as failing (quorum reached).", said(core.Event{Kind: core.EvNodeFailed, Node: a}))
 	assert.Equal(t, "Marking node B as failing (quorum reached).", said(core.Event{Kind: core.EvNodeFailed, Node: b}))

@@ -7,7 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
@@ -54,7 +57,8 @@ type front struct {
 	workload                    workload.Recorder
 
 	// Atomics, any goroutine.
-	attackTold atomic.Int64 // Unix ms of the last warning about cross protocol scripting
+	payloadsValidated stat.Counter // by RESTORE
+	attackTold        atomic.Int64 // Unix ms of the last warning about cross protocol scripting
 }
 
 // begin makes what needs nothing else.
@@ -66,7 +70,9 @@ func (f *front) begin(cfg *Config, log *Log) {
 	f.largeRequests = observe.NewSlowlog(v.CommandlogRequestLargerThan, v.CommandlogLargeRequestMaxLen)
 	f.largeReplies = observe.NewSlowlog(v.CommandlogReplyLargerThan, v.CommandlogLargeReplyMaxLen)
 	f.tls = tlsconf.New(log)
-	config.WarnIgnored(cfg, func(name, why string) { log.Warning("%s is set but has no effect. %s", name, why) })
+	config.WarnIgnored(cfg, func(name, problem string) {
+		log.Emit(logging.Warning, name+" "+problem, append(eventFields("config", "directive-ignored"), zap.String("directive", name))...)
+	})
 	f.acl.SetOpen(v.ACLPubsubDefault == ACLAllChannels)
 	f.acl.RequirePass(v.RequirePass)
 }

@@ -9,6 +9,7 @@ func (f *front) infoSources() info.Frontend {
 	return info.Frontend{
 		Config: f.cfg, RunID: f.runID, Started: f.started, Loops: f.loops,
 		Server: f.srv, Dispatcher: f.disp, Channels: f.channels, Commands: f.commands, ACLLog: f.aclLog,
+		LogDropped: f.log.Dropped, PayloadsValidated: &f.payloadsValidated,
 	}
 }
 
@@ -23,6 +24,8 @@ func (n *Node) registerInfo() {
 		ResetPeak:          func() { n.peak.n.Store(0) },
 		GoHeap:             goHeap,
 		DefragMoves:        n.moved,
+		DefragKeyMoves:     func() int64 { return n.mem().Entries.Moves },
+		StalePercent:       n.stalePercent,
 		WatchedKeys:        func() int64 { return int64(n.mem().Watched) },
 		BusConnections:     n.busConnections,
 		BusMemory:          n.linkMemory,

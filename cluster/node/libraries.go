@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -49,7 +51,8 @@ func (n *Node) debugScript(c *command.Ctx, s script.DebugSession) error {
 		return err
 	}
 	h := debugHost{n.disp.NewDebugger(c.Sess, !s.Sync, func() (int64, int64) { return nowMs(), int64(agent.BootTime()) }, n.quit), n.quit}
-	n.log.Notice("A debugging session of EVAL began, %s", map[bool]string{true: "whose writes stay", false: "without writes"}[s.Sync])
+	n.log.Info("Lua debugging session started, {mode}",
+		zap.String("mode", map[bool]string{true: "keeping its writes", false: "without writes"}[s.Sync]))
 	n.goes(func() {
 		ended := make(chan struct{})
 		n.goes(func() { // a node that ends does not wait for who types
@@ -68,7 +71,7 @@ func (n *Node) debugScript(c *command.Ctx, s script.DebugSession) error {
 			}{io.MultiReader(bytes.NewReader(d.Unread), d.Conn), d.Conn}, h, limit)
 		}
 		close(ended)
-		n.log.Notice("A debugging session of EVAL ended: %v", err)
+		n.log.Info("Lua debugging session ended (error: {error})", zap.Error(err))
 	})
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -56,6 +58,10 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, err)
 		return 1
 	}
+	defer log.Flush()
+	if cfg.Sentinel {
+		log.SetSentinel()
+	}
 	// The collector, the snapshot writer and the bus must not stall the event loops, nor wait for those, which keep their
 	// processor of the scheduler while they wait for a moment. Who sets GOMAXPROCS knows better.
 	procs := processors
@@ -96,14 +102,15 @@ func compose(cfg *Config, log *Log) (program, error) {
 func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	v := cfg.Now()
 	log.Notice("oO0OoO0OoO0Oo Sextant is starting oO0OoO0OoO0Oo")
-	log.Notice("Sextant version=%s, speaks Redis=%s, bits=%d, pid=%d, just started", config.Version, CompatVersion, strconv.IntSize, os.Getpid())
+	log.Info("Sextant version={version}, speaks Redis={redis_version}, bits={bits}, pid={process_id}, just started",
+		zap.String("version", config.Version), zap.String("redis_version", CompatVersion), zap.Int("bits", strconv.IntSize), zap.Int("process_id", os.Getpid()))
 	for _, w := range cfg.Warnings {
 		log.Warning("%s", w)
 	}
-	if v.AlwaysShowLogo || log.IsTerminal() && !v.SyslogEnabled {
+	if v.LogFormat == config.LogLegacy && (v.AlwaysShowLogo || log.IsTerminal() && !v.SyslogEnabled) {
 		log.Raw(banner(config.Version, cfg.Mode(), int(v.Port), os.Getpid()))
 	} else {
-		log.Notice("Running mode=%s, port=%d.", cfg.Mode(), v.Port)
+		log.Info("Running mode={mode}, port={port}.", zap.String("mode", cfg.Mode()), zap.Int64("port", v.Port))
 	}
 	process.NotifyStarting(v, log)
 	if !process.CapMaxClients(cfg, log, reservedFiles(v)) {
@@ -121,7 +128,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	n.face().title = title
 	n.face().showTitle(v)
 	if err := process.WritePIDFile(v); err != nil {
-		log.Warning("%v", err)
+		log.Warn("{error}", zap.Error(err))
 	}
 	signals := make(chan os.Signal, 4)
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
@@ -131,7 +138,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 		go node.paceCollector()
 	}
 	if err := n.Start(); err != nil {
-		log.Warning("%v", err)
+		log.Warn("{error}", zap.Error(err))
 		fmt.Fprintln(stderr, err)
 		process.RemovePIDFile(v, log)
 		return 1
@@ -152,14 +159,14 @@ func explain(err error, log *Log, stderr io.Writer) {
 	var used *agent.InUseError
 	switch {
 	case errors.As(err, &bind) && bind.Port == 0: // the unix socket
-		log.Warning("Failed opening Unix socket: %v", bind)
+		log.Warn("Failed opening Unix socket: {error}", zap.Error(bind))
 		fmt.Fprintf(stderr, "Failed opening Unix socket: %v\n", bind)
 	case errors.As(err, &bind):
-		log.Warning("Warning: Could not create server TCP listening socket %v", bind)
-		log.Warning("Failed listening on port %d (tcp), aborting.", bind.Port)
+		log.Warn("Warning: Could not create server TCP listening socket {error}", zap.Error(bind))
+		log.Warn("Failed listening on port {port} (tcp), aborting.", zap.Int("port", bind.Port))
 		fmt.Fprintf(stderr, "Failed listening on port %d (tcp), aborting: %v\n", bind.Port, bind)
 	case errors.As(err, &used):
-		log.Warning("%v", used)
+		log.Warn("{error}", zap.Error(used))
 		fmt.Fprintln(stderr, used)
 	default:
 		log.WarningLines(err.Error())

@@ -15,7 +15,10 @@ import (
 
 // memSample is where the keyspace's memory went when it was last looked at: looking needs
 // every stripe in turn, so the node does it once a second and INFO shows that.
-type memSample struct{ store.MemStats }
+type memSample struct {
+	store.MemStats
+	stale, volatile int64 // see Txn.StaleKeys
+}
 
 func (m *memSample) blocks() int64 { return m.Entries.Block + m.Values.Block + m.Tables.Block }
 func (m *memSample) asked() int64  { return m.Entries.Asked + m.Values.Asked + m.Tables.Asked }
@@ -37,6 +40,12 @@ func (n *Node) moved() int64 {
 	return m.Entries.Moves + m.Values.Moves + m.Tables.Moves
 }
 
+// stalePercent estimates the share of keys with an expiry time that have expired but are not deleted yet.
+func (n *Node) stalePercent() float64 {
+	m := n.mem()
+	return 100 * float64(m.stale) / float64(max(m.volatile, 1))
+}
+
 // sampleMemory adds up the stripes, one after the other.
 func (n *Node) sampleMemory() {
 	var t store.Txn
@@ -45,7 +54,9 @@ func (n *Node) sampleMemory() {
 	for i := range n.store.Stripes() {
 		t.BeginStripe(n.store, now, i)
 		m := t.MemStats()
+		stale, volatile := t.StaleKeys()
 		t.End()
+		sum.stale, sum.volatile = sum.stale+stale, sum.volatile+volatile
 		sum.Entries.Add(m.Entries)
 		sum.Tables.Add(m.Tables)
 		sum.Objects += m.Objects

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -52,7 +54,8 @@ func (m *migration) register(s *stat.Section) {
 
 func (m *migration) denied(target string, refusal error) {
 	if now, last := nowMs(), m.deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && m.deniedAtMs.CompareAndSwap(last, now) {
-		m.n.log.Warning("MIGRATE to %s is not fully protected against failovers: %q. Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.", target, refusal.Error())
+		m.n.log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
+			zap.String("target", target), zap.String("error", refusal.Error()))
 	}
 }
 

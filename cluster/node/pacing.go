@@ -5,6 +5,8 @@ import (
 	"os"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 )
 
@@ -47,9 +49,10 @@ func (n *Node) checkCgroupLimit(maxMemory, limit int64) {
 	switch need := memlimit.Footprint(maxMemory); {
 	case limit == memlimit.Unlimited:
 	case maxMemory == 0:
-		n.log.Notice("The cgroup limits memory to %d MB and maxmemory is not set. The kernel may kill the process at that limit", limit>>20)
+		n.log.Info("The cgroup limits memory to {limit_mb} MB and maxmemory is not set. The kernel may kill the process at that limit",
+			zap.Int64("limit_mb", limit>>20))
 	case need > limit:
-		n.log.Warning("WARNING: with maxmemory %d MB the process can use %d MB, but its cgroup allows %d MB. Lower maxmemory or raise the limit",
-			maxMemory>>20, need>>20, limit>>20)
+		n.log.Warn("WARNING: with maxmemory {maxmemory_mb} MB the process can use {needed_mb} MB, but its cgroup allows {limit_mb} MB. Lower maxmemory or raise the limit",
+			zap.Int64("maxmemory_mb", maxMemory>>20), zap.Int64("needed_mb", need>>20), zap.Int64("limit_mb", limit>>20))
 	}
 }

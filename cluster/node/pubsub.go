@@ -100,9 +100,7 @@ func (l pubLinks) Break(serial uint64, id bus.NodeID) {
 
 // reroute notes that slots may have another owner. It is called on the agent's loop.
 func (n *Node) reroute(old, now *topology.View) {
-	for _, line := range roleLines(old, now) {
-		n.log.Notice("%s", line)
-	}
+	logRoleChanges(n.log, old, now)
 	n.workload.TopologyChanged()
 	select {
 	case n.rerouted <- struct{}{}:

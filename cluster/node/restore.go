@@ -11,6 +11,8 @@ import (
 	"os"
 	"sync/atomic"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -86,7 +88,7 @@ func sampleFile(w io.Writer, path string) error {
 func (n *Node) recordShutdown() {
 	if r := n.restore.atExit.Load(); r != nil {
 		if err := n.writeShutdownRecord(n.cfg.Now(), *r); err != nil {
-			n.log.Warning("Cannot write the shutdown record, so replaced data files will not count as a restore: %v", err)
+			n.log.Warn("Cannot write the shutdown record, so replaced data files will not count as a restore: {error}", zap.Error(err))
 		}
 	}
 }
@@ -159,7 +161,7 @@ func (n *Node) restoreFollowsRole(r core.RoleChange) {
 	}
 	if n.restore.from.Swap(0) != 0 {
 		if err := removeShutdownRecord(n.cfg.Now()); err != nil {
-			n.log.Warning("Cannot remove the shutdown record: %v", err)
+			n.log.Warn("Cannot remove the shutdown record: {error}", zap.Error(err))
 		}
 	}
 }

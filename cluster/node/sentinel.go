@@ -5,11 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/sentinel"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -97,7 +102,10 @@ func (s *Sentinel) watchOptions(v *Values) watch.Options {
 		Log:      s.logEvent,
 		LogLevel: func() string { return s.cfg.Now().LogLevel.String() }, SetLogLevel: s.setLogLevel,
 		TLS: s.dialWith(func(v *Values) bool { return v.TLSReplication }), LocalAddr: v.BindSourceAddr,
-		Exit: os.Exit,
+		Exit: func(code int) {
+			s.log.Flush()
+			os.Exit(code)
+		},
 	}
 	if v.TLSReplication && v.TLSPort != 0 {
 		o.Port = int(v.TLSPort)
@@ -106,10 +114,14 @@ func (s *Sentinel) watchOptions(v *Values) watch.Options {
 }
 
 func (s *Sentinel) logEvent(l sentinel.Level, text string) {
-	write := map[sentinel.Level]func(*Log, string, ...any){
-		sentinel.Debug: (*Log).Debug, sentinel.Verbose: (*Log).Verbose, sentinel.Notice: (*Log).Notice, sentinel.Warning: (*Log).Warning,
+	level := map[sentinel.Level]zapcore.Level{
+		sentinel.Debug: logging.Debug, sentinel.Verbose: logging.Verbose, sentinel.Notice: logging.Notice, sentinel.Warning: logging.Warning,
 	}[l]
-	write(s.log, "%s", text)
+	event := "message"
+	if strings.IndexAny(text, "+-") == 0 { // the name of the Pub/Sub channel, such as +switch-master
+		event, _, _ = strings.Cut(text, " ")
+	}
+	s.log.Emit(level, text, eventFields("sentinel", event)...)
 }
 
 func (s *Sentinel) setLogLevel(level string) bool {
@@ -209,7 +221,7 @@ func (s *Sentinel) Stop() {
 // obey ends the Sentinel at the first signal.
 func (s *Sentinel) obey(signals <-chan os.Signal) {
 	for sig := range signals {
-		s.log.Notice("Received %s, shutting down...", map[bool]string{true: "SIGINT", false: "SIGTERM"}[sig == syscall.SIGINT])
+		s.log.Info("Received {signal}, shutting down...", zap.String("signal", map[bool]string{true: "SIGINT", false: "SIGTERM"}[sig == syscall.SIGINT]))
 		end{s.over}.Begin(admin.ShutdownOptions{}, nil)
 	}
 }

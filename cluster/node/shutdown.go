@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -90,7 +92,7 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 			n.finish(0)
 			return
 		}
-		n.log.Warning("%v", err)
+		n.log.Warn("{error}", zap.Error(err))
 		if !errors.Is(err, errShutdownAborted) {
 			n.log.Warning("Errors trying to shut down the server. Check the logs for more information.")
 		}
@@ -138,7 +140,7 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 		if !o.Force {
 			return fmt.Errorf("Error trying to save the DB, can't exit: %w", err)
 		}
-		n.log.Warning("Error trying to save the DB, but shutdown is forced: %v", err)
+		n.log.Warn("Error trying to save the DB, but shutdown is forced: {error}", zap.Error(err))
 	}
 	n.finishLeaving(led)
 	return nil
@@ -229,7 +231,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 	n.log.Notice("Calling fsync() on the AOF file.")
 	n.aof.CancelRewrite(errEnding)
 	if err := n.aof.Flush(true); err != nil {
-		n.log.Warning("Fail to fsync the AOF file: %v.", config.Strerror(err))
+		n.log.Warn("Fail to fsync the AOF file: {error}.", zap.Error(config.Strerror(err)))
 		return fmt.Errorf("the AOF file: %w", err)
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -101,7 +103,7 @@ func (n *Node) endWrites() {
 	if short, excused := n.repl.Shortage(); short != 0 && !excused {
 		n.disp.SetGate(dispatch.GateReplicas, true)
 		n.disp.Fence(nowMs())
-		n.doubt("there were too few copies")
+		n.doubt("too few replicas were in sync")
 		n.repl.Excuse(short)
 	}
 }
@@ -129,7 +131,7 @@ func (n *Node) endStrict() {
 	if n.strict == nil || !n.repl.IsReplica() || !n.strict.holds.Load() {
 		return
 	}
-	n.doubt("this node ceased to be a primary")
+	n.doubt("this node was demoted")
 	n.strict.holds.Store(false)
 	n.releaseReplies()
 }
@@ -137,7 +139,8 @@ func (n *Node) endStrict() {
 func (n *Node) doubt(when string) {
 	if replies := n.srv.Doubt(resp.ErrInDoubt, n.quit); replies > 0 {
 		n.strict.inDoubt.Add(replies)
-		n.log.Warning("%d replies were in doubt when %s: their clients were told so.", replies, when)
+		n.log.Warn("{replies} replies were in doubt when {reason}. The clients received an error; their writes may or may not have been committed.",
+			zap.Int64("replies", replies), zap.String("reason", when))
 	}
 }
 

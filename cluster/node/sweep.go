@@ -3,6 +3,8 @@ package node
 import (
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -72,7 +74,7 @@ func (w *sweeper) run() {
 		deleted += w.s.Slot(sl, now, func() bool { return foreign(w.n.agent.View(), sl) })
 	}
 	if deleted > 0 {
-		w.n.log.Notice("cluster: %d keys of slots that other nodes serve now were deleted", deleted)
+		w.n.log.Info("Deleted {keys} keys in slots that now belong to other nodes", zap.Int("keys", deleted))
 	}
 }
 
@@ -103,7 +105,7 @@ func (n *Node) claimLoaded(done chan<- struct{}) {
 			return
 		}
 	}
-	n.log.Warning("cluster: slots that have keys here were not taken: %s", refused)
+	n.log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.String("error", string(refused)))
 }
 
 // claimTries: a claim is refused when the slot map that this node had not heard of gives some of the slots to others. Asked again, the

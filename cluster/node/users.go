@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -40,7 +42,8 @@ func (f *front) loadUsers(v *Values) error {
 	}
 	for _, d := range f.cfg.Users {
 		if !f.acl.Get(d.Name).User().Enabled {
-			f.log.Notice("The user '%s' is disabled (there is no 'on' modifier in the user description). Make sure this is not a configuration error.", d.Name)
+			f.log.Info("The user '{user}' is disabled (there is no 'on' modifier in the user description). Make sure this is not a configuration error.",
+				zap.String("user", d.Name))
 		}
 	}
 	f.cfg.UserLines = func() []string {
@@ -89,7 +92,7 @@ func (f *front) saveACLFile() resp.Error {
 	}
 	text := strings.Join(f.acl.Lines(), "\n") + "\n"
 	if err := config.ReplaceFile(v.Path(v.ACLFile), text); err != nil {
-		f.log.Warning("ACL SAVE: %v", err)
+		f.log.Warn("ACL SAVE: {error}", zap.Error(err))
 		return resp.ErrACLSave
 	}
 	return ""

@@ -56,8 +56,9 @@ type Node struct {
 	Shard     bus.ShardID
 	IP        string
 	Host      string
-	Name      string // what people call it; only for logs
-	Zone      string // availability-zone
+	Name      string         // what people call it; only for logs
+	Zone      string         // availability-zone
+	Client    bus.ClientAddr // applied by ForClient
 	Port      uint16
 	TLSPort   uint16
 	CPort     uint16

@@ -38,7 +38,7 @@ var law = []pkg{
 	{"store/disk/disktest", false, "store/disk"},
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool"},
 	{"store", false, "store/slot store/stat store/arena store/value"},
-	{"store/rdb", false, "store/value"},
+	{"store/rdb", false, "store/internal/pool store/value"},
 	{"store/aof", false, "store/stat store/disk"},
 	{"store/snapshot", false, "store store/slot store/value store/stat"},
 	{"store/journal", false, "store resp"},
@@ -120,7 +120,7 @@ var sets = map[string]string{
 var outside = []struct{ pkg, homes, why string }{
 	{"github.com/tidwall/redcon", "resp resp/server", "the wire format of requests is resp's"},
 	{"github.com/hashicorp/go-msgpack", "bus", "the wire format of the bus is bus's"},
-	{"go.uber.org/zap", "cluster/node cluster/node/internal/logging", "packages emit typed events; node writes the log"},
+	{"go.uber.org/zap", "cluster/node cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
 	{"github.com/spf13/cobra", "cmd/sextant", "the command line is cmd's"},
 	{"github.com/redis/go-redis", "", "a client for tests only"},
 	{"github.com/redis/rueidis", "", "a client for tests only"},

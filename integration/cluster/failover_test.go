@@ -115,7 +115,7 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	}
 	// The third primary, which had no part in it, tells in its log who went and who came.
 	bystander := g.nodes[0]
-	for _, said := range []string{"node-failed " + victim.addr(), "role " + heir.addr(), "is a primary now"} {
+	for _, said := range []string{"as failing (quorum reached). " + victim.addr(), "Node " + heir.addr(), "is now a primary"} {
 		bystander.eventually(patience, "log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
 	}
 	fmt.Printf("  %d stanzas, all acknowledged %.2f s after the end; slots served again after %v; acknowledged writes missing: %d\n",

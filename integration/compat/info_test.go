@@ -32,6 +32,7 @@ var own = map[string]string{
 	"accept_failures": "counter of a bound", "client_idle_disconnections": "counter of a bound", "client_protocol_errors": "counter of a bound",
 	"client_unauthenticated_disconnections": "counter of a bound", "dropped_pushes": "counter of a bound", "io_uring_requests": "of our network", "pubsub_subscription_bytes": "gauge of a bound",
 	"repl_apply_errors": "counter", "repl_buffer_bytes": "gauge of a bound", "repl_handshakes_evicted": "counter of a bound", "repl_link_attempts": "counter",
+	"log_lines_dropped":     "counter of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",
 	"acl_access_denied_tls_cert": "of Valkey 9", "paused_actions": "of Valkey 9", "availability_zone": "of Valkey 9",
 }

@@ -20,6 +20,8 @@ type RouteQuery struct {
 	Several bool
 	// TLS says that the client came over TLS, and is to be sent to TLS ports.
 	TLS bool
+	// IPv6 says that the client connected over IPv6.
+	IPv6 bool
 	// Mono is the round's CLOCK_BOOTTIME in ns, for the lease.
 	Mono int64
 }

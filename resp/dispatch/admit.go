@@ -87,6 +87,7 @@ type limits struct {
 	maxMemory atomic.Int64 // bytes; 0: no bound
 	samples   atomic.Int32 // maxmemory-samples
 	policy    atomic.Uint32
+	onReplica atomic.Bool
 	evictNs   atomic.Int64 // how long a call evicts at most
 	since     atomic.Int64 // when makeRoom did not come to an end; 0: it has
 }
@@ -119,13 +120,15 @@ type Memory struct {
 	Samples      int           // maxmemory-samples
 	EvictFor     time.Duration // how long one call, or one round of housekeeping, evicts at most
 	LFULogFactor int
-	LFUDecay     int // minutes
+	LFUDecay     int  // minutes
+	OnReplica    bool // replica-ignore-maxmemory no
 }
 
 // SetMemory puts m in force, here and in the store, whose access clocks follow the policy.
 func (d *Dispatcher) SetMemory(m Memory) {
 	d.store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
 	d.limits.maxMemory.Store(m.MaxBytes)
+	d.limits.onReplica.Store(m.OnReplica)
 	d.limits.samples.Store(int32(m.Samples))
 	d.limits.policy.Store(uint32(m.Policy))
 	d.limits.evictNs.Store(int64(m.EvictFor))

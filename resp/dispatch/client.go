@@ -89,6 +89,9 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 	if sc.Unix() {
 		f |= session.Unix
 	}
+	if addr := sc.Addr(); addr != "" && addr[0] == '[' {
+		f |= session.IPv6
+	}
 	if sc.TLS() {
 		f |= session.TLS
 	}

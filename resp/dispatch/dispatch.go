@@ -120,6 +120,8 @@ type Dispatcher struct {
 		loading loading
 		slow    []*slowScript // scripts that run over their time
 	}
+
+	defrag defragTimer
 }
 
 // Stats are the numbers dispatch counts.

@@ -33,13 +33,17 @@ func (w *worker) reclaim() bool {
 	return false
 }
 
+// evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
+func (d *Dispatcher) evicts() bool {
+	return store.View(d.view.Load()) == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
+}
+
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
-// on. It reports false when nothing may go that would make room. A replica ignores maxmemory (replica-ignore-maxmemory): it
-// has what its primary has.
+// on. It reports false when nothing may go that would make room.
 func (w *worker) makeRoom() bool {
 	d, k := w.d, &w.keeper
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || store.View(d.view.Load()) != store.ViewPrimary {
+	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || !d.evicts() {
 		d.over(false)
 		return true
 	}
@@ -61,7 +65,7 @@ func (w *worker) makeRoom() bool {
 		}
 	}
 	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
-		if store.View(d.view.Load()) != store.ViewPrimary {
+		if !d.evicts() {
 			return true
 		}
 		policy := store.Policy(d.limits.policy.Load())
@@ -105,7 +109,7 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	if !w.reach(slot.Of(key)) {
 		return false, true // a script has it; others may go
 	}
-	if Gate(w.d.gates.Load())&GatePause != 0 || store.View(w.d.view.Load()) != store.ViewPrimary {
+	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.evicts() {
 		w.txn.End()
 		return false, false
 	}

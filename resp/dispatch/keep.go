@@ -153,7 +153,10 @@ func (w *worker) tidy(ns int64) {
 			return
 		}
 		left := w.txn.Reclaim(reclaimStep)
-		_, more := w.txn.Defrag(defragStep)
+		moved, more := w.txn.Defrag(defragStep)
+		if moved > 0 {
+			d.defrag.note(d.clock())
+		}
 		k.behind = k.behind || left > 0 || more && w.txn.Fragmented(d.store.UsedBytes())
 		w.txn.End()
 		if left == 0 && !more {

@@ -18,6 +18,7 @@ func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQu
 		Asking:   w.asking || cmdFlags&(command.Asking|command.HandsOver) != 0,
 		Several:  len(w.refs) > 1,
 		TLS:      c.sess.Any(session.TLS),
+		IPv6:     c.sess.Any(session.IPv6),
 		Mono:     w.mono,
 	}
 }

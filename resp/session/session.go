@@ -50,6 +50,7 @@ const (
 	DebugSync                        // SYNC
 	Redirect                         // CLIENT CAPA redirect: a standalone replica sends it to the primary
 	TLS                              // came over TLS: it is told the TLS ports of others
+	IPv6                             // connected over IPv6
 )
 
 // AllTracking is every state of CLIENT TRACKING.

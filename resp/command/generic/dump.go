@@ -101,6 +101,9 @@ func (f family) restoreValue(c *command.Ctx) {
 		return
 	}
 	v, err := rdb.ParsePayload(c.Argv[3], rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum()})
+	if f.Validated != nil && !errors.Is(err, rdb.ErrPayloadFooter) {
+		f.Validated()
+	}
 	switch {
 	case errors.Is(err, rdb.ErrPayloadFooter):
 		c.Fail(resp.ErrDumpPayload)

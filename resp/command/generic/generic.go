@@ -27,6 +27,8 @@ type Options struct {
 	// Refused is told why the payload of a RESTORE is no good, which the client is not; nil:
 	// nobody is.
 	Refused func(error)
+	// Validated, if not nil, is called for each RESTORE payload whose contents were checked.
+	Validated func()
 	// SkipChecksum says that RESTORE takes payloads with a wrong checksum (DEBUG
 	// SET-SKIP-CHECKSUM-VALIDATION); nil: never.
 	SkipChecksum func() bool

@@ -292,21 +292,3 @@ type Description struct {
 	// NoEffect: accepted for the sake of existing files; Doc says why.
 	NoEffect bool
 }
-
-// WarnIgnored calls warn for each security directive that is set but has no effect, now and after each
-// CONFIG SET. Call it before the node starts.
-func WarnIgnored(c *Config, warn func(name, why string)) {
-	defaults := newConfig("").Now()
-	for _, d := range c.table {
-		if d.flags&warned == 0 {
-			continue
-		}
-		check := func(v *Values) {
-			if d.get(v) != d.get(defaults) {
-				warn(d.name, d.doc)
-			}
-		}
-		check(c.Now())
-		c.OnChange(func(_, v *Values) error { check(v); return nil }, d.name)
-	}
-}

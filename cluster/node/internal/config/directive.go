@@ -46,7 +46,6 @@ const (
 	unlisted                               // hidden but documented: immutable extensions would break tools that replay CONFIG GET *
 	dataOnly                               // not appended to a Sentinel's file
 	ignored                                // accepted for compatibility, without effect; doc says why
-	warned                                 // ignored, but affects security in Redis: a non-default value is logged
 )
 
 // setting is the context in which a value is parsed.

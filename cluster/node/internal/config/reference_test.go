@@ -38,9 +38,6 @@ func reference() string {
 		if d.alias != "" {
 			name += ", `" + d.alias + "`"
 		}
-		if d.flags&warned != 0 {
-			doc += " Setting it logs a warning."
-		}
 		if d.flags&ignored != 0 {
 			fmt.Fprintf(&inactive, "| %s | %s |\n", name, doc)
 			continue
@@ -67,7 +64,8 @@ func reference() string {
 		fmt.Fprintf(&inactive, "| `%s` | Obsolete in Redis; accepted in files only. |\n", name)
 	}
 	return active.String() + "\n## Accepted and ignored\n\n" +
-		"These directives have **no effect**. They are accepted so that Redis and Valkey configuration files load.\n\n" +
+		"These directives have **no effect**. They are accepted so that Redis and Valkey configuration files load.\n" +
+		"Except for the obsolete ones, a value other than the default logs a warning, at startup and on `CONFIG SET`.\n\n" +
 		"| Directive | Reason |\n|---|---|\n" + inactive.String()
 }
 

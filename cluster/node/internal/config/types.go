@@ -77,6 +77,7 @@ const (
 
 var disklessLoadNames = []named[DisklessLoad]{
 	{"disabled", DisklessLoadDisabled}, {"on-empty-db", DisklessLoadOnEmptyDB}, {"swapdb", DisklessLoadSwapDB}, {"flush-before-load", DisklessLoadFlush},
+	{"flushdb", DisklessLoadFlush},
 }
 
 // TLSAuthClients says whether clients must show a certificate.
@@ -279,7 +280,11 @@ var eventLetters = []named[command.EventClass]{
 	{"h", command.EventHash}, {"z", command.EventZSet}, {"x", command.EventExpired}, {"e", command.EventEvicted},
 	{"t", command.EventStream}, {"d", command.EventModule}, {"n", command.EventNew},
 	{"K", command.EventKeyspace}, {"E", command.EventKeyevent}, {"m", command.EventMiss},
+	{"o", 1 << 25}, {"c", 1 << 26}, {"a", 1 << 27}, {"S", 1 << 28}, {"T", 1 << 29}, {"I", 1 << 30}, {"V", 1 << 31},
 }
+
+// eventsUnsupported are the classes of Redis 8, o to V above, that are accepted with a warning and never published.
+const eventsUnsupported command.EventClass = 0x7f << 25
 
 const eventAll = command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
 	command.EventZSet | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule

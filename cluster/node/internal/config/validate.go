@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 )
 
@@ -45,6 +46,16 @@ func validHostname(s string) error {
 		return errors.New("Hostnames may only contain alphanumeric characters, hyphens or dots")
 	}
 	return nil
+}
+
+// validClientIP accepts an address of IP version 4 or 6, or none.
+func validClientIP(version int) func(string) error {
+	return func(s string) error {
+		if ip, err := netip.ParseAddr(s); s != "" && (err != nil || ip.Is4() != (version == 4) || ip.Zone() != "") {
+			return fmt.Errorf("Invalid IPv%d address", version)
+		}
+		return nil
+	}
 }
 
 func validVoters(s string) error {

@@ -58,6 +58,8 @@ type Values struct {
 	Supervised           Supervised
 	PIDFile              string
 	LogLevel             LogLevel
+	LogFormat            LogFormat
+	LogTimestampFormat   LogTimestampFormat
 	LogFile              string
 	SyslogEnabled        bool
 	SyslogIdent          string
@@ -218,6 +220,12 @@ type Values struct {
 	ClusterAnnouncePort             int64
 	ClusterAnnounceTLSPort          int64
 	ClusterAnnounceBusPort          int64
+	ClusterAnnounceClientIPv4       string
+	ClusterAnnounceClientIPv6       string
+	ClusterAnnounceClientPort       int64
+	ClusterAnnounceClientTLSPort    int64
+	ClusterBlacklistTTL             int64
+	ClusterManualFailoverTimeout    int64
 	ClusterAnnounceHostname         string
 	ClusterAnnounceHumanNodename    string
 	ClusterPreferredEndpointType    EndpointType

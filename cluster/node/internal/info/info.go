@@ -31,6 +31,9 @@ type Frontend struct {
 	Channels   *channel.Registry
 	Commands   *observe.Commands
 	ACLLog     *acl.Log
+
+	LogDropped        func() int64
+	PayloadsValidated *stat.Counter
 }
 
 // Node is the state that a data node reports. All fields are required and immutable after Register.
@@ -46,6 +49,8 @@ type Node struct {
 	Memory                           func() Memory
 	ResetPeak                        func()
 	GoHeap, DefragMoves, WatchedKeys func() int64
+	DefragKeyMoves                   func() int64
+	StalePercent                     func() float64
 	BusConnections, BusMemory        func() int64
 	ShutdownDeadlineMs               func() int64 // Unix time; 0 unless a shutdown is waiting for replicas
 	Loading, Stopping                func() bool

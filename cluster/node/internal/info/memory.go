@@ -69,10 +69,10 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
 	now.Int("mem_clients_normal", "", stat.Gauge, func(m Memory) int64 { return m.Clients })
 	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
-	s.Int("mem_aof_buffer", "", stat.Gauge, zero)
+	s.Int("mem_aof_buffer", "bytes not yet written to the AOF", stat.Gauge, func() int64 { return n.Persist.AOF.Info().LagBytes })
 	s.Text("mem_allocator", "", constant("sextant-arena"))
 	s.Int("mem_go_heap", "bytes of Go's heap", stat.Gauge, n.GoHeap)
-	s.Int("active_defrag_running", "", stat.Gauge, zero)
+	s.Int("active_defrag_running", "defragmentation moved a block in the last second", stat.Gauge, func() int64 { return boolInt(n.Dispatcher.Defrag().Running) })
 	s.Int("lazyfree_pending_objects", "keys flushed and not yet freed", stat.Gauge, func() int64 { return n.Store.Stats().LazyPending })
 	s.Int("lazyfreed_objects", "keys and large values freed in the background", stat.Count, func() int64 { return n.Store.Stats().LazyFreed })
 }

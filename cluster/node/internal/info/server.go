@@ -30,7 +30,11 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 	s.Text("os", "", constant(fmt.Sprintf("%s %s %s", unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Release[:]), unix.ByteSliceToString(u.Machine[:]))))
 	s.Text("arch_bits", "", constant(strconv.Itoa(strconv.IntSize)))
 	s.Text("monotonic_clock", "", constant("POSIX clock_gettime"))
-	s.Text("multiplexing_api", "", constant("epoll"))
+	poller := "go-netpoll"
+	if runtime.GOOS == "linux" {
+		poller = "epoll"
+	}
+	s.Text("multiplexing_api", "", constant(poller))
 	s.Text("go_version", "", constant(runtime.Version()))
 	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return int64(os.Getpid()) })
 	s.Text("process_supervised", "", func() string { return process.Supervisor(f.Config.Now()) })
@@ -59,7 +63,7 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 		return ""
 	})
 	s.Int("event_loops", "event loops serving clients", stat.Gauge, func() int64 { return int64(f.Loops) })
-	s.Text("io_threads_active", "", constant("0"))
+	s.Text("io_threads_active", "", constant(strconv.FormatInt(boolInt(f.Loops > 1), 10)))
 	s.Text("availability_zone", "", func() string { return f.Config.Now().AvailabilityZone })
 	s.Rows("", func(emit func(a, b string)) {
 		v := f.Config.Now()

@@ -29,7 +29,7 @@ func (n *Node) registerStats(s *stat.Section) {
 	n.Repl.RegisterStats(s)
 	s.Int("expired_keys", "keys removed because their time had come", stat.Count, func() int64 { return n.Store.Stats().ExpiredKeys })
 	s.Int("expired_subkeys", "fields of hashes removed because their time had come", stat.Count, func() int64 { return n.Store.Stats().ExpiredFields })
-	s.Float("expired_stale_perc", "", stat.Gauge, 2, func() float64 { return 0 })
+	s.Float("expired_stale_perc", "estimated percentage of keys with a TTL that have expired but are not deleted yet", stat.Gauge, 2, n.StalePercent)
 	s.Counted("expired_time_cap_reached_count", "expiry rounds that ran out of time", &d.ExpireStopped)
 	s.Int("expire_cycle_cpu_milliseconds", "time spent in expiry rounds", stat.Count, func() int64 { return d.ExpireNs.Load() / 1e6 })
 	s.Counted("evicted_keys", "keys evicted at maxmemory", &d.Evicted)
@@ -57,10 +57,15 @@ func (n *Node) registerStats(s *stat.Section) {
 	s.Int("migrate_cached_sockets", "connections kept for the next MIGRATE", stat.Gauge, func() int64 { return int64(n.Mover.Idle()) })
 	s.Int("slave_expires_tracked_keys", "keys that clients of this replica gave an expiry time", stat.Gauge, d.OwnExpires.Load)
 	s.Int("active_defrag_hits", "blocks moved together", stat.Count, func() int64 { return n.DefragMoves() })
-	for _, name := range []string{"active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
-		"total_active_defrag_time", "current_active_defrag_time"} {
-		s.Int(name, "", stat.Count, zero)
-	}
+	s.Int("active_defrag_misses", "", stat.Count, zero)
+	s.Int("active_defrag_key_hits", "keys moved by defragmentation", stat.Count, n.DefragKeyMoves)
+	s.Int("active_defrag_key_misses", "", stat.Count, zero)
+	s.Int("total_active_defrag_time", "milliseconds during which defragmentation was running", stat.Count, func() int64 {
+		return n.Dispatcher.Defrag().Total.Milliseconds()
+	})
+	s.Int("current_active_defrag_time", "milliseconds of the current defragmentation run", stat.Gauge, func() int64 {
+		return n.Dispatcher.Defrag().Current.Milliseconds()
+	})
 	s.Counted("unexpected_error_replies", "commands of the primary that failed here", &n.Repl.Counters.ApplyErrors)
 	n.registerConnections(s, &n.Repl.Counters.OutputLimit)
 	s.Int("instantaneous_eventloop_cycles_per_sec", "rounds in the last second or so", stat.Gauge, perSecond(func(r *sample) int64 { return r.rounds }))
@@ -91,12 +96,14 @@ func (f *Frontend) registerCalls(s *stat.Section) {
 func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	net := &f.Server.Stats
 	s.Int("total_error_replies", "errors answered", stat.Count, f.Commands.ErrorReplies)
-	s.Int("dump_payload_sanitizations", "", stat.Count, zero)
+	s.Int("log_lines_dropped", "log lines lost because the destination was blocked or failing", stat.Count, f.LogDropped)
+	s.Counted("dump_payload_sanitizations", "RESTORE payloads validated", f.PayloadsValidated)
 	s.Counted("total_reads_processed", "reads from client sockets", &net.Reads)
 	s.Counted("total_writes_processed", "writes to client sockets", &net.Writes)
 	s.Counted("io_uring_requests", "reads and writes of them that were done several at a time", &net.Together)
-	s.Int("io_threaded_reads_processed", "", stat.Count, zero)
-	s.Int("io_threaded_writes_processed", "", stat.Count, zero)
+	threaded := boolInt(f.Loops > 1)
+	s.Int("io_threaded_reads_processed", "socket reads, if there are several event loops", stat.Count, func() int64 { return threaded * net.Reads.Load() })
+	s.Int("io_threaded_writes_processed", "socket writes, if there are several event loops", stat.Count, func() int64 { return threaded * net.Writes.Load() })
 	s.Counted("client_query_buffer_limit_disconnections", "clients closed for too long a request", &net.QueryLimit)
 	s.Counted("client_output_buffer_limit_disconnections", "clients closed for unread replies, and replicas for their lag", append([]*stat.Counter{&net.OutputLimit}, lag...)...)
 	s.Counted("client_idle_disconnections", "clients closed by timeout", &net.IdleClosed)

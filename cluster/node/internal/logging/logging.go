@@ -1,4 +1,4 @@
-// Package logging writes the server log through zap: Redis-format lines or JSON, and optionally syslog.
+// Package logging writes the server log through zap: Redis-format lines, logfmt or JSON, and optionally syslog.
 package logging
 
 import (
@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -46,26 +45,22 @@ func logLevel(name string) zapcore.Level {
 
 // Log is a node's log. It is safe for concurrent use.
 type Log struct {
-	z     *zap.Logger // replaced by AlsoTo before the log is shared
-	level zap.AtomicLevel
-	core  *lineCore
-}
-
-// lineCore is a zapcore.Core that writes "pid:role date level text".
-type lineCore struct {
-	zapcore.LevelEnabler
-	fields []zapcore.Field // of With; immutable
+	z      *zap.Logger // replaced by AlsoTo before the log is shared
+	level  zap.AtomicLevel
+	core   *sink // writes to out
 	out    *logFile
-	role   *atomic.Int32 // the letter of the node's role: M, S, C (child) or X (sentinel)
+	layout layout
+	queues []*queue // immutable once the log is shared
 }
 
 // logFile is the log destination. A named file is reopened for every write so that logrotate can move it.
 type logFile struct {
-	mu   sync.Mutex
-	name string    // "" is standard output; guarded by mu
-	std  io.Writer // standard output; immutable
+	mu   sync.Mutex // serializes writes, and may be held indefinitely
+	name string     // "" is standard output; immutable
+	std  io.Writer  // standard output; immutable
 	// crashes enables crash reports in the log. crashFile is the file registered with the
-	// runtime, which changes when the log is rotated. Both are guarded by mu.
+	// runtime, which changes when the log is rotated. Both are guarded by crashMu.
+	crashMu   sync.Mutex
 	crashes   bool
 	crashFile os.FileInfo
 }
@@ -81,16 +76,16 @@ func (f *logFile) Write(b []byte) (int, error) {
 		return 0, fmt.Errorf("open log file: %w", err)
 	}
 	defer file.Close()
-	if f.crashes {
-		f.redirectCrashesLocked(file)
-	}
+	f.redirectCrashes(file)
 	return file.Write(b)
 }
 
-// redirectCrashesLocked makes the runtime copy crash reports to file.
-func (f *logFile) redirectCrashesLocked(file *os.File) {
+// redirectCrashes makes the runtime copy crash reports to file, if they are enabled.
+func (f *logFile) redirectCrashes(file *os.File) {
 	info, err := file.Stat()
-	if err != nil || f.crashFile != nil && os.SameFile(info, f.crashFile) {
+	f.crashMu.Lock()
+	defer f.crashMu.Unlock()
+	if err != nil || !f.crashes || f.crashFile != nil && os.SameFile(info, f.crashFile) {
 		return
 	}
 	if debug.SetCrashOutput(file, debug.CrashOptions{}) == nil { // which duplicates the descriptor
@@ -104,8 +99,12 @@ func (f *logFile) Sync() error { return nil }
 func New(std io.Writer, file, level string, json bool) *Log {
 	l := &Log{level: zap.NewAtomicLevelAt(logLevel(level))}
 	out := &logFile{name: file, std: std}
-	l.core = &lineCore{LevelEnabler: l.level, out: out, role: new(atomic.Int32)}
-	l.core.role.Store('M')
+	l.out = out
+	l.core = &sink{LevelEnabler: l.level, encode: l.layout.encode, write: func(next line) error {
+		_, err := out.Write(next.text)
+		return err
+	}}
+	l.SetReplica(false)
 	var core zapcore.Core = l.core
 	if json {
 		enc := zapcore.EncoderConfig{
@@ -128,7 +127,7 @@ func FromZap(z *zap.Logger, level string) *Log {
 
 // Check reports whether the log can be written, before the node starts.
 func (l *Log) Check() error {
-	f := l.core.out
+	f := l.out
 	if f.name == "" {
 		return nil
 	}
@@ -142,9 +141,9 @@ func (l *Log) Check() error {
 // KeepCrashes controls whether crash reports are copied to the log file, starting with the next line. A
 // daemon's standard error is discarded, so they would otherwise be lost.
 func (l *Log) KeepCrashes(on bool) {
-	f := l.core.out
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f := l.out
+	f.crashMu.Lock()
+	defer f.crashMu.Unlock()
 	f.crashes = on && f.name != ""
 	if !f.crashes && f.crashFile != nil {
 		_ = debug.SetCrashOutput(nil, debug.CrashOptions{}) // only undoes what was done
@@ -157,12 +156,18 @@ func (l *Log) AlsoTo(other zapcore.Core) { l.z = zap.New(zapcore.NewTee(l.z.Core
 
 // IsTerminal reports whether the log is written to a terminal.
 func (l *Log) IsTerminal() bool {
-	f, ok := l.core.out.std.(*os.File)
-	return l.core.out.name == "" && ok && term.IsTerminal(int(f.Fd()))
+	f, ok := l.out.std.(*os.File)
+	return l.out.name == "" && ok && term.IsTerminal(int(f.Fd()))
 }
 
 // SetLevel changes the directive loglevel.
 func (l *Log) SetLevel(name string) { l.level.SetLevel(logLevel(name)) }
+
+// SetFormat applies log-format and log-timestamp-format.
+func (l *Log) SetFormat(v *config.Values) {
+	l.layout.format.Store(uint32(v.LogFormat))
+	l.layout.timestamps.Store(uint32(v.LogTimestampFormat))
+}
 
 // SetReplica changes the role letter.
 func (l *Log) SetReplica(on bool) {
@@ -170,11 +175,11 @@ func (l *Log) SetReplica(on bool) {
 	if on {
 		letter = 'S'
 	}
-	l.core.role.Store(letter)
+	l.layout.role.Store(letter)
 }
 
 // SetSentinel sets the role letter to X.
-func (l *Log) SetSentinel() { l.core.role.Store('X') }
+func (l *Log) SetSentinel() { l.layout.role.Store('X') }
 
 func (l *Log) Debug(format string, a ...any)   { l.log(levelDebug, format, a) }
 func (l *Log) Verbose(format string, a ...any) { l.log(levelVerbose, format, a) }
@@ -217,41 +222,7 @@ func escape(s string) string {
 }
 
 // Raw writes text without a prefix.
-func (l *Log) Raw(text string) { _, _ = l.core.out.Write([]byte(text)) }
-
-func (c *lineCore) With(f []zapcore.Field) zapcore.Core {
-	next := *c
-	next.fields = append(append([]zapcore.Field{}, c.fields...), f...)
-	return &next
-}
-
-func (c *lineCore) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) {
-		return ce.AddCore(e, c)
-	}
-	return ce
-}
-
-func (c *lineCore) Sync() error { return c.out.Sync() }
-
-func (c *lineCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	b := make([]byte, 0, 64+len(e.Message))
-	b = strconv.AppendInt(b, int64(os.Getpid()), 10)
-	b = append(b, ':', byte(c.role.Load()), ' ')
-	b = e.Time.AppendFormat(b, "02 Jan 2006 15:04:05.000")
-	b = append(b, ' ', levelSign(e.Level), ' ')
-	b = append(b, e.Message...)
-	if all := append(append([]zapcore.Field{}, c.fields...), fields...); len(all) > 0 {
-		enc := zapcore.NewMapObjectEncoder()
-		for _, f := range all {
-			f.AddTo(enc)
-			b = fmt.Appendf(b, " %s=%v", f.Key, enc.Fields[f.Key])
-		}
-	}
-	b = append(b, '\n')
-	_, err := c.out.Write(b)
-	return err
-}
+func (l *Log) Raw(text string) { _ = l.core.send(line{levelNotice, []byte(text)}) }
 
 func levelSign(v zapcore.Level) byte {
 	switch {
@@ -269,11 +240,14 @@ func levelName(v zapcore.Level) string {
 	return map[byte]string{'.': "debug", '-': "verbose", '*': "notice", '#': "warning"}[levelSign(v)]
 }
 
-// Open returns the log that v configures. It writes to stdout unless logfile is set.
+// Open returns the log that v configures. It writes to stdout unless logfile is set. A blocked
+// destination does not block callers; see Flush.
 func Open(v *config.Values, stdout io.Writer) (*Log, error) {
 	l := New(stdout, v.LogFile, v.LogLevel.String(), false)
+	l.SetFormat(v)
+	l.enqueue(l.core)
 	if v.SyslogEnabled {
-		l.AlsoTo(newSyslog(v, l.level, "", ""))
+		l.AlsoTo(l.enqueue(newSyslog(v, l.level, "", "")))
 	}
 	l.KeepCrashes(v.CrashLogEnabled)
 	return l, l.Check()

@@ -9,10 +9,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
-// syslogCore is a zapcore.Core that writes to syslog. A failed connection is retried on the next line.
-type syslogCore struct {
-	zapcore.LevelEnabler // the log's own level
-	dial                 func() (*syslog.Writer, error)
+// syslogWriter writes to syslog. A failed connection is retried on the next line.
+type syslogWriter struct {
+	dial func() (*syslog.Writer, error)
 
 	mu sync.Mutex
 	w  *syslog.Writer // nil until the logger has answered; guarded by mu
@@ -25,23 +24,13 @@ var syslogFacilities = [...]syslog.Priority{
 }
 
 // newSyslog logs to the given socket, or to the system's default if network is empty.
-func newSyslog(v *config.Values, level zapcore.LevelEnabler, network, path string) *syslogCore {
+func newSyslog(v *config.Values, level zapcore.LevelEnabler, network, path string) *sink {
 	facility, ident := syslogFacilities[v.SyslogFacility], v.SyslogIdent
-	return &syslogCore{LevelEnabler: level, dial: func() (*syslog.Writer, error) { return syslog.Dial(network, path, facility, ident) }}
+	w := &syslogWriter{dial: func() (*syslog.Writer, error) { return syslog.Dial(network, path, facility, ident) }}
+	return &sink{LevelEnabler: level, write: w.write, encode: func(e zapcore.Entry, _ []zapcore.Field) []byte { return []byte(e.Message) }}
 }
 
-func (c *syslogCore) With([]zapcore.Field) zapcore.Core { return c }
-
-func (c *syslogCore) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) {
-		return ce.AddCore(e, c)
-	}
-	return ce
-}
-
-func (c *syslogCore) Sync() error { return nil }
-
-func (c *syslogCore) Write(e zapcore.Entry, _ []zapcore.Field) error {
+func (c *syslogWriter) write(l line) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.w == nil {
@@ -51,13 +40,13 @@ func (c *syslogCore) Write(e zapcore.Entry, _ []zapcore.Field) error {
 		}
 		c.w = w
 	}
-	switch levelSign(e.Level) {
+	switch levelSign(l.level) {
 	case '.':
-		return c.w.Debug(e.Message)
+		return c.w.Debug(string(l.text))
 	case '-':
-		return c.w.Info(e.Message)
+		return c.w.Info(string(l.text))
 	case '*':
-		return c.w.Notice(e.Message)
+		return c.w.Notice(string(l.text))
 	}
-	return c.w.Warning(e.Message)
+	return c.w.Warning(string(l.text))
 }

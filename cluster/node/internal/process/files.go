@@ -3,6 +3,8 @@ package process
 import (
 	"syscall"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
@@ -32,12 +34,13 @@ func CapMaxClients(cfg *config.Config, log *logging.Log, reserved int64) bool {
 	room := RaiseFileLimit(wanted, reserved)
 	switch {
 	case room <= 0:
-		log.Warning("Your current 'ulimit -n' of %d is not enough for the server to start. Please increase your open file limit to at least %d. Exiting.",
-			room+reserved, wanted+reserved)
+		log.Warn("Your current 'ulimit -n' of {open_files} is not enough for the server to start. Please increase your open file limit to at least {needed_files}. Exiting.",
+			zap.Int64("open_files", room+reserved), zap.Int64("needed_files", wanted+reserved))
 		return false
 	case room < wanted:
-		log.Warning("You requested maxclients of %d requiring at least %d max file descriptors; the system allows %d. maxclients has been reduced to %d. "+
-			"If you need more, increase 'ulimit -n'.", wanted, wanted+reserved, room+reserved, room)
+		log.Warn("You requested maxclients of {requested} requiring at least {needed_files} max file descriptors; the system allows {open_files}. maxclients has been reduced to {maxclients}. "+
+			"If you need more, increase 'ulimit -n'.",
+			zap.Int64("requested", wanted), zap.Int64("needed_files", wanted+reserved), zap.Int64("open_files", room+reserved), zap.Int64("maxclients", room))
 		cfg.Change(func(v *config.Values) { v.MaxClients = room })
 	}
 	return true

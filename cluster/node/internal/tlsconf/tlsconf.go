@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 )
@@ -69,7 +71,7 @@ func (p *Provider) runReload(ctx context.Context, v *config.Values) {
 		switch {
 		case ctx.Err() != nil: // superseded while reading
 		case err != nil:
-			p.log.Warning("TLS reload failed, keeping the previous certificates: %v", err)
+			p.log.Warn("TLS reload failed, keeping the previous certificates: {error}", zap.Error(err))
 		case !s.sameFiles(p.current.Load()):
 			p.current.Store(s)
 			p.log.Notice("TLS certificates reloaded")
