@@ -82,9 +82,9 @@ type refusal struct {
 
 func (r *refusal) Error() string {
 	why := cmp.Or(r.detail, r.reason.String())
-	text := "link: handshake rejected: " + why
+	text := "handshake rejected: " + why
 	if r.theirs {
-		text = "link: handshake rejected by the peer: " + why
+		text = "handshake rejected by the peer: " + why
 	}
 	if !r.who.IsZero() {
 		text += fmt.Sprintf(" (node %s answered)", r.who)

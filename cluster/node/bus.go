@@ -233,7 +233,7 @@ func (n *Node) linkEvent(e link.Event) {
 				zap.String("peer_addr", e.Host), zap.Error(e.Err))
 			return
 		}
-		n.log.Warn("Cluster bus connection with {peer_addr} refused: {error}", zap.String("peer_addr", e.Host), zap.Error(e.Err))
+		n.log.Warn("Cluster bus connection with {peer_addr} failed: {error}", zap.String("peer_addr", e.Host), zap.Error(e.Err))
 	}
 }
 

@@ -103,7 +103,9 @@ func (n *Node) clusterEvents(events []core.Event) {
 }
 
 func clusterLevel(v *topology.View, e core.Event) zapcore.Level {
-	if state, _ := clusterStateOf(e); e.Kind == core.EvClusterState && state != topology.StateOK.String() || repairsStateFile(v, e) {
+	state, reason := clusterStateOf(e)
+	outage := e.Kind == core.EvClusterState && state != topology.StateOK.String() && !strings.Contains(reason, "planned failover")
+	if outage || repairsStateFile(v, e) {
 		return logging.Warning
 	}
 	return clusterLines[e.Kind].level

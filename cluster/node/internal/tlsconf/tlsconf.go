@@ -81,7 +81,7 @@ func (p *Provider) runReload(ctx context.Context, v *config.Values) {
 }
 
 // errNoTLS ends a connection that began before TLS was switched off.
-var errNoTLS = errors.New("TLS is not configured any more")
+var errNoTLS = errors.New("TLS is no longer configured")
 
 // server returns a configuration that looks up the current settings at each handshake.
 func (p *Provider) server(pick func(*configs) *tls.Config) *tls.Config {
