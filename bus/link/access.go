@@ -79,21 +79,23 @@ type evidence struct {
 	private  bool              // its address is loopback or private
 
 	member    bool
-	known     bool // the keyring has a record for it, which is recorded
-	recorded  nodeKey
-	upgrading bool // some member is recorded as keyless
+	recorded  keyRecord // zero unless it is a member
+	upgrading bool      // some member is recorded as keyless
 }
 
-// authenticates reports whether the evidence admits a peer that is under a restriction.
+// authenticates reports whether the evidence admits a peer that is under a restriction, and may be recorded.
 func (e evidence) authenticates() bool {
-	pinned := e.known && e.recorded != keyless
-	matches := e.member && e.known && e.recorded == e.key
+	pinned := e.recorded.pinned != keyless
 	if e.key == keyless {
 		// A member may roll back only while another keyless member leaves the bus open anyway.
-		return e.private && (matches || e.dialed && (!pinned || e.upgrading))
+		return e.private && (e.recorded.legacy || e.dialed && (!pinned || e.upgrading))
 	}
-	return e.password || matches || e.member && e.expected && !pinned
+	return e.password || e.key == e.recorded.pinned || e.member && !pinned && (e.expected || e.dialed && e.private)
 }
+
+// provisional reports whether a peer with an unverified key is admitted because it would be admitted without one. That lets
+// a member that was upgraded at a new address announce the address, where a probe then verifies the key.
+func (e evidence) provisional() bool { return e.private && e.recorded == keyRecord{legacy: true} }
 
 // admit completes e from the keyring, decides, and records the key of an admitted member.
 func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
@@ -101,10 +103,9 @@ func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
 	var member Target
 	for _, m := range access.Members() {
 		if m.ID == id {
-			member, e.member = m, true
+			member, e.member, e.recorded = m, true, access.Keys.lookup(id)
 		}
 	}
-	e.recorded, e.known = access.Keys.lookup(id)
 	e.upgrading = access.Keys.Keyless() > 0
 	admitted := r == unrestricted || e.authenticates()
 	switch {
@@ -113,7 +114,7 @@ func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
 	case e.member && !e.dialed:
 		n.requestProbe(member)
 	}
-	return admitted
+	return admitted || e.provisional()
 }
 
 // wants reports whether the peer that answered a dial may serve the target.

@@ -107,6 +107,51 @@ func TestKeylessMembersAreAdmittedUntilUpgraded(t *testing.T) {
 	require.ErrorContains(t, a.probe(t.Context(), rolledBack.addr, old.id), "0.1.0")
 }
 
+func TestKeylessAnswerKeepsThePinnedKey(t *testing.T) {
+	a, b := startGuarded(t, 1, "new"), startGuarded(t, 2)
+	a.setMembers(Target{ID: b.id}, Target{ID: nodeID(3)})
+	a.keys.record(b.id, b.keys.public())
+	a.keys.record(nodeID(3), keyless)
+	require.NoError(t, a.probe(t.Context(), startKeyless(t, 2).addr, b.id))
+
+	a.keys.mu.Lock()
+	saved, err := ParseKeyring(a.keys.encodeLocked())
+	a.keys.mu.Unlock()
+	require.NoError(t, err)
+	require.Equal(t, keyRecord{pinned: b.keys.public(), legacy: true}, saved.lookup(b.id))
+
+	otherKey := startGuarded(t, 2)
+	require.Error(t, a.probe(t.Context(), otherKey.addr, b.id))
+	require.Error(t, otherKey.Probe(t.Context(), a.addr))
+	require.NoError(t, b.Probe(t.Context(), a.addr))
+	require.Equal(t, 1, a.keys.Keyless())
+}
+
+func TestMemberUpgradedAtANewAddressNeedsNoPassword(t *testing.T) {
+	t.Parallel()
+	a, b := startGuarded(t, 1, "one"), startGuarded(t, 2, "two")
+	a.setMembers(Target{ID: b.id})
+	a.keys.record(b.id, keyless)
+	b.setMembers(a.target())
+	b.SetPeers([]Target{a.target()})
+	linked(t, a.testNode, b.testNode)
+	require.Equal(t, keyRecord{legacy: true}, a.keys.lookup(b.id), "an incoming connection pins no key")
+
+	a.setMembers(b.target())
+	soon(t, "pinned", func() bool { return a.keys.lookup(b.id) == keyRecord{pinned: b.keys.public()} })
+}
+
+func TestPinningAKeyEndsUnverifiedConnections(t *testing.T) {
+	t.Parallel()
+	a, unverified := startGuarded(t, 1, "pw"), startKeyless(t, 2)
+	a.setMembers(Target{ID: unverified.id})
+	a.keys.record(unverified.id, keyless)
+	unverified.SetPeers([]Target{a.target()})
+	linked(t, a.testNode, unverified)
+	require.NoError(t, startGuarded(t, 2, "pw").Probe(t.Context(), a.addr))
+	soon(t, "disconnected", func() bool { return len(a.Links()) == 0 })
+}
+
 func TestAddressSearchLinksOnlyMembers(t *testing.T) {
 	a, other := startGuarded(t, 1, "pw"), startKeyless(t, 2)
 	a.SetPeers([]Target{{Addrs: []string{other.addr}, MembersOnly: true}})

@@ -129,7 +129,7 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	if !sameProof(o.KeyProof, proof(k.proof("offer"))) {
 		return keys{}, &refusal{reason: BadProof}
 	}
-	policy, e := n.opts.Access.Policy(), evidence{key: o.Key}
+	policy, e := n.opts.Access.Policy(), evidence{key: o.Key, private: isPrivate(nc.RemoteAddr())}
 	v := verdict{Restriction: policy.restriction(nc.RemoteAddr(), false)}
 	for _, password := range policy.Passwords {
 		want := k.passwordProof("dialer", password)

@@ -84,11 +84,12 @@ func (n *Net) review() {
 	for _, i := range rand.Perm(len(members)) { // so that unreachable members cannot starve the others
 		m := members[i]
 		isMember[m.ID] = true
-		key, known := access.Keys.lookup(m.ID)
+		r := access.Keys.lookup(m.ID)
 		switch c := n.standing(m.ID, ForControl); {
-		case c != nil && !known: // it joined over this connection
+		case c != nil && r == keyRecord{}: // it joined over this connection
 			access.Keys.record(m.ID, c.evidence.key)
-		case c == nil && key == keyless && len(n.dialBack) < maxProbes:
+		case c != nil && c.evidence.key == keyless: // it still runs release 0.1.0
+		case (r.legacy || r.pinned == keyless) && len(n.dialBack) < maxProbes:
 			n.requestProbe(m)
 		}
 	}
@@ -98,6 +99,11 @@ func (n *Net) review() {
 	conns := n.connsLocked()
 	n.mu.Unlock()
 	for _, c := range conns {
+		if r := access.Keys.lookup(c.peer.ID); !r.legacy && r.pinned != keyless && r.pinned != c.evidence.key && !c.evidence.password {
+			if why := access.Policy().restriction(c.nc.RemoteAddr(), c.peer.Dialed); why != unrestricted {
+				c.close(why.refusal(false)) // it was admitted before the member proved another key
+			}
+		}
 		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password && slices.Contains(access.Policy().Passwords, c.evidence.proved) {
 			continue
 		}
