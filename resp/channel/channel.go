@@ -26,12 +26,10 @@ package channel
 import (
 	"hash/maphash"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/glob"
-	"github.com/sextantdb/sextant/resp/internal/prefixmap"
 )
 
 // Kind says what a subscription is to.
@@ -87,18 +85,18 @@ type stripe struct {
 	_     [64]byte            // keep neighbours' locks off this one's cache line
 }
 
-// patterns are indexed by their literal prefix, so that a message is matched only against those that can fit.
 type patterns struct {
-	mu       sync.RWMutex // guards both
-	byPrefix prefixmap.Map[[]*members]
-	find     map[string]*members // by pattern
+	mu    sync.RWMutex // guards both
+	index patternNode
+	find  map[string]*members // by pattern
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
 // patterns.
 type members struct {
 	name string
-	at   int // in its list of patterns.byPrefix
+	node *patternNode // of a pattern
+	at   int          // in node.patterns
 	list []*membership
 }
 
@@ -175,38 +173,12 @@ func (e *members) push(from any, m *Message) int {
 func (p *patterns) deliver(from any, channel, payload []byte) (n int) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	for list := range p.byPrefix.Matching(channel) {
-		for _, e := range *list {
-			if glob.Match(e.name, channel) {
-				n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
-			}
+	p.index.candidates(channel, func(e *members) {
+		if glob.Match(e.name, channel) {
+			n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
 		}
-	}
+	})
 	return n
-}
-
-// literalPrefix returns the part of a pattern before its first special character.
-func literalPrefix(pattern string) string {
-	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
-		return pattern[:i]
-	}
-	return pattern
-}
-
-func (p *patterns) index(e *members) {
-	list := p.byPrefix.Ensure(literalPrefix(e.name))
-	e.at, *list = len(*list), append(*list, e)
-}
-
-func (p *patterns) unindex(e *members) {
-	prefix := literalPrefix(e.name)
-	list := p.byPrefix.Ensure(prefix)
-	last := len(*list) - 1
-	moved := (*list)[last]
-	(*list)[e.at], moved.at = moved, e.at
-	if *list = slices.Delete(*list, last, last+1); last == 0 {
-		p.byPrefix.Delete(prefix)
-	}
 }
 
 // Names returns how many names of a kind have subscribers.
@@ -271,7 +243,7 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 		if m.of == nil {
 			m.of = &members{name: name}
 			p.find[name] = m.of
-			p.index(m.of)
+			p.index.insert(m.of)
 			r.appeared(k, name)
 		}
 		m.join()
@@ -303,7 +275,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if m.leave() {
-			p.unindex(m.of)
+			m.of.node.remove(m.of)
 			delete(p.find, name)
 			r.vanished(k, name)
 		}

@@ -3,6 +3,7 @@ package prefixmap
 
 import (
 	"iter"
+	"maps"
 	"slices"
 )
 
@@ -16,6 +17,9 @@ type lengthCount struct{ length, keys int }
 
 // Len returns the number of prefixes.
 func (m *Map[V]) Len() int { return len(m.values) }
+
+// Values yields all values in no particular order.
+func (m *Map[V]) Values() iter.Seq[*V] { return maps.Values(m.values) }
 
 // Ensure returns the value of prefix, adding a zero value if there is none.
 func (m *Map[V]) Ensure(prefix string) *V {
