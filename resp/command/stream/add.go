@@ -313,15 +313,15 @@ func (t *trimWords) minds() bool { return t.refs == "DELREF" || t.refs == "ACKED
 // and XDEL, which all of them know.
 func (t *trimWords) trimMinding(c *command.Ctx, s *value.StreamLog) int64 {
 	key := c.Argv[1]
-	delivered := value.StreamMaxID // to every group
+	var ids []value.StreamID
 	if t.refs == "ACKED" {
-		for _, g := range s.Groups() {
-			if g.Last.Compare(delivered) < 0 {
-				delivered = g.Last
-			}
+		ids = s.TrimAcked(&t.StreamTrim)
+	} else {
+		ids = s.Oldest(&t.StreamTrim, func(value.StreamID) bool { return false })
+		for _, id := range ids {
+			s.Delete(id)
 		}
 	}
-	ids := s.OldestUpTo(delivered, &t.StreamTrim, func(id value.StreamID) bool { return t.refs == "ACKED" && held(s, id) })
 	if len(ids) == 0 {
 		return 0
 	}
@@ -341,9 +341,6 @@ func (t *trimWords) trimMinding(c *command.Ctx, s *value.StreamLog) int64 {
 				c.PropagateAs(ack...)
 			}
 		}
-	}
-	for _, id := range ids {
-		s.Delete(id)
 	}
 	c.PropagateAs(del...)
 	return int64(len(ids))

@@ -118,6 +118,7 @@ func (g *Group) RemoveConsumer(o Owner) int {
 		for _, id := range p.items {
 			at, _ := g.pel.seek(id)
 			g.pel.remove(g.gen, at, &g.s.mem)
+			g.s.noteAcked(id)
 		}
 	}
 	i, _ := g.find([]byte(c.Name))
@@ -168,6 +169,7 @@ func (g *Group) Ack(id ID) bool {
 	if ok {
 		g.disown(g.pel.at(at).Owner, id)
 		g.pel.remove(g.gen, at, &g.s.mem)
+		g.s.noteAcked(id)
 	}
 	return ok
 }

@@ -73,6 +73,8 @@ type Stream struct {
 	groups []*Group // by name
 	// groupsShared: the array of groups belongs to a clone too.
 	groupsShared bool
+
+	scan *ackScan // nil until TrimAcked runs, and when it must start over
 }
 
 // New makes an empty stream.
@@ -86,7 +88,7 @@ func New() *Stream {
 func (s *Stream) Len() int { return s.n }
 
 // MemBytes is the memory held, as if nothing were shared.
-func (s *Stream) MemBytes() int64 { return s.mem + s.owner.Bytes() }
+func (s *Stream) MemBytes() int64 { return s.mem + s.scan.bytes() + s.owner.Bytes() }
 
 // Nodes is the number of nodes, Pages that of the index.
 func (s *Stream) Nodes() int { return s.nodes.n }
@@ -99,7 +101,7 @@ func (s *Stream) Clone() *Stream {
 	s.gen++
 	s.nodes.shared, s.groupsShared = true, true
 	c := *s
-	c.owner = s.owner.Clone()
+	c.owner, c.scan = s.owner.Clone(), nil
 	return &c
 }
 
@@ -209,6 +211,9 @@ func (s *Stream) Append(id ID, fields [][]byte, l *Limits) {
 }
 
 func (s *Stream) appended(id ID) {
+	if s.scan != nil && id.Compare(s.scan.through) <= 0 { // Last was set back
+		s.scan = nil
+	}
 	if s.n == 0 {
 		s.First = id
 	}
@@ -307,32 +312,15 @@ func (s *Stream) Trim(t *Trim) (taken int64) {
 
 // Oldest are the entries that Trim would take if it left those alone that are to be spared, and took as many others instead.
 func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
-	return s.OldestUpTo(MaxID, t, spared)
-}
-
-// OldestUpTo is Oldest when every entry after last is spared. It does not read those.
-func (s *Stream) OldestUpTo(last ID, t *Trim, spared func(ID) bool) (ids []ID) {
-	left := s.n
+	sel := selection{trim: *t, left: s.n, last: MaxID, spared: spared}
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
-			whole := t.ByID && nd.lastID().Compare(t.MinID) < 0 || !t.ByID && uint64(max(left-int(nd.live), 0)) >= t.MaxLen
-			if t.Approx && (!whole || t.Limit > 0 && int64(len(ids))+int64(nd.live) > t.Limit) {
-				return ids
-			}
-			for at := int(nd.head); at != nd.pack.End(); {
-				e := nd.read(at)
-				if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(left) <= t.MaxLen || e.id.Compare(last) > 0 {
-					return ids
-				}
-				if e.flags&flagDeleted == 0 && !spared(e.id) {
-					ids = append(ids, e.id)
-					left--
-				}
-				at = nd.skip(e)
+			if !sel.add(nd) {
+				return sel.ids
 			}
 		}
 	}
-	return ids
+	return sel.ids
 }
 
 // trimWithin is Trim for the first node, which does not go as a whole.
@@ -471,6 +459,9 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 	if ok {
 		s.ownGroups()
 		s.mem -= s.groups[i].allBytes()
+		if s.groups[i].pel.n > 0 {
+			s.scan = nil
+		}
 		s.groups = slices.Delete(s.groups, i, i+1)
 	}
 	return ok
@@ -478,7 +469,7 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 
 // CheckMem panics if the account of memory is wrong. Tests call it.
 func (s *Stream) CheckMem() {
-	mem := int64(unsafe.Sizeof(*s)) + 8*int64(cap(s.groups)) + s.nodes.bytes()
+	mem := int64(unsafe.Sizeof(*s)) + 8*int64(cap(s.groups)) + s.nodes.bytes() + s.scan.bytes()
 	n := 0
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {
