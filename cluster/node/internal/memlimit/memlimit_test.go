@@ -43,11 +43,15 @@ func TestRead(t *testing.T) {
 
 func TestGCPercent(t *testing.T) {
 	const mb = 1 << 20
-	require.Equal(t, 100, gcPercent(Usage{Budget: Unlimited, Dataset: 1000 * mb}, 500*mb))
-	require.Equal(t, 100, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 20*mb))
-	require.Equal(t, 8, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 500*mb))
-	require.Equal(t, 48, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 500 * mb}, 500*mb))
-	require.Equal(t, 50, gcPercent(Usage{Budget: mb}, 500*mb), "a large script under a small maxmemory")
+	require.Equal(t, 100, gcPercent(Usage{Budget: Unlimited, Dataset: 1000 * mb}, 500*mb, false))
+	require.Equal(t, 100, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 20*mb, false))
+	require.Equal(t, 8, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 500*mb, false))
+	require.Equal(t, 48, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 500 * mb}, 500*mb, false))
+	require.Equal(t, 50, gcPercent(Usage{Budget: mb}, 500*mb, false), "a large script under a small maxmemory")
+
+	u := Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 400 * mb, Arena: 400 * mb}
+	require.False(t, u.tight(650*mb))
+	require.Equal(t, 10, gcPercent(u, 400*mb, u.tight(700*mb)), "holes have taken the reserve")
 }
 
 func TestCollectionIsForcedAfterDeletesAndBursts(t *testing.T) {

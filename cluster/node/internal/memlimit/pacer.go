@@ -26,6 +26,13 @@ type Usage struct {
 	Arena   int64 // arena pages in use
 }
 
+// tight reports whether a dataset with many headers is close to the bound, given the memory that the Go runtime holds. That
+// happens while such keys are replaced by other data: holes in the Go heap then take up the reserve for garbage.
+func (u Usage) tight(runtimeBytes int64) bool {
+	budget := max(u.Budget, u.Dataset)
+	return u.Headers > budget/16 && runtimeBytes+u.Arena-budget > budget/12+minHeadroom
+}
+
 // Pacer limits the garbage on the Go heap to a share of the budget, and returns the heap's free memory to the system after
 // deletes. It changes process-wide settings, so a process has at most one. It is owned by one goroutine.
 //
@@ -43,15 +50,19 @@ type Pacer struct {
 
 // Step adjusts the collector. It may block for a whole collection.
 func (p *Pacer) Step(u Usage) {
-	samples := [...]metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	samples := [...]metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+	}
 	metrics.Read(samples[:])
 	live, allocated := int64(samples[0].Value.Uint64()), int64(samples[1].Value.Uint64())
+	tight := u.tight(int64(samples[2].Value.Uint64() - samples[3].Value.Uint64()))
 	// SetGCPercent stops the world, so small changes are skipped.
-	if want := gcPercent(u, live); max(want-p.percent, p.percent-want) > want/8 && os.Getenv("GOGC") == "" {
+	if want := gcPercent(u, live, tight); max(want-p.percent, p.percent-want) > want/8 && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(want)
 		p.percent = want
 	}
-	if start := time.Now(); p.observe(u, live, allocated) && start.After(p.restUntil) {
+	if start := time.Now(); (p.observe(u, live, allocated) || tight && p.garbage > minHeadroom) && start.After(p.restUntil) {
 		if p.quiet >= quietSteps {
 			runtime.GC() // a sync.Pool keeps its content through one collection
 		}
@@ -64,8 +75,11 @@ func (p *Pacer) Step(u Usage) {
 // gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus most of the dataset's reserve. Heap that the
 // dataset does not explain, such as scripts and client buffers, is allowed more, so that a small budget cannot
 // make the collector run continuously.
-func gcPercent(u Usage, live int64) int {
-	headroom := max(minHeadroom, max(u.Budget, u.Dataset)/25, (live-u.Dataset)/2) + u.Headers*2/5
+func gcPercent(u Usage, live int64, tight bool) int {
+	headroom := max(minHeadroom, max(u.Budget, u.Dataset)/25, (live-u.Dataset)/2)
+	if !tight {
+		headroom += u.Headers * 2 / 5
+	}
 	if headroom >= live {
 		return 100
 	}
