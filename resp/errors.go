@@ -204,7 +204,7 @@ const (
 	ErrScriptStaleFlag     Error = "MASTERDOWN Link with MASTER is down, replica-serve-stale-data is set to 'no' and 'allow-stale' flag is not set on the script."
 	ErrScriptReadOnly      Error = "READONLY Can not run script with write flag on readonly replica"
 	ErrScriptReplyTooLong  Error = "ERR not enough memory: the reply exceeds script-memory-limit"
-	ErrScriptWritesTooLong Error = "ERR not enough memory: the writes buffered for replication exceed script-memory-limit"
+	ErrScriptWritesTooLong Error = "ERR not enough memory: the buffered writes exceed script-memory-limit"
 	ErrScriptOOM           Error = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 	ErrScriptMisconfRDB    Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Writable scripts are blocked. Use 'no-writes' flag for read only scripts."
 	ErrScriptCrossSlot     Error = "ERR Script attempted to access keys that do not hash to the same slot"

@@ -1,8 +1,16 @@
 package store
 
-// UsedBytes is Store.UsedBytes including the changes of this open transaction.
+import "unsafe"
+
+// UsedBytes is Store.UsedBytes including the changes of this open transaction. REQUIRES: no edit is in progress.
 func (t *Txn) UsedBytes() int64 {
+	t.settle()
 	n := t.s.UsedBytes()
 	t.eachStripe(func(st *stripe) { n += st.usedNow() - st.used.Load() })
 	return n
+}
+
+// NoteBytes is the memory of the notes that grow with every change until the transaction ends.
+func (t *Txn) NoteBytes() int {
+	return len(t.touchedKeys) + len(t.touched)*int(unsafe.Sizeof(note{})) + len(t.edits)*int(unsafe.Sizeof(edit{}))
 }

@@ -247,16 +247,17 @@ func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
 	return true
 }
 
-// effectsOverLimit reports whether a script has buffered too many writes for the AOF and replicas. They leave as one
-// transaction at its end, so rewriting one key in a loop would use unbounded memory. The allowance of twice the data set
+// effectsOverLimit reports whether a script has buffered too many writes for the AOF, replicas, or blocked and tracking
+// clients. They leave at its end, so rewriting one key in a loop would use unbounded memory. The allowance of twice the data set
 // lets a script load or delete any amount of data.
-func (w *worker) effectsOverLimit(buffered int) bool {
+func (w *worker) effectsOverLimit(effects int) bool {
 	s := &w.script
-	if s.rules.MemoryLimit == 0 || int64(buffered-s.rules.MemoryLimit) <= 2*s.dataPeak {
+	over := func() bool { return int64(max(effects, w.txn.NoteBytes())-s.rules.MemoryLimit) > 2*s.dataPeak }
+	if s.rules.MemoryLimit == 0 || !over() {
 		return false
 	}
 	s.dataPeak = max(s.dataPeak, w.d.store.UsedBytes(), w.txn.UsedBytes())
-	return int64(buffered-s.rules.MemoryLimit) > 2*s.dataPeak
+	return over()
 }
 
 // routeScript lets a script touch only keys that are here and whose stripe it holds, or can have.

@@ -94,6 +94,7 @@ type Table struct {
 
 	clients atomic.Int64 // that track
 	keys    atomic.Int64 // remembered
+	weight  atomic.Int64 // the sum of their keyWeight
 	items   atomic.Int64 // clients of all keys
 	max     atomic.Int64 // keys that may be remembered; 0: any number
 	next    atomic.Uint64
@@ -139,6 +140,9 @@ func New(find func(id int64) Receiver) *Table {
 
 // SetMax bounds the keys remembered (tracking-table-max-keys); 0 is no bound.
 func (t *Table) SetMax(n int64) { t.max.Store(n) }
+
+// keyWeight is how many keys a name of n bytes counts as, so that the bound also limits memory.
+func keyWeight(n int) int64 { return 1 + int64(n/256) }
 
 // Active reports whether anybody tracks. One atomic load.
 func (t *Table) Active() bool { return t.clients.Load() > 0 }
@@ -213,6 +217,7 @@ func (t *Table) Remember(from any, c *Client, key []byte) {
 		r = &readers{all: make(map[*Client]struct{}, 1), sweep: 64}
 		st.keys[string(key)] = r
 		t.keys.Add(1)
+		t.weight.Add(keyWeight(len(key)))
 	}
 	before := len(r.all)
 	r.all[c] = struct{}{}
@@ -226,8 +231,8 @@ func (t *Table) Remember(from any, c *Client, key []byte) {
 	}
 	t.items.Add(int64(len(r.all) - before))
 	st.mu.Unlock()
-	if most := t.max.Load(); most > 0 && t.keys.Load() > most {
-		t.evict(from, 2) // as many come as go: the bound holds
+	if most := t.max.Load(); most > 0 && t.weight.Load() > most {
+		t.evict(from, 1+int(keyWeight(len(key)))) // as many come as go: the bound holds
 	}
 }
 
@@ -260,6 +265,7 @@ func (t *Table) Tell(from any, key []byte, r *Readers, by *Client) { t.tell(from
 func (t *Table) take(stripe int, key string, r *readers) {
 	delete(t.stripes[stripe].keys, key)
 	t.keys.Add(-1)
+	t.weight.Add(-keyWeight(len(key)))
 	t.items.Add(int64(-len(r.all)))
 }
 
@@ -387,7 +393,7 @@ const trimStep = 100
 
 // Trim brings the table nearer to its bound, after that was lowered.
 func (t *Table) Trim(from any) {
-	if most := t.max.Load(); most == 0 || t.keys.Load() <= most {
+	if most := t.max.Load(); most == 0 || t.weight.Load() <= most {
 		t.effort.Store(0)
 		return
 	}
@@ -396,7 +402,7 @@ func (t *Table) Trim(from any) {
 
 // evict forgets up to n keys above the bound, chosen by the random order of Go's maps.
 func (t *Table) evict(from any, n int) {
-	for empty := 0; n > 0 && empty < stripes && t.keys.Load() > t.max.Load(); {
+	for empty := 0; n > 0 && empty < stripes && t.weight.Load() > t.max.Load(); {
 		i := int(t.next.Add(1) % stripes)
 		st := &t.stripes[i]
 		st.mu.Lock()

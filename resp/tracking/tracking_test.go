@@ -242,3 +242,14 @@ func TestWhoComesAsTheLastGoesIsNotForgotten(t *testing.T) {
 		table.Exit(fresh)
 	}
 }
+
+func TestLongNamesCountAsSeveralKeys(t *testing.T) {
+	table, c := tracking.New(nil), on()
+	table.SetMax(100)
+	client := tracking.NewClient(c)
+	for i := range 50 {
+		table.Remember(nil, client, fmt.Appendf(nil, "%2500d", i))
+	}
+	require.EqualValues(t, 10, table.Keys())
+	require.Len(t, c.got, 40)
+}

@@ -45,6 +45,7 @@ func (e *Effects) Append(db int, argv ...[]byte) {
 // AppendEncoded is Append of a command as resp.AppendCommand writes it.
 func (e *Effects) AppendEncoded(db int, encoded []byte) {
 	if e.wanted(e.Withhold) {
+		e.reserve(len(encoded))
 		e.Buf = append(e.Buf, encoded...)
 		e.mark(db, e.Withhold)
 	}
@@ -53,8 +54,28 @@ func (e *Effects) AppendEncoded(db int, encoded []byte) {
 // AppendExcept is Append with withheld in place of e.Withhold.
 func (e *Effects) AppendExcept(db int, withheld Targets, argv [][]byte) {
 	if e.wanted(withheld) {
+		if len(e.Buf) >= doubleFrom {
+			n := framingBytes
+			for _, arg := range argv {
+				n += framingBytes + len(arg)
+			}
+			e.reserve(n)
+		}
 		e.Buf = resp.AppendCommand(e.Buf, argv...)
 		e.mark(db, withheld)
+	}
+}
+
+const (
+	doubleFrom   = 256 << 10
+	framingBytes = 16 // the most that RESP adds to an argument
+)
+
+// reserve doubles a large buffer that lacks room for n bytes. append would grow it by a quarter at a time, leaving garbage
+// of four times its size, and would make the unused part resident by clearing it.
+func (e *Effects) reserve(n int) {
+	if used := len(e.Buf); used >= doubleFrom && used+n > cap(e.Buf) {
+		e.Buf = append(make([]byte, 0, 2*used+n), e.Buf...)
 	}
 }
 
