@@ -1,9 +1,6 @@
 package store
 
-import (
-	"github.com/sextantdb/sextant/store/arena"
-	"github.com/sextantdb/sextant/store/value"
-)
+import "github.com/sextantdb/sextant/store/arena"
 
 // A pooled block does not know its owner, so the pool is compacted from the owners' side: each stripe walks
 // its large values and objects and moves the blocks that lie in sparse slabs.
@@ -49,7 +46,7 @@ func (s *Store) compactPooled(st *stripe, budget int) (moved int, more bool) {
 		}
 		if c.handle < 0 {
 			c.cursor = v.Compact(&st.values, c.cursor)
-		} else if blocks := value.Blocks(st.objects[c.handle]); blocks != nil {
+		} else if blocks := st.pooled(st.objects[c.handle]); blocks != nil {
 			c.cursor = v.Compact(blocks, c.cursor)
 			st.measure(uint32(c.handle))
 		} else {

@@ -109,7 +109,7 @@ type watching struct {
 }
 
 func newSim(t *testing.T, seed uint64, stripes int) *sim {
-	s, err := store.New(store.Options{Databases: 3, Shadow: true, Stripes: stripes, HashSeed: [2]uint64{seed, 7}, RandSeed: seed})
+	s, err := store.New(store.Options{PoolObjects: true, Databases: 3, Shadow: true, Stripes: stripes, HashSeed: [2]uint64{seed, 7}, RandSeed: seed})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	return &sim{t: t, r: rand.New(rand.NewPCG(seed, 1)), s: s, m: model{}, shadow: model{}, now: 1_000_000, dbs: 3}

@@ -7,9 +7,9 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// An object is attached to the store's pool while a key holds it. When it loses its key it is not freed at once, because the
-// command may still read it: the stripe frees it when the next object is dropped or the Txn ends. Reclaim frees what exceeds
-// freeBudget.
+// With Options.PoolObjects, an object is attached to the store's pool while a key holds it. When it loses its key it is not
+// freed at once, because the command may still read it: the stripe frees it when the next object is dropped or the Txn ends.
+// Reclaim frees what exceeds freeBudget.
 
 const (
 	// attachBudget bounds what SetObject copies off the Go heap, about 8 MB. Defrag moves the rest in steps, so that a very
@@ -37,9 +37,20 @@ type dyingObject struct {
 	cursor uint64
 }
 
+// ObjectPool is the value for rdb.ReaderOptions.Pool when loading into s. It is nil without Options.PoolObjects.
+func (s *Store) ObjectPool() *pool.Pool { return s.stripes[0].pool }
+
+// pooled returns the blocks of o if the store manages them, or nil if the garbage collector does.
+func (st *stripe) pooled(o value.Object) pool.Collection {
+	if st.pool == nil {
+		return nil
+	}
+	return value.Blocks(o)
+}
+
 // putObject stores o and returns its handle.
 func (st *stripe) putObject(o value.Object) uint32 {
-	if c := value.Blocks(o); c != nil {
+	if c := st.pooled(o); c != nil {
 		if c == st.dropped { // it replaces itself
 			st.dropped = nil
 		}
@@ -67,7 +78,7 @@ func (st *stripe) measure(h uint32) {
 	var n objectSize
 	if o := st.objects[h]; o != nil {
 		n.blocks = o.MemBytes()
-		if c := value.Blocks(o); c != nil {
+		if c := st.pooled(o); c != nil {
 			blocks := c.Owner().Bytes()
 			n = objectSize{blocks, handleBytes + n.blocks - blocks}
 		}
@@ -96,7 +107,7 @@ func (st *stripe) takeObject(h uint32) value.Object {
 func (st *stripe) dropObject(h uint32) value.Object {
 	st.freeDropped(freeBudget)
 	o := st.takeObject(h)
-	st.dropped = value.Blocks(o)
+	st.dropped = st.pooled(o)
 	return o
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -151,7 +153,7 @@ func filledObject(typ value.Type, n, padding int) (o value.Object, all []string)
 }
 
 func poisonedStore(t *testing.T) *Store {
-	s, err := New(Options{Stripes: 2, Databases: 1})
+	s, err := New(Options{Stripes: 2, Databases: 1, PoolObjects: true})
 	require.NoError(t, err)
 	s.pool.Poison = true
 	t.Cleanup(s.Close)
@@ -354,5 +356,51 @@ func TestDefragReturnsTheHolesBetweenLargeValues(t *testing.T) {
 		require.Less(t, len(s.stripes[0].objects), keys/8, "handles of %s", typ)
 		k := s.Stats()
 		require.Less(t, k.MappedBytes-k.FreeBytes, k.UsedBytes+3<<20, typ)
+	}
+}
+
+// Programs written against release 0.1.0 may keep an object and store it again.
+func TestObjectsOutliveTheirKeysByDefault(t *testing.T) {
+	for _, typ := range objectTypes {
+		s, err := New(Options{Stripes: 1})
+		require.NoError(t, err)
+		s.pool.Poison = true
+		o, all := filledObject(typ, 50, 300)
+		for i := range 100 {
+			withAll(s, func(x *Txn) { x.SetObject(fmt.Append(nil, i), o, NoExpire) })
+		}
+		for i := range 99 {
+			withAll(s, func(x *Txn) { x.Delete(fmt.Append(nil, i)) })
+		}
+		withAll(s, defragAll)
+		withAll(s, func(x *Txn) {
+			stored, _ := x.Edit([]byte("99"))
+			require.Same(t, o, stored)
+		})
+		withAll(s, (*Txn).Check)
+		s.Close()
+		require.Equal(t, all, elementsOf(o), typ)
+	}
+}
+
+func TestLargeCollectionsAreDecodedIntoThePool(t *testing.T) {
+	for _, typ := range objectTypes {
+		s := poisonedStore(t)
+		o, all := filledObject(typ, 5000, 200)
+		dump := rdb.AppendPayload(nil, &rdb.Value{Type: typ, Encoding: o.Encoding(), Object: o}, rdb.WriterOptions{})
+		record := slices.Concat(dump[:1], []byte("\x01k"), dump[1:len(dump)-10])
+		file := slices.Concat([]byte("REDIS0012"), record, record, record[:len(record)/2])
+		r := rdb.NewReader(bytes.NewReader(file), rdb.ReaderOptions{Databases: 1, Pool: s.ObjectPool()})
+
+		var stored, skipped, truncated rdb.Record
+		require.NoError(t, r.Next(&stored))
+		one := s.PoolStats().Block
+		require.Greater(t, one, int64(5000*200), typ)
+		withAll(s, func(x *Txn) { x.SetObject(stored.Key, stored.Value.Object, NoExpire) })
+		require.NoError(t, r.Next(&skipped))
+		require.Error(t, r.Next(&truncated))
+		r.Release()
+		require.Equal(t, one, s.PoolStats().Block, typ)
+		require.Equal(t, all, elementsOf(stored.Value.Object), typ)
 	}
 }

@@ -26,7 +26,7 @@ func worthRepacking(unused, handles int, keys int64) bool {
 func (st *stripe) repack(budget int) (more bool) {
 	r := &st.repacking
 	if r.limit == 0 {
-		if !worthRepacking(len(st.objects)-st.liveObjects, len(st.objects), st.entries.Stats().Blocks) {
+		if st.pool == nil || !worthRepacking(len(st.objects)-st.liveObjects, len(st.objects), st.entries.Stats().Blocks) {
 			return false
 		}
 		r.limit = st.liveObjects + st.liveObjects/32 + 1

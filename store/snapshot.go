@@ -125,7 +125,7 @@ func (t *Txn) preImage(p *place, gone bool) {
 		sn.image(img, p.st, p.b, p.slot, p.space)
 		if o := (Entry{p.b, t, p.st}).Object(); o != nil {
 			img.Object, img.Shared = o, !gone
-			if !gone || value.Blocks(o) != nil { // the store frees its own kinds of object
+			if !gone || p.st.pooled(o) != nil { // the store is about to free it
 				img.Object = o.Clone()
 			}
 			img.Encoding = o.Encoding()

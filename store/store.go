@@ -33,6 +33,11 @@ type Options struct {
 	Stripes   int       // locks; a power of two, at most MaxStripes, default 32
 	HashSeed  [2]uint64 // secret key of the tables' hash; random in production
 	RandSeed  uint64    // seed of RANDOMKEY, sampling and LFU increments
+
+	// PoolObjects moves the elements of stored Objects to the arena and frees them with their key, which bounds the resident
+	// size. The caller must then not use an Object after the Txn that stored or found it, nor store it under a second key,
+	// unless it is a Clone. By default Objects are ordinary Go values.
+	PoolObjects bool
 }
 
 // Store is the keyspace. All access to keys goes through a Txn; Store's own methods need
@@ -82,7 +87,7 @@ type stripe struct {
 	goBytes     int64          // tables' directories and headers on Go's heap
 	fixedBytes  int64          // slots' lists of tables: a constant per database in use that no eviction gives back, so not part of used
 
-	pool         *pool.Pool   // the store's
+	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
 	visitor      pool.Visitor // scratch
 	compaction   compaction
 	repacking    repacking
@@ -151,7 +156,10 @@ func New(o Options) (*Store, error) {
 	}
 	for i := range s.stripes {
 		st := &s.stripes[i]
-		st.entries, st.tables, st.pool = *s.arena.NewHeap(), *s.arena.NewHeap(), s.pool
+		st.entries, st.tables = *s.arena.NewHeap(), *s.arena.NewHeap()
+		if o.PoolObjects {
+			st.pool = s.pool
+		}
 		st.visitor.Attach(&st.values, s.pool)
 		st.parts = make([]atomic.Pointer[part], numbers)
 		st.rand = mix(o.RandSeed+uint64(i)+1, 0x9e3779b97f4a7c15) | 1

@@ -186,7 +186,7 @@ func (t *Txn) SetPayload(key []byte, typ value.Type, enc value.Encoding, payload
 	return existed
 }
 
-// SetObject makes key hold o. The store owns o from then on, and frees it when the key is deleted or overwritten.
+// SetObject makes key hold o. The store owns o from then on; see Options.PoolObjects.
 func (t *Txn) SetObject(key []byte, o value.Object, at int64) bool {
 	var p place
 	existed := t.putObject(&p, key, o, at)
@@ -262,7 +262,9 @@ func (t *Txn) amend(p *place) value.Object {
 	t.changing(p)
 	off, _ := inlineAt(p.b)
 	h := get32(p.b, off)
-	t.edits = append(t.edits, edit{p.st, h})
+	if e := (edit{p.st, h}); len(t.edits) == 0 || t.edits[len(t.edits)-1] != e {
+		t.edits = append(t.edits, e)
+	}
 	return p.st.objects[h]
 }
 

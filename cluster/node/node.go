@@ -140,6 +140,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 
 	n.store, err = store.New(store.Options{
 		Databases: int(v.Databases), Shadow: true, Stripes: 64, HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
+		PoolObjects: true,
 	})
 	if err != nil {
 		return nil, err

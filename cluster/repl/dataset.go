@@ -91,7 +91,7 @@ const reclaimBudget = 1 << 12
 
 // Reading implements Target.
 func (t StoreTarget) Reading() rdb.ReaderOptions {
-	o := rdb.ReaderOptions{Databases: t.Store.Databases()}
+	o := rdb.ReaderOptions{Databases: t.Store.Databases(), Pool: t.Store.ObjectPool()}
 	if t.Limits != nil {
 		o.Limits = t.Limits()
 	}

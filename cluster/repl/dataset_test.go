@@ -22,7 +22,7 @@ import (
 
 func newStore(t testing.TB, shadow bool) *store.Store {
 	t.Helper()
-	s, err := store.New(store.Options{Databases: databases, Shadow: shadow, Stripes: 8, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
+	s, err := store.New(store.Options{PoolObjects: true, Databases: databases, Shadow: shadow, Stripes: 8, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	return s

@@ -299,6 +299,7 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rdb.Record) error) (db int, used int64, err error) {
 	o := l.e.deps.Target.Reading()
 	r := rdb.NewReader(src, o)
+	defer r.Release()
 	var rec rdb.Record
 	for {
 		if err := r.Next(&rec); err != nil {

@@ -168,7 +168,7 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 func newRig(t *testing.T, router dispatch.Router, tickets chan command.Ticket) *rig {
 	r := &rig{t: t, acl: acl.NewList(), tape: new(tape), stall: make(chan chan func(), 4)}
 	var err error
-	r.s, err = store.New(store.Options{Databases: 16, RandSeed: 1})
+	r.s, err = store.New(store.Options{PoolObjects: true, Databases: 16, RandSeed: 1})
 	require.NoError(t, err)
 	no := func() bool { return false }
 	limits := value.UsualLimits

@@ -150,7 +150,7 @@ func newWorld(t *testing.T, d *disktest.Disk, change ...func(*AOFSettings)) *wor
 
 // makeWorld is newWorld on a disk whose manifest may be no good.
 func makeWorld(t *testing.T, d *disktest.Disk, change ...func(*AOFSettings)) *world {
-	s, err := store.New(store.Options{Databases: 4, Stripes: 16, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
+	s, err := store.New(store.Options{PoolObjects: true, Databases: 4, Stripes: 16, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
 	require.NoError(t, err)
 	w := &world{t: t, store: s, source: snapshot.NewSource(s), disk: d, trouble: make(chan bool, 100), whole: make(chan bool, 100),
 		moved: sync.NewCond(new(sync.Mutex))}

@@ -193,9 +193,11 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 	ld := load{
 		Loader: l, o: o, nowMs: now.UnixMilli(), r: rdb.NewReader(src, rdb.ReaderOptions{
 			Databases: l.o.Store.Databases(), SkipChecksum: o.SkipChecksum, Limits: o.Limits, Skipped: l.tellSkipped(),
+			Pool: l.o.Store.ObjectPool(),
 		}),
 	}
 	err = ld.run(ctx)
+	ld.r.Release()
 	ld.got.Bytes, ld.got.Empty = ld.r.Offset(), ld.r.EmptySkipped()
 	if err != nil && !o.Merge {
 		l.empty(ld.nowMs)

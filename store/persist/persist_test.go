@@ -40,7 +40,7 @@ type bench struct {
 const start = 1_700_000_000
 
 func newBench(t *testing.T) *bench {
-	s, err := store.New(store.Options{Databases: 16, Stripes: 16, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
+	s, err := store.New(store.Options{PoolObjects: true, Databases: 16, Stripes: 16, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	b := &bench{

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -58,6 +59,14 @@ type Decoder struct {
 	element []byte // the first of two strings that belong together
 	limits  value.Limits
 	valkey  bool // what came is of Valkey 9 or later
+	stage   pool.Stage
+}
+
+// grown is called after each addition to the collection being read. o is nil while the collection is compact.
+func (d *Decoder) grown(o value.Object) {
+	if o != nil && d.stage.Pool != nil {
+		d.stage.Grown(value.Blocks(o))
+	}
 }
 
 func newStreamDecoder(src io.Reader) *Decoder {

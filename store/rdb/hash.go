@@ -197,6 +197,8 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 		if !h.Set(d.element, val) {
 			return d.Corrupt(from, "a hash with the same field twice")
 		}
+		_, _, o := h.Result()
+		d.grown(o)
 		if after != 0 {
 			h.SetExpiry(d.element, int64(first+after-1))
 		}

@@ -70,6 +70,7 @@ func readList(d *Decoder, rdbType byte, v *Value) error {
 		if err != nil {
 			return err
 		}
+		d.grown(l)
 	}
 	return v.builtList(d, l)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -47,6 +48,9 @@ type ReaderOptions struct {
 	Limits value.Limits
 	// Skipped, when set, is told of every key that is left out because there is nothing in it.
 	Skipped func(key []byte)
+	// Pool, when set to a store's ObjectPool, makes a Reader decode large collections directly into that store's memory. The
+	// next call of Next, or Release, frees an Object that has not been stored there.
+	Pool *pool.Pool
 }
 
 func (o *ReaderOptions) limits() value.Limits {
@@ -88,8 +92,12 @@ func NewReader(src io.Reader, o ReaderOptions) *Reader {
 	r := &Reader{d: newStreamDecoder(src), o: o}
 	r.d.noCRC = o.SkipChecksum
 	r.d.limits = o.limits()
+	r.d.stage.Pool = o.Pool
 	return r
 }
+
+// Release must follow the last call of Next if ReaderOptions.Pool is set.
+func (r *Reader) Release() { r.d.stage.Clear() }
 
 // Version is the version of the file, 0 before the first Next.
 func (r *Reader) Version() int { return r.version }
@@ -120,6 +128,7 @@ func (r *Reader) Next(rec *Record) error {
 	rec.Attributes = Attributes{}
 	rec.Key, rec.Text, rec.Value = nil, nil, Value{}
 	for {
+		d.stage.Clear()
 		at := d.Offset()
 		op, err := d.Byte()
 		if err != nil {

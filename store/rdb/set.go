@@ -76,6 +76,8 @@ func (d *Decoder) readMembers(v *Value) error {
 		if !s.Add(m) {
 			return d.Corrupt(from, "a set with the same member twice")
 		}
+		_, _, o := s.Result()
+		d.grown(o)
 	}
 	enc, payload, o := s.Result()
 	d.build = s.Scratch()

@@ -128,9 +128,10 @@ func readStream(d *Decoder, rdbType byte, v *Value) error {
 		if !ok {
 			return f.corrupt(from, "Stream listpack integrity check failed.")
 		}
-		if !s.AddNode(id, slices.Clone(pack), node) {
+		if !s.AddNode(id, pack, node) {
 			return f.corrupt(from, "a stream with ids that do not ascend")
 		}
+		d.grown(s)
 	}
 	from := d.Offset()
 	length := f.len()

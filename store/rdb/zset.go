@@ -103,6 +103,9 @@ func (d *Decoder) readScored(rdbType byte, v *Value) error {
 		if z.Put(d.element, score, &d.limits) {
 			return d.Corrupt(from, "a sorted set with the same member twice")
 		}
+		if large := z.Large(); large != nil {
+			d.grown(large)
+		}
 	}
 	return v.builtZSet(d, &z)
 }

@@ -22,7 +22,7 @@ const nowMs = 1_700_000_000_000
 
 func newStore(t *testing.T) *store.Store {
 	t.Helper()
-	s, err := store.New(store.Options{Databases: 4, Stripes: 64, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
+	s, err := store.New(store.Options{PoolObjects: true, Databases: 4, Stripes: 64, HashSeed: [2]uint64{1, 2}, RandSeed: 3})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	return s

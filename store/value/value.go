@@ -88,7 +88,7 @@ func (e Encoding) String() string {
 }
 
 // Object is a value too large or too linked to be one compact byte string: a Go value behind a
-// handle, whose elements move to the arena when it is stored. All calls happen
+// handle, whose elements a store may move to its arena. All calls happen
 // under the lock of the stripe that owns the key, except those on a Clone.
 type Object interface {
 	Type() Type

@@ -48,7 +48,7 @@ func New(t testing.TB, families ...[]command.Command) *Bench {
 	require.NoError(t, err)
 	for i := range b.stores {
 		// The same seeds on both sides: random choices must agree.
-		b.stores[i], err = store.New(store.Options{HashSeed: [2]uint64{1, 2}, RandSeed: 3, Stripes: 8})
+		b.stores[i], err = store.New(store.Options{PoolObjects: true, HashSeed: [2]uint64{1, 2}, RandSeed: 3, Stripes: 8})
 		require.NoError(t, err)
 		t.Cleanup(b.stores[i].Close)
 	}

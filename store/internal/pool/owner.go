@@ -72,6 +72,7 @@ type Owner struct {
 	leased bool // clones may exist
 	// settled is set after Attach. What a very large collection frees on the Go heap from then on is too much to recycle.
 	settled bool
+	staged  bool // a Stage holds it and no key does; only the goroutine of the Stage writes this
 }
 
 // Bytes is the total size of the collection's blocks, shared or not.

@@ -6,7 +6,7 @@
 // Every block belongs to the Owner of one collection. A collection is in one of three states:
 //
 //   - Detached: it is new, and allocates on the Go heap. Temporary results and partly decoded values need no cleanup.
-//   - Attached: it is stored under a key, and allocates from the Pool. The store must Free it.
+//   - Attached: it is stored under a key or held by a Stage, and allocates from the Pool. Its holder must Free it.
 //   - Clone: it borrows the blocks of another collection and allocates on the Go heap. It never frees a pooled block.
 //
 // Cloning starts a new generation. Blocks of earlier generations are shared, and both sides copy them before writing. While a

@@ -72,6 +72,9 @@ func (v *Visitor) VisitBytes(data []byte) []byte {
 // rest. A clone is always copied whole, which makes it independent of its original.
 func (v *Visitor) Attach(c Collection, p *Pool) (done bool) {
 	o := c.Owner()
+	if o.staged {
+		o.staged = false
+	}
 	if o.pool != nil {
 		return true
 	}
