@@ -15,15 +15,18 @@ var clientScaling = []struct {
 	name    string
 	clients string // sent by each of size clients
 	blocks  bool
+	stays   bool   // the request wakes none of them
 	request string // measured; a part in braces is repeated size times, and the cost is divided by size
 	undo    string
 }{
 	{name: "BLPOP", clients: "BLPOP q 0", blocks: true, request: "RPUSH q job"},
 	{name: "BZPOPMIN", clients: "BZPOPMIN q 0", blocks: true, request: "ZADD q 1 job"},
 	{name: "XREADGROUP", clients: "XREADGROUP GROUP g c# BLOCK 0 NOACK STREAMS s >", blocks: true, request: "XADD s MAXLEN 1 * f v"},
+	{name: "XREAD future ids", clients: "XREAD BLOCK 0 STREAMS s 99999999999999-#", blocks: true, stays: true, request: "XADD s MAXLEN 1 * f v"},
 	{name: "watchers", clients: "WATCH k", request: "SET k v"},
 	{name: "channels", clients: "SUBSCRIBE c#", request: "PUBLISH c m"},
 	{name: "patterns", clients: "PSUBSCRIBE c#:*", request: "PUBLISH channel m"},
+	{name: "patterns without prefix", clients: "PSUBSCRIBE *:#:*", request: "PUBLISH user:x:seen m"},
 	{name: "tracked keys", clients: "CLIENT TRACKING ON;GET k#", request: "SET k v"},
 	{name: "tracked prefixes", clients: "CLIENT TRACKING ON BCAST PREFIX k#:", request: "SET k1:a v"},
 	{name: "CLIENT KILL ID", clients: "PING", request: "CLIENT KILL ID 999999999"},
@@ -89,7 +92,7 @@ func BenchmarkClientScaling(b *testing.B) {
 				encoded, before := encodeRequests(requests+";"+x.undo), s.srv.Stats.RoundNs.Load()
 				for i := 0; b.Loop(); i = (i + 1) % size {
 					roundTrip(c, encoded)
-					if x.blocks {
+					if x.blocks && !x.stays {
 						others[i].read()
 						write(others[i], encodeRequests(numberedRequests(x.clients, i)))
 					}
@@ -133,6 +136,26 @@ func TestAnEntryWakesOneConsumerOfEachGroup(t *testing.T) {
 	for _, consumer := range blocked[4:] {
 		require.True(t, strings.HasPrefix(consumer.read(), "-"))
 	}
+}
+
+func TestAnEntryWakesOnlyReadersOfEarlierIDs(t *testing.T) {
+	const readers = 41
+	s := serve(t)
+	c := s.dial()
+	var blocked [readers]*client
+	for i := range readers {
+		id := i * 17 % readers
+		blocked[id] = s.dial()
+		blocked[id].send("XREAD", "BLOCK", "0", "STREAMS", "s", "s", "999", strconv.Itoa(id))
+		awaitBlocked(s, true, i+1)
+	}
+	for id, reader := range blocked {
+		added := c.do("XADD", "s", strconv.Itoa(id+1), "f", "v")
+		require.Contains(t, reader.read(), added)
+	}
+	lookups, err := strconv.Atoi(c.info("keyspace_hits"))
+	require.NoError(t, err)
+	require.LessOrEqual(t, lookups, 4*readers, "each reader runs once")
 }
 
 // awaitBlocked keeps the clients' arrival order, so that the benchmark knows which one is served next.

@@ -208,6 +208,8 @@ type Park struct {
 	// Group, if not empty, names clients that compete for the same data (a consumer group): when one of them parks
 	// again, the later ones are not run.
 	Group string
+	// After, if not nil, has an id for each of Keys: the call is not run again until that stream has a later one.
+	After []value.StreamID
 	// Again is the call to be run again, where that is not the call as it came (XREAD from "$").
 	Again [][]byte
 	// Data says that the client waits for replicas: CLIENT UNBLOCK and a change of the node's

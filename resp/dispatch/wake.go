@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // A client that waits for keys (command.Park.Keys) stands in the queue of each of them. When a
@@ -57,15 +58,16 @@ type waitKey struct {
 // any. Guarded by the key's stripe.
 type queue struct {
 	id      waitKey
-	classes []*classQueue
+	classes classHeap
 	missing int     // how many tickets wait for the key's end as well
 	noted   *worker // who has it among its ready keys last
 }
 
 // lot is what is kept by key of one stripe. Guarded by it.
 type lot struct {
-	queues map[waitKey]*queue
-	own    map[waitKey]struct{} // see own.go
+	queues  map[waitKey]*queue
+	classes map[waitClass]*classQueue
+	own     map[waitKey]struct{} // see own.go
 }
 
 // place is where a ticket stands.
@@ -108,6 +110,7 @@ func (w *worker) enter(t *ticket) {
 	d := w.d
 	t.seq = d.tickets.Add(1)
 	t.slots = slices.Clone(w.slots)
+	after := awaitedIDs(&t.p)
 	for _, key := range t.p.Keys {
 		sl := slot.Of(key)
 		if !w.txn.Holds(sl) {
@@ -117,13 +120,13 @@ func (w *worker) enter(t *ticket) {
 		q := l.queues[waitKey{t.db, string(key)}]
 		if q == nil {
 			if l.queues == nil {
-				l.queues = map[waitKey]*queue{}
+				l.queues, l.classes = map[waitKey]*queue{}, map[waitClass]*classQueue{}
 			}
 			q = &queue{id: waitKey{t.db, string(key)}}
 			l.queues[q.id] = q
 			d.Stats.BlockingKeys.Add(1)
 		}
-		class := q.ofClass(classOf(t))
+		class := l.ofClass(classOf(t, q, after[q.id.key]))
 		if class.tickets.Len() > 0 && class.tickets.Back().Value == t {
 			continue // a key named twice
 		}
@@ -142,8 +145,7 @@ func (t *ticket) remove() {
 	d := t.w.d
 	for _, p := range t.places {
 		if p.class.tickets.Remove(p.at); p.class.tickets.Len() == 0 {
-			i := slices.Index(p.q.classes, p.class)
-			p.q.classes = slices.Delete(p.q.classes, i, i+1)
+			p.lot.removeClass(p.class)
 		}
 		if t.p.Missing {
 			if p.q.missing--; p.q.missing == 0 {
@@ -295,7 +297,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 		q.noted = nil
 	}
 	last := w.d.tickets.Load()
-	for next := make(cursors, 0, 4).seek(q, 0); len(next) > 0; {
+	for next := make(cursors, 0, 4).seek(q, 0, w.lastID(r)); len(next) > 0; {
 		e := next[len(next)-1]
 		next = next[:len(next)-1]
 		switch t := ticketAt(e); {
@@ -306,7 +308,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 			if !w.relock(t.slots...) {
 				return false
 			}
-			next = next.seek(w.queueOf(r), t.seq)
+			next = next.seek(w.queueOf(r), t.seq, w.lastID(r))
 		default:
 			e = e.Next() // rerun removes no ticket but t
 			w.rerun(t)
@@ -329,10 +331,24 @@ func (w *worker) serves(r readyKey, t *ticket) bool {
 	if !r.new && !t.p.ForChanges() {
 		return false
 	}
+	e, ok := w.peek(r)
+	return ok && e.Type() == t.p.Type
+}
+
+func (w *worker) peek(r readyKey) (store.Entry, bool) {
 	w.txn.SelectDB(r.id.db)
 	w.txn.SetView(store.ViewReplica) // only looking: an expired key is absent, and stays
-	e, ok := w.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
-	return ok && e.Type() == t.p.Type
+	return w.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
+}
+
+// lastID returns the last id of the stream at a ready key, or zero if there is no stream.
+func (w *worker) lastID(r readyKey) value.StreamID {
+	if e, ok := w.peek(r); ok {
+		if s, ok := e.Object().(*value.StreamLog); ok {
+			return s.Last
+		}
+	}
+	return value.StreamID{}
 }
 
 // relock lets go of the stripes held and locks others. It reports false, and has locked nothing, when a script holds some of

@@ -242,6 +242,11 @@ func (r *readCall) park(c *command.Ctx, ids []after) {
 	}
 	for i := range ids {
 		at := r.keys + r.n + i
+		if string(c.Argv[at]) == "+" { // any entry will do
+			p.After = append(p.After, value.StreamID{})
+		} else if r.group == nil {
+			p.After = append(p.After, ids[i].id)
+		}
 		if string(c.Argv[at]) != "$" {
 			continue
 		}
