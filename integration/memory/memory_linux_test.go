@@ -55,18 +55,14 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 		workloads["sorted sets"] = []shape{collection("ZADD", 2000, 30, true)}
 		workloads["small hashes"] = []shape{collection("HSET", 3, 100, true)}
 		workloads["small streams"] = []shape{func(*rand.Rand) []string { return []string{"XADD", "*", "f", filler[:400]} }}
+		workloads["small hashes, then lists"] = []shape{collection("HSET", 2, 70, true), lists}
 		workloads["mixed strings"] = []shape{stringsBetween(16, 128<<10)}
 		workloads["changing sizes"] = []shape{stringsBetween(200, 400), stringsBetween(64<<10, 1<<20), hashes, lists}
 	}
 	for name, phases := range workloads {
 		t.Run(name, func(t *testing.T) {
-			ctx, port := t.Context(), strconv.Itoa(proc.FreePort(t))
-			p := proc.Prepare(t, binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
-				"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random")
-			c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: time.Minute})
-			defer func() { _ = c.Close() }()
-			p.Serve(time.Minute, func() bool { return proc.Listens(c.Options().Addr) && c.DBSize(ctx).Err() == nil })
-
+			ctx := t.Context()
+			p, c := serve(t, t.TempDir(), maxMB)
 			r := rand.New(rand.NewPCG(1, 2))
 			for _, next := range phases {
 				for range 2 * maxMB {
@@ -82,6 +78,40 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 			t.Logf("maxmemory %d MB: peak %d MB, below 50 MB %.1f s after FLUSHALL", maxMB, peak, time.Since(start).Seconds())
 		})
 	}
+}
+
+func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
+	if os.Getenv("SEXTANT_SOAK") == "" {
+		t.Skip("set SEXTANT_SOAK")
+	}
+	const maxMB, fields = 400, 1_750_000
+	ctx, dir := t.Context(), t.TempDir()
+	p, c := serve(t, dir, maxMB)
+	for from := 0; from < fields; from += 1000 {
+		var pairs []string
+		for i := range 1000 {
+			pairs = append(pairs, strconv.Itoa(from+i), filler[:200])
+		}
+		require.NoError(t, c.HSet(ctx, "h", pairs).Err())
+	}
+	require.NoError(t, c.Save(ctx).Err())
+	p.Kill()
+
+	p, c = serve(t, dir, maxMB)
+	require.EqualValues(t, fields, c.HLen(ctx, "h").Val())
+	peak := statusMB(t, p, "VmHWM")
+	require.LessOrEqual(t, peak, maxMB*115/100+30)
+	t.Logf("maxmemory %d MB: peak %d MB with a hash of %d MB", maxMB, peak, c.MemoryUsage(ctx, "h").Val()>>20)
+}
+
+func serve(t *testing.T, dir string, maxMB int) (*proc.Process, *redis.Client) {
+	ctx, port := t.Context(), strconv.Itoa(proc.FreePort(t))
+	p := proc.Prepare(t, binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", "",
+		"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random")
+	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: time.Minute})
+	t.Cleanup(func() { _ = c.Close() })
+	p.Serve(time.Minute, func() bool { return proc.Listens(c.Options().Addr) && c.DBSize(ctx).Err() == nil })
+	return p, c
 }
 
 func writeMegabyte(t *testing.T, c *redis.Client, r *rand.Rand, next shape) {
