@@ -3,12 +3,10 @@ package node
 import (
 	"net"
 	"strconv"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/console"
-	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // openConsole serves http-port.
@@ -16,46 +14,29 @@ func (n *Node) openConsole(v *Values) error {
 	if v.HTTPPort == 0 {
 		return nil
 	}
-	from := console.Sources{Metrics: n.stats.Metrics, Value: n.stats.Value, Live: n.notLive, Ready: n.notReady}
+	from := console.Sources{Metrics: n.metricsText(), Value: n.stats.Value, Live: n.notLive, Ready: n.notReady}
 	if n.agent != nil {
 		from.View = n.agent.View
 	}
-	addr := net.JoinHostPort(v.HTTPBind, strconv.FormatInt(v.HTTPPort, 10))
 	var err error
-	n.console, err = console.Start(addr, from, func(err error) { n.log.Warn("The HTTP server stopped: {error}", zap.Error(err)) })
-	if err == nil {
-		n.log.Info("Serving metrics, health checks and the console at http://{addr}", zap.String("addr", addr))
+	n.console, err = n.serveHTTP(v, from)
+	return err
+}
+
+// openConsole serves http-port.
+func (s *Sentinel) openConsole(v *Values) (err error) {
+	if v.HTTPPort != 0 {
+		from := console.Sources{Metrics: s.exportMetrics(s.notLive, s.notLive), Value: s.stats.Value, Live: s.notLive, Ready: s.notLive}
+		s.console, err = s.serveHTTP(v, from)
 	}
 	return err
 }
 
-// notLive is why a process should be ended and started anew.
-func (n *Node) notLive() string {
-	if n.agent == nil {
-		return ""
+func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
+	addr := net.JoinHostPort(v.HTTPBind, strconv.FormatInt(v.HTTPPort, 10))
+	c, err := console.Start(addr, from, func(err error) { f.log.Warn("The HTTP server stopped: {error}", zap.Error(err)) })
+	if err == nil {
+		f.log.Info("Serving metrics, health checks and the console at http://{addr}", zap.String("addr", addr))
 	}
-	limit := time.Duration(n.cfg.Now().ClusterNodeTimeout) * time.Millisecond / 2
-	if silent := time.Duration(n.heart.silent()); silent > limit {
-		return "commands have not been executed for " + silent.Round(time.Millisecond).String()
-	}
-	return ""
-}
-
-// notReady is why clients should not be sent here. A node that is to become part of a cluster is ready: somebody must be able to
-// tell it so.
-func (n *Node) notReady() string {
-	switch {
-	case n.stopping.Load():
-		return "shutting down"
-	case n.loading():
-		return "loading the data set"
-	case n.repl.Stale():
-		return "the link to the primary is down"
-	}
-	if n.agent != nil {
-		if v := n.agent.View(); v.VoterVer > 0 && v.Role == topology.RolePrimary && !v.Serving && v.Nodes[v.Me].SlotCount > 0 {
-			return v.NotServing
-		}
-	}
-	return n.notLive()
+	return c, err
 }

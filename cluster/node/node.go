@@ -73,6 +73,7 @@ type Node struct {
 	cleanStart   bool // the data on disk is proven complete
 
 	// Counters and small states; atomics, any goroutine.
+	failovers     stat.Counter // see countFailover
 	badFrames     stat.Counter // cluster_bad_frames
 	sample        sampler
 	peak          memoryPeak
@@ -85,7 +86,7 @@ type Node struct {
 	noChecksum    atomic.Bool
 	gateMu        sync.Mutex                      // orders changes of GateLoading; taken before Dispatcher's; see setLoading
 	loadedAt      atomic.Pointer[rdb.Replication] // position of the data loaded at startup; nil if unknown
-	started       atomic.Bool                     // a cluster node has loaded its data and can take a role
+	started       atomic.Bool                     // the node has loaded its data and can take a role
 	pastLoaded    atomic.Bool                     // the node has led or replicated since the load
 	cannotPersist atomic.Bool                     // writes are refused with MISCONF
 	restore       restoreState
@@ -369,10 +370,10 @@ func (n *Node) Start() error {
 	n.goes(n.runRoles)
 	n.goes(func() { n.runCron(beat, claimed) })
 	n.watchdog.set(v)
+	n.started.Store(true)
 	if n.agent != nil {
 		n.goes(n.heart.run)
 		n.goes(n.runShardChannels)
-		n.started.Store(true)
 		n.agent.Poke()
 		n.goes(func() { n.claimLoaded(claimed) })
 	}

@@ -102,6 +102,7 @@ func (l pubLinks) Break(serial uint64, id bus.NodeID) {
 func (n *Node) reroute(old, now *topology.View) {
 	logRoleChanges(n.log, old, now)
 	n.workload.TopologyChanged()
+	n.countFailover(old, now)
 	select {
 	case n.rerouted <- struct{}{}:
 	default:

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -35,7 +36,8 @@ import (
 type Sentinel struct {
 	front
 	watcher *watch.Watcher
-	over    chan int // takes the exit code once
+	console *console.Console // nil if http-port is 0
+	over    chan int         // takes the exit code once
 }
 
 // NewSentinel builds a Sentinel and opens its sockets. Nothing is served, and nobody watched, before Start.
@@ -87,6 +89,9 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 		return nil, err
 	}
 	s.registerInfo()
+	if err := s.openConsole(v); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 
@@ -204,6 +209,9 @@ func (s *Sentinel) Over() <-chan int { return s.over }
 
 // Stop ends everything.
 func (s *Sentinel) Stop() {
+	if s.console != nil {
+		s.console.Close()
+	}
 	if s.srv != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

@@ -341,7 +341,7 @@ func (r *Registry) Metrics() []byte {
 				m.lines = m.name + " " + f.read(looked) + "\n"
 			} else {
 				f.each(func(label string, value float64) {
-					m.lines += m.name + "{" + f.label + "=\"" + escaper.Replace(label) + "\"} " + strconv.FormatFloat(value, 'g', -1, 64) + "\n"
+					m.lines += m.name + "{" + f.label + "=\"" + escaper.Replace(validLabel(label)) + "\"} " + strconv.FormatFloat(value, 'g', -1, 64) + "\n"
 				})
 			}
 			ms = append(ms, m)

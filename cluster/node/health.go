@@ -1,0 +1,90 @@
+package node
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// loopStall returns how long an event loop's tick is overdue. A running script is not a stall, because clients can kill it.
+func (f *front) loopStall() time.Duration {
+	if f.disp.ScriptAlive() || f.disp.Busy() != "" {
+		return 0
+	}
+	since, ok := f.srv.SinceTick()
+	if !ok {
+		since = time.Since(f.started)
+	}
+	return since - time.Second/time.Duration(f.srv.Settings().Hz)
+}
+
+func (f *front) stallReason(stall time.Duration) string {
+	if stall <= nodeTimeout(f.cfg.Now())/2 {
+		return ""
+	}
+	return "commands have not been executed for " + stall.Round(time.Millisecond).String()
+}
+
+// notLive returns why the process should be restarted, or "".
+func (s *Sentinel) notLive() string { return s.stallReason(s.loopStall()) }
+
+// notLive returns why the process should be restarted, or "".
+func (n *Node) notLive() string {
+	switch {
+	case n.stopping.Load() || n.loading(): // a restart would lose the final save or repeat the load
+		return ""
+	case n.agent != nil:
+		return n.stallReason(time.Duration(n.heart.silent()))
+	}
+	return n.stallReason(min(n.loopStall(), time.Duration(n.longWork.idleFor())))
+}
+
+// notReady returns why clients should not be sent to this node, or "".
+func (n *Node) notReady() string {
+	switch {
+	case n.stopping.Load():
+		return "shutting down"
+	case n.loading() || !n.started.Load():
+		return "loading the data set"
+	case n.disp.Busy() != "":
+		return "a script has run for longer than busy-reply-threshold"
+	case n.repl.Stale():
+		return "the link to the primary is down"
+	}
+	if status := n.replStatus(); status.Replica && !status.Synced {
+		return "the replica has not synchronized with its primary yet"
+	}
+	return cmp.Or(n.notServing(), n.notLive())
+}
+
+// replStatus also counts a cluster replica that has not started to follow its primary as a replica.
+func (n *Node) replStatus() repl.Status {
+	status := n.repl.Status()
+	status.Replica = status.Replica || n.agent != nil && n.agent.View().Role == topology.RoleReplica
+	return status
+}
+
+// notServing returns why the cluster keeps this node from serving its shard's slots, or "". A node that has not joined a cluster
+// counts as serving, so that tools can reach it.
+func (n *Node) notServing() string {
+	if n.agent == nil {
+		return ""
+	}
+	v := n.agent.View()
+	if v.VoterVer == 0 || v.Primary < 0 || v.Nodes[v.Primary].SlotCount == 0 {
+		return ""
+	}
+	if v.Role == topology.RolePrimary && !v.Serving {
+		return v.NotServing
+	}
+	read := command.RouteQuery{Slot: v.Nodes[v.Primary].Ranges[0].First, ReadOnly: true, Mono: int64(agent.BootTime())}
+	if err := n.agent.Route(read).Err; err.Code() == resp.ErrClusterDown.Code() {
+		return "the cluster is down: " + cmp.Or(v.Reason, "this primary has no lease")
+	}
+	return ""
+}

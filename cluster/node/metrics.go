@@ -1,0 +1,50 @@
+package node
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// exportMetrics returns the function that renders /metrics.
+func (f *front) exportMetrics(notLive, notReady func() string, more ...metrics.Source) func() []byte {
+	exporter := metrics.New(append(more, metrics.Process{
+		Version: config.Version, Mode: f.mode, Stats: &f.stats, Commands: f.commands, NotLive: notLive, NotReady: notReady,
+	})...)
+	return func() []byte {
+		text, err := exporter.Text()
+		if err != nil {
+			f.log.Warn("Some metrics could not be exported: {error}", zap.Error(err))
+		}
+		return text
+	}
+}
+
+func (n *Node) metricsText() func() []byte {
+	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
+	if n.agent != nil {
+		sources = append(sources, metrics.Cluster{View: n.agent.View, MinCopies: n.requiredCopies, Failovers: n.failovers.Load})
+	}
+	return n.exportMetrics(n.notLive, n.notReady, sources...)
+}
+
+// requiredCopies returns how many nodes a shard needs to accept writes.
+func (n *Node) requiredCopies() int {
+	v, copies := n.cfg.Now(), int64(1)
+	if v.MinReplicasMaxLag > 0 {
+		copies += v.MinReplicasToWrite
+	}
+	if v.ClusterConsistency == ConsistencyStrict {
+		copies = max(copies, v.ClusterStrictMinInSync)
+	}
+	return int(copies)
+}
+
+// countFailover counts a change of view that promotes this node within its shard.
+func (n *Node) countFailover(old, now *topology.View) {
+	if old.Role == topology.RoleReplica && now.Role == topology.RolePrimary && old.Shard == now.Shard {
+		n.failovers.Inc()
+	}
+}

@@ -1,0 +1,99 @@
+package monitoring
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+func TestHungNodeIsNotLive(t *testing.T) {
+	t.Parallel()
+	for _, cluster := range []string{"no", "yes"} {
+		n := start(t, "--cluster-enabled", cluster, "--cluster-node-timeout", "600", "--enable-debug-command", "yes")
+		n.await("/readyz", 200, "ok")
+		n.send("DEBUG", "SLEEP", "600")
+		n.await("/livez", 503, "not been executed")
+		n.await("/readyz", 503, "not been executed")
+		n.await("/metrics", 200, "\nsextant_live 0\n")
+	}
+}
+
+func TestBusyScriptIsLiveButNotReady(t *testing.T) {
+	t.Parallel()
+	n := start(t, "--cluster-node-timeout", "300", "--busy-reply-threshold", "400")
+	n.await("/readyz", 200, "ok")
+	n.send("EVAL", "while true do end", "0")
+	n.await("/readyz", 503, "script")
+	n.await("/livez", 200, "ok")
+	n.await("/metrics", 200, "\nsextant_ready 0\n")
+	require.Equal(t, "OK", n.do("SCRIPT", "KILL"))
+	n.await("/readyz", 200, "ok")
+}
+
+func TestReplicaIsReadyOnceItHasData(t *testing.T) {
+	t.Parallel()
+	primary := start(t, "--requirepass", "right")
+	replica := start(t, "--replicaof", "127.0.0.1", primary.port, "--masterauth", "wrong")
+	replica.await("/readyz", 503, "not synchronized")
+	replica.do("CONFIG", "SET", "masterauth", "right")
+	replica.await("/metrics", 200, "\nsextant_primary_link_up 1\n")
+	primary.Kill()
+	replica.await("/metrics", 200, "\nsextant_primary_link_up 0\n")
+	replica.await("/readyz", 200, "ok")
+	replica.do("CONFIG", "SET", "replica-serve-stale-data", "no")
+	replica.await("/readyz", 503, "link to the primary")
+}
+
+func TestSentinelServesProbesAndMetrics(t *testing.T) {
+	t.Parallel()
+	conf := filepath.Join(t.TempDir(), "sentinel.conf")
+	require.NoError(t, os.WriteFile(conf, nil, 0o600))
+	n := startProgram(t, binary, conf, "--sentinel")
+	n.await("/livez", 200, "ok")
+	n.await("/readyz", 200, "ok")
+	n.await("/metrics", 200, `mode="sentinel"`)
+}
+
+func TestFailedSnapshotShowsInMetrics(t *testing.T) {
+	t.Parallel()
+	n, dir := start(t, "--enable-protected-configs", "yes"), t.TempDir()
+	n.await("/readyz", 200, "ok")
+	n.await("/metrics", 200, "\nsextant_rdb_last_bgsave_ok 1\n")
+	require.Equal(t, "OK", n.do("CONFIG", "SET", "dir", dir))
+	require.NoError(t, os.RemoveAll(dir))
+	n.do("BGSAVE")
+	n.await("/metrics", 200, "\nsextant_rdb_last_bgsave_ok 0\n")
+}
+
+func TestLatencyDirectivesApplyAtStartup(t *testing.T) {
+	t.Parallel()
+	n := start(t, "--latency-tracking", "no", "--latency-tracking-info-percentiles", "75")
+	n.do("INFO")
+	require.NotContains(t, n.do("INFO", "latencystats"), "latency_percentiles")
+	n.do("CONFIG", "SET", "latency-tracking", "yes")
+	require.Contains(t, n.do("INFO", "latencystats"), ":p75=")
+}
+
+func TestReleasedMetricsRemain(t *testing.T) {
+	t.Parallel()
+	scrape := func(program string) string {
+		n := startProgram(t, program, "--cluster-enabled", "yes", "--cluster-consistency", "strict")
+		n.do("GET", "key")
+		_, text := get(t, n.http+"/metrics")
+		return text
+	}
+	released, current, checked := scrape(proc.Release(t)), scrape(binary), 0
+	for line := range strings.Lines(released) {
+		if words := strings.Fields(line); words[1] == "TYPE" && strings.Contains(released, line+words[2]) {
+			assert.True(t, strings.Contains(current, "# TYPE "+words[2]+" "), words[2])
+			checked++
+		}
+	}
+	require.Greater(t, checked, 200)
+}

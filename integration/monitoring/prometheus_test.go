@@ -1,0 +1,143 @@
+package monitoring
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+func readFile(t *testing.T, path string) string {
+	text, err := os.ReadFile("../../" + path)
+	require.NoError(t, err)
+	return string(text)
+}
+
+type prometheus struct {
+	t    *testing.T
+	addr string
+}
+
+// startPrometheus scrapes the nodes and evaluates the shipped rules without their delays.
+func startPrometheus(t *testing.T, program string, nodes []*node) prometheus {
+	var targets []string
+	for _, n := range nodes {
+		targets = append(targets, strconv.Quote(n.http))
+	}
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"alerts.yml": regexp.MustCompile(`for: \d+[smh]\n`).ReplaceAllString(readFile(t, "scripts/monitoring/alerts.yml"), "for: 0s\n"),
+		"prometheus.yml": fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 500ms}\nrule_files: [alerts.yml]\n"+
+			"scrape_configs: [{job_name: sextant, static_configs: [{targets: [%s]}]}]\n", strings.Join(targets, ", ")),
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	p := prometheus{t, "127.0.0.1:" + strconv.Itoa(proc.FreePort(t))}
+	proc.Prepare(t, program, "--config.file", dir+"/prometheus.yml", "--storage.tsdb.path", dir+"/data", "--web.listen-address", p.addr).
+		Serve(patience, func() bool { return proc.Listens(p.addr) })
+	return p
+}
+
+// await waits until the query returns data.
+func (p prometheus) await(query string) {
+	p.t.Helper()
+	eventually(p.t, func(c *assert.CollectT) {
+		_, body := get(c, p.addr+"/api/v1/query?query="+url.QueryEscape(query))
+		require.Contains(c, body, `"value":`, query)
+		require.NotContains(c, body, `"NaN"`, query)
+	})
+}
+
+func (p prometheus) awaitAlerts(names ...string) {
+	p.t.Helper()
+	for _, name := range names {
+		p.await(`ALERTS{alertstate="firing", alertname="Sextant` + name + `"}`)
+	}
+}
+
+func dashboardQueries(t *testing.T) (queries []string) {
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	require.NoError(t, json.Unmarshal([]byte(readFile(t, "scripts/monitoring/dashboard.json")), &dashboard))
+	variables := strings.NewReplacer("$job", "sextant", "$instance", ".*", "$__rate_interval", "5m")
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, variables.Replace(target.Expr))
+		}
+	}
+	require.NotEmpty(t, queries)
+	return queries
+}
+
+func TestPrometheusWatchesACluster(t *testing.T) {
+	t.Parallel()
+	program, err := exec.LookPath("prometheus")
+	if err != nil {
+		t.Skip("no prometheus (scripts/test.sh installs it)")
+	}
+	var nodes []*node
+	create := []string{"cluster", "create", "--replicas", "1", "--yes"}
+	for range 6 {
+		n := start(t, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000", "--cluster-consistency", "strict",
+			"--cluster-strict-min-in-sync", "1", "--appendonly", "yes")
+		nodes, create = append(nodes, n), append(create, n.addr)
+	}
+	p := startPrometheus(t, program, nodes)
+	out, err := exec.Command(binary, create...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	p.await("sum(up) == 6 and sum(sextant_ready) == 6")
+	owner := func() (i int) {
+		eventually(t, func(c *assert.CollectT) {
+			for j, n := range nodes {
+				if n.do("SET", "key", "1") == "OK" {
+					i = j
+					return
+				}
+			}
+			c.Errorf("no node accepts the write")
+		})
+		return i
+	}
+	owner()
+	nodes[0].do("NOSUCHCOMMAND")
+	p.await("sum(sextant_db_keys) == 2 and sum(sextant_is_primary) == 3 and sum(sextant_cluster_owned_slots) == 16384")
+	p.await(`min(sextant_cluster_quorum_margin) > 0 and min(sextant_cluster_survives_failure{domain="node"}) == 1`)
+	owner() // a rate needs a change between two scrapes
+	for _, query := range dashboardQueries(t) {
+		p.await(query)
+	}
+	documented := readFile(t, "scripts/monitoring/alerts.yml") + readFile(t, "docs/monitoring.md")
+	for _, name := range regexp.MustCompile(`sextant_\w+`).FindAllString(documented, -1) {
+		p.await(name + " or " + name + "_count")
+	}
+	// On an overloaded machine these are true, and they stay on for minutes.
+	p.await(`absent(ALERTS{alertname!~"Sextant(Failover|SlowCommands|WritesInDoubt|BusPeerRejected)"})`)
+
+	kill := func(i int) {
+		nodes[i].Kill()
+		nodes = slices.Delete(nodes, i, i+1)
+	}
+	kill(owner())
+	p.awaitAlerts("NodeDown", "NodeFailed", "Failover", "NoFailureTolerance")
+
+	kill(owner())
+	p.awaitAlerts("SlotsFailed", "ClusterDown")
+	for _, n := range nodes {
+		n.await("/readyz", 503, "")
+		n.await("/livez", 200, "ok")
+	}
+}

@@ -1,0 +1,173 @@
+# Prometheus alert rules. They assume one job per cluster, with a name that starts with "sextant".
+groups:
+  - name: sextant
+    rules:
+      - alert: SextantNodeDown
+        expr: up{job=~"sextant.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          description: Check the process and its host.
+
+      - alert: SextantNodeHung
+        expr: sextant_live == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not execute commands."
+          description: Look for a long command or a hung disk, then restart the node.
+
+      - alert: SextantNodeNotReady
+        expr: sextant_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready."
+          description: /readyz gives the reason.
+
+      - alert: SextantClusterDown
+        expr: sextant_cluster_state_ok == 0 and sextant_cluster_shards > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers CLUSTERDOWN."
+          description: See cluster_fail_reason in CLUSTER INFO.
+
+      - alert: SextantSlotsFailed
+        expr: max by (job) (sextant_cluster_slots{state="failed"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} slots of {{ $labels.job }} have no running primary."
+          description: Run sextant cluster check.
+
+      - alert: SextantQuorumLost
+        expr: max by (job) (sextant_cluster_quorum_margin) < 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} reaches a quorum."
+          description: Restart the missing voters or repair the network.
+
+      - alert: SextantNodeFailed
+        expr: max by (job) (sextant_cluster_nodes{state="failed"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} failed nodes."
+          description: Restart or replace them.
+
+      - alert: SextantNoFailureTolerance
+        expr: max by (job) (sextant_cluster_survives_failure{domain="node"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One node failure can cause an outage of {{ $labels.job }}."
+          description: sextant cluster status names the nodes.
+
+      - alert: SextantFailover
+        expr: increase(sextant_cluster_failovers_total[10m]) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} was promoted to primary."
+          description: Its log gives the reason.
+
+      - alert: SextantPossibleDataLoss
+        expr: sextant_shard_possible_loss == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} resumed from a copy that may lack writes."
+          description: Check recent writes to this shard.
+
+      - alert: SextantReplicaOutOfSync
+        expr: sextant_shard_in_sync_nodes < sextant_shard_nodes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica of {{ $labels.instance }} is outside the in-sync set."
+          description: Check INFO replication on the replicas.
+
+      - alert: SextantReplicationLinkDown
+        expr: sextant_primary_link_up == 0 and sextant_primary_sync_in_progress == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is disconnected from its primary."
+          description: Check the primary, the network and masterauth.
+
+      - alert: SextantReplicationLag
+        expr: sextant_replica_lag_bytes > 128 * 1024 * 1024
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.replica }} is {{ $value | humanize1024 }}B behind {{ $labels.instance }}."
+          description: Check the CPU and network of the replica.
+
+      - alert: SextantRepeatedFullSyncs
+        expr: increase(sextant_replication_full_syncs_total[1h]) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps serving full syncs."
+          description: Raise repl-backlog-size or the output buffer limit of replicas.
+
+      - alert: SextantReplicaDiverged
+        expr: increase(sextant_replication_apply_errors_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A replicated command failed on {{ $labels.instance }}."
+          description: The copies may differ. Read the log and resync the replica.
+
+      - alert: SextantPersistenceFailing
+        expr: sextant_rdb_last_bgsave_ok == 0 or sextant_aof_last_write_ok == 0 or (sextant_aof_last_rewrite_ok == 0 and sextant_aof_enabled == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot save its data and may refuse writes."
+          description: Check the log and the free disk space.
+
+      - alert: SextantMemoryNearLimit
+        expr: sextant_memory_used_bytes / (sextant_memory_max_bytes > 0) > 0.9 and sextant_is_primary == 1 unless increase(sextant_evicted_keys_total[1h]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory."
+          description: Eviction or OOM errors are next. Raise the limit or add a shard.
+
+      - alert: SextantConnectionsRejected
+        expr: increase(sextant_connections_rejected_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients."
+          description: Compare connected_clients with maxclients.
+
+      - alert: SextantBusPeerRejected
+        expr: increase(sextant_cluster_rejects_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a peer on the cluster bus."
+          description: The log names the peer and the reason.
+
+      - alert: SextantWritesInDoubt
+        expr: increase(sextant_strict_replies_in_doubt_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} answered INDOUBT."
+          description: Clients do not know whether those writes took effect.
+
+      - alert: SextantSlowCommands
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(sextant_command_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 1% of the commands on {{ $labels.instance }} take more than 100 ms."
+          description: See SLOWLOG GET.
+
+      - alert: SextantSlotsLeftOpen
+        expr: sextant_cluster_open_slots > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had open slots for an hour."
+          description: If no resharding is running, run sextant cluster fix.
