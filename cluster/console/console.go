@@ -1,29 +1,35 @@
-// Package console tells people and their tools by HTTP how a node and its cluster are: /metrics for
-// Prometheus, /livez and /readyz for whoever starts and stops processes, and a page for the eye. It only reads, asks for no
-// password, and so listens on the loopback address unless told otherwise. It must not know the store or clients.
+// Package console is a node's HTTP server: metrics, health checks and the web console. It must not know the store; it reads
+// data as a client, with the permissions of the user who logged in.
 //
-//	/            the cluster as this node sees it
-//	/cluster     the same as JSON; its fields are those of Picture
+//	/            the web console, whose files are in web/
+//	/api/        the routes behind it; see internal/api
+//	/cluster     the cluster as this node sees it, in JSON; its fields are those of Picture
 //	/metrics     most numeric INFO fields, and commands, errors and replicas by name
 //	/livez       200 while commands can be executed at all, else 503 and why
 //	/readyz      200 while this node is of use to clients, else 503 and why
 //
 // # Concurrency
 //
-// Requests run on goroutines of net/http, at most maxRequests at once, and touch nothing but Sources' functions.
+// Requests run on goroutines of net/http, at most maxRequests at once for /api/ and as many for the other routes, so that
+// requests that wait for a hung node cannot block health checks.
 package console
 
 import (
+	"bytes"
 	"context"
-	"embed"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/console/internal/api"
+	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
+	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -37,13 +43,24 @@ type Sources struct {
 	View func() *topology.View
 	// Live and Ready say why the node is not, "" when it is.
 	Live, Ready func() string
+	// Backend enables logins, statistics and the key browser.
+	Backend Backend
+	// TLS, if not nil, makes the server speak HTTPS.
+	TLS *tls.Config
 }
+
+type (
+	// Backend connects the console to its node's configuration and users.
+	Backend = api.Backend
+	// Settings are the parts of that configuration which the console follows.
+	Settings = api.Settings
+)
 
 // Console is a running HTTP server.
 type Console struct {
-	http http.Server
-	from Sources
-	busy chan struct{} // one token a request
+	http    http.Server
+	from    Sources
+	history timeline.Log
 }
 
 const (
@@ -52,20 +69,21 @@ const (
 	patience = 10 * time.Second
 )
 
-//go:embed page.html page.css page.js
-var page embed.FS
-
 // Start listens on addr and serves until Close. fail is told if it ends by itself.
 func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listening for HTTP: %w", err)
 	}
-	c := &Console{from: from, busy: make(chan struct{}, maxRequests)}
+	if from.TLS != nil {
+		l = tls.NewListener(l, from.TLS)
+	}
+	c := &Console{from: from}
+	if from.View != nil {
+		c.Observe(nil, 0) // the timeline's baseline
+	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", c.file("page.html", "text/html; charset=utf-8"))
-	mux.HandleFunc("GET /page.css", c.file("page.css", "text/css"))
-	mux.HandleFunc("GET /page.js", c.file("page.js", "text/javascript"))
+	serveAssets(mux)
 	mux.HandleFunc("GET /cluster", c.cluster)
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
@@ -73,9 +91,12 @@ func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 	})
 	mux.HandleFunc("GET /livez", health(from.Live))
 	mux.HandleFunc("GET /readyz", health(from.Ready))
+	root := http.NewServeMux()
+	root.Handle("/", limit(mux))
+	root.Handle("/api/", limit(api.New(from.Backend, from.View, &c.history)))
 	c.http = http.Server{
-		Handler: c.limit(mux), ReadHeaderTimeout: patience, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Minute,
-		MaxHeaderBytes: 16 << 10, ConnState: new(connLimit).track,
+		Handler: root, ReadHeaderTimeout: patience, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Minute,
+		MaxHeaderBytes: 16 << 10, ConnState: new(connLimit).track, ErrorLog: log.New(errorLog{}, "", 0),
 	}
 	go func() {
 		if err := c.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -83,6 +104,16 @@ func Start(addr string, from Sources, fail func(error)) (*Console, error) {
 		}
 	}()
 	return c, nil
+}
+
+// errorLog passes on the messages of net/http, except failed TLS handshakes, which any port probe causes.
+type errorLog struct{}
+
+func (errorLog) Write(line []byte) (int, error) {
+	if !bytes.Contains(line, []byte("TLS handshake error")) {
+		log.Print(string(line))
+	}
+	return len(line), nil
 }
 
 // Close ends all requests.
@@ -94,32 +125,28 @@ func (c *Console) Close() {
 	}
 }
 
-func (c *Console) limit(next http.Handler) http.Handler {
+// Observe adds the current view, and the events that led to it, to the timeline. REQUIRES: Sources.View is set.
+func (c *Console) Observe(events []core.Event, nodeTimeout time.Duration) {
+	c.history.Observe(time.Now(), c.from.View(), events, nodeTimeout)
+}
+
+func limit(next http.Handler) http.Handler {
+	busy := make(chan struct{}, maxRequests) // one token a request
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
-		case c.busy <- struct{}{}:
-			defer func() { <-c.busy }()
+		case busy <- struct{}{}:
+			defer func() { <-busy }()
 		default:
 			http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
 			return
 		}
 		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'")
+		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; "+
+			"base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cache-Control", "no-store")
 		next.ServeHTTP(w, r)
 	})
-}
-
-func (c *Console) file(name, kind string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		b, err := page.ReadFile(name)
-		if err != nil {
-			panic(err) // it is compiled in
-		}
-		w.Header().Set("Content-Type", kind)
-		_, _ = w.Write(b)
-	}
 }
 
 func health(why func() string) http.HandlerFunc {

@@ -43,6 +43,8 @@ type Node struct {
 	admin.Node
 	Pid int    `json:"pid,omitempty"`
 	Log string `json:"log,omitempty"`
+	// Console is the URL of the node's console, if it has one.
+	Console string `json:"console,omitempty"`
 }
 
 // Exit reports that the process of a node has ended.
@@ -110,9 +112,13 @@ func (c *Cluster) Exits() <-chan Exit { return c.exits }
 
 // Start starts the nodes and returns when they serve as a cluster.
 func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
+	consoles, err := planConsoles(c.dir.Shape, c.opts.Directives)
+	if err != nil {
+		return nil, err
+	}
 	var addrs []string
 	for i := range c.dir.Nodes {
-		p, err := c.startProcess(c.dir.Port + i)
+		p, err := c.startProcess(c.dir.Port+i, consoles[i].port)
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +136,7 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 	}
 	nodes := make([]Node, len(members))
 	for i, m := range members {
-		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log}
+		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log, consoles[i].url}
 	}
 	return nodes, c.dir.markFormed()
 }

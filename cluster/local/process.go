@@ -49,7 +49,7 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (c *Cluster) startProcess(port int) (*process, error) {
+func (c *Cluster) startProcess(port, httpPort int) (*process, error) {
 	dir := c.dir.nodeDir(port)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, unusableDir(err)
@@ -58,7 +58,11 @@ func (c *Cluster) startProcess(port int) (*process, error) {
 	args := []string{"server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--cluster-enabled", "yes",
 		"--cluster-config-file", stateFile, "--cluster-node-timeout", nodeTimeoutMillis, "--dir", dir, "--logfile", p.log,
 		"--shutdown-on-sigterm", "force"} // an orphaned node must exit even if it cannot save
-	p.cmd = exec.Command(c.opts.Executable, append(args, c.opts.Directives...)...)
+	args = append(args, c.opts.Directives...)
+	if httpPort != 0 {
+		args = append(args, "--http-port", strconv.Itoa(httpPort))
+	}
+	p.cmd = exec.Command(c.opts.Executable, args...)
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
 	p.cmd.SysProcAttr = processAttr()
 	started := make(chan error)

@@ -129,7 +129,7 @@ func (n *Node) bindConfig() {
 			return nil
 		}, "tls-port", "cluster-node-timeout", "cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-bus-port",
 			"cluster-announce-client-ipv4", "cluster-announce-client-ipv6", "cluster-announce-client-port", "cluster-announce-client-tls-port",
-			"cluster-blacklist-ttl", "cluster-manual-failover-timeout",
+			"availability-zone", "cluster-blacklist-ttl", "cluster-manual-failover-timeout",
 			"cluster-announce-hostname", "cluster-announce-human-nodename", "cluster-replica-no-failover", "cluster-require-full-coverage",
 			"cluster-allow-reads-when-down", "cluster-allow-replica-migration", "cluster-migration-barrier",
 			"cluster-replica-validity-factor", "repl-ping-replica-period", "cluster-strict-ack-timeout", "cluster-preferred-endpoint-type")

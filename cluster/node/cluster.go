@@ -91,9 +91,9 @@ func (n *Node) agentOptions() agent.Options {
 	return agent.Options{
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(), LedIn: n.restore.ledIn.Load(),
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
-		Pulse: n.pulse.hear(), Rerouted: n.reroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
+		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones,
-		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.clusterEvents,
+		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.onClusterEvents,
 		Fatal: func(err error) {
 			n.log.Warning("The cluster state cannot be saved any more: %v. Exiting.", err)
 			n.finish(1)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"net"
 	"strconv"
 
@@ -33,10 +34,18 @@ func (s *Sentinel) openConsole(v *Values) (err error) {
 }
 
 func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
+	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl}
+	scheme := "http"
+	if v.HTTPTLS {
+		if f.tls.Dial() == nil {
+			return nil, errors.New("http-tls requires TLS: set tls-port and its certificates")
+		}
+		scheme, from.TLS = "https", f.tls.Clients()
+	}
 	addr := net.JoinHostPort(v.HTTPBind, strconv.FormatInt(v.HTTPPort, 10))
 	c, err := console.Start(addr, from, func(err error) { f.log.Warn("The HTTP server stopped: {error}", zap.Error(err)) })
 	if err == nil {
-		f.log.Info("Serving metrics, health checks and the console at http://{addr}", zap.String("addr", addr))
+		f.log.Info("Serving metrics, health checks and the console at {url}", zap.String("url", scheme+"://"+addr))
 	}
 	return c, err
 }

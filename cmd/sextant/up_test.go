@@ -123,6 +123,7 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 		assert.Equal(t, slots, nodes[i].Slots)
 		assert.Equal(t, nodes[i].Addr, nodes[i+3].Primary, "first replica to first primary")
 		assert.FileExists(t, nodes[i].Log)
+		assert.True(t, proc.Listens(strings.TrimPrefix(nodes[i].Console, "http://")), nodes[i].Console)
 	}
 
 	t.Run("the directory is locked", func(t *testing.T) {

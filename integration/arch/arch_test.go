@@ -95,7 +95,7 @@ var law = []pkg{
 	{"cluster/repl", false, "store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
 	{"cluster/fanout", false, "bus resp/channel store/stat"},
 	{"cluster/migrate", false, "cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
-	{"cluster/console", false, "cluster/topology"},
+	{"cluster/console", false, "bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},

@@ -250,6 +250,8 @@ type Values struct {
 	ClusterBusAuth            BusAuth
 	ClusterBusSecret          string
 	HTTPPort                  int64
+	HTTPTLS                   bool
+	HTTPAllowedHosts          string
 	HTTPBind                  string
 
 	// Later holds the values of laterDirectives, by index. Its length is part of the released API.

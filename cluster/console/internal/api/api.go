@@ -1,0 +1,144 @@
+// Package api serves the JSON routes behind the console's page.
+//
+// It reads data as an ordinary client: it connects to the members of the cluster and authenticates as
+// the console's user, so each node enforces its own ACL. A request never supplies an address or a command.
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+)
+
+// Settings are the parts of a node's configuration that the console follows.
+type Settings struct {
+	Network, Addr string      // the node's own client endpoint
+	SelfTLS       bool        // Addr speaks TLS
+	PreferTLS     bool        // use the TLS port of members that have both
+	TLS           *tls.Config // for outgoing connections
+	SourceAddr    string      // bind-source-addr
+	CertRequired  bool        // every TCP client of the node needs a certificate
+	Hosts         []string    // host names accepted besides localhost
+	MinCopies     int         // in-sync copies that a primary needs to accept writes
+	Sentinel      bool        // the node holds no data
+}
+
+// Backend connects the console to its node. With the zero value, it shows only the topology.
+type Backend struct {
+	Settings func() Settings
+	Users    *acl.List
+}
+
+const (
+	// pollTimeout and queryTimeout bound the wait for nodes in periodic and in interactive requests.
+	pollTimeout  = 1500 * time.Millisecond
+	queryTimeout = 4 * time.Second
+	maxBodyBytes = 1 << 20
+)
+
+type server struct {
+	Backend
+	view     func() *topology.View // nil in standalone mode
+	timeline *timeline.Log
+	sessions sessions
+	limiter  connLimiter
+}
+
+// New returns the handler of /api/. view is nil in standalone mode.
+func New(b Backend, view func() *topology.View, history *timeline.Log) http.Handler {
+	if b.Settings == nil {
+		b.Settings = func() Settings { return Settings{} }
+	}
+	s := &server{Backend: b, view: view, timeline: history}
+	mux := http.NewServeMux()
+	mux.Handle("POST /api/overview", route(s.overview))
+	mux.Handle("POST /api/login", route(s.login))
+	mux.Handle("POST /api/logout", route(s.logout))
+	mux.Handle("POST /api/stats", query(s.userOrGuest, pollTimeout, s.stats))
+	mux.Handle("POST /api/slots", query(s.userOrGuest, queryTimeout, s.slots))
+	mux.Handle("POST /api/slowlog", query(s.user, queryTimeout, s.slowlog))
+	mux.Handle("POST /api/clients", query(s.user, queryTimeout, s.clients))
+	mux.Handle("POST /api/hotkeys", query(s.user, queryTimeout, s.hotkeys))
+	mux.Handle("POST /api/keys", query(s.user, queryTimeout, s.keys))
+	mux.Handle("POST /api/value", query(s.user, queryTimeout, s.value))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The topology is public under any host name, as it is at /cluster.
+		if err := checkOrigin(r, s.Settings().Hosts); err != nil && r.URL.Path != "/api/overview" {
+			writeError(w, err)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// none is an empty request or reply.
+type none struct{}
+
+// route adapts a function to JSON requests and replies. Arguments are in the body, which keeps key
+// names out of proxy logs.
+func route[In, Out any](handle func(*http.Request, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodyBytes)).Decode(&in); err != nil {
+			writeError(w, statusError{http.StatusBadRequest, "The request is not valid JSON of the expected form, or exceeds 1 MiB."})
+		} else if out, err := handle(r, in); err != nil {
+			writeError(w, err)
+		} else {
+			writeJSON(w, http.StatusOK, out)
+		}
+	}
+}
+
+// query is a route that runs commands as a user.
+func query[In, Out any](identify func(*http.Request) (credentials, error), timeout time.Duration,
+	handle func(context.Context, credentials, In) (Out, error)) http.HandlerFunc {
+	return route(func(r *http.Request, in In) (out Out, err error) {
+		user, err := identify(r)
+		if err != nil {
+			return out, err
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		return handle(ctx, user, in)
+	})
+}
+
+// statusError is a message for the user with its HTTP status.
+type statusError struct {
+	status  int
+	message string
+}
+
+func (e statusError) Error() string { return e.message }
+
+// errorCode returns the first word of an error reply, or "" for any other error.
+func errorCode(err error) string {
+	if reply, ok := errors.AsType[resp.Error](err); ok {
+		return reply.Code()
+	}
+	return ""
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	status := http.StatusBadGateway
+	if e, ok := errors.AsType[statusError](err); ok {
+		status = e.status
+	} else if errorCode(err) == "NOPERM" {
+		status = http.StatusForbidden
+	}
+	writeJSON(w, status, map[string]string{"error": err.Error()})
+}
+
+func writeJSON[T any](w http.ResponseWriter, status int, body T) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // the client may have gone
+}

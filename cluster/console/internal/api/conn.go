@@ -1,0 +1,189 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+const (
+	maxConns        = 32
+	maxConnsPerNode = 4 // so that a hung node cannot occupy all of maxConns
+	maxReplyBytes   = 16 << 20
+	maxReplyElems   = 1 << 18
+)
+
+var (
+	errTooLarge    = errors.New("the reply exceeds the console's limit of 16 MiB")
+	errTimeout     = errors.New("timed out")
+	errUnreachable = errors.New("unreachable on the cluster bus")
+)
+
+// connLimiter bounds the outgoing connections.
+type connLimiter struct {
+	mu       sync.Mutex // guards the fields below
+	total    int
+	byNode   map[string]int
+	released chan struct{} // closed and replaced by each release
+}
+
+func (l *connLimiter) acquire(ctx context.Context, node string) error {
+	for {
+		l.mu.Lock()
+		if l.byNode == nil {
+			l.byNode, l.released = map[string]int{}, make(chan struct{})
+		}
+		if l.total < maxConns && l.byNode[node] < maxConnsPerNode {
+			l.total++
+			l.byNode[node]++
+			l.mu.Unlock()
+			return nil
+		}
+		released := l.released
+		l.mu.Unlock()
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return errTimeout
+		}
+	}
+}
+
+func (l *connLimiter) release(node string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.total--
+	if l.byNode[node]--; l.byNode[node] == 0 {
+		delete(l.byNode, node)
+	}
+	close(l.released)
+	l.released = make(chan struct{})
+}
+
+// cappedConn fails after maxReplyBytes.
+type cappedConn struct {
+	net.Conn
+	read int
+}
+
+func (c *cappedConn) Read(p []byte) (int, error) {
+	if c.read >= maxReplyBytes {
+		return 0, errTooLarge
+	}
+	n, err := c.Conn.Read(p[:min(len(p), maxReplyBytes-c.read)])
+	c.read += n
+	return n, err
+}
+
+// conn is an authenticated connection to a member.
+type conn struct {
+	client *client.Client
+	asking bool // send ASKING before each command
+}
+
+// pipeline returns error replies as values.
+func (c *conn) pipeline(commands ...[]string) ([]resp.Value, error) {
+	if !c.asking {
+		return c.client.Pipeline(commands)
+	}
+	var all [][]string
+	for _, argv := range commands {
+		all = append(all, []string{"ASKING"}, argv)
+	}
+	replies, err := c.client.Pipeline(all)
+	for i := range len(replies) / 2 {
+		replies[i] = replies[2*i+1]
+	}
+	return replies[:len(replies)/2], err
+}
+
+// do returns an error reply as an error.
+func (c *conn) do(argv ...string) (resp.Value, error) {
+	replies, err := c.pipeline(argv)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	return replies[0], replies[0].Err()
+}
+
+// endpoint says how to dial a member. It refuses one without a bus link, because its address may
+// belong to another program by now, which must not receive the password.
+func endpoint(m member, set Settings) (addr string, o client.Options, err error) {
+	addr, o.Network = set.Addr, set.Network
+	secure := set.SelfTLS
+	if n := m.node; !m.Me {
+		if n.Health != topology.Online || !n.Linked || n.NoAddr || n.IP == "" {
+			return "", o, errUnreachable
+		}
+		addr, o.Network, o.LocalAddr = nodeAddr(n, set.PreferTLS), "tcp", set.SourceAddr
+		secure = n.ClientPort(set.PreferTLS) == n.TLSPort
+	}
+	if secure {
+		if o.TLS = set.TLS; o.TLS == nil {
+			return "", o, errors.New("it accepts only TLS, which the console's node has not configured")
+		}
+	}
+	return addr, o, nil
+}
+
+// visit runs work on a new connection to m.
+func visit[T any](ctx context.Context, s *server, user credentials, m member, work func(*conn) (T, error)) (result T, err error) {
+	addr, options, err := endpoint(m, s.Settings())
+	if err != nil {
+		return result, err
+	}
+	if err := s.limiter.acquire(ctx, m.ID); err != nil {
+		return result, err
+	}
+	defer s.limiter.release(m.ID)
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = errTimeout
+		}
+	}()
+	dialed, err := client.Dial(ctx, addr, options)
+	if err != nil {
+		return result, err
+	}
+	hangUp := func() { _ = dialed.Close() }
+	defer hangUp()
+	defer context.AfterFunc(ctx, hangUp)()
+	c := &conn{client: client.New(&cappedConn{Conn: dialed.Conn()}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
+	// AUTH is needed even without a password: the node's certificate may have selected another user.
+	if _, err := c.do("AUTH", user.User, user.Password); err != nil {
+		return result, err
+	}
+	return work(c)
+}
+
+// nodeResult is one member's part of a reply.
+type nodeResult[T any] struct {
+	ID          string `json:"id"`
+	Addr        string `json:"addr"`
+	Error       string `json:"error,omitempty"`
+	Unreachable bool   `json:"unreachable,omitempty"` // the error is not a reply
+	Data        *T     `json:"data,omitempty"`
+}
+
+// gather visits members concurrently. A failure affects only that member's result.
+func gather[T any](ctx context.Context, s *server, user credentials, members []member, work func(*conn, member) (T, error)) []nodeResult[T] {
+	results := make([]nodeResult[T], len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		wg.Go(func() {
+			results[i] = nodeResult[T]{ID: m.ID, Addr: m.Addr}
+			if data, err := visit(ctx, s, user, m, func(c *conn) (T, error) { return work(c, m) }); err != nil {
+				results[i].Error, results[i].Unreachable = err.Error(), errorCode(err) == ""
+			} else {
+				results[i].Data = &data
+			}
+		})
+	}
+	wg.Wait()
+	return results
+}

@@ -1,0 +1,132 @@
+package api
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// nodeStats holds gauges and cumulative counters. The page derives rates from successive samples.
+type nodeStats struct {
+	RunID      string           `json:"run_id"`
+	Micros     int64            `json:"micros"` // the node's clock
+	Version    string           `json:"version"`
+	Commands   int64            `json:"commands"`
+	Memory     int64            `json:"memory"`
+	MaxMemory  int64            `json:"max_memory"`
+	Clients    int64            `json:"clients"`
+	Keys       map[string]int64 `json:"keys"` // by database
+	Offset     int64            `json:"offset"`
+	Primary    string           `json:"primary,omitempty"`
+	Replicas   map[string]int64 `json:"replicas"` // unacknowledged bytes by address
+	Problems   []string         `json:"problems,omitempty"`
+	Latency    map[int64]int64  `json:"latency"` // calls by their bucket's upper bound in microseconds
+	Migrations []migration      `json:"migrations,omitempty"`
+}
+
+func (s *server) stats(ctx context.Context, user credentials, _ none) ([]nodeResult[nodeStats], error) {
+	results := gather(ctx, s, user, s.members(), func(c *conn, m member) (nodeStats, error) {
+		replies, err := c.pipeline([]string{"INFO"}, []string{"LATENCY", "HISTOGRAM"})
+		if err == nil {
+			err = replies[0].Err()
+		}
+		if err != nil {
+			return nodeStats{}, err
+		}
+		stats := parseInfo(replies[0].Text())
+		stats.Latency = mergeHistograms(replies[1])
+		if m.node != nil && !m.Replica {
+			stats.Migrations, err = migrations(c, m.ID)
+		}
+		return stats, err
+	})
+	return results, nil
+}
+
+var problems = []struct{ field, value, text string }{
+	{"loading", "1", "loading data"},
+	{"master_link_status", "down", "replication link down"},
+	{"rdb_last_bgsave_status", "err", "last snapshot failed"},
+	{"aof_last_write_status", "err", "AOF write failed"},
+}
+
+func parseInfo(text string) nodeStats {
+	f := parseFields(text, "\r\n", ":")
+	stats := nodeStats{
+		RunID: f["run_id"], Micros: number(f["server_time_usec"]), Version: f["sextant_version"],
+		Commands: number(f["total_commands_processed"]), Memory: number(f["used_memory"]), MaxMemory: number(f["maxmemory"]),
+		Clients: max(number(f["connected_clients"])-1, 0), // without this connection
+		Offset:  number(f["master_repl_offset"]), Keys: map[string]int64{}, Replicas: map[string]int64{},
+	}
+	if f["master_host"] != "" {
+		stats.Primary = net.JoinHostPort(f["master_host"], f["master_port"])
+	}
+	for name, value := range f {
+		switch strings.TrimRight(name, "0123456789") {
+		case "db":
+			stats.Keys[name[2:]] = number(parseFields(value, ",", "=")["keys"])
+		case "slave":
+			r := parseFields(value, ",", "=")
+			stats.Replicas[net.JoinHostPort(r["ip"], r["port"])] = max(stats.Offset-number(r["offset"]), 0)
+		}
+	}
+	for _, p := range problems {
+		if f[p.field] == p.value {
+			stats.Problems = append(stats.Problems, p.text)
+		}
+	}
+	return stats
+}
+
+// mergeHistograms sums a LATENCY HISTOGRAM reply. It omits monitoring and replication commands, which
+// would dominate on a quiet node.
+func mergeHistograms(reply resp.Value) map[int64]int64 {
+	calls := map[int64]int64{}
+	for i := 0; i+1 < len(reply.Elems); i += 2 {
+		switch name, _, _ := strings.Cut(reply.Elems[i].Text(), "|"); name {
+		case "auth", "info", "latency", "cluster", "client", "slowlog", "hotkeys", "replconf", "psync", "ping":
+			continue
+		}
+		buckets, below := field(reply.Elems[i+1], "histogram_usec").Elems, int64(0)
+		for j := 0; j+1 < len(buckets); j += 2 {
+			calls[buckets[j].Int] += buckets[j+1].Int - below
+			below = buckets[j+1].Int
+		}
+	}
+	return calls
+}
+
+// slotStats has the non-zero values of each CLUSTER SLOT-STATS metric, by slot.
+type slotStats map[string]map[int64]int64
+
+type slotsRequest struct {
+	Detailed bool `json:"detailed"` // adds metrics for which the nodes sample their keys
+}
+
+func (s *server) slots(ctx context.Context, user credentials, in slotsRequest) ([]nodeResult[slotStats], error) {
+	argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", strconv.Itoa(slot.Count - 1)}
+	if in.Detailed {
+		argv = append(argv, "DETAILED")
+	}
+	return gather(ctx, s, user, s.primaries(), func(c *conn, _ member) (slotStats, error) {
+		reply, err := c.do(argv...)
+		stats := slotStats{}
+		for _, row := range reply.Elems {
+			metrics := elem(row, 1).Elems
+			for i := 0; i+1 < len(metrics); i += 2 {
+				name := metrics[i].Text()
+				if stats[name] == nil {
+					stats[name] = map[int64]int64{}
+				}
+				if value := metrics[i+1].Int; value != 0 {
+					stats[name][elem(row, 0).Int] = value
+				}
+			}
+		}
+		return stats, err
+	}), nil
+}

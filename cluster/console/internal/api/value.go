@@ -1,0 +1,193 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	stringPageBytes = 16 << 10
+	maxRedirects    = 3
+)
+
+type valueRequest struct {
+	DB     int    `json:"db"`
+	Key    []byte `json:"key"`
+	Cursor string `json:"cursor"` // "" for the first page
+}
+
+type valuePage struct {
+	keyInfo
+	Node    string     `json:"node"`
+	Slot    slot.Slot  `json:"slot"`
+	Length  int64      `json:"length,omitempty"`
+	Columns []string   `json:"columns"`
+	Rows    [][]string `json:"rows"`
+	Next    string     `json:"next,omitempty"`
+}
+
+// pageReader reads about count rows. next is "" after the last page.
+type pageReader func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error)
+
+var valueTypes = map[string]struct {
+	length  string
+	columns []string
+	read    pageReader
+}{
+	"string": {"STRLEN", []string{"Value"}, readString},
+	"list":   {"LLEN", []string{"Index", "Element"}, byRank("LRANGE")},
+	"zset":   {"ZCARD", []string{"Rank", "Member", "Score"}, byRank("ZRANGE", "WITHSCORES")},
+	"hash":   {"HLEN", []string{"Field", "Value"}, byScan("HSCAN", 2)},
+	"set":    {"SCARD", []string{"Member"}, byScan("SSCAN", 1)},
+	"stream": {"XLEN", []string{"ID", "Fields"}, readStream},
+}
+
+// value reads one page of a key from its owner. It follows redirects only to members.
+func (s *server) value(ctx context.Context, user credentials, in valueRequest) (valuePage, error) {
+	members, keySlot := s.members(), slot.Of(in.Key)
+	at := slices.IndexFunc(members, func(m member) bool { return m.node == nil || m.node.Owns(keySlot) })
+	count, asking := int64(pageSize), false
+	for redirects := 0; at >= 0 && redirects <= maxRedirects; {
+		page, err := visit(ctx, s, user, members[at], func(c *conn) (valuePage, error) {
+			c.asking = asking
+			return readValue(c, in, count)
+		})
+		switch code := errorCode(err); {
+		case err == nil:
+			page.Node, page.Slot = members[at].Addr, keySlot
+			return page, nil
+		case errors.Is(err, errTooLarge) && count > 1:
+			count /= 10
+		case code == "ASK" || code == "MOVED":
+			at, asking = slices.IndexFunc(members, func(m member) bool { return redirectsTo(err.Error(), m) }), code == "ASK"
+			redirects++
+		default:
+			return valuePage{}, fmt.Errorf("%s: %w", members[at].Addr, err)
+		}
+	}
+	return valuePage{}, fmt.Errorf("no known member serves slot %d", keySlot)
+}
+
+func redirectsTo(redirect string, m member) bool {
+	if m.node == nil {
+		return false
+	}
+	for _, host := range []string{m.node.IP, m.node.Host, m.node.Client.IPv4, m.node.Client.IPv6} {
+		for _, port := range []uint16{m.node.Port, m.node.TLSPort, m.node.Client.Port, m.node.Client.TLSPort} {
+			if strings.HasSuffix(redirect, fmt.Sprintf(" %s:%d", host, port)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error) {
+	if err := c.selectDB(in.DB); err != nil {
+		return page, err
+	}
+	_, _ = c.do("CLIENT", "NO-TOUCH", "ON") // keeps the eviction order, if the user may run it
+	keys, err := describe(c, [][]byte{in.Key}, false)
+	if err != nil {
+		return page, err
+	}
+	page.keyInfo = keys[0]
+	kind, known := valueTypes[page.Type]
+	switch {
+	case page.err != nil:
+		return page, page.err
+	case page.Type == "none":
+		return page, statusError{http.StatusNotFound, "the key does not exist"}
+	case !known:
+		return page, fmt.Errorf("the console cannot show the type %q", page.Type)
+	}
+	length, _ := c.do(kind.length, string(in.Key)) // optional
+	page.Length, page.Columns = length.Int, kind.columns
+	page.Rows, page.Next, err = kind.read(c, string(in.Key), in.Cursor, count)
+	return page, err
+}
+
+func decimal(n int64) string { return strconv.FormatInt(n, 10) }
+
+func parseOffset(cursor string) (int64, error) {
+	n, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 48)
+	if err != nil {
+		return 0, statusError{http.StatusBadRequest, "invalid cursor"}
+	}
+	return int64(n), nil
+}
+
+// readString, byRank and readStream fetch one item beyond the page to learn whether another page follows.
+func readString(c *conn, key, cursor string, _ int64) (rows [][]string, next string, err error) {
+	start, err := parseOffset(cursor)
+	if err != nil {
+		return nil, "", err
+	}
+	reply, err := c.do("GETRANGE", key, decimal(start), decimal(start+stringPageBytes))
+	end := len(reply.Str)
+	if end > stringPageBytes {
+		end = stringPageBytes
+		for end > stringPageBytes-utf8.UTFMax && !utf8.RuneStart(reply.Str[end]) {
+			end--
+		}
+		next = decimal(start + int64(end))
+	}
+	return [][]string{{escape(reply.Str[:end])}}, next, err
+}
+
+// byRank reads a range command. Each option adds a column.
+func byRank(command string, options ...string) pageReader {
+	return func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
+		start, err := parseOffset(cursor)
+		if err != nil {
+			return nil, "", err
+		}
+		reply, err := c.do(append([]string{command, key, decimal(start), decimal(start + count)}, options...)...)
+		for i, row := range cells(reply.Texts(), 1+len(options)) {
+			if int64(i) == count {
+				return rows, decimal(start + count), nil
+			}
+			rows = append(rows, append([]string{decimal(start + int64(i))}, row...))
+		}
+		return rows, "", err
+	}
+}
+
+func byScan(command string, columns int) pageReader {
+	return func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
+		reply, err := c.do(command, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
+		if next = elem(reply, 0).Text(); next == "0" {
+			next = ""
+		}
+		return cells(elem(reply, 1).Texts(), columns), next, err
+	}
+}
+
+func readStream(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	reply, err := c.do("XRANGE", key, cmp.Or(cursor, "-"), "+", "COUNT", decimal(count+1))
+	for i, entry := range reply.Elems {
+		id := elem(entry, 0).Text()
+		if int64(i) == count {
+			return rows, id, nil
+		}
+		rows = append(rows, []string{id, words(elem(entry, 1).Elems)})
+	}
+	return rows, "", err
+}
+
+// cells abbreviates items in place and groups them into rows.
+func cells(items []string, columns int) [][]string {
+	for i, item := range items {
+		items[i] = abbreviate([]byte(item))
+	}
+	return slices.Collect(slices.Chunk(items, columns))
+}

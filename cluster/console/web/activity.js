@@ -1,0 +1,67 @@
+// Slow commands and clients of all nodes.
+import {call, rowsOf} from './api.js';
+import {attempt, card, empty, failures, fill, h, table} from './dom.js';
+import * as fmt from './format.js';
+
+const maxRows = 500;
+
+// listPage is a table that the user can sort, filter and refresh.
+function listPage({title, route, pick, total, columns, sortBy, whenEmpty}, signal) {
+  const body = h('div.stack', empty('Loading…')), summary = h('small');
+  const filter = h('input', {type: 'search', placeholder: 'Filter', ariaLabel: 'Filter', oninput: render});
+  let results = [], order = columns.find(c => c.title === sortBy), direction = -1;
+
+  function render() {
+    const rows = rowsOf(results, pick)
+      .filter(row => Object.values(row).join(' ').toLowerCase().includes(filter.value.toLowerCase()))
+      .sort((a, b) => direction * ((order.value(a) > order.value(b)) - (order.value(a) < order.value(b))))
+      .slice(0, maxRows);
+    const sortable = columns.map(c => {
+      const onclick = () => {
+        [order, direction] = [c, c === order ? -direction : -1];
+        render();
+      };
+      return {...c, title: h('button.link', {onclick}, c.title, c === order && (direction < 0 ? ' ↓' : ' ↑'))};
+    });
+    fill(summary, `${fmt.count(rows.length)} of ${fmt.count(results.reduce((n, r) => n + (r.data ? total(r.data) : 0), 0))}`);
+    fill(body, failures(results), results.some(r => r.data) && table(sortable, rows, filter.value ? 'Nothing matches the filter.' : whenEmpty));
+  }
+
+  const load = () => attempt(body, async () => {
+    results = await call(route, {}, signal);
+    render();
+  });
+  load();
+  return card([title, ' ', summary], h('div.row', filter, h('button', {onclick: load}, 'Refresh')), body);
+}
+
+const code = text => h('code', text);
+
+export const slowlogPage = signal => listPage({
+  title: 'Slow commands', route: 'slowlog', pick: data => data, total: data => data.length, sortBy: 'Duration',
+  whenEmpty: 'No command has exceeded slowlog-log-slower-than.',
+  columns: [
+    {title: 'Time', value: r => r.at, format: fmt.dateTime},
+    {title: 'Duration', value: r => r.micros, format: fmt.micros, number: true},
+    {title: 'Command', value: r => r.command, format: code},
+    {title: 'Node', value: r => r.node},
+    {title: 'Client', value: r => r.client},
+  ],
+}, signal);
+
+export const clientsPage = signal => listPage({
+  title: 'Clients', route: 'clients', pick: data => data.clients, total: data => data.total, sortBy: 'Memory',
+  whenEmpty: 'No client is connected.',
+  columns: [
+    {title: 'Address', value: r => r.addr},
+    {title: 'Node', value: r => r.node},
+    {title: 'Name', value: r => r.name, format: code},
+    {title: 'User', value: r => r.user},
+    {title: 'Library', value: r => r.library},
+    {title: 'Last command', value: r => r.command, format: code},
+    {title: 'Flags', value: r => r.flags},
+    {title: 'Age', value: r => r.age, format: fmt.seconds, number: true},
+    {title: 'Idle', value: r => r.idle, format: fmt.seconds, number: true},
+    {title: 'Memory', value: r => r.memory, format: fmt.bytes, number: true},
+  ],
+}, signal);

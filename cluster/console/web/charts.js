@@ -1,0 +1,64 @@
+// Live charts with one line per shard.
+import {card, fill, h, swatch} from './dom.js';
+import * as fmt from './format.js';
+import {model, watch} from './model.js';
+
+const height = 130;
+const binarySteps = Array.from({length: 50}, (_, i) => 2 ** i);
+
+// isolated returns the samples that no line reaches.
+const isolated = ({data}, series) => data[series].flatMap((v, i, all) => (v != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
+
+function chart(title, figure, format, signal) {
+  const host = h('div.chart'), current = h('b'), readout = h('div.readout', {hidden: true});
+  const axis = {stroke: '#7d889e', font: '11px Inter, system-ui, sans-serif', ticks: {show: false}, grid: {stroke: '#8892a626', width: 1}};
+  let plot, plotted;
+
+  function showReadout({cursor: {idx}, data}) {
+    readout.hidden = idx == null;
+    if (idx == null) return;
+    fill(readout, h('small', fmt.clock(data[0][idx] * 1000)),
+      model.shards.map((s, i) => h('p', swatch(s.color), `${s.name}: `, h('b', format(data[i + 1]?.[idx])))));
+  }
+
+  const options = () => ({
+    width: host.clientWidth, height, padding: [8, 4, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
+    scales: {
+      x: {range: (_, first, last) => [Math.min(first, last - 30), last]},
+      y: {range: (_, __, top) => [0, Math.max(top * 1.15, 4)]},
+    },
+    axes: [
+      {...axis, size: 22, space: 75, grid: {show: false}, values: (_, ticks) => ticks.map(t => fmt.clock(t * 1000))},
+      {...axis, size: 58, space: 20, values: (_, ticks) => ticks.map(format), ...(format === fmt.bytes && {incrs: binarySteps})},
+    ],
+    series: [{}, ...model.shards.map(s => ({stroke: s.color, fill: `${s.color}0c`, width: 1.5, points: {show: false, size: 4, filter: isolated}}))],
+    hooks: {setCursor: [showReadout]},
+  });
+
+  function draw() {
+    if (!host.clientWidth || !model.history.length) return;
+    current.textContent = format(model.history.at(-1).total[figure]);
+    const data = [model.history.map(p => p.time), ...model.shards.map(s => model.history.map(p => p.shards.get(s.id)?.[figure] ?? null))];
+    const layout = `${host.clientWidth} ${model.shards.length}`;
+    if (layout === plotted) return plot.setData(data);
+    plot?.destroy();
+    plot = new uPlot(options(), data, host);
+    plot.over.append(readout);
+    plotted = layout;
+  }
+
+  const resizes = new ResizeObserver(draw);
+  resizes.observe(host);
+  signal.addEventListener('abort', () => {
+    resizes.disconnect();
+    plot?.destroy();
+  });
+  watch(draw, signal);
+  return card(title, current, host);
+}
+
+export const charts = signal => h('div.charts',
+  chart('Operations per second', 'ops', fmt.compact, signal),
+  chart('Command latency, p99', 'latency', fmt.micros, signal),
+  chart('Memory', 'memory', fmt.bytes, signal),
+  chart('Replication lag', 'lag', fmt.bytes, signal));

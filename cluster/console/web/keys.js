@@ -1,0 +1,113 @@
+// The key browser, big keys and hot keys.
+import {call, latestOnly, rowsOf, sleep} from './api.js';
+import {attempt, badge, card, empty, failures, fill, h, meter, select, table} from './dom.js';
+import * as fmt from './format.js';
+import {max, model, sum} from './model.js';
+import {pager, valuePanel} from './value.js';
+
+const topKeys = 100;
+const scanPauseMs = 50; // between batches, to leave the nodes time for other clients
+
+const typeColumn = {title: 'Type', value: k => badge('plain', k.type || 'moving')};
+const memoryColumn = {title: 'Memory', value: k => k.memory, format: fmt.bytes, number: true};
+const nodeColumn = {title: 'Node', value: k => k.node};
+
+// cursorsAfter returns null when every node has finished or failed.
+function cursorsAfter(results) {
+  const open = results.filter(r => r.data && r.data.cursor !== '0');
+  return open.length ? Object.fromEntries(open.map(r => [r.id, r.data.cursor])) : null;
+}
+
+// searchForm calls submit with {match, type, db}.
+function searchForm(action, submit, extra) {
+  const match = h('input.grow', {type: 'search', name: 'match', placeholder: 'Pattern, such as user:*', ariaLabel: 'Pattern'});
+  const type = select('Type', [['', 'All types'], ...['string', 'hash', 'list', 'set', 'zset', 'stream'].map(t => [t, t])]);
+  const db = h('input', {type: 'number', min: 0, max: 9999, value: 0});
+  const onsubmit = event => {
+    event.preventDefault();
+    submit({match: match.value, type: type.value, db: +db.value});
+  };
+  return h('form.row', {onsubmit}, match, type, !model.overview.cluster && h('label.row', 'DB', db), h('button.primary', action), extra);
+}
+
+export function keysPage(signal) {
+  let query = {};
+  const body = h('div.stack.tall'), restart = latestOnly(signal), [panel, keyColumn] = valuePanel(signal, () => query.db);
+  const columns = [keyColumn, typeColumn, {title: 'TTL', value: k => k.ttl, format: fmt.ttl, number: true}, memoryColumn];
+
+  // A position has the nodes' cursors, and the failures that made the scan incomplete so far.
+  const show = trail => attempt(body, async () => {
+    const running = restart();
+    let {cursors, failed = []} = trail.at(-1), keys;
+    fill(body, empty('Scanning…'));
+    do {
+      if (keys) await sleep(scanPauseMs);
+      const results = await call('keys', {...query, cursors}, running);
+      [keys, cursors, failed] = [rowsOf(results, d => d.keys), cursorsAfter(results), [...failed, ...results.filter(r => r.error)]];
+    } while (!keys.length && cursors);
+    keys.sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+    fill(body, failures(failed), table(columns, keys, trail.length > 1 ? 'No more keys.' : 'No keys found.'),
+      pager(trail, cursors && {cursors, failed}, show));
+  });
+
+  const search = wanted => {
+    query = wanted;
+    show([{}]);
+  };
+  search({});
+  return h('div.split', card('Keys', h('small', 'read-only'), searchForm('Search', search), body), panel);
+}
+
+export function bigKeysPage(signal) {
+  let db = 0;
+  const body = h('div.stack.tall', empty('A scan measures every matching key in small batches.')), progress = h('small');
+  const restart = latestOnly(signal), [panel, keyColumn] = valuePanel(signal, () => db);
+  const stop = h('button', {type: 'button', hidden: true, onclick() {
+    restart();
+    stop.hidden = true;
+    progress.append(', stopped');
+  }}, 'Stop');
+
+  const scan = query => attempt(body, async () => {
+    const running = restart(), failed = [];
+    let cursors, top = [], scanned = 0;
+    db = query.db;
+    do {
+      const results = await call('keys', {...query, cursors, biggest: true}, running);
+      const unique = new Map([...top, ...rowsOf(results, d => d.keys)].filter(k => k.memory).map(k => [k.key, k]));
+      top = [...unique.values()].sort((a, b) => b.memory - a.memory).slice(0, topKeys);
+      cursors = cursorsAfter(results);
+      scanned += sum(results.map(r => r.data?.scanned));
+      failed.push(...results.filter(r => r.error));
+      stop.hidden = !cursors;
+      fill(progress, `${fmt.plural(scanned, 'key')} scanned`, !cursors && (failed.length ? ', incomplete' : ', complete'));
+      fill(body, failures(failed), table([keyColumn, typeColumn, nodeColumn, memoryColumn, {value: k => meter(k.memory / top[0].memory)}],
+        top, cursors ? 'Scanning…' : 'No keys found.'));
+      await sleep(scanPauseMs);
+    } while (cursors);
+  });
+  return h('div.split', card('Big keys', progress, searchForm('Scan', scan, stop), body), panel);
+}
+
+export function hotKeysPage(signal) {
+  const body = h('div.stack.tall'), state = h('small.grow'), restart = latestOnly(signal), [panel, keyColumn] = valuePanel(signal);
+  const metric = select('Metric', [['cpu', 'By CPU time'], ['net', 'By network traffic']], () => load(false));
+  const measure = h('button.primary', {onclick: () => load(true)}, 'Measure for 10 s');
+
+  const load = start => attempt(body, async () => {
+    for (const running = restart(); ; start = false) {
+      const results = await call('hotkeys', {start}, running);
+      const active = results.some(r => r.data?.active), started = max(results.map(r => r.data?.started));
+      const keys = rowsOf(results, d => d[metric.value]).sort((a, b) => b.value - a.value).slice(0, topKeys);
+      const [title, format] = metric.value === 'cpu' ? ['CPU time', fmt.micros] : ['Traffic', fmt.bytes];
+      fill(state, active ? 'Measuring…' : started ? `Measured on ${fmt.dateTime(started)}` : '');
+      fill(body, failures(results),
+        table([keyColumn, nodeColumn, {title, value: k => k.value, format, number: true}, {value: k => meter(k.value / keys[0].value)}],
+          keys, active || started ? 'No key was accessed.' : 'Start a measurement to find the busiest keys.'));
+      if (!active) return;
+      await sleep(1000);
+    }
+  });
+  load(false);
+  return h('div.split', card('Hot keys', h('div.row', state, metric, measure), body), panel);
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"os"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/console"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+func (f *front) consoleSettings() console.Settings {
+	v := f.cfg.Now()
+	tlsOnly := tcpPort(v) == 0 && tlsPort(v) != 0
+	s := console.Settings{
+		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: v.TLSCluster || v.TLSReplication, TLS: f.tls.Dial(),
+		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
+		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
+		MinCopies: int(v.MinReplicasToWrite) + 1, Sentinel: f.mode == "sentinel",
+	}
+	if name, err := os.Hostname(); err == nil {
+		s.Hosts = append(s.Hosts, name)
+	}
+	if tcpPort(v) == 0 && tlsPort(v) == 0 {
+		s.Network = "unix"
+	}
+	if v.ClusterConsistency == ConsistencyStrict {
+		s.MinCopies = max(s.MinCopies, int(v.ClusterStrictMinInSync))
+	}
+	return s
+}
+
+// onClusterEvents and onReroute run on the agent's loop.
+func (n *Node) onClusterEvents(events []core.Event) {
+	n.clusterEvents(events)
+	n.updateTimeline(events)
+}
+
+func (n *Node) onReroute(old, now *topology.View) {
+	n.reroute(old, now)
+	n.updateTimeline(nil)
+}
+
+func (n *Node) updateTimeline(events []core.Event) {
+	if n.console != nil {
+		n.console.Observe(events, time.Duration(n.cfg.Now().ClusterNodeTimeout)*time.Millisecond)
+	}
+}
