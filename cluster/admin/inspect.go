@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -52,6 +53,7 @@ func (s *session) refresh(ctx context.Context, old *cluster, patience time.Durat
 		switch {
 		case n.Has("myself"):
 			r = c.entry
+			n.Host = cmp.Or(n.Host, r.ip) // a lone node does not know its address
 		case n.Has("noaddr") || n.Has("handshake"):
 			continue
 		case r == nil || r.ip != n.Host || r.port != n.Port:

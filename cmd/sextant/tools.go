@@ -93,6 +93,7 @@ func tools(t *terminal) *cobra.Command {
 		}}
 	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), upCommand(t))
 	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), importCommand(t))
+	cluster.AddCommand(statusCommand(t), failoverCommand(t), callCommand(t), rollingRestartCommand(t))
 	root.AddCommand(cluster, versionCommand(t))
 	root.SetGlobalNormalizationFunc(canonicalFlag)
 	root.SetFlagErrorFunc(flagError)

@@ -23,6 +23,8 @@ type verb struct {
 	timeout   time.Duration
 	// planOnStdout prints the plan on standard output, like redis-cli, and omits it with --json.
 	planOnStdout bool
+	// unprompted applies the plan without showing it.
+	unprompted bool
 }
 
 func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
@@ -52,6 +54,9 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	bar.clear()
 	if v.dryRun {
 		return none, printDryRun(t, v.json, plan.Warnings, plan.Steps)
+	}
+	if v.unprompted {
+		return plan.Apply(planning)
 	}
 	printLines(t.err, "[WARNING] ", plan.Warnings)
 	if !v.planOnStdout {

@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+)
+
+// Selection narrows a command to some members. The zero value selects all.
+type Selection struct {
+	Primaries, Replicas bool     // only this role
+	Nodes               []string // only these, by address or id prefix
+}
+
+// choose returns the selected members, sorted by address.
+func (sel Selection) choose(ctx context.Context, nodes []manage.Node) (chosen []*manage.Node, err error) {
+	named := make([]*manage.Node, len(sel.Nodes))
+	for i, name := range sel.Nodes {
+		if named[i], err = findNode(ctx, nodes, name); err != nil {
+			return nil, err
+		}
+	}
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.Has("handshake"), sel.Primaries && n.Replica(), sel.Replicas && !n.Replica():
+		case sel.Nodes == nil || slices.Contains(named, n):
+			chosen = append(chosen, n)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, Errorf(listAdvice, "no node matches the selection")
+	}
+	slices.SortFunc(chosen, func(a, b *manage.Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port) })
+	return chosen, nil
+}
+
+// Reply is one node's answer to a command.
+type Reply struct {
+	Node
+	Value resp.Value
+	Error string // an error reply, or why there was no reply
+}
+
+// PlanCall plans to send one command to the selected members concurrently. The plan omits the
+// command's arguments, which may be secret.
+func PlanCall(ctx context.Context, opts Options, addr string, sel Selection, argv []string) (*Plan[[]Reply], error) {
+	if len(argv) == 0 || len(strings.Fields(argv[0])) != 1 {
+		return nil, Errorf("Pass the command and each of its arguments separately, without quoting them together.", "invalid command name")
+	}
+	name := strings.ToUpper(argv[0])
+	if slices.Contains([]string{"MONITOR", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "SYNC", "PSYNC"}, name) {
+		return nil, Errorf("Run it with redis-cli on one node.", "%s returns a stream instead of one reply", name)
+	}
+	s := &session{Options: opts}
+	defer s.disconnect()
+	c, err := s.inspect(ctx, addr, queryTimeout)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := sel.choose(ctx, c.nodes)
+	if err != nil {
+		return nil, err
+	}
+	plan, replies := &Plan[[]Reply]{session: s}, make([]Reply, len(nodes))
+	var rs []*remote
+	var pending []*Reply
+	for i, n := range nodes {
+		if replies[i] = (Reply{Node: describe(c.nodes, n)}); c.reachable(n.ID) {
+			rs, pending = append(rs, c.remotes[n.ID]), append(pending, &replies[i])
+			plan.stepf("%s (%s): run %s", n.Addr(), replies[i].Role, name)
+		} else {
+			replies[i].Error = "not sent: " + c.whyUnreachable(n.ID)
+			plan.warnf("%s is unreachable and is skipped", n.Addr())
+		}
+	}
+	plan.apply = func(ctx context.Context) ([]Reply, error) {
+		s.each("running "+name, rs, func(i int, r *remote) {
+			switch v, err := r.call(ctx, 0, argv...); {
+			case err == nil:
+				pending[i].Value = v
+			case v.Err() != nil:
+				pending[i].Error = err.Error()
+			case expired(ctx):
+				pending[i].Error = "timed out; the command may have run"
+			default:
+				pending[i].Error = "the connection failed; the command may have run"
+			}
+		})
+		return replies, nil
+	}
+	return plan, nil
+}
+
+func (c *cluster) whyUnreachable(id string) string {
+	for i := range c.seen {
+		if c.seen[i].Want == id {
+			return cmp.Or(c.seen[i].Err, "another node answers at its address")
+		}
+	}
+	return "its address is unknown"
+}

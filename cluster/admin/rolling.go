@@ -1,0 +1,219 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/tolerance"
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// DefaultRestartWait is the default of RestartOptions.Wait.
+const DefaultRestartWait = 10 * time.Minute
+
+// RestartOptions control a rolling restart.
+type RestartOptions struct {
+	Selection
+	// Restart stops a node and starts it again. It may return before the node is back.
+	Restart func(context.Context, RestartTarget) error
+	// Wait bounds the restart of one node, until the cluster is healthy again.
+	Wait time.Duration
+	// AllowDowntime also restarts nodes that the cluster cannot serve without.
+	AllowDowntime bool
+}
+
+// RestartTarget identifies the process to restart.
+type RestartTarget struct {
+	ID, Addr, Host, Zone string
+	Port, PID            int
+}
+
+// Restarted is the result for one node.
+type Restarted struct {
+	ID         string `json:"id"`
+	Addr       string `json:"addr"`
+	OldVersion string `json:"old_version"`
+	NewVersion string `json:"new_version"`
+}
+
+// rollout is a rolling restart. The command's goroutine owns it.
+type rollout struct {
+	*session
+	RestartOptions
+	members []manage.Node // as planned; all of them must be healthy before each step
+	now     *observation
+}
+
+// PlanRollingRestart plans to restart the selected nodes one at a time, replicas first. A primary
+// hands its shard to a replica before its restart and takes it back afterwards.
+func PlanRollingRestart(ctx context.Context, opts Options, addr string, o RestartOptions) (_ *Plan[[]Restarted], err error) {
+	r := &rollout{session: &session{Options: opts}, RestartOptions: o}
+	r.Wait = cmp.Or(o.Wait, DefaultRestartWait)
+	defer r.disconnect()
+	if r.now, err = r.observeAt(ctx, addr); err != nil {
+		return nil, err
+	}
+	r.members = r.now.nodes
+	grace, cancel := context.WithTimeout(ctx, min(r.Wait, queryTimeout)) // a recent change may still be spreading
+	defer cancel()
+	if err := r.until(grace, r.healthy); err != nil {
+		return nil, Errorf("Nothing was changed. See sextant cluster status.", "the cluster is not healthy: %v", err)
+	}
+	nodes, err := o.choose(ctx, r.now.nodes)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(nodes, func(a, b *manage.Node) int { return min(a.Slots.Len(), 1) - min(b.Slots.Len(), 1) })
+	plan := &Plan[[]Restarted]{session: r.session}
+	for _, n := range nodes {
+		downtime, err := r.checkStop(n)
+		if err != nil {
+			return nil, err
+		}
+		if downtime != "" {
+			plan.warnf("requests fail while %s restarts: %s", n.Addr(), downtime)
+		}
+		if r.standIn(n) != nil {
+			plan.stepf("%s: hand over to a replica, restart, and take the shard back", n.Addr())
+		} else {
+			plan.stepf("%s: restart", n.Addr())
+		}
+	}
+	plan.apply = func(ctx context.Context) ([]Restarted, error) { return r.restartAll(ctx, nodes) }
+	return plan, nil
+}
+
+// standIn returns the replica that serves n's slots during its restart, or nil.
+func (r *rollout) standIn(n *manage.Node) *manage.Node {
+	if n.Slots.Empty() {
+		return nil
+	}
+	return r.now.bestReplica(n.ID)
+}
+
+// checkStop fails if n must not be stopped now. Otherwise it says why requests will fail, or returns "".
+func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
+	for _, verdict := range tolerance.Assess(r.now.model()).Stop {
+		if slices.Contains(verdict.Nodes, n.ID) {
+			downtime = verdict.Reason
+		}
+	}
+	switch v := r.now.vitals[n.ID]; {
+	case !n.Slots.Empty() && r.standIn(n) == nil && v["aof_enabled"] != "1" && v["save"] == "":
+		return "", Errorf("Add a replica, or enable appendonly or save.", "%s would lose its keys: no replica can replace it and it does not persist them", n.Addr())
+	case downtime != "" && !r.AllowDowntime:
+		return "", Errorf("Add a replica, or accept the outage with --allow-downtime.", "%s is not safe to stop: %s", n.Addr(), downtime)
+	}
+	return downtime, nil
+}
+
+func (r *rollout) restartAll(ctx context.Context, nodes []*manage.Node) (done []Restarted, err error) {
+	report := r.session.Progress
+	r.session.Progress = nil // one line for each node is enough
+	for i, n := range nodes {
+		if report != nil {
+			report("restarting "+n.Addr(), i+1, len(nodes))
+		}
+		before := r.now.vitals[n.ID].version()
+		if err := r.restartOne(ctx, n.ID); err != nil {
+			var rest []string
+			for _, n := range nodes[i:] {
+				rest = append(rest, n.Addr())
+			}
+			return done, Errorf("When sextant cluster status shows a healthy cluster, continue with --only "+strings.Join(rest, ","),
+				"stopped at %s after %d of %d nodes: %v", n.Addr(), i, len(nodes), err)
+		}
+		done = append(done, Restarted{n.ID, n.Addr(), before, r.now.vitals[n.ID].version()})
+	}
+	return done, nil
+}
+
+func (r *rollout) restartOne(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	if err := r.awaitHealth(ctx); err != nil {
+		return err
+	}
+	n, handedOver := manage.Find(r.now.nodes, id), false
+	for ; r.standIn(n) != nil; n, handedOver = manage.Find(r.now.nodes, id), true {
+		if err := r.handOverTo(ctx, r.standIn(n)); err != nil {
+			return err
+		}
+	}
+	if _, err := r.checkStop(n); err != nil {
+		return err
+	}
+	old := r.now.vitals[id]
+	if err := r.Restart(ctx, RestartTarget{ID: id, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Port: n.Port, PID: int(old.number("process_id"))}); err != nil {
+		return err
+	}
+	r.disconnect()
+	if err := r.until(ctx, func() error {
+		if r.now.vitals[id]["run_id"] == old["run_id"] {
+			return errors.New("the same process is still running")
+		}
+		return r.healthy()
+	}); err != nil {
+		return fmt.Errorf("timed out waiting for the restart: %w", err)
+	}
+	if n = manage.Find(r.now.nodes, id); handedOver && n.Replica() {
+		return r.handOverTo(ctx, n)
+	}
+	return nil
+}
+
+func (r *rollout) handOverTo(ctx context.Context, replica *manage.Node) error {
+	if err := r.promote(ctx, r.now, replica, Handover); err != nil {
+		return err
+	}
+	return r.awaitHealth(ctx)
+}
+
+func (r *rollout) awaitHealth(ctx context.Context) error {
+	if err := r.until(ctx, r.healthy); err != nil {
+		return fmt.Errorf("timed out waiting for a healthy cluster: %w", err)
+	}
+	return nil
+}
+
+// until updates r.now until holds returns nil. If ctx ends first, it returns the last reason.
+func (r *rollout) until(ctx context.Context, holds func() error) (reason error) {
+	for {
+		next, err := r.observe(ctx, r.now.cluster)
+		if expired(ctx) {
+			return cmp.Or(reason, r.healthy(), context.DeadlineExceeded)
+		}
+		if reason = err; err == nil {
+			r.now = next
+			if reason = holds(); reason == nil {
+				return nil
+			}
+		}
+		pause(ctx)
+	}
+}
+
+// healthy returns nil if all members are up and in sync in every member's view.
+func (r *rollout) healthy() error {
+	if report := r.now.diagnose(); !report.OK() {
+		return errors.New(report.Problems[0])
+	}
+	for _, seen := range r.now.seen {
+		if err := seen.Status.Ready(seen.Nodes); err != nil {
+			return fmt.Errorf("%s: %w", seen.Addr, err)
+		}
+		for i := range r.members {
+			member := &r.members[i]
+			n := manage.Find(seen.Nodes, member.ID)
+			if !member.Has("handshake") && (n == nil || n.Has("fail") || n.Has("fail?") || !r.now.up(n.ID)) {
+				return fmt.Errorf("%s does not see %s as up", seen.Addr, member.Addr())
+			}
+		}
+	}
+	return nil
+}

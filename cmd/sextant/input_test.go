@@ -1,0 +1,79 @@
+package main
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
+)
+
+func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
+	t.Parallel()
+	files, tlsPort := tlstest.New(t).Files(t.TempDir(), "node"), proc.FreePort(t)
+	f := newFleet(t, 1, "--requirepass", "hunter2/?#", "--user", "weak", "on", ">hunter2", "+ping",
+		"--tls-port", strconv.Itoa(tlsPort), "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
+	expand := strings.NewReplacer("ADDR", f.addrs[0], "PORT", strconv.Itoa(f.ports[0]), "SECURE", addrOf(tlsPort),
+		"TRUST", "--cacert "+files.CA, "IDENTITY", "--cert "+files.Cert+" --key "+files.Key).Replace
+	for line, want := range map[string]string{
+		"cluster call redis://:hunter2%2F%3F%23@ADDR/0 ping":                      "PONG",
+		"cluster call -u redis://hunter2/?#@ADDR ping":                            "PONG",
+		"cluster call -h 127.0.0.1 -p PORT -a hunter2/?# ping":                    "PONG",
+		"-c -a hunter2/?# --no-auth-warning --cluster call 127.0.0.1 PORT ping":   "PONG",
+		"cluster call rediss://default:hunter2/?#@SECURE TRUST IDENTITY ping":     "PONG",
+		"cluster call ADDR -a hunter2/?# --dry-run config set masterauth hunter2": "run CONFIG",
+		"cluster call ADDR -a hunter2/?# --only= ping":                            "no node matches",
+		"cluster status ADDR":                           "requires a password",
+		"cluster status redis://:hunter2@ADDR --json":   "Check the password",
+		"-a hunter2 cluster check ADDR":                 "Check the password",
+		"cluster status redis://weak:hunter2@ADDR":      "Grant the command",
+		"cluster status SECURE":                         "add --tls",
+		"cluster status rediss://SECURE":                "not trusted",
+		"cluster status rediss://SECURE TRUST":          "--cert and --key",
+		"cluster status redis://:hunter2@ADDR -a other": "conflicts",
+		"cluster status redis://:hunter2%@ADDR":         "%25",
+		"cluster status redis://ADDR?password=hunter2":  "parameters",
+		"cluster status redis://ADDR/1":                 "database 0",
+		"cluster status redis://user:hunter2":           "malformed",
+		"cluster status user:hunter2@ADDR":              "scheme is missing",
+		"cluster status ADDR -pass=hunter2":             "invalid argument",
+		"cluster status ADDR -xahunter2":                "unknown flag",
+		"cluster status ADDR ---pass=hunter2":           "bad flag syntax",
+		"cluster redis://:hunter2\"@ADDR":               "unknown command",
+		"redis://:hunter2@ADDR":                         "unknown command",
+		"cluster status -h":                             "--watch",
+		"cluster status":                                "Usage: sextant cluster status ENTRY",
+		"version --json":                                `"redis_version"`,
+		"completion bash":                               "__start_sextant",
+	} {
+		_, out, errs := sextant("", strings.Fields(expand(line))...)
+		assert.Contains(t, out+errs, want, line)
+		assert.NotContains(t, out+errs, "hunter2", line)
+		assert.NotContains(t, out+errs, "Start the node", line)
+	}
+}
+
+func TestRepliesStayText(t *testing.T) {
+	bulk := func(s string) resp.Value { return resp.Value{Kind: resp.KindBulk, Str: []byte(s)} }
+	v := resp.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}
+	assert.Equal(t, []string{"1) a", "   b", `2) "\x1b\xff"`, "3) (nil)", "4) 7", "5) (empty array)"}, replyLines(v))
+	encoded, err := jsonValue(v).MarshalJSON()
+	assert.NoError(t, err)
+	assert.JSONEq(t, `["a\r\nb\r\n", {"base64": "G/8="}, null, 7, []]`, string(encoded))
+}
+
+func TestPackagedConfigurationStartsWithEveryExample(t *testing.T) {
+	t.Parallel()
+	ports := proc.FreePorts(t, 2)
+	server := proc.Prepare(t, "sh", "-c", `sed "s/^#\([a-z]\)/\1/; s|/var/lib/sextant|$1|" ../../scripts/packaging/redis.conf >"$1/redis.conf" &&
+		exec "$0" server "$1/redis.conf" --port "$2" --http-port "$3"`, self(t), t.TempDir(), strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))
+	server.Serve(time.Minute, func() bool {
+		info, _ := callWithPassword(t, ports[0], "PASSWORD", "INFO")
+		return strings.Contains(info, "cluster_enabled:1") && strings.Contains(info, "aof_enabled:1")
+	})
+}

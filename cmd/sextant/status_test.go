@@ -1,0 +1,131 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// shardKeys has one key for each of three equal shards.
+var shardKeys = []string{"b", "c", "a"}
+
+func (f *fleet) acceptsAllWrites() bool {
+	return !slices.ContainsFunc(shardKeys, func(key string) bool {
+		for i, port := range f.ports {
+			if !f.procs[i].HasEnded() {
+				if _, err := call(f.t, port, "SET", key, "v"); err == nil {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// lose kills the nodes of a verdict and checks its prediction with real writes.
+func (f *fleet) lose(status *admin.ClusterStatus, v admin.Verdict) {
+	f.t.Helper()
+	for _, n := range status.Nodes {
+		if slices.Contains(v.Nodes, n.ID) {
+			f.procs[f.index(n.Addr)].Kill()
+		}
+	}
+	if v.OK {
+		require.Eventually(f.t, f.acceptsAllWrites, time.Minute, 50*time.Millisecond, "%+v", v)
+		return
+	}
+	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+		return s.State == "down" && strings.Contains(strings.Join(s.Problems, " "), "reports the cluster as down")
+	})
+	for range 10 { // time for an election, if one were possible
+		require.False(f.t, f.acceptsAllWrites(), "%+v", v)
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func verdictOf(verdicts []admin.Verdict, name string) admin.Verdict {
+	return verdicts[slices.IndexFunc(verdicts, func(v admin.Verdict) bool { return v.Name == name })]
+}
+
+func TestTolerancePredictsRealKills(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 6, "--cluster-node-timeout", "3000")
+	status := f.create(1)
+	assert.Regexp(t, `(?s)9 of 9 votes.*node failure: +any node\n.*host failure: +NO\n.*zone failure: +any zone\n.*time: any node\n$`, renderStatus(status))
+	watch := proc.Prepare(t, self(t), "cluster", "status", f.addrs[0], "--watch", "--interval", "500ms")
+	watch.Serve(time.Minute, func() bool { return strings.Contains(watch.Out.String(), "HEALTHY") })
+
+	f.lose(status, verdictOf(status.Tolerance.Zones, "z0"))
+	require.Eventually(t, func() bool { return strings.Contains(watch.Out.String(), "EXCEPT") }, time.Minute, 50*time.Millisecond, "the watch outlives its entry node")
+	watch.Signal(syscall.SIGTERM)
+	assert.Zero(t, watch.Code(time.Minute))
+
+	// The votes have followed the promotion. One shard still has two copies.
+	status = f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "degraded" && s.Tolerance.Quorum.Live == 7 })
+	replica := status.Nodes[slices.IndexFunc(status.Nodes, func(n admin.NodeStatus) bool { return n.Role == "replica" && n.Health == "ok" })]
+	for _, v := range slices.Concat(status.Tolerance.Nodes, status.Tolerance.Stop) {
+		assert.Equal(t, v.Name == replica.Addr || v.Name == replica.Primary, v.OK, "%+v", v)
+	}
+	f.lose(status, verdictOf(status.Tolerance.Nodes, replica.Primary)) // leaves exactly a quorum
+	assert.Contains(t, fails(t, "cluster", "call", f.entry(), "ping"), replica.Primary+": (error) not sent")
+}
+
+func TestTolerancePredictsALostQuorum(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 6, "--cluster-node-timeout", "3000")
+	f.create(1)
+	must(t, "cluster", "call", f.entry(), "--cluster-only-masters", "config", "set", "availability-zone", "primaries")
+	status := f.awaitState("healthy")
+	verdict := verdictOf(status.Tolerance.Zones, "primaries")
+	require.Contains(t, verdict.Reason, "no quorum")
+	f.lose(status, verdict)
+	f.awaitStatus(func(s *admin.ClusterStatus) bool { return strings.Contains(s.Problems[0], "lost its quorum") })
+	assert.Contains(t, fails(t, "cluster", "failover", f.entry(), "--force", "--yes"), "no quorum")
+}
+
+func TestInterruptedCreateAndDryRuns(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3)
+	create := append([]string{"cluster", "create", "--yes"}, f.addrs...)
+	must(t, append(create, "--dry-run")...)
+	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "0", "99")
+	assert.Contains(t, fails(t, create...), "is not empty")
+	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "100", "5460")
+	n := f.create(0).Nodes
+	require.True(t, f.acceptsAllWrites())
+	assert.Contains(t, fails(t, create...), "holds 1 keys")
+
+	backup := t.TempDir() + "/backup"
+	for want, args := range map[string][]string{
+		"slots 0-9":                    {"reshard", "--cluster-from", n[0].ID[:8], "--cluster-to", "redis://" + n[1].Addr, "--cluster-slots", "10", "--cluster-timeout", "500"},
+		n[1].Addr + " -> " + n[2].Addr: {"rebalance", "--cluster-weight", n[0].ID[:8] + "=0", strings.Replace(n[1].Addr, "127.0.0.1", "localhost", 1) + "=0"},
+		"save slots 0-5460":            {"backup", backup},
+		"run FLUSHALL":                 {"call", "flushall"},
+		`"steps":[]`:                   {"fix", "--json"},
+	} {
+		out, _ := must(t, slices.Concat([]string{"cluster", args[0], f.entry(), "--cluster-simulate", "--yes"}, args[1:])...)
+		assert.Contains(t, out, want)
+	}
+	assert.NoDirExists(t, backup)
+	for i, now := range f.awaitState("healthy").Nodes {
+		assert.Equal(t, n[i].Slots, now.Slots)
+		assert.EqualValues(t, 1, now.Keys)
+	}
+
+	restart := []string{"cluster", "rolling-restart", f.entry(), "--exec", "false", "--dry-run"}
+	assert.Contains(t, fails(t, append(restart, "--allow-downtime")...), "would lose its keys")
+	must(t, "cluster", "call", f.entry(), "config", "set", "save", "3600 1")
+	assert.Contains(t, fails(t, restart...), "not safe to stop")
+	must(t, append(restart, "--allow-downtime")...)
+
+	ask(t, f.ports[0], "CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
+	assert.Equal(t, []admin.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
+}
