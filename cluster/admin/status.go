@@ -35,7 +35,7 @@ type ClusterStatus struct {
 type NodeStatus struct {
 	Node
 	Shard     int    `json:"shard"`  // numbered from 1 by lowest slot; 0 if the shard has no slots
-	Health    string `json:"health"` // "ok", "syncing", "suspected", "unreachable" or "failed"
+	Health    string `json:"health"` // "ok", "syncing", "link-down", "suspected", "unreachable" or "failed"
 	SlotCount int    `json:"slot_count"`
 	Votes     int    `json:"votes"`
 	*Usage           // nil if the node did not answer
@@ -99,7 +99,10 @@ func (o *observation) refusesRequests(s manage.Seen) bool {
 func (o *observation) diagnose() *manage.Report {
 	report := manage.Diagnose(o.seen)
 	for i := range o.nodes {
-		if n := &o.nodes[i]; o.health(n) == "syncing" {
+		switch n := &o.nodes[i]; o.health(n) {
+		case "link-down":
+			report.Problems = append(report.Problems, n.Addr()+" is not connected to its primary")
+		case "syncing":
 			report.Problems = append(report.Problems, n.Addr()+" is not in sync with its primary")
 		}
 	}
@@ -114,6 +117,8 @@ func (o *observation) health(n *manage.Node) string {
 		return "unreachable"
 	case n.Has("fail?"):
 		return "suspected"
+	case n.Replica() && !o.vitals[n.ID].linkUp() && o.vitals[n.ID]["master_sync_in_progress"] != "1":
+		return "link-down"
 	case n.Replica() && (!o.vitals[n.ID].linkUp() || o.firstSlot(n) < slot.Count && !o.inSync(n)):
 		return "syncing"
 	}

@@ -69,7 +69,10 @@ func TestTolerancePredictsRealKills(t *testing.T) {
 	assert.Zero(t, watch.Code(time.Minute))
 
 	// The votes have followed the promotion. One shard still has two copies.
-	status = f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "degraded" && s.Tolerance.Quorum.Live == 7 })
+	status = f.awaitStatus(func(s *admin.ClusterStatus) bool {
+		_, infos, _ := sextant("", "cluster", "call", f.entry(), "cluster", "info")
+		return s.State == "degraded" && s.Tolerance.Quorum.Live == 7 && strings.Count(infos, "cluster_voters_settled:1") == 4
+	})
 	replica := status.Nodes[slices.IndexFunc(status.Nodes, func(n admin.NodeStatus) bool { return n.Role == "replica" && n.Health == "ok" })]
 	for _, v := range slices.Concat(status.Tolerance.Nodes, status.Tolerance.Stop) {
 		assert.Equal(t, v.Name == replica.Addr || v.Name == replica.Primary, v.OK, "%+v", v)
