@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/resp"
 )
 
 // Selection narrows a command to some members. The zero value selects all.
@@ -36,13 +35,6 @@ func (sel Selection) choose(ctx context.Context, nodes []manage.Node) (chosen []
 	}
 	slices.SortFunc(chosen, func(a, b *manage.Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port) })
 	return chosen, nil
-}
-
-// Reply is one node's answer to a command.
-type Reply struct {
-	Node
-	Value resp.Value
-	Error string // an error reply, or why there was no reply
 }
 
 // PlanCall plans to send one command to the selected members concurrently. The plan omits the
@@ -81,7 +73,7 @@ func PlanCall(ctx context.Context, opts Options, addr string, sel Selection, arg
 		s.each("running "+name, rs, func(i int, r *remote) {
 			switch v, err := r.call(ctx, 0, argv...); {
 			case err == nil:
-				pending[i].Value = v
+				pending[i].Value = new(Value(v))
 			case v.Err() != nil:
 				pending[i].Error = err.Error()
 			case expired(ctx):

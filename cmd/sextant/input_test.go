@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
@@ -60,9 +61,9 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 
 func TestRepliesStayText(t *testing.T) {
 	bulk := func(s string) resp.Value { return resp.Value{Kind: resp.KindBulk, Str: []byte(s)} }
-	v := resp.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}
-	assert.Equal(t, []string{"1) a", "   b", `2) "\x1b\xff"`, "3) (nil)", "4) 7", "5) (empty array)"}, replyLines(v))
-	encoded, err := jsonValue(v).MarshalJSON()
+	v := admin.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}
+	assert.Equal(t, []string{"1) a", "   b", `2) "\x1b\xff"`, "3) (nil)", "4) 7", "5) (empty array)"}, v.Lines(printable))
+	encoded, err := v.MarshalJSON()
 	assert.NoError(t, err)
 	assert.JSONEq(t, `["a\r\nb\r\n", {"base64": "G/8="}, null, 7, []]`, string(encoded))
 }
