@@ -17,16 +17,13 @@ func (f *front) consoleSettings() console.Settings {
 		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: v.TLSCluster || v.TLSReplication, TLS: f.tls.Dial(),
 		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
 		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
-		MinCopies: int(v.MinReplicasToWrite) + 1, Sentinel: f.mode == "sentinel",
+		MinCopies: f.requiredCopies(), Sentinel: f.mode == "sentinel",
 	}
 	if name, err := os.Hostname(); err == nil {
 		s.Hosts = append(s.Hosts, name)
 	}
 	if tcpPort(v) == 0 && tlsPort(v) == 0 {
 		s.Network = "unix"
-	}
-	if v.ClusterConsistency == ConsistencyStrict {
-		s.MinCopies = max(s.MinCopies, int(v.ClusterStrictMinInSync))
 	}
 	return s
 }

@@ -31,8 +31,8 @@ func (n *Node) metricsText() func() []byte {
 }
 
 // requiredCopies returns how many nodes a shard needs to accept writes.
-func (n *Node) requiredCopies() int {
-	v, copies := n.cfg.Now(), int64(1)
+func (f *front) requiredCopies() int {
+	v, copies := f.cfg.Now(), int64(1)
 	if v.MinReplicasMaxLag > 0 {
 		copies += v.MinReplicasToWrite
 	}
