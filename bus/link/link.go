@@ -356,11 +356,16 @@ func (n *Net) Pulse() {
 	if most == 0 {
 		return
 	}
+	// The owner's pings normally keep a control connection alive, so its heartbeat comes later.
+	control := max(most, int32(min(n.deadAfter()*3/5/n.opts.Pulse, math.MaxInt32)))
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, nd := range n.mu.nodes {
 		for _, c := range nd.conns {
-			if c != nil && c.quiet.Add(1) >= most {
+			if c == nil {
+				continue
+			}
+			if quiet := c.quiet.Add(1); quiet >= control || quiet >= most && c.peer.Purpose != ForControl {
 				c.box.poke()
 			}
 		}

@@ -24,12 +24,17 @@ func (m *Machine) tickSearch() {
 // nodes may have restarted with each other's addresses.
 func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 	for _, p := range peers {
-		if m.searching && p.IP != "" && !m.responsive(p.ID) &&
+		if m.searching && p.IP != "" && !m.responsive(p.ID) && !m.linkedWith(p.ID) &&
 			!slices.ContainsFunc(m.meets, func(x meet) bool { return x.ip == p.IP && x.cport == p.CPort }) {
 			out = append(out, Peer{IP: p.IP, CPort: p.CPort, MembersOnly: true})
 		}
 	}
 	return out
+}
+
+func (m *Machine) linkedWith(id bus.NodeID) bool {
+	p := m.find(id)
+	return p != nil && p.linked
 }
 
 // formatAddress renders a row's address for the state file, where operators may edit it.

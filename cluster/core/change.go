@@ -47,6 +47,7 @@ type changer struct {
 	planStamp uint64      // Machine.planStamp at setAt
 	askedAt   Mono
 	asked     int
+	timeouts  int // attempts in a row that no quorum answered in time
 }
 
 func without(ids []bus.NodeID, id bus.NodeID) (out []bus.NodeID) {
@@ -106,6 +107,8 @@ func (m *Machine) endChange(why string) {
 	if why != "" {
 		m.refuse("voter-change", fmt.Sprintf("version %d: %s", c.ver, why))
 		c.retryAt = m.now + m.retryEvery() + m.rng.upTo(m.retryEvery())
+	} else {
+		c.timeouts = 0
 	}
 	c.phase = changeIdle
 }
@@ -123,10 +126,11 @@ func (m *Machine) continueChange() {
 		m.endChange("") // somebody else did it
 		return
 	}
-	if m.now-c.begun > max(m.t(), Second) {
+	if m.now-c.begun > max(m.t(), Second)<<min(c.timeouts, 2) {
 		if c.phase == changeInstalling {
 			m.endChange("") // decided; whoever is missing asks for it
 		} else {
+			c.timeouts += b2i(m.largeMesh()) // its voters may be overloaded
 			m.endChange("a quorum of voters did not reply")
 		}
 		return

@@ -93,10 +93,11 @@ func (m *Machine) tickFailure() {
 		if !m.mesh && !p.suspect && quiet > m.t()/2 && m.now-p.probedAt > m.t()/4 {
 			m.askHelpers(p)
 		}
-		if quiet <= m.t() {
+		if quiet <= m.t() || m.stillJoining(p) {
 			continue
 		}
-		if !p.suspect {
+		first := !p.suspect
+		if first {
 			p.suspect, p.suspectAt = true, m.now
 			m.event(EvNodeSuspect, p.row.ID, 0, "no message for %d ms", quiet/Millisecond)
 			m.viewDirty = true
@@ -105,7 +106,7 @@ func (m *Machine) tickFailure() {
 			continue
 		}
 		p.suspectAt = m.now
-		if !p.failed {
+		if !p.failed && (!m.largeMesh() || first && m.elector(m.self)) { // pings repeat an elector's report
 			tell = append(tell, p.row.ID)
 		}
 		m.report(p, m.self)
@@ -209,7 +210,7 @@ func (m *Machine) report(p *peer, by bus.NodeID) {
 		return
 	}
 	m.fail(p, fmt.Sprintf("%d of %d voting nodes cannot reach it", len(kept), n))
-	m.note(news{fail: p.row.ID}, true)
+	m.announceSoon(news{fail: p.row.ID})
 }
 
 func dropReport(rs []report, by bus.NodeID) []report {

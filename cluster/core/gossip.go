@@ -13,6 +13,8 @@ type news struct {
 	fail bus.NodeID
 	ban  bus.NodeID
 	left int // pings it still rides on
+	// unpushed is true for news that this node originated and has not pushed yet.
+	unpushed bool
 }
 
 func (n news) same(o news) bool {
@@ -36,8 +38,13 @@ const (
 // messages for nothing: there the pings carry it to whoever missed it.
 func (m *Machine) note(n news, origin bool) {
 	n.left = 4 + 4*bits.Len(uint(len(m.nodes)))/3
+	n.unpushed = n.unpushed || origin
+	if m.largeMesh() && !n.unpushed {
+		n.left = largeMeshRelays
+	}
 	for i := range m.news {
 		if m.news[i].same(n) {
+			n.unpushed = n.unpushed || m.news[i].unpushed
 			m.news = append(m.news[:i], m.news[i+1:]...)
 			break
 		}
@@ -100,7 +107,7 @@ func (m *Machine) push() {
 		m.chooseGossip()
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat()}
-	m.carry(b, newsPerPush)
+	m.carryPush(b)
 	for _, p := range m.gossip {
 		m.send(p.row.ID, b)
 	}
@@ -136,12 +143,8 @@ func (m *Machine) tickLinks() {
 	if m.peersDirt {
 		m.chooseGossip()
 	}
-	every := m.pingEvery()
-	if !m.mesh {
-		every = clamp(m.t()/4, 20*Millisecond, 4*Second)
-	}
 	for _, p := range m.gossip {
-		if m.now-p.statAt >= every && m.now-p.sentAt >= every || p.heardAt == 0 && m.now-p.sentAt >= m.retryEvery() {
+		if m.pingDue(p) {
 			m.ping(p)
 		}
 	}
@@ -305,7 +308,7 @@ func (m *Machine) compare(p *peer, msg *bus.Msg) {
 	if p.mismatch < 2 || m.now-p.askedAt < m.pingEvery()/2 {
 		return
 	}
-	if !m.mesh && m.now-m.comparedAt < m.pingEvery()/2 {
+	if (!m.mesh || m.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
 		return // what one peer tells makes most of the others' tables equal
 	}
 	p.mismatch, p.askedAt, m.comparedAt = 0, m.now, m.now

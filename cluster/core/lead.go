@@ -333,7 +333,7 @@ func (m *Machine) primaryStep(rec *bus.Rec) {
 	} else if !l.released && m.now >= l.renewAt {
 		l.renewAt = m.now + m.t()/5
 		if l.exp <= m.now || l.lent { // without a lease of the voters: ask more often
-			l.renewAt = m.now + m.retryEvery()
+			l.renewAt = m.now + min(m.resendEvery(), m.t()/5)
 		}
 		m.toVoters(&bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(m.now), Stat: m.stat()})
 		m.drain()
@@ -439,7 +439,7 @@ func (m *Machine) acceptOf(r *bus.Rec) *bus.Accept {
 // its place (R2).
 func (m *Machine) resend() {
 	l := &m.lead
-	if l.pend == nil || m.now-l.pendAt < m.retryEvery() {
+	if l.pend == nil || m.now-l.pendAt < m.resendEvery() {
 		return
 	}
 	l.pendAt = m.now
@@ -573,10 +573,10 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 	l := &m.lead
 	switch l.phase {
 	case voting:
-		if stood := m.now - l.at; stood >= 2*m.retryEvery() {
+		if stood := m.now - l.at; stood >= 2*m.resendEvery() {
 			l.begun += stood // the loop was in fsync: the answers are waiting
 		}
-		again := m.now-l.at >= m.retryEvery()
+		again := m.now-l.at >= m.resendEvery()
 		if again {
 			l.at = m.now
 		}

@@ -63,6 +63,8 @@ type ban struct {
 
 // meet is a MEET under way: an address, no id yet.
 type meet struct {
+	connected bool // a link from that host has come up
+
 	ip     string
 	cport  uint16
 	port   uint16
@@ -447,6 +449,10 @@ func (m *Machine) unban(id bus.NodeID) {
 // admit adds a met node and brings it up to date. Other nodes' rows can be told again; that two
 // have met is known to nobody else yet, and the other end will not ask to be met a second time.
 func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
+	if p := m.find(row.ID); p != nil && m.largeMesh() && p.heardAt != 0 && m.now-p.addedAt < joinTimeout && msg.Kind() == bus.KindMeet {
+		m.save("node." + row.ID.String())
+		return // a repeat: the table is on its way
+	}
 	m.learn(row, true)
 	p := m.find(row.ID)
 	if p == nil {
@@ -457,6 +463,9 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 	m.heard(p, msg, addr)
 	if p.row.IP == "" && addr != "" {
 		p.seenIP = addr
+	}
+	if m.largeMesh() && msg.Kind() == bus.KindMeet {
+		m.announceSoon(news{row: row.ID}) // the others ignore the new node until they have its row
 	}
 	p.askedAt = 0
 	m.sendTable(p, ^uint64(0), ^uint64(0))
@@ -592,7 +601,11 @@ func (m *Machine) onLink(id bus.NodeID, addr string, up bool) {
 	if p == nil {
 		if up { // an address we MEET has answered the link handshake
 			for i := range m.meets {
-				m.sendMeet(&m.meets[i])
+				x := &m.meets[i]
+				if !x.connected && x.ip == addr {
+					x.connected, x.until = true, max(x.until, m.now+joinTimeout)
+				}
+				m.sendMeet(x)
 			}
 		}
 		return

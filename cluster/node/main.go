@@ -135,7 +135,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go n.obey(signals)
 	if node, ok := n.(*Node); ok {
-		go node.paceCollector()
+		go node.paceCollector(node.pulse.hear())
 	}
 	if err := n.Start(); err != nil {
 		log.Warn("{error}", zap.Error(err))

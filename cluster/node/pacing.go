@@ -19,12 +19,12 @@ func systemLimits() memlimit.Limits { return memlimit.Read(os.DirFS("/")) }
 func roomFor(bytes int64) bool { return systemLimits().Available >= bytes+bytes/4 }
 
 // paceCollector paces the garbage collector until the node stops. REQUIRES: the node owns the process.
-func (n *Node) paceCollector() {
+func (n *Node) paceCollector(step <-chan time.Time) {
 	var (
 		pacer   memlimit.Pacer
 		checked [2]int64 // the last maxmemory and cgroup limit that were compared
 	)
-	step, reread := time.Tick(memlimit.Interval), time.Tick(cgroupInterval)
+	reread := time.Tick(cgroupInterval)
 	for limit := systemLimits().Cgroup; ; {
 		maxMemory, k := n.cfg.Now().MaxMemory, n.store.Stats()
 		if now := [2]int64{maxMemory, limit}; now != checked {
@@ -56,3 +56,6 @@ func (n *Node) checkCgroupLimit(maxMemory, limit int64) {
 			zap.Int64("maxmemory_mb", maxMemory>>20), zap.Int64("needed_mb", need>>20), zap.Int64("limit_mb", limit>>20))
 	}
 }
+
+// The pacer steps with the pulse, so the two intervals must be equal.
+var _ = [1]struct{}{}[pulseEvery-memlimit.Interval]
