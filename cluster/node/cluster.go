@@ -6,6 +6,8 @@ import (
 	"os"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
@@ -39,6 +41,9 @@ func nodeTimeout(v *Values) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, minNodeTimeout)
 }
 
+// maxBanSeconds keeps cluster-blacklist-ttl within the 32 bits of milliseconds that the bus carries.
+const maxBanSeconds = 30 * 24 * 3600
+
 // coreConfig translates the cluster directives for the machine.
 func coreConfig(v *Values, seed uint64) core.Config {
 	c := core.DefaultConfig()
@@ -46,6 +51,12 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	c.IP, c.Host, c.Name = v.ClusterAnnounceIP, v.ClusterAnnounceHostname, v.ClusterAnnounceHumanNodename
 	c.Port, c.CPort = uint16(v.Port), uint16(busPort(v))
 	c.Zone = v.AvailabilityZone
+	c.Client = bus.ClientAddr{
+		IPv4: v.ClusterAnnounceClientIPv4, IPv6: v.ClusterAnnounceClientIPv6,
+		Port: uint16(v.ClusterAnnounceClientPort), TLSPort: uint16(v.ClusterAnnounceClientTLSPort),
+	}
+	c.HandoverTimeout = core.Mono(v.ClusterManualFailoverTimeout) * core.Millisecond
+	c.BanTime = max(core.Mono(min(v.ClusterBlacklistTTL, maxBanSeconds))*core.Second, core.Millisecond) // 0 would select the default
 	c.TLSPort = uint16(v.TLSPort)
 	if v.ClusterAnnouncePort != 0 {
 		c.Port = uint16(v.ClusterAnnouncePort)
@@ -95,7 +106,7 @@ func (n *Node) agentOptions() agent.Options {
 		Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones,
 		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.onClusterEvents,
 		Fatal: func(err error) {
-			n.log.Warning("The cluster state cannot be saved any more: %v. Exiting.", err)
+			n.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
 			n.finish(1)
 		},
 	}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/fanout"
@@ -237,7 +239,8 @@ func (n *Node) buildDispatch(v *Values) {
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: events{n}, Denied: n.denied, Fill: n.source.Gaps.Fill,
 		CertUser: n.certUser,
 		ScriptSlow: func(name string, ms int64) {
-			n.log.Warning("Slow script detected: still in execution after %d milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: %s.", ms, name)
+			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
+				zap.Int64("elapsed_ms", ms), zap.String("script", name))
 		},
 	}
 	if n.agent != nil {
@@ -257,6 +260,7 @@ func memoryLimits(v *Values) dispatch.Memory {
 		MaxBytes: v.MaxMemory, Policy: v.MaxMemoryPolicy, Samples: int(v.MaxMemorySamples),
 		EvictFor:     evictFor(v.MaxMemoryEvictionTenacity),
 		LFULogFactor: int(v.LFULogFactor), LFUDecay: int(v.LFUDecayTime),
+		OnReplica: !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency != ConsistencyStrict,
 	}
 }
 
@@ -427,7 +431,7 @@ func (n *Node) load() error {
 	if got.Replication != nil {
 		n.loadedAt.Store(got.Replication)
 		if err := n.repl.Resume(*got.Replication, replica); err != nil {
-			n.log.Warning("Replication cannot go on from the RDB file: %v", err)
+			n.log.Warn("Cannot resume replication from the offset in the RDB file: {error}", zap.Error(err))
 		} else if !replica && !dead.Empty() {
 			// Replicas that continue from here have what was not loaded.
 			dead.Apart = true
@@ -525,7 +529,7 @@ func (n *Node) roleChanged() {
 	n.disp.SetGate(dispatch.GateReadOnly, replica && n.cfg.Now().ReplicaReadOnly)
 	n.disp.TrackOwnExpiry(replica && !n.cfg.Now().ReplicaReadOnly)
 	if err := n.oomScore.Apply(n.cfg.Now(), replica); err != nil {
-		n.log.Warning("%v", err)
+		n.log.Warn("{error}", zap.Error(err))
 	}
 }
 
