@@ -161,6 +161,7 @@ type Options struct {
 	HandshakeTimeout time.Duration // default 3 s, dialing included
 	Heartbeat        time.Duration // an idle connection sends an empty frame this often; default 1 s
 	Pulse            time.Duration // how often the owner calls Pulse; 0: never. Then each connection has a timer of its own
+	OwnerPings       bool          // the owner pings on control connections, so Pulse delays their heartbeats to 3/5 of DeadAfter
 	DeadAfter        time.Duration // a connection that brought nothing for so long is closed; default 5 s
 	RedialMin        time.Duration // first pause after a failed dial; default 100 ms
 	RedialMax        time.Duration // longest pause; default 5 s
@@ -356,8 +357,10 @@ func (n *Net) Pulse() {
 	if most == 0 {
 		return
 	}
-	// The owner's pings normally keep a control connection alive, so its heartbeat comes later.
-	control := max(most, int32(min(n.deadAfter()*3/5/n.opts.Pulse, math.MaxInt32)))
+	control := most
+	if n.opts.OwnerPings {
+		control = max(most, int32(min(n.deadAfter()*3/5/n.opts.Pulse, math.MaxInt32)))
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, nd := range n.mu.nodes {

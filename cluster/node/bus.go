@@ -53,6 +53,7 @@ func (n *Node) openBus(v *Values) error {
 		HandshakeTimeout: min(3*time.Second, max(nodeTimeout(v), time.Second)),
 		LocalAddr:        v.BindSourceAddr,
 		Pulse:            pulseEvery,
+		OwnerPings:       true,
 	}
 	o.Heartbeat, o.DeadAfter = linkTimes(v)
 	if v.ClusterBusAuth == BusAuthHMAC && v.ClusterBusSecret != "" {
