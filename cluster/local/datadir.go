@@ -49,33 +49,47 @@ func defaultDir(port int) string {
 	return filepath.Join(state, "sextant", fmt.Sprintf("up-%d", port))
 }
 
-func openDataDir(o Options) (*dataDir, error) {
+// locateDataDir returns the directory without creating or locking it.
+func locateDataDir(o Options) (*dataDir, error) {
 	if o.Dir == "" {
 		o.Dir = defaultDir(o.Port)
 	}
 	path, err := filepath.Abs(o.Dir)
-	if err == nil {
-		err = os.MkdirAll(path, 0o755)
-	}
 	if err != nil {
 		return nil, unusableDir(err)
 	}
-	d := &dataDir{manifest: manifest{Shape: o.Shape}, path: path}
-	if d.lock, err = os.OpenFile(filepath.Join(path, lockFile), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
+	return &dataDir{manifest: manifest{Shape: o.Shape}, path: path}, nil
+}
+
+func openDataDir(o Options) (*dataDir, error) {
+	d, err := locateDataDir(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(d.path, 0o755); err != nil {
+		return nil, unusableDir(err)
+	}
+	if d.lock, err = os.OpenFile(filepath.Join(d.path, lockFile), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
 		return nil, unusableDir(err)
 	}
 	if err = d.acquireLock(); err == nil {
-		err = d.readManifest()
-	}
-	if err == nil && o.RequireShape && d.Shape != o.Shape {
-		err = admin.Errorf("Omit these flags to start that cluster, or choose another directory with --dir.",
-			"the directory %s has a cluster of --nodes %d --replicas %d --port %d", path, d.Nodes, d.Replicas, d.Port)
+		err = d.loadShape(o)
 	}
 	if err != nil {
 		d.unlock()
 		return nil, err
 	}
 	return d, nil
+}
+
+// loadShape adopts the shape of an existing cluster, if o allows it.
+func (d *dataDir) loadShape(o Options) error {
+	err := d.readManifest()
+	if err == nil && o.RequireShape && d.Shape != o.Shape {
+		return admin.Errorf("Omit these flags to start that cluster, or choose another directory with --dir.",
+			"the directory %s has a cluster of --nodes %d --replicas %d --port %d", d.path, d.Nodes, d.Replicas, d.Port)
+	}
+	return err
 }
 
 // acquireLock excludes other supervisors, and records our pid for their error message.

@@ -71,12 +71,7 @@ func Open(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = manage.Create(make([]manage.Place, min(max(dir.Nodes, 0), maxPort)), dir.Replicas); err != nil {
-		err = admin.Errorf("Ask for more --nodes, or fewer --replicas.", "%v", err)
-	} else if err = checkPorts(dir.Shape); err == nil {
-		err = dir.checkUniqueIDs()
-	}
-	if err != nil {
+	if err := dir.checkStart(); err != nil {
 		dir.unlock()
 		return nil, err
 	}
@@ -86,6 +81,17 @@ func Open(o Options) (*Cluster, error) {
 		c.opts.Progress = func(string, int, int) {}
 	}
 	return c, nil
+}
+
+// checkStart verifies the shape, the ports and the node ids.
+func (d *dataDir) checkStart() error {
+	if _, err := manage.Create(make([]manage.Place, min(max(d.Nodes, 0), maxPort)), d.Replicas); err != nil {
+		return admin.Errorf("Use more --nodes, or fewer --replicas.", "%v", err)
+	}
+	if err := checkPorts(d.Shape); err != nil {
+		return err
+	}
+	return d.checkUniqueIDs()
 }
 
 // withReplicaAuth returns the password that directives set, and adds it as masterauth if needed.

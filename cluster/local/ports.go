@@ -31,7 +31,7 @@ func checkPorts(s Shape) error {
 			}
 			name := fmt.Sprintf("port %d", port)
 			if offset > 0 {
-				name = fmt.Sprintf("bus port (of port %d) %d", port, port+offset)
+				name = fmt.Sprintf("bus port %d (for client port %d)", port+offset, port)
 			}
 			if !errors.Is(err, syscall.EADDRINUSE) {
 				return admin.Errorf("Choose other ports with --port.", "%s cannot be used: %v", name, err)

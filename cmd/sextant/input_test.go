@@ -59,6 +59,13 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	}
 }
 
+func TestUpDryRunCreatesNothing(t *testing.T) {
+	dir := t.TempDir() + "/up"
+	out, _ := must(t, "cluster", "up", "--dry-run", "--dir", dir, "-p", strconv.Itoa(sixPorts(t)))
+	assert.Contains(t, out, "create a cluster of 3 shards")
+	assert.NoDirExists(t, dir)
+}
+
 func TestRepliesStayText(t *testing.T) {
 	bulk := func(s string) resp.Value { return resp.Value{Kind: resp.KindBulk, Str: []byte(s)} }
 	v := admin.Value{Kind: resp.KindArray, Elems: []resp.Value{bulk("a\r\nb\r\n"), bulk("\x1b\xff"), {Kind: resp.KindNull}, {Kind: resp.KindInt, Int: 7}, {Kind: resp.KindArray}}}

@@ -22,7 +22,7 @@ const duplicateSignalWindow = time.Second
 func upCommand(t *terminal) *cobra.Command {
 	var o local.Options
 	var timeout time.Duration
-	var asJSON bool
+	var asJSON, dryRun bool
 	c := &cobra.Command{
 		Use:   "up [-- --directive value ...]",
 		Short: "Run a cluster on this machine, one process per node",
@@ -35,6 +35,13 @@ func upCommand(t *terminal) *cobra.Command {
 			}
 			o.Directives = directives
 			o.RequireShape = c.Flags().Changed("nodes") || c.Flags().Changed("replicas") || c.Flags().Changed("port")
+			if dryRun {
+				steps, err := local.Preview(o)
+				if err != nil {
+					return err
+				}
+				return printDryRun(t, asJSON, nil, steps)
+			}
 			if o.Executable, err = os.Executable(); err != nil {
 				return admin.Errorf("", "cannot locate this program: %v", err)
 			}
@@ -43,9 +50,10 @@ func upCommand(t *terminal) *cobra.Command {
 	}
 	c.Flags().IntVar(&o.Nodes, "nodes", 6, "number of nodes")
 	c.Flags().IntVar(&o.Replicas, "replicas", 1, "replicas of each primary")
-	c.Flags().IntVar(&o.Port, "port", 7000, "client port of the first node; bus ports are 10000 above")
-	c.Flags().StringVar(&o.Dir, "dir", "", "where data and logs are kept (default: up-<port> in the user's state directory)")
+	c.Flags().IntVarP(&o.Port, "port", "p", 7000, "client port of the first node; bus ports are 10000 above")
+	c.Flags().StringVar(&o.Dir, "dir", "", "directory for data and logs (default: up-<port> in the user's state directory)")
 	c.Flags().DurationVar(&timeout, "timeout", 45*time.Second, "time limit for starting the cluster")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and change nothing")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON line when the cluster is up, and one for each later event")
 	return c
 }
@@ -156,7 +164,7 @@ func printExits(ctx context.Context, t *terminal, cluster *local.Cluster, asJSON
 				}{"ended", e})
 				continue
 			}
-			fmt.Fprintf(t.out, "Node %d (pid %d) ended: %s. It is not restarted; CLUSTER NODES on another node shows the effect.\n", e.Port, e.Pid, e.Cause)
+			fmt.Fprintf(t.out, "Node %d (pid %d) ended: %s. It is not restarted; sextant cluster status shows the effect.\n", e.Port, e.Pid, e.Cause)
 			if e.Output != "" {
 				fmt.Fprintln(t.out, e.Output)
 			}

@@ -215,7 +215,7 @@ func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {
 		require.NoError(t, err)
 		defer l.Close()
 		e := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port)).event()
-		assert.Contains(t, e.Error, fmt.Sprintf("bus port (of port %d) %d is taken by", port+3, port+3+proc.Bus))
+		assert.Contains(t, e.Error, fmt.Sprintf("bus port %d (for client port %d) is taken by", port+3+proc.Bus, port+3))
 	})
 }
 
