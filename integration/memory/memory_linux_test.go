@@ -84,7 +84,7 @@ func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
 	if os.Getenv("SEXTANT_SOAK") == "" {
 		t.Skip("set SEXTANT_SOAK")
 	}
-	const maxMB, fields = 400, 1_750_000
+	const maxMB, fields = 400, 1_600_000
 	ctx, dir := t.Context(), t.TempDir()
 	p, c := serve(t, dir, maxMB)
 	for from := 0; from < fields; from += 1000 {

@@ -71,7 +71,7 @@ var scalingWorkloads = []struct {
 	{"streams", "{XADD x% 1 f v; XGROUP CREATE x% g 0;}", []string{"XREAD STREAMS {x%} {0}", "XREADGROUP GROUP g c STREAMS {x%} {>}"}},
 	{"pending entries", "{XADD x % f v;} XGROUP CREATE x g 0; XREADGROUP GROUP g c STREAMS x >", []string{
 		"XACK x g {@}", "XACKDEL x g IDS # {@}", "XCLAIM x g d 0 {@}", "{XAUTOCLAIM x g d 0 @ COUNT 1;}", "{XPENDING x g;}",
-		"{XPENDING x g @ + 1;}", "XGROUP DELCONSUMER x g c", "XTRIM x MAXLEN 0 DELREF",
+		"{XPENDING x g @ + 1;}", "XGROUP DELCONSUMER x g c", "XTRIM x MAXLEN 0 DELREF", "{XACK x g @; XTRIM x MAXLEN 0 ACKED;}",
 	}},
 	{"consumers", "XGROUP CREATE x g 0 MKSTREAM; {XGROUP CREATECONSUMER x g c%;}", []string{
 		"{XADD x * f v; XREADGROUP GROUP g c@ STREAMS x >;}", "{XGROUP DELCONSUMER x g c@; XGROUP CREATECONSUMER x g c@;}",
