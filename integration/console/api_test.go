@@ -168,6 +168,7 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 		return slices.Equal(now[source.addr].Data.Migrations, []move{{slot, 0, 2}}) && slices.Equal(now[target.addr].Data.Migrations, []move{{slot, 1, 0}})
 	})
 	target.Freeze()
+	s.expectTimeouts = true
 	await(t, "only the hung node is missing", func() bool {
 		now := stats()
 		return now[target.addr].Error != "" && now[source.addr].Error == "" && now[other.addr].Error == ""

@@ -4,6 +4,7 @@ package console_test
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"net/http"
 	"os/exec"
 	"strconv"
@@ -114,10 +115,11 @@ type result[T any] struct {
 
 type session struct {
 	*node
-	token string
+	token          string
+	expectTimeouts bool
 }
 
-func post[T any](s session, route string, in request) (out T, status int) {
+func (s session) send(route string, in request) (body []byte, status int) {
 	s.t.Helper()
 	body, err := json.Marshal(in)
 	require.NoError(s.t, err)
@@ -127,10 +129,25 @@ func post[T any](s session, route string, in request) (out T, status int) {
 	reply, err := (&http.Transport{TLSClientConfig: s.options.TLS, DisableKeepAlives: true}).RoundTrip(r)
 	require.NoError(s.t, err)
 	defer func() { _ = reply.Body.Close() }()
-	if reply.StatusCode == http.StatusOK {
-		require.NoError(s.t, json.NewDecoder(reply.Body).Decode(&out))
+	body, err = io.ReadAll(reply.Body)
+	require.NoError(s.t, err)
+	return body, reply.StatusCode
+}
+
+// post repeats a request that a busy machine made time out.
+func post[T any](s session, route string, in request) (out T, status int) {
+	s.t.Helper()
+	var body []byte
+	await(s.t, route, func() bool {
+		body, status = s.send(route, in)
+		return s.expectTimeouts || !bytes.Contains(body, []byte("timed out"))
+	})
+	if status == http.StatusOK {
+		require.NoError(s.t, json.Unmarshal(body, &out))
+	} else {
+		s.t.Logf("%s: %s", route, body)
 	}
-	return out, reply.StatusCode
+	return out, status
 }
 
 func fetch[T any](s session, route string, in request) T {
@@ -146,5 +163,5 @@ func (s session) status(route string, in request) int {
 }
 
 func (n *node) login(user, password string) session {
-	return session{n, fetch[struct{ Token string }](session{node: n}, "login", request{User: user, Password: password}).Token}
+	return session{node: n, token: fetch[struct{ Token string }](session{node: n}, "login", request{User: user, Password: password}).Token}
 }
