@@ -59,5 +59,5 @@ func TestHungDataPath(t *testing.T) {
 	victim.eventually(patience, "taken for alive again", func() bool {
 		return !strings.Contains(lineOf(heir.try("CLUSTER", "NODES"), victim.addr()), "fail")
 	})
-	assert.Contains(t, victim.Out.String(), "command processing has been stalled")
+	assert.Contains(t, victim.Out.String(), "Command processing has been stalled")
 }
