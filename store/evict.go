@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -237,7 +238,7 @@ func (e *Evictor) Sample(t *Txn, n int) {
 			if !ev.policy.random() {
 				reach = min(reach, sampleReach*reach/len(p.tables)+1)
 			}
-			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), p, ev.policy.volatile(), reach)
+			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), p, ev.policy.volatile(), reach, t.s.hiddenSlots.Load())
 			for _, b := range e.drawn {
 				e.offer(db, b, e.worth(st, b, t.now, ev))
 			}
@@ -271,7 +272,7 @@ const (
 // sample appends n entries of p, or fewer, but at least one: REQUIRES that there is one. From a random table on, up to reach keys are
 // passed by: as many as there are for a fair draw. The entries are neighbours, whose order is that of their hashes: the memory of n
 // random places would take far longer to come than all else that an eviction does.
-func (st *stripe) sample(into []block, n int, p *part, volatile bool, reach int) []block {
+func (st *stripe) sample(into []block, n int, p *part, volatile bool, reach int, hidden *slot.Set) []block {
 	at, left, seen := st.random(len(p.tables)), st.random(reach), 0
 	right := sampleRight
 	for tries, i := 0, 0; len(into) < n && i < 3*len(p.tables) && (tries < sampleTries || len(into) == 0); i++ {
@@ -282,7 +283,7 @@ func (st *stripe) sample(into []block, n int, p *part, volatile bool, reach int)
 		if at++; at == len(p.tables) {
 			at = 0
 		}
-		if tab == nil || volatile && tab.least() == never {
+		if tab == nil || volatile && tab.least() == never || hides(hidden, tab.slot) {
 			continue
 		}
 		seen += tab.keys
@@ -379,7 +380,7 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 // expiry.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
-	if !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
+	if t.s.Hidden(slot.Of(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
 	t.discard(&p)

@@ -9,6 +9,7 @@ import (
 // O(slots); Reclaim frees them. REQUIRES: BeginAll.
 func (t *Txn) FlushDB(db int) (n int64) {
 	t.requireAll()
+	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	t.eachStripe(func(st *stripe) {
 		t.touchWatchedOf(st, db, space)
@@ -108,6 +109,7 @@ func (t *Txn) SwapDB(a, b int) {
 		return
 	}
 	t.requireAll()
+	t.s.generation.Add(1)
 	sa, sb := t.s.spaces[a].Load(), t.s.spaces[b].Load()
 	t.eachStripe(func(st *stripe) {
 		t.touchWatchedOf(st, a, int(sa), int(sb))

@@ -93,32 +93,33 @@ func (t *Txn) SetFreq(key []byte, freq uint8) {
 func (t *Txn) RandomKey() (Entry, bool) {
 	t.requireAll()
 	st := &t.s.stripes[0]
-	total := int(t.s.DBSize(t.db))
+	hidden := t.s.hiddenSlots.Load()
+	total := int(t.keysOutside(hidden))
 	if total == 0 {
 		return Entry{}, false
 	}
 	for range 100 { // Redis, too, gives up when a replica's keys all seem expired
-		if e := t.nthKey(st.random(total)); t.view == ViewStream || !t.expired(e.b) {
+		if e := t.nthKey(st.random(total), hidden); t.view == ViewStream || !t.expired(e.b) {
 			return e, true
 		}
 	}
 	return Entry{}, false
 }
 
-// nthKey is the key number n of the current database. REQUIRES: 0 <= n < DBSize.
-func (t *Txn) nthKey(n int) Entry {
+// nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
+func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 	for i := range t.s.stripes {
 		st := &t.s.stripes[i]
 		p := st.parts[t.space].Load()
 		if p == nil {
 			continue
 		}
-		if k := int(p.keys.Load()); n >= k {
+		if k := int(p.keys.Load()); n >= k && hidden == nil {
 			n -= k
 			continue
 		}
 		for _, tab := range p.tables {
-			if tab == nil {
+			if tab == nil || hides(hidden, tab.slot) {
 				continue
 			}
 			if n >= tab.keys {
@@ -160,7 +161,7 @@ func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uin
 				sl, pos = int(next), 0
 			}
 		}
-		if tab, st := t.tableOf(slot.Slot(sl)); tab != nil {
+		if tab, st := t.tableOf(slot.Slot(sl)); tab != nil && !t.s.Hidden(tab.slot) {
 			for {
 				if count <= 0 {
 					return uint64(sl) | reverse(pos)<<14
@@ -202,7 +203,7 @@ func (t *Txn) tableOf(sl slot.Slot) (*table, *stripe) {
 func (t *Txn) Keys(fn func(Entry) bool) {
 	for sl := range slot.Count {
 		tab, st := t.tableOf(slot.Slot(sl))
-		if tab == nil {
+		if tab == nil || t.s.Hidden(tab.slot) {
 			continue
 		}
 		if !st.each(tab, func(b block) bool {

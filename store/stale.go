@@ -17,7 +17,7 @@ func (t *Txn) StaleKeys() (stale, volatile int64) {
 			if n == 0 || st.nextExpire.Load() >= t.now {
 				continue
 			}
-			sample := st.sample(nil, int(min(n, staleSamples)), p, true, int(p.keys.Load()))
+			sample := st.sample(nil, int(min(n, staleSamples)), p, true, int(p.keys.Load()), nil)
 			var expired int64
 			for _, b := range sample {
 				if t.expired(b) {

@@ -68,6 +68,9 @@ type Store struct {
 	noting atomic.Int64 // who asks for Touched notes: see NoteTouched
 
 	timed atomic.Bool // there is, or was, a hash with a field that expires
+
+	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none
+	generation  atomic.Uint64            // see Generation
 }
 
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,

@@ -13,6 +13,9 @@ import (
 type DelOptions struct {
 	// DropSlots allows removing a failed primary that has slots and no reachable replica.
 	DropSlots bool
+	// Drain first moves the slots of a reachable primary to the other primaries, as Move says.
+	Drain bool
+	Move  MoveOptions
 }
 
 // Removed is the result of removing a node.
@@ -21,6 +24,7 @@ type Removed struct {
 	Addr     string `json:"addr"`
 	Reset    bool   `json:"reset"`              // false if the node was unreachable
 	Replicas []Node `json:"replicas,omitempty"` // its former replicas, with their new primaries
+	Drained  *Moved `json:"drained,omitempty"`
 }
 
 // PlanDelNode plans to remove the node with the given address or id prefix from the cluster of the node
@@ -36,6 +40,9 @@ func PlanDelNode(ctx context.Context, opts Options, addr, name string, o DelOpti
 	n, err := findNode(ctx, nodes, name)
 	if err != nil {
 		return nil, err
+	}
+	if o.Drain && !n.Slots.Empty() && c.reachable(n.ID) {
+		return planDrain(ctx, opts, addr, n, o.Move)
 	}
 	if !n.Slots.Empty() {
 		if err := o.mayDropSlots(c, n); err != nil {
@@ -85,7 +92,7 @@ func (o DelOptions) mayDropSlots(c *cluster, n *manage.Node) error {
 	replicas := manage.SurvivingReplicas(c.seen, c.nodes, n.ID)
 	switch {
 	case c.reachable(n.ID):
-		return Errorf(fmt.Sprintf("Move them first: sextant cluster rebalance %s --weight %s=0", c.entry.addr, n.ID),
+		return Errorf(fmt.Sprintf("Add --drain, or move them first: sextant cluster rebalance %s --weight %s=0", c.entry.addr, n.ID),
 			"%s serves %d slots", n.Addr(), n.Slots.Len())
 	case len(replicas) > 0:
 		return Errorf("Wait for the failover. If none happens, sextant cluster check gives the reason.",

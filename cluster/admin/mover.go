@@ -24,7 +24,7 @@ const (
 	gossipTimeout = 2 * time.Second
 )
 
-// mover migrates slots key by key. The command's goroutine owns it.
+// mover migrates slots: key by key in this file, or as in atomic.go. The command's goroutine owns it.
 type mover struct {
 	*session
 	MoveOptions

@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // MoveOptions control how keys are moved.
@@ -14,6 +17,14 @@ type MoveOptions struct {
 	Replace    bool          // overwrite keys that already exist on the target
 	KeyTimeout time.Duration // the timeout of one MIGRATE; 0 means DefaultKeyTimeout
 	Pipeline   int           // keys per MIGRATE; 0 means DefaultPipeline
+
+	// KeyByKey moves with MIGRATE, to which the fields above apply, even if the cluster supports atomic migration.
+	KeyByKey bool
+	// Rate limits the copy of an atomic migration, in bytes per second; 0 is unlimited.
+	Rate int64
+	// By is what PlanRebalance evens out. Sample is how long ByOps counts; 0 means DefaultSample.
+	By     Measure
+	Sample time.Duration
 }
 
 // The defaults of MoveOptions.
@@ -32,7 +43,8 @@ type Moved struct {
 // PlanReshard plans to move count slots to the primary to. From lists the sources, or "all".
 // Nodes are named by address or id prefix.
 func PlanReshard(ctx context.Context, opts Options, addr string, from []string, to string, count int, o MoveOptions) (*Plan[Moved], error) {
-	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+	return planMoves(ctx, opts, addr, o, func(c *cluster) ([]manage.Move, error) {
+		nodes := c.nodes
 		target, err := findPrimary(ctx, nodes, to)
 		if err != nil {
 			return nil, err
@@ -63,7 +75,12 @@ func PlanReshard(ctx context.Context, opts Options, addr string, from []string, 
 
 // PlanRebalance plans to distribute the slots over the primaries by weight.
 func PlanRebalance(ctx context.Context, opts Options, addr string, goal manage.RebalanceOptions, o MoveOptions) (*Plan[Moved], error) {
-	return planMoves(ctx, opts, addr, o, func(nodes []manage.Node) ([]manage.Move, error) {
+	by := cmp.Or(o.By, BySlots)
+	if by != BySlots && by != ByMemory && by != ByOps {
+		return nil, Errorf("Use slots, memory or ops.", "cannot rebalance by %q", by)
+	}
+	return planMoves(ctx, opts, addr, o, func(c *cluster) ([]manage.Move, error) {
+		nodes := c.nodes
 		byID := map[string]float32{}
 		for name, weight := range goal.Weights {
 			n, err := findPrimary(ctx, nodes, name)
@@ -77,11 +94,18 @@ func PlanRebalance(ctx context.Context, opts Options, addr string, goal manage.R
 		}
 		goal.Weights = byID
 		_, moves, err := manage.Rebalance(nodes, goal)
-		return moves, err
+		if err != nil || by == BySlots {
+			return moves, err
+		}
+		loads, err := measureLoads(ctx, c, by, cmp.Or(o.Sample, DefaultSample))
+		if err != nil {
+			return nil, err
+		}
+		return manage.RebalanceLoad(nodes, goal, loads)
 	})
 }
 
-func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, choose func([]manage.Node) ([]manage.Move, error)) (*Plan[Moved], error) {
+func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, choose func(*cluster) ([]manage.Move, error)) (*Plan[Moved], error) {
 	s := &session{Options: opts}
 	defer s.disconnect()
 	c, err := s.inspect(ctx, addr, busyTimeout)
@@ -91,11 +115,21 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 	if report := manage.Check(c.seen); !report.OK() {
 		return nil, Errorf("Repair it first: sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
-	moves, err := choose(c.nodes)
+	moves, err := choose(c)
+	if advised, ok := errors.AsType[*Error](err); ok && advised.Advice != "" {
+		return nil, err
+	}
 	if err != nil {
 		return nil, Errorf(listAdvice, "%v", err)
 	}
-	plan, batches := &Plan[Moved]{session: s}, manage.Group(moves, batchSlots)
+	plan, batches := &Plan[Moved]{session: s}, manage.Group(moves, slot.Count)
+	if !o.KeyByKey && len(moves) > 0 && c.status().Protocol < 2 {
+		o.KeyByKey = true
+		plan.warnf("slots move key by key, because not all nodes support Sextant's atomic slot migration")
+	}
+	if o.KeyByKey && o.Rate > 0 {
+		return nil, Errorf("Leave out --rate.", "a key-by-key move has no rate limit")
+	}
 	for i, b := range batches {
 		if i == 0 || b.From != batches[i-1].From || b.To != batches[i-1].To {
 			plan.warnOfLibraries(ctx, c.remotes[b.From], c.remotes[b.To])
@@ -107,10 +141,8 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 			return Moved{}, nil
 		}
 		m, start := newMover(s, c, o, len(moves)), time.Now()
-		for i, b := range batches {
-			if err := m.moveWithRetry(ctx, b); err != nil {
-				return Moved{}, Errorf("Slots may be left open. Run sextant cluster fix, then repeat this command.", "%s: %s", plan.Steps[i], explain(err))
-			}
+		if err := m.moveAll(ctx, batches, plan.Steps); err != nil {
+			return Moved{}, err
 		}
 		result := Moved{m.slots, m.keys, time.Since(start).Seconds()}
 		return result, s.settle(ctx, c, manage.Check)

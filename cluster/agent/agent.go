@@ -83,6 +83,8 @@ type Options struct {
 	Rerouting func(*topology.View)
 	// Tombstones, if not nil, lists the deleted keys of a slot that a migration target may still hold. Command handlers call it.
 	Tombstones func(*store.Txn, slot.Slot) [][]byte
+	// Conflict, if not nil, returns why clients may not reassign or open these slots now, or "". Command handlers call it.
+	Conflict func(*slot.Set) resp.Error
 
 	// Pulse brings a beat at each whole multiple of sampleEvery on Clock, shortly after it: the loop sets no timer of its
 	// own for what is not due before the next. nil: it always does.

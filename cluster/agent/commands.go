@@ -140,6 +140,10 @@ func readwrite(c *command.Ctx) {
 // ask gives the machine a command and answers with what it says: later for a client that can
 // wait, at once inside MULTI and scripts.
 func (a *Agent) ask(c *command.Ctx, cmd core.Admin) {
+	if refusal := a.conflict(&cmd); refusal != "" {
+		c.Fail(refusal)
+		return
+	}
 	cmd.Keys, cmd.Grouped = c.Txn.Store().DBSize(0), c.Nested > 0
 	if c.Nested > 0 || c.Conn == nil {
 		r, ok := a.DoWait(cmd, a.nestedWait())
@@ -464,7 +468,7 @@ func clusterGetKeys(a *Agent, c *command.Ctx) {
 		return
 	}
 	mark, sent := c.Out.Defer(), 0
-	if most > 0 {
+	if most > 0 && !c.Txn.Store().Hidden(slot.Slot(n)) {
 		c.Txn.EachInSlot(slot.Slot(n), func(e store.Entry) bool {
 			c.Out.Bulk(e.Key())
 			sent++
@@ -490,6 +494,8 @@ ADDSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]
     The same for whole ranges, ends included.
 BUMPEPOCH
     Ask for a greater configuration epoch.
+CANCELSLOTMIGRATIONS
+    Cancel the atomic slot migrations from this node.
 COUNT-FAILURE-REPORTS <node-id>
     Tell how many electors suspect <node-id>.
 COUNTKEYSINSLOT <slot>
@@ -500,12 +506,16 @@ DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]
     The same for whole ranges, ends included.
 FAILOVER [FORCE|TAKEOVER]
     Make this replica the primary of its shard. TAKEOVER does so even when most voters are lost.
+FLUSHSLOT <slot> [ASYNC|SYNC]
+    Delete all keys of <slot>.
 FLUSHSLOTS
     Make all slots of this node unassigned.
 FORGET <node-id>
     Remove <node-id> from the cluster.
 GETKEYSINSLOT <slot> <count>
     Name up to <count> keys this node holds in <slot>.
+GETSLOTMIGRATIONS
+    List running and recent atomic slot migrations with their progress.
 INFO
     Tell the state of the cluster.
 KEYSLOT <key>
@@ -515,6 +525,10 @@ LINKS
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
 MEET <ip> <port> [<bus-port>]
     Be of one cluster with the node at that address.
+MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [SLOTSRANGE ...]
+    Start moving slots atomically from this node to another primary.
+MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID <id>|ALL))
+    Start moving slots atomically to this node, or list or cancel such moves.
 MOVESLOTSRANGE <node-id> <start slot> <end slot> [<start slot> <end slot> ...]
     Give ranges of slots, ends included, to a primary in one change.
 MYID
@@ -544,6 +558,8 @@ SLOT-STATS (SLOTSRANGE <start slot> <end slot> | ORDERBY <metric> [LIMIT <limit>
     Return usage statistics for the slots of this shard.
 SLOTS
     List ranges of slots with the nodes that serve them: start, end, primary, replicas.
+TRANSFERSLOTS
+    Internal: open the connection of an atomic slot migration.
 VOTERS [AUTO|RECOVER|<node-id> ...]
     List or pin the nodes that decide about failovers. AUTO makes votes follow roles again.
     RECOVER replaces a lost quorum by the reachable nodes; writes on the other nodes are lost.`

@@ -3,6 +3,7 @@ package agent
 import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -27,5 +28,23 @@ func (a *Agent) tombstones(t *store.Txn, s slot.Slot) [][]byte {
 }
 
 func (a *Agent) countKeys(t *store.Txn, s slot.Slot) int {
+	if t.Store().Hidden(s) {
+		return 0
+	}
 	return t.CountInSlot(s) + len(a.tombstones(t, s))
+}
+
+// conflict applies Options.Conflict to the slots that cmd names.
+func (a *Agent) conflict(cmd *core.Admin) resp.Error {
+	var slots slot.Set
+	for _, s := range cmd.Slots {
+		slots.Add(s)
+	}
+	if setsMark(cmd.Kind) || cmd.Kind == core.AdminSetSlotNode {
+		slots.Add(cmd.Slot)
+	}
+	if a.opt.Conflict == nil || slots.Empty() {
+		return ""
+	}
+	return a.opt.Conflict(&slots)
 }

@@ -113,6 +113,12 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.reply(a.Tok, "")
 	case AdminMoveSlots:
 		m.moveSlots(a)
+	case AdminHandOff:
+		m.handOff(a)
+	case AdminFenceSlots:
+		m.fenceSlots(a)
+	case AdminPrepareImport:
+		m.prepareImport(a)
 	case AdminBumpEpoch:
 		m.bumpEpoch(a)
 	case AdminSetConfigEpoch:

@@ -108,6 +108,7 @@ const (
 	AblateKeepDiscarded                            // strict, R10: who has given its data up is the same member
 	AblateStaticVoters                             // the node supports only protocol 1, in which votes do not follow promotions
 	AblateStaleWins                                // a restarted node's data does not count against a replica's (fresh.go)
+	AblateNoSlotFence                              // a fence is answered without a decision of the voters (handoff.go)
 	ablationEnd
 )
 
@@ -115,7 +116,7 @@ var ablationNames = []string{
 	"any-replica", "no-incarnation", "any-offset", "first-record", "no-fence", "nolease-wait", "no-lease-check",
 	"lease-from-receipt", "noquarantine", "nofsync-promise", "nofsync-record", "voter-accepts-old", "no-freeze",
 	"no-copy", "no-version", "install-noquarantine", "no-cluster-id", "no-ban", "no-slot-ballot", "no-lives", "found-anew", "recall-alone",
-	"shrink-early", "expand-behind", "cold-silence", "keep-discarded", "static-voters", "stale-wins",
+	"shrink-early", "expand-behind", "cold-silence", "keep-discarded", "static-voters", "stale-wins", "no-slot-fence",
 }
 
 // Ablations lists every rule that can be switched off, by name.
@@ -327,17 +328,20 @@ const (
 	AdminReset
 	AdminSaveConfig
 	AdminCountFailureReports
-	AdminMoveSlots    // Slots to Node in one change of the map
-	AdminVoters       // set the voters: forms the set when there is none, else changes it
-	AdminLoaded       // the data set that the node has started with has keys of Slots
-	AdminStray        // there are keys of Slots, which other shards have: may they be deleted? See stray
-	AdminDiscard      // strict mode: the data is about to be given up for a copy; once answered it may
-	AdminInheritMarks // Marks arrived in the replication stream
-	AdminLeave        // the node is shutting down; answered when it has handed over what it can
-	AdminStay         // the shutdown was cancelled
-	AdminAutoVoters   // CLUSTER VOTERS AUTO
-	AdminRecover      // CLUSTER VOTERS RECOVER
-	AdminStopped      // after AdminLeave: writes have ended, and Epoch is the final Local.Unchanged
+	AdminMoveSlots     // Slots to Node in one change of the map
+	AdminVoters        // set the voters: forms the set when there is none, else changes it
+	AdminLoaded        // the data set that the node has started with has keys of Slots
+	AdminStray         // there are keys of Slots, which other shards have: may they be deleted? See stray
+	AdminDiscard       // strict mode: the data is about to be given up for a copy; once answered it may
+	AdminInheritMarks  // Marks arrived in the replication stream
+	AdminLeave         // the node is shutting down; answered when it has handed over what it can
+	AdminStay          // the shutdown was cancelled
+	AdminAutoVoters    // CLUSTER VOTERS AUTO
+	AdminRecover       // CLUSTER VOTERS RECOVER
+	AdminStopped       // after AdminLeave: writes have ended, and Epoch is the final Local.Unchanged
+	AdminHandOff       // give Slots to Shard if the slot map is still at MapVersion
+	AdminFenceSlots    // answered when a new version of the slot map is decided
+	AdminPrepareImport // an atomic slot migration to this shard begins
 )
 
 // FailoverMode of AdminFailover.
@@ -366,6 +370,9 @@ type Admin struct {
 	Hard   bool
 	Voters []bus.NodeID
 	Marks  *topology.Marks
+	// Shard and MapVersion are the arguments of AdminHandOff.
+	Shard      bus.ShardID
+	MapVersion uint64
 	// Handover makes AdminLeave hand the shard to a replica, not only the vote to other nodes.
 	Handover bool
 	// Grouped: it came in a transaction or a script, and more may follow at once.

@@ -581,6 +581,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		m.asVoter(p, msg)
 	case *bus.LeaseAck, *bus.VoteAck, *bus.VoteWait, *bus.AcceptAck, *bus.Nack:
 		if m.sameVersion(msg) {
+			m.requireMap(msg)
 			m.asLeader(p, msg)
 		}
 	case *bus.SlotTurn:

@@ -205,6 +205,9 @@ type slotOp struct {
 	giver   bus.ShardID
 	offered bool // voters may have accepted it
 	void    bool // given up: it changes nothing any more, but until a map is decided without it, it may be alive
+
+	ifVersion uint64 // of a handoff: the only version that it applies to
+	fence     bool   // raises the version
 }
 
 // done: the map already says what the operation wants.
@@ -225,6 +228,10 @@ func (op *slotOp) done(s *slotMap) bool {
 func (op *slotOp) run(s *slotMap) {
 	op.err = ""
 	if op.void {
+		return
+	}
+	if op.ifVersion != 0 && !op.mayHandOff(s) {
+		op.err = errHandoffLost
 		return
 	}
 	for n, ok := op.counted.Next(0); ok; n, ok = op.counted.Next(int(n) + 1) {
@@ -295,10 +302,13 @@ type slotProp struct {
 	begun   Mono
 	settled Mono // when the last attempt that was decided had begun
 	retryAt Mono
+	// required is the version that this node must know before it serves; see requireMap.
+	required uint64
 }
 
 const (
 	maxSlotOps   = 1024
+	maxSlotTries = 6
 	slotOpWindow = 5 * Second
 )
 
@@ -490,8 +500,13 @@ func (m *Machine) slotRetry(why string) {
 	sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 	sp.ops, sp.phase, sp.held, sp.by = nil, slotIdle, false, bus.NodeID{}
 	m.handBallot()
-	sp.tries = min(sp.tries+1, 6)
-	sp.retryAt = m.now + m.rng.upTo(min(Millisecond<<(2*sp.tries), 2*m.retryEvery()))
+	sp.tries = min(sp.tries+1, maxSlotTries)
+	backoff := min(Millisecond<<(2*sp.tries), 2*m.retryEvery())
+	if took := m.now - sp.begun; sp.tries == maxSlotTries && took < m.t() {
+		// On a slow network, proposers keep preempting each other unless they wait for several attempts' time.
+		backoff = max(backoff, min(16*took, 2*m.t()))
+	}
+	sp.retryAt = m.now + m.rng.upTo(backoff)
 }
 
 // gives: this attempt gives slots away that had no keys here.
@@ -552,7 +567,7 @@ func (m *Machine) proposeMap(before slotMap) {
 		sp.ops[k].run(&sp.next)
 		sp.ops[k].offered = true
 	}
-	if len(sp.next.diff(&before)) > 0 {
+	if len(sp.next.diff(&before)) > 0 || slices.ContainsFunc(sp.ops, func(op slotOp) bool { return op.fence }) {
 		sp.next.ver++
 	}
 	sp.phase, sp.at = slotAccepting, m.now

@@ -90,6 +90,8 @@ func (m *Machine) serving() (bool, string) {
 		return false, "the shard has not elected a primary yet"
 	case !m.leads(rec):
 		return false, notElected
+	case m.slots.ver < m.prop.required:
+		return false, "the slot map is out of date"
 	case m.lead.released:
 		return false, handingOver
 	case !m.lead.held && !m.off(AblateNoLeaseCheck):

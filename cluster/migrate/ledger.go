@@ -3,6 +3,7 @@ package migrate
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
@@ -11,7 +12,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Ledger is the migration state that a shard replicates and persists with its data: the slot marks and the unconfirmed keys.
+// Ledger is the migration state that a shard replicates and persists with its data: the slot marks, the unconfirmed keys and
+// the slots in atomic migration.
 //
 // A key is unconfirmed from just before MIGRATE sends it until the source deletes it in favour of the target's copy. If the
 // transfer is interrupted the key stays unconfirmed, because the target may hold a copy that goes stale. The source then remains
@@ -22,6 +24,7 @@ import (
 type Ledger struct {
 	self    func() string
 	journal func(*command.Effects)
+	transit atomic.Pointer[topology.Transit] // nil: empty
 
 	mu     sync.Mutex // taken after stripes and before the stream's lock
 	writer string     // the primary that last changed keys
@@ -72,6 +75,13 @@ func (l *Ledger) Apply(encoded []byte) (*topology.Marks, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Transit != nil {
+		t, err := r.Transit.decode()
+		if err != nil {
+			return nil, err
+		}
+		l.transit.Store(t)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.applyLocked(&r)
@@ -120,9 +130,12 @@ func (l *Ledger) Snapshot() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := record{Writer: l.writer, Reset: true, Add: l.namesLocked(everySlot)}
+	if t := l.Transit(); *t != noTransit {
+		r.Transit = encodeTransit(t)
+	}
 	if len(l.marks.Open) > 0 {
 		r.Writer, r.Marks = l.marks.Primary.String(), encodeMarks(&l.marks)
-	} else if len(r.Add) == 0 {
+	} else if len(r.Add) == 0 && r.Transit == nil {
 		return nil
 	}
 	return r.encode()

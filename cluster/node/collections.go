@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
 	"github.com/sextantdb/sextant/resp/command/geo"
@@ -33,6 +34,8 @@ type collections struct {
 	stream streams.Options
 	pub    pubsub.Deps
 	mover  *migrate.Mover // nil in a table that is only read
+
+	transfers *transfer.Engine // nil outside cluster mode
 }
 
 func (c collections) commands() [][]command.Command {
@@ -55,8 +58,8 @@ func (c collections) commands() [][]command.Command {
 
 func (n *Node) collections() collections {
 	return collections{
-		mover: n.mover,
-		hash:  hash.Options{Limits: n.limits, Rand: rand.Uint64},
+		mover: n.mover, transfers: n.transfers,
+		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
 		set: sets.Options{
 			Limits: n.limits, Rand: rand.Uint64,
 			LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -29,7 +30,7 @@ func (n *Node) families() [][]command.Command {
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, ag *agent.Agent, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(more.commands(),
-		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), agent.Commands(ag),
+		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), transfer.Extend(agent.Commands(ag), more.transfers),
 		script.Commands(sc), users.Commands(us),
 	)
 }

@@ -50,6 +50,7 @@ func (m *migration) cluster() *migrate.Cluster {
 
 func (m *migration) register(s *stat.Section) {
 	s.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, m.Len)
+	m.n.transfers.Register(s)
 }
 
 func (m *migration) denied(target string, refusal error) {
@@ -61,6 +62,7 @@ func (m *migration) denied(target string, refusal error) {
 
 // setView runs before requests are routed by v, so that a mark precedes in the stream every write that depends on it.
 func (m *migration) setView(v *topology.View) {
+	m.n.transfers.SetView(v)
 	m.mu.Lock()
 	m.view = v
 	m.mu.Unlock()
@@ -69,6 +71,9 @@ func (m *migration) setView(v *topology.View) {
 
 // setRole follows a role change of the data side.
 func (m *migration) setRole(primary bool) {
+	if m.n.transfers != nil {
+		m.n.transfers.SetRole(primary)
+	}
 	m.mu.Lock()
 	if m.primary = primary; !primary {
 		m.Demote()
@@ -97,7 +102,11 @@ func (m *migration) apply(record []byte, fromPrimary bool) error {
 	if m.n.agent == nil {
 		return nil
 	}
+	transit := m.Transit()
 	marks, err := m.Apply(record)
+	if m.Transit() != transit {
+		m.n.transfers.Refresh()
+	}
 	if err != nil || marks == nil || !fromPrimary {
 		return err
 	}
@@ -115,11 +124,17 @@ func (m *migration) replace(record []byte) error {
 	if err := m.inherit(nil); err != nil {
 		return err
 	}
+	m.clearTransit()
 	if record == nil {
 		m.Clear()
 		return nil
 	}
 	return m.apply(record, true)
+}
+
+func (m *migration) clearTransit() {
+	m.ClearTransit()
+	m.n.transfers.Refresh()
 }
 
 // inherit returns once the marks are in force. Until then the replica must not apply or acknowledge what follows them.

@@ -23,6 +23,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -65,6 +66,7 @@ type Node struct {
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration *migration
+	transfers *transfer.Engine // nil outside cluster mode
 	longWork  longWork
 	units     *dispatch.Units // of mover
 	quit      chan struct{}   // closed when the node stops
@@ -154,6 +156,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts} // before whoever takes its methods
 	n.migration = newMigration(n)
+	n.transfers = n.newTransfers()
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
@@ -245,8 +248,12 @@ func (n *Node) buildDispatch(v *Values) {
 	}
 	if n.agent != nil {
 		o.Router, o.Unconfirmed = n.agent, n.migration.Unconfirmed
+		o.Sink = &clusterSink{n.repl.Stream, n.transfers}
 	}
 	n.disp = dispatch.New(o)
+	if n.agent != nil {
+		n.transfers.Attach(n.agent, n.disp)
+	}
 	n.units = n.disp.NewUnits()
 	n.disp.Tracking().SetMax(v.TrackingTableMaxKeys)
 	n.disp.SetMemory(memoryLimits(v))
@@ -561,6 +568,9 @@ func (n *Node) release() {
 	}
 	if n.mover != nil {
 		n.mover.Close()
+	}
+	if n.transfers != nil {
+		n.transfers.Close()
 	}
 	if n.agent != nil {
 		n.agent.Close()

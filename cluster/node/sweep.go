@@ -71,7 +71,7 @@ func (w *sweeper) run() {
 		}
 	}
 	for _, sl := range lost {
-		deleted += w.s.Slot(sl, now, func() bool { return foreign(w.n.agent.View(), sl) })
+		deleted += w.s.Slot(sl, now, func() bool { return foreign(w.n.agent.View(), sl) && !w.n.migration.Transit().Has(sl) })
 	}
 	if deleted > 0 {
 		w.n.log.Info("Deleted {keys} keys in slots that now belong to other nodes", zap.Int("keys", deleted))
@@ -115,14 +115,14 @@ const claimTries = 5
 // claimWithin bounds the wait for the machine's answer. It has marked what is others' long before.
 const claimWithin = 10 * time.Second
 
-// held lists the slots of some kind that have keys here.
+// held lists the slots of some kind that have keys here. Atomic migration cleans up its own slots, so they are left out.
 func (n *Node) held(now int64, kind func(slot.Slot) bool) (slots []slot.Slot) {
 	var t store.Txn
 	stripes := n.store.Stripes()
 	for stripe := range stripes {
 		t.BeginStripe(n.store, now, stripe)
 		for sl := stripe; sl < slot.Count; sl += stripes {
-			if kind(slot.Slot(sl)) && t.CountInSlot(slot.Slot(sl)) > 0 {
+			if kind(slot.Slot(sl)) && t.CountInSlot(slot.Slot(sl)) > 0 && !n.migration.Transit().Has(slot.Slot(sl)) {
 				slots = append(slots, slot.Slot(sl))
 			}
 		}

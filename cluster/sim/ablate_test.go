@@ -72,6 +72,7 @@ var ablations = map[string]ablation{
 	"expand-behind":  {rule: core.AblateExpandBehind, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
 	"cold-silence":   {rule: core.AblateColdSilence, kinds: []faultKind{faultReplStall, faultCrash, faultPause, faultIsolate}, within: 300, tune: strictly},
 	"keep-discarded": {rule: core.AblateKeepDiscarded, kinds: []faultKind{faultCrash, faultPause, faultIsolate, faultFailover, faultForce}, within: 300, tune: strictly},
+	"no-slot-fence":  {rule: core.AblateNoSlotFence, kinds: []faultKind{faultClog, faultSlowFsync}, within: 100, seenAs: "told write lost", tune: func(p *Params) { strictly(p); migrating(p) }},
 	"no-slot-ballot": {rule: core.AblateNoSlotBallot, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
 }
 

@@ -40,6 +40,9 @@ type checker struct {
 	taken   bool                   // a TAKEOVER was ordered: it may lose data
 	era     uint64                 // the newest: what is done in others is void
 
+	handoffs  map[int]handoff           // by key
+	excusedAt map[bus.ShardID]core.Mono // when a shard was last allowed to lose data
+
 	rounds map[round]*ballotBox // votes that candidates have been given
 
 	codec *bus.Codec
@@ -90,6 +93,7 @@ func (c *checker) init(w *World) {
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.floor, c.ackedBy, c.sure = make([]uint64, w.p.Keys), make([]uint64, w.p.Keys), make([]uint64, w.p.Keys)
 	c.moves = make([]int, w.p.Keys)
+	c.handoffs, c.excusedAt = map[int]handoff{}, map[bus.ShardID]core.Mono{}
 }
 
 // stepped looks at one step before anything of it is performed.
@@ -468,6 +472,7 @@ func sameRec(a, b *bus.Rec) bool {
 
 // excuse forgets what was guaranteed in a shard: an operator's override or a cold start.
 func (c *checker) excuse(shard bus.ShardID) {
+	c.excusedAt[shard] = c.w.now
 	for k := range c.floor {
 		if c.owner[k] == shard {
 			c.floor[k], c.sure[k] = 0, 0
@@ -545,8 +550,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 			}
 		}
 		if to != c.owner[key] {
-			c.owner[key] = to
-			c.movedKey(key) // what the new owner holds of it is the migration's affair
+			c.changeOwner(key, to)
 		}
 	}
 }
@@ -681,7 +685,7 @@ func (c *checker) applied(l *feed) {
 	}
 	for s.guard = max(s.guard, s.base); s.guard < low; s.guard++ {
 		o := s.log[s.guard-s.base]
-		if o.key >= 0 && c.owner[o.key] == y.insp.Shard {
+		if o.key >= 0 && o.key < len(c.owner) && c.owner[o.key] == y.insp.Shard {
 			c.floor[o.key] = o.val
 		}
 	}
@@ -711,6 +715,7 @@ func (c *checker) executing(p *proc, key int, asking bool) {
 		w.violated("slot served by two shards", "slot %d in version %d of the map", w.slotOf(key), v.SlotVer)
 	}
 	c.slotBy[key] = slotServed{v.SlotVer, v.Shard}
+	c.notHandedOff(p, key)
 	if p.data.kv[key] < c.sure[key] && c.owner[key] == v.Shard { // 4, 10
 		w.violated("told write lost", "%s serves key %d from write %d; clients know of write %d", p, key, p.data.kv[key], c.sure[key])
 	}

@@ -32,7 +32,7 @@ type op struct {
 // while, as cluster/node's goroutine of role changes does.
 type dataset struct {
 	p    *proc
-	kv   []uint64 // by key: the write it holds, 0 = absent
+	kv   []uint64 // by key: the write it holds, 0 = absent; then the transit state of each key
 	keys int64
 
 	replid, replid2 bus.ReplID
@@ -70,7 +70,7 @@ type feed struct {
 
 func (d *dataset) init(p *proc) {
 	d.p = p
-	d.kv = make([]uint64, p.w.p.Keys)
+	d.kv = make([]uint64, 2*p.w.p.Keys)
 }
 
 // copyOf takes another process's data as it lies on disk.
@@ -265,6 +265,9 @@ func (d *dataset) apply(o op) {
 	}
 	had := d.kv[o.key] != 0
 	d.kv[o.key] = o.val
+	if o.key >= d.p.w.p.Keys {
+		return
+	}
 	if o.val != 0 && !had {
 		d.keys++
 	} else if o.val == 0 && had {
@@ -473,7 +476,7 @@ func (p *proc) execute(key int, write, asking bool, val func() uint64) answer {
 	if !v.Serving || p.local() >= p.lease || p.data.role.Role != topology.RolePrimary || !p.data.known {
 		return answer{v: vDown}
 	}
-	if write && p.data.paused != 0 {
+	if write && p.data.paused != 0 || p.data.transit(key) == outgoing {
 		return answer{v: vDown} // held until the handover ends; this client gives up first
 	}
 	p.w.check.executing(p, key, asking)

@@ -44,6 +44,7 @@ type Params struct {
 	Strict                 bool             // no acknowledged write is lost
 	InPlace                bool             // a full sync throws the old data away first
 	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
+	Migrations             bool             // slots move atomically while faults strike
 	// Rules that are switched off, by tests only.
 	Ablate core.Ablation
 }

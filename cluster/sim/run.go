@@ -58,6 +58,9 @@ func play(pl Plan, traced bool) *World {
 	for _, f := range pl.Faults {
 		w.at(f.At, func() { w.strike(f) })
 	}
+	if w.p.Migrations {
+		w.runMigrations(stream(pl.Seed, forMigrations), w.now+pl.Length)
+	}
 	w.run(pl.Length)
 	if w.bad == nil {
 		w.heal()
@@ -179,6 +182,8 @@ func (w *World) unwell() string {
 			return p.String() + " knows no voters"
 		case v.Assigned != slot.Count:
 			return fmt.Sprintf("%s: %d slots owned", p, v.Assigned)
+		case p.data.inTransit():
+			return p.String() + " has a slot in transit"
 		case len(v.OpenSlots) > 0:
 			return fmt.Sprintf("%s: slot %d is open", p, v.OpenSlots[0].Slot)
 		case handshakes(v):

@@ -103,6 +103,8 @@ func (c *Counts) add(o *Counts) {
 	c.Reads += o.Reads
 	c.LostWrites += o.LostWrites
 	c.Elections += o.Elections
+	c.Handoffs += o.Handoffs
+	c.Inherited += o.Inherited
 	c.Handovers += o.Handovers
 	c.Restarts += o.Restarts
 	c.Partials += o.Partials

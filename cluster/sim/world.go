@@ -54,6 +54,8 @@ const (
 	forNet
 	forClients
 	forNodes // + index
+
+	forMigrations uint64 = 1 << 32
 )
 
 type event struct {
@@ -80,6 +82,8 @@ func (q *events) Pop() any {
 
 // World is one run: true time, the event heap, and everything that lives in it.
 type World struct {
+	actors []*actor // of atomic migrations
+
 	plan Plan
 	p    Params
 
@@ -128,6 +132,7 @@ const (
 // Counts is what a run did; tests use it to see that runs are not idle.
 type Counts struct {
 	Steps, Messages, Acked, Reads, Refused, Elections, Handovers, Restarts, Partials, Fulls, LostWrites uint64
+	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono

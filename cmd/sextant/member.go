@@ -48,12 +48,15 @@ func delNodeCommand(t *terminal) *cobra.Command {
 	var o admin.DelOptions
 	c := &cobra.Command{
 		Use:   "del-node ENTRY NODE",
-		Short: "Remove a node without slots from a cluster",
+		Short: "Remove a node from a cluster",
 		Long: "Remove a live or dead node, given by address or id prefix. Its replicas move to other primaries, its\n" +
 			"vote is handed over, and all nodes forget it. If it is reachable it is reset: it gets a new id and\n" +
-			"has no data. Move the slots of a primary away first: sextant cluster rebalance --weight ID=0.",
+			"has no data. A primary that has slots needs --drain.",
 		Args: cobra.ExactArgs(2),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
+			if o.Drain && !c.Flags().Changed("timeout") {
+				v.timeout = time.Hour
+			}
 			removed, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Removed], error) {
 				return admin.PlanDelNode(ctx, opts, args[0], args[1], o)
 			})
@@ -71,6 +74,8 @@ func delNodeCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c, time.Minute)
+	migrationFlags(c, &o.Move)
+	c.Flags().BoolVar(&o.Drain, "drain", false, "first move the node's slots to the other primaries; the default --timeout becomes 1h")
 	c.Flags().BoolVar(&o.DropSlots, "drop-slots", false, "remove a failed primary that has no replica; its keys are lost and its slots become unassigned")
 	return c
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -25,6 +26,19 @@ func (v *moveVerb) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&v.move.Replace, "replace", false, "overwrite keys that already exist on the target")
 	c.Flags().Int64Var(&v.keyTimeoutMillis, "key-timeout", admin.DefaultKeyTimeout.Milliseconds(), "milliseconds a MIGRATE may wait for the target")
 	c.Flags().IntVar(&v.move.Pipeline, "pipeline", admin.DefaultPipeline, "keys per MIGRATE")
+}
+
+// migrationFlags adds the flags of the commands that can migrate atomically.
+func migrationFlags(c *cobra.Command, o *admin.MoveOptions) {
+	c.Flags().BoolVar(&o.KeyByKey, "key-by-key", false, "move keys with MIGRATE instead of atomically")
+	c.Flags().Func("rate", "limit the copy to this many `MB` per second", func(text string) error {
+		mb, err := strconv.ParseFloat(text, 64)
+		if valid := mb == 0 || mb >= 0.001 && mb <= 1e6; err != nil || !valid {
+			return errors.New("expected megabytes per second from 0.001 to 1000000, or 0 for no limit")
+		}
+		o.Rate = int64(mb * 1e6)
+		return nil
+	})
 }
 
 func (v *moveVerb) moveOptions() admin.MoveOptions {
@@ -58,7 +72,7 @@ func reshardCommand(t *terminal) *cobra.Command {
 		Use:   "reshard ENTRY --to NODE --slots N [--from NODE,...|all]",
 		Short: "Move slots and their keys to one primary, online",
 		Long: "Move slots and their keys to one primary while the cluster serves clients. Each source gives\n" +
-			"slots in proportion to how many it has. Ownership changes in batches.",
+			"slots in proportion to how many it has. The slots of one source change owner atomically.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return v.run(t, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Moved], error) {
@@ -67,6 +81,7 @@ func reshardCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c)
+	migrationFlags(c, &v.move)
 	c.Flags().StringVar(&from, "from", "all", "comma-separated addresses or id prefixes of the sources, or all")
 	c.Flags().StringVar(&to, "to", "", "address or id prefix of the target")
 	c.Flags().IntVar(&count, "slots", 0, "number of slots to move")
@@ -102,6 +117,9 @@ func rebalanceCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c)
+	migrationFlags(c, &v.move)
+	c.Flags().StringVar((*string)(&v.move.By), "by", string(admin.BySlots), "what to even out: slots, memory or ops")
+	c.Flags().DurationVar(&v.move.Sample, "sample", admin.DefaultSample, "how long --by ops counts commands")
 	c.Flags().StringToStringVar(&weights, "weight", nil, "weights by address or id prefix; the default is 1")
 	c.Flags().Float32Var(&goal.Threshold, "threshold", 2, "tolerated imbalance in percent")
 	c.Flags().BoolVar(&goal.UseEmpty, "use-empty-masters", false, "also give slots to primaries that have none")

@@ -156,7 +156,7 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 	writers := countUp(g, 300)
 	a, b := g.nodes[0], g.nodes[1]
 	heirs := map[*process]*process{a: g.replicaOf(a), b: g.replicaOf(b)}
-	tool := proc.Prepare(t, binary, "cluster", "reshard", g.nodes[2].addr(), "--from", a.id(), "--to", b.id(), "--slots", "5000", "--yes")
+	tool := proc.Prepare(t, binary, "cluster", "reshard", g.nodes[2].addr(), "--from", a.id(), "--to", b.id(), "--slots", "5000", "--key-by-key", "--yes")
 	tool.Start()
 	// on waits until more slots have moved. It reports false when the tool has ended.
 	on := func(slots int) bool {

@@ -391,4 +391,7 @@ var ours = map[string]string{
 	"SENTINEL|PRIMARY": primaries, "SENTINEL|PRIMARIES": primaries, "SENTINEL|GET-PRIMARY-ADDR-BY-NAME": primaries, "SENTINEL|IS-PRIMARY-DOWN-BY-ADDR": primaries,
 
 	"CLUSTER|MOVESLOTSRANGE": cluster, "CLUSTER|PROBE": cluster, "CLUSTER|VOTERS": cluster,
+
+	"CLUSTER|MIGRATESLOTS": "of Valkey 9", "CLUSTER|GETSLOTMIGRATIONS": "of Valkey 9", "CLUSTER|CANCELSLOTMIGRATIONS": "of Valkey 9",
+	"CLUSTER|FLUSHSLOT": "of Valkey 9", "CLUSTER|MIGRATION": "of Redis 8.4", "TRIMSLOTS": "of Redis 8.4", "CLUSTER|TRANSFERSLOTS": cluster,
 }

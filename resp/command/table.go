@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"maps"
 	"sort"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 // Table is the set of commands a node knows. It is immutable.
 type Table struct {
 	byName   map[string]*Command // upper-case name, top level; renamed commands under their new name
+	original map[string]*Command // byName before the renames
 	commands []*Command          // top level, by name
 	all      []*Command          // with subcommands; index is Command.ID
 }
@@ -44,6 +46,7 @@ func New(renames []Rename, families ...[]Command) (*Table, error) {
 			t.commands = append(t.commands, c)
 		}
 	}
+	t.original = maps.Clone(t.byName)
 	for i, r := range renames { // in order: the name that one gives up, the next may take
 		from, to := strings.ToUpper(r.From), strings.ToUpper(r.To)
 		c := t.byName[from]
@@ -161,6 +164,15 @@ func (t *Table) Find(argv [][]byte) (*Command, resp.Error) {
 		return c, resp.ErrWrongArgs(c.lower)
 	}
 	return c, ""
+}
+
+// FindJournaled is Find for a command of the journal, where commands that the server generates keep their original names.
+func (t *Table) FindJournaled(argv [][]byte) (*Command, resp.Error) {
+	c, refusal := t.Find(argv)
+	if c == nil {
+		return (&Table{byName: t.original}).Find(argv)
+	}
+	return c, refusal
 }
 
 // Finder finds in a Table, and remembers the word of the call before: clients send the same command many times in a row. It

@@ -107,6 +107,8 @@ type Dispatcher struct {
 	certUser        func(*session.Session, *x509.Certificate) *acl.Account
 	denied          func(*session.Session, acl.Denial)
 
+	holds atomic.Pointer[slotHolds] // nil: none; written under mu
+
 	lots []lot // by stripe, guarded by it: see wake.go
 
 	// Counters are exported for node to register.
@@ -119,6 +121,8 @@ type Dispatcher struct {
 		moving  moving
 		loading loading
 		slow    []*slowScript // scripts that run over their time
+
+		slotWaiters aside // see slothold.go
 	}
 
 	defrag defragTimer

@@ -459,7 +459,7 @@ func (d *Dispatcher) unhold(c *client) {
 	c.postponed = nil
 	d.Stats.Blocked.Add(-1)
 	d.mu.Lock()
-	for _, held := range []*aside{&d.mu.pause.held, &d.mu.moving.held, &d.mu.loading.held} {
+	for _, held := range []*aside{&d.mu.pause.held, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
 		held.forget(c)
 	}
 	d.mu.Unlock()

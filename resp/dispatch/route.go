@@ -23,24 +23,45 @@ func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQu
 	}
 }
 
+// route asks the router. If the verdict is Refuse, the call has been answered or postponed.
+func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (v command.Verdict, version uint64) {
+	version = w.d.router.Version()
+	if v = w.d.router.Route(w.query(c, cmd.Flags, flags)); v.Kind != command.Refuse {
+		return v, version
+	}
+	switch holds := w.d.holds.Load(); {
+	case v.Err == resp.ErrTryAgain && w.d.router.Version() != version: // the holds may be newer than the verdict
+		return w.route(c, cmd, argv, flags)
+	case holds.handingOff(w.slots[0], v):
+		w.awaitSlot(c, argv, holds, version)
+	default:
+		w.redirect(c, cmd, v.Err)
+	}
+	return v, version
+}
+
 // routeAndLock asks the router and locks. It reports false when it answered the client
 // instead. The version is compared again under the lock: a slot that moved in between is
 // routed anew.
 func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Flags) bool {
 	for {
-		version := w.d.router.Version()
-		v := w.d.router.Route(w.query(c, cmd.Flags, flags))
+		v, version := w.route(c, cmd, w.argv, flags)
 		if v.Kind == command.Refuse {
-			w.redirect(c, cmd, v.Err)
 			return false
 		}
 		if !w.lock(flags) {
 			w.reject(c, cmd, w.d.busyError())
 			return false
 		}
+		holds := w.d.holds.Load()
 		if w.d.router.Version() != version {
 			w.txn.End()
 			continue
+		}
+		if holds.delays(w.slots[0], flags) {
+			w.txn.End()
+			w.awaitSlot(c, w.argv, holds, version)
+			return false
 		}
 		w.admitted = w.admitted[:0]
 		if v.Kind == command.Local {
@@ -67,8 +88,7 @@ func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags 
 			return
 		}
 		if len(w.slots) > 0 {
-			if v := w.d.router.Route(w.query(c, cmd.Flags, flags)); v.Kind == command.Refuse {
-				w.redirect(c, cmd, v.Err)
+			if v, _ := w.route(c, cmd, argv, flags); v.Kind == command.Refuse {
 				return
 			}
 		}

@@ -283,6 +283,7 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 		}
 		return ""
 	}
+	version := d.router.Version()
 	v := d.router.Route(command.RouteQuery{
 		Slot: at, Write: flags&(command.Write|command.MayReplicate) != 0, ReadOnly: c.Sess.Any(session.ReadOnly),
 		Asking: w.asking, Several: len(w.refs) > 1, Mono: w.mono,
@@ -295,6 +296,12 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	}
 	if !w.stray(c, at) {
 		return resp.ErrScriptCrossSlot
+	}
+	if d.holds.Load().freezes(at) { // a script cannot wait
+		return resp.ErrScriptNotLocal
+	}
+	if d.router.Version() != version { // the slot may have moved before its stripe was taken
+		return w.routeScript(c, cmd, argv, flags)
 	}
 	if v.Kind != command.Local && !w.scriptKeysHere(v, argv) {
 		return scriptRoute(v.Err, cmd)

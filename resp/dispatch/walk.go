@@ -272,9 +272,7 @@ func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
 func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
 	if w.d.router != nil && !c.trusted {
 		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
-			v := w.d.router.Route(w.query(c, cmd.Flags, cmd.Flags))
-			if v.Kind == command.Refuse {
-				w.reject(c, cmd, v.Err)
+			if v, _ := w.route(c, cmd, argv, cmd.Flags); v.Kind == command.Refuse {
 				return
 			}
 		} else if err != "" {
@@ -335,7 +333,8 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		ctx.Nested = 1 // whoever has no connection cannot be parked
 	}
 	ctx.Effects.Clear()
-	ctx.Effects.Off = c.trusted || !d.sink.Active()
+	// A script without keys holds no stripe yet, so the sink can become active before it writes.
+	ctx.Effects.Off = c.trusted || !d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
 	ctx.Effects.Withhold = w.script.withheld // 0 but for a Debugger
 	mark := c.out.Len()
 	w.call(cmd, argv)

@@ -29,6 +29,22 @@ func writeStream(e *Encoder, v *Value) {
 	e.streamID(s.First)
 	e.streamID(s.MaxDeleted)
 	e.Len(s.Added)
+	e.streamGroups(s)
+}
+
+// AppendStreamGroups appends the DUMP payload of a stream that has the consumer groups of s and has never had an entry.
+func AppendStreamGroups(dst []byte, s *value.StreamLog) []byte {
+	e := Encoder{buf: dst}
+	e.Byte(TypeStreamListpacks2)
+	for range 9 { // nodes, length, three ids of two numbers each, entries added
+		e.Len(0)
+	}
+	e.streamGroups(s)
+	return appendFooter(e.buf, len(dst))
+}
+
+func (e *Encoder) streamGroups(s *value.StreamLog) {
+	var tmp [value.StreamIDBytes]byte
 	e.Len(uint64(len(s.Groups())))
 	for _, g := range s.Groups() {
 		e.String([]byte(g.Name))

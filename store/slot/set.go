@@ -157,3 +157,10 @@ func (s *Set) Brief() string {
 	}
 	return first.String() + " … (" + strconv.Itoa(s.Len()) + " in " + strconv.Itoa(len(ranges)) + " ranges)"
 }
+
+// All yields the slots in ascending order.
+func (s *Set) All(yield func(Slot) bool) {
+	for n, ok := s.Next(0); ok && yield(n); {
+		n, ok = s.Next(int(n) + 1)
+	}
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func dbsize(c *command.Ctx) { c.Out.Int(c.Txn.Store().DBSize(c.Txn.DB())) }
+func dbsize(c *command.Ctx) { c.Out.Int(c.Txn.VisibleKeys()) }
 
 // reclaimStep is how many keys of a flushed database are freed between two looks whether any
 // are left.

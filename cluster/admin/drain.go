@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// planDrain plans to move all slots away from n and then remove it. The removal is planned afterwards, because a primary
+// without slots and its replicas may join another shard by themselves.
+func planDrain(ctx context.Context, opts Options, addr string, n *manage.Node, o MoveOptions) (*Plan[Removed], error) {
+	drain, err := planMoves(ctx, opts, addr, o, func(c *cluster) ([]manage.Move, error) {
+		moves := manage.Drain(c.nodes, n.ID)
+		if len(moves) == 0 {
+			return nil, Errorf("Move them with sextant cluster reshard.", "no other primary has slots, so none is chosen for those of %s", n.Addr())
+		}
+		return moves, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan[Removed]{session: drain.session, Warnings: drain.Warnings, Steps: drain.Steps}
+	plan.stepf("%s (%s) leaves the cluster and is reset; its replicas follow other primaries", n.Addr(), n.ID)
+	plan.apply = func(ctx context.Context) (Removed, error) {
+		moved, err := drain.Apply(ctx)
+		if err != nil {
+			return Removed{}, err
+		}
+		removal, err := PlanDelNode(ctx, opts, addr, n.ID, DelOptions{})
+		if err != nil {
+			return Removed{}, err
+		}
+		removed, err := removal.Apply(ctx)
+		removed.Drained = &moved
+		return removed, err
+	}
+	return plan, nil
+}

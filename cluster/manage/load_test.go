@@ -1,0 +1,65 @@
+package manage
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func fourPrimaries() (nodes []Node) {
+	for i, id := range []string{"a", "b", "c", "d"} {
+		nodes = append(nodes, Node{ID: id, Slots: slot.SetOf(slot.Range{First: slot.Slot(i * 4096), Last: slot.Slot(i*4096 + 4095)})})
+	}
+	return nodes
+}
+
+func carryOut(t *testing.T, nodes []Node, moves []Move) {
+	for _, m := range moves {
+		from, to := &nodes[m.From[0]-'a'], &nodes[m.To[0]-'a']
+		require.True(t, from != to && from.Slots.Has(m.Slot))
+		from.Slots.Remove(m.Slot)
+		to.Slots.Add(m.Slot)
+	}
+}
+
+func TestRebalanceLoadReachesWeightedGoals(t *testing.T) {
+	for seed := range uint64(20) {
+		r, nodes, total := rand.New(rand.NewPCG(seed, 0)), fourPrimaries(), 0.0
+		var loads SlotLoads
+		for s := range loads {
+			if loads[s] = r.Float64() * float64(s%9000); r.IntN(4000) == 0 {
+				loads[s] = 1e6
+			}
+			total += loads[s]
+		}
+		o := RebalanceOptions{Weights: map[string]float32{"a": 2, "b": 0}}
+		moves, err := RebalanceLoad(nodes, o, &loads)
+		require.NoError(t, err)
+		carryOut(t, nodes, moves)
+		require.True(t, nodes[1].Slots.Empty())
+		for i, share := range []float64{0.5, 0, 0.25, 0.25} {
+			require.InDelta(t, share, loads.Sum(&nodes[i].Slots)/total, 0.005, "seed %d", seed)
+		}
+	}
+}
+
+func TestRebalanceLoadLeavesDominantSlot(t *testing.T) {
+	moves, err := RebalanceLoad(fourPrimaries(), RebalanceOptions{}, &SlotLoads{7: 1000, 8: 1})
+	require.NoError(t, err)
+	require.Len(t, moves, 1)
+	require.EqualValues(t, 8, moves[0].Slot)
+}
+
+func TestDrainEvensOutTheRest(t *testing.T) {
+	nodes := fourPrimaries()
+	moves := Drain(nodes, "d")
+	require.Len(t, Group(moves, slot.Count), 3)
+	carryOut(t, nodes, moves)
+	for _, n := range nodes[:3] {
+		require.InDelta(t, slot.Count/3, n.Slots.Len(), 1)
+	}
+	require.Empty(t, Drain(nodes[:1], "a"))
+}

@@ -1,0 +1,148 @@
+package transfer
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// stepKeys is about how many keys are copied, applied or deleted in one lock hold.
+	stepKeys = 128
+	// trimSlice is how long the cleaner deletes keys before it looks for frozen slots to release.
+	trimSlice = 20 * time.Millisecond
+)
+
+func (e *Engine) wakeCleaner() {
+	select {
+	case e.wake <- struct{}{}:
+	default:
+	}
+}
+
+// runCleaner ends the transit of slots that no job claims: those of finished jobs, and those of an earlier primary or process.
+func (e *Engine) runCleaner() {
+	units := e.disp.NewUnits()
+	for e.life.Err() == nil {
+		var retry <-chan time.Time
+		if term, settled, inDoubt := e.unclaimed(); term.Err() == nil && (!settled.Empty() || !inDoubt.Empty()) {
+			if e.cluster.View().Leading && (e.fence(term, &inDoubt) || e.clean(term, units, &settled)) {
+				continue
+			}
+			retry = time.After(trimSlice)
+		}
+		select {
+		case <-e.life.Done():
+		case <-e.wake:
+		case <-retry:
+		}
+	}
+}
+
+func (e *Engine) unclaimed() (term context.Context, settled, inDoubt slot.Set) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	settled = e.Ledger.Transit().Slots()
+	for _, j := range e.jobs {
+		if j.claims {
+			settled.Subtract(&j.slots)
+		}
+	}
+	inDoubt = settled
+	inDoubt.Subtract(&e.settled)
+	settled.Subtract(&inDoubt)
+	return e.term, settled, inDoubt
+}
+
+// fence settles inherited slots, and reports whether it did.
+func (e *Engine) fence(term context.Context, inDoubt *slot.Set) bool {
+	if inDoubt.Empty() || e.ask(core.Admin{Kind: core.AdminFenceSlots}) != nil {
+		return false
+	}
+	e.Listen(Event{Kind: Recovering, Slots: inDoubt.Brief()})
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if term.Err() == nil {
+		e.settled.Union(inDoubt)
+	}
+	return true
+}
+
+// clean releases the settled slots that the shard keeps, or else trims some of the others. It reports whether it made progress.
+func (e *Engine) clean(term context.Context, units *dispatch.Units, settled *slot.Set) bool {
+	v := e.cluster.View()
+	done, foreign := *settled, e.Ledger.Transit().Foreign(v)
+	done.Subtract(&foreign)
+	progress := !done.Empty()
+	if !progress {
+		deadline := time.Now().Add(trimSlice)
+		for s := range settled.All {
+			if v.Giving.Has(s) { // its clients wait until the new owner knows
+				continue
+			}
+			if progress = true; !e.trim(term, units, s, deadline) {
+				break
+			}
+			done.Add(s)
+		}
+	}
+	if done.Empty() {
+		return progress
+	}
+	return e.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error { t.Release(&done); return nil }) == nil
+}
+
+// trim deletes the keys of a hidden slot, and reports whether it finished before the deadline.
+func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, deadline time.Time) (empty bool) {
+	var batch words
+	for only := oneSlot(s); !empty && time.Now().Before(deadline); runtime.Gosched() {
+		err := write(term, units, 0, &only, func(c *command.Ctx) error {
+			if !e.Store.Hidden(s) {
+				return errReassign
+			}
+			deleted := len(deleteSome(c, s, &batch))
+			e.trimmedKeys.Add(int64(deleted))
+			empty = deleted == 0
+			return nil
+		})
+		if err != nil {
+			return false
+		}
+	}
+	return empty
+}
+
+// deleteSome deletes up to stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.
+func deleteSome(c *command.Ctx, s slot.Slot, batch *words) [][]byte {
+	c.Txn.SetView(store.ViewStream)
+	if !selectNonEmpty(c.Txn, s, 0) {
+		return nil
+	}
+	batch.begin("UNLINK")
+	c.Txn.EachInSlot(s, func(entry store.Entry) bool {
+		batch.add(entry.Key())
+		return len(batch.argv) <= stepKeys
+	})
+	for _, key := range batch.argv[1:] {
+		c.Txn.Delete(key)
+	}
+	c.Effects.Append(c.Txn.DB(), batch.argv...)
+	return batch.argv[1:]
+}
+
+// selectNonEmpty selects the first database from db on that has keys in s.
+func selectNonEmpty(t *store.Txn, s slot.Slot, db int) bool {
+	for ; db < t.Store().Databases(); db++ {
+		if t.SelectDB(db); t.CountInSlot(s) > 0 {
+			return true
+		}
+	}
+	return false
+}

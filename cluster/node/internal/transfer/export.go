@@ -1,0 +1,363 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// paceInterval is the longest sleep of a rate-limited copy. Writes are forwarded between two sleeps.
+const paceInterval = 10 * time.Millisecond
+
+// exporter is the source's end of a job. The job's goroutine owns it.
+type exporter struct {
+	*Engine
+	job        *job
+	link       *link
+	out        *feed
+	target     bus.ShardID
+	generation uint64 // of the store when the copy began
+	libraries  map[string]bool
+	unacked    int
+	encoder    encoder   // of large values
+	pieces     []byte    // its output
+	due        time.Time // when the rate limit allows more of the copy
+	// stalled fails the job when throttled clients see no progress. The queue's callback shares it and throttled.
+	stalled   *time.Timer
+	throttled atomic.Bool
+}
+
+// export runs the source's end of j. l is nil unless the target has connected.
+func (e *Engine) export(j *job, l *link) (err error) {
+	defer func() {
+		if l != nil {
+			e.hangUp(l, err)
+		}
+	}()
+	select {
+	case e.turn <- struct{}{}:
+		defer func() { <-e.turn }()
+	case <-j.ctx.Done():
+		return context.Cause(j.ctx)
+	}
+	if err := e.awaitRelease(j.ctx, &j.slots); err != nil {
+		return err
+	}
+	e.enter(j, connecting)
+	v := e.cluster.View()
+	at, known := v.Find(j.peer)
+	if !known || v.Nodes[at].Role != topology.RolePrimary {
+		return errors.New("the target is not a primary of this cluster")
+	}
+	if l == nil {
+		if l, err = e.dial(j, &v.Nodes[at]); err != nil {
+			return err
+		}
+	}
+	x := &exporter{Engine: e, job: j, link: l, target: v.Nodes[at].Shard, libraries: map[string]bool{}}
+	return x.run()
+}
+
+func (x *exporter) run() error {
+	x.stalled = time.AfterFunc(pauseTimeout, func() {
+		if x.throttled.Load() {
+			x.job.cancel(errPaused)
+		}
+	})
+	x.out = newFeed(x.Store, x.disp.Table(), x.throttle)
+	x.feed.Store(x.out)
+	defer func() {
+		x.feed.Store(nil)
+		x.out.close()
+		x.stalled.Stop()
+		x.job.backlog.Store(0)
+		x.settle(x.job)
+	}()
+	for _, step := range []func() error{x.begin, x.sendLibraries, x.copy, x.catchUp, x.handOff} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *exporter) throttle(on bool) {
+	slots := &slot.Set{}
+	if on {
+		slots = &x.job.slots
+		x.stalled.Reset(pauseTimeout)
+	}
+	x.throttled.Store(on)
+	x.disp.ThrottleSlots(slots)
+}
+
+func (x *exporter) begin() error {
+	// Commands that began before the feed existed record no effects. This waits for them, and for a reload.
+	err := write(x.job.ctx, x.disp.NewUnits(), 0, &allSlots, func(*command.Ctx) error {
+		x.generation = x.Store.Generation()
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := x.call(frame{kind: frameBegin, number: x.cluster.View().SlotVer, payload: x.target[:]}); err != nil {
+		return err
+	}
+	x.measure()
+	return x.call(frame{kind: frameSize, number: uint64(x.job.bytesTotal.Load())})
+}
+
+// measure counts the keys and their memory.
+func (x *exporter) measure() {
+	var t store.Txn
+	var keys, size int64
+	for s := range x.job.slots.All {
+		for db, pos, more := 0, uint64(0), true; more && x.job.ctx.Err() == nil; {
+			t.Begin(x.Store, 0, s)
+			if more = selectNonEmpty(&t, s, db); more {
+				pos = t.WalkSlot(s, pos, stepKeys, func(e store.Entry) { keys, size = keys+1, size+e.MemoryUsage() })
+				if db = t.DB(); pos == 0 {
+					db++
+				}
+			}
+			t.End()
+		}
+	}
+	x.job.keysTotal.Store(keys)
+	x.job.bytesTotal.Store(size)
+}
+
+func (x *exporter) sendLibraries() error {
+	for _, code := range x.Libraries() {
+		if !x.libraries[string(code)] {
+			x.libraries[string(code)] = true
+			if err := x.send(frame{kind: frameLibrary, payload: code}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (x *exporter) copy() error {
+	x.enter(x.job, copying)
+	var queued int64
+	for s := range x.job.slots.All {
+		for done := false; !done; {
+			var size int64
+			size, done = x.out.step(s)
+			// Under heavy writes the copy still gets a fair share of the link.
+			if queued += size; queued < int64(min(max(frameBytes/2, x.out.pending()), copyBacklog/2)) {
+				continue
+			}
+			queued = 0
+			if err := x.drain(); err != nil {
+				return err
+			}
+			if err := x.pace(x.drain); err != nil {
+				return err
+			}
+		}
+	}
+	return x.drain()
+}
+
+// pace waits for the rate limit and calls idle meanwhile. The limit yields before it would throttle clients.
+func (x *exporter) pace(idle func() error) error {
+	for time.Now().Before(x.due) && x.out.pending() < copyBacklog/2 {
+		err := sleep(x.job.ctx, min(time.Until(x.due), paceInterval))
+		if err == nil {
+			err = idle()
+		}
+		if err == nil {
+			err = x.send(frame{kind: frameCommands}) // a keepalive, by which the source also learns of errors
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// charge counts bytes of the copy against the rate limit.
+func (x *exporter) charge(n int) {
+	if x.job.rate > 0 {
+		if earliest := time.Now().Add(-paceInterval); x.due.Before(earliest) {
+			x.due = earliest
+		}
+		x.due = x.due.Add(time.Duration(n) * time.Second / time.Duration(x.job.rate))
+	}
+}
+
+// catchUp does all that can be done before the freeze.
+func (x *exporter) catchUp() error {
+	x.enter(x.job, catchingUp)
+	if err := x.commit(x.job.ctx); err != nil {
+		return err
+	}
+	if err := x.call(frame{kind: frameSync}); err != nil {
+		return err
+	}
+	x.out.converge()
+	// Single writes larger than the limit can keep the backlog above it, so stop when it no longer shrinks.
+	for before := x.out.pending(); before > handoffBacklog; {
+		if err := x.drain(); err != nil {
+			return err
+		}
+		after := x.out.pending()
+		if after >= before {
+			break
+		}
+		before = after
+	}
+	return x.awaitAcks(0)
+}
+
+// handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
+func (x *exporter) handOff() error {
+	j := x.job
+	err := x.changeTransit(j.ctx, func(_ *store.Txn, t *topology.Transit) error {
+		x.claim(j)
+		t.Outgoing.Union(&j.slots)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	x.enter(j, handingOff)
+	frozenAt := time.Now()
+	defer x.update(j, func(s *status) { s.pause = time.Since(frozenAt) })
+	defer time.AfterFunc(pauseTimeout, func() { j.cancel(errPaused) }).Stop()
+	for { // an unrelated change of the slot map costs another round
+		v := x.cluster.View()
+		if err := x.prepare(v); err != nil {
+			return err
+		}
+		refusal := x.ask(core.Admin{Kind: core.AdminHandOff, Slots: slices.Collect(j.slots.All), Shard: x.target, MapVersion: v.SlotVer})
+		after, err := x.outcome(v.SlotVer)
+		switch {
+		case refusal == nil:
+			return nil
+		case err != nil || after.ShardOwns(x.target, &j.slots):
+			return err
+		}
+	}
+}
+
+// prepare makes a handoff at v's map version safe. Both primaries confirm their leases after that version was decided, so the
+// fence of any successor is a later version.
+func (x *exporter) prepare(v *topology.View) error {
+	if !v.ShardOwns(v.Shard, &x.job.slots) || v.Opened.Intersects(&x.job.slots) {
+		return errReassign
+	}
+	if refusal := unsupported(v); refusal != "" {
+		return refusal
+	}
+	if err := cmp.Or(x.sendLibraries(), x.drain()); err != nil {
+		return err
+	}
+	if err := x.call(frame{kind: frameReady, number: v.SlotVer}); err != nil {
+		return err
+	}
+	return x.commit(x.job.ctx)
+}
+
+// drain sends what is queued at this moment.
+func (x *exporter) drain() (err error) {
+	if x.Store.Generation() != x.generation {
+		return errFlushed
+	}
+	chunks := x.out.take()
+	for i := range chunks {
+		if err == nil {
+			err = x.sendChunk(&chunks[i])
+		}
+		x.out.done(&chunks[i])
+	}
+	return err
+}
+
+func (x *exporter) sendChunk(c *chunk) (err error) {
+	before := x.job.bytesDone.Load()
+	if c.large != nil {
+		err = x.sendLarge(c)
+	} else {
+		x.charge(len(c.commands) - c.changes)
+		err = x.send(frame{frameCommands, uint64(c.db), c.commands})
+	}
+	if err == nil {
+		x.job.keysDone.Add(c.keys)
+		x.job.bytesDone.Store(before + c.size)
+	}
+	return err
+}
+
+func (x *exporter) sendLarge(c *chunk) error {
+	x.pieces = x.pieces[:0]
+	flush := func() error {
+		err := x.send(frame{frameCommands, uint64(c.db), x.pieces})
+		x.charge(len(x.pieces))
+		x.out.sentPiece(len(x.pieces))
+		if x.pieces = x.pieces[:0]; err != nil {
+			return err
+		}
+		return x.pace(func() error { return nil })
+	}
+	perPart := float64(c.size) / float64(max(c.large.parts(), 1))
+	x.encoder.emit = func(argv [][]byte, parts int) error {
+		x.job.bytesDone.Add(int64(perPart * float64(parts)))
+		if x.pieces = resp.AppendCommand(x.pieces, argv...); len(x.pieces) < frameBytes {
+			return nil
+		}
+		return flush()
+	}
+	if err := x.encoder.encode(c.large); err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (x *exporter) send(f frame) error {
+	if err := x.link.send(f); err != nil {
+		return err
+	}
+	x.unacked++
+	x.sentBytes.Add(int64(headerBytes + len(f.payload)))
+	x.job.backlog.Store(int64(x.out.pending()))
+	return x.awaitAcks(window)
+}
+
+// call sends f and waits until the target has acknowledged everything.
+func (x *exporter) call(f frame) error {
+	if err := x.send(f); err != nil {
+		return err
+	}
+	return x.awaitAcks(0)
+}
+
+func (x *exporter) awaitAcks(atMost int) error {
+	for ; x.unacked > atMost; x.unacked-- {
+		f, err := x.link.receive()
+		if err != nil {
+			return err
+		}
+		if f.kind != frameAck {
+			return fmt.Errorf("unexpected frame %q from the target", f.kind)
+		}
+		x.stalled.Reset(pauseTimeout)
+		x.job.ackedAt.Store(time.Now().Unix())
+	}
+	return nil
+}

@@ -1,0 +1,283 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// syncBytes is how far an import runs ahead of the target's replicas.
+	syncBytes = 2 << 20
+	// pullAttempts bounds the attempts of CLUSTER MIGRATION IMPORT. With the growing delay they take about three minutes.
+	pullAttempts = 40
+)
+
+var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
+
+// importer is the target's end of one attempt. The job's goroutine owns it.
+type importer struct {
+	*Engine
+	job        *job
+	replayer   *dispatch.Replayer
+	shard      bus.ShardID
+	generation uint64 // of the store when the import began
+	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
+	unsynced   int
+	next       call
+}
+
+// call is a parsed and validated command.
+type call struct {
+	cmd     *command.Command
+	argv    [][]byte
+	refs    []command.KeyRef
+	encoded []byte
+	slot    slot.Slot
+}
+
+// pull runs a job that was started at the target. As in Redis, it retries and follows a failover of the source.
+func (e *Engine) pull(j *job) error {
+	first, _ := j.slots.Next(0)
+	for attempt := int64(1); ; attempt++ {
+		v := e.cluster.View()
+		owner, owned := v.OwnerOf(first)
+		if !owned || owner == v.Me {
+			return errReassign
+		}
+		e.update(j, func(s *status) { s.phase, s.peer = connecting, v.Nodes[owner].ID })
+		l, err := e.dial(j, &v.Nodes[owner])
+		if err == nil {
+			err = e.receive(j, l)
+		}
+		if err == nil || attempt == pullAttempts || errors.Is(err, errNoMemory) || errors.Is(err, errFlushed) || j.ctx.Err() != nil {
+			return err
+		}
+		e.update(j, func(s *status) { s.phase, s.message, s.retries = connecting, err.Error(), attempt })
+		if err := sleep(j.ctx, time.Duration(attempt)*retryInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// receive runs the target's end of j. A nil result means that this shard owns the slots.
+func (e *Engine) receive(j *job, l *link) error {
+	m := &importer{Engine: e, job: j, replayer: e.disp.NewReplayer()}
+	defer e.settle(j)
+	err := m.serve(l)
+	e.hangUp(l, err)
+	if m.ready == 0 {
+		return err
+	}
+	// The decision is usually on its way, and a fence would disturb the next job's handoff.
+	patience, cancel := context.WithTimeout(e.life, retryInterval)
+	defer cancel()
+	_ = m.awaitMap(patience, m.ready+1)
+	if v, undecided := e.outcome(m.ready); undecided != nil || v.ShardOwns(m.shard, &j.slots) {
+		return undecided
+	}
+	return err
+}
+
+// serve handles frames until the connection ends. Only the slot map tells whether the job succeeded.
+func (m *importer) serve(l *link) error {
+	for {
+		f, err := l.receive()
+		if err != nil {
+			return err
+		}
+		m.job.ackedAt.Store(time.Now().Unix())
+		ctx, cancel := context.WithTimeoutCause(m.job.ctx, peerTimeout, errors.New("timed out waiting for a replica, a pause or the slot map"))
+		err = m.handle(ctx, f)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if err := l.send(frame{kind: frameAck}); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *importer) handle(ctx context.Context, f frame) error {
+	switch {
+	case m.job.claims == (f.kind == frameBegin): // it comes first, and once
+	case f.kind == frameBegin:
+		return m.begin(ctx, f)
+	case m.Store.Generation() != m.generation:
+		return errFlushed
+	case f.kind == frameSize:
+		return m.checkRoom(f.number)
+	case f.kind == frameLibrary:
+		return m.loadLibrary(ctx, f.payload)
+	case f.kind == frameCommands && f.number < uint64(m.Store.Databases()):
+		return m.apply(ctx, int(f.number), f.payload)
+	case f.kind == frameSync:
+		m.enter(m.job, catchingUp)
+		return m.commit(ctx)
+	case f.kind == frameReady:
+		return m.confirm(ctx, f.number)
+	}
+	return fmt.Errorf("unexpected frame %q %d from the source", f.kind, f.number)
+}
+
+func (m *importer) awaitMap(ctx context.Context, version uint64) error {
+	return await(ctx, func() bool { return m.cluster.View().SlotVer >= version })
+}
+
+func (m *importer) begin(ctx context.Context, f frame) error {
+	j := m.job
+	if m.shard = m.cluster.View().Shard; !bytes.Equal(f.payload, m.shard[:]) {
+		return errors.New("the node has moved to another shard")
+	}
+	if err := m.awaitMap(ctx, f.number); err != nil {
+		return err
+	}
+	if err := m.awaitRelease(ctx, &j.slots); err != nil {
+		return err
+	}
+	if err := m.checkOwner(); err != nil {
+		return err
+	}
+	_ = m.ask(core.Admin{Kind: core.AdminPrepareImport}) // the election of a new shard can outlast the reply
+	if err := await(ctx, func() bool { v := m.cluster.View(); return v.Serving && v.State == topology.StateOK }); err != nil {
+		return err
+	}
+	m.enter(j, copying)
+	return m.changeTransit(ctx, func(txn *store.Txn, t *topology.Transit) error {
+		for s := range j.slots.All {
+			if selectNonEmpty(txn, s, 0) {
+				return fmt.Errorf("slot %d already has keys", s)
+			}
+		}
+		m.generation = m.Store.Generation()
+		m.claim(j)
+		t.Incoming.Union(&j.slots)
+		return nil
+	})
+}
+
+// checkOwner verifies that the slots are the source's to give.
+func (m *importer) checkOwner() error {
+	v := m.cluster.View()
+	at, known := v.Find(m.job.peer)
+	switch {
+	case v.Shard != m.shard || v.Role != topology.RolePrimary:
+		return errDemoted
+	case !known || v.Nodes[at].Shard == m.shard || !v.ShardOwns(v.Nodes[at].Shard, &m.job.slots) || v.Opened.Intersects(&m.job.slots):
+		return errReassign
+	}
+	return nil
+}
+
+func (m *importer) checkRoom(size uint64) error {
+	if room := uint64(max(m.Room(), 0)); size > room {
+		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
+	}
+	return nil
+}
+
+// confirm promises to keep the copy until a map version after version is decided.
+func (m *importer) confirm(ctx context.Context, version uint64) error {
+	m.enter(m.job, handingOff)
+	if err := m.awaitMap(ctx, version); err != nil {
+		return err
+	}
+	if err := m.checkOwner(); err != nil {
+		return err
+	}
+	m.ready = max(m.ready, version)
+	return m.commit(ctx)
+}
+
+// loadLibrary loads a function library unless the node has one of that name.
+func (m *importer) loadLibrary(ctx context.Context, code []byte) error {
+	argv := [][]byte{[]byte("FUNCTION"), []byte("LOAD"), code}
+	cmd, refusal := m.disp.Table().FindJournaled(argv)
+	if refusal != "" {
+		return refusal
+	}
+	err := write(ctx, m.replayer.Units, 0, &allSlots, func(*command.Ctx) error {
+		return m.replayer.Replay(cmd, argv, resp.AppendCommand(nil, argv...))
+	})
+	if err == nil || strings.HasPrefix(err.Error(), "ERR Library '") && strings.HasSuffix(err.Error(), "' already exists") {
+		return nil
+	}
+	return fmt.Errorf("cannot load a function library: %w", err)
+}
+
+// apply replays commands, several for one slot in each lock hold.
+func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
+	if len(commands) == 0 {
+		return nil
+	}
+	if err := m.checkRoom(uint64(len(commands))); err != nil {
+		return err
+	}
+	if !m.replayer.MakeRoom(nowMs()) {
+		return errNoMemory
+	}
+	m.unsynced += len(commands)
+	next, table := &m.next, m.disp.Table()
+	err := next.parse(table, commands, &m.job.slots)
+	for err == nil && len(commands) > 0 {
+		s := next.slot
+		only := oneSlot(s)
+		err = write(ctx, m.replayer.Units, db, &only, func(*command.Ctx) (err error) {
+			if !m.Store.Hidden(s) {
+				return errReassign
+			}
+			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < pieceWords; {
+				if err := m.replayer.Replay(next.cmd, next.argv, next.encoded); err != nil {
+					return fmt.Errorf("%s failed in slot %d: %w", next.cmd.Name, s, err)
+				}
+				if args, commands = args+len(next.argv), commands[len(next.encoded):]; len(commands) > 0 {
+					err = next.parse(table, commands, &m.job.slots)
+				}
+			}
+			return err
+		})
+	}
+	if err != nil || m.unsynced < syncBytes {
+		return err
+	}
+	m.unsynced = 0
+	return m.commit(ctx)
+}
+
+// parse takes the first command of b. It accepts only writes to keys of one of slots.
+func (c *call) parse(table *command.Table, b []byte, slots *slot.Set) error {
+	var n int
+	if c.argv, n = parseCommand(b, c.argv); n == 0 {
+		return errors.New("malformed command from the source")
+	}
+	var refusal resp.Error
+	if c.cmd, refusal = table.FindJournaled(c.argv); refusal != "" {
+		return refusal
+	}
+	c.encoded = b[:n]
+	c.refs, _ = c.cmd.KeysOf(c.argv, c.refs[:0], false)
+	const forbidden = command.RunsScript | command.HandsOver | command.Admin
+	valid := len(c.refs) > 0 && c.cmd.Flags&(command.Write|command.MayReplicate) != 0 && c.cmd.Flags&forbidden == 0
+	for i, ref := range c.refs {
+		s := slot.Of(c.argv[ref.Index])
+		valid = valid && slots.Has(s) && (i == 0 || s == c.slot)
+		c.slot = s
+	}
+	if !valid {
+		return fmt.Errorf("%s from the source is not a write to a migrating slot", c.cmd.Name)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/journal"
+)
+
+// newTransfers returns the engine of atomic slot migration, or nil outside cluster mode.
+func (n *Node) newTransfers() *transfer.Engine {
+	if !n.cfg.Now().ClusterEnabled {
+		return nil
+	}
+	return transfer.New(transfer.Deps{
+		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
+		Commit: n.commitTransfer, Dial: n.dialPeer, Room: n.roomForImport,
+	})
+}
+
+func (n *Node) logTransfer(e transfer.Event) {
+	job, slots, peer := zap.String("job", e.Job), zap.String("slots", e.Slots), zap.String("peer", e.Peer)
+	switch e.Kind {
+	case transfer.Started:
+		if e.Exporting {
+			n.log.Info("Slot migration {job} started: exporting slots {slots} to node {peer}", job, slots, peer)
+		} else {
+			n.log.Info("Slot migration {job} started: importing slots {slots} from node {peer}", job, slots, peer)
+		}
+	case transfer.Completed:
+		n.log.Info("Slot migration {job} completed in {duration_ms} ms", job, zap.Int64("duration_ms", e.Took.Milliseconds()))
+	case transfer.Cancelled:
+		n.log.Info("Slot migration {job} was cancelled", job)
+	case transfer.Failed:
+		n.log.Warn("Slot migration {job} failed: {error}", job, zap.Error(e.Err))
+	case transfer.Recovering:
+		n.log.Info("Cleaning up after an interrupted migration of slots {slots}", slots)
+	}
+}
+
+// commitTransfer also waits for the append-only file, so that a shard without replicas survives the crash of its process.
+func (n *Node) commitTransfer(ctx context.Context) bool {
+	stream := n.repl.Stream
+	for total := stream.Total(); stream.Total()-n.aof.Lag() < total && ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
+		n.aof.Commit()
+	}
+	return n.migration.commit(ctx)
+}
+
+// dialPeer logs in as a replica would. Clusters without replicas often have no masterauth, so requirepass is the fallback.
+func (n *Node) dialPeer(ctx context.Context, peer *topology.Node) (*client.Client, error) {
+	v := n.cfg.Now()
+	o := client.Options{Username: v.MasterUser, Password: cmp.Or(v.MasterAuth, v.RequirePass), LocalAddr: v.BindSourceAddr}
+	if v.TLSReplication || v.TLSCluster {
+		o.TLS = n.tls.Dial()
+	}
+	return client.Dial(ctx, net.JoinHostPort(peer.IP, strconv.Itoa(int(peer.ClientPort(o.TLS != nil)))), o)
+}
+
+func (n *Node) roomForImport() int64 {
+	v := n.cfg.Now()
+	if v.MaxMemory == 0 {
+		return math.MaxInt64
+	}
+	room := v.MaxMemory - n.besidesNow()
+	if !n.store.Evictable(v.MaxMemoryPolicy) {
+		room -= n.store.UsedBytes()
+	}
+	return room
+}
+
+// clusterSink passes writes to the journal and to a running slot export.
+type clusterSink struct {
+	stream    *journal.Stream
+	transfers *transfer.Engine
+}
+
+func (s *clusterSink) Active() bool { return s.stream.Active() || s.transfers.Exporting() }
+
+func (s *clusterSink) Append(e *journal.Effects) int64 {
+	s.transfers.Observe(e)
+	return s.stream.Append(e)
+}

@@ -1,0 +1,291 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// slowRate keeps a job in its copy phase for minutes.
+const slowRate = 1000
+
+// lastJob returns a field of the node's newest atomic migration.
+func (p *process) lastJob(field string) string {
+	c := p.dial()
+	defer func() { _ = c.Close() }()
+	jobs, _ := c.Do(p.t.Context(), "CLUSTER", "GETSLOTMIGRATIONS").Slice()
+	if len(jobs) == 0 {
+		return ""
+	}
+	fields := jobs[0].([]any)
+	return fmt.Sprint(fields[slices.Index(fields, any(field))+1])
+}
+
+func (p *process) awaitJob(state string) {
+	p.t.Helper()
+	p.eventually(patience, "the job is "+state, func() bool { return p.lastJob("state") == state })
+}
+
+func (p *process) awaitClean() {
+	p.t.Helper()
+	p.eventually(patience, "no slot in transit", func() bool { return p.info("slot_migration_transit_slots") == "0" })
+}
+
+func (m *slotMove) export(rate int) {
+	m.t.Helper()
+	require.Equal(m.t, "OK", m.source.try("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.id(), "RATE", rate))
+}
+
+// stage starts a slow job and waits until the target has some of its keys.
+func (m *slotMove) stage() {
+	m.t.Helper()
+	m.export(slowRate)
+	m.target.eventually(patience, "has staged keys", func() bool { return m.target.info("db0") != "" })
+}
+
+// repeat runs Lua statements n times on the source, with the counter i and the key prefix k of slot 0.
+func (m *slotMove) repeat(n int, statements string) {
+	m.t.Helper()
+	script := fmt.Sprintf("local k, call = KEYS[1], redis.call for i = 1, %d do %s end return 1", n, statements)
+	require.Equal(m.t, "1", m.source.try("EVAL", script, 1, inSlot0("")))
+}
+
+func (m *slotMove) fill() { m.repeat(5000, "call('SET', k..i, string.rep('v', 200))") }
+
+func TestAtomicMigrationKeepsEveryType(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 1)
+	for size, n := range map[string]int{"small": 5, "large": 8000} {
+		m.repeat(n, `local k, v = k..'`+size+`', 'a value of some length '..i
+			call('APPEND', k..'string', v) call('INCR', k..'int') call('RPUSH', k..'list', v, i) call('SADD', k..'set', v)
+			call('SADD', k..'ints', i) call('ZADD', k..'zset', i / 7, v, '-inf', 'least') call('HSET', k..'hash', i, v)
+			call('HSET', k..'timed', i, v) call('XADD', k..'stream', i, 'f', v, 'g', i) call('PFADD', k..'hll', v)
+			if i == 4 then
+				call('HPEXPIREAT', k..'timed', 4102444800000, 'FIELDS', 1, 2) call('PEXPIREAT', k..'zset', 4102444800001)
+				call('XGROUP', 'CREATE', k..'stream', 'g', 0) call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', k..'stream', '>')
+				call('XDEL', k..'stream', 2)
+			end`)
+	}
+	require.Equal(t, "lib", m.source.try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
+	describe := func(p *process) []string {
+		all := []string{p.try("DEBUG", "DIGEST"), p.try("DBSIZE"), p.try("FCALL", "lib", 1, inSlot0(""))}
+		for _, k := range []string{inSlot0("small"), inSlot0("large")} {
+			_, stream, _ := strings.Cut(p.try("XINFO", "STREAM", k+"stream"), "last-generated-id")
+			all = append(all, stream, p.try("XINFO", "GROUPS", k+"stream"), p.try("XPENDING", k+"stream", "g"),
+				p.try("HPEXPIRETIME", k+"timed", "FIELDS", 2, 1, 2), p.try("PEXPIRETIME", k+"zset"))
+		}
+		return all
+	}
+	want := describe(m.source)
+	requireMoved := func(from, to *process) {
+		t.Helper()
+		from.awaitJob("success")
+		to.awaitJob("success")
+		require.Equal(t, want, describe(to))
+		from.awaitClean()
+		m.replicaOf(from).caughtUp(from)
+		m.replicaOf(to).caughtUp(to)
+		m.replicaOf(to).awaitClean()
+		require.Equal(t, want[0], m.replicaOf(to).try("DEBUG", "DIGEST"))
+		require.Empty(t, from.info("db0")+m.replicaOf(from).info("db0"))
+	}
+	blocked := make(chan string)
+	go func() { blocked <- m.source.try("BLPOP", inSlot0("absent"), 0) }()
+	m.source.eventually(patience, "blocked", func() bool { return m.source.info("blocked_clients") == "1" })
+	m.export(0)
+	requireMoved(m.source, m.target)
+	require.Equal(t, "-MOVED 0 "+m.target.addr(), <-blocked)
+	require.Equal(t, want[1], m.source.lastJob("keys_done"))
+
+	id := m.source.try("CLUSTER", "MIGRATION", "IMPORT", 0, 4, 5, 9)
+	m.source.awaitJob("success")
+	requireMoved(m.target, m.source)
+	require.Contains(t, m.target.try("CLUSTER", "MIGRATION", "STATUS", "ID", id), "operation migrate state completed")
+
+	for _, cli := range proc.Peers(t, "valkey-cli") {
+		m.run(cli, "--cluster", "reshard", m.source.addr(), "--cluster-from", m.source.id(), "--cluster-to", m.target.id(),
+			"--cluster-slots", "1", "--cluster-yes", "--cluster-use-atomic-slot-migration")
+		require.Equal(t, "0-0", m.source.lastJob("slot_ranges"))
+		requireMoved(m.source, m.target)
+	}
+}
+
+// Clients that understand only MOVED write while their slot moves back and forth.
+func TestAtomicMigrationUnderWrites(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0)
+	m.fill()
+	var stop atomic.Bool
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop.Store(true)
+	for w := range 3 {
+		here, there := m.source.dial(), m.target.dial()
+		writers.Go(func() {
+			defer func() { _, _ = here.Close(), there.Close() }()
+			name := func(n int64) string { return inSlot0(fmt.Sprint("counter", w, ":", n)) }
+			for n := int64(0); !stop.Load(); {
+				replies, err := here.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+					p.Incr(t.Context(), name(n))
+					p.Rename(t.Context(), name(n), name(n+1))
+					return nil
+				})
+				if redis.HasErrorPrefix(err, "MOVED") || redis.HasErrorPrefix(err, "EXECABORT") {
+					here, there = there, here
+				} else if n++; !assert.NoError(t, err) || !assert.Equal(t, n, replies[0].(*redis.IntCmd).Val()) {
+					return
+				}
+			}
+		})
+	}
+	m.source.eventually(patience, "all writers run", func() bool { return m.source.try("DBSIZE") == "5006" })
+	for range 10 {
+		m.export(20e6)
+		m.source.awaitJob("success")
+		m.target.awaitJob("success")
+		require.Equal(t, "5006", m.target.try("DBSIZE"))
+		require.Equal(t, "0", m.source.try("DBSIZE"))
+		require.NotRegexp(t, "ASK|TRYAGAIN|CLUSTERDOWN", m.source.try("INFO", "errorstats"))
+		m.source, m.target = m.target, m.source
+	}
+}
+
+func TestAtomicMigrationAborts(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--appendonly", "yes", "--cluster-node-timeout", "3000")
+	m.fill()
+	requireAborted := func(state, message string) {
+		t.Helper()
+		m.source.awaitJob(state)
+		require.Contains(t, m.source.lastJob("message"), message)
+		m.target.awaitClean()
+		require.Empty(t, m.target.info("db0"))
+		require.Equal(t, "5003", m.source.try("DBSIZE"))
+		require.NotContains(t, m.target.try("CLUSTER", "NODES"), "[")
+	}
+
+	m.stage()
+	for command, want := range map[string]string{
+		"DBSIZE": "0", "KEYS *": "[]", "SCAN 0": "[0 []]", "RANDOMKEY": "(nil)", "CLUSTER COUNTKEYSINSLOT 0": "0", "CLUSTER GETKEYSINSLOT 0 1": "[]",
+		"GET " + inSlot0("1"):                     "-MOVED 0 " + m.source.addr(),
+		"CLUSTER SETSLOT 0 NODE " + m.target.id(): "-ERR Slot import in progress.",
+		"TRIMSLOTS RANGES 1 0 0":                  "-ERR Slot import in progress.",
+		"CLUSTER MIGRATION IMPORT 9 10":           "-ERR overlapping import exists for slot range: 9-10",
+	} {
+		var args []any
+		for word := range strings.FieldsSeq(command) {
+			args = append(args, word)
+		}
+		assert.Equal(t, want, m.target.try(args...), command)
+	}
+	require.Equal(t, "5003", m.source.lastJob("keys_total"))
+	require.Equal(t, "OK", m.source.try("CLUSTER", "CANCELSLOTMIGRATIONS"))
+	requireAborted("cancelled", "operator")
+
+	m.stage()
+	require.Equal(t, "OK", m.target.try("FLUSHALL"))
+	requireAborted("failed", "flushed")
+
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 1<<20))
+	m.export(0)
+	requireAborted("failed", "OOM")
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 0))
+
+	m.stage()
+	require.Contains(t, m.target.try("BGREWRITEAOF"), "started")
+	m.target.eventually(patience, "rewritten", func() bool { return m.target.info("aof_rewrite_in_progress") == "0" })
+	m.target.kill()
+	m.target.launch()
+	requireAborted("failed", "lost the connection")
+	require.NotEqual(t, "0", m.target.info("slot_migration_trimmed_keys"))
+
+	require.Equal(t, "-ERR the slot 0 is served by this node", m.source.try("TRIMSLOTS", "RANGES", 1, 0, 0))
+	require.Equal(t, "OK", m.source.try("CLUSTER", "FLUSHSLOT", 0))
+	require.Equal(t, "0", m.source.try("DBSIZE"))
+}
+
+// The tool finishes after a primary is killed during the copy, or while the slots are frozen and the handoff is undecided.
+func TestAtomicMigrationSurvivesKills(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"source copying", "target copying", "source frozen", "target frozen"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newSlotMove(t, 1, "--cluster-consistency", "strict", "--cluster-node-timeout", "3000", "--cluster-strict-ack-timeout", "2500")
+			m.fill()
+			role, phase, _ := strings.Cut(name, " ")
+			end := map[string]**process{"source": &m.source, "target": &m.target}[role]
+			victim, successor := *end, m.replicaOf(*end)
+			if phase == "frozen" { // the voters accept the handoff, but the source does not hear of it
+				m.dropPackets("slot-accepted")
+			}
+			var acked atomic.Int64
+			var stop atomic.Bool
+			var writer sync.WaitGroup
+			defer stop.Store(true)
+			client := m.client()
+			writer.Go(func() {
+				for ; !stop.Load(); time.Sleep(time.Millisecond) {
+					if client.SAdd(t.Context(), inSlot0("log"), acked.Load()).Err() == nil {
+						acked.Add(1)
+					}
+				}
+			})
+			tool := proc.Prepare(t, binary, "cluster", "reshard", m.nodes[2].addr(), "--from", m.source.id(), "--to", m.target.id(),
+				"--slots", "10", "--rate", "1", "--yes")
+			tool.Start()
+			m.target.eventually(patience, phase, func() bool {
+				return m.target.info("db0") != "" && (phase == "copying" || m.target.lastJob("state") == "failover-requested")
+			})
+			victim.kill()
+			m.dropPackets("-1")
+			*end = successor
+			victim.launch()
+			require.Zero(t, tool.Code(2*patience), tool.Out.String())
+			stop.Store(true)
+			writer.Wait()
+			logged, err := strconv.ParseInt(m.target.try("SCARD", inSlot0("log")), 10, 64)
+			require.NoError(t, err)
+			require.GreaterOrEqual(t, logged, acked.Load())
+			require.Equal(t, "5004", m.target.try("DBSIZE"))
+			m.source.awaitClean()
+			require.Empty(t, m.source.info("db0"))
+		})
+	}
+}
+
+func (m *slotMove) dropPackets(kind string) {
+	for _, p := range m.nodes {
+		if !p.HasEnded() {
+			require.Equal(m.t, "OK", p.try("DEBUG", "DROP-CLUSTER-PACKET-FILTER", kind))
+		}
+	}
+}
+
+func TestRebalanceByMemoryAndDrain(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0)
+	require.Equal(t, "1", m.source.try("EVAL", "for i = 1, 9000 do redis.pcall('SET', i, string.rep('v', 200)) end return 1", 0))
+	count := func(p *process) int { n, _ := strconv.Atoi(p.try("DBSIZE")); return n }
+	total := count(m.source)
+	added := newGrid(t, 1).nodes[0]
+	m.run(binary, "cluster", "add-node", added.addr(), m.source.addr(), "--yes")
+	m.run(binary, "cluster", "rebalance", m.source.addr(), "--by", "memory", "--use-empty-masters", "--yes")
+	for _, p := range append(m.nodes, added) {
+		require.InEpsilon(t, total/4, count(p), 0.05)
+	}
+	require.Contains(t, m.run(binary, "cluster", "rebalance", m.source.addr(), "--by", "memory", "--yes"), "Nothing to move")
+	m.run(binary, "cluster", "del-node", m.source.addr(), m.source.id(), "--drain", "--yes")
+	require.Equal(t, total, count(m.nodes[1])+count(m.nodes[2])+count(added))
+	require.Equal(t, "3", added.cluster("cluster_known_nodes"))
+}
