@@ -99,7 +99,7 @@ func TestBusSecret(t *testing.T) {
 					return slices.ContainsFunc(conns, func(c *client) bool { return c.do("SET", key, "v") == "OK" })
 				}, "%s is set", key)
 			}
-			told := strings.Count(all[0].out.String(), " refused: link: ")
+			told := strings.Count(all[0].out.String(), " failed: handshake rejected")
 			stranger := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", "2000", "cluster-bus-secret", x.stranger)
 			c, in := stranger.dial(), all[0].dial()
 			require.Equal(t, "OK", c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(all[0].port)))
@@ -113,7 +113,7 @@ func TestBusSecret(t *testing.T) {
 			}
 			once(stranger, x.told, 0)
 			if x.counter == "cluster_rejects_wrong_auth" { // of a wrong secret the dialer says nothing
-				once(all[0], " refused: link: ", told)
+				once(all[0], " failed: handshake rejected", told)
 			}
 		})
 	}

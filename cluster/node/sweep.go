@@ -105,7 +105,7 @@ func (n *Node) claimLoaded(done chan<- struct{}) {
 			return
 		}
 	}
-	n.log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.String("error", string(refused)))
+	n.log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.String("error", refused))
 }
 
 // claimTries: a claim is refused when the slot map that this node had not heard of gives some of the slots to others. Asked again, the
