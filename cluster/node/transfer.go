@@ -12,7 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/client"
+	respclient "github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
@@ -57,13 +57,13 @@ func (n *Node) commitTransfer(ctx context.Context) bool {
 }
 
 // dialPeer logs in as a replica would. Clusters without replicas often have no masterauth, so requirepass is the fallback.
-func (n *Node) dialPeer(ctx context.Context, peer *topology.Node) (*client.Client, error) {
+func (n *Node) dialPeer(ctx context.Context, peer *topology.Node) (*respclient.Client, error) {
 	v := n.cfg.Now()
-	o := client.Options{Username: v.MasterUser, Password: cmp.Or(v.MasterAuth, v.RequirePass), LocalAddr: v.BindSourceAddr}
+	o := respclient.Options{Username: v.MasterUser, Password: cmp.Or(v.MasterAuth, v.RequirePass), LocalAddr: v.BindSourceAddr}
 	if v.TLSReplication || v.TLSCluster {
 		o.TLS = n.tls.Dial()
 	}
-	return client.Dial(ctx, net.JoinHostPort(peer.IP, strconv.Itoa(int(peer.ClientPort(o.TLS != nil)))), o)
+	return respclient.Dial(ctx, net.JoinHostPort(peer.IP, strconv.Itoa(int(peer.ClientPort(o.TLS != nil)))), o)
 }
 
 func (n *Node) roomForImport() int64 {
