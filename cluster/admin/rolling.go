@@ -198,7 +198,7 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 	}
 }
 
-// healthy returns nil if all members are up and in sync in every member's view.
+// healthy returns nil if all members are up and in sync in every member's view, and no slot is migrating.
 func (r *rollout) healthy() error {
 	if report := r.now.diagnose(); !report.OK() {
 		return errors.New(report.Problems[0])
@@ -206,6 +206,9 @@ func (r *rollout) healthy() error {
 	for _, seen := range r.now.seen {
 		if err := seen.Status.Ready(seen.Nodes); err != nil {
 			return fmt.Errorf("%s: %w", seen.Addr, err)
+		}
+		if r.now.vitals[seen.Want].number("slot_migrations_active") > 0 {
+			return fmt.Errorf("%s is migrating slots", seen.Addr)
 		}
 		for i := range r.members {
 			member := &r.members[i]

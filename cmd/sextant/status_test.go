@@ -129,6 +129,13 @@ func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	assert.Contains(t, fails(t, restart...), "not safe to stop")
 	must(t, append(restart, "--allow-downtime")...)
 
+	ask(t, f.ports[1], "CLIENT", "PAUSE", "60000", "WRITE") // stalls the migration
+	ask(t, f.ports[0], "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3000", "3400", "NODE", n[1].ID)
+	assert.Contains(t, renderStatus(f.awaitState("healthy")), n[0].Addr+" -> "+n[1].Addr+", slots 3000-3400")
+	assert.Contains(t, fails(t, append(restart, "--wait", "200ms")...), "is migrating slots")
+	ask(t, f.ports[1], "CLIENT", "UNPAUSE")
+	f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "healthy" && len(s.Migrations) == 0 })
+
 	ask(t, f.ports[0], "CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
 	assert.Equal(t, []admin.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
 }
