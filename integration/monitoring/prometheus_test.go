@@ -124,8 +124,8 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	for _, name := range regexp.MustCompile(`sextant_\w+`).FindAllString(documented, -1) {
 		p.await(name + " or " + name + "_count")
 	}
-	// On an overloaded machine these are true, and they stay on for minutes.
-	p.await(`absent(ALERTS{alertname!~"Sextant(Failover|SlowCommands|WritesInDoubt|BusPeerRejected)"})`)
+	// Alerts about past events are left out: a stall of the test machine can cause such an event.
+	p.await(`absent(ALERTS{severity="critical"} or ALERTS{alertname=~"Sextant(Node.*|NoFailureTolerance|Replication.*|MemoryNearLimit)"})`)
 
 	kill := func(i int) {
 		nodes[i].Kill()

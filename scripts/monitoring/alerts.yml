@@ -164,6 +164,13 @@ groups:
           summary: "Over 1% of the commands on {{ $labels.instance }} take more than 100 ms."
           description: See SLOWLOG GET.
 
+      - alert: SextantSlotMigrationFailed
+        expr: increase(sextant_slot_migrations_failed_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A slot migration failed on {{ $labels.instance }}."
+          description: CLUSTER GETSLOTMIGRATIONS gives the reason.
+
       - alert: SextantSlotsLeftOpen
         expr: sextant_cluster_open_slots > 0
         for: 1h
