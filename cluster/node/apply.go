@@ -112,6 +112,7 @@ func (n *Node) bindConfig() {
 	c.OnChange(func(_, v *Values) error { n.latency.SetThreshold(v.LatencyMonitorThreshold); return nil }, "latency-monitor-threshold")
 	c.OnChange(func(_, v *Values) error { n.commands.SetTracking(v.LatencyTracking); return nil }, "latency-tracking")
 	c.OnChange(func(_, v *Values) error { n.commands.SetPercentiles(v.LatencyTrackingInfoPercentiles); return nil }, "latency-tracking-info-percentiles")
+	c.OnChange(func(_, v *Values) error { n.disp.SetImportMode(v.ImportMode); return nil }, "import-mode")
 	c.OnChange(n.changeDir, "dir")
 	c.OnChange(func(_, v *Values) error {
 		n.disp.SetGate(dispatch.GateReadOnly, n.repl.IsReplica() && v.ReplicaReadOnly)

@@ -85,7 +85,8 @@ func (f *front) connDeps(role func() string) conn.Deps {
 	v := f.cfg.Now()
 	return conn.Deps{
 		Clients: clients{f}, Tracking: tracker{f}, Users: f.acl, Databases: int(v.Databases), ClusterMode: v.ClusterEnabled,
-		Node: conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
+		ImportMode: func() bool { return f.cfg.Now().ImportMode },
+		Node:       conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}
 }
 

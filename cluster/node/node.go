@@ -260,6 +260,7 @@ func (n *Node) buildDispatch(v *Values) {
 	n.disp.SetScriptLimit(v.BusyReplyThreshold)
 	n.disp.SetExpireEffort(v.ActiveExpireEffort)
 	n.disp.SetGate(dispatch.GateProtected, v.ProtectedMode)
+	n.disp.SetImportMode(v.ImportMode)
 }
 
 func memoryLimits(v *Values) dispatch.Memory {

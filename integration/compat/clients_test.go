@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func sendLines(t *testing.T, c *client, commands string) (last string) {
@@ -47,5 +48,28 @@ func TestClientFiltersAgainstValkey(t *testing.T) {
 		a, b, c := id(), id(), id()
 		assert.Equal(t, "1", s.say("CLIENT", "KILL", "ID", a, b, c, "NOT-ID", a, "NOT-ID", b), s.name)
 		assert.Equal(t, "2", s.say("CLIENT", "KILL", "ID", a, b), s.name)
+	}
+}
+
+func TestImportModeAgainstValkey(t *testing.T) {
+	t.Parallel()
+	p := besidePeer(t, "valkey", false)
+	p.agree(t, onlyNames, `FLUSHALL; COMMAND INFO client|import-source; CLIENT SETNAME tool;`+withPrefix("CLIENT IMPORT-SOURCE", "; on; x; off")+`;
+		CONFIG SET import-mode yes; CLIENT IMPORT-SOURCE x; CLIENT IMPORT-SOURCE on; CLIENT LIST FLAGS I;
+		SET a 1 PXAT 5; INCR a; TTL a; KEYS *; SCAN 0; RANDOMKEY; RPUSH b x; PEXPIREAT b 5; RPUSH b y; GETEX a PXAT 6; PEXPIRETIME a;
+		CLIENT IMPORT-SOURCE off; GET a; EXISTS b; KEYS *; DBSIZE;
+		CLIENT IMPORT-SOURCE on; PERSIST a; HSET h f 1; HPEXPIREAT h 5 FIELDS 1 f; HGET h f; CLIENT IMPORT-SOURCE off; GET a; HGET h f;
+		CONFIG SET maxmemory-policy allkeys-lru maxmemory 1; SET c 1; DBSIZE; CONFIG SET maxmemory 0 import-mode no; EXISTS b`)
+}
+
+func TestImportModeSuspendsExpiryAndReplicates(t *testing.T) {
+	t.Parallel()
+	primary, replica := sextantServer(t, "--import-mode", "yes"), sextantServer(t)
+	sendLines(t, replica.dial(t), "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+	replica.inSync(primary)
+	require.Equal(t, "3", sendLines(t, primary.dial(t), "CLIENT IMPORT-SOURCE on; SET a 7 PXAT 5; SET b 7 PXAT 5; SET c 7 PXAT 5; BLPOP none 0.3; DBSIZE"))
+	sendLines(t, primary.dial(t), "INCR a; CLIENT IMPORT-SOURCE on; INCR b; PERSIST b; CONFIG SET import-mode no")
+	for _, s := range []*server{primary, replica} {
+		s.eventually("c expires", func() bool { return s.say("DBSIZE") == "2" && s.say("MGET", "a", "b") == "1\n8" })
 	}
 }

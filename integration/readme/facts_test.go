@@ -365,6 +365,8 @@ const (
 
 // ours are commands that 7.2 does not have, and why we have them.
 var ours = map[string]string{
+	"CLIENT|IMPORT-SOURCE": "of Valkey 8.1",
+
 	"CLUSTER|SLOT-STATS": "of Valkey 8 and Redis 8.2",
 	"HOTKEYS":            "of Redis 8.6",
 	"HOTKEYS|GET":        "of Redis 8.6",

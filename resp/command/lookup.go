@@ -71,6 +71,15 @@ func (c *Ctx) Created(key []byte) { c.Notify(EventNew, "new", key) }
 // is set rather than acted on, since the deletion follows in the same stream.
 func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary | session.InReplay) }
 
+// ExpiresAtOnce reports whether setting the expiry time at must delete the key or field instead. An import source may set a
+// past time, because its own server decides when the key goes.
+func (c *Ctx) ExpiresAtOnce(at int64) bool {
+	if at > c.Txn.Now() || c.Obeys() {
+		return false
+	}
+	return at <= 0 || !c.Sess.Any(session.ImportSource) || c.Txn.View() != store.ViewStream
+}
+
 // Int reads argv[i] as an integer; it answers the error and reports false if it is none.
 func (c *Ctx) Int(i int) (int64, bool) {
 	n, ok := value.ParseInt(c.Argv[i])

@@ -43,6 +43,8 @@ const (
 	GateMoving
 	// GateFresh: a load has just begun, and what it concerns waits; see SetLoading.
 	GateFresh
+	// GateImport: import-mode is on, so eviction is suspended; see SetImportMode and importView.
+	GateImport
 )
 
 // SetGate closes (on) or opens a gate. Any goroutine.

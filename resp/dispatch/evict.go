@@ -69,7 +69,8 @@ func (w *worker) makeRoom() bool {
 			return true
 		}
 		policy := store.Policy(d.limits.policy.Load())
-		if tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
+		suspended := Gate(d.gates.Load())&GateImport != 0
+		if suspended || tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			d.recount()
 			return d.store.UsedBytes()+d.other() <= limit

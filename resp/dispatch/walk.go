@@ -328,6 +328,9 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	}
 	w.txn.SelectDB(c.sess.DB())
 	w.txn.SetView(c.view(d, gates))
+	if gates&GateImport != 0 {
+		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
+	}
 	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
 	if c.conn == nil && !c.local {
 		ctx.Nested = 1 // whoever has no connection cannot be parked

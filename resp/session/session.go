@@ -51,6 +51,7 @@ const (
 	Redirect                         // CLIENT CAPA redirect: a standalone replica sends it to the primary
 	TLS                              // came over TLS: it is told the TLS ports of others
 	IPv6                             // connected over IPv6
+	ImportSource                     // CLIENT IMPORT-SOURCE ON
 )
 
 // AllTracking is every state of CLIENT TRACKING.

@@ -21,6 +21,8 @@ type Deps struct {
 	Databases int
 	// ClusterMode refuses SELECT of any database but 0.
 	ClusterMode bool
+	// ImportMode, if not nil, reports whether import-mode is on.
+	ImportMode func() bool
 }
 
 // Node is what HELLO tells.

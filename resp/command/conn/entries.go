@@ -69,7 +69,7 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "2.4.0", Arity: -3, Flags: admin, Reply: "OK | int", Run: f.kill,
-					Args: "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
+					Args: "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
 					Doc: command.Doc{Summary: "Closes connections, by address or by filters that must all fit.", Complexity: "O(n) for n connections",
 						History: []string{"2.8.12: Added new filter format.", "2.8.12: ID option.", "3.2.0: Added MASTER type in for TYPE option.",
 							"5.0.0: Replaced SLAVE TYPE with REPLICA. SLAVE still supported for backward compatibility.", "6.2.0: LADDR option."}},
@@ -82,6 +82,10 @@ func Commands(d Deps) []command.Command {
 						History: []string{"2.8.12: Added unique client id field.", "5.0.0: Added optional TYPE filter.",
 							"6.0.0: Added user field.", "6.2.0: Added argv-mem, tot-mem, laddr and redir fields and the optional ID filter.",
 							"7.0.0: Added resp, multi-mem, rbs and rbp fields.", "7.0.3: Added ssub field."}},
+				},
+				{
+					Name: "IMPORT-SOURCE", Since: "8.1.0", Arity: 3, Flags: command.NoScript | always, Args: "(enabled=ON|OFF)", Reply: "OK", Run: f.importSource,
+					Doc: command.Doc{Summary: "Lets the connection access expired keys while import-mode is on.", Complexity: "O(1)"},
 				},
 				{
 					Name: "NO-EVICT", Since: "7.0.0", Arity: 3, Flags: admin, Args: "(enabled=ON|OFF)", Reply: "OK", Run: flagCommand(noEvict),

@@ -195,7 +195,7 @@ var laterLetters = []struct {
 	flag   session.Flags
 	letter byte
 }{
-	{session.Unix, 'U'}, {session.ReadOnly, 'r'}, {session.NoEvict, 'e'}, {session.NoTouch, 'T'},
+	{session.Unix, 'U'}, {session.ReadOnly, 'r'}, {session.NoEvict, 'e'}, {session.NoTouch, 'T'}, {session.ImportSource, 'I'},
 }
 
 func (i *Info) flags() string {
@@ -371,6 +371,8 @@ func clientHelp(c *command.Ctx) {
 		"    Tell how this connection is tracking.",
 		"UNBLOCK <clientid> [TIMEOUT|ERROR]",
 		"    Wake a blocked connection.",
+		"IMPORT-SOURCE (ON|OFF)",
+		"    Let this connection access expired keys while import-mode is on.",
 		"NO-EVICT (ON|OFF)",
 		"    Keep this connection from being closed for its memory.",
 		"NO-TOUCH (ON|OFF)",

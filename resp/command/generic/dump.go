@@ -119,7 +119,7 @@ func (f family) restoreValue(c *command.Ctx) {
 	if mortal && !o.absTTL {
 		at += c.Txn.Now()
 	}
-	if mortal && at <= c.Txn.Now() && !c.Obeys() {
+	if mortal && c.ExpiresAtOnce(at) {
 		if existed {
 			c.Txn.Delete(key)
 			c.Notify(command.EventGeneric, "del", key)

@@ -57,7 +57,7 @@ func (f family) expireGeneric(c *command.Ctx, base, unit int64) {
 		return
 	}
 	c.Out.Int(1)
-	if at <= c.Txn.Now() && !c.Obeys() {
+	if c.ExpiresAtOnce(at) {
 		c.Txn.Delete(key)
 		c.Notify(command.EventGeneric, "del", key)
 		propagateDeletion(c, key, f.LazyExpire())

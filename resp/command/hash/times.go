@@ -154,7 +154,7 @@ func (t *timing) begin() {
 // set gives a field that is there the time, and reports whether that deleted it.
 func (t *timing) set(field []byte) (gone bool) {
 	t.begin()
-	if t.at != 0 && t.at <= t.c.Txn.Now() && !t.c.Obeys() {
+	if t.at != 0 && t.c.ExpiresAtOnce(t.at) {
 		t.e.Delete(field)
 		t.removed = append(t.removed, field)
 		gone = true
@@ -408,7 +408,7 @@ func (f family) hsetex(c *command.Ctx) {
 		}
 	}
 	c.Out.Int(1)
-	if s.timed && s.at <= c.Txn.Now() && !c.Obeys() {
+	if s.timed && c.ExpiresAtOnce(s.at) {
 		f.setGone(c, key, entry, h, found, s.pairs)
 		return
 	}

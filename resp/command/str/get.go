@@ -123,7 +123,7 @@ func (f family) getex(c *command.Ctx) {
 		return
 	}
 	bulk(c, e)
-	if at <= c.Txn.Now() && !c.Obeys() {
+	if c.ExpiresAtOnce(at) {
 		c.Txn.Delete(key)
 		c.Notify(command.EventGeneric, "del", key)
 		if f.LazyExpire() {

@@ -21,7 +21,6 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"debug-context", "", "crash reports do not include it"},
 	{"extended-redis-compatibility", "no", "the node always reports itself as Redis 7.2"},
 	{"hash-seed", "", "seeds are chosen at the start"},
-	{"import-mode", "no", "use REPLICAOF to import data"},
 	{"io-threads-always-active", "no", "all event loops are always active"},
 	{"key-memory-histograms", "no", "INFO keysizes counts elements"},
 	{"lazyexpire-nested-arbitrary-keys", "yes", "lazy expiry is not configurable"},

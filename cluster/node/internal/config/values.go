@@ -109,6 +109,7 @@ type Values struct {
 	MaxMemoryEvictionTenacity     int64
 	LFULogFactor                  int64
 	LFUDecayTime                  int64
+	ImportMode                    bool
 	ActiveExpireEffort            int64
 	LazyfreeLazyEviction          bool
 	DualChannelReplicationEnabled bool

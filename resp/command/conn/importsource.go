@@ -1,0 +1,14 @@
+package conn
+
+import (
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+func (f *family) importSource(c *command.Ctx) {
+	if !command.Is(c.Argv[2], "OFF") && (f.ImportMode == nil || !f.ImportMode()) {
+		c.Fail("ERR Server is not in import mode")
+		return
+	}
+	flagCommand(session.ImportSource)(c)
+}
