@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -33,10 +34,10 @@ func migrationFlags(c *cobra.Command, o *admin.MoveOptions) {
 	c.Flags().BoolVar(&o.KeyByKey, "key-by-key", false, "move keys with MIGRATE instead of atomically")
 	c.Flags().Func("rate", "limit the copy to this many `MB` per second", func(text string) error {
 		mb, err := strconv.ParseFloat(text, 64)
-		if valid := mb == 0 || mb >= 0.001 && mb <= 1e6; err != nil || !valid {
+		if valid := mb >= 0; err != nil || !valid {
 			return errors.New("expected megabytes per second from 0.001 to 1000000, or 0 for no limit")
 		}
-		o.Rate = int64(mb * 1e6)
+		o.Rate = int64(math.Ceil(min(mb, 1e6) * 1e6))
 		return nil
 	})
 }

@@ -169,6 +169,7 @@ func TestAtomicMigrationAborts(t *testing.T) {
 		t.Helper()
 		m.source.awaitJob(state)
 		require.Contains(t, m.source.lastJob("message"), message)
+		m.target.eventually(patience, "ends its job", func() bool { return m.target.info("slot_migrations_active") == "0" })
 		m.target.awaitClean()
 		require.Empty(t, m.target.info("db0"))
 		require.Equal(t, "5003", m.source.try("DBSIZE"))
@@ -201,6 +202,11 @@ func TestAtomicMigrationAborts(t *testing.T) {
 	m.export(0)
 	requireAborted("failed", "OOM")
 	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 0))
+
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "min-replicas-to-write", 1))
+	m.export(0)
+	requireAborted("failed", "NOREPLICAS")
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "min-replicas-to-write", 0))
 
 	m.stage()
 	require.Contains(t, m.target.try("BGREWRITEAOF"), "started")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // ErrSlotsMoving reports a slot migration at the source.
@@ -59,7 +60,12 @@ func OtherDatabase(db string) error {
 func (t Table) Translate(db string, argv []string) (e Effect, err error) {
 	name, args := argv[0], argv[1:]
 	switch name {
-	case "PING", "REPLCONF", "SELECT", "MULTI", "EXEC", "PUBLISH", "SPUBLISH", "SCRIPT", "FUNCTION":
+	case "REPLCONF":
+		if slices.Contains(args, rdb.AuxMigration) { // the source is Sextant, and may delete the moved keys next
+			return e, ErrSlotsMoving
+		}
+		return e, nil
+	case "PING", "SELECT", "MULTI", "EXEC", "PUBLISH", "SPUBLISH", "SCRIPT", "FUNCTION":
 		return e, nil
 	case "FLUSHALL", "FLUSHDB":
 		return Effect{Flush: name == "FLUSHALL" || db == "0"}, nil

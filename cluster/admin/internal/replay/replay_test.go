@@ -33,6 +33,11 @@ func TestProbes(t *testing.T) {
 	}
 }
 
+func TestMigrationRecordStopsImport(t *testing.T) {
+	_, err := Table{}.Translate("0", strings.Fields("REPLCONF GETACK * sextant-migration {}"))
+	require.ErrorIs(t, err, ErrSlotsMoving)
+}
+
 func TestExceptions(t *testing.T) {
 	var x Exceptions
 	for i, key := range []string{"a", "b", "a"} {

@@ -33,7 +33,7 @@ func (e *Engine) runCleaner() {
 	for e.life.Err() == nil {
 		var retry <-chan time.Time
 		if term, settled, inDoubt := e.unclaimed(); term.Err() == nil && (!settled.Empty() || !inDoubt.Empty()) {
-			if e.cluster.View().Leading && (e.fence(term, &inDoubt) || e.clean(term, units, &settled)) {
+			if leads(e.cluster.View()) && (e.fence(term, &inDoubt) || e.clean(term, units, &settled)) {
 				continue
 			}
 			retry = time.After(trimSlice)
@@ -45,6 +45,9 @@ func (e *Engine) runCleaner() {
 		}
 	}
 }
+
+// leads is false for a restarted primary that may have been replaced. A shard without a record has no lease to wait for.
+func leads(v *topology.View) bool { return v.Leading && (v.Serving || v.Rec.IsZero()) }
 
 func (e *Engine) unclaimed() (term context.Context, settled, inDoubt slot.Set) {
 	e.mu.Lock()
@@ -119,17 +122,18 @@ func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, 
 	return empty
 }
 
-// deleteSome deletes up to stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.
+// deleteSome deletes about stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.
 func deleteSome(c *command.Ctx, s slot.Slot, batch *words) [][]byte {
 	c.Txn.SetView(store.ViewStream)
 	if !selectNonEmpty(c.Txn, s, 0) {
 		return nil
 	}
 	batch.begin("UNLINK")
-	c.Txn.EachInSlot(s, func(entry store.Entry) bool {
-		batch.add(entry.Key())
-		return len(batch.argv) <= stepKeys
-	})
+	for pos := uint64(0); len(batch.argv) <= stepKeys/2; { // unlike EachInSlot, WalkSlot prefetches
+		if pos = c.Txn.WalkSlot(s, pos, stepKeys, func(entry store.Entry) { batch.add(entry.Key()) }); pos == 0 {
+			break
+		}
+	}
 	for _, key := range batch.argv[1:] {
 		c.Txn.Delete(key)
 	}

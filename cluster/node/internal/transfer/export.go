@@ -228,7 +228,8 @@ func (x *exporter) catchUp() error {
 // handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
 func (x *exporter) handOff() error {
 	j := x.job
-	err := x.changeTransit(j.ctx, func(_ *store.Txn, t *topology.Transit) error {
+	err := x.changeTransit(j.ctx, func(txn *store.Txn, t *topology.Transit) error {
+		j.keysDone.Store(countKeys(txn, &j.slots)) // forwarded writes have created and deleted keys too
 		x.claim(j)
 		t.Outgoing.Union(&j.slots)
 		return nil
@@ -254,6 +255,17 @@ func (x *exporter) handOff() error {
 			return err
 		}
 	}
+}
+
+func countKeys(t *store.Txn, slots *slot.Set) (n int64) {
+	for db := range t.Store().Databases() {
+		if t.SelectDB(db); t.Store().DBSize(db) > 0 {
+			for s := range slots.All {
+				n += int64(t.CountInSlot(s))
+			}
+		}
+	}
+	return n
 }
 
 // prepare makes a handoff at v's map version safe. Both primaries confirm their leases after that version was decided, so the

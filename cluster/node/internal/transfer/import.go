@@ -15,7 +15,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -37,15 +36,6 @@ type importer struct {
 	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
 	unsynced   int
 	next       call
-}
-
-// call is a parsed and validated command.
-type call struct {
-	cmd     *command.Command
-	argv    [][]byte
-	refs    []command.KeyRef
-	encoded []byte
-	slot    slot.Slot
 }
 
 // pull runs a job that was started at the target. As in Redis, it retries and follows a failover of the source.
@@ -155,6 +145,9 @@ func (m *importer) begin(ctx context.Context, f frame) error {
 	if err := await(ctx, func() bool { v := m.cluster.View(); return v.Serving && v.State == topology.StateOK }); err != nil {
 		return err
 	}
+	if err := m.replayer.Refusal(); err != nil {
+		return err
+	}
 	m.enter(j, copying)
 	return m.changeTransit(ctx, func(txn *store.Txn, t *topology.Transit) error {
 		for s := range j.slots.All {
@@ -198,6 +191,9 @@ func (m *importer) confirm(ctx context.Context, version uint64) error {
 	if err := m.checkOwner(); err != nil {
 		return err
 	}
+	if err := m.replayer.Refusal(); err != nil {
+		return err
+	}
 	m.ready = max(m.ready, version)
 	return m.commit(ctx)
 }
@@ -235,11 +231,12 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	for err == nil && len(commands) > 0 {
 		s := next.slot
 		only := oneSlot(s)
-		err = write(ctx, m.replayer.Units, db, &only, func(*command.Ctx) (err error) {
+		err = write(ctx, m.replayer.Units, db, &only, func(c *command.Ctx) (err error) {
 			if !m.Store.Hidden(s) {
 				return errReassign
 			}
 			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < pieceWords; {
+				next.prefetch(c.Txn)
 				if err := m.replayer.Replay(next.cmd, next.argv, next.encoded); err != nil {
 					return fmt.Errorf("%s failed in slot %d: %w", next.cmd.Name, s, err)
 				}
@@ -255,29 +252,4 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	}
 	m.unsynced = 0
 	return m.commit(ctx)
-}
-
-// parse takes the first command of b. It accepts only writes to keys of one of slots.
-func (c *call) parse(table *command.Table, b []byte, slots *slot.Set) error {
-	var n int
-	if c.argv, n = parseCommand(b, c.argv); n == 0 {
-		return errors.New("malformed command from the source")
-	}
-	var refusal resp.Error
-	if c.cmd, refusal = table.FindJournaled(c.argv); refusal != "" {
-		return refusal
-	}
-	c.encoded = b[:n]
-	c.refs, _ = c.cmd.KeysOf(c.argv, c.refs[:0], false)
-	const forbidden = command.RunsScript | command.HandsOver | command.Admin
-	valid := len(c.refs) > 0 && c.cmd.Flags&(command.Write|command.MayReplicate) != 0 && c.cmd.Flags&forbidden == 0
-	for i, ref := range c.refs {
-		s := slot.Of(c.argv[ref.Index])
-		valid = valid && slots.Has(s) && (i == 0 || s == c.slot)
-		c.slot = s
-	}
-	if !valid {
-		return fmt.Errorf("%s from the source is not a write to a migrating slot", c.cmd.Name)
-	}
-	return nil
 }
