@@ -33,5 +33,6 @@ wait $simulator || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSmallClusters' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
+go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 scripts/test-install.sh || status=1
 exit $status

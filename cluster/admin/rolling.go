@@ -16,6 +16,9 @@ import (
 // DefaultRestartWait is the default of RestartOptions.Wait.
 const DefaultRestartWait = 10 * time.Minute
 
+// healthInterval is longer than pollInterval, because each poll sends several queries to every node.
+const healthInterval = 250 * time.Millisecond
+
 // RestartOptions control a rolling restart.
 type RestartOptions struct {
 	Selection
@@ -194,7 +197,10 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 				return nil
 			}
 		}
-		pause(ctx)
+		select {
+		case <-ctx.Done():
+		case <-time.After(healthInterval):
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	f := newFleet(t, 1, "--requirepass", "hunter2/?#", "--user", "weak", "on", ">hunter2", "+ping",
 		"--tls-port", strconv.Itoa(tlsPort), "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
 	expand := strings.NewReplacer("ADDR", f.addrs[0], "PORT", strconv.Itoa(f.ports[0]), "SECURE", addrOf(tlsPort),
+		"OTHER", tlstest.New(t).Files(t.TempDir(), "other").CA,
 		"TRUST", "--cacert "+files.CA, "IDENTITY", "--cert "+files.Cert+" --key "+files.Key).Replace
 	for line, want := range map[string]string{
 		"cluster call redis://:hunter2%2F%3F%23@ADDR/0 ping":                      "PONG",
@@ -34,7 +35,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		"-a hunter2 cluster check ADDR":                 "Check the password",
 		"cluster status redis://weak:hunter2@ADDR":      "Grant the command",
 		"cluster status SECURE":                         "add --tls",
-		"cluster status rediss://SECURE":                "not trusted",
+		"cluster status rediss://SECURE --cacert OTHER": "not trusted",
 		"cluster status rediss://SECURE TRUST":          "--cert and --key",
 		"cluster status redis://:hunter2@ADDR -a other": "conflicts",
 		"cluster status redis://:hunter2%@ADDR":         "%25",

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -44,9 +46,13 @@ func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 	fails(t, append(restart, "true", "--wait", "1s")...) // the node was not restarted
 
 	// The nodes persist nothing and get no chance to hand over. The test is their supervisor.
+	selected := []string{before[0].Addr, before[1].Addr}
+	if os.Getenv("SEXTANT_SOAK") != "" {
+		selected = f.addrs
+	}
 	run := make(chan string, 1)
 	go func() {
-		_, out, errs := sextant("", append(restart, `kill -9 "$SEXTANT_NODE_PID"`, "--wait", "2m")...)
+		_, out, errs := sextant("", append(restart, `kill -9 "$SEXTANT_NODE_PID"`, "--wait", "2m", "--only", strings.Join(selected, ","))...)
 		run <- out + errs
 	}()
 	var restarted []string
@@ -58,8 +64,8 @@ func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 			}
 		}
 	}
-	require.Contains(t, <-run, "[OK] 6 nodes restarted")
-	assert.ElementsMatch(t, f.addrs, restarted)
+	require.Contains(t, <-run, "nodes restarted. The cluster is healthy.")
+	assert.ElementsMatch(t, selected, restarted)
 	stop()
 	writers.Wait()
 	for i, n := range f.awaitState("healthy").Nodes {
