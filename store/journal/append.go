@@ -17,9 +17,12 @@ func (s *Stream) Append(e *Effects) int64 {
 	if len(e.Marks) == 0 {
 		return s.Offset()
 	}
-	s.mu.Lock()
+	if offset, ok := s.window.append(e); ok {
+		return offset
+	}
+	s.lock()
 	if !s.active.Load() {
-		defer s.mu.Unlock()
+		defer s.unlock()
 		return s.offset
 	}
 	if e.Partly || s.relaying {
@@ -82,7 +85,7 @@ func (s *Stream) appendSelective(e *Effects) {
 // AppendRaw appends whole units of the primary's stream verbatim. replicaOnly lists, in order, the parts
 // that taps skip. db is the database selected after p.
 func (s *Stream) AppendRaw(p []byte, replicaOnly []Span, db int) int64 {
-	s.mu.Lock()
+	s.lock()
 	s.relayDB, s.tapDB = db, db
 	if !s.backlog && s.taps == 0 {
 		s.offset += int64(len(p))
@@ -99,9 +102,9 @@ func (s *Stream) AppendRaw(p []byte, replicaOnly []Span, db int) int64 {
 // AppendControl appends a replication control command such as PING. It returns false, and does nothing, on
 // a replica or without a backlog.
 func (s *Stream) AppendControl(p []byte) bool {
-	s.mu.Lock()
+	s.lock()
 	if s.relaying || !s.backlog {
-		s.mu.Unlock()
+		s.unlock()
 		return false
 	}
 	s.writeTo(ToReplicas, p)
@@ -196,13 +199,16 @@ func (s *Stream) publish(wake bool) int64 {
 			s.wakeTaps()
 		}
 	}
-	signal := s.overruns || !s.shipped && len(s.cursors) > s.taps
-	s.mu.Unlock()
+	signal := s.mustSignal()
+	s.unlock()
 	if signal {
 		s.Signal()
 	}
 	return off
 }
+
+// mustSignal reports whether an append has to be announced on Signals. REQUIRES: mu.
+func (s *Stream) mustSignal() bool { return s.overruns || !s.shipped && len(s.cursors) > s.taps }
 
 // wakeTaps notifies idle taps. REQUIRES: mu.
 func (s *Stream) wakeTaps() {

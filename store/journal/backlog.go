@@ -20,8 +20,8 @@ type block struct {
 // EnableBacklog starts retaining history, under newID if that is not empty. It returns false if there is a
 // backlog already.
 func (s *Stream) EnableBacklog(newID string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if s.backlog {
 		return false
 	}
@@ -37,8 +37,8 @@ func (s *Stream) EnableBacklog(newID string) bool {
 // DropBacklog frees the backlog unless a replica is reading. It starts a new history, because later writes
 // are not counted.
 func (s *Stream) DropBacklog(newID string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if !s.backlog || len(s.cursors) > s.taps {
 		return false
 	}
@@ -53,8 +53,8 @@ func (s *Stream) DropBacklog(newID string) bool {
 
 // SetLimits sets the backlog size and the lag at which a replica is overrun (0 is unlimited).
 func (s *Stream) SetLimits(size, maxLag int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	s.size, s.maxLag = max(size, MinBacklogBytes), maxLag
 	s.free = nil
 	s.trim()
@@ -62,8 +62,8 @@ func (s *Stream) SetLimits(size, maxLag int64) {
 
 // Backlog reports whether there is a backlog, its configured size, its first position and its length.
 func (s *Stream) Backlog() (active bool, size, first, length int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if !s.backlog {
 		return false, s.size, -1, 0
 	}
@@ -72,8 +72,8 @@ func (s *Stream) Backlog() (active bool, size, first, length int64) {
 
 // HeldBytes is the memory of the blocks that are kept.
 func (s *Stream) HeldBytes() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if s.head == nil {
 		return 0
 	}

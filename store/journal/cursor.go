@@ -37,8 +37,8 @@ type detour struct {
 // Tap opens a cursor at the end for a receiver that is not a replica (the append-only file);
 // while it is open the stream is Active.
 func (s *Stream) Tap() *Cursor {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	c := s.attach(s.offset, false)
 	c.id, c.shift = s.history.ID, s.shift
 	s.taps++
@@ -51,8 +51,8 @@ func (s *Stream) Tap() *Cursor {
 // Mark returns the current total and forces a SELECT, so that a tap can continue in a new file. REQUIRES:
 // Quiesce and all stripes.
 func (s *Stream) Mark() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	s.tapDB = -1
 	if !s.relaying {
 		s.db = -1
@@ -80,8 +80,8 @@ func (s *Stream) attach(pos int64, replica bool) *Cursor {
 
 // TakeOverruns returns the cursors that exceeded the lag limit since the last call.
 func (s *Stream) TakeOverruns() (overrun []*Cursor) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if s.overruns {
 		s.overruns = false
 		for _, c := range s.cursors {
@@ -97,8 +97,8 @@ func (s *Stream) TakeOverruns() (overrun []*Cursor) {
 // Next returns the bytes from the cursor's place to the end of its block, nil when there are none; they stay valid until
 // Advance passes them. ok is false when the stream left the history the cursor belongs to.
 func (c *Cursor) Next() (p []byte, ok bool) {
-	c.s.mu.Lock()
-	defer c.s.mu.Unlock()
+	c.s.lock()
+	defer c.s.unlock()
 	return c.next()
 }
 
@@ -106,8 +106,8 @@ func (c *Cursor) Next() (p []byte, ok bool) {
 // ends on a unit boundary.
 func (c *Cursor) Look() (p []byte, whole, ok bool) {
 	s := c.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	p, ok = c.next()
 	if ok && p == nil && !c.listed {
 		c.listed = true
@@ -157,8 +157,8 @@ func (c *Cursor) Pos() int64 {
 // Close ends the cursor. It may be called more than once; bytes from Next are invalid then.
 func (c *Cursor) Close() {
 	s := c.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if c.closed {
 		return
 	}
@@ -226,7 +226,7 @@ func (c *Cursor) notify() {
 
 // Cursors returns the number of open cursors.
 func (s *Stream) Cursors() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	return len(s.cursors)
 }

@@ -18,16 +18,17 @@ const NoID = "0000000000000000000000000000000000000000"
 
 // History returns the current history and offset atomically.
 func (s *Stream) History() (History, int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	return s.history, s.offset
 }
 
 // Reset moves to offset in history h after the data was replaced. It ends every cursor.
 func (s *Stream) Reset(h History, offset int64, relaying bool) {
-	s.mu.Lock()
+	s.lock()
 	s.history, s.shift, s.offset = h, s.shift+s.offset-offset, offset
-	s.putAt, s.putShift, s.needed = offset, s.shift, offset
+	s.putAt, s.putShift = offset, s.shift
+	s.needed.Store(offset)
 	s.reselect()
 	s.relaying = relaying
 	s.dropBlocks()
@@ -38,14 +39,14 @@ func (s *Stream) Reset(h History, offset int64, relaying bool) {
 	}
 	s.cursors, s.idle, s.taps = nil, nil, 0
 	s.updateActive()
-	s.mu.Unlock()
+	s.unlock()
 }
 
 // ReplaceHistory assigns the current data and offset to an unrelated history. It ends the cursors of
 // replicas; taps continue.
 func (s *Stream) ReplaceHistory(h History, relaying bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	s.setHistory(h)
 	s.relaying, s.backlog = relaying, true
 	s.from = s.offset
@@ -65,8 +66,8 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 
 // ForkHistory continues under a new ID. The old one stays valid up to here as ID2.
 func (s *Stream) ForkHistory(id string, relaying bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	s.setHistory(History{ID: id, ID2: s.history.ID, Second: s.offset + 1})
 	s.reselect()
 	s.relaying = relaying
@@ -79,8 +80,8 @@ var ErrNotInBacklog = errors.New("lack of backlog")
 // Resume opens a replica's cursor at position pos of history id and returns the current history ID.
 // Error texts match the Redis log, which numbers bytes from one.
 func (s *Stream) Resume(id string, pos int64) (c *Cursor, current string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	h := &s.history
 	switch {
 	case strings.EqualFold(id, h.ID):
@@ -98,8 +99,8 @@ func (s *Stream) Resume(id string, pos int64) (c *Cursor, current string, err er
 // Cut opens replica cursors at the end of the journal for a full sync, and returns that position. REQUIRES:
 // Quiesce and all stripes.
 func (s *Stream) Cut(cursors []**Cursor) (h History, offset int64, db int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	for _, c := range cursors {
 		*c = s.attach(s.offset, true)
 	}

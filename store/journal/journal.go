@@ -37,7 +37,10 @@ type Stream struct {
 	applyMu  sync.Mutex
 	quiesced atomic.Bool // Quiesce holds applyMu
 
-	mu       sync.Mutex // guards the fields below
+	window window
+	needed atomic.Int64 // offset at the last Need; written under lock or pin
+
+	mu       sync.Mutex // guards the fields below; take it with lock, except for the fields of a Cursor
 	history  History
 	offset   int64
 	db       int   // database selected for replicas; -1 forces a SELECT
@@ -50,7 +53,6 @@ type Stream struct {
 	taps     int   // open cursors that are not replicas
 	shift    int64 // total minus offset
 	total    int64 // offset + shift, updated only while a tap is open
-	needed   int64 // offset at the last Need
 	putAt    int64 // offset of the last tap-only write
 	putShift int64 // shift before the tap-only writes that TotalAt has not passed yet
 	maxLag   int64 // lag at which a replica's cursor is reported as overrun; 0 is unlimited
@@ -79,51 +81,52 @@ func (s *Stream) Active() bool { return s.active.Load() }
 
 // Tapped reports whether a tap is open.
 func (s *Stream) Tapped() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	return s.taps > 0
 }
 
 // Offset returns the offset of the end of the journal.
 func (s *Stream) Offset() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.offset
+	offset, locked := s.pin()
+	defer s.unpin(locked)
+	return offset
 }
 
 // Total returns the total at the end of the journal. It advances only while a tap is open.
 func (s *Stream) Total() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	offset, locked := s.pin()
+	defer s.unpin(locked)
+	if s.taps > 0 {
+		return offset + s.shift
+	}
 	return s.total
 }
 
 // Need returns the total at the end of the journal and records that a reply is waiting for it.
 func (s *Stream) Need() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.needed = s.offset
-	return s.offset + s.shift
+	offset, locked := s.pin()
+	defer s.unpin(locked)
+	for old := s.needed.Load(); old < offset && !s.needed.CompareAndSwap(old, offset); {
+		old = s.needed.Load()
+	}
+	return offset + s.shift
 }
 
 // End is Need without recording a pending reply.
 func (s *Stream) End() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.offset + s.shift
+	offset, locked := s.pin()
+	defer s.unpin(locked)
+	return offset + s.shift
 }
 
 // NeededOffset returns the offset at the last Need.
-func (s *Stream) NeededOffset() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.needed
-}
+func (s *Stream) NeededOffset() int64 { return s.needed.Load() }
 
 // TotalAt converts an offset to a total. The result is a lower bound, and exact at the end of the journal.
 func (s *Stream) TotalAt(offset int64) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	if offset >= s.putAt {
 		s.putShift = s.shift
 	}

@@ -3,8 +3,8 @@ package journal
 // Relay switches to replica mode, in which local writes reach only taps. db is the database selected
 // in the primary's stream at the current offset.
 func (s *Stream) Relay(db int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	s.relaying, s.relayDB = true, db
 	s.updateActive()
 }
@@ -12,8 +12,8 @@ func (s *Stream) Relay(db int) {
 // Selected returns the database selected at the end of the journal, and whether it is in replica mode.
 // A relayed stream does not repeat SELECT for a new reader, so that reader must start in db.
 func (s *Stream) Selected() (db int, relaying bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	return s.selectedLocked(), s.relaying
 }
 
