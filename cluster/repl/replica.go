@@ -3,6 +3,7 @@ package repl
 import (
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,8 @@ type Replica struct {
 	acked chan struct{}  // capacity 1: an acknowledgement came
 	// joined is closed when a side channel's place has been handed over.
 	joined chan struct{}
+
+	sending sync.Mutex // held during non-blocking writes of the stream
 
 	// Owned by whoever has the baton: the way into the connection, and the reading of cursor. run has it at first, and
 	// has it when it closes cursor.

@@ -12,12 +12,8 @@ import "sync/atomic"
 // loses 1 or 2. The price is a tenth to a quarter of the writes per second of a client that is alone with two cores, 5 % with
 // pipelines of 16, and nothing with 8 or 50 clients.
 //
-// Two exceptions leave microseconds in which a kill -9 loses an answered write: what a connection with TLS is to carry is left
-// to the replica's goroutine, and with several event loops one that finds another at it leaves its bytes to that one.
-
-// shipsInARow is how often a loop looks again because others have appended meanwhile. Then the replica's goroutine goes on, and
-// the loop turns to its clients.
-const shipsInARow = 8
+// Event loops take turns, so none replies while another still has its bytes to send. A TLS connection is always written by the
+// replica's goroutine, which leaves microseconds in which a kill -9 loses an acknowledged write.
 
 // baton says who sends to a replica. Whoever finds it taken leaves a note, and who has it looks once more for the stream's
 // end before letting it go. So nothing stays behind, and nobody waits.
@@ -51,8 +47,7 @@ func (b *baton) drop() bool {
 }
 
 // Ship sends replicas what the stream has for them. Event loops call it before they send replies; so does everyone else who
-// appends. It does not wait: what a full socket does not take is left to the replica's goroutine, and what is appended while
-// another loop sends to that loop.
+// appends. It waits only for another sender's non-blocking write: what a full socket does not take is left to the replica's goroutine.
 func (e *Engine) Ship() {
 	list := e.online.Load()
 	if list == nil {
@@ -69,22 +64,25 @@ func (e *Engine) Ship() {
 	}
 }
 
-// ship sends what the socket takes up to end. When that is not all, or fails, or others come again and again, the replica's
-// goroutine goes on.
+// ship sends what the socket takes up to end. When that is not all, or fails, the replica's goroutine goes on.
 func (r *Replica) ship(end int64) {
-	if !r.baton.take() {
-		return
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	if r.sent.Load() < end && r.baton.take() && !(r.shipSome(end) && r.baton.drop()) {
+		r.goOn <- struct{}{} // has room: only who has the baton sends
 	}
-	for range shipsInARow {
-		if !r.shipSome(end) {
-			break
-		}
+}
+
+// handBack sends the rest of the stream and returns the baton to the event loops. It fails if the socket is full.
+func (r *Replica) handBack() bool {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	for r.shipSome(r.e.Stream.Offset()) {
 		if r.baton.drop() {
-			return
+			return true
 		}
-		end = r.e.Stream.Offset() // of who came
 	}
-	r.goOn <- struct{}{} // has room: only who has the baton sends
+	return false
 }
 
 // shipSome is ship with the baton in hand. It reports whether r has what stands before end: what others append meanwhile they send
@@ -137,12 +135,9 @@ func (r *Replica) ended() bool {
 func (r *Replica) follow() {
 	for {
 		r.stuck.Store(r.wire == nil)
-		if r.shipSome(r.e.Stream.Offset()) {
-			if !r.baton.drop() {
-				continue
-			}
+		if r.handBack() {
 			select {
-			case <-r.goOn: // perhaps the socket is full, perhaps there was just always more
+			case <-r.goOn:
 				continue
 			case <-r.done:
 				if !r.baton.take() { // who has it sees the note, and then that r has ended

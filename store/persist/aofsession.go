@@ -21,6 +21,8 @@ type session struct {
 	stopOnce sync.Once
 	done     chan struct{}
 
+	inline sync.Mutex // serializes WriteNow; taken before io
+
 	rotations    []*rotation           // guarded by a.mu; in journal order
 	synced       atomic.Pointer[place] // everything before it is on disk; written under io
 	pendingSince atomic.Int64          // AOF.age of the oldest unwritten bytes, or 0; written under io

@@ -12,9 +12,18 @@ import (
 
 // WriteNow writes pending journal bytes on the calling event loop, before its replies are sent, so that a
 // killed process loses no acknowledged write. If the write could block (during an fsync, a rotation, an
-// error or another write), it is left to the session's goroutine. Use SyncNow under appendfsync always.
+// error or a background write), it is left to the session's goroutine. Event loops wait for each other, so
+// several lose no more than one. Use SyncNow under appendfsync always.
 func (a *AOF) WriteNow() {
+	end := a.journal.Total()
 	s := a.writer.Load()
+	if s != nil {
+		s.inline.Lock()
+		defer s.inline.Unlock()
+		if a.written.Load() >= end {
+			return
+		}
+	}
 	if s == nil || !s.io.TryLock() {
 		a.Commit() // the lock holder may have looked before this round appended
 		return
@@ -23,7 +32,7 @@ func (a *AOF) WriteNow() {
 	clean := s.clean()
 	if !leave {
 		alive, rest := s.write(a.journal.Total(), true)
-		leave = !alive || rest
+		leave = !alive || rest && s.at.total < end // later bytes belong to the round of another loop
 	}
 	s.io.Unlock()
 	if leave || clean {
