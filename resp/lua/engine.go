@@ -19,7 +19,8 @@ const (
 // pool is idle machines of one sort.
 type pool struct {
 	idle  []*interp
-	bytes int64 // of them, as they were when last given back
+	bytes int64         // of them, as they were when last given back
+	epoch atomic.Uint64 // machines from before a flush are not taken back
 }
 
 // Options configure an Engine. Functions may be nil.
@@ -49,9 +50,11 @@ type Engine struct {
 	bytes   int64              // of all scripts
 	evicted int64
 	pools   [2]pool // machines for scripts, and for functions
-	epoch   uint64  // of the pools: machines from before a flush are not taken back
 	made    int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
-	libs    *Libraries
+
+	libs     atomic.Pointer[Libraries] // written under mu
+	cache    scriptCache
+	reserved [128]reserved
 }
 
 // New makes an Engine.
@@ -68,7 +71,8 @@ func New(o Options) *Engine {
 	if o.Version == "" {
 		o.Version = "7.2.4"
 	}
-	e := &Engine{o: o, scripts: map[string]*Script{}, libs: noLibraries()}
+	e := &Engine{o: o, scripts: map[string]*Script{}}
+	e.libs.Store(noLibraries())
 	e.recent.prev, e.recent.next = &e.recent, &e.recent
 	return e
 }
@@ -83,6 +87,9 @@ func (e *Engine) Find(sha []byte) *Script {
 	if len(sha) != shaLen {
 		return nil
 	}
+	if s := e.cache.entry(sha).Load(); s != nil && s.SHA == string(sha) {
+		return s
+	}
 	var low [shaLen]byte
 	for i, c := range sha {
 		if 'A' <= c && c <= 'Z' {
@@ -93,7 +100,11 @@ func (e *Engine) Find(sha []byte) *Script {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := e.scripts[string(low[:])]
-	if s != nil && !s.loaded && e.recent.next != s {
+	if s == nil {
+		return nil
+	}
+	e.cache.entry(low[:]).Store(s)
+	if !s.loaded && e.recent.next != s {
 		s.unlink()
 		e.linkLocked(s)
 	}
@@ -141,6 +152,7 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	e.scripts[sha] = s
 	e.bytes += s.bytes()
 	if s.loaded = load; !load {
+		e.cache.clear()
 		e.linkLocked(s)
 		if e.evictIt++; e.evictIt > evalScripts {
 			oldest := e.recent.prev
@@ -161,7 +173,11 @@ func (e *Engine) Flush() {
 	e.scripts = map[string]*Script{}
 	e.recent.prev, e.recent.next = &e.recent, &e.recent
 	e.evictIt, e.bytes = 0, 0
+	e.cache.clear()
 	e.dropLocked(false)
+	for i := range e.reserved {
+		e.reserved[i].idle.Store(nil)
+	}
 }
 
 func (e *Engine) poolOf(functions bool) *pool {
@@ -173,8 +189,9 @@ func (e *Engine) poolOf(functions bool) *pool {
 
 // dropLocked forgets the machines of one sort, with all they hold.
 func (e *Engine) dropLocked(functions bool) {
-	*e.poolOf(functions) = pool{}
-	e.epoch++
+	p := e.poolOf(functions)
+	p.idle, p.bytes = nil, 0
+	p.epoch.Add(1)
 }
 
 // take gets a machine for a run.
@@ -186,11 +203,10 @@ func (e *Engine) take(functions bool) *interp {
 		p.idle[n-1] = nil
 		p.idle = p.idle[:n-1]
 		p.bytes -= in.weighed
-		in.epoch = e.epoch
 		e.mu.Unlock()
 		return in
 	}
-	epoch := e.epoch
+	epoch := p.epoch.Load()
 	e.mu.Unlock()
 	in := newInterp(e, functions)
 	in.epoch = epoch
@@ -212,7 +228,7 @@ func (e *Engine) give(in *interp) {
 		return // state that functions keep between calls has outgrown the limit; the next call starts afresh
 	}
 	e.mu.Lock()
-	if p := e.poolOf(in.functions); in.epoch == e.epoch && len(p.idle) < idleMachines {
+	if p := e.poolOf(in.functions); in.epoch == p.epoch.Load() && len(p.idle) < idleMachines {
 		p.idle = append(p.idle, in)
 		p.bytes += in.weighed
 	}
@@ -237,7 +253,7 @@ type Numbers struct {
 func (e *Engine) Numbers() Numbers {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	n := Numbers{Scripts: int64(len(e.scripts)), ScriptBytes: e.bytes, EvictedScripts: e.evicted, EvalVMBytes: e.pools[0].bytes, FunctionVMBytes: e.pools[1].bytes}
-	n.Libraries, n.Functions, n.FunctionBytes = e.libs.count()
+	n := Numbers{Scripts: int64(len(e.scripts)), ScriptBytes: e.bytes, EvictedScripts: e.evicted, EvalVMBytes: e.pools[0].bytes + e.reservedBytes(), FunctionVMBytes: e.pools[1].bytes}
+	n.Libraries, n.Functions, n.FunctionBytes = e.Libraries().count()
 	return n
 }

@@ -30,7 +30,7 @@ type interp struct {
 	argv       [][]byte
 	argBytes   []byte
 	replyStart int    // length of the output before the script's reply
-	epoch      uint64 // Engine.epoch when it was taken
+	epoch      uint64 // of its pool, when it was made
 	weighed    int64  // UsedBytes when it was given back
 
 	functions  bool // runs functions of libraries, not scripts
@@ -164,8 +164,9 @@ type Outcome struct {
 
 // Eval runs a script and writes its reply.
 func (e *Engine) Eval(s *Script, keys, args [][]byte, h Host, out *resp.Writer) Outcome {
-	in := e.take(false)
-	defer e.give(in)
+	r := e.reservedFor(h)
+	in := e.takeReserved(r)
+	defer e.giveReserved(r, in)
 	in.begin(h)
 	v, err := in.eval(s.proto, keys, args)
 	if err != nil {

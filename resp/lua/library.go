@@ -90,16 +90,12 @@ func (l *Libraries) link(lib *Library) {
 }
 
 // Libraries returns the set in force.
-func (e *Engine) Libraries() *Libraries {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.libs
-}
+func (e *Engine) Libraries() *Libraries { return e.libs.Load() }
 
 // put puts a set in force. Machines that have run others' code are forgotten with it.
 func (e *Engine) put(l *Libraries) {
 	e.mu.Lock()
-	e.libs = l
+	e.libs.Store(l)
 	e.dropLocked(true)
 	e.mu.Unlock()
 }
