@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // What can be wrong with a file, in Redis' words.
@@ -85,6 +87,9 @@ func (r *Reader) Next() ([][]byte, error) {
 // next appends the next record to buf and argv. What is there already stays valid.
 func (r *Reader) next() ([][]byte, error) {
 	r.from = r.pos
+	if argv := r.buffered(); argv != nil {
+		return argv, nil
+	}
 	line, err := r.line()
 	for err == nil && len(line) > 0 && line[0] == '#' {
 		if text, ok := bytes.CutPrefix(line, []byte("#TS:")); ok {
@@ -125,6 +130,25 @@ func (r *Reader) next() ([][]byte, error) {
 	r.repl.record(r.argv[first:], r.pos-r.from)
 	r.from = r.pos
 	return r.argv[first:len(r.argv):len(r.argv)], nil
+}
+
+// buffered is the fast path of next, for a well-formed record that has been read in full and fits buf. Otherwise it returns nil.
+func (r *Reader) buffered() [][]byte {
+	in, _ := r.in.Peek(min(r.in.Buffered(), cap(r.buf)-len(r.buf))) // cannot fail
+	all, size := resp.Whole(in, r.argv, resp.Limits{})
+	if size == 0 {
+		return nil
+	}
+	argv := all[len(r.argv):len(all):len(all)]
+	for i, word := range argv {
+		r.buf = append(r.buf, word...)
+		argv[i] = r.buf[len(r.buf)-len(word) : len(r.buf) : len(r.buf)]
+	}
+	_, _ = r.in.Discard(size)
+	r.repl.record(argv, int64(size))
+	r.pos += int64(size)
+	r.argv, r.from = all, r.pos
+	return argv
 }
 
 // line reads up to a line end, which it leaves away. A line is shorter than the buffer.

@@ -121,6 +121,8 @@ func sentence(err error) string {
 
 // aofFile is the load of one file.
 type aofFile struct {
+	known []byte // the last command name that AOFLoad.Known accepted
+
 	a      *AOF
 	loader *Loader
 	o      *AOFLoad
@@ -235,8 +237,11 @@ const toldFailures = 10
 
 // command executes the one at that offset.
 func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
-	if !l.o.Known(argv[0]) {
-		return fmt.Errorf("Unknown command '%s' reading the append only file %s (at offset %d)", argv[0], l.f.Name, at)
+	if len(l.known) == 0 || !bytes.Equal(l.known, argv[0]) {
+		if !l.o.Known(argv[0]) {
+			return fmt.Errorf("Unknown command '%s' reading the append only file %s (at offset %d)", argv[0], l.f.Name, at)
+		}
+		l.known = append(l.known[:0], argv[0]...)
 	}
 	switch {
 	case l.o.SingleDB && len(argv) == 2 && isWord(argv[0], "select") && string(argv[1]) != "0":
