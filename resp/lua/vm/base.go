@@ -45,7 +45,8 @@ func (vm *VM) openBase() {
 	vm.Globals.SetString("_G", vm.Globals.Value())
 	vm.Globals.SetString("_VERSION", String("Lua 5.1"))
 	next := vm.Globals.GetString("next")
-	step := vm.NewFunc("", ipairsStep).Value()
+	vm.ipairsStep = vm.NewFunc("", ipairsStep)
+	step := vm.ipairsStep.Value()
 	vm.Globals.SetString("pairs", vm.NewFunc("pairs", func(c *Call) { c.Push(next, c.Table(1).Value(), Nil) }).Value())
 	vm.Globals.SetString("ipairs", vm.NewFunc("ipairs", func(c *Call) { c.Push(step, c.Table(1).Value(), Int(0)) }).Value())
 }

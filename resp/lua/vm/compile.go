@@ -420,6 +420,9 @@ func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 		copy(f.regs[base:base+3], th.stack[top:top+3])
 		th.top = top
 		fn := f.regs[base]
+		if t := f.regs[base+1].AsTable(); t != nil && fn.AsFunc() == vm.ipairsStep && f.regs[base+2] == Int(0) {
+			return f.eachIndex(t, declare, body, line)
+		}
 		if g := fn.AsFunc(); g != nil && g.name == "next" && g.goFn != nil && f.regs[base+2].IsNil() {
 			if t := f.regs[base+1].AsTable(); t != nil {
 				return f.eachNext(t, declare, body, line)
@@ -588,7 +591,14 @@ func (c *compiler) assignOne(t, e exprNode) stmtFn {
 		return func(f *frame) signal {
 			o := obj(f)
 			k := key(f)
-			f.setIndex(o, k, val(f), line, name)
+			v := val(f)
+			if t := o.AsTable(); t != nil && t.meta == nil && !t.readOnly {
+				if place := t.element(k); place != nil {
+					*place = v
+					return sigNext
+				}
+			}
+			f.setIndex(o, k, v, line, name)
 			return sigNext
 		}
 	}
@@ -766,6 +776,9 @@ func (c *compiler) indexExpr(e *exprIndex) evalFn {
 		o := obj(f)
 		k := key(f)
 		if t := o.AsTable(); t != nil {
+			if place := t.element(k); place != nil && !place.IsNil() {
+				return *place
+			}
 			if v := t.Get(k); !v.IsNil() || t.meta == nil {
 				return v
 			}

@@ -157,7 +157,7 @@ func (w *weigher) open(v Value) {
 	switch v.Kind() {
 	case KindTable:
 		t := (*Table)(v.p)
-		w.sum += tableBytes + int64(len(t.arr))*valueBytes + int64(len(t.nodes))*nodeBytes
+		w.sum += tableBytes + int64(cap(t.arr))*valueBytes + int64(len(t.nodes))*nodeBytes
 		w.table(t.meta)
 		for _, e := range t.arr {
 			w.value(e)

@@ -279,7 +279,9 @@ func (t *Table) SetString(s string, val Value) { t.Set(String(s), val) }
 
 func (t *Table) insert(key, val Value) {
 	if len(t.nodes) == 0 {
-		t.rehash(key)
+		if !t.doubleArray(key) {
+			t.rehash(key)
+		}
 		t.Set(key, val)
 		return
 	}

@@ -31,6 +31,7 @@ type VM struct {
 	Roots []Value
 
 	stringMeta *Table
+	ipairsStep *Func // the iterator that ipairs returns
 	meter      Meter
 	main, cur  *Thread
 	ticks      int
