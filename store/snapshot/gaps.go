@@ -11,8 +11,8 @@ import (
 
 // Gaps is where event loops find work for a snapshot, which they do in small steps between their rounds. On
 // few cores that beats a thread of its own: such a thread takes a core just when a loop wants it, and the kernel
-// lets it keep that for a millisecond or more, whatever its priority. A step ends after stepTime, so that no request
-// waits longer.
+// lets it keep that for a millisecond or more, whatever its priority. A step takes as long as the round before it,
+// within stepTime and longestStep, so the snapshot gets half of a busy loop.
 //
 // The work is a coroutine: ordinary code that calls Stream.Rest often. Whoever steps runs it on its own
 // thread until the next Rest that finds the time over. When no loop comes for patience (there is no traffic, a script
@@ -24,11 +24,12 @@ type Gaps struct {
 }
 
 const (
-	stepTime   = 50 * time.Microsecond
-	patience   = 5 * time.Millisecond
-	moment     = 200 * time.Microsecond // patience with loops that came and did nothing, or that cannot know of new work
-	chunkBytes = 64 << 10
-	chunks     = 16 // output that waits for its destination: at most so many chunks
+	stepTime    = 50 * time.Microsecond
+	longestStep = 500 * time.Microsecond
+	patience    = 5 * time.Millisecond
+	moment      = 200 * time.Microsecond // patience with loops that came and did nothing, or that cannot know of new work
+	chunkBytes  = 64 << 10
+	chunks      = 16 // output that waits for its destination: at most so many chunks
 )
 
 // Fill does a step if there is work, and reports whether there is more. An event loop calls it between two rounds, with no
@@ -56,6 +57,8 @@ type errand struct {
 	mu     sync.Mutex              // held by whoever steps
 	next   func() (struct{}, bool) // guarded by mu
 	began  time.Time               // of the step; guarded by mu, read by the coroutine within the step
+	length time.Duration           // of the step; like began
+	rested time.Time               // when the last step ended; guarded by mu
 	over   bool                    // guarded by mu
 	filled int                     // steps that loops have made; guarded by mu
 	ended  chan struct{}           // closed when over
@@ -149,16 +152,18 @@ func (e *errand) stepLocked() (more bool) {
 		return false
 	}
 	e.began = time.Now()
+	e.length = min(max(e.began.Sub(e.rested), stepTime), longestStep)
 	if _, more = e.next(); !more {
 		e.over = true
 		close(e.ended)
 	}
+	e.rested = time.Now()
 	return more
 }
 
 // rest ends the step if its time is over. A nil errand has all the time.
 func (e *errand) rest() {
-	if e != nil && !e.aside && time.Since(e.began) >= stepTime {
+	if e != nil && !e.aside && time.Since(e.began) >= e.length {
 		e.yield(struct{}{})
 	}
 }
