@@ -17,8 +17,13 @@ func (s *Store) Hidden(sl slot.Slot) bool { return hides(s.hiddenSlots.Load(), s
 
 func hides(hidden *slot.Set, sl slot.Slot) bool { return hidden != nil && hidden.Has(sl) }
 
-// VisibleKeys is DBSize of the current database without the hidden slots. REQUIRES: BeginAll.
-func (t *Txn) VisibleKeys() int64 { return t.keysOutside(t.s.hiddenSlots.Load()) }
+// VisibleKeys is DBSize of the current database without the hidden slots. REQUIRES: BeginAll, unless CountedKeys is available.
+func (t *Txn) VisibleKeys() int64 {
+	if !t.HoldsAll() {
+		return t.s.totals.keys.Load()
+	}
+	return t.keysOutside(t.s.hiddenSlots.Load())
+}
 
 func (t *Txn) keysOutside(hidden *slot.Set) int64 {
 	n := t.s.DBSize(t.db)

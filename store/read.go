@@ -144,7 +144,8 @@ func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 // may be visited twice if a table shrinks meanwhile. About count keys are visited per call.
 // only, if not nil, limits the scan to its slots. Cursors are below 2^15 for databases of
 // fewer than some 10,000 keys, and below 2^14 × 4 × the keys of the fullest slot always.
-// Expired keys are passed over. REQUIRES: BeginAll. fn must not change the store.
+// Expired keys are passed over. It locks further stripes as it reaches them, and returns early
+// if one is busy. REQUIRES: the stripe of the cursor's slot is held. fn must not change the store.
 //
 // A cursor is the slot in the low 14 bits and above it a position in the order of hashes
 // within the slot, bits reversed: positions are coarse where there are few keys, so that
@@ -160,6 +161,9 @@ func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uin
 			if int(next) != sl {
 				sl, pos = int(next), 0
 			}
+		}
+		if !t.tryExtend(slot.Slot(sl)) {
+			return uint64(sl)
 		}
 		if tab, st := t.tableOf(slot.Slot(sl)); tab != nil && !t.s.Hidden(tab.slot) {
 			for {

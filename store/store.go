@@ -51,6 +51,9 @@ type Store struct {
 	arena      *arena.Arena
 	pool       *pool.Pool
 	stripes    []stripe
+	hints      *[slot.Count]tableHint
+
+	totals totals
 
 	// Written with all stripes held, read with any one held.
 	snap *Snapshot // the running snapshot, or nil
@@ -76,7 +79,12 @@ type Store struct {
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,
 // which are written under it and read from anywhere.
 type stripe struct {
-	mu sync.Mutex
+	// What nearly every command writes is kept together, so that one cache line moves between event loops.
+	mu                          sync.Mutex
+	hits, misses, changes, used atomic.Int64
+	mark                        int64 // see Txn.SetMark
+	counted                     int64 // keys of database 0 at the last End
+	_                           [64]byte
 
 	entries arena.Heap  // the keys' blocks
 	values  largeValues // payloads beyond inlineMax
@@ -99,7 +107,6 @@ type stripe struct {
 	dyingBytes   int64           // of their remaining blocks
 	dyingObjects atomic.Int64    // len(dying)
 
-	mark    int64                 // see Txn.SetMark
 	watches map[watchKey]*watched // keys under WATCH; nil when none
 
 	garbage     []*detached  // to be freed by Reclaim
@@ -110,7 +117,7 @@ type stripe struct {
 	// parts[space] is the part of a space in this stripe, nil until it has had a key.
 	parts []atomic.Pointer[part]
 
-	used, hits, misses, expired, expiredFields, changes, nextExpire, heldBytes, heapBytes, lazyFreed atomic.Int64
+	expired, expiredFields, nextExpire, heldBytes, heapBytes, lazyFreed atomic.Int64
 
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }
@@ -144,6 +151,7 @@ func New(o Options) (*Store, error) {
 		seed:       o.HashSeed,
 		arena:      arena.NewArena(),
 		stripes:    make([]stripe, o.Stripes),
+		hints:      new([slot.Count]tableHint),
 	}
 	s.pool = pool.New(s.arena)
 	numbers := o.Databases
@@ -235,12 +243,7 @@ func (s *Store) AvgTTL(db int, nowMs int64) int64 {
 // UsedBytes is what the keyspace holds by its own count: blocks as allocated, tables,
 // objects, and detached data not yet freed. maxmemory is compared with it. It is current
 // as of the last End of a Txn.
-func (s *Store) UsedBytes() (n int64) {
-	for i := range s.stripes {
-		n += s.stripes[i].used.Load()
-	}
-	return n
-}
+func (s *Store) UsedBytes() int64 { return s.totals.used.Load() }
 
 // Changes counts the changes of keys since New; it is never reset.
 func (s *Store) Changes() (n int64) {

@@ -41,6 +41,9 @@ type Txn struct {
 	known     *byte // where the key lies whose spot is knownSpot; see Know
 	knownLen  int
 	knownSpot Spot
+	upcoming  []KnownKey // see KnowAll
+
+	borrowed bool // see Borrow
 
 	hits, misses, dirty int64
 
@@ -120,6 +123,14 @@ func (t *Txn) BeginStripe(s *Store, nowMs int64, stripe int) {
 // TryBegin is Begin that does not wait: it reports false, and has locked nothing, when a stripe is held by another.
 func (t *Txn) TryBegin(s *Store, nowMs int64, slots ...slot.Slot) bool {
 	t.reset(s, nowMs)
+	if len(slots) == 1 {
+		n := slots[0] & s.stripeMask
+		t.hold(n)
+		t.only = &s.stripes[n]
+		t.open = t.borrowed || t.only.mu.TryLock()
+		t.touch = s.noting.Load() != 0
+		return t.open
+	}
 	for _, sl := range slots {
 		t.hold(sl & s.stripeMask)
 	}
@@ -204,7 +215,7 @@ func (t *Txn) tryLock() bool {
 	for i, w := range t.held {
 		for ; w != 0; w &= w - 1 {
 			st := &t.s.stripes[i<<6+bits.TrailingZeros64(w)]
-			if !st.mu.TryLock() {
+			if !t.borrowed && !st.mu.TryLock() {
 				t.unlockFirst(n)
 				t.open = false
 				return false
@@ -228,7 +239,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.view = ViewPrimary
 	t.dirty = 0
 	t.held, t.only = [MaxStripes / 64]uint64{}, nil
-	t.known, t.knownLen = nil, -1
+	t.known, t.knownLen, t.upcoming = nil, -1, nil
 	t.notes, t.touched = t.notes[:0], t.touched[:0]
 	t.fieldNotes = nil
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
@@ -246,6 +257,10 @@ func (t *Txn) Know(key []byte, spot Spot) {
 
 // spotOf is Store.SpotOf for keys of the open Txn.
 func (t *Txn) spotOf(key []byte) Spot {
+	if len(t.upcoming) > 0 && t.upcoming[0].Is(key) {
+		t.Know(key, t.upcoming[0].Spot)
+		t.upcoming = t.upcoming[1:]
+	}
 	if len(key) == t.knownLen && unsafe.SliceData(key) == t.known {
 		if invariants && t.s.SpotOf(key) != t.knownSpot {
 			panic("store: a key's spot was told wrongly, or its bytes have changed since")
@@ -340,12 +355,13 @@ func (t *Txn) eachStripe(fn func(*stripe)) {
 // Touched, Dirty), which stay until the next Begin.
 func (t *Txn) End() {
 	t.settle()
-	st := t.only
-	if st != nil {
+	if st := t.only; st != nil {
 		t.publish(st)
 		t.count(st)
-		t.checkStripe(st)
-		st.mu.Unlock()
+		if !t.borrowed {
+			t.updateTotals()
+			t.unlock(st)
+		}
 	} else {
 		first := true
 		t.eachStripe(func(st *stripe) {
@@ -354,21 +370,25 @@ func (t *Txn) End() {
 				t.count(st)
 				first = false
 			}
-			t.checkStripe(st)
-			st.mu.Unlock()
 		})
+		if !t.borrowed {
+			t.updateTotals()
+			t.eachStripe(t.unlock)
+		}
 	}
 	t.hits, t.misses = 0, 0
 	t.open = false
+}
+
+func (t *Txn) unlock(st *stripe) {
+	t.checkStripe(st)
+	st.mu.Unlock()
 }
 
 // publish makes the stripe's memory count readable without its lock.
 func (t *Txn) publish(st *stripe) {
 	if st.dropped != nil {
 		st.freeDropped(freeBudget)
-	}
-	if n := st.usedNow(); n != st.used.Load() {
-		st.used.Store(n)
 	}
 	if n := st.objectBytes.heap + handleBytes*int64(len(st.objects)-st.liveObjects); n != st.heapBytes.Load() {
 		st.heapBytes.Store(n)

@@ -30,7 +30,9 @@ const warmCalls = 4
 type Warmer struct {
 	// Hold has the locks kept from the first step to the last, some microseconds: for who has the store nearly to himself.
 	Hold bool
-	held [MaxStripes / 64]uint64 // the stripes kept locked
+	// Borrowed says that the caller has exclusive use of the stripes of all its keys; see Txn.Borrow.
+	Borrowed bool
+	held     [MaxStripes / 64]uint64 // the stripes kept locked
 
 	n     int
 	items [WarmMost]warm
@@ -43,7 +45,8 @@ type warm struct {
 	st *stripe
 	Spot
 	space    int
-	from, to int // of Warmer.calls
+	from, to int  // of Warmer.calls
+	hinted   bool // its segment was prefetched without the lock
 }
 
 // Add notes that a call will look up key of database db, and returns where that belongs. Beyond WarmMost calls it does nothing
@@ -60,11 +63,14 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 		return w.items[w.n-1].Spot, true
 	}
 	spot = s.SpotOf(key)
-	w.items[w.n] = warm{&s.stripes[spot.Slot&s.stripeMask], spot, space, w.added - 1, w.added}
+	w.items[w.n] = warm{&s.stripes[spot.Slot&s.stripeMask], spot, space, w.added - 1, w.added, false}
 	w.last = key
 	w.n++
 	return spot, true
 }
+
+// Full reports whether Add would refuse another call.
+func (w *Warmer) Full() bool { return w.added == WarmMost }
 
 // Run warms up for the keys added since the last Run.
 func (w *Warmer) Run(s *Store) {
@@ -73,28 +79,25 @@ func (w *Warmer) Run(s *Store) {
 	large := false // many values lie outside their entries
 	for i := range items {
 		it := &items[i]
-		if tab := w.enter(s, it); tab != nil {
-			arena.Prefetch(uintptr(unsafe.Pointer(tab)))
-			arena.Prefetch(uintptr(unsafe.Pointer(&tab.dir0))) // tables do not begin where lines do
-			w.leave(it)
-		} else {
+		it.hinted = s.hints[it.Slot].prefetch(it.Hash)
+	}
+	for i := range items {
+		it := &items[i]
+		if it.hinted {
+			continue
+		}
+		tab := w.enter(s, it)
+		if tab == nil {
 			it.st = nil
-		}
-	}
-	for i := range items {
-		it := &items[i]
-		tab := w.enter(s, it)
-		if tab == nil {
 			continue
 		}
-		seg := uintptr(it.st.tables.At(tab.dir[it.Hash>>(64-tab.bits)]))
-		// The word lies about where it would in a segment of average size. The tag depends on the segment's depth, which is
-		// not known yet; nearly always it is the directory's.
-		i := uintptr(tagOf(it.Hash, tab.bits) * (uint64(tab.keys) >> tab.bits) >> 16)
+		// The tag depends on the segment's depth, which is not in the cache yet. It is nearly always the directory's, or one less.
+		at, depth := it.Hash>>(64-tab.bits), tab.bits
+		if depth > 0 && tab.dir[at] == tab.dir[at^1] {
+			depth--
+		}
+		prefetchSegment(uintptr(it.st.tables.At(tab.dir[at])), tagOf(it.Hash, depth), uint64(tab.keys)>>depth)
 		w.leave(it)
-		arena.Prefetch(seg)
-		arena.Prefetch(seg + segHeader + 8*i - 32) // the search goes a few words either way
-		arena.Prefetch(seg + segHeader + 8*i + 32)
 	}
 	for i := range items {
 		it := &items[i]
@@ -102,6 +105,7 @@ func (w *Warmer) Run(s *Store) {
 		if tab == nil {
 			continue
 		}
+		s.hints[it.Slot].update(it.st, tab)
 		b := uintptr(it.entry(tab))
 		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Stats().Blocks
 		w.leave(it)
@@ -182,7 +186,7 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 	}
 	n := it.Slot & s.stripeMask
 	held, bit := &w.held[n>>6], uint64(1)<<(n&63)
-	if *held&bit == 0 {
+	if *held&bit == 0 && !w.Borrowed {
 		if !it.st.mu.TryLock() {
 			return nil
 		}
@@ -201,7 +205,7 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 
 // leave ends enter.
 func (w *Warmer) leave(it *warm) {
-	if !w.Hold {
+	if !w.Hold && !w.Borrowed {
 		it.st.mu.Unlock()
 	}
 }

@@ -48,6 +48,10 @@ func Commands(a *Agent) []command.Command {
 		setup = admin | command.NoAsyncLoading
 	)
 	unstable := []string{"nondeterministic_output"}
+	oneSlot := func(c command.Command) command.Command {
+		c.Scope = command.ScopeSlot
+		return c
+	}
 	sub := func(name, since string, arity int, flags command.Flags, args, reply, summary, complexity string,
 		tips []string, run func(*Agent, *command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: arity, Flags: flags, Args: args,
@@ -88,13 +92,13 @@ func Commands(a *Agent) []command.Command {
 				sub("ADDSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Gives ranges of slots that nobody has to this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminAddSlots)),
 				sub("BUMPEPOCH", "3.0.0", 2, setup, "", "simple", "Asks for a greater epoch for this node's shard.", "O(1)", unstable, clusterBumpEpoch),
 				sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the electors that suspect a node.", "O(N), N reports", unstable, clusterFailureReports),
-				sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys),
+				oneSlot(sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys)),
 				sub("DELSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Takes slots away from this node.", "O(N), N slots", nil, clusterSlotList(core.AdminDelSlots)),
 				sub("DELSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Takes ranges of slots away from this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminDelSlots)),
 				sub("FAILOVER", "3.0.0", -2, setup, "[options=FORCE|TAKEOVER]", "OK", "Makes this replica the primary of its shard.", "O(1)", nil, clusterFailover),
 				sub("FLUSHSLOTS", "3.0.0", 2, setup, "", "OK", "Takes all slots away from this node.", "O(1)", nil, clusterFlushSlots),
 				sub("FORGET", "3.0.0", 3, setup, id, "OK", "Removes a node from the cluster and keeps it out for a minute.", "O(1)", nil, clusterNode(core.AdminForget)),
-				sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Names some of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys),
+				oneSlot(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Names some of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys)),
 				sub("HELP", "5.0.0", 2, command.Loading|command.Stale, "", "[simple...]", "Lists the subcommands.", "O(1)", nil, clusterHelp),
 				sub("INFO", "3.0.0", 2, command.Stale, "", "bulk", "Tells the state of the cluster as this node sees it.", "O(1)", unstable, clusterInfo),
 				sub("KEYSLOT", "3.0.0", 3, command.Stale, "key:string", "int", "Computes the slot of a key.", "O(N), N bytes of the key", nil, clusterKeySlot),

@@ -14,7 +14,7 @@ const (
 
 // reservedFiles returns the number of descriptors that maxclients must leave to the node.
 func reservedFiles(v *Values) int64 {
-	return int64(process.BaseFiles + loopCount(int(v.IOThreads))*server.FilesPerLoop + socketFiles(v, plannedPeers))
+	return int64(process.BaseFiles + loopCount(v)*server.FilesPerLoop + socketFiles(v, plannedPeers))
 }
 
 // spareFiles returns the number of descriptors that the node may still need.

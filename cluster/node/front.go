@@ -64,7 +64,7 @@ type front struct {
 // begin makes what needs nothing else.
 func (f *front) begin(cfg *Config, log *Log) {
 	v := cfg.Now()
-	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(int(v.IOThreads))
+	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(v)
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
 	f.slowlog, f.latency = observe.NewSlowlog(v.SlowlogLogSlowerThan, v.SlowlogMaxLen), observe.NewLatency(v.LatencyMonitorThreshold)
 	f.largeRequests = observe.NewSlowlog(v.CommandlogRequestLargerThan, v.CommandlogLargeRequestMaxLen)

@@ -67,7 +67,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	procs := processors
 	if os.Getenv("GOMAXPROCS") == "" {
 		cfg.Alone = true
-		procs += loopCount(int(v.IOThreads))
+		procs += loopCount(v)
 	}
 	runtime.GOMAXPROCS(max(procs, 2))
 	return run(cfg, log, title, stderr)

@@ -144,7 +144,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.newChannels(v.ClusterEnabled)
 
 	n.store, err = store.New(store.Options{
-		Databases: int(v.Databases), Shadow: true, Stripes: 64, HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
+		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
 		PoolObjects: true,
 	})
 	if err != nil {
@@ -217,21 +217,6 @@ func notYet(v *Values) error {
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}
 	return nil
-}
-
-// processors is how many this process may use.
-var processors = runtime.GOMAXPROCS(0)
-
-// loopCount is how many event loops serve clients: io-threads when it is set, else one up to
-// three processors and half of them above.
-func loopCount(configured int) int {
-	if configured > 1 {
-		return configured
-	}
-	if processors > 3 {
-		return processors / 2
-	}
-	return 1
 }
 
 func (n *Node) buildDispatch(v *Values) {

@@ -621,11 +621,19 @@ func (a *ahead) look(buf []byte) int {
 func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNext int, more bool, err error) {
 	e := l.e
 	unit := kept // end of the last whole unit
-	askAck := false
+	askAck, resumed := false, l.inMulti
 	e.Stream.BeginApply()
 	var ran func()
 	if !e.opts.Load().ReadOnly && e.Stream.Tapped() {
 		ran = l.appendApplied
+	}
+	if ran == nil && kept == next {
+		if n := l.applyParallel(buf[next:]); n > 0 {
+			p.Reset()
+			e.Stream.EndApply()
+			e.Ship()
+			return next + n, next + n, true, nil
+		}
 	}
 	known := 0 // of l.ahead, those that come next
 	for i := range applyBatch {
@@ -676,7 +684,7 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 		if !l.inMulti {
 			unit = next
 		}
-		if l.stopped.Load() {
+		if l.stopped.Load() || resumed && !l.inMulti { // applyParallel can start only between units
 			break
 		}
 	}
@@ -741,10 +749,14 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		return len(args) > 1 && is(args[1], "GETACK"), false
 	}
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
-		e.Counters.ApplyErrors.Inc()
-		e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, e.disp.CommandName(args))
+		l.applyFailed(args, err)
 	}
 	return false, e.deps.Apply.Lasting()
+}
+
+func (l *link) applyFailed(args [][]byte, err error) {
+	l.e.Counters.ApplyErrors.Inc()
+	l.e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, l.e.disp.CommandName(args))
 }
 
 // resetApplier begins a stream in which db is selected.

@@ -39,7 +39,7 @@ var law = []pkg{
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool"},
 	{"store", false, "store/slot store/stat store/arena store/value"},
 	{"store/rdb", false, "store/internal/pool store/value"},
-	{"store/aof", false, "store/stat store/disk"},
+	{"store/aof", false, "store/stat store/disk resp"},
 	{"store/snapshot", false, "store store/slot store/value store/stat"},
 	{"store/journal", false, "store resp"},
 	{"store/persist", false, "store store/journal store/slot store/value store/stat store/snapshot store/rdb store/aof store/disk"},

@@ -17,6 +17,8 @@ type Command struct {
 	// subcommand it counts the container's name too, as in Redis.
 	Arity int
 	Flags Flags
+	// Scope narrows the flag WholeDB.
+	Scope Scope
 	// Keys says where the keys stand and how they are used; see KeySpec.
 	Keys []KeySpec
 	// Args is the argument grammar in the notation of grammar.go, as one would write the

@@ -20,6 +20,8 @@ type Applier struct {
 	next  [][][]byte    // what Ahead told of
 	notes []server.Note // what foresee has noted of each
 	at    int           // of next, the first that was not applied yet
+
+	parallel *parallel // nil until ApplyParallel needs it
 }
 
 // NewApplier returns an Applier whose commands run in database 0 until they say SELECT. flag
@@ -83,6 +85,7 @@ func (a *Applier) Ahead(next [][][]byte) {
 	w.tally()
 	w.nowMs, w.ended = a.clock(), 0
 	a.next, a.notes, a.at = next, a.notes[:0], 0
+	w.prefetch.begin()
 	warm := d.store.UsedBytes() > warmFrom
 	for _, argv := range next {
 		var note server.Note

@@ -99,7 +99,6 @@ type Dispatcher struct {
 
 	scriptLimit     atomic.Int64 // see SetScriptLimit, in ns
 	scriptsAllowAll atomic.Bool  // see SetScriptsAllowAll
-	scripts         atomic.Int64 // calls under way that run a script, from before they lock
 	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
 	scriptPulse     atomic.Int64 // clock when a script was last seen running
 	scriptsEnded    atomic.Bool  // see EndScripts
@@ -126,6 +125,10 @@ type Dispatcher struct {
 	}
 
 	defrag defragTimer
+
+	_       [64]byte     // every script writes the next field
+	scripts atomic.Int64 // calls under way that run a script, from before they lock
+	_       [64]byte
 }
 
 // Stats are the numbers dispatch counts.

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -10,13 +11,13 @@ import (
 const warmFrom = 1 << 20
 
 // Foresee implements server.Foreseer: it brings the keys of the next requests into the
-// processor's cache, all of them at a time. The first argument of a request is nearly always
-// its key, and when it is none, nothing is found; those behind it may name an element of a large value.
+// processor's cache, all of them at a time.
 func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	w := d.workers[l.Index()]
 	if !w.keeper.large {
 		return
 	}
+	w.prefetch.begin()
 	for i := range next {
 		next[i].Note = w.foresee(next[i].Conn.Context.(*client).sess.DB(), next[i].Argv)
 	}
@@ -24,31 +25,83 @@ func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	w.ended = 0 // the time this took is no call's
 }
 
-// foresee notes what a call of argv will look up, and returns where argv[1] belongs if it is a key.
-func (w *worker) foresee(db int, argv [][]byte) server.Note {
-	var behind [2][]byte
-	switch {
-	case len(argv) < 2 || len(argv[1]) == 0:
-		return server.Note{}
-	case len(argv) > 3:
-		behind = [2][]byte{argv[2], argv[3]}
-	case len(argv) == 3:
-		behind[0] = argv[2]
-	}
-	spot, ok := w.warmer.Add(w.d.store, db, argv[1], behind)
-	if !ok {
-		return server.Note{}
-	}
-	return server.Note{spotted | uint64(spot.Slot), spot.Hash}
+// prefetchKeys bounds the keys of multi-key commands in one batch. More would push the first ones out of the cache.
+const prefetchKeys = 1024
+
+// prefetcher is a worker's state for the latest batch of requests.
+type prefetcher struct {
+	finder command.Finder
+	refs   []command.KeyRef
+	batch  uint64
+	keys   []store.KnownKey // of its multi-key commands
 }
 
-// spotted marks a Note that says something.
-const spotted = 1 << 32
+func (p *prefetcher) begin() {
+	clear(p.keys)
+	p.batch, p.keys = p.batch+1, p.keys[:0]
+}
 
-// spotOf is where key belongs, argv[at] of the call, of which note is what foresee has noted.
-func (w *worker) spotOf(key []byte, at int, note server.Note) store.Spot {
-	if at == 1 && note[0]&spotted != 0 {
+// Kinds of Note, in its first word.
+const (
+	spotted = 1 << 32 // the slot and the hash of the only key
+	listed  = 1 << 33 // a range of prefetcher.keys, and the batch
+)
+
+// foresee queues the keys of a call for prefetching. The note saves hashing them again.
+func (w *worker) foresee(db int, argv [][]byte) server.Note {
+	if len(argv) < 2 {
+		return server.Note{}
+	}
+	p := &w.prefetch
+	cmd, refusal := p.finder.Find(argv)
+	if refusal != "" {
+		return server.Note{}
+	}
+	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
+		var elements [2][]byte // the arguments after the key may name elements of a large value
+		for i := 0; i < len(elements) && k+1+i < len(argv); i++ {
+			elements[i] = argv[k+1+i]
+		}
+		spot := w.warm(db, argv[k], elements)
+		return server.Note{spotted | uint64(spot.Slot), spot.Hash}
+	}
+	from := len(p.keys)
+	p.refs, _ = cmd.KeysOf(argv, p.refs[:0], false)
+	for _, r := range p.refs[:min(len(p.refs), prefetchKeys-from)] {
+		key := argv[r.Index]
+		p.keys = append(p.keys, store.KnownKey{Key: key, Spot: w.warm(db, key, [2][]byte{})})
+	}
+	return server.Note{listed | uint64(from)<<16 | uint64(len(p.keys)), p.batch}
+}
+
+func (w *worker) warm(db int, key []byte, elements [2][]byte) store.Spot {
+	if w.warmer.Full() {
+		w.warmer.Run(w.d.store)
+	}
+	spot, _ := w.warmer.Add(w.d.store, db, key, elements)
+	return spot
+}
+
+// spotOf returns where the only key of the call with this note belongs.
+func (w *worker) spotOf(key []byte, note server.Note) store.Spot {
+	if note[0]&spotted != 0 {
 		return store.Spot{Slot: slot.Slot(note[0]), Hash: note[1]}
 	}
 	return w.d.store.SpotOf(key)
+}
+
+// keysOf returns the leading keys of the call with this note, unless a later batch has replaced them.
+func (p *prefetcher) keysOf(note server.Note) []store.KnownKey {
+	if note[0]&listed == 0 || note[1] != p.batch {
+		return nil
+	}
+	return p.keys[uint16(note[0]>>16):uint16(note[0])]
+}
+
+// slotOf returns the slot of key, the call's key number i.
+func (w *worker) slotOf(i int, key []byte) slot.Slot {
+	if i < len(w.known) && w.known[i].Is(key) {
+		return w.known[i].Spot.Slot
+	}
+	return slot.Of(key)
 }

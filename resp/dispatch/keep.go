@@ -59,6 +59,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 		w.keeper.large = d.store.UsedBytes() > warmFrom
 		w.ctx.Effects.Shrink()
 		w.spare.Shrink()
+		w.prefetch.begin() // its keys keep input buffers alive
 		w.redirectParked()
 		w.expire()
 		w.expireOwn()

@@ -64,6 +64,8 @@ type worker struct {
 	keeper   keeper
 	waker    // see wake.go
 	warmer   store.Warmer
+	prefetch prefetcher
+	known    []store.KnownKey // the keys of the call that foresee has hashed
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -89,10 +91,14 @@ var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
 func newWorker(d *Dispatcher, index int) *worker {
 	w := &worker{d: d, index: index, finder: command.NewFinder(d.table)}
+	w.prefetch.finder = command.NewFinder(d.table)
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
 }
+
+// LoopIndex lets scripts keep one interpreter per event loop.
+func (w *worker) LoopIndex() int { return w.index }
 
 // serve walks one request, and drops its reply when the client asked for that (CLIENT REPLY).
 func (w *worker) serve(c *client, argv [][]byte) {
@@ -314,7 +320,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		if !w.routeAndLock(c, cmd, flags) {
 			return true
 		}
-	} else if !w.lock(flags) {
+	} else if !w.lock(w.narrow(cmd, flags)) {
 		w.reject(c, cmd, d.busyError())
 		return true
 	}
@@ -364,7 +370,9 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 // loop whose client wants what the script holds can go on to say BUSY: then it reports false, and has locked nothing.
 func (w *worker) lock(flags command.Flags) bool {
 	if w.client.trusted { // no loop waits with it
-		w.begin(flags)
+		if !w.tryLock(flags) {
+			w.begin(flags)
+		}
 		return true
 	}
 	for w.lockOnce(flags) {
@@ -381,6 +389,12 @@ func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) ||
 
 // awaitLock is lockOnce when somebody else has had a stripe.
 func (w *worker) awaitLock(flags command.Flags) bool {
+	// Most stripes are free again within a microsecond, and sleeping stalls every client of this loop for much longer.
+	for tries := 0; tries < lockSpins && flags&command.WholeDB == 0; tries += len(w.slots) {
+		if w.tryLock(flags) {
+			return true
+		}
+	}
 	starves := false
 	defer func() {
 		if starves {
@@ -454,6 +468,9 @@ func (w *worker) reach(slots ...slot.Slot) bool {
 // postLater has post run f on its loop in a while: a script holds what it needs.
 func postLater(post func(f func()), f func()) { time.AfterFunc(lockWaitMost, func() { post(f) }) }
 
+// lockSpins is how many stripe locks a worker tries before it sleeps.
+const lockSpins = 4096
+
 // How long a worker rests between two looks at stripes that a script holds.
 const (
 	lockWaitLeast = 10 * time.Microsecond
@@ -480,10 +497,12 @@ func (w *worker) tryLock(flags command.Flags) bool {
 	return true
 }
 
-// tellSpot saves the Txn that has just begun from hashing the call's one key again.
+// tellSpot saves the Txn that has just begun from hashing the call's keys again.
 func (w *worker) tellSpot() {
 	if w.sole > 0 {
 		w.txn.Know(w.argv[w.sole], w.spot)
+	} else {
+		w.txn.KnowAll(w.known)
 	}
 }
 
@@ -493,10 +512,13 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	noted := w.noted
 	w.noted = server.Note{} // other calls may be collected before this one has ended
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) && cmd.Flags&(command.Unlocked|command.Queued) == 0 {
-		w.sole, w.spot = k, w.spotOf(argv[k], k, noted)
+		w.sole, w.spot = k, w.spotOf(argv[k], noted)
 		w.slots = append(w.slots, w.spot.Slot)
 		w.refs = append(w.refs[:0], command.KeyRef{Index: k})
 		return ""
+	}
+	if w.known = nil; cmd.Flags&command.RunsScript == 0 { // a slow script lets the loop prefetch another batch
+		w.known = w.prefetch.keysOf(noted)
 	}
 	if cmd.Flags&command.Unlocked != 0 {
 		return ""
@@ -523,9 +545,9 @@ func (w *worker) add(cmd *command.Command, argv [][]byte, one bool) resp.Error {
 		return ""
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one)
-	for _, r := range w.refs {
+	for i, r := range w.refs {
 		w.channels = w.channels || r.Access&command.NotKey != 0
-		sl := slot.Of(argv[r.Index])
+		sl := w.slotOf(i, argv[r.Index])
 		if len(w.slots) > 0 {
 			if w.slots[len(w.slots)-1] == sl {
 				continue

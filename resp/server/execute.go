@@ -8,6 +8,7 @@ import (
 
 const (
 	prefetchBatch    = 32        // requests prefetched together; the last connection of a batch may add as many again
+	prefetchArgs     = 6         // arguments from which a single request is prefetched
 	turnCommands     = 1024      // requests executed per turn
 	turnOutput       = 256 << 10 // output that ends a turn
 	loggedQueryBytes = 128       // bytes of a malformed request shown in its event, as in Redis' log
@@ -66,9 +67,9 @@ func (l *Loop) parseAhead(a *ahead, c *Conn, buf []byte) (n int) {
 	return n
 }
 
-// prefetch passes upcoming requests to the handler. A single request gains nothing from it.
+// prefetch passes upcoming requests to the handler. A single request gains only if it may have many keys.
 func (l *Loop) prefetch(next []Next) {
-	if len(next) > 1 && l.foreseer != nil {
+	if (len(next) > 1 || len(next) == 1 && len(next[0].Argv) >= prefetchArgs) && l.foreseer != nil {
 		l.foreseer.Foresee(l, next)
 	}
 }

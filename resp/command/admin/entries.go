@@ -66,7 +66,8 @@ func Commands(d Deps) []command.Command {
 			Doc: command.Doc{Summary: "Saves a snapshot in the background.", Complexity: "O(1)", History: []string{"3.2.2: Added the SCHEDULE option."}},
 		},
 		{
-			Name: "DBSIZE", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.Fast | command.WholeDB, Reply: "int", ACL: command.CatKeyspace, Run: dbsize,
+			Name: "DBSIZE", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.Fast | command.WholeDB, Scope: command.ScopeKeyCount,
+			Reply: "int", ACL: command.CatKeyspace, Run: dbsize,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"},
 			Doc:  doc("Returns the number of keys of the database.", "O(1)"),
 		},

@@ -181,7 +181,7 @@ func Commands(o Options) []command.Command {
 			Doc: command.Doc{Summary: "Lists the keys whose names match a pattern.", Complexity: "O(n) for n keys in the database"},
 		},
 		{
-			Name: "SCAN", Since: "2.8.0", Arity: -2, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB,
+			Name: "SCAN", Since: "2.8.0", Arity: -2, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeCursor,
 			Args: "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type@6.0.0]", Reply: "[bulk, [bulk...]]", Run: scan,
 			Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 			Doc: command.Doc{Summary: "Lists the keys of the database a part at a time.", Complexity: "O(1) for a call with few keys, O(n) for all calls over n keys",

@@ -19,6 +19,7 @@ type Values struct {
 	ProtectedMode           bool
 	BindSourceAddr          string
 	SocketMarkID            int64
+	EventLoops              int64
 	IOThreads               int64
 	IOUring                 bool
 	IOThreadsDoReads        bool

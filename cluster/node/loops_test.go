@@ -1,0 +1,177 @@
+package node
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestLoopCountPrecedence(t *testing.T) {
+	t.Setenv("SEXTANT_EVENT_LOOPS", "5")
+	require.Equal(t, 1, loopCount(&Values{EventLoops: 1, IOThreads: 8}))
+	require.Equal(t, 8, loopCount(&Values{IOThreads: 8}))
+	require.Equal(t, 5, loopCount(&Values{IOThreads: 1}))
+	require.Equal(t, 128, serve(t).store.Stripes())
+}
+
+func TestLoopsWaitForEachOthersAOFWrite(t *testing.T) {
+	t.Parallel()
+	d := &faulty{FS: disk.OS{}}
+	s := buildOn(t, d, t.TempDir(), proc.FreePort(t), "appendonly", "yes", "appendfsync", "no", "event-loops", "2")
+	require.NoError(t, s.Start())
+	first, second := s.dial(), s.dial() // on different loops
+	first.do("SET", "k", "v")
+	// A write that coincides with the background writer is left to it, as with a single loop. That is rare, so try again.
+	eventually(t, func() bool {
+		require.NoError(t, s.aof.Flush(false))
+		d.hangs.Lock()
+		var resumed atomic.Bool
+		first.send("SET", "first", "v")
+		eventually(t, func() bool { return s.aof.Lag() > 0 }, "the first write is in the journal")
+		time.Sleep(20 * time.Millisecond)
+		done := make(chan struct{})
+		time.AfterFunc(100*time.Millisecond, func() { resumed.Store(true); d.hangs.Unlock(); close(done) })
+		second.do("SET", "second", "v")
+		waited := resumed.Load()
+		<-done
+		first.read()
+		return waited
+	}, "the second reply waits for the file")
+}
+
+func TestKeyspaceQueriesDoNotNeedEveryStripe(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "cluster-enabled", "yes", "event-loops", "1")
+	c := s.dial()
+	c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+	eventually(t, func() bool { return c.do("SET", "key:0", "v") == "OK" }, "the cluster is up")
+	require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "20000"))
+	sl := strconv.Itoa(int(slot.OfString("key:0")))
+	count := c.do("CLUSTER", "COUNTKEYSINSLOT", sl)
+
+	const busy = 63
+	var other store.Txn
+	other.BeginStripe(s.store, nowMs(), busy)
+	release := sync.OnceFunc(other.End)
+	defer release()
+	require.Equal(t, "20000", c.do("DBSIZE"))
+	require.Equal(t, count, c.do("CLUSTER", "COUNTKEYSINSLOT", sl))
+	require.Contains(t, c.do("CLUSTER", "GETKEYSINSLOT", sl, "100"), "key:0")
+	first := c.do("SCAN", "0", "COUNT", "100000")
+	require.Regexp(t, fmt.Sprintf(`^\[%d `, busy), first)
+	release()
+
+	found := strings.Count(first, "key:")
+	for cursor := strconv.Itoa(busy); cursor != "0"; {
+		page := c.do("SCAN", cursor, "COUNT", "1000")
+		found += strings.Count(page, "key:")
+		cursor, _, _ = strings.Cut(page[1:], " ")
+	}
+	require.Equal(t, 20000, found)
+}
+
+func TestDBSizeNeverSeesHalfATransaction(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "event-loops", "2")
+	w, r := s.dial(), s.dial()
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for range 300 {
+			w.do("MSET", "a", "1", "b", "1", "c", "1")
+			w.do("DEL", "a", "b", "c")
+		}
+	})
+	for range 600 {
+		assert.Contains(t, []string{"0", "3"}, r.do("DBSIZE"))
+	}
+	writing.Wait()
+}
+
+// orderedWrites returns writes whose result depends on their order. In database 0, "first" is always incremented before "second".
+func orderedWrites(units int) (stream []byte) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for i := range units {
+		tag, n := fmt.Sprintf("{%d}", random.IntN(200)), strconv.Itoa(i)
+		choices := []string{
+			request("APPEND", tag+"s", n), request("RPUSH", tag+"l", n), request("LPOP", tag+"l"), request("HSET", tag+"h", "f", n),
+			request("MSET", tag+"s", n, tag+"t", n), request("DEL", tag+"t", tag+"h"), request("SET", tag+"t", n, "PXAT", "99999999999999"),
+			request("INCR", "first") + request("INCR", "second"),
+			request("MULTI") + request("INCR", "second") + request("APPEND", tag+"s", n) + request("INCR", "first") + request("EXEC"),
+		}
+		if random.IntN(1000) == 0 { // these end a parallel run
+			choices = []string{
+				request("COPY", tag+"s", "{7}s", "REPLACE"), request("SELECT", "1") + request("APPEND", "s", n) + request("SELECT", "0"),
+				request("MULTI") + request("INCR", "second") + request("PUBLISH", "c", n) + request("INCR", "first") + request("EXEC"),
+			}
+		}
+		stream = append(stream, choices[random.IntN(len(choices))]...)
+	}
+	return stream
+}
+
+func TestParallelApplyEqualsSerialApply(t *testing.T) {
+	t.Parallel()
+	stream := append([]byte(request("SET", "text", "x")+request("INCR", "text")), orderedWrites(10000)...)
+	var results []string
+	for _, loops := range []string{"1", "3"} {
+		s := serve(t, "event-loops", loops)
+		c, a := s.dial(), s.disp.NewApplier(session.Primary)
+		parallel, failures, done := 0, 0, make(chan struct{}, 1)
+		go func() {
+			for rest := stream; len(rest) > 0; {
+				n := a.ApplyParallel(rest[:min(len(rest), 30000)], func([][]byte, error) { failures++ })
+				parallel, rest = parallel+n, rest[n:]
+				for i := 0; i < 20 && len(rest) > 0; i++ {
+					argv, n := resp.Whole(rest, nil, resp.Limits{})
+					if rest = rest[n:]; a.Apply(argv) != nil {
+						failures++
+					}
+				}
+			}
+			done <- struct{}{}
+		}()
+		for len(done) == 0 {
+			var first, second int
+			_, _ = fmt.Sscanf(c.do("MGET", "first", "second"), "[%d %d]", &first, &second) // absent keys count as 0
+			assert.Contains(t, []int{0, 1}, first-second, "a reader saw writes out of order")
+		}
+		<-done
+		require.Equal(t, 1, failures)
+		require.Equal(t, loops != "1", parallel > len(stream)/2)
+		results = append(results, c.do("DEBUG", "DIGEST")+" "+c.do("DBSIZE"))
+	}
+	require.Equal(t, results[0], results[1])
+}
+
+func TestReplicaWithSeveralLoopsCatchesUp(t *testing.T) {
+	t.Parallel()
+	primary, replica := serve(t, "repl-diskless-sync-delay", "0"), serve(t, "event-loops", "3", "appendonly", "yes")
+	p, r := primary.dial(), replica.dial()
+	r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port))
+	eventually(t, func() bool { return r.info("master_link_status") == "up" && !replica.aof.Waiting() }, "the replica is connected")
+	r.do("CLIENT", "PAUSE", "600000", "WRITE") // builds a backlog
+	_, err := p.Write([]byte(request("CLIENT", "REPLY", "OFF") + string(orderedWrites(10000))))
+	require.NoError(t, err)
+	p.do("CLIENT", "REPLY", "ON")
+	r.do("CLIENT", "UNPAUSE")
+	require.Equal(t, "1", p.do("WAIT", "1", "0"))
+	want := p.do("DEBUG", "DIGEST")
+	require.Equal(t, want, r.do("DEBUG", "DIGEST"))
+	require.Equal(t, "OK", r.do("DEBUG", "LOADAOF"))
+	require.Equal(t, want, r.do("DEBUG", "DIGEST"))
+}

@@ -1,0 +1,39 @@
+package dispatch
+
+import (
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// narrow replaces WholeDB in flags by one entry in w.slots if the command's Scope allows it.
+func (w *worker) narrow(cmd *command.Command, flags command.Flags) command.Flags {
+	if cmd.Scope == command.ScopeAll {
+		return flags
+	}
+	sl, ok := w.scopeSlot(cmd.Scope)
+	if !ok {
+		return flags
+	}
+	w.slots = append(w.slots, sl)
+	return flags &^ command.WholeDB
+}
+
+func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
+	s, db := w.d.store, w.client.sess.DB()
+	keys, counted := s.CountedKeys(db)
+	switch scope {
+	case command.ScopeSlot:
+		return slot.Parse(w.argv[2])
+	case command.ScopeCursor:
+		if !counted {
+			keys = s.DBSize(db)
+		}
+		// A scan of a small database crosses most stripes anyway, and contention should not split it into short pages.
+		cursor, ok := value.ParseInt(w.argv[1])
+		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && keys >= slot.Count
+	default:
+		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all.
+		return slot.Slot(w.index), counted && w.d.commit.Load() == nil
+	}
+}

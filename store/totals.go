@@ -1,0 +1,51 @@
+package store
+
+import "sync/atomic"
+
+// totals are sums over all stripes as of the last completed transactions.
+type totals struct {
+	_    [64]byte     // keeps writes off the cache lines of read-mostly fields
+	used atomic.Int64 // of stripe.used
+	keys atomic.Int64 // of stripe.counted
+	_    [64]byte
+}
+
+// updateTotals adds the transaction's changes in one step, so that readers never see a part of them.
+func (t *Txn) updateTotals() {
+	var used, keys int64
+	space := t.s.spaces[0].Load()
+	if t.only != nil {
+		used, keys = t.only.recount(space)
+	} else {
+		t.eachStripe(func(st *stripe) {
+			u, k := st.recount(space)
+			used, keys = used+u, keys+k
+		})
+	}
+	if used != 0 {
+		t.s.totals.used.Add(used)
+	}
+	if keys != 0 {
+		t.s.totals.keys.Add(keys)
+	}
+}
+
+// recount returns the change in bytes, and in keys of space, since its last call. REQUIRES: the stripe's lock.
+func (st *stripe) recount(space int32) (used, keys int64) {
+	if used = st.usedNow() - st.used.Load(); used != 0 {
+		st.used.Add(used)
+	}
+	if p := st.parts[space].Load(); p != nil {
+		keys = p.keys.Load()
+	}
+	if keys -= st.counted; keys != 0 {
+		st.counted += keys
+	}
+	return used, keys
+}
+
+// CountedKeys returns the number of keys in database db after the last completed transaction, without a lock. It is available only
+// for database 0, and only while no slot is hidden.
+func (s *Store) CountedKeys(db int) (n int64, ok bool) {
+	return s.totals.keys.Load(), db == 0 && s.hiddenSlots.Load() == nil
+}

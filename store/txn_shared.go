@@ -1,0 +1,37 @@
+package store
+
+import (
+	"math/bits"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Borrow makes TryBegin and End leave the locks alone from now on. REQUIRES: whenever t is open, another transaction holds its
+// stripes and no other goroutine uses them. The store's totals are updated when that transaction ends.
+func (t *Txn) Borrow() { t.borrowed = true }
+
+// NotesTouched reports whether the transaction keeps Touched notes.
+func (t *Txn) NotesTouched() bool { return t.touch }
+
+// HoldsAll reports whether every stripe is held.
+func (t *Txn) HoldsAll() bool {
+	n := 0
+	for _, word := range t.held {
+		n += bits.OnesCount64(word)
+	}
+	return n == len(t.s.stripes)
+}
+
+// tryExtend is Extend without waiting.
+func (t *Txn) tryExtend(sl slot.Slot) bool {
+	n := sl & t.s.stripeMask
+	if t.HoldsStripe(int(n)) {
+		return true
+	}
+	if !t.s.stripes[n].mu.TryLock() {
+		return false
+	}
+	t.hold(n)
+	t.only, t.touch = nil, t.touch || t.s.noting.Load() != 0
+	return true
+}

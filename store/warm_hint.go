@@ -1,0 +1,59 @@
+package store
+
+import (
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/arena"
+)
+
+// tableHint records where a Warmer last found a slot's table, so that the next one can prefetch it without the stripe's lock.
+// The addresses may be stale and are never dereferenced.
+type tableHint struct {
+	table atomic.Uintptr
+	// root has an address in its upper 56 bits. That is the only segment, followed by its size in units of hintUnit keys, or the
+	// directory, followed by hintDirectory and table.bits.
+	root atomic.Uint64
+}
+
+const (
+	hintUnit      = 4
+	hintDirectory = 0x80
+)
+
+// update refreshes the hint. REQUIRES: the stripe's lock.
+func (h *tableHint) update(st *stripe, tab *table) {
+	root := uint64(uintptr(unsafe.Pointer(&tab.dir[0])))<<8 | hintDirectory | uint64(tab.bits)
+	if tab.bits == 0 {
+		root = uint64(uintptr(st.tables.At(tab.dir[0])))<<8 | uint64((tab.keys+hintUnit/2)/hintUnit)
+	}
+	if h.root.Load() != root {
+		h.root.Store(root)
+		h.table.Store(uintptr(unsafe.Pointer(tab)))
+	}
+}
+
+// prefetch requests the table and the next step towards hash. It reports whether that step was the segment.
+func (h *tableHint) prefetch(hash uint64) bool {
+	root := h.root.Load()
+	if root == 0 {
+		return false
+	}
+	tab, at, size := h.table.Load(), uintptr(root>>8), root&(hintDirectory-1)
+	arena.Prefetch(tab)
+	arena.Prefetch(tab + unsafe.Offsetof(table{}.dir0)) // tables are not aligned to cache lines
+	if root&hintDirectory != 0 {
+		arena.Prefetch(at + 8*uintptr(hash>>(64-size)))
+		return false
+	}
+	prefetchSegment(at, tagOf(hash, 0), size*hintUnit)
+	return true
+}
+
+// prefetchSegment requests the header of a segment of about n keys, and the words around the likely position of tag.
+func prefetchSegment(seg uintptr, tag, n uint64) {
+	word := seg + segHeader + 8*uintptr(tag*n>>16)
+	arena.Prefetch(seg)
+	arena.Prefetch(word - 32)
+	arena.Prefetch(word + 32)
+}
