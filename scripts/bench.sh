@@ -1,85 +1,181 @@
 #!/usr/bin/env bash
-# Compares Sextant with other servers and prints a Markdown table; see docs/performance.md.
-# Needs Linux, Go, a C compiler and redis-cli.
+# Compares Sextant with Redis and Valkey and prints Markdown tables; see docs/performance.md.
+# Needs Linux, Go, a C compiler, openssl, redis-cli and redis-benchmark.
 #
-#   [ROUNDS=5] [REQUESTS=100000] [PORT=7900] [SEXTANT=binary] scripts/bench.sh SERVER...
+#   scripts/bench.sh [--quick] [--write] [SERVER...]
+#
+#   --quick   three rounds of 0.4 s instead of seven of 2 s
+#   --write   also replace the results in docs/performance.md and docs/performance.svg
+#   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
+#
+# Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 20),
+# SUITES (any of: production standalone persistence costs).
 set -euo pipefail
-export LC_ALL=C
-root=$(cd "$(dirname "$0")/.." && pwd)
-rounds=${ROUNDS:-5} requests=${REQUESTS:-100000} port=${PORT:-7900} keys=100000
+. "$(dirname "$0")/bench-lib.sh"
 
-die() { echo "bench.sh: $*" >&2; exit 1; }
-(($#)) || die "usage: scripts/bench.sh REDIS_OR_VALKEY_SERVER..."
-for n in "$rounds" "$requests" "$port"; do
-  [[ $n =~ ^[1-9][0-9]*$ ]] || die "ROUNDS, REQUESTS and PORT must be positive integers"
-done
-for program in cc redis-cli "$@"; do command -v -- "$program" >/dev/null || die "$program not found"; done
-
-work=$(mktemp -d)
-pids=() names=()
-trap 'kill "${pids[@]}" 2>/dev/null || true; wait; rm -rf "$work"' EXIT
-cc -O2 -o "$work/load" "$root/scripts/lightbench.c"
-[[ ${SEXTANT:-} ]] || go build -C "$root" -pgo=auto -o "$work/sextant" ./cmd/sextant
-
-# Control commands use a private socket, so an unrelated server on the port is never written to.
-cli() { redis-cli -s "$work/$1.sock" "${@:2}" | tr -d '\r'; }
-cpu() { cli "$1" INFO cpu | awk -F: '/^used_cpu_(sys|user):/ { s += $2 } END { printf "%.6f", s }'; }
-
-start() {
-  local i=${#pids[@]} deadline=$((SECONDS + 30))
-  names+=("$1")
-  "${@:2}" --bind 127.0.0.1 --port $((port + i)) --unixsocket "$work/$i.sock" --dir "$work" --save '' >"$work/log$i" 2>&1 &
-  pids+=($!)
-  until [[ $(cli "$i" PING 2>/dev/null) == PONG ]]; do
-    kill -0 $! 2>/dev/null && ((SECONDS < deadline)) || die "$1 did not start: $(tail -3 "$work/log$i")"
-    sleep 0.1
-  done
-}
-
-# load SERVER COMMAND DEPTH COUNT prints requests per second.
-load() {
-  local pair=(key:__rand_int__ "$(printf 'x%.0s' {1..64})") args=() out
-  case $2 in
-    GET) args=("${pair[0]}") ;;
-    SET) args=("${pair[@]}") ;;
-    MSET) for _ in {1..10}; do args+=("${pair[@]}"); done ;;
+rounds=7 ms=2000 write=
+while (($#)); do
+  case $1 in
+    --quick) rounds=3 ms=400 ;;
+    --write) write=yes ;;
+    -*) die "usage: scripts/bench.sh [--quick] [--write] [SERVER...]" ;;
+    *) break ;;
   esac
-  out=$("$work/load" -p $((port + $1)) -c 50 -P "$3" -n "$4" -r $keys "$2" "${args[@]}") || die "${names[$1]}: $out"
-  awk '/throughput summary/ { print $3 }' <<<"$out"
+  shift
+done
+cpus=$(nproc)
+rounds=${ROUNDS:-$rounds} ms=${MILLISECONDS:-$ms} io_threads=${IO_THREADS:-$((cpus < 4 ? 2 : cpus > 16 ? 8 : cpus / 2))}
+suites=${SUITES:-production standalone persistence costs}
+positive ROUNDS "$rounds"
+positive MILLISECONDS "$ms"
+positive IO_THREADS "$io_threads"
+for suite in $suites; do [[ $suite =~ ^(production|standalone|persistence|costs)$ ]] || die "unknown suite $suite"; done
+if ((!$#)); then
+  peers=$(. "$root/scripts/lib.sh" && install_peers >&2 && echo "$SEXTANT_PEERS")
+  set -- "$peers"/redis-server=*/bin/redis-server "$peers"/valkey-server=*/bin/valkey-server
+fi
+need openssl "$@"
+sextant=${SEXTANT:-$work/sextant}
+[[ ${SEXTANT:-} ]] || go build -C "$root" -pgo=auto -o "$sextant" ./cmd/sextant
+
+# Each peer runs twice, without and with I/O threads. For Sextant, io-threads 1 is the automatic default.
+names=(Sextant) programs=("$sextant") threads=(1)
+for server; do
+  name=$("$server" --version | sed -E 's/ server v=([^ ]+).*/ \1/')
+  names+=("$name" "$name") programs+=("$server" "$server") threads+=(1 "$io_threads")
+done
+
+start_one() { start "$1" "${programs[$1]}" --io-threads "${threads[$1]}" "${@:2}"; }
+cpu() { cli "$1" INFO cpu | awk -F: '/^used_cpu_(sys|user):/ { s += $2 } END { printf "%.6f", s }'; }
+since() { awk -v a="$1" -v b="$EPOCHREALTIME" 'BEGIN { print b - a }'; }
+
+# each FUNCTION ARGUMENTS... calls FUNCTION SERVER ARGUMENTS... for every server; turns does so once per round, in rotating order.
+each() { local i; for i in "${!names[@]}"; do "$1" "$i" "${@:2}"; done; }
+turns() {
+  local round turn
+  for ((round = 0; round < rounds; round++)); do
+    for turn in "${!names[@]}"; do "$1" $(((turn + round) % ${#names[@]})) "${@:2}"; done
+  done
 }
 
-median() { sort -g "$1" | awk '{ v[NR] = $1 } END { printf "%f", (v[int((NR + 1) / 2)] + v[int(NR / 2) + 1]) / 2 }'; }
+# record SERVER TABLE ROW VALUE
+record() { printf '%s\t' "$2" "$3" "${names[$1]}" "${threads[$1]}" && echo "$4"; } >>"$work/samples"
 
-start Sextant "${SEXTANT:-$work/sextant}" server
-for server; do start "$("$server" --version | sed -E 's/ server v=([^ ]+).*/ \1/')" "$server"; done
-for i in "${!names[@]}"; do load "$i" MSET 16 $keys >/dev/null; done
+# figures SERVER COMMAND... runs a load generator and sets rate, cost (CPU µs per request) and p99.
+figures() {
+  local before
+  before=$(cpu "$1")
+  "${@:2}" >"$work/report"
+  read -r rate cost p99 < <(awk -v a="$before" -v b="$(cpu "$1")" '/requests completed/ { n = $1 } /throughput summary/ { rate = $3 }
+    /avg +min/ { getline; p99 = $5 } END { print rate, (b - a) * 1e6 / n, p99 }' "$work/report")
+}
 
-# Command, pipeline depth, and the multiple of REQUESTS to send.
-workloads=("SET 1 2" "GET 1 2" "MSET 1 1" "SET 16 15" "GET 16 15" "MSET 16 3")
-for ((round = 1; round <= rounds; round++)); do
-  echo "round $round of $rounds" >&2
-  for w in "${!workloads[@]}"; do
-    read -r command depth multiple <<<"${workloads[w]}"
-    for turn in "${!names[@]}"; do
-      i=$(((turn + round) % ${#names[@]})) count=$((requests * multiple))
-      before=$(cpu $i)
-      load $i "$command" "$depth" $count >>"$work/rate.$w.$i"
-      awk -v a="$before" -v b="$(cpu $i)" -v n=$count 'BEGIN { print (b - a) * 1e6 / n }' >>"$work/cpu.$w.$i"
-    done
+# measure SERVER WORKLOAD DEPTH
+measure() {
+  local row="${suite^} $2"
+  (($3 > 1)) || row+=", no pipeline"
+  figures "$1" load "$@" --milliseconds "$ms"
+  record "$1" cpu "$row" "$cost"
+  record "$1" rate "$row" "$rate"
+  (($3 > 1)) || record "$1" time "$row: p99, ms" "$p99"
+}
+
+suite_production() {
+  local tag='{m}' workload
+  each start_one "${production[@]}"
+  each own_slots
+  for workload in SET GET 'SET EX' HSET MSET MGET; do
+    [[ $workload == *GET ]] || each fill "$workload"
+    turns measure "$workload" 16
   done
+}
+
+suite_standalone() {
+  local workload
+  each start_one
+  each fill MSET
+  for workload in SET GET MSET 'Lua token bucket' 'Lua table loop'; do turns measure "$workload" 16; done
+  for workload in SET GET; do turns measure "$workload" 1; done
+}
+
+restart() {
+  stop "$1" TERM
+  local began=$EPOCHREALTIME
+  start_one "$@"
+  record "$1" time 'Start from AOF, s' "$(since "$began")"
+  (($(cli "$1" DBSIZE) == keys)) || die "${names[$1]} lost keys in a restart"
+}
+
+# The load ends when the dump appears. Polling for the file disturbs the server less than polling INFO.
+save_under_load() {
+  rm -f "$work/$1/dump.rdb"
+  load "$1" SET 1 --milliseconds 120000 --until "$work/$1/dump.rdb" >"$work/report" &
+  local generator=$! began=$EPOCHREALTIME
+  cli "$1" BGSAVE >/dev/null
+  wait $generator
+  [[ -e $work/$1/dump.rdb ]] || die "${names[$1]} did not finish BGSAVE"
+  record "$1" time 'BGSAVE under load, s' "$(since "$began")"
+  record "$1" time 'SET during BGSAVE: p99.9, ms' "$(awk '/^99.900%/ { print $3 }' "$work/report")"
+  record "$1" rate 'SET during BGSAVE, no pipeline' "$(awk '/throughput summary/ { print $3 }' "$work/report")"
+  await "$1" rdb_bgsave_in_progress:0 INFO persistence
+}
+
+suite_persistence() {
+  local aof=(--appendonly yes --auto-aof-rewrite-percentage 0)
+  each start_one "${aof[@]}"
+  each fill SET
+  turns restart "${aof[@]}"
+  each cli CONFIG SET appendonly no >/dev/null
+  turns save_under_load
+}
+
+# record_cost OFF_OR_ON FEATURE DEPTH
+record_cost() {
+  record "$1" cost "$2, pipeline $3: requests/s" "$rate"
+  record "$1" cost "$2, pipeline $3: CPU µs" "$cost"
+}
+
+strict_cost() {
+  figures "$1" load "$1" SET "$2" --milliseconds "$ms"
+  record_cost "$1" 'Strict mode' "$2"
+}
+
+tls_cost() {
+  local to=(-p "$port")
+  ((!$1)) || to=(-p $((port + 1)) --tls --cacert "$work/cert")
+  figures 0 redis-benchmark "${to[@]}" -c 50 -P "$2" -r "$keys" -n $((ms * (80 + 50 * $2))) SET key:__rand_int__ "$value"
+  record_cost "$1" TLS "$2"
+}
+
+suite_costs() {
+  local names=(Off On) threads=(1 1) modes=(async strict) i
+  for i in 0 1 2 3; do start $i "$sextant" "${production[@]}" --cluster-consistency "${modes[i % 2]}"; done
+  each own_slots
+  for i in 0 1; do add_replica $i $((i + 2)); done
+  await 1 strict_replicas:1 INFO cluster
+  each fill SET
+  for i in 1 16; do turns strict_cost $i; done
+  stop_all KILL
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout "$work/key" -out "$work/cert" 2>/dev/null
+  start 0 "$sextant" --tls-port $((port + 1)) --tls-cert-file "$work/cert" --tls-key-file "$work/key" --tls-auth-clients no
+  fill 0 SET
+  for i in 1 16; do turns tls_cost $i; done
+}
+
+for suite in $suites; do
+  echo "$SECONDS s: $suite" >&2
+  "suite_$suite"
+  stop_all KILL
 done
 
-echo "$(nproc) CPUs ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)), $(uname -sm), medians of $rounds rounds."
-header="| Command | Pipeline |" rule="|---|---|"
-for name in "${names[@]}"; do header+=" $name, requests/s | CPU µs/request |" rule+="--:|--:|"; done
-printf '\n%s\n%s\n' "$header" "$rule"
-for w in "${!workloads[@]}"; do
-  read -r command depth _ <<<"${workloads[w]}"
-  printf '| %s | %s |' "$command" "$depth"
-  for i in "${!names[@]}"; do
-    awk -v peer="$i" -v ours="$(median "$work/rate.$w.0")" -v rate="$(median "$work/rate.$w.$i")" -v cpu="$(median "$work/cpu.$w.$i")" \
-      'BEGIN { printf " %.0f", rate; if (peer) printf " (%.2f×)", ours / rate; printf " | %.2f |", cpu }'
-  done
-  echo
-done
-printf "\nIn parentheses: Sextant's rate divided by that server's.\n"
+{
+  echo "$cpus CPUs ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)), $(uname -sm), $keys keys, medians of $rounds rounds of $ms ms."
+  echo "A peer's figure is the better of \`io-threads 1\` and \`io-threads $io_threads\`; † marks the latter."
+  awk -v plot="$work/plot.svg" -f "$root/scripts/bench-report.awk" "$work/samples"
+} | tee "$work/results"
+
+if [[ $write ]]; then
+  cp "$work/plot.svg" "$root/docs/performance.svg"
+  printf '\n![Ratio of Sextant to the better peer for each workload](performance.svg)\n' >>"$work/results"
+  sed -i -e '/^<!-- results -->/,/^<!-- end of results -->/{/^<!--/!d}' -e "/^<!-- results -->/r $work/results" "$root/docs/performance.md"
+fi

@@ -4,10 +4,14 @@
 //     cc -O2 -o /tmp/lightbench scripts/lightbench.c
 //     /tmp/lightbench -p 6379 -c 50 -P 16 -n 5000000 -r 1000000 SET key:__rand_int__ value
 //
-// Arguments and output are those of redis-benchmark, as far as they are implemented.
+// Arguments and output are those of redis-benchmark, as far as they are implemented. In addition:
+//     --milliseconds N   run for that long instead of -n requests
+//     --until FILE       stop when FILE exists
+//     --sequence N       use the numbers from N on instead of random ones
 // Each client has one batch of P requests on its way; a latency is that of a batch.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
+#include <limits.h>
 #include <netinet/tcp.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -55,7 +59,7 @@ static char *batch;
 static size_t requestLen;
 static long *places, nplaces; // of random numbers in a batch
 static char four[10000][4];   // all numbers of four digits
-static long depth = 1, keys = 1, left = 100000;
+static long depth = 1, keys = 1, left = 100000, total, sequence = -1;
 
 static void prepare(int argc, char **argv) {
     size_t room = 64;
@@ -81,8 +85,9 @@ static int start(struct client *c) {
     long n = left < depth ? left : depth;
     if (n == 0) return 0;
     left -= n;
+    total += n;
     for (long i = 0; i < nplaces; i++) {
-        uint64_t v = next() % (uint64_t)keys;
+        uint64_t v = (sequence < 0 ? next() : (uint64_t)sequence++) % (uint64_t)keys;
         char *p = c->out + places[i];
         memcpy(p, four[v / 100000000 % 10000], 4);
         memcpy(p + 4, four[v / 10000 % 10000], 4);
@@ -138,8 +143,8 @@ static long take(struct client *c, const char *p, const char *end) {
 }
 
 int main(int argc, char **argv) {
-    const char *host = "127.0.0.1";
-    long port = 6379, clients = 50;
+    const char *host = "127.0.0.1", *until = NULL;
+    long port = 6379, clients = 50, ms = 0;
     int i = 1;
     for (; i + 1 < argc && argv[i][0] == '-'; i += 2) {
         const char *o = argv[i], *v = argv[i + 1];
@@ -149,6 +154,9 @@ int main(int argc, char **argv) {
         else if (!strcmp(o, "-P")) depth = atol(v);
         else if (!strcmp(o, "-n")) left = atol(v);
         else if (!strcmp(o, "-r")) keys = atol(v);
+        else if (!strcmp(o, "--milliseconds")) ms = atol(v), left = LONG_MAX;
+        else if (!strcmp(o, "--until")) until = v;
+        else if (!strcmp(o, "--sequence")) sequence = atol(v);
         else if (strcmp(o, "--precision")) die("an option that only redis-benchmark has");
     }
     if (i >= argc || clients < 1 || depth < 1 || left < 1 || keys < 1) die("usage: lightbench [-h -p -c -P -n -r] COMMAND ARG...");
@@ -171,10 +179,14 @@ int main(int argc, char **argv) {
 
     static char in[1 << 20];
     static uint32_t took[SLOWEST]; // requests by µs
-    long busy = 0, total = left;
-    uint64_t began = now();
+    long busy = 0;
+    uint64_t began = now(), checked = began;
     for (struct client *c = all; c < all + clients; c++) busy += start(c);
     while (busy > 0) {
+        if (now() - checked > 5000000) {
+            checked = now();
+            if ((ms && checked - began > (uint64_t)ms * 1000000) || (until && !access(until, F_OK))) left = 0;
+        }
         struct epoll_event ready[256];
         int n = epoll_wait(poll, ready, 256, -1);
         for (int k = 0; k < n; k++) {
@@ -203,6 +215,7 @@ int main(int argc, char **argv) {
     }
     for (long us = 0, q = 0; us < SLOWEST && q < 4; us++)
         for (seen += took[us]; q < 4 && (double)seen >= shares[q] * (double)count; q++) at[q] = (double)us / 1e3;
+    printf("%ld requests completed in %.2f seconds\n", total, seconds);
     printf("99.900%% <= %.3f milliseconds (cumulative count %lu)\n", at[3], (unsigned long)((double)count * 0.999));
     printf("100.000%% <= %.3f milliseconds (cumulative count %lu)\n\n", (double)most / 1e3, (unsigned long)count);
     printf("Summary:\n  throughput summary: %.2f requests per second\n  latency summary (msec):\n", (double)total / seconds);

@@ -1,61 +1,48 @@
 #!/usr/bin/env bash
-# Makes cmd/sextant/default.pgo anew: the profile by which the compiler decides what to inline
-# and how to lay out the code. Servers take the load of redis-benchmark, one alone, one with a replica
-# and its log on disk; what their processors did is merged. Takes two minutes; do
-# it after the walk of a request has changed much, and measure before committing.
+# Regenerates the profile for profile-guided optimization. It merges CPU profiles of a standalone server, and of a primary and its
+# replica in the production configuration of bench.sh, including a snapshot and a restart. Run it on an idle machine after
+# the request path has changed, and measure before committing.
 #
 #   scripts/profile.sh [file]     default: cmd/sextant/default.pgo
 set -euo pipefail
-cd "$(dirname "$0")/.."
-out=${1:-cmd/sextant/default.pgo}
-dir=$(mktemp -d)
-pids=()
-trap 'for p in "${pids[@]}"; do kill "$p" 2>/dev/null || true; done; rm -rf "$dir"' EXIT
-go build -pgo=off -o "$dir/sextant" ./cmd/sextant # else calls that were inlined before would be missing
+. "$(dirname "$0")/bench-lib.sh"
+out=${1:-$root/cmd/sextant/default.pgo}
+go build -C "$root" -pgo=off -o "$work/sextant" ./cmd/sextant
 
-# serve NAME PORT OPTIONS...: a profiled server.
-serve() {
-  local name=$1 port=$2
-  shift 2
-  mkdir -p "$dir/$name"
-  SEXTANT_CPUPROFILE=$dir/$name.prof "$dir/sextant" server --port "$port" --dir "$dir/$name" --save "" "$@" >"$dir/$name.log" &
-  pids+=($!)
-  for _ in $(seq 100); do
-    [ "$(redis-cli -p "$port" ping 2>/dev/null)" = PONG ] && return
-    sleep 0.1
+# serve SERVER PROFILE OPTIONS...
+serve() { SEXTANT_CPUPROFILE=$work/$2.prof start "$1" "$work/sextant" "${@:3}"; }
+
+exercise() {
+  local workload bench=(redis-benchmark -p "$port" -q -r 100000 -P 16 -n 100000)
+  for workload in SET GET SET GET 'SET EX' HSET MSET MGET 'Lua token bucket' 'Lua table loop'; do
+    load 0 "$workload" 16 --milliseconds 1500
   done
-  cat "$dir/$name.log" >&2
-  exit 1
-}
+  for workload in SET GET; do load 0 "$workload" 1 --milliseconds 2000; done
+  "${bench[@]}" -d 64 -t incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange_100
+  "${bench[@]}" hget myhash element:__rand_int__
+  "${bench[@]}" zadd ranking __rand_int__ element:__rand_int__
+  "${bench[@]}" zrange ranking 0 20 withscores
+  "${bench[@]}" hset user:__rand_int__ name value age 20 city somewhere
+  "${bench[@]}" hgetall user:__rand_int__
+  "${bench[@]}" del key:__rand_int__
+} >/dev/null
 
-# load PORT: what clients do; keys are many, elements too.
-load() {
-  local depth b
-  for depth in 1 16; do
-    b=(redis-benchmark -p "$1" -q -r 100000 -P $depth)
-    {
-      "${b[@]}" -n $((10000 + 10000 * depth)) -d 64 -t set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin
-      "${b[@]}" -n $((10000 + 2000 * depth)) -d 64 -t lrange_100,mset
-      "${b[@]}" -n 20000 hget myhash element:__rand_int__
-      "${b[@]}" -n 20000 zrange myzset 0 20 withscores
-      "${b[@]}" -n 20000 set ttl:__rand_int__ value EX 100
-      "${b[@]}" -n 20000 hset user:__rand_int__ name value age 20 city somewhere
-      "${b[@]}" -n 20000 hgetall user:__rand_int__
-      "${b[@]}" -n 20000 del key:__rand_int__
-      "${b[@]}" -n 10000 eval 'return redis.call("incrby", KEYS[1], ARGV[1])' 1 counter:__rand_int__ 7
-    } >/dev/null
-  done
-}
+serve 0 standalone
+exercise
+cli 0 BGSAVE >/dev/null
+await 0 rdb_bgsave_in_progress:0 INFO persistence
+stop_all TERM
 
-serve alone 7911
-load 7911
-serve primary 7912 --appendonly yes
-serve replica 7913 --replicaof "127.0.0.1 7912"
-load 7912
-for p in "${pids[@]}"; do
-  kill "$p"
-  wait "$p" || true
-done
-pids=()
-go tool pprof -proto -output "$out" "$dir"/*.prof
+tag='{m}'
+serve 0 primary "${production[@]}"
+serve 1 replica "${production[@]}"
+own_slots 0
+add_replica 0 1
+exercise
+stop 1 TERM
+serve 1 restart "${production[@]}"
+stop 1 TERM
+stop_all TERM
+
+go tool pprof -proto -output "$out" "$work"/*.prof
 ls -l "$out"
