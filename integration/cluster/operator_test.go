@@ -241,7 +241,7 @@ func TestAnnounced(t *testing.T) {
 	for _, o := range g.nodes {
 		require.Equal(t, "OK", o.try("CONFIG", "SET", "cluster-node-timeout", "500"))
 	}
-	require.Equal(t, "OK", n.try("SET", key, "v"))
+	n.eventually(patience, "serves", func() bool { return n.try("SET", key, "v") == "OK" })
 	n.signal(19)
 	everywhere(g.nodes[1:], patience, "failed after half a second", func(o *process) bool { return o.state() == "fail" })
 	n.signal(18)

@@ -70,6 +70,13 @@ func countUp(g *grid, n int) *counters {
 
 // end stops the writers and compares.
 func (c *counters) end() {
+	assert.Eventually(c.t, func() bool {
+		var total int64
+		for i := range c.acked {
+			total += c.acked[i].Load()
+		}
+		return total > 1000
+	}, patience, 10*time.Millisecond, "the writers make progress")
 	close(c.stop)
 	c.work.Wait()
 	ctx := context.Background()
@@ -94,7 +101,6 @@ func (c *counters) end() {
 		total, unsure = total+acked, unsure+maybe
 	}
 	fmt.Printf("  %d increments acknowledged, %d without an answer\n", total, unsure)
-	assert.Greater(c.t, total, int64(1000))
 	assert.Less(c.t, unsure, total/100+10, "clients were hardly disturbed")
 }
 
