@@ -93,7 +93,7 @@ func (m *Machine) tickFailure() {
 		if !m.mesh && !p.suspect && quiet > m.t()/2 && m.now-p.probedAt > m.t()/4 {
 			m.askHelpers(p)
 		}
-		if quiet <= m.t() || m.stillJoining(p) {
+		if quiet <= m.t() || m.stillJoining(p) || !p.suspect && m.catchingUp() {
 			continue
 		}
 		first := !p.suspect

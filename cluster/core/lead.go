@@ -515,7 +515,7 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 	}
 	if rec.Primary.ID != m.self && (b == rec || b.Primary.ID == rec.Primary.ID) {
 		if p := m.find(rec.Primary.ID); p != nil && p.statInc <= rec.Primary.Inc &&
-			m.now-max(p.heardAt, l.heardAt, p.addedAt) < m.t() {
+			(m.now-max(p.heardAt, l.heardAt, p.addedAt) < m.t() || !p.suspect && m.catchingUp()) {
 			return 0, "primary-heard"
 		}
 	}

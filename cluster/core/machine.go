@@ -132,7 +132,7 @@ type Machine struct {
 	orphanAt Mono // next look
 
 	tickAt    Mono
-	wokenAt   Mono      // last step after none for T/2: the process had been stopped
+	wokenAt   Mono      // last step after none for T/2 (the process had been stopped), or when T was lowered
 	waiting   []waiting // oldest first
 	forming   []Admin   // see whenFormed
 	sent      [bus.Kinds]uint64
@@ -341,6 +341,10 @@ func (m *Machine) reconfig(c Config) {
 	old := m.cfg
 	m.cfg = c.withDefaults()
 	m.plan.valid = false
+	if m.t() < old.NodeTimeout {
+		m.wokenAt, m.tickAt, m.lead.renewAt = m.now, m.now, m.now
+		m.lead.exp = min(m.lead.exp, m.now+m.leaseSpan())
+	}
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
 		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone || old.Client != c.Client {
 		m.changed(func(r *bus.Row) {

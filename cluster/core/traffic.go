@@ -75,3 +75,7 @@ func (m *Machine) announceSoon(n news) {
 func (m *Machine) stillJoining(p *peer) bool {
 	return m.largeMesh() && p.heardAt == 0 && p.addedAt > m.vote.bootAt && m.now-p.addedAt < joinTimeout
 }
+
+// catchingUp reports whether silence says nothing about a peer yet, because this process has just
+// resumed from a pause or was pinging at the pace of a longer timeout.
+func (m *Machine) catchingUp() bool { return m.wokenAt != 0 && m.now-m.wokenAt < m.t()/4 }
