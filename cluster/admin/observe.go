@@ -22,7 +22,7 @@ type observation struct {
 // vitals are the fields of a node's INFO and CLUSTER INFO, and its observedSettings.
 type vitals map[string]string
 
-var observedSettings = []string{"cluster-consistency", "cluster-strict-min-in-sync", "min-replicas-to-write", "min-replicas-max-lag", "save"}
+var observedSettings = []string{"cluster-consistency", "cluster-strict-min-in-sync", "min-replicas-to-write", "min-replicas-max-lag", "save", "shutdown-on-sigterm"}
 
 func (v vitals) number(field string) int64 {
 	n, _ := strconv.ParseInt(v[field], 10, 64)
@@ -48,6 +48,11 @@ func (v vitals) pairs(field string) vitals {
 }
 
 func (v vitals) linkUp() bool { return v["master_link_status"] == "up" }
+
+// persists reports whether a clean shutdown leaves the node's keys on disk.
+func (v vitals) persists() bool {
+	return v["aof_enabled"] == "1" || v["save"] != "" && !strings.Contains(v["shutdown-on-sigterm"], "nosave")
+}
 
 // minCopies is the number of in-sync copies that the node needs to accept writes as a primary.
 func (v vitals) minCopies() int {
@@ -170,15 +175,17 @@ func (o *observation) inSync(n *manage.Node) bool {
 // model converts the observation to the input of package tolerance.
 func (o *observation) model() tolerance.Cluster {
 	m, votes := tolerance.Cluster{Unassigned: slot.Count, VoteHandover: o.status().Protocol >= 2}, o.votes()
+	open := openMigrations(o.seen)
 	for i := range o.nodes {
 		n := &o.nodes[i]
 		if n.Has("handshake") {
 			continue
 		}
 		cannotPersist := slices.ContainsFunc(o.seen, func(s manage.Seen) bool { return s.Want == n.ID && s.Status.PersistError != "" })
+		importing := slices.ContainsFunc(open, func(move MigrationStatus) bool { return move.To == n.ID })
 		m.Unassigned -= n.Slots.Len()
 		m.Nodes = append(m.Nodes, tolerance.Node{ID: n.ID, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Primary: n.Primary,
-			OwnsSlots: !n.Slots.Empty(), Votes: votes[n.ID], Up: o.up(n.ID), InSync: o.inSync(n),
+			OwnsSlots: !n.Slots.Empty(), Importing: importing, Votes: votes[n.ID], Up: o.up(n.ID), InSync: o.inSync(n),
 			NoFailover: n.Has("nofailover") || cannotPersist, MinCopies: o.vitals[n.ID].minCopies()})
 		delete(votes, n.ID)
 	}

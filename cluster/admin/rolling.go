@@ -81,6 +81,9 @@ func PlanRollingRestart(ctx context.Context, opts Options, addr string, o Restar
 		if downtime != "" {
 			plan.warnf("requests fail while %s restarts: %s", n.Addr(), downtime)
 		}
+		if r.reloads(n) {
+			plan.warnf("%s keeps its keys only if it stops cleanly and starts with its current persistence settings", n.Addr())
+		}
 		if r.standIn(n) != nil {
 			plan.stepf("%s: hand over to a replica, restart, and take the shard back", n.Addr())
 		} else {
@@ -99,6 +102,25 @@ func (r *rollout) standIn(n *manage.Node) *manage.Node {
 	return r.now.bestReplica(n.ID)
 }
 
+// reloads reports whether n's keys survive its restart only on disk.
+func (r *rollout) reloads(n *manage.Node) bool { return !n.Slots.Empty() && r.standIn(n) == nil }
+
+var errDataLoss = errors.New("it may have lost data")
+
+// checkReload compares a primary that reloads before and after its restart. possible_loss alone is
+// not enough, because it stays set after an earlier loss.
+func checkReload(before, after vitals) error {
+	switch db := before.pairs("db0"); {
+	case before["aof_enabled"] == "1" && after["aof_enabled"] != "1" && before["save"] == "":
+		return fmt.Errorf("%w: it restarted with appendonly off and did not load its AOF", errDataLoss)
+	case db.number("keys") > db.number("expires") && after.pairs("db0").number("keys") == 0:
+		return fmt.Errorf("%w: it restarted without keys", errDataLoss)
+	case before["possible_loss"] == "0" && after["possible_loss"] == "1":
+		return fmt.Errorf("%w: it did not find the data files of a clean shutdown", errDataLoss)
+	}
+	return nil
+}
+
 // checkStop fails if n must not be stopped now. Otherwise it says why requests will fail, or returns "".
 func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
 	for _, verdict := range tolerance.Assess(r.now.model()).Stop {
@@ -106,9 +128,9 @@ func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
 			downtime = verdict.Reason
 		}
 	}
-	switch v := r.now.vitals[n.ID]; {
-	case !n.Slots.Empty() && r.standIn(n) == nil && v["aof_enabled"] != "1" && v["save"] == "":
-		return "", Errorf("Add a replica, or enable appendonly or save.", "%s would lose its keys: no replica can replace it and it does not persist them", n.Addr())
+	switch {
+	case r.reloads(n) && !r.now.vitals[n.ID].persists():
+		return "", Errorf("Add a replica, or enable appendonly or save, both in the configuration file and with CONFIG SET.", "%s would lose its keys: no replica can replace it and it does not persist them", n.Addr())
 	case downtime != "" && !r.AllowDowntime:
 		return "", Errorf("Add a replica, or accept the outage with --allow-downtime.", "%s is not safe to stop: %s", n.Addr(), downtime)
 	}
@@ -128,7 +150,11 @@ func (r *rollout) restartAll(ctx context.Context, nodes []*manage.Node) (done []
 			for _, n := range nodes[i:] {
 				rest = append(rest, n.Addr())
 			}
-			return done, Errorf("When sextant cluster status shows a healthy cluster, continue with --only "+strings.Join(rest, ","),
+			advice := "When sextant cluster status shows a healthy cluster"
+			if errors.Is(err, errDataLoss) {
+				advice = "Copy the node's data directory now, and read its log. After you have corrected the configuration or the command"
+			}
+			return done, Errorf(advice+", continue with --only "+strings.Join(rest, ","),
 				"stopped at %s after %d of %d nodes: %v", n.Addr(), i, len(nodes), err)
 		}
 		done = append(done, Restarted{n.ID, n.Addr(), before, r.now.vitals[n.ID].version()})
@@ -151,7 +177,7 @@ func (r *rollout) restartOne(ctx context.Context, id string) error {
 	if _, err := r.checkStop(n); err != nil {
 		return err
 	}
-	old := r.now.vitals[id]
+	old, reloads := r.now.vitals[id], r.reloads(n)
 	if err := r.Restart(ctx, RestartTarget{ID: id, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Port: n.Port, PID: int(old.number("process_id"))}); err != nil {
 		return err
 	}
@@ -163,6 +189,9 @@ func (r *rollout) restartOne(ctx context.Context, id string) error {
 		return r.healthy()
 	}); err != nil {
 		return fmt.Errorf("timed out waiting for the restart: %w", err)
+	}
+	if reloads {
+		return checkReload(old, r.now.vitals[id])
 	}
 	if n = manage.Find(r.now.nodes, id); handedOver && n.Replica() {
 		return r.handOverTo(ctx, n)

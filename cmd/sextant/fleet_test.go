@@ -48,7 +48,9 @@ func (f *fleet) start(i int) {
 
 func (f *fleet) create(replicas int) *admin.ClusterStatus {
 	must(f.t, append([]string{"cluster", "create", "--cluster-yes", "--cluster-replicas", strconv.Itoa(replicas)}, f.addrs...)...)
-	return f.awaitState("healthy")
+	return f.awaitStatus(func(s *admin.ClusterStatus) bool { // replicas get their votes last
+		return s.State == "healthy" && !slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.Votes == 0 })
+	})
 }
 
 func (f *fleet) index(addr string) int { return slices.Index(f.addrs, addr) }

@@ -45,26 +45,13 @@ func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 	assert.Contains(t, fails(t, append(restart, "exit 3")...), "after 0 of 6 nodes: the --exec command failed: exit status 3")
 	fails(t, append(restart, "true", "--wait", "1s")...) // the node was not restarted
 
-	// The nodes persist nothing and get no chance to hand over. The test is their supervisor.
+	// The nodes persist nothing and get no chance to hand over.
 	selected := []string{before[0].Addr, before[1].Addr}
 	if os.Getenv("SEXTANT_SOAK") != "" {
 		selected = f.addrs
 	}
-	run := make(chan string, 1)
-	go func() {
-		_, out, errs := sextant("", append(restart, `kill -9 "$SEXTANT_NODE_PID"`, "--wait", "2m", "--only", strings.Join(selected, ","))...)
-		run <- out + errs
-	}()
-	var restarted []string
-	for ; len(run) == 0; time.Sleep(20 * time.Millisecond) {
-		for i, p := range f.procs {
-			if p.HasEnded() {
-				restarted = append(restarted, f.addrs[i])
-				f.start(i)
-			}
-		}
-	}
-	require.Contains(t, <-run, "nodes restarted. The cluster is healthy.")
+	out, restarted := f.roll("KILL", "--only", strings.Join(selected, ","))
+	require.Contains(t, out, "nodes restarted. The cluster is healthy.")
 	assert.ElementsMatch(t, selected, restarted)
 	stop()
 	writers.Wait()
@@ -77,4 +64,42 @@ func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 		require.NotEmpty(t, acknowledged[i])
 		assert.Empty(t, slices.DeleteFunc(acknowledged[i], func(member string) bool { _, ok := stored[member]; return ok }), "lost writes")
 	}
+}
+
+// roll runs a rolling restart that stops each node with a signal. The test starts the nodes again.
+func (f *fleet) roll(signal string, flags ...string) (output string, restarted []string) {
+	argv := append([]string{"cluster", "rolling-restart", f.entry(), "--yes", "--wait", "2m", "--exec", "kill -" + signal + " $SEXTANT_NODE_PID"}, flags...)
+	run := make(chan string, 1)
+	go func() {
+		_, out, errs := sextant("", argv...)
+		run <- out + errs
+	}()
+	for ; len(run) == 0; time.Sleep(20 * time.Millisecond) {
+		for i, p := range f.procs {
+			if p.HasEnded() {
+				restarted = append(restarted, f.addrs[i])
+				f.start(i)
+			}
+		}
+	}
+	return <-run, restarted
+}
+
+func TestRollingRestartStopsAtTheFirstDataLoss(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3, "--cluster-node-timeout", "3000", "--save", "3600 1")
+	f.create(0)
+	require.Eventually(t, f.acceptsAllWrites, time.Minute, 50*time.Millisecond)
+	out, restarted := f.roll("TERM", "--allow-downtime", "--only", slices.Min(f.addrs))
+	require.Contains(t, out, "1 node restarted")
+	require.Len(t, restarted, 1)
+
+	out, restarted = f.roll("KILL", "--allow-downtime")
+	require.Contains(t, out, "it may have lost data")
+	require.Len(t, restarted, 1)
+
+	must(t, "cluster", "call", f.entry(), "config", "set", "save", "", "appendonly", "yes")
+	out, restarted = f.roll("KILL", "--allow-downtime")
+	require.Contains(t, out, "did not load its AOF")
+	require.Len(t, restarted, 1)
 }

@@ -26,6 +26,7 @@ type Node struct {
 	Host, Zone string // failure domains; "" if unknown
 	Primary    string // the id of a replica's primary
 	OwnsSlots  bool   // a primary with at least one slot
+	Importing  bool   // the target of a key-by-key migration, which holds the keys that have moved
 	Votes      int
 	Up         bool // it runs and votes
 	InSync     bool // a replica in its shard's in-sync set, or a primary whose data is current
@@ -97,6 +98,8 @@ func Survives(c Cluster, ids ...string) (ok bool, reason string) {
 type model struct {
 	Cluster
 	shards [][]*Node // the shards with slots, each with its primary first
+	// importers have no slots yet, so a failover cannot be counted on.
+	importers []*Node
 }
 
 func newModel(c Cluster) *model {
@@ -105,6 +108,8 @@ func newModel(c Cluster) *model {
 		if n := &c.Nodes[i]; n.OwnsSlots {
 			index[n.ID] = len(m.shards)
 			m.shards = append(m.shards, []*Node{n})
+		} else if n.Importing {
+			m.importers = append(m.importers, n)
 		}
 	}
 	for i := range c.Nodes {
@@ -153,6 +158,11 @@ func (m *model) afterCrash(lost []string) string {
 }
 
 func (m *model) shardLoss(lost []string) string {
+	for _, n := range m.importers {
+		if !n.runsWithout(lost) {
+			return n.Addr + " holds keys of a slot that it is importing"
+		}
+	}
 	for _, shard := range m.shards {
 		var leader *Node
 		copies := 0

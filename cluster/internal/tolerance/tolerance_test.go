@@ -62,6 +62,7 @@ func TestDegradedClusters(t *testing.T) {
 		"no-failover":      {func(c *Cluster) { c.Nodes[1].NoFailover = true }, []string{"p0"}, []string{"p0"}},
 		"minimum copies":   {func(c *Cluster) { c.Nodes[0].MinCopies = 2 }, []string{"r0"}, []string{"r0"}},
 		"failover pending": {func(c *Cluster) { c.Nodes[0].Up = false }, []string{"r0"}, []string{"p1", "p2", "r0", "r1", "r2"}},
+		"first import":     {func(c *Cluster) { c.Nodes = append(c.Nodes, Node{ID: "n", Addr: "n", Up: true, Importing: true}) }, []string{"n"}, []string{"n"}},
 		"single voter":     {singleShard, []string{"p0"}, nil},
 		"protocol 1":       {func(c *Cluster) { singleShard(c); c.VoteHandover = false }, []string{"p0"}, []string{"p0"}},
 		"unassigned slots": {func(c *Cluster) { singleShard(c); c.Unassigned = 1 }, []string{"p0", "r0"}, []string{"p0", "r0"}},

@@ -29,6 +29,10 @@ func FromView(v *topology.View, minCopies int) Cluster {
 		out := Node{ID: n.ID.String(), Addr: n.IP + ":" + strconv.Itoa(int(cmp.Or(n.Port, n.TLSPort))), Host: n.IP, Zone: n.Zone,
 			OwnsSlots: n.SlotCount > 0, Votes: votes[n.ID], Up: n.Health == topology.Online,
 			InSync: n.InSync, NoFailover: n.NoFail, MinCopies: minCopies}
+		// Open slots are not gossiped, so only the two ends of a migration know of it.
+		out.Importing = slices.ContainsFunc(v.OpenSlots, func(o topology.Open) bool {
+			return o.Importing && n.Myself || !o.Importing && o.Peer == n.ID
+		})
 		if out.Votes > 0 {
 			out.Up = !slices.Contains(v.MissingVoters, n.ID)
 		} else if len(v.Voters) == 0 && out.OwnsSlots {
