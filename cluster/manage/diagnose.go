@@ -28,6 +28,9 @@ func Diagnose(seen []Seen) *Report {
 	}
 	missing := strings.Join(missingVoters(seen, view.Nodes), ", ")
 	switch {
+	case len(view.Nodes) == 1 && len(view.Status.Voters) == 0 && !ownsSlots(view.Nodes):
+		r.advise("%s has not joined a cluster. Use sextant cluster create or add-node.", view.Addr)
+		return r
 	case quorumLost(seen):
 		r.Problems = slices.Insert(r.Problems, 0, "the cluster has lost its quorum; missing voters: "+missing)
 		if view.Status.Protocol >= 2 {

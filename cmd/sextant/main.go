@@ -80,7 +80,7 @@ func serverArgs(argv []string) ([]string, bool) {
 		return args[1:], true
 	case first == "sentinel":
 		return asSentinel(args[1:]), true
-	case first == "-h" || first == "--help":
+	case first == "-h" || first == "--help" || beginsWithClientFlag(args):
 		return nil, false
 	case strings.HasPrefix(first, "-"):
 		return args, true

@@ -36,11 +36,18 @@ func impliedFlag(c *cobra.Command, name, shorthand string) {
 	c.Flags().Lookup(name).Hidden = true
 }
 
+// beginsWithClientFlag reports whether args begin with a flag of redis-cli that is not a server directive.
+func beginsWithClientFlag(args []string) bool {
+	for len(args) > 2 && (args[0] == "--user" || args[0] == "--port") { // both programs have these
+		args = args[2:]
+	}
+	return len(args) > 0 && slices.Contains([]string{"-a", "-c", "-u", "-p", "--pass", "--askpass", "--tls"}, args[0])
+}
+
 // verbFirst turns redis-cli's order, "FLAGS --cluster VERB ARGS", into "cluster VERB FLAGS ARGS".
 func verbFirst(args []string) []string {
 	at := slices.Index(args, "--cluster")
-	// After a server directive, "cluster" is a value.
-	if at < 0 && len(args) > 0 && slices.Contains([]string{"-a", "-u", "-p", "--pass", "--askpass", "--tls"}, args[0]) {
+	if at < 0 && beginsWithClientFlag(args) { // after a server directive, "cluster" is a value
 		at = slices.Index(args, "cluster")
 	}
 	if at < 0 || at+1 == len(args) || !strings.HasPrefix(args[0], "-") {

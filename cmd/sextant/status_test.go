@@ -86,11 +86,15 @@ func TestTolerancePredictsALostQuorum(t *testing.T) {
 	f := newFleet(t, 6, "--cluster-node-timeout", "3000")
 	f.create(1)
 	must(t, "cluster", "call", f.entry(), "--cluster-only-masters", "config", "set", "availability-zone", "primaries")
-	status := f.awaitState("healthy")
+	status := f.awaitStatus(func(s *admin.ClusterStatus) bool { // zones spread by gossip
+		return s.State == "healthy" && slices.ContainsFunc(s.Tolerance.Zones, func(v admin.Verdict) bool { return len(v.Nodes) == 3 })
+	})
 	verdict := verdictOf(status.Tolerance.Zones, "primaries")
 	require.Contains(t, verdict.Reason, "no quorum")
 	f.lose(status, verdict)
-	f.awaitStatus(func(s *admin.ClusterStatus) bool { return strings.Contains(s.Problems[0], "lost its quorum") })
+	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+		return strings.Contains(strings.Join(s.Problems, " "), "lost its quorum")
+	})
 	assert.Contains(t, fails(t, "cluster", "failover", f.entry(), "--force", "--yes"), "no quorum")
 }
 
@@ -99,6 +103,9 @@ func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	f := newFleet(t, 3)
 	create := append([]string{"cluster", "create", "--yes"}, f.addrs...)
 	must(t, append(create, "--dry-run")...)
+	unformed := fails(t, "cluster", "check", f.entry())
+	assert.Contains(t, unformed, "sextant cluster create")
+	assert.NotContains(t, unformed, "quorum")
 	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "0", "99")
 	assert.Contains(t, fails(t, create...), "is not empty")
 	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "100", "5460")
