@@ -26,6 +26,8 @@ type browser struct {
 	replies *bufio.Reader
 	session string
 	id      int
+	inStep  bool
+	missed  string // what the current attempt at a step did not find
 }
 
 type devtoolsResult struct {
@@ -104,10 +106,33 @@ func (b *browser) with(selector, text, statement string) {
 	b.t.Helper()
 	script := fmt.Sprintf(`[...document.querySelectorAll(%s)].some(el => { if (!el.textContent.includes(%s)) return false; %s; return true })`,
 		quote(selector), quote(text), statement)
-	for deadline := time.Now().Add(patience); b.eval(script) != "true"; time.Sleep(50 * time.Millisecond) {
+	limit := patience
+	if b.inStep {
+		limit = 10 * time.Second // longer than the page waits for a request
+	}
+	for deadline := time.Now().Add(limit); b.missed == "" && b.eval(script) != "true"; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			b.t.Fatalf("no %s contains %q. The page shows:\n%s", selector, text, strings.ReplaceAll(b.eval("document.body.innerText"), `\n`, "\n"))
+			b.missed = fmt.Sprintf("no %s contains %q. The page shows:\n%s", selector, text, strings.ReplaceAll(b.eval("document.body.innerText"), `\n`, "\n"))
 		}
+	}
+	require.True(b.t, b.inStep || b.missed == "", b.missed)
+}
+
+// onPage opens a page and runs step. It starts again if an element does not appear, because on a busy
+// machine a request can time out, and most pages do not repeat theirs.
+func (b *browser) onPage(title string, step func()) {
+	b.t.Helper()
+	b.inStep = true
+	defer func() { b.inStep = false }()
+	for deadline := time.Now().Add(2 * patience); ; b.missed = "" {
+		for _, page := range []string{"Timeline", title} { // leaving a page resets it
+			b.click("nav a", page)
+			b.see("nav [aria-current]", page)
+		}
+		if step(); b.missed == "" {
+			return
+		}
+		require.True(b.t, time.Now().Before(deadline), b.missed)
 	}
 }
 

@@ -36,6 +36,10 @@ func startProgram(t *testing.T, argv ...string) *node {
 	n := &node{t: t, port: port, addr: "127.0.0.1:" + port, http: "127.0.0.1:" + web}
 	n.Process = proc.Prepare(t, append(argv, "--bind", "127.0.0.1", "--port", port, "--http-port", web, "--dir", t.TempDir())...)
 	n.Serve(patience, func() bool { return proc.Listens(n.http) })
+	eventually(t, func(c *assert.CollectT) { // the HTTP port opens before the node accepts all commands
+		_, reason := get(c, n.http+"/readyz")
+		require.NotContains(c, reason, "load")
+	})
 	return n
 }
 

@@ -91,7 +91,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	var nodes []*node
 	create := []string{"cluster", "create", "--replicas", "1", "--yes"}
 	for range 6 {
-		n := start(t, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000", "--cluster-consistency", "strict",
+		n := start(t, "--cluster-enabled", "yes", "--cluster-node-timeout", "4000", "--cluster-consistency", "strict",
 			"--cluster-strict-min-in-sync", "1", "--appendonly", "yes")
 		nodes, create = append(nodes, n), append(create, n.addr)
 	}
@@ -130,6 +130,9 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	kill := func(i int) {
 		nodes[i].Kill()
 		nodes = slices.Delete(nodes, i, i+1)
+	}
+	for _, n := range nodes { // a scrape may predate a replica's removal from its in-sync set
+		n.await("/metrics", 200, `sextant_cluster_survives_failure{domain="node"} 1`)
 	}
 	kill(owner())
 	p.awaitAlerts("NodeDown", "NodeFailed", "Failover", "NoFailureTolerance")

@@ -74,11 +74,12 @@ groups:
           description: Its log gives the reason.
 
       - alert: SextantPossibleDataLoss
-        expr: sextant_shard_possible_loss == 1
+        # The shard keeps this flag, so the alert resolves after an hour.
+        expr: sextant_shard_possible_loss == 1 unless sextant_shard_possible_loss offset 1h == 1
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} resumed from a copy that may lack writes."
-          description: Check recent writes to this shard.
+          description: Check recent writes to this shard. The alert repeats when the shard changes its primary.
 
       - alert: SextantReplicaOutOfSync
         expr: sextant_shard_in_sync_nodes < sextant_shard_nodes
