@@ -32,7 +32,7 @@ func measureLoads(ctx context.Context, c *cluster, by Measure, sample time.Durat
 	if by == ByMemory {
 		return slotStats(ctx, c, "memory-bytes", statsSlots)
 	}
-	before, err := slotStats(ctx, c, "commands", slot.Count)
+	before, err := slotStats(ctx, c, "commands", slot.Count, "BUDGET", "0")
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func measureLoads(ctx context.Context, c *cluster, by Measure, sample time.Durat
 	case <-ctx.Done():
 	case <-time.After(sample):
 	}
-	loads, err := slotStats(ctx, c, "commands", slot.Count)
+	loads, err := slotStats(ctx, c, "commands", slot.Count, "BUDGET", "0")
 	if err != nil {
 		return nil, err
 	}
@@ -53,14 +53,15 @@ func measureLoads(ctx context.Context, c *cluster, by Measure, sample time.Durat
 	return loads, nil
 }
 
-func slotStats(ctx context.Context, c *cluster, metric string, step int) (*manage.SlotLoads, error) {
+func slotStats(ctx context.Context, c *cluster, metric string, step int, options ...string) (*manage.SlotLoads, error) {
 	loads := new(manage.SlotLoads)
 	primaries, remotes := c.primaries()
 	err := onAll(remotes, func(i int, r *remote) error {
 		owned := &primaries[i].Slots
 		for first, more := owned.Next(0); more; first, more = owned.Next(int(first) + step) {
 			last := min(int(first)+step, slot.Count) - 1
-			reply, err := r.call(ctx, replyTimeout, "CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last), "DETAILED")
+			argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last), "DETAILED"}
+			reply, err := r.call(ctx, replyTimeout, append(argv, options...)...)
 			if err != nil {
 				return err
 			}

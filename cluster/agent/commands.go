@@ -558,7 +558,7 @@ SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>)
     Open, close or move a slot.
 SHARDS
     List the shards with their slots and nodes.
-SLOT-STATS (SLOTSRANGE <start slot> <end slot> | ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]) [DETAILED]
+SLOT-STATS (SLOTSRANGE <start slot> <end slot> | ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]) [DETAILED] [BUDGET <keys>]
     Return usage statistics for the slots of this shard.
 SLOTS
     List ranges of slots with the nodes that serve them: start, end, primary, replicas.

@@ -90,7 +90,7 @@ func TestEveryTypeIsPaged(t *testing.T) {
 	n.do("EVAL", `for i = 1, 40 do redis.call('RPUSH', 'large', string.rep('x', 500000)) end`, "0")
 	cells, pages := s.column("large", 1)
 	require.Len(t, cells, 40)
-	require.Greater(t, pages, 1, "one page would exceed the reply limit")
+	require.Greater(t, pages, 10, "a page has about 1 MiB")
 	require.Less(t, len(cells[0]), 3000)
 }
 
@@ -99,13 +99,19 @@ func TestPermissions(t *testing.T) {
 	n := startNode(t, client.Options{Password: "secret"}, "--slowlog-log-slower-than", "0")
 	n.do("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "%W~drop:*", "+@read", "+hotkeys")
 	anonymous, app, admin := session{node: n}, n.login("app", "pw"), n.login("", "secret")
-	require.Equal(t, http.StatusOK, app.status("hotkeys", request{Start: true}))
-	n.do("MSET", "app:1", "a", "drop:1", "b", "other", "c")
+	await(t, "a measurement includes the write", func() bool {
+		require.Equal(t, http.StatusOK, app.status("hotkeys", request{Start: true}))
+		n.do("MSET", "app:1", "a", "drop:1", "b", "other", "c")
+		return len(fetch[[]result[struct{ Net []named }]](admin, "hotkeys", request{})[0].Data.Net) == 3
+	})
 
 	require.Equal(t, http.StatusUnauthorized, anonymous.status("stats", request{}))
-	require.Equal(t, http.StatusUnauthorized, anonymous.status("login", request{User: "app", Password: "wrong"}))
+	await(t, "the failed login is logged", func() bool {
+		require.Equal(t, http.StatusUnauthorized, anonymous.status("login", request{User: "app", Password: "wrong"}))
+		return len(n.do("ACL", "LOG").Elems) > 0
+	})
 	require.Equal(t, []string{"app:1"}, app.keys(request{}))
-	require.Len(t, n.do("ACL", "LOG").Elems, 1, "the failed login is logged, and hidden keys are not")
+	require.Len(t, n.do("ACL", "LOG").Elems, 1, "hidden keys are not logged")
 	require.Equal(t, []named{{"app:1"}}, fetch[[]result[struct{ Net []named }]](app, "hotkeys", request{})[0].Data.Net)
 	for key, want := range map[string]int{"app:1": http.StatusOK, "drop:1": http.StatusForbidden, "other": http.StatusForbidden} {
 		require.Equal(t, want, app.status("value", request{Key: []byte(key)}), key)
@@ -137,11 +143,17 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 		return slices.Contains(fetch[struct{ Tolerance struct{ Zones []named } }](s, "overview", request{}).Tolerance.Zones, named{"east"})
 	})
 	const slot = "3300" // of {b}
-	var inSlot int
-	for _, r := range fetch[[]result[map[string]map[string]int]](s, "slots", request{}) {
-		inSlot += r.Data["key-count"][slot]
+	inSlot := func(metric string, in request) (sum int) {
+		for _, r := range fetch[[]result[map[string]map[string]int]](s, "slots", in) {
+			sum += r.Data[metric][slot]
+		}
+		return sum
 	}
-	require.Equal(t, 3, inSlot)
+	source.do("CONFIG", "SET", "cluster-slot-stats-enabled", "yes")
+	require.Equal(t, 3, inSlot("key-count", request{}))
+	require.Regexp(t, `slot-stats:calls=\d\d`, source.do("INFO", "commandstats").Text(), "the slots are read in steps")
+	require.Zero(t, inSlot("memory-bytes", request{}), "keys are sampled only on request")
+	require.Positive(t, inSlot("memory-bytes", request{Memory: true}))
 
 	target.do("CLUSTER", "SETSLOT", slot, "IMPORTING", source.do("CLUSTER", "MYID").Text())
 	source.do("CLUSTER", "SETSLOT", slot, "MIGRATING", target.do("CLUSTER", "MYID").Text())

@@ -105,7 +105,7 @@ type request struct {
 	DB                                  int
 	Key                                 []byte
 	Cursors                             map[string]string
-	Biggest, Start                      bool
+	Biggest, Start, Memory              bool
 }
 
 type result[T any] struct {

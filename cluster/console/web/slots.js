@@ -9,8 +9,8 @@ const perRow = 256, cellPixels = 10;
 
 const metrics = {
   'key-count': {title: 'Keys', format: fmt.count},
-  'memory-bytes': {title: 'Memory', format: fmt.bytes, detailed: true},
-  'commands': {title: 'Commands per second', format: fmt.compact, rate: true, detailed: true},
+  'memory-bytes': {title: 'Memory', format: fmt.bytes},
+  'commands': {title: 'Commands per second', format: fmt.compact, rate: true},
   'cpu-usec': {title: 'CPU time per second', format: fmt.micros, rate: true},
   'network-bytes-in': {title: 'Input per second', format: fmt.bytes, rate: true},
   'network-bytes-out': {title: 'Output per second', format: fmt.bytes, rate: true},
@@ -77,7 +77,7 @@ export function slotsPage(signal) {
 
   function load() {
     return attempt(messages, async () => {
-      const time = performance.now() / 1000, results = await call('slots', {detailed: metrics[metric.value].detailed}, restart());
+      const time = performance.now() / 1000, results = await call('slots', {memory: metric.value === 'memory-bytes'}, restart());
       [before, now] = [now, {time, results, byNode: new Map(results.map(r => [r.id, r.data]))}];
       render();
     });

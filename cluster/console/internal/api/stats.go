@@ -3,11 +3,9 @@ package api
 import (
 	"context"
 	"net"
-	"strconv"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // nodeStats holds gauges and cumulative counters. The page derives rates from successive samples.
@@ -98,35 +96,4 @@ func mergeHistograms(reply resp.Value) map[int64]int64 {
 		}
 	}
 	return calls
-}
-
-// slotStats has the non-zero values of each CLUSTER SLOT-STATS metric, by slot.
-type slotStats map[string]map[int64]int64
-
-type slotsRequest struct {
-	Detailed bool `json:"detailed"` // adds metrics for which the nodes sample their keys
-}
-
-func (s *server) slots(ctx context.Context, user credentials, in slotsRequest) ([]nodeResult[slotStats], error) {
-	argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", strconv.Itoa(slot.Count - 1)}
-	if in.Detailed {
-		argv = append(argv, "DETAILED")
-	}
-	return gather(ctx, s, user, s.primaries(), func(c *conn, _ member) (slotStats, error) {
-		reply, err := c.do(argv...)
-		stats := slotStats{}
-		for _, row := range reply.Elems {
-			metrics := elem(row, 1).Elems
-			for i := 0; i+1 < len(metrics); i += 2 {
-				name := metrics[i].Text()
-				if stats[name] == nil {
-					stats[name] = map[int64]int64{}
-				}
-				if value := metrics[i+1].Int; value != 0 {
-					stats[name][elem(row, 0).Int] = value
-				}
-			}
-		}
-		return stats, err
-	}), nil
 }

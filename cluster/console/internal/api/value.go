@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	stringPageBytes = 16 << 10
-	maxRedirects    = 3
+	stringPageBytes     = 16 << 10
+	collectionPageBytes = 1 << 20 // by the average size of an element
+	maxRedirects        = 3
 )
 
 type valueRequest struct {
@@ -112,6 +113,9 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	}
 	length, _ := c.do(kind.length, string(in.Key)) // optional
 	page.Length, page.Columns = length.Int, kind.columns
+	if page.Length > 0 && page.Memory > 0 { // the node builds the whole reply, even if the console stops reading it
+		count = min(count, 1+collectionPageBytes*page.Length/page.Memory)
+	}
 	page.Rows, page.Next, err = kind.read(c, string(in.Key), in.Cursor, count)
 	return page, err
 }

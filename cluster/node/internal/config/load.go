@@ -167,7 +167,7 @@ func (c *Config) parse(v *Values, text string, in setting) error {
 }
 
 func lineAt(i int, line string) string {
-	return fmt.Sprintf("Reading the configuration file, at line %d\n>>> '%s'\n", i+1, line)
+	return fmt.Sprintf("Reading the configuration file, at line %d\n>>> '%s'\n", i+1, redactLine(line))
 }
 
 func lineError(where string, err error) *FatalError {

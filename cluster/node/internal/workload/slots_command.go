@@ -17,7 +17,7 @@ import (
 func (r *Recorder) SlotStatsCommand() command.Command {
 	return command.Command{
 		Name: "SLOT-STATS", Since: "8.2.0", Group: command.Cluster, Arity: -4, Flags: command.Loading | command.Stale | command.WholeDB,
-		Args:  "(filter=(slotsrange=SLOTSRANGE start-slot:int end-slot:int)|(orderby=ORDERBY metric [LIMIT limit:int] [order=ASC|DESC])) [DETAILED]",
+		Args:  "(filter=(slotsrange=SLOTSRANGE start-slot:int end-slot:int)|(orderby=ORDERBY metric [LIMIT limit:int] [order=ASC|DESC])) [DETAILED] [BUDGET keys:int]",
 		Reply: "[[int, {bulk: int}]...]", Tips: []string{"nondeterministic_output", "request_policy:all_shards"}, Run: r.slotStats,
 		Doc: command.Doc{Summary: "Returns usage statistics for the slots of this shard.", Complexity: "O(N log N), N slots"},
 	}
@@ -39,15 +39,15 @@ func perSlot(read func(slot.Slot) int64) func([]slot.Slot) []int64 {
 	}
 }
 
-func (r *Recorder) slotMetrics(t *store.Txn, detailed bool) (metrics []slotMetric) {
+func (r *Recorder) slotMetrics(t *store.Txn, detailed bool, budget int) (metrics []slotMetric) {
 	enabled, table := r.slots.state()
 	add := func(name string, read func(slot.Slot) int64) {
 		metrics = append(metrics, slotMetric{name, perSlot(read)})
 	}
 	add("key-count", func(sl slot.Slot) int64 { return int64(t.CountInSlot(sl)) })
-	if detailed || enabled&config.SlotStatsMemory != 0 {
+	if budget > 0 && (detailed || enabled&config.SlotStatsMemory != 0) {
 		metrics = append(metrics, slotMetric{"memory-bytes", func(slots []slot.Slot) []int64 {
-			return memoryOfSlots(t, slots, memoryBudget)
+			return memoryOfSlots(t, slots, budget)
 		}})
 	}
 	if enabled&config.SlotStatsCPU != 0 {
@@ -145,12 +145,20 @@ func (r *Recorder) slotStats(c *command.Ctx) {
 		c.Fail(resp.ErrClusterDisabled)
 		return
 	}
-	argv := c.Argv
+	argv, budget := c.Argv, memoryBudget
+	if last := len(argv) - 1; last > 4 && command.Is(argv[last-1], "BUDGET") {
+		n, ok := value.ParseInt(argv[last])
+		if !ok || n < 0 || n > memoryBudget {
+			c.Fail(resp.Errorf("ERR BUDGET must be between 0 and %d", memoryBudget))
+			return
+		}
+		argv, budget = argv[:last-1], int(n)
+	}
 	detailed := len(argv) > 4 && command.Is(argv[len(argv)-1], "DETAILED")
 	if detailed {
 		argv = argv[:len(argv)-1]
 	}
-	metrics := r.slotMetrics(c.Txn, detailed)
+	metrics := r.slotMetrics(c.Txn, detailed, budget)
 	q, err := parseSlotQuery(argv, metrics)
 	if err != "" {
 		c.Fail(err)
