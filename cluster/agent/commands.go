@@ -88,8 +88,8 @@ func Commands(a *Agent) []command.Command {
 		{Name: "CLUSTER", Since: "3.0.0", Group: command.Cluster, Arity: -2,
 			Doc: command.Doc{Summary: "Commands about the cluster and this node's part in it.", Complexity: "Depends on subcommand"},
 			Sub: []command.Command{
-				sub("ADDSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Gives slots that nobody has to this node.", "O(N), N slots", nil, clusterSlotList(core.AdminAddSlots)),
-				sub("ADDSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Gives ranges of slots that nobody has to this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminAddSlots)),
+				sub("ADDSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Assigns unassigned slots to this node.", "O(N), N slots", nil, clusterSlotList(core.AdminAddSlots)),
+				sub("ADDSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Assigns unassigned slot ranges to this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminAddSlots)),
 				sub("BUMPEPOCH", "3.0.0", 2, setup, "", "simple", "Asks for a greater epoch for this node's shard.", "O(1)", unstable, clusterBumpEpoch),
 				sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the electors that suspect a node.", "O(N), N reports", unstable, clusterFailureReports),
 				oneSlot(sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys)),
@@ -501,9 +501,9 @@ BUMPEPOCH
 CANCELSLOTMIGRATIONS
     Cancel the atomic slot migrations from this node.
 COUNT-FAILURE-REPORTS <node-id>
-    Tell how many electors suspect <node-id>.
+    Return how many electors suspect <node-id>.
 COUNTKEYSINSLOT <slot>
-    Tell how many keys this node holds in <slot>.
+    Return how many keys this node holds in <slot>.
 DELSLOTS <slot> [<slot> ...]
     Make slots of this node unassigned. Slots of others may for a second be taken by ADDSLOTS.
 DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]
@@ -521,14 +521,14 @@ GETKEYSINSLOT <slot> <count>
 GETSLOTMIGRATIONS
     List running and recent atomic slot migrations with their progress.
 INFO
-    Tell the state of the cluster.
+    Return the state of the cluster.
 KEYSLOT <key>
     Compute the slot of <key>.
 LINKS
     List the connections to other nodes, one map each:
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
 MEET <ip> <port> [<bus-port>]
-    Be of one cluster with the node at that address.
+    Join the node at that address into one cluster with this node.
 MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [SLOTSRANGE ...]
     Start moving slots atomically from this node to another primary.
 MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID <id>|ALL))
@@ -536,14 +536,14 @@ MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID 
 MOVESLOTSRANGE <node-id> <start slot> <end slot> [<start slot> <end slot> ...]
     Give ranges of slots, ends included, to a primary in one change.
 MYID
-    Tell this node's id.
+    Return this node's id.
 MYSHARDID
-    Tell the id of this node's shard.
+    Return the id of this node's shard.
 NODES
     List the nodes, one line each:
     <id> <ip:port@bus-port[,hostname]> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...
 PROBE <ip> <port> [<bus-port>]
-    Try whether this node reaches the two ports of an address.
+    Check whether this node can reach a client port and a bus port.
 REPLICAS <node-id>
     List the replicas of <node-id>.
 REPLICATE <node-id>

@@ -78,16 +78,16 @@ func parseNode(line string) (n Node, err error) {
 	cport, name, _ := strings.Cut(rest, ",")
 	n = Node{ID: f[0], Host: host, Name: name, Flags: strings.Split(f[2], ","), Linked: f[7] == "connected"}
 	if n.Port, err = strconv.Atoi(port); err != nil {
-		return n, fmt.Errorf("port is no number")
+		return n, fmt.Errorf("invalid port")
 	}
 	if n.CPort, err = strconv.Atoi(cport); err != nil {
-		return n, fmt.Errorf("bus port is no number")
+		return n, fmt.Errorf("invalid bus port")
 	}
 	if f[3] != "-" {
 		n.Primary = f[3]
 	}
 	if n.Epoch, err = strconv.ParseUint(f[6], 10, 64); err != nil {
-		return n, fmt.Errorf("epoch is no number")
+		return n, fmt.Errorf("invalid epoch")
 	}
 	for _, s := range f[8:] {
 		if err := n.parseSlots(s); err != nil {
@@ -104,7 +104,7 @@ func (n *Node) parseSlots(s string) error {
 			if num, peer, ok := strings.Cut(inner, mark); ok {
 				at, ok := slot.Parse([]byte(num))
 				if !ok {
-					return fmt.Errorf("open slot is no slot")
+					return fmt.Errorf("invalid open slot")
 				}
 				if mark == "->-" {
 					n.Migrating = append(n.Migrating, OpenSlot{at, peer})
@@ -118,7 +118,7 @@ func (n *Node) parseSlots(s string) error {
 	}
 	r, ok := slot.ParseRange(s)
 	if !ok {
-		return fmt.Errorf("slots are no slots")
+		return fmt.Errorf("invalid slot range")
 	}
 	n.Slots.AddRange(r)
 	return nil

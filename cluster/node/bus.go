@@ -254,15 +254,15 @@ func (n *Node) infoBus(s *stat.Section) {
 	s.Counted("cluster_dials", "bus connections dialed", &w.Dials)
 	s.Counted("cluster_dial_failures", "dials that failed", &w.DialFails)
 	s.Counted("cluster_accepts", "bus connections accepted", &w.Accepts)
-	s.Int("cluster_rejects", "bus connections refused, for whatever reason", stat.Count, func() (sum int64) {
+	s.Int("cluster_rejects", "bus connections refused", stat.Count, func() (sum int64) {
 		for i := range w.Rejects {
 			sum += w.Rejects[i].Load()
 		}
 		return sum
 	})
-	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because the proof did not fit the secret", &w.Rejects[link.BadProof])
+	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because of a wrong secret", &w.Rejects[link.BadProof])
 	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &w.Rejects[link.WrongAuth])
 	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &w.DroppedBytes)
 	s.Int("cluster_bus_keyless_members", "members admitted without bus authentication because they run release 0.1.0", stat.Gauge, n.wire.keylessMembers)
-	s.Counted("cluster_bad_frames", "frames that were no message", &n.badFrames)
+	s.Counted("cluster_bad_frames", "malformed bus frames", &n.badFrames)
 }

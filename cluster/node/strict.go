@@ -114,15 +114,15 @@ func (n *Node) infoStrict(s *stat.Section) {
 	if n.strict == nil {
 		return
 	}
-	s.Int("strict_replicas", "replicas that must have what clients are told", stat.Gauge, func() int64 {
+	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
 		_, members := n.repl.Lag()
 		return int64(members)
 	})
-	s.Int("strict_lag_bytes", "bytes of the stream that one of them has yet to acknowledge", stat.Gauge, func() int64 {
+	s.Int("strict_lag_bytes", "bytes that the slowest in-sync replica has not acknowledged", stat.Gauge, func() int64 {
 		bytes, _ := n.repl.Lag()
 		return bytes
 	})
-	s.Int("strict_replies_in_doubt", "replies that were never to leave, because this node ceased to be a primary or copies were too few", stat.Count, n.strict.inDoubt.Load)
+	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, n.strict.inDoubt.Load)
 }
 
 // endStrict answers those who wait for what nobody can confirm any more, once this node follows another. They are told so

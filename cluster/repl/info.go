@@ -48,7 +48,7 @@ func (e *Engine) Register(s *stat.Section) {
 	s.Text("master_replid", "id of the replication history", history(func(h History) string { return h.ID }))
 	s.Text("master_replid2", "its id before the last promotion", history(func(h History) string { return h.ID2 }))
 	s.Int("master_repl_offset", "bytes of the replication stream", stat.Gauge, e.Stream.Offset)
-	s.Int("second_repl_offset", "up to where master_replid2 is valid", stat.Gauge, func() int64 {
+	s.Int("second_repl_offset", "offset up to which master_replid2 is valid", stat.Gauge, func() int64 {
 		h, _ := e.Stream.History()
 		return h.Second
 	})

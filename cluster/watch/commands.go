@@ -450,7 +450,7 @@ func (w *Watcher) Register(s *stat.Section) {
 func help(c *command.Ctx) {
 	c.Help(
 		"CKQUORUM <master-name>",
-		"    Tell whether enough Sentinels can be reached for a failover.",
+		"    Return whether enough Sentinels can be reached for a failover.",
 		"CONFIG SET <param> <value> [<param> <value> ...]",
 		"    Change options of this Sentinel.",
 		"CONFIG GET <param> [<param> ...]",
@@ -466,7 +466,7 @@ func help(c *command.Ctx) {
 		"INFO-CACHE <master-name> [<master-name> ...]",
 		"    Return the last INFO of primaries and their replicas.",
 		"IS-MASTER-DOWN-BY-ADDR <ip> <port> <current-epoch> <runid>",
-		"    Tell whether a primary is down, and vote.",
+		"    Return whether a primary is down, and vote.",
 		"MASTER <master-name>",
 		"    Describe a primary.",
 		"MASTERS",

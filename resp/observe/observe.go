@@ -185,9 +185,9 @@ func (c *Commands) RegisterCommandstats(s *stat.Section) {
 		})
 	}
 	each("command_calls_total", "calls of each command", func(t Stat) float64 { return float64(t.Calls) })
-	each("command_seconds_total", "time that they took", func(t Stat) float64 { return float64(t.Micros) / 1e6 })
+	each("command_seconds_total", "execution time of each command", func(t Stat) float64 { return float64(t.Micros) / 1e6 })
 	each("command_rejected_total", "calls that were refused before they ran", func(t Stat) float64 { return float64(t.Rejected) })
-	each("command_failed_total", "calls that answered an error", func(t Stat) float64 { return float64(t.Failed) })
+	each("command_failed_total", "calls that returned an error", func(t Stat) float64 { return float64(t.Failed) })
 	s.Rows("calls, time and refusals of every command called so far", func(emit func(name, value string)) {
 		for id, name := range c.names {
 			t := c.Stat(id)

@@ -41,7 +41,7 @@ func (f *family) commandEntry() command.Command {
 				"DOCS [<command-name> ...]",
 				"    Return the documentation of some commands, or of all.",
 				"GETKEYS <full-command>",
-				"    Return the keys among the words of a command.",
+				"    Return the keys among the arguments of a command.",
 				"GETKEYSANDFLAGS <full-command>",
 				"    Return the keys and how they are used."),
 			entry("INFO", "2.8.13", -2, "[command-name...]", info, varyingOrder, f.commandInfo,

@@ -18,7 +18,7 @@ func (f *family) configEntry() command.Command {
 			"SET <directive> <value> [<directive> <value> ...]",
 			"    Change directives, all or none.",
 			"RESETSTAT",
-			"    Set the numbers that INFO counts to zero.",
+			"    Reset the statistics that INFO reports.",
 			"REWRITE",
 			"    Write the configuration to its file."),
 		command.Command{

@@ -24,11 +24,11 @@ func (f *family) slowlogEntry() command.Command {
 		help("6.2.0", 0,
 			"GET [<count>]",
 			"    Return the newest <count> entries (default: 10, -1 is all). Each is made of",
-			"    id, time, microseconds, words, client address and client name.",
+			"    id, time, microseconds, arguments, client address and client name.",
 			"LEN",
 			"    Return the number of entries.",
 			"RESET",
-			"    Forget all entries."),
+			"    Delete all entries."),
 		command.Command{
 			Name: "LEN", Since: "2.2.12", Arity: 2, Flags: flags, Reply: "int",
 			Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
@@ -120,7 +120,7 @@ func (f *family) latencyEntry() command.Command {
 			"LATEST",
 			"    Return the latest spike of every event.",
 			"RESET [<event> ...]",
-			"    Forget the spikes of the events, or of all events.",
+			"    Clear the samples of the given events, or of all events.",
 			"HISTOGRAM [COMMAND ...]",
 			"    Return how long the commands, or all commands, took."),
 		command.Command{
@@ -240,7 +240,7 @@ func (f *family) memoryEntry() command.Command {
 			"DOCTOR",
 			"    Return a report on memory.",
 			"MALLOC-STATS",
-			"    Return the numbers of the memory allocator.",
+			"    Return allocator statistics.",
 			"PURGE",
 			"    Give free memory back to the system.",
 			"STATS",
@@ -364,7 +364,7 @@ func (s *MemoryStats) write(w *resp.Writer) {
 func (s *MemoryStats) doctor() string {
 	const mb = 1 << 20
 	if s.Total < 5*mb {
-		return "There is hardly any data here, so the numbers say nothing yet. Ask again when there is more.\n"
+		return "This node holds hardly any data, so its memory use cannot be assessed yet.\n"
 	}
 	var found []string
 	add := func(bad bool, text string) {

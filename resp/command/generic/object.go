@@ -68,12 +68,12 @@ func (f family) objectFreq(c *command.Ctx) {
 func objectHelp(c *command.Ctx) {
 	c.Help(
 		"ENCODING <key>",
-		"    Name the layout in which the value at <key> is kept.",
+		"    Return the encoding of the value at <key>.",
 		"FREQ <key>",
-		"    Tell how often <key> is used, as a logarithm. Needs an LFU maxmemory-policy.",
+		"    Return how often <key> is used, as a logarithm. Needs an LFU maxmemory-policy.",
 		"IDLETIME <key>",
-		"    Tell how many seconds ago <key> was last used. Not with an LFU maxmemory-policy.",
+		"    Return how many seconds ago <key> was last used. Not with an LFU maxmemory-policy.",
 		"REFCOUNT <key>",
-		"    Tell how many references the value at <key> has.",
+		"    Return how many references the value at <key> has.",
 	)
 }

@@ -289,14 +289,14 @@ func (f *family) numSub(k channel.Kind) func(*command.Ctx) {
 func help(c *command.Ctx) {
 	c.Help(
 		"CHANNELS [<pattern>]",
-		"    List the channels that have listeners and match <pattern> (default: all).",
+		"    List the channels that have subscribers and match <pattern> (default: all).",
 		"NUMPAT",
-		"    Count the patterns that have listeners.",
+		"    Count the patterns that have subscribers.",
 		"NUMSUB [<channel> ...]",
-		"    Count the listeners of each <channel>, those of patterns left out.",
+		"    Count the subscribers of each <channel>, excluding pattern subscribers.",
 		"SHARDCHANNELS [<pattern>]",
-		"    List the shard channels that have listeners and match <pattern> (default: all).",
+		"    List the shard channels that have subscribers and match <pattern> (default: all).",
 		"SHARDNUMSUB [<shardchannel> ...]",
-		"    Count the listeners of each <shardchannel>.",
+		"    Count the subscribers of each <shardchannel>.",
 	)
 }

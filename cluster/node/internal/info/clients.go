@@ -10,7 +10,7 @@ import (
 
 // registerClients takes gauges for the number of bus connections and of watched keys.
 func (f *Frontend) registerClients(s *stat.Section, bus, watched func() int64) {
-	s.Int("connected_clients", "clients connected, replicas left out", stat.Gauge, func() int64 { return f.Server.Stats.Connected.Load() })
+	s.Int("connected_clients", "connected clients, excluding replicas", stat.Gauge, func() int64 { return f.Server.Stats.Connected.Load() })
 	s.Int("cluster_connections", "bus connections", stat.Gauge, bus)
 	s.Int("maxclients", "", stat.Gauge, func() int64 { return f.Config.Now().MaxClients })
 	now := stat.Sampled(s, f.sumClients)
@@ -23,7 +23,7 @@ func (f *Frontend) registerClients(s *stat.Section, bus, watched func() int64) {
 	s.Int("clients_in_timeout_table", "parked clients with a time limit", stat.Gauge, f.Dispatcher.Stats.BlockedInTime.Load)
 	s.Int("total_watched_keys", "keys under WATCH", stat.Gauge, watched)
 	s.Int("total_blocking_keys", "keys that clients wait for", stat.Gauge, f.Dispatcher.Stats.BlockingKeys.Load)
-	s.Int("total_blocking_keys_on_nokey", "keys whose end clients wait for, too", stat.Gauge, f.Dispatcher.Stats.BlockingKeysOnNoKey.Load)
+	s.Int("total_blocking_keys_on_nokey", "keys whose deletion unblocks a client", stat.Gauge, f.Dispatcher.Stats.BlockingKeysOnNoKey.Load)
 	s.Text("paused_actions", "which commands are paused: none, write or all", func() string {
 		mode, _ := f.Dispatcher.Paused()
 		return [...]string{0: "none", dispatch.PauseWrites: "write", dispatch.PauseAll: "all"}[mode]

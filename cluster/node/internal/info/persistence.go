@@ -15,8 +15,8 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	gauge("async_loading", "a full sync is being loaded beside the old data", func() int64 {
 		return boolInt(n.Repl.Status().Beside)
 	})
-	gauge("current_cow_peak", "most bytes of old images in the snapshot now running", func() int64 { return n.Persist.Saver.Info().PreImageBytesPeak })
-	gauge("current_cow_size", "bytes of old images held now", func() int64 { return n.Persist.Saver.Info().PreImageBytes })
+	gauge("current_cow_peak", "peak copy-on-write bytes of the running snapshot", func() int64 { return n.Persist.Saver.Info().PreImageBytesPeak })
+	gauge("current_cow_size", "current copy-on-write bytes", func() int64 { return n.Persist.Saver.Info().PreImageBytes })
 	gauge("current_cow_size_age", "", zero)
 	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.Persist.Saver.Info().Percent })
 	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.Persist.Saver.Info().KeysProcessed })
@@ -34,7 +34,7 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.Persist.Saver.Info().CurrentBgsaveSeconds })
 	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.Persist.Saver.Info().Saves })
 	s.OnReset(n.Persist.Saver.ResetStats)
-	gauge("rdb_last_cow_size", "most bytes of old images in the last snapshot", func() int64 { return n.Persist.Saver.Info().LastPreImageBytes })
+	gauge("rdb_last_cow_size", "peak copy-on-write bytes of the last snapshot", func() int64 { return n.Persist.Saver.Info().LastPreImageBytes })
 	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.Persist.Loader.Last().Expired })
 	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.Persist.Loader.Last().Keys })
 	n.registerAOF(s)
@@ -77,7 +77,7 @@ func (n *Node) registerAOF(s *stat.Section) {
 	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.Persist.AOF.Info().Rewrites })
 	gauge("aof_rewrites_consecutive_failures", "", func(i persist.AOFInfo) int64 { return i.RewriteFailures })
 	status("aof_last_write_status", func(i persist.AOFInfo) bool { return i.LastWriteOK })
-	gauge("aof_last_cow_size", "most bytes of old images in the last rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })
+	gauge("aof_last_cow_size", "peak copy-on-write bytes of the last AOF rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })
 	s.OnReset(n.Persist.AOF.ResetStats)
 }
 
