@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,13 +60,9 @@ func PlanDelNode(ctx context.Context, opts Options, addr, name string, o DelOpti
 	if len(c.live(n.ID)) == 0 {
 		return nil, Errorf("Name another node of the cluster as the first argument.", "no other node is reachable")
 	}
-	if result.Reset && !n.Replica() {
-		keys, err := c.remotes[n.ID].call(ctx, queryTimeout, "DBSIZE")
-		if err != nil {
-			return nil, Errorf("", "%s: %s", n.Addr(), explain(err))
-		}
-		if keys.Int > 0 {
-			return nil, Errorf("It does not own their slots. Send it FLUSHALL if they can be deleted.", "%s still has %d keys", n.Addr(), keys.Int)
+	if result.Reset {
+		if err := checkUnused(ctx, c.remotes[n.ID]); err != nil {
+			return nil, err
 		}
 	}
 
@@ -85,6 +82,27 @@ func PlanDelNode(ctx context.Context, opts Options, addr, name string, o DelOpti
 	plan.stepf("%s (%s) leaves the cluster of %d nodes%s", n.Addr(), n.ID, len(nodes), reset)
 	plan.apply = func(ctx context.Context) (Removed, error) { return result, s.remove(ctx, c, n.ID, primaryOf) }
 	return plan, nil
+}
+
+// checkUnused fails for a primary that has slots or keys, or may get them from a running migration.
+func checkUnused(ctx context.Context, r *remote) error {
+	info, infoErr := r.info(ctx, "INFO", "cluster") // first, so that a job that ends meanwhile shows in the slots
+	nodes, nodesErr := r.nodes(ctx)
+	if nodesErr == nil && myself(nodes).Replica() {
+		return nil
+	}
+	keys, err := r.call(ctx, queryTimeout, "DBSIZE")
+	switch err = cmp.Or(infoErr, nodesErr, err); {
+	case err != nil:
+		return Errorf("", "%s: %s", r.addr, explain(err))
+	case cmp.Or(info["slot_migrations_active"], "0") != "0", cmp.Or(info["slot_migration_transit_slots"], "0") != "0":
+		return Errorf("Wait for it to finish, or send the node CLUSTER MIGRATION CANCEL ALL.", "%s takes part in a slot migration", r.addr)
+	case !myself(nodes).Slots.Empty():
+		return Errorf("Add --drain.", "%s serves %d slots", r.addr, myself(nodes).Slots.Len())
+	case keys.Int > 0:
+		return Errorf("It does not own their slots. Send it FLUSHALL if they can be deleted.", "%s still has %d keys", r.addr, keys.Int)
+	}
+	return nil
 }
 
 // mayDropSlots explains why n cannot be removed together with its slots, or returns nil.
@@ -114,6 +132,11 @@ func (s *session) remove(ctx context.Context, c *cluster, id string, primaryOf m
 	const again = "Run the command again to continue."
 	if n := manage.Find(c.nodes, id); !n.Slots.Empty() {
 		if err := s.verifyStillGone(ctx, c, n); err != nil {
+			return err
+		}
+	}
+	if c.reachable(id) { // the confirmation may have taken long
+		if err := checkUnused(ctx, c.remotes[id]); err != nil {
 			return err
 		}
 	}

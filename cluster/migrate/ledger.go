@@ -130,7 +130,7 @@ func (l *Ledger) Snapshot() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := record{Writer: l.writer, Reset: true, Add: l.namesLocked(everySlot)}
-	if t := l.Transit(); *t != noTransit {
+	if t := l.Transit(); !t.Incoming.Empty() || !t.Outgoing.Empty() {
 		r.Transit = encodeTransit(t)
 	}
 	if len(l.marks.Open) > 0 {

@@ -9,7 +9,7 @@ import (
 type Replicas struct {
 	Healthy, Failed int // members of the shard, by the failure detector
 	Electable       int // members that the shard's record allows to be promoted
-	Online          int // replication links, including those of servers outside the cluster
+	Online          int // replication links that send acknowledgements, including those of servers outside the cluster
 }
 
 // ReplicasOf counts the other members of a primary's shard. It takes all healthy ones as electable and leaves Online zero.

@@ -206,7 +206,11 @@ func (m *Mover) awaitTarget(h *handover, c *conn) bool {
 			replicas.Electable = max(members-1, 0)
 		}
 		if len(role) == 3 {
-			replicas.Online = len(role[2].Elems)
+			for _, link := range role[2].Elems {
+				if len(link.Elems) == 3 && link.Elems[2].Text() != "0" {
+					replicas.Online++
+				}
+			}
 		}
 		needed := int64(replicas.Needed())
 		acks, err := c.Do("WAIT", itoa(needed), itoa(recountEvery.Milliseconds()))

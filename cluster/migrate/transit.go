@@ -13,6 +13,8 @@ import (
 type transitRecord struct {
 	Incoming []string `json:"incoming,omitempty"`
 	Outgoing []string `json:"outgoing,omitempty"`
+
+	MapVersion uint64 `json:"map_version,omitempty"`
 }
 
 func encodeTransit(t *topology.Transit) *transitRecord {
@@ -22,11 +24,11 @@ func encodeTransit(t *topology.Transit) *transitRecord {
 		}
 		return ranges
 	}
-	return &transitRecord{Incoming: encode(&t.Incoming), Outgoing: encode(&t.Outgoing)}
+	return &transitRecord{Incoming: encode(&t.Incoming), Outgoing: encode(&t.Outgoing), MapVersion: t.MapVersion}
 }
 
 func (r *transitRecord) decode() (*topology.Transit, error) {
-	t := new(topology.Transit)
+	t := &topology.Transit{MapVersion: r.MapVersion}
 	for set, ranges := range map[*slot.Set][]string{&t.Incoming: r.Incoming, &t.Outgoing: r.Outgoing} {
 		for _, text := range ranges {
 			span, ok := slot.ParseRange(text)

@@ -33,6 +33,7 @@ type migration struct {
 	// Owned by the cron goroutine.
 	units         *dispatch.Units
 	unclaimedRuns int
+	savedJobs     int64 // completed atomic migrations that saveAfterTransfers has seen
 }
 
 func newMigration(n *Node) *migration {
@@ -191,6 +192,7 @@ const claimRuns = 10
 
 // maintain is the ledger's periodic work.
 func (m *migration) maintain() {
+	m.saveAfterTransfers()
 	n, v := m.n, m.n.agent.View()
 	runs := m.unclaimedRuns
 	m.unclaimedRuns = 0

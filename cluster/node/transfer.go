@@ -71,11 +71,18 @@ func (n *Node) roomForImport() int64 {
 	if v.MaxMemory == 0 {
 		return math.MaxInt64
 	}
-	room := v.MaxMemory - n.besidesNow()
-	if !n.store.Evictable(v.MaxMemoryPolicy) {
-		room -= n.store.UsedBytes()
+	return v.MaxMemory - n.besidesNow() - n.store.UnevictableBytes(v.MaxMemoryPolicy)
+}
+
+// saveAfterTransfers replaces an RDB file that predates a completed migration. A restart from that file would lose the imported
+// keys, however old they are, or bring the exported ones back.
+func (m *migration) saveAfterTransfers() {
+	if completed, idle := m.n.transfers.Settled(); idle && completed != m.savedJobs {
+		m.savedJobs = completed
+		if v := m.n.cfg.Now(); len(v.Save) > 0 && !v.AppendOnly {
+			m.n.saver.Schedule()
+		}
 	}
-	return room
 }
 
 // clusterSink passes writes to the journal and to a running slot export.

@@ -15,12 +15,12 @@ func (t signalTicket) Finish(func(*resp.Writer)) bool {
 	return true
 }
 
-// Acks returns how many replicas have acknowledged offset, and how many are online.
+// Acks returns how many replicas have acknowledged offset, and how many are online and send acknowledgements at all.
 func (e *Engine) Acks(offset int64) (reached, online int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	acks := e.acksLocked(false)
-	return acks.reached(offset), len(acks)
+	return acks.reached(offset), acks.reached(1)
 }
 
 // AwaitAcks returns when so many replicas have acknowledged offset, this node becomes a replica, or the time is up.

@@ -12,6 +12,8 @@ type Transit struct {
 	Incoming slot.Set
 	// Outgoing slots are frozen: their handoff may have been proposed, so no command may run on them.
 	Outgoing slot.Set
+	// MapVersion is the version of the primary's slot map when it last changed the sets.
+	MapVersion uint64
 }
 
 // Slots returns all slots in transit.

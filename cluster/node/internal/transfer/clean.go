@@ -32,6 +32,9 @@ func (e *Engine) runCleaner() {
 	units := e.disp.NewUnits()
 	for e.life.Err() == nil {
 		var retry <-chan time.Time
+		if e.thaw() {
+			retry = time.After(trimSlice)
+		}
 		if term, settled, inDoubt := e.unclaimed(); term.Err() == nil && (!settled.Empty() || !inDoubt.Empty()) {
 			if leads(e.cluster.View()) && (e.fence(term, &inDoubt) || e.clean(term, units, &settled)) {
 				continue
@@ -44,6 +47,14 @@ func (e *Engine) runCleaner() {
 		case <-retry:
 		}
 	}
+}
+
+// thaw releases the slots that awaited a newer map, and reports whether some still do. A fence changes no route, so SetView does
+// not announce it.
+func (e *Engine) thaw() (awaitsMap bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.freezeLocked(e.Ledger.Transit())
 }
 
 // leads is false for a restarted primary that may have been replaced. A shard without a record has no lease to wait for.
@@ -90,7 +101,8 @@ func (e *Engine) clean(term context.Context, units *dispatch.Units, settled *slo
 			if v.Giving.Has(s) { // its clients wait until the new owner knows
 				continue
 			}
-			if progress = true; !e.trim(term, units, s, deadline) {
+			empty, err := e.trim(term, units, s, deadline)
+			if progress = err == nil; !empty {
 				break
 			}
 			done.Add(s)
@@ -102,13 +114,17 @@ func (e *Engine) clean(term context.Context, units *dispatch.Units, settled *slo
 	return e.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error { t.Release(&done); return nil }) == nil
 }
 
-// trim deletes the keys of a hidden slot, and reports whether it finished before the deadline.
-func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, deadline time.Time) (empty bool) {
+// trim deletes the keys of a hidden slot, and reports whether it finished before the deadline. It yields to a snapshot, which
+// would keep a copy of each deleted key and fail at its memory limit.
+func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, deadline time.Time) (empty bool, _ error) {
 	var batch words
 	for only := oneSlot(s); !empty && time.Now().Before(deadline); runtime.Gosched() {
 		err := write(term, units, 0, &only, func(c *command.Ctx) error {
 			if !e.Store.Hidden(s) {
 				return errReassign
+			}
+			if c.Txn.Snapshotting() {
+				return errSnapshot
 			}
 			deleted := len(deleteSome(c, s, &batch))
 			e.trimmedKeys.Add(int64(deleted))
@@ -116,10 +132,10 @@ func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, 
 			return nil
 		})
 		if err != nil {
-			return false
+			return false, err
 		}
 	}
-	return empty
+	return empty, nil
 }
 
 // deleteSome deletes about stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.

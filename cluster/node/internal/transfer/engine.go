@@ -44,6 +44,8 @@ var (
 	errShutdown  = errors.New("the node is shutting down")
 	errFlushed   = errors.New("the data set was flushed or reloaded")
 	errReassign  = errors.New("the slots were reassigned or opened by another command")
+	errNoTarget  = errors.New("the target is not a primary of this cluster")
+	errSnapshot  = errors.New("a snapshot is in progress")
 	errPaused    = errors.New("clients waited too long for the target or a replica")
 )
 
@@ -163,11 +165,29 @@ func (e *Engine) Refresh() {
 	defer e.mu.Unlock()
 	t := e.Ledger.Transit()
 	e.Store.Hide(t.Foreign(e.view))
-	if e.frozen != t.Outgoing {
-		e.frozen = t.Outgoing
-		e.disp.FreezeSlots(&e.frozen)
-	}
+	e.freezeLocked(t)
 	e.wakeCleaner()
+}
+
+// freezeLocked freezes the outgoing slots, and reports whether others remain frozen. The replication stream can be ahead of the
+// bus, so a replica keeps released slots frozen until it routes by its primary's map. It would otherwise serve them without keys.
+func (e *Engine) freezeLocked(t *topology.Transit) (awaitsMap bool) {
+	frozen := t.Outgoing
+	if e.term.Err() != nil && !e.frozen.Empty() && e.cluster.View().SlotVer < t.MapVersion {
+		frozen.Union(&e.frozen)
+	}
+	if e.frozen != frozen {
+		e.frozen = frozen
+		e.disp.FreezeSlots(&frozen)
+	}
+	return frozen != t.Outgoing
+}
+
+// Settled returns the number of completed jobs, and whether no job is running and no slot is in transit.
+func (e *Engine) Settled() (completed int64, idle bool) {
+	completed = e.completed.Load()
+	transit := e.Ledger.Transit().Slots()
+	return completed, transit.Empty() && len(e.running()) == 0
 }
 
 // Exporting reports whether Observe needs the effects of commands.
@@ -201,6 +221,7 @@ func (e *Engine) changeTransit(ctx context.Context, change func(*store.Txn, *top
 		if err := change(c.Txn, &t); err != nil {
 			return err
 		}
+		t.MapVersion = e.cluster.View().SlotVer
 		e.Ledger.WriteTransit(&c.Effects, &t)
 		e.Refresh()
 		return nil

@@ -59,7 +59,7 @@ func (e *Engine) export(j *job, l *link) (err error) {
 	v := e.cluster.View()
 	at, known := v.Find(j.peer)
 	if !known || v.Nodes[at].Role != topology.RolePrimary {
-		return errors.New("the target is not a primary of this cluster")
+		return errNoTarget
 	}
 	if l == nil {
 		if l, err = e.dial(j, &v.Nodes[at]); err != nil {
@@ -204,7 +204,9 @@ func (x *exporter) charge(n int) {
 // catchUp does all that can be done before the freeze.
 func (x *exporter) catchUp() error {
 	x.enter(x.job, catchingUp)
-	if err := x.commit(x.job.ctx); err != nil {
+	ctx, cancel := context.WithTimeoutCause(x.job.ctx, peerTimeout, errors.New("timed out waiting for a replica or the append-only file"))
+	defer cancel()
+	if err := x.commit(ctx); err != nil {
 		return err
 	}
 	if err := x.call(frame{kind: frameSync}); err != nil {
@@ -342,6 +344,9 @@ func (x *exporter) sendLarge(c *chunk) error {
 }
 
 func (x *exporter) send(f frame) error {
+	if _, known := x.cluster.View().Find(x.job.peer); !known { // a forgotten node keeps its lease for a while
+		return errNoTarget
+	}
 	if err := x.link.send(f); err != nil {
 		return err
 	}
