@@ -55,7 +55,7 @@ func (in *interp) toLua(b []byte, depth int) (vm.Value, []byte) {
 		if string(head) != "OK" {
 			text = m.NewString(string(head))
 		}
-		t := m.NewTable(0, 0)
+		t := m.NewTable(0, 1)
 		t.Set(in.okName, text)
 		return t.Value(), rest
 	case resp.KindError:

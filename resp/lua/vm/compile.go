@@ -975,7 +975,7 @@ func (c *compiler) binary(e *exprBin) evalFn {
 	case tkConcat:
 		return c.concat(e)
 	}
-	return c.arithmetic(e)
+	return localArithmetic(e, c.arithmetic(e))
 }
 
 func (c *compiler) concat(e *exprBin) evalFn {

@@ -10,7 +10,7 @@ const (
 	maxDepth     = 20000 // calls inside each other (LUAI_MAXCALLS)
 	maxGoDepth   = 200   // of them through built-in functions (LUAI_MAXCCALLS)
 	maxCStack    = 8000  // values a built-in function may take or return (LUAI_MAXCSTACK)
-	firstStack   = 256
+	firstStack   = 64
 	maxThreads   = 1000 // coroutines of a VM that have begun and not ended
 	tickInterval = 1000 // calls and loop rounds between two looks at Interrupt
 )

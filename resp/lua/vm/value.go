@@ -228,27 +228,15 @@ const spaces = " \t\n\v\f\r"
 // ParseNumber reads a number as Lua's tonumber does: decimal, hexadecimal, with white space around it; what strtod
 // takes besides ("inf", "nan") too.
 func ParseNumber(s string) (float64, bool) {
+	if n, ok := parseDigits(s); ok {
+		return float64(n), true
+	}
 	if i := strings.IndexByte(s, 0); i >= 0 {
 		s = s[:i]
 	}
 	s = strings.Trim(s, spaces)
 	if s == "" || len(s) > 1000 && strings.ContainsAny(s, "_") || strings.IndexByte(s, '_') >= 0 {
 		return 0, false
-	}
-	// Short integers are most of what is read.
-	if len(s) < 16 {
-		n, ok := int64(0), true
-		for i := range len(s) {
-			c := s[i]
-			if c < '0' || c > '9' {
-				ok = false
-				break
-			}
-			n = n*10 + int64(c-'0')
-		}
-		if ok {
-			return float64(n), true
-		}
 	}
 	digits := strings.TrimLeft(s, "+-")
 	if len(s)-len(digits) > 1 {
@@ -272,6 +260,20 @@ func ParseNumber(s string) (float64, bool) {
 		f = math.Copysign(f, -1)
 	}
 	return f, true
+}
+
+// parseDigits reads a short unsigned integer, the most common kind of number.
+func parseDigits(s string) (n int64, ok bool) {
+	if s == "" || len(s) >= 16 {
+		return 0, false
+	}
+	for i := range len(s) {
+		if s[i]-'0' > 9 {
+			return 0, false
+		}
+		n = n*10 + int64(s[i]-'0')
+	}
+	return n, true
 }
 
 func parseHex(s, digits string) (float64, bool) {
