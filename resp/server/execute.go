@@ -8,6 +8,7 @@ import (
 
 const (
 	prefetchBatch    = 32        // requests prefetched together; the last connection of a batch may add as many again
+	prefetchWords    = 96        // arguments that end a batch early: more keys would not stay in the cache
 	prefetchArgs     = 6         // arguments from which a single request is prefetched
 	turnCommands     = 1024      // requests executed per turn
 	turnOutput       = 256 << 10 // output that ends a turn
@@ -27,7 +28,7 @@ func (l *Loop) executeGroup() {
 	for at := 0; at < len(l.group); {
 		l.ahead.reset()
 		end := at
-		for ; end < len(l.group) && len(l.ahead.next) < prefetchBatch; end++ {
+		for ; end < len(l.group) && len(l.ahead.next) < prefetchBatch && len(l.ahead.args) < prefetchWords; end++ {
 			if r := &l.group[end]; r.c != nil {
 				r.known = l.parseAhead(&l.ahead, r.c, r.buf)
 			}
@@ -54,7 +55,7 @@ func (l *Loop) parseAhead(a *ahead, c *Conn, buf []byte) (n int) {
 		return 0
 	}
 	lim := resp.Limits{MaxBulk: l.srv.settings.Load().MaxBulk}
-	for ; n < prefetchBatch; n++ {
+	for most := len(a.args) + prefetchWords; n < prefetchBatch && len(a.args) < most; n++ {
 		from := len(a.args)
 		args, size := resp.Whole(buf, a.args, lim)
 		if size == 0 {
@@ -87,15 +88,15 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 	if len(known) > 0 && !c.unauth {
 		c.parser.Reset() // it may hold partial state for the first of them
 	}
-	for executed := 0; used < len(buf); {
-		if len(known) == 0 && executed > 0 && executed%prefetchBatch == 0 {
+	for executed, parsed := 0, false; used < len(buf); {
+		if len(known) == 0 && executed > 0 && (parsed || executed%prefetchBatch == 0) {
 			l.deep.reset()
 			l.parseAhead(&l.deep, c, buf[used:])
 			known = l.deep.next
 			l.prefetch(known)
 		}
 		var argv [][]byte
-		if len(known) > 0 && !c.unauth {
+		if parsed = len(known) > 0 && !c.unauth; parsed {
 			argv, l.Note = known[0].Argv, known[0].Note
 			l.Request = buf[used : used+known[0].n]
 			used += known[0].n
