@@ -5,7 +5,7 @@
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
-# The install tests run last.
+# Then the integration tests run with three event loops per server. The install tests run last.
 #
 # Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
 # simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test.
@@ -34,5 +34,6 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSm
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
+env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 scripts/test-install.sh || status=1
 exit $status

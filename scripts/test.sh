@@ -74,6 +74,7 @@ else
   tests availability ./integration/availability
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
   tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
+  SEXTANT_EVENT_LOOPS=3 tests loops -short -run '^Test(KillNineLosesNothing|WholeClusterKilled)' ./cluster/node ./integration/cluster
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)

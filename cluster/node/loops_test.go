@@ -64,20 +64,26 @@ func TestKeyspaceQueriesDoNotNeedEveryStripe(t *testing.T) {
 	sl := strconv.Itoa(int(slot.OfString("key:0")))
 	count := c.do("CLUSTER", "COUNTKEYSINSLOT", sl)
 
-	const busy = 63
+	found, err := strconv.Atoi(c.do("CLUSTER", "COUNTKEYSINSLOT", "0"))
+	require.NoError(t, err)
+
+	// Background work that needs all stripes waits for the first without holding the others.
 	var other store.Txn
-	other.BeginStripe(s.store, nowMs(), busy)
+	other.BeginStripe(s.store, nowMs(), 0)
 	release := sync.OnceFunc(other.End)
 	defer release()
 	require.Equal(t, "20000", c.do("DBSIZE"))
 	require.Equal(t, count, c.do("CLUSTER", "COUNTKEYSINSLOT", sl))
 	require.Contains(t, c.do("CLUSTER", "GETKEYSINSLOT", sl, "100"), "key:0")
-	first := c.do("SCAN", "0", "COUNT", "100000")
-	require.Regexp(t, fmt.Sprintf(`^\[%d `, busy), first)
+	var first string
+	eventually(t, func() bool {
+		first = c.do("SCAN", "1", "COUNT", "100000")
+		return strings.HasPrefix(first, "[64 ")
+	}, "the scan stops at the next slot of the busy stripe")
 	release()
 
-	found := strings.Count(first, "key:")
-	for cursor := strconv.Itoa(busy); cursor != "0"; {
+	found += strings.Count(first, "key:")
+	for cursor := "64"; cursor != "0"; {
 		page := c.do("SCAN", cursor, "COUNT", "1000")
 		found += strings.Count(page, "key:")
 		cursor, _, _ = strings.Cut(page[1:], " ")

@@ -37,7 +37,7 @@ func scriptNode(t *testing.T) *testNode {
 
 // A load waits for a script that holds stripes. Who comes to kill that must not wait for the load, nor be refused because of it.
 func TestSlowScriptIsKilledWhileALoadBegins(t *testing.T) {
-	s := serve(t, "io-threads", "1", "busy-reply-threshold", "5")
+	s := serve(t, "event-loops", "1", "busy-reply-threshold", "5")
 	runner := s.dial()
 	others := slow(t, s, busyScript, runner, "EVAL", endless, "1", "key")
 	s.setLoading(&s.loadingNow, true)
@@ -99,7 +99,7 @@ func TestSlowScriptThatWroteCannotBeKilled(t *testing.T) {
 // Short scripts that overlap leave no moment in which all stripes are free. Who needs all of them gets one made.
 func TestScriptsMakeWayForWhoNeedsAllStripes(t *testing.T) {
 	const loops = 6
-	s := serve(t, "io-threads", strconv.Itoa(loops))
+	s := serve(t, "event-loops", strconv.Itoa(loops))
 	var runners []*client
 	for range loops - 1 {
 		runners = append(runners, s.dial())
@@ -301,7 +301,7 @@ func TestClusterScriptsTouchOtherSlots(t *testing.T) {
 
 // With one loop a script comes with the stripes of the keys it declares, and takes others' when it touches them.
 func TestScriptsTouchWhatTheyDidNotDeclare(t *testing.T) {
-	s := serve(t, "io-threads", "1")
+	s := serve(t, "event-loops", "1")
 	c := s.dial()
 	require.Equal(t, "OK", c.do("MSET", "a", "1", "b", "2", "c", "3"))
 	assert.Equal(t, "[1 2 3 [a b c] 3]", c.do("EVAL", `local all = redis.call('KEYS', '*') table.sort(all)

@@ -17,7 +17,7 @@ import (
 // back as a replica with its heir's data.
 func TestHungDataPath(t *testing.T) {
 	t.Parallel()
-	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs), "--enable-debug-command", "yes", "--io-threads", "1")
+	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs), "--enable-debug-command", "yes", "--event-loops", "1")
 	g.formOurs(1)
 	victim := g.nodes[1]
 	heir := g.replicaOf(victim)

@@ -34,6 +34,6 @@ func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && keys >= slot.Count
 	default:
 		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all.
-		return slot.Slot(w.index), counted && w.d.commit.Load() == nil
+		return slot.Slot(slot.Count - 1 - w.index), counted && w.d.commit.Load() == nil
 	}
 }
