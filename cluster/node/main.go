@@ -136,6 +136,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 	go n.obey(signals)
 	if node, ok := n.(*Node); ok {
 		go node.paceCollector(node.pulse.hear())
+		go node.collapsePages(node.pulse.hear())
 	}
 	if err := n.Start(); err != nil {
 		log.Warn("{error}", zap.Error(err))

@@ -22,6 +22,9 @@ type Arena struct {
 	// Immutable after NewArena.
 	systemPage int                       // the kernel's page size, a multiple of pageSize
 	discard    func(addr uintptr, n int) // returns whole system pages to the kernel
+	collapse   func(addr uintptr) bool   // moves a chunk to huge pages
+
+	collapsing sync.Mutex // held by Collapse and Close; taken before mu
 
 	mapped atomic.Int64 // bytes mapped from the system
 	free   atomic.Int64 // bytes of free pages, resident or not
@@ -44,11 +47,13 @@ type chunk struct {
 	run   int           // no run of free pages is longer; may be too large
 	none  [3]bool       // no aligned run for a slab of this kind is free
 	index int           // its place in Arena.chunks
+
+	collapse collapseState
 }
 
 // NewArena makes an empty arena; nothing is mapped until it is needed.
 func NewArena() *Arena {
-	return &Arena{systemPage: os.Getpagesize(), discard: discard, byAddr: map[uintptr]*chunk{}, huge: map[uintptr]int{}}
+	return &Arena{systemPage: os.Getpagesize(), discard: discard, collapse: collapse, byAddr: map[uintptr]*chunk{}, huge: map[uintptr]int{}}
 }
 
 // Mapped is how many bytes are mapped from the system; Free how many of them are free pages.
@@ -60,6 +65,8 @@ func (a *Arena) Dirty() int64 { return a.dirty.Load() }
 
 // Close unmaps everything. REQUIRES: no block is used any more.
 func (a *Arena) Close() {
+	a.collapsing.Lock()
+	defer a.collapsing.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range a.chunks {
@@ -231,7 +238,7 @@ func (a *Arena) newChunk() *chunk {
 	if end := raw + 2*chunkSize; end > addr+chunkSize {
 		unmap(addr+chunkSize, int(end-addr-chunkSize))
 	}
-	// Huge pages would make memory resident that no block is in; measured, they gain nothing.
+	// Huge pages would make memory resident that no block is in; see Collapse.
 	disableHugePages(addr, chunkSize)
 	c := &chunk{addr: addr, nfree: chunkPages, run: chunkPages, index: len(a.chunks)}
 	for i := range c.free {
@@ -256,6 +263,9 @@ func (a *Arena) releaseLocked(maxBytes int64) (given int64) {
 	spare := false
 	for i := len(a.chunks) - 1; i >= 0 && given < maxBytes; i-- {
 		c := a.chunks[i]
+		if c.collapse.running {
+			continue
+		}
 		if c.nfree == chunkPages && spare {
 			for _, w := range c.dirty {
 				given += int64(bits.OnesCount64(w)) * pageSize
@@ -298,6 +308,7 @@ func (a *Arena) discardDirty(c *chunk, maxBytes int64) (given int64) {
 			c.dirty[end>>6] &^= m
 		}
 		if end > at {
+			c.collapse.done = false
 			a.discard(c.addr+uintptr(at)<<pageBits, (end-at)<<pageBits)
 		}
 		at = end + step

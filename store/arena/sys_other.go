@@ -19,4 +19,6 @@ func discard(addr uintptr, n int) {
 
 func disableHugePages(uintptr, int) {}
 
+func collapse(uintptr) bool { return false }
+
 func populate(uintptr, int) {}

@@ -71,6 +71,7 @@ type Values struct {
 	SetProcTitle         bool
 	ProcTitleTemplate    string
 	LocaleCollate        string
+	HugePages            bool
 	DisableTHP           bool
 	OOMScoreAdj          OOMScoreAdj
 	OOMScoreAdjValues    [3]int
