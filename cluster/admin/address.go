@@ -65,7 +65,7 @@ func ParseTarget(text string) (t Target, err error) {
 	case u.RawQuery != "" || u.Fragment != "":
 		return invalid("parameters are not supported")
 	case u.Path != "" && u.Path != "/" && u.Path != "/0":
-		return invalid("a cluster has only database 0")
+		return invalid("the tools act on all databases, so the URL may name only database 0")
 	}
 	t.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), strconv.Itoa(DefaultPort)))
 	return t, nil

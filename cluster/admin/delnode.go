@@ -91,7 +91,7 @@ func checkUnused(ctx context.Context, r *remote) error {
 	if nodesErr == nil && myself(nodes).Replica() {
 		return nil
 	}
-	keys, err := r.call(ctx, queryTimeout, "DBSIZE")
+	keys, err := r.totalKeys(ctx)
 	switch err = cmp.Or(infoErr, nodesErr, err); {
 	case err != nil:
 		return Errorf("", "%s: %s", r.addr, explain(err))
@@ -99,8 +99,8 @@ func checkUnused(ctx context.Context, r *remote) error {
 		return Errorf("Wait for it to finish, or send the node CLUSTER MIGRATION CANCEL ALL.", "%s takes part in a slot migration", r.addr)
 	case !myself(nodes).Slots.Empty():
 		return Errorf("Add --drain.", "%s serves %d slots", r.addr, myself(nodes).Slots.Len())
-	case keys.Int > 0:
-		return Errorf("It does not own their slots. Send it FLUSHALL if they can be deleted.", "%s still has %d keys", r.addr, keys.Int)
+	case keys > 0:
+		return Errorf("It does not own their slots. Send it FLUSHALL if they can be deleted.", "%s still has %d keys", r.addr, keys)
 	}
 	return nil
 }

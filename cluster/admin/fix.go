@@ -85,15 +85,13 @@ func (m *mover) countKeys(ctx context.Context, slots slot.Set) (manage.KeyCounts
 	}
 	for i, id := range m.primaries {
 		m.progress("counting keys", i, len(m.primaries))
-		replies, err := m.cluster.remotes[id].pipeline(ctx, perSlot(&slots, "COUNTKEYSINSLOT"))
+		contents, err := m.cluster.remotes[id].contentsOf(ctx, &slots)
 		if err != nil {
 			return nil, err
 		}
 		counts[id] = map[slot.Slot]int64{}
-		for j, s := range slotList(&slots) {
-			if replies[j].Int > 0 {
-				counts[id][s] = replies[j].Int
-			}
+		for s, c := range contents {
+			counts[id][s] = c.keys
 		}
 	}
 	return counts, nil
@@ -148,10 +146,8 @@ func (m *mover) tryRepair(ctx context.Context, r *manage.Repair) (err error) {
 	case manage.Take:
 		err = node.do(ctx, appendRanges([]string{"CLUSTER", "ADDSLOTSRANGE"}, r.Slots.Ranges()...)...)
 	case manage.Return:
-		for _, s := range slotList(&r.Slots) {
-			if err := m.drain(ctx, peer, r.Node, s); err != nil {
-				return err
-			}
+		if err := m.drain(ctx, peer, r.Node, &r.Slots); err != nil {
+			return err
 		}
 		_, err = peer.pipeline(ctx, perSlot(&r.Slots, "SETSLOT", "STABLE"))
 	case manage.Close:

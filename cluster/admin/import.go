@@ -117,6 +117,12 @@ func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOp
 	if im.sources, keys, err = surveySource(ctx, &im.Source, from); err != nil {
 		return nil, Errorf("Nothing was changed. The source's credentials and TLS settings are the --from-* flags.", "the source cannot be imported: %v", err)
 	}
+	_, targets := im.target.primaries()
+	for _, source := range im.sources {
+		if err := onAll(targets, func(_ int, r *remote) error { return r.checkDatabases(ctx, source.databases...) }); err != nil {
+			return nil, Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
+		}
+	}
 	plan := &Plan[Imported]{session: s, apply: im.run}
 	if o.Flush {
 		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
@@ -140,16 +146,20 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 		if info["server_name"] != "sextant" {
 			return 0, Errorf("Nothing was changed. Name the source with --from.", "the target %s is not a Sextant node", r.addr)
 		}
-		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"DBSIZE"}, {"FUNCTION", "LIST"}})
+		size, err := r.totalKeys(ctx)
+		if err != nil {
+			return 0, fmt.Errorf("%s: DBSIZE: %w", r.addr, err)
+		}
+		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}})
 		switch {
 		case err != nil:
 			return 0, err
 		case len(importClients(replies[0])) > 0:
 			return 0, Errorf("Nothing was changed. CLIENT LIST shows its connections as "+importClientName+".", "another import is writing to %s", r.addr)
-		case !im.Flush && (replies[1].Int > 0 || len(replies[2].Elems) > 0):
-			return 0, Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.addr, replies[1].Int, len(replies[2].Elems))
+		case !im.Flush && (size > 0 || len(replies[1].Elems) > 0):
+			return 0, Errorf("Nothing was changed. Add --flush to empty it first.", "the target is not empty: %s has %d keys and %d function libraries", r.addr, size, len(replies[1].Elems))
 		}
-		keys += replies[1].Int
+		keys += size
 	}
 	return keys, nil
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
 	"github.com/sextantdb/sextant/resp"
@@ -19,13 +20,16 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		f.queueComparisons()
 		effect, err := f.translate(ctx, c.Argv)
 		if err == nil && effect.Flush {
-			err = f.wipe(ctx)
+			err = f.wipe(ctx, effect.FlushDB)
 		}
 		if err != nil {
 			return err
 		}
 		for _, step := range effect.Steps {
-			switch s := slot.OfString(step.Key); {
+			if err := f.target.checkDatabase(ctx, step.Key.DB); err != nil {
+				return err
+			}
+			switch s := slot.OfString(step.Key.Name); {
 			case !f.source.slots.Has(s):
 				if step.Argv == nil || step.Argv[0] != "UNLINK" { // a leftover key may expire
 					return slotsMoving(fmt.Sprintf("%s wrote to slot %d, which it did not own", f.status.Addr, s))
@@ -51,7 +55,11 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 
 func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect, error) {
 	if argv[0] == "SELECT" && len(argv) == 2 {
-		f.db = argv[1]
+		db, err := strconv.Atoi(argv[1])
+		if err != nil || db < 0 {
+			return replay.Effect{}, Errorf("", "%s selected the invalid database %.20q", f.status.Addr, argv[1])
+		}
+		f.db = db
 	}
 	effect, err := f.table.Translate(f.db, argv)
 	if err != nil {
@@ -61,7 +69,7 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 		return effect, nil
 	}
 	keys, err := f.source.primary.call(ctx, replyTimeout, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, argv...)...)
-	if effect.Steps = replay.WrittenKeys(keys); errorCode(err) == "ERR" || err == nil && len(effect.Steps) == 0 {
+	if effect.Steps = replay.WrittenKeys(f.db, keys); errorCode(err) == "ERR" || err == nil && len(effect.Steps) == 0 {
 		return effect, Errorf("", "%s ran the unsupported command %.100q", f.status.Addr, argv[0])
 	}
 	return effect, err
@@ -90,7 +98,7 @@ func (f *follower) replay(step replay.Step) {
 	}, commands...)
 }
 
-func (f *follower) store(key string, rec *rdb.Record) {
+func (f *follower) store(key replay.Key, rec *rdb.Record) {
 	if rec != nil {
 		f.expiries.Note(rec)
 	}
@@ -100,7 +108,7 @@ func (f *follower) store(key string, rec *rdb.Record) {
 // recopy copies all stale keys from the source. REQUIRES: nothing is queued for the target.
 func (f *follower) recopy(ctx context.Context) error {
 	for keys := f.exceptions.Stale(); len(keys) > 0; {
-		n, err := f.source.fetch(ctx, keys, func(key string, rec *rdb.Record, offset int64) {
+		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
 			f.store(key, rec)
 			f.exceptions.Copied(key, offset)
 			f.status.Recopied++
@@ -119,10 +127,14 @@ func (f *follower) recopy(ctx context.Context) error {
 	return nil
 }
 
-// wipe deletes the shard's keys on the target.
-func (f *follower) wipe(ctx context.Context) error {
-	err := f.target.wipe(ctx, &f.source.slots)
-	f.exceptions, f.expiries = replay.Exceptions{}, replay.Expiries{}
+// wipe deletes the shard's keys in one database of the target, or in replay.AllDatabases.
+func (f *follower) wipe(ctx context.Context, db int) error {
+	err := f.target.wipe(ctx, db, &f.source.slots)
+	if db == replay.AllDatabases {
+		f.exceptions, f.expiries = replay.Exceptions{}, replay.Expiries{}
+	} else {
+		f.exceptions.Forget(db)
+	}
 	return err
 }
 

@@ -35,7 +35,8 @@ type follower struct {
 	target       *targetWriter
 	status       ShardStatus
 	table        replay.Table
-	history, db  string // the replication id ("" without a complete snapshot) and the selected database
+	history      string // the replication id; "" without a complete snapshot
+	db           int    // selected in the stream
 	offset       int64  // all commands up to here are applied or queued in target
 	fullSyncs    int    // since the follower last caught up
 	exceptions   replay.Exceptions

@@ -146,11 +146,11 @@ func (f *follower) synchronize(ctx context.Context, conn *client.Client) error {
 	f.publish(phaseCopying)
 	if f.status.Copied+f.status.Commands > 0 {
 		f.eventf("the source cannot resume the stream; copying the shard again")
-		if err := f.wipe(ctx); err != nil {
+		if err := f.wipe(ctx, replay.AllDatabases); err != nil {
 			return err
 		}
 	}
-	f.history, f.db, f.status.Copied, f.source.history = "", "0", 0, reply[1]
+	f.history, f.db, f.status.Copied, f.source.history = "", 0, 0, reply[1]
 	if f.offset, err = strconv.ParseInt(reply[2], 10, 64); err != nil {
 		return err
 	}
@@ -179,10 +179,11 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 		case err != nil:
 			return fmt.Errorf("reading the snapshot: %w", err)
 		case rec.Kind != rdb.KindKey:
-		case rec.DB != 0:
-			return Errorf("", "%s: %v", f.status.Addr, replay.OtherDatabase(strconv.Itoa(rec.DB)))
 		case f.source.slots.Has(slot.Of(rec.Key)): // clients cannot see any other key
-			f.store(string(rec.Key), rec)
+			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
+				return err
+			}
+			f.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
 			f.status.Copied++
 		}
 		if f.target.full() || rec.Kind == rdb.KindEnd {

@@ -28,6 +28,7 @@ type sourceShard struct {
 	opts      *Options
 	clustered bool
 	slots     slot.Set
+	databases []int // in use when the import was planned
 
 	primary  *remote
 	replicas []string // the candidates after a failover
@@ -94,12 +95,7 @@ func (s *sourceShard) preflight(ctx context.Context) (keys int64, err error) {
 	if n, _ := strconv.Atoi(major); n < 7 {
 		return 0, fmt.Errorf("it runs Redis %s, and a live import needs 7.0 or later", info["redis_version"])
 	}
-	for name, text := range info {
-		if db, ok := strings.CutPrefix(name, "db"); ok && db != "0" && attribute(text, "keys") != "" {
-			return 0, replay.OtherDatabase(db)
-		}
-	}
-	keys, _ = strconv.ParseInt(attribute(info["db0"], "keys"), 10, 64)
+	s.databases, keys = keyspace(info)
 	_, err = s.head(ctx)
 	return keys, err
 }
@@ -210,21 +206,24 @@ func (r *remote) clone() *remote { return &remote{addr: r.addr, ip: r.ip, port: 
 
 // fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing) and the
 // replication offset at which it had that state. The offsets ascend.
-func (s *sourceShard) fetch(ctx context.Context, keys []string, visit func(key string, rec *rdb.Record, offset int64)) (n int, err error) {
+func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, offset int64)) (n int, err error) {
 	var commands [][]string
 	for _, key := range keys[:min(len(keys), fetchKeys)] {
-		commands = append(commands, []string{"MEMORY", "USAGE", key})
+		if key.DB != keys[0].DB {
+			break
+		}
+		commands = append(commands, []string{"MEMORY", "USAGE", key.Name})
 	}
-	sizes, err := s.ask(ctx, commands)
+	sizes, err := s.ask(ctx, keys[0].DB, commands)
 	if err != nil {
 		return 0, err
 	}
 	commands = nil
 	for total := int64(0); n < len(sizes) && (n == 0 || total+sizes[n].Int <= fetchBytes); n++ {
 		total += sizes[n].Int
-		commands = append(commands, [][]string{{"MULTI"}, {"DUMP", keys[n]}, {"PEXPIRETIME", keys[n]}, {"ROLE"}, {"EXEC"}}...)
+		commands = append(commands, [][]string{{"MULTI"}, {"DUMP", keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}, {"EXEC"}}...)
 	}
-	replies, err := s.ask(ctx, commands)
+	replies, err := s.ask(ctx, keys[0].DB, commands)
 	if err != nil {
 		return 0, err
 	}
@@ -233,7 +232,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []string, visit func(key s
 		if len(exec) != 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
 			return 0, errors.New("it is no longer a primary")
 		}
-		rec, err := decodeKey(key, exec[0], exec[1])
+		rec, err := decodeKey(key.Name, exec[0], exec[1])
 		if err != nil {
 			return 0, err
 		}
@@ -243,8 +242,8 @@ func (s *sourceShard) fetch(ctx context.Context, keys []string, visit func(key s
 }
 
 // ask runs commands on the primary in one round trip, and fails on an error reply.
-func (s *sourceShard) ask(ctx context.Context, commands [][]string) ([]resp.Value, error) {
-	replies, err := s.primary.exchange(ctx, replyTimeout, commands...)
+func (s *sourceShard) ask(ctx context.Context, db int, commands [][]string) ([]resp.Value, error) {
+	replies, err := s.primary.exchangeIn(ctx, db, replyTimeout, commands...)
 	for i, v := range replies {
 		if err := v.Err(); err != nil {
 			return nil, fmt.Errorf("%s: %w", commands[i][0], err)
@@ -266,13 +265,18 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 }
 
 // scan runs one step of SCAN and returns the keys in slots. The last step returns the cursor "0".
-func (r *remote) scan(ctx context.Context, cursor string, slots *slot.Set) (next string, keys []string, err error) {
-	v, err := r.call(ctx, replyTimeout, "SCAN", cursor, "COUNT", strconv.Itoa(4*fetchKeys))
+func (r *remote) scan(ctx context.Context, db int, cursor string, slots *slot.Set) (next string, keys []replay.Key, err error) {
+	v, err := r.callIn(ctx, db, replyTimeout, "SCAN", cursor, "COUNT", strconv.Itoa(4*fetchKeys))
 	if err != nil {
 		return "", nil, err
 	}
 	if len(v.Elems) != 2 {
 		return "", nil, errors.New("malformed reply to SCAN")
 	}
-	return v.Elems[0].Text(), slices.DeleteFunc(v.Elems[1].Texts(), func(key string) bool { return !slots.Has(slot.OfString(key)) }), nil
+	for _, name := range v.Elems[1].Texts() {
+		if slots.Has(slot.OfString(name)) {
+			keys = append(keys, replay.Key{DB: db, Name: name})
+		}
+	}
+	return v.Elems[0].Text(), keys, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -71,6 +72,14 @@ type targetLane struct {
 	before   map[string]string // INFO at the start
 	commands [][]string
 	requests []request
+	db       int // selected after commands; 0 between batches
+}
+
+// use queues a SELECT if key is in another database.
+func (l *targetLane) use(key replay.Key) {
+	if l.db != key.DB {
+		l.db, l.commands, l.requests = key.DB, append(l.commands, selectCommand(key.DB)), append(l.requests, request{key: key.Name, commands: 1})
+	}
 }
 
 // targetWriter sends one follower's commands to the target's primaries. It never repeats a command, and is unusable after an error.
@@ -80,6 +89,7 @@ type targetWriter struct {
 	owners          [slot.Count]*targetLane
 	commands, bytes int // queued in all lanes
 	payload         []byte
+	highestDB       int // that all primaries are known to have
 }
 
 // newTargetWriter returns a writer for slots, all of which must have a reachable primary in c.
@@ -139,9 +149,19 @@ func (w *targetWriter) replicated(ctx context.Context) (all bool, err error) {
 	return !slices.Contains(done, false), targetError(err)
 }
 
-func (w *targetWriter) queue(key string, handle replyHandler, commands ...[]string) {
-	l := w.owners[slot.OfString(key)]
-	l.commands, l.requests = append(l.commands, commands...), append(l.requests, request{key, len(commands), handle})
+// checkDatabase fails if a primary lacks db.
+func (w *targetWriter) checkDatabase(ctx context.Context, db int) error {
+	if db <= w.highestDB {
+		return nil
+	}
+	w.highestDB = db
+	return targetError(onAll(w.remotes, func(_ int, r *remote) error { return r.checkDatabases(ctx, db) }))
+}
+
+func (w *targetWriter) queue(key replay.Key, handle replyHandler, commands ...[]string) {
+	l := w.owners[slot.OfString(key.Name)]
+	l.use(key)
+	l.commands, l.requests = append(l.commands, commands...), append(l.requests, request{key.Name, len(commands), handle})
 	w.commands += len(commands)
 	for _, argv := range commands {
 		for _, arg := range argv {
@@ -151,9 +171,9 @@ func (w *targetWriter) queue(key string, handle replyHandler, commands ...[]stri
 }
 
 // store queues a key's whole state. A nil rec deletes the key.
-func (w *targetWriter) store(key string, rec *rdb.Record) {
+func (w *targetWriter) store(key replay.Key, rec *rdb.Record) {
 	if rec == nil {
-		w.queue(key, nil, []string{"UNLINK", key})
+		w.queue(key, nil, []string{"UNLINK", key.Name})
 		return
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
@@ -176,6 +196,7 @@ func (w *targetWriter) flush(ctx context.Context) error {
 	replies := make([][]resp.Value, len(w.lanes))
 	err := onAll(w.remotes, func(i int, r *remote) (err error) {
 		if l := w.lanes[i]; len(l.commands) > 0 {
+			l.use(replay.Key{})
 			replies[i], err = r.exchange(ctx, stallTimeout, append(l.commands, []string{"TIME"})...)
 		}
 		if n := len(replies[i]); err != nil && n > 0 && replies[i][n-1].Err() != nil {
@@ -225,14 +246,41 @@ func firstError(replies []resp.Value) error {
 	return nil
 }
 
+// keyTable is one database of one node.
+type keyTable struct {
+	*remote
+	db int
+}
+
+// keyTables lists the databases that the nodes use.
+func keyTables(ctx context.Context, rs ...*remote) (tables []keyTable, err error) {
+	for _, r := range rs {
+		dbs, err := r.databases(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", r.addr, err)
+		}
+		for _, db := range dbs {
+			tables = append(tables, keyTable{r, db})
+		}
+	}
+	return tables, nil
+}
+
 // wipe deletes the keys in slots. The target's shards may also hold keys of other source shards, so it cannot use FLUSHALL.
-func (w *targetWriter) wipe(ctx context.Context, slots *slot.Set) error {
+func (w *targetWriter) wipe(ctx context.Context, db int, slots *slot.Set) error {
 	if err := w.flush(ctx); err != nil {
 		return err
 	}
-	for _, r := range w.remotes {
+	tables, err := keyTables(ctx, w.remotes...)
+	if err != nil {
+		return targetError(err)
+	}
+	for _, r := range tables {
+		if db != replay.AllDatabases && db != r.db {
+			continue
+		}
 		for cursor, more := "0", true; more; more = cursor != "0" {
-			next, keys, err := r.scan(ctx, cursor, slots)
+			next, keys, err := r.scan(ctx, r.db, cursor, slots)
 			if err != nil {
 				return targetError(fmt.Errorf("%s: %w", r.addr, err))
 			}

@@ -19,15 +19,15 @@ const (
 // verification is one pass over the source's keys, and then over the target's to find extra ones. It needs no pause: it reads a key
 // from the source together with the replication offset, and from the target when the stream reaches that offset.
 type verification struct {
-	nodes    []*remote // still to scan
-	cursor   string    // in nodes[0]
-	keys     []string  // scanned, and still to read from the source
-	repaired []string  // found different, and to be compared once more
+	tables   []keyTable   // still to scan
+	cursor   string       // in tables[0]
+	keys     []replay.Key // scanned, and still to read from the source
+	repaired []replay.Key // found different, and to be compared once more
 	expected []expectation
 }
 
 type expectation struct {
-	key      string
+	key      replay.Key
 	digest   replay.Digest
 	offset   int64
 	repaired bool
@@ -36,7 +36,15 @@ type expectation struct {
 // verify advances the verification by one batch of keys. REQUIRES: nothing is queued for the target.
 func (f *follower) verify(ctx context.Context) (err error) {
 	if f.verifyRequested.Load() {
-		f.verification = &verification{nodes: append([]*remote{f.source.primary}, f.target.remotes...), cursor: "0"}
+		source, err := keyTables(ctx, f.source.primary)
+		if err != nil {
+			return err
+		}
+		target, err := keyTables(ctx, f.target.remotes...)
+		if err != nil {
+			return targetError(err)
+		}
+		f.verification = &verification{tables: append(source, target...), cursor: "0"}
 		f.status.Verified = 0
 		f.publish(phaseVerifying) // first, so that the shard never looks ready in between
 		f.verifyRequested.Store(false)
@@ -49,7 +57,7 @@ func (f *follower) verify(ctx context.Context) (err error) {
 		}
 	case len(v.keys) > 0:
 		v.keys, err = f.expect(ctx, v.keys, false)
-	case len(v.nodes) > 0:
+	case len(v.tables) > 0:
 		err = f.scanNext(ctx, v)
 	default:
 		f.verification = nil
@@ -62,12 +70,12 @@ func (f *follower) verify(ctx context.Context) (err error) {
 }
 
 func (f *follower) scanNext(ctx context.Context, v *verification) error {
-	r := v.nodes[0]
-	cursor, keys, err := r.scan(ctx, v.cursor, &f.source.slots)
+	r := v.tables[0]
+	cursor, keys, err := r.scan(ctx, r.db, v.cursor, &f.source.slots)
 	if v.cursor = cursor; cursor == "0" {
-		v.nodes = v.nodes[1:]
+		v.tables = v.tables[1:]
 	}
-	if r == f.source.primary {
+	if r.remote == f.source.primary {
 		v.keys = keys
 		return err
 	}
@@ -76,9 +84,9 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 	}
 	var commands [][]string
 	for _, key := range keys {
-		commands = append(commands, []string{"EXISTS", key})
+		commands = append(commands, []string{"EXISTS", key.Name})
 	}
-	replies, err := f.source.ask(ctx, commands)
+	replies, err := f.source.ask(ctx, r.db, commands)
 	for i, exists := range replies {
 		if exists.Int == 0 {
 			v.keys = append(v.keys, keys[i])
@@ -88,9 +96,9 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 }
 
 // expect reads some of keys from the source and returns the rest.
-func (f *follower) expect(ctx context.Context, keys []string, repaired bool) ([]string, error) {
+func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool) ([]replay.Key, error) {
 	v := f.verification
-	n, err := f.source.fetch(ctx, keys, func(key string, rec *rdb.Record, offset int64) {
+	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
 		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired})
 	})
 	return keys[n:], err
@@ -101,7 +109,7 @@ func (f *follower) queueComparisons() {
 	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.offset; v.expected = v.expected[1:] {
 		want := v.expected[0]
 		f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
-			[]string{"DUMP", want.key}, []string{"PEXPIRETIME", want.key})
+			[]string{"DUMP", want.key.Name}, []string{"PEXPIRETIME", want.key.Name})
 	}
 }
 
@@ -109,7 +117,7 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 	if err := firstError(replies); err != nil {
 		return err
 	}
-	rec, err := decodeKey(want.key, replies[0], replies[1])
+	rec, err := decodeKey(want.key.Name, replies[0], replies[1])
 	switch got := replay.DigestOf(rec); {
 	case err != nil:
 		return err
@@ -126,7 +134,7 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 		f.exceptions.MarkStale(want.key)
 		f.verification.repaired = append(f.verification.repaired, want.key)
 		if f.status.Repaired++; f.status.Repaired <= namedRepairs {
-			f.eventf("key %.100q differs on the target; copying it again", want.key)
+			f.eventf("key %.100q differs on the target; copying it again", want.key.Name)
 		}
 	}
 	return nil

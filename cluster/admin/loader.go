@@ -34,6 +34,7 @@ type lane struct {
 	batches chan [][]string
 	batch   [][]string
 	bytes   int
+	db      int // selected after batch
 }
 
 func (l *lane) flush() {
@@ -71,6 +72,9 @@ func (l *loader) load(ctx context.Context, contents *archive.Contents, nodes []*
 			l.expired++ // sent all the same: the node's clock decides, and an existing key must go
 		}
 		payload = rdb.AppendPayload(payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
+		if to.db != rec.DB {
+			to.batch, to.db = append(to.batch, selectCommand(rec.DB)), rec.DB
+		}
 		to.batch = append(to.batch, restoreCommand(rec, payload))
 		if to.bytes += len(rec.Key) + len(payload); to.bytes >= loadBatchBytes || len(to.batch) >= loadBatchKeys {
 			to.flush()
@@ -105,10 +109,14 @@ func (l *loader) send(ctx context.Context, r *remote, batch [][]string) error {
 		return fmt.Errorf("connection lost: %w", err)
 	}
 	for i, v := range replies {
-		if err := v.Err(); err != nil {
+		switch err, isKey := v.Err(), batch[i][0] == "RESTORE"; {
+		case err != nil && isKey:
 			return fmt.Errorf("key %.100q: %w", batch[i][1], err)
+		case err != nil:
+			return fmt.Errorf("database %s: %w", batch[i][1], err)
+		case isKey:
+			l.stored.Add(1)
 		}
 	}
-	l.stored.Add(int64(len(batch)))
 	return nil
 }

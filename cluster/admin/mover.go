@@ -142,6 +142,9 @@ func (m *mover) currentPrimary(ctx context.Context, id string) *manage.Node {
 // move makes one attempt to move a batch.
 func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	from, to := m.cluster.remotes[b.From], m.cluster.remotes[b.To]
+	if err := checkDatabasesFit(ctx, from, to); err != nil {
+		return err
+	}
 	if err := copyLibraries(ctx, from, to); err != nil {
 		return err
 	}
@@ -152,11 +155,11 @@ func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	if _, err := from.pipeline(ctx, perSlot(&b.Slots, "SETSLOT", "MIGRATING", b.To)); err != nil {
 		return err
 	}
-	counts, err := from.pipeline(ctx, perSlot(&b.Slots, "COUNTKEYSINSLOT"))
+	contents, err := from.contentsOf(ctx, &b.Slots)
 	if err != nil {
 		return err
 	}
-	if err := m.drainAll(ctx, from, b, counts); err != nil {
+	if err := m.drainAll(ctx, from, b, contents); err != nil {
 		return err
 	}
 	if err := m.assign(ctx, b); err != nil {
@@ -166,8 +169,8 @@ func (m *mover) move(ctx context.Context, b *manage.Transfers) error {
 	return nil
 }
 
-// drainAll drains the slots of a batch, several at a time. counts are their numbers of keys.
-func (m *mover) drainAll(ctx context.Context, from *remote, b *manage.Transfers, counts []resp.Value) (err error) {
+// drainAll drains the slots of a batch, several at a time.
+func (m *mover) drainAll(ctx context.Context, from *remote, b *manage.Transfers, contents map[slot.Slot]slotContents) (err error) {
 	type result struct {
 		conn *remote
 		keys int
@@ -183,16 +186,19 @@ func (m *mover) drainAll(ctx context.Context, from *remote, b *manage.Transfers,
 		return r.conn
 	}
 	for i, s := range slotList(&b.Slots) {
-		if counts[i].Int > 0 {
+		for _, db := range contents[s].dbs {
 			r := result{conn: collect()}
 			if err != nil {
 				results <- r
 				break
 			}
 			go func() {
-				r.err = m.migrateKeys(ctx, r.conn, b.To, s, &r.keys)
+				r.err = m.migrateKeys(ctx, r.conn, b.To, db, s, &r.keys)
 				results <- r
 			}()
+		}
+		if err != nil {
+			break
 		}
 		m.progress("moving slots", m.slots+i+1, m.total)
 	}
@@ -202,20 +208,29 @@ func (m *mover) drainAll(ctx context.Context, from *remote, b *manage.Transfers,
 	return err
 }
 
-// drain migrates all keys of an open slot. It terminates because new keys go to the target.
-func (m *mover) drain(ctx context.Context, from *remote, toID string, s slot.Slot) error {
-	return m.migrateKeys(ctx, from, toID, s, &m.keys)
+// drain migrates all keys of open slots, one slot at a time.
+func (m *mover) drain(ctx context.Context, from *remote, toID string, slots *slot.Set) error {
+	contents, err := from.contentsOf(ctx, slots)
+	for s := range slots.All {
+		for _, db := range contents[s].dbs {
+			if err := m.migrateKeys(ctx, from, toID, db, s, &m.keys); err != nil {
+				return err
+			}
+		}
+	}
+	return err
 }
 
-// migrateKeys is drain for any goroutine: it counts in moved, and only reads m.
-func (m *mover) migrateKeys(ctx context.Context, from *remote, toID string, s slot.Slot, moved *int) error {
+// migrateKeys empties one database of an open slot. It terminates because new keys go to the target. Any goroutine may call it:
+// it counts in moved, and only reads m.
+func (m *mover) migrateKeys(ctx context.Context, from *remote, toID string, db int, s slot.Slot, moved *int) error {
 	to := manage.Find(m.cluster.nodes, toID)
 	for {
-		keys, err := from.call(ctx, replyTimeout, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(s)), strconv.Itoa(m.Pipeline))
+		keys, err := from.callIn(ctx, db, replyTimeout, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(s)), strconv.Itoa(m.Pipeline))
 		if err != nil || len(keys.Elems) == 0 {
 			return err
 		}
-		argv := []string{"MIGRATE", to.Host, strconv.Itoa(to.Port), "", "0", strconv.FormatInt(m.KeyTimeout.Milliseconds(), 10)}
+		argv := []string{"MIGRATE", to.Host, strconv.Itoa(to.Port), "", strconv.Itoa(db), strconv.FormatInt(m.KeyTimeout.Milliseconds(), 10)}
 		if m.Replace || m.interrupted { // the source's copy is the current one for as long as it exists
 			argv = append(argv, "REPLACE")
 		}
@@ -228,7 +243,7 @@ func (m *mover) migrateKeys(ctx context.Context, from *remote, toID string, s sl
 		for _, k := range keys.Elems {
 			argv = append(argv, k.Text())
 		}
-		if _, err := from.call(ctx, m.KeyTimeout+replyTimeout, argv...); err != nil {
+		if _, err := from.callIn(ctx, db, m.KeyTimeout+replyTimeout, argv...); err != nil {
 			return err
 		}
 		*moved += len(keys.Elems)

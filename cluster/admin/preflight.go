@@ -71,11 +71,11 @@ func (r *remote) readFact(ctx context.Context, f *manage.Fact) error {
 	}
 	f.Known, _ = strconv.Atoi(state["cluster_known_nodes"])
 	f.Slots, _ = strconv.Atoi(state["cluster_slots_assigned"])
-	keys, err := r.call(ctx, queryTimeout, "DBSIZE")
+	keys, err := r.totalKeys(ctx)
 	if err != nil && errorCode(err) == "" {
 		return err
 	}
-	f.Keys = keys.Int
+	f.Keys = keys
 	nodes, err := r.nodes(ctx)
 	if err != nil {
 		return err

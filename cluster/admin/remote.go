@@ -91,11 +91,7 @@ func (r *remote) exchange(ctx context.Context, timeout time.Duration, commands .
 
 // call runs one command. It returns an error reply as an error.
 func (r *remote) call(ctx context.Context, timeout time.Duration, argv ...string) (resp.Value, error) {
-	replies, err := r.exchange(ctx, timeout, argv)
-	if err != nil {
-		return resp.Value{}, err
-	}
-	return replies[0], replies[0].Err()
+	return r.callIn(ctx, 0, timeout, argv...)
 }
 
 // do runs a command whose reply matters only if it is an error.
@@ -105,9 +101,14 @@ func (r *remote) do(ctx context.Context, argv ...string) error {
 }
 
 // pipeline runs commands and fails on the first error reply.
-func (r *remote) pipeline(ctx context.Context, commands [][]string) (all []resp.Value, err error) {
+func (r *remote) pipeline(ctx context.Context, commands [][]string) ([]resp.Value, error) {
+	return r.pipelineIn(ctx, 0, commands)
+}
+
+// pipelineIn is pipeline in a database; see exchangeIn.
+func (r *remote) pipelineIn(ctx context.Context, db int, commands [][]string) (all []resp.Value, err error) {
 	for batch := range slices.Chunk(commands, pipelineDepth) {
-		replies, err := r.exchange(ctx, replyTimeout, batch...)
+		replies, err := r.exchangeIn(ctx, db, replyTimeout, batch...)
 		if err != nil {
 			return nil, err
 		}

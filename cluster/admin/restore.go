@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,11 +78,14 @@ func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *arc
 	const notEmpty = "Nothing was changed. Add --flush to empty the cluster first, or --replace to overwrite only what the backup has."
 	_, primaries := c.primaries()
 	for _, r := range primaries {
-		size, err := r.call(ctx, replyTimeout, "DBSIZE")
+		size, err := r.totalKeys(ctx)
 		if err != nil {
 			return 0, fmt.Errorf("%s: DBSIZE: %w", r.addr, err)
 		}
-		keys += size.Int
+		keys += size
+		if err := r.checkDatabases(ctx, slices.Sorted(maps.Keys(contents.Databases))...); err != nil {
+			return 0, Errorf("Nothing was changed.", "the cluster cannot take the backup: %v", err)
+		}
 		for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
 			if limit, err := strconv.ParseInt(r.setting(ctx, name), 10, 64); err == nil && contents.Largest > limit {
 				return 0, Errorf("Nothing was changed. Raise "+name+" on all nodes.", "the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.addr, limit)

@@ -110,10 +110,15 @@ var errDataLoss = errors.New("it may have lost data")
 // checkReload compares a primary that reloads before and after its restart. possible_loss alone is
 // not enough, because it stays set after an earlier loss.
 func checkReload(before, after vitals) error {
-	switch db := before.pairs("db0"); {
+	dbs, _ := keyspace(before)
+	hadLastingKeys := slices.ContainsFunc(dbs, func(n int) bool {
+		db := before.pairs(fmt.Sprint("db", n))
+		return db.number("keys") > db.number("expires")
+	})
+	switch _, keys := keyspace(after); {
 	case before["aof_enabled"] == "1" && after["aof_enabled"] != "1" && before["save"] == "":
 		return fmt.Errorf("%w: it restarted with appendonly off and did not load its AOF", errDataLoss)
-	case db.number("keys") > db.number("expires") && after.pairs("db0").number("keys") == 0:
+	case hadLastingKeys && keys == 0:
 		return fmt.Errorf("%w: it restarted without keys", errDataLoss)
 	case before["possible_loss"] == "0" && after["possible_loss"] == "1":
 		return fmt.Errorf("%w: it did not find the data files of a clean shutdown", errDataLoss)

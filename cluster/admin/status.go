@@ -167,7 +167,8 @@ func (o *observation) usage(n *manage.Node) *Usage {
 	if v == nil {
 		return nil
 	}
-	u := &Usage{Version: v.version(), Keys: v.pairs("db0").number("keys"), Memory: v.number("used_memory"),
+	_, keys := keyspace(v)
+	u := &Usage{Version: v.version(), Keys: keys, Memory: v.number("used_memory"),
 		MaxMemory: v.number("maxmemory"), OpsPerSec: v.number("instantaneous_ops_per_sec")}
 	if primary := o.vitals[n.Primary]; primary != nil && v.linkUp() {
 		u.LagBytes = new(max(primary.number("master_repl_offset")-v.number("slave_repl_offset"), 0))

@@ -82,6 +82,7 @@ func Commands(a *Agent) []command.Command {
 		}
 	}
 	return []command.Command{
+		scanCommand(on(newScanner().scan)),
 		perClient("ASKING", "3.0.0", command.Fast, "Lets the next command touch a slot that is being imported here.", on(asking)),
 		perClient("READONLY", "3.0.0", command.Fast|command.Loading|command.Stale, "Lets this connection read from a replica.", chooses(readonly)),
 		perClient("READWRITE", "3.0.0", command.Fast|command.Loading|command.Stale, "Ends READONLY.", chooses(readwrite)),
@@ -111,11 +112,11 @@ func Commands(a *Agent) []command.Command {
 				sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes),
 				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Tries whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
 				sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas),
-				sub("REPLICATE", "3.0.0", 3, setup, id, "OK", "Makes this node a replica of a primary.", "O(1)", nil, clusterNode(core.AdminReplicate)),
+				sub("REPLICATE", "3.0.0", -3, setup, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
 				sub("RESET", "3.0.0", -2, admin|command.NoScript, "[reset-type=HARD|SOFT]", "OK", "Makes this node forget its cluster.", "O(N), N nodes", nil, clusterReset),
 				sub("SAVECONFIG", "3.0.0", 2, setup, "", "OK", "Writes the cluster state to disk.", "O(1)", nil, clusterSimple(core.AdminSaveConfig)),
 				sub("SET-CONFIG-EPOCH", "3.0.0", 3, setup, "config-epoch:int", "OK", "Sets the epoch of a node that is still alone.", "O(1)", nil, clusterSetConfigEpoch),
-				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE)", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
+				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE) [TIMEOUT timeout:int]", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
 				sub("SHARDS", "7.0.0", 2, command.Loading|command.Stale, "", "[{'slots': [int...], 'nodes': [{'id': bulk, 'port'?: int, 'tls-port'?: int, "+
 					"'ip': bulk, 'endpoint': bulk, 'hostname'?: bulk, 'role': 'master' | 'replica', 'replication-offset': int, "+
 					"'health': 'fail' | 'loading' | 'online', 'availability-zone'?: bulk}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards),
@@ -143,12 +144,15 @@ func readwrite(c *command.Ctx) {
 
 // ask gives the machine a command and answers with what it says: later for a client that can
 // wait, at once inside MULTI and scripts.
-func (a *Agent) ask(c *command.Ctx, cmd core.Admin) {
+func (a *Agent) ask(c *command.Ctx, cmd core.Admin) { a.askWithin(c, cmd, parkFor.Milliseconds()) }
+
+// askWithin is ask with a time limit for a client that can wait; 0 means none.
+func (a *Agent) askWithin(c *command.Ctx, cmd core.Admin, timeoutMs int64) {
 	if refusal := a.conflict(&cmd); refusal != "" {
 		c.Fail(refusal)
 		return
 	}
-	cmd.Keys, cmd.Grouped = c.Txn.Store().DBSize(0), c.Nested > 0
+	cmd.Keys, cmd.Grouped = c.Txn.Store().TotalKeys(), c.Nested > 0
 	if c.Nested > 0 || c.Conn == nil {
 		r, ok := a.DoWait(cmd, a.nestedWait())
 		if !ok {
@@ -164,7 +168,7 @@ func (a *Agent) ask(c *command.Ctx, cmd core.Admin) {
 	forget := func() {}
 	ticket := c.Park(command.Park{
 		Data:      a.opt.Strict != nil && setsMark(cmd.Kind),
-		TimeoutMs: parkFor.Milliseconds(),
+		TimeoutMs: timeoutMs,
 		TimedOut:  func(w *resp.Writer) { w.Error(errUndecided) },
 		Gone:      func() { forget() }, // runs on this goroutine, later
 	})
@@ -197,6 +201,17 @@ func clusterNode(kind core.AdminKind) func(*Agent, *command.Ctx) {
 	return func(a *Agent, c *command.Ctx) { a.ask(c, core.Admin{Kind: kind, Node: string(c.Argv[2])}) }
 }
 
+func clusterReplicate(a *Agent, c *command.Ctx) {
+	switch {
+	case len(c.Argv) == 3:
+		a.ask(c, core.Admin{Kind: core.AdminReplicate, Node: string(c.Argv[2])})
+	case len(c.Argv) == 4 && command.Is(c.Argv[2], "NO") && command.Is(c.Argv[3], "ONE"):
+		a.ask(c, core.Admin{Kind: core.AdminDetach})
+	default:
+		c.Fail(resp.ErrWrongArgs(c.Cmd.LowerName()))
+	}
+}
+
 func clusterBumpEpoch(a *Agent, c *command.Ctx) { a.ask(c, core.Admin{Kind: core.AdminBumpEpoch}) }
 
 func clusterFailureReports(a *Agent, c *command.Ctx) {
@@ -204,7 +219,7 @@ func clusterFailureReports(a *Agent, c *command.Ctx) {
 }
 
 func clusterFlushSlots(a *Agent, c *command.Ctx) {
-	if c.Txn.Store().DBSize(0) != 0 {
+	if c.Txn.Store().TotalKeys() != 0 {
 		c.Fail("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 		return
 	}
@@ -278,7 +293,7 @@ func clusterMoveSlots(a *Agent, c *command.Ctx) {
 	}
 	cmd := core.Admin{Kind: core.AdminMoveSlots, Node: string(c.Argv[2]), Slots: slots}
 	for _, s := range slots {
-		cmd.SlotKeys += a.countKeys(c.Txn, s)
+		cmd.SlotKeys += a.totalKeys(c.Txn, s)
 	}
 	a.ask(c, cmd)
 }
@@ -396,8 +411,11 @@ func clusterSetSlot(a *Agent, c *command.Ctx) {
 		return
 	}
 	cmd := core.Admin{Slot: s}
-	action, words := c.Argv[3], len(c.Argv)
-	switch {
+	words, timeoutMs, ok := setSlotTimeout(c)
+	if !ok {
+		return
+	}
+	switch action := c.Argv[3]; {
 	case command.Is(action, "MIGRATING") && words == 5:
 		cmd.Kind = core.AdminSetSlotMigrating
 	case command.Is(action, "IMPORTING") && words == 5:
@@ -413,8 +431,8 @@ func clusterSetSlot(a *Agent, c *command.Ctx) {
 	if words == 5 {
 		cmd.Node = string(c.Argv[4])
 	}
-	cmd.SlotKeys = a.countKeys(c.Txn, s)
-	a.ask(c, cmd)
+	cmd.SlotKeys = a.totalKeys(c.Txn, s)
+	a.askWithin(c, cmd, timeoutMs)
 }
 
 func clusterVoters(a *Agent, c *command.Ctx) {
@@ -546,15 +564,15 @@ PROBE <ip> <port> [<bus-port>]
     Check whether this node can reach a client port and a bus port.
 REPLICAS <node-id>
     List the replicas of <node-id>.
-REPLICATE <node-id>
-    Make this node a replica of <node-id>.
+REPLICATE (<node-id>|NO ONE)
+    Make this node a replica of <node-id>, or make a replica an empty primary without slots.
 RESET [HARD|SOFT]
     Forget the cluster (SOFT, the default); HARD also takes a new node id.
 SAVECONFIG
     Write the cluster state to disk.
 SET-CONFIG-EPOCH <epoch>
     Set the configuration epoch of a node that is still alone.
-SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>)
+SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>) [TIMEOUT <milliseconds>]
     Open, close or move a slot.
 SHARDS
     List the shards with their slots and nodes.

@@ -29,12 +29,6 @@ func decodeState(path string, file []byte, dataPresent bool) (*topology.Loaded, 
 	return &topology.Loaded{Records: seed.Records(), Original: path + originalSuffix}, nil
 }
 
-// Converted reports whether the node's directory was taken over from Redis or Valkey. Any goroutine.
-func (a *Agent) Converted() bool {
-	_, err := os.Stat(a.file.path + originalSuffix)
-	return err == nil
-}
-
 // writeDurably replaces path by a rename, because it may be a link to the file that is being copied.
 func writeDurably(path string, content []byte) error {
 	f, err := os.Create(path + ".new")

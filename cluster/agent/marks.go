@@ -1,11 +1,15 @@
 package agent
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // InheritMarks gives the machine the marks that arrived in the replication stream. False means that the caller should try again.
@@ -32,6 +36,38 @@ func (a *Agent) countKeys(t *store.Txn, s slot.Slot) int {
 		return 0
 	}
 	return t.CountInSlot(s) + len(a.tombstones(t, s))
+}
+
+// totalKeys is the sum of countKeys over all databases.
+func (a *Agent) totalKeys(t *store.Txn, s slot.Slot) (n int) {
+	for range t.EachDB {
+		n += a.countKeys(t, s)
+	}
+	return n
+}
+
+// setSlotTimeout parses the TIMEOUT option of SETSLOT, and returns the number of words before it. It answers any error.
+func setSlotTimeout(c *command.Ctx) (words int, ms int64, ok bool) {
+	words = 5
+	if command.Is(c.Argv[3], "STABLE") {
+		words = 4
+	}
+	if len(c.Argv) <= words || len(c.Argv) > words+2 || !command.Is(c.Argv[words], "TIMEOUT") {
+		return len(c.Argv), parkFor.Milliseconds(), true
+	}
+	switch ms, ok = value.ParseInt(c.Argv[len(c.Argv)-1]); {
+	case len(c.Argv) == words+1:
+		c.Fail("ERR Missing timeout value")
+	case !ok:
+		c.Fail("ERR timeout is not an integer or out of range")
+	case ms < 0:
+		c.Fail("ERR timeout is negative")
+	case ms > math.MaxInt64-c.Txn.Now():
+		c.Fail("ERR timeout is out of range")
+	default:
+		return words, ms, true
+	}
+	return 0, 0, false
 }
 
 // conflict applies Options.Conflict to the slots that cmd names.

@@ -102,6 +102,8 @@ func (m *Machine) onAdmin(a *Admin) {
 		} else {
 			m.reply(a.Tok, "")
 		}
+	case AdminDetach:
+		m.reply(a.Tok, m.detach(a))
 	case AdminReplicate:
 		m.reply(a.Tok, m.replicate(a))
 	case AdminAddSlots, AdminDelSlots, AdminFlushSlots:

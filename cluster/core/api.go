@@ -181,7 +181,7 @@ type Local struct {
 	ReplID2 bus.ReplID
 	Second  int64
 	Offset  int64
-	Keys    int64 // keys in database 0
+	Keys    int64 // keys in all databases
 	Empty   bool  // nothing stored and nothing to load
 	Loading bool
 	// Replica: LinkUp says the replication link to the node's primary is up; Synced that a
@@ -272,6 +272,8 @@ type RoleChange struct {
 	Unchanged uint64
 	// Flush: drop the data (CLUSTER RESET of a replica).
 	Flush bool
+	// FlushFiles extends Flush to the data files.
+	FlushFiles bool
 }
 
 // Pause of client writes. Tok 0 releases.
@@ -342,6 +344,7 @@ const (
 	AdminHandOff       // give Slots to Shard if the slot map is still at MapVersion
 	AdminFenceSlots    // answered when a new version of the slot map is decided
 	AdminPrepareImport // an atomic slot migration to this shard begins
+	AdminDetach        // CLUSTER REPLICATE NO ONE
 )
 
 // FailoverMode of AdminFailover.
@@ -378,7 +381,7 @@ type Admin struct {
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
 	// What the data side holds at the moment of the command.
-	Keys     int64 // keys in database 0
+	Keys     int64 // keys in all databases
 	SlotKeys int   // keys in Slot, or in all of Slots
 }
 

@@ -18,7 +18,7 @@ type Fact struct {
 	CPort   int
 	Known   int    // nodes it knows, itself included
 	Slots   int    // slots it holds or knows of
-	Keys    int64  // keys in database 0
+	Keys    int64  // keys in all databases
 	Loading bool   // still loads its data set
 	Server  string // server_name, "redis" when it has none
 	Version string // of the server
@@ -137,7 +137,7 @@ func notEmpty(f *Fact) string {
 		why = append(why, fmt.Sprintf("has %d slots assigned", f.Slots))
 	}
 	if f.Keys > 0 {
-		why = append(why, fmt.Sprintf("holds %d keys in database 0", f.Keys))
+		why = append(why, fmt.Sprintf("holds %d keys", f.Keys))
 	}
 	return "is not empty: it " + strings.Join(why, " and ")
 }

@@ -181,6 +181,13 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 		heads++
 		buf = resp.AppendCommandStrings(buf, "SELECT", itoa(h.targetDB))
 	}
+	if c.db != h.targetDB && asking {
+		// Await SELECT: if the target refuses it, RESTORE would overwrite the keys of another database.
+		if answer, err = c.prepare(buf, heads); answer != "" || err != nil {
+			return answer, 0, err
+		}
+		buf, heads = nil, 0
+	}
 	sent := make(chan error, 1)
 	go func() { sent <- h.send(c, buf, asking) }()
 	note := func(v resp.Value) {
@@ -216,6 +223,24 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 		c.db = -1
 	}
 	return answer, replies, err
+}
+
+// prepare sends n encoded commands and returns the first error reply.
+func (c *conn) prepare(commands []byte, n int) (answer resp.Error, err error) {
+	c.db = -1
+	if err := errors.Join(c.SendRaw(commands), c.Flush()); err != nil {
+		return "", writeError{err}
+	}
+	for range n {
+		v, err := c.Receive()
+		if err != nil {
+			return answer, err
+		}
+		if v.Err() != nil && answer == "" {
+			answer = targetFailure(v.Err())
+		}
+	}
+	return answer, nil
 }
 
 func (h *handover) send(c *conn, buf []byte, asking bool) error {

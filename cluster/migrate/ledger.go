@@ -28,20 +28,25 @@ type Ledger struct {
 
 	mu     sync.Mutex // taken after stripes and before the stream's lock
 	writer string     // the primary that last changed keys
-	keys   map[slot.Slot]map[string]struct{}
+	keys   map[slot.Slot]map[dbKey]struct{}
 	marks  topology.Marks // last written by this node; zero on a replica
+}
+
+type dbKey struct {
+	db   int
+	name string
 }
 
 // NewLedger returns an empty Ledger. self returns this node's id; journal appends to the replication stream.
 func NewLedger(self func() string, journal func(*command.Effects)) *Ledger {
-	return &Ledger{self: self, journal: journal, keys: map[slot.Slot]map[string]struct{}{}}
+	return &Ledger{self: self, journal: journal, keys: map[slot.Slot]map[dbKey]struct{}{}}
 }
 
 // Unconfirmed reports whether a migration target may hold a stale copy of key.
-func (l *Ledger) Unconfirmed(key []byte) bool {
+func (l *Ledger) Unconfirmed(db int, key []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, ok := l.keys[slot.Of(key)][string(key)]
+	_, ok := l.keys[slot.Of(key)][dbKey{db, string(key)}]
 	return ok
 }
 
@@ -55,14 +60,14 @@ func (l *Ledger) Len() (n int64) {
 	return n
 }
 
-// Tombstones returns the unconfirmed keys of s that no longer exist here. REQUIRES: t holds the slot's stripe.
+// Tombstones returns the unconfirmed keys of s that no longer exist in t's database. REQUIRES: t holds the slot's stripe.
 func (l *Ledger) Tombstones(t *store.Txn, s slot.Slot) (names [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer t.SetView(t.View())
 	t.SetView(store.ViewStream) // the store still lists an expired key until it is removed
 	for key := range l.keys[s] {
-		if name := []byte(key); !t.Exists(name) {
+		if name := []byte(key.name); key.db == t.DB() && !t.Exists(name) {
 			names = append(names, name)
 		}
 	}
@@ -89,22 +94,32 @@ func (l *Ledger) Apply(encoded []byte) (*topology.Marks, error) {
 }
 
 func (l *Ledger) applyLocked(r *record) {
-	if r.Reset || len(r.Add)+len(r.Remove) > 0 {
+	if r.Reset || len(r.Add)+len(r.Remove)+len(r.AddIn)+len(r.RemoveIn) > 0 {
 		l.writer = r.Writer
 	}
 	if r.Reset {
 		clear(l.keys)
 	}
-	for _, key := range r.Add {
+	l.changeLocked(0, r.Add, r.Remove)
+	for db, keys := range r.AddIn {
+		l.changeLocked(db, keys, nil)
+	}
+	for db, keys := range r.RemoveIn {
+		l.changeLocked(db, nil, keys)
+	}
+}
+
+func (l *Ledger) changeLocked(db int, add, remove [][]byte) {
+	for _, key := range add {
 		s := slot.Of(key)
 		if l.keys[s] == nil {
-			l.keys[s] = make(map[string]struct{})
+			l.keys[s] = make(map[dbKey]struct{})
 		}
-		l.keys[s][string(key)] = struct{}{}
+		l.keys[s][dbKey{db, string(key)}] = struct{}{}
 	}
-	for _, key := range r.Remove {
+	for _, key := range remove {
 		s := slot.Of(key)
-		if delete(l.keys[s], string(key)); len(l.keys[s]) == 0 {
+		if delete(l.keys[s], dbKey{db, string(key)}); len(l.keys[s]) == 0 {
 			delete(l.keys, s)
 		}
 	}
@@ -129,13 +144,13 @@ func (l *Ledger) Writer() string {
 func (l *Ledger) Snapshot() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := record{Writer: l.writer, Reset: true, Add: l.namesLocked(everySlot)}
+	r := record{Writer: l.writer, Reset: true}.withKeys(l.namesLocked(everySlot), nil)
 	if t := l.Transit(); !t.Incoming.Empty() || !t.Outgoing.Empty() {
 		r.Transit = encodeTransit(t)
 	}
 	if len(l.marks.Open) > 0 {
 		r.Writer, r.Marks = l.marks.Primary.String(), encodeMarks(&l.marks)
-	} else if len(r.Add) == 0 && r.Transit == nil {
+	} else if len(l.keys) == 0 && r.Transit == nil {
 		return nil
 	}
 	return r.encode()
@@ -143,11 +158,12 @@ func (l *Ledger) Snapshot() []byte {
 
 func everySlot(slot.Slot) bool { return true }
 
-func (l *Ledger) namesLocked(in func(slot.Slot) bool) (names [][]byte) {
+func (l *Ledger) namesLocked(in func(slot.Slot) bool) keyNames {
+	names := keyNames{}
 	for s, keys := range l.keys {
 		if in(s) {
 			for key := range keys {
-				names = append(names, []byte(key))
+				names[key.db] = append(names[key.db], []byte(key.name))
 			}
 		}
 	}
@@ -181,24 +197,24 @@ func (l *Ledger) Maintain(gone func(slot.Slot) bool) {
 	defer l.mu.Unlock()
 	l.adoptLocked()
 	if names := l.namesLocked(gone); len(names) > 0 {
-		l.writeLocked(&record{Writer: l.self(), Remove: names}, 0)
+		l.writeLocked(record{Writer: l.self()}.withKeys(nil, names), 0)
 	}
 }
 
 // adoptLocked restates inherited keys under this node's id, which tells replicas that their new primary maintains the ledger.
 func (l *Ledger) adoptLocked() {
 	if self := l.self(); l.writer != self && len(l.keys) > 0 {
-		l.writeLocked(&record{Writer: self, Reset: true, Add: l.namesLocked(everySlot)}, 0)
+		l.writeLocked(record{Writer: self, Reset: true}.withKeys(l.namesLocked(everySlot), nil), 0)
 	}
 }
 
 // begin logs keys that are about to be sent. It writes to the stream directly: inside a transaction the caller's effects would
 // be appended only after the transfer. REQUIRES: the keys' stripes are held.
-func (l *Ledger) begin(keys [][]byte) {
+func (l *Ledger) begin(db int, keys [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.adoptLocked()
-	l.writeLocked(&record{Writer: l.self(), Add: keys}, 0)
+	l.writeLocked(record{Writer: l.self()}.withKeys(keyNames{db: keys}, nil), 0)
 }
 
 // settle logs the outcome of a transfer in the same unit as the deletion of the keys. A replica that applied only the deletion
@@ -208,15 +224,15 @@ func (l *Ledger) settle(c *command.Ctx, settled, pending [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.adoptLocked()
-	r := record{Writer: l.self(), Add: pending, Remove: settled}
-	l.applyLocked(&r)
+	r := record{Writer: l.self()}.withKeys(keyNames{c.Txn.DB(): pending}, keyNames{c.Txn.DB(): settled})
+	l.applyLocked(r)
 	c.PropagateAs(rdb.MigrationCommand(r.encode())...)
 }
 
 // DiscardCopy reports whether a key that another node sends here is the stale copy of an unconfirmed key, on its way back after
 // an abandoned migration. The sender deletes that copy, so the key is settled.
 func (l *Ledger) DiscardCopy(c *command.Ctx, key []byte) bool {
-	if !l.Unconfirmed(key) {
+	if !l.Unconfirmed(c.Txn.DB(), key) {
 		return false
 	}
 	l.settle(c, [][]byte{key}, nil)

@@ -30,7 +30,7 @@ func TestLedgerReplicates(t *testing.T) {
 	require.Nil(t, primary.Snapshot())
 	for range 200 {
 		primary.Maintain(func(slot.Slot) bool { return rng.IntN(5) == 0 })
-		primary.begin([][]byte{{byte(rng.Uint32()), 0xff}, {}})
+		primary.begin(rng.IntN(3), [][]byte{{byte(rng.Uint32()), 0xff}, {}})
 		view.OpenSlots = nil
 		for s := slot.Slot(slot.Count - 10); s < slot.Count; s += 1 + slot.Slot(rng.IntN(2)) {
 			view.OpenSlots = append(view.OpenSlots, topology.Open{Slot: s, Importing: rng.IntN(4) == 0, Peer: bus.NodeID{byte(2 + rng.IntN(2))}})

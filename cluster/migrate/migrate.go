@@ -311,7 +311,7 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 	}
 	var size int64
 	for _, key := range r.keys {
-		it := item{key: append([]byte{}, key...), unconfirmed: tracked && cl.Ledger.Unconfirmed(key)}
+		it := item{key: append([]byte{}, key...), unconfirmed: tracked && cl.Ledger.Unconfirmed(h.db, key)}
 		if e, found := c.Read(key); found {
 			if at := e.ExpireAt(); at > 0 {
 				it.ttlMs = max(at-c.Txn.Now(), 1)
@@ -340,7 +340,7 @@ func (m *Mover) migrate(c *command.Ctx) {
 		return
 	}
 	if h.logged() {
-		m.opt.Cluster.Ledger.begin(h.names())
+		m.opt.Cluster.Ledger.begin(h.db, h.names())
 	}
 	if c.Nested > 0 || c.Conn == nil {
 		err := m.exchange(h)

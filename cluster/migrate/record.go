@@ -19,6 +19,20 @@ type record struct {
 	Reset  bool     `json:"reset,omitempty"`
 	Add    [][]byte `json:"add,omitempty"`
 	Remove [][]byte `json:"remove,omitempty"`
+	// The same for databases other than 0, by number.
+	AddIn    map[int][][]byte `json:"add_in,omitempty"`
+	RemoveIn map[int][][]byte `json:"remove_in,omitempty"`
+}
+
+// keyNames are keys by database.
+type keyNames = map[int][][]byte
+
+// withKeys sets the keys to add and to remove. It takes ownership of the maps.
+func (r record) withKeys(add, remove keyNames) *record {
+	r.Add, r.AddIn, r.Remove, r.RemoveIn = add[0], add, remove[0], remove
+	delete(add, 0)
+	delete(remove, 0)
+	return &r
 }
 
 type marksRecord struct {

@@ -83,9 +83,9 @@ func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 	applier := n.disp.NewApplier(session.InReplay)
 	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
 		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
-		Known:    func(name []byte) bool { return n.table.Get(string(name)) != nil || dispatch.Later(name) },
-		SingleDB: n.agent != nil && n.agent.Converted(), // a Valkey cluster can have several databases
-		Loaded:   func() error { return n.libraries.replace(libs.code) },
+		Known:            func(name []byte) bool { return n.table.Get(string(name)) != nil || dispatch.Later(name) },
+		ClusterDatabases: n.clusterDatabases(),
+		Loaded:           func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{
 			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy,
 			Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),

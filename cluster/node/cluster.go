@@ -127,7 +127,7 @@ func (n *Node) localReport() core.Local {
 	if at := n.loadedAt.Load(); at != nil && !n.pastLoaded.Load() {
 		st.ID, st.ID2, st.Offset = at.ID, "", at.Offset
 	}
-	keys := n.store.DBSize(0)
+	keys := n.store.TotalKeys()
 	l := core.Local{
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
 		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Paused: paused,
@@ -141,6 +141,14 @@ func (n *Node) localReport() core.Local {
 	return l
 }
 
+// clusterDatabases is cluster-databases, or 0 outside cluster mode.
+func (n *Node) clusterDatabases() int {
+	if n.agent == nil {
+		return 0
+	}
+	return int(n.cfg.Now().ClusterDatabases)
+}
+
 // clusterRole takes a decision of the cluster machine about the data side's role.
 func (n *Node) clusterRole(r core.RoleChange) { n.roles.putRole(r) }
 
@@ -148,12 +156,17 @@ func (n *Node) clusterRole(r core.RoleChange) { n.roles.putRole(r) }
 func (n *Node) assume(r core.RoleChange) {
 	n.restoreFollowsRole(r)
 	if r.Flush {
+		n.roles.flushing.Store(true)
+		defer n.roles.flushing.Store(false)
 		// First nothing may come in any more. Afterwards the data is nobody's history.
 		n.repl.Promote(nil)
 		n.empty()
 		n.migration.Clear()
 		n.migration.clearTransit()
 		n.repl.ChangeID()
+	}
+	if r.FlushFiles {
+		n.emptyFiles()
 	}
 	switch {
 	case r.Role != topology.RoleReplica:

@@ -51,7 +51,7 @@ func (n *Node) strOptions() str.Options {
 
 func (n *Node) genericOptions() generic.Options {
 	return generic.Options{
-		Cluster:       n.cfg.Now().ClusterEnabled,
+		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
 		LFU:           func() bool { return n.cfg.Now().MaxMemoryPolicy.LFU() },
 		Shared:        func() bool { v := n.cfg.Now(); return v.MaxMemory == 0 || !v.MaxMemoryPolicy.Clocks() },
 		Compress:      func() bool { return n.cfg.Now().RDBCompression },

@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/core"
 )
@@ -11,7 +12,8 @@ import (
 // bound is one change of role and one of pause: of several that could not yet be carried out only
 // the newest counts.
 type roleQueue struct {
-	wake chan struct{} // capacity 1
+	wake     chan struct{} // capacity 1
+	flushing atomic.Bool   // the node may be a primary already, but still has its old data
 
 	mu    sync.Mutex
 	role  *core.RoleChange // guarded by mu, like pause; nil: none waits
@@ -24,7 +26,7 @@ func newRoleQueue() *roleQueue { return &roleQueue{wake: make(chan struct{}, 1)}
 func (q *roleQueue) putRole(r core.RoleChange) {
 	q.mu.Lock()
 	if q.role != nil {
-		r.Flush = r.Flush || q.role.Flush
+		r.Flush, r.FlushFiles = r.Flush || q.role.Flush, r.FlushFiles || q.role.FlushFiles
 	}
 	q.role = &r
 	q.mu.Unlock()

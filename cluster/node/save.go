@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
@@ -144,4 +145,17 @@ func (n *Node) empty() {
 	t.FlushAll()
 	t.End()
 	n.disp.AllStale(nil)
+}
+
+// emptyFiles makes empty durable, so that a restart does not bring the old keys back. The saver logs a failure.
+func (n *Node) emptyFiles() {
+	var e command.Effects
+	e.Append(0, []byte("FLUSHALL"))
+	n.repl.Stream.Append(&e)
+	n.aof.Commit()
+	n.saver.Cancel()
+	v := n.cfg.Now()
+	if _, err := os.Stat(v.Path(v.DBFilename)); err == nil {
+		_ = n.saver.Save(context.Background())
+	}
 }

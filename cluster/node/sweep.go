@@ -42,7 +42,7 @@ func (w *sweeper) run() {
 		return
 	}
 	v := w.n.agent.View()
-	if !v.Leading || w.n.repl.IsReplica() {
+	if !v.Leading || w.n.repl.IsReplica() || w.n.roles.flushing.Load() {
 		w.owner, w.served = nil, slot.Set{}
 		return
 	}
@@ -122,7 +122,7 @@ func (n *Node) held(now int64, kind func(slot.Slot) bool) (slots []slot.Slot) {
 	for stripe := range stripes {
 		t.BeginStripe(n.store, now, stripe)
 		for sl := stripe; sl < slot.Count; sl += stripes {
-			if kind(slot.Slot(sl)) && t.CountInSlot(slot.Slot(sl)) > 0 && !n.migration.Transit().Has(slot.Slot(sl)) {
+			if kind(slot.Slot(sl)) && t.TotalInSlot(slot.Slot(sl)) > 0 && !n.migration.Transit().Has(slot.Slot(sl)) {
 				slots = append(slots, slot.Slot(sl))
 			}
 		}

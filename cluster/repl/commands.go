@@ -196,6 +196,11 @@ func (e *Engine) psync(c *command.Ctx) {
 		remote = hostOf(c.Conn.Addr())
 	}
 	name := (&Replica{handshake: h, remoteIP: remote}).name()
+	if err := e.checkDatabases(&h); err != "" {
+		e.warn(EvReplicaAsks, "Refusing to synchronize replica %s: %s", name, string(err))
+		c.Fail(err)
+		return
+	}
 	e.emit(EvReplicaAsks, "Replica %s asks for synchronization", name)
 	var cursor *Cursor
 	now := "" // the id under which cursor's history goes on
@@ -373,6 +378,9 @@ func (h *handshake) set(option string, value []byte) resp.Error {
 		h.psync2 = h.psync2 || equalFold(string(value), "psync2")
 		h.dual = h.dual || equalFold(string(value), "dual-channel")
 		h.ours = h.ours || equalFold(string(value), oursCapa)
+		if n, ok := strings.CutPrefix(string(value), databasesCapa); ok {
+			h.databases, _ = strconv.Atoi(n)
+		}
 	case equalFold(option, "set-rdb-client-id"):
 		id, err := strconv.ParseInt(string(value), 10, 64)
 		if err != nil {

@@ -279,7 +279,7 @@ func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	if o.AnnounceIP != "" {
 		tell = append(tell, []string{"REPLCONF", "ip-address", o.AnnounceIP})
 	}
-	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", oursCapa}
+	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", oursCapa, "capa", databasesCapa + strconv.Itoa(e.databases())}
 	if o.DualChannel {
 		capa = append(capa, "capa", "dual-channel")
 	}

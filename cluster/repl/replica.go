@@ -31,6 +31,8 @@ func (s replicaState) fed() bool { return s >= replicaFed }
 
 // handshake is what a client says with REPLCONF before PSYNC.
 type handshake struct {
+	databases int // 0 if not announced
+
 	sess               *session.Session // the client that asked; nil in tests
 	port               int
 	ip                 string

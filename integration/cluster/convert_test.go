@@ -85,6 +85,6 @@ func TestConvertedNodeRefusesOtherDatabases(t *testing.T) {
 		out, err := runFor(migrationPatience, binary, "server", "--port", strconv.Itoa(proc.FreePort(t)), "--bind", "127.0.0.1", "--dir", dir,
 			"--cluster-enabled", "yes", "--appendonly", "yes")
 		require.Error(t, err)
-		require.Contains(t, out, "only database 0")
+		require.Contains(t, out, "cluster-databases is 1")
 	}
 }

@@ -71,9 +71,15 @@ func (p *process) kill()                   { p.Kill() }
 
 // try runs one command on a connection of its own and returns its reply as text, "" when
 // anything went wrong; errors come back as "-ERR ...".
-func (p *process) try(args ...any) string {
+func (p *process) try(args ...any) string { return p.tryIn(0, args...) }
+
+// tryIn is try in a database.
+func (p *process) tryIn(db int, args ...any) string {
 	c := p.dial()
 	defer c.Close()
+	if db != 0 {
+		require.NoError(p.t, c.Do(context.Background(), "SELECT", db).Err())
+	}
 	v, err := c.Do(context.Background(), args...).Result()
 	if err == redis.Nil {
 		return "(nil)"

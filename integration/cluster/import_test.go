@@ -271,7 +271,7 @@ func TestImportStops(t *testing.T) {
 		cause, message string
 	}{
 		{from.nodes[0], "CLUSTER SETSLOT 0 MIGRATING " + from.nodes[1].id(), "slots are moving"},
-		{single, "MOVE a 3", "only database 0"},
+		{single, "MOVE a 3", "cluster-databases is too low"},
 	} {
 		im := startImport(to, c.source.addr())
 		im.await("Ready")

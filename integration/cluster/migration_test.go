@@ -24,6 +24,7 @@ const migrationPatience = 30 * time.Second
 type slotMove struct {
 	*grid
 	source, target *process
+	db             int // that migrate uses
 }
 
 func inSlot0(name string) string { return "{06S}" + name }
@@ -44,11 +45,11 @@ func (m *slotMove) open() {
 }
 
 func (m *slotMove) migrate(port int, timeout time.Duration, names ...string) string {
-	args := []any{"MIGRATE", "127.0.0.1", port, "", 0, timeout.Milliseconds(), "KEYS"}
+	args := []any{"MIGRATE", "127.0.0.1", port, "", m.db, timeout.Milliseconds(), "KEYS"}
 	for _, name := range names {
 		args = append(args, inSlot0(name))
 	}
-	return m.source.try(args...)
+	return m.source.tryIn(m.db, args...)
 }
 
 // interrupt runs a MIGRATE through a proxy that drops the source's connection at the first RESTORE. deliver passes the delayed

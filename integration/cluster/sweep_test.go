@@ -14,12 +14,12 @@ import (
 // and its replica delete them, so that they cannot come back stale with the slot.
 func TestKeysOfALostSlotGo(t *testing.T) {
 	t.Parallel()
-	g := newGrid(t, 6, "--cluster-node-timeout", "5000")
+	g := newGrid(t, 6, "--cluster-node-timeout", "5000", "--cluster-databases", "3")
 	g.formOurs(1)
 	old, next := g.nodes[0], g.nodes[1]
 	key := ownedKey(t, old)
 	for i := range 200 {
-		require.Equal(t, "OK", old.try("SET", "{"+key+"}"+strconv.Itoa(i), i))
+		require.Equal(t, "OK", old.tryIn(1+i%2, "SET", "{"+key+"}"+strconv.Itoa(i), i))
 	}
 	other := ""
 	for i := 0; other == ""; i++ {
@@ -30,8 +30,8 @@ func TestKeysOfALostSlotGo(t *testing.T) {
 	id := strings.TrimSpace(next.try("CLUSTER", "MYID"))
 	require.Equal(t, "OK", next.try("CLUSTER", "SETSLOT", int(slot.OfString(key)), "NODE", id))
 	for _, n := range []*process{old, g.replicaOf(old)} {
-		n.eventually(patience, "only the key of the slot that stayed", func() bool { return n.try("DBSIZE") == "1" })
+		n.eventually(patience, "only the key of the slot that stayed", func() bool { return n.try("DBSIZE") == "1" && n.info("db1")+n.info("db2") == "" })
 	}
 	require.Equal(t, "stays", old.try("GET", other))
-	require.Equal(t, "(nil)", next.try("GET", "{"+key+"}1"))
+	require.Equal(t, "(nil)", next.tryIn(2, "GET", "{"+key+"}1"))
 }

@@ -41,6 +41,7 @@ var described = map[string]string{
 	"xadd docs tokens": "KEEPREF and its like, of 8.2", "xtrim docs tokens": "the same",
 	"shutdown docs tokens": "SAFE and FAILOVER, of Valkey 9",
 	"zinter docs tokens":   "COUNT, of 8.8", "zinterstore docs tokens": "the same", "zunion docs tokens": "the same", "zunionstore docs tokens": "the same",
+	"cluster|replicate arity": "NO ONE, of Valkey 9", "cluster|replicate docs tokens": "the same", "cluster|setslot docs tokens": "TIMEOUT, of Valkey 8",
 	"sort docs keys": "ours are told for arguments that are keys, not for patterns of keys", "sort_ro docs keys": "as SORT",
 }
 

@@ -145,7 +145,7 @@ func TestEveryReplyFitsItsSchema(t *testing.T) {
 			}
 			for _, c := range tab.All() {
 				name := c.FullName()
-				if c.Run == nil || testing.Short() && strings.HasPrefix(name, "CLUSTER|") {
+				if c.Run == nil || testing.Short() && strings.HasPrefix(name, "CLUSTER") {
 					continue
 				}
 				why := onlyErrors[name] + noReply[name]

@@ -319,6 +319,8 @@ func TestKeyAccessFitsFlags(t *testing.T) {
 
 // differences are the columns of an entry that are meant to differ from 7.2, and why.
 var differences = map[string]string{
+	"CLUSTER|REPLICATE arity": "NO ONE, of Valkey 9", "CLUSTER|REPLICATE arguments": "the same", "CLUSTER|SETSLOT arguments": "TIMEOUT, of Valkey 8",
+
 	"CLIENT|LIST arguments":            "the filters of Valkey 9",
 	"CLIENT|KILL arguments":            "MAXAGE, of 7.4, and the filters of Valkey 9; 7.2 calls each of the filters optional, though one must be there",
 	"BGSAVE arguments":                 "CANCEL, of Valkey 8.1",
@@ -365,6 +367,7 @@ const (
 
 // ours are commands that 7.2 does not have, and why we have them.
 var ours = map[string]string{
+	"CLUSTERSCAN":          "of Valkey 9.1",
 	"CLIENT|IMPORT-SOURCE": "of Valkey 8.1",
 
 	"CLUSTER|SLOT-STATS": "of Valkey 8 and Redis 8.2",

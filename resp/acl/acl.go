@@ -129,6 +129,7 @@ type Selector struct {
 	firstArgs map[int][]string // by Command.ID: the first arguments with which a command is allowed that is not otherwise
 	keys      []keyPattern
 	channels  []string
+	databases []int    // sorted and immutable; nil allows all, empty allows none
 	rules     []string // in the order that they count in: "+get", "-@write", "+select|0"
 }
 

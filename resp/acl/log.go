@@ -13,10 +13,11 @@ const (
 	DeniedAuth
 	DeniedChannel
 	DeniedTLSCert
+	DeniedDatabase // an exception to the order: it is checked first
 	numReasons
 )
 
-var reasonNames = [numReasons]string{DeniedCommand: "command", DeniedKey: "key", DeniedAuth: "auth", DeniedChannel: "channel", DeniedTLSCert: "tls-cert"}
+var reasonNames = [numReasons]string{DeniedCommand: "command", DeniedKey: "key", DeniedAuth: "auth", DeniedChannel: "channel", DeniedTLSCert: "tls-cert", DeniedDatabase: "database"}
 
 func (r Reason) String() string { return reasonNames[r] }
 

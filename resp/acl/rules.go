@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -147,7 +148,7 @@ func (s *Selector) clone() *Selector {
 // finish derives what checks go by.
 func (u *User) finish() *User {
 	s := u.selectors[0]
-	u.all = s.allCommands && s.allKeys && s.allChannels
+	u.all = s.allCommands && s.allKeys && s.allChannels && s.AllDatabases()
 	return u
 }
 
@@ -253,8 +254,15 @@ func (s *Selector) set(rule string, c *Catalog) error {
 	if rule == "" {
 		return ErrSyntax
 	}
+	if list, ok := strings.CutPrefix(lowered(rule), "db="); ok {
+		return s.setDatabases(list)
+	}
 	switch lowered(rule) {
-	case "alldbs": // of Valkey 9.1, which writes it for every user; there are no rules about databases
+	case "alldbs":
+		s.databases = nil
+		return nil
+	case "resetdbs":
+		s.databases = []int{}
 		return nil
 	case "allkeys", "~*":
 		s.allKeys, s.keys = true, nil
@@ -403,7 +411,7 @@ func (s *Selector) addKeys(rule string) error {
 	access, pattern := Read|Write, rule[1:]
 	if rule[0] == '%' {
 		access = 0
-		letters, rest, found := strings.Cut(pattern, "~")
+		letters, rest, _ := strings.Cut(pattern, "~") // without it the pattern is empty
 		pattern = rest
 		for _, l := range letters {
 			switch {
@@ -415,7 +423,7 @@ func (s *Selector) addKeys(rule string) error {
 				return ErrSyntax
 			}
 		}
-		if access == 0 || !found {
+		if access == 0 {
 			return ErrSyntax
 		}
 	}
@@ -512,6 +520,9 @@ func (s *Selector) text() string {
 	}
 	if channels := s.Channels(); channels != "" {
 		words = append(words, channels)
+	}
+	if !s.AllDatabases() {
+		words = append(words, cmp.Or(s.Databases(), "resetdbs"))
 	}
 	return strings.Join(append(words, s.Commands()), " ")
 }

@@ -63,7 +63,7 @@ func TestRefusedRulesChangeNothing(t *testing.T) {
 		why   error
 	}{
 		{"+nothing", ErrUnknown}, {"-get|x", ErrUnknown}, {"+config|x", ErrUnknown}, {"+@x", ErrUnknown}, {"-@x", ErrUnknown}, {"+nothing|x", ErrUnknown},
-		{"+config|", ErrSyntax}, {"+config|get|x", ErrFirstArg}, {"x", ErrSyntax}, {"resetkeys %", ErrSyntax}, {"resetkeys (~a))", ErrSyntax}, {"resetkeys %~a", ErrSyntax}, {"resetkeys %RR~a", ErrSyntax}, {"resetkeys %R", ErrSyntax},
+		{"+config|", ErrSyntax}, {"+config|get|x", ErrFirstArg}, {"x", ErrSyntax}, {"resetkeys %", ErrSyntax}, {"resetkeys (~a))", ErrSyntax}, {"resetkeys %~a", ErrSyntax}, {"resetkeys %RR~a", ErrSyntax},
 		{"~a", ErrAllKeys}, {"&a", ErrAllChannels}, {"#12", ErrHash}, {"#" + strings.Repeat("AB", 32), ErrHash}, {"!zz", ErrHash}, {"<other", ErrNoPassword},
 		{"resetkeys resetpass (+x)", ErrUnknown},
 	} {

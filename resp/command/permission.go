@@ -13,10 +13,15 @@ const (
 	ListensToPatterns          // the same, and they are patterns
 )
 
-// Permission says whether u may make the call argv, and if not why, and which word was in the way:
-// the key or channel, or 0. It is the one check of ACL rules: admission, EXEC, scripts and ACL DRYRUN ask it.
-// refs is memory for it to use.
+// Permission is PermissionIn on a server with one database.
 func (c *Command) Permission(u *acl.User, argv [][]byte, refs *[]KeyRef) (why acl.Reason, word int) {
+	return c.PermissionIn(Selection{Databases: 1}, u, argv, refs)
+}
+
+// PermissionIn says whether u may make the call argv, and if not why, and which word was in the way:
+// the key, channel or database, or 0. It is the one check of ACL rules: admission, EXEC, scripts and ACL DRYRUN ask it.
+// refs is memory for it to use.
+func (c *Command) PermissionIn(in Selection, u *acl.User, argv [][]byte, refs *[]KeyRef) (why acl.Reason, word int) {
 	if u.MayAll() {
 		return acl.Allowed, 0
 	}
@@ -26,21 +31,32 @@ func (c *Command) Permission(u *acl.User, argv [][]byte, refs *[]KeyRef) (why ac
 		*refs = keys
 	}
 	// What comes nearest to being allowed is told: a key rather than the command, and the last of several.
-	why = acl.DeniedCommand
+	why = acl.DeniedDatabase
 	for _, s := range u.Selectors() {
-		reason, at := c.selected(s, argv, keys)
+		reason, at := c.selected(s, in, argv, keys)
 		if reason == acl.Allowed {
 			return reason, 0
 		}
-		if reason > why || reason == why && at > word {
+		if progress(reason) > progress(why) || reason == why && at > word {
 			why, word = reason, at
 		}
 	}
 	return why, word
 }
 
+// progress orders refusals by how many checks the call has passed.
+func progress(r acl.Reason) int {
+	if r == acl.DeniedDatabase {
+		return 0
+	}
+	return int(r)
+}
+
 // selected is Permission by one set of rules.
-func (c *Command) selected(s *acl.Selector, argv [][]byte, keys []KeyRef) (acl.Reason, int) {
+func (c *Command) selected(s *acl.Selector, in Selection, argv [][]byte, keys []KeyRef) (acl.Reason, int) {
+	if word, denied := c.deniedDatabase(s, in, argv); denied {
+		return acl.DeniedDatabase, word
+	}
 	if c.Flags&NoAuth == 0 {
 		var first []byte
 		if len(argv) > 1 {
@@ -82,16 +98,21 @@ func (a Access) permission() (need acl.Access) {
 	return need
 }
 
-// MayReadAll reports whether one set of u's rules allows the call and the reading of any key too: for
-// commands that find keys in data (SORT BY).
+// MayReadAll is MayReadAllIn on a server with one database.
 func (c *Command) MayReadAll(u *acl.User, argv [][]byte) bool {
+	return c.MayReadAllIn(Selection{Databases: 1}, u, argv)
+}
+
+// MayReadAllIn reports whether one set of u's rules allows the call and the reading of any key too: for
+// commands that find keys in data (SORT BY).
+func (c *Command) MayReadAllIn(in Selection, u *acl.User, argv [][]byte) bool {
 	if u.MayAll() {
 		return true
 	}
 	keys, _ := c.KeysOf(argv, nil, false)
 	for _, s := range u.Selectors() {
 		if s.MayTouchAny(acl.Read) {
-			if reason, _ := c.selected(s, argv, keys); reason == acl.Allowed {
+			if reason, _ := c.selected(s, in, argv, keys); reason == acl.Allowed {
 				return true
 			}
 		}

@@ -29,7 +29,7 @@ type Options struct {
 	Events   Broadcaster // nil: nobody listens
 	// Unconfirmed reports whether a key of a migrating slot is served here even if it does not exist, because the target may
 	// hold a stale copy. nil: never.
-	Unconfirmed func(key []byte) bool
+	Unconfirmed func(db int, key []byte) bool
 	// Loops is the number of event loops that will call Command.
 	Loops int
 	// Clock returns nanoseconds that only go up, for durations. nil: the system's.
@@ -67,7 +67,7 @@ type Dispatcher struct {
 	store    *store.Store
 	acl      *acl.List
 	router   Router
-	retained func(key []byte) bool // Options.Unconfirmed
+	retained func(db int, key []byte) bool // Options.Unconfirmed
 	sink     Sink
 	shipper  Shipper
 	observer Observer

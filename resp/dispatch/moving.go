@@ -78,19 +78,15 @@ func (w *worker) awaitMove(c *client, cmd *command.Command, argv [][]byte, flags
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m := &d.mu.moving
-	touches := func(cmd *command.Command, argv [][]byte) bool { return m.touches(c.sess.DB(), cmd, argv) }
 	wait := flags&command.WholeDB != 0 && len(m.keys) > 0
 	if flags&command.RunsScript != 0 { // it may touch what it did not name, as far as its stripes reach
 		for k := range m.keys {
 			wait = wait || w.txn.Holds(slot.OfString(k.key))
 		}
 	}
-	if cmd.Flags&command.Queued != 0 {
-		for _, q := range c.sess.Queue() {
-			wait = wait || touches(q.Cmd.(*command.Command), q.Argv)
-		}
-	} else {
-		wait = wait || touches(cmd, argv)
+	for call := range d.callsOf(c, cmd, argv) {
+		other, crosses := call.in.Destination(call.cmd, call.argv)
+		wait = wait || m.touches(call.in.DB, call.cmd, call.argv) || crosses && m.touches(other, call.cmd, call.argv)
 	}
 	if wait && c.conn != nil {
 		w.setAside(c, argv)

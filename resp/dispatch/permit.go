@@ -11,8 +11,12 @@ import (
 
 // permit checks a call of a user who may not do everything, before it runs or is queued.
 func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]byte) resp.Error {
-	why, word := cmd.Permission(u, argv, &w.refs)
+	in := w.d.selection(c.sess.NextDB())
+	why, word := cmd.PermissionIn(in, u, argv, &w.refs)
 	if why == acl.Allowed {
+		if next := in.After(cmd, argv); next != in && c.sess.Any(session.Multi) {
+			c.sess.QueueSelect(next.DB)
+		}
 		return ""
 	}
 	where := acl.TopLevel
@@ -23,6 +27,16 @@ func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]b
 	return denial(u, cmd, why)
 }
 
+// permitted checks a call without logging a refusal.
+func permitted(c *client, call dbCall) bool {
+	u := c.sess.User()
+	if u == nil {
+		return true
+	}
+	why, _ := call.cmd.PermissionIn(call.in, u, call.argv, new([]command.KeyRef))
+	return why == acl.Allowed
+}
+
 // permitQueued checks a queued call again when EXEC runs it: the rules may have changed since.
 func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 	sess := &w.client.sess
@@ -30,7 +44,7 @@ func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 	if u == nil || u.MayAll() {
 		return ""
 	}
-	why, word := cmd.Permission(u, argv, &w.refs)
+	why, word := cmd.PermissionIn(w.ctx.Selection(), u, argv, &w.refs)
 	if why == acl.Allowed {
 		return ""
 	}
@@ -39,14 +53,15 @@ func (w *worker) permitQueued(cmd *command.Command, argv [][]byte) resp.Error {
 }
 
 var queuedReasons = map[acl.Reason]string{
-	acl.DeniedCommand: "no permission to execute the command or subcommand",
-	acl.DeniedKey:     "no permission to touch the specified keys",
-	acl.DeniedChannel: "no permission to access one of the channels used as arguments to the command",
+	acl.DeniedDatabase: "no permission",
+	acl.DeniedCommand:  "no permission to execute the command or subcommand",
+	acl.DeniedKey:      "no permission to touch the specified keys",
+	acl.DeniedChannel:  "no permission to access one of the channels used as arguments to the command",
 }
 
 // permitScript checks a call of a script by the rules of the script's caller.
 func (w *worker) permitScript(u *acl.User, cmd *command.Command, argv [][]byte) resp.Error {
-	why, word := cmd.Permission(u, argv, &w.refs)
+	why, word := cmd.PermissionIn(w.ctx.Selection(), u, argv, &w.refs)
 	if why == acl.Allowed {
 		return ""
 	}
@@ -57,6 +72,8 @@ func (w *worker) permitScript(u *acl.User, cmd *command.Command, argv [][]byte) 
 // denial is the error of a refusal.
 func denial(u *acl.User, cmd *command.Command, why acl.Reason) resp.Error {
 	switch why {
+	case acl.DeniedDatabase:
+		return "NOPERM No permissions to access database"
 	case acl.DeniedKey:
 		return resp.ErrNoPermKey
 	case acl.DeniedChannel:
@@ -67,7 +84,7 @@ func denial(u *acl.User, cmd *command.Command, why acl.Reason) resp.Error {
 
 func (w *worker) denied(s *session.Session, u *acl.User, cmd *command.Command, argv [][]byte, why acl.Reason, word int, where acl.Context) {
 	object := cmd.LowerName()
-	if why != acl.DeniedCommand {
+	if word > 0 {
 		object = string(argv[word])
 	}
 	w.d.denied(s, acl.Denial{Reason: why, Context: where, Object: object, User: u.Name})

@@ -113,7 +113,7 @@ func (w *worker) redirect(c *client, cmd *command.Command, err resp.Error) {
 
 // hasKey reports whether a key of an open slot is on this node. REQUIRES: its stripe is held.
 func (w *worker) hasKey(v command.Verdict, key []byte) bool {
-	return w.txn.Exists(key) || v.Kind == command.Migrating && w.d.retained != nil && w.d.retained(key)
+	return w.txn.Exists(key) || v.Kind == command.Migrating && w.d.retained != nil && w.d.retained(w.txn.DB(), key)
 }
 
 // openSlot decides about a call on a slot in classic migration by which of its keys are here.
@@ -127,31 +127,30 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 	defer w.txn.SetView(view)
 	here, missing := 0, 0
 	var first []byte // the first key, and whether another one is named beside it
-	several := false
-	count := func(cmd *command.Command, argv [][]byte) {
+	firstDB, several := 0, false
+	defer w.txn.SelectDB(w.txn.DB())
+	for call := range w.d.callsOf(c, cmd, w.argv) {
+		if call.crossesDatabases() {
+			return resp.ErrTryAgain
+		}
+		db, cmd, argv := call.in.DB, call.cmd, call.argv
+		w.txn.SelectDB(db)
 		refs, _ := cmd.KeysOf(argv, nil, false)
 		for _, r := range refs {
 			key := argv[r.Index]
 			if here+missing == 0 {
-				first = key
+				first, firstDB = key, db
 			}
-			several = several || !bytes.Equal(key, first)
+			several = several || db != firstDB || !bytes.Equal(key, first)
 			if w.hasKey(v, key) {
 				here++
 				if v.Kind == command.Migrating && cmd.Flags&command.RunsScript != 0 {
-					w.admitted = append(w.admitted, string(key))
+					w.admitted = append(w.admitted, movingKey{db, string(key)})
 				}
 			} else {
 				missing++
 			}
 		}
-	}
-	if cmd.Flags&command.Queued != 0 {
-		for _, q := range c.sess.Queue() {
-			count(q.Cmd.(*command.Command), q.Argv)
-		}
-	} else {
-		count(cmd, w.argv)
 	}
 	switch {
 	case missing == 0:

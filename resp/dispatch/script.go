@@ -240,7 +240,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 // may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, w.refs are the call's.
 func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
 	for _, r := range w.refs {
-		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !w.hasKey(v, key) && !slices.Contains(w.admitted, string(key)) {
+		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !w.hasKey(v, key) && !slices.Contains(w.admitted, movingKey{w.txn.DB(), string(key)}) {
 			return false
 		}
 	}
@@ -276,6 +276,14 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 			return resp.ErrScriptKeysApart(cmd.LowerName())
 		}
 	}
+	crosses := dbCall{c.Selection(), cmd, argv}.crossesDatabases()
+	if int(at) == s.slot && (crosses || w.txn.DB() != s.db) {
+		// Routing looked for the script's keys only in the database where it began.
+		v := d.router.Route(command.RouteQuery{Slot: at, Asking: w.asking, Mono: w.mono})
+		if (v.Kind == command.Migrating || v.Kind == command.Importing) && (crosses || !w.scriptKeysHere(v, argv)) {
+			return scriptRoute(resp.ErrTryAgain, cmd)
+		}
+	}
 	if int(at) == s.slot && s.slow == nil {
 		// Routed with the script, and its stripe has been held since.
 		if len(w.admitted) > 0 && !w.scriptKeysHere(command.Verdict{Kind: command.Migrating}, argv) {
@@ -303,7 +311,7 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	if d.router.Version() != version { // the slot may have moved before its stripe was taken
 		return w.routeScript(c, cmd, argv, flags)
 	}
-	if v.Kind != command.Local && !w.scriptKeysHere(v, argv) {
+	if v.Kind != command.Local && (crosses || !w.scriptKeysHere(v, argv)) {
 		return scriptRoute(v.Err, cmd)
 	}
 	if !s.rules.Compat && !s.rules.AnyCrossSlot {
@@ -413,7 +421,7 @@ func (w *worker) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
 	if u == nil || w.client.trusted {
 		return true, true
 	}
-	why, _ := cmd.Permission(u, argv, &w.refs)
+	why, _ := cmd.PermissionIn(c.Selection(), u, argv, &w.refs)
 	return why == acl.Allowed, true
 }
 

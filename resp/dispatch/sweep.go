@@ -26,9 +26,17 @@ func (d *Dispatcher) NewSweeper() *Sweeper {
 // under the slot's lock, says that the slot is another shard's, and this node is a primary whose
 // writes are not held. It returns how many keys went.
 func (s *Sweeper) Slot(sl slot.Slot, nowMs int64, foreign func() bool) (deleted int) {
+	for db := range s.w.d.store.Databases() {
+		deleted += s.sweep(db, sl, nowMs, foreign)
+	}
+	return deleted
+}
+
+func (s *Sweeper) sweep(db int, sl slot.Slot, nowMs int64, foreign func() bool) (deleted int) {
 	w, d := s.w, s.w.d
 	for more := true; more; {
 		w.txn.Begin(d.store, nowMs, sl)
+		w.txn.SelectDB(db)
 		w.txn.SetView(store.ViewStream)
 		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || store.View(d.view.Load()) != store.ViewPrimary || !foreign() {
 			w.txn.End()

@@ -37,7 +37,7 @@ type worker struct {
 	names    []byte // keys of events
 	tracked  int    // touched notes of the open Txn that noteStale has taken; 0 while none is open
 	reads    []command.KeyRef
-	admitted []string         // the keys that a script declared, if its slot is migrating
+	admitted []movingKey      // the keys that a script declared, if its slot is migrating
 	found    *command.Command // of the call being walked
 
 	stale      []staleKey // to be told when the unit has ended
@@ -546,7 +546,7 @@ func (w *worker) add(cmd *command.Command, argv [][]byte, one bool) resp.Error {
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one)
 	for i, r := range w.refs {
-		w.channels = w.channels || r.Access&command.NotKey != 0
+		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
 		sl := w.slotOf(i, argv[r.Index])
 		if len(w.slots) > 0 {
 			if w.slots[len(w.slots)-1] == sl {

@@ -78,6 +78,7 @@ type Session struct {
 	subs     [3]atomic.Int32 // numbers of subscriptions: channels, patterns, shard channels
 
 	queue   []Queued             // owner only
+	queueDB *int                 // owner only; nil if no SELECT is queued
 	watches []Watch              // owner only
 	watched map[watchID]struct{} // owner only; indexes watches[scannedWatches:]
 
@@ -214,13 +215,24 @@ func (s *Session) Enqueue(cmd any, argv [][]byte) {
 // Queue is what was queued since MULTI, in order.
 func (s *Session) Queue() []Queued { return s.queue }
 
+// NextDB is the database of the next request: the selected one, or inside MULTI the one given to QueueSelect.
+func (s *Session) NextDB() int {
+	if s.queueDB != nil {
+		return *s.queueDB
+	}
+	return s.DB()
+}
+
+// QueueSelect records a SELECT inside MULTI.
+func (s *Session) QueueSelect(db int) { s.queueDB = new(db) }
+
 // QueueLen and QueueBytes tell the size of the queue. Any goroutine.
 func (s *Session) QueueLen() int     { return int(s.queued.Load()) }
 func (s *Session) QueueBytes() int64 { return s.queuedB.Load() }
 
 // EndMulti forgets the queue and leaves MULTI.
 func (s *Session) EndMulti() {
-	s.queue = nil
+	s.queue, s.queueDB = nil, nil
 	s.queued.Store(0)
 	s.queuedB.Store(0)
 	s.Clear(Multi | DirtyCAS | DirtyExec)

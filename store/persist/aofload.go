@@ -26,9 +26,9 @@ type AOFLoad struct {
 	Reset func()
 	// Known reports whether there is such a command.
 	Known func(name []byte) bool
-	// SingleDB refuses a file that selects a database other than 0. Without it a SELECT that fails is only reported, as in Redis,
-	// and the following commands run in the wrong database.
-	SingleDB bool
+	// ClusterDatabases, unless 0, refuses a file that needs more databases. Without it a SELECT that fails is only reported, as in
+	// Redis, and the following commands run in the wrong database.
+	ClusterDatabases int
 	// Loaded, when set, is called when a base in RDB form is loaded, before commands that build on it.
 	Loaded func() error
 	// Base is how a base in RDB form is loaded. KeepExpired is implied: commands that follow may count on keys
@@ -243,9 +243,9 @@ func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 		}
 		l.known = append(l.known[:0], argv[0]...)
 	}
-	switch {
-	case l.o.SingleDB && len(argv) == 2 && isWord(argv[0], "select") && string(argv[1]) != "0":
-		return fmt.Errorf("the append only file %s uses database %.20q (at offset %d), but a cluster has only database 0", l.f.Name, argv[1], at)
+	switch db := namedDatabase(argv); {
+	case l.o.ClusterDatabases > 0 && db >= l.o.ClusterDatabases:
+		return fmt.Errorf("the append only file %s uses database %d (at offset %d), but cluster-databases is %d", l.f.Name, db, at, l.o.ClusterDatabases)
 	case isWord(argv[0], "multi"):
 		l.multi = at
 	case isWord(argv[0], "exec"):

@@ -2,7 +2,7 @@
 import {call, latestOnly, rowsOf, sleep} from './api.js';
 import {attempt, badge, card, empty, failures, fill, h, meter, select, table} from './dom.js';
 import * as fmt from './format.js';
-import {max, model, sum} from './model.js';
+import {max, sum} from './model.js';
 import {pager, valuePanel} from './value.js';
 
 const topKeys = 100;
@@ -27,7 +27,7 @@ function searchForm(action, submit, extra) {
     event.preventDefault();
     submit({match: match.value, type: type.value, db: +db.value});
   };
-  return h('form.row', {onsubmit}, match, type, !model.overview.cluster && h('label.row', 'DB', db), h('button.primary', action), extra);
+  return h('form.row', {onsubmit}, match, type, h('label.row', 'DB', db), h('button.primary', action), extra);
 }
 
 export function keysPage(signal) {

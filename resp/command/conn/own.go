@@ -86,7 +86,7 @@ func (f *family) selectDB(c *command.Ctx) {
 	n, ok := c.IntIn(1, math.MinInt32, math.MaxInt32)
 	switch {
 	case !ok:
-	case f.ClusterMode && n != 0:
+	case f.ClusterMode && f.Databases == 1 && n != 0:
 		c.Fail(resp.ErrSelectInCluster)
 	case n < 0 || n >= int64(f.Databases):
 		c.Fail(resp.ErrDBIndexOutOfRange)

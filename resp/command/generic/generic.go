@@ -12,7 +12,7 @@ import (
 // Options are the settings the family reads. The functions are called for single calls, on
 // any event loop, and give what CONFIG SET last said.
 type Options struct {
-	// Cluster says that the node runs in cluster mode, where there is one database only.
+	// Cluster says that the node runs in cluster mode with one database.
 	Cluster bool
 	// LFU says that the maxmemory-policy in force counts accesses instead of timing them.
 	LFU func() bool

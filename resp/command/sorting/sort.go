@@ -147,7 +147,7 @@ func (f family) elsewhere(c *command.Ctx, pattern []byte) bool {
 // readsAll reports whether the caller may read any key: a pattern may find any.
 func readsAll(c *command.Ctx) bool {
 	u := c.Sess.User()
-	return u == nil || c.Obeys() || c.Cmd.MayReadAll(u, c.Argv)
+	return u == nil || c.Obeys() || c.Cmd.MayReadAllIn(c.Selection(), u, c.Argv)
 }
 
 // isElement reports whether a pattern stands for the element itself.

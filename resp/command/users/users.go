@@ -189,7 +189,7 @@ func (f *family) getUser(c *command.Ctx) {
 		return
 	}
 	w := c.Out
-	w.Map(6)
+	w.Map(3 + len(fieldsOf(u.Selectors()[0])))
 	w.BulkString("flags")
 	flags := u.Flags()
 	w.Set(len(flags))
@@ -207,13 +207,22 @@ func (f *family) getUser(c *command.Ctx) {
 	w.BulkString("selectors")
 	w.Array(len(selectors) - 1)
 	for _, s := range selectors[1:] {
-		w.Map(3)
+		w.Map(len(fieldsOf(s)))
 		describe(w, s)
 	}
 }
 
+// fieldsOf includes the databases only if they are restricted, because some Redis clients reject unknown fields.
+func fieldsOf(s *acl.Selector) [][2]string {
+	fields := [][2]string{{"commands", s.Commands()}, {"keys", s.Keys()}, {"channels", s.Channels()}}
+	if !s.AllDatabases() {
+		fields = append(fields, [2]string{"databases", s.Databases()})
+	}
+	return fields
+}
+
 func describe(w *resp.Writer, s *acl.Selector) {
-	for _, field := range [...][2]string{{"commands", s.Commands()}, {"keys", s.Keys()}, {"channels", s.Channels()}} {
+	for _, field := range fieldsOf(s) {
 		w.BulkString(field[0])
 		w.BulkString(field[1])
 	}
@@ -356,12 +365,14 @@ func (f *family) dryRun(c *command.Ctx) {
 		return
 	}
 	var refs []command.KeyRef
-	why, word := cmd.Permission(u, argv, &refs)
+	why, word := cmd.PermissionIn(c.Selection(), u, argv, &refs)
 	var err resp.Error
 	switch why {
 	case acl.Allowed:
 		c.Out.OK()
 		return
+	case acl.DeniedDatabase:
+		err = resp.Errorf("NOPERM User %s has no permissions to access database %s", u.Name, argv[word])
 	case acl.DeniedKey:
 		err = resp.ErrNoPermKeyNamed(u.Name, string(argv[word]))
 	case acl.DeniedChannel:

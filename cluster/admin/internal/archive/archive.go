@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -29,10 +29,11 @@ type Archive struct {
 
 // Contents is what Verify found.
 type Contents struct {
-	Keys      int64 // in the files of the shards that owned them
-	InTransit int64 // in the files of shards that were importing them
-	Obsolete  int64 // left in a shard that had given their slot away; not restored
-	Largest   int64 // bytes of the largest key and value, as stored
+	Keys      int64        // in the files of the shards that owned them
+	InTransit int64        // in the files of shards that were importing them
+	Obsolete  int64        // left in a shard that had given their slot away; not restored
+	Largest   int64        // bytes of the largest key and value, as stored
+	Databases map[int]bool // those with keys to restore
 	Libraries map[string]string
 	Conflicts []string // libraries whose code differs between shards; the first shard's is kept
 	Unchecked []string // files that have no checksum at all
@@ -72,7 +73,7 @@ func (a *Archive) Verify(ctx context.Context) (*Contents, error) {
 }
 
 func (a *Archive) survey(ctx context.Context) (*Contents, error) {
-	c := &Contents{archive: a, Libraries: map[string]string{}}
+	c := &Contents{archive: a, Databases: map[int]bool{}, Libraries: map[string]string{}}
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
 		err := a.scan(ctx, &s, func(r *rdb.Reader, rec *rdb.Record) (err error) {
@@ -88,6 +89,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 					c.Obsolete++
 					return nil
 				}
+				c.Databases[rec.DB] = true
 				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
@@ -132,7 +134,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 			}
 			err := c.archive.scan(ctx, &s, func(_ *rdb.Reader, rec *rdb.Record) error {
 				at := slot.Of(rec.Key)
-				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.Key) {
+				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
 					return nil
 				}
 				return visit(at, rec)
@@ -146,10 +148,10 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 }
 
 // staleCopy reports whether the owner of a slot had sent key without confirmation, and may have deleted it since.
-func (c *Contents) staleCopy(at slot.Slot, key []byte) bool {
+func (c *Contents) staleCopy(at slot.Slot, db int, key []byte) bool {
 	for i := range c.shards {
 		if s := &c.shards[i]; s.slots.Has(at) {
-			return s.ledger.Unconfirmed(key)
+			return s.ledger.Unconfirmed(db, key)
 		}
 	}
 	return false
@@ -164,13 +166,10 @@ func (a *Archive) scan(ctx context.Context, s *Shard, visit func(*rdb.Reader, *r
 	defer func() { _ = f.Close() }()
 	sum := sha256.New()
 	in := io.TeeReader(f, io.MultiWriter(sum, meter{ctx, &a.Progress}))
-	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: math.MaxInt32})
+	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases})
 	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
 		if err := r.Next(rec); err != nil {
 			return fmt.Errorf("%q: %w", s.File, err)
-		}
-		if rec.Kind == rdb.KindKey && rec.DB != 0 {
-			return fmt.Errorf("%q has keys in database %d, but a cluster has only database 0", s.File, rec.DB)
 		}
 		if err := visit(r, rec); err != nil {
 			return err

@@ -47,19 +47,19 @@ func (x *Expiries) Note(rec *rdb.Record) {
 // Probes records a step, and returns the commands to run on the target just before it. If Expired holds for one of their replies,
 // the step's result cannot be trusted.
 func (x *Expiries) Probes(s Step) (probes [][]string) {
-	timedFields := x.fields.has(s.Key)
-	if (timedFields || x.keys.has(s.Key)) && !overwrites(s.Argv) {
-		probes = append(probes, []string{"PEXPIRETIME", s.Key})
+	timedFields := x.fields.has(s.Key.Name)
+	if (timedFields || x.keys.has(s.Key.Name)) && !overwrites(s.Argv) {
+		probes = append(probes, []string{"PEXPIRETIME", s.Key.Name})
 		if fields := fieldsRead(s.Argv); timedFields && len(fields) > 0 {
-			probes = append(probes, append([]string{"HPEXPIRETIME", s.Key, "FIELDS", strconv.Itoa(len(fields))}, fields...))
+			probes = append(probes, append([]string{"HPEXPIRETIME", s.Key.Name, "FIELDS", strconv.Itoa(len(fields))}, fields...))
 		}
 	}
 	// Apart from SET and RESTORE, every command that sets an expiry time has EX in its name.
 	switch name := s.Argv[0]; {
 	case strings.Contains(name, "EX") && name[0] == 'H':
-		x.fields.add(s.Key)
+		x.fields.add(s.Key.Name)
 	case strings.Contains(name, "EX"), name == "SET" && len(s.Argv) > 4:
-		x.keys.add(s.Key)
+		x.keys.add(s.Key.Name)
 	}
 	return probes
 }

@@ -4,8 +4,8 @@ package replay
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
@@ -15,16 +15,26 @@ import (
 // ErrSlotsMoving reports a slot migration at the source.
 var ErrSlotsMoving = errors.New("slots are moving at the source")
 
+// Key identifies a key.
+type Key struct {
+	DB   int
+	Name string
+}
+
+// AllDatabases stands for every database where a number is expected.
+const AllDatabases = -1
+
 // Step is a change to one key.
 type Step struct {
-	Key  string
+	Key  Key
 	Argv []string // nil if the key has to be copied from the source
 }
 
 // Effect is what one command of the stream does to the data.
 type Effect struct {
-	Steps []Step
-	Flush bool // it deletes all keys of the shard
+	Steps   []Step
+	Flush   bool // it deletes all of the shard's keys in FlushDB
+	FlushDB int
 	// Opaque means that the source has to name the keys that the command wrote, and that those have to be copied.
 	Opaque bool
 }
@@ -51,13 +61,8 @@ func (t Table) add(commands resp.Value) {
 	}
 }
 
-// OtherDatabase is the error for data outside database 0.
-func OtherDatabase(db string) error {
-	return fmt.Errorf("the source uses database %s, but a Sextant cluster has only database 0", db)
-}
-
 // Translate returns the effect of a command that ran in database db. The command's name is in upper case.
-func (t Table) Translate(db string, argv []string) (e Effect, err error) {
+func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 	name, args := argv[0], argv[1:]
 	switch name {
 	case "REPLCONF":
@@ -67,18 +72,17 @@ func (t Table) Translate(db string, argv []string) (e Effect, err error) {
 		return e, nil
 	case "PING", "SELECT", "MULTI", "EXEC", "PUBLISH", "SPUBLISH", "SCRIPT", "FUNCTION":
 		return e, nil
-	case "FLUSHALL", "FLUSHDB":
-		return Effect{Flush: name == "FLUSHALL" || db == "0"}, nil
+	case "FLUSHALL":
+		return Effect{Flush: true, FlushDB: AllDatabases}, nil
+	case "FLUSHDB":
+		return Effect{Flush: true, FlushDB: db}, nil
 	case "CLUSTER", "TRIMSLOTS":
 		return e, ErrSlotsMoving
-	case "MOVE", "SWAPDB":
-		return e, fmt.Errorf("the source ran %s, but a Sextant cluster has only database 0", name)
+	case "SWAPDB":
+		return e, errors.New("the source ran SWAPDB, which a cluster does not support")
 	}
-	if db != "0" {
-		return e, OtherDatabase(db)
-	}
-	run := func(argv ...string) { e.Steps = append(e.Steps, Step{Key: argv[1], Argv: argv}) }
-	recopy := func(key string) { e.Steps = append(e.Steps, Step{Key: key}) }
+	run := func(argv ...string) { e.Steps = append(e.Steps, Step{Key: Key{db, argv[1]}, Argv: argv}) }
+	recopy := func(key string) { e.Steps = append(e.Steps, Step{Key: Key{db, key}}) }
 	switch n := len(args); {
 	case name == "DEL" || name == "UNLINK":
 		for _, key := range args {
@@ -102,10 +106,14 @@ func (t Table) Translate(db string, argv []string) (e Effect, err error) {
 			run("RPOP", args[0])
 		}
 		recopy(args[1])
+	case name == "MOVE" && n == 2:
+		run("UNLINK", args[0])
+		db, err = strconv.Atoi(args[1])
+		recopy(args[0])
 	case name == "COPY" && n >= 2:
 		for i := 2; i+1 < n; i++ {
-			if strings.EqualFold(args[i], "DB") && args[i+1] != "0" {
-				return e, OtherDatabase(args[i+1])
+			if strings.EqualFold(args[i], "DB") {
+				db, err = strconv.Atoi(args[i+1])
 			}
 		}
 		recopy(args[1])
@@ -117,17 +125,17 @@ func (t Table) Translate(db string, argv []string) (e Effect, err error) {
 			at = t[name+"|"+strings.ToUpper(args[0])]
 		}
 		if e.Opaque = at == 0 || at > n; !e.Opaque {
-			e.Steps = []Step{{Key: argv[at], Argv: argv}}
+			e.Steps = []Step{{Key: Key{db, argv[at]}, Argv: argv}}
 		}
 	}
-	return e, nil
+	return e, err
 }
 
 // WrittenKeys returns a copy step for each key that a reply to COMMAND GETKEYSANDFLAGS does not mark as read-only.
-func WrittenKeys(keys resp.Value) (steps []Step) {
+func WrittenKeys(db int, keys resp.Value) (steps []Step) {
 	for _, k := range keys.Elems {
 		if len(k.Elems) == 2 && !slices.Contains(k.Elems[1].Texts(), "RO") {
-			steps = append(steps, Step{Key: k.Elems[0].Text()})
+			steps = append(steps, Step{Key: Key{db, k.Elems[0].Text()}})
 		}
 	}
 	return steps

@@ -26,7 +26,7 @@ func TestProbes(t *testing.T) {
 		{"HSETEX k PXAT 5 FIELDS 1 f 1", "PEXPIRETIME k"},
 	} {
 		var got []string
-		for _, probe := range x.Probes(Step{Key: "k", Argv: strings.Fields(c[0])}) {
+		for _, probe := range x.Probes(Step{Key: Key{Name: "k"}, Argv: strings.Fields(c[0])}) {
 			got = append(got, strings.Join(probe, " "))
 		}
 		require.Equal(t, c[1], strings.Join(got, ";"), c[0])
@@ -34,22 +34,22 @@ func TestProbes(t *testing.T) {
 }
 
 func TestMigrationRecordStopsImport(t *testing.T) {
-	_, err := Table{}.Translate("0", strings.Fields("REPLCONF GETACK * sextant-migration {}"))
+	_, err := Table{}.Translate(0, strings.Fields("REPLCONF GETACK * sextant-migration {}"))
 	require.ErrorIs(t, err, ErrSlotsMoving)
 }
 
 func TestExceptions(t *testing.T) {
 	var x Exceptions
 	for i, key := range []string{"a", "b", "a"} {
-		x.MarkStale(key)
-		require.True(t, x.Skips(key, 1000))
-		x.Copied(key, int64(10+10*i))
+		x.MarkStale(Key{1, key})
+		require.True(t, x.Skips(Key{1, key}, 1000))
+		x.Copied(Key{1, key}, int64(10+10*i))
 	}
 	require.Positive(t, x.Advance(10))
-	require.True(t, x.Skips("a", 30))
-	require.False(t, x.Skips("a", 31))
+	require.True(t, x.Skips(Key{1, "a"}, 30))
+	require.False(t, x.Skips(Key{1, "a"}, 31))
 	x.Rewind(20)
-	require.Equal(t, []string{"a"}, x.Stale())
+	require.Equal(t, []Key{{1, "a"}}, x.Stale())
 	require.Zero(t, x.Advance(20))
 }
 
@@ -69,10 +69,10 @@ func FuzzStream(f *testing.F) {
 		}))
 		require.Len(t, got, 2)
 		require.EqualValues(t, 7+2*len(one), got[1].End)
-		effect, _ := table.Translate("0", got[0].Argv)
+		effect, _ := table.Translate(0, got[0].Argv)
 		for _, step := range effect.Steps {
 			if step.Argv != nil {
-				require.Contains(t, step.Argv, step.Key)
+				require.Contains(t, step.Argv, step.Key.Name)
 				x.Probes(step)
 			}
 		}

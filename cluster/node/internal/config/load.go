@@ -273,9 +273,11 @@ func (c *Config) validate(v *Values) error {
 	if v.ClusterEnabled && v.ReplicaOf.Host != "" {
 		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n"}
 	}
-	if v.ClusterEnabled && v.Databases > 1 {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", v.Databases))
-		v.Databases = 1
+	if v.ClusterEnabled {
+		if v.Databases > 1 && v.ClusterDatabases == 1 {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", v.Databases))
+		}
+		v.Databases = v.ClusterDatabases
 	}
 	v.Hz = min(max(v.Hz, 1), 500)
 	return nil

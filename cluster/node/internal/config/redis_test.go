@@ -45,7 +45,7 @@ func notInTheirs(name string) bool {
 	case "server-cpulist", "bio-cpulist", "aof-rewrite-cpulist", "bgsave-cpulist":
 		return true // names of 7.4 and later; 7.0 has them with an underscore
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",
-		"cluster-slot-stats-enabled", "import-mode":
+		"cluster-slot-stats-enabled", "import-mode", "cluster-databases":
 		return true // from Valkey
 	case "commandlog-execution-slower-than", "commandlog-slow-execution-max-len":
 		return true // Valkey's names of the directives for the slow log

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
 )
 
 // directives returns the directive table, from which parsing, defaults, CONFIG and the reference page
@@ -273,7 +274,7 @@ func directives() []*directive {
 		// Data.
 		integer("databases", "", number, 1, math.MaxInt32, 16, fixed,
 			func(v *Values) *int64 { return &v.Databases },
-			"Number of databases; one in cluster mode."),
+			"Number of databases. In cluster mode, cluster-databases replaces it."),
 		integer("maxmemory", "", memory, 0, math.MaxInt64, 0, mutable,
 			func(v *Values) *int64 { return &v.MaxMemory },
 			"Bytes the data may take before keys are evicted or writes refused; 0 is no limit."),
@@ -580,9 +581,9 @@ func directives() []*directive {
 		integer("cluster-port", "", number, 0, 65535, 0, fixed,
 			func(v *Values) *int64 { return &v.ClusterPort },
 			"Port of the cluster bus; 0 is port + 10000."),
-		integer("cluster-databases", "", number, 1, 1, 1, fixed|hidden|ignored,
+		integer("cluster-databases", "", number, 1, store.MaxDatabases, 1, fixed,
 			func(v *Values) *int64 { return &v.ClusterDatabases },
-			"Number of databases in cluster mode. valkey-cli 9 asks for it when it moves slots."),
+			"Number of databases in cluster mode. Use the same value on all nodes."),
 		integer("cluster-ping-interval", "", number, 0, math.MaxInt64, 0, mutable|hidden|ignored,
 			func(v *Values) *int64 { return &v.ClusterPingInterval },
 			"Heartbeats follow cluster-node-timeout."),

@@ -127,6 +127,7 @@ func (f *Frontend) registerDenials(s *stat.Section) {
 	denied("acl_access_denied_key", "calls refused for a key", acl.DeniedKey)
 	denied("acl_access_denied_channel", "calls refused for a channel", acl.DeniedChannel)
 	denied("acl_access_denied_tls_cert", "client certificates that named no enabled user", acl.DeniedTLSCert)
+	denied("acl_access_denied_db", "calls refused for a database", acl.DeniedDatabase)
 }
 
 func (n *Node) registerDebug(s *stat.Section) {

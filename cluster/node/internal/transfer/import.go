@@ -24,6 +24,8 @@ const (
 	pullAttempts = 40
 )
 
+var errFewDatabases = errors.New("cluster-databases is too low on the target")
+
 var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
 
 // importer is the target's end of one attempt. The job's goroutine owns it.
@@ -52,7 +54,7 @@ func (e *Engine) pull(j *job) error {
 		if err == nil {
 			err = e.receive(j, l)
 		}
-		if err == nil || attempt == pullAttempts || errors.Is(err, errNoMemory) || errors.Is(err, errFlushed) || j.ctx.Err() != nil {
+		if err == nil || attempt == pullAttempts || errors.Is(err, errNoMemory) || errors.Is(err, errFewDatabases) || errors.Is(err, errFlushed) || j.ctx.Err() != nil {
 			return err
 		}
 		e.update(j, func(s *status) { s.phase, s.message, s.retries = connecting, err.Error(), attempt })
@@ -112,7 +114,9 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 		return m.checkRoom(f.number)
 	case f.kind == frameLibrary:
 		return m.loadLibrary(ctx, f.payload)
-	case f.kind == frameCommands && f.number < uint64(m.Store.Databases()):
+	case f.kind == frameCommands && f.number >= uint64(m.Store.Databases()):
+		return fmt.Errorf("%w: the slots have keys in database %d", errFewDatabases, f.number)
+	case f.kind == frameCommands:
 		return m.apply(ctx, int(f.number), f.payload)
 	case f.kind == frameSync:
 		m.enter(m.job, catchingUp)

@@ -108,7 +108,12 @@ func slotMemory(t *store.Txn, sl slot.Slot, limit int) int64 {
 func memoryOfSlots(t *store.Txn, slots []slot.Slot, budget int) []int64 {
 	keys := 0
 	for _, sl := range slots {
-		keys += t.CountInSlot(sl)
+		keys += t.TotalInSlot(sl)
 	}
-	return perSlot(func(sl slot.Slot) int64 { return slotMemory(t, sl, 1+t.CountInSlot(sl)*budget/max(keys, 1)) })(slots)
+	return perSlot(func(sl slot.Slot) (bytes int64) {
+		for range t.EachDB {
+			bytes += slotMemory(t, sl, 1+t.CountInSlot(sl)*budget/max(keys, 1))
+		}
+		return bytes
+	})(slots)
 }

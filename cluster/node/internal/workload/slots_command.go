@@ -44,7 +44,7 @@ func (r *Recorder) slotMetrics(t *store.Txn, detailed bool, budget int) (metrics
 	add := func(name string, read func(slot.Slot) int64) {
 		metrics = append(metrics, slotMetric{name, perSlot(read)})
 	}
-	add("key-count", func(sl slot.Slot) int64 { return int64(t.CountInSlot(sl)) })
+	add("key-count", func(sl slot.Slot) int64 { return int64(t.TotalInSlot(sl)) })
 	if budget > 0 && (detailed || enabled&config.SlotStatsMemory != 0) {
 		metrics = append(metrics, slotMetric{"memory-bytes", func(slots []slot.Slot) []int64 {
 			return memoryOfSlots(t, slots, budget)

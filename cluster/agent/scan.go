@@ -1,0 +1,171 @@
+package agent
+
+import (
+	"crypto/rand"
+	"math"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+func scanCommand(run func(*command.Ctx)) command.Command {
+	return command.Command{
+		Name: "CLUSTERSCAN", Since: "9.1.0", Group: command.Cluster, Arity: -2, ACL: command.CatKeyspace,
+		Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Keys: []command.KeySpec{command.At(1, command.NotKey)},
+		Args: "cursor [MATCH pattern:pattern] [COUNT count:int] [TYPE type] [SLOT slot:int]", Reply: "[bulk, [bulk...]]", Run: run,
+		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+		Doc:  command.Doc{Summary: "Iterates over the keys of the whole cluster.", Complexity: "O(N), N keys visited"},
+	}
+}
+
+const anySlot = -1
+
+type scanOptions struct {
+	count           int64
+	pattern         []byte
+	typ             value.Type
+	typed           bool
+	slot, matchSlot int // from SLOT and MATCH, or anySlot
+}
+
+// parseScanOptions answers any error.
+func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
+	o = scanOptions{count: 10, pattern: []byte("*"), slot: anySlot, matchSlot: anySlot}
+	fail := func(err resp.Error) (scanOptions, bool) {
+		c.Fail(err)
+		return o, false
+	}
+	for i := 2; i < len(c.Argv); i += 2 {
+		if i+1 == len(c.Argv) {
+			return fail(resp.ErrSyntax)
+		}
+		switch option, arg := c.Argv[i], c.Argv[i+1]; {
+		case command.Is(option, "COUNT"):
+			if o.count, ok = value.ParseInt(arg); !ok {
+				return fail(resp.ErrNotInteger)
+			} else if o.count < 1 {
+				return fail(resp.ErrSyntax)
+			}
+		case command.Is(option, "MATCH"):
+			o.pattern, o.matchSlot = arg, patternSlot(arg)
+		case command.Is(option, "TYPE"):
+			if o.typ, o.typed = value.ParseType(arg); !o.typed {
+				return fail(resp.Errorf("ERR unknown type name '%.128s'", arg))
+			}
+		case !command.Is(option, "SLOT"):
+			return fail(resp.ErrSyntax)
+		case o.slot != anySlot:
+			return fail("ERR SLOT option can only be specified once")
+		default:
+			s, ok := slot.Parse(arg)
+			if !ok {
+				return fail(resp.ErrInvalidSlot)
+			}
+			o.slot = int(s)
+		}
+	}
+	return o, true
+}
+
+func (o *scanOptions) matches(e store.Entry) bool {
+	return (!o.typed || e.Type() == o.typ) && (string(o.pattern) == "*" || glob.Match(o.pattern, e.Key()))
+}
+
+// scanner runs CLUSTERSCAN. Each process orders keys differently, so a cursor of another origin restarts its slot.
+type scanner struct{ origin string }
+
+func newScanner() scanner { return scanner{rand.Text()[:8]} } // upper case, unlike atTarget
+
+func (s scanner) scan(a *Agent, c *command.Ctx) {
+	o, ok := parseScanOptions(c)
+	if !ok {
+		return
+	}
+	first, only := string(c.Argv[1]) == scanEdge, max(o.slot, o.matchSlot)
+	switch cursor, valid := parseScanCursor(c.Argv[1]); {
+	case !first && !valid:
+		c.Fail("ERR Invalid cursor")
+	case !first && o.slot != anySlot && o.slot != int(cursor.slot):
+		c.Fail("ERR Cursor slot mismatch with SLOT argument")
+	case o.slot != anySlot && o.matchSlot != anySlot && o.slot != o.matchSlot, only != anySlot && only < int(cursor.slot):
+		writeScanPage(c.Out, scanEdge, nil)
+	case first, only > int(cursor.slot):
+		writeScanPage(c.Out, startOf(slot.Slot(max(only, 0))), nil)
+	default:
+		s.page(c, a.routes.Load(), &o, cursor, only != anySlot)
+	}
+}
+
+// page answers one step of a scan. A migrating slot is scanned on its source and then, through ASK, on its target. Keys move in
+// the same direction, so none is missed.
+func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scanCursor, oneSlot bool) {
+	v, _ := r.open(true, command.RouteQuery{Slot: cursor.slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6)})
+	origin, migrating := s.origin, v.Kind == command.Migrating
+	if strings.HasPrefix(cursor.origin, atTarget) {
+		if migrating {
+			c.Fail(v.Err)
+			return
+		}
+		origin = atTarget + origin
+	}
+	if c.Txn.Store().Hidden(cursor.slot) {
+		c.Fail(resp.ErrTryAgain)
+		return
+	}
+	if cursor.origin != origin {
+		cursor.position = 0
+	}
+	last := cursor.slot
+	if !oneSlot && !migrating && origin == s.origin {
+		last = r.endOfRun(last, c.Txn.Store())
+	}
+	slots := slot.SetOf(slot.Range{First: cursor.slot, Last: last})
+	var keys [][]byte
+	next := c.Txn.Scan(cursor.position*slot.Count+uint64(cursor.slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
+		if o.matches(e) {
+			keys = append(keys, e.Key())
+		}
+	})
+	switch {
+	case next != 0:
+		writeScanPage(c.Out, scanCursor{origin, slot.Slot(next % slot.Count), next / slot.Count}.String(), keys)
+	case migrating:
+		writeScanPage(c.Out, scanCursor{origin: atTarget, slot: last}.String(), keys)
+	case oneSlot || last == slot.Count-1:
+		writeScanPage(c.Out, scanEdge, keys)
+	default:
+		writeScanPage(c.Out, startOf(last+1), keys)
+	}
+}
+
+// endOfRun extends a range from s over the following slots whose keys are all on this node, and returns its last slot.
+func (r *routes) endOfRun(s slot.Slot, data *store.Store) slot.Slot {
+	end := slot.Slot(slot.Count)
+	for i := range r.asks {
+		if open := r.asks[i].slot; open > s {
+			end = min(end, open)
+		}
+	}
+	for ; s+1 < end && !data.Hidden(s+1); s++ {
+		if owner := r.owner[s+1]; owner == topology.NoOwner || owner != r.me && owner != r.primary {
+			break
+		}
+	}
+	return s
+}
+
+func writeScanPage(w *resp.Writer, cursor string, keys [][]byte) {
+	w.Array(2)
+	w.BulkString(cursor)
+	w.Array(len(keys))
+	for _, key := range keys {
+		w.Bulk(key)
+	}
+}

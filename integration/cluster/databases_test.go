@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// session runs commands, separated by semicolons, on one connection and returns the last reply. @ stands for the tag of slot 0.
+func (p *process) session(commands string) (reply string) {
+	c := p.dial()
+	defer func() { _ = c.Close() }()
+	for line := range strings.SplitSeq(strings.ReplaceAll(commands, "@", inSlot0("")), ";") {
+		v, err := c.Do(p.t.Context(), words(line)...).Result()
+		if reply = fmt.Sprint(v); err != nil {
+			reply = "-" + err.Error()
+		}
+	}
+	return reply
+}
+
+// stringsOf returns the string values of the first four databases.
+func stringsOf(nodes ...*process) map[string]string {
+	all := map[string]string{}
+	for _, p := range nodes {
+		for db := range 4 {
+			in := fmt.Sprintf("READONLY; SELECT %d;", db)
+			for key := range strings.FieldsSeq(strings.Trim(p.session(in+"KEYS *"), "[]")) {
+				all[fmt.Sprint(db, " ", key)] += p.session(in + "GET " + key)
+			}
+		}
+	}
+	return all
+}
+
+func (m *slotMove) reshardArgs(from, to *process, flags ...string) []string {
+	return append([]string{"reshard", from.addr(), "--from", from.id(), "--to", to.id(), "--slots", "1", "--yes"}, flags...)
+}
+
+func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--cluster-databases", "4", "--appendonly", "yes")
+	door, dir := m.source.addr(), filepath.Join(t.TempDir(), "backup")
+	require.Equal(t, "OK", m.source.session("FLUSHALL; SELECT 1; SET @k one; SELECT 3; MSET @k three @other x"))
+	want := stringsOf(m.source)
+	require.Len(t, want, 3)
+	require.Contains(t, m.source.try("CLUSTER", "SETSLOT", 0, "NODE", m.target.id()), "still hold keys")
+	require.Equal(t, "OK", m.source.session("SELECT 2; SET @k deleted"))
+
+	m.open()
+	for commands, reply := range map[string]string{
+		"MULTI; SELECT 1; GET @k; EXEC":                                        "[OK one]",
+		"SELECT 1; MULTI; SELECT 0; SET @k x; EXEC":                            "-ASK",
+		"SELECT 1; MOVE @k 0":                                                  "-TRYAGAIN",
+		"SELECT 1; COPY @k @k REPLACE DB 3":                                    "-TRYAGAIN",
+		"SELECT 1; EVAL redis.call('MOVE',KEYS[1],0) 1 @k":                     "-ERR",
+		"SELECT 1; EVAL redis.call('SELECT',0)redis.call('INCR',KEYS[1]) 1 @k": "-ERR",
+	} {
+		require.Contains(t, m.source.session(commands), reply, commands)
+	}
+	// The target gets a copy that the source then deletes, which leaves only a tombstone in database 2.
+	m.db = 2
+	m.interrupt("k")()
+	require.Equal(t, "deleted", m.target.session("SELECT 2; ASKING; GET @k"))
+	require.Equal(t, "1", m.source.session("SELECT 2; DEL @k"))
+	require.Contains(t, m.source.session("GET @k"), "-ASK")
+	m.run(binary, "cluster", "backup", door, dir)
+	m.run(binary, "cluster", "fix", door, "--yes")
+	require.Equal(t, want, stringsOf(m.target))
+
+	m.run(binary, append([]string{"cluster"}, m.reshardArgs(m.target, m.source)...)...)
+	require.Equal(t, want, stringsOf(m.source))
+	m.target.awaitClean()
+	require.NotContains(t, m.target.try("INFO", "keyspace"), "keys=")
+
+	require.Contains(t, m.refused("restore", door, dir, "--yes"), "it has 3 keys")
+	require.Contains(t, m.run(binary, "cluster", "restore", door, dir, "--yes", "--flush"), "[OK] 3 keys")
+	m.restartWith(m.source)
+	require.Equal(t, want, stringsOf(m.nodes...))
+
+	small := m.nodes[2]
+	m.restartWith(small, "--cluster-databases", "1")
+	require.Contains(t, m.refused("restore", door, dir, "--yes", "--flush"), "cluster-databases is too low")
+	require.Contains(t, m.refused(m.reshardArgs(m.source, small, "--key-by-key")...), "cluster-databases is too low")
+	m.target = small
+	m.export(1 << 30)
+	m.source.awaitJob("failed")
+	require.Contains(t, m.source.lastJob("message"), "cluster-databases is too low")
+	m.source.awaitClean()
+	small.awaitClean()
+	m.open()
+	m.db = 3
+	require.Contains(t, m.migrate(small.port, patience, "k"), "SELECT is not allowed")
+	require.Equal(t, "0", small.try("DBSIZE"))
+	require.Equal(t, want, stringsOf(m.source))
+}
+
+func (m *slotMove) restartWith(p *process, directives ...string) {
+	p.try("SHUTDOWN")
+	p.Code(patience)
+	p.Process, p.args = nil, append(p.args, directives...)
+	p.launch()
+	m.awaitServing(p)
+	m.settled()
+}
+
+func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--cluster-databases", "4")
+	require.Equal(t, "OK", m.source.session("FLUSHALL; SELECT 3; SET @k snapshot"))
+	replica := newGrid(t, 1, "--appendonly", "yes").nodes[0]
+	replica.must(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", m.source.port))
+	follow := func() {
+		replica.eventually(patience, "a replica", func() bool { return replica.try("CLUSTER", "REPLICATE", m.source.id()) == "OK" })
+	}
+	follow()
+	replica.eventually(patience, "refused", func() bool { return strings.Contains(replica.Out.String(), "4 on the primary but only 1") })
+	replica.kill()
+	replica.Process, replica.args = nil, append(replica.args, "--cluster-databases", "4")
+	replica.launch()
+	replica.caughtUp(m.source)
+	require.Equal(t, "1", m.source.session("SELECT 1; SET @k stream; MOVE @k 2"))
+	replica.eventually(patience, "has both", func() bool {
+		return replica.session("READONLY; MULTI; SELECT 2; GET @k; SELECT 3; GET @k; EXEC") == "[OK stream OK snapshot]"
+	})
+
+	replica.must("SAVE", "CLUSTER REPLICATE NO ONE")
+	empty := func() bool { return !strings.Contains(replica.try("INFO", "keyspace"), "keys=") }
+	replica.eventually(patience, "empty", empty)
+	m.source.eventually(patience, "has no replica", func() bool { return m.source.try("CLUSTER", "REPLICAS", m.source.id()) == "[]" })
+	replica.try("SHUTDOWN", "NOSAVE")
+	replica.Code(patience)
+	replica.launch()
+	require.True(t, empty())
+
+	follow()
+	replica.caughtUp(m.source)
+	replica.must("CONFIG SET cluster-replica-no-failover yes")
+	m.source.kill()
+	replica.eventually(patience, "sees the failure", func() bool { return strings.Contains(replica.try("CLUSTER", "NODES"), "master,fail ") })
+	require.Contains(t, replica.try("CLUSTER", "REPLICATE", "NO", "ONE"), "only copy")
+}
+
+func TestImportKeepsDatabases(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3, "--cluster-databases", "4")
+	to.formOurs(0)
+	require.Equal(t, "OK", from.session("MSET a 0 b 0; SELECT 1; MSET a 1 b 1 c 1; SELECT 2; MSET a 2 z 2"))
+	im := startImport(to, from.addr())
+	im.await("Ready")
+	require.Equal(t, "1", from.session("SELECT 1; INCR a; MOVE b 3; RENAME c d; COPY a e DB 0; SELECT 2; FLUSHDB; INCR a"))
+	require.Equal(t, "OK", to.nodes[0].session("SELECT 1; SET @extra 1"))
+	im.verifyAndCutOver()
+	require.Contains(t, im.Out.String(), " 1 repaired")
+	require.Equal(t, stringsOf(from), stringsOf(to.nodes...))
+}
+
+func TestClusterScanMissesNoKeyOfAMigratingSlot(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0)
+	c, missing := m.client(), map[string]bool{inSlot0("moved"): true, inSlot0("deleted"): true, inSlot0("changed"): true}
+	var names []string
+	for i := range 200 {
+		names = append(names, fmt.Sprint(i))
+		for _, key := range []string{names[i], inSlot0(names[i])} {
+			require.NoError(t, c.Set(t.Context(), key, 1, 0).Err())
+			missing[key] = true
+		}
+	}
+	m.open()
+	for cursor, step := "0", 0; step == 0 || cursor != "0"; step++ {
+		require.Less(t, step, 1000)
+		if step < 40 {
+			require.Equal(t, "OK", m.migrate(m.target.port, patience, names[4*step:4*step+4]...))
+		}
+		page, err := c.Do(t.Context(), "CLUSTERSCAN", cursor).Slice()
+		require.NoError(t, err)
+		cursor = page[0].(string)
+		for _, key := range page[1].([]any) {
+			delete(missing, key.(string))
+		}
+	}
+	require.Empty(t, missing)
+}
