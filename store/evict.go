@@ -20,11 +20,13 @@ const (
 	VolatileLFU
 	VolatileRandom
 	VolatileTTL
+	VolatileLRM // least recently modified
+	AllKeysLRM
 )
 
-func policyNames() [8]string {
-	return [8]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
-		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
+func policyNames() [10]string {
+	return [10]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
+		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm", "allkeys-lrm"}
 }
 
 // String is the name in redis.conf.
@@ -44,10 +46,13 @@ func ParsePolicy(name string) (Policy, bool) {
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 
 // Clocks reports whether p looks at when or how often single keys were used.
-func (p Policy) Clocks() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU }
+func (p Policy) Clocks() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU || p.lrm() }
+
+// lrm reports whether only writes advance access clocks under p.
+func (p Policy) lrm() bool { return p >= VolatileLRM }
 
 // volatile reports whether p evicts only keys that have an expiry.
-func (p Policy) volatile() bool { return p >= VolatileLRU }
+func (p Policy) volatile() bool { return p >= VolatileLRU && p <= VolatileLRM }
 
 // random reports whether to p any key is as good as another.
 func (p Policy) random() bool { return p == AllKeysRandom || p == VolatileRandom }
@@ -114,6 +119,9 @@ func (t *Txn) rewrittenClock(old uint32) uint32 {
 // touchedClock is the access clock after a touch.
 func (t *Txn) touchedClock(st *stripe, old uint32) uint32 {
 	ev := t.s.evictionNow()
+	if ev.policy.lrm() {
+		return old
+	}
 	if !ev.policy.LFU() {
 		return lruClock(t.now)
 	}
@@ -129,6 +137,14 @@ func (t *Txn) touchedClock(st *stripe, old uint32) uint32 {
 		}
 	}
 	return lfuMinutes(t.now)<<8 | c
+}
+
+// stampModified sets the access clock of a key that has changed, unless it was deleted. Only the space of changed is used.
+func (t *Txn) stampModified(changed *place, key []byte) {
+	var p place
+	if t.s.findKey(&p, changed.space, key); p.b != nil {
+		setEntryClock(p.b, lruClock(t.now))
+	}
 }
 
 // evictionPool is how many candidates an Evictor keeps.
@@ -249,7 +265,7 @@ func (e *Evictor) Sample(t *Txn, n int) {
 
 func (e *Evictor) worth(st *stripe, b block, nowMs int64, ev eviction) uint64 {
 	switch ev.policy {
-	case AllKeysLRU, VolatileLRU:
+	case AllKeysLRU, VolatileLRU, AllKeysLRM, VolatileLRM:
 		return uint64(lruIdle(entryClock(b), nowMs))
 	case AllKeysLFU, VolatileLFU:
 		return 255 - uint64(lfuDecayed(entryClock(b), nowMs, ev))

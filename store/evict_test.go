@@ -11,7 +11,7 @@ import (
 )
 
 func TestPolicyNames(t *testing.T) {
-	for p := store.NoEviction; p <= store.VolatileTTL; p++ {
+	for p := store.NoEviction; p <= store.AllKeysLRM; p++ {
 		got, ok := store.ParsePolicy(p.String())
 		require.True(t, ok)
 		require.Equal(t, p, got)
@@ -38,6 +38,10 @@ func evict(t *testing.T, p store.Policy) (right, volatile int) {
 		all(s, t0+3_600_000+int64(n), func(x *store.Txn) {
 			for i := 100; i < 1000; i++ {
 				x.Touch(fmt.Appendf(nil, "k%d", i))
+				if p >= store.VolatileLRM {
+					x.Append(fmt.Appendf(nil, "k%d", i), b("v"))
+					x.Touch(fmt.Appendf(nil, "k%d", i%100))
+				}
 			}
 		})
 	}
@@ -270,4 +274,13 @@ func TestDeletingEveryKeyLeavesNothingThatCounts(t *testing.T) {
 		}
 	})
 	require.Zero(t, s.UsedBytes())
+}
+
+func TestLRMIgnoresReads(t *testing.T) {
+	right, volatile := evict(t, store.AllKeysLRM)
+	require.Greater(t, right, 25)
+	require.Less(t, volatile, 50)
+	right, volatile = evict(t, store.VolatileLRM)
+	require.Greater(t, right, 25)
+	require.Equal(t, 50, volatile)
 }

@@ -52,6 +52,7 @@ type Txn struct {
 	fieldNotes   []FieldNote
 	fieldScratch []byte
 	dropping     bool // dropFields is at work
+	retyped      bool // see Retyped
 
 	img Image // scratch of preImage
 

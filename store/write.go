@@ -22,6 +22,9 @@ func (t *Txn) changing(p *place) {
 // changed tells who must know that key, which is p's, has changed.
 func (t *Txn) changed(p *place, key []byte) {
 	t.dirty++
+	if t.s.evictionNow().policy.lrm() {
+		t.stampModified(p, key)
+	}
 	if p.st.watches != nil {
 		p.st.touchWatched(t.dbOf(p.space), key)
 	}
@@ -60,6 +63,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 	if sh.expire == KeepTTL {
 		sh.expire = old
 	}
+	t.retyped = entryType(p.b) != sh.typ
 	st.releaseValue(p.b)
 	oldSize, newSize := entrySize(p.b), sh.size(len(key))
 	clock := t.rewrittenClock(entryClock(p.b))
@@ -75,6 +79,9 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 	}
 	return payload, true
 }
+
+// Retyped reports whether the last write that replaced a value changed the type of its key.
+func (t *Txn) Retyped() bool { return t.retyped }
 
 // move puts the block ref, a rewritten copy, in the place of the entry at p, whose block
 // used size bytes, and frees that.

@@ -263,7 +263,9 @@ func TestClusterLooksInBothProtocols(t *testing.T) {
 	assert.Equal(t, resp.KindMap, shards.Elems[0].Kind)
 
 	links := s.do("CLUSTER LINKS")
-	assert.Len(t, links.Elems, 5)
+	require.Len(t, links.Elems, 10)
+	assert.Equal(t, "to", links.Elems[0].Elems[1].Text())
+	assert.Equal(t, "from", links.Elems[1].Elems[1].Text())
 
 	self := g.nodes[0].View().Self.String()
 	replicas := s.do("CLUSTER REPLICAS " + self)

@@ -163,10 +163,28 @@ func shardNode(w *resp.Writer, n *topology.Node, e Endpoint) {
 	w.EndMap(mark, pairs)
 }
 
+// linksByDirection merges the bidirectional connections with each peer into the two rows that Redis clients expect: "to", which
+// has the send buffers, and "from". A peer's connections must be adjacent.
+func linksByDirection(conns []Link) (rows []Link) {
+	for i, l := range conns {
+		if i == 0 || l.Node != conns[i-1].Node {
+			rows = append(rows, Link{Node: l.Node, CreatedMs: l.CreatedMs, Events: "r"},
+				Link{Node: l.Node, CreatedMs: l.CreatedMs, Events: "r", Inbound: true})
+		}
+		to := &rows[len(rows)-2]
+		to.Allocated += l.Allocated
+		to.Used += l.Used
+		if l.Used > 0 {
+			to.Events = l.Events
+		}
+	}
+	return rows
+}
+
 func clusterLinks(a *Agent, c *command.Ctx) {
 	var links []Link
 	if shown := a.shown.Load(); shown != nil {
-		links = (*shown).Links()
+		links = linksByDirection((*shown).Links())
 	}
 	c.Out.Array(len(links))
 	for _, l := range links {

@@ -83,7 +83,7 @@ func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 	applier := n.disp.NewApplier(session.InReplay)
 	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
 		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
-		Known:            func(name []byte) bool { return n.table.Get(string(name)) != nil || dispatch.Later(name) },
+		Known:            func(name []byte) bool { return n.table.Get(string(name)) != nil },
 		ClusterDatabases: n.clusterDatabases(),
 		Loaded:           func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{

@@ -89,5 +89,6 @@ func limitsOf(v *Values) values.Limits {
 		ZSetEntries: int(v.ZSetMaxListpackEntries), ZSetValue: int(v.ZSetMaxListpackValue),
 		ListSize:    int(v.ListMaxListpackSize),
 		StreamBytes: int(v.StreamNodeMaxBytes), StreamEntries: int(v.StreamNodeMaxEntries),
+		StreamDedup: values.StreamDedupWindow{Seconds: v.StreamIdmpDuration, Messages: v.StreamIdmpMaxSize},
 	}
 }

@@ -147,10 +147,10 @@ func (n *Node) infoFanout(s *stat.Section) {
 // events publishes keyspace events to this node's own subscribers.
 type events struct{ n *Node }
 
-// Wants implements dispatch.Broadcaster: without K and E nobody can hear of anything.
+// Wants implements dispatch.Broadcaster: without a channel, no event is published.
 func (e events) Wants() command.EventClass {
 	classes := e.n.cfg.Now().NotifyKeyspaceEvents
-	if classes&(command.EventKeyspace|command.EventKeyevent) == 0 || e.n.channels.Clients() == 0 {
+	if classes&(command.EventKeyspace|command.EventKeyevent|command.EventSubkeys) == 0 || e.n.channels.Clients() == 0 {
 		return 0
 	}
 	return classes

@@ -97,7 +97,7 @@ var law = []pkg{
 	{"cluster/migrate", false, "cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
 	{"cluster/console", false, "bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
-	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk"},
+	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
 	{"cluster/node/internal/memlimit", false, ""},
 	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},

@@ -74,8 +74,11 @@ func TestAtomicMigrationKeepsEveryType(t *testing.T) {
 			if i == 4 then
 				call('HPEXPIREAT', k..'timed', 4102444800000, 'FIELDS', 1, 2) call('PEXPIREAT', k..'zset', 4102444800001)
 				call('XGROUP', 'CREATE', k..'stream', 'g', 0) call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', k..'stream', '>')
-				call('XDEL', k..'stream', 2)
+				call('XDEL', k..'stream', 2) call('XNACK', k..'stream', 'g', 'FAIL', 'IDS', 2, 3, 2)
 			end`)
+		stream := inSlot0(size) + "stream"
+		require.Equal(t, "OK", m.source.try("XCFGSET", stream, "IDMP-DURATION", 9999))
+		require.Regexp(t, `^\d+-0$`, m.source.try("XADD", stream, "IDMP", "producer", "message", "*", "f", "v"))
 	}
 	require.Equal(t, "lib", m.source.try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
 	describe := func(p *process) []string {

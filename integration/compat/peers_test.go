@@ -126,6 +126,9 @@ func TestLaterServers(t *testing.T) {
 			c.do(t, values())
 			for _, line := range laterWrites {
 				call := strings.Fields(line)
+				if slices.Contains(call, "IDMP") && !strings.HasPrefix(name, "redis") {
+					continue
+				}
 				if known := leaves(p.do(t, [][]string{{"COMMAND", "INFO", call[0]}})[0]); len(known) > 1 {
 					c.do(t, [][]string{call})
 				}

@@ -50,6 +50,8 @@ type Ctx struct {
 	// Scratch is memory for handlers to build things in: a compact value on its way back into
 	// the store. It is nobody's between calls, and empty when one begins; a handler that grew it puts it back.
 	Scratch []byte
+	// Event adds to the keyspace event that is being published.
+	Event EventDetail
 
 	repeated int // bytes that Repeat has written in this unit
 
@@ -208,6 +210,11 @@ type Park struct {
 	// Group, if not empty, names clients that compete for the same data (a consumer group): when one of them parks
 	// again, the later ones are not run.
 	Group string
+	// MinIdle separates the clients of a Group that also accept idle entries: it is their idle threshold plus one.
+	MinIdle uint64
+	// RetryMs, if positive, is when a call that waits for Keys starts over as if it had just arrived. It must be less than a
+	// nonzero TimeoutMs, and Again must carry the remaining timeout.
+	RetryMs int64
 	// After, if not nil, has an id for each of Keys: the call is not run again until that stream has a later one.
 	After []value.StreamID
 	// Again is the call to be run again, where that is not the call as it came (XREAD from "$").

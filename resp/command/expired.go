@@ -8,11 +8,16 @@ import "github.com/sextantdb/sextant/store"
 
 // EachExpired visits the keyspace events of what t has noted.
 func EachExpired(t *store.Txn, fn func(class EventClass, event string, db int, key []byte)) {
+	EachExpiredWithFields(t, func(class EventClass, event string, db int, key []byte, _ ...[]byte) { fn(class, event, db, key) })
+}
+
+// EachExpiredWithFields is EachExpired with the fields of each "hexpired".
+func EachExpiredWithFields(t *store.Txn, fn func(class EventClass, event string, db int, key []byte, fields ...[]byte)) {
 	for _, k := range t.Expired() {
 		fn(EventExpired, "expired", k.DB, k.Key)
 	}
 	for _, n := range t.ExpiredFields() {
-		fn(EventHash, "hexpired", n.DB, n.Key)
+		fn(EventHash, "hexpired", n.DB, n.Key, n.Fields...)
 		if n.Gone {
 			fn(EventGeneric, "del", n.DB, n.Key)
 		}

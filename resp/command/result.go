@@ -25,10 +25,7 @@ func (c *Ctx) StoreZSet(key []byte, z *value.SortedSet, event string) {
 		existed = c.Txn.SetPayload(key, value.ZSet, value.Listpack, z.Payload(), store.NoExpire)
 		c.Scratch = z.Payload()
 	}
-	if !existed {
-		c.Created(key)
-	}
-	c.Notify(EventZSet, event, key)
+	c.NotifyStored(EventZSet, event, key, existed)
 	c.Out.Int(int64(n))
 }
 
@@ -63,10 +60,7 @@ func (c *Ctx) StoreList(key []byte, q *value.Sequence, event string) {
 	} else {
 		existed = c.Txn.SetPayload(key, value.List, value.Listpack, q.Payload(), store.NoExpire)
 	}
-	if !existed {
-		c.Created(key)
-	}
-	c.Notify(EventList, event, key)
+	c.NotifyStored(EventList, event, key, existed)
 	c.Out.Int(int64(n))
 }
 

@@ -54,13 +54,6 @@ func (a *Applier) ApplyWith(argv [][]byte, ran func()) error {
 	} else {
 		a.w.nowMs, a.w.ended = a.clock(), 0
 	}
-	if maybeLater(argv) {
-		if now := today(argv); !same(now, argv) {
-			if argv, a.w.noted = now, (server.Note{}); argv == nil {
-				return nil
-			}
-		}
-	}
 	a.w.ran = ran
 	a.w.serve(a.c, argv)
 	a.w.ran, a.w.noted = nil, server.Note{}

@@ -136,7 +136,7 @@ func (w *worker) publishExpired() {
 	e.Clear()
 	e.Off = !w.d.sink.Active()
 	e.AppendExpired(&w.txn, w.d.deletion())
-	command.EachExpired(&w.txn, w.note)
+	command.EachExpiredWithFields(&w.txn, w.note)
 	w.txn.ClearExpired()
 	if !e.Empty() {
 		e.Apart = true

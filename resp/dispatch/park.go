@@ -85,11 +85,22 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 // start begins the time-out, once the stripes are unlocked. On the client's loop, as all below
 // but Finish.
 func (t *ticket) start() {
-	if t.p.TimeoutMs > 0 {
+	if t.p.RetryMs > 0 {
+		t.timer = time.AfterFunc(time.Duration(t.p.RetryMs)*time.Millisecond, func() { t.c.conn.Do(t.startOver) })
+	} else if t.p.TimeoutMs > 0 {
 		limit := min(t.p.TimeoutMs, math.MaxInt64/int64(time.Millisecond))
 		t.timer = time.AfterFunc(time.Duration(limit)*time.Millisecond, func() {
 			t.c.conn.Do(func() { t.end(t.p.TimedOut, "", false) })
 		})
+	}
+}
+
+// startOver implements command.Park.RetryMs.
+func (t *ticket) startOver() {
+	if won, later := t.claim(); won {
+		t.walkAnew()
+	} else if later {
+		postLater(t.c.conn.Do, t.startOver)
 	}
 }
 

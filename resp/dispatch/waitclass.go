@@ -18,12 +18,13 @@ type waitClass struct {
 	after                     value.StreamID // see command.Park.After; zero if any change may serve it
 	cmd                       *command.Command
 	group                     string
+	minIdle                   uint64
 	valueType                 value.Type
 	missing, asking, readOnly bool
 }
 
 func classOf(t *ticket, q *queue, after value.StreamID) waitClass {
-	return waitClass{q, after, t.cmd, t.p.Group, t.p.Type, t.p.Missing, t.asking, t.c.sess.Any(session.ReadOnly)}
+	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.Type, t.p.Missing, t.asking, t.c.sess.Any(session.ReadOnly)}
 }
 
 // classQueue holds the tickets of one class, oldest first. It is never empty.

@@ -80,13 +80,6 @@ type tally struct {
 	calls, ns int64
 }
 
-type keyEvent struct {
-	class      command.EventClass
-	event      string
-	db         int
-	begin, end int // of the key in worker.names
-}
-
 var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
 func newWorker(d *Dispatcher, index int) *worker {
@@ -676,7 +669,7 @@ func (w *worker) settleExpired(base, events int) {
 	}
 	later := append([]keyEvent(nil), w.events[events:]...)
 	w.events = w.events[:events]
-	command.EachExpired(&w.txn, w.note)
+	command.EachExpiredWithFields(&w.txn, w.note)
 	w.events = append(w.events, later...)
 	w.txn.ClearExpired()
 }
@@ -688,18 +681,6 @@ func (w *worker) after() {
 		w.parked = nil
 		t.start()
 	}
-}
-
-// fireEvents publishes the keyspace events noted since the last time. REQUIRES: the stripes of
-// the keys held, or else the events of one key could overtake each other.
-func (w *worker) fireEvents() {
-	if len(w.events) == 0 {
-		return
-	}
-	for _, e := range w.events {
-		w.d.events.Keyspace(w.loop, e.class, e.event, e.db, w.names[e.begin:e.end])
-	}
-	w.events, w.names = w.events[:0], w.names[:0]
 }
 
 // Call implements command.Host: one command of a transaction or a script.
@@ -719,21 +700,4 @@ func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
 	if quiet {
 		c.DontPropagate()
 	}
-}
-
-// Notify implements command.Host.
-func (w *worker) Notify(c *command.Ctx, class command.EventClass, event string, key []byte) {
-	if class == command.EventNew {
-		c.Txn.Appeared(key)
-	}
-	w.note(class, event, c.Txn.DB(), key)
-}
-
-func (w *worker) note(class command.EventClass, event string, db int, key []byte) {
-	if w.d.events.Wants()&class == 0 {
-		return
-	}
-	begin := len(w.names)
-	w.names = append(w.names, key...)
-	w.events = append(w.events, keyEvent{class, event, db, begin, len(w.names)})
 }

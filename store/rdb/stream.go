@@ -13,7 +13,9 @@ var streamCodec = codec{
 	typ:   value.Stream,
 	reads: []byte{TypeStreamListpacks, TypeStreamListpacks2, TypeStreamListpacks3, TypeStreamListpacks4, TypeStreamListpacks5},
 	read:  readStream,
-	write: func(*Value) (byte, func(*Encoder, *Value)) { return TypeStreamListpacks2, writeStream },
+	write: func(v *Value) (byte, func(*Encoder, *Value)) {
+		return streamType(v.Object.(*value.StreamLog)), writeStream
+	},
 }
 
 func writeStream(e *Encoder, v *Value) {
@@ -32,10 +34,10 @@ func writeStream(e *Encoder, v *Value) {
 	e.streamGroups(s)
 }
 
-// AppendStreamGroups appends the DUMP payload of a stream that has the consumer groups of s and has never had an entry.
+// AppendStreamGroups appends the DUMP payload of a stream that has the consumer groups and producers of s and has never had an entry.
 func AppendStreamGroups(dst []byte, s *value.StreamLog) []byte {
 	e := Encoder{buf: dst}
-	e.Byte(TypeStreamListpacks2)
+	e.Byte(streamType(s))
 	for range 9 { // nodes, length, three ids of two numbers each, entries added
 		e.Len(0)
 	}
@@ -45,6 +47,7 @@ func AppendStreamGroups(dst []byte, s *value.StreamLog) []byte {
 
 func (e *Encoder) streamGroups(s *value.StreamLog) {
 	var tmp [value.StreamIDBytes]byte
+	extended := streamType(s) == TypeStreamListpacks5
 	e.Len(uint64(len(s.Groups())))
 	for _, g := range s.Groups() {
 		e.String([]byte(g.Name))
@@ -61,11 +64,21 @@ func (e *Encoder) streamGroups(s *value.StreamLog) {
 			c := g.Consumer(o)
 			e.String([]byte(c.Name))
 			e.Uint64(uint64(c.Seen))
+			if extended {
+				e.Uint64(uint64(c.Active))
+			}
 			e.Len(uint64(c.Pending()))
 			for p := g.Walk(value.StreamID{}, o); p.Next(); {
 				e.Raw(p.ID.AppendBytes(tmp[:0]))
 			}
 		}
+		if extended {
+			e.Len(uint64(g.Released()))
+			g.EachReleased(func(id value.StreamID) { e.Raw(id.AppendBytes(tmp[:0])) })
+		}
+	}
+	if extended {
+		e.dedup(s.Dedup())
 	}
 }
 
@@ -171,43 +184,12 @@ func readStream(d *Decoder, rdbType byte, v *Value) error {
 		f.group(rdbType, s)
 	}
 	if rdbType >= TypeStreamListpacks4 {
-		f.skipProducers()
+		f.dedup(s)
 	}
 	if f.err != nil {
 		return f.err
 	}
 	return v.compactOr(0, nil, s)
-}
-
-// skipProducers reads what XADD IDMP is to refuse as sent already, which only Redis 8.6 and later do.
-func (f *fields) skipProducers() {
-	f.len() // for how long, in seconds
-	f.len() // for how many messages of each producer
-	for n := f.len(); n > 0 && f.err == nil; n-- {
-		f.string()
-		for k := f.len(); k > 0 && f.err == nil; k-- {
-			f.string()
-			f.id()
-		}
-	}
-	f.len() // messages ever taken
-	f.len() // and refused
-}
-
-// givenBack reads which pending entries belong to nobody (XNACK). XPENDING shows them there as those of a consumer without a name,
-// and here they are: whoever claims finds them, since they were delivered long ago.
-func (f *fields) givenBack(g *value.StreamGroup) {
-	n := f.len()
-	if n == 0 || f.err != nil {
-		return
-	}
-	nobody, _ := g.CreateConsumer(nil, 0)
-	for ; n > 0 && f.err == nil; n-- {
-		from := f.d.Offset()
-		if id := f.rawID(); f.err == nil && !g.Own(id, nobody) {
-			_ = f.corrupt(from, "Consumer entry not found in group global PEL, or of two consumers")
-		}
-	}
 }
 
 // group reads a consumer group: the pending entries, then the consumers and which of those they
@@ -259,10 +241,11 @@ func (f *fields) group(rdbType byte, s *value.StreamLog) {
 			}
 		}
 	}
+	released := 0
 	if rdbType >= TypeStreamListpacks5 {
-		f.givenBack(g)
+		released = f.released(g)
 	}
-	if f.err == nil && !g.AllOwned() {
+	if f.err == nil && g.Released() != released {
 		_ = f.corrupt(from, "Stream CG PEL entry without consumer")
 	}
 }

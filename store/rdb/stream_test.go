@@ -226,7 +226,7 @@ func useStream(s *value.StreamLog) {
 	clone.CheckMem()
 }
 
-// What a consumer has given back in Redis 8.8 is pending for a consumer without a name, as XPENDING says there too.
+// What a consumer has given back in Redis 8.8 is pending without a consumer.
 func TestEntriesGivenBack(t *testing.T) {
 	v, err := ParsePayload(footed(TypeStreamListpacks5, givenBack), ReaderOptions{})
 	require.NoError(t, err)
@@ -235,6 +235,7 @@ func TestEntriesGivenBack(t *testing.T) {
 	for _, o := range g.Consumers() {
 		owned[g.Consumer(o).Name] = g.Consumer(o).Pending()
 	}
-	require.Equal(t, map[string]int{"": 1, "al": 2}, owned)
+	require.Equal(t, map[string]int{"al": 2}, owned)
+	require.Equal(t, 1, g.Released())
 	require.Equal(t, 3, g.Pending())
 }

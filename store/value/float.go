@@ -115,6 +115,21 @@ func (f Float) Add(g Float) (Float, bool) {
 	return sum, sum.f.MantExp(nil) <= floatMaxExp
 }
 
+// MaxFloat returns the largest finite Float.
+func MaxFloat() (f Float) {
+	f.f.SetMantExp(new(big.Float).SetUint64(1<<floatPrec-1), floatMaxExp-floatPrec)
+	return f
+}
+
+// Neg returns -f.
+func (f Float) Neg() (neg Float) {
+	neg.f.Neg(&f.f)
+	return neg
+}
+
+// Compare returns -1, 0 or 1 as f is less than, equal to or greater than g.
+func (f Float) Compare(g Float) int { return f.f.Cmp(&g.f) }
+
 // IsInf reports whether f is infinite.
 func (f Float) IsInf() bool { return f.f.IsInf() }
 

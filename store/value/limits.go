@@ -15,6 +15,8 @@ type Limits struct {
 	// StreamBytes and StreamEntries are stream-node-max-bytes and -entries: when a node of a stream
 	// is full; 0 is no limit.
 	StreamBytes, StreamEntries int
+	// StreamDedup is stream-idmp-duration and stream-idmp-maxsize.
+	StreamDedup StreamDedupWindow
 }
 
 // DefaultLimits are Redis' defaults.
@@ -25,6 +27,7 @@ func DefaultLimits() Limits {
 		ZSetEntries: 128, ZSetValue: 64,
 		ListSize:    -2,
 		StreamBytes: 4096, StreamEntries: 100,
+		StreamDedup: StreamDedupWindow{Seconds: 100, Messages: 100},
 	}
 }
 

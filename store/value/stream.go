@@ -15,6 +15,9 @@ type (
 	StreamOwner    = stream.Owner
 	StreamPending  = stream.Pending
 	StreamNode     = stream.NodeCheck
+
+	StreamDedup       = stream.Dedup
+	StreamDedupWindow = stream.DedupWindow
 )
 
 const (
@@ -26,6 +29,9 @@ const (
 	StreamReadUnknown = stream.ReadUnknown
 	// StreamNoOwner stands for all consumers where one may be named.
 	StreamNoOwner = stream.NoOwner
+	// StreamDedupMaxSeconds and StreamDedupMaxMessages bound a StreamDedupWindow.
+	StreamDedupMaxSeconds  = 86400
+	StreamDedupMaxMessages = 10000
 )
 
 // StreamMaxID is the highest id.

@@ -462,23 +462,41 @@ func (t *table) random(rnd func() uint64) (key, val []byte) {
 	return key, val
 }
 
+// pageEnd returns the position after the first count items from pos on, or end if the chunk has no more. To keep cursors small,
+// it does not separate items whose hashes are very close.
+func (c *chunk) pageEnd(pos, end uint64, count int) uint64 {
+	const extraBits = 10
+	hashes := make([]uint64, 0, chunkItems)
+	for _, off := range c.offs() {
+		key, _ := c.str(int(off))
+		if h := hashOf(key); h >= pos {
+			hashes = append(hashes, h)
+		}
+	}
+	slices.Sort(hashes)
+	for i := count; i < len(hashes); i++ {
+		if shift := bits.Len64(hashes[i-1]^hashes[i]) - 1; shift >= 0 && 64-shift <= int(c.depth)+extraBits {
+			return hashes[i] >> shift << shift
+		}
+	}
+	return end
+}
+
 // scan visits about count items from a cursor on, with the times at which they expire, and
 // returns the next cursor, 0 at the end. fn must not change the table.
 func (t *table) scan(cursor uint64, count int, fn func(key, val []byte, at int64)) uint64 {
 	pos := bits.Reverse64(cursor)
 	for chunks := 10 * int64(count); ; chunks-- {
 		c := t.at(pos)
-		fine := c.depth // the next position will be a multiple of 2^(64-fine)
-		if n := len(c.offs()); n > count+count/2+8 {
-			fine += uint8(bits.Len(uint(n / max(count, 8))))
+		step := uint64(1) << (64 - c.depth)
+		next, whole := pos&^(step-1)+step, pos&(step-1) == 0
+		if len(c.offs()) > count {
+			next, whole = c.pageEnd(pos, next, max(count, 1)), false
 		}
-		step := uint64(1) << (64 - fine)
-		next := pos&^(step-1) + step
-		whole := fine == c.depth && pos&(step-1) == 0
 		for _, off := range c.offs() {
 			key, end := c.str(int(off))
 			if !whole {
-				if h := hashOf(key); h < pos || h-pos >= next-pos {
+				if h := hashOf(key); h < pos || next != 0 && h >= next {
 					continue
 				}
 			}

@@ -311,6 +311,8 @@ func bitop(c *command.Ctx) {
 	}
 	if !existed {
 		c.Created(dst)
+	} else {
+		c.NotifyOverwritten(dst)
 	}
 	if op.later {
 		e, _ := c.Txn.Lookup(dst, store.NoTouch|store.NoStats)

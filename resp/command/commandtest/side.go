@@ -63,7 +63,7 @@ func (be *backend) Wants() command.EventClass {
 	if !be.recording {
 		return 0
 	}
-	return ^command.EventClass(0)
+	return command.EventOverwritten - 1 // the classes of Redis 7, which the scripts are compared with
 }
 
 // Keyspace implements dispatch.Broadcaster.

@@ -145,6 +145,9 @@ func (f family) restoreValue(c *command.Ctx) {
 	}
 	c.Created(key)
 	c.Notify(command.EventGeneric, "restore", key)
+	if existed {
+		c.NotifyOverwritten(key)
+	}
 	if mortal && !o.absTTL || later {
 		propagateRestore(c, at, payload, o.absTTL)
 	}

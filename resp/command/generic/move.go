@@ -38,13 +38,17 @@ func renameGeneric(c *command.Ctx, overwrite bool) (done, ok bool) {
 	if bytes.Equal(from, to) {
 		return true, true
 	}
-	if _, taken := c.Write(to); taken && !overwrite {
+	_, taken := c.Write(to)
+	if taken && !overwrite {
 		return false, true
 	}
 	c.Txn.Rename(from, to)
 	c.Created(to)
 	c.Notify(command.EventGeneric, "rename_from", from)
 	c.Notify(command.EventGeneric, "rename_to", to)
+	if taken {
+		c.NotifyOverwritten(to)
+	}
 	return true, true
 }
 
@@ -132,6 +136,9 @@ func (f family) copy(c *command.Ctx) {
 	in(c, db, func() {
 		c.Created(to)
 		c.Notify(command.EventGeneric, "copy_to", to)
+		if taken {
+			c.NotifyOverwritten(to)
+		}
 	})
 	c.Out.Int(1)
 }

@@ -327,7 +327,7 @@ func (f family) store(c *command.Ctx, s *search, r results) {
 		e := &r.all[i]
 		score := e.score
 		if s.toDist {
-			score = e.metres / s.shape.Unit
+			score = s.shape.PreciseDistance(value.GeoPointOf(e.score)) / s.shape.Unit
 		}
 		z.Put(r.names[e.from:e.to], score, l)
 	}

@@ -185,7 +185,7 @@ func (f family) timeCommands() []command.Command {
 		},
 		{
 			Name: "HSETEX", Since: "8.0.0", Arity: -6, Flags: writeFast, Reply: "int", Run: f.hsetex,
-			Args: "key [condition=FNX|FXX] [expiration=" + times + "KEEPTTL] (FIELDS numfields:int (field value)...)",
+			Args: "key [key-condition=NX|XX] [condition=FNX|FXX] [expiration=" + times + "KEEPTTL] (FIELDS numfields:int (field value)...)",
 			Keys: []command.KeySpec{command.At(1, change)},
 			Doc:  command.Doc{Summary: "Sets fields of a hash, on request only if none or all of them exist, and their expiry.", Complexity: perField},
 		},

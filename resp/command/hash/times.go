@@ -100,6 +100,9 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 	var d command.ExpiryCondition
 	if d.Take(c.Argv[3]) {
 		i++
+		if both := d; both.Take(c.Argv[4]) && both.XX && (both.GT || both.LT) { // as in Valkey
+			d, i = both, i+1
+		}
 	}
 	fields, ok := fieldsAt(c, i, resp.ErrNumFields)
 	if !ok {
@@ -176,11 +179,11 @@ func (t *timing) finish() {
 	save(c, t.key, &t.e)
 	switch {
 	case len(t.removed) > 0:
-		c.Notify(command.EventHash, "hdel", t.key)
+		c.NotifyFields("hdel", t.key, t.removed...)
 	case t.at == 0:
-		c.Notify(command.EventHash, "hpersist", t.key)
+		c.NotifyFields("hpersist", t.key, t.timed...)
 	default:
-		c.Notify(command.EventHash, "hexpire", t.key)
+		c.NotifyFields("hexpire", t.key, t.timed...)
 	}
 	if t.e.Len() == 0 {
 		c.Notify(command.EventGeneric, "del", t.key)
@@ -332,6 +335,7 @@ func (f family) hgetdel(c *command.Ctx) {
 
 // setexCall is what HSETEX says before its fields.
 type setexCall struct {
+	nx, xx                bool // conditions on the key
 	fnx, fxx, keep, timed bool
 	at                    int64
 	pairs                 [][]byte
@@ -371,6 +375,12 @@ func parseSetEx(c *command.Ctx) (s setexCall, ok bool) {
 			return s, true
 		case command.Is(word, "KEEPTTL"):
 			s.keep = true
+		case command.Is(word, "NX"), command.Is(word, "XX"):
+			s.nx, s.xx = s.nx || command.Is(word, "NX"), s.xx || command.Is(word, "XX")
+			if s.nx && s.xx {
+				c.Fail(resp.ErrSyntax)
+				return s, false
+			}
 		case command.Is(word, "FNX"), command.Is(word, "FXX"):
 			if s.fnx || s.fxx {
 				c.Fail(resp.ErrFieldConditionTwice)
@@ -399,6 +409,10 @@ func (f family) hsetex(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	if s.nx && found || s.xx && !found {
+		c.Out.Int(0)
+		return
+	}
 	if s.fnx || s.fxx {
 		for i := 0; i < len(s.pairs); i += 2 {
 			if h.Has(s.pairs[i]) == s.fnx {
@@ -423,9 +437,9 @@ func (f family) hsetex(c *command.Ctx) {
 		}
 	}
 	save(c, key, &e)
-	c.Notify(command.EventHash, "hset", key)
+	notifyPairs(c, "hset", key, s.pairs)
 	if s.timed {
-		c.Notify(command.EventHash, "hexpire", key)
+		notifyPairs(c, "hexpire", key, s.pairs)
 	}
 	c.PropagateAs(append([][]byte{wordHSet, key}, s.pairs...)...)
 	propagateTimes(c, key, e.HashView, s.pairs...)
@@ -460,13 +474,21 @@ func (f family) setGone(c *command.Ctx, key []byte, entry store.Entry, h value.H
 			t.begin()
 			t.e.Delete(pairs[i])
 			t.h = t.e.HashView
-			t.removed = append(t.removed, pairs[i])
 		}
+		t.removed = append(t.removed, pairs[i])
 	}
-	c.Notify(command.EventHash, "hset", key)
+	notifyPairs(c, "hset", key, pairs)
 	if t.begun {
 		t.finish()
 	} else {
-		c.Notify(command.EventHash, "hdel", key)
+		notifyPairs(c, "hdel", key, pairs)
 	}
+}
+
+// notifyPairs publishes an event about the fields of field-value pairs.
+func notifyPairs(c *command.Ctx, event string, key []byte, pairs [][]byte) {
+	for i := 0; i < len(pairs); i += 2 {
+		c.NoteField(pairs[i])
+	}
+	c.NotifyFields(event, key)
 }

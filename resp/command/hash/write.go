@@ -36,12 +36,13 @@ func (f family) setFields(c *command.Ctx) (created int, ok bool) {
 	e := f.change(c, key, entry, found)
 	e.Expect(len(c.Argv)/2 - 1)
 	for i := 2; i < len(c.Argv); i += 2 {
+		c.NoteField(c.Argv[i])
 		if e.Set(c.Argv[i], c.Argv[i+1]) {
 			created++
 		}
 	}
 	save(c, key, &e)
-	c.Notify(command.EventHash, "hset", key)
+	c.NotifyFields("hset", key)
 	return created, true
 }
 
@@ -56,7 +57,7 @@ func (f family) hsetnx(c *command.Ctx) {
 		e := f.change(c, key, entry, found)
 		e.Set(field, c.Argv[3])
 		save(c, key, &e)
-		c.Notify(command.EventHash, "hset", key)
+		c.NotifyFields("hset", key, field)
 		c.Out.Int(1)
 	}
 }
@@ -79,11 +80,12 @@ func (f family) hdel(c *command.Ctx) {
 	n := 0
 	for _, field := range c.Argv[first:] {
 		if e.Delete(field) {
+			c.NoteField(field)
 			n++
 		}
 	}
 	save(c, key, &e)
-	c.Notify(command.EventHash, "hdel", key)
+	c.NotifyFields("hdel", key)
 	if e.Len() == 0 {
 		c.Notify(command.EventGeneric, "del", key)
 	}
@@ -116,7 +118,7 @@ func (f family) hincrby(c *command.Ctx) {
 	e := f.change(c, key, entry, found)
 	e.SetKeeping(field, strconv.AppendInt(digits[:0], sum, 10))
 	save(c, key, &e)
-	c.Notify(command.EventHash, "hincrby", key)
+	c.NotifyFields("hincrby", key, field)
 	c.Out.Int(sum)
 }
 
@@ -154,7 +156,7 @@ func (f family) hincrbyfloat(c *command.Ctx) {
 	e := f.change(c, key, entry, found)
 	e.SetKeeping(field, text)
 	save(c, key, &e)
-	c.Notify(command.EventHash, "hincrbyfloat", key)
+	c.NotifyFields("hincrbyfloat", key, field)
 	c.Out.Bulk(text)
 	c.PropagateAs(wordHSet, key, field, text)
 	propagateTimes(c, key, e.HashView, field, text)

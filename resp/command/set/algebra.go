@@ -124,10 +124,7 @@ func storeResult(c *command.Ctx, e *value.SetEdit, event string) {
 			c.Notify(command.EventGeneric, "del", key)
 		}
 	} else {
-		if existed := put(c, key, e, store.NoExpire); !existed {
-			c.Created(key)
-		}
-		c.Notify(command.EventSet, event, key)
+		c.NotifyStored(command.EventSet, event, key, put(c, key, e, store.NoExpire))
 	}
 	c.Out.Int(int64(n))
 }

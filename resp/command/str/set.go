@@ -22,7 +22,8 @@ const (
 // options are the words behind SET's value, GETEX's key or MSETEX's pairs.
 type options struct {
 	nx, xx, get bool
-	equal       int // argv index of the value that IFEQ wants; 0: none
+	compare     comparison
+	equal       int // argv index of the operand of compare; 0: none
 	life        lifetime
 	time        int // argv index of the time that belongs to life
 }
@@ -32,7 +33,7 @@ type taken uint8
 
 const (
 	takesExists  taken = 1 << iota // NX and XX
-	takesEqual                     // IFEQ
+	takesEqual                     // IFEQ, IFNE, IFDEQ and IFDNE
 	takesGet                       // GET
 	takesKeepTTL                   // KEEPTTL
 	takesPersist                   // PERSIST
@@ -54,9 +55,10 @@ func parse(c *command.Ctx, from int, takes taken) (o options, ok bool) {
 			o.nx = true
 		case takes&takesExists != 0 && !o.nx && o.equal == 0 && command.Is(word, "XX"):
 			o.xx = true
-		case takes&takesEqual != 0 && !o.nx && !o.xx && i+1 < len(c.Argv) && command.Is(word, "IFEQ"):
+		case takes&takesEqual != 0 && !o.nx && !o.xx && i+1 < len(c.Argv) && comparisonOf(word) != noComparison:
 			i++
-			o.equal = i
+			ok = o.equal == 0 || o.compare == comparisonOf(word)
+			o.compare, o.equal = comparisonOf(word), i
 		case takes&takesGet != 0 && command.Is(word, "GET"):
 			o.get = true
 		case takes&takesKeepTTL != 0 && command.Is(word, "KEEPTTL"):
@@ -101,16 +103,21 @@ func set(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	met := true
+	if o.equal > 0 {
+		e, found := c.Write(key)
+		if met, ok = o.compare.met(c, e, found, c.Argv[o.equal]); !ok {
+			return
+		}
+	}
 	if o.get && !answerString(c, key) {
 		return
 	}
-	if o.equal > 0 {
-		if equal, ok := holds(c, key, c.Argv[o.equal]); !equal {
-			if ok && !o.get {
-				c.Out.Null()
-			}
-			return
+	if !met {
+		if !o.get {
+			c.Out.Null()
 		}
+		return
 	}
 	if o.nx || o.xx {
 		if _, found := c.Write(key); o.nx == found {
@@ -123,10 +130,10 @@ func set(c *command.Ctx) {
 	store1(c, key, val, at)
 	switch {
 	case o.life == command.PXAT && o.equal == 0: // as written
-	case at >= 0:
-		propagateSet(c, key, val, at)
-	case o.get || o.equal > 0:
-		propagatePlain(c, o.equal)
+	case at >= 0 || o.equal > 0:
+		propagateValue(c, key, val, at)
+	case o.get:
+		propagatePlain(c)
 	}
 	if !o.get {
 		c.Out.OK()
@@ -145,23 +152,9 @@ func (o *options) expiry(c *command.Ctx) (at int64, ok bool) {
 	return expiry(c, o.life, o.time)
 }
 
-// holds reports whether key holds the string want. ok is false when it holds something else
-// than a string and the error is answered.
-func holds(c *command.Ctx, key, want []byte) (equal, ok bool) {
-	e, found := c.Write(key)
-	if !c.Typed(e, found, value.String) {
-		return false, false
-	}
-	var digits [20]byte
-	return found && string(e.Bytes(digits[:])) == string(want), true
-}
-
 // store1 makes key hold val and publishes what happened. at is as for Txn.SetString.
 func store1(c *command.Ctx, key, val []byte, at int64) {
-	if existed := c.Txn.SetString(key, val, at); !existed {
-		c.Created(key)
-	}
-	c.Notify(command.EventString, "set", key)
+	c.NotifyStored(command.EventString, "set", key, c.Txn.SetString(key, val, at))
 	if at >= 0 {
 		c.Notify(command.EventGeneric, "expire", key)
 	}
@@ -185,15 +178,23 @@ func propagateSet(c *command.Ctx, key, val []byte, at int64) {
 	c.PropagateAs(wordSet, key, val, wordPXAT, strconv.AppendInt(tmp[:0], at, 10))
 }
 
-// propagatePlain sends a SET without the words GET, since nobody there wants the old value, and
-// without IFEQ, whose value is at argv[equal], since it has been found true.
-func propagatePlain(c *command.Ctx, equal int) {
+// propagateValue sends an unconditional SET. at is as for Txn.SetString.
+func propagateValue(c *command.Ctx, key, val []byte, at int64) {
+	switch at {
+	case store.KeepTTL:
+		c.PropagateAs(wordSet, key, val, wordKeepTTL)
+	case store.NoExpire:
+		c.PropagateAs(wordSet, key, val)
+	default:
+		propagateSet(c, key, val, at)
+	}
+}
+
+// propagatePlain sends a SET without the words GET, since nobody there wants the old value.
+func propagatePlain(c *command.Ctx) {
 	argv := make([][]byte, 0, len(c.Argv))
 	for i, word := range c.Argv {
-		switch {
-		case i >= 3 && command.Is(word, "GET") && i != equal:
-		case equal > 0 && (i == equal || i >= 3 && command.Is(word, "IFEQ")):
-		default:
+		if i < 3 || !command.Is(word, "GET") {
 			argv = append(argv, word)
 		}
 	}
@@ -231,32 +232,9 @@ func msetex(c *command.Ctx) {
 	for i := 2; i < end; i += 2 {
 		key, val := c.Argv[i], c.Argv[i+1]
 		store1(c, key, val, at)
-		switch {
-		case at >= 0:
-			propagateSet(c, key, val, at)
-		case at == store.KeepTTL:
-			c.PropagateAs(wordSet, key, val, wordKeepTTL)
-		default:
-			c.PropagateAs(wordSet, key, val)
-		}
+		propagateValue(c, key, val, at)
 	}
 	c.Out.Int(1)
-}
-
-// delifeq is propagated as DEL, which everybody knows.
-func delifeq(c *command.Ctx) {
-	key := c.Argv[1]
-	equal, ok := holds(c, key, c.Argv[2])
-	switch {
-	case !ok:
-	case !equal:
-		c.Out.Int(0)
-	default:
-		c.Txn.Delete(key)
-		c.Notify(command.EventGeneric, "del", key)
-		c.PropagateAs(wordDel, key)
-		c.Out.Int(1)
-	}
 }
 
 func setnx(c *command.Ctx) {

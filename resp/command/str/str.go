@@ -37,14 +37,14 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "SET", Since: "1.0.0", Arity: -3, Flags: write, Reply: "OK | nil | bulk", Run: set,
-			Args: "key value [condition@2.6.12=NX|XX|IFEQ comparison-value] [GET@6.2.0] " +
+			Args: "key value [condition@2.6.12=NX|XX|IFEQ comparison-value|IFNE ifne-value|IFDEQ ifdeq-digest|IFDNE ifdne-digest] [GET@6.2.0] " +
 				"[expiration=EX seconds:int@2.6.12|PX milliseconds:int@2.6.12|EXAT unix-time-seconds:time@6.2.0|PXAT unix-time-milliseconds:time@6.2.0|KEEPTTL@6.0.0]",
 			Keys: []command.KeySpec{setKey(modify|command.VariableFlags, replace)},
 			Doc: command.Doc{
 				Summary:    "Makes a key hold a string, whatever it held before; on request only if it exists or does not, with an expiry, or answering the old string.",
 				Complexity: "O(1)",
 				History: []string{"2.6.12: EX, PX, NX and XX", "6.0.0: KEEPTTL", "6.2.0: GET, EXAT and PXAT",
-					"7.0.0: NX and GET together", "8.1.0: IFEQ, in Valkey; in Redis from 8.4 on"},
+					"7.0.0: NX and GET together", "8.1.0: IFEQ, in Valkey; in Redis from 8.4 on", "8.4.0: IFNE, IFDEQ and IFDNE"},
 			},
 		},
 		{
@@ -59,6 +59,23 @@ func Commands(o Options) []command.Command {
 			Name: "DELIFEQ", Since: "9.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key value", Reply: "int", Run: delifeq,
 			Keys: []command.KeySpec{command.At(1, command.RM|command.Delete)},
 			Doc:  command.Doc{Summary: "Deletes a key if it holds a string.", Complexity: "O(1)"},
+		},
+		{
+			Name: "DELEX", Since: "8.4.0", Arity: -2, Flags: command.Write | command.Fast, Reply: "int", Run: delex,
+			Args: "key [condition=IFEQ ifeq-value|IFNE ifne-value|IFDEQ ifdeq-digest|IFDNE ifdne-digest]",
+			Keys: []command.KeySpec{delexKey()},
+			Doc:  command.Doc{Summary: "Deletes a key, optionally depending on its value or digest.", Complexity: "O(n) for n bytes compared"},
+		},
+		{
+			Name: "DIGEST", Since: "8.4.0", Arity: 2, Flags: readFast, Args: "key", Reply: "bulk | nil", Run: digest,
+			Keys: []command.KeySpec{command.At(1, look)},
+			Doc:  command.Doc{Summary: "Returns the XXH3 hash of a string.", Complexity: "O(n) for n bytes"},
+		},
+		{
+			Name: "INCREX", Since: "8.8.0", Arity: -2, Flags: writeFast, Reply: "[int, int] | [double, double]", Run: increx,
+			Args: "key [increment=BYFLOAT float:double|BYINT integer:int] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] " + expiration + "PERSIST] [ENX]",
+			Keys: []command.KeySpec{command.At(1, modify)},
+			Doc:  command.Doc{Summary: "Increments a number within bounds and sets its expiry. Returns the result and the applied increment.", Complexity: "O(1)"},
 		},
 		{
 			Name: "SETNX", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: setnx,
@@ -179,12 +196,12 @@ func Commands(o Options) []command.Command {
 	return entries
 }
 
-// setKey is SET's key: only with GET or IFEQ does the command read what it overwrites.
+// setKey is SET's key: only with GET or a comparison does the command read what it overwrites.
 func setKey(withGet, without command.Access) command.KeySpec {
 	k := command.At(1, withGet)
 	k.Vary = func(argv [][]byte) command.Access {
 		for _, word := range argv[min(3, len(argv)):] {
-			if command.Is(word, "GET") || command.Is(word, "IFEQ") {
+			if command.Is(word, "GET") || comparisonOf(word) != noComparison {
 				return withGet &^ command.VariableFlags
 			}
 		}

@@ -48,6 +48,7 @@ type trimWords struct {
 	refs string // DELREF or ACKED; "" and KEEPREF leave groups alone
 	said int    // word of refs; 0: none
 
+	idmp       idempotence
 	noMkStream bool
 	next       int // the word of the id
 	id         value.StreamID
@@ -97,10 +98,22 @@ options:
 			t.refs, t.said = refsMode(word), i
 		case xadd && command.Is(word, "NOMKSTREAM"):
 			t.noMkStream = true
+		case xadd && more > 0 && command.Is(word, "IDMPAUTO"):
+			if i++; !t.idmp.parse(c, "IDMPAUTO", c.Argv[i:i+1]) {
+				return false
+			}
+		case xadd && more > 1 && command.Is(word, "IDMP"):
+			if i += 2; !t.idmp.parse(c, "IDMP", c.Argv[i-1:i+1]) {
+				return false
+			}
 		case xadd:
 			var ok bool
 			if t.id, t.autoSeq, ok = parsePartialID(word, 0); !ok {
 				c.Fail(resp.ErrStreamID)
+				return false
+			}
+			if t.idmp.producer != nil && !c.Obeys() {
+				c.Fail("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 				return false
 			}
 			break options
@@ -213,6 +226,9 @@ func (f family) xadd(c *command.Ctx) {
 	case !found:
 		s = value.NewStream()
 	}
+	if t.idmp.producer != nil && t.idmp.suppress(c, s, fields, t.auto) {
+		return
+	}
 	if s.Last == value.StreamMaxID {
 		c.Fail(resp.ErrXAddExhausted)
 		return
@@ -251,12 +267,15 @@ func (f family) xadd(c *command.Ctx) {
 	}
 	switch {
 	case t.minds():
-		c.PropagateAs(append([][]byte{c.Argv[0], key, id.Append(nil)}, fields...)...)
+		c.PropagateAs(slices.Concat(c.Argv[:2], t.idmp.words(), [][]byte{id.Append(nil)}, fields)...)
 		if t.at != 0 && t.trimMinding(c, s) > 0 {
 			c.Notify(command.EventStream, "xtrim", key)
 		}
 	case chosen != nil || t.Approx || t.refs != "":
 		t.propagate(c, s, chosen)
+	}
+	if t.idmp.producer != nil || s.Dedup() != nil {
+		t.idmp.record(c, id, lim.StreamDedup)
 	}
 }
 

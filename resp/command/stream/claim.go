@@ -113,7 +113,7 @@ func (ed *groupEdit) claim(o value.StreamOwner, id value.StreamID, text []byte, 
 		return false
 	}
 	switch {
-	case pending && r.minIdle > 0 && ed.c.Txn.Now()-p.Time < r.minIdle:
+	case pending && p.Owner != value.StreamNoOwner && r.minIdle > 0 && ed.c.Txn.Now()-p.Time < r.minIdle:
 		return false
 	case !pending && !r.force:
 		return false
@@ -124,7 +124,7 @@ func (ed *groupEdit) claim(o value.StreamOwner, id value.StreamID, text []byte, 
 	if r.retryCount >= 0 {
 		p.Count = uint64(r.retryCount)
 	} else if !r.justID {
-		p.Count++
+		p.Count = p.Redelivered()
 	}
 	ed.take(p, r.justID, text)
 	return true
@@ -146,8 +146,12 @@ func (ed *groupEdit) take(p value.StreamPending, justID bool, text []byte) {
 // forget makes an entry that was deleted no longer pending. Replicas do so when they are told to
 // claim it.
 func (ed *groupEdit) forget(p value.StreamPending, text []byte) {
-	ed.propagatePending(p, text)
-	ed.lastIDMoved = false
+	if p.Owner == value.StreamNoOwner {
+		ed.c.PropagateAs(wordXAck, ed.key, ed.name, text)
+	} else {
+		ed.propagatePending(p, text)
+		ed.lastIDMoved = false
+	}
 	ed.g.Ack(p.ID)
 	ed.changed()
 }
@@ -218,10 +222,10 @@ func xautoclaim(c *command.Ctx) {
 			gone = append(gone, p.ID)
 			ed.forget(p, id)
 			count--
-		case minIdle <= 0 || now-p.Time >= minIdle:
+		case minIdle <= 0 || p.Owner == value.StreamNoOwner || now-p.Time >= minIdle:
 			p.Owner, p.Time = o, now
 			if !justID {
-				p.Count++
+				p.Count = p.Redelivered()
 			}
 			ed.take(p, justID, id)
 			n++

@@ -308,29 +308,40 @@ func (ed *groupEdit) deliver(o value.StreamOwner, r *readCall, key []byte, a aft
 		ed.changed()
 		return true
 	}
-	if top, any := ed.s.LastEntry(); !any || top.Compare(ed.g.Last) <= 0 {
+	var due []value.StreamPending
+	if r.claims {
+		var wait int64
+		due, wait = ed.g.Claimable(c.Txn.Now(), r.minIdle, r.count)
+		r.retryMs = min(r.retryMs, wait)
+	}
+	if top, any := ed.s.LastEntry(); len(due) == 0 && (!any || top.Compare(ed.g.Last) <= 0) {
 		return false
 	}
 	putKey(c.Out, key)
-	ed.fresh(o, r)
+	ed.fresh(o, r, due)
 	ed.changed()
 	return true
 }
 
-// fresh answers the entries that no consumer of the group has been given yet.
-func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall) {
+// fresh answers the claimed entries in due, then those that no consumer of the group has been given yet.
+func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamPending) {
 	w, s, g := ed.c.Out, ed.s, ed.g
-	mark, n := w.Defer(), 0
-	from, _ := g.Last.Next()
-	for it := s.Range(from, value.StreamMaxID, false); (r.count == 0 || int64(n) < r.count) && it.Next(); n++ {
+	mark, n := w.Defer(), len(due)
+	ed.redeliver(o, due)
+	from, more := g.Last.Next()
+	for it := s.Range(from, value.StreamMaxID, false); more && (r.count == 0 || int64(n) < r.count) && it.Next(); n++ {
 		switch {
-		case g.Read != value.StreamReadUnknown && !s.HasTombstones(it.ID):
+		case g.Read != value.StreamReadUnknown && g.Last.Compare(s.First) >= 0 && !s.HasTombstones(g.Last):
 			g.Read++
 		case s.Added > 0:
 			g.Read = s.Distance(it.ID)
 		}
 		g.Last = it.ID
-		putEntry(w, &it)
+		if r.claims {
+			putClaimed(w, &it, 0, 0)
+		} else {
+			putEntry(w, &it)
+		}
 		if r.noAck {
 			continue
 		}
@@ -353,7 +364,7 @@ func (ed *groupEdit) history(o value.StreamOwner, behind value.StreamID, count i
 		p := it.Pending
 		if putOne(w, ed.s, p.ID) {
 			p.Time = ed.c.Txn.Now()
-			p.Count++
+			p.Count = p.Redelivered()
 			ed.g.Put(p)
 		} else { // it was deleted
 			w.Array(2)
@@ -453,12 +464,16 @@ func xpending(c *command.Ctx) {
 	w, now := c.Out, c.Txn.Now()
 	mark, n := w.Defer(), 0
 	for p := g.Walk(lo, owner); int64(n) < count && p.Next() && p.ID.Compare(hi) <= 0; {
-		if idle := now - p.Time; minIdle == 0 || idle >= minIdle {
+		idle := max(now-p.Time, 0)
+		if p.Owner == value.StreamNoOwner {
+			idle = -1
+		}
+		if idle < 0 || idle >= minIdle {
 			n++
 			w.Array(4)
 			putID(w, p.ID)
-			w.BulkString(g.Consumer(p.Owner).Name)
-			w.Int(max(idle, 0))
+			w.BulkString(g.OwnerName(p.Owner))
+			w.Int(idle)
 			w.Int(int64(p.Count))
 		}
 	}

@@ -35,11 +35,15 @@ func xinfoStream(c *command.Ctx) {
 		}
 	}
 	w := c.Out
+	// Some clients reject fields they do not know, so those of Redis 8 appear only where their feature is in use.
+	fields := 10
 	if full {
-		w.Map(9)
-	} else {
-		w.Map(10)
+		fields = 9
 	}
+	if s.Dedup() != nil {
+		fields += dedupFields
+	}
+	w.Map(fields)
 	w.BulkString("length")
 	w.Int(int64(s.Len()))
 	w.BulkString("radix-tree-keys") // of our index, which is no radix tree
@@ -54,6 +58,9 @@ func xinfoStream(c *command.Ctx) {
 	w.Int(int64(s.Added))
 	w.BulkString("recorded-first-entry-id")
 	putID(w, s.First)
+	if d := s.Dedup(); d != nil {
+		putDedup(w, d, c.Txn.Now())
+	}
 	if full {
 		w.BulkString("entries")
 		putRange(w, s, value.StreamID{}, value.StreamMaxID, count, false)
@@ -99,12 +106,17 @@ func putProgress(w *resp.Writer, s *value.StreamLog, g *value.StreamGroup) {
 }
 
 func putFullGroup(w *resp.Writer, s *value.StreamLog, g *value.StreamGroup, count int64) {
-	w.Map(7)
+	released := g.Released()
+	w.Map(7 + min(released, 1))
 	w.BulkString("name")
 	w.BulkString(g.Name)
 	putProgress(w, s, g)
 	w.BulkString("pel-count")
 	w.Int(int64(g.Pending()))
+	if released > 0 {
+		w.BulkString("nacked-count")
+		w.Int(int64(released))
+	}
 	w.BulkString("pending")
 	putPending(w, g, value.StreamNoOwner, count)
 	w.BulkString("consumers")
@@ -133,7 +145,7 @@ func putPending(w *resp.Writer, g *value.StreamGroup, o value.StreamOwner, count
 		if o == value.StreamNoOwner {
 			w.Array(4)
 			putID(w, p.ID)
-			w.BulkString(g.Consumer(p.Owner).Name)
+			w.BulkString(g.OwnerName(p.Owner))
 		} else {
 			w.Array(3)
 			putID(w, p.ID)

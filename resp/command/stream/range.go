@@ -14,6 +14,10 @@ func appendInt(dst []byte, n int64) []byte { return strconv.AppendInt(dst, n, 10
 // putEntry answers the entry a walk is at.
 func putEntry(w *resp.Writer, it *value.StreamIter) {
 	w.Array(2)
+	putIDAndFields(w, it)
+}
+
+func putIDAndFields(w *resp.Writer, it *value.StreamIter) {
 	putID(w, it.ID)
 	w.Array(2 * it.N)
 	for range it.N {
@@ -86,6 +90,11 @@ type readCall struct {
 	noAck           bool
 	keys            int // word of the first key
 	n               int // streams
+
+	timeoutAt int  // argv index of BLOCK's argument
+	claims    bool // CLAIM was given
+	minIdle   int64
+	retryMs   int64 // until a pending entry can reach minIdle
 }
 
 func (r *readCall) parse(c *command.Ctx, grouped bool) (ok bool) {
@@ -97,7 +106,11 @@ func (r *readCall) parse(c *command.Ctx, grouped bool) (ok bool) {
 			if r.timeoutMs, ok = c.TimeoutMs(i); !ok {
 				return false
 			}
-			r.blocks = true
+			r.blocks, r.timeoutAt = true, i
+		case more > 0 && command.Is(word, "CLAIM"):
+			if i++; !r.parseClaim(c, i, grouped) {
+				return false
+			}
 		case more > 0 && command.Is(word, "COUNT"):
 			i++
 			if r.count, ok = c.Int(i); !ok {
@@ -254,6 +267,9 @@ func (r *readCall) park(c *command.Ctx, ids []after) {
 			p.Again = slices.Clone(c.Argv)
 		}
 		p.Again[at] = ids[i].id.Append(nil)
+	}
+	if r.claims {
+		r.retryClaim(c, &p)
 	}
 	c.Park(p)
 }

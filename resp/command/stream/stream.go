@@ -20,6 +20,8 @@ type family struct{ Options }
 const (
 	entry   = "[bulk, [bulk...]]"
 	entries = "[" + entry + "...]"
+
+	delivered = "[[bulk, [bulk...] | nil] | [bulk, [bulk...], int, int]...]"
 )
 
 // Commands are the entries of the family.
@@ -38,10 +40,10 @@ func Commands(o Options) []command.Command {
 	all := []command.Command{
 		{
 			Name: "XADD", Since: "5.0.0", Arity: -5, Flags: command.Write | command.DenyOOM | command.Fast, Reply: "bulk | nil", Run: f.xadd,
-			Args: "key [NOMKSTREAM@6.2.0] [condition@8.2.0=KEEPREF|DELREF|ACKED] [trim=(strategy=MAXLEN|MINID@6.2.0) [operator=(equal='=')|(approximately='~')] threshold [LIMIT count:int@6.2.0]] (id-selector=(auto-id='*')|id) (data=field value)...",
+			Args: "key [NOMKSTREAM@6.2.0] [condition@8.2.0=KEEPREF|DELREF|ACKED] [idmp@8.6.0=IDMPAUTO pid|(idmp=IDMP pid iid)] [trim=(strategy=MAXLEN|MINID@6.2.0) [operator=(equal='=')|(approximately='~')] threshold [LIMIT count:int@6.2.0]] (id-selector=(auto-id='*')|id) (data=field value)...",
 			Keys: at(1, update), Tips: unsure,
 			Doc: command.Doc{Summary: "Adds an entry behind the last of a stream; the stream is made if it does not exist.", Complexity: "O(1), and O(n) for n entries trimmed",
-				History: []string{"6.2.0: NOMKSTREAM, MINID, LIMIT", "7.0.0: ids with * for the second number", "8.2.0: KEEPREF, DELREF and ACKED"}},
+				History: []string{"6.2.0: NOMKSTREAM, MINID, LIMIT", "7.0.0: ids with * for the second number", "8.2.0: KEEPREF, DELREF and ACKED", "8.6.0: IDMP and IDMPAUTO"}},
 		},
 		{
 			Name: "XTRIM", Since: "5.0.0", Arity: -4, Flags: command.Write, Reply: "int", Run: f.xtrim,
@@ -84,14 +86,29 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "XREADGROUP", Since: "5.0.0", Arity: -7, Flags: command.Write | command.Blocking, Run: xreadgroup,
-			Args:  "(group-block=GROUP group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] (streams=STREAMS key... id...)",
-			Reply: "nil | {bulk: [[bulk, [bulk...] | nil]...]} | [[bulk, [[bulk, [bulk...] | nil]...]]...]",
+			Args:  "(group-block=GROUP group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int@8.4.0] [NOACK] (streams=STREAMS key... id...)",
+			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
 			Doc:   command.Doc{Summary: "Gives entries of streams to a consumer of a group, or waits for some.", Complexity: "O(n) for n entries given"},
 		},
 		{
 			Name: "XACK", Since: "5.0.0", Arity: -4, Flags: command.Write | command.Fast, Args: "key group id...", Reply: "int", Run: xack, Keys: at(1, update),
 			Doc: command.Doc{Summary: "Acknowledges entries that were given to consumers of a group, and answers how many were pending.", Complexity: perID},
+		},
+		{
+			Name: "XNACK", Since: "8.8.0", Arity: -7, Flags: command.Write | command.Fast, Reply: "int", Run: xnack, Keys: at(1, update),
+			Args: "key group (mode=SILENT|FAIL|FATAL) (ids=IDS numids:int id...) [RETRYCOUNT count:int] [FORCE]",
+			Doc:  command.Doc{Summary: "Releases pending entries so that any consumer can claim them at once.", Complexity: perID},
+		},
+		{
+			Name: "XCFGSET", Since: "8.6.0", Arity: -2, Flags: command.Write | command.Fast, Reply: "OK", Run: f.xcfgset, Keys: at(1, update),
+			Args: "key [IDMP-DURATION idmp-duration:int] [IDMP-MAXSIZE idmp-maxsize:int]",
+			Doc:  command.Doc{Summary: "Sets how many message ids a stream remembers per idempotent producer, and for how long.", Complexity: "O(1)"},
+		},
+		{
+			Name: "XIDMPRECORD", Since: "8.6.2", Arity: 5, Flags: command.Write | command.DenyOOM | command.Fast, Reply: "OK", Run: f.xidmprecord, Keys: at(1, update),
+			Args: "key pid iid stream-id",
+			Doc:  command.Doc{Summary: "Records the producer and message id of an existing entry. Used by replication.", Complexity: "O(1)"},
 		},
 		{
 			Name: "XCLAIM", Since: "5.0.0", Arity: -6, Flags: command.Write | command.Fast, Run: xclaim, Keys: at(1, update), Tips: unsure,

@@ -117,6 +117,8 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 			}
 		}
 		recopy(args[1])
+	case name == "XADD" && slices.ContainsFunc(args, isIdempotenceOption): // only a replica can apply its propagated form
+		recopy(args[0])
 	case strings.HasPrefix(name, "RESTORE") && n > 0: // the payload may hold expiry times or unsupported data
 		recopy(args[0])
 	default:
@@ -129,6 +131,10 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		}
 	}
 	return e, err
+}
+
+func isIdempotenceOption(word string) bool {
+	return strings.EqualFold(word, "IDMP") || strings.EqualFold(word, "IDMPAUTO")
 }
 
 // WrittenKeys returns a copy step for each key that a reply to COMMAND GETKEYSANDFLAGS does not mark as read-only.

@@ -27,12 +27,6 @@ func WarnIgnored(c *Config, warn func(name, problem string)) {
 			return "is set but has no effect. " + d.doc
 		})
 	}
-	watch("notify-keyspace-events", func(v *Values) string {
-		if classes := v.NotifyKeyspaceEvents & eventsUnsupported; classes != 0 {
-			return "includes the classes '" + formatEvents(classes) + "', which are not supported and publish no events."
-		}
-		return ""
-	})
 	watch("replica-ignore-maxmemory", func(v *Values) string {
 		if !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency == ConsistencyStrict {
 			return "is set but has no effect. In strict mode a replica must keep every acknowledged write."

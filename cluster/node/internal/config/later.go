@@ -45,8 +45,6 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"slot-migration-max-failover-repl-bytes", "0", "the limits of slot migration are not configurable"},
 	{"slowlog-entry-max-argc", "32", "the limit is always 32 arguments"},
 	{"slowlog-entry-max-string-len", "128", "the limit is always 128 bytes"},
-	{"stream-idmp-duration", "100", "idempotent stream producers are not supported"},
-	{"stream-idmp-maxsize", "100", "idempotent stream producers are not supported"},
 	{"vset-force-single-threaded-execution", "no", "there are no vector sets"},
 }
 

@@ -33,6 +33,7 @@ func redisConfig(t *testing.T) map[string]string {
 
 // only7_2 are directives that came after 7.0.
 var only7_2 = []string{
+	"stream-idmp-duration", "stream-idmp-maxsize",
 	"log-format", "log-timestamp-format", "cluster-blacklist-ttl", "cluster-manual-failover-timeout",
 	"cluster-announce-client-ipv4", "cluster-announce-client-ipv6", "cluster-announce-client-port", "cluster-announce-client-tls-port",
 	"cluster-announce-human-nodename", "locale-collate", "set-max-listpack-entries", "set-max-listpack-value",

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // directives returns the directive table, from which parsing, defaults, CONFIG and the reference page
@@ -374,6 +375,12 @@ func directives() []*directive {
 		integer("stream-node-max-entries", "", number, 0, math.MaxInt64, 100, mutable,
 			func(v *Values) *int64 { return &v.StreamNodeMaxEntries },
 			"Entries per node of a stream."),
+		integer("stream-idmp-duration", "", number, 1, value.StreamDedupMaxSeconds, 100, mutable,
+			func(v *Values) *int64 { return &v.StreamIdmpDuration },
+			"Seconds for which a stream remembers the message ids of idempotent producers. XCFGSET overrides it."),
+		integer("stream-idmp-maxsize", "", number, 1, value.StreamDedupMaxMessages, 100, mutable,
+			func(v *Values) *int64 { return &v.StreamIdmpMaxSize },
+			"Message ids that a stream remembers per idempotent producer. XCFGSET overrides it."),
 		integer("hll-sparse-max-bytes", "", memory, 0, math.MaxInt64, 3000, mutable,
 			func(v *Values) *int64 { return &v.HLLSparseMaxBytes },
 			"Bytes up to which a HyperLogLog is kept sparse."),
@@ -382,7 +389,7 @@ func directives() []*directive {
 			"How many keys are remembered for clients that cache."),
 		notifyDirective("notify-keyspace-events", "", mutable,
 			func(v *Values) *command.EventClass { return &v.NotifyKeyspaceEvents },
-			"Which keyspace events are published, as letters of KEg$lshzxetmdnA."),
+			"Which keyspace events are published, as letters of KESTIVg$lshzxetmdnocA."),
 		integer("busy-reply-threshold", "lua-time-limit", number, 0, math.MaxInt64, 5000, mutable,
 			func(v *Values) *int64 { return &v.BusyReplyThreshold },
 			"Milliseconds after which a script counts as slow and others are answered BUSY."),

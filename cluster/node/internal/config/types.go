@@ -170,8 +170,8 @@ type EvictionPolicy = store.Policy
 
 var evictionPolicyNames = []named[EvictionPolicy]{
 	{"volatile-lru", store.VolatileLRU}, {"volatile-lfu", store.VolatileLFU}, {"volatile-random", store.VolatileRandom},
-	{"volatile-ttl", store.VolatileTTL}, {"allkeys-lru", store.AllKeysLRU}, {"allkeys-lfu", store.AllKeysLFU},
-	{"allkeys-random", store.AllKeysRandom}, {"noeviction", store.NoEviction},
+	{"volatile-ttl", store.VolatileTTL}, {"volatile-lrm", store.VolatileLRM}, {"allkeys-lru", store.AllKeysLRU}, {"allkeys-lfu", store.AllKeysLFU},
+	{"allkeys-random", store.AllKeysRandom}, {"allkeys-lrm", store.AllKeysLRM}, {"noeviction", store.NoEviction},
 }
 
 // Consistency selects when a write is acknowledged.
@@ -278,13 +278,11 @@ func defaultOutputLimits() OutputLimits {
 var eventLetters = []named[command.EventClass]{
 	{"g", command.EventGeneric}, {"$", command.EventString}, {"l", command.EventList}, {"s", command.EventSet},
 	{"h", command.EventHash}, {"z", command.EventZSet}, {"x", command.EventExpired}, {"e", command.EventEvicted},
-	{"t", command.EventStream}, {"d", command.EventModule}, {"n", command.EventNew},
+	{"t", command.EventStream}, {"d", command.EventModule}, {"a", command.EventArray}, {"n", command.EventNew},
+	{"o", command.EventOverwritten}, {"c", command.EventTypeChanged},
 	{"K", command.EventKeyspace}, {"E", command.EventKeyevent}, {"m", command.EventMiss},
-	{"o", 1 << 25}, {"c", 1 << 26}, {"a", 1 << 27}, {"S", 1 << 28}, {"T", 1 << 29}, {"I", 1 << 30}, {"V", 1 << 31},
+	{"S", command.EventSubkeyspace}, {"T", command.EventSubkeyevent}, {"I", command.EventSubkeyspaceItem}, {"V", command.EventSubkeyspaceEvent},
 }
-
-// eventsUnsupported are the classes of Redis 8, o to V above, that are accepted with a warning and never published.
-const eventsUnsupported command.EventClass = 0x7f << 25
 
 const eventAll = command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
 	command.EventZSet | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule
@@ -312,7 +310,7 @@ func formatEvents(classes command.EventClass) string {
 	skip := command.EventClass(0)
 	if classes&eventAll == eventAll {
 		// n is not part of A, but Redis prints it only when A is not.
-		out, skip = "A", eventAll|command.EventNew
+		out, skip = "A", eventAll|command.EventArray|command.EventNew
 	}
 	for _, l := range eventLetters {
 		if classes&l.value != 0 && skip&l.value == 0 {

@@ -139,6 +139,8 @@ type Values struct {
 	ListCompressDepth             int64
 	StreamNodeMaxBytes            int64
 	StreamNodeMaxEntries          int64
+	StreamIdmpDuration            int64
+	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64
 	TrackingTableMaxKeys          int64
 	NotifyKeyspaceEvents          command.EventClass

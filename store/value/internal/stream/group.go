@@ -10,7 +10,7 @@ import (
 // may be set in a Group that EditGroup or CreateGroup returned.
 //
 // Invariant: an id is pending in the group if and only if it is in the list of exactly one
-// consumer, the one the pending entry names.
+// consumer, the one the pending entry names, or it is released and has NoOwner.
 type Group struct {
 	gen  uint64
 	s    *Stream // whose it is; of use only while gen is the Stream's
@@ -25,12 +25,14 @@ type Group struct {
 	slots []*Consumer // by Owner; nil ones are free
 	order []Owner     // by name
 	free  []Owner     // the nil slots
+
+	redelivery *redelivery // nil until Release or Claimable needs it
 }
 
 // Owner is the number of a consumer within its group, as long as it exists.
 type Owner uint32
 
-// NoOwner is the owner of pending entries while a group is being read, before its consumers are.
+// NoOwner is the owner of released entries, and of all while a group is being read, before its consumers are.
 const NoOwner = ^Owner(0)
 
 // Consumer is a reader within a group.
@@ -119,6 +121,7 @@ func (g *Group) RemoveConsumer(o Owner) int {
 			at, _ := g.pel.seek(id)
 			g.pel.remove(g.gen, at, &g.s.mem)
 			g.s.noteAcked(id)
+			g.redelivery.remove(g.s, id)
 		}
 	}
 	i, _ := g.find([]byte(c.Name))
@@ -141,6 +144,9 @@ func (g *Group) Get(id ID) (Pending, bool) {
 // Put makes an entry pending, or changes the pending one with its id. REQUIRES: Owner is a
 // consumer of the group.
 func (g *Group) Put(p Pending) {
+	if g.redelivery != nil {
+		g.redelivery.enqueue(g.s, p.ID, rankOf(p))
+	}
 	mem := &g.s.mem
 	at, ok := g.pel.seek(p.ID)
 	if !ok {
@@ -149,15 +155,16 @@ func (g *Group) Put(p Pending) {
 		return
 	}
 	if was := g.pel.at(at).Owner; was != p.Owner {
-		if was != NoOwner {
-			g.disown(was, p.ID)
-		}
+		g.disown(was, p.ID)
 		g.EditConsumer(p.Owner).pel.insert(g.gen, p.ID, mem)
 	}
 	g.pel.set(g.gen, at, p, mem)
 }
 
 func (g *Group) disown(o Owner, id ID) {
+	if o == NoOwner {
+		return
+	}
 	c := g.EditConsumer(o)
 	at, _ := c.pel.seek(id)
 	c.pel.remove(g.gen, at, &g.s.mem)
@@ -170,6 +177,7 @@ func (g *Group) Ack(id ID) bool {
 		g.disown(g.pel.at(at).Owner, id)
 		g.pel.remove(g.gen, at, &g.s.mem)
 		g.s.noteAcked(id)
+		g.redelivery.remove(g.s, id)
 	}
 	return ok
 }
@@ -197,13 +205,7 @@ func (g *Group) Own(id ID, o Owner) bool {
 }
 
 // AllOwned reports whether each pending entry has its consumer.
-func (g *Group) AllOwned() bool {
-	n := 0
-	for _, o := range g.order {
-		n += g.slots[o].pel.n
-	}
-	return n == g.pel.n
-}
+func (g *Group) AllOwned() bool { return g.Released() == 0 }
 
 // From is the first pending entry with an id not below that; false if there is none. With an
 // owner, the first of that consumer.
@@ -262,7 +264,7 @@ func (g *Group) copy(s *Stream) *Group {
 	s.mem -= g.tableBytes()
 	c.slots, c.order, c.free = slices.Clone(g.slots), slices.Clone(g.order), slices.Clone(g.free)
 	s.mem += c.tableBytes()
-	c.pel.shared = true
+	c.pel.shared, c.redelivery = true, g.redelivery.clone()
 	return &c
 }
 
@@ -275,7 +277,7 @@ func (g *Group) headBytes() int64 {
 func (c *Consumer) headBytes() int64 { return int64(unsafe.Sizeof(*c)) + int64(len(c.Name)) }
 
 func (g *Group) allBytes() int64 {
-	n := g.headBytes() + g.pel.bytes()
+	n := g.headBytes() + g.pel.bytes() + g.redelivery.bytes()
 	for _, o := range g.order {
 		n += g.slots[o].headBytes() + g.slots[o].pel.bytes()
 	}

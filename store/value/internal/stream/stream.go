@@ -74,6 +74,8 @@ type Stream struct {
 	// groupsShared: the array of groups belongs to a clone too.
 	groupsShared bool
 
+	dedup *Dedup // nil until a producer uses it
+
 	scan *ackScan // nil until TrimAcked runs, and when it must start over
 }
 
@@ -355,7 +357,7 @@ func (s *Stream) trimWithin(t *Trim) (taken int64) {
 // HasTombstones reports whether an entry taken out by XDEL might have stood between from and the
 // end.
 func (s *Stream) HasTombstones(from ID) bool {
-	if s.n == 0 || s.MaxDeleted.IsZero() || s.First.Compare(s.MaxDeleted) > 0 {
+	if s.n == 0 || s.MaxDeleted.IsZero() {
 		return false
 	}
 	return from.Compare(s.MaxDeleted) <= 0
@@ -374,7 +376,7 @@ func (s *Stream) Distance(id ID) int64 {
 	switch {
 	case s.n == 0 && last <= 0, last == 0:
 		return int64(s.Added)
-	case last > 0:
+	case last > 0, !id.IsZero() && id.Compare(s.MaxDeleted) < 0:
 		return ReadUnknown
 	}
 	if s.MaxDeleted.IsZero() || s.MaxDeleted.Compare(s.First) < 0 {
@@ -469,7 +471,7 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 
 // CheckMem panics if the account of memory is wrong. Tests call it.
 func (s *Stream) CheckMem() {
-	mem := int64(unsafe.Sizeof(*s)) + 8*int64(cap(s.groups)) + s.nodes.bytes() + s.scan.bytes()
+	mem := int64(unsafe.Sizeof(*s)) + 8*int64(cap(s.groups)) + s.nodes.bytes() + s.scan.bytes() + s.dedup.bytes()
 	n := 0
 	for _, p := range s.nodes.pages {
 		for _, nd := range p.items {

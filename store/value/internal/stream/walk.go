@@ -40,6 +40,9 @@ func Repack(old *Stream) *Stream {
 			g.EditConsumer(o).pel.ownAll(s.gen, &s.mem)
 		}
 	}
+	if s.dedup != nil {
+		s.EditDedup(s.dedup.window)
+	}
 	return &s
 }
 
