@@ -135,12 +135,12 @@ func (n *Node) infoFanout(s *stat.Section) {
 	f := &n.fanout.Stats
 	s.Counted("cluster_pubsub_sent", "published messages sent, per receiving node", &f.Sent)
 	s.Counted("cluster_pubsub_spared", "published messages not sent to a node without subscribers", &f.Spared)
-	s.Counted("cluster_pubsub_dropped", "published messages not sent for want of a connection or of room", &f.Dropped)
+	s.Counted("cluster_pubsub_dropped", "published messages dropped because a link was down or full", &f.Dropped)
 	s.Counted("cluster_pubsub_received", "published messages received from other nodes", &f.Received)
-	s.Counted("cluster_pubsub_unwanted", "of them, those for channels that nobody subscribed to", &f.Unwanted)
-	s.Counted("cluster_pubsub_torn", "long messages that did not come whole", &f.Torn)
-	s.Counted("cluster_pubsub_announced", "interests told to nodes that publish", &f.Announced)
-	s.Counted("cluster_pubsub_waits", "subscriptions that waited until other nodes knew", &f.Waits)
+	s.Counted("cluster_pubsub_unwanted", "messages received for channels without subscribers", &f.Unwanted)
+	s.Counted("cluster_pubsub_torn", "fragmented messages that arrived incomplete", &f.Torn)
+	s.Counted("cluster_pubsub_announced", "subscription updates sent to other nodes", &f.Announced)
+	s.Counted("cluster_pubsub_waits", "subscriptions that waited for acknowledgement by other nodes", &f.Waits)
 	s.Counted("cluster_pubsub_unanswered", "connections given up for a missing acknowledgement", &f.Unanswered)
 }
 

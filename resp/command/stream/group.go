@@ -173,9 +173,9 @@ func xgroupDelConsumer(c *command.Ctx) {
 func xgroupHelp(c *command.Ctx) {
 	c.Help(
 		"CREATE <key> <groupname> <id|$> [option]",
-		"    Make a consumer group. Options:",
+		"    Create a consumer group. Options:",
 		"    * MKSTREAM",
-		"      Make the stream too if it does not exist.",
+		"      Create the stream if it does not exist.",
 		"    * ENTRIESREAD entries_read",
 		"      How many entries the group has been given (for replication).",
 		"CREATECONSUMER <key> <groupname> <consumer>",

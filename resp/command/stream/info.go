@@ -208,10 +208,10 @@ func xinfoConsumers(c *command.Ctx) {
 func xinfoHelp(c *command.Ctx) {
 	c.Help(
 		"CONSUMERS <key> <groupname>",
-		"    Answer the consumers of a group.",
+		"    Return the consumers of a group.",
 		"GROUPS <key>",
-		"    Answer the consumer groups of a stream.",
+		"    Return the consumer groups of a stream.",
 		"STREAM <key> [FULL [COUNT <count>]]",
-		"    Answer what there is to know of a stream.",
+		"    Return information about a stream.",
 	)
 }

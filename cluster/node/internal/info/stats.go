@@ -14,7 +14,7 @@ func (n *Node) registerStats(s *stat.Section) {
 	net, d := &n.Server.Stats, &n.Dispatcher.Stats
 	n.registerCalls(s)
 	perSecond := func(of func(*sample) int64) func() int64 { return func() int64 { return n.rates.perSecond(of) } }
-	s.Int("instantaneous_ops_per_sec", "commands run in the last second or so", stat.Gauge, perSecond(func(r *sample) int64 { return r.ops }))
+	s.Int("instantaneous_ops_per_sec", "commands per second", stat.Gauge, perSecond(func(r *sample) int64 { return r.ops }))
 	s.Counted("total_net_input_bytes", "bytes read from clients", &net.NetInput)
 	s.Counted("total_net_output_bytes", "bytes written to clients", &net.NetOutput)
 	n.registerReplTraffic(s)
@@ -27,8 +27,8 @@ func (n *Node) registerStats(s *stat.Section) {
 	kbps("instantaneous_output_repl_kbps", func(r *sample) int64 { return r.replOut })
 	s.Counted("rejected_connections", "connections turned away at maxclients", &net.Rejected)
 	n.Repl.RegisterStats(s)
-	s.Int("expired_keys", "keys removed because their time had come", stat.Count, func() int64 { return n.Store.Stats().ExpiredKeys })
-	s.Int("expired_subkeys", "fields of hashes removed because their time had come", stat.Count, func() int64 { return n.Store.Stats().ExpiredFields })
+	s.Int("expired_keys", "keys deleted on expiry", stat.Count, func() int64 { return n.Store.Stats().ExpiredKeys })
+	s.Int("expired_subkeys", "hash fields deleted on expiry", stat.Count, func() int64 { return n.Store.Stats().ExpiredFields })
 	s.Float("expired_stale_perc", "estimated percentage of keys with a TTL that have expired but are not deleted yet", stat.Gauge, 2, n.StalePercent)
 	s.Counted("expired_time_cap_reached_count", "expiry rounds that ran out of time", &d.ExpireStopped)
 	s.Int("expire_cycle_cpu_milliseconds", "time spent in expiry rounds", stat.Count, func() int64 { return d.ExpireNs.Load() / 1e6 })
@@ -39,16 +39,16 @@ func (n *Node) registerStats(s *stat.Section) {
 		return total.Milliseconds()
 	})
 	s.OnReset(d.OverNs.Reset)
-	s.Int("current_eviction_exceeded_time", "milliseconds above maxmemory by now", stat.Gauge, func() int64 {
+	s.Int("current_eviction_exceeded_time", "milliseconds since memory use exceeded maxmemory", stat.Gauge, func() int64 {
 		current, _ := n.Dispatcher.OverMemory()
 		return current.Milliseconds()
 	})
 	s.Int("keyspace_hits", "lookups that found a key", stat.Count, func() int64 { return n.Store.Stats().Hits })
-	s.Int("keyspace_misses", "lookups that found none", stat.Count, func() int64 { return n.Store.Stats().Misses })
+	s.Int("keyspace_misses", "lookups of a missing key", stat.Count, func() int64 { return n.Store.Stats().Misses })
 	n.registerPubSub(s)
 	s.Int("tracking_total_keys", "keys that clients may cache", stat.Gauge, n.trackingGauge((*tracking.Table).Keys))
-	s.Int("tracking_total_items", "clients of all these keys", stat.Gauge, n.trackingGauge((*tracking.Table).Items))
-	s.Int("tracking_total_prefixes", "prefixes of clients that are told of all changes", stat.Gauge, n.trackingGauge((*tracking.Table).Prefixes))
+	s.Int("tracking_total_items", "tracked pairs of key and client", stat.Gauge, n.trackingGauge((*tracking.Table).Items))
+	s.Int("tracking_total_prefixes", "prefixes tracked in broadcast mode", stat.Gauge, n.trackingGauge((*tracking.Table).Prefixes))
 	s.Text("latest_fork_usec", "microseconds that the last snapshot, where Redis forks, stopped everything", func() string {
 		_, took := n.Snapshots.Cuts()
 		return strconv.FormatInt(took.Microseconds(), 10)
@@ -56,7 +56,7 @@ func (n *Node) registerStats(s *stat.Section) {
 	s.Int("total_forks", "snapshots begun, where Redis forks", stat.Count, func() int64 { cuts, _ := n.Snapshots.Cuts(); return cuts })
 	s.Int("migrate_cached_sockets", "connections kept for the next MIGRATE", stat.Gauge, func() int64 { return int64(n.Mover.Idle()) })
 	s.Int("slave_expires_tracked_keys", "keys that clients of this replica gave an expiry time", stat.Gauge, d.OwnExpires.Load)
-	s.Int("active_defrag_hits", "blocks moved together", stat.Count, func() int64 { return n.DefragMoves() })
+	s.Int("active_defrag_hits", "blocks moved by defragmentation", stat.Count, func() int64 { return n.DefragMoves() })
 	s.Int("active_defrag_misses", "", stat.Count, zero)
 	s.Int("active_defrag_key_hits", "keys moved by defragmentation", stat.Count, n.DefragKeyMoves)
 	s.Int("active_defrag_key_misses", "", stat.Count, zero)
@@ -68,8 +68,8 @@ func (n *Node) registerStats(s *stat.Section) {
 	})
 	s.Counted("unexpected_error_replies", "commands of the primary that failed here", &n.Repl.Counters.ApplyErrors)
 	n.registerConnections(s, &n.Repl.Counters.OutputLimit)
-	s.Int("instantaneous_eventloop_cycles_per_sec", "rounds in the last second or so", stat.Gauge, perSecond(func(r *sample) int64 { return r.rounds }))
-	s.Int("instantaneous_eventloop_duration_usec", "microseconds a round took lately", stat.Gauge, n.rates.roundMicros)
+	s.Int("instantaneous_eventloop_cycles_per_sec", "event loop cycles per second", stat.Gauge, perSecond(func(r *sample) int64 { return r.rounds }))
+	s.Int("instantaneous_eventloop_duration_usec", "recent average duration of an event loop cycle in microseconds", stat.Gauge, n.rates.roundMicros)
 	n.registerDenials(s)
 	s.OnReset(func() {
 		n.ACLLog.ResetCounts()
@@ -95,19 +95,19 @@ func (f *Frontend) registerCalls(s *stat.Section) {
 // registerConnections adds the lag counters to the output buffer disconnections.
 func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	net := &f.Server.Stats
-	s.Int("total_error_replies", "errors answered", stat.Count, f.Commands.ErrorReplies)
+	s.Int("total_error_replies", "error replies sent", stat.Count, f.Commands.ErrorReplies)
 	s.Int("log_lines_dropped", "log lines lost because the destination was blocked or failing", stat.Count, f.LogDropped)
 	s.Counted("dump_payload_sanitizations", "RESTORE payloads validated", f.PayloadsValidated)
 	s.Counted("total_reads_processed", "reads from client sockets", &net.Reads)
 	s.Counted("total_writes_processed", "writes to client sockets", &net.Writes)
-	s.Counted("io_uring_requests", "reads and writes of them that were done several at a time", &net.Together)
+	s.Counted("io_uring_requests", "socket reads and writes batched through io_uring", &net.Together)
 	threaded := boolInt(f.Loops > 1)
 	s.Int("io_threaded_reads_processed", "socket reads, if there are several event loops", stat.Count, func() int64 { return threaded * net.Reads.Load() })
 	s.Int("io_threaded_writes_processed", "socket writes, if there are several event loops", stat.Count, func() int64 { return threaded * net.Writes.Load() })
 	s.Counted("client_query_buffer_limit_disconnections", "clients closed for too long a request", &net.QueryLimit)
 	s.Counted("client_output_buffer_limit_disconnections", "clients closed for unread replies, and replicas for their lag", append([]*stat.Counter{&net.OutputLimit}, lag...)...)
 	s.Counted("client_idle_disconnections", "clients closed by timeout", &net.IdleClosed)
-	s.Counted("client_unauthenticated_disconnections", "clients closed for what they did before AUTH", &net.UnauthLimit)
+	s.Counted("client_unauthenticated_disconnections", "clients disconnected before authentication", &net.UnauthLimit)
 	s.Counted("client_protocol_errors", "clients closed for a protocol error", &net.BadProtocol)
 	s.Counted("accept_failures", "accepts that failed", &net.AcceptFails)
 	s.Counted("dropped_pushes", "messages to clients that were closing", &net.PushDropped)
@@ -115,7 +115,7 @@ func (f *Frontend) registerConnections(s *stat.Section, lag ...*stat.Counter) {
 	s.Int("reply_buffer_expands", "", stat.Count, zero)
 	s.Counted("eventloop_cycles", "rounds of the event loops", &net.Rounds)
 	s.Int("eventloop_duration_sum", "microseconds between the polls of the event loops", stat.Count, micros(net.RoundNs.Load))
-	s.Int("eventloop_duration_cmd_sum", "microseconds of them spent in commands", stat.Count, f.Commands.Micros)
+	s.Int("eventloop_duration_cmd_sum", "microseconds that event loops spent in commands", stat.Count, f.Commands.Micros)
 }
 
 func (f *Frontend) registerDenials(s *stat.Section) {
