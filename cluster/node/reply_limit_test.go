@@ -92,8 +92,9 @@ func TestBufferedWritesOfAScriptAreLimited(t *testing.T) {
 func TestKeysBufferedForBlockedClientsAreLimited(t *testing.T) {
 	s := serve(t, "script-memory-limit", "1mb")
 	c := s.dial()
-	require.Equal(t, "1", c.do("EVAL", "for i = 1, 1e5 do redis.call('xadd', i % 2, 'maxlen', 0, '*', 'f', 'v') end return 1", "0"))
+	const unreplicated = "redis.set_repl(redis.REPL_NONE) " // so that only key names are buffered
+	require.Equal(t, "1", c.do("EVAL", unreplicated+"for i = 1, 1e5 do redis.call('xadd', i % 2, 'maxlen', 0, '*', 'f', 'v') end return 1", "0"))
 	s.dial().send("BLPOP", "q", "0")
 	awaitBlocked(s, true, 1)
-	require.Contains(t, c.do("EVAL", "for i = 1, 1000 do redis.call('set', ('k'):rep(1e4), 1) end", "0"), "exceed script-memory-limit")
+	require.Contains(t, c.do("EVAL", unreplicated+"for i = 1, 1000 do redis.call('set', ('k'):rep(1e4), 1) end", "0"), "exceed script-memory-limit")
 }
