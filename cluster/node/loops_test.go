@@ -181,3 +181,25 @@ func TestReplicaWithSeveralLoopsCatchesUp(t *testing.T) {
 	require.Equal(t, "OK", r.do("DEBUG", "LOADAOF"))
 	require.Equal(t, want, r.do("DEBUG", "DIGEST"))
 }
+
+func TestWorkPostedDuringARoundDoesNotWaitForATick(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	c := s.dial()
+	id, err := strconv.ParseInt(c.do("CLIENT", "ID"), 10, 64)
+	require.NoError(t, err)
+	_, conn, _ := s.disp.Client(id)
+	const posts = 200
+	loop, ticks, done := conn.Loop(), map[int64]bool{}, make(chan struct{})
+	var post func(left int)
+	post = func(left int) {
+		if ticks[loop.Ticked()] = true; left == 0 {
+			close(done)
+			return
+		}
+		loop.Post(func() { post(left - 1) })
+	}
+	post(posts)
+	<-done
+	require.Less(t, len(ticks), posts/4)
+}

@@ -160,6 +160,7 @@ const (
 
 // wait polls, and if nothing is there and block is true sleeps until something is.
 func (p *poller) wait(block bool) {
+	block = block && !p.woken.Load() // serve may have consumed the event of a wake that came after takeWake
 	brisk := block && p.loop.srv.opts.Brisk && p.short >= shortParks
 	if !brisk || p.brief {
 		if p.poll(0); p.n > 0 || !block {
