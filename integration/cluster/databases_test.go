@@ -142,7 +142,10 @@ func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
 	replica.caughtUp(m.source)
 	replica.must("CONFIG SET cluster-replica-no-failover yes")
 	m.source.kill()
-	replica.eventually(patience, "sees the failure", func() bool { return strings.Contains(replica.try("CLUSTER", "NODES"), "master,fail ") })
+	replica.must("CONFIG SET cluster-node-timeout 1000")
+	replica.eventually(patience, "sees the failure", func() bool {
+		return strings.Contains(replica.try("CLUSTER", "NODES"), "master,fail") && replica.info("master_link_status") == "down"
+	})
 	require.Contains(t, replica.try("CLUSTER", "REPLICATE", "NO", "ONE"), "only copy")
 }
 
