@@ -23,7 +23,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Commit: n.commitTransfer, Dial: n.dialPeer, Room: n.roomForImport,
+		Commit: n.commitTransfer, AwaitFsync: n.awaitFsync, Dial: n.dialPeer, Room: n.roomForImport,
 	})
 }
 
@@ -54,6 +54,17 @@ func (n *Node) commitTransfer(ctx context.Context) bool {
 		n.aof.Commit()
 	}
 	return n.migration.commit(ctx)
+}
+
+// awaitFsync keeps a power failure just after a handoff from losing keys that were long durable at the source.
+func (n *Node) awaitFsync(ctx context.Context) error {
+	for offset := n.repl.Stream.Offset(); ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		if synced, on := n.aof.Fsynced(); !on || synced >= offset || n.cfg.Now().AppendFsync == FsyncNo {
+			return nil
+		}
+		n.aof.Commit()
+	}
+	return context.Cause(ctx)
 }
 
 // dialPeer logs in as a replica would. Clusters without replicas often have no masterauth, so requirepass is the fallback.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -142,4 +143,16 @@ func TestTrimmingDoesNotFailASnapshot(t *testing.T) {
 	m.source.awaitClean()
 	require.Equal(t, "ok", m.source.info("rdb_last_bgsave_status"))
 	require.Empty(t, m.source.info("db0"))
+}
+
+func TestHandoffWaitsForTheTargetsFsync(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--appendonly", "yes", "--no-appendfsync-on-rewrite", "yes")
+	require.Equal(t, "1", m.target.try("EVAL", "for i = 1, 1000 do redis.call('SET', '{'..KEYS[1]..'}'..i, i) end return 1", 1, ownedKey(t, m.target)))
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "rdb-key-save-delay", 100000))
+	require.Contains(t, m.target.try("BGSAVE"), "started") // suspends fsync
+	m.export(0)
+	require.Never(t, func() bool { return strings.Contains(m.source.try("CLUSTER", "GETSLOTMIGRATIONS"), "success") }, 500*time.Millisecond, 50*time.Millisecond)
+	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "rdb-key-save-delay", 0))
+	m.source.awaitJob("success")
 }

@@ -85,6 +85,8 @@ type Deps struct {
 	Listen func(Event)
 	// Commit waits until the journal so far would survive a failover, and reports whether the node then still holds its lease.
 	Commit func(context.Context) bool
+	// AwaitFsync waits until the append-only file, if it is synced at all, holds the journal so far.
+	AwaitFsync func(context.Context) error
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.

@@ -91,7 +91,7 @@ func (m *importer) serve(l *link) error {
 			return err
 		}
 		m.job.ackedAt.Store(time.Now().Unix())
-		ctx, cancel := context.WithTimeoutCause(m.job.ctx, peerTimeout, errors.New("timed out waiting for a replica, a pause or the slot map"))
+		ctx, cancel := context.WithTimeoutCause(m.job.ctx, peerTimeout, errors.New("timed out waiting for a replica, an fsync, a pause or the slot map"))
 		err = m.handle(ctx, f)
 		cancel()
 		if err != nil {
@@ -120,6 +120,9 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 		return m.apply(ctx, int(f.number), f.payload)
 	case f.kind == frameSync:
 		m.enter(m.job, catchingUp)
+		if err := m.AwaitFsync(ctx); err != nil {
+			return err
+		}
 		return m.commit(ctx)
 	case f.kind == frameReady:
 		return m.confirm(ctx, f.number)
