@@ -37,7 +37,7 @@ func TestJSONLogOfAProcess(t *testing.T) {
 			saved = entry.Keys
 		}
 	}
-	require.Equal(t, []string{"jemalloc-bg-thread", "activedefrag", "notify-keyspace-events"}, ignored)
+	require.Equal(t, []string{"jemalloc-bg-thread", "activedefrag"}, ignored)
 	require.Equal(t, 1, saved)
 	require.Contains(t, last, "ready to exit")
 }
