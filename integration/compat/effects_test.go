@@ -49,6 +49,11 @@ func TestWrappedSequences(t *testing.T) {
 	for n := range *sequences {
 		seq := g.wrap(g.sequence())
 		got, want := a.do(t, seq), b.do(t, seq)
+		// After a tolerated difference the users may differ, and FLUSHALL does not remove them.
+		dropUsers := [][]string{{"RESET"}, {"ACL", "DELUSER", "alice", "bob", "carol"}}
+		if string(a.do(t, dropUsers)[1]) != string(b.do(t, dropUsers)[1]) {
+			t.Logf("users differ after sequence %d\n%s", n, show(seq, got, want))
+		}
 		var inside [][]string // calls that EXEC will answer
 		for i, call := range seq {
 			if i >= len(got) || i >= len(want) {
