@@ -266,13 +266,18 @@ func (f family) xadd(c *command.Ctx) {
 		chosen = nil
 	}
 	switch {
+	case t.idmp.producer != nil && s.Dedup() == nil:
+		t.idmp.propagateFirst(c, id, fields, lim.StreamDedup)
+		if trimmed { // last, because Redis records only an entry that exists
+			c.PropagateAs([]byte("XTRIM"), key, []byte("MAXLEN"), appendInt(nil, int64(s.Len())))
+		}
 	case t.minds():
 		c.PropagateAs(slices.Concat(c.Argv[:2], t.idmp.words(), [][]byte{id.Append(nil)}, fields)...)
-		if t.at != 0 && t.trimMinding(c, s) > 0 {
-			c.Notify(command.EventStream, "xtrim", key)
-		}
 	case chosen != nil || t.Approx || t.refs != "":
 		t.propagate(c, s, chosen)
+	}
+	if t.minds() && t.at != 0 && t.trimMinding(c, s) > 0 {
+		c.Notify(command.EventStream, "xtrim", key)
 	}
 	if t.idmp.producer != nil || s.Dedup() != nil {
 		t.idmp.record(c, id, lim.StreamDedup)

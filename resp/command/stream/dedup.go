@@ -85,24 +85,22 @@ func (m *idempotence) suppress(c *command.Ctx, s *value.StreamLog, fields [][]by
 	return true
 }
 
-// record frees expired records, and remembers that the message, if any, created the entry id. Call it after all other propagation.
+// record frees expired records, and remembers that the message, if any, created the entry id.
 func (m *idempotence) record(c *command.Ctx, id value.StreamID, initial value.StreamDedupWindow) {
-	key := c.Argv[1]
-	s := amend(c, key)
-	first := s.Dedup() == nil
-	d := s.EditDedup(initial)
+	d := amend(c, c.Argv[1]).EditDedup(initial)
 	d.Expire(c.Txn.Now())
-	if m.producer == nil {
-		return
+	if m.producer != nil {
+		d.Record(m.producer, m.message, id)
 	}
-	d.Record(m.producer, m.message, id)
-	if first && !c.Obeys() {
-		// A replica may have other defaults. Correcting its window drops its records, so repeat this one.
-		propagateWindow(c, initial)
-		if s.Has(id) {
-			c.PropagateAs([]byte("XIDMPRECORD"), key, m.producer, m.message, id.Append(nil))
-		}
-	}
+}
+
+// propagateFirst sends a stream's first idempotent XADD. The window precedes the record, because a replica may have other
+// defaults and changing the window drops all records.
+func (m *idempotence) propagateFirst(c *command.Ctx, id value.StreamID, fields [][]byte, w value.StreamDedupWindow) {
+	text := id.Append(nil)
+	c.PropagateAs(slices.Concat(c.Argv[:2], [][]byte{text}, fields)...)
+	propagateWindow(c, w)
+	c.PropagateAs([]byte("XIDMPRECORD"), c.Argv[1], m.producer, m.message, text)
 }
 
 func propagateWindow(c *command.Ctx, w value.StreamDedupWindow) {
@@ -197,8 +195,12 @@ func (f family) xidmprecord(c *command.Ctx) {
 	case known && !c.Obeys():
 		c.Fail("ERR IID already exists for this producer with a different stream ID")
 	default:
+		initial := f.Limits().StreamDedup
+		if s.Dedup() == nil {
+			propagateWindow(c, initial)
+		}
 		c.Propagate()
-		(&idempotence{producer, message}).record(c, id, f.Limits().StreamDedup)
+		(&idempotence{producer, message}).record(c, id, initial)
 		c.Txn.Amended(c.Argv[1])
 		c.Out.OK()
 	}
