@@ -4,7 +4,7 @@
 #
 #   scripts/bench.sh [--quick] [--write] [SERVER...]
 #
-#   --quick   three rounds of 0.4 s instead of seven of 2 s
+#   --quick   three rounds of 0.3 s on 500,000 keys, instead of seven of 2 s on a million
 #   --write   also replace the results in docs/performance.md and docs/performance.svg
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
@@ -16,7 +16,7 @@ set -euo pipefail
 rounds=7 ms=2000 write=
 while (($#)); do
   case $1 in
-    --quick) rounds=3 ms=400 ;;
+    --quick) rounds=3 ms=300 keys=${KEYS:-500000} ;;
     --write) write=yes ;;
     -*) die "usage: scripts/bench.sh [--quick] [--write] [SERVER...]" ;;
     *) break ;;

@@ -15,9 +15,9 @@ serve() { SEXTANT_CPUPROFILE=$work/$2.prof start "$1" "$work/sextant" "${@:3}"; 
 exercise() {
   local workload bench=(redis-benchmark -p "$port" -q -r 100000 -P 16 -n 100000)
   for workload in SET GET SET GET 'SET EX' HSET MSET MGET 'Lua token bucket' 'Lua table loop'; do
-    load 0 "$workload" 16 --milliseconds 1500
+    load 0 "$workload" 16 --milliseconds 1200
   done
-  for workload in SET GET; do load 0 "$workload" 1 --milliseconds 2000; done
+  for workload in SET GET; do load 0 "$workload" 1 --milliseconds 1500; done
   "${bench[@]}" -d 64 -t incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange_100
   "${bench[@]}" hget myhash element:__rand_int__
   "${bench[@]}" zadd ranking __rand_int__ element:__rand_int__
