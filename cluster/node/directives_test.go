@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 func TestJSONLogOfAProcess(t *testing.T) {
@@ -96,8 +98,13 @@ func TestInfoMeasuresBackgroundWork(t *testing.T) {
 	require.Equal(t, "1", c.info("dump_payload_sanitizations"))
 	eventually(t, func() bool { return c.info("expired_stale_perc") == "100.00" }, "a stale key")
 
-	c.do("EVAL", `for i = 1, 100000 do redis.call('SET', i, ARGV[1]) end
-		for i = 1, 100000 do if i % 8 > 0 then redis.call('DEL', i) end end`, "0", strings.Repeat("v", 100))
+	keys := "100000"
+	if arena.Checked { // it moves blocks for as long as there are any
+		keys = "100"
+	}
+	c.do("EVAL", `for i = 1, ARGV[2]+0 do redis.call('SET', i, ARGV[1]) end
+		for i = 1, ARGV[2]+0 do if i % 8 > 0 then redis.call('DEL', i) end end`, "0", strings.Repeat("v", 100), keys)
 	eventually(t, func() bool { return c.info("active_defrag_key_hits") != "0" }, "defragmentation")
+	require.Equal(t, "OK", c.do("FLUSHALL"))
 	eventually(t, func() bool { return c.info("active_defrag_running") == "0" }, "its end")
 }
