@@ -107,6 +107,16 @@ func (m *Machine) claimants() (out []*peer) {
 	return out
 }
 
+// holdsClaim reports whether p claims a slot that no stronger claim has taken. The row of a dead node keeps the claims it has lost.
+func (m *Machine) holdsClaim(p *peer) bool {
+	if len(p.row.Slots) == 0 {
+		return false
+	}
+	m.refreshOwners()
+	k, known := m.index(p.row.ID)
+	return known && m.owned[k].count > 0
+}
+
 // ownerNode is the node that serves s in my view.
 func (m *Machine) ownerNode(s slot.Slot) *peer {
 	m.refreshOwners()

@@ -11,14 +11,14 @@ import (
 )
 
 // electors are the nodes whose suspicion counts: the voters, or before there are any the
-// primaries that claim slots (S10).
+// primaries that own slots (S10).
 func (m *Machine) electors() []bus.NodeID {
 	if m.formed() {
 		return m.voters
 	}
 	var out []bus.NodeID
 	for _, p := range m.nodes {
-		if len(p.row.Slots) > 0 {
+		if m.holdsClaim(p) {
 			out = append(out, p.row.ID)
 		}
 	}
@@ -31,7 +31,7 @@ func (m *Machine) elector(id bus.NodeID) bool {
 		return has(m.voters, id)
 	}
 	p := m.find(id)
-	return p != nil && len(p.row.Slots) > 0
+	return p != nil && m.holdsClaim(p)
 }
 
 func has(ids []bus.NodeID, id bus.NodeID) bool {

@@ -193,7 +193,7 @@ func (m *Machine) heardMajority() Mono {
 func (m *Machine) slotOwnersHeard() Mono {
 	heard := m.lead.heard[:0]
 	for _, p := range m.nodes {
-		if p != m.me && len(p.row.Slots) > 0 {
+		if p != m.me && m.holdsClaim(p) {
 			at := p.plainAt
 			if p.addedAt > m.vote.bootAt { // met just now; of those known before my start I must hear: they may have formed without me
 				at = max(at, p.addedAt)

@@ -173,6 +173,7 @@ func TestRedisCLIRecoversALostMajority(t *testing.T) {
 	proc.Redis(t)
 	c := newCluster(t, shortTimeout)
 	nodes := c.formSkewed() // redis-cli repairs one slot at a time
+	c.awaitSettled()
 	c.write()
 	c.kill(nodes[1:]...)
 	c.awaitSuspected(nodes[1:]...)
