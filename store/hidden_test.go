@@ -43,3 +43,29 @@ func TestHiddenKeysAreNotListedExpiredOrEvicted(t *testing.T) {
 	require.Equal(t, 1, deleted)
 	require.EqualValues(t, 2, txn.VisibleKeys())
 }
+
+// DBSIZE locks one stripe when it sees no hidden slot. An import can begin before it reads the count.
+func TestKeyCountOnOneStripeOmitsKeysHiddenMeanwhile(t *testing.T) {
+	s, err := New(Options{})
+	require.NoError(t, err)
+	defer s.Close()
+	set := func(key string) {
+		var txn Txn
+		txn.Begin(s, 1000, slot.OfString(key))
+		defer txn.End()
+		txn.SetString([]byte(key), []byte("v"), NoExpire)
+	}
+	set("shown")
+	_, counted := s.CountedKeys(0)
+	require.True(t, counted)
+
+	var hidden slot.Set
+	hidden.Add(slot.OfString("imported"))
+	s.Hide(hidden)
+	set("imported")
+
+	var txn Txn
+	txn.Begin(s, 1000, 0)
+	defer txn.End()
+	require.EqualValues(t, 1, txn.VisibleKeys())
+}
