@@ -129,13 +129,7 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	if s := e.Find([]byte(sha)); s != nil {
 		if load {
 			e.mu.Lock()
-			if !s.loaded {
-				s.loaded = true
-				if s.prev != nil {
-					s.unlink()
-					e.evictIt--
-				}
-			}
+			e.pinLocked(s)
 			e.mu.Unlock()
 		}
 		return s, ""
@@ -147,6 +141,9 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if there := e.scripts[sha]; there != nil { // another loop was quicker
+		if load {
+			e.pinLocked(there)
+		}
 		return there, ""
 	}
 	e.scripts[sha] = s
@@ -164,6 +161,14 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 		}
 	}
 	return s, ""
+}
+
+// pinLocked exempts a script from eviction.
+func (e *Engine) pinLocked(s *Script) {
+	if s.loaded = true; s.prev != nil {
+		s.unlink()
+		e.evictIt--
+	}
 }
 
 // Flush forgets all scripts (SCRIPT FLUSH).
