@@ -13,6 +13,9 @@ func (t *Txn) Borrow() { t.borrowed = true }
 // NotesTouched reports whether the transaction keeps Touched notes.
 func (t *Txn) NotesTouched() bool { return t.touch }
 
+// NotesTouched reports whether a transaction that begins now would keep Touched notes.
+func (s *Store) NotesTouched() bool { return s.noting.Load() != 0 }
+
 // HoldsAll reports whether every stripe is held.
 func (t *Txn) HoldsAll() bool {
 	n := 0
