@@ -9,7 +9,7 @@
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
 # Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 20),
-# SUITES (any of: production standalone persistence costs).
+# SUITES (any of: production standalone bullmq persistence costs).
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
 
@@ -25,11 +25,11 @@ while (($#)); do
 done
 cpus=$(nproc)
 rounds=${ROUNDS:-$rounds} ms=${MILLISECONDS:-$ms} io_threads=${IO_THREADS:-$((cpus < 4 ? 2 : cpus > 16 ? 8 : cpus / 2))}
-suites=${SUITES:-production standalone persistence costs}
+suites=${SUITES:-production standalone bullmq persistence costs}
 positive ROUNDS "$rounds"
 positive MILLISECONDS "$ms"
 positive IO_THREADS "$io_threads"
-for suite in $suites; do [[ $suite =~ ^(production|standalone|persistence|costs)$ ]] || die "unknown suite $suite"; done
+for suite in $suites; do [[ $suite =~ ^(production|standalone|bullmq|persistence|costs)$ ]] || die "unknown suite $suite"; done
 if ((!$#)); then
   peers=$(. "$root/scripts/lib.sh" && install_peers >&2 && echo "$SEXTANT_PEERS")
   set -- "$peers"/redis-server=*/bin/redis-server "$peers"/valkey-server=*/bin/valkey-server
@@ -67,7 +67,7 @@ figures() {
   before=$(cpu "$1")
   "${@:2}" >"$work/report"
   read -r rate cost p99 < <(awk -v a="$before" -v b="$(cpu "$1")" '/requests completed/ { n = $1 } /throughput summary/ { rate = $3 }
-    /avg +min/ { getline; p99 = $5 } END { print rate, (b - a) * 1e6 / n, p99 }' "$work/report")
+    /avg +min/ { getline; p99 = $5 } END { print rate + 0, (b - a) * 1e6 / n, p99 }' "$work/report")
 }
 
 # measure SERVER WORKLOAD DEPTH
@@ -96,6 +96,18 @@ suite_standalone() {
   each fill MSET
   for workload in SET GET MSET 'Lua token bucket' 'Lua table loop'; do turns measure "$workload" 16; done
   for workload in SET GET; do turns measure "$workload" 1; done
+}
+
+bullmq_jobs() {
+  NODE_PATH=$work/node_modules figures "$1" node "$root/scripts/bench-bullmq.js" $((port + $1)) $((ms * 8))
+  record "$1" cpu 'BullMQ job' "$cost"
+}
+
+suite_bullmq() {
+  command -v npm >/dev/null || { echo "skipping BullMQ: npm not found" >&2; return; }
+  npm install --silent --ignore-scripts --prefix "$work" bullmq@6.9.0 ioredis@6.2.0 >&2 || die "npm could not install BullMQ"
+  each start_one
+  turns bullmq_jobs
 }
 
 restart() {
