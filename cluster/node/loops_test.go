@@ -203,3 +203,34 @@ func TestWorkPostedDuringARoundDoesNotWaitForATick(t *testing.T) {
 	<-done
 	require.Less(t, len(ticks), posts/4)
 }
+
+func TestScriptDelaysOnlyTheClientsOfItsStripe(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "event-loops", "2", "busy-reply-threshold", "0")
+	var onLoop [2][]*client
+	for i := range 8 {
+		c := s.dial()
+		c.do("PING")
+		onLoop[i%2] = append(onLoop[i%2], c)
+	}
+	script, waiting, leaving, other := onLoop[0][0], onLoop[1][0], onLoop[1][1], onLoop[1][2]
+	t.Cleanup(s.disp.EndScripts)
+	script.send("EVAL_RO", "while true do end", "1", "{a}")
+	eventually(t, s.disp.ScriptAlive, "the script runs")
+
+	write := func(c *client, requests string) {
+		_, err := c.Write([]byte(requests))
+		require.NoError(t, err)
+	}
+	write(waiting, request("INCR", "b")+request("CLIENT", "REPLY", "SKIP")+request("INCR", "{a}n")+"INCR {a}n\r\n")
+	require.Equal(t, "1", waiting.read())
+	write(leaving, request("INCR", "b")+"SET {a}left \"x y\"\r\n")
+	require.Equal(t, "2", leaving.read())
+	require.NoError(t, leaving.Close())
+	require.Equal(t, "3", other.do("INCR", "b"))
+
+	s.disp.EndScripts()
+	require.Equal(t, "2", waiting.read())
+	eventually(t, func() bool { return other.do("GET", "{a}left") == "x y" }, "the write of the closed connection runs")
+	require.Equal(t, "2", other.do("GET", "{a}n"))
+}

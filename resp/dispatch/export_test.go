@@ -3,7 +3,7 @@ package dispatch
 import "github.com/sextantdb/sextant/resp/server"
 
 // SomeoneWaits reports whether a loop's worker waits for stripes.
-func (d *Dispatcher) SomeoneWaits() bool { return d.someoneWaits() }
+func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
 
 // Scripts is how many scripts run or are about to.
 func (d *Dispatcher) Scripts() int64 { return d.scripts.Load() }

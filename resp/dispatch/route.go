@@ -50,7 +50,7 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 			return false
 		}
 		if !w.lock(flags) {
-			w.reject(c, cmd, w.d.busyError())
+			w.lockFailed(c, cmd)
 			return false
 		}
 		holds := w.d.holds.Load()

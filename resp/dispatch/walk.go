@@ -3,7 +3,6 @@ package dispatch
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -65,6 +64,8 @@ type worker struct {
 	waker    // see wake.go
 	warmer   store.Warmer
 	prefetch prefetcher
+	yielded  bool             // the call gave way to the loop's other clients; see awaitLock
+	spunAt   int64            // mono of the last round in which spinning for a stripe failed
 	known    []store.KnownKey // the keys of the call that foresee has hashed
 }
 
@@ -102,11 +103,12 @@ func (w *worker) serve(c *client, argv [][]byte) {
 		s.Set(session.ReplySkipping)
 	}
 	caching := s.Any(session.TrackCaching)
+	w.yielded = false
 	w.walk(c, argv)
-	if w.asking && s.Any(session.Multi) { // what ASKING said holds for the transaction that MULTI has begun, to its end
+	if w.asking && (w.yielded || s.Any(session.Multi)) { // what ASKING said holds for the transaction that MULTI has begun, to its end
 		s.Set(session.AskingOnce)
 	}
-	if c.postponed != nil { // it walks anew later, and what the client said about it holds then
+	if c.postponed != nil || w.yielded { // it walks anew later, and what the client said about it holds then
 		if s.Any(session.ReplySkipping) {
 			s.Clear(session.ReplySkipping)
 			s.Set(session.ReplySkip)
@@ -314,7 +316,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 			return true
 		}
 	} else if !w.lock(w.narrow(cmd, flags)) {
-		w.reject(c, cmd, d.busyError())
+		w.lockFailed(c, cmd)
 		return true
 	}
 	if Gate(d.gates.Load()) != gates && !c.trusted {
@@ -357,146 +359,6 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		return false
 	}
 	return true
-}
-
-// lock begins the Txn over what the call needs. While another worker runs a script it does not wait for ever, so that a
-// loop whose client wants what the script holds can go on to say BUSY: then it reports false, and has locked nothing.
-func (w *worker) lock(flags command.Flags) bool {
-	if w.client.trusted { // no loop waits with it
-		if !w.tryLock(flags) {
-			w.begin(flags)
-		}
-		return true
-	}
-	for w.lockOnce(flags) {
-		if flags&command.RunsScript == 0 || !w.d.someoneWaits() {
-			return true
-		}
-		w.txn.End() // they could not know that a script comes, and shall not wait for its end
-		time.Sleep(lockWaitLeast)
-	}
-	return false
-}
-
-func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) || w.awaitLock(flags) }
-
-// awaitLock is lockOnce when somebody else has had a stripe.
-func (w *worker) awaitLock(flags command.Flags) bool {
-	// Most stripes are free again within a microsecond, and sleeping stalls every client of this loop for much longer.
-	for tries := 0; tries < lockSpins && flags&command.WholeDB == 0; tries += len(w.slots) {
-		if w.tryLock(flags) {
-			return true
-		}
-	}
-	starves := false
-	defer func() {
-		if starves {
-			w.d.starving.Add(-1)
-		}
-	}()
-	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
-		if w.within || Gate(w.d.gates.Load())&GateBusy != 0 {
-			return false
-		}
-		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
-			starves = true
-			w.d.starving.Add(1)
-		}
-		time.Sleep(wait)
-		if w.tryLock(flags) {
-			return true
-		}
-	}
-	w.begin(flags)
-	w.waits.Store(false)
-	return true
-}
-
-// makeWay keeps a script from beginning while a call starves: scripts that overlap never leave all stripes free at once. That
-// call waits only for those that run, and gives up when one of them runs over its time.
-func (w *worker) makeWay() {
-	for wait := lockWaitLeast; w.d.starving.Load() > 0 && !w.within; wait = min(2*wait, lockWaitMost) {
-		time.Sleep(wait)
-	}
-}
-
-// noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
-// have its stripes before it begins: it counts in Dispatcher.scripts before it locks, and looks at waits once it has.
-func (w *worker) noScript(flags command.Flags) bool {
-	w.waits.Store(true)
-	others := w.d.scripts.Load()
-	if flags&command.RunsScript != 0 {
-		others--
-	}
-	if others > 0 {
-		w.waits.Store(false)
-	}
-	return others <= 0
-}
-
-// someoneWaits reports whether a loop's worker waits for stripes.
-func (d *Dispatcher) someoneWaits() bool {
-	for _, w := range d.workers {
-		if w.waits.Load() {
-			return true
-		}
-	}
-	return false
-}
-
-// reach begins the Txn over slots, for work outside of calls. It reports false, and has locked nothing, when a script runs
-// that holds some of them.
-func (w *worker) reach(slots ...slot.Slot) bool {
-	if w.txn.TryBegin(w.d.store, w.nowMs, slots...) {
-		return true
-	}
-	if !w.noScript(0) {
-		return false
-	}
-	w.txn.Begin(w.d.store, w.nowMs, slots...)
-	w.waits.Store(false)
-	return true
-}
-
-// postLater has post run f on its loop in a while: a script holds what it needs.
-func postLater(post func(f func()), f func()) { time.AfterFunc(lockWaitMost, func() { post(f) }) }
-
-// lockSpins is how many stripe locks a worker tries before it sleeps.
-const lockSpins = 4096
-
-// How long a worker rests between two looks at stripes that a script holds.
-const (
-	lockWaitLeast = 10 * time.Microsecond
-	lockWaitMost  = time.Millisecond
-)
-
-func (w *worker) begin(flags command.Flags) {
-	if flags&command.WholeDB != 0 {
-		w.txn.BeginAll(w.d.store, w.nowMs)
-		return
-	}
-	w.txn.Begin(w.d.store, w.nowMs, w.slots...)
-	w.tellSpot()
-}
-
-func (w *worker) tryLock(flags command.Flags) bool {
-	if flags&command.WholeDB != 0 {
-		return w.txn.TryBeginAll(w.d.store, w.nowMs)
-	}
-	if !w.txn.TryBegin(w.d.store, w.nowMs, w.slots...) {
-		return false
-	}
-	w.tellSpot()
-	return true
-}
-
-// tellSpot saves the Txn that has just begun from hashing the call's keys again.
-func (w *worker) tellSpot() {
-	if w.sole > 0 {
-		w.txn.Know(w.argv[w.sole], w.spot)
-	} else {
-		w.txn.KnowAll(w.known)
-	}
 }
 
 // collect fills w.slots with the slots the call touches. In a cluster they must be one.

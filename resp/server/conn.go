@@ -55,6 +55,7 @@ type Conn struct {
 	detached    bool
 	inTurn      bool   // commands of this connection are being executed further up the stack
 	inDo        bool   // so is a function given to Do: a call that was set aside may be run again there
+	yielded     bool   // the running command called Yield
 	dirty       bool   // in loop.dirty
 	ready       bool   // in loop.ready: input waits that may hold whole requests
 	holding     bool   // in loop.holding

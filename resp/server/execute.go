@@ -96,6 +96,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			l.prefetch(known)
 		}
 		var argv [][]byte
+		start := used
 		if parsed = len(known) > 0 && !c.unauth; parsed {
 			argv, l.Note = known[0].Argv, known[0].Note
 			l.Request = buf[used : used+known[0].n]
@@ -122,7 +123,6 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			}
 		}
 		c.cur = buf[used:]
-		l.commands++
 		c.mark = c.position()
 		if l.srv.settings.Load().limitsReplies(c.Class()) {
 			c.beginReply()
@@ -132,6 +132,12 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			c.endReply()
 		}
 		l.Request = nil
+		if c.yielded {
+			c.yielded, l.yields, used = false, true, start
+			l.makeReady(c)
+			break
+		}
+		l.commands++
 		executed++
 		if c.duePushes() {
 			c.takePushes() // the command's own pushes directly follow its reply

@@ -46,6 +46,7 @@ type Loop struct {
 	scanAt      int   // index in all of the next timeout check
 	alarm       int64 // pending alarm in Mono, or 0
 	again       bool  // see Again
+	yields      bool  // a request has yielded in this round
 	stopping    bool
 	mailSpare   mail // swapped with the mailbox's lists
 	mailPending bool // Interlude left mail in the mailbox
@@ -162,6 +163,7 @@ func (l *Loop) round() {
 		l.checkTimeouts()
 	}
 	l.closeScheduled()
+	executed := l.commands
 	l.flushStats()
 	if tick {
 		before := time.Now()
@@ -174,6 +176,7 @@ func (l *Loop) round() {
 	took := int64(time.Since(began))
 	l.srv.Stats.RoundNs.Add(took)
 	l.srv.Stats.LongestRoundNs.Max(took)
+	l.restAfterYields(executed)
 }
 
 // flushStats adds the round's counts to the shared counters.

@@ -1,0 +1,162 @@
+package dispatch
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// lock begins the Txn over the stripes that the call needs. If a script holds one, it may return false with nothing locked. The
+// caller must then call lockFailed.
+func (w *worker) lock(flags command.Flags) bool {
+	if w.client.trusted { // it does not run on an event loop
+		if !w.tryLock(flags) {
+			w.begin(flags)
+		}
+		return true
+	}
+	for w.lockOnce(flags) {
+		if flags&command.RunsScript == 0 || !w.d.anyLoopWaits() {
+			return true
+		}
+		w.txn.End() // a loop that is already blocked on a stripe must not wait for this script
+		time.Sleep(lockWaitLeast)
+	}
+	return false
+}
+
+// lockFailed schedules the call for the next round, or answers BUSY.
+func (w *worker) lockFailed(c *client, cmd *command.Command) {
+	if w.yielded {
+		c.conn.Yield()
+	} else {
+		w.reject(c, cmd, w.d.busyError())
+	}
+}
+
+func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) || w.awaitLock(flags) }
+
+// awaitLock handles contention. While a script runs, a request with keys yields, so that the loop serves its other clients. A call
+// that needs all stripes, or that was postponed earlier, polls instead.
+func (w *worker) awaitLock(flags command.Flags) bool {
+	// Most stripes are free again within a microsecond, and sleeping stalls every client of this loop for much longer.
+	for tries := 0; tries < lockSpins && flags&command.WholeDB == 0 && w.spunAt != w.mono; tries += len(w.slots) {
+		if w.tryLock(flags) {
+			return true
+		}
+	}
+	starves := false
+	defer func() {
+		if starves {
+			w.d.starving.Add(-1)
+		}
+	}()
+	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
+		if w.within || Gate(w.d.gates.Load())&GateBusy != 0 {
+			return false
+		}
+		if flags&command.WholeDB == 0 && same(w.request.argv, w.argv) {
+			w.yielded, w.spunAt = true, w.mono
+			return false
+		}
+		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
+			starves = true
+			w.d.starving.Add(1)
+		}
+		time.Sleep(wait)
+		if w.tryLock(flags) {
+			return true
+		}
+	}
+	w.begin(flags)
+	w.waits.Store(false)
+	return true
+}
+
+// makeWay keeps a script from beginning while a call starves: scripts that overlap never leave all stripes free at once. That
+// call waits only for those that run, and gives up when one of them runs over its time.
+func (w *worker) makeWay() {
+	for wait := lockWaitLeast; w.d.starving.Load() > 0 && !w.within; wait = min(2*wait, lockWaitMost) {
+		time.Sleep(wait)
+	}
+}
+
+// noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
+// have its stripes before it begins: it counts in Dispatcher.scripts before it locks, and looks at waits once it has.
+func (w *worker) noScript(flags command.Flags) bool {
+	w.waits.Store(true)
+	others := w.d.scripts.Load()
+	if flags&command.RunsScript != 0 {
+		others--
+	}
+	if others > 0 {
+		w.waits.Store(false)
+	}
+	return others <= 0
+}
+
+// anyLoopWaits reports whether a loop's worker waits for stripes.
+func (d *Dispatcher) anyLoopWaits() bool {
+	for _, w := range d.workers {
+		if w.waits.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// reach begins the Txn over slots, for work outside of calls. It reports false, and has locked nothing, when a script runs
+// that holds some of them.
+func (w *worker) reach(slots ...slot.Slot) bool {
+	if w.txn.TryBegin(w.d.store, w.nowMs, slots...) {
+		return true
+	}
+	if !w.noScript(0) {
+		return false
+	}
+	w.txn.Begin(w.d.store, w.nowMs, slots...)
+	w.waits.Store(false)
+	return true
+}
+
+// postLater has post run f on its loop in a while: a script holds what it needs.
+func postLater(post func(f func()), f func()) { time.AfterFunc(lockWaitMost, func() { post(f) }) }
+
+// lockSpins is how many stripe locks a worker tries before it sleeps.
+const lockSpins = 4096
+
+// Backoff between attempts on stripes that a script holds.
+const (
+	lockWaitLeast = 10 * time.Microsecond
+	lockWaitMost  = time.Millisecond
+)
+
+func (w *worker) begin(flags command.Flags) {
+	if flags&command.WholeDB != 0 {
+		w.txn.BeginAll(w.d.store, w.nowMs)
+		return
+	}
+	w.txn.Begin(w.d.store, w.nowMs, w.slots...)
+	w.tellSpot()
+}
+
+func (w *worker) tryLock(flags command.Flags) bool {
+	if flags&command.WholeDB != 0 {
+		return w.txn.TryBeginAll(w.d.store, w.nowMs)
+	}
+	if !w.txn.TryBegin(w.d.store, w.nowMs, w.slots...) {
+		return false
+	}
+	w.tellSpot()
+	return true
+}
+
+// tellSpot saves the Txn that has just begun from hashing the call's keys again.
+func (w *worker) tellSpot() {
+	if w.sole > 0 {
+		w.txn.Know(w.argv[w.sole], w.spot)
+	} else {
+		w.txn.KnowAll(w.known)
+	}
+}
