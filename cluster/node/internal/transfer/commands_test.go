@@ -50,6 +50,14 @@ func TestMigrateSlotsArguments(t *testing.T) {
 	}
 }
 
+func TestOldProtocolIsBlamedOnlyOnceVotersHaveSettled(t *testing.T) {
+	v := twoShards()
+	v.Protocol = 1
+	require.Contains(t, unsupported(v), "TRYAGAIN")
+	v.VotersSettled = true
+	require.Contains(t, unsupported(v), "release 0.1.0")
+}
+
 func FuzzMigrateSlots(f *testing.F) {
 	for args := range exportRefusals {
 		f.Add([]byte(withNodeIDs(args)))
