@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -251,6 +252,9 @@ func (g *grid) client() *redis.ClusterClient {
 // stanza is one package of apt's catalogue: real keys and values.
 type stanza struct{ name, text string }
 
+// aptCatalogue is read once, because that takes a second of CPU time.
+var aptCatalogue = sync.OnceValues(exec.Command("apt-cache", "dumpavail").Output)
+
 // stanzas returns up to limit (0: all) package stanzas: apt's catalogue where there is one,
 // else the installed packages.
 func stanzas(t testing.TB, limit int) (all []stanza) {
@@ -268,7 +272,7 @@ func stanzas(t testing.TB, limit int) (all []stanza) {
 		}
 		sc := bufio.NewScanner(bytes.NewReader(b))
 		sc.Buffer(nil, 1<<20)
-		for sc.Scan() {
+		for (limit == 0 || len(all) < limit) && sc.Scan() {
 			line := sc.Text()
 			if line == "" {
 				flush()
@@ -281,7 +285,7 @@ func stanzas(t testing.TB, limit int) (all []stanza) {
 		}
 		flush()
 	}
-	if out, err := exec.Command("apt-cache", "dumpavail").Output(); err == nil {
+	if out, err := aptCatalogue(); err == nil {
 		read(out)
 	}
 	if len(all) < 1000 {

@@ -122,8 +122,8 @@ func TestGrowAndShrink(t *testing.T) {
 	replica.eventually(patience, "follows the fourth", func() bool { return replica.info("master_port") == strconv.Itoa(fourth.port) })
 
 	began := time.Now()
-	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", g.nodes[0].id(), "--cluster-to", fourth.id(), "--cluster-slots", "300", "--cluster-yes")
-	t.Logf("300 empty slots moved in %v", time.Since(began).Round(time.Millisecond))
+	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", g.nodes[0].id(), "--cluster-to", fourth.id(), "--cluster-slots", "20", "--cluster-yes")
+	t.Logf("20 empty slots moved in %v", time.Since(began).Round(time.Millisecond))
 	out := g.run("redis-cli", "--cluster", "check", door)
 	assert.Contains(t, out, "[OK] All nodes agree about slots configuration.")
 	assert.Contains(t, out, "[OK] All 16384 slots covered.")
@@ -133,7 +133,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 	// Back again, key by key: the key goes first, for SETSLOT refuses to give a slot away that has keys.
 	require.Equal(t, "1", fourth.try("DEL", key))
-	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", fourth.id(), "--cluster-to", g.nodes[0].id(), "--cluster-slots", "300", "--cluster-yes")
+	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", fourth.id(), "--cluster-to", g.nodes[0].id(), "--cluster-slots", "20", "--cluster-yes")
 	fourth.eventually(patience, "a primary without slots follows whoever took the last one", func() bool { return fourth.info("role") == "slave" })
 
 	gone := fourth.id()

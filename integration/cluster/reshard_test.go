@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,7 +28,13 @@ type counters struct {
 	work   sync.WaitGroup
 }
 
-func counterKey(i int) string { return "counter:" + strconv.Itoa(i) }
+// counterKey puts every tenth counter in slot 0, so that even a small reshard moves keys that are being written.
+func counterKey(i int) string {
+	if i%10 == 0 {
+		return inSlot0("counter:" + strconv.Itoa(i))
+	}
+	return "counter:" + strconv.Itoa(i)
+}
 
 // countUp begins to write to n keys, some of them many-elemented, one with a long string.
 func countUp(g *grid, n int) *counters {
@@ -43,7 +48,7 @@ func countUp(g *grid, n int) *counters {
 				select {
 				case <-c.stop:
 					return
-				default:
+				case <-time.After(time.Millisecond): // leaves CPU time for the move
 				}
 				var err error
 				switch i % 3 {
@@ -109,9 +114,10 @@ func TestReshardUnderWrites(t *testing.T) {
 	t.Parallel()
 	for name, tool := range map[string]func(g *grid, a, b *process){
 		"redis-cli": func(g *grid, a, b *process) {
-			out := g.run("redis-cli", "--cluster", "reshard", a.addr(), "--cluster-from", a.id(), "--cluster-to", b.id(), "--cluster-slots", "200", "--cluster-yes", "--cluster-pipeline", "20")
-			assert.Equal(g.t, 200, strings.Count(out, "from "+a.addr()+" to "+b.addr()+":"), "slots moved")
-			g.run("redis-cli", "--cluster", "rebalance", a.addr())
+			out := g.run("redis-cli", "--cluster", "reshard", a.addr(), "--cluster-from", a.id(), "--cluster-to", b.id(), "--cluster-slots", "40", "--cluster-yes", "--cluster-pipeline", "20")
+			assert.Equal(g.t, 40, strings.Count(out, "from "+a.addr()+" to "+b.addr()+":"), "slots moved")
+			out = g.run("redis-cli", "--cluster", "rebalance", a.addr(), "--cluster-threshold", "0.1")
+			assert.Contains(g.t, out, "slots from "+b.addr()+" to "+a.addr())
 		},
 		"sextant": func(g *grid, a, b *process) {
 			out := g.run(binary, "cluster", "reshard", a.addr(), "--from", a.id(), "--to", b.id(), "--slots", "1000", "--yes")
@@ -166,12 +172,12 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 	tool.Start()
 	// on waits until more slots have moved. It reports false when the tool has ended.
 	on := func(slots int) bool {
-		for from := -1; !tool.HasEnded(); time.Sleep(time.Millisecond) { // it tells by what it prints
-			all := regexp.MustCompile(`(?m)^>>> moving slots: (\d+) of 5000$`).FindAllStringSubmatch(tool.Out.String(), -1)
-			if len(all) == 0 {
+		for from := -1; !tool.HasEnded(); time.Sleep(5 * time.Millisecond) { // it tells by what it prints
+			const label = ">>> moving slots: "
+			out, at := tool.Out.String(), 0
+			if _, err := fmt.Sscanf(out[max(strings.LastIndex(out, label), 0):], label+"%d of", &at); err != nil {
 				continue
 			}
-			at, _ := strconv.Atoi(all[len(all)-1][1])
 			if from < 0 {
 				from = at
 			}
@@ -182,7 +188,7 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 		return false
 	}
 	swaps, killed := 0, (*process)(nil)
-	for on(400) && killed == nil {
+	for killed == nil && on(400) {
 		leads, follows := []*process{a, b}[swaps%2], heirs[[]*process{a, b}[swaps%2]]
 		if follows.info("role") == "master" {
 			leads, follows = follows, leads
