@@ -25,7 +25,7 @@ func startGuarded(t testing.TB, id byte, passwords ...string) *guardedNode {
 	g.setPasswords(passwords...)
 	g.setMembers()
 	g.testNode = start(t, id, func(o *Options) {
-		o.Auth, o.HandshakeTimeout = AuthNone, o.DeadAfter*10
+		o.Auth = AuthNone
 		o.Access = &Access{
 			Policy: func() Policy { return *g.policy.Load() }, Members: func() []Target { return *g.members.Load() },
 			Keys: keys, Save: func([]byte) error { return nil },
@@ -36,7 +36,7 @@ func startGuarded(t testing.TB, id byte, passwords ...string) *guardedNode {
 
 // startKeyless starts a node that shakes hands as release 0.1.0 does.
 func startKeyless(t testing.TB, id byte) *testNode {
-	return start(t, id, func(o *Options) { o.Auth, o.HandshakeTimeout = AuthNone, o.DeadAfter*10 })
+	return start(t, id, func(o *Options) { o.Auth = AuthNone })
 }
 
 func (g *guardedNode) setMembers(members ...Target) { g.members.Store(&members) }

@@ -119,7 +119,7 @@ func startOn(t testing.TB, n byte, l net.Listener, change func(*Options)) *testN
 	r := newRecorder()
 	opts := Options{
 		Self: Identity{ID: nodeID(n), Cluster: 7}, Auth: AuthHMAC, Secret: testSecret, Owner: r, Events: r.event, Seed: uint64(n),
-		HandshakeTimeout: time.Second, Heartbeat: 50 * time.Millisecond, DeadAfter: 5 * time.Second,
+		HandshakeTimeout: time.Minute, Heartbeat: 50 * time.Millisecond, DeadAfter: time.Minute,
 		RedialMin: 5 * time.Millisecond, RedialMax: 50 * time.Millisecond,
 	}
 	if change != nil {
@@ -359,7 +359,7 @@ func TestDialerProvesNothingToAnImpostor(t *testing.T) {
 	nc, err := l.Accept()
 	require.NoError(t, err)
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(5 * time.Second))
+	nc.SetDeadline(time.Now().Add(time.Minute))
 	var h hello
 	_, err = io.ReadFull(nc, h[:])
 	require.NoError(t, err)
@@ -376,7 +376,7 @@ func dialRaw(t testing.TB, addr string) net.Conn {
 	nc, err := net.Dial("tcp", addr)
 	require.NoError(t, err)
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(10 * time.Second))
+	nc.SetDeadline(time.Now().Add(time.Minute))
 	return nc
 }
 
@@ -511,10 +511,10 @@ func TestRubbishAndSilence(t *testing.T) {
 	io.WriteString(nc, "GET / HTTP/1.1\r\n")
 	_, err := nc.Read(make([]byte, 1))
 	require.Error(t, err)
-	for range 20 { // more than MaxHandshakes who say nothing
-		dialRaw(t, b.addr)
-	}
 	soon(t, "given up", func() bool {
+		if b.Stats.Rejects[Busy].Load() == 0 || b.Stats.Rejects[Silent].Load() == 0 {
+			dialRaw(t, b.addr) // silent dialers, until they exceed MaxHandshakes and time out
+		}
 		return b.Stats.Rejects[Silent].Load() > 0 && b.Stats.Rejects[Busy].Load() > 0 && b.Stats.Rejects[Rubbish].Load() > 0
 	})
 	require.Empty(t, b.history())
@@ -578,25 +578,32 @@ func TestPulse(t *testing.T) {
 }
 
 func TestBudgets(t *testing.T) {
-	b := start(t, 2, nil)
+	// Pipes have no buffer, so frames stay queued however late the writer runs.
+	m := NewMemory()
+	node := func(n byte, change func(*Options)) *testNode {
+		l, err := m.Listen(fmt.Sprintf("host%d:1", n))
+		require.NoError(t, err)
+		return startOn(t, n, l, change)
+	}
+	b := node(2, nil)
 	b.block = make(chan struct{})
 	unblock := sync.OnceFunc(func() { close(b.block) })
 	defer unblock()
-	a := start(t, 1, func(o *Options) {
+	a := node(1, func(o *Options) {
 		o.Budget = [numChannels]int{64 << 10, 128 << 10, 256 << 10}
-		o.DeadAfter = 10 * time.Second
+		o.Dial = m.Dialer("host1")
 	})
 	a.SetPeers([]Target{b.target()})
 	linked(t, a, b)
 	frame := make([]byte, 10<<10)
-	sent := 0
-	soon(t, "full", func() bool { // b reads nothing: its sockets fill, then our budget
-		if a.Send(b.id, Bulk, frame) {
-			sent++
-			return false
-		}
-		return true
-	})
+	require.True(t, a.Send(b.id, Bulk, frame))
+	soon(t, "the reader blocks", func() bool { return b.Stats.FramesIn.Load() == 1 })
+	require.True(t, a.Send(b.id, Bulk, frame))
+	soon(t, "the writer blocks", func() bool { return a.Links()[0].Used == 0 })
+	sent := 2
+	for a.Send(b.id, Bulk, frame) {
+		sent++
+	}
 	require.Positive(t, a.Stats.Dropped[Bulk].Load())
 	require.Positive(t, a.OverLimit())
 	info := a.Links()[0]
@@ -642,9 +649,7 @@ func TestPubSubHasItsOwnConnection(t *testing.T) {
 
 // Both begin to publish at the same moment, so both dial: the connection that gives way carries nothing that is lost.
 func TestSimultaneousPublishers(t *testing.T) {
-	// A message is given up when its dial fails (target.run), and a loaded machine may take seconds for a handshake.
-	patient := func(o *Options) { o.HandshakeTimeout, o.DeadAfter = time.Minute, time.Minute }
-	a, b := start(t, 1, patient), start(t, 2, patient)
+	a, b := start(t, 1, nil), start(t, 2, nil)
 	a.SetPeers([]Target{b.target()})
 	b.SetPeers([]Target{a.target()})
 	linked(t, a, b)
@@ -684,10 +689,11 @@ func TestReconnectsAreBounded(t *testing.T) {
 	}()
 	defer l.Close()
 	a := start(t, 1, func(o *Options) { o.RedialMin, o.RedialMax = 10*time.Millisecond, 200*time.Millisecond })
+	began := time.Now()
 	a.SetPeers([]Target{{ID: nodeID(2), Addrs: []string{l.Addr().String()}}})
-	time.Sleep(time.Second)
-	// 10+20+40+80+160+200+… with jitter: about 9 in a second, never more than one per half RedialMin.
-	require.InDelta(t, 9, accepts.Load(), 6)
+	soon(t, "seven dials", func() bool { return accepts.Load() >= 7 })
+	// Jitter shortens a pause by at most half.
+	require.GreaterOrEqual(t, time.Since(began), (10+20+40+80+160+200)*time.Millisecond/2)
 
 	// A peer that authenticates and then hangs up without a frame does not reset the backoff.
 	b := start(t, 3, nil)
