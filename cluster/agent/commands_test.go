@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"bufio"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os/exec"
 	"regexp"
@@ -17,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/client"
@@ -280,30 +279,12 @@ func TestClusterLooksInBothProtocols(t *testing.T) {
 
 // compareWithRedis holds the shapes of our replies against those of a real cluster of six.
 func compareWithRedis(t *testing.T, ours *shell) {
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("no redis-server")
-	}
 	var addrs []string
-	for len(addrs) < 6 {
-		p := 20000 + rand.IntN(1300)*2
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(p+10000))
-		if err != nil {
-			continue
-		}
-		l.Close()
-		cmd := exec.Command("redis-server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(), "--save", "")
-		out, err := cmd.StdoutPipe()
-		require.NoError(t, err)
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-		lines := bufio.NewScanner(out)
-		ready := false
-		for !ready && lines.Scan() {
-			ready = strings.Contains(lines.Text(), "Ready to accept connections")
-		}
-		if ready {
-			addrs = append(addrs, "127.0.0.1:"+strconv.Itoa(p))
-		}
+	for _, port := range proc.FreePorts(t, 6) {
+		addr := "127.0.0.1:" + strconv.Itoa(port)
+		server := proc.Prepare(t, proc.Redis(t), "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(), "--save", "")
+		server.Serve(patience, func() bool { return strings.Contains(server.Out.String(), "Ready to accept connections") })
+		addrs = append(addrs, addr)
 	}
 	args := append(append([]string{"--cluster", "create"}, addrs...), "--cluster-replicas", "1", "--cluster-yes")
 	out, err := exec.Command("redis-cli", args...).CombinedOutput()

@@ -529,8 +529,7 @@ func TestProbe(t *testing.T) {
 	assert.Equal(t, "connection refused", reach("127.0.0.1", open))
 }
 
-// An idle cluster must cost next to nothing; see DESIGN's figures. The bound is per node and
-// generous, for a busy machine.
+// An idle cluster must cost next to nothing; run this with -cpuprofile to see its cost.
 func BenchmarkIdleCluster(b *testing.B) {
 	g := newGrid(b, 6)
 	g.form(3)
