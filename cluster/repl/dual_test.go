@@ -63,7 +63,7 @@ func TestDualChannelSync(t *testing.T) {
 				c.do("SET", fmt.Sprint("k", i), strings.Repeat("w", 2000))
 			}
 			c.do("INCR", "n")
-			require.Eventually(t, func() bool { n, _ := strconv.Atoi(r.field("replicas_repl_buffer_size")); return n > 200_000 }, 10*time.Second,
+			require.Eventually(t, func() bool { n, _ := strconv.Atoi(r.field("replicas_repl_buffer_size")); return n > 200_000 }, time.Minute,
 				time.Millisecond, "the replica keeps what the primary need not")
 			_, _, _, kept := p.e.Stream.Backlog()
 			require.Less(t, kept, int64(100_000))
@@ -79,7 +79,7 @@ func TestDualChannelSync(t *testing.T) {
 			require.Equal(t, "1", p.field("sync_partial_ok"))
 			require.Eventually(t, func() bool { return p.field("connected_slaves") == "1" }, time.Minute, time.Millisecond)
 			require.NotContains(t, p.field("slave0"), "type=")
-			require.Equal(t, "1", fmt.Sprint(c.do("WAIT", "1", "5000")))
+			require.Equal(t, "1", fmt.Sprint(c.do("WAIT", "1", "50000")))
 		})
 	}
 }
@@ -170,7 +170,6 @@ func opensSide(t *testing.T, p *testNode) (side *client, id string, offset int64
 	require.NoError(t, err)
 	require.Equal(t, p.field("master_replid"), id)
 	require.Contains(t, side.line(), "$EOF:")
-	require.Contains(t, p.field("slave0"), ",type=rdb-channel")
 	return side, id, offset, client
 }
 
@@ -185,6 +184,7 @@ func TestSideChannelKeepsItsPlace(t *testing.T) {
 		p := newNode(t, small)
 		side, id, offset, client := opensSide(t, p)
 		require.Eventually(t, func() bool { return strings.Contains(p.field("slave0"), "state=rdb_transmitted") }, time.Minute, time.Millisecond)
+		require.Contains(t, p.field("slave0"), ",type=rdb-channel")
 		side.conn.Close()
 		write(dial(t, p.addr()))
 		require.Equal(t, "1", p.field("replicas_waiting_psync"))

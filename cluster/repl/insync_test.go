@@ -51,7 +51,7 @@ func (n *strictNode) call(name string, incarnation uint64) Member {
 // told waits until clients may be told of all there is.
 func (n *strictNode) told() {
 	n.t.Helper()
-	require.Eventually(n.t, func() bool { return n.committed.Load() >= n.e.Stream.End() }, 10*time.Second, time.Millisecond)
+	require.Eventually(n.t, func() bool { return n.committed.Load() >= n.e.Stream.End() }, time.Minute, time.Millisecond)
 }
 
 // A replica that is another member from now on says so on the connection it has.

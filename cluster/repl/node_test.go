@@ -722,18 +722,3 @@ func effects(db int, commands ...[]string) *command.Effects {
 	}
 	return e
 }
-
-// all reads everything a cursor has.
-func all(t *testing.T, c *Cursor) []byte {
-	t.Helper()
-	var got []byte
-	for {
-		p, ok := c.Next()
-		require.True(t, ok)
-		if p == nil {
-			return got
-		}
-		got = append(got, p...)
-		c.Advance(len(p))
-	}
-}

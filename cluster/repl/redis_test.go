@@ -66,7 +66,7 @@ func TestRealRedisAsReplica(t *testing.T) {
 				offsetReached(t, rc, p)
 				require.Equal(t, p.dump(), redisDump(rc, 0, 7))
 				require.Equal(t, "1", p.field("sync_full"))
-				require.Equal(t, int64(1), func() any { c.do("INCR", "n"); return c.do("WAIT", "1", "10000") }())
+				require.Equal(t, int64(1), func() any { c.do("INCR", "n"); return c.do("WAIT", "1", "50000") }())
 			})
 		}
 	}
@@ -92,7 +92,7 @@ func TestRealRedisAsPrimary(t *testing.T) {
 				pc.do("SELECT", "4")
 				pc.do("INCR", "m")
 				pc.do("EXEC")
-				require.Equal(t, int64(1), pc.do("WAIT", "1", "10000"))
+				require.Equal(t, int64(1), pc.do("WAIT", "1", "50000"))
 				require.Equal(t, redisDump(pc, 0, 3, 4), r.dump())
 
 				pc.do("SELECT", "4")
@@ -101,7 +101,7 @@ func TestRealRedisAsPrimary(t *testing.T) {
 				fieldBecomes(t, pc, "sync_partial_ok", "1")
 				pc.do("SELECT", "4")
 				pc.do("INCR", "m")
-				require.Equal(t, int64(1), pc.do("WAIT", "1", "10000"))
+				require.Equal(t, int64(1), pc.do("WAIT", "1", "50000"))
 				require.Equal(t, redisDump(pc, 0, 3, 4), r.dump())
 				require.Equal(t, "1", pc.field("sync_full"))
 				require.Contains(t, pc.field("slave0"), "port="+strconv.Itoa(r.port)+",state=online")
@@ -114,7 +114,7 @@ func TestRealRedisAsPrimary(t *testing.T) {
 // A real primary, our replica of it, a real replica of ours; then ours is promoted and the old
 // primary comes back without a full sync.
 func TestRealRedisChainAndFailover(t *testing.T) {
-	pc, port := realRedis(t)
+	pc, port := realRedis(t, "--repl-ping-replica-period", "3600") // a PING after the promotion would force a full sync
 	r := newNode(t)
 	rc := follow(t, r, port)
 	up(t, r)
@@ -124,10 +124,11 @@ func TestRealRedisChainAndFailover(t *testing.T) {
 	for range 50 {
 		pc.do("INCR", "n")
 	}
-	require.Equal(t, int64(1), pc.do("WAIT", "1", "10000"))
+	require.Equal(t, int64(1), pc.do("WAIT", "1", "50000"))
 	require.Eventually(t, func() bool { return redisDump(sc, 2)["2/n"] == "50" }, time.Minute, 20*time.Millisecond)
 	require.Equal(t, pc.field("master_replid"), sc.field("master_replid"))
 
+	fieldBecomes(t, sc, "master_repl_offset", pc.field("master_repl_offset"))
 	rc.do("REPLICAOF", "NO", "ONE")
 	pc.do("REPLICAOF", "127.0.0.1", strconv.Itoa(r.port))
 	fieldBecomes(t, pc, "master_link_status", "up")

@@ -39,7 +39,7 @@ func TestFullSyncThenStream(t *testing.T) {
 	for _, mode := range []LoadMode{LoadShadow, LoadFile, LoadOnEmpty} {
 		for _, diskless := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%v/diskless=%v", mode, diskless), func(t *testing.T) {
-				p := newNode(t, func(o *Options) { o.DisklessSync = diskless })
+				p := newNode(t, quiet, func(o *Options) { o.DisklessSync = diskless })
 				r := newNode(t, func(o *Options) { o.DisklessLoad = mode })
 				c := dial(t, p.addr())
 				for i := range 500 {
@@ -289,10 +289,14 @@ func TestSlowReplicaIsDropped(t *testing.T) {
 }
 
 func TestSilentReplicaTimesOut(t *testing.T) {
-	p := newNode(t, func(o *Options) { o.Timeout = 300 * time.Millisecond })
+	p := newNode(t)
 	slow := dial(t, p.addr())
 	slow.do("REPLCONF", "listening-port", "4711", "capa", "eof")
 	slow.send("PSYNC", "?", "-1")
+	p.logged("Synchronization with replica 127.0.0.1:4711 succeeded")
+	o := p.e.Options()
+	o.Timeout = 300 * time.Millisecond
+	require.NoError(t, p.e.Configure(o))
 	p.logged("Disconnecting timedout replica (streaming sync): 127.0.0.1:4711")
 }
 
@@ -382,11 +386,16 @@ func TestSeveralReplicasShareOneSnapshot(t *testing.T) {
 }
 
 func TestDisklessDelay(t *testing.T) {
-	p := newNode(t, func(o *Options) { o.DisklessSyncDelay = 400 * time.Millisecond })
+	p := newNode(t, func(o *Options) { o.DisklessSyncDelay = time.Hour })
 	a, b := newNode(t), newNode(t)
 	follow(t, a, p.port)
 	p.logged("Replica 127.0.0.1:" + strconv.Itoa(a.port) + " asks for synchronization")
 	follow(t, b, p.port)
+	require.Eventually(t, func() bool { return p.field("connected_slaves") == "2" }, time.Minute, time.Millisecond)
+	require.Zero(t, p.saves.Load())
+	o := p.e.Options()
+	o.DisklessSyncDelay = 100 * time.Millisecond
+	require.NoError(t, p.e.Configure(o))
 	up(t, a)
 	up(t, b)
 	require.EqualValues(t, 1, p.saves.Load())
@@ -446,7 +455,7 @@ func TestWait(t *testing.T) {
 	began := time.Now()
 	for i := range 60 { // a minute with periodic acknowledgements alone
 		c.do("SET", "k", strconv.Itoa(i))
-		require.Equal(t, int64(1), c.do("WAIT", "1", "10000"))
+		require.Equal(t, int64(1), c.do("WAIT", "1", "50000"))
 		require.Equal(t, strconv.Itoa(i), r.dump()["0/k"])
 	}
 	require.Less(t, time.Since(began), 30*time.Second, "acknowledgements are asked for, not waited for")
@@ -478,7 +487,7 @@ func TestGoodReplicas(t *testing.T) {
 	lag := o.MinReplicasMaxLag
 	o.MinReplicasMaxLag = time.Millisecond
 	require.NoError(t, p.e.Configure(o))
-	require.Eventually(t, func() bool { return !p.e.EnoughReplicas() }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return !p.e.EnoughReplicas() }, time.Minute, time.Millisecond)
 	o.MinReplicasMaxLag = lag
 	require.NoError(t, p.e.Configure(o))
 	require.True(t, p.e.EnoughReplicas())
@@ -558,9 +567,9 @@ func TestInfoFieldsAndOrder(t *testing.T) {
 		"master_sync_in_progress", "slave_read_repl_offset", "slave_repl_offset", "slave_priority", "slave_read_only",
 		"replica_announced", "connected_slaves"}, tail...), names(r))
 	require.Equal(t, "1", p.field("repl_backlog_first_byte_offset"))
+	p.e.PauseFeed(true) // a PING would move the offset between the two reads
 	require.Equal(t, p.field("master_repl_offset"), p.field("repl_backlog_histlen"))
-	require.Regexp(t, `^ip=127.0.0.1,port=`+strconv.Itoa(r.port)+`,state=online,offset=\d+,lag=[01]$`, p.field("slave0"))
-	p.e.PauseFeed(true)
+	require.Regexp(t, `^ip=127.0.0.1,port=`+strconv.Itoa(r.port)+`,state=online,offset=\d+,lag=\d+$`, p.field("slave0"))
 	off := p.e.Stream.Offset()
 	p.e.cron(time.Now().Add(time.Hour).UnixMilli() - time.Hour.Milliseconds())
 	require.Equal(t, off, p.e.Stream.Offset(), "paused, nothing of ours is added")

@@ -249,7 +249,7 @@ func (noRand) Read([]byte) (int, error) { return 0, errors.New("no dice") }
 
 // A file must never have an offset behind its data.
 func TestPositionOfAReplica(t *testing.T) {
-	p, r := newNode(t), newNode(t)
+	p, r := newNode(t, quiet), newNode(t) // a replica has no position while it applies a PING
 	require.Nil(t, r.e.Position(), "a primary that keeps nothing has no history")
 	follow(t, r, p.port)
 	up(t, r)
