@@ -95,7 +95,7 @@ func TestEmbeddedNodeLeavesTheHostAlone(t *testing.T) {
 	require.NotEqual(t, dir, cwd)
 	require.Contains(t, c.do("DEBUG", "RESTART"), "embedded")
 
-	for text, want := range map[string]string{"daemonize yes": "does not support daemonize", "hz 1\nnonsense": "at line 2"} {
+	for text, want := range map[string]string{"daemonize yes": "does not support daemonize", "hz 1\nnonsense": "at line 2", "dir " + dir: "Options.Dir"} {
 		_, err := StartNode(t.Context(), Options{Config: text})
 		require.ErrorContains(t, err, want)
 	}

@@ -112,6 +112,9 @@ func embeddedConfig(text string, dir dataDir, clustered bool) (*Config, error) {
 	if v := cfg.Now(); v.Daemonize || v.Supervised != SupervisedNo || v.PIDFile != "" || v.LogFile != "" || v.SyslogEnabled {
 		return nil, errors.New("an embedded node does not support daemonize, supervised, pidfile, logfile or syslog-enabled")
 	}
+	if cfg.Now().Dir != dir.path {
+		return nil, errors.New("an embedded node takes its directory from Options.Dir, not from the dir directive")
+	}
 	cfg.Embedded = true
 	cfg.Change(func(v *Values) {
 		if v.UnixSocket != "" {
