@@ -128,7 +128,7 @@ func TestReplicaOfACluster(t *testing.T) {
 	require.Equal(t, "QUEUED", p.do("SET", "{t}a", "1"))
 	require.Equal(t, "QUEUED", p.do("SET", "{t}b", "2"))
 	require.Equal(t, "[OK OK]", p.do("EXEC"))
-	require.Equal(t, "1", p.do("WAIT", "1", "10000"))
+	require.Equal(t, "1", p.do("WAIT", "1", "50000"))
 	moved := fmt.Sprintf("-MOVED 15891 127.0.0.1:%d", all[0].port)
 	require.Equal(t, moved, r.do("GET", "{t}a"))
 	require.Equal(t, moved, r.do("SET", "{t}a", "x"), "not READONLY: there is someone who can")

@@ -94,8 +94,9 @@ type Node struct {
 	pastLoaded    atomic.Bool                     // the node has led or replicated since the load
 	cannotPersist atomic.Bool                     // writes are refused with MISCONF
 	restore       restoreState
-	loadingNow    atomic.Bool // a file is being loaded
-	syncing       atomic.Bool // a full sync is being loaded in place of the old data
+	loadPatience  time.Duration // loadingPatience, unless a test changes it before Start
+	loadingNow    atomic.Bool   // a file is being loaded
+	syncing       atomic.Bool   // a full sync is being loaded in place of the old data
 	libraries     libraries
 	scripts       *lua.Engine // immutable
 	stopping      atomic.Bool
@@ -127,7 +128,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := notYet(v); err != nil {
 		return nil, err
 	}
-	n := &Node{roles: newRoleQueue(), quit: make(chan struct{}), over: make(chan int, 1)}
+	n := &Node{roles: newRoleQueue(), quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {

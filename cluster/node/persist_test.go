@@ -54,13 +54,14 @@ func TestBgsaveIsInProgressAtOnce(t *testing.T) {
 	s := serve(t)
 	c := s.dial()
 	require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "100", "key", "100"))
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "10000")) // a save takes a second: a busy machine asks five questions meanwhile
 	for range 3 {
+		require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "1000000"))
 		require.Equal(t, "Background saving started", c.do("BGSAVE"))
 		require.Equal(t, "1", c.info("rdb_bgsave_in_progress"))
 		require.Equal(t, "-ERR Background save already in progress", c.do("BGSAVE"))
 		require.Equal(t, "-ERR Background save already in progress", c.do("BGSAVE", "SCHEDULE"))
 		require.Equal(t, "-ERR Background save already in progress", c.do("SAVE"))
+		require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 		eventually(t, func() bool { return c.info("rdb_bgsave_in_progress") == "0" }, "done")
 		require.Equal(t, "ok", c.info("rdb_last_bgsave_status"))
 	}
@@ -150,6 +151,7 @@ func TestReloadLosesNothing(t *testing.T) {
 		}
 	}()
 	c := s.dial()
+	eventually(t, func() bool { return c.do("EXISTS", "n") == "1" }, "the writer runs")
 	for range 4 {
 		require.Equal(t, "OK", c.do("DEBUG", "RELOAD"))
 	}

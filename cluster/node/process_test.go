@@ -160,6 +160,7 @@ func TestShortLoadsAreWaitedFor(t *testing.T) {
 	require.Equal(t, "OK", c.do("SAVE"))
 	s.Stop()
 	again := build(t, s.dir, s.port, "key-load-delay", "5000")
+	again.loadPatience = patience
 	early := again.dial()
 	early.send("DBSIZE")
 	require.NoError(t, again.Start())

@@ -240,7 +240,7 @@ func TestPubSubLongMessage(t *testing.T) {
 
 // What a primary is told reaches the subscribers of its replica.
 func TestPublishReachesReplicas(t *testing.T) {
-	primary := serve(t)
+	primary := serve(t, "repl-diskless-sync-delay", "0")
 	replica := serve(t, "replicaof", "127.0.0.1 "+strconv.Itoa(primary.port))
 	sub, pub := replica.dial(), primary.dial()
 	eventually(t, func() bool { return sub.info("master_link_status") == "up" }, "the link is up")

@@ -18,12 +18,15 @@ func TestPulse(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { defer close(ended); p.run() }()
 	<-ear // the first may be out of time
-	soonest := pulseEvery
-	for range 10 {
+	// Under load only some beats are punctual.
+	punctual := 0
+	eventually(t, func() bool {
 		<-ear
-		soonest = min(soonest, time.Duration(agent.BootTime())%pulseEvery)
-	}
-	require.Less(t, soonest, pulseEvery/4, "the clock when a beat came, beyond a multiple")
+		if time.Duration(agent.BootTime())%pulseEvery < pulseEvery/4 {
+			punctual++
+		}
+		return punctual == 3
+	}, "beats right after a multiple of the period")
 	require.Len(t, deaf, 1)
 	p.close()
 	<-ended

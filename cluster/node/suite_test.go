@@ -220,7 +220,7 @@ func TestLoadingKeysSlowly(t *testing.T) {
 	s := serve(t)
 	c := s.dial()
 	require.Equal(t, "OK", c.do("MSET", "a", "1", "b", "2", "c", "3"))
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "2000000"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "60000000"))
 	c.send("DEBUG", "RELOAD")
 	d := s.dial()
 	eventually(t, func() bool { return d.info("loading") == "1" }, "loads")
@@ -325,7 +325,7 @@ func TestRewriteOfEveryDirective(t *testing.T) {
 // INFO says how long an orderly end waits yet, the log who was waited for.
 func TestAnOrderlyEndTellsWhomItWaitsFor(t *testing.T) {
 	t.Parallel()
-	p := primary(t, 10)
+	p := primary(t, 10, "shutdown-timeout", "100")
 	linked(t, serve(t, "replicaof", "127.0.0.1 "+strconv.Itoa(p.port)).dial())
 	w, lazy := p.dial(), p.dial()
 	lazy.send("PSYNC", w.info("master_replid"), "1")
@@ -334,7 +334,10 @@ func TestAnOrderlyEndTellsWhomItWaitsFor(t *testing.T) {
 	require.Empty(t, w.info("shutdown_in_milliseconds"))
 	end := p.dial()
 	end.send("SHUTDOWN", "NOSAVE")
-	eventually(t, func() bool { return strings.HasPrefix(w.info("shutdown_in_milliseconds"), "9") }, "waits up to ten seconds")
+	eventually(t, func() bool {
+		left, _ := strconv.Atoi(w.info("shutdown_in_milliseconds"))
+		return 10_000 < left && left <= 100_000
+	}, "waits up to shutdown-timeout")
 	lazy.send("REPLCONF", "ACK", w.info("master_repl_offset"))
 	require.Equal(t, 0, <-p.Over())
 	require.Contains(t, p.out.String(), "Waiting for replicas before shutting down.")

@@ -38,7 +38,7 @@ func (n *Node) replTarget() repl.Target {
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {
 			if how == repl.LoadAside {
-				n.disp.SetLoading(dispatch.GateAside, on, loadingPatience)
+				n.disp.SetLoading(dispatch.GateAside, on, n.loadPatience)
 				return
 			}
 			if on && how == repl.LoadInPlace {
@@ -61,7 +61,7 @@ func (n *Node) setLoading(flag *atomic.Bool, on bool) {
 	n.gateMu.Lock()
 	defer n.gateMu.Unlock()
 	flag.Store(on)
-	n.disp.SetLoading(dispatch.GateLoading, n.loading(), loadingPatience)
+	n.disp.SetLoading(dispatch.GateLoading, n.loading(), n.loadPatience)
 }
 
 // filling is loading, or that a full sync is being loaded beside the data.

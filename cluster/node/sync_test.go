@@ -68,7 +68,7 @@ func TestOldDataIsReadUntilTheNewIsComplete(t *testing.T) {
 				require.Equal(t, "OK", c.do("FLUSHALL"))
 			}
 			require.Equal(t, "OK", c.do("SET", "old", "data"))
-			require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "20000"))
+			require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "1000000"))
 			if how == "swapdb" {
 				resync(t, p)
 			} else {
@@ -82,6 +82,7 @@ func TestOldDataIsReadUntilTheNewIsComplete(t *testing.T) {
 			for _, refused := range [][]string{{"SAVE"}, {"REPLICAOF", "NO", "ONE"}, {"CONFIG", "SET", "appendonly", "no"}} {
 				require.Equal(t, "-LOADING Redis is loading the dataset in memory", c.do(refused...))
 			}
+			require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "0"))
 			linked(t, c)
 			require.Equal(t, "100", c.do("DBSIZE"))
 			require.Equal(t, "(nil)", c.do("GET", "old"))
@@ -126,7 +127,9 @@ func TestShortSyncsAreWaitedFor(t *testing.T) {
 	}{{"in place", "0", []string{"PING"}}, {"beside the old data", "1", replica}} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
-			r := serve(t, "key-load-delay", "5000")
+			r := build(t, t.TempDir(), proc.FreePort(t), "key-load-delay", "5000")
+			r.loadPatience = patience
+			require.NoError(t, r.Start())
 			c := r.dial()
 			if x.before == "1" {
 				require.Equal(t, "OK", c.do("SET", "old", "data"))
@@ -146,10 +149,11 @@ func TestFirstSyncSaysLoading(t *testing.T) {
 	p := primary(t, 100)
 	r := serve(t)
 	c := r.dial()
-	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "15000"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "1000000"))
 	follow(t, c, p.port)
 	eventually(t, func() bool { return strings.HasPrefix(c.do("GET", "new:1"), "-LOADING") }, "LOADING")
 	require.Equal(t, "1", c.info("loading"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "0"))
 	linked(t, c)
 	require.Equal(t, "100", c.do("DBSIZE"))
 	require.Equal(t, "0", c.info("loading"))
@@ -500,7 +504,7 @@ var roleState = regexp.MustCompile(`(master|slave 127.0.0.1 [0-9]+|^127.0.0.1 [0
 // With dual-channel-replication-enabled at both ends the writes behind a full sync wait at the replica.
 func TestDualChannelReplication(t *testing.T) {
 	t.Parallel()
-	p := primary(t, 2000, "rdb-key-save-delay", "1000")
+	p := primary(t, 2000, "rdb-key-save-delay", "50000")
 	pc := p.dial()
 	s := serve(t)
 	c := s.dial()
@@ -515,7 +519,7 @@ func TestDualChannelReplication(t *testing.T) {
 	eventually(t, func() bool { n, _ := strconv.Atoi(c.info("replicas_repl_buffer_size")); return n > 100_000 }, "kept")
 	require.Equal(t, "OK", pc.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 	linked(t, c)
-	require.Equal(t, "1", pc.do("WAIT", "1", "10000"))
+	require.Equal(t, "1", pc.do("WAIT", "1", "50000"))
 	require.Equal(t, pc.do("DEBUG", "DIGEST"), c.do("DEBUG", "DIGEST"))
 	require.Equal(t, "1", pc.info("sync_full"))
 	require.Equal(t, "1", pc.info("sync_partial_ok"))
