@@ -28,7 +28,7 @@ type pkg struct {
 	may  string
 }
 
-// law is the table of DESIGN.md section 2, lowest floors first.
+// law is the import table that docs/architecture.md describes, lowest layers first.
 var law = []pkg{
 	{"store/slot", true, ""},
 	{"store/stat", false, ""},

@@ -56,6 +56,12 @@ func TestCitedLabelsAreDefined(t *testing.T) {
 	}
 }
 
+func TestDependenciesAreExplained(t *testing.T) {
+	modules := captures(`(?m)^\t(?:github.com/)?(\S+?)(?:/v\d+)? v\S+$`, read(t, "go.mod"))
+	require.NotEmpty(t, modules)
+	assert.Subset(t, captures("`([^`\\n]+)`", read(t, "docs/architecture.md")), modules)
+}
+
 func anchors(page string) (found []string) {
 	punctuation := regexp.MustCompile(`[^\w -]`)
 	for _, heading := range captures(`(?m)^#+ (.+)`, strings.ToLower(page)) {

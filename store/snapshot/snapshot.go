@@ -31,7 +31,7 @@
 // Options.MaxPreImageBytes bounds the held pre-images. Draining them always goes before
 // walking, which is the best that can be done: each byte a reader takes either frees a held
 // byte or forestalls one, and only the first is certain. Letting the writer walk its slot
-// itself (as DESIGN once had it) would hold the same bytes in another place. At the bound the
+// itself would hold the same bytes in another place. At the bound the
 // snapshot aborts; the client never waits and never fails. Besides, each reader's queue holds
 // at most queueBatches batches of about walkBatchBytes; behind one that is larger than all those the walk waits.
 // What the store keeps of detached tables
