@@ -61,11 +61,11 @@ func Commands(a *Agent) []command.Command {
 	slaves := sub("SLAVES", "3.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas)
 	slaves.Doc.Deprecated, slaves.Doc.ReplacedBy = "5.0.0", "`CLUSTER REPLICAS`"
 	const slotNode = "[bulk | nil, int, bulk, {'ip'?: bulk, 'hostname'?: bulk, 'availability-zone'?: bulk}]"
-	slots := sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Tells which nodes serve which slots.",
+	slots := sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Lists the slot ranges and the nodes that serve them.",
 		"O(N), N nodes", unstable, clusterSlots)
 	slots.Doc.Deprecated, slots.Doc.ReplacedBy = "7.0.0", "`CLUSTER SHARDS`"
 	slots.Doc.History = []string{"4.0.0: node ids", "7.0.0: additional networking metadata"}
-	meet := sub("MEET", "3.0.0", -4, setup, "ip port:int [cluster-bus-port:int@4.0.0]", "OK", "Makes this node and another be of one cluster.", "O(1)", nil, clusterMeet)
+	meet := sub("MEET", "3.0.0", -4, setup, "ip port:int [cluster-bus-port:int@4.0.0]", "OK", "Joins this node and another into one cluster.", "O(1)", nil, clusterMeet)
 	meet.Doc.History = []string{"4.0.0: the port of the bus"}
 	perClient := func(name, since string, flags command.Flags, summary string, run func(*command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: 1, Flags: flags, Reply: "OK",
@@ -91,29 +91,29 @@ func Commands(a *Agent) []command.Command {
 			Sub: []command.Command{
 				sub("ADDSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Assigns unassigned slots to this node.", "O(N), N slots", nil, clusterSlotList(core.AdminAddSlots)),
 				sub("ADDSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Assigns unassigned slot ranges to this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminAddSlots)),
-				sub("BUMPEPOCH", "3.0.0", 2, setup, "", "simple", "Asks for a greater epoch for this node's shard.", "O(1)", unstable, clusterBumpEpoch),
-				sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the electors that suspect a node.", "O(N), N reports", unstable, clusterFailureReports),
+				sub("BUMPEPOCH", "3.0.0", 2, setup, "", "simple", "Requests a higher epoch for this node's shard.", "O(1)", unstable, clusterBumpEpoch),
+				sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the voting nodes that suspect a node.", "O(N), N reports", unstable, clusterFailureReports),
 				oneSlot(sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys)),
-				sub("DELSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Takes slots away from this node.", "O(N), N slots", nil, clusterSlotList(core.AdminDelSlots)),
-				sub("DELSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Takes ranges of slots away from this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminDelSlots)),
+				sub("DELSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Unassigns slots of this node.", "O(N), N slots", nil, clusterSlotList(core.AdminDelSlots)),
+				sub("DELSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Unassigns slot ranges of this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminDelSlots)),
 				sub("FAILOVER", "3.0.0", -2, setup, "[options=FORCE|TAKEOVER]", "OK", "Makes this replica the primary of its shard.", "O(1)", nil, clusterFailover),
-				sub("FLUSHSLOTS", "3.0.0", 2, setup, "", "OK", "Takes all slots away from this node.", "O(1)", nil, clusterFlushSlots),
+				sub("FLUSHSLOTS", "3.0.0", 2, setup, "", "OK", "Unassigns all slots of this node.", "O(1)", nil, clusterFlushSlots),
 				sub("FORGET", "3.0.0", 3, setup, id, "OK", "Removes a node from the cluster and keeps it out for a minute.", "O(1)", nil, clusterNode(core.AdminForget)),
-				oneSlot(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Names some of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys)),
+				oneSlot(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Lists up to a given number of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys)),
 				sub("HELP", "5.0.0", 2, command.Loading|command.Stale, "", "[simple...]", "Lists the subcommands.", "O(1)", nil, clusterHelp),
-				sub("INFO", "3.0.0", 2, command.Stale, "", "bulk", "Tells the state of the cluster as this node sees it.", "O(1)", unstable, clusterInfo),
+				sub("INFO", "3.0.0", 2, command.Stale, "", "bulk", "Returns the state of the cluster as this node sees it.", "O(1)", unstable, clusterInfo),
 				sub("KEYSLOT", "3.0.0", 3, command.Stale, "key:string", "int", "Computes the slot of a key.", "O(N), N bytes of the key", nil, clusterKeySlot),
 				sub("LINKS", "7.0.0", 2, command.Stale, "", "[{'direction': 'to' | 'from', 'node': bulk, 'create-time': int, 'events': bulk, "+
 					"'send-buffer-allocated': int, 'send-buffer-used': int}...]", "Lists the connections to other nodes.", "O(N), N nodes", unstable, clusterLinks),
 				meet,
-				sub("MOVESLOTSRANGE", "7.2.0", -5, setup|command.WholeDB, "node-id (range=start-slot:int end-slot:int)...", "OK", "Gives ranges of slots to a primary in one change. Only in Sextant.", "O(N), N slots", nil, clusterMoveSlots),
-				sub("MYID", "3.0.0", 2, command.Stale, "", "bulk", "Tells this node's id.", "O(1)", nil, clusterMyID),
-				sub("MYSHARDID", "7.2.0", 2, command.Stale, "", "bulk", "Tells the id of this node's shard.", "O(1)", unstable, clusterMyShardID),
+				sub("MOVESLOTSRANGE", "7.2.0", -5, setup|command.WholeDB, "node-id (range=start-slot:int end-slot:int)...", "OK", "Assigns slot ranges to a primary atomically. Only in Sextant.", "O(N), N slots", nil, clusterMoveSlots),
+				sub("MYID", "3.0.0", 2, command.Stale, "", "bulk", "Returns this node's id.", "O(1)", nil, clusterMyID),
+				sub("MYSHARDID", "7.2.0", 2, command.Stale, "", "bulk", "Returns the id of this node's shard.", "O(1)", unstable, clusterMyShardID),
 				sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes),
-				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Tries whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
+				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Checks whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
 				sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas),
 				sub("REPLICATE", "3.0.0", -3, setup, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
-				sub("RESET", "3.0.0", -2, admin|command.NoScript, "[reset-type=HARD|SOFT]", "OK", "Makes this node forget its cluster.", "O(N), N nodes", nil, clusterReset),
+				sub("RESET", "3.0.0", -2, admin|command.NoScript, "[reset-type=HARD|SOFT]", "OK", "Resets the cluster state of this node.", "O(N), N nodes", nil, clusterReset),
 				sub("SAVECONFIG", "3.0.0", 2, setup, "", "OK", "Writes the cluster state to disk.", "O(1)", nil, clusterSimple(core.AdminSaveConfig)),
 				sub("SET-CONFIG-EPOCH", "3.0.0", 3, setup, "config-epoch:int", "OK", "Sets the epoch of a node that is still alone.", "O(1)", nil, clusterSetConfigEpoch),
 				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE) [TIMEOUT timeout:int]", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
@@ -122,7 +122,7 @@ func Commands(a *Agent) []command.Command {
 					"'health': 'fail' | 'loading' | 'online', 'availability-zone'?: bulk}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards),
 				slaves,
 				slots,
-				sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Tells or sets the nodes that decide about failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters),
+				sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Lists or sets the nodes that vote on failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters),
 			}},
 	}
 }

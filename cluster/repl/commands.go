@@ -21,21 +21,21 @@ func (e *Engine) Commands() []command.Command {
 			Name: "PSYNC", Since: "2.8.0", Group: command.Server, Arity: -3,
 			Flags: command.NoAsyncLoading | command.Admin | command.NoMulti | command.NoScript,
 			Args:  "replicationid offset:int", Reply: "none",
-			Doc: command.Doc{Summary: "Asks for the replication stream, from a place in it or with a whole copy first. Replicas send it.", Complexity: "O(n) for n bytes to send"},
+			Doc: command.Doc{Summary: "Starts a partial or full synchronization. Used by replicas.", Complexity: "O(n) for n bytes to send"},
 			Run: e.psync,
 		},
 		{
 			Name: "SYNC", Since: "1.0.0", Group: command.Server, Arity: 1,
 			Flags: command.NoAsyncLoading | command.Admin | command.NoMulti | command.NoScript,
 			Reply: "none",
-			Doc:   command.Doc{Summary: "Asks for a whole copy and then the replication stream, in the oldest form. Replicas send it.", Complexity: "O(n) for n bytes to send"},
+			Doc:   command.Doc{Summary: "Starts a full synchronization with the legacy protocol. Used by replicas.", Complexity: "O(n) for n bytes to send"},
 			Run:   e.psync,
 		},
 		{
 			Name: "REPLCONF", Since: "3.0.0", Group: command.Server, Arity: -1,
 			Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
 			Reply: "OK",
-			Doc:   command.Doc{Summary: "Tells a primary about a replica, and how far it is. Replicas send it.", Complexity: "O(1)", SysCmd: true},
+			Doc:   command.Doc{Summary: "Reports a replica's settings and offset to its primary. Used by replicas.", Complexity: "O(1)", SysCmd: true},
 			Run:   e.replconf,
 		},
 		{
@@ -44,7 +44,7 @@ func (e *Engine) Commands() []command.Command {
 			Reply: "['master', int, [[bulk, bulk, bulk]...]] | " +
 				"['slave', bulk, int, 'connect' | 'connecting' | 'handshake' | 'sync' | 'connected', int]",
 			ACL: command.CatAdmin | command.CatDangerous,
-			Doc: command.Doc{Summary: "Tells whether the node is a primary or a replica, and how its replication stands.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Returns the node's role and replication state.", Complexity: "O(1)"},
 			Run: e.role,
 		},
 		{
@@ -65,21 +65,21 @@ func (e *Engine) Commands() []command.Command {
 			Name: "FAILOVER", Since: "6.2.0", Group: command.Server, Arity: -1,
 			Flags: command.Admin | command.NoScript | command.Stale,
 			Args:  "[target=TO host port:int [FORCE]] [ABORT] [TIMEOUT milliseconds:int]", Reply: "OK",
-			Doc: command.Doc{Summary: "Makes one of the replicas the primary, and this node its replica, without losing a write.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Promotes a replica and makes this node its replica, without losing a write.", Complexity: "O(1)"},
 			Run: e.failoverCommand,
 		},
 		{
 			Name: "WAIT", Since: "3.0.0", Group: command.Generic, Arity: 3,
 			Args: "numreplicas:int timeout:int", Reply: "int", ACL: command.CatConnection,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
-			Doc:  command.Doc{Summary: "Waits until so many replicas have received all earlier writes of this connection.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Waits until a number of replicas have received all earlier writes of this connection.", Complexity: "O(1)"},
 			Run:  e.waitCommand,
 		},
 		{
 			Name: "WAITAOF", Since: "7.2.0", Group: command.Generic, Arity: 4, Flags: command.NoScript,
 			Args: "numlocal:int numreplicas:int timeout:int", Reply: "[int, int]", ACL: command.CatConnection,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
-			Doc:  command.Doc{Summary: "Waits until all earlier writes of this connection are in the append-only files of this node and so many replicas.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Waits until all earlier writes of this connection are in the append-only files of this node and a number of replicas.", Complexity: "O(1)"},
 			Run:  e.waitaofCommand,
 		},
 	}

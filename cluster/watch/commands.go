@@ -32,7 +32,7 @@ func (w *Watcher) Commands() []command.Command {
 	replaced := command.Doc{Summary: "Describes the replicas of a primary.", Complexity: "O(n) for n replicas", Deprecated: "5.0.0", ReplacedBy: "`SENTINEL REPLICAS`"}
 	sub := []command.Command{
 		{Name: "CKQUORUM", Since: "2.8.4", Arity: 3, Args: named, Reply: "simple", Run: w.quorum,
-			Doc: doc("Tells whether enough Sentinels can be reached to agree that a primary is down, and to elect one that fails it over.", "O(n) for n Sentinels")},
+			Doc: doc("Checks whether enough Sentinels are reachable to declare a primary down and to authorize its failover.", "O(n) for n Sentinels")},
 		{Name: "CONFIG", Since: "6.2.0", Arity: -4, Args: "(action=SET (set=parameter value)...|GET parameter...)", Reply: "OK | " + fieldsReply, Run: w.config,
 			Doc: command.Doc{Summary: "Changes or returns options of this Sentinel.", Complexity: "O(n) for n options",
 				History: []string{"7.2.0: Several options can be set and got in one call."}}},
@@ -51,9 +51,9 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "INFO-CACHE", Since: "3.2.0", Arity: -3, Args: "nodename...", Reply: "[bulk | [[int, bulk | nil]...]...]", Run: w.infoCache,
 			Doc: doc("Returns the last INFO of primaries and their replicas, with its age.", "O(n) for n servers")},
 		{Name: "IS-MASTER-DOWN-BY-ADDR", Since: "2.8.4", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
-			Doc: doc("Tells another Sentinel whether a primary is down, and votes. Sentinels send it.", "O(1)")},
+			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
 		{Name: "IS-PRIMARY-DOWN-BY-ADDR", Since: "8.0.0", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
-			Doc: doc("Tells another Sentinel whether a primary is down, and votes. Sentinels send it.", "O(1)")},
+			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
 		{Name: "MASTER", Since: "2.8.4", Arity: 3, Args: named, Reply: fieldsReply, Run: w.primary,
 			Doc: doc("Describes a primary.", "O(1)")},
 		{Name: "MASTERS", Since: "2.8.4", Arity: 2, Reply: listReply, Run: w.primaries,
@@ -73,13 +73,13 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "REPLICAS", Since: "5.0.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas),
 			Doc: doc("Describes the replicas of a primary.", "O(n) for n replicas")},
 		{Name: "RESET", Since: "2.8.4", Arity: 3, Args: "pattern:pattern", Reply: "int", Run: w.reset,
-			Doc: doc("Forgets the replicas and the other Sentinels of the primaries whose names match, and finds them anew.", "O(n) for n primaries")},
+			Doc: doc("Forgets and rediscovers the replicas and the other Sentinels of the primaries whose names match.", "O(n) for n primaries")},
 		{Name: "SENTINELS", Since: "2.8.4", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Peers),
 			Doc: doc("Describes the other Sentinels that watch a primary.", "O(n) for n Sentinels")},
 		{Name: "SET", Since: "2.8.4", Arity: -5, Args: "master-name (data=option value)...", Reply: "OK", Run: w.set,
 			Doc: doc("Changes options of a primary.", "O(1)")},
 		{Name: "SIMULATE-FAILURE", Since: "3.2.0", Arity: -3, Args: "(mode=CRASH-AFTER-ELECTION|CRASH-AFTER-PROMOTION|HELP)...", Reply: "OK | [bulk...]", Run: w.simulate,
-			Doc: doc("Has this Sentinel crash at certain moments of a failover, for tests.", "O(1)")},
+			Doc: doc("Crashes this Sentinel at a given stage of a failover, for tests.", "O(1)")},
 		{Name: "SLAVES", Since: "2.8.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas), Doc: replaced},
 	}
 	for i := range sub {

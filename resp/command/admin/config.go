@@ -24,11 +24,11 @@ func (f *family) configEntry() command.Command {
 		command.Command{
 			Name: "RESETSTAT", Since: "2.0.0", Arity: 2, Flags: operator | always, Reply: "OK", Tips: everyNode,
 			Run: func(c *command.Ctx) { f.Stats.Reset(); c.Out.OK() },
-			Doc: doc("Sets the numbers that INFO counts to zero.", "O(1)"),
+			Doc: doc("Resets the statistics that INFO reports.", "O(1)"),
 		},
 		command.Command{
 			Name: "REWRITE", Since: "2.8.0", Arity: 2, Flags: operator | always, Reply: "OK", Tips: everyNode, Run: f.configRewrite,
-			Doc: doc("Writes the configuration in force to its file.", "O(1)"),
+			Doc: doc("Writes the current configuration to its file.", "O(1)"),
 		},
 		command.Command{
 			Name: "SET", Since: "2.0.0", Arity: -4, Flags: operator | always, Args: "(data=parameter value)...", Reply: "OK", Tips: everyNode, Run: f.configSet,

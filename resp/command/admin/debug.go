@@ -23,7 +23,7 @@ func (f *family) debugEntry() command.Command {
 	return command.Command{
 		Name: "DEBUG", Since: "1.0.0", Arity: -2, Flags: operator | always | command.Protected | command.WholeDB,
 		Args: "subcommand [arg...]", Reply: "any | none", Run: f.debug,
-		Doc: command.Doc{Summary: "Looks into the node, and breaks it on purpose, for tests.", Complexity: "Depends on subcommand.", SysCmd: true},
+		Doc: command.Doc{Summary: "Inspects the node or injects faults, for tests.", Complexity: "Depends on subcommand.", SysCmd: true},
 	}
 }
 

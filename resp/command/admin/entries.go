@@ -86,7 +86,7 @@ func Commands(d Deps) []command.Command {
 		{
 			Name: "INFO", Since: "1.0.0", Arity: -1, Flags: always | command.InSentinel, Args: "[section...]", Reply: "bulk",
 			ACL: command.CatDangerous, Tips: shardsSpecial, Run: f.info,
-			Doc: command.Doc{Summary: "Tells about the node in lines of name and value.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Returns the node's state and statistics as name:value lines.", Complexity: "O(1)",
 				History: []string{"7.0.0: Added support for taking multiple section arguments."}},
 		},
 		{
@@ -100,16 +100,16 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "MONITOR", Since: "1.0.0", Arity: 1, Flags: operator | always, Reply: "OK | none", Run: f.monitor,
-			Doc: doc("Shows every call the node runs, until the connection ends or RESET.", "O(1)"),
+			Doc: doc("Streams every command that the node runs, until RESET or the end of the connection.", "O(1)"),
 		},
 		{
 			Name: "SAVE", Since: "1.0.0", Arity: 1, Flags: disk | command.NoMulti, Reply: "OK", Run: f.save,
-			Doc: doc("Saves a snapshot and answers when it is on disk.", "O(n) for n keys"),
+			Doc: doc("Saves a snapshot and replies when it is on disk.", "O(n) for n keys"),
 		},
 		{
 			Name: "SHUTDOWN", Since: "1.0.0", Arity: -1, Flags: operator | always | command.NoMulti | command.InSentinel | command.AllowBusy,
 			Args: "[save-selector=NOSAVE|SAVE] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] [SAFE@9.0.0] [FAILOVER@9.0.0]", Reply: "OK | none", Run: f.shutdown,
-			Doc: command.Doc{Summary: "Saves, if asked or configured to, and ends the node.", Complexity: "O(n) for n keys, when saving",
+			Doc: command.Doc{Summary: "Stops the node, after saving if that is requested or configured.", Complexity: "O(n) for n keys, when saving",
 				History: []string{"7.0.0: Added the NOW, FORCE and ABORT modifiers."}},
 		},
 		{

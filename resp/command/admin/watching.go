@@ -38,7 +38,7 @@ func (f *family) slowlogEntry() command.Command {
 		command.Command{
 			Name: "RESET", Since: "2.2.12", Arity: 2, Flags: flags, Reply: "OK", Tips: everyNode,
 			Run: func(c *command.Ctx) { f.Slowlog.Reset(); c.Out.OK() },
-			Doc: doc("Forgets all entries of the slow log.", "O(n) for n entries"),
+			Doc: doc("Deletes all entries of the slow log.", "O(n) for n entries"),
 		},
 	)
 }
@@ -104,7 +104,7 @@ func (f *family) latencyEntry() command.Command {
 		command.Command{
 			Name: "DOCTOR", Since: "2.8.13", Arity: 2, Flags: flags, Reply: "bulk", Tips: nodesSpecial,
 			Run: func(c *command.Ctx) { c.Out.Verbatim("txt", f.Latency.Doctor(c.Txn.Now()/1000)) },
-			Doc: doc("Returns a report on latency spikes for people.", "O(1)"),
+			Doc: doc("Returns a readable report on latency spikes.", "O(1)"),
 		},
 		command.Command{
 			Name: "GRAPH", Since: "2.8.13", Arity: 3, Flags: flags, Args: "event", Reply: "bulk", Tips: nodesSpecial, Run: f.latencyGraph,
@@ -139,7 +139,7 @@ func (f *family) latencyEntry() command.Command {
 		command.Command{
 			Name: "RESET", Since: "2.8.13", Arity: -2, Flags: flags, Args: "[event...]", Reply: "int",
 			Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum"}, Run: f.latencyReset,
-			Doc: doc("Forgets the spikes of events.", "O(1)"),
+			Doc: doc("Deletes the latency samples of events.", "O(1)"),
 		},
 	)
 }
@@ -234,7 +234,7 @@ func (f *family) memoryEntry() command.Command {
 		command.Command{
 			Name: "DOCTOR", Since: "4.0.0", Arity: 2, Reply: "bulk", Tips: shardsSpecial,
 			Run: func(c *command.Ctx) { s := f.Memory.Stats(); c.Out.Verbatim("txt", s.doctor()) },
-			Doc: doc("Returns a report on memory for people.", "O(1)"),
+			Doc: doc("Returns a readable report on memory.", "O(1)"),
 		},
 		help("4.0.0", 0,
 			"DOCTOR",
@@ -251,12 +251,12 @@ func (f *family) memoryEntry() command.Command {
 		command.Command{
 			Name: "MALLOC-STATS", Since: "4.0.0", Arity: 2, Reply: "bulk", Tips: shardsSpecial,
 			Run: func(c *command.Ctx) { c.Out.Verbatim("txt", f.Memory.AllocatorStats()) },
-			Doc: doc("Returns the numbers of the memory allocator.", "O(1)"),
+			Doc: doc("Returns the statistics of the memory allocator.", "O(1)"),
 		},
 		command.Command{
 			Name: "PURGE", Since: "4.0.0", Arity: 2, Reply: "OK", Tips: everyShard,
 			Run: func(c *command.Ctx) { f.Memory.Purge(); c.Out.OK() },
-			Doc: doc("Gives free memory back to the system.", "O(n) for n bytes"),
+			Doc: doc("Releases free memory to the operating system.", "O(n) for n bytes"),
 		},
 		command.Command{
 			Name: "STATS", Since: "4.0.0", Arity: 2, Reply: "{bulk: any}", Tips: shardsSpecial,

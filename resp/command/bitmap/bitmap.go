@@ -29,12 +29,12 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SETBIT", Since: "2.2.0", Arity: 4, Flags: write, Args: "key offset:int value:int", Reply: "int", Run: f.setbit,
 			Keys: []command.KeySpec{command.At(1, modify)},
-			Doc:  command.Doc{Summary: "Sets or clears a bit of a string and answers what it was. The string grows to hold it.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Sets or clears a bit of a string and returns its previous value. The string grows as needed.", Complexity: "O(1)"},
 		},
 		{
 			Name: "GETBIT", Since: "2.2.0", Arity: 3, Flags: readFast, Args: "key offset:int", Reply: "int", Run: f.getbit,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Answers a bit of a string.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns a bit of a string.", Complexity: "O(1)"},
 		},
 		{
 			Name: "BITCOUNT", Since: "2.6.0", Arity: -2, Flags: command.ReadOnly, Reply: "int", Run: bitcount,
@@ -47,14 +47,14 @@ func Commands(o Options) []command.Command {
 			Name: "BITPOS", Since: "2.8.7", Arity: -3, Flags: command.ReadOnly, Reply: "int", Run: bitpos,
 			Args: "key bit:int [range=start:int [end-unit-block=end:int [unit@7.0.0=BYTE|BIT]]]",
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc: command.Doc{Summary: "Answers the place of the first set or clear bit of a string or of a part of it.", Complexity: "O(n) for n bytes looked at",
+			Doc: command.Doc{Summary: "Returns the position of the first set or clear bit in a string or in a range of it.", Complexity: "O(n) for n bytes looked at",
 				History: []string{"7.0.0: BYTE and BIT"}},
 		},
 		{
 			Name: "BITOP", Since: "2.6.0", Arity: -4, Flags: write, Reply: "int", Run: bitop,
 			Args: "(operation=AND|OR|XOR|NOT|diff@8.2.0=DIFF|diff1@8.2.0=DIFF1|andor@8.2.0=ANDOR|one@8.2.0=ONE) destkey:key key...",
 			Keys: []command.KeySpec{command.At(2, command.OW|command.Update), command.Span(3, -1, 1, look)},
-			Doc: command.Doc{Summary: "Puts strings together bit by bit and keeps the result.", Complexity: "O(n) for n bytes in all strings",
+			Doc: command.Doc{Summary: "Stores the result of a bitwise operation on strings.", Complexity: "O(n) for n bytes in all strings",
 				History: []string{"8.2.0: DIFF, DIFF1, ANDOR and ONE"}},
 		},
 		{

@@ -32,7 +32,7 @@ func Commands(d Deps) []command.Command {
 		{
 			Name: "PING", Since: "1.0.0", Arity: -1, Flags: command.Fast | command.InSentinel | command.WhileSubscribed | command.Health, Args: "[message]",
 			Reply: "PONG | bulk | [bulk, bulk]", Run: ping, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
-			Doc: command.Doc{Summary: "Answers PONG, or the given message.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Returns PONG, or the given message.", Complexity: "O(1)"},
 		},
 		{
 			Name: "QUIT", Since: "1.0.0", Arity: -1, Flags: auth | command.InMulti | command.WhileSubscribed, Reply: "OK", Run: quit,
@@ -41,7 +41,7 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "RESET", Since: "6.2.0", Arity: 1, Flags: auth | command.InMulti | command.Watched | command.WhileSubscribed, Reply: "RESET", Run: f.reset,
-			Doc: command.Doc{Summary: "Makes the connection as if it had just been opened.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Resets the connection to its initial state.", Complexity: "O(1)"},
 		},
 		{
 			Name: "SELECT", Since: "1.0.0", Arity: 2, Flags: always | command.Fast, Args: "index:int", Reply: "OK", Run: f.selectDB,
@@ -70,7 +70,7 @@ func Commands(d Deps) []command.Command {
 				{
 					Name: "KILL", Since: "2.4.0", Arity: -3, Flags: admin, Reply: "OK | int", Run: f.kill,
 					Args: "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
-					Doc: command.Doc{Summary: "Closes connections, by address or by filters that must all fit.", Complexity: "O(n) for n connections",
+					Doc: command.Doc{Summary: "Closes the connections that match an address or all given filters.", Complexity: "O(n) for n connections",
 						History: []string{"2.8.12: Added new filter format.", "2.8.12: ID option.", "3.2.0: Added MASTER type in for TYPE option.",
 							"5.0.0: Replaced SLAVE TYPE with REPLICA. SLAVE still supported for backward compatibility.", "6.2.0: LADDR option."}},
 				},
@@ -78,7 +78,7 @@ func Commands(d Deps) []command.Command {
 					Name: "LIST", Since: "2.4.0", Arity: -2, Flags: admin, Reply: "bulk", Tips: varying, Run: f.list,
 					Args: "[TYPE (client-type@5.0.0=NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:int@6.2.0...] " +
 						"[filter=USER username|ADDR addr|LADDR laddr|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + "]...",
-					Doc: command.Doc{Summary: "Describes the connections, one a line.", Complexity: "O(n) for n connections",
+					Doc: command.Doc{Summary: "Describes the connections, one per line.", Complexity: "O(n) for n connections",
 						History: []string{"2.8.12: Added unique client id field.", "5.0.0: Added optional TYPE filter.",
 							"6.0.0: Added user field.", "6.2.0: Added argv-mem, tot-mem, laddr and redir fields and the optional ID filter.",
 							"7.0.0: Added resp, multi-mem, rbs and rbp fields.", "7.0.3: Added ssub field."}},
@@ -97,16 +97,16 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "PAUSE", Since: "3.0.0", Arity: -3, Flags: admin, Args: "timeout:int [mode@6.2.0=WRITE|ALL]", Reply: "OK", Run: f.pause,
-					Doc: command.Doc{Summary: "Holds back requests, or only those that write, for some milliseconds.", Complexity: "O(1)",
+					Doc: command.Doc{Summary: "Pauses all requests, or only writes, for a number of milliseconds.", Complexity: "O(1)",
 						History: []string{"6.2.0: CLIENT PAUSE WRITE mode added along with the mode option."}},
 				},
 				{
 					Name: "REPLY", Since: "3.2.0", Arity: 3, Flags: own, Args: "(action=ON|OFF|SKIP)", Reply: "OK | none", Run: reply,
-					Doc: command.Doc{Summary: "Says whether replies are sent, or the next one is left out.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Turns replies on or off, or skips the next one.", Complexity: "O(1)"},
 				},
 				{
 					Name: "SETINFO", Since: "7.2.0", Arity: 4, Flags: own, Args: "(attr=LIB-NAME libname|LIB-VER libver)", Reply: "OK", Tips: everywhere, Run: setInfo,
-					Doc: command.Doc{Summary: "Tells the name or version of the client library.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Sets the name or version of the client library.", Complexity: "O(1)"},
 				},
 				{
 					Name: "SETNAME", Since: "2.6.9", Arity: 3, Flags: own, Args: "connection-name", Reply: "OK", Tips: everywhere, Run: setName,
@@ -114,11 +114,11 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "CAPA", Since: "8.0.0", Arity: -3, Flags: own | command.Loading | command.Stale, Args: "capability:string...", Reply: "OK", Run: capa,
-					Doc: command.Doc{Summary: "Tells what the client can do. Of Valkey; it knows redirect: a replica answers REDIRECT with its primary's address.", Complexity: "O(n) for n capabilities"},
+					Doc: command.Doc{Summary: "Declares client capabilities. With redirect, a replica replies REDIRECT with its primary's address.", Complexity: "O(n) for n capabilities"},
 				},
 				{
 					Name: "CACHING", Since: "6.0.0", Arity: 3, Flags: own, Args: "(mode=YES|NO)", Reply: "OK", Run: caching,
-					Doc: command.Doc{Summary: "Says whether the keys of the next command are tracked.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Sets whether the keys of the next command are tracked.", Complexity: "O(1)"},
 				},
 				{
 					Name: "GETREDIR", Since: "6.0.0", Arity: 2, Flags: own, Reply: "int", Run: getRedir,
@@ -127,11 +127,11 @@ func Commands(d Deps) []command.Command {
 				{
 					Name: "TRACKING", Since: "6.0.0", Arity: -3, Flags: own, Reply: "OK", Run: f.tracking,
 					Args: "(status=ON|OFF) [REDIRECT client-id:int] [PREFIX prefix]... [BCAST=BCAST] [OPTIN=OPTIN] [OPTOUT=OPTOUT] [NOLOOP=NOLOOP]",
-					Doc:  command.Doc{Summary: "Tells the connection when keys that it has read change.", Complexity: "O(n) for n prefixes of the connection"},
+					Doc:  command.Doc{Summary: "Notifies the connection when keys that it has read change.", Complexity: "O(n) for n prefixes of the connection"},
 				},
 				{
 					Name: "TRACKINGINFO", Since: "6.2.0", Arity: 2, Flags: own, Reply: "{bulk: any}", Run: f.trackingInfo,
-					Doc: command.Doc{Summary: "Tells how the connection is tracking.", Complexity: "O(n) for n prefixes of the connection"},
+					Doc: command.Doc{Summary: "Returns the tracking settings of the connection.", Complexity: "O(n) for n prefixes of the connection"},
 				},
 				{
 					Name: "UNBLOCK", Since: "5.0.0", Arity: -3, Flags: admin, Args: "client-id:int [unblock-type=TIMEOUT|ERROR]", Reply: "int", Run: f.unblock,

@@ -97,53 +97,53 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "TYPE", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "simple", Run: typeOf, Keys: oneMeta,
-			Doc: command.Doc{Summary: "Names the type of the value at a key.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Returns the type of the value at a key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "EXPIRE", Since: "1.0.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key seconds:int" + conditions, Reply: "int", Run: f.expire, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Lets a key live for a number of seconds.", Complexity: "O(1)", History: since7},
+			Doc: command.Doc{Summary: "Expires a key after a number of seconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PEXPIRE", Since: "2.6.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key milliseconds:int" + conditions, Reply: "int", Run: f.pexpire, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Lets a key live for a number of milliseconds.", Complexity: "O(1)", History: since7},
+			Doc: command.Doc{Summary: "Expires a key after a number of milliseconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "EXPIREAT", Since: "1.2.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-seconds:time" + conditions, Reply: "int", Run: f.expireat, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Lets a key live until a Unix time in seconds.", Complexity: "O(1)", History: since7},
+			Doc: command.Doc{Summary: "Expires a key at a Unix time in seconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PEXPIREAT", Since: "2.6.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key unix-time-milliseconds:time" + conditions, Reply: "int", Run: f.pexpireat, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Lets a key live until a Unix time in milliseconds.", Complexity: "O(1)", History: since7},
+			Doc: command.Doc{Summary: "Expires a key at a Unix time in milliseconds.", Complexity: "O(1)", History: since7},
 		},
 		{
 			Name: "PERSIST", Since: "2.2.0", Arity: 2, Flags: command.Write | command.Fast, Args: "key", Reply: "int", Run: persist, Keys: oneUpdate,
-			Doc: command.Doc{Summary: "Takes the expiry from a key.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Removes the expiry of a key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "TTL", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: ttl, Keys: oneRead, Tips: nondet,
-			Doc: command.Doc{Summary: "Answers how many seconds a key has to live.", Complexity: "O(1)", History: []string{"2.8.0: -2 for a key that does not exist"}},
+			Doc: command.Doc{Summary: "Returns the time to live of a key in seconds.", Complexity: "O(1)", History: []string{"2.8.0: -2 for a key that does not exist"}},
 		},
 		{
 			Name: "PTTL", Since: "2.6.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: pttl, Keys: oneRead, Tips: nondet,
-			Doc: command.Doc{Summary: "Answers how many milliseconds a key has to live.", Complexity: "O(1)", History: []string{"2.8.0: -2 for a key that does not exist"}},
+			Doc: command.Doc{Summary: "Returns the time to live of a key in milliseconds.", Complexity: "O(1)", History: []string{"2.8.0: -2 for a key that does not exist"}},
 		},
 		{
 			Name: "EXPIRETIME", Since: "7.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: expiretime, Keys: oneRead,
-			Doc: command.Doc{Summary: "Answers the Unix time in seconds at which a key dies.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Returns the Unix time in seconds at which a key expires.", Complexity: "O(1)"},
 		},
 		{
 			Name: "PEXPIRETIME", Since: "7.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: pexpiretime, Keys: oneRead,
-			Doc: command.Doc{Summary: "Answers the Unix time in milliseconds at which a key dies.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Returns the Unix time in milliseconds at which a key expires.", Complexity: "O(1)"},
 		},
 		{
 			Name: "RENAME", Since: "1.0.0", Arity: 3, Flags: command.Write, Args: "key newkey:key", Reply: "OK", Run: rename,
 			Keys: []command.KeySpec{command.At(1, source), command.At(2, replace)},
-			Doc:  command.Doc{Summary: "Gives a key another name, replacing what had that name.", Complexity: "O(1), and freeing what was replaced"},
+			Doc:  command.Doc{Summary: "Renames a key, replacing any key with the new name.", Complexity: "O(1), and freeing what was replaced"},
 		},
 		{
 			Name: "RENAMENX", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key newkey:key", Reply: "int", Run: renamenx,
 			Keys: []command.KeySpec{command.At(1, source), command.At(2, command.OW|command.Insert)},
-			Doc: command.Doc{Summary: "Gives a key another name if no key has that name.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Renames a key if the new name is not in use.", Complexity: "O(1)",
 				History: []string{"3.2.0: no error when both names are the same"}},
 		},
 		{
@@ -159,19 +159,19 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "DUMP", Since: "2.6.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "bulk | nil", Run: f.dump, Keys: oneRead, Tips: nondet,
-			Doc: command.Doc{Summary: "Answers the value at a key in the form that RESTORE takes.", Complexity: "O(n) for n elements or bytes"},
+			Doc: command.Doc{Summary: "Serializes the value at a key for RESTORE.", Complexity: "O(n) for n elements or bytes"},
 		},
 		{
 			Name: "RESTORE", Since: "2.6.0", Arity: -4, Flags: command.Write | command.DenyOOM, ACL: command.CatDangerous, Args: payloadArgs, Reply: "OK", Run: f.restore,
 			Keys: []command.KeySpec{command.At(1, replace)},
-			Doc: command.Doc{Summary: "Makes a key of what DUMP answered.", Complexity: "O(n) for n elements or bytes, O(n*log n) for sorted sets",
+			Doc: command.Doc{Summary: "Creates a key from the output of DUMP.", Complexity: "O(n) for n elements or bytes, O(n*log n) for sorted sets",
 				History: []string{"3.0.0: REPLACE", "5.0.0: ABSTTL", "5.0.0: IDLETIME and FREQ"}},
 		},
 		{
 			Name: "RESTORE-ASKING", Since: "3.0.0", Group: command.Server, Arity: -4, ACL: command.CatDangerous,
 			Flags: command.Write | command.DenyOOM | command.Asking, Args: payloadArgs, Reply: "OK", Run: f.restoreAsking,
 			Keys: []command.KeySpec{command.At(1, replace)},
-			Doc: command.Doc{Summary: "RESTORE into a slot that is being imported; nodes say it to each other.",
+			Doc: command.Doc{Summary: "Runs RESTORE in a slot that is being imported. Used between nodes.",
 				Complexity: "O(n) for n elements or bytes, O(n*log n) for sorted sets", SysCmd: true,
 				History: []string{"3.0.0: REPLACE", "5.0.0: ABSTTL", "5.0.0: IDLETIME and FREQ"}},
 		},
@@ -184,22 +184,22 @@ func Commands(o Options) []command.Command {
 			Name: "SCAN", Since: "2.8.0", Arity: -2, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeCursor,
 			Args: "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type@6.0.0]", Reply: "[bulk, [bulk...]]", Run: scan,
 			Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
-			Doc: command.Doc{Summary: "Lists the keys of the database a part at a time.", Complexity: "O(1) for a call with few keys, O(n) for all calls over n keys",
+			Doc: command.Doc{Summary: "Scans the keys of the database with a cursor.", Complexity: "O(1) for a call with few keys, O(n) for all calls over n keys",
 				History: []string{"6.0.0: TYPE"}},
 		},
 		{
 			Name: "RANDOMKEY", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Reply: "bulk | nil", Run: randomkey,
 			Tips: []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
-			Doc:  command.Doc{Summary: "Answers the name of some key.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the name of a random key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "OBJECT", Since: "2.2.3", Arity: -2,
-			Doc: command.Doc{Summary: "Shows how the value at a key is kept.", Complexity: "See the subcommands."},
+			Doc: command.Doc{Summary: "A container for commands that inspect the value at a key.", Complexity: "See the subcommands."},
 			Sub: []command.Command{
-				object("ENCODING", "2.2.3", "bulk | nil", "Names the layout of the value at a key.", objectEncoding),
-				object("FREQ", "4.0.0", "int | nil", "Answers how often a key is used, as a logarithm.", f.objectFreq),
-				object("IDLETIME", "2.2.3", "int | nil", "Answers how many seconds ago a key was last used.", f.objectIdleTime),
-				object("REFCOUNT", "2.2.3", "int | nil", "Answers how many references the value at a key has.", f.objectRefCount),
+				object("ENCODING", "2.2.3", "bulk | nil", "Returns the encoding of the value at a key.", objectEncoding),
+				object("FREQ", "4.0.0", "int | nil", "Returns how often a key is used, as a logarithm.", f.objectFreq),
+				object("IDLETIME", "2.2.3", "int | nil", "Returns how many seconds ago a key was last used.", f.objectIdleTime),
+				object("REFCOUNT", "2.2.3", "int | nil", "Returns how many references the value at a key has.", f.objectRefCount),
 				{
 					Name: "HELP", Since: "6.2.0", Group: command.Generic, Arity: 2, Flags: command.Loading | command.Stale, ACL: command.CatKeyspace,
 					Reply: "[simple...]", Run: objectHelp,

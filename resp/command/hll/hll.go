@@ -32,13 +32,13 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "PFADD", Since: "2.8.9", Arity: -2, Flags: write | command.Fast, Args: "key [element]...", Reply: "int", Run: f.pfadd,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
-			Doc: command.Doc{Summary: "Adds elements to a HyperLogLog and tells whether its count may have changed.",
+			Doc: command.Doc{Summary: "Adds elements to a HyperLogLog and reports whether its count may have changed.",
 				Complexity: "O(1) for each element"},
 		},
 		{
 			Name: "PFCOUNT", Since: "2.8.9", Arity: -2, Flags: command.ReadOnly | command.MayReplicate, Args: "key...", Reply: "int", Run: pfcount,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, command.RW|command.ReadsValue)},
-			Doc: command.Doc{Summary: "Estimates how many different elements HyperLogLogs have seen, together.",
+			Doc: command.Doc{Summary: "Estimates the number of distinct elements in the union of HyperLogLogs.",
 				Complexity: "O(1) for one key whose count is kept, O(n) with a large constant for n keys"},
 		},
 		{
@@ -46,7 +46,7 @@ func Commands(o Options) []command.Command {
 			Keys: []command.KeySpec{
 				command.At(1, command.RW|command.ReadsValue|command.Insert), command.Span(2, -1, 1, look),
 			},
-			Doc: command.Doc{Summary: "Adds to a HyperLogLog all that others have seen.", Complexity: "O(n) for n keys, with a large constant"},
+			Doc: command.Doc{Summary: "Merges HyperLogLogs into one key.", Complexity: "O(n) for n keys, with a large constant"},
 		},
 		{
 			Name: "PFDEBUG", Since: "2.8.9", Arity: 3, Flags: write | command.Admin, Args: "subcommand key", Reply: "[int...] | bulk | simple | int", Run: pfdebug,
@@ -55,7 +55,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "PFSELFTEST", Since: "2.8.9", Arity: 1, Flags: command.Admin, Reply: "OK", Run: f.pfselftest,
-			Doc: command.Doc{Summary: "Tests HyperLogLogs against themselves.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
+			Doc: command.Doc{Summary: "Runs the HyperLogLog self-test.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
 		},
 	}
 	for i := range entries {

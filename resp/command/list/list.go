@@ -42,76 +42,76 @@ func Commands(o Options) []command.Command {
 	return finish([]command.Command{
 		{
 			Name: "LPUSH", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.lpush, Keys: onePut,
-			Doc: command.Doc{Summary: "Adds elements before the first of a list, one after the other; the list is made if it does not exist.", Complexity: perElement, History: many},
+			Doc: command.Doc{Summary: "Prepends elements to a list one at a time, creating the list if needed.", Complexity: perElement, History: many},
 		},
 		{
 			Name: "RPUSH", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.rpush, Keys: onePut,
-			Doc: command.Doc{Summary: "Adds elements behind the last of a list; the list is made if it does not exist.", Complexity: perElement, History: many},
+			Doc: command.Doc{Summary: "Appends elements to a list, creating the list if needed.", Complexity: perElement, History: many},
 		},
 		{
 			Name: "LPUSHX", Since: "2.2.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.lpushx, Keys: onePut,
-			Doc: command.Doc{Summary: "Adds elements before the first of a list that exists.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
+			Doc: command.Doc{Summary: "Prepends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
 		},
 		{
 			Name: "RPUSHX", Since: "2.2.0", Arity: -3, Flags: write | command.Fast, Args: "key element...", Reply: "int", Run: f.rpushx, Keys: onePut,
-			Doc: command.Doc{Summary: "Adds elements behind the last of a list that exists.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
+			Doc: command.Doc{Summary: "Appends elements to an existing list.", Complexity: perElement, History: []string{"4.0.0: several elements"}},
 		},
 		{
 			Name: "LPOP", Since: "1.0.0", Arity: -2, Flags: command.Write | command.Fast, Args: "key [count:int@6.2.0]", Reply: "nil | bulk | [bulk...]", Run: f.lpop, Keys: oneTake,
-			Doc: command.Doc{Summary: "Removes and answers the first elements of a list.", Complexity: perElement, History: []string{"6.2.0: count"}},
+			Doc: command.Doc{Summary: "Removes and returns the first elements of a list.", Complexity: perElement, History: []string{"6.2.0: count"}},
 		},
 		{
 			Name: "RPOP", Since: "1.0.0", Arity: -2, Flags: command.Write | command.Fast, Args: "key [count:int@6.2.0]", Reply: "nil | bulk | [bulk...]", Run: f.rpop, Keys: oneTake,
-			Doc: command.Doc{Summary: "Removes and answers the last elements of a list.", Complexity: perElement, History: []string{"6.2.0: count"}},
+			Doc: command.Doc{Summary: "Removes and returns the last elements of a list.", Complexity: perElement, History: []string{"6.2.0: count"}},
 		},
 		{
 			Name: "LMPOP", Since: "7.0.0", Arity: -4, Flags: command.Write, Args: "numkeys:int key... (where=LEFT|RIGHT) [COUNT count:int]", Reply: popped, Run: f.lmpop,
 			Keys: []command.KeySpec{command.Counted(1, takeOut)},
-			Doc:  command.Doc{Summary: "Removes and answers elements of the first list that has any.", Complexity: "O(k+m) for k keys and m elements"},
+			Doc:  command.Doc{Summary: "Pops elements from the first non-empty list.", Complexity: "O(k+m) for k keys and m elements"},
 		},
 		{
 			Name: "LLEN", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: llen,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Answers the number of elements of a list.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the number of elements of a list.", Complexity: "O(1)"},
 		},
 		{
 			Name: "LINDEX", Since: "1.0.0", Arity: 3, Flags: command.ReadOnly, Args: "key index:int", Reply: "bulk | nil", Run: lindex, Keys: oneLook,
-			Doc: command.Doc{Summary: "Answers one element of a list by its number.", Complexity: inTheMid},
+			Doc: command.Doc{Summary: "Returns the element at an index of a list.", Complexity: inTheMid},
 		},
 		{
 			Name: "LRANGE", Since: "1.0.0", Arity: 4, Flags: command.ReadOnly, Args: "key start:int stop:int", Reply: "[bulk...]", Run: lrange, Keys: oneLook,
-			Doc: command.Doc{Summary: "Answers a part of a list.", Complexity: "O(s+n) for n elements, s elements from the nearer end"},
+			Doc: command.Doc{Summary: "Returns a range of a list.", Complexity: "O(s+n) for n elements, s elements from the nearer end"},
 		},
 		{
 			Name: "LPOS", Since: "6.0.6", Arity: -3, Flags: command.ReadOnly, Run: lpos, Keys: oneLook,
 			Args: "key element [RANK rank:int] [COUNT num-matches:int] [MAXLEN len:int]", Reply: "int | nil | [int...]",
-			Doc: command.Doc{Summary: "Answers where in a list an element stands.", Complexity: "O(n) for n elements looked at"},
+			Doc: command.Doc{Summary: "Returns the indexes at which an element occurs in a list.", Complexity: "O(n) for n elements looked at"},
 		},
 		{
 			Name: "LSET", Since: "1.0.0", Arity: 4, Flags: write, Args: "key index:int element", Reply: "OK", Run: f.lset,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
-			Doc:  command.Doc{Summary: "Replaces an element of a list by its number.", Complexity: inTheMid},
+			Doc:  command.Doc{Summary: "Replaces the element at an index of a list.", Complexity: inTheMid},
 		},
 		{
 			Name: "LINSERT", Since: "2.2.0", Arity: 5, Flags: write, Args: "key (where=BEFORE|AFTER) pivot element", Reply: "int", Run: f.linsert, Keys: onePut,
-			Doc: command.Doc{Summary: "Adds an element before or behind another of a list.", Complexity: inTheMid},
+			Doc: command.Doc{Summary: "Inserts an element into a list, before or after another element.", Complexity: inTheMid},
 		},
 		{
 			Name: "LREM", Since: "1.0.0", Arity: 4, Flags: command.Write, Args: "key count:int element", Reply: "int", Run: f.lrem, Keys: oneCut,
-			Doc: command.Doc{Summary: "Removes elements that are equal to one from a list.", Complexity: "O(n+m) for n elements and m removed"},
+			Doc: command.Doc{Summary: "Removes occurrences of an element from a list.", Complexity: "O(n+m) for n elements and m removed"},
 		},
 		{
 			Name: "LTRIM", Since: "1.0.0", Arity: 4, Flags: command.Write, Args: "key start:int stop:int", Reply: "OK", Run: f.ltrim, Keys: oneCut,
-			Doc: command.Doc{Summary: "Removes all elements of a list but for a part.", Complexity: "O(n) for n elements removed"},
+			Doc: command.Doc{Summary: "Trims a list to a range.", Complexity: "O(n) for n elements removed"},
 		},
 		{
 			Name: "LMOVE", Since: "6.2.0", Arity: 5, Flags: write, Reply: "bulk | nil", Run: f.lmove, Keys: move,
 			Args: "source:key destination:key (wherefrom=LEFT|RIGHT) (whereto=LEFT|RIGHT)",
-			Doc:  command.Doc{Summary: "Moves an element from one end of a list to an end of another, and answers it.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it.", Complexity: "O(1)"},
 		},
 		{
 			Name: "RPOPLPUSH", Since: "1.2.0", Arity: 3, Flags: write, Args: "source:key destination:key", Reply: "bulk | nil", Run: f.rpoplpush, Keys: move,
-			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another, and answers it.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another, and returns it.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "LMOVE with RIGHT and LEFT"},
 		},
 	})
@@ -128,27 +128,27 @@ func Blocking(o Options) []command.Command {
 	return finish([]command.Command{
 		{
 			Name: "BLPOP", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Blocking, Args: "key... timeout:double", Reply: "nil | [bulk, bulk]", Run: f.blpop, Keys: keys,
-			Doc: command.Doc{Summary: "Removes and answers the first element of the first list that has any, waiting for one.", Complexity: "O(k) for k keys", History: fractions},
+			Doc: command.Doc{Summary: "Pops the first element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
 		},
 		{
 			Name: "BRPOP", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Blocking, Args: "key... timeout:double", Reply: "nil | [bulk, bulk]", Run: f.brpop, Keys: keys,
-			Doc: command.Doc{Summary: "Removes and answers the last element of the first list that has any, waiting for one.", Complexity: "O(k) for k keys", History: fractions},
+			Doc: command.Doc{Summary: "Pops the last element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
 		},
 		{
 			Name: "BLMPOP", Since: "7.0.0", Arity: -5, Flags: command.Write | command.Blocking, Reply: popped, Run: f.blmpop,
 			Args: "timeout:double numkeys:int key... (where=LEFT|RIGHT) [COUNT count:int]",
 			Keys: []command.KeySpec{command.Counted(2, takeOut)},
-			Doc:  command.Doc{Summary: "Removes and answers elements of the first list that has any, waiting for one.", Complexity: "O(k+m) for k keys and m elements"},
+			Doc:  command.Doc{Summary: "Pops elements from the first non-empty list. Blocks while all are empty.", Complexity: "O(k+m) for k keys and m elements"},
 		},
 		{
 			Name: "BLMOVE", Since: "6.2.0", Arity: 6, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.blmove, Keys: move,
 			Args: "source:key destination:key (wherefrom=LEFT|RIGHT) (whereto=LEFT|RIGHT) timeout:double",
-			Doc:  command.Doc{Summary: "Moves an element from one end of a list to an end of another, and answers it, waiting for one.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it. Blocks while the source is empty.", Complexity: "O(1)"},
 		},
 		{
 			Name: "BRPOPLPUSH", Since: "2.2.0", Arity: 4, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.brpoplpush, Keys: move,
 			Args: "source:key destination:key timeout:double",
-			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another, and answers it, waiting for one.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another and returns it. Blocks while the source is empty.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "BLMOVE with RIGHT and LEFT", History: fractions},
 		},
 	})

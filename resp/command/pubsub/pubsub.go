@@ -54,43 +54,43 @@ func Commands(d Deps) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "SUBSCRIBE", Since: "2.0.0", Arity: -2, Flags: subscribe | command.InSentinel, Channels: command.ListensTo, Args: "channel...", Reply: confirmation, Run: f.subscribe(channel.Channel),
-			Doc: command.Doc{Summary: "Listens to channels.", Complexity: "O(n) for n channels"},
+			Doc: command.Doc{Summary: "Subscribes to channels.", Complexity: "O(n) for n channels"},
 		},
 		{
 			Name: "UNSUBSCRIBE", Since: "2.0.0", Arity: -1, Flags: subscribe | command.InSentinel, Args: "[channel...]", Reply: confirmation, Run: f.unsubscribe(channel.Channel),
-			Doc: command.Doc{Summary: "Stops listening to channels, or to all.", Complexity: "O(n) for n channels"},
+			Doc: command.Doc{Summary: "Unsubscribes from the given channels, or from all.", Complexity: "O(n) for n channels"},
 		},
 		{
 			Name: "PSUBSCRIBE", Since: "2.0.0", Arity: -2, Flags: subscribe | command.InSentinel, Channels: command.ListensToPatterns, Args: "pattern:pattern...", Reply: confirmation, Run: f.subscribe(channel.Pattern),
-			Doc: command.Doc{Summary: "Listens to all channels that match a pattern.", Complexity: "O(n) for n patterns"},
+			Doc: command.Doc{Summary: "Subscribes to all channels that match a pattern.", Complexity: "O(n) for n patterns"},
 		},
 		{
 			Name: "PUNSUBSCRIBE", Since: "2.0.0", Arity: -1, Flags: subscribe | command.InSentinel, Args: "[pattern:pattern...]", Reply: confirmation, Run: f.unsubscribe(channel.Pattern),
-			Doc: command.Doc{Summary: "Stops listening to patterns, or to all.", Complexity: "O(n) for n patterns"},
+			Doc: command.Doc{Summary: "Unsubscribes from the given patterns, or from all.", Complexity: "O(n) for n patterns"},
 		},
 		{
 			Name: "SSUBSCRIBE", Since: "7.0.0", Arity: -2, Flags: subscribe, Keys: names, Channels: command.ListensTo, Args: "shardchannel...", Reply: confirmation, Run: f.subscribe(channel.Shard),
-			Doc: command.Doc{Summary: "Listens to shard channels.", Complexity: "O(n) for n shard channels"},
+			Doc: command.Doc{Summary: "Subscribes to shard channels.", Complexity: "O(n) for n shard channels"},
 		},
 		{
 			Name: "SUNSUBSCRIBE", Since: "7.0.0", Arity: -1, Flags: subscribe, Keys: names, Args: "[shardchannel...]", Reply: confirmation, Run: f.unsubscribe(channel.Shard),
-			Doc: command.Doc{Summary: "Stops listening to shard channels, or to all.", Complexity: "O(n) for n shard channels"},
+			Doc: command.Doc{Summary: "Unsubscribes from the given shard channels, or from all.", Complexity: "O(n) for n shard channels"},
 		},
 		{
 			Name: "PUBLISH", Since: "2.0.0", Arity: 3, Flags: publish | command.InSentinel, Channels: command.PublishesTo, Args: "channel message", Reply: "int", Run: f.publish,
-			Doc: command.Doc{Summary: "Sends a message to the listeners of a channel.", Complexity: "O(n+m) for n listeners and m patterns of any client"},
+			Doc: command.Doc{Summary: "Sends a message to the subscribers of a channel.", Complexity: "O(n+m) for n listeners and m patterns of any client"},
 		},
 		{
 			Name: "SPUBLISH", Since: "7.0.0", Arity: 3, Flags: publish, Keys: name, Channels: command.PublishesTo, Args: "shardchannel message", Reply: "int", Run: f.spublish,
-			Doc: command.Doc{Summary: "Sends a message to the listeners of a shard channel.", Complexity: "O(n) for n listeners"},
+			Doc: command.Doc{Summary: "Sends a message to the subscribers of a shard channel.", Complexity: "O(n) for n listeners"},
 		},
 		{
 			Name: "PUBSUB", Since: "2.8.0", Arity: -2,
-			Doc: command.Doc{Summary: "A container for commands that look at subscriptions.", Complexity: "Depends on subcommand."},
+			Doc: command.Doc{Summary: "A container for commands that inspect subscriptions.", Complexity: "Depends on subcommand."},
 			Sub: []command.Command{
 				{
 					Name: "CHANNELS", Since: "2.8.0", Arity: -2, Flags: always, Args: "[pattern:pattern]", Reply: "[bulk...]", Run: f.names(channel.Channel),
-					Doc: command.Doc{Summary: "Lists the channels that have listeners.", Complexity: "O(n) for n such channels"},
+					Doc: command.Doc{Summary: "Lists the channels that have subscribers.", Complexity: "O(n) for n such channels"},
 				},
 				{
 					Name: "HELP", Since: "6.2.0", Arity: 2, Flags: command.Loading | command.Stale, Reply: "[simple...]", Run: help,
@@ -98,19 +98,19 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "NUMPAT", Since: "2.8.0", Arity: 2, Flags: always, Reply: "int", Run: f.numPat,
-					Doc: command.Doc{Summary: "Counts the patterns that have listeners.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Counts the patterns that have subscribers.", Complexity: "O(1)"},
 				},
 				{
 					Name: "NUMSUB", Since: "2.8.0", Arity: -2, Flags: always, Args: "[channel...]", Reply: "[any...]", Run: f.numSub(channel.Channel),
-					Doc: command.Doc{Summary: "Counts the listeners of channels, those of patterns left out.", Complexity: "O(n) for n channels"},
+					Doc: command.Doc{Summary: "Counts the subscribers of channels, excluding pattern subscribers.", Complexity: "O(n) for n channels"},
 				},
 				{
 					Name: "SHARDCHANNELS", Since: "7.0.0", Arity: -2, Flags: always, Args: "[pattern:pattern]", Reply: "[bulk...]", Run: f.names(channel.Shard),
-					Doc: command.Doc{Summary: "Lists the shard channels that have listeners.", Complexity: "O(n) for n such channels"},
+					Doc: command.Doc{Summary: "Lists the shard channels that have subscribers.", Complexity: "O(n) for n such channels"},
 				},
 				{
 					Name: "SHARDNUMSUB", Since: "7.0.0", Arity: -2, Flags: always, Args: "[shardchannel...]", Reply: "[any...]", Run: f.numSub(channel.Shard),
-					Doc: command.Doc{Summary: "Counts the listeners of shard channels.", Complexity: "O(n) for n shard channels"},
+					Doc: command.Doc{Summary: "Counts the subscribers of shard channels.", Complexity: "O(n) for n shard channels"},
 				},
 			},
 		},

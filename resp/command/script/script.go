@@ -97,12 +97,12 @@ func Commands(d Deps) []command.Command {
 				{
 					Name: "EXISTS", Since: "2.6.0", Arity: -3, Flags: command.NoScript, ACL: command.CatScripting, Args: "sha1...", Reply: "[int...]",
 					Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"}, Run: f.scriptExists,
-					Doc: command.Doc{Summary: "Tells which scripts are cached.", Complexity: "O(n) for n scripts asked for"},
+					Doc: command.Doc{Summary: "Returns whether each of the given scripts is cached.", Complexity: "O(n) for n scripts asked for"},
 				},
 				{
 					Name: "FLUSH", Since: "2.6.0", Arity: -2, Flags: command.NoScript, ACL: command.CatScripting, Args: "[flush-type@6.2.0=ASYNC|SYNC]", Reply: "OK",
 					Tips: allNodes, Run: f.scriptFlush,
-					Doc: command.Doc{Summary: "Forgets all cached scripts.", Complexity: "O(n) for n scripts",
+					Doc: command.Doc{Summary: "Empties the script cache.", Complexity: "O(n) for n scripts",
 						History: []string{"6.2.0: Added the ASYNC and SYNC flushing mode modifiers."}},
 				},
 				{
@@ -112,7 +112,7 @@ func Commands(d Deps) []command.Command {
 				{
 					Name: "KILL", Since: "2.6.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
 					Run: func(c *command.Ctx) { kill(c, true) },
-					Doc: command.Doc{Summary: "Ends a script that runs over its time and has not written.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Stops a long-running script that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LOAD", Since: "2.6.0", Arity: 3, Flags: command.NoScript | command.Stale, ACL: command.CatScripting, Args: "script", Reply: "bulk",
@@ -150,27 +150,27 @@ func Commands(d Deps) []command.Command {
 				{
 					Name: "KILL", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
 					Run: func(c *command.Ctx) { kill(c, false) },
-					Doc: command.Doc{Summary: "Ends a function that runs over its time and has not written.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Stops a long-running function that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LIST", Since: "7.0.0", Arity: -2, Flags: command.NoScript, ACL: command.CatScripting, Args: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 					Reply: "[{bulk: any}...]", Tips: varying, Run: f.functionList,
-					Doc: command.Doc{Summary: "Tells about libraries and their functions.", Complexity: "O(n) for n functions"},
+					Doc: command.Doc{Summary: "Lists libraries and their functions.", Complexity: "O(n) for n functions"},
 				},
 				{
 					Name: "LOAD", Since: "7.0.0", Arity: -3, Flags: library | command.DenyOOM, ACL: command.CatScripting, Args: "[REPLACE] function-code", Reply: "bulk",
 					Tips: allShards, Run: f.functionLoad,
-					Doc: command.Doc{Summary: "Makes a library of its code.", Complexity: "O(1) for the load, and what the code does"},
+					Doc: command.Doc{Summary: "Loads a function library from its source code.", Complexity: "O(1) for the load, and what the code does"},
 				},
 				{
 					Name: "RESTORE", Since: "7.0.0", Arity: -3, Flags: library | command.DenyOOM, ACL: command.CatScripting,
 					Args: "serialized-value [policy=FLUSH|APPEND|REPLACE]", Reply: "OK", Tips: allShards, Run: f.functionRestore,
-					Doc: command.Doc{Summary: "Adds the libraries of a payload.", Complexity: "O(n) for n libraries"},
+					Doc: command.Doc{Summary: "Restores function libraries from a payload.", Complexity: "O(n) for n libraries"},
 				},
 				{
 					Name: "STATS", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "{bulk: any}",
 					Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: f.functionStats,
-					Doc: command.Doc{Summary: "Tells which function runs, and how many there are.", Complexity: "O(1)"},
+					Doc: command.Doc{Summary: "Returns the running function and the number of functions.", Complexity: "O(1)"},
 				},
 			},
 		},

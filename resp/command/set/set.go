@@ -41,7 +41,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SADD", Since: "1.0.0", Arity: -3, Flags: write | command.Fast, Args: "key member...", Reply: "int", Run: f.sadd,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
-			Doc: command.Doc{Summary: "Adds members to a set and answers how many are new.", Complexity: "O(n) for n members added",
+			Doc: command.Doc{Summary: "Adds members to a set and returns how many are new.", Complexity: "O(n) for n members added",
 				History: []string{"2.4.0: several members"}},
 		},
 		{
@@ -58,75 +58,75 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SISMEMBER", Since: "1.0.0", Arity: 3, Flags: readFast, Args: "key member", Reply: "int", Run: sismember,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Tells whether a set has a member.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns whether a set has a member.", Complexity: "O(1)"},
 		},
 		{
 			Name: "SMISMEMBER", Since: "6.2.0", Arity: -3, Flags: readFast, Args: "key member...", Reply: "[int...]", Run: smismember,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Tells of several members whether a set has them.", Complexity: "O(n) for n members asked for"},
+			Doc:  command.Doc{Summary: "Returns whether a set contains each of several members.", Complexity: "O(n) for n members asked for"},
 		},
 		{
 			Name: "SCARD", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: scard,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Answers how many members a set has.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns how many members a set has.", Complexity: "O(1)"},
 		},
 		{
 			Name: "SMEMBERS", Since: "1.0.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "<bulk>", Run: smembers,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers all members of a set.", Complexity: "O(n) for a set of n members"},
+			Doc: command.Doc{Summary: "Returns all members of a set.", Complexity: "O(n) for a set of n members"},
 		},
 		{
 			Name: "SPOP", Since: "1.0.0", Arity: -2, Flags: writeFast, Args: "key [count:int@3.2.0]", Reply: "bulk | nil | <bulk>", Run: f.spop,
 			Keys: []command.KeySpec{command.At(1, take)}, Tips: random,
-			Doc: command.Doc{Summary: "Removes one or several members of a set, chosen at random, and answers them.", Complexity: "O(n) for n members removed",
+			Doc: command.Doc{Summary: "Removes one or several members of a set, chosen at random, and returns them.", Complexity: "O(n) for n members removed",
 				History: []string{"3.2.0: count"}},
 		},
 		{
 			Name: "SRANDMEMBER", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key [count:int@2.6.0]", Reply: "bulk | nil | [bulk...]", Run: f.srandmember,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: random,
-			Doc: command.Doc{Summary: "Answers one or several members of a set, chosen at random.", Complexity: "O(n) for n members answered",
+			Doc: command.Doc{Summary: "Returns one or several members of a set, chosen at random.", Complexity: "O(n) for n members answered",
 				History: []string{"2.6.0: count"}},
 		},
 		{
 			Name: "SINTER", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sinter,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers the members that all of several sets have.", Complexity: "O(n*m) for m sets and n members of the smallest"},
+			Doc: command.Doc{Summary: "Returns the intersection of sets.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SINTERCARD", Since: "7.0.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.sintercard,
 			Keys: []command.KeySpec{command.Counted(1, look)},
-			Doc:  command.Doc{Summary: "Answers how many members all of several sets have, up to a limit.", Complexity: "O(n*m) for m sets and n members of the smallest"},
+			Doc:  command.Doc{Summary: "Returns the size of the intersection of sets, up to a limit.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SINTERSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sinterstore,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update), sources},
-			Doc:  command.Doc{Summary: "Makes a key the set of the members that all of several sets have.", Complexity: "O(n*m) for m sets and n members of the smallest"},
+			Doc:  command.Doc{Summary: "Stores the intersection of sets.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SUNION", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sunion,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers the members that at least one of several sets has.", Complexity: "O(n) for n members of all sets together"},
+			Doc: command.Doc{Summary: "Returns the union of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SUNIONSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sunionstore,
 			Keys: []command.KeySpec{command.At(1, replace), sources},
-			Doc:  command.Doc{Summary: "Makes a key the set of the members that at least one of several sets has.", Complexity: "O(n) for n members of all sets together"},
+			Doc:  command.Doc{Summary: "Stores the union of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SDIFF", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sdiff,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers the members of a set that none of other sets has.", Complexity: "O(n) for n members of all sets together"},
+			Doc: command.Doc{Summary: "Returns the difference of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SDIFFSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sdiffstore,
 			Keys: []command.KeySpec{command.At(1, replace), sources},
-			Doc:  command.Doc{Summary: "Makes a key the set of the members of a set that none of other sets has.", Complexity: "O(n) for n members of all sets together"},
+			Doc:  command.Doc{Summary: "Stores the difference of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SSCAN", Since: "2.8.0", Arity: -3, Flags: command.ReadOnly, Args: "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
 			Reply: "[bulk, [bulk...]]", Run: sscan,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: random,
-			Doc: command.Doc{Summary: "Goes through the members of a set in steps.", Complexity: "O(1) for a step, O(n) for all n members"},
+			Doc: command.Doc{Summary: "Scans the members of a set with a cursor.", Complexity: "O(1) for a step, O(n) for all n members"},
 		},
 	}
 	for i := range entries {

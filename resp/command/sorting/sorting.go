@@ -45,14 +45,14 @@ func Commands(o Options) []command.Command {
 			Name: "SORT", Since: "1.0.0", Arity: -2, Flags: command.Write | command.DenyOOM, Run: f.sort,
 			Args: args + " [STORE destination:key]", Reply: "[bulk | nil...] | int",
 			Keys: []command.KeySpec{command.At(1, look), patterns, command.Unknown(command.OW|command.Update, destination)},
-			Doc: command.Doc{Summary: "Answers or stores the elements of a list, set or sorted set in order, by themselves or by what other keys hold.",
+			Doc: command.Doc{Summary: "Sorts a list, set or sorted set by its elements or by other keys, and returns or stores the result.",
 				Complexity: "O(n+m*log(m)) for n elements of which m are answered"},
 		},
 		{
 			Name: "SORT_RO", Since: "7.0.0", Arity: -2, Flags: command.ReadOnly, Run: f.sortRO,
 			Args: args, Reply: "[bulk | nil...]",
 			Keys: []command.KeySpec{command.At(1, look), patterns},
-			Doc: command.Doc{Summary: "Answers the elements of a list, set or sorted set in order, by themselves or by what other keys hold.",
+			Doc: command.Doc{Summary: "Sorts a list, set or sorted set by its elements or by other keys, and returns the result.",
 				Complexity: "O(n+m*log(m)) for n elements of which m are answered"},
 		},
 	}

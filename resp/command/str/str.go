@@ -33,7 +33,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "GET", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "bulk | nil", Run: get,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Answers the string at a key.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the string at a key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "SET", Since: "1.0.0", Arity: -3, Flags: write, Reply: "OK | nil | bulk", Run: set,
@@ -41,7 +41,7 @@ func Commands(o Options) []command.Command {
 				"[expiration=EX seconds:int@2.6.12|PX milliseconds:int@2.6.12|EXAT unix-time-seconds:time@6.2.0|PXAT unix-time-milliseconds:time@6.2.0|KEEPTTL@6.0.0]",
 			Keys: []command.KeySpec{setKey(modify|command.VariableFlags, replace)},
 			Doc: command.Doc{
-				Summary:    "Makes a key hold a string, whatever it held before; on request only if it exists or does not, with an expiry, or answering the old string.",
+				Summary:    "Sets a key to a string, replacing a value of any type. Options add a condition or an expiry, or return the previous string.",
 				Complexity: "O(1)",
 				History: []string{"2.6.12: EX, PX, NX and XX", "6.0.0: KEEPTTL", "6.2.0: GET, EXAT and PXAT",
 					"7.0.0: NX and GET together", "8.1.0: IFEQ, in Valkey; in Redis from 8.4 on", "8.4.0: IFNE, IFDEQ and IFDNE"},
@@ -52,7 +52,7 @@ func Commands(o Options) []command.Command {
 			Args: "numkeys:int (key value)... [condition=NX|XX] " + expiration + "KEEPTTL]",
 			Keys: []command.KeySpec{{Access: command.OW | command.Update, Index: 1, Find: command.FindKeyNum, First: 1, Step: 2}},
 			Tips: []string{"request_policy:multi_shard", "response_policy:agg_min"},
-			Doc: command.Doc{Summary: "Makes several keys hold strings, all at once or none, with an expiry that they share.",
+			Doc: command.Doc{Summary: "Sets several keys to strings atomically, with a common expiry.",
 				Complexity: "O(n) for n keys"},
 		},
 		{
@@ -80,80 +80,80 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "SETNX", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: setnx,
 			Keys: []command.KeySpec{command.At(1, command.OW|command.Insert)},
-			Doc: command.Doc{Summary: "Makes a key that does not exist hold a string.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Sets a key to a string if the key does not exist.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with NX"},
 		},
 		{
 			Name: "SETEX", Since: "2.0.0", Arity: 4, Flags: write, Args: "key seconds:int value", Reply: "OK", Run: setex,
 			Keys: []command.KeySpec{command.At(1, replace)},
-			Doc: command.Doc{Summary: "Makes a key hold a string for a number of seconds.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Sets a key to a string that expires after a number of seconds.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with EX"},
 		},
 		{
 			Name: "PSETEX", Since: "2.6.0", Arity: 4, Flags: write, Args: "key milliseconds:int value", Reply: "OK", Run: psetex,
 			Keys: []command.KeySpec{command.At(1, replace)},
-			Doc: command.Doc{Summary: "Makes a key hold a string for a number of milliseconds.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Sets a key to a string that expires after a number of milliseconds.", Complexity: "O(1)",
 				Deprecated: "2.6.12", ReplacedBy: "SET with PX"},
 		},
 		{
 			Name: "GETSET", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "bulk | nil", Run: getset,
 			Keys: []command.KeySpec{command.At(1, modify)},
-			Doc: command.Doc{Summary: "Makes a key hold a string and answers the string it held.", Complexity: "O(1)",
+			Doc: command.Doc{Summary: "Sets a key to a string and returns the previous string.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "SET with GET"},
 		},
 		{
 			Name: "GETDEL", Since: "6.2.0", Arity: 2, Flags: command.Write | command.Fast, Args: "key", Reply: "bulk | nil", Run: getdel,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.ReadsValue|command.Delete)},
-			Doc:  command.Doc{Summary: "Answers the string at a key and deletes the key.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the string at a key and deletes the key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "GETEX", Since: "6.2.0", Arity: -2, Flags: command.Write | command.Fast, Reply: "bulk | nil", Run: f.getex,
 			Args: "key " + expiration + "PERSIST]",
 			Keys: []command.KeySpec{command.At(1, modify)},
-			Doc:  command.Doc{Summary: "Answers the string at a key and sets or removes the key's expiry.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the string at a key and sets or removes the key's expiry.", Complexity: "O(1)"},
 		},
 		{
 			Name: "MGET", Since: "1.0.0", Arity: -2, Flags: readFast, Args: "key...", Reply: "[bulk | nil...]", Run: mget,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)},
 			Tips: []string{"request_policy:multi_shard"},
-			Doc:  command.Doc{Summary: "Answers the strings at several keys, nil for those that hold none.", Complexity: "O(n) for n keys"},
+			Doc:  command.Doc{Summary: "Returns the strings at several keys, nil for those that hold none.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "MSET", Since: "1.0.1", Arity: -3, Flags: write, Args: "(data=key value)...", Reply: "OK", Run: mset,
 			Keys: []command.KeySpec{command.Span(1, -1, 2, replace)},
 			Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
-			Doc:  command.Doc{Summary: "Makes several keys hold strings, all at once.", Complexity: "O(n) for n keys"},
+			Doc:  command.Doc{Summary: "Sets several keys to strings atomically.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "MSETNX", Since: "1.0.1", Arity: -3, Flags: write, Args: "(data=key value)...", Reply: "int", Run: msetnx,
 			Keys: []command.KeySpec{command.Span(1, -1, 2, command.OW|command.Insert)},
-			Doc:  command.Doc{Summary: "Makes several keys hold strings if none of them exists.", Complexity: "O(n) for n keys"},
+			Doc:  command.Doc{Summary: "Sets several keys to strings if none of them exists.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "APPEND", Since: "2.0.0", Arity: 3, Flags: writeFast, Args: "key value", Reply: "int", Run: f.append,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Insert)},
-			Doc:  command.Doc{Summary: "Adds to the end of the string at a key, which is made if it does not exist.", Complexity: "O(1), amortized"},
+			Doc:  command.Doc{Summary: "Appends to the string at a key, creating the key if needed.", Complexity: "O(1), amortized"},
 		},
 		{
 			Name: "STRLEN", Since: "2.2.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: strlen,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Answers the length of the string at a key.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the length of the string at a key.", Complexity: "O(1)"},
 		},
 		{
 			Name: "GETRANGE", Since: "2.4.0", Arity: 4, Flags: command.ReadOnly, Args: "key start:int end:int", Reply: "bulk", Run: getrange,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Answers a part of the string at a key.", Complexity: "O(n) for n bytes answered"},
+			Doc:  command.Doc{Summary: "Returns a range of the string at a key.", Complexity: "O(n) for n bytes answered"},
 		},
 		{
 			Name: "SUBSTR", Since: "1.0.0", Arity: 4, Flags: command.ReadOnly, Args: "key start:int end:int", Reply: "bulk", Run: getrange,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc: command.Doc{Summary: "Answers a part of the string at a key.", Complexity: "O(n) for n bytes answered",
+			Doc: command.Doc{Summary: "Returns a range of the string at a key.", Complexity: "O(n) for n bytes answered",
 				Deprecated: "2.0.0", ReplacedBy: "GETRANGE"},
 		},
 		{
 			Name: "SETRANGE", Since: "2.2.0", Arity: 4, Flags: write, Args: "key offset:int value", Reply: "int", Run: f.setrange,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
-			Doc: command.Doc{Summary: "Writes over a part of the string at a key, filling a gap before it with zero bytes.",
+			Doc: command.Doc{Summary: "Overwrites a range of the string at a key, padding it with zero bytes if needed.",
 				Complexity: "O(n) for n bytes written and filled"},
 		},
 		{
@@ -164,7 +164,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "DECR", Since: "1.0.0", Arity: 2, Flags: writeFast, Args: "key", Reply: "int", Run: decr,
 			Keys: []command.KeySpec{command.At(1, modify)},
-			Doc:  command.Doc{Summary: "Takes one from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Subtracts one from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "INCRBY", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key increment:int", Reply: "int", Run: incrby,
@@ -174,7 +174,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "DECRBY", Since: "1.0.0", Arity: 3, Flags: writeFast, Args: "key decrement:int", Reply: "int", Run: decrby,
 			Keys: []command.KeySpec{command.At(1, modify)},
-			Doc:  command.Doc{Summary: "Takes from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Subtracts from the integer at a key; a missing key counts as 0.", Complexity: "O(1)"},
 		},
 		{
 			Name: "INCRBYFLOAT", Since: "2.6.0", Arity: 3, Flags: writeFast, Args: "key increment:double", Reply: "bulk", Run: incrbyfloat,
@@ -186,7 +186,7 @@ func Commands(o Options) []command.Command {
 			Args:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:int] [WITHMATCHLEN]",
 			Reply: "bulk | int | {bulk: int | [[[int, int], [int, int]] | [[int, int], [int, int], int]...]}",
 			Keys:  []command.KeySpec{command.Span(1, 2, 1, look)},
-			Doc:   command.Doc{Summary: "Answers the longest common subsequence of two strings.", Complexity: "O(n*m) for strings of n and m bytes, in time and memory"},
+			Doc:   command.Doc{Summary: "Returns the longest common subsequence of two strings.", Complexity: "O(n*m) for strings of n and m bytes, in time and memory"},
 		},
 	}
 	for i := range entries {

@@ -19,27 +19,27 @@ func Commands() []command.Command {
 	entries := []command.Command{
 		{
 			Name: "MULTI", Since: "1.2.0", Arity: 1, Flags: any | command.Fast | command.AllowBusy | command.InMulti, Reply: "OK", Run: multi,
-			Doc: command.Doc{Summary: "Begins a transaction: what follows is queued for EXEC.", Complexity: "O(1)"},
+			Doc: command.Doc{Summary: "Begins a transaction. Later commands are queued for EXEC.", Complexity: "O(1)"},
 		},
 		{
 			Name: "EXEC", Since: "1.2.0", Arity: 1, Reply: "[any...] | nil", Run: exec,
 			Flags: any | command.SkipSlowlog | command.InMulti | command.Queued | command.Watched,
-			Doc: command.Doc{Summary: "Runs what was queued since MULTI as one, unless a watched key was changed.",
+			Doc: command.Doc{Summary: "Runs the queued commands atomically, unless a watched key has changed.",
 				Complexity: "That of the commands queued"},
 		},
 		{
 			Name: "DISCARD", Since: "2.0.0", Arity: 1, Reply: "OK", Run: discard,
 			Flags: any | command.Fast | command.AllowBusy | command.InMulti | command.Watched,
-			Doc:   command.Doc{Summary: "Forgets what was queued since MULTI, and the watched keys.", Complexity: "O(n) for n commands queued"},
+			Doc:   command.Doc{Summary: "Discards the queued commands and stops watching all keys.", Complexity: "O(n) for n commands queued"},
 		},
 		{
 			Name: "WATCH", Since: "2.2.0", Arity: -2, Flags: any | command.Fast | command.AllowBusy | command.InMulti, Args: "key...", Reply: "OK", Run: watch,
 			Keys: []command.KeySpec{command.Span(1, -1, 1, command.RO)},
-			Doc:  command.Doc{Summary: "Makes the next EXEC depend on keys staying as they are.", Complexity: "O(1) for each key"},
+			Doc:  command.Doc{Summary: "Watches keys, so that the next EXEC fails if any of them changes.", Complexity: "O(1) for each key"},
 		},
 		{
 			Name: "UNWATCH", Since: "2.2.0", Arity: 1, Flags: any | command.Fast | command.AllowBusy | command.Watched, Reply: "OK", Run: unwatch,
-			Doc: command.Doc{Summary: "Forgets the watched keys.", Complexity: "O(n) for n keys watched"},
+			Doc: command.Doc{Summary: "Stops watching all keys.", Complexity: "O(n) for n keys watched"},
 		},
 	}
 	for i := range entries {

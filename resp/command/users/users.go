@@ -41,7 +41,7 @@ func Commands(d Deps) []command.Command {
 	everywhere := []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 	c := command.Command{
 		Name: "ACL", Since: "6.0.0", Arity: -2, Flags: command.InSentinel,
-		Doc: command.Doc{Summary: "A container for commands about users and what they may do.", Complexity: "Depends on subcommand."},
+		Doc: command.Doc{Summary: "A container for commands about users and their permissions.", Complexity: "Depends on subcommand."},
 		Sub: []command.Command{
 			{
 				Name: "CAT", Since: "6.0.0", Arity: -2, Flags: everyone, Args: "[category]", Reply: "[bulk...]", Run: f.cat,
@@ -53,15 +53,15 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "DRYRUN", Since: "7.0.0", Arity: -4, Flags: operator, Args: "username command [arg...]", Reply: "OK | bulk", Run: f.dryRun,
-				Doc: command.Doc{Summary: "Tells whether a user may make a call, without making it.", Complexity: "O(1)"},
+				Doc: command.Doc{Summary: "Checks whether a user may run a command, without running it.", Complexity: "O(1)"},
 			},
 			{
 				Name: "GENPASS", Since: "6.0.0", Arity: -2, Flags: everyone, Args: "[bits:int]", Reply: "bulk", Run: f.genPass,
-				Doc: command.Doc{Summary: "Makes a password that nobody can guess.", Complexity: "O(1)"},
+				Doc: command.Doc{Summary: "Generates a random password.", Complexity: "O(1)"},
 			},
 			{
 				Name: "GETUSER", Since: "6.0.0", Arity: 3, Flags: operator, Args: "username", Reply: "{bulk: any} | nil", Run: f.getUser,
-				Doc: command.Doc{Summary: "Tells the rules of a user.", Complexity: "O(n) for n passwords and rules",
+				Doc: command.Doc{Summary: "Returns the rules of a user.", Complexity: "O(n) for n passwords and rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and changed the format of key and channel patterns from a list to their rule representation."}},
 			},
 			{
@@ -80,7 +80,7 @@ func Commands(d Deps) []command.Command {
 				Name: "LOG", Since: "6.0.0", Arity: -2, Flags: operator, Args: "[operation=count:int|RESET]", Run: f.log,
 				Reply: "[{'count': int, 'reason': bulk, 'context': bulk, 'object': bulk, 'username': bulk, 'age-seconds': double, 'client-info': bulk, " +
 					"'entry-id': int, 'timestamp-created': int, 'timestamp-last-updated': int}...] | OK",
-				Doc: command.Doc{Summary: "Lists the calls and passwords that were refused lately.", Complexity: "O(n) for n entries",
+				Doc: command.Doc{Summary: "Lists recently denied commands and logins.", Complexity: "O(n) for n entries",
 					History: []string{"7.2.0: Added entry ID, timestamp created, and timestamp last updated."}},
 			},
 			{
@@ -89,7 +89,7 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "SETUSER", Since: "6.0.0", Arity: -3, Flags: operator, Args: "username [rule...]", Reply: "OK", Tips: everywhere, Run: f.setUser,
-				Doc: command.Doc{Summary: "Makes a user, or changes what it may do.", Complexity: "O(n) for n rules",
+				Doc: command.Doc{Summary: "Creates a user or changes its permissions.", Complexity: "O(n) for n rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and key based permissions."}},
 			},
 			{
