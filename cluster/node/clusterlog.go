@@ -76,6 +76,7 @@ var electionReasons = strings.NewReplacer(
 	"a-member-is-loading", "an in-sync node is still loading",
 	"a-member-is-here", "an in-sync node is available",
 	"a-member-may-return", "waiting for an in-sync node to return",
+	"primary-was-restored", "the primary's data files were replaced for a restore",
 	"stale-epoch", "a higher epoch exists",
 )
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,12 @@ func (n *Node) onReroute(old, now *topology.View) {
 }
 
 func (n *Node) updateTimeline(events []core.Event) {
-	if n.console != nil {
-		n.console.Observe(events, time.Duration(n.cfg.Now().ClusterNodeTimeout)*time.Millisecond)
+	if n.console == nil {
+		return
 	}
+	events = slices.Clone(events)
+	for i := range events {
+		events[i].Text = electionReasons.Replace(events[i].Text)
+	}
+	n.console.Observe(events, time.Duration(n.cfg.Now().ClusterNodeTimeout)*time.Millisecond)
 }

@@ -22,7 +22,7 @@ function chart(title, figure, format, signal) {
   }
 
   const options = () => ({
-    width: host.clientWidth, height, padding: [8, 4, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
+    width: host.clientWidth, height, padding: [8, 26, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
     scales: {
       x: {range: (_, first, last) => [Math.min(first, last - 30), last]},
       y: {range: (_, __, top) => [0, Math.max(top * 1.15, 4)]},
