@@ -81,7 +81,7 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	m.last = o
 	report := o.diagnose()
 	status := &ClusterStatus{Time: time.Now(), State: "healthy", Nodes: o.members(), Migrations: m.session.migrations(ctx, o),
-		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: tolerance.Assess(o.model())}
+		Problems: report.Problems, Warnings: append(report.Warnings, o.reachabilityWarnings()...), Advice: report.Advice, Tolerance: tolerance.Assess(o.model())}
 	switch {
 	case status.Tolerance.Outage != "" || slices.ContainsFunc(o.seen, o.refusesRequests):
 		status.State = "down"
@@ -89,6 +89,17 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 		status.State = "degraded"
 	}
 	return status, nil
+}
+
+// reachabilityWarnings names the members that the entry node reaches but the caller does not. The
+// cause may be the caller's network, in which case the cluster is healthier than its status.
+func (o *observation) reachabilityWarnings() (warnings []string) {
+	for _, n := range o.byShard() {
+		if o.health(n) == "unreachable" && n.Linked && !n.Has("fail?") {
+			warnings = append(warnings, n.Addr()+" counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from this machine")
+		}
+	}
+	return warnings
 }
 
 func (o *observation) refusesRequests(s manage.Seen) bool {

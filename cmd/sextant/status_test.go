@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -142,6 +143,14 @@ func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	assert.Contains(t, fails(t, append(restart, "--wait", "200ms")...), "is migrating slots")
 	ask(t, f.ports[1], "CLIENT", "UNPAUSE")
 	f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "healthy" && len(s.Migrations) == 0 })
+
+	closed := proc.FreePort(t)
+	ask(t, f.ports[2], "CONFIG", "SET", "cluster-announce-client-port", strconv.Itoa(closed))
+	f.awaitStatus(func(s *admin.ClusterStatus) bool {
+		return strings.Contains(renderStatus(s), addrOf(closed)+" counts as down, but is still connected")
+	})
+	ask(t, f.ports[2], "CONFIG", "SET", "cluster-announce-client-port", "0")
+	f.awaitState("healthy")
 
 	ask(t, f.ports[0], "CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
 	assert.Equal(t, []admin.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
