@@ -119,6 +119,6 @@ func restoreCommand(t *terminal) *cobra.Command {
 	v.flags(c, backupTimeout)
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
-	c.MarkFlagsMutuallyExclusive("flush", "replace")
+	exclusiveFlags(c, "flush", "replace")
 	return c
 }

@@ -53,7 +53,7 @@ func selectionFlags(c *cobra.Command, sel *admin.Selection) {
 	c.Flags().BoolVar(&sel.Primaries, "only-primaries", false, "select only primaries")
 	c.Flags().BoolVar(&sel.Replicas, "only-replicas", false, "select only replicas")
 	c.Flags().StringSliceVar(&sel.Nodes, "only", nil, "select only these comma-separated addresses or id prefixes")
-	c.MarkFlagsMutuallyExclusive("only-primaries", "only-replicas")
+	exclusiveFlags(c, "only-primaries", "only-replicas")
 }
 
 // printReplies prefixes every line with its node, so that the output can be filtered with grep.

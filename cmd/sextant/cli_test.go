@@ -84,7 +84,7 @@ func TestHelp(t *testing.T) {
 }
 
 func TestMistakesAreExplained(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	taken, err := net.Listen("tcp", addrOf(proc.FreePort(t))) // an ephemeral port may have no valid bus port
 	require.NoError(t, err)
 	defer taken.Close()
 	port := strconv.Itoa(taken.Addr().(*net.TCPAddr).Port)

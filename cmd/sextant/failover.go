@@ -50,6 +50,6 @@ func failoverCommand(t *terminal) *cobra.Command {
 	v.flags(c, 2*time.Minute)
 	c.Flags().BoolVar(&force, "force", false, "do not wait for the primary; can lose writes that the replica lacks")
 	c.Flags().BoolVar(&takeover, "takeover", false, "like --force, but without a quorum; use it only if the primary is stopped")
-	c.MarkFlagsMutuallyExclusive("force", "takeover")
+	exclusiveFlags(c, "force", "takeover")
 	return c
 }

@@ -51,6 +51,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		"--user weak --pass hunter2 cluster status ADDR": "Grant the command",
 		"-a hunter2 status ADDR":                         "unknown",
 		"-u redis://:hunter2@ADDR status":                "unknown",
+		"cluster failover ADDR --force --takeover":       "--force cannot be combined with --takeover",
 		"cluster status -h":                              "--watch",
 		"cluster status":                                 "Usage: sextant cluster status ENTRY",
 		"version --json":                                 `"redis_version"`,

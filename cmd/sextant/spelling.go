@@ -36,6 +36,17 @@ func impliedFlag(c *cobra.Command, name, shorthand string) {
 	c.Flags().Lookup(name).Hidden = true
 }
 
+// exclusiveFlags makes c refuse a and b together, with a clearer message than cobra's. It sets c.PreRunE.
+func exclusiveFlags(c *cobra.Command, a, b string) {
+	c.MarkFlagsMutuallyExclusive(a, b) // for shell completion
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed(a) && c.Flags().Changed(b) {
+			return fmt.Errorf("--%s cannot be combined with --%s", a, b)
+		}
+		return nil
+	}
+}
+
 // beginsWithClientFlag reports whether args begin with a flag of redis-cli that is not a server directive.
 func beginsWithClientFlag(args []string) bool {
 	for len(args) > 2 && (args[0] == "--user" || args[0] == "--port") { // both programs have these
