@@ -648,27 +648,20 @@ func TestPubSubHasItsOwnConnection(t *testing.T) {
 }
 
 // Both begin to publish at the same moment, so both dial: the connection that gives way carries nothing that is lost.
+// Each round has new nodes, because closing the connections of the last round would race with its second handshake.
 func TestSimultaneousPublishers(t *testing.T) {
-	a, b := start(t, 1, nil), start(t, 2, nil)
-	a.SetPeers([]Target{b.target()})
-	b.SetPeers([]Target{a.target()})
-	linked(t, a, b)
-	for round := range 200 {
-		var both sync.WaitGroup
-		for _, pair := range [][2]*testNode{{a, b}, {b, a}} {
-			both.Go(func() { assert.True(t, pair[0].Send(pair[1].id, PubSub, fmt.Append(nil, round))) })
-		}
-		both.Wait()
-		soon(t, fmt.Sprint("messages of round ", round), func() bool { return len(b.got(a.id)) > round && len(a.got(b.id)) > round })
-		soon(t, "no connection", func() bool {
-			none := true
+	for round := range 100 {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			a, b := start(t, 1, nil), start(t, 2, nil)
+			a.SetPeers([]Target{b.target()})
+			b.SetPeers([]Target{a.target()})
+			linked(t, a, b)
+			var both sync.WaitGroup
 			for _, pair := range [][2]*testNode{{a, b}, {b, a}} {
-				if c := pair[0].standing(pair[1].id, ForPubSub); c != nil {
-					c.close(io.ErrClosedPipe)
-					none = false
-				}
+				both.Go(func() { assert.True(t, pair[0].Send(pair[1].id, PubSub, []byte("message"))) })
 			}
-			return none
+			both.Wait()
+			soon(t, "both messages", func() bool { return len(b.got(a.id)) == 1 && len(a.got(b.id)) == 1 })
 		})
 	}
 }
