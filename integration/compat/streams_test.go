@@ -49,6 +49,17 @@ func TestRedeliveryAgainstRedis(t *testing.T) {
 		"; XREAD CLAIM 1 STREAMS s 0; XREADGROUP GROUP g bob CLAIM x STREAMS s >; XREADGROUP GROUP g bob CLAIM -1 STREAMS s >")
 }
 
+func TestDeletingTrimmedEntriesAgainstRedis(t *testing.T) {
+	t.Parallel()
+	p := besidePeer(t, "redis", false)
+	const setup = fiveEntries + "XGROUP CREATE s h 0; XREADGROUP GROUP g alice STREAMS s >; XREADGROUP GROUP h bob COUNT 3 STREAMS s >; XTRIM s MINID 3;"
+	for _, cmd := range []string{"XDELEX s", "XACKDEL s g"} {
+		for _, mode := range []string{"KEEPREF", "DELREF", "ACKED"} {
+			p.agree(t, nothingVaries, setup+cmd+" "+mode+" IDS 5 1 1 3 5 9; XPENDING s g; XPENDING s h; XRANGE s - +")
+		}
+	}
+}
+
 func TestBlockedClaim(t *testing.T) {
 	t.Parallel()
 	s := sextantServer(t)

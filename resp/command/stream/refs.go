@@ -109,7 +109,7 @@ func runRefs(c *command.Ctx, from int, group []byte) {
 		return true
 	}
 	for _, id := range r.ids {
-		if group != nil && !ack(group, id) || group == nil && !s.Has(id) {
+		if group != nil && !ack(group, id) {
 			c.Out.Int(refsNone)
 			continue
 		}
@@ -128,6 +128,9 @@ func runRefs(c *command.Ctx, from int, group []byte) {
 			var text idText
 			c.PropagateAs(wordXDel, key, id.Append(text[:0]))
 			changed, deleted = true, true
+		} else if group == nil {
+			c.Out.Int(refsNone)
+			continue
 		}
 		c.Out.Int(refsDeleted)
 	}
