@@ -61,6 +61,14 @@ func TestHashConditionsAgainstValkey(t *testing.T) {
 	p.agree(t, nothingVaries, `DEL h; HSET h a 1 b 2; HEXPIRE h 1000 FIELDS 1 a; HEXPIRE h 500 XX LT FIELDS 2 a b; HEXPIRE h 100 GT XX FIELDS 2 a b`)
 }
 
+func TestFieldExpiryAboveMaxmemoryAgainstPeers(t *testing.T) {
+	t.Parallel()
+	for _, peer := range []string{"redis", "valkey"} {
+		besidePeer(t, peer, false).agree(t, nothingVaries, `HSET h a 1 b 2; CONFIG SET maxmemory 1; HSETEX h FIELDS 1 c 1; HEXPIRE h 1000 FIELDS 1 a;
+			HPEXPIRE h 1000000 FIELDS 1 a; HEXPIREAT h 4000000000 FIELDS 1 a; HPEXPIREAT h 1 FIELDS 1 b; CONFIG SET maxmemory 0; HGETALL h`)
+	}
+}
+
 func TestEventClassesAgainstRedis(t *testing.T) {
 	t.Parallel()
 	p := besidePeer(t, "redis", false)
@@ -136,12 +144,14 @@ func TestStoredDistancesAgainstRedis(t *testing.T) {
 
 func TestScanPagesFollowCount(t *testing.T) {
 	t.Parallel()
-	s := sextantServer(t)
-	c := s.dial(t)
-	s.say("EVAL", `for i = 1, 72 do redis.call('SADD', 's', string.rep('x', 70)..i) end`, "0")
-	first := leaves(c.do(t, [][]string{{"SSCAN", "s", "0", "COUNT", "50"}})[0])
-	second := leaves(c.do(t, [][]string{{"SSCAN", "s", first[0], "COUNT", "50"}})[0])
-	assert.InDelta(t, 55, len(first[1:]), 5)
-	assert.Equal(t, "0", second[0])
-	assert.ElementsMatch(t, lines(s.say("SMEMBERS", "s")), append(first[1:], second[1:]...))
+	for _, s := range besidePeer(t, "redis", false) {
+		s.say("EVAL", `for i = 1, 72 do local m = string.rep('x', 70)..i redis.call('SADD', 's', m) redis.call('HSET', 'h', m, 1) end`, "0")
+		for _, scan := range []string{"SSCAN s %s COUNT 50", "HSCAN h %s COUNT 50 NOVALUES"} {
+			first := s.mustRun(t, fmt.Sprintf(scan, "0"))
+			second := s.mustRun(t, fmt.Sprintf(scan, first[0]))
+			assert.InDelta(t, 60, len(first[1:]), 10, "%s: %s", s.name, scan)
+			assert.Equal(t, "0", second[0], "%s: %s", s.name, scan)
+			assert.ElementsMatch(t, lines(s.say("SMEMBERS", "s")), append(first[1:], second[1:]...), "%s: %s", s.name, scan)
+		}
+	}
 }

@@ -143,7 +143,7 @@ func (f family) timeCommands() []command.Command {
 	times := "EX seconds:int|PX milliseconds:int|EXAT unix-time-seconds:time|PXAT unix-time-milliseconds:time|"
 	expire := func(name, arg, summary string, run func(*command.Ctx)) command.Command {
 		return command.Command{
-			Name: name, Since: "7.4.0", Arity: -6, Flags: writeFast, Args: "key " + arg + condition, Reply: "[int...]", Run: run,
+			Name: name, Since: "7.4.0", Arity: -6, Flags: removes, Args: "key " + arg + condition, Reply: "[int...]", Run: run,
 			Keys: []command.KeySpec{command.At(1, change)},
 			Doc:  command.Doc{Summary: summary, Complexity: perField},
 		}
