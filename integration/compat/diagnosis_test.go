@@ -16,14 +16,19 @@ import (
 // peerPair is Sextant and one later peer, started with the same directives.
 type peerPair [2]*server
 
+// clusterServer starts a cluster node without slots.
+func clusterServer(t *testing.T, name string, directives []string, argv ...string) *server {
+	return serverOf(t, name, append([]string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(proc.FreePort(t)),
+		"--cluster-require-full-coverage", "no"}, directives...), argv...)
+}
+
 // besidePeer starts a pair whose peer is "redis" or "valkey". In cluster mode both own slots 0 to 16000.
 func besidePeer(t *testing.T, peer string, cluster bool, directives ...string) peerPair {
 	start := func(name string, argv ...string) *server {
 		if !cluster {
 			return serverOf(t, name, directives, argv...)
 		}
-		s := serverOf(t, name, append([]string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(proc.FreePort(t)),
-			"--cluster-require-full-coverage", "no"}, directives...), argv...)
+		s := clusterServer(t, name, directives, argv...)
 		require.Equal(t, "OK", s.say("CLUSTER", "ADDSLOTSRANGE", "0", "16000"))
 		s.eventually("serves its slots", func() bool { return s.say("EXISTS", "a") == "0" })
 		return s

@@ -36,11 +36,16 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 			}}
 	}
 	const admin = command.Admin | command.Stale | command.NoAsyncLoading
-	const deletes = command.Admin | command.Write | command.WholeDB
+	const deletes = command.Write | command.WholeDB
+	flushSlot := entry("FLUSHSLOT", -3, deletes|command.Admin|command.NoAsyncLoading, "slot:int [flush-type=ASYNC|SYNC]", "OK",
+		"Deletes all keys of a slot.", "O(N), N keys", (*Engine).flushSlot)
+	trimSlots := entry("TRIMSLOTS", -5, deletes, "RANGES numranges:int "+rangeArgs, "OK",
+		"Deletes the keys of slots that this node does not serve.", "O(N), N keys", (*Engine).trimSlots)
+	flushSlot.ACL, trimSlots.ACL = command.CatKeyspace, command.CatKeyspace|command.CatDangerous
 	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
 	cluster.Sub = append(cluster.Sub,
 		entry("CANCELSLOTMIGRATIONS", 2, admin, "", "OK", "Cancels this node's slot exports.", "O(N), N jobs", (*Engine).cancelExports),
-		entry("FLUSHSLOT", -3, deletes, "slot:int [flush-type=ASYNC|SYNC]", "OK", "Deletes all keys of a slot.", "O(N), N keys", (*Engine).flushSlot),
+		flushSlot,
 		entry("GETSLOTMIGRATIONS", 2, admin, "", valkeyStatusReply, "Lists running and recent atomic slot migrations.", "O(N), N jobs",
 			func(e *Engine, c *command.Ctx) { e.list(c.Out, anyJob, report.valkey) }),
 		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int])...", "OK",
@@ -50,8 +55,7 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT) job-id sender-id receiver-id "+rangeArgs, "OK",
 			"Opens the internal connection of an atomic slot migration. Only in Sextant.", "O(N), N slots", (*Engine).transferSlots),
 	)
-	return append(family, entry("TRIMSLOTS", -5, deletes, "RANGES numranges:int "+rangeArgs, "OK",
-		"Deletes the keys of slots that this node does not serve.", "O(N), N keys", (*Engine).trimSlots))
+	return append(family, trimSlots)
 }
 
 func anyJob(*job) bool { return true }

@@ -9,9 +9,11 @@ import (
 
 func (e *Engine) flushSlot(c *command.Ctx) {
 	switch s, valid := slot.Parse(c.Argv[2]); {
+	case len(c.Argv) > 4:
+		c.Fail(resp.ErrUnknownSubcommandOrArgs("CLUSTER", c.Argv[1]))
 	case !valid:
 		c.Fail(resp.ErrInvalidSlot)
-	case len(c.Argv) > 4, len(c.Argv) == 4 && !command.Is(c.Argv[3], "SYNC") && !command.Is(c.Argv[3], "ASYNC"):
+	case len(c.Argv) == 4 && !command.Is(c.Argv[3], "SYNC") && !command.Is(c.Argv[3], "ASYNC"):
 		c.Fail(resp.ErrSyntax)
 	default:
 		e.flush(c, oneSlot(s))
@@ -20,9 +22,11 @@ func (e *Engine) flushSlot(c *command.Ctx) {
 
 func (e *Engine) trimSlots(c *command.Ctx) {
 	slots, refusal := parseRanges(c, 3)
-	switch n, _ := value.ParseInt(c.Argv[2]); {
+	switch n, isInt := value.ParseInt(c.Argv[2]); {
 	case !command.Is(c.Argv[1], "RANGES"):
 		refusal = "ERR missing ranges argument"
+	case !isInt:
+		refusal = resp.ErrNotInteger
 	case n < 1 || n > slot.Count || int(n)*2 != len(c.Argv)-3:
 		refusal = "ERR invalid number of ranges"
 	}
