@@ -240,7 +240,8 @@ func TestSentinelCommandsAsTheRealOnes(t *testing.T) {
 		hurry(s)
 		s.eventually("knows everybody", func() bool {
 			m := fields(s, "MASTER", "mymaster")
-			return m["num-slaves"] == "1" && m["num-other-sentinels"] == "1" && strings.Contains(s.say("SENTINEL", "REPLICAS", "mymaster"), "master-link-status\nok")
+			return m["num-slaves"] == "1" && strings.Contains(s.say("SENTINEL", "SENTINELS", "mymaster"), "flags\nsentinel\n") &&
+				strings.Contains(s.say("SENTINEL", "REPLICAS", "mymaster"), "master-link-status\nok")
 		})
 	}
 	own := map[string]string{} // what is each one's own has the same name in both answers
