@@ -71,6 +71,10 @@ func (m *Machine) openSlots(p *peer) *bus.OpenSlots {
 	if p == nil || p == m.me || p.row.Shard != m.me.row.Shard || m.isReplica() {
 		return nil
 	}
+	// A restarted primary marks the foreign slots in its data files. Those marks concern the shard only if it is elected again.
+	if rec := m.rec(m.me.row.Shard); m.formed() && !rec.IsZero() && rec.Primary.Inc != m.inc {
+		return nil
+	}
 	told := new(bus.OpenSlots)
 	for _, o := range m.open {
 		i := slices.IndexFunc(told.Spans, func(s bus.OpenSpan) bool { return s.Importing == o.Importing && s.Peer == o.Peer })

@@ -45,3 +45,19 @@ func TestImportingPrimaryStaysWhenItsLastSlotLeaves(t *testing.T) {
 	n.run(Second)
 	require.True(t, to.view.Opened.Has(7), "as a replica it would discard the imported keys")
 }
+
+// A primary restarts from a file that predates a migration. Its replica has none of those keys, so it must not inherit their marks.
+func TestMarksOfAStaleFileDoNotReachTheSuccessor(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	n.run(Second)
+	old, replica := n.nodes[0], n.nodes[3]
+	old.kill()
+	old.start(false)
+	old.ok(Admin{Kind: AdminLoaded, Slots: []slot.Slot{slot.Count - 1}})
+	require.Len(t, old.view.OpenSlots, 1)
+	n.until(20*Second, "the replica serves", replica.serves)
+	n.run(2 * Second)
+	require.Empty(t, replica.view.OpenSlots)
+	require.Empty(t, old.view.PrimaryOpen)
+}
