@@ -138,20 +138,28 @@ func TestRealRedisAndWeTakeOverFromEachOther(t *testing.T) {
 	for _, preamble := range []string{"yes", "no"} {
 		dir := t.TempDir()
 		fill := func(c *client, from int) string {
-			for i := from; i < from+300; i++ {
-				k := strconv.Itoa(i)
-				c.do("SET", "s"+k, k)
-				c.do("SELECT", strconv.Itoa(i%3))
-				c.do("RPUSH", "l"+strconv.Itoa(i%7), k, "text")
-				c.do("HSET", "h"+strconv.Itoa(i%5), "f"+k, k)
-				c.do("SADD", "u"+strconv.Itoa(i%5), k)
-				c.do("ZADD", "z"+strconv.Itoa(i%5), k, "m"+k)
-				c.do("EXPIRE", "s"+k, "100000")
-				if i == from+150 {
-					require.Equal(t, "Background append only file rewriting started", c.do("BGREWRITEAOF"))
-					eventually(t, func() bool { return c.info("aof_rewrite_in_progress") == "0" }, "rewritten")
+			pipeline := func(first int) { // one fsync serves many commands
+				var text strings.Builder
+				for i := first; i < first+150; i++ {
+					k := strconv.Itoa(i)
+					text.WriteString(request("SET", "s"+k, k) +
+						request("SELECT", strconv.Itoa(i%3)) +
+						request("RPUSH", "l"+strconv.Itoa(i%7), k, "text") +
+						request("HSET", "h"+strconv.Itoa(i%5), "f"+k, k) +
+						request("SADD", "u"+strconv.Itoa(i%5), k) +
+						request("ZADD", "z"+strconv.Itoa(i%5), k, "m"+k) +
+						request("EXPIRE", "s"+k, "100000"))
+				}
+				_, err := io.WriteString(c, text.String()+request("PING"))
+				require.NoError(t, err)
+				for reply := c.read(); reply != "PONG"; reply = c.read() {
+					require.NotContains(t, reply, "-")
 				}
 			}
+			pipeline(from)
+			require.Equal(t, "Background append only file rewriting started", c.do("BGREWRITEAOF"))
+			eventually(t, func() bool { return c.info("aof_rewrite_in_progress") == "0" }, "rewritten")
+			pipeline(from + 150)
 			return c.do("DEBUG", "DIGEST")
 		}
 		args := []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble, "--aof-timestamp-enabled", "yes"}
