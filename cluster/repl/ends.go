@@ -25,10 +25,22 @@ func (e *Engine) ChangeID() {
 	e.dropAll("the replication ID was changed by DEBUG CHANGE-REPL-ID")
 }
 
-// Freeze stops our link to a primary: nothing of it is applied or acknowledged from here on,
-// because what there is is being saved for good. thaw takes the link up again. A change of role
-// in between ends the matter.
+// Freeze holds the replication offset still for a final save, until thaw is called. A replica stops
+// its link. A primary sends no PING or GETACK, which would put its replicas ahead of the saved file
+// and force a full sync after the restart.
 func (e *Engine) Freeze() (thaw func()) {
+	e.frozen.Add(1)
+	resumeLink := e.suspendLink()
+	return func() {
+		resumeLink()
+		e.frozen.Add(-1)
+		e.Stream.Signal() // a GETACK may be due
+	}
+}
+
+// suspendLink stops the link to the primary, so that nothing more is applied or acknowledged.
+// resume reconnects unless the role has changed.
+func (e *Engine) suspendLink() (resume func()) {
 	e.roleMu.Lock()
 	defer e.roleMu.Unlock()
 	e.mu.Lock()

@@ -43,6 +43,7 @@ type Engine struct {
 	member       atomic.Pointer[Member] // whom our primary must be; nil: anybody
 	replica      atomic.Bool            // we follow a primary; written under roleMu and all stripes
 	paused       atomic.Bool            // PauseFeed
+	frozen       atomic.Int32           // Freeze calls that have not been thawed
 	alone        atomic.Bool            // strict mode: see Alone. Written under mu
 	unapplied    atomic.Int64           // bytes of the primary's stream read while a pause keeps them from being applied
 	getackWanted atomic.Bool            // for Ship: somebody waits
@@ -584,7 +585,7 @@ func (e *Engine) cron(now int64) {
 	e.refreshGoodLocked()
 	if now-e.lastPing >= o.PingPeriod.Milliseconds() {
 		e.lastPing = now // with or without replicas, as Redis does: none is sent because one came
-		ping = len(e.replicas) > 0 && !isReplica && (!e.paused.Load() || e.failover.pings())
+		ping = len(e.replicas) > 0 && !isReplica && e.frozen.Load() == 0 && (!e.paused.Load() || e.failover.pings())
 	}
 	if len(e.replicas) > 0 {
 		e.lonely = now

@@ -127,6 +127,10 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 		p.e.mu.Unlock()
 	}
 	require.True(t, pinged())
+	thaw := p.e.Freeze()
+	require.False(t, pinged(), "the final save of a shutdown")
+	thaw()
+	require.True(t, pinged(), "the shutdown failed")
 	p.e.PauseFeed(true)
 	require.False(t, pinged(), "a hand-over")
 	set(failover{state: failoverWaits, host: "nobody", port: 1})

@@ -53,7 +53,7 @@ func (e *Engine) Ship() {
 	if list == nil {
 		return
 	}
-	if e.getackWanted.Load() && !e.paused.Load() && e.getackWanted.Swap(false) {
+	if e.getackWanted.Load() && !e.paused.Load() && e.frozen.Load() == 0 && e.getackWanted.Swap(false) {
 		e.Stream.AppendControl(getackBytes)
 	}
 	end := e.Stream.Offset()
