@@ -303,18 +303,11 @@ func TestCancel(t *testing.T) {
 	b := newBench(t)
 	require.False(t, b.saver.Cancel())
 	b.fill(1500)
-	b.fs.Gate = make(chan struct{})
+	b.settings.Pace.Micros = time.Hour.Microseconds // the save runs until it is cancelled
 	_, err := b.saver.Background(false)
 	require.NoError(t, err)
-	go func() { b.fs.Gate <- struct{}{} }() // should the write have begun
-	done := make(chan bool)
-	go func() { done <- b.saver.Cancel() }()
-	select {
-	case ok := <-done:
-		require.True(t, ok)
-	case b.fs.Gate <- struct{}{}:
-		require.True(t, <-done)
-	}
+	require.Eventually(t, func() bool { return len(b.fs.Names()) > 0 }, time.Minute, time.Millisecond)
+	require.True(t, b.saver.Cancel())
 	require.Contains(t, b.said(), "Background saving cancelled: cancelled")
 	require.False(t, b.saver.Failed(), "stopping on purpose is no failure")
 	require.Empty(t, b.fs.Names())

@@ -8,7 +8,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -69,9 +68,7 @@ func TestLoopsFillTheirGaps(t *testing.T) {
 	var want state
 	all(s, func(txn *store.Txn) { want = stateOf(txn) })
 	var out bytes.Buffer
-	ended := make(chan error, 1)
-	go func() { ended <- pour(src, context.Background(), &out, nil) }()
-	<-began(src)
+	ended := startPour(t, src, context.Background(), &out, nil)
 	for n := 0; ; n++ {
 		select {
 		case err := <-ended:
@@ -93,16 +90,13 @@ func TestLoopsFillTheirGaps(t *testing.T) {
 	}
 }
 
-// began is closed when src has a snapshot.
-func began(src *Source) <-chan struct{} {
-	c := make(chan struct{})
-	go func() {
-		defer close(c)
-		for src.Current() == nil {
-			time.Sleep(100 * time.Microsecond)
-		}
-	}()
-	return c
+// startPour makes the cut, and then continues like pour in the background.
+func startPour(t *testing.T, src *Source, ctx context.Context, dst io.Writer, each func(in *Stream)) <-chan error {
+	sp, err := src.Begin(ForSave, nowMs, Options{Lockstep: true}, nil)
+	require.NoError(t, err)
+	ended := make(chan error, 1)
+	go func() { ended <- pourOf(sp, ctx, dst, each) }()
+	return ended
 }
 
 // Whoever fills gaps waits neither for a slow destination, nor for what is done aside.
@@ -121,9 +115,7 @@ func TestGapsAreNeverLong(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			release := make(chan struct{})
 			dst, each := slow(release)
-			ended := make(chan error, 1)
-			go func() { ended <- pour(src, context.Background(), dst, each) }()
-			<-began(src)
+			ended := startPour(t, src, context.Background(), dst, each)
 			for range 50000 { // would hang if it waited: release is still open
 				src.Gaps.Fill()
 			}
@@ -153,12 +145,8 @@ func TestGapsEndEarly(t *testing.T) {
 	})
 	t.Run("it is cancelled by a loop, which waits for the end", func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(context.Background())
-		ended := make(chan error, 1)
 		aside := make(chan struct{})
-		go func() {
-			ended <- pour(src, ctx, io.Discard, func(in *Stream) { in.Aside(func() { <-aside }) })
-		}()
-		<-began(src)
+		ended := startPour(t, src, ctx, io.Discard, func(in *Stream) { in.Aside(func() { <-aside }) })
 		src.Gaps.Fill()
 		cancel(mine)
 		close(aside)
