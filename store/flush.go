@@ -23,8 +23,7 @@ func (t *Txn) FlushDB(db int) (n int64) {
 				t.detach(st, tab)
 			}
 		}
-		st.parts[space].Store(nil)
-		st.fixedBytes -= 8 * int64(len(p.tables)+len(p.next))
+		st.dropPart(space)
 	})
 	t.dirty += n
 	t.noteDatabase(db)

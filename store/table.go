@@ -370,6 +370,9 @@ func (s *Store) unlinkTable(st *stripe, part *part, tab *table) {
 	if part.next != nil {
 		part.next[i] = never
 	}
+	if s.countedPartBytes(st) > 0 && part.keys.Load() == 0 {
+		st.dropPart(int(tab.space))
+	}
 }
 
 // forgetTable ends the accounting of a table's Go memory.

@@ -15,10 +15,10 @@ func (t *Txn) updateTotals() {
 	var used, keys int64
 	space := t.s.spaces[0].Load()
 	if t.only != nil {
-		used, keys = t.only.recount(space)
+		used, keys = t.s.recount(t.only, space)
 	} else {
 		t.eachStripe(func(st *stripe) {
-			u, k := st.recount(space)
+			u, k := t.s.recount(st, space)
 			used, keys = used+u, keys+k
 		})
 	}
@@ -31,8 +31,8 @@ func (t *Txn) updateTotals() {
 }
 
 // recount returns the change in bytes, and in keys of space, since its last call. REQUIRES: the stripe's lock.
-func (st *stripe) recount(space int32) (used, keys int64) {
-	if used = st.usedNow() - st.used.Load(); used != 0 {
+func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
+	if used = s.usedBy(st) - st.used.Load(); used != 0 {
 		st.used.Add(used)
 	}
 	if p := st.parts[space].Load(); p != nil {

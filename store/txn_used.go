@@ -6,7 +6,7 @@ import "unsafe"
 func (t *Txn) UsedBytes() int64 {
 	t.settle()
 	n := t.s.UsedBytes()
-	t.eachStripe(func(st *stripe) { n += st.usedNow() - st.used.Load() })
+	t.eachStripe(func(st *stripe) { n += t.s.usedBy(st) - st.used.Load() })
 	return n
 }
 

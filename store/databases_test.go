@@ -1,0 +1,52 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
+	const databases, stripes, partBytes = 100, 4, partBytesPerSlot * slot.Count / 4
+	key, other := []byte("{k}1"), []byte("{k}2")
+	inEachDB := func(f func(*Txn)) func(*Txn) {
+		return func(x *Txn) {
+			for range x.EachDB {
+				f(x)
+			}
+		}
+	}
+	for name, remove := range map[string]func(*Txn){
+		"delete": inEachDB(func(x *Txn) { x.Delete(key) }),
+		"rename": inEachDB(func(x *Txn) {
+			x.Rename(key, other)
+			require.True(t, x.Delete(other))
+		}),
+		"expire":    func(x *Txn) { x.Advance(3000); x.ActiveExpire(1 << 20) },
+		"drop slot": func(x *Txn) { x.DropSlot(slot.Of(key)) },
+		"flush":     func(x *Txn) { x.FlushAll() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, err := New(Options{Databases: databases, Stripes: stripes})
+			require.NoError(t, err)
+			defer s.Close()
+			run := func(f func(*Txn)) {
+				var x Txn
+				x.BeginAll(s, 1000)
+				defer x.End()
+				f(&x)
+				x.Reclaim(1 << 20)
+				x.Check()
+			}
+			for range 2 {
+				run(inEachDB(func(x *Txn) { x.SetString(key, key, 2000) }))
+				require.Greater(t, s.UsedBytes(), int64((databases-exemptDatabases)*partBytes))
+				run(remove)
+				require.Zero(t, s.TotalKeys())
+				require.Zero(t, s.UsedBytes())
+			}
+		})
+	}
+}
