@@ -85,24 +85,14 @@ func TestIdleClientsAreClosed(t *testing.T) {
 	require.NotEqual(t, "0", s.dial().info("client_idle_disconnections"))
 }
 
-// otherAddress is an address of this machine that is not a loopback address.
-func otherAddress(t *testing.T) string {
-	all, err := net.InterfaceAddrs()
-	require.NoError(t, err)
-	for _, a := range all {
-		if ip, ok := a.(*net.IPNet); ok && !ip.IP.IsLoopback() && ip.IP.To4() != nil {
-			return ip.IP.String()
-		}
-	}
-	t.Skip("this machine has only loopback addresses; run it where there is a network")
-	return ""
-}
-
 // Protected mode turns everyone away who comes from another host while there is no password. A
 // connection to an address of our own that is no loopback address comes from that address too.
 func TestProtectedMode(t *testing.T) {
 	t.Parallel()
-	ip := otherAddress(t)
+	if !proc.Isolated(t) {
+		return
+	}
+	ip := proc.IsolatedAddress
 	s := build(t, t.TempDir(), proc.FreePort(t), "bind", "127.0.0.1 "+ip)
 	require.NoError(t, s.Start())
 	addr := net.JoinHostPort(ip, strconv.Itoa(s.port))

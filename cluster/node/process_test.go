@@ -299,7 +299,7 @@ func TestDaemonFromStandardInput(t *testing.T) {
 	dir := t.TempDir()
 	port := proc.FreePort(t)
 	pidFile := filepath.Join(dir, "s.pid")
-	conf := fmt.Sprintf("daemonize yes\nport %d\ndir %s\npidfile %s\nlogfile %s/log\nsave \"\"\nmaxclients 77\n", port, dir, pidFile, dir)
+	conf := fmt.Sprintf("daemonize yes\nbind 127.0.0.1\nport %d\ndir %s\npidfile %s\nlogfile %s/log\nsave \"\"\nmaxclients 77\n", port, dir, pidFile, dir)
 	p := prepare(t, nil, "-")
 	p.Stdin = strings.NewReader(conf)
 	p.Start()

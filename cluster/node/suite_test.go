@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // What the Tcl suite of Redis and Valkey found in a whole node, each as a test of ours.
@@ -233,6 +235,9 @@ func TestLoadingKeysSlowly(t *testing.T) {
 
 func TestListeningSomewhereElse(t *testing.T) {
 	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
 	s := serve(t, "bind", "*")
 	c := s.dial()
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "bind", "127.0.0.1"), "which * has taken")

@@ -114,7 +114,7 @@ func TestGuideThreeServers(t *testing.T) {
 	one, two, three := servers[0], servers[1], servers[2]
 
 	// "On the primary, set a password and let others in. Restart."
-	edit(t, files[0], "bind 127.0.0.1", "bind 0.0.0.0\nprotected-mode no\nrequirepass ThePassword")
+	edit(t, files[0], "bind 127.0.0.1", "bind 127.0.0.1 -::1\nprotected-mode no\nrequirepass ThePassword")
 	one.stop()
 	one.pass = "ThePassword"
 	one.start()

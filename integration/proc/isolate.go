@@ -1,0 +1,33 @@
+package proc
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// IsolatedAddress is a local address in the namespace of Isolated that is not a loopback address.
+const IsolatedAddress = "198.51.100.1"
+
+// Isolated is for top-level tests that listen on other addresses than loopback. It runs the test again in a process with its own
+// network namespace, and returns true only there. The caller must return if the result is false.
+func Isolated(t *testing.T) bool {
+	t.Helper()
+	const marker = "SEXTANT_TEST_ISOLATED"
+	if os.Getenv(marker) != "" {
+		return true
+	}
+	inNamespace := func(argv ...string) ([]byte, error) {
+		const setup = `PATH=$PATH:/usr/sbin:/sbin && ip link set lo up && ip address add ` + IsolatedAddress + `/32 dev lo && exec "$@"`
+		cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--map-root-user", "--net", "sh", "-c", setup, "sh"}, argv...)...)
+		cmd.Env = append(os.Environ(), marker+"=1")
+		return cmd.CombinedOutput()
+	}
+	if out, err := inNamespace("true"); err != nil {
+		t.Skipf("cannot create a network namespace with unshare and ip: %v %s", err, out)
+	}
+	if out, err := inNamespace(os.Args[0], "-test.run=^"+t.Name()+"$"); err != nil {
+		t.Errorf("in its network namespace: %v\n%s", err, out)
+	}
+	return false
+}
