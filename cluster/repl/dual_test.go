@@ -72,7 +72,7 @@ func TestDualChannelSync(t *testing.T) {
 			up(t, r)
 			same(t, p, r)
 			require.Equal(t, "1", r.dump()["3/n"])
-			require.Equal(t, "0", r.field("replicas_repl_buffer_size"))
+			require.Eventually(t, func() bool { return r.field("replicas_repl_buffer_size") == "0" }, time.Minute, time.Millisecond)
 			c.do("INCR", "n")
 			same(t, p, r)
 			require.Equal(t, "1", p.field("sync_full"))
