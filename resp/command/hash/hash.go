@@ -37,7 +37,7 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HSET", Since: "2.0.0", Arity: -4, Flags: writeFast, Args: "key (data=field value)...", Reply: "int", Run: f.hset,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update)},
-			Doc: command.Doc{Summary: "Sets fields of a hash and answers how many are new.", Complexity: "O(n) for n fields set",
+			Doc: command.Doc{Summary: "Sets fields of a hash and returns how many are new.", Complexity: "O(n) for n fields set",
 				History: []string{"4.0.0: several fields"}},
 		},
 		{
@@ -54,27 +54,27 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HGET", Since: "2.0.0", Arity: 3, Flags: readFast, Args: "key field", Reply: "bulk | nil", Run: hget,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Answers the value of a field of a hash.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the value of a field of a hash.", Complexity: "O(1)"},
 		},
 		{
 			Name: "HMGET", Since: "2.0.0", Arity: -3, Flags: readFast, Args: "key field...", Reply: "[bulk | nil...]", Run: hmget,
 			Keys: []command.KeySpec{command.At(1, look)},
-			Doc:  command.Doc{Summary: "Answers the values of several fields of a hash, nil for those it does not have.", Complexity: "O(n) for n fields asked for"},
+			Doc:  command.Doc{Summary: "Returns the values of several fields of a hash, nil for those it does not have.", Complexity: "O(n) for n fields asked for"},
 		},
 		{
 			Name: "HGETALL", Since: "2.0.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "{bulk: bulk}", Run: hgetall,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers all fields of a hash and their values.", Complexity: "O(n) for a hash of n fields"},
+			Doc: command.Doc{Summary: "Returns all fields of a hash and their values.", Complexity: "O(n) for a hash of n fields"},
 		},
 		{
 			Name: "HKEYS", Since: "2.0.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "[bulk...]", Run: hkeys,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers all fields of a hash.", Complexity: "O(n) for a hash of n fields"},
+			Doc: command.Doc{Summary: "Returns all fields of a hash.", Complexity: "O(n) for a hash of n fields"},
 		},
 		{
 			Name: "HVALS", Since: "2.0.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "[bulk...]", Run: hvals,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: unordered,
-			Doc: command.Doc{Summary: "Answers the values of all fields of a hash.", Complexity: "O(n) for a hash of n fields"},
+			Doc: command.Doc{Summary: "Returns the values of all fields of a hash.", Complexity: "O(n) for a hash of n fields"},
 		},
 		{
 			Name: "HDEL", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key field...", Reply: "int", Run: f.hdel,
@@ -85,17 +85,17 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "HLEN", Since: "2.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "int", Run: hlen,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Answers how many fields a hash has.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns how many fields a hash has.", Complexity: "O(1)"},
 		},
 		{
 			Name: "HEXISTS", Since: "2.0.0", Arity: 3, Flags: readFast, Args: "key field", Reply: "int", Run: hexists,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Tells whether a hash has a field.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns whether a hash has a field.", Complexity: "O(1)"},
 		},
 		{
 			Name: "HSTRLEN", Since: "3.2.0", Arity: 3, Flags: readFast, Args: "key field", Reply: "int", Run: hstrlen,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Answers the length of the value of a field of a hash.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns the length of the value of a field of a hash.", Complexity: "O(1)"},
 		},
 		{
 			Name: "HINCRBY", Since: "2.0.0", Arity: 4, Flags: writeFast, Args: "key field increment:int", Reply: "int", Run: f.hincrby,
@@ -111,13 +111,13 @@ func Commands(o Options) []command.Command {
 			Name: "HRANDFIELD", Since: "6.2.0", Arity: -2, Flags: command.ReadOnly, Args: "key [options=count:int [WITHVALUES]]", Run: f.hrandfield,
 			Reply: "bulk | nil | [bulk...] | [[bulk, bulk]...]",
 			Keys:  []command.KeySpec{command.At(1, look)}, Tips: random,
-			Doc: command.Doc{Summary: "Answers one or several fields of a hash, chosen at random.", Complexity: "O(n) for n fields answered"},
+			Doc: command.Doc{Summary: "Returns one or several fields of a hash, chosen at random.", Complexity: "O(n) for n fields answered"},
 		},
 		{
 			Name: "HSCAN", Since: "2.8.0", Arity: -3, Flags: command.ReadOnly, Args: "key cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOVALUES]",
 			Reply: "[bulk, [bulk...]]", Run: hscan,
 			Keys: []command.KeySpec{command.At(1, look)}, Tips: random,
-			Doc: command.Doc{Summary: "Goes through the fields of a hash in steps.", Complexity: "O(1) for a step, O(n) for all n fields",
+			Doc: command.Doc{Summary: "Scans the fields of a hash with a cursor.", Complexity: "O(1) for a step, O(n) for all n fields",
 				History: []string{"7.4.0: NOVALUES"}},
 		},
 	}
@@ -155,33 +155,33 @@ func (f family) timeCommands() []command.Command {
 			Doc:  command.Doc{Summary: summary, Complexity: perField},
 		}
 	}
-	httlEntry := look("HTTL", "Answers how many seconds fields of a hash have to live.", httl)
-	hpttlEntry := look("HPTTL", "Answers how many milliseconds fields of a hash have to live.", hpttl)
+	httlEntry := look("HTTL", "Returns the time to live of hash fields in seconds.", httl)
+	hpttlEntry := look("HPTTL", "Returns the time to live of hash fields in milliseconds.", hpttl)
 	httlEntry.Tips = []string{"nondeterministic_output"}
 	hpttlEntry.Tips = httlEntry.Tips
 	return []command.Command{
-		expire("HEXPIRE", "seconds:int", "Lets fields of a hash live for a number of seconds.", f.hexpire),
-		expire("HPEXPIRE", "milliseconds:int", "Lets fields of a hash live for a number of milliseconds.", f.hpexpire),
-		expire("HEXPIREAT", "unix-time-seconds:time", "Lets fields of a hash live until a Unix time in seconds.", f.hexpireat),
-		expire("HPEXPIREAT", "unix-time-milliseconds:time", "Lets fields of a hash live until a Unix time in milliseconds.", f.hpexpireat),
+		expire("HEXPIRE", "seconds:int", "Expires hash fields after a number of seconds.", f.hexpire),
+		expire("HPEXPIRE", "milliseconds:int", "Expires hash fields after a number of milliseconds.", f.hpexpire),
+		expire("HEXPIREAT", "unix-time-seconds:time", "Expires hash fields at a Unix time in seconds.", f.hexpireat),
+		expire("HPEXPIREAT", "unix-time-milliseconds:time", "Expires hash fields at a Unix time in milliseconds.", f.hpexpireat),
 		httlEntry, hpttlEntry,
-		look("HEXPIRETIME", "Answers the Unix times in seconds at which fields of a hash expire.", hexpiretime),
-		look("HPEXPIRETIME", "Answers the Unix times in milliseconds at which fields of a hash expire.", hpexpiretime),
+		look("HEXPIRETIME", "Returns the Unix times in seconds at which fields of a hash expire.", hexpiretime),
+		look("HPEXPIRETIME", "Returns the Unix times in milliseconds at which fields of a hash expire.", hpexpiretime),
 		{
 			Name: "HPERSIST", Since: "7.4.0", Arity: -5, Flags: removes, Args: "key (" + fields + ")", Reply: "[int...]", Run: f.hpersist,
 			Keys: []command.KeySpec{command.At(1, change)},
-			Doc:  command.Doc{Summary: "Takes the expiry from fields of a hash.", Complexity: perField},
+			Doc:  command.Doc{Summary: "Removes the expiry of hash fields.", Complexity: perField},
 		},
 		{
 			Name: "HGETEX", Since: "8.0.0", Arity: -5, Flags: removes, Reply: "[bulk | nil...]", Run: f.hgetex,
 			Args: "key [expiration=" + times + "PERSIST] (" + fields + ")",
 			Keys: []command.KeySpec{command.At(1, change|command.ReadsValue)},
-			Doc:  command.Doc{Summary: "Answers fields of a hash and sets or removes their expiry.", Complexity: perField},
+			Doc:  command.Doc{Summary: "Returns fields of a hash and sets or removes their expiry.", Complexity: perField},
 		},
 		{
 			Name: "HGETDEL", Since: "8.0.0", Arity: -5, Flags: removes, Args: "key (" + fields + ")", Reply: "[bulk | nil...]", Run: f.hgetdel,
 			Keys: []command.KeySpec{command.At(1, command.RW|command.ReadsValue|command.Delete)},
-			Doc:  command.Doc{Summary: "Answers fields of a hash and removes them, and the hash with its last one.", Complexity: perField},
+			Doc:  command.Doc{Summary: "Returns fields of a hash and removes them, and the hash with its last one.", Complexity: perField},
 		},
 		{
 			Name: "HSETEX", Since: "8.0.0", Arity: -6, Flags: writeFast, Reply: "int", Run: f.hsetex,
