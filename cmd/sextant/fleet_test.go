@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -30,11 +31,15 @@ func self(t *testing.T) string {
 	return exe
 }
 
+// program returns the binary to start as a process. It prefers SEXTANT_TEST_BINARY, because servers
+// are several times slower with the race detector. The tools still run in the test's process.
+func program(t *testing.T) string { return cmp.Or(os.Getenv("SEXTANT_TEST_BINARY"), self(t)) }
+
 func newFleet(t *testing.T, n int, directives ...string) *fleet {
 	f := &fleet{t: t, ports: proc.FreePorts(t, n), procs: make([]*proc.Process, n)}
 	for i, port := range f.ports {
 		f.addrs = append(f.addrs, addrOf(port))
-		f.argvs = append(f.argvs, append([]string{self(t), "server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
+		f.argvs = append(f.argvs, append([]string{program(t), "server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
 			"--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0", "--availability-zone", fmt.Sprint("z", i%3)}, directives...))
 		f.start(i)
 	}

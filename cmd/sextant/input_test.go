@@ -84,7 +84,7 @@ func TestPackagedConfigurationStartsWithEveryExample(t *testing.T) {
 	t.Parallel()
 	ports := proc.FreePorts(t, 2)
 	server := proc.Prepare(t, "sh", "-c", `sed "s/^#\([a-z]\)/\1/; s|/var/lib/sextant|$1|" ../../scripts/packaging/redis.conf >"$1/redis.conf" &&
-		exec "$0" server "$1/redis.conf" --port "$2" --http-port "$3"`, self(t), t.TempDir(), strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))
+		exec "$0" server "$1/redis.conf" --port "$2" --http-port "$3"`, program(t), t.TempDir(), strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))
 	server.Serve(time.Minute, func() bool {
 		info, _ := callWithPassword(t, ports[0], "PASSWORD", "INFO")
 		return strings.Contains(info, "cluster_enabled:1") && strings.Contains(info, "aof_enabled:1")

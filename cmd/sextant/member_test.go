@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -22,11 +21,9 @@ import (
 
 // ours starts n nodes of our own.
 func ours(t *testing.T, n int) (ports []int, procs []*proc.Process) {
-	exe, err := os.Executable()
-	require.NoError(t, err)
 	ports = proc.FreePorts(t, n)
 	for _, p := range ports {
-		s := proc.Prepare(t, exe, "server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(),
+		s := proc.Prepare(t, program(t), "server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(),
 			"--cluster-node-timeout", "5000", "--save", "")
 		s.Serve(time.Minute, func() bool { got, err := call(t, p, "PING"); return err == nil && got == "PONG" })
 		procs = append(procs, s)

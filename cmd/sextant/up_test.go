@@ -31,16 +31,21 @@ type upRun struct {
 	errs  *proc.Output
 }
 
-func startUp(t *testing.T, args ...string) *upRun {
-	exe, err := os.Executable()
-	require.NoError(t, err)
+func startUp(t *testing.T, args ...string) *upRun { return startUpWith(t, program(t), args...) }
+
+func startUpWith(t *testing.T, exe string, args ...string) *upRun {
 	u := &upRun{t: t, lines: make(chan string, 64), errs: new(proc.Output)}
 	u.cmd = exec.Command(exe, append([]string{"cluster", "up", "--json"}, args...)...)
 	u.cmd.Stderr = u.errs
 	out, err := u.cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, proc.Start(u.cmd))
-	t.Cleanup(func() { _ = u.cmd.Process.Kill() })
+	t.Cleanup(func() { // the nodes must stop first: once their directory is gone, they refuse SIGTERM
+		defer time.AfterFunc(time.Minute, func() { _ = u.cmd.Process.Kill() }).Stop()
+		_ = u.cmd.Process.Signal(syscall.SIGINT)
+		for range u.lines {
+		}
+	})
 	go func() {
 		defer close(u.lines)
 		for sc := bufio.NewScanner(out); sc.Scan(); {
@@ -116,7 +121,7 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), sixPorts(t)
 	flags := []string{"--dir", dir, "--port", strconv.Itoa(port)}
-	u := startUp(t, flags...)
+	u := startUpWith(t, self(t), flags...) // with -race, a data race changes the exit code
 	nodes := u.up()
 	require.Len(t, nodes, 6)
 	for i, slots := range []string{"0-5460", "5461-10922", "10923-16383"} {
@@ -155,7 +160,7 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := call(t, port+4, "SET", second, "changed")
 		return err == nil
-	}, 30*time.Second, 50*time.Millisecond, "the replica takes over")
+	}, time.Minute, 50*time.Millisecond, "the replica takes over")
 
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
 	for _, n := range nodes {
@@ -223,7 +228,7 @@ func TestUpStopsWhileItForms(t *testing.T) {
 	t.Parallel()
 	port := sixPorts(t)
 	u := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port))
-	require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), "starting nodes: 3") }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), "starting nodes: 3") }, time.Minute, time.Millisecond)
 	u.stop()
 	for p := port; p < port+6; p++ {
 		assert.False(t, proc.Listens(addrOf(p)), "port %d", p)
@@ -276,7 +281,9 @@ func TestUpBeginsAnewAfterAnInterruptedForming(t *testing.T) {
 	dir, port := t.TempDir(), sixPorts(t)
 	for _, moment := range []string{"assigning slots", "joining", "assigning replicas"} {
 		u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
-		require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), ">>> "+moment) }, 30*time.Second, time.Millisecond, moment)
+		require.Eventually(t, func() bool { // if the previous signal came too late, the cluster is up at once
+			return strings.Contains(u.errs.String(), ">>> "+moment) || len(u.lines) > 0
+		}, time.Minute, time.Millisecond, moment)
 		u.stop()
 	}
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
@@ -348,14 +355,12 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 
 func TestCreateOverOurOwnNodes(t *testing.T) {
 	t.Parallel()
-	exe, err := os.Executable()
-	require.NoError(t, err)
 	port := sixPorts(t)
 	args := []string{"cluster", "create", "--replicas", "1", "--yes", "--json"}
 	for p := port; p < port+6; p++ {
-		proc.Prepare(t, exe, "server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(),
+		proc.Prepare(t, program(t), "server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(),
 			"--cluster-node-timeout", "5000").
-			Serve(20*time.Second, func() bool { got, err := call(t, p, "PING"); return err == nil && got == "PONG" })
+			Serve(time.Minute, func() bool { got, err := call(t, p, "PING"); return err == nil && got == "PONG" })
 		args = append(args, "127.0.0.1:"+strconv.Itoa(p))
 	}
 	code, out, errs := sextant("", args...)
