@@ -63,6 +63,7 @@ type Conn struct {
 	at          int    // index in loop.all
 	wantsWrite  bool   // waiting for the socket to take more
 	readIn      uint64 // Loop.rounds when it was last read from
+	requeuedIn  uint64 // round of the last requeueIfReadable that scheduled it
 	parser      resp.Parser
 	muchIn      bool   // the last read brought batchReadSize or more
 	in          []byte // input kept between turns; begins with the incomplete or not yet executed request

@@ -78,9 +78,11 @@ func (l *Loop) serveStream(c *Conn, s inward) {
 	l.requeueIfReadable(c, s)
 }
 
-// requeueIfReadable schedules c again if its socket has buffered input.
+// requeueIfReadable schedules c again if its socket has buffered input. It does so once per round: each mailbox entry
+// schedules its own successor, so duplicates would accumulate while c is not read.
 func (l *Loop) requeueIfReadable(c *Conn, s inward) {
-	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone {
+	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && c.requeuedIn != l.rounds {
+		c.requeuedIn = l.rounds
 		l.wakeFor(c)
 	}
 }

@@ -8,7 +8,10 @@ const yieldRest = 20 * time.Microsecond
 // Yield puts the running request back into the connection's input and ends its turn. The next round passes the request to the
 // handler again. Unlike Pause, it stops reading, so the request still runs if the client disconnects.
 // REQUIRES: called inside Handler.Command, before any reply or change to the arguments.
-func (c *Conn) Yield() { c.yielded = true }
+func (c *Conn) Yield() {
+	c.yielded = true
+	c.lastMs.Store(c.loop.NowMs) // a client that waits for its reply is not idle
+}
 
 // restAfterYields keeps the loop from spinning while it has only requests that cannot run yet.
 func (l *Loop) restAfterYields(executed int64) {
