@@ -163,9 +163,9 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	return s, ""
 }
 
-// pinLocked exempts a script from eviction.
+// pinLocked exempts a script from eviction. A flushed script keeps its stale links, which must not be followed.
 func (e *Engine) pinLocked(s *Script) {
-	if s.loaded = true; s.prev != nil {
+	if s.loaded = true; s.prev != nil && e.scripts[s.SHA] == s {
 		s.unlink()
 		e.evictIt--
 	}

@@ -24,3 +24,18 @@ func TestScriptLoadThatRacesWithEvalIsNotEvicted(t *testing.T) {
 	}
 	require.NotNil(t, e.Find([]byte(s.SHA)))
 }
+
+// SCRIPT FLUSH on another event loop can run between the lookup of SCRIPT LOAD and its pin.
+func TestPinningAFlushedScriptKeepsEvictionIntact(t *testing.T) {
+	e := New(Options{})
+	_, _ = e.Compile([]byte("return 'older'"), false)
+	found, _ := e.Compile([]byte("return 'found'"), false)
+	e.Flush()
+	e.mu.Lock()
+	e.pinLocked(found)
+	e.mu.Unlock()
+	for i := range 2 * evalScripts {
+		_, _ = e.Compile(fmt.Appendf(nil, "return %d", i), false)
+	}
+	require.EqualValues(t, evalScripts, e.Numbers().Scripts)
+}
