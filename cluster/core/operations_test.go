@@ -57,6 +57,17 @@ func TestRestartedPrimaryWinsOnlyWithNewerData(t *testing.T) {
 	}
 }
 
+func TestRestartedPrimaryWithADeadReplicaServesWithinThreeTimeouts(t *testing.T) {
+	for _, replicaDownFor := range []Mono{0, 10 * Second} {
+		n, primary, replica := sixWithData(t)
+		replica.crash()
+		n.run(replicaDownFor)
+		primary.crash()
+		primary.start(false)
+		n.until(3*2*Second, "served", primary.serves)
+	}
+}
+
 func TestStaleReplicaWaitsForALoadingPrimary(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		n, primary, replica := sixWithData(t)
