@@ -73,6 +73,14 @@ var scalingWorkloads = []struct {
 		"XACK x g {@}", "XACKDEL x g IDS # {@}", "XCLAIM x g d 0 {@}", "{XAUTOCLAIM x g d 0 @ COUNT 1;}", "{XPENDING x g;}",
 		"{XPENDING x g @ + 1;}", "XGROUP DELCONSUMER x g c", "XTRIM x MAXLEN 0 DELREF", "{XACK x g @; XTRIM x MAXLEN 0 ACKED;}",
 	}},
+	{"redelivery", "{XADD x % f v;} XGROUP CREATE x g 0; XREADGROUP GROUP g c STREAMS x >", []string{
+		"XNACK x g FAIL IDS # {@}", "{XNACK x g FAIL IDS 1 @; XREADGROUP GROUP g d COUNT 1 CLAIM 1000000 STREAMS x >;}",
+		"{XREADGROUP GROUP g d COUNT 1 CLAIM 0 STREAMS x >;}", "{XDEL x %; XREADGROUP GROUP g d COUNT 1 CLAIM 0 STREAMS x >;}",
+	}},
+	{"idempotent producers", "{XADD x IDMP p% m * f v;}", []string{
+		"{XADD x IDMP p@ m * f v;}", "{XADD x IDMP p@ n * f v;}", "{XADD x IDMP p1 m% * f v;}", "{XINFO STREAM x;}",
+		"XADD x IDMPAUTO p * {f% v}",
+	}},
 	{"consumers", "XGROUP CREATE x g 0 MKSTREAM; {XGROUP CREATECONSUMER x g c%;}", []string{
 		"{XADD x * f v; XREADGROUP GROUP g c@ STREAMS x >;}", "{XGROUP DELCONSUMER x g c@; XGROUP CREATECONSUMER x g c@;}",
 	}},
