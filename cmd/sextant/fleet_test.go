@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func newFleet(t *testing.T, n int, directives ...string) *fleet {
 
 func (f *fleet) start(i int) {
 	f.procs[i] = proc.Prepare(f.t, f.argvs[i]...)
-	f.procs[i].Serve(time.Minute, func() bool { return proc.Listens(f.addrs[i]) })
+	f.procs[i].Serve(time.Minute, func() bool { return strings.Contains(f.procs[i].Out.String(), "Ready to accept connections") })
 }
 
 func (f *fleet) create(replicas int) *admin.ClusterStatus {
