@@ -174,8 +174,8 @@ func TestStrictTooFewCopies(t *testing.T) {
 	require.Equal(t, "OK", p.try("SET", key, 1))
 	replica.Freeze()
 	require.Equal(t, "-INDOUBT write outcome unknown", p.try("SET", key, 2))
-	require.Equal(t, "2", p.try("GET", key))
-	require.Equal(t, "1", p.try("DBSIZE"))
+	// A read that arrives while the node is still failing the pending replies gets INDOUBT too.
+	p.eventually(patience, "serves reads", func() bool { return p.try("GET", key) == "2" && p.try("DBSIZE") == "1" })
 	require.Contains(t, p.try("SET", key, 3), "-NOREPLICAS")
 	replica.signal(syscall.SIGCONT)
 	p.eventually(patience, "two copies again", func() bool { return p.try("SET", key, 4) == "OK" })
