@@ -359,6 +359,25 @@ func TestDefragReturnsTheHolesBetweenLargeValues(t *testing.T) {
 	}
 }
 
+// Eviction compacts only the stripes that are Fragmented, so holes in the Go heap must count before a walk has begun.
+func TestDeletedHeadersCountAsFragmentation(t *testing.T) {
+	s := poisonedStore(t)
+	const keys = 200
+	withAll(s, func(x *Txn) {
+		for i := range keys {
+			o, _ := filledObject(value.Stream, 1, 10)
+			x.SetObject(fmt.Append(nil, "{tag}", i), o, NoExpire)
+		}
+		require.False(t, x.Fragmented(s.UsedBytes()))
+		for i := range keys / 8 {
+			x.Delete(fmt.Append(nil, "{tag}", i))
+		}
+		require.True(t, x.Fragmented(s.UsedBytes()))
+		defragAll(x)
+		require.False(t, x.Fragmented(s.UsedBytes()))
+	})
+}
+
 // Programs written against release 0.1.0 may keep an object and store it again.
 func TestObjectsOutliveTheirKeysByDefault(t *testing.T) {
 	for _, typ := range objectTypes {

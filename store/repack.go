@@ -19,14 +19,18 @@ type repacking struct {
 
 // worthRepacking reports whether enough handles are unused to justify a walk over a stripe's keys.
 func worthRepacking(unused, handles int, keys int64) bool {
-	return unused > max(32, handles/8, int(keys/32))
+	return unused > max(8, handles/10, int(keys/32))
+}
+
+func (st *stripe) repackDue() bool {
+	return st.pool != nil && worthRepacking(len(st.objects)-st.liveObjects, len(st.objects), st.entries.Stats().Blocks)
 }
 
 // repack continues st's walk for about budget keys and reports whether more remain. REQUIRES: no detached tables.
 func (st *stripe) repack(budget int) (more bool) {
 	r := &st.repacking
 	if r.limit == 0 {
-		if st.pool == nil || !worthRepacking(len(st.objects)-st.liveObjects, len(st.objects), st.entries.Stats().Blocks) {
+		if !st.repackDue() {
 			return false
 		}
 		r.limit = st.liveObjects + st.liveObjects/32 + 1

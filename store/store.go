@@ -97,7 +97,7 @@ type stripe struct {
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
 	goBytes     int64          // tables' directories and headers on Go's heap
-	fixedBytes  int64          // slots' lists of tables: a constant per database in use that no eviction gives back, so not part of used
+	fixedBytes  int64          // the parts' lists of tables; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
 	visitor      pool.Visitor // scratch

@@ -55,9 +55,10 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 		workloads["sorted sets"] = []shape{collection("ZADD", 2000, 30, true)}
 		workloads["small hashes"] = []shape{collection("HSET", 3, 100, true)}
 		workloads["small streams"] = []shape{func(*rand.Rand) []string { return []string{"XADD", "*", "f", filler[:400]} }}
-		workloads["idempotent streams"] = []shape{func(*rand.Rand) []string {
+		idempotent := func(*rand.Rand) []string {
 			return []string{"XADD", "IDMP", "producer", "message", "*", "f", filler[:400]}
-		}}
+		}
+		workloads["idempotent streams, then lists"] = []shape{idempotent, lists}
 		workloads["small hashes, then lists"] = []shape{collection("HSET", 2, 70, true), lists}
 		workloads["mixed strings"] = []shape{stringsBetween(16, 128<<10)}
 		workloads["changing sizes"] = []shape{stringsBetween(200, 400), stringsBetween(64<<10, 1<<20), hashes, lists}

@@ -46,7 +46,7 @@ func TestGCPercent(t *testing.T) {
 	require.Equal(t, 100, gcPercent(Usage{Budget: Unlimited, Dataset: 1000 * mb}, 500*mb, false))
 	require.Equal(t, 100, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 20*mb, false))
 	require.Equal(t, 8, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb}, 500*mb, false))
-	require.Equal(t, 48, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 500 * mb}, 500*mb, false))
+	require.Equal(t, 33, gcPercent(Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 500 * mb}, 500*mb, false))
 	require.Equal(t, 50, gcPercent(Usage{Budget: mb}, 500*mb, false), "a large script under a small maxmemory")
 
 	u := Usage{Budget: 1000 * mb, Dataset: 1000 * mb, Headers: 400 * mb, Arena: 400 * mb}

@@ -72,13 +72,13 @@ func (p *Pacer) Step(u Usage) {
 	}
 }
 
-// gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus most of the dataset's reserve. Heap that the
+// gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus half of the dataset's reserve. Heap that the
 // dataset does not explain, such as scripts and client buffers, is allowed more, so that a small budget cannot
 // make the collector run continuously.
 func gcPercent(u Usage, live int64, tight bool) int {
 	headroom := max(minHeadroom, max(u.Budget, u.Dataset)/25, (live-u.Dataset)/2)
 	if !tight {
-		headroom += u.Headers * 2 / 5
+		headroom += u.Headers / 4
 	}
 	if headroom >= live {
 		return 100
