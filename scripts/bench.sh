@@ -65,7 +65,7 @@ record() { printf '%s\t' "$2" "$3" "${names[$1]}" "${threads[$1]}" && echo "$4";
 figures() {
   local before
   before=$(cpu "$1")
-  "${@:2}" >"$work/report"
+  "${@:2}" >"$work/report" || return
   read -r rate cost p99 < <(awk -v a="$before" -v b="$(cpu "$1")" '/requests completed/ { n = $1 } /throughput summary/ { rate = $3 }
     /avg +min/ { getline; p99 = $5 } END { print rate + 0, (b - a) * 1e6 / n, p99 }' "$work/report")
 }
@@ -98,8 +98,14 @@ suite_standalone() {
   for workload in SET GET; do turns measure "$workload" 1; done
 }
 
+# A peer's failed run is repeated, because Valkey 9.1.0 sometimes ends one with a lock mismatch.
 bullmq_jobs() {
-  NODE_PATH=$work/node_modules figures "$1" node "$root/scripts/bench-bullmq.js" $((port + $1)) $((ms * 8))
+  local failures=0
+  until NODE_PATH=$work/node_modules figures "$1" node "$root/scripts/bench-bullmq.js" $((port + $1)) $((ms * 8)); do
+    (($1 > 0 && ++failures < 8)) || die "BullMQ failed on ${names[$1]}"
+    echo "BullMQ failed on ${names[$1]}; repeating the run" >&2
+    cli "$1" FLUSHALL >/dev/null
+  done
   record "$1" cpu 'BullMQ job' "$cost"
 }
 
