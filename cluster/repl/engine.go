@@ -374,7 +374,7 @@ func (e *Engine) followLocked(host string, port int) {
 		old.stop()
 	} else if !e.replica.Load() {
 		e.storage.Exclusive(func() {
-			streamDB := max(e.Stream.TapDB(), 0) // set if Resume made us a replica
+			streamDB := max(e.Stream.TapDB(), 0)
 			if resumed != nil && e.Stream.Offset() == resumed.Offset {
 				e.Stream.ReplaceHistory(History{ID: resumed.ID, ID2: NoID, Second: -1}, true)
 				streamDB = resumed.StreamDB
@@ -435,12 +435,14 @@ func (e *Engine) promoteLocked() {
 	l := e.link
 	started := e.started
 	e.mu.Unlock()
-	if l == nil {
+	if !e.replica.Load() {
 		return
 	}
-	l.stop()
-	if started {
-		<-l.done // nothing of the old primary is applied from here on
+	if l != nil { // nil between Resume and the first Follow
+		l.stop()
+		if started {
+			<-l.done // nothing of the old primary is applied from here on
+		}
 	}
 	id := e.newID()
 	now := e.deps.Now()

@@ -260,6 +260,25 @@ func TestRestartContinuesFromTheFile(t *testing.T) {
 	require.Error(t, p2.e.Resume(rdb.Replication{ID: "short"}, true))
 }
 
+// A cluster node that restarts as a replica can win an election before it has followed any primary.
+func TestResumedReplicaIsPromotedBeforeItFollows(t *testing.T) {
+	at := rdb.Replication{ID: strings.Repeat("a", len(NoID)), Offset: 60}
+	p, r := freshNode(t), freshNode(t)
+	require.NoError(t, p.e.Resume(at, true))
+	p.start()
+	require.True(t, p.e.Promote(nil))
+	require.Equal(t, at.ID, p.field("master_replid2"))
+
+	require.NoError(t, r.e.Resume(at, true))
+	r.start()
+	r.e.Follow("127.0.0.1", p.port, nil)
+	up(t, r)
+	dial(t, p.addr()).do("INCR", "n")
+	same(t, p, r)
+	require.Equal(t, "1", r.dump()["0/n"])
+	require.Equal(t, "0", p.field("sync_full"))
+}
+
 func TestReplicaWithoutHistoryAsksForEverything(t *testing.T) {
 	p := newNode(t)
 	r := freshNode(t)
