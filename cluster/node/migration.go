@@ -198,7 +198,7 @@ func (m *migration) maintain() {
 	m.unclaimedRuns = 0
 	switch {
 	case m.Len() == 0:
-	case v.Leading:
+	case v.Leading && !n.repl.IsReplica(): // until the promotion, the journal would drop the records
 		if m.units == nil {
 			m.units = n.disp.NewUnits()
 		}

@@ -358,12 +358,12 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	n.setLoading(&n.loadingNow, false)
 	v := n.cfg.Now()
 	if v.ReplicaOf.Host != "" {
 		n.repl.Follow(v.ReplicaOf.Host, v.ReplicaOf.Port, nil)
 	}
 	n.roleChanged()
+	n.setLoading(&n.loadingNow, false) // only now, because a replica must refuse the writes that waited for the load
 	n.repl.Start()
 	n.goes(n.runRoles)
 	n.goes(func() { n.runCron(beat, claimed) })

@@ -167,6 +167,16 @@ func TestShortLoadsAreWaitedFor(t *testing.T) {
 	require.Equal(t, "20", early.read())
 }
 
+func TestReplicaRefusesAWriteThatWaitedForTheLoad(t *testing.T) {
+	t.Parallel()
+	s := build(t, t.TempDir(), proc.FreePort(t), "replicaof", "127.0.0.1 "+strconv.Itoa(proc.FreePort(t)))
+	s.loadPatience = patience
+	early := s.dial()
+	early.send("SET", "k", "v")
+	require.NoError(t, s.Start())
+	require.Contains(t, early.read(), "-READONLY")
+}
+
 // A signal while a long file is being loaded ends the process at once, and the file stays.
 func TestSigtermDuringLoading(t *testing.T) {
 	t.Parallel()
