@@ -59,7 +59,8 @@ type Node struct {
 	limitsNow derived[values.Limits]       // see limits
 	agent     *agent.Agent                 // nil outside cluster mode
 	wire      *wire                        // nil outside cluster mode
-	roles     *roleQueue                   // what the agent decided and is not carried out yet
+	promotion promotion
+	roles     *roleQueue // what the agent decided and is not carried out yet
 	pulse     pulse
 	heart     heart // beats in cluster mode
 	watchdog  watchdog
@@ -522,6 +523,7 @@ func (n *Node) roleChanged() {
 	n.disp.SetView(view)
 	n.disp.SetGate(dispatch.GateReadOnly, replica && n.cfg.Now().ReplicaReadOnly)
 	n.disp.TrackOwnExpiry(replica && !n.cfg.Now().ReplicaReadOnly)
+	n.updatePromotion()
 	if err := n.oomScore.Apply(n.cfg.Now(), replica); err != nil {
 		n.log.Warn("{error}", zap.Error(err))
 	}

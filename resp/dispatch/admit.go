@@ -45,6 +45,8 @@ const (
 	GateFresh
 	// GateImport: import-mode is on, so eviction is suspended; see SetImportMode and importView.
 	GateImport
+	// GatePromoting: this replica has been elected, so writes wait instead of being refused; see SetPromoting.
+	GatePromoting
 )
 
 // SetGate closes (on) or opens a gate. Any goroutine.

@@ -108,7 +108,7 @@ func (w *worker) serve(c *client, argv [][]byte) {
 	if w.asking && (w.yielded || s.Any(session.Multi)) { // what ASKING said holds for the transaction that MULTI has begun, to its end
 		s.Set(session.AskingOnce)
 	}
-	if c.postponed != nil || w.yielded { // it walks anew later, and what the client said about it holds then
+	if c.postponed != nil || w.yielded { // the request is retried later, and CLIENT REPLY SKIP applies to the retry
 		if s.Any(session.ReplySkipping) {
 			s.Clear(session.ReplySkipping)
 			s.Set(session.ReplySkip)
@@ -158,7 +158,7 @@ func (w *worker) walk(c *client, argv [][]byte) {
 			continue
 		}
 		if refusal = w.admit(c, cmd, argv, flags, gates); refusal != "" {
-			if gates&GatePause != 0 && refusal.Code() == resp.Redirect && w.postpone(c, flags, argv) {
+			if gates&GatePause != 0 && dependsOnRole(refusal, gates) && w.postpone(c, flags, argv) {
 				return // whoever is primary may change yet
 			}
 			w.turnAway(c, cmd, argv, flags, refusal)
