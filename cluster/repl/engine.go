@@ -41,7 +41,7 @@ type Engine struct {
 	opts    atomic.Pointer[Options]
 
 	member       atomic.Pointer[Member] // whom our primary must be; nil: anybody
-	replica      atomic.Bool            // we follow a primary; written under roleMu and all stripes
+	replica      atomic.Bool            // the journal relays; written by Resume, then under roleMu and all stripes
 	paused       atomic.Bool            // PauseFeed
 	frozen       atomic.Int32           // Freeze calls that have not been thawed
 	alone        atomic.Bool            // strict mode: see Alone. Written under mu
@@ -95,6 +95,9 @@ type promise struct {
 func (e *Engine) toldLinkLocked() *link {
 	if e.promise.made {
 		return e.promise.link
+	}
+	if e.link == nil && e.replica.Load() {
+		return &link{e: e} // resumed as a replica; the primary is not known yet
 	}
 	return e.link
 }

@@ -266,6 +266,8 @@ func TestResumedReplicaIsPromotedBeforeItFollows(t *testing.T) {
 	p, r := freshNode(t), freshNode(t)
 	require.NoError(t, p.e.Resume(at, true))
 	p.start()
+	require.Equal(t, "down", p.field("master_link_status"))
+	require.Contains(t, dial(t, p.addr()).do("ROLE"), "slave")
 	require.True(t, p.e.Promote(nil))
 	require.Equal(t, at.ID, p.field("master_replid2"))
 
