@@ -3,10 +3,13 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,38 +22,69 @@ import (
 
 const (
 	benchKeys   = 1 << 19
-	benchRound  = 512 // requests per round of a loop
+	benchSlice  = 1 << 16 // requests per measurement
+	benchRound  = 512     // requests per round of a loop
 	benchScript = "redis.call('GET', KEYS[1]) return redis.call('SET', KEYS[1], ARGV[1])"
 )
 
 // BenchmarkLoops feeds prepared requests through dispatch, store, journal and AOF in the production configuration, without
-// sockets or a load generator. ns/op is elapsed time, so it halves if two loops scale perfectly.
+// sockets or a load generator. One operation is a slice of requests on a node with one loop, followed by the same slice on a node
+// with several, so that a change in the host's speed affects both. The metrics are medians over the slices.
 func BenchmarkLoops(b *testing.B) {
 	value := strings.Repeat("x", 64)
 	sets := benchRequests(func(key string) string { return request("SET", key, value) })
 	gets := benchRequests(func(key string) string { return request("GET", key) })
 	sha := lua.Digest([]byte(benchScript))
 	evals := benchRequests(func(key string) string { return request("EVALSHA", sha, "1", key, value) })
-	for loops := 1; loops <= max(processors, 2); loops *= 2 {
+	one := benchNode(b, 1, sets)
+	for loops := 2; loops <= max(processors, 2); loops *= 2 {
 		b.Run(fmt.Sprint("loops=", loops), func(b *testing.B) {
-			s := serve(b, "event-loops", strconv.Itoa(loops), "cluster-enabled", "yes", "appendonly", "yes", "hz", "10",
-				"auto-aof-rewrite-percentage", "0", "maxmemory", "4gb", "maxmemory-policy", "allkeys-lru")
-			c := s.dial()
-			c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-			eventually(b, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster is up")
-			c.do("SCRIPT", "LOAD", benchScript)
-			for range loops - 1 {
-				s.dial().do("PING") // connections go to the loops in turn
-			}
-			c.do("CONFIG", "RESETSTAT")
-			feedLoops(s, sets, benchKeys)
-			b.Run("GET", func(b *testing.B) { feedLoops(s, gets, b.N) })
-			b.Run("SET", func(b *testing.B) { feedLoops(s, sets, b.N) })
-			b.Run("EVALSHA", func(b *testing.B) { feedLoops(s, evals, b.N) })
-			b.Run("apply", func(b *testing.B) { feedApplier(b, s, sets) })
-			require.Equal(b, "0", s.dial().info("total_error_replies"))
+			several := benchNode(b, loops, sets)
+			b.Run("GET", func(b *testing.B) { compareLoops(b, one.feedLoops, several.feedLoops, gets) })
+			b.Run("SET", func(b *testing.B) { compareLoops(b, one.feedLoops, several.feedLoops, sets) })
+			b.Run("EVALSHA", func(b *testing.B) { compareLoops(b, one.feedLoops, several.feedLoops, evals) })
+			b.Run("apply", func(b *testing.B) { compareLoops(b, one.applier(b), several.applier(b), sets) })
+			require.Equal(b, "0", several.dial().info("total_error_replies"))
 		})
 	}
+}
+
+// benchNode starts a node with one connection per loop and runs the requests of fill on it.
+func benchNode(b *testing.B, loops int, fill []byte) *testNode {
+	s := serve(b, "event-loops", strconv.Itoa(loops), "cluster-enabled", "yes", "appendonly", "yes", "hz", "10",
+		"auto-aof-rewrite-percentage", "0", "maxmemory", "4gb", "maxmemory-policy", "allkeys-lru")
+	c := s.dial()
+	c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+	eventually(b, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster is up")
+	c.do("SCRIPT", "LOAD", benchScript)
+	for range loops - 1 {
+		s.dial().do("PING") // connections go to the loops in turn
+	}
+	c.do("CONFIG", "RESETSTAT")
+	s.feedLoops(fill, len(fill)/benchKeys)
+	return s
+}
+
+// feeder runs all requests of stream, each of which has size bytes.
+type feeder func(stream []byte, size int)
+
+func compareLoops(b *testing.B, one, several feeder, stream []byte) {
+	size := len(stream) / benchKeys
+	var oneNs, severalNs, speedups []float64
+	for at := 0; b.Loop(); at = (at + benchSlice) % benchKeys {
+		timed := func(feed feeder) float64 {
+			began := time.Now()
+			feed(stream[at*size:][:benchSlice*size], size)
+			return float64(time.Since(began)) / benchSlice
+		}
+		x, y := timed(one), timed(several)
+		oneNs, severalNs, speedups = append(oneNs, x), append(severalNs, y), append(speedups, x/y)
+	}
+	median := func(v []float64) float64 { return slices.Sorted(slices.Values(v))[len(v)/2] }
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(oneNs), "one-ns/request")
+	b.ReportMetric(median(severalNs), "several-ns/request")
+	b.ReportMetric(median(speedups), "speedup")
 }
 
 // benchRequests encodes one request per key, in random order. All have the same length.
@@ -76,18 +110,22 @@ func (p *benchBatch) parse(stream []byte) (size int) {
 	return size
 }
 
-// feedLoops runs n requests, divided among the node's connections, on their event loops.
-func feedLoops(s *testNode, stream []byte, n int) {
+// feedLoops is a feeder whose event loops take rounds from stream until none is left.
+func (s *testNode) feedLoops(stream []byte, size int) {
 	var running sync.WaitGroup
-	size := len(stream) / benchKeys
+	var taken atomic.Int64
 	s.disp.Each(func(_ *session.Session, c *server.Conn) bool {
 		l := c.Loop()
-		at, left := l.Index()*len(stream)/s.loops, n/s.loops
 		var batch benchBatch
 		var next [store.WarmAhead]server.Next
 		var round func()
 		round = func() {
-			for range benchRound / len(next) {
+			end := int(taken.Add(int64(benchRound * size)))
+			if end > len(stream) {
+				running.Done()
+				return
+			}
+			for at := end - benchRound*size; at < end; {
 				batch.parse(stream[at:])
 				for i, argv := range batch.calls {
 					next[i] = server.Next{Conn: c, Argv: argv}
@@ -99,13 +137,8 @@ func feedLoops(s *testNode, stream []byte, n int) {
 					at += size
 				}
 				c.Out.Truncate(0)
-				at %= len(stream)
 			}
-			if left -= benchRound; left > 0 {
-				c.Do(round)
-			} else {
-				running.Done()
-			}
+			c.Do(round)
 		}
 		running.Add(1)
 		c.Do(round)
@@ -114,24 +147,24 @@ func feedLoops(s *testNode, stream []byte, n int) {
 	running.Wait()
 }
 
-// feedApplier applies and journals b.N commands as a replica with a backlog does.
-func feedApplier(b *testing.B, s *testNode, stream []byte) {
+// applier returns a feeder that applies and journals commands as a replica with a backlog does.
+func (s *testNode) applier(b *testing.B) feeder {
 	const chunkCommands = 2048
 	a := s.disp.NewApplier(session.Primary)
-	size := len(stream) / benchKeys
 	var batch benchBatch
-	for n := 0; n < b.N; n += chunkCommands {
-		chunk := stream[n%benchKeys*size:][:chunkCommands*size]
-		for at := a.ApplyParallel(chunk, func(_ [][]byte, err error) { b.Fatal(err) }); at < len(chunk); {
-			at += batch.parse(chunk[at:])
-			a.Ahead(batch.calls[:])
-			for _, argv := range batch.calls {
-				if err := a.Apply(argv); err != nil {
-					b.Fatal(err)
+	return func(stream []byte, size int) {
+		for chunk := range slices.Chunk(stream, chunkCommands*size) {
+			for at := a.ApplyParallel(chunk, func(_ [][]byte, err error) { b.Fatal(err) }); at < len(chunk); {
+				at += batch.parse(chunk[at:])
+				a.Ahead(batch.calls[:])
+				for _, argv := range batch.calls {
+					if err := a.Apply(argv); err != nil {
+						b.Fatal(err)
+					}
 				}
 			}
+			s.repl.Stream.AppendRaw(chunk, nil, 0)
+			s.awaitApplying(nil)
 		}
-		s.repl.Stream.AppendRaw(chunk, nil, 0)
-		s.awaitApplying(nil)
 	}
 }
