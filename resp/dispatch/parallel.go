@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -12,7 +11,7 @@ import (
 )
 
 const (
-	parallelMinCommands = 256       // fewer do not pay for starting goroutines
+	parallelMinCommands = 256       // fewer do not pay for starting goroutines; also the size of a planning step
 	parallelMinBytes    = 8 << 10   // shorter input is not examined
 	parallelMaxBytes    = 256 << 10 // bounds how long readers wait
 	lanesPerApplier     = 4         // spare lanes even out the load when a goroutine starts late
@@ -20,17 +19,19 @@ const (
 
 // parallel is the state of Applier.ApplyParallel.
 type parallel struct {
-	appliers []*Applier // one per event loop; their transactions borrow the stripes of txn
-	lanes    []lane     // a stripe belongs to one lane, which keeps the writes of each key in order
-	taken    atomic.Int32
-	txn      store.Txn
-	args     [][]byte // backing array of the lanes' commands
-	open     []laneCommand
+	appliers []*laneApplier // one per event loop; their transactions borrow the stripes of txn
+	lanes    *lanes         // a stripe belongs to one lane, which keeps the writes of each key in order
+
+	// Owned by the caller of ApplyParallel.
+	txn   store.Txn
+	args  [][]byte // backing array of the lanes' commands
+	open  []laneCommand
+	empty [][][]byte // MULTI and EXEC of each transaction; a pair must not be split between goroutines
 }
 
-// lane is a list of commands that one goroutine applies in order.
-type lane struct {
-	commands [][][]byte
+// laneApplier is the state of one goroutine.
+type laneApplier struct {
+	*Applier
 	failures []failure
 }
 
@@ -58,66 +59,64 @@ func (a *Applier) ApplyParallel(stream []byte, failed func(argv [][]byte, err er
 	}
 	p := a.parallel
 	defer p.reset()
-	size, commands := p.plan(a.w, stream[:min(len(stream), parallelMaxBytes)])
-	if commands < parallelMinCommands || !p.run(a) {
-		return 0
-	}
-	for i := range p.lanes {
-		for _, f := range p.lanes[i].failures {
+	size := p.run(a, stream[:min(len(stream), parallelMaxBytes)])
+	for _, helper := range p.appliers {
+		for _, f := range helper.failures {
 			failed(f.argv, f.err)
 		}
+		helper.failures = nil
 	}
 	return size
 }
 
 func newParallel(d *Dispatcher) *parallel {
-	p := &parallel{lanes: make([]lane, lanesPerApplier*len(d.workers))}
+	p := &parallel{lanes: newLanes(lanesPerApplier * len(d.workers))}
 	for i := range d.workers {
 		a := d.NewApplier(session.Primary)
 		a.w.index, a.w.warmer.Borrowed = i, true
 		a.w.txn.Borrow()
-		p.appliers = append(p.appliers, a)
+		p.appliers = append(p.appliers, &laneApplier{Applier: a})
 	}
 	return p
 }
 
 func (p *parallel) reset() {
-	for i := range p.lanes {
-		p.lanes[i] = lane{commands: p.lanes[i].commands[:0]}
-	}
+	p.lanes.reset()
 	clear(p.args) // they would keep the caller's buffer alive
-	p.args, p.open = p.args[:0], p.open[:0]
-	p.taken.Store(0)
+	p.args, p.open, p.empty = p.args[:0], p.open[:0], p.empty[:0]
 }
 
-// plan distributes commands over the lanes, up to the first unit that is incomplete or cannot run in a lane.
-func (p *parallel) plan(w *worker, stream []byte) (size, commands int) {
+// plan distributes at least parallelMinCommands commands over the lanes and returns their length in bytes. more is false if it
+// stopped earlier, at a unit that is incomplete or cannot run in a lane.
+func (p *parallel) plan(w *worker, stream []byte) (size int, more bool) {
 	var multi [][]byte
-	for at := 0; ; {
+	for at, commands := 0, 0; commands < parallelMinCommands; {
 		args, n := resp.Whole(stream[at:], p.args, resp.Limits{})
 		if n == 0 {
-			return size, commands
+			return size, false
 		}
 		argv := args[len(p.args):len(args):len(args)]
 		p.args, at = args, at+n
 		switch stripe, ok := w.soleStripe(argv); {
 		case ok:
-			p.open = append(p.open, laneCommand{stripe % len(p.lanes), argv})
+			p.open = append(p.open, laneCommand{stripe % len(p.lanes.all), argv})
 		case len(argv) == 1 && multi == nil && command.Is(argv[0], "MULTI"):
 			multi = argv
 		case len(argv) == 1 && len(p.open) > 0 && command.Is(argv[0], "EXEC"):
 			// The whole run is atomic. An empty transaction keeps the command statistics right.
-			p.open, multi = append(p.open, laneCommand{p.open[0].lane, multi}, laneCommand{p.open[0].lane, argv}), nil
+			p.empty, multi = append(p.empty, multi, argv), nil
 		default:
-			return size, commands
+			return size, false
 		}
 		if multi == nil {
 			for _, c := range p.open {
-				p.lanes[c.lane].commands = append(p.lanes[c.lane].commands, c.argv)
+				l := &p.lanes.all[c.lane]
+				l.planned = append(l.planned, c.argv)
 			}
 			size, commands, p.open = at, commands+len(p.open), p.open[:0]
 		}
 	}
+	return size, true
 }
 
 // soleStripe returns the stripe of a plain write whose keys all lie in one.
@@ -143,34 +142,51 @@ func (w *worker) soleStripe(argv [][]byte) (stripe int, ok bool) {
 	return stripe, true
 }
 
-// run applies the lanes, unless blocked or tracking clients are waiting for changes.
-func (p *parallel) run(owner *Applier) bool {
+// run plans and applies a prefix of stream and returns its length. The other goroutines start after the first planning step. It
+// applies nothing if blocked or tracking clients are waiting for changes.
+func (p *parallel) run(owner *Applier, stream []byte) int {
+	size, more := p.plan(owner.w, stream)
+	if !more {
+		return 0
+	}
 	p.txn.BeginAll(owner.w.d.store, owner.clock())
 	defer p.txn.End()
 	if p.txn.NotesTouched() {
-		return false
+		return 0
 	}
 	var helpers sync.WaitGroup
+	db := owner.DB()
 	for _, a := range p.appliers[1:] {
-		helpers.Go(func() { p.work(a, owner.DB()) })
+		helpers.Go(func() { a.work(p.lanes, db) })
 	}
-	p.work(p.appliers[0], owner.DB())
+	for more {
+		p.lanes.publish(false)
+		var n int
+		n, more = p.plan(owner.w, stream[size:])
+		size += n
+	}
+	p.lanes.publish(true)
+	p.appliers[0].applyAll(p.empty)
+	p.appliers[0].work(p.lanes, db)
 	helpers.Wait()
-	return true
+	return size
 }
 
-func (p *parallel) work(a *Applier, db int) {
+func (a *laneApplier) work(q *lanes, db int) {
 	a.Select(db)
-	for n := p.taken.Add(1); int(n) <= len(p.lanes); n = p.taken.Add(1) {
-		l := &p.lanes[n-1]
-		for i, argv := range l.commands {
-			if i%store.WarmAhead == 0 {
-				a.Ahead(l.commands[i:min(i+store.WarmAhead, len(l.commands))])
-			}
-			if err := a.Apply(argv); err != nil {
-				l.failures = append(l.failures, failure{argv, err})
-			}
-		}
+	for l, commands := q.next(nil); l != nil; l, commands = q.next(l) {
+		a.applyAll(commands)
 	}
 	a.Ahead(nil)
+}
+
+func (a *laneApplier) applyAll(commands [][][]byte) {
+	for i, argv := range commands {
+		if i%store.WarmAhead == 0 {
+			a.Ahead(commands[i:min(i+store.WarmAhead, len(commands))])
+		}
+		if err := a.Apply(argv); err != nil {
+			a.failures = append(a.failures, failure{argv, err})
+		}
+	}
 }
