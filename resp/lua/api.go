@@ -49,7 +49,7 @@ var (
 	}
 )
 
-func (in *interp) apis() []api { return []api{{in, redisWords}, {in, serverWords}} }
+func (in *interp) apis() []*api { return []*api{{in, redisWords}, {in, serverWords}} }
 
 // openAPI makes redis.* and server.*.
 func (in *interp) openAPI() {
@@ -70,7 +70,7 @@ func (in *interp) openAPI() {
 }
 
 // common are the functions that scripts and libraries have.
-func (in api) common() map[string]vm.GoFunc {
+func (in *api) common() map[string]vm.GoFunc {
 	return map[string]vm.GoFunc{
 		"call":  func(c *vm.Call) { in.call(c, true) },
 		"pcall": func(c *vm.Call) { in.call(c, false) },
@@ -118,7 +118,7 @@ func (in *interp) errorTable(text string) *vm.Table {
 func (in *interp) raise(c *vm.Call, text string) { c.Throw(in.errorTable(text).Value()) }
 
 // words turns the arguments of a call into a command. They are valid until the next one.
-func (in api) words(c *vm.Call) (argv [][]byte, problem string) {
+func (in *api) words(c *vm.Call) (argv [][]byte, problem string) {
 	if len(c.Args) == 0 {
 		return nil, in.noArguments
 	}
@@ -160,7 +160,7 @@ func appendNumber(b []byte, f float64) []byte {
 }
 
 // call is redis.call, and redis.pcall, which returns errors.
-func (in api) call(c *vm.Call, raise bool) {
+func (in *api) call(c *vm.Call, raise bool) {
 	argv, problem := in.words(c)
 	var v vm.Value
 	failed := true
@@ -187,7 +187,7 @@ func (in api) call(c *vm.Call, raise bool) {
 	c.Push1(v)
 }
 
-func (in api) log(c *vm.Call) {
+func (in *api) log(c *vm.Call) {
 	if len(c.Args) < 2 {
 		in.raise(c, in.name+".log() requires two arguments or more.")
 	}
@@ -211,7 +211,7 @@ func (in api) log(c *vm.Call) {
 	in.e.o.Log(level, strings.Join(parts, " "))
 }
 
-func (in api) setResp(c *vm.Call) {
+func (in *api) setResp(c *vm.Call) {
 	if len(c.Args) != 1 {
 		in.raise(c, in.name+".setresp() requires one argument.")
 	}
@@ -258,7 +258,7 @@ func (in *interp) statusReply(c *vm.Call) {
 	c.Push1(t.Value())
 }
 
-func (in api) setRepl(c *vm.Call) {
+func (in *api) setRepl(c *vm.Call) {
 	if len(c.Args) != 1 {
 		in.raise(c, in.name+".set_repl() requires "+in.setReplWords+".")
 	}
@@ -272,7 +272,7 @@ func (in api) setRepl(c *vm.Call) {
 	}
 }
 
-func (in api) aclCheck(c *vm.Call) {
+func (in *api) aclCheck(c *vm.Call) {
 	argv, problem := in.words(c)
 	if problem != "" {
 		in.raise(c, problem)

@@ -49,11 +49,11 @@ func (in *interp) toLua(b []byte, depth int) (vm.Value, []byte) {
 		if n < 0 {
 			return vm.False, rest
 		}
-		return m.NewString(string(rest[:n])), rest[n+2:]
+		return m.CloneBytes(rest[:n]), rest[n+2:]
 	case resp.KindSimple:
 		text := in.okText
 		if string(head) != "OK" {
-			text = m.NewString(string(head))
+			text = m.CloneBytes(head)
 		}
 		t := m.NewTable(0, 1)
 		t.Set(in.okName, text)

@@ -139,6 +139,8 @@ func (in *interp) reset() {
 	clear(in.argv[:cap(in.argv)])
 	if in.grown() {
 		in.vm.Settle()
+	} else if !in.functions { // unlike a function, a script has no state between runs
+		in.vm.Discard()
 	}
 	in.weighed = in.vm.UsedBytes()
 }
@@ -168,6 +170,7 @@ func (e *Engine) Eval(s *Script, keys, args [][]byte, h Host, out *resp.Writer) 
 	in := e.takeReserved(r)
 	defer e.giveReserved(r, in)
 	in.begin(h)
+	in.vm.UseScratch()
 	v, err := in.eval(s.proto, keys, args)
 	if err != nil {
 		return in.failed(err, s.SHA, out)

@@ -260,7 +260,7 @@ func (in *interp) load(l *Library, first bool) resp.Error {
 }
 
 // register is redis.register_function.
-func (in api) register(c *vm.Call) {
+func (in *api) register(c *vm.Call) {
 	self := in.name + ".register_function"
 	if in.loading == nil {
 		in.raise(c, self+" can only be called on FUNCTION LOAD command")

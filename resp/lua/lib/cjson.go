@@ -472,7 +472,7 @@ func (d *jsonDecoder) str() {
 		end++
 	}
 	if d.ch(end) == '"' && end < len(d.s) { // nothing to undo in it
-		d.tok, d.val = jsonString, d.c.VM().NewString(strings.Clone(d.s[d.at:end]))
+		d.tok, d.val = jsonString, d.c.VM().CloneString(d.s[d.at:end])
 		d.at = end + 1
 		return
 	}

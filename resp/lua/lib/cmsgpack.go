@@ -3,7 +3,6 @@ package lib
 import (
 	"encoding/binary"
 	"math"
-	"strings"
 
 	"github.com/sextantdb/sextant/resp/lua/vm"
 )
@@ -203,7 +202,7 @@ func (u *unpacker) uint(n int) (v uint64) {
 	return v
 }
 
-func (u *unpacker) str(n int) vm.Value { return u.c.VM().NewString(strings.Clone(u.take(n))) }
+func (u *unpacker) str(n int) vm.Value { return u.c.VM().CloneString(u.take(n)) }
 
 func (u *unpacker) value(depth int) vm.Value {
 	if depth > deepestUnpack {

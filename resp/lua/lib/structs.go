@@ -263,14 +263,14 @@ func structUnpack(c *vm.Call) {
 				vals = vals[:len(vals)-1]
 				short(size)
 			}
-			vals = append(vals, c.VM().NewString(strings.Clone(data[pos:pos+size])))
+			vals = append(vals, c.VM().CloneString(data[pos:pos+size]))
 		case 's':
 			n := strings.IndexByte(data[pos:], 0)
 			if n < 0 {
 				c.Errorf("unfinished string in data")
 			}
 			size = n + 1
-			vals = append(vals, c.VM().NewString(strings.Clone(data[pos:pos+n])))
+			vals = append(vals, c.VM().CloneString(data[pos:pos+n]))
 		default:
 			f.control(opt)
 		}

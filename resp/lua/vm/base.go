@@ -349,7 +349,14 @@ func objectID(v Value) uint32 {
 
 func baseToString(c *Call) { c.Push1(c.toString(c.Any(1))) }
 
-func baseType(c *Call) { c.Push1(String(c.Any(1).TypeName())) }
+func baseType(c *Call) { c.Push1(typeNames[c.Any(1).Kind()]) }
+
+var typeNames = func() (names [len(kindNames)]Value) {
+	for kind, name := range kindNames {
+		names[kind] = strValue(constStr(name))
+	}
+	return names
+}()
 
 func baseUnpack(c *Call) {
 	t := c.Table(1)

@@ -10,7 +10,7 @@ type Proto struct {
 	cells    []int // parameters that closures capture
 	needsArg int   // the register of "arg", or -1
 	argCell  bool
-	upvals   []upvalue
+	captures []int32 // for each upvalue, its register in the enclosing function, or the complement of its upvalue index there
 	body     []stmtFn
 	chunk    *chunk
 	debug    bool // made by CompileDebug
@@ -83,7 +83,14 @@ type compiler struct {
 }
 
 func (c *compiler) function(fn *function) *Proto {
-	p := &Proto{source: c.source, debug: c.debug, line: fn.line, params: len(fn.params), vararg: fn.vararg, upvals: fn.upvals, needsArg: -1}
+	p := &Proto{source: c.source, debug: c.debug, line: fn.line, params: len(fn.params), vararg: fn.vararg, needsArg: -1}
+	for _, u := range fn.upvals {
+		if u.local != nil {
+			p.captures = append(p.captures, int32(u.local.slot))
+		} else {
+			p.captures = append(p.captures, ^int32(u.index))
+		}
+	}
 	for _, v := range fn.params {
 		if v.captured {
 			p.cells = append(p.cells, v.slot)
@@ -205,10 +212,11 @@ func (c *compiler) compileStatement(s stmtNode) stmtFn {
 	case *stmtGenFor:
 		return c.genFor(s)
 	case *stmtLocalFunc:
-		closure, slot := c.closure(s.fn), s.v.slot
+		closure, slot := c.closure(s.fn, c.atTop()), s.v.slot
 		if !s.v.captured {
 			return func(f *frame) signal { f.regs[slot] = closure(f); return sigNext }
 		}
+		newCell := c.cellMaker()
 		return func(f *frame) signal {
 			box := newCell(f, Nil) // first, so that the function can see itself
 			f.regs[slot] = box
@@ -230,6 +238,7 @@ func (c *compiler) localStatement(s *stmtLocal) stmtFn {
 		e := c.expr(s.exprs[0])
 		slot := s.vars[0].slot
 		if s.vars[0].captured {
+			newCell := c.cellMaker()
 			return func(f *frame) signal { f.regs[slot] = newCell(f, e(f)); return sigNext }
 		}
 		return func(f *frame) signal { f.regs[slot] = e(f); return sigNext }
@@ -631,25 +640,34 @@ func (c *compiler) store(t exprNode) func(f *frame, v Value) {
 	panic("lua: cannot assign")
 }
 
-func (c *compiler) closure(fn *function) evalFn {
+func (c *compiler) closure(fn *function, top bool) evalFn {
 	p := c.function(fn)
+	captures := p.captures
 	return func(f *frame) Value {
 		vm := f.th.vm
-		vm.meter.charge(funcBytes + int64(len(p.upvals))*8)
+		vm.meter.charge(funcBytes + int64(len(captures))*8)
 		vm.ids++
-		g := &Func{kind: KindFunction, id: vm.ids, proto: p, env: f.fn.env}
-		if len(p.upvals) > 0 {
-			g.upvals = make([]*cell, len(p.upvals))
-			for i := range p.upvals {
-				if u := &p.upvals[i]; u.local != nil {
-					g.upvals[i] = (*cell)(f.regs[u.local.slot].p)
-				} else {
-					g.upvals[i] = f.fn.upvals[u.index]
-				}
+		g := vm.scratch.newFunc(len(captures), top)
+		g.kind, g.id, g.proto, g.env = KindFunction, vm.ids, p, f.fn.env
+		for i, from := range captures {
+			if from >= 0 {
+				g.upvals[i] = (*cell)(f.regs[from].p)
+			} else {
+				g.upvals[i] = f.fn.upvals[^from]
 			}
 		}
 		return funcValue(g)
 	}
+}
+
+// atTop reports whether the statement being compiled is outside every block and function of a script, and so runs once.
+func (c *compiler) atTop() bool { return c.depth == 1 && !c.chunk.private }
+
+func (c *compiler) cellMaker() func(*frame, Value) Value {
+	if c.atTop() {
+		return newTopCell
+	}
+	return newCell
 }
 
 // callParts compiles a call: what is called, and what leaves the arguments.
@@ -725,7 +743,7 @@ func (c *compiler) compileExpr(e exprNode) evalFn {
 	case *exprParen:
 		return c.expr(e.e)
 	case *exprFunc:
-		return c.closure(e.fn)
+		return c.closure(e.fn, false)
 	case *exprDots:
 		return func(f *frame) Value {
 			if len(f.varargs) > 0 {

@@ -89,6 +89,9 @@ func (vm *VM) Settle() {
 	vm.meter.renewBudget()
 }
 
+// Discard is Settle without measuring, for a run that has left nothing behind.
+func (vm *VM) Discard() { vm.meter.made = 0 }
+
 // measure weighs what can be reached: globals, libraries' roots, the stacks of all started threads.
 func (vm *VM) measure() int64 {
 	m := &vm.meter
@@ -98,6 +101,12 @@ func (vm *VM) measure() int64 {
 	w.table(vm.stringMeta)
 	for _, v := range vm.Roots {
 		w.value(v)
+	}
+	for i := range vm.scratch.cells {
+		w.value(Value{p: cellPointer(&vm.scratch.cells[i])})
+	}
+	for i := range vm.scratch.funcs {
+		w.value(funcValue(&vm.scratch.funcs[i]))
 	}
 	for t := range vm.open { // their goroutines keep them alive
 		w.value(Value{p: threadPointer(t)})

@@ -212,6 +212,12 @@ func (f *frame) concat(vals []Value, names []string, line int32) Value {
 	}
 	f.line = line
 	f.th.vm.meter.charge(strBytes + int64(total))
+	if str, text := f.th.vm.scratch.newString(total); str != nil {
+		for _, v := range vals {
+			text = text[copy(text, (*Str)(v.p).s):]
+		}
+		return strValue(str)
+	}
 	if len(vals) == 2 {
 		return String((*Str)(vals[0].p).s + (*Str)(vals[1].p).s)
 	}

@@ -325,7 +325,7 @@ func (m *matcher) capture(i, from, to int) Value {
 		if i != 0 {
 			m.c.Errorf("invalid capture index")
 		}
-		return m.c.th.vm.NewString(strings.Clone(m.src[from:to]))
+		return m.c.th.vm.CloneString(m.src[from:to])
 	}
 	k := m.caps[i]
 	switch k.n {
@@ -334,7 +334,7 @@ func (m *matcher) capture(i, from, to int) Value {
 	case capPosition:
 		return Int(k.at + 1)
 	}
-	return m.c.th.vm.NewString(strings.Clone(m.src[k.at : k.at+k.n]))
+	return m.c.th.vm.CloneString(m.src[k.at : k.at+k.n])
 }
 
 // pushCaptures adds all captures; the whole match if there are none and from is not negative.

@@ -3,7 +3,6 @@ package vm
 import (
 	"math"
 	"math/bits"
-	"strings"
 	"unsafe"
 )
 
@@ -50,28 +49,14 @@ func (vm *VM) NewTable(narr, nhash int) *Table {
 	return t
 }
 
-// NewStringTable makes a list of strings. Its strings live and die together, so that they cost two allocations.
+// NewStringTable makes a list of strings.
 func (vm *VM) NewStringTable(words [][]byte) *Table {
 	t := vm.NewTable(len(words), 0)
-	if len(words) == 0 {
-		return t
-	}
-	size := 0
-	for _, w := range words {
-		size += len(w)
-	}
-	vm.meter.charge(int64(size) + strBytes*int64(len(words)))
-	var text strings.Builder
-	text.Grow(size)
-	for _, w := range words {
-		text.Write(w)
-	}
-	all, strs := text.String(), make([]Str, len(words))
+	vm.Pin(t.Value())
 	for i, w := range words {
-		strs[i] = Str{kind: KindString, s: all[:len(w)]}
-		all = all[len(w):]
-		t.arr[i] = strValue(&strs[i])
+		t.arr[i] = vm.CloneBytes(w)
 	}
+	vm.Unpin()
 	return t
 }
 

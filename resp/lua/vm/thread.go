@@ -33,6 +33,7 @@ type VM struct {
 	stringMeta *Table
 	ipairsStep *Func // the iterator that ipairs returns
 	meter      Meter
+	scratch    scratch
 	main, cur  *Thread
 	ticks      int
 	ids        uint32
@@ -261,6 +262,7 @@ func (vm *VM) Clean() {
 	for _, f := range th.frames {
 		f.forget()
 	}
+	vm.scratch.release()
 	vm.ticks = tickInterval
 }
 
