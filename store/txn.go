@@ -251,10 +251,13 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 }
 
 // Know tells the Txn where a key belongs that will be looked up, so that it is not computed again. The key is known by where it
-// lies. REQUIRES: key's bytes stay as they are until End.
+// lies. REQUIRES: key's bytes stay as they are until End or Forget.
 func (t *Txn) Know(key []byte, spot Spot) {
 	t.known, t.knownLen, t.knownSpot = unsafe.SliceData(key), len(key), spot
 }
+
+// Forget undoes Know.
+func (t *Txn) Forget() { t.known, t.knownLen = nil, -1 }
 
 // spotOf is Store.SpotOf for keys of the open Txn.
 func (t *Txn) spotOf(key []byte) Spot {

@@ -175,13 +175,16 @@ func (t *Table) FindJournaled(argv [][]byte) (*Command, resp.Error) {
 	return c, refusal
 }
 
-// Finder finds in a Table, and remembers the word of the call before: clients send the same command many times in a row. It
-// belongs to one goroutine.
+// Finder is a cache of a Table's recently used commands, by their names as the client spelled them. It belongs to one goroutine.
 type Finder struct {
-	t    *Table
-	last *Command // without subcommands
-	word [longestName]byte
-	n    int // bytes of word, as they came
+	t      *Table
+	recent [64]finderEntry
+}
+
+type finderEntry struct {
+	cmd  *Command // has no subcommands
+	n    uint8    // bytes of word
+	word [23]byte
 }
 
 // NewFinder returns a Finder in t.
@@ -189,12 +192,21 @@ func NewFinder(t *Table) Finder { return Finder{t: t} }
 
 // Find is Table.Find.
 func (f *Finder) Find(argv [][]byte) (*Command, resp.Error) {
-	if f.last != nil && string(argv[0]) == string(f.word[:f.n]) && f.last.ArityOK(len(argv)) {
-		return f.last, ""
+	name := argv[0]
+	if len(name) > len(finderEntry{}.word) {
+		return f.t.Find(argv)
+	}
+	hash := uint(0)
+	for _, b := range name {
+		hash = hash*37 + uint(b)
+	}
+	e := &f.recent[hash%uint(len(f.recent))]
+	if e.cmd != nil && string(name) == string(e.word[:e.n]) && e.cmd.ArityOK(len(argv)) {
+		return e.cmd, ""
 	}
 	c, err := f.t.Find(argv)
 	if err == "" && c.parent == nil && len(c.Sub) == 0 {
-		f.last, f.n = c, copy(f.word[:], argv[0])
+		e.cmd, e.n = c, uint8(copy(e.word[:], name))
 	}
 	return c, err
 }

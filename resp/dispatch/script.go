@@ -150,7 +150,8 @@ func (w *worker) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
 		s.out.Error(resp.ErrScriptCrossSlot)
 		return s.out.Bytes()
 	}
-	cmd, refusal := w.d.table.Find(argv)
+	cmd, refusal := w.finder.Find(argv)
+	defer w.txn.Forget() // the next call's arguments reuse the memory of these
 	if err := w.admitScript(c, cmd, refusal != "", argv); err != "" {
 		w.d.observer.Rejected(w.index, cmd, err)
 		s.out.Error(err)
@@ -270,7 +271,7 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	if len(w.refs) == 0 {
 		return ""
 	}
-	at := slot.Of(argv[w.refs[0].Index])
+	at := w.hashKey(argv[w.refs[0].Index])
 	for _, r := range w.refs[1:] {
 		if slot.Of(argv[r.Index]) != at {
 			return resp.ErrScriptKeysApart(cmd.LowerName())
@@ -323,6 +324,13 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	return ""
 }
 
+// hashKey returns the slot of a key in a script's call, and saves the Txn from hashing that key again.
+func (w *worker) hashKey(key []byte) slot.Slot {
+	spot := w.d.store.SpotOf(key)
+	w.txn.Know(key, spot)
+	return spot.Slot
+}
+
 // reachScript takes the stripes a call of a script needs and the script did not come with.
 func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	d := w.d
@@ -332,7 +340,7 @@ func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 		}
 	} else if !w.whole && cmd.HasKeys() {
 		if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-			if at := slot.Of(argv[k]); !w.txn.Holds(at) && !w.stray(c, at) {
+			if at := w.hashKey(argv[k]); !w.txn.Holds(at) && !w.stray(c, at) {
 				return resp.ErrScriptCrossSlot
 			}
 		} else {
