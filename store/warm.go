@@ -63,7 +63,13 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 		return w.items[w.n-1].Spot, true
 	}
 	spot = s.SpotOf(key)
-	w.items[w.n] = warm{&s.stripes[spot.Slot&s.stripeMask], spot, space, w.added - 1, w.added, false}
+	it := &w.items[w.n]
+	it.st, it.Slot, it.Hash = &s.stripes[spot.Slot&s.stripeMask], spot.Slot, spot.Hash
+	it.space, it.from, it.to = space, w.added-1, w.added
+	arena.Prefetch(uintptr(unsafe.Pointer(&s.hints[spot.Slot])))
+	if p := it.st.parts[space].Load(); p != nil {
+		arena.Prefetch(uintptr(unsafe.Pointer(&p.tables[spot.Slot>>s.stripeBits])))
+	}
 	w.last = key
 	w.n++
 	return spot, true
@@ -107,7 +113,7 @@ func (w *Warmer) Run(s *Store) {
 		}
 		s.hints[it.Slot].update(it.st, tab)
 		b := uintptr(it.entry(tab))
-		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Stats().Blocks
+		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Blocks()
 		w.leave(it)
 		if b != 0 {
 			arena.Prefetch(b)

@@ -50,10 +50,17 @@ func (h *tableHint) prefetch(hash uint64) bool {
 	return true
 }
 
+// wideSegment is the number of keys above which a word is often more than a cache line from its likely position.
+const wideSegment = 96
+
 // prefetchSegment requests the header of a segment of about n keys, and the words around the likely position of tag.
 func prefetchSegment(seg uintptr, tag, n uint64) {
 	word := seg + segHeader + 8*uintptr(tag*n>>16)
 	arena.Prefetch(seg)
 	arena.Prefetch(word - 32)
 	arena.Prefetch(word + 32)
+	if n > wideSegment {
+		arena.Prefetch(word - 96)
+		arena.Prefetch(word + 96)
+	}
 }

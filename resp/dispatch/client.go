@@ -127,7 +127,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	}
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
-	w.noted, w.request = l.Note, request{argv, l.Request}
+	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
 	w.serve(c, argv)
 	w.noted, w.request = server.Note{}, request{}
 	w.holdReply(c)

@@ -69,7 +69,9 @@ func (w *worker) foresee(db int, argv [][]byte) server.Note {
 	p.refs, _ = cmd.KeysOf(argv, p.refs[:0], false)
 	for _, r := range p.refs[:min(len(p.refs), prefetchKeys-from)] {
 		key := argv[r.Index]
-		p.keys = append(p.keys, store.KnownKey{Key: key, Spot: w.warm(db, key, [2][]byte{})})
+		p.keys = append(p.keys, store.KnownKey{})
+		known := &p.keys[len(p.keys)-1]
+		known.Key, known.Spot = key, w.warm(db, key, [2][]byte{})
 	}
 	return server.Note{listed | uint64(from)<<16 | uint64(len(p.keys)), p.batch}
 }

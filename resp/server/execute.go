@@ -62,7 +62,9 @@ func (l *Loop) parseAhead(a *ahead, c *Conn, buf []byte) (n int) {
 			break
 		}
 		a.args = args
-		a.next = append(a.next, Next{Conn: c, Argv: args[from:len(args):len(args)], n: size})
+		a.next = append(a.next, Next{})
+		next := &a.next[len(a.next)-1]
+		next.Conn, next.Argv, next.n = c, args[from:len(args):len(args)], size
 		buf = buf[size:]
 	}
 	return n

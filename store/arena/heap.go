@@ -85,6 +85,9 @@ func (a *Arena) NewHeap() *Heap { return &Heap{a: a} }
 // Stats returns the heap's counts.
 func (h *Heap) Stats() Stats { return h.stats }
 
+// Blocks is Stats().Blocks.
+func (h *Heap) Blocks() int64 { return h.stats.Blocks }
+
 // BlockBytes is Stats().Block, which the owner asks often.
 func (h *Heap) BlockBytes() int64 { return h.stats.Block }
 

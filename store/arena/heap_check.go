@@ -40,6 +40,7 @@ func (a *Arena) NewHeap() *Heap {
 }
 
 func (h *Heap) Stats() Stats      { return h.stats }
+func (h *Heap) Blocks() int64     { return h.stats.Blocks }
 func (h *Heap) BlockBytes() int64 { return h.stats.Block }
 
 func (h *Heap) get(r Ref) *checked {
