@@ -6,8 +6,13 @@ BEGIN { FS = "\t" }
   if (!seen["row", $1, $2]++) row[$1, ++rows[$1]] = $2
   if (!seen["server", $1, $3]++) server[$1, ++servers[$1]] = $3
   key = $1 SUBSEP $2 SUBSEP $3 SUBSEP ($4 > 1)
-  for (i = ++count[key]; i > 1 && sample[key, i - 1] > $5 + 0; i--) sample[key, i] = sample[key, i - 1]
-  sample[key, i] = $5 + 0
+  insert(key, $5 + 0)
+  in_round[key, count[key]] = $5 + 0
+}
+
+function insert(key, value,    i) {
+  for (i = ++count[key]; i > 1 && sample[key, i - 1] > value; i--) sample[key, i] = sample[key, i - 1]
+  sample[key, i] = value
 }
 
 function median(key) { return (sample[key, int((count[key] + 1) / 2)] + sample[key, int(count[key] / 2) + 1]) / 2 }
@@ -15,7 +20,14 @@ function median(key) { return (sample[key, int((count[key] + 1) / 2)] + sample[k
 # advantage is above 1 if a is better than b.
 function advantage(table, a, b) { return table == "rate" ? a / b : b / a }
 
-function print_table(table, title, last,    r, s, key, value, threaded, ours, least) {
+# paired is the median of the advantages within each round, which cancels slow changes in the host's speed.
+function paired(table, a, b,    round, key) {
+  key = "paired" SUBSEP a SUBSEP b
+  for (round = 1; round <= count[a]; round++) insert(key, advantage(table, in_round[a, round], in_round[b, round]))
+  return median(key)
+}
+
+function print_table(table, title, last,    r, s, key, value, threaded, ours, lead, least) {
   if (!rows[table]) return
   printf "\n| %s |", title
   for (s = 1; s <= servers[table]; s++) printf " %s |", server[table, s]
@@ -30,8 +42,13 @@ function print_table(table, title, last,    r, s, key, value, threaded, ours, le
       threaded = count[key 1] && advantage(table, median(key 1), value) > 1
       if (threaded) value = median(key 1)
       printf(value < 1000 ? " %.2f%s |" : " %.0f%s |", value, threaded ? "†" : "")
-      if (s == 1) ours = value
-      else if (s == 2 || advantage(table, ours, value) < least) least = advantage(table, ours, value)
+      if (s == 1) {
+        ours = key 0
+        continue
+      }
+      lead = paired(table, ours, key 0)
+      if (s == 2 || lead < least) least = lead
+      if (count[key 1] && (lead = paired(table, ours, key 1)) < least) least = lead
     }
     printf " %.2f |\n", least
     if (table == "cpu" || table == "time") {

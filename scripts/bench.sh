@@ -4,7 +4,7 @@
 #
 #   scripts/bench.sh [--quick] [--write] [SERVER...]
 #
-#   --quick   three rounds of 0.3 s on 500,000 keys, instead of seven of 2 s on a million
+#   --quick   three rounds on 500,000 keys, instead of fifteen on a million
 #   --write   also replace the results in docs/performance.md and docs/performance.svg
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
@@ -13,10 +13,10 @@
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
 
-rounds=7 ms=2000 write=
+rounds=15 ms=300 write=
 while (($#)); do
   case $1 in
-    --quick) rounds=3 ms=300 keys=${KEYS:-500000} ;;
+    --quick) rounds=3 keys=${KEYS:-500000} ;;
     --write) write=yes ;;
     -*) die "usage: scripts/bench.sh [--quick] [--write] [SERVER...]" ;;
     *) break ;;
@@ -101,7 +101,7 @@ suite_standalone() {
 # A peer's failed run is repeated, because Valkey 9.1.0 sometimes ends one with a lock mismatch.
 bullmq_jobs() {
   local failures=0
-  until NODE_PATH=$work/node_modules figures "$1" node "$root/scripts/bench-bullmq.js" $((port + $1)) $((ms * 8)); do
+  until NODE_PATH=$work/node_modules figures "$1" node "$root/scripts/bench-bullmq.js" $((port + $1)) $((ms * 16)); do
     (($1 > 0 && ++failures < 8)) || die "BullMQ failed on ${names[$1]}"
     echo "BullMQ failed on ${names[$1]}; repeating the run" >&2
     cli "$1" FLUSHALL >/dev/null
