@@ -66,6 +66,9 @@ func (p *place) noteExpire(s *Store, from, to int64) {
 		p.seg.volatile--
 		p.part.volatile.Add(-1)
 		p.part.sumExpire.Add(-from)
+		if hides(p.st.hidden, p.tab.slot) {
+			p.part.hiddenVolatile.Add(-1)
+		}
 	}
 	if to == NoExpire {
 		return
@@ -73,6 +76,9 @@ func (p *place) noteExpire(s *Store, from, to int64) {
 	p.seg.volatile++
 	p.part.volatile.Add(1)
 	p.part.sumExpire.Add(to)
+	if hides(p.st.hidden, p.tab.slot) {
+		p.part.hiddenVolatile.Add(1)
+	}
 	p.lowerBound(s, to)
 }
 

@@ -62,6 +62,9 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 		}
 		n += int64(tab.keys)
 		p.keys.Add(-int64(tab.keys))
+		if hides(st.hidden, sl) {
+			p.addHidden(st, tab, -1)
+		}
 		for i := 0; i < len(tab.dir); {
 			g := st.seg(tab.dir[i])
 			if g.volatile > 0 {

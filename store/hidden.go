@@ -2,10 +2,14 @@ package store
 
 import "github.com/sextantdb/sextant/store/slot"
 
-// Hide replaces the set of hidden slots. Their keys are left out of Scan, Keys, RandomKey and VisibleKeys, and are neither evicted
-// nor actively expired. Lookups, writes and snapshots still see them. It may be called from any goroutine.
+// Hide replaces the set of hidden slots. Their keys are left out of Scan, Keys, RandomKey, VisibleKeys and VisibleCounts, and are
+// neither evicted nor actively expired. Lookups, writes and snapshots still see them. It may be called from any goroutine.
 func (s *Store) Hide(slots slot.Set) {
-	if s.hiddenSlots.Load() == nil {
+	old := s.hiddenSlots.Load()
+	if old == nil && slots.Empty() || old != nil && *old == slots {
+		return
+	}
+	if old == nil {
 		s.keysAtHide.Store(s.totals.keys.Load())
 	}
 	if slots.Empty() {
@@ -13,6 +17,57 @@ func (s *Store) Hide(slots slot.Set) {
 	} else {
 		s.hiddenSlots.Store(&slots)
 	}
+	// End updates a stripe's hidden counts. The caller may hold stripes, so a busy one is left to its next End.
+	var t Txn
+	for i := range s.stripes {
+		if t.TryBeginStripe(s, 0, i) {
+			t.End()
+		}
+	}
+}
+
+// recountHidden moves the counts of the slots that were hidden or revealed since its last call. REQUIRES: the stripe's lock.
+func (s *Store) recountHidden(st *stripe) {
+	was, now := st.hidden, s.hiddenSlots.Load()
+	st.hidden = now
+	for space := range st.parts {
+		p := st.parts[space].Load()
+		if p == nil {
+			continue
+		}
+		for _, tab := range p.tables {
+			switch {
+			case tab == nil:
+			case hides(now, tab.slot) && !hides(was, tab.slot):
+				p.addHidden(st, tab, 1)
+			case hides(was, tab.slot) && !hides(now, tab.slot):
+				p.addHidden(st, tab, -1)
+			}
+		}
+	}
+}
+
+// addHidden adds a table's keys to the hidden counts, or subtracts them if sign is -1.
+func (p *part) addHidden(st *stripe, tab *table, sign int64) {
+	p.hiddenKeys.Add(sign * int64(tab.keys))
+	if tab.next == nil {
+		return
+	}
+	for i := 0; i < len(tab.dir); {
+		g := st.seg(tab.dir[i])
+		p.hiddenVolatile.Add(sign * int64(g.volatile))
+		_, n := tab.places(g)
+		i += n
+	}
+}
+
+// VisibleCounts is DBSize and Expires without the hidden slots. It takes no lock, so concurrent writes make it approximate.
+func (s *Store) VisibleCounts(db int) (keys, expires int64) {
+	s.eachPart(db, func(p *part) {
+		keys += max(p.keys.Load()-p.hiddenKeys.Load(), 0)
+		expires += max(p.volatile.Load()-p.hiddenVolatile.Load(), 0)
+	})
+	return keys, expires
 }
 
 // Hidden reports whether sl is hidden.

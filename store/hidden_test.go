@@ -1,6 +1,8 @@
 package store
 
 import (
+	"math/rand/v2"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,4 +70,61 @@ func TestKeyCountOnOneStripeOmitsKeysHiddenMeanwhile(t *testing.T) {
 	txn.Begin(s, 1000, 0)
 	defer txn.End()
 	require.EqualValues(t, 1, txn.VisibleKeys())
+}
+
+func TestVisibleCountsFollowWritesAndHiding(t *testing.T) {
+	s, err := New(Options{Databases: 2})
+	require.NoError(t, err)
+	defer s.Close()
+	random := rand.New(rand.NewPCG(1, 2))
+	tag := func() string { return "{" + strconv.Itoa(random.IntN(4)) + "}" }
+	hide := func() {
+		var hidden slot.Set
+		for range random.IntN(4) {
+			hidden.Add(slot.OfString(tag()))
+		}
+		s.Hide(hidden)
+	}
+	var txn Txn
+	for step := range 500 {
+		if random.IntN(4) == 0 {
+			hide()
+		} else {
+			txn.BeginAll(s, 1000)
+			txn.SelectDB(random.IntN(2))
+			switch random.IntN(30) {
+			case 0:
+				txn.FlushDB(0)
+			case 1:
+				txn.SwapDB(0, 1)
+			case 2, 3:
+				txn.DropSlot(slot.OfString(tag()))
+			case 4, 5, 6:
+				hide() // while the stripes are locked
+			}
+			for range 200 {
+				key := []byte(tag() + strconv.Itoa(random.IntN(800)))
+				if random.IntN(4) == 0 {
+					txn.Delete(key)
+				} else {
+					txn.SetString(key, []byte("v"), []int64{NoExpire, 5000}[random.IntN(2)])
+				}
+			}
+			txn.End()
+		}
+		for db := range 2 {
+			keys, expires := s.VisibleCounts(db)
+			txn.BeginAll(s, 1000)
+			txn.SelectDB(db)
+			txn.Keys(func(e Entry) bool {
+				if keys--; e.ExpireAt() != NoExpire {
+					expires--
+				}
+				return true
+			})
+			txn.End()
+			require.Zero(t, keys, "step %d", step)
+			require.Zero(t, expires, "step %d", step)
+		}
+	}
 }

@@ -83,9 +83,10 @@ type stripe struct {
 	// What nearly every command writes is kept together, so that one cache line moves between event loops.
 	mu                          sync.Mutex
 	hits, misses, changes, used atomic.Int64
-	mark                        int64 // see Txn.SetMark
-	counted                     int64 // keys of database 0 at the last End
-	_                           [64]byte
+	mark                        int64     // see Txn.SetMark
+	counted                     int64     // keys of database 0 at the last End
+	hidden                      *slot.Set // Store.hiddenSlots at the last End
+	_                           [56]byte
 
 	entries arena.Heap  // the keys' blocks
 	values  largeValues // payloads beyond inlineMax
@@ -130,6 +131,8 @@ type part struct {
 	next   []int64  // lower bound of the expiry times in each table; nil while none has one
 	// sumExpire is the sum of all expiry times in ms, modulo 2^64: differences come out right.
 	keys, volatile, sumExpire atomic.Int64
+	// The share of keys and volatile that is in the slots of stripe.hidden.
+	hiddenKeys, hiddenVolatile atomic.Int64
 }
 
 // New makes an empty keyspace.

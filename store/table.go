@@ -194,6 +194,9 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	p.ref, p.b = ref, st.entries.At(ref)
 	tab.keys++
 	p.part.keys.Add(1)
+	if hides(st.hidden, tab.slot) {
+		p.part.hiddenKeys.Add(1)
+	}
 	if at != NoExpire {
 		p.noteExpire(s, NoExpire, at)
 	}
@@ -337,6 +340,9 @@ func (s *Store) remove(p *place, at int64) {
 	g.n--
 	tab.keys--
 	p.part.keys.Add(-1)
+	if hides(p.st.hidden, tab.slot) {
+		p.part.hiddenKeys.Add(-1)
+	}
 	if tab.keys == 0 {
 		s.dropTable(p)
 		return

@@ -30,8 +30,12 @@ func (t *Txn) updateTotals() {
 	}
 }
 
-// recount returns the change in bytes, and in keys of space, since its last call. REQUIRES: the stripe's lock.
+// recount returns the change in bytes, and in keys of space, since its last call. It also updates the hidden counts.
+// REQUIRES: the stripe's lock.
 func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
+	if st.hidden != s.hiddenSlots.Load() {
+		s.recountHidden(st)
+	}
 	if used = s.usedBy(st) - st.used.Load(); used != 0 {
 		st.used.Add(used)
 	}

@@ -83,7 +83,7 @@ func (r *remote) callIn(ctx context.Context, db int, timeout time.Duration, argv
 	return replies[0], replies[0].Err()
 }
 
-// totalKeys sums DBSIZE over all databases. Unlike INFO, it leaves out the keys that an atomic migration hides.
+// totalKeys sums DBSIZE over all databases. Unlike INFO, it is exact during an atomic migration.
 func (r *remote) totalKeys(ctx context.Context) (keys int64, err error) {
 	dbs, err := r.databases(ctx)
 	if err != nil {

@@ -18,11 +18,11 @@ func (n *Node) registerKeyspace(s *stat.Section) {
 	s.Rows("keys per database", func(emit func(name, value string)) {
 		now := time.Now().UnixMilli()
 		for db := range n.Store.Databases() {
-			keys := n.Store.DBSize(db)
-			if keys == 0 {
+			if n.Store.DBSize(db) == 0 { // a database with only hidden keys is listed: tools use the rows to find those in use
 				continue
 			}
-			emit("db"+strconv.Itoa(db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", keys, n.Store.Expires(db), n.Store.AvgTTL(db, now)))
+			keys, expires := n.Store.VisibleCounts(db)
+			emit("db"+strconv.Itoa(db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", keys, expires, n.Store.AvgTTL(db, now)))
 		}
 	})
 }
@@ -117,7 +117,9 @@ func (k *keySizes) walk() (rows []sizeRow) {
 			if k.n.Stopping() {
 				return nil
 			}
-			found.count(s, db, slot.Slot(sl))
+			if !s.Hidden(slot.Slot(sl)) {
+				found.count(s, db, slot.Slot(sl))
+			}
 		}
 		rows = found.rows(rows, db)
 	}

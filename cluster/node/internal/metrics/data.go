@@ -17,9 +17,9 @@ type Data struct {
 
 func (d Data) collect(s sink) {
 	for db := range d.Store.Databases() {
-		if keys := d.Store.DBSize(db); keys > 0 || db == 0 {
+		if keys, expires := d.Store.VisibleCounts(db); keys > 0 || db == 0 {
 			s.gauge("db_keys", "Keys in the database.", float64(keys), "db", strconv.Itoa(db))
-			s.gauge("db_expiring_keys", "Keys that have a TTL.", float64(d.Store.Expires(db)), "db", strconv.Itoa(db))
+			s.gauge("db_expiring_keys", "Keys that have a TTL.", float64(expires), "db", strconv.Itoa(db))
 		}
 	}
 
