@@ -34,7 +34,7 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"min-string-size-avoid-copy-reply-threaded", "65536", "reply copying is not configurable"},
 	{"mptcp", "no", "clients use plain TCP"},
 	{"prefetch-batch-max-size", "16", "pipelined requests are always prefetched"},
-	{"rdb-version-check", "strict", "a file is refused only if it cannot be read"},
+	{"rdb-version-check", "strict", "an unknown RDB version is always refused"},
 	{"rdma-bind", "", "there is no RDMA"},
 	{"rdma-completion-vector", "-1", "there is no RDMA"},
 	{"rdma-port", "0", "there is no RDMA"},
