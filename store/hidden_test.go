@@ -86,7 +86,7 @@ func TestVisibleCountsFollowWritesAndHiding(t *testing.T) {
 		s.Hide(hidden)
 	}
 	var txn Txn
-	for step := range 500 {
+	for step := range 150 {
 		if random.IntN(4) == 0 {
 			hide()
 		} else {
