@@ -10,7 +10,7 @@ import (
 // promoted the replication engine.
 type promotion struct {
 	mu      sync.Mutex
-	serving bool // of the newest view; guarded by mu
+	serving bool // View.Serving of the newest view; guarded by mu
 }
 
 // beforeReroute runs before any request is routed by v.

@@ -45,8 +45,8 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if asReplica {
 		e.valid = true
 		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
-		e.Stream.Relay(r.StreamDB) // selects the database
-		e.replica.Store(true)      // a relaying journal drops local writes, so only Promote may let them in
+		e.Stream.Relay(r.StreamDB)
+		e.replica.Store(true) // a relaying journal drops local writes, so only Promote may let them in
 		return nil
 	}
 	h, _ := e.Stream.History()

@@ -81,23 +81,28 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 
 // turnAway answers what admission said, unless the call belongs to another node: then where to
 // go says more to a client of a cluster than why it cannot be done here (a replica's READONLY).
-func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error) {
+// It reports false, without answering, if the node may have been elected since it refused the call under gates.
+func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error, gates Gate) bool {
 	if w.d.router != nil && why != resp.ErrNoAuth && why != resp.ErrNotInMulti && why.Code() != resp.NoPerm {
 		if err := w.collect(c, cmd, argv); err != "" {
 			w.redirect(c, cmd, err)
-			return
+			return true
 		}
 		if len(w.slots) > 0 {
 			if v, _ := w.route(c, cmd, argv, flags); v.Kind == command.Refuse {
-				return
+				return true
 			}
 		}
 	}
+	if why == resp.ErrReadOnly && Gate(w.d.gates.Load()) != gates {
+		return false
+	}
 	if why.Code() == resp.Redirect {
 		w.redirect(c, cmd, why)
-		return
+		return true
 	}
 	w.reject(c, cmd, why)
+	return true
 }
 
 // redirect answers MOVED, ASK, CROSSSLOT and their like. Unlike other refusals they end a transaction at

@@ -161,8 +161,10 @@ func (w *worker) walk(c *client, argv [][]byte) {
 			if gates&GatePause != 0 && dependsOnRole(refusal, gates) && w.postpone(c, flags, argv) {
 				return // whoever is primary may change yet
 			}
-			w.turnAway(c, cmd, argv, flags, refusal)
-			return
+			if w.turnAway(c, cmd, argv, flags, refusal, gates) {
+				return
+			}
+			continue
 		}
 		if gates&GatePause != 0 && w.postpone(c, flags, argv) {
 			return
