@@ -2,6 +2,7 @@ package lua_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,4 +61,11 @@ func TestLoggedTextOutlivesItsRun(t *testing.T) {
 		evalRaw(e, &alone{}, "redis.log(redis.LOG_WARNING, ARGV[1])", []byte(word))
 	}
 	require.Equal(t, []string{"first", "other"}, lines)
+}
+
+func TestLongArgumentListsAreAllocatedTogether(t *testing.T) {
+	e := lua.New(lua.Options{})
+	args := slices.Repeat([][]byte{[]byte("word")}, 2000)
+	allocations := testing.AllocsPerRun(10, func() { require.Equal(t, ":2000\r\n", evalRaw(e, &alone{}, "return #ARGV", args...)) })
+	require.Less(t, allocations, 200.0)
 }

@@ -57,9 +57,14 @@ func take[T Str | Func | cell | *cell | byte](slab *[]T, n int) []T {
 	return (*slab)[from : from+n : from+n]
 }
 
+// fits reports whether there is room for count strings of at most length bytes.
+func (s *scratch) fits(count, length int) bool {
+	return s.on && length <= scratchStringLen && count <= cap(s.strings)-len(s.strings)
+}
+
 // newString returns a string of n bytes that the caller must write to text. It returns nil if the string belongs on the heap.
 func (s *scratch) newString(n int) (str *Str, text []byte) {
-	if !s.on || n > scratchStringLen || len(s.strings) == cap(s.strings) {
+	if !s.fits(1, n) {
 		return nil, nil
 	}
 	if n > cap(s.text)-len(s.text) {

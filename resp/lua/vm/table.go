@@ -3,6 +3,7 @@ package vm
 import (
 	"math"
 	"math/bits"
+	"strings"
 	"unsafe"
 )
 
@@ -49,14 +50,36 @@ func (vm *VM) NewTable(narr, nhash int) *Table {
 	return t
 }
 
-// NewStringTable makes a list of strings.
+// NewStringTable makes a list of strings. Outside the scratch memory they live and die together, so that they cost two allocations.
 func (vm *VM) NewStringTable(words [][]byte) *Table {
 	t := vm.NewTable(len(words), 0)
-	vm.Pin(t.Value())
-	for i, w := range words {
-		t.arr[i] = vm.CloneBytes(w)
+	if len(words) == 0 {
+		return t
 	}
-	vm.Unpin()
+	size, longest := 0, 0
+	for _, w := range words {
+		size, longest = size+len(w), max(longest, len(w))
+	}
+	vm.meter.charge(int64(size) + strBytes*int64(len(words)))
+	if vm.scratch.fits(len(words), longest) {
+		for i, w := range words {
+			str, text := vm.scratch.newString(len(w))
+			copy(text, w)
+			t.arr[i] = strValue(str)
+		}
+		return t
+	}
+	var text strings.Builder
+	text.Grow(size)
+	for _, w := range words {
+		text.Write(w)
+	}
+	all, strs := text.String(), make([]Str, len(words))
+	for i, w := range words {
+		strs[i] = Str{kind: KindString, s: all[:len(w)]}
+		all = all[len(w):]
+		t.arr[i] = strValue(&strs[i])
+	}
 	return t
 }
 
