@@ -23,10 +23,10 @@ type parallel struct {
 	lanes    *lanes         // a stripe belongs to one lane, which keeps the writes of each key in order
 
 	// Owned by the caller of ApplyParallel.
-	txn   store.Txn
-	args  [][]byte // backing array of the lanes' commands
-	open  []laneCommand
-	empty [][][]byte // MULTI and EXEC of each transaction; a pair must not be split between goroutines
+	txn     store.Txn
+	args    [][]byte // backing array of the lanes' commands
+	open    []laneCommand
+	markers [][][]byte // MULTI and EXEC of each transaction; a pair must not be split between goroutines
 }
 
 // laneApplier is the state of one goroutine.
@@ -82,8 +82,10 @@ func newParallel(d *Dispatcher) *parallel {
 
 func (p *parallel) reset() {
 	p.lanes.reset()
-	clear(p.args) // they would keep the caller's buffer alive
-	p.args, p.open, p.empty = p.args[:0], p.open[:0], p.empty[:0]
+	clear(p.args) // these slices would keep the caller's buffer alive
+	clear(p.open[:cap(p.open)])
+	clear(p.markers)
+	p.args, p.open, p.markers = p.args[:0], p.open[:0], p.markers[:0]
 }
 
 // plan distributes at least parallelMinCommands commands over the lanes and returns their length in bytes. more is false if it
@@ -104,7 +106,7 @@ func (p *parallel) plan(w *worker, stream []byte) (size int, more bool) {
 			multi = argv
 		case len(argv) == 1 && len(p.open) > 0 && command.Is(argv[0], "EXEC"):
 			// The whole run is atomic. An empty transaction keeps the command statistics right.
-			p.empty, multi = append(p.empty, multi, argv), nil
+			p.markers, multi = append(p.markers, multi, argv), nil
 		default:
 			return size, false
 		}
@@ -166,7 +168,7 @@ func (p *parallel) run(owner *Applier, stream []byte) int {
 		size += n
 	}
 	p.lanes.publish(true)
-	p.appliers[0].applyAll(p.empty)
+	p.appliers[0].applyAll(p.markers)
 	p.appliers[0].work(p.lanes, db)
 	helpers.Wait()
 	return size
