@@ -4,12 +4,12 @@
 #
 #   scripts/bench.sh [--quick] [--write] [SERVER...]
 #
-#   --quick   three rounds on 500,000 keys, instead of fifteen on a million
+#   --quick   three rounds on 500,000 keys, instead of fifteen on a million, and shorter idle periods
 #   --write   also replace the results in docs/performance.md and docs/performance.svg
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
-# Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 20),
-# SUITES (any of: production standalone bullmq persistence costs).
+# Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 60),
+# SUITES (any of: production standalone bullmq persistence idle costs).
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
 
@@ -25,11 +25,11 @@ while (($#)); do
 done
 cpus=$(nproc)
 rounds=${ROUNDS:-$rounds} ms=${MILLISECONDS:-$ms} io_threads=${IO_THREADS:-$((cpus < 4 ? 2 : cpus > 16 ? 8 : cpus / 2))}
-suites=${SUITES:-production standalone bullmq persistence costs}
+suites=${SUITES:-production standalone bullmq persistence idle costs}
 positive ROUNDS "$rounds"
 positive MILLISECONDS "$ms"
 positive IO_THREADS "$io_threads"
-for suite in $suites; do [[ $suite =~ ^(production|standalone|bullmq|persistence|costs)$ ]] || die "unknown suite $suite"; done
+for suite in $suites; do [[ $suite =~ ^(production|standalone|bullmq|persistence|idle|costs)$ ]] || die "unknown suite $suite"; done
 if ((!$#)); then
   peers=$(. "$root/scripts/lib.sh" && install_peers >&2 && echo "$SEXTANT_PEERS")
   set -- "$peers"/redis-server=*/bin/redis-server "$peers"/valkey-server=*/bin/valkey-server
@@ -146,6 +146,33 @@ suite_persistence() {
   each cli CONFIG SET appendonly no >/dev/null
   turns save_under_load
 }
+
+# cpu_ns sums the CPU time of all running servers without sending them a request.
+cpu_ns() { local pid; for pid in "${pids[@]}"; do cat /proc/"$pid"/task/*/schedstat; done | awk '{ s += $1 } END { printf "%.0f", s }'; }
+
+# idle_cluster SERVER forms a cluster of 30 primaries and 30 replicas. I/O threads cannot help an idle node.
+idle_cluster() {
+  ((threads[$1] == 1)) || return 0
+  local shards=30 window=$((rounds < 15 ? 5 : 15)) i began before
+  for ((i = 0; i < 2 * shards; i++)); do start $i "${programs[$1]}" --cluster-enabled yes; done
+  began=$EPOCHREALTIME
+  for ((i = 0; i < shards; i++)); do cli $i CLUSTER ADDSLOTSRANGE $((16384 * i / shards)) $((16384 * (i + 1) / shards - 1)); done >/dev/null
+  for ((i = 1; i < 2 * shards; i++)); do cli $i CLUSTER MEET 127.0.0.1 "$port"; done >/dev/null
+  for ((i = 0; i < shards; i++)); do await $((shards + i)) OK CLUSTER REPLICATE "$(cli $i CLUSTER MYID)"; done
+  for ((i = 0; i < 2 * shards; i++)); do
+    await $i "cluster_known_nodes:$((2 * shards))" CLUSTER INFO
+    await $i cluster_state:ok CLUSTER INFO
+    ((i < shards)) || await $i master_link_status:up INFO replication
+  done
+  record "$1" time 'Sixty nodes: formation, s' "$(since "$began")"
+  sleep $window
+  before=$(cpu_ns)
+  sleep $window
+  record "$1" time 'Sixty nodes: idle CPU per node and second, ms' "$(awk "BEGIN { print ($(cpu_ns) - $before) / 1e6 / $window / (2 * $shards) }")"
+  stop_all KILL
+}
+
+suite_idle() { each idle_cluster; }
 
 # record_cost OFF_OR_ON FEATURE DEPTH
 record_cost() {
