@@ -394,3 +394,15 @@ local ok, e = pcall(function() return 1
 < {}
 
 end) return e
+----
+local t, i, s = {1, 2}, 2, "3" t[i] = i + s i = 5 t[i] = 7 s = s + i return t[2], t[5], s
+----
+local t, k = setmetatable({}, {__newindex = function(t, k, v) rawset(t, k, v + 1) end}), 1 t[k] = 1 return t[k]
+----
+local t, k = {}, nil t[k] = 1
+----
+local t, k = nil, 1 t[k] = 1
+----
+local a, b = 1, {} a = a + b
+----
+local fs = {} for k, v, w in ipairs{5, 6} do fs[k] = function() return k, v, w end end for k in pairs{7} do fs[3] = k end return fs[3], fs[2]()

@@ -38,7 +38,7 @@ func (t *Table) doubleArray(key Value) bool {
 }
 
 // eachIndex is "for … in ipairs(t)" without a call per element.
-func (f *frame) eachIndex(t *Table, declare []func(*frame, Value), body []stmtFn, line int32) signal {
+func (f *frame) eachIndex(t *Table, vars *loopVariables, body []stmtFn, line int32) signal {
 	vm := f.th.vm
 	for i := 1; ; i++ {
 		v := t.GetInt(i)
@@ -49,11 +49,7 @@ func (f *frame) eachIndex(t *Table, declare []func(*frame, Value), body []stmtFn
 			f.line = line
 			vm.tick()
 		}
-		declare[0](f, Int(i))
-		for _, d := range declare[1:] {
-			d(f, v)
-			v = Nil
-		}
+		vars.set(f, Int(i), v)
 		if sig := runBlock(f, body); sig == sigBreak {
 			return sigNext
 		} else if sig != sigNext {

@@ -416,10 +416,7 @@ func (c *compiler) numFor(s *stmtNumFor) stmtFn {
 
 func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 	init := c.pushAdjusted(s.exprs, 3)
-	declare := make([]func(*frame, Value), len(s.vars))
-	for i, v := range s.vars {
-		declare[i] = declareFn(v)
-	}
+	vars := newLoopVariables(s.vars)
 	body, line, base := c.block(s.body), s.line, s.base
 	return func(f *frame) signal {
 		th := f.th
@@ -430,11 +427,11 @@ func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 		th.top = top
 		fn := f.regs[base]
 		if t := f.regs[base+1].AsTable(); t != nil && fn.AsFunc() == vm.ipairsStep && f.regs[base+2] == Int(0) {
-			return f.eachIndex(t, declare, body, line)
+			return f.eachIndex(t, vars, body, line)
 		}
 		if g := fn.AsFunc(); g != nil && g.name == "next" && g.goFn != nil && f.regs[base+2].IsNil() {
 			if t := f.regs[base+1].AsTable(); t != nil {
-				return f.eachNext(t, declare, body, line)
+				return f.eachNext(t, vars, body, line)
 			}
 		}
 		for {
@@ -451,7 +448,7 @@ func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 				return sigNext
 			}
 			f.regs[base+2] = rets[0]
-			for i, d := range declare {
+			for i, d := range vars.declare {
 				if i < len(rets) {
 					d(f, rets[i])
 				} else {
@@ -469,7 +466,7 @@ func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 }
 
 // eachNext is "for … in next, t": it keeps the place in the table instead of looking for the key before.
-func (f *frame) eachNext(t *Table, declare []func(*frame, Value), body []stmtFn, line int32) signal {
+func (f *frame) eachNext(t *Table, vars *loopVariables, body []stmtFn, line int32) signal {
 	vm := f.th.vm
 	for i := 0; ; i++ {
 		var k, v Value
@@ -487,16 +484,7 @@ func (f *frame) eachNext(t *Table, declare []func(*frame, Value), body []stmtFn,
 			f.line = line
 			vm.tick()
 		}
-		for i, d := range declare {
-			switch i {
-			case 0:
-				d(f, k)
-			case 1:
-				d(f, v)
-			default:
-				d(f, Nil)
-			}
-		}
+		vars.set(f, k, v)
 		if sig := runBlock(f, body); sig != sigNext {
 			if sig == sigBreak {
 				return sigNext
@@ -587,6 +575,9 @@ func (c *compiler) assign(s *stmtAssign) stmtFn {
 
 func (c *compiler) assignOne(t, e exprNode) stmtFn {
 	if t, ok := t.(*exprIndex); ok {
+		if store := c.localElementStore(t, e); store != nil {
+			return store
+		}
 		obj, name, line := c.operand(t.obj, t.key, e), describe(t.obj), t.line
 		key, val := c.operand(t.key, e), c.expr(e)
 		if k, ok := t.key.(*exprConst); ok {
@@ -600,20 +591,16 @@ func (c *compiler) assignOne(t, e exprNode) stmtFn {
 		return func(f *frame) signal {
 			o := obj(f)
 			k := key(f)
-			v := val(f)
-			if t := o.AsTable(); t != nil && t.meta == nil && !t.readOnly {
-				if place := t.element(k); place != nil {
-					*place = v
-					return sigNext
-				}
-			}
-			f.setIndex(o, k, v, line, name)
+			f.setElement(o, k, val(f), line, name)
 			return sigNext
 		}
 	}
 	val := c.expr(e)
 	if t, ok := t.(*exprLocal); ok {
 		if slot := t.v.slot; !t.v.captured {
+			if sum := localSum(slot, e, val); sum != nil {
+				return sum
+			}
 			return func(f *frame) signal { f.regs[slot] = val(f); return sigNext }
 		}
 	}
