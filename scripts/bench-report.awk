@@ -53,7 +53,7 @@ function print_table(table, title, last,    r, s, key, value, threaded, ours, le
     printf " %.2f |\n", least
     if (table == "cpu" || table == "time") {
       label[++bars] = row[table, r] (table == "cpu" ? ": CPU" : "")
-      sub(/, m?s$/, "", label[bars])
+      sub(/, m?s(\/s)?$/, "", label[bars])
       ratio[bars] = least
     }
   }

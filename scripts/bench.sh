@@ -168,7 +168,7 @@ idle_cluster() {
   sleep $window
   before=$(cpu_ns)
   sleep $window
-  record "$1" time 'Sixty nodes: idle CPU per node and second, ms' "$(awk "BEGIN { print ($(cpu_ns) - $before) / 1e6 / $window / (2 * $shards) }")"
+  record "$1" time 'Sixty nodes: idle CPU per node, ms/s' "$(awk "BEGIN { print ($(cpu_ns) - $before) / 1e6 / $window / (2 * $shards) }")"
   stop_all KILL
 }
 
