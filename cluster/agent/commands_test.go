@@ -386,7 +386,9 @@ func TestNoKeyComesAfterTheCount(t *testing.T) {
 		s.between = func() {
 			v := m.Route(command.RouteQuery{Slot: c.at, Write: true, Mono: int64(BootTime())})
 			m.mu.Unlock()
-			assert.Equal(t, resp.ErrTryAgain, v.Err, c.line)
+			if c.answer == "OK" { // a refusal needs no vote, so its hold may have ended already
+				assert.Equal(t, resp.ErrTryAgain, v.Err, c.line)
+			}
 		}
 		assert.Equal(t, c.answer, s.run(2, true, strings.Fields(c.line)...).Text(), c.line)
 		assert.True(t, m.serves(100), "others are not held")
