@@ -240,7 +240,8 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.view = ViewPrimary
 	t.dirty = 0
 	t.held, t.only = [MaxStripes / 64]uint64{}, nil
-	t.known, t.knownLen, t.upcoming = nil, -1, nil
+	t.Forget()
+	t.upcoming = nil
 	t.notes, t.touched = t.notes[:0], t.touched[:0]
 	t.fieldNotes = nil
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]

@@ -10,7 +10,6 @@ type Proto struct {
 	cells    []int // parameters that closures capture
 	needsArg int   // the register of "arg", or -1
 	argCell  bool
-	captures []int32 // for each upvalue, its register in the enclosing function, or the complement of its upvalue index there
 	body     []stmtFn
 	chunk    *chunk
 	debug    bool // made by CompileDebug
@@ -84,13 +83,6 @@ type compiler struct {
 
 func (c *compiler) function(fn *function) *Proto {
 	p := &Proto{source: c.source, debug: c.debug, line: fn.line, params: len(fn.params), vararg: fn.vararg, needsArg: -1}
-	for _, u := range fn.upvals {
-		if u.local != nil {
-			p.captures = append(p.captures, int32(u.local.slot))
-		} else {
-			p.captures = append(p.captures, ^int32(u.index))
-		}
-	}
 	for _, v := range fn.params {
 		if v.captured {
 			p.cells = append(p.cells, v.slot)
@@ -629,7 +621,15 @@ func (c *compiler) store(t exprNode) func(f *frame, v Value) {
 
 func (c *compiler) closure(fn *function, top bool) evalFn {
 	p := c.function(fn)
-	captures := p.captures
+	// For each upvalue, its register in the enclosing function, or the complement of its upvalue index there.
+	captures := make([]int32, len(fn.upvals))
+	for i, u := range fn.upvals {
+		if u.local != nil {
+			captures[i] = int32(u.local.slot)
+		} else {
+			captures[i] = ^int32(u.index)
+		}
+	}
 	return func(f *frame) Value {
 		vm := f.th.vm
 		vm.meter.charge(funcBytes + int64(len(captures))*8)

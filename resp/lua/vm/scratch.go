@@ -47,12 +47,9 @@ func (s *scratch) release() {
 	s.on, s.strings, s.funcs, s.cells, s.upvalues = false, s.strings[:0], s.funcs[:0], s.cells[:0], s.upvalues[:0]
 }
 
-// take extends a slab by n elements and returns them, or nil if it is full.
+// take extends a slab by n elements and returns them. REQUIRES: it has room.
 func take[T Str | Func | cell | *cell | byte](slab *[]T, n int) []T {
 	from := len(*slab)
-	if n > cap(*slab)-from {
-		return nil
-	}
 	*slab = (*slab)[:from+n]
 	return (*slab)[from : from+n : from+n]
 }
