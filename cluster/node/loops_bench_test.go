@@ -47,6 +47,7 @@ func BenchmarkLoops(b *testing.B) {
 			require.Equal(b, "0", several.dial().info("total_error_replies"))
 		})
 	}
+	require.Equal(b, "0", one.dial().info("total_error_replies")) // last, because feedLoops uses every open connection
 }
 
 // benchNode starts a node with one connection per loop and runs the requests of fill on it.
