@@ -170,7 +170,9 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 	fileSays(t, files[heir], "replicaof", false)
 	for _, w := range watchers {
 		w.eventually("sees two replicas in order", func() bool {
-			return strings.Count(w.say("SENTINEL", "REPLICAS", "mymaster"), "flags\nslave\n") == 2
+			// A Sentinel that still has the old primary's role on record would undo the failover below.
+			text := w.say("SENTINEL", "REPLICAS", "mymaster")
+			return strings.Count(text, "flags\nslave\n") == 2 && strings.Count(text, "role-reported\nslave\n") == 2
 		})
 	}
 
