@@ -1,8 +1,8 @@
 # Shared by the test scripts, which source it from the repository root.
 # shellcheck shell=bash
 
-# The release that programs and data must stay compatible with.
-release=4cd26b3
+# The releases that programs and data must stay compatible with, oldest first.
+releases=$(cut -d' ' -f1 scripts/releases.txt)
 
 # Everything the scripts download or build goes here. They change nothing else on the machine.
 cache=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}
@@ -79,7 +79,11 @@ install_peers() {
   done
 }
 
-have_release() { git cat-file -e "$release^{commit}" 2>/dev/null; }
+# commit_of VERSION
+commit_of() { awk -v version="$1" '$1 == version { print $2; found = 1 } END { exit !found }' scripts/releases.txt; }
 
-# unpack_release DIR
-unpack_release() { mkdir -p "$1" && git archive "$release" | tar -x -C "$1"; }
+# have_release VERSION
+have_release() { git cat-file -e "$(commit_of "$1")^{commit}" 2>/dev/null; }
+
+# unpack_release VERSION DIR
+unpack_release() { mkdir -p "$2" && git archive "$(commit_of "$1")" | tar -x -C "$2"; }

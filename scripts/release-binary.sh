@@ -1,17 +1,29 @@
 #!/usr/bin/env bash
-# Prints the path of release 0.1.0's binary, which it builds from the git history once.
-# Prints nothing if the history is not available.
+# Prints the path of a release's binary, which it builds from the git history once. Prints nothing
+# if the history is not available.
+#
+#   scripts/release-binary.sh                  the server of every release
+#   scripts/release-binary.sh VERSION          the server of one release
+#   scripts/release-binary.sh VERSION FILE.go  a program compiled against that release's packages
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-have_release || exit 0
-binary=$tools/sextant-$release
-if [ ! -x "$binary" ]; then
-  src=$binary.$$
-  trap 'rm -rf "$src"' EXIT
-  unpack_release "$src"
-  go -C "$src" build -o sextant ./cmd/sextant
-  mv "$src/sextant" "$binary"
-fi
-echo "$binary"
+src=$tools/source.$$
+trap 'rm -rf "$src"' EXIT
+
+for release in ${1:-$releases}; do
+  commit=$(commit_of "$release") || { echo "unknown release: $release" >&2; exit 2; }
+  have_release "$release" || continue
+  binary=$tools/sextant-$commit
+  [ $# -lt 2 ] || binary+=-$(git hash-object "$2")
+  if [ ! -x "$binary" ]; then
+    unpack_release "$release" "$src"
+    program=./cmd/sextant
+    [ $# -lt 2 ] || { program=program.go && cp "$2" "$src/$program"; }
+    go -C "$src" build -o sextant "$program"
+    mv "$src/sextant" "$binary"
+    rm -rf "$src"
+  fi
+  echo "$binary"
+done

@@ -14,12 +14,12 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// The tests here start the current version on files that release 0.1.0 wrote. TestColdUpgrade
-// covers nodes.conf.
+// The tests here start the current version on files that a release wrote. TestColdUpgrade and the tests in
+// releasecluster_test.go cover the files of cluster nodes.
 
-// sampleData returns commands that create every type in a small and a large encoding, and commands
+// sampleData returns commands that create every type of a release in a small and a large encoding, and commands
 // that read all of it back in a fixed order.
-func sampleData(prefix string) (writes, reads [][]string) {
+func sampleData(prefix, version string) (writes, reads [][]string) {
 	for db, size := range []int{3, 600} {
 		add := func(to *[][]string, i int, lines ...string) {
 			expand := strings.NewReplacer("@", prefix, "#", strconv.Itoa(i))
@@ -36,6 +36,10 @@ func sampleData(prefix string) (writes, reads [][]string) {
 		add(&reads, db, "SELECT #", "DBSIZE", "GET @string", "GET @counter", "LRANGE @list 0 -1", "SORT @ints", "SORT @set ALPHA",
 			"HLEN @hash", "HMGET @hash f1 f3 f600", "PEXPIRETIME @hash", "ZRANGE @zset 0 -1 WITHSCORES", "XRANGE @stream - +",
 			"XPENDING @stream g", "PFCOUNT @hll")
+		if version != "0.1.0" { // RDB type 27. Repeating an idempotent XADD returns the first id and adds nothing.
+			add(&writes, 0, "XCFGSET @stream IDMP-DURATION 86400", "XADD @stream IDMP producer a * f v", "XNACK @stream g SILENT IDS 1 1-1")
+			add(&reads, 0, "XADD @stream IDMP producer a * f v", "XLEN @stream", "XPENDING @stream g - + 1")
+		}
 	}
 	library := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return 7 end)", prefix)
 	return append(writes, []string{"FUNCTION", "LOAD", library}), append(reads, []string{"FCALL", prefix, "0"})
@@ -50,23 +54,27 @@ func (n *node) mustAll(commands [][]string) (replies []string) {
 	return replies
 }
 
-func releaseServer(t *testing.T, directives ...string) *node {
+func releaseServer(t *testing.T, version string, directives ...string) *node {
 	n := newCluster(t, shortTimeout, "--cluster-enabled", "no").newNode(directives...)
-	n.binary = proc.Release(t)
+	n.binary = proc.ReleaseOf(t, version)
 	return n
 }
 
 func TestDataFilesOfTheRelease(t *testing.T) {
 	t.Parallel()
+	proc.EachRelease(t, "0.1.0", testDataFiles)
+}
+
+func testDataFiles(t *testing.T, version string) {
 	for name, directives := range map[string][]string{
 		"rdb":                  {"--save", "3600 1"},
 		"aof":                  {"--appendonly", "yes"},
 		"aof without preamble": {"--appendonly", "yes", "--aof-use-rdb-preamble", "no"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := releaseServer(t, directives...).start()
-			base, readBase := sampleData("base")
-			tail, readTail := sampleData("tail")
+			n := releaseServer(t, version, directives...).start()
+			base, readBase := sampleData("base", version)
+			tail, readTail := sampleData("tail", version)
 			n.mustAll(base)
 			if name != "rdb" {
 				n.must("BGREWRITEAOF")
@@ -85,7 +93,11 @@ func TestDataFilesOfTheRelease(t *testing.T) {
 
 func TestACLFileOfTheRelease(t *testing.T) {
 	t.Parallel()
-	n := releaseServer(t)
+	proc.EachRelease(t, "0.1.0", testACLFile)
+}
+
+func testACLFile(t *testing.T, version string) {
+	n := releaseServer(t, version)
 	n.directives = []string{"--aclfile", n.path("users.acl")}
 	n.writeFile("users.acl", "")
 	n.start().must("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&news", "+@read", "-keys", "(+set %W~log:*)")
@@ -99,7 +111,11 @@ func TestACLFileOfTheRelease(t *testing.T) {
 
 func TestSentinelConfOfTheRelease(t *testing.T) {
 	t.Parallel()
-	primary := releaseServer(t).start()
+	proc.EachRelease(t, "0.1.0", testSentinelConf)
+}
+
+func testSentinelConf(t *testing.T, version string) {
+	primary := releaseServer(t, version).start()
 	c := primary.c
 	replica := c.newNode("--replicaof", primary.ip, strconv.Itoa(primary.port)).start()
 	c.await("the replica is connected", func() bool { return replica.replicates(primary) })
@@ -109,7 +125,7 @@ func TestSentinelConfOfTheRelease(t *testing.T) {
 		sentinel.process = proc.Prepare(t, binary, "sentinel", sentinel.path("sentinel.conf"))
 		sentinel.process.Serve(patience, func() bool { return sentinel.do("PING") == "PONG" })
 	}
-	start(proc.Release(t))
+	start(proc.ReleaseOf(t, version))
 	sentinel.must("SENTINEL", "MONITOR", "main", primary.ip, strconv.Itoa(primary.port), "1")
 	sentinel.must("SENTINEL", "SET", "main", "down-after-milliseconds", "12345")
 	c.await("the replica is recorded", func() bool { return strings.Contains(sentinel.readFile("sentinel.conf"), "known-replica") })

@@ -14,10 +14,10 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// releaseCluster is sixNodes with release 0.1.0. Nodes added later run the current version.
-func releaseCluster(t *testing.T, directives ...string) (c *cluster, primaries, replicas []*node) {
+// releaseCluster is sixNodes with a release. Nodes added later run the current version.
+func releaseCluster(t *testing.T, version string, directives ...string) (c *cluster, primaries, replicas []*node) {
 	c = newCluster(t, shortTimeout, directives...)
-	c.binary = proc.Release(t)
+	c.binary = proc.ReleaseOf(t, version)
 	nodes := c.create(1, c.startNodes(6))
 	c.binary = sextant
 	return c, nodes[:3:3], nodes[3:]
@@ -31,7 +31,7 @@ func (n *node) upgrade() *node {
 	return n
 }
 
-// requireUpgraded checks that the new protocol is in effect: the release cannot survive this failure.
+// requireUpgraded checks that the new protocol is in effect: release 0.1.0 cannot survive this failure.
 func (c *cluster) requireUpgraded() {
 	c.t.Helper()
 	c.requireServing()
@@ -46,10 +46,14 @@ func (c *cluster) requireUpgraded() {
 
 func TestRollingUpgradeUnderLoad(t *testing.T) {
 	t.Parallel()
+	proc.EachRelease(t, "0.1.0", testRollingUpgradeUnderLoad)
+}
+
+func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 	for _, mode := range []string{"async", "strict"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			c, primaries, replicas := releaseCluster(t, "--appendonly", "yes", "--cluster-consistency", mode)
+			c, primaries, replicas := releaseCluster(t, version, "--appendonly", "yes", "--cluster-consistency", mode)
 			restart := func(replica, primary *node) {
 				c.stop(replica)
 				replica.upgrade().awaitReplicating(primary)
@@ -59,7 +63,9 @@ func TestRollingUpgradeUnderLoad(t *testing.T) {
 			c.underLoad(func() {
 				for i := range primaries {
 					restart(replicas[i], primaries[i])
-					assert.Equal(t, "1", replicas[i].info("cluster_protocol"), "an old node is still a member")
+					if version == "0.1.0" {
+						assert.Equal(t, "1", replicas[i].info("cluster_protocol"), "an old node is still a member")
+					}
 					c.failover(primaries[i], replicas[i])
 					restart(primaries[i], replicas[i])
 				}
@@ -72,10 +78,14 @@ func TestRollingUpgradeUnderLoad(t *testing.T) {
 
 func TestColdUpgrade(t *testing.T) {
 	t.Parallel()
+	proc.EachRelease(t, "0.1.0", testColdUpgrade)
+}
+
+func testColdUpgrade(t *testing.T, version string) {
 	for sig, persistence := range map[syscall.Signal][]string{syscall.SIGTERM: {"--save", "3600 1"}, syscall.SIGKILL: durable} {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
-			c, _, _ := releaseCluster(t, persistence...)
+			c, _, _ := releaseCluster(t, version, persistence...)
 			c.signal(sig, c.nodes...)
 			for _, n := range c.nodes {
 				n.upgrade()
@@ -87,7 +97,11 @@ func TestColdUpgrade(t *testing.T) {
 
 func TestToolsManageAClusterOfTheRelease(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := releaseCluster(t)
+	proc.EachRelease(t, "0.1.0", testToolsManageAClusterOfTheRelease)
+}
+
+func testToolsManageAClusterOfTheRelease(t *testing.T, version string) {
+	c, primaries, replicas := releaseCluster(t, version)
 	entry := primaries[2].addr()
 	for i := range 2 { // the demoted nodes hold two of the three votes
 		c.failover(primaries[i], replicas[i])

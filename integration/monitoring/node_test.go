@@ -82,18 +82,21 @@ func TestLatencyDirectivesApplyAtStartup(t *testing.T) {
 
 func TestReleasedMetricsRemain(t *testing.T) {
 	t.Parallel()
-	scrape := func(program string) string {
+	scrape := func(t *testing.T, program string) string {
 		n := startProgram(t, program, "--cluster-enabled", "yes", "--cluster-consistency", "strict")
 		n.do("GET", "key")
 		_, text := get(t, n.http+"/metrics")
 		return text
 	}
-	released, current, checked := scrape(proc.Release(t)), scrape(binary), 0
-	for line := range strings.Lines(released) {
-		if words := strings.Fields(line); words[1] == "TYPE" && strings.Contains(released, line+words[2]) {
-			assert.True(t, strings.Contains(current, "# TYPE "+words[2]+" "), words[2])
-			checked++
+	current := scrape(t, binary)
+	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) {
+		released, checked := scrape(t, proc.ReleaseOf(t, version)), 0
+		for line := range strings.Lines(released) {
+			if words := strings.Fields(line); words[1] == "TYPE" && strings.Contains(released, line+words[2]) {
+				assert.True(t, strings.Contains(current, "# TYPE "+words[2]+" "), words[2])
+				checked++
+			}
 		}
-	}
-	require.Greater(t, checked, 200)
+		require.Greater(t, checked, 200)
+	})
 }

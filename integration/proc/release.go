@@ -7,28 +7,71 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
-var releaseBinary = sync.OnceValues(func() ([]byte, error) {
+var scriptsDir = sync.OnceValues(func() (string, error) {
 	gomod, err := exec.Command("go", "env", "GOMOD").Output()
-	if err != nil {
-		return nil, err
-	}
-	build := exec.Command(filepath.Join(filepath.Dir(string(gomod)), "scripts", "release-binary.sh"))
-	build.Stderr = os.Stderr
-	return build.Output()
+	return filepath.Join(filepath.Dir(string(gomod)), "scripts"), err
 })
 
-// Release returns the path of release 0.1.0's binary, built from the git history and cached. It
-// skips the test if the history is not available.
+// building keeps parallel tests from compiling the same release at once.
+var building sync.Mutex
+
+// EachRelease runs a parallel subtest for release first and for every later one in scripts/releases.txt.
+func EachRelease(t *testing.T, first string, test func(t *testing.T, version string)) {
+	t.Helper()
+	dir, err := scriptsDir()
+	require.NoError(t, err)
+	list, err := os.ReadFile(filepath.Join(dir, "releases.txt"))
+	require.NoError(t, err)
+	found := false
+	for line := range strings.Lines(string(list)) {
+		version, _, _ := strings.Cut(line, " ")
+		if found = found || version == first; found {
+			t.Run(version, func(t *testing.T) {
+				t.Parallel()
+				test(t, version)
+			})
+		}
+	}
+	require.True(t, found, "unknown release %s", first)
+}
+
+// Release is ReleaseOf for release 0.1.0.
 func Release(t testing.TB) string {
 	t.Helper()
-	out, err := releaseBinary()
-	if err != nil {
-		t.Fatalf("building release 0.1.0: %v", err)
-	}
+	return ReleaseOf(t, "0.1.0")
+}
+
+// ReleaseOf returns the path of a release's binary, built from the git history and cached. It skips
+// the test if the history is not available.
+func ReleaseOf(t testing.TB, version string) string {
+	t.Helper()
+	return buildRelease(t, version)
+}
+
+// BuildWithRelease is ReleaseOf for a one-file program that imports the release's packages.
+func BuildWithRelease(t testing.TB, version, file string) string {
+	t.Helper()
+	path, err := filepath.Abs(file)
+	require.NoError(t, err)
+	return buildRelease(t, version, path)
+}
+
+func buildRelease(t testing.TB, args ...string) string {
+	t.Helper()
+	dir, err := scriptsDir()
+	require.NoError(t, err)
+	building.Lock()
+	defer building.Unlock()
+	build := exec.Command(filepath.Join(dir, "release-binary.sh"), args...)
+	build.Stderr = os.Stderr
+	out, err := build.Output()
+	require.NoError(t, err, "building release %s", args[0])
 	if len(out) == 0 {
-		t.Skip("the git history lacks release 0.1.0")
+		t.Skipf("the git history lacks release %s", args[0])
 	}
 	return strings.TrimSpace(string(out))
 }
