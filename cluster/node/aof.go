@@ -27,7 +27,7 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: v.ClusterEnabled,
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: v.ClusterEnabled, RecordChecksums: true,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}

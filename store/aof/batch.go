@@ -14,6 +14,9 @@ type Batch struct {
 	Err     error      // why there are no more, as of Reader.Next
 	ErrAt   int64      // Reader.Offset then
 
+	Checked  bool  // the file has checksums here
+	Verified int64 // Reader.Verified at the end of the batch
+
 	buf  []byte
 	argv [][]byte
 }
@@ -33,6 +36,7 @@ func (r *Reader) Fill(b *Batch) {
 		}
 		b.Records, b.Ends = append(b.Records, argv), append(b.Ends, r.from)
 	}
+	b.Checked, b.Verified = r.sum.key != 0, r.Verified()
 	b.buf, b.argv = r.buf, r.argv
 	r.buf, r.argv = nil, nil
 }

@@ -18,6 +18,7 @@
 //
 // A record is a command in the protocol of clients ("*2\r\n$3\r\nGET\r\n…"). A line that begins with '#'
 // between records is an annotation: "#TS:<unix seconds>\r\n" says when the next record was written.
+// Other annotations hold replication positions (Position) and checksums (Summer).
 //
 // # Concurrency
 //

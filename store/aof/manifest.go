@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -135,6 +136,20 @@ func (m *Manifest) add(f File) error {
 		m.Incr, m.incrSeq = append(m.Incr, f), f.Seq
 	default:
 		return errType
+	}
+	return nil
+}
+
+// CheckHistory returns a *ManifestError if an incremental file is marked as history although no rewrite can have
+// replaced it. The types i and h differ in one bit, and history files are deleted without being loaded.
+func (m *Manifest) CheckHistory() error {
+	incremental := func(f File) bool { return strings.HasSuffix(f.Name, ".incr.aof") }
+	rewritten := slices.ContainsFunc(m.History, func(f File) bool { return !incremental(f) })
+	for _, f := range m.History {
+		if incremental(f) && (!rewritten || len(m.Incr) > 0 && f.Seq > m.Incr[0].Seq) {
+			return &ManifestError{Err: fmt.Errorf("%s has type h, but no rewrite has replaced it: "+
+				"change the type to i to load the file, or delete the line", f.Name)}
+		}
 	}
 	return nil
 }

@@ -56,6 +56,7 @@ type Reader struct {
 	pos  int64 // what was taken from in
 	ts   int64
 	repl positionTracker
+	sum  verifier
 
 	buf   []byte // of the words
 	start int    // in buf, of the record's
@@ -75,7 +76,7 @@ func (r *Reader) Offset() int64 { return r.from }
 func (r *Reader) Timestamp() int64 { return r.ts }
 
 // Next returns the next record, which is valid until the call after. At the end of the file the error is
-// io.EOF; else it is a *FormatError or the source's.
+// io.EOF; else it is a *FormatError, a *ChecksumError or the source's. A checksum follows the records that it covers.
 func (r *Reader) Next() ([][]byte, error) {
 	if cap(r.buf) > keptBytes {
 		r.buf = nil
@@ -144,6 +145,7 @@ func (r *Reader) buffered() [][]byte {
 		r.buf = append(r.buf, word...)
 		argv[i] = r.buf[len(r.buf)-len(word) : len(r.buf) : len(r.buf)]
 	}
+	r.sum.add(in[:size])
 	_, _ = r.in.Discard(size)
 	r.repl.record(argv, int64(size))
 	r.pos += int64(size)
@@ -157,6 +159,11 @@ func (r *Reader) line() ([]byte, error) {
 	r.pos += int64(len(line))
 	if errors.Is(err, bufio.ErrBufferFull) {
 		return line[:64], r.bad("a line of more than %d bytes", len(line))
+	}
+	if start := r.pos - int64(len(line)); err == nil && start == r.from {
+		err = r.sum.line(line, start)
+	} else {
+		r.sum.add(line)
 	}
 	return bytes.TrimRight(line, "\r\n"), err
 }
@@ -178,6 +185,7 @@ func (r *Reader) word(n int64) error {
 		if err != nil {
 			return r.broken(err, nil, 0)
 		}
+		r.sum.add(r.buf[at:])
 		n -= int64(step)
 	}
 	r.ends = append(r.ends, len(r.buf)-r.start)
@@ -190,6 +198,7 @@ func (r *Reader) word(n int64) error {
 	if end != [2]byte{'\r', '\n'} {
 		return r.bad("an argument is not followed by CRLF")
 	}
+	r.sum.add(end[:])
 	return nil
 }
 

@@ -125,6 +125,7 @@ func NewAOF(o AOFOptions) *AOF {
 		a.observer = callbacks{&a.o}
 	}
 	a.dir, a.bad = a.openDir()
+	a.bad = markCorrupt(a.bad)
 	close(a.ended)
 	a.durable.Store(-1)
 	return a
@@ -236,6 +237,7 @@ func (a *AOF) Open(ctx context.Context) error {
 	} else {
 		a.o.Listener(AOFIncrOpened{Name: log.File.Name})
 	}
+	log, key := a.keyedLog(log, st)
 	if !st.KeepHistory {
 		a.dropHistory()
 	}
@@ -247,7 +249,7 @@ func (a *AOF) Open(ctx context.Context) error {
 	tap, db := a.journal.tap()
 	a.mu.Lock()
 	a.state, a.baseSize = AOFOn, all
-	a.begin(tap, db, log)
+	a.begin(tap, db, log, key)
 	a.on.Store(true)
 	a.mu.Unlock()
 	t.End()

@@ -4,12 +4,10 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/value"
@@ -18,12 +16,9 @@ import (
 // writeCommands writes everything in as commands (aof-use-rdb-preamble no): strings as SET, everything else
 // as RESTORE of its DUMP payload, which keeps every type and encoding exact, in one command that is never torn; but hashes with fields
 // that expire field by field, since Redis and Valkey do not read each other's payloads of those.
-func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o StreamOptions, ts int64) (err error) {
+func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o StreamOptions, ts int64, checksums bool) (err error) {
 	passed := in.Write(ctx, dst, func(out io.Writer) {
-		w := &commandWriter{out: bufio.NewWriterSize(out, 256<<10), db: -1}
-		if ts != 0 {
-			_, _ = fmt.Fprintf(w.out, "#TS:%d\r\n", ts)
-		}
+		w := newCommandWriter(out, ts, checksums)
 		if o.Info.Migration != "" {
 			w.call(rdb.MigrationCommand([]byte(o.Info.Migration))...)
 		}
@@ -31,11 +26,8 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 			w.call([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), code)
 		}
 		failed := func() error { _, err := w.out.Write(nil); return err }
-		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) { w.entry(img, o) }); err == nil {
-			if r := o.Info.Replication; r != nil {
-				_, _ = w.out.Write(aof.Position{ID: r.ID, Offset: r.Offset, Local: true}.AppendTo(nil))
-			}
-			err = w.out.Flush()
+		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) { w.entry(img, o); w.sealIfDue() }); err == nil {
+			err = w.finish(o.Info.Replication)
 		}
 	})
 	if err == nil {
@@ -46,10 +38,11 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 
 // commandWriter writes entries as commands.
 type commandWriter struct {
-	out *bufio.Writer
-	num [20]byte
-	db  int
-	buf []byte
+	out  *bufio.Writer // writes to file
+	file summedFile
+	num  [20]byte
+	db   int
+	buf  []byte
 }
 
 func (w *commandWriter) head(words int) {

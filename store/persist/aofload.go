@@ -67,6 +67,9 @@ func (a *AOF) Load(ctx context.Context, loader *Loader, o AOFLoad) (got AOFLoadR
 	if migrated {
 		a.o.Listener(AOFMigrated{Name: a.dir.Prefix, Dir: a.dir.Name})
 	}
+	if err := a.dir.Manifest().CheckHistory(); err != nil {
+		return got, damaged(fmt.Errorf("%s: %w", a.dir.ManifestPath(), err))
+	}
 	files := a.dir.Manifest().Files()
 	if len(files) == 0 {
 		return got, ErrNoAOF
@@ -108,7 +111,7 @@ func openError(f aof.File, err error) error {
 		reason = path.Err
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("The append log file %s doesn't exist: %s", f.Name, sentence(reason))
+		return damaged(fmt.Errorf("The append log file %s doesn't exist: %s", f.Name, sentence(reason)))
 	}
 	return fmt.Errorf("Fatal error: can't open the append log file %s for reading: %s", f.Name, sentence(reason))
 }
@@ -130,6 +133,7 @@ type aofFile struct {
 	size   int64
 	last   bool // it may be cut
 	got    *AOFLoadResult
+	reader *aof.Reader
 	multi  int64 // where an open transaction begins; -1: there is none
 }
 
@@ -142,7 +146,7 @@ func (l *aofFile) load(ctx context.Context) error {
 	defer src.Close() //nolint:errcheck // only read
 	if l.size == 0 {
 		if l.f.Type == aof.Base && strings.HasSuffix(l.f.Name, ".rdb") {
-			return fmt.Errorf("Error reading the RDB base file %s, AOF loading aborted: it is empty, at offset 0", l.f.Name)
+			return damaged(fmt.Errorf("Error reading the RDB base file %s, AOF loading aborted: it is empty, at offset 0", l.f.Name))
 		}
 		return nil
 	}
@@ -158,7 +162,8 @@ func (l *aofFile) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := l.commands(ctx, aof.NewReader(in, offset)); err != nil {
+	l.reader = aof.NewReader(in, offset)
+	if err := l.commands(ctx, l.reader); err != nil {
 		return err
 	}
 	l.a.o.Listener(AOFLoadedFile{What: l.kind(), Name: l.f.Name, Seconds: l.a.o.Now().Sub(began).Seconds()})
@@ -184,6 +189,9 @@ func (l *aofFile) preamble(ctx context.Context, in io.Reader) (rest io.Reader, o
 	}
 	got, behind, err := l.loader.Stream(ctx, in, l.size, l.o.Base)
 	if err != nil {
+		if !old {
+			err = classifyRDB(ctx, l.source(), err, l.o.Base)
+		}
 		return nil, 0, fmt.Errorf("Error reading the RDB %s %s, AOF loading aborted: %w", what, l.f.Name, err)
 	}
 	l.got.Base, l.got.Replication = got, got.Replication
@@ -212,7 +220,7 @@ func (l *aofFile) commands(ctx context.Context, r *aof.Reader) error {
 				l.o.Ahead(b.Records[i:min(i+store.WarmAhead, len(b.Records))])
 			}
 			if err := l.command(ctx, argv, at); err != nil {
-				return err
+				return l.refused(ctx, err, at, b, next)
 			}
 			at = b.Ends[i]
 		}
@@ -262,6 +270,9 @@ func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 
 // end is the load's end: behind offset at there is nothing, or, at offset errAt, no whole record.
 func (l *aofFile) end(err error, at, errAt int64) error {
+	if bad := l.verify(err); bad != nil {
+		return bad
+	}
 	if errors.Is(err, io.EOF) {
 		if l.multi < 0 {
 			return nil
@@ -278,7 +289,7 @@ func (l *aofFile) end(err error, at, errAt int64) error {
 			l.a.o.Listener(AOFRevertedMulti{Name: l.f.Name})
 		}
 	}
-	return l.cut(at, err)
+	return l.cut(max(at, l.reader.Verified()), err) // keep the checksum of the last complete write
 }
 
 // zeroTail reports whether the file from offset on is the beginning of a record and then zeros to the end: what
@@ -288,11 +299,7 @@ func (l *aofFile) zeroTail(offset int64) bool {
 		return false
 	}
 	open := func() (io.ReadCloser, bool) {
-		src, _, err := l.a.o.FS.Open(l.a.dir.Path(l.f.Name))
-		if err != nil {
-			return nil, false
-		}
-		_, err = io.CopyN(io.Discard, src, offset)
+		src, err := l.source().OpenAt(offset)
 		return src, err == nil
 	}
 	src, ok := open()
@@ -341,7 +348,7 @@ func (l *aofFile) cut(offset int64, why error) error {
 	err := fmt.Errorf("%w %s: at offset %d: %s. You can: 1) Make a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>. "+
 		"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server", aof.ErrTruncated, l.f.Name, offset, reasonOf(why))
 	if !l.last {
-		err = fmt.Errorf("%w. %w", errNotLast, err)
+		err = damaged(fmt.Errorf("%w. %w", errNotLast, err))
 	}
 	return err
 }
@@ -358,7 +365,7 @@ func reasonOf(err error) string {
 func (l *aofFile) unreadable(err error) error {
 	var f *aof.FormatError
 	if errors.As(err, &f) {
-		return fmt.Errorf("%w %s: %s in the record at offset %d; %s", aof.ErrFormat, l.f.Name, f.Reason, f.Offset, advice)
+		return damaged(fmt.Errorf("%w %s: %s in the record at offset %d; %s", aof.ErrFormat, l.f.Name, f.Reason, f.Offset, advice))
 	}
 	return fmt.Errorf("Unrecoverable error reading the append only file %s: %w", l.f.Name, err)
 }

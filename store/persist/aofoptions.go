@@ -32,6 +32,7 @@ type AOFSettings struct {
 	IncrementalSync        bool  // aof-rewrite-incremental-fsync
 	Timestamps             bool  // aof-timestamp-enabled
 	Positions              bool  // record replication positions; needs AOFOptions.Journal
+	RecordChecksums        bool  // write checksum annotations; Checksum is for a base in RDB form
 	KeepHistory            bool  // aof-disable-auto-gc
 	Compress, Checksum     bool
 	Policy                 store.Policy

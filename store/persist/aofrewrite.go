@@ -304,7 +304,7 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 				a.sess.rotations = append(a.sess.rotations, &rotation{total: total, log: next, db: db})
 			case a.state == AOFWaiting && a.sess == nil && next.File.Seq == 0:
 				tap, db := a.journal.tap()
-				a.begin(tap, db, next)
+				a.begin(tap, db, next, 0)
 			default:
 				refused = errAOFOff // the state changed since the file was made
 				return
@@ -346,7 +346,7 @@ func (a *AOF) writeBase(ctx context.Context, st AOFSettings, temp string, snap *
 			if st.Timestamps {
 				ts = a.o.Now().Unix()
 			}
-			err = writeCommands(ctx, out, in, o, ts)
+			err = writeCommands(ctx, out, in, o, ts, st.RecordChecksums)
 		}
 		if err == nil {
 			err = file.Sync()

@@ -38,6 +38,10 @@ type session struct {
 	head        []byte       // written before the next bytes of the stream
 	second      int64        // of the last annotation
 	position    aof.Position // what a reader of the file computes at its end
+	key         aof.Key      // of the file; 0 until it has one
+	sum         aof.Summer   // covers the file and head
+	anchored    int64        // file size at the last position anchor
+	scratch     []byte       // joins journal bytes and their checksum line
 	syncDone    chan syncResult
 	behind      bool // run has left more unwritten than an event loop should take on
 	syncRunning bool // a sync runs
@@ -64,9 +68,9 @@ type flushRequest struct {
 }
 
 // begin starts a session. REQUIRES: mu and all stripes.
-func (a *AOF) begin(tap Tap, db int, log *aof.Log) {
+func (a *AOF) begin(tap Tap, db int, log *aof.Log, key aof.Key) {
 	s := &session{
-		a: a, tap: tap, log: log, whole: true, firstDB: db,
+		a: a, tap: tap, log: log, key: key, whole: true, firstDB: db,
 		flushes: make(chan flushRequest), stop: make(chan struct{}), done: make(chan struct{}), syncDone: make(chan syncResult, 1),
 		lastSync: a.o.Now(),
 	}

@@ -99,12 +99,13 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			}
 			continue
 		case len(p) == 0:
+			s.seal()
 			return true, false
 		case skip: // a base holds it
 			s.advance(len(p), whole)
 			continue
 		case s.at.total >= enough:
-			return true, true
+			return true, s.at.total < end || s.seal()
 		case s.at.total+int64(len(p)) >= end:
 			p, whole = p[:end-s.at.total], true
 		}
@@ -116,7 +117,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			time.Sleep(time.Duration(ns))
 		}
 		began := a.o.Now()
-		n, err := s.log.Write(p)
+		n, err := s.writeRecords(p, whole)
 		if took := a.o.Now().Sub(began); took >= slowWrite {
 			a.observer.Latency(s.writeEvent(), took)
 		}
@@ -124,7 +125,6 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			s.advance(n, whole && n == len(p))
 			s.position.Offset = s.at.pos
 			s.lastWrite = began
-			a.size.Add(int64(n))
 		}
 		if err != nil {
 			if n < len(p) && n > 0 {
@@ -192,10 +192,15 @@ func (s *session) moved() {
 
 // prefix writes what must precede the next journal bytes: annotations, and the initial SELECT of a file.
 func (s *session) prefix(st AOFSettings) error {
+	summed := len(s.head)
 	if st.Timestamps && s.whole {
 		if now := s.a.o.Now().Unix(); now != s.second {
 			s.head, s.second = fmt.Appendf(s.head, "#TS:%d\r\n", now), now
 		}
+	}
+	if st.RecordChecksums && !s.sum.Active() && s.whole {
+		s.beginChecksums()
+		summed = len(s.head)
 	}
 	var at aof.Position
 	if c, ok := s.tap.(*journal.Cursor); ok && st.Positions {
@@ -208,9 +213,7 @@ func (s *session) prefix(st AOFSettings) error {
 		s.head, s.firstDB = fmt.Appendf(s.head, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db), -1
 	}
 	s.annotate(at)
-	if len(s.head) == 0 {
-		return nil
-	}
+	s.sum.Add(s.head[summed:])
 	return s.writeHead()
 }
 
@@ -223,6 +226,9 @@ func (s *session) annotate(at aof.Position) {
 }
 
 func (s *session) writeHead() error {
+	if len(s.head) == 0 {
+		return nil
+	}
 	n, err := s.log.Write(s.head)
 	s.a.size.Add(int64(n))
 	s.head = s.head[n:]
@@ -239,6 +245,11 @@ func (s *session) nextRotation() *rotation {
 
 // rotate makes the current file durable and switches to the next one.
 func (s *session) rotate(t *rotation) error {
+	if !t.covered {
+		if err := s.writeTrailer(); err != nil {
+			return err
+		}
+	}
 	s.awaitSync()
 	if !s.clean() {
 		if !t.covered {
@@ -251,7 +262,7 @@ func (s *session) rotate(t *rotation) error {
 	}
 	_ = s.log.Close() // it is on disk, or of no use
 	s.log, s.firstDB, s.second, s.whole, s.head = t.log, t.db, 0, true, nil
-	s.position = aof.Position{}
+	s.position, s.key, s.sum, s.anchored = aof.Position{}, 0, aof.Summer{}, 0
 	if s.writeErr != nil || s.syncErr != nil {
 		s.writeErr, s.syncErr = nil, nil // they were the old file's
 		s.a.o.Listener(AOFWriteWorks{})

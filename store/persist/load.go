@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -162,6 +163,7 @@ func (l *Loader) File(ctx context.Context, path string, o LoadOptions) (Loaded, 
 	defer file.Close() //nolint:errcheck // only read
 	got, _, err := l.Stream(ctx, file, size, o)
 	if err != nil {
+		err = classifyRDB(ctx, aof.Source{FS: l.o.FS, Path: path, Size: size}, err, o)
 		err = fmt.Errorf("loading the RDB file %s: %w", path, err)
 		l.o.Listener(LoadFailed{Err: err})
 		return Loaded{}, err
@@ -209,7 +211,7 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 	l.last = ld.got
 	l.mu.Unlock()
 	if err != nil {
-		return Loaded{}, nil, err
+		return Loaded{}, nil, markCorrupt(err)
 	}
 	l.o.Listener(LoadDone{Keys: ld.got.Keys, Expired: ld.got.Expired, Empty: ld.got.Empty, Foreign: ld.got.Foreign})
 	return ld.got, ld.r.Rest(), nil
@@ -246,15 +248,8 @@ type load struct {
 	got      Loaded
 	usedMem  int64
 	reported int64 // offset of the last report
-	repl     rdb.Replication
-	replSeen uint8 // a bit for each field of repl that has come
+	repl     replFields
 }
-
-const (
-	replStreamDB = 1 << iota
-	replID
-	replOffset
-)
 
 func (l *load) run(ctx context.Context) error {
 	var rec rdb.Record
@@ -291,9 +286,7 @@ func (l *load) run(ctx context.Context) error {
 			if l.r.Unchecked() && l.r.Version() >= 5 && !l.o.SkipChecksum {
 				l.Loader.o.Listener(LoadedUnchecked{})
 			}
-			if l.replSeen == replStreamDB|replID|replOffset {
-				l.got.Replication = &l.repl
-			}
+			l.got.Replication = l.repl.position()
 			return nil
 		}
 		if l.r.Offset()-l.reported >= progressBytes {
@@ -357,7 +350,7 @@ func (l *load) key(t *store.Txn, rec *rdb.Record) error {
 	}
 	t.End()
 	if existed && !l.o.Merge {
-		return fmt.Errorf("RDB has duplicated key '%s' in DB %d (RDB offset %d)", rec.Key, rec.DB, rec.Offset)
+		return damaged(fmt.Errorf("RDB has duplicated key '%s' in DB %d (RDB offset %d)", rec.Key, rec.DB, rec.Offset))
 	}
 	l.got.Keys++
 	return nil
@@ -365,6 +358,9 @@ func (l *load) key(t *store.Txn, rec *rdb.Record) error {
 
 // aux takes a field that says something about the file.
 func (l *load) aux(name, val string) {
+	if l.repl.take(name, val) {
+		return
+	}
 	tell := l.Loader.o.Listener
 	number := func() int64 {
 		n, err := strconv.ParseInt(val, 10, 64)
@@ -374,17 +370,6 @@ func (l *load) aux(name, val string) {
 		return n
 	}
 	switch strings.ToLower(name) {
-	case "repl-stream-db":
-		l.repl.StreamDB = int(number())
-		l.replSeen |= replStreamDB
-	case "repl-id":
-		if len(val) == 40 {
-			l.repl.ID = val
-			l.replSeen |= replID
-		}
-	case "repl-offset":
-		l.repl.Offset = number()
-		l.replSeen |= replOffset
 	case "redis-ver", "valkey-ver":
 		tell(LoadedVersion{Version: val})
 	case "ctime":

@@ -1,0 +1,126 @@
+package persist
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// ErrDamaged matches, with errors.Is, the load errors that mean corrupt file content. It does not match I/O
+// errors, unsupported data, or files that the configuration does not allow.
+var ErrDamaged = errors.New("the data file is damaged")
+
+// damageError makes an error match ErrDamaged without changing its text.
+type damageError struct{ error }
+
+func (e damageError) Unwrap() []error { return []error{e.error, ErrDamaged} }
+
+func damaged(err error) error { return damageError{err} }
+
+// markCorrupt makes the corruption errors of the file formats match ErrDamaged.
+func markCorrupt(err error) error {
+	var (
+		corrupt  *rdb.CorruptError
+		mismatch *aof.ChecksumError
+		manifest *aof.ManifestError
+	)
+	if errors.As(err, &corrupt) || errors.As(err, &mismatch) || errors.As(err, &manifest) {
+		return damaged(err)
+	}
+	return err
+}
+
+// classifyRDB marks a load error as damage if the file fails its checksum. A flipped bit can look like
+// unsupported data, which ends the load before the checksum is reached.
+func classifyRDB(ctx context.Context, src aof.Source, err error, o LoadOptions) error {
+	var ioErr *fs.PathError
+	if ctx.Err() != nil || o.SkipChecksum || errors.Is(err, ErrDamaged) || errors.Is(err, ErrNotEmpty) || errors.As(err, &ioErr) {
+		return err
+	}
+	if failsCRC64(src) {
+		return damaged(fmt.Errorf("%w; the file also fails its checksum", err))
+	}
+	return err
+}
+
+// failsCRC64 reports whether an RDB file ends in a checksum that does not match. An unreadable file proves nothing.
+func failsCRC64(src aof.Source) bool {
+	const (
+		sumBytes = 8
+		opEOF    = 0xff
+	)
+	body := src.Size - sumBytes
+	if body < 1 {
+		return false
+	}
+	tail, err := src.Read(body-1, 1+sumBytes)
+	if err != nil || tail[0] != opEOF { // old versions have no checksum
+		return false
+	}
+	f, err := src.OpenAt(0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var crc crc64Writer
+	_, err = io.CopyN(&crc, f, body)
+	want := binary.LittleEndian.Uint64(tail[1:])
+	return err == nil && want != 0 && want != uint64(crc)
+}
+
+type crc64Writer uint64
+
+func (c *crc64Writer) Write(p []byte) (int, error) {
+	*c = crc64Writer(rdb.CRC64(uint64(*c), p))
+	return len(p), nil
+}
+
+func (l *aofFile) source() aof.Source {
+	return aof.Source{FS: l.a.o.FS, Path: l.a.dir.Path(l.f.Name), Size: l.size}
+}
+
+// verify runs when the reader has stopped with readErr. It returns an error if the checksums show damage.
+func (l *aofFile) verify(readErr error) error {
+	err := readErr
+	var mismatch *aof.ChecksumError
+	if errors.Is(readErr, io.EOF) || errors.Is(readErr, aof.ErrTruncated) {
+		err = l.reader.CheckGaps(l.source())
+	} else if errors.Is(readErr, aof.ErrFormat) {
+		if !l.zeroTail(l.reader.Offset()) {
+			return nil // the format error is more precise
+		}
+		err = l.reader.CheckGaps(l.source())
+	}
+	switch {
+	case errors.As(err, &mismatch):
+		return damaged(fmt.Errorf("%w %s: %w. Make a backup of the file. Then truncate it to %d bytes to drop the rest, "+
+			"or delete its #CRCKEY lines if you edited it on purpose", aof.ErrFormat, l.f.Name, mismatch, mismatch.From))
+	case err != nil:
+		return l.unreadable(err)
+	}
+	return nil
+}
+
+// refused is called when the record at offset, in batch b, cannot be executed. It reads on to the checksum
+// that covers the record, because a flipped bit can look like an unknown command. It returns the damage, or else err.
+func (l *aofFile) refused(ctx context.Context, err error, offset int64, b *aof.Batch, next func() *aof.Batch) error {
+	for ctx.Err() == nil && b.Err == nil && b.Checked && b.Verified <= offset {
+		b = next()
+	}
+	if b.Err == nil || !b.Checked {
+		return err
+	}
+	if bad := l.verify(b.Err); bad != nil {
+		return bad
+	}
+	if errors.Is(b.Err, aof.ErrFormat) {
+		return l.unreadable(b.Err)
+	}
+	return err
+}
