@@ -1,7 +1,7 @@
 package node
 
 import (
-	"runtime"
+	"runtime/metrics"
 	"sync"
 )
 
@@ -16,7 +16,10 @@ var ballast = sync.OnceValue(func() []byte { return make([]byte, ballastBytes) }
 // goHeap is what Go's heap and stacks take, in bytes.
 func goHeap() int64 {
 	unused := int64(len(ballast())) // before the look at the heap: the first call makes it
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapInuse+m.StackInuse) - unused
+	// Unlike runtime.ReadMemStats, this does not stop the world.
+	samples := [...]metrics.Sample{
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"},
+	}
+	metrics.Read(samples[:])
+	return int64(samples[0].Value.Uint64()+samples[1].Value.Uint64()+samples[2].Value.Uint64()) - unused
 }

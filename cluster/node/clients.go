@@ -123,11 +123,7 @@ func (k clients) Reset(c *command.Ctx) {
 
 // clientBytes is the memory of clients and of replicas' connections.
 func (n *Node) clientBytes() (normal, replicas int64) {
-	n.disp.Each(func(_ *session.Session, c *server.Conn) bool {
-		normal += c.Memory()
-		return true
-	})
-	normal += n.channels.Bytes()
+	normal = n.srv.ClientBytes() + n.channels.Bytes()
 	n.repl.EachConn(func(c *repl.Conn) {
 		if c.Sess.Has(session.Replica) {
 			replicas += sessionBytes + c.UnsentBytes

@@ -11,12 +11,12 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// loopStall returns how long an event loop's tick is overdue. A running script is not a stall, because clients can kill it.
+// loopStall returns how long an event loop has made no progress beyond its tick interval. A running script is not a stall, because clients can kill it.
 func (f *front) loopStall() time.Duration {
 	if f.disp.ScriptAlive() || f.disp.Busy() != "" {
 		return 0
 	}
-	since, ok := f.srv.SinceTick()
+	since, ok := f.srv.SinceProgress()
 	if !ok {
 		since = time.Since(f.started)
 	}

@@ -9,17 +9,15 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// heart watches the data path of a clustered node: the bus has goroutines of its own, so it
-// would keep the lease of a node whose event loops hang, or whose store somebody does not let
-// go. A beat asks every loop for a sign and takes every stripe once, one after the other; how
-// long the last whole beat is ago goes to the cluster machine, which decides
-// (core.Local.Silent).
+// heart detects a stalled data path in a clustered node. The bus has goroutines of its own, so it would keep renewing the lease
+// of a node whose event loops hang or whose store stays locked. A beat waits for progress on every loop and then locks each
+// stripe in turn. The cluster machine receives the time for which the current step has been waiting (core.Local.Silent), so a
+// node that is slow but advances is not stalled.
 //
-// As long as all is well that is seen at a glance, without waking anybody: the loops have had their ticks, and nobody holds a
-// stripe.
+// An idle node needs no beats: its loops have had their ticks, and all stripes are free.
 type heart struct {
 	n *Node
-	// last is when everything was seen at work the last time, on the agent's clock; 0 before the first beat. Written by run
+	// last is when the data path was last seen advancing, on the agent's clock; 0 before the first beat. Written by run
 	// and glance, read by the agent's loop.
 	last atomic.Int64
 	ask  chan struct{} // capacity 1: run is to beat
@@ -47,7 +45,6 @@ func (h *heart) run() {
 		if !h.beat() {
 			return
 		}
-		h.last.Store(int64(began))
 		if agent.BootTime()-began > core.Mono(every) {
 			h.n.agent.Poke() // the machine may have given the node up
 		}
@@ -59,16 +56,16 @@ func (h *heart) run() {
 
 // glance is called at each pulse, and leaves to run what it does not find at work at once.
 func (h *heart) glance() {
+	if h.last.Load() != 0 && h.n.disp.ScriptAlive() { // a beat may be waiting for the script's loop or stripes
+		h.advance()
+		return
+	}
 	every := beatEvery(h.n.cfg.Now())
 	if h.rest--; h.rest > 0 {
 		return
 	}
 	h.rest = int(every / pulseEvery)
-	seen := int64(agent.BootTime())
-	oldest := seen - int64(2*pulseEvery)
-	for _, l := range h.n.srv.Loops() {
-		seen = min(seen, l.Ticked())
-	}
+	seen, oldest := h.n.srv.Progressed(), int64(agent.BootTime())-int64(2*pulseEvery)
 	if every >= pulseEvery && seen > oldest && h.free() {
 		h.last.Store(seen)
 		return
@@ -91,54 +88,57 @@ func (h *heart) free() bool {
 	return true
 }
 
-// beat comes back when everything has answered; false when the node stops.
+func (h *heart) advance() { h.last.Store(int64(agent.BootTime())) }
+
+// beat returns when every loop has made progress and every stripe has been free. It returns false if the node stops.
 func (h *heart) beat() bool {
-	loops := h.n.srv.Loops()
+	if !h.awaitLoops() {
+		return false
+	}
+	h.advance()
+	var t store.Txn
+	for i := range h.n.store.Stripes() {
+		// Queue for the lock: polling would rarely find it free between the commands of a busy loop.
+		t.BeginStripe(h.n.store, nowMs(), i)
+		t.End()
+		h.advance()
+	}
+	return true
+}
+
+func (h *heart) awaitLoops() bool {
+	began, loops := int64(agent.BootTime()), h.n.srv.Loops()
+	h.n.srv.Probe()
 	signs := make(chan struct{}, len(loops))
 	for _, l := range loops {
 		l.Post(func() { signs <- struct{}{} })
 	}
-	look := time.NewTicker(scriptLook)
-	defer look.Stop()
+	poll := time.NewTicker(progressPoll)
+	defer poll.Stop()
 	for missing := len(loops); missing > 0; {
 		select {
 		case <-signs:
 			missing--
-		case <-look.C:
-			if h.n.disp.ScriptAlive() {
+		case <-poll.C:
+			if h.n.srv.Progressed() >= began || h.n.disp.ScriptAlive() {
 				return true
 			}
 		case <-h.n.quit:
 			return false
 		}
 	}
-	var t store.Txn
-	for i := range h.n.store.Stripes() {
-		for !t.TryBeginStripe(h.n.store, nowMs(), i) {
-			if h.n.disp.ScriptAlive() {
-				return true
-			}
-			select {
-			case <-time.After(time.Millisecond):
-			case <-h.n.quit:
-				return false
-			}
-		}
-		t.End()
-	}
 	return true
 }
 
-// scriptLook is how often a beat that waits looks whether it is a script that lets it wait: a script that runs is the data
-// path at work, however long it takes.
-const scriptLook = 20 * time.Millisecond
+// progressPoll is how often a beat checks on loops that are in the middle of a long round.
+const progressPoll = 20 * time.Millisecond
 
 // silent is how long the data path has not answered: less than a beat, as long as all is well. A
 // script over its time holds stripes, but clients are told BUSY and can kill it: as in Redis,
 // that node is alive.
 func (h *heart) silent() core.Mono {
 	last := h.last.Load()
-	if last == 0 || h.n.disp.Busy() != "" {
+	if last == 0 || h.n.disp.ScriptAlive() || h.n.disp.Busy() != "" {
 		return 0
 	}
 	return min(agent.BootTime()-core.Mono(last), h.n.longWork.idleFor())

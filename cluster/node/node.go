@@ -307,7 +307,7 @@ func serverSettings(v *Values) server.Settings {
 	if s.ClientMemory < 0 {
 		s.ClientMemory = v.MaxMemory / 100 * -v.MaxMemoryClients // per cent
 	}
-	s.CountMemory = v.MaxMemory > 0
+	s.CountMemory = true
 	s.Hz = int(v.Hz)
 	limit := func(o OutputLimit) server.OutputLimit {
 		return server.OutputLimit{Hard: o.HardBytes, Soft: o.SoftBytes, SoftSeconds: int(o.SoftSeconds)}
@@ -333,6 +333,7 @@ func (n *Node) Start() error {
 	n.setLoading(&n.loadingNow, true)
 	n.srv.Start()
 	beat, claimed := n.pulse.hear(), make(chan struct{})
+	n.pulse.call(n.srv.Probe)
 	if n.agent != nil {
 		n.pulse.call(n.wire.net.Pulse)
 		n.pulse.call(n.heart.glance)

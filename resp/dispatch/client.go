@@ -37,7 +37,7 @@ type client struct {
 	ticket    *ticket  // parked
 	postponed [][]byte // the call that was set aside
 	asking    bool     // it came with ASKING
-	costly    bool     // the connection was told what the session costs
+	cost      cost     // as last published
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so
@@ -134,19 +134,9 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	if now := c.sess.Account(); before != now {
 		sc.SetUnauthenticated(now == nil)
 	}
-	if costly := c.sess.Any(session.Multi|session.Subscribed|session.NoEvict|session.TrackBroadcast) || c.sess.Watching() > 0; costly || c.costly {
-		c.costly = costly
-		sc.SetCost(c.bytes(), c.sess.Any(session.NoEvict))
+	if c.sessionChanged() {
+		c.updateCost()
 	}
-}
-
-// bytes is what the client costs beside its connection.
-func (c *client) bytes() int64 {
-	n := c.sess.Bytes()
-	if cache := c.cache.Load(); cache != nil {
-		n += cache.Bytes()
-	}
-	return n
 }
 
 // BeforeWrite implements server.Handler.
@@ -182,6 +172,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	if cache := c.cache.Load(); cache != nil {
 		cache.Close()
 	}
+	c.setCost(cost{})
 	if why != server.ErrDetached { // else it lives on with another owner
 		c.sess.Set(session.Closing)
 	}

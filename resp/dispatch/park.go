@@ -495,5 +495,6 @@ func (w *worker) retry(c *client) {
 	c.out.Proto = c.sess.Proto()
 	w.serve(c, argv)
 	w.holdReply(c)
+	c.updateCost()
 	c.conn.Resume()
 }

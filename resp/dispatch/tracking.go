@@ -57,6 +57,7 @@ func (d *Dispatcher) Track(c *command.Ctx, prefixes []string) {
 	for _, name := range prefixes {
 		d.tracking.Join(cache, name)
 	}
+	cl.updateCost()
 }
 
 // Untrack ends it.
@@ -71,6 +72,7 @@ func (d *Dispatcher) untrack(c *client) {
 		c.sess.Clear(session.AllTracking)
 		d.tracking.Exit(c.cache.Load())
 		d.store.NoteTouched(-1)
+		c.updateCost()
 	}
 }
 

@@ -146,9 +146,7 @@ type Numbers struct {
 
 // Numbers may be called from any goroutine; it tells the state at the end of the connection's last turn.
 func (c *Conn) Numbers() Numbers {
-	c.mu.Lock()
-	waiting := int64(c.mu.bytes)
-	c.mu.Unlock()
+	waiting := c.pushedBytes()
 	n := Numbers{
 		LastMs:      c.lastMs.Load(),
 		Qbuf:        c.inBytes.Load(),
@@ -160,8 +158,22 @@ func (c *Conn) Numbers() Numbers {
 		n.Oll = max(c.outChunks.Load(), 1)
 	}
 	n.QbufFree = max(c.inCap.Load()-n.Qbuf, 0)
-	n.BufferBytes = n.Qbuf + n.QbufFree + c.outMem.Load() + waiting
+	n.BufferBytes = c.bufferBytes(waiting)
 	return n
+}
+
+func (c *Conn) bufferBytes(pushed int64) int64 {
+	return max(c.inCap.Load(), c.inBytes.Load()) + c.outMem.Load() + pushed
+}
+
+// pushedBytes is the size of the pushes that the loop has not taken yet.
+func (c *Conn) pushedBytes() int64 {
+	if !c.hasPush.Load() {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(c.mu.bytes)
 }
 
 // Acts from any goroutine.

@@ -14,7 +14,7 @@ const baseBytes = 1024
 const largeInput = 64 << 10
 
 // Memory returns what the client costs (tot-mem). Any goroutine.
-func (c *Conn) Memory() int64 { return c.memory(c.Numbers().BufferBytes) }
+func (c *Conn) Memory() int64 { return c.memory(c.bufferBytes(c.pushedBytes())) }
 
 func (c *Conn) memory(buffers int64) int64 { return baseBytes + buffers + c.extra.Load() }
 
@@ -38,8 +38,8 @@ func (c *Conn) account(n int64) {
 	if c.Class() == ClassReplica || c.Doomed() {
 		n = 0
 	}
-	if old := c.counted.Swap(n); old != n {
-		c.loop.srv.clientBytes.Add(n - old)
+	if c.counted.Load() != n {
+		c.loop.srv.clientBytes.Add(n - c.counted.Swap(n))
 	}
 }
 

@@ -27,6 +27,7 @@ func (l *Loop) closeScheduled() {
 		c := l.toClose[i]
 		l.toClose[i] = nil
 		l.closeConn(c, c.closeWhy)
+		l.noteProgress()
 	}
 	l.toClose = l.toClose[:0]
 }

@@ -121,12 +121,18 @@ func hardLimitBytes(limit int64) int64 {
 func (l *Loop) checkTimeouts() {
 	set := l.srv.settings.Load()
 	n := min(len(l.all), max(idleScan, len(l.all)/set.Hz))
-	for range n {
+	for range max(n, 1) {
 		if l.scanAt >= len(l.all) {
 			l.scanAt = 0
+			l.inputPeak.nextPass()
+			l.outputPeak.nextPass()
+		}
+		if n == 0 {
+			return
 		}
 		c := l.all[l.scanAt]
 		l.scanAt++
+		l.observeBuffers(c)
 		l.checkConnTimeouts(c, set)
 	}
 }

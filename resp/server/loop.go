@@ -64,6 +64,11 @@ type Loop struct {
 	lastTick atomic.Int64 // see Ticked
 	hasHolds atomic.Bool  // Release must wake the loop: holding is not empty and releaseHolds is not about to run
 
+	inputPeak, outputPeak recentPeak
+
+	probed     atomic.Bool  // set by Probe, cleared by the loop
+	lastAnswer atomic.Int64 // when the loop last cleared it, in Mono
+
 	mailbox struct {
 		sync.Mutex
 		mail

@@ -51,6 +51,7 @@ func (l *Loop) drainMailbox() {
 	for i, f := range l.mailSpare.posts {
 		l.mailSpare.posts[i] = nil
 		f()
+		l.noteProgress()
 	}
 	for i, c := range l.mailSpare.conns {
 		l.mailSpare.conns[i] = nil

@@ -30,6 +30,8 @@ func (l *Loop) flushDirty() {
 			l.flush(c)
 		}
 		l.settle(c)
+		l.observeBuffers(c)
+		l.noteProgress()
 	}
 	l.dirty = append(l.dirty[:0], waiting...)
 }

@@ -2,13 +2,52 @@ package server
 
 import "time"
 
+// A round can take long under load, so ticks alone do not distinguish a busy loop from a stalled one. A loop that has been
+// probed also records the time when it completes its next command or posted function. The probe keeps the clock and the store
+// off the request path.
+
+// Probe asks every loop to record its next progress. It does not wake idle loops. Any goroutine.
+func (s *Server) Probe() {
+	for _, l := range s.loops {
+		l.probed.Store(true)
+	}
+}
+
+// noteProgress answers a pending probe. On the loop only.
+func (l *Loop) noteProgress() {
+	if l.probed.Load() {
+		l.answerProbe()
+	}
+}
+
+func (l *Loop) answerProbe() {
+	l.probed.Store(false)
+	_, now := l.srv.opts.Clock()
+	l.lastAnswer.Store(now)
+}
+
+// Progressed returns the time, in Mono, since which every loop has completed a tick or answered a probe. It is 0 until each has
+// done so once. Any goroutine.
+func (s *Server) Progressed() int64 {
+	return s.oldest(func(l *Loop) int64 { return max(l.Ticked(), l.lastAnswer.Load()) })
+}
+
+// SinceProgress returns the time since Progressed, and false while that is 0. Any goroutine.
+func (s *Server) SinceProgress() (time.Duration, bool) { return s.since(s.Progressed()) }
+
 // SinceTick returns how long ago the slowest event loop completed a tick. It reports false until every loop has completed one.
 // Any goroutine.
-func (s *Server) SinceTick() (time.Duration, bool) {
-	_, now := s.opts.Clock()
-	oldest := now
-	for _, l := range s.Loops() {
-		oldest = min(oldest, l.Ticked())
+func (s *Server) SinceTick() (time.Duration, bool) { return s.since(s.oldest((*Loop).Ticked)) }
+
+func (s *Server) oldest(timeOf func(*Loop) int64) int64 {
+	oldest := timeOf(s.loops[0])
+	for _, l := range s.loops[1:] {
+		oldest = min(oldest, timeOf(l))
 	}
-	return time.Duration(now - oldest), oldest != 0
+	return oldest
+}
+
+func (s *Server) since(mono int64) (time.Duration, bool) {
+	_, now := s.opts.Clock()
+	return time.Duration(max(now-mono, 0)), mono != 0
 }

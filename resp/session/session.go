@@ -73,14 +73,15 @@ type Session struct {
 	queued   atomic.Int32
 	queuedB  atomic.Int64
 	watching atomic.Int32
-	watchedB atomic.Int64 // bytes of the watches
+	bytes    atomic.Int64 // see Bytes
 	redirect atomic.Int64
 	subs     [3]atomic.Int32 // numbers of subscriptions: channels, patterns, shard channels
 
-	queue   []Queued             // owner only
-	queueDB *int                 // owner only; nil if no SELECT is queued
-	watches []Watch              // owner only
-	watched map[watchID]struct{} // owner only; indexes watches[scannedWatches:]
+	watchedB int64                // owner only; the watches' share of bytes
+	queue    []Queued             // owner only
+	queueDB  *int                 // owner only; nil if no SELECT is queued
+	watches  []Watch              // owner only
+	watched  map[watchID]struct{} // owner only; indexes watches[scannedWatches:]
 
 	// WriteOffset is the offset of the stream behind this client's last write, for WAIT.
 	// Owner only.
@@ -168,14 +169,19 @@ func (s *Session) SetAccount(a *acl.Account) { s.account.Store(a) }
 func (s *Session) Name() string { return deref(&s.name) }
 
 // SetName sets the client's name.
-func (s *Session) SetName(n string) { s.name.Store(&n) }
+func (s *Session) SetName(n string) { s.setText(&s.name, n) }
 
 // Lib is the client library's name and version, from CLIENT SETINFO. Any goroutine.
 func (s *Session) Lib() (name, version string) { return deref(&s.libName), deref(&s.libVer) }
 
 // SetLibName and SetLibVersion record CLIENT SETINFO.
-func (s *Session) SetLibName(n string)    { s.libName.Store(&n) }
-func (s *Session) SetLibVersion(v string) { s.libVer.Store(&v) }
+func (s *Session) SetLibName(n string)    { s.setText(&s.libName, n) }
+func (s *Session) SetLibVersion(v string) { s.setText(&s.libVer, v) }
+
+func (s *Session) setText(field *atomic.Pointer[string], text string) {
+	s.bytes.Add(int64(len(text) - len(deref(field))))
+	field.Store(&text)
+}
 
 // LastCommand is the lower-case full name of the last command. Any goroutine.
 func (s *Session) LastCommand() string { return deref(&s.lastCmd) }
@@ -209,7 +215,9 @@ func (s *Session) Enqueue(cmd any, argv [][]byte) {
 	}
 	s.queue = append(s.queue, Queued{Argv: own, Cmd: cmd})
 	s.queued.Store(int32(len(s.queue)))
-	s.queuedB.Add(int64(total + 24*len(argv)))
+	size := int64(total + 24*len(argv))
+	s.queuedB.Add(size)
+	s.bytes.Add(size + queuedBytes)
 }
 
 // Queue is what was queued since MULTI, in order.
@@ -232,9 +240,9 @@ func (s *Session) QueueBytes() int64 { return s.queuedB.Load() }
 
 // EndMulti forgets the queue and leaves MULTI.
 func (s *Session) EndMulti() {
+	s.bytes.Add(-s.queuedB.Swap(0) - queuedBytes*int64(len(s.queue)))
 	s.queue, s.queueDB = nil, nil
 	s.queued.Store(0)
-	s.queuedB.Store(0)
 	s.Clear(Multi | DirtyCAS | DirtyExec)
 }
 
@@ -247,9 +255,9 @@ func (s *Session) Redirect() int64 { return s.redirect.Load() }
 // SetSubscriptions records how many subscriptions there are, and whether the client is Subscribed.
 // It reports whether that has changed.
 func (s *Session) SetSubscriptions(channels, patterns, shardChannels int) bool {
-	s.subs[0].Store(int32(channels))
-	s.subs[1].Store(int32(patterns))
-	s.subs[2].Store(int32(shardChannels))
+	for i, n := range [...]int{channels, patterns, shardChannels} {
+		s.bytes.Add(subscriptionBytes * int64(int32(n)-s.subs[i].Swap(int32(n))))
+	}
 	some := channels+patterns+shardChannels > 0
 	if some == s.Has(Subscribed) {
 		return false
@@ -267,20 +275,15 @@ func (s *Session) Subscriptions() (channels, patterns, shardChannels int) {
 	return int(s.subs[0].Load()), int(s.subs[1].Load()), int(s.subs[2].Load())
 }
 
-// What a watched key and a subscription cost besides their names, here and where they are registered.
+// What a queued command, a watched key and a subscription cost besides their words, here and where they are registered.
 const (
+	queuedBytes       = 56
 	watchBytes        = 200
 	subscriptionBytes = 200
 )
 
-// Bytes is the memory of what the session keeps: its queue, watches and subscriptions. Any goroutine.
-func (s *Session) Bytes() int64 {
-	n := s.queuedB.Load() + s.watchedB.Load()
-	for i := range s.subs {
-		n += subscriptionBytes * int64(s.subs[i].Load())
-	}
-	return n
-}
+// Bytes is the memory of what the session keeps: its names, queue, watches and subscriptions. Any goroutine.
+func (s *Session) Bytes() int64 { return s.bytes.Load() }
 
 // Watches are the keys watched now.
 func (s *Session) Watches() []Watch { return s.watches }
@@ -316,7 +319,9 @@ func (s *Session) AddWatch(w Watch) {
 		s.watched[watchID{w.DB, string(w.Key)}] = struct{}{}
 	}
 	s.watches = append(s.watches, w)
-	s.watchedB.Add(int64(watchBytes + len(w.Key)))
+	size := int64(watchBytes + len(w.Key))
+	s.watchedB += size
+	s.bytes.Add(size)
 	s.watching.Store(int32(len(s.watches)))
 }
 
@@ -324,5 +329,6 @@ func (s *Session) AddWatch(w Watch) {
 func (s *Session) DropWatches() {
 	s.watches, s.watched = nil, nil
 	s.watching.Store(0)
-	s.watchedB.Store(0)
+	s.bytes.Add(-s.watchedB)
+	s.watchedB = 0
 }

@@ -1,7 +1,9 @@
 package conn
 
 import (
+	"maps"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/resp"
@@ -44,11 +46,11 @@ func (f *family) eachMatch(k clientFilter, me int64, visit func(*Info)) {
 		}
 		return true
 	}
-	if len(k.ids) != 1 {
+	if k.ids == nil {
 		f.Clients.Each(try)
 		return
 	}
-	for id := range k.ids {
+	for _, id := range slices.Sorted(maps.Keys(k.ids)) {
 		if i := new(Info); f.Clients.Get(id, i) {
 			try(i)
 		}
