@@ -51,12 +51,21 @@ func (s *session) planRepairs(ctx context.Context, c *cluster, o MoveOptions) (*
 	}
 	repairs, stuck := manage.Fix(c.seen, counts)
 	plan := &Plan[Fixed]{session: s, Steps: []string{}}
+	var batches []manage.Transfers
 	for i := range repairs {
 		plan.Steps = append(plan.Steps, describeRepair(c.nodes, &repairs[i]))
 		if repairs[i].Do == manage.Finish {
 			m.total += repairs[i].Slots.Len()
 		}
+		if r := &repairs[i]; r.Do == manage.Finish || r.Do == manage.Return {
+			batches = append(batches, manage.Transfers{From: r.Peer, To: r.Node, Slots: r.Slots})
+		}
 	}
+	check, err := o.checkMoves(ctx, c, batches)
+	if err != nil {
+		return nil, err
+	}
+	plan.Warnings = check.warnings
 	for _, problem := range stuck {
 		plan.warnf("cannot be fixed: %s", problem)
 	}

@@ -25,6 +25,8 @@ type MoveOptions struct {
 	// By is what PlanRebalance evens out. Sample is how long ByOps counts; 0 means DefaultSample.
 	By     Measure
 	Sample time.Duration
+	// IgnoreCapacity moves slots even if their keys appear not to fit under the target's maxmemory.
+	IgnoreCapacity bool
 }
 
 // The defaults of MoveOptions.
@@ -130,6 +132,11 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 	if o.KeyByKey && o.Rate > 0 {
 		return nil, Errorf("Leave out --rate.", "a key-by-key move has no rate limit")
 	}
+	check, err := o.checkMoves(ctx, c, batches)
+	if err != nil {
+		return nil, err
+	}
+	plan.Warnings = append(plan.Warnings, check.warnings...)
 	for i, b := range batches {
 		if i == 0 || b.From != batches[i-1].From || b.To != batches[i-1].To {
 			plan.warnOfLibraries(ctx, c.remotes[b.From], c.remotes[b.To])
@@ -141,7 +148,12 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 			return Moved{}, nil
 		}
 		m, start := newMover(s, c, o, len(moves)), time.Now()
-		if err := m.moveAll(ctx, batches, plan.Steps); err != nil {
+		check, err := o.checkMoves(ctx, c, batches) // the confirmation may have taken long
+		if err != nil {
+			return Moved{}, err
+		}
+		jobs, steps := check.split(batches, plan.Steps)
+		if err := m.moveAll(ctx, jobs, steps); err != nil {
 			return Moved{}, err
 		}
 		result := Moved{m.slots, m.keys, time.Since(start).Seconds()}

@@ -57,31 +57,36 @@ func slotStats(ctx context.Context, c *cluster, metric string, step int, options
 	loads := new(manage.SlotLoads)
 	primaries, remotes := c.primaries()
 	err := onAll(remotes, func(i int, r *remote) error {
-		owned := &primaries[i].Slots
-		for first, more := owned.Next(0); more; first, more = owned.Next(int(first) + step) {
-			last := min(int(first)+step, slot.Count) - 1
-			argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last), "DETAILED"}
-			reply, err := r.call(ctx, replyTimeout, append(argv, options...)...)
-			if err != nil {
-				return err
-			}
-			for _, entry := range reply.Elems {
-				if len(entry.Elems) != 2 || entry.Elems[0].Int < 0 || entry.Elems[0].Int >= slot.Count {
-					return errors.New("unexpected reply")
-				}
-				value, counted := entry.Elems[1].Get(metric)
-				if !counted {
-					return fmt.Errorf("it does not count %s per slot", metric)
-				}
-				if s := slot.Slot(entry.Elems[0].Int); owned.Has(s) {
-					loads[s] = float64(value.Int)
-				}
-			}
-		}
-		return nil
+		_, err := r.slotStats(ctx, &primaries[i].Slots, loads, metric, step, options...)
+		return err
 	})
 	if err != nil {
 		return nil, Errorf("All primaries must run Sextant later than 0.1.0, and --by ops needs cluster-slot-stats-enabled yes.", "CLUSTER SLOT-STATS: %v", err)
 	}
 	return loads, nil
+}
+
+// slotStats stores one metric for each of slots that the node owns, and returns their number. A request covers step slots.
+func (r *remote) slotStats(ctx context.Context, slots *slot.Set, loads *manage.SlotLoads, metric string, step int, options ...string) (n int, _ error) {
+	for first, more := slots.Next(0); more; first, more = slots.Next(int(first) + step) {
+		last := min(int(first)+step, slot.Count) - 1
+		argv := []string{"CLUSTER", "SLOT-STATS", "SLOTSRANGE", strconv.Itoa(int(first)), strconv.Itoa(last), "DETAILED"}
+		reply, err := r.call(ctx, replyTimeout, append(argv, options...)...)
+		if err != nil {
+			return 0, err
+		}
+		for _, entry := range reply.Elems {
+			if len(entry.Elems) != 2 || entry.Elems[0].Int < 0 || entry.Elems[0].Int >= slot.Count {
+				return 0, errors.New("unexpected reply")
+			}
+			value, counted := entry.Elems[1].Get(metric)
+			if !counted {
+				return 0, fmt.Errorf("it does not count %s per slot", metric)
+			}
+			if s := slot.Slot(entry.Elems[0].Int); slots.Has(s) {
+				loads[s], n = float64(value.Int), n+1
+			}
+		}
+	}
+	return n, nil
 }

@@ -3,13 +3,13 @@ package node
 import (
 	"cmp"
 	"context"
-	"math"
 	"net"
 	"strconv"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
@@ -23,7 +23,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Commit: n.commitTransfer, AwaitFsync: n.awaitFsync, Dial: n.dialPeer, Room: n.roomForImport,
+		Commit: n.commitTransfer, AwaitFsync: n.awaitFsync, Dial: n.dialPeer, Memory: n.memoryForImport,
 	})
 }
 
@@ -77,12 +77,20 @@ func (n *Node) dialPeer(ctx context.Context, peer *topology.Node) (*respclient.C
 	return respclient.Dial(ctx, net.JoinHostPort(peer.IP, strconv.Itoa(int(peer.ClientPort(o.TLS != nil)))), o)
 }
 
-func (n *Node) roomForImport() int64 {
+// memoryForImport does not count hidden keys as evictable: they are in transit.
+func (n *Node) memoryForImport() capacity.Node {
 	v := n.cfg.Now()
 	if v.MaxMemory == 0 {
-		return math.MaxInt64
+		return capacity.Node{}
 	}
-	return v.MaxMemory - n.besidesNow() - n.store.UnevictableBytes(v.MaxMemoryPolicy)
+	var keys, visible int64
+	for db := range n.store.Databases() {
+		shown, _ := n.store.VisibleCounts(db)
+		keys, visible = keys+n.store.DBSize(db), visible+shown
+	}
+	used := n.store.UsedBytes()
+	evictable := float64(max(used-n.store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
+	return capacity.Node{Max: v.MaxMemory, Used: used + n.besidesNow(), Evictable: int64(evictable)}
 }
 
 // saveAfterTransfers replaces an RDB file that predates a completed migration. A restart from that file would lose the imported

@@ -75,6 +75,7 @@ func delNodeCommand(t *terminal) *cobra.Command {
 	}
 	v.flags(c, time.Minute)
 	migrationFlags(c, &o.Move)
+	capacityFlag(c, &o.Move.IgnoreCapacity)
 	c.Flags().BoolVar(&o.Drain, "drain", false, "first move the node's slots to the other primaries; the default --timeout becomes 1h")
 	c.Flags().BoolVar(&o.DropSlots, "drop-slots", false, "remove a failed primary that has no replica; its keys are lost and its slots become unassigned")
 	return c

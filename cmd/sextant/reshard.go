@@ -24,9 +24,15 @@ type moveVerb struct {
 
 func (v *moveVerb) flags(c *cobra.Command) {
 	v.verb.flags(c, time.Hour)
+	capacityFlag(c, &v.move.IgnoreCapacity)
 	c.Flags().BoolVar(&v.move.Replace, "replace", false, "overwrite keys that already exist on the target")
 	c.Flags().Int64Var(&v.keyTimeoutMillis, "key-timeout", admin.DefaultKeyTimeout.Milliseconds(), "milliseconds a MIGRATE may wait for the target")
 	c.Flags().IntVar(&v.move.Pipeline, "pipeline", admin.DefaultPipeline, "keys per MIGRATE")
+}
+
+// capacityFlag adds the flag of the commands that check the target's memory before they move or load keys.
+func capacityFlag(c *cobra.Command, ignore *bool) {
+	c.Flags().BoolVar(ignore, "ignore-capacity", false, "continue although the keys appear not to fit under maxmemory")
 }
 
 // migrationFlags adds the flags of the commands that can migrate atomically.

@@ -86,6 +86,7 @@ var law = []pkg{
 
 	{"cluster/topology", true, "bus store/slot"},
 	{"cluster/internal/tolerance", true, "cluster/topology bus store/slot"},
+	{"cluster/internal/capacity", true, "store/slot"},
 	{"cluster/core", true, "cluster/topology bus store/slot"},
 	{"cluster/sentinel", true, "resp resp/glob"},
 	{"cluster/manage", true, "cluster/topology store/slot"},
@@ -105,11 +106,11 @@ var law = []pkg{
 	{"cluster/node/internal/workload", false, "+family cluster/node/internal/config cluster/topology resp/observe"},
 	{"cluster/node/internal/metrics", false, "cluster/internal/tolerance cluster/repl cluster/topology resp/observe store store/persist store/slot store/stat"},
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
-	{"cluster/node/internal/transfer", false, "bus cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
+	{"cluster/node/internal/transfer", false, "bus cluster/internal/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
 	{"cluster/node", false, "..."},
-	{"cluster/admin/internal/archive", false, "cluster/migrate store store/rdb store/slot"},
+	{"cluster/admin/internal/archive", false, "cluster/migrate store store/arena store/rdb store/slot"},
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/value"},
-	{"cluster/admin", false, "cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
+	{"cluster/admin", false, "cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/client"
@@ -91,8 +92,8 @@ type Deps struct {
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.
 	Libraries func() [][]byte
-	// Room returns how many more bytes of keys fit under maxmemory, counting those that eviction may free.
-	Room func() int64
+	// Memory returns the node's account under maxmemory.
+	Memory func() capacity.Node
 }
 
 // Engine runs the migrations of one node. Any goroutine may call its methods.

@@ -26,8 +26,6 @@ const (
 
 var errFewDatabases = errors.New("cluster-databases is too low on the target")
 
-var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
-
 // importer is the target's end of one attempt. The job's goroutine owns it.
 type importer struct {
 	*Engine
@@ -37,6 +35,7 @@ type importer struct {
 	generation uint64 // of the store when the import began
 	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
 	unsynced   int
+	reserve    int64 // the evictable bytes that the import must leave to the node
 	next       call
 }
 
@@ -68,6 +67,7 @@ func (e *Engine) pull(j *job) error {
 func (e *Engine) receive(j *job, l *link) error {
 	m := &importer{Engine: e, job: j, replayer: e.disp.NewReplayer()}
 	defer e.settle(j)
+	defer j.reserved.Store(0)
 	err := m.serve(l)
 	e.hangUp(l, err)
 	if m.ready == 0 {
@@ -111,7 +111,7 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 	case m.Store.Generation() != m.generation:
 		return errFlushed
 	case f.kind == frameSize:
-		return m.checkRoom(f.number)
+		return m.admit(f.number)
 	case f.kind == frameLibrary:
 		return m.loadLibrary(ctx, f.payload)
 	case f.kind == frameCommands && f.number >= uint64(m.Store.Databases()):
@@ -182,13 +182,6 @@ func (m *importer) checkOwner() error {
 	return nil
 }
 
-func (m *importer) checkRoom(size uint64) error {
-	if room := uint64(max(m.Room(), 0)); size > room {
-		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
-	}
-	return nil
-}
-
 // confirm promises to keep the copy until a map version after version is decided.
 func (m *importer) confirm(ctx context.Context, version uint64) error {
 	m.enter(m.job, handingOff)
@@ -226,7 +219,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	if len(commands) == 0 {
 		return nil
 	}
-	if err := m.checkRoom(uint64(len(commands))); err != nil {
+	if err := m.checkRoom(int64(len(commands))); err != nil {
 		return err
 	}
 	if !m.replayer.MakeRoom(nowMs()) {

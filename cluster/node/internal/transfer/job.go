@@ -49,6 +49,7 @@ type job struct {
 	keysDone, keysTotal, bytesDone, bytesTotal atomic.Int64
 	backlog                                    atomic.Int64 // bytes of commands not yet sent
 	ackedAt                                    atomic.Int64 // Unix seconds
+	reserved                                   atomic.Int64 // bytes that an admitted import has yet to receive
 }
 
 type status struct {

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// memory returns the memory account of the node whose INFO v is.
+func (v vitals) memory() capacity.Node {
+	n := capacity.Node{Max: v.number("maxmemory"), Used: v.number("used_memory") - v.number("mem_not_counted_for_evict")}
+	switch policy := v["maxmemory_policy"]; {
+	case strings.HasPrefix(policy, "allkeys"):
+		n.Evictable = v.dataBytes()
+	case strings.HasPrefix(policy, "volatile"):
+		dbs, keys := keyspace(v)
+		for _, db := range dbs {
+			volatile, _ := strconv.ParseFloat(attribute(v["db"+strconv.Itoa(db)], "expires"), 64)
+			n.Evictable += int64(float64(v.dataBytes()) * volatile / float64(max(keys, 1)))
+		}
+	}
+	return n
+}
+
+// dataBytes returns the memory of the keys, their values and their indexes.
+func (v vitals) dataBytes() int64 {
+	if _, keys := keyspace(v); keys == 0 {
+		return 0
+	}
+	other := v.number("used_memory_startup") + v.number("mem_clients_normal") + v.number("mem_clients_slaves") +
+		v.number("mem_replication_backlog") + v.number("mem_aof_buffer") + v.number("used_memory_scripts")
+	return max(v.number("used_memory")-other, v.number("used_memory_dataset"))
+}
+
+// backlogGrowth returns how much the replication backlog grows when the node receives size bytes.
+func (v vitals) backlogGrowth(size int64) int64 {
+	if v["repl_backlog_active"] != "1" {
+		return 0
+	}
+	return max(min(size, v.number("repl_backlog_size")-v.number("mem_replication_backlog")), 0)
+}
+
+// slotSizes returns the memory of each of slots on a node whose INFO is info. If the node does not measure slots, their keys count
+// at its average size.
+func (r *remote) slotSizes(ctx context.Context, info vitals, slots *slot.Set) (*manage.SlotLoads, error) {
+	sizes := new(manage.SlotLoads)
+	if measured, err := r.slotStats(ctx, slots, sizes, "memory-bytes", statsSlots); err == nil && measured == slots.Len() {
+		return sizes, nil
+	}
+	contents, err := r.contentsOf(ctx, slots)
+	_, keys := keyspace(info)
+	average := float64(info.dataBytes()) / float64(max(keys, 1))
+	for s := range slots.All {
+		sizes[s] = average * float64(contents[s].keys)
+	}
+	return sizes, err
+}
+
+// readInfo returns the default sections of INFO.
+func (r *remote) readInfo(ctx context.Context) (vitals, error) {
+	info, err := r.info(ctx, "INFO")
+	if err != nil {
+		return nil, fmt.Errorf("%s: INFO: %w", r.addr, err)
+	}
+	return info, nil
+}
+
+func megabytes(bytes int64) string { return fmt.Sprintf("%.1f MB", float64(bytes)/1e6) }
+
+// shortage is the error for data that does not fit under a node's maxmemory.
+func shortage(addr string, need, room int64, advice string) error {
+	return Errorf("Nothing was changed. "+advice, "OOM: %s would receive about %s, but its maxmemory leaves room for %s", addr, megabytes(need), megabytes(max(room, 0)))
+}

@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// moveCheck is the outcome of checkMoves.
+type moveCheck struct {
+	warnings []string
+	// jobs divides the slots of each batch, by index, into atomic migration jobs. A batch without an entry is one job.
+	jobs map[int][]slot.Set
+}
+
+// split returns the jobs for batches, and for each job the step of its batch.
+func (c moveCheck) split(batches []manage.Transfers, batchSteps []string) (jobs []manage.Transfers, steps []string) {
+	for i, b := range batches {
+		parts := c.jobs[i]
+		if parts == nil {
+			parts = []slot.Set{b.Slots}
+		}
+		for _, b.Slots = range parts {
+			jobs, steps = append(jobs, b), append(steps, batchSteps[i])
+		}
+	}
+	return jobs, steps
+}
+
+// checkMoves fails unless each target has the databases and the memory for all the batches that it receives. It changes nothing.
+func (o MoveOptions) checkMoves(ctx context.Context, c *cluster, batches []manage.Transfers) (moveCheck, error) {
+	check := moveCheck{jobs: map[int][]slot.Set{}}
+	var targets []string
+	for i := range batches {
+		b := &batches[i]
+		if err := checkSlotDatabases(ctx, c.remotes[b.From], c.remotes[b.To], &b.Slots); err != nil && errorCode(err) != resp.NoPerm {
+			return check, Errorf("Nothing was changed.", "%s", explain(err))
+		}
+		if !slices.Contains(targets, b.To) {
+			targets = append(targets, b.To)
+		}
+	}
+	for _, id := range targets {
+		switch err := o.checkRoom(ctx, c, id, batches, &check); {
+		case errorCode(err) == resp.NoPerm:
+			check.warnings = append(check.warnings, fmt.Sprintf("the memory of %s is not checked: %v", c.remotes[id].addr, err))
+		case err != nil:
+			return check, err
+		}
+	}
+	return check, nil
+}
+
+// checkSlotDatabases fails if slots have keys in a database that the target lacks.
+func checkSlotDatabases(ctx context.Context, from, to *remote, slots *slot.Set) error {
+	if err := checkDatabasesFit(ctx, from, to); errorCode(err) != "ERR" {
+		return err
+	}
+	contents, err := from.contentsOf(ctx, slots)
+	if err != nil {
+		return err
+	}
+	var dbs []int
+	for _, c := range contents {
+		dbs = append(dbs, c.dbs...)
+	}
+	slices.Sort(dbs)
+	return to.checkDatabases(ctx, slices.Compact(dbs)...)
+}
+
+// checkRoom checks the memory of one target. Memory that the target frees as a source of other batches does not count, because it
+// deletes those keys in the background.
+func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batches []manage.Transfers, check *moveCheck) error {
+	target := c.remotes[id]
+	info, err := target.readInfo(ctx)
+	memory := info.memory()
+	if err != nil || memory.Max == 0 {
+		return err
+	}
+	var need int64
+	jobs := map[int][]slot.Set{}
+	for i := range batches {
+		b := &batches[i]
+		if b.To != id {
+			continue
+		}
+		source, err := c.remotes[b.From].readInfo(ctx)
+		if err != nil {
+			return err
+		}
+		sizes, err := c.remotes[b.From].slotSizes(ctx, source, &b.Slots)
+		if err != nil {
+			return err
+		}
+		need += int64(sizes.Sum(&b.Slots))
+		if job, found, _ := findExport(ctx, c.remotes[b.From], b); found && job.running() { // the move joins it
+			need -= job.int("bytes_done")
+			continue
+		}
+		jobs[i] = capacity.Split(&b.Slots, func(s slot.Slot) int64 { return int64(sizes[s]) }, memory.JobBytes())
+	}
+	memory.Used += info.backlogGrowth(need)
+	if room := memory.MigrationRoom(); need > room {
+		advice := "Raise its maxmemory, or move fewer slots to it."
+		if memory.Evictable > 0 {
+			advice += " A move may evict half of the keys that the target's policy can evict; --ignore-capacity lets it evict more."
+		}
+		err := shortage(target.addr, need, room, advice)
+		if !o.IgnoreCapacity {
+			return err
+		}
+		check.warnings = append(check.warnings, err.Error())
+	}
+	if evicted := memory.Evicts(need); need > 0 && evicted > 0 {
+		check.warnings = append(check.warnings, fmt.Sprintf("%s will evict about %s of its %s of keys to make room", target.addr, megabytes(evicted), megabytes(info.dataBytes())))
+		for i, parts := range jobs {
+			check.jobs[i] = parts
+		}
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+// Package capacity decides whether data fits under a node's maxmemory. The server and the cluster tools share these rules, so that
+// a plan predicts what the server admits. It performs no I/O.
+package capacity
+
+import (
+	"math"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// jobsPerMaxMemory sets the size of one migration job into a node that has to evict.
+const jobsPerMaxMemory = 32
+
+// Node is the memory of a primary, in bytes.
+type Node struct {
+	Max       int64 // maxmemory; 0 is unlimited
+	Used      int64 // what counts toward Max
+	Evictable int64 // the part of Used that the eviction policy may free
+}
+
+// Free returns how many bytes fit without eviction. It is negative above maxmemory.
+func (n Node) Free() int64 {
+	if n.Max == 0 {
+		return math.MaxInt64
+	}
+	return n.Max - n.Used
+}
+
+// Evicts returns how many bytes of its own keys the node evicts to store size more bytes.
+func (n Node) Evicts(size int64) int64 {
+	if size <= n.Free() {
+		return 0
+	}
+	return min(size-n.Free(), n.Evictable)
+}
+
+// MigrationRoom returns how many bytes a slot migration may bring. It may displace half of the evictable keys. Incoming keys cannot be
+// evicted before the handoff, so a larger migration would leave the node little for its own slots and could then still fail.
+func (n Node) MigrationRoom() int64 {
+	if n.Max == 0 {
+		return math.MaxInt64
+	}
+	return max(n.Free()+n.Evictable/2, 0)
+}
+
+// JobBytes returns the size of one migration job for a node that has to evict. A job that fails has evicted keys in vain, and
+// small jobs bound that loss.
+func (n Node) JobBytes() int64 { return n.Max / jobsPerMaxMemory }
+
+// Split divides slots, in ascending order, into parts of at most limit bytes. A larger slot forms a part of its own.
+func Split(slots *slot.Set, size func(slot.Slot) int64, limit int64) (parts []slot.Set) {
+	var bytes int64
+	for s := range slots.All {
+		if len(parts) == 0 || bytes > 0 && bytes+size(s) > limit {
+			parts, bytes = append(parts, slot.Set{}), 0
+		}
+		parts[len(parts)-1].Add(s)
+		bytes += size(s)
+	}
+	return parts
+}

@@ -1,0 +1,36 @@
+package capacity
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func TestRoomAndEviction(t *testing.T) {
+	for name, c := range map[string]struct {
+		node         Node
+		room, evicts int64 // evicts is for 50 more bytes
+	}{
+		"unlimited":       {Node{Used: 90, Evictable: 80}, math.MaxInt64, 0},
+		"enough room":     {Node{Max: 200, Used: 90, Evictable: 80}, 150, 0},
+		"noeviction":      {Node{Max: 100, Used: 90}, 10, 0},
+		"full cache":      {Node{Max: 100, Used: 100, Evictable: 80}, 40, 50},
+		"few volatile":    {Node{Max: 100, Used: 90, Evictable: 10}, 15, 10},
+		"above the limit": {Node{Max: 100, Used: 150, Evictable: 20}, 0, 20},
+	} {
+		require.Equal(t, c.room, c.node.MigrationRoom(), name)
+		require.Equal(t, c.evicts, c.node.Evicts(50), name)
+	}
+}
+
+func TestSplit(t *testing.T) {
+	sizes, slots := []int64{4, 4, 4, 0, 30, 1}, slot.SetOf(slot.Range{Last: 5})
+	var got []string
+	for _, part := range Split(&slots, func(s slot.Slot) int64 { return sizes[s] }, 10) {
+		got = append(got, part.String())
+	}
+	require.Equal(t, []string{"0-1", "2-3", "4", "5"}, got)
+}
