@@ -31,6 +31,14 @@ func (l *largeValues) alloc(n int) uint64 {
 	return l.put(l.owner.Alloc(n))
 }
 
+// grow gives a value room for at least n bytes and preserves the first keep. The value may move, but the handle stays valid.
+// REQUIRES: no snapshot refers to the value's block.
+func (l *largeValues) grow(h uint64, keep, n int) {
+	l.count(l.blocks[h], -1)
+	l.blocks[h] = l.owner.Grow(l.blocks[h], keep, pool.Room(n))
+	l.count(l.blocks[h], 1)
+}
+
 func (l *largeValues) free(h uint64) {
 	l.freeSpare()
 	if l.spare = l.take(h); l.spare.Len() > spareMaxBytes {

@@ -345,11 +345,7 @@ func (t *Txn) stretch(p *place, n int) []byte {
 	if entryFlags(b)&flagOutline != 0 {
 		r, old := get64(b, off), int(get64(b, off+8))
 		if n > len(st.values.bytes(r)) {
-			to := st.values.alloc(room(n))
-			copy(st.values.bytes(to), st.values.bytes(r)[:old])
-			st.values.free(r)
-			put64(b, off, to)
-			r = to
+			st.values.grow(r, old, room(n))
 		}
 		put64(b, off+8, uint64(n))
 		*at8(b, 0) = uint8(value.String)<<4 | uint8(value.Raw)
@@ -382,8 +378,15 @@ func (t *Txn) stretch(p *place, n int) []byte {
 }
 
 // room is the capacity for a large string that has just grown to n bytes: as Redis' SDS,
-// double, but never more than 1 MiB spare.
-func room(n int) int { return n + min(n, 1<<20) }
+// double, but never more than 1 MiB spare. Where growing means copying, the spare room is at
+// least an eighth, so that the total cost of growth stays linear.
+func room(n int) int {
+	spare := min(n, 1<<20)
+	if !arena.Remaps {
+		spare = max(spare, n/8)
+	}
+	return n + spare
+}
 
 // reshape gives the entry at p another encoding and an inline payload of n bytes, keeping
 // key, expiry and as much of the payload as remains in place if the block does; if the
