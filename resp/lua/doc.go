@@ -13,9 +13,8 @@
 //
 // # Machines
 //
-// A machine is taken from the pool for a run and given back, so that with one event loop there is one machine, and
-// what a library keeps in its own locals lives on as in Redis. With several loops each has its own such state;
-// only keys are shared.
+// A machine is taken from the pool for a run and given back, so scripts and functions can run in parallel. A library
+// that may change its own locals has one machine for itself instead (instance.go), so that all calls see the same state.
 //
 // # Concurrency
 //

@@ -260,5 +260,6 @@ func (e *Engine) Numbers() Numbers {
 	defer e.mu.Unlock()
 	n := Numbers{Scripts: int64(len(e.scripts)), ScriptBytes: e.bytes, EvictedScripts: e.evicted, EvalVMBytes: e.pools[0].bytes + e.reservedBytes(), FunctionVMBytes: e.pools[1].bytes}
 	n.Libraries, n.Functions, n.FunctionBytes = e.Libraries().count()
+	n.FunctionVMBytes += e.Libraries().instanceBytes()
 	return n
 }

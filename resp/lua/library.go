@@ -14,6 +14,7 @@ type Library struct {
 	Code      string // with its first line
 	Functions []*Function
 	proto     *vm.Proto
+	instance  *instance // nil unless Stateful
 }
 
 // Function is one function of a library. Immutable.
@@ -142,7 +143,7 @@ func (e *Engine) build(code string, beside *Libraries, replace bool, compileLimi
 	if old = beside.byName[name]; old != nil && !replace {
 		return nil, nil, resp.Errorf("ERR Library '%s' already exists", name)
 	}
-	p, cerr := vm.CompileWith(rest, "@user_function", vm.CompileOptions{MemoryLimit: compileLimit})
+	p, cerr := vm.CompileWith(rest, "@user_function", vm.CompileOptions{MemoryLimit: compileLimit, Analyze: true})
 	if cerr != nil {
 		return nil, nil, resp.Errorf("ERR Error compiling function: %s", cerr.Error())
 	}
@@ -155,6 +156,7 @@ func (e *Engine) build(code string, beside *Libraries, replace bool, compileLimi
 		return nil, nil, errNoFunctions
 	}
 	sort.Slice(l.Functions, func(i, j int) bool { return l.Functions[i].Name < l.Functions[j].Name })
+	l.instance = newInstance(in, l)
 	return l, old, ""
 }
 
@@ -359,8 +361,8 @@ func named(self string, t *vm.Table, f *Function) (callback vm.Value, problem st
 
 // Call runs a function of a library and writes its reply.
 func (e *Engine) Call(f *Function, keys, args [][]byte, h Host, out *resp.Writer) Outcome {
-	in := e.take(true)
-	defer e.give(in)
+	in := e.acquire(f.Library)
+	defer e.release(f.Library, in)
 	funcs := in.loaded[f.Library]
 	if funcs == nil {
 		if err := in.load(f.Library, false); err != "" {

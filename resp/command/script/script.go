@@ -32,6 +32,8 @@ type Deps struct {
 	// Narrow says that scripts that write too come with the stripes of the keys they declare: in a cluster, and where there
 	// is one loop.
 	Narrow bool
+	// OneLoop says that the node has a single event loop.
+	OneLoop bool
 	// Debug takes the client's connection away and runs the session on a goroutine of its own. nil: nothing is debugged.
 	Debug func(c *command.Ctx, s DebugSession) error
 }
@@ -260,6 +262,9 @@ func (f *family) fcallFlags(argv [][]byte, cmd command.Flags) command.Flags {
 	if len(argv) > 1 {
 		if fn := f.Engine.Libraries().Function(argv[1]); fn != nil {
 			flags = fn.Flags
+			if !f.OneLoop && fn.Library.Stateful() {
+				cmd |= command.WholeDB // calls take turns without blocking their loops, and none has to be run again
+			}
 		}
 	}
 	return f.refine(argv, cmd, flags)

@@ -19,6 +19,7 @@ type chunk struct {
 	depth   int   // deepest nesting
 	limit   int64 // 0: none
 	private bool  // a script compiled it, so it belongs to one VM and counts toward that VM's limit
+	analyze bool  // see CompileOptions
 }
 
 // CompileOptions configure CompileWith.
@@ -27,11 +28,13 @@ type CompileOptions struct {
 	MemoryLimit int64
 	// Debug has the code report its lines to VM.Line.
 	Debug bool
+	// Analyze records what Stateful needs to know about each function.
+	Analyze bool
 }
 
 // CompileWith is Compile with options.
 func CompileWith(src, source string, o CompileOptions) (*Proto, error) {
-	return compile(src, source, o.Debug, &chunk{limit: o.MemoryLimit})
+	return compile(src, source, o.Debug, &chunk{limit: o.MemoryLimit, analyze: o.Analyze})
 }
 
 func (k *chunk) charge(n int) {

@@ -12,7 +12,8 @@ type Proto struct {
 	argCell  bool
 	body     []stmtFn
 	chunk    *chunk
-	debug    bool // made by CompileDebug
+	debug    bool     // made by CompileDebug
+	effects  *effects // nil without CompileOptions.Analyze
 }
 
 // Bytes is about how much memory the code takes.
@@ -67,6 +68,10 @@ func compile(src, source string, debug bool, k *chunk) (p *Proto, err error) {
 	ps := &parser{lexer: lexer{src: src, source: source, chunk: k}, debug: debug}
 	tree := ps.parse()
 	c := &compiler{source: source, debug: debug, chunk: k}
+	if k.analyze {
+		c.effects = map[*function]*effects{}
+		analyze(tree, c.effects)
+	}
 	return c.function(tree), nil
 }
 
@@ -79,6 +84,8 @@ type compiler struct {
 	depth    int    // levels of nested code around the current node
 	proto    *Proto // the function being compiled
 	nextTemp int    // its first free temporary register
+
+	effects map[*function]*effects // nil without CompileOptions.Analyze
 }
 
 func (c *compiler) function(fn *function) *Proto {
@@ -93,7 +100,7 @@ func (c *compiler) function(fn *function) *Proto {
 	} else if fn.arg != nil && fn.arg.captured {
 		p.cells = append(p.cells, fn.arg.slot)
 	}
-	p.chunk, p.regs = c.chunk, fn.most
+	p.chunk, p.regs, p.effects = c.chunk, fn.most, c.effects[fn]
 	inner := *c
 	inner.proto, inner.nextTemp = p, fn.most
 	inner.depth += -c.depth & (levelsPerUnit - 1) // a call starts a new stack unit

@@ -13,6 +13,7 @@
 //   - lex.go, parse.go, ast.go: source to tree; locals are resolved to registers, captured ones to cells
 //   - compile.go, ops.go: tree to closures over frames; there is no byte code
 //   - thread.go, error.go, meter.go: calls, frames, errors as panics, the memory bound, interruption
+//   - effects.go, stateful.go: whether functions keep state between calls
 //   - scratch.go: memory that consecutive runs reuse
 //   - stack.go, chunk.go: accounting for Go's stack and for compiled code
 //   - debug.go: what a debugger sees, of code that was compiled for one
