@@ -76,7 +76,7 @@ func (d *Decoder) noCodec(rdbType byte, at int64) error {
 		if err != nil {
 			return err
 		}
-		return &UnsupportedError{Offset: at, Reason: "The RDB file contains module data I can't load: no matching module type '" + moduleName(id) + "'"}
+		return &UnsupportedError{Offset: at, Reason: "The RDB file contains module data I can't load: no matching module type '" + moduleName(id) + "'", cause: ErrModuleValue}
 	case rdbType == TypeModulePreGA:
 		return &UnsupportedError{Offset: at, Reason: "Pre-release module format not supported"}
 	case typeName(rdbType) != unknownType:

@@ -244,7 +244,6 @@ func TestRefusals(t *testing.T) {
 		"too many databases":        {"REDIS0010\xfe\x10\xff", "more than 16 databases (RDB offset 9)"},
 		"a slot too many":           {"REDIS0011\xf4\x80\x00\x00\x40\x00\x00\x00\xff", "slot 16384 does not exist"},
 		"functions before 7.0":      {"REDIS0010\xf6\x01x", "Pre-release function format"},
-		"auxiliary data of module":  {"REDIS0010\xf7\x81\x60\xb0\xc6\x94\xb2\x29\x3c\x01\x02\x00", "no matching module"},
 		"value of a module":         {"REDIS0010\x07\x01k\x81\x60\xb0\xc6\x94\xb2\x29\x3c\x01", "no matching module type"},
 		"value of an old module":    {"REDIS0010\x06\x01k\x01", "Pre-release module format"},
 		"no such type":              {"REDIS0010\x08\x01k\x01", "offset 9: Unknown RDB encoding type 8"},

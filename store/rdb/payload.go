@@ -28,9 +28,12 @@ func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
 		defer compressors.Put(e.lzf)
 	}
 	from := len(dst)
-	rdbType, body := writerOf(v.Type).write(v)
+	rdbType, body := layout(v, o.Valkey)
 	e.Byte(rdbType)
 	body(&e, v)
+	if o.Valkey && v.TimedFields() {
+		return appendFooterOf(valkeyVersion, e.buf, from)
+	}
 	return appendFooter(e.buf, from)
 }
 
@@ -70,8 +73,10 @@ func Later(payload []byte) bool {
 	return binary.LittleEndian.Uint16(payload[len(payload)-payloadFooter:]) > Version
 }
 
-func appendFooter(buf []byte, from int) []byte {
-	buf = binary.LittleEndian.AppendUint16(buf, Version)
+func appendFooter(buf []byte, from int) []byte { return appendFooterOf(Version, buf, from) }
+
+func appendFooterOf(version uint16, buf []byte, from int) []byte {
+	buf = binary.LittleEndian.AppendUint16(buf, version)
 	return binary.LittleEndian.AppendUint64(buf, CRC64(0, buf[from:]))
 }
 

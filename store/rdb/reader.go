@@ -48,6 +48,11 @@ type ReaderOptions struct {
 	Limits value.Limits
 	// Skipped, when set, is told of every key that is left out because there is nothing in it.
 	Skipped func(key []byte)
+	// SkipModuleKeys leaves out the keys whose type belongs to a module, instead of refusing them. The auxiliary records of
+	// modules are always left out.
+	SkipModuleKeys bool
+	// SkippedModule, when set, is called for each key and auxiliary record of a module that is left out.
+	SkippedModule func(ModuleData)
 	// Pool, when set to a store's ObjectPool, makes a Reader decode large collections directly into that store's memory. The
 	// next call of Next, or Release, frees an Object that has not been stored there.
 	Pool *pool.Pool
@@ -65,6 +70,8 @@ func (o *ReaderOptions) limits() value.Limits {
 type UnsupportedError struct {
 	Offset int64
 	Reason string
+
+	cause error // ErrModuleValue or nil
 }
 
 func (e *UnsupportedError) Error() string {
@@ -195,11 +202,10 @@ func (r *Reader) Next(rec *Record) error {
 		case opFunctionOld:
 			return &UnsupportedError{Offset: at, Reason: "Pre-release function format not supported."}
 		case opModuleAux:
-			id, err := d.Len()
-			if err != nil {
+			if err := r.skipModule(ModuleData{}); err != nil {
 				return err
 			}
-			return &UnsupportedError{Offset: at, Reason: "The RDB file contains AUX module data I can't load: no matching module '" + moduleName(id) + "'"}
+			rec.Offset = d.Offset()
 		case opKeyMeta:
 			if d.valkey { // those slots have some of their keys, and the rest comes to nobody who reads this
 				return &UnsupportedError{Offset: at, Reason: "the file was saved during a Valkey slot migration: finish or cancel the migration, then save again"}
@@ -212,6 +218,13 @@ func (r *Reader) Next(rec *Record) error {
 			rec.Kind, rec.DB = KindKey, r.db
 			if err := r.readKey(rec); err != nil {
 				return err
+			}
+			if op == TypeModule2 && r.o.SkipModuleKeys {
+				if err := r.skipModule(ModuleData{Key: rec.Key, IsKey: true}); err != nil {
+					return err
+				}
+				rec.Attributes, rec.Offset = Attributes{}, d.Offset()
+				continue
 			}
 			err = d.read(op, at, &rec.Value)
 			if !errors.Is(err, errEmpty) {

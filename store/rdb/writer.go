@@ -18,6 +18,8 @@ type Info struct {
 	Replication *Replication
 	// Migration, if not empty, is written as the field AuxMigration.
 	Migration string
+	// ValkeyDialect adds the field that MarksValkey recognizes. WriterOptions.Valkey chooses the encoding.
+	ValkeyDialect bool
 }
 
 // Replication is the place in the stream of writes at which the data was saved.
@@ -39,7 +41,6 @@ type WriterOptions struct {
 	Compress   bool
 	NoChecksum bool
 	// Valkey: for a Valkey from 9.0 on, which does not know how Redis writes hashes with fields that expire, nor Redis how Valkey does.
-	// Files only.
 	Valkey bool
 }
 
@@ -95,6 +96,9 @@ func (w *Writer) Begin(in Info) {
 	w.auxInt("aof-base", base)
 	if in.Migration != "" {
 		w.Aux(AuxMigration, in.Migration)
+	}
+	if in.ValkeyDialect {
+		w.Aux(auxDialect, dialectValkey)
 	}
 }
 
@@ -173,10 +177,7 @@ func (w *Writer) Entry(a Attributes, key []byte, v *Value) {
 	w.attributes(a)
 	rdbType, body := byte(TypeString), writeString
 	if v.Type != value.String {
-		rdbType, body = writerOf(v.Type).write(v)
-	}
-	if w.valkey && (rdbType == TypeHashTimed || rdbType == TypeHashListpackEx) {
-		rdbType, body = TypeHashValkey-valkeyTypes, writeValkeyHash
+		rdbType, body = layout(v, w.valkey)
 	}
 	w.e.Byte(rdbType)
 	w.e.String(key)
