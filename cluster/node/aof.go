@@ -13,7 +13,6 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // The append only file. persist.AOF writes and loads it; here it is given the stream, the commands and
@@ -27,8 +26,9 @@ func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: v.ClusterEnabled, RecordChecksums: true,
-		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: true, RecordChecksums: true,
+		KeyAtStart: v.ClusterEnabled,
+		Compress:   v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
 }
@@ -77,7 +77,7 @@ func (o aofObserver) HealthChanged() {
 }
 
 // loadAOF loads the append only file. The error is persist.ErrNoAOF when there is none.
-func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
+func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 	v := n.cfg.Now()
 	var libs collector
 	applier := n.disp.NewApplier(session.InReplay)
@@ -92,11 +92,11 @@ func (n *Node) loadAOF(ctx context.Context) (*rdb.Replication, error) {
 		},
 	})
 	if err != nil {
-		return nil, err
+		return got, err
 	}
 	n.saver.MarkClean()
 	n.restore.truncated.Store(got.Truncated)
-	return got.Replication, nil
+	return got, nil
 }
 
 // startAOF begins to write it, behind what was loaded.
@@ -104,8 +104,10 @@ func (n *Node) startAOF(v *Values) error {
 	if !v.AppendOnly {
 		return nil
 	}
-	if err := n.aof.Open(n.loadCtx); err != nil {
-		return err
+	if !n.damaged.Load() { // else resumePersistence starts it
+		if err := n.aof.Open(n.loadCtx); err != nil {
+			return err
+		}
 	}
 	n.commitFollows(v)
 	return nil
@@ -119,6 +121,9 @@ func (n *Node) switchAOF(v *Values) error {
 	if !v.AppendOnly {
 		n.aof.Disable()
 		return nil
+	}
+	if n.damaged.Load() {
+		return nil // resumePersistence starts it
 	}
 	if err := n.aof.Enable(); err != nil {
 		n.log.Warn("{error}", zap.Error(err))

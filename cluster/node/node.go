@@ -98,6 +98,8 @@ type Node struct {
 	loadPatience  time.Duration // loadingPatience, unless a test changes it before Start
 	loadingNow    atomic.Bool   // a file is being loaded
 	syncing       atomic.Bool   // a full sync is being loaded in place of the old data
+	damaged       atomic.Bool   // see discardDamagedLoad
+	kept          keptFiles
 	libraries     libraries
 	scripts       *lua.Engine // immutable
 	stopping      atomic.Bool
@@ -394,18 +396,16 @@ func (n *Node) goes(f func()) {
 // becomes its base, because whoever switches on more safety does not mean to lose everything.
 func (n *Node) load() error {
 	v := n.cfg.Now()
+	replica := v.ReplicaOf.Host != "" || n.agent != nil && n.isReplicaInView()
 	if v.AppendOnly {
-		at, err := n.loadAOF(n.loadCtx)
-		if at != nil && v.ClusterEnabled {
-			at.Offset = max(at.Offset, n.restore.offset.Load())
-			n.loadedAt.Store(at)
-			n.repl.ResumeOffset(*at)
+		got, err := n.loadAOF(n.loadCtx)
+		if err == nil {
+			n.resumeFromAOF(v, got.Replication, got.Failed == 0, replica)
 		}
 		if !errors.Is(err, persist.ErrNoAOF) {
 			return err
 		}
 	}
-	replica := v.ReplicaOf.Host != "" || n.agent != nil && n.isReplicaInView()
 	var libs collector
 	var dead command.Effects
 	got, err := n.loader.File(n.loadCtx, v.Path(v.DBFilename), persist.LoadOptions{
@@ -484,11 +484,9 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 			sweep.run()
 			n.migration.maintain()
 		}
-		if !n.stopping.Load() {
+		if !n.stopping.Load() && !n.loading() {
 			n.saver.Cron()
-			if !n.loading() {
-				n.aof.Cron()
-			}
+			n.aof.Cron()
 		}
 		if round%10 == 0 {
 			n.sampleMemory()

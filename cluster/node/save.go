@@ -149,6 +149,10 @@ func (n *Node) empty() {
 
 // emptyFiles makes empty durable, so that a restart does not bring the old keys back. The saver logs a failure.
 func (n *Node) emptyFiles() {
+	if n.damaged.Load() {
+		n.keepFiles("are damaged")
+		n.resumePersistence()
+	}
 	var e command.Effects
 	e.Append(0, []byte("FLUSHALL"))
 	n.repl.Stream.Append(&e)

@@ -164,6 +164,7 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 
 // awaitInitialAOF waits, at most for limit, for the rewrite that follows a full sync or turns the AOF on.
 func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
+	_ = n.aof.Flush(false) // makes the AOF notice a full sync that has just ended
 	if n.aof.Waiting() {
 		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
 		pollUntil(ctx, limit, func() bool { return !n.aof.Waiting() })
@@ -208,7 +209,10 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
 		err = n.lastSave()
 	}
 	if err == nil && o.Save != admin.SaveNever {
-		err = n.leaveCleanMark(v)
+		if err = n.leaveCleanMark(v); diskFull(err) { // the data is safe without the mark
+			n.log.Warn("The next start will count as one after a crash: {error}", zap.Error(err))
+			err = nil
+		}
 	}
 	if err != nil {
 		thaw()
@@ -222,6 +226,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 	if !v.AppendOnly {
 		return nil
 	}
+	_ = n.aof.Flush(false) // as in awaitInitialAOF; the next flush reports any error
 	if n.aof.Waiting() {
 		if !o.Force {
 			return errInitialAOF
@@ -230,10 +235,12 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 	}
 	n.log.Notice("Calling fsync() on the AOF file.")
 	n.aof.CancelRewrite(errEnding)
+	end := n.repl.Stream.End()
 	if err := n.aof.Flush(true); err != nil {
 		n.log.Warn("Fail to fsync the AOF file: {error}.", zap.Error(config.Strerror(err)))
 		return fmt.Errorf("the AOF file: %w", err)
 	}
+	n.saveResumePoint(v, end)
 	return nil
 }
 

@@ -47,7 +47,10 @@ func (n *Node) replTarget() repl.Target {
 			}
 			n.setLoading(&n.syncing, on)
 		},
-		Replaced: func() { n.disp.Changed(nowMs()) },
+		Replaced: func() {
+			n.resumePersistence()
+			n.disp.Changed(nowMs())
+		},
 		Pace: func() func() {
 			pace := n.loadPace()
 			return func() { _ = pace.Wait(context.Background()) } // it can only run out
@@ -68,5 +71,5 @@ func (n *Node) setLoading(flag *atomic.Bool, on bool) {
 func (n *Node) filling() bool { return n.loading() || n.repl.Status().Beside }
 
 // loading reports whether the data set is incomplete: a file is being loaded, or a full sync
-// in place of the old data.
-func (n *Node) loading() bool { return n.loadingNow.Load() || n.syncing.Load() }
+// in place of the old data, or the files were damaged and no full sync has replaced them yet.
+func (n *Node) loading() bool { return n.loadingNow.Load() || n.syncing.Load() || n.damaged.Load() }

@@ -40,14 +40,15 @@ type Engine struct {
 	storage Storage    // immutable
 	opts    atomic.Pointer[Options]
 
-	member       atomic.Pointer[Member] // whom our primary must be; nil: anybody
-	replica      atomic.Bool            // the journal relays; written by Resume, then under roleMu and all stripes
-	paused       atomic.Bool            // PauseFeed
-	frozen       atomic.Int32           // Freeze calls that have not been thawed
-	alone        atomic.Bool            // strict mode: see Alone. Written under mu
-	unapplied    atomic.Int64           // bytes of the primary's stream read while a pause keeps them from being applied
-	getackWanted atomic.Bool            // for Ship: somebody waits
-	sideGrace    atomic.Int64           // ns; see SetSideGrace
+	member       atomic.Pointer[Member]          // whom our primary must be; nil: anybody
+	ancestor     atomic.Pointer[rdb.Replication] // see SetAncestor; nil after a full sync
+	replica      atomic.Bool                     // the journal relays; written by Resume, then under roleMu and all stripes
+	paused       atomic.Bool                     // PauseFeed
+	frozen       atomic.Int32                    // Freeze calls that have not been thawed
+	alone        atomic.Bool                     // strict mode: see Alone. Written under mu
+	unapplied    atomic.Int64                    // bytes of the primary's stream read while a pause keeps them from being applied
+	getackWanted atomic.Bool                     // for Ship: somebody waits
+	sideGrace    atomic.Int64                    // ns; see SetSideGrace
 	pauseSyncs   atomic.Bool
 	good         atomic.Int32
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu

@@ -52,6 +52,7 @@ func (e *Engine) Register(s *stat.Section) {
 		h, _ := e.Stream.History()
 		return h.Second
 	})
+	s.Rows("the position of data that was loaded from an append only file without resuming replication", e.ancestorRows)
 	backlog := func(pick func(active bool, size, first, length int64) int64) func() int64 {
 		return func() int64 { return pick(e.Stream.Backlog()) }
 	}

@@ -90,8 +90,11 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 	}
 	src := &bulk{in: in, l: l, marked: marked, mark: mark, left: size}
 	if viaFile {
-		err = l.loadFile(src, id, offset)
+		if err = l.loadFile(src, id, offset); err != nil {
+			l.syncFailed(err)
+		}
 	} else {
+		l.preserveFiles(id, offset)
 		how := LoadAside
 		if h, _ := e.Stream.History(); inPlace {
 			how = LoadInPlace
@@ -207,6 +210,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		e.Stream.Reset(History{ID: id, ID2: NoID, Second: -1}, offset, true)
 		e.mu.Lock()
 		e.valid = true
+		e.ancestor.Store(nil)
 		e.Stream.Relay(db)
 		e.mu.Unlock()
 	})
@@ -230,6 +234,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 func (e *Engine) abandonHistory() {
 	e.mu.Lock()
 	e.valid, e.loaded = false, nil
+	e.ancestor.Store(nil)
 	e.mu.Unlock()
 }
 
@@ -256,6 +261,7 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("Write error or short write writing to the DB dump file needed for MASTER <-> REPLICA synchronization: %w", err)
 	}
+	l.preserveFiles(id, offset)
 	if err := l.keepFile(f, o.RDBPath); err != nil {
 		return err
 	}

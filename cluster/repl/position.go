@@ -9,7 +9,14 @@ import (
 // Position returns the replication position to store in a snapshot, or nil if there is none. On a replica
 // it is also nil during a batch, when the data is ahead of the offset; Quiesce prevents that.
 // REQUIRES: all stripes.
-func (e *Engine) Position() *rdb.Replication {
+func (e *Engine) Position() *rdb.Replication { return e.position(false) }
+
+// ResumePosition returns the position from which the current data may resume replication after a restart,
+// or nil. Unlike Position, it never vouches for a position that was only given to ResumeOffset.
+// REQUIRES: as Position.
+func (e *Engine) ResumePosition() *rdb.Replication { return e.position(true) }
+
+func (e *Engine) position(exact bool) *rdb.Replication {
 	replica := e.replica.Load()
 	if replica {
 		release, ok := e.Stream.TryQuiesce()
@@ -23,8 +30,13 @@ func (e *Engine) Position() *rdb.Replication {
 	backlog, _, _, _ := e.Stream.Backlog()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	switch l := e.loaded; {
-	case e.deps.ClusterMode && l != nil && l.id == h.ID && l.offset == off:
+	l := e.loaded
+	unchanged := l != nil && l.id == h.ID && l.offset == off
+	switch {
+	case unchanged && exact && len(e.replicas) > 0: // the replicas know the new ID
+	case unchanged && exact && !l.exact:
+		return nil
+	case unchanged && (exact || e.deps.ClusterMode):
 		return new(l.at)
 	case replica && !e.valid, !replica && !backlog:
 		return nil
@@ -51,7 +63,7 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	}
 	h, _ := e.Stream.History()
 	e.Stream.Reset(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
-	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset}
+	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true}
 	e.lonely = e.deps.Now()
 	return nil
 }
@@ -72,4 +84,5 @@ type loadedPosition struct {
 	at     rdb.Replication
 	id     string
 	offset int64
+	exact  bool // at came from Resume
 }

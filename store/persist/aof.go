@@ -82,7 +82,7 @@ type AOF struct {
 	// under it. Order: dirMu → stripes → mu.
 	dirMu sync.Mutex
 	dir   *aof.Dir
-	bad   error // immutable: why the manifest is no good; then the AOF stays off
+	bad   atomic.Pointer[error] // why the manifest is no good; then dir is nil and the AOF stays off
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -124,8 +124,10 @@ func NewAOF(o AOFOptions) *AOF {
 	if o.Observer == nil {
 		a.observer = callbacks{&a.o}
 	}
-	a.dir, a.bad = a.openDir()
-	a.bad = markCorrupt(a.bad)
+	var err error
+	if a.dir, err = a.openDir(); err != nil {
+		a.bad.Store(new(markCorrupt(err)))
+	}
 	close(a.ended)
 	a.durable.Store(-1)
 	return a
@@ -137,13 +139,18 @@ func (a *AOF) openDir() (*aof.Dir, error) {
 	return aof.OpenDir(a.o.FS, st.Dir, st.DirName, st.Filename)
 }
 
-// Bad returns the error from reading the manifest. The node must not start if there is one.
-func (a *AOF) Bad() error { return a.bad }
+// Bad returns the error from reading the manifest. The node must not serve data if there is one.
+func (a *AOF) Bad() error {
+	if err := a.bad.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // Present reports whether there is data to load: files of a manifest, or one of the time before
 // directories.
 func (a *AOF) Present() bool {
-	if a.bad != nil {
+	if a.Bad() != nil {
 		return true // something is there
 	}
 	a.dirMu.Lock()
@@ -368,7 +375,7 @@ func (a *AOF) Close() error {
 
 // Stamp lists the files and their sizes, so it changes with every write.
 func (a *AOF) Stamp() string {
-	if a.bad != nil {
+	if a.Bad() != nil {
 		return ""
 	}
 	a.dirMu.Lock()

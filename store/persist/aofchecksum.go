@@ -12,14 +12,13 @@ import (
 // maxJoinBytes is the largest write that is copied so that its checksum line needs no system call of its own.
 const maxJoinBytes = 64 << 10
 
-// keyedLog returns the file to append to at startup and its key, or 0 if it has none yet. PeekPosition needs the
-// key at the start of the file, so a file that another release began is followed by a new one. REQUIRES: dirMu.
+// keyedLog returns the file to append to at startup and its key, or 0 if it has none yet. REQUIRES: dirMu.
 func (a *AOF) keyedLog(log *aof.Log, st AOFSettings) (*aof.Log, aof.Key) {
 	if log.Size() == 0 || !st.RecordChecksums {
 		return log, 0
 	}
 	key, err := aof.Source{FS: a.o.FS, Path: log.Path, Size: log.Size()}.Key()
-	if err != nil || key != 0 || !st.Positions {
+	if err != nil || key != 0 || !st.KeyAtStart {
 		return log, key
 	}
 	next, err := a.dir.NewIncr()

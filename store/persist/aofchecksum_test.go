@@ -288,3 +288,14 @@ func FuzzChecksummedAOF(f *testing.F) {
 		_, _ = aof.Source{FS: d, Path: firstIncr, Size: int64(len(value))}.PeekPosition() // must not panic
 	})
 }
+
+// A shutdown relies on this: after Flush, files that a full sync has outdated do not count as complete.
+func TestFlushNoticesAFullSync(t *testing.T) {
+	for range 20 {
+		w := checkedWorld(t, disktest.New())
+		w.commit("k", "v")
+		w.journal.Reset(journal.History{ID: "other"}, 5, true)
+		require.NoError(t, w.aof.Flush(true))
+		require.True(t, w.aof.Waiting())
+	}
+}

@@ -58,6 +58,9 @@ type AOFLoadResult struct {
 // Load loads the append only file into an empty store that no client sees, through loader for progress. When
 // it fails the store is empty. The error is ErrNoAOF when there is none.
 func (a *AOF) Load(ctx context.Context, loader *Loader, o AOFLoad) (got AOFLoadResult, err error) {
+	if err := a.Bad(); err != nil {
+		return got, err
+	}
 	a.dirMu.Lock()
 	defer a.dirMu.Unlock()
 	migrated, err := a.dir.Upgrade()

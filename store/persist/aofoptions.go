@@ -33,6 +33,7 @@ type AOFSettings struct {
 	Timestamps             bool  // aof-timestamp-enabled
 	Positions              bool  // record replication positions; needs AOFOptions.Journal
 	RecordChecksums        bool  // write checksum annotations; Checksum is for a base in RDB form
+	KeyAtStart             bool  // Open begins a new file if the last one does not start with a checksum key, which PeekPosition needs
 	KeepHistory            bool  // aof-disable-auto-gc
 	Compress, Checksum     bool
 	Policy                 store.Policy

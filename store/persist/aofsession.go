@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,10 +111,15 @@ func (s *session) requestFlush(sync bool) error {
 	c := flushRequest{sync, make(chan error, 1)}
 	select {
 	case s.flushes <- c:
-		return <-c.done
 	case <-s.done:
 		return nil
 	}
+	err := <-c.done
+	if errors.Is(err, errNewHistory) {
+		<-s.done // so that the caller finds the AOF waiting for a new base
+		return nil
+	}
+	return err
 }
 
 func (s *session) run() {

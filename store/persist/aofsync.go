@@ -96,7 +96,11 @@ func (s *session) sync() (more bool) {
 func (s *session) flush(sync bool) error {
 	s.lastFail = time.Time{} // try now
 	for end := s.a.journal.Total(); ; {
-		if _, more := s.write(end, false); !more || s.at.total >= end {
+		alive, more := s.write(end, false)
+		if !alive {
+			return errNewHistory
+		}
+		if !more || s.at.total >= end {
 			break
 		}
 	}

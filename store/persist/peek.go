@@ -17,8 +17,8 @@ import (
 // The position is nil if it is unknown or there is no AOF (see Present). Most of the data is not verified, so
 // Load can still fail.
 func (a *AOF) PeekPosition() (*rdb.Replication, error) {
-	if a.bad != nil {
-		return nil, a.bad
+	if err := a.Bad(); err != nil {
+		return nil, err
 	}
 	for _, path := range slices.Backward(a.Paths()) {
 		at, err := peekFile(a.o.FS, path)
