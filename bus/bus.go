@@ -26,7 +26,7 @@
 //	accept, record of 3 members                   262
 //	node row alone                                111
 //	table hashes (64 buckets)                     630
-//	publish, 16-byte channel, 64-byte payload     137
+//	publish, 16-byte channel, 64-byte payload     138
 package bus
 
 import (

@@ -433,6 +433,17 @@ type Publish struct {
 	// Total is the length of all, At where this part begins. Total 0: Payload is all.
 	Total uint32
 	At    uint32
+	// Span is set, and Total is the largest uint32, if the channel's name or the payload is too long for the fields above. Releases
+	// before 0.3.0 discard such parts.
+	Span *PublishSpan
+}
+
+// PublishSpan locates a part within the concatenation of a channel's name and a payload.
+type PublishSpan struct {
+	_struct bool   `codec:",toarray"`
+	Channel uint64 // length of the name
+	Total   uint64
+	At      uint64
 }
 
 // Interest tells a node that publishes which messages the sender has subscribers for. It holds

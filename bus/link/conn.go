@@ -57,6 +57,8 @@ type conn struct {
 
 	quiet atomic.Int32 // pulses since something was sent; see Net.Pulse
 
+	lastFrameMs atomic.Int64 // when a pub/sub connection last received a frame, Unix ms
+
 	ended struct {
 		sync.Once
 		why error // readable once done is closed
@@ -121,7 +123,7 @@ func (c *conn) run() bool {
 	}
 	c.close(err)
 	<-written
-	n.dropBox(c.box)
+	n.dropBox(c.box, c.peer.ID, c.ended.why)
 	n.unregister(c.node, c)
 	n.sync(c.node, c, c.ended.why)
 	n.leave(c.node)
@@ -140,6 +142,9 @@ func (c *conn) readLoop() error {
 			continue
 		}
 		c.useful = true
+		if c.peer.Purpose == ForPubSub {
+			c.lastFrameMs.Store(time.Now().UnixMilli())
+		}
 		c.net.Stats.FramesIn.Inc()
 		c.net.opts.Owner.Frame(c.peer, c.peer.Purpose, frame)
 		if cap(c.rbuf) > keptBuffer {
@@ -314,12 +319,22 @@ type outbox struct {
 	queues [numChannels]queue
 	lost   int64
 	closed bool
+
+	waiters []func() // see Net.AwaitRoom
 }
 
 type queue struct {
 	frames [][]byte
 	head   int
 	bytes  int // of frames[head:]
+}
+
+func (q *queue) push(frame []byte) {
+	if q.head > 0 && q.head == len(q.frames) {
+		q.frames, q.head = q.frames[:0], 0
+	}
+	q.frames = append(q.frames, frame)
+	q.bytes += len(frame)
 }
 
 func newOutbox(budget *[numChannels]atomic.Int64) *outbox {
@@ -335,11 +350,7 @@ func (b *outbox) add(ch Channel, frame []byte) (fits, open bool) {
 		b.mu.Unlock()
 		return false, open
 	}
-	if q.head > 0 && q.head == len(q.frames) {
-		q.frames, q.head = q.frames[:0], 0
-	}
-	q.frames = append(q.frames, frame)
-	q.bytes += len(frame)
+	q.push(frame)
 	b.mu.Unlock()
 	b.poke()
 	return true, true
@@ -366,6 +377,7 @@ func (b *outbox) take() []byte {
 		q.frames[q.head] = nil
 		q.head++
 		q.bytes -= len(frame)
+		b.releaseLocked()
 		// What was taken stays in the slice's front until it is half of it, so that a queue that never empties
 		// does not grow for ever.
 		if q.head == len(q.frames) && cap(q.frames) > 1024 {
@@ -401,5 +413,6 @@ func (b *outbox) close() (lost [numChannels]loss) {
 		lost[i] = loss{len(q.frames) - q.head, q.bytes}
 		*q = queue{}
 	}
+	b.releaseLocked()
 	return lost
 }

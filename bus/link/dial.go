@@ -156,7 +156,7 @@ func (t *target) giveUp() {
 	t.net.mu.Lock()
 	defer t.net.mu.Unlock()
 	if nd := t.net.mu.nodes[t.want.ID]; nd != nil && nd.pubbox != nil {
-		t.net.dropBox(nd.pubbox)
+		t.net.dropBox(nd.pubbox, nd.id, errUnreachable)
 		nd.pubbox = nil
 	}
 }

@@ -46,6 +46,9 @@ const (
 	// Rejected: a connection from or to Host was refused for Reason. Told once per host and reason until a
 	// connection with that host succeeds.
 	Rejected
+	// MessagesDropped: published messages for Node were discarded because of Err. Frames and Bytes are what was queued; they are
+	// zero if the messages could not be queued at all.
+	MessagesDropped
 )
 
 // Event is something an operator may want to know.
@@ -54,6 +57,9 @@ type Event struct {
 	Reason Reason
 	Host   string // the far end's address without port, for Rejected; the dialed address when we dialed
 	Err    error
+
+	Node          bus.NodeID
+	Frames, Bytes int
 }
 
 // Why a connection ended, besides network errors.
@@ -69,7 +75,8 @@ var (
 	ErrStuck      = errors.New("link: write timeout")
 	ErrFrame      = errors.New("link: bad frame")
 
-	errProbe = errors.New("link: the connection was a probe")
+	errUnreachable = errors.New("link: no connection could be made")
+	errProbe       = errors.New("link: the connection was a probe")
 )
 
 // refusal is the error of a handshake that was understood and refused, by us or by the far end.
@@ -98,19 +105,23 @@ const maxTold = 1024
 // reject counts a refusal and tells it, once.
 func (n *Net) reject(reason Reason, host string, err error) {
 	n.Stats.Rejects[reason].Inc()
-	key := host + " " + reason.String()
-	n.mu.Lock()
-	known := n.mu.told[key]
-	if !known {
-		if len(n.mu.told) >= maxTold {
-			clear(n.mu.told)
-		}
-		n.mu.told[key] = true
-	}
-	n.mu.Unlock()
-	if !known {
+	if n.firstTime(host + " " + reason.String()) {
 		n.opts.Events(Event{Kind: Rejected, Reason: reason, Host: host, Err: err})
 	}
+}
+
+// firstTime records that an event has been reported, and returns false if it had been already.
+func (n *Net) firstTime(key string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.mu.told[key] {
+		return false
+	}
+	if len(n.mu.told) >= maxTold {
+		clear(n.mu.told)
+	}
+	n.mu.told[key] = true
+	return true
 }
 
 // forgive forgets what was told about a host with which a connection now stands.

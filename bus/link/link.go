@@ -23,7 +23,8 @@
 //
 // Nothing a stranger sends is kept: before a connection is authenticated at most 441 bytes are read from it, into a
 // fixed buffer, within HandshakeTimeout, on at most MaxHandshakes connections at once. A frame's length is checked before its bytes
-// are read. Each outgoing queue has a byte budget; a frame that does not fit is dropped and counted. Dials are spaced by an
+// are read. Each outgoing queue has a byte budget; a frame that does not fit is dropped and counted, except by Queue,
+// which asks its caller to wait instead (flow.go). Dials are spaced by an
 // exponential backoff with jitter. Strangers, wrong versions and rubbish are dropped, counted, and told once (Event).
 //
 // # Concurrency
@@ -176,7 +177,7 @@ const defaultMaxHandshakes = 64
 // Descriptors returns how many connections a Net with default options can have open for a number of peers.
 func Descriptors(peers int) int { return defaultMaxHandshakes + maxProbes + peers*int(numPurposes) }
 
-var defaultBudget = [numChannels]int{Control: 4 << 20, Bulk: 8 << 20, PubSub: 32 << 20}
+var defaultBudget = [numChannels]int{Control: 4 << 20, Bulk: 8 << 20, PubSub: 8 << 20}
 
 func (o Options) withDefaults() Options {
 	defDur := func(d *time.Duration, v time.Duration) {
@@ -510,22 +511,26 @@ func (n *Net) Send(to bus.NodeID, ch Channel, frame []byte) bool {
 	if len(frame) == 0 || len(frame) > bus.MaxFrame {
 		panic(fmt.Sprintf("link: frame of %d bytes", len(frame)))
 	}
+	box := n.boxFor(to, ch)
+	if box == nil {
+		n.dropped(ch, 1, len(frame))
+		return false
+	}
+	return n.queue(box, ch, frame)
+}
+
+// boxFor returns the queue that takes a channel's frames for a node, or nil.
+func (n *Net) boxFor(to bus.NodeID, ch Channel) (box *outbox) {
 	n.mu.Lock()
-	nd := n.mu.nodes[to]
-	var box *outbox
-	if nd != nil {
+	defer n.mu.Unlock()
+	if nd := n.mu.nodes[to]; nd != nil {
 		if c := nd.conns[ch.purpose()]; c != nil {
 			box = c.box
 		} else if ch == PubSub && nd.conns[ForControl] != nil {
 			box = n.pubboxLocked(nd)
 		}
 	}
-	n.mu.Unlock()
-	if box == nil {
-		n.dropped(ch, 1, len(frame))
-		return false
-	}
-	return n.queue(box, ch, frame)
+	return box
 }
 
 func (n *Net) queue(box *outbox, ch Channel, frame []byte) bool {
@@ -680,6 +685,7 @@ func (n *Net) register(c *conn) (*node, error) {
 	n.Stats.Links.Add(1)
 	nd.conns[p], c.since = c, time.Now()
 	nd.users++
+	delete(n.mu.told, unreachableKey(nd.id))
 	if p == ForPubSub && nd.pubbox != nil {
 		c.box, nd.pubbox = nd.pubbox, nil
 	}
@@ -737,15 +743,19 @@ func (n *Net) leave(nd *node) {
 func (n *Net) releaseLocked(nd *node) {
 	if nd.users == 0 && nd.conns == [numPurposes]*conn{} {
 		if nd.pubbox != nil {
-			n.dropBox(nd.pubbox)
+			n.dropBox(nd.pubbox, nd.id, errUnreachable)
 		}
 		delete(n.mu.nodes, nd.id)
 	}
 }
 
-func (n *Net) dropBox(box *outbox) {
-	for ch, d := range box.close() {
+func (n *Net) dropBox(box *outbox, id bus.NodeID, why error) {
+	lost := box.close()
+	for ch, d := range lost {
 		n.dropped(Channel(ch), d.frames, d.bytes)
+	}
+	if d := lost[PubSub]; d.frames > 0 {
+		n.opts.Events(Event{Kind: MessagesDropped, Node: id, Frames: d.frames, Bytes: d.bytes, Err: why})
 	}
 }
 

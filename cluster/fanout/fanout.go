@@ -20,16 +20,16 @@
 //     whichever side, everything is sent again. (knowledge is compared with Links.Standing)
 //  2. A node announces a wider Interest before the subscription that needs it is confirmed, to
 //     every peer that has had one, and the confirmation waits for all their acknowledgements. (Claim)
-//  3. A peer that does not acknowledge within ackWait loses the connection, and with it, by rule
-//     1, the narrow Interest.
+//  3. The wait ends after ackWait, or after ackWaitBusy on a connection that is carrying messages. The peer keeps its
+//     connection and reads the Interest when it resumes; until then it may leave out messages for the new subscription.
 //
 // A narrower Interest needs none of this. A subscription made inside MULTI cannot wait; there a
 // message published elsewhere before the acknowledgements may be missed.
 //
 // # Bounds
 //
-// What waits for a peer is bounded by the budget of the link's pub/sub queue; what does not fit is
-// dropped and counted, as is a message longer than maxMessage. One unfinished long message is kept
+// When the queue for a peer exceeds its budget, the publisher waits (flow.go), so each publisher can add at most one
+// request's messages to it. Messages are dropped only with their connection. One unfinished long message is kept
 // per connection.
 //
 // # Concurrency
@@ -40,7 +40,6 @@
 package fanout
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -53,14 +52,10 @@ const (
 	buckets = 4096
 	// maxBuckets is the number of buckets from which on a node wants all messages.
 	maxBuckets = 1024
-	// partBytes is the longest part of a payload that travels in one frame.
-	partBytes = 512 << 10
-	// maxMessage bounds channel and payload of a message that travels between nodes.
-	maxMessage = 32 << 20
-	// maxChannel bounds the channel's name alone: it is in every part.
-	maxChannel = 256 << 10
 	// ackWait is how long a confirmation waits for a peer.
 	ackWait = time.Second
+	// ackWaitBusy replaces ackWait while messages may be ahead of the Interest or its acknowledgement in the network.
+	ackWaitBusy = 10 * time.Second
 	// lookEvery is how often it is looked whether a peer that is waited for is still connected.
 	lookEvery = 50 * time.Millisecond
 )
@@ -79,9 +74,11 @@ type Links interface {
 	Break(serial uint64, id bus.NodeID)
 }
 
-// Options make a Fanout. All are needed.
+// Options make a Fanout. All but Flow are needed.
 type Options struct {
 	Links Links
+	// Flow lets publishers wait for slow peers. Without it, messages that Links.Send refuses are dropped.
+	Flow Flow
 	// Peers calls f for the other nodes, with sharded those of this node's shard only.
 	Peers func(sharded bool, f func(bus.NodeID))
 	// Deliver gives a message to this node's subscribers.
@@ -92,13 +89,14 @@ type Options struct {
 type Stats struct {
 	Sent       stat.Counter // messages sent, per receiver
 	Spared     stat.Counter // not sent, since the node has no subscriber for them
-	Dropped    stat.Counter // not sent for want of a connection or of room
+	Dropped    stat.Counter // not sent for want of a connection
+	Throttled  stat.Counter // times that a publisher had to wait
 	Received   stat.Counter
 	Unwanted   stat.Counter // received, and no subscriber had announced them
 	Torn       stat.Counter // parts of long messages whose other parts did not come
 	Announced  stat.Counter // interests sent
 	Waits      stat.Counter // subscriptions that waited for acknowledgements
-	Unanswered stat.Counter // connections broken for a missing acknowledgement
+	Unanswered stat.Counter // peers that did not acknowledge in time
 }
 
 // Fanout is one node's part in it.
@@ -126,17 +124,11 @@ type interest struct {
 	bits   []byte
 }
 
-// assembly is a long message that has not come whole.
-type assembly struct {
-	channel []byte
-	payload []byte
-	total   int
-	sharded bool
-	from    bus.NodeID
-}
-
 // New makes a Fanout.
 func New(o Options) *Fanout {
+	if o.Flow == nil {
+		o.Flow = noFlow{o.Links}
+	}
 	f := &Fanout{opt: o}
 	f.mine.f = f
 	f.mine.announced = make([]byte, buckets/8)
@@ -156,50 +148,6 @@ func bucket(name []byte) int {
 }
 
 func has(bits []byte, b int) bool { return bits[b>>3]&(1<<(b&7)) != 0 }
-
-// Publish sends a message to the other nodes that may have subscribers. It keeps neither slice.
-func (f *Fanout) Publish(channel, payload []byte, sharded bool) {
-	var frames [][]byte
-	b := bucket(channel)
-	f.opt.Peers(sharded, func(id bus.NodeID) {
-		if !sharded && !f.wants(id, b) {
-			f.Stats.Spared.Inc()
-			return
-		}
-		if frames == nil {
-			frames = f.encode(channel, payload, sharded)
-		}
-		if len(frames) == 0 {
-			f.Stats.Dropped.Inc()
-			return
-		}
-		for _, frame := range frames {
-			if !f.opt.Links.Send(id, frame) {
-				f.Stats.Dropped.Inc()
-				return
-			}
-		}
-		f.Stats.Sent.Inc()
-	})
-}
-
-// encode returns the frames of a message, empty if it is too long.
-func (f *Fanout) encode(channel, payload []byte, sharded bool) [][]byte {
-	if len(channel) > maxChannel || len(channel)+len(payload) > maxMessage {
-		return [][]byte{}
-	}
-	if len(channel)+len(payload) <= partBytes {
-		return [][]byte{f.opt.Links.Encode(&bus.Publish{Channel: channel, Payload: payload, Sharded: sharded})}
-	}
-	var frames [][]byte
-	for at := 0; at < len(payload); at += partBytes {
-		part := payload[at:min(at+partBytes, len(payload))]
-		frames = append(frames, f.opt.Links.Encode(&bus.Publish{
-			Channel: channel, Payload: part, Sharded: sharded, Total: uint32(len(payload)), At: uint32(at),
-		}))
-	}
-	return frames
-}
 
 // wants reports whether a message of bucket b must be sent to a peer.
 func (f *Fanout) wants(id bus.NodeID, b int) bool {
@@ -226,47 +174,18 @@ func (f *Fanout) Received(from bus.NodeID, serial uint64, body bus.Body) bool {
 }
 
 func (f *Fanout) published(from bus.NodeID, serial uint64, m *bus.Publish) {
-	if !m.Sharded {
+	if !m.Sharded && m.Span == nil {
 		f.mine.inform(from, serial, bucket(m.Channel))
 	}
-	payload := m.Payload
+	channel, payload := m.Channel, m.Payload
 	if m.Total > 0 {
 		var whole bool
-		if payload, whole = f.join(from, serial, m); !whole {
+		if channel, payload, whole = f.join(from, serial, m); !whole {
 			return
 		}
 	}
 	f.Stats.Received.Inc()
-	f.opt.Deliver(m.Channel, payload, m.Sharded)
-}
-
-// join puts a part to those that came before. It returns the payload when it is whole.
-func (f *Fanout) join(from bus.NodeID, serial uint64, m *bus.Publish) ([]byte, bool) {
-	f.parts.Lock()
-	defer f.parts.Unlock()
-	a := f.parts.open[serial]
-	if m.At == 0 {
-		if a != nil {
-			f.Stats.Torn.Inc()
-			delete(f.parts.open, serial)
-		}
-		if int(m.Total) > maxMessage {
-			f.Stats.Torn.Inc()
-			return nil, false
-		}
-		a = &assembly{channel: m.Channel, total: int(m.Total), sharded: m.Sharded, from: from}
-		f.parts.open[serial] = a
-	} else if a == nil || len(a.payload) != int(m.At) || a.total != int(m.Total) || !slices.Equal(a.channel, m.Channel) {
-		f.Stats.Torn.Inc()
-		delete(f.parts.open, serial)
-		return nil, false
-	}
-	a.payload = append(a.payload, m.Payload...)
-	if len(a.payload) < a.total {
-		return nil, false
-	}
-	delete(f.parts.open, serial)
-	return a.payload, len(a.payload) == a.total
+	f.opt.Deliver(channel, payload, m.Sharded)
 }
 
 // adopt takes over what a peer wants and says so. Whatever is published here afterwards obeys it.

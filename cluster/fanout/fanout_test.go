@@ -218,7 +218,7 @@ func TestKnowledgeEndsWithItsConnection(t *testing.T) {
 	require.Len(t, sub.got, 1, "and sends everything again")
 }
 
-// A peer that does not answer costs a second, and its connection.
+// A peer that does not answer delays one subscription by a second, and keeps its connection.
 func TestSilentPeer(t *testing.T) {
 	w := newNet(t, 2)
 	pub, sub := w.nodes[0], w.nodes[1]
@@ -231,6 +231,9 @@ func TestSilentPeer(t *testing.T) {
 	<-ready
 	require.GreaterOrEqual(t, time.Since(began), ackWait)
 	require.EqualValues(t, 1, sub.f.Stats.Unanswered.Load())
+	require.Nil(t, sub.f.Claim(channel.Channel, [][]byte{[]byte("b")}))
+	require.NotZero(t, sub.Standing(id(0)))
+	w.flow()
 	sub.r.NewSubscriber(sub).Join(channel.Channel, names[0])
 	pub.f.Publish(names[0], []byte("y"), false)
 	w.flow()
@@ -276,8 +279,12 @@ func TestLongMessages(t *testing.T) {
 	w.flow()
 	require.Len(t, sub.got, 3)
 	require.Positive(t, sub.f.Stats.Torn.Load())
-	pub.f.Publish([]byte("a"), make([]byte, maxMessage+1), false)
-	require.EqualValues(t, 1, pub.f.Stats.Dropped.Load())
+	pub.f.Publish(long, []byte("to a long name"), false)
+	w.flow()
+	require.Len(t, sub.got, 4)
+	require.Contains(t, sub.got[3], string(long))
+	require.Contains(t, sub.got[3], "to a long name")
+	require.Zero(t, pub.f.Stats.Dropped.Load())
 }
 
 // Whatever the order in which frames travel, connections break and clients come and go: a message

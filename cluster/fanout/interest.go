@@ -31,15 +31,16 @@ type mine struct {
 
 // peer is a node that has been told over one connection.
 type peer struct {
-	serial uint64
-	acked  uint64
-	told   time.Time // when it was sent an Interest last
+	serial  uint64
+	acked   uint64
+	told    time.Time // when it was sent an Interest last
+	overdue bool      // it missed a deadline, and is not waited for until it answers
 }
 
 // waiter wants every informed peer to know version ver.
 type waiter struct {
 	ver   uint64
-	until time.Time
+	since time.Time
 	ready func()
 }
 
@@ -89,7 +90,7 @@ func (f *Fanout) Claim(k channel.Kind, names [][]byte) func(ready func()) {
 	}
 	return func(ready func()) {
 		m.mu.Lock()
-		m.waiting = append(m.waiting, waiter{ver, time.Now().Add(ackWait), ready})
+		m.waiting = append(m.waiting, waiter{ver, time.Now(), ready})
 		if !m.looking {
 			m.looking = true
 			time.AfterFunc(lookEvery, m.look)
@@ -204,7 +205,7 @@ func (m *mine) inform(id bus.NodeID, serial uint64, b int) {
 func (m *mine) acknowledged(id bus.NodeID, serial, ver uint64) {
 	m.mu.Lock()
 	if p := m.informed[id]; p != nil && p.serial == serial {
-		p.acked = max(p.acked, ver)
+		p.acked, p.overdue = max(p.acked, ver), false
 	}
 	m.mu.Unlock()
 	m.settle()
@@ -214,7 +215,7 @@ func (m *mine) acknowledged(id bus.NodeID, serial, ver uint64) {
 // version ver.
 func (m *mine) knownLocked(ver uint64) bool {
 	for id, p := range m.informed {
-		if p.acked >= ver {
+		if p.acked >= ver || p.overdue {
 			continue
 		}
 		if p.serial == m.f.opt.Links.Standing(id) {
@@ -243,12 +244,12 @@ func (m *mine) settle() {
 // look sees to it that nobody waits for a peer that is gone or does not answer.
 func (m *mine) look() {
 	m.mu.Lock()
-	if len(m.waiting) > 0 && time.Now().After(m.waiting[0].until) {
+	if len(m.waiting) > 0 && time.Since(m.waiting[0].since) > ackWait {
+		patient := time.Since(m.waiting[0].since) < ackWaitBusy
 		for id, p := range m.informed {
-			if p.acked < m.waiting[0].ver {
+			if p.acked < m.waiting[0].ver && !p.overdue && !(patient && m.f.opt.Flow.Busy(id, ackWait)) {
 				m.f.Stats.Unanswered.Inc()
-				m.f.opt.Links.Break(p.serial, id)
-				delete(m.informed, id)
+				p.overdue = true
 			}
 		}
 	}

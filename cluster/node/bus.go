@@ -228,6 +228,10 @@ func (n *Node) linkEvent(e link.Event) {
 	switch e.Kind {
 	case link.Unauthenticated:
 		n.log.Notice("The cluster bus has no authentication (no cluster-bus-secret or password). It accepts new nodes from loopback addresses and, unless protected mode applies, from private ones")
+	case link.MessagesDropped:
+		n.fanout.Stats.Dropped.Add(int64(e.Frames))
+		n.log.Warn("Dropping published messages for node {peer_id}, which is not reading them ({bytes} bytes were queued): {error}",
+			zap.Stringer("peer_id", e.Node), zap.Int("bytes", e.Bytes), zap.Error(e.Err))
 	case link.Rejected:
 		if e.Reason == link.Silent { // somebody looked whether the port answers, as `cluster create` does
 			n.log.Detail("Cluster bus connection with {peer_addr} closed before the handshake: {error}",

@@ -37,7 +37,7 @@ func (n *Node) newChannels(clustered bool) {
 		n.channels = channel.New(nil)
 		return
 	}
-	n.fanout = fanout.New(fanout.Options{Links: pubLinks{n}, Peers: n.peers, Deliver: n.deliver})
+	n.fanout = fanout.New(fanout.Options{Links: pubLinks{n}, Flow: pubLinks{n}, Peers: n.peers, Deliver: n.deliver})
 	n.channels = channel.New(n.fanout)
 	n.rerouted = make(chan struct{}, 1)
 }
@@ -90,7 +90,17 @@ func (l pubLinks) Send(to bus.NodeID, frame []byte) bool {
 }
 
 func (l pubLinks) SendOver(serial uint64, to bus.NodeID, frame []byte) bool {
-	return l.n.wire.net.SendOver(serial, to, link.PubSub, frame)
+	return l.n.wire.net.SendAhead(serial, to, frame)
+}
+
+func (l pubLinks) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
+	return l.n.wire.net.Queue(to, frames)
+}
+
+func (l pubLinks) AwaitRoom(to bus.NodeID, ready func()) { l.n.wire.net.AwaitRoom(to, ready) }
+
+func (l pubLinks) Busy(id bus.NodeID, within time.Duration) bool {
+	return l.n.wire.net.Busy(id, within)
 }
 
 func (l pubLinks) Standing(id bus.NodeID) uint64 { return l.n.wire.net.Serial(id, link.ForPubSub) }
@@ -135,13 +145,15 @@ func (n *Node) infoFanout(s *stat.Section) {
 	f := &n.fanout.Stats
 	s.Counted("cluster_pubsub_sent", "published messages sent, per receiving node", &f.Sent)
 	s.Counted("cluster_pubsub_spared", "published messages not sent to a node without subscribers", &f.Spared)
-	s.Counted("cluster_pubsub_dropped", "published messages dropped because a link was down or full", &f.Dropped)
+	s.Counted("cluster_pubsub_dropped", "published messages, or parts of long ones, dropped because a link was down", &f.Dropped)
+	s.Counted("cluster_pubsub_throttled", "times that a publisher waited for another node", &f.Throttled)
+	s.Int("cluster_pubsub_queued_bytes", "published messages queued for other nodes, per receiving node", stat.Gauge, n.wire.net.QueuedMessageBytes)
 	s.Counted("cluster_pubsub_received", "published messages received from other nodes", &f.Received)
 	s.Counted("cluster_pubsub_unwanted", "messages received for channels without subscribers", &f.Unwanted)
 	s.Counted("cluster_pubsub_torn", "fragmented messages that arrived incomplete", &f.Torn)
 	s.Counted("cluster_pubsub_announced", "subscription updates sent to other nodes", &f.Announced)
 	s.Counted("cluster_pubsub_waits", "subscriptions that waited for acknowledgement by other nodes", &f.Waits)
-	s.Counted("cluster_pubsub_unanswered", "connections given up for a missing acknowledgement", &f.Unanswered)
+	s.Counted("cluster_pubsub_unanswered", "nodes that did not acknowledge a subscription in time", &f.Unanswered)
 }
 
 // events publishes keyspace events to this node's own subscribers.

@@ -62,14 +62,15 @@ func TestPublishReachesAllNodes(t *testing.T) {
 	require.NoError(t, c.SPublish(ctx, "orders", "one").Err())
 	require.Equal(t, "orders one", next(shard))
 
-	// What may wait for another node is bounded, and the bound holds as soon as it is set.
+	// The queue limit applies as soon as it is set. It delays the publisher and drops nothing.
 	other := g.nodes[0]
 	if other.try("PUBSUB", "NUMSUB", "news") != "[news 0]" {
 		other = g.nodes[1]
 	}
 	require.Equal(t, "OK", other.try("CONFIG", "SET", "cluster-link-sendbuf-limit", 10))
 	other.try("PUBLISH", "news", "too long for ten bytes")
-	require.Equal(t, "1", other.cluster("total_cluster_links_buffer_limit_exceeded"))
+	require.NotEqual(t, "0", other.cluster("total_cluster_links_buffer_limit_exceeded"))
+	require.Equal(t, "news too long for ten bytes", next(sub))
 	require.Equal(t, "OK", other.try("CONFIG", "SET", "cluster-link-sendbuf-limit", 0))
 	other.try("PUBLISH", "news", "short")
 	require.Equal(t, "news short", next(sub))

@@ -49,6 +49,7 @@ type Conn struct {
 	unauth      bool
 	noIdle      bool
 	paused      int   // depth of Pause
+	throttled   bool  // see Throttle
 	closeWhy    error // set: in loop.toClose
 	afterReply  error // set: close for this reason once everything is sent; no more input is executed
 	gone        bool  // Closed was called, or is being called

@@ -315,6 +315,8 @@ func (p *poller) close() {
 type fdSocket struct {
 	num  int
 	poll *poller
+
+	ignoresInput, awaitsWrite bool // owned by the loop
 }
 
 func (s *fdSocket) fd() int { return s.num }
@@ -365,8 +367,21 @@ func ioResult(call string, res int32) (int, error) {
 }
 
 func (s *fdSocket) wantWrite(on bool) error {
+	s.awaitsWrite = on
+	return s.rewatch()
+}
+
+func (s *fdSocket) wantRead(on bool) error {
+	s.ignoresInput = !on
+	return s.rewatch()
+}
+
+func (s *fdSocket) rewatch() error {
 	events := uint32(unix.EPOLLIN)
-	if on {
+	if s.ignoresInput {
+		events = unix.EPOLLET // a hangup cannot be masked, and would otherwise be reported in every round
+	}
+	if s.awaitsWrite {
 		events |= unix.EPOLLOUT
 	}
 	return s.poll.ctl(unix.EPOLL_CTL_MOD, s.num, events, s.poll.table[s.num].gen)

@@ -20,6 +20,8 @@ type socket interface {
 	write(p []byte) (n int, err error)
 	// wantWrite says whether the loop wants to hear when write can go on.
 	wantWrite(on bool) error
+	// wantRead says whether the loop wants to hear when there is input. It does at first.
+	wantRead(on bool) error
 	// forget takes the socket out of the loop's sight; after that close and detach may follow.
 	forget()
 	close()

@@ -140,6 +140,9 @@ func (s *streamSocket) write(p []byte) (int, error) {
 	return n, nil
 }
 
+// wantRead has nothing to do: the reading goroutine stops when its buffer is full.
+func (s *streamSocket) wantRead(bool) error { return nil }
+
 func (s *streamSocket) wantWrite(on bool) error {
 	s.mu.Lock()
 	s.want = on

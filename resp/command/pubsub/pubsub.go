@@ -39,6 +39,12 @@ type Others interface {
 	Release(k channel.Kind, names [][]byte)
 }
 
+// throttlingOthers are Others that apply backpressure.
+type throttlingOthers interface {
+	// Offer is Publish. Unless it returns nil, the publisher must pause until the returned function calls ready.
+	Offer(name, payload []byte, sharded bool) (await func(ready func()))
+}
+
 type family struct{ Deps }
 
 // Commands are the entries of the family.
@@ -236,23 +242,50 @@ func (f *family) unsubscribe(k channel.Kind) func(*command.Ctx) {
 
 func (f *family) publish(c *command.Ctx) {
 	n := f.Channels().Publish(f.Origin(c), c.Argv[1], c.Argv[2])
-	f.pass(c, false)
-	c.Out.Int(int64(n))
+	f.pass(c, false, int64(n))
 }
 
 func (f *family) spublish(c *command.Ctx) {
 	n := f.Channels().PublishShard(f.Origin(c), c.Argv[1], c.Argv[2])
-	f.pass(c, true)
-	c.Out.Int(int64(n))
+	f.pass(c, true, int64(n))
 }
 
-// pass hands a message on to other nodes.
-func (f *family) pass(c *command.Ctx, sharded bool) {
-	if f.Others != nil {
-		f.Others.Publish(c.Argv[1], c.Argv[2], sharded)
-	} else {
+// pass hands a message on to other nodes, and replies with the number of local receivers.
+func (f *family) pass(c *command.Ctx, sharded bool, receivers int64) {
+	switch others := f.Others.(type) {
+	case nil:
 		c.Propagate()
+	case throttlingOthers:
+		if await := others.Offer(c.Argv[1], c.Argv[2], sharded); await != nil && throttle(c, await, receivers) {
+			return
+		}
+	default:
+		others.Publish(c.Argv[1], c.Argv[2], sharded)
 	}
+	c.Out.Int(receivers)
+}
+
+// throttle stops reading from a publisher until await is done. Outside a transaction or script it also defers the reply, which
+// slows clients that connect for each message, and then returns true.
+func throttle(c *command.Ctx, await func(ready func()), receivers int64) (deferred bool) {
+	conn, ok := c.Conn.(command.Throttler)
+	if !ok {
+		return false
+	}
+	release := conn.Throttle()
+	if release == nil {
+		return false
+	}
+	if c.Nested > 0 {
+		await(release)
+		return false
+	}
+	ticket := c.Park(command.Park{})
+	await(func() {
+		ticket.Finish(func(w *resp.Writer) { w.Int(receivers) })
+		release()
+	})
+	return true
 }
 
 func (f *family) names(k channel.Kind) func(*command.Ctx) {
