@@ -68,27 +68,6 @@ func (n *Node) sampleMemory() {
 	n.sample.p.Store(sum)
 }
 
-// besidesNow is what counts towards maxmemory beside the keyspace: what used_memory says the
-// process itself, its clients, their subscriptions and the backlog take.
-func (n *Node) besidesNow() int64 { return n.besides.Load() + n.srv.ClientBytes() }
-
-// weighBesides notes all of it but the clients. It is done some times a second, and only while
-// there is a bound: it waits for the lock of the stream.
-func (n *Node) weighBesides() {
-	v := n.cfg.Now()
-	if v.MaxMemory == 0 {
-		return
-	}
-	n.besides.Store(n.startupBytes + n.channels.Bytes() + min(n.backlogBytes(), v.ReplBacklogSize))
-}
-
-// recountBesides is weighBesides for who is about to refuse calls: at most once in a ms.
-func (n *Node) recountBesides() {
-	if now := nowMs(); n.weighedMs.Swap(now) != now {
-		n.weighBesides()
-	}
-}
-
 // memoryPeak is kept by whoever asks or evicts; it never falls until CONFIG RESETSTAT.
 type memoryPeak struct{ n atomic.Int64 }
 
@@ -106,24 +85,19 @@ func (p *memoryPeak) see(n int64) int64 {
 
 func (n *Node) memoryNow() (m info.Memory) {
 	k := n.store.Stats()
-	m.Backlog = n.backlogBytes()
+	m.Parts = n.slowOverhead()
 	m.Clients, m.Replicas = n.clientBytes()
-	m.Startup = n.startupBytes
-	// used_memory is the keyspace by its own account and what stands beside it; Go's own
-	// heap beyond that (code, stacks, tables of the node) is the startup share.
-	m.Used = m.Startup + k.UsedBytes + m.Backlog + m.Clients // what replicas wait for is in the backlog's blocks
+	overhead := m.Parts.Total() + n.liveBytes() // what replicas wait for is in the backlog's blocks
+	m.Used = k.UsedBytes + overhead
 	m.Peak = n.peak.see(m.Used)
 	m.RSS = process.ResidentBytes()
-	m.Overhead = min(m.Used, m.Startup+n.mem().tables()+m.Backlog+m.Clients)
+	m.Overhead = min(m.Used, overhead+n.mem().tables())
 	m.Dataset = m.Used - m.Overhead
 	m.Allocated = n.mem().blocks()
 	m.Active = max(k.MappedBytes-k.FreeBytes, m.Allocated)
 	m.Resident = m.Active + k.DirtyBytes
 	return m
 }
-
-// backlogBytes is the memory of the replication stream.
-func (n *Node) backlogBytes() int64 { return n.repl.Stream.HeldBytes() }
 
 // memoryAdmin implements the MEMORY subcommands that act on the node.
 type memoryAdmin struct{ n *Node }
@@ -133,7 +107,7 @@ func (m memoryAdmin) Stats() (s admin.MemoryStats) {
 	now := n.memoryNow()
 	k := n.store.Stats()
 	s = admin.MemoryStats{
-		Peak: now.Peak, Total: now.Used, Startup: now.Startup, ReplicationBacklog: now.Backlog,
+		Peak: now.Peak, Total: now.Used, Startup: now.Parts.Startup, ReplicationBacklog: now.Parts.Backlog,
 		ClientsReplicas: now.Replicas, ClientsNormal: now.Clients, Keyspace: k, RSS: now.RSS,
 		AllocatorActive: now.Active, AllocatorAllocated: now.Allocated, AllocatorResident: now.Resident,
 		Clients: n.srv.Stats.Connected.Load(),

@@ -47,6 +47,8 @@ type User struct {
 	selectors []*Selector
 	// all says that selectors[0] allows everything.
 	all bool
+
+	bytes int64 // its memory
 }
 
 type hash [sha256.Size]byte

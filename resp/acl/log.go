@@ -56,6 +56,7 @@ type Entry struct {
 type Log struct {
 	mu      sync.Mutex
 	entries []*Entry // guarded by mu; the newest first
+	bytes   int64    // guarded by mu; of entries
 	nextID  int64    // guarded by mu
 	max     int      // guarded by mu: acllog-max-len
 	counts  [numReasons]int64
@@ -79,6 +80,9 @@ func (l *Log) SetMax(max int) {
 
 func (l *Log) trim() {
 	if len(l.entries) > l.max {
+		for _, e := range l.entries[l.max:] {
+			l.bytes -= e.bytes()
+		}
 		clear(l.entries[l.max:])
 		l.entries = l.entries[:l.max]
 	}
@@ -98,6 +102,7 @@ func (l *Log) Add(d Denial, client string, nowMs int64) {
 			continue
 		}
 		e.Count++
+		l.bytes += int64(len(client) - len(e.Client))
 		e.Client, e.UpdatedMs = client, nowMs
 		copy(l.entries[1:i+1], l.entries[:i])
 		l.entries[0] = e
@@ -105,6 +110,7 @@ func (l *Log) Add(d Denial, client string, nowMs int64) {
 	}
 	e := &Entry{Denial: d, Count: 1, ID: l.nextID, Client: client, CreatedMs: nowMs, UpdatedMs: nowMs}
 	l.nextID++
+	l.bytes += e.bytes()
 	l.entries = append([]*Entry{e}, l.entries...)
 	l.trim()
 }
@@ -123,7 +129,7 @@ func (l *Log) Entries(n int) []Entry {
 // Reset forgets all entries.
 func (l *Log) Reset() {
 	l.mu.Lock()
-	l.entries = nil
+	l.entries, l.bytes = nil, 0
 	l.mu.Unlock()
 }
 

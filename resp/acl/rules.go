@@ -149,6 +149,7 @@ func (s *Selector) clone() *Selector {
 func (u *User) finish() *User {
 	s := u.selectors[0]
 	u.all = s.allCommands && s.allKeys && s.allChannels && s.AllDatabases()
+	u.bytes = u.measure()
 	return u
 }
 

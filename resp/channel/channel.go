@@ -30,6 +30,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
 )
 
 // Kind says what a subscription is to.
@@ -81,14 +82,14 @@ type table [stripes]stripe
 
 type stripe struct {
 	mu    sync.Mutex
-	names map[string]*members // guarded by mu
-	_     [64]byte            // keep neighbours' locks off this one's cache line
+	names compactmap.Map[string, *members] // guarded by mu
+	_     [64]byte                         // keep neighbours' locks off this one's cache line
 }
 
 type patterns struct {
 	mu    sync.RWMutex // guards both
 	index patternNode
-	find  map[string]*members // by pattern
+	find  compactmap.Map[string, *members] // by pattern
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
@@ -110,15 +111,12 @@ type membership struct {
 // subscriptionBytes is about what one subscription costs beside its name.
 const subscriptionBytes = 112
 
+// patternBytes is what a pattern costs in addition, in the index.
+const patternBytes = 150
+
 // New makes an empty registry. w may be nil.
 func New(w Watcher) *Registry {
 	r := &Registry{seed: maphash.MakeSeed(), watcher: w}
-	for k := range r.channels {
-		for i := range r.channels[k] {
-			r.channels[k][i].names = map[string]*members{}
-		}
-	}
-	r.patterns.find = map[string]*members{}
 	return r
 }
 
@@ -155,7 +153,7 @@ func (r *Registry) PublishShard(from any, channel, payload []byte) int {
 
 // deliver REQUIRES: mu.
 func (st *stripe) deliver(from any, kind string, channel, payload []byte) int {
-	e := st.names[string(channel)]
+	e := st.names.Entries[string(channel)]
 	if e == nil {
 		return 0
 	}
@@ -195,7 +193,7 @@ func (r *Registry) Subscribers(k Kind, name []byte) int {
 	st := r.stripe(k, name)
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if e := st.names[string(name)]; e != nil {
+	if e := st.names.Entries[string(name)]; e != nil {
 		return len(e.list)
 	}
 	return 0
@@ -208,7 +206,7 @@ func (r *Registry) Matching(k Kind, pattern []byte) []string {
 	for i := range r.channels[k] {
 		st := &r.channels[k][i]
 		st.mu.Lock()
-		for name := range st.names {
+		for name := range st.names.All() {
 			if pattern == nil || glob.Match(pattern, name) {
 				names = append(names, name)
 			}
@@ -225,7 +223,7 @@ func (r *Registry) EachSubscriber(k Kind, name string, f func(*Subscriber)) {
 	st := r.stripe(k, []byte(name))
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if e := st.names[name]; e != nil {
+	if e := st.names.Entries[name]; e != nil {
 		for _, s := range e.list {
 			f(s.sub)
 		}
@@ -239,10 +237,10 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 		p := &r.patterns
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		m.of = p.find[name]
+		m.of = p.find.Entries[name]
 		if m.of == nil {
 			m.of = &members{name: name}
-			p.find[name] = m.of
+			p.find.Put(name, m.of)
 			p.index.insert(m.of)
 			r.appeared(k, name)
 		}
@@ -252,10 +250,10 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 	st := r.stripe(k, []byte(name))
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	m.of = st.names[name]
+	m.of = st.names.Entries[name]
 	if m.of == nil {
 		m.of = &members{name: name}
-		st.names[name] = m.of
+		st.names.Put(name, m.of)
 		r.appeared(k, name)
 	}
 	m.join()
@@ -276,7 +274,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 		defer p.mu.Unlock()
 		if m.leave() {
 			m.of.node.remove(m.of)
-			delete(p.find, name)
+			p.find.Delete(name)
 			r.vanished(k, name)
 		}
 		return
@@ -285,7 +283,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if m.leave() {
-		delete(st.names, name)
+		st.names.Delete(name)
 		r.vanished(k, name)
 	}
 }

@@ -3,6 +3,8 @@ package channel
 import (
 	"slices"
 	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
 )
 
 // Subscriber is one client's subscriptions.
@@ -11,7 +13,7 @@ type Subscriber struct {
 	r  *Registry
 	to Receiver
 
-	sets [numKinds]map[string]*membership // owned by the client's goroutine
+	sets [numKinds]compactmap.Map[string, *membership] // owned by the client's goroutine
 
 	// counts[k] == len(sets[k]). Written by the owner, read by anyone.
 	counts [numKinds]atomic.Int32
@@ -34,35 +36,32 @@ func (s *Subscriber) Total() int { return s.Count(Channel) + s.Count(Shard) + s.
 func (s *Subscriber) Bytes() int64 { return s.bytes.Load() }
 
 // Has reports whether the client subscribed to a name.
-func (s *Subscriber) Has(k Kind, name []byte) bool { return s.sets[k][string(name)] != nil }
+func (s *Subscriber) Has(k Kind, name []byte) bool { return s.sets[k].Entries[string(name)] != nil }
 
 // Join subscribes to a name. It reports false when the client had subscribed already.
 func (s *Subscriber) Join(k Kind, name []byte) bool {
 	if s.Has(k, name) {
 		return false
 	}
-	if s.sets[k] == nil {
-		s.sets[k] = map[string]*membership{}
-	}
 	own := string(name)
 	if s.Total() == 0 {
 		s.r.clients.Add(1)
 	}
 	s.count(k, 1, own)
-	s.sets[k][own] = s.r.add(k, own, s)
+	s.sets[k].Put(own, s.r.add(k, own, s))
 	return true
 }
 
 // Leave ends a subscription. It reports false when there was none. When it has returned, no
 // message of this subscription is pushed any more.
 func (s *Subscriber) Leave(k Kind, name []byte) bool {
-	m := s.sets[k][string(name)]
+	m := s.sets[k].Entries[string(name)]
 	if m == nil {
 		return false
 	}
 	own := m.of.name
 	s.r.remove(k, m)
-	delete(s.sets[k], own)
+	s.sets[k].Delete(own)
 	s.count(k, -1, own)
 	if s.Total() == 0 {
 		s.r.clients.Add(-1)
@@ -73,14 +72,17 @@ func (s *Subscriber) Leave(k Kind, name []byte) bool {
 func (s *Subscriber) count(k Kind, by int, name string) {
 	s.counts[k].Add(int32(by))
 	size := int64(by) * int64(subscriptionBytes+len(name))
+	if k == Pattern {
+		size += int64(by) * patternBytes
+	}
 	s.bytes.Add(size)
 	s.r.bytes.Add(size)
 }
 
 // Names are the subscriptions of a kind, sorted.
 func (s *Subscriber) Names(k Kind) []string {
-	names := make([]string, 0, len(s.sets[k]))
-	for name := range s.sets[k] {
+	names := make([]string, 0, s.sets[k].Len())
+	for name := range s.sets[k].All() {
 		names = append(names, name)
 	}
 	slices.Sort(names)
@@ -109,7 +111,7 @@ func (s *Subscriber) Settle(sess Session, conn Limits) {
 // Close ends all subscriptions.
 func (s *Subscriber) Close() {
 	for k := range numKinds {
-		for name := range s.sets[k] {
+		for name := range s.sets[k].All() {
 			s.Leave(k, []byte(name))
 		}
 	}

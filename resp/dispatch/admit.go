@@ -132,6 +132,7 @@ type Memory struct {
 func (d *Dispatcher) SetMemory(m Memory) {
 	d.store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
 	d.limits.maxMemory.Store(m.MaxBytes)
+	d.tracking.SetMaxBytes((m.MaxBytes + 1) / 2) // tracked keys must not displace all data
 	d.limits.onReplica.Store(m.OnReplica)
 	d.limits.samples.Store(int32(m.Samples))
 	d.limits.policy.Store(uint32(m.Policy))

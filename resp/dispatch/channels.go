@@ -71,4 +71,5 @@ func (c *client) dropShardChannel(s *channel.Subscriber, name string) {
 	c.out.Proto = c.sess.Proto()
 	channel.Confirm(c.out, channel.Unsubscribed(channel.Shard), []byte(name), s.Count(channel.Shard))
 	s.Settle(&c.sess, c.face)
+	c.updateCost()
 }

@@ -1,11 +1,24 @@
 package dispatch
 
-import "github.com/sextantdb/sextant/resp/session"
+import (
+	"unsafe"
+
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+// Memory estimates for blocked clients, in bytes.
+const (
+	wordBytes       = int64(unsafe.Sizeof([]byte{}) + unsafe.Sizeof(place{}) + 4) // a word of the call, which may be an awaited key
+	ticketBytes     = int64(unsafe.Sizeof(ticket{})) + 160                        // with its timer
+	queueBytes      = int64(unsafe.Sizeof(queue{})) + 64                          // with its place in lot.queues
+	extraClassBytes = int64(unsafe.Sizeof(extraClass{})) + 192                    // with its place in lot.classes and in a classHeap
+)
 
 // cost is what a client adds to the node's totals beside its connection. The totals are maintained as clients change, so that
 // INFO does not visit every client.
 type cost struct {
 	session  int64 // Session.Bytes
+	blocked  int64 // bytes of the call that is parked or set aside
 	watching int64 // 1 if it watches keys
 	noEvict  bool
 }
@@ -18,8 +31,12 @@ func (c *client) sessionChanged() bool {
 // updateCost publishes the client's cost. On the client's loop.
 func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
+	now.blocked = callBytes(c.postponed)
+	if t := c.ticket; t != nil {
+		now.blocked += ticketBytes + t.bytes + callBytes(t.argv)
+	}
 	c.setCost(now)
-	bytes := now.session
+	bytes := now.session + now.blocked
 	if cache := c.cache.Load(); cache != nil {
 		bytes += cache.Bytes()
 	}
@@ -30,5 +47,16 @@ func (c *client) setCost(now cost) {
 	if n := now.watching - c.cost.watching; n != 0 {
 		c.w.d.Stats.Watching.Add(n)
 	}
+	if n := now.blocked - c.cost.blocked; n != 0 {
+		c.w.d.Stats.BlockedBytes.Add(n)
+	}
 	c.cost = now
+}
+
+func callBytes(argv [][]byte) int64 {
+	n := wordBytes * int64(len(argv))
+	for _, word := range argv {
+		n += int64(len(word))
+	}
+	return n
 }

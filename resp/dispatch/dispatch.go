@@ -140,7 +140,8 @@ type Stats struct {
 	ExpireStopped stat.Counter // expired_time_cap_reached_count
 	ExpireNs      stat.Counter // time spent in active expiry, ns
 
-	Watching stat.Level // watching_clients
+	Watching     stat.Level // watching_clients
+	BlockedBytes stat.Level // mem_clients_blocked
 
 	OwnExpires stat.Level // slave_expires_tracked_keys: see own.go
 

@@ -38,6 +38,11 @@ func (d *Dispatcher) evicts() bool {
 	return store.View(d.view.Load()) == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
 }
 
+// OutOfMemory reports whether the running call was admitted although no room could be made.
+func (w *worker) OutOfMemory() bool {
+	return !w.room && !w.client.trusted && Gate(w.d.gates.Load())&GateMemory != 0
+}
+
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
 // on. It reports false when nothing may go that would make room.
 func (w *worker) makeRoom() bool {
@@ -71,6 +76,12 @@ func (w *worker) makeRoom() bool {
 		policy := store.Policy(d.limits.policy.Load())
 		suspended := Gate(d.gates.Load())&GateImport != 0
 		if suspended || tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
+			if d.tracking.Shed(w.loop) { // clients can read these keys again, which is better than refusing a write
+				if k.short = outOfTime(); k.short {
+					return true
+				}
+				continue
+			}
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
 			d.recount()
 			return d.store.UsedBytes()+d.other() <= limit

@@ -60,6 +60,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 		w.ctx.Effects.Shrink()
 		w.spare.Shrink()
 		w.prefetch.begin() // its keys keep input buffers alive
+		w.trimScratch()
 		w.redirectParked()
 		w.expire()
 		w.expireOwn()

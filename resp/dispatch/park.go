@@ -25,11 +25,13 @@ type ticket struct {
 	timer  *time.Timer // set by start, on the client's loop
 
 	// The same, only with Park.Keys.
-	seq    uint64 // order of parking
-	db     int
-	argv   [][]byte    // own copy of the call to be run again
-	slots  []slot.Slot // of all keys the call names
-	asking bool        // the call came with ASKING
+	seq      uint64 // order of parking
+	db       int
+	argv     [][]byte    // own copy of the call to be run again
+	slots    []slot.Slot // of all keys the call names
+	asking   bool        // the call came with ASKING
+	readOnly bool        // the client is in READONLY mode
+	bytes    int64       // of the queues and classes that it created
 
 	// Guarded by the stripes of slots; only with Park.Keys.
 	places []place // where it stands; nil: it has ended
@@ -55,7 +57,7 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		return timedOut{}
 	}
 	t := &ticket{
-		w: w, c: w.client, p: p, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking,
+		w: w, c: w.client, p: p, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
 		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),
 	}
 	w.parked = t
@@ -71,13 +73,11 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		if call == nil {
 			call = c.Argv
 		}
-		t.argv = make([][]byte, len(call))
-		for i := range call {
-			t.argv[i] = bytes.Clone(call[i])
-		}
+		t.argv = cloneArgv(call)
 		w.enter(t)
-		t.p.Keys, t.p.Again = nil, nil // they alias the read buffer
+		t.p.Keys, t.p.Again, t.p.After = nil, nil, nil // they alias the read buffer
 	}
+	w.client.updateCost()
 	w.d.Stats.Blocked.Add(1) // last: whom it counts is in all queues
 	return t
 }
@@ -239,6 +239,7 @@ func (t *ticket) leave() {
 		t.timer.Stop()
 	}
 	t.c.ticket = nil
+	t.c.updateCost()
 }
 
 // uncount makes the numbers right when a ticket ends. By whoever ends it.
@@ -453,14 +454,20 @@ func (w *worker) postpone(c *client, flags command.Flags, argv [][]byte) bool {
 
 // setAside keeps a call until retry. On the client's loop.
 func (w *worker) setAside(c *client, argv [][]byte) {
-	own := slices.Clone(argv)
-	for i := range own {
-		own[i] = bytes.Clone(own[i])
-	}
-	c.postponed, c.asking = own, w.asking
+	c.postponed, c.asking = cloneArgv(argv), w.asking
+	c.updateCost()
 	c.conn.Pause()
 	c.sess.Set(session.Blocked)
 	w.d.Stats.Blocked.Add(1)
+}
+
+// cloneArgv copies a call into one buffer.
+func cloneArgv(argv [][]byte) [][]byte {
+	buf, own := bytes.Join(argv, nil), make([][]byte, len(argv))
+	for i, word := range argv {
+		own[i], buf = buf[:len(word):len(word)], buf[len(word):]
+	}
+	return own
 }
 
 // unhold forgets the postponed call of a connection that was closed. On the client's loop.

@@ -3,11 +3,10 @@ package dispatch
 import (
 	"cmp"
 	"container/heap"
-	"container/list"
+	"iter"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -24,30 +23,70 @@ type waitClass struct {
 }
 
 func classOf(t *ticket, q *queue, after value.StreamID) waitClass {
-	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.Type, t.p.Missing, t.asking, t.c.sess.Any(session.ReadOnly)}
+	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.Type, t.p.Missing, t.asking, t.readOnly}
 }
 
-// classQueue holds the tickets of one class, oldest first. It is never empty.
+// classQueue holds the tickets of one class as a ring of places.
 type classQueue struct {
-	class   waitClass
-	tickets list.List
-	at      int // in its classHeap
+	q     *queue
+	after value.StreamID
+	first *place // the oldest; nil if there is none
 }
 
-func ticketAt(e *list.Element) *ticket { return e.Value.(*ticket) }
+// place is a ticket's position in the queue of one key.
+type place struct {
+	t          *ticket
+	class      *classQueue
+	prev, next *place
+}
 
-// classHeap holds the classes of one key as a heap by awaited id, so that a new entry does not visit the readers of later ones.
-type classHeap []*classQueue
+// later returns the place behind p, or nil.
+func (p *place) later() *place {
+	if p.next == p.class.first {
+		return nil
+	}
+	return p.next
+}
+
+func (c *classQueue) pushBack(p *place) {
+	if p.class = c; c.first == nil {
+		c.first, p.prev, p.next = p, p, p
+		return
+	}
+	p.prev, p.next = c.first.prev, c.first
+	p.prev.next, p.next.prev = p, p
+}
+
+func (p *place) unlink() {
+	if p.class.first == p {
+		p.class.first = p.later()
+	}
+	p.prev.next, p.next.prev = p.next, p.prev
+}
+
+// isDue reports whether a key whose last stream id is last may serve the class.
+func (c *classQueue) isDue(last value.StreamID) bool {
+	return c.after.IsZero() || c.after.Compare(last) < 0
+}
+
+// extraClass is a class other than the one that its queue holds inline. It is never empty.
+type extraClass struct {
+	classQueue
+	at int // in its classHeap
+}
+
+// classHeap holds the extra classes of one key as a heap by awaited id, so that a new entry does not visit the readers of later ones.
+type classHeap []*extraClass
 
 func (h classHeap) Len() int           { return len(h) }
-func (h classHeap) Less(i, j int) bool { return h[i].class.after.Compare(h[j].class.after) < 0 }
+func (h classHeap) Less(i, j int) bool { return h[i].after.Compare(h[j].after) < 0 }
 
 func (h classHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].at, h[j].at = i, j
 }
 
-func (h *classHeap) Push(c any) { *h = append(*h, c.(*classQueue)) }
+func (h *classHeap) Push(c any) { *h = append(*h, c.(*extraClass)) }
 
 func (h *classHeap) Pop() any {
 	last := len(*h) - 1
@@ -58,27 +97,68 @@ func (h *classHeap) Pop() any {
 
 // eachDue visits the classes in the subtree at i that a key whose last stream id is last may serve.
 func (h classHeap) eachDue(i int, last value.StreamID, visit func(*classQueue)) {
-	if i < len(h) && (h[i].class.after.IsZero() || h[i].class.after.Compare(last) < 0) {
-		visit(h[i])
+	if i < len(h) && h[i].isDue(last) {
+		visit(&h[i].classQueue)
 		h.eachDue(2*i+1, last, visit)
 		h.eachDue(2*i+2, last, visit)
 	}
 }
 
-// ofClass returns the queue of a class, adding it if necessary.
+// ofClass returns the queue of a class, adding it if necessary. The caller must leave a ticket in it.
 func (l *lot) ofClass(class waitClass) *classQueue {
-	c := l.classes[class]
-	if c == nil {
-		c = &classQueue{class: class, at: len(class.q.classes)}
-		l.classes[class] = c
-		heap.Push(&class.q.classes, c)
+	q := class.q
+	if first := q.inline.first; first != nil && classOf(first.t, q, q.inline.after) == class {
+		return &q.inline
 	}
-	return c
+	if c := l.classes.Entries[class]; c != nil {
+		return &c.classQueue
+	}
+	if q.inline.first == nil {
+		q.inline = classQueue{q: q, after: class.after}
+		return &q.inline
+	}
+	if q.extra == nil {
+		q.extra = new(classHeap)
+	}
+	c := &extraClass{classQueue{q: q, after: class.after}, len(*q.extra)}
+	l.classes.Put(class, c)
+	heap.Push(q.extra, c)
+	return &c.classQueue
 }
 
-func (l *lot) removeClass(c *classQueue) {
-	delete(l.classes, c.class)
-	heap.Remove(&c.class.q.classes, c.at)
+// leave takes p out of its class, and removes an extra class that becomes empty.
+func (l *lot) leave(p *place) {
+	c := p.class
+	if p.unlink(); c.first != nil || c == &c.q.inline {
+		return
+	}
+	class := classOf(p.t, c.q, c.after)
+	heap.Remove(c.q.extra, l.classes.Entries[class].at)
+	l.classes.Delete(class)
+	if len(*c.q.extra) == 0 {
+		c.q.extra = nil
+	}
+}
+
+func (q *queue) extraClasses() classHeap {
+	if q.extra == nil {
+		return nil
+	}
+	return *q.extra
+}
+
+// classes yields the classes that have tickets.
+func (q *queue) classes() iter.Seq[*classQueue] {
+	return func(yield func(*classQueue) bool) {
+		if q.inline.first != nil && !yield(&q.inline) {
+			return
+		}
+		for _, c := range q.extraClasses() {
+			if !yield(&c.classQueue) {
+				return
+			}
+		}
+	}
 }
 
 // awaitedIDs returns p.After by key. A key that is named twice gets its lower id.
@@ -98,16 +178,16 @@ func awaitedIDs(p *command.Park) map[string]value.StreamID {
 // oldest returns the sequence number of the ticket that has waited longest.
 func (q *queue) oldest() uint64 {
 	seq := ^uint64(0)
-	for _, c := range q.classes {
-		seq = min(seq, ticketAt(c.tickets.Front()).seq)
+	for c := range q.classes() {
+		seq = min(seq, c.first.t.seq)
 	}
 	return seq
 }
 
 // cursors merges classes in arrival order. It holds the next ticket of each class, the oldest last.
-type cursors []*list.Element
+type cursors []*place
 
-func newestFirst(a, b *list.Element) int { return cmp.Compare(ticketAt(b).seq, ticketAt(a).seq) }
+func newestFirst(a, b *place) int { return cmp.Compare(b.t.seq, a.t.seq) }
 
 // seek returns cursors, in c's memory, at the first tickets of q whose sequence number is at least seq. q may be nil.
 // last is as in eachDue.
@@ -116,20 +196,24 @@ func (c cursors) seek(q *queue, seq uint64, last value.StreamID) cursors {
 	if q == nil {
 		return c
 	}
-	q.classes.eachDue(0, last, func(class *classQueue) {
-		e := class.tickets.Front()
-		for e != nil && ticketAt(e).seq < seq {
-			e = e.Next()
+	add := func(class *classQueue) {
+		e := class.first
+		for e != nil && e.t.seq < seq {
+			e = e.later()
 		}
 		if e != nil {
 			c = append(c, e)
 		}
-	})
+	}
+	if q.inline.isDue(last) {
+		add(&q.inline)
+	}
+	q.extraClasses().eachDue(0, last, add)
 	slices.SortFunc(c, newestFirst)
 	return c
 }
 
-func (c cursors) insert(e *list.Element) cursors {
+func (c cursors) insert(e *place) cursors {
 	i, _ := slices.BinarySearchFunc(c, e, newestFirst)
 	return slices.Insert(c, i, e)
 }

@@ -2,12 +2,12 @@ package dispatch
 
 import (
 	"bytes"
-	"container/list"
 	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -58,24 +58,17 @@ type waitKey struct {
 // any. Guarded by the key's stripe.
 type queue struct {
 	id      waitKey
-	classes classHeap
-	missing int     // how many tickets wait for the key's end as well
-	noted   *worker // who has it among its ready keys last
+	inline  classQueue // most keys have only one class; it may be empty while there are others
+	extra   *classHeap // nil if there is no other class
+	missing int        // how many tickets wait for the key's end as well
+	noted   *worker    // who has it among its ready keys last
 }
 
 // lot is what is kept by key of one stripe. Guarded by it.
 type lot struct {
-	queues  map[waitKey]*queue
-	classes map[waitClass]*classQueue
+	queues  compactmap.Map[waitKey, *queue]
+	classes compactmap.Map[waitClass, *extraClass]
 	own     map[waitKey]struct{} // see own.go
-}
-
-// place is where a ticket stands.
-type place struct {
-	lot   *lot
-	q     *queue
-	class *classQueue
-	at    *list.Element
 }
 
 // readyKey is a key that was changed and has a queue.
@@ -110,6 +103,7 @@ func (w *worker) enter(t *ticket) {
 	d := w.d
 	t.seq = d.tickets.Add(1)
 	t.slots = slices.Clone(w.slots)
+	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
 	after := awaitedIDs(&t.p)
 	for _, key := range t.p.Keys {
 		sl := slot.Of(key)
@@ -117,25 +111,27 @@ func (w *worker) enter(t *ticket) {
 			panic("dispatch: a call parks for a key that it does not name")
 		}
 		l := &d.lots[d.store.Stripe(sl)]
-		q := l.queues[waitKey{t.db, string(key)}]
+		q := l.queues.Entries[waitKey{t.db, string(key)}]
 		if q == nil {
-			if l.queues == nil {
-				l.queues, l.classes = map[waitKey]*queue{}, map[waitClass]*classQueue{}
-			}
 			q = &queue{id: waitKey{t.db, string(key)}}
-			l.queues[q.id] = q
+			l.queues.Put(q.id, q)
+			t.bytes += queueBytes + int64(len(key))
 			d.Stats.BlockingKeys.Add(1)
 		}
 		class := l.ofClass(classOf(t, q, after[q.id.key]))
-		if class.tickets.Len() > 0 && class.tickets.Back().Value == t {
+		if class.first != nil && class.first.prev.t == t {
 			continue // a key named twice
+		}
+		if class.first == nil && class != &q.inline {
+			t.bytes += extraClassBytes
 		}
 		if t.p.Missing {
 			if q.missing++; q.missing == 1 {
 				d.Stats.BlockingKeysOnNoKey.Add(1)
 			}
 		}
-		t.places = append(t.places, place{l, q, class, class.tickets.PushBack(t)})
+		t.places = append(t.places, place{t: t})
+		class.pushBack(&t.places[len(t.places)-1])
 	}
 	d.store.NoteTouched(1)
 }
@@ -143,17 +139,17 @@ func (w *worker) enter(t *ticket) {
 // remove takes t out of its queues. REQUIRES: the stripes of its slots held; it stands in them.
 func (t *ticket) remove() {
 	d := t.w.d
-	for _, p := range t.places {
-		if p.class.tickets.Remove(p.at); p.class.tickets.Len() == 0 {
-			p.lot.removeClass(p.class)
-		}
+	for i := range t.places {
+		q := t.places[i].class.q
+		l := &d.lots[d.store.Stripe(slot.OfString(q.id.key))]
+		l.leave(&t.places[i])
 		if t.p.Missing {
-			if p.q.missing--; p.q.missing == 0 {
+			if q.missing--; q.missing == 0 {
 				d.Stats.BlockingKeysOnNoKey.Add(-1)
 			}
 		}
-		if len(p.q.classes) == 0 {
-			delete(p.lot.queues, p.q.id)
+		if q.inline.first == nil && q.extra == nil {
+			l.queues.Delete(q.id)
 			d.Stats.BlockingKeys.Add(-1)
 		}
 	}
@@ -233,8 +229,8 @@ func (w *worker) noteReady() {
 			continue
 		}
 		sl := slot.Of(n.Key)
-		if l := &w.d.lots[w.d.store.Stripe(sl)]; len(l.queues) > 0 {
-			switch q := l.queues[waitKey{n.DB, string(n.Key)}]; {
+		if l := &w.d.lots[w.d.store.Stripe(sl)]; l.queues.Len() > 0 {
+			switch q := l.queues.Entries[waitKey{n.DB, string(n.Key)}]; {
 			case q == nil:
 			case q.noted != w:
 				q.noted = w
@@ -265,7 +261,7 @@ func (w *worker) noteDatabase(db int) {
 		if !w.txn.HoldsStripe(i) {
 			continue
 		}
-		for id, q := range w.d.lots[i].queues {
+		for id, q := range w.d.lots[i].queues.All() {
 			switch {
 			case id.db != db:
 			case q.noted == w:
@@ -300,7 +296,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 	for next := make(cursors, 0, 4).seek(q, 0, w.lastID(r)); len(next) > 0; {
 		e := next[len(next)-1]
 		next = next[:len(next)-1]
-		switch t := ticketAt(e); {
+		switch t := e.t; {
 		case t.seq > last:
 			return true
 		case !w.serves(r, t): // nor the rest of its class
@@ -310,7 +306,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 			}
 			next = next.seek(w.queueOf(r), t.seq, w.lastID(r))
 		default:
-			e = e.Next() // rerun removes no ticket but t
+			e = e.later() // rerun removes no ticket but t
 			w.rerun(t)
 			w.noteReady()
 			if drained := w.stays && t.p.Group != ""; e != nil && !drained {
@@ -321,7 +317,9 @@ func (w *worker) serveQueue(r readyKey) bool {
 	return true
 }
 
-func (w *worker) queueOf(r readyKey) *queue { return w.d.lots[w.d.store.Stripe(r.slot)].queues[r.id] }
+func (w *worker) queueOf(r readyKey) *queue {
+	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Entries[r.id]
+}
 
 // serves reports whether what stands at a ready key is what t waits for.
 func (w *worker) serves(r readyKey, t *ticket) bool {
@@ -504,13 +502,18 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 
 // tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
 func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
-	for _, q := range l.queues {
-		for _, class := range q.classes {
-			if !wanted(ticketAt(class.tickets.Front())) {
-				continue
+	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
+	for _, q := range l.queues.All() {
+		for class := range q.classes() {
+			t := class.first.t
+			yes, known := asked[t]
+			if !known {
+				if yes = wanted(t); len(t.places) > 1 {
+					asked[t] = yes
+				}
 			}
-			for e := class.tickets.Front(); e != nil; e = e.Next() {
-				all = append(all, ticketAt(e))
+			for e := class.first; yes && e != nil; e = e.later() {
+				all = append(all, e.t)
 			}
 		}
 	}

@@ -5,6 +5,7 @@
 // commands or dispatch: a script calls out through Host.
 //
 //   - engine.go: [Engine]: scripts by SHA1, machines in a pool, numbers for INFO
+//   - compiled.go: which scripts keep their compiled code
 //   - interp.go: one machine with the server's globals; api.go: redis.call and its like
 //   - convert.go: RESP to Lua and Lua to RESP
 //   - library.go, payload.go: function libraries

@@ -1,6 +1,8 @@
 package lua
 
 import (
+	"container/list"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -27,6 +29,9 @@ type pool struct {
 type Options struct {
 	// MemoryLimit is how many bytes the values of one machine may take; 0 is no bound.
 	MemoryLimit func() int64
+	// CacheLimit is how many bytes the compiled code of scripts may take, and separately the source of those sent with EVAL.
+	// The newest script is kept even if it is larger. 0 is no bound.
+	CacheLimit func() int64
 	// Log takes what scripts say with redis.log.
 	Log func(level int, text string)
 	// Seconds is os.clock.
@@ -43,15 +48,18 @@ type Engine struct {
 
 	anyStrays atomic.Bool // some script Strays
 
-	mu      sync.Mutex
-	scripts map[string]*Script // by SHA1 in lower-case hex
-	recent  Script             // ring of scripts that may be evicted: recent.next was used last
-	evictIt int                // how many they are
-	bytes   int64              // of all scripts
-	evicted int64
-	pools   [2]pool // machines for scripts, and for functions
-	made    int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
+	mu        sync.Mutex
+	scripts   map[string]*Script // by SHA1 in lower-case hex
+	recent    Script             // ring of scripts that may be evicted: recent.next was used last
+	evictIt   int                // how many they are
+	evalBytes int64              // of their source
+	compiled  list.List          // the scripts that have code, oldest first; see compiled.go
+	codeBytes int64              // of that code
+	evicted   int64
+	pools     [2]pool // machines for scripts, and for functions
+	made      int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
 
+	bytes    atomic.Int64              // of all scripts and their code; written under mu
 	libs     atomic.Pointer[Libraries] // written under mu
 	cache    scriptCache
 	reserved [128]reserved
@@ -61,6 +69,9 @@ type Engine struct {
 func New(o Options) *Engine {
 	if o.MemoryLimit == nil {
 		o.MemoryLimit = func() int64 { return 0 }
+	}
+	if o.CacheLimit == nil {
+		o.CacheLimit = func() int64 { return 0 }
 	}
 	if o.Log == nil {
 		o.Log = func(int, string) {}
@@ -79,6 +90,23 @@ func New(o Options) *Engine {
 
 // MemoryLimit returns the current value of Options.MemoryLimit.
 func (e *Engine) MemoryLimit() int64 { return e.o.MemoryLimit() }
+
+func (e *Engine) cacheLimit() int64 {
+	if limit := e.o.CacheLimit(); limit > 0 {
+		return limit
+	}
+	return math.MaxInt64
+}
+
+// CacheBytes is the memory of the cached scripts and their compiled code. It takes no lock.
+func (e *Engine) CacheBytes() int64 { return e.bytes.Load() }
+
+// LoadedBytes is the memory that only SCRIPT FLUSH can free: the source of the scripts of SCRIPT LOAD.
+func (e *Engine) LoadedBytes() int64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.bytes.Load() - e.codeBytes - e.evalBytes
+}
 
 const shaLen = 40
 
@@ -134,7 +162,7 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 		}
 		return s, ""
 	}
-	s, err := compile(sha, body, e.MemoryLimit())
+	s, code, err := compile(sha, body, e.MemoryLimit())
 	if err != "" {
 		return nil, err
 	}
@@ -147,20 +175,29 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 		return there, ""
 	}
 	e.scripts[sha] = s
-	e.bytes += s.bytes()
-	if s.loaded = load; !load {
-		e.cache.clear()
-		e.linkLocked(s)
-		if e.evictIt++; e.evictIt > evalScripts {
-			oldest := e.recent.prev
-			oldest.unlink()
-			delete(e.scripts, oldest.SHA)
-			e.bytes -= oldest.bytes()
-			e.evictIt--
-			e.evicted++
-		}
+	e.bytes.Add(s.bytes())
+	if s.loaded = load; load {
+		return s, "" // applications load many scripts that they never run, so the code is not kept yet
 	}
+	e.cache.clear()
+	e.linkLocked(s)
+	e.evictIt++
+	e.evalBytes += s.bytes()
+	for limit := e.cacheLimit(); e.evictIt > evalScripts || e.evictIt > 1 && e.evalBytes > limit; {
+		e.evictLocked(e.recent.prev)
+	}
+	e.keepCodeLocked(s, code)
 	return s, ""
+}
+
+func (e *Engine) evictLocked(s *Script) {
+	s.unlink()
+	e.dropCodeLocked(s)
+	delete(e.scripts, s.SHA)
+	e.bytes.Add(-s.bytes())
+	e.evalBytes -= s.bytes()
+	e.evictIt--
+	e.evicted++
 }
 
 // pinLocked exempts a script from eviction. A flushed script keeps its stale links, which must not be followed.
@@ -168,6 +205,7 @@ func (e *Engine) pinLocked(s *Script) {
 	if s.loaded = true; s.prev != nil && e.scripts[s.SHA] == s {
 		s.unlink()
 		e.evictIt--
+		e.evalBytes -= s.bytes()
 	}
 }
 
@@ -177,7 +215,11 @@ func (e *Engine) Flush() {
 	defer e.mu.Unlock()
 	e.scripts = map[string]*Script{}
 	e.recent.prev, e.recent.next = &e.recent, &e.recent
-	e.evictIt, e.bytes = 0, 0
+	for e.compiled.Len() > 0 {
+		e.dropCodeLocked(e.compiled.Front().Value.(*Script))
+	}
+	e.evictIt, e.evalBytes = 0, 0
+	e.bytes.Store(0)
 	e.cache.clear()
 	e.dropLocked(false)
 	for i := range e.reserved {
@@ -258,7 +300,7 @@ type Numbers struct {
 func (e *Engine) Numbers() Numbers {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	n := Numbers{Scripts: int64(len(e.scripts)), ScriptBytes: e.bytes, EvictedScripts: e.evicted, EvalVMBytes: e.pools[0].bytes + e.reservedBytes(), FunctionVMBytes: e.pools[1].bytes}
+	n := Numbers{Scripts: int64(len(e.scripts)), ScriptBytes: e.bytes.Load(), EvictedScripts: e.evicted, EvalVMBytes: e.pools[0].bytes + e.reservedBytes(), FunctionVMBytes: e.pools[1].bytes}
 	n.Libraries, n.Functions, n.FunctionBytes = e.Libraries().count()
 	n.FunctionVMBytes += e.Libraries().instanceBytes()
 	return n

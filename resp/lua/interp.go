@@ -171,7 +171,7 @@ func (e *Engine) Eval(s *Script, keys, args [][]byte, h Host, out *resp.Writer) 
 	defer e.giveReserved(r, in)
 	in.begin(h)
 	in.vm.UseScratch()
-	v, err := in.eval(s.proto, keys, args)
+	v, err := in.eval(e.codeOf(s), keys, args)
 	if err != nil {
 		return in.failed(err, s.SHA, out)
 	}

@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"container/list"
 	"crypto/sha1"
 	"encoding/hex"
 	"strings"
@@ -50,18 +51,20 @@ func flagOf(name string) (Flags, bool) {
 	return 0, false
 }
 
-// Script is a compiled script of EVAL. Immutable but for what Engine.mu guards.
+// Script is a script of EVAL that is known to compile. Its exported fields are immutable.
 type Script struct {
 	SHA   string
 	Body  string
 	Flags Flags
-	proto *vm.Proto
 
-	strays atomic.Bool // it touched slots other than that of its keys
+	proto  atomic.Pointer[vm.Proto] // nil while its code is not kept; written under Engine.mu
+	used   atomic.Bool              // it has run since its code was last considered for dropping
+	strays atomic.Bool              // it touched slots other than that of its keys
 
 	// Guarded by Engine.mu.
-	loaded     bool    // by SCRIPT LOAD: never evicted
-	prev, next *Script // in the order of last use, when not loaded
+	loaded     bool          // by SCRIPT LOAD: never evicted
+	prev, next *Script       // in the order of last use, when not loaded
+	compiled   *list.Element // in Engine.compiled, if proto is set
 }
 
 // Strays reports whether the script touched slots other than that of its keys.
@@ -76,7 +79,13 @@ func (e *Engine) MarkStray(s *Script) {
 // AnyStrays reports whether any script does. Any goroutine.
 func (e *Engine) AnyStrays() bool { return e.anyStrays.Load() }
 
-func (s *Script) bytes() int64 { return int64(len(s.Body) + s.proto.Bytes() + len(s.SHA) + 128) }
+// scriptBytes is what a Script and its place in the cache take.
+const scriptBytes = 200
+
+// bytes is the memory of s without its compiled code. An eighth of the source allows for the allocator's size classes.
+func (s *Script) bytes() int64 { return int64(len(s.Body) + len(s.Body)/8 + scriptBytes) }
+
+const scriptSource = "@user_script"
 
 // Digest is the SHA1 of a script in hex.
 func Digest(body []byte) string {
@@ -85,19 +94,18 @@ func Digest(body []byte) string {
 }
 
 // compile makes a script of its text.
-func compile(sha string, body []byte, limit int64) (*Script, resp.Error) {
+func compile(sha string, body []byte, limit int64) (*Script, *vm.Proto, resp.Error) {
 	s := &Script{SHA: sha, Body: string(body)}
 	flags, code, err := shebang(s.Body)
 	if err != "" {
-		return nil, err
+		return nil, nil, err
 	}
 	s.Flags = flags
-	p, cerr := vm.CompileWith(code, "@user_script", vm.CompileOptions{MemoryLimit: limit})
+	p, cerr := vm.CompileWith(code, scriptSource, vm.CompileOptions{MemoryLimit: limit})
 	if cerr != nil {
-		return nil, errCompile(cerr)
+		return nil, nil, errCompile(cerr)
 	}
-	s.proto = p
-	return s, ""
+	return s, p, ""
 }
 
 func errCompile(err error) resp.Error {

@@ -23,7 +23,7 @@ func (c *Commands) Distributions(bounds []float64) (all []Distribution) {
 		cell, calls := 0, uint64(0)
 		for _, bound := range bounds {
 			for ; cell < cellCount && float64(highest(cell)) <= bound*1e9; cell++ {
-				calls += uint64(h.cells[cell].Load())
+				calls += uint64(h.at(cell))
 			}
 			d.AtMost[bound] = calls
 		}

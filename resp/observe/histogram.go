@@ -3,6 +3,7 @@ package observe
 import (
 	"math/bits"
 	"sync/atomic"
+	"unsafe"
 )
 
 // Histogram counts durations between 1 ns and 1 s to two significant digits, in the cells
@@ -12,8 +13,13 @@ import (
 //
 // It may be read while one goroutine records. The zero value is empty.
 type Histogram struct {
-	cells [cellCount]atomic.Int64
+	// Every event loop has a histogram for each command, and durations cluster, so cells are allocated as they are needed.
+	blocks [cellCount / blockCells]atomic.Pointer[cellBlock]
 }
+
+const blockCells = 32
+
+type cellBlock [blockCells]atomic.Int64
 
 const (
 	maxNanos  = 1_000_000_000
@@ -22,8 +28,39 @@ const (
 )
 
 // Record counts one duration.
-func (h *Histogram) Record(nanos int64) {
-	h.cells[cellOf(min(max(nanos, 1), maxNanos))].Add(1)
+func (h *Histogram) Record(nanos int64) { h.record(nanos) }
+
+// record returns the number of bytes that it allocated.
+func (h *Histogram) record(nanos int64) int64 {
+	return h.addAt(cellOf(min(max(nanos, 1), maxNanos)), 1)
+}
+
+func (h *Histogram) addAt(cell int, n int64) (allocated int64) {
+	at := &h.blocks[uint(cell)/blockCells]
+	if at.Load() == nil && at.CompareAndSwap(nil, new(cellBlock)) {
+		allocated = int64(unsafe.Sizeof(cellBlock{}))
+	}
+	at.Load()[uint(cell)%blockCells].Add(n)
+	return allocated
+}
+
+func (h *Histogram) at(cell int) int64 {
+	if b := h.blocks[uint(cell)/blockCells].Load(); b != nil {
+		return b[uint(cell)%blockCells].Load()
+	}
+	return 0
+}
+
+// counts yields the cells that are not zero, in ascending order.
+func (h *Histogram) counts(yield func(cell int, n int64) bool) {
+	for i := range h.blocks {
+		b := h.blocks[i].Load()
+		for j := 0; b != nil && j < blockCells; j++ {
+			if n := b[j].Load(); n != 0 && !yield(i*blockCells+j, n) {
+				return
+			}
+		}
+	}
 }
 
 func cellOf(v int64) int {
@@ -42,17 +79,15 @@ func highest(i int) int64 {
 }
 
 func (h *Histogram) add(o *Histogram) {
-	for i := range o.cells {
-		if n := o.cells[i].Load(); n != 0 {
-			h.cells[i].Add(n)
-		}
+	for cell, n := range o.counts {
+		h.addAt(cell, n)
 	}
 }
 
 // Count is the number of recorded durations.
 func (h *Histogram) Count() (n int64) {
-	for i := range h.cells {
-		n += h.cells[i].Load()
+	for _, calls := range h.counts {
+		n += calls
 	}
 	return n
 }
@@ -61,9 +96,9 @@ func (h *Histogram) Count() (n int64) {
 func (h *Histogram) Percentile(p float64) int64 {
 	want := max(1, int64(min(p, 100)/100*float64(h.Count())+0.5))
 	var seen int64
-	for i := range h.cells {
-		if seen += h.cells[i].Load(); seen >= want {
-			return highest(i)
+	for cell, n := range h.counts {
+		if seen += n; seen >= want {
+			return highest(cell)
 		}
 	}
 	return 0
@@ -84,7 +119,7 @@ func (h *Histogram) Levels() (levels []Level) {
 			last = cellOf(limit)
 		}
 		for ; at <= last; at++ {
-			seen += h.cells[at].Load()
+			seen += h.at(at)
 		}
 		if seen > told {
 			levels = append(levels, Level{highest(last) / 1000, seen})

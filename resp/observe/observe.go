@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -29,6 +30,7 @@ type Commands struct {
 	tracking atomic.Bool  // latency-tracking
 	percents atomic.Value // []float64: latency-tracking-info-percentiles
 	replies  atomic.Int64 // error replies of all codes
+	bytes    atomic.Int64 // of the histograms
 	errors   errorCounts
 }
 
@@ -89,14 +91,21 @@ func (s *Shard) Took(id int, nanos int64, failed bool) {
 		h := k.hist.Load()
 		if h == nil {
 			// Whoever comes second takes what the first has put there.
-			k.hist.CompareAndSwap(nil, new(Histogram))
+			if k.hist.CompareAndSwap(nil, new(Histogram)) {
+				s.all.bytes.Add(int64(unsafe.Sizeof(Histogram{})))
+			}
 			if h = k.hist.Load(); h == nil {
 				return // Reset came in between
 			}
 		}
-		h.Record(nanos)
+		if allocated := h.record(nanos); allocated > 0 {
+			s.all.bytes.Add(allocated)
+		}
 	}
 }
+
+// Bytes is the memory of the latency histograms.
+func (c *Commands) Bytes() int64 { return c.bytes.Load() }
 
 // Rejected counts a call that was refused before it was executed.
 func (s *Shard) Rejected(id int) { s.cmds[id].rejected.Add(1) }
@@ -168,6 +177,7 @@ func (c *Commands) Reset() {
 		}
 	}
 	c.replies.Store(0)
+	c.bytes.Store(0)
 	c.errors.reset()
 }
 

@@ -24,6 +24,7 @@ type Slowlog struct {
 	mu      sync.Mutex
 	maxLen  int64       // guarded by mu
 	entries []SlowEntry // guarded by mu; oldest first
+	bytes   int64       // guarded by mu; of entries
 	nextID  int64       // guarded by mu
 }
 
@@ -74,11 +75,15 @@ func (s *Slowlog) Add(unix, us int64, argv [][]byte, client, name string) {
 	e.ID = s.nextID
 	s.nextID++
 	s.entries = append(s.entries, e)
+	s.bytes += e.bytes()
 	s.trimLocked()
 }
 
 func (s *Slowlog) trimLocked() {
 	if extra := int64(len(s.entries)) - s.maxLen; extra > 0 {
+		for i := range extra {
+			s.bytes -= s.entries[i].bytes()
+		}
 		clear(s.entries[:extra])
 		s.entries = s.entries[extra:]
 	}
@@ -117,6 +122,22 @@ func (s *Slowlog) Get(n int64) []SlowEntry {
 	return out
 }
 
+// Bytes is the memory of the entries.
+func (s *Slowlog) Bytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes
+}
+
+func (e *SlowEntry) bytes() int64 {
+	const entryBytes, wordBytes = 112, 24
+	n := entryBytes + len(e.Client) + len(e.Name)
+	for _, word := range e.Argv {
+		n += wordBytes + len(word)
+	}
+	return int64(n)
+}
+
 // Len is the number of entries.
 func (s *Slowlog) Len() int {
 	s.mu.Lock()
@@ -128,5 +149,5 @@ func (s *Slowlog) Len() int {
 func (s *Slowlog) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.entries = nil
+	s.entries, s.bytes = nil, 0
 }

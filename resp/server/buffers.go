@@ -9,6 +9,7 @@ import (
 const (
 	pooledOut    = 64 << 10  // largest buffer in outputPool
 	pooledOuts   = 256       // buffers in outputPool
+	keptOuts     = 4         // of them, how many an idle loop keeps
 	pooledLarge  = 512 << 10 // largest buffer in largePool: a turn's output plus one reply
 	pooledLarges = 64        // buffers in largePool
 	pooledHuge   = 32 << 20  // bytes in hugePool
@@ -17,12 +18,14 @@ const (
 
 // bufferPools holds a loop's free buffers by size. Owned by the loop.
 type bufferPools struct {
-	outputPool [][]byte
-	largePool  [][]byte
-	largeIdle  int      // minimum length of largePool since the last tick
-	hugePool   [][]byte // input buffers above pooledLarge
-	hugeBytes  int      // total capacity of hugePool
-	hugeIdle   int      // minimum length of hugePool since the last tick
+	outputPool  [][]byte
+	outputBytes int // total capacity of outputPool
+	outputIdle  int // minimum length of outputPool since the last tick
+	largePool   [][]byte
+	largeIdle   int      // minimum length of largePool since the last tick
+	hugePool    [][]byte // input buffers above pooledLarge
+	hugeBytes   int      // total capacity of hugePool
+	hugeIdle    int      // minimum length of hugePool since the last tick
 }
 
 // acquireOutput gives c an output buffer: a large one if its last output was large.
@@ -36,6 +39,8 @@ func (l *Loop) acquireOutput(c *Conn) {
 	}
 	if n := len(l.outputPool); n > 0 {
 		c.Out.Swap(l.outputPool[n-1])
+		l.outputBytes -= cap(l.outputPool[n-1])
+		l.outputIdle = min(l.outputIdle, n-1)
 		l.outputPool[n-1] = nil
 		l.outputPool = l.outputPool[:n-1]
 		return
@@ -50,8 +55,9 @@ func (l *Loop) releaseOutput(c *Conn) {
 	switch {
 	case cap(buf) > pooledOut:
 		l.recycle(buf)
-	case cap(buf) > 0 && len(l.outputPool) < pooledOuts:
+	case cap(buf) > 0 && len(l.outputPool) < pooledOuts && l.hasRoomForSmall(buf):
 		l.outputPool = append(l.outputPool, buf[:0])
+		l.outputBytes += cap(buf)
 	}
 	c.outSent = 0
 }
@@ -71,28 +77,67 @@ func (l *Loop) takeLarge() []byte {
 	l.largePool[last] = nil
 	l.largePool = l.largePool[:last]
 	l.largeIdle = min(l.largeIdle, last)
+	l.unpool(buf)
 	return buf
 }
 
 // recycle pools buf if it is large or huge and its pool has room.
 func (l *Loop) recycle(buf []byte) {
-	if cap(buf) > pooledOut && cap(buf) <= pooledLarge && len(l.largePool) < pooledLarges {
+	if cap(buf) > pooledOut && cap(buf) <= pooledLarge && len(l.largePool) < pooledLarges && l.reservePool(buf) {
 		l.largePool = append(l.largePool, buf[:0])
 	}
-	if cap(buf) > pooledLarge && l.hugeBytes+cap(buf) <= pooledHuge {
+	if cap(buf) > pooledLarge && l.hugeBytes+cap(buf) <= pooledHuge && l.reservePool(buf) {
 		l.hugePool = append(l.hugePool, buf[:0])
 		l.hugeBytes += cap(buf)
 	}
 }
 
-// trimPools frees the large and huge buffers that were not used since the last tick.
-func (l *Loop) trimPools() {
-	if l.largeIdle > 0 {
-		l.largePool = slices.Delete(l.largePool, 0, l.largeIdle)
+// Half of Settings.PoolMemory is divided among the loops' small buffers, which every request uses. The loops share the other
+// half for larger ones.
+
+func (l *Loop) hasRoomForSmall(buf []byte) bool {
+	limit := l.srv.settings.Load().PoolMemory
+	return limit == 0 || int64(l.outputBytes+cap(buf))*2*int64(len(l.srv.loops)) <= limit
+}
+
+// reservePool counts a large or huge buffer as pooled, or reports that there is no room.
+func (l *Loop) reservePool(buf []byte) bool {
+	limit := l.srv.settings.Load().PoolMemory
+	if total := l.srv.largePooled.Add(int64(cap(buf))); limit > 0 && total > limit/2 {
+		l.unpool(buf)
+		return false
 	}
+	return true
+}
+
+func (l *Loop) unpool(buf []byte) { l.srv.largePooled.Add(-int64(cap(buf))) }
+
+// PoolBytes is the memory of the free buffers that the loops keep for reuse. Any goroutine.
+func (s *Server) PoolBytes() int64 {
+	n := s.largePooled.Load()
+	for _, l := range s.loops {
+		n += l.smallPooled.Load()
+	}
+	return n
+}
+
+// trimPools frees the buffers that were not used since the last tick, apart from a few small ones.
+func (l *Loop) trimPools() {
+	unused := max(l.outputIdle-keptOuts, 0)
+	for _, buf := range l.outputPool[:unused] {
+		l.outputBytes -= cap(buf)
+	}
+	l.outputPool = slices.Delete(l.outputPool, 0, unused)
+	l.outputIdle = len(l.outputPool)
+	l.smallPooled.Store(int64(l.outputBytes))
+	for _, buf := range l.largePool[:l.largeIdle] {
+		l.unpool(buf)
+	}
+	l.largePool = slices.Delete(l.largePool, 0, l.largeIdle)
 	l.largeIdle = len(l.largePool)
 	for _, buf := range l.hugePool[:l.hugeIdle] {
 		l.hugeBytes -= cap(buf)
+		l.unpool(buf)
 	}
 	l.hugePool = slices.Delete(l.hugePool, 0, l.hugeIdle)
 	l.hugeIdle = len(l.hugePool)
@@ -125,6 +170,7 @@ func (l *Loop) copyInput(in []byte, need int) []byte {
 		if have := cap(buf); have >= want && have <= 2*want || have >= need && have <= 2*need {
 			l.hugePool = slices.Delete(l.hugePool, i, i+1)
 			l.hugeBytes -= have
+			l.unpool(buf)
 			l.hugeIdle = min(l.hugeIdle, len(l.hugePool))
 			return append(buf, in...)
 		}

@@ -8,7 +8,7 @@ import "slices"
 // rest is within it.
 
 // baseBytes is what a connection costs beside its buffers.
-const baseBytes = 1024
+const baseBytes = 1536
 
 // largeInput is how much waiting input is counted before it is executed, and not after the round only.
 const largeInput = 64 << 10

@@ -65,6 +65,7 @@ type Loop struct {
 	hasHolds atomic.Bool  // Release must wake the loop: holding is not empty and releaseHolds is not about to run
 
 	inputPeak, outputPeak recentPeak
+	smallPooled           atomic.Int64 // outputBytes at the last tick
 
 	probed     atomic.Bool  // set by Probe, cleared by the loop
 	lastAnswer atomic.Int64 // when the loop last cleared it, in Mono
@@ -165,6 +166,7 @@ func (l *Loop) round() {
 		l.ticked = false
 		l.srv.futile.Store(0)
 		l.trimPools()
+		l.forgetRequests()
 		l.checkTimeouts()
 	}
 	l.closeScheduled()
@@ -182,6 +184,18 @@ func (l *Loop) round() {
 	l.srv.Stats.RoundNs.Add(took)
 	l.srv.Stats.LongestRoundNs.Max(took)
 	l.restAfterYields(executed)
+}
+
+// forgetRequests drops the references to executed requests, which would keep their buffers alive.
+func (l *Loop) forgetRequests() {
+	clear(l.argv[:cap(l.argv)])
+	for _, a := range [...]*ahead{&l.ahead, &l.deep} {
+		if cap(a.args) > 2*turnCommands {
+			*a = ahead{}
+		}
+		clear(a.args[:cap(a.args)])
+		clear(a.next[:cap(a.next)])
+	}
 }
 
 // flushStats adds the round's counts to the shared counters.

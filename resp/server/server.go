@@ -98,6 +98,8 @@ type Server struct {
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
 
+	largePooled atomic.Int64 // capacity of every loop's largePool and hugePool
+
 	clientBytes atomic.Int64 // sum of Conn.counted: see evict.go
 	futile      atomic.Int64 // of clientBytes, when last nobody could be evicted; 0: try
 	evicting    sync.Mutex   // held by the one who looks whom to evict; under it Server.mu and loops' mailboxes

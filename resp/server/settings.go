@@ -62,6 +62,7 @@ type Settings struct {
 	QueryBuffer    int        // client-query-buffer-limit, bytes; 0 = 1 GiB
 	ClientMemory   int64      // maxmemory-clients: bytes that all clients together may cost; 0 = no bound
 	CountMemory    bool       // count what clients cost, for Server.ClientBytes, also without that bound
+	PoolMemory     int64      // bytes of free buffers that all loops together may keep for reuse; 0 = only the bounds of each loop
 	UnauthQuery    int        // client-query-buffer-limit before AUTH; 0 = 1 MiB
 	UnauthOutput   int        // unsent output before AUTH at which the client is closed; 0 = 64 KiB
 	Hz             int        // ticks of Housekeeping a second; 0 = 10

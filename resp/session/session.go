@@ -275,11 +275,12 @@ func (s *Session) Subscriptions() (channels, patterns, shardChannels int) {
 	return int(s.subs[0].Load()), int(s.subs[1].Load()), int(s.subs[2].Load())
 }
 
-// What a queued command, a watched key and a subscription cost besides their words, here and where they are registered.
+// What a queued command, a watched key and a subscription cost besides their words. A watched key has three copies: in
+// watches, in watched and in the store.
 const (
 	queuedBytes       = 56
-	watchBytes        = 200
-	subscriptionBytes = 200
+	watchBytes        = 310
+	subscriptionBytes = 120 // the registry counts its own part
 )
 
 // Bytes is the memory of what the session keeps: its names, queue, watches and subscriptions. Any goroutine.
@@ -319,7 +320,7 @@ func (s *Session) AddWatch(w Watch) {
 		s.watched[watchID{w.DB, string(w.Key)}] = struct{}{}
 	}
 	s.watches = append(s.watches, w)
-	size := int64(watchBytes + len(w.Key))
+	size := int64(watchBytes + 3*len(w.Key))
 	s.watchedB += size
 	s.bytes.Add(size)
 	s.watching.Store(int32(len(s.watches)))

@@ -18,9 +18,8 @@
 //
 // # Bound
 //
-// At most SetMax keys are remembered; beyond that random ones are forgotten and their clients told
-// as if they had changed. The clients of a key are its readers; those that have gone are swept
-// out when their number doubles.
+// The table holds at most SetMax keys and SetMaxBytes of memory. Beyond that, and when Shed is called, it forgets random keys
+// and invalidates them as if they had changed. Closed clients are dropped from a key's readers before that list grows.
 //
 // # Concurrency
 //
@@ -36,6 +35,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
 	"github.com/sextantdb/sextant/resp/internal/prefixmap"
 )
 
@@ -62,7 +62,15 @@ type Receiver interface {
 type Client struct {
 	to    atomic.Pointer[Receiver]
 	bytes atomic.Int64 // of its prefixes; written under the prefixes' mutex
+	keys  atomic.Int64 // in the table
+
+	// Immutable.
+	serial uint64
+	alone  Readers // of the keys that only this client has read
+	self   [1]*Client
 }
+
+var clientSerials atomic.Uint64
 
 // prefixBytes is what a prefix costs its client besides its name, here and in its maps.
 const prefixBytes = 400
@@ -72,7 +80,9 @@ func (c *Client) Bytes() int64 { return c.bytes.Load() }
 
 // NewClient makes a Client.
 func NewClient(to Receiver) *Client {
-	c := new(Client)
+	c := &Client{serial: clientSerials.Add(1)}
+	c.self[0] = c
+	c.alone.all = c.self[:]
 	c.to.Store(&to)
 	return c
 }
@@ -92,17 +102,19 @@ type Table struct {
 	seed maphash.Seed
 	find func(id int64) Receiver // nil: no such client
 
-	clients atomic.Int64 // that track
-	keys    atomic.Int64 // remembered
-	weight  atomic.Int64 // the sum of their keyWeight
-	items   atomic.Int64 // clients of all keys
-	max     atomic.Int64 // keys that may be remembered; 0: any number
-	next    atomic.Uint64
-	effort  atomic.Int64 // Trims in a row that did not suffice
+	clients  atomic.Int64 // that track
+	keys     atomic.Int64 // remembered
+	weight   atomic.Int64 // the sum of their keyWeight
+	items    atomic.Int64 // clients of all keys
+	max      atomic.Int64 // keys that may be remembered; 0: any number
+	bytes    atomic.Int64 // of the keys and their readers
+	maxBytes atomic.Int64 // 0: any amount
+	next     atomic.Uint64
+	effort   atomic.Int64 // Trims in a row that did not suffice
 
 	stripes [stripes]struct {
 		mu   sync.Mutex
-		keys map[string]*readers // guarded by mu
+		keys compactmap.Map[string, *Readers] // guarded by mu
 		_    [64]byte
 	}
 
@@ -116,12 +128,6 @@ type Table struct {
 	}
 }
 
-// readers are the clients that may have a key.
-type readers struct {
-	all   map[*Client]struct{}
-	sweep int // size at which those that are gone are taken out
-}
-
 type prefix struct {
 	name    string
 	clients map[*Client]struct{}
@@ -132,14 +138,28 @@ type prefix struct {
 func New(find func(id int64) Receiver) *Table {
 	t := &Table{seed: maphash.MakeSeed(), find: find}
 	t.prefixes.byClient = map[*Client][]*prefix{}
-	for i := range t.stripes {
-		t.stripes[i].keys = map[string]*readers{}
-	}
 	return t
 }
 
 // SetMax bounds the keys remembered (tracking-table-max-keys); 0 is no bound.
 func (t *Table) SetMax(n int64) { t.max.Store(n) }
+
+// SetMaxBytes bounds Bytes, but not below the size that Shed leaves; 0 is no bound.
+func (t *Table) SetMaxBytes(n int64) {
+	if n > 0 {
+		n = max(n, minBytes)
+	}
+	t.maxBytes.Store(n)
+}
+
+// Bytes is the memory of the remembered keys. Prefixes count towards their clients.
+func (t *Table) Bytes() int64 { return t.bytes.Load() }
+
+// overBound reports whether the table exceeds SetMax or SetMaxBytes.
+func (t *Table) overBound() bool {
+	keys, bytes := t.max.Load(), t.maxBytes.Load()
+	return keys > 0 && t.weight.Load() > keys || bytes > 0 && t.bytes.Load() > bytes
+}
 
 // keyWeight is how many keys a name of n bytes counts as, so that the bound also limits memory.
 func keyWeight(n int) int64 { return 1 + int64(n/256) }
@@ -212,32 +232,23 @@ func (t *Table) stripeOf(key []byte) int { return int(maphash.Bytes(t.seed, key)
 func (t *Table) Remember(from any, c *Client, key []byte) {
 	st := &t.stripes[t.stripeOf(key)]
 	st.mu.Lock()
-	r := st.keys[string(key)]
-	if r == nil {
-		r = &readers{all: make(map[*Client]struct{}, 1), sweep: 64}
-		st.keys[string(key)] = r
+	if r := st.keys.Entries[string(key)]; r == nil {
+		name := string(key)
+		st.keys.Put(name, &c.alone)
 		t.keys.Add(1)
 		t.weight.Add(keyWeight(len(key)))
-	}
-	before := len(r.all)
-	r.all[c] = struct{}{}
-	if len(r.all) >= r.sweep {
-		for c := range r.all {
-			if c.receiver() == nil {
-				delete(r.all, c)
-			}
+		t.bytes.Add(keyBytes(name))
+		t.retain(c)
+	} else if _, found := r.find(c); !found {
+		if grown := t.withReader(r, c); grown != r {
+			st.keys.Put(string(key), grown)
 		}
-		r.sweep = 2*len(r.all) + 64
 	}
-	t.items.Add(int64(len(r.all) - before))
 	st.mu.Unlock()
-	if most := t.max.Load(); most > 0 && t.weight.Load() > most {
-		t.evict(from, 1+int(keyWeight(len(key)))) // as many come as go: the bound holds
+	if t.overBound() {
+		t.evict(from, 2+len(key)/slotBytes, t.overBound) // at least as much as was added
 	}
 }
-
-// Readers are the clients that may have had a key when it changed.
-type Readers struct{ all map[*Client]struct{} }
 
 // Changed forgets who may have key, because it has changed, and returns them for Tell; nil when
 // there are none. It is called before anybody can read the key again: whoever reads it then is
@@ -250,28 +261,34 @@ func (t *Table) Changed(key []byte, by *Client) *Readers {
 	st := &t.stripes[i]
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	r := st.keys[string(key)]
-	if r == nil {
-		return nil
+	r := st.keys.Entries[string(key)]
+	if r != nil {
+		t.take(i, string(key), r)
 	}
-	t.take(i, string(key), r)
-	return &Readers{r.all}
+	return r
 }
 
 // Tell tells r that key has changed.
 func (t *Table) Tell(from any, key []byte, r *Readers, by *Client) { t.tell(from, key, r.all, by) }
 
 // take removes a key. REQUIRES: the stripe's mu.
-func (t *Table) take(stripe int, key string, r *readers) {
-	delete(t.stripes[stripe].keys, key)
-	t.keys.Add(-1)
-	t.weight.Add(-keyWeight(len(key)))
-	t.items.Add(int64(-len(r.all)))
+func (t *Table) take(stripe int, key string, r *Readers) {
+	t.stripes[stripe].keys.Delete(key)
+	t.uncount(key, r)
 }
 
-func (t *Table) tell(from any, key []byte, all map[*Client]struct{}, by *Client) {
+func (t *Table) uncount(key string, r *Readers) {
+	t.keys.Add(-1)
+	t.weight.Add(-keyWeight(len(key)))
+	t.bytes.Add(-keyBytes(key) - r.bytes())
+	for _, c := range r.all {
+		t.release(c)
+	}
+}
+
+func (t *Table) tell(from any, key []byte, all []*Client, by *Client) {
 	var m *Message
-	for c := range all {
+	for _, c := range all {
 		to := c.receiver()
 		if to == nil {
 			continue
@@ -380,10 +397,10 @@ func (t *Table) forget(stop func() bool) {
 			st.mu.Unlock()
 			return
 		}
-		for key, r := range st.keys {
-			t.take(i, key, r)
+		for key, r := range st.keys.All() {
+			t.uncount(key, r)
 		}
-		st.keys = map[string]*readers{}
+		st.keys = compactmap.Map[string, *Readers]{}
 		st.mu.Unlock()
 	}
 }
@@ -393,22 +410,31 @@ const trimStep = 100
 
 // Trim brings the table nearer to its bound, after that was lowered.
 func (t *Table) Trim(from any) {
-	if most := t.max.Load(); most == 0 || t.weight.Load() <= most {
+	if !t.overBound() {
 		t.effort.Store(0)
 		return
 	}
-	t.evict(from, int(trimStep*t.effort.Add(1)))
+	t.evict(from, int(trimStep*t.effort.Add(1)), t.overBound)
 }
 
-// evict forgets up to n keys above the bound, chosen by the random order of Go's maps.
-func (t *Table) evict(from any, n int) {
-	for empty := 0; n > 0 && empty < stripes && t.weight.Load() > t.max.Load(); {
+// minBytes is the memory that the table may use however short the node is of it, so that clients can still cache.
+const minBytes = 1 << 20
+
+// Shed forgets some keys to free memory. It reports false if the table is already small.
+func (t *Table) Shed(from any) bool {
+	large := func() bool { return t.bytes.Load() > minBytes }
+	return t.evict(from, trimStep, large) > 0
+}
+
+// evict forgets up to n keys while needed holds, chosen by the random order of Go's maps, and returns their number.
+func (t *Table) evict(from any, n int, needed func() bool) (evicted int) {
+	for empty := 0; evicted < n && empty < stripes && needed(); {
 		i := int(t.next.Add(1) % stripes)
 		st := &t.stripes[i]
 		st.mu.Lock()
 		var key string
-		var r *readers
-		for key, r = range st.keys {
+		var r *Readers
+		for key, r = range st.keys.Entries {
 			t.take(i, key, r)
 			break
 		}
@@ -418,7 +444,8 @@ func (t *Table) evict(from any, n int) {
 			continue
 		}
 		empty = 0
-		n--
+		evicted++
 		t.tell(from, []byte(key), r.all, nil)
 	}
+	return evicted
 }

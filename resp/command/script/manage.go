@@ -24,7 +24,26 @@ const (
 	errPayload       resp.Error = "ERR DUMP payload version or checksum are wrong"
 )
 
+// scriptAllowance is the memory that loaded scripts may take even on a full node. It exceeds what applications with a fixed
+// set of scripts need, so they can still load those that free memory.
+const scriptAllowance = 4 << 20
+
+// memoryHost is a Host that enforces maxmemory.
+type memoryHost interface {
+	// OutOfMemory reports whether the running call would have been refused if it added data.
+	OutOfMemory() bool
+}
+
+func (f *family) noRoomForScript(c *command.Ctx, body []byte) bool {
+	h, ok := c.Host.(memoryHost)
+	return ok && h.OutOfMemory() && f.Engine.LoadedBytes()+int64(len(body)) > scriptAllowance && f.Engine.Find([]byte(lua.Digest(body))) == nil
+}
+
 func (f *family) scriptLoad(c *command.Ctx) {
+	if f.noRoomForScript(c, c.Argv[2]) {
+		c.Fail(resp.ErrOOM)
+		return
+	}
 	s, err := f.Engine.Compile(c.Argv[2], true)
 	if err != "" {
 		c.Fail(err)

@@ -5,40 +5,39 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
 )
 
 // Map maps prefixes to values. The zero value is empty. It is not safe for concurrent changes.
 type Map[V any] struct {
-	values  map[string]*V
+	values  compactmap.Map[string, *V]
 	lengths []lengthCount // ascending
 }
 
 type lengthCount struct{ length, keys int }
 
 // Len returns the number of prefixes.
-func (m *Map[V]) Len() int { return len(m.values) }
+func (m *Map[V]) Len() int { return m.values.Len() }
 
 // Values yields all values in no particular order.
-func (m *Map[V]) Values() iter.Seq[*V] { return maps.Values(m.values) }
+func (m *Map[V]) Values() iter.Seq[*V] { return maps.Values(m.values.Entries) }
 
 // Ensure returns the value of prefix, adding a zero value if there is none.
 func (m *Map[V]) Ensure(prefix string) *V {
-	if v := m.values[prefix]; v != nil {
+	if v := m.values.Entries[prefix]; v != nil {
 		return v
 	}
-	if m.values == nil {
-		m.values = map[string]*V{}
-	}
 	v := new(V)
-	m.values[prefix] = v
+	m.values.Put(prefix, v)
 	m.count(len(prefix), 1)
 	return v
 }
 
 // Delete removes prefix.
 func (m *Map[V]) Delete(prefix string) {
-	if m.values[prefix] != nil {
-		delete(m.values, prefix)
+	if m.values.Entries[prefix] != nil {
+		m.values.Delete(prefix)
 		m.count(len(prefix), -1)
 	}
 }
@@ -60,7 +59,7 @@ func (m *Map[V]) Matching(name []byte) iter.Seq[*V] {
 			if c.length > len(name) {
 				return
 			}
-			if v := m.values[string(name[:c.length])]; v != nil && !yield(v) {
+			if v := m.values.Entries[string(name[:c.length])]; v != nil && !yield(v) {
 				return
 			}
 		}

@@ -8,9 +8,20 @@ import (
 
 // Memory is a node's memory accounting in bytes, as reported by INFO memory and MEMORY STATS.
 type Memory struct {
-	Used, RSS, Peak, Startup, Overhead, Dataset int64
-	Allocated, Active, Resident                 int64 // arena: live blocks, pages with live blocks, all pages
-	Backlog, Clients, Replicas                  int64
+	Used, RSS, Peak, Overhead, Dataset int64
+	Allocated, Active, Resident        int64 // arena: live blocks, pages with live blocks, all pages
+	Clients, Replicas                  int64
+	Parts                              Overhead
+}
+
+// Overhead is the memory beside the keyspace that has no counter of its own, in bytes.
+type Overhead struct {
+	Startup, Backlog, Functions, Interpreters, Users, Logs, Histograms int64
+}
+
+// Total is the sum of all fields.
+func (o Overhead) Total() int64 {
+	return o.Startup + o.Backlog + o.Functions + o.Interpreters + o.Users + o.Logs + o.Histograms
 }
 
 func (n *Node) registerMemory(s, stats *stat.Section) {
@@ -24,23 +35,22 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	both("used_memory_peak", "peak of used_memory", func(m Memory) int64 { return m.Peak })
 	now.Text("used_memory_peak_perc", "", func(m Memory) string { return percent(m.Used, m.Peak) })
 	now.Int("used_memory_overhead", "bytes that are not keys and values", stat.Gauge, func(m Memory) int64 { return m.Overhead })
-	now.Int("used_memory_startup", "bytes used when the node started", stat.Gauge, func(m Memory) int64 { return m.Startup })
+	now.Int("used_memory_startup", "bytes used when the node started", stat.Gauge, func(m Memory) int64 { return m.Parts.Startup })
 	now.Int("used_memory_dataset", "bytes of keys and values", stat.Gauge, func(m Memory) int64 { return m.Dataset })
-	now.Text("used_memory_dataset_perc", "", func(m Memory) string { return percent(m.Dataset, m.Used-m.Startup) })
+	now.Text("used_memory_dataset_perc", "", func(m Memory) string { return percent(m.Dataset, m.Used-m.Parts.Startup) })
 	now.Int("allocator_allocated", "bytes of the arena's blocks", stat.Gauge, func(m Memory) int64 { return m.Allocated })
 	now.Int("allocator_active", "bytes of arena pages in use", stat.Gauge, func(m Memory) int64 { return m.Active })
 	now.Int("allocator_resident", "bytes the arena holds from the system", stat.Gauge, func(m Memory) int64 { return m.Resident })
 	total := process.SystemMemory()
 	s.Int("total_system_memory", "", stat.Gauge, func() int64 { return total })
 	s.Text("total_system_memory_human", "", constant(human(total)))
-	scripts := func(name, help string, f func(lua.Numbers) int64) {
-		s.Int(name, help, stat.Gauge, func() int64 { return f(n.Scripts.Numbers()) })
-	}
+	engine := stat.Sampled(s, n.Scripts.Numbers)
+	scripts := func(name, help string, f func(lua.Numbers) int64) { engine.Int(name, help, stat.Gauge, f) }
 	vms := func(m lua.Numbers) int64 { return m.EvalVMBytes + m.FunctionVMBytes }
 	code := func(m lua.Numbers) int64 { return m.ScriptBytes + m.FunctionBytes }
 	scripts("used_memory_vm_eval", "bytes of idle Lua VMs for scripts", func(m lua.Numbers) int64 { return m.EvalVMBytes })
 	scripts("used_memory_lua", "", func(m lua.Numbers) int64 { return m.EvalVMBytes })
-	s.Text("used_memory_lua_human", "", func() string { return human(n.Scripts.Numbers().EvalVMBytes) })
+	engine.Text("used_memory_lua_human", "", func(m lua.Numbers) string { return human(m.EvalVMBytes) })
 	scripts("used_memory_scripts_eval", "bytes of cached scripts", func(m lua.Numbers) int64 { return m.ScriptBytes })
 	scripts("number_of_cached_scripts", "", func(m lua.Numbers) int64 { return m.Scripts })
 	stats.Int("evicted_scripts", "EVAL scripts evicted from the cache", stat.Count, func() int64 { return n.Scripts.Numbers().EvictedScripts })
@@ -48,10 +58,10 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	scripts("number_of_libraries", "", func(m lua.Numbers) int64 { return m.Libraries })
 	scripts("used_memory_vm_functions", "bytes of idle Lua VMs for functions", func(m lua.Numbers) int64 { return m.FunctionVMBytes })
 	scripts("used_memory_vm_total", "", vms)
-	s.Text("used_memory_vm_total_human", "", func() string { return human(vms(n.Scripts.Numbers())) })
+	engine.Text("used_memory_vm_total_human", "", func(m lua.Numbers) string { return human(vms(m)) })
 	scripts("used_memory_functions", "bytes of function libraries", func(m lua.Numbers) int64 { return m.FunctionBytes })
 	scripts("used_memory_scripts", "", code)
-	s.Text("used_memory_scripts_human", "", func() string { return human(code(n.Scripts.Numbers())) })
+	engine.Text("used_memory_scripts_human", "", func(m lua.Numbers) string { return human(code(m)) })
 	s.Int("maxmemory", "bound of used_memory, 0 for none", stat.Gauge, func() int64 { return n.Config.Now().MaxMemory })
 	s.Text("maxmemory_human", "", func() string { return human(n.Config.Now().MaxMemory) })
 	s.Text("maxmemory_policy", "", func() string { return n.Config.Now().MaxMemoryPolicy.String() })
@@ -63,11 +73,18 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	now.Int("rss_overhead_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Resident })
 	now.Float("mem_fragmentation_ratio", "resident bytes per byte of used_memory", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.RSS, m.Used) })
 	now.Int("mem_fragmentation_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Used })
-	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 { return max(0, m.Backlog-n.Config.Now().ReplBacklogSize) })
-	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Backlog })
-	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Backlog })
+	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 { return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) })
+	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
+	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
 	now.Int("mem_clients_normal", "", stat.Gauge, func(m Memory) int64 { return m.Clients })
+	s.Int("mem_clients_blocked", "bytes of blocked and postponed commands, within mem_clients_normal", stat.Gauge, n.Dispatcher.Stats.BlockedBytes.Load)
+	s.Int("mem_tracking_table", "bytes of the keys tracked for client-side caching", stat.Gauge, n.Dispatcher.Tracking().Bytes)
+	s.Int("mem_collection_headers", "bytes of collections on Go's heap, including pending stream entries", stat.Gauge, func() int64 { return n.Store.Stats().HeapBytes })
+	now.Int("mem_acl_users", "bytes of ACL users", stat.Gauge, func(m Memory) int64 { return m.Parts.Users })
+	now.Int("mem_logs", "bytes of the slow log, the command logs and the ACL log", stat.Gauge, func(m Memory) int64 { return m.Parts.Logs })
+	now.Int("mem_latency_histograms", "bytes of the event loops' latency histograms", stat.Gauge, func(m Memory) int64 { return m.Parts.Histograms })
+	s.Int("mem_buffer_pools", "bytes of free buffers that event loops keep for reuse", stat.Gauge, n.Server.PoolBytes)
 	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
 	s.Int("mem_aof_buffer", "bytes not yet written to the AOF", stat.Gauge, func() int64 { return n.Persist.AOF.Info().LagBytes })
 	s.Text("mem_allocator", "", constant("sextant-arena"))

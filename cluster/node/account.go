@@ -1,0 +1,73 @@
+package node
+
+import (
+	"github.com/sextantdb/sextant/cluster/node/internal/info"
+)
+
+// This file is the one account of the memory that a node holds beside its keys and values. used_memory and the maxmemory check
+// both derive from it. docs/memory.md lists every structure that can grow, and a new one belongs in both places.
+
+// liveBytes is the overhead that clients can increase quickly. Each part is one atomic load.
+func (n *Node) liveBytes() int64 {
+	return n.srv.ClientBytes() + n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes()
+}
+
+// slowOverhead returns the rest of the overhead, which takes locks to read.
+func (n *Node) slowOverhead() info.Overhead {
+	lua := n.scripts.Numbers()
+	return info.Overhead{
+		Startup:      n.startupBytes,
+		Backlog:      n.repl.Stream.HeldBytes(),
+		Functions:    lua.FunctionBytes,
+		Interpreters: lua.EvalVMBytes + lua.FunctionVMBytes,
+		Users:        n.acl.Bytes(),
+		Logs:         n.aclLog.Bytes() + n.slowlog.Bytes() + n.largeRequests.Bytes() + n.largeReplies.Bytes(),
+		Histograms:   n.commands.Bytes(),
+	}
+}
+
+// besidesNow is what counts towards maxmemory beside the keyspace.
+func (n *Node) besidesNow() int64 { return n.besides.Load() + n.liveBytes() }
+
+// weighBesides refreshes the slow part of besidesNow. The cron calls it.
+func (n *Node) weighBesides() {
+	v := n.cfg.Now()
+	if v.MaxMemory == 0 {
+		return
+	}
+	o := n.slowOverhead()
+	o.Backlog = min(o.Backlog, v.ReplBacklogSize) // evictions add to what slow replicas hold, so counting it would feed back
+	n.besides.Store(o.Total())
+}
+
+// recountBesides is weighBesides before a command is refused, at most once a millisecond.
+func (n *Node) recountBesides() {
+	if now := nowMs(); n.weighedMs.Swap(now) != now {
+		n.weighBesides()
+	}
+}
+
+// Shares of maxmemory for caches that are limited by size.
+const (
+	minScriptCache   = 8 << 20
+	scriptCacheShare = 4
+	minBufferPools   = 4 << 20
+	bufferPoolShare  = 64
+)
+
+// scriptCacheLimit is lua.Options.CacheLimit.
+func scriptCacheLimit(maxMemory int64) int64 {
+	if maxMemory == 0 {
+		return 0
+	}
+	return max(minScriptCache, maxMemory/scriptCacheShare)
+}
+
+// bufferPoolLimit is server.Settings.PoolMemory. The pools do not count towards maxmemory, because a large request would
+// then cause evictions after it has ended.
+func bufferPoolLimit(maxMemory int64) int64 {
+	if maxMemory == 0 {
+		return 0
+	}
+	return minBufferPools + maxMemory/bufferPoolShare
+}

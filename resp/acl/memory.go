@@ -1,0 +1,49 @@
+package acl
+
+// Memory estimates in bytes, without the texts.
+const (
+	userBytes     = 256 // with its Account
+	selectorBytes = 256
+	textBytes     = 32 // a password, pattern or rule
+	entryBytes    = 112
+)
+
+// Bytes is the memory of all users.
+func (l *List) Bytes() (n int64) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, a := range l.accounts {
+		n += a.User().bytes
+	}
+	return n
+}
+
+func (u *User) measure() int64 {
+	n := userBytes + len(u.Name) + textBytes*len(u.passwords)
+	for _, s := range u.selectors {
+		n += selectorBytes + textsBytes(s.channels) + textsBytes(s.rules) + 8*len(s.databases)
+		for _, k := range s.keys {
+			n += textBytes + len(k.pattern)
+		}
+		for _, args := range s.firstArgs {
+			n += textsBytes(args)
+		}
+	}
+	return int64(n)
+}
+
+func textsBytes(texts []string) (n int) {
+	for _, text := range texts {
+		n += textBytes + len(text)
+	}
+	return n
+}
+
+// Bytes is the memory of the log.
+func (l *Log) Bytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bytes
+}
+
+func (e *Entry) bytes() int64 { return int64(entryBytes + len(e.Object) + len(e.User) + len(e.Client)) }
