@@ -4,8 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
-	"path/filepath"
 )
 
 // Trust makes config accept every server whose certificate one of roots has signed, whatever name is in it; nil are the system's
@@ -22,40 +20,17 @@ func Trust(config *tls.Config, roots *x509.CertPool) {
 	}
 }
 
-// Authorities reads whom to trust from a PEM file and from all files of a folder; nil when neither is named.
+// Authorities returns the pool of ReadCAs, which must not be empty; nil when neither a file nor a folder is named.
 func Authorities(file, folder string) (*x509.CertPool, error) {
 	if file == "" && folder == "" {
 		return nil, nil
 	}
-	files := []string{file}
-	if file == "" {
-		files = nil
+	cas, err := ReadCAs(file, folder)
+	if err != nil {
+		return nil, fmt.Errorf("authorities: %w", err)
 	}
-	if folder != "" {
-		entries, err := os.ReadDir(folder)
-		if err != nil {
-			return nil, fmt.Errorf("authorities: %w", err)
-		}
-		for _, e := range entries {
-			if !e.IsDir() {
-				files = append(files, filepath.Join(folder, e.Name()))
-			}
-		}
-	}
-	pool, some := x509.NewCertPool(), false
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err != nil {
-			return nil, fmt.Errorf("authorities: %w", err)
-		}
-		found := pool.AppendCertsFromPEM(text)
-		if !found && f == file {
-			return nil, fmt.Errorf("authorities: %s has no certificate", f)
-		}
-		some = some || found
-	}
-	if !some {
+	if len(cas.Certs) == 0 {
 		return nil, fmt.Errorf("authorities: %s has no certificate", folder)
 	}
-	return pool, nil
+	return cas.Pool(), nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp/client"
@@ -18,6 +19,9 @@ type configs struct {
 	bus      *tls.Config // of accepted bus connections, which must always show a certificate
 	dial     *tls.Config // of connections to other nodes
 	warnings []string
+
+	values   *config.Values // what they were built from
+	material material
 }
 
 // enabled reports whether any connection is to use TLS.
@@ -35,29 +39,16 @@ func newConfigs(v *config.Values) (*configs, error) {
 	if !enabled(v) {
 		return nil, nil
 	}
-	if v.TLSCertFile == "" || v.TLSKeyFile == "" {
-		return nil, errors.New("TLS needs tls-cert-file and tls-key-file")
-	}
-	path := func(name string) string {
-		if name == "" {
-			return ""
-		}
-		return v.Path(name)
-	}
-	own, err := loadKeyPair(path(v.TLSCertFile), path(v.TLSKeyFile), v.TLSKeyFilePass)
+	m, err := readMaterial(v)
 	if err != nil {
 		return nil, err
 	}
-	outward := own
-	if v.TLSClientCertFile != "" || v.TLSClientKeyFile != "" {
-		if outward, err = loadKeyPair(path(v.TLSClientCertFile), path(v.TLSClientKeyFile), v.TLSClientKeyFilePass); err != nil {
-			return nil, err
-		}
-	}
-	trusted, err := client.Authorities(path(v.TLSCACertFile), path(v.TLSCACertDir))
-	if err != nil {
-		return nil, err
-	}
+	return buildConfigs(v, m)
+}
+
+func buildConfigs(v *config.Values, m material) (*configs, error) {
+	now, trusted := time.Now(), m.trusted(v)
+	own, outward := completeChain(m.own, m.cas.Certs, now), completeChain(m.outward, m.cas.Certs, now)
 	if trusted == nil && (v.TLSReplication || BusEnabled(v) || v.TLSAuthClients != config.TLSAuthNo) {
 		return nil, errors.New("tls-ca-cert-file or tls-ca-cert-dir is required when tls-auth-clients, tls-replication or tls-cluster is enabled")
 	}
@@ -67,7 +58,7 @@ func newConfigs(v *config.Values) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
-	var warnings []string
+	warnings := m.warnings(v)
 	if v.TLSCiphers != "" {
 		var skipped []string
 		base.CipherSuites, skipped = parseCiphers(v.TLSCiphers)
@@ -81,7 +72,7 @@ func newConfigs(v *config.Values) (*configs, error) {
 	if v.TLSAuthClientsUser != config.CertUserOff && v.TLSAuthClients == config.TLSAuthNo {
 		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
 	}
-	s := &configs{warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
+	s := &configs{values: v, material: m, warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
 	s.clients.ClientAuth = [...]tls.ClientAuthType{
 		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
 	}[v.TLSAuthClients]

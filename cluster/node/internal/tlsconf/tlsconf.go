@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/resp/client"
 )
 
 // Provider holds the TLS settings in effect. It is safe for concurrent use.
@@ -41,9 +43,7 @@ func (p *Provider) Load(v *config.Values) error {
 	if s == nil {
 		return nil
 	}
-	for _, w := range s.warnings {
-		p.log.Warning("%s", w)
-	}
+	p.warn(s)
 	if v.TLSAutoReloadInterval > 0 {
 		var ctx context.Context
 		ctx, p.stopReload = context.WithCancel(context.Background())
@@ -80,13 +80,50 @@ func (p *Provider) runReload(ctx context.Context, v *config.Values) {
 	}
 }
 
+// forHandshake returns the current settings, or nil. It reads the authorities again if tls-ca-cert-dir has changed, because OpenSSL
+// consults that directory in each handshake.
+func (p *Provider) forHandshake() *configs {
+	current := func(s *configs) bool { return s == nil || caDirChanged(s.values).Equal(s.material.caDirChanged) }
+	if s := p.current.Load(); current(s) {
+		return s
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.current.Load()
+	if current(old) {
+		return old
+	}
+	m, err := old.material.withCurrentCAs(old.values)
+	if err != nil {
+		p.log.Warn("TLS reload failed, keeping the previous authorities: {error}", zap.Error(err))
+		m.cas = old.material.cas
+	} else if m.cas.Unhashed && !old.material.cas.Unhashed { // the operator has removed the last link
+		m.cas = client.CAs{}
+	}
+	s, err := buildConfigs(old.values, m)
+	if err != nil { // these values were accepted before
+		return old
+	}
+	if !slices.Equal(s.warnings, old.warnings) {
+		p.warn(s)
+	}
+	p.current.Store(s)
+	return s
+}
+
+func (p *Provider) warn(s *configs) {
+	for _, w := range s.warnings {
+		p.log.Warning("%s", w)
+	}
+}
+
 // errNoTLS ends a connection that began before TLS was switched off.
 var errNoTLS = errors.New("TLS is no longer configured")
 
 // server returns a configuration that looks up the current settings at each handshake.
 func (p *Provider) server(pick func(*configs) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		if s := p.current.Load(); s != nil {
+		if s := p.forHandshake(); s != nil {
 			return pick(s), nil
 		}
 		return nil, errNoTLS
@@ -107,7 +144,7 @@ func (p *Provider) Clients() *tls.Config {
 
 // Dial returns the current configuration for outgoing connections, or nil if TLS is disabled.
 func (p *Provider) Dial() *tls.Config {
-	if s := p.current.Load(); s != nil {
+	if s := p.forHandshake(); s != nil {
 		return s.dial
 	}
 	return nil
