@@ -19,6 +19,20 @@ func (s *Store) checkLocked(st *stripe) {
 	}
 	entries, values, segments, objects := 0, 0, 0, 0
 	var asked int64
+	countEntry := func(b block) {
+		key := entryKey(b)
+		off, _ := inlineAt(b)
+		switch f := entryFlags(b); {
+		case f&flagObject != 0:
+			objects++
+			must(st.objects[get32(b, off)] != nil, "key %q without its object", key)
+		case f&flagOutline != 0:
+			values++
+			must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
+		}
+		entries++
+		asked += int64(entrySize(b))
+	}
 	table := func(tab *table, from int, p *part) (keys, volatile, sum int64) {
 		deep, least := int32(0), int64(math.MaxInt64)
 		must(len(tab.dir) == 1<<tab.bits, "directory of %d for %d bits", len(tab.dir), tab.bits)
@@ -53,17 +67,7 @@ func (s *Store) checkLocked(st *stripe) {
 					sum += at
 					must(p == nil || at >= bound, "key %q expires at %d before the bound %d", key, at, bound)
 				}
-				off, _ := inlineAt(b)
-				switch f := entryFlags(b); {
-				case f&flagObject != 0:
-					objects++
-					must(st.objects[get32(b, off)] != nil, "key %q without its object", key)
-				case f&flagOutline != 0:
-					values++
-					must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
-				}
-				entries++
-				asked += int64(entrySize(b))
+				countEntry(b)
 			}
 			must(vol == g.volatile, "slot %d: %d volatile keys counted as %d", tab.slot, vol, g.volatile)
 			keys += int64(g.n)
@@ -106,6 +110,16 @@ func (s *Store) checkLocked(st *stripe) {
 		garbage += k
 	}
 	must(garbage == st.garbageKeys.Load(), "%d detached keys counted as %d", garbage, st.garbageKeys.Load())
+	var retired int64
+	for _, chunk := range st.retired.chunks {
+		for _, w := range chunk {
+			b := st.entryAt(w)
+			must(s.unsavedEntry(b), "key %q is retired, but no snapshot needs it", entryKey(b))
+			retired++
+			countEntry(b)
+		}
+	}
+	must(retired == st.retired.n.Load(), "%d retired keys counted as %d", retired, st.retired.n.Load())
 	e := st.entries.Stats()
 	must(e.Blocks == int64(entries) && e.Asked == asked, "%d entries of %d bytes in %d blocks of %d", entries, asked, e.Blocks, e.Asked)
 	must(st.values.stats.Blocks == int64(values), "%d large values in %d blocks", values, st.values.stats.Blocks)

@@ -17,7 +17,9 @@ func (s *Store) countedPartBytes(st *stripe) int64 {
 }
 
 // usedBy is st's current share of UsedBytes. REQUIRES: the stripe's lock.
-func (s *Store) usedBy(st *stripe) int64 { return st.usedNow() + s.countedPartBytes(st) }
+func (s *Store) usedBy(st *stripe) int64 {
+	return st.usedNow() - st.retired.bytes + s.countedPartBytes(st)
+}
 
 // dropPart removes the part of a space. REQUIRES: the stripe's lock, and the part's tables are gone or detached.
 func (st *stripe) dropPart(space int) {

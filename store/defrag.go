@@ -17,7 +17,7 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 		moved, more = moved+n, more || m
 		n, m = st.tables.Defrag(budget, func(r arena.Ref) bool { return t.s.moveSegment(st, r) })
 		moved, more = moved+n, more || m
-		more = st.repack(budget) || more
+		more = st.retired.n.Load() == 0 && st.repack(budget) || more // it would miss retired objects
 		st.values.trim()
 		if st.entries.Stats().Blocks == 0 {
 			st.entries.Trim()

@@ -27,7 +27,8 @@ const (
 	flagObject  // the payload is a handle of the stripe's objects
 	flagOutline // the payload lies in the stripe's values
 	flagLongKey
-	flagMark // see Store.mark
+	flagMark      // see Store.mark
+	flagCutExpiry // the expiry time has changed since the cut; see stripe.cutExpiry
 
 	entryHeader = 8
 

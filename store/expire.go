@@ -235,7 +235,6 @@ func (t *Txn) SetExpire(key []byte, at int64) bool {
 	if !t.locate(&p, key) {
 		return false
 	}
-	t.changing(&p)
 	t.setExpire(&p, at)
 	t.changed(&p, key)
 	return true
@@ -247,7 +246,6 @@ func (t *Txn) Persist(key []byte) bool {
 	if !t.locate(&p, key) || entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
-	t.changing(&p)
 	t.setExpire(&p, NoExpire)
 	t.changed(&p, key)
 	return true
@@ -255,6 +253,9 @@ func (t *Txn) Persist(key []byte) bool {
 
 // setExpire gives the entry at p another expiry time, moving it if its block is too small.
 func (t *Txn) setExpire(p *place, at int64) {
+	if t.s.unsavedEntry(p.b) && !t.noteCutExpiry(p) {
+		t.preImage(p, false)
+	}
 	b, old := p.b, entryExpire(p.b)
 	if old != NoExpire && at != NoExpire {
 		put64(b, entryHeader, uint64(at))

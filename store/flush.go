@@ -89,13 +89,12 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 // detached is a table that no space has any more.
 type detached struct {
 	*table
-	heldBy *Snapshot // the snapshot that was running, which may still have to walk it
-	walked bool      // it has
+	heldBy *Snapshot // the snapshot that was running, which may still need its entries
+	walked bool      // it has walked the table
 	reaped int       // Reclaim has freed the segments before this place of dir
 }
 
-// detach hands an unlinked table to Reclaim, which waits for a running snapshot to have
-// walked it if it saves that table's space.
+// detach hands an unlinked table to Reclaim, which retires the entries that a running snapshot still needs.
 func (t *Txn) detach(st *stripe, tab *table) {
 	gone := &detached{table: tab}
 	if sn := t.s.snap; sn != nil && sn.db[tab.space] != unsaved {
@@ -127,19 +126,20 @@ func (t *Txn) SwapDB(a, b int) {
 
 // Reclaim frees detached tables and large deleted objects of the stripes held, up to budget keys and blocks or a few more, and
 // returns how many keys are left there to be freed (FLUSHALL SYNC calls it until 0;
-// housekeeping calls it in steps). What a running snapshot still has to walk does not count.
+// housekeeping calls it in steps). What a running snapshot still needs is retired instead, and does not count.
 func (t *Txn) Reclaim(budget int) (left int64) {
 	t.eachStripe(func(st *stripe) {
 		kept := st.garbage[:0]
 		for _, tab := range st.garbage {
 			switch {
-			case t.s.snap != nil && tab.heldBy == t.s.snap && !tab.walked:
-				kept = append(kept, tab)
 			case budget > 0 && t.reap(st, tab, &budget):
 			default:
 				left += int64(tab.keys)
 				kept = append(kept, tab)
 			}
+		}
+		for ; budget > 0 && st.retired.n.Load() > 0 && t.s.snap.Aborted(); budget-- {
+			st.freeRetired()
 		}
 		budget = st.freeDying(budget)
 		left += int64(len(st.dying))
@@ -161,6 +161,10 @@ func (t *Txn) reap(st *stripe, tab *detached, budget *int) bool {
 		g := st.seg(r)
 		for _, w := range g.all() {
 			b := st.entryAt(w)
+			if sn := t.s.snap; sn == tab.heldBy && sn.needs(b, int(tab.space)) {
+				sn.retire(st, arena.Ref(w&refMask), int(tab.space))
+				continue
+			}
 			if st.freeValue(b) != nil {
 				*budget -= st.freeDropped(max(*budget, 1))
 			}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/stat"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -14,8 +15,8 @@ import (
 // comparison, wherever the walk is and however tables grow. End visits what was not walked,
 // so that all marks agree again.
 //
-// Tables that FLUSHALL and the like detach while a snapshot runs stay until the walk has
-// been through them. A space keeps the database number it had at the cut.
+// An entry that is deleted or flushed before it was emitted stays until the walk comes to its
+// stripe (retain.go). A space keeps the database number it had at the cut.
 
 // Image is an entry as it was at a snapshot's cut.
 type Image struct {
@@ -33,13 +34,15 @@ type Image struct {
 	Object  value.Object
 	// Shared tells a Sink that Object is a clone: its memory is the live value's, but for what that changes from now on.
 	Shared bool
+
+	outline Loan // the block of a payload that Borrow can lend
 }
 
 // Sink receives pre-images while a snapshot runs.
 type Sink interface {
-	// PreImage is called under a stripe's lock, before the first change after the cut of
-	// an entry the walk has not reached; at most once per entry. Key and Payload are valid
-	// only during the call: the sink copies them. Object belongs to the sink (which should
+	// PreImage is called under a stripe's lock, before a change of an entry the walk has not
+	// reached, unless the store retains the old state for the walk; at most once per entry. Key and
+	// Payload are valid only during the call: the sink copies them, or see Image.Borrow. Object belongs to the sink (which should
 	// pass it to value.Release). It must not block on
 	// anything but a short mutex and must not call the store. Calls of different stripes
 	// run at the same time.
@@ -57,7 +60,13 @@ type Snapshot struct {
 	keys, expires []int64
 	now           int64
 
-	aborted atomic.Bool
+	usedAtCut    int64
+	meter        Meter // sink, if it is one
+	maxNoteBytes int64
+
+	aborted   atomic.Bool
+	noteBytes atomic.Int64 // of the stripes' cutExpiry
+	largest   stat.Level   // see Retained
 
 	// Owned by the walker's goroutine.
 	txn  Txn
@@ -85,6 +94,8 @@ func (t *Txn) Cut(sink Sink) *Snapshot {
 		sn.db[s.spaces[db].Load()] = db
 		sn.keys[db], sn.expires[db] = s.DBSize(db), s.Expires(db)
 	}
+	sn.usedAtCut = s.UsedBytes()
+	sn.attachMeter()
 	s.mark ^= flagMark
 	s.snap = sn
 	return sn
@@ -107,7 +118,14 @@ func (sn *Snapshot) MayHaveTimedFields() bool { return sn.s.timed.Load() }
 func (sn *Snapshot) image(img *Image, st *stripe, b block, sl slot.Slot, space int) {
 	*img = Image{
 		DB: sn.db[space], Slot: sl, Key: entryKey(b), Type: entryType(b), Encoding: entryEnc(b),
-		ExpireAt: entryExpire(b), Payload: st.payload(b),
+		ExpireAt: st.expiryAtCut(b), Payload: st.payload(b),
+	}
+	if entryFlags(b)&flagOutline != 0 {
+		off, _ := inlineAt(b)
+		img.outline = Loan{sn.s.pool, st.values.blocks[get64(b, off)]}
+	}
+	if entryFlags(b)&(flagOutline|flagObject) != 0 {
+		sn.largest.Max(Entry{b: b, st: st}.MemoryUsage())
 	}
 	if ev := sn.s.evictionNow(); ev.policy.LFU() {
 		img.Freq = lfuDecayed(entryClock(b), sn.now, ev)
@@ -131,23 +149,31 @@ func (t *Txn) preImage(p *place, gone bool) {
 			img.Encoding = o.Encoding()
 		}
 		sn.sink.PreImage(img)
-		img.Object = nil
+		img.Object, p.st.imaged = nil, true
 	}
-	sn.setMark(p.b)
+	sn.setMark(p.st, p.b)
 }
 
-func (sn *Snapshot) setMark(b block) { *at8(b, 1) = entryFlags(b)&^flagMark | sn.s.mark }
+// setMark notes that the snapshot has seen b.
+func (sn *Snapshot) setMark(st *stripe, b block) {
+	if entryFlags(b)&flagCutExpiry != 0 {
+		delete(st.cutExpiry, uintptr(b))
+	}
+	*at8(b, 1) = entryFlags(b)&^(flagMark|flagCutExpiry) | sn.s.mark
+}
 
 // WalkPos is where a walk stands within one slot. The zero value is its beginning.
 type WalkPos struct {
 	space    int       // the live table being walked; behind the last: the detached ones
 	pos      uint64    // in its order of hashes
 	detached *detached // the detached table being walked
+
+	drainOnly bool // see DrainPos
 }
 
 // Walk locks the stripe of sl and emits the entries of sl as at the cut, of all databases,
 // from pos on, until about maxEntries are looked at or maxBytes emitted, and unlocks; then
-// pos is where to go on. It returns true when the slot is done. Images are valid only
+// pos is where to go on. Deleted entries of any slot of the stripe come first. It returns true when the slot is done. Images are valid only
 // within emit, except Object, which is a clone that emit may keep; emit must not call the
 // store. A value larger than maxBytes is emitted whole. The walker calls it for every slot
 // in any order, each until done, from one goroutine.
@@ -175,6 +201,9 @@ func (w *walker) walkSlot(pos *WalkPos) (done bool) {
 	sn, sl := w.sn, w.slot
 	st := &sn.s.stripes[sl&sn.s.stripeMask]
 	w.st = st
+	if drained := w.drain(); !drained || pos.drainOnly {
+		return drained
+	}
 	for ; pos.space < len(sn.s.spaces); pos.space++ {
 		p := st.parts[pos.space].Load()
 		if p == nil || p.tables[sl>>sn.s.stripeBits] == nil {
@@ -192,6 +221,7 @@ func (w *walker) walkSlot(pos *WalkPos) (done bool) {
 		if pos.detached != tab {
 			pos.detached, pos.pos = tab, 0
 		}
+		pos.pos = max(pos.pos, uint64(tab.reaped)<<(64-tab.bits)) // Reclaim has retired the entries before that
 		if !w.walk(tab.table, &pos.pos) {
 			return false
 		}
@@ -220,7 +250,7 @@ func (w *walker) walk(tab *table, pos *uint64) (done bool) {
 			return false
 		}
 		// Near the budget of bytes go in small steps: each ends at a position.
-		seen, next := w.st.scanStep(tab, *pos, min(w.entries, 16), func(b block) { w.visit(tab, b) })
+		seen, next := w.st.scanStep(tab, *pos, min(w.entries, 16), func(b block) { w.visit(b, w.slot, int(tab.space)) })
 		if w.large {
 			return false
 		}
@@ -231,21 +261,22 @@ func (w *walker) walk(tab *table, pos *uint64) (done bool) {
 	}
 }
 
-func (w *walker) visit(tab *table, b block) {
+func (w *walker) visit(b block, sl slot.Slot, space int) {
 	sn := w.sn
 	if entryFlags(b)&flagMark == sn.s.mark {
 		return
 	}
-	emitted := w.emit != nil && sn.db[tab.space] != unsaved
+	emitted := w.emit != nil && sn.db[space] != unsaved
 	if emitted && w.most > 0 && w.size(b) > w.most {
 		w.large = true
 		return
 	}
-	sn.setMark(b)
 	if !emitted {
+		sn.setMark(w.st, b)
 		return
 	}
-	sn.image(&w.img, w.st, b, w.slot, int(tab.space))
+	sn.image(&w.img, w.st, b, sl, space)
+	sn.setMark(w.st, b)
 	w.bytes -= len(w.img.Key) + len(w.img.Payload)
 	if o := (Entry{b: b, st: w.st}).Object(); o != nil {
 		w.img.Object, w.img.Encoding = o.Clone(), o.Encoding()
@@ -286,15 +317,17 @@ func (sn *Snapshot) End() {
 	}
 	sn.txn.BeginAll(sn.s, sn.now)
 	sn.s.snap = nil
+	sn.txn.eachStripe(func(st *stripe) { st.cutExpiry = nil })
 	sn.txn.End()
 	for i := range sn.s.stripes {
 		sn.s.stripes[i].heldBytes.Store(0)
 	}
 }
 
-// HeldBytes estimates the memory kept only for the snapshot by the store itself: detached
-// tables not yet walked. The sink counts its own.
-func (sn *Snapshot) HeldBytes() (n int64) {
+// HeldBytes estimates the memory kept only for the snapshot by the store itself: deleted
+// entries and detached tables not yet walked. The sink counts its own.
+func (sn *Snapshot) HeldBytes() int64 {
+	n := sn.s.totals.retired.Load()
 	for i := range sn.s.stripes {
 		n += sn.s.stripes[i].heldBytes.Load()
 	}

@@ -114,6 +114,11 @@ type stripe struct {
 	garbage     []*detached  // to be freed by Reclaim
 	garbageKeys atomic.Int64 // keys in them
 
+	retired retiredEntries // for the running snapshot; see retain.go
+	imaged  bool           // the open Txn has produced a pre-image
+	// cutExpiry has the expiry times at the cut of the entries with flagCutExpiry, by address. An entry that is absent had none.
+	cutExpiry map[uintptr]int64
+
 	rand uint64 // state of xorshift
 
 	// parts[space] is the part of a space in this stripe, nil until it has had a key.
@@ -245,8 +250,8 @@ func (s *Store) AvgTTL(db int, nowMs int64) int64 {
 }
 
 // UsedBytes is what the keyspace holds by its own count: blocks as allocated, tables,
-// objects, and detached data not yet freed. maxmemory is compared with it. It is current
-// as of the last End of a Txn.
+// objects, and detached data not yet freed, without what only a snapshot still needs. maxmemory
+// is compared with it. It is current as of the last End of a Txn.
 func (s *Store) UsedBytes() int64 { return s.totals.used.Load() }
 
 // Changes counts the changes of keys since New; it is never reset.

@@ -7,7 +7,9 @@ type totals struct {
 	_    [64]byte     // keeps writes off the cache lines of read-mostly fields
 	used atomic.Int64 // of stripe.used
 	keys atomic.Int64 // of stripe.counted
-	_    [64]byte
+
+	retired atomic.Int64 // of stripe.retired.counted
+	_       [64]byte
 }
 
 // updateTotals adds the transaction's changes in one step, so that readers never see a part of them.
@@ -27,6 +29,24 @@ func (t *Txn) updateTotals() {
 	}
 	if keys != 0 {
 		t.s.totals.keys.Add(keys)
+	}
+	if (t.only != nil || t.held != [len(t.held)]uint64{}) && t.s.snap != nil {
+		t.updateRetained(used != 0 || t.dirty != 0)
+	}
+}
+
+// updateRetained publishes what the transaction has changed in the memory of the running snapshot.
+func (t *Txn) updateRetained(changed bool) {
+	var retired int64
+	t.eachStripe(func(st *stripe) {
+		retired += st.retired.recount()
+		changed, st.imaged = changed || st.imaged, false
+	})
+	if retired != 0 {
+		t.s.totals.retired.Add(retired)
+	}
+	if m := t.s.snap.meter; m != nil && (changed || retired != 0) {
+		m.MemoryChanged()
 	}
 }
 

@@ -31,6 +31,18 @@ func (l *largeValues) alloc(n int) uint64 {
 	return l.put(l.owner.Alloc(n))
 }
 
+// unshare returns the handle of a value that may be written. If a snapshot has borrowed the block, that is a copy of its
+// first keep bytes with room for n.
+func (l *largeValues) unshare(h uint64, keep, n int) uint64 {
+	if !l.owner.Lent(l.blocks[h]) {
+		return h
+	}
+	to := l.alloc(max(n, l.blocks[h].Len()))
+	copy(l.bytes(to), l.bytes(h)[:keep])
+	l.free(h)
+	return to
+}
+
 // grow gives a value room for at least n bytes and preserves the first keep. The value may move, but the handle stays valid.
 // REQUIRES: no snapshot refers to the value's block.
 func (l *largeValues) grow(h uint64, keep, n int) {
@@ -40,8 +52,12 @@ func (l *largeValues) grow(h uint64, keep, n int) {
 }
 
 func (l *largeValues) free(h uint64) {
+	b := l.take(h)
+	if l.owner.Abandon(b) {
+		return
+	}
 	l.freeSpare()
-	if l.spare = l.take(h); l.spare.Len() > spareMaxBytes {
+	if l.spare = b; b.Len() > spareMaxBytes {
 		l.freeSpare()
 	}
 }
@@ -99,7 +115,7 @@ func (l *largeValues) Walk(cursor uint64, v *pool.Visitor) uint64 {
 		if v.Spent() {
 			return h
 		}
-		if l.blocks[h] == nil {
+		if l.blocks[h] == nil || l.owner.Lent(l.blocks[h]) {
 			v.Budget--
 		} else if b := v.Visit(l.blocks[h]); b != nil {
 			l.blocks[h] = b

@@ -86,6 +86,9 @@ func (t *Txn) Retyped() bool { return t.retyped }
 // move puts the block ref, a rewritten copy, in the place of the entry at p, whose block
 // used size bytes, and frees that.
 func (p *place) move(ref arena.Ref, size int) {
+	if entryFlags(p.b)&flagCutExpiry != 0 {
+		p.st.moveCutExpiry(p.b, p.st.entries.At(ref))
+	}
 	p.st.entries.Free(p.ref, size)
 	w := p.seg.all()
 	w[p.i] = w[p.i]&^refMask | uint64(ref)
@@ -118,10 +121,17 @@ func (st *stripe) freeValue(b block) value.Object {
 
 // discard removes the entry at p and everything it owns.
 func (t *Txn) discard(p *place) {
-	if t.s.snap != nil && entryFlags(p.b)&flagMark != t.s.mark {
+	st, b, ref := p.st, p.b, p.ref
+	if t.s.unsavedEntry(b) {
+		// An object is cloned instead, because the command may store it again.
+		if sn := t.s.snap; sn.needs(b, p.space) && entryFlags(b)&flagObject == 0 {
+			t.s.remove(p, entryExpire(b))
+			sn.retire(st, ref, p.space)
+			p.b = nil
+			return
+		}
 		t.preImage(p, true)
 	}
-	st, b, ref := p.st, p.b, p.ref
 	size := entrySize(b)
 	st.releaseValue(b)
 	t.s.remove(p, entryExpire(b))
@@ -344,6 +354,8 @@ func (t *Txn) stretch(p *place, n int) []byte {
 	off, inline := inlineAt(b)
 	if entryFlags(b)&flagOutline != 0 {
 		r, old := get64(b, off), int(get64(b, off+8))
+		r = st.values.unshare(r, old, n)
+		put64(b, off, r)
 		if n > len(st.values.bytes(r)) {
 			st.values.grow(r, old, room(n))
 		}

@@ -62,7 +62,10 @@ type replDispatcher struct{ n *Node }
 
 func (d replDispatcher) HoldWrites(on bool) { d.n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) }
 
-func (d replDispatcher) AwaitUnpaused(done <-chan struct{}) { d.n.awaitApplying(done) }
+func (d replDispatcher) AwaitUnpaused(done <-chan struct{}) {
+	d.n.source.AwaitRoom(done)
+	d.n.awaitApplying(done)
+}
 
 func (replDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 	d, err := dispatch.Detach(c)

@@ -15,6 +15,8 @@ import (
 )
 
 func (n *Node) buildPersistence() {
+	n.removeTempFiles()
+	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	n.persist = persist.NewManager(persist.Options{
 		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,14 +51,36 @@ func SaveFrom(src *snapshot.Source, o snapshot.Options, now func() int64, write 
 				return fmt.Errorf("taking a snapshot: %w", err)
 			}
 		}
-		err := <-snapshot.Go(!o.Lockstep, func() error {
-			return snap.Read(ctx, true, func(in *snapshot.Stream) error { return write(ctx, w, snap, in, at, req) })
+		err := withSpill(ctx, w, snap, req, func(w io.Writer) error {
+			return <-snapshot.Go(!o.Lockstep, func() error {
+				return snap.Read(ctx, true, func(in *snapshot.Stream) error { return write(ctx, w, snap, in, at, req) })
+			})
 		})
 		if err == nil && req.Whole != nil {
 			err = req.Whole()
 		}
 		return err
 	}
+}
+
+// withSpill runs save, through a spill if req has one, and returns when w has received the output.
+func withSpill(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, req SaveRequest, save func(io.Writer) error) error {
+	if req.spill == nil {
+		return save(w)
+	}
+	o, ok := req.spill()
+	if !ok {
+		return save(w)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.pressure, o.spilled = snap.Pressure, snap.CountSpilled
+	s := startSpill(ctx, w, o)
+	err := save(s)
+	if err != nil {
+		cancel(err)
+	}
+	return cmp.Or(err, s.finish())
 }
 
 // StoreTarget makes Deps.Target of a store: a store with a shadow can take a full sync beside

@@ -109,6 +109,8 @@ type SaveRequest struct {
 	// Rename, if not nil, must be called after Whole: what was written becomes the node's RDB file, unless a save of later
 	// data is that already.
 	Rename func() error
+
+	spill func() (spillOptions, bool) // for SaveFrom, after Cut; may be nil
 }
 
 // Applier executes the stream of our primary: as the primary's commands, without the gates that

@@ -218,7 +218,7 @@ func (e *Engine) syncDue(retryAt int64) bool {
 func (e *Engine) servableLocked() bool { return !e.replica.Load() || e.valid }
 
 // group is the replicas that share one snapshot. It is the snapshot's io.Writer. The goroutine
-// of runSync owns it.
+// of runSync owns it, and lends it to the sender of the snapshot's spill.
 type group struct {
 	e         *Engine
 	replicas  []*Replica
@@ -281,6 +281,7 @@ func (e *Engine) runSync(parent context.Context) error {
 		Cut:     func() rdb.Replication { return g.cut(want) },
 		Whole:   g.whole,
 		Rename:  g.rename(),
+		spill:   g.spillOptions,
 	})
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause

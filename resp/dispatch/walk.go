@@ -173,6 +173,9 @@ func (w *worker) walk(c *client, argv [][]byte) {
 			w.queue(c, cmd, argv)
 			return
 		}
+		if h := w.d.holds.Load(); h != nil && h.writes && w.throttleWrite(c, argv, flags) {
+			return
+		}
 		if w.execute(c, cmd, argv, flags, gates) {
 			return
 		}

@@ -32,6 +32,19 @@ func (p *Pace) Wait(ctx context.Context) error {
 	return nil
 }
 
+// unless returns a Pace that does not wait while hurry reports true.
+func (p *Pace) unless(hurry func() bool) Pace {
+	if p.Micros == nil {
+		return Pace{}
+	}
+	return Pace{Micros: func() int64 {
+		if hurry() {
+			return 0
+		}
+		return p.Micros()
+	}}
+}
+
 // due counts a key, and reports whether it is time to wait.
 func (p *Pace) due() bool {
 	if p.Micros == nil {

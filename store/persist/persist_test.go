@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -272,7 +273,7 @@ func TestFailedSavesKeepTheOldFile(t *testing.T) {
 	}
 }
 
-func TestSnapshotThatAbortsFailsTheSave(t *testing.T) {
+func TestSaveFinishesAtTheMemoryLimit(t *testing.T) {
 	b := newBench(t)
 	b.settings.MaxPreImageBytes = 64 << 10
 	b.settings.Compress = false
@@ -281,22 +282,53 @@ func TestSnapshotThatAbortsFailsTheSave(t *testing.T) {
 	for i := range 600 {
 		b.set(0, fmt.Sprint("key:", i), val, store.NoExpire)
 	}
-	b.fs.Put("/data/dump.rdb", []byte("the old file"))
-	b.fs.Gate = make(chan struct{})
+	want := b.state()
+	var finish atomic.Bool
+	b.settings.Pace.Micros = func() int64 {
+		if finish.Load() {
+			return 0
+		}
+		return time.Hour.Microseconds() // it does not apply while writers wait
+	}
 	_, err := b.saver.Background(false)
 	require.NoError(t, err)
 	for i := range 600 {
-		b.set(0, fmt.Sprint("key:", i), "over", store.NoExpire)
+		b.source.AwaitRoom(nil)
+		b.set(0, fmt.Sprint("key:", i), "y"+val, store.NoExpire)
 	}
-	close(b.fs.Gate)
+	finish.Store(true)
 	b.saver.Wait()
-	said := b.said()
-	require.Contains(t, said, "Background saving aborted: copy-on-write memory reached its limit of 65536 bytes (snapshot-memory-limit)")
-	require.Contains(t, said, "Background saving error")
+	require.False(t, b.saver.Failed())
+	require.Positive(t, b.source.Throttled())
+	require.Less(t, b.saver.Info().LastPreImageBytes, int64(128<<10))
+
+	restored := newBench(t)
+	restored.fs.Put("/data/dump.rdb", b.fs.Content("/data/dump.rdb"))
+	_, err = restored.loader.File(context.Background(), "/data/dump.rdb", LoadOptions{Library: func([]byte) error { return nil }})
+	require.NoError(t, err)
+	require.Equal(t, want, restored.state())
+}
+
+func TestFailedSaveIsRetriedWithoutASavePointDue(t *testing.T) {
+	b := newBench(t)
+	b.settings.SavePoints = []SavePoint{{Seconds: 3600, Changes: 1000}}
+	b.fs.Fail("create", syscall.EIO)
+	_, err := b.saver.Background(false)
+	require.NoError(t, err)
+	retry := func() int64 {
+		b.saver.Wait()
+		b.saver.Cron() // too early
+		b.pass((retryDelaySeconds + 1) * time.Second)
+		b.saver.Cron()
+		b.saver.Wait()
+		return b.saver.Info().Saves
+	}
+	require.EqualValues(t, 2, retry())
 	require.True(t, b.saver.Failed())
-	require.Equal(t, "the old file", string(b.fs.Content("/data/dump.rdb")))
-	require.Equal(t, []string{"/data/dump.rdb"}, b.fs.Names())
-	require.Greater(t, b.saver.Info().LastPreImageBytes, int64(60<<10))
+	b.fs.Fail("create", nil)
+	require.EqualValues(t, 3, retry())
+	require.False(t, b.saver.Failed())
+	require.EqualValues(t, 3, retry())
 }
 
 func TestCancel(t *testing.T) {

@@ -184,7 +184,7 @@ func (p *Saver) Unschedule() bool {
 	return was
 }
 
-// Cron begins a background save if a save point or the schedule asks for one. The caller
+// Cron begins a background save if a save point or the schedule asks for one, or the last one failed. The caller
 // calls it some times a second. REQUIRES: the caller has no Txn open.
 func (p *Saver) Cron() {
 	if _, busy := p.o.Source.Busy(); busy {
@@ -203,7 +203,7 @@ func (p *Saver) Cron() {
 	}
 	if point, due := Due(st.SavePoints, state, now); due {
 		p.o.Listener(SavePointReached{SavePoint: point})
-	} else if !scheduled || !mayTry(state, now) {
+	} else if wanted := scheduled || mustRetry(st.SavePoints, state); !wanted || !mayTry(state, now) {
 		return
 	}
 	if p.start(context.Background(), true) == nil && scheduled {
@@ -519,6 +519,7 @@ const (
 // eachEntry has write write every entry of in, until failed returns an error. The error is a *SnapshotError, the context's, or
 // that one.
 func eachEntry(ctx context.Context, in *snapshot.Stream, o *StreamOptions, failed func() error, write func(*store.Image)) error {
+	pace := o.Pace.unless(in.Throttling) // an artificial delay must not keep writers waiting
 	for written := 0; ; {
 		batch, err := in.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -543,9 +544,9 @@ func eachEntry(ctx context.Context, in *snapshot.Stream, o *StreamOptions, faile
 			} else {
 				write(img)
 			}
-			if o.Pace.due() {
+			if pace.due() {
 				var err error
-				in.Aside(func() { err = o.Pace.wait(ctx) })
+				in.Aside(func() { err = pace.wait(ctx) })
 				if err != nil {
 					return err
 				}

@@ -43,6 +43,10 @@ func mayTry(s SaveState, nowUnix int64) bool {
 	return !s.LastFailed || nowUnix-s.LastTry > retryDelaySeconds
 }
 
+// mustRetry reports whether a save is needed although no save point is due. After a failure the node refuses writes, so no
+// further changes would bring one about.
+func mustRetry(points []SavePoint, s SaveState) bool { return s.LastFailed && len(points) > 0 }
+
 // DefaultSavePoints are those of a configuration without a save directive.
 func DefaultSavePoints() []SavePoint {
 	return []SavePoint{{3600, 1}, {300, 100}, {60, 10000}}

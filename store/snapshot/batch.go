@@ -17,13 +17,22 @@ type Batch struct {
 	data    []byte // keys and payloads, back to back
 	items   []item
 	objects []value.Object
-	pinned  int64         // bytes of the objects
-	held    int64         // what it counts as held pre-images; 0 in a batch of the walk
+	loans   []loan
+	pinned  int64         // bytes of the objects and loans
+	lent    int64         // bytes of the loans
+	beside  int64         // what the objects and loans keep on the Go heap
+	held    int64         // its share of meter.copied; 0 in a batch of the walk
 	taken   chan struct{} // closed when no reader has it any more; nil when nobody waits for that
 
 	sp   *Snapshot
 	room int          // what it was made for; immutable
 	refs atomic.Int32 // readers that still have it
+}
+
+// loan is a payload that stays in the store's memory.
+type loan struct {
+	store.Loan
+	payload []byte
 }
 
 // item is one entry without its bytes. It holds no pointer, so that the collector need not
@@ -33,7 +42,7 @@ type item struct {
 	idle     int64
 	valLen   int
 	keyLen   int32
-	object   int32 // one more than the index in objects; 0: the value is a payload
+	object   int32 // one more than the index in objects, or the negative of that in loans; 0: the payload is in data
 	db       int32
 	slot     slot.Slot
 	typ      value.Type
@@ -62,9 +71,12 @@ func (b *Batch) All() iter.Seq[*store.Image] {
 				ExpireAt: it.expireAt, IdleSeconds: it.idle, Freq: it.freq,
 			}
 			img.Key, data = data[:it.keyLen:it.keyLen], data[it.keyLen:]
-			if it.object != 0 {
+			switch {
+			case it.object > 0:
 				img.Object = b.objects[it.object-1]
-			} else {
+			case it.object < 0:
+				img.Payload = b.loans[-it.object-1].payload
+			default:
 				img.Payload, data = data[:it.valLen:it.valLen], data[it.valLen:]
 			}
 			if !yield(&img) {
@@ -77,18 +89,70 @@ func (b *Batch) All() iter.Seq[*store.Image] {
 // bytes is the memory the entries take, without their objects.
 func (b *Batch) bytes() int64 { return int64(len(b.data) + len(b.items)*itemBytes) }
 
-// add copies an entry in.
-func (b *Batch) add(img *store.Image) {
+// payloadBytes is the size of the keys and payloads, copied or borrowed.
+func (b *Batch) payloadBytes() int64 { return int64(len(b.data)) + b.lent }
+
+// fits reports whether add needs no more memory for img.
+func (b *Batch) fits(img *store.Image, lent bool) bool {
+	n := len(img.Key)
+	if !lent {
+		n += len(img.Payload)
+	}
+	return len(b.items) < cap(b.items) && len(b.data)+n <= cap(b.data)
+}
+
+// charge counts the memory of a batch of pre-images against the limit.
+func (b *Batch) charge() {
+	if n := int64(cap(b.data)+cap(b.items)*itemBytes) + b.beside; n != b.held {
+		b.sp.meter.copied.Add(n - b.held)
+		b.held = n
+	}
+}
+
+// addWalked adds an entry that the walk has found. Copying is cheaper than borrowing unless the value is large.
+func (b *Batch) addWalked(img *store.Image) {
+	var l store.Loan
+	lent := false
+	if len(img.Payload) > holdBytes {
+		l, lent = img.Borrow()
+	}
+	b.add(img, l, lent)
+}
+
+// pin counts n bytes that the batch shares with the store.
+func (b *Batch) pin(n int64) {
+	b.pinned += n
+	b.beside += shareBytes
+	b.sp.meter.shared.Add(n)
+}
+
+// heapBytes is the part of an object that the store does not account for once only a clone uses it.
+func heapBytes(o value.Object) int64 {
+	if c := value.Blocks(o); c != nil {
+		return o.MemBytes() - c.Owner().Bytes()
+	}
+	return o.MemBytes()
+}
+
+// add adds an entry. It copies the payload unless that is lent by l.
+func (b *Batch) add(img *store.Image, l store.Loan, lent bool) {
 	it := item{
 		expireAt: img.ExpireAt, idle: img.IdleSeconds, keyLen: int32(len(img.Key)), db: int32(img.DB),
 		slot: img.Slot, typ: img.Type, enc: img.Encoding, freq: img.Freq,
 	}
 	b.data = append(b.data, img.Key...)
-	if img.Object != nil {
+	switch {
+	case img.Object != nil:
 		b.objects = append(b.objects, img.Object)
-		b.pinned += img.Object.MemBytes()
+		b.pin(img.Object.MemBytes())
+		b.beside += heapBytes(img.Object)
 		it.object = int32(len(b.objects))
-	} else {
+	case lent:
+		b.loans = append(b.loans, loan{l, img.Payload})
+		b.pin(l.Size())
+		b.lent += int64(len(img.Payload))
+		it.object = -int32(len(b.loans))
+	default:
 		b.data = append(b.data, img.Payload...)
 		it.valLen = len(img.Payload)
 	}
@@ -120,10 +184,10 @@ func (b *Batch) release() {
 		close(b.taken)
 	}
 	sp := b.sp
-	if b.held != 0 {
-		sp.held.Add(-b.held)
-	}
-	if cap(b.data) <= 2*walkBatchBytes { // do not keep a giant's memory
+	sp.meter.copied.Add(-b.held)
+	sp.meter.progress.Add(1)
+	sp.measure()
+	if cap(b.data) <= 2*b.room { // do not keep a giant's memory
 		b.data, b.items, b.held = b.data[:0], b.items[:0], 0
 		sp.free.Lock()
 		if sp.free.bytes+b.room <= freeBytes {
@@ -134,7 +198,7 @@ func (b *Batch) release() {
 	}
 }
 
-// releaseObjects lets the store free what only b's objects still use. b may be nil. REQUIRES: no reader has b.
+// releaseObjects lets the store free what only b's objects and loans still use. b may be nil. REQUIRES: no reader has b.
 func (b *Batch) releaseObjects() {
 	if b == nil {
 		return
@@ -142,6 +206,11 @@ func (b *Batch) releaseObjects() {
 	for _, o := range b.objects {
 		value.Release(o)
 	}
+	for _, l := range b.loans {
+		l.Return()
+	}
+	b.sp.meter.shared.Add(-b.pinned)
 	clear(b.objects)
-	b.objects, b.pinned = b.objects[:0], 0
+	clear(b.loans)
+	b.objects, b.loans, b.pinned, b.lent, b.beside = b.objects[:0], b.loans[:0], 0, 0, 0
 }

@@ -21,44 +21,39 @@
 // # Pre-images
 //
 // Before a client changes an entry the walk has not reached, the store hands its old image to
-// us (store.Sink). It is copied into a batch beside the walk's own; order does not matter,
+// us (store.Sink). It goes into a batch beside the walk's own; order does not matter,
 // because every entry of the cut comes exactly once, by one way or the other. So an image need
 // not wait for the walk to reach its slot: full batches of images are passed on before each
-// step of the walk, and what is held is only what the readers could not yet take.
+// step of the walk, and what is held is only what the readers could not yet take. A batch copies keys and
+// the small values stored with them. It borrows larger values and clones collections. Expiry updates and most
+// deletions produce no image: the store retains the old state for the walk.
 //
 // # Bounds
 //
-// Options.MaxPreImageBytes bounds the held pre-images. Draining them always goes before
-// walking, which is the best that can be done: each byte a reader takes either frees a held
-// byte or forestalls one, and only the first is certain. Letting the writer walk its slot
-// itself would hold the same bytes in another place. At the bound the
-// snapshot aborts; the client never waits and never fails. Besides, each reader's queue holds
-// at most queueBatches batches of about walkBatchBytes; behind one that is larger than all those the walk waits.
-// What the store keeps of detached tables
-// (FLUSHALL) is not new memory and not counted here: see Progress.DetachedBytes.
-//
-// A large key that is always being written must not make every snapshot fail. So the largest image does not count against the
-// bound, and a collection that lives on counts for what its first change copies. What later changes copy of it before a
-// reader has it is not counted: its size at most.
+// Options.MaxPreImageBytes bounds the extra memory of a snapshot (memory.go). Near the bound, what
+// is held goes to the readers before anything else, and Pressure tells them to spill their output.
+// At the bound, Source.Throttle makes writers wait until the readers have caught up. The
+// snapshot aborts only if its readers stop altogether (ErrStalled). The largest value does not count
+// against the bound. Besides, each reader's queue holds at most queueBatches batches of about
+// walkBatchBytes; behind one that is larger than all those the walk waits.
 //
 // # Locks
 //
-// The walk holds one stripe's lock per step, for at most holdEntries looked at or holdBytes copied
-// (one larger value is copied whole). A pre-image is copied under its stripe's lock and then a
-// shard's, which nothing else is taken under but free.mu and ready.mu.
+// The walk holds one stripe's lock per step, for at most holdEntries looked at or holdBytes copied.
+// A pre-image is added under its stripe's lock and then a shard's, under which come only free.mu, ready.mu
+// and the locks of the store's pool. meter.mu is taken under a stripe's lock.
 package snapshot
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/stat"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -69,6 +64,8 @@ const (
 
 	walkBatchBytes  = 256 << 10
 	imageBatchBytes = 16 << 10
+	// smallBatchBytes is the room of a batch of pre-images under a small bound, or if it begins with a shared value.
+	smallBatchBytes = 2 << 10
 
 	// queueBatches bounds what the walk is ahead of a reader.
 	queueBatches = 8
@@ -76,15 +73,17 @@ const (
 	// shards divide the writers that hand over pre-images.
 	shards = 16
 
-	// firstEditBytes is about what a collection copies when it is first changed after a clone was made: two chunks.
-	firstEditBytes = 16 << 10
+	// shareBytes is about what the store needs to track one loan or clone.
+	shareBytes = 128
 )
 
 // PreImageBound is the usual Options.MaxPreImageBytes for so many bytes of data: a tenth of them, and 256 MiB at least.
 func PreImageBound(dataBytes int64) int64 { return max(256<<20, dataBytes/10) }
 
 var (
-	// ErrPreImages aborts a snapshot whose readers are too slow for the writers.
+	// ErrPreImages is no longer returned.
+	//
+	// Deprecated: at its memory limit a snapshot slows the writers down; see Source.Throttle.
 	ErrPreImages = errors.New("copy-on-write memory reached its limit")
 	// ErrNoReader aborts a snapshot that all readers have left, or that none has joined.
 	ErrNoReader = errors.New("no reader is left")
@@ -101,6 +100,8 @@ type Options struct {
 	// snapshot keeps one core busy, not two, and wakes no second thread for each batch; and event loops help in
 	// their Gaps. It means nothing to Run.
 	Lockstep bool
+	// StallTimeout is how long writers wait for readers that make no progress at all; 0 means a minute.
+	StallTimeout time.Duration
 }
 
 // Snapshot is one point-in-time reading of the keyspace.
@@ -112,8 +113,9 @@ type Snapshot struct {
 	maxHeld   int64
 	aborted   chan struct{} // closed by Abort
 	lockstep  bool
-	ended     func() // told at the end of Run
-	gaps      *Gaps  // the Source's
+	source    *Source
+
+	stallTimeout time.Duration
 
 	// Owned by whoever walks: Run, or the reader in lockstep.
 	readers []*Stream // scratch of pass
@@ -152,10 +154,9 @@ type Snapshot struct {
 	bytesDone atomic.Int64
 	slotsDone atomic.Int64
 	images    atomic.Int64 // pre-images so far
-	held      atomic.Int64 // bytes of pre-images not yet taken by all readers
-	heldPeak  stat.Level
-	largest   stat.Level  // bytes of the largest pre-image so far
-	over      atomic.Bool // Run has returned
+	over      atomic.Bool  // Run has returned
+
+	meter meter
 }
 
 // shard is where writers of some slots collect pre-images.
@@ -181,9 +182,9 @@ type Progress struct {
 	Bytes               int64 // keys and values passed on
 	SlotsDone           int64
 	PreImages           int64 // entries that writers handed over
-	PreImageBytes       int64 // held now
+	PreImageBytes       int64 // extra memory now, which Options.MaxPreImageBytes bounds
 	PreImageBytesPeak   int64
-	DetachedBytes       int64 // kept by the store: emptied tables not yet walked
+	DetachedBytes       int64 // kept by the store: deleted and flushed entries not yet walked
 }
 
 // Progress may be called by any goroutine, also after the end.
@@ -191,12 +192,10 @@ func (sp *Snapshot) Progress() Progress {
 	p := Progress{
 		KeysDone: sp.keysDone.Load(), KeysTotal: sp.keysTotal,
 		Bytes: sp.bytesDone.Load(), SlotsDone: sp.slotsDone.Load(),
-		PreImages: sp.images.Load(), PreImageBytes: sp.held.Load(), PreImageBytesPeak: sp.heldPeak.Load(),
+		PreImages: sp.images.Load(), PreImageBytesPeak: sp.meter.peak.Load(),
 	}
-	if sp.over.Load() {
-		p.PreImageBytes = 0
-	} else {
-		p.DetachedBytes = sp.sn.HeldBytes()
+	if !sp.over.Load() {
+		p.PreImageBytes, p.DetachedBytes = sp.usage().extra(), sp.sn.HeldBytes()
 	}
 	return p
 }
@@ -206,8 +205,9 @@ func (sp *Snapshot) Progress() Progress {
 func (sp *Snapshot) Abort(reason error) {
 	sp.abort.Do(func() {
 		sp.abort.reason = reason
+		close(sp.aborted) // before any entry is lost, so that next cannot report a complete snapshot
 		sp.sn.Abort()
-		close(sp.aborted)
+		sp.closeMeter()
 	})
 }
 
@@ -247,15 +247,17 @@ func (sp *Snapshot) end(err error) error {
 	}
 	sp.abort.Do(func() {}) // from here on Abort comes too late
 	err = sp.reason()
+	sp.closeMeter()
 	sp.sn.End()
 	sp.streams.Lock()
 	for _, st := range sp.streams.all {
 		close(st.queue)
 	}
 	sp.streams.Unlock()
+	sp.walk.batch.releaseObjects()
 	sp.dropImages()
 	sp.over.Store(true)
-	sp.ended()
+	sp.source.ended()
 	return err
 }
 
@@ -292,7 +294,12 @@ func (sp *Snapshot) next() (*Batch, error) {
 		if w.batch == nil {
 			w.batch = sp.take(walkBatchBytes)
 		}
-		if sp.step() {
+		if sl, ok := sp.backlog(); ok {
+			pos := store.DrainPos()
+			sp.step(sl, &pos)
+		} else if sp.level() == throttled && sp.collect() {
+			continue
+		} else if sp.step(slot.Slot(w.slot), &w.pos) {
 			sp.slotsDone.Add(1)
 			w.slot, w.pos = w.slot+1, store.WalkPos{}
 		}
@@ -309,41 +316,51 @@ func (sp *Snapshot) next() (*Batch, error) {
 		w.batch = nil
 		return sp.counted(b), nil
 	}
+	if err := sp.reason(); err != nil {
+		return nil, err
+	}
 	return nil, io.EOF
+}
+
+// backlog returns where deleted entries wait that should go before the rest of the walk.
+func (sp *Snapshot) backlog() (slot.Slot, bool) {
+	if sp.level() == relaxed {
+		return 0, false
+	}
+	return sp.sn.Backlog()
 }
 
 // step walks on a little and reports whether the slot is done. An event loop that does it is not held up: neither by another
 // who has the stripe, nor by a large value.
-func (sp *Snapshot) step() (done bool) {
-	w := &sp.walk
+func (sp *Snapshot) step(sl slot.Slot, pos *store.WalkPos) (done bool) {
 	if sp.errand == nil {
-		return sp.sn.Walk(slot.Slot(w.slot), &w.pos, holdEntries, holdBytes, w.batch.add)
+		return sp.sn.Walk(sl, pos, holdEntries, holdBytes, sp.walk.batch.addWalked)
 	}
-	done, brief := sp.sn.WalkBriefly(slot.Slot(w.slot), &w.pos, holdEntries, holdBytes, w.batch.add)
+	done, brief := sp.sn.WalkBriefly(sl, pos, holdEntries, holdBytes, sp.walk.batch.addWalked)
 	if !brief {
-		done = sp.stepAside()
+		done, *pos = sp.stepAside(sl, *pos)
 	}
 	return done
 }
 
-func (sp *Snapshot) stepAside() (done bool) {
-	w := &sp.walk
-	sp.errand.do(func() { done = sp.sn.Walk(slot.Slot(w.slot), &w.pos, holdEntries, holdBytes, w.batch.add) })
-	return done
+func (sp *Snapshot) stepAside(sl slot.Slot, pos store.WalkPos) (done bool, next store.WalkPos) {
+	sp.errand.do(func() { done = sp.sn.Walk(sl, &pos, holdEntries, holdBytes, sp.walk.batch.addWalked) })
+	return done, pos
 }
 
-// collect makes what is left of the pre-images ready. REQUIRES: every slot is done, so that none will come any more; what
-// has come is complete, because it came under the locks the walk has held since.
-func (sp *Snapshot) collect() {
+// collect makes the partly filled batches of pre-images ready, and reports whether there were any. Once every slot is done,
+// these are the last: they came under the locks that the walk has held since.
+func (sp *Snapshot) collect() (found bool) {
 	for i := range sp.shard {
 		sh := &sp.shard[i]
 		sh.mu.Lock()
 		if sh.batch != nil {
 			sp.makeReady(sh.batch)
-			sh.batch = nil
+			sh.batch, found = nil, true
 		}
 		sh.mu.Unlock()
 	}
+	return found
 }
 
 // takeReady returns a batch of pre-images that is full, or nil.
@@ -361,7 +378,7 @@ func (sp *Snapshot) takeReady() *Batch {
 // counted is b, which is on its way to the readers.
 func (sp *Snapshot) counted(b *Batch) *Batch {
 	sp.keysDone.Add(int64(len(b.items)))
-	sp.bytesDone.Add(int64(len(b.data)))
+	sp.bytesDone.Add(b.payloadBytes())
 	return b
 }
 
@@ -383,7 +400,7 @@ func (sp *Snapshot) pass(b *Batch) error {
 	}
 	b.refs.Store(int32(len(readers)))
 	var taken chan struct{}
-	if len(b.data) > queueBatches*walkBatchBytes { // a full queue by itself
+	if b.payloadBytes() > queueBatches*walkBatchBytes { // a full queue by itself
 		taken = make(chan struct{})
 	}
 	b.taken = taken
@@ -414,7 +431,6 @@ func (sp *Snapshot) pass(b *Batch) error {
 
 // dropImages forgets what an aborted walk has not passed on.
 func (sp *Snapshot) dropImages() {
-	sp.walk.batch.releaseObjects()
 	sp.ready.Lock()
 	for _, b := range sp.ready.batches {
 		b.releaseObjects()
@@ -433,43 +449,42 @@ func (sp *Snapshot) dropImages() {
 // sink is the Snapshot as the store sees it.
 type sink struct{ *Snapshot }
 
-// PreImage copies an entry that is about to change. It runs under a stripe's lock.
+// MaxNoteBytes implements store.Meter. Notes are not freed before the end, so they must leave room for pre-images.
+func (k sink) MaxNoteBytes() int64 { return k.maxHeld / 2 }
+
+// MemoryChanged implements store.Meter.
+func (k sink) MemoryChanged() { k.measure() }
+
+// PreImage keeps an entry that is about to change. It runs under a stripe's lock.
 func (k sink) PreImage(img *store.Image) {
 	sp := k.Snapshot
 	if sp.reason() != nil {
 		value.Release(img.Object)
 		return
 	}
+	loan, lent := img.Borrow()
+	// No reader can take what waits in a shard for more, so all shards together keep about a quarter of the bound at most.
+	share := min(walkBatchBytes, sp.maxHeld/4/shards)
 	sh := &sp.shard[img.Slot%shards]
 	sh.mu.Lock()
 	b := sh.batch
+	if b != nil && !b.fits(img, lent) {
+		sp.makeReady(b)
+		b = nil
+	}
 	if b == nil {
-		b = sp.take(imageBatchBytes)
-		sh.batch = b
+		room := imageBatchBytes
+		if lent || img.Object != nil || share < 2*imageBatchBytes {
+			room = smallBatchBytes
+		}
+		b = sp.take(room)
 	}
-	before := b.bytes()
-	b.add(img)
-	cost := b.bytes() - before
-	if img.Shared {
-		cost += min(img.Object.MemBytes(), firstEditBytes)
-	} else if img.Object != nil {
-		cost += img.Object.MemBytes()
-	}
-	b.held += cost
-	// No reader can take what waits here for more, so all shards together keep a quarter of the bound at most.
-	full := b.bytes() >= imageBatchBytes || b.held >= min(walkBatchBytes, sp.maxHeld/4/shards)
-	if full {
+	b.add(img, loan, lent)
+	b.charge()
+	if sh.batch = b; b.bytes()+b.pinned >= share {
+		sp.makeReady(b)
 		sh.batch = nil
 	}
 	sh.mu.Unlock()
-	if full {
-		sp.makeReady(b)
-	}
 	sp.images.Add(1)
-	sp.largest.Max(cost)
-	held := sp.held.Add(cost)
-	sp.heldPeak.Max(held)
-	if held-sp.largest.Load() > sp.maxHeld {
-		sp.Abort(fmt.Errorf("%w of %d bytes (snapshot-memory-limit)", ErrPreImages, sp.maxHeld))
-	}
 }

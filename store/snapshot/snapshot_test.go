@@ -389,26 +389,6 @@ func randomChange(s *store.Store, rng *rand.Rand, name func(int) string, keys in
 	t.End()
 }
 
-func TestAbortsAtTheMemoryBound(t *testing.T) {
-	s := newStore(t)
-	src := NewSource(s)
-	fill(s, 5000)
-	sp, st, _ := cut(t, src, Options{MaxPreImageBytes: 64 << 10})
-	for i := range 5000 {
-		set(s, i%2, fmt.Sprint("key:", i), "over", store.NoExpire) // never fails, never waits
-	}
-	require.LessOrEqual(t, sp.Progress().PreImageBytesPeak, int64(65<<10))
-	ran := make(chan error, 1)
-	go func() { ran <- sp.Run(context.Background()) }()
-	_, err := read(t, st)
-	require.ErrorIs(t, err, ErrPreImages)
-	require.ErrorIs(t, <-ran, ErrPreImages)
-	require.Zero(t, sp.Progress().PreImageBytes)
-
-	sp, st, want := cut(t, src, Options{})
-	finish(t, sp, st, want)
-}
-
 // heavy is a collection that says it takes so many bytes.
 type heavy int64
 
@@ -426,55 +406,6 @@ func TestBoundFollowsTheData(t *testing.T) {
 		require.NoError(t, err)
 		sp.Drop(ErrNoReader)
 		require.InDelta(t, want, sp.maxHeld, 1<<10)
-	}
-}
-
-// Large keys that are written all the time must not make every snapshot fail.
-func TestLargeValuesDoNotAbort(t *testing.T) {
-	const bound = 1 << 20
-	collection := func(size heavy) func(*store.Txn, []byte) {
-		return func(t *store.Txn, key []byte) { t.SetObject(key, size, store.NoExpire) }
-	}
-	text := func(t *store.Txn, key []byte) { t.SetString(key, make([]byte, 2*bound), store.NoExpire) }
-	edit := func(t *store.Txn, key []byte) { t.Edit(key) }
-	for name, c := range map[string]struct {
-		keys         int
-		make, change func(*store.Txn, []byte)
-		drained      bool
-		want         error
-	}{
-		"collections that are edited share their memory": {keys: 20, make: collection(2 * bound), change: edit},
-		"one value may be beyond the bound":              {keys: 1, make: text, change: text},
-		"two may not":                                    {keys: 2, make: text, change: text, want: ErrPreImages},
-		"collections that are replaced count":            {keys: 20, make: collection(bound / 4), change: collection(1), want: ErrPreImages},
-		"until a reader has taken them":                  {keys: 20, make: collection(bound / 4), change: collection(1), drained: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newStore(t)
-			for i := range c.keys {
-				update(s, 0, fmt.Sprint(i), c.make)
-			}
-			sp, err := NewSource(s).Begin(ForSave, 1000, Options{MaxPreImageBytes: bound, Lockstep: true}, nil)
-			require.NoError(t, err)
-			err = sp.Read(context.Background(), false, func(in *Stream) (err error) {
-				for i := range c.keys {
-					update(s, 0, fmt.Sprint(i), c.change)
-					if c.drained {
-						b, err := in.Next(context.Background())
-						require.NoError(t, err)
-						require.Equal(t, 1, b.Len(), "it comes before the walk goes on")
-					}
-				}
-				for err == nil {
-					_, err = in.Next(context.Background())
-				}
-				if errors.Is(err, io.EOF) {
-					return nil
-				}
-				return err
-			})
-			require.ErrorIs(t, err, c.want)
-		})
 	}
 }
 

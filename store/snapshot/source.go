@@ -3,6 +3,7 @@ package snapshot
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/store"
@@ -35,10 +36,17 @@ type Source struct {
 	// Cut, if not nil, is told how long each cut took. Set before the first.
 	Cut func(took time.Duration)
 
+	// Throttle, if not nil, is told when writers must wait because a snapshot is at its memory limit, and when they may
+	// continue. It may be called under a stripe's lock and must not block. Writers that neither obey it nor call AwaitRoom
+	// can exceed the limit. Set before the first snapshot.
+	Throttle func(on bool)
+
 	// Gaps is where event loops help with the snapshots that are read in lockstep.
 	Gaps Gaps
 
-	store *store.Store
+	store    *store.Store
+	throttle throttle
+	spilled  atomic.Int64
 
 	mu      sync.Mutex
 	busy    bool          // guarded by mu: from before the cut until the end of Run
@@ -72,8 +80,9 @@ func (c *Source) Begin(p Purpose, nowMs int64, o Options, atCut func(*store.Txn)
 
 	sp := &Snapshot{
 		databases: c.store.Databases(), maxHeld: o.MaxPreImageBytes,
-		aborted: make(chan struct{}), ended: c.ended, lockstep: o.Lockstep, gaps: &c.Gaps,
+		aborted: make(chan struct{}), source: c, lockstep: o.Lockstep, stallTimeout: o.StallTimeout,
 	}
+	sp.meter.pressure = make(chan struct{})
 	var t store.Txn
 	began := time.Now()
 	t.BeginAll(c.store, nowMs)

@@ -72,11 +72,12 @@ func (sp *Snapshot) readSelf(ctx context.Context, in *Stream, read func(in *Stre
 // Write runs f, which reads the stream and writes to out what dst gets. In lockstep event loops do that in their gaps; so f calls
 // Rest often, and does with Aside what takes long or waits. The error is dst's, as far as f has not seen it.
 func (st *Stream) Write(ctx context.Context, dst io.Writer, f func(out io.Writer)) error {
+	dst = progressWriter{dst, &st.sp.meter.progress}
 	if !st.walks {
 		f(dst)
 		return nil
 	}
-	return st.sp.gaps.run(ctx, dst, func(e *errand, out io.Writer) {
+	return st.sp.source.Gaps.run(ctx, dst, func(e *errand, out io.Writer) {
 		st.sp.errand = e
 		f(out)
 		st.sp.errand = nil

@@ -33,10 +33,13 @@ type Pool struct {
 	heap  *arena.Shared
 	moves atomic.Int64
 
+	loans    loans
+	retained atomic.Int64 // see Retained
+
 	mu     sync.Mutex
 	leases map[*Owner]*lease // guarded by mu; by the original's Owner
 	closed bool              // guarded by mu
-	active int               // guarded by mu; leases whose blocks have not all been freed yet
+	active int               // guarded by mu; leases whose blocks have not all been freed yet, and one for all loans
 }
 
 // lease keeps the blocks that the clones of one collection may still read.
@@ -120,11 +123,17 @@ func (l *lease) unpin() {
 	if len(l.retired) > 0 {
 		p.mu.Unlock()
 		for _, b := range l.retired {
+			p.retained.Add(-b.Size())
 			p.free(b)
 		}
 		l.retired = nil
 		p.mu.Lock()
 	}
+	p.deactivateLocked()
+}
+
+// deactivateLocked ends one reason to keep the arena open. REQUIRES: p.mu.
+func (p *Pool) deactivateLocked() {
 	if p.active--; p.closed && p.active == 0 {
 		p.arena.Close()
 	}
@@ -137,6 +146,7 @@ func (p *Pool) retire(origin *Owner, b *Block) bool {
 	l := p.leases[origin]
 	if l != nil {
 		l.retired = append(l.retired, b)
+		p.retained.Add(b.Size())
 	}
 	return l != nil
 }

@@ -40,6 +40,9 @@ func (n *Node) registerPersistence(s *stat.Section) {
 	n.registerAOF(s)
 	gauge("module_fork_in_progress", "", zero)
 	gauge("module_fork_last_cow_size", "", zero)
+	gauge("snapshot_retained_bytes", "deleted and flushed data that the running snapshot has yet to write", func() int64 { return n.Persist.Saver.Info().DetachedBytes })
+	s.Int("snapshot_spilled_bytes", "output of full syncs that was queued on disk", stat.Count, n.Snapshots.Spilled)
+	s.Int("snapshot_throttled_ms", "time for which writes waited at snapshot-memory-limit", stat.Count, func() int64 { return n.Snapshots.Throttled().Milliseconds() })
 	s.Rows("sizes of the append only file", n.aofSizes)
 	s.Rows("progress of loading", func(emit func(name, value string)) {
 		p := n.Persist.Loader.Progress()

@@ -1,0 +1,226 @@
+package store
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/internal/pool"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A snapshot keeps bytes that do not change where they are:
+//
+//   - An expiry update notes the old time beside the entry (noteCutExpiry).
+//   - A deleted, expired, evicted or flushed entry leaves its table and is retired until the walk emits it (retire).
+//   - A large payload that is renamed or overwritten is lent to the Sink (Image.Borrow).
+//   - A collection is cloned, which shares its blocks.
+//
+// This memory does not count in UsedBytes, so it causes no eviction. Snapshot.Retained reports it.
+
+const (
+	retiredChunk     = 512 // entries
+	retiredWordBytes = 8
+	cutExpiryBytes   = 40 // an element of stripe.cutExpiry, with the map's slack
+)
+
+// retiredEntries is a stack of entries of the cut that are in no table. Guarded by the stripe's lock.
+type retiredEntries struct {
+	chunks  [][]uint64   // the entry's space above its ref; no chunk is empty
+	bytes   int64        // of the entries and their values
+	counted int64        // this stripe's share of totals.retired
+	n       atomic.Int64 // read without the lock
+}
+
+// unsavedEntry reports whether a running snapshot has not seen b yet.
+func (s *Store) unsavedEntry(b block) bool { return s.snap != nil && entryFlags(b)&flagMark != s.mark }
+
+// needs reports whether sn has yet to emit b, an entry of the given space.
+func (sn *Snapshot) needs(b block, space int) bool {
+	return sn != nil && entryFlags(b)&flagMark != sn.s.mark && sn.db[space] != unsaved && !sn.aborted.Load()
+}
+
+// entryBytes is what an entry and its value count in usedNow.
+func (st *stripe) entryBytes(ref arena.Ref) int64 {
+	b, n := st.entries.At(ref), int64(st.entries.Size(ref))
+	off, _ := inlineAt(b)
+	switch f := entryFlags(b); {
+	case f&flagObject != 0:
+		n += st.objectSizes[get32(b, off)].used()
+	case f&flagOutline != 0:
+		n += st.values.blocks[get64(b, off)].Size()
+	}
+	return n
+}
+
+// retire keeps an entry that has left its table for the walk.
+func (sn *Snapshot) retire(st *stripe, ref arena.Ref, space int) {
+	r := &st.retired
+	if n := len(r.chunks); n == 0 || len(r.chunks[n-1]) == retiredChunk {
+		r.chunks = append(r.chunks, make([]uint64, 0, retiredChunk))
+	}
+	last := &r.chunks[len(r.chunks)-1]
+	*last = append(*last, uint64(space)<<arena.RefBits|uint64(ref))
+	size := st.entryBytes(ref)
+	r.bytes += size
+	r.n.Add(1)
+	sn.largest.Max(size)
+}
+
+// top is the entry that was retired last. REQUIRES: there is one.
+func (r *retiredEntries) top() (ref arena.Ref, space int) {
+	last := r.chunks[len(r.chunks)-1]
+	word := last[len(last)-1]
+	return arena.Ref(word & refMask), int(word >> arena.RefBits)
+}
+
+// freeRetired frees the entry that was retired last.
+func (st *stripe) freeRetired() {
+	r := &st.retired
+	ref, _ := r.top()
+	r.bytes -= st.entryBytes(ref)
+	b := st.entries.At(ref)
+	st.freeValue(b)
+	st.entries.Free(ref, entrySize(b))
+	i := len(r.chunks) - 1
+	if r.chunks[i] = r.chunks[i][:len(r.chunks[i])-1]; len(r.chunks[i]) == 0 {
+		r.chunks[i], r.chunks = nil, r.chunks[:i]
+	}
+	if r.n.Add(-1) == 0 {
+		r.chunks, r.bytes = nil, 0 // compaction may have changed the size of a retired object
+	}
+}
+
+// recount returns the change in the memory of the retired entries since its last call.
+func (r *retiredEntries) recount() int64 {
+	change := r.bytes + r.n.Load()*retiredWordBytes - r.counted
+	if change != 0 {
+		r.counted += change
+	}
+	return change
+}
+
+// drain emits and frees the retired entries of the walker's stripe, and reports whether none is left.
+func (w *walker) drain() (done bool) {
+	for r := &w.st.retired; r.n.Load() > 0; w.entries-- {
+		if w.entries <= 0 || w.bytes <= 0 {
+			return false
+		}
+		ref, space := r.top()
+		b := w.st.entries.At(ref)
+		if w.visit(b, slot.Of(entryKey(b)), space); w.large {
+			return false
+		}
+		w.st.freeRetired()
+	}
+	return true
+}
+
+// Backlog returns a slot whose stripe has retired entries. A Walk from DrainPos frees them.
+func (sn *Snapshot) Backlog() (sl slot.Slot, ok bool) {
+	var most int64
+	for i := range sn.s.stripes {
+		if n := sn.s.stripes[i].retired.n.Load(); n > most {
+			sl, most = slot.Slot(i), n
+		}
+	}
+	return sl, most > 0
+}
+
+// DrainPos is the position for a Walk that emits only the deleted entries of the slot's stripe, and is done when none is left.
+func DrainPos() WalkPos { return WalkPos{drainOnly: true} }
+
+// noteCutExpiry lets the expiry time of the entry at p change without a pre-image. It reports false if the entry needs one.
+func (t *Txn) noteCutExpiry(p *place) bool {
+	sn := t.s.snap
+	if !sn.needs(p.b, p.space) {
+		return false
+	}
+	if at := entryExpire(p.b); at != NoExpire && entryFlags(p.b)&flagCutExpiry == 0 {
+		if sn.noteBytes.Load() >= sn.maxNoteBytes {
+			return false
+		}
+		sn.noteBytes.Add(cutExpiryBytes)
+		if p.st.cutExpiry == nil {
+			p.st.cutExpiry = map[uintptr]int64{}
+		}
+		p.st.cutExpiry[uintptr(p.b)] = at
+	}
+	*at8(p.b, 1) |= flagCutExpiry
+	return true
+}
+
+// expiryAtCut is the expiry time that an unsaved entry had at the cut.
+func (st *stripe) expiryAtCut(b block) int64 {
+	if entryFlags(b)&flagCutExpiry == 0 {
+		return entryExpire(b)
+	}
+	if at, ok := st.cutExpiry[uintptr(b)]; ok {
+		return at
+	}
+	return NoExpire
+}
+
+// moveCutExpiry follows an entry to another block.
+func (st *stripe) moveCutExpiry(from, to block) {
+	if at, ok := st.cutExpiry[uintptr(from)]; ok {
+		delete(st.cutExpiry, uintptr(from))
+		st.cutExpiry[uintptr(to)] = at
+	}
+}
+
+// Loan keeps the payload of an Image valid. Return must be called exactly once.
+type Loan struct {
+	pool  *pool.Pool
+	block *pool.Block
+}
+
+// Borrow keeps img.Payload valid and unchanged until the Loan is returned. It reports false for a payload that is stored
+// inside its key's entry, which the caller must copy. REQUIRES: the call to which the store passed img has not returned.
+func (img *Image) Borrow() (Loan, bool) {
+	if img.outline.block == nil {
+		return Loan{}, false
+	}
+	img.outline.pool.Lend(img.outline.block)
+	return img.outline, true
+}
+
+// Size is the memory that the loan keeps.
+func (l Loan) Size() int64 { return l.block.Size() }
+
+// Return ends the loan. Any goroutine may call it.
+func (l Loan) Return() { l.pool.Return(l.block) }
+
+// Meter is a Sink that bounds the memory of its snapshot.
+type Meter interface {
+	Sink
+	// MaxNoteBytes bounds Retained.Notes. Beyond it, an expiry update produces a pre-image.
+	MaxNoteBytes() int64
+	// MemoryChanged is called under a stripe's lock, at the end of a Txn that has called PreImage or may have changed Retained.
+	// The rules of PreImage apply, except that it may call Retained.
+	MemoryChanged()
+}
+
+func (sn *Snapshot) attachMeter() {
+	sn.maxNoteBytes = math.MaxInt64
+	if m, ok := sn.sink.(Meter); ok {
+		sn.meter, sn.maxNoteBytes = m, m.MaxNoteBytes()
+	}
+}
+
+// Retained is the memory, in bytes, that the store keeps for a snapshot and leaves out of UsedBytes.
+type Retained struct {
+	Entries int64 // deleted entries with their values
+	Blocks  int64 // blocks that only loans and clones still use, including the clones of other users
+	Notes   int64 // old expiry times
+	Shrunk  int64 // how far UsedBytes is below its value at the cut
+	Largest int64 // the largest value that was retired or emitted so far
+}
+
+// Retained needs no lock.
+func (sn *Snapshot) Retained() Retained {
+	return Retained{
+		Entries: sn.s.totals.retired.Load(), Blocks: sn.s.pool.Retained(), Notes: sn.noteBytes.Load(),
+		Shrunk: max(sn.usedAtCut-sn.s.UsedBytes(), 0), Largest: sn.largest.Load(),
+	}
+}
