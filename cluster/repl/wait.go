@@ -65,6 +65,9 @@ func (e *Engine) local(offset int64) int {
 // AOFSynced tells that Fsynced has moved: WAITAOF may be waiting for it.
 func (e *Engine) AOFSynced() {
 	e.mu.Lock()
+	if e.Alone() {
+		e.commitLocked() // replies that waited for the disk have no acknowledgement to release them
+	}
 	woken := e.wakeWaitersLocked()
 	l := e.link
 	e.mu.Unlock()
