@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/sextantdb/sextant/cluster/core"
@@ -66,6 +67,7 @@ func openState(path string, dataPresent bool) (*stateFile, *topology.Loaded, err
 			s.close()
 			return nil, nil, fmt.Errorf("Can't repair the cluster configuration file %s: %w", path, err)
 		}
+		reserve(s.f, int64(loaded.Keep)) // the truncation has released the reserved space
 	}
 	s.size, s.gen, s.log = int64(loaded.Keep), loaded.Generation, loaded.Log
 	s.whole = s.size
@@ -118,6 +120,11 @@ func flock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX
 
 // save makes a change durable.
 func (s *stateFile) save(c *core.Save) error {
+	rewrite := c.All || s.size > 4*s.whole+compactSlack
+	var before []topology.Record
+	if rewrite {
+		before = slices.Clone(s.records)
+	}
 	if c.All {
 		s.records, s.at = s.records[:0], map[string]int{}
 	}
@@ -125,8 +132,10 @@ func (s *stateFile) save(c *core.Save) error {
 		s.remember(r)
 	}
 	var err error
-	if c.All || s.size > 4*s.whole+compactSlack {
-		err = s.rewrite()
+	if gen := s.gen; rewrite {
+		if err = s.rewrite(); diskFull(err) && s.gen == gen {
+			err = s.appendInstead(before, err)
+		}
 	} else {
 		err = s.append(c.Records, !c.Lazy)
 	}
@@ -199,7 +208,8 @@ func (s *stateFile) rewrite() error {
 	if err != nil {
 		return err
 	}
-	b := s.log.Begin(s.gen+1, s.live())
+	var log topology.Log
+	b := log.Begin(s.gen+1, s.live())
 	if _, err = f.Write(b); err == nil {
 		err = f.Sync()
 	}
@@ -211,8 +221,10 @@ func (s *stateFile) rewrite() error {
 	}
 	if err != nil {
 		f.Close()
+		os.Remove(temp)
 		return err
 	}
+	s.log = log
 	_ = s.join() // what it was about is in the new generation
 	s.f.Close()  // its lock goes; the named file's is ours already
 	s.f, s.size, s.whole, s.lagging = f, int64(len(b)), int64(len(b)), false

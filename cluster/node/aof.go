@@ -19,16 +19,22 @@ import (
 // the clients that wait.
 
 // aofSettings is what the append only file asks for at every write.
-func (n *Node) aofSettings(v *Values) persist.AOFSettings { return *n.aofNow.from(v, n.aofSettingsOf) }
+func (n *Node) aofSettings(v *Values) persist.AOFSettings {
+	st := *n.aofNow.from(v, n.aofSettingsOf)
+	if st.Fsync == persist.FsyncAlways && n.fullDisk.relaxed.Load() {
+		st.Fsync = persist.FsyncEverySec
+	}
+	return st
+}
 
 func (n *Node) aofSettingsOf(v *Values) persist.AOFSettings {
 	return persist.AOFSettings{
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, Positions: true, RecordChecksums: true,
-		KeyAtStart: v.ClusterEnabled,
-		Compress:   v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC,
+		Positions: v.ClusterEnabled || v.AOFChecksums, RecordChecksums: v.AOFChecksums, KeyAtStart: v.ClusterEnabled,
+		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
 }
@@ -65,7 +71,7 @@ func (o aofObserver) Fatal(error) { o.n.finish(1) }
 func (o aofObserver) HealthChanged() {
 	n := o.n
 	n.refreshGates()
-	if n.aof.Failed() == nil || !n.repl.IsReplica() {
+	if n.aof.Failed() == nil || !n.repl.IsReplica() || n.holdsStream() {
 		return
 	}
 	if n.cfg.Now().ReplicaIgnoreDiskWriteErrors {
@@ -105,7 +111,7 @@ func (n *Node) startAOF(v *Values) error {
 		return nil
 	}
 	if !n.damaged.Load() { // else resumePersistence starts it
-		if err := n.aof.Open(n.loadCtx); err != nil {
+		if err := n.openAOF(v); err != nil {
 			return err
 		}
 	}
@@ -147,11 +153,13 @@ func (n *Node) fsyncChanged(v *Values) error {
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency say.
 func (n *Node) commitFollows(v *Values) {
+	n.fullDisk.mu.Lock()
+	defer n.fullDisk.mu.Unlock()
 	if !v.AppendOnly && n.strict == nil {
 		n.disp.SetCommit(nil, false)
 		return
 	}
-	n.always.Store(v.AppendOnly && v.AppendFsync == FsyncAlways)
+	n.always.Store(v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load())
 	n.disp.SetCommit(commit{n}, n.always.Load() || n.strict != nil)
 	n.releaseReplies() // nobody need wait for what happened under always
 	n.aof.Commit()     // the writer looks at the policy again
@@ -207,6 +215,13 @@ func (c commit) RoundEnded() (again bool) {
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
 func (n *Node) awaitApplying(done <-chan struct{}) {
+	for n.holdsStream() {
+		select {
+		case <-time.After(probeInterval / 10):
+		case <-done:
+			return
+		}
+	}
 	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
 	n.disp.AwaitUnpaused(done)
 }

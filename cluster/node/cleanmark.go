@@ -65,8 +65,10 @@ func (n *Node) hasCleanMark(v *Values) bool {
 // dropCleanMark removes the mark, or replaces it with alwaysMark. It runs just before the node acknowledges
 // writes, so a failed start keeps the mark.
 func (n *Node) dropCleanMark(v *Values) error {
-	if v.AppendOnly && v.AppendFsync == FsyncAlways {
-		return writeMark(v, alwaysMark)
+	if v.AppendOnly && v.AppendFsync == FsyncAlways && !n.aof.Waiting() && !n.damaged.Load() {
+		if err := writeMark(v, alwaysMark); !diskFull(err) {
+			return err
+		}
 	}
 	return removeMark(v)
 }

@@ -129,7 +129,3 @@ func (n *Node) releaseKeptIfFull(err error) {
 		n.log.Warn("Deleted {dir} because the full sync needs its disk space.", zap.String("dir", dir))
 	}
 }
-
-func diskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}

@@ -100,6 +100,7 @@ type Node struct {
 	syncing       atomic.Bool   // a full sync is being loaded in place of the old data
 	damaged       atomic.Bool   // see discardDamagedLoad
 	kept          keptFiles
+	fullDisk      fullDisk
 	libraries     libraries
 	scripts       *lua.Engine // immutable
 	stopping      atomic.Bool
@@ -502,7 +503,7 @@ func (n *Node) refreshGates() {
 	var misconf resp.Error
 	if v.StopWritesOnBgsaveError && len(v.Save) > 0 && n.saver.Failed() {
 		misconf = resp.ErrMisconfRDB
-	} else if err := n.aof.Failed(); err != nil {
+	} else if err := n.aofError(); err != nil {
 		misconf = resp.ErrMisconfAOF(config.Strerror(err).Error())
 	}
 	n.disp.SetMisconf(misconf)

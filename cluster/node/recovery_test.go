@@ -207,3 +207,20 @@ func TestDamagedFilesStayUntilAFullSync(t *testing.T) {
 		})
 	}
 }
+
+func TestAOFWithoutAnnotations(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "appendonly", "yes", "appendfsync", "always", "aof-checksums", "no")
+	require.Equal(t, "OK", s.dial().do("SET", "k", "v"))
+	text, err := os.ReadFile(filepath.Join(s.dir, incrFile))
+	require.NoError(t, err)
+	require.Equal(t, request("SELECT", "0")+request("SET", "k", "v"), string(text))
+}
+
+func TestStrictPrimaryWithoutReplicasRepliesAfterFsync(t *testing.T) {
+	t.Parallel()
+	c := serve(t, "cluster-enabled", "yes", "cluster-consistency", "strict", "appendonly", "yes", "appendfsync", "always").dial()
+	require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+	eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the node serves")
+	require.Equal(t, "v", c.do("GET", "k"))
+}

@@ -264,6 +264,15 @@ func (a *AOF) Open(ctx context.Context) error {
 	return nil
 }
 
+// OpenLater replaces an Open that has failed for lack of space. The AOF waits for a new base, which Cron
+// tries to write until it succeeds.
+func (a *AOF) OpenLater() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.state, a.scheduled = AOFWaiting, true
+	a.on.Store(true)
+}
+
 // dropHistory deletes what the manifest no longer needs. REQUIRES: dirMu.
 func (a *AOF) dropHistory() {
 	dropped, err := a.dir.DropHistory()

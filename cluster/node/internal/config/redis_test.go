@@ -54,7 +54,7 @@ func notInTheirs(name string) bool {
 		return true // from Valkey
 	}
 	return strings.HasPrefix(name, "cluster-strict-") || slices.Contains([]string{
-		"cluster-consistency", "cluster-voters", "cluster-witness", "cluster-max-clock-drift-ppm",
+		"aof-checksums", "cluster-consistency", "cluster-voters", "cluster-witness", "cluster-max-clock-drift-ppm",
 		"cluster-bus-auth", "cluster-bus-secret", "script-memory-limit", "snapshot-memory-limit", "io-uring", "event-loops", "huge-pages",
 	}, name)
 }

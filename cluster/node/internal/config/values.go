@@ -185,6 +185,7 @@ type Values struct {
 	AOFLoadTruncated                  bool
 	AOFUseRDBPreamble                 bool
 	AOFRewriteIncrementalFsync        bool
+	AOFChecksums                      bool
 	AOFTimestampEnabled               bool
 	AOFDisableAutoGC                  bool
 

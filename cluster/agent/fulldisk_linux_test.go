@@ -1,0 +1,39 @@
+package agent
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+func TestWholeStateIsAppendedWhenTheDiskIsFull(t *testing.T) {
+	path := saved(t, 0)
+	saveOnFullDisk := func(records ...topology.Record) error {
+		require.NoError(t, os.Symlink("/dev/full", path+".new"))
+		s, _, err := openState(path, true)
+		require.NoError(t, err)
+		defer s.close()
+		return s.save(&core.Save{All: true, Records: records})
+	}
+	for _, self := range []string{"me 2", "me 3"} {
+		require.NoError(t, saveOnFullDisk(topology.Record{Key: "self", Value: self}, topology.Record{Key: "voter", Value: "v"}))
+		got, loaded, err := reopen(path, true)
+		require.NoError(t, err)
+		require.Equal(t, map[string]string{"self": self, "voter": "v"}, got)
+		require.Equal(t, uint64(1), loaded.Generation)
+	}
+	for i, protocol := range []string{"2", ""} {
+		require.NoError(t, saveOnFullDisk(topology.Record{Key: "self", Value: "me 4"}, topology.Record{Key: topology.ProtocolKey, Value: protocol}))
+		got, _, err := reopen(path, true)
+		require.NoError(t, err)
+		require.Equal(t, protocol, got[topology.ProtocolKey])
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Contains(t, string(text), fmt.Sprintf(" sextant-cluster %d 1\n", 2-i))
+	}
+}

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/disk"
+)
+
+// fullFS fails to create files and directories while the file named by full exists.
+type fullFS struct {
+	disk.OS
+	full string
+}
+
+func (f fullFS) Create(path string) (disk.File, error) {
+	if _, err := os.Stat(f.full); err == nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: syscall.ENOSPC}
+	}
+	return f.OS.Create(path)
+}
+
+func TestStartWithoutSpaceForTheFirstAOF(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	require.Equal(t, "OK", s.dial().do("SET", "k", "saved"))
+	s.shutDownCleanly("SAVE")
+
+	full := write(t, s.dir, "full", "")
+	s = buildOn(t, fullFS{full: full}, s.dir, s.port, "appendonly", "yes", "appendfsync", "always")
+	require.NoError(t, s.Start())
+	c := s.dial()
+	require.Equal(t, "saved", c.do("GET", "k"))
+	require.Contains(t, c.do("SET", "k", "lost"), "MISCONF")
+	require.NoError(t, os.Remove(full))
+	eventually(t, func() bool { return c.do("SET", "new", "1") == "OK" }, "writes are accepted")
+	require.True(t, s.always.Load())
+	require.Equal(t, "[saved 1]", s.again("appendonly", "yes").dial().do("MGET", "k", "new"))
+}
+
+// Symbolic links to /dev/full make each file that a start creates fail as on a full disk.
+func TestClusterNodeStartsOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	options := []string{"cluster-enabled", "yes", "cluster-node-timeout", "1000", "appendonly", "yes"}
+	s := serve(t, options...)
+	c := s.dial()
+	require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+	eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the node serves")
+	s.Stop()
+	for _, name := range []string{"nodes.conf.new", "appendonlydir/temp-appendonly.aof.probe"} {
+		require.NoError(t, os.Symlink("/dev/full", filepath.Join(s.dir, name)))
+	}
+	s = s.again(options...)
+	require.Contains(t, s.out.String(), "The disk is full")
+	c = s.dial()
+	eventually(t, func() bool { return c.do("GET", "k") == "v" }, "the node serves reads")
+	eventually(t, func() bool { return c.do("SET", "k", "w") == "OK" }, "the next probe finds space")
+}
