@@ -188,6 +188,8 @@ type Local struct {
 	// whole copy of that primary's data is held (first full sync done, or partial accepted).
 	LinkUp bool
 	Synced bool
+	// Diverged is true on a replica that has failed to apply a command. Synced is then false, and Offset is before that command.
+	Diverged bool
 	// Primary: Paused repeats the token of the Pause now in force, 0 when writes flow. Offset
 	// must have been read after the last write before the pause.
 	Paused uint64

@@ -519,7 +519,7 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 			return 0, "primary-heard"
 		}
 	}
-	if m.tooOld(b) && !m.supersedesMember(b, m.copyOf(m.me)) {
+	if m.tooOld(b) && !m.supersedesMember(b, m.copyOf(m.me)) || m.local.Diverged && !m.primaryReturned(b) {
 		return 0, "data-too-old"
 	}
 	if b.Has(m.member()) || m.off(AblateAnyReplica) {

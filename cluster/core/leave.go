@@ -128,7 +128,7 @@ func (m *Machine) successors() (out []*peer) {
 	}
 	for _, p := range m.nodes {
 		if p != m.me && m.reports(p, rec.Shard) && m.mayStand(p, rec) && p.row.Flags&bus.RowProtocol2 != 0 &&
-			p.stat.Flags&(bus.StatLinkUp|bus.StatCannotPersist) == bus.StatLinkUp {
+			p.stat.Flags&(bus.StatLinkUp|bus.StatCannotPersist|bus.StatStale) == bus.StatLinkUp {
 			out = append(out, p)
 		}
 	}

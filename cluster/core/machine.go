@@ -660,7 +660,7 @@ func (m *Machine) stat() bus.Stat {
 	if m.restoring() {
 		s.Flags |= bus.StatRestored
 	}
-	if m.lead.tooOld {
+	if m.lead.tooOld || m.local.Diverged {
 		s.Flags |= bus.StatStale
 	}
 	if m.local.LinkUp {

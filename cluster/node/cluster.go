@@ -130,7 +130,7 @@ func (n *Node) localReport() core.Local {
 	keys := n.store.TotalKeys()
 	l := core.Local{
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
-		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Paused: paused,
+		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, Paused: paused,
 		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
 	}
 	if n.strict != nil {

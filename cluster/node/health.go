@@ -56,7 +56,9 @@ func (n *Node) notReady() string {
 	case n.repl.Stale():
 		return "the link to the primary is down"
 	}
-	if status := n.replStatus(); status.Replica && !status.Synced {
+	if status := n.replStatus(); status.Diverged {
+		return "the replica has failed to apply a command of its primary"
+	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
 	}
 	return cmp.Or(n.notServing(), n.notLive())

@@ -158,7 +158,7 @@ func (e *Engine) psync(c *command.Ctx) {
 		}
 	}
 	e.mu.Lock()
-	ready := !e.replica.Load() || e.link != nil && linkState(e.link.state.Load()) == linkConnected
+	ready := !e.replica.Load() || e.link != nil && linkState(e.link.state.Load()) == linkConnected && !e.awaitsRepair()
 	h := handshake{}
 	if p := e.handshakes[c.Sess.ID]; p != nil {
 		h = *p

@@ -53,6 +53,8 @@ type Engine struct {
 	good         atomic.Int32
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
 
+	diverged atomic.Pointer[divergence] // nil unless a command of the primary has failed; see diverge.go
+
 	quit    chan struct{} // closed by Close
 	kick    chan struct{} // capacity 1: fullSync has something to look at
 	running sync.WaitGroup
@@ -256,6 +258,8 @@ type Status struct {
 	// Syncing: a full sync is being received; Loading: and our data is gone until it is done;
 	// Beside: it is being loaded while our data is still there.
 	Syncing, Loading, Beside bool
+	// Diverged: a command of the primary has failed here. Synced is false, and Offset stays before that command.
+	Diverged bool
 	History
 	Offset int64
 	Paused bool
@@ -265,6 +269,7 @@ type Status struct {
 func (e *Engine) Status() Status {
 	st := Status{Replica: e.replica.Load(), Paused: e.paused.Load()}
 	st.History, st.Offset = e.Stream.History()
+	st.Offset, st.Diverged = e.verifiedOffset(st.Offset), e.diverged.Load() != nil
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if l := e.link; l != nil {
@@ -273,7 +278,7 @@ func (e *Engine) Status() Status {
 		st.Syncing = state == linkTransfer
 		st.Loading = l.loading.Load()
 		st.Beside = l.beside.Load()
-		st.Synced = l.synced.Load()
+		st.Synced = l.synced.Load() && !st.Diverged
 	}
 	return st
 }
@@ -452,7 +457,7 @@ func (e *Engine) promoteLocked() {
 	now := e.deps.Now()
 	e.storage.Exclusive(func() {
 		e.dropAll("") // before the first byte of the new history: they must ask for its name
-		if wrote {
+		if diverged := e.diverged.Swap(nil) != nil; wrote || diverged {
 			e.Stream.ReplaceHistory(History{ID: id, ID2: NoID, Second: -1}, false) // our replicas must copy all
 		} else {
 			e.Stream.ForkHistory(id, false)

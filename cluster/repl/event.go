@@ -29,13 +29,14 @@ const (
 	EvLoad                            // a step of taking in a full sync
 	EvRole                            // primary or replica from now on
 	EvApplyError                      // a command of the primary's stream failed here
+	EvDiverged                        // for the first time since the last full sync
 )
 
 var eventNames = [...]string{
 	EvReplicaAsks: "sync-requested", EvPartialOK: "partial-sync-accepted", EvPartialRefused: "partial-sync-refused",
 	EvFullSync: "full-sync", EvReplicaOnline: "replica-online", EvReplicaLost: "replica-lost", EvReplicaDropped: "replica-dropped",
 	EvBacklog: "backlog", EvLink: "link", EvLinkUp: "link-up", EvLinkDown: "link-down", EvLinkError: "link-error",
-	EvLoad: "load", EvRole: "role", EvApplyError: "apply-error",
+	EvLoad: "load", EvRole: "role", EvApplyError: "apply-error", EvDiverged: "diverged",
 }
 
 // String returns the name of the event in structured logs.

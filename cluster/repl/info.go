@@ -114,7 +114,7 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 	num("master_last_io_seconds_ago", ago)
 	flag("master_sync_in_progress", state == linkTransfer)
 	num("slave_read_repl_offset", off+e.unapplied.Load())
-	num("slave_repl_offset", off)
+	num("slave_repl_offset", e.verifiedOffset(off))
 	if s := l.stash.Load(); s != nil || o.DualChannel {
 		size, peak := s.size()
 		num("replicas_repl_buffer_size", size)
@@ -139,9 +139,18 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 		}
 		num("master_link_down_since_seconds", since)
 	}
-	num("slave_priority", int64(o.Priority))
+	diverged := e.diverged.Load()
+	if diverged == nil {
+		num("slave_priority", int64(o.Priority))
+	} else {
+		num("slave_priority", 0) // Sentinel never promotes such a replica
+	}
 	flag("slave_read_only", o.ReadOnly)
 	flag("replica_announced", o.Announced)
+	if diverged != nil {
+		flag("slave_diverged", true)
+		emit("slave_diverged_command", diverged.command)
+	}
 }
 
 func (e *Engine) replicaRows(emit func(name, value string)) {

@@ -91,6 +91,10 @@ type link struct {
 	last    journal.Span   // where in applied that command is
 	inMulti bool
 	multiDB int // database at the end of the open transaction
+
+	missingDB  bool  // the stream has selected a database that this node lacks
+	batchStart int64 // offset before the commands being applied
+	repair     repairBackoff
 }
 
 func newLink(e *Engine, host string, port int) *link {
@@ -158,7 +162,11 @@ func (l *link) run(prev <-chan struct{}) {
 			}
 		}
 		e.warn(EvLinkError, "%v", err)
-		t := time.NewTimer(wait)
+		pause := wait
+		if was == linkTransfer && e.diverged.Load() != nil && !l.repair.requested { // the primary offers nothing but a full sync
+			pause = max(pause, l.repair.remaining(e.deps.Now()))
+		}
+		t := time.NewTimer(pause)
 		select {
 		case <-t.C:
 		case <-l.ctx.Done():
@@ -387,7 +395,10 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 	valid := e.valid
 	e.mu.Unlock()
 	id, asked := "?", int64(-1)
-	if valid {
+	if l.repair.requested = l.repairDue(); l.repair.requested {
+		valid = false
+		e.emit(EvLink, "Requesting a full sync, because the data differs from the primary's")
+	} else if valid {
 		id, asked = h.ID, offset+1
 		e.emit(EvLink, "Trying a partial resynchronization (request %s:%d).", id, asked)
 	} else {
@@ -482,6 +493,10 @@ func (l *link) runAcks(ended <-chan struct{}) {
 		var err error
 		switch linkState(l.state.Load()) {
 		case linkConnected:
+			if !asked && l.e.awaitsRepair() && l.repairDue() {
+				l.hangUp()
+				return
+			}
 			buf = l.appendAck(buf[:0])
 			err = l.send(buf)
 		case linkTransfer:
@@ -501,6 +516,7 @@ func (l *link) appendAck(buf []byte) []byte {
 	l.owesFack.Store(true) // first, or a sync that ends right now would go unnoticed
 	f, on := l.e.storage.Fsynced()
 	on = on && f >= 0
+	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
 	if s := l.e.deps.Strict; s != nil {
 		if on && f < offset && s.Durable() {
 			offset = f
@@ -623,11 +639,12 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 	unit := kept // end of the last whole unit
 	askAck, resumed := false, l.inMulti
 	e.Stream.BeginApply()
+	l.batchStart = e.Stream.Offset()
 	var ran func()
 	if !e.opts.Load().ReadOnly && e.Stream.Tapped() {
 		ran = l.appendApplied
 	}
-	if ran == nil && kept == next {
+	if ran == nil && kept == next && !l.missingDB {
 		if n := l.applyParallel(buf[next:]); n > 0 {
 			p.Reset()
 			e.Stream.EndApply()
@@ -731,6 +748,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	case is(name, "SELECT") && len(args) == 2:
 		db, err := strconv.Atoi(string(args[1]))
 		if err == nil {
+			l.missingDB = db >= e.databases()
 			if l.multiDB = db; !l.inMulti {
 				l.db = db
 			}
@@ -747,6 +765,8 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		return false, false
 	case is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
 		return len(args) > 1 && is(args[1], "GETACK"), false
+	case l.missingDB: // SELECT has failed, so the command would change another database
+		return false, false
 	}
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
 		l.applyFailed(args, err)
@@ -754,15 +774,12 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	return false, e.deps.Apply.Lasting()
 }
 
-func (l *link) applyFailed(args [][]byte, err error) {
-	l.e.Counters.ApplyErrors.Inc()
-	l.e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, l.e.disp.CommandName(args))
-}
-
 // resetApplier begins a stream in which db is selected.
 func (l *link) resetApplier(db int) {
 	l.e.deps.Apply.Reset()
-	l.e.deps.Apply.Select(db)
+	if l.missingDB = db >= l.e.databases(); !l.missingDB {
+		l.e.deps.Apply.Select(db)
+	}
 	l.db, l.inMulti, l.passing = db, false, nil
 }
 

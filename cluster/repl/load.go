@@ -52,6 +52,9 @@ type Dataset interface {
 // fullSync receives a whole copy, makes it our data, and returns what was read behind it.
 func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte, err error) {
 	e := l.e
+	if began := e.deps.Now(); e.diverged.Load() != nil {
+		defer func() { l.repair.attempted(began, e.deps.Now()) }()
+	}
 	line, err := replyLine(in)
 	if err != nil {
 		return nil, fmt.Errorf("I/O error reading bulk count from MASTER: %w", err)
@@ -210,6 +213,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		e.Stream.Reset(History{ID: id, ID2: NoID, Second: -1}, offset, true)
 		e.mu.Lock()
 		e.valid = true
+		e.diverged.Store(nil)
 		e.ancestor.Store(nil)
 		e.Stream.Relay(db)
 		e.mu.Unlock()

@@ -38,7 +38,7 @@ func (e *Engine) position(exact bool) *rdb.Replication {
 		return nil
 	case unchanged && (exact || e.deps.ClusterMode):
 		return new(l.at)
-	case replica && !e.valid, !replica && !backlog:
+	case replica && !e.valid, e.diverged.Load() != nil, !replica && !backlog:
 		return nil
 	}
 	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}

@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"bytes"
+	"strconv"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
@@ -60,8 +62,25 @@ func (a *Applier) ApplyWith(argv [][]byte, ran func()) error {
 	if len(a.next) == 0 {
 		a.w.tally()
 	}
-	if b := a.out.Bytes(); len(b) > 0 && b[0] == '-' {
-		return resp.Error(b[1 : len(b)-2])
+	return firstError(a.out.Bytes())
+}
+
+// firstError returns the first error in a RESP2 reply. That of EXEC has the errors of its commands inside an array.
+func firstError(reply []byte) error {
+	if len(reply) == 0 || reply[0] != '-' && reply[0] != '*' {
+		return nil
+	}
+	for len(reply) > 0 {
+		line, rest, _ := bytes.Cut(reply, []byte("\r\n"))
+		switch reply[0] {
+		case '-':
+			return resp.Error(line[1:])
+		case '$':
+			if n, err := strconv.Atoi(string(line[1:])); err == nil && n >= 0 {
+				rest = rest[min(n+2, len(rest)):]
+			}
+		}
+		reply = rest
 	}
 	return nil
 }
