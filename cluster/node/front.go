@@ -22,6 +22,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -85,8 +86,9 @@ func (f *front) connDeps(role func() string) conn.Deps {
 	v := f.cfg.Now()
 	return conn.Deps{
 		Clients: clients{f}, Tracking: tracker{f}, Users: f.acl, Databases: int(v.Databases), ClusterMode: v.ClusterEnabled,
-		ImportMode: func() bool { return f.cfg.Now().ImportMode },
-		Node:       conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
+		ImportMode:        func() bool { return f.cfg.Now().ImportMode },
+		BeginImportStream: func(s *session.Session) { f.disp.BeginImportStream(s) },
+		Node:              conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}
 }
 

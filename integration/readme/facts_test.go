@@ -371,6 +371,7 @@ const (
 var ours = map[string]string{
 	"CLUSTERSCAN":          "of Valkey 9.1",
 	"CLIENT|IMPORT-SOURCE": "of Valkey 8.1",
+	"CLIENT|IMPORT-STREAM": "of our import tool",
 
 	"CLUSTER|SLOT-STATS": "of Valkey 8 and Redis 8.2",
 	"HOTKEYS":            "of Redis 8.6",

@@ -67,9 +67,9 @@ func (c *Ctx) FieldTime() int64 {
 func (c *Ctx) Created(key []byte) { c.Notify(EventNew, "new", key) }
 
 // Obeys reports whether the call comes from someone whose commands are carried out as they
-// stand: our primary or the append only file. Limits do not bind it, and a time in the past
+// stand: our primary, the append only file or an import stream. Limits do not bind it, and a time in the past
 // is set rather than acted on, since the deletion follows in the same stream.
-func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary | session.InReplay) }
+func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary|session.InReplay) || c.Sess.ImportStream }
 
 // ExpiresAtOnce reports whether setting the expiry time at must delete the key or field instead. An import source may set a
 // past time, because its own server decides when the key goes.

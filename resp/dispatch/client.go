@@ -165,6 +165,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	d.unhold(c)
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)
+	d.endImportStream(&c.sess)
 	if s := c.subs.Load(); s != nil {
 		s.Close()
 	}

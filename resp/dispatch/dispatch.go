@@ -94,6 +94,7 @@ type Dispatcher struct {
 	ownExpiry atomic.Bool   // see own.go
 	tickets   atomic.Uint64 // counts tickets with keys: their order
 	expire    atomic.Bool   // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
+	imports   importState
 
 	expireBudget atomic.Int64 // ns a tick of active expiry may take; see SetExpireEffort
 

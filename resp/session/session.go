@@ -77,6 +77,9 @@ type Session struct {
 	redirect atomic.Int64
 	subs     [3]atomic.Int32 // numbers of subscriptions: channels, patterns, shard channels
 
+	// ImportStream is set by CLIENT IMPORT-STREAM. Owner only.
+	ImportStream bool
+
 	watchedB int64                // owner only; the watches' share of bytes
 	queue    []Queued             // owner only
 	queueDB  *int                 // owner only; nil if no SELECT is queued

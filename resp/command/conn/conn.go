@@ -23,6 +23,8 @@ type Deps struct {
 	ClusterMode bool
 	// ImportMode, if not nil, reports whether import-mode is on.
 	ImportMode func() bool
+	// BeginImportStream, if not nil, implements CLIENT IMPORT-STREAM.
+	BeginImportStream func(*session.Session)
 }
 
 // Node is what HELLO tells.

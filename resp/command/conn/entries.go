@@ -88,6 +88,10 @@ func Commands(d Deps) []command.Command {
 					Doc: command.Doc{Summary: "Lets the connection access expired keys while import-mode is on.", Complexity: "O(1)"},
 				},
 				{
+					Name: "IMPORT-STREAM", Since: "7.2.0", Arity: 2, Flags: admin, Reply: "OK", Run: f.importStream,
+					Doc: command.Doc{Summary: "Applies the connection's commands as a replica would, and suspends expiry and eviction. Only in Sextant.", Complexity: "O(1)"},
+				},
+				{
 					Name: "NO-EVICT", Since: "7.0.0", Arity: 3, Flags: admin, Args: "(enabled=ON|OFF)", Reply: "OK", Run: flagCommand(noEvict),
 					Doc: command.Doc{Summary: "Keeps the connection from being closed for the memory it uses.", Complexity: "O(1)"},
 				},

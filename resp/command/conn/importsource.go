@@ -12,3 +12,12 @@ func (f *family) importSource(c *command.Ctx) {
 	}
 	flagCommand(session.ImportSource)(c)
 }
+
+func (f *family) importStream(c *command.Ctx) {
+	if f.BeginImportStream == nil {
+		c.Fail("ERR Import streams are not supported")
+		return
+	}
+	f.BeginImportStream(c.Sess)
+	c.Out.OK()
+}

@@ -373,6 +373,8 @@ func clientHelp(c *command.Ctx) {
 		"    Wake a blocked connection.",
 		"IMPORT-SOURCE (ON|OFF)",
 		"    Let this connection access expired keys while import-mode is on.",
+		"IMPORT-STREAM",
+		"    Apply this connection's commands as a replica would. Expiry and eviction stop until it closes.",
 		"NO-EVICT (ON|OFF)",
 		"    Exempt this connection from client eviction.",
 		"NO-TOUCH (ON|OFF)",
