@@ -19,6 +19,8 @@ type Options struct {
 	TLS            *tls.Config // nil: plain TCP
 	// Progress, if set, is called on the caller's goroutine while a phase runs. Calls may repeat.
 	Progress func(phase string, done, total int)
+	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
+	SkipModuleKeys bool
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

@@ -5,18 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // BackupOptions bound a backup's effect on clients.
 type BackupOptions struct {
 	MaxPause time.Duration // the longest write pause; 0 means DefaultMaxPause
 	Wait     time.Duration // how long to retry while the cluster is not ready for a snapshot; 0 means not at all
+	// FromReplicas reads each shard from a replica that is in sync, if it has one.
+	FromReplicas bool
 }
 
 // DefaultMaxPause is the default of BackupOptions.MaxPause.
@@ -45,12 +50,26 @@ func Backup(ctx context.Context, opts Options, addr, dir string, o BackupOptions
 	if err != nil {
 		return BackupInfo{}, Errorf(directoryAdvice, "%v", err)
 	}
-	info, err := s.backup(ctx, c, w, o)
+	_, info, err := s.backup(ctx, c, w, o)
 	if err != nil {
 		w.Discard()
-		return info, Errorf("No backup was written. See sextant cluster check and the logs of the nodes.", "%v", err)
+		return info, Errorf("No backup was written. "+backupAdvice(err), "%v", err)
 	}
 	return info, nil
+}
+
+// backupAdvice names the place to look for the cause of err.
+func backupAdvice(err error) string {
+	_, local := errors.AsType[*fs.PathError](err)
+	switch {
+	case local:
+		return "Check the space and the permissions of the backup directory."
+	case errors.Is(err, rdb.ErrModuleValue):
+		return strings.TrimSpace(moduleAdvice(err))
+	case errorCode(err) == resp.NoPerm:
+		return "The user needs +client|pause +client|unpause +replconf +psync."
+	}
+	return "See sextant cluster check and the logs of the nodes."
 }
 
 const directoryAdvice = "Name a new or empty directory that you can write to."
@@ -73,7 +92,11 @@ func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o Backup
 		switch n := &c.nodes[i]; {
 		case n.Slots.Empty():
 		case c.reachable(n.ID):
-			steps = append(steps, fmt.Sprintf("%s: save slots %s in %s", n.Addr(), n.Slots.Brief(), dir))
+			from := c.remotes[n.ID]
+			if o.FromReplicas {
+				from = cmp.Or(c.syncedReplica(ctx, n.ID), from)
+			}
+			steps = append(steps, fmt.Sprintf("%s: save slots %s in %s", from.addr, n.Slots.Brief(), dir))
 		default:
 			return nil, Errorf(listAdvice, "primary %s is unreachable", n.Addr())
 		}
@@ -81,42 +104,53 @@ func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o Backup
 	return steps, nil
 }
 
-func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o BackupOptions) (BackupInfo, error) {
+func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o BackupOptions) (*archive.Contents, BackupInfo, error) {
 	snap, err := s.snapshotWithRetry(ctx, c, o)
 	if err != nil {
-		return BackupInfo{}, err
+		return nil, BackupInfo{}, err
 	}
 	w.Time, w.Shards = snap.time, snap.shards
 	if err := s.download(ctx, snap, w); err != nil {
-		return BackupInfo{}, err
+		return nil, BackupInfo{}, err
 	}
 	contents, err := s.verify(ctx, &w.Archive, w.Commit)
 	if err != nil {
-		return BackupInfo{}, err
+		return nil, BackupInfo{}, err
 	}
 	info := describeBackup(&w.Archive, contents)
 	info.PauseMs = float64(snap.pause.Microseconds()) / 1000
-	return info, nil
+	for _, shard := range w.Shards {
+		if o.FromReplicas && shard.Replica == "" && len(shard.Slots) > 0 {
+			info.Warnings = append(info.Warnings, shard.Addr+" has no replica that is in sync, so its shard was read from the primary")
+		}
+	}
+	return contents, info, nil
 }
 
 // pauseBackoff times the length of a failed attempt's pause passes before the next attempt, so that retries cannot starve writers.
 const pauseBackoff = 20
 
 func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOptions) (*snapshot, error) {
+	var last error // of the latest attempt that ctx did not interrupt
 	for end := time.Now().Add(o.Wait); ; {
-		snap := s.newSnapshot(c)
+		snap := s.newSnapshot(ctx, c, o.FromReplicas)
 		err := snap.take(ctx, cmp.Or(o.MaxPause, DefaultMaxPause))
 		if err == nil {
 			return snap, nil
 		}
-		snap.close()
+		if snap.close(); !expired(ctx) {
+			last = err
+		}
 		if code := errorCode(err); code == resp.NoPerm || code == "ERR" || !time.Now().Before(end) {
-			return nil, err
+			return nil, cmp.Or(last, interruption(ctx, err))
 		}
 		s.progress(fmt.Sprintf("waiting for a snapshot (%v)", err), 0, len(snap.control))
 		select {
 		case <-ctx.Done():
-			return nil, err
+			if last == nil {
+				return nil, interruption(ctx, err)
+			}
+			return nil, fmt.Errorf("%v while waiting for a snapshot: %w", interruption(ctx, err), last)
 		case <-time.After(max(4*pollInterval, pauseBackoff*snap.pause)):
 		}
 		if next, err := s.refresh(ctx, c, 0); err == nil {
@@ -128,7 +162,9 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 // download receives all shards at once, because a node keeps old values in memory for as long as its snapshot is open.
 func (s *session) download(ctx context.Context, snap *snapshot, w *archive.Writer) error {
 	defer snap.close()
+	outer := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
+	var failed atomic.Int32 // one more than the index of the first stream that failed
 	defer cancel(nil)
 	var done atomic.Int32
 	report := func() {
@@ -143,13 +179,16 @@ func (s *session) download(ctx context.Context, snap *snapshot, w *archive.Write
 			if err == nil {
 				err = w.Store(ctx, i, body)
 			}
-			if err != nil {
-				cancel(fmt.Errorf("copying the snapshot of %s: %w", r.addr, err))
+			if err != nil && failed.CompareAndSwap(0, int32(i)+1) {
+				cancel(err)
 			}
 			done.Add(1)
 			return err
 		})
-		return cmp.Or(context.Cause(ctx), err)
+		if err == nil || outer.Err() != nil {
+			return interruption(outer, err)
+		}
+		return snap.explainFailure(outer, int(failed.Load())-1, context.Cause(ctx))
 	})
 }
 
@@ -158,6 +197,7 @@ func mebibytes(bytes int64) int { return int((bytes + 1<<20 - 1) >> 20) }
 // verify runs a pass over the files of a with progress reports.
 func (s *session) verify(ctx context.Context, a *archive.Archive, pass func(context.Context) (*archive.Contents, error)) (c *archive.Contents, err error) {
 	a.Progress.Store(0)
+	a.SkipModuleKeys = s.SkipModuleKeys
 	total := mebibytes(a.Size())
 	err = reporting(func() { s.progress("verifying MiB", mebibytes(a.Progress.Load()), total) }, func() (err error) {
 		c, err = pass(ctx)
@@ -168,11 +208,11 @@ func (s *session) verify(ctx context.Context, a *archive.Archive, pass func(cont
 
 // VerifyBackup checks the backup at path without contacting a cluster.
 func VerifyBackup(ctx context.Context, opts Options, path string) (BackupInfo, error) {
-	_, info, err := (&session{Options: opts}).openBackup(ctx, path)
+	_, info, err := (&session{Options: opts}).openBackup(ctx, path, false)
 	return info, err
 }
 
-func (s *session) openBackup(ctx context.Context, path string) (contents *archive.Contents, info BackupInfo, err error) {
+func (s *session) openBackup(ctx context.Context, path string, allowPartial bool) (contents *archive.Contents, info BackupInfo, err error) {
 	a, err := archive.Open(path)
 	if err == nil {
 		contents, err = s.verify(ctx, a, a.Verify)
@@ -181,7 +221,11 @@ func (s *session) openBackup(ctx context.Context, path string) (contents *archiv
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, info, Errorf("Nothing was changed. Raise --timeout.", "timed out while verifying the backup")
 	case err != nil:
-		return nil, info, Errorf("Nothing was changed.", "the backup cannot be used: %v", err)
+		return nil, info, Errorf(moduleAdvice(err)+"Nothing was changed.", "the backup cannot be used: %v", err)
+	}
+	if missing := a.Missing(); !missing.Empty() && !allowPartial {
+		return nil, info, Errorf("Nothing was changed. The files that it has are intact; restore --allow-partial loads them.",
+			"the backup is incomplete: it has no shard for slots %s", missing.Brief())
 	}
 	return contents, describeBackup(a, contents), nil
 }
@@ -191,7 +235,10 @@ func describeBackup(a *archive.Archive, c *archive.Contents) BackupInfo {
 	warn := func(text string) { info.Warnings = append(info.Warnings, text) }
 	if uncovered := a.Uncovered(); !uncovered.Empty() {
 		warn("no shard of the backup owns slots " + uncovered.Brief())
+	} else if unsaved := c.Unsaved(); !unsaved.Empty() {
+		warn("the file appears to hold one shard of a cluster: it has no keys in slots " + unsaved.Brief())
 	}
+	info.Warnings = append(info.Warnings, describeSkipped(c.Modules)...)
 	if c.InTransit > 0 && a.Format == 0 {
 		warn("slots were moving during this backup, and its files are from different moments: keys may be missing")
 	}

@@ -29,6 +29,7 @@ type ImportOptions struct {
 	Source   Options // how to connect to the source
 	Flush    bool    // accept a target that has keys or libraries, and delete them
 	NoVerify bool    // compare the data only on request
+	LoadOptions
 
 	MaxPause time.Duration // abandon a cutover that takes longer
 	Hold     time.Duration // how long the source stays paused after the cutover
@@ -103,6 +104,7 @@ func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOp
 	if o.MaxPause < time.Millisecond || o.Hold < o.MaxPause {
 		return nil, Errorf("", "--max-pause must be at least 1ms, and --hold at least as long")
 	}
+	o.Source.SkipModuleKeys = o.Source.SkipModuleKeys || opts.SkipModuleKeys
 	s := &session{Options: opts}
 	defer s.disconnect()
 	im := &importer{ImportOptions: o, session: s}
@@ -124,6 +126,14 @@ func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOp
 		}
 	}
 	plan := &Plan[Imported]{session: s, apply: im.run}
+	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
+		return nil, err
+	}
+	if existing > 0 {
+		if err := plan.planUndo(ctx, im.target, &im.LoadOptions); err != nil {
+			return nil, err
+		}
+	}
 	if o.Flush {
 		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
 	}
@@ -150,10 +160,12 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("%s: DBSIZE: %w", r.addr, err)
 		}
-		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}})
+		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}, {"COMMAND", "INFO", "client|import-stream"}})
 		switch {
 		case err != nil:
 			return 0, err
+		case len(replies[2].Elems) == 0 || replies[2].Elems[0].IsNull():
+			return 0, Errorf("Nothing was changed. Upgrade the target, or run the import with the target's own release.", "%s does not support CLIENT IMPORT-STREAM", r.addr)
 		case len(importClients(replies[0])) > 0:
 			return 0, Errorf("Nothing was changed. CLIENT LIST shows its connections as "+importClientName+".", "another import is writing to %s", r.addr)
 		case !im.Flush && (size > 0 || len(replies[1].Elems) > 0):
@@ -165,52 +177,48 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 }
 
 func (im *importer) run(ctx context.Context) (Imported, error) {
-	if _, err := im.checkTarget(ctx); err != nil { // the confirmation may have taken long
+	existing, err := im.checkTarget(ctx) // the confirmation may have taken long
+	if err == nil {
+		_, err = im.checkLoad(ctx)
+	}
+	var u *undo
+	if err == nil && existing > 0 && !im.NoUndo {
+		u, err = im.session.saveUndo(ctx, im.target, im.LoadOptions, existing)
+	}
+	if err != nil {
 		return Imported{}, err
 	}
-	for n := 1; ; n++ {
-		result, err := im.attempt(ctx)
-		if err == nil {
-			return result, nil
+	result, err := im.attempts(ctx)
+	if err == nil {
+		if u != nil {
+			u.discard()
 		}
-		if isTargetLost(err) && n < importAttempts && !expired(ctx) {
-			im.report(ImportStatus{Event: fmt.Sprintf("starting over, because the target may have lost writes: %v", err)})
-			if err = im.awaitTarget(ctx); err == nil {
-				continue
-			}
-		}
-		advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."
-		if e, ok := errors.AsType[*Error](err); ok && e.Advice != "" {
-			advice = e.Advice + "\n" + advice
-		}
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			err = errors.New("--timeout has passed")
-		}
-		return Imported{}, Errorf(advice, "the import stopped: %v", err)
+		return result, nil
 	}
+	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush."
+	if e, ok := errors.AsType[*Error](err); ok && e.Advice != "" {
+		advice = e.Advice + "\n" + advice
+	}
+	if err = interruption(ctx, err); u != nil {
+		advice = u.rollBack(ctx, change{flushed: true}) + "\n" + advice
+	}
+	return Imported{}, Errorf(advice, "the import stopped: %v", err)
 }
 
-// awaitTarget waits until every slot of the target has a primary that serves it and is not migrating it.
-func (im *importer) awaitTarget(ctx context.Context) (err error) {
-	for end := time.Now().Add(failoverPatience); time.Now().Before(end) && pause(ctx); {
-		im.session.disconnect()
-		for _, entry := range im.target.remotes {
-			var c *cluster
-			if c, err = im.session.refresh(ctx, &cluster{entry: entry, remotes: im.target.remotes}, 0); err != nil {
-				continue
-			}
-			nodes, rs := c.primaries()
-			if _, err = describeShards(c.nodes, nodes); err == nil {
-				err = onAll(rs, func(i int, r *remote) error { return checkOwner(ctx, r, &nodes[i].Slots) })
-			}
-			if err == nil {
-				im.target = c
-				return nil
-			}
-			break
+// attempts starts over for as long as the target may have lost writes, up to importAttempts times.
+func (im *importer) attempts(ctx context.Context) (Imported, error) {
+	for n := 1; ; n++ {
+		result, err := im.attempt(ctx)
+		if !isTargetLost(err) || n == importAttempts || expired(ctx) {
+			return result, err
 		}
+		im.report(ImportStatus{Event: fmt.Sprintf("starting over, because the target may have lost writes: %v", err)})
+		recovered, err := im.session.awaitPrimaries(ctx, im.target)
+		if err != nil {
+			return Imported{}, err
+		}
+		im.target = recovered
 	}
-	return fmt.Errorf("the target did not recover: %w", cmp.Or(err, ctx.Err()))
 }
 
 // attempt empties the target and runs the followers until the cutover or the first failure.

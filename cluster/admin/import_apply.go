@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
@@ -26,31 +27,53 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 			return err
 		}
 		for _, step := range effect.Steps {
-			if err := f.target.checkDatabase(ctx, step.Key.DB); err != nil {
+			if err := f.admit(ctx, &step); err != nil {
 				return err
 			}
-			switch s := slot.OfString(step.Key.Name); {
-			case !f.source.slots.Has(s):
-				if step.Argv == nil || step.Argv[0] != "UNLINK" { // a leftover key may expire
-					return slotsMoving(fmt.Sprintf("%s wrote to slot %d, which it did not own", f.status.Addr, s))
-				}
-			case f.exceptions.Skips(step.Key, c.End):
-			case step.Argv == nil:
-				f.exceptions.MarkStale(step.Key)
-			default:
-				f.replay(step)
+			if f.source.slots.Has(slot.OfString(step.Key.Name)) {
+				f.replayer.Add(step, c.End)
 			}
 		}
 		if effect.Flush || len(effect.Steps) > 0 {
 			f.status.Commands++
 		}
-		if f.offset = c.End; f.target.full() {
-			if err := f.target.flush(ctx); err != nil {
+		if f.offset = c.End; f.target.full() || f.replayer.Full() {
+			if err := f.flush(ctx); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// admit fails if the target lacks a database of step, or the source does not own its slot.
+func (f *follower) admit(ctx context.Context, step *replay.Step) error {
+	db := step.Key.DB
+	if step.Move != nil {
+		db = max(db, step.Move.To.DB)
+	}
+	if s := slot.OfString(step.Key.Name); !f.source.slots.Has(s) && (step.Argv == nil || step.Argv[0] != "UNLINK") { // a leftover key may expire
+		return slotsMoving(fmt.Sprintf("%s wrote to slot %d, which it did not own", f.status.Addr, s))
+	}
+	return f.target.checkDatabase(ctx, db)
+}
+
+// flush returns when the target has applied all steps so far.
+func (f *follower) flush(ctx context.Context) error {
+	for more := true; more; more = f.replayer.Resume() {
+		if err := f.target.flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send implements replay.Sender.
+func (f *follower) send(key replay.Key, handle func([]resp.Value), commands ...[]string) {
+	f.target.queue(key, func(replies []resp.Value, _ int64) error {
+		handle(replies)
+		return nil
+	}, commands...)
 }
 
 func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect, error) {
@@ -70,46 +93,26 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 	}
 	keys, err := f.source.primary.call(ctx, replyTimeout, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, argv...)...)
 	if effect.Steps = replay.WrittenKeys(f.db, keys); errorCode(err) == "ERR" || err == nil && len(effect.Steps) == 0 {
+		if f.source.opts.SkipModuleKeys && f.isModuleCommand(ctx, argv[0]) {
+			return replay.Effect{}, nil
+		}
 		return effect, Errorf("", "%s ran the unsupported command %.100q", f.status.Addr, argv[0])
 	}
 	return effect, err
 }
 
-// replay queues a step. The key becomes stale if it may have expired early, or if the target rejects what the source accepted.
-func (f *follower) replay(step replay.Step) {
-	probes := f.expiries.Probes(step)
-	commands := append(probes, step.Argv)
-	// A hash loses its own expiry time if its last field expires between the probe and the step.
-	recheck := len(probes) > 0 && step.Argv[0][0] == 'H'
-	if recheck {
-		commands = append(commands, probes[0])
-	}
-	f.target.queue(step.Key, func(replies []resp.Value, now int64) error {
-		if recheck && replies[0].Int != replies[len(replies)-1].Int {
-			f.exceptions.MarkStale(step.Key)
-		}
-		for i, v := range replies {
-			// If the error is about the node and not the command, the copy fails as well.
-			if v.Err() != nil || i < len(probes) && replay.Expired(v, now) {
-				f.exceptions.MarkStale(step.Key)
-			}
-		}
-		return nil
-	}, commands...)
-}
-
-func (f *follower) store(key replay.Key, rec *rdb.Record) {
-	if rec != nil {
-		f.expiries.Note(rec)
-	}
-	f.target.store(key, rec)
+// isModuleCommand reports whether a module of the source defines the command.
+func (f *follower) isModuleCommand(ctx context.Context, name string) bool {
+	const flags = 2
+	v, err := f.source.primary.call(ctx, replyTimeout, "COMMAND", "INFO", name)
+	return err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) > flags && slices.Contains(v.Elems[0].Elems[flags].Texts(), "module")
 }
 
 // recopy copies all stale keys from the source. REQUIRES: nothing is queued for the target.
 func (f *follower) recopy(ctx context.Context) error {
 	for keys := f.exceptions.Stale(); len(keys) > 0; {
 		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
-			f.store(key, rec)
+			f.target.store(key, rec)
 			f.exceptions.Copied(key, offset)
 			f.status.Recopied++
 		})
@@ -129,9 +132,12 @@ func (f *follower) recopy(ctx context.Context) error {
 
 // wipe deletes the shard's keys in one database of the target, or in replay.AllDatabases.
 func (f *follower) wipe(ctx context.Context, db int) error {
+	if err := f.flush(ctx); err != nil {
+		return err
+	}
 	err := f.target.wipe(ctx, db, &f.source.slots)
 	if db == replay.AllDatabases {
-		f.exceptions, f.expiries = replay.Exceptions{}, replay.Expiries{}
+		f.exceptions = replay.Exceptions{}
 	} else {
 		f.exceptions.Forget(db)
 	}

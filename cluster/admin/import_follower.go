@@ -40,7 +40,7 @@ type follower struct {
 	offset       int64  // all commands up to here are applied or queued in target
 	fullSyncs    int    // since the follower last caught up
 	exceptions   replay.Exceptions
-	expiries     replay.Expiries
+	replayer     *replay.Replayer
 	verification *verification // nil if none is running
 }
 
@@ -53,6 +53,7 @@ type barrier struct {
 
 func newFollower(source *sourceShard, target *targetWriter, verify bool, events chan<- string) *follower {
 	f := &follower{source: source, target: target, verifyCopies: verify, events: events, barriers: make(chan *barrier)}
+	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
 	f.status.Addr = source.primary.addr
 	f.publish(phaseConnecting)
 	return f
@@ -136,7 +137,7 @@ func (f *follower) follow(ctx context.Context, batches <-chan []replay.Command) 
 
 // maintain does the work that is due between two batches of the stream.
 func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
-	if err := f.target.flush(ctx); err != nil {
+	if err := f.flush(ctx); err != nil {
 		return err
 	}
 	if began := time.Now(); began.After(p.nextRecopy) || f.exceptions.StaleCount() >= writeBatchCommands {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -47,7 +48,7 @@ func (f *follower) run(ctx context.Context) error {
 		} else if time.Since(lost) > failoverPatience {
 			return Errorf("", "the source shard of %s has been unavailable for %v: %s", f.status.Addr, failoverPatience, explain(err))
 		}
-		if err := f.target.flush(ctx); err != nil {
+		if err := f.flush(ctx); err != nil {
 			return err
 		}
 		f.distrustReads()
@@ -169,11 +170,12 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 	if err != nil {
 		return err
 	}
-	file := rdb.NewReader(body, rdb.ReaderOptions{Databases: math.MaxInt32})
+	modules := map[string]int64{}
+	file := rdb.NewReader(body, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules)})
 	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
 		err := file.Next(rec)
 		if _, ok := errors.AsType[*rdb.UnsupportedError](err); ok {
-			return Errorf("", "%s holds unsupported data: %v", f.status.Addr, err)
+			return Errorf(strings.TrimSpace(moduleAdvice(err)), "%s holds unsupported data: %v", f.status.Addr, err)
 		}
 		switch {
 		case err != nil:
@@ -183,7 +185,7 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
 				return err
 			}
-			f.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
+			f.target.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
 			f.status.Copied++
 		}
 		if f.target.full() || rec.Kind == rdb.KindEnd {
@@ -192,6 +194,9 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 			}
 			f.publish(phaseCopying)
 		}
+	}
+	for _, warning := range describeSkipped(modules) {
+		f.eventf("warning: %s", warning)
 	}
 	_, err = io.Copy(io.Discard, body) // the end marker
 	return err

@@ -207,21 +207,22 @@ func (r *remote) clone() *remote { return &remote{addr: r.addr, ip: r.ip, port: 
 // fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing) and the
 // replication offset at which it had that state. The offsets ascend.
 func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, offset int64)) (n int, err error) {
-	var commands [][]string
-	for _, key := range keys[:min(len(keys), fetchKeys)] {
-		if key.DB != keys[0].DB {
-			break
-		}
-		commands = append(commands, []string{"MEMORY", "USAGE", key.Name})
+	keys = keys[:min(len(keys), fetchKeys)]
+	if other := slices.IndexFunc(keys, func(key replay.Key) bool { return key.DB != keys[0].DB }); other >= 0 {
+		keys = keys[:other]
 	}
-	sizes, err := s.ask(ctx, keys[0].DB, commands)
+	sizes, err := s.sizes(ctx, keys)
 	if err != nil {
 		return 0, err
 	}
-	commands = nil
-	for total := int64(0); n < len(sizes) && (n == 0 || total+sizes[n].Int <= fetchBytes); n++ {
-		total += sizes[n].Int
-		commands = append(commands, [][]string{{"MULTI"}, {"DUMP", keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}, {"EXEC"}}...)
+	var commands [][]string
+	for total := int64(0); n < len(sizes) && (n == 0 || total+sizes[n] <= fetchBytes); n++ {
+		read := "DUMP"
+		if sizes[n] == skippedKey {
+			read = "TYPE"
+		}
+		total += sizes[n]
+		commands = append(commands, [][]string{{"MULTI"}, {read, keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}, {"EXEC"}}...)
 	}
 	replies, err := s.ask(ctx, keys[0].DB, commands)
 	if err != nil {
@@ -232,13 +233,60 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if len(exec) != 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
 			return 0, errors.New("it is no longer a primary")
 		}
-		rec, err := decodeKey(key.Name, exec[0], exec[1])
-		if err != nil {
-			return 0, err
+		var rec *rdb.Record
+		if sizes[i] != skippedKey {
+			rec, err = decodeKey(key.Name, exec[0], exec[1])
+		} else if isCoreType(exec[0].Text()) { // it has been replaced, so the caller reads it again
+			return i, nil
+		}
+		if err != nil && (!s.opts.SkipModuleKeys || !errors.Is(err, rdb.ErrModuleValue)) {
+			return 0, Errorf(strings.TrimSpace(moduleAdvice(err)), "%v", err)
 		}
 		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
+}
+
+// skippedKey is the size of a key that the import leaves out.
+const skippedKey = -1
+
+// sizes returns the memory of keys, which are in one database, or skippedKey.
+func (s *sourceShard) sizes(ctx context.Context, keys []replay.Key) ([]int64, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	var commands [][]string
+	sizes := make([]int64, len(keys))
+	if s.opts.SkipModuleKeys {
+		for _, key := range keys {
+			commands = append(commands, []string{"TYPE", key.Name})
+		}
+		types, err := s.ask(ctx, keys[0].DB, commands)
+		if err != nil {
+			return nil, err
+		}
+		for i := range types {
+			if !isCoreType(types[i].Text()) {
+				sizes[i] = skippedKey
+			}
+		}
+	}
+	commands = nil
+	for i, key := range keys {
+		if sizes[i] != skippedKey {
+			commands = append(commands, []string{"MEMORY", "USAGE", key.Name})
+		}
+	}
+	replies, err := s.ask(ctx, keys[0].DB, commands)
+	if err != nil {
+		return nil, err
+	}
+	for i := range sizes {
+		if sizes[i] != skippedKey {
+			sizes[i], replies = replies[0].Int, replies[1:]
+		}
+	}
+	return sizes, nil
 }
 
 // ask runs commands on the primary in one round trip, and fails on an error reply.
@@ -259,7 +307,7 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 	}
 	v, err := rdb.ParsePayload(dump.Str, rdb.ReaderOptions{})
 	if err != nil {
-		return nil, Errorf("", "key %.100q holds unsupported data: %v", key, err)
+		return nil, fmt.Errorf("key %.100q holds unsupported data: %w", key, err)
 	}
 	return &rdb.Record{Key: []byte(key), Value: v, Attributes: rdb.Attributes{ExpireAt: max(expiry.Int, 0)}}, nil
 }

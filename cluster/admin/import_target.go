@@ -30,17 +30,26 @@ func importClients(list resp.Value) (ids []string) {
 	return ids
 }
 
-// resetTarget empties a primary. It first closes the connections of an earlier attempt, which may still have commands in flight.
-func resetTarget(ctx context.Context, r *remote) error {
+// closeImportClients closes the connections of an earlier attempt, which may still have commands in flight.
+func closeImportClients(ctx context.Context, r *remote) error {
 	list, err := r.call(ctx, replyTimeout, "CLIENT", "LIST")
 	if err != nil {
-		return targetError(err)
+		return err
 	}
 	var commands [][]string
 	for _, id := range importClients(list) {
 		commands = append(commands, []string{"CLIENT", "KILL", "ID", id})
 	}
-	_, err = r.pipeline(ctx, append(commands, []string{"FLUSHALL", "ASYNC"}, []string{"FUNCTION", "FLUSH"}))
+	_, err = r.pipeline(ctx, commands)
+	return err
+}
+
+// resetTarget empties a primary.
+func resetTarget(ctx context.Context, r *remote) error {
+	err := closeImportClients(ctx, r)
+	if err == nil {
+		_, err = r.pipeline(ctx, [][]string{{"FLUSHALL", "ASYNC"}, {"FUNCTION", "FLUSH"}})
+	}
 	return targetError(err)
 }
 
@@ -108,10 +117,12 @@ func newTargetWriter(c *cluster, slots *slot.Set) *targetWriter {
 	return w
 }
 
+// open makes the primaries apply commands as a replica would. Only the source then decides when a key or field expires, so a
+// delayed command has the same result on both sides.
 func (w *targetWriter) open(ctx context.Context) error {
 	return targetError(onAll(w.remotes, func(i int, r *remote) (err error) {
-		if err = r.do(ctx, "CLIENT", "SETNAME", importClientName); err == nil {
-			w.lanes[i].before, err = r.info(ctx, "INFO", "replication", "stats")
+		if _, err = r.pipeline(ctx, [][]string{{"CLIENT", "SETNAME", importClientName}, {"CLIENT", "IMPORT-STREAM"}}); err == nil {
+			w.lanes[i].before, err = r.info(ctx, "INFO", "replication")
 		}
 		return err
 	}))
@@ -127,11 +138,9 @@ func (w *targetWriter) close() {
 func (w *targetWriter) check(ctx context.Context) error {
 	return targetError(onAll(w.remotes, func(i int, r *remote) error {
 		l := w.lanes[i]
-		switch now, err := r.info(ctx, "INFO", "replication", "stats"); {
+		switch now, err := r.info(ctx, "INFO", "replication"); {
 		case err != nil:
 			return err
-		case now["evicted_keys"] != l.before["evicted_keys"]:
-			return Errorf("Raise its maxmemory.", "the target evicted keys")
 		case now["master_replid2"] != l.before["master_replid2"]:
 			return errors.New("its shard failed over")
 		}

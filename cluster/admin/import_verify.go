@@ -66,7 +66,7 @@ func (f *follower) verify(ctx context.Context) (err error) {
 		return err
 	}
 	f.queueComparisons()
-	return f.target.flush(ctx)
+	return f.flush(ctx)
 }
 
 func (f *follower) scanNext(ctx context.Context, v *verification) error {
@@ -108,8 +108,10 @@ func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool)
 func (f *follower) queueComparisons() {
 	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.offset; v.expected = v.expected[1:] {
 		want := v.expected[0]
-		f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
-			[]string{"DUMP", want.key.Name}, []string{"PEXPIRETIME", want.key.Name})
+		f.replayer.After(want.key, func() {
+			f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
+				[]string{"DUMP", want.key.Name}, []string{"PEXPIRETIME", want.key.Name})
+		})
 	}
 }
 

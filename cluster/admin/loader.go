@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -22,11 +22,19 @@ const (
 	loadTimeout = 5 * time.Minute
 )
 
-// loader sends the keys of a backup to the primaries that own them. It does not follow redirections or reconnect: after a failover
-// in async mode, acknowledged keys may be missing, so the restore has to start over.
-type loader struct {
-	stored  atomic.Int64
-	expired int64 // owned by load
+// restorer turns the keys of a backup into RESTORE commands. One goroutine calls command; any may read keys.
+type restorer struct {
+	keys    atomic.Int64
+	expired int64
+	payload []byte
+}
+
+func (r *restorer) command(rec *rdb.Record) []string {
+	if r.keys.Add(1); rec.ExpireAt != 0 && rec.ExpireAt <= time.Now().UnixMilli() {
+		r.expired++ // sent all the same: the node's clock decides, and an existing key must go
+	}
+	r.payload = rdb.AppendPayload(r.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
+	return restoreCommand(rec, r.payload)
 }
 
 // lane is the way to one primary.
@@ -37,6 +45,12 @@ type lane struct {
 	db      int // selected after batch
 }
 
+func (l *lane) use(db int) {
+	if l.db != db {
+		l.batch, l.db = append(l.batch, selectCommand(db)), db
+	}
+}
+
 func (l *lane) flush() {
 	if len(l.batch) > 0 {
 		l.batches <- l.batch
@@ -44,7 +58,12 @@ func (l *lane) flush() {
 	}
 }
 
-func (l *loader) load(ctx context.Context, contents *archive.Contents, nodes []*manage.Node, rs []*remote) error {
+// sendPerKey sends one command for each key of a backup to the primary that owns it, unless command returns nil. It returns the
+// sum of each primary's integer replies. It does not follow redirections or reconnect: after a failover in async mode, acknowledged
+// writes may be missing.
+func sendPerKey(ctx context.Context, c *cluster, contents *archive.Contents, command func(*rdb.Record) []string) (sums []int64, _ error) {
+	nodes, rs := c.primaries()
+	sums = make([]int64, len(rs))
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var senders sync.WaitGroup
@@ -56,27 +75,27 @@ func (l *loader) load(ctx context.Context, contents *archive.Contents, nodes []*
 		}
 		senders.Go(func() {
 			for batch := range lanes[i].batches {
-				if err := l.send(ctx, r, batch); err != nil {
+				if err := sendBatch(ctx, r, batch, &sums[i]); err != nil {
 					fail(fmt.Errorf("%s: %w", r.addr, err))
 				}
 			}
 		})
 	}
-	var payload []byte
 	err := contents.EachKey(ctx, func(s slot.Slot, rec *rdb.Record) error {
 		to := owners[s]
 		if to == nil {
 			return fmt.Errorf("slot %d has no owner", s)
 		}
-		if rec.ExpireAt != 0 && rec.ExpireAt <= time.Now().UnixMilli() {
-			l.expired++ // sent all the same: the node's clock decides, and an existing key must go
+		argv := command(rec)
+		if argv == nil {
+			return ctx.Err()
 		}
-		payload = rdb.AppendPayload(payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
-		if to.db != rec.DB {
-			to.batch, to.db = append(to.batch, selectCommand(rec.DB)), rec.DB
+		to.use(rec.DB)
+		to.batch = append(to.batch, argv)
+		for _, arg := range argv {
+			to.bytes += len(arg)
 		}
-		to.batch = append(to.batch, restoreCommand(rec, payload))
-		if to.bytes += len(rec.Key) + len(payload); to.bytes >= loadBatchBytes || len(to.batch) >= loadBatchKeys {
+		if to.bytes >= loadBatchBytes || len(to.batch) >= loadBatchKeys {
 			to.flush()
 		}
 		return ctx.Err()
@@ -85,12 +104,21 @@ func (l *loader) load(ctx context.Context, contents *archive.Contents, nodes []*
 		fail(err)
 	}
 	for i := range lanes {
+		lanes[i].use(0)
 		lanes[i].flush()
 		close(lanes[i].batches)
 	}
 	senders.Wait()
-	return context.Cause(ctx)
+	if ctx.Err() != nil {
+		for _, r := range rs {
+			r.disconnect() // it may have another database selected
+		}
+	}
+	return sums, context.Cause(ctx)
 }
+
+// replaceAt is the index of the option REPLACE in the result of restoreCommand.
+const replaceAt = 4
 
 func restoreCommand(rec *rdb.Record, payload []byte) []string {
 	argv := []string{"RESTORE", string(rec.Key), strconv.FormatInt(rec.ExpireAt, 10), string(payload), "REPLACE", "ABSTTL"}
@@ -103,20 +131,16 @@ func restoreCommand(rec *rdb.Record, payload []byte) []string {
 	return argv
 }
 
-func (l *loader) send(ctx context.Context, r *remote, batch [][]string) error {
+func sendBatch(ctx context.Context, r *remote, batch [][]string, sum *int64) error {
 	replies, err := r.exchange(ctx, loadTimeout, batch...)
 	if err != nil {
 		return fmt.Errorf("connection lost: %w", err)
 	}
 	for i, v := range replies {
-		switch err, isKey := v.Err(), batch[i][0] == "RESTORE"; {
-		case err != nil && isKey:
-			return fmt.Errorf("key %.100q: %w", batch[i][1], err)
-		case err != nil:
-			return fmt.Errorf("database %s: %w", batch[i][1], err)
-		case isKey:
-			l.stored.Add(1)
+		if err := v.Err(); err != nil && errorCode(err) != resp.ErrBusyKey.Code() { // without REPLACE, the existing key is meant to stay
+			return fmt.Errorf("%s %.100q: %w", batch[i][0], batch[i][1], err)
 		}
+		*sum += v.Int
 	}
 	return nil
 }

@@ -11,12 +11,14 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // RestoreOptions allow a restore into a cluster that is not empty.
 type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
+	LoadOptions
 }
 
 // Restored is the result of a restore.
@@ -35,15 +37,20 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	if err != nil {
 		return nil, err
 	}
-	contents, info, err := s.openBackup(ctx, path)
+	contents, info, err := s.openBackup(ctx, path, o.AllowPartial)
 	if err != nil {
 		return nil, err
 	}
-	existing, err := o.preflight(ctx, c, contents)
+	existing, warnings, err := o.preflight(ctx, c, contents)
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan[Restored]{session: s, Warnings: info.Warnings}
+	plan := &Plan[Restored]{session: s, Warnings: append(info.Warnings, warnings...)}
+	if existing > 0 {
+		if err := plan.planUndo(ctx, c, &o.LoadOptions); err != nil {
+			return nil, err
+		}
+	}
 	if o.Flush {
 		plan.stepf(">>> Delete all %d keys and all function libraries in the cluster of %s.", existing, addr)
 	} else if existing > 0 {
@@ -56,22 +63,60 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	plan.apply = func(ctx context.Context) (Restored, error) {
 		c, err := s.refresh(ctx, c, busyTimeout) // verification and confirmation may have taken long
 		if err == nil {
-			_, err = o.preflight(ctx, c, contents)
+			existing, _, err = o.preflight(ctx, c, contents)
 		}
 		if err != nil {
 			return Restored{}, err
 		}
-		result, err := s.restore(ctx, c, contents, o.Flush)
-		if err != nil {
-			return result, Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.", "%v", err)
-		}
-		return result, nil
+		return s.restoreOrRollBack(ctx, c, contents, o, existing)
 	}
 	return plan, nil
 }
 
+func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *archive.Contents, o RestoreOptions, existing int64) (Restored, error) {
+	var u *undo
+	if !o.NoUndo {
+		var err error
+		if u, err = s.saveUndo(ctx, c, o.LoadOptions, existing); err != nil {
+			return Restored{}, err
+		}
+	}
+	var result Restored
+	done := change{}
+	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
+	if err == nil {
+		done = change{flushed: o.Flush, written: contents}
+		result, err = s.restoreKeys(ctx, c, contents, o.Flush)
+	}
+	switch {
+	case err != nil && u != nil:
+		return Restored{}, Errorf(u.rollBack(ctx, done), "%v", interruption(ctx, err))
+	case err != nil:
+		return Restored{}, Errorf("The cluster may hold part of the backup. Remove the cause, then repeat the command with --replace or --flush.",
+			"%v", interruption(ctx, err))
+	case u != nil:
+		u.discard()
+	}
+	return result, nil
+}
+
 // preflight checks that the cluster can take the backup, and returns how many keys it has now.
-func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *archive.Contents) (keys int64, err error) {
+func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *archive.Contents) (keys int64, warnings []string, err error) {
+	if keys, err = o.checkTarget(ctx, c, contents); err != nil {
+		return 0, nil, err
+	}
+	check := loadCheck{LoadOptions: o.LoadOptions, sizes: (*manage.SlotLoads)(&contents.SlotBytes), unsaved: contents.Unsaved(), flush: o.Flush}
+	if o.Replace && keys > 0 {
+		check.overwritten = func(ctx context.Context, c *cluster) ([]int64, error) {
+			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
+		}
+	}
+	warnings, err = check.run(ctx, c)
+	return keys, warnings, err
+}
+
+// checkTarget checks the cluster's health, limits and contents.
+func (o RestoreOptions) checkTarget(ctx context.Context, c *cluster, contents *archive.Contents) (keys int64, err error) {
 	if report := manage.Check(c.seen); !report.OK() {
 		return 0, Errorf("Nothing was changed. sextant cluster check lists the problems.", "the cluster is not healthy: %s", report.Problems[0])
 	}
@@ -110,37 +155,59 @@ func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *arc
 	return keys, nil
 }
 
-func (s *session) restore(ctx context.Context, c *cluster, contents *archive.Contents, flush bool) (Restored, error) {
-	began := time.Now()
-	nodes, rs := c.primaries()
-	var setup [][]string
+// onPrimaries runs a command that may take long on every primary.
+func onPrimaries(ctx context.Context, c *cluster, argv ...string) error {
+	_, rs := c.primaries()
+	return onAll(rs, func(_ int, r *remote) error {
+		if _, err := r.call(ctx, loadTimeout, argv...); err != nil {
+			return fmt.Errorf("%s: %w", argv[0], err)
+		}
+		return nil
+	})
+}
+
+func restoreLibraries(ctx context.Context, c *cluster, contents *archive.Contents, flush bool) error {
 	if flush {
-		setup = [][]string{{"FLUSHALL"}, {"FUNCTION", "FLUSH"}}
+		if err := onPrimaries(ctx, c, "FUNCTION", "FLUSH"); err != nil {
+			return err
+		}
 	}
 	for _, code := range contents.Libraries {
-		setup = append(setup, []string{"FUNCTION", "LOAD", "REPLACE", code})
+		if err := onPrimaries(ctx, c, "FUNCTION", "LOAD", "REPLACE", code); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, flush bool) (Restored, error) {
+	began := time.Now()
+	_, rs := c.primaries()
+	if flush {
+		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
+			return Restored{}, err
+		}
 	}
 	before := make([]map[string]string, len(rs))
 	err := onAll(rs, func(i int, r *remote) (err error) {
-		for _, argv := range setup {
-			if _, err := r.call(ctx, loadTimeout, argv...); err != nil {
-				return fmt.Errorf("%s: %w", argv[0], err)
-			}
-		}
 		before[i], err = r.info(ctx, "INFO")
 		return err
 	})
 	if err != nil {
 		return Restored{}, err
 	}
-	var l loader
-	report := func() { s.progress("restoring keys", int(l.stored.Load()), int(contents.Keys+contents.InTransit)) }
-	if err := reporting(report, func() error { return l.load(ctx, contents, nodes, rs) }); err != nil {
+	var l restorer
+	report := func() { s.progress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
+	err = reporting(report, func() error {
+		_, err := sendPerKey(ctx, c, contents, l.command)
+		return err
+	})
+	if err != nil {
 		return Restored{}, err
 	}
 	s.progress("waiting for replicas", 0, len(rs))
 	err = onAll(rs, func(i int, r *remote) error { return confirmRestore(ctx, r, before[i]) })
-	return Restored{Keys: l.stored.Load() - l.expired, Expired: l.expired, Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds()}, err
+	return Restored{Keys: l.keys.Load() - l.expired, Expired: l.expired, Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds()}, err
 }
 
 // confirmRestore waits until a primary's healthy replicas have all that r has written, and checks that the primary has kept it.

@@ -16,28 +16,58 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// snapshot is one attempt to start a full sync on every primary at the same logical instant.
+// snapshot is one attempt to start a full sync on every shard at the same logical instant.
 //
 // Consistency does not rest on the write pause, which may expire or be lifted by another client. Once all syncs have started, every
-// primary must still be at the replication offset where its own started. Then all the snapshots were current at one moment.
+// primary must still be at the replication offset where its shard's started. Then all the snapshots were current at one moment.
 type snapshot struct {
 	cluster   *cluster
 	primaries []*manage.Node
-	// Two connections to each primary. A stream carries the RDB after take.
-	control, streams []*remote
+	// For each primary: a connection to it, a connection to the node that sends its snapshot (the primary or a replica), and a
+	// second one to that node, which carries the RDB after take.
+	control, senders, streams []*remote
+	before                    []vitals // the INFO of each sender before the pause
 
 	time   time.Time
 	pause  time.Duration
 	shards []archive.Shard
 }
 
-func (s *session) newSnapshot(c *cluster) *snapshot {
+func (s *session) newSnapshot(ctx context.Context, c *cluster, fromReplicas bool) *snapshot {
 	snap := &snapshot{cluster: c}
 	snap.primaries, snap.control = c.primaries()
-	for _, r := range snap.control {
-		snap.streams = append(snap.streams, s.newRemote(r.ip, r.port))
+	for i, r := range snap.control {
+		if fromReplicas {
+			r = cmp.Or(c.syncedReplica(ctx, snap.primaries[i].ID), r)
+		}
+		snap.senders, snap.streams = append(snap.senders, r), append(snap.streams, s.newRemote(r.ip, r.port))
 	}
+	snap.before = make([]vitals, len(snap.senders))
 	return snap
+}
+
+// syncedReplica returns the most advanced replica of a primary whose link is up, or nil. It prefers one that is not writing a snapshot.
+func (c *cluster) syncedReplica(ctx context.Context, primary string) (best *remote) {
+	var bestInfo vitals
+	for i := range c.nodes {
+		n := &c.nodes[i]
+		if n.Primary != primary || !c.reachable(n.ID) || n.Has("fail") {
+			continue
+		}
+		info, err := c.remotes[n.ID].readInfo(ctx)
+		if err != nil || info["master_link_status"] != "up" || info.number("repl_apply_errors") > 0 {
+			continue
+		}
+		if best == nil || bestInfo.snapshotting() && !info.snapshotting() ||
+			bestInfo.snapshotting() == info.snapshotting() && info.number("master_repl_offset") > bestInfo.number("master_repl_offset") {
+			best, bestInfo = c.remotes[n.ID], info
+		}
+	}
+	return best
+}
+
+func (v vitals) snapshotting() bool {
+	return v["rdb_bgsave_in_progress"] == "1" || v["aof_rewrite_in_progress"] == "1"
 }
 
 func (s *snapshot) close() {
@@ -48,9 +78,9 @@ func (s *snapshot) close() {
 
 func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 	if _, err := describeShards(s.cluster.nodes, s.primaries); err != nil {
-		return err
+		return s.cluster.explainUnreachable(err)
 	}
-	if err := onAll(s.control, func(i int, r *remote) error { return prepareSync(ctx, r, s.streams[i]) }); err != nil {
+	if err := onAll(s.control, func(i int, _ *remote) error { return s.onSender(i, s.prepare(ctx, i)) }); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -75,7 +105,10 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	positions, selves := make([]string, len(s.control)), make([]*manage.Node, len(s.control))
 	err := onAll(s.control, func(i int, r *remote) (err error) {
 		if err = r.do(ctx, "CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"); err == nil {
-			positions[i], err = startSync(ctx, s.streams[i])
+			if err = s.awaitSender(ctx, i); err == nil {
+				positions[i], err = startSync(ctx, s.streams[i])
+			}
+			err = s.onSender(i, err)
 		}
 		return err
 	})
@@ -90,23 +123,67 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	if err == nil {
 		s.shards, err = describeShards(s.cluster.nodes, selves)
 	}
+	for i := range s.shards {
+		if s.senders[i] != s.control[i] {
+			s.shards[i].Replica = s.senders[i].addr
+		}
+	}
 	return err
 }
 
-// prepareSync does all that can be done before writes are paused, and fails if the node could not start a snapshot at once.
-func prepareSync(ctx context.Context, control, stream *remote) error {
-	info, err := control.info(ctx, "INFO")
-	if err != nil {
+// onSender adds the replica's address to an error of shard i, if a replica sends its snapshot.
+func (s *snapshot) onSender(i int, err error) error {
+	if err == nil || s.senders[i] == s.control[i] {
 		return err
 	}
-	if info["rdb_bgsave_in_progress"] == "1" || info["aof_rewrite_in_progress"] == "1" {
+	return fmt.Errorf("with replica %s: %w", s.senders[i].addr, err)
+}
+
+// awaitSender waits until the sender of shard i has all that its primary has now.
+func (s *snapshot) awaitSender(ctx context.Context, i int) error {
+	if s.senders[i] == s.control[i] {
+		return nil
+	}
+	primary, err := s.control[i].info(ctx, "INFO", "replication")
+	for err == nil {
+		var replica vitals
+		if replica, err = s.senders[i].info(ctx, "INFO", "replication"); err != nil {
+			break
+		}
+		if replica.number("master_repl_offset") >= vitals(primary).number("master_repl_offset") {
+			return nil
+		}
+		time.Sleep(time.Millisecond) // WAIT counts any replica, and only the writes of its own connection
+	}
+	if expired(ctx) {
+		return errors.New("it has not caught up with its primary")
+	}
+	return err
+}
+
+// prepare does all that can be done before writes are paused, and fails if shard i could not start a snapshot at once.
+func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
+	control, stream := s.control[i], s.streams[i]
+	if s.before[i], err = s.senders[i].info(ctx, "INFO"); err != nil {
+		return err
+	}
+	if s.before[i].snapshotting() {
 		return errors.New("another snapshot is in progress")
+	}
+	info, err := control.info(ctx, "INFO", "clients")
+	if err != nil {
+		return err
 	}
 	if cmp.Or(info["paused_actions"], "none") != "none" {
 		return errors.New("clients are already paused") // the backup would end that pause
 	}
 	status, err := control.status(ctx)
 	if err != nil {
+		return err
+	}
+	catchUp, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if err := s.awaitSender(catchUp, i); err != nil { // a replica that lags would use up the pause
 		return err
 	}
 	argv := []string{"REPLCONF", "rdb-only", "1"}

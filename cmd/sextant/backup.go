@@ -33,6 +33,7 @@ func backupCommand(t *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			opts.SkipModuleKeys = v.skipModuleKeys
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to remove partial files
 			defer stop()
 			ctx, cancel := context.WithTimeout(ctx, v.timeout)
@@ -52,21 +53,23 @@ func backupCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c, backupTimeout)
+	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
 	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
+	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
 	return c
 }
 
 func verifyBackupCommand(t *terminal) *cobra.Command {
-	var asJSON bool
+	var asJSON, skipModuleKeys bool
 	c := &cobra.Command{
 		Use:   "verify-backup path",
-		Short: "Check a backup's checksums and decode all its values",
+		Short: "Check a backup's slot coverage and checksums, and decode all its values",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			bar := &progress{t: t}
-			info, err := admin.VerifyBackup(context.Background(), admin.Options{Progress: bar.set}, args[0])
+			info, err := admin.VerifyBackup(context.Background(), admin.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}, args[0])
 			if bar.clear(); err == nil {
 				printBackup(t, info, asJSON, "verified")
 			}
@@ -74,6 +77,7 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	moduleFlag(c, &skipModuleKeys)
 	return c
 }
 
@@ -120,5 +124,21 @@ func restoreCommand(t *terminal) *cobra.Command {
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
 	exclusiveFlags(c, "flush", "replace")
+	v.loadFlags(c, &o.LoadOptions)
 	return c
+}
+
+// loadFlags adds the flags that restore and import share.
+func (v *verb) loadFlags(c *cobra.Command, o *admin.LoadOptions) {
+	v.interruptible = true
+	c.Flags().BoolVar(&o.AllowPartial, "allow-partial", false, "accept data that lacks some slots")
+	c.Flags().BoolVar(&o.NoUndo, "no-undo", false, "do not save the cluster's current data, and do not roll back after a failure")
+	c.Flags().StringVar(&o.UndoDir, "undo-dir", "", "where to save the cluster's current data (default $TMPDIR or /var/tmp)")
+	exclusiveFlags(c, "no-undo", "undo-dir")
+	capacityFlag(c, &o.IgnoreCapacity)
+	moduleFlag(c, &v.skipModuleKeys)
+}
+
+func moduleFlag(c *cobra.Command, skip *bool) {
+	c.Flags().BoolVar(skip, "skip-module-keys", false, "ignore the keys whose type belongs to a module, instead of failing")
 }

@@ -54,6 +54,7 @@ func importCommand(t *terminal) *cobra.Command {
 		},
 	}
 	v.flags(c, importTimeout)
+	v.loadFlags(c, &o.LoadOptions)
 	f := c.Flags()
 	f.StringVar(&from, "from", "", "address or URL of a node of the source cluster, or of a standalone primary")
 	f.StringVar(&source.user, "from-user", "", "like --user, for the source")

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,6 +28,9 @@ type verb struct {
 	planOnStdout bool
 	// unprompted applies the plan without showing it.
 	unprompted bool
+	// interruptible turns the first SIGINT or SIGTERM into a failure of the plan, so that it can roll back.
+	interruptible  bool
+	skipModuleKeys bool
 }
 
 func (v *verb) flags(c *cobra.Command, timeout time.Duration) {
@@ -43,6 +49,7 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	if err != nil {
 		return none, err
 	}
+	opts.SkipModuleKeys = v.skipModuleKeys
 	deadline := time.Now().Add(v.timeout)
 	planning, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
@@ -71,6 +78,12 @@ func execute[R any](t *terminal, v *verb, makePlan func(context.Context, admin.O
 	}
 	applying, cancel := context.WithTimeout(context.Background(), remaining)
 	defer cancel()
+	if v.interruptible {
+		var stop context.CancelFunc
+		applying, stop = signal.NotifyContext(applying, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(applying, stop) // a second signal ends the process
+	}
 	return plan.Apply(applying)
 }
 

@@ -110,7 +110,7 @@ var law = []pkg{
 	{"cluster/node/internal/transfer", false, "bus cluster/internal/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store store/arena store/rdb store/slot"},
-	{"cluster/admin/internal/replay", false, "resp store/rdb store/value"},
+	{"cluster/admin/internal/replay", false, "resp store/rdb store/slot store/value"},
 	{"cluster/admin", false, "cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},

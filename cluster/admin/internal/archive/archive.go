@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/store"
@@ -23,8 +24,11 @@ type Archive struct {
 	Manifest
 	// Progress counts the bytes read or written. Any goroutine may read or reset it.
 	Progress atomic.Int64
+	// SkipModuleKeys leaves out the keys of module types, which otherwise make the backup unreadable.
+	SkipModuleKeys bool
 
-	dir string
+	dir    string
+	single bool // one RDB file without an index
 }
 
 // Contents is what Verify found.
@@ -37,9 +41,14 @@ type Contents struct {
 	Libraries map[string]string
 	Conflicts []string // libraries whose code differs between shards; the first shard's is kept
 	Unchecked []string // files that have no checksum at all
+	// Modules has an entry for each module type whose data is skipped, with its number of keys.
+	Modules map[string]int64
+	// SlotBytes is the Footprint of the keys to restore that have not expired.
+	SlotBytes [slot.Count]float64
 
-	archive *Archive
-	shards  []shardContents
+	archive  *Archive
+	shards   []shardContents
+	occupied slot.Set // the slots that have keys
 }
 
 type shardContents struct {
@@ -73,10 +82,11 @@ func (a *Archive) Verify(ctx context.Context) (*Contents, error) {
 }
 
 func (a *Archive) survey(ctx context.Context) (*Contents, error) {
-	c := &Contents{archive: a, Databases: map[int]bool{}, Libraries: map[string]string{}}
+	c := &Contents{archive: a, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
+	now := time.Now().UnixMilli()
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
-		err := a.scan(ctx, &s, func(r *rdb.Reader, rec *rdb.Record) (err error) {
+		err := a.scan(ctx, &s, CountModules(c.Modules), func(r *rdb.Reader, rec *rdb.Record) (err error) {
 			switch {
 			case rec.Kind == rdb.KindKey:
 				at := slot.Of(rec.Key)
@@ -90,6 +100,9 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 					return nil
 				}
 				c.Databases[rec.DB] = true
+				if c.occupied.Add(at); rec.ExpireAt == 0 || rec.ExpireAt > now {
+					c.SlotBytes[at] += float64(Footprint(rec))
+				}
 				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
@@ -106,6 +119,17 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		c.Keys, c.InTransit, c.shards = c.Keys+found.keys, c.InTransit+found.inTransit, append(c.shards, found)
 	}
 	return c, nil
+}
+
+// CountModules returns a value for rdb.ReaderOptions.SkippedModule that fills modules like Contents.Modules.
+func CountModules(modules map[string]int64) func(rdb.ModuleData) {
+	return func(m rdb.ModuleData) {
+		keys := modules[m.Module]
+		if m.IsKey {
+			keys++
+		}
+		modules[m.Module] = keys
+	}
 }
 
 func (c *Contents) addLibrary(code string) {
@@ -132,7 +156,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				slots = s.Importing.set()
 				slots.Subtract(&c.shards[i].slots)
 			}
-			err := c.archive.scan(ctx, &s, func(_ *rdb.Reader, rec *rdb.Record) error {
+			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
 				at := slot.Of(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
 					return nil
@@ -158,7 +182,7 @@ func (c *Contents) staleCopy(at slot.Slot, db int, key []byte) bool {
 }
 
 // scan reads one file to its end and checks its checksums.
-func (a *Archive) scan(ctx context.Context, s *Shard, visit func(*rdb.Reader, *rdb.Record) error) error {
+func (a *Archive) scan(ctx context.Context, s *Shard, skipped func(rdb.ModuleData), visit func(*rdb.Reader, *rdb.Record) error) error {
 	f, err := openRegular(filepath.Join(a.dir, s.File))
 	if err != nil {
 		return err
@@ -166,7 +190,7 @@ func (a *Archive) scan(ctx context.Context, s *Shard, visit func(*rdb.Reader, *r
 	defer func() { _ = f.Close() }()
 	sum := sha256.New()
 	in := io.TeeReader(f, io.MultiWriter(sum, meter{ctx, &a.Progress}))
-	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases})
+	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases, SkipModuleKeys: a.SkipModuleKeys, SkippedModule: skipped})
 	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
 		if err := r.Next(rec); err != nil {
 			return fmt.Errorf("%q: %w", s.File, err)

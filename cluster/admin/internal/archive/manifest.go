@@ -29,6 +29,8 @@ type Manifest struct {
 	Format int       `json:"format"` // 0 for a backup by another tool, which has only File and Slots
 	Time   time.Time `json:"time"`
 	Shards []Shard   `json:"shards"`
+	// Unassigned are the slots that had no owner. It is nil in the backups of release 0.2.0 and of other tools.
+	Unassigned Ranges `json:"unassigned"`
 }
 
 // Shard describes one RDB file.
@@ -36,6 +38,7 @@ type Shard struct {
 	File      string `json:"file"`
 	Node      string `json:"node"`
 	Addr      string `json:"addr"`
+	Replica   string `json:"replica,omitempty"` // the address that the file came from, if not Addr
 	Slots     Ranges `json:"slots"`
 	Importing Ranges `json:"importing,omitempty"`
 	Keys      int64  `json:"keys"` // in Slots
@@ -83,7 +86,7 @@ func Open(path string) (*Archive, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return &Archive{dir: filepath.Dir(path), Manifest: Manifest{Shards: []Shard{{File: filepath.Base(path), Slots: allSlots}}}}, nil
+		return &Archive{dir: filepath.Dir(path), single: true, Manifest: Manifest{Shards: []Shard{{File: filepath.Base(path), Slots: allSlots}}}}, nil
 	}
 	a := &Archive{dir: path}
 	switch err = readJSON(filepath.Join(path, manifestName), &a.Manifest); {
@@ -149,6 +152,9 @@ func openRegular(path string) (*os.File, error) {
 func (m *Manifest) validate() error {
 	if len(m.Shards) == 0 || len(m.Shards) > slot.Count {
 		return fmt.Errorf("the backup lists %d shards", len(m.Shards))
+	}
+	if !m.Unassigned.valid() {
+		return errors.New("the unassigned slots have invalid slot ranges")
 	}
 	var owned slot.Set
 	for _, s := range m.Shards {

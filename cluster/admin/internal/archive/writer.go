@@ -37,7 +37,7 @@ func Create(dir string) (*Writer, error) {
 // Store writes the RDB file of shard i. Different shards may be stored concurrently.
 func (w *Writer) Store(ctx context.Context, i int, rdb io.Reader) (err error) {
 	s, sum := &w.Shards[i], sha256.New()
-	s.File = fmt.Sprintf("shard-%03d.rdb", i)
+	s.File = shardFile(i)
 	s.Bytes, err = w.write(s.File, os.O_EXCL, io.TeeReader(rdb, io.MultiWriter(sum, meter{ctx, &w.Progress})))
 	s.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	return err
@@ -52,6 +52,7 @@ func (w *Writer) Commit(ctx context.Context) (*Contents, error) {
 	for i := range w.Shards {
 		w.Shards[i].Keys = c.shards[i].keys
 	}
+	w.Unassigned = RangesOf(new(w.Uncovered()))
 	text, err := json.MarshalIndent(&w.Manifest, "", "  ")
 	if err != nil {
 		return nil, err

@@ -8,6 +8,8 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
+var seed = maphash.MakeSeed()
+
 // Digest summarizes a key's value and expiry times, regardless of encoding. It is valid within one process. The zero value stands
 // for a missing key.
 type Digest struct {

@@ -28,6 +28,14 @@ const AllDatabases = -1
 type Step struct {
 	Key  Key
 	Argv []string // nil if the key has to be copied from the source
+	Move *Move    // set if Argv takes data out of Key that belongs in another key
+}
+
+// Move is the second half of a command that moves data between two keys, which may be on different shards of the target.
+type Move struct {
+	To   Key
+	Push string   // the command that adds the popped element to To; "" if the whole value moves
+	Both []string // does both halves, if the keys share a slot and a database
 }
 
 // Effect is what one command of the stream does to the data.
@@ -95,21 +103,22 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 	case name == "SMOVE" && n == 3:
 		run("SREM", args[0], args[2])
 		run("SADD", args[1], args[2])
-	case name == "RPOPLPUSH" && n == 2, name == "LMOVE" && n == 4:
-		switch {
-		case args[0] == args[1]:
-			run(argv...)
-			return e, nil
-		case n == 4 && strings.EqualFold(args[2], "LEFT"):
-			run("LPOP", args[0])
-		default:
-			run("RPOP", args[0])
+	case name == "RPOPLPUSH" && n == 2:
+		return t.Translate(db, []string{"LMOVE", args[0], args[1], "RIGHT", "LEFT"})
+	case name == "LMOVE" && n == 4 && args[0] == args[1]:
+		run(argv...)
+	case name == "LMOVE" && n == 4:
+		run(listEnd(args[2])+"POP", args[0])
+		e.Steps[0].Move = &Move{To: Key{db, args[1]}, Push: listEnd(args[3]) + "PUSH", Both: argv}
+	case (name == "RENAME" || name == "RENAMENX") && n == 2:
+		if args[0] != args[1] {
+			run("UNLINK", args[0])
+			e.Steps[0].Move = &Move{To: Key{db, args[1]}, Both: []string{"RENAME", args[0], args[1]}}
 		}
-		recopy(args[1])
 	case name == "MOVE" && n == 2:
 		run("UNLINK", args[0])
 		db, err = strconv.Atoi(args[1])
-		recopy(args[0])
+		e.Steps[0].Move = &Move{To: Key{db, args[0]}}
 	case name == "COPY" && n >= 2:
 		for i := 2; i+1 < n; i++ {
 			if strings.EqualFold(args[i], "DB") {
@@ -117,9 +126,7 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 			}
 		}
 		recopy(args[1])
-	case name == "XADD" && slices.ContainsFunc(args, isIdempotenceOption): // only a replica can apply its propagated form
-		recopy(args[0])
-	case strings.HasPrefix(name, "RESTORE") && n > 0: // the payload may hold expiry times or unsupported data
+	case name == "RESTORE-ASKING" && n > 0: // the target must not take it for its own migration
 		recopy(args[0])
 	default:
 		at := t[name]
@@ -133,8 +140,12 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 	return e, err
 }
 
-func isIdempotenceOption(word string) bool {
-	return strings.EqualFold(word, "IDMP") || strings.EqualFold(word, "IDMPAUTO")
+// listEnd returns the first letter of the commands for the end of a list that LMOVE calls LEFT or RIGHT.
+func listEnd(word string) string {
+	if strings.EqualFold(word, "LEFT") {
+		return "L"
+	}
+	return "R"
 }
 
 // WrittenKeys returns a copy step for each key that a reply to COMMAND GETKEYSANDFLAGS does not mark as read-only.

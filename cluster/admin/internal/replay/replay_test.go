@@ -12,27 +12,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-func TestProbes(t *testing.T) {
-	x := new(Expiries)
-	for _, c := range [][2]string{
-		{"INCR k", ""},
-		{"SET k 1 PXAT 5", ""},
-		{"INCR k", "PEXPIRETIME k"},
-		{"SET k 1 KEEPTTL", "PEXPIRETIME k"},
-		{"SET k 1", ""},
-		{"HPEXPIREAT k 5 FIELDS 1 f", "PEXPIRETIME k"},
-		{"HINCRBY k f 1", "PEXPIRETIME k;HPEXPIRETIME k FIELDS 1 f"},
-		{"HSETEX k KEEPTTL FIELDS 2 f 1 g 2", "PEXPIRETIME k;HPEXPIRETIME k FIELDS 2 f g"},
-		{"HSETEX k PXAT 5 FIELDS 1 f 1", "PEXPIRETIME k"},
-	} {
-		var got []string
-		for _, probe := range x.Probes(Step{Key: Key{Name: "k"}, Argv: strings.Fields(c[0])}) {
-			got = append(got, strings.Join(probe, " "))
-		}
-		require.Equal(t, c[1], strings.Join(got, ";"), c[0])
-	}
-}
-
 func TestMigrationRecordStopsImport(t *testing.T) {
 	_, err := Table{}.Translate(0, strings.Fields("REPLCONF GETACK * sextant-migration {}"))
 	require.ErrorIs(t, err, ErrSlotsMoving)
@@ -58,7 +37,7 @@ func FuzzStream(f *testing.F) {
 	for _, line := range []string{"mset a 1 b 0123456789", "LMOVE a b LEFT LEFT", "COPY a b DB 0", "HSETEX a FXX FIELDS 1 f v", "XGROUP CREATE"} {
 		f.Add(line)
 	}
-	table, x := Table{"HSETEX": 1, "XGROUP|CREATE": 2}, new(Expiries)
+	table := Table{"HSETEX": 1, "XGROUP|CREATE": 2}
 	f.Fuzz(func(t *testing.T, line string) {
 		one := resp.AppendCommandStrings(nil, strings.Split(line, " ")...)
 		var got []Command
@@ -73,7 +52,6 @@ func FuzzStream(f *testing.F) {
 		for _, step := range effect.Steps {
 			if step.Argv != nil {
 				require.Contains(t, step.Argv, step.Key.Name)
-				x.Probes(step)
 			}
 		}
 	})

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// explainUnreachable adds to err why the primaries that own slots did not answer.
+func (c *cluster) explainUnreachable(err error) error {
+	for i := range c.seen {
+		seen := &c.seen[i]
+		if n := manage.Find(c.nodes, seen.Want); seen.Err != "" && !n.Slots.Empty() {
+			err = fmt.Errorf("%w; %s: %s", err, seen.Addr, seen.Err)
+		}
+	}
+	return err
+}
+
+// explainFailure returns why the snapshot of shard i was not stored. A node ends a failed snapshot by closing the connection, so the
+// reason has to come from its INFO.
+func (s *snapshot) explainFailure(ctx context.Context, i int, err error) error {
+	sender := s.senders[i]
+	if _, local := errors.AsType[*fs.PathError](err); local {
+		return fmt.Errorf("storing the snapshot of %s: %w", sender.addr, err)
+	}
+	sender.disconnect() // the node may have restarted
+	after, infoErr := sender.info(ctx, "INFO")
+	return fmt.Errorf("copying the snapshot of %s: %s", sender.addr, syncFailure(s.before[i], after, infoErr, err))
+}
+
+// syncFailure names the cause of a broken full sync from the sender's INFO before and after it.
+func syncFailure(before, after vitals, infoErr, err error) string {
+	timeout, _ := errors.AsType[net.Error](err)
+	switch {
+	case isLoading(infoErr):
+		return "the node is loading its data set"
+	case infoErr != nil:
+		return "the node no longer answers: " + explain(infoErr)
+	case after["run_id"] != before["run_id"]:
+		return "the node has restarted"
+	case after["role"] != before["role"] || after["master_replid"] != before["master_replid"]:
+		return "its shard has failed over"
+	case after["sync_full_errors"] != before["sync_full_errors"]:
+		return "the node ended it: " + after["sync_full_last_error"]
+	case after["client_output_buffer_limit_disconnections"] != before["client_output_buffer_limit_disconnections"]:
+		return "the node closed a connection at its client-output-buffer-limit"
+	case after["rdb_last_bgsave_status"] == "err":
+		return "the node could not write the snapshot to its disk; see its log"
+	case timeout != nil && timeout.Timeout():
+		return fmt.Sprintf("no data arrived for %v, although the node answers", stallTimeout)
+	}
+	return fmt.Sprintf("the connection ended (%v), and the node is running and reports no failure", err)
+}

@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The estimate of a source shard measures up to measuredKeys keys. It reads up to fetchKeys of them, of at most sampledBytes each.
+const (
+	measuredKeys = 20000
+	sampledBytes = 64 << 10
+)
+
+// checkLoad checks the target against the coverage and the estimated size of the source.
+func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error) {
+	check := loadCheck{LoadOptions: im.LoadOptions, sizes: new(manage.SlotLoads), unsaved: slot.SetOf(slot.Range{Last: slot.Count - 1}), flush: im.Flush}
+	_, targets := im.target.primaries()
+	limited := slices.ContainsFunc(targets, func(r *remote) bool {
+		info, _ := r.readInfo(ctx) // the check reports an error
+		return info.memory().Max > 0
+	})
+	for _, source := range im.sources {
+		if check.unsaved.Subtract(&source.slots); !limited {
+			continue
+		}
+		err := source.estimate(ctx, check.sizes)
+		if source.primary.disconnect(); err != nil {
+			warnings = append(warnings, "the size of "+source.primary.addr+" is not checked: "+explain(err))
+		}
+	}
+	more, err := check.run(ctx, im.target)
+	return append(warnings, more...), err
+}
+
+// estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. The rest of
+// the shard's memory is spread evenly over its slots. A sample of values converts the source's bytes to the target's.
+func (s *sourceShard) estimate(ctx context.Context, sizes *manage.SlotLoads) error {
+	info, err := s.primary.readInfo(ctx)
+	if err != nil {
+		return err
+	}
+	m := measurement{sample: map[replay.Key]int64{}}
+	dbs, keys := keyspace(info)
+	for _, db := range dbs {
+		if err := m.scan(ctx, s, db); err != nil {
+			return err
+		}
+	}
+	ratio, err := m.ratio(ctx, s)
+	if err != nil {
+		return err
+	}
+	var rest float64
+	if m.keys >= measuredKeys && m.keys < keys {
+		rest = max(float64(info.dataBytes())-m.bytes.Sum(&s.slots), 0) / float64(s.slots.Len())
+	}
+	for at := range s.slots.All {
+		sizes[at] += ratio * (m.bytes[at] + rest)
+	}
+	return nil
+}
+
+// measurement is the MEMORY USAGE of some keys of a source shard.
+type measurement struct {
+	keys   int64
+	bytes  manage.SlotLoads
+	large  float64              // the bytes of the keys above sampledBytes
+	sample map[replay.Key]int64 // some of the other keys
+}
+
+func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
+	for cursor, more := "0", true; more && m.keys < measuredKeys; more = cursor != "0" {
+		next, keys, err := s.primary.scan(ctx, db, cursor, &s.slots)
+		if err != nil {
+			return err
+		}
+		sizes, err := s.sizes(ctx, keys)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			m.bytes[slot.OfString(key.Name)] += float64(max(sizes[i], 0))
+			if sizes[i] > sampledBytes {
+				m.large += float64(sizes[i])
+			} else if sizes[i] > 0 && len(m.sample) < fetchKeys {
+				m.sample[key] = sizes[i]
+			}
+		}
+		cursor, m.keys = next, m.keys+int64(len(keys))
+	}
+	return nil
+}
+
+// ratio returns the target's bytes per byte of the source. Values too large to sample count as they are.
+func (m *measurement) ratio(ctx context.Context, s *sourceShard) (float64, error) {
+	var ours, theirs int64
+	for keys := slices.SortedFunc(maps.Keys(m.sample), func(a, b replay.Key) int { return a.DB - b.DB }); len(keys) > 0; {
+		n, err := s.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ int64) {
+			if rec != nil {
+				ours, theirs = ours+archive.Footprint(rec), theirs+m.sample[key]
+			}
+		})
+		if err != nil {
+			return 0, err
+		}
+		keys = keys[n:]
+	}
+	total := m.bytes.Sum(&s.slots)
+	if theirs == 0 {
+		return 1, nil
+	}
+	return (m.large + (total-m.large)*float64(ours)/float64(theirs)) / total, nil
+}

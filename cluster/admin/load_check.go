@@ -1,0 +1,113 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// LoadOptions relax the safeguards of a restore or an import.
+type LoadOptions struct {
+	AllowPartial   bool   // accept data that lacks some slots
+	IgnoreCapacity bool   // load the data even if it appears not to fit under maxmemory
+	NoUndo         bool   // take no copy of the keys that the command deletes or overwrites, and do not roll back
+	UndoDir        string // where to keep that copy; "" means TMPDIR, or else /var/tmp
+}
+
+// loadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.
+type loadCheck struct {
+	LoadOptions
+	sizes   *manage.SlotLoads // the memory that the keys need
+	unsaved slot.Set          // the slots that the data does not cover
+	flush   bool
+	// overwritten, if set, returns for each primary the memory of the keys that the load replaces.
+	overwritten func(context.Context, *cluster) ([]int64, error)
+}
+
+func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err error) {
+	nodes, rs := c.primaries()
+	var overwritten []int64
+	for i, r := range rs {
+		info, err := r.readInfo(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if _, keys := keyspace(info); keys > 0 {
+			if err := l.checkDeletion(ctx, r, nodes[i].Slots); err != nil {
+				return nil, err
+			}
+		}
+		memory, need := info.memory(), int64(l.sizes.Sum(&nodes[i].Slots))
+		if memory.Used += info.backlogGrowth(need); l.flush {
+			memory.Used -= info.dataBytes()
+		}
+		if need == 0 || need <= memory.Free() {
+			continue
+		}
+		if l.overwritten != nil && overwritten == nil {
+			if overwritten, err = l.overwritten(ctx, c); errorCode(err) == resp.NoPerm {
+				return append(warnings, fmt.Sprintf("the keys fit under the maxmemory of %s only if they replace others, which is not checked: %v", r.addr, err)), nil
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		if overwritten != nil {
+			memory.Used -= overwritten[i]
+		}
+		if need > memory.Free() {
+			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, add --ignore-capacity.")
+			if !l.IgnoreCapacity {
+				return nil, err
+			}
+			warnings = append(warnings, err.Error())
+		}
+	}
+	return warnings, nil
+}
+
+// checkDeletion checks a primary that has keys to lose.
+func (l *loadCheck) checkDeletion(ctx context.Context, r *remote, owned slot.Set) error {
+	if err := checkWritable(ctx, r, &owned, l.flush); err != nil {
+		return Errorf("Nothing was changed.", "%s would refuse a command: %s", r.addr, explain(err))
+	}
+	covered := owned
+	covered.Subtract(&l.unsaved)
+	lost := owned
+	if lost.Subtract(&covered); !l.flush || l.AllowPartial || lost.Empty() {
+		return nil
+	}
+	if contents, err := r.contentsOf(ctx, &lost); err == nil && len(contents) == 0 {
+		return nil
+	}
+	return Errorf("Nothing was changed. "+partialAdvice, "--flush would delete the keys of %s in slots %s, which the new data does not cover", r.addr, lost.Brief())
+}
+
+const partialAdvice = "If the other slots are all that you need, add --allow-partial."
+
+// checkWritable fails if a primary would refuse the commands of a load from this user. Their arguments are invalid, so they
+// have no effect.
+func checkWritable(ctx context.Context, r *remote, owned *slot.Set, flush bool) error {
+	if owned.Empty() {
+		return nil
+	}
+	key := "0"
+	for i := 1; !owned.Has(slot.OfString(key)); i++ {
+		key = strconv.Itoa(i)
+	}
+	probes := [][]string{{"RESTORE", key, "0", "", "REPLACE"}, {"WAIT", "invalid", "1"}}
+	if flush {
+		probes = append(probes, []string{"FLUSHALL", "invalid"})
+	}
+	for _, argv := range probes {
+		err := r.do(ctx, argv...)
+		if code := errorCode(err); err != nil && (code != "ERR" && code != "OOM" || strings.Contains(err.Error(), "unknown command")) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// describeSkipped returns a warning for each entry of archive.Contents.Modules.
+func describeSkipped(modules map[string]int64) (warnings []string) {
+	for _, module := range slices.Sorted(maps.Keys(modules)) {
+		if keys := modules[module]; keys > 0 {
+			warnings = append(warnings, fmt.Sprintf("%d keys of module type %q are skipped", keys, module))
+		} else {
+			warnings = append(warnings, fmt.Sprintf("the auxiliary data of module type %q is skipped", module))
+		}
+	}
+	return warnings
+}
+
+// isCoreType reports whether a reply to TYPE names a missing key, or a type that does not belong to a module.
+func isCoreType(name string) bool {
+	return slices.Contains([]string{"none", "string", "list", "set", "zset", "hash", "stream", "array"}, name)
+}
+
+// moduleAdvice names the flag that gets past err, if there is one. The text ends with a space.
+func moduleAdvice(err error) string {
+	if errors.Is(err, rdb.ErrModuleValue) {
+		return "Add --skip-module-keys to leave out the keys of modules. "
+	}
+	return ""
+}
