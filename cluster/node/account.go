@@ -7,8 +7,11 @@ import (
 // This file is the one account of the memory that a node holds beside its keys and values. used_memory and the maxmemory check
 // both derive from it. docs/memory.md lists every structure that can grow, and a new one belongs in both places.
 
-// liveBytes is the overhead that clients can increase quickly. Each part is one atomic load.
-func (n *Node) liveBytes() int64 {
+// liveBytes is the overhead that clients can increase quickly. Reading it takes no lock.
+func (n *Node) liveBytes() int64 { return n.liveHeapBytes() + n.store.ExcessSlackBytes() }
+
+// liveHeapBytes is the part of liveBytes that is on the Go heap.
+func (n *Node) liveHeapBytes() int64 {
 	return n.srv.ClientBytes() + n.channels.Bytes() + n.disp.Tracking().Bytes() + n.scripts.CacheBytes()
 }
 

@@ -1,8 +1,12 @@
 package node
 
 import (
+	"os"
 	"runtime/metrics"
 	"sync"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // ballastBytes is the size of a block in Go's heap that nobody ever touches, so that it takes no memory. The collector runs when
@@ -11,7 +15,14 @@ import (
 const ballastBytes = 12 << 20
 
 // ballast makes the block when first called: one serves all nodes of a process.
-var ballast = sync.OnceValue(func() []byte { return make([]byte, ballastBytes) })
+var ballast = sync.OnceValue(func() []byte {
+	b := make([]byte, ballastBytes)
+	// The runtime clears a block that overlaps memory it has used before, which makes all of it resident.
+	page := os.Getpagesize()
+	skip := int(-uintptr(unsafe.Pointer(&b[0])) & uintptr(page-1))
+	_ = unix.Madvise(b[skip:][:ballastBytes-page], unix.MADV_DONTNEED) // on failure it only stays resident
+	return b
+})
 
 // goHeap is what Go's heap and stacks take, in bytes.
 func goHeap() int64 {

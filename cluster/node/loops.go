@@ -26,13 +26,17 @@ func loopCount(v *Values) int {
 	return max(processors/2, 1)
 }
 
+// stripeShare is the part of maxmemory that justifies one stripe beyond the first 64.
+const stripeShare = 4 << 20
+
 // stripeCount returns the number of keyspace locks. More stripes collide less often, but each keeps partly filled slabs.
-func stripeCount(loops int) int {
+func stripeCount(loops int, maxMemory int64) int {
+	fits := func(stripes int64) bool { return maxMemory == 0 || maxMemory >= stripes*stripeShare }
 	switch {
-	case loops <= 4:
-		return 64
-	case loops <= 8:
+	case loops > 8 && fits(256):
+		return 256
+	case loops > 4 && fits(128):
 		return 128
 	}
-	return 256
+	return 64
 }

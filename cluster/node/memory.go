@@ -46,6 +46,16 @@ func (n *Node) stalePercent() float64 {
 	return 100 * float64(m.stale) / float64(max(m.volatile, 1))
 }
 
+// idleCodeMs is how long a script keeps its compiled code without running, at least.
+const idleCodeMs = 30_000
+
+// dropIdleCode frees the compiled code of unused scripts when that is due. The cron calls it.
+func (n *Node) dropIdleCode(round int) {
+	if round%int(idleCodeMs/pulseEvery.Milliseconds()) == 0 {
+		n.scripts.DropIdleCode()
+	}
+}
+
 // sampleMemory adds up the stripes, one after the other.
 func (n *Node) sampleMemory() {
 	var t store.Txn

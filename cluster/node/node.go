@@ -149,7 +149,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.newChannels(v.ClusterEnabled)
 
 	n.store, err = store.New(store.Options{
-		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
+		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops, v.MaxMemory), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
 		PoolObjects: true,
 	})
 	if err != nil {
@@ -311,6 +311,7 @@ func serverSettings(v *Values) server.Settings {
 		s.ClientMemory = v.MaxMemory / 100 * -v.MaxMemoryClients // per cent
 	}
 	s.CountMemory = true
+	s.PoolMemory = bufferPoolLimit(v.MaxMemory)
 	s.Hz = int(v.Hz)
 	limit := func(o OutputLimit) server.OutputLimit {
 		return server.OutputLimit{Hard: o.HardBytes, Soft: o.SoftBytes, SoftSeconds: int(o.SoftSeconds)}
@@ -489,6 +490,7 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 			n.saver.Cron()
 			n.aof.Cron()
 		}
+		n.dropIdleCode(round)
 		if round%10 == 0 {
 			n.sampleMemory()
 		}

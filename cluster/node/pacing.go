@@ -33,7 +33,7 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		}
 		pacer.Step(memlimit.Usage{
 			Budget:  min(cmp.Or(maxMemory, limit), limit),
-			Dataset: k.UsedBytes, Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+			Dataset: k.UsedBytes, Overhead: n.liveHeapBytes() + n.scripts.Numbers().FunctionBytes, Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
 		})
 		select {
 		case <-n.quit:

@@ -25,6 +25,7 @@ type Heap struct {
 	evac   *slab           // the slab being emptied by Defrag, in no bin
 	evacAt uint32          // the next block of evac to look at
 	empty  *slab           // the slab emptied last; it may be in use again
+	exact  bool            // every block has the smallest class that fits; see slabFor
 	scan   int             // the class Defrag looks at next
 	class  *[classes]class // 5.5 KB, nil until the first block: most heaps of a small node have none. Not in Stats
 }
@@ -127,11 +128,12 @@ func (h *Heap) AllocRoom(n, room int) Ref {
 		h.class = new([classes]class)
 	}
 	ci := classOf(room)
-	c := &h.class[ci]
-	s := c.fullest()
+	s := h.class[ci].fullest()
 	if s == nil {
-		s = h.newSlab(ci)
+		s = h.slabFor(ci)
+		ci = int(s.class)
 	}
+	c := &h.class[ci]
 	size := classSize[ci]
 	h.stats.Block += int64(size)
 	c.live++
@@ -282,6 +284,26 @@ func (h *Heap) pickVictim() bool {
 	return false
 }
 
+// A class with fewer than borrowBelow slabs may use blocks that are up to 1/borrowShare larger.
+const (
+	borrowBelow = 8
+	borrowShare = 4
+)
+
+// slabFor returns a slab for a block of class ci, which has none free. A rarely used class borrows from a slightly larger one
+// if it can. Otherwise, with sizes that vary, every heap would keep a partly filled slab of every class.
+func (h *Heap) slabFor(ci int) *slab {
+	if !h.exact && h.class[ci].slabs < borrowBelow {
+		largest := classSize[ci] + classSize[ci]/borrowShare
+		for other := ci + 1; other < classes && classSize[other] <= largest; other++ {
+			if s := h.class[other].fullest(); s != nil {
+				return s
+			}
+		}
+	}
+	return h.newSlab(ci)
+}
+
 func (h *Heap) newSlab(ci int) *slab {
 	size := slabSizes[slabKind[ci]]
 	addr := h.a.allocSlab(slabKind[ci])
@@ -290,7 +312,9 @@ func (h *Heap) newSlab(ci int) *slab {
 	}
 	s := (*slab)(pointer(addr))
 	*s = slab{class: uint16(ci)}
-	h.class[ci].slabs++
+	if h.class[ci].slabs++; h.class[ci].slabs == 1 {
+		h.a.slack.Add(int64(size) / 2)
+	}
 	h.stats.Slab += int64(size)
 	h.link(s)
 	return s
@@ -302,7 +326,9 @@ func (h *Heap) freeSlab(s *slab) {
 		h.empty = nil
 	}
 	size := slabSizes[slabKind[s.class]]
-	h.class[s.class].slabs--
+	if h.class[s.class].slabs--; h.class[s.class].slabs == 0 {
+		h.a.slack.Add(-int64(size) / 2)
+	}
 	h.stats.Slab -= int64(size)
 	h.a.release(uintptr(unsafe.Pointer(s)), size>>pageBits)
 }

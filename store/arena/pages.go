@@ -29,6 +29,7 @@ type Arena struct {
 	mapped atomic.Int64 // bytes mapped from the system
 	free   atomic.Int64 // bytes of free pages, resident or not
 	dirty  atomic.Int64 // bytes of free pages that may be resident
+	slack  atomic.Int64 // see Slack
 
 	mu     sync.Mutex
 	chunks []*chunk           // guarded by mu; in the order they were mapped
@@ -62,6 +63,10 @@ func (a *Arena) Free() int64   { return a.free.Load() }
 
 // Dirty is how many bytes of free pages may still be resident.
 func (a *Arena) Dirty() int64 { return a.dirty.Load() }
+
+// Slack estimates the free space that Defrag leaves in slabs: half a slab for each size class that each heap uses. Unlike the
+// actual free space, it does not rise when blocks are freed.
+func (a *Arena) Slack() int64 { return a.slack.Load() }
 
 // Close unmaps everything. REQUIRES: no block is used any more.
 func (a *Arena) Close() {

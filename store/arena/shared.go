@@ -23,7 +23,7 @@ type sharedShard struct {
 func (a *Arena) NewShared() *Shared {
 	s := new(Shared)
 	for i := range s.shards {
-		s.shards[i].heap.a = a
+		s.shards[i].heap = Heap{a: a, exact: true} // the size alone must determine the shard and the kind of slab
 	}
 	return s
 }

@@ -84,6 +84,7 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	now.Int("mem_acl_users", "bytes of ACL users", stat.Gauge, func(m Memory) int64 { return m.Parts.Users })
 	now.Int("mem_logs", "bytes of the slow log, the command logs and the ACL log", stat.Gauge, func(m Memory) int64 { return m.Parts.Logs })
 	now.Int("mem_latency_histograms", "bytes of the event loops' latency histograms", stat.Gauge, func(m Memory) int64 { return m.Parts.Histograms })
+	s.Int("mem_slab_slack", "bytes of partly filled slabs that count towards maxmemory", stat.Gauge, n.Store.ExcessSlackBytes)
 	s.Int("mem_buffer_pools", "bytes of free buffers that event loops keep for reuse", stat.Gauge, n.Server.PoolBytes)
 	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
 	s.Int("mem_aof_buffer", "bytes not yet written to the AOF", stat.Gauge, func() int64 { return n.Persist.AOF.Info().LagBytes })

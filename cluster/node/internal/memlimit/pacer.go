@@ -12,19 +12,30 @@ import (
 const Interval = 100 * time.Millisecond
 
 const (
-	minHeadroom = 10 << 20 // garbage that is always allowed
-	quietSteps  = 10       // the process is quiet after this many steps in a row
-	quietBytes  = 64 << 10 // that each allocated less than this
-	restFactor  = 2        // after a forced collection the pacer rests this many times as long as it took
+	minHeadroom   = 10 << 20 // garbage that is allowed unless the budget is small
+	leastHeadroom = 4 << 20  // garbage that is always allowed
+	quietSteps    = 10       // the process is quiet after this many steps in a row
+	quietBytes    = 64 << 10 // that each allocated less than this
+	restFactor    = 2        // after a forced collection the pacer rests this many times as long as it took
 )
 
 // Usage is what the node knows about its memory, in bytes.
 type Usage struct {
-	Budget  int64 // maxmemory, else the cgroup's limit, else Unlimited
-	Dataset int64 // keys and values
-	Headers int64 // of collections, on the Go heap; Dataset reserves half as much again for garbage
-	Arena   int64 // arena pages in use
+	Budget   int64 // maxmemory, else the cgroup's limit, else Unlimited
+	Dataset  int64 // keys and values
+	Overhead int64 // what clients hold on the Go heap, as far as it counts towards maxmemory
+	Headers  int64 // of collections, on the Go heap; Dataset reserves half as much again for garbage
+	Arena    int64 // arena pages in use
 }
+
+// headroom is the garbage that the bound has room for.
+func (u Usage) headroom() int64 {
+	budget := max(u.Budget, u.Dataset)
+	return max(leastHeadroom, min(minHeadroom, budget/16), budget/25)
+}
+
+// onHeap is the part of the Go heap that the node accounts for.
+func (u Usage) onHeap() int64 { return u.Dataset - u.Arena + u.Overhead }
 
 // tight reports whether a dataset with many headers is close to the bound, given the memory that the Go runtime holds. That
 // happens while such keys are replaced by other data: holes in the Go heap then take up the reserve for garbage.
@@ -44,7 +55,7 @@ type Pacer struct {
 	allocated int64 // the runtime's cumulative count at the last step
 	quiet     int   // steps in a row with little allocation
 	garbage   int64 // allocated since the last forced collection
-	heapData  int64 // the highest Dataset-Arena since then
+	heapData  int64 // the highest onHeap since then
 	headers   int64 // the highest Headers since then
 }
 
@@ -67,16 +78,16 @@ func (p *Pacer) Step(u Usage) {
 			runtime.GC() // a sync.Pool keeps its content through one collection
 		}
 		debug.FreeOSMemory()
-		p.garbage, p.heapData, p.headers = 0, u.Dataset-u.Arena, u.Headers
+		p.garbage, p.heapData, p.headers = 0, u.onHeap(), u.Headers
 		p.restUntil = time.Now().Add(restFactor * time.Since(start))
 	}
 }
 
-// gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus half of the dataset's reserve. Heap that the
-// dataset does not explain, such as scripts and client buffers, is allowed more, so that a small budget cannot
+// gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus half of the dataset's reserve. Heap beyond the
+// budget, such as that of running scripts, is allowed more, so that a small budget cannot
 // make the collector run continuously.
 func gcPercent(u Usage, live int64, tight bool) int {
-	headroom := max(minHeadroom, max(u.Budget, u.Dataset)/25, (live-u.Dataset)/2)
+	headroom := max(u.headroom(), (live-u.Dataset-min(u.Overhead, u.Budget))/2)
 	if !tight {
 		headroom += u.Headers / 4
 	}
@@ -94,10 +105,10 @@ func (p *Pacer) observe(u Usage, live, allocated int64) bool {
 	}
 	p.garbage += allocated - p.allocated
 	p.allocated = allocated
-	p.heapData = max(p.heapData, u.Dataset-u.Arena)
+	p.heapData = max(p.heapData, u.onHeap())
 	if p.headers = max(p.headers, u.Headers); p.headers-u.Headers > max(1<<20, p.headers/8) {
 		return true
 	}
-	deleted := p.heapData - (u.Dataset - u.Arena)
+	deleted := p.heapData - u.onHeap()
 	return deleted > max(minHeadroom, u.Dataset/32) || p.quiet >= quietSteps && p.garbage+deleted > max(minHeadroom/2, live/16)
 }

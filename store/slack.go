@@ -1,0 +1,13 @@
+package store
+
+// Slack that is small in absolute terms, or in relation to the data, is part of the allocator's ordinary overhead.
+const (
+	toleratedSlack = 3 << 20
+	slackShare     = 16
+)
+
+// ExcessSlackBytes estimates the unused space in slabs that compaction cannot return, beyond the ordinary overhead. It is
+// significant when little data of many sizes is spread over many stripes. UsedBytes does not include it.
+func (s *Store) ExcessSlackBytes() int64 {
+	return max(0, s.arena.Slack()-max(toleratedSlack, s.UsedBytes()/slackShare))
+}
