@@ -126,7 +126,9 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers) (last exportJob
 func (m *mover) reportJob(j exportJob, slots int) {
 	done, total := j.int("bytes_done"), j.int("bytes_total")
 	text := fmt.Sprintf("moving slots, %d of %d keys, %.1f of %.1f MB", j.int("keys_done"), j.int("keys_total"), float64(done)/1e6, float64(total)/1e6)
-	if eta := j.int("eta_ms"); eta >= 0 {
+	if j.text("state") == "replicating" {
+		text += ", waiting for the target to store them"
+	} else if eta := j.int("eta_ms"); eta >= 0 {
 		text += fmt.Sprintf(", ETA %v", (time.Duration(eta) * time.Millisecond).Round(time.Second))
 	}
 	m.progress(text, m.slots+int(int64(slots-1)*done/max(total, 1)), m.total)

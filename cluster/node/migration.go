@@ -22,7 +22,8 @@ import (
 // stays empty.
 type migration struct {
 	*migrate.Ledger
-	n *Node
+	n    *Node
+	lost lostSlots
 
 	deniedAtMs atomic.Int64 // when an ACL refusal was last logged
 
@@ -33,12 +34,12 @@ type migration struct {
 	// Owned by the cron goroutine.
 	units         *dispatch.Units
 	unclaimedRuns int
-	savedJobs     int64 // completed atomic migrations that saveAfterTransfers has seen
+	savedFor      time.Time // the last change that saveAfterTransfers has acted on
 }
 
 func newMigration(n *Node) *migration {
 	self := func() string { return n.agent.Self().String() }
-	return &migration{n: n, Ledger: migrate.NewLedger(self, func(e *command.Effects) { n.repl.Stream.Append(e) })}
+	return &migration{n: n, lost: lostSlots{n: n}, Ledger: migrate.NewLedger(self, func(e *command.Effects) { n.repl.Stream.Append(e) })}
 }
 
 // cluster returns the Mover's view of this node, or nil outside cluster mode.
@@ -107,6 +108,9 @@ func (m *migration) apply(record []byte, fromPrimary bool) error {
 	marks, err := m.Apply(record)
 	if m.Transit() != transit {
 		m.n.transfers.Refresh()
+		if fromPrimary {
+			m.n.transfers.LogOutgoing()
+		}
 	}
 	if err != nil || marks == nil || !fromPrimary {
 		return err

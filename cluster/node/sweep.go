@@ -121,8 +121,9 @@ func (n *Node) held(now int64, kind func(slot.Slot) bool) (slots []slot.Slot) {
 	stripes := n.store.Stripes()
 	for stripe := range stripes {
 		t.BeginStripe(n.store, now, stripe)
+		transit := n.transfers.InTransit()
 		for sl := stripe; sl < slot.Count; sl += stripes {
-			if kind(slot.Slot(sl)) && t.TotalInSlot(slot.Slot(sl)) > 0 && !n.migration.Transit().Has(slot.Slot(sl)) {
+			if kind(slot.Slot(sl)) && t.TotalInSlot(slot.Slot(sl)) > 0 && !transit.Has(slot.Slot(sl)) {
 				slots = append(slots, slot.Slot(sl))
 			}
 		}

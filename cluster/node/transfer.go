@@ -23,7 +23,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Commit: n.commitTransfer, AwaitFsync: n.awaitFsync, Dial: n.dialPeer, Memory: n.memoryForImport,
+		Commit: n.commitTransfer, Files: newDataFiles(n), Froze: n.migration.lost.froze, Position: n.replicationPosition, Dial: n.dialPeer, Memory: n.memoryForImport,
 	})
 }
 
@@ -44,6 +44,10 @@ func (n *Node) logTransfer(e transfer.Event) {
 		n.log.Warn("Slot migration {job} failed: {error}", job, zap.Error(e.Err))
 	case transfer.Recovering:
 		n.log.Info("Cleaning up after an interrupted migration of slots {slots}", slots)
+	case transfer.NotStored:
+		n.log.Warn("Slot migration {job} continues although node {peer} has not written it to disk: {error}", job, peer, zap.Error(e.Err))
+	case transfer.ExportLogFailed:
+		n.log.Warn("The log of exported slots is not usable, so their old keys may return after a crash: {error}", zap.Error(e.Err))
 	}
 }
 
@@ -56,15 +60,8 @@ func (n *Node) commitTransfer(ctx context.Context) bool {
 	return n.migration.commit(ctx)
 }
 
-// awaitFsync keeps a power failure just after a handoff from losing keys that were long durable at the source.
-func (n *Node) awaitFsync(ctx context.Context) error {
-	for offset := n.repl.Stream.Offset(); ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		if synced, on := n.aof.Fsynced(); !on || synced >= offset || n.cfg.Now().AppendFsync == FsyncNo {
-			return nil
-		}
-		n.aof.Commit()
-	}
-	return context.Cause(ctx)
+func (n *Node) replicationPosition() (offset int64, following bool) {
+	return n.repl.Stream.Offset(), n.repl.IsReplica() && n.repl.Status().LinkUp
 }
 
 // dialPeer logs in as a replica would. Clusters without replicas often have no masterauth, so requirepass is the fallback.
@@ -93,14 +90,18 @@ func (n *Node) memoryForImport() capacity.Node {
 	return capacity.Node{Max: v.MaxMemory, Used: used + n.besidesNow(), Evictable: int64(evictable)}
 }
 
-// saveAfterTransfers replaces an RDB file that predates a completed migration. A restart from that file would lose the imported
-// keys, however old they are, or bring the exported ones back.
+// saveAfterTransfers brings the data files up to date when migrations have ended. That stores the writes that a target received
+// after its last save, and lets a source drop the exported keys and its export log.
 func (m *migration) saveAfterTransfers() {
-	if completed, idle := m.n.transfers.Settled(); idle && completed != m.savedJobs {
-		m.savedJobs = completed
-		if v := m.n.cfg.Now(); len(v.Save) > 0 && !v.AppendOnly {
-			m.n.saver.Schedule()
-		}
+	changedAt, idle := m.n.transfers.Settled()
+	if !idle || changedAt.Equal(m.savedFor) {
+		return
+	}
+	m.savedFor = changedAt
+	if v := m.n.cfg.Now(); v.AppendOnly {
+		m.n.transfers.StoreSoon()
+	} else if len(v.Save) > 0 {
+		m.n.saver.Schedule()
 	}
 }
 

@@ -94,6 +94,7 @@ type Saver struct {
 	scheduled bool
 	job       *job // nil: none
 	closed    bool
+	savedAsOf time.Time
 }
 
 // job is one save from before its cut to its end.
@@ -105,6 +106,7 @@ type job struct {
 
 	// Written before the job's snapshot is published under Saver.mu.
 	snap *snapshot.Snapshot
+	cut  time.Time
 }
 
 // NewSaver returns a Saver that counts everything now in the store as saved.
@@ -135,6 +137,13 @@ func (p *Saver) LastSave() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lastSave
+}
+
+// SavedAsOf returns the time of the cut of the last successful save, or zero if there was none.
+func (p *Saver) SavedAsOf() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.savedAsOf
 }
 
 // Save is SAVE: it returns when the file is on disk. The calling goroutine is blocked; others
@@ -323,7 +332,7 @@ func (p *Saver) start(ctx context.Context, background bool) error {
 	}
 	snap, err := p.o.Source.Begin(snapshot.ForSave, j.started.UnixMilli(),
 		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: background && Lockstep()}, func(*store.Txn) {
-			changes = p.o.Store.Stats().Changes
+			changes, j.cut = p.o.Store.Stats().Changes, p.o.Now()
 			if p.o.Replication != nil {
 				info.Replication = p.o.Replication()
 			}
@@ -389,7 +398,7 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 	}
 	p.mu.Lock()
 	if err == nil {
-		p.clean = changes
+		p.clean, p.savedAsOf = changes, j.cut
 		p.lastSave = now.Unix()
 		p.failed.Store(false)
 	} else if j.background && !cancelled {

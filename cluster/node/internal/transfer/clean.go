@@ -20,9 +20,11 @@ const (
 	trimSlice = 20 * time.Millisecond
 )
 
-func (e *Engine) wakeCleaner() {
+func (e *Engine) wakeCleaner() { wake(e.wake) }
+
+func wake(c chan<- struct{}) {
 	select {
-	case e.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -32,7 +34,7 @@ func (e *Engine) runCleaner() {
 	units := e.disp.NewUnits()
 	for e.life.Err() == nil {
 		var retry <-chan time.Time
-		if e.thaw() {
+		if awaitsMap, awaitsLease := e.thaw(), e.adoptInherited(); awaitsMap || awaitsLease {
 			retry = time.After(trimSlice)
 		}
 		if term, settled, inDoubt := e.unclaimed(); term.Err() == nil && (!settled.Empty() || !inDoubt.Empty()) {
@@ -55,6 +57,29 @@ func (e *Engine) thaw() (awaitsMap bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.freezeLocked(e.Ledger.Transit())
+}
+
+// adoptInherited makes the slots of the export log outgoing, as they would be if the data files were complete. It reports whether
+// it must be called again.
+func (e *Engine) adoptInherited() (again bool) {
+	e.mu.Lock()
+	term, none := e.term, e.exports.inherited.Empty()
+	e.mu.Unlock()
+	if none || term.Err() != nil {
+		return false
+	}
+	adopt := func(_ *store.Txn, t *topology.Transit) error {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		inherited := e.inheritedLocked()
+		t.Outgoing.Union(&inherited)
+		return nil
+	}
+	if !leads(e.cluster.View()) || e.changeTransit(term, adopt) != nil {
+		return true
+	}
+	e.dropInherited()
+	return false
 }
 
 // leads is false for a restarted primary that may have been replaced. A shard without a record has no lease to wait for.

@@ -2,8 +2,11 @@ package transfer
 
 import (
 	"bytes"
+	"context"
 	"io"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -16,9 +19,10 @@ import (
 )
 
 const (
-	errReplica  resp.Error = "ERR Slot migration can only be used on primary nodes."
-	errOpen     resp.Error = "ERR Slots are being manually migrated"
-	errArgument resp.Error = "ERR unknown argument"
+	errReplica     resp.Error = "ERR Slot migration can only be used on primary nodes."
+	errOpen        resp.Error = "ERR Slots are being manually migrated"
+	errTooManyJobs resp.Error = "ERR Too many slot migrations are in progress."
+	errArgument    resp.Error = "ERR unknown argument"
 
 	rangeArgs = "(range=start-slot:int end-slot:int)..."
 )
@@ -52,7 +56,7 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
 		entry("MIGRATION", -4, admin, "(subcommand=IMPORT "+rangeArgs+"|CANCEL (cancel=ID task-id|ALL)|STATUS (status=ID task-id|ALL))",
 			"bulk | int | "+redisStatusReply, "Starts, cancels or lists atomic slot migrations to this node.", "O(N), N slots or jobs", (*Engine).migration),
-		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT) job-id sender-id receiver-id "+rangeArgs, "OK",
+		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG) job-id sender-id receiver-id "+rangeArgs, "OK",
 			"Opens the internal connection of an atomic slot migration. Only in Sextant.", "O(N), N slots", (*Engine).transferSlots),
 	)
 	return append(family, trimSlots)
@@ -285,7 +289,12 @@ func (e *Engine) startImport(c *command.Ctx) resp.Error {
 
 // transferSlots starts the other end of a peer's job, and gives it the connection.
 func (e *Engine) transferSlots(c *command.Ctx) {
-	j, refusal := parseTransfer(e.cluster.View(), c)
+	role := strings.ToUpper(string(c.Argv[3]))
+	j, refusal := parseTransfer(e.cluster.View(), c, role)
+	if refusal == "" && forReplica(role) {
+		e.acceptPrimary(c, role, j.slots)
+		return
+	}
 	if refusal == "" {
 		refusal = e.register(j)
 	}
@@ -301,9 +310,7 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 		if err != nil {
 			return err
 		}
-		_ = d.Conn.SetDeadline(time.Now().Add(lingerTimeout))
-		_, _ = d.Conn.Write(append(d.Unsent, "+OK\r\n"...)) // the first frame reports a broken connection
-		l := newLink(j, d.Conn, io.MultiReader(bytes.NewReader(d.Unread), d.Conn))
+		l := accept(j.ctx, peerNames[j.peerRole()], d.Conn, d.Unread, d.Unsent)
 		if j.exporting {
 			return e.export(j, l)
 		}
@@ -311,16 +318,45 @@ func (e *Engine) transferSlots(c *command.Ctx) {
 	})
 }
 
-func parseTransfer(v *topology.View, c *command.Ctx) (*job, resp.Error) {
-	exporting := command.Is(c.Argv[3], "EXPORT")
+func forReplica(role string) bool { return role == roleStore || role == roleLog }
+
+// acceptPrimary serves a request of this replica's primary on the command's connection.
+func (e *Engine) acceptPrimary(c *command.Ctx, role string, slots slot.Set) {
+	if e.serving.Load() >= maxJobs {
+		c.Fail(errTooManyJobs)
+		return
+	}
+	d, err := dispatch.Detach(c)
+	if err != nil {
+		c.Fail(resp.Errorf("ERR %v", err))
+		return
+	}
+	e.serving.Add(1)
+	e.workers.Go(func() {
+		defer e.serving.Add(-1)
+		l := accept(e.life, "primary", d.Conn, d.Unread, d.Unsent)
+		e.hangUp(l, e.servePrimary(l, role, slots))
+	})
+}
+
+// accept confirms CLUSTER TRANSFERSLOTS and turns its connection into a link.
+func accept(ctx context.Context, peer string, conn net.Conn, unread, unsent []byte) *link {
+	_ = conn.SetDeadline(time.Now().Add(lingerTimeout))
+	_, _ = conn.Write(append(unsent, "+OK\r\n"...)) // the first frame reports a broken connection
+	return newLink(ctx, peer, conn, io.MultiReader(bytes.NewReader(unread), conn))
+}
+
+func parseTransfer(v *topology.View, c *command.Ctx, role string) (*job, resp.Error) {
 	switch _, validID := bus.ParseNodeID(string(c.Argv[4])); {
 	case string(c.Argv[2]) != wireVersion:
 		return nil, "ERR Unsupported version of the slot migration protocol."
-	case !validID, !exporting && !command.Is(c.Argv[3], "IMPORT"):
+	case !validID, peerNames[role] == "":
 		return nil, resp.ErrSyntax
 	case string(c.Argv[6]) != v.Self.String():
 		return nil, resp.Errorf("ERR This address belongs to node %s.", v.Self)
-	case v.Role != topology.RolePrimary:
+	case forReplica(role) && (v.Role != topology.RoleReplica || v.Nodes[v.Me].Primary.String() != string(c.Argv[5])):
+		return nil, "ERR The sender is not the primary of this node."
+	case !forReplica(role) && v.Role != topology.RolePrimary:
 		return nil, errReplica
 	}
 	peer, refusal := parsePeer(v, c.Argv[5])
@@ -334,7 +370,7 @@ func parseTransfer(v *topology.View, c *command.Ctx) (*job, resp.Error) {
 	case v.Opened.Intersects(&slots):
 		return nil, errOpen
 	}
-	j := newJob(exporting, peer, slots)
+	j := newJob(role == roleExport, peer, slots)
 	j.id = string(c.Argv[4])
 	return j, ""
 }

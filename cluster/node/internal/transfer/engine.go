@@ -1,12 +1,12 @@
 // Package transfer implements atomic slot migration. The source copies slots to the target, which keeps them hidden; it then
 // freezes them and has the voters change their owner. docs/cluster-protocol.md specifies the protocol.
 //
-// Jobs exist only in memory. What must survive a failover or restart is the shard's topology.Transit, and the cleaner resolves
-// any slot in it that has no job.
+// Jobs exist only in memory. What must survive a failover or restart is the shard's topology.Transit and the node's export log,
+// and the cleaner resolves any slot in them that has no job.
 //
 // # Lock order
 //
-// Stripes, then feed.mu or Engine.mu, then the dispatcher's lock.
+// Stripes or exportLog.mu, then feed.mu or Engine.mu, then the dispatcher's lock.
 package transfer
 
 import (
@@ -58,7 +58,7 @@ type Cluster interface {
 	DoWait(core.Admin, time.Duration) (core.AdminReply, bool)
 }
 
-// Event reports the start or end of a job, or the cleanup after one that was interrupted.
+// Event reports the start or end of a job, the cleanup after one that was interrupted, or a gap in its durability.
 type Event struct {
 	Kind             EventKind
 	Job, Peer, Slots string
@@ -70,24 +70,29 @@ type Event struct {
 // EventKind says what an Event reports.
 type EventKind uint8
 
-// The kinds of Event. Recovering has only Slots.
+// The kinds of Event. Recovering has only Slots, and ExportLogFailed only Err.
 const (
 	Started EventKind = iota
 	Completed
 	Cancelled
 	Failed
 	Recovering
+	NotStored // the job continues although Peer does not have the move on disk
+	ExportLogFailed
 )
 
 // Deps connect an Engine to its node.
 type Deps struct {
 	Store  *store.Store
 	Ledger *migrate.Ledger
+	Files  Files
 	Listen func(Event)
 	// Commit waits until the journal so far would survive a failover, and reports whether the node then still holds its lease.
 	Commit func(context.Context) bool
-	// AwaitFsync waits until the append-only file, if it is synced at all, holds the journal so far.
-	AwaitFsync func(context.Context) error
+	// Froze is told of each change of the frozen slots, under the engine's lock.
+	Froze func(slot.Set)
+	// Position returns the replication offset, and whether the node is a replica that is streaming from its primary.
+	Position func() (offset int64, following bool)
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.
@@ -108,6 +113,8 @@ type Engine struct {
 	turn    chan struct{}        // capacity 1; held by the running export
 	wake    chan struct{}        // capacity 1; the cleaner may have work
 	feed    atomic.Pointer[feed] // of the running export
+	log     exportLog
+	serving atomic.Int32 // requests of the primary to this replica
 
 	completed, failed, sentBytes, trimmedKeys stat.Counter
 
@@ -117,12 +124,15 @@ type Engine struct {
 	term    context.Context // ends when the node stops being a primary
 	endTerm context.CancelCauseFunc
 	settled slot.Set // slots in transit for which no handoff can be chosen any more; known for this term only
-	jobs    []*job   // oldest first
+	transit slot.Set // as of the last Refresh
+	exports exports
+	jobs    []*job // oldest first
 }
 
 // New returns an Engine that can follow views. Attach must precede all other use.
 func New(d Deps) *Engine {
 	e := &Engine{Deps: d, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	e.log.wake, e.exports.pinned = make(chan struct{}, 1), map[*slot.Set]struct{}{}
 	e.life, e.stop = context.WithCancelCause(context.Background())
 	e.term, e.endTerm = context.WithCancelCause(e.life)
 	e.endTerm(errDemoted)
@@ -132,7 +142,9 @@ func New(d Deps) *Engine {
 // Attach starts the engine.
 func (e *Engine) Attach(c Cluster, d *dispatch.Dispatcher) {
 	e.cluster, e.disp = c, d
+	e.loadExports()
 	e.workers.Go(e.runCleaner)
+	e.workers.Go(e.runExportLog)
 }
 
 // Close ends all jobs and waits for them.
@@ -152,6 +164,9 @@ func (e *Engine) SetRole(primary bool) {
 		e.settled = slot.Set{}
 		e.wakeCleaner()
 	}
+	if !e.exports.inherited.Empty() {
+		e.freezeLocked(e.Ledger.Transit())
+	}
 }
 
 // SetView must run before any request is routed by v.
@@ -167,7 +182,12 @@ func (e *Engine) Refresh() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t := e.Ledger.Transit()
-	e.Store.Hide(t.Foreign(e.view))
+	if slots := t.Slots(); slots != e.transit {
+		e.transit, e.exports.changedAt = slots, time.Now()
+	}
+	all := topology.Transit{Incoming: t.Incoming, Outgoing: e.inheritedLocked()}
+	all.Outgoing.Union(&t.Outgoing)
+	e.Store.Hide(all.Foreign(e.view))
 	e.freezeLocked(t)
 	e.wakeCleaner()
 }
@@ -176,21 +196,26 @@ func (e *Engine) Refresh() {
 // bus, so a replica keeps released slots frozen until it routes by its primary's map. It would otherwise serve them without keys.
 func (e *Engine) freezeLocked(t *topology.Transit) (awaitsMap bool) {
 	frozen := t.Outgoing
-	if e.term.Err() != nil && !e.frozen.Empty() && e.cluster.View().SlotVer < t.MapVersion {
+	if e.term.Err() == nil {
+		inherited := e.inheritedLocked()
+		frozen.Union(&inherited)
+	} else if !e.frozen.Empty() && e.cluster.View().SlotVer < t.MapVersion {
 		frozen.Union(&e.frozen)
 	}
 	if e.frozen != frozen {
 		e.frozen = frozen
 		e.disp.FreezeSlots(&frozen)
+		e.Froze(frozen)
 	}
 	return frozen != t.Outgoing
 }
 
-// Settled returns the number of completed jobs, and whether no job is running and no slot is in transit.
-func (e *Engine) Settled() (completed int64, idle bool) {
-	completed = e.completed.Load()
-	transit := e.Ledger.Transit().Slots()
-	return completed, transit.Empty() && len(e.running()) == 0
+// Settled returns when a migration last changed the node's state, and whether none is in progress.
+func (e *Engine) Settled() (changedAt time.Time, idle bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	x := &e.exports
+	return x.changedAt, e.transit.Empty() && x.inherited.Empty() && len(x.pinned) == 0 && len(e.runningLocked()) == 0
 }
 
 // Exporting reports whether Observe needs the effects of commands.
@@ -234,7 +259,7 @@ func (e *Engine) changeTransit(ctx context.Context, change func(*store.Txn, *top
 // awaitRelease waits until the cleaner has finished with an earlier migration of slots.
 func (e *Engine) awaitRelease(ctx context.Context, slots *slot.Set) error {
 	return await(ctx, func() bool {
-		transit := e.Ledger.Transit().Slots()
+		transit := e.InTransit()
 		return !transit.Intersects(slots)
 	})
 }

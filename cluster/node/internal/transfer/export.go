@@ -31,6 +31,8 @@ type exporter struct {
 	generation uint64 // of the store when the copy began
 	libraries  map[string]bool
 	unacked    int
+	lastAck    uint64    // the number of the last acknowledgement
+	forwarded  int64     // bytes of writes sent
 	encoder    encoder   // of large values
 	pieces     []byte    // its output
 	due        time.Time // when the rate limit allows more of the copy
@@ -204,13 +206,10 @@ func (x *exporter) charge(n int) {
 // catchUp does all that can be done before the freeze.
 func (x *exporter) catchUp() error {
 	x.enter(x.job, catchingUp)
-	ctx, cancel := context.WithTimeoutCause(x.job.ctx, peerTimeout, errors.New("timed out waiting for a replica or the append-only file"))
-	defer cancel()
-	if err := x.commit(ctx); err != nil {
-		return err
-	}
-	if err := x.call(frame{kind: frameSync}); err != nil {
-		return err
+	for _, step := range []func() error{x.storeCopy, x.logExport, x.commitBothShards} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
 	x.out.converge()
 	// Single writes larger than the limit can keep the backlog above it, so stop when it no longer shrinks.
@@ -225,6 +224,16 @@ func (x *exporter) catchUp() error {
 		before = after
 	}
 	return x.awaitAcks(0)
+}
+
+// commitBothShards lets the replicas of both sides catch up, so that the commits of the freeze are short.
+func (x *exporter) commitBothShards() error {
+	ctx, cancel := context.WithTimeoutCause(x.job.ctx, peerTimeout, errors.New("timed out waiting for a replica or the append-only file"))
+	defer cancel()
+	if err := x.commit(ctx); err != nil {
+		return err
+	}
+	return x.call(frame{kind: frameSync, number: syncCommit})
 }
 
 // handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
@@ -309,6 +318,7 @@ func (x *exporter) sendChunk(c *chunk) (err error) {
 		err = x.sendLarge(c)
 	} else {
 		x.charge(len(c.commands) - c.changes)
+		x.forwarded += int64(c.changes)
 		err = x.send(frame{frameCommands, uint64(c.db), c.commands})
 	}
 	if err == nil {
@@ -373,6 +383,7 @@ func (x *exporter) awaitAcks(atMost int) error {
 		if f.kind != frameAck {
 			return fmt.Errorf("unexpected frame %q from the target", f.kind)
 		}
+		x.lastAck = f.number
 		x.stalled.Reset(pauseTimeout)
 		x.job.ackedAt.Store(time.Now().Unix())
 	}

@@ -30,6 +30,7 @@ var errFewDatabases = errors.New("cluster-databases is too low on the target")
 type importer struct {
 	*Engine
 	job        *job
+	attempt    context.Context // ends with the connection
 	replayer   *dispatch.Replayer
 	shard      bus.ShardID
 	generation uint64 // of the store when the import began
@@ -37,6 +38,8 @@ type importer struct {
 	unsynced   int
 	reserve    int64 // the evictable bytes that the import must leave to the node
 	next       call
+	storing    *task // the last request to store the copy
+	tail       bool  // writes were applied after that request
 }
 
 // pull runs a job that was started at the target. As in Redis, it retries and follows a failover of the source.
@@ -65,10 +68,12 @@ func (e *Engine) pull(j *job) error {
 
 // receive runs the target's end of j. A nil result means that this shard owns the slots.
 func (e *Engine) receive(j *job, l *link) error {
-	m := &importer{Engine: e, job: j, replayer: e.disp.NewReplayer()}
+	attempt, end := context.WithCancel(j.ctx)
+	m := &importer{Engine: e, job: j, attempt: attempt, replayer: e.disp.NewReplayer()}
 	defer e.settle(j)
 	defer j.reserved.Store(0)
 	err := m.serve(l)
+	end()
 	e.hangUp(l, err)
 	if m.ready == 0 {
 		return err
@@ -97,7 +102,11 @@ func (m *importer) serve(l *link) error {
 		if err != nil {
 			return err
 		}
-		if err := l.send(frame{kind: frameAck}); err != nil {
+		progress, err := m.progress()
+		if err != nil {
+			return err
+		}
+		if err := l.send(frame{kind: frameAck, number: progress}); err != nil {
 			return err
 		}
 	}
@@ -119,11 +128,7 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 	case f.kind == frameCommands:
 		return m.apply(ctx, int(f.number), f.payload)
 	case f.kind == frameSync:
-		m.enter(m.job, catchingUp)
-		if err := m.AwaitFsync(ctx); err != nil {
-			return err
-		}
-		return m.commit(ctx)
+		return m.storeImport(ctx, f.number)
 	case f.kind == frameReady:
 		return m.confirm(ctx, f.number)
 	}
@@ -194,6 +199,9 @@ func (m *importer) confirm(ctx context.Context, version uint64) error {
 	if err := m.replayer.Refusal(); err != nil {
 		return err
 	}
+	if err := m.syncTail(ctx); err != nil {
+		return err
+	}
 	m.ready = max(m.ready, version)
 	return m.commit(ctx)
 }
@@ -225,7 +233,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	if !m.replayer.MakeRoom(nowMs()) {
 		return errNoMemory
 	}
-	m.unsynced += len(commands)
+	m.unsynced, m.tail = m.unsynced+len(commands), true
 	next, table := &m.next, m.disp.Table()
 	err := next.parse(table, commands, &m.job.slots)
 	for err == nil && len(commands) > 0 {

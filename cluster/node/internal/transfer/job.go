@@ -76,7 +76,7 @@ func (e *Engine) register(jobs ...*job) resp.Error {
 	running := e.runningLocked()
 	for _, j := range jobs {
 		if len(running) >= maxJobs {
-			return "ERR Too many slot migrations are in progress."
+			return errTooManyJobs
 		}
 		for _, other := range running {
 			if s, overlap := firstCommon(&j.slots, &other.slots); overlap && j.exporting {
@@ -187,7 +187,7 @@ func (e *Engine) Conflict(slots *slot.Set) resp.Error {
 			return "ERR Slot import in progress."
 		}
 	}
-	transit := e.Ledger.Transit().Slots()
+	transit := e.InTransit()
 	if s, overlap := firstCommon(slots, &transit); overlap {
 		return resp.Errorf("TRYAGAIN Slot %d is still being cleaned up after a migration.", s)
 	}

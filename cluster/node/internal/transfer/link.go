@@ -25,11 +25,42 @@ const (
 	frameSize     frameKind = 'Z' // number: the memory that the keys take
 	frameLibrary  frameKind = 'L' // payload: the code of a function library
 	frameCommands frameKind = 'C' // number: the database; payload: RESP commands
-	frameSync     frameKind = 'S' // acknowledged when the target's replicas have all earlier frames
+	frameSync     frameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see syncLegacy
 	frameReady    frameKind = 'R' // like frameSync; number: the map version of the handoff
-	frameAck      frameKind = '+'
+	frameAck      frameKind = '+' // number: see ackLegacy
 	frameError    frameKind = '-' // payload: the reason; ends the job
 )
+
+// The numbers of frameSync from a source. Release 0.2.0 sends 0 and ignores the number.
+const (
+	syncLegacy     = iota
+	syncVolatile   // start to store the copy if the target is persistent
+	syncPersistent // start to store the copy, because the source is persistent
+	syncCommit     // store nothing
+)
+
+// The numbers of frameAck. Release 0.2.0 sends 0 and ignores the number.
+const (
+	ackLegacy = iota
+	ackStoring
+	ackStored // the last request to store is complete
+)
+
+// The roles that CLUSTER TRANSFERSLOTS gives to its receiver.
+const (
+	roleImport = "IMPORT"
+	roleExport = "EXPORT"
+	roleStore  = "STORE" // a replica of the target stores the copy
+	roleLog    = "LOG"   // a replica of the source adds the slots to its export log
+)
+
+// peerNames are what errors call the node that has a role.
+var peerNames = map[string]string{roleImport: "target", roleExport: "source", roleStore: "replica", roleLog: "replica"}
+
+// peerError is the reason for which the other node ended the job.
+type peerError struct{ peer, reason string }
+
+func (e *peerError) Error() string { return fmt.Sprintf("%s: %.500s", e.peer, e.reason) }
 
 const (
 	headerBytes = 1 + 8 + 4
@@ -53,38 +84,43 @@ type link struct {
 	ctx     context.Context
 	conn    net.Conn
 	in      io.Reader
-	peer    string // "source" or "target"
+	peer    string // its name in errors
 	unwatch func() bool
 	payload bytes.Buffer
 	torn    bool // a frame was partly written
 }
 
-func newLink(j *job, conn net.Conn, in io.Reader) *link {
-	l := &link{ctx: j.ctx, conn: conn, in: bufio.NewReader(in), peer: "source"}
-	if j.exporting {
-		l.peer = "target"
-	}
-	l.unwatch = context.AfterFunc(j.ctx, func() { _ = conn.SetDeadline(time.Now()) })
+func newLink(ctx context.Context, peer string, conn net.Conn, in io.Reader) *link {
+	l := &link{ctx: ctx, conn: conn, in: bufio.NewReader(in), peer: peer}
+	l.unwatch = context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
 	return l
 }
 
 // dial has peer start the other end of j.
 func (e *Engine) dial(j *job, peer *topology.Node) (*link, error) {
-	c, err := e.Dial(j.ctx, peer)
+	return e.dialAs(j.ctx, j, peer, j.peerRole(), peerTimeout)
+}
+
+func (j *job) peerRole() string {
+	if j.exporting {
+		return roleImport
+	}
+	return roleExport
+}
+
+// dialAs gives peer a role in j. The link lasts until ctx ends.
+func (e *Engine) dialAs(ctx context.Context, j *job, peer *topology.Node, role string, timeout time.Duration) (*link, error) {
+	login, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c, err := e.Dial(login, peer)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to node %s: %w", peer.ID, err)
-	}
-	role := "EXPORT"
-	if j.exporting {
-		role = "IMPORT"
 	}
 	argv := []string{"CLUSTER", "TRANSFERSLOTS", wireVersion, role, j.id, e.cluster.View().Self.String(), peer.ID.String()}
 	for _, r := range j.slots.Ranges() {
 		argv = append(argv, strconv.Itoa(int(r.First)), strconv.Itoa(int(r.Last)))
 	}
-	ctx, cancel := context.WithTimeout(j.ctx, peerTimeout)
-	defer cancel()
-	reply, err := c.DoContext(ctx, argv...)
+	reply, err := c.DoContext(login, argv...)
 	if err == nil {
 		err = reply.Err()
 	}
@@ -92,7 +128,7 @@ func (e *Engine) dial(j *job, peer *topology.Node) (*link, error) {
 		_ = c.Close()
 		return nil, fmt.Errorf("cannot connect to node %s: %w", peer.ID, err)
 	}
-	return newLink(j, c.Conn(), c.Stream()), nil
+	return newLink(ctx, peerNames[role], c.Conn(), c.Stream()), nil
 }
 
 // arm starts the timeout of one operation. It checks ctx afterwards, because it may have overwritten a cancellation's deadline.
@@ -124,7 +160,7 @@ func (l *link) receive() (frame, error) {
 		return f, l.lost(err)
 	}
 	if f.kind == frameError {
-		return f, fmt.Errorf("%s: %.500s", l.peer, f.payload)
+		return f, &peerError{l.peer, string(f.payload)}
 	}
 	return f, nil
 }

@@ -1,0 +1,365 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A handoff is proposed only after both shards have the move on disk: the target's data files hold the copy, and the source's
+// export log names the slots. Both happen before the freeze, while the source keeps forwarding writes.
+
+const (
+	// storeRounds bounds how often the target stores the copy because the source has saved newer writes meanwhile. A source that
+	// saves continuously would otherwise never finish.
+	storeRounds = 3
+	// tailTimeout bounds the part of the freeze that the target spends on syncing the last writes to its append-only file.
+	tailTimeout = time.Second
+	// legacyStoreTimeout bounds how long a source of release 0.2.0 is kept waiting for the copy to be stored. It forwards no writes
+	// meanwhile, and fails the job after pauseTimeout.
+	legacyStoreTimeout = 2 * time.Second
+	// replicaDialTimeout bounds the login to a replica.
+	replicaDialTimeout = 5 * time.Second
+	// forwardInterval is how long the source collects writes while it waits for a disk.
+	forwardInterval = 5 * time.Millisecond
+)
+
+// Files are the node's data files and its export log.
+type Files interface {
+	// Persistent reports whether the node has an append-only file or save points, or has saved on request.
+	Persistent() bool
+	// Logged reports whether the node has an append-only file.
+	Logged() bool
+	// Exist reports whether a data file exists or is being written.
+	Exist() bool
+	// Store returns when the data files durably hold all earlier changes. Without an append-only file it saves a snapshot.
+	Store(context.Context) error
+	// AsOf returns a time before which all changes are durable, or zero.
+	AsOf() time.Time
+	// ReadExports returns the export log, or fs.ErrNotExist.
+	ReadExports() ([]byte, error)
+	// WriteExports durably replaces the export log. nil removes it.
+	WriteExports([]byte) error
+}
+
+// task is a function that runs beside the job's goroutine.
+type task struct {
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
+func (e *Engine) spawn(f func() error) *task {
+	t := &task{done: make(chan struct{})}
+	e.workers.Go(func() {
+		defer close(t.done)
+		t.err = f()
+	})
+	return t
+}
+
+// within waits up to d for the result.
+func (t *task) within(d time.Duration) (finished bool, _ error) {
+	select {
+	case <-t.done:
+		return true, t.err
+	default:
+	}
+	select {
+	case <-t.done:
+		return true, t.err
+	case <-time.After(d):
+		return false, nil
+	}
+}
+
+// storeCopy returns when the target shard's data files hold the slots at least as recently as this node's files do.
+func (x *exporter) storeCopy() error {
+	for range storeRounds {
+		began := time.Now()
+		if err := x.drain(); err != nil {
+			return err
+		}
+		forwarded := x.forwarded
+		if err := x.awaitStored(); err != nil {
+			return err
+		}
+		if err := x.drain(); err != nil || x.forwarded == forwarded || !x.Files.AsOf().After(began) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *exporter) awaitStored() error {
+	request := frame{kind: frameSync, number: syncVolatile}
+	if x.Files.Persistent() {
+		request.number = syncPersistent
+	}
+	if err := x.call(request); err != nil {
+		return err
+	}
+	if x.lastAck != ackLegacy {
+		return x.forwardUntil(func() (bool, error) { return x.lastAck == ackStored, nil })
+	}
+	if request.number == syncVolatile {
+		return nil
+	}
+	return x.forwardDuring(x.spawn(func() error { return x.saveLegacyTarget(x.job) }))
+}
+
+func (x *exporter) forwardDuring(t *task) error {
+	return x.forwardUntil(func() (bool, error) { return t.within(0) })
+}
+
+// forwardUntil sends writes and keepalives until done reports true or an error.
+func (x *exporter) forwardUntil(done func() (bool, error)) error {
+	for {
+		if finished, err := done(); finished || err != nil {
+			return err
+		}
+		if x.out.pending() < frameBytes {
+			if err := sleep(x.job.ctx, forwardInterval); err != nil {
+				return err
+			}
+		}
+		if err := x.drain(); err != nil {
+			return err
+		}
+		if err := x.call(frame{kind: frameCommands}); err != nil {
+			return err
+		}
+	}
+}
+
+// saveLegacyTarget runs SAVE on a target of release 0.2.0 that has no append-only file, because it does not store the copy itself.
+func (e *Engine) saveLegacyTarget(j *job) error {
+	v := e.cluster.View()
+	at, known := v.Find(j.peer)
+	if !known {
+		return errNoTarget
+	}
+	c, err := e.Dial(j.ctx, &v.Nodes[at])
+	if err != nil {
+		return fmt.Errorf("cannot connect to node %s: %w", j.peer, err)
+	}
+	defer func() { _ = c.Close() }()
+	reply, err := c.DoContext(j.ctx, "INFO", "persistence")
+	if err == nil && strings.Contains(reply.Text(), "aof_enabled:1") {
+		return nil
+	}
+	for err == nil {
+		if reply, err = c.DoContext(j.ctx, "SAVE"); err != nil {
+			break
+		}
+		switch refusal := reply.Err(); {
+		case refusal == nil:
+			return nil
+		case strings.HasPrefix(refusal.Error(), "NOPERM"):
+			e.Listen(Event{Kind: NotStored, Job: j.id, Peer: j.peer.String(), Err: refusal})
+			return nil
+		case strings.Contains(refusal.Error(), "in progress"):
+			err = sleep(j.ctx, retryInterval)
+		default:
+			err = refusal
+		}
+	}
+	return fmt.Errorf("the target cannot save the copy: %w", err)
+}
+
+// logExport puts the slots in the export logs of the shard until the job ends.
+func (x *exporter) logExport() error {
+	j := x.job
+	return x.forwardDuring(x.spawn(func() error {
+		return x.withReplicas(j.ctx, j, roleLog, func() error {
+			unpin, err := x.pin(j.slots)
+			context.AfterFunc(j.ctx, unpin)
+			return err
+		})
+	}))
+}
+
+// storeImport answers frameSync. Later acknowledgements report the progress.
+func (m *importer) storeImport(ctx context.Context, request uint64) error {
+	m.enter(m.job, catchingUp)
+	if request == syncCommit {
+		return m.commit(ctx)
+	}
+	if m.storing != nil {
+		if finished, _ := m.storing.within(0); !finished {
+			return errors.New("the source asked twice to store the copy")
+		}
+	}
+	m.tail = false
+	m.storing = m.spawn(func() error {
+		return m.withReplicas(m.attempt, m.job, roleStore, func() error {
+			if request != syncPersistent && !m.Files.Persistent() {
+				return nil
+			}
+			if err := m.Files.Store(m.attempt); err != nil {
+				return fmt.Errorf("cannot store the copy: %w", err)
+			}
+			return nil
+		})
+	})
+	if request == syncLegacy {
+		limit := legacyStoreTimeout
+		if m.Files.Logged() { // release 0.2.0 waits for an fsync too
+			limit = peerTimeout
+		}
+		if finished, _ := m.storing.within(limit); !finished {
+			m.Listen(Event{Kind: NotStored, Job: m.job.id, Peer: m.cluster.View().Self.String(), Err: errors.New("the source runs release 0.2.0")})
+		}
+	}
+	return m.commit(ctx)
+}
+
+// progress returns the number of the next acknowledgement.
+func (m *importer) progress() (uint64, error) {
+	if m.storing == nil {
+		return ackStoring, nil
+	}
+	finished, err := m.storing.within(0)
+	if finished {
+		return ackStored, err
+	}
+	return ackStoring, nil
+}
+
+// syncTail syncs the writes that arrived after the copy was stored. If the disk is slow, appendfsync covers them instead.
+func (m *importer) syncTail(ctx context.Context) error {
+	if !m.tail || !m.Files.Logged() {
+		return nil
+	}
+	m.tail = false
+	_, err := m.spawn(func() error { return m.Files.Store(ctx) }).within(tailTimeout)
+	return err
+}
+
+// withReplicas runs own while the replicas of this node carry out role, and waits for all of them.
+func (e *Engine) withReplicas(ctx context.Context, j *job, role string, own func() error) error {
+	var tasks []*task
+	v := e.cluster.View()
+	for _, i := range v.Replicas(v.Me) {
+		if replica := &v.Nodes[i]; replica.Health != topology.Failed && !replica.Witness {
+			tasks = append(tasks, e.spawn(func() error { return e.askReplica(ctx, j, replica, role) }))
+		}
+	}
+	if err := own(); err != nil {
+		return err
+	}
+	for _, t := range tasks {
+		if <-t.done; t.err != nil {
+			return t.err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// askReplica fails only if the replica reports that its disk does. A replica that is down, not synchronized or of release 0.2.0
+// keeps its older files, which rank below this node's.
+func (e *Engine) askReplica(ctx context.Context, j *job, replica *topology.Node, role string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	request := e.spawn(func() error { return e.requestOfReplica(ctx, j, replica, role) })
+	for finished := false; !finished; finished, _ = request.within(retryInterval) {
+		if !isLiveReplica(e.cluster.View(), replica.ID) {
+			cancel(errors.New("it has failed or left the shard"))
+		}
+	}
+	err := causeOr(ctx, request.err)
+	if err == nil && role == roleLog {
+		context.AfterFunc(ctx, func() { cancel(nil) }) // the replica keeps the slots pinned while the connection is open
+		return nil
+	}
+	cancel(nil)
+	if _, failed := errors.AsType[*peerError](err); failed {
+		return fmt.Errorf("node %s: %w", replica.ID, err)
+	}
+	if err != nil && j.ctx.Err() == nil {
+		e.Listen(Event{Kind: NotStored, Job: j.id, Peer: replica.ID.String(), Err: err})
+	}
+	return nil
+}
+
+func isLiveReplica(v *topology.View, id bus.NodeID) bool {
+	at, known := v.Find(id)
+	return known && v.Nodes[at].Primary == v.Self && v.Nodes[at].Health != topology.Failed
+}
+
+// requestOfReplica leaves the connection open until ctx ends.
+func (e *Engine) requestOfReplica(ctx context.Context, j *job, replica *topology.Node, role string) error {
+	l, err := e.dialAs(ctx, j, replica, role, replicaDialTimeout)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = l.conn.Close() })
+	offset, _ := e.Position()
+	if err := l.send(frame{kind: frameSync, number: uint64(max(offset, 0))}); err != nil {
+		return err
+	}
+	for {
+		if f, err := l.receive(); err != nil || f.kind == frameAck && f.number == ackStored {
+			return err
+		}
+	}
+}
+
+// servePrimary is a replica's end of requestOfReplica. It reports only disk errors, and otherwise just closes the connection.
+func (e *Engine) servePrimary(l *link, role string, slots slot.Set) error {
+	request, err := l.receive()
+	if err != nil {
+		return nil //nolint:nilerr // the primary logs the lost connection
+	}
+	if role == roleLog {
+		unpin, err := e.pin(slots)
+		defer unpin()
+		if err == nil && l.send(frame{kind: frameAck, number: ackStored}) == nil {
+			_, _ = l.receive() // returns when the job has ended
+		}
+		return err
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	defer cancel()
+	storing := e.spawn(func() error { return e.storeReplica(ctx, int64(request.number)) })
+	for {
+		finished, err := storing.within(time.Second)
+		switch {
+		case errors.Is(err, errNotFollowing), ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return fmt.Errorf("cannot store the copy: %w", err)
+		case finished:
+			_ = l.send(frame{kind: frameAck, number: ackStored})
+			return nil
+		case l.send(frame{kind: frameAck, number: ackStoring}) != nil:
+			return nil
+		}
+	}
+}
+
+var errNotFollowing = errors.New("the replica is not synchronized")
+
+func (e *Engine) storeReplica(ctx context.Context, offset int64) error {
+	if !e.Files.Persistent() {
+		return nil
+	}
+	var at int64
+	var following bool
+	deadline := time.Now().Add(peerTimeout)
+	err := await(ctx, func() bool {
+		at, following = e.Position()
+		return !following || at >= offset || time.Now().After(deadline)
+	})
+	if err != nil || !following || at < offset {
+		return errNotFollowing
+	}
+	return e.Files.Store(ctx)
+}
+
+// StoreSoon calls Files.Store in the background. The persistence layer logs a failure.
+func (e *Engine) StoreSoon() { e.spawn(func() error { return e.Files.Store(e.life) }) }
