@@ -110,16 +110,13 @@ func (s *Store) checkLocked(st *stripe) {
 		garbage += k
 	}
 	must(garbage == st.garbageKeys.Load(), "%d detached keys counted as %d", garbage, st.garbageKeys.Load())
-	var retired int64
-	for _, chunk := range st.retired.chunks {
-		for _, w := range chunk {
-			b := st.entryAt(w)
-			must(s.unsavedEntry(b), "key %q is retired, but no snapshot needs it", entryKey(b))
-			retired++
-			countEntry(b)
-		}
+	for i := range st.retired.n.Load() {
+		ref, _ := st.retired.at(i)
+		b := st.entries.At(ref)
+		must(s.unsavedEntry(b), "key %q is retired, but no snapshot needs it", entryKey(b))
+		must(*st.retired.word(i) <= *st.retired.word((i - 1) / 2), "retired keys out of order")
+		countEntry(b)
 	}
-	must(retired == st.retired.n.Load(), "%d retired keys counted as %d", retired, st.retired.n.Load())
 	e := st.entries.Stats()
 	must(e.Blocks == int64(entries) && e.Asked == asked, "%d entries of %d bytes in %d blocks of %d", entries, asked, e.Blocks, e.Asked)
 	must(st.values.stats.Blocks == int64(values), "%d large values in %d blocks", values, st.values.stats.Blocks)

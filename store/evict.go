@@ -399,7 +399,7 @@ func (t *Txn) Evict(key []byte) bool {
 	if t.s.Hidden(slot.Of(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
-	t.discard(&p)
+	t.discardUnseen(&p)
 	p.st.freeDropped(math.MaxInt) // or the caller would evict more keys than necessary
 	t.changed(&p, key)
 	return true

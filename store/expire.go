@@ -226,7 +226,7 @@ func (t *Txn) expire(p *place) {
 	}
 	// Watchers are not told: a key that was alive when watched and is gone at EXEC fails it
 	// anyway, and one that had expired before WATCH has not changed by going.
-	t.discard(p)
+	t.discardUnseen(p)
 }
 
 // SetExpire sets the expiry time of key, in ms, whether in the past or not. false: absent.

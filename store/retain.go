@@ -2,9 +2,7 @@ package store
 
 import (
 	"math"
-	"sync/atomic"
 
-	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -12,25 +10,17 @@ import (
 // A snapshot keeps bytes that do not change where they are:
 //
 //   - An expiry update notes the old time beside the entry (noteCutExpiry).
-//   - A deleted, expired, evicted or flushed entry leaves its table and is retired until the walk emits it (retire).
+//   - A deleted, expired, evicted or flushed entry leaves its table and is retired until the walk emits it (retired.go).
 //   - A large payload that is renamed or overwritten is lent to the Sink (Image.Borrow).
 //   - A collection is cloned, which shares its blocks.
 //
 // This memory does not count in UsedBytes, so it causes no eviction. Snapshot.Retained reports it.
 
 const (
-	retiredChunk     = 512 // entries
-	retiredWordBytes = 8
-	cutExpiryBytes   = 40 // an element of stripe.cutExpiry, with the map's slack
+	cutExpiryBytes = 40 // an element of stripe.cutExpiry, with the map's slack
+	// refillBytes is how much of the room that retained data has left may be used again without BurdensSnapshot noticing.
+	refillBytes = 1 << 20
 )
-
-// retiredEntries is a stack of entries of the cut that are in no table. Guarded by the stripe's lock.
-type retiredEntries struct {
-	chunks  [][]uint64   // the entry's space above its ref; no chunk is empty
-	bytes   int64        // of the entries and their values
-	counted int64        // this stripe's share of totals.retired
-	n       atomic.Int64 // read without the lock
-}
 
 // unsavedEntry reports whether a running snapshot has not seen b yet.
 func (s *Store) unsavedEntry(b block) bool { return s.snap != nil && entryFlags(b)&flagMark != s.mark }
@@ -40,64 +30,34 @@ func (sn *Snapshot) needs(b block, space int) bool {
 	return sn != nil && entryFlags(b)&flagMark != sn.s.mark && sn.db[space] != unsaved && !sn.aborted.Load()
 }
 
-// entryBytes is what an entry and its value count in usedNow.
-func (st *stripe) entryBytes(ref arena.Ref) int64 {
-	b, n := st.entries.At(ref), int64(st.entries.Size(ref))
-	off, _ := inlineAt(b)
-	switch f := entryFlags(b); {
+// BurdensSnapshot reports whether a write to a key of database db may add to the memory of the running snapshot.
+func (t *Txn) BurdensSnapshot(db int, key []byte) bool {
+	if !t.Holds(slot.Of(key)) {
+		return true
+	}
+	sn := t.s.snap
+	if sn == nil {
+		return false
+	}
+	if r := sn.Retained(); min(r.Shrunk, r.Entries+r.Blocks) > refillBytes {
+		return true
+	}
+	var p place
+	if t.s.findKey(&p, int(t.s.spaces[db].Load()), key); p.b == nil {
+		return false
+	}
+	if sn.needs(p.b, p.space) {
+		return true
+	}
+	off, _ := inlineAt(p.b)
+	switch f := entryFlags(p.b); {
 	case f&flagObject != 0:
-		n += st.objectSizes[get32(b, off)].used()
+		c := p.st.pooled(p.st.objects[get32(p.b, off)])
+		return c != nil && !c.Owner().Movable() // a clone shares its blocks
 	case f&flagOutline != 0:
-		n += st.values.blocks[get64(b, off)].Size()
+		return t.s.pool.Lent(p.st.values.blocks[get64(p.b, off)])
 	}
-	return n
-}
-
-// retire keeps an entry that has left its table for the walk.
-func (sn *Snapshot) retire(st *stripe, ref arena.Ref, space int) {
-	r := &st.retired
-	if n := len(r.chunks); n == 0 || len(r.chunks[n-1]) == retiredChunk {
-		r.chunks = append(r.chunks, make([]uint64, 0, retiredChunk))
-	}
-	last := &r.chunks[len(r.chunks)-1]
-	*last = append(*last, uint64(space)<<arena.RefBits|uint64(ref))
-	size := st.entryBytes(ref)
-	r.bytes += size
-	r.n.Add(1)
-	sn.largest.Max(size)
-}
-
-// top is the entry that was retired last. REQUIRES: there is one.
-func (r *retiredEntries) top() (ref arena.Ref, space int) {
-	last := r.chunks[len(r.chunks)-1]
-	word := last[len(last)-1]
-	return arena.Ref(word & refMask), int(word >> arena.RefBits)
-}
-
-// freeRetired frees the entry that was retired last.
-func (st *stripe) freeRetired() {
-	r := &st.retired
-	ref, _ := r.top()
-	r.bytes -= st.entryBytes(ref)
-	b := st.entries.At(ref)
-	st.freeValue(b)
-	st.entries.Free(ref, entrySize(b))
-	i := len(r.chunks) - 1
-	if r.chunks[i] = r.chunks[i][:len(r.chunks[i])-1]; len(r.chunks[i]) == 0 {
-		r.chunks[i], r.chunks = nil, r.chunks[:i]
-	}
-	if r.n.Add(-1) == 0 {
-		r.chunks, r.bytes = nil, 0 // compaction may have changed the size of a retired object
-	}
-}
-
-// recount returns the change in the memory of the retired entries since its last call.
-func (r *retiredEntries) recount() int64 {
-	change := r.bytes + r.n.Load()*retiredWordBytes - r.counted
-	if change != 0 {
-		r.counted += change
-	}
-	return change
+	return false
 }
 
 // drain emits and frees the retired entries of the walker's stripe, and reports whether none is left.
@@ -106,7 +66,7 @@ func (w *walker) drain() (done bool) {
 		if w.entries <= 0 || w.bytes <= 0 {
 			return false
 		}
-		ref, space := r.top()
+		ref, space := r.at(0)
 		b := w.st.entries.At(ref)
 		if w.visit(b, slot.Of(entryKey(b)), space); w.large {
 			return false

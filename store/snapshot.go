@@ -95,6 +95,7 @@ func (t *Txn) Cut(sink Sink) *Snapshot {
 		sn.keys[db], sn.expires[db] = s.DBSize(db), s.Expires(db)
 	}
 	sn.usedAtCut = s.UsedBytes()
+	t.eachStripe(func(st *stripe) { st.retired.holesAtCut = st.holes() })
 	sn.attachMeter()
 	s.mark ^= flagMark
 	s.snap = sn

@@ -39,7 +39,7 @@ func (t *Txn) updateTotals() {
 func (t *Txn) updateRetained(changed bool) {
 	var retired int64
 	t.eachStripe(func(st *stripe) {
-		retired += st.retired.recount()
+		retired += st.recountRetired()
 		changed, st.imaged = changed || st.imaged, false
 	})
 	if retired != 0 {

@@ -119,18 +119,23 @@ func (st *stripe) freeValue(b block) value.Object {
 	return nil
 }
 
-// discard removes the entry at p and everything it owns.
+// discard removes the entry at p and everything it owns. A snapshot gets a clone of an object, because the command may store
+// the object again.
 func (t *Txn) discard(p *place) {
-	st, b, ref := p.st, p.b, p.ref
-	if t.s.unsavedEntry(b) {
-		// An object is cloned instead, because the command may store it again.
-		if sn := t.s.snap; sn.needs(b, p.space) && entryFlags(b)&flagObject == 0 {
-			t.s.remove(p, entryExpire(b))
-			sn.retire(st, ref, p.space)
-			p.b = nil
-			return
-		}
+	if entryFlags(p.b)&flagObject != 0 && t.s.unsavedEntry(p.b) {
 		t.preImage(p, true)
+	}
+	t.discardUnseen(p)
+}
+
+// discardUnseen is discard for an entry that no command has got.
+func (t *Txn) discardUnseen(p *place) {
+	st, b, ref := p.st, p.b, p.ref
+	if sn := t.s.snap; sn.needs(b, p.space) {
+		t.s.remove(p, entryExpire(b))
+		sn.retire(st, ref, p.space)
+		p.b = nil
+		return
 	}
 	size := entrySize(b)
 	st.releaseValue(b)

@@ -10,7 +10,7 @@ import (
 type slotHolds struct {
 	frozen    slot.Set // all commands wait
 	throttled slot.Set // writes wait
-	writes    bool     // writes wait in every slot, also outside a cluster
+	writes    bool     // see ThrottleWrites
 }
 
 // FreezeSlots replaces the set of slots on which no command runs. If the caller holds their stripes, none is running either.
@@ -21,29 +21,6 @@ func (d *Dispatcher) FreezeSlots(slots *slot.Set) {
 // ThrottleSlots replaces the set of slots whose writes wait. It is backpressure only: a running script may still write.
 func (d *Dispatcher) ThrottleSlots(slots *slot.Set) {
 	d.changeHolds(func(h *slotHolds) { h.throttled = *slots })
-}
-
-// ThrottleWrites makes the writes of all clients wait, or lets them continue. Reads, expiry and eviction go on, and so does a
-// running script. The caller may hold stripes.
-func (d *Dispatcher) ThrottleWrites(on bool) {
-	d.changeHolds(func(h *slotHolds) { h.writes = on })
-}
-
-// throttleWrite postpones a call that may change keys while ThrottleWrites is on, and reports whether it did.
-func (w *worker) throttleWrite(c *client, argv [][]byte, flags command.Flags) bool {
-	const writingScript = command.RunsScript | command.MayReplicate
-	d := w.d
-	if flags&command.Write == 0 && flags&writingScript != writingScript || c.trusted || c.conn == nil {
-		return false
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if h := d.holds.Load(); h == nil || !h.writes {
-		return false
-	}
-	w.setAside(c, argv)
-	d.mu.slotWaiters.add(c)
-	return true
 }
 
 func (d *Dispatcher) changeHolds(change func(*slotHolds)) {

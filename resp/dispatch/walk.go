@@ -173,9 +173,6 @@ func (w *worker) walk(c *client, argv [][]byte) {
 			w.queue(c, cmd, argv)
 			return
 		}
-		if h := w.d.holds.Load(); h != nil && h.writes && w.throttleWrite(c, argv, flags) {
-			return
-		}
 		if w.execute(c, cmd, argv, flags, gates) {
 			return
 		}
@@ -329,6 +326,10 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		return false
 	}
 	if gates&GateMoving != 0 && w.awaitMove(c, cmd, argv, flags) {
+		w.txn.End()
+		return true
+	}
+	if h := d.holds.Load(); h != nil && h.writes && w.awaitSnapshot(c, cmd, argv, flags) {
 		w.txn.End()
 		return true
 	}
