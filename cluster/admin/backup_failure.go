@@ -29,7 +29,7 @@ func (s *snapshot) explainFailure(ctx context.Context, i int, err error) error {
 		return fmt.Errorf("storing the snapshot of %s: %w", sender.addr, err)
 	}
 	sender.disconnect() // the node may have restarted
-	after, infoErr := sender.info(ctx, "INFO")
+	after, infoErr := sender.info(ctx, "INFO", "everything")
 	return fmt.Errorf("copying the snapshot of %s: %s", sender.addr, syncFailure(s.before[i], after, infoErr, err))
 }
 
@@ -43,10 +43,10 @@ func syncFailure(before, after vitals, infoErr, err error) string {
 		return "the node no longer answers: " + explain(infoErr)
 	case after["run_id"] != before["run_id"]:
 		return "the node has restarted"
-	case after["role"] != before["role"] || after["master_replid"] != before["master_replid"]:
+	case after["role"] != before["role"]:
 		return "its shard has failed over"
-	case after["sync_full_errors"] != before["sync_full_errors"]:
-		return "the node ended it: " + after["sync_full_last_error"]
+	case after["repl_sync_errors"] != before["repl_sync_errors"]:
+		return "the node ended it: " + after["repl_last_sync_error"]
 	case after["client_output_buffer_limit_disconnections"] != before["client_output_buffer_limit_disconnections"]:
 		return "the node closed a connection at its client-output-buffer-limit"
 	case after["rdb_last_bgsave_status"] == "err":

@@ -54,7 +54,8 @@ func (c *cluster) syncedReplica(ctx context.Context, primary string) (best *remo
 		if n.Primary != primary || !c.reachable(n.ID) || n.Has("fail") {
 			continue
 		}
-		info, err := c.remotes[n.ID].readInfo(ctx)
+		fields, err := c.remotes[n.ID].info(ctx, "INFO", "everything")
+		info := vitals(fields)
 		if err != nil || info["master_link_status"] != "up" || info.number("repl_apply_errors") > 0 {
 			continue
 		}
@@ -164,7 +165,7 @@ func (s *snapshot) awaitSender(ctx context.Context, i int) error {
 // prepare does all that can be done before writes are paused, and fails if shard i could not start a snapshot at once.
 func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 	control, stream := s.control[i], s.streams[i]
-	if s.before[i], err = s.senders[i].info(ctx, "INFO"); err != nil {
+	if s.before[i], err = s.senders[i].info(ctx, "INFO", "everything"); err != nil {
 		return err
 	}
 	if s.before[i].snapshotting() {

@@ -62,7 +62,7 @@ func (e *Engine) DropConn(id int64) bool {
 	}
 	for _, r := range e.replicas {
 		if r.sess != nil && r.sess.ID == id {
-			e.dropLocked(r)
+			e.abortLocked(r, "the connection was closed by CLIENT KILL")
 			return true
 		}
 	}

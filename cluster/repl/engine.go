@@ -35,6 +35,8 @@ type Engine struct {
 	// Counters count.
 	Counters Counters
 
+	syncFailures syncFailures
+
 	deps    Deps
 	disp    Dispatcher // immutable after Start
 	storage Storage    // immutable
@@ -556,7 +558,7 @@ func (e *Engine) dropLaggingLocked(r *Replica) {
 	e.Counters.ReplicasDropped.Inc()
 	e.Counters.OutputLimit.Inc()
 	e.warn(EvReplicaDropped, "Client %s scheduled to be closed ASAP for overcoming of output buffer limits.", r.name())
-	e.dropLocked(r)
+	e.abortLocked(r, "the receiver exceeded client-output-buffer-limit")
 }
 
 const tick = 100 * time.Millisecond
@@ -629,7 +631,7 @@ func (e *Engine) expireLocked(r *Replica, o *Options, now, offset int64) bool {
 	if since := r.sendingSince.Load(); since != 0 && now-since > o.Timeout.Milliseconds() {
 		e.Counters.ReplicasDropped.Inc()
 		e.warn(EvReplicaDropped, "Disconnecting timedout replica (full sync): %s", r.name())
-		e.dropLocked(r)
+		e.abortLocked(r, "the receiver read nothing within repl-timeout")
 		return true
 	}
 	if r.cursor == nil {

@@ -120,6 +120,7 @@ func (t *transfer) sendFile(r *Replica, timed func([]byte) error, newline <-chan
 	for at := int64(0); at < info.Size(); {
 		n, err := f.ReadAt(buf, at) // the file is shared: no common place in it
 		if n == 0 && err != nil {
+			r.e.syncFailures.note("%v", err)
 			r.e.warn(EvFullSync, "Read error sending DB to replica: %v", err)
 			return err
 		}
@@ -263,6 +264,7 @@ func (e *Engine) runSync(parent context.Context) error {
 		g.wanted = g.keep != "" && o.SavePoints
 		f, err := createRDB(o, "sync-to", g.keep != "")
 		if err != nil {
+			e.syncFailures.note("%v", err)
 			e.warn(EvFullSync, "BGSAVE for replication failed: %v", err)
 			e.dropWaiting()
 			return err
@@ -291,6 +293,9 @@ func (e *Engine) runSync(parent context.Context) error {
 		e.syncing = nil
 		e.mu.Unlock()
 	}()
+	if err != nil && !errors.Is(err, errNobody) {
+		e.syncFailures.note("%v", err)
+	}
 	g.finish(err)
 	if err == nil && g.keep != "" {
 		if err := syncName(g.keep); err != nil {

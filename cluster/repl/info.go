@@ -80,6 +80,7 @@ func (e *Engine) RegisterExtra(s *stat.Section) {
 	s.Counted("repl_link_attempts", "connections tried to the primary", &e.Counters.LinkAttempts)
 	s.Counted("repl_apply_errors", "commands of the primary that failed here", &e.Counters.ApplyErrors)
 	s.Counted("repl_handshakes_evicted", "unfinished handshakes forgotten", &e.Counters.HandshakesEvicted)
+	e.syncFailures.register(s)
 	s.Int("repl_buffer_bytes", "memory of the stream's blocks", stat.Gauge, e.Stream.HeldBytes)
 }
 

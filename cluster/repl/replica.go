@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"net"
 	"strconv"
 	"sync"
@@ -225,7 +226,7 @@ func (e *Engine) dropAll(why string) {
 		if why != "" {
 			e.emit(EvReplicaDropped, "Disconnecting replica %s: %s", r.name(), why)
 		}
-		e.dropLocked(r)
+		e.abortLocked(r, cmp.Or(why, "replication is stopping"))
 	}
 }
 

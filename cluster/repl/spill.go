@@ -262,7 +262,7 @@ func (g *group) dropStopped() {
 		if since := r.sendingSince.Load(); !r.gone && since != 0 && e.deps.Now()-since > stoppedReplica.Milliseconds() {
 			e.Counters.ReplicasDropped.Inc()
 			e.warn(EvReplicaDropped, "Disconnecting replica %s: it has stopped reading its full sync while writes wait for it", r.name())
-			e.dropLocked(r)
+			e.abortLocked(r, "the receiver stopped reading while writes waited for it")
 		}
 	}
 }

@@ -144,11 +144,15 @@ func TestBackupNamesTheCauseOfItsFailure(t *testing.T) {
 	g.writeKeys("k", 3000, 10)
 	victim := g.nodes[1]
 	victim.must("CONFIG SET rdb-key-save-delay 100000")
-	backup := &liveImport{process: &process{t: t, Process: proc.Prepare(t, binary, "cluster", "backup", g.nodes[0].addr(), t.TempDir())}}
-	backup.Start()
-	backup.await("receiving shards")
-	victim.kill()
-	backup.await(victim.addr() + ": the node no longer answers")
+	interrupt := func(fault func(), cause string) {
+		backup := &liveImport{process: &process{t: t, Process: proc.Prepare(t, binary, "cluster", "backup", g.nodes[0].addr(), t.TempDir())}}
+		backup.Start()
+		backup.await("receiving shards")
+		fault()
+		backup.await(victim.addr() + ": " + cause)
+	}
+	interrupt(func() { victim.must("CLIENT KILL TYPE replica") }, "the node ended it: the connection was closed by CLIENT KILL")
+	interrupt(victim.kill, "the node no longer answers")
 	require.Contains(t, g.refused("backup", g.nodes[0].addr(), t.TempDir(), "--wait", "0"), victim.addr()+": connection refused")
 }
 
