@@ -60,6 +60,7 @@ func (n *Node) genericOptions() generic.Options {
 		Limits:        n.limits,
 		SkipChecksum:  n.noChecksum.Load,
 		Busy:          n.longWork.run,
+		ValkeyDialect: n.valkeyDialect,
 		DiscardCopy:   n.migration.discardCopy,
 		Validated:     n.payloadsValidated.Inc,
 		Refused:       func(why error) { n.log.Warn("RESTORE refused a payload: {error}", zap.Error(why)) },

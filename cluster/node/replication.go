@@ -104,6 +104,7 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 	}
 	write := func(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req repl.SaveRequest) error {
 		info := rdb.Info{CreatedUnix: time.Now().Unix(), UsedMemory: n.memoryNow().Used, Replication: &at, Migration: string(migration)}
+		info.ValkeyDialect = n.valkeyDialect() // the replica may restart from this file
 		return n.writeRDB(ctx, w, snap, in, info, req)
 	}
 	err := repl.SaveFrom(n.source, o, nowMs, write)(ctx, w, req)

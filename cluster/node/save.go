@@ -24,6 +24,9 @@ func (n *Node) buildPersistence() {
 		UsedMemory:  func() int64 { return n.memoryNow().Used },
 		Libraries:   n.libraries.all,
 		Migration:   n.migration.Snapshot,
+
+		ValkeyDialect:  n.valkeyDialect,
+		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 }

@@ -32,7 +32,7 @@ func loadModes() map[DisklessLoad]repl.LoadMode {
 
 // replTarget is the keyspace as the goal of full syncs.
 func (n *Node) replTarget() repl.Target {
-	return repl.StoreTarget{
+	target := repl.StoreTarget{
 		Store: n.store, Now: nowMs, Room: roomFor, Libraries: n.libraries.replace, Migration: n.migration.replace,
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
@@ -56,6 +56,7 @@ func (n *Node) replTarget() repl.Target {
 			return func() { _ = pace.Wait(context.Background()) } // it can only run out
 		},
 	}
+	return moduleTarget{target, n}
 }
 
 // setLoading notes in flag that the data set is being loaded, or no longer, and closes or opens

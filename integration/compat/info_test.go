@@ -31,6 +31,7 @@ var own = map[string]string{
 	"sextant_version": "the version that is not Redis'", "go_version": "in place of gcc_version", "event_loops": "of our network", "mem_go_heap": "of our memory",
 	"accept_failures": "counter of a bound", "client_idle_disconnections": "counter of a bound", "client_protocol_errors": "counter of a bound",
 	"client_unauthenticated_disconnections": "counter of a bound", "dropped_pushes": "counter of a bound", "io_uring_requests": "of our network", "pubsub_subscription_bytes": "gauge of a bound",
+	"repl_sync_errors": "counter", "repl_last_sync_error": "for the backup tool",
 	"repl_apply_errors": "counter", "repl_buffer_bytes": "gauge of a bound", "repl_handshakes_evicted": "counter of a bound", "repl_link_attempts": "counter",
 	"log_lines_dropped":     "counter of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/store"
@@ -33,6 +34,8 @@ type LoaderOptions struct {
 	FS       disk.FS // nil: disk.OS
 	Now      func() time.Time
 	Listener Listener // nil: nobody listens
+	// SkipModuleKeys, if set, reports whether to leave out the keys of module types instead of failing.
+	SkipModuleKeys func() bool
 }
 
 // LoadOptions are those of one load. The zero value loads what a primary may serve.
@@ -85,7 +88,8 @@ var ErrNotEmpty = errors.New("the store to load into is not empty")
 // away from the data (-LOADING), then nobody ever sees half of a file: either the load ends well
 // or the store is empty again.
 type Loader struct {
-	o LoaderOptions
+	o      LoaderOptions
+	valkey atomic.Bool // see AdoptedValkey
 
 	mu       sync.Mutex
 	progress LoadProgress // guarded by mu
@@ -193,10 +197,10 @@ func (l *Loader) Stream(ctx context.Context, src io.Reader, size int64, o LoadOp
 	l.mu.Unlock()
 
 	ld := load{
-		Loader: l, o: o, nowMs: now.UnixMilli(), r: rdb.NewReader(src, rdb.ReaderOptions{
+		Loader: l, o: o, nowMs: now.UnixMilli(), r: rdb.NewReader(src, l.ModuleOptions(rdb.ReaderOptions{
 			Databases: l.o.Store.Databases(), SkipChecksum: o.SkipChecksum, Limits: o.Limits, Skipped: l.tellSkipped(),
 			Pool: l.o.Store.ObjectPool(),
-		}),
+		})),
 	}
 	err = ld.run(ctx)
 	ld.r.Release()
@@ -362,6 +366,9 @@ func (l *load) aux(name, val string) {
 		return
 	}
 	tell := l.Loader.o.Listener
+	if rdb.MarksValkey(name, val) {
+		l.valkey.Store(true)
+	}
 	number := func() int64 {
 		n, err := strconv.ParseInt(val, 10, 64)
 		if err != nil {
@@ -385,7 +392,7 @@ func (l *load) aux(name, val string) {
 		if number() != 0 {
 			tell(LoadedBase{})
 		}
-	case "redis-bits", "lua": // of no use
+	case "redis-bits", "lua", rdb.AuxDialect: // of no use
 	default:
 		if strings.HasPrefix(name, "%") {
 			tell(LoadedNote{Name: name, Value: val})

@@ -28,11 +28,11 @@ func NewManager(o Options, j *journal.Stream, settings func() AOFSettings, obser
 	saver := NewSaver(o)
 	return &Manager{
 		Saver:  saver,
-		Loader: NewLoader(LoaderOptions{Store: o.Store, FS: o.FS, Now: o.Now, Listener: o.Listener}),
+		Loader: NewLoader(LoaderOptions{Store: o.Store, FS: o.FS, Now: o.Now, Listener: o.Listener, SkipModuleKeys: o.SkipModuleKeys}),
 		AOF: NewAOF(AOFOptions{
 			Store: o.Store, Source: o.Source, Journal: j, Observer: observer, Settings: settings,
 			FS: o.FS, Now: o.Now, PID: o.PID, Listener: o.Listener, Libraries: o.Libraries, UsedMemory: o.UsedMemory,
-			Replication: o.Replication, Migration: o.Migration,
+			Replication: o.Replication, Migration: o.Migration, ValkeyDialect: o.ValkeyDialect,
 			Saving: func() bool { return saver.Info().BgsaveInProgress },
 		}),
 	}

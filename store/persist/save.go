@@ -53,6 +53,10 @@ type Options struct {
 	Migration func() []byte
 	// UsedMemory is what INFO calls used_memory. May be nil.
 	UsedMemory func() int64
+	// ValkeyDialect reports whether the files must stay readable by Valkey instead of Redis. May be nil.
+	ValkeyDialect func() bool
+	// SkipModuleKeys is passed to the Manager's Loader. May be nil.
+	SkipModuleKeys func() bool
 }
 
 // The refusals of SAVE and BGSAVE, in Redis' words (without the "ERR ").
@@ -365,10 +369,12 @@ func (p *Saver) start(ctx context.Context, background bool) error {
 	p.mu.Unlock()
 
 	run := func() error {
-		err := p.save(ctx, st, snap, background, StreamOptions{
+		o := StreamOptions{
 			Info: info, Libraries: libraries, Compress: st.Compress, Checksum: st.Checksum, Policy: st.Policy,
 			Pace: st.Pace,
-		})
+		}
+		o.useDialect(p.o.ValkeyDialect, snap.MayHaveTimedFields())
+		err := p.save(ctx, st, snap, background, o)
 		p.finish(ctx, j, changes, err)
 		return err
 	}

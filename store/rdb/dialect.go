@@ -1,15 +1,14 @@
 package rdb
 
-// Redis and Valkey encode hash field expiry differently, and neither reads the other's form. A node that has adopted Valkey's files
-// keeps to Valkey's form. The auxiliary field auxDialect records this in the files that do not need that form yet.
-const (
-	auxDialect    = "sextant-dialect"
-	dialectValkey = "valkey"
-)
+// AuxDialect names the auxiliary field of Info.ValkeyDialect. Redis and Valkey encode hash field expiry differently, and neither reads
+// the other's form. A node that has adopted Valkey's files keeps to Valkey's form, and this field records that choice.
+const AuxDialect = "sextant-dialect"
+
+const dialectValkey = "valkey"
 
 // MarksValkey reports whether an auxiliary field shows that Valkey wrote the file, or that it was written with Info.ValkeyDialect.
 func MarksValkey(name, value string) bool {
-	return name == "valkey-ver" || name == auxDialect && value == dialectValkey
+	return name == "valkey-ver" || name == AuxDialect && value == dialectValkey
 }
 
 // layout returns the type byte and the body of v, in Valkey's form or in Redis's.

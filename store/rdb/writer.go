@@ -98,7 +98,7 @@ func (w *Writer) Begin(in Info) {
 		w.Aux(AuxMigration, in.Migration)
 	}
 	if in.ValkeyDialect {
-		w.Aux(auxDialect, dialectValkey)
+		w.Aux(AuxDialect, dialectValkey)
 	}
 }
 

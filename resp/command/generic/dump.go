@@ -132,9 +132,10 @@ func (f family) restoreValue(c *command.Ctx) {
 		at = store.NoExpire
 	}
 	payload := c.Argv[3]
-	later := rdb.Later(payload)
+	valkey := f.ValkeyDialect != nil && v.TimedFields() && f.ValkeyDialect()
+	later := rdb.Later(payload) || valkey
 	if later { // a replica may be older than who made it
-		payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress()})
+		payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
 	}
 	put(c, key, &v, at)
 	if o.idle >= 0 {

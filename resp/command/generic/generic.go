@@ -37,6 +37,8 @@ type Options struct {
 	Limits func() *value.Limits
 	// Busy runs work that encodes or decodes a value of about size bytes, which can take seconds. May be nil.
 	Busy func(size int64, work func())
+	// ValkeyDialect, if not nil, reports whether RESTORE must propagate hash field expiry in Valkey's encoding.
+	ValkeyDialect func() bool
 	// DiscardCopy reports whether RESTORE-ASKING brings back a stale copy of a key, which is then acknowledged but not stored.
 	// May be nil.
 	DiscardCopy func(c *command.Ctx, key []byte) bool

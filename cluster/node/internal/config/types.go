@@ -80,6 +80,18 @@ var disklessLoadNames = []named[DisklessLoad]{
 	{"flushdb", DisklessLoadFlush},
 }
 
+// RDBDialect is the server that can read the node's files once a hash field has an expiry time.
+type RDBDialect uint8
+
+// The values of RDBDialect. DialectAuto is Valkey's if the node has started from Valkey's files, and otherwise Redis's.
+const (
+	DialectAuto RDBDialect = iota
+	DialectRedis
+	DialectValkey
+)
+
+var rdbDialectNames = []named[RDBDialect]{{"auto", DialectAuto}, {"redis", DialectRedis}, {"valkey", DialectValkey}}
+
 // TLSAuthClients says whether clients must show a certificate.
 type TLSAuthClients uint8
 

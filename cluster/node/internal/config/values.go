@@ -167,6 +167,8 @@ type Values struct {
 	DBFilename                        string
 	RDBCompression                    bool
 	RDBChecksum                       bool
+	RDBDialect                        RDBDialect
+	RDBSkipModuleKeys                 bool
 	RDBDelSyncFiles                   bool
 	SnapshotMemoryLimit               int64
 	RDBSaveIncrementalFsync           bool
