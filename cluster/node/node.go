@@ -86,6 +86,7 @@ type Node struct {
 	oomScore      process.OOMScore
 	paused        atomic.Uint64
 	besides       atomic.Int64 // see weighBesides
+	unreturned    atomic.Int64 // see memlimit.Pacer.Unreturned
 	weighedMs     atomic.Int64 // Unix time
 	cronPaused    atomic.Bool
 	noChecksum    atomic.Bool

@@ -31,10 +31,12 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 			checked = now
 			n.checkCgroupLimit(maxMemory, limit)
 		}
-		pacer.Step(memlimit.Usage{
+		usage := memlimit.Usage{
 			Budget:  min(cmp.Or(maxMemory, limit), limit),
-			Dataset: k.UsedBytes, Overhead: n.liveHeapBytes() + n.scripts.Numbers().FunctionBytes, Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
-		})
+			Dataset: k.UsedBytes, Overhead: n.besides.Load() + n.liveHeapBytes(), Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+		}
+		pacer.Step(usage)
+		n.unreturned.Store(pacer.Unreturned(usage))
 		select {
 		case <-n.quit:
 			return

@@ -76,15 +76,17 @@ func (w *worker) makeRoom() bool {
 		policy := store.Policy(d.limits.policy.Load())
 		suspended := Gate(d.gates.Load())&GateImport != 0
 		if suspended || tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
-			if d.tracking.Shed(w.loop) { // clients can read these keys again, which is better than refusing a write
-				if k.short = outOfTime(); k.short {
-					return true
-				}
-				continue
-			}
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
-			d.recount()
-			return d.store.UsedBytes()+d.other() <= limit
+			if d.recount(); d.store.UsedBytes()+d.other() <= limit {
+				return true
+			}
+			if !d.tracking.Shed(w.loop) { // clients can read tracked keys again, which is better than refusing a write
+				return false
+			}
+			if k.short = outOfTime(); k.short {
+				return true
+			}
+			continue
 		}
 		if k.evictor.Wants(policy) {
 			tries++

@@ -99,6 +99,8 @@ type Conn struct {
 	lastMs    atomic.Int64          // last time the client sent something; written by the loop
 	inBytes   atomic.Int64          // written by the loop at the end of a turn
 	inCap     atomic.Int64
+	pushCap   atomic.Int64 // capacity that mu.pushed keeps between pushes
+	tlsInput  atomic.Int64 // estimated size of the input buffer of crypto/tls
 	outBytes  atomic.Int64 // unsent reply bytes after the last write
 	outChunks atomic.Int64 // in queue
 	outMem    atomic.Int64 // memory of queue and Out
@@ -164,7 +166,7 @@ func (c *Conn) Numbers() Numbers {
 }
 
 func (c *Conn) bufferBytes(pushed int64) int64 {
-	return max(c.inCap.Load(), c.inBytes.Load()) + c.outMem.Load() + pushed
+	return max(c.inCap.Load(), c.inBytes.Load()) + c.outMem.Load() + max(pushed, c.pushCap.Load())
 }
 
 // pushedBytes is the size of the pushes that the loop has not taken yet.

@@ -16,7 +16,24 @@ const largeInput = 64 << 10
 // Memory returns what the client costs (tot-mem). Any goroutine.
 func (c *Conn) Memory() int64 { return c.memory(c.bufferBytes(c.pushedBytes())) }
 
-func (c *Conn) memory(buffers int64) int64 { return baseBytes + buffers + c.extra.Load() }
+func (c *Conn) memory(buffers int64) int64 {
+	if c.tls {
+		buffers += tlsBytes + c.tlsInput.Load()
+	}
+	return baseBytes + buffers + c.extra.Load()
+}
+
+// Memory of crypto/tls for one connection. Its input buffer grows with the records, up to about two, and never shrinks.
+const (
+	tlsBytes    = 10 << 10
+	maxTLSInput = 38 << 10
+)
+
+func (c *Conn) noteTLSRead(n int) {
+	if size := int64(min(n+n/8, maxTLSInput)); size > c.tlsInput.Load() {
+		c.tlsInput.Store(size)
+	}
+}
 
 // SetCost tells what the client costs the handler, and whether it may be closed for want of memory. On the loop.
 func (c *Conn) SetCost(bytes int64, keep bool) {

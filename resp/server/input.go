@@ -58,6 +58,9 @@ func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 		return false
 	}
 	c.muchIn = n >= batchReadSize
+	if c.tls {
+		c.noteTLSRead(n)
+	}
 	l.netIn += int64(n)
 	l.reads++
 	c.lastMs.Store(l.NowMs)

@@ -192,6 +192,9 @@ func (c *Conn) takePushes() {
 	} else {
 		c.mu.pushed = nil
 	}
+	if kept := int64(cap(c.mu.pushed)); kept != c.pushCap.Load() {
+		c.pushCap.Store(kept)
+	}
 	c.mu.bytes = 0
 	c.hasPush.Store(false)
 	c.mu.Unlock()

@@ -67,3 +67,18 @@ func TestCollectionIsForcedAfterDeletesAndBursts(t *testing.T) {
 		require.Equal(t, step == quietSteps, p.observe(full, 200*mb, 51*mb))
 	}
 }
+
+func TestReleasedOverheadCountsUntilItIsCollected(t *testing.T) {
+	const mb = 1 << 20
+	u := Usage{Budget: 1000 * mb, Overhead: 300 * mb}
+	var p Pacer
+	require.False(t, p.observe(u, 300*mb, mb))
+	u.Overhead = 280 * mb
+	require.False(t, p.observe(u, 300*mb, 2*mb), "the bound has room for this much garbage")
+	require.Less(t, p.Unreturned(u), u.Overhead)
+	u.Overhead = 10 * mb
+	require.True(t, p.observe(u, 300*mb, 3*mb))
+	require.EqualValues(t, 260*mb, p.Unreturned(u))
+	u.Budget = Unlimited
+	require.Zero(t, p.Unreturned(u))
+}

@@ -23,7 +23,7 @@ const (
 type Usage struct {
 	Budget   int64 // maxmemory, else the cgroup's limit, else Unlimited
 	Dataset  int64 // keys and values
-	Overhead int64 // what clients hold on the Go heap, as far as it counts towards maxmemory
+	Overhead int64 // the rest of the Go heap that counts towards maxmemory
 	Headers  int64 // of collections, on the Go heap; Dataset reserves half as much again for garbage
 	Arena    int64 // arena pages in use
 }
@@ -33,9 +33,6 @@ func (u Usage) headroom() int64 {
 	budget := max(u.Budget, u.Dataset)
 	return max(leastHeadroom, min(minHeadroom, budget/16), budget/25)
 }
-
-// onHeap is the part of the Go heap that the node accounts for.
-func (u Usage) onHeap() int64 { return u.Dataset - u.Arena + u.Overhead }
 
 // tight reports whether a dataset with many headers is close to the bound, given the memory that the Go runtime holds. That
 // happens while such keys are replaced by other data: holes in the Go heap then take up the reserve for garbage.
@@ -55,8 +52,9 @@ type Pacer struct {
 	allocated int64 // the runtime's cumulative count at the last step
 	quiet     int   // steps in a row with little allocation
 	garbage   int64 // allocated since the last forced collection
-	heapData  int64 // the highest onHeap since then
+	heapData  int64 // the highest Dataset-Arena since then
 	headers   int64 // the highest Headers since then
+	overhead  int64 // the highest Overhead since then
 }
 
 // Step adjusts the collector. It may block for a whole collection.
@@ -78,10 +76,14 @@ func (p *Pacer) Step(u Usage) {
 			runtime.GC() // a sync.Pool keeps its content through one collection
 		}
 		debug.FreeOSMemory()
-		p.garbage, p.heapData, p.headers = 0, u.onHeap(), u.Headers
+		p.garbage, p.heapData, p.headers, p.overhead = 0, u.Dataset-u.Arena, u.Headers, u.Overhead
 		p.restUntil = time.Now().Add(restFactor * time.Since(start))
 	}
 }
+
+// Unreturned is the least amount to count for Usage.Overhead until the next Step. When clients release memory, the Go heap
+// keeps it until a collection has returned it, and data must not take its place before that.
+func (p *Pacer) Unreturned(u Usage) int64 { return max(0, p.overhead-u.headroom()) }
 
 // gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus half of the dataset's reserve. Heap beyond the
 // budget, such as that of running scripts, is allowed more, so that a small budget cannot
@@ -105,10 +107,13 @@ func (p *Pacer) observe(u Usage, live, allocated int64) bool {
 	}
 	p.garbage += allocated - p.allocated
 	p.allocated = allocated
-	p.heapData = max(p.heapData, u.onHeap())
+	p.heapData = max(p.heapData, u.Dataset-u.Arena)
+	if p.overhead = max(p.overhead, u.Overhead); p.Unreturned(u) > u.Overhead {
+		return true
+	}
 	if p.headers = max(p.headers, u.Headers); p.headers-u.Headers > max(1<<20, p.headers/8) {
 		return true
 	}
-	deleted := p.heapData - u.onHeap()
+	deleted := p.heapData - (u.Dataset - u.Arena)
 	return deleted > max(minHeadroom, u.Dataset/32) || p.quiet >= quietSteps && p.garbage+deleted > max(minHeadroom/2, live/16)
 }
