@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -326,6 +327,7 @@ func TestExactUnderConcurrentWriters(t *testing.T) {
 						case <-stop:
 							return
 						default:
+							src.AwaitRoom(stop)
 							randomChange(s, rng, name, keys)
 						}
 					}
@@ -336,7 +338,7 @@ func TestExactUnderConcurrentWriters(t *testing.T) {
 					finishInLockstep(t, src)
 					continue
 				}
-				sp, st, want := cut(t, src, Options{})
+				sp, st, want := cut(t, src, Options{MaxPreImageBytes: 16 << 10})
 				finish(t, sp, st, want)
 			}
 			close(stop)
@@ -372,11 +374,14 @@ func randomChange(s *store.Store, rng *rand.Rand, name func(int) string, keys in
 		t.Begin(s, nowMs, slot.Of(k))
 		t.SelectDB(rng.IntN(4))
 		switch op % 7 {
-		case 0, 1, 2:
+		case 0:
+			t.SetString(k, bytes.Repeat(fmt.Append(nil, rng.Uint32()), 100), store.NoExpire) // large enough to be lent
+		case 1, 2:
 			t.SetString(k, fmt.Append(nil, rng.Uint32()), store.NoExpire)
 		case 3:
 			t.Delete(k)
 		case 4:
+			t.SetRange(k, 0, []byte("x"))
 			t.Append(k, []byte("x"))
 		case 5:
 			t.SetExpire(k, nowMs+rng.Int64N(4)-1)

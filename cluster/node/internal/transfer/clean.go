@@ -140,7 +140,7 @@ func (e *Engine) clean(term context.Context, units *dispatch.Units, settled *slo
 }
 
 // trim deletes the keys of a hidden slot, and reports whether it finished before the deadline. It yields to a snapshot, which
-// would keep a copy of each deleted key and fail at its memory limit.
+// would keep the deleted keys in memory anyway.
 func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, deadline time.Time) (empty bool, _ error) {
 	var batch words
 	for only := oneSlot(s); !empty && time.Now().Before(deadline); runtime.Gosched() {
