@@ -5,7 +5,9 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // Road is a network between two servers that can be cut.
@@ -14,6 +16,7 @@ type Road struct {
 	l  net.Listener
 
 	running sync.WaitGroup
+	rate    atomic.Int64 // see Limit
 
 	mu     sync.Mutex
 	closed bool       // guarded by mu: nothing gets through
@@ -70,11 +73,38 @@ func (r *Road) enter(c net.Conn) {
 		r.running.Add(1)
 		go func() {
 			defer r.running.Done()
-			_, _ = io.Copy(way[0], way[1]) // it ends when either end is closed
+			_, _ = io.Copy(way[0], r.limited(way[1])) // it ends when either end is closed
 			_ = c.Close()
 			_ = d.Close()
 		}()
 	}
+}
+
+// Limit sets the speed of each direction of new connections, in bytes per second; 0 is no limit.
+func (r *Road) Limit(rate int) { r.rate.Store(int64(rate)) }
+
+func (r *Road) limited(from io.Reader) io.Reader {
+	if rate := r.rate.Load(); rate > 0 {
+		return &slowReader{from: from, rate: rate}
+	}
+	return from
+}
+
+type slowReader struct {
+	from io.Reader
+	rate int64
+	due  time.Time // when the bytes read so far have been paid for
+}
+
+func (s *slowReader) Read(p []byte) (int, error) {
+	const burst = 20 * time.Millisecond // makes up for sleeps that last too long
+	n, err := s.from.Read(p)
+	if earliest := time.Now().Add(-burst); s.due.Before(earliest) {
+		s.due = earliest
+	}
+	s.due = s.due.Add(time.Duration(int64(n) * int64(time.Second) / s.rate))
+	time.Sleep(time.Until(s.due))
+	return n, err
 }
 
 // Port and Addr are where it begins.
