@@ -29,8 +29,8 @@ type Codec struct {
 func NewCodec() *Codec {
 	c := &Codec{}
 	c.handle.StructToArray = true
-	c.handle.WriteExt = true // byte strings as bin, text as str
-	c.handle.MaxInitLen = 1024
+	c.handle.WriteExt = true       // byte strings as bin, text as str
+	c.handle.MaxInitLen = MaxFrame // span has checked every length; a lower value makes decoding a long string quadratic
 	c.handle.MaxDepth = MaxDepth
 	c.enc = codec.NewEncoderBytes(&c.out, &c.handle)
 	c.dec = codec.NewDecoderBytes(nil, &c.handle)
