@@ -3,15 +3,31 @@
 # tests, which apply the same operator sequences to real Sextant and Redis processes.
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
+#   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
-# Then the integration tests run with three event loops per server. The install tests run last.
+# Then the integration tests run with three event loops per server. The matrix of background jobs
+# and loads follows, and the install tests run last.
+#
+# The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
+# JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
 #
 # Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
 # simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+
+matrix() {
+  local jobs=${1%%/*} loads=
+  [[ $1 != */* ]] || loads=${1#*/}
+  go test ./integration/busy -count=1 -v -timeout 0 -run "^TestMatrix$/($jobs)/($loads)" -busy.full -busy.seed="$2"
+}
+
+if [ "${1:-}" = matrix ]; then
+  matrix "${2:-}" "${3:-$(date +%s)}"
+  exit
+fi
 
 duration=${1:-10m}
 seed=${2:-$(date +%s)000000}
@@ -35,5 +51,6 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSm
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
+matrix "" "$seed" || status=1
 scripts/test-install.sh || status=1
 exit $status

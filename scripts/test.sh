@@ -40,7 +40,7 @@ packages() { go list ./... | grep -E "$@"; }
 # The race detector is for packages with goroutines of their own, so it leaves out these.
 sequential='/(slot|value|glob|core|sentinel|topology|sim)$'
 external='/(manage|rdb|integration/[a-z]+)$'
-clusters='/integration/(cluster|availability)$'
+clusters='/integration/(cluster|availability|busy)$'
 # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
 race=(-race -gcflags=./cluster/core=-race=false)
 
@@ -72,6 +72,7 @@ else
   set +m
   tests cluster -parallel 4 ./integration/cluster
   tests availability ./integration/availability
+  tests busy -parallel 4 ./integration/busy
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
   tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
   SEXTANT_EVENT_LOOPS=3 tests loops -short -run '^Test(KillNineLosesNothing|WholeClusterKilled)' ./cluster/node ./integration/cluster

@@ -26,7 +26,7 @@ var loads = []load{
 	{name: "flush", run: flushAndRefill},
 	{name: "eviction", prepare: allowEviction, run: evict},
 	{name: "reconnect-storm", run: reconnect},
-	{name: "publish-burst", run: publish},
+	{name: "publish-burst", prepare: func(c *cell) { c.primary.extraMemory += c.publishQueue }, run: publish},
 }
 
 // overwrite replaces every value in random order: with one of the same size while the budget lasts, and then with a short one.

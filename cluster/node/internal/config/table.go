@@ -546,7 +546,7 @@ func directives() []*directive {
 			"Go on applying the primary's writes when they cannot be saved."),
 		choice("propagation-error-behavior", "", propagationErrorNames, "ignore", mutable,
 			func(v *Values) *PropagationError { return &v.PropagationErrorBehavior },
-			"What a read-only replica does when a replicated command fails."),
+			"What a read-only replica does when a replicated command fails; with ignore it continues and asks for a full sync."),
 		integer("repl-timeout", "", number, 1, math.MaxInt32, 60, mutable,
 			func(v *Values) *int64 { return &v.ReplTimeout },
 			"Seconds without traffic after which a replication link is closed."),
@@ -665,7 +665,7 @@ func directives() []*directive {
 			"Serve shard channels while the cluster is down."),
 		integer("cluster-link-sendbuf-limit", "", memory, 0, math.MaxInt64, 0, mutable,
 			func(v *Values) *int64 { return &v.ClusterLinkSendbufLimit },
-			"Bytes of published messages that may wait for one other node, more are dropped; 0 is 32 MiB."),
+			"Bytes of published messages queued for one other node above which publishers wait; 0 is 8 MiB."),
 
 		// Sextant extensions.
 		choice("cluster-consistency", "", consistencyNames, "async", fixed|unlisted,
