@@ -108,10 +108,10 @@ func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
 	t.Logf("maxmemory %d MB: peak %d MB with a hash of %d MB", maxMB, peak, c.MemoryUsage(ctx, "h").Val()>>20)
 }
 
-func serve(t *testing.T, dir string, maxMB int) (*proc.Process, *redis.Client) {
+func serve(t *testing.T, dir string, maxMB int, flags ...string) (*proc.Process, *redis.Client) {
 	ctx, port := t.Context(), strconv.Itoa(proc.FreePort(t))
-	p := proc.Prepare(t, binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", "",
-		"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random")
+	p := proc.Prepare(t, append([]string{binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", "",
+		"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random"}, flags...)...)
 	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: time.Minute})
 	t.Cleanup(func() { _ = c.Close() })
 	p.Serve(time.Minute, func() bool { return proc.Listens(c.Options().Addr) && c.DBSize(ctx).Err() == nil })

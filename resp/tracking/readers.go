@@ -43,7 +43,7 @@ func (t *Table) withReader(r *Readers, c *Client) *Readers {
 				open++
 			}
 		}
-		kept := make([]*Client, 0, open+open/2+1)
+		kept := make([]*Client, 0, max(2*open, 2))
 		for _, other := range r.all {
 			if other.receiver() != nil {
 				kept = append(kept, other)
@@ -51,7 +51,10 @@ func (t *Table) withReader(r *Readers, c *Client) *Readers {
 				t.release(other)
 			}
 		}
-		r = &Readers{kept}
+		if r.shared() {
+			r = new(Readers)
+		}
+		r.all = kept
 	}
 	at, _ := r.find(c)
 	r.all = slices.Insert(r.all, at, c)
