@@ -12,10 +12,12 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The estimate of a source shard measures up to measuredKeys keys. It reads up to fetchKeys of them, of at most sampledBytes each.
+// The estimate of a source shard measures up to measuredKeys keys. It reads up to fetchKeys of them, of at most sampledBytes each
+// and about sampleBytes together.
 const (
 	measuredKeys = 20000
-	sampledBytes = 64 << 10
+	sampledBytes = 1 << 20
+	sampleBytes  = 16 << 20
 )
 
 // checkLoad checks the target against the coverage and the estimated size of the source.
@@ -59,7 +61,10 @@ func (s *sourceShard) estimate(ctx context.Context, sizes *manage.SlotLoads) err
 	}
 	var rest float64
 	if m.keys >= measuredKeys && m.keys < keys {
-		rest = max(float64(info.dataBytes())-m.bytes.Sum(&s.slots), 0) / float64(s.slots.Len())
+		// The average misses rare large keys, and used_memory_dataset leaves out the source's overhead for each key.
+		measured := m.bytes.Sum(&s.slots)
+		byAverage := (measured - m.large) / float64(m.keys) * float64(keys-m.keys)
+		rest = max(byAverage, float64(info.number("used_memory_dataset"))-measured) / float64(s.slots.Len())
 	}
 	for at := range s.slots.All {
 		sizes[at] += ratio * (m.bytes[at] + rest)
@@ -69,10 +74,11 @@ func (s *sourceShard) estimate(ctx context.Context, sizes *manage.SlotLoads) err
 
 // measurement is the MEMORY USAGE of some keys of a source shard.
 type measurement struct {
-	keys   int64
-	bytes  manage.SlotLoads
-	large  float64              // the bytes of the keys above sampledBytes
-	sample map[replay.Key]int64 // some of the other keys
+	keys    int64
+	bytes   manage.SlotLoads
+	large   float64              // the bytes of the keys above sampledBytes
+	sample  map[replay.Key]int64 // some of the other keys
+	sampled int64                // their bytes
 }
 
 func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
@@ -89,8 +95,8 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 			m.bytes[slot.OfString(key.Name)] += float64(max(sizes[i], 0))
 			if sizes[i] > sampledBytes {
 				m.large += float64(sizes[i])
-			} else if sizes[i] > 0 && len(m.sample) < fetchKeys {
-				m.sample[key] = sizes[i]
+			} else if sizes[i] > 0 && len(m.sample) < fetchKeys && m.sampled < sampleBytes {
+				m.sample[key], m.sampled = sizes[i], m.sampled+sizes[i]
 			}
 		}
 		cursor, m.keys = next, m.keys+int64(len(keys))

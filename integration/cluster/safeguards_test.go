@@ -159,6 +159,7 @@ func TestBackupNamesTheCauseOfItsFailure(t *testing.T) {
 // smallWrites change large keys, and leave out the data or depend on an expiry time. Older servers reject some of them.
 var smallWrites = []string{
 	"LPUSH waiting #", "LMOVE waiting running RIGHT LEFT", "BLMOVE running done RIGHT LEFT 1", "RPOPLPUSH done {done}2", "LMOVE {done}2 done LEFT RIGHT",
+	"RPUSH template #", "COPY template job REPLACE", "LMOVE job done RIGHT LEFT", "COPY job {job}2 REPLACE",
 	"RENAME done renamed", "RENAMENX renamed done", "LMPOP 1 done RIGHT", "ZADD scores # #", "ZMPOP 1 scores MIN",
 	"XADD log IDMP producer # * f #", "XADD log IDMP producer # * f #", "XADD log IDMPAUTO auto * f #",
 	"HINCRBY counters new# 1", "HPEXPIRE counters 1 FIELDS 1 new#", "HINCRBY counters new# 1", "HINCRBYFLOAT counters float# 1", "HPERSIST counters FIELDS 1 new#",

@@ -101,7 +101,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				}
 				c.Databases[rec.DB] = true
 				if c.occupied.Add(at); rec.ExpireAt == 0 || rec.ExpireAt > now {
-					c.SlotBytes[at] += float64(Footprint(rec))
+					c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
 				}
 				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
 			case rec.Kind == rdb.KindFunction:

@@ -28,10 +28,10 @@ const AllDatabases = -1
 type Step struct {
 	Key  Key
 	Argv []string // nil if the key has to be copied from the source
-	Move *Move    // set if Argv takes data out of Key that belongs in another key
+	Move *Move    // set if data of Key also goes to another key
 }
 
-// Move is the second half of a command that moves data between two keys, which may be on different shards of the target.
+// Move is the second half of a command that moves or copies data between two keys, which may be on different shards of the target.
 type Move struct {
 	To   Key
 	Push string   // the command that adds the popped element to To; "" if the whole value moves
@@ -120,12 +120,16 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		db, err = strconv.Atoi(args[1])
 		e.Steps[0].Move = &Move{To: Key{db, args[0]}}
 	case name == "COPY" && n >= 2:
+		run("EXISTS", args[0]) // the origin does not change
 		for i := 2; i+1 < n; i++ {
 			if strings.EqualFold(args[i], "DB") {
 				db, err = strconv.Atoi(args[i+1])
 			}
 		}
-		recopy(args[1])
+		e.Steps[0].Move = &Move{To: Key{db, args[1]}}
+		if db == e.Steps[0].Key.DB {
+			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
+		}
 	case name == "RESTORE-ASKING" && n > 0: // the target must not take it for its own migration
 		recopy(args[0])
 	default:
