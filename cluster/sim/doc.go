@@ -7,7 +7,7 @@
 //   - run.go, form.go: a run forms a cluster, injects faults, heals and converges
 //   - params.go, fault.go: the conditions and faults that a seed draws
 //   - proc.go, data.go: models of a node's agent and replication
-//   - transfer.go: a model of atomic slot migration
+//   - transfer.go, transfer_files.go: a model of atomic slot migration
 //   - net.go, disk.go, client.go: the environment
 //   - check.go: safety invariants
 //   - operate.go, availability.go: random maintenance and its invariants
@@ -41,6 +41,8 @@
 //	20     A write that every eligible successor has applied survives. A handover loses no
 //	       acknowledged write. Voters prefer the fresher of two replicas that they hear.
 //	21     In strict mode, 4 and 10 hold across an atomic migration, and its source serves nothing after the handoff.
+//	22     When shards restart from snapshots, a moved key keeps the write that its source had saved, and
+//	       no primary holds a key that it has given away without knowing so.
 //
 // Machine.Check also runs after each step. Async mode may lose other writes (Counts.LostWrites),
 // and a takeover or cold start voids 20 for its shard. After quorum recovery, the invariants hold

@@ -45,8 +45,10 @@ type Params struct {
 	InPlace                bool             // a full sync throws the old data away first
 	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
 	Migrations             bool             // slots move atomically while faults strike
+	snapshots              bool             // and shards restart from their last saves
 	// Rules that are switched off, by tests only.
-	Ablate core.Ablation
+	Ablate     core.Ablation
+	ablateMove moveAblation
 }
 
 const (

@@ -29,6 +29,7 @@ type actor struct {
 	history bus.ReplID
 	key     int
 	ended   bool
+	saved   uint64 // of a source: the write that all files of its shard held when the target had stored the copy
 }
 
 func (a *actor) alive() bool {
@@ -125,6 +126,9 @@ func (w *World) runMigrations(r *rng, until core.Mono) {
 			}
 		}
 	}
+	if w.p.snapshots {
+		w.runSnapshots(r, until)
+	}
 	if w.now < until {
 		w.migrate(r, r.n(w.p.Keys), w.procs[r.n(len(w.procs))])
 	}
@@ -155,7 +159,7 @@ func (w *World) migrate(r *rng, key int, to *proc) {
 	var frozen, ready bool
 	var value, promised, proposed uint64
 	var committed func() bool
-	source.steps(w.now+r.in(w.p.T/20, w.p.T), func() { source.resolve(proposed) },
+	source.steps(w.now+r.in(w.p.T/20, w.p.T), func() { source.resolve(proposed) }, append(w.durableSteps(source, target),
 		func() bool { return source.writable() && from.view.MyShardOwns(s) },
 		func() bool {
 			from.data.setTransit(key, outgoing)
@@ -164,11 +168,12 @@ func (w *World) migrate(r *rng, key int, to *proc) {
 		},
 		func() bool { return ready && w.net.passes(to, from) && committed() },
 		func() bool {
+			h.saved = source.saved
 			proposed, w.check.handoffs[key] = h.version, h
 			from.admin(core.Admin{Kind: core.AdminHandOff, Slots: []slot.Slot{s}, Shard: h.to, MapVersion: h.version})
 			return true
 		},
-		func() bool { return from.view.SlotVer > proposed })
+		func() bool { return from.view.SlotVer > proposed })...)
 	var copied func() bool
 	target.steps(w.now+r.in(w.p.T/20, w.p.T), func() { target.resolve(promised) },
 		func() bool {
@@ -197,6 +202,7 @@ func (a *actor) steps(deadline core.Mono, end func(), steps ...func() bool) {
 type handoff struct {
 	from, to bus.ShardID
 	version  uint64
+	saved    uint64
 	began    core.Mono
 }
 
@@ -207,6 +213,9 @@ func (c *checker) guaranteed(h handoff) bool {
 
 // changeOwner follows the slot map. What clients were told about a key stays true across a handoff.
 func (c *checker) changeOwner(key int, to bus.ShardID) {
+	if h := c.handoffs[key]; h.saved > c.w.snapshots.saved[key] && h.to == to {
+		c.w.snapshots.saved[key] = h.saved
+	}
 	if h := c.handoffs[key]; h.from == c.owner[key] && h.to == to && c.guaranteed(h) {
 		c.floor[key] = 0
 		c.w.counts.Handoffs++

@@ -23,3 +23,52 @@ func TestAtomicMigration(t *testing.T) {
 	require.Greater(t, total.Handoffs, uint64(n))
 	require.Positive(t, total.Inherited)
 }
+
+// snapshotPlan moves slots while whole shards restart from their snapshots. No other fault loses data.
+func snapshotPlan(seed uint64, off moveAblation) Plan {
+	pl := newPlan(seed, 20, func(p *Params) {
+		calmNet(p)
+		p.On = [faultKinds]bool{faultSlowFsync: true, faultReplStall: true}
+		p.Migrations, p.snapshots, p.ablateMove = true, true, off
+		p.Strict, p.InPlace, p.ReplicaMigration, p.Encode = true, false, false, false
+		p.Keys, p.ClientEvery = 3, p.T/100
+	})
+	pl.Primaries, pl.Replicas, pl.Spares, pl.Foreign, pl.Clients = 3, int(seed%2), 0, false, 4
+	for i := range pl.Faults {
+		pl.Faults[i].A %= 3 * (1 + pl.Replicas)
+		pl.Faults[i].B %= 3 * (1 + pl.Replicas)
+	}
+	return pl
+}
+
+func TestMigrationWithSnapshots(t *testing.T) {
+	n := seedCount(20, 6)
+	total := runSeeds(t, n, func(seed uint64) Plan { return snapshotPlan(seed, 0) })
+	t.Logf("%d seeds: %d handoffs, %d inherited migrations, %d restarts", n, total.Handoffs, total.Inherited, total.Restarts)
+	require.Greater(t, total.Handoffs, uint64(n))
+	require.Positive(t, total.Inherited)
+}
+
+func TestMigrationAblationsBite(t *testing.T) {
+	const lost, stale = "saved write lost", "stale key after a move"
+	for name, a := range map[string]struct {
+		rule   moveAblation
+		seenAs string
+	}{
+		"no-store":         {ablateNoStore, lost},
+		"no-replica-store": {ablateNoReplicaStore, lost},
+		"store-once":       {ablateStoreOnce, lost},
+		"no-export-log":    {ablateNoExportLog, stale},
+		"no-replica-log":   {ablateNoReplicaLog, stale},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(200) {
+				if v := Run(snapshotPlan(seed+1, a.rule)).Violation; v != nil && v.Name == a.seenAs && Run(snapshotPlan(seed+1, 0)).Violation == nil {
+					t.Logf("seed %d: %.200s", seed+1, v.Error())
+					return
+				}
+			}
+			t.Fatal("no seed shows a violation")
+		})
+	}
+}

@@ -82,7 +82,8 @@ func (q *events) Pop() any {
 
 // World is one run: true time, the event heap, and everything that lives in it.
 type World struct {
-	actors []*actor // of atomic migrations
+	actors    []*actor // of atomic migrations
+	snapshots snapshots
 
 	plan Plan
 	p    Params

@@ -190,7 +190,7 @@ func TestReplicasHaveTheMoveOnDisk(t *testing.T) {
 	from.awaitInfo("db0", "")
 }
 
-func TestHandoffSyncsAnAppendOnlyFileUnderEveryPolicy(t *testing.T) {
+func TestMoveNeedsNoSnapshotUnderAnyFsyncPolicy(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--appendonly", "yes", "--appendfsync", "no")
 	for _, policy := range []string{"no", "everysec", "always"} {
