@@ -41,7 +41,6 @@ var jobs = []job{
 
 // awaitSnapshot returns a time after the primary has taken a snapshot. done tells whether the job has already ended.
 func (c *cell) awaitSnapshot(done func() bool) time.Time {
-	c.primary.extraMemory += c.snapshotLimit
 	c.await("the snapshot has begun", func() bool { return c.primary.number("current_save_keys_processed") > 0 || done() })
 	return time.Now()
 }
@@ -127,8 +126,6 @@ const migrationQueue = 8 * mb
 func startMigration(c *cell) runningJob {
 	p := c.primary
 	p.extraMemory += migrationQueue
-	c.target.extraMemory += c.snapshotLimit // both save when the job has finished
-	p.extraMemory += c.snapshotLimit
 	start := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(lastDataSlot), "NODE", c.target.do("CLUSTER", "MYID").Text()}
 	if c.jobTime > 0 {
 		start = append(start, "RATE", strconv.Itoa(int(float64(c.scale.data)/c.jobTime.Seconds())))

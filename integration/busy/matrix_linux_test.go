@@ -113,6 +113,7 @@ func (c *cell) run(j job, l load) {
 	c.directives = slices.Concat(c.directives, j.allDirectives)
 	c.formCluster(j.directives)
 	c.data = newDataset(c.rand, c.scale.data)
+	resumeSaves := c.suspendSaves()
 	c.fill()
 	if c.jobTime > 0 {
 		c.primary.do("CONFIG", "SET", "rdb-key-save-delay", strconv.Itoa(int(c.jobTime.Microseconds())/len(c.data.keys)))
@@ -128,6 +129,7 @@ func (c *cell) run(j job, l load) {
 
 	began := time.Now()
 	running := j.start(c)
+	resumeSaves()
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer c.jobDone.Store(true)
@@ -158,10 +160,24 @@ func (c *cell) run(j job, l load) {
 	running.check(before)
 }
 
+// suspendSaves keeps a save point from starting a snapshot that would be mistaken for the job's.
+func (c *cell) suspendSaves() (resume func()) {
+	points := c.primary.do("CONFIG", "GET", "save").Elems[1].Text()
+	set := func(points string) {
+		c.primary.do("CONFIG", "SET", "save", points)
+		c.replica.do("CONFIG", "SET", "save", points)
+	}
+	set("")
+	return func() { set(points) }
+}
+
 func (c *cell) checkMemory(nodes ...*node) {
 	var peaks []string
 	for _, n := range nodes {
 		peak, bound := n.peakRSS(), n.memoryBound()
+		if n == c.primary || n.number("rdb_saves")+n.number("rdb_bgsave_in_progress") > 0 {
+			bound += c.snapshotLimit
+		}
 		peaks = append(peaks, fmt.Sprintf("%s %d of %d MB", n.name, peak/mb, bound/mb))
 		assert.LessOrEqual(c.t, peak, bound, "RSS of the %s", n.name)
 	}
