@@ -18,6 +18,8 @@ import (
 
 const (
 	cutExpiryBytes = 40 // an element of stripe.cutExpiry, with the map's slack
+	// copyBytes is the size up to which an overwritten payload is not lent: copying it is cheaper, and its block is reused at once.
+	copyBytes = 4 << 10
 	// refillBytes is how much of the room that retained data has left may be used again without BurdensSnapshot noticing.
 	refillBytes = 1 << 20
 )
@@ -135,8 +137,8 @@ type Loan struct {
 	block *pool.Block
 }
 
-// Borrow keeps img.Payload valid and unchanged until the Loan is returned. It reports false for a payload that is stored
-// inside its key's entry, which the caller must copy. REQUIRES: the call to which the store passed img has not returned.
+// Borrow keeps img.Payload valid and unchanged until the Loan is returned. It reports false for a small payload,
+// which the caller must copy. REQUIRES: the call to which the store passed img has not returned.
 func (img *Image) Borrow() (Loan, bool) {
 	if img.outline.block == nil {
 		return Loan{}, false

@@ -142,6 +142,9 @@ func (t *Txn) preImage(p *place, gone bool) {
 	if !sn.aborted.Load() && sn.db[p.space] != unsaved {
 		img := &t.img
 		sn.image(img, p.st, p.b, p.slot, p.space)
+		if gone && len(img.Payload) <= copyBytes {
+			img.outline = Loan{}
+		}
 		if o := (Entry{p.b, t, p.st}).Object(); o != nil {
 			img.Object, img.Shared = o, !gone
 			if !gone || p.st.pooled(o) != nil { // the store is about to free it

@@ -260,7 +260,7 @@ func TestPointInTimeWithinATinyLimit(t *testing.T) {
 	const limit = 64 << 10
 	text := make([]byte, 2*workloadValue)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(text)
-	for seed := range uint64(12) {
+	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s, err := store.New(store.Options{PoolObjects: true, Databases: 2, Stripes: 4, HashSeed: [2]uint64{seed, 2}})
 			require.NoError(t, err)

@@ -25,7 +25,7 @@
 // because every entry of the cut comes exactly once, by one way or the other. So an image need
 // not wait for the walk to reach its slot: full batches of images are passed on before each
 // step of the walk, and what is held is only what the readers could not yet take. A batch copies keys and
-// the small values stored with them. It borrows larger values and clones collections. Expiry updates and most
+// small values. It borrows large values and clones collections. Expiry updates and most
 // deletions produce no image: the store retains the old state for the walk.
 //
 // # Bounds
@@ -464,7 +464,7 @@ func (k sink) PreImage(img *store.Image) {
 	}
 	loan, lent := img.Borrow()
 	// No reader can take what waits in a shard for more, so all shards together keep about a quarter of the bound at most.
-	share := min(walkBatchBytes, sp.maxHeld/4/shards)
+	share := min(holdBytes, sp.maxHeld/4/shards)
 	sh := &sp.shard[img.Slot%shards]
 	sh.mu.Lock()
 	b := sh.batch

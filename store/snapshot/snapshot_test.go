@@ -375,7 +375,7 @@ func randomChange(s *store.Store, rng *rand.Rand, name func(int) string, keys in
 		t.SelectDB(rng.IntN(4))
 		switch op % 7 {
 		case 0:
-			t.SetString(k, bytes.Repeat(fmt.Append(nil, rng.Uint32()), 100), store.NoExpire) // large enough to be lent
+			t.SetString(k, bytes.Repeat(fmt.Append(nil, rng.Uint32()), 500), store.NoExpire) // large enough to be lent
 		case 1, 2:
 			t.SetString(k, fmt.Append(nil, rng.Uint32()), store.NoExpire)
 		case 3:
