@@ -51,6 +51,7 @@ go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestStrict|TestSm
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
+go test ./integration/memory -count=1 -v -timeout 0 || status=1
 matrix "" "$seed" || status=1
 scripts/test-install.sh || status=1
 exit $status
