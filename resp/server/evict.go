@@ -1,7 +1,5 @@
 package server
 
-import "slices"
-
 // What all clients together cost is counted while it has a bound (Settings.ClientMemory, maxmemory-clients), or
 // somebody else asks for it. Each connection's share is counted when a round has written to it, and when much input waits; who is
 // beyond the bound then closes the costliest connections, on whichever loop they live, until the
@@ -40,6 +38,7 @@ func (c *Conn) SetCost(bytes int64, keep bool) {
 	c.extra.Store(bytes)
 	if c.keep.Swap(keep) && !keep {
 		c.loop.srv.futile.Store(0)
+		c.loop.srv.ranking.expire()
 	}
 }
 
@@ -57,6 +56,7 @@ func (c *Conn) account(n int64) {
 	}
 	if c.counted.Load() != n {
 		c.loop.srv.clientBytes.Add(n - c.counted.Swap(n))
+		c.loop.srv.ranking.noteCost(n)
 	}
 }
 
@@ -99,20 +99,11 @@ func (s *Server) evictClients() {
 	}
 	s.evicting.Lock()
 	defer s.evicting.Unlock()
-	type cost struct {
-		c     *Conn
-		bytes int64
-	}
-	var all []cost
-	for _, c := range s.Conns() {
-		if n := c.counted.Load(); n > 0 && !c.keep.Load() && !c.Doomed() {
-			all = append(all, cost{c, n})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b cost) int { return int(b.bytes - a.bytes) })
-	for _, v := range all {
-		if s.clientBytes.Load() <= limit {
-			return
+	defer s.ranking.dropIfShort()
+	for s.clientBytes.Load() > limit {
+		v, ok := s.ranking.next(s.Conns)
+		if !ok {
+			break
 		}
 		s.Stats.Evicted.Inc()
 		s.opts.Events(LimitHit{ID: v.c.id, Addr: v.c.addr, Class: v.c.Class(), Why: ErrEvicted, Bytes: v.bytes, Limit: limit})
@@ -127,6 +118,7 @@ func (s *Server) evictClients() {
 // recount counts all connections anew, when the bound has changed.
 func (s *Server) recount() {
 	s.futile.Store(0)
+	s.ranking.expire()
 	for _, c := range s.Conns() {
 		c.account(c.Memory())
 	}

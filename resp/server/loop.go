@@ -165,6 +165,7 @@ func (l *Loop) round() {
 	if tick {
 		l.ticked = false
 		l.srv.futile.Store(0)
+		l.srv.ranking.expire()
 		l.trimPools()
 		l.forgetRequests()
 		l.checkTimeouts()

@@ -103,6 +103,7 @@ type Server struct {
 	clientBytes atomic.Int64 // sum of Conn.counted: see evict.go
 	futile      atomic.Int64 // of clientBytes, when last nobody could be evicted; 0: try
 	evicting    sync.Mutex   // held by the one who looks whom to evict; under it Server.mu and loops' mailboxes
+	ranking     ranking
 
 	mu struct {
 		sync.Mutex
