@@ -32,9 +32,14 @@ func (v vitals) dataBytes() int64 {
 	if _, keys := keyspace(v); keys == 0 {
 		return 0
 	}
-	other := v.number("used_memory_startup") + v.number("mem_clients_normal") + v.number("mem_clients_slaves") +
-		v.number("mem_replication_backlog") + v.number("mem_aof_buffer") + v.number("used_memory_scripts")
-	return max(v.number("used_memory")-other, v.number("used_memory_dataset"))
+	data := v.number("used_memory")
+	for _, other := range []string{
+		"used_memory_startup", "used_memory_scripts", "mem_clients_normal", "mem_clients_slaves", "mem_replication_backlog", "mem_aof_buffer",
+		"mem_tracking_table", "mem_acl_users", "mem_logs", "mem_latency_histograms",
+	} {
+		data -= v.number(other)
+	}
+	return max(data, v.number("used_memory_dataset")) // the latter leaves out the indexes
 }
 
 // backlogGrowth returns how much the replication backlog grows when the node receives size bytes.

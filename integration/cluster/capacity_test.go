@@ -5,16 +5,26 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // fillShard writes n keys of 10 kB to a primary, each in one of its own slots.
 func (g *grid) fillShard(p *process, prefix string, n int) {
 	c := p.dial()
 	defer func() { _ = c.Close() }()
-	for i := 0; n > 0; i++ {
-		if c.SetRange(g.t.Context(), prefix+strconv.Itoa(i), 10000, "v").Err() == nil {
-			n--
+	for i := 0; n > 0; {
+		pipe := c.Pipeline()
+		for end := i + n; i < end; i++ {
+			pipe.SetRange(g.t.Context(), prefix+strconv.Itoa(i), 10000, "v")
 		}
+		results, _ := pipe.Exec(g.t.Context()) // the keys of other shards get MOVED
+		for _, result := range results {
+			if result.Err() == nil {
+				n--
+			}
+		}
+		require.Less(g.t, i, 100000, "the primary refuses writes")
 	}
 }
 
@@ -61,13 +71,20 @@ func TestMovesCheckTheTargetsMemory(t *testing.T) {
 func TestGrowingImportLeavesTheTargetSomeKeys(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--repl-backlog-size", "64kb")
-	m.fill()
+	tag := 0
+	for slot.OfString(strconv.Itoa(tag)) != 9 { // the copy stays in this slot, so it forwards all writes to slot 0
+		tag++
+	}
+	const fill = "for i = 1, 5000 do redis.call('SET', KEYS[1]..i, string.rep('v', 200)) end return 1"
+	require.Equal(t, "1", m.source.try("EVAL", fill, 1, "{"+strconv.Itoa(tag)+"}"))
 	m.fillShard(m.target, "t", 1000)
 	m.target.must("CONFIG SET maxmemory-policy allkeys-lru maxmemory " + strconv.Itoa(m.target.number("used_memory")))
 	m.stage()
-	for i := 0; i < 10000 && m.source.lastJob("state") != "failed"; i++ {
-		m.source.try("SETRANGE", inSlot0("grown"+strconv.Itoa(i)), 0, string(make([]byte, 50000)))
+	m.source.eventually(patience, "has copied slot 0", func() bool { done, _ := strconv.Atoi(m.source.lastJob("keys_done")); return done > 3 })
+	for i := 0; i < 100 && m.source.lastJob("state") != "failed"; i++ {
+		m.repeat(20, "call('SET', k..'grown"+strconv.Itoa(i)+"-'..i, string.rep('v', 50000))")
 	}
+	m.source.awaitJob("failed")
 	require.Contains(t, m.source.lastJob("message"), "OOM")
 	require.Less(t, m.target.number("evicted_keys"), 850)
 }

@@ -74,20 +74,20 @@ func TestFailedLoadLeavesTheClusterAsItWas(t *testing.T) {
 	g, dir, undoDir := newGrid(t, 3, "--repl-backlog-size", "64kb"), t.TempDir(), t.TempDir()
 	g.formOurs(0)
 	door, source := g.nodes[0].addr(), startPeer(t, proc.Redis(t))
-	require.Equal(t, "1", source.try("EVAL", "for i = 1, 3000 do redis.call('SET', 'big'..i, string.rep('v', 10000)) end return 1", 0))
-	g.writeKeys("big", 3000, 10000)
+	require.Equal(t, "1", source.try("EVAL", "for i = 1, 1200 do redis.call('SET', 'big'..i, string.rep('v', 10000)) end return 1", 0))
+	g.writeKeys("big", 1200, 10000)
 	g.run(binary, "cluster", "backup", door, dir)
 
-	limit := g.nodes[0].number("used_memory") - 4<<20
-	g.configure("CONFIG SET maxmemory " + strconv.Itoa(limit+6<<20))
+	limit := g.nodes[0].number("used_memory") - 2<<20
+	g.configure("CONFIG SET maxmemory " + strconv.Itoa(limit+3<<20))
 	for _, mode := range []string{"--flush", "--replace"} { // the keys that the load removes make room for it
 		g.run(binary, "cluster", "restore", door, dir, mode, "--dry-run")
 	}
 	g.run(binary, "cluster", "import", door, "--from", source.addr(), "--flush", "--dry-run")
 
 	g.configure("FLUSHALL")
-	g.writeKeys("big", 100, 1)
-	g.writeKeys("own", 100, 1)
+	g.writeKeys("big", 20, 1)
+	g.writeKeys("own", 20, 1)
 	require.Equal(t, "lib", g.nodes[1].try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
 	g.configure("CONFIG SET maxmemory " + strconv.Itoa(limit))
 	before := contentsOf(t, g.nodes...)
