@@ -137,7 +137,7 @@ func (s *stateFile) save(c *core.Save) error {
 			err = s.appendInstead(before, err)
 		}
 	} else {
-		err = s.append(c.Records, !c.Lazy)
+		err = s.append(s.log.Append(nil, c.Records...), !c.Lazy)
 	}
 	if err != nil {
 		return fmt.Errorf("cluster configuration file %s: %w", s.path, err)
@@ -146,8 +146,7 @@ func (s *stateFile) save(c *core.Save) error {
 	return nil
 }
 
-func (s *stateFile) append(recs []topology.Record, durably bool) error {
-	b := s.log.Append(nil, recs...)
+func (s *stateFile) append(b []byte, durably bool) error {
 	if _, err := s.f.WriteAt(b, s.size); err != nil {
 		return err
 	}

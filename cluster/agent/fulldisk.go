@@ -13,7 +13,7 @@ func diskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// appendInstead replaces a rewrite that failed with cause for lack of space. It durably appends the difference
+// appendInstead replaces a rewrite that failed with cause for lack of space. It atomically appends the difference
 // from the records in before, which the file holds, and so uses the space that is reserved behind the file.
 // It returns cause if the file has no generation to append to.
 func (s *stateFile) appendInstead(before []topology.Record, cause error) error {
@@ -43,7 +43,7 @@ func (s *stateFile) appendInstead(before []topology.Record, cause error) error {
 			return err
 		}
 	}
-	if err := s.append(changes, true); err != nil {
+	if err := s.appendAtomically(changes); err != nil {
 		return err
 	}
 	if hasProtocol(before) && !hasProtocol(after) {
@@ -52,11 +52,30 @@ func (s *stateFile) appendInstead(before []topology.Record, cause error) error {
 	return nil
 }
 
-// replaceHeader durably overwrites the first line with the one for records. The line keeps its length and
-// lies within one sector, so the write is atomic.
+// appendAtomically makes either all records durable or, after a power failure, none. The records of a whole
+// state are not ordered so that every prefix is safe.
+func (s *stateFile) appendAtomically(records []topology.Record) error {
+	if len(records) == 0 {
+		return s.sync()
+	}
+	b := s.log.Append(nil, records...)
+	start, first := s.size, b[0]
+	b[0] = topology.Uncommitted
+	if err := s.append(b, true); err != nil {
+		return err
+	}
+	return s.overwrite([]byte{first}, start)
+}
+
+// replaceHeader overwrites the first line with the one for records, which has the same length.
 func (s *stateFile) replaceHeader(records []topology.Record) error {
 	header, _, _ := bytes.Cut(new(topology.Log).Begin(s.gen, records), []byte{'\n'})
-	if _, err := s.f.WriteAt(header, 0); err != nil {
+	return s.overwrite(header, 0)
+}
+
+// overwrite durably replaces bytes of the file. It is atomic if they lie within one sector.
+func (s *stateFile) overwrite(b []byte, offset int64) error {
+	if _, err := s.f.WriteAt(b, offset); err != nil {
 		return err
 	}
 	s.lagging = true

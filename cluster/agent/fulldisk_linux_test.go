@@ -37,3 +37,25 @@ func TestWholeStateIsAppendedWhenTheDiskIsFull(t *testing.T) {
 		require.Contains(t, string(text), fmt.Sprintf(" sextant-cluster %d 1\n", 2-i))
 	}
 }
+
+// A prefix of the whole state could name a new voter set without its registers, or a new identity with the old votes.
+func TestTornWholeStateOnAFullDiskIsDropped(t *testing.T) {
+	path := saved(t, 1)
+	require.NoError(t, os.Symlink("/dev/full", path+".new"))
+	s, old, err := openState(path, true)
+	require.NoError(t, err)
+	var unsynced []byte
+	s.wrote = func(int, bool) {
+		unsynced, err = os.ReadFile(path)
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.save(&core.Save{All: true, Records: []topology.Record{{Key: "self", Value: "other"}, {Key: "voter", Value: "v"}}}))
+	s.close()
+	require.Greater(t, len(unsynced), old.Keep)
+	for cut := old.Keep; cut <= len(unsynced); cut++ {
+		loaded, err := topology.Decode(unsynced[:cut], true)
+		require.NoError(t, err)
+		require.Equal(t, old.Records, loaded.Records, "cut at %d", cut)
+		require.Equal(t, old.Keep, loaded.Keep)
+	}
+}

@@ -32,6 +32,7 @@ import (
 //
 //	damage                                     verdict
 //	last line has no \n or a bad checksum      torn tail: dropped, Repaired says where
+//	a line starts with Uncommitted             dropped with all lines after it
 //	a bad line with good lines after it        refused: the middle is corrupt
 //	empty file, no data beside it              fresh start (as when the first write was cut off)
 //	empty file, but data present               refused: a new identity would orphan the data
@@ -49,6 +50,10 @@ const (
 	ProtocolKey = "protocol"
 	AddressKey  = "addr" // followed by a dot and a node id
 )
+
+// Uncommitted replaces the first byte of an append that must be atomic, until the append is durable. It differs
+// from every hex digit in at least two bits.
+const Uncommitted = '^'
 
 // checksum covers a line's sequence number, key and, unless it is an address, value.
 func checksum(body []byte) uint32 {
@@ -161,7 +166,9 @@ func Decode(file []byte, dataPresent bool) (*Loaded, error) {
 			return nil, &RefusedError{line, off, fmt.Sprintf("record %d follows record %d: lines are missing", seq, int64(out.Log.next)-1)}
 		}
 		if why != "" {
-			if goodLineAfter(file[off:]) {
+			if file[off] == Uncommitted {
+				why = "the append was not committed"
+			} else if goodLineAfter(file[off:]) {
 				return nil, &RefusedError{line, off, why + ", and valid records follow: the middle is corrupt"}
 			}
 			if line <= 2 && end < 0 && !dataPresent {
