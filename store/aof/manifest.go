@@ -33,6 +33,7 @@ type Manifest struct {
 	Incr    []File
 
 	baseSeq, incrSeq int64 // the highest given so far
+	lateHistory      bool  // the parsed text has a history file after an incremental one; no server writes that
 }
 
 // maxLine is the longest line of a manifest with its end, as in Redis.
@@ -129,6 +130,7 @@ func (m *Manifest) add(f File) error {
 		m.Base, m.baseSeq = &f, f.Seq
 	case History:
 		m.History = append(m.History, f)
+		m.lateHistory = len(m.Incr) > 0
 	case Incr:
 		if f.Seq <= m.incrSeq {
 			return errOrder
@@ -145,8 +147,8 @@ func (m *Manifest) add(f File) error {
 func (m *Manifest) CheckHistory() error {
 	incremental := func(f File) bool { return strings.HasSuffix(f.Name, ".incr.aof") }
 	rewritten := slices.ContainsFunc(m.History, func(f File) bool { return !incremental(f) })
-	for _, f := range m.History {
-		if incremental(f) && (!rewritten || len(m.Incr) > 0 && f.Seq > m.Incr[0].Seq) {
+	for _, f := range slices.Backward(m.History) {
+		if incremental(f) && (!rewritten || m.lateHistory) {
 			return &ManifestError{Err: fmt.Errorf("%s has type h, but no rewrite has replaced it: "+
 				"change the type to i to load the file, or delete the line", f.Name)}
 		}
@@ -185,6 +187,7 @@ func (m *Manifest) Files() []File {
 // clone is a copy to change.
 func (m *Manifest) clone() *Manifest {
 	c := *m
+	c.lateHistory = false
 	if m.Base != nil {
 		base := *m.Base
 		c.Base = &base
@@ -198,6 +201,9 @@ func (m *Manifest) clone() *Manifest {
 func (m *Manifest) addIncr(prefix string) File {
 	m.incrSeq++
 	f := File{Name: fmt.Sprintf("%s.%d.incr.aof", prefix, m.incrSeq), Seq: m.incrSeq, Type: Incr}
+	if slices.ContainsFunc(m.History, func(h File) bool { return h.Name == f.Name }) {
+		return m.addIncr(prefix) // DropHistory would delete the file
+	}
 	m.Incr = append(m.Incr, f)
 	return f
 }

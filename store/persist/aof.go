@@ -78,6 +78,8 @@ type AOF struct {
 	failed  atomic.Pointer[error]
 	sleep   atomic.Int64 // DEBUG AOF-FLUSH-SLEEP, ns
 
+	loadedEnd atomic.Pointer[fileEnd] // of the last file with data that Load has read; nil if its position is unknown
+
 	// dirMu guards dir and its files' names; held while files are renamed, so never with a.mu wanted
 	// under it. Order: dirMu → stripes → mu.
 	dirMu sync.Mutex

@@ -425,7 +425,7 @@ func TestAOFPowerCut(t *testing.T) {
 		have := map[string]string{}
 		for life := range 3 {
 			w := newWorld(t, d, func(st *AOFSettings) {
-				st.RDBPreamble = seed%2 == 0
+				st.RDBPreamble, st.RecordChecksums = seed%2 == 0, seed%4 < 2 != (life == 1)
 				if !always {
 					st.Fsync = FsyncNo
 				}

@@ -299,3 +299,76 @@ func TestFlushNoticesAFullSync(t *testing.T) {
 		require.True(t, w.aof.Waiting())
 	}
 }
+
+// A rewrite with the AOF off leaves no incremental file, so the next start numbers them from 1 again.
+func TestHistoryWithHigherNumbersLoads(t *testing.T) {
+	keep := func(st *AOFSettings) { st.KeepHistory = true }
+	w := checkedWorld(t, disktest.New(), keep)
+	for _, on := range []bool{true, true, false} {
+		if !on {
+			w.aof.Disable()
+		}
+		_, err := w.aof.Rewrite(false)
+		require.NoError(t, err)
+		w.rewritten()
+	}
+	for _, change := range []func(*AOFSettings){keep, checked} { // the second start deletes the history
+		w = checkedWorld(t, w.disk.Kill(), change)
+		w.commit("k", "v")
+	}
+	require.Equal(t, map[string]string{"k": "v"}, checkedWorld(t, w.disk.Kill()).state())
+
+	const manifest = "file a.1.base.rdb seq 1 type h\nfile a.2.base.rdb seq 2 type b\n"
+	for lines, good := range map[string]bool{
+		"file a.2.incr.aof seq 2 type h\nfile a.1.incr.aof seq 1 type i\n": true, // as Redis and the releases write it
+		"file a.1.incr.aof seq 1 type i\nfile a.2.incr.aof seq 2 type h\n": false,
+	} {
+		m, err := aof.ParseManifest([]byte(manifest + lines))
+		require.NoError(t, err)
+		require.Equal(t, good, m.CheckHistory() == nil, lines)
+	}
+}
+
+// Only the last file may end in a torn write, so a checksum line that follows the last fsync needs another.
+func TestLateChecksumIsSyncedBeforeTheNextFile(t *testing.T) {
+	w := checkedWorld(t, disktest.New())
+	w.commit("first", "1")
+	w.change(func(st *AOFSettings) {
+		st.Fsync, st.Pace = FsyncEverySec, Pace{Micros: func() int64 { return 3600e6 }} // the rewrite does not end
+	})
+	w.disk.SetSpace(len(recordOf("SET", "k", "v")))
+	w.disk.Fail("truncate", syscall.EIO) // the record stays, without its checksum line
+	w.commit("k", "v")
+	w.await(func() bool { return w.synced.Load() == w.journal.Total() })
+	w.disk.SetSpace(-1)
+	require.NoError(t, w.aof.Flush(true))
+	_, err := w.aof.Rewrite(false)
+	require.NoError(t, err)
+	w.await(func() bool { _, cut := w.source.Busy(); return cut })
+	w.commit("next", "1")
+	require.NoError(t, w.aof.Flush(true))
+	require.Equal(t, w.state(), checkedWorld(t, w.disk.PowerCut(func(n int) int { return n / 4 })).state())
+}
+
+// Truncating one file of several would replay the later files on top of a hole.
+func TestMismatchAdviceCoversLaterFiles(t *testing.T) {
+	d := sampleAOF(t, 0)
+	w := newWorld(t, disktest.New(), checked)
+	for path, later := range map[string]bool{firstIncr: false, "/d/aofdir/a.aof.1.base.aof": true} {
+		_, _, err := replayed(w, withFile(d, path, bytes.Replace(d.Content(path), []byte("\r\n0\r\n"), []byte("\r\n1\r\n"), 1)))
+		require.ErrorContains(t, err, "checksum mismatch")
+		require.Equal(t, later, strings.Contains(err.Error(), "later files"), err)
+	}
+}
+
+// Release 0.2.0 wrote no anchors.
+func TestPeekPositionOfALoadedFileWithoutAnchors(t *testing.T) {
+	w := checkedWorld(t, disktest.New())
+	require.NoError(t, w.aof.Close())
+	record := recordOf("SET", "k", strings.Repeat("v", 17<<20))
+	w.disk.Put(firstIncr, []byte("#REPL:first:5\r\n"+record))
+	w = checkedWorld(t, w.disk, func(st *AOFSettings) { st.KeyAtStart = true })
+	at, err := w.aof.PeekPosition()
+	require.NoError(t, err)
+	require.Equal(t, &rdb.Replication{ID: "first", Offset: int64(5 + len(record))}, at)
+}

@@ -100,6 +100,9 @@ func (a *AOF) Load(ctx context.Context, loader *Loader, o AOFLoad) (got AOFLoadR
 			loader.empty(a.o.Now().UnixMilli())
 			return got, err
 		}
+		if sizes[i] > 0 {
+			a.rememberEnd(a.dir.Path(f.Name), got.Replication)
+		}
 		loader.passed(sizes[i])
 		got.Files++
 	}
@@ -231,7 +234,7 @@ func (l *aofFile) commands(ctx context.Context, r *aof.Reader) error {
 			if p := r.Position(); p.ID != "" {
 				l.got.Replication = &rdb.Replication{ID: p.ID, Offset: p.Offset}
 			}
-			return l.end(b.Err, at, b.ErrAt)
+			return l.end(b, at)
 		}
 		if at-reported >= progressBytes {
 			reported = at
@@ -271,24 +274,21 @@ func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 	return l.o.Base.Pace.Wait(ctx)
 }
 
-// end is the load's end: behind offset at there is nothing, or, at offset errAt, no whole record.
-func (l *aofFile) end(err error, at, errAt int64) error {
-	if bad := l.verify(err); bad != nil {
-		return bad
+// end finishes the load after the last batch b, whose last whole record ends at offset at.
+func (l *aofFile) end(b *aof.Batch, at int64) error {
+	if err := l.stopError(b); err != nil {
+		return err
 	}
+	err := b.Err
 	if errors.Is(err, io.EOF) {
 		if l.multi < 0 {
 			return nil
 		}
 		err = &aof.FormatError{Offset: l.multi, Reason: "MULTI without EXEC", Err: aof.ErrTruncated}
 	}
-	truncated := errors.Is(err, aof.ErrTruncated)
-	if !truncated && !(errors.Is(err, aof.ErrFormat) && l.zeroTail(errAt)) {
-		return l.unreadable(err)
-	}
 	if l.multi >= 0 {
 		at = l.multi
-		if truncated {
+		if errors.Is(err, aof.ErrTruncated) {
 			l.a.o.Listener(AOFRevertedMulti{Name: l.f.Name})
 		}
 	}

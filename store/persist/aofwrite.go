@@ -245,19 +245,18 @@ func (s *session) nextRotation() *rotation {
 
 // rotate makes the current file durable and switches to the next one.
 func (s *session) rotate(t *rotation) error {
+	s.awaitSync()
 	if !t.covered {
 		if err := s.writeTrailer(); err != nil {
 			return err
 		}
-	}
-	s.awaitSync()
-	if !s.clean() {
-		if !t.covered {
-			if err := s.log.Sync(); err != nil {
-				s.markSuspect()
-				return err
-			}
+		// Also if the session is clean, because a checksum line can follow the last fsync.
+		if err := s.log.Sync(); err != nil {
+			s.markSuspect()
+			return err
 		}
+	}
+	if !s.clean() {
 		s.markSynced(s.at)
 	}
 	_ = s.log.Close() // it is on disk, or of no use

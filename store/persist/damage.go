@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -85,26 +86,24 @@ func (l *aofFile) source() aof.Source {
 	return aof.Source{FS: l.a.o.FS, Path: l.a.dir.Path(l.f.Name), Size: l.size}
 }
 
-// verify runs when the reader has stopped with readErr. It returns an error if the checksums show damage.
-func (l *aofFile) verify(readErr error) error {
-	err := readErr
-	var mismatch *aof.ChecksumError
-	if errors.Is(readErr, io.EOF) || errors.Is(readErr, aof.ErrTruncated) {
-		err = l.reader.CheckGaps(l.source())
-	} else if errors.Is(readErr, aof.ErrFormat) {
-		if !l.zeroTail(l.reader.Offset()) {
-			return nil // the format error is more precise
+// stopError judges why the reader has stopped in b. It returns nil at the end of the file and at a torn write.
+func (l *aofFile) stopError(b *aof.Batch) error {
+	err := b.Err
+	if errors.Is(err, io.EOF) || errors.Is(err, aof.ErrTruncated) || errors.Is(err, aof.ErrFormat) && l.zeroTail(b.ErrAt) {
+		if err = l.reader.CheckGaps(l.source()); err == nil {
+			return nil
 		}
-		err = l.reader.CheckGaps(l.source())
 	}
-	switch {
-	case errors.As(err, &mismatch):
-		return damaged(fmt.Errorf("%w %s: %w. Make a backup of the file. Then truncate it to %d bytes to drop the rest, "+
-			"or delete its #CRCKEY lines if you edited it on purpose", aof.ErrFormat, l.f.Name, mismatch, mismatch.From))
-	case err != nil:
+	var mismatch *aof.ChecksumError
+	if !errors.As(err, &mismatch) {
 		return l.unreadable(err)
 	}
-	return nil
+	later := ""
+	if !l.last {
+		later = " and all later files of the manifest to 0 bytes"
+	}
+	return damaged(fmt.Errorf("%w %s: %w. Make a backup of the AOF. Then truncate this file to %d bytes%s to drop the rest, "+
+		"or delete its #CRCKEY lines if you edited it on purpose", aof.ErrFormat, l.f.Name, mismatch, mismatch.From, later))
 }
 
 // refused is called when the record at offset, in batch b, cannot be executed. It reads on to the checksum
@@ -116,11 +115,5 @@ func (l *aofFile) refused(ctx context.Context, err error, offset int64, b *aof.B
 	if b.Err == nil || !b.Checked {
 		return err
 	}
-	if bad := l.verify(b.Err); bad != nil {
-		return bad
-	}
-	if errors.Is(b.Err, aof.ErrFormat) {
-		return l.unreadable(b.Err)
-	}
-	return err
+	return cmp.Or(l.stopError(b), err)
 }

@@ -24,7 +24,7 @@ func (a *AOF) PeekPosition() (*rdb.Replication, error) {
 		at, err := peekFile(a.o.FS, path)
 		switch {
 		case errors.Is(err, aof.ErrNoAnchor):
-			return nil, nil
+			return a.rememberedEnd(path), nil
 		case err != nil:
 			return nil, peekError(path, err)
 		case at != nil:
@@ -32,6 +32,30 @@ func (a *AOF) PeekPosition() (*rdb.Replication, error) {
 		}
 	}
 	return nil, nil
+}
+
+// fileEnd is the position at the end of a file, for as long as the file keeps its size. It stands in for the
+// anchors that a file lacks if it was written without checksums.
+type fileEnd struct {
+	path string
+	size int64
+	at   rdb.Replication
+}
+
+func (a *AOF) rememberEnd(path string, at *rdb.Replication) {
+	var end *fileEnd
+	if size, err := a.o.FS.Size(path); err == nil && at != nil {
+		end = &fileEnd{path, size, *at}
+	}
+	a.loadedEnd.Store(end)
+}
+
+func (a *AOF) rememberedEnd(path string) *rdb.Replication {
+	end := a.loadedEnd.Load()
+	if size, err := a.o.FS.Size(path); err != nil || end == nil || end.path != path || end.size != size {
+		return nil
+	}
+	return new(end.at)
 }
 
 // PeekPosition returns the replication position in the header of the RDB file at path. The position is nil if
