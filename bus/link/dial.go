@@ -158,6 +158,7 @@ func (t *target) giveUp() {
 	if nd := t.net.mu.nodes[t.want.ID]; nd != nil && nd.pubbox != nil {
 		t.net.dropBox(nd.pubbox, nd.id, errUnreachable)
 		nd.pubbox = nil
+		t.net.releaseLocked(nd)
 	}
 }
 

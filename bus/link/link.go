@@ -154,6 +154,9 @@ type Options struct {
 	Owner   Owner
 	// Events takes what a log wants to know; nil drops it. It is called on any goroutine and must not block.
 	Events func(Event)
+	// Locate returns the addresses of a reachable member, or nil. It lets published messages reach members that SetPeers does not
+	// name. It may be nil. It is called under the Net's lock, and must not block.
+	Locate func(bus.NodeID) []string
 	Seed   uint64 // of the jitter
 	// Dial opens connections; nil dials TCP. LocalAddr is the source address of that, or empty.
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
@@ -202,6 +205,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Events == nil {
 		o.Events = func(Event) {}
+	}
+	if o.Locate == nil {
+		o.Locate = func(bus.NodeID) []string { return nil }
 	}
 	if o.Dial == nil {
 		d := net.Dialer{KeepAlive: o.DeadAfter}
@@ -434,7 +440,7 @@ func (n *Net) SetPeers(targets []Target) {
 	}
 	var old []*conn
 	for key, t := range n.mu.targets {
-		if wanted[key] {
+		if wanted[key] || t.purpose == ForPubSub && n.opts.Locate(t.want.ID) != nil {
 			continue
 		}
 		t.cancel()
@@ -444,7 +450,10 @@ func (n *Net) SetPeers(targets []Target) {
 		if ids[id] {
 			continue
 		}
-		for _, c := range nd.conns {
+		for p, c := range nd.conns {
+			if n.mu.targets[Target{ID: id}.key(Purpose(p))] != nil { // a pub/sub connection that Locate has kept
+				continue
+			}
 			// A MEET address that is still wanted keeps the connection it led to.
 			if c != nil && c.peer.Dialed && !wanted[Target{Addrs: []string{c.peer.Target}}.key(ForControl)] {
 				old = append(old, c)
@@ -520,17 +529,16 @@ func (n *Net) Send(to bus.NodeID, ch Channel, frame []byte) bool {
 }
 
 // boxFor returns the queue that takes a channel's frames for a node, or nil.
-func (n *Net) boxFor(to bus.NodeID, ch Channel) (box *outbox) {
+func (n *Net) boxFor(to bus.NodeID, ch Channel) *outbox {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if nd := n.mu.nodes[to]; nd != nil {
-		if c := nd.conns[ch.purpose()]; c != nil {
-			box = c.box
-		} else if ch == PubSub && nd.conns[ForControl] != nil {
-			box = n.pubboxLocked(nd)
-		}
+	if nd := n.mu.nodes[to]; nd != nil && nd.conns[ch.purpose()] != nil {
+		return nd.conns[ch.purpose()].box
 	}
-	return box
+	if ch == PubSub {
+		return n.pubboxLocked(to)
+	}
+	return nil
 }
 
 func (n *Net) queue(box *outbox, ch Channel, frame []byte) bool {
@@ -561,17 +569,26 @@ func (n *Net) SendAddr(addr string, ch Channel, frame []byte) bool {
 }
 
 // pubboxLocked makes the queue of a pub/sub connection that does not stand yet, and has it dialed where the control
-// connection would be. Without such an address there is none (nil).
-func (n *Net) pubboxLocked(nd *node) *outbox {
-	control := n.mu.targets[Target{ID: nd.id}.key(ForControl)]
-	if control == nil {
-		return nil
-	}
-	if nd.pubbox != nil {
+// connection is, or else where Locate says. It returns nil if the node is unreachable.
+func (n *Net) pubboxLocked(id bus.NodeID) *outbox {
+	nd := n.mu.nodes[id]
+	if nd != nil && nd.pubbox != nil {
 		return nd.pubbox
 	}
+	t := Target{ID: id}
+	if control := n.mu.targets[t.key(ForControl)]; control == nil {
+		t.Addrs = n.opts.Locate(id)
+	} else if nd != nil && nd.conns[ForControl] != nil {
+		t.Addrs = control.addresses()
+	}
+	if len(t.Addrs) == 0 || n.closed.Load() {
+		return nil
+	}
+	if nd == nil {
+		nd = &node{id: id}
+		n.mu.nodes[id] = nd
+	}
 	nd.pubbox = newOutbox(&n.budget)
-	t := Target{ID: nd.id, Addrs: control.addresses()}
 	key := t.key(ForPubSub)
 	n.wantLocked(key, t, ForPubSub)
 	n.mu.targets[key].poke()
@@ -740,11 +757,9 @@ func (n *Net) leave(nd *node) {
 	n.mu.Unlock()
 }
 
+// releaseLocked forgets a node that has nothing left. Queued messages wait for the end of their dial; see giveUp.
 func (n *Net) releaseLocked(nd *node) {
-	if nd.users == 0 && nd.conns == [numPurposes]*conn{} {
-		if nd.pubbox != nil {
-			n.dropBox(nd.pubbox, nd.id, errUnreachable)
-		}
+	if nd.users == 0 && nd.conns == [numPurposes]*conn{} && nd.pubbox == nil {
 		delete(n.mu.nodes, nd.id)
 	}
 }

@@ -49,6 +49,7 @@ func (n *Node) openBus(v *Values) error {
 		Self:             link.Identity{ID: view.Self, Cluster: view.Cluster},
 		Owner:            w,
 		Events:           n.linkEvent,
+		Locate:           n.locate,
 		Seed:             randomUint64(),
 		HandshakeTimeout: min(3*time.Second, max(nodeTimeout(v), time.Second)),
 		LocalAddr:        v.BindSourceAddr,

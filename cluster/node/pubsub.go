@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -55,10 +56,26 @@ func (n *Node) deliver(name, payload []byte, sharded bool) {
 func (n *Node) peers(sharded bool, f func(bus.NodeID)) {
 	v := n.agent.View()
 	for i := range v.Nodes {
-		if p := &v.Nodes[i]; i != v.Me && p.Linked && (!sharded || p.Shard == v.Shard) {
+		if p := &v.Nodes[i]; i != v.Me && mayReceive(p) && (!sharded || p.Shard == v.Shard) {
 			f(p.ID)
 		}
 	}
+}
+
+// mayReceive includes a healthy node whose link seems to be down: the view may be late, and a real loss must be logged.
+func mayReceive(p *topology.Node) bool {
+	return p.Linked || p.Health == topology.Online && !p.Handshake && !p.NoAddr
+}
+
+// locate implements link.Options.Locate. In a large cluster, most nodes have no control connection with this one.
+func (n *Node) locate(id bus.NodeID) []string {
+	v := n.agent.View()
+	i, member := v.Find(id)
+	if !member || !v.Nodes[i].Linked {
+		return nil
+	}
+	p := &v.Nodes[i]
+	return busTarget(core.Peer{ID: id, IP: p.IP, Host: p.Host, CPort: p.CPort}).Addrs
 }
 
 // heard takes what came over a pub/sub connection. Nobody of another cluster is listened to.
