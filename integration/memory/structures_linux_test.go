@@ -65,7 +65,7 @@ var structures = []structure{
 		n.dial().send("XREAD BLOCK 0 STREAMS " + words("stream:%d:%d", step, 1000) + strings.Repeat(" 5", 1000))
 		n.await("blocked_clients", 2*(step+1))
 	}},
-	{"pending entries", "mem_collection_headers", func(n *node, step int) {
+	{"pending entries", "mem_stream_pending", func(n *node, step int) {
 		key, c := fmt.Sprint("stream:", step/4), n.dial()
 		c.send("MULTI", "XGROUP CREATE "+key+" a $ MKSTREAM", "XGROUP CREATE "+key+" b $")
 		for range 2500 {

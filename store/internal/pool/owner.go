@@ -16,7 +16,8 @@ const (
 	headerBytes = int(unsafe.Sizeof(Block{}))
 
 	genBits    = 26
-	lenBits    = 36
+	lenBits    = 35
+	flagTagged = 1 << 61
 	flagPooled = 1 << 62
 	flagLive   = 1 << 63
 )
@@ -123,9 +124,24 @@ func (o *Owner) Store(data []byte) *Block {
 
 // Move replaces b by a copy that is not shared.
 func (o *Owner) Move(b *Block) *Block {
-	to := o.Store(b.Bytes())
+	to := o.copyOf(b)
 	o.Free(b)
 	return to
+}
+
+func (o *Owner) copyOf(b *Block) *Block {
+	to := o.Store(b.Bytes())
+	if b.word&flagTagged != 0 {
+		o.Tag(to)
+	}
+	return to
+}
+
+// Tag makes a new block, and the copies that replace it, count towards Pool.TaggedBytes.
+func (o *Owner) Tag(b *Block) {
+	if b.word |= flagTagged; b.pooled() {
+		o.pool.tagged.Add(b.Size())
+	}
 }
 
 // Take transfers b from another owner. REQUIRES: both are attached to the same pool, and neither was ever cloned.

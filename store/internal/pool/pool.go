@@ -29,9 +29,10 @@ type Pool struct {
 	// Poison makes the pool overwrite freed blocks, so that tests notice a use after free. Set it before the first allocation.
 	Poison bool
 
-	arena *arena.Arena
-	heap  *arena.Shared
-	moves atomic.Int64
+	arena  *arena.Arena
+	heap   *arena.Shared
+	moves  atomic.Int64
+	tagged atomic.Int64 // see TaggedBytes
 
 	loans    loans
 	retained atomic.Int64 // see Retained
@@ -78,6 +79,9 @@ func (p *Pool) Stats() arena.Stats {
 	return s
 }
 
+// TaggedBytes is the size of the pooled blocks that were passed to Owner.Tag.
+func (p *Pool) TaggedBytes() int64 { return p.tagged.Load() }
+
 // Recoverable is about how many bytes compaction can return to the arena.
 func (p *Pool) Recoverable() int64 { return p.heap.Recoverable() }
 
@@ -86,6 +90,9 @@ func (p *Pool) Trim() { p.heap.Trim() }
 
 func (p *Pool) free(b *Block) {
 	n := b.Len()
+	if b.word&flagTagged != 0 {
+		p.tagged.Add(-b.Size())
+	}
 	b.kill(p.Poison)
 	p.heap.Free(unsafe.Pointer(b), headerBytes+n)
 }

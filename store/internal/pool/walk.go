@@ -48,7 +48,7 @@ func (v *Visitor) Visit(b *Block) *Block {
 		return nil
 	case v.action == copyBorrowed:
 		o.bytes -= b.Size()
-		return o.Store(b.Bytes())
+		return o.copyOf(b)
 	case b.pooled():
 		if !o.pool.heap.Sparse(unsafe.Pointer(b), headerBytes+b.Len()) {
 			return nil

@@ -31,7 +31,7 @@ func (s *Stream) noteAcked(id ID) {
 	if a.acked.n > s.n/8 { // starting over is now as cheap
 		s.scan = nil
 	} else if _, found := a.acked.seek(id); !found {
-		a.acked.insert(0, id, &a.mem)
+		a.acked.insert(0, id, account{heap: &a.mem})
 	}
 }
 
@@ -62,7 +62,7 @@ func (s *Stream) TrimAcked(t *Trim) []ID {
 			break
 		}
 		for a.acked.n > 0 && a.acked.first().Compare(sel.seen) <= 0 {
-			a.acked.remove(0, place{}, &a.mem)
+			a.acked.remove(0, place{}, account{heap: &a.mem})
 		}
 		if sel.seen.Compare(a.through) > 0 {
 			a.through = sel.seen
@@ -77,7 +77,7 @@ func (s *Stream) TrimAcked(t *Trim) []ID {
 // nextToScan returns the first node with an entry that may not be pending, or nil.
 func (s *Stream) nextToScan() *node {
 	a := s.scan
-	for ; a.acked.n > 0; a.acked.remove(0, place{}, &a.mem) {
+	for ; a.acked.n > 0; a.acked.remove(0, place{}, account{heap: &a.mem}) {
 		if it := s.Range(a.acked.first(), a.acked.first(), false); it.Next() {
 			return s.nodes.at(it.place)
 		}

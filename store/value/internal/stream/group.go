@@ -119,14 +119,15 @@ func (g *Group) RemoveConsumer(o Owner) int {
 	for _, p := range c.pel.pages {
 		for _, id := range p.items {
 			at, _ := g.pel.seek(id)
-			g.pel.remove(g.gen, at, &g.s.mem)
+			g.pel.remove(g.gen, at, g.s.inBlocks())
 			g.s.noteAcked(id)
 			g.redelivery.remove(g.s, id)
 		}
 	}
 	i, _ := g.find([]byte(c.Name))
 	g.order = slices.Delete(g.order, i, i+1)
-	g.s.mem -= c.headBytes() + c.pel.bytes() + g.tableBytes()
+	g.s.mem -= c.headBytes() + g.tableBytes()
+	c.pel.release(g.s.inBlocks())
 	g.slots[o], g.free = nil, append(g.free, o)
 	g.s.mem += g.tableBytes()
 	return c.pel.n
@@ -147,7 +148,7 @@ func (g *Group) Put(p Pending) {
 	if g.redelivery != nil {
 		g.redelivery.enqueue(g.s, p.ID, rankOf(p))
 	}
-	mem := &g.s.mem
+	mem := g.s.inBlocks()
 	at, ok := g.pel.seek(p.ID)
 	if !ok {
 		g.pel.insert(g.gen, p, mem)
@@ -167,7 +168,7 @@ func (g *Group) disown(o Owner, id ID) {
 	}
 	c := g.EditConsumer(o)
 	at, _ := c.pel.seek(id)
-	c.pel.remove(g.gen, at, &g.s.mem)
+	c.pel.remove(g.gen, at, g.s.inBlocks())
 }
 
 // Ack makes an entry no longer pending and reports whether it was.
@@ -175,7 +176,7 @@ func (g *Group) Ack(id ID) bool {
 	at, ok := g.pel.seek(id)
 	if ok {
 		g.disown(g.pel.at(at).Owner, id)
-		g.pel.remove(g.gen, at, &g.s.mem)
+		g.pel.remove(g.gen, at, g.s.inBlocks())
 		g.s.noteAcked(id)
 		g.redelivery.remove(g.s, id)
 	}
@@ -188,7 +189,7 @@ func (g *Group) PutUnowned(id ID, time int64, count uint64) bool {
 	if _, ok := g.pel.seek(id); ok {
 		return false
 	}
-	g.pel.insert(g.gen, Pending{id, time, count, NoOwner}, &g.s.mem)
+	g.pel.insert(g.gen, Pending{id, time, count, NoOwner}, g.s.inBlocks())
 	return true
 }
 
@@ -275,6 +276,16 @@ func (g *Group) headBytes() int64 {
 	return int64(unsafe.Sizeof(*g)) + int64(len(g.Name)) + g.tableBytes()
 }
 func (c *Consumer) headBytes() int64 { return int64(unsafe.Sizeof(*c)) + int64(len(c.Name)) }
+
+// release gives up the memory of a group that has been taken out of s. It does not change g, which a clone may still read.
+func (g *Group) release(s *Stream) {
+	s.mem -= g.headBytes() + g.redelivery.bytes()
+	g.pel.release(s.inBlocks())
+	for _, o := range g.order {
+		s.mem -= g.slots[o].headBytes()
+		g.slots[o].pel.release(s.inBlocks())
+	}
+}
 
 func (g *Group) allBytes() int64 {
 	n := g.headBytes() + g.pel.bytes() + g.redelivery.bytes()

@@ -1,25 +1,17 @@
 package stream
 
-import (
-	"slices"
-	"unsafe"
-)
+import "slices"
 
 // item is what an index holds: something with an id.
 type item interface{ key() ID }
 
 // index is a sorted map from ids to items: a row of pages, each a sorted array. Pages are shared
 // between clones; gen, given to what changes, tells which may be changed in place. mem, given
-// too, is the account that follows what the index takes (bytes).
+// too, provides and counts its memory.
 type index[T item] struct {
 	pages  []*page[T] // none is empty
 	n      int
 	shared bool // the array pages belongs to a clone too
-}
-
-type page[T item] struct {
-	gen   uint64
-	items []T
 }
 
 // pageItems is how many items a page has at most. Pages with less than a quarter of that are
@@ -98,58 +90,57 @@ func (x *index[T]) prev(p place) place {
 }
 
 // own makes page k one that may be changed.
-func (x *index[T]) own(gen uint64, k int, mem *int64) *page[T] {
+func (x *index[T]) own(gen uint64, k int, mem account) *page[T] {
 	p := x.pages[k]
 	if p.gen == gen {
 		return p
 	}
 	x.ownRow(mem)
-	c := &page[T]{gen, slices.Clone(p.items)}
-	*mem += c.bytes() - p.bytes()
+	c := newPage(gen, p.items, 0, mem)
+	p.release(mem)
 	x.pages[k] = c
 	return c
 }
 
-func (x *index[T]) ownRow(mem *int64) {
+func (x *index[T]) ownRow(mem account) {
 	if x.shared {
-		*mem -= 8 * int64(cap(x.pages))
+		*mem.heap -= 8 * int64(cap(x.pages))
 		x.pages, x.shared = slices.Clone(x.pages), false
-		*mem += 8 * int64(cap(x.pages))
+		*mem.heap += 8 * int64(cap(x.pages))
 	}
 }
 
 // set replaces the item at a place by one with the same id.
-func (x *index[T]) set(gen uint64, p place, v T, mem *int64) {
+func (x *index[T]) set(gen uint64, p place, v T, mem account) {
 	x.own(gen, p.page, mem).items[p.item] = v
 }
 
 // add is insert for an item that comes last.
-func (x *index[T]) add(gen uint64, v T, mem *int64) {
+func (x *index[T]) add(gen uint64, v T, mem account) {
 	k := len(x.pages)
 	if k == 0 || len(x.pages[k-1].items) >= pageItems {
 		room := 0
 		if k > 0 {
 			room = pageItems
 		}
-		x.insertPage(k, &page[T]{gen, append(make([]T, 0, room), v)}, mem)
+		x.insertPage(k, newPage(gen, []T{v}, room, mem), mem)
 	} else {
 		p := x.own(gen, k-1, mem)
-		was := p.bytes()
+		p.reserve(1, mem)
 		p.items = append(p.items, v)
-		*mem += p.bytes() - was
 	}
 	x.n++
 }
 
-func (x *index[T]) insertPage(k int, p *page[T], mem *int64) {
+func (x *index[T]) insertPage(k int, p *page[T], mem account) {
 	x.ownRow(mem)
-	*mem += p.bytes() - 8*int64(cap(x.pages))
+	*mem.heap -= 8 * int64(cap(x.pages))
 	x.pages = slices.Insert(x.pages, k, p)
-	*mem += 8 * int64(cap(x.pages))
+	*mem.heap += 8 * int64(cap(x.pages))
 }
 
 // insert adds an item whose id is not there.
-func (x *index[T]) insert(gen uint64, v T, mem *int64) {
+func (x *index[T]) insert(gen uint64, v T, mem account) {
 	at, _ := x.seek(v.key())
 	if at.page == len(x.pages) {
 		x.add(gen, v, mem)
@@ -163,26 +154,23 @@ func (x *index[T]) insert(gen uint64, v T, mem *int64) {
 	p := x.own(gen, at.page, mem)
 	if len(p.items) >= pageItems {
 		half := len(p.items) / 2
-		behind := &page[T]{gen, slices.Clone(p.items[half:])}
-		was := p.bytes()
+		behind := newPage(gen, p.items[half:], 0, mem)
 		clear(p.items[half:])
 		p.items = p.items[:half]
-		*mem += p.bytes() - was
 		x.insertPage(at.page+1, behind, mem)
 		if at.item > half {
 			at = place{at.page + 1, at.item - half}
 			p = behind
 		}
 	}
-	was := p.bytes()
+	p.reserve(1, mem)
 	p.items = slices.Insert(p.items, at.item, v)
-	*mem += p.bytes() - was
 	x.n++
 }
 
 // remove takes the item at a place out. What stood behind it stands at that place afterwards,
 // or, at the end of a page, at the start of the next; but see join.
-func (x *index[T]) remove(gen uint64, at place, mem *int64) {
+func (x *index[T]) remove(gen uint64, at place, mem account) {
 	x.n--
 	if len(x.pages[at.page].items) == 1 {
 		x.removePage(at.page, mem)
@@ -195,14 +183,14 @@ func (x *index[T]) remove(gen uint64, at place, mem *int64) {
 	}
 }
 
-func (x *index[T]) removePage(k int, mem *int64) {
+func (x *index[T]) removePage(k int, mem account) {
 	x.ownRow(mem)
-	*mem -= x.pages[k].bytes()
+	x.pages[k].release(mem)
 	if k == 0 {
 		// Trimming at the front: no moving of the whole row for every page. The array is left behind when
 		// the row next grows.
 		x.pages[0] = nil
-		*mem -= 8
+		*mem.heap -= 8
 		x.pages = x.pages[1:]
 		return
 	}
@@ -210,7 +198,7 @@ func (x *index[T]) removePage(k int, mem *int64) {
 }
 
 // join puts a page that has become small and a neighbour into one, if the two are small enough.
-func (x *index[T]) join(gen uint64, k int, mem *int64) {
+func (x *index[T]) join(gen uint64, k int, mem account) {
 	if k+1 == len(x.pages) || k > 0 && len(x.pages[k-1].items) < len(x.pages[k+1].items) {
 		k--
 	}
@@ -218,22 +206,26 @@ func (x *index[T]) join(gen uint64, k int, mem *int64) {
 		return
 	}
 	p := x.own(gen, k, mem)
-	was := p.bytes()
+	p.reserve(len(x.pages[k+1].items), mem)
 	p.items = append(p.items, x.pages[k+1].items...)
-	*mem += p.bytes() - was
 	x.removePage(k+1, mem)
 }
 
-func (p *page[T]) bytes() int64 {
-	var v T
-	return int64(unsafe.Sizeof(*p)) + int64(cap(p.items))*int64(unsafe.Sizeof(v))
+// release gives up all pages of an index that is no longer used. It does not change x, which a clone may still read.
+func (x *index[T]) release(mem account) {
+	*mem.heap -= 8 * int64(cap(x.pages))
+	for _, p := range x.pages {
+		p.release(mem)
+	}
 }
 
-// bytes is what mem should say of the index.
+// bytes is what the index takes, with its blocks.
 func (x *index[T]) bytes() int64 {
 	n := 8 * int64(cap(x.pages))
 	for _, p := range x.pages {
-		n += p.bytes()
+		if n += p.bytes(); p.pooled {
+			n += p.block().Size()
+		}
 	}
 	return n
 }

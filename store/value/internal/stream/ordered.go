@@ -20,15 +20,15 @@ func (m *ordered[V]) get(k ID) (v V, ok bool) {
 
 func (m *ordered[V]) put(s *Stream, k ID, v V) {
 	if at, ok := m.seek(k); ok {
-		m.set(s.gen, at, pair[V]{k, v}, &s.mem)
+		m.set(s.gen, at, pair[V]{k, v}, s.onHeap())
 	} else {
-		m.insert(s.gen, pair[V]{k, v}, &s.mem)
+		m.insert(s.gen, pair[V]{k, v}, s.onHeap())
 	}
 }
 
 func (m *ordered[V]) delete(s *Stream, k ID) {
 	if at, ok := m.seek(k); ok {
-		m.remove(s.gen, at, &s.mem)
+		m.remove(s.gen, at, s.onHeap())
 	}
 }
 

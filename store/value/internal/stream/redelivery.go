@@ -76,9 +76,9 @@ func (g *Group) Release(id ID, deliveries uint64) {
 	p := Pending{ID: id, Count: deliveries, Owner: NoOwner}
 	if at, ok := g.pel.seek(id); ok {
 		g.disown(g.pel.at(at).Owner, id)
-		g.pel.set(g.gen, at, p, &g.s.mem)
+		g.pel.set(g.gen, at, p, g.s.inBlocks())
 	} else {
-		g.pel.insert(g.gen, p, &g.s.mem)
+		g.pel.insert(g.gen, p, g.s.inBlocks())
 	}
 }
 

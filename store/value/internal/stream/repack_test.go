@@ -8,12 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// addresses maps each pointer, slice and string that v reaches to its path. It skips listpacks, which are in the arena.
+// addresses maps each pointer, slice and string that v reaches to its path. It skips blocks, which are in the arena.
 func addresses(v reflect.Value, path string, found map[uintptr]string) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "pack" && name != "owner" {
+			if name := v.Type().Field(i).Name; name != "pack" && name != "owner" && (name != "items" || !v.FieldByName("pooled").Bool()) {
 				addresses(v.Field(i), path+"."+name, found)
 			}
 		}

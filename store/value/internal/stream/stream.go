@@ -18,7 +18,7 @@
 // is a row of pages, each a sorted array of up to pageItems (index.go): two binary searches find a
 // node, adding at the end and trimming at the front touch one page, and the overhead is 9 bytes a
 // node. The same structure holds the pending entries of groups (40 bytes each, in place) and of
-// consumers (16 bytes each), where Redis has two radix trees and an allocation.
+// consumers (16 bytes each), where Redis has two radix trees and an allocation. Their pages are blocks of the pool.
 //
 // # Copies
 //
@@ -58,7 +58,7 @@ type Stream struct {
 	nodes index[*node]
 	n     int        // live entries
 	mem   int64      // bytes on the Go heap
-	owner pool.Owner // of the nodes' listpacks
+	owner pool.Owner // of the nodes' listpacks and the pages of pending entries
 
 	// Last is the highest id ever given out: new ones are above it, and Last is not below the id of
 	// any entry.
@@ -131,7 +131,7 @@ func (s *Stream) AddNode(id ID, pack []byte, c NodeCheck) bool {
 	nd := &node{id: id, pack: append(s.owner.Make(len(pack)), pack...), live: int32(c.Live), dead: int32(c.Dead)}
 	nd.seekHead()
 	s.mem += nodeBytes
-	s.nodes.add(s.gen, nd, &s.mem)
+	s.nodes.add(s.gen, nd, s.onHeap())
 	s.n += c.Live
 	if s.First.IsZero() {
 		s.First = s.edge(false)
@@ -178,7 +178,7 @@ func (s *Stream) own(at place) *node {
 func (s *Stream) replace(at place, pack []byte) *node {
 	c := *s.nodes.at(at)
 	c.pack = pack
-	s.nodes.set(s.gen, at, &c, &s.mem)
+	s.nodes.set(s.gen, at, &c, s.onHeap())
 	return &c
 }
 
@@ -208,7 +208,7 @@ func (s *Stream) Append(id ID, fields [][]byte, l *Limits) {
 	}
 	nd := newNode(&s.owner, id, fields, max(room, entryBytes(fields, total))+listpack.EmptyBytes)
 	s.mem += nodeBytes
-	s.nodes.add(s.gen, nd, &s.mem)
+	s.nodes.add(s.gen, nd, s.onHeap())
 	s.appended(id)
 }
 
@@ -267,7 +267,7 @@ func (s *Stream) drop(at place) {
 	s.n -= int(nd.live)
 	s.mem -= nodeBytes
 	s.owner.Free(pool.Of(nd.pack))
-	s.nodes.remove(s.gen, at, &s.mem)
+	s.nodes.remove(s.gen, at, s.onHeap())
 }
 
 func (s *Stream) refirst() {
@@ -460,7 +460,7 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 	i, ok := s.findGroup(name)
 	if ok {
 		s.ownGroups()
-		s.mem -= s.groups[i].allBytes()
+		s.groups[i].release(s)
 		if s.groups[i].pel.n > 0 {
 			s.scan = nil
 		}

@@ -303,10 +303,10 @@ func TestIndex(t *testing.T) {
 			i, has := slices.BinarySearchFunc(want, id, ID.Compare)
 			require.Equal(t, has, ok)
 			if add := r.IntN(10) < []int{9, 5, 1}[phase%3]; add && !ok {
-				x.insert(1, id, &mem)
+				x.insert(1, id, account{heap: &mem})
 				want = slices.Insert(want, i, id)
 			} else if ok && !add {
-				x.remove(1, at, &mem)
+				x.remove(1, at, account{heap: &mem})
 				want = slices.Delete(want, i, i+1)
 			}
 		}

@@ -6,6 +6,9 @@ const (
 	slackShare     = 16
 )
 
+// PendingEntryBytes is the part of the arena that holds the pending entries of streams, which are the only tagged blocks.
+func (s *Store) PendingEntryBytes() int64 { return s.pool.TaggedBytes() }
+
 // ExcessSlackBytes estimates the unused space in slabs that compaction cannot return, beyond the ordinary overhead. It is
 // significant when little data of many sizes is spread over many stripes. UsedBytes does not include it.
 func (s *Store) ExcessSlackBytes() int64 {
