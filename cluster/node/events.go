@@ -69,12 +69,8 @@ func eventFields(component, event string) []zap.Field {
 func (n *Node) persistEvent(e persist.Event) {
 	level := [...]zapcore.Level{persist.Debug: logging.Debug, persist.Notice: logging.Notice, persist.Warning: logging.Warning}[e.Level()]
 	n.log.Emit(level, e.String(), persistFields(e)...)
-	if p, ok := e.(persist.AOFProblem); ok && diskFull(p.Err) {
-		n.goes(func() { // the AOF may hold its lock
-			if n.aof.Waiting() && n.repl.IsReplica() { // the rewrite that completes a full sync
-				n.releaseKeptIfFull(p.Err)
-			}
-		})
+	if err := writeError(e); diskFull(err) {
+		n.goes(func() { n.releaseKeptIfFull(err) }) // the caller may be an event loop, and deleting large files is slow
 	}
 }
 

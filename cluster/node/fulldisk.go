@@ -63,7 +63,10 @@ func (n *Node) openAOF(v *Values) error {
 	n.fullDisk.cause.Store(&err)
 	n.fullDisk.relaxed.Store(true)
 	n.refreshGates()
-	n.goes(n.awaitSpace)
+	n.goes(func() {
+		n.releaseKeptIfFull(err)
+		n.awaitSpace()
+	})
 	return nil
 }
 

@@ -4,11 +4,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
 )
 
@@ -60,4 +62,28 @@ func TestClusterNodeStartsOnAFullDisk(t *testing.T) {
 	c = s.dial()
 	eventually(t, func() bool { return c.do("GET", "k") == "v" }, "the node serves reads")
 	eventually(t, func() bool { return c.do("SET", "k", "w") == "OK" }, "the next probe finds space")
+}
+
+func TestKeptGenerationYieldsToLiveData(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"BGSAVE", "BGREWRITEAOF", "start"} {
+		t.Run(step, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			kept := filepath.Join(dir, "dump.rdb.replaced")
+			require.NoError(t, os.Mkdir(kept, 0o755))
+			// The disk is full for as long as the kept file exists.
+			s := buildOn(t, fullFS{full: write(t, kept, "dump.rdb", "old")}, dir, proc.FreePort(t),
+				"save", "3600 1", "appendonly", map[bool]string{true: "yes", false: "no"}[step == "start"])
+			require.NoError(t, s.Start())
+			c := s.dial()
+			if step != "start" {
+				require.DirExists(t, kept)
+				c.do(step)
+			}
+			eventually(t, func() bool { return strings.Contains(s.out.String(), "Deleted "+kept) }, "the space is released")
+			require.NoDirExists(t, kept)
+			eventually(t, func() bool { return c.do("SAVE") == "OK" && c.do("SET", "k", "v") == "OK" }, "writes are accepted")
+		})
+	}
 }

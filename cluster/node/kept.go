@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -81,7 +82,7 @@ func (s replStorage) KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Re
 		n.keepFiles("are damaged")
 		return
 	}
-	if n.store.TotalKeys() == 0 && len(n.libraries.all()) == 0 {
+	if n.store.TotalKeys() == 0 && len(n.libraries.all()) == 0 && !n.repl.Flushed() {
 		return
 	}
 	v := n.cfg.Now()
@@ -123,9 +124,27 @@ func (n *Node) keepFiles(reason string) {
 		zap.String("reason", reason), zap.String("dir", dir))
 }
 
-// releaseKeptIfFull gives the space of the kept generation to a full sync that has failed for lack of it.
+// releaseKeptIfFull gives the space of the kept generation to live data that could not be written for lack of it.
+// Otherwise the node would refuse writes on a disk that is large enough for Redis.
 func (n *Node) releaseKeptIfFull(err error) {
 	if dir := keptDir(n.cfg.Now()); diskFull(err) && n.kept.release(dir) {
-		n.log.Warn("Deleted {dir} because the full sync needs its disk space.", zap.String("dir", dir))
+		n.log.Warn("Deleted {dir} because the disk is full.", zap.String("dir", dir))
 	}
+}
+
+// writeError returns the error of an event that reports a failed write of a data file, or nil.
+func writeError(e persist.Event) error {
+	switch e := e.(type) {
+	case persist.OpenFailed:
+		return e.Err
+	case persist.WriteFailed:
+		return e.Err
+	case persist.AOFWriteFailed:
+		return e.Err
+	case persist.AOFSyncFailed:
+		return e.Err
+	case persist.AOFProblem:
+		return e.Err
+	}
+	return nil
 }

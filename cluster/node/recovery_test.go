@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -131,18 +132,66 @@ func TestFullSyncKeepsDivergedFiles(t *testing.T) {
 			a.awaitCopy(b)
 			require.NotEqual(t, before, bc.info("sync_full"))
 
-			dir := t.TempDir()
-			require.NoError(t, os.CopyFS(dir, os.DirFS(kept)))
-			reader := build(t, dir, proc.FreePort(t), options...)
-			require.NoError(t, reader.Start())
-			require.Equal(t, "[1 1]", reader.dial().do("MGET", "shared", "lost"))
+			require.Equal(t, "[1 1]", a.serveKept().dial().do("MGET", "shared", "lost"))
 
-			a.releaseKeptIfFull(syscall.EIO)
+			replStorage{a.Node}.SyncFailed(syscall.EIO)
 			require.DirExists(t, kept)
-			a.releaseKeptIfFull(syscall.ENOSPC)
+			replStorage{a.Node}.SyncFailed(syscall.ENOSPC)
 			require.NoDirExists(t, kept)
 		})
 	}
+}
+
+// The primary dies while the replica loads in place, and returns empty. The replica's files are the only copy.
+func TestFailedFullSyncLeavesTheFiles(t *testing.T) {
+	t.Parallel()
+	for _, appendonly := range []string{"yes", "no"} {
+		t.Run(appendonly, func(t *testing.T) {
+			t.Parallel()
+			p := serve(t, append(pairOptions, "repl-backlog-size", "16384")...)
+			options := append(p.replicaOf(), "appendonly", appendonly, "repl-diskless-load", "flush-before-load", "save", "3600 1")
+			r := serve(t, options...)
+			c := p.dial()
+			r.awaitCopy(p)
+			require.Equal(t, "OK", c.do("SET", "k", strings.Repeat("v", 1000)))
+			r.awaitCopy(p)
+			r.shutDownCleanly()
+			for range 40 {
+				require.Equal(t, "OK", c.do("SET", "big", string(make([]byte, 64<<10))))
+			}
+			require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "100", "key", "100000"))
+			require.Equal(t, "OK", c.do("CONFIG", "SET", "rdbcompression", "no", "rdb-key-save-delay", "200000"))
+			interruptSync := func() {
+				r = r.again(options...)
+				eventually(t, r.syncing.Load, "the replica loads")
+				require.Equal(t, "OK", c.do("CONFIG", "SET", "requirepass", "no-more-syncs"))
+				c.do("CLIENT", "KILL", "TYPE", "replica")
+				eventually(t, func() bool { return !r.loading() }, "the load fails")
+				require.Zero(t, r.store.TotalKeys())
+			}
+			interruptSync()
+			r.shutDownCleanly()
+			require.Equal(t, "OK", c.do("CONFIG", "SET", "requirepass", ""))
+
+			interruptSync()
+			require.Equal(t, "OK", r.dial().do("CONFIG", "SET", "save", "1 0", "auto-aof-rewrite-min-size", "1"))
+			require.Empty(t, r.saveSettings(r.cfg.Now()).SavePoints)
+			require.Zero(t, r.aofSettings(r.cfg.Now()).RewritePercentage)
+			require.NoDirExists(t, keptDir(r.cfg.Now()))
+			r.awaitCopy(p.again(pairOptions...))
+			require.NotEmpty(t, r.saveSettings(r.cfg.Now()).SavePoints)
+			require.Equal(t, "1000", r.serveKept().dial().do("STRLEN", "k"))
+		})
+	}
+}
+
+// serveKept starts a standalone server on a copy of the kept generation.
+func (s *testNode) serveKept() *testNode {
+	dir := s.t.TempDir()
+	require.NoError(s.t, os.CopyFS(dir, os.DirFS(keptDir(s.cfg.Now()))))
+	reader := build(s.t, dir, proc.FreePort(s.t), "appendonly", "yes")
+	require.NoError(s.t, reader.Start())
+	return reader
 }
 
 // After a crash the primary starts a new history, which contains all that the replica has.

@@ -198,7 +198,7 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
 	if !save && !v.AppendOnly {
 		return nil
 	}
-	if n.loading() {
+	if n.loading() || n.repl.Flushed() {
 		return nil // what is on disk is more than what is in memory
 	}
 	// A replica applies and acknowledges nothing behind what it saves.

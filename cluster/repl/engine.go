@@ -56,6 +56,7 @@ type Engine struct {
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
 
 	diverged atomic.Pointer[divergence] // nil unless a command of the primary has failed; see diverge.go
+	flushed  atomic.Bool                // see Flushed
 
 	quit    chan struct{} // closed by Close
 	kick    chan struct{} // capacity 1: fullSync has something to look at
@@ -467,6 +468,7 @@ func (e *Engine) promoteLocked() {
 		e.mu.Lock()
 		e.link, e.valid, e.downSince, e.lonely = nil, false, 0, now
 		e.replica.Store(false)
+		e.flushed.Store(false)
 		e.leadLocked()
 		e.mu.Unlock()
 	})

@@ -23,6 +23,10 @@ type FileKeeper interface {
 	SyncFailed(err error)
 }
 
+// Flushed reports whether a full sync has removed the data from memory, and neither a complete sync nor a
+// promotion has followed. The data files are then the node's only copy, and must not be overwritten from memory.
+func (e *Engine) Flushed() bool { return e.flushed.Load() }
+
 // lineage maps each replication ID that a node's data descends from to the offset up to which the node has it.
 type lineage map[string]int64
 

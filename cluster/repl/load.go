@@ -174,6 +174,9 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		}
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
 		e.abandonHistory()
+		if !e.deps.Target.Empty() {
+			e.flushed.Store(true)
+		}
 		l.synced.Store(false)
 	}
 	if how == LoadAside {
@@ -214,6 +217,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		e.mu.Lock()
 		e.valid = true
 		e.diverged.Store(nil)
+		e.flushed.Store(false)
 		e.ancestor.Store(nil)
 		e.Stream.Relay(db)
 		e.mu.Unlock()
