@@ -19,14 +19,14 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 160
-//	ping, 6 node rows                             826
-//	lease request                                 161
-//	vote request                                  178
-//	accept, record of 3 members                   262
+//	ping, no news                                 163
+//	ping, 6 node rows                             829
+//	lease request                                 166
+//	vote request                                  182
+//	accept, record of 3 members                   266
 //	node row alone                                111
-//	table hashes (64 buckets)                     630
-//	publish, 16-byte channel, 64-byte payload     138
+//	table hashes (64 buckets)                     633
+//	publish, 16-byte channel, 64-byte payload     141
 package bus
 
 import (
@@ -183,6 +183,12 @@ type Header struct {
 	Table uint64
 	// Protocol is the highest cluster protocol that the sender supports; 0 means Protocol1.
 	Protocol uint8
+	// Site identifies the kernel boot and the locked state file of the sender's process. Two
+	// processes with the same site cannot run at the same time. Releases before 0.3.0 send 0.
+	Site uint64
+	// Saves counts the sender's completed durable saves, and SavesAtBoot those that its state file
+	// held at its start. A state file that was rolled back has fewer than its node has announced.
+	Saves, SavesAtBoot uint64
 }
 
 // Member is a node in one life of its data.
@@ -324,6 +330,10 @@ const (
 	StatCannotPersist                       // cannot write its data files
 	StatRestored                            // holds data files that an operator has put in place
 	StatStale                               // replica: its data is too old for an automatic failover
+	StatPositioned                          // is loading its files at startup, and reports the position at which they end
+	StatUnleased                            // is the primary of record, but holds no lease
+	StatResumed                             // kept its incarnation across a restart, and has neither led nor replicated since
+	StatDamaged                             // its copy is unusable until a full sync replaces it
 )
 
 // Stat is a node's own replication position. It rides on pings, leases and vote requests.

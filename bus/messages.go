@@ -127,6 +127,11 @@ type LeaseReq struct {
 	Epoch   uint64
 	TSend   int64 // the sender's clock, echoed
 	Stat    Stat
+	// Duration is the longest lease that the sender relies on, in nanoseconds; 0 before release 0.3.0.
+	Duration int64
+	// Floor is an offset that the sender's files reach if it restarts in the same incarnation. In
+	// strict mode this holds for every member of the in-sync set.
+	Floor int64
 }
 
 // LeaseAck grants it.
@@ -135,6 +140,10 @@ type LeaseAck struct {
 	Shard   ShardID
 	Epoch   uint64
 	TSend   int64
+	// Duration is how long the voter honours the lease from receipt; 0 before release 0.3.0.
+	Duration int64
+	// SlotVer is the newest slot map that the voter knows. The header may name an older one.
+	SlotVer uint64
 }
 
 // LeaseRelease gives a lease back at a planned handover.
@@ -176,6 +185,8 @@ type VoteReq struct {
 	Stat    Stat
 	// Released is an epoch whose primary has given up its lease for good; 0 = none.
 	Released uint64
+	// Overdue is how long ago the candidate's copy exceeded its validity, in nanoseconds; 0 if it has not.
+	Overdue int64
 }
 
 // VoteAck is a vote; it carries what the voter had accepted.
@@ -211,19 +222,21 @@ type Nack struct {
 
 // Accept proposes a record; TSend makes an accepted first record a lease as well.
 type Accept struct {
-	_struct bool `codec:",toarray"`
-	Rec     Rec
-	TSend   int64
-	Stat    Stat
+	_struct  bool `codec:",toarray"`
+	Rec      Rec
+	TSend    int64
+	Stat     Stat
+	Duration int64 // see LeaseReq
 }
 
 // AcceptAck says that the record is on disk at the voter.
 type AcceptAck struct {
-	_struct bool `codec:",toarray"`
-	Shard   ShardID
-	Epoch   uint64
-	Seq     uint64
-	TSend   int64
+	_struct  bool `codec:",toarray"`
+	Shard    ShardID
+	Epoch    uint64
+	Seq      uint64
+	TSend    int64
+	Duration int64 // see LeaseAck
 }
 
 // Register is a voter's durable state for one shard.
@@ -243,11 +256,24 @@ type SlotReg struct {
 	Spans    []SlotSpan
 }
 
+// FreezeScope is the part of a voter's work that a Freeze stops.
+type FreezeScope uint8
+
+const (
+	// FreezeAll stops votes and leases. Releases before 0.3.0 know no other scope.
+	FreezeAll FreezeScope = iota
+	// FreezeRegisters stops votes and acceptances. The voter keeps renewing leases.
+	FreezeRegisters
+	// FreezeLeases stops the renewals too, after the next configuration has been chosen.
+	FreezeLeases
+)
+
 // Freeze stops a voter of version Ver for a change of the set and reads its state.
 type Freeze struct {
 	_struct bool `codec:",toarray"`
 	Ver     uint64
 	Ballot  Ballot
+	Scope   FreezeScope
 }
 
 // Frozen answers Freeze. OK false: a greater ballot was promised.
@@ -263,6 +289,7 @@ type Frozen struct {
 	Slots    SlotReg
 	Weighted *WeightedSet // replaces Next in protocol 2
 	Leases   *LeaseState  // nil from a protocol 1 node
+	Renewing bool         // the voter still renews leases, so Leases is not final
 }
 
 // SetAccept proposes the members of version Ver+1.
@@ -474,6 +501,11 @@ type Older struct {
 	// Twin is for the newest life itself: the sender has heard it, and then an older one. Without it the message was meant for an
 	// older one, that may be no more.
 	Twin bool
+	// Probe, with Ask, comes from a process that cannot prove that its predecessor has ended, and
+	// does not announce a new life. The answer has Probe too: with Gone if the predecessor no longer
+	// answers, with Twin if it has been heard within the asker's Uptime, and otherwise with neither.
+	Probe  bool
+	Uptime int64 // nanoseconds
 }
 
 func (*Hello) Kind() Kind        { return KindHello }

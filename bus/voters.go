@@ -34,4 +34,7 @@ type Lease struct {
 	Holder  NodeID
 	Life    uint64 // Header.Boot of the holder
 	Stat    Stat   // the holder's replication position at its last renewal
+	Site    uint64 // Header.Site of the holder
+	Floor   int64  // LeaseReq.Floor of the last renewal
+	Age     int64  // time since the last renewal
 }

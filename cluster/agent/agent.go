@@ -6,13 +6,13 @@
 //
 // # Concurrency
 //
-// One goroutine, the loop, owns the machine, the state file and the pending commands. Four
+// One goroutine, the loop, owns the machine and the pending commands. Four
 // things leave it for other goroutines: the View (atomic pointer), the routes made from it
 // (atomic pointer), the lease deadline (atomic number) and the callbacks of Options. The
 // loop never waits for a stripe, a client or a connection: so a handler that holds stripes may
 // wait for the loop, and a busy data path cannot cost the node its lease. (One that hangs does:
-// whoever owns it reports that, see core.Local.Silent.) The loop does wait for fsync when something depends on it: a
-// vote must not leave before it is on disk. What others could tell again is synced beside it.
+// whoever owns it reports that, see core.Local.Silent.) Nor does the loop wait for the disk. The saver
+// goroutine owns the state file, and an outbox holds back the effects that depend on a pending save.
 package agent
 
 import (
@@ -25,6 +25,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/outbox"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
@@ -42,8 +43,8 @@ const (
 	maxPending = 1024
 	// maxBatch bounds the inputs that share one fsync.
 	maxBatch = 128
-	// syncWithin is after how long lazily saved state begins to be made durable: a power failure may take it until then.
-	syncWithin = core.Second
+	// maxHeld bounds the steps that wait for the disk. Beyond it the loop waits too.
+	maxHeld = 1 << 14
 	// sampleEvery is how often the data side is asked for its report: at multiples of it.
 	sampleEvery = 100 * core.Millisecond
 )
@@ -135,22 +136,20 @@ type Agent struct {
 	// Owned by the loop (by Open and Start before it runs).
 
 	machine  *core.Machine
-	file     *stateFile
+	saver    *saver
+	outbox   *outbox.Outbox
 	links    Transport
 	pending  map[uint64]func(core.AdminReply)
 	tok      uint64
 	wake     core.Mono
 	sampleAt core.Mono
-	syncAt   core.Mono // when lazily written state is to be durable; 0 when it is
-	batch    []core.Effects
+	batch    int // steps since the last flush
 	endpoint Endpoint
 	told     identity
 	// up holds the nodes that have a control connection, known to the machine or not yet; late
 	// are those that the machine has come to know after their connection came.
 	up       map[bus.NodeID]string
 	late     []bus.NodeID
-	applied  []chan struct{} // reconfigurations of the batch
-	taken    []*slot.Set     // withheld for the batch's commands
 	repaired string
 }
 
@@ -199,30 +198,32 @@ func Open(o Options) (*Agent, error) {
 		return nil, fmt.Errorf("Unrecoverable error: cluster configuration file %s: %w", path, err)
 	}
 	a := &Agent{
-		opt: o, file: file, endpoint: o.Endpoint, repaired: loaded.Repaired,
+		opt: o, endpoint: o.Endpoint, repaired: loaded.Repaired,
 		inbox: make(chan core.Input, maxInbox), admin: make(chan adminCall, maxAdmin), poke: make(chan struct{}, 1),
 		probe: make(chan probeCall, maxProbes), quit: make(chan struct{}), done: make(chan struct{}),
 		pending: map[uint64]func(core.AdminReply){}, up: map[bus.NodeID]string{},
 	}
 	a.timeout.Store(int64(o.Core.NodeTimeout))
 	a.stats.setFile(file)
+	a.saver, a.outbox = newSaver(file, &a.stats), outbox.New(driver{a})
+	o.Core.Site, o.Core.AsyncSaves = site(path), true
 	boot := core.Boot{State: loaded, DataComplete: o.DataComplete, RestoredFrom: o.RestoredFrom, LedIn: o.LedIn, Local: o.Local(), WallMs: o.WallMs()}
 	m, first := core.New(o.Core, boot, o.Clock())
 	a.machine, a.wake = m, first.Wake
-	if first.Save != nil {
-		if err := file.save(first.Save); err != nil {
-			file.close()
-			return nil, err
-		}
-		first.Save = nil
+	saved := first.Save
+	if err := file.save(saved); err != nil {
+		file.close()
+		return nil, err
 	}
+	first.Save = nil
 	if first.View == nil {
 		first.View = m.View()
 	}
 	a.lease.Store(int64(first.Lease))
 	a.publish(first.View)
 	first.View = nil
-	a.batch = append(a.batch, first)
+	a.outbox.Add(first, nil)
+	a.step(core.Input{Kind: core.InPersisted, Tok: saved.Tok})
 	return a, nil
 }
 
@@ -248,7 +249,7 @@ func (a *Agent) Close() {
 		close(a.quit)
 		if !a.begun.Load() {
 			close(a.done)
-			a.file.close()
+			a.saver.file.close()
 		}
 	})
 	<-a.done
@@ -371,14 +372,23 @@ func (a *Agent) nestedWait() time.Duration {
 // loop is the goroutine that owns the machine.
 func (a *Agent) loop() {
 	defer close(a.done)
-	defer a.file.close()
-	if err := a.perform(); err != nil {
-		a.fail(err)
-		return
-	}
+	go a.saver.run()
+	defer a.saver.close()
+	a.flush()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		if a.outbox.Len() >= maxHeld {
+			select {
+			case <-a.quit:
+				return
+			case r := <-a.saver.results:
+				if !a.saved(r) {
+					return
+				}
+				a.flush()
+			}
+		}
 		sample := false
 		select {
 		case <-a.quit:
@@ -392,13 +402,9 @@ func (a *Agent) loop() {
 			sample = true
 		case <-a.opt.Pulse:
 		case <-timer.C:
-		case err := <-a.file.aside:
-			if a.file.aside = nil; err != nil {
-				a.fail(fmt.Errorf("cluster configuration file %s: %w", a.file.path, err))
+		case r := <-a.saver.results:
+			if !a.saved(r) {
 				return
-			}
-			if a.file.lagging && a.syncAt == 0 { // more has been written meanwhile
-				a.syncAt = a.opt.Clock()
 			}
 		}
 		a.drain()
@@ -410,23 +416,8 @@ func (a *Agent) loop() {
 		} else if now >= a.wake {
 			a.step(core.Input{Kind: core.InTick})
 		}
-		err := a.perform()
-		for err == nil && len(a.late) > 0 {
-			a.catchUp()
-			err = a.perform()
-		}
-		if err != nil {
-			a.fail(err)
-			return
-		}
-		if a.syncAt != 0 && now >= a.syncAt {
-			a.syncAt = 0
-			a.file.syncAside()
-		}
+		a.flush()
 		next := min(a.wake, a.sampleAt)
-		if a.syncAt != 0 {
-			next = min(next, a.syncAt)
-		}
 		if now = a.opt.Clock(); a.opt.Pulse != nil && next >= nextBeat(now) {
 			timer.Stop()
 		} else {
@@ -440,7 +431,7 @@ func nextBeat(now core.Mono) core.Mono { return now - now%sampleEvery + sampleEv
 
 // drain takes what else is waiting, so that a burst shares one fsync.
 func (a *Agent) drain() {
-	for len(a.batch) < maxBatch {
+	for a.batch < maxBatch {
 		a.hear()
 		select {
 		case call := <-a.admin:
@@ -455,7 +446,7 @@ func (a *Agent) drain() {
 // primary of a slot's new owner right behind the first, and one that has the news in its inbox
 // already must not ask the voters for what is decided.
 func (a *Agent) hear() {
-	for len(a.batch) < maxBatch {
+	for a.batch < maxBatch {
 		select {
 		case in := <-a.inbox:
 			a.feed(in)
@@ -507,9 +498,6 @@ func (a *Agent) newcomers(old, v *topology.View) {
 }
 
 func (a *Agent) feedAdmin(call adminCall) {
-	if call.withheld != nil {
-		a.taken = append(a.taken, call.withheld)
-	}
 	switch {
 	case call.forget:
 		delete(a.pending, call.tok.Load())
@@ -518,77 +506,60 @@ func (a *Agent) feedAdmin(call adminCall) {
 			a.endpoint = *call.end
 			a.publish(a.View())
 		}
-		a.step(core.Input{Kind: core.InReconfig, Config: call.config})
-		a.applied = append(a.applied, call.applied)
+		a.stepThen(core.Input{Kind: core.InReconfig, Config: call.config}, func() { close(call.applied) })
 	case len(a.pending) >= maxPending:
 		a.stats.adminRefused.Inc()
+		a.letGo(call.withheld)
 		call.done(core.AdminReply{Err: string(errBusy)})
 	default:
 		a.tok++
 		call.tok.Store(a.tok)
 		call.admin.Tok = a.tok
 		a.pending[a.tok] = call.done
-		a.step(core.Input{Kind: core.InAdmin, Admin: &call.admin})
+		a.stepThen(core.Input{Kind: core.InAdmin, Admin: &call.admin}, func() { a.letGo(call.withheld) })
 	}
 }
 
 const errBusy resp.Error = "ERR Too many cluster commands are pending"
 
-func (a *Agent) step(in core.Input) {
+func (a *Agent) step(in core.Input) { a.stepThen(in, nil) }
+
+// stepThen gives the machine an input. performed, if not nil, is called after the effects have been performed.
+func (a *Agent) stepThen(in core.Input, performed func()) {
 	a.stats.steps.Inc()
 	in.WallMs = a.opt.WallMs()
 	e := a.machine.Step(a.opt.Clock(), in)
 	a.wake = e.Wake
-	a.batch = append(a.batch, e)
+	a.batch++
+	a.outbox.Add(e, performed)
 }
 
-// perform does what the batch's steps said: first what may leave early; then everything durable,
-// in one write and one fsync; then each step's other effects in their field order. Nothing is sent that a crash
-// could make us forget.
-func (a *Agent) perform() error {
-	for i := range a.batch {
-		a.send(&a.batch[i], true)
+// flush performs the effects that wait for no save, and starts the next save.
+func (a *Agent) flush() {
+	for a.outbox.Flush(); len(a.late) > 0; a.outbox.Flush() {
+		a.catchUp()
 	}
-	save := core.Save{Lazy: true}
-	for i := range a.batch {
-		s := a.batch[i].Save
-		if s == nil {
-			continue
-		}
-		save.Lazy = save.Lazy && s.Lazy
-		if s.All {
-			save.All, save.Records = true, nil
-		}
-		save.Records = append(save.Records, s.Records...)
-	}
-	if save.All || len(save.Records) > 0 {
-		began := time.Now()
-		err := a.file.save(&save)
-		a.stats.saveMaxUsec.Max(time.Since(began).Microseconds())
-		a.stats.saves.Inc()
-		if err != nil {
-			return err
-		}
-		switch {
-		case !a.file.lagging:
-			a.syncAt = 0
-		case a.syncAt == 0:
-			a.syncAt = a.opt.Clock() + syncWithin
-		}
-	}
-	for i := range a.batch {
-		a.apply(&a.batch[i])
-		a.batch[i] = core.Effects{}
-	}
-	a.batch = a.batch[:0]
-	for _, done := range a.applied {
-		close(done)
-	}
-	a.applied = a.applied[:0]
-	a.letGo(a.taken...)
-	a.taken = a.taken[:0]
-	return nil
+	a.batch = 0
 }
+
+// saved performs the effects of a completed save. It returns false if the save failed and the agent has stopped.
+func (a *Agent) saved(r saveResult) bool {
+	if r.err != nil {
+		a.fail(r.err)
+		return false
+	}
+	a.outbox.Saved()
+	a.step(core.Input{Kind: core.InPersisted, Tok: r.tok})
+	return true
+}
+
+// driver implements outbox.Driver.
+type driver struct{ a *Agent }
+
+func (d driver) Save(s *core.Save)       { d.a.saver.requests <- s }
+func (d driver) Send(e *core.Envelope)   { d.a.links.Send(e) }
+func (d driver) SetLease(l core.Mono)    { d.a.lease.Store(int64(l)) }
+func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
 func (a *Agent) apply(e *core.Effects) {
 	if e.InSync != nil {
@@ -612,7 +583,11 @@ func (a *Agent) apply(e *core.Effects) {
 	if e.Peers != nil {
 		a.links.SetPeers(e.Peers)
 	}
-	a.send(e, false)
+	for i := range e.Send {
+		if !e.Send[i].Early {
+			a.links.Send(&e.Send[i])
+		}
+	}
 	if len(e.Events) > 0 {
 		a.opt.Events(e.Events)
 	}
@@ -620,14 +595,6 @@ func (a *Agent) apply(e *core.Effects) {
 		if done, ok := a.pending[r.Tok]; ok {
 			delete(a.pending, r.Tok)
 			done(r)
-		}
-	}
-}
-
-func (a *Agent) send(e *core.Effects, early bool) {
-	for i := range e.Send {
-		if e.Send[i].Early == early {
-			a.links.Send(&e.Send[i])
 		}
 	}
 }
@@ -702,13 +669,13 @@ func (a *Agent) withhold(cmd *core.Admin) *slot.Set {
 }
 
 // letGo ends withhold.
-func (a *Agent) letGo(sets ...*slot.Set) {
-	if len(sets) == 0 || sets[0] == nil {
+func (a *Agent) letGo(set *slot.Set) {
+	if set == nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.withheld = slices.DeleteFunc(a.mu.withheld, func(s *slot.Set) bool { return slices.Contains(sets, s) })
+	a.mu.withheld = slices.DeleteFunc(a.mu.withheld, func(s *slot.Set) bool { return s == set })
 	now := a.routes.Load()
 	a.reroute(now.view, now.endpoint)
 }

@@ -82,6 +82,13 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.reply(a.Tok, "ERR "+olderReason)
 		return
 	}
+	if m.probation.active && overridesProbation(a.Kind) {
+		if m.isOlder() { // a hard reset: the process goes on under another ID
+			m.probation = probation{site: m.cfg.Site}
+		} else {
+			m.endProbation()
+		}
+	}
 	switch a.Kind {
 	case AdminMeet:
 		m.startMeet(a.IP, a.Port, a.CPort)
@@ -579,7 +586,7 @@ func (m *Machine) reset(a *Admin) string {
 	}
 	m.forgetVotes(max(m.vote.ver, m.voterVer))
 	m.handStop("reset")
-	m.lead = lead{heardAt: m.now}
+	m.lead, m.foreign = lead{heardAt: m.now}, foreignCopy{}
 	m.change, m.prop, m.form = changer{}, slotProp{round: m.prop.round}, former{}
 	m.recs, m.voterConfig, m.voterVer, m.slots = nil, voterConfig{}, 0, mapOf(0, nil)
 	m.forgotten, m.rejoin, m.sawTable = nil, nil, false

@@ -63,9 +63,16 @@ type Config struct {
 	// BanTime is cluster-blacklist-ttl. Default 60 s.
 	BanTime Mono
 
+	// Site is Header.Site. 0 means that this process can prove nothing about its predecessor, and does not check for it.
+	Site uint64
+	// AsyncSaves says that the driver keeps stepping during a save and reports its end with InPersisted.
+	AsyncSaves bool
+
 	// Ablate switches protecting rules off, one bit a rule. Only tests and the simulator set
 	// it: each rule has a test that sees a checker bite without it.
 	Ablate Ablation
+	// Omit is Ablate for the rules of type Rule.
+	Omit Rule
 }
 
 // DefaultConfig returns the values redis.conf documents.
@@ -209,6 +216,16 @@ type Local struct {
 	Truncated bool
 	// Unchanged repeats RoleChange.Unchanged until this primary's first write.
 	Unchanged uint64
+	// Positioned, with Starting, says that ReplID and Offset are where the data files end.
+	Positioned bool
+	// Damaged is true while the copy is unusable. The node is not elected, and waits for a full sync.
+	Damaged bool
+	// FullSync is true while a replica receives a full copy.
+	FullSync bool
+	// Shard is RoleChange.Shard of the last role that the data side has taken; zero if unknown.
+	Shard bus.ShardID
+	// Floor is bus.LeaseReq.Floor.
+	Floor int64
 }
 
 // Effects is what must happen now, in field order.
@@ -223,6 +240,9 @@ type Effects struct {
 	// Lease is the deadline on the driver's clock after which this node must not execute
 	// commands on slots of its shard. The data path compares per batch. Never: no lease needed.
 	Lease Mono
+	// Tenure changes whenever the conditions of serving do. While it equals that of the last
+	// performed Effects, Lease may be applied ahead of pending saves. 0 equals nothing.
+	Tenure uint64
 	// View, when not nil, replaces the published one.
 	View *topology.View
 	// Role, when not nil, is what the data side must be from now on.
@@ -310,6 +330,8 @@ type Envelope struct {
 	// Early: nothing in it depends on Save. It may leave while Save is being made durable, so that
 	// the receiver's fsync and this node's run at the same time.
 	Early bool
+	// Urgent messages depend on no pending save, and may overtake earlier ones. See Config.AsyncSaves.
+	Urgent bool
 }
 
 // AdminKind names an operator's command.
@@ -433,13 +455,14 @@ const (
 	EvEra     // the voters are replaced without a majority of them
 	EvMixed   // another node is in strict mode and this one is not, or the other way round
 	EvRestore // replaced data files are, or are not, served
+	EvForfeit // this node's copy no longer counts as complete
 )
 
 var eventNames = [...]string{
 	"node-added", "node-removed", "node-address", "node-suspect", "node-reported", "node-failed", "node-back", "cluster-state",
 	"cluster-id", "voter-set", "formation", "election-started", "election-won", "election-lost", "vote-granted",
 	"vote-refused", "lease-lost", "lease-held", "role", "record", "slot-map", "slots-lost", "epoch", "handover",
-	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore",
+	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore", "forfeit",
 }
 
 func (k EventKind) String() string { return eventNames[k] }

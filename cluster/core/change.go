@@ -10,6 +10,7 @@ import (
 // Changing the voter set (R11). Version k+1 is decided by a quorum of version k under a
 // ballot: FREEZE is the prepare phase (members stop answering anything else and hand over
 // their state), SET-ACCEPT the accept phase, INSTALL starts version k+1 with the merged state.
+// Frozen voters renew leases until the next version is chosen; a last round trip, which needs no disk, ends the renewals.
 // Any node may take over a change that stalls, with a greater ballot: it finds an accepted
 // successor set or proposes one itself. Any configuration may follow any other. policy.go decides when to change.
 // When a majority is lost, nothing but an operator's word helps: era.go.
@@ -20,6 +21,7 @@ const (
 	changeIdle changePhase = iota
 	changeFreezing
 	changeAccepting
+	changeEndingLeases
 	changeInstalling
 )
 
@@ -32,6 +34,8 @@ type changer struct {
 	ballot    bus.Ballot
 	round     uint64
 	frozen    []*voter // by index of old voter; nil: no answer yet
+	final     []*voter // the same for the answers whose lease state is final
+	chosenBy  uint64   // the save that holds this node's own acceptance
 	accepted  []bool
 	done      []bus.NodeID
 	merged    *voter // the state that the next version starts with
@@ -82,8 +86,8 @@ func (m *Machine) inReach(id bus.NodeID) bool {
 	return p != nil && (p == m.me || !p.suspect && !p.failed && p.heardAt > 0)
 }
 
-// deciding reports whether this node is coordinating a change that is not chosen yet.
-func (c *changer) deciding() bool { return c.phase == changeFreezing || c.phase == changeAccepting }
+// deciding reports whether this node is coordinating a change that it cannot install yet.
+func (c *changer) deciding() bool { return c.phase != changeIdle && c.phase != changeInstalling }
 
 // installPending reports whether this node has had a version chosen that no quorum has installed yet.
 func (m *Machine) installPending() bool {
@@ -97,7 +101,7 @@ func (m *Machine) beginChange(ver uint64, old, next voterConfig, why string) {
 	c.phase, c.ver, c.old, c.next = changeFreezing, ver, old, next
 	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: m.self}, bus.Ballot{}
 	c.frozen, c.accepted, c.done = make([]*voter, len(old.voters)), make([]bool, len(old.voters)), nil
-	c.begun = m.now
+	c.final, c.begun = make([]*voter, len(old.voters)), m.now
 	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
 	m.sendChange()
 }
@@ -126,18 +130,16 @@ func (m *Machine) continueChange() {
 		m.endChange("") // somebody else did it
 		return
 	}
-	if m.now-c.begun > max(m.t(), Second)<<min(c.timeouts, 2) {
+	if m.now-c.begun > backoff(max(m.t(), Second), c.timeouts) {
 		if c.phase == changeInstalling {
 			m.endChange("") // decided; whoever is missing asks for it
 		} else {
-			c.timeouts += b2i(m.largeMesh()) // its voters may be overloaded
+			c.timeouts++
 			m.endChange("a quorum of voters did not reply")
 		}
 		return
 	}
-	if c.phase == changeFreezing {
-		m.proposeConfig()
-	}
+	m.endLeases()
 	if m.now-c.at >= m.retryEvery() {
 		m.sendChange()
 	}
@@ -151,17 +153,20 @@ func (m *Machine) sendChange() {
 		install := c.merged.installMsg(m.now)
 		for _, id := range c.targets() {
 			if !has(c.done, id) {
-				m.send(id, install)
+				m.sendUrgent(id, install, m.voterVer, c.chosenBy)
 			}
 		}
 		return
 	}
 	next, weighted := c.next.wireForm()
 	for i, v := range c.old.voters {
-		if c.phase == changeFreezing && c.frozen[i] == nil {
-			m.send(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot})
-		} else if c.phase == changeAccepting && !c.accepted[i] {
+		switch {
+		case c.phase == changeFreezing && c.frozen[i] == nil:
+			m.send(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeRegisters})
+		case c.phase == changeAccepting && !c.accepted[i]:
 			m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: next, Weighted: weighted})
+		case c.phase == changeEndingLeases && c.final[i] == nil:
+			m.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeLeases}, m.voterVer, c.chosenBy)
 		}
 	}
 }
@@ -196,16 +201,48 @@ func (m *Machine) onFreeze(p *peer, b *bus.Freeze) {
 		}
 		return
 	}
+	if b.Scope == bus.FreezeLeases { // the next version is chosen, so ballots no longer matter
+		if !v.frozen {
+			m.freeze(v.promised)
+		}
+		v.renewing, v.frozenAt = false, m.now
+		m.sendUrgent(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Leases: v.exportLeases(m.now)}, v.ver, v.frozenBy)
+		return
+	}
 	if b.Ballot.Less(v.promised) {
 		m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, Promised: v.promised}, v.ver)
 		return
 	}
-	v.promised = b.Ballot
-	v.frozen, v.frozenAt = true, m.now
-	m.save("voter")
+	m.freeze(b.Ballot)
+	v.renewing = v.renewing && b.Scope == bus.FreezeRegisters
 	next, weighted := v.next.wireForm()
-	m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Promised: v.promised,
+	m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Promised: v.promised, Renewing: v.renewing,
 		Accepted: v.accepted, Next: next, Weighted: weighted, Regs: v.wire(), Slots: v.slots, Leases: v.exportLeases(m.now)}, v.ver)
+}
+
+// freeze durably stops this voter's registers and promises a ballot of the change.
+func (m *Machine) freeze(ballot bus.Ballot) {
+	v := &m.vote
+	if v.promised != ballot {
+		v.promised = ballot
+		v.ballots++
+		m.save("voter")
+	}
+	if !v.frozen {
+		m.save("voter")
+		v.frozen, v.renewing, v.frozenBy = true, m.applies(RuleFrozenRenewal), m.nextSave()
+	}
+	v.frozenAt = m.now
+}
+
+// tellVoterSet answers a request of an older version.
+func (m *Machine) tellVoterSet(p *peer) {
+	v := &m.vote
+	if v.announces {
+		m.sendUrgent(p.row.ID, m.voterSet(v.ver, v.config), v.ver, 0)
+	} else {
+		m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
+	}
 }
 
 func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
@@ -214,9 +251,11 @@ func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
 	if v.ver == 0 || b.Ver != v.ver || b.Ballot.Less(v.promised) || len(next.voters) == 0 {
 		return
 	}
-	v.promised, v.accepted, v.next = b.Ballot, b.Ballot, next
-	v.frozen, v.frozenAt = true, m.now
-	m.save("voter")
+	m.freeze(b.Ballot)
+	if v.accepted != b.Ballot {
+		v.accepted, v.next = b.Ballot, next
+		m.save("voter")
+	}
 	m.sendVer(p.row.ID, &bus.SetAccepted{Ver: b.Ver, Ballot: b.Ballot}, v.ver)
 }
 
@@ -225,17 +264,27 @@ func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
 func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 	c := &m.change
 	i := indexOf(c.old.voters, p.row.ID)
-	if c.phase != changeFreezing || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
+	if !c.deciding() || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
 	if !b.OK {
-		c.round = max(c.round, b.Promised.Round)
-		m.endChange("superseded by a higher ballot")
+		if c.phase == changeFreezing {
+			c.round = max(c.round, b.Promised.Round)
+			m.endChange("superseded by a higher ballot")
+		}
 		return
 	}
-	c.frozen[i] = new(voter)
-	c.frozen[i].merge(b.Regs, &b.Slots)
-	c.frozen[i].importLeases(b.Leases, m.now, m.t())
+	f := new(voter)
+	f.merge(b.Regs, &b.Slots)
+	f.importLeases(b.Leases, m.now, m.t())
+	if !b.Renewing || !m.applies(RuleFinalLeases) {
+		c.final[i] = f
+	}
+	if c.phase != changeFreezing {
+		m.endLeases()
+		return
+	}
+	c.frozen[i] = f
 	if next := configOf(b.Next, b.Weighted); len(next.voters) > 0 && c.adopted.Less(b.Accepted) {
 		c.next, c.adopted = next, b.Accepted
 	}
@@ -249,20 +298,36 @@ func (m *Machine) proposeConfig() {
 		return
 	}
 	c.merged = &voter{ver: c.ver + 1, config: c.next}
-	moreExpected := false
-	for i, f := range c.frozen {
+	for _, f := range c.frozen {
 		if f != nil {
 			c.merged.merge(f.wire(), &f.slots)
-		} else if m.responsive(c.old.voters[i]) {
-			moreExpected = true
 		}
 	}
-	c.merged.mergeLeases(c.old, c.frozen, m.now)
-	quarantined := slices.ContainsFunc(c.merged.regs, func(r reg) bool { return r.unknownUntil > m.now })
-	if quarantined && moreExpected && m.now-c.begun < m.tickEvery()/2 {
-		return // another answer may lift the quarantine
+	c.phase, c.begun = changeAccepting, m.now
+	m.sendChange()
+}
+
+// endLeases ends the renewals of the old voters once the next version is durably chosen, and starts
+// the installation when no quorum of them can grant another lease.
+func (m *Machine) endLeases() {
+	c := &m.change
+	if c.phase == changeAccepting && c.old.isQuorum(func(i int) bool { return c.accepted[i] }) && m.durable(c.chosenBy) {
+		c.phase, c.begun = changeEndingLeases, m.now
+		m.sendChange()
 	}
-	c.phase = changeAccepting
+	if c.phase != changeEndingLeases || !c.old.blocks(func(i int) bool { return c.final[i] != nil }) {
+		return
+	}
+	next := &voter{ver: c.merged.ver, config: c.merged.config}
+	next.merge(c.merged.wire(), &c.merged.slots)
+	next.mergeLeases(c.old, c.final, m.now)
+	quarantined := slices.ContainsFunc(next.regs, func(r reg) bool { return r.unknownUntil > m.now })
+	for i, id := range c.old.voters {
+		if quarantined && c.final[i] == nil && m.responsive(id) && m.now-c.begun < m.tickEvery()/2 {
+			return // another answer may lift the quarantine
+		}
+	}
+	c.merged, c.phase, c.begun = next, changeInstalling, m.now
 	m.sendChange()
 }
 
@@ -273,10 +338,10 @@ func (m *Machine) onSetAccepted(p *peer, b *bus.SetAccepted) {
 		return
 	}
 	c.accepted[i] = true
-	if c.old.isQuorum(func(i int) bool { return c.accepted[i] }) {
-		c.phase, c.begun = changeInstalling, m.now
-		m.sendChange()
+	if p == m.me {
+		c.chosenBy = m.nextSave()
 	}
+	m.endLeases()
 }
 
 func (m *Machine) onInstalled(p *peer, b *bus.Installed) {

@@ -131,8 +131,8 @@ func (m *Machine) ownerNode(s slot.Slot) *peer {
 func (m *Machine) primaryOf(shard bus.ShardID) *peer {
 	if r := m.rec(shard); !r.IsZero() {
 		p := m.find(r.Primary.ID)
-		if p == m.me && m.me.row.Shard != shard {
-			return nil // reset since, or gone to another shard: the record means who I was
+		if p != nil && p.row.Shard != shard && (p == m.me || p.row.Inc > r.Primary.Inc) {
+			return nil // reset since, or gone to another shard: the record means an earlier incarnation
 		}
 		return p
 	}

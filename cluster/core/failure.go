@@ -51,10 +51,13 @@ func (m *Machine) silent(p *peer) Mono {
 	return m.now - max(p.heardAt, p.addedAt)
 }
 
-// stuck: this node's data path has not answered for so long that whoever waits for it should be
+// stalled: this node's data path has not answered for so long that whoever waits for it should be
 // served elsewhere. Its lease is not renewed, and it tells the others not to count its messages
 // as signs of life: from then on all goes as if the process had been stopped.
-func (m *Machine) stuck() bool { return m.local.Silent > m.t()/4 || m.local.Starting }
+func (m *Machine) stalled() bool { return m.local.Silent > m.t()/4 }
+
+// stuck reports whether this node could not serve under a lease. A node that loads its files is alive, but stuck.
+func (m *Machine) stuck() bool { return m.stalled() || m.local.Starting }
 
 // stuckChanged tells everyone at once; whoever held me for failed hears that I am back.
 func (m *Machine) stuckChanged() {
@@ -245,7 +248,7 @@ func (m *Machine) learnFail(f *bus.FailNote) {
 	if p == nil || p.row.Ver > f.Ver {
 		return
 	}
-	if p == m.me && m.stuck() {
+	if p == m.me && m.stalled() {
 		return // they are right
 	}
 	if p == m.me {
@@ -289,8 +292,8 @@ func (m *Machine) judgeState() {
 }
 
 func (m *Machine) stateNow() (topology.State, string) {
-	if m.isOlder() {
-		return topology.StateFail, olderReason
+	if m.dormant() {
+		return topology.StateFail, m.dormantReason()
 	}
 	if why := m.quorumRefusal(); why != "" {
 		return topology.StateFail, why

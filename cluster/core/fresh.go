@@ -77,7 +77,7 @@ func (m *Machine) reports(p *peer, shard bus.ShardID) bool {
 
 // mayStand reports whether p's configuration and health let it become primary by itself.
 func (m *Machine) mayStand(p *peer, rec *bus.Rec) bool {
-	return !m.copyOf(p).is(bus.StatLoading|bus.StatStuck) && !p.leaving() &&
+	return !m.copyOf(p).is(bus.StatLoading|bus.StatStuck|bus.StatDamaged) && !p.leaving() &&
 		(p.row.Flags&bus.RowNoFailover == 0 || p.row.ID == rec.Primary.ID)
 }
 
@@ -104,11 +104,40 @@ func (m *Machine) fresherOutsider(r *reg, cand dataCopy) *voteRefusal {
 		case primary && c.is(bus.StatRestored):
 			return &voteRefusal{why: "primary-was-restored", wait: m.t() / 4}
 		case !m.comparesCopies():
-		case primary && c.is(bus.StatLoading):
-			return &voteRefusal{why: "a-member-is-loading", wait: m.t() / 4, num: r.lease.Offset}
+		case primary && c.is(bus.StatLoading|bus.StatResumed):
+			if m.mayBeFresher(r, q, cand) {
+				// At first the candidate may still be applying the end of the stream.
+				return &voteRefusal{why: "a-member-is-loading", wait: clamp(m.now-q.bornAt, m.tickEvery(), m.t()/4), num: c.stat.Offset}
+			}
 		case !r.Rec.Has(m.incarnationOf(q)) && m.mayStand(q, &r.Rec) && v.covers(c, cand) && v.compare(c, cand) > 0:
 			return &voteRefusal{why: "better-sibling", wait: m.t() / 10, num: c.stat.Offset, better: c.id}
 		}
+	}
+	return nil
+}
+
+// mayBeFresher reports whether the restarted primary q, which cannot serve yet, is worth waiting for. If its files have
+// no position, a candidate that holds everything up to the last lease waits no longer than for a dead primary.
+func (m *Machine) mayBeFresher(r *reg, q *peer, cand dataCopy) bool {
+	c, v := m.copyOf(q), m.shardView(&r.Rec)
+	switch {
+	case !m.applies(RulePosition):
+		return c.is(bus.StatLoading)
+	case c.is(bus.StatLoading) && !c.is(bus.StatPositioned):
+		return m.now-r.renewedAt < m.t() || !hasAll(&cand.stat, &r.lease)
+	}
+	return v.covers(c, cand) && v.compare(c, cand) > 0
+}
+
+// judgeAge refuses an automatic election of a copy that is known to lack writes which its node cannot account for:
+// the copy was rolled back, or the primary renewed its lease after the copy had exceeded its validity.
+func (m *Machine) judgeAge(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
+	switch {
+	case b.Reason != bus.VoteSilence && b.Reason != bus.VoteCold:
+	case m.belowFloor(r, p, &b.Stat):
+		return &voteRefusal{why: rolledBack, wait: m.t() / 4, num: r.floor}
+	case m.now-r.renewedAt < Mono(b.Overdue) && !hasAll(&b.Stat, &r.lease) && m.applies(RuleValidity):
+		return &voteRefusal{why: dataTooOld, wait: m.t(), num: r.lease.Offset}
 	}
 	return nil
 }
@@ -147,20 +176,4 @@ func (m *Machine) supersedesMember(rec *bus.Rec, cand dataCopy) bool {
 func (m *Machine) primaryReturned(rec *bus.Rec) bool {
 	p := m.find(rec.Primary.ID)
 	return p != nil && m.incarnationOf(p).Inc > rec.Primary.Inc && m.responsive(p.row.ID) && !m.copyOf(p).is(bus.StatLoading)
-}
-
-// tooOld reports whether this replica may lack so much that only an operator should promote it:
-// it has not synchronized since its own start, or the primary outlived its stream by MaxDataAge.
-// Once the primary is back, the voters compare the two copies instead.
-func (m *Machine) tooOld(rec *bus.Rec) bool {
-	p, l := m.find(rec.Primary.ID), &m.lead
-	if m.cfg.MaxDataAge == 0 || m.cfg.Strict || p == nil || p == m.me || m.primaryReturned(rec) {
-		return false
-	}
-	if rec.Has(m.member()) && m.stoppedUnchanged(p, m.lead.ledIn) {
-		return false // this node handed over to p, and nothing was written afterwards
-	}
-	r := m.vote.findReg(rec.Shard)
-	nothingToLose := p.stat.Flags&bus.StatEmpty != 0 && r != nil && r.lease.Flags&bus.StatEmpty != 0
-	return !l.synced && !nothingToLose && !m.off(AblateStaleWins) || p.heardAt-max(l.fedAt, l.heardAt) > m.cfg.MaxDataAge
 }

@@ -85,7 +85,7 @@ func TestNobodyCirclesWhileSlotsMove(t *testing.T) {
 					}
 				}
 				n.nodes[c.by].ok(Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: moved})
-				n.until(5*Second, "all send to the new owner by MOVED", func() bool {
+				n.until(5*Second+Mono(c.loss)*Second/2, "all send to the new owner by MOVED", func() bool {
 					for _, x := range n.nodes {
 						if o, ok := x.view.OwnerOf(moved[0]); !ok || x.view.Nodes[o].ID != to.id || x.view.Giving != nil {
 							return false

@@ -99,7 +99,7 @@ func (m *Machine) write(b *bus.Ping, x news) {
 
 // push tells fresh news to everyone at once.
 func (m *Machine) push() {
-	if m.isOlder() || !m.pushNow && (m.pushAt == 0 || m.now < m.pushAt) {
+	if m.dormant() || !m.pushNow && (m.pushAt == 0 || m.now < m.pushAt) {
 		return
 	}
 	m.pushNow, m.pushAt = false, 0
@@ -115,7 +115,7 @@ func (m *Machine) push() {
 
 // ping asks p for a sign of life.
 func (m *Machine) ping(p *peer) {
-	if m.isOlder() { // all it does is ask (tickOlder)
+	if m.dormant() { // all it does is ask (tickOlder)
 		return
 	}
 	b := &bus.Ping{Stat: m.stat(), Suspects: m.suspects(), Open: m.openSlots(p)}
@@ -166,11 +166,13 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 	p.pingMs = 0
 	if msg.Boot != p.boot {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.
-		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc
+		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc ||
+			msg.SavesAtBoot != 0 && msg.SavesAtBoot < p.saves && m.applies(RuleSaveCount) // an older release drops the count
 		p.boot, p.bornAt, p.twin, p.twinUpTo, p.twinAt = msg.Boot, m.now, behind, p.statInc, 0
-		p.slotVer = 0
+		p.slotVer, p.site, p.unleasedAt, p.saves = 0, msg.Site, 0, 0
 		m.tellFails(p)
 	}
+	p.saves = max(p.saves, msg.Saves)
 	m.tellTwin(p, msg.Inc)
 	if msg.Inc > p.statInc {
 		p.statInc = msg.Inc
@@ -210,6 +212,11 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 		return
 	}
 	p.stat, p.statAt = b.Stat, m.now
+	if b.Stat.Flags&bus.StatUnleased == 0 {
+		p.unleasedAt = 0
+	} else if p.unleasedAt == 0 {
+		p.unleasedAt = m.now
+	}
 	m.youAre(b.YouAre)
 	for i := range b.Bans {
 		m.learnBan(&b.Bans[i])

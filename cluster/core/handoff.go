@@ -47,7 +47,11 @@ func (op *slotOp) mayHandOff(s *slotMap) bool {
 // requireMap keeps a new primary from serving by an older slot map than its voters know. Its predecessor may have handed slots off
 // and deleted their keys, and the replication stream can be ahead of the bus.
 func (m *Machine) requireMap(msg *bus.Msg) {
-	if !m.lead.held && m.slots.ver > 0 && msg.SlotVer > max(m.slots.ver, m.prop.required) {
-		m.prop.required, m.viewDirty = msg.SlotVer, true
+	ver := msg.SlotVer
+	if ack, ok := msg.Body.(*bus.LeaseAck); ok {
+		ver = max(ver, ack.SlotVer)
+	}
+	if !m.lead.held && m.slots.ver > 0 && ver > max(m.slots.ver, m.prop.required) {
+		m.prop.required, m.viewDirty = ver, true
 	}
 }

@@ -15,7 +15,11 @@ type lead struct {
 	heardAt   Mono   // start of this life: silence is counted from here
 	fedAt     Mono   // when the primary's stream last came, or this node was no replica
 	tooOld    bool   // what my data lacks kept me from standing at the last look
-	synced    bool   // this process has replicated or led its shard
+	synced    bool   // this process has replicated or led its shard, and needs no full sync
+	outlived  bool   // a voter has seen the primary serve after this replica's copy exceeded its validity
+	resumed   bool   // see bus.StatResumed
+	unleased  bool   // bus.StatUnleased as last told to the shard
+	timeouts  int    // rounds in a row that no quorum answered in time
 	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
 	ledIn     uint64 // Boot.LedIn
 	newShard  bool   // my shard owns slots and needs its first record
@@ -47,9 +51,12 @@ type lead struct {
 	pendAt   Mono
 
 	// the lease, as primary
-	acked  []Mono // by index of voter: newest acknowledged send time
-	exp    Mono
-	before Mono // the deadline by which this primary served before there were voters; 0 = none
+	acked []Mono // by index of voter: when its lease ends at the earliest
+	// shortenedAt is when the node timeout was last lowered. Answers to earlier requests do not count.
+	shortenedAt Mono
+	requestedAt Mono // of the last renewal
+	exp         Mono
+	before      Mono // the deadline by which this primary served before there were voters; 0 = none
 	// lentUntil is how long what is left of before counts for a lease. Volatile.
 	lentUntil Mono
 	// heardMajority as it was when the node table was at majorityOf. In a partial mesh it is looked
@@ -131,7 +138,7 @@ func (m *Machine) learnRec(r *bus.Rec, origin bool) {
 		m.ownerDirt, m.roleDirt = true, true
 		if r.Shard == m.me.row.Shard {
 			m.peersDirt = true
-			m.lead.electAt, m.lead.losses = 0, 0
+			m.lead.electAt, m.lead.losses, m.lead.timeouts = 0, 0, 0
 			if m.lead.phase != idle && r.Epoch >= m.lead.epoch { // somebody else won
 				m.lead.phase, m.lead.pend = idle, nil
 			}
@@ -161,7 +168,7 @@ func (m *Machine) leaseDeadline() Mono {
 	if m.off(AblateNoLeaseCheck) {
 		return Never
 	}
-	if m.isOlder() {
+	if m.dormant() {
 		return 0
 	}
 	if !m.formed() {
@@ -291,6 +298,7 @@ func (m *Machine) leadStep() {
 		l.before = 0
 	}
 	rec := m.rec(m.me.row.Shard)
+	m.checkResumed(rec)
 	leading := m.leads(rec)
 	if leading != l.was {
 		l.was = leading
@@ -322,25 +330,31 @@ func (m *Machine) leadStep() {
 	if !leading || l.phase != idle {
 		m.candidateStep(rec)
 	}
+	m.tellUnleased()
 }
 
 // ---- primary ----
 
 func (m *Machine) primaryStep(rec *bus.Rec) {
 	l := &m.lead
-	if !l.released && m.now >= l.renewAt && m.stuck() {
+	if !l.released && m.now >= l.renewAt && (m.stuck() || m.awaitsMembers(rec)) {
 		l.renewAt = m.now + m.tickEvery()
 	} else if !l.released && m.now >= l.renewAt {
 		l.renewAt = m.now + m.t()/5
 		if l.exp <= m.now || l.lent { // without a lease of the voters: ask more often
 			l.renewAt = m.now + min(m.resendEvery(), m.t()/5)
 		}
-		m.toVoters(&bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(m.now), Stat: m.stat()})
+		l.requestedAt = m.now
+		req := &bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(m.now), Stat: m.stat(), Duration: int64(m.t()), Floor: m.local.Floor}
+		for _, v := range m.voters {
+			m.sendUrgent(v, req, m.voterVer, 0)
+		}
 		m.drain()
 	}
 	if held := m.now < l.exp && !l.released; held != l.held {
 		l.held = held
 		if held {
+			l.resumed = false
 			m.event(EvLeaseHeld, m.self, rec.Epoch, "valid for %d ms", (l.exp-m.now)/Millisecond)
 		} else {
 			m.event(EvLeaseLost, m.self, rec.Epoch, "expired %d ms ago", (m.now-l.exp)/Millisecond)
@@ -421,6 +435,9 @@ func (m *Machine) proposeRec(r *bus.Rec) {
 	if r.Seq > 0 {
 		m.save("pend")
 	}
+	if r.Seq == 0 { // its acceptances are the first lease
+		l.requestedAt = m.now
+	}
 	l.pend, l.pendAcks, l.pendAt = r, make([]bool, len(m.voters)), m.now
 	m.toVoters(m.acceptOf(r))
 }
@@ -428,8 +445,8 @@ func (m *Machine) proposeRec(r *bus.Rec) {
 // acceptOf: TSend makes the acceptance a lease, which whoever hands over must not take anew: its
 // heir would have to wait it out. Nor must a node that cannot serve under it.
 func (m *Machine) acceptOf(r *bus.Rec) *bus.Accept {
-	a := &bus.Accept{Rec: *r, TSend: int64(m.now), Stat: m.stat()}
-	if m.lead.released || m.stuck() {
+	a := &bus.Accept{Rec: *r, TSend: int64(m.now), Stat: m.stat(), Duration: int64(m.t())}
+	if m.lead.released || m.stuck() || m.lead.resumed && r.Seq > 0 {
 		a.TSend = 0
 	}
 	return a
@@ -450,28 +467,49 @@ func (m *Machine) resend() {
 	}
 }
 
-// leaseAcked counts a lease from the time it was asked for (R9).
-func (m *Machine) leaseAcked(i int, tsend int64) {
+// leaseAcked counts voter i's lease from the time it was asked for (R9). granted is 0 if the voter does not name a duration.
+func (m *Machine) leaseAcked(i int, tsend, granted int64) {
 	l := &m.lead
-	t := Mono(tsend)
-	if t <= 0 || t > m.now || i >= len(l.acked) {
+	t, duration := Mono(tsend), m.t()
+	if t <= 0 || t > m.now || t < l.shortenedAt || i >= len(l.acked) {
 		return
 	}
+	if granted > 0 && m.applies(RuleLeaseDuration) {
+		duration = min(duration, Mono(granted))
+	}
+	l.renewAt = min(l.renewAt, l.requestedAt+duration/5)
 	if m.off(AblateLeaseFromReceipt) {
 		t = m.now
 	}
-	l.acked[i] = max(l.acked[i], t)
-	for _, at := range l.acked {
-		if at > 0 && (l.lent || at+m.leaseSpan() > l.exp) && m.isQuorum(func(i int) bool { return l.acked[i] >= at }) {
-			l.exp, l.lent = max(l.exp, at+m.leaseSpan()), false
+	l.acked[i] = max(l.acked[i], t+m.withDrift(duration))
+}
+
+// extendLease moves the deadline to the latest time until which a quorum honours the lease.
+func (m *Machine) extendLease() {
+	l := &m.lead
+	for _, end := range l.acked {
+		if end > 0 && (l.lent || end > l.exp) && m.isQuorum(func(i int) bool { return l.acked[i] >= end }) {
+			l.exp, l.lent = max(l.exp, end), false
 		}
 	}
 }
 
+// shortenLease gives up the part of the lease that exceeds a lowered node timeout.
+func (m *Machine) shortenLease() {
+	l, end := &m.lead, m.now+m.leaseSpan()
+	l.exp, l.shortenedAt, l.renewAt = min(l.exp, end), m.now, m.now
+	for i := range l.acked {
+		l.acked[i] = min(l.acked[i], end)
+	}
+}
+
 // leaseSpan is what a voter's T is at least on this node's clock.
-func (m *Machine) leaseSpan() Mono {
+func (m *Machine) leaseSpan() Mono { return m.withDrift(m.t()) }
+
+// withDrift is what a duration on a voter's clock is at least on this node's.
+func (m *Machine) withDrift(d Mono) Mono {
 	ppm := Mono(m.cfg.DriftPPM)
-	return m.t() / (1000000 + ppm) * (1000000 - ppm)
+	return d / (1000000 + ppm) * (1000000 - ppm)
 }
 
 // ---- candidate ----
@@ -479,6 +517,9 @@ func (m *Machine) leaseSpan() Mono {
 // stand says why this node should ask for its shard now, or why not.
 func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 	l := &m.lead
+	if m.local.Damaged {
+		return 0, "damaged"
+	}
 	if l.orderUntil > m.now && (l.order != bus.VoteBump || l.orderTok != 0) {
 		return l.order, ""
 	}
@@ -514,12 +555,12 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 		return 0, "no-failover"
 	}
 	if rec.Primary.ID != m.self && (b == rec || b.Primary.ID == rec.Primary.ID) {
-		if p := m.find(rec.Primary.ID); p != nil && p.statInc <= rec.Primary.Inc &&
+		if p := m.find(rec.Primary.ID); p != nil && p.statInc <= rec.Primary.Inc && !m.cannotServe(p) &&
 			(m.now-max(p.heardAt, l.heardAt, p.addedAt) < m.t() || !p.suspect && m.catchingUp()) {
 			return 0, "primary-heard"
 		}
 	}
-	if m.tooOld(b) && !m.supersedesMember(b, m.copyOf(m.me)) || m.local.Diverged && !m.primaryReturned(b) {
+	if m.tooOld(b) || m.local.Diverged && !m.primaryReturned(b) {
 		return 0, "data-too-old"
 	}
 	if b.Has(m.member()) || m.off(AblateAnyReplica) {
@@ -586,12 +627,14 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 				m.askVote(v, rec)
 			}
 		}
-		if m.now-l.begun >= clamp(m.t()/2, 50*Millisecond, Second) {
+		if m.now-l.begun >= backoff(clamp(m.t()/2, 50*Millisecond, Second), l.timeouts) {
+			l.timeouts++
 			m.lose(rec, "a quorum of voters did not reply", 0)
 		}
 		return
 	case accepting:
-		if l.tries++; m.now-l.begun >= m.t() {
+		if l.tries++; m.now-l.begun >= backoff(m.t(), l.timeouts) {
+			l.timeouts++
 			m.lose(rec, "a quorum of voters did not accept the shard record", 0)
 			return
 		}
@@ -626,7 +669,8 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 func (l *lead) asksAfterWaits() bool { return l.phase == voting && l.reason == bus.VoteSilence }
 
 func (m *Machine) voteReq(rec *bus.Rec) *bus.VoteReq {
-	b := &bus.VoteReq{Shard: m.me.row.Shard, Epoch: m.lead.epoch, Cand: m.member(), Reason: m.lead.reason, Stat: m.stat()}
+	b := &bus.VoteReq{Shard: m.me.row.Shard, Epoch: m.lead.epoch, Cand: m.member(), Reason: m.lead.reason, Stat: m.stat(),
+		Overdue: int64(m.overdue(m.believed(rec)))}
 	switch {
 	case m.hand.role == handReplica && m.hand.step == bus.HandoverGo:
 		b.Released = m.hand.epoch
@@ -696,15 +740,21 @@ func (m *Machine) asLeader(p *peer, msg *bus.Msg) {
 	switch b := msg.Body.(type) {
 	case *bus.LeaseAck:
 		if l.was && b.Shard == rec.Shard && b.Epoch == rec.Epoch {
-			m.leaseAcked(i, b.TSend)
+			m.leaseAcked(i, b.TSend, b.Duration)
+			m.extendLease()
 		}
 	case *bus.Nack:
 		m.onNack(i, b, rec)
 	case *bus.VoteWait:
 		l.hinted(m, &b.Rec)
 		if l.phase == voting && b.Shard == m.me.row.Shard && b.Epoch == l.epoch {
-			l.waits[i] = m.now + max(Mono(b.LeftMs), 1)*Millisecond
+			wait := max(Mono(b.LeftMs), 1) * Millisecond
+			if m.primaryRestarted(rec) && wait > m.earlyDeath() && (b.Why == leaseRuns || b.Why == startedLately) { // the voter is about to hear of the restart
+				wait = min(wait, m.retryEvery())
+			}
+			l.waits[i] = m.now + wait
 			m.maybeWait(rec, b.Why)
+			m.onCopyRefused(rec, b.Why, b.Offset)
 		}
 	case *bus.VoteAck:
 		l.hinted(m, &b.Rec)
@@ -745,11 +795,6 @@ func (m *Machine) maybeWait(rec *bus.Rec, why string) {
 		}
 	}
 	wait := max(ready-m.now, 0) + 2*Millisecond
-	if p := m.find(rec.Primary.ID); p != nil && p.statInc > rec.Primary.Inc {
-		// The lease they speak of died with the process that held it. They may not have heard of
-		// the new one yet; then they will know soon.
-		wait = min(wait, m.earlyDeath())
-	}
 	m.lose(rec, why, wait+m.rank(rec)*clamp(m.t()/200, Millisecond, 20*Millisecond))
 }
 
@@ -761,6 +806,10 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		return
 	}
 	m.seeEpoch(b.Promised)
+	if b.Why == rolledBack && m.leads(rec) && b.Epoch == rec.Epoch {
+		m.forfeit("the data files hold less than a voter has seen this primary confirm")
+		return
+	}
 	if (l.phase == voting && b.Epoch == l.epoch || l.phase == accepting && l.pend != nil && b.Epoch == l.pend.Epoch) && i < len(l.nacks) {
 		// One voter that has promised more does not end it: two candidates would starve each
 		// other, each with a majority behind it and the other one's own vote against it.
@@ -919,7 +968,8 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 	l := &m.lead
 	if l.was && b.Shard == m.me.row.Shard && b.Epoch == m.rec(b.Shard).Epoch {
-		m.leaseAcked(i, b.TSend)
+		m.leaseAcked(i, b.TSend, b.Duration)
+		m.extendLease()
 	}
 	if l.pend == nil || b.Shard != l.pend.Shard || b.Epoch != l.pend.Epoch || b.Seq != l.pend.Seq || i >= len(l.pendAcks) {
 		return
@@ -930,7 +980,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 		if len(l.acked) != len(m.voters) {
 			l.acked = make([]Mono, len(m.voters))
 		}
-		l.acked[i] = max(l.acked[i], Mono(b.TSend))
+		m.leaseAcked(i, b.TSend, b.Duration)
 	}
 	if !m.isQuorum(func(i int) bool { return l.pendAcks[i] }) {
 		return
@@ -941,8 +991,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 		m.learnRec(&rec, true)
 		return
 	}
-	acked := l.acked
-	l.phase = idle
+	l.phase, l.timeouts, l.resumed = idle, 0, false
 	m.event(EvElectionWon, m.self, rec.Epoch, "reason %s, took %d ms, replication offset %d, in-sync set of %d", l.reason, (m.now-l.begun)/Millisecond, m.local.Offset, len(rec.ISR))
 	m.learnRec(&rec, true)
 	if l.orderTok != 0 {
@@ -957,11 +1006,8 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 		l.newShard, l.electAt = false, 0
 		m.roleDirt = true
 	}
-	l.acked = acked
-	l.renewAt = m.now + m.t()/5
-	for k, t := range acked {
-		m.leaseAcked(k, int64(t))
-	}
+	m.extendLease()
+	l.renewAt = m.now + (l.exp-m.now)/5
 	m.primaryStep(m.rec(rec.Shard))
 	if m.me.row.Primary != (bus.NodeID{}) || m.me.row.Epoch != rec.Epoch {
 		m.follow(func(r *bus.Row) { r.Primary, r.Epoch = bus.NodeID{}, rec.Epoch })
@@ -1006,7 +1052,7 @@ func (m *Machine) tickFollow() {
 		m.follow(func(r *bus.Row) { r.Shard, r.Primary = p.row.Shard, m.leaderOf(p) })
 		return
 	}
-	if row.Primary != want {
+	if row.Primary != want && !(m.me.leaving() && row.Primary.IsZero()) { // a stopping primary is shown as one after its exit
 		m.follow(func(r *bus.Row) { r.Primary = want })
 	}
 }

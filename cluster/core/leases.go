@@ -25,12 +25,14 @@ func (v *voter) quarantine(until Mono) {
 	for i := range v.regs {
 		r := &v.regs[i]
 		r.unknownUntil, r.leaseEpoch = max(r.unknownUntil, until), max(r.leaseEpoch, r.Promised)
+		r.renewedAt = max(r.renewedAt, v.bootAt)
 	}
 }
 
 func (r *reg) exportLease(now Mono) bus.Lease {
 	return bus.Lease{Shard: r.Shard, Epoch: r.leaseEpoch, Left: int64(max(0, r.leaseUntil-now)),
-		Unknown: int64(max(0, r.unknownUntil-now)), Holder: r.holder, Life: r.life, Stat: r.lease}
+		Unknown: int64(max(0, r.unknownUntil-now)), Holder: r.holder, Life: r.life, Stat: r.lease,
+		Site: r.site, Floor: r.floor, Age: int64(now - r.renewedAt)}
 }
 
 func (v *voter) exportLeases(now Mono) *bus.LeaseState {
@@ -50,18 +52,19 @@ func (r *reg) importLease(l *bus.Lease, now Mono) {
 	case same && l.Life < r.life:
 	case same && l.Life == r.life:
 		if l.Stat.Offset >= r.lease.Offset {
-			r.lease = l.Stat
+			r.lease, r.floor = l.Stat, l.Floor
 		}
 	case same || r.holder.IsZero() || l.Epoch > r.leaseEpoch:
 		if !same { // a restart of the new holder must not end the other holder's lease
 			r.unknownUntil = max(r.unknownUntil, r.leaseUntil)
 		}
-		r.holder, r.life, r.lease = l.Holder, l.Life, l.Stat
+		r.holder, r.life, r.site, r.lease, r.floor = l.Holder, l.Life, l.Site, l.Stat, l.Floor
+		r.requestedAt, r.bumpFrom = 0, 0
 	default:
 		r.unknownUntil = max(r.unknownUntil, until)
 	}
 	r.leaseUntil, r.unknownUntil = max(r.leaseUntil, until), max(r.unknownUntil, now+Mono(l.Unknown))
-	r.leaseEpoch = max(r.leaseEpoch, l.Epoch)
+	r.leaseEpoch, r.renewedAt = max(r.leaseEpoch, l.Epoch), max(r.renewedAt, now-Mono(l.Age))
 }
 
 // importLeases merges another voter's lease state. A protocol 1 node sends none, so every lease

@@ -84,7 +84,7 @@ func (m *Machine) departureStep() {
 
 // advance reports whether d is finished.
 func (m *Machine) advance(d *departure) bool {
-	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.isOlder() && m.quorumOf(m.responsive) }
+	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.quorumOf(m.responsive) }
 	if d.step == handingShard {
 		if patient() && (m.hand.role != handNone || m.offerHandover()) {
 			return false

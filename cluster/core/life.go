@@ -17,6 +17,8 @@ import (
 // proposes nothing and closes its connections, so that others find the newer process at the
 // address that its row names.
 //
+// A process that may be a clone announces its life only after a probation (probation.go).
+//
 // The newest may have ended: the copy was only tried out, or the state file came from a backup. So
 // an older life asks, again and again, whether others still hear the newer one. An elector that
 // has not heard it for T says so, and promises by that not to listen to it for another T. With that
@@ -62,6 +64,7 @@ type superseded struct {
 	asking bool
 	askAt  Mono
 	sentAt Mono
+	rounds int          // of asking, during probation
 	gone   []bus.NodeID // who promised not to listen to the newer life
 }
 
@@ -134,12 +137,17 @@ func (m *Machine) supersede(life, inc uint64) {
 	if life <= max(s.life, m.life) || life >= maxLife || m.off(AblateNoLives) {
 		return
 	}
-	first := s.life == 0
-	s.life = life
-	if !first {
+	if s.life != 0 {
+		s.life = life
 		return
 	}
-	m.event(EvTwin, m.self, 0, "the cluster knows a newer process with this node's ID (boot ID %x; this process has %x). The data directory was copied, or an old "+
+	m.standDown(life, inc)
+}
+
+// standDown stops acting as the node, in favour of the process with the given life.
+func (m *Machine) standDown(life, inc uint64) {
+	m.newer.life, m.newer.inc = life, max(m.newer.inc, inc)
+	m.event(EvTwin, m.self, 0, "the cluster knows another process with this node's ID (boot ID %x; this process has %x). The data directory was copied, or an old "+
 		"nodes.conf was restored. Refusing requests until the other process is gone; stop one of the two", life, m.life)
 	m.refuse("older-life", olderReason)
 	m.save("self")
@@ -160,6 +168,10 @@ func (m *Machine) rest() {
 	s := &m.newer
 	s.asking, s.gone = false, nil
 	s.askAt = m.now + m.t()/2 + m.rng.upTo(m.t()/4)
+	if m.probation.active { // each round interrupts the connections of a healthy node
+		s.askAt += Mono(min(s.rounds, 2)) * m.t()
+		s.rounds++
+	}
 	m.out.HangUp, m.peersDirt = true, true
 }
 
@@ -173,27 +185,35 @@ func (m *Machine) tickOlder() {
 		m.peersDirt = true
 		fallthrough
 	case m.now-s.sentAt >= m.retryEvery():
-		if m.now-s.askAt > m.t()/2 { // promises hold for T, and it is their clock that counts
+		if m.isOlder() && m.now-s.askAt > m.t()/2 { // promises hold for T, and it is their clock that counts
 			m.rest()
 			return
 		}
-		if m.newerIsGone() { // checked a round later, so that a node that still hears it can object
+		if m.isOlder() && m.newerIsGone() { // checked a round later, so that a node that still hears it can object
 			m.succeed()
 			return
 		}
 		s.sentAt = m.now
 		m.chooseGossip()
-		for _, p := range m.gossip {
-			m.send(p.row.ID, &bus.Older{Life: s.life, Inc: s.inc, Ask: true})
+		for _, p := range m.nodes {
+			if p != m.me && (p.pinging || p.linked) {
+				m.probe(p)
+			}
 		}
 	}
 }
 
 // onOlder hears that another life of this node is the newest one.
 func (m *Machine) onOlder(p *peer, b *bus.Older) {
+	if b.Probe && !m.isOlder() {
+		if m.probation.active {
+			m.onProbeAnswer(p, b)
+		}
+		return
+	}
 	m.supersede(b.Life, b.Inc)
 	s := &m.newer
-	if b.Twin && b.Life == m.life && !m.isOlder() && !m.disowned {
+	if b.Twin && !b.Probe && b.Life == m.life && !m.isOlder() && !m.disowned {
 		m.disowned = true
 		m.event(EvTwin, m.self, 0, "another process has used this node's ID. The data directory was copied, or an old nodes.conf was restored. Continuing as incarnation %d", m.inc+1)
 		m.disown(b.Inc)
@@ -233,7 +253,8 @@ func b2i(b bool) int {
 // succeed makes this process the node again.
 func (m *Machine) succeed() {
 	was := m.newer.life
-	m.boot = was>>32 + 1
+	m.boot = max(m.boot, was>>32) + 1
+	m.probation.active, m.probation.site = false, m.cfg.Site
 	m.newLife()
 	m.me.boot = m.life
 	m.disown(m.newer.inc)
@@ -245,6 +266,7 @@ func (m *Machine) succeed() {
 // is neither all that was acknowledged in the name nor all that was promised in it.
 func (m *Machine) disown(inc uint64) {
 	m.inc = max(m.inc, inc) + 1
+	m.probation.proven = false
 	m.forgetVotes(untold)
 	m.lead = lead{heardAt: m.now, fence: m.lead.fence}
 	m.lead.newVersion(m)

@@ -13,7 +13,8 @@
 // admin.go → view.go → persist.go.
 //
 // docs/cluster-protocol.md is the specification. Voting power is in quorum.go, weights.go, policy.go
-// and leases.go; the choice between copies in fresh.go and restore.go; planned stops in leave.go.
+// and leases.go; granting leases in grant.go; judging copies in copy.go, fresh.go and restore.go; restarts in
+// probation.go and unleased.go; slow disks in saves.go; planned stops in leave.go.
 //
 // # Two regimes
 //
@@ -56,13 +57,14 @@ type Machine struct {
 	wall  int64
 
 	// identity; me is also in nodes
-	self    bus.NodeID
-	cluster bus.ClusterID
-	joining bool   // I have taken the id of a cluster that has voters; volatile
-	boot    uint64 // starts so far, durable
-	life    uint64 // names this process: boot, and below it a number drawn at its start
-	inc     uint64
-	newer   superseded
+	self      bus.NodeID
+	cluster   bus.ClusterID
+	joining   bool   // I have taken the id of a cluster that has voters; volatile
+	boot      uint64 // starts so far, durable
+	life      uint64 // names this process: boot, and below it a number drawn at its start
+	inc       uint64
+	newer     superseded
+	probation probation
 	// disowned: this life has been told of an older one that went on beside it.
 	disowned bool
 	me       *peer
@@ -90,7 +92,9 @@ type Machine struct {
 	recs  []bus.Rec // sorted by shard
 	slots slotMap
 
-	local Local
+	local   Local
+	foreign foreignCopy
+	grants  leaseGrants
 
 	vote   voter    // what this node is as a voter
 	lead   lead     // what this node is in its shard
@@ -146,6 +150,10 @@ type Machine struct {
 	dirty     map[string]bool // state records to save, true: durably; sorted before use
 	saveTok   uint64
 	savedTok  uint64
+	saves     saveQueue
+	tenure    tenure
+	tenures   uint64 // changes of tenure
+	slotsLost uint64 // slot maps by which this node's shard has lost slots
 	saveAll   bool
 	slotsDue  Mono // when the slot map is to be written, 0 = it is
 	viewDirty bool // publish now
@@ -242,7 +250,10 @@ func New(cfg Config, boot Boot, now Mono) (*Machine, Effects) {
 	m.lead.heardAt, m.lead.ledIn = now, boot.LedIn
 	m.tickAt = now
 	m.saveAll = true
-	m.me.boot = m.life
+	m.me.boot, m.me.site = m.life, m.cfg.Site
+	m.local = m.ownCopy(m.local)
+	m.boundLeases()
+	m.beginProbation()
 	m.note(news{row: m.self}, true) // my life is news: another one may be taken for this node
 	m.settle()
 	return m, m.finish()
@@ -324,6 +335,8 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 		}
 	case InPersisted:
 		m.savedTok = max(m.savedTok, in.Tok)
+		m.saves.persisted(in.Tok)
+		m.endLeases()
 	case InIgnored:
 		m.received[in.Msg.Kind()]++
 		m.viewStale = true
@@ -337,14 +350,15 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 }
 
 func (m *Machine) reconfig(c Config) {
-	c.Seed, c.Ablate = m.cfg.Seed, m.cfg.Ablate
+	c.Seed, c.Ablate, c.Omit, c.Site, c.AsyncSaves = m.cfg.Seed, m.cfg.Ablate, m.cfg.Omit, m.cfg.Site, m.cfg.AsyncSaves
 	old := m.cfg
 	m.cfg = c.withDefaults()
 	m.plan.valid = false
 	if m.t() < old.NodeTimeout {
-		m.wokenAt, m.tickAt, m.lead.renewAt = m.now, m.now, m.now
-		m.lead.exp = min(m.lead.exp, m.now+m.leaseSpan())
+		m.wokenAt, m.tickAt, m.grants.shortenAt = m.now, m.now, m.now+m.grants.longest
+		m.shortenLease()
 	}
+	m.boundLeases()
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
 		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone || old.Client != c.Client {
 		m.changed(func(r *bus.Row) {
@@ -361,13 +375,14 @@ func (m *Machine) reconfig(c Config) {
 func (m *Machine) settle() {
 	for {
 		m.drain()
+		m.probationStep()
 		if m.now >= m.tickAt {
 			m.tickAt = m.now + m.tickEvery() - m.now%m.tickEvery() // a multiple: the driver wakes for other things then too
 			m.tick()
 			continue
 		}
 		m.departureStep()
-		if m.isOlder() {
+		if m.dormant() {
 			break
 		}
 		if m.now >= m.prop.due() {
@@ -395,7 +410,7 @@ func (m *Machine) settle() {
 
 // drain delivers messages this node sent to itself (a primary is usually a voter too).
 func (m *Machine) drain() {
-	if m.isOlder() {
+	if m.dormant() {
 		m.selfBox = nil
 	}
 	for len(m.selfBox) > 0 {
@@ -406,12 +421,16 @@ func (m *Machine) drain() {
 }
 
 func (m *Machine) tick() {
-	if m.isOlder() {
+	if m.dormant() {
 		m.tickOlder()
+		m.tickSearch()
 		m.tickSlotProp()
 		m.tickWaiting()
 		return
 	}
+	m.pauseTimeouts()
+	m.boundLeases()
+	m.tickUnleased()
 	m.tickMeets()
 	m.tickBans()
 	m.tickLinks()
@@ -441,6 +460,9 @@ func (m *Machine) send(to bus.NodeID, body bus.Body) { m.sendVer(to, body, m.vot
 
 // sendVer is send for a voter, which speaks for its own version of the set.
 func (m *Machine) sendVer(to bus.NodeID, body bus.Body, ver uint64) {
+	if m.probation.active && body.Kind() != bus.KindOlder {
+		return // any other message would announce this life
+	}
 	msg := &bus.Msg{Header: m.header(ver), Body: body}
 	if to == m.self {
 		m.selfBox = append(m.selfBox, msg)
@@ -458,7 +480,8 @@ func early(k bus.Kind) bool {
 
 func (m *Machine) header(ver uint64) bus.Header {
 	return bus.Header{Cluster: m.cluster, From: m.self, Inc: m.inc, Boot: m.life, VoterVer: ver,
-		SlotVer: m.slots.ver, Epoch: m.epoch, Table: m.tableHash, Protocol: m.ownProtocol()}
+		SlotVer: m.slots.ver, Epoch: m.epoch, Table: m.tableHash, Protocol: m.ownProtocol(), Site: m.cfg.Site,
+		Saves: m.saves.performed.count, SavesAtBoot: m.saves.atBoot}
 }
 
 func (m *Machine) toVoters(body bus.Body) {
@@ -521,6 +544,16 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	if p := m.find(from); p != nil {
 		if b, ok := msg.Body.(*bus.Older); ok && b.Ask {
 			p.told = max(p.told, min(b.Life, maxLife))
+			if b.Probe {
+				m.answerProbe(p, msg, b)
+				return
+			}
+		}
+		if b, ok := msg.Body.(*bus.Older); ok && b.Probe { // its sender may be on probation too, so it announces no life
+			if msg.Cluster == m.cluster {
+				m.onOlder(p, b)
+			}
+			return
 		}
 		if msg.Boot < m.newestOf(p) {
 			m.heardOlder(p, msg)
@@ -532,6 +565,9 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	}
 	switch b := msg.Body.(type) {
 	case *bus.Meet:
+		if m.probation.active && !m.isOlder() { // an operator's command, like CLUSTER MEET on this node
+			m.endProbation()
+		}
 		m.onMeet(msg, b, addr)
 		return
 	case *bus.MeetAck:
@@ -549,8 +585,11 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	if b, ok := msg.Body.(*bus.Older); ok && !b.Ask {
 		m.onOlder(p, b)
 	}
-	if m.isOlder() {
+	if m.dormant() {
 		p.heardAt = m.now
+		if !m.isOlder() && msg.Site == 0 { // an older release answers no probe
+			m.onProbeAnswer(p, &bus.Older{Gone: true})
+		}
 		return
 	}
 	m.heard(p, msg, addr)
@@ -616,14 +655,10 @@ func (m *Machine) sameVersion(msg *bus.Msg) bool {
 
 func (m *Machine) onLocal(l *Local) {
 	old := m.local
-	m.local = *l
-	if old != *l {
+	m.takeReport(*l)
+	if old != m.local {
 		m.viewStale = true
 	}
-	if old.LinkUp || l.LinkUp || !m.isReplica() {
-		m.lead.fedAt = m.now
-	}
-	m.lead.synced = m.lead.synced || l.LinkUp || m.lead.held
 	was := m.me.stat
 	m.me.stat = m.stat()
 	m.me.statAt = m.now
@@ -675,8 +710,20 @@ func (m *Machine) stat() bus.Stat {
 	if m.local.Empty {
 		s.Flags |= bus.StatEmpty
 	}
-	if m.stuck() {
+	if m.stalled() {
 		s.Flags |= bus.StatStuck
+	}
+	if m.local.Starting && m.local.Positioned {
+		s.Flags |= bus.StatPositioned
+	}
+	if m.unleased() {
+		s.Flags |= bus.StatUnleased
+	}
+	if m.lead.resumed {
+		s.Flags |= bus.StatResumed
+	}
+	if m.local.Damaged {
+		s.Flags |= bus.StatDamaged
 	}
 	if m.formed() && has(m.voters, m.self) && m.forgot(m.voterVer) {
 		s.Flags |= bus.StatForgot
@@ -689,6 +736,7 @@ func (m *Machine) stat() bus.Stat {
 
 // finish turns what changed into Effects.
 func (m *Machine) finish() Effects {
+	m.countSave()
 	m.out.Save = m.takeSave()
 	m.requireStep()
 	if m.peersDirt {
@@ -699,7 +747,8 @@ func (m *Machine) finish() Effects {
 	if m.viewDirty {
 		m.publish()
 	}
-	m.out.Lease = m.leaseDeadline()
+	m.out.Lease, m.out.Tenure = m.leaseDeadline(), m.currentTenure()
+	m.trackSave()
 	sort.SliceStable(m.out.Send, func(i, j int) bool { return m.out.Send[i].To.Less(m.out.Send[j].To) })
 	m.out.Wake = m.wake()
 	m.stepHash = hashEffects(m.stepHash, &m.out)
@@ -708,7 +757,7 @@ func (m *Machine) finish() Effects {
 
 func (m *Machine) wake() Mono {
 	w := m.tickAt
-	if m.isOlder() {
+	if m.dormant() {
 		return max(w, m.now+1)
 	}
 	w = min(w, m.lead.wake(m))

@@ -182,8 +182,10 @@ func (m *Machine) encode(key string) string {
 			}
 			open = append(open, fmt.Sprintf("%d%s%s", o.Slot, dir, o.Peer))
 		}
-		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s row=%s", m.self, m.cluster, m.boot, m.inc,
-			m.epoch, m.savedFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","), m.pack(&bus.Table{Rows: []bus.Row{row}}))
+		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s "+
+			"saves=%d site=%d lease=%d foreign=%d foreignid=%s row=%s", m.self, m.cluster, m.boot, m.inc,
+			m.epoch, m.savedFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
+			m.saves.count, m.probation.site, m.grants.longest, b2i(m.foreign.held), m.foreign.history, m.pack(&bus.Table{Rows: []bus.Row{row}}))
 	case "node":
 		if p := m.find(id); p != nil && p != m.me {
 			return m.pack(&bus.Table{Rows: []bus.Row{p.row}})
@@ -297,12 +299,16 @@ func (m *Machine) restore(b Boot) {
 		m.newer = superseded{}
 	} else if !b.DataComplete {
 		m.inc++
+	} else {
+		m.lead.resumed = m.formed() && m.applies(RuleResume)
 	}
 	m.newLife()
 	if m.off(AblateNoIncarnation) {
 		m.inc = 1
 	}
-	m.vote.quarantine(m.now + m.t())
+	m.vote.bootAt = m.now
+	m.grants.restart(m.now, m.t())
+	m.vote.quarantine(m.grants.quietUntil)
 	m.vote.mapSeen = m.vote.slots.Ver
 	if m.me.row.Shard.IsZero() {
 		m.me.row.Shard = m.rng.id()
@@ -345,6 +351,9 @@ func (m *Machine) restoreRecord(r topology.Record) {
 		num := func(k string) uint64 { n, _ := strconv.ParseUint(f[k], 10, 64); return n }
 		m.boot, m.inc, m.epoch, m.lead.fence = num("boot"), num("inc"), max(m.epoch, num("epoch")), num("fence")
 		m.newer.life, m.newer.inc = num("newer"), num("newerinc")
+		m.probation.site, m.grants.longest, m.foreign.held = num("site"), Mono(num("lease")), num("foreign") != 0
+		m.saves.count, m.saves.atBoot = num("saves"), num("saves")
+		m.foreign.history, _ = bus.ParseNodeID(f["foreignid"])
 		if t, ok := m.unpack(f["row"]).(*bus.Table); ok && len(t.Rows) == 1 && t.Rows[0].ID == m.self {
 			m.me.row = t.Rows[0]
 		}

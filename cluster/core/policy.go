@@ -182,7 +182,7 @@ func (m *Machine) considerChange() {
 	// A frozen voter needs the change completed. So does one that has heard of the next version
 	// but finds no node that has installed it.
 	if v.frozen && (v.ver == m.voterVer || v.ver+1 == m.voterVer && has(m.voters, m.self)) {
-		patience := clamp(m.t()/4, 50*Millisecond, Second)
+		patience := backoff(clamp(m.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
 		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.responsive) {
 			m.beginChange(v.ver, v.config, v.config, "completing a stalled change")
 		}

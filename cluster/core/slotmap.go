@@ -296,12 +296,13 @@ type slotProp struct {
 	// told are changes that an operator asks of every node once one has made them (redis-cli
 	// --cluster reshard): the news is on its way here, so they wait for it a little before they
 	// become proposals that could only get into the first one's way.
-	told    []slotOp
-	tries   int  // refused attempts since the last decision
-	at      Mono // of the attempt's last message
-	begun   Mono
-	settled Mono // when the last attempt that was decided had begun
-	retryAt Mono
+	told     []slotOp
+	timeouts int  // attempts in a row that responsive voters did not answer in time
+	tries    int  // refused attempts since the last decision
+	at       Mono // of the attempt's last message
+	begun    Mono
+	settled  Mono // when the last attempt that was decided had begun
+	retryAt  Mono
 	// required is the version that this node must know before it serves; see requireMap.
 	required uint64
 }
@@ -395,7 +396,7 @@ func (m *Machine) tickSlotProp() {
 		kept = append(kept, op)
 	}
 	sp.queue = kept
-	if m.isOlder() {
+	if m.dormant() {
 		return
 	}
 	switch {
@@ -417,7 +418,8 @@ func (m *Machine) tickSlotProp() {
 		}
 	case sp.phase == slotAccepting && m.deposed() && sp.gives():
 		m.slotRetry("this node has lost its lease") // in the queue they become void
-	case sp.phase != slotIdle && m.now-sp.begun > m.t():
+	case sp.phase != slotIdle && m.now-sp.begun > backoff(m.t(), sp.timeouts):
+		sp.timeouts += b2i(m.quorumOf(m.responsive))
 		m.slotRetry("a quorum of voters did not reply")
 	case sp.phase != slotIdle && m.now-sp.at >= m.retryEvery():
 		sp.at = m.now
@@ -501,12 +503,12 @@ func (m *Machine) slotRetry(why string) {
 	sp.ops, sp.phase, sp.held, sp.by = nil, slotIdle, false, bus.NodeID{}
 	m.handBallot()
 	sp.tries = min(sp.tries+1, maxSlotTries)
-	backoff := min(Millisecond<<(2*sp.tries), 2*m.retryEvery())
-	if took := m.now - sp.begun; sp.tries == maxSlotTries && took < m.t() {
-		// On a slow network, proposers keep preempting each other unless they wait for several attempts' time.
-		backoff = max(backoff, min(16*took, 2*m.t()))
+	pause := min(Millisecond<<(2*sp.tries), 2*m.retryEvery())
+	if took := m.now - sp.begun; sp.tries == maxSlotTries && took < backoff(m.t(), sp.timeouts) {
+		// On a slow network or disk, proposers keep preempting each other unless they wait for several attempts' time.
+		pause = max(pause, min(16*took, backoff(2*m.t(), sp.timeouts)))
 	}
-	sp.retryAt = m.now + m.rng.upTo(backoff)
+	sp.retryAt = m.now + m.rng.upTo(pause)
 }
 
 // gives: this attempt gives slots away that had no keys here.
@@ -597,7 +599,7 @@ func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 	}
 	ops := sp.ops
 	sp.settled = sp.begun
-	sp.ops, sp.phase, sp.held, sp.tries = nil, slotIdle, true, 0
+	sp.ops, sp.phase, sp.held, sp.tries, sp.timeouts = nil, slotIdle, true, 0, 0
 	m.vote.mapSeen = 0 // whatever had been decided before is in this one
 	if sp.next.ver == m.slots.ver {
 		for _, v := range m.voters { // there is no news to tell, but nobody else need look for any
@@ -736,6 +738,7 @@ func (m *Machine) learnSlots(next slotMap) {
 	m.ownerDirt, m.viewDirty = true, true
 	m.event(EvSlotMap, bus.NodeID{}, 0, "now at version %d", next.ver)
 	if m.handOn(&old) {
+		m.slotsLost++
 		m.saveSoon("slots") // started anew, it must not take them for its own
 	} else if m.slotsDue == 0 {
 		m.slotsDue = m.now + m.tickEvery()

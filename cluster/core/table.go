@@ -11,29 +11,32 @@ import (
 
 // peer is a known node and what this node has seen of it.
 type peer struct {
-	row      bus.Row
-	addedAt  Mono
-	seenIP   string // where its connection comes from
-	linked   bool
-	closedAt Mono   // when its last connection closed
-	pinging  bool   // is in m.gossip
-	heardAt  Mono   // last valid message, or word of a helper that had one; 0 = never
-	ownAt    Mono   // last valid message: what helpers say is not passed on
-	plainAt  Mono   // the last one that told of no voters
-	boot     uint64 // the newest life of it that was heard
-	bornAt   Mono   // when that was heard first
-	twin     bool   // an older life has been heard since, or had been something that this one knows nothing of
-	twinUpTo uint64 // greatest incarnation that was known then
-	twinAt   Mono   // when it was told last, 0 = never
-	told     uint64 // the newest life that an older one has asked about
-	deafTo   uint64 // up to here no life is listened to until deafEnd: what I promised an older one (Older.Gone)
-	deafEnd  Mono
-	sentAt   Mono // last message of ours meant to be answered
-	pingMs   int64
-	pongMs   int64
-	stat     bus.Stat
-	statAt   Mono
-	statInc  uint64
+	row        bus.Row
+	addedAt    Mono
+	seenIP     string // where its connection comes from
+	linked     bool
+	closedAt   Mono   // when its last connection closed
+	pinging    bool   // is in m.gossip
+	heardAt    Mono   // last valid message, or word of a helper that had one; 0 = never
+	ownAt      Mono   // last valid message: what helpers say is not passed on
+	plainAt    Mono   // the last one that told of no voters
+	boot       uint64 // the newest life of it that was heard
+	site       uint64 // Header.Site of that life
+	saves      uint64 // and its highest Header.Saves
+	bornAt     Mono   // when that was heard first
+	twin       bool   // an older life has been heard since, or had been something that this one knows nothing of
+	twinUpTo   uint64 // greatest incarnation that was known then
+	twinAt     Mono   // when it was told last, 0 = never
+	told       uint64 // the newest life that an older one has asked about
+	deafTo     uint64 // up to here no life is listened to until deafEnd: what I promised an older one (Older.Gone)
+	deafEnd    Mono
+	sentAt     Mono // last message of ours meant to be answered
+	pingMs     int64
+	pongMs     int64
+	stat       bus.Stat
+	statAt     Mono
+	statInc    uint64
+	unleasedAt Mono // since when it reports bus.StatUnleased; 0 if it does not
 
 	good      int  // scratch of tickOrphans: its replicas in reach
 	suspect   bool // silent for T, by my own ears
@@ -116,7 +119,9 @@ func (m *Machine) follow(f func(*bus.Row)) {
 		// Without this it could come back and lead with another shard's data, and while it is
 		// elsewhere a cold start would wait for it for ever.
 		m.inc++
-		m.lead.synced, m.lead.ledIn, m.restoredFrom = false, 0, 0
+		m.lead.synced, m.lead.resumed, m.lead.ledIn, m.restoredFrom = false, false, 0, 0
+		m.lead.phase, m.lead.pend, m.lead.electAt = idle, nil, 0
+		m.leaveShard()
 		m.save("self")
 	}
 	m.me.row.Inc = m.inc
@@ -521,7 +526,7 @@ func loopback(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == ":
 // ---- whom to be connected with ----
 
 func (m *Machine) peerList() []Peer {
-	if m.isOlder() && !m.newer.asking {
+	if m.dormant() && !m.newer.asking {
 		return []Peer{}
 	}
 	m.chooseGossip()
@@ -616,10 +621,14 @@ func (m *Machine) onLink(id bus.NodeID, addr string, up bool) {
 	if p.linked != up {
 		p.linked = up
 		m.viewStale = true
+		m.viewDirty = m.viewDirty || p.leaving() || m.replaced(p)
 	}
 	if up {
 		if addr != "" {
 			p.seenIP = addr
+		}
+		if m.probation.active && m.newer.asking {
+			m.probe(p)
 		}
 		m.ping(p)
 	}

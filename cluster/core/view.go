@@ -68,7 +68,7 @@ func (m *Machine) publish() {
 	}
 	v.Serving, v.NotServing = m.serving()
 	v.Incarnation = m.inc
-	v.Leading = !m.isReplica() && (!m.formed() || m.leads(&v.Rec) || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
+	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leads(&v.Rec) && !m.lead.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
 	m.view, m.out.View = v, v
 }
 
@@ -78,8 +78,8 @@ const notElected = "this node must win an election before it serves as primary a
 // serving: whether this node may execute writes for its shard, lease aside.
 func (m *Machine) serving() (bool, string) {
 	switch rec := m.rec(m.me.row.Shard); {
-	case m.isOlder():
-		return false, olderReason
+	case m.dormant():
+		return false, m.dormantReason()
 	case m.isReplica():
 		return false, "replica"
 	case !m.formed():
@@ -118,13 +118,13 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.NoAddr = true
 	}
 	switch {
-	case p.failed:
+	case p.failed, !n.Linked && (p.leaving() || m.replaced(p)):
 		n.Health = topology.Failed
 	case p.suspect:
 		n.Health = topology.Suspect
 	}
 	if m.replicaNode(p) {
-		if r.Primary.IsZero() && (!n.Linked || n.Health != topology.Online) {
+		if r.Primary.IsZero() && n.Health != topology.Online {
 			return n // replaced while down: shown as a primary without slots until it returns, as in Redis
 		}
 		n.Role, n.Primary = topology.RoleReplica, r.Primary
@@ -139,6 +139,9 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	return n
 }
 
+// replaced reports whether p still calls itself a primary, although another node leads its shard.
+func (m *Machine) replaced(p *peer) bool { return p.row.Primary.IsZero() && m.replicaNode(p) }
+
 // holdsCurrentCopy reports whether p can lead its shard without a cold start. In a partial mesh the
 // record may name a newer incarnation than this node has heard from.
 func (m *Machine) holdsCurrentCopy(p *peer) bool {
@@ -147,7 +150,7 @@ func (m *Machine) holdsCurrentCopy(p *peer) bool {
 		return !m.replicaNode(p)
 	}
 	member, listed := rec.HasID(p.row.ID)
-	return listed && member.Inc >= m.incarnationOf(p).Inc && (member == rec.Primary || !m.copyOf(p).is(bus.StatLoading|bus.StatStale))
+	return listed && member.Inc >= m.incarnationOf(p).Inc && (member == rec.Primary || !m.copyOf(p).is(bus.StatLoading|bus.StatStale|bus.StatDamaged))
 }
 
 // reorder sorts handshake entries into the node list and moves the owners' indexes along.
@@ -191,6 +194,8 @@ func (m *Machine) deriveRole() {
 		p := m.find(r.Primary)
 		switch {
 		case p == nil:
+		case m.probation.active:
+			r.Primary = bus.NodeID{} // the primary would take this process's acknowledgements for the node's
 		case m.restoring():
 			r.Primary = bus.NodeID{} // a sync would overwrite the restored data
 		case m.formed() && p.statInc > rec.Primary.Inc && !rec.IsZero() && !m.off(AblateNoIncarnation):

@@ -24,6 +24,12 @@ type voter struct {
 	bootAt   Mono       // when this voter's volatile state began
 	ahead    []*bus.Msg // requests of a version that is not installed yet, at most maxAhead
 	frozenAt Mono
+	// renewing is true if this frozen voter still renews leases. It is volatile, so a restart ends the renewals.
+	renewing bool
+	frozenBy uint64 // the save that made the freeze durable
+	// announces is true if this voter may name its version before the install is durable: after a crash it would complete the change.
+	announces bool
+	ballots   int // ballots promised for the change of this version
 	// After CLUSTER RESET, or when another process has spoken in its name, this node has forgotten
 	// what it promised in a cluster's sets up to a version: it must not be taken back into them
 	// as if it had kept its memory. Bounded by maxGone.
@@ -42,12 +48,20 @@ const maxGone = 64
 // reg is a voter's register for one shard.
 type reg struct {
 	bus.Register
-	leaseUntil Mono
-	leaseEpoch uint64     // no lease of a higher epoch was granted
-	holder     bus.NodeID // who has it
-	life       uint64     // and in which life (peer.boot)
-	lease      bus.Stat   // the primary's position at its last lease
-	denyUntil  Mono       // an operator forces a failover: the lease is not renewed
+	leaseUntil  Mono
+	leaseEpoch  uint64     // no lease of a higher epoch was granted
+	holder      bus.NodeID // who has it
+	life        uint64     // and in which life (peer.boot)
+	lease       bus.Stat   // the primary's position at its last lease
+	site        uint64     // and at which site
+	floor       int64      // LeaseReq.Floor of the last renewal
+	renewedAt   Mono
+	requestedAt int64 // the holder's clock at its newest request
+	// bumpFrom is the epoch above which all promises went to the holder; 0 if there are none or others. Volatile.
+	bumpFrom uint64
+	// savedBy is the last save of a change that another node than the holder caused.
+	savedBy   uint64
+	denyUntil Mono // an operator forces a failover: the lease is not renewed
 	// unknownUntil is when leases end that this voter has no record of, for example after a restart.
 	unknownUntil Mono
 	// voted is who has this voter's promise, and votedLife in which life. Volatile.
@@ -113,7 +127,7 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 	}
 	if !m.off(AblateNoVersion) {
 		if msg.VoterVer < v.ver {
-			m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
+			m.tellVoterSet(p)
 			return
 		}
 		if msg.VoterVer > v.ver {
@@ -121,7 +135,8 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 			return
 		}
 	}
-	if v.ver == 0 || !has(v.config.voters, m.self) || v.frozen && !m.off(AblateNoFreeze) || len(v.regs) > maxShards {
+	stopped := v.frozen && !(v.renewing && msg.Kind() == bus.KindLeaseReq)
+	if v.ver == 0 || !has(v.config.voters, m.self) || stopped && !m.off(AblateNoFreeze) || len(v.regs) > maxShards {
 		return
 	}
 	switch b := msg.Body.(type) {
@@ -140,8 +155,10 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 		ok := v.slots.Promised.Less(b.Ballot) || v.slots.Promised == b.Ballot
 		if ok || m.off(AblateNoSlotBallot) {
 			ok = true
-			v.slots.Promised = b.Ballot
-			m.save("slotreg")
+			if v.slots.Promised != b.Ballot {
+				v.slots.Promised = b.Ballot
+				m.save("slotreg")
+			}
 			if p != m.me {
 				v.turnAt = m.now
 			}
@@ -157,9 +174,11 @@ func (m *Machine) asVoter(p *peer, msg *bus.Msg) {
 			return // an old repeat
 		}
 		if ok {
+			if v.slots.Accepted != b.Ballot || v.slots.Ver != b.Ver { // a repeat costs no fsync
+				m.save("slotreg")
+			}
 			v.slots = bus.SlotReg{Promised: b.Ballot, Accepted: b.Ballot, Ver: b.Ver, Spans: b.Spans}
 			v.slotsAt = m.now
-			m.save("slotreg")
 		}
 		m.sendVer(p.row.ID, &bus.SlotAccepted{Ballot: b.Ballot, Ver: b.Ver, OK: ok}, v.ver)
 	}
@@ -174,34 +193,14 @@ func (m *Machine) nack(p *peer, r *reg, epoch uint64, why string) {
 	m.sendVer(p.row.ID, &bus.Nack{Shard: r.Shard, Epoch: epoch, Promised: r.Promised, Why: why, Rec: r.Rec}, m.vote.ver)
 }
 
-// voterLease: only the primary of the newest promised epoch gets the lease.
-func (m *Machine) voterLease(p *peer, b *bus.LeaseReq, msg *bus.Msg) {
-	r := m.vote.reg(b.Shard)
-	who := bus.NewMember(p.row.ID, msg.Inc)
-	switch {
-	case b.Epoch < r.Promised:
-		m.nack(p, r, b.Epoch, "stale-epoch")
-		return
-	case r.Rec.Epoch == b.Epoch && r.Rec.Primary != who && !(m.off(AblateNoIncarnation) && r.Rec.Primary.ID == who.ID):
-		m.nack(p, r, b.Epoch, "not-the-primary")
-		return
-	case r.denyUntil > m.now:
+// saveReg saves a register that a request of p has changed.
+func (m *Machine) saveReg(r *reg, p *peer, unless Ablation) {
+	if m.off(unless) {
 		return
 	}
-	if m.otherLife(p, r) || m.unsure() || r.life != p.boot && m.mayHaveGiven(r.Shard) {
-		return // the next request may find it over
-	}
-	if b.Epoch > r.Promised {
-		r.Promised = b.Epoch
-		m.saveReg(r, AblateNoPromiseSave)
-	}
-	r.grant(p, b.Epoch, m.now+m.t(), &b.Stat)
-	m.sendVer(p.row.ID, &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend}, m.vote.ver)
-}
-
-func (m *Machine) saveReg(r *reg, unless Ablation) {
-	if !m.off(unless) {
-		m.save("reg." + r.Shard.String())
+	m.save("reg." + r.Shard.String())
+	if r.holder != p.row.ID || r.life != p.boot {
+		r.savedBy = m.nextSave()
 	}
 }
 
@@ -216,6 +215,12 @@ type voteRefusal struct {
 	better bus.NodeID
 }
 
+// The refusals that last until a lease has ended.
+const (
+	leaseRuns     = "lease-runs"
+	startedLately = "voter-started-lately"
+)
+
 // judgeVote is the voter's whole decision but for the promise itself.
 func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	v := &m.vote
@@ -223,14 +228,17 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	released := b.Released != 0 && b.Released >= r.leaseEpoch && !m.otherLife(p, r)
 	if !m.off(AblateNoLeaseWait) && !released {
 		if left := m.leaseLeft(r); left > 0 && !holder {
-			return &voteRefusal{why: "lease-runs", wait: left, num: int64(left / Millisecond)}
+			return &voteRefusal{why: leaseRuns, wait: left, num: int64(left / Millisecond)}
 		}
-		if left := r.unknownUntil - m.now; left > 0 && !m.leaseVoid(r) && !m.off(AblateNoQuarantine) {
-			return &voteRefusal{why: "voter-started-lately", wait: left, num: int64(left / Millisecond)}
+		if left := min(r.unknownUntil, m.leaseVoidAt(r)) - m.now; left > 0 && !m.off(AblateNoQuarantine) {
+			return &voteRefusal{why: startedLately, wait: left, num: int64(left / Millisecond)}
 		}
 	}
 	if !holder && m.mayHaveGiven(r.Shard) {
 		return &voteRefusal{why: "slots-may-have-left", wait: m.tickEvery(), num: int64(v.slots.Ver)}
+	}
+	if no := m.judgeAge(p, r, b); no != nil {
+		return no
 	}
 	switch b.Reason {
 	case bus.VoteTakeover, bus.VoteBump:
@@ -259,12 +267,6 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 // proves: by r the candidate is a member that holds something.
 func (r *reg) proves(b *bus.VoteReq) bool { return r.Rec.Has(b.Cand) && !bare(&b.Stat, &r.lease) }
 
-// grant replaces all earlier leases: they had ended when the primary of epoch was elected.
-func (r *reg) grant(p *peer, epoch uint64, until Mono, s *bus.Stat) {
-	r.leaseEpoch, r.unknownUntil = epoch, 0
-	r.leaseUntil, r.holder, r.life, r.lease = until, p.row.ID, p.boot, *s
-}
-
 // earlyDeath is how long a new life of a node must be heard, and no older one, until the older
 // one counts as gone: a living process would have renewed its lease by then (T/5). Two processes
 // with one node id (a copied directory) therefore do not both serve, though one that is cut off
@@ -282,6 +284,9 @@ func (m *Machine) gone(p *peer) Mono {
 // leaseLeft is how long the lease that this voter gave still runs. The lease of a process that
 // has been started anew cannot be used any more, and nobody need wait for its end.
 func (m *Machine) leaseLeft(r *reg) Mono {
+	if m.holderEnded(r) {
+		return 0
+	}
 	until := r.leaseUntil
 	if p := m.find(r.holder); p != nil && p != m.me && p.boot > r.life {
 		until = min(until, m.gone(p))
@@ -294,18 +299,19 @@ func (m *Machine) otherLife(p *peer, r *reg) bool {
 	return r.holder == p.row.ID && r.life != p.boot && m.leaseLeft(r) > 0
 }
 
-// leaseVoid: whatever lease this voter forgot by its own restart cannot be in use. Leases of
-// the promised epoch go to the primary of record only; its process is gone, for a later
-// incarnation of it has spoken. So a cluster that lost power comes back without waiting T.
-func (m *Machine) leaseVoid(r *reg) bool {
-	if r.Promised != r.Rec.Epoch || r.Rec.IsZero() {
-		return false
-	}
-	if r.Rec.Primary.ID == m.self {
-		return m.inc > r.Rec.Primary.Inc
-	}
+// leaseVoidAt is from when on a lease that this voter forgot by its own restart cannot be in use. Leases of
+// the promised epoch go to the primary of record only, and its process ends before a later
+// incarnation of it speaks. So a cluster that lost power comes back without waiting T.
+func (m *Machine) leaseVoidAt(r *reg) Mono {
 	p := m.find(r.Rec.Primary.ID)
-	return p != nil && p.statInc > r.Rec.Primary.Inc && m.gone(p) <= m.now
+	switch {
+	case r.Promised != r.Rec.Epoch || p == nil:
+	case p != m.me && p.statInc > r.Rec.Primary.Inc:
+		return m.gone(p)
+	case p == m.me && (m.inc > r.Rec.Primary.Inc || m.probation.proven && m.applies(RuleSiteProof)):
+		return m.now
+	}
+	return Never
 }
 
 // history ranks a position against the primary's last lease: 2 the same history (or there is
@@ -477,13 +483,22 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 		}
 		return
 	}
+	repeat := b.Epoch == r.Promised
+	switch bump := b.Reason == bus.VoteBump && r.holder == p.row.ID && r.life == p.boot; {
+	case !bump:
+		r.bumpFrom = 0
+	case r.Promised == r.leaseEpoch:
+		r.bumpFrom = r.Promised
+	}
 	r.Promised, r.voted, r.votedLife = b.Epoch, b.Cand, p.boot
 	if l := &m.lead; p != m.me && b.Shard == m.me.row.Shard && l.phase == idle && l.electAt != 0 && m.now-l.yielded > m.t()/2 {
 		// My own candidacy would take the vote back before it is of use. But others that cannot win must not keep me from standing.
 		l.yielded, l.electAt = m.now, max(l.electAt, m.now+2*m.retryEvery())
 	}
 	r.denyUntil = 0
-	m.saveReg(r, AblateNoPromiseSave)
+	if !repeat {
+		m.saveReg(r, p, AblateNoPromiseSave)
+	}
 	m.seeEpoch(b.Epoch)
 	m.event(EvVoteGranted, p.row.ID, b.Epoch, "shard %s, candidate offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
 	m.sendVer(p.row.ID, &bus.VoteAck{Shard: b.Shard, Epoch: b.Epoch, Rec: r.Rec, Offset: r.lease.Offset}, v.ver)
@@ -503,18 +518,19 @@ func (m *Machine) voterAccept(p *peer, b *bus.Accept) {
 	if b.Rec.Newer(&r.Rec) || r.Rec.IsZero() {
 		r.Promised = max(r.Promised, b.Rec.Epoch)
 		r.Rec, r.deferTo = b.Rec, bus.NodeID{}
-		m.saveReg(r, AblateNoRecordSave)
+		if r.holder != p.row.ID || r.life != p.boot {
+			r.bumpFrom = 0
+		}
+		m.saveReg(r, p, AblateNoRecordSave)
 	}
 	if r.Rec.Epoch != b.Rec.Epoch || r.Rec.Seq != b.Rec.Seq {
 		return
 	}
-	lease := b.TSend // 0 in the answer: accepted, but no lease
-	if b.Rec.Epoch >= r.Promised && r.denyUntil <= m.now && b.TSend != 0 && !m.otherLife(p, r) && !m.unsure() {
-		r.grant(p, b.Rec.Epoch, m.now+m.t(), &b.Stat)
-	} else {
-		lease = 0
+	ack := &bus.AcceptAck{Shard: b.Rec.Shard, Epoch: b.Rec.Epoch, Seq: b.Rec.Seq} // without TSend: accepted, but no lease
+	if b.Rec.Epoch >= r.Promised && r.denyUntil <= m.now && b.TSend != 0 && !m.otherLife(p, r) && !m.unsure() && !m.belowFloor(r, p, &b.Stat) {
+		ack.TSend, ack.Duration = b.TSend, int64(m.grant(r, p, leaseRequest{b.Rec.Epoch, b.TSend, Mono(b.Duration), &b.Stat}))
 	}
-	m.sendVer(p.row.ID, &bus.AcceptAck{Shard: b.Rec.Shard, Epoch: b.Rec.Epoch, Seq: b.Rec.Seq, TSend: lease}, m.vote.ver)
+	m.sendVer(p.row.ID, ack, m.vote.ver)
 }
 
 // ---- installing a version ----
@@ -538,14 +554,21 @@ func (m *Machine) install(b *bus.Install) {
 	if Era(b.Ver) != Era(m.voterVer) {
 		m.learnVoters(b.Ver, config) // what this node has promised until now is void
 	}
+	v.announces = v.frozen && has(config.voters, m.self)
 	if !m.off(AblateNoCopy) {
+		for i := range b.Regs {
+			// The previous process may have renewed this lease before its own install was durable.
+			if shard := b.Regs[i].Shard; v.findReg(shard) == nil {
+				v.reg(shard).unknownUntil = m.grants.quietUntil
+			}
+		}
 		v.merge(b.Regs, &b.Slots)
 		for i := range b.Regs {
 			m.save("reg." + b.Regs[i].Shard.String())
 		}
 		m.save("slotreg")
 	}
-	v.ver, v.config, v.frozen = b.Ver, config, false
+	v.ver, v.config, v.frozen, v.renewing, v.ballots = b.Ver, config, false, false, 0
 	v.promised, v.accepted, v.next = bus.Ballot{}, bus.Ballot{}, voterConfig{}
 	if !m.off(AblateInstallNoQuarantine) {
 		v.importLeases(b.Leases, m.now, m.t())
@@ -578,7 +601,9 @@ func (m *Machine) install(b *bus.Install) {
 func (v *voter) merge(regs []bus.Register, slots *bus.SlotReg) {
 	for i := range regs {
 		r := v.reg(regs[i].Shard)
-		r.Promised = max(r.Promised, regs[i].Promised)
+		if regs[i].Promised > r.Promised {
+			r.Promised, r.bumpFrom = regs[i].Promised, 0
+		}
 		if regs[i].Rec.Newer(&r.Rec) || r.Rec.IsZero() {
 			r.Rec = regs[i].Rec
 		}

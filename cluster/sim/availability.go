@@ -23,22 +23,46 @@ func (w *World) replicasOf(p *proc) []*proc {
 	return slices.DeleteFunc(slices.Clone(w.procs), func(q *proc) bool { return q == p || q.retired || q.insp.Shard != p.insp.Shard })
 }
 
-// redisWouldServe is Redis Cluster's rule: a majority of the primaries is up, and every other
-// shard has a replica that is up and has synchronized since it started.
-func (w *World) redisWouldServe() bool {
+// redisWouldServe is Redis Cluster's rule for the nodes that satisfy in: a majority of the primaries
+// is among them, and every other shard has a replica among them that is in sync or was recently.
+func (w *World) redisWouldServe(in func(*proc) bool) bool {
+	promotable := func(q *proc) bool {
+		rec := w.check.newest[q.insp.Shard]
+		recent := w.p.MaxDataAge == 0 || w.now-max(q.fedAt, q.servedAt) < w.p.MaxDataAge/2
+		return in(q) && q.syncedLife == q.life && recent && (!w.p.Strict || rec.Has(bus.NewMember(q.id, q.insp.Inc)))
+	}
 	up, all := 0, w.primaries()
 	for _, p := range all {
-		promotable := func(q *proc) bool {
-			rec := w.check.newest[q.insp.Shard]
-			return q.up && q.syncedLife == q.life && (!w.p.Strict || rec.Has(bus.NewMember(q.id, q.insp.Inc)))
-		}
-		if p == nil || !p.up && !slices.ContainsFunc(w.replicasOf(p), promotable) {
+		if p == nil || !in(p) && !slices.ContainsFunc(w.replicasOf(p), promotable) {
 			return false
 		}
-		up += b2i(p.up)
+		up += b2i(in(p))
 	}
 	return 2*up > len(all)
 }
+
+// connectedPartWouldServe reports whether redisWouldServe holds for some running nodes that all reach each other.
+func (w *World) connectedPartWouldServe() bool {
+	up := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up || p.clone })
+	var search func(part []*proc) bool
+	search = func(part []*proc) bool {
+		if !w.redisWouldServe(func(p *proc) bool { return slices.Contains(part, p) }) {
+			return false
+		}
+		for i, x := range part {
+			for k, y := range part {
+				if !w.net.passes(x, y) {
+					return search(slices.Delete(slices.Clone(part), i, i+1)) || search(slices.Delete(slices.Clone(part), k, k+1))
+				}
+			}
+		}
+		return true
+	}
+	return search(up)
+}
+
+// lapsed reports whether p leads but its lease has run out.
+func (p *proc) lapsed() bool { return p.up && p.insp.Leading && p.lease != 0 && p.local() >= p.lease }
 
 func (w *World) slotsServed() (n int) {
 	for _, p := range w.procs {
@@ -53,12 +77,11 @@ func (w *World) slotsServed() (n int) {
 // serve all slots, they must be served within limit, and a primary that was serving must not lose
 // its lease. It reports whether all slots are served.
 func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
-	expected := w.redisWouldServe()
+	expected := w.connectedPartWouldServe()
 	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !expected || !wasServed || !p.serves() })
-	lapsed := func(p *proc) bool { return p.up && p.insp.Leading && p.lease != 0 && p.local() >= p.lease }
 	renewed := w.now + w.p.T // a lease that outlasts this was granted after the operation
 	served := w.until(limit, func() bool {
-		if i := slices.IndexFunc(steady, lapsed); i >= 0 {
+		if i := slices.IndexFunc(steady, (*proc).lapsed); i >= 0 {
 			w.violated("unavailable", "%s lost its lease where Redis Cluster keeps serving\n%s", steady[i], w.dump())
 		}
 		return w.slotsServed() == slot.Count && !slices.ContainsFunc(w.procs, func(p *proc) bool {
@@ -72,14 +95,20 @@ func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
 }
 
 // freshest checks that p, which has just been elected after base, will not overwrite newer data of
-// its own history: neither that of a reachable node nor, if p has not synchronized since its start,
-// that of the last primary.
+// the shard: neither that of a reachable node nor, unless p was in sync until shortly before, that
+// of the last primary.
 func (c *checker) freshest(p *proc, base *bus.Rec) {
-	for _, q := range c.w.replicasOf(p) {
-		newer := q.data.offset > p.data.offset && (p.data.offset == 0 || q.data.replid == p.data.replid) && !slices.Equal(q.data.kv, p.data.kv)
-		reachable := q.up && c.w.now-max(q.started, q.grew) > c.w.p.T/5
-		if newer && (reachable || q.id == base.Primary.ID && p.syncedLife != p.life) {
-			c.w.violated("stale copy won", "%s wins at offset %d; %s holds the same history up to %d", p, p.data.offset, q, q.data.offset)
+	w := c.w
+	for _, q := range w.replicasOf(p) {
+		if q.clone || q.data.shard != base.Shard {
+			continue
+		}
+		ahead := q.data.offset > p.data.offset && (p.data.offset == 0 || q.data.replid == p.data.replid) && !slices.Equal(q.data.kv, p.data.kv)
+		foreign := !p.data.empty() && !q.data.empty() && p.data.shard != base.Shard
+		reachable := q.up && w.now-max(q.started, q.grew, q.data.loaded, w.partitioned) > w.p.T/5
+		outlived := w.p.MaxDataAge > 0 && q.servedAt-max(p.fedAt, p.servedAt) > w.p.MaxDataAge+2*w.p.T
+		if (ahead || foreign) && (reachable || q.id == base.Primary.ID && (p.syncedLife != p.life || outlived) && w.now-w.partitioned > w.p.T/5) {
+			w.violated("stale copy won", "%s wins at offset %d; %s holds the shard's data up to %d", p, p.data.offset, q, q.data.offset)
 		}
 	}
 }

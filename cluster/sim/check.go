@@ -188,7 +188,7 @@ func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed
 		for i := range e.Send {
 			answers := false
 			switch b := e.Send[i].Msg.Body.(type) {
-			case *bus.VoteAck, *bus.LeaseAck, *bus.AcceptAck, *bus.SlotPromise:
+			case *bus.VoteAck, *bus.AcceptAck, *bus.SlotPromise:
 				answers = true
 			case *bus.SlotAccepted:
 				answers = b.Ballot.By != p.id // else it tells of its own proposal
@@ -357,7 +357,7 @@ func (c *checker) mayLead(shard bus.ShardID, below uint64) (out []bus.Member) {
 
 // saved looks at records that are durable now: decided values, whoever has learned them.
 func (c *checker) saved(p *proc, s *core.Save) {
-	if c.light {
+	if c.light || p.clone {
 		return
 	}
 	w := c.w
@@ -396,7 +396,7 @@ func (c *checker) saved(p *proc, s *core.Save) {
 		c.remember(p) // it is on disk, whether or not this life will speak of it
 	}
 	if s.All { // a start, or a reset: 15
-		me := bus.NewMember(p.m.Inspect().Self, p.insp.Inc)
+		me := bus.NewMember(p.insp.Self, p.insp.Inc)
 		l := dataLife{p.i, p.dataLife}
 		if old, ok := c.lives[me]; ok && old != l && p.insp.VoterVer > 0 {
 			w.violated("incarnation reused", "%s inc %d names another life of its data", p, me.Inc)
@@ -586,7 +586,7 @@ func (c *checker) performed(p *proc) {
 			}
 		}
 	}
-	if !p.looked {
+	if !p.looked || p.unsaved != 0 || p.clone {
 		return
 	}
 	p.looked = false

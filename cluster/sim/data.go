@@ -40,18 +40,21 @@ type dataset struct {
 	log             []op // the backlog: effects base+1 … offset
 	base            int64
 
-	role    core.RoleChange
-	known   bool
-	orders  []func()
-	busy    bool
-	paused  uint64
-	link    *feed
-	synced  bool
-	loading bool
-	stuck   core.Mono // the data path answers nobody until
-	since   core.Mono // and has done so since
-	guard   int64     // up to here every effect is on every node that may lead next
-	strict  strict
+	role     core.RoleChange
+	known    bool
+	orders   []func()
+	busy     bool
+	paused   uint64
+	link     *feed
+	synced   bool
+	loading  bool
+	stuck    core.Mono   // the data path answers nobody until
+	since    core.Mono   // and has done so since
+	loaded   core.Mono   // the load at the start ends then
+	shard    bus.ShardID // whose data this is
+	slowSync core.Mono   // if not 0, the next sync is a full one and takes so long
+	guard    int64       // up to here every effect is on every node that may lead next
+	strict   strict
 }
 
 // feed is a replica's link to its primary. It carries effects in order.
@@ -76,7 +79,7 @@ func (d *dataset) init(p *proc) {
 // copyOf takes another process's data as it lies on disk.
 func (d *dataset) copyOf(o *dataset) {
 	copy(d.kv, o.kv)
-	d.keys = o.keys
+	d.keys, d.shard = o.keys, o.shard
 	d.replid, d.replid2, d.second, d.offset = o.replid, o.replid2, o.second, o.offset
 	d.log, d.base = append([]op(nil), o.log...), o.base
 }
@@ -94,8 +97,13 @@ func (d *dataset) newReplID() bus.ReplID {
 
 func (d *dataset) boot() {
 	d.role, d.known, d.orders, d.busy, d.paused, d.stuck = core.RoleChange{}, false, nil, false, 0, 0
-	d.link, d.synced, d.loading = nil, false, false
+	d.link, d.synced, d.loading, d.loaded = nil, false, false, 0
 	d.strict = strict{told: d.offset, written: d.offset}
+	if w := d.p.w; w.p.LoadMax > 0 && !d.empty() {
+		took := d.p.r.in(0, w.p.LoadMax)
+		d.loaded, d.p.touched = w.now+took, w.now+took
+		w.at(took, d.p.poke)
+	}
 	if d.replid.IsZero() {
 		d.replid = d.newReplID()
 	}
@@ -140,9 +148,15 @@ func (d *dataset) die(keep keepData) {
 // report is core.Local: the pause's token is read before the offset.
 func (d *dataset) report() core.Local {
 	l := core.Local{Paused: d.paused, ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset, Keys: d.keys,
-		Empty: d.keys == 0, Loading: d.loading, Synced: d.synced}
+		Empty: d.keys == 0, Loading: d.loading, Synced: d.synced, Shard: d.role.Shard, Floor: d.offset}
 	if d.link != nil {
-		l.LinkUp = d.link.up
+		l.LinkUp, l.FullSync = d.link.up, !d.link.up
+	}
+	if d.loaded > d.p.w.now {
+		l.Starting, l.Positioned, l.Loading = true, true, true
+	}
+	if d.p.w.p.Strict {
+		l.Floor = d.strict.done
 	}
 	d.reportSet(&l)
 	if d.stuck > d.p.w.now {
@@ -163,8 +177,8 @@ func (d *dataset) hang(until core.Mono) {
 	d.stuck = max(d.stuck, until)
 }
 
-// held is the time until which nothing moves in the data path: hung, or stopped by a signal.
-func (d *dataset) held() core.Mono { return max(d.stuck, d.p.paused) }
+// held is the time until which nothing moves in the data path: loading, hung, or stopped by a signal.
+func (d *dataset) held() core.Mono { return max(d.loaded, d.stuck, d.p.paused) }
 
 // order queues an order of the machine.
 func (d *dataset) order(r core.RoleChange) { d.inOrder(func() { d.become(r) }) }
@@ -227,7 +241,7 @@ func (d *dataset) become(r core.RoleChange) {
 	}
 	if r.Role == topology.RolePrimary {
 		d.unlink()
-		d.synced = false
+		d.synced, d.shard = false, r.Shard
 		if r.Promoted || old.Role == topology.RoleReplica {
 			d.replid2, d.second = d.replid, d.offset
 			d.replid = d.newReplID()
@@ -327,7 +341,7 @@ func (d *dataset) pull() {
 	if y == nil || y == d.p || !w.net.reach(d.p, y) || !y.data.answers() || !y.data.known || y.data.role.Role != topology.RolePrimary {
 		return
 	}
-	if y.id != d.role.Primary || y.insp.Inc != d.role.PrimaryInc {
+	if y.id != d.role.Primary || y.insp.Inc != d.role.PrimaryInc || !y.view.Leading {
 		return // another node, or another life of it: its data is not what the shard is led by
 	}
 	d.connect(y)
@@ -340,10 +354,10 @@ func (d *dataset) connect(y *proc) {
 	l := &feed{x: p, y: y, lx: p.life, ly: y.life, heard: w.now, id: s.replid}
 	d.link = l
 	same := d.replid == s.replid && d.offset <= s.offset || d.replid == s.replid2 && d.offset <= s.second
-	if same && d.offset >= s.base && !w.p.FullOnly {
+	if same && d.offset >= s.base && !w.p.FullOnly && d.slowSync == 0 {
 		w.counts.Partials++
 		d.replid, d.replid2, d.second = s.replid, s.replid2, s.second
-		d.synced, l.up, l.sent = true, true, d.offset
+		d.synced, l.up, l.sent, d.shard = true, true, d.offset, s.shard
 		d.ack(l)
 		p.poke()
 		return
@@ -355,7 +369,9 @@ func (d *dataset) connect(y *proc) {
 	kv := append([]uint64(nil), s.kv...)
 	keys, off, id, id2, second := s.keys, s.offset, s.replid, s.replid2, s.second
 	l.sent = off
-	took := p.r.in(w.p.FullMin, w.p.FullMax)
+	took := max(p.r.in(w.p.FullMin, w.p.FullMax), d.slowSync)
+	d.slowSync, p.syncedLife = 0, 0
+	p.poke()
 	l.heard = w.now + took
 	w.at(took, func() {
 		if l.dead || !p.up || p.life != l.lx || d.link != l {
@@ -369,7 +385,7 @@ func (d *dataset) connect(y *proc) {
 		d.keys, d.offset = keys, off
 		d.replid, d.replid2, d.second = id, id2, second
 		d.log, d.base = nil, off
-		d.synced, l.up = true, true
+		d.synced, l.up, d.shard = true, true, s.shard
 		l.heard = w.now
 		w.check.applied(l)
 		d.ack(l)
@@ -392,7 +408,7 @@ func (d *dataset) pump(l *feed) {
 		s.p.leads.pinged = w.now
 		s.apply(op{key: -1})
 	}
-	l.heard = w.now
+	l.heard, d.p.fedAt = w.now, w.now
 	if l.sent < s.base { // the backlog has gone on without us
 		d.unlink()
 		return
@@ -480,6 +496,7 @@ func (p *proc) execute(key int, write, asking bool, val func() uint64) answer {
 		return answer{v: vDown} // held until the handover ends; this client gives up first
 	}
 	p.w.check.executing(p, key, asking)
+	p.servedAt = p.w.now
 	x := p.data.kv[key]
 	if write {
 		x = val()

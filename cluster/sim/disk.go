@@ -8,18 +8,19 @@ import (
 // disk is one node's state file: what is durable, and what was written but not fsynced. It
 // follows cluster/agent: appended records, a new generation by rename, one fsync a batch.
 type disk struct {
-	file    []byte // durable
-	log     topology.Log
-	gen     uint64
-	pending []byte    // appended, not yet fsynced
-	whole   []byte    // a new generation, not yet renamed
-	full    core.Mono // ENOSPC until then
-	slow    core.Mono // fsyncs are slow until then
-	slowBy  core.Mono
-	size0   int // bytes when this generation began
-	all     []topology.Record
-	at      map[string]int
-	blank   bool // at scale: nobody will read it
+	file        []byte // durable
+	log         topology.Log
+	gen         uint64
+	pending     []byte    // appended, not yet fsynced
+	whole       []byte    // a new generation, not yet renamed
+	full        core.Mono // ENOSPC until then
+	slow        core.Mono // fsyncs are slow until then
+	slowBy      core.Mono
+	slowAtLeast core.Mono
+	size0       int // bytes when this generation began
+	all         []topology.Record
+	at          map[string]int
+	blank       bool // at scale: nobody will read it
 }
 
 // compactSlack is how far a generation may outgrow four times its beginning.

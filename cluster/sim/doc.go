@@ -6,11 +6,12 @@
 //
 //   - run.go, form.go: a run forms a cluster, injects faults, heals and converges
 //   - params.go, fault.go: the conditions and faults that a seed draws
-//   - proc.go, data.go: models of a node's agent and replication
+//   - proc.go, driver.go, data.go: models of a node's agent and replication
 //   - transfer.go, transfer_files.go: a model of atomic slot migration
 //   - net.go, disk.go, client.go: the environment
 //   - check.go: safety invariants
 //   - operate.go, availability.go: random maintenance and its invariants
+//   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
 //   - shrink.go: minimizing a failure
 //
 // # Reproducing a failure
@@ -54,7 +55,7 @@
 //   - Availability: all slots are served wherever Redis Cluster would serve them.
 //   - Freshest copy: a new primary does not overwrite a reachable node's newer data of the same history.
 //
-// TestAblationsBite switches protocol rules off one at a time and requires a violation for each.
+// TestAblationsBite and TestRulesBite switch protocol rules off one at a time and require a violation for each.
 //
 // # Convergence
 //

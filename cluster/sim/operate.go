@@ -21,7 +21,7 @@ func OperatorPlan(seed uint64) Plan {
 		p.SlowPct, p.LossPct, p.DupPct, p.Reorder, p.Bandwidth = 0, 0, 0, false, 0
 		p.Redial, p.ReplEvery, p.ReplTimeout, p.FullMin, p.FullMax, p.ClientEvery = 50*ms, 10*ms, 3*core.Second, 5*ms, 50*ms, 30*ms
 		p.AutoVoters, p.FullCoverage, p.ReplicaMigration, p.MeshLimit = true, true, false, 64
-		p.Strict = seed%4 == 0
+		p.Strict, p.LoadMax, p.MixedTimeouts = seed%4 == 0, 0, false
 	}
 	return pl
 }
@@ -35,25 +35,34 @@ type operator struct {
 	r *rng
 }
 
-// RunOperations plays a random sequence of failovers, stops, crashes, starts, replacements and
-// scaling steps, and checks the availability and freshest-copy invariants after each.
-func RunOperations(pl Plan, traced bool) Result {
+// beginOperations forms a cluster and starts its clients.
+func beginOperations(pl Plan, traced bool) operator {
 	w := newWorld(pl, traced)
 	for range pl.Primaries * (1 + pl.Replicas) {
 		w.add().start(false)
 	}
-	served := w.form()
+	w.form()
 	w.phase, w.operated = faulty, true
 	w.addClients()
 	w.run(2 * w.p.T)
-	o := operator{w, stream(pl.Seed, forFaults+300)}
+	return operator{w, stream(pl.Seed, forFaults+300)}
+}
+
+// RunOperations plays a random sequence of failovers, stops, crashes, starts, replacements and
+// scaling steps, and checks the availability and freshest-copy invariants after each.
+func RunOperations(pl Plan, traced bool) Result {
+	o := beginOperations(pl, traced)
+	w, served := o.w, true
 	for i := 0; i < operationsPerRun && w.bad == nil; i++ {
 		step := pick(o.r, o.start, o.start, o.start, o.start, o.crash)
 		if served {
 			step = pick(o.r, o.failover, o.failover, o.shutdown, o.shutdown, o.crash, o.crash, o.bounce, o.start, o.start, o.replace, o.scaleOut, o.scaleIn)
 		}
+		if served && w.p.Harsh && o.r.pct(60) {
+			step = o.harshFault()
+		}
 		step()
-		served = w.requireAvailable(3*w.p.T, served)
+		served = w.requireAvailable(3*w.p.T+2*w.p.LoadMax, served)
 		w.run(pick(o.r, w.p.T/10, w.p.T/10, w.p.T/2, 2*w.p.T))
 	}
 	return w.result()
@@ -191,8 +200,9 @@ func (o operator) scaleIn() {
 	if to == nil || len(o.w.primaries()) <= 2 {
 		return
 	}
+	shard := append(o.w.replicasOf(from), from)
 	o.call(from, core.Admin{Kind: core.AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(from.view)})
-	for _, p := range append(o.w.replicasOf(from), from) {
+	for _, p := range shard {
 		o.remove(p)
 	}
 }

@@ -46,7 +46,11 @@ type Params struct {
 	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
 	Migrations             bool             // slots move atomically while faults strike
 	snapshots              bool             // and shards restart from their last saves
+	LoadMax                core.Mono        // a start loads the data for up to this long
+	MixedTimeouts          bool             // some nodes have a node timeout below T
+	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	// Rules that are switched off, by tests only.
+	Omit       core.Rule
 	Ablate     core.Ablation
 	ablateMove moveAblation
 }
@@ -114,6 +118,7 @@ func drawParams(seed uint64) Params {
 	if !some {
 		p.On[faultCrash] = true
 	}
+	p.LoadMax, p.MixedTimeouts = pick(r, 0, 0, p.T/10, 2*p.T), r.pct(30) && p.T >= core.Second
 	return p
 }
 
@@ -126,7 +131,7 @@ func (p *Params) config(i int) core.Config {
 	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
 	c.Strict = p.Strict
-	c.Ablate = p.Ablate
+	c.Ablate, c.Omit, c.AsyncSaves = p.Ablate, p.Omit, true
 	return c
 }
 

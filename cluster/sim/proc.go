@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/outbox"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -32,8 +33,7 @@ func (c *clock) when(now, d core.Mono) core.Mono {
 }
 
 // proc is one node: process, clock, disk and data. It does what cluster/agent's loop does:
-// takes waiting inputs in batches, makes what they decided durable with one fsync, then
-// performs the effects of each step in their order.
+// takes waiting inputs in batches and gives their effects to an outbox (driver.go).
 type proc struct {
 	w    *World
 	i    int
@@ -54,6 +54,9 @@ type proc struct {
 	id      bus.NodeID
 	cfg     core.Config
 	m       *core.Machine
+	outbox  *outbox.Outbox
+	unsaved uint64 // the machine's last save if it is not complete, else 0
+	clone   bool   // a copy of another process's disk, which must not become the node
 	insp    core.Inspect
 	view    *topology.View
 	lease   core.Mono // its clock
@@ -69,20 +72,21 @@ type proc struct {
 	paused  core.Mono // SIGSTOP until
 	slow    core.Mono // slow CPU until
 	slowBy  core.Mono // per input
-	busy    core.Mono // the loop is in fsync, or short of CPU, until
+	busy    core.Mono // the save in progress ends then
 	armed   []trap
 	replies map[uint64]core.AdminReply
 
-	touched    core.Mono // last time a fault was felt here
-	sent       uint64
-	epoch      uint64 // greatest epoch it has saved
-	leads      ledger
-	looked     bool                     // insp is newer than what the checker has compared
-	syncedLife int                      // the last life in which it replicated or served
-	dataLife   int                      // lives of the data set
-	kept       keepData                 // at the last death
-	grew       core.Mono                // last time its data grew by replication
-	missed     map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
+	touched         core.Mono // last time a fault was felt here
+	sent            uint64
+	epoch           uint64 // greatest epoch it has saved
+	leads           ledger
+	looked          bool                     // insp is newer than what the checker has compared
+	syncedLife      int                      // the last life in which it replicated or served
+	dataLife        int                      // lives of the data set
+	kept            keepData                 // at the last death
+	fedAt, servedAt core.Mono                // last time its primary's stream came, and that it executed a command
+	grew            core.Mono                // last time its data grew by replication
+	missed          map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
 }
 
 // trap is a BUGGIFY point that will go off once.
@@ -116,6 +120,10 @@ func (w *World) add() *proc {
 		p.clk.ppm = int64(p.r.n(int(2*w.p.DriftPPM)+1)) - w.p.DriftPPM
 	}
 	p.cfg = w.p.config(i)
+	p.cfg.Site = w.token()
+	if w.p.MixedTimeouts && p.r.pct(30) {
+		p.cfg.NodeTimeout = p.r.in(w.p.T/2, w.p.T)
+	}
 	if w.p.Announce {
 		p.cfg.IP = p.ip
 	}
@@ -171,7 +179,9 @@ func (p *proc) start(complete bool) {
 	p.sample = p.local()
 	w.log("%s starts, complete %v", p, complete)
 	w.check.events(p, &eff) // a voter that is alone may win at once
-	p.perform([]core.Effects{eff})
+	p.outbox = outbox.New(driver{p, p.life})
+	p.queue(eff)
+	p.flush()
 	p.dialer(p.life)
 	p.data.run(p.life)
 }
@@ -185,6 +195,9 @@ func (p *proc) crash(keep keepData, torn uint64, quietly bool) {
 	p.up = false
 	p.touched = p.w.now
 	p.disk.crash(torn)
+	if quietly { // the host has gone down, so the next process runs in another boot
+		p.cfg.Site = p.w.token()
+	}
 	p.w.net.gone(p, quietly)
 	p.data.die(keep)
 	p.kept = keep
@@ -206,7 +219,7 @@ func (p *proc) loop() {
 	if p.looped {
 		return
 	}
-	at := max(p.busy, p.paused)
+	at := p.paused
 	if p.slow > p.w.now {
 		at = max(at, p.w.now+p.r.in(0, p.slowBy))
 	}
@@ -219,7 +232,7 @@ func (p *proc) loop() {
 	p.w.at(at-p.w.now, func() {
 		if p.life == life && p.up {
 			p.looped = false
-			if max(p.busy, p.paused) > p.w.now {
+			if p.paused > p.w.now {
 				p.loop()
 				return
 			}
@@ -230,12 +243,11 @@ func (p *proc) loop() {
 
 // pass is one turn of the agent's loop.
 func (p *proc) pass() {
-	var batch []core.Effects
 	n := min(len(p.inbox), maxBatch)
 	ins := p.inbox[:n]
 	p.inbox = append([]core.Input(nil), p.inbox[n:]...)
 	for i := range ins {
-		batch = append(batch, p.step(ins[i]))
+		p.step(ins[i])
 		if p.w.bad != nil {
 			return
 		}
@@ -244,138 +256,43 @@ func (p *proc) pass() {
 	if now >= p.sample {
 		p.sample = now + sampleEvery
 		l := p.data.report()
-		if l.LinkUp || p.serves() {
+		if l.LinkUp && l.Shard == p.insp.Shard || p.serves() {
 			p.syncedLife = p.life
 		}
-		batch = append(batch, p.step(core.Input{Kind: core.InLocal, Local: &l}))
+		p.step(core.Input{Kind: core.InLocal, Local: &l})
 	} else if now >= p.wake {
-		batch = append(batch, p.step(core.Input{Kind: core.InTick}))
+		p.step(core.Input{Kind: core.InTick})
 	}
-	p.perform(batch)
+	p.flush()
 }
 
 // poke makes the agent ask the data side at once.
 func (p *proc) poke() {
 	if p.up {
 		p.sample = p.local()
-		p.loop()
+		life := p.life
+		p.w.at(0, func() { // the caller may be performing effects
+			if p.up && p.life == life {
+				p.loop()
+			}
+		})
 	}
 }
 
-func (p *proc) step(in core.Input) core.Effects {
+func (p *proc) step(in core.Input) {
 	w := p.w
 	in.WallMs = p.wall()
 	w.counts.Steps++
+	shard := p.insp.Shard
 	e := p.m.Step(p.local(), in)
 	w.check.stepped(p, &in, &e)
 	if len(w.ambush) > 0 {
 		w.waylay(p, &e)
 	}
-	return e
-}
-
-// perform does what a batch of steps said: durable things first, with one fsync.
-func (p *proc) perform(batch []core.Effects) {
-	w := p.w
-	var save core.Save
-	lazy := true
-	for i := range batch {
-		e := &batch[i]
-		p.wake = e.Wake
-		w.hash = mix(w.hash ^ uint64(p.i) ^ p.m.Hash())
-		if e.Save == nil {
-			continue
-		}
-		if e.Save.All {
-			save.All, save.Records = true, nil
-		}
-		save.Records = append(save.Records, e.Save.Records...)
-		lazy = lazy && e.Save.Lazy
+	if p.insp.Shard != shard {
+		p.syncedLife = 0
 	}
-	if w.bad != nil {
-		return
-	}
-	for i := range batch {
-		for k := range batch[i].Send {
-			if env := &batch[i].Send[k]; env.Early {
-				w.net.send(p, env)
-			}
-		}
-	}
-	if !save.All && len(save.Records) == 0 {
-		p.effects(batch)
-		return
-	}
-	if p.disk.full > w.now { // the agent stops and the process ends; nothing was sent
-		w.log("%s: no space left on device", p)
-		p.crash(keepStale, 0, false)
-		p.revive(p.disk.full-w.now+w.p.T/4, false)
-		return
-	}
-	p.disk.write(&save)
-	if lazy && !save.All { // others can tell it again: it may be lost until the next fsync
-		w.check.saved(p, &save)
-		p.effects(batch)
-		if life := p.life; p.up && !p.lazily {
-			p.lazily = true
-			w.at(core.Second, func() {
-				if p.life == life && p.up {
-					p.lazily = false
-					if p.busy <= w.now {
-						p.disk.sync()
-					}
-				}
-			})
-		}
-		return
-	}
-	d := p.r.in(0, w.p.FsyncMax)
-	if p.disk.slow > w.now {
-		d += p.r.in(0, p.disk.slowBy)
-	}
-	if d < 50*us {
-		p.synced(batch, &save)
-		return
-	}
-	p.busy = w.now + d
-	life := p.life
-	w.at(d, func() {
-		if p.up && p.life == life {
-			if p.paused > w.now { // stopped within fsync: the rest happens when it goes on
-				w.at(p.paused-w.now, func() {
-					if p.up && p.life == life {
-						p.synced(batch, &save)
-						p.goOn(life)
-					}
-				})
-				p.busy = p.paused
-				return
-			}
-			p.synced(batch, &save)
-			p.goOn(life)
-		}
-	})
-}
-
-// goOn takes the next inputs, unless what has just happened ended this life: a trap within
-// fsync kills the process, and the dead must not go on working.
-func (p *proc) goOn(life int) {
-	if p.up && p.life == life {
-		p.loop()
-	}
-}
-
-func (p *proc) synced(batch []core.Effects, save *core.Save) {
-	if p.sprung(buggifySync) { // power fails before the fsync is done
-		return
-	}
-	p.disk.sync()
-	p.settled = true
-	p.w.check.saved(p, save)
-	if p.sprung(buggifySave) { // durable, but nobody will hear of it in this life
-		return
-	}
-	p.effects(batch)
+	p.queue(e)
 }
 
 // sprung: a trap of this kind goes off here.
@@ -401,63 +318,6 @@ func (p *proc) revive(d core.Mono, complete bool) {
 	})
 }
 
-func (p *proc) effects(batch []core.Effects) {
-	w := p.w
-	life := p.life
-	for i := range batch {
-		e := &batch[i]
-		if e.InSync != nil {
-			p.data.require(*e.InSync)
-		}
-		p.lease = e.Lease
-		if e.View != nil {
-			p.publish(e.View)
-		}
-		if e.Role != nil {
-			p.data.order(*e.Role)
-		}
-		if e.Pause != nil {
-			p.data.pause(e.Pause.Tok)
-		}
-		if e.HangUp {
-			w.net.hangUp(p)
-		}
-		if e.Peers != nil {
-			p.peers = e.Peers
-			w.net.dial(p)
-		}
-		w.check.performed(p)
-		for k := range e.Send {
-			env := &e.Send[k]
-			if env.Early {
-				continue
-			}
-			w.net.send(p, env)
-			if p.up && len(p.armed) > 0 {
-				switch env.Msg.Body.(type) {
-				case *bus.VoteAck:
-					p.sprung(buggifyVote)
-				case *bus.AcceptAck:
-					p.sprung(buggifyAccept)
-				}
-				if p.up && len(e.Send) > 1 {
-					p.sprung(buggifySend)
-				}
-			}
-			if !p.up || p.life != life {
-				return
-			}
-		}
-		for _, r := range e.Replies {
-			p.replies[r.Tok] = r
-			if r.Err != "" {
-				w.log("%s replies: %s", p, r.Err)
-			}
-		}
-	}
-	p.plan()
-}
-
 // plan sets the timer of the loop.
 func (p *proc) plan() {
 	w := p.w
@@ -472,7 +332,7 @@ func (p *proc) plan() {
 		if p.up && p.life == life && p.wakeAt == at {
 			p.wakeAt = 0
 			p.loop()
-			if p.wakeAt == 0 && !p.looped && p.up && p.busy <= w.now {
+			if p.wakeAt == 0 && !p.looped && p.up {
 				p.plan()
 			}
 		}
@@ -489,7 +349,9 @@ func (p *proc) publish(v *topology.View) {
 			delete(p.w.ids, p.id)
 		}
 		p.id = v.Self
-		p.w.ids[p.id] = p
+		if !p.clone {
+			p.w.ids[p.id] = p
+		}
 		for _, c := range p.conns { // links say hello again under the new name
 			if c != nil && old != nil {
 				p.w.net.sever(c, p, true)

@@ -300,6 +300,10 @@ func TestFrozenClock(t *testing.T) {
 	p.paused = w.now + d
 	began := w.now
 	w.run(d - 1)
+	for _, q := range w.procs { // otherwise it may hear of its successor before it serves a client
+		w.net.cutOff(q, p, core.Never)
+	}
+	p.inbox = nil
 	p.clk.lost += w.now - began // the clock stood still while the process was stopped
 	w.run(w.p.T)
 	require.NotNil(t, w.bad)
@@ -316,7 +320,7 @@ func calmParams() Params {
 	p.ReplEvery, p.ReplTimeout, p.FullMin, p.FullMax, p.FullOnly = 5*ms, 2000*ms, 5*ms, 20*ms, false
 	p.Backlog, p.Keys, p.ClientEvery = 1000, 16, 10*ms
 	p.DriftPPM, p.Announce, p.AutoVoters, p.FullCoverage, p.ReplicaMigration = 100, true, true, true, true
-	p.MeshLimit, p.ColdGrace = 64, 10*p.T
+	p.MeshLimit, p.ColdGrace, p.LoadMax, p.MixedTimeouts = 64, 10*p.T, 0, false
 	return p
 }
 

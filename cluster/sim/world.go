@@ -105,13 +105,14 @@ type World struct {
 	next    uint64 // tokens of admin commands, replids
 	lastVal uint64 // of the last executed write
 
-	ambush   []Fault   // faultFounder: who founds next is struck
-	stopped  core.Mono // whom it has only stopped goes on by then
-	check    checker
-	bad      *Violation
-	phase    phaseKind
-	operated bool      // the run is an operator's: see operate.go
-	ordered  core.Mono // last order to change the voters
+	ambush      []Fault   // faultFounder: who founds next is struck
+	stopped     core.Mono // whom it has only stopped goes on by then
+	check       checker
+	bad         *Violation
+	phase       phaseKind
+	operated    bool      // the run is an operator's: see operate.go
+	partitioned core.Mono // in such a run, the end of the last partition
+	ordered     core.Mono // last order to change the voters
 	// assigner was last told, by assigned, to own or to disown slots without an owner.
 	assigner *proc
 	assigned uint64

@@ -58,6 +58,7 @@ var alarms = map[core.EventKind]string{
 	core.EvTwin:    "Another process uses this node's id",
 	core.EvEra:     "Voters were replaced without a quorum",
 	core.EvMixed:   "Nodes disagree on strict mode",
+	core.EvForfeit: "The data files are damaged or outdated",
 	core.EvRestore: "Data files were replaced",
 }
 

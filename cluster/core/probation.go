@@ -1,0 +1,125 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// Probation. A process at the site that its state file names knows that its predecessor has ended,
+// because it holds the same lock in the same boot. Any other process may be a clone. Before it
+// announces its life, it asks the other nodes whether they still hear the node. If one has heard
+// the node since this process started, the process rests like any older life (life.go).
+
+// probation is this process's evidence about its predecessor.
+type probation struct {
+	site      uint64 // of the last process that was the node; durable
+	proven    bool   // the predecessor ran at this process's site
+	active    bool   // this process has not announced its life
+	startedAt Mono
+	clearedAt Mono // when the first node reported the predecessor gone in this round; 0 if none has
+}
+
+// probationReason is the cluster state's reason during probation.
+const probationReason = "waiting for another node to confirm that no other process runs under this node's id"
+
+// dormant reports whether this process must not act as the node.
+func (m *Machine) dormant() bool { return m.isOlder() || m.probation.active }
+
+// dormantReason explains dormant.
+func (m *Machine) dormantReason() string {
+	if m.isOlder() {
+		return olderReason
+	}
+	return probationReason
+}
+
+// beginProbation runs at startup.
+func (m *Machine) beginProbation() {
+	pr := &m.probation
+	pr.startedAt, pr.proven = m.now, pr.site != 0 && pr.site == m.cfg.Site
+	pr.active = !pr.proven && m.cfg.Site != 0 && m.formed() && len(m.nodes) > 1 && m.applies(RuleProbation) && !m.off(AblateNoLives)
+	if !pr.active {
+		pr.site = m.cfg.Site
+		return
+	}
+	m.newer.asking, m.newer.askAt = true, m.now
+}
+
+// endProbation makes this process the node.
+func (m *Machine) endProbation() {
+	m.probation.active, m.probation.site = false, m.cfg.Site
+	m.newer = superseded{}
+	m.lead.heardAt, m.wokenAt, m.tickAt = m.now, m.now, m.now
+	m.changed(func(*bus.Row) {})
+}
+
+// overridesProbation reports whether an operator's command takes this process for the node.
+func overridesProbation(k AdminKind) bool {
+	return k == AdminMeet || k == AdminForget || k == AdminReset || k == AdminRecover || k == AdminFailover
+}
+
+// probationStep ends the probation when no node objects. Answers from a quorum settle it within a
+// round trip. Fewer answers count later, because the others may be unreachable until this node gossips.
+func (m *Machine) probationStep() {
+	pr, s := &m.probation, &m.newer
+	if !pr.active || m.isOlder() || !s.asking {
+		return
+	}
+	since, wait := pr.clearedAt, m.t()/4
+	quorum := m.quorumOf(func(id bus.NodeID) bool { return id == m.self || has(s.gone, id) })
+	switch {
+	case len(s.gone) == len(m.nodes)-1:
+		wait = 0
+	case quorum && since == 0:
+		since, wait = s.askAt, min(wait, Second)
+	case quorum:
+		wait = m.retryEvery()
+	case since == 0:
+		return
+	}
+	if m.now-since >= wait {
+		m.endProbation()
+	}
+}
+
+// probe asks p about the predecessor.
+func (m *Machine) probe(p *peer) {
+	s := &m.newer
+	m.send(p.row.ID, &bus.Older{Life: s.life, Inc: s.inc, Ask: true, Probe: m.probation.active, Uptime: int64(m.now - m.probation.startedAt)})
+}
+
+// answerProbe tells a process on probation what this node has heard of p.
+func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
+	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Probe: true}
+	heard := max(p.ownAt, p.statAt)
+	switch {
+	case msg.Boot == p.boot || heard == 0 && ask.Life == 0:
+		b.Gone = true
+	case ask.Life != 0: // the asker has been refused before
+		if b.Gone = m.silent(p) > m.t() && !m.responsive(p.row.ID); b.Gone {
+			p.deafTo, p.deafEnd = b.Life, m.now+m.t()
+		}
+	case m.now-heard < min(Mono(ask.Uptime), m.t()/2) && !p.leaving():
+		b.Twin = true
+		m.event(EvTwin, p.row.ID, 0, "refusing a second process with node ID %s, because the first still answers. Check whether its data directory was copied", p.row.ID.Short())
+	default: // a probe can itself have closed the predecessor's connection
+		closed := p.closedAt >= heard && (p.leaving() || m.now-heard > 2*m.pingEvery())
+		b.Gone = closed || m.now-heard > m.t()/2
+	}
+	m.send(p.row.ID, b)
+}
+
+// onProbeAnswer handles the first answers to a probe. Later rounds are those of an older life.
+func (m *Machine) onProbeAnswer(p *peer, b *bus.Older) {
+	pr, s := &m.probation, &m.newer
+	switch {
+	case !s.asking:
+	case b.Twin:
+		m.standDown(b.Life, b.Inc)
+	case !b.Gone: // the probe has replaced the predecessor's connection: give it time to make another
+		m.rest()
+		s.askAt, pr.clearedAt = m.now+min(m.t()/4, Second), 0
+	case !has(s.gone, p.row.ID):
+		s.gone = append(s.gone, p.row.ID)
+		if pr.clearedAt == 0 {
+			pr.clearedAt = m.now
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// This file keeps leases and liveness independent of the disk. While a save is pending, the driver
+// holds all later effects back. The machine marks the exceptions: lease renewals, heartbeats and
+// the messages that move leases to the next voter configuration.
+
+// saveQueue tracks the saves that the driver has not completed.
+type saveQueue struct {
+	pending       []pendingSave // oldest first
+	performed     checkpoint    // the state whose effects the driver has performed
+	count, atBoot uint64        // see bus.Header.Saves; count includes the pending saves and is durable
+	checkedAt     Mono          // the last call of pauseTimeouts
+}
+
+type pendingSave struct {
+	tok   uint64
+	at    Mono
+	state checkpoint
+}
+
+// checkpoint is the part of the state that urgent messages reveal or depend on.
+type checkpoint struct {
+	header     bus.Header
+	leaseBound Mono
+	count      uint64
+}
+
+// tenure is the state, besides the lease, on which a primary's right to serve depends.
+type tenure struct {
+	self      bus.Member
+	shard     bus.ShardID
+	era       uint64
+	leading   bool
+	mapKnown  bool
+	slotsLost uint64
+}
+
+// persisted records that the saves up to tok are complete.
+func (q *saveQueue) persisted(tok uint64) {
+	for len(q.pending) > 0 && q.pending[0].tok <= tok {
+		q.performed, q.pending = q.pending[0].state, q.pending[1:]
+	}
+}
+
+// lag is the age of the oldest pending save.
+func (q *saveQueue) lag(now Mono) Mono {
+	if len(q.pending) == 0 {
+		return 0
+	}
+	return now - q.pending[0].at
+}
+
+// nextSave returns the token of the save that will hold every change made so far.
+func (m *Machine) nextSave() uint64 { return m.saveTok + uint64(b2i(len(m.dirty) > 0 || m.saveAll)) }
+
+// durable reports whether the save with this token is complete. A synchronous driver completes each
+// save before it performs any other effect.
+func (m *Machine) durable(tok uint64) bool { return !m.cfg.AsyncSaves || tok <= m.savedTok }
+
+// sendUrgent sends a message that depends only on the saves up to tok and on this node's identity.
+func (m *Machine) sendUrgent(to bus.NodeID, body bus.Body, ver, tok uint64) {
+	m.sendVer(to, body, ver)
+	if n := len(m.out.Send); n > 0 && m.out.Send[n-1].To == to && m.out.Send[n-1].Msg.Body == body {
+		m.out.Send[n-1].Urgent = m.cfg.AsyncSaves && m.durable(tok)
+	}
+}
+
+// countSave numbers the save of this step if other nodes may come to depend on it.
+func (m *Machine) countSave() {
+	binding := m.saveAll
+	for _, durably := range m.dirty {
+		binding = binding || durably
+	}
+	if binding && m.cfg.AsyncSaves {
+		m.saves.count++
+		m.save("self")
+	}
+}
+
+// trackSave ends a step: it queues the step's save and settles which messages overtake the queue.
+func (m *Machine) trackSave() {
+	if !m.cfg.AsyncSaves {
+		return
+	}
+	q, now := &m.saves, checkpoint{m.header(m.voterVer), m.grants.longest, m.saves.count}
+	if m.out.Save != nil {
+		q.pending = append(q.pending, pendingSave{m.out.Save.Tok, m.now, now})
+	}
+	if len(q.pending) == 0 {
+		q.performed = now
+	}
+	allowed := len(q.pending) > 0 && m.applies(RuleUrgent) && q.performed.sameNode(now)
+	for i, e := range m.out.Send {
+		ack, isAck := e.Msg.Body.(*bus.LeaseAck)
+		urgent := e.Urgent && allowed && (!isAck || Mono(ack.Duration) <= q.performed.leaseBound)
+		if m.out.Send[i].Urgent = urgent; urgent {
+			e.Msg.Header = q.performed.headerFor(e.Msg)
+		}
+		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && q.lag(m.now) >= m.tickEvery() {
+			heartbeat := &bus.Ping{Reply: ping.Reply, For: ping.For, Stat: ping.Stat, Suspects: ping.Suspects}
+			m.sent[bus.KindPing]++
+			m.out.Send = append(m.out.Send, Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: heartbeat}, Urgent: true})
+		}
+	}
+}
+
+// sameNode reports whether both states belong to one member of one formed cluster.
+func (c checkpoint) sameNode(o checkpoint) bool {
+	a, b := &c.header, &o.header
+	return a.VoterVer > 0 && b.VoterVer > 0 && Era(a.VoterVer) == Era(b.VoterVer) &&
+		a.Cluster == b.Cluster && a.From == b.From && a.Inc == b.Inc && a.Boot == b.Boot
+}
+
+// headerFor hides the pending changes from an urgent message, except for the voter version in which it counts.
+func (c checkpoint) headerFor(msg *bus.Msg) bus.Header {
+	h := c.header
+	h.VoterVer = msg.VoterVer
+	return h
+}
+
+// currentTenure returns Effects.Tenure.
+func (m *Machine) currentTenure() uint64 {
+	now := tenure{
+		self: m.member(), shard: m.me.row.Shard, era: Era(m.voterVer), slotsLost: m.slotsLost,
+		leading:  m.formed() && !m.dormant() && m.leads(m.rec(m.me.row.Shard)) && !m.lead.released,
+		mapKnown: m.slots.ver >= m.prop.required,
+	}
+	if now != m.tenure {
+		m.tenure = now
+		m.tenures++
+	}
+	if !now.leading || !m.applies(RuleUrgent) {
+		return 0
+	}
+	return m.tenures
+}
+
+// pauseTimeouts keeps the time spent waiting for this node's own disk out of the protocol's timeouts.
+func (m *Machine) pauseTimeouts() {
+	q := &m.saves
+	waited := min(m.now-q.checkedAt, q.lag(m.now))
+	q.checkedAt = m.now
+	if q.lag(m.now) > m.tickEvery() {
+		for _, began := range []*Mono{&m.lead.begun, &m.change.begun, &m.vote.frozenAt} {
+			*began = min(*began+waited, m.now)
+		}
+	}
+}
+
+// maxBackoff bounds how often a timeout doubles.
+const maxBackoff = 4
+
+// backoff doubles a timeout for each attempt that has exceeded it, because the voters' disks may need longer.
+func backoff(timeout Mono, attempts int) Mono { return timeout << min(attempts, maxBackoff) }

@@ -1,0 +1,69 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/core"
+)
+
+func TestHarshOperations(t *testing.T) {
+	var total Counts
+	n := uint64(seedCount(30, 6))
+	for seed := *simSeed; seed < *simSeed+n; seed++ {
+		pl := HarshPlan(seed)
+		r := RunOperations(pl, *simTrace)
+		if r.Violation != nil {
+			t.Errorf("seed %d: %s", seed, report(pl, r))
+		}
+		total.add(&r.Counts)
+	}
+	require.Greater(t, total.Elections, 2*n)
+}
+
+// Each rule is switched off in a run of the fault that it is for. The same run must pass with the rule.
+func TestRulesBite(t *testing.T) {
+	cases := []struct {
+		name   string
+		rule   core.Rule
+		fault  func(operator)
+		seenAs string
+	}{
+		{"frozen-renewal", core.RuleFrozenRenewal, operator.slowDisks, "unavailable"},
+		{"final-leases", core.RuleFinalLeases, operator.splitVoterChange, "two leased primaries"},
+		{"urgent", core.RuleUrgent, operator.slowDisks, "unavailable"},
+		{"lease-duration", core.RuleLeaseDuration, operator.isolateWithLongerTimeout, "two leased primaries"},
+		{"unleased", core.RuleUnleased, operator.partition, "unavailable"},
+		{"position", core.RulePosition, operator.restartPrimary, "slow restart"},
+		{"site-proof", core.RuleSiteProof, operator.restartPrimary, "slow restart"},
+		{"probation", core.RuleProbation, operator.cloneShard, "unavailable"},
+		{"resume", core.RuleResume, operator.rollBack, "told write lost"},
+		{"validity", core.RuleValidity, operator.outliveReplica, "stale copy won"},
+		{"full-sync", core.RuleFullSync, operator.crashInFullSync, "stale copy won"},
+		{"foreign-copy", core.RuleForeignCopy, operator.moveReplica, "stale copy won"},
+		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
+	}
+	var covered core.Rule
+	for _, c := range cases {
+		covered |= c.rule
+		t.Run(c.name, func(t *testing.T) {
+			run := func(seed uint64, omit core.Rule) *Violation {
+				pl := HarshPlan(seed)
+				tune := pl.Tune
+				pl.Primaries, pl.Replicas, pl.Tune = 3, 1, func(p *Params) { tune(p); p.Omit = omit }
+				o := beginOperations(pl, false)
+				c.fault(o)
+				return o.w.bad
+			}
+			for seed := uint64(1); seed <= 60; seed++ {
+				if v := run(seed, c.rule); v != nil && v.Name == c.seenAs {
+					require.Nil(t, run(seed, 0), "seed %d", seed)
+					return
+				}
+			}
+			t.Fatal("no invariant breaks without the rule")
+		})
+	}
+	require.Equal(t, core.RuleEnd-1, covered, "a rule has no test")
+}
