@@ -115,10 +115,10 @@ func (n *Node) agentOptions() agent.Options {
 // localReport is what the cluster machine knows of the data.
 func (n *Node) localReport() core.Local {
 	if !n.started.Load() {
-		return core.Local{Starting: true, Loading: true}
+		return n.copy.starting
 	}
 	// The token first: an offset read behind it is at least that of the last write before the pause.
-	paused := n.paused.Load()
+	paused, shard := n.paused.Load(), n.copy.shard.Load()
 	st := n.repl.Status()
 	if st.Synced || st.Loading || n.agent.View().Leading {
 		n.pastLoaded.Store(true)
@@ -132,6 +132,10 @@ func (n *Node) localReport() core.Local {
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
 		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, Paused: paused,
 		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
+	}
+	l.Damaged, l.FullSync, l.Floor = n.damaged.Load(), st.Syncing, n.currentFloor()
+	if shard != nil {
+		l.Shard = *shard
 	}
 	if n.strict != nil {
 		l.InSync, l.Caught, l.Late = n.repl.InSync()
@@ -178,6 +182,9 @@ func (n *Node) assume(r core.RoleChange) {
 			port = r.TLSPort
 		}
 		n.repl.Follow(r.IP, int(port), nil)
+	}
+	if r.Role != topology.RoleReplica || r.IP != "" { // otherwise the previous link stays
+		n.copy.shard.Store(&r.Shard)
 	}
 	n.endStrict()
 }

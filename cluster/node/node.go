@@ -96,6 +96,7 @@ type Node struct {
 	pastLoaded    atomic.Bool                     // the node has led or replicated since the load
 	cannotPersist atomic.Bool                     // writes are refused with MISCONF
 	restore       restoreState
+	copy          copyState
 	loadPatience  time.Duration // loadingPatience, unless a test changes it before Start
 	loadingNow    atomic.Bool   // a file is being loaded
 	syncing       atomic.Bool   // a full sync is being loaded in place of the old data
@@ -173,6 +174,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.cleanStart = n.hasCleanMark(v)
 	if v.ClusterEnabled {
 		n.detectRestore(v)
+		n.peekPosition(v)
 	}
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
@@ -332,7 +334,7 @@ const loadingPatience = 500 * time.Millisecond
 // cluster begin. An error means the node cannot run.
 func (n *Node) Start() error {
 	n.log.Notice("Server initialized")
-	if err := n.aof.Bad(); err != nil {
+	if err := n.aof.Bad(); err != nil && !n.canReplace(err) {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
 	n.setLoading(&n.loadingNow, true)
@@ -346,7 +348,7 @@ func (n *Node) Start() error {
 		n.wire.serve()
 	}
 	n.goes(n.pulse.run)
-	err := n.load()
+	err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
@@ -541,7 +543,7 @@ func (n *Node) exclusive(f func()) {
 	n.roleChanged()
 	t.End()
 	if !before && n.repl.IsReplica() {
-		n.disp.UnblockAll(resp.ErrUnblockedForce, nowMs())
+		n.disp.Demoted(resp.ErrUnblockedForce, nowMs())
 	}
 }
 

@@ -119,7 +119,9 @@ func (s *Stream) writeTo(to Targets, p []byte) {
 		s.write(p)
 	case ToReplicas:
 		s.skipForTaps(s.offset, int64(len(p)))
+		written := s.lastWrite()
 		s.write(p)
+		s.quiet = quietTail{written: written, end: s.offset}
 	case ToAOF:
 		s.writeForTaps(p)
 	}

@@ -28,6 +28,7 @@ func (s *Stream) Reset(h History, offset int64, relaying bool) {
 	s.lock()
 	s.history, s.shift, s.offset = h, s.shift+s.offset-offset, offset
 	s.putAt, s.putShift = offset, s.shift
+	s.quiet = quietTail{end: offset}
 	s.needed.Store(offset)
 	s.reselect()
 	s.relaying = relaying
@@ -113,7 +114,7 @@ func (s *Stream) Cut(cursors []**Cursor) (h History, offset int64, db int) {
 
 // setHistory changes the history. Taps see the new ID when they reach this position. REQUIRES: mu.
 func (s *Stream) setHistory(h History) {
-	s.history = h
+	s.history, s.quiet = h, quietTail{end: s.offset}
 	for _, c := range s.cursors {
 		if !c.replica {
 			c.detours = append(c.detours, detour{at: s.offset, id: h.ID})

@@ -38,6 +38,7 @@ type Stream struct {
 	quiesced atomic.Bool // Quiesce holds applyMu
 
 	window window
+	quiet  quietTail    // guarded by mu
 	needed atomic.Int64 // offset at the last Need; written under lock or pin
 
 	mu       sync.Mutex // guards the fields below; take it with lock, except for the fields of a Cursor

@@ -1,0 +1,97 @@
+package node
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// This file tells the cluster machine where this node's copy of the data stands.
+
+// copyState is the part of core.Local that the replication engine does not know.
+type copyState struct {
+	starting core.Local                  // the report during the load; immutable after New
+	shard    atomic.Pointer[bus.ShardID] // core.Local.Shard
+	floor    floor                       // owned by the agent's loop
+}
+
+// floor computes core.Local.Floor in strict mode.
+type floor struct{ confirmed, pending int64 }
+
+// advance returns the newest sampled write that is confirmed. written is the end of the last write, and
+// confirmed the offset up to which every copy that must survive holds the stream.
+func (f *floor) advance(written, confirmed int64) int64 {
+	switch {
+	case written < f.pending: // a new history
+		*f = floor{pending: written}
+	case written <= confirmed:
+		*f = floor{written, written}
+	case f.pending <= confirmed:
+		*f = floor{f.pending, written}
+	}
+	return f.confirmed
+}
+
+func (n *Node) currentFloor() int64 {
+	written := n.repl.Stream.LastWrite()
+	if n.strict == nil {
+		return written // only a clean shutdown keeps the incarnation
+	}
+	confirmed := n.repl.Stream.Offset()
+	lag, _ := n.repl.Lag()
+	confirmed -= lag
+	if synced, on := n.aof.Fsynced(); on && n.always.Load() {
+		confirmed = min(confirmed, synced)
+	}
+	return n.copy.floor.advance(written, confirmed)
+}
+
+// peekPosition prepares the report during the load, so that the voters can rank this copy before it is loaded.
+func (n *Node) peekPosition(v *Values) {
+	var at *rdb.Replication
+	var err error
+	if n.loadsAOF(v) {
+		if at, err = n.aof.PeekPosition(); at != nil {
+			at.Offset = max(at.Offset, n.restore.offset.Load())
+		}
+	} else {
+		at, err = n.loader.PeekPosition(v.Path(v.DBFilename))
+	}
+	l := &n.copy.starting
+	l.Starting, l.Loading = true, true
+	if err == nil && at != nil { // the load reports errors
+		l.ReplID, l.Positioned = bus.ParseNodeID(at.ID)
+		l.Offset = at.Offset
+	}
+}
+
+// canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
+func (n *Node) canReplace(err error) bool {
+	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) || n.restore.from.Load() != 0 {
+		return false
+	}
+	v := n.agent.View()
+	for i := range v.Nodes {
+		if i != v.Me && v.Nodes[i].Shard == v.Shard && !v.Rec.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// loadOrAwaitCopy loads the data files. If they are damaged, the node waits for a full sync instead.
+func (n *Node) loadOrAwaitCopy() error {
+	err := n.load()
+	if !n.canReplace(err) {
+		return err
+	}
+	n.log.Warn("The data files are damaged: {error}. This node serves no data until it has copied another node of its shard. "+
+		"If the shard has no other copy, stop this node and repair the files.", zap.Error(err))
+	return n.discardDamagedLoad()
+}
