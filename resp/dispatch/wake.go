@@ -465,7 +465,7 @@ func (a answer) send() {
 // to go.
 func (w *worker) redirectParked() {
 	d := w.d
-	if d.router == nil || d.Stats.BlockingKeys.Load() == 0 {
+	if d.router == nil || d.Stats.BlockingKeys.Load() == 0 || d.handingOver() {
 		return
 	}
 	for stripe := w.index; stripe < d.store.Stripes(); stripe += len(d.workers) {
