@@ -4,16 +4,18 @@
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
+#   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with three event loops per server. The matrix of background jobs
-# and loads follows, and the install tests run last.
+# and loads follows, then every fuzz target for 10 s, and the install tests run last.
 #
 # The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
 #
 # Failures leave files in $SOAK_DIR (default: a new directory under /tmp): server logs, and shrunk
-# simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test.
+# simulator plans. Copy a plan to cluster/sim/testdata to keep it as a regression test. Go writes
+# a failing fuzz input to its package's testdata directory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -24,6 +26,22 @@ matrix() {
   go test ./integration/busy -count=1 -v -timeout 0 -run "^TestMatrix$/($jobs)/($loads)" -busy.full -busy.seed="$2"
 }
 
+# Runs each fuzz target whose name matches $2 for the duration $1.
+fuzz() {
+  local file target failed=0
+  while IFS=: read -r file target; do
+    target=${target#func }
+    [[ $target =~ $2 ]] || continue
+    echo "$file: $target"
+    go test "$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$1" </dev/null || failed=1
+  done < <(grep -rEo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sort)
+  return $failed
+}
+
+if [ "${1:-}" = fuzz ]; then
+  fuzz "${2:-10s}" "${3:-.}"
+  exit
+fi
 if [ "${1:-}" = matrix ]; then
   matrix "${2:-}" "${3:-$(date +%s)}"
   exit
@@ -53,5 +71,6 @@ go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 matrix "" "$seed" || status=1
+fuzz 10s . || status=1
 scripts/test-install.sh || status=1
 exit $status

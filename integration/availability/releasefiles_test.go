@@ -87,6 +87,13 @@ func testDataFiles(t *testing.T, version string) {
 				n.c.stop(n)
 				assert.Equal(t, want, n.upgrade().mustAll(reads))
 			}
+			// A rollback reads the annotations of the current version, and appends after them.
+			for i, binary := range []string{proc.ReleaseOf(t, version), sextant} {
+				n.mustAll([][]string{{"MULTI"}, {"INCR", "runs"}, {"SET", "last", "1"}, {"EXEC"}})
+				n.c.stop(n)
+				n.binary = binary
+				assert.Equal(t, strconv.Itoa(i+1), n.start().must("GET", "runs"))
+			}
 		})
 	}
 }
