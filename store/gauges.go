@@ -3,7 +3,7 @@ package store
 // Slack that is small in absolute terms, or in relation to the data, is part of the allocator's ordinary overhead.
 const (
 	toleratedSlack = 3 << 20
-	slackShare     = 16
+	slackShare     = 32
 )
 
 // PendingEntryBytes is the part of the arena that holds the pending entries of streams, which are the only tagged blocks.

@@ -24,15 +24,15 @@ func Repack(old *Stream) *Stream {
 
 func (g *Group) repack() {
 	g.Name = strings.Clone(g.Name)
-	g.pel.ownAll(g.s.gen, g.s.inBlocks())
+	g.pel.reallocate(g.s.gen, g.s.inBlocks())
 	for _, o := range g.Consumers() {
 		c := g.EditConsumer(o)
 		c.Name = strings.Clone(c.Name)
-		c.pel.ownAll(g.s.gen, g.s.inBlocks())
+		c.pel.reallocate(g.s.gen, g.s.inBlocks())
 	}
 	if r := g.redelivery; r != nil {
-		r.queue.ownAll(g.s.gen, g.s.onHeap())
-		r.position.ownAll(g.s.gen, g.s.onHeap())
+		r.queue.reallocate(g.s.gen, g.s.onHeap())
+		r.position.reallocate(g.s.gen, g.s.onHeap())
 	}
 }
 
@@ -54,15 +54,20 @@ func (d *Dedup) repack() {
 	d.byMessage.replaceAll(d.s, moved)
 }
 
-func (x *index[T]) ownAll(gen uint64, mem account) {
-	for k := range x.pages {
-		x.own(gen, k, mem)
+func (x *index[T]) reallocate(gen uint64, mem account) {
+	x.ownRow(mem)
+	for k, p := range x.pages {
+		if p.pooled {
+			x.pages[k] = new(*p) // it keeps its old generation, so its block is copied before it is changed
+		} else {
+			x.own(gen, k, mem)
+		}
 	}
 }
 
 // replaceAll replaces each value v with f(v).
 func (m *ordered[V]) replaceAll(s *Stream, f func(V) V) {
-	m.ownAll(s.gen, s.onHeap())
+	m.reallocate(s.gen, s.onHeap())
 	for _, p := range m.pages {
 		for i := range p.items {
 			p.items[i].v = f(p.items[i].v)
