@@ -14,3 +14,6 @@ func (s *Store) PendingEntryBytes() int64 { return s.pool.TaggedBytes() }
 func (s *Store) ExcessSlackBytes() int64 {
 	return max(0, s.arena.Slack()-max(toleratedSlack, s.UsedBytes()/slackShare))
 }
+
+// ArenaBytes is the size of the arena pages in use.
+func (s *Store) ArenaBytes() int64 { return s.arena.Mapped() - s.arena.Free() }

@@ -30,9 +30,7 @@ func (n *Node) slowOverhead() info.Overhead {
 }
 
 // besidesNow is what counts towards maxmemory beside the keyspace.
-func (n *Node) besidesNow() int64 {
-	return max(n.besides.Load()+n.liveHeapBytes(), n.unreturned.Load()) + n.store.ExcessSlackBytes()
-}
+func (n *Node) besidesNow() int64 { return n.besides.Load() + n.liveBytes() }
 
 // weighBesides refreshes the slow part of besidesNow. The cron calls it.
 func (n *Node) weighBesides() {
@@ -47,7 +45,6 @@ func (n *Node) weighBesides() {
 
 // recountBesides is weighBesides before a command is refused, at most once a millisecond.
 func (n *Node) recountBesides() {
-	n.unreturned.Store(0) // released memory delays the growth of a cache, but never causes an error
 	if now := nowMs(); n.weighedMs.Swap(now) != now {
 		n.weighBesides()
 	}

@@ -86,7 +86,7 @@ type Node struct {
 	oomScore      process.OOMScore
 	paused        atomic.Uint64
 	besides       atomic.Int64 // see weighBesides
-	unreturned    atomic.Int64 // see memlimit.Pacer.Unreturned
+	pacing        pacing
 	weighedMs     atomic.Int64 // Unix time
 	cronPaused    atomic.Bool
 	noChecksum    atomic.Bool
@@ -233,7 +233,7 @@ func (n *Node) buildDispatch(v *Values) {
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: events{n}, Denied: n.denied, Fill: n.source.Gaps.Fill,
-		CertUser: n.certUser,
+		CertUser: n.certUser, Pace: n.awaitCollector,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))

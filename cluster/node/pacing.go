@@ -3,11 +3,13 @@ package node
 import (
 	"cmp"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
 )
 
 // cgroupInterval is how often the cgroup's limit is read, because a container can be resized while it runs.
@@ -24,27 +26,79 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		pacer   memlimit.Pacer
 		checked [2]int64 // the last maxmemory and cgroup limit that were compared
 	)
-	reread := time.Tick(cgroupInterval)
+	process.UnmapStartupPages()
+	reread, wake := time.Tick(cgroupInterval), make(chan struct{}, 1)
 	for limit := systemLimits().Cgroup; ; {
-		maxMemory, k := n.cfg.Now().MaxMemory, n.store.Stats()
+		maxMemory := n.cfg.Now().MaxMemory
 		if now := [2]int64{maxMemory, limit}; now != checked {
 			checked = now
 			n.checkCgroupLimit(maxMemory, limit)
 		}
-		usage := memlimit.Usage{
-			Budget:  min(cmp.Or(maxMemory, limit), limit),
-			Dataset: k.UsedBytes, Overhead: n.besides.Load() + n.liveHeapBytes(), Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+		pacer.Step(n.usage(min(cmp.Or(maxMemory, limit), limit)))
+		if last := n.pacing.step.Swap(&pacerStep{pacer.Peaks(), wake, make(chan struct{})}); last != nil {
+			close(last.next)
 		}
-		pacer.Step(usage)
-		n.unreturned.Store(pacer.Unreturned(usage))
 		select {
 		case <-n.quit:
 			return
 		case <-reread:
 			limit = systemLimits().Cgroup
 		case <-step:
+		case <-wake:
 		}
 	}
+}
+
+func (n *Node) usage(budget int64) memlimit.Usage {
+	k := n.store.Stats()
+	return memlimit.Usage{
+		Budget: budget, Dataset: k.UsedBytes, Overhead: n.besides.Load() + n.liveHeapBytes(),
+		Headers: k.HeapBytes, Arena: k.MappedBytes - k.FreeBytes,
+	}
+}
+
+// pacing is what the pacer's goroutine shares with the event loops.
+type pacing struct {
+	step  atomic.Pointer[pacerStep] // nil if the node does not own the process
+	arena atomic.Int64              // the arena's size when a loop last checked
+}
+
+// pacerStep is the result of one step of the pacer. Immutable.
+type pacerStep struct {
+	peaks memlimit.Peaks
+	wake  chan<- struct{} // starts the next step early
+	next  chan struct{}   // closed when the next step has ended
+}
+
+// For every paceBytes that the arena grows, an event loop waits at most paceWait for the collector.
+const (
+	paceBytes = 1 << 20
+	paceWait  = 50 * time.Millisecond
+)
+
+// awaitCollector applies backpressure when new data fills memory that the Go heap has yet to return, as after many clients
+// have disconnected or many collections were evicted. Event loops call it between rounds.
+func (n *Node) awaitCollector() {
+	maxMemory, step := n.cfg.Now().MaxMemory, n.pacing.step.Load()
+	if maxMemory == 0 || step == nil {
+		return
+	}
+	arena := n.store.ArenaBytes()
+	grown := arena - n.pacing.arena.Load()
+	if -paceBytes < grown && grown < paceBytes {
+		return
+	}
+	if grown > 0 && step.peaks.Overrun(n.usage(maxMemory)) {
+		select {
+		case step.wake <- struct{}{}:
+		default:
+		}
+		select {
+		case <-step.next:
+		case <-time.After(paceWait):
+		}
+	}
+	n.pacing.arena.Store(arena)
 }
 
 func (n *Node) checkCgroupLimit(maxMemory, limit int64) {

@@ -137,7 +137,7 @@ func TestEveryStructureStaysWithinTheBound(t *testing.T) {
 				require.Greater(t, n.info(s.field), steps<<20/20, s.field)
 				grown := statusMB(t, p, "VmHWM")
 				n.closeAll()
-				n.fill(maxMB / 2)
+				n.fill(maxMB)
 				peak := statusMB(t, p, "VmHWM")
 				t.Logf("maxmemory %d MB: peak %d MB while growing, %d MB in the end", maxMB, grown, peak)
 				require.LessOrEqual(t, peak, maxMB*115/100+30)

@@ -58,6 +58,8 @@ type Options struct {
 	// Fill does a small piece of background work between two rounds of a loop, with no stripe held, and reports whether there is
 	// more. nil: there never is any.
 	Fill func() (more bool)
+	// Pace is called between two rounds of a loop, with no stripe held. It may block briefly to apply backpressure. It may be nil.
+	Pace func()
 }
 
 // Dispatcher is the server.Handler of a node.
@@ -76,6 +78,7 @@ type Dispatcher struct {
 	wall     func() int64
 	other    func() int64
 	recount  func()
+	pace     func()
 	fill     func() (more bool)
 	feed     *observe.Feed
 	channels *channel.Registry
@@ -164,6 +167,9 @@ func New(o Options) *Dispatcher {
 	}
 	if d.sink == nil {
 		d.sink = noSink{}
+	}
+	if d.pace = o.Pace; d.pace == nil {
+		d.pace = func() {}
 	}
 	if d.fill = o.Fill; d.fill == nil {
 		d.fill = func() bool { return false }

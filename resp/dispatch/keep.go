@@ -46,6 +46,7 @@ func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
 		w.keep(l, tick)
 	}
 	d.shipper.Ship()
+	d.pace()
 	if d.fill() {
 		l.Again()
 	}

@@ -68,17 +68,23 @@ func TestCollectionIsForcedAfterDeletesAndBursts(t *testing.T) {
 	}
 }
 
-func TestReleasedOverheadCountsUntilItIsCollected(t *testing.T) {
+func TestOverrun(t *testing.T) {
 	const mb = 1 << 20
-	u := Usage{Budget: 1000 * mb, Overhead: 300 * mb}
-	var p Pacer
-	require.False(t, p.observe(u, 300*mb, mb))
-	u.Overhead = 280 * mb
-	require.False(t, p.observe(u, 300*mb, 2*mb), "the bound has room for this much garbage")
-	require.Less(t, p.Unreturned(u), u.Overhead)
-	u.Overhead = 10 * mb
-	require.True(t, p.observe(u, 300*mb, 3*mb))
-	require.EqualValues(t, 260*mb, p.Unreturned(u))
-	u.Budget = Unlimited
-	require.Zero(t, p.Unreturned(u))
+	for name, c := range map[string]struct {
+		peaks                      Peaks
+		dataset, headers, overhead int64
+		want                       bool
+	}{
+		"full and steady":               {Peaks{400 * mb, 100 * mb}, 900, 400, 100, false},
+		"above the budget and steady":   {Peaks{400 * mb, 100 * mb}, 2000, 400, 100, false},
+		"clients left":                  {Peaks{0, 300 * mb}, 700, 0, 10, false},
+		"data replaced the clients":     {Peaks{0, 300 * mb}, 750, 0, 10, true},
+		"data replaced a few headers":   {Peaks{400 * mb, 0}, 1000, 350, 0, false},
+		"data replaced half of headers": {Peaks{400 * mb, 0}, 1000, 200, 0, true},
+	} {
+		u := Usage{Budget: 1000 * mb, Dataset: c.dataset * mb, Headers: c.headers * mb, Overhead: c.overhead * mb}
+		require.Equal(t, c.want, c.peaks.Overrun(u), name)
+		u.Budget = Unlimited
+		require.False(t, c.peaks.Overrun(u), name)
+	}
 }

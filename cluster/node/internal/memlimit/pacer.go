@@ -41,6 +41,17 @@ func (u Usage) tight(runtimeBytes int64) bool {
 	return u.Headers > budget/16 && runtimeBytes+u.Arena-budget > budget/12+minHeadroom
 }
 
+// Peaks are the highest Usage.Headers and Usage.Overhead since the Go heap last returned its free memory.
+type Peaks struct{ headers, overhead int64 }
+
+// Overrun reports whether data has taken the place of memory that no longer counts but that the Go heap still holds, beyond what
+// the bound has room for.
+func (p Peaks) Overrun(u Usage) bool {
+	// Deleted headers give up their reserve too, and part of the reserve was never used.
+	held := max(0, (p.headers-u.Headers)*3/2-p.headers/4) + max(0, p.overhead-u.Overhead)
+	return min(held, u.Dataset+u.Overhead+held-u.Budget) > u.headroom()
+}
+
 // Pacer limits the garbage on the Go heap to a share of the budget, and returns the heap's free memory to the system after
 // deletes. It changes process-wide settings, so a process has at most one. It is owned by one goroutine.
 //
@@ -71,7 +82,8 @@ func (p *Pacer) Step(u Usage) {
 		debug.SetGCPercent(want)
 		p.percent = want
 	}
-	if start := time.Now(); (p.observe(u, live, allocated) || tight && p.garbage > minHeadroom) && start.After(p.restUntil) {
+	due := p.observe(u, live, allocated) || tight && p.garbage > minHeadroom
+	if start := time.Now(); due && start.After(p.restUntil) || p.Peaks().Overrun(u) {
 		if p.quiet >= quietSteps {
 			runtime.GC() // a sync.Pool keeps its content through one collection
 		}
@@ -81,13 +93,12 @@ func (p *Pacer) Step(u Usage) {
 	}
 }
 
-// Unreturned is the least amount to count for Usage.Overhead until the next Step. When clients release memory, the Go heap
-// keeps it until a collection has returned it, and data must not take its place before that.
-func (p *Pacer) Unreturned(u Usage) int64 { return max(0, p.overhead-u.headroom()) }
+// Peaks returns the highest values since the last forced collection.
+func (p *Pacer) Peaks() Peaks { return Peaks{p.headers, p.overhead} }
 
 // gcPercent is the GOGC that lets garbage grow to 4 % of the budget plus half of the dataset's reserve. Heap beyond the
-// budget, such as that of running scripts, is allowed more, so that a small budget cannot
-// make the collector run continuously.
+// budget, such as that of running scripts, is allowed more, so that a small budget cannot make
+// the collector run continuously.
 func gcPercent(u Usage, live int64, tight bool) int {
 	headroom := max(u.headroom(), (live-u.Dataset-min(u.Overhead, u.Budget))/2)
 	if !tight {
@@ -108,7 +119,7 @@ func (p *Pacer) observe(u Usage, live, allocated int64) bool {
 	p.garbage += allocated - p.allocated
 	p.allocated = allocated
 	p.heapData = max(p.heapData, u.Dataset-u.Arena)
-	if p.overhead = max(p.overhead, u.Overhead); p.Unreturned(u) > u.Overhead {
+	if p.overhead = max(p.overhead, u.Overhead); p.overhead-u.Overhead > u.headroom() {
 		return true
 	}
 	if p.headers = max(p.headers, u.Headers); p.headers-u.Headers > max(1<<20, p.headers/8) {
