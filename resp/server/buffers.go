@@ -13,6 +13,7 @@ const (
 	pooledLarge  = 512 << 10 // largest buffer in largePool: a turn's output plus one reply
 	pooledLarges = 64        // buffers in largePool
 	pooledHuge   = 32 << 20  // bytes in hugePool
+	maxDoubled   = 2 << 20   // input from this size grows by an eighth at a time
 	keptInput    = 4 << 10   // largest input buffer that an idle connection keeps
 )
 
@@ -157,7 +158,8 @@ func (l *Loop) growInput(in []byte, need int) []byte {
 // copyInput copies in to a buffer of the next size.
 func (l *Loop) copyInput(in []byte, need int) []byte {
 	want := max(len(in)+readSize, 2*len(in))
-	if need > len(in) {
+	// A request of short arguments keeps doubling while that is cheap, because its size is unknown and each step leaves garbage.
+	if short := need <= len(in)+maxCarry && len(in) < maxDoubled; need > len(in) && !short {
 		want = min(max(need, len(in)+len(in)/8), 4*want) // capacity counts toward maxmemory-clients
 	}
 	for i, buf := range slices.Backward(l.largePool) {
