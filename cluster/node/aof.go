@@ -24,9 +24,6 @@ func (n *Node) aofSettings(v *Values) persist.AOFSettings {
 	if st.Fsync == persist.FsyncAlways && n.fullDisk.relaxed.Load() {
 		st.Fsync = persist.FsyncEverySec
 	}
-	if n.repl.Flushed() {
-		st.RewritePercentage = 0
-	}
 	return st
 }
 

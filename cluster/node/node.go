@@ -489,7 +489,7 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 			sweep.run()
 			n.migration.maintain()
 		}
-		if !n.stopping.Load() && !n.loading() {
+		if !n.stopping.Load() && !n.filesAhead() {
 			n.saver.Cron()
 			n.aof.Cron()
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -174,12 +175,12 @@ func TestFailedFullSyncLeavesTheFiles(t *testing.T) {
 			require.Equal(t, "OK", c.do("CONFIG", "SET", "requirepass", ""))
 
 			interruptSync()
-			require.Equal(t, "OK", r.dial().do("CONFIG", "SET", "save", "1 0", "auto-aof-rewrite-min-size", "1"))
-			require.Empty(t, r.saveSettings(r.cfg.Now()).SavePoints)
-			require.Zero(t, r.aofSettings(r.cfg.Now()).RewritePercentage)
+			require.Equal(t, "OK", r.dial().do("CONFIG", "SET", "save", "1 0"))
+			time.Sleep(2 * time.Second) // the save point comes due; a save that does not start gives no signal
+			require.True(t, r.saver.SavedAsOf().IsZero())
 			require.NoDirExists(t, keptDir(r.cfg.Now()))
 			r.awaitCopy(p.again(pairOptions...))
-			require.NotEmpty(t, r.saveSettings(r.cfg.Now()).SavePoints)
+			eventually(t, func() bool { return !r.saver.SavedAsOf().IsZero() }, "save points resume")
 			require.Equal(t, "1000", r.serveKept().dial().do("STRLEN", "k"))
 		})
 	}

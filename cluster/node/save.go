@@ -37,9 +37,6 @@ func (n *Node) saveSettings(v *Values) persist.Settings {
 		IncrementalSync: v.RDBSaveIncrementalFsync, Policy: v.MaxMemoryPolicy, Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),
 	}
-	if n.repl.Flushed() {
-		return s // no save points
-	}
 	for _, p := range v.Save {
 		s.SavePoints = append(s.SavePoints, persist.SavePoint{Seconds: p.Seconds, Changes: p.Changes})
 	}

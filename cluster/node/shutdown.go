@@ -198,8 +198,8 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
 	if !save && !v.AppendOnly {
 		return nil
 	}
-	if n.loading() || n.repl.Flushed() {
-		return nil // what is on disk is more than what is in memory
+	if n.filesAhead() {
+		return nil
 	}
 	// A replica applies and acknowledges nothing behind what it saves.
 	thaw := n.repl.Freeze()

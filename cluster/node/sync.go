@@ -68,6 +68,9 @@ func (n *Node) setLoading(flag *atomic.Bool, on bool) {
 	n.disp.SetLoading(dispatch.GateLoading, n.loading(), n.loadPatience)
 }
 
+// filesAhead reports whether the data files hold more than memory does, so that no automatic save may replace them.
+func (n *Node) filesAhead() bool { return n.loading() || n.repl.Flushed() }
+
 // filling is loading, or that a full sync is being loaded beside the data.
 func (n *Node) filling() bool { return n.loading() || n.repl.Status().Beside }
 
