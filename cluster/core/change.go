@@ -162,7 +162,7 @@ func (m *Machine) sendChange() {
 	for i, v := range c.old.voters {
 		switch {
 		case c.phase == changeFreezing && c.frozen[i] == nil:
-			m.send(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeRegisters})
+			m.sendUrgent(v, &bus.Freeze{Ver: c.ver, Ballot: c.ballot, Scope: bus.FreezeRegisters}, m.voterVer, 0)
 		case c.phase == changeAccepting && !c.accepted[i]:
 			m.send(v, &bus.SetAccept{Ver: c.ver, Ballot: c.ballot, Next: next, Weighted: weighted})
 		case c.phase == changeEndingLeases && c.final[i] == nil:

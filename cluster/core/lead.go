@@ -337,7 +337,9 @@ func (m *Machine) leadStep() {
 
 func (m *Machine) primaryStep(rec *bus.Rec) {
 	l := &m.lead
-	if !l.released && m.now >= l.renewAt && (m.stuck() || m.awaitsMembers(rec)) {
+	// Renewals at a minority give this primary no lease, and would keep those voters from electing a successor.
+	futile := func() bool { return m.now >= l.exp && !m.quorumOf(m.votes) }
+	if !l.released && m.now >= l.renewAt && (m.stuck() || m.awaitsMembers(rec) || futile()) {
 		l.renewAt = m.now + m.tickEvery()
 	} else if !l.released && m.now >= l.renewAt {
 		l.renewAt = m.now + m.t()/5

@@ -184,7 +184,11 @@ func (m *Machine) considerChange() {
 	if v.frozen && (v.ver == m.voterVer || v.ver+1 == m.voterVer && has(m.voters, m.self)) {
 		patience := backoff(clamp(m.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
 		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.responsive) {
-			m.beginChange(v.ver, v.config, v.config, "completing a stalled change")
+			next := m.plannedVoters() // otherwise another change would follow, and might stall too
+			if !next.quorumOf(m.mayAnswer) {
+				next = v.config
+			}
+			m.beginChange(v.ver, v.config, next, "completing a stalled change")
 		}
 		return
 	}

@@ -22,6 +22,14 @@ func TestHarshOperations(t *testing.T) {
 	require.Greater(t, total.Elections, 2*n)
 }
 
+// A primary without a quorum keeps its lease at one voter, which the successor needs.
+func TestPrimaryInAMinorityDoesNotBlockTheElection(t *testing.T) {
+	o := sixNodes(t, func(*Params) {})
+	p, replica := o.w.procs[0], o.w.procs[3]
+	o.cut(func(x, y *proc) bool { return x == p && y != o.w.procs[1] || x == replica && y.i > 3 })
+	require.True(t, o.w.until(4*o.w.p.T, replica.serves), "%v", o.w.bad)
+}
+
 // Each rule is switched off in a run of the fault that it is for. The same run must pass with the rule.
 func TestRulesBite(t *testing.T) {
 	cases := []struct {
