@@ -19,11 +19,11 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 163
-//	ping, 6 node rows                             829
-//	lease request                                 166
-//	vote request                                  182
-//	accept, record of 3 members                   266
+//	ping, no news                                 164
+//	ping, 6 node rows                             830
+//	lease request                                 167
+//	vote request                                  183
+//	accept, record of 3 members                   267
 //	node row alone                                111
 //	table hashes (64 buckets)                     633
 //	publish, 16-byte channel, 64-byte payload     141
@@ -334,6 +334,7 @@ const (
 	StatUnleased                            // is the primary of record, but holds no lease
 	StatResumed                             // kept its incarnation across a restart, and has neither led nor replicated since
 	StatDamaged                             // its copy is unusable until a full sync replaces it
+	StatSlowDisk                            // has been waiting for a save of its cluster state for a node timeout
 )
 
 // Stat is a node's own replication position. It rides on pings, leases and vote requests.
@@ -347,6 +348,8 @@ type Stat struct {
 	Flags   StatFlags
 	// Unchanged is an epoch after which the shard has accepted no write; 0 if this primary has.
 	Unchanged uint64
+	// Lost, with StatDamaged, is the offset at which the damaged files end; 0 if unknown.
+	Lost int64
 }
 
 // SlotSpan gives the slots of one shard.

@@ -130,7 +130,8 @@ type LeaseReq struct {
 	// Duration is the longest lease that the sender relies on, in nanoseconds; 0 before release 0.3.0.
 	Duration int64
 	// Floor is an offset that the sender's files reach if it restarts in the same incarnation. In
-	// strict mode this holds for every member of the in-sync set.
+	// strict mode this holds for every member of the in-sync set. A voter keeps the highest floor;
+	// a negative one clears it.
 	Floor int64
 }
 

@@ -220,6 +220,8 @@ type Local struct {
 	Positioned bool
 	// Damaged is true while the copy is unusable. The node is not elected, and waits for a full sync.
 	Damaged bool
+	// Lost is bus.Stat.Lost.
+	Lost int64
 	// FullSync is true while a replica receives a full copy.
 	FullSync bool
 	// Shard is RoleChange.Shard of the last role that the data side has taken; zero if unknown.

@@ -109,6 +109,32 @@ func (m *Machine) onCopyRefused(rec *bus.Rec, why string, floor int64) {
 	}
 }
 
+// behindDamagedCopy reports whether this node's copy would be a poor replacement for damaged files, which an operator may
+// be able to repair: it is not known to be in sync, and lacks writes that the files hold.
+func (m *Machine) behindDamagedCopy(rec *bus.Rec) bool {
+	inSync := m.lead.synced && !m.lead.outlived && m.now <= m.validUntil() || m.cfg.MaxDataAge == 0
+	if m.cfg.Strict {
+		inSync = rec.Has(m.member())
+	}
+	if inSync {
+		return false
+	}
+	for _, x := range rec.ISR {
+		q := m.find(x.ID)
+		if q == nil || q == m.me || q.stat.Flags&bus.StatDamaged == 0 || x != rec.Primary && !m.cfg.Strict {
+			continue
+		}
+		needed := q.stat.Lost
+		if r := m.vote.findReg(rec.Shard); r != nil && r.floor > 0 && !m.cfg.Strict {
+			needed = r.floor // async mode may lose the writes since the last lease renewal
+		}
+		if m.local.Offset < needed {
+			return true
+		}
+	}
+	return false
+}
+
 // dataTooOld refuses a replica that may lack so much that only an operator should promote it.
 const dataTooOld = "data-too-old"
 

@@ -65,7 +65,9 @@ func (m *Machine) voterLease(p *peer, b *bus.LeaseReq, msg *bus.Msg) {
 		m.saveReg(r, p, AblateNoPromiseSave)
 	}
 	granted := m.grant(r, p, leaseRequest{b.Epoch, b.TSend, Mono(b.Duration), &b.Stat})
-	r.floor = b.Floor
+	if r.floor = max(r.floor, b.Floor); b.Floor < 0 {
+		r.floor = 0
+	}
 	ack := &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend, Duration: int64(granted), SlotVer: m.slots.ver}
 	if b.Duration == 0 { // an older release reads the slot map's version from the header
 		m.sendVer(p.row.ID, ack, m.vote.ver)
@@ -99,7 +101,7 @@ func (m *Machine) grant(r *reg, p *peer, req leaseRequest) Mono {
 	default:
 		until = max(until, min(earlier, m.now+req.duration))
 		r.requestedAt = req.sentAt
-		if !renewal {
+		if req.stat.Offset < r.floor { // the shard has continued from a shorter copy
 			r.floor = 0
 		}
 	}

@@ -339,7 +339,7 @@ func (m *Machine) primaryStep(rec *bus.Rec) {
 	l := &m.lead
 	// Renewals at a minority give this primary no lease, and would keep those voters from electing a successor.
 	futile := func() bool { return m.now >= l.exp && !m.quorumOf(m.votes) }
-	if !l.released && m.now >= l.renewAt && (m.stuck() || m.awaitsMembers(rec) || futile()) {
+	if !l.released && m.now >= l.renewAt && (m.stuck() || m.awaitsMembers(rec) || futile() || m.diskHangs()) {
 		l.renewAt = m.now + m.tickEvery()
 	} else if !l.released && m.now >= l.renewAt {
 		l.renewAt = m.now + m.t()/5
@@ -562,7 +562,7 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 			return 0, "primary-heard"
 		}
 	}
-	if m.tooOld(b) || m.local.Diverged && !m.primaryReturned(b) {
+	if m.tooOld(b) || m.behindDamagedCopy(b) || m.local.Diverged && !m.primaryReturned(b) {
 		return 0, "data-too-old"
 	}
 	if b.Has(m.member()) || m.off(AblateAnyReplica) {

@@ -52,7 +52,7 @@ func (r *reg) importLease(l *bus.Lease, now Mono) {
 	case same && l.Life < r.life:
 	case same && l.Life == r.life:
 		if l.Stat.Offset >= r.lease.Offset {
-			r.lease, r.floor = l.Stat, l.Floor
+			r.lease, r.floor = l.Stat, max(r.floor, l.Floor)
 		}
 	case same || r.holder.IsZero() || l.Epoch > r.leaseEpoch:
 		if !same { // a restart of the new holder must not end the other holder's lease

@@ -17,7 +17,7 @@ import (
 // proposes nothing and closes its connections, so that others find the newer process at the
 // address that its row names.
 //
-// A process that may be a clone announces its life only after a probation (probation.go).
+// A process announces its life only after a probation (probation.go).
 //
 // The newest may have ended: the copy was only tried out, or the state file came from a backup. So
 // an older life asks, again and again, whether others still hear the newer one. An elector that

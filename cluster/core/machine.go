@@ -723,7 +723,10 @@ func (m *Machine) stat() bus.Stat {
 		s.Flags |= bus.StatResumed
 	}
 	if m.local.Damaged {
-		s.Flags |= bus.StatDamaged
+		s.Flags, s.Lost = s.Flags|bus.StatDamaged, m.local.Lost
+	}
+	if m.saves.lag(m.now) > m.t() {
+		s.Flags |= bus.StatSlowDisk
 	}
 	if m.formed() && has(m.voters, m.self) && m.forgot(m.voterVer) {
 		s.Flags |= bus.StatForgot

@@ -2,15 +2,15 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// Probation. A process at the site that its state file names knows that its predecessor has ended,
-// because it holds the same lock in the same boot. Any other process may be a clone. Before it
-// announces its life, it asks the other nodes whether they still hear the node. If one has heard
-// the node since this process started, the process rests like any older life (life.go).
+// Probation. A new process may be a clone, or an old copy of a volume that has moved. Before it announces
+// its life, it asks the other nodes whether they still hear the node. A node that last heard it from the
+// same site knows that the predecessor has ended, because both hold the same lock in the same boot. If one
+// has heard the node from elsewhere since this process started, the process rests like any older life (life.go).
 
 // probation is this process's evidence about its predecessor.
 type probation struct {
 	site      uint64 // of the last process that was the node; durable
-	proven    bool   // the predecessor ran at this process's site
+	proven    bool   // the state file was last written at this process's site
 	active    bool   // this process has not announced its life
 	startedAt Mono
 	clearedAt Mono // when the first node reported the predecessor gone in this round; 0 if none has
@@ -34,7 +34,7 @@ func (m *Machine) dormantReason() string {
 func (m *Machine) beginProbation() {
 	pr := &m.probation
 	pr.startedAt, pr.proven = m.now, pr.site != 0 && pr.site == m.cfg.Site
-	pr.active = !pr.proven && m.cfg.Site != 0 && m.formed() && len(m.nodes) > 1 && m.applies(RuleProbation) && !m.off(AblateNoLives)
+	pr.active = m.cfg.Site != 0 && m.formed() && len(m.nodes) > 1 && m.applies(RuleProbation) && !m.off(AblateNoLives)
 	if !pr.active {
 		pr.site = m.cfg.Site
 		return
@@ -67,7 +67,7 @@ func (m *Machine) probationStep() {
 	switch {
 	case len(s.gone) == len(m.nodes)-1:
 		wait = 0
-	case quorum && since == 0:
+	case (quorum || pr.proven) && since == 0:
 		since, wait = s.askAt, min(wait, Second)
 	case quorum:
 		wait = m.retryEvery()
@@ -90,7 +90,7 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Probe: true}
 	heard := max(p.ownAt, p.statAt)
 	switch {
-	case msg.Boot == p.boot || heard == 0 && ask.Life == 0:
+	case msg.Boot == p.boot || ask.Life == 0 && msg.Site == p.site || heard == 0 && ask.Life == 0:
 		b.Gone = true
 	case ask.Life != 0: // the asker has been refused before
 		if b.Gone = m.silent(p) > m.t() && !m.responsive(p.row.ID); b.Gone {

@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // This file keeps leases and liveness independent of the disk. While a save is pending, the driver
 // holds all later effects back. The machine marks the exceptions: lease renewals, heartbeats and
@@ -147,6 +151,25 @@ func (m *Machine) pauseTimeouts() {
 			*began = min(*began+waited, m.now)
 		}
 	}
+}
+
+// hungSave is the number of node timeouts after which a pending save counts as hung.
+const hungSave = 5
+
+// diskHangs reports whether this primary should let its lease run out. Behind a hung save it cannot
+// follow any change of the cluster, so it makes way if a replica and a quorum have working disks.
+func (m *Machine) diskHangs() bool {
+	if m.saves.lag(m.now) < hungSave*m.t() {
+		return false
+	}
+	works := func(id bus.NodeID) bool {
+		return id != m.self && m.responsive(id) && m.find(id).stat.Flags&bus.StatSlowDisk == 0
+	}
+	rec := m.rec(m.me.row.Shard)
+	return m.quorumOf(works) && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
+		q := m.find(x.ID)
+		return works(x.ID) && m.incarnationOf(q) == x && m.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
+	})
 }
 
 // maxBackoff bounds how often a timeout doubles.

@@ -134,6 +134,9 @@ func (n *Node) localReport() core.Local {
 		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
 	}
 	l.Damaged, l.FullSync, l.Floor = n.damaged.Load(), st.Syncing, n.currentFloor()
+	if l.Damaged {
+		l.Lost = n.copy.starting.Offset
+	}
 	if shard != nil {
 		l.Shard = *shard
 	}

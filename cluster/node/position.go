@@ -40,7 +40,7 @@ func (f *floor) advance(written, confirmed int64) int64 {
 
 func (n *Node) currentFloor() int64 {
 	written := n.repl.Stream.LastWrite()
-	if n.strict == nil {
+	if n.strict == nil || written < 0 {
 		return written // only a clean shutdown keeps the incarnation
 	}
 	confirmed := n.repl.Stream.Offset()

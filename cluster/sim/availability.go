@@ -61,6 +61,15 @@ func (w *World) connectedPartWouldServe() bool {
 	return search(up)
 }
 
+// removalInDoubt reports whether a strict primary's proposal to remove a member may have been chosen, as far as that
+// member can tell across a partition.
+func (w *World) removalInDoubt() bool {
+	return w.p.Strict && w.partitioned > w.now && slices.ContainsFunc(w.check.shards, func(shard bus.ShardID) bool {
+		top := w.check.newest[shard]
+		return slices.ContainsFunc(w.check.raised[shard], func(r bus.Rec) bool { return r.Epoch == top.Epoch && len(r.ISR) < len(top.ISR) })
+	})
+}
+
 // lapsed reports whether p leads but its lease has run out.
 func (p *proc) lapsed() bool { return p.up && p.insp.Leading && p.lease != 0 && p.local() >= p.lease }
 
@@ -88,7 +97,7 @@ func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
 			return p.serves() && p.clk.when(w.now, p.lease) <= renewed
 		})
 	})
-	if expected && !served {
+	if expected && !served && !w.removalInDoubt() {
 		w.violated("unavailable", "%d slots served after %d ms where Redis Cluster serves all\n%s", w.slotsServed(), limit/ms, w.dump())
 	}
 	return served

@@ -52,6 +52,8 @@ type dataset struct {
 	since    core.Mono   // and has done so since
 	loaded   core.Mono   // the load at the start ends then
 	shard    bus.ShardID // whose data this is
+	damaged  bool        // the load has failed, and no full sync has followed
+	lost     int64       // the offset of the damaged files
 	slowSync core.Mono   // if not 0, the next sync is a full one and takes so long
 	guard    int64       // up to here every effect is on every node that may lead next
 	strict   strict
@@ -148,15 +150,20 @@ func (d *dataset) die(keep keepData) {
 // report is core.Local: the pause's token is read before the offset.
 func (d *dataset) report() core.Local {
 	l := core.Local{Paused: d.paused, ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset, Keys: d.keys,
-		Empty: d.keys == 0, Loading: d.loading, Synced: d.synced, Shard: d.role.Shard, Floor: d.offset}
+		Empty: d.keys == 0, Loading: d.loading, Synced: d.synced, Shard: d.role.Shard}
 	if d.link != nil {
 		l.LinkUp, l.FullSync = d.link.up, !d.link.up
 	}
 	if d.loaded > d.p.w.now {
 		l.Starting, l.Positioned, l.Loading = true, true, true
 	}
-	if d.p.w.p.Strict {
-		l.Floor = d.strict.done
+	if s := &d.strict; s.written > s.told { // the journal knows only its own writes
+		if l.Floor = s.written; d.p.w.p.Strict {
+			l.Floor = min(s.written, s.done)
+		}
+	}
+	if d.damaged && !l.Starting {
+		l.Damaged, l.Lost = true, d.lost
 	}
 	d.reportSet(&l)
 	if d.stuck > d.p.w.now {
@@ -385,7 +392,7 @@ func (d *dataset) connect(y *proc) {
 		d.keys, d.offset = keys, off
 		d.replid, d.replid2, d.second = id, id2, second
 		d.log, d.base = nil, off
-		d.synced, l.up, d.shard = true, true, s.shard
+		d.synced, l.up, d.shard, d.damaged = true, true, s.shard, false
 		l.heard = w.now
 		w.check.applied(l)
 		d.ack(l)

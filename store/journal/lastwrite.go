@@ -7,11 +7,15 @@ type quietTail struct {
 }
 
 // LastWrite returns the offset after the last write that this primary has made in its current history.
-// Data files that hold every write end at that offset or later. It returns 0 if there is no such write or no backlog.
+// Data files that hold every write end at that offset or later. It returns 0 if there is no such write,
+// and -1 without a backlog, because data files then record no offset.
 func (s *Stream) LastWrite() int64 {
 	s.lock()
 	defer s.unlock()
-	if s.relaying || !s.backlog {
+	switch {
+	case !s.backlog:
+		return -1
+	case s.relaying:
 		return 0
 	}
 	return s.lastWrite()

@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/core"
+)
+
+// inBothModes runs a scenario on three shards with a replica each, in async and strict mode.
+func inBothModes(t *testing.T, scenario func(t *testing.T, o operator, primary, replica *proc)) {
+	for seed, name := range []string{1: "async", 2: "strict"}[1:] {
+		t.Run(name, func(t *testing.T) {
+			pl := HarshPlan(uint64(seed + 1))
+			pl.Primaries, pl.Replicas = 3, 1
+			o := beginOperations(pl, false)
+			primary, replica := o.pair()
+			scenario(t, o, primary, replica)
+			require.Nil(t, o.w.bad)
+		})
+	}
+}
+
+func TestOldDirectoryDoesNotDisplaceAMovedNode(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
+		w := o.w
+		o.kill(replica)
+		w.run(3 * w.p.T)
+		primary.crash(keepAll, 0, false)
+		img, moved := primary.image(), w.add()
+		moved.disk.file, moved.settled, w.doubled = img.state, true, true
+		moved.data.copyOf(&img.data)
+		moved.start(true)
+		require.True(t, w.until(8*w.p.T, moved.serves))
+
+		primary.clone = true
+		primary.start(true)
+		o.requireSteady(8*w.p.T, []*proc{moved})
+	})
+}
+
+func TestFloorOutlastsARestartWithoutWrites(t *testing.T) {
+	o := sixNodes(t, func(p *Params) { p.Strict, p.ClientEvery = true, 1000*core.Second })
+	w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+	img := primary.image()
+	primary.data.write(0, 1)
+	w.run(w.p.T)
+	o.kill(replica)
+	o.kill(primary)
+	primary.start(true)
+	require.True(t, w.until(2*w.p.T, primary.serves))
+	w.run(w.p.T)
+
+	o.kill(primary)
+	primary.data.copyOf(&img.data)
+	primary.start(true)
+	require.False(t, w.until(3*w.p.T, primary.serves))
+	replica.start(true)
+	require.True(t, w.until(3*w.p.T, replica.serves))
+}
+
+// restartDamaged restarts p, whose load fails at its end.
+func (p *proc) restartDamaged() {
+	p.crash(keepAll, 0, false)
+	p.start(true)
+	p.w.run(p.data.loaded - p.w.now - 1)
+	p.data.damaged, p.data.lost = true, p.data.offset
+	p.data.die(keepNone)
+	p.data.replid = p.data.newReplID()
+}
+
+func TestDamagedPrimaryCopiesItsReplica(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
+		primary.restartDamaged()
+		require.True(t, o.w.until(o.w.p.T, func() bool { return replica.serves() && !primary.data.damaged }))
+	})
+}
+
+func TestStaleReplicaDoesNotReplaceDamagedFiles(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
+		o.kill(replica)
+		o.w.run(3 * o.w.p.T)
+		primary.restartDamaged()
+		replica.start(true)
+		require.False(t, o.w.until(15*o.w.p.T, replica.serves))
+	})
+}
+
+func TestPrimaryWithAHungDiskIsReplaced(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
+		w := o.w
+		primary.disk.slow, primary.disk.slowAtLeast, primary.disk.slowBy = core.Never, 1000*core.Second, 1000*core.Second
+		primary.touched = core.Never
+		o.choose(func(p *proc) bool { return p != primary && p.serves() }).admin(core.Admin{Kind: core.AdminBumpEpoch})
+		o.requireSteady(4*w.p.T, w.primaries())
+		require.True(t, w.until(4*w.p.T, replica.serves))
+	})
+}
+
+func TestReplicaNeedsItsOwnVoteToReplaceACutOffPrimary(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
+		for _, p := range o.w.procs {
+			if p != replica && !p.serves() {
+				o.kill(p)
+			}
+		}
+		o.cut(func(x, y *proc) bool { return x == primary && y != replica })
+		require.True(t, o.w.until(3*o.w.p.T, replica.serves))
+	})
+}
