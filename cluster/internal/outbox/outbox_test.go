@@ -1,0 +1,72 @@
+package outbox
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/core"
+)
+
+// recorder logs what the outbox asks of its driver.
+type recorder struct {
+	log   []string
+	lease core.Mono
+}
+
+func (r *recorder) Save(s *core.Save)     { r.log = append(r.log, fmt.Sprint("save ", s.Tok)) }
+func (r *recorder) Send(e *core.Envelope) { r.log = append(r.log, e.IP) }
+func (r *recorder) SetLease(l core.Mono)  { r.lease = l }
+
+func (r *recorder) Perform(e *core.Effects) {
+	r.lease = e.Lease
+	for _, env := range e.Send {
+		if !env.Early {
+			r.log = append(r.log, env.IP)
+		}
+	}
+}
+
+func (r *recorder) take() (log []string) {
+	log, r.log = r.log, nil
+	return log
+}
+
+func TestOnlyUrgentMessagesOvertakeASave(t *testing.T) {
+	r := new(recorder)
+	o := New(r)
+	o.Add(core.Effects{Save: &core.Save{Tok: 1}, Send: []core.Envelope{{IP: "prepare", Early: true}, {IP: "vote"}}}, nil)
+	o.Flush()
+	require.Equal(t, []string{"prepare", "save 1"}, r.take())
+
+	o.Add(core.Effects{Save: &core.Save{Tok: 2}, Send: []core.Envelope{{IP: "accept", Early: true}, {IP: "renewal", Urgent: true}}}, nil)
+	o.Add(core.Effects{Save: &core.Save{Tok: 3}, Send: []core.Envelope{{IP: "ping"}}}, nil)
+	o.Flush()
+	require.Equal(t, []string{"renewal"}, r.take())
+
+	o.Saved()
+	o.Flush()
+	require.Equal(t, []string{"vote", "accept", "save 3"}, r.take())
+	o.Saved()
+	require.Equal(t, []string{"ping"}, r.take())
+	require.Zero(t, o.Len())
+}
+
+func TestLeaseGrowsOnlyWithinItsTenure(t *testing.T) {
+	r := new(recorder)
+	o := New(r)
+	step := func(e core.Effects) core.Mono {
+		o.Add(e, nil)
+		o.Flush()
+		return r.lease
+	}
+	require.EqualValues(t, 10, step(core.Effects{Tenure: 1, Lease: 10}))
+	require.EqualValues(t, 20, step(core.Effects{Tenure: 1, Lease: 20, Save: &core.Save{Tok: 1}}))
+	require.EqualValues(t, 20, step(core.Effects{Tenure: 2, Lease: 30}), "the new conditions are not in force yet")
+	require.EqualValues(t, 5, step(core.Effects{Tenure: 2, Lease: 5}), "a shorter lease applies at once")
+	step(core.Effects{Tenure: 2, Lease: 40})
+	o.Saved()
+	o.Flush()
+	require.EqualValues(t, 40, r.lease)
+}
