@@ -1,0 +1,14 @@
+package dispatch
+
+import "github.com/sextantdb/sextant/resp/command"
+
+var _ command.Throttler = face{}
+
+// Throttle implements command.Throttler.
+func (f face) Throttle() (release func()) {
+	if f.c.Throttled() {
+		return nil
+	}
+	f.c.Throttle()
+	return func() { f.c.Do(f.c.Unthrottle) }
+}
