@@ -247,8 +247,7 @@ func TestCopiedStateFile(t *testing.T) {
 	g.nodes[0].eventually(patience, "serves", func() bool { return g.nodes[0].try("SET", key, "again") == "OK" })
 }
 
-// In a cluster of two nodes one of them is the only voter. When it has been doubled nobody knows all that was promised in its name;
-// the cluster gets leaders again all the same, while both run and when one has ended.
+// In a cluster of two nodes one of them is the only voter. Its copy does not displace it.
 func TestCopyOfTheOnlyVoter(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 2, "--cluster-node-timeout", "2000")
@@ -260,19 +259,12 @@ func TestCopyOfTheOnlyVoter(t *testing.T) {
 	require.Equal(t, "["+voter.id()+"]", voter.try("CLUSTER", "VOTERS"))
 	key := ownedKey(t, voter)
 	twin := startCopy(t, voter)
-	all := append([]*process{twin}, g.nodes...)
-	// The cluster recovers by a failover or by rebuilding the voter set, depending on which process the replica hears first.
-	voter.eventually(patience, "the older process stops serving", func() bool { return voter.try("SET", key, "v") != "OK" })
-	served := func() (n int) {
-		for _, p := range all {
-			if p.try("SET", key, "v") == "OK" {
-				n++
-			}
-		}
-		return n
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) { // 2.5 node timeouts
+		require.NotEqual(t, "OK", twin.try("SET", key, "v"))
+		require.NotEqual(t, "OK", other.try("SET", key, "v"))
 	}
-	voter.eventually(patience, "one of the three serves", func() bool { return served() == 1 })
+	serves := func() bool { return voter.state() == "ok" && voter.try("SET", key, "v") == "OK" }
+	voter.eventually(patience, "the original serves beside its copy", serves)
 	twin.kill()
-	all = g.nodes
-	voter.eventually(patience, "the older process is the node again", func() bool { return voter.state() == "ok" && served() == 1 })
+	voter.eventually(patience, "the original serves alone", serves)
 }
