@@ -34,6 +34,8 @@ const (
 var (
 	sextant string // the binary under test
 	soak    = os.Getenv("SEXTANT_SOAK") != ""
+
+	ownAddresses bool // set by partitionable before the test starts a node
 )
 
 func TestMain(m *testing.M) {
@@ -115,6 +117,13 @@ func (c *cluster) formSkewed() []*node {
 		nodes = append(nodes, c.join(n, nodes[0]))
 	}
 	return nodes
+}
+
+func (c *cluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.fatalf("%v", err)
+	}
 }
 
 func (c *cluster) run(argv ...string) (output string, ok bool) {

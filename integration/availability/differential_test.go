@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	diffSeed     = flag.Uint64("diff.seed", 7, "first seed of TestAgainstRedis")
+	diffSeed     = flag.Uint64("diff.seed", 9, "first seed of TestAgainstRedis")
 	diffSteps    = flag.Int("diff.steps", 14, "operations per seed")
 	diffDuration = flag.Duration("diff.duration", 0, "keep trying further seeds for this long")
 )
@@ -33,10 +33,14 @@ type outcome struct {
 // Sextant must serve all slots if Redis does, and have every acknowledged key that Redis has.
 func TestAgainstRedis(t *testing.T) {
 	t.Parallel()
-	const lanes = 2
+	const lanes = 4
+	requireStrace(t)
 	redis := proc.Redis(t)
 	if later, _ := filepath.Glob(filepath.Join(os.Getenv("SEXTANT_PEERS"), "redis-server=*", "bin", "redis-server")); len(later) > 0 {
 		redis = later[0]
+	}
+	if !partitionable(t) {
+		return
 	}
 	end := time.Now().Add(*diffDuration)
 	var wg sync.WaitGroup
@@ -86,12 +90,17 @@ func runSequence(c *cluster, seed uint64, outcomes *[]outcome) {
 		runtime.Goexit()
 	}
 	for step := range *diffSteps + 1 {
+		restoreDisks := o.restoreDisks
 		op.apply()
 		if rng.IntN(3) == 0 || step == *diffSteps { // otherwise the next operation follows at once
 			o.outliveLeases()
 		}
 		o.converge()
 		o.write()
+		if restoreDisks != nil {
+			restoreDisks()
+			o.restoreDisks = nil
+		}
 		record("", o.missing())
 		op = o.choose(rng)
 	}

@@ -33,10 +33,11 @@ type node struct {
 
 func (c *cluster) newNode(directives ...string) *node {
 	n := &node{c: c, binary: c.binary, ip: "127.0.0.1", port: proc.FreePort(c.t), directives: directives}
-	n.dir = filepath.Join(c.dir, strconv.Itoa(n.port))
-	if err := os.Mkdir(n.dir, 0o755); err != nil {
-		c.fatalf("%v", err)
+	if ownAddresses {
+		n.ip = fmt.Sprintf("127.1.%d.%d", n.port>>8, n.port&0xff)
 	}
+	n.dir = filepath.Join(c.dir, strconv.Itoa(n.port))
+	c.check(os.Mkdir(n.dir, 0o755))
 	c.nodes = append(c.nodes, n)
 	return n
 }
@@ -116,7 +117,7 @@ func (n *node) must(argv ...string) (reply string) {
 
 // info returns a field of CLUSTER INFO or INFO.
 func (n *node) info(name string) string {
-	argv := []string{"INFO", "server", "replication", "persistence"}
+	argv := []string{"INFO", "server", "clients", "replication", "persistence"}
 	if strings.HasPrefix(name, "cluster_") || name == "in_sync" {
 		argv = []string{"CLUSTER", "INFO"}
 	}
@@ -140,6 +141,15 @@ func (n *node) awaitReplicating(primary *node) {
 	n.c.t.Helper()
 	n.c.await(n.addr()+" replicates "+primary.addr(), func() bool { return n.replicates(primary) })
 	n.c.awaitAll("sees "+n.addr()+" as a replica", func(other *node) bool { return other.view(n).Primary == primary.id })
+}
+
+// awaitAOF waits until no AOF rewrite is pending. After a full sync, a Redis replica has no usable AOF and
+// refuses to stop until it has rewritten it.
+func (n *node) awaitAOF() {
+	n.c.t.Helper()
+	n.c.await(n.addr()+" has its AOF", func() bool {
+		return n.info("aof_rewrite_scheduled")+n.info("aof_rewrite_in_progress") == "00"
+	})
 }
 
 func (n *node) readFile(name string) string {

@@ -21,6 +21,9 @@ type operator struct {
 	*cluster
 	shards []*shard
 	spare  []string // tags whose slots can move to a new shard
+
+	// Slow disks stay slow until the end of the next operation.
+	restoreDisks func() // nil if the disks are fast
 }
 
 // operation is one step. It ends with a running node in every shard.
@@ -69,6 +72,7 @@ func (o *operator) choose(rng *rand.Rand) operation {
 			}
 		}
 	}
+	o.offerFaults(offer)
 	if len(o.spare) > 0 {
 		offer("scale out", o.spare[0], o.scaleOut)
 	}
@@ -142,10 +146,7 @@ func (o *operator) converge() {
 		})
 		if s.replica != nil {
 			s.replica.awaitReplicating(s.primary)
-			// After a full sync, a Redis replica has no usable AOF and refuses to stop until it has rewritten it.
-			o.await("the replica has its AOF", func() bool {
-				return s.replica.info("aof_rewrite_scheduled")+s.replica.info("aof_rewrite_in_progress") == "00"
-			})
+			s.replica.awaitAOF()
 		}
 	}
 }

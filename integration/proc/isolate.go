@@ -1,8 +1,10 @@
 package proc
 
 import (
+	"flag"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -10,7 +12,7 @@ import (
 const IsolatedAddress = "198.51.100.1"
 
 // Isolated is for top-level tests that listen on other addresses than loopback. It runs the test again in a process with its own
-// network namespace, and returns true only there. The caller must return if the result is false.
+// network namespace and the package's own flags, and returns true only there. The caller must return if the result is false.
 func Isolated(t *testing.T) bool {
 	t.Helper()
 	const marker = "SEXTANT_TEST_ISOLATED"
@@ -26,8 +28,16 @@ func Isolated(t *testing.T) bool {
 	if out, err := inNamespace("true"); err != nil {
 		t.Skipf("cannot create a network namespace with unshare and ip: %v %s", err, out)
 	}
-	if out, err := inNamespace(os.Args[0], "-test.run=^"+t.Name()+"$"); err != nil {
+	argv := []string{os.Args[0], "-test.run=^" + t.Name() + "$", "-test.v"}
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") {
+			argv = append(argv, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	if out, err := inNamespace(argv...); err != nil {
 		t.Errorf("in its network namespace: %v\n%s", err, out)
+	} else {
+		t.Logf("in its network namespace:\n%s", out)
 	}
 	return false
 }
