@@ -67,14 +67,18 @@ func (c *Ctx) FieldTime() int64 {
 func (c *Ctx) Created(key []byte) { c.Notify(EventNew, "new", key) }
 
 // Obeys reports whether the call comes from someone whose commands are carried out as they
-// stand: our primary, the append only file or an import stream. Limits do not bind it, and a time in the past
+// stand: our primary or the append only file. Limits do not bind it, and a time in the past
 // is set rather than acted on, since the deletion follows in the same stream.
-func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary|session.InReplay) || c.Sess.ImportStream }
+func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary|session.InReplay) }
+
+// Propagated reports whether another server has already run the command and made its time-dependent decisions. Unlike Obeys, it
+// holds for an import stream, which is a client, so it must not waive a permission, a slot check or a size limit.
+func (c *Ctx) Propagated() bool { return c.Obeys() || c.Sess.ImportStream }
 
 // ExpiresAtOnce reports whether setting the expiry time at must delete the key or field instead. An import source may set a
 // past time, because its own server decides when the key goes.
 func (c *Ctx) ExpiresAtOnce(at int64) bool {
-	if at > c.Txn.Now() || c.Obeys() {
+	if at > c.Txn.Now() || c.Propagated() {
 		return false
 	}
 	return at <= 0 || !c.Sess.Any(session.ImportSource) || c.Txn.View() != store.ViewStream

@@ -112,7 +112,7 @@ options:
 				c.Fail(resp.ErrStreamID)
 				return false
 			}
-			if t.idmp.producer != nil && !c.Obeys() {
+			if t.idmp.producer != nil && !c.Propagated() {
 				c.Fail("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 				return false
 			}
@@ -147,7 +147,7 @@ func (t *trimWords) settle(c *command.Ctx, xadd, limited bool, lim *value.Limits
 		c.Fail(resp.ErrTrimLimitAlone)
 	case !xadd && t.at == 0:
 		c.Fail(resp.ErrTrimNone)
-	case c.Obeys(): // its threshold is exact
+	case c.Propagated(): // its threshold is exact
 		t.Limit = 0
 		return true
 	case limited && !t.Approx:

@@ -71,7 +71,7 @@ func (m *idempotence) suppress(c *command.Ctx, s *value.StreamLog, fields [][]by
 		m.message = contentID(fields)
 	}
 	id, duplicate := s.Dedup().Lookup(m.producer, m.message, c.Txn.Now())
-	if c.Obeys() {
+	if c.Propagated() {
 		duplicate = autoID
 	}
 	if !duplicate {
@@ -184,15 +184,15 @@ func (f family) xidmprecord(c *command.Ctx) {
 		return
 	}
 	now := c.Txn.Now()
-	if c.Obeys() { // a replay must not depend on when it runs
+	if c.Propagated() { // a replay must not depend on when it runs
 		now = 0
 	}
 	switch recorded, known := s.Dedup().Lookup(producer, message, now); {
-	case !c.Obeys() && !s.Has(id):
+	case !c.Propagated() && !s.Has(id):
 		c.Fail("ERR No such message in stream")
 	case known && recorded == id:
 		c.Out.OK()
-	case known && !c.Obeys():
+	case known && !c.Propagated():
 		c.Fail("ERR IID already exists for this producer with a different stream ID")
 	default:
 		initial := f.Limits().StreamDedup
