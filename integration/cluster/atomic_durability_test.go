@@ -229,3 +229,15 @@ func TestMoveWithAPeerOfTheReleaseIsSaved(t *testing.T) {
 		})
 	})
 }
+
+func TestExportLogForgetsSlotsThatReturn(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--save", "")
+	saveOnce(m.source)
+	m.move()
+	m.source.awaitClean()
+	require.True(t, m.source.hasExportLog())
+	m.run(binary, "cluster", "reshard", m.source.addr(), "--from", m.target.id(), "--to", m.source.id(), "--slots", "10", "--key-by-key", "--yes")
+	m.source.awaitReply("old", "GET", inSlot0("moved"))
+	m.source.eventually(patience, "removes its export log", func() bool { return !m.source.hasExportLog() })
+}

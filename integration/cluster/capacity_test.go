@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -87,4 +89,27 @@ func TestGrowingImportLeavesTheTargetSomeKeys(t *testing.T) {
 	m.source.awaitJob("failed")
 	require.Contains(t, m.source.lastJob("message"), "OOM")
 	require.Less(t, m.target.number("evicted_keys"), 850)
+}
+
+func TestFailedJobEvictsNothing(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--save", "", "--repl-backlog-size", "64kb")
+	m.repeat(50, "call('SET', k..i, string.rep('v', 10000))")
+	m.fillShard(m.target, "t", 2000)
+	saveOnce(m.source)
+	obstacle := filepath.Join(m.target.dir, "dump.rdb")
+	require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "occupied"), 0o755)) // the job fails after the copy
+	limit := m.target.number("used_memory") + 200<<10
+	m.target.set("maxmemory-policy", "allkeys-lru", "maxmemory", limit)
+	m.export(0)
+	m.source.awaitJob("failed")
+	require.Contains(t, m.source.lastJob("message"), "cannot store the copy")
+	m.target.awaitClean()
+	require.Equal(t, "2000", m.target.try("DBSIZE"))
+
+	require.NoError(t, os.RemoveAll(obstacle))
+	m.move()
+	m.target.eventually(patience, "evicts after the handoff", func() bool {
+		return m.target.try("SET", inSlot0("written"), 1) == "OK" && m.target.number("evicted_keys") > 0
+	})
 }

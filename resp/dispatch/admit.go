@@ -89,6 +89,7 @@ func (w *worker) sentAway(c *client, cmd *command.Command, flags command.Flags) 
 // limits are what GateMemory compares.
 type limits struct {
 	maxMemory atomic.Int64 // bytes; 0: no bound
+	allowance atomic.Int64 // see SetAllowance
 	samples   atomic.Int32 // maxmemory-samples
 	policy    atomic.Uint32
 	onReplica atomic.Bool

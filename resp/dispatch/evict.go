@@ -38,6 +38,9 @@ func (d *Dispatcher) evicts() bool {
 	return store.View(d.view.Load()) == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
 }
 
+// SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.
+func (d *Dispatcher) SetAllowance(bytes int64) { d.limits.allowance.Store(bytes) }
+
 // OutOfMemory reports whether the running call was admitted although no room could be made.
 func (w *worker) OutOfMemory() bool {
 	return !w.room && !w.client.trusted && Gate(w.d.gates.Load())&GateMemory != 0
@@ -48,6 +51,9 @@ func (w *worker) OutOfMemory() bool {
 func (w *worker) makeRoom() bool {
 	d, k := w.d, &w.keeper
 	limit := d.limits.maxMemory.Load()
+	if limit != 0 {
+		limit += d.limits.allowance.Load()
+	}
 	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || !d.evicts() {
 		d.over(false)
 		return true

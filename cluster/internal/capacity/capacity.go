@@ -8,8 +8,11 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// jobsPerMaxMemory sets the size of one migration job into a node that has to evict.
-const jobsPerMaxMemory = 32
+// The size of one migration job into a node that has to evict, and the larger allowance for it, as fractions of maxmemory.
+const (
+	jobsPerMaxMemory       = 32
+	allowancesPerMaxMemory = 20
+)
 
 // Node is the memory of a primary, in bytes.
 type Node struct {
@@ -43,9 +46,17 @@ func (n Node) MigrationRoom() int64 {
 	return max(n.Free()+n.Evictable/2, 0)
 }
 
-// JobBytes returns the size of one migration job for a node that has to evict. A job that fails has evicted keys in vain, and
-// small jobs bound that loss.
+// JobBytes returns the size of one migration job for a node that has to evict. It fits into the Allowance.
 func (n Node) JobBytes() int64 { return n.Max / jobsPerMaxMemory }
+
+// Allowance returns by how many bytes a node may exceed maxmemory while it imports size bytes. The node then evicts after the handoff
+// instead of during the copy, so a job that fails has evicted nothing.
+func (n Node) Allowance(size int64) int64 {
+	if n.Evicts(size) == 0 {
+		return 0
+	}
+	return n.Max / allowancesPerMaxMemory
+}
 
 // Split divides slots, in ascending order, into parts of at most limit bytes. A larger slot forms a part of its own.
 func Split(slots *slot.Set, size func(slot.Slot) int64, limit int64) (parts []slot.Set) {

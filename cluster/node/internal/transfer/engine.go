@@ -127,6 +127,8 @@ type Engine struct {
 	transit slot.Set // as of the last Refresh
 	exports exports
 	jobs    []*job // oldest first
+	// overdrawn is set while the incoming slots may exceed maxmemory; see overdraw.
+	overdrawn bool
 }
 
 // New returns an Engine that can follow views. Attach must precede all other use.
@@ -184,6 +186,10 @@ func (e *Engine) Refresh() {
 	t := e.Ledger.Transit()
 	if slots := t.Slots(); slots != e.transit {
 		e.transit, e.exports.changedAt = slots, time.Now()
+	}
+	if e.overdrawn && t.Incoming.Empty() {
+		e.overdrawn = false
+		e.disp.SetAllowance(0)
 	}
 	all := topology.Transit{Incoming: t.Incoming, Outgoing: e.inheritedLocked()}
 	all.Outgoing.Union(&t.Outgoing)

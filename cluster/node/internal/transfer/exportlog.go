@@ -81,8 +81,9 @@ type exports struct {
 	changedAt time.Time              // the last change of these sets or of the slots in transit
 }
 
-// next returns what the log must hold, if it holds logged now and the data files have all changes before filesAsOf.
-func (x *exports) next(logged, outgoing slot.Set, filesAsOf time.Time) slot.Set {
+// next returns what the log must hold, if it holds logged now and the data files have all changes before filesAsOf. It drops the
+// idle slots in owned: if they are reassigned by force while the node is down, its files have the only copy of their keys.
+func (x *exports) next(logged, outgoing, owned slot.Set, filesAsOf time.Time) slot.Set {
 	active := outgoing
 	active.Union(&x.inherited)
 	for slots := range x.pinned {
@@ -91,7 +92,8 @@ func (x *exports) next(logged, outgoing slot.Set, filesAsOf time.Time) slot.Set 
 	if active.Empty() && filesAsOf.After(x.changedAt) {
 		return slot.Set{}
 	}
-	active.Union(&x.seen)
+	logged.Union(&x.seen)
+	logged.Subtract(&owned)
 	active.Union(&logged)
 	return active
 }
@@ -148,8 +150,17 @@ func (e *Engine) writeExports() error {
 		asOf = e.Files.AsOf()
 	}
 	e.mu.Lock()
-	seen := e.exports.seen
-	next := e.exports.next(l.slots, e.Ledger.Transit().Outgoing, asOf)
+	seen, outgoing := e.exports.seen, e.Ledger.Transit().Outgoing
+	var owned slot.Set
+	// A slot stays outgoing until the primary's view shows the outcome, so the view is read second. A replica's view can lag.
+	if v := e.cluster.View(); e.term.Err() == nil && leads(v) {
+		for s := range l.slots.All {
+			if v.MyShardOwns(s) {
+				owned.Add(s)
+			}
+		}
+	}
+	next := e.exports.next(l.slots, outgoing, owned, asOf)
 	e.mu.Unlock()
 	if next != l.slots || l.exists && next.Empty() {
 		if err := e.Files.WriteExports(encodeExports(e.cluster.View().Shard, &next)); err != nil {

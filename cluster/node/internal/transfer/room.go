@@ -21,8 +21,19 @@ func (m *importer) admit(size uint64) error {
 	if room := memory.MigrationRoom(); need > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, need, room)
 	}
+	if allowance := memory.Allowance(need); allowance > 0 {
+		m.overdraw(allowance)
+	}
 	m.reserve = memory.Evictable / 4 // half of what admission leaves; the rest allows for writes to the slots during the copy
 	return nil
+}
+
+// overdraw lets the node exceed maxmemory by bytes until the incoming keys are owned or deleted, which Refresh notices.
+func (e *Engine) overdraw(bytes int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.overdrawn = true
+	e.disp.SetAllowance(bytes)
 }
 
 // checkRoom stops an import whose slots have outgrown its admission, before it evicts the rest of the node's keys.
