@@ -160,12 +160,10 @@ func (im *importer) checkTarget(ctx context.Context) (keys int64, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("%s: DBSIZE: %w", r.addr, err)
 		}
-		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}, {"COMMAND", "INFO", "client|import-stream"}})
+		replies, err := r.pipeline(ctx, [][]string{{"CLIENT", "LIST"}, {"FUNCTION", "LIST"}})
 		switch {
 		case err != nil:
 			return 0, err
-		case len(replies[2].Elems) == 0 || replies[2].Elems[0].IsNull():
-			return 0, Errorf("Nothing was changed. Upgrade the target, or run the import with the target's own release.", "%s does not support CLIENT IMPORT-STREAM", r.addr)
 		case len(importClients(replies[0])) > 0:
 			return 0, Errorf("Nothing was changed. CLIENT LIST shows its connections as "+importClientName+".", "another import is writing to %s", r.addr)
 		case !im.Flush && (size > 0 || len(replies[1].Elems) > 0):
@@ -182,7 +180,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 		_, err = im.checkLoad(ctx)
 	}
 	var u *undo
-	if err == nil && existing > 0 && !im.NoUndo {
+	if err == nil && !im.NoUndo {
 		u, err = im.session.saveUndo(ctx, im.target, im.LoadOptions, existing)
 	}
 	if err != nil {
@@ -200,9 +198,31 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 		advice = e.Advice + "\n" + advice
 	}
 	if err = interruption(ctx, err); u != nil {
-		advice = u.rollBack(ctx, change{flushed: true}) + "\n" + advice
+		advice = im.abandon(ctx, u) + "\n" + advice
 	}
 	return Imported{}, Errorf(advice, "the import stopped: %v", err)
+}
+
+// abandon rolls the target back, unless the operator may need the copy. It returns the advice for the operator.
+func (im *importer) abandon(ctx context.Context, u *undo) (advice string) {
+	probe, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
+	defer cancel()
+	complete := len(im.followers) > 0
+	for _, f := range im.followers {
+		if f.history == "" {
+			complete = false
+			continue
+		}
+		err := f.source.locate(probe)
+		f.source.primary.disconnect()
+		if err != nil && !isFatal(err) {
+			return u.keep("the source " + f.status.Addr + " is unavailable, and the target may have the only copy of its keys")
+		}
+	}
+	if complete && u.dir == "" && errors.Is(ctx.Err(), context.Canceled) { // the operator may have switched the applications by hand
+		return u.keep("it was empty, and the copy was complete when the tool was stopped")
+	}
+	return u.rollBack(ctx, change{flushed: true})
 }
 
 // attempts starts over for as long as the target may have lost writes, up to importAttempts times.

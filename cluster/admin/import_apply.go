@@ -26,6 +26,9 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if err != nil {
 			return err
 		}
+		if f.target.expiries != nil {
+			effect.Steps = replay.ForPlainClient(effect.Steps)
+		}
 		for _, step := range effect.Steps {
 			if err := f.admit(ctx, &step); err != nil {
 				return err
@@ -70,8 +73,31 @@ func (f *follower) flush(ctx context.Context) error {
 
 // send implements replay.Sender.
 func (f *follower) send(key replay.Key, handle func([]resp.Value), commands ...[]string) {
+	if f.target.expiries != nil {
+		f.sendProbed(key, handle, commands[0]) // only a move has several commands
+		return
+	}
 	f.target.queue(key, func(replies []resp.Value, _ int64) error {
 		handle(replies)
+		return nil
+	}, commands...)
+}
+
+// sendProbed queues a command for a target that expires keys itself. The key becomes stale if it may have expired early.
+func (f *follower) sendProbed(key replay.Key, handle func([]resp.Value), argv []string) {
+	probes := f.target.expiries.Probes(replay.Step{Key: key, Argv: argv})
+	commands := append(slices.Clip(probes), argv)
+	// A hash loses its own expiry time if its last field expires between the probe and the command.
+	recheck := len(probes) > 0 && argv[0][0] == 'H'
+	if recheck {
+		commands = append(commands, probes[0])
+	}
+	f.target.queue(key, func(replies []resp.Value, now int64) error {
+		expired := func(v resp.Value) bool { return replay.Expired(v, now) } // also holds for an error
+		if slices.ContainsFunc(replies[:len(probes)], expired) || recheck && replies[0].Int != replies[len(replies)-1].Int {
+			f.exceptions.MarkStale(key)
+		}
+		handle(replies[len(probes):])
 		return nil
 	}, commands...)
 }

@@ -32,6 +32,9 @@ func (f *follower) run(ctx context.Context) error {
 	if err := f.target.open(ctx); err != nil {
 		return err
 	}
+	if f.target.expiries != nil {
+		f.eventf("warning: the target refuses CLIENT IMPORT-STREAM, so some small writes cause a copy of their whole key")
+	}
 	for lost := time.Now(); ; {
 		err := f.link(ctx)
 		if isFatal(err) || isTargetLost(err) || ctx.Err() != nil {

@@ -99,6 +99,8 @@ type targetWriter struct {
 	commands, bytes int // queued in all lanes
 	payload         []byte
 	highestDB       int // that all primaries are known to have
+	// expiries is nil if all primaries accepted CLIENT IMPORT-STREAM. Otherwise they expire keys by their own clocks.
+	expiries *replay.Expiries
 }
 
 // newTargetWriter returns a writer for slots, all of which must have a reachable primary in c.
@@ -118,14 +120,23 @@ func newTargetWriter(c *cluster, slots *slot.Set) *targetWriter {
 }
 
 // open makes the primaries apply commands as a replica would. Only the source then decides when a key or field expires, so a
-// delayed command has the same result on both sides.
+// delayed command has the same result on both sides. Release 0.2.0 cannot do that, and an ACL may forbid it.
 func (w *targetWriter) open(ctx context.Context) error {
-	return targetError(onAll(w.remotes, func(i int, r *remote) (err error) {
-		if _, err = r.pipeline(ctx, [][]string{{"CLIENT", "SETNAME", importClientName}, {"CLIENT", "IMPORT-STREAM"}}); err == nil {
-			w.lanes[i].before, err = r.info(ctx, "INFO", "replication")
+	refused := make([]bool, len(w.remotes))
+	err := onAll(w.remotes, func(i int, r *remote) error {
+		replies, err := r.exchange(ctx, replyTimeout, []string{"CLIENT", "SETNAME", importClientName}, []string{"CLIENT", "IMPORT-STREAM"})
+		if err == nil {
+			err, refused[i] = replies[0].Err(), replies[1].Err() != nil
+		}
+		if err == nil {
+			w.lanes[i].before, err = r.info(ctx, "INFO", "replication", "stats")
 		}
 		return err
-	}))
+	})
+	if slices.Contains(refused, true) {
+		w.expiries = new(replay.Expiries)
+	}
+	return targetError(err)
 }
 
 func (w *targetWriter) close() {
@@ -138,9 +149,11 @@ func (w *targetWriter) close() {
 func (w *targetWriter) check(ctx context.Context) error {
 	return targetError(onAll(w.remotes, func(i int, r *remote) error {
 		l := w.lanes[i]
-		switch now, err := r.info(ctx, "INFO", "replication"); {
+		switch now, err := r.info(ctx, "INFO", "replication", "stats"); {
 		case err != nil:
 			return err
+		case now["evicted_keys"] != l.before["evicted_keys"]:
+			return Errorf("Raise its maxmemory.", "the target evicted keys")
 		case now["master_replid2"] != l.before["master_replid2"]:
 			return errors.New("its shard failed over")
 		}
@@ -184,6 +197,9 @@ func (w *targetWriter) store(key replay.Key, rec *rdb.Record) {
 	if rec == nil {
 		w.queue(key, nil, []string{"UNLINK", key.Name})
 		return
+	}
+	if w.expiries != nil {
+		w.expiries.Note(rec)
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], &rec.Value, rdb.WriterOptions{Compress: true})
 	w.queue(key, nil, restoreCommand(rec, w.payload))

@@ -16,7 +16,7 @@ type LoadOptions struct {
 	AllowPartial   bool   // accept data that lacks some slots
 	IgnoreCapacity bool   // load the data even if it appears not to fit under maxmemory
 	NoUndo         bool   // take no copy of the keys that the command deletes or overwrites, and do not roll back
-	UndoDir        string // where to keep that copy; "" means TMPDIR, or else /var/tmp
+	UndoDir        string // where to keep that copy; "" means the first writable one of TMPDIR, /var/tmp and the working directory
 }
 
 // loadCheck checks that a cluster can take the keys of a restore or an import. It changes nothing.

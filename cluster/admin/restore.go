@@ -85,8 +85,9 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 	done := change{}
 	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
 	if err == nil {
-		done = change{flushed: o.Flush, written: contents}
-		result, err = s.restoreKeys(ctx, c, contents, o.Flush)
+		var l restorer
+		result, err = s.restoreKeys(ctx, c, contents, o.Flush, &l)
+		done = change{flushed: o.Flush, written: contents, sent: l.keys.Load()}
 	}
 	switch {
 	case err != nil && u != nil:
@@ -180,7 +181,7 @@ func restoreLibraries(ctx context.Context, c *cluster, contents *archive.Content
 	return nil
 }
 
-func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, flush bool) (Restored, error) {
+func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, flush bool, l *restorer) (Restored, error) {
 	began := time.Now()
 	_, rs := c.primaries()
 	if flush {
@@ -196,7 +197,6 @@ func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive
 	if err != nil {
 		return Restored{}, err
 	}
-	var l restorer
 	report := func() { s.progress("restoring keys", int(l.keys.Load()), int(contents.Keys+contents.InTransit)) }
 	err = reporting(report, func() error {
 		_, err := sendPerKey(ctx, c, contents, l.command)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 )
 
 const (
+	undoPrefix = "sextant-undo-"
 	// undoWait is how long the undo copy waits for another snapshot to end.
 	undoWait = 5 * time.Minute
 	// rollbackTimeout bounds a rollback, which also runs after the command's own time limit has passed.
@@ -35,7 +37,8 @@ type undo struct {
 // change is what a failed command may have done to the keys.
 type change struct {
 	flushed bool              // it deleted all keys
-	written *archive.Contents // it wrote some of these keys; nil if it wrote none, or keys of its own after a flush
+	written *archive.Contents // it sent the first keys of this backup
+	sent    int64             // how many
 }
 
 // interruption names the reason if err follows from the end of ctx.
@@ -59,7 +62,28 @@ func evictedKeys(ctx context.Context, c *cluster) (n int64) {
 	return n
 }
 
-func (o LoadOptions) undoDir() string { return cmp.Or(o.UndoDir, os.Getenv("TMPDIR"), "/var/tmp") }
+// findUndoDir returns the absolute path of the first of dirs in which it can create a directory. It skips empty names.
+func findUndoDir(dirs ...string) (_ string, err error) {
+	for _, dir := range dirs {
+		if dir == "" {
+			continue
+		}
+		var probe string
+		if probe, err = os.MkdirTemp(dir, undoPrefix); err == nil {
+			_ = os.Remove(probe)
+			return filepath.Abs(dir)
+		}
+	}
+	return "", err
+}
+
+// undoDir returns where to keep the copy. The container image has no temporary directory.
+func (o LoadOptions) undoDir() (string, error) {
+	if o.UndoDir != "" {
+		return findUndoDir(o.UndoDir)
+	}
+	return findUndoDir(os.Getenv("TMPDIR"), "/var/tmp", ".")
+}
 
 // planUndo adds the undo copy of a cluster that has keys to the plan. It sets NoUndo if the user may not take a backup.
 func (p *Plan[R]) planUndo(ctx context.Context, c *cluster, o *LoadOptions) error {
@@ -73,10 +97,11 @@ func (p *Plan[R]) planUndo(ctx context.Context, c *cluster, o *LoadOptions) erro
 		p.warnf("a failure cannot be rolled back, because this user cannot take a backup: %v", err)
 		return nil
 	}
-	if info, err := os.Stat(o.undoDir()); err != nil || !info.IsDir() {
-		return Errorf(undoAdvice, "%s is not a directory", o.undoDir())
+	dir, err := o.undoDir()
+	if err != nil {
+		return Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
 	}
-	p.stepf(">>> Save the cluster's current data under %s, to roll back after a failure.", o.undoDir())
+	p.stepf(">>> Save the cluster's current data under %s, to roll back after a failure.", dir)
 	return nil
 }
 
@@ -95,7 +120,11 @@ func (s *session) saveUndo(ctx context.Context, c *cluster, o LoadOptions, keys 
 		return u, nil
 	}
 	var w *archive.Writer
-	if u.dir, err = os.MkdirTemp(o.undoDir(), "sextant-undo-"); err == nil {
+	parent, err := o.undoDir()
+	if err == nil {
+		u.dir, err = os.MkdirTemp(parent, undoPrefix)
+	}
+	if err == nil {
 		w, err = archive.Create(u.dir)
 	}
 	if err == nil {
@@ -114,6 +143,18 @@ func (u *undo) discard() {
 	}
 }
 
+// keep returns the advice for the operator when a rollback could do harm.
+func (u *undo) keep(reason string) (advice string) {
+	if advice = "The target was not rolled back, because " + reason + "."; u.dir != "" {
+		advice += " " + u.loadAdvice()
+	}
+	return advice
+}
+
+func (u *undo) loadAdvice() string {
+	return "The previous data is in " + u.dir + "; load it with sextant cluster restore --flush --no-undo."
+}
+
 // rollBack returns the advice for the operator. It keeps the copy if it fails.
 func (u *undo) rollBack(ctx context.Context, done change) (advice string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
@@ -126,7 +167,7 @@ func (u *undo) rollBack(ctx context.Context, done change) (advice string) {
 	case u.dir == "":
 		return fmt.Sprintf("The cluster may hold part of the new data, because the rollback failed: %v.", err)
 	default:
-		return fmt.Sprintf("The rollback failed: %v. The previous data is in %s; load it with sextant cluster restore --flush --no-undo.", err, u.dir)
+		return fmt.Sprintf("The rollback failed: %v. %s", err, u.loadAdvice())
 	}
 }
 
@@ -136,8 +177,8 @@ func (u *undo) revert(ctx context.Context, done change) error {
 	case err != nil:
 	case done.flushed:
 		err = u.revertAll(ctx, c)
-	case done.written != nil:
-		err = u.revertKeys(ctx, c, done.written)
+	case done.sent > 0:
+		err = u.revertKeys(ctx, c, done)
 	}
 	if err != nil {
 		return err
@@ -163,11 +204,14 @@ func (u *undo) revertAll(ctx context.Context, c *cluster) error {
 	return err
 }
 
-// revertKeys keeps the writes of clients to keys other than written. If the load caused evictions, it also restores missing keys.
-func (u *undo) revertKeys(ctx context.Context, c *cluster, written *archive.Contents) error {
+// revertKeys keeps the writes of clients to keys that the load did not reach. If the load caused evictions, it also restores missing keys.
+func (u *undo) revertKeys(ctx context.Context, c *cluster, done change) error {
 	seed, deleted := maphash.MakeSeed(), map[uint64]bool{}
 	id := func(rec *rdb.Record) uint64 { return maphash.Bytes(seed, rec.Key) + uint64(rec.DB) }
-	_, err := sendPerKey(ctx, c, written, func(rec *rdb.Record) []string {
+	_, err := sendPerKey(ctx, c, done.written, func(rec *rdb.Record) []string {
+		if done.sent--; done.sent < 0 {
+			return nil
+		}
 		if u.saved != nil {
 			deleted[id(rec)] = true
 		}

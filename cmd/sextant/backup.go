@@ -133,7 +133,7 @@ func (v *verb) loadFlags(c *cobra.Command, o *admin.LoadOptions) {
 	v.interruptible = true
 	c.Flags().BoolVar(&o.AllowPartial, "allow-partial", false, "accept data that lacks some slots")
 	c.Flags().BoolVar(&o.NoUndo, "no-undo", false, "do not save the cluster's current data, and do not roll back after a failure")
-	c.Flags().StringVar(&o.UndoDir, "undo-dir", "", "where to save the cluster's current data (default $TMPDIR or /var/tmp)")
+	c.Flags().StringVar(&o.UndoDir, "undo-dir", "", "where to save the cluster's current data (default $TMPDIR, /var/tmp or the working directory)")
 	exclusiveFlags(c, "no-undo", "undo-dir")
 	capacityFlag(c, &o.IgnoreCapacity)
 	moduleFlag(c, &v.skipModuleKeys)

@@ -281,6 +281,10 @@ func TestImportStops(t *testing.T) {
 		everywhere(to.nodes, patience, "disconnected", func(p *process) bool { return !strings.Contains(p.try("CLIENT", "LIST"), "sextant-import") })
 		require.Contains(t, to.refused("import", door, "--from", c.source.addr(), "--yes", "--flush"), c.message)
 	}
+	for _, p := range to.nodes {
+		require.Equal(t, "0", p.try("DBSIZE"), "a failed import leaves nothing behind")
+	}
+	to.writeKeys("own", 1, 1)
 	require.Contains(t, to.refused("import", door, "--from", single.addr(), "--yes"), "not empty")
 }
 

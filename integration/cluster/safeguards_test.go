@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -111,6 +113,9 @@ func TestFailedLoadLeavesTheClusterAsItWas(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 
+	plan, err := runFor(patience, "env", "TMPDIR="+filepath.Join(undoDir, "missing"), binary, "cluster", "restore", door, dir, "--flush", "--dry-run")
+	require.NoError(t, err, "the container image has no temporary directory: %s", plan)
+
 	g.nodes[2].must("ACL SETUSER default -restore")
 	require.Contains(t, g.refused("restore", door, dir, "--flush", "--dry-run"), "NOPERM")
 }
@@ -204,4 +209,99 @@ func TestExpiryResumesWhenTheImportDies(t *testing.T) {
 	require.Equal(t, "0", node.info("expired_keys"))
 	im.kill()
 	node.eventually(patience, "expires the key", func() bool { return node.info("expired_keys") == "1" })
+}
+
+func TestImportStreamGrantsNoPrivileges(t *testing.T) {
+	t.Parallel()
+	g := newGrid(t, 3)
+	g.formOurs(0)
+	node := g.nodes[0]
+	node.must("SET {b}secret hidden", "RPUSH {b}list secret", "ACL SETUSER app on nopass ~{b}list ~{b}bits +client +sort +setbit +trimslots")
+	c := node.dial().Conn()
+	defer func() { _ = c.Close() }()
+	require.NoError(t, c.AuthACL(t.Context(), "app", "any").Err())
+	require.NoError(t, c.Do(t.Context(), "CLIENT", "IMPORT-STREAM").Err())
+	for line, refusal := range map[string]string{
+		"SORT {b}list BY nosort GET {b}*": "denied",
+		"SETBIT {b}bits 4294967296 1":     "out of range",
+		"TRIMSLOTS RANGES 1 0 5000":       "served by this node",
+	} {
+		assert.ErrorContains(t, c.Do(t.Context(), words(line)...).Err(), refusal, line)
+	}
+	require.Equal(t, "hidden", node.try("GET", "{b}secret"))
+}
+
+func TestImportKeepsACopyThatMayBeNeeded(t *testing.T) {
+	t.Parallel()
+	from, to, undoDir := startPeer(t, proc.Redis(t)), newGrid(t, 3), t.TempDir()
+	to.formOurs(0)
+	from.must("MSET a 1 b 2")
+	im := startImport(to, from.addr())
+	im.await("Ready")
+	im.Signal(syscall.SIGTERM)
+	im.await("not rolled back, because it was empty")
+	require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+
+	from.must("SET c 3")
+	want := contentsOf(t, from)
+	im = startImport(to, from.addr(), "--flush", "--undo-dir", undoDir)
+	im.await("Ready")
+	from.kill()
+	im.Signal(syscall.SIGTERM)
+	im.await("only copy", undoDir)
+	require.Equal(t, want, contentsOf(t, to.nodes...))
+	left, err := os.ReadDir(undoDir)
+	require.NoError(t, err)
+	require.Len(t, left, 1)
+}
+
+func TestImportIntoAClusterOfTheRelease(t *testing.T) {
+	t.Parallel()
+	proc.EachRelease(t, "0.2.0", func(t *testing.T, version string) {
+		from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+		to.formOurs(0)
+		for _, p := range to.nodes[1:] { // as during an upgrade
+			p.Argv[0] = proc.ReleaseOf(t, version)
+			crash(p)
+		}
+		to.nodes[0].eventually(patience, "check passes", func() bool {
+			_, err := runFor(patience, binary, "cluster", "check", to.nodes[0].addr())
+			return err == nil
+		})
+		from.must("RPUSH done a b c")
+		im := startImport(to, from.addr(), "--no-verify")
+		im.await("Ready")
+		require.Contains(t, im.Out.String(), "refuses CLIENT IMPORT-STREAM")
+		im.Freeze()
+		for i := range 20 {
+			for _, line := range smallWrites {
+				from.try(words(strings.ReplaceAll(line, "#", strconv.Itoa(i)))...)
+			}
+			from.must(fmt.Sprintf("SET timed%d 41 PX 1000", i), fmt.Sprintf("INCR timed%d", i), fmt.Sprintf("PERSIST timed%d", i))
+		}
+		from.must("SET clock 1 PX 1000")
+		from.awaitReply("0", "EXISTS", "clock")
+		im.Signal(syscall.SIGCONT)
+		im.Signal(syscall.SIGUSR1)
+		im.await("[OK]")
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+	})
+}
+
+func TestRollbackLeavesTheKeysThatTheRestoreDidNotReach(t *testing.T) {
+	t.Parallel()
+	g, dir := newGrid(t, 3), t.TempDir()
+	g.formOurs(0)
+	g.writeKeys("k", 9000, 10)
+	door := g.nodes[0].addr()
+	g.run(binary, "cluster", "backup", door, dir)
+	g.configure("CONFIG SET maxmemory 1") // the first shard of the backup fails at its first batch
+	g.refused("restore", door, dir, "--replace", "--yes", "--ignore-capacity", "--undo-dir", t.TempDir())
+	untouched := 0
+	for _, p := range g.nodes {
+		if !strings.Contains(p.try("INFO", "commandstats"), "cmdstat_del:") {
+			untouched++
+		}
+	}
+	require.Equal(t, 2, untouched)
 }
