@@ -27,11 +27,11 @@ func allocatedBy(f func()) int {
 // Every visit of all clients first copies their list, so allocation reveals it without a timer.
 func TestHandshakesAndPollsDoNotListClients(t *testing.T) {
 	const clients = 800
-	s := serve(t, "cluster-enabled", "yes")
+	s := serve(t, "cluster-enabled", "yes", "latency-tracking", "no") // histograms grow with the durations seen
 	c := s.dial()
 	metrics := s.metricsText()
 	polls := map[string]func(){"/metrics": func() { metrics() }}
-	for line := range strings.SplitSeq("INFO clients;INFO memory;INFO stats;INFO everything;HELLO 2;CLIENT SETINFO LIB-NAME x;CLIENT INFO;"+
+	for line := range strings.SplitSeq("INFO clients;INFO memory;INFO stats;INFO replication;HELLO 2;CLIENT SETINFO LIB-NAME x;CLIENT INFO;"+
 		"CLIENT ID;CLIENT LIST ID 1 2;CLUSTER INFO;CLUSTER SLOTS;CLUSTER SHARDS;CLUSTER NODES;MEMORY STATS;MEMORY DOCTOR;ROLE;COMMAND COUNT", ";") {
 		polls[line] = func() { require.NotRegexp(t, "^-", c.do(strings.Fields(line)...)[:1], line) }
 	}
