@@ -150,7 +150,7 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 			if last == nil {
 				return nil, interruption(ctx, err)
 			}
-			return nil, fmt.Errorf("%v while waiting for a snapshot: %w", interruption(ctx, err), last)
+			return nil, fmt.Errorf("%w while waiting for a snapshot: %w", interruption(ctx, err), last)
 		case <-time.After(max(4*pollInterval, pauseBackoff*snap.pause)):
 		}
 		if next, err := s.refresh(ctx, c, 0); err == nil {
