@@ -563,6 +563,11 @@ func (m *Machine) stand(rec *bus.Rec) (reason bus.VoteReason, refusal string) {
 		}
 	}
 	if m.tooOld(b) || m.behindDamagedCopy(b) || m.local.Diverged && !m.primaryReturned(b) {
+		// A newer record that lacks this node may never have been chosen. Its candidate can be waiting
+		// for this node, so only a round of votes decides; winner refuses if the record stands.
+		if rec.Primary == m.member() && !b.Has(m.member()) && !m.local.Diverged {
+			return bus.VoteSilence, ""
+		}
 		return 0, "data-too-old"
 	}
 	if b.Has(m.member()) || m.off(AblateAnyReplica) {
