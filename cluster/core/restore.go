@@ -62,6 +62,8 @@ func (m *Machine) restoreStep() {
 	rec := m.rec(m.me.row.Shard)
 	switch path := m.restorePathOver(rec); {
 	case rec.IsZero() || m.leads(rec):
+	case m.local.Damaged:
+		m.event(EvRestore, m.self, rec.Epoch, "the data files are damaged; not treating them as a restore")
 	case m.local.Empty:
 		m.event(EvRestore, m.self, rec.Epoch, "the replaced data files hold no keys; not treating them as a restore")
 	case m.local.Truncated:

@@ -73,7 +73,7 @@ func (n *Node) peekPosition(v *Values) {
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
 func (n *Node) canReplace(err error) bool {
-	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) || n.restore.from.Load() != 0 {
+	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) {
 		return false
 	}
 	v := n.agent.View()
