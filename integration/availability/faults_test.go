@@ -130,13 +130,21 @@ func requireStrace(t *testing.T) {
 	}
 }
 
-// partitionable is proc.Isolated for a test that calls cut. It moves the namespace's rule for local
-// addresses behind the rules that cut adds, and gives each new node an address of its own.
+// partitionable is proc.Isolated for a test that calls cut. It gives each new node an address of its own,
+// and prepares routing table 7, which discards packets. A blackhole route would make connect fail at once,
+// and Redis would then retry without its source address.
 func partitionable(t *testing.T) bool {
 	if !proc.Isolated(t) {
 		return false
 	}
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", "ip rule add pref 100 lookup local && ip rule del pref 0").CombinedOutput(); err != nil {
+	const setup = `ip link add sink type veth peer name unused
+		ip link set sink arp off up
+		ip link set unused up
+		echo 1 >/proc/sys/net/ipv4/conf/sink/route_localnet
+		ip route add default dev sink table 7
+		ip rule add pref 100 lookup local
+		ip rule del pref 0`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-ec", setup).CombinedOutput(); err != nil {
 		t.Fatalf("cannot change the routing rules: %v %s", err, out)
 	}
 	ownAddresses = true
@@ -153,7 +161,7 @@ func (c *cluster) cut(n *node, others ...*node) (heal func()) {
 		var script []string
 		for _, other := range others {
 			if other != n {
-				const rule = "ip rule %s pref 10 from %s to %s blackhole"
+				const rule = "ip rule %s pref 10 from %s to %s lookup 7"
 				script = append(script, fmt.Sprintf(rule, verb, n.ip, other.ip), fmt.Sprintf(rule, verb, other.ip, n.ip))
 			}
 		}
