@@ -110,7 +110,8 @@ func (m *Machine) onCopyRefused(rec *bus.Rec, why string, floor int64) {
 }
 
 // behindDamagedCopy reports whether this node's copy would be a poor replacement for damaged files, which an operator may
-// be able to repair: it is not known to be in sync, and lacks writes that the files hold.
+// be able to repair: it is not known to be in sync, and lacks writes that the files hold. If their end is
+// unknown, strict mode assumes that it does, and async mode leaves it to the voters (judgeAge).
 func (m *Machine) behindDamagedCopy(rec *bus.Rec) bool {
 	inSync := m.lead.synced && !m.lead.outlived && m.now <= m.validUntil() || m.cfg.MaxDataAge == 0
 	if m.cfg.Strict {
@@ -128,7 +129,7 @@ func (m *Machine) behindDamagedCopy(rec *bus.Rec) bool {
 		if r := m.vote.findReg(rec.Shard); r != nil && r.floor > 0 && !m.cfg.Strict {
 			needed = r.floor // async mode may lose the writes since the last lease renewal
 		}
-		if m.local.Offset < needed {
+		if m.local.Offset < needed || needed == 0 && m.cfg.Strict {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 )
@@ -130,16 +131,32 @@ func (m *Machine) mayBeFresher(r *reg, q *peer, cand dataCopy) bool {
 }
 
 // judgeAge refuses an automatic election of a copy that is known to lack writes which its node cannot account for:
-// the copy was rolled back, or the primary renewed its lease after the copy had exceeded its validity.
+// the copy was rolled back or is behind damaged files, or the primary renewed its lease after the copy had exceeded its validity.
 func (m *Machine) judgeAge(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	switch {
 	case b.Reason != bus.VoteSilence && b.Reason != bus.VoteCold:
 	case m.belowFloor(r, p, &b.Stat):
 		return &voteRefusal{why: rolledBack, wait: m.t() / 4, num: r.floor}
+	case b.Stat.Offset < r.floor && b.Stat.Flags&bus.StatSynced == 0 && m.primaryDamaged(&r.Rec):
+		return &voteRefusal{why: "damaged-primary-holds-more", wait: m.t(), num: r.floor}
+	case b.Stat.Offset < r.floor && m.cfg.Strict && !r.Rec.Has(b.Cand) && m.absentCopyHoldsMore(b):
+		return &voteRefusal{why: "a-better-copy-may-return", wait: m.t(), num: r.floor}
 	case m.now-r.renewedAt < Mono(b.Overdue) && !hasAll(&b.Stat, &r.lease) && m.applies(RuleValidity):
 		return &voteRefusal{why: dataTooOld, wait: m.t(), num: r.lease.Offset}
 	}
 	return nil
+}
+
+// absentCopyHoldsMore reports whether an unreachable node of the shard last reported a higher offset than the candidate.
+func (m *Machine) absentCopyHoldsMore(b *bus.VoteReq) bool {
+	return slices.ContainsFunc(m.nodes, func(q *peer) bool {
+		return q.row.ID != b.Cand.ID && q.row.Shard == b.Shard && q.stat.Shard == b.Shard && !m.responsive(q.row.ID) && q.stat.Offset > b.Stat.Offset
+	})
+}
+
+func (m *Machine) primaryDamaged(rec *bus.Rec) bool {
+	p := m.find(rec.Primary.ID)
+	return p != nil && m.copyOf(p).is(bus.StatDamaged)
 }
 
 // supersedesMember reports whether cand may stand in place of a reachable in-sync member: it holds

@@ -40,7 +40,12 @@ func TestOldDirectoryDoesNotDisplaceAMovedNode(t *testing.T) {
 	})
 }
 
-func TestFloorOutlastsARestartWithoutWrites(t *testing.T) {
+func TestFloorOutlastsARestartWithoutWrites(t *testing.T) { rollBackAlone(t, false) }
+
+func TestRolledBackPrimaryWaitsForAFormerMember(t *testing.T) { rollBackAlone(t, true) }
+
+// rollBackAlone rolls a strict primary back while its replica is down, after a restart of the primary.
+func rollBackAlone(t *testing.T, shrunk bool) {
 	o := sixNodes(t, func(p *Params) { p.Strict, p.ClientEvery = true, 1000*core.Second })
 	w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
 	img := primary.image()
@@ -50,7 +55,11 @@ func TestFloorOutlastsARestartWithoutWrites(t *testing.T) {
 	o.kill(primary)
 	primary.start(true)
 	require.True(t, w.until(2*w.p.T, primary.serves))
+	if shrunk {
+		primary.data.hold(func() {})
+	}
 	w.run(w.p.T)
+	require.Len(t, primary.insp.Rec.ISR, 2-b2i(shrunk))
 
 	o.kill(primary)
 	primary.data.copyOf(&img.data)
@@ -82,6 +91,7 @@ func TestStaleReplicaDoesNotReplaceDamagedFiles(t *testing.T) {
 		o.kill(replica)
 		o.w.run(3 * o.w.p.T)
 		primary.restartDamaged()
+		primary.data.lost = 0 // the damage hides the position
 		replica.start(true)
 		require.False(t, o.w.until(15*o.w.p.T, replica.serves))
 	})
