@@ -9,7 +9,7 @@ import (
 const (
 	slotBytes    = 52 // a key's place in its stripe's map, at the usual load
 	readersBytes = 24 // a Readers with several clients, without its array
-	clientBytes  = 64 // a Client, which the table keeps alive after its connection has closed
+	clientBytes  = 80 // a Client, which the table keeps alive after its connection has closed
 )
 
 // Readers are the clients that may have a key in their caches. Most keys have one reader, and share that client's Readers.
@@ -19,7 +19,7 @@ type Readers struct {
 
 func keyBytes(key string) int64 { return slotBytes + int64(len(key)+15)&^15 }
 
-func (r *Readers) shared() bool { return r == &r.all[0].alone }
+func (r *Readers) shared() bool { return r == r.all[0].alone }
 
 func (r *Readers) bytes() int64 {
 	if r.shared() {

@@ -66,8 +66,7 @@ type Client struct {
 
 	// Immutable.
 	serial uint64
-	alone  Readers // of the keys that only this client has read
-	self   [1]*Client
+	alone  *Readers // of the keys that only this client has read
 }
 
 var clientSerials atomic.Uint64
@@ -81,8 +80,7 @@ func (c *Client) Bytes() int64 { return c.bytes.Load() }
 // NewClient makes a Client.
 func NewClient(to Receiver) *Client {
 	c := &Client{serial: clientSerials.Add(1)}
-	c.self[0] = c
-	c.alone.all = c.self[:]
+	c.alone = &Readers{all: []*Client{c}}
 	c.to.Store(&to)
 	return c
 }
@@ -234,7 +232,7 @@ func (t *Table) Remember(from any, c *Client, key []byte) {
 	st.mu.Lock()
 	if r := st.keys.Entries[string(key)]; r == nil {
 		name := string(key)
-		st.keys.Put(name, &c.alone)
+		st.keys.Put(name, c.alone)
 		t.keys.Add(1)
 		t.weight.Add(keyWeight(len(key)))
 		t.bytes.Add(keyBytes(name))
