@@ -51,6 +51,8 @@ func New(t testing.TB, families ...[]command.Command) *Bench {
 		b.stores[i], err = store.New(store.Options{PoolObjects: true, HashSeed: [2]uint64{1, 2}, RandSeed: 3, Stripes: 8})
 		require.NoError(t, err)
 		t.Cleanup(b.stores[i].Close)
+		_, timed := t.(*testing.B)
+		b.stores[i].ObjectPool().Poison = !timed // a command that reads a freed block then gives a wrong reply
 	}
 	return b
 }

@@ -357,7 +357,9 @@ func (t *trimWords) trimMinding(c *command.Ctx, s *value.StreamLog) int64 {
 		for _, g := range s.Groups() {
 			ack := [][]byte{wordXAck, key, []byte(g.Name)}
 			for i, id := range ids {
-				if _, pending := g.Get(id); pending && s.EditGroup([]byte(g.Name)).Ack(id) {
+				if _, pending := g.Get(id); pending {
+					g = s.EditGroup([]byte(g.Name)) // Ack may free the pages of the previous version
+					g.Ack(id)
 					ack = append(ack, del[2+i])
 				}
 			}
