@@ -124,7 +124,9 @@ func TestKeyByKeyImportSurvivesAStaleExportLog(t *testing.T) {
 	m.target.kill()
 	require.NoError(t, os.WriteFile(path, log, 0o600)) // as after a crash just after the save
 	m.target.launch()
-	m.target.eventually(patience, "drops the log", func() bool { return m.target.state() == "ok" && m.target.try("SAVE") == "OK" && !m.target.hasExportLog() })
+	m.target.eventually(patience, "drops the log", func() bool {
+		return m.target.state() == "ok" && m.target.try("SAVE") == "OK" && !m.target.hasExportLog()
+	})
 	require.Equal(t, "1", m.target.try("CLUSTER", "COUNTKEYSINSLOT", 0))
 }
 

@@ -69,7 +69,7 @@ func (c *Ctx) Created(key []byte) { c.Notify(EventNew, "new", key) }
 // Obeys reports whether the call comes from someone whose commands are carried out as they
 // stand: our primary or the append only file. Limits do not bind it, and a time in the past
 // is set rather than acted on, since the deletion follows in the same stream.
-func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary|session.InReplay) }
+func (c *Ctx) Obeys() bool { return c.Sess.Any(session.Primary | session.InReplay) }
 
 // Propagated reports whether another server has already run the command and made its time-dependent decisions. Unlike Obeys, it
 // holds for an import stream, which is a client, so it must not waive a permission, a slot check or a size limit.
