@@ -82,7 +82,7 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 	}
 	const count = 400
 	text := strings.Repeat("x", 100<<10)
-	burstToFrozenPeer := func() <-chan error {
+	burstToFrozenPeer := func(count int) <-chan error {
 		peer.Freeze()
 		done := make(chan error, 1)
 		go func() {
@@ -94,12 +94,15 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 			done <- err
 		}()
 		source.eventually(time.Minute, "the publisher waits", func() bool {
+			if len(done) > 0 {
+				t.Fatalf("a burst of %d messages ended without waiting: %v\n%s", count, <-done, source.try("INFO", "cluster_pubsub"))
+			}
 			return number("blocked_clients") == 1 && number("cluster_pubsub_queued_bytes") > 1<<19
 		})
 		return done
 	}
 
-	done := burstToFrozenPeer()
+	done := burstToFrozenPeer(count)
 	require.Less(t, number("cluster_pubsub_queued_bytes"), 2<<20)
 	require.Equal(t, "0", source.try("PUBLISH", "other", "a channel without subscribers is not delayed"))
 	peer.signal(syscall.SIGCONT)
@@ -111,7 +114,7 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 	require.NoError(t, <-done)
 	require.Zero(t, number("cluster_pubsub_dropped"))
 
-	done = burstToFrozenPeer()
+	done = burstToFrozenPeer(3 * count) // the kernel has enlarged the socket buffers, which can now hold tens of megabytes
 	require.Equal(t, "OK", source.try("CONFIG", "SET", "cluster-node-timeout", 2000))
 	require.NoError(t, <-done)
 	require.Positive(t, number("cluster_pubsub_dropped"))
