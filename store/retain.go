@@ -41,7 +41,8 @@ func (t *Txn) BurdensSnapshot(db int, key []byte) bool {
 	if sn == nil {
 		return false
 	}
-	if r := sn.Retained(); min(r.Shrunk, r.Entries+r.Blocks) > refillBytes {
+	// Any write may refill the room of retained data. Eviction and expiry retire entries without shrinking a busy cache.
+	if r := sn.Retained(); r.Entries > refillBytes || min(r.Shrunk, r.Entries+r.Blocks) > refillBytes {
 		return true
 	}
 	var p place
