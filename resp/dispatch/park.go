@@ -491,6 +491,7 @@ func (w *worker) retry(c *client) {
 		return
 	}
 	c.postponed = nil
+	c.conn.UnlimitInput()
 	if c.asking {
 		c.sess.Set(session.AskingOnce)
 	}

@@ -66,6 +66,7 @@ func (w *worker) awaitSlot(c *client, argv [][]byte, holds *slotHolds, version u
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w.setAside(c, argv)
+	c.conn.LimitInput()
 	d.mu.slotWaiters.add(c)
 	if d.holds.Load() != holds || d.router.Version() != version {
 		d.mu.slotWaiters.walkAnew()

@@ -44,6 +44,7 @@ func (w *worker) awaitSnapshot(c *client, cmd *command.Command, argv [][]byte, f
 		return false
 	}
 	w.setAside(c, argv)
+	c.conn.LimitInput()
 	d.mu.slotWaiters.add(c)
 	return true
 }

@@ -50,6 +50,8 @@ type Conn struct {
 	noIdle      bool
 	paused      int   // depth of Pause
 	throttled   bool  // see Throttle
+	limited     bool  // see LimitInput
+	atLimit     bool  // LimitInput is why it is throttled
 	closeWhy    error // set: in loop.toClose
 	afterReply  error // set: close for this reason once everything is sent; no more input is executed
 	gone        bool  // Closed was called, or is being called

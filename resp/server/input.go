@@ -20,6 +20,11 @@ func (l *Loop) readable(c *Conn) {
 	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.readIn == l.rounds || c.busy() {
 		return // buffered input runs first, and the poller reports the socket again; for busy, see Interlude
 	}
+	if c.limited && len(c.in) >= largeInput {
+		c.atLimit = true
+		c.Throttle()
+		return
+	}
 	c.readIn = l.rounds
 	if l.rused > readSize {
 		l.executeGroup()

@@ -21,6 +21,17 @@ func (c *Conn) Unthrottle() {
 // Throttled reports whether Throttle is in effect.
 func (c *Conn) Throttled() bool { return c.throttled }
 
+// LimitInput throttles a paused connection once much of its input is buffered. Until then a disconnect is noticed.
+func (c *Conn) LimitInput() { c.limited = true }
+
+// UnlimitInput undoes LimitInput, if that is in effect.
+func (c *Conn) UnlimitInput() {
+	if c.limited = false; c.atLimit {
+		c.atLimit = false
+		c.Unthrottle()
+	}
+}
+
 func (c *Conn) watchReadable(on bool) {
 	if c.gone || c.detached {
 		return
