@@ -56,6 +56,7 @@ compute_jobs() {
 install_peers
 debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
 debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
+debian_tool strace strace || skip "slow-disk test and the comparison with Redis Cluster: strace could not be installed"
 go_tool gotest.tools/gotestsum v1.13.0
 echo "== building the server"
 go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant

@@ -203,6 +203,12 @@ func (c *cluster) awaitSettled() {
 	})
 }
 
+// awaitInSync waits until every running node is in the in-sync set of its shard, and so may be elected.
+func (c *cluster) awaitInSync() {
+	c.t.Helper()
+	c.awaitAll("is in sync", func(n *node) bool { return n.info("in_sync_member") == "1" })
+}
+
 // awaitSuspected waits until all running nodes have noticed that the given ones are down.
 func (c *cluster) awaitSuspected(dead ...*node) {
 	c.t.Helper()

@@ -59,6 +59,7 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 				t.Log(step.name)
 				n := step.damaged
 				c.awaitSettled()
+				c.awaitInSync()
 				c.write()
 				n.must("SAVE")
 				step.end(n)

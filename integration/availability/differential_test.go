@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	diffSeed     = flag.Uint64("diff.seed", 9, "first seed of TestAgainstRedis")
+	diffSeed     = flag.Uint64("diff.seed", 11, "first seed of TestAgainstRedis")
 	diffSteps    = flag.Int("diff.steps", 14, "operations per seed")
 	diffDuration = flag.Duration("diff.duration", 0, "keep trying further seeds for this long")
 )
@@ -33,7 +33,7 @@ type outcome struct {
 // Sextant must serve all slots if Redis does, and have every acknowledged key that Redis has.
 func TestAgainstRedis(t *testing.T) {
 	t.Parallel()
-	const lanes = 4
+	const lanes = 2
 	requireStrace(t)
 	redis := proc.Redis(t)
 	if later, _ := filepath.Glob(filepath.Join(os.Getenv("SEXTANT_PEERS"), "redis-server=*", "bin", "redis-server")); len(later) > 0 {

@@ -8,9 +8,6 @@ import (
 
 // offerFaults adds the operations in which nodes are slow, partly connected or started from old volumes.
 func (o *operator) offerFaults(offer func(kind, target string, apply func())) {
-	if o.restoreDisks == nil {
-		offer("slow disks", "all", func() { o.restoreDisks = o.slowDisks(o.nodeTimeout/20, o.running()...) })
-	}
 	for _, s := range o.shards {
 		offer("restart with a slow load", s.tag, func() { o.restartSlowly(s.primary) })
 		for i, n := range []*node{s.primary, s.replica} {
@@ -18,6 +15,9 @@ func (o *operator) offerFaults(offer func(kind, target string, apply func())) {
 				continue
 			}
 			target := s.tag + []string{" primary", " replica"}[i]
+			if o.restoreDisks == nil { // one node at a time, because strace slows all of its system calls
+				offer("slow disk", target, func() { o.restoreDisks = o.slowDisks(o.nodeTimeout/10, n) })
+			}
 			offer("roll back", target, func() { o.rollBack(n) })
 			offer("clone", target, func() { o.runClone(n) })
 			for _, timeout := range []time.Duration{o.nodeTimeout * 3 / 4, o.nodeTimeout * 2} {

@@ -35,6 +35,7 @@ func TestPrimaryThatReachesOnlyItsReplicaIsReplaced(t *testing.T) {
 	}
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, primaries, replicas := sixNodes(t, shortTimeout, mode...)
+		c.awaitInSync()
 		heal := c.cut(primaries[0], slices.Concat(primaries[1:], replicas[1:])...)
 		c.await("the replica serves", func() bool { return replicas[0].do("SET", c.tags[0], "1") == "OK" })
 		c.requireServing()
@@ -51,7 +52,7 @@ func TestStrictPrimaryWithALongerTimeoutServesNoStaleRead(t *testing.T) {
 	}
 	c, primaries, replicas := sixNodes(t, shortTimeout, "--cluster-consistency", "strict")
 	primary, replica, key := primaries[0], replicas[0], c.tags[0]
-	c.await("the replica is in sync", func() bool { return primary.info("in_sync") == "2" })
+	c.awaitInSync()
 	primary.must("CONFIG", "SET", "cluster-node-timeout", strconv.FormatInt(longTimeout.Milliseconds(), 10))
 	c.outliveLeases()
 	primary.must("SET", key, "old")

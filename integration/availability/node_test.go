@@ -118,7 +118,7 @@ func (n *node) must(argv ...string) (reply string) {
 // info returns a field of CLUSTER INFO or INFO.
 func (n *node) info(name string) string {
 	argv := []string{"INFO", "server", "clients", "replication", "persistence"}
-	if strings.HasPrefix(name, "cluster_") || name == "in_sync" {
+	if strings.HasPrefix(name, "cluster_") || strings.HasPrefix(name, "in_sync") {
 		argv = []string{"CLUSTER", "INFO"}
 	}
 	_, rest, _ := strings.Cut("\n"+n.do(argv...), "\n"+name+":")

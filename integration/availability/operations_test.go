@@ -22,7 +22,7 @@ type operator struct {
 	shards []*shard
 	spare  []string // tags whose slots can move to a new shard
 
-	// Slow disks stay slow until the end of the next operation.
+	// A slow disk stays slow until the end of the next operation.
 	restoreDisks func() // nil if the disks are fast
 }
 

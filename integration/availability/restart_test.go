@@ -37,6 +37,7 @@ func TestReplicaTakesOverWhileItsRestartedPrimaryLoads(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, primaries, replicas := sixNodes(t, longTimeout, mode...)
 		c.awaitSettled()
+		c.awaitInSync()
 		for i, persistence := range [][]string{nil, {"--appendonly", "yes"}, durable} {
 			primary, tag := primaries[i], c.tags[i]
 			primary.directives = persistence
@@ -56,6 +57,7 @@ func TestReplicaTakesOverWhileItsRestartedPrimaryLoads(t *testing.T) {
 			primary.finishLoading()
 			primary.awaitReplicating(replicas[i])
 			c.awaitSettled()
+			c.awaitInSync()
 		}
 		c.requireServing()
 	})
@@ -88,6 +90,7 @@ func TestRolledBackPrimaryLosesToItsRunningReplica(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, primaries, replicas := sixNodes(t, longTimeout, append(mode, durable...)...)
 		c.awaitSettled()
+		c.awaitInSync()
 		snapshot := primaries[0].snapshot()
 		c.write()
 		c.kill(primaries[0])
@@ -108,7 +111,7 @@ func TestStrictModeWaitsForTheCopyThatWasNotRolledBack(t *testing.T) {
 				stale, complete = complete, stale
 			}
 			c.awaitSettled()
-			c.await("the replica is in sync", func() bool { return primaries[0].info("in_sync") == "2" })
+			c.awaitInSync()
 			snapshot := stale.snapshot()
 			c.write()
 			c.outliveLeases() // renewals tell the voters about the writes
@@ -128,6 +131,7 @@ func TestClonesDoNotDisplaceTheirOriginals(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, primaries, replicas := sixNodes(t, shortTimeout, append(mode, durable...)...)
 		c.awaitSettled()
+		c.awaitInSync()
 		originals := []*node{primaries[0], replicas[0], primaries[1], replicas[1]}
 		var snapshots []string
 		for _, n := range originals {
