@@ -206,7 +206,11 @@ func (c *cluster) awaitSettled() {
 // awaitInSync waits until every running node is in the in-sync set of its shard, and so may be elected.
 func (c *cluster) awaitInSync() {
 	c.t.Helper()
-	c.awaitAll("is in sync", func(n *node) bool { return n.info("in_sync_member") == "1" })
+	inSync := func(n *node) bool { return n.info("in_sync_member") == "1" }
+	// After a replica has failed to catch up in time, a strict primary pauses additions for half a node timeout.
+	retry := time.Now().Add(c.nodeTimeout / 2)
+	c.awaitAll("is in sync or due for another attempt", func(n *node) bool { return inSync(n) || time.Until(retry) < patience/2 })
+	c.awaitAll("is in sync", inSync)
 }
 
 // awaitSuspected waits until all running nodes have noticed that the given ones are down.

@@ -72,6 +72,7 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 
 				// The node has written healthy files.
 				n.awaitAOF()
+				c.awaitInSync()
 				c.stop(n)
 				require.NoError(t, os.Remove(n.path("log")))
 				n.start().awaitReplicating(step.healthy)
