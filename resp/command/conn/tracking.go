@@ -106,6 +106,9 @@ func (f *family) track(c *command.Ctx, o trackingOptions) resp.Error {
 	case opt == session.TrackOptIn && s.Has(session.TrackOptOut), opt == session.TrackOptOut && s.Has(session.TrackOptIn):
 		return errSwitchOpt
 	}
+	if len(o.prefixes) > 0 && !c.MayKeep(c.Argv[3:]) {
+		return command.ErrClientState
+	}
 	if broadcast {
 		if err := collision(o.prefixes, f.Tracking.TrackedPrefixes(c)); err != "" {
 			return err

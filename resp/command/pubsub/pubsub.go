@@ -153,6 +153,10 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			c.Fail(resp.ErrDenyBlocking(c.Cmd.FullName()))
 			return
 		}
+		if !c.MayKeep(c.Argv[1:]) {
+			c.Fail(command.ErrClientState)
+			return
+		}
 		s, names := f.Subscriber(c), c.Argv[1:]
 		if f.Others == nil || k == channel.Shard {
 			join(s, k, names, c.Sess, c.Conn, c.Out)

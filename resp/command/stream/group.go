@@ -1,6 +1,9 @@
 package stream
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -328,8 +331,12 @@ func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamP
 	w, s, g := ed.c.Out, ed.s, ed.g
 	mark, n := w.Defer(), len(due)
 	ed.redeliver(o, due)
+	most := cmp.Or(r.count, math.MaxInt64)
+	if !r.noAck { // a full node delivers a large batch in parts
+		most = min(most, int64(n)+max(1, pendingHeadroom(ed.c, g.Consumer(o), min(most, int64(s.Len())))))
+	}
 	from, more := g.Last.Next()
-	for it := s.Range(from, value.StreamMaxID, false); more && (r.count == 0 || int64(n) < r.count) && it.Next(); n++ {
+	for it := s.Range(from, value.StreamMaxID, false); more && int64(n) < most && it.Next(); n++ {
 		switch {
 		case g.Read != value.StreamReadUnknown && g.Last.Compare(s.First) >= 0 && !s.HasTombstones(g.Last):
 			g.Read++

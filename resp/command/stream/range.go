@@ -227,6 +227,10 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 	if !ok {
 		return
 	}
+	if grouped && !r.hasHeadroom(c, ids) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	w := c.Out
 	begin, mark, n := w.Len(), w.Defer(), 0
 	for i, a := range ids {
@@ -249,6 +253,10 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 
 // park waits for one of the streams. A group may also go, and its key, which is an answer too.
 func (r *readCall) park(c *command.Ctx, ids []after) {
+	if !c.MayKeep(c.Argv[r.keys : r.keys+r.n]) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	p := command.Park{
 		Keys: c.Argv[r.keys : r.keys+r.n], Type: value.Stream, Missing: r.group != nil, Group: string(r.group),
 		TimeoutMs: r.timeoutMs, TimedOut: (*resp.Writer).NullArray,

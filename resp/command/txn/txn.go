@@ -108,6 +108,10 @@ func watch(c *command.Ctx) {
 		c.Fail(resp.ErrWatchInMulti)
 		return
 	}
+	if !c.MayKeep(c.Argv[1:]) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	c.Out.OK()
 	if c.Sess.Has(session.DirtyCAS) {
 		return // EXEC will refuse whatever else happens
