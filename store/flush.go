@@ -43,10 +43,10 @@ func (t *Txn) FlushAll() (n int64) {
 // WATCH; Reclaim frees them.
 func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 	st := &t.s.stripes[sl&t.s.stripeMask]
-	for id, rec := range st.watches {
-		if slot.OfString(id.key) == sl {
+	for rec := range st.watches.All() {
+		if slot.OfString(rec.key) == sl {
 			var p place
-			if t.s.findKey(&p, int(t.s.spaces[id.db].Load()), []byte(id.key)); p.b != nil && !t.expired(p.b) {
+			if t.s.findKey(&p, int(t.s.spaces[rec.db].Load()), []byte(rec.key)); p.b != nil && !t.expired(p.b) {
 				rec.version++
 			}
 		}

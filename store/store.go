@@ -109,7 +109,7 @@ type stripe struct {
 	dyingBytes   int64           // of their remaining blocks
 	dyingObjects atomic.Int64    // len(dying)
 
-	watches map[watchKey]*watched // keys under WATCH; nil when none
+	watches watchSet // keys under WATCH
 
 	garbage     []*detached  // to be freed by Reclaim
 	garbageKeys atomic.Int64 // keys in them
@@ -330,7 +330,7 @@ func (t *Txn) MemStats() (m MemStats) {
 		m.Objects += st.objectBytes.used()
 		m.Directories += st.goBytes + st.fixedBytes
 		m.Garbage += st.garbageBytes()
-		m.Watched += len(st.watches)
+		m.Watched += st.watches.Len()
 	})
 	return m
 }

@@ -1,6 +1,9 @@
 package store
 
-import "github.com/sextantdb/sextant/store/slot"
+import (
+	"github.com/sextantdb/sextant/internal/keyset"
+	"github.com/sextantdb/sextant/store/slot"
+)
 
 // A key under WATCH has a record in its stripe that counts changes; a record lives as long
 // as someone watches. Nothing is kept for other keys, and no lock but the stripe's is
@@ -9,23 +12,24 @@ import "github.com/sextantdb/sextant/store/slot"
 // Expiry is no change by itself (Redis removes expired keys when it happens to meet them):
 // whoever watched a living key compares at EXEC whether it still lives.
 
-type watchKey struct {
-	db  int
-	key string
-}
-
 // watched is guarded by the lock of the key's stripe.
 type watched struct {
+	key     string // immutable
+	db      int32  // immutable
+	refs    int32
 	version uint64
-	refs    int
 }
+
+// Key implements keyset.Entry.
+func (w *watched) Key() (int, string) { return int(w.db), w.key }
+
+type watchSet = keyset.Set[*watched]
 
 // Watch is one key under WATCH. The zero value watches nothing.
 type Watch struct {
 	rec     *watched
-	id      watchKey
-	slot    slot.Slot
 	version uint64
+	slot    slot.Slot
 	alive   bool // the key existed and had not expired
 }
 
@@ -39,17 +43,13 @@ func (t *Txn) Watch(key []byte, w *Watch) {
 	if invariants {
 		t.requireHeld(p.slot)
 	}
-	id := watchKey{t.db, string(key)}
-	rec := p.st.watches[id]
+	rec := p.st.watches.GetBytes(t.db, key)
 	if rec == nil {
-		if p.st.watches == nil {
-			p.st.watches = map[watchKey]*watched{}
-		}
-		rec = &watched{}
-		p.st.watches[id] = rec
+		rec = &watched{key: string(key), db: int32(t.db)}
+		p.st.watches.Add(rec)
 	}
 	rec.refs++
-	*w = Watch{rec: rec, id: id, slot: p.slot, version: rec.version, alive: p.b != nil && !t.expired(p.b)}
+	*w = Watch{rec: rec, slot: p.slot, version: rec.version, alive: p.b != nil && !t.expired(p.b)}
 }
 
 // Changed reports whether the key was changed, deleted, expired, flushed or swapped since.
@@ -65,7 +65,7 @@ func (t *Txn) Changed(w *Watch) bool {
 		return false
 	}
 	var p place
-	t.s.findKey(&p, int(t.s.spaces[w.id.db].Load()), []byte(w.id.key))
+	t.s.findKey(&p, int(t.s.spaces[w.rec.db].Load()), []byte(w.rec.key))
 	return p.b == nil || t.expired(p.b)
 }
 
@@ -76,9 +76,7 @@ func (t *Txn) Unwatch(w *Watch) {
 	}
 	st := &t.s.stripes[w.slot&t.s.stripeMask]
 	if w.rec.refs--; w.rec.refs == 0 {
-		if delete(st.watches, w.id); len(st.watches) == 0 {
-			st.watches = nil
-		}
+		st.watches.Delete(w.rec)
 	}
 	*w = Watch{}
 }
@@ -87,13 +85,23 @@ func (t *Txn) Unwatch(w *Watch) {
 func (w *Watch) Slot() slot.Slot { return w.slot }
 
 // Key is the watched key (WATCH of the same key twice is one watch).
-func (w *Watch) Key() string { return w.id.key }
+func (w *Watch) Key() string {
+	if w.rec == nil {
+		return ""
+	}
+	return w.rec.key
+}
 
 // DB is its database.
-func (w *Watch) DB() int { return w.id.db }
+func (w *Watch) DB() int {
+	if w.rec == nil {
+		return 0
+	}
+	return int(w.rec.db)
+}
 
 func (st *stripe) touchWatched(db int, key []byte) {
-	if rec := st.watches[watchKey{db, string(key)}]; rec != nil {
+	if rec := st.watches.GetBytes(db, key); rec != nil {
 		rec.version++
 	}
 }
@@ -101,13 +109,13 @@ func (st *stripe) touchWatched(db int, key []byte) {
 // touchWatchedOf touches the watched keys of database db in st that exist in one of the
 // spaces: what FLUSHDB and SWAPDB change.
 func (t *Txn) touchWatchedOf(st *stripe, db int, spaces ...int) {
-	for id, rec := range st.watches {
-		if id.db != db {
+	for rec := range st.watches.All() {
+		if int(rec.db) != db {
 			continue
 		}
 		for _, space := range spaces {
 			var p place
-			if t.s.findKey(&p, space, []byte(id.key)); p.b != nil && !t.expired(p.b) {
+			if t.s.findKey(&p, space, []byte(rec.key)); p.b != nil && !t.expired(p.b) {
 				rec.version++
 				break
 			}

@@ -25,7 +25,7 @@ func (t *Txn) changed(p *place, key []byte) {
 	if t.s.evictionNow().policy.lrm() {
 		t.stampModified(p, key)
 	}
-	if p.st.watches != nil {
+	if p.st.watches.Len() != 0 {
 		p.st.touchWatched(t.dbOf(p.space), key)
 	}
 	if t.touch {

@@ -29,8 +29,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sextantdb/sextant/internal/keyset"
 	"github.com/sextantdb/sextant/resp/glob"
-	"github.com/sextantdb/sextant/resp/internal/compactmap"
 )
 
 // Kind says what a subscription is to.
@@ -82,24 +82,27 @@ type table [stripes]stripe
 
 type stripe struct {
 	mu    sync.Mutex
-	names compactmap.Map[string, *members] // guarded by mu
-	_     [64]byte                         // keep neighbours' locks off this one's cache line
+	names keyset.Set[*members] // guarded by mu
+	_     [64]byte             // keep neighbours' locks off this one's cache line
 }
 
 type patterns struct {
 	mu    sync.RWMutex // guards both
 	index patternNode
-	find  compactmap.Map[string, *members] // by pattern
+	find  keyset.Set[*members] // by pattern
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
 // patterns.
 type members struct {
-	name string
-	node *patternNode // of a pattern
-	at   int          // in node.patterns
-	list []*membership
+	name       string
+	node       *patternNode // of a pattern
+	prev, next *members     // among the patterns of node
+	list       []*membership
 }
+
+// Key implements keyset.Entry.
+func (e *members) Key() (int, string) { return 0, e.name }
 
 // membership is one subscription: list[at] of its members.
 type membership struct {
@@ -108,11 +111,14 @@ type membership struct {
 	at  int // guarded as members are
 }
 
+// Key implements keyset.Entry.
+func (m *membership) Key() (int, string) { return m.of.Key() }
+
 // subscriptionBytes is about what one subscription costs beside its name.
-const subscriptionBytes = 112
+const subscriptionBytes = 48
 
 // patternBytes is what a pattern costs in addition, in the index.
-const patternBytes = 150
+const patternBytes = 64
 
 // New makes an empty registry. w may be nil.
 func New(w Watcher) *Registry {
@@ -153,7 +159,7 @@ func (r *Registry) PublishShard(from any, channel, payload []byte) int {
 
 // deliver REQUIRES: mu.
 func (st *stripe) deliver(from any, kind string, channel, payload []byte) int {
-	e := st.names.Entries[string(channel)]
+	e := st.names.GetBytes(0, channel)
 	if e == nil {
 		return 0
 	}
@@ -193,7 +199,7 @@ func (r *Registry) Subscribers(k Kind, name []byte) int {
 	st := r.stripe(k, name)
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if e := st.names.Entries[string(name)]; e != nil {
+	if e := st.names.GetBytes(0, name); e != nil {
 		return len(e.list)
 	}
 	return 0
@@ -206,9 +212,9 @@ func (r *Registry) Matching(k Kind, pattern []byte) []string {
 	for i := range r.channels[k] {
 		st := &r.channels[k][i]
 		st.mu.Lock()
-		for name := range st.names.All() {
-			if pattern == nil || glob.Match(pattern, name) {
-				names = append(names, name)
+		for e := range st.names.All() {
+			if pattern == nil || glob.Match(pattern, e.name) {
+				names = append(names, e.name)
 			}
 		}
 		st.mu.Unlock()
@@ -223,7 +229,7 @@ func (r *Registry) EachSubscriber(k Kind, name string, f func(*Subscriber)) {
 	st := r.stripe(k, []byte(name))
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if e := st.names.Entries[name]; e != nil {
+	if e := st.names.Get(0, name); e != nil {
 		for _, s := range e.list {
 			f(s.sub)
 		}
@@ -237,10 +243,10 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 		p := &r.patterns
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		m.of = p.find.Entries[name]
+		m.of = p.find.Get(0, name)
 		if m.of == nil {
 			m.of = &members{name: name}
-			p.find.Put(name, m.of)
+			p.find.Add(m.of)
 			p.index.insert(m.of)
 			r.appeared(k, name)
 		}
@@ -250,10 +256,10 @@ func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
 	st := r.stripe(k, []byte(name))
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	m.of = st.names.Entries[name]
+	m.of = st.names.Get(0, name)
 	if m.of == nil {
 		m.of = &members{name: name}
-		st.names.Put(name, m.of)
+		st.names.Add(m.of)
 		r.appeared(k, name)
 	}
 	m.join()
@@ -274,7 +280,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 		defer p.mu.Unlock()
 		if m.leave() {
 			m.of.node.remove(m.of)
-			p.find.Delete(name)
+			p.find.Delete(m.of)
 			r.vanished(k, name)
 		}
 		return
@@ -283,7 +289,7 @@ func (r *Registry) remove(k Kind, m *membership) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if m.leave() {
-		st.names.Delete(name)
+		st.names.Delete(m.of)
 		r.vanished(k, name)
 	}
 }

@@ -2,7 +2,6 @@ package channel
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/resp/internal/prefixmap"
@@ -19,8 +18,25 @@ const (
 type patternNode struct {
 	parent   *patternNode
 	literal  string
-	patterns []*members
-	children prefixmap.Map[patternNode]
+	first    *members                     // head of the list of its patterns
+	patterns int                          // length of that list
+	children *prefixmap.Map[*patternNode] // nil in a leaf
+}
+
+// Key implements keyset.Entry.
+func (n *patternNode) Key() (int, string) { return 0, n.literal }
+
+// child returns the child for a literal, adding it if necessary.
+func (n *patternNode) child(literal string) *patternNode {
+	if n.children == nil {
+		n.children = new(prefixmap.Map[*patternNode])
+	}
+	child := n.children.Get(literal)
+	if child == nil {
+		child = &patternNode{parent: n, literal: literal}
+		n.children.Add(child)
+	}
+	return child
 }
 
 // insert adds e below the root n.
@@ -29,28 +45,39 @@ func (n *patternNode) insert(e *members) {
 		if i > 0 {
 			literal = literal[:min(len(literal), literalBytes)]
 		}
-		child := n.children.Ensure(literal)
-		child.parent, child.literal = n, literal
-		if n = child; len(n.patterns) < nodePatterns {
+		if n = n.child(literal); n.patterns < nodePatterns {
 			break
 		}
 	}
-	e.node, e.at, n.patterns = n, len(n.patterns), append(n.patterns, e)
+	if n.first != nil {
+		n.first.prev = e
+	}
+	e.node, e.next, n.first = n, n.first, e
+	n.patterns++
 }
 
 // remove takes e out of its node n and prunes empty nodes.
 func (n *patternNode) remove(e *members) {
-	last := len(n.patterns) - 1
-	moved := n.patterns[last]
-	n.patterns[e.at], moved.at = moved, e.at
-	n.patterns = slices.Delete(n.patterns, last, last+1)
-	for ; n.parent != nil && len(n.patterns)+n.children.Len() == 0; n = n.parent {
-		n.parent.children.Delete(n.literal)
+	if e.next != nil {
+		e.next.prev = e.prev
+	}
+	if e.prev != nil {
+		e.prev.next = e.next
+	} else {
+		n.first = e.next
+	}
+	for n.patterns--; n.parent != nil && n.patterns == 0 && n.children == nil; n = n.parent {
+		if n.parent.children.Delete(n); n.parent.children.Len() == 0 {
+			n.parent.children = nil
+		}
 	}
 }
 
 // candidates calls visit once for each pattern below the root n that may match channel.
 func (n *patternNode) candidates(channel []byte, visit func(*members)) {
+	if n.children == nil {
+		return
+	}
 	for child := range n.children.Matching(channel) {
 		child.descend(channel, visit)
 	}
@@ -58,8 +85,11 @@ func (n *patternNode) candidates(channel []byte, visit func(*members)) {
 
 // descend visits n's patterns and follows the first occurrence of each child's literal. text begins with n's literal.
 func (n *patternNode) descend(text []byte, visit func(*members)) {
-	for _, e := range n.patterns {
+	for e := n.first; e != nil; e = e.next {
 		visit(e)
+	}
+	if n.children == nil {
+		return
 	}
 	rest := text[len(n.literal):]
 	if n.children.Len() <= len(rest) { // fewer children than positions to look up

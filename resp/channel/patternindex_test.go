@@ -36,7 +36,7 @@ func TestPatternIndexFindsEachMatchOnce(t *testing.T) {
 		}
 		all[0].node.remove(all[0])
 	}
-	require.Zero(t, root.children.Len())
+	require.Nil(t, root.children)
 }
 
 func TestPatternIndexSkipsUnrelatedPatterns(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/resp/internal/compactmap"
+	"github.com/sextantdb/sextant/internal/keyset"
 )
 
 // Subscriber is one client's subscriptions.
@@ -13,7 +13,7 @@ type Subscriber struct {
 	r  *Registry
 	to Receiver
 
-	sets [numKinds]compactmap.Map[string, *membership] // owned by the client's goroutine
+	sets [numKinds]keyset.Set[*membership] // owned by the client's goroutine
 
 	// counts[k] == len(sets[k]). Written by the owner, read by anyone.
 	counts [numKinds]atomic.Int32
@@ -36,7 +36,7 @@ func (s *Subscriber) Total() int { return s.Count(Channel) + s.Count(Shard) + s.
 func (s *Subscriber) Bytes() int64 { return s.bytes.Load() }
 
 // Has reports whether the client subscribed to a name.
-func (s *Subscriber) Has(k Kind, name []byte) bool { return s.sets[k].Entries[string(name)] != nil }
+func (s *Subscriber) Has(k Kind, name []byte) bool { return s.sets[k].GetBytes(0, name) != nil }
 
 // Join subscribes to a name. It reports false when the client had subscribed already.
 func (s *Subscriber) Join(k Kind, name []byte) bool {
@@ -48,20 +48,20 @@ func (s *Subscriber) Join(k Kind, name []byte) bool {
 		s.r.clients.Add(1)
 	}
 	s.count(k, 1, own)
-	s.sets[k].Put(own, s.r.add(k, own, s))
+	s.sets[k].Add(s.r.add(k, own, s))
 	return true
 }
 
 // Leave ends a subscription. It reports false when there was none. When it has returned, no
 // message of this subscription is pushed any more.
 func (s *Subscriber) Leave(k Kind, name []byte) bool {
-	m := s.sets[k].Entries[string(name)]
+	m := s.sets[k].GetBytes(0, name)
 	if m == nil {
 		return false
 	}
 	own := m.of.name
 	s.r.remove(k, m)
-	s.sets[k].Delete(own)
+	s.sets[k].Delete(m)
 	s.count(k, -1, own)
 	if s.Total() == 0 {
 		s.r.clients.Add(-1)
@@ -82,8 +82,8 @@ func (s *Subscriber) count(k Kind, by int, name string) {
 // Names are the subscriptions of a kind, sorted.
 func (s *Subscriber) Names(k Kind) []string {
 	names := make([]string, 0, s.sets[k].Len())
-	for name := range s.sets[k].All() {
-		names = append(names, name)
+	for m := range s.sets[k].All() {
+		names = append(names, m.of.name)
 	}
 	slices.Sort(names)
 	return names
@@ -111,8 +111,8 @@ func (s *Subscriber) Settle(sess Session, conn Limits) {
 // Close ends all subscriptions.
 func (s *Subscriber) Close() {
 	for k := range numKinds {
-		for name := range s.sets[k].All() {
-			s.Leave(k, []byte(name))
+		for _, m := range slices.Collect(s.sets[k].All()) {
+			s.Leave(k, []byte(m.of.name))
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 const (
 	wordBytes       = int64(unsafe.Sizeof([]byte{}) + unsafe.Sizeof(place{}) + 4) // a word of the call, which may be an awaited key
 	ticketBytes     = int64(unsafe.Sizeof(ticket{})) + 160                        // with its timer
-	queueBytes      = int64(unsafe.Sizeof(queue{})) + 64                          // with its place in lot.queues
+	queueBytes      = int64(unsafe.Sizeof(queue{})) + 24                          // with its place in lot.queues and an awaited id
 	extraClassBytes = int64(unsafe.Sizeof(extraClass{})) + 192                    // with its place in lot.classes and in a classHeap
 )
 

@@ -29,8 +29,23 @@ func classOf(t *ticket, q *queue, after value.StreamID) waitClass {
 // classQueue holds the tickets of one class as a ring of places.
 type classQueue struct {
 	q     *queue
-	after value.StreamID
-	first *place // the oldest; nil if there is none
+	id    *value.StreamID // see after; nil if that is zero
+	first *place          // the oldest; nil if there is none
+}
+
+func newClassQueue(class waitClass) classQueue {
+	if class.after.IsZero() {
+		return classQueue{q: class.q}
+	}
+	return classQueue{q: class.q, id: new(class.after)}
+}
+
+// after returns waitClass.after.
+func (c *classQueue) after() value.StreamID {
+	if c.id == nil {
+		return value.StreamID{}
+	}
+	return *c.id
 }
 
 // place is a ticket's position in the queue of one key.
@@ -66,7 +81,7 @@ func (p *place) unlink() {
 
 // isDue reports whether a key whose last stream id is last may serve the class.
 func (c *classQueue) isDue(last value.StreamID) bool {
-	return c.after.IsZero() || c.after.Compare(last) < 0
+	return c.id == nil || c.id.Compare(last) < 0
 }
 
 // extraClass is a class other than the one that its queue holds inline. It is never empty.
@@ -79,7 +94,7 @@ type extraClass struct {
 type classHeap []*extraClass
 
 func (h classHeap) Len() int           { return len(h) }
-func (h classHeap) Less(i, j int) bool { return h[i].after.Compare(h[j].after) < 0 }
+func (h classHeap) Less(i, j int) bool { return h[i].after().Compare(h[j].after()) < 0 }
 
 func (h classHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
@@ -107,20 +122,20 @@ func (h classHeap) eachDue(i int, last value.StreamID, visit func(*classQueue)) 
 // ofClass returns the queue of a class, adding it if necessary. The caller must leave a ticket in it.
 func (l *lot) ofClass(class waitClass) *classQueue {
 	q := class.q
-	if first := q.inline.first; first != nil && classOf(first.t, q, q.inline.after) == class {
+	if first := q.inline.first; first != nil && classOf(first.t, q, q.inline.after()) == class {
 		return &q.inline
 	}
 	if c := l.classes.Entries[class]; c != nil {
 		return &c.classQueue
 	}
 	if q.inline.first == nil {
-		q.inline = classQueue{q: q, after: class.after}
+		q.inline = newClassQueue(class)
 		return &q.inline
 	}
 	if q.extra == nil {
 		q.extra = new(classHeap)
 	}
-	c := &extraClass{classQueue{q: q, after: class.after}, len(*q.extra)}
+	c := &extraClass{newClassQueue(class), len(*q.extra)}
 	l.classes.Put(class, c)
 	heap.Push(q.extra, c)
 	return &c.classQueue
@@ -132,7 +147,7 @@ func (l *lot) leave(p *place) {
 	if p.unlink(); c.first != nil || c == &c.q.inline {
 		return
 	}
-	class := classOf(p.t, c.q, c.after)
+	class := classOf(p.t, c.q, c.after())
 	heap.Remove(c.q.extra, l.classes.Entries[class].at)
 	l.classes.Delete(class)
 	if len(*c.q.extra) == 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/sextantdb/sextant/internal/keyset"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/internal/compactmap"
@@ -57,16 +58,22 @@ type waitKey struct {
 // queue is the tickets that wait for one key, first come first. It exists as long as there are
 // any. Guarded by the key's stripe.
 type queue struct {
-	id      waitKey
+	key     string
+	db      int32
+	missing int32      // how many tickets wait for the key's end as well
 	inline  classQueue // most keys have only one class; it may be empty while there are others
 	extra   *classHeap // nil if there is no other class
-	missing int        // how many tickets wait for the key's end as well
 	noted   *worker    // who has it among its ready keys last
 }
 
+// Key implements keyset.Entry.
+func (q *queue) Key() (int, string) { return int(q.db), q.key }
+
+func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
+
 // lot is what is kept by key of one stripe. Guarded by it.
 type lot struct {
-	queues  compactmap.Map[waitKey, *queue]
+	queues  keyset.Set[*queue]
 	classes compactmap.Map[waitClass, *extraClass]
 	own     map[waitKey]struct{} // see own.go
 }
@@ -111,14 +118,14 @@ func (w *worker) enter(t *ticket) {
 			panic("dispatch: a call parks for a key that it does not name")
 		}
 		l := &d.lots[d.store.Stripe(sl)]
-		q := l.queues.Entries[waitKey{t.db, string(key)}]
+		q := l.queues.GetBytes(t.db, key)
 		if q == nil {
-			q = &queue{id: waitKey{t.db, string(key)}}
-			l.queues.Put(q.id, q)
+			q = &queue{key: string(key), db: int32(t.db)}
+			l.queues.Add(q)
 			t.bytes += queueBytes + int64(len(key))
 			d.Stats.BlockingKeys.Add(1)
 		}
-		class := l.ofClass(classOf(t, q, after[q.id.key]))
+		class := l.ofClass(classOf(t, q, after[q.key]))
 		if class.first != nil && class.first.prev.t == t {
 			continue // a key named twice
 		}
@@ -141,7 +148,7 @@ func (t *ticket) remove() {
 	d := t.w.d
 	for i := range t.places {
 		q := t.places[i].class.q
-		l := &d.lots[d.store.Stripe(slot.OfString(q.id.key))]
+		l := &d.lots[d.store.Stripe(slot.OfString(q.key))]
 		l.leave(&t.places[i])
 		if t.p.Missing {
 			if q.missing--; q.missing == 0 {
@@ -149,7 +156,7 @@ func (t *ticket) remove() {
 			}
 		}
 		if q.inline.first == nil && q.extra == nil {
-			l.queues.Delete(q.id)
+			l.queues.Delete(q)
 			d.Stats.BlockingKeys.Add(-1)
 		}
 	}
@@ -230,13 +237,13 @@ func (w *worker) noteReady() {
 		}
 		sl := slot.Of(n.Key)
 		if l := &w.d.lots[w.d.store.Stripe(sl)]; l.queues.Len() > 0 {
-			switch q := l.queues.Entries[waitKey{n.DB, string(n.Key)}]; {
+			switch q := l.queues.GetBytes(n.DB, n.Key); {
 			case q == nil:
 			case q.noted != w:
 				q.noted = w
-				w.ready = append(w.ready, readyKey{q.id, sl, n.New})
+				w.ready = append(w.ready, readyKey{q.id(), sl, n.New})
 			case n.New:
-				w.readyIsNew(q.id)
+				w.readyIsNew(q.id())
 			}
 		}
 	}
@@ -261,11 +268,11 @@ func (w *worker) noteDatabase(db int) {
 		if !w.txn.HoldsStripe(i) {
 			continue
 		}
-		for id, q := range w.d.lots[i].queues.All() {
+		for q := range w.d.lots[i].queues.All() {
 			switch {
-			case id.db != db:
+			case int(q.db) != db:
 			case q.noted == w:
-				w.readyIsNew(id)
+				w.readyIsNew(q.id())
 			default:
 				all = append(all, q)
 			}
@@ -276,7 +283,7 @@ func (w *worker) noteDatabase(db int) {
 	})
 	for _, q := range all {
 		q.noted = w
-		w.ready = append(w.ready, readyKey{q.id, slot.OfString(q.id.key), true})
+		w.ready = append(w.ready, readyKey{q.id(), slot.OfString(q.key), true})
 	}
 }
 
@@ -318,7 +325,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 }
 
 func (w *worker) queueOf(r readyKey) *queue {
-	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Entries[r.id]
+	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Get(r.id.db, r.id.key)
 }
 
 // serves reports whether what stands at a ready key is what t waits for.
@@ -503,7 +510,7 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 // tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
 func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
 	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
-	for _, q := range l.queues.All() {
+	for q := range l.queues.All() {
 		for class := range q.classes() {
 			t := class.first.t
 			yes, known := asked[t]

@@ -11,6 +11,7 @@
 package session
 
 import (
+	"hash/maphash"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/acl"
@@ -80,11 +81,11 @@ type Session struct {
 	// ImportStream is set by CLIENT IMPORT-STREAM. Owner only.
 	ImportStream bool
 
-	watchedB int64                // owner only; the watches' share of bytes
-	queue    []Queued             // owner only
-	queueDB  *int                 // owner only; nil if no SELECT is queued
-	watches  []Watch              // owner only
-	watched  map[watchID]struct{} // owner only; indexes watches[scannedWatches:]
+	watchedB int64            // owner only; the watches' share of bytes
+	queue    []Queued         // owner only
+	queueDB  *int             // owner only; nil if no SELECT is queued
+	watches  []Watch          // owner only
+	watched  map[uint32]int32 // owner only; indexes watches[scannedWatches:], see findWatch
 
 	// WriteOffset is the offset of the stream behind this client's last write, for WAIT.
 	// Owner only.
@@ -278,12 +279,12 @@ func (s *Session) Subscriptions() (channels, patterns, shardChannels int) {
 	return int(s.subs[0].Load()), int(s.subs[1].Load()), int(s.subs[2].Load())
 }
 
-// What a queued command, a watched key and a subscription cost besides their words. A watched key has three copies: in
-// watches, in watched and in the store.
+// What a queued command, a watched key and a subscription cost besides their words. A watched key has two copies: in
+// watches and in the store.
 const (
 	queuedBytes       = 56
-	watchBytes        = 310
-	subscriptionBytes = 120 // the registry counts its own part
+	watchBytes        = 160
+	subscriptionBytes = 90 // the registry counts its own part
 )
 
 // Bytes is the memory of what the session keeps: its names, queue, watches and subscriptions. Any goroutine.
@@ -298,9 +299,16 @@ func (s *Session) Watching() int { return int(s.watching.Load()) }
 // scannedWatches is the number of watches that are searched linearly, which spares typical transactions a map.
 const scannedWatches = 16
 
-type watchID struct {
-	db  int
-	key string
+var watchSeed = maphash.MakeSeed()
+
+// findWatch returns the key of s.watched that a watch has or would get. After a collision, that is the next free number.
+func (s *Session) findWatch(db int, key []byte) (hash uint32, found bool) {
+	for hash = uint32(maphash.Bytes(watchSeed, key) + maphash.Comparable(watchSeed, db)); ; hash++ {
+		i, taken := s.watched[hash]
+		if !taken || s.watches[i].DB == db && string(s.watches[i].Key) == string(key) {
+			return hash, taken
+		}
+	}
 }
 
 // IsWatching reports whether the session watches key in database db.
@@ -310,20 +318,24 @@ func (s *Session) IsWatching(db int, key []byte) bool {
 			return true
 		}
 	}
-	_, found := s.watched[watchID{db, string(key)}]
+	if s.watched == nil {
+		return false
+	}
+	_, found := s.findWatch(db, key)
 	return found
 }
 
 // AddWatch remembers a watched key.
 func (s *Session) AddWatch(w Watch) {
 	if len(s.watches) == scannedWatches {
-		s.watched = map[watchID]struct{}{}
+		s.watched = map[uint32]int32{}
 	}
 	if s.watched != nil {
-		s.watched[watchID{w.DB, string(w.Key)}] = struct{}{}
+		hash, _ := s.findWatch(w.DB, w.Key)
+		s.watched[hash] = int32(len(s.watches))
 	}
 	s.watches = append(s.watches, w)
-	size := int64(watchBytes + 3*len(w.Key))
+	size := int64(watchBytes + 2*len(w.Key))
 	s.watchedB += size
 	s.bytes.Add(size)
 	s.watching.Store(int32(len(s.watches)))

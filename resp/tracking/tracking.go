@@ -30,6 +30,7 @@ package tracking
 import (
 	"bytes"
 	"hash/maphash"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -72,7 +73,7 @@ type Client struct {
 var clientSerials atomic.Uint64
 
 // prefixBytes is what a prefix costs its client besides its name, here and in its maps.
-const prefixBytes = 400
+const prefixBytes = 100
 
 // Bytes is the memory of the client's prefixes.
 func (c *Client) Bytes() int64 { return c.bytes.Load() }
@@ -118,7 +119,7 @@ type Table struct {
 
 	prefixes struct {
 		sync.Mutex
-		byName   prefixmap.Map[prefix]
+		byName   prefixmap.Map[*prefix]
 		byClient map[*Client][]*prefix
 		pending  []*prefix // those with changed keys
 		count    atomic.Int64
@@ -128,8 +129,41 @@ type Table struct {
 
 type prefix struct {
 	name    string
-	clients map[*Client]struct{}
+	first   *Client // most prefixes have one client; nil if it has left
+	others  map[*Client]struct{}
 	changed map[string]*Client // key to who changed it last, nil for nobody
+}
+
+// Key implements keyset.Entry.
+func (p *prefix) Key() (int, string) { return 0, p.name }
+
+// add reports whether c is a new client of the prefix.
+func (p *prefix) add(c *Client) bool {
+	switch {
+	case p.first == c || has(p.others, c):
+		return false
+	case p.first == nil:
+		p.first = c
+	case p.others == nil:
+		p.others = map[*Client]struct{}{c: {}}
+	default:
+		p.others[c] = struct{}{}
+	}
+	return true
+}
+
+// remove reports whether c was the last client of the prefix.
+func (p *prefix) remove(c *Client) bool {
+	if delete(p.others, c); p.first == c {
+		p.first = nil
+	}
+	return p.first == nil && len(p.others) == 0
+}
+
+func (p *prefix) clients(yield func(*Client) bool) {
+	if p.first == nil || yield(p.first) {
+		maps.Keys(p.others)(yield)
+	}
 }
 
 // New makes an empty table. find finds a connected client by its id.
@@ -179,8 +213,8 @@ func (t *Table) Enter() { t.clients.Add(1) }
 func (t *Table) Exit(c *Client) {
 	t.prefixes.Lock()
 	for _, p := range t.prefixes.byClient[c] {
-		if delete(p.clients, c); len(p.clients) == 0 {
-			t.prefixes.byName.Delete(p.name)
+		if p.remove(c) {
+			t.prefixes.byName.Delete(p)
 		}
 	}
 	delete(t.prefixes.byClient, c)
@@ -199,13 +233,13 @@ func (c *Client) Close() { c.to.Store(nil) }
 func (t *Table) Join(c *Client, name string) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	p := t.prefixes.byName.Ensure(name)
-	if p.clients == nil {
-		p.name, p.clients = name, map[*Client]struct{}{}
+	p := t.prefixes.byName.Get(name)
+	if p == nil {
+		p = &prefix{name: name}
+		t.prefixes.byName.Add(p)
 		t.prefixes.count.Add(1)
 	}
-	if !has(p.clients, c) {
-		p.clients[c] = struct{}{}
+	if p.add(c) {
 		t.prefixes.byClient[c] = append(t.prefixes.byClient[c], p)
 		c.bytes.Add(int64(prefixBytes + len(name)))
 	}

@@ -3,15 +3,14 @@ package prefixmap
 
 import (
 	"iter"
-	"maps"
 	"slices"
 
-	"github.com/sextantdb/sextant/resp/internal/compactmap"
+	"github.com/sextantdb/sextant/internal/keyset"
 )
 
-// Map maps prefixes to values. The zero value is empty. It is not safe for concurrent changes.
-type Map[V any] struct {
-	values  compactmap.Map[string, *V]
+// Map holds values by the prefixes that are their keys. The zero value is empty. It is not safe for concurrent changes.
+type Map[V keyset.Entry] struct {
+	values  keyset.Set[V]
 	lengths []lengthCount // ascending
 }
 
@@ -21,25 +20,23 @@ type lengthCount struct{ length, keys int }
 func (m *Map[V]) Len() int { return m.values.Len() }
 
 // Values yields all values in no particular order.
-func (m *Map[V]) Values() iter.Seq[*V] { return maps.Values(m.values.Entries) }
+func (m *Map[V]) Values() iter.Seq[V] { return m.values.All() }
 
-// Ensure returns the value of prefix, adding a zero value if there is none.
-func (m *Map[V]) Ensure(prefix string) *V {
-	if v := m.values.Entries[prefix]; v != nil {
-		return v
-	}
-	v := new(V)
-	m.values.Put(prefix, v)
+// Get returns the value of prefix, or nil.
+func (m *Map[V]) Get(prefix string) V { return m.values.Get(0, prefix) }
+
+// Add inserts v. REQUIRES: no value has its prefix.
+func (m *Map[V]) Add(v V) {
+	_, prefix := v.Key()
+	m.values.Add(v)
 	m.count(len(prefix), 1)
-	return v
 }
 
-// Delete removes prefix.
-func (m *Map[V]) Delete(prefix string) {
-	if m.values.Entries[prefix] != nil {
-		m.values.Delete(prefix)
-		m.count(len(prefix), -1)
-	}
+// Delete removes v. REQUIRES: v is in the map.
+func (m *Map[V]) Delete(v V) {
+	_, prefix := v.Key()
+	m.values.Delete(v)
+	m.count(len(prefix), -1)
 }
 
 func (m *Map[V]) count(length, delta int) {
@@ -53,13 +50,14 @@ func (m *Map[V]) count(length, delta int) {
 }
 
 // Matching yields the values of the prefixes of name, shortest first.
-func (m *Map[V]) Matching(name []byte) iter.Seq[*V] {
-	return func(yield func(*V) bool) {
+func (m *Map[V]) Matching(name []byte) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		var none V
 		for _, c := range m.lengths {
 			if c.length > len(name) {
 				return
 			}
-			if v := m.values.Entries[string(name[:c.length])]; v != nil && !yield(v) {
+			if v := m.values.GetBytes(0, name[:c.length]); v != none && !yield(v) {
 				return
 			}
 		}

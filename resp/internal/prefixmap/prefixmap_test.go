@@ -8,16 +8,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+type entry string
+
+func (e *entry) Key() (int, string) { return 0, string(*e) }
+
 func TestAgainstAModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	word := func() string { return strconv.FormatInt(1+rng.Int64N(40), 2)[1:] }
-	var m Map[string]
+	var m Map[*entry]
 	model := map[string]bool{}
 	for range 5000 {
-		if w := word(); rng.IntN(3) == 0 {
-			*m.Ensure(w), model[w] = w, true
+		if w := word(); !model[w] {
+			m.Add(new(entry(w)))
+			model[w] = true
 		} else {
-			m.Delete(w)
+			m.Delete(m.Get(w))
 			delete(model, w)
 		}
 		name := word()
@@ -28,7 +33,7 @@ func TestAgainstAModel(t *testing.T) {
 			}
 		}
 		for v := range m.Matching([]byte(name)) {
-			got = append(got, *v)
+			got = append(got, string(*v))
 		}
 		require.Equal(t, want, got)
 		require.Len(t, model, m.Len())
