@@ -35,6 +35,7 @@ var law = []pkg{
 	{"store/arena", false, ""},
 	{"store/internal/pool", false, "store/arena"},
 	{"internal/keyset", true, ""},
+	{"resp/internal/prefixmap", true, "internal/keyset"}, // before resp, whose rule would match it first
 	{"store/disk", false, ""},
 	{"store/disk/disktest", false, "store/disk"},
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool"},
@@ -53,7 +54,6 @@ var law = []pkg{
 	{"resp/client", false, "resp"},
 	{"resp/client/tlstest", false, ""},
 	{"resp/internal/compactmap", true, ""},
-	{"resp/internal/prefixmap", true, "internal/keyset"},
 	{"resp/channel", false, "resp resp/glob internal/keyset resp/internal/prefixmap"},
 	{"resp/tracking", false, "internal/keyset resp resp/internal/compactmap resp/internal/prefixmap"},
 	{"resp/observe", false, "store/stat"},
