@@ -484,6 +484,9 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 		return
 	}
 	repeat := b.Epoch == r.Promised
+	if repeat && !m.durable(r.savedBy) {
+		return // the first answer still waits for the disk
+	}
 	switch bump := b.Reason == bus.VoteBump && r.holder == p.row.ID && r.life == p.boot; {
 	case !bump:
 		r.bumpFrom = 0
@@ -498,9 +501,9 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 	r.denyUntil = 0
 	if !repeat {
 		m.saveReg(r, p, AblateNoPromiseSave)
+		m.event(EvVoteGranted, p.row.ID, b.Epoch, "shard %s, candidate offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
 	}
 	m.seeEpoch(b.Epoch)
-	m.event(EvVoteGranted, p.row.ID, b.Epoch, "shard %s, candidate offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
 	m.sendVer(p.row.ID, &bus.VoteAck{Shard: b.Shard, Epoch: b.Epoch, Rec: r.Rec, Offset: r.lease.Offset}, v.ver)
 }
 
