@@ -382,6 +382,8 @@ func (g *group) cut(want handshake) rdb.Replication {
 	}
 	if len(g.replicas) > 0 {
 		e.syncing = g
+	} else if g.useless() {
+		g.cancel(errNobody) // they have left before the cut
 	}
 	return rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
 }

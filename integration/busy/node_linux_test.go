@@ -127,6 +127,6 @@ func (c *cell) formCluster(directives []string) {
 	}
 	c.replica.do("CLUSTER", "REPLICATE", c.primary.do("CLUSTER", "MYID").Text())
 	c.await("the replica can be elected", func() bool {
-		return cluster(c.primary, "in_sync") == "2" && cluster(c.primary, "cluster_state") == "ok"
+		return cluster(c.primary, "in_sync") == "2" && cluster(c.primary, "cluster_protocol") == "2" && cluster(c.primary, "cluster_state") == "ok"
 	})
 }
