@@ -19,6 +19,10 @@ type probation struct {
 // probationReason is the cluster state's reason during probation.
 const probationReason = "waiting for another node to confirm that no other process runs under this node's id"
 
+// loneProbation is how long a process that is a quorum by itself waits for an answer. A peer can refuse a second
+// connection from the same node ID for a handshake timeout, and the next dial follows after a pause.
+const loneProbation = 8 * Second
+
 // dormant reports whether this process must not act as the node.
 func (m *Machine) dormant() bool { return m.isOlder() || m.probation.active }
 
@@ -67,8 +71,10 @@ func (m *Machine) probationStep() {
 	switch {
 	case len(s.gone) == len(m.nodes)-1:
 		wait = 0
-	case (quorum || pr.proven) && since == 0:
+	case pr.proven && since == 0:
 		since, wait = s.askAt, min(wait, Second)
+	case quorum && since == 0:
+		since, wait = s.askAt, loneProbation
 	case quorum:
 		wait = m.retryEvery()
 	case since == 0:
