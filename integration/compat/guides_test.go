@@ -26,6 +26,12 @@ const quick = "repl-diskless-sync-delay 0"
 // primaryShows checks INFO replication of a primary against what a guide shows.
 func primaryShows(t *testing.T, s *server, replicas int) {
 	t.Helper()
+	resumedPrimaryShows(t, s, replicas, `0{40}`, `-1`)
+}
+
+// resumedPrimaryShows is primaryShows with patterns for the previous history.
+func resumedPrimaryShows(t *testing.T, s *server, replicas int, replid2, secondOffset string) {
+	t.Helper()
 	s.eventually(fmt.Sprint(replicas, " replicas are online"), func() bool {
 		return strings.Count(s.say("INFO", "replication"), "state=online") == replicas
 	})
@@ -35,9 +41,9 @@ func primaryShows(t *testing.T, s *server, replicas int) {
 		"connected_slaves":               fmt.Sprintf("^%d$", replicas),
 		"master_failover_state":          `^no-failover$`,
 		"master_replid":                  `^[0-9a-f]{40}$`,
-		"master_replid2":                 `^0{40}$`,
+		"master_replid2":                 `^` + replid2 + `$`,
 		"master_repl_offset":             `^\d+$`,
-		"second_repl_offset":             `^-1$`,
+		"second_repl_offset":             `^` + secondOffset + `$`,
 		"repl_backlog_active":            `^1$`,
 		"repl_backlog_size":              `^1048576$`,
 		"repl_backlog_first_byte_offset": `^\d+$`,
@@ -199,6 +205,7 @@ func TestGuideOldSpellings(t *testing.T) {
 
 	// "A key is there after a restart of the master."
 	require.Equal(t, "OK\nOK", master.session("auth your_redis_master_password\nset test 'this key was defined on the master server'\n"))
+	replid := master.info("replication")["master_replid"]
 	master.restart()
 	require.Equal(t, "OK\nthis key was defined on the master server", master.session("auth your_redis_master_password\nget test\n"))
 	slave.inSync(master)
@@ -218,7 +225,7 @@ func TestGuideOldSpellings(t *testing.T) {
 	slave.inSync(master)
 	require.Equal(t, "this key was defined on the master server", at(slave, "get test"))
 	replicaShows(t, slave, master)
-	primaryShows(t, master, 1)
+	resumedPrimaryShows(t, master, 1, replid, `\d+`) // the clean restart has kept its history
 }
 
 // Guide 3: the primary is shut down, its replica promoted, the primary brought back as a replica.
