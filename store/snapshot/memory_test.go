@@ -409,6 +409,14 @@ func TestWritersWaitOnlyForNewMemory(t *testing.T) {
 }
 
 func TestStoppedReaderReleasesWritersAndMemory(t *testing.T) {
+	stopReader(t, 20*time.Millisecond)
+	for i := range 10 { // the timeout expires while a writer adds a pre-image
+		stopReader(t, time.Duration(100+30*i)*time.Microsecond)
+	}
+}
+
+func stopReader(t *testing.T, stallTimeout time.Duration) {
+	t.Helper()
 	s := newStore(t)
 	src := NewSource(s)
 	overwrite := func(from, to int) {
@@ -417,7 +425,7 @@ func TestStoppedReaderReleasesWritersAndMemory(t *testing.T) {
 		}
 	}
 	overwrite(0, 200)
-	sp, st, _ := cut(t, src, Options{MaxPreImageBytes: 64 << 10, StallTimeout: 20 * time.Millisecond})
+	sp, st, _ := cut(t, src, Options{MaxPreImageBytes: 64 << 10, StallTimeout: stallTimeout})
 	for i := range 100 {
 		update(s, 0, fmt.Sprint(i), func(x *store.Txn, key []byte) { x.Delete(key) })
 	}

@@ -487,4 +487,7 @@ func (k sink) PreImage(img *store.Image) {
 	}
 	sh.mu.Unlock()
 	sp.images.Add(1)
+	if sp.reason() != nil { // aborted since the first check, possibly after the last dropImages
+		sp.dropImages()
+	}
 }
