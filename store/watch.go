@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/sextantdb/sextant/internal/keyset"
+	"github.com/sextantdb/sextant/store/internal/keyset"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -30,16 +30,16 @@ type pkg struct {
 
 // law is the import table that docs/architecture.md describes, lowest layers first.
 var law = []pkg{
-	{"store/slot", true, ""},
 	{"store/stat", false, ""},
 	{"store/arena", false, ""},
 	{"store/internal/pool", false, "store/arena"},
-	{"internal/keyset", true, ""},
-	{"resp/internal/prefixmap", true, "internal/keyset"}, // before resp, whose rule would match it first
+	{"store/internal/keyset", true, ""},
+	{"store/slot", true, "store/internal/keyset"},
+	{"resp/internal/prefixmap", true, "store/slot"}, // before resp, whose rule would match it first
 	{"store/disk", false, ""},
 	{"store/disk/disktest", false, "store/disk"},
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool"},
-	{"store", false, "internal/keyset store/slot store/stat store/arena store/value"},
+	{"store", false, "store/internal/keyset store/slot store/stat store/arena store/value"},
 	{"store/rdb", false, "store/internal/pool store/value"},
 	{"store/aof", false, "store/stat store/disk resp"},
 	{"store/snapshot", false, "store store/slot store/value store/stat"},
@@ -54,8 +54,8 @@ var law = []pkg{
 	{"resp/client", false, "resp"},
 	{"resp/client/tlstest", false, ""},
 	{"resp/internal/compactmap", true, ""},
-	{"resp/channel", false, "resp resp/glob internal/keyset resp/internal/prefixmap"},
-	{"resp/tracking", false, "internal/keyset resp resp/internal/compactmap resp/internal/prefixmap"},
+	{"resp/channel", false, "resp resp/glob store/slot resp/internal/prefixmap"},
+	{"resp/tracking", false, "store/slot resp resp/internal/compactmap resp/internal/prefixmap"},
 	{"resp/observe", false, "store/stat"},
 	{"resp/lua/vm", true, ""},
 	{"resp/lua/lib", true, "resp/lua/vm"},
@@ -79,7 +79,7 @@ var law = []pkg{
 	{"resp/command/conn", false, "+family"},
 	{"resp/command/users", false, "+family"},
 	{"resp/command/admin", false, "+family resp/observe store/stat resp/glob store/rdb"},
-	{"resp/dispatch", false, "internal/keyset resp resp/acl resp/internal/compactmap resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
+	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
 	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/dispatch resp/session store store/value"},
 
 	{"bus", true, "store/slot"},

@@ -29,8 +29,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/internal/keyset"
 	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Kind says what a subscription is to.
@@ -82,14 +82,14 @@ type table [stripes]stripe
 
 type stripe struct {
 	mu    sync.Mutex
-	names keyset.Set[*members] // guarded by mu
-	_     [64]byte             // keep neighbours' locks off this one's cache line
+	names slot.KeySet[*members] // guarded by mu
+	_     [64]byte              // keep neighbours' locks off this one's cache line
 }
 
 type patterns struct {
 	mu    sync.RWMutex // guards both
 	index patternNode
-	find  keyset.Set[*members] // by pattern
+	find  slot.KeySet[*members] // by pattern
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
@@ -101,7 +101,7 @@ type members struct {
 	list       []*membership
 }
 
-// Key implements keyset.Entry.
+// Key implements slot.Keyed.
 func (e *members) Key() (int, string) { return 0, e.name }
 
 // membership is one subscription: list[at] of its members.
@@ -111,7 +111,7 @@ type membership struct {
 	at  int // guarded as members are
 }
 
-// Key implements keyset.Entry.
+// Key implements slot.Keyed.
 func (m *membership) Key() (int, string) { return m.of.Key() }
 
 // subscriptionBytes is about what one subscription costs beside its name.

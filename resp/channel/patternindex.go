@@ -23,7 +23,7 @@ type patternNode struct {
 	children *prefixmap.Map[*patternNode] // nil in a leaf
 }
 
-// Key implements keyset.Entry.
+// Key implements slot.Keyed.
 func (n *patternNode) Key() (int, string) { return 0, n.literal }
 
 // child returns the child for a literal, adding it if necessary.

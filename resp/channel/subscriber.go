@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/internal/keyset"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Subscriber is one client's subscriptions.
@@ -13,7 +13,7 @@ type Subscriber struct {
 	r  *Registry
 	to Receiver
 
-	sets [numKinds]keyset.Set[*membership] // owned by the client's goroutine
+	sets [numKinds]slot.KeySet[*membership] // owned by the client's goroutine
 
 	// counts[k] == len(sets[k]). Written by the owner, read by anyone.
 	counts [numKinds]atomic.Int32

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/sextantdb/sextant/internal/keyset"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/internal/compactmap"
@@ -66,14 +65,14 @@ type queue struct {
 	noted   *worker    // who has it among its ready keys last
 }
 
-// Key implements keyset.Entry.
+// Key implements slot.Keyed.
 func (q *queue) Key() (int, string) { return int(q.db), q.key }
 
 func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
 
 // lot is what is kept by key of one stripe. Guarded by it.
 type lot struct {
-	queues  keyset.Set[*queue]
+	queues  slot.KeySet[*queue]
 	classes compactmap.Map[waitClass, *extraClass]
 	own     map[waitKey]struct{} // see own.go
 }

@@ -134,7 +134,7 @@ type prefix struct {
 	changed map[string]*Client // key to who changed it last, nil for nobody
 }
 
-// Key implements keyset.Entry.
+// Key implements slot.Keyed.
 func (p *prefix) Key() (int, string) { return 0, p.name }
 
 // add reports whether c is a new client of the prefix.

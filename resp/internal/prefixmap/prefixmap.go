@@ -5,12 +5,12 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/sextantdb/sextant/internal/keyset"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Map holds values by the prefixes that are their keys. The zero value is empty. It is not safe for concurrent changes.
-type Map[V keyset.Entry] struct {
-	values  keyset.Set[V]
+type Map[V slot.Keyed] struct {
+	values  slot.KeySet[V]
 	lengths []lengthCount // ascending
 }
 
