@@ -93,6 +93,7 @@ var law = []pkg{
 	{"cluster/sentinel", true, "resp resp/glob"},
 	{"cluster/manage", true, "cluster/topology store/slot"},
 	{"cluster/internal/outbox", true, "cluster/core"},
+	{"cluster/internal/shard", true, "cluster/core cluster/topology bus"},
 	{"cluster/sim", true, "cluster/core cluster/internal/outbox cluster/topology bus store/slot"},
 	{"cluster/agent/internal/redisconf", true, "cluster/core cluster/manage cluster/topology bus store/slot"},
 	{"cluster/agent", false, "cluster/agent/internal/redisconf cluster/core cluster/internal/outbox cluster/topology bus bus/link resp resp/command resp/glob resp/session store store/disk store/slot store/stat store/value"},
