@@ -33,7 +33,7 @@ func captures(pattern, text string) (found []string) {
 
 func TestCitedLabelsAreDefined(t *testing.T) {
 	label := regexp.MustCompile(`\b([RSHI]\d{1,2}|PROTOCOL \d+(\.\d+)?|DESIGN( \d+)?)\b`)
-	defined := captures(`(?m)^\| (.+?) \|`, read(t, "docs/labels.md"))
+	defined := captures(`\[([A-Z]+ ?[\d.]+)\]`, read(t, "docs/cluster-protocol.md"))
 	cited := map[string]string{}
 	require.NoError(t, fs.WalkDir(repository, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") {
@@ -52,7 +52,7 @@ func TestCitedLabelsAreDefined(t *testing.T) {
 	}))
 	require.NotEmpty(t, cited)
 	for l, name := range cited {
-		assert.Contains(t, defined, l, "%s cites a label that docs/labels.md lacks", name)
+		assert.Contains(t, defined, l, "%s cites a label that docs/cluster-protocol.md lacks", name)
 	}
 }
 

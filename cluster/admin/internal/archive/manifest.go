@@ -24,7 +24,7 @@ const (
 	maxIndexBytes = 16 << 20
 )
 
-// Manifest describes a backup. docs/backup.md specifies the format.
+// Manifest describes a backup. docs/formats.md specifies the format.
 type Manifest struct {
 	Format int       `json:"format"` // 0 for a backup by another tool, which has only File and Slots
 	Time   time.Time `json:"time"`

@@ -30,27 +30,34 @@ func reference() string {
 	c := newConfig(".")
 	escape := strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`).Replace
 	var active, inactive strings.Builder
+	var reasons []string // in the order of the table
+	ignoredFor := map[string][]string{}
+	ignore := func(name, reason string) {
+		if ignoredFor[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		ignoredFor[reason] = append(ignoredFor[reason], name)
+	}
 	for _, d := range c.table {
 		if title := sections[d.name]; title != "" {
-			fmt.Fprintf(&active, "\n## %s\n\n| Directive | Default | `CONFIG SET` | Description |\n|---|---|---|---|\n", title)
+			fmt.Fprintf(&active, "\n## %s\n\n| Directive | Default | Description |\n|---|---|---|\n", title)
 		}
 		name, doc := "`"+d.name+"`", escape(d.doc)
 		if d.alias != "" {
 			name += ", `" + d.alias + "`"
 		}
 		if d.flags&ignored != 0 {
-			fmt.Fprintf(&inactive, "| %s | %s |\n", name, doc)
+			ignore(name, doc)
 			continue
 		}
 		if d.accepts != "" {
 			doc += " Values: " + d.accepts + "."
 		}
-		settable := "yes"
 		switch {
 		case d.flags&fixed != 0:
-			settable = "no"
+			name += " *(restart)*"
 		case d.flags&protected != 0:
-			settable = "protected"
+			name += " *(protected)*"
 		}
 		value := d.get(c.Now())
 		if d.lines != nil {
@@ -58,10 +65,13 @@ func reference() string {
 				value = strings.Join(lines, " ")
 			}
 		}
-		fmt.Fprintf(&active, "| %s | `%s` | %s | %s |\n", name, cmp.Or(value, `""`), settable, doc)
+		fmt.Fprintf(&active, "| %s | `%s` | %s |\n", name, cmp.Or(value, `""`), doc)
 	}
 	for _, name := range obsolete {
-		fmt.Fprintf(&inactive, "| `%s` | Obsolete in Redis; accepted in files only. |\n", name)
+		ignore("`"+name+"`", "Obsolete in Redis; accepted in files only.")
+	}
+	for _, reason := range reasons {
+		fmt.Fprintf(&inactive, "| %s | %s |\n", strings.Join(ignoredFor[reason], ", "), reason)
 	}
 	return active.String() + "\n## Accepted and ignored\n\n" +
 		"These directives have **no effect**. They are accepted so that Redis and Valkey configuration files load.\n" +

@@ -15,7 +15,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// wireVersion is the version of the frames; docs/cluster-protocol.md specifies them.
+// wireVersion is the version of the frames; docs/formats.md specifies them.
 const wireVersion = "1"
 
 type frameKind byte
