@@ -10,19 +10,19 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Gate is a state of the node that keeps some commands out. Others open and close gates with
-// SetGate; while all are open admission costs one atomic load.
+// Gate is a state of the node that keeps some commands out. SetAdmission sets those that
+// depend on the role; while all are open admission costs one atomic load.
 type Gate uint32
 
 const (
-	// GateLoading: the data set is being loaded; only entries with Loading run. See SetLoading.
+	// GateLoading: the data set is being loaded; only entries with Loading run. See load.go.
 	GateLoading Gate = 1 << iota
 	// GateStale: this replica lost its primary and replica-serve-stale-data is no; only entries
 	// with Stale run.
 	GateStale
 	// GateReadOnly: a replica with replica-read-only; Write is refused.
 	GateReadOnly
-	// GateDisk: persistence fails; Write is refused, and Health. See SetMisconf for the text.
+	// GateDisk: persistence fails; Write is refused, and Health. See Admission.Misconf.
 	GateDisk
 	// GateReplicas: fewer good replicas than min-replicas-to-write; Write is refused.
 	GateReplicas
@@ -35,40 +35,27 @@ const (
 	GatePause
 	// GateBusy: a script runs over its time; only entries with AllowBusy run.
 	GateBusy
-	// GateAside: a full sync is being loaded beside the data; entries with NoAsyncLoading do not run. See SetLoading.
+	// GateAside: a full sync is being loaded beside the data; entries with NoAsyncLoading do not run. See load.go.
 	GateAside
-	// GateRedirect: a standalone replica, which sends clients that can go there to its primary; see SetRedirect.
+	// GateRedirect: a standalone replica, which sends clients that can go there to its primary.
 	GateRedirect
 	// GateMoving: keys are being handed to another node, and writes to them wait; see HoldKeys.
 	GateMoving
-	// GateFresh: a load has just begun, and what it concerns waits; see SetLoading.
+	// GateFresh: a load has just begun, and what it concerns waits; see load.go.
 	GateFresh
 	// GateImport: import-mode is on, so eviction is suspended; see SetImportMode and importView.
 	GateImport
-	// GatePromoting: this replica has been elected, so writes wait instead of being refused; see SetPromoting.
+	// GatePromoting: this replica has been elected, so writes wait instead of being refused.
 	GatePromoting
 )
 
-// SetGate closes (on) or opens a gate. Any goroutine.
-func (d *Dispatcher) SetGate(g Gate, on bool) {
+// setGate closes (on) or opens a gate. Any goroutine.
+func (d *Dispatcher) setGate(g Gate, on bool) {
 	if on {
 		d.gates.Or(uint32(g))
 	} else {
 		d.gates.And(^uint32(g))
 	}
-}
-
-// SetMisconf closes GateDisk with the text clients get, or opens it with "".
-func (d *Dispatcher) SetMisconf(text resp.Error) {
-	d.misconf.Store(&text)
-	d.SetGate(GateDisk, text != "")
-}
-
-// SetRedirect closes GateRedirect: addr is where the primary is. "" opens it.
-func (d *Dispatcher) SetRedirect(addr string) {
-	text := resp.ErrRedirect(addr)
-	d.elsewhere.Store(&text)
-	d.SetGate(GateRedirect, addr != "")
 }
 
 // sentAway reports whether a client that can be redirected is to take this call to the primary.
@@ -138,7 +125,7 @@ func (d *Dispatcher) SetMemory(m Memory) {
 	d.limits.samples.Store(int32(m.Samples))
 	d.limits.policy.Store(uint32(m.Policy))
 	d.limits.evictNs.Store(int64(m.EvictFor))
-	d.SetGate(GateMemory, m.MaxBytes > 0)
+	d.setGate(GateMemory, m.MaxBytes > 0)
 	if m.MaxBytes == 0 {
 		d.over(false)
 	}
@@ -175,7 +162,7 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 			return resp.ErrReplicaKeyspace
 		}
 	}
-	if g&^(GateProtected|GatePause|GateMoving) == 0 {
+	if g&^(GateProtected|GatePause|GateMoving|viewBits|roleVersionBits) == 0 {
 		return ""
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {

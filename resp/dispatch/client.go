@@ -46,7 +46,7 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 	if c.trusted {
 		return store.ViewStream
 	}
-	v := store.View(d.view.Load())
+	v := d.view()
 	if v == store.ViewPrimary && gates&GatePause != 0 {
 		return store.ViewReplica
 	}

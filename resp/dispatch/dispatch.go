@@ -87,8 +87,7 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates     atomic.Uint32 // set of Gate
-	view      atomic.Uint32 // store.View of ordinary clients
+	gates     atomic.Uint32 // set of Gate, with viewBits and roleVersionBits
 	misconf   atomic.Pointer[resp.Error]
 	elsewhere atomic.Pointer[resp.Error] // what GateRedirect answers
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
@@ -153,7 +152,7 @@ type Stats struct {
 	BlockingKeysOnNoKey stat.Level // total_blocking_keys_on_nokey: of them, keys whose end is waited for
 }
 
-// New returns a Dispatcher that lets everything in; open and close its gates with SetGate.
+// New returns a Dispatcher that lets everything in; see SetAdmission.
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, retained: o.Unconfirmed,
@@ -216,9 +215,6 @@ func New(o Options) *Dispatcher {
 
 // Table is the command table requests are looked up in.
 func (d *Dispatcher) Table() *command.Table { return d.table }
-
-// SetView says whether this node's clients see the keyspace as a primary's or a replica's.
-func (d *Dispatcher) SetView(v store.View) { d.view.Store(uint32(v)) }
 
 // SetExpireEffort puts active-expire-effort, 1 to 10, in force.
 func (d *Dispatcher) SetExpireEffort(n int64) {

@@ -35,7 +35,7 @@ func (w *worker) reclaim() bool {
 
 // evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
 func (d *Dispatcher) evicts() bool {
-	return store.View(d.view.Load()) == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
+	return d.view() == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
 }
 
 // SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.

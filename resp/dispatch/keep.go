@@ -98,7 +98,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 // expire removes keys whose time has come, on a primary.
 func (w *worker) expire() {
 	d := w.d
-	if store.View(d.view.Load()) != store.ViewPrimary || !d.expire.Load() || Gate(d.gates.Load())&(GateLoading|GatePause) != 0 {
+	if d.view() != store.ViewPrimary || !d.expire.Load() || Gate(d.gates.Load())&(GateLoading|GatePause) != 0 {
 		return
 	}
 	start, budget := d.clock(), d.expireBudget.Load()
@@ -107,7 +107,7 @@ func (w *worker) expire() {
 			if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
 				break // somebody has it, perhaps a script, for long: at the next tick
 			}
-			if Gate(d.gates.Load())&(GateLoading|GatePause) != 0 || store.View(d.view.Load()) != store.ViewPrimary {
+			if Gate(d.gates.Load())&(GateLoading|GatePause) != 0 || d.view() != store.ViewPrimary {
 				w.txn.End() // changed since: whoever fenced after that counts on nothing going on
 				return
 			}

@@ -16,35 +16,22 @@ type loading struct {
 	held     aside
 }
 
-// SetLoading closes (on) or opens GateLoading or GateAside. What the gate concerns is refused only when it has been closed
-// for as long as patience. Any goroutine.
-func (d *Dispatcher) SetLoading(g Gate, on bool, patience time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if on == (Gate(d.gates.Load())&g != 0) {
-		return
-	}
-	if !on {
-		d.SetGate(g, false)
-	}
-	d.endPatience()
-	if !on {
-		return
-	}
+// beginPatience opens GateFresh after patience, unless the load ends first. REQUIRES: d.mu.
+func (d *Dispatcher) beginPatience(patience time.Duration) {
 	l := &d.mu.loading
 	var t *time.Timer
 	t = time.AfterFunc(patience, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if l.patience == t {
+			d.setGate(GateFresh, false)
 			d.endPatience()
 		}
 	})
 	l.patience = t
-	d.SetGate(g|GateFresh, true)
 }
 
-// endPatience has the calls that wait for a load walk anew. REQUIRES: d.mu.
+// endPatience retries the calls that wait for a load. REQUIRES: d.mu.
 func (d *Dispatcher) endPatience() {
 	l := &d.mu.loading
 	if l.patience == nil {
@@ -52,7 +39,6 @@ func (d *Dispatcher) endPatience() {
 	}
 	l.patience.Stop()
 	l.patience = nil
-	d.SetGate(GateFresh, false)
 	l.held.walkAnew()
 }
 

@@ -47,7 +47,7 @@ func (d *Dispatcher) HoldKeys(db int, keys [][]byte) {
 	for _, k := range keys {
 		m.keys[movingKey{db, string(k)}]++
 	}
-	d.SetGate(GateMoving, true)
+	d.setGate(GateMoving, true)
 }
 
 // LetKeysGo ends HoldKeys, and the calls that waited walk anew. Any goroutine.
@@ -62,7 +62,7 @@ func (d *Dispatcher) LetKeysGo(db int, keys [][]byte) {
 		}
 	}
 	if len(m.keys) == 0 {
-		d.SetGate(GateMoving, false)
+		d.setGate(GateMoving, false)
 	}
 	m.held.walkAnew()
 }
@@ -132,7 +132,7 @@ func (u *Units) Run(nowMs int64, db int, slots *slot.Set, f func(*command.Ctx)) 
 	w, d := u.w, u.w.d
 	w.nowMs = nowMs
 	w.txn.BeginSet(d.store, nowMs, slots)
-	if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || store.View(d.view.Load()) != store.ViewPrimary {
+	if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.view() != store.ViewPrimary {
 		w.txn.End()
 		return false
 	}

@@ -9,9 +9,9 @@ import (
 // when they go. It will never say so of the keys that clients gave an expiry time here, so
 // these are remembered, in their stripe's lot, and removed by housekeeping.
 
-// TrackOwnExpiry switches the memory of such keys on or off. Any goroutine, also one that holds
+// trackOwnExpiry switches the memory of such keys on or off. Any goroutine, also one that holds
 // stripes: a Txn that is under way may miss what it does itself.
-func (d *Dispatcher) TrackOwnExpiry(on bool) {
+func (d *Dispatcher) trackOwnExpiry(on bool) {
 	if d.ownExpiry.Swap(on) != on {
 		n := -1
 		if on {

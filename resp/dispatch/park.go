@@ -318,7 +318,7 @@ const (
 	HoldHandover  Holder = 1 << iota // the shard is being handed over to a replica
 	HoldShutdown                     // the node is about to end
 	HoldFailover                     // FAILOVER waits for a replica to have everything
-	holdPromotion                    // see SetPromoting
+	holdPromotion                    // follows GatePromoting
 )
 
 // Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,
@@ -338,7 +338,7 @@ func (d *Dispatcher) Pause(mode PauseMode, ms int64) {
 		p.timer.Stop()
 	}
 	p.timer = time.AfterFunc(time.Until(p.until), d.unpauseDue)
-	d.SetGate(GatePause, true)
+	d.setGate(GatePause, true)
 	d.mu.Unlock()
 }
 
@@ -389,23 +389,6 @@ func (d *Dispatcher) AwaitUnpaused(done <-chan struct{}) {
 	}
 }
 
-// HoldWrites holds all writes back on behalf of who, or lets them go on as far as nobody else
-// holds them. When it has returned, with on, no write is under way.
-func (d *Dispatcher) HoldWrites(who Holder, on bool, nowMs int64) {
-	d.mu.Lock()
-	if on {
-		d.mu.pause.node |= who
-		d.SetGate(GatePause, true)
-	} else {
-		d.mu.pause.node &^= who
-		d.release()
-	}
-	d.mu.Unlock()
-	if on {
-		d.Fence(nowMs)
-	}
-}
-
 // Paused tells the mode in force and how many ms it lasts yet (for INFO).
 func (d *Dispatcher) Paused() (PauseMode, int64) {
 	d.mu.Lock()
@@ -424,13 +407,13 @@ func (d *Dispatcher) Paused() (PauseMode, int64) {
 func (d *Dispatcher) release() {
 	p := &d.mu.pause
 	if p.user == 0 && p.node == 0 {
-		d.SetGate(GatePause, false)
+		d.setGate(GatePause, false)
 	}
 	p.held.walkAnew()
 }
 
 // postpone keeps a call back while clients are paused. It reports false when the pause does
-// not concern the call. A write that was let through is waited for by HoldWrites' fence: the
+// not concern the call. A write that was let through is waited for by the holder's Fence: the
 // gate is looked at again under the stripe's lock (see execute).
 func (w *worker) postpone(c *client, flags command.Flags, argv [][]byte) bool {
 	if c.trusted {

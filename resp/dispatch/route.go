@@ -94,7 +94,7 @@ func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags 
 			}
 		}
 	}
-	if why == resp.ErrReadOnly && Gate(w.d.gates.Load()) != gates {
+	if why == resp.ErrReadOnly && (Gate(w.d.gates.Load())^gates)&roleVersionBits != 0 {
 		return false
 	}
 	if why.Code() == resp.Redirect {

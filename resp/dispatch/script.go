@@ -513,7 +513,7 @@ func (d *Dispatcher) scriptIsSlow(w *worker, c *command.Ctx) *slowScript {
 	s.wrote.Store(w.script.dirty)
 	d.mu.Lock()
 	d.mu.slow = append(d.mu.slow, s)
-	d.SetGate(GateBusy, true)
+	d.setGate(GateBusy, true)
 	d.mu.Unlock()
 	if d.scriptSlow != nil {
 		d.scriptSlow(s.name, (d.clock()-s.start)/1e6)
@@ -530,7 +530,7 @@ func (d *Dispatcher) scriptEnded(s *slowScript) {
 			break
 		}
 	}
-	d.SetGate(GateBusy, len(d.mu.slow) > 0)
+	d.setGate(GateBusy, len(d.mu.slow) > 0)
 }
 
 // KillScript implements command.Scripts.

@@ -38,7 +38,7 @@ func (s *Sweeper) sweep(db int, sl slot.Slot, nowMs int64, foreign func() bool) 
 		w.txn.Begin(d.store, nowMs, sl)
 		w.txn.SelectDB(db)
 		w.txn.SetView(store.ViewStream)
-		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || store.View(d.view.Load()) != store.ViewPrimary || !foreign() {
+		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.view() != store.ViewPrimary || !foreign() {
 			w.txn.End()
 			return deleted
 		}

@@ -1,0 +1,115 @@
+package dispatch
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
+)
+
+// Admission is the part of the gates that depends on the node's role and health. The zero value is a healthy primary.
+type Admission struct {
+	Loading, LoadingAside bool // GateLoading and GateAside
+	// LoadPatience is how long commands wait after the start of a load before they are refused.
+	LoadPatience time.Duration
+	// Replica hides expired keys instead of deleting them. Unless ReadOnly is set, keys whose expiry
+	// time a client of this node has set are still deleted.
+	Replica     bool
+	ReadOnly    bool       // GateReadOnly
+	Promoting   bool       // GatePromoting
+	Stale       bool       // GateStale
+	FewReplicas bool       // GateReplicas
+	Misconf     resp.Error // closes GateDisk unless empty
+	Redirect    string     // the primary's address; closes GateRedirect unless empty
+	Holds       Holder     // writes wait; call Fence to wait for those that are running
+	// RoleVersion must change when a READONLY refusal becomes void. A request that was refused under
+	// another version is admitted again after routing.
+	RoleVersion uint8
+}
+
+// The gate word also carries the clients' store.View and Admission.RoleVersion, so that they change with the gates.
+const (
+	viewShift             = 22
+	roleVersionShift      = 24
+	viewBits         Gate = 3 << viewShift
+	roleVersionBits  Gate = 0xff << roleVersionShift
+
+	loadGates      = GateLoading | GateAside
+	admissionGates = loadGates | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | viewBits | roleVersionBits
+)
+
+// SetAdmission replaces the admission state in one atomic step. It does not wait for running commands, so the caller
+// may hold stripes. Calls must not overlap.
+func (d *Dispatcher) SetAdmission(a Admission) {
+	closed := Gate(a.RoleVersion) << roleVersionShift
+	for _, g := range [...]struct {
+		gate Gate
+		on   bool
+	}{
+		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << viewShift, a.Replica},
+		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
+		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""},
+	} {
+		if g.on {
+			closed |= g.gate
+		}
+	}
+	// A text is stored before its gate closes and is never cleared, because a request may have read the gate earlier.
+	if a.Misconf != "" {
+		d.misconf.Store(new(a.Misconf))
+	}
+	if a.Redirect != "" {
+		d.elsewhere.Store(new(resp.ErrRedirect(a.Redirect)))
+	}
+	d.trackOwnExpiry(a.Replica && !a.ReadOnly)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.swapGatesLocked(admissionGates, closed, a.Holds, a.LoadPatience)
+}
+
+// SetProtectedMode applies protected-mode.
+func (d *Dispatcher) SetProtectedMode(on bool) { d.setGate(GateProtected, on) }
+
+// swapGatesLocked gives the gates in mask the values in closed and replaces the holds, in one atomic step. It then
+// retries the commands that waited for the old state. REQUIRES: d.mu.
+func (d *Dispatcher) swapGatesLocked(mask, closed Gate, holds Holder, patience time.Duration) {
+	old, p := Gate(d.gates.Load()), &d.mu.pause
+	next := old&^mask | closed
+	if holds &^= holdPromotion; next&GatePromoting != 0 {
+		holds |= holdPromotion
+	}
+	released := p.node&^holds != 0
+	p.node = holds
+	if mask |= GatePause; p.user != 0 || holds != 0 {
+		closed |= GatePause
+	}
+	loadChanged, loadBegan := (old^next)&loadGates != 0, next&^old&loadGates != 0
+	if loadChanged {
+		mask |= GateFresh
+	}
+	if loadBegan {
+		closed |= GateFresh
+	}
+	for !d.gates.CompareAndSwap(uint32(old), uint32(old&^mask|closed)) {
+		old = Gate(d.gates.Load()) // the gates outside mask change without d.mu
+	}
+	if loadChanged {
+		d.endPatience()
+	}
+	if loadBegan {
+		d.beginPatience(patience)
+	}
+	if released {
+		p.held.walkAnew()
+	}
+}
+
+// view is how ordinary clients see expired keys.
+func (d *Dispatcher) view() store.View {
+	return store.View(Gate(d.gates.Load()) & viewBits >> viewShift)
+}
+
+// dependsOnRole reports whether a refusal may no longer apply when the current pause ends.
+func dependsOnRole(refusal resp.Error, gates Gate) bool {
+	return refusal.Code() == resp.Redirect || gates&GatePromoting != 0 && refusal == resp.ErrReadOnly
+}

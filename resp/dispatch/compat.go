@@ -1,0 +1,90 @@
+package dispatch
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store"
+)
+
+// The setters of releases 0.1.0 and 0.2.0. Each changes one part of the admission state, which the next SetAdmission overwrites.
+
+// SetGate closes (on) or opens a gate.
+//
+// Deprecated: Use SetAdmission or SetProtectedMode.
+func (d *Dispatcher) SetGate(g Gate, on bool) {
+	d.setGate(g, on)
+	if g&(GateReadOnly|GatePromoting) != 0 {
+		d.gates.Add(1 << roleVersionShift)
+	}
+}
+
+// SetMisconf closes GateDisk with the text that clients get, or opens it with "".
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) SetMisconf(text resp.Error) {
+	d.misconf.Store(&text)
+	d.setGate(GateDisk, text != "")
+}
+
+// SetRedirect closes GateRedirect with the primary's address, or opens it with "".
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) SetRedirect(addr string) {
+	d.elsewhere.Store(new(resp.ErrRedirect(addr)))
+	d.setGate(GateRedirect, addr != "")
+}
+
+// SetView says whether clients see the keyspace as a primary's or a replica's.
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) SetView(v store.View) { d.swapGate(viewBits, Gate(v)<<viewShift&viewBits, 0) }
+
+// SetLoading closes (on) or opens GateLoading or GateAside. Commands wait for patience before they are refused.
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) SetLoading(g Gate, on bool, patience time.Duration) {
+	d.swapGate(g, gateIf(g, on), patience)
+}
+
+// SetPromoting makes writes wait while the router already sends them here but the node is still a replica.
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) SetPromoting(on bool) {
+	d.swapGate(GatePromoting, gateIf(GatePromoting, on), 0)
+	d.gates.Add(1 << roleVersionShift)
+}
+
+// HoldWrites adds or removes one reason to hold writes. With on, it returns when no write is running.
+//
+// Deprecated: Use SetAdmission and Fence.
+func (d *Dispatcher) HoldWrites(who Holder, on bool, nowMs int64) {
+	d.mu.Lock()
+	holds := d.mu.pause.node &^ who
+	if on {
+		holds |= who
+	}
+	d.swapGatesLocked(0, 0, holds, 0)
+	d.mu.Unlock()
+	if on {
+		d.Fence(nowMs)
+	}
+}
+
+func (d *Dispatcher) swapGate(mask, closed Gate, patience time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.swapGatesLocked(mask, closed, d.mu.pause.node, patience)
+}
+
+func gateIf(g Gate, on bool) Gate {
+	if on {
+		return g
+	}
+	return 0
+}
+
+// TrackOwnExpiry makes a writable replica delete the keys whose expiry time its own clients have set.
+//
+// Deprecated: Use SetAdmission.
+func (d *Dispatcher) TrackOwnExpiry(on bool) { d.trackOwnExpiry(on) }
