@@ -16,13 +16,6 @@ type shutdown struct {
 	stopping bool
 }
 
-// Departure is a cluster node's position in its shard at a clean shutdown.
-type Departure struct {
-	Led       uint64 `json:"led"`       // the epoch in which the node led when the shutdown began; 0 on a replica
-	Unchanged uint64 `json:"unchanged"` // core.Local.Unchanged
-	Offset    int64  `json:"offset"`    // the final replication offset, including the PINGs that an AOF omits
-}
-
 func (in Leave) apply(c *Controller, e *Effects) {
 	if !c.cfg.Cluster || c.startup != started {
 		return
