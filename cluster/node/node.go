@@ -376,7 +376,7 @@ func (n *Node) Start() error {
 	n.repl.Start()
 	n.goes(n.runRoles)
 	n.goes(func() { n.runCron(beat, claimed) })
-	n.watchdog.set(v)
+	n.watchdog.set(watchdogPeriod(v))
 	n.started.Store(true)
 	if n.agent != nil {
 		n.goes(n.heart.run)
@@ -506,7 +506,7 @@ func (n *Node) refreshGates() {
 	n.countCopies()
 	n.disp.SetGate(dispatch.GateStale, n.repl.Stale())
 	var misconf resp.Error
-	if v.StopWritesOnBgsaveError && len(v.Save) > 0 && n.saver.Failed() {
+	if stopsWritesOnSaveError(v) && n.saver.Failed() {
 		misconf = resp.ErrMisconfRDB
 	} else if err := n.aofError(); err != nil {
 		misconf = resp.ErrMisconfAOF(config.Strerror(err).Error())

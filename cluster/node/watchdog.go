@@ -19,20 +19,27 @@ type watchdog struct {
 }
 
 // set puts a period in force, 0 for none. Like in Redis it is at least two turns of the periodic work.
-func (w *watchdog) set(v *Values) {
+func (w *watchdog) set(period time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stop != nil {
 		close(w.stop)
 		w.stop = nil
 	}
-	if v.WatchdogPeriod == 0 {
+	if period == 0 {
 		return
 	}
-	period := time.Duration(max(v.WatchdogPeriod, 2*1000/v.Hz)) * time.Millisecond
 	stop := make(chan struct{})
 	w.stop = stop
 	w.n.goes(func() { w.run(period, stop) })
+}
+
+// watchdogPeriod is watchdog-period, raised to two ticks of hz. 0 disables the watchdog.
+func watchdogPeriod(v *Values) time.Duration {
+	if v.WatchdogPeriod == 0 {
+		return 0
+	}
+	return time.Duration(max(v.WatchdogPeriod, 2*1000/v.Hz)) * time.Millisecond
 }
 
 // run watches until stop is closed or the node ends.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/stat"
@@ -29,15 +30,9 @@ func (n *Node) registerWorkload() {
 	}
 	n.stats.Section("stats", "Stats", stat.Default).OnReset(n.workload.ResetSlots)
 	n.workload.EnableSlots(n.cfg.Now().ClusterSlotStatsEnabled)
-	n.cfg.OnChange(func(_, v *Values) error {
-		n.workload.EnableSlots(v.ClusterSlotStatsEnabled)
-		return nil
-	}, "cluster-slot-stats-enabled")
-	n.cfg.OnChange(func(_, v *Values) error {
-		n.largeRequests.SetSlower(v.CommandlogRequestLargerThan)
-		n.largeRequests.SetMaxLen(v.CommandlogLargeRequestMaxLen)
-		n.largeReplies.SetSlower(v.CommandlogReplyLargerThan)
-		n.largeReplies.SetMaxLen(v.CommandlogLargeReplyMaxLen)
-		return nil
-	}, "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len")
+	config.Watch(n.cfg, func(v *Values) config.SlotStats { return v.ClusterSlotStatsEnabled }, n.workload.EnableSlots)
+	config.Watch(n.cfg, func(v *Values) int64 { return v.CommandlogRequestLargerThan }, n.largeRequests.SetSlower)
+	config.Watch(n.cfg, func(v *Values) int64 { return v.CommandlogLargeRequestMaxLen }, n.largeRequests.SetMaxLen)
+	config.Watch(n.cfg, func(v *Values) int64 { return v.CommandlogReplyLargerThan }, n.largeReplies.SetSlower)
+	config.Watch(n.cfg, func(v *Values) int64 { return v.CommandlogLargeReplyMaxLen }, n.largeReplies.SetMaxLen)
 }

@@ -241,7 +241,7 @@ func (l *link) attempt() error {
 	acks.Add(1)
 	go func() {
 		defer acks.Done()
-		l.runAcks(ended)
+		l.runAcks(o, ended)
 	}()
 	defer func() {
 		close(ended)
@@ -476,8 +476,8 @@ func (l *link) askAck() {
 }
 
 // runAcks tells the primary once a second, and when asked, how far we are; while a full sync
-// is taken in, a newline says that we live.
-func (l *link) runAcks(ended <-chan struct{}) {
+// is taken in, a newline says that we live. announced are the options of this connection's handshake.
+func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
 	t := time.NewTicker(ackPeriod)
 	defer t.Stop()
 	var buf []byte
@@ -493,7 +493,8 @@ func (l *link) runAcks(ended <-chan struct{}) {
 		var err error
 		switch linkState(l.state.Load()) {
 		case linkConnected:
-			if !asked && l.e.awaitsRepair() && l.repairDue() {
+			// A primary learns the replica's address only in a handshake. A full sync is allowed to finish first.
+			if !asked && (l.e.awaitsRepair() && l.repairDue() || !l.e.opts.Load().sameAddress(announced)) {
 				l.hangUp()
 				return
 			}

@@ -138,3 +138,8 @@ func (o *Options) announcedPort() int {
 	}
 	return o.ListenPort
 }
+
+// sameAddress reports whether both announce the same replica address to the primary.
+func (o *Options) sameAddress(other *Options) bool {
+	return o.announcedPort() == other.announcedPort() && o.AnnounceIP == other.AnnounceIP
+}

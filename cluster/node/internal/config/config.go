@@ -1,9 +1,8 @@
 // Package config parses, validates and rewrites a node's configuration. The table in table.go defines
-// every directive. The package does not apply settings: the node registers hooks with Config.OnChange.
+// every directive. The package does not apply settings: the node registers its components with Watch.
 package config
 
 import (
-	"fmt"
 	"path/filepath"
 	"sort"
 	"strings"
@@ -56,11 +55,6 @@ type Config struct {
 
 	mu    sync.Mutex // one change or rewrite at a time
 	hooks []*hook    // immutable once the node serves
-}
-
-type hook struct {
-	names []string // primary names
-	run   func(old, now *Values) error
 }
 
 // Mode returns "standalone", "cluster" or "sentinel".
@@ -118,21 +112,6 @@ func (c *Config) Now() *Values { return c.now.Load() }
 
 // File is the absolute path of the configuration file, "" without one.
 func (c *Config) File() string { return c.file }
-
-// OnChange registers a hook that runs after CONFIG SET has changed any of the named directives. The new
-// values are already published. If the hook fails, the whole CONFIG SET is rolled back: the hooks that ran
-// are called again with their arguments swapped, and the client receives the error.
-func (c *Config) OnChange(run func(old, now *Values) error, names ...string) {
-	h := &hook{run: run}
-	for _, name := range names {
-		d := c.byName[name]
-		if d == nil {
-			panic("config: no directive " + name)
-		}
-		h.names = append(h.names, d.name)
-	}
-	c.hooks = append(c.hooks, h)
-}
 
 // Change updates values without running hooks. It records run-time state, such as the effect of REPLICAOF,
 // for CONFIG GET and CONFIG REWRITE.
@@ -206,24 +185,21 @@ func (c *Config) Set(params []admin.Param, loading, local bool) resp.Error {
 		}
 		chosen[i] = d
 	}
-	now := *old
-	changed := map[string]bool{}
+	assignments := make([]assignment, len(chosen))
+	before := old
 	for i, d := range chosen {
 		words := []string{params[i].Value}
 		if d.flags&multi != 0 {
 			words = splitValue(params[i].Value)
 		}
-		if err := d.set(&now, words, setting{cwd: old.Dir}); err != nil {
+		after := *before
+		if err := d.set(&after, words, setting{cwd: old.Dir}); err != nil {
 			return resp.ErrConfigSet(strings.ToLower(params[i].Name), err.Error())
 		}
-		if d.flags&volatile != 0 || d.get(old) != d.get(&now) {
-			changed[d.name] = true
-		}
+		after.Hz = min(max(after.Hz, 1), 500)
+		assignments[i], before = assignment{d, before, &after}, &after
 	}
-	now.Hz = min(max(now.Hz, 1), 500)
-	c.now.Store(&now)
-	if name, err := c.runHooks(old, &now, changed); err != nil {
-		c.now.Store(old)
+	if name, err := c.publishLocked(assignments); err != nil {
 		return resp.ErrConfigSet(name, err.Error())
 	}
 	return ""
@@ -239,34 +215,6 @@ func splitValue(value string) []string {
 
 func permitted(p Permission, local bool) bool {
 	return p == admin.PermitYes || p == admin.PermitLocal && local
-}
-
-// runHooks runs the hooks of the changed directives. On failure it rolls them back and returns the name of
-// the offending directive.
-func (c *Config) runHooks(old, now *Values, changed map[string]bool) (string, error) {
-	var ran []*hook
-	for _, h := range c.hooks {
-		about := ""
-		for _, name := range h.names {
-			if changed[name] {
-				about = name
-				break
-			}
-		}
-		if about == "" {
-			continue
-		}
-		ran = append(ran, h)
-		if err := h.run(old, now); err != nil {
-			for _, back := range ran {
-				if undo := back.run(now, old); undo != nil {
-					err = fmt.Errorf("%w; the old value could not be restored: %w", err, undo)
-				}
-			}
-			return about, err
-		}
-	}
-	return "", nil
 }
 
 // Describe lists the documented directives in table order.

@@ -6,28 +6,28 @@ import "strings"
 // changes it. The problem completes a sentence that begins with the name. Call it before the node starts.
 func WarnIgnored(c *Config, warn func(name, problem string)) {
 	// find returns "" if there is nothing to warn about.
-	watch := func(name string, find func(*Values) string) {
+	watch := func(d *directive, find func(*Values) string) {
 		check := func(v *Values) {
 			if problem := find(v); problem != "" {
-				warn(name, problem)
+				warn(d.name, problem)
 			}
 		}
 		check(c.Now())
-		c.OnChange(func(_, v *Values) error { check(v); return nil }, name)
+		Watch(c, d.get, func(string) { check(c.Now()) })
 	}
 	defaults := newConfig("").Now()
 	for _, d := range c.table {
 		if d.flags&ignored == 0 {
 			continue
 		}
-		watch(d.name, func(v *Values) string {
+		watch(d, func(v *Values) string {
 			if sameValue(d.get(v), d.get(defaults)) {
 				return ""
 			}
 			return "is set but has no effect. " + d.doc
 		})
 	}
-	watch("replica-ignore-maxmemory", func(v *Values) string {
+	watch(c.byName["replica-ignore-maxmemory"], func(v *Values) string {
 		if !v.ReplicaIgnoreMaxMemory && v.ClusterConsistency == ConsistencyStrict {
 			return "is set but has no effect. In strict mode a replica must keep every acknowledged write."
 		}

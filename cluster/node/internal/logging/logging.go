@@ -163,10 +163,19 @@ func (l *Log) IsTerminal() bool {
 // SetLevel changes the directive loglevel.
 func (l *Log) SetLevel(name string) { l.level.SetLevel(logLevel(name)) }
 
-// SetFormat applies log-format and log-timestamp-format.
-func (l *Log) SetFormat(v *config.Values) {
-	l.layout.format.Store(uint32(v.LogFormat))
-	l.layout.timestamps.Store(uint32(v.LogTimestampFormat))
+// Format is the layout of log lines.
+type Format struct {
+	Lines      config.LogFormat
+	Timestamps config.LogTimestampFormat
+}
+
+// FormatOf selects log-format and log-timestamp-format from v.
+func FormatOf(v *config.Values) Format { return Format{v.LogFormat, v.LogTimestampFormat} }
+
+// SetFormat changes the layout of the lines that follow.
+func (l *Log) SetFormat(f Format) {
+	l.layout.format.Store(uint32(f.Lines))
+	l.layout.timestamps.Store(uint32(f.Timestamps))
 }
 
 // SetReplica changes the role letter.
@@ -244,7 +253,7 @@ func levelName(v zapcore.Level) string {
 // destination does not block callers; see Flush.
 func Open(v *config.Values, stdout io.Writer) (*Log, error) {
 	l := New(stdout, v.LogFile, v.LogLevel.String(), false)
-	l.SetFormat(v)
+	l.SetFormat(FormatOf(v))
 	l.enqueue(l.core)
 	if v.SyslogEnabled {
 		l.AlsoTo(l.enqueue(newSyslog(v, l.level, "", "")))

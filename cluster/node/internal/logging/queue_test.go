@@ -105,7 +105,7 @@ func TestFormats(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		log := New(&out, "", "notice", false)
-		log.SetFormat(&config.Values{LogFormat: c.format, LogTimestampFormat: c.timestamps})
+		log.SetFormat(Format{c.format, c.timestamps})
 		log.SetReplica(true)
 		log.Detail("below the level")
 		log.Warn("Port {port}: {error}", zap.Int("port", 7), zap.Error(errors.New("\"{port}\"\nx")), zap.Skip())

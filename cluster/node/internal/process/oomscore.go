@@ -19,11 +19,24 @@ type OOMScore struct {
 
 const oomScoreFile = "/proc/self/oom_score_adj"
 
+// OOMPolicy is oom-score-adj with its values.
+type OOMPolicy struct {
+	mode   config.OOMScoreAdj
+	scores [3]int
+}
+
+// OOMPolicyOf selects the policy from v.
+func OOMPolicyOf(v *config.Values) OOMPolicy { return OOMPolicy{v.OOMScoreAdj, v.OOMScoreAdjValues} }
+
 // Apply sets the score for the given role, or restores the original if oom-score-adj is off.
 func (o *OOMScore) Apply(v *config.Values, replica bool) error {
+	return o.apply(OOMPolicyOf(v), replica)
+}
+
+func (o *OOMScore) apply(p OOMPolicy, replica bool) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if v.OOMScoreAdj == config.OOMScoreNo {
+	if p.mode == config.OOMScoreNo {
 		if !o.changed {
 			return nil
 		}
@@ -40,11 +53,11 @@ func (o *OOMScore) Apply(v *config.Values, replica bool) error {
 		}
 		o.changed = true
 	}
-	score := v.OOMScoreAdjValues[0]
+	score := p.scores[0]
 	if replica {
-		score = v.OOMScoreAdjValues[1]
+		score = p.scores[1]
 	}
-	if v.OOMScoreAdj == config.OOMScoreRelative {
+	if p.mode == config.OOMScoreRelative {
 		score += o.base
 	}
 	return writeOOMScore(min(max(score, -1000), 1000))

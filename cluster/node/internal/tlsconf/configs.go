@@ -20,23 +20,13 @@ type configs struct {
 	dial     *tls.Config // of connections to other nodes
 	warnings []string
 
-	values   *config.Values // what they were built from
+	settings *Settings // what they were built from
 	material material
 }
 
-// enabled reports whether any connection is to use TLS.
-func enabled(v *config.Values) bool {
-	return v.TLSPort != 0 || v.TLSReplication || v.TLSCluster || BusEnabled(v)
-}
-
-// BusEnabled reports whether the cluster bus uses TLS.
-func BusEnabled(v *config.Values) bool {
-	return v.ClusterEnabled && (v.TLSCluster || v.ClusterBusAuth == config.BusAuthTLS)
-}
-
 // newConfigs reads the files that v names. It returns nil if TLS is disabled.
-func newConfigs(v *config.Values) (*configs, error) {
-	if !enabled(v) {
+func newConfigs(v *Settings) (*configs, error) {
+	if !v.enabled {
 		return nil, nil
 	}
 	m, err := readMaterial(v)
@@ -46,36 +36,36 @@ func newConfigs(v *config.Values) (*configs, error) {
 	return buildConfigs(v, m)
 }
 
-func buildConfigs(v *config.Values, m material) (*configs, error) {
+func buildConfigs(v *Settings, m material) (*configs, error) {
 	now, trusted := time.Now(), m.trusted(v)
 	own, outward := completeChain(m.own, m.cas.Certs, now), completeChain(m.outward, m.cas.Certs, now)
-	if trusted == nil && (v.TLSReplication || BusEnabled(v) || v.TLSAuthClients != config.TLSAuthNo) {
+	if trusted == nil && (v.peersUseCA || v.authClients != config.TLSAuthNo) {
 		return nil, errors.New("tls-ca-cert-file or tls-ca-cert-dir is required when tls-auth-clients, tls-replication or tls-cluster is enabled")
 	}
-	base := &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted, SessionTicketsDisabled: !v.TLSSessionCaching,
+	base := &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted, SessionTicketsDisabled: !v.sessionCaching,
 		DynamicRecordSizingDisabled: true} // replies leave in one piece
-	versions, err := parseVersions(v.TLSProtocols)
+	versions, err := parseVersions(v.protocols)
 	if err != nil {
 		return nil, err
 	}
 	warnings := m.warnings(v)
-	if v.TLSCiphers != "" {
+	if v.ciphers != "" {
 		var skipped []string
-		base.CipherSuites, skipped = parseCiphers(v.TLSCiphers)
+		base.CipherSuites, skipped = parseCiphers(v.ciphers)
 		if len(base.CipherSuites) == 0 && slices.Min(versions) < tls.VersionTLS13 {
-			return nil, fmt.Errorf("tls-ciphers %q selects no supported cipher suite", v.TLSCiphers)
+			return nil, fmt.Errorf("tls-ciphers %q selects no supported cipher suite", v.ciphers)
 		}
 		if len(skipped) > 0 {
 			warnings = append(warnings, "tls-ciphers: skipping unsupported terms: "+strings.Join(skipped, ", "))
 		}
 	}
-	if v.TLSAuthClientsUser != config.CertUserOff && v.TLSAuthClients == config.TLSAuthNo {
+	if v.userField != config.CertUserOff && v.authClients == config.TLSAuthNo {
 		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
 	}
-	s := &configs{values: v, material: m, warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
+	s := &configs{settings: v, material: m, warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
 	s.clients.ClientAuth = [...]tls.ClientAuthType{
 		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
-	}[v.TLSAuthClients]
+	}[v.authClients]
 	s.bus.ClientAuth = tls.RequireAndVerifyClientCert
 	s.dial.Certificates = []tls.Certificate{outward}
 	client.Trust(s.dial, trusted)

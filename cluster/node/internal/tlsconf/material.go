@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -22,23 +21,16 @@ type material struct {
 	caDirChanged time.Time // the modification time of tls-ca-cert-dir before it was read
 }
 
-func pathOf(v *config.Values, name string) string {
-	if name == "" {
-		return ""
-	}
-	return v.Path(name)
-}
-
-func readMaterial(v *config.Values) (m material, err error) {
-	if v.TLSCertFile == "" || v.TLSKeyFile == "" {
+func readMaterial(v *Settings) (m material, err error) {
+	if v.certFile == "" || v.keyFile == "" {
 		return m, errors.New("TLS needs tls-cert-file and tls-key-file")
 	}
-	if m.own, err = loadKeyPair(pathOf(v, v.TLSCertFile), pathOf(v, v.TLSKeyFile), v.TLSKeyFilePass); err != nil {
+	if m.own, err = loadKeyPair(v.certFile, v.keyFile, v.keyPass); err != nil {
 		return m, err
 	}
 	m.outward = m.own
-	if v.TLSClientCertFile != "" || v.TLSClientKeyFile != "" {
-		if m.outward, err = loadKeyPair(pathOf(v, v.TLSClientCertFile), pathOf(v, v.TLSClientKeyFile), v.TLSClientKeyFilePass); err != nil {
+	if v.clientCertFile != "" || v.clientKeyFile != "" {
+		if m.outward, err = loadKeyPair(v.clientCertFile, v.clientKeyFile, v.clientKeyPass); err != nil {
 			return m, err
 		}
 	}
@@ -46,18 +38,18 @@ func readMaterial(v *config.Values) (m material, err error) {
 }
 
 // withCurrentCAs reads the authorities again.
-func (m material) withCurrentCAs(v *config.Values) (_ material, err error) {
+func (m material) withCurrentCAs(v *Settings) (_ material, err error) {
 	m.caDirChanged = caDirChanged(v)
-	if m.cas, err = client.ReadCAs(pathOf(v, v.TLSCACertFile), pathOf(v, v.TLSCACertDir)); err != nil {
+	if m.cas, err = client.ReadCAs(v.caFile, v.caDir); err != nil {
 		return m, fmt.Errorf("authorities: %w", err)
 	}
 	return m, nil
 }
 
 // caDirChanged is zero if there is no CA directory.
-func caDirChanged(v *config.Values) time.Time {
-	if v.TLSCACertDir != "" {
-		if info, err := os.Stat(v.Path(v.TLSCACertDir)); err == nil {
+func caDirChanged(v *Settings) time.Time {
+	if v.caDir != "" {
+		if info, err := os.Stat(v.caDir); err == nil {
 			return info.ModTime()
 		}
 	}
@@ -65,16 +57,16 @@ func caDirChanged(v *config.Values) time.Time {
 }
 
 // trusted returns nil if v names no authorities.
-func (m material) trusted(v *config.Values) *x509.CertPool {
-	if v.TLSCACertFile == "" && v.TLSCACertDir == "" {
+func (m material) trusted(v *Settings) *x509.CertPool {
+	if v.caFile == "" && v.caDir == "" {
 		return nil
 	}
 	return m.cas.Pool()
 }
 
-func (m material) warnings(v *config.Values) (warnings []string) {
+func (m material) warnings(v *Settings) (warnings []string) {
 	switch {
-	case v.TLSCACertDir != "" && len(m.cas.Certs) == 0:
+	case v.caDir != "" && len(m.cas.Certs) == 0:
 		warnings = append(warnings, "tls-ca-cert-dir has no certificate, so no peer is trusted")
 	case m.cas.Unhashed:
 		warnings = append(warnings, "tls-ca-cert-dir has no hash links, so all its .pem, .crt and .cer files are trusted. Run openssl rehash on it.")

@@ -31,7 +31,9 @@ type Provider struct {
 func New(log *logging.Log) *Provider { return &Provider{log: log, stopReload: func() {}} }
 
 // Load applies v to future connections. If it fails, the previous settings stay in effect.
-func (p *Provider) Load(v *config.Values) error {
+func (p *Provider) Load(v *config.Values) error { return p.load(SettingsOf(v).resolve(v.Path)) }
+
+func (p *Provider) load(v *Settings) error {
 	s, err := newConfigs(v)
 	if err != nil {
 		return err
@@ -44,7 +46,7 @@ func (p *Provider) Load(v *config.Values) error {
 		return nil
 	}
 	p.warn(s)
-	if v.TLSAutoReloadInterval > 0 {
+	if v.reloadSeconds > 0 {
 		var ctx context.Context
 		ctx, p.stopReload = context.WithCancel(context.Background())
 		go p.runReload(ctx, v)
@@ -59,12 +61,12 @@ func (p *Provider) Close() {
 	p.stopReload()
 }
 
-func (p *Provider) runReload(ctx context.Context, v *config.Values) {
+func (p *Provider) runReload(ctx context.Context, v *Settings) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(time.Duration(v.TLSAutoReloadInterval) * time.Second):
+		case <-time.After(time.Duration(v.reloadSeconds) * time.Second):
 		}
 		s, err := newConfigs(v)
 		p.mu.Lock()
@@ -83,7 +85,7 @@ func (p *Provider) runReload(ctx context.Context, v *config.Values) {
 // forHandshake returns the current settings, or nil. It reads the authorities again if tls-ca-cert-dir has changed, because OpenSSL
 // consults that directory in each handshake.
 func (p *Provider) forHandshake() *configs {
-	current := func(s *configs) bool { return s == nil || caDirChanged(s.values).Equal(s.material.caDirChanged) }
+	current := func(s *configs) bool { return s == nil || caDirChanged(s.settings).Equal(s.material.caDirChanged) }
 	if s := p.current.Load(); current(s) {
 		return s
 	}
@@ -93,15 +95,15 @@ func (p *Provider) forHandshake() *configs {
 	if current(old) {
 		return old
 	}
-	m, err := old.material.withCurrentCAs(old.values)
+	m, err := old.material.withCurrentCAs(old.settings)
 	if err != nil {
 		p.log.Warn("TLS reload failed, keeping the previous authorities: {error}", zap.Error(err))
 		m.cas = old.material.cas
 	} else if m.cas.Unhashed && !old.material.cas.Unhashed { // the operator has removed the last link
 		m.cas = client.CAs{}
 	}
-	s, err := buildConfigs(old.values, m)
-	if err != nil { // these values were accepted before
+	s, err := buildConfigs(old.settings, m)
+	if err != nil { // these settings were accepted before
 		return old
 	}
 	if !slices.Equal(s.warnings, old.warnings) {
