@@ -82,6 +82,8 @@ type Options struct {
 	Rerouted func(old, now *topology.View)
 	// Rerouting, if not nil, gets a View before any request is routed by it.
 	Rerouting func(*topology.View)
+	// Publishing, if not nil, gets every View, including those that change no route.
+	Publishing func(*topology.View)
 	// Tombstones, if not nil, lists the deleted keys of a slot that a migration target may still hold. Command handlers call it.
 	Tombstones func(*store.Txn, slot.Slot) [][]byte
 	// Conflict, if not nil, returns why clients may not reassign or open these slots now, or "". Command handlers call it.
@@ -610,6 +612,9 @@ func (a *Agent) identify() {
 
 // publish replaces the View, and the routes when what they depend on has changed.
 func (a *Agent) publish(v *topology.View) {
+	if a.opt.Publishing != nil {
+		a.opt.Publishing(v)
+	}
 	old := a.routes.Load() // only the loop changes what it was made of
 	if old != nil && old.same(v, a.endpoint) {
 		a.view.Store(v)

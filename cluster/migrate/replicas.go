@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -31,11 +32,7 @@ func ReplicasOf(v *topology.View, primary bus.NodeID) (r Replicas) {
 	return r
 }
 
-// Needed returns how many acknowledgements show that a write will survive a failover. A healthy, electable member counts even
-// while its link is down. Acknowledgements are anonymous, so other online replicas count too: they must not stand in for a member.
+// Needed returns how many acknowledgements show that a write will survive a failover.
 func (r Replicas) Needed() int {
-	if r.Healthy == 0 {
-		return 0
-	}
-	return max(min(r.Healthy, r.Electable), r.Online-r.Failed)
+	return commit.Quorum{Healthy: r.Healthy, Failed: r.Failed, Electable: r.Electable}.Needed(r.Online)
 }

@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -43,14 +41,15 @@ var fsyncPolicies = map[AppendFsync]persist.FsyncPolicy{
 	FsyncAlways: persist.FsyncAlways, FsyncEverySecond: persist.FsyncEverySec, FsyncNo: persist.FsyncNo,
 }
 
-// aofObserver implements persist.AOFObserver.
+// aofObserver implements persist.AOFObserver and persist.AOFWriteObserver.
 type aofObserver struct{ n *Node }
 
 func (o aofObserver) Synced(total int64) {
-	o.n.synced.Max(total)
-	o.n.releaseReplies()
+	o.n.commits.Synced(total)
 	o.n.repl.AOFSynced()
 }
+
+func (o aofObserver) Wrote() { o.n.commits.Wrote() }
 
 func (o aofObserver) Complete(complete bool) {
 	if complete {
@@ -151,67 +150,6 @@ func (n *Node) fsyncChanged(v *Values) error {
 	return nil
 }
 
-// commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency say.
-func (n *Node) commitFollows(v *Values) {
-	n.fullDisk.mu.Lock()
-	defer n.fullDisk.mu.Unlock()
-	if !v.AppendOnly && n.strict == nil {
-		n.disp.SetCommit(nil, false)
-		return
-	}
-	n.always.Store(v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load())
-	n.disp.SetCommit(commit{n}, n.always.Load() || n.strict != nil)
-	n.releaseReplies() // nobody need wait for what happened under always
-	n.aof.Commit()     // the writer looks at the policy again
-}
-
-// releaseReplies lets replies go that wait for nothing any more.
-func (n *Node) releaseReplies() {
-	total := n.repl.Stream.End() // first: what is appended from here on may have to wait
-	if n.always.Load() {
-		total = min(total, n.synced.Load())
-	}
-	if n.strict != nil {
-		total = min(total, n.strict.reached())
-	}
-	n.srv.Release(total)
-}
-
-// commit is dispatch's: under appendfsync always a reply leaves when what it tells is on disk, in strict mode when every
-// replica that may lead next has it.
-type commit struct{ n *Node }
-
-func (c commit) Need() int64 {
-	if c.n.always.Load() || c.n.strict != nil && c.n.strict.holds.Load() && !c.n.repl.Alone() {
-		return c.n.repl.Stream.Need()
-	}
-	return math.MinInt64
-}
-
-func (c commit) Least() int64 {
-	if s := c.n.strict; s != nil && s.holds.Load() {
-		return s.least.Load()
-	}
-	return math.MinInt64
-}
-
-// RoundEnded lets one write, or sync, serve all clients of the round. A loop whose clients are too far ahead of the
-// file, in bytes or in time, waits, as it would in a write of its own.
-func (c commit) RoundEnded() (again bool) {
-	a := c.n.aof
-	if a.Lag() > 0 {
-		if c.n.always.Load() {
-			again = a.SyncNow()
-		} else {
-			a.WriteNow()
-		}
-	}
-	c.n.awaitAOF(nil, func() bool {
-		return a.Lag() > persist.MaxAOFLag || a.Overdue() && !c.n.repl.IsReplica() // whose primary has those writes
-	})
-	return again
-}
-
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
 func (n *Node) awaitApplying(done <-chan struct{}) {
@@ -224,18 +162,6 @@ func (n *Node) awaitApplying(done <-chan struct{}) {
 	}
 	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
 	n.disp.AwaitUnpaused(done)
-}
-
-// awaitAOF waits while a file that can be written is behind, or until done is closed.
-func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
-	for behind() && n.aof.Failed() == nil && !n.stopping.Load() {
-		n.aof.Commit()
-		select {
-		case <-time.After(time.Millisecond):
-		case <-done:
-			return
-		}
-	}
 }
 
 func (s saver) RewriteAOF(later bool) (bool, resp.Error) {
@@ -272,5 +198,3 @@ func (n *Node) reloadAOF() resp.Error {
 }
 
 func (d debugger) SetAOFFlushSleep(t time.Duration) { d.n.aof.SetFlushSleep(t) }
-
-var _ dispatch.Commit = commit{}

@@ -103,7 +103,7 @@ func (n *Node) agentOptions() agent.Options {
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(), LedIn: n.restore.ledIn.Load(),
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
-		Rerouting: n.beforeReroute, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
+		Publishing: n.setQuorum, Rerouting: n.beforeReroute, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
 		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.onClusterEvents,
 		Fatal: func(err error) {
 			n.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))

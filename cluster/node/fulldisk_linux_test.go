@@ -41,7 +41,7 @@ func TestStartWithoutSpaceForTheFirstAOF(t *testing.T) {
 	require.Contains(t, c.do("SET", "k", "lost"), "MISCONF")
 	require.NoError(t, os.Remove(full))
 	eventually(t, func() bool { return c.do("SET", "new", "1") == "OK" }, "writes are accepted")
-	require.True(t, s.always.Load())
+	require.True(t, s.commits.Fsync())
 	require.Equal(t, "[saved 1]", s.again("appendonly", "yes").dial().do("MGET", "k", "new"))
 }
 

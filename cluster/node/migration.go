@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
@@ -92,9 +93,7 @@ func (m *migration) writeMarks() {
 	if !m.primary || m.view == nil || m.view.Role != topology.RolePrimary || n.paused.Load() != 0 || !m.WriteMarks(m.view) {
 		return
 	}
-	if s := n.strict; s != nil { // an ASK must not leave before every possible successor has the mark
-		s.least.Store(max(s.least.Load(), commit{n}.Need()))
-	}
+	n.commits.Barrier() // an ASK must not leave before every possible successor has the mark
 	n.repl.Ship()
 }
 
@@ -159,35 +158,14 @@ func (m *migration) discardCopy(c *command.Ctx, key []byte) bool {
 	return m.n.agent != nil && m.n.agent.View().MyShardOwns(slot.Of(key)) && m.DiscardCopy(c, key)
 }
 
-// recheckEvery bounds one wait for acknowledgements; the set of required replicas may change meanwhile.
-const recheckEvery = 20 * time.Millisecond
-
 // commit implements migrate.Cluster.Commit.
 func (m *migration) commit(ctx context.Context) bool {
-	n := m.n
-	total, offset := n.repl.Stream.Need(), n.repl.Stream.Offset()
-	n.aof.Commit()
-	for ctx.Err() == nil && !n.repl.IsReplica() {
-		v := n.agent.View()
-		acks, online := n.repl.Acks(offset)
-		var replicated bool
-		if n.strict != nil {
-			replicated = n.repl.Alone() || n.strict.reached() >= total
-		} else {
-			r := migrate.ReplicasOf(v, v.Self)
-			r.Electable, r.Online = max(len(v.Rec.ISR)-1, 0), online
-			replicated = acks >= r.Needed()
-		}
-		switch {
-		case !replicated:
-			n.repl.AwaitAcks(offset, acks+1, recheckEvery)
-		case n.always.Load() && n.synced.Load() < total:
-			time.Sleep(100 * time.Microsecond)
-		default:
-			return v.Serving && agent.BootTime() < n.agent.Lease()
-		}
-	}
-	return false
+	return m.n.commitAsPrimary(ctx, commit.Committed)
+}
+
+// commitAsPrimary waits for level, and reports whether the node then still holds its lease.
+func (n *Node) commitAsPrimary(ctx context.Context, level commit.Level) bool {
+	return n.commits.Wait(ctx, level) == nil && n.agent.View().Serving && agent.BootTime() < n.agent.Lease()
 }
 
 // claimRuns is how many cron runs a replica gives a new primary to restate the unconfirmed keys. Release 0.1.0 never does, and

@@ -19,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/fanout"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
@@ -52,8 +53,7 @@ type Node struct {
 	saver     *persist.Saver
 	loader    *persist.Loader
 	aof       *persist.AOF
-	always    atomic.Bool                  // appendfsync always is in force
-	synced    stat.Level                   // what is on disk, as Stream.Need counts
+	commits   *commit.Tracker
 	strict    *strict                      // nil in async mode
 	aofNow    derived[persist.AOFSettings] // see aofSettings
 	limitsNow derived[values.Limits]       // see limits
@@ -170,6 +170,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.commits = n.repl.Commits()
 	n.buildPersistence()
 	n.cleanStart = n.hasCleanMark(v)
 	if v.ClusterEnabled {

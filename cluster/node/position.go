@@ -46,7 +46,7 @@ func (n *Node) currentFloor() int64 {
 	confirmed := n.repl.Stream.Offset()
 	lag, _ := n.repl.Lag()
 	confirmed -= lag
-	if synced, on := n.aof.Fsynced(); on && n.always.Load() {
+	if synced, on := n.aof.Fsynced(); on && n.commits.Fsync() {
 		confirmed = min(confirmed, synced)
 	}
 	return n.copy.floor.advance(written, confirmed)

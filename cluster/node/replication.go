@@ -25,7 +25,7 @@ func (n *Node) replDeps() repl.Deps {
 	}
 	return repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
-		Storage: replStorage{n}, Target: n.replTarget(), Shipped: true,
+		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
 		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: pause, Follows: n.primaryChanged,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}

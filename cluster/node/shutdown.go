@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -159,7 +160,13 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 			n.repl.TellLagging()
 		}
 	}()
-	pollUntil(ctx, limit, func() bool { return n.repl.Behind() == 0 })
+	bounded, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for n.repl.Behind() > 0 { // a PING may extend the stream during the wait
+		if n.commits.Wait(bounded, commit.CaughtUp) != nil {
+			return
+		}
+	}
 }
 
 // awaitInitialAOF waits, at most for limit, for the rewrite that follows a full sync or turns the AOF on.

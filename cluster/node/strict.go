@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -16,23 +15,10 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-// strict is cluster-consistency strict: clients are told nothing that a failover could undo. core decides who must have what they
-// are told, repl knows who has it, dispatch says what a reply tells, and the server keeps it until then. nil in async mode.
+// strict is the state of cluster-consistency strict, in which clients see nothing that a failover could undo. core
+// chooses the in-sync set, and the commit tracker holds replies until its members have acknowledged. It is nil in async mode.
 type strict struct {
-	// holds: replies wait. From the moment this node leads until its clients have been told that it does not any more.
-	holds atomic.Bool
-	least atomic.Int64 // see dispatch.Commit
-	done  atomic.Int64 // what every member of the set has, as Stream.Need counts
-
-	inDoubt atomic.Int64 // replies that were never to leave
-}
-
-// reached is up to where replies may leave as far as the set is concerned.
-func (s *strict) reached() int64 {
-	if s.holds.Load() {
-		return s.done.Load()
-	}
-	return math.MaxInt64
+	inDoubt atomic.Int64 // held replies that were replaced with an error
 }
 
 func (n *Node) newStrict() *repl.Strict {
@@ -46,19 +32,10 @@ func (n *Node) newStrict() *repl.Strict {
 			view := n.agent.View()
 			return repl.Member{Node: view.Self.String(), Incarnation: view.Incarnation}
 		},
-		Led: func(barrier func() int64) {
-			n.strict.done.Store(math.MinInt64)
-			n.strict.holds.Store(true)
-			n.strict.least.Store(barrier()) // now nobody can release it unasked
-		},
-		Committed: func(total int64) {
-			n.strict.done.Store(total)
-			n.releaseReplies()
-		},
 		Changed:  func() { n.agent.Poke() },
 		Discard:  n.discard,
 		Replaced: func() error { return removeMark(n.cfg.Now()) },
-		Durable:  n.always.Load,
+		Durable:  func() bool { return n.commits.Fsync() },
 	}
 }
 
@@ -67,7 +44,7 @@ func (n *Node) strictAgent() *agent.Strict {
 		return nil
 	}
 	return &agent.Strict{
-		InSync: n.require, Leads: n.strict.holds.Load,
+		InSync: n.require, Leads: n.commits.Holding,
 		ReplicaReads: func() bool { return n.cfg.Now().ClusterStrictReplicaReads == ReplicaReadsStale },
 	}
 }
@@ -87,7 +64,7 @@ func (n *Node) countCopies() {
 	short := uint64(0)
 	if n.strict != nil {
 		var excused bool
-		if short, excused = n.repl.Shortage(); short != 0 && !excused {
+		if short, excused = n.commits.Shortage(); short != 0 && !excused {
 			n.roles.tell() // see endWrites
 		}
 	}
@@ -100,11 +77,11 @@ func (n *Node) endWrites() {
 	if n.strict == nil {
 		return
 	}
-	if short, excused := n.repl.Shortage(); short != 0 && !excused {
+	if short, excused := n.commits.Shortage(); short != 0 && !excused {
 		n.disp.SetGate(dispatch.GateReplicas, true)
 		n.disp.Fence(nowMs())
 		n.doubt("too few replicas were in sync")
-		n.repl.Excuse(short)
+		n.commits.Excuse(short)
 	}
 }
 
@@ -115,11 +92,11 @@ func (n *Node) infoStrict(s *stat.Section) {
 		return
 	}
 	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
-		_, members := n.repl.Lag()
+		_, members := n.commits.Lag()
 		return int64(members)
 	})
 	s.Int("strict_lag_bytes", "bytes that the slowest in-sync replica has not acknowledged", stat.Gauge, func() int64 {
-		bytes, _ := n.repl.Lag()
+		bytes, _ := n.commits.Lag()
 		return bytes
 	})
 	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, n.strict.inDoubt.Load)
@@ -128,12 +105,11 @@ func (n *Node) infoStrict(s *stat.Section) {
 // endStrict answers those who wait for what nobody can confirm any more, once this node follows another. They are told so
 // rather than MOVED: a client would send its command again, and may have it executed twice.
 func (n *Node) endStrict() {
-	if n.strict == nil || !n.repl.IsReplica() || !n.strict.holds.Load() {
+	if n.strict == nil || !n.repl.IsReplica() || !n.commits.Holding() {
 		return
 	}
 	n.doubt("this node was demoted")
-	n.strict.holds.Store(false)
-	n.releaseReplies()
+	n.commits.EndHold()
 }
 
 func (n *Node) doubt(when string) {

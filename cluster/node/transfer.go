@@ -5,11 +5,11 @@ import (
 	"context"
 	"net"
 	"strconv"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/node/internal/transfer"
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
@@ -53,11 +53,7 @@ func (n *Node) logTransfer(e transfer.Event) {
 
 // commitTransfer also waits for the append-only file, so that a shard without replicas survives the crash of its process.
 func (n *Node) commitTransfer(ctx context.Context) bool {
-	stream := n.repl.Stream
-	for total := stream.Total(); stream.Total()-n.aof.Lag() < total && ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
-		n.aof.Commit()
-	}
-	return n.migration.commit(ctx)
+	return n.commitAsPrimary(ctx, commit.Written|commit.Committed)
 }
 
 func (n *Node) replicationPosition() (offset int64, following bool) {

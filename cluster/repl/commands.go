@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
@@ -538,7 +539,7 @@ func (e *Engine) waitCommand(c *command.Ctx) {
 		c.Fail(bad)
 		return
 	}
-	e.wait(c, &waiter{replicas: int(min(n, math.MaxInt32))}, timeout)
+	e.wait(c, commit.Applied, int(min(n, math.MaxInt32)), timeout)
 }
 
 func (e *Engine) waitaofCommand(c *command.Ctx) {
@@ -569,5 +570,9 @@ func (e *Engine) waitaofCommand(c *command.Ctx) {
 		c.Fail(resp.ErrWaitAOFNoAOF)
 		return
 	}
-	e.wait(c, &waiter{aof: true, local: int(local), replicas: int(min(n, math.MaxInt32))}, timeout)
+	level := commit.ReplicaSynced
+	if local > 0 {
+		level |= commit.Synced
+	}
+	e.wait(c, level, int(min(n, math.MaxInt32)), timeout)
 }

@@ -23,6 +23,8 @@ type Deps struct {
 	Pulse <-chan time.Time
 
 	Storage Storage
+	// Replies is optional.
+	Replies Replies
 	// Target receives the data of a full sync.
 	Target Target
 	// Apply executes the primary's commands. Engine.Attach sets it.

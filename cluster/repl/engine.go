@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/stat"
@@ -38,8 +39,9 @@ type Engine struct {
 	syncFailures syncFailures
 
 	deps    Deps
-	disp    Dispatcher // immutable after Start
-	storage Storage    // immutable
+	disp    Dispatcher      // immutable after Start
+	storage Storage         // immutable
+	commits *commit.Tracker // immutable
 	opts    atomic.Pointer[Options]
 
 	member       atomic.Pointer[Member]          // whom our primary must be; nil: anybody
@@ -47,7 +49,6 @@ type Engine struct {
 	replica      atomic.Bool                     // the journal relays; written by Resume, then under roleMu and all stripes
 	paused       atomic.Bool                     // PauseFeed
 	frozen       atomic.Int32                    // Freeze calls that have not been thawed
-	alone        atomic.Bool                     // strict mode: see Alone. Written under mu
 	unapplied    atomic.Int64                    // bytes of the primary's stream read while a pause keeps them from being applied
 	getackWanted atomic.Bool                     // for Ship: somebody waits
 	sideGrace    atomic.Int64                    // ns; see SetSideGrace
@@ -78,13 +79,11 @@ type Engine struct {
 	resumed    *rdb.Replication // what Resume was told as a primary; nil once we followed somebody
 	loaded     *loadedPosition  // nil if unknown
 	lonely     int64            // Unix ms since when there is no replica
-	waiters    []*waiter
 	handshakes map[int64]*handshake
 	shakeOrder []int64
 	lastPing   int64
 	syncing    *group // the snapshot under way, once it has replicas
 	failover   failover
-	inSync     inSync
 	// failoverTurn counts them, so that who acts later knows whether it is still the same one.
 	failoverTurn uint64
 }
@@ -142,6 +141,8 @@ func New(d Deps, o Options) (*Engine, error) {
 		return nil, err
 	}
 	e.Stream = journal.New(id, o.BacklogBytes, o.hardLimit(), d.Shipped)
+	e.commits = commit.NewTracker(e.Stream, commitHost{e})
+	e.commits.SetMinCopies(o.MinCopies)
 	e.lonely = d.Now()
 	e.lastPing = e.lonely
 	return e, nil
@@ -158,7 +159,7 @@ func (e *Engine) Start() {
 		e.storage.Exclusive(func() {
 			e.mu.Lock()
 			before := e.Stream.Offset()
-			e.leadLocked()
+			e.lead()
 			if e.loaded != nil {
 				e.loaded.offset += e.Stream.Offset() - before // the barrier changes no data
 			}
@@ -214,9 +215,8 @@ func (e *Engine) Configure(o Options) error {
 	e.opts.Store(&o)
 	e.mu.Lock()
 	e.refreshGoodLocked()
-	e.countCopiesLocked()
-	e.commitLocked()
 	e.mu.Unlock()
+	e.commits.SetMinCopies(o.MinCopies)
 	e.Stream.SetLimits(o.BacklogBytes, o.hardLimit())
 	e.kickSyncs()
 	return nil
@@ -392,10 +392,10 @@ func (e *Engine) followLocked(host string, port int) {
 				streamDB = resumed.StreamDB
 				rebranded = true
 			}
+			e.commits.Follow()
 			e.Stream.Relay(streamDB)
 			e.replica.Store(true)
 		})
-		e.finishWaiters()
 		if rebranded {
 			e.dropAll("the replication history was replaced by that of the loaded RDB file")
 		}
@@ -469,7 +469,7 @@ func (e *Engine) promoteLocked() {
 		e.link, e.valid, e.downSince, e.lonely = nil, false, 0, now
 		e.replica.Store(false)
 		e.flushed.Store(false)
-		e.leadLocked()
+		e.lead()
 		e.mu.Unlock()
 	})
 	e.deps.follows("", 0)

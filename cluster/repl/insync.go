@@ -1,8 +1,9 @@
 package repl
 
 import (
-	"slices"
 	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 )
 
 // Strict is what strict mode needs beside replication itself: a client is told nothing that a replica which may lead next
@@ -10,10 +11,10 @@ import (
 type Strict struct {
 	// Self is the member that this node is at the moment.
 	Self func() Member
-	// Led is called with every stripe held when this node is about to lead: what it holds may be news to others, so clients may
-	// be told of it once Committed has reached what barrier returns. barrier is to be called once replies wait.
+	// Led is optional. It is called with all stripes held when this node becomes a primary, and it must call barrier
+	// once. Clients may see the node's data when Committed has reached the total that barrier returns.
 	Led func(barrier func() int64)
-	// Committed: everything up to total, as Stream.Need counts, is where it must be.
+	// Committed is optional. It reports that replies up to total, as Stream.Need counts, may leave.
 	Committed func(total int64)
 	// Changed says that InSync has something new to tell.
 	Changed func()
@@ -33,156 +34,37 @@ type Requirement struct {
 	AckTimeout time.Duration
 }
 
-// inSync is how far those are. Guarded by Engine.mu.
-type inSync struct {
-	need   Requirement
-	told   int64  // clients may know of everything up to here from whoever led before
-	done   int64  // offset that all members have acknowledged since this node leads
-	caught uint64 // see Engine.InSync
-	asked  []asked
-
-	shortages uint64 // how often there have come to be fewer copies than Options.MinCopies
-	short     uint64 // the number of the present one; 0: there are enough
-	excused   bool   // see Engine.Excuse
-}
-
-// asked is how far the stream was when clients were last told of, or waited for, something, as seen at a time (Unix ms).
-type asked struct{ at, offset int64 }
-
-// identity is what a replica calls itself on the link, before it acknowledges as that.
+// identity is the REPLCONF option by which a replica names its Member before it acknowledges.
 const identity = "sextant-replica"
 
-// Require takes effect before it returns. It takes no stripes.
+// Require replaces the in-sync set. It takes effect before it returns, and it takes no stripes.
 func (e *Engine) Require(r Requirement) {
-	e.mu.Lock()
-	e.inSync.need = r
-	e.countCopiesLocked()
-	e.commitLocked()
-	e.mu.Unlock()
-	e.deps.Strict.Changed()
+	set := commit.Requirement{Token: r.Token, Sure: r.Sure, AckTimeout: r.AckTimeout}
+	for _, m := range r.Members {
+		set.Members = append(set.Members, commit.Member(m))
+	}
+	e.commits.Require(set)
 }
 
-func (e *Engine) countCopiesLocked() {
-	s := &e.inSync
-	if s.need.Sure+1 >= e.opts.Load().MinCopies {
-		s.short = 0
-	} else if s.short == 0 {
-		s.shortages++
-		s.short, s.excused = s.shortages, false
-	}
-	alone := s.need.Token != 0 && len(s.need.Members) == 0 && s.mayCommit()
-	if e.alone.Swap(alone) && !alone {
-		s.told = max(s.told, e.Stream.Offset()) // whoever was told not to wait had appended before
-	}
-}
+// Shortage returns a nonzero number while the in-sync set has fewer than Options.MinCopies copies. Each shortage
+// has a new number.
+func (e *Engine) Shortage() (number uint64, excused bool) { return e.commits.Shortage() }
 
-func (s *inSync) mayCommit() bool { return s.short == 0 || s.excused }
+// Excuse lets reads proceed during the given shortage. The caller must first refuse new writes and replace the
+// held replies with errors.
+func (e *Engine) Excuse(shortage uint64) { e.commits.Excuse(shortage) }
 
-// Shortage is not 0 while fewer nodes are to have what clients are told than MinCopies wants. It is another number each time.
-func (e *Engine) Shortage() (number uint64, excused bool) {
-	if e.replica.Load() {
-		return 0, false
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.inSync.short, e.inSync.excused
-}
+// Alone reports whether this node commits without any replica.
+func (e *Engine) Alone() bool { return e.commits.Alone() }
 
-// Excuse says that in this Shortage no client can write any more, and that none will be told that he has: what else there is to
-// tell need not wait for its end.
-func (e *Engine) Excuse(shortage uint64) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if s := &e.inSync; s.short == shortage {
-		s.excused = true
-		e.countCopiesLocked()
-		e.commitLocked()
-	}
-}
-
-// Alone reports whether nobody else must have what clients are told.
-func (e *Engine) Alone() bool { return e.alone.Load() }
-
-// leadLocked begins to lead with the data and the stream that there are. REQUIRES: all stripes, e.mu.
-func (e *Engine) leadLocked() {
-	if e.deps.Strict == nil {
-		return
-	}
-	s := &e.inSync
-	s.told, s.done, s.caught, s.asked, s.short = e.Stream.Offset(), -1, 0, nil, 0
-	e.countCopiesLocked()
-	e.deps.Strict.Led(e.barrier)
-	e.commitLocked()
-}
-
-// ackedLocked is what a member has acknowledged on its present connection, -1 when it has none. REQUIRES: e.mu.
-func (e *Engine) ackedLocked(m Member) int64 {
-	acked := int64(-1)
-	for _, r := range e.replicas {
-		if r.state == replicaOnline && r.member == m {
-			acked = max(acked, r.ackOff)
-		}
-	}
-	return acked
-}
-
-// commitLocked looks how far all members are. REQUIRES: e.mu.
-func (e *Engine) commitLocked() {
-	if e.deps.Strict == nil || e.inSync.need.Token == 0 || e.replica.Load() || !e.inSync.mayCommit() {
-		return
-	}
-	s := &e.inSync
-	all := e.Stream.Offset()
-	for _, m := range s.need.Members {
-		all = min(all, e.ackedLocked(m))
-	}
-	if all >= max(s.done, 0) { // also when it is the same: something may have been put for the append only file alone
-		s.done = all
-		e.deps.Strict.Committed(e.Stream.TotalAt(all))
-	}
-	if s.caught != e.caughtLocked() {
-		e.deps.Strict.Changed()
-	}
-}
-
-func (e *Engine) caughtLocked() (bits uint64) {
-	s := &e.inSync
-	for i, m := range s.need.Members {
-		if e.ackedLocked(m) >= max(s.told, s.done) {
-			bits |= 1 << i
-		}
-	}
-	return bits
-}
-
-// InSync reports about the members of the Requirement with that token, a bit for each: who has all that any client may have been told,
-// and who has kept a reply waiting for longer than AckTimeout. It is to be called several times within an AckTimeout.
+// InSync describes the members of the Requirement with that token, with one bit for each: those that have every
+// write that a client may have seen, and those that have delayed a reply for longer than AckTimeout. Call it
+// several times per AckTimeout.
 func (e *Engine) InSync() (token uint64, caught, late uint64) {
-	now := e.deps.Now()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	s := &e.inSync
-	s.caught = e.caughtLocked()
-	s.asked = append(s.asked, asked{now, e.Stream.NeededOffset()})
-	for len(s.asked) > 1 && now-s.asked[1].at > s.need.AckTimeout.Milliseconds() {
-		s.asked = slices.Delete(s.asked, 0, 1)
-	}
-	if old := s.asked[0]; old.offset > s.done && now-old.at > s.need.AckTimeout.Milliseconds() {
-		for i, m := range s.need.Members {
-			if e.ackedLocked(m) < old.offset {
-				late |= 1 << i
-			}
-		}
-	}
-	return s.need.Token, s.caught, late
+	r := e.commits.Report()
+	return r.Token, r.Caught, r.Late
 }
 
-// Lag is how many bytes of the stream some member of the set has yet to acknowledge, and how many members there are besides us.
-func (e *Engine) Lag() (bytes int64, members int) {
-	if e.replica.Load() {
-		return 0, 0
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.Stream.Offset() - max(e.inSync.done, 0), len(e.inSync.need.Members)
-}
+// Lag returns how many bytes the slowest member of the in-sync set has not acknowledged, and the number of members
+// other than this node.
+func (e *Engine) Lag() (bytes int64, members int) { return e.commits.Lag() }

@@ -56,6 +56,7 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	defer e.mu.Unlock()
 	if asReplica {
 		e.valid = true
+		e.commits.Follow()
 		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
 		e.Stream.Relay(r.StreamDB)
 		e.replica.Store(true) // a relaying journal drops local writes, so only Promote may let them in

@@ -489,7 +489,7 @@ func TestWait(t *testing.T) {
 	parked := dial(t, p.addr())
 	parked.do("SET", "k", "v")
 	parked.send("WAIT", "5", "0")
-	require.Eventually(t, func() bool { p.e.mu.Lock(); defer p.e.mu.Unlock(); return len(p.e.waiters) == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return p.e.commits.Waiters() == 1 }, time.Minute, time.Millisecond)
 	c.do("REPLICAOF", "127.0.0.1", strconv.Itoa(r.port))
 	require.Contains(t, parked.reply(), "-UNBLOCKED")
 }

@@ -156,6 +156,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 	e.nextID++
 	r.id = e.nextID
 	e.replicas = append(e.replicas, r)
+	e.trackLocked(r)
 	e.relistLocked()
 	e.refreshGoodLocked()
 	e.running.Add(2)
@@ -178,6 +179,7 @@ func (e *Engine) dropLocked(r *Replica) {
 		return
 	}
 	r.gone = true
+	e.commits.RemoveReplica(r.id)
 	for i := range e.replicas {
 		if e.replicas[i] == r {
 			e.replicas = append(e.replicas[:i:i], e.replicas[i+1:]...)
@@ -279,6 +281,7 @@ func (r *Replica) said(args [][]byte) bool {
 		m, ok := parseMember(string(args[2]))
 		e.mu.Lock()
 		r.member = m
+		e.trackLocked(r)
 		e.mu.Unlock()
 		return ok
 	}
@@ -308,10 +311,8 @@ func (r *Replica) said(args [][]byte) bool {
 		r.state = replicaOnline
 	}
 	e.refreshGoodLocked()
-	e.commitLocked()
-	woken := e.wakeWaitersLocked()
+	e.trackLocked(r)
 	e.mu.Unlock()
-	woken.give()
 	if loaded {
 		e.emit(EvReplicaOnline, "Synchronization with replica %s succeeded", r.name())
 	}
@@ -393,6 +394,7 @@ func (r *Replica) fullSync() bool {
 	r.state = replicaOnline
 	r.ackTime = e.deps.Now()
 	r.sent.Store(r.cursor.Pos())
+	e.trackLocked(r)
 	e.relistLocked()
 	e.refreshGoodLocked()
 	e.mu.Unlock()

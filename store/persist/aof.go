@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,7 @@ type AOF struct {
 	o        AOFOptions
 	journal  writeLog
 	observer AOFObserver
+	wrote    func()        // AOFWriteObserver.Wrote
 	born     time.Time     // immutable; see age
 	now      chan struct{} // capacity 1: a round has ended, clients wait
 
@@ -125,6 +127,10 @@ func NewAOF(o AOFOptions) *AOF {
 	}
 	if o.Observer == nil {
 		a.observer = callbacks{&a.o}
+	}
+	a.wrote = func() {}
+	if w, ok := o.Observer.(AOFWriteObserver); ok {
+		a.wrote = w.Wrote
 	}
 	var err error
 	if a.dir, err = a.openDir(); err != nil {
@@ -207,6 +213,15 @@ func (a *AOF) Lag() int64 {
 		return 0
 	}
 	return max(0, a.journal.Total()-a.written.Load())
+}
+
+// Written returns the journal total up to which nothing is left to write. It is math.MaxInt64 while no file is open,
+// because the next base will hold those bytes.
+func (a *AOF) Written() int64 {
+	if !a.on.Load() || a.writer.Load() == nil {
+		return math.MaxInt64
+	}
+	return a.written.Load()
 }
 
 // Overdue reports whether, under everysec, a write has been postponed for more than two seconds. Clients

@@ -90,6 +90,12 @@ type AOFObserver interface {
 	Latency(event string, took time.Duration)
 }
 
+// AOFWriteObserver is an optional extension of AOFObserver.
+type AOFWriteObserver interface {
+	// Wrote reports that the result of AOF.Written or AOF.Overdue may have changed. Event loops call it, so it must be cheap.
+	Wrote()
+}
+
 // Tap reads the journal. See journal.Cursor for its methods.
 type Tap interface {
 	Look() (p []byte, whole, ok bool)

@@ -70,6 +70,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 		} else {
 			s.pendingSince.Store(0)
 		}
+		a.wrote()
 	}()
 	if st.Fsync == FsyncAlways {
 		enough = min(end, s.at.total+batchBytes)
@@ -182,6 +183,7 @@ func (s *session) advance(n int, whole bool) {
 	s.at.pos, s.at.total = s.tap.Place()
 	s.whole = whole
 	s.a.written.Store(s.at.total)
+	s.a.wrote()
 }
 
 // moved records the tap's position after it skipped replica-only bytes.

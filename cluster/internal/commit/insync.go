@@ -1,0 +1,174 @@
+package commit
+
+import (
+	"slices"
+	"time"
+)
+
+// Requirement is the in-sync set that the cluster state machine has chosen, without this node.
+type Requirement struct {
+	Token      uint64   // not 0
+	Members    []Member // at most 64
+	Sure       int      // how many members count towards the minimum number of copies
+	AckTimeout time.Duration
+}
+
+// Report describes the members of a Requirement, with one bit for each.
+type Report struct {
+	Token  uint64
+	Caught uint64 // has every write that any client may have seen
+	Late   uint64 // has delayed a reply for longer than AckTimeout
+}
+
+// inSyncSet is the state of strict mode, in which a reply waits for every replica that may be elected next.
+type inSyncSet struct {
+	required  Requirement
+	minCopies int
+
+	holding    bool  // replies wait for the set; true from Lead until EndHold
+	least      int64 // see State.Least
+	exposed    int64 // offset that clients may have seen without the set's acknowledgement
+	acked      int64 // offset that all members have acknowledged in this term, or -1
+	replicated int64 // acked as a total
+	wasAlone   bool  // alone at the last Advance
+
+	reported Report   // the last result of State.Report
+	demand   []sample // Journal.NeededOffset at each Report within AckTimeout, and at the one before
+
+	shortages uint64 // how often the set has fallen below minCopies
+	shortage  uint64 // the number of the current shortage, or 0
+	excused   bool
+}
+
+type sample struct {
+	at     time.Duration
+	offset int64
+}
+
+// begin starts a term as primary at the given offset.
+func (z *inSyncSet) begin(offset int64) {
+	z.holding, z.exposed, z.acked, z.replicated = true, offset, -1, NoWait
+	z.reported.Caught, z.demand, z.shortage = 0, nil, 0
+	z.countCopies()
+}
+
+func (z *inSyncSet) countCopies() {
+	if z.required.Sure+1 >= z.minCopies {
+		z.shortage = 0
+	} else if z.shortage == 0 {
+		z.shortages++
+		z.shortage, z.excused = z.shortages, false
+	}
+}
+
+func (z *inSyncSet) mayCommit() bool {
+	return z.required.Token != 0 && (z.shortage == 0 || z.excused)
+}
+
+func (z *inSyncSet) alone() bool { return z.mayCommit() && len(z.required.Members) == 0 }
+
+// Require replaces the in-sync set.
+func (s *State) Require(r Requirement) {
+	s.set.required = r
+	s.set.countCopies()
+}
+
+// SetMinCopies sets cluster-strict-min-in-sync.
+func (s *State) SetMinCopies(n int) {
+	s.set.minCopies = n
+	s.set.countCopies()
+}
+
+// Holding reports whether replies are subject to the in-sync set.
+func (s *State) Holding() bool { return s.set.holding }
+
+// EndHold stops holding replies for the in-sync set after a demotion. The caller must first replace the held
+// replies with errors, because the next Advance releases them.
+func (s *State) EndHold() { s.set.holding, s.set.least = false, NoWait }
+
+// Alone reports whether this node commits without any replica.
+func (s *State) Alone() bool { return s.set.alone() }
+
+// Shortage returns a nonzero id while a strict primary has fewer copies than its minimum. Nothing commits during a
+// shortage until it is excused.
+func (s *State) Shortage() (id uint64, excused bool) {
+	if s.following || !s.set.holding {
+		return 0, false
+	}
+	return s.set.shortage, s.set.excused
+}
+
+// Excuse lets reads proceed during the given shortage. The caller must first refuse new writes and replace the
+// held replies with errors.
+func (s *State) Excuse(id uint64) {
+	if s.set.shortage == id {
+		s.set.excused = true
+	}
+}
+
+// Lag returns how many bytes the slowest member has not acknowledged, and the number of members.
+func (s *State) Lag() (bytes int64, members int) {
+	if s.following {
+		return 0, 0
+	}
+	return s.journal.Offset() - max(s.set.acked, 0), len(s.set.required.Members)
+}
+
+// Report describes the in-sync set at time now of a monotonic clock. Call it several times per AckTimeout.
+func (s *State) Report(now time.Duration) Report {
+	z := &s.set
+	r := Report{Token: z.required.Token, Caught: s.caught()}
+	z.demand = append(z.demand, sample{now, s.journal.NeededOffset()})
+	for len(z.demand) > 1 && now-z.demand[1].at > z.required.AckTimeout {
+		z.demand = slices.Delete(z.demand, 0, 1)
+	}
+	if old := z.demand[0]; old.offset > z.acked && now-old.at > z.required.AckTimeout {
+		r.Late = ^s.membersAt(old.offset) & (1<<len(z.required.Members) - 1)
+	}
+	z.reported = r
+	return r
+}
+
+// advanceSet commits what all members have acknowledged. It returns Ready.Report.
+func (s *State) advanceSet() (report bool) {
+	z := &s.set
+	if z.wasAlone && !z.alone() {
+		z.exposed = max(z.exposed, s.journal.Offset())
+	}
+	z.wasAlone = z.alone()
+	report = z.reported.Token != z.required.Token
+	if s.following || !z.mayCommit() {
+		return report
+	}
+	all := s.journal.Offset()
+	for _, m := range z.required.Members {
+		all = min(all, s.appliedBy(m))
+	}
+	if all >= max(z.acked, 0) { // a write for the AOF alone raises the total at an unchanged offset
+		z.acked, z.replicated = all, s.journal.TotalAt(all)
+	}
+	return report || z.reported.Caught != s.caught()
+}
+
+func (s *State) caught() uint64 { return s.membersAt(max(s.set.exposed, s.set.acked)) }
+
+// membersAt returns a bit for each member that has acknowledged offset.
+func (s *State) membersAt(offset int64) (bits uint64) {
+	for i, m := range s.set.required.Members {
+		if s.appliedBy(m) >= offset {
+			bits |= 1 << i
+		}
+	}
+	return bits
+}
+
+// appliedBy returns the offset that m has acknowledged on an open connection, or -1.
+func (s *State) appliedBy(m Member) int64 {
+	applied := int64(-1)
+	for i := range s.replicas {
+		if r := &s.replicas[i]; r.Member == m {
+			applied = max(applied, r.Applied)
+		}
+	}
+	return applied
+}

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/persist"
+)
+
+// This file connects the commit tracker to the dispatcher, the server and the AOF.
+
+// replReplies implements repl.Replies.
+type replReplies struct{ n *Node }
+
+func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
+func (r replReplies) Written() int64      { return r.n.aof.Written() }
+func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
+
+// setQuorum tells the tracker which replicas could succeed this node in async mode.
+func (n *Node) setQuorum(v *topology.View) {
+	r := migrate.ReplicasOf(v, v.Self)
+	n.commits.SetQuorum(commit.Quorum{Healthy: r.Healthy, Failed: r.Failed, Electable: max(len(v.Rec.ISR)-1, 0)})
+}
+
+// commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
+func (n *Node) commitFollows(v *Values) {
+	n.fullDisk.mu.Lock()
+	defer n.fullDisk.mu.Unlock()
+	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load()
+	n.commits.SetFsync(fsync)
+	if !v.AppendOnly && n.strict == nil {
+		n.disp.SetCommit(nil, false)
+		return
+	}
+	n.disp.SetCommit(&groupCommit{n.commits, n}, fsync || n.strict != nil)
+	n.aof.Commit() // the writer reads the policy again
+}
+
+// groupCommit implements dispatch.Commit.
+type groupCommit struct {
+	*commit.Tracker
+	n *Node
+}
+
+// RoundEnded performs one write, or one fsync, for all clients of the round. It blocks the event loop while the AOF
+// is too far behind in bytes or in time.
+func (c *groupCommit) RoundEnded() (again bool) {
+	a := c.n.aof
+	if a.Lag() > 0 {
+		if c.Fsync() {
+			again = a.SyncNow()
+		} else {
+			a.WriteNow()
+		}
+	}
+	c.n.awaitAOF(nil, func() bool {
+		return a.Lag() > persist.MaxAOFLag || a.Overdue() && !c.n.repl.IsReplica() // a replica's primary has those writes
+	})
+	return again
+}
+
+// stalledDiskRecheck is how often a wait for a disk that makes no progress looks for another reason to end: a write
+// error, a shutdown, a role change or a new appendfsync. These have no common signal.
+const stalledDiskRecheck = 20 * time.Millisecond
+
+// awaitAOF applies backpressure. It blocks while a working AOF is behind, or until done is closed.
+func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
+	for {
+		written := n.aof.Written() // before behind, so that no write is missed
+		if !behind() || n.aof.Failed() != nil || n.stopping.Load() {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), stalledDiskRecheck)
+		_ = n.commits.WaitFor(ctx, commit.Goal{Level: commit.Written, Total: written + 1}) // behind decides
+		cancel()
+		select {
+		case <-done:
+			return
+		default:
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package repl
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+)
+
+// Replies connects the commit tracker to the node's clients and to its AOF. Its methods must not block.
+type Replies interface {
+	// Release lets the replies that wait for the journal up to total leave.
+	Release(total int64)
+	// Written returns the total up to which the AOF has nothing left to write.
+	Written() int64
+	// FlushAOF asks the AOF to write what the journal holds.
+	FlushAOF()
+}
+
+// Commits returns the tracker of the engine's journal. The engine reports its role and its replicas to it.
+func (e *Engine) Commits() *commit.Tracker { return e.commits }
+
+// commitHost implements commit.Host.
+type commitHost struct{ e *Engine }
+
+func (h commitHost) Disk() commit.Disk {
+	d := commit.Disk{Written: math.MaxInt64}
+	d.Durable, d.Enabled = h.e.storage.Fsynced()
+	if r := h.e.deps.Replies; r != nil {
+		d.Written = r.Written()
+	}
+	return d
+}
+
+func (h commitHost) Release(total int64) {
+	if r := h.e.deps.Replies; r != nil {
+		r.Release(total)
+	}
+	if s := h.e.deps.Strict; s != nil && s.Committed != nil && h.e.commits.Holding() {
+		s.Committed(total)
+	}
+}
+
+func (h commitHost) ReportChanged() { h.e.deps.Strict.Changed() }
+
+func (h commitHost) Flush(level commit.Level) {
+	if r := h.e.deps.Replies; r != nil {
+		r.FlushAOF()
+	}
+	// A GETACK would extend the stream that CaughtUp waits for.
+	if level&(commit.Committed|commit.Applied|commit.ReplicaSynced) != 0 {
+		h.e.getackWanted.Store(true)
+		h.e.Ship()
+	}
+}
+
+// lead tells the tracker that this node has become a primary. REQUIRES: all stripes.
+func (e *Engine) lead() {
+	switch s := e.deps.Strict; {
+	case s == nil:
+		e.commits.Lead(nil)
+	case s.Led == nil:
+		e.commits.Lead(e.barrier)
+	default:
+		s.Led(func() int64 {
+			e.commits.Lead(e.barrier)
+			return e.commits.Least()
+		})
+	}
+}
+
+// trackLocked reports a replica's progress to the tracker. REQUIRES: e.mu.
+func (e *Engine) trackLocked(r *Replica) {
+	if r.state == replicaOnline && !r.gone {
+		e.commits.SetReplica(commit.Replica{ID: r.id, Member: commit.Member(r.member), Applied: r.ackOff, Synced: r.fackOff})
+	}
+}
+
+// AOFSynced announces that the result of Storage.Fsynced has changed.
+func (e *Engine) AOFSynced() {
+	e.commits.Refresh()
+	e.mu.Lock()
+	l := e.link
+	e.mu.Unlock()
+	if l != nil && l.owesFack.Swap(false) {
+		l.askAck()
+	}
+}
+
+// Acks returns how many replicas have acknowledged offset, and how many are online and have acknowledged anything.
+func (e *Engine) Acks(offset int64) (reached, online int) {
+	at, _ := e.commits.Check(commit.Goal{Level: commit.Applied, Offset: offset})
+	all, _ := e.commits.Check(commit.Goal{Level: commit.Applied, Offset: 1})
+	return at.Replicas, all.Replicas
+}
+
+// AwaitAcks returns when that many replicas have acknowledged offset, this node is a replica, or limit has passed.
+func (e *Engine) AwaitAcks(offset int64, replicas int, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	_ = e.commits.WaitFor(ctx, commit.Goal{Level: commit.Applied, Offset: offset, Replicas: replicas}) // see Acks for the outcome
+}
