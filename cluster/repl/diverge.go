@@ -9,6 +9,10 @@ import (
 // get the best data available, but it acknowledges and reports only the offset before the failure. That keeps it out of WAIT,
 // the in-sync set and handovers. Only a full sync, or a promotion, ends the state.
 
+// divergedOption is the last option of a diverged replica's REPLCONF ACK. It keeps the replica out of min-replicas-to-write, which
+// does not look at offsets. Redis, Valkey and earlier releases ignore it.
+const divergedOption = "DIVERGED"
+
 // divergence describes the first command that failed. Immutable.
 type divergence struct {
 	offset  int64 // the data was a copy of the primary's up to here

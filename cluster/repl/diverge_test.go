@@ -50,6 +50,20 @@ func TestDivergedReplicaDoesNotCountUntilAFullSync(t *testing.T) {
 	require.True(t, r.e.Status().Synced)
 }
 
+func TestDivergedReplicaDoesNotSatisfyMinReplicas(t *testing.T) {
+	p, r := newNode(t, quiet, func(o *Options) { o.MinReplicas = 1 }), newNode(t)
+	follow(t, r, p.port)
+	require.Eventually(t, p.e.EnoughReplicas, time.Minute, time.Millisecond)
+	postponeRepair(r, time.Now().Add(time.Hour).UnixMilli())
+	p.e.Stream.Append(effects(0, []string{"LPUSH", "l", "x"}))
+	p.e.Stream.Signal()
+	require.Eventually(t, func() bool { return !p.e.EnoughReplicas() }, 5*time.Second, time.Millisecond)
+	require.Equal(t, "0", p.field("min_slaves_good_slaves"))
+
+	postponeRepair(r, 0)
+	require.Eventually(t, p.e.EnoughReplicas, time.Minute, time.Millisecond)
+}
+
 func TestPromotionOfADivergedReplicaStartsANewHistory(t *testing.T) {
 	p, r := newNode(t, quiet), newNode(t, func(o *Options) { o.ReadOnly = false })
 	c := follow(t, r, p.port)

@@ -487,7 +487,7 @@ func (e *Engine) PauseFeed(on bool) {
 	}
 }
 
-// GoodReplicas is how many replicas are online and lag at most min-replicas-max-lag.
+// GoodReplicas is how many replicas are online, have not diverged and lag at most min-replicas-max-lag.
 func (e *Engine) GoodReplicas() int {
 	o := e.opts.Load()
 	if o.MinReplicas == 0 || o.MinReplicasMaxLag == 0 {
@@ -501,7 +501,7 @@ func (e *Engine) GoodReplicas() int {
 func (e *Engine) goodLocked(o *Options) (n int) {
 	oldest := e.deps.Now() - o.MinReplicasMaxLag.Milliseconds()
 	for _, r := range e.replicas {
-		if r.state == replicaOnline && r.ackTime >= oldest {
+		if r.state == replicaOnline && r.ackTime >= oldest && !r.diverged {
 			n++
 		}
 	}

@@ -528,11 +528,14 @@ func (l *link) appendAck(buf []byte) []byte {
 			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
 		}
 	}
-	o := strconv.AppendInt(off[:0], offset, 10)
+	args := append(make([][]byte, 0, 7), []byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10))
 	if on {
-		return resp.AppendCommand(buf, []byte("REPLCONF"), []byte("ACK"), o, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
+		args = append(args, []byte("FACK"), strconv.AppendInt(fack[:0], f, 10))
 	}
-	return resp.AppendCommand(buf, []byte("REPLCONF"), []byte("ACK"), o)
+	if l.e.diverged.Load() != nil {
+		args = append(args, []byte(divergedOption), []byte("1"))
+	}
+	return resp.AppendCommand(buf, args...)
 }
 
 // stream applies what the primary sends until the connection ends. buf[kept:next] was applied

@@ -89,6 +89,7 @@ type Replica struct {
 	ackOff    int64
 	fackOff   int64
 	ackTime   int64 // Unix ms
+	diverged  bool  // according to its last acknowledgement
 	softSince int64
 	cursor    *Cursor  // set once, before it is online; of a side channel nil again when the other one has taken over
 	other     *Replica // the other connection of a sync by two; nil: none yet
@@ -305,6 +306,7 @@ func (r *Replica) said(args [][]byte) bool {
 	e.mu.Lock()
 	r.ackOff = max(r.ackOff, off)
 	r.fackOff = max(r.fackOff, fack)
+	r.diverged = is(args[len(args)-2], divergedOption)
 	r.ackTime = e.deps.Now()
 	loaded := r.state == replicaFed
 	if loaded {
