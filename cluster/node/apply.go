@@ -143,7 +143,6 @@ func (n *Node) watchPersistence() {
 
 func (n *Node) watchProcess() {
 	c := n.cfg
-	config.Watch(c, watchdogPeriod, n.watchdog.set)
 	config.Watch(c, func(v *Values) string { return config.Title(c, v, "") }, func(string) { n.showTitle(c.Now()) })
 	config.WatchTransition(c, process.OOMPolicyOf, func(_, v *Values) error { return n.oomScore.Apply(v, n.repl.IsReplica()) })
 }

@@ -131,7 +131,7 @@ func (n *Node) localReport() core.Local {
 	l := core.Local{
 		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
 		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, Paused: paused,
-		Silent: n.heart.silent(), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
+		Silent: core.Mono(n.stall.Duration()), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
 	}
 	l.Damaged, l.FullSync, l.Floor = n.damaged.Load(), st.Syncing, n.currentFloor()
 	if l.Damaged {

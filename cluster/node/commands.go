@@ -59,7 +59,7 @@ func (n *Node) genericOptions() generic.Options {
 		LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },
 		Limits:        n.limits,
 		SkipChecksum:  n.noChecksum.Load,
-		Busy:          n.longWork.run,
+		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,
 		DiscardCopy:   n.migration.discardCopy,
 		Validated:     n.payloadsValidated.Inc,

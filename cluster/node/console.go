@@ -27,7 +27,7 @@ func (n *Node) openConsole(v *Values) error {
 // openConsole serves http-port.
 func (s *Sentinel) openConsole(v *Values) (err error) {
 	if v.HTTPPort != 0 {
-		from := console.Sources{Metrics: s.exportMetrics(s.notLive, s.notLive), Value: s.stats.Value, Live: s.notLive, Ready: s.notLive}
+		from := console.Sources{Metrics: s.exportMetrics(s.stallReason, s.stallReason), Value: s.stats.Value, Live: s.stallReason, Ready: s.stallReason}
 		s.console, err = s.serveHTTP(v, from)
 	}
 	return err

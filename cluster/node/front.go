@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/node/internal/stall"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -50,6 +51,7 @@ type front struct {
 	channels *channel.Registry
 	disp     *dispatch.Dispatcher
 	srv      *server.Server
+	stall    *stall.Detector
 	repl     *repl.Engine // nil in a Sentinel
 	tls      *tlsconf.Provider
 	title    *process.Title // nil: not ours to change. Set by run before Start

@@ -11,19 +11,9 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// loopStall returns how long an event loop has made no progress beyond its tick interval. A running script is not a stall, because clients can kill it.
-func (f *front) loopStall() time.Duration {
-	if f.disp.ScriptAlive() || f.disp.Busy() != "" {
-		return 0
-	}
-	since, ok := f.srv.SinceProgress()
-	if !ok {
-		since = time.Since(f.started)
-	}
-	return since - time.Second/time.Duration(f.srv.Settings().Hz)
-}
-
-func (f *front) stallReason(stall time.Duration) string {
+// stallReason returns why the process should be restarted, or "".
+func (f *front) stallReason() string {
+	stall := f.stall.Duration()
 	if stall <= nodeTimeout(f.cfg.Now())/2 {
 		return ""
 	}
@@ -31,17 +21,11 @@ func (f *front) stallReason(stall time.Duration) string {
 }
 
 // notLive returns why the process should be restarted, or "".
-func (s *Sentinel) notLive() string { return s.stallReason(s.loopStall()) }
-
-// notLive returns why the process should be restarted, or "".
 func (n *Node) notLive() string {
-	switch {
-	case n.stopping.Load() || n.loading(): // a restart would lose the final save or repeat the load
+	if n.stopping.Load() || n.loading() { // a restart would lose the final save or repeat the load
 		return ""
-	case n.agent != nil:
-		return n.stallReason(time.Duration(n.heart.silent()))
 	}
-	return n.stallReason(min(n.loopStall(), time.Duration(n.longWork.idleFor())))
+	return n.stallReason()
 }
 
 // notReady returns why clients should not be sent to this node, or "".

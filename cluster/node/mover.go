@@ -16,7 +16,7 @@ func (n *Node) newMover() *migrate.Mover {
 		},
 		Primary:   func() bool { return !n.repl.IsReplica() && !n.stopping.Load() },
 		Cluster:   n.migration.cluster(),
-		Busy:      n.longWork.run,
+		Busy:      n.stall.LongWork,
 		Clustered: n.cfg.Now().ClusterEnabled,
 		Compress:  func() bool { return n.cfg.Now().RDBCompression },
 		LocalAddr: func() string { return n.cfg.Now().BindSourceAddr },

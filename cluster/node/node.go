@@ -62,16 +62,13 @@ type Node struct {
 	promotion promotion
 	roles     *roleQueue // what the agent decided and is not carried out yet
 	pulse     pulse
-	heart     heart // beats in cluster mode
-	watchdog  watchdog
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration *migration
 	transfers *transfer.Engine // nil outside cluster mode
-	longWork  longWork
-	units     *dispatch.Units // of mover
-	quit      chan struct{}   // closed when the node stops
-	over      chan int        // takes the exit code once
+	units     *dispatch.Units  // of mover
+	quit      chan struct{}    // closed when the node stops
+	over      chan int         // takes the exit code once
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
@@ -144,7 +141,11 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
-	n.heart.n, n.heart.ask, n.watchdog.n = n, make(chan struct{}, 1), n
+	n.stall = n.newStallDetector(pulseEvery, func() {
+		if n.agent != nil {
+			n.agent.Poke() // the cluster protocol may have given the node up
+		}
+	})
 	if err = n.pulse.start(); err != nil {
 		return nil, err
 	}
@@ -342,9 +343,9 @@ func (n *Node) Start() error {
 	n.srv.Start()
 	beat, claimed := n.pulse.hear(), make(chan struct{})
 	n.pulse.call(n.srv.Probe)
+	n.pulse.call(n.stall.Pulse)
 	if n.agent != nil {
 		n.pulse.call(n.wire.net.Pulse)
-		n.pulse.call(n.heart.glance)
 		n.agent.Start(n.wire) // a loading node votes, and its shard knows that it is coming
 		n.wire.serve()
 	}
@@ -377,10 +378,9 @@ func (n *Node) Start() error {
 	n.repl.Start()
 	n.goes(n.runRoles)
 	n.goes(func() { n.runCron(beat, claimed) })
-	n.watchdog.set(watchdogPeriod(v))
+	n.goes(func() { n.stall.Run(n.quit) })
 	n.started.Store(true)
 	if n.agent != nil {
-		n.goes(n.heart.run)
 		n.goes(n.runShardChannels)
 		n.agent.Poke()
 		n.goes(func() { n.claimLoaded(claimed) })

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -75,8 +76,10 @@ func TestALongRoundOfShortCommandsIsNotAStall(t *testing.T) {
 	eventually(t, func() bool { return s.commands.Latency(s.table.Get("debug").ID()) != nil }, "the round has begun")
 	rounds := s.srv.Stats.Rounds.Load()
 	for range 3 {
-		now := int64(agent.BootTime())
-		eventually(t, func() bool { return s.heart.last.Load() > now && s.srv.Progressed() > now }, "progress is noticed")
+		now := agent.BootTime()
+		eventually(t, func() bool {
+			return time.Duration(agent.BootTime()-now) > s.stall.Duration()+time.Millisecond && s.srv.Progressed() > int64(now)
+		}, "progress is noticed")
 	}
 	require.Equal(t, rounds, s.srv.Stats.Rounds.Load(), "within one round")
 }

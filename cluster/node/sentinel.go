@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -38,6 +39,8 @@ type Sentinel struct {
 	watcher *watch.Watcher
 	console *console.Console // nil if http-port is 0
 	over    chan int         // takes the exit code once
+
+	stopChecks func() // ends the stall detector and waits for it; set by Start
 }
 
 // NewSentinel builds a Sentinel and opens its sockets. Nothing is served, and nobody watched, before Start.
@@ -54,6 +57,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 	}
 	s := &Sentinel{over: make(chan int, 1)}
 	s.begin(cfg, log)
+	s.stall = s.newStallDetector(0, func() {})
 	log.SetSentinel()
 	defer func() {
 		if err != nil {
@@ -197,6 +201,10 @@ func (e end) Abort() bool { return false }
 // Start serves and begins to watch. An error means that the file cannot be written.
 func (s *Sentinel) Start() error {
 	s.srv.Start()
+	var checks sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	checks.Go(func() { s.stall.Run(ctx.Done()) })
+	s.stopChecks = func() { cancel(); checks.Wait() }
 	if err := s.watcher.Start(); err != nil {
 		return err
 	}
@@ -209,6 +217,9 @@ func (s *Sentinel) Over() <-chan int { return s.over }
 
 // Stop ends everything.
 func (s *Sentinel) Stop() {
+	if s.stopChecks != nil {
+		s.stopChecks()
+	}
 	if s.console != nil {
 		s.console.Close()
 	}

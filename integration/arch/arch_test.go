@@ -106,6 +106,7 @@ var law = []pkg{
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
 	{"cluster/node/internal/memlimit", false, ""},
+	{"cluster/node/internal/stall", false, ""},
 	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},
 	{"cluster/node/internal/tlsconf", false, "cluster/node/internal/config cluster/node/internal/logging resp/client"},
 	{"cluster/node/internal/workload", false, "+family cluster/node/internal/config cluster/topology resp/observe"},
