@@ -338,6 +338,14 @@ func (t *Txn) EditString(key []byte, n int) []byte {
 	return text
 }
 
+// ReplaceString makes key hold a string of n bytes without an expiry, and returns them. Their content is arbitrary, so the caller
+// must write them all before End.
+func (t *Txn) ReplaceString(key []byte, n int) (text []byte, existed bool) {
+	existed = t.SetPayload(key, value.String, value.Raw, nil, NoExpire)
+	text, _ = t.editString(key, n)
+	return text, existed
+}
+
 // editString is EditString with arbitrary content behind the old bytes.
 func (t *Txn) editString(key []byte, n int) (text []byte, old int) {
 	var p place

@@ -2,10 +2,11 @@ package value
 
 import (
 	"bytes"
-	"crypto/subtle"
 	"encoding/binary"
 	"math"
 	"math/bits"
+
+	"github.com/sextantdb/sextant/store/value/internal/vector"
 )
 
 // A bitmap is a string whose bits are counted from the highest bit of the first byte on. Bits
@@ -37,25 +38,7 @@ func CountBits(b []byte, from, to int) int {
 	if first == last {
 		return bits.OnesCount8(b[first] & head & tail)
 	}
-	return bits.OnesCount8(b[first]&head) + countBytes(b[first+1:last]) + bits.OnesCount8(b[last]&tail)
-}
-
-// countBytes counts 32 bytes a round: four sums do not wait for each other.
-func countBytes(b []byte) int {
-	var n0, n1, n2, n3 int
-	for ; len(b) >= 32; b = b[32:] {
-		n0 += bits.OnesCount64(binary.LittleEndian.Uint64(b))
-		n1 += bits.OnesCount64(binary.LittleEndian.Uint64(b[8:]))
-		n2 += bits.OnesCount64(binary.LittleEndian.Uint64(b[16:]))
-		n3 += bits.OnesCount64(binary.LittleEndian.Uint64(b[24:]))
-	}
-	for ; len(b) >= 8; b = b[8:] {
-		n0 += bits.OnesCount64(binary.LittleEndian.Uint64(b))
-	}
-	for _, c := range b {
-		n1 += bits.OnesCount8(c)
-	}
-	return n0 + n1 + n2 + n3
+	return bits.OnesCount8(b[first]&head) + vector.Count(b[first+1:last]) + bits.OnesCount8(b[last]&tail)
 }
 
 // zeros and allOnes are what FindBit passes over in long strides: comparing blocks is the fastest loop there is.
@@ -121,55 +104,43 @@ const (
 // CombineBits changes dst into dst op src, or for BitNot into the opposite of src. REQUIRES:
 // src is not longer than dst and does not overlap it; zeros follow it.
 func CombineBits(op BitOp, dst, src []byte) {
-	rest := dst[len(src):]
-	dst = dst[:len(src)]
-	le := binary.LittleEndian
-	switch op {
-	case BitAnd:
-		clear(rest)
-		for ; len(src) >= 8; dst, src = dst[8:], src[8:] {
-			le.PutUint64(dst, le.Uint64(dst)&le.Uint64(src))
-		}
-		for i, c := range src {
-			dst[i] &= c
-		}
-	case BitOr:
-		for ; len(src) >= 8; dst, src = dst[8:], src[8:] {
-			le.PutUint64(dst, le.Uint64(dst)|le.Uint64(src))
-		}
-		for i, c := range src {
-			dst[i] |= c
-		}
-	case BitAndNot:
-		for ; len(src) >= 8; dst, src = dst[8:], src[8:] {
-			le.PutUint64(dst, le.Uint64(dst)&^le.Uint64(src))
-		}
-		for i, c := range src {
-			dst[i] &^= c
-		}
-	case BitXor:
-		subtle.XORBytes(dst, dst, src)
-	case BitNot:
-		ones(dst)
-		ones(rest)
-		subtle.XORBytes(dst, dst, src)
+	if op != BitNot {
+		CombineBitsInto(op, dst, dst, src)
+		return
 	}
+	for i := 0; i < len(dst); i += stride {
+		part := dst[i:min(i+stride, len(dst))]
+		CombineBitsInto(BitXor, part, allOnes[:len(part)], src[min(i, len(src)):min(i+stride, len(src))])
+	}
+}
+
+var vectorOps = [...]vector.Op{BitAnd: vector.And, BitOr: vector.Or, BitXor: vector.Xor, BitAndNot: vector.AndNot}
+
+// CombineBitsInto overwrites all of dst with a op b; zeros follow each operand. REQUIRES: op is not BitNot; no operand is longer than
+// dst; dst is an operand or overlaps neither.
+func CombineBitsInto(op BitOp, dst, a, b []byte) {
+	n := min(len(a), len(b))
+	vector.Combine(vectorOps[op], dst[:n], a[:n], b[:n])
+	switch {
+	case op != BitAnd && len(a) > n:
+		n += copy(dst[n:], a[n:])
+	case op == BitOr || op == BitXor:
+		n += copy(dst[n:], b[n:])
+	}
+	clear(dst[n:])
 }
 
 // OnceBits adds src to the bitmaps of the bits that have been set once at least and twice at least. REQUIRES: as CombineBits.
 func OnceBits(once, twice, src []byte) {
-	for i, c := range src {
-		twice[i] |= once[i] & c
-		once[i] |= c
-	}
-}
-
-func ones(b []byte) {
-	for ; len(b) >= 8; b = b[8:] {
-		binary.LittleEndian.PutUint64(b, math.MaxUint64)
-	}
-	for i := range b {
-		b[i] = 0xff
+	var buf [4 * stride]byte
+	for ; len(src) > 0; once, twice, src = once[len(buf):], twice[len(buf):], src[len(buf):] {
+		n := min(len(src), len(buf))
+		vector.Combine(vector.And, buf[:n], once[:n], src[:n])
+		vector.Combine(vector.Or, twice[:n], twice[:n], buf[:n])
+		vector.Combine(vector.Or, once[:n], once[:n], src[:n])
+		if n < len(buf) {
+			return
+		}
 	}
 }
 

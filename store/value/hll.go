@@ -1,10 +1,13 @@
 package value
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
 	"strconv"
+
+	"github.com/sextantdb/sextant/store/value/internal/vector"
 )
 
 // HLL is a HyperLogLog in Redis' format: a string of a header (the magic, the encoding, the
@@ -300,20 +303,12 @@ func (h HLL) MergeInto(to *HLLRegisters) bool {
 			}
 		})
 	}
-	h.eachDense(func(i int, a, b, c, d uint8) {
-		r := to[i : i+4 : i+4]
-		r[0], r[1], r[2], r[3] = max(r[0], a), max(r[1], b), max(r[2], c), max(r[3], d)
-	})
+	vector.UnpackMax(to[:], h.b[hllHeader:hllDenseSize])
 	return true
 }
 
-// eachDense visits four registers at a time, which are three bytes.
-func (h HLL) eachDense(fn func(i int, a, b, c, d uint8)) {
-	r := h.b[hllHeader:hllDenseSize]
-	for i := 0; len(r) >= 3; i, r = i+4, r[3:] {
-		fn(i, r[0]&63, r[0]>>6|r[1]<<2&63, r[1]>>4|r[2]<<4&63, r[2]>>2)
-	}
-}
+// SetDenseRegisters sets all registers, in place. REQUIRES: Dense.
+func (h HLL) SetDenseRegisters(from *HLLRegisters) { vector.Pack(h.b[hllHeader:hllDenseSize], from[:]) }
 
 // hllHistogram is how many registers have each value.
 type hllHistogram [64]int
@@ -321,26 +316,23 @@ type hllHistogram [64]int
 // Count is the estimate of how many different elements were added; ok is false when the runs
 // are corrupt.
 func (h HLL) Count() (n uint64, ok bool) {
-	var histogram hllHistogram
-	ok = true
 	if h.Dense() {
-		h.eachDense(func(_ int, a, b, c, d uint8) {
-			histogram[a]++
-			histogram[b]++
-			histogram[c]++
-			histogram[d]++
-		})
-	} else {
-		ok = h.eachRun(func(_ int, run hllRun) { histogram[run.value] += run.n })
+		var all HLLRegisters
+		h.MergeInto(&all)
+		return all.Count(), true
 	}
+	var histogram hllHistogram
+	ok = h.eachRun(func(_ int, run hllRun) { histogram[run.value] += run.n })
 	return histogram.estimate(), ok
 }
 
 // Count is HLL.Count of what the registers are of.
 func (r *HLLRegisters) Count() uint64 {
 	var histogram hllHistogram
-	for _, v := range r {
-		histogram[v&63]++
+	// Registers take few different values, so one vectorized pass per value is faster than one increment per register.
+	for v, left := 0, len(r); v < len(histogram) && left > 0; v++ {
+		histogram[v] = bytes.Count(r[:], []byte{byte(v)})
+		left -= histogram[v]
 	}
 	return histogram.estimate()
 }

@@ -301,8 +301,9 @@ func bitop(c *command.Ctx) {
 	reads := func(key []byte) bool { return bytes.Equal(key, dst) }
 	var existed bool
 	if longest >= inPlaceBytes && !slices.ContainsFunc(keys, reads) {
-		existed = c.Txn.SetPayload(dst, value.String, value.Raw, nil, store.NoExpire)
-		combine(c, op, c.Txn.EditString(dst, longest), keys)
+		var result []byte
+		result, existed = c.Txn.ReplaceString(dst, longest)
+		combine(c, op, result, keys)
 		c.Txn.Join()
 	} else {
 		c.Scratch = append(c.Scratch[:0], make([]byte, longest)...)
@@ -322,35 +323,39 @@ func bitop(c *command.Ctx) {
 	c.Out.Int(int64(longest))
 }
 
-// combine puts the strings at keys together in result, which is zero.
+// combine overwrites result with the combination of the strings at keys.
 func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
-	var digits [20]byte
-	var twice []byte
-	if op.once {
-		twice = make([]byte, len(result))
-	}
-	first := 0 // where the walk begins
-	if op.aside {
-		first = 1
-	}
-	for i := range keys {
-		at := (first + i) % len(keys)
-		var b []byte
-		if e, found := c.Txn.Lookup(keys[at], store.NoTouch|store.NoStats); found {
-			b = e.Bytes(digits[:])
+	var digits [2][20]byte
+	operand := func(i int) []byte {
+		if e, found := c.Txn.Lookup(keys[i], store.NoTouch|store.NoStats); found {
+			return e.Bytes(digits[i%2][:])
 		}
-		switch {
-		case op.once:
-			value.OnceBits(result, twice, b)
-		case i == 0 && op.each != value.BitNot:
-			copy(result, b)
-		case op.aside && at != 0:
-			value.CombineBits(value.BitOr, result, b)
-		default:
-			value.CombineBits(op.each, result, b)
-		}
+		return nil
 	}
-	if op.once {
+	switch {
+	case op.once:
+		clear(result)
+		twice := make([]byte, len(result))
+		for i := range keys {
+			value.OnceBits(result, twice, operand(i))
+		}
 		value.CombineBits(value.BitAndNot, result, twice)
+	case op.each == value.BitNot:
+		value.CombineBits(value.BitNot, result, operand(0))
+	case len(keys) == 1:
+		copy(result, operand(0))
+	case op.aside: // the union of the others, and then the first key
+		sofar := operand(1)
+		for i := 2; i < len(keys); i++ {
+			value.CombineBitsInto(value.BitOr, result, sofar, operand(i))
+			sofar = result
+		}
+		value.CombineBitsInto(op.each, result, sofar, operand(0))
+	default:
+		sofar := operand(0)
+		for i := 1; i < len(keys); i++ {
+			value.CombineBitsInto(op.each, result, sofar, operand(i))
+			sofar = result
+		}
 	}
 }

@@ -220,10 +220,13 @@ func (f family) pfmerge(c *command.Ctx) {
 		h.ToDense() // its runs are whole: they were merged above
 	}
 	sparseMax := f.SparseMax()
-	for i, count := range &all {
-		if count > 0 {
-			h.Raise(i, count, sparseMax)
+	for i := 0; i < len(all) && !h.Dense(); i++ {
+		if all[i] > 0 {
+			h.Raise(i, all[i], sparseMax)
 		}
+	}
+	if h.Dense() {
+		h.SetDenseRegisters(&all) // all includes the destination
 	}
 	h.Forget()
 	if !wasDense {

@@ -1,0 +1,181 @@
+// Command vectorgen writes the amd64 kernels of package vector. It is a module of its own, so that the server does not depend on avo.
+package main
+
+import (
+	. "github.com/mmcloughlin/avo/build"   //nolint:revive // avo's instructions are designed for a dot import
+	. "github.com/mmcloughlin/avo/operand" //nolint:revive // the same
+	"github.com/mmcloughlin/avo/reg"
+)
+
+// blockBytes is the input of one iteration of the bitwise kernels. It must equal the constant in package vector.
+const blockBytes = 128
+
+func main() {
+	ConstraintExpr("!portable")
+	bitwise("andAVX2", VPAND)
+	bitwise("orAVX2", VPOR)
+	bitwise("xorAVX2", VPXOR)
+	bitwise("andNotAVX2", func(b, a, dst Op) { VPANDN(a, b, dst) })
+	countAVX2()
+	countAVX512()
+	unpackMax()
+	pack()
+	Generate()
+}
+
+// kernel declares a function whose parameters are the named byte pointers and a positive number of iterations.
+func kernel(name, result string, pointers ...string) (loaded []reg.Register) {
+	signature := "func("
+	for _, p := range pointers {
+		signature += p + " *byte, "
+	}
+	TEXT(name, NOSPLIT, signature+"n int)"+result)
+	Pragma("noescape")
+	for _, p := range pointers {
+		loaded = append(loaded, Load(Param(p), GP64()))
+	}
+	return loaded
+}
+
+// loop runs body n times, and advances each pointer by its stride.
+func loop(pointers []reg.Register, strides []uint32, body func()) {
+	n := Load(Param("n"), GP64())
+	Label("loop")
+	body()
+	for i, p := range pointers {
+		ADDQ(U32(strides[i]), p)
+	}
+	DECQ(n)
+	JNZ(LabelRef("loop"))
+}
+
+func finish() {
+	VZEROUPPER()
+	RET()
+}
+
+// constant loads 16 bytes into both halves of a register.
+func constant(name string, b ...byte) reg.VecVirtual {
+	y := YMM()
+	VBROADCASTI128(ConstData(name, String(b)), y)
+	return y
+}
+
+// splat loads a 32-bit word into every lane of a register.
+func splat(word uint32) reg.VecVirtual {
+	r, y := GP32(), YMM()
+	MOVL(U32(word), r)
+	VMOVD(r, y.AsX())
+	VPBROADCASTD(y.AsX(), y)
+	return y
+}
+
+// bitwise emits a kernel that combines two operands.
+func bitwise(name string, op func(b, a, dst Op)) {
+	p := kernel(name, "", "dst", "a", "b")
+	loop(p, []uint32{blockBytes, blockBytes, blockBytes}, func() {
+		for at := 0; at < blockBytes; at += 32 {
+			a, b := YMM(), YMM()
+			VMOVDQU(Mem{Base: p[1], Disp: at}, a)
+			VMOVDQU(Mem{Base: p[2], Disp: at}, b)
+			op(b, a, a)
+			VMOVDQU(a, Mem{Base: p[0], Disp: at})
+		}
+	})
+	finish()
+}
+
+// returnSum returns the sum of the four 64-bit lanes of y.
+func returnSum(y reg.Register) {
+	sum, x, r := y.(reg.Vec).AsX(), XMM(), GP64() //nolint:forcetypeassert // the callers pass vector registers
+	VEXTRACTI128(U8(1), y, x)
+	VPADDQ(x, sum, sum)
+	VPSHUFD(U8(0x4e), sum, x)
+	VPADDQ(x, sum, sum)
+	VMOVQ(sum, r)
+	Store(r, ReturnIndex(0))
+	finish()
+}
+
+// countAVX2 looks up the bit count of each nibble in a table.
+func countAVX2() {
+	p := kernel("countAVX2", " int", "b")
+	table, nibble := constant("nibbleBits", 0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4), splat(0x0f0f0f0f)
+	total, zero := YMM(), YMM()
+	VPXOR(total, total, total)
+	VPXOR(zero, zero, zero)
+	loop(p, []uint32{blockBytes}, func() {
+		counts := YMM()
+		VMOVDQA(zero, counts)
+		for at := 0; at < blockBytes; at += 32 {
+			low, high := YMM(), YMM()
+			VMOVDQU(Mem{Base: p[0], Disp: at}, low)
+			VPSRLW(U8(4), low, high)
+			for _, half := range []reg.VecVirtual{low, high} {
+				VPAND(nibble, half, half)
+				VPSHUFB(half, table, half)
+				VPADDB(half, counts, counts)
+			}
+		}
+		VPSADBW(zero, counts, counts)
+		VPADDQ(counts, total, total)
+	})
+	returnSum(total)
+}
+
+func countAVX512() {
+	p := kernel("countAVX512", " int", "b")
+	// Fixed registers, because the VEX instructions of returnSum cannot address the upper sixteen.
+	VPXORQ(reg.Z0, reg.Z0, reg.Z0)
+	loop(p, []uint32{blockBytes}, func() {
+		VPOPCNTQ(Mem{Base: p[0]}, reg.Z1)
+		VPOPCNTQ(Mem{Base: p[0], Disp: 64}, reg.Z2)
+		VPADDQ(reg.Z1, reg.Z2, reg.Z1)
+		VPADDQ(reg.Z1, reg.Z0, reg.Z0)
+	})
+	VEXTRACTI64X4(U8(1), reg.Z0, reg.Y1)
+	VPADDQ(reg.Y1, reg.Y0, reg.Y0)
+	returnSum(reg.Y0)
+}
+
+const none = 0x80 // makes VPSHUFB write a zero
+
+// unpackMax turns 24 bytes into 32 values per iteration. It reads 4 bytes beyond them.
+func unpackMax() {
+	p := kernel("unpackMaxAVX2", "", "dst", "packed")
+	spread := constant("spreadTriples", 0, 1, 2, none, 3, 4, 5, none, 6, 7, 8, none, 9, 10, 11, none)
+	masks := []reg.VecVirtual{splat(0x3f), splat(0x3f << 8), splat(0x3f << 16), splat(0x3f << 24)}
+	loop(p, []uint32{32, 24}, func() {
+		in, out := YMM(), YMM()
+		VMOVDQU(Mem{Base: p[1]}, in.AsX())
+		VINSERTI128(U8(1), Mem{Base: p[1], Disp: 12}, in, in)
+		VPSHUFB(spread, in, in)
+		VPAND(masks[0], in, out)
+		for _, mask := range masks[1:] {
+			field := YMM()
+			VPSLLD(U8(2), in, in)
+			VPAND(mask, in, field)
+			VPOR(field, out, out)
+		}
+		VPMAXUB(Mem{Base: p[0]}, out, out)
+		VMOVDQU(out, Mem{Base: p[0]})
+	})
+	finish()
+}
+
+// pack turns 32 values into 24 bytes per iteration. It overwrites 4 bytes beyond them.
+func pack() {
+	p := kernel("packAVX2", "", "packed", "src")
+	gather := constant("gatherTriples", 0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, none, none, none, none)
+	pairs, quads := splat(0x40014001), splat(0x10000001) // the multipliers 1 and 2^6, and 1 and 2^12
+	loop(p, []uint32{24, 32}, func() {
+		y := YMM()
+		VMOVDQU(Mem{Base: p[1]}, y)
+		VPMADDUBSW(pairs, y, y)
+		VPMADDWD(quads, y, y)
+		VPSHUFB(gather, y, y)
+		VMOVDQU(y.AsX(), Mem{Base: p[0]})
+		VEXTRACTI128(U8(1), y, Mem{Base: p[0], Disp: 12})
+	})
+	finish()
+}

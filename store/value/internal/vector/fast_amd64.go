@@ -1,0 +1,76 @@
+//go:build !portable
+
+package vector
+
+import "golang.org/x/sys/cpu"
+
+// What the processor supports. Only tests change these.
+var (
+	hasAVX2   = cpu.X86.HasAVX2
+	hasAVX512 = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPOPCNTDQ
+)
+
+const (
+	// blockBytes is the input of one iteration of a bitwise kernel.
+	blockBytes = 128
+	// maxBlocks bounds one call, because the runtime cannot preempt assembly.
+	maxBlocks = 2048
+)
+
+// The functions of this file return how many bytes of their unpacked operands they have processed.
+
+func combineFast(op Op, dst, a, b []byte) (done int) {
+	a, b = a[:len(dst)], b[:len(dst)]
+	for hasAVX2 && len(dst)-done >= blockBytes {
+		n := min((len(dst)-done)/blockBytes, maxBlocks)
+		switch to, x, y := &dst[done], &a[done], &b[done]; op {
+		case And:
+			andAVX2(to, x, y, n)
+		case Or:
+			orAVX2(to, x, y, n)
+		case Xor:
+			xorAVX2(to, x, y, n)
+		case AndNot:
+			andNotAVX2(to, x, y, n)
+		}
+		done += n * blockBytes
+	}
+	return done
+}
+
+func countFast(b []byte) (count, done int) {
+	for hasAVX2 && len(b)-done >= blockBytes {
+		n := min((len(b)-done)/blockBytes, maxBlocks)
+		if hasAVX512 {
+			count += countAVX512(&b[done], n)
+		} else {
+			count += countAVX2(&b[done], n)
+		}
+		done += n * blockBytes
+	}
+	return count, done
+}
+
+// packedBlocks is how many groups of 32 values a kernel may process. It touches 4 bytes beyond the 24 of a group.
+func packedBlocks(packed, values []byte) int {
+	if !hasAVX2 {
+		return 0
+	}
+	return min((len(packed)-4)/24, len(values)/32)
+}
+
+func unpackMaxFast(dst, packed []byte) (done int) {
+	n := packedBlocks(packed, dst)
+	if n > 0 {
+		unpackMaxAVX2(&dst[0], &packed[0], n)
+	}
+	return n * 32
+}
+
+func packFast(packed, src []byte) (done int) {
+	n := packedBlocks(packed, src)
+	if n > 0 {
+		packAVX2(&packed[0], &src[0], n)
+	}
+	return n * 32
+}

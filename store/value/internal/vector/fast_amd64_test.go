@@ -1,0 +1,11 @@
+//go:build !portable
+
+package vector
+
+import "testing"
+
+func TestCountWithoutAVX512(t *testing.T) {
+	defer func(had bool) { hasAVX512 = had }(hasAVX512)
+	hasAVX512 = false
+	TestCount(t)
+}

@@ -1,0 +1,8 @@
+//go:build !amd64 || portable
+
+package vector
+
+func combineFast(Op, []byte, []byte, []byte) (done int) { return 0 }
+func countFast([]byte) (count, done int)                { return 0, 0 }
+func unpackMaxFast([]byte, []byte) (done int)           { return 0 }
+func packFast([]byte, []byte) (done int)                { return 0 }
