@@ -2,6 +2,7 @@ package sorted
 
 import (
 	"bytes"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
@@ -18,12 +19,21 @@ const (
 	maxHeight = 16
 )
 
-// leaf holds members in order. It lives in a block.
+// leaf holds members in order. It lives in a block, where its scores and refs follow it.
 type leaf struct {
-	block  pool.Block
-	n      int
-	scores [leafMax]float64
-	refs   [leafMax]uint32
+	block pool.Block
+	n     int
+	room  int // leafMax, except in a root that has never been full
+}
+
+const leafEntryBytes = 8 + 4
+
+func (l *leaf) scores() []float64 {
+	return unsafe.Slice((*float64)(unsafe.Add(unsafe.Pointer(l), unsafe.Sizeof(*l))), l.room)
+}
+
+func (l *leaf) refs() []uint32 {
+	return unsafe.Slice((*uint32)(unsafe.Add(unsafe.Pointer(l), int(unsafe.Sizeof(*l))+8*l.room)), l.room)
 }
 
 // inner holds what is below it in order.
@@ -76,7 +86,7 @@ func (s *Set) own(k *kid) {
 func (k *kid) refresh() {
 	if l := k.leaf; l != nil {
 		k.n = uint32(l.n)
-		k.score, k.ref = l.scores[0], l.refs[0]
+		k.score, k.ref = l.scores()[0], l.refs()[0]
 		return
 	}
 	in := k.inner
@@ -106,7 +116,7 @@ func (s *Set) indexIn(l *leaf, score float64, member []byte) int {
 	lo, hi := 0, l.n
 	for lo < hi {
 		m := (lo + hi) / 2
-		if l.scores[m] < score || l.scores[m] == score && bytes.Compare(s.member(l.refs[m]), member) < 0 {
+		if l.scores()[m] < score || l.scores()[m] == score && bytes.Compare(s.member(l.refs()[m]), member) < 0 {
 			lo = m + 1
 		} else {
 			hi = m
@@ -115,10 +125,22 @@ func (s *Set) indexIn(l *leaf, score float64, member []byte) int {
 	return lo
 }
 
-func (s *Set) newLeaf() *leaf {
-	l := pool.As[leaf](s.owner.Alloc(pool.SizeOf[leaf]()))
-	l.n = 0
+// newLeaf makes an empty leaf with room for at least that many members, up to leafMax.
+func (s *Set) newLeaf(members int) *leaf {
+	head := pool.SizeOf[leaf]()
+	room := min((pool.Room(head+leafEntryBytes*members)-head)/leafEntryBytes, leafMax)
+	l := pool.As[leaf](s.owner.Alloc(head + leafEntryBytes*room))
+	l.n, l.room = 0, room
 	return l
+}
+
+// growLeaf replaces l by a larger leaf.
+func (s *Set) growLeaf(l *leaf) *leaf {
+	to := s.newLeaf(2 * l.room)
+	to.n = copy(to.scores(), l.scores()[:l.n])
+	copy(to.refs(), l.refs()[:l.n])
+	s.owner.Free(&l.block)
+	return to
 }
 
 // dropNode frees the node of k, but not the nodes below it.
@@ -137,7 +159,7 @@ func (s *Set) newInner() *inner {
 
 func (s *Set) treeInsert(score float64, ref uint32, member []byte) {
 	if s.root.leaf == nil && s.root.inner == nil {
-		s.root.leaf = s.newLeaf()
+		s.root.leaf = s.newLeaf(2)
 		s.height = 0
 	}
 	right, split := s.insert(&s.root, s.height, score, ref, member)
@@ -155,6 +177,9 @@ func (s *Set) treeInsert(score float64, ref uint32, member []byte) {
 func (s *Set) insert(k *kid, height int, score float64, ref uint32, member []byte) (right kid, split bool) {
 	s.own(k)
 	if height == 0 {
+		if k.leaf.n == k.leaf.room && k.leaf.room < leafMax {
+			k.leaf = s.growLeaf(k.leaf)
+		}
 		l := k.leaf
 		i := s.indexIn(l, score, member)
 		if l.n < leafMax {
@@ -162,10 +187,10 @@ func (s *Set) insert(k *kid, height int, score float64, ref uint32, member []byt
 			k.refresh()
 			return kid{}, false
 		}
-		r := s.newLeaf()
+		r := s.newLeaf(leafMax)
 		half := splitAt(i, leafMax)
-		r.n = copy(r.scores[:], l.scores[half:])
-		copy(r.refs[:], l.refs[half:])
+		r.n = copy(r.scores(), l.scores()[half:])
+		copy(r.refs(), l.refs()[half:])
 		l.n = half
 		if i < half || i == half && half < leafMax {
 			l.insert(i, score, ref)
@@ -214,15 +239,15 @@ func splitAt(i, full int) int {
 }
 
 func (l *leaf) insert(i int, score float64, ref uint32) {
-	copy(l.scores[i+1:l.n+1], l.scores[i:l.n])
-	copy(l.refs[i+1:l.n+1], l.refs[i:l.n])
-	l.scores[i], l.refs[i] = score, ref
+	copy(l.scores()[i+1:l.n+1], l.scores()[i:l.n])
+	copy(l.refs()[i+1:l.n+1], l.refs()[i:l.n])
+	l.scores()[i], l.refs()[i] = score, ref
 	l.n++
 }
 
 func (l *leaf) remove(from, to int) {
-	copy(l.scores[from:], l.scores[to:l.n])
-	copy(l.refs[from:], l.refs[to:l.n])
+	copy(l.scores()[from:], l.scores()[to:l.n])
+	copy(l.refs()[from:], l.refs()[to:l.n])
 	l.n -= to - from
 }
 
@@ -281,8 +306,8 @@ func (s *Set) join(in *inner, i int) bool {
 	switch {
 	case a.leaf != nil && a.leaf.n+b.leaf.n <= leafMax:
 		s.own(a)
-		copy(a.leaf.scores[a.leaf.n:], b.leaf.scores[:b.leaf.n])
-		copy(a.leaf.refs[a.leaf.n:], b.leaf.refs[:b.leaf.n])
+		copy(a.leaf.scores()[a.leaf.n:], b.leaf.scores()[:b.leaf.n])
+		copy(a.leaf.refs()[a.leaf.n:], b.leaf.refs()[:b.leaf.n])
 		a.leaf.n += b.leaf.n
 	case a.inner != nil && a.inner.n+b.inner.n <= innerMax:
 		s.own(a)
@@ -331,10 +356,10 @@ func (s *Set) rescore(k *kid, height int, old, score float64, member []byte) boo
 	l := k.leaf
 	i := s.indexIn(l, old, member)
 	// At the leaf's ends the neighbours are elsewhere.
-	if i == 0 || i == l.n-1 || s.behind(l.scores[i-1], l.refs[i-1], score, member) || !s.behind(l.scores[i+1], l.refs[i+1], score, member) {
+	if i == 0 || i == l.n-1 || s.behind(l.scores()[i-1], l.refs()[i-1], score, member) || !s.behind(l.scores()[i+1], l.refs()[i+1], score, member) {
 		return false
 	}
-	l.scores[i] = score
+	l.scores()[i] = score
 	return true
 }
 
@@ -342,8 +367,8 @@ func (s *Set) rescore(k *kid, height int, old, score float64, member []byte) boo
 func (s *Set) relocate(k *kid, height int, score float64, member []byte, ref uint32) {
 	s.own(k)
 	if height == 0 {
-		k.leaf.refs[s.indexIn(k.leaf, score, member)] = ref
-		k.ref = k.leaf.refs[0]
+		k.leaf.refs()[s.indexIn(k.leaf, score, member)] = ref
+		k.ref = k.leaf.refs()[0]
 		return
 	}
 	in := k.inner
@@ -356,7 +381,7 @@ func (s *Set) relocate(k *kid, height int, score float64, member []byte, ref uin
 func (s *Set) cut(k *kid, height, from, to int) {
 	s.own(k)
 	if height == 0 {
-		for _, ref := range k.leaf.refs[from:to] {
+		for _, ref := range k.leaf.refs()[from:to] {
 			s.forget(ref)
 		}
 		k.leaf.remove(from, to)
@@ -407,7 +432,7 @@ func (s *Set) Search(isBefore func(score float64, member []byte) bool) int {
 	lo, hi := 0, l.n
 	for lo < hi {
 		m := (lo + hi) / 2
-		if isBefore(l.scores[m], s.member(l.refs[m])) {
+		if isBefore(l.scores()[m], s.member(l.refs()[m])) {
 			lo = m + 1
 		} else {
 			hi = m
@@ -447,7 +472,7 @@ func (s *Set) From(rank int) (it Iter) {
 
 // Here is the member that the Iter stands at.
 func (it *Iter) Here() (member []byte, score float64) {
-	return it.s.member(it.leaf.refs[it.i]), it.leaf.scores[it.i]
+	return it.s.member(it.leaf.refs()[it.i]), it.leaf.scores()[it.i]
 }
 
 // Step goes to the next member, or with back to the one before. It reports false, and the
