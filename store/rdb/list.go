@@ -51,6 +51,7 @@ func readList(d *Decoder, rdbType byte, v *Value) error {
 		return d.readOneNode(v)
 	}
 	l := value.NewLargeList()
+	l.SetLimits(&d.limits)
 	for range n {
 		switch rdbType {
 		case TypeList:

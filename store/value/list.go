@@ -37,7 +37,16 @@ func (l *LargeList) AddNode(b []byte, plain bool) {
 }
 
 // Push adds an element behind the last.
-func (l *LargeList) Push(s []byte, lim *Limits) { l.l.Push(s, false, quicklist.Limit(lim.ListSize)) }
+func (l *LargeList) Push(s []byte, lim *Limits) { l.l.Push(s, false, l.apply(lim)) }
+
+// SetLimits makes AddNode compress as lim.ListDepth says. The operations that take Limits do so themselves.
+func (l *LargeList) SetLimits(lim *Limits) { l.l.SetDepth(lim.ListDepth) }
+
+// apply calls SetLimits and returns the size of a node.
+func (l *LargeList) apply(lim *Limits) quicklist.Limit {
+	l.SetLimits(lim)
+	return quicklist.Limit(lim.ListSize)
+}
 
 // Sequence is a list in either form: a listpack, or a LargeList. It aliases what it was made of.
 // Exactly one of the two is set; the zero value is none.
@@ -122,7 +131,7 @@ func (q *Sequence) Shrink(dst []byte, lim *Limits, whole bool) {
 func (q *Sequence) Push(s []byte, front bool, lim *Limits) {
 	switch {
 	case q.large != nil:
-		q.large.l.Push(s, front, quicklist.Limit(lim.ListSize))
+		q.large.l.Push(s, front, q.large.apply(lim))
 	case front:
 		q.pack = q.pack.Prepend(s)
 	default:
@@ -134,7 +143,7 @@ func (q *Sequence) Push(s []byte, front bool, lim *Limits) {
 func (q *Sequence) Insert(i int, s []byte, lim *Limits) {
 	switch {
 	case q.large != nil:
-		q.large.l.Insert(i, s, quicklist.Limit(lim.ListSize))
+		q.large.l.Insert(i, s, q.large.apply(lim))
 	case i == q.pack.Len():
 		q.pack = q.pack.Append(s)
 	default:
@@ -145,7 +154,7 @@ func (q *Sequence) Insert(i int, s []byte, lim *Limits) {
 // Set replaces element number i. REQUIRES: 0 <= i < Len; Expect.
 func (q *Sequence) Set(i int, s []byte, lim *Limits) {
 	if q.large != nil {
-		q.large.l.Set(i, s, quicklist.Limit(lim.ListSize))
+		q.large.l.Set(i, s, q.large.apply(lim))
 	} else {
 		q.pack = q.pack.Replace(q.pack.Seek(i), s)
 	}

@@ -56,6 +56,9 @@ type node struct {
 	n     int32
 	lo    uint32 // the room before it: elements that come and go at the front move nothing
 	plain bool
+
+	incompressible bool   // compression has failed since the last change
+	rawBytes       uint32 // if not 0, mem is compressed and this is the length of its content; see compress.go
 }
 
 func (nd *node) pack() listpack.Pack { return nd.mem[nd.lo:] }
@@ -80,6 +83,7 @@ type List struct {
 	owner pool.Owner
 	row   row
 	n     int // elements
+	depth int // see SetDepth
 }
 
 // New makes an empty list.
@@ -133,10 +137,15 @@ func (l *List) drop(from, to int) {
 // own makes node k one that may be changed.
 func (l *List) own(k int) *node {
 	nd := l.row.at(k)
+	if nd.rawBytes != 0 {
+		return l.expand(k)
+	}
 	if !l.shared(nd) {
+		nd.incompressible = false
 		return nd
 	}
 	own := *nd
+	own.incompressible = false
 	own.mem, own.lo = l.owner.Replace(nd.mem, nd.pack(), 0), 0
 	l.row.set(k, &own)
 	return &own
@@ -182,7 +191,7 @@ func (l *List) store(b []byte) []byte { return append(l.owner.Make(len(b)), b...
 // takes reports whether s may be added to node k.
 func (l *List) takes(k int, s []byte, limit Limit) bool {
 	nd := l.row.at(k)
-	return !nd.plain && !limit.plain(s) && !limit.Exceeds(len(nd.pack())+listpack.EntryBytes(s), int(nd.n)+1)
+	return !nd.plain && !limit.plain(s) && !limit.Exceeds(nd.size()+listpack.EntryBytes(s), int(nd.n)+1)
 }
 
 // Push adds s at an end.
@@ -203,15 +212,22 @@ func (l *List) Push(s []byte, front bool, limit Limit) {
 		l.fit(end)
 		if full := l.row.at(end); l.row.len() > 1 && !full.plain {
 			// A list that grows this way will fill the next node too: no growing step by step.
-			room = len(full.pack())
+			room = full.size()
 		}
 	}
 	nd := l.newNode(s, limit, room, front)
 	if front {
 		l.row.insert(0, nd)
+		l.settle(0)
 	} else {
-		l.row.insert(l.row.len(), nd)
+		l.appendNode(nd)
 	}
+}
+
+// appendNode adds a node behind the last.
+func (l *List) appendNode(nd *node) {
+	l.row.insert(l.row.len(), nd)
+	l.settle(l.row.len() - 1)
 }
 
 // push adds s at an end of the listpack of a node that is no plain one.
@@ -261,14 +277,14 @@ func (l *List) fit(k int) {
 func (l *List) AddPack(p listpack.Pack, n int) {
 	nd := &node{mem: l.store(p), n: int32(n)}
 	l.n += n
-	l.row.insert(l.row.len(), nd)
+	l.appendNode(nd)
 }
 
 // AddPlain adds one element behind the last, as a node of its own. s is copied.
 func (l *List) AddPlain(s []byte) {
 	nd := &node{mem: l.store(s), n: 1, plain: true}
 	l.n++
-	l.row.insert(l.row.len(), nd)
+	l.appendNode(nd)
 }
 
 // seek finds element number i: the node, and how many of its elements are before. REQUIRES:
@@ -290,7 +306,7 @@ func (l *List) seek(i int) (k, off int) {
 // At is element number i. REQUIRES: 0 <= i < Len.
 func (l *List) At(i int) listpack.Value {
 	k, off := l.seek(i)
-	return l.row.at(k).value(off)
+	return l.row.at(k).readable().value(off)
 }
 
 func (nd *node) value(off int) listpack.Value {
@@ -303,8 +319,9 @@ func (nd *node) value(off int) listpack.Value {
 // Set puts s in the place of element number i. REQUIRES: 0 <= i < Len.
 func (l *List) Set(i int, s []byte, limit Limit) {
 	k, off := l.seek(i)
-	nd := l.row.at(k)
-	if !nd.plain && !limit.plain(s) {
+	defer l.settle(k)
+	if !l.row.at(k).plain && !limit.plain(s) {
+		nd := l.own(k)
 		pack := nd.pack()
 		at := pack.Seek(off)
 		if size := len(pack) - (pack.Next(at) - at) + listpack.EntryBytes(s); nd.n == 1 || !limit.Exceeds(size, int(nd.n)) {
@@ -324,6 +341,7 @@ func (l *List) Insert(i int, s []byte, limit Limit) {
 	}
 	k, off := l.seek(i)
 	l.insertAt(k, off, s, limit)
+	l.settle(k)
 }
 
 // insertAt puts s before the element off of node k.
@@ -373,6 +391,7 @@ func (l *List) Delete(i, count int) {
 		return
 	}
 	k, off := l.seek(i)
+	defer l.settle(k)
 	for count > 0 {
 		nd := l.row.at(k)
 		if off == 0 && count >= int(nd.n) { // whole nodes, in one go
@@ -404,7 +423,7 @@ func (l *List) Remove(s []byte, max int, back bool) (removed int) {
 		k = l.row.len() - 1
 	}
 	for k >= 0 && k < l.row.len() && left() {
-		nd := l.row.at(k)
+		nd := l.row.at(k).readable()
 		before := removed
 		size := int(nd.n)
 		pack := nd.pack()
@@ -431,6 +450,9 @@ func (l *List) Remove(s []byte, max int, back bool) (removed int) {
 				}
 				at = pack.Find(at, s, 0)
 			}
+		}
+		if removed > before {
+			l.settle(k)
 		}
 		gone := removed-before == size
 		switch {
@@ -459,7 +481,7 @@ func (l *List) Sole() (listpack.Pack, bool) {
 	if l.row.len() != 1 || l.row.at(0).plain {
 		return nil, false
 	}
-	return l.row.at(0).pack(), true
+	return l.row.at(0).readable().pack(), true
 }
 
 // Index is the number of the first element equal to s among the count from number i on or, with back, from number i to the
@@ -470,7 +492,7 @@ func (l *List) Index(i, count int, s []byte, back bool) int {
 	if back {
 		least := max(i-count+1, 0)
 		for ; ; off = int(l.row.at(k).n) - 1 {
-			if at := l.row.at(k).index(off, s, true); at >= 0 {
+			if at := l.row.at(k).readable().index(off, s, true); at >= 0 {
 				if first+at < least {
 					return -1
 				}
@@ -485,7 +507,7 @@ func (l *List) Index(i, count int, s []byte, back bool) int {
 	end := min(l.n, i+count)
 	for first < end {
 		nd := l.row.at(k)
-		if at := nd.index(off, s, false); at >= 0 {
+		if at := nd.readable().index(off, s, false); at >= 0 {
 			if first+at >= end {
 				return -1
 			}
@@ -513,10 +535,16 @@ func (nd *node) index(off int, s []byte, back bool) int {
 // Nodes is the number of nodes.
 func (l *List) Nodes() int { return l.row.len() }
 
-// EachNode visits the nodes in order: a listpack, or with plain set the bytes of one element.
+// EachNode visits the nodes in order: a listpack, or with plain set the bytes of one element. fn must not keep b.
 func (l *List) EachNode(fn func(b []byte, plain bool)) {
+	var buf []byte
 	for _, nd := range l.row.nodes() {
-		fn(nd.pack(), nd.plain)
+		if nd.rawBytes == 0 {
+			fn(nd.pack(), nd.plain)
+			continue
+		}
+		buf = nd.decompress(buf)
+		fn(buf, nd.plain)
 	}
 }
 
@@ -524,23 +552,24 @@ func (l *List) EachNode(fn func(b []byte, plain bool)) {
 type Iter struct {
 	l    *List
 	k    int
-	at   int // in the listpack
+	nd   *node // node k, readable
+	at   int   // in the listpack
 	back bool
 }
 
 // From returns an Iter that stands at element number i. REQUIRES: 0 <= i < Len.
 func (l *List) From(i int, back bool) Iter {
 	k, off := l.seek(i)
-	it := Iter{l: l, k: k, back: back}
-	if nd := l.row.at(k); !nd.plain {
-		it.at = nd.pack().Seek(off)
+	it := Iter{l: l, k: k, nd: l.row.at(k).readable(), back: back}
+	if !it.nd.plain {
+		it.at = it.nd.pack().Seek(off)
 	}
 	return it
 }
 
 // Here is the element that the Iter stands at.
 func (it *Iter) Here() listpack.Value {
-	nd := it.l.row.at(it.k)
+	nd := it.nd
 	if nd.plain {
 		return listpack.Value{Str: nd.pack()}
 	}
@@ -550,7 +579,7 @@ func (it *Iter) Here() listpack.Value {
 // Step goes to the next element. It reports false, and the Iter is of no more use, when there is
 // none.
 func (it *Iter) Step() bool {
-	nd := it.l.row.at(it.k)
+	nd := it.nd
 	if it.back {
 		if !nd.plain {
 			if it.at = nd.pack().Prev(it.at); it.at >= 0 {
@@ -560,8 +589,8 @@ func (it *Iter) Step() bool {
 		if it.k--; it.k < 0 {
 			return false
 		}
-		if nd = it.l.row.at(it.k); !nd.plain {
-			it.at = nd.pack().Prev(nd.pack().End())
+		if it.nd = it.l.row.at(it.k).readable(); !it.nd.plain {
+			it.at = it.nd.pack().Prev(it.nd.pack().End())
 		}
 		return true
 	}
@@ -577,7 +606,7 @@ func (it *Iter) Step() bool {
 // one kept as a number and the end of the node. It returns how many they are and whether the Iter stands at another element,
 // the next; else it is of no more use. REQUIRES: the Iter goes forwards.
 func (it *Iter) Strings(dst [][]byte) (n int, more bool) {
-	nd := it.l.row.at(it.k)
+	nd := it.nd
 	if nd.plain {
 		dst[0] = nd.pack()
 		return 1, it.Step()
@@ -594,8 +623,8 @@ func (it *Iter) enter(k int) bool {
 	if it.k = k; k >= it.l.row.len() {
 		return false
 	}
-	if nd := it.l.row.at(k); !nd.plain {
-		it.at = nd.pack().First()
+	if it.nd = it.l.row.at(k).readable(); !it.nd.plain {
+		it.at = it.nd.pack().First()
 	}
 	return true
 }

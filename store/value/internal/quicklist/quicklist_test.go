@@ -52,10 +52,11 @@ func check(t *testing.T, l *List, want []string) {
 		require.Equal(t, want, runs(l))
 	}
 	n, size := 0, int64(0)
-	for _, nd := range l.row.nodes() {
+	for k, nd := range l.row.nodes() {
 		require.Positive(t, nd.n)
+		checkCompression(t, l, k)
 		if !nd.plain {
-			count, err := listpack.Check(nd.pack())
+			count, err := listpack.Check(nd.readable().pack())
 			require.NoError(t, err)
 			require.EqualValues(t, nd.n, count)
 		}
@@ -71,10 +72,15 @@ func check(t *testing.T, l *List, want []string) {
 
 // The specification is a slice.
 func TestAgainstModel(t *testing.T) {
-	for _, limit := range []Limit{-1, 4, 1, 128} {
-		t.Run(fmt.Sprint("limit ", limit), func(t *testing.T) {
+	for _, c := range []struct {
+		limit Limit
+		depth int
+	}{{-1, 0}, {4, 0}, {1, 0}, {128, 0}, {-1, 1}, {4, 3}, {1, 2}} {
+		limit := c.limit
+		t.Run(fmt.Sprint("limit ", limit, " depth ", c.depth), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(limit+10)))
 			l, m := New(), []string(nil)
+			l.SetDepth(c.depth)
 			element := func() string {
 				switch r.IntN(12) {
 				case 0:
