@@ -24,7 +24,7 @@ check_lint() {
   { git diff --name-only --find-renames --diff-filter=A "$(commit_of "$release")" -- '*.go' && git ls-files --others --exclude-standard '*.go'; } >"$work/added" || return
   [ -s "$work/added" ] || return 0
   while read -r file; do diff -u -L /dev/null -L "b/$file" /dev/null "$file" || true; done <"$work/added" >"$work/added.patch"
-  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e ^./scripts/apicheck -e /testdata/ |
+  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e ^./scripts/ -e /testdata/ |
     xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files &&
     (cd scripts/apicheck && golangci-lint run --allow-parallel-runners) # a module of its own
 }
