@@ -1,13 +1,17 @@
-// Package proc has what every test of real processes needs: ports nobody listens on, processes that do not outlive the test
-// and what they printed, and a network between them that can be cut.
+// Package proc is the harness for tests that run real processes.
 //
-// The tests of cluster/repl, cluster/node, cmd/sextant, integration/cluster and integration/compat use it. Of Sextant it knows
-// only how it is built: with which arguments a server is started and what it answers is each harness' own.
+// A Process is any program. A Node is a server that a test starts, stops, kills, restarts and sends
+// commands to, and a Cluster is a set of nodes. Binary is the sextant under test, and Await waits for a
+// state for at most Patience. The package also hands out ports, builds earlier releases, finds Redis and
+// Valkey, and provides a TCP proxy that can be cut (Road) and a network namespace (Isolated).
+//
+// It knows the server only through its command line and its replies. Helpers that concern one subject
+// belong to the tests of that subject.
 //
 // # Concurrency
 //
-// Ports may be asked for by tests that run side by side. A Process is used by its test's goroutine, its Output may be read by
-// anyone; a Road by anyone.
+// Parallel tests may ask for ports. A Process, a Node and a Cluster belong to the goroutine of their test.
+// Output and Road are safe for concurrent use.
 package proc
 
 import (
@@ -24,9 +28,7 @@ import (
 // Bus is how far above a client's port the port of the cluster bus is.
 const Bus = 10000
 
-// The ports that are given out, and the buses' of them, are two stretches apart from each other, from where the Tcl suites of
-// Redis and Valkey start their servers (below 15800, from 21079 and from 31111 on, with their buses) and from the ports of
-// outgoing connections.
+// The range of client ports does not overlap their bus ports, and both lie below the ephemeral ports.
 const (
 	firstPort = 16000
 	portCount = 5000

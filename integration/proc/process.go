@@ -76,15 +76,13 @@ func (p *Process) Start() {
 func (p *Process) Serve(limit time.Duration, ok func() bool) {
 	p.t.Helper()
 	p.Start()
-	end := time.Now().Add(limit)
-	for !ok() {
-		if p.HasEnded() {
-			p.t.Fatalf("%v ended at its start", p.Argv) // Prepare shows what it said
-		}
-		if time.Now().After(end) {
-			p.t.Fatalf("%v does not answer within %v", p.Argv, limit)
-		}
-		time.Sleep(5 * time.Millisecond) // another process gives no event to wait for
+	ready := false
+	Poll(limit, func() bool {
+		ready = ok()
+		return ready || p.HasEnded()
+	})
+	if !ready {
+		p.t.Fatalf("%v exited or did not answer within %v", p.Argv, limit) // the cleanup of Prepare logs its output
 	}
 }
 
@@ -112,6 +110,9 @@ func (p *Process) HasEnded() bool {
 		return false
 	}
 }
+
+// Running reports whether the process has been started and has not exited.
+func (p *Process) Running() bool { return p.cmd != nil && !p.HasEnded() }
 
 // Signal sends a signal, if it runs.
 func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
@@ -172,27 +173,6 @@ func Start(cmd *exec.Cmd) error {
 	return <-done
 }
 
-// MainWithSextant is TestMain for tests of the built program: it builds it once, says where, and runs the tests.
-// If SEXTANT_TEST_BINARY names a binary, the tests use that one instead.
-func MainWithSextant(m *testing.M, binary *string) {
-	if *binary = os.Getenv("SEXTANT_TEST_BINARY"); *binary != "" {
-		os.Exit(m.Run())
-	}
-	dir, err := os.MkdirTemp("", "sextant-test-")
-	if err != nil {
-		panic(err)
-	}
-	*binary = filepath.Join(dir, "sextant")
-	build := exec.Command("go", "build", "-o", *binary, "github.com/sextantdb/sextant/cmd/sextant")
-	build.Stderr = os.Stderr
-	code := 1
-	if err := build.Run(); err == nil {
-		code = m.Run()
-	}
-	_ = os.RemoveAll(dir)
-	os.Exit(code)
-}
-
 // Redis is the redis-server of this machine. A test that needs it is skipped without.
 func Redis(t testing.TB) string {
 	t.Helper()
@@ -233,7 +213,7 @@ func ServeRedis(t testing.TB, args ...string) (p *Process, socket string) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	socket = filepath.Join(dir, "s")
 	p = Prepare(t, append([]string{program, "--port", "0", "--unixsocket", socket}, args...)...)
-	p.Serve(time.Minute, func() bool { return pongs(socket) })
+	p.Serve(Patience, func() bool { return pongs(socket) })
 	return p, socket
 }
 
