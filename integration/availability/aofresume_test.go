@@ -1,8 +1,6 @@
 package availability
 
 import (
-	"regexp"
-	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,34 +14,28 @@ func TestCleanRestartsWithAOFNeedNoFullSync(t *testing.T) {
 			c, primaries, replicas := sixNodes(t, shortTimeout, "--appendonly", "yes", "--cluster-consistency", mode)
 			a, b := primaries[0], replicas[0]
 			c.write()
-			before := a.fullSyncs()
+			before := a.Number("sync_full")
 
-			c.stop(b)
-			c.start(b)
-			b.awaitReplicating(a)
-			require.Equal(t, before, a.fullSyncs(), "a replica")
+			c.Stop(b)
+			c.Start(b)
+			c.AwaitReplicating(b, a)
+			require.Equal(t, before, a.Number("sync_full"), "a replica")
 
 			c.awaitSettled()
 			c.write()
-			c.stop(a)
+			c.Stop(a)
 			c.write()
-			c.start(a)
-			a.awaitReplicating(b)
-			require.Zero(t, b.fullSyncs(), "a primary that handed over")
+			c.Start(a)
+			c.AwaitReplicating(a, b)
+			require.Zero(t, b.Number("sync_full"), "a primary that handed over")
 
-			c.stop(a)
-			c.stop(b)
-			c.start(b, a)
-			c.await("one node replicates the other", func() bool { return a.replicates(b) || b.replicates(a) })
-			require.Zero(t, a.fullSyncs()+b.fullSyncs(), "a whole shard")
+			c.Stop(a)
+			c.Stop(b)
+			c.Start(b, a)
+			c.Await("one node replicates the other", func() bool { return a.Replicates(b) || b.Replicates(a) })
+			require.Zero(t, a.Number("sync_full")+b.Number("sync_full"), "a whole shard")
 			c.requireServing()
-			require.NoDirExists(t, a.path("dump.rdb.replaced"))
+			require.NoDirExists(t, a.Path("dump.rdb.replaced"))
 		})
 	}
-}
-
-// fullSyncs is the number of full syncs that the node has served since its start.
-func (n *node) fullSyncs() int {
-	count, _ := strconv.Atoi(regexp.MustCompile(`sync_full:(\d+)`).FindStringSubmatch(n.must("INFO", "stats"))[1])
-	return count
 }

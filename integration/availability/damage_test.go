@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // eachDataFile runs a parallel subtest for each kind of persistence, and passes it the directives that select it.
@@ -23,19 +25,19 @@ func eachDataFile(t *testing.T, test func(t *testing.T, persistence []string)) {
 
 // damage flips a bit in the name of a key of tag, in the data file that a stopped node will load.
 // It returns the file's path in the node's directory and its new content.
-func (n *node) damage(tag string) (name, content string) {
-	t := n.c.t
+func (c *cluster) damage(n *proc.Node, tag string) (name, content string) {
+	t := n.T
 	t.Helper()
-	incremental, _ := filepath.Glob(n.path("appendonlydir/*.incr.aof"))
-	path := slices.Concat(incremental, []string{n.path("dump.rdb")})[0]
+	incremental, _ := filepath.Glob(n.Path("appendonlydir/*.incr.aof"))
+	path := slices.Concat(incremental, []string{n.Path("dump.rdb")})[0]
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
-	keys := n.c.acked[tag]
+	keys := c.acked[tag]
 	at := bytes.Index(data, []byte(keys[len(keys)-10]))
 	require.Positive(t, at, "%s lacks the key", path)
 	data[at+len(tag)+2] ^= 0x40
 	require.NoError(t, os.WriteFile(path, data, 0o644))
-	name, err = filepath.Rel(n.dir, path)
+	name, err = filepath.Rel(n.Dir, path)
 	require.NoError(t, err)
 	return name, string(data)
 }
@@ -44,40 +46,40 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
 		eachDataFile(t, func(t *testing.T, persistence []string) {
-			c, primaries, replicas := sixNodes(t, longTimeout, slices.Concat(mode, persistence)...)
+			c, primaries, replicas := sixNodes(t, proc.Forever, slices.Concat(mode, persistence)...)
 			for _, step := range []struct {
 				name             string
-				end              func(...*node)
+				end              func(...*proc.Node)
 				tag              string
-				damaged, healthy *node
+				damaged, healthy *proc.Node
 			}{
-				{"crashed replica", c.kill, c.tags[0], replicas[0], primaries[0]},
-				{"crashed primary", c.kill, c.tags[0], primaries[0], replicas[0]},
-				{"stopped replica", c.stop, c.tags[1], replicas[1], primaries[1]},
-				{"stopped primary", c.stop, c.tags[2], primaries[2], replicas[2]},
+				{"crashed replica", c.Kill, c.tags[0], replicas[0], primaries[0]},
+				{"crashed primary", c.Kill, c.tags[0], primaries[0], replicas[0]},
+				{"stopped replica", c.Stop, c.tags[1], replicas[1], primaries[1]},
+				{"stopped primary", c.Stop, c.tags[2], primaries[2], replicas[2]},
 			} {
 				t.Log(step.name)
 				n := step.damaged
 				c.awaitSettled()
 				c.awaitInSync()
 				c.write()
-				n.must("SAVE")
+				n.MustRetry("SAVE")
 				step.end(n)
-				name, content := n.damage(step.tag)
-				n.launch()
-				n.awaitReplicating(step.healthy)
+				name, content := c.damage(n, step.tag)
+				n.Launch()
+				c.AwaitReplicating(n, step.healthy)
 				c.requireServing()
-				assert.Regexp(t, "damaged.*"+filepath.Base(name), n.readFile("log"))
-				assert.Equal(t, content, n.readFile("dump.rdb.replaced/"+name))
+				assert.Regexp(t, "damaged.*"+filepath.Base(name), n.ReadFile("log"))
+				assert.Equal(t, content, n.ReadFile("dump.rdb.replaced/"+name))
 
 				// The node has written healthy files.
-				n.awaitAOF()
+				n.AwaitAOF()
 				c.awaitInSync()
-				c.stop(n)
-				require.NoError(t, os.Remove(n.path("log")))
-				n.start().awaitReplicating(step.healthy)
-				assert.NotContains(t, n.readFile("log"), "damaged")
-				assert.Equal(t, step.healthy.do("DBSIZE"), n.do("DBSIZE"))
+				c.Stop(n)
+				require.NoError(t, os.Remove(n.Path("log")))
+				c.AwaitReplicating(n.Start(), step.healthy)
+				assert.NotContains(t, n.ReadFile("log"), "damaged")
+				assert.Equal(t, step.healthy.Do("DBSIZE"), n.Do("DBSIZE"))
 			}
 		})
 	})
@@ -90,28 +92,28 @@ func TestDamagedFilesStayUntouchedWithoutAnotherCopy(t *testing.T) {
 		primary, alone := nodes[0], nodes[1]
 		replica := c.addReplica(primary)
 		c.write()
-		primary.must("SAVE")
-		c.stop(replica)
-		c.kill(primary)
-		name, content := primary.damage(c.tags[0])
+		primary.MustRetry("SAVE")
+		c.Stop(replica)
+		c.Kill(primary)
+		name, content := c.damage(primary, c.tags[0])
 
 		// The other copy is down, so the node waits for it. A shutdown does not save the empty data set.
-		primary.launch()
-		primary.requireRefusing(c.tags[0])
-		c.stop(primary)
-		require.Equal(t, content, primary.readFile(name))
-		primary.launch()
-		replica.start()
-		primary.awaitReplicating(replica)
+		primary.Launch()
+		c.requireRefusing(primary, c.tags[0])
+		c.Stop(primary)
+		require.Equal(t, content, primary.ReadFile(name))
+		primary.Launch()
+		replica.Start()
+		c.AwaitReplicating(primary, replica)
 		c.requireServing()
 
 		// A node that is alone in its shard exits.
-		alone.must("SAVE")
-		c.kill(alone)
-		name, content = alone.damage(c.tags[1])
-		alone.launch()
-		assert.Equal(t, 1, alone.process.Code(patience))
-		assert.Contains(t, alone.readFile("log"), filepath.Base(name))
-		assert.Equal(t, content, alone.readFile(name))
+		alone.MustRetry("SAVE")
+		c.Kill(alone)
+		name, content = c.damage(alone, c.tags[1])
+		alone.Launch()
+		assert.Equal(t, 1, alone.ExitCode())
+		assert.Contains(t, alone.ReadFile("log"), filepath.Base(name))
+		assert.Equal(t, content, alone.ReadFile(name))
 	})
 }

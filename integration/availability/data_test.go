@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
@@ -19,11 +20,11 @@ import (
 var durable = []string{"--appendonly", "yes", "--appendfsync", "always"}
 
 // serve waits until a node accepts a command, and returns that node and its reply.
-func (c *cluster) serve(argv ...string) (server *node, reply resp.Value) {
-	c.t.Helper()
-	c.await("a node serves "+argv[0]+" "+argv[1], func() bool {
-		return slices.ContainsFunc(c.running(), func(n *node) bool {
-			server, reply = n, send(n.addr(), argv)[0]
+func (c *cluster) serve(argv ...string) (server *proc.Node, reply resp.Value) {
+	c.T.Helper()
+	c.Await("a node serves "+argv[0]+" "+argv[1], func() bool {
+		return slices.ContainsFunc(c.Running(), func(n *proc.Node) bool {
+			server, reply = n, n.Reply(argv)
 			return reply.Err() == nil
 		})
 	})
@@ -31,33 +32,33 @@ func (c *cluster) serve(argv ...string) (server *node, reply resp.Value) {
 }
 
 // primaryOf waits until a node accepts writes for a tag.
-func (c *cluster) primaryOf(tag string) *node {
-	c.t.Helper()
+func (c *cluster) primaryOf(tag string) *proc.Node {
+	c.T.Helper()
 	primary, _ := c.serve("SET", "{"+tag+"}probe", "1")
 	return primary
 }
 
 // write adds keys to every shard, and waits until the connected replicas have acknowledged them.
 func (c *cluster) write() {
-	c.t.Helper()
+	c.T.Helper()
 	for _, tag := range c.tags {
 		mset := []string{"MSET"}
 		for range 20 {
 			key := fmt.Sprintf("{%s}%d", tag, len(c.acked[tag]))
 			mset, c.acked[tag] = append(mset, key, key), append(c.acked[tag], key)
 		}
-		c.await("writes to {"+tag+"} are replicated", func() bool {
+		c.Await("writes to {"+tag+"} are replicated", func() bool {
 			primary := c.primaryOf(tag)
-			replicas := primary.info("connected_slaves")
-			replies := send(primary.addr(), mset, []string{"WAIT", replicas, "1000"})
-			return text(replies[0]) == "OK" && text(replies[1]) == replicas
+			replicas := primary.Info("connected_slaves")
+			replies := primary.Send(mset, []string{"WAIT", replicas, "1000"})
+			return proc.Text(replies[0]) == "OK" && proc.Text(replies[1]) == replicas
 		})
 	}
 }
 
 // missing returns the acknowledged keys that the cluster has lost.
 func (c *cluster) missing() (lost []string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, tag := range c.tags {
 		for keys := range slices.Chunk(c.acked[tag], 1000) {
 			_, reply := c.serve(append([]string{"MGET"}, keys...)...)
@@ -73,21 +74,18 @@ func (c *cluster) missing() (lost []string) {
 
 // requireServing waits until every shard accepts writes, and requires all acknowledged keys.
 func (c *cluster) requireServing() {
-	c.t.Helper()
+	c.T.Helper()
 	c.write()
 	if lost := c.missing(); len(lost) > 0 {
-		c.fatalf("%d acknowledged keys are lost, the first is %s\n%s", len(lost), lost[0], c.describe())
+		c.T.Fatalf("%d acknowledged keys are lost, the first is %s\n%s", len(lost), lost[0], c.Describe())
 	}
 }
 
 // underLoad runs f while one client per shard writes, without WAIT, to the nodes that exist now.
 func (c *cluster) underLoad(f func()) {
-	c.t.Helper()
-	var addrs []string
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.addr())
-	}
-	ctx, cancel := context.WithCancel(c.t.Context())
+	c.T.Helper()
+	addrs := c.Addrs()
+	ctx, cancel := context.WithCancel(c.T.Context())
 	defer cancel()
 	var wg sync.WaitGroup
 	var active atomic.Int32
@@ -105,7 +103,7 @@ func (c *cluster) underLoad(f func()) {
 			}
 		})
 	}
-	c.await("all writers are active", func() bool { return int(active.Load()) == len(acked) })
+	c.Await("all writers are active", func() bool { return int(active.Load()) == len(acked) })
 	f()
 	cancel()
 	wg.Wait()
@@ -133,16 +131,16 @@ func writeUntilRefused(ctx context.Context, addr, prefix string, acknowledged fu
 func slotOf(tag string) string { return strconv.Itoa(int(slot.OfString(tag))) }
 
 // moveSlot migrates the slot of a tag by the classic procedure.
-func (c *cluster) moveSlot(tag string, from, to *node) {
-	c.t.Helper()
+func (c *cluster) moveSlot(tag string, from, to *proc.Node) {
+	c.T.Helper()
 	s := slotOf(tag)
-	c.awaitAll("is up", func(n *node) bool { return n.info("cluster_state") == "ok" })
-	to.must("CLUSTER", "SETSLOT", s, "IMPORTING", from.id)
-	from.must("CLUSTER", "SETSLOT", s, "MIGRATING", to.id)
-	if keys := strings.Fields(from.must("CLUSTER", "GETKEYSINSLOT", s, "1000000")); from.must("CLUSTER", "COUNTKEYSINSLOT", s) != "0" {
-		from.must(append([]string{"MIGRATE", to.ip, strconv.Itoa(to.port), "", "0", "30000", "KEYS"}, keys...)...)
+	c.AwaitAll("is up", func(n *proc.Node) bool { return n.ClusterInfo("cluster_state") == "ok" })
+	to.MustRetry("CLUSTER", "SETSLOT", s, "IMPORTING", from.ID)
+	from.MustRetry("CLUSTER", "SETSLOT", s, "MIGRATING", to.ID)
+	if keys := strings.Fields(strings.Trim(from.MustRetry("CLUSTER", "GETKEYSINSLOT", s, 1000000), "[]")); len(keys) > 0 {
+		from.MustRetry("MIGRATE", to.Host, to.Port, "", 0, 30000, "KEYS", keys)
 	}
-	to.must("CLUSTER", "SETSLOT", s, "NODE", to.id)
-	from.do("CLUSTER", "SETSLOT", s, "NODE", to.id) // fails if losing its last slot has made it a replica
-	c.awaitAll("sees the new owner of slot "+s, func(n *node) bool { return n.view(to).Slots.Has(slot.OfString(tag)) })
+	to.MustRetry("CLUSTER", "SETSLOT", s, "NODE", to.ID)
+	from.Do("CLUSTER", "SETSLOT", s, "NODE", to.ID) // fails if losing its last slot has made it a replica
+	c.AwaitAll("sees the new owner of slot "+s, func(n *proc.Node) bool { return n.View(to).Slots.Has(slot.OfString(tag)) })
 }

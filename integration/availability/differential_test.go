@@ -57,10 +57,10 @@ func TestAgainstRedis(t *testing.T) {
 func compareWithRedis(t *testing.T, redis string, seed uint64) {
 	var ours, theirs []outcome
 	var wg sync.WaitGroup
-	for binary, outcomes := range map[string]*[]outcome{sextant: &ours, redis: &theirs} {
+	for binary, outcomes := range map[string]*[]outcome{proc.Binary(): &ours, redis: &theirs} {
 		c := newCluster(t, shortTimeout, append([]string{"--cluster-allow-replica-migration", "no"}, durable...)...)
-		c.binary = binary
-		t.Logf("%s runs in %s", filepath.Base(binary), c.dir)
+		c.Program = binary
+		t.Logf("%s runs in %s", filepath.Base(binary), c.Dir)
 		wg.Go(func() { runSequence(c, seed, outcomes) })
 	}
 	wg.Wait()
@@ -78,6 +78,17 @@ func compareWithRedis(t *testing.T, redis string, seed uint64) {
 	}
 }
 
+// recorder turns the failure of a command or a wait into an outcome, instead of a failure of the test.
+type recorder struct {
+	testing.TB
+	record func(failure string)
+}
+
+func (r recorder) Fatalf(format string, args ...any) {
+	r.record(fmt.Sprintf(format, args...))
+	runtime.Goexit()
+}
+
 // runSequence appends one outcome per operation. A failure ends the calling goroutine.
 func runSequence(c *cluster, seed uint64, outcomes *[]outcome) {
 	o, rng := &operator{cluster: c}, rand.New(rand.NewPCG(seed, 0))
@@ -85,10 +96,7 @@ func runSequence(c *cluster, seed uint64, outcomes *[]outcome) {
 	record := func(failure string, lost []string) {
 		*outcomes = append(*outcomes, outcome{op.kind + ": " + op.target, failure, lost})
 	}
-	c.fatalf = func(format string, args ...any) {
-		record(fmt.Sprintf(format, args...), nil)
-		runtime.Goexit()
-	}
+	c.T = recorder{c.T, func(failure string) { record(failure, nil) }}
 	for step := range *diffSteps + 1 {
 		restoreDisks := o.restoreDisks
 		op.apply()

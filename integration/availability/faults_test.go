@@ -27,99 +27,91 @@ func eachMode(t *testing.T, test func(t *testing.T, mode []string)) {
 }
 
 // launchSlowly starts a node that sleeps after each key or command that it loads, and does not wait for the load.
-func (n *node) launchSlowly(perKey time.Duration) {
-	usual := n.directives
-	n.directives = append(usual[:len(usual):len(usual)], "--key-load-delay", strconv.FormatInt(perKey.Microseconds(), 10))
-	n.launch()
-	n.directives = usual
-}
-
-func (n *node) awaitLoading() {
-	n.c.t.Helper()
-	n.c.await(n.addr()+" is loading", func() bool { return n.info("loading") == "1" })
-}
-
-func (n *node) awaitLoaded() {
-	n.c.t.Helper()
-	n.c.await(n.addr()+" has loaded", func() bool { return n.info("loading") == "0" })
+func launchSlowly(n *proc.Node, perKey time.Duration) {
+	usual := n.Directives
+	n.Directives = append(usual[:len(usual):len(usual)], "--key-load-delay", strconv.FormatInt(perKey.Microseconds(), 10))
+	n.Launch()
+	n.Directives = usual
 }
 
 // finishLoading removes the delay of launchSlowly.
-func (n *node) finishLoading() {
-	n.c.t.Helper()
-	n.must("CONFIG", "SET", "key-load-delay", "0")
-	n.awaitLoaded()
+func finishLoading(n *proc.Node) {
+	n.T.Helper()
+	n.MustRetry("CONFIG", "SET", "key-load-delay", "0")
+	n.AwaitInfo("loading", "0")
 }
 
 // breakReplication keeps a replica's link down without affecting the cluster bus.
-func (n *node) breakReplication() {
-	n.c.t.Helper()
-	primary := n.info("master_port")
-	n.must("CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong")
-	n.must("CLIENT", "KILL", "TYPE", "master")
-	n.c.awaitAll("has lost its replica", func(other *node) bool {
-		return strconv.Itoa(other.port) != primary || other.info("connected_slaves") == "0"
+func (c *cluster) breakReplication(n *proc.Node) {
+	n.T.Helper()
+	primary := n.Info("master_port")
+	n.MustRetry("CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong")
+	n.MustRetry("CLIENT", "KILL", "TYPE", "master")
+	c.AwaitAll("has lost its replica", func(other *proc.Node) bool {
+		return strconv.Itoa(other.Port) != primary || other.Info("connected_slaves") == "0"
 	})
 }
 
-func (n *node) repairReplication() { n.must("CONFIG", "SET", "masteruser", "", "masterauth", "") }
+func repairReplication(n *proc.Node) {
+	n.MustRetry("CONFIG", "SET", "masteruser", "", "masterauth", "")
+}
 
 // snapshot copies a node's directory at one instant, as a volume snapshot does, and returns the copy.
-func (n *node) snapshot() string {
-	n.c.t.Helper()
-	dir, err := os.MkdirTemp(n.c.dir, "snapshot-")
-	n.c.check(err)
-	if n.running() {
-		n.process.Freeze()
-		defer n.process.Signal(syscall.SIGCONT)
+func (c *cluster) snapshot(n *proc.Node) string {
+	n.T.Helper()
+	dir, err := os.MkdirTemp(c.Dir, "snapshot-")
+	c.check(err)
+	if n.Running() {
+		n.Freeze()
+		defer n.Signal(syscall.SIGCONT)
 	}
-	n.c.mustRun("cp", "-a", n.dir+"/.", dir)
-	n.c.check(os.RemoveAll(filepath.Join(dir, "log")))
+	c.MustRun("cp", "-a", n.Dir+"/.", dir)
+	c.check(os.RemoveAll(filepath.Join(dir, "log")))
 	return dir
 }
 
 // restore replaces the content of a stopped node's directory, except for its log. The directory keeps its inode.
-func (n *node) restore(snapshot string) {
-	n.c.t.Helper()
-	entries, err := os.ReadDir(n.dir)
-	n.c.check(err)
+func (c *cluster) restore(n *proc.Node, snapshot string) {
+	n.T.Helper()
+	entries, err := os.ReadDir(n.Dir)
+	c.check(err)
 	for _, entry := range entries {
 		if entry.Name() != "log" {
-			n.c.check(os.RemoveAll(n.path(entry.Name())))
+			c.check(os.RemoveAll(n.Path(entry.Name())))
 		}
 	}
-	n.c.mustRun("cp", "-a", snapshot+"/.", n.dir)
+	c.MustRun("cp", "-a", snapshot+"/.", n.Dir)
 }
 
 // startClone starts a process from a snapshot, in another directory and at another address. The cluster's
 // helpers ignore it.
-func (c *cluster) startClone(snapshot string) *node {
-	c.t.Helper()
+func (c *cluster) startClone(snapshot string) *proc.Node {
+	c.T.Helper()
 	clone := c.newNode()
-	c.nodes = c.nodes[:len(c.nodes)-1]
-	clone.restore(snapshot)
-	clone.launch()
-	clone.awaitLoaded()
+	c.Nodes = c.Nodes[:len(c.Nodes)-1]
+	c.restore(clone, snapshot)
+	clone.Launch()
+	clone.AwaitInfo("loading", "0")
 	return clone
 }
 
 // slowDisks delays every fsync of the nodes until undo is called or they exit. It needs strace.
-func (c *cluster) slowDisks(delay time.Duration, nodes ...*node) (undo func()) {
-	c.t.Helper()
+func (c *cluster) slowDisks(delay time.Duration, nodes ...*proc.Node) (undo func()) {
+	c.T.Helper()
 	var tracers []*proc.Process
 	for _, n := range nodes {
-		tracer := proc.Prepare(c.t, "strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(n.process.PID()), "-e", "trace=fsync,fdatasync",
+		tracer := proc.Prepare(c.T, "strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(n.PID()), "-e", "trace=fsync,fdatasync",
 			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
 		tracer.Start()
 		tracers = append(tracers, tracer)
 	}
 	for _, tracer := range tracers {
-		c.await("strace attaches", func() bool { return strings.Contains(tracer.Out.String(), " attached") })
+		c.Await("strace attaches", func() bool { return strings.Contains(tracer.Out.String(), " attached") })
 	}
 	return func() {
 		for _, tracer := range tracers {
 			tracer.Signal(syscall.SIGTERM)
-			c.await("strace detaches", tracer.HasEnded)
+			c.Await("strace detaches", tracer.HasEnded)
 		}
 	}
 }
@@ -152,31 +144,31 @@ func partitionable(t *testing.T) bool {
 }
 
 // cut drops all packets between n and each of the others until heal is called. The test's clients reach all nodes.
-func (c *cluster) cut(n *node, others ...*node) (heal func()) {
-	c.t.Helper()
+func (c *cluster) cut(n *proc.Node, others ...*proc.Node) (heal func()) {
+	c.T.Helper()
 	if !ownAddresses {
-		c.fatalf("cut needs a partitionable test")
+		c.T.Fatalf("cut needs a partitionable test")
 	}
 	rules := func(verb string) {
 		var script []string
 		for _, other := range others {
 			if other != n {
 				const rule = "ip rule %s pref 10 from %s to %s lookup 7"
-				script = append(script, fmt.Sprintf(rule, verb, n.ip, other.ip), fmt.Sprintf(rule, verb, other.ip, n.ip))
+				script = append(script, fmt.Sprintf(rule, verb, n.Host, other.Host), fmt.Sprintf(rule, verb, other.Host, n.Host))
 			}
 		}
-		c.mustRun("sh", "-ec", strings.Join(script, "\n"))
+		c.MustRun("sh", "-ec", strings.Join(script, "\n"))
 	}
 	rules("add")
 	return func() { rules("del") }
 }
 
 // requireRefusing fails if n serves a key of tag within twice the duration of a lease. An election would take less.
-func (n *node) requireRefusing(tag string) {
-	n.c.t.Helper()
-	for end := time.Now().Add(n.c.nodeTimeout * 5 / 2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if reply := n.do("EXISTS", "{"+tag+"}0"); !strings.HasPrefix(reply, "-") || !n.running() {
-			n.c.fatalf("%s must run and refuse requests for {%s}, but replied %q\n%s", n.addr(), tag, reply, n.c.describe())
+func (c *cluster) requireRefusing(n *proc.Node, tag string) {
+	n.T.Helper()
+	proc.Throughout(c.nodeTimeout*5/2, func() {
+		if reply := n.Do("EXISTS", "{"+tag+"}0"); !strings.HasPrefix(reply, "-") || !n.Running() {
+			c.T.Fatalf("%s must run and refuse requests for {%s}, but replied %q\n%s", n.Addr(), tag, reply, c.Describe())
 		}
-	}
+	})
 }

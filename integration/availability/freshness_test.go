@@ -5,28 +5,30 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestStaleReplicaDoesNotOverwriteItsPrimary(t *testing.T) {
 	t.Parallel()
-	for name, restart := range map[string]func(c *cluster, primary, replica *node){
-		"primary first": func(c *cluster, primary, replica *node) { c.start(primary); c.outliveLeases(); c.start(replica) },
-		"together":      func(c *cluster, primary, replica *node) { c.start(primary, replica) },
-		"replica first": func(c *cluster, primary, replica *node) {
-			c.start(replica)
-			c.awaitSuspected(primary)
+	for name, restart := range map[string]func(c *cluster, primary, replica *proc.Node){
+		"primary first": func(c *cluster, primary, replica *proc.Node) { c.Start(primary); c.outliveLeases(); c.Start(replica) },
+		"together":      func(c *cluster, primary, replica *proc.Node) { c.Start(primary, replica) },
+		"replica first": func(c *cluster, primary, replica *proc.Node) {
+			c.Start(replica)
+			c.AwaitSuspected(primary)
 			c.outliveLeases()
-			c.start(primary)
+			c.Start(primary)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
-			c.stop(replicas[0])
+			c.Stop(replicas[0])
 			c.write()
-			c.kill(primaries[0])
+			c.Kill(primaries[0])
 			restart(c, primaries[0], replicas[0])
-			replicas[0].awaitReplicating(primaries[0])
+			c.AwaitReplicating(replicas[0], primaries[0])
 			c.requireServing()
 		})
 	}
@@ -35,23 +37,23 @@ func TestStaleReplicaDoesNotOverwriteItsPrimary(t *testing.T) {
 func TestPrimaryThatRestartsEmptyOrBehindLosesToItsReplica(t *testing.T) {
 	t.Parallel()
 	c, primaries, replicas := sixNodes(t, shortTimeout)
-	primaries[1].must("SAVE")
+	primaries[1].MustRetry("SAVE")
 	c.write()
 	for i, primary := range primaries[:2] {
-		c.kill(primary)
-		primary.start().awaitReplicating(replicas[i])
+		c.Kill(primary)
+		c.AwaitReplicating(primary.Start(), replicas[i])
 		c.requireServing()
 	}
 }
 
 func TestRestartedPrimaryDoesNotWaitForItsDeadReplica(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, patience/8, durable...) // a wait of ten node timeouts fails
-	c.kill(replicas[0])
+	c, primaries, replicas := sixNodes(t, proc.Patience/8, durable...) // a wait of ten node timeouts fails
+	c.Kill(replicas[0])
 	c.write()
-	c.awaitSuspected(replicas[0])
-	c.kill(primaries[0])
-	c.start(primaries[0])
+	c.AwaitSuspected(replicas[0])
+	c.Kill(primaries[0])
+	c.Start(primaries[0])
 	c.requireServing()
 }
 
@@ -63,19 +65,19 @@ func TestReplacedDataFileIsARestore(t *testing.T) {
 				t.Parallel()
 				c, primaries, replicas := sixNodes(t, shortTimeout, persistence...)
 				for _, p := range primaries {
-					p.must("SAVE")
-					c.mustRun("cp", "-R", p.path(file), p.path("backup"))
-					require.Equal(t, "1", text(send(p.addr(), []string{"FLUSHALL"}, []string{"WAIT", "1", "0"})[1]))
+					p.MustRetry("SAVE")
+					c.MustRun("cp", "-R", p.Path(file), p.Path("backup"))
+					require.Equal(t, "1", proc.Text(p.Send([]string{"FLUSHALL"}, []string{"WAIT", "1", "0"})[1]))
 				}
-				c.stop(map[string][]*node{"replicas first": replicas, "primaries first": primaries}[order]...)
-				c.stop(c.running()...)
+				c.Stop(map[string][]*proc.Node{"replicas first": replicas, "primaries first": primaries}[order]...)
+				c.Stop(c.Running()...)
 				for _, p := range primaries {
-					require.NoError(t, os.RemoveAll(p.path(file)))
-					require.NoError(t, os.Rename(p.path("backup"), p.path(file)))
+					require.NoError(t, os.RemoveAll(p.Path(file)))
+					require.NoError(t, os.Rename(p.Path("backup"), p.Path(file)))
 				}
-				c.start(c.nodes...)
+				c.Start(c.Nodes...)
 				for i, r := range replicas {
-					r.awaitReplicating(primaries[i])
+					c.AwaitReplicating(r, primaries[i])
 				}
 				c.requireServing()
 			})

@@ -5,10 +5,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
@@ -16,13 +17,13 @@ func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
 	requireStrace(t)
 	c, primaries, replicas := sixNodes(t, 2*shortTimeout)
 	c.awaitSettled()
-	undo := c.slowDisks(c.nodeTimeout*3/2, c.nodes[:5]...) // one fsync outlasts a lease
-	c.stop(replicas[2])                                    // starts a voter change
-	for end := time.Now().Add(2 * c.nodeTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	undo := c.slowDisks(c.nodeTimeout*3/2, c.Nodes[:5]...) // one fsync outlasts a lease
+	c.Stop(replicas[2])                                    // starts a voter change
+	proc.Throughout(2*c.nodeTimeout, func() {
 		for i, primary := range primaries {
-			require.Equal(t, "OK", primary.do("SET", c.tags[i], "1"))
+			require.Equal(t, "OK", primary.Do("SET", c.tags[i], "1"))
 		}
-	}
+	})
 	undo()
 	c.awaitSettled()
 	c.requireServing()
@@ -37,10 +38,10 @@ func TestPrimaryThatReachesOnlyItsReplicaIsReplaced(t *testing.T) {
 		c, primaries, replicas := sixNodes(t, shortTimeout, mode...)
 		c.awaitInSync()
 		heal := c.cut(primaries[0], slices.Concat(primaries[1:], replicas[1:])...)
-		c.await("the replica serves", func() bool { return replicas[0].do("SET", c.tags[0], "1") == "OK" })
+		c.Await("the replica serves", func() bool { return replicas[0].Do("SET", c.tags[0], "1") == "OK" })
 		c.requireServing()
 		heal()
-		primaries[0].awaitReplicating(replicas[0])
+		c.AwaitReplicating(primaries[0], replicas[0])
 		c.requireServing()
 	})
 }
@@ -53,21 +54,21 @@ func TestStrictPrimaryWithALongerTimeoutServesNoStaleRead(t *testing.T) {
 	c, primaries, replicas := sixNodes(t, shortTimeout, "--cluster-consistency", "strict")
 	primary, replica, key := primaries[0], replicas[0], c.tags[0]
 	c.awaitInSync()
-	primary.must("CONFIG", "SET", "cluster-node-timeout", strconv.FormatInt(longTimeout.Milliseconds(), 10))
+	primary.MustRetry("CONFIG", "SET", "cluster-node-timeout", strconv.FormatInt(proc.Forever.Milliseconds(), 10))
 	c.outliveLeases()
-	primary.must("SET", key, "old")
-	c.cut(primary, c.nodes...)
-	c.await("the replica serves", func() bool { return replica.do("SET", key, "new") == "OK" })
-	assert.Regexp(t, "^-CLUSTERDOWN", primary.do("GET", key))
+	primary.MustRetry("SET", key, "old")
+	c.cut(primary, c.Nodes...)
+	c.Await("the replica serves", func() bool { return replica.Do("SET", key, "new") == "OK" })
+	assert.Regexp(t, "^-CLUSTERDOWN", primary.Do("GET", key))
 }
 
 func TestHandoverRedirectsBlockedClients(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
-		c, primaries, replicas := sixNodes(t, longTimeout, mode...)
+		c, primaries, replicas := sixNodes(t, proc.Forever, mode...)
 		primary, replica := primaries[0], replicas[0]
-		primary.must("XGROUP", "CREATE", "{b}s", "g", "$", "MKSTREAM")
-		moved := "-MOVED " + slotOf("b") + " " + replica.addr()
+		primary.MustRetry("XGROUP", "CREATE", "{b}s", "g", "$", "MKSTREAM")
+		moved := "-MOVED " + slotOf("b") + " " + replica.Addr()
 		want := map[string]string{
 			"BLPOP {b}l 0":                                moved,
 			"BZPOPMIN {b}z 0":                             moved,
@@ -77,10 +78,10 @@ func TestHandoverRedirectsBlockedClients(t *testing.T) {
 		}
 		replies := make(chan [2]string, len(want))
 		for command := range want {
-			go func() { replies <- [2]string{command, primary.do(strings.Fields(command)...)} }()
+			go func() { replies <- [2]string{command, primary.Do(strings.Fields(command))} }()
 		}
-		c.await("the clients block", func() bool { return primary.info("blocked_clients") == strconv.Itoa(len(want)) })
-		c.failover(primary, replica)
+		c.Await("the clients block", func() bool { return primary.Info("blocked_clients") == strconv.Itoa(len(want)) })
+		c.Failover(primary, replica)
 		for range want {
 			got := <-replies
 			assert.Regexp(t, "^"+want[got[0]], got[1], got[0])
@@ -91,25 +92,25 @@ func TestHandoverRedirectsBlockedClients(t *testing.T) {
 func TestStoppedPrimaryIsShownAsFailed(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
-		c, primaries, replicas := sixNodes(t, longTimeout, mode...)
-		c.stop(primaries[0])
-		c.awaitAll("shows master,fail", func(n *node) bool {
-			return slices.Equal(n.view(primaries[0]).Flags, []string{"master", "fail"}) && n.view(replicas[0]).Slots.Has(0)
+		c, primaries, replicas := sixNodes(t, proc.Forever, mode...)
+		c.Stop(primaries[0])
+		c.AwaitAll("shows master,fail", func(n *proc.Node) bool {
+			return slices.Equal(n.View(primaries[0]).Flags, []string{"master", "fail"}) && n.View(replicas[0]).Slots.Has(0)
 		})
-		want := []string{replicas[0].id, primaries[1].id, primaries[2].id}
-		for _, n := range c.running() {
-			assert.ElementsMatch(t, want, n.onlinePrimaries(), n.addr())
+		want := []string{replicas[0].ID, primaries[1].ID, primaries[2].ID}
+		for _, n := range c.Running() {
+			assert.ElementsMatch(t, want, onlinePrimaries(n), n.Addr())
 		}
-		primaries[0].start().awaitReplicating(replicas[0])
-		for _, n := range c.running() {
-			assert.ElementsMatch(t, want, n.onlinePrimaries(), n.addr())
+		c.AwaitReplicating(primaries[0].Start(), replicas[0])
+		for _, n := range c.Running() {
+			assert.ElementsMatch(t, want, onlinePrimaries(n), n.Addr())
 		}
 	})
 }
 
 // onlinePrimaries returns the ids that CLUSTER SHARDS lists with the role master and the health online.
-func (n *node) onlinePrimaries() (ids []string) {
-	for _, shard := range send(n.addr(), []string{"CLUSTER", "SHARDS"})[0].Elems {
+func onlinePrimaries(n *proc.Node) (ids []string) {
+	for _, shard := range n.Send([]string{"CLUSTER", "SHARDS"})[0].Elems {
 		for _, member := range shard.Elems[3].Elems {
 			fields := map[string]string{}
 			for pair := range slices.Chunk(member.Elems, 2) {

@@ -5,14 +5,16 @@ import (
 	"math/rand/v2"
 	"slices"
 	"syscall"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // shard is a primary and at most one replica. Operations name nodes by role, because Sextant and
 // Redis may choose different primaries after a restart.
 type shard struct {
 	tag              string
-	primary, replica *node // running; replica may be nil
-	down             *node // stopped and not forgotten; nil if there is a replica
+	primary, replica *proc.Node // running; replica may be nil
+	down             *proc.Node // stopped and not forgotten; nil if there is a replica
 }
 
 // operator applies operations to one cluster. Which operations are possible depends only on the
@@ -48,27 +50,27 @@ func (o *operator) choose(rng *rand.Rand) operation {
 		byKind[kind] = append(byKind[kind], operation{kind, target, apply})
 	}
 	for i, s := range o.shards {
-		offer("crash and restart", s.tag, func() { o.kill(s.primary); o.start(s.primary) })
+		offer("crash and restart", s.tag, func() { o.Kill(s.primary); o.Start(s.primary) })
 		if i > 0 && len(o.shards) > 3 {
 			offer("scale in", s.tag, func() { o.scaleIn(i) })
 		}
 		if s.down != nil {
-			offer("restart", s.tag, func() { s.replica, s.down = s.down.start(), nil })
+			offer("restart", s.tag, func() { s.replica, s.down = s.down.Start(), nil })
 			offer("forget", s.tag, func() { o.forgetDown(s) })
 		}
 		if s.replica == nil {
 			offer("replace", s.tag, func() { s.replica = o.addReplica(s.primary); o.forgetDown(s) })
 			continue
 		}
-		offer("failover", s.tag, func() { o.failover(s.primary, s.replica) })
+		offer("failover", s.tag, func() { o.Failover(s.primary, s.replica) })
 		offer("remove replica", s.tag, func() { o.remove(s.replica); s.replica = nil })
 		for kind, sig := range map[string]syscall.Signal{"stop": syscall.SIGTERM, "kill": syscall.SIGKILL} {
-			offer(kind, s.tag+" primary", func() { o.signal(sig, s.losePrimary()) })
-			offer(kind, s.tag+" replica", func() { o.signal(sig, s.loseReplica()) })
+			offer(kind, s.tag+" primary", func() { o.Signal(sig, s.losePrimary()) })
+			offer(kind, s.tag+" replica", func() { o.Signal(sig, s.loseReplica()) })
 		}
 		for _, other := range o.shards {
 			if other != s && other.replica != nil {
-				offer("kill two", s.tag+" primary, "+other.tag+" replica", func() { o.kill(s.losePrimary(), other.loseReplica()) })
+				offer("kill two", s.tag+" primary, "+other.tag+" replica", func() { o.Kill(s.losePrimary(), other.loseReplica()) })
 			}
 		}
 	}
@@ -78,9 +80,9 @@ func (o *operator) choose(rng *rand.Rand) operation {
 	}
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		offer("restart all", sig.String(), func() {
-			nodes := o.running()
-			o.signal(sig, nodes...)
-			o.start(nodes...)
+			nodes := o.Running()
+			o.Signal(sig, nodes...)
+			o.Start(nodes...)
 		})
 	}
 	kinds := slices.Sorted(maps.Keys(byKind))
@@ -93,32 +95,32 @@ func (o *operator) choose(rng *rand.Rand) operation {
 	return ops[rng.IntN(len(ops))]
 }
 
-func (s *shard) loseReplica() *node {
+func (s *shard) loseReplica() *proc.Node {
 	s.down, s.replica = s.replica, nil
 	return s.down
 }
 
-func (s *shard) losePrimary() *node {
+func (s *shard) losePrimary() *proc.Node {
 	s.primary, s.replica = s.replica, s.primary
 	return s.loseReplica()
 }
 
 func (o *operator) forgetDown(s *shard) {
 	if s.down != nil {
-		o.forget(s.down)
+		o.Forget(s.down)
 		s.down = nil
 	}
 }
 
 // remove does what redis-cli --cluster del-node does, and switches the node off.
-func (o *operator) remove(n *node) {
-	o.forget(n)
-	n.must("CLUSTER", "RESET", "SOFT")
-	o.kill(n)
+func (o *operator) remove(n *proc.Node) {
+	o.Forget(n)
+	n.MustRetry("CLUSTER", "RESET", "SOFT")
+	o.Kill(n)
 }
 
 func (o *operator) scaleOut() {
-	s := &shard{tag: o.spare[0], primary: o.join(o.newNode().start(), o.shards[0].primary)}
+	s := &shard{tag: o.spare[0], primary: o.Join(o.newNode().Start(), o.shards[0].primary)}
 	s.replica = o.addReplica(s.primary)
 	o.moveSlot(s.tag, o.shards[0].primary, s.primary)
 	o.shards, o.spare = append(o.shards, s), o.spare[1:]
@@ -138,15 +140,15 @@ func (o *operator) scaleIn(i int) {
 // converge waits until every shard accepts writes and replicates them, and records the roles.
 func (o *operator) converge() {
 	for _, s := range o.shards {
-		o.await("shard "+s.tag+" replicates", func() bool {
+		o.Await("shard "+s.tag+" replicates", func() bool {
 			if o.primaryOf(s.tag) == s.replica {
 				s.primary, s.replica = s.replica, s.primary
 			}
-			return s.replica == nil || s.replica.replicates(s.primary)
+			return s.replica == nil || s.replica.Replicates(s.primary)
 		})
 		if s.replica != nil {
-			s.replica.awaitReplicating(s.primary)
-			s.replica.awaitAOF()
+			o.AwaitReplicating(s.replica, s.primary)
+			s.replica.AwaitAOF()
 		}
 	}
 }

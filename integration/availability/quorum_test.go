@@ -27,19 +27,19 @@ func TestSimultaneousFailures(t *testing.T) {
 					c, primaries, replicas := sixNodes(t, shortTimeout, "--cluster-consistency", mode)
 					if history == "failed-over" {
 						for i := range primaries {
-							c.failover(primaries[i], replicas[i])
+							c.Failover(primaries[i], replicas[i])
 						}
 						primaries, replicas = replicas, primaries
-						c.awaitAll("has its shard in sync", func(n *node) bool { return n.info("in_sync") == "2" })
+						c.AwaitAll("has its shard in sync", func(n *proc.Node) bool { return n.ClusterInfo("in_sync") == "2" })
 						c.awaitSettled()
 					}
-					var victims []*node
+					var victims []*proc.Node
 					for i, role := range shape {
-						if n, ok := map[rune]*node{'P': primaries[i], 'R': replicas[i]}[role]; ok {
+						if n, ok := map[rune]*proc.Node{'P': primaries[i], 'R': replicas[i]}[role]; ok {
 							victims = append(victims, n)
 						}
 					}
-					c.kill(victims...)
+					c.Kill(victims...)
 					c.outliveLeases()
 					c.requireServing()
 				})
@@ -52,10 +52,10 @@ func TestSiteSwitch(t *testing.T) {
 	t.Parallel()
 	c, primaries, replicas := sixNodes(t, shortTimeout)
 	for i := range primaries {
-		c.failover(primaries[i], replicas[i])
+		c.Failover(primaries[i], replicas[i])
 	}
-	for _, demoted := range [][]*node{primaries[1:], primaries[:1]} {
-		c.stop(demoted...)
+	for _, demoted := range [][]*proc.Node{primaries[1:], primaries[:1]} {
+		c.Stop(demoted...)
 		c.outliveLeases()
 		c.requireServing()
 	}
@@ -65,10 +65,10 @@ func TestPrimariesCrashInTurn(t *testing.T) {
 	t.Parallel()
 	c, primaries, replicas := sixNodes(t, shortTimeout)
 	for _, p := range primaries {
-		c.kill(p)
+		c.Kill(p)
 		c.requireServing()
-		c.await("the replaced primary shows as master,fail", func() bool {
-			return slices.Equal(replicas[0].view(p).Flags, []string{"master", "fail"})
+		c.Await("the replaced primary shows as master,fail", func() bool {
+			return slices.Equal(replicas[0].View(p).Flags, []string{"master", "fail"})
 		})
 	}
 	c.outliveLeases()
@@ -77,29 +77,29 @@ func TestPrimariesCrashInTurn(t *testing.T) {
 
 func TestLeavingNodesHandOverTheirVotes(t *testing.T) {
 	t.Parallel()
-	for name, remove := range map[string]func(c *cluster, entry, n *node){
-		"del-node": func(c *cluster, entry, n *node) { c.tool("del-node", entry.addr(), n.id, "--yes") },
-		"redis-cli": func(c *cluster, entry, n *node) {
-			proc.Redis(c.t)
-			c.mustRun("redis-cli", "--cluster", "del-node", entry.addr(), n.id)
+	for name, remove := range map[string]func(c *cluster, entry, n *proc.Node){
+		"del-node": func(c *cluster, entry, n *proc.Node) { c.Tool("del-node", entry.Addr(), n.ID, "--yes") },
+		"redis-cli": func(c *cluster, entry, n *proc.Node) {
+			proc.Redis(c.T)
+			c.MustRun("redis-cli", "--cluster", "del-node", entry.Addr(), n.ID)
 		},
-		"FORGET": func(c *cluster, _, n *node) { c.forget(n) },
-		"RESET":  func(_ *cluster, _, n *node) { n.must("CLUSTER", "RESET", "HARD") },
+		"FORGET": func(c *cluster, _, n *proc.Node) { c.Forget(n) },
+		"RESET":  func(_ *cluster, _, n *proc.Node) { n.MustRetry("CLUSTER", "RESET", "HARD") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := sixNodes(t, shortTimeout)
 			for i := range primaries {
-				c.failover(primaries[i], replicas[i])
+				c.Failover(primaries[i], replicas[i])
 			}
 			for _, n := range primaries {
 				remove(c, replicas[0], n)
-				c.kill(n)
+				c.Kill(n)
 			}
 			c.outliveLeases()
 			c.requireServing()
-			c.forget(primaries...)
-			c.tool("check", replicas[0].addr())
+			c.Forget(primaries...)
+			c.Tool("check", replicas[0].Addr())
 		})
 	}
 }
@@ -107,21 +107,21 @@ func TestLeavingNodesHandOverTheirVotes(t *testing.T) {
 // With the long node timeout, this also shows that a voter change blocks neither writes nor failovers.
 func TestAllNodesAreReplacedOneAtATime(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, longTimeout)
-	replace := func(old, primary *node) *node {
-		c.tool("del-node", primary.addr(), old.id, "--yes")
-		c.kill(old)
-		n := c.newNode().start()
-		c.tool("add-node", n.addr(), primary.addr(), "--replica-of", primary.id, "--yes")
+	c, primaries, replicas := sixNodes(t, proc.Forever)
+	replace := func(old, primary *proc.Node) *proc.Node {
+		c.Tool("del-node", primary.Addr(), old.ID, "--yes")
+		c.Kill(old)
+		n := c.newNode().Start()
+		c.Tool("add-node", n.Addr(), primary.Addr(), "--replica-of", primary.ID, "--yes")
 		c.requireServing()
 		return n
 	}
 	for i, primary := range primaries {
 		successor := replace(replicas[i], primary)
-		c.failover(primary, successor)
+		c.Failover(primary, successor)
 		replace(primary, successor)
 	}
-	assert.NotContains(t, c.tool("check", c.running()[0].addr()), "missing voters")
+	assert.NotContains(t, c.Tool("check", c.Running()[0].Addr()), "missing voters")
 }
 
 func TestScaleInFromSevenShardsToThree(t *testing.T) {
@@ -130,9 +130,9 @@ func TestScaleInFromSevenShardsToThree(t *testing.T) {
 	c, keep := threeNodes(t, "--cluster-allow-replica-migration", "no")
 	extra := []string{"d", "e", "f", "g"}
 	c.tags = append(c.tags, extra...)
-	var leave []*node
+	var leave []*proc.Node
 	for _, tag := range extra {
-		n := c.join(c.newNode().start(), keep[0])
+		n := c.Join(c.newNode().Start(), keep[0])
 		c.moveSlot(tag, c.primaryOf(tag), n)
 		leave = append(leave, n)
 	}
@@ -142,9 +142,9 @@ func TestScaleInFromSevenShardsToThree(t *testing.T) {
 		c.moveSlot(extra[i], n, keep[0])
 	}
 	for _, n := range leave {
-		c.mustRun("redis-cli", "--cluster", "del-node", keep[0].addr(), n.id)
+		c.MustRun("redis-cli", "--cluster", "del-node", keep[0].Addr(), n.ID)
 	}
-	c.kill(leave...)
+	c.Kill(leave...)
 	c.outliveLeases()
 	c.requireServing()
 }
@@ -156,25 +156,25 @@ func TestLosingOneOfThreeZones(t *testing.T) {
 			continue
 		}
 		c := newCluster(t, shortTimeout)
-		zones := map[string][]*node{}
+		zones := map[string][]*proc.Node{}
 		for i := range 2 * shards { // in this order, placement by host alone keeps each shard in one zone
 			zone := fmt.Sprint("zone-", i%3)
-			zones[zone] = append(zones[zone], c.newNode("--availability-zone", zone).start())
+			zones[zone] = append(zones[zone], c.newNode("--availability-zone", zone).Start())
 		}
-		c.create(1, c.nodes)
+		c.create(1)
 		n := zones["zone-1"][0]
-		assert.Equal(t, "zone-1", n.info("availability_zone"))
-		assert.Contains(t, n.must("HELLO", "2"), "availability_zone zone-1")
-		assert.Contains(t, n.must("CLUSTER", "SHARDS"), "availability-zone zone-2")
-		assert.Contains(t, n.must("CLUSTER", "SLOTS"), "availability-zone zone-2")
+		assert.Equal(t, "zone-1", n.Info("availability_zone"))
+		assert.Contains(t, n.MustRetry("HELLO", "2"), "availability_zone zone-1")
+		assert.Contains(t, n.MustRetry("CLUSTER", "SHARDS"), "availability-zone zone-2")
+		assert.Contains(t, n.MustRetry("CLUSTER", "SLOTS"), "availability-zone zone-2")
 
-		added := c.newNode("--availability-zone", "zone-0").start()
-		c.tool("add-node", added.addr(), n.addr(), "--replica", "--yes")
+		added := c.newNode("--availability-zone", "zone-0").Start()
+		c.Tool("add-node", added.Addr(), n.Addr(), "--replica", "--yes")
 		for _, neighbor := range zones["zone-0"] {
-			assert.NotEqual(t, cmp.Or(n.view(neighbor).Primary, neighbor.id), n.view(added).Primary, "that shard has a copy in the zone")
+			assert.NotEqual(t, cmp.Or(n.View(neighbor).Primary, neighbor.ID), n.View(added).Primary, "that shard has a copy in the zone")
 		}
 		c.awaitSettled()
-		c.kill(append(zones["zone-0"], added)...)
+		c.Kill(append(zones["zone-0"], added)...)
 		c.outliveLeases()
 		c.requireServing()
 	}

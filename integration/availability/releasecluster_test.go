@@ -21,24 +21,25 @@ func sinceSecondRelease(t *testing.T, test func(t *testing.T, version string)) {
 }
 
 // releasePrimaries is threeNodes with a release. Nodes added later run the current version.
-func releasePrimaries(t *testing.T, version string, directives ...string) (*cluster, []*node) {
+func releasePrimaries(t *testing.T, version string, directives ...string) (*cluster, []*proc.Node) {
 	c := newCluster(t, shortTimeout, directives...)
-	c.binary = proc.ReleaseOf(t, version)
-	nodes := c.create(0, c.startNodes(3))
-	c.binary = sextant
+	c.Program = proc.ReleaseOf(t, version)
+	c.startNodes(3)
+	nodes := c.create(0)
+	c.Program = proc.Binary()
 	c.awaitSettled()
 	return c, nodes
 }
 
 // moveAtomically migrates the slot of a tag and waits until both sides have finished the job.
-func (c *cluster) moveAtomically(tag string, from, to *node) {
-	c.t.Helper()
-	c.awaitAll("is up", func(n *node) bool { return n.info("cluster_state") == "ok" })
+func (c *cluster) moveAtomically(tag string, from, to *proc.Node) {
+	c.T.Helper()
+	c.AwaitAll("is up", func(n *proc.Node) bool { return n.ClusterInfo("cluster_state") == "ok" })
 	c.awaitSettled()
-	from.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slotOf(tag), slotOf(tag), "NODE", to.id)
-	c.awaitAll("sees the new owner of {"+tag+"}", func(n *node) bool { return n.view(to).Slots.Has(slot.OfString(tag)) })
-	c.awaitAll("has no job", func(n *node) bool {
-		status := n.do("CLUSTER", "MIGRATION", "STATUS", "ALL")
+	from.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slotOf(tag), slotOf(tag), "NODE", to.ID)
+	c.AwaitAll("sees the new owner of {"+tag+"}", func(n *proc.Node) bool { return n.View(to).Slots.Has(slot.OfString(tag)) })
+	c.AwaitAll("has no job", func(n *proc.Node) bool {
+		status := n.Do("CLUSTER", "MIGRATION", "STATUS", "ALL")
 		return strings.Count(status, " state ") == strings.Count(status, " state completed")
 	})
 }
@@ -48,11 +49,11 @@ func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
 		c, primaries, replicas := releaseCluster(t, version, "--save", "3600 1", "--cluster-consistency", "strict")
 		// Shard 0 has an old primary and a new replica, and shard 1 the reverse.
 		for i := range 2 {
-			c.stop(replicas[i])
-			replicas[i].upgrade().awaitReplicating(primaries[i])
-			c.await("the replica is in sync", func() bool { return primaries[i].info("in_sync") == "2" })
+			c.Stop(replicas[i])
+			c.AwaitReplicating(upgrade(replicas[i]), primaries[i])
+			c.Await("the replica is in sync", func() bool { return primaries[i].ClusterInfo("in_sync") == "2" })
 		}
-		c.failover(primaries[1], replicas[1])
+		c.Failover(primaries[1], replicas[1])
 		oldPrimary, newPrimary := primaries[0], replicas[1]
 		c.underLoad(func() {
 			c.moveAtomically(c.tags[0], oldPrimary, newPrimary)
@@ -60,7 +61,7 @@ func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
 		})
 		c.requireServing()
 		c.awaitSettled()
-		c.kill(oldPrimary, newPrimary)
+		c.Kill(oldPrimary, newPrimary)
 		c.requireServing()
 		assert.Equal(t, replicas[0], c.primaryOf(c.tags[1]))
 		assert.Equal(t, primaries[1], c.primaryOf(c.tags[0]))
@@ -70,19 +71,19 @@ func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
 func TestStateAndBusKeysOfTheRelease(t *testing.T) {
 	sinceSecondRelease(t, func(t *testing.T, version string) {
 		c, nodes := releasePrimaries(t, version, "--save", "3600 1")
-		keys := map[*node]string{}
-		c.stop(nodes...)
+		keys := map[*proc.Node]string{}
+		c.Stop(nodes...)
 		for i, n := range nodes {
-			require.Contains(t, n.readFile("nodes.conf"), "sextant-cluster 2")
-			keys[n] = n.readFile("nodes.conf.keys")
+			require.Contains(t, n.ReadFile("nodes.conf"), "sextant-cluster 2")
+			keys[n] = n.ReadFile("nodes.conf.keys")
 			// Without a common bus password, the nodes can recognize each other only by their keys.
-			n.directives = []string{"--masterauth", strings.Repeat("p", i+1)}
-			n.upgrade()
+			n.Directives = []string{"--masterauth", strings.Repeat("p", i+1)}
+			upgrade(n)
 		}
 		c.requireServing()
 		c.awaitSettled()
 		for _, n := range nodes {
-			assert.ElementsMatch(t, strings.Fields(keys[n]), strings.Fields(n.readFile("nodes.conf.keys")))
+			assert.ElementsMatch(t, strings.Fields(keys[n]), strings.Fields(n.ReadFile("nodes.conf.keys")))
 		}
 	})
 }
@@ -92,15 +93,15 @@ func TestShutdownFingerprintOfTheRelease(t *testing.T) {
 	sinceSecondRelease(t, func(t *testing.T, version string) {
 		c, primaries, replicas := releaseCluster(t, version, "--save", "3600 1")
 		primary, replica := primaries[0], replicas[0]
-		primary.must("SAVE")
-		backup := primary.readFile("dump.rdb")
-		primary.must("FLUSHALL")
-		c.stop(replica)
-		c.stop(primary)
-		primary.writeFile("dump.rdb", backup)
-		replica.upgrade()
-		primary.upgrade()
-		replica.awaitReplicating(primary)
+		primary.MustRetry("SAVE")
+		backup := primary.ReadFile("dump.rdb")
+		primary.MustRetry("FLUSHALL")
+		c.Stop(replica)
+		c.Stop(primary)
+		primary.WriteFile("dump.rdb", backup)
+		upgrade(replica)
+		upgrade(primary)
+		c.AwaitReplicating(replica, primary)
 		c.requireServing()
 	})
 }
@@ -111,16 +112,16 @@ func TestAOFPositionsOfTheRelease(t *testing.T) {
 		c, primaries, replicas := releaseCluster(t, version, durable...)
 		primary, replica := primaries[0], replicas[0]
 		stale := filepath.Join(t.TempDir(), "aof")
-		require.NoError(t, os.CopyFS(stale, os.DirFS(primary.path("appendonlydir"))))
+		require.NoError(t, os.CopyFS(stale, os.DirFS(primary.Path("appendonlydir"))))
 		c.write()
 		key := "{" + c.tags[0] + "}last"
-		require.Equal(t, []string{"OK", "1 1"}, primary.mustAll([][]string{{"SET", key, key}, {"WAITAOF", "1", "1", "0"}}))
+		require.Equal(t, []string{"OK", "1 1"}, mustAll(primary, [][]string{{"SET", key, key}, {"WAITAOF", "1", "1", "0"}}))
 		c.acked[c.tags[0]] = append(c.acked[c.tags[0]], key)
-		c.kill(primary, replica)
-		require.NoError(t, os.RemoveAll(primary.path("appendonlydir")))
-		require.NoError(t, os.CopyFS(primary.path("appendonlydir"), os.DirFS(stale)))
-		replica.upgrade()
-		primary.upgrade()
+		c.Kill(primary, replica)
+		require.NoError(t, os.RemoveAll(primary.Path("appendonlydir")))
+		require.NoError(t, os.CopyFS(primary.Path("appendonlydir"), os.DirFS(stale)))
+		upgrade(replica)
+		upgrade(primary)
 		c.requireServing()
 	})
 }
@@ -134,21 +135,21 @@ func TestMigrationRecordsOfTheRelease(t *testing.T) {
 				source, target, tag := nodes[0], nodes[1], c.tags[0]
 				c.moveAtomically(c.tags[2], nodes[2], target)
 				for _, key := range c.acked[tag] {
-					source.must("SET", "{"+tag+"}padding"+key, strings.Repeat("x", 100_000))
+					source.MustRetry("SET", "{"+tag+"}padding"+key, strings.Repeat("x", 100_000))
 				}
-				own := target.must("DBSIZE")
-				source.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slotOf(tag), slotOf(tag), "NODE", target.id, "RATE", "20000")
-				c.await("the target has a part of the slot", func() bool {
-					return !strings.Contains(source.do("CLUSTER", "GETSLOTMIGRATIONS"), "keys_done 0 ")
+				own := target.MustRetry("DBSIZE")
+				source.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slotOf(tag), slotOf(tag), "NODE", target.ID, "RATE", "20000")
+				c.Await("the target has a part of the slot", func() bool {
+					return !strings.Contains(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "keys_done 0 ")
 				})
-				target.must("SAVE")
-				require.Contains(t, target.readFile("dump.rdb"), "sextant-migration")
-				c.kill(target)
+				target.MustRetry("SAVE")
+				require.Contains(t, target.ReadFile("dump.rdb"), "sextant-migration")
+				c.Kill(target)
 
 				// Without the record, the partial copy would count as an open import.
-				assert.Equal(t, own, target.upgrade().must("DBSIZE"))
+				assert.Equal(t, own, upgrade(target).MustRetry("DBSIZE"))
 				c.requireServing()
-				c.await("no slot is open", func() bool { _, ok := c.run(sextant, "cluster", "check", target.addr()); return ok })
+				c.AwaitHealthy(target)
 			})
 		}
 	})
@@ -158,12 +159,12 @@ func TestBackupOfTheRelease(t *testing.T) {
 	sinceSecondRelease(t, func(t *testing.T, version string) {
 		c, nodes := releasePrimaries(t, version)
 		backup := filepath.Join(t.TempDir(), "backup")
-		c.mustRun(nodes[0].binary, "cluster", "backup", nodes[0].addr(), backup)
-		c.kill(nodes...)
-		c.tool("verify-backup", backup)
+		c.MustRun(nodes[0].Program, "cluster", "backup", nodes[0].Addr(), backup)
+		c.Kill(nodes...)
+		c.Tool("verify-backup", backup)
 
 		restored, nodes := threeNodes(t)
-		restored.tool("restore", nodes[0].addr(), backup, "--flush", "--yes")
+		restored.Tool("restore", nodes[0].Addr(), backup, "--flush", "--yes")
 		restored.acked = c.acked
 		restored.requireServing()
 	})

@@ -46,18 +46,16 @@ func sampleData(prefix, version string) (writes, reads [][]string) {
 }
 
 // mustAll runs commands on one connection.
-func (n *node) mustAll(commands [][]string) (replies []string) {
-	for i, v := range send(n.addr(), commands...) {
-		require.NoError(n.c.t, v.Err(), commands[i])
-		replies = append(replies, text(v))
+func mustAll(n *proc.Node, commands [][]string) (replies []string) {
+	for i, v := range n.Send(commands...) {
+		require.NoError(n.T, v.Err(), commands[i])
+		replies = append(replies, proc.Text(v))
 	}
 	return replies
 }
 
-func releaseServer(t *testing.T, version string, directives ...string) *node {
-	n := newCluster(t, shortTimeout, "--cluster-enabled", "no").newNode(directives...)
-	n.binary = proc.ReleaseOf(t, version)
-	return n
+func releaseServer(t *testing.T, version string, directives ...string) *proc.Node {
+	return proc.NewNodeOf(t, proc.ReleaseOf(t, version), append([]string{"--save", "", "--repl-diskless-sync-delay", "0"}, directives...)...)
 }
 
 func TestDataFilesOfTheRelease(t *testing.T) {
@@ -72,27 +70,27 @@ func testDataFiles(t *testing.T, version string) {
 		"aof without preamble": {"--appendonly", "yes", "--aof-use-rdb-preamble", "no"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := releaseServer(t, version, directives...).start()
+			n := releaseServer(t, version, directives...).Start()
 			base, readBase := sampleData("base", version)
 			tail, readTail := sampleData("tail", version)
-			n.mustAll(base)
+			mustAll(n, base)
 			if name != "rdb" {
-				n.must("BGREWRITEAOF")
-				n.c.await("the rewrite ends", func() bool { return n.info("aof_rewrite_scheduled")+n.info("aof_rewrite_in_progress") == "00" })
+				n.MustRetry("BGREWRITEAOF")
+				n.AwaitAOF()
 			}
-			n.mustAll(tail)
+			mustAll(n, tail)
 			reads := slices.Concat(readBase, readTail)
-			want := n.mustAll(reads)
+			want := mustAll(n, reads)
 			for range 2 { // the second start reads what the current version made of the files
-				n.c.stop(n)
-				assert.Equal(t, want, n.upgrade().mustAll(reads))
+				n.Stop()
+				assert.Equal(t, want, mustAll(upgrade(n), reads))
 			}
 			// A rollback reads the annotations of the current version, and appends after them.
-			for i, binary := range []string{proc.ReleaseOf(t, version), sextant} {
-				n.mustAll([][]string{{"MULTI"}, {"INCR", "runs"}, {"SET", "last", "1"}, {"EXEC"}})
-				n.c.stop(n)
-				n.binary = binary
-				assert.Equal(t, strconv.Itoa(i+1), n.start().must("GET", "runs"))
+			for i, binary := range []string{proc.ReleaseOf(t, version), proc.Binary()} {
+				mustAll(n, [][]string{{"MULTI"}, {"INCR", "runs"}, {"SET", "last", "1"}, {"EXEC"}})
+				n.Stop()
+				n.Program = binary
+				assert.Equal(t, strconv.Itoa(i+1), n.Start().MustRetry("GET", "runs"))
 			}
 		})
 	}
@@ -105,15 +103,15 @@ func TestACLFileOfTheRelease(t *testing.T) {
 
 func testACLFile(t *testing.T, version string) {
 	n := releaseServer(t, version)
-	n.directives = []string{"--aclfile", n.path("users.acl")}
-	n.writeFile("users.acl", "")
-	n.start().must("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&news", "+@read", "-keys", "(+set %W~log:*)")
-	n.must("ACL", "SAVE")
-	want := n.must("ACL", "LIST")
-	n.c.stop(n)
-	assert.Equal(t, want, n.upgrade().must("ACL", "LIST"))
-	replies := send(n.addr(), []string{"AUTH", "app", "secret"}, []string{"SET", "log:1", "v"}, []string{"SET", "app:1", "v"})
-	assert.Regexp(t, "^OK OK -NOPERM", text(resp.Value{Elems: replies}))
+	n.Directives = append(n.Directives, "--aclfile", n.Path("users.acl"))
+	n.WriteFile("users.acl", "")
+	n.Start().MustRetry("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&news", "+@read", "-keys", "(+set %W~log:*)")
+	n.MustRetry("ACL", "SAVE")
+	want := n.MustRetry("ACL", "LIST")
+	n.Stop()
+	assert.Equal(t, want, upgrade(n).MustRetry("ACL", "LIST"))
+	replies := n.Send([]string{"AUTH", "app", "secret"}, []string{"SET", "log:1", "v"}, []string{"SET", "app:1", "v"})
+	assert.Regexp(t, `^\[OK OK -NOPERM`, proc.Text(resp.Value{Kind: resp.KindArray, Elems: replies}))
 }
 
 func TestSentinelConfOfTheRelease(t *testing.T) {
@@ -122,25 +120,26 @@ func TestSentinelConfOfTheRelease(t *testing.T) {
 }
 
 func testSentinelConf(t *testing.T, version string) {
-	primary := releaseServer(t, version).start()
-	c := primary.c
-	replica := c.newNode("--replicaof", primary.ip, strconv.Itoa(primary.port)).start()
-	c.await("the replica is connected", func() bool { return replica.replicates(primary) })
-	sentinel := c.newNode()
-	sentinel.writeFile("sentinel.conf", fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %q\n", sentinel.port, sentinel.dir))
+	primary := releaseServer(t, version).Start()
+	replica := proc.NewNode(t, "--save", "", "--replicaof", primary.Host, strconv.Itoa(primary.Port)).Start()
+	replica.Await("the link is up", func() bool { return replica.Replicates(primary) })
+	sentinel := proc.NewNodeAt(t, proc.FreePort(t)).In(t.TempDir())
+	sentinel.WriteFile("sentinel.conf", fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %q\n", sentinel.Port, sentinel.Dir))
 	start := func(binary string) {
-		sentinel.process = proc.Prepare(t, binary, "sentinel", sentinel.path("sentinel.conf"))
-		sentinel.process.Serve(patience, func() bool { return sentinel.do("PING") == "PONG" })
+		sentinel.Argv = []string{binary, "sentinel", sentinel.Path("sentinel.conf")}
+		sentinel.Start()
 	}
 	start(proc.ReleaseOf(t, version))
-	sentinel.must("SENTINEL", "MONITOR", "main", primary.ip, strconv.Itoa(primary.port), "1")
-	sentinel.must("SENTINEL", "SET", "main", "down-after-milliseconds", "12345")
-	c.await("the replica is recorded", func() bool { return strings.Contains(sentinel.readFile("sentinel.conf"), "known-replica") })
-	id := sentinel.must("SENTINEL", "MYID")
-	c.kill(c.nodes...) // from here on, the file is the only source
+	sentinel.MustRetry("SENTINEL", "MONITOR", "main", primary.Host, strconv.Itoa(primary.Port), "1")
+	sentinel.MustRetry("SENTINEL", "SET", "main", "down-after-milliseconds", "12345")
+	sentinel.Await("the replica is recorded", func() bool { return strings.Contains(sentinel.ReadFile("sentinel.conf"), "known-replica") })
+	id := sentinel.MustRetry("SENTINEL", "MYID")
+	for _, n := range []*proc.Node{sentinel, primary, replica} { // from here on, the file is the only source
+		n.Kill()
+	}
 
-	start(sextant)
-	assert.Equal(t, id, sentinel.must("SENTINEL", "MYID"))
-	assert.Regexp(t, fmt.Sprintf("port %d .*down-after-milliseconds 12345", primary.port), sentinel.must("SENTINEL", "MASTER", "main"))
-	assert.Contains(t, sentinel.must("SENTINEL", "REPLICAS", "main"), replica.addr())
+	start(proc.Binary())
+	assert.Equal(t, id, sentinel.MustRetry("SENTINEL", "MYID"))
+	assert.Regexp(t, fmt.Sprintf("port %d .*down-after-milliseconds 12345", primary.Port), sentinel.MustRetry("SENTINEL", "MASTER", "main"))
+	assert.Contains(t, sentinel.MustRetry("SENTINEL", "REPLICAS", "main"), replica.Addr())
 }

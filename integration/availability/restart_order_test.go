@@ -17,15 +17,15 @@ func TestPrimaryWithATornAOFLosesToItsReplica(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := sixNodes(t, shortTimeout, "--appendonly", "yes", "--appendfsync", "always")
 			c.write()
-			c.signal(sig, primaries[0])
-			logs, err := filepath.Glob(primaries[0].path("appendonlydir/*.incr.aof"))
+			c.Signal(sig, primaries[0])
+			logs, err := filepath.Glob(primaries[0].Path("appendonlydir/*.incr.aof"))
 			require.NoError(t, err)
 			last := logs[len(logs)-1]
 			text, err := os.ReadFile(last)
 			require.NoError(t, err)
 			require.NoError(t, os.Truncate(last, int64(bytes.LastIndexByte(text, '$'))))
-			c.start(primaries[0])
-			primaries[0].awaitReplicating(replicas[0])
+			c.Start(primaries[0])
+			c.AwaitReplicating(primaries[0], replicas[0])
 			c.requireServing()
 		})
 	}
@@ -34,8 +34,8 @@ func TestPrimaryWithATornAOFLosesToItsReplica(t *testing.T) {
 func TestFormerPrimaryServesWhenItsIdleSuccessorStaysDown(t *testing.T) {
 	t.Parallel()
 	c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
-	c.stop(primaries[0])
-	c.stop(replicas[0])
-	c.start(primaries[0])
+	c.Stop(primaries[0])
+	c.Stop(replicas[0])
+	c.Start(primaries[0])
 	c.requireServing()
 }

@@ -8,21 +8,23 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// loadDelay makes the load of the keys from fillShard take longer than patience.
+// loadDelay makes the load of the keys from fillShard take longer than proc.Patience.
 const loadDelay = 100 * time.Millisecond
 
 // fillShard writes 1,000 keys with one command each, and waits for the connected replicas.
 func (c *cluster) fillShard(tag string) {
-	c.t.Helper()
+	c.T.Helper()
 	var commands [][]string
 	for range 1000 {
 		key := fmt.Sprintf("{%s}%d", tag, len(c.acked[tag]))
 		commands, c.acked[tag] = append(commands, []string{"SET", key, key}), append(c.acked[tag], key)
 	}
-	c.await("the shard accepts the keys", func() bool {
-		for _, reply := range send(c.primaryOf(tag).addr(), commands...) {
+	c.Await("the shard accepts the keys", func() bool {
+		for _, reply := range c.primaryOf(tag).Send(commands...) {
 			if reply.Err() != nil {
 				return false
 			}
@@ -35,27 +37,27 @@ func (c *cluster) fillShard(tag string) {
 func TestReplicaTakesOverWhileItsRestartedPrimaryLoads(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
-		c, primaries, replicas := sixNodes(t, longTimeout, mode...)
+		c, primaries, replicas := sixNodes(t, proc.Forever, mode...)
 		c.awaitSettled()
 		c.awaitInSync()
 		for i, persistence := range [][]string{nil, {"--appendonly", "yes"}, durable} {
 			primary, tag := primaries[i], c.tags[i]
-			primary.directives = persistence
+			primary.Directives = persistence
 			for directive := range slices.Chunk(persistence, 2) {
-				primary.must("CONFIG", "SET", directive[0][2:], directive[1])
+				primary.MustRetry("CONFIG", "SET", directive[0][2:], directive[1])
 			}
-			primary.awaitAOF()
+			primary.AwaitAOF()
 			c.fillShard(tag)
-			primary.must("SAVE")
-			c.kill(primary)
-			primary.launchSlowly(loadDelay)
-			primary.awaitLoading()
+			primary.MustRetry("SAVE")
+			c.Kill(primary)
+			launchSlowly(primary, loadDelay)
+			primary.AwaitInfo("loading", "1")
 
-			require.Equal(t, replicas[i].addr(), c.primaryOf(tag).addr(), persistence)
+			require.Equal(t, replicas[i].Addr(), c.primaryOf(tag).Addr(), persistence)
 			c.requireServing()
-			require.Equal(t, "1", primary.info("loading"), persistence)
-			primary.finishLoading()
-			primary.awaitReplicating(replicas[i])
+			require.Equal(t, "1", primary.Info("loading"), persistence)
+			finishLoading(primary)
+			c.AwaitReplicating(primary, replicas[i])
 			c.awaitSettled()
 			c.awaitInSync()
 		}
@@ -68,19 +70,19 @@ func TestLoadingPrimaryThatIsAheadIsWaitedFor(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, primaries, replicas := sixNodes(t, shortTimeout, append(mode, durable...)...)
 		primary, replica := primaries[0], replicas[0]
-		replica.breakReplication()
+		c.breakReplication(replica)
 		c.fillShard(c.tags[0])
-		c.kill(primary)
-		primary.launchSlowly(loadDelay)
-		primary.awaitLoading()
+		c.Kill(primary)
+		launchSlowly(primary, loadDelay)
+		primary.AwaitInfo("loading", "1")
 
-		replica.requireRefusing(c.tags[0])
-		assert.Equal(t, "OK", primaries[1].do("SET", c.tags[1], "1"), "another shard")
-		assert.False(t, primaries[1].view(primary).Has("fail"))
-		require.Equal(t, "1", primary.info("loading"))
-		primary.finishLoading()
-		replica.repairReplication()
-		replica.awaitReplicating(primary)
+		c.requireRefusing(replica, c.tags[0])
+		assert.Equal(t, "OK", primaries[1].Do("SET", c.tags[1], "1"), "another shard")
+		assert.False(t, primaries[1].View(primary).Has("fail"))
+		require.Equal(t, "1", primary.Info("loading"))
+		finishLoading(primary)
+		repairReplication(replica)
+		c.AwaitReplicating(replica, primary)
 		c.requireServing()
 	})
 }
@@ -88,14 +90,14 @@ func TestLoadingPrimaryThatIsAheadIsWaitedFor(t *testing.T) {
 func TestRolledBackPrimaryLosesToItsRunningReplica(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
-		c, primaries, replicas := sixNodes(t, longTimeout, append(mode, durable...)...)
+		c, primaries, replicas := sixNodes(t, proc.Forever, append(mode, durable...)...)
 		c.awaitSettled()
 		c.awaitInSync()
-		snapshot := primaries[0].snapshot()
+		snapshot := c.snapshot(primaries[0])
 		c.write()
-		c.kill(primaries[0])
-		primaries[0].restore(snapshot)
-		primaries[0].start().awaitReplicating(replicas[0])
+		c.Kill(primaries[0])
+		c.restore(primaries[0], snapshot)
+		c.AwaitReplicating(primaries[0].Start(), replicas[0])
 		c.requireServing()
 	})
 }
@@ -112,15 +114,15 @@ func TestStrictModeWaitsForTheCopyThatWasNotRolledBack(t *testing.T) {
 			}
 			c.awaitSettled()
 			c.awaitInSync()
-			snapshot := stale.snapshot()
+			snapshot := c.snapshot(stale)
 			c.write()
 			c.outliveLeases() // renewals tell the voters about the writes
-			c.kill(stale, complete)
-			stale.restore(snapshot)
+			c.Kill(stale, complete)
+			c.restore(stale, snapshot)
 
-			stale.start().requireRefusing(c.tags[0])
-			complete.start()
-			stale.awaitReplicating(complete)
+			c.requireRefusing(stale.Start(), c.tags[0])
+			complete.Start()
+			c.AwaitReplicating(stale, complete)
 			c.requireServing()
 		})
 	}
@@ -132,38 +134,38 @@ func TestClonesDoNotDisplaceTheirOriginals(t *testing.T) {
 		c, primaries, replicas := sixNodes(t, shortTimeout, append(mode, durable...)...)
 		c.awaitSettled()
 		c.awaitInSync()
-		originals := []*node{primaries[0], replicas[0], primaries[1], replicas[1]}
+		originals := []*proc.Node{primaries[0], replicas[0], primaries[1], replicas[1]}
 		var snapshots []string
 		for _, n := range originals {
-			snapshots = append(snapshots, n.snapshot())
+			snapshots = append(snapshots, c.snapshot(n))
 		}
 		// The snapshots of the second shard predate a restart of each original.
-		for _, pair := range [][2]*node{{primaries[1], replicas[1]}, {replicas[1], primaries[1]}} {
-			c.stop(pair[0])
-			pair[0].start().awaitReplicating(pair[1])
+		for _, pair := range [][2]*proc.Node{{primaries[1], replicas[1]}, {replicas[1], primaries[1]}} {
+			c.Stop(pair[0])
+			c.AwaitReplicating(pair[0].Start(), pair[1])
 			c.write()
 		}
 
-		var clones []*node
+		var clones []*proc.Node
 		for _, snapshot := range snapshots {
 			clones = append(clones, c.startClone(snapshot))
 		}
-		clones[0].requireRefusing(c.tags[0])
+		c.requireRefusing(clones[0], c.tags[0])
 		for i, original := range originals {
-			assert.Regexp(t, "^-", clones[i].do("SET", c.tags[i/2], "1"), "clone %d", i)
-			assert.Equal(t, original.addr(), primaries[2].view(original).Addr())
+			assert.Regexp(t, "^-", clones[i].Do("SET", c.tags[i/2], "1"), "clone %d", i)
+			assert.Equal(t, original.Addr(), primaries[2].View(original).Addr())
 		}
 		for i, tag := range c.tags {
-			assert.Equal(t, primaries[i].addr(), c.primaryOf(tag).addr())
-			assert.True(t, replicas[i].replicates(primaries[i]))
+			assert.Equal(t, primaries[i].Addr(), c.primaryOf(tag).Addr())
+			assert.True(t, replicas[i].Replicates(primaries[i]))
 		}
 		c.requireServing()
 
 		// An outdated clone takes the place of a dead original, but not its shard.
-		c.kill(clones[1:]...)
-		c.kill(primaries[0])
-		c.nodes, clones[0].id = append(c.nodes, clones[0]), primaries[0].id
-		clones[0].awaitReplicating(replicas[0])
+		c.Kill(clones[1:]...)
+		c.Kill(primaries[0])
+		c.Nodes, clones[0].ID = append(c.Nodes, clones[0]), primaries[0].ID
+		c.AwaitReplicating(clones[0], replicas[0])
 		c.requireServing()
 	})
 }
@@ -172,10 +174,10 @@ func TestMovedVolumeRejoins(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
 		c, nodes := threeNodes(t, append(mode, durable...)...)
-		for i, end := range []func(...*node){c.stop, c.kill} {
+		for i, end := range []func(...*proc.Node){c.Stop, c.Kill} {
 			end(nodes[i])
-			nodes[i].dir = nodes[i].snapshot()
-			nodes[i].start()
+			nodes[i].Dir = c.snapshot(nodes[i])
+			nodes[i].Start()
 			c.requireServing()
 		}
 	})

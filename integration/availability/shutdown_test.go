@@ -6,29 +6,31 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestPlannedStopHandsOver(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, longTimeout)
+	c, primaries, replicas := sixNodes(t, proc.Forever)
 	primary, replica := primaries[0], replicas[0]
 	for _, how := range []string{"SIGTERM", "SHUTDOWN", "SHUTDOWN FAILOVER", "SHUTDOWN NOSAVE SAFE FAILOVER"} {
 		c.underLoad(func() {
 			if how == "SIGTERM" {
-				c.stop(primary)
+				c.Stop(primary)
 			} else {
-				require.Contains(t, primary.do(strings.Fields(how)...), "IOERR", how)
-				c.await("the primary exits", primary.process.HasEnded)
+				require.Contains(t, primary.Do(strings.Fields(how)), "IOERR", how)
+				c.Await("the primary exits", primary.HasEnded)
 			}
-			require.Equal(t, replica.addr(), c.primaryOf(c.tags[0]).addr(), how)
+			require.Equal(t, replica.Addr(), c.primaryOf(c.tags[0]).Addr(), how)
 		})
-		primary.start().awaitReplicating(replica)
+		c.AwaitReplicating(primary.Start(), replica)
 		c.requireServing()
 		primary, replica = replica, primary
 	}
-	primary.do("SHUTDOWN", "NOW")
-	c.await("the primary exits", primary.process.HasEnded)
-	assert.Equal(t, "slave", replica.info("role"), "NOW opts out of the handover")
+	primary.Do("SHUTDOWN", "NOW")
+	c.Await("the primary exits", primary.HasEnded)
+	assert.Equal(t, "slave", replica.Info("role"), "NOW opts out of the handover")
 }
 
 func TestStoppingAllNodesTogetherLosesNothing(t *testing.T) {
@@ -37,8 +39,8 @@ func TestStoppingAllNodesTogetherLosesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, _, _ := sixNodes(t, shortTimeout, persistence...)
-			c.underLoad(func() { c.stop(c.nodes...) })
-			c.start(c.nodes...)
+			c.underLoad(func() { c.Stop(c.Nodes...) })
+			c.Start(c.Nodes...)
 			c.requireServing()
 		})
 	}
@@ -47,6 +49,6 @@ func TestStoppingAllNodesTogetherLosesNothing(t *testing.T) {
 func TestSafeShutdownRefusesWithoutASuccessor(t *testing.T) {
 	t.Parallel()
 	c, nodes := threeNodes(t)
-	assert.Contains(t, nodes[0].do("SHUTDOWN", "SAFE"), "-ERR")
+	assert.Contains(t, nodes[0].Do("SHUTDOWN", "SAFE"), "-ERR")
 	c.requireServing()
 }

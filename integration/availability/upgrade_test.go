@@ -15,32 +15,33 @@ import (
 )
 
 // releaseCluster is sixNodes with a release. Nodes added later run the current version.
-func releaseCluster(t *testing.T, version string, directives ...string) (c *cluster, primaries, replicas []*node) {
+func releaseCluster(t *testing.T, version string, directives ...string) (c *cluster, primaries, replicas []*proc.Node) {
 	c = newCluster(t, shortTimeout, directives...)
-	c.binary = proc.ReleaseOf(t, version)
-	nodes := c.create(1, c.startNodes(6))
-	c.binary = sextant
+	c.Program = proc.ReleaseOf(t, version)
+	c.startNodes(6)
+	nodes := c.create(1)
+	c.Program = proc.Binary()
 	return c, nodes[:3:3], nodes[3:]
 }
 
 // upgrade starts a stopped node with the current version.
-func (n *node) upgrade() *node {
-	id := n.id
-	n.binary = sextant
-	require.Equal(n.c.t, id, n.start().id)
+func upgrade(n *proc.Node) *proc.Node {
+	id := n.ID
+	n.Program = proc.Binary()
+	require.Equal(n.T, id, n.Start().ID)
 	return n
 }
 
 // requireUpgraded checks that the new protocol is in effect: release 0.1.0 cannot survive this failure.
 func (c *cluster) requireUpgraded() {
-	c.t.Helper()
+	c.T.Helper()
 	c.requireServing()
-	c.awaitAll("has its shard in sync", func(n *node) bool {
-		return n.info("in_sync") == "2" && n.info("master_link_status") != "down"
+	c.AwaitAll("has its shard in sync", func(n *proc.Node) bool {
+		return n.ClusterInfo("in_sync") == "2" && n.Info("master_link_status") != "down"
 	})
 	c.write()
 	c.awaitSettled()
-	c.kill(c.primaryOf(c.tags[0]), c.primaryOf(c.tags[1]))
+	c.Kill(c.primaryOf(c.tags[0]), c.primaryOf(c.tags[1]))
 	c.requireServing()
 }
 
@@ -54,19 +55,19 @@ func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := releaseCluster(t, version, "--appendonly", "yes", "--cluster-consistency", mode)
-			restart := func(replica, primary *node) {
-				c.stop(replica)
-				replica.upgrade().awaitReplicating(primary)
-				c.await("the replica is in sync", func() bool { return primary.info("in_sync") == "2" })
+			restart := func(replica, primary *proc.Node) {
+				c.Stop(replica)
+				c.AwaitReplicating(upgrade(replica), primary)
+				c.Await("the replica is in sync", func() bool { return primary.ClusterInfo("in_sync") == "2" })
 				c.requireServing()
 			}
 			c.underLoad(func() {
 				for i := range primaries {
 					restart(replicas[i], primaries[i])
 					if version == "0.1.0" {
-						assert.Equal(t, "1", replicas[i].info("cluster_protocol"), "an old node is still a member")
+						assert.Equal(t, "1", replicas[i].ClusterInfo("cluster_protocol"), "an old node is still a member")
 					}
-					c.failover(primaries[i], replicas[i])
+					c.Failover(primaries[i], replicas[i])
 					restart(primaries[i], replicas[i])
 				}
 				c.awaitSettled()
@@ -86,9 +87,9 @@ func testColdUpgrade(t *testing.T, version string) {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			c, _, _ := releaseCluster(t, version, persistence...)
-			c.signal(sig, c.nodes...)
-			for _, n := range c.nodes {
-				n.upgrade()
+			c.Signal(sig, c.Nodes...)
+			for _, n := range c.Nodes {
+				upgrade(n)
 			}
 			c.requireUpgraded()
 		})
@@ -102,48 +103,48 @@ func TestToolsManageAClusterOfTheRelease(t *testing.T) {
 
 func testToolsManageAClusterOfTheRelease(t *testing.T, version string) {
 	c, primaries, replicas := releaseCluster(t, version)
-	entry := primaries[2].addr()
+	entry := primaries[2].Addr()
 	for i := range 2 { // the demoted nodes hold two of the three votes
-		c.failover(primaries[i], replicas[i])
+		c.Failover(primaries[i], replicas[i])
 	}
 	for _, n := range primaries[:2] {
-		c.tool("del-node", entry, n.id, "--yes")
-		c.kill(n)
+		c.Tool("del-node", entry, n.ID, "--yes")
+		c.Kill(n)
 	}
 	c.outliveLeases()
 	c.requireServing()
-	c.tool("add-node", c.newNode().start().addr(), entry, "--replica-of", replicas[0].id, "--yes")
-	c.tool("check", entry)
+	c.Tool("add-node", c.newNode().Start().Addr(), entry, "--replica-of", replicas[0].ID, "--yes")
+	c.Tool("check", entry)
 
-	c.kill(replicas[0])
+	c.Kill(replicas[0])
 	c.requireServing()
-	assert.Contains(t, c.toolFails("check", entry), "sextant cluster del-node")
+	assert.Contains(t, c.ToolFails("check", entry), "sextant cluster del-node")
 }
 
 func TestStateFileOfALaterVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	c, nodes := threeNodes(t)
-	c.kill(nodes...)
+	c.Kill(nodes...)
 	// The file has a version in its header, and each base64 bus frame in it has one in its first byte.
 	for i, edit := range []struct{ pattern, replacement string }{
 		{`sextant-cluster \d+`, "sextant-cluster 99"},
 		{`([ =])A([A-Za-z0-9+/]{30,})`, "${1}Y$2"},
 	} {
 		n, edited := nodes[i], ""
-		for line := range strings.Lines(n.readFile("nodes.conf")) {
+		for line := range strings.Lines(n.ReadFile("nodes.conf")) {
 			sum, body, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 			if changed := regexp.MustCompile(edit.pattern).ReplaceAllString(body, edit.replacement); changed != body {
 				sum, body = fmt.Sprintf("%08x", crc32.Checksum([]byte(changed), crc32.MakeTable(crc32.Castagnoli))), changed
 			}
 			edited += sum + " " + body + "\n"
 		}
-		require.NotEqual(t, n.readFile("nodes.conf"), edited)
-		n.writeFile("nodes.conf", edited)
-		n.writeFile("log", "")
-		n.launch()
-		assert.NotZero(t, n.process.Code(patience))
-		assert.Contains(t, n.readFile("log")+n.process.Out.String(), "nodes.conf")
-		assert.Equal(t, edited, n.readFile("nodes.conf"), "the file stays usable for the later version")
+		require.NotEqual(t, n.ReadFile("nodes.conf"), edited)
+		n.WriteFile("nodes.conf", edited)
+		n.WriteFile("log", "")
+		n.Launch()
+		assert.NotZero(t, n.ExitCode())
+		assert.Contains(t, n.ReadFile("log")+n.Out.String(), "nodes.conf")
+		assert.Equal(t, edited, n.ReadFile("nodes.conf"), "the file stays usable for the later version")
 	}
 }
 
@@ -151,16 +152,18 @@ func TestNodeOfTheReleaseJoinsANewCluster(t *testing.T) {
 	t.Parallel()
 	release := proc.Release(t)
 	c, primaries, _ := sixNodes(t, shortTimeout)
-	old, entry := c.newNode(), primaries[0].addr()
-	old.binary = release
-	c.tool("add-node", old.start().addr(), entry, "--replica-of", entry, "--yes")
-	c.awaitAll("falls back to protocol 1", func(n *node) bool { return n.info("cluster_protocol") != "2" && n.info("cluster_state") == "ok" })
-	c.await("the old node is in sync", func() bool { return primaries[0].info("in_sync") == "3" }) // 0.1.0 does not retry a handover
-	c.failover(primaries[0], old)
+	old, entry := c.newNode(), primaries[0].Addr()
+	old.Program = release
+	c.Tool("add-node", old.Start().Addr(), entry, "--replica-of", entry, "--yes")
+	c.AwaitAll("falls back to protocol 1", func(n *proc.Node) bool {
+		return n.ClusterInfo("cluster_protocol") != "2" && n.ClusterInfo("cluster_state") == "ok"
+	})
+	c.Await("the old node is in sync", func() bool { return primaries[0].ClusterInfo("in_sync") == "3" }) // 0.1.0 does not retry a handover
+	c.Failover(primaries[0], old)
 	c.outliveLeases()
 	c.requireServing()
-	c.failover(old, primaries[0])
-	c.tool("del-node", entry, old.id, "--yes")
-	c.kill(old)
+	c.Failover(old, primaries[0])
+	c.Tool("del-node", entry, old.ID, "--yes")
+	c.Kill(old)
 	c.requireUpgraded()
 }
