@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // A cluster with append only files loses its power: every process ends at the same moment by kill -9. When they
@@ -13,24 +15,24 @@ func TestWholeClusterKilledComesBackFromItsAppendOnlyFiles(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1500", "--save", "", "--appendonly", "yes", "--appendfsync", "always")
 	g.formOurs(1)
-	keys := keysOf(t, g.nodes[0], g.nodes[1], g.nodes[2])
+	keys := keysOf(t, g.Nodes[0], g.Nodes[1], g.Nodes[2])
 	for round := 1; round <= 2; round++ {
 		for i, k := range keys {
-			require.Equal(t, "OK", g.nodes[i].try("SET", k, strconv.Itoa(round)))
+			require.Equal(t, "OK", g.Nodes[i].Do("SET", k, strconv.Itoa(round)))
 		}
-		require.Contains(t, g.nodes[0].try("BGREWRITEAOF"), "Background append only file rewriting")
-		for _, n := range g.nodes {
-			n.kill()
+		require.Contains(t, g.Nodes[0].Do("BGREWRITEAOF"), "Background append only file rewriting")
+		for _, n := range g.Nodes {
+			n.Kill()
 		}
-		for _, n := range g.nodes {
-			n.launch()
+		for _, n := range g.Nodes {
+			n.Start()
 		}
-		everywhere(g.nodes, patience, "state ok", func(n *process) bool { return n.state() == "ok" })
+		proc.AwaitEach(g.Nodes, "state ok", func(n *proc.Node) bool { return n.ClusterInfo("cluster_state") == "ok" })
 		for i, k := range keys {
-			owner := g.nodes[i]
-			owner.eventually(patience, "serves what it acknowledged", func() bool {
-				for _, n := range g.nodes {
-					if n.try("GET", k) == strconv.Itoa(round) {
+			owner := g.Nodes[i]
+			owner.Await("serves what it acknowledged", func() bool {
+				for _, n := range g.Nodes {
+					if n.Do("GET", k) == strconv.Itoa(round) {
 						return true
 					}
 				}
@@ -39,10 +41,10 @@ func TestWholeClusterKilledComesBackFromItsAppendOnlyFiles(t *testing.T) {
 		}
 		// The next round writes where the slots are led now.
 		for i, k := range keys {
-			g.nodes[i].eventually(patience, "leads again", func() bool {
-				for j, n := range g.nodes {
-					if n.info("role") == "master" && n.try("SET", k, strconv.Itoa(round)) == "OK" {
-						g.nodes[i], g.nodes[j] = g.nodes[j], g.nodes[i]
+			g.Nodes[i].Await("leads again", func() bool {
+				for j, n := range g.Nodes {
+					if n.Info("role") == "master" && n.Do("SET", k, strconv.Itoa(round)) == "OK" {
+						g.Nodes[i], g.Nodes[j] = g.Nodes[j], g.Nodes[i]
 						return true
 					}
 				}

@@ -21,10 +21,10 @@ import (
 const slowRate = 1000
 
 // lastJob returns a field of the node's newest atomic migration.
-func (p *process) lastJob(field string) string {
-	c := p.dial()
+func lastJob(p *proc.Node, field string) string {
+	c := dial(p)
 	defer func() { _ = c.Close() }()
-	jobs, _ := c.Do(p.t.Context(), "CLUSTER", "GETSLOTMIGRATIONS").Slice()
+	jobs, _ := c.Do(p.T.Context(), "CLUSTER", "GETSLOTMIGRATIONS").Slice()
 	if len(jobs) == 0 {
 		return ""
 	}
@@ -32,33 +32,33 @@ func (p *process) lastJob(field string) string {
 	return fmt.Sprint(fields[slices.Index(fields, any(field))+1])
 }
 
-func (p *process) awaitJob(state string) {
-	p.t.Helper()
-	p.eventually(patience, "the job is "+state, func() bool { return p.lastJob("state") == state })
+func awaitJob(p *proc.Node, state string) {
+	p.T.Helper()
+	p.Await("the job is "+state, func() bool { return lastJob(p, "state") == state })
 }
 
-func (p *process) awaitClean() {
-	p.t.Helper()
-	p.eventually(patience, "no slot in transit", func() bool { return p.info("slot_migration_transit_slots") == "0" })
+func awaitClean(p *proc.Node) {
+	p.T.Helper()
+	p.Await("no slot in transit", func() bool { return p.Info("slot_migration_transit_slots") == "0" })
 }
 
 func (m *slotMove) export(rate int) {
-	m.t.Helper()
-	require.Equal(m.t, "OK", m.source.try("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.id(), "RATE", rate))
+	m.T.Helper()
+	require.Equal(m.T, "OK", m.source.Do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.ID, "RATE", rate))
 }
 
 // stage starts a slow job and waits until the target has some of its keys.
 func (m *slotMove) stage() {
-	m.t.Helper()
+	m.T.Helper()
 	m.export(slowRate)
-	m.target.eventually(patience, "has staged keys", func() bool { return m.target.info("db0") != "" })
+	m.target.Await("has staged keys", func() bool { return m.target.Info("db0") != "" })
 }
 
 // repeat runs Lua statements n times on the source, with the counter i and the key prefix k of slot 0.
 func (m *slotMove) repeat(n int, statements string) {
-	m.t.Helper()
+	m.T.Helper()
 	script := fmt.Sprintf("local k, call = KEYS[1], redis.call for i = 1, %d do %s end return 1", n, statements)
-	require.Equal(m.t, "1", m.source.try("EVAL", script, 1, inSlot0("")))
+	require.Equal(m.T, "1", m.source.Do("EVAL", script, 1, inSlot0("")))
 }
 
 func (m *slotMove) fill() { m.repeat(5000, "call('SET', k..i, string.rep('v', 200))") }
@@ -77,49 +77,49 @@ func TestAtomicMigrationKeepsEveryType(t *testing.T) {
 				call('XDEL', k..'stream', 2) call('XNACK', k..'stream', 'g', 'FAIL', 'IDS', 2, 3, 2)
 			end`)
 		stream := inSlot0(size) + "stream"
-		require.Equal(t, "OK", m.source.try("XCFGSET", stream, "IDMP-DURATION", 9999))
-		require.Regexp(t, `^\d+-0$`, m.source.try("XADD", stream, "IDMP", "producer", "message", "*", "f", "v"))
+		require.Equal(t, "OK", m.source.Do("XCFGSET", stream, "IDMP-DURATION", 9999))
+		require.Regexp(t, `^\d+-0$`, m.source.Do("XADD", stream, "IDMP", "producer", "message", "*", "f", "v"))
 	}
-	require.Equal(t, "lib", m.source.try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
-	describe := func(p *process) []string {
-		all := []string{p.try("DEBUG", "DIGEST"), p.try("DBSIZE"), p.try("FCALL", "lib", 1, inSlot0(""))}
+	require.Equal(t, "lib", m.source.Do("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
+	describe := func(p *proc.Node) []string {
+		all := []string{p.Do("DEBUG", "DIGEST"), p.Do("DBSIZE"), p.Do("FCALL", "lib", 1, inSlot0(""))}
 		for _, k := range []string{inSlot0("small"), inSlot0("large")} {
-			_, stream, _ := strings.Cut(p.try("XINFO", "STREAM", k+"stream"), "last-generated-id")
-			all = append(all, stream, p.try("XINFO", "GROUPS", k+"stream"), p.try("XPENDING", k+"stream", "g"),
-				p.try("HPEXPIRETIME", k+"timed", "FIELDS", 2, 1, 2), p.try("PEXPIRETIME", k+"zset"))
+			_, stream, _ := strings.Cut(p.Do("XINFO", "STREAM", k+"stream"), "last-generated-id")
+			all = append(all, stream, p.Do("XINFO", "GROUPS", k+"stream"), p.Do("XPENDING", k+"stream", "g"),
+				p.Do("HPEXPIRETIME", k+"timed", "FIELDS", 2, 1, 2), p.Do("PEXPIRETIME", k+"zset"))
 		}
 		return all
 	}
 	want := describe(m.source)
-	requireMoved := func(from, to *process) {
+	requireMoved := func(from, to *proc.Node) {
 		t.Helper()
-		from.awaitJob("success")
-		to.awaitJob("success")
+		awaitJob(from, "success")
+		awaitJob(to, "success")
 		require.Equal(t, want, describe(to))
-		from.awaitClean()
-		m.replicaOf(from).caughtUp(from)
-		m.replicaOf(to).caughtUp(to)
-		m.replicaOf(to).awaitClean()
-		require.Equal(t, want[0], m.replicaOf(to).try("DEBUG", "DIGEST"))
-		require.Empty(t, from.info("db0")+m.replicaOf(from).info("db0"))
+		awaitClean(from)
+		m.ReplicaOf(from).AwaitCaughtUp(from)
+		m.ReplicaOf(to).AwaitCaughtUp(to)
+		awaitClean(m.ReplicaOf(to))
+		require.Equal(t, want[0], m.ReplicaOf(to).Do("DEBUG", "DIGEST"))
+		require.Empty(t, from.Info("db0")+m.ReplicaOf(from).Info("db0"))
 	}
 	blocked := make(chan string)
-	go func() { blocked <- m.source.try("BLPOP", inSlot0("absent"), 0) }()
-	m.source.eventually(patience, "blocked", func() bool { return m.source.info("blocked_clients") == "1" })
+	go func() { blocked <- m.source.Do("BLPOP", inSlot0("absent"), 0) }()
+	m.source.Await("blocked", func() bool { return m.source.Info("blocked_clients") == "1" })
 	m.export(0)
 	requireMoved(m.source, m.target)
-	require.Equal(t, "-MOVED 0 "+m.target.addr(), <-blocked)
-	require.Equal(t, want[1], m.source.lastJob("keys_done"))
+	require.Equal(t, "-MOVED 0 "+m.target.Addr(), <-blocked)
+	require.Equal(t, want[1], lastJob(m.source, "keys_done"))
 
-	id := m.source.try("CLUSTER", "MIGRATION", "IMPORT", 0, 4, 5, 9)
-	m.source.awaitJob("success")
+	id := m.source.Do("CLUSTER", "MIGRATION", "IMPORT", 0, 4, 5, 9)
+	awaitJob(m.source, "success")
 	requireMoved(m.target, m.source)
-	require.Contains(t, m.target.try("CLUSTER", "MIGRATION", "STATUS", "ID", id), "operation migrate state completed")
+	require.Contains(t, m.target.Do("CLUSTER", "MIGRATION", "STATUS", "ID", id), "operation migrate state completed")
 
 	for _, cli := range proc.Peers(t, "valkey-cli") {
-		m.run(cli, "--cluster", "reshard", m.source.addr(), "--cluster-from", m.source.id(), "--cluster-to", m.target.id(),
+		m.MustRun(cli, "--cluster", "reshard", m.source.Addr(), "--cluster-from", m.source.ID, "--cluster-to", m.target.ID,
 			"--cluster-slots", "1", "--cluster-yes", "--cluster-use-atomic-slot-migration")
-		require.Equal(t, "0-0", m.source.lastJob("slot_ranges"))
+		require.Equal(t, "0-0", lastJob(m.source, "slot_ranges"))
 		requireMoved(m.source, m.target)
 	}
 }
@@ -134,7 +134,7 @@ func TestAtomicMigrationUnderWrites(t *testing.T) {
 	defer writers.Wait()
 	defer stop.Store(true)
 	for w := range 3 {
-		here, there := m.source.dial(), m.target.dial()
+		here, there := dial(m.source), dial(m.target)
 		writers.Go(func() {
 			defer func() { _, _ = here.Close(), there.Close() }()
 			name := func(n int64) string { return inSlot0(fmt.Sprint("counter", w, ":", n)) }
@@ -152,14 +152,14 @@ func TestAtomicMigrationUnderWrites(t *testing.T) {
 			}
 		})
 	}
-	m.source.eventually(patience, "all writers run", func() bool { return m.source.try("DBSIZE") == "5006" })
+	m.source.Await("all writers run", func() bool { return m.source.Do("DBSIZE") == "5006" })
 	for range 10 {
 		m.export(20e6)
-		m.source.awaitJob("success")
-		m.target.awaitJob("success")
-		require.Equal(t, "5006", m.target.try("DBSIZE"))
-		require.Equal(t, "0", m.source.try("DBSIZE"))
-		require.NotRegexp(t, "ASK|TRYAGAIN|CLUSTERDOWN", m.source.try("INFO", "errorstats"))
+		awaitJob(m.source, "success")
+		awaitJob(m.target, "success")
+		require.Equal(t, "5006", m.target.Do("DBSIZE"))
+		require.Equal(t, "0", m.source.Do("DBSIZE"))
+		require.NotRegexp(t, "ASK|TRYAGAIN|CLUSTERDOWN", m.source.Do("INFO", "errorstats"))
 		m.source, m.target = m.target, m.source
 	}
 }
@@ -170,58 +170,58 @@ func TestAtomicMigrationAborts(t *testing.T) {
 	m.fill()
 	requireAborted := func(state, message string) {
 		t.Helper()
-		m.source.awaitJob(state)
-		require.Contains(t, m.source.lastJob("message"), message)
-		m.target.eventually(patience, "ends its job", func() bool { return m.target.info("slot_migrations_active") == "0" })
-		m.target.awaitClean()
-		require.Empty(t, m.target.info("db0"))
-		require.Equal(t, "5003", m.source.try("DBSIZE"))
-		require.NotContains(t, m.target.try("CLUSTER", "NODES"), "[")
+		awaitJob(m.source, state)
+		require.Contains(t, lastJob(m.source, "message"), message)
+		m.target.Await("ends its job", func() bool { return m.target.Info("slot_migrations_active") == "0" })
+		awaitClean(m.target)
+		require.Empty(t, m.target.Info("db0"))
+		require.Equal(t, "5003", m.source.Do("DBSIZE"))
+		require.NotContains(t, m.target.Do("CLUSTER", "NODES"), "[")
 	}
 
 	m.stage()
 	for command, want := range map[string]string{
 		"DBSIZE": "0", "KEYS *": "[]", "SCAN 0": "[0 []]", "RANDOMKEY": "(nil)", "CLUSTER COUNTKEYSINSLOT 0": "0", "CLUSTER GETKEYSINSLOT 0 1": "[]",
-		"GET " + inSlot0("1"):                     "-MOVED 0 " + m.source.addr(),
-		"CLUSTER SETSLOT 0 NODE " + m.target.id(): "-ERR Slot import in progress.",
-		"TRIMSLOTS RANGES 1 0 0":                  "-ERR Slot import in progress.",
-		"CLUSTER MIGRATION IMPORT 9 10":           "-ERR overlapping import exists for slot range: 9-10",
+		"GET " + inSlot0("1"):                   "-MOVED 0 " + m.source.Addr(),
+		"CLUSTER SETSLOT 0 NODE " + m.target.ID: "-ERR Slot import in progress.",
+		"TRIMSLOTS RANGES 1 0 0":                "-ERR Slot import in progress.",
+		"CLUSTER MIGRATION IMPORT 9 10":         "-ERR overlapping import exists for slot range: 9-10",
 	} {
 		var args []any
 		for word := range strings.FieldsSeq(command) {
 			args = append(args, word)
 		}
-		assert.Equal(t, want, m.target.try(args...), command)
+		assert.Equal(t, want, m.target.Do(args...), command)
 	}
-	require.Equal(t, "5003", m.source.lastJob("keys_total"))
-	require.Equal(t, "OK", m.source.try("CLUSTER", "CANCELSLOTMIGRATIONS"))
+	require.Equal(t, "5003", lastJob(m.source, "keys_total"))
+	require.Equal(t, "OK", m.source.Do("CLUSTER", "CANCELSLOTMIGRATIONS"))
 	requireAborted("cancelled", "operator")
 
 	m.stage()
-	require.Equal(t, "OK", m.target.try("FLUSHALL"))
+	require.Equal(t, "OK", m.target.Do("FLUSHALL"))
 	requireAborted("failed", "flushed")
 
-	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 1<<20))
+	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "maxmemory", 1<<20))
 	m.export(0)
 	requireAborted("failed", "OOM")
-	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 0))
+	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "maxmemory", 0))
 
-	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "min-replicas-to-write", 1))
+	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "min-replicas-to-write", 1))
 	m.export(0)
 	requireAborted("failed", "NOREPLICAS")
-	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "min-replicas-to-write", 0))
+	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "min-replicas-to-write", 0))
 
 	m.stage()
-	require.Contains(t, m.target.try("BGREWRITEAOF"), "started")
-	m.target.eventually(patience, "rewritten", func() bool { return m.target.info("aof_rewrite_in_progress") == "0" })
-	m.target.kill()
-	m.target.launch()
+	require.Contains(t, m.target.Do("BGREWRITEAOF"), "started")
+	m.target.Await("rewritten", func() bool { return m.target.Info("aof_rewrite_in_progress") == "0" })
+	m.target.Kill()
+	m.target.Start()
 	requireAborted("failed", "lost the connection")
-	require.NotEqual(t, "0", m.target.info("slot_migration_trimmed_keys"))
+	require.NotEqual(t, "0", m.target.Info("slot_migration_trimmed_keys"))
 
-	require.Equal(t, "-ERR the slot 0 is served by this node", m.source.try("TRIMSLOTS", "RANGES", 1, 0, 0))
-	require.Equal(t, "OK", m.source.try("CLUSTER", "FLUSHSLOT", 0))
-	require.Equal(t, "0", m.source.try("DBSIZE"))
+	require.Equal(t, "-ERR the slot 0 is served by this node", m.source.Do("TRIMSLOTS", "RANGES", 1, 0, 0))
+	require.Equal(t, "OK", m.source.Do("CLUSTER", "FLUSHSLOT", 0))
+	require.Equal(t, "0", m.source.Do("DBSIZE"))
 }
 
 // The tool finishes after a primary is killed during the copy, or while the slots are frozen and the handoff is undecided.
@@ -233,8 +233,8 @@ func TestAtomicMigrationSurvivesKills(t *testing.T) {
 			m := newSlotMove(t, 1, "--cluster-consistency", "strict", "--cluster-node-timeout", "3000", "--cluster-strict-ack-timeout", "2500")
 			m.fill()
 			role, phase, _ := strings.Cut(name, " ")
-			end := map[string]**process{"source": &m.source, "target": &m.target}[role]
-			victim, successor := *end, m.replicaOf(*end)
+			end := map[string]**proc.Node{"source": &m.source, "target": &m.target}[role]
+			victim, successor := *end, m.ReplicaOf(*end)
 			if phase == "frozen" { // the voters accept the handoff, but the source does not hear of it
 				m.dropPackets("slot-accepted")
 			}
@@ -250,33 +250,33 @@ func TestAtomicMigrationSurvivesKills(t *testing.T) {
 					}
 				}
 			})
-			tool := proc.Prepare(t, binary, "cluster", "reshard", m.nodes[2].addr(), "--from", m.source.id(), "--to", m.target.id(),
+			tool := proc.Prepare(t, proc.Binary(), "cluster", "reshard", m.Nodes[2].Addr(), "--from", m.source.ID, "--to", m.target.ID,
 				"--slots", "10", "--rate", "1", "--yes")
 			tool.Start()
-			m.target.eventually(patience, phase, func() bool {
-				return m.target.info("db0") != "" && (phase == "copying" || m.target.lastJob("state") == "failover-requested")
+			m.target.Await(phase, func() bool {
+				return m.target.Info("db0") != "" && (phase == "copying" || lastJob(m.target, "state") == "failover-requested")
 			})
-			victim.kill()
+			victim.Kill()
 			m.dropPackets("-1")
 			*end = successor
-			victim.launch()
-			require.Zero(t, tool.Code(2*patience), tool.Out.String())
+			victim.Start()
+			require.Zero(t, tool.Code(2*proc.Patience), tool.Out.String())
 			stop.Store(true)
 			writer.Wait()
-			logged, err := strconv.ParseInt(m.target.try("SCARD", inSlot0("log")), 10, 64)
+			logged, err := strconv.ParseInt(m.target.Do("SCARD", inSlot0("log")), 10, 64)
 			require.NoError(t, err)
 			require.GreaterOrEqual(t, logged, acked.Load())
-			require.Equal(t, "5004", m.target.try("DBSIZE"))
-			m.source.awaitClean()
-			require.Empty(t, m.source.info("db0"))
+			require.Equal(t, "5004", m.target.Do("DBSIZE"))
+			awaitClean(m.source)
+			require.Empty(t, m.source.Info("db0"))
 		})
 	}
 }
 
 func (m *slotMove) dropPackets(kind string) {
-	for _, p := range m.nodes {
+	for _, p := range m.Nodes {
 		if !p.HasEnded() {
-			require.Equal(m.t, "OK", p.try("DEBUG", "DROP-CLUSTER-PACKET-FILTER", kind))
+			require.Equal(m.T, "OK", p.Do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", kind))
 		}
 	}
 }
@@ -284,17 +284,17 @@ func (m *slotMove) dropPackets(kind string) {
 func TestRebalanceByMemoryAndDrain(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0)
-	require.Equal(t, "1", m.source.try("EVAL", "for i = 1, 9000 do redis.pcall('SET', i, string.rep('v', 200)) end return 1", 0))
-	count := func(p *process) int { n, _ := strconv.Atoi(p.try("DBSIZE")); return n }
+	require.Equal(t, "1", m.source.Do("EVAL", "for i = 1, 9000 do redis.pcall('SET', i, string.rep('v', 200)) end return 1", 0))
+	count := func(p *proc.Node) int { n, _ := strconv.Atoi(p.Do("DBSIZE")); return n }
 	total := count(m.source)
-	added := newGrid(t, 1).nodes[0]
-	m.run(binary, "cluster", "add-node", added.addr(), m.source.addr(), "--yes")
-	m.run(binary, "cluster", "rebalance", m.source.addr(), "--by", "memory", "--use-empty-masters", "--yes")
-	for _, p := range append(m.nodes, added) {
+	added := newGrid(t, 1).Nodes[0]
+	m.Tool("add-node", added.Addr(), m.source.Addr(), "--yes")
+	m.Tool("rebalance", m.source.Addr(), "--by", "memory", "--use-empty-masters", "--yes")
+	for _, p := range append(m.Nodes, added) {
 		require.InEpsilon(t, total/4, count(p), 0.05)
 	}
-	require.Contains(t, m.run(binary, "cluster", "rebalance", m.source.addr(), "--by", "memory", "--yes"), "Nothing to move")
-	m.run(binary, "cluster", "del-node", m.source.addr(), m.source.id(), "--drain", "--yes")
-	require.Equal(t, total, count(m.nodes[1])+count(m.nodes[2])+count(added))
-	require.Equal(t, "3", added.cluster("cluster_known_nodes"))
+	require.Contains(t, m.Tool("rebalance", m.source.Addr(), "--by", "memory", "--yes"), "Nothing to move")
+	m.Tool("del-node", m.source.Addr(), m.source.ID, "--drain", "--yes")
+	require.Equal(t, total, count(m.Nodes[1])+count(m.Nodes[2])+count(added))
+	require.Equal(t, "3", added.ClusterInfo("cluster_known_nodes"))
 }

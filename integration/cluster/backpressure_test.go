@@ -12,12 +12,14 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // listen subscribes to a channel on p, without an output limit.
-func listen(t *testing.T, p *process, channel string) *redis.PubSub {
-	require.Equal(t, "OK", p.try("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0"))
-	sub := p.dial().Subscribe(t.Context(), channel)
+func listen(t *testing.T, p *proc.Node, channel string) *redis.PubSub {
+	require.Equal(t, "OK", p.Do("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0"))
+	sub := dial(p).Subscribe(t.Context(), channel)
 	t.Cleanup(func() { _ = sub.Close() })
 	_, err := sub.Receive(t.Context())
 	require.NoError(t, err)
@@ -25,8 +27,8 @@ func listen(t *testing.T, p *process, channel string) *redis.PubSub {
 }
 
 // patientClient waits for replies as long as the test runs.
-func patientClient(t *testing.T, p *process) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: p.addr(), ReadTimeout: -1, WriteTimeout: -1, MaxRetries: -1})
+func patientClient(t *testing.T, p *proc.Node) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: p.Addr(), ReadTimeout: -1, WriteTimeout: -1, MaxRetries: -1})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -37,7 +39,7 @@ func TestLongMessagesOfConcurrentPublishersArriveWhole(t *testing.T) {
 	g.formOurs(0)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	sub, c := listen(t, g.nodes[1], "news"), patientClient(t, g.nodes[0])
+	sub, c := listen(t, g.Nodes[1], "news"), patientClient(t, g.Nodes[0])
 	const count = 10
 	long, huge := strings.Repeat("x", 1200<<10), strings.Repeat("y", 34<<20)
 	var publishers sync.WaitGroup
@@ -62,7 +64,7 @@ func TestLongMessagesOfConcurrentPublishersArriveWhole(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, i < 3*count && m.Payload == long || m.Payload == huge, "message %d has %d bytes", i, len(m.Payload))
 	}
-	require.Equal(t, "0", g.nodes[0].info("cluster_pubsub_dropped"))
+	require.Equal(t, "0", g.Nodes[0].Info("cluster_pubsub_dropped"))
 }
 
 func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
@@ -71,13 +73,13 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 	g.formOurs(0)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	source, peer := g.nodes[0], g.nodes[1]
+	source, peer := g.Nodes[0], g.Nodes[1]
 	sub, c := listen(t, peer, "news"), patientClient(t, source)
 	require.NoError(t, c.Publish(ctx, "news", "first").Err())
 	_, err := sub.ReceiveMessage(ctx)
 	require.NoError(t, err)
 	number := func(field string) int {
-		n, _ := strconv.Atoi(source.info(field))
+		n, _ := strconv.Atoi(source.Info(field))
 		return n
 	}
 	const count = 400
@@ -93,9 +95,9 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 			_, err := pipe.Exec(ctx)
 			done <- err
 		}()
-		source.eventually(time.Minute, "the publisher waits", func() bool {
+		source.Await("the publisher waits", func() bool {
 			if len(done) > 0 {
-				t.Fatalf("a burst of %d messages ended without waiting: %v\n%s", count, <-done, source.try("INFO", "cluster_pubsub"))
+				t.Fatalf("a burst of %d messages ended without waiting: %v\n%s", count, <-done, source.Do("INFO", "cluster_pubsub"))
 			}
 			return number("blocked_clients") == 1 && number("cluster_pubsub_queued_bytes") > 1<<19
 		})
@@ -104,8 +106,8 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 
 	done := burstToFrozenPeer(count)
 	require.Less(t, number("cluster_pubsub_queued_bytes"), 2<<20)
-	require.Equal(t, "0", source.try("PUBLISH", "other", "a channel without subscribers is not delayed"))
-	peer.signal(syscall.SIGCONT)
+	require.Equal(t, "0", source.Do("PUBLISH", "other", "a channel without subscribers is not delayed"))
+	peer.Signal(syscall.SIGCONT)
 	for i := range count {
 		m, err := sub.ReceiveMessage(ctx)
 		require.NoError(t, err)
@@ -115,10 +117,10 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 	require.Zero(t, number("cluster_pubsub_dropped"))
 
 	done = burstToFrozenPeer(3 * count) // the kernel has enlarged the socket buffers, which can now hold tens of megabytes
-	require.Equal(t, "OK", source.try("CONFIG", "SET", "cluster-node-timeout", 2000))
+	require.Equal(t, "OK", source.Do("CONFIG", "SET", "cluster-node-timeout", 2000))
 	require.NoError(t, <-done)
 	require.Positive(t, number("cluster_pubsub_dropped"))
-	source.eventually(time.Minute, "the drop is logged", func() bool {
+	source.Await("the drop is logged", func() bool {
 		return strings.Contains(source.Out.String(), "Dropping published messages for node")
 	})
 }

@@ -5,25 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
-
-// refused runs a cluster verb that must fail, and returns its output.
-func (g *grid) refused(args ...string) string {
-	g.t.Helper()
-	out, err := runFor(time.Minute, binary, append([]string{"cluster"}, args...)...)
-	require.Error(g.t, err, out)
-	return out
-}
 
 // sampleData pairs commands that create a value of each type with commands that read it back.
 var sampleData = [][2]string{
@@ -55,7 +45,7 @@ func TestBackupAndRestoreUnderWrites(t *testing.T) {
 	to.formOurs(1)
 	from.writeSample()
 	require.Equal(t, "1", from.redisCLILine(0, "HPEXPIREAT hash 9999999999999 FIELDS 1 f"))
-	require.Equal(t, "lib", from.nodes[1].try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
+	require.Equal(t, "lib", from.Nodes[1].Do("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
 
 	// A writer counts round the three shards, so at any one instant they hold three consecutive numbers.
 	ring, client := []string{"a", "b", "c"}, from.client()
@@ -71,14 +61,14 @@ func TestBackupAndRestoreUnderWrites(t *testing.T) {
 	})
 	defer writer.Wait()
 	defer stop()
-	from.nodes[0].eventually(migrationPatience, "writes", func() bool { return written.Load() > 3 })
+	from.Nodes[0].Await("writes", func() bool { return written.Load() > 3 })
 
-	door, restored, dir := to.nodes[0].addr(), to.client(), ""
+	door, restored, dir := to.Nodes[0].Addr(), to.client(), ""
 	for _, flags := range [][]string{nil, {"--replace"}, {"--flush"}} {
 		dir = t.TempDir()
 		before := written.Load()
-		from.run(binary, "cluster", "backup", from.nodes[0].addr(), dir)
-		to.run(binary, append([]string{"cluster", "restore", door, dir, "--yes"}, flags...)...)
+		from.Tool("backup", from.Nodes[0].Addr(), dir)
+		to.Tool(append([]string{"restore", door, dir, "--yes"}, flags...)...)
 		var numbers []int64
 		for _, key := range ring {
 			n, err := restored.Get(ctx, key).Int64()
@@ -92,41 +82,41 @@ func TestBackupAndRestoreUnderWrites(t *testing.T) {
 	stop()
 	require.Equal(t, from.readSample(), to.readSample())
 	require.Equal(t, "9999999999999", to.redisCLILine(0, "HPEXPIRETIME hash FIELDS 1 f"))
-	for _, n := range to.nodes {
-		require.Contains(t, n.try("FUNCTION", "LIST"), "lib")
+	for _, n := range to.Nodes {
+		require.Contains(t, n.Do("FUNCTION", "LIST"), "lib")
 	}
 
-	require.Contains(t, to.refused("restore", door, dir, "--yes"), "not empty")
-	require.Contains(t, to.refused("backup", door, dir), "not empty")
-	to.run(binary, "cluster", "verify-backup", dir)
+	require.Contains(t, to.ToolFails("restore", door, dir, "--yes"), "not empty")
+	require.Contains(t, to.ToolFails("backup", door, dir), "not empty")
+	to.Tool("verify-backup", dir)
 	require.NoError(t, os.Truncate(filepath.Join(dir, "shard-002.rdb"), 50))
-	require.Contains(t, to.refused("restore", door, dir, "--yes", "--flush"), "shard-002.rdb")
+	require.Contains(t, to.ToolFails("restore", door, dir, "--yes", "--flush"), "shard-002.rdb")
 	require.Equal(t, from.readSample(), to.readSample(), "a damaged backup flushes nothing")
 }
 
 func TestBackupDuringMigration(t *testing.T) {
 	t.Parallel()
 	m, dir := newSlotMove(t, 0), t.TempDir()
-	door := m.source.addr()
+	door := m.source.Addr()
 	m.open()
-	require.Equal(t, "OK", m.migrate(m.target.port, migrationPatience, "moved"))
+	require.Equal(t, "OK", m.migrate(m.target.Port, proc.Patience, "moved"))
 	m.interrupt("deleted", "changed")()
 	m.diverge()
-	m.run(binary, "cluster", "backup", door, dir)
-	m.run(binary, "cluster", "fix", door, "--yes")
-	m.run(binary, "cluster", "restore", door, dir, "--yes", "--flush")
+	m.Tool("backup", door, dir)
+	m.Tool("fix", door, "--yes")
+	m.Tool("restore", door, dir, "--yes", "--flush")
 	m.requireLatest(m.target)
 
-	require.Equal(t, "OK", m.target.try("CONFIG", "SET", "maxmemory", 1))
-	require.Contains(t, m.refused("restore", door, dir, "--yes", "--replace"), "OOM")
+	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "maxmemory", 1))
+	require.Contains(t, m.ToolFails("restore", door, dir, "--yes", "--replace"), "OOM")
 
 	// A failed backup leaves its directory empty, so the second attempt gets as far as the missing shard.
 	dir = t.TempDir()
-	require.Equal(t, "OK", m.target.try("CLIENT", "PAUSE", 600000, "WRITE"))
-	require.Contains(t, m.refused("backup", door, dir, "--wait", "0"), "already paused")
-	require.Equal(t, "write", m.target.info("paused_actions"))
-	m.target.kill()
-	require.Contains(t, m.refused("backup", door, dir, "--wait", "0"), "no reachable primary")
+	require.Equal(t, "OK", m.target.Do("CLIENT", "PAUSE", 600000, "WRITE"))
+	require.Contains(t, m.ToolFails("backup", door, dir, "--wait", "0"), "already paused")
+	require.Equal(t, "write", m.target.Info("paused_actions"))
+	m.target.Kill()
+	require.Contains(t, m.ToolFails("backup", door, dir, "--wait", "0"), "no reachable primary")
 }
 
 // sourceServers returns the servers to import from: all of them in a soak run, and otherwise one.
@@ -139,17 +129,11 @@ func sourceServers(t *testing.T) []string {
 
 // newPeerGrid starts and forms a cluster of Redis or Valkey servers.
 func newPeerGrid(t *testing.T, server string, replicas int, directives ...string) *grid {
-	g := &grid{t: t}
-	for _, port := range proc.FreePorts(t, 3+3*replicas) {
-		p := &process{t: t, port: port, dir: t.TempDir()}
-		p.args = append([]string{"server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", p.dir, "--cluster-enabled", "yes",
-			"--repl-diskless-sync-delay", "0"}, directives...)
-		p.Process = proc.Prepare(t, append([]string{server}, p.args[1:]...)...)
-		p.launch()
-		g.nodes = append(g.nodes, p)
-	}
-	g.run("redis-cli", append(append([]string{"--cluster", "create"}, g.addrs()...), "--cluster-replicas", strconv.Itoa(replicas), "--cluster-yes")...)
-	everywhere(g.nodes, migrationPatience, "formed", func(p *process) bool { return p.state() == "ok" })
+	g := &grid{proc.NewCluster(t, append([]string{"--repl-diskless-sync-delay", "0"}, directives...)...)}
+	g.Program = server
+	g.StartNodes(3 + 3*replicas)
+	g.CreateWithRedisCLI(replicas)
+	proc.AwaitEach(g.Nodes, "formed", func(p *proc.Node) bool { return p.ClusterInfo("cluster_state") == "ok" })
 	return g
 }
 
@@ -162,10 +146,10 @@ func TestRestoreFromRedisAndValkey(t *testing.T) {
 			to.formOurs(0)
 			from.writeSample()
 			theirs, ours := t.TempDir(), t.TempDir()
-			from.run(filepath.Join(filepath.Dir(server), "redis-cli"), "--cluster", "backup", from.nodes[0].addr(), theirs)
-			from.run(binary, "cluster", "backup", from.nodes[0].addr(), ours)
+			from.MustRun(filepath.Join(filepath.Dir(server), "redis-cli"), "--cluster", "backup", from.Nodes[0].Addr(), theirs)
+			from.Tool("backup", from.Nodes[0].Addr(), ours)
 			for _, dir := range []string{theirs, ours} {
-				require.Contains(t, to.run(binary, "cluster", "restore", to.nodes[0].addr(), dir, "--yes", "--flush"), "[OK] 8 keys")
+				require.Contains(t, to.Tool("restore", to.Nodes[0].Addr(), dir, "--yes", "--flush"), "[OK] 8 keys")
 				require.Equal(t, from.readSample(), to.readSample())
 			}
 		})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,8 +14,8 @@ import (
 )
 
 // membership lists each node's id, primary and slots as p sees them.
-func membership(p *process) (nodes []string) {
-	for line := range strings.Lines(p.try("CLUSTER", "NODES")) {
+func membership(p *proc.Node) (nodes []string) {
+	for line := range strings.Lines(p.Do("CLUSTER", "NODES")) {
 		if f := strings.Fields(line); len(f) >= 8 {
 			nodes = append(nodes, strings.Join(append([]string{f[0], f[3]}, f[8:]...), " "))
 		}
@@ -27,9 +26,8 @@ func membership(p *process) (nodes []string) {
 
 // stopAll stops the replicas first, so that no shard fails over.
 func (g *grid) stopAll() {
-	for _, p := range slices.Backward(g.nodes) {
-		p.signal(syscall.SIGTERM)
-		require.Zero(g.t, p.Code(migrationPatience))
+	for _, p := range slices.Backward(g.Nodes) {
+		p.Stop()
 	}
 }
 
@@ -40,31 +38,33 @@ func TestStartOnRedisDirectoriesAndGoBack(t *testing.T) {
 			t.Parallel()
 			g := newPeerGrid(t, server, 1, "--appendonly", "yes", "--cluster-node-timeout", "5000")
 			g.writeSample()
-			everywhere(g.nodes, migrationPatience, "replicas are known and synced", func(p *process) bool {
-				return strings.Count(p.try("CLUSTER", "NODES"), "slave") == 3 && p.info("master_link_status") != "down" &&
-					p.info("aof_rewrite_in_progress") == "0" && p.info("aof_rewrite_scheduled") == "0"
+			proc.AwaitEach(g.Nodes, "replicas are known and synced", func(p *proc.Node) bool {
+				return strings.Count(p.Do("CLUSTER", "NODES"), "slave") == 3 && p.Info("master_link_status") != "down" &&
+					p.Info("aof_rewrite_in_progress") == "0" && p.Info("aof_rewrite_scheduled") == "0"
 			})
-			members, data := membership(g.nodes[0]), g.readSample()
-			same := func(p *process) bool { return p.state() == "ok" && slices.Equal(members, membership(p)) }
+			members, data := membership(g.Nodes[0]), g.readSample()
+			same := func(p *proc.Node) bool {
+				return p.ClusterInfo("cluster_state") == "ok" && slices.Equal(members, membership(p))
+			}
 
 			g.stopAll()
-			for _, p := range slices.Backward(g.nodes) {
-				p.Process = nil
-				p.launch()
+			for _, p := range slices.Backward(g.Nodes) {
+				p.Program = proc.Binary()
+				p.Start()
 			}
-			g.settled()
-			everywhere(g.nodes, migrationPatience, "same members", same)
+			g.AwaitReady()
+			proc.AwaitEach(g.Nodes, "same members", same)
 			require.Equal(t, data, g.readSample())
 			require.Equal(t, "OK", g.redisCLILine(0, "SET later 1"))
 
 			g.stopAll()
-			for _, p := range g.nodes {
-				conf := filepath.Join(p.dir, "nodes.conf")
+			for _, p := range g.Nodes {
+				conf := filepath.Join(p.Dir, "nodes.conf")
 				require.NoError(t, os.Rename(conf+".redis", conf))
-				p.Process = proc.Prepare(t, append([]string{server}, p.args[1:]...)...)
-				p.launch()
+				p.Program = server
+				p.Start()
 			}
-			everywhere(g.nodes, migrationPatience, "same members", same)
+			proc.AwaitEach(g.Nodes, "same members", same)
 			require.Equal(t, data, g.readSample())
 			require.Equal(t, "1", g.redisCLILine(0, "GET later"))
 		})
@@ -82,7 +82,7 @@ func TestConvertedNodeRefusesOtherDatabases(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	for range 2 { // the second start finds nodes.conf converted already
-		out, err := runFor(migrationPatience, binary, "server", "--port", strconv.Itoa(proc.FreePort(t)), "--bind", "127.0.0.1", "--dir", dir,
+		out, err := proc.Run(proc.Binary(), "server", "--port", strconv.Itoa(proc.FreePort(t)), "--bind", "127.0.0.1", "--dir", dir,
 			"--cluster-enabled", "yes", "--appendonly", "yes")
 		require.Error(t, err)
 		require.Contains(t, out, "cluster-databases is 1")

@@ -12,11 +12,11 @@ import (
 )
 
 // session runs commands, separated by semicolons, on one connection and returns the last reply. @ stands for the tag of slot 0.
-func (p *process) session(commands string) (reply string) {
-	c := p.dial()
+func session(p *proc.Node, commands string) (reply string) {
+	c := dial(p)
 	defer func() { _ = c.Close() }()
 	for line := range strings.SplitSeq(strings.ReplaceAll(commands, "@", inSlot0("")), ";") {
-		v, err := c.Do(p.t.Context(), words(line)...).Result()
+		v, err := c.Do(p.T.Context(), words(line)...).Result()
 		if reply = fmt.Sprint(v); err != nil {
 			reply = "-" + err.Error()
 		}
@@ -25,32 +25,32 @@ func (p *process) session(commands string) (reply string) {
 }
 
 // stringsOf returns the string values of the first four databases.
-func stringsOf(nodes ...*process) map[string]string {
+func stringsOf(nodes ...*proc.Node) map[string]string {
 	all := map[string]string{}
 	for _, p := range nodes {
 		for db := range 4 {
 			in := fmt.Sprintf("READONLY; SELECT %d;", db)
-			for key := range strings.FieldsSeq(strings.Trim(p.session(in+"KEYS *"), "[]")) {
-				all[fmt.Sprint(db, " ", key)] += p.session(in + "GET " + key)
+			for key := range strings.FieldsSeq(strings.Trim(session(p, in+"KEYS *"), "[]")) {
+				all[fmt.Sprint(db, " ", key)] += session(p, in+"GET "+key)
 			}
 		}
 	}
 	return all
 }
 
-func (m *slotMove) reshardArgs(from, to *process, flags ...string) []string {
-	return append([]string{"reshard", from.addr(), "--from", from.id(), "--to", to.id(), "--slots", "1", "--yes"}, flags...)
+func (m *slotMove) reshardArgs(from, to *proc.Node, flags ...string) []string {
+	return append([]string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", "1", "--yes"}, flags...)
 }
 
 func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4", "--appendonly", "yes")
-	door, dir := m.source.addr(), filepath.Join(t.TempDir(), "backup")
-	require.Equal(t, "OK", m.source.session("FLUSHALL; SELECT 1; SET @k one; SELECT 3; MSET @k three @other x"))
+	door, dir := m.source.Addr(), filepath.Join(t.TempDir(), "backup")
+	require.Equal(t, "OK", session(m.source, "FLUSHALL; SELECT 1; SET @k one; SELECT 3; MSET @k three @other x"))
 	want := stringsOf(m.source)
 	require.Len(t, want, 3)
-	require.Contains(t, m.source.try("CLUSTER", "SETSLOT", 0, "NODE", m.target.id()), "still hold keys")
-	require.Equal(t, "OK", m.source.session("SELECT 2; SET @k deleted"))
+	require.Contains(t, m.source.Do("CLUSTER", "SETSLOT", 0, "NODE", m.target.ID), "still hold keys")
+	require.Equal(t, "OK", session(m.source, "SELECT 2; SET @k deleted"))
 
 	m.open()
 	for commands, reply := range map[string]string{
@@ -61,106 +61,106 @@ func TestDatabasesSurviveMigrationAndRestore(t *testing.T) {
 		"SELECT 1; EVAL redis.call('MOVE',KEYS[1],0) 1 @k":                     "-ERR",
 		"SELECT 1; EVAL redis.call('SELECT',0)redis.call('INCR',KEYS[1]) 1 @k": "-ERR",
 	} {
-		require.Contains(t, m.source.session(commands), reply, commands)
+		require.Contains(t, session(m.source, commands), reply, commands)
 	}
 	// The target gets a copy that the source then deletes, which leaves only a tombstone in database 2.
 	m.db = 2
 	m.interrupt("k")()
-	require.Equal(t, "deleted", m.target.session("SELECT 2; ASKING; GET @k"))
-	require.Equal(t, "1", m.source.session("SELECT 2; DEL @k"))
-	require.Contains(t, m.source.session("GET @k"), "-ASK")
-	m.run(binary, "cluster", "backup", door, dir)
-	m.run(binary, "cluster", "fix", door, "--yes")
+	require.Equal(t, "deleted", session(m.target, "SELECT 2; ASKING; GET @k"))
+	require.Equal(t, "1", session(m.source, "SELECT 2; DEL @k"))
+	require.Contains(t, session(m.source, "GET @k"), "-ASK")
+	m.Tool("backup", door, dir)
+	m.Tool("fix", door, "--yes")
 	require.Equal(t, want, stringsOf(m.target))
 
-	m.run(binary, append([]string{"cluster"}, m.reshardArgs(m.target, m.source)...)...)
+	m.Tool(m.reshardArgs(m.target, m.source)...)
 	require.Equal(t, want, stringsOf(m.source))
-	m.target.awaitClean()
-	require.NotContains(t, m.target.try("INFO", "keyspace"), "keys=")
+	awaitClean(m.target)
+	require.NotContains(t, m.target.Do("INFO", "keyspace"), "keys=")
 
-	require.Contains(t, m.refused("restore", door, dir, "--yes"), "it has 3 keys")
-	require.Contains(t, m.run(binary, "cluster", "restore", door, dir, "--yes", "--flush"), "[OK] 3 keys")
+	require.Contains(t, m.ToolFails("restore", door, dir, "--yes"), "it has 3 keys")
+	require.Contains(t, m.Tool("restore", door, dir, "--yes", "--flush"), "[OK] 3 keys")
 	m.restartWith(m.source)
-	require.Equal(t, want, stringsOf(m.nodes...))
+	require.Equal(t, want, stringsOf(m.Nodes...))
 
-	small := m.nodes[2]
+	small := m.Nodes[2]
 	m.restartWith(small, "--cluster-databases", "1")
-	require.Contains(t, m.refused("restore", door, dir, "--yes", "--flush"), "cluster-databases is too low")
-	require.Contains(t, m.refused(m.reshardArgs(m.source, small, "--key-by-key")...), "cluster-databases is too low")
+	require.Contains(t, m.ToolFails("restore", door, dir, "--yes", "--flush"), "cluster-databases is too low")
+	require.Contains(t, m.ToolFails(m.reshardArgs(m.source, small, "--key-by-key")...), "cluster-databases is too low")
 	m.target = small
 	m.export(1 << 30)
-	m.source.awaitJob("failed")
-	require.Contains(t, m.source.lastJob("message"), "cluster-databases is too low")
-	m.source.awaitClean()
-	small.awaitClean()
+	awaitJob(m.source, "failed")
+	require.Contains(t, lastJob(m.source, "message"), "cluster-databases is too low")
+	awaitClean(m.source)
+	awaitClean(small)
 	m.open()
 	m.db = 3
-	require.Contains(t, m.migrate(small.port, patience, "k"), "SELECT is not allowed")
-	require.Equal(t, "0", small.try("DBSIZE"))
+	require.Contains(t, m.migrate(small.Port, proc.Patience, "k"), "SELECT is not allowed")
+	require.Equal(t, "0", small.Do("DBSIZE"))
 	require.Equal(t, want, stringsOf(m.source))
 }
 
-func (m *slotMove) restartWith(p *process, directives ...string) {
-	p.try("SHUTDOWN")
-	p.Code(patience)
-	p.Process, p.args = nil, append(p.args, directives...)
-	p.launch()
+func (m *slotMove) restartWith(p *proc.Node, directives ...string) {
+	p.Do("SHUTDOWN")
+	p.Code(proc.Patience)
+	p.Directives = append(p.Directives, directives...)
+	p.Start()
 	m.awaitServing(p)
-	m.settled()
+	m.AwaitReady()
 }
 
 func TestReplicaNeedsAllDatabasesAndCanDetach(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 0, "--cluster-databases", "4")
-	require.Equal(t, "OK", m.source.session("FLUSHALL; SELECT 3; SET @k snapshot"))
-	replica := newGrid(t, 1, "--appendonly", "yes").nodes[0]
-	replica.must(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", m.source.port))
+	require.Equal(t, "OK", session(m.source, "FLUSHALL; SELECT 3; SET @k snapshot"))
+	replica := newGrid(t, 1, "--appendonly", "yes").Nodes[0]
+	mustLines(replica, fmt.Sprint("CLUSTER MEET 127.0.0.1 ", m.source.Port))
 	follow := func() {
-		replica.eventually(patience, "a replica", func() bool { return replica.try("CLUSTER", "REPLICATE", m.source.id()) == "OK" })
+		replica.Await("a replica", func() bool { return replica.Do("CLUSTER", "REPLICATE", m.source.ID) == "OK" })
 	}
 	follow()
-	replica.eventually(patience, "refused", func() bool { return strings.Contains(replica.Out.String(), "4 on the primary but only 1") })
-	replica.kill()
-	replica.Process, replica.args = nil, append(replica.args, "--cluster-databases", "4")
-	replica.launch()
-	replica.caughtUp(m.source)
-	require.Equal(t, "1", m.source.session("SELECT 1; SET @k stream; MOVE @k 2"))
-	replica.eventually(patience, "has both", func() bool {
-		return replica.session("READONLY; MULTI; SELECT 2; GET @k; SELECT 3; GET @k; EXEC") == "[OK stream OK snapshot]"
+	replica.Await("refused", func() bool { return strings.Contains(replica.Out.String(), "4 on the primary but only 1") })
+	replica.Kill()
+	replica.Directives = append(replica.Directives, "--cluster-databases", "4")
+	replica.Start()
+	replica.AwaitCaughtUp(m.source)
+	require.Equal(t, "1", session(m.source, "SELECT 1; SET @k stream; MOVE @k 2"))
+	replica.Await("has both", func() bool {
+		return session(replica, "READONLY; MULTI; SELECT 2; GET @k; SELECT 3; GET @k; EXEC") == "[OK stream OK snapshot]"
 	})
 
-	replica.must("SAVE", "CLUSTER REPLICATE NO ONE")
-	empty := func() bool { return !strings.Contains(replica.try("INFO", "keyspace"), "keys=") }
-	replica.eventually(patience, "empty", empty)
-	m.source.eventually(patience, "has no replica", func() bool { return m.source.try("CLUSTER", "REPLICAS", m.source.id()) == "[]" })
-	replica.try("SHUTDOWN", "NOSAVE")
-	replica.Code(patience)
-	replica.launch()
+	mustLines(replica, "SAVE", "CLUSTER REPLICATE NO ONE")
+	empty := func() bool { return !strings.Contains(replica.Do("INFO", "keyspace"), "keys=") }
+	replica.Await("empty", empty)
+	m.source.Await("has no replica", func() bool { return m.source.Do("CLUSTER", "REPLICAS", m.source.ID) == "[]" })
+	replica.Do("SHUTDOWN", "NOSAVE")
+	replica.Code(proc.Patience)
+	replica.Start()
 	require.True(t, empty())
 
 	follow()
-	replica.caughtUp(m.source)
-	replica.must("CONFIG SET cluster-replica-no-failover yes")
-	m.source.kill()
-	replica.must("CONFIG SET cluster-node-timeout 1000")
-	replica.eventually(patience, "sees the failure", func() bool {
-		return strings.Contains(replica.try("CLUSTER", "NODES"), "master,fail") && replica.info("master_link_status") == "down"
+	replica.AwaitCaughtUp(m.source)
+	mustLines(replica, "CONFIG SET cluster-replica-no-failover yes")
+	m.source.Kill()
+	mustLines(replica, "CONFIG SET cluster-node-timeout 1000")
+	replica.Await("sees the failure", func() bool {
+		return strings.Contains(replica.Do("CLUSTER", "NODES"), "master,fail") && replica.Info("master_link_status") == "down"
 	})
-	require.Contains(t, replica.try("CLUSTER", "REPLICATE", "NO", "ONE"), "only copy")
+	require.Contains(t, replica.Do("CLUSTER", "REPLICATE", "NO", "ONE"), "only copy")
 }
 
 func TestImportKeepsDatabases(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3, "--cluster-databases", "4")
 	to.formOurs(0)
-	require.Equal(t, "OK", from.session("MSET a 0 b 0; SELECT 1; MSET a 1 b 1 c 1; SELECT 2; MSET a 2 z 2"))
-	im := startImport(to, from.addr())
+	require.Equal(t, "OK", session(from, "MSET a 0 b 0; SELECT 1; MSET a 1 b 1 c 1; SELECT 2; MSET a 2 z 2"))
+	im := startImport(to, from.Addr())
 	im.await("Ready")
-	require.Equal(t, "1", from.session("SELECT 1; INCR a; MOVE b 3; RENAME c d; COPY a e DB 0; SELECT 2; FLUSHDB; INCR a"))
-	require.Equal(t, "OK", to.nodes[0].session("SELECT 1; SET @extra 1"))
+	require.Equal(t, "1", session(from, "SELECT 1; INCR a; MOVE b 3; RENAME c d; COPY a e DB 0; SELECT 2; FLUSHDB; INCR a"))
+	require.Equal(t, "OK", session(to.Nodes[0], "SELECT 1; SET @extra 1"))
 	im.verifyAndCutOver()
 	require.Contains(t, im.Out.String(), " 1 repaired")
-	require.Equal(t, stringsOf(from), stringsOf(to.nodes...))
+	require.Equal(t, stringsOf(from), stringsOf(to.Nodes...))
 }
 
 func TestClusterScanMissesNoKeyOfAMigratingSlot(t *testing.T) {
@@ -179,7 +179,7 @@ func TestClusterScanMissesNoKeyOfAMigratingSlot(t *testing.T) {
 	for cursor, step := "0", 0; step == 0 || cursor != "0"; step++ {
 		require.Less(t, step, 1000)
 		if step < 40 {
-			require.Equal(t, "OK", m.migrate(m.target.port, patience, names[4*step:4*step+4]...))
+			require.Equal(t, "OK", m.migrate(m.target.Port, proc.Patience, names[4*step:4*step+4]...))
 		}
 		page, err := c.Do(t.Context(), "CLUSTERSCAN", cursor).Slice()
 		require.NoError(t, err)

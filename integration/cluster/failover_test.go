@@ -65,8 +65,8 @@ func TestFailoverUnderLoad(t *testing.T) {
 func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs))
 	g.formOurs(1)
-	victim := g.nodes[1]
-	heir := g.replicaOf(victim)
+	victim := g.Nodes[1]
+	heir := g.ReplicaOf(victim)
 	data := stanzas(t, limit)
 
 	// Writers: each stanza is tried until it is acknowledged; what is acknowledged counts.
@@ -100,7 +100,7 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	// A key of a slot that the victim owns, asked for at its heir from the moment of the end.
 	probe := ownedKey(t, victim)
 	ended := time.Now()
-	victim.signal(how)
+	victim.Signal(how)
 	served := probeUntilServed(t, heir, probe, ended)
 	wg.Wait()
 	total := time.Since(ended)
@@ -114,9 +114,9 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 		}
 	}
 	// The third primary, which had no part in it, tells in its log who went and who came.
-	bystander := g.nodes[0]
-	for _, said := range []string{"as failing (quorum reached). " + victim.addr(), "Node " + heir.addr(), "is now a primary"} {
-		bystander.eventually(patience, "log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
+	bystander := g.Nodes[0]
+	for _, said := range []string{"as failing (quorum reached). " + victim.Addr(), "Node " + heir.Addr(), "is now a primary"} {
+		bystander.Await("log says "+said, func() bool { return strings.Contains(bystander.Out.String(), said) })
 	}
 	fmt.Printf("  %d stanzas, all acknowledged %.2f s after the end; slots served again after %v; acknowledged writes missing: %d\n",
 		len(data), total.Seconds(), served.Round(time.Millisecond), missing)
@@ -125,34 +125,27 @@ func failover(t *testing.T, limit int, how syscall.Signal) time.Duration {
 	assert.LessOrEqual(t, missing, 24)
 
 	if how == syscall.SIGSTOP {
-		victim.signal(syscall.SIGCONT)
+		victim.Signal(syscall.SIGCONT)
 	} else {
 		<-victim.Ended()
-		victim.launch()
+		victim.Start()
 	}
-	victim.eventually(patience, "returned as replica of its heir", func() bool {
-		return victim.info("role") == "slave" && victim.info("master_port") == strconv.Itoa(heir.port) && victim.info("master_link_status") == "up"
+	victim.Await("returned as replica of its heir", func() bool {
+		return victim.Info("role") == "slave" && victim.Info("master_port") == strconv.Itoa(heir.Port) && victim.Info("master_link_status") == "up"
 	})
-	victim.eventually(patience, "equal data", func() bool {
-		d := heir.try("DEBUG", "DIGEST")
-		return len(d) == 40 && d == victim.try("DEBUG", "DIGEST")
+	victim.Await("equal data", func() bool {
+		d := heir.Do("DEBUG", "DIGEST")
+		return len(d) == 40 && d == victim.Do("DEBUG", "DIGEST")
 	})
-	g.end()
+	g.Kill(g.Nodes...)
 	return served
 }
 
-// end stops the nodes of a grid before the test is over, so that rounds do not pile up.
-func (g *grid) end() {
-	for _, n := range g.nodes {
-		n.kill()
-	}
-}
-
 // ownedKey returns a key in a slot that node serves.
-func ownedKey(t *testing.T, node *process) string {
+func ownedKey(t *testing.T, node *proc.Node) string {
 	for i := range 10000 {
 		key := "probe:" + strconv.Itoa(i)
-		if node.try("GET", key) == "(nil)" { // served here; MOVED is an error
+		if node.Do("GET", key) == "(nil)" { // served here; MOVED is an error
 			return key
 		}
 	}
@@ -161,8 +154,8 @@ func ownedKey(t *testing.T, node *process) string {
 }
 
 // probeUntilServed writes key at node until it is accepted and returns the time since began.
-func probeUntilServed(t *testing.T, node *process, key string, began time.Time) time.Duration {
-	c := redis.NewClient(&redis.Options{Addr: node.addr(), Protocol: 2, MaxRetries: -1, DisableIdentity: true, PoolSize: 1})
+func probeUntilServed(t *testing.T, node *proc.Node, key string, began time.Time) time.Duration {
+	c := redis.NewClient(&redis.Options{Addr: node.Addr(), Protocol: 2, MaxRetries: -1, DisableIdentity: true, PoolSize: 1})
 	defer c.Close()
 	last := ""
 	for time.Since(began) < 30*time.Second {
@@ -189,14 +182,14 @@ func TestBothWaysOfCreating(t *testing.T) {
 			g := newGrid(t, 6)
 			way.form(g, 1)
 
-			nodes := g.nodes[0].try("CLUSTER", "NODES")
+			nodes := g.Nodes[0].Do("CLUSTER", "NODES")
 			followed := map[string]bool{}
 			for i, slots := range []string{"0-5460", "5461-10922", "10923-16383"} {
-				line := lineOf(nodes, g.nodes[i].addr())
+				line := lineOf(nodes, g.Nodes[i].Addr())
 				assert.Contains(t, line, "master")
 				assert.True(t, strings.HasSuffix(line, " "+slots), line)
 				id := strings.Fields(line)[0]
-				replica := strings.Fields(lineOf(nodes, g.nodes[i+3].addr()))
+				replica := strings.Fields(lineOf(nodes, g.Nodes[i+3].Addr()))
 				assert.Equal(t, "slave", replica[2])
 				followed[replica[3]] = true
 				if way.name == "sextant" { // redis-cli shuffles replicas when all nodes share one address
@@ -205,23 +198,23 @@ func TestBothWaysOfCreating(t *testing.T) {
 			}
 			assert.Len(t, followed, 3)
 
-			out := g.run("redis-cli", "--cluster", "check", g.nodes[4].addr())
+			out := g.MustRun("redis-cli", "--cluster", "check", g.Nodes[4].Addr())
 			assert.Contains(t, out, "[OK] All nodes agree about slots configuration.")
 			assert.Contains(t, out, "[OK] All 16384 slots covered.")
 
 			// Real values through redis-cli -c, then every node as the door to read them back.
 			want := stanzas(t, envInt("SEXTANT_CLI_STANZAS", 300))
 			var writes strings.Builder
-			reads := make([]strings.Builder, len(g.nodes))
-			lengths := make([][]string, len(g.nodes))
+			reads := make([]strings.Builder, len(g.Nodes))
+			lengths := make([][]string, len(g.Nodes))
 			for i, s := range want {
 				fmt.Fprintf(&writes, "SET %s %s\n", quoted(s.name), quoted(s.text))
-				door := i % len(g.nodes)
+				door := i % len(g.Nodes)
 				fmt.Fprintf(&reads[door], "STRLEN %s\n", quoted(s.name))
 				lengths[door] = append(lengths[door], strconv.Itoa(len(s.text)))
 			}
 			assert.Equal(t, len(want), strings.Count(g.redisCLI(0, writes.String()), "OK\n"))
-			for i := range g.nodes {
+			for i := range g.Nodes {
 				assert.Equal(t, lengths[i], answers(g.redisCLI(i, reads[i].String())))
 			}
 		})
@@ -230,10 +223,10 @@ func TestBothWaysOfCreating(t *testing.T) {
 
 // redisCLI pipes commands into redis-cli -c at one node.
 func (g *grid) redisCLI(node int, script string) string {
-	cmd := exec.Command("redis-cli", "-c", "-p", strconv.Itoa(g.nodes[node].port))
+	cmd := exec.Command("redis-cli", "-c", "-p", strconv.Itoa(g.Nodes[node].Port))
 	cmd.Stdin = strings.NewReader(script)
 	out, err := cmd.Output()
-	require.NoError(g.t, err)
+	require.NoError(g.T, err)
 	return string(out)
 }
 

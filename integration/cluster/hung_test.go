@@ -19,12 +19,12 @@ func TestHungDataPath(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs), "--enable-debug-command", "yes", "--event-loops", "1")
 	g.formOurs(1)
-	victim := g.nodes[1]
-	heir := g.replicaOf(victim)
+	victim := g.Nodes[1]
+	heir := g.ReplicaOf(victim)
 	probe := ownedKey(t, victim)
-	require.Equal(t, "OK", victim.try("SET", probe, "before"))
+	require.Equal(t, "OK", victim.Do("SET", probe, "before"))
 
-	c := victim.dial()
+	c := dial(victim)
 	defer c.Close()
 	const hang = 8 * time.Second
 	pipe := c.Pipeline()
@@ -41,23 +41,23 @@ func TestHungDataPath(t *testing.T) {
 	fmt.Printf("hung: slots served again after %v\n", served.Round(time.Millisecond))
 	// On a quiet machine: a quarter of the timeout until it counts as hung, then the timeout.
 	assert.Less(t, served, hang, "while it hangs")
-	heir.eventually(hang/2, "taken for failed", func() bool { // the heir may be elected a little before all agree on it
-		return strings.Contains(lineOf(heir.try("CLUSTER", "NODES"), victim.addr()), "fail")
+	heir.AwaitWithin(hang/2, "taken for failed", func() bool { // the heir may be elected a little before all agree on it
+		return strings.Contains(lineOf(heir.Do("CLUSTER", "NODES"), victim.Addr()), "fail")
 	})
 
 	<-answered
 	require.Error(t, late.Err(), "executed after the lease had run out")
 	assert.True(t, strings.HasPrefix(late.Err().Error(), "MOVED ") || strings.HasPrefix(late.Err().Error(), "CLUSTERDOWN "), late.Err())
-	victim.eventually(patience, "returned as replica of its heir", func() bool {
-		return victim.info("role") == "slave" && victim.info("master_port") == strconv.Itoa(heir.port) && victim.info("master_link_status") == "up"
+	victim.Await("returned as replica of its heir", func() bool {
+		return victim.Info("role") == "slave" && victim.Info("master_port") == strconv.Itoa(heir.Port) && victim.Info("master_link_status") == "up"
 	})
-	assert.Equal(t, "x", heir.try("GET", probe))
-	victim.eventually(patience, "equal data", func() bool {
-		d := heir.try("DEBUG", "DIGEST")
-		return len(d) == 40 && d == victim.try("DEBUG", "DIGEST")
+	assert.Equal(t, "x", heir.Do("GET", probe))
+	victim.Await("equal data", func() bool {
+		d := heir.Do("DEBUG", "DIGEST")
+		return len(d) == 40 && d == victim.Do("DEBUG", "DIGEST")
 	})
-	victim.eventually(patience, "taken for alive again", func() bool {
-		return !strings.Contains(lineOf(heir.try("CLUSTER", "NODES"), victim.addr()), "fail")
+	victim.Await("taken for alive again", func() bool {
+		return !strings.Contains(lineOf(heir.Do("CLUSTER", "NODES"), victim.Addr()), "fail")
 	})
 	assert.Contains(t, victim.Out.String(), "Command processing has been stalled")
 }

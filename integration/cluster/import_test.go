@@ -22,13 +22,14 @@ import (
 
 // liveImport is a running sextant cluster import.
 type liveImport struct {
-	*process
+	*proc.Process
+	t    testing.TB
 	read int // the output that await has consumed
 }
 
 func startImport(to *grid, from string, flags ...string) *liveImport {
-	argv := append([]string{binary, "cluster", "import", to.nodes[0].addr(), "--from", from, "--yes", "--max-pause", "20s"}, flags...)
-	im := &liveImport{process: &process{t: to.t, Process: proc.Prepare(to.t, argv...)}}
+	argv := append([]string{proc.Binary(), "cluster", "import", to.Nodes[0].Addr(), "--from", from, "--yes", "--max-pause", "20s"}, flags...)
+	im := &liveImport{Process: proc.Prepare(to.T, argv...), t: to.T}
 	im.Start()
 	return im
 }
@@ -37,7 +38,7 @@ func startImport(to *grid, from string, flags ...string) *liveImport {
 func (im *liveImport) await(texts ...string) {
 	im.t.Helper()
 	for _, text := range texts {
-		im.eventually(2*patience, text, func() bool { return im.HasEnded() || strings.Contains(im.Out.String()[im.read:], text) })
+		proc.Await(im.t, text, func() bool { return im.HasEnded() || strings.Contains(im.Out.String()[im.read:], text) })
 		at := strings.Index(im.Out.String()[im.read:], text)
 		require.GreaterOrEqual(im.t, at, 0, "the import ended without %q", text)
 		im.read += at + len(text)
@@ -50,15 +51,11 @@ func (im *liveImport) verifyAndCutOver() {
 	im.await("verification requested")
 	im.Signal(syscall.SIGUSR1)
 	im.await("[OK]")
-	require.Zero(im.t, im.Code(patience))
+	require.Zero(im.t, im.Code(proc.Patience))
 }
 
-func startPeer(t *testing.T, server string, directives ...string) *process {
-	p := &process{t: t, port: proc.FreePort(t), dir: t.TempDir()}
-	p.Process = proc.Prepare(t, append([]string{server, "--port", strconv.Itoa(p.port), "--bind", "127.0.0.1", "--dir", p.dir,
-		"--save", "", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb"}, directives...)...)
-	p.launch()
-	return p
+func startPeer(t *testing.T, server string, directives ...string) *proc.Node {
+	return proc.NewNodeOf(t, server, append([]string{"--save", "", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb"}, directives...)...).Start()
 }
 
 func words(line string) (argv []any) {
@@ -68,10 +65,11 @@ func words(line string) (argv []any) {
 	return argv
 }
 
-func (p *process) must(lines ...string) {
-	p.t.Helper()
+// mustLines runs commands that have to succeed. Spaces separate their arguments.
+func mustLines(p *proc.Node, lines ...string) {
+	p.T.Helper()
 	for _, line := range lines {
-		require.Regexp(p.t, "^[^-]", p.try(words(line)...), line)
+		p.Must(strings.Fields(line))
 	}
 }
 
@@ -113,19 +111,19 @@ func writeRandomly(t *testing.T, c redis.UniversalClient, prefix string) (more f
 	})
 	return func() {
 		goal := written.Load() + 500
-		require.Eventually(t, func() bool { return written.Load() > goal }, 2*patience, 5*time.Millisecond)
+		require.Eventually(t, func() bool { return written.Load() > goal }, 2*proc.Patience, 5*time.Millisecond)
 	}
 }
 
 // contentsOf reads all keys of the running primaries with ordinary commands.
-func contentsOf(t *testing.T, nodes ...*process) map[string]string {
+func contentsOf(t *testing.T, nodes ...*proc.Node) map[string]string {
 	all, ctx := map[string]string{}, context.Background()
 	reads := map[string]string{"string": "GET @", "list": "LRANGE @ 0 -1", "zset": "ZRANGE @ 0 -1 WITHSCORES", "stream": "XRANGE @ - +"}
 	for _, p := range nodes {
-		if p.HasEnded() || p.info("role") != "master" {
+		if p.HasEnded() || p.Info("role") != "master" {
 			continue
 		}
-		c := p.dial()
+		c := dial(p)
 		for _, key := range c.Keys(ctx, "*").Val() {
 			switch kind := c.Type(ctx, key).Val(); kind {
 			case "set":
@@ -162,22 +160,22 @@ func TestImportClusterAcrossSourceFailover(t *testing.T) {
 		from.writeSample()
 		more := writeRandomly(t, from.client(), "{%d}")
 		more()
-		im := startImport(to, from.nodes[0].addr())
+		im := startImport(to, from.Nodes[0].Addr())
 		im.await("Ready")
-		require.Equal(t, "lib", from.nodes[1].try("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
-		from.nodes[1].must("FLUSHALL")
+		require.Equal(t, "lib", from.Nodes[1].Do("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
+		mustLines(from.Nodes[1], "FLUSHALL")
 
-		successor := from.replicaOf(from.nodes[0])
-		successor.eventually(patience, "in sync", func() bool { return successor.info("master_link_status") == "up" })
-		from.nodes[0].kill()
-		successor.must("CLUSTER FAILOVER TAKEOVER")
-		im.await(successor.addr())
+		successor := from.ReplicaOf(from.Nodes[0])
+		successor.Await("in sync", func() bool { return successor.Info("master_link_status") == "up" })
+		from.Nodes[0].Kill()
+		mustLines(successor, "CLUSTER FAILOVER TAKEOVER")
+		im.await(successor.Addr())
 		more()
 		im.verifyAndCutOver()
 		require.NotContains(t, im.Out.String(), "differs")
-		require.Equal(t, contentsOf(t, from.nodes...), contentsOf(t, to.nodes...))
-		for _, n := range to.nodes {
-			require.Contains(t, n.try("FUNCTION", "LIST"), "lib")
+		require.Equal(t, contentsOf(t, from.Nodes...), contentsOf(t, to.Nodes...))
+		for _, n := range to.Nodes {
+			require.Contains(t, n.Do("FUNCTION", "LIST"), "lib")
 		}
 	})
 }
@@ -186,19 +184,19 @@ func TestImportStandaloneAcrossTargetFailover(t *testing.T) {
 	forEachSource(t, func(t *testing.T, server string) {
 		from, to := startPeer(t, server), newGrid(t, 6, "--cluster-node-timeout", "2000")
 		to.formOurs(1)
-		more := writeRandomly(t, from.dial(), "%d:")
-		im := startImport(to, from.addr())
+		more := writeRandomly(t, dial(from), "%d:")
+		im := startImport(to, from.Addr())
 		im.await("Ready")
-		to.nodes[0].kill()
+		to.Nodes[0].Kill()
 		im.await("starting over", "verified")
 		im.Signal(syscall.SIGUSR2)
 		im.await("verification requested", "Ready")
-		from.must("CLIENT KILL TYPE replica")
+		mustLines(from, "CLIENT KILL TYPE replica")
 		im.await("resumed")
 		more()
 		im.verifyAndCutOver()
 		require.NotContains(t, im.Out.String(), "differs")
-		require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
 	})
 }
 
@@ -206,103 +204,103 @@ func TestImportKeepsWhatExpiresOnTheTargetWhileLagging(t *testing.T) {
 	forEachSource(t, func(t *testing.T, server string) {
 		from, to := startPeer(t, server), newGrid(t, 3)
 		to.formOurs(0)
-		im := startImport(to, from.addr(), "--no-verify")
+		im := startImport(to, from.Addr(), "--no-verify")
 		im.await("Ready")
 		im.Freeze()
-		from.must("SET counter 41 PX 500", "INCR counter", "EXPIRE counter 9999", "RPUSH list a", "PEXPIRE list 500", "PERSIST list", "HSET h f 41 g 1")
-		if from.try(words("HPEXPIRE h 500 FIELDS 1 f")...) == "[1]" {
-			from.must("HINCRBY h f 1", "HPERSIST h FIELDS 1 f")
+		mustLines(from, "SET counter 41 PX 500", "INCR counter", "EXPIRE counter 9999", "RPUSH list a", "PEXPIRE list 500", "PERSIST list", "HSET h f 41 g 1")
+		if from.Do(strings.Fields("HPEXPIRE h 500 FIELDS 1 f")) == "[1]" {
+			mustLines(from, "HINCRBY h f 1", "HPERSIST h FIELDS 1 f")
 		}
-		from.must("SET clock 1 PX 500")
-		from.eventually(patience, "expiry", func() bool { return from.try("EXISTS", "clock") == "0" })
+		mustLines(from, "SET clock 1 PX 500")
+		from.Await("expiry", func() bool { return from.Do("EXISTS", "clock") == "0" })
 		im.Signal(syscall.SIGCONT)
 		im.Signal(syscall.SIGUSR1)
 		im.await("[OK]")
-		require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+		require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
 	})
 }
 
 func TestImportDropsWritesThatASourceFailoverLost(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
-	replica := startPeer(t, proc.Redis(t), "--replicaof", "127.0.0.1", strconv.Itoa(from.port))
+	replica := startPeer(t, proc.Redis(t), "--replicaof", "127.0.0.1", strconv.Itoa(from.Port))
 	to.formOurs(0)
-	from.must("SET kept 1")
-	replica.eventually(patience, "in sync", func() bool { return replica.try("GET", "kept") == "1" })
-	im := startImport(to, from.addr(), "--no-verify")
+	mustLines(from, "SET kept 1")
+	replica.Await("in sync", func() bool { return replica.Do("GET", "kept") == "1" })
+	im := startImport(to, from.Addr(), "--no-verify")
 	im.await("Ready")
-	replica.must("REPLICAOF NO ONE")
-	from.must("INCR kept", "SET lost 1")
+	mustLines(replica, "REPLICAOF NO ONE")
+	mustLines(from, "INCR kept", "SET lost 1")
 	im.await("2 commands")
-	from.kill()
+	from.Kill()
 	im.await("copying the shard again")
 	im.Signal(syscall.SIGUSR1)
 	im.await("[OK]")
-	require.Equal(t, map[string]string{"kept": "1 expires -1"}, contentsOf(t, to.nodes...))
+	require.Equal(t, map[string]string{"kept": "1 expires -1"}, contentsOf(t, to.Nodes...))
 }
 
 func TestImportOverTLSRepairsDifferences(t *testing.T) {
 	t.Parallel()
 	files, port := tlstest.New(t).Files(t.TempDir(), "source"), strconv.Itoa(proc.FreePort(t))
 	from := startPeer(t, proc.Redis(t), "--tls-port", port, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
-	from.must("MSET changed 1 missing 1 timed 1", "HSET hash f 1", "ACL SETUSER importer on >secret %R~* +ping +info +role +command +psync +replconf "+
+	mustLines(from, "MSET changed 1 missing 1 timed 1", "HSET hash f 1", "ACL SETUSER importer on >secret %R~* +ping +info +role +command +psync +replconf "+
 		"+scan +exists +dump +pexpiretime +memory|usage +multi +exec +function|list +cluster|nodes +cluster|info +client|pause +client|unpause")
 	to := newGrid(t, 3)
 	to.formOurs(0)
 	im := startImport(to, "127.0.0.1:"+port, "--from-user", "importer", "--from-pass", "secret",
 		"--from-tls", "--from-cacert", files.CA, "--from-cert", files.Cert, "--from-key", files.Key)
 	im.await("Ready")
-	require.Contains(t, to.refused("import", to.nodes[0].addr(), "--from", from.addr(), "--yes", "--flush"), "another import")
+	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes", "--flush"), "another import")
 	to.redisCLI(0, "INCR changed\nDEL missing\nEXPIRE timed 9999\nHSET hash f 2\nSET extra 1\n")
 	im.verifyAndCutOver()
 	require.Contains(t, im.Out.String(), "5 repaired")
-	require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
+	require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
 }
 
 func TestImportStops(t *testing.T) {
 	t.Parallel()
 	from, single, to := newPeerGrid(t, proc.Redis(t), 0), startPeer(t, proc.Redis(t)), newGrid(t, 3)
 	to.formOurs(0)
-	door := to.nodes[0].addr()
-	require.Contains(t, to.refused("import", from.nodes[0].addr(), "--from", door, "--yes", "--flush"), "not a Sextant node")
-	single.must("MSET a 1 b 2")
+	door := to.Nodes[0].Addr()
+	require.Contains(t, to.ToolFails("import", from.Nodes[0].Addr(), "--from", door, "--yes", "--flush"), "not a Sextant node")
+	mustLines(single, "MSET a 1 b 2")
 	for _, c := range []struct {
-		source         *process
+		source         *proc.Node
 		cause, message string
 	}{
-		{from.nodes[0], "CLUSTER SETSLOT 0 MIGRATING " + from.nodes[1].id(), "slots are moving"},
+		{from.Nodes[0], "CLUSTER SETSLOT 0 MIGRATING " + from.Nodes[1].ID, "slots are moving"},
 		{single, "MOVE a 3", "cluster-databases is too low"},
 	} {
-		im := startImport(to, c.source.addr())
+		im := startImport(to, c.source.Addr())
 		im.await("Ready")
-		c.source.must(c.cause)
+		mustLines(c.source, c.cause)
 		im.await(c.message)
-		require.Equal(t, 1, im.Code(patience))
-		everywhere(to.nodes, patience, "disconnected", func(p *process) bool { return !strings.Contains(p.try("CLIENT", "LIST"), "sextant-import") })
-		require.Contains(t, to.refused("import", door, "--from", c.source.addr(), "--yes", "--flush"), c.message)
+		require.Equal(t, 1, im.Code(proc.Patience))
+		proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
+		require.Contains(t, to.ToolFails("import", door, "--from", c.source.Addr(), "--yes", "--flush"), c.message)
 	}
-	for _, p := range to.nodes {
-		require.Equal(t, "0", p.try("DBSIZE"), "a failed import leaves nothing behind")
+	for _, p := range to.Nodes {
+		require.Equal(t, "0", p.Do("DBSIZE"), "a failed import leaves nothing behind")
 	}
 	to.writeKeys("own", 1, 1)
-	require.Contains(t, to.refused("import", door, "--from", single.addr(), "--yes"), "not empty")
+	require.Contains(t, to.ToolFails("import", door, "--from", single.Addr(), "--yes"), "not empty")
 }
 
 func TestImportPausesTheSourceOnlyAfterACompleteCutover(t *testing.T) {
 	t.Parallel()
 	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
 	to.formOurs(0)
-	from.must("ACL SETUSER default -client|pause")
-	im := startImport(to, from.addr())
+	mustLines(from, "ACL SETUSER default -client|pause")
+	im := startImport(to, from.Addr())
 	im.await("Ready")
 	im.Signal(syscall.SIGUSR1)
 	im.await("cutover attempt 3 of 3 failed")
-	from.must("SET before 1", "ACL SETUSER default +client|pause")
+	mustLines(from, "SET before 1", "ACL SETUSER default +client|pause")
 	im.verifyAndCutOver()
 	late := make(chan string, 1)
-	go func() { late <- from.try("SET", "after", 1) }()
-	from.eventually(patience, "a paused write", func() bool { return from.info("blocked_clients") == "1" })
-	require.Equal(t, contentsOf(t, from), contentsOf(t, to.nodes...))
-	from.must("CLIENT UNPAUSE")
+	go func() { late <- from.Do("SET", "after", 1) }()
+	from.Await("a paused write", func() bool { return from.Info("blocked_clients") == "1" })
+	require.Equal(t, contentsOf(t, from), contentsOf(t, to.Nodes...))
+	mustLines(from, "CLIENT UNPAUSE")
 	require.Equal(t, "OK", <-late)
 }

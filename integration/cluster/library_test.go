@@ -106,21 +106,21 @@ func (a *application) undisturbed(when string) {
 // lived runs an application through what happens to a cluster: slots leave under it and come
 // back, and a primary dies. The first of the tags lies in a slot that moves and in the shard that dies.
 func lived(t *testing.T, g *grid, a *application) {
-	from, to := g.nodes[0], g.nodes[1]
+	from, to := g.Nodes[0], g.Nodes[1]
 	a.goesOn("at the beginning", 5)
 	for range 2 {
-		out := g.run(binary, "cluster", "reshard", from.addr(), "--from", from.id(), "--to", to.id(), "--slots", strconv.Itoa(movedSlots), "--yes")
+		out := g.Tool("reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(movedSlots), "--yes")
 		require.Contains(t, out, "[OK] "+strconv.Itoa(movedSlots)+" slots and ")
 		a.goesOn("after a reshard", 5)
 		from, to = to, from
 	}
 	a.undisturbed("after the slots came back")
 
-	g.settled()
-	victim := g.nodes[0]
-	heir := g.replicaOf(victim)
-	victim.signal(syscall.SIGKILL)
-	heir.eventually(patience, "the replica leads", func() bool { return heir.info("role") == "master" })
+	g.AwaitReady()
+	victim := g.Nodes[0]
+	heir := g.ReplicaOf(victim)
+	victim.Signal(syscall.SIGKILL)
+	heir.Await("the replica leads", func() bool { return heir.Info("role") == "master" })
 	a.goesOn("after a failover", 5)
 }
 
@@ -320,7 +320,7 @@ func TestRueidisApplication(t *testing.T) {
 	g := newGrid(t, 6, "--cluster-node-timeout", strconv.Itoa(nodeTimeoutMs))
 	g.formOurs(1)
 	tag := tags(t)
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: g.addrs(), ConnWriteTimeout: stepLimit,
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: g.Addrs(), ConnWriteTimeout: stepLimit,
 		ClusterOption: rueidis.ClusterOption{ShardsRefreshInterval: 500 * time.Millisecond}})
 	require.NoError(t, err)
 	defer c.Close()

@@ -22,7 +22,7 @@ func TestManualFailovers(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "2000")
 	g.formOurs(1)
-	a, b := g.nodes[0], g.nodes[3]
+	a, b := g.Nodes[0], g.Nodes[3]
 	key := ownedKey(t, a)
 	tag := "{" + key + "}"
 
@@ -44,12 +44,12 @@ func TestManualFailovers(t *testing.T) {
 			}
 		}()
 	}
-	swap := func(from, to *process, how ...any) time.Duration {
+	swap := func(from, to *proc.Node, how ...any) time.Duration {
 		began := time.Now()
-		require.Equal(t, "OK", to.try(append([]any{"CLUSTER", "FAILOVER"}, how...)...))
-		to.eventually(patience, fmt.Sprint("leads after FAILOVER ", how), func() bool { return to.info("role") == "master" && to.state() == "ok" })
+		require.Equal(t, "OK", to.Do(append([]any{"CLUSTER", "FAILOVER"}, how...)...))
+		to.Await(fmt.Sprint("leads after FAILOVER ", how), func() bool { return to.Info("role") == "master" && to.ClusterInfo("cluster_state") == "ok" })
 		took := time.Since(began)
-		from.eventually(patience, "follows", func() bool { return from.info("role") == "slave" && from.info("master_link_status") == "up" })
+		from.Await("follows", func() bool { return from.Info("role") == "slave" && from.Info("master_link_status") == "up" })
 		return took
 	}
 	for round := range 4 {
@@ -61,7 +61,7 @@ func TestManualFailovers(t *testing.T) {
 		for i := range acked {
 			seen[i] = acked[i].Load()
 		}
-		to.eventually(patience, "writes flow", func() bool { return acked[0].Load() > seen[0]+20 })
+		to.Await("writes flow", func() bool { return acked[0].Load() > seen[0]+20 })
 		t.Logf("plain: %v", swap(from, to).Round(time.Millisecond))
 	}
 	stop()
@@ -71,16 +71,16 @@ func TestManualFailovers(t *testing.T) {
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, got, acked[i].Load(), "an acknowledged write was lost")
 	}
-	assert.Equal(t, "-ERR You should send CLUSTER FAILOVER to a replica", a.try("CLUSTER", "FAILOVER"))
+	assert.Equal(t, "-ERR You should send CLUSTER FAILOVER to a replica", a.Do("CLUSTER", "FAILOVER"))
 
 	t.Logf("FORCE: %v", swap(a, b, "FORCE").Round(time.Millisecond))
 	t.Logf("TAKEOVER: %v", swap(b, a, "TAKEOVER").Round(time.Millisecond))
 
 	// What a forced failover leaves out of the set is taken in again, so the shard is safe at once.
-	a.eventually(patience, "in the record again", func() bool { return a.cluster("in_sync") == "2" })
-	a.signal(19)
-	defer a.signal(18)
-	b.eventually(patience, "elected by itself", func() bool { return b.info("role") == "master" })
+	a.Await("in the record again", func() bool { return a.ClusterInfo("in_sync") == "2" })
+	a.Signal(19)
+	defer a.Signal(18)
+	b.Await("elected by itself", func() bool { return b.Info("role") == "master" })
 }
 
 // A primary that loses its last replica gets one from a shard that has two (S12).
@@ -88,9 +88,9 @@ func TestReplicaMigration(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 7, "--cluster-node-timeout", "1000")
 	g.formOurs(1) // three primaries, four replicas: the first shard has two
-	var rich, poor *process
-	for _, p := range g.nodes[:3] {
-		switch p.info("connected_slaves") {
+	var rich, poor *proc.Node
+	for _, p := range g.Nodes[:3] {
+		switch p.Info("connected_slaves") {
 		case "2":
 			rich = p
 		case "1":
@@ -99,64 +99,67 @@ func TestReplicaMigration(t *testing.T) {
 	}
 	require.NotNil(t, rich)
 	require.NotNil(t, poor)
-	last := g.replicaOf(poor)
-	poor.eventually(patience, "known to have had a replica", func() bool { return poor.info("connected_slaves") == "1" })
-	last.kill()
-	poor.eventually(patience, "has a replica again", func() bool { return poor.info("connected_slaves") == "1" && rich.info("connected_slaves") == "1" })
-	last.launch()
-	last.eventually(patience, "comes back to its primary", func() bool { return last.info("master_port") == strconv.Itoa(poor.port) })
+	last := g.ReplicaOf(poor)
+	poor.Await("known to have had a replica", func() bool { return poor.Info("connected_slaves") == "1" })
+	last.Kill()
+	poor.Await("has a replica again", func() bool { return poor.Info("connected_slaves") == "1" && rich.Info("connected_slaves") == "1" })
+	last.Start()
+	last.Await("comes back to its primary", func() bool { return last.Info("master_port") == strconv.Itoa(poor.Port) })
 }
 
 // What redis-cli --cluster does to a running cluster: add nodes, move slots, take nodes away.
 func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 5, "--cluster-node-timeout", "2000")
-	three := &grid{t: t, nodes: g.nodes[:3]}
+	three := g.first(3)
 	three.formCLI(0)
-	fourth, replica := g.nodes[3], g.nodes[4]
-	door := g.nodes[0].addr()
+	fourth, replica := g.Nodes[3], g.Nodes[4]
+	door := g.Nodes[0].Addr()
 
-	g.run("redis-cli", "--cluster", "add-node", fourth.addr(), door)
-	fourth.eventually(patience, "all know it", func() bool { return g.nodes[2].cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
-	g.run("redis-cli", "--cluster", "add-node", replica.addr(), door, "--cluster-slave", "--cluster-master-id", fourth.id())
-	replica.eventually(patience, "follows the fourth", func() bool { return replica.info("master_port") == strconv.Itoa(fourth.port) })
+	g.MustRun("redis-cli", "--cluster", "add-node", fourth.Addr(), door)
+	fourth.Await("all know it", func() bool {
+		return g.Nodes[2].ClusterInfo("cluster_known_nodes") == "4" && fourth.ClusterInfo("cluster_state") == "ok"
+	})
+	g.MustRun("redis-cli", "--cluster", "add-node", replica.Addr(), door, "--cluster-slave", "--cluster-master-id", fourth.ID)
+	replica.Await("follows the fourth", func() bool { return replica.Info("master_port") == strconv.Itoa(fourth.Port) })
 
 	began := time.Now()
-	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", g.nodes[0].id(), "--cluster-to", fourth.id(), "--cluster-slots", "20", "--cluster-yes")
+	g.MustRun("redis-cli", "--cluster", "reshard", door, "--cluster-from", g.Nodes[0].ID, "--cluster-to", fourth.ID, "--cluster-slots", "20", "--cluster-yes")
 	t.Logf("20 empty slots moved in %v", time.Since(began).Round(time.Millisecond))
-	out := g.run("redis-cli", "--cluster", "check", door)
+	out := g.MustRun("redis-cli", "--cluster", "check", door)
 	assert.Contains(t, out, "[OK] All nodes agree about slots configuration.")
 	assert.Contains(t, out, "[OK] All 16384 slots covered.")
 	assert.NotContains(t, out, "WARNING")
 	key := ownedKey(t, fourth)
-	require.Equal(t, "OK", fourth.try("SET", key, "v"))
+	require.Equal(t, "OK", fourth.Do("SET", key, "v"))
 
 	// Back again, key by key: the key goes first, for SETSLOT refuses to give a slot away that has keys.
-	require.Equal(t, "1", fourth.try("DEL", key))
-	g.run("redis-cli", "--cluster", "reshard", door, "--cluster-from", fourth.id(), "--cluster-to", g.nodes[0].id(), "--cluster-slots", "20", "--cluster-yes")
-	fourth.eventually(patience, "a primary without slots follows whoever took the last one", func() bool { return fourth.info("role") == "slave" })
+	require.Equal(t, "1", fourth.Do("DEL", key))
+	g.MustRun("redis-cli", "--cluster", "reshard", door, "--cluster-from", fourth.ID, "--cluster-to", g.Nodes[0].ID, "--cluster-slots", "20", "--cluster-yes")
+	fourth.Await("a primary without slots follows whoever took the last one", func() bool { return fourth.Info("role") == "slave" })
 
-	gone := fourth.id()
-	g.run("redis-cli", "--cluster", "del-node", door, replica.id())
-	g.run("redis-cli", "--cluster", "del-node", door, gone)
-	everywhere(g.nodes[:3], patience, "three again", func(n *process) bool { return n.cluster("cluster_known_nodes") == "3" })
-	for range 20 { // FORGET bans for a minute: gossip must not bring it back
-		assert.Equal(t, "3", g.nodes[1].cluster("cluster_known_nodes"))
-		time.Sleep(50 * time.Millisecond)
-	}
-	assert.Equal(t, "-ERR Unknown node "+strings.Repeat("0", 40), g.nodes[1].try("CLUSTER", "FORGET", strings.Repeat("0", 40)))
-	assert.Equal(t, "OK", g.nodes[1].try("CLUSTER", "FORGET", gone), "forgotten already")
-	assert.Equal(t, "1", fourth.cluster("cluster_known_nodes"), "RESET SOFT came with del-node")
-	assert.Equal(t, gone, fourth.id())
+	gone := fourth.ID
+	g.MustRun("redis-cli", "--cluster", "del-node", door, replica.ID)
+	g.MustRun("redis-cli", "--cluster", "del-node", door, gone)
+	proc.AwaitEach(g.Nodes[:3], "three again", func(n *proc.Node) bool { return n.ClusterInfo("cluster_known_nodes") == "3" })
+	proc.Throughout(time.Second, func() { // FORGET bans for a minute: gossip must not bring it back
+		assert.Equal(t, "3", g.Nodes[1].ClusterInfo("cluster_known_nodes"))
+	})
+	assert.Equal(t, "-ERR Unknown node "+strings.Repeat("0", 40), g.Nodes[1].Do("CLUSTER", "FORGET", strings.Repeat("0", 40)))
+	assert.Equal(t, "OK", g.Nodes[1].Do("CLUSTER", "FORGET", gone), "forgotten already")
+	assert.Equal(t, "1", fourth.ClusterInfo("cluster_known_nodes"), "RESET SOFT came with del-node")
+	assert.Equal(t, gone, fourth.Must("CLUSTER", "MYID"))
 
 	// HARD gives a new id; the node may join again at once.
-	require.Equal(t, "OK", fourth.try("CLUSTER", "RESET", "HARD"))
-	assert.NotEqual(t, gone, fourth.id())
-	assert.Equal(t, "0", fourth.cluster("cluster_current_epoch"))
-	g.run("redis-cli", "--cluster", "add-node", fourth.addr(), door)
-	fourth.eventually(patience, "in again", func() bool { return fourth.cluster("cluster_known_nodes") == "4" && fourth.state() == "ok" })
-	require.Equal(t, "OK", g.nodes[0].try("SET", ownedKey(t, g.nodes[0]), "v"))
-	assert.Equal(t, "-ERR CLUSTER RESET can't be called with master nodes containing keys", g.nodes[0].try("CLUSTER", "RESET"))
+	require.Equal(t, "OK", fourth.Do("CLUSTER", "RESET", "HARD"))
+	assert.NotEqual(t, gone, fourth.Must("CLUSTER", "MYID"))
+	assert.Equal(t, "0", fourth.ClusterInfo("cluster_current_epoch"))
+	g.MustRun("redis-cli", "--cluster", "add-node", fourth.Addr(), door)
+	fourth.Await("in again", func() bool {
+		return fourth.ClusterInfo("cluster_known_nodes") == "4" && fourth.ClusterInfo("cluster_state") == "ok"
+	})
+	require.Equal(t, "OK", g.Nodes[0].Do("SET", ownedKey(t, g.Nodes[0]), "v"))
+	assert.Equal(t, "-ERR CLUSTER RESET can't be called with master nodes containing keys", g.Nodes[0].Do("CLUSTER", "RESET"))
 }
 
 // An open slot: ASK, ASKING, TRYAGAIN, and the end of the migration.
@@ -164,21 +167,21 @@ func TestOpenSlot(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "2000")
 	g.formOurs(0)
-	src, dst := g.nodes[0], g.nodes[1]
+	src, dst := g.Nodes[0], g.Nodes[1]
 	key := ownedKey(t, src)
 	other := "{" + key + "}other"
-	slot := src.try("CLUSTER", "KEYSLOT", key)
-	require.Equal(t, "OK", src.try("SET", key, "v"))
-	require.Equal(t, "OK", dst.try("CLUSTER", "SETSLOT", slot, "IMPORTING", src.id()))
-	require.Equal(t, "OK", src.try("CLUSTER", "SETSLOT", slot, "MIGRATING", dst.id()))
+	slot := src.Do("CLUSTER", "KEYSLOT", key)
+	require.Equal(t, "OK", src.Do("SET", key, "v"))
+	require.Equal(t, "OK", dst.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", src.ID))
+	require.Equal(t, "OK", src.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", dst.ID))
 
-	assert.Equal(t, "v", src.try("GET", key))
-	ask := "-ASK " + slot + " " + dst.addr()
-	assert.Equal(t, ask, src.try("GET", other))
-	assert.Equal(t, "-TRYAGAIN Multiple keys request during rehashing of slot", src.try("MGET", key, other))
-	assert.Equal(t, "-MOVED "+slot+" "+src.addr(), dst.try("GET", other))
+	assert.Equal(t, "v", src.Do("GET", key))
+	ask := "-ASK " + slot + " " + dst.Addr()
+	assert.Equal(t, ask, src.Do("GET", other))
+	assert.Equal(t, "-TRYAGAIN Multiple keys request during rehashing of slot", src.Do("MGET", key, other))
+	assert.Equal(t, "-MOVED "+slot+" "+src.Addr(), dst.Do("GET", other))
 
-	c := dst.dial()
+	c := dial(dst)
 	defer c.Close()
 	ctx := context.Background()
 	require.NoError(t, c.Do(ctx, "ASKING").Err())
@@ -188,64 +191,64 @@ func TestOpenSlot(t *testing.T) {
 	assert.ErrorContains(t, c.Do(ctx, "MGET", key, other).Err(), "TRYAGAIN")
 
 	// Marks outlive a kill -9.
-	require.Equal(t, "OK", src.try("SAVE"))
-	src.kill()
-	src.launch()
-	src.eventually(patience, "serves again", func() bool { return strings.HasPrefix(src.try("GET", other), "-ASK") })
-	assert.Contains(t, src.try("CLUSTER", "NODES"), "["+slot+"->-"+dst.id()+"]")
+	require.Equal(t, "OK", src.Do("SAVE"))
+	src.Kill()
+	src.Start()
+	src.Await("serves again", func() bool { return strings.HasPrefix(src.Do("GET", other), "-ASK") })
+	assert.Contains(t, src.Do("CLUSTER", "NODES"), "["+slot+"->-"+dst.ID+"]")
 
-	require.Equal(t, "OK", src.try("SET", key, "v2"))
+	require.Equal(t, "OK", src.Do("SET", key, "v2"))
 	assert.Equal(t, "-ERR Can't assign hashslot "+slot+" to a different node while I still hold keys for this hash slot.",
-		src.try("CLUSTER", "SETSLOT", slot, "NODE", dst.id()))
-	require.Equal(t, "1", src.try("DEL", key))
-	require.Equal(t, "OK", dst.try("CLUSTER", "SETSLOT", slot, "NODE", dst.id()))
-	require.Equal(t, "OK", src.try("CLUSTER", "SETSLOT", slot, "NODE", dst.id()))
-	require.Equal(t, "OK", g.nodes[2].try("CLUSTER", "SETSLOT", slot, "NODE", dst.id()))
-	assert.Equal(t, "w", dst.try("GET", other))
-	for _, n := range []*process{src, g.nodes[2]} {
-		assert.Equal(t, "-MOVED "+slot+" "+dst.addr(), n.try("GET", other))
-		assert.NotContains(t, n.try("CLUSTER", "NODES"), "["+slot)
+		src.Do("CLUSTER", "SETSLOT", slot, "NODE", dst.ID))
+	require.Equal(t, "1", src.Do("DEL", key))
+	require.Equal(t, "OK", dst.Do("CLUSTER", "SETSLOT", slot, "NODE", dst.ID))
+	require.Equal(t, "OK", src.Do("CLUSTER", "SETSLOT", slot, "NODE", dst.ID))
+	require.Equal(t, "OK", g.Nodes[2].Do("CLUSTER", "SETSLOT", slot, "NODE", dst.ID))
+	assert.Equal(t, "w", dst.Do("GET", other))
+	for _, n := range []*proc.Node{src, g.Nodes[2]} {
+		assert.Equal(t, "-MOVED "+slot+" "+dst.Addr(), n.Do("GET", other))
+		assert.NotContains(t, n.Do("CLUSTER", "NODES"), "["+slot)
 	}
 }
 
 // What nodes announce is what others see, also when it changes while they run.
 func TestAnnounced(t *testing.T) {
 	t.Parallel()
-	g := newGrid(t, 3, "--cluster-node-timeout", "60000") // longer than patience
+	g := newGrid(t, 3, "--cluster-node-timeout", forever)
 	g.formOurs(0)
-	n := g.nodes[0]
-	set := func(name, value string) { t.Helper(); require.Equal(t, "OK", n.try("CONFIG", "SET", name, value)) }
+	n := g.Nodes[0]
+	set := func(name, value string) { t.Helper(); require.Equal(t, "OK", n.Do("CONFIG", "SET", name, value)) }
 	shown := func(what string) {
 		t.Helper()
-		assert.Contains(t, n.try("CLUSTER", "NODES"), what, "here at once")
-		everywhere(g.nodes[1:], patience, what, func(o *process) bool { return strings.Contains(o.try("CLUSTER", "NODES"), what) })
+		assert.Contains(t, n.Do("CLUSTER", "NODES"), what, "here at once")
+		proc.AwaitEach(g.Nodes[1:], what, func(o *proc.Node) bool { return strings.Contains(o.Do("CLUSTER", "NODES"), what) })
 	}
 	key := ownedKey(t, n)
-	slot := n.try("CLUSTER", "KEYSLOT", key)
+	slot := n.Do("CLUSTER", "KEYSLOT", key)
 	set("cluster-announce-hostname", "db-1.example.org")
-	shown(fmt.Sprintf("127.0.0.1:%d@%d,db-1.example.org ", n.port, n.port+10000))
-	assert.Equal(t, fmt.Sprintf("-MOVED %s 127.0.0.1:%d", slot, n.port), g.nodes[1].try("GET", key))
-	require.Equal(t, "OK", g.nodes[1].try("CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname"))
-	assert.Equal(t, fmt.Sprintf("-MOVED %s db-1.example.org:%d", slot, n.port), g.nodes[1].try("GET", key))
+	shown(fmt.Sprintf("127.0.0.1:%d@%d,db-1.example.org ", n.Port, n.Port+10000))
+	assert.Equal(t, fmt.Sprintf("-MOVED %s 127.0.0.1:%d", slot, n.Port), g.Nodes[1].Do("GET", key))
+	require.Equal(t, "OK", g.Nodes[1].Do("CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname"))
+	assert.Equal(t, fmt.Sprintf("-MOVED %s db-1.example.org:%d", slot, n.Port), g.Nodes[1].Do("GET", key))
 	set("cluster-announce-hostname", "")
 	assert.Equal(t, "-ERR CONFIG SET failed (possibly related to argument 'cluster-announce-hostname') - Hostnames may only contain alphanumeric characters, hyphens or dots",
-		n.try("CONFIG", "SET", "cluster-announce-hostname", "no host"))
+		n.Do("CONFIG", "SET", "cluster-announce-hostname", "no host"))
 
 	set("cluster-announce-port", "4711")
-	shown(fmt.Sprintf("127.0.0.1:4711@%d ", n.port+10000))
+	shown(fmt.Sprintf("127.0.0.1:4711@%d ", n.Port+10000))
 	set("cluster-announce-port", "0")
-	shown(fmt.Sprintf("127.0.0.1:%d@%d ", n.port, n.port+10000))
-	everywhere(g.nodes, patience, "ok all the time", func(o *process) bool { return o.state() == "ok" })
+	shown(fmt.Sprintf("127.0.0.1:%d@%d ", n.Port, n.Port+10000))
+	proc.AwaitEach(g.Nodes, "ok all the time", func(o *proc.Node) bool { return o.ClusterInfo("cluster_state") == "ok" })
 
 	// The node timeout changes on the fly: failure is seen after the new one.
-	for _, o := range g.nodes {
-		require.Equal(t, "OK", o.try("CONFIG", "SET", "cluster-node-timeout", "500"))
+	for _, o := range g.Nodes {
+		require.Equal(t, "OK", o.Do("CONFIG", "SET", "cluster-node-timeout", "500"))
 	}
-	n.eventually(patience, "serves", func() bool { return n.try("SET", key, "v") == "OK" })
-	n.signal(19)
-	everywhere(g.nodes[1:], patience, "failed after half a second", func(o *process) bool { return o.state() == "fail" })
-	n.signal(18)
-	everywhere(g.nodes, patience, "back", func(o *process) bool { return o.state() == "ok" })
+	n.Await("serves", func() bool { return n.Do("SET", key, "v") == "OK" })
+	n.Signal(19)
+	proc.AwaitEach(g.Nodes[1:], "failed after half a second", func(o *proc.Node) bool { return o.ClusterInfo("cluster_state") == "fail" })
+	n.Signal(18)
+	proc.AwaitEach(g.Nodes, "back", func(o *proc.Node) bool { return o.ClusterInfo("cluster_state") == "ok" })
 }
 
 // A cluster behind a password and a bus secret: replicas log in with masterauth; a node with
@@ -253,28 +256,29 @@ func TestAnnounced(t *testing.T) {
 func TestPasswordAndBusSecret(t *testing.T) {
 	t.Parallel()
 	secret := "a bus secret that is long enough"
-	g := newGridWith(t, 6, "pw", "--cluster-node-timeout", "2000", "--requirepass", "pw", "--masterauth", "pw", "--cluster-bus-secret", secret)
-	args := append([]string{"--cluster", "create"}, g.addrs()...)
-	g.run("redis-cli", append(args, "--cluster-replicas", "1", "--cluster-yes", "-a", "pw", "--no-auth-warning")...)
-	g.settled()
-	key := ownedKey(t, g.nodes[0])
-	require.Equal(t, "OK", g.nodes[0].try("SET", key, "v"))
-	for _, n := range g.nodes {
+	g := &grid{proc.NewCluster(t, "--cluster-node-timeout", "2000", "--requirepass", "pw", "--masterauth", "pw", "--cluster-bus-secret", secret)}
+	g.Client.Password = "pw"
+	g.StartNodes(6)
+	g.CreateWithRedisCLI(1, "-a", "pw", "--no-auth-warning")
+	g.AwaitReady()
+	key := ownedKey(t, g.Nodes[0])
+	require.Equal(t, "OK", g.Nodes[0].Do("SET", key, "v"))
+	for _, n := range g.Nodes {
 		assert.NotContains(t, n.Out.String(), "no authentication")
 	}
-	victim, heir := g.nodes[0], g.replicaOf(g.nodes[0])
-	victim.kill()
-	heir.eventually(patience, "took over", func() bool { return heir.try("GET", key) == "v" })
+	victim, heir := g.Nodes[0], g.ReplicaOf(g.Nodes[0])
+	victim.Kill()
+	heir.Await("took over", func() bool { return heir.Do("GET", key) == "v" })
 
 	for _, other := range [][]string{{"--cluster-bus-secret", "another secret that is long enough"}, {}} {
-		stranger := start(t, t.TempDir(), proc.FreePort(t), append([]string{"--cluster-enabled", "yes", "--cluster-node-timeout", "1000"}, other...)...)
-		require.Equal(t, "OK", stranger.try("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(heir.port)))
-		stranger.eventually(patience, "the handshake ends without success", func() bool {
-			return !strings.Contains(stranger.try("CLUSTER", "NODES"), "handshake")
+		stranger := proc.NewNode(t, append([]string{"--cluster-enabled", "yes", "--cluster-node-timeout", "1000"}, other...)...).Start()
+		require.Equal(t, "OK", stranger.Do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(heir.Port)))
+		stranger.Await("the handshake ends without success", func() bool {
+			return !strings.Contains(stranger.Do("CLUSTER", "NODES"), "handshake")
 		})
-		assert.Equal(t, "1", stranger.cluster("cluster_known_nodes"))
-		assert.Equal(t, "6", heir.cluster("cluster_known_nodes"))
-		stranger.kill()
+		assert.Equal(t, "1", stranger.ClusterInfo("cluster_known_nodes"))
+		assert.Equal(t, "6", heir.ClusterInfo("cluster_known_nodes"))
+		stranger.Kill()
 	}
 }
 
@@ -286,16 +290,15 @@ func TestIPv6(t *testing.T) {
 	} else {
 		l.Close()
 	}
-	g := &grid{t: t}
-	for _, port := range proc.FreePorts(t, 3) {
-		p := &process{t: t, host: "::1", port: port, dir: t.TempDir()}
-		p.args = []string{"server", "--port", strconv.Itoa(port), "--bind", "::1", "--dir", p.dir, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000"}
-		p.launch()
-		g.nodes = append(g.nodes, p)
+	g := newGrid(t, 0, "--cluster-node-timeout", "2000")
+	for range 3 {
+		p := g.NewNode()
+		p.Host = "::1"
+		p.Start()
 	}
 	g.formOurs(0) // redis-cli 7.0 cannot read [::1]:port
-	key := ownedKey(t, g.nodes[2])
-	require.Equal(t, "OK", g.nodes[2].try("SET", key, "v"))
-	assert.Equal(t, fmt.Sprintf("-MOVED %s ::1:%d", g.nodes[0].try("CLUSTER", "KEYSLOT", key), g.nodes[2].port), g.nodes[0].try("GET", key))
-	assert.Equal(t, "v", strings.TrimSpace(g.run("redis-cli", "-h", "::1", "-p", strconv.Itoa(g.nodes[0].port), "-c", "GET", key)))
+	key := ownedKey(t, g.Nodes[2])
+	require.Equal(t, "OK", g.Nodes[2].Do("SET", key, "v"))
+	assert.Equal(t, fmt.Sprintf("-MOVED %s ::1:%d", g.Nodes[0].Do("CLUSTER", "KEYSLOT", key), g.Nodes[2].Port), g.Nodes[0].Do("GET", key))
+	assert.Equal(t, "v", strings.TrimSpace(g.MustRun("redis-cli", "-h", "::1", "-p", strconv.Itoa(g.Nodes[0].Port), "-c", "GET", key)))
 }

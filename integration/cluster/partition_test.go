@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,39 +31,34 @@ type split struct {
 }
 
 func newSplit(t testing.TB, n int, directives ...string) *split {
-	s := &split{grid: &grid{t: t}, side: make([]int, n), gates: proc.FreePorts(t, n)}
+	s := &split{grid: newGrid(t, 0, directives...), side: make([]int, n), gates: proc.FreePorts(t, n)}
 	s.open = sync.NewCond(&s.mu)
 	prefix := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(255))
-	root := t.TempDir()
-	args := []string{"cluster", "create", "--replicas", "1", "--yes"}
+	args := []string{"create", "--replicas", "1", "--yes"}
 	for i := range n { // before any gate opens: gates look at them from their own goroutines
 		s.hosts = append(s.hosts, prefix+strconv.Itoa(i+1))
 	}
-	for i, port := range proc.FreePorts(t, n) {
-		host, gate := s.hosts[i], s.gates[i]
-		dir := filepath.Join(root, strconv.Itoa(port))
-		require.NoError(t, os.Mkdir(dir, 0o755))
-		p := &process{t: t, host: host, port: port, dir: dir}
-		p.args = append([]string{"server", "--port", strconv.Itoa(port), "--bind", host, "--bind-source-addr", host, "--dir", dir,
-			"--protected-mode", "no", "--cluster-enabled", "yes", "--enable-debug-command", "yes", "--cluster-announce-ip", host,
-			"--cluster-announce-port", strconv.Itoa(gate), "--cluster-announce-bus-port", strconv.Itoa(gate + 10000)}, directives...)
-		s.nodes = append(s.nodes, p)
-		s.gate(i, gate, port)
-		s.gate(i, gate+10000, port+10000)
-		p.launch()
+	for i, host := range s.hosts {
+		gate := s.gates[i]
+		p := s.NewNode("--enable-debug-command", "yes", "--cluster-announce-ip", host,
+			"--cluster-announce-port", strconv.Itoa(gate), "--cluster-announce-bus-port", strconv.Itoa(gate+proc.Bus))
+		p.Host = host
+		s.gate(i, gate, p.Port)
+		s.gate(i, gate+proc.Bus, p.Port+proc.Bus)
+		p.Start()
 		args = append(args, host+":"+strconv.Itoa(gate))
 	}
 	t.Cleanup(s.heal)
-	s.run(binary, args...)
-	s.settled()
+	s.Tool(args...)
+	s.AwaitReady()
 	return s
 }
 
 // gate lets connections to a port of node i through, as long as both ends are on one side.
 func (s *split) gate(i, outer, inner int) {
 	l, err := net.Listen("tcp", net.JoinHostPort(s.hosts[i], strconv.Itoa(outer)))
-	require.NoError(s.t, err)
-	s.t.Cleanup(func() { _ = l.Close() })
+	require.NoError(s.T, err)
+	s.T.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for {
 			in, err := l.Accept()
@@ -149,14 +142,14 @@ func (s *split) heal() {
 func TestMinorityStopsServing(t *testing.T) {
 	t.Parallel()
 	s := newSplit(t, 6, "--cluster-node-timeout", "2000")
-	old, heir := s.nodes[0], s.nodes[3]
+	old, heir := s.Nodes[0], s.Nodes[3]
 	key := ownedKey(t, old)
-	require.Equal(t, "OK", old.try("SET", key, "before"))
+	require.Equal(t, "OK", old.Do("SET", key, "before"))
 
 	s.isolate(0)
 	cut := time.Now()
 	// A client on the minority side writes on and on.
-	c := old.dial()
+	c := dial(old)
 	defer c.Close()
 	var last time.Time
 	refused := ""
@@ -178,28 +171,28 @@ func TestMinorityStopsServing(t *testing.T) {
 
 	// Now nothing may be accepted by the minority any more, whatever is asked of it.
 	for range 50 {
-		assert.True(t, strings.HasPrefix(old.try("SET", key, "late"), "-CLUSTERDOWN"))
-		assert.True(t, strings.HasPrefix(old.try("GET", key), "-CLUSTERDOWN"), "nor read")
+		assert.True(t, strings.HasPrefix(old.Do("SET", key, "late"), "-CLUSTERDOWN"))
+		assert.True(t, strings.HasPrefix(old.Do("GET", key), "-CLUSTERDOWN"), "nor read")
 	}
-	require.Equal(t, "OK", heir.try("SET", key, "majority"))
+	require.Equal(t, "OK", heir.Do("SET", key, "majority"))
 	s.heal()
-	old.eventually(patience, "returned as replica of its heir", func() bool {
-		return old.info("role") == "slave" && old.info("master_host") == s.hosts[3] && old.info("master_link_status") == "up"
+	old.Await("returned as replica of its heir", func() bool {
+		return old.Info("role") == "slave" && old.Info("master_host") == s.hosts[3] && old.Info("master_link_status") == "up"
 	})
-	assert.Equal(t, "majority", heir.try("GET", key))
-	old.eventually(patience, "equal data", func() bool {
-		d := heir.try("DEBUG", "DIGEST")
-		return len(d) == 40 && d == old.try("DEBUG", "DIGEST")
+	assert.Equal(t, "majority", heir.Do("GET", key))
+	old.Await("equal data", func() bool {
+		d := heir.Do("DEBUG", "DIGEST")
+		return len(d) == 40 && d == old.Do("DEBUG", "DIGEST")
 	})
 
 	// Two of three voters cut off together: the third alone must not serve either, nor elect.
 	s.isolate(1, 4, 2, 5)
-	other := s.nodes[3]
-	other.eventually(patience, "one voter of three serves nothing", func() bool { return other.state() == "fail" })
-	assert.True(t, strings.HasPrefix(other.try("SET", key, "x"), "-CLUSTERDOWN"))
+	other := s.Nodes[3]
+	other.Await("one voter of three serves nothing", func() bool { return other.ClusterInfo("cluster_state") == "fail" })
+	assert.True(t, strings.HasPrefix(other.Do("SET", key, "x"), "-CLUSTERDOWN"))
 	s.heal()
-	for _, n := range s.nodes {
-		n.eventually(patience, "whole again", func() bool { return n.state() == "ok" })
+	for _, n := range s.Nodes {
+		n.Await("whole again", func() bool { return n.ClusterInfo("cluster_state") == "ok" })
 	}
-	require.Equal(t, "OK", heir.try("SET", key, "again"))
+	require.Equal(t, "OK", heir.Do("SET", key, "again"))
 }

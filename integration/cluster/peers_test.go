@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -19,21 +19,23 @@ func TestLaterTools(t *testing.T) {
 	for _, cli := range proc.Peers(t, "redis-cli") {
 		t.Run(proc.PeerOf(cli), func(t *testing.T) {
 			g := newGrid(t, 7)
-			door, last := g.nodes[0], g.nodes[6]
-			g.run(cli, append(append([]string{"--cluster", "create"}, g.addrs()[:6]...), "--cluster-replicas", "1", "--cluster-yes")...)
-			three := &grid{t: t, nodes: g.nodes[:6]}
-			three.settled()
+			door, last := g.Nodes[0], g.Nodes[6]
+			g.MustRun(slices.Concat([]string{cli, "--cluster", "create"}, g.Addrs()[:6], []string{"--cluster-replicas", "1", "--cluster-yes"})...)
+			three := g.first(6)
+			three.AwaitReady()
 			client := three.client()
 			for i := range 200 {
 				require.NoError(t, client.Set(t.Context(), "key:"+strconv.Itoa(i), i, 0).Err())
 			}
-			g.run(cli, "--cluster", "add-node", last.addr(), door.addr())
-			everywhere(g.nodes, patience, "it is in", func(n *process) bool { return n.state() == "ok" && n.cluster("cluster_known_nodes") == "7" })
-			g.run(cli, "--cluster", "reshard", door.addr(), "--cluster-from", door.id(), "--cluster-to", last.id(), "--cluster-slots", "100", "--cluster-yes")
-			everywhere(g.nodes, patience, "one picture", func(n *process) bool {
-				return strings.Contains(fmt.Sprint(runFor(time.Minute, cli, "--cluster", "check", n.addr())), "[OK] All nodes agree about slots configuration.")
+			g.MustRun(cli, "--cluster", "add-node", last.Addr(), door.Addr())
+			proc.AwaitEach(g.Nodes, "it is in", func(n *proc.Node) bool {
+				return n.ClusterInfo("cluster_state") == "ok" && n.ClusterInfo("cluster_known_nodes") == "7"
 			})
-			out := g.run(cli, "--cluster", "check", last.addr())
+			g.MustRun(cli, "--cluster", "reshard", door.Addr(), "--cluster-from", door.ID, "--cluster-to", last.ID, "--cluster-slots", "100", "--cluster-yes")
+			proc.AwaitEach(g.Nodes, "one picture", func(n *proc.Node) bool {
+				return strings.Contains(fmt.Sprint(proc.Run(cli, "--cluster", "check", n.Addr())), "[OK] All nodes agree about slots configuration.")
+			})
+			out := g.MustRun(cli, "--cluster", "check", last.Addr())
 			assert.Contains(t, out, "[OK] All 16384 slots covered.")
 			assert.NotContains(t, out, "WARNING")
 			assert.Contains(t, out, "200 keys in 4")

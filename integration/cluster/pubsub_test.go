@@ -30,16 +30,16 @@ func TestPublishReachesAllNodes(t *testing.T) {
 	_, err := sub.Receive(ctx)
 	require.NoError(t, err)
 	for round := range 3 {
-		for i, p := range g.nodes {
+		for i, p := range g.Nodes {
 			text := fmt.Sprint(round, ".", i)
-			p.try("PUBLISH", "news", text)
+			p.Do("PUBLISH", "news", text)
 			require.Equal(t, "news "+text, next(sub))
 		}
 	}
 	spared, sent := 0, 0
-	for _, p := range g.nodes {
-		n, _ := strconv.Atoi(p.info("cluster_pubsub_spared"))
-		m, _ := strconv.Atoi(p.info("cluster_pubsub_sent"))
+	for _, p := range g.Nodes {
+		n, _ := strconv.Atoi(p.Info("cluster_pubsub_spared"))
+		m, _ := strconv.Atoi(p.Info("cluster_pubsub_sent"))
 		spared, sent = spared+n, sent+m
 	}
 	require.Positive(t, spared, "nodes without subscribers get a first message only")
@@ -50,8 +50,8 @@ func TestPublishReachesAllNodes(t *testing.T) {
 	defer late.Close()
 	_, err = late.Receive(ctx)
 	require.NoError(t, err)
-	for i, p := range g.nodes {
-		p.try("PUBLISH", "late", i)
+	for i, p := range g.Nodes {
+		p.Do("PUBLISH", "late", i)
 		require.Equal(t, "late "+strconv.Itoa(i), next(late))
 	}
 
@@ -63,16 +63,16 @@ func TestPublishReachesAllNodes(t *testing.T) {
 	require.Equal(t, "orders one", next(shard))
 
 	// The queue limit applies as soon as it is set. It delays the publisher and drops nothing.
-	other := g.nodes[0]
-	if other.try("PUBSUB", "NUMSUB", "news") != "[news 0]" {
-		other = g.nodes[1]
+	other := g.Nodes[0]
+	if other.Do("PUBSUB", "NUMSUB", "news") != "[news 0]" {
+		other = g.Nodes[1]
 	}
-	require.Equal(t, "OK", other.try("CONFIG", "SET", "cluster-link-sendbuf-limit", 10))
-	other.try("PUBLISH", "news", "too long for ten bytes")
-	require.NotEqual(t, "0", other.cluster("total_cluster_links_buffer_limit_exceeded"))
+	require.Equal(t, "OK", other.Do("CONFIG", "SET", "cluster-link-sendbuf-limit", 10))
+	other.Do("PUBLISH", "news", "too long for ten bytes")
+	require.NotEqual(t, "0", other.ClusterInfo("total_cluster_links_buffer_limit_exceeded"))
 	require.Equal(t, "news too long for ten bytes", next(sub))
-	require.Equal(t, "OK", other.try("CONFIG", "SET", "cluster-link-sendbuf-limit", 0))
-	other.try("PUBLISH", "news", "short")
+	require.Equal(t, "OK", other.Do("CONFIG", "SET", "cluster-link-sendbuf-limit", 0))
+	other.Do("PUBLISH", "news", "short")
 	require.Equal(t, "news short", next(sub))
-	require.NotEqual(t, "0", other.info("mem_cluster_links"))
+	require.NotEqual(t, "0", other.Info("mem_cluster_links"))
 }

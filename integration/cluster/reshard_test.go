@@ -38,7 +38,7 @@ func counterKey(i int) string {
 
 // countUp begins to write to n keys, some of them many-elemented, one with a long string.
 func countUp(g *grid, n int) *counters {
-	c := &counters{t: g.t.(*testing.T), client: g.client(), acked: make([]atomic.Int64, n), unsure: make([]atomic.Int64, n), stop: make(chan struct{})}
+	c := &counters{t: g.T.(*testing.T), client: g.client(), acked: make([]atomic.Int64, n), unsure: make([]atomic.Int64, n), stop: make(chan struct{})}
 	ctx := context.Background()
 	for w := range 6 {
 		c.work.Add(1)
@@ -81,7 +81,7 @@ func (c *counters) end() {
 			total += c.acked[i].Load()
 		}
 		return total > 1000
-	}, patience, 10*time.Millisecond, "the writers make progress")
+	}, proc.Patience, 10*time.Millisecond, "the writers make progress")
 	close(c.stop)
 	c.work.Wait()
 	ctx := context.Background()
@@ -112,27 +112,27 @@ func (c *counters) end() {
 // The unmodified redis-cli, and our own tool, move slots with keys there and back while clients write.
 func TestReshardUnderWrites(t *testing.T) {
 	t.Parallel()
-	for name, tool := range map[string]func(g *grid, a, b *process){
-		"redis-cli": func(g *grid, a, b *process) {
-			out := g.run("redis-cli", "--cluster", "reshard", a.addr(), "--cluster-from", a.id(), "--cluster-to", b.id(), "--cluster-slots", "40", "--cluster-yes", "--cluster-pipeline", "20")
-			assert.Equal(g.t, 40, strings.Count(out, "from "+a.addr()+" to "+b.addr()+":"), "slots moved")
-			out = g.run("redis-cli", "--cluster", "rebalance", a.addr(), "--cluster-threshold", "0.1")
-			assert.Contains(g.t, out, "slots from "+b.addr()+" to "+a.addr())
+	for name, tool := range map[string]func(g *grid, a, b *proc.Node){
+		"redis-cli": func(g *grid, a, b *proc.Node) {
+			out := g.MustRun("redis-cli", "--cluster", "reshard", a.Addr(), "--cluster-from", a.ID, "--cluster-to", b.ID, "--cluster-slots", "40", "--cluster-yes", "--cluster-pipeline", "20")
+			assert.Equal(g.T, 40, strings.Count(out, "from "+a.Addr()+" to "+b.Addr()+":"), "slots moved")
+			out = g.MustRun("redis-cli", "--cluster", "rebalance", a.Addr(), "--cluster-threshold", "0.1")
+			assert.Contains(g.T, out, "slots from "+b.Addr()+" to "+a.Addr())
 		},
-		"sextant": func(g *grid, a, b *process) {
-			out := g.run(binary, "cluster", "reshard", a.addr(), "--from", a.id(), "--to", b.id(), "--slots", "1000", "--yes")
-			assert.Contains(g.t, out, "[OK] 1000 slots and ")
-			out = g.run(binary, "cluster", "rebalance", a.addr(), "--yes")
-			assert.Contains(g.t, out, "[OK] ")
-			g.settled()
-			assert.Contains(g.t, g.run(binary, "cluster", "rebalance", b.addr(), "--yes"), "Nothing to move")
+		"sextant": func(g *grid, a, b *proc.Node) {
+			out := g.Tool("reshard", a.Addr(), "--from", a.ID, "--to", b.ID, "--slots", "1000", "--yes")
+			assert.Contains(g.T, out, "[OK] 1000 slots and ")
+			out = g.Tool("rebalance", a.Addr(), "--yes")
+			assert.Contains(g.T, out, "[OK] ")
+			g.AwaitReady()
+			assert.Contains(g.T, g.Tool("rebalance", b.Addr(), "--yes"), "Nothing to move")
 		},
 	} {
 		t.Run(name, func(t *testing.T) { reshardUnderWrites(t, tool) })
 	}
 }
 
-func reshardUnderWrites(t *testing.T, tool func(g *grid, a, b *process)) {
+func reshardUnderWrites(t *testing.T, tool func(g *grid, a, b *proc.Node)) {
 	g := newGrid(t, 3, "--cluster-node-timeout", "5000")
 	g.formOurs(0)
 	data := stanzas(t, 600)
@@ -143,16 +143,16 @@ func reshardUnderWrites(t *testing.T, tool func(g *grid, a, b *process)) {
 	}
 	c := countUp(g, 300)
 	began := time.Now()
-	tool(g, g.nodes[0], g.nodes[1])
+	tool(g, g.Nodes[0], g.Nodes[1])
 	fmt.Printf("  slots there and the cluster even again in %v\n", time.Since(began).Round(time.Millisecond))
 	c.end()
-	assert.Contains(t, g.run("redis-cli", "--cluster", "check", g.nodes[0].addr()), "[OK] All 16384 slots covered.")
+	assert.Contains(t, g.MustRun("redis-cli", "--cluster", "check", g.Nodes[0].Addr()), "[OK] All 16384 slots covered.")
 	for _, s := range data {
 		v, err := client.Get(ctx, s.name).Result()
 		require.NoError(t, err, s.name)
 		require.Equal(t, s.text, v)
 	}
-	g.end()
+	g.Kill(g.Nodes...)
 }
 
 // While slots are moved their old and their new shard get other primaries, by order and by the death of one. The tool says what it
@@ -166,9 +166,9 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 		require.NoError(t, client.Set(context.Background(), s.name, s.text, 0).Err())
 	}
 	writers := countUp(g, 300)
-	a, b := g.nodes[0], g.nodes[1]
-	heirs := map[*process]*process{a: g.replicaOf(a), b: g.replicaOf(b)}
-	tool := proc.Prepare(t, binary, "cluster", "reshard", g.nodes[2].addr(), "--from", a.id(), "--to", b.id(), "--slots", "5000", "--key-by-key", "--yes")
+	a, b := g.Nodes[0], g.Nodes[1]
+	heirs := map[*proc.Node]*proc.Node{a: g.ReplicaOf(a), b: g.ReplicaOf(b)}
+	tool := proc.Prepare(t, proc.Binary(), "cluster", "reshard", g.Nodes[2].Addr(), "--from", a.ID, "--to", b.ID, "--slots", "5000", "--key-by-key", "--yes")
 	tool.Start()
 	// on waits until more slots have moved. It reports false when the tool has ended.
 	on := func(slots int) bool {
@@ -187,23 +187,23 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 		}
 		return false
 	}
-	swaps, killed := 0, (*process)(nil)
+	swaps, killed := 0, (*proc.Node)(nil)
 	for killed == nil && on(400) {
-		leads, follows := []*process{a, b}[swaps%2], heirs[[]*process{a, b}[swaps%2]]
-		if follows.info("role") == "master" {
+		leads, follows := []*proc.Node{a, b}[swaps%2], heirs[[]*proc.Node{a, b}[swaps%2]]
+		if follows.Info("role") == "master" {
 			leads, follows = follows, leads
 		}
 		if swaps++; swaps == 6 {
 			writers.end() // an order loses nothing; a death may take the last writes with it
 			killed = leads
-			leads.kill()
+			leads.Kill()
 		} else {
-			require.Equal(t, "OK", follows.try("CLUSTER", "FAILOVER"))
+			require.Equal(t, "OK", follows.Do("CLUSTER", "FAILOVER"))
 		}
-		follows.eventually(20*time.Second, "leads", func() bool { return follows.info("role") == "master" })
+		follows.AwaitWithin(20*time.Second, "leads", func() bool { return follows.Info("role") == "master" })
 	}
 	require.NotNil(t, killed)
-	killed.launch()
+	killed.Start()
 	<-tool.Ended()
 	for _, line := range strings.Split(tool.Out.String(), "\n") {
 		if !strings.HasPrefix(line, ">>> moving slots: ") {
@@ -211,7 +211,7 @@ func TestReshardGoesOnThroughFailovers(t *testing.T) {
 		}
 	}
 	assert.Contains(t, tool.Out.String(), "[OK] 5000 slots and ")
-	g.end()
+	g.Kill(g.Nodes...)
 }
 
 // A reshard that was broken off leaves an open slot with keys on both sides; redis-cli --cluster
@@ -220,27 +220,27 @@ func TestFixHalfMovedSlot(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 3, "--cluster-node-timeout", "5000")
 	g.formOurs(0)
-	a, b := g.nodes[0], g.nodes[1]
+	a, b := g.Nodes[0], g.Nodes[1]
 	for i := range 9 {
 		require.Equal(t, "OK", g.redisCLILine(0, fmt.Sprintf("SET {06S}%d v%d", i, i)))
 	}
-	slot := a.try("CLUSTER", "KEYSLOT", "{06S}0")
+	slot := a.Do("CLUSTER", "KEYSLOT", "{06S}0")
 	require.Equal(t, "0", slot)
-	require.Equal(t, "OK", b.try("CLUSTER", "SETSLOT", slot, "IMPORTING", a.id()))
-	require.Equal(t, "OK", a.try("CLUSTER", "SETSLOT", slot, "MIGRATING", b.id()))
-	require.Equal(t, "OK", a.try("MIGRATE", "127.0.0.1", b.port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1", "{06S}2", "{06S}3"))
-	assert.Equal(t, "NOKEY", a.try("MIGRATE", "127.0.0.1", b.port, "{06S}0", 0, 5000), "not redirected")
-	assert.Equal(t, "5", a.try("CLUSTER", "COUNTKEYSINSLOT", slot))
-	assert.Equal(t, "4", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
+	require.Equal(t, "OK", b.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", a.ID))
+	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", b.ID))
+	require.Equal(t, "OK", a.Do("MIGRATE", "127.0.0.1", b.Port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1", "{06S}2", "{06S}3"))
+	assert.Equal(t, "NOKEY", a.Do("MIGRATE", "127.0.0.1", b.Port, "{06S}0", 0, 5000), "not redirected")
+	assert.Equal(t, "5", a.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Equal(t, "4", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
 
-	ask := "-ASK " + slot + " " + b.addr()
-	assert.Equal(t, ask, a.try("GET", "{06S}0"))
-	assert.Equal(t, "v5", a.try("GET", "{06S}5"))
-	assert.Equal(t, ask, a.try("MGET", "{06S}0", "{06S}1"))
-	assert.True(t, strings.HasPrefix(a.try("MGET", "{06S}0", "{06S}5"), "-TRYAGAIN "))
-	assert.True(t, strings.HasPrefix(b.try("GET", "{06S}0"), "-MOVED "+slot))
+	ask := "-ASK " + slot + " " + b.Addr()
+	assert.Equal(t, ask, a.Do("GET", "{06S}0"))
+	assert.Equal(t, "v5", a.Do("GET", "{06S}5"))
+	assert.Equal(t, ask, a.Do("MGET", "{06S}0", "{06S}1"))
+	assert.True(t, strings.HasPrefix(a.Do("MGET", "{06S}0", "{06S}5"), "-TRYAGAIN "))
+	assert.True(t, strings.HasPrefix(b.Do("GET", "{06S}0"), "-MOVED "+slot))
 	asking := func(args ...any) string {
-		c := b.dial()
+		c := dial(b)
 		defer c.Close()
 		p := c.Pipeline()
 		p.Do(context.Background(), "ASKING")
@@ -260,34 +260,34 @@ func TestFixHalfMovedSlot(t *testing.T) {
 		require.Equal(t, fmt.Sprintf("v%d", i), v)
 	}
 
-	g.run("redis-cli", "--cluster", "fix", a.addr())
-	assert.Contains(t, g.run("redis-cli", "--cluster", "check", a.addr()), "[OK] All 16384 slots covered.")
-	assert.Equal(t, "9", a.try("CLUSTER", "COUNTKEYSINSLOT", slot))
-	assert.Equal(t, "0", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
+	g.MustRun("redis-cli", "--cluster", "fix", a.Addr())
+	assert.Contains(t, g.MustRun("redis-cli", "--cluster", "check", a.Addr()), "[OK] All 16384 slots covered.")
+	assert.Equal(t, "9", a.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Equal(t, "0", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
 
 	// With most of the keys on the other side it is the target that gets the slot.
-	require.Equal(t, "OK", b.try("CLUSTER", "SETSLOT", slot, "IMPORTING", a.id()))
-	require.Equal(t, "OK", a.try("CLUSTER", "SETSLOT", slot, "MIGRATING", b.id()))
-	require.Equal(t, "OK", a.try("MIGRATE", "127.0.0.1", b.port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1", "{06S}2", "{06S}3", "{06S}4", "{06S}5"))
-	g.run("redis-cli", "--cluster", "fix", a.addr())
-	assert.Contains(t, g.run("redis-cli", "--cluster", "check", a.addr()), "[OK] All 16384 slots covered.")
-	assert.Equal(t, "0", a.try("CLUSTER", "COUNTKEYSINSLOT", slot))
-	assert.Equal(t, "9", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
+	require.Equal(t, "OK", b.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", a.ID))
+	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", b.ID))
+	require.Equal(t, "OK", a.Do("MIGRATE", "127.0.0.1", b.Port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1", "{06S}2", "{06S}3", "{06S}4", "{06S}5"))
+	g.MustRun("redis-cli", "--cluster", "fix", a.Addr())
+	assert.Contains(t, g.MustRun("redis-cli", "--cluster", "check", a.Addr()), "[OK] All 16384 slots covered.")
+	assert.Equal(t, "0", a.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Equal(t, "9", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
 
 	// A slot that is taken before all its keys have come leaves the rest behind, until it is fixed.
-	require.Equal(t, "OK", a.try("CLUSTER", "SETSLOT", slot, "IMPORTING", b.id()))
-	require.Equal(t, "OK", b.try("CLUSTER", "SETSLOT", slot, "MIGRATING", a.id()))
-	require.Equal(t, "OK", b.try("MIGRATE", "127.0.0.1", a.port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1"))
-	require.Equal(t, "OK", a.try("CLUSTER", "SETSLOT", slot, "NODE", a.id()))
-	b.eventually(5*time.Second, "says that it has keys of others", func() bool {
-		return strings.Contains(b.try("CLUSTER", "NODES"), fmt.Sprintf("[%s-<-%s]", slot, a.id()))
+	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", b.ID))
+	require.Equal(t, "OK", b.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", a.ID))
+	require.Equal(t, "OK", b.Do("MIGRATE", "127.0.0.1", a.Port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1"))
+	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "NODE", a.ID))
+	b.AwaitWithin(5*time.Second, "says that it has keys of others", func() bool {
+		return strings.Contains(b.Do("CLUSTER", "NODES"), fmt.Sprintf("[%s-<-%s]", slot, a.ID))
 	})
-	assert.Equal(t, "7", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
-	assert.Contains(t, g.run(binary, "cluster", "fix", a.addr(), "--yes"), "7 keys moved")
-	assert.Equal(t, "9", a.try("CLUSTER", "COUNTKEYSINSLOT", slot))
-	assert.Equal(t, "0", b.try("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Equal(t, "7", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Contains(t, g.Tool("fix", a.Addr(), "--yes"), "7 keys moved")
+	assert.Equal(t, "9", a.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
+	assert.Equal(t, "0", b.Do("CLUSTER", "COUNTKEYSINSLOT", slot))
 
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		_, since, _ := strings.Cut(n.Out.String(), "now at version 1")
 		assert.NotContains(t, since, "slots are unassigned")
 	}

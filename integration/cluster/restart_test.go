@@ -22,24 +22,24 @@ func TestEmptyPrimaryDoesNotEmptyItsReplica(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			g := newGrid(t, 6, "--cluster-node-timeout", "2000", "--save", "")
 			g.formOurs(1)
-			victim := g.nodes[0]
-			heir := g.replicaOf(victim)
+			victim := g.Nodes[0]
+			heir := g.ReplicaOf(victim)
 			key := ownedKey(t, victim)
-			require.Equal(t, "OK", victim.try("SET", key, "precious"))
-			heir.caughtUp(victim)
+			require.Equal(t, "OK", victim.Do("SET", key, "precious"))
+			heir.AwaitCaughtUp(victim)
 
-			victim.kill()
+			victim.Kill()
 			for _, name := range c.lose {
-				_ = os.Remove(filepath.Join(victim.dir, name)) // there may have been no snapshot
+				_ = os.Remove(filepath.Join(victim.Dir, name)) // there may have been no snapshot
 			}
-			victim.launch()
-			heir.eventually(patience, "leads with the data", func() bool {
-				return heir.info("role") == "master" && heir.try("GET", key) == "precious"
+			victim.Start()
+			heir.Await("leads with the data", func() bool {
+				return heir.Info("role") == "master" && heir.Do("GET", key) == "precious"
 			})
-			assert.Equal(t, "1", heir.try("DBSIZE"))
+			assert.Equal(t, "1", heir.Do("DBSIZE"))
 			if len(c.lose) == 1 { // it still knows who it is, and returns as a replica
-				victim.eventually(patience, "is a replica with the data", func() bool {
-					return victim.info("master_port") == strconv.Itoa(heir.port) && victim.try("DBSIZE") == "1"
+				victim.Await("is a replica with the data", func() bool {
+					return victim.Info("master_port") == strconv.Itoa(heir.Port) && victim.Do("DBSIZE") == "1"
 				})
 			}
 		})

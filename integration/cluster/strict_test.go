@@ -14,6 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // registers are keys that one writer each gives ever greater numbers, and that others read. Whatever anybody was told of
@@ -37,7 +39,7 @@ func (r *registers) tell(key int, n int64) {
 }
 
 func useRegisters(g *grid, n int) *registers {
-	r := &registers{t: g.t.(*testing.T), known: make([]atomic.Int64, n), stop: make(chan struct{})}
+	r := &registers{t: g.T.(*testing.T), known: make([]atomic.Int64, n), stop: make(chan struct{})}
 	client, ctx := g.client(), context.Background()
 	each := func(f func(key string, i int, round int64)) {
 		for i := range n {
@@ -89,8 +91,8 @@ func TestStrictTakesNothingBack(t *testing.T) {
 	t.Parallel()
 	s := newSplit(t, 6, "--cluster-node-timeout", "1000", "--cluster-consistency", "strict", "--save", "")
 	r := useRegisters(s.grid, 12)
-	at := func(p *process) int {
-		for i, n := range s.nodes {
+	at := func(p *proc.Node) int {
+		for i, n := range s.Nodes {
 			if n == p {
 				return i
 			}
@@ -98,18 +100,18 @@ func TestStrictTakesNothingBack(t *testing.T) {
 		return -1
 	}
 	for _, how := range []string{"killed", "cut off", "stopped", "killed"} {
-		victim := s.nodes[0]
-		if victim.info("role") == "slave" {
-			victim = s.nodes[3]
+		victim := s.Nodes[0]
+		if victim.Info("role") == "slave" {
+			victim = s.Nodes[3]
 		}
-		heir := s.nodes[3-at(victim)]
+		heir := s.Nodes[3-at(victim)]
 		probe := ownedKey(t, victim)
 		began := time.Now()
 		switch how {
 		case "killed":
-			victim.signal(syscall.SIGKILL)
+			victim.Signal(syscall.SIGKILL)
 		case "stopped":
-			victim.signal(syscall.SIGSTOP)
+			victim.Signal(syscall.SIGSTOP)
 		case "cut off":
 			s.isolate(at(victim))
 		}
@@ -118,13 +120,13 @@ func TestStrictTakesNothingBack(t *testing.T) {
 		switch how {
 		case "killed":
 			<-victim.Ended()
-			victim.launch()
+			victim.Start()
 		case "stopped":
-			victim.signal(syscall.SIGCONT)
+			victim.Signal(syscall.SIGCONT)
 		case "cut off":
 			s.heal()
 		}
-		s.settled()
+		s.AwaitReady()
 	}
 	r.end()
 }
@@ -133,34 +135,34 @@ func TestStrictTakesNothingBack(t *testing.T) {
 // copies are asked for.
 func TestStrictReplicaFallsSilent(t *testing.T) {
 	t.Parallel()
-	g := newGrid(t, 6, "--cluster-node-timeout", "60000", "--cluster-consistency", "strict", "--cluster-strict-ack-timeout", "300")
+	g := newGrid(t, 6, "--cluster-node-timeout", forever, "--cluster-consistency", "strict", "--cluster-strict-ack-timeout", "300")
 	g.formOurs(1)
-	p := g.nodes[0]
-	replica, key := g.replicaOf(p), ownedKey(t, p)
-	require.Equal(t, "OK", p.try("SET", key, 1))
-	require.True(t, strings.HasPrefix(replica.try("GET", key), "-MOVED"))
+	p := g.Nodes[0]
+	replica, key := g.ReplicaOf(p), ownedKey(t, p)
+	require.Equal(t, "OK", p.Do("SET", key, 1))
+	require.True(t, strings.HasPrefix(replica.Do("GET", key), "-MOVED"))
 
 	replica.Freeze()
 	began := time.Now()
-	require.Equal(t, "OK", p.try("SET", key, 2))
+	require.Equal(t, "OK", p.Do("SET", key, 2))
 	held := time.Since(began)
 	assert.Greater(t, held, 300*time.Millisecond)
-	p.eventually(patience, "one copy", func() bool { return p.cluster("in_sync") == "1" }) // the reply may be quicker than the view
-	replica.signal(syscall.SIGCONT)
-	p.eventually(patience, "two copies again", func() bool { return p.cluster("in_sync") == "2" })
+	p.Await("one copy", func() bool { return p.ClusterInfo("in_sync") == "1" }) // the reply may be quicker than the view
+	replica.Signal(syscall.SIGCONT)
+	p.Await("two copies again", func() bool { return p.ClusterInfo("in_sync") == "2" })
 
 	// That a key has left is told like all else: whoever is sent after it may be shown what the replica has not lost yet.
-	to, slot := g.nodes[1], p.try("CLUSTER", "KEYSLOT", key)
-	require.Equal(t, "OK", to.try("CLUSTER", "SETSLOT", slot, "IMPORTING", p.id()))
-	require.Equal(t, "OK", p.try("CLUSTER", "SETSLOT", slot, "MIGRATING", to.id()))
+	to, slot := g.Nodes[1], p.Do("CLUSTER", "KEYSLOT", key)
+	require.Equal(t, "OK", to.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", p.ID))
+	require.Equal(t, "OK", p.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", to.ID))
 	replica.Freeze()
 	began = time.Now()
 	moved := make(chan string, 1)
-	go func() { moved <- p.try("MIGRATE", "127.0.0.1", to.port, key, 0, 5000) }()
-	p.eventually(patience, "ASK", func() bool { return strings.HasPrefix(p.try("GET", key), "-ASK") })
+	go func() { moved <- p.Do("MIGRATE", "127.0.0.1", to.Port, key, 0, 5000) }()
+	p.Await("ASK", func() bool { return strings.HasPrefix(p.Do("GET", key), "-ASK") })
 	assert.Greater(t, time.Since(began), 300*time.Millisecond)
 	require.Equal(t, "OK", <-moved)
-	replica.signal(syscall.SIGCONT)
+	replica.Signal(syscall.SIGCONT)
 }
 
 // With fewer copies than asked for nobody can write, and everybody can read. That holds for a new primary too, and for nodes that
@@ -169,23 +171,23 @@ func TestStrictTooFewCopies(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1000", "--cluster-consistency", "strict", "--cluster-strict-min-in-sync", "2", "--save", "")
 	g.formOurs(1)
-	p := g.nodes[0]
-	replica, key := g.replicaOf(p), ownedKey(t, p)
-	require.Equal(t, "OK", p.try("SET", key, 1))
+	p := g.Nodes[0]
+	replica, key := g.ReplicaOf(p), ownedKey(t, p)
+	require.Equal(t, "OK", p.Do("SET", key, 1))
 	replica.Freeze()
-	require.Equal(t, "-INDOUBT write outcome unknown", p.try("SET", key, 2))
+	require.Equal(t, "-INDOUBT write outcome unknown", p.Do("SET", key, 2))
 	// A read that arrives while the node is still failing the pending replies gets INDOUBT too.
-	p.eventually(patience, "serves reads", func() bool { return p.try("GET", key) == "2" && p.try("DBSIZE") == "1" })
-	require.Contains(t, p.try("SET", key, 3), "-NOREPLICAS")
-	replica.signal(syscall.SIGCONT)
-	p.eventually(patience, "two copies again", func() bool { return p.try("SET", key, 4) == "OK" })
+	p.Await("serves reads", func() bool { return p.Do("GET", key) == "2" && p.Do("DBSIZE") == "1" })
+	require.Contains(t, p.Do("SET", key, 3), "-NOREPLICAS")
+	replica.Signal(syscall.SIGCONT)
+	p.Await("two copies again", func() bool { return p.Do("SET", key, 4) == "OK" })
 
-	p.signal(syscall.SIGKILL)
-	replica.eventually(patience, "reads go on", func() bool { return replica.try("GET", key) == "4" })
-	require.Contains(t, replica.try("SET", key, 5), "-NOREPLICAS")
+	p.Signal(syscall.SIGKILL)
+	replica.Await("reads go on", func() bool { return replica.Do("GET", key) == "4" })
+	require.Contains(t, replica.Do("SET", key, 5), "-NOREPLICAS")
 	<-p.Ended()
-	p.launch()
-	replica.eventually(patience, "so do writes", func() bool { return replica.try("SET", key, 5) == "OK" })
+	p.Start()
+	replica.Await("so do writes", func() bool { return replica.Do("SET", key, 5) == "OK" })
 }
 
 // A replica that was left out does not lead, though nobody else is there who could, until an operator says so.
@@ -193,19 +195,19 @@ func TestStrictLastCopyIsGone(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "1000", "--cluster-consistency", "strict", "--save", "")
 	g.formOurs(1)
-	p := g.nodes[0]
-	replica, key := g.replicaOf(p), ownedKey(t, p)
-	require.Equal(t, "OK", p.try("SET", key, 1))
+	p := g.Nodes[0]
+	replica, key := g.ReplicaOf(p), ownedKey(t, p)
+	require.Equal(t, "OK", p.Do("SET", key, 1))
 	replica.Freeze()
-	require.Equal(t, "OK", p.try("SET", key, 2))
-	p.signal(syscall.SIGKILL)
-	replica.signal(syscall.SIGCONT)
-	for began := time.Now(); time.Since(began) < 4*time.Second; time.Sleep(50 * time.Millisecond) {
-		require.True(t, strings.HasPrefix(replica.try("GET", key), "-"))
-	}
-	require.Equal(t, "OK", replica.try("CLUSTER", "FAILOVER", "TAKEOVER"))
-	replica.eventually(patience, "what is left is served", func() bool { // the last write may have waited in its socket
-		got := replica.try("GET", key)
+	require.Equal(t, "OK", p.Do("SET", key, 2))
+	p.Signal(syscall.SIGKILL)
+	replica.Signal(syscall.SIGCONT)
+	proc.Throughout(4*time.Second, func() {
+		require.True(t, refused(replica.Do("GET", key)))
+	})
+	require.Equal(t, "OK", replica.Do("CLUSTER", "FAILOVER", "TAKEOVER"))
+	replica.Await("what is left is served", func() bool { // the last write may have waited in its socket
+		got := replica.Do("GET", key)
 		return got == "1" || got == "2"
 	})
 }
@@ -215,8 +217,8 @@ func TestStrictEveryWayToAsk(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "120000", "--cluster-consistency", "strict", "--cluster-strict-ack-timeout", "60000", "--save", "")
 	g.formOurs(1)
-	p := g.nodes[0]
-	replica, key := g.replicaOf(p), ownedKey(t, p)
+	p := g.Nodes[0]
+	replica, key := g.ReplicaOf(p), ownedKey(t, p)
 	list, stream := "{"+key+"}list", "{"+key+"}stream"
 	var thawed atomic.Bool
 	var asked sync.WaitGroup
@@ -224,18 +226,18 @@ func TestStrictEveryWayToAsk(t *testing.T) {
 		asked.Add(1)
 		go func() {
 			defer asked.Done()
-			got := p.try(words...)
+			got := p.Do(words...)
 			assert.Contains(t, got, want, "%v", words)
 			assert.True(t, thawed.Load(), "%v was answered before the replica had the write", words)
 		}()
 	}
 	ask("pushed", "BLPOP", list, 0)
 	ask("added", "XREAD", "BLOCK", 0, "STREAMS", stream, "$")
-	p.eventually(patience, "both wait", func() bool { return p.info("blocked_clients") == "2" })
+	p.Await("both wait", func() bool { return p.Info("blocked_clients") == "2" })
 	replica.Freeze()
 	ask("OK", "EVAL", "redis.call('SET', KEYS[1], 'new') redis.call('RPUSH', KEYS[2], 'pushed') redis.call('XADD', KEYS[3], '*', 'f', 'added') return 'OK'",
 		3, key, list, stream)
-	p.eventually(patience, "it is written", func() bool { return p.info("strict_lag_bytes") != "0" })
+	p.Await("it is written", func() bool { return p.Info("strict_lag_bytes") != "0" })
 	ask("new", "GET", key)
 	ask("1", "EXISTS", key)
 	ask("new", "EVAL", "return redis.call('GET', KEYS[1])", 1, key)
@@ -245,10 +247,10 @@ func TestStrictEveryWayToAsk(t *testing.T) {
 	ask("2", "DBSIZE")
 	ask(key, "RANDOMKEY")
 	for _, words := range [][]any{{"PING"}, {"INFO"}, {"CLUSTER", "NODES"}, {"CONFIG", "GET", "save"}} {
-		require.NotEmpty(t, p.try(words...))
+		require.True(t, answered(p.Do(words...)), words)
 	}
 	time.Sleep(time.Second) // gives a premature reply time to arrive
 	thawed.Store(true)
-	replica.signal(syscall.SIGCONT)
+	replica.Signal(syscall.SIGCONT)
 	asked.Wait()
 }

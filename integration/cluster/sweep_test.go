@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -16,22 +17,22 @@ func TestKeysOfALostSlotGo(t *testing.T) {
 	t.Parallel()
 	g := newGrid(t, 6, "--cluster-node-timeout", "5000", "--cluster-databases", "3")
 	g.formOurs(1)
-	old, next := g.nodes[0], g.nodes[1]
+	old, next := g.Nodes[0], g.Nodes[1]
 	key := ownedKey(t, old)
 	for i := range 200 {
-		require.Equal(t, "OK", old.tryIn(1+i%2, "SET", "{"+key+"}"+strconv.Itoa(i), i))
+		require.Equal(t, "OK", old.DoIn(1+i%2, "SET", "{"+key+"}"+strconv.Itoa(i), i))
 	}
 	other := ""
 	for i := 0; other == ""; i++ {
-		if k := "other:" + strconv.Itoa(i); slot.OfString(k) != slot.OfString(key) && old.try("SET", k, "stays") == "OK" {
+		if k := "other:" + strconv.Itoa(i); slot.OfString(k) != slot.OfString(key) && old.Do("SET", k, "stays") == "OK" {
 			other = k
 		}
 	}
-	id := strings.TrimSpace(next.try("CLUSTER", "MYID"))
-	require.Equal(t, "OK", next.try("CLUSTER", "SETSLOT", int(slot.OfString(key)), "NODE", id))
-	for _, n := range []*process{old, g.replicaOf(old)} {
-		n.eventually(patience, "only the key of the slot that stayed", func() bool { return n.try("DBSIZE") == "1" && n.info("db1")+n.info("db2") == "" })
+	id := strings.TrimSpace(next.Do("CLUSTER", "MYID"))
+	require.Equal(t, "OK", next.Do("CLUSTER", "SETSLOT", int(slot.OfString(key)), "NODE", id))
+	for _, n := range []*proc.Node{old, g.ReplicaOf(old)} {
+		n.Await("only the key of the slot that stayed", func() bool { return n.Do("DBSIZE") == "1" && n.Info("db1")+n.Info("db2") == "" })
 	}
-	require.Equal(t, "stays", old.try("GET", other))
-	require.Equal(t, "(nil)", next.tryIn(2, "GET", "{"+key+"}1"))
+	require.Equal(t, "stays", old.Do("GET", other))
+	require.Equal(t, "(nil)", next.DoIn(2, "GET", "{"+key+"}1"))
 }

@@ -23,17 +23,16 @@ func TestClusterOverTLS(t *testing.T) {
 	t.Parallel()
 	authority, folder := tlstest.New(t), t.TempDir()
 	f := authority.Files(folder, "node")
-	g := &grid{t: t}
+	g := newGrid(t, 0, "--cluster-node-timeout", "2000", "--save", "")
 	var secure []string
-	for _, port := range proc.FreePorts(t, 6) {
+	for range 6 {
 		tls := strconv.Itoa(proc.FreePort(t))
 		secure = append(secure, "127.0.0.1:"+tls)
-		g.nodes = append(g.nodes, start(t, t.TempDir(), port, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000", "--save", "",
-			"--tls-port", tls, "--tls-cluster", "yes", "--tls-replication", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA))
+		g.NewNode("--tls-port", tls, "--tls-cluster", "yes", "--tls-replication", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA).Start()
 	}
 	cli := []string{"--tls", "--cert", f.Cert, "--key", f.Key, "--cacert", f.CA}
-	g.run("redis-cli", append(append(append(cli, "--cluster", "create"), secure...), "--cluster-replicas", "1", "--cluster-yes")...)
-	g.settled()
+	g.MustRun(slices.Concat([]string{"redis-cli"}, cli, []string{"--cluster", "create"}, secure, []string{"--cluster-replicas", "1", "--cluster-yes"})...)
+	g.AwaitReady()
 
 	config := authority.Config("node")
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: secure[:1], TLSConfig: config, MaxRedirects: 16, ClusterStateReloadInterval: 500 * time.Millisecond})
@@ -43,22 +42,22 @@ func TestClusterOverTLS(t *testing.T) {
 	for i := range 300 {
 		require.NoError(t, c.Set(ctx, key(i), strings.Repeat("v", i*100), 0).Err())
 	}
-	_, plain, _ := strings.Cut(g.nodes[0].try("SET", ownedKey(t, g.nodes[1]), "x"), "127.0.0.1:")
-	require.Equal(t, strconv.Itoa(g.nodes[1].port), plain, "who comes in the clear is sent to where that is spoken")
+	_, plain, _ := strings.Cut(g.Nodes[0].Do("SET", ownedKey(t, g.Nodes[1]), "x"), "127.0.0.1:")
+	require.Equal(t, strconv.Itoa(g.Nodes[1].Port), plain, "who comes in the clear is sent to where that is spoken")
 
-	target := g.nodes[2].id()
-	g.run(binary, append([]string{"cluster", "reshard", secure[0], "--from", "all", "--to", target, "--slots", "300", "--yes"}, cli...)...)
-	victim := g.nodes[0]
-	at := slices.IndexFunc(g.nodes, func(p *process) bool { return strings.HasSuffix(secure[0], ":"+p.info("master_port")) })
+	target := g.Nodes[2].ID
+	g.Tool(append([]string{"reshard", secure[0], "--from", "all", "--to", target, "--slots", "300", "--yes"}, cli...)...)
+	victim := g.Nodes[0]
+	at := slices.IndexFunc(g.Nodes, func(p *proc.Node) bool { return strings.HasSuffix(secure[0], ":"+p.Info("master_port")) })
 	require.GreaterOrEqual(t, at, 0)
-	heir := g.nodes[at]
-	heir.caughtUp(victim)
-	victim.kill()
-	heir.eventually(patience, "leads", func() bool { return heir.info("role") == "master" })
+	heir := g.Nodes[at]
+	heir.AwaitCaughtUp(victim)
+	victim.Kill()
+	heir.Await("leads", func() bool { return heir.Info("role") == "master" })
 	for i := range 300 {
 		require.Eventually(t, func() bool { n, err := c.StrLen(ctx, key(i)).Result(); return err == nil && n == int64(i*100) }, 15*time.Second, 10*time.Millisecond)
 	}
-	out, err := runFor(10*time.Second, binary, "cluster", "check", secure[1], "--tls", "--cacert", filepath.Join(folder, "none"))
+	out, err := proc.Run(proc.Binary(), "cluster", "check", secure[1], "--tls", "--cacert", filepath.Join(folder, "none"))
 	require.Error(t, err)
 	require.Contains(t, out, "--cacert")
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -18,9 +19,9 @@ type cache struct {
 }
 
 // newCache reads a key of slot 0 that exists and one that does not.
-func newCache(t *testing.T, p *process, options ...string) *cache {
+func newCache(t *testing.T, p *proc.Node, options ...string) *cache {
 	dial := func() *client.Client {
-		c, err := client.Dial(t.Context(), p.addr(), client.Options{IOTimeout: patience})
+		c, err := client.Dial(t.Context(), p.Addr(), client.Options{IOTimeout: proc.Patience})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
@@ -55,26 +56,26 @@ func (c *cache) next() (keys []string) {
 func TestLostSlotInvalidatesTrackedKeys(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 1)
-	replica := m.replicaOf(m.source)
+	replica := m.ReplicaOf(m.source)
 	// Each way ends with the slot back on the source, and deletes no key before the invalidation.
 	for _, way := range []struct {
 		name         string
 		lose, regain func()
 	}{
 		{"opened for a key-by-key move", m.open, func() {
-			require.Equal(t, "OK", m.target.try("CLUSTER", "SETSLOT", 0, "STABLE"))
-			require.Equal(t, "OK", m.source.try("CLUSTER", "SETSLOT", 0, "STABLE"))
+			require.Equal(t, "OK", m.target.Do("CLUSTER", "SETSLOT", 0, "STABLE"))
+			require.Equal(t, "OK", m.source.Do("CLUSTER", "SETSLOT", 0, "STABLE"))
 		}},
-		{"unassigned", func() { require.Equal(t, "OK", m.source.try("CLUSTER", "DELSLOTS", 0)) },
-			func() { m.source.awaitReply("OK", "CLUSTER", "ADDSLOTS", 0) }},
+		{"unassigned", func() { require.Equal(t, "OK", m.source.Do("CLUSTER", "DELSLOTS", 0)) },
+			func() { m.source.AwaitReply("OK", "CLUSTER", "ADDSLOTS", 0) }},
 		{"moved atomically during a save", func() {
-			m.source.set("rdb-key-save-delay", 100_000_000)
-			require.Contains(t, m.source.try("BGSAVE"), "started")
+			m.source.Must("CONFIG", "SET", "rdb-key-save-delay", 100_000_000)
+			require.Contains(t, m.source.Do("BGSAVE"), "started")
 			m.export(0)
-		}, func() { require.Equal(t, "0", m.source.info("slot_migration_trimmed_keys")) }},
+		}, func() { require.Equal(t, "0", m.source.Info("slot_migration_trimmed_keys")) }},
 	} {
-		m.source.awaitReply("OK", "SET", inSlot0("moved"), way.name)
-		replica.eventually(patience, "has the write", func() bool { return readFromReplica(replica, inSlot0("moved")) == way.name })
+		m.source.AwaitReply("OK", "SET", inSlot0("moved"), way.name)
+		replica.Await("has the write", func() bool { return readFromReplica(replica, inSlot0("moved")) == way.name })
 		byKey := []*cache{newCache(t, m.source), newCache(t, replica)}
 		byPrefix := []*cache{newCache(t, m.source, "BCAST"), newCache(t, replica, "BCAST", "PREFIX", inSlot0(""))}
 		way.lose()
