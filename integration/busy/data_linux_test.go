@@ -123,7 +123,7 @@ func (d *dataset) content(i int) content {
 // compareWithNode fails on a key that differs or should not exist, and returns the keys that n lacks.
 func (d *dataset) compareWithNode(t *testing.T, n *node) (missing []int) {
 	const step = 256
-	conn := n.dial()
+	conn := n.Dial()
 	for from := 0; from < len(d.keys); from += step {
 		keys := d.keys[from:min(from+step, len(d.keys))]
 		var requests [][]string

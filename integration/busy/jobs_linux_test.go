@@ -41,21 +41,21 @@ var jobs = []job{
 
 // awaitSnapshot returns a time after the primary has taken a snapshot. done tells whether the job has already ended.
 func (c *cell) awaitSnapshot(done func() bool) time.Time {
-	c.await("the snapshot has begun", func() bool { return c.primary.number("current_save_keys_processed") > 0 || done() })
+	c.await("the snapshot has begun", func() bool { return c.primary.Number("current_save_keys_processed") > 0 || done() })
 	return time.Now()
 }
 
 func startSave(c *cell) runningJob {
 	p := c.primary
-	p.do("BGSAVE")
-	done := func() bool { return p.info("rdb_bgsave_in_progress") == "0" }
+	p.Must("BGSAVE")
+	done := func() bool { return p.Info("rdb_bgsave_in_progress") == "0" }
 	cutBy := c.awaitSnapshot(done)
-	saved := filepath.Join(p.dir, "checked.rdb")
+	saved := filepath.Join(p.Dir, "checked.rdb")
 	return runningJob{
 		wait: func() {
 			c.await("the save has ended", done)
-			require.Equal(c.t, "ok", p.info("rdb_last_bgsave_status"))
-			require.NoError(c.t, os.Link(filepath.Join(p.dir, "dump.rdb"), saved)) // a save point may replace the file
+			require.Equal(c.t, "ok", p.Info("rdb_last_bgsave_status"))
+			require.NoError(c.t, os.Link(filepath.Join(p.Dir, "dump.rdb"), saved)) // a save point may replace the file
 		},
 		check: func(before *dataset) { before.compareWithFiles(c.t, cutBy, saved) },
 	}
@@ -63,20 +63,20 @@ func startSave(c *cell) runningJob {
 
 func startRewrite(c *cell) runningJob {
 	p := c.primary
-	p.do("BGREWRITEAOF")
-	done := func() bool { return p.info("aof_rewrite_in_progress") == "0" && p.info("aof_rewrite_scheduled") == "0" }
+	p.Must("BGREWRITEAOF")
+	done := func() bool { return p.Info("aof_rewrite_in_progress") == "0" && p.Info("aof_rewrite_scheduled") == "0" }
 	c.awaitSnapshot(done)
 	return runningJob{
 		wait: func() {
 			c.await("the rewrite has ended", done)
-			require.Equal(c.t, "ok", p.info("aof_last_bgrewrite_status"))
+			require.Equal(c.t, "ok", p.Info("aof_last_bgrewrite_status"))
 		},
 		check: func(*dataset) {
-			p.do("SET", unrelatedKey, "last")
-			p.do("WAITAOF", "1", "0", "0")
+			p.Must("SET", unrelatedKey, "last")
+			p.Must("WAITAOF", "1", "0", "0")
 			c.replica.Kill()
 			p.Kill()
-			c.checkCopy(c.startNode("restarted primary", p.dir, 0, "--appendonly", "yes"))
+			c.checkCopy(c.startNode("restarted primary", p.Dir, 0, "--appendonly", "yes"))
 		},
 	}
 }
@@ -84,20 +84,20 @@ func startRewrite(c *cell) runningJob {
 func startSync(c *cell) runningJob {
 	p := c.primary
 	c.writeBudget = c.syncWrites
-	link := proc.NewRoad(c.t, p.addr())
+	link := proc.NewRoad(c.t, p.Addr())
 	link.Limit(c.linkRate)
 	n := c.startNode("new replica", c.t.TempDir(), c.maxMemory, "--replicaof", "127.0.0.1", strconv.Itoa(link.Port()))
-	done := func() bool { return n.info("master_link_status") == "up" }
+	done := func() bool { return n.Info("master_link_status") == "up" }
 	c.awaitSnapshot(done)
-	offset := p.number("master_repl_offset")
+	offset := p.Number("master_repl_offset")
 	return runningJob{
 		wait: func() {
 			c.await("the full sync has ended", done)
-			p.extraMemory += p.number("master_repl_offset") - offset // the stream that waited for the new replica
+			p.extraMemory += p.Number("master_repl_offset") - offset // the stream that waited for the new replica
 		},
 		check: func(*dataset) {
-			end := p.number("master_repl_offset")
-			c.await("the new replica has caught up", func() bool { return n.number("slave_repl_offset") >= end })
+			end := p.Number("master_repl_offset")
+			c.await("the new replica has caught up", func() bool { return n.Number("slave_repl_offset") >= end })
 			c.checkMemory(n)
 			c.checkCopy(n)
 		},
@@ -107,7 +107,7 @@ func startSync(c *cell) runningJob {
 func startBackup(c *cell) runningJob {
 	dir := c.t.TempDir()
 	// On a slow machine, the default pause would end too early.
-	tool := proc.Prepare(c.t, binary, "cluster", "backup", c.primary.addr(), dir, "--max-pause", "10s")
+	tool := proc.Prepare(c.t, proc.Binary(), "cluster", "backup", c.primary.Addr(), dir, "--max-pause", "10s")
 	tool.Start()
 	cutBy := c.awaitSnapshot(tool.HasEnded)
 	return runningJob{
@@ -126,11 +126,11 @@ const migrationQueue = 8 * mb
 func startMigration(c *cell) runningJob {
 	p := c.primary
 	p.extraMemory += migrationQueue
-	start := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(lastDataSlot), "NODE", c.target.do("CLUSTER", "MYID").Text()}
+	start := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", strconv.Itoa(lastDataSlot), "NODE", c.target.MustReply("CLUSTER", "MYID").Text()}
 	if c.jobTime > 0 {
 		start = append(start, "RATE", strconv.Itoa(int(float64(c.scale.data)/c.jobTime.Seconds())))
 	}
-	p.do(start...)
+	p.Must(start)
 	flushed := false
 	return runningJob{
 		wait: func() {
@@ -142,20 +142,20 @@ func startMigration(c *cell) runningJob {
 				// As in Redis and Valkey, a flush cancels the job.
 				require.True(c.t, !flushed && strings.Contains(strings.ToLower(message), "flush"), "the migration failed: %s", message)
 				flushed = true
-				p.do(start...)
+				p.Must(start)
 				return false
 			})
 			c.migrated = true
 		},
 		check: func(*dataset) {
-			c.await("the source has deleted its keys", func() bool { return p.number("used_memory_dataset") < c.scale.data/4 })
+			c.await("the source has deleted its keys", func() bool { return p.Number("used_memory_dataset") < c.scale.data/4 })
 		},
 	}
 }
 
 // migrations summarizes the primary's jobs. message is that of a failed one.
 func (c *cell) migrations() (succeeded, running bool, message string) {
-	for _, job := range c.primary.do("CLUSTER", "GETSLOTMIGRATIONS").Elems {
+	for _, job := range c.primary.MustReply("CLUSTER", "GETSLOTMIGRATIONS").Elems {
 		switch state, _ := job.Get("state"); state.Text() {
 		case "success":
 			succeeded = true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -76,13 +77,13 @@ func scheduleExpiry(c *cell) {
 // awaitExpiry counts the expired keys as its requests.
 func awaitExpiry(c *cell) {
 	time.Sleep(time.Until(c.massExpiry))
-	conn := c.primary.dial()
+	conn := c.primary.Dial()
 	for !c.jobDone.Load() {
 		reply, err := conn.Do("INFO", "stats")
 		if !assert.NoError(c.t, errorOf(reply, err)) {
 			return
 		}
-		expired, _ := strconv.ParseInt(field(reply.Str, "expired_keys"), 10, 64)
+		expired, _ := strconv.ParseInt(proc.Field(reply.Text(), "expired_keys"), 10, 64)
 		c.requests.Store(expired)
 		time.Sleep(50 * time.Millisecond) // the server gives no signal
 	}
@@ -120,9 +121,9 @@ func flushAndRefill(c *cell) {
 // allowEviction lowers the primary's maxmemory to a little above what it uses.
 func allowEviction(c *cell) {
 	policy := []string{"allkeys-lru", "allkeys-lfu", "allkeys-random"}[c.rand.IntN(3)]
-	c.primary.maxMemory = c.primary.number("used_memory") + 4*mb
-	c.primary.do("CONFIG", "SET", "maxmemory", strconv.Itoa(c.primary.maxMemory), "maxmemory-policy", policy)
-	c.target.do("CONFIG", "SET", "maxmemory-policy", policy)
+	c.primary.maxMemory = c.primary.Number("used_memory") + 4*mb
+	c.primary.Must("CONFIG", "SET", "maxmemory", strconv.Itoa(c.primary.maxMemory), "maxmemory-policy", policy)
+	c.target.Must("CONFIG", "SET", "maxmemory-policy", policy)
 }
 
 func evict(c *cell) { c.addKeys(c.newWriter(), c.scale.data/2) }
@@ -138,7 +139,7 @@ func reconnect(c *cell) {
 			dialing.Go(func() {
 				for i := first; i < len(conns) && !c.t.Failed(); i += dialers {
 					var err error
-					if conns[i], err = client.Dial(c.t.Context(), c.primary.addr(), client.Options{Timeout: c.patience, IOTimeout: c.patience}); !assert.NoError(c.t, err) {
+					if conns[i], err = client.Dial(c.t.Context(), c.primary.Addr(), client.Options{Timeout: c.patience, IOTimeout: c.patience}); !assert.NoError(c.t, err) {
 						return
 					}
 					replies, err := conns[i].Pipeline(handshake)
@@ -164,7 +165,7 @@ func reconnect(c *cell) {
 // publish sends bursts of three times the queue limit to a subscriber on another node, which must receive all in order.
 func publish(c *cell) {
 	const size = 200_000
-	subscriber, publisher := c.third.dial(), c.primary.dial()
+	subscriber, publisher := c.third.Dial(), c.primary.Dial()
 	if !assert.NoError(c.t, errorOf(subscriber.Do("SUBSCRIBE", "news"))) {
 		return
 	}

@@ -30,11 +30,9 @@ import (
 var (
 	seed = flag.Uint64("busy.seed", 1, "seed of the data and the loads")
 	full = flag.Bool("busy.full", false, "use 2 GB of data and default settings, one cell at a time")
-
-	binary string
 )
 
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
+func TestMain(m *testing.M) { proc.Main(m) }
 
 const mb = 1 << 20
 
@@ -58,11 +56,11 @@ var (
 		data: 32 * mb, snapshotLimit: mb, publishQueue: mb,
 		directives: []string{"--snapshot-memory-limit", "1mb", "--cluster-link-sendbuf-limit", "1mb", "--cluster-node-timeout", "5000",
 			"--repl-diskless-sync-delay", "0"},
-		jobTime: 1500 * time.Millisecond, linkRate: 20 * mb, syncWrites: 8 * mb, clients: 300, patience: 2 * time.Minute,
+		jobTime: 1500 * time.Millisecond, linkRate: 20 * mb, syncWrites: 8 * mb, clients: 300, patience: 2 * proc.Patience,
 	}
 	fullSize = scale{
 		data: 2048 * mb, snapshotLimit: 256 * mb, publishQueue: 8 * mb,
-		syncDelay: 5 * time.Second, linkRate: 120 * mb, syncWrites: 60 * mb, clients: 8000, patience: 10 * time.Minute,
+		syncDelay: 5 * time.Second, linkRate: 120 * mb, syncWrites: 60 * mb, clients: 8000, patience: 10 * proc.Patience,
 	}
 )
 
@@ -116,9 +114,9 @@ func (c *cell) run(j job, l load) {
 	resumeSaves := c.suspendSaves()
 	c.fill()
 	if c.jobTime > 0 {
-		c.primary.do("CONFIG", "SET", "rdb-key-save-delay", strconv.Itoa(int(c.jobTime.Microseconds())/len(c.data.keys)))
+		c.primary.Must("CONFIG", "SET", "rdb-key-save-delay", strconv.Itoa(int(c.jobTime.Microseconds())/len(c.data.keys)))
 	}
-	history, syncs := c.primary.info("master_replid"), c.primary.number("sync_full")
+	history, syncs := c.primary.Info("master_replid"), c.primary.Number("sync_full")
 	if j.delayed {
 		c.jobDelay = c.syncDelay
 	}
@@ -143,15 +141,15 @@ func (c *cell) run(j job, l load) {
 		return
 	}
 
-	end := c.primary.number("master_repl_offset")
-	c.await("the replica has caught up", func() bool { return c.replica.number("slave_repl_offset") >= end })
+	end := c.primary.Number("master_repl_offset")
+	c.await("the replica has caught up", func() bool { return c.replica.Number("slave_repl_offset") >= end })
 	c.t.Logf("%d keys; the job took %.1f s and overlapped %d of %d requests", len(before.keys), took.Seconds(), during, c.requests.Load())
 	c.checkMemory(c.primary, c.replica, c.target, c.third)
-	assert.Equal(c.t, history, c.primary.info("master_replid"), "a failover happened")
-	assert.Equal(c.t, "master", c.primary.info("role"))
-	assert.Equal(c.t, "slave", c.replica.info("role"))
-	assert.Empty(c.t, c.replica.info("slave_diverged"))
-	assert.Equal(c.t, syncs+j.fullSyncs, c.primary.number("sync_full"), "a full sync was repeated")
+	assert.Equal(c.t, history, c.primary.Info("master_replid"), "a failover happened")
+	assert.Equal(c.t, "master", c.primary.Info("role"))
+	assert.Equal(c.t, "slave", c.replica.Info("role"))
+	assert.Empty(c.t, c.replica.Info("slave_diverged"))
+	assert.Equal(c.t, syncs+j.fullSyncs, c.primary.Number("sync_full"), "a full sync was repeated")
 
 	if c.migrated {
 		c.followMove()
@@ -162,10 +160,10 @@ func (c *cell) run(j job, l load) {
 
 // suspendSaves keeps a save point from starting a snapshot that would be mistaken for the job's.
 func (c *cell) suspendSaves() (resume func()) {
-	points := c.primary.do("CONFIG", "GET", "save").Elems[1].Text()
+	points := c.primary.MustReply("CONFIG", "GET", "save").Elems[1].Text()
 	set := func(points string) {
-		c.primary.do("CONFIG", "SET", "save", points)
-		c.replica.do("CONFIG", "SET", "save", points)
+		c.primary.Must("CONFIG", "SET", "save", points)
+		c.replica.Must("CONFIG", "SET", "save", points)
 	}
 	set("")
 	return func() { set(points) }
@@ -174,8 +172,8 @@ func (c *cell) suspendSaves() (resume func()) {
 func (c *cell) checkMemory(nodes ...*node) {
 	var peaks []string
 	for _, n := range nodes {
-		peak, bound := n.peakRSS(), n.memoryBound()
-		if n == c.primary || n.number("rdb_saves")+n.number("rdb_bgsave_in_progress") > 0 {
+		peak, bound := n.Memory("VmHWM"), n.memoryBound()
+		if n == c.primary || n.Number("rdb_saves")+n.Number("rdb_bgsave_in_progress") > 0 {
 			bound += c.snapshotLimit
 		}
 		peaks = append(peaks, fmt.Sprintf("%s %d of %d MB", n.name, peak/mb, bound/mb))
@@ -186,9 +184,9 @@ func (c *cell) checkMemory(nodes ...*node) {
 
 // checkOwner compares the node that serves the data with the model. It may lack as many keys as were evicted.
 func (c *cell) checkOwner() {
-	c.owner.do("CONFIG", "SET", "maxmemory", "0")
+	c.owner.Must("CONFIG", "SET", "maxmemory", "0")
 	missing := c.data.compareWithNode(c.t, c.owner)
-	require.LessOrEqual(c.t, len(missing), c.primary.number("evicted_keys")+c.target.number("evicted_keys"), "keys are missing")
+	require.LessOrEqual(c.t, len(missing), c.primary.Number("evicted_keys")+c.target.Number("evicted_keys"), "keys are missing")
 	for _, i := range missing {
 		c.data.keys[i].deleted = true
 	}
@@ -204,7 +202,7 @@ const unrelatedKey = "{unrelated-40}"
 
 // writeUnrelatedKey is a client that has no part in the load. Its writes must all succeed.
 func (c *cell) writeUnrelatedKey() {
-	conn := c.primary.dial()
+	conn := c.primary.Dial()
 	for i := 0; !c.jobDone.Load(); i++ {
 		if !assert.NoError(c.t, errorOf(conn.Do("SET", unrelatedKey, strconv.Itoa(i))), "an unrelated write") {
 			return
@@ -221,7 +219,7 @@ func (c *cell) fill() {
 	}
 	w.flush()
 	require.False(c.t, c.t.Failed())
-	c.await("the replica has the data", func() bool { return c.replica.do("DBSIZE").Int == int64(len(c.data.keys)) })
+	c.await("the replica has the data", func() bool { return c.replica.MustReply("DBSIZE").Int == int64(len(c.data.keys)) })
 	c.requests.Store(0)
 }
 
@@ -233,7 +231,7 @@ type writer struct {
 	bytes int
 }
 
-func (c *cell) newWriter() *writer { return &writer{c: c, conn: c.owner.dial()} }
+func (c *cell) newWriter() *writer { return &writer{c: c, conn: c.owner.Dial()} }
 
 func (w *writer) add(argv ...string) {
 	w.batch = append(w.batch, argv)
@@ -262,7 +260,7 @@ func (w *writer) flush() {
 		c.requests.Add(int64(len(w.batch) - len(moved)))
 		if w.batch = moved; len(moved) > 0 {
 			c.followMove()
-			w.conn = c.owner.dial()
+			w.conn = c.owner.Dial()
 		}
 	}
 	// Like any client that outruns a replica, this one must wait for it at times, or the output limit disconnects the replica.
@@ -275,7 +273,7 @@ func (w *writer) flush() {
 
 // followMove makes the target the owner, once it knows that it is.
 func (c *cell) followMove() {
-	conn := c.target.dial()
+	conn := c.target.Dial()
 	assert.Eventually(c.t, func() bool { return errorOf(conn.Do("EXISTS", c.data.name(0))) == nil }, c.patience, time.Millisecond)
 	c.owner = c.target
 }

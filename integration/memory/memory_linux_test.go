@@ -17,9 +17,7 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-var binary string
-
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
+func TestMain(m *testing.M) { proc.Main(m) }
 
 // A shape returns the command that writes one key, without the key.
 type shape func(*rand.Rand) []string
@@ -78,7 +76,7 @@ func TestResidentSizeFollowsMaxmemory(t *testing.T) {
 
 			start := time.Now()
 			require.NoError(t, c.FlushAllAsync(ctx).Err())
-			require.Eventually(t, func() bool { return statusMB(t, p, "VmRSS") < 50 }, time.Minute, 50*time.Millisecond)
+			p.Await("memory is returned", func() bool { return statusMB(t, p, "VmRSS") < 50 })
 			t.Logf("maxmemory %d MB: peak %d MB, below 50 MB %.1f s after FLUSHALL", maxMB, peak, time.Since(start).Seconds())
 		})
 	}
@@ -108,13 +106,11 @@ func TestLoadingOneLargeHashStaysWithinMaxmemory(t *testing.T) {
 	t.Logf("maxmemory %d MB: peak %d MB with a hash of %d MB", maxMB, peak, c.MemoryUsage(ctx, "h").Val()>>20)
 }
 
-func serve(t *testing.T, dir string, maxMB int, flags ...string) (*proc.Process, *redis.Client) {
-	ctx, port := t.Context(), strconv.Itoa(proc.FreePort(t))
-	p := proc.Prepare(t, append([]string{binary, "server", "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", "",
-		"--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random"}, flags...)...)
-	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: time.Minute})
+// serve starts a cache with a memory limit, and returns it with a go-redis client.
+func serve(t *testing.T, dir string, maxMB int, flags ...string) (*proc.Node, *redis.Client) {
+	p := proc.NewNode(t, append([]string{"--save", "", "--maxmemory", fmt.Sprint(maxMB, "mb"), "--maxmemory-policy", "allkeys-random"}, flags...)...).In(dir).Start()
+	c := redis.NewClient(&redis.Options{Addr: p.Addr(), ReadTimeout: proc.Patience})
 	t.Cleanup(func() { _ = c.Close() })
-	p.Serve(time.Minute, func() bool { return proc.Listens(c.Options().Addr) && c.DBSize(ctx).Err() == nil })
 	return p, c
 }
 
@@ -132,12 +128,4 @@ func writeMegabyte(t *testing.T, c *redis.Client, r *rand.Rand, next shape) {
 	require.NoError(t, err)
 }
 
-func statusMB(t *testing.T, p *proc.Process, field string) int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
-	require.NoError(t, err)
-	_, rest, _ := strings.Cut(string(status), field+":")
-	var kb int
-	_, err = fmt.Sscan(rest, &kb)
-	require.NoError(t, err)
-	return kb >> 10
-}
+func statusMB(_ *testing.T, p *proc.Node, field string) int { return p.Memory(field) >> 20 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -179,15 +180,13 @@ func (n *node) pipelined(count int, command func(i int) []any) {
 }
 
 func (n *node) info(field string) int {
-	_, rest, _ := strings.Cut(n.c.Info(n.t.Context()).Val(), "\n"+field+":")
-	text, _, _ := strings.Cut(rest, "\r")
-	value, err := strconv.Atoi(text)
+	value, err := strconv.Atoi(proc.Field(n.c.Info(n.t.Context()).Val(), field))
 	require.NoError(n.t, err, field)
 	return value
 }
 
 func (n *node) await(field string, want int) {
-	require.Eventually(n.t, func() bool { return n.info(field) == want }, time.Minute, time.Millisecond, field)
+	proc.Await(n.t, field, func() bool { return n.info(field) == want })
 }
 
 func (n *node) dial() *rawConn {
@@ -219,7 +218,7 @@ func (c *rawConn) send(commands ...string) *rawConn {
 	for _, command := range commands {
 		c.buffer(command)
 	}
-	require.NoError(c.t, c.conn.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(c.t, c.conn.SetDeadline(time.Now().Add(proc.Patience)))
 	_, err := c.conn.Write(c.unsent)
 	require.NoError(c.t, err)
 	c.unsent = nil
