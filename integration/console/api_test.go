@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
@@ -25,7 +26,7 @@ func (s session) keys(in request) (names []string) {
 		}]](s, "keys", in)
 		in.Cursors = map[string]string{}
 		for _, r := range results {
-			require.Empty(s.t, r.Error)
+			require.Empty(s.T, r.Error)
 			for _, k := range r.Data.Keys {
 				names = append(names, k.Name)
 			}
@@ -55,7 +56,7 @@ func (s session) column(key string, index int) (cells []string, pages int) {
 func TestEveryTypeIsPaged(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, client.Options{})
-	n.do("EVAL", `for i = 1, 600 do
+	n.Must("EVAL", `for i = 1, 600 do
 		local m = 'm' .. i
 		redis.call('RPUSH', 'list', m); redis.call('SADD', 'set', m); redis.call('HSET', 'hash', i, m)
 		redis.call('ZADD', 'zset', i, m); redis.call('XADD', 'stream', '*', 'f', m); redis.call('SET', m, '')
@@ -75,7 +76,7 @@ func TestEveryTypeIsPaged(t *testing.T) {
 		require.Greater(t, pages, 1, key)
 	}
 	text := strings.Repeat("€", 100_000) // pages must end between characters
-	n.do("SET", "\xff\x00", text)
+	n.Must("SET", "\xff\x00", text)
 	parts, pages := s.column("\xff\x00", 0)
 	require.Equal(t, text, strings.Join(parts, ""))
 	require.Greater(t, pages, 1)
@@ -87,7 +88,7 @@ func TestEveryTypeIsPaged(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, s.status("value", request{Key: []byte("missing")}))
 	require.Equal(t, http.StatusBadRequest, s.status("value", request{Key: []byte("list"), Cursor: "-1"}))
 
-	n.do("EVAL", `for i = 1, 40 do redis.call('RPUSH', 'large', string.rep('x', 500000)) end`, "0")
+	n.Must("EVAL", `for i = 1, 40 do redis.call('RPUSH', 'large', string.rep('x', 500000)) end`, "0")
 	cells, pages := s.column("large", 1)
 	require.Len(t, cells, 40)
 	require.Greater(t, pages, 10, "a page has about 1 MiB")
@@ -97,21 +98,21 @@ func TestEveryTypeIsPaged(t *testing.T) {
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, client.Options{Password: "secret"}, "--slowlog-log-slower-than", "0")
-	n.do("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "%W~drop:*", "+@read", "+hotkeys")
+	n.Must("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "%W~drop:*", "+@read", "+hotkeys")
 	anonymous, app, admin := session{node: n}, n.login("app", "pw"), n.login("", "secret")
-	await(t, "a measurement includes the write", func() bool {
+	proc.Await(t, "a measurement includes the write", func() bool {
 		require.Equal(t, http.StatusOK, app.status("hotkeys", request{Start: true}))
-		n.do("MSET", "app:1", "a", "drop:1", "b", "other", "c")
+		n.Must("MSET", "app:1", "a", "drop:1", "b", "other", "c")
 		return len(fetch[[]result[struct{ Net []named }]](admin, "hotkeys", request{})[0].Data.Net) == 3
 	})
 
 	require.Equal(t, http.StatusUnauthorized, anonymous.status("stats", request{}))
-	await(t, "the failed login is logged", func() bool {
+	proc.Await(t, "the failed login is logged", func() bool {
 		require.Equal(t, http.StatusUnauthorized, anonymous.status("login", request{User: "app", Password: "wrong"}))
-		return len(n.do("ACL", "LOG").Elems) > 0
+		return len(n.MustReply("ACL", "LOG").Elems) > 0
 	})
 	require.Equal(t, []string{"app:1"}, app.keys(request{}))
-	require.Len(t, n.do("ACL", "LOG").Elems, 1, "hidden keys are not logged")
+	require.Len(t, n.MustReply("ACL", "LOG").Elems, 1, "hidden keys are not logged")
 	require.Equal(t, []named{{"app:1"}}, fetch[[]result[struct{ Net []named }]](app, "hotkeys", request{})[0].Data.Net)
 	for key, want := range map[string]int{"app:1": http.StatusOK, "drop:1": http.StatusForbidden, "other": http.StatusForbidden} {
 		require.Equal(t, want, app.status("value", request{Key: []byte(key)}), key)
@@ -122,7 +123,7 @@ func TestPermissions(t *testing.T) {
 	type slow struct{ Command string }
 	require.Contains(t, fetch[[]result[[]slow]](admin, "slowlog", request{})[0].Data, slow{"MSET app:1 a drop:1 b other c"})
 
-	n.do("ACL", "SETUSER", "app", "resetpass", ">new")
+	n.Must("ACL", "SETUSER", "app", "resetpass", ">new")
 	require.Equal(t, http.StatusUnauthorized, app.status("keys", request{}))
 	require.Equal(t, http.StatusOK, admin.status("logout", request{}))
 	require.Equal(t, http.StatusUnauthorized, admin.status("keys", request{}))
@@ -138,8 +139,8 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 	source := write(t, nodes, "MSET", "{b}1", "moved", "{b}2", "x", "{b}3", "x")
 	target, other := write(t, nodes, "SET", "c", "x"), write(t, nodes, "SET", "a", "x")
 	s := other.login("", "")
-	source.do("CONFIG", "SET", "availability-zone", "east")
-	await(t, "the new zone is assessed", func() bool {
+	source.Must("CONFIG", "SET", "availability-zone", "east")
+	proc.Await(t, "the new zone is assessed", func() bool {
 		return slices.Contains(fetch[struct{ Tolerance struct{ Zones []named } }](s, "overview", request{}).Tolerance.Zones, named{"east"})
 	})
 	const slot = "3300" // of {b}
@@ -149,16 +150,16 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 		}
 		return sum
 	}
-	source.do("CONFIG", "SET", "cluster-slot-stats-enabled", "yes")
+	source.Must("CONFIG", "SET", "cluster-slot-stats-enabled", "yes")
 	require.Equal(t, 3, inSlot("key-count", request{}))
-	require.Regexp(t, `slot-stats:calls=\d\d`, source.do("INFO", "commandstats").Text(), "the slots are read in steps")
+	require.Regexp(t, `slot-stats:calls=\d\d`, source.Must("INFO", "commandstats"), "the slots are read in steps")
 	require.Zero(t, inSlot("memory-bytes", request{}), "keys are sampled only on request")
 	require.Positive(t, inSlot("memory-bytes", request{Memory: true}))
 
-	target.do("CLUSTER", "SETSLOT", slot, "IMPORTING", source.do("CLUSTER", "MYID").Text())
-	source.do("CLUSTER", "SETSLOT", slot, "MIGRATING", target.do("CLUSTER", "MYID").Text())
-	host, port, _ := net.SplitHostPort(target.addr)
-	source.do("MIGRATE", host, port, "{b}1", "0", "30000")
+	target.Must("CLUSTER", "SETSLOT", slot, "IMPORTING", source.ID)
+	source.Must("CLUSTER", "SETSLOT", slot, "MIGRATING", target.ID)
+	host, port, _ := net.SplitHostPort(target.Addr())
+	source.Must("MIGRATE", host, port, "{b}1", "0", "30000")
 	require.ElementsMatch(t, []string{"a", "c", "{b}1", "{b}2", "{b}3"}, s.keys(request{}))
 	cells, _ := s.column("{b}1", 0)
 	require.Equal(t, []string{"moved"}, cells)
@@ -175,14 +176,14 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 		}
 		return byAddr
 	}
-	await(t, "both ends report the move", func() bool {
+	proc.Await(t, "both ends report the move", func() bool {
 		now := stats()
-		return slices.Equal(now[source.addr].Data.Migrations, []move{{slot, 0, 2}}) && slices.Equal(now[target.addr].Data.Migrations, []move{{slot, 1, 0}})
+		return slices.Equal(now[source.Addr()].Data.Migrations, []move{{slot, 0, 2}}) && slices.Equal(now[target.Addr()].Data.Migrations, []move{{slot, 1, 0}})
 	})
 	target.Freeze()
 	s.expectTimeouts = true
-	await(t, "only the hung node is missing", func() bool {
+	proc.Await(t, "only the hung node is missing", func() bool {
 		now := stats()
-		return now[target.addr].Error != "" && now[source.addr].Error == "" && now[other.addr].Error == ""
+		return now[target.Addr()].Error != "" && now[source.Addr()].Error == "" && now[other.Addr()].Error == ""
 	})
 }

@@ -79,7 +79,7 @@ func (b *browser) call(method, params string) devtoolsResult {
 	b.id++
 	_, err := fmt.Fprintf(b.in, `{"id":%d,"sessionId":%q,"method":%q,"params":%s}`+"\x00", b.id, b.session, method, params)
 	require.NoError(b.t, err)
-	require.NoError(b.t, b.out.SetReadDeadline(time.Now().Add(2*patience)))
+	require.NoError(b.t, b.out.SetReadDeadline(time.Now().Add(2*proc.Patience)))
 	for {
 		raw, err := b.replies.ReadBytes(0)
 		require.NoError(b.t, err, method)
@@ -106,14 +106,12 @@ func (b *browser) with(selector, text, statement string) {
 	b.t.Helper()
 	script := fmt.Sprintf(`[...document.querySelectorAll(%s)].some(el => { if (!el.textContent.includes(%s)) return false; %s; return true })`,
 		quote(selector), quote(text), statement)
-	limit := patience
+	limit := proc.Patience
 	if b.inStep {
 		limit = 10 * time.Second // longer than the page waits for a request
 	}
-	for deadline := time.Now().Add(limit); b.missed == "" && b.eval(script) != "true"; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			b.missed = fmt.Sprintf("no %s contains %q. The page shows:\n%s", selector, text, strings.ReplaceAll(b.eval("document.body.innerText"), `\n`, "\n"))
-		}
+	if b.missed == "" && !proc.Poll(limit, func() bool { return b.eval(script) == "true" }) {
+		b.missed = fmt.Sprintf("no %s contains %q. The page shows:\n%s", selector, text, strings.ReplaceAll(b.eval("document.body.innerText"), `\n`, "\n"))
 	}
 	require.True(b.t, b.inStep || b.missed == "", b.missed)
 }
@@ -124,7 +122,7 @@ func (b *browser) onPage(title string, step func()) {
 	b.t.Helper()
 	b.inStep = true
 	defer func() { b.inStep = false }()
-	for deadline := time.Now().Add(2 * patience); ; b.missed = "" {
+	for deadline := time.Now().Add(2 * proc.Patience); ; b.missed = "" {
 		for _, page := range []string{"Timeline", title} { // leaving a page resets it
 			b.click("nav a", page)
 			b.see("nav [aria-current]", page)

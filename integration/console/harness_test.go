@@ -6,97 +6,64 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"os/exec"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
-const patience = time.Minute
+func TestMain(m *testing.M) { proc.Main(m) }
 
-var binary string
-
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
-
+// node is a server with its console at url.
 type node struct {
-	*proc.Process
-	t         *testing.T
-	addr, url string
-	options   client.Options
+	*proc.Node
+	url string
 }
 
-// startNode starts a server that accepts options. With TLS, it has no plain port and serves HTTPS.
+// startNode starts a standalone server that accepts options.
 func startNode(t *testing.T, options client.Options, directives ...string) *node {
-	ports := proc.FreePorts(t, 2)
-	port, httpPort := strconv.Itoa(ports[0]), strconv.Itoa(ports[1])
-	n := &node{t: t, addr: "127.0.0.1:" + port, url: "http://127.0.0.1:" + httpPort, options: options}
-	argv := []string{binary, "server", "--port", port, "--http-port", httpPort, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
-		"--repl-diskless-sync-delay", "0", "--requirepass", options.Password, "--masterauth", options.Password}
-	if options.TLS != nil {
-		argv = append(argv, "--port", "0", "--tls-port", port, "--http-tls", "yes")
-		n.url = "https://127.0.0.1:" + httpPort
+	n := proc.NewNode(t, directives...)
+	n.Client = options
+	return withConsole(n)
+}
+
+// withConsole starts n with an HTTP port and the password of n.Client. With TLS, it has no plain port and serves HTTPS.
+func withConsole(n *proc.Node) *node {
+	scheme, httpPort := "http", strconv.Itoa(proc.FreePort(n.T))
+	n.Directives = append(n.Directives, "--http-port", httpPort, "--save", "", "--repl-diskless-sync-delay", "0",
+		"--requirepass", n.Client.Password, "--masterauth", n.Client.Password)
+	if n.Client.TLS != nil {
+		scheme = "https"
+		n.Directives = append(n.Directives, "--port", "0", "--tls-port", strconv.Itoa(n.Port), "--http-tls", "yes")
 	}
-	n.Process = proc.Prepare(t, append(argv, directives...)...)
-	n.Serve(patience, func() bool { _, err := n.try("DBSIZE"); return err == nil })
-	return n
+	return &node{Node: n.Start(), url: scheme + "://127.0.0.1:" + httpPort}
 }
 
 // startCluster forms three shards. flags go to the create command.
 func startCluster(t *testing.T, replicas int, options client.Options, flags []string, directives ...string) (nodes []*node) {
-	argv := append([]string{"cluster", "create", "--yes", "--replicas", strconv.Itoa(replicas)}, flags...)
+	c := proc.NewCluster(t, directives...)
+	c.Client = options
 	for range 3 * (1 + replicas) {
-		n := startNode(t, options, append([]string{"--cluster-enabled", "yes"}, directives...)...)
-		nodes, argv = append(nodes, n), append(argv, n.addr)
+		nodes = append(nodes, withConsole(c.NewNode()))
 	}
-	out, err := exec.CommandContext(t.Context(), binary, argv...).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	c.Create(replicas, flags...)
 	return nodes
-}
-
-func (n *node) try(argv ...string) (resp.Value, error) {
-	c, err := client.Dial(n.t.Context(), n.addr, n.options)
-	if err != nil {
-		return resp.Value{}, err
-	}
-	defer func() { _ = c.Close() }()
-	v, err := c.Do(argv...)
-	if err == nil {
-		err = v.Err()
-	}
-	return v, err
-}
-
-func (n *node) do(argv ...string) resp.Value {
-	n.t.Helper()
-	v, err := n.try(argv...)
-	require.NoError(n.t, err)
-	return v
 }
 
 // write runs a command on the node that accepts it, and returns that node.
 func write(t *testing.T, nodes []*node, argv ...string) (owner *node) {
-	await(t, argv[0], func() bool {
+	proc.Await(t, argv[0], func() bool {
 		for _, owner = range nodes {
-			if _, err := owner.try(argv...); err == nil {
+			if owner.Reply(argv).Err() == nil {
 				return true
 			}
 		}
 		return false
 	})
 	return owner
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(50 * time.Millisecond) {
-		require.True(t, time.Now().Before(deadline), "timed out: %s", what)
-	}
 }
 
 // request has the arguments of all routes.
@@ -120,40 +87,40 @@ type session struct {
 }
 
 func (s session) send(route string, in request) (body []byte, status int) {
-	s.t.Helper()
+	s.T.Helper()
 	body, err := json.Marshal(in)
-	require.NoError(s.t, err)
-	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, s.url+"/api/"+route, bytes.NewReader(body))
-	require.NoError(s.t, err)
+	require.NoError(s.T, err)
+	r, err := http.NewRequestWithContext(s.T.Context(), http.MethodPost, s.url+"/api/"+route, bytes.NewReader(body))
+	require.NoError(s.T, err)
 	r.Header.Set("Sextant-Session", s.token)
-	reply, err := (&http.Transport{TLSClientConfig: s.options.TLS, DisableKeepAlives: true}).RoundTrip(r)
-	require.NoError(s.t, err)
+	reply, err := (&http.Transport{TLSClientConfig: s.Client.TLS, DisableKeepAlives: true}).RoundTrip(r)
+	require.NoError(s.T, err)
 	defer func() { _ = reply.Body.Close() }()
 	body, err = io.ReadAll(reply.Body)
-	require.NoError(s.t, err)
+	require.NoError(s.T, err)
 	return body, reply.StatusCode
 }
 
 // post repeats a request that a busy machine made time out.
 func post[T any](s session, route string, in request) (out T, status int) {
-	s.t.Helper()
+	s.T.Helper()
 	var body []byte
-	await(s.t, route, func() bool {
+	proc.Await(s.T, route, func() bool {
 		body, status = s.send(route, in)
 		return s.expectTimeouts || !bytes.Contains(body, []byte("timed out"))
 	})
 	if status == http.StatusOK {
-		require.NoError(s.t, json.Unmarshal(body, &out))
+		require.NoError(s.T, json.Unmarshal(body, &out))
 	} else {
-		s.t.Logf("%s: %s", route, body)
+		s.T.Logf("%s: %s", route, body)
 	}
 	return out, status
 }
 
 func fetch[T any](s session, route string, in request) T {
-	s.t.Helper()
+	s.T.Helper()
 	out, status := post[T](s, route, in)
-	require.Equal(s.t, http.StatusOK, status, route)
+	require.Equal(s.T, http.StatusOK, status, route)
 	return out
 }
 

@@ -11,17 +11,18 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
 func (n *node) metrics() string {
-	r, err := http.NewRequestWithContext(n.t.Context(), http.MethodGet, n.url+"/metrics", nil)
-	require.NoError(n.t, err)
+	r, err := http.NewRequestWithContext(n.T.Context(), http.MethodGet, n.url+"/metrics", nil)
+	require.NoError(n.T, err)
 	reply, err := http.DefaultClient.Do(r)
-	require.NoError(n.t, err)
+	require.NoError(n.T, err)
 	defer func() { _ = reply.Body.Close() }()
 	body, err := io.ReadAll(reply.Body)
-	require.NoError(n.t, err)
+	require.NoError(n.T, err)
 	return string(body)
 }
 
@@ -31,9 +32,9 @@ func TestKeysCountOnceDuringAtomicMigration(t *testing.T) {
 	source := write(t, nodes, "EVAL", "for i = 1, 5000 do redis.call('SETEX', KEYS[1]..i, 9999, ('v'):rep(200)) end", "1", "{b}")
 	target := write(t, nodes, "GET", "c")
 	const slot = "3300" // of {b}
-	source.do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.do("CLUSTER", "MYID").Text(), "RATE", "1000")
-	await(t, "the target has imported keys", func() bool { return strings.Contains(target.do("INFO", "keyspace").Text(), "db0:") })
-	target.do("CLIENT", "PAUSE", "600000", "WRITE") // stalls the migration
+	source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.ID, "RATE", "1000")
+	proc.Await(t, "the target has imported keys", func() bool { return strings.Contains(target.Must("INFO", "keyspace"), "db0:") })
+	target.Must("CLIENT", "PAUSE", "600000", "WRITE") // stalls the migration
 
 	inConsole := 0
 	for _, r := range fetch[[]result[struct{ Keys map[string]int }]](source.login("", ""), "stats", request{}) {
@@ -41,7 +42,7 @@ func TestKeysCountOnceDuringAtomicMigration(t *testing.T) {
 	}
 	assert.Equal(t, 5000, inConsole, "console")
 
-	out, err := exec.CommandContext(t.Context(), binary, "cluster", "status", source.addr, "--json").Output()
+	out, err := exec.CommandContext(t.Context(), proc.Binary(), "cluster", "status", source.Addr(), "--json").Output()
 	var status struct{ Nodes []struct{ Keys int } }
 	require.NoError(t, json.Unmarshal(out, &status), "%v", err) // the exit status depends on the cluster's health
 	inStatus := 0
@@ -51,12 +52,12 @@ func TestKeysCountOnceDuringAtomicMigration(t *testing.T) {
 	assert.Equal(t, 5000, inStatus, "cluster status")
 
 	for n, want := range map[*node]string{source: "5000", target: "0"} {
-		assert.Contains(t, n.do("INFO", "keyspace").Text(), "db0:keys="+want+",expires="+want+",")
+		assert.Contains(t, n.Must("INFO", "keyspace"), "db0:keys="+want+",expires="+want+",")
 		for _, name := range []string{"sextant_db_keys", "sextant_db_expiring_keys"} {
 			_, rest, _ := strings.Cut(n.metrics(), name+`{db="0"} `)
 			got, _, _ := strings.Cut(rest, "\n")
 			assert.Equal(t, want, got, name)
 		}
 	}
-	assert.NotContains(t, target.do("INFO", "keysizes").Text(), "db0")
+	assert.NotContains(t, target.Must("INFO", "keysizes"), "db0")
 }

@@ -12,58 +12,41 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
-	"github.com/sextantdb/sextant/resp/client"
 )
 
-const patience = time.Minute
+func TestMain(m *testing.M) { proc.Main(m) }
 
-var binary string
-
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
-
+// node is a server with its probes and metrics at the address http.
 type node struct {
-	*proc.Process
-	t                *testing.T
-	port, addr, http string
+	*proc.Node
+	http string
 }
 
 func start(t *testing.T, directives ...string) *node {
-	return startProgram(t, append([]string{binary, "--save", "", "--repl-diskless-sync-delay", "0"}, directives...)...)
+	return withHTTP(proc.NewNode(t, append([]string{"--save", "", "--repl-diskless-sync-delay", "0"}, directives...)...))
 }
 
-func startProgram(t *testing.T, argv ...string) *node {
-	port, web := strconv.Itoa(proc.FreePort(t)), strconv.Itoa(proc.FreePort(t))
-	n := &node{t: t, port: port, addr: "127.0.0.1:" + port, http: "127.0.0.1:" + web}
-	n.Process = proc.Prepare(t, append(argv, "--bind", "127.0.0.1", "--port", port, "--http-port", web, "--dir", t.TempDir())...)
-	n.Serve(patience, func() bool { return proc.Listens(n.http) })
-	eventually(t, func(c *assert.CollectT) { // the HTTP port opens before the node accepts all commands
-		_, reason := get(c, n.http+"/readyz")
+// withHTTP starts n with an HTTP port.
+func withHTTP(n *proc.Node) *node {
+	port := strconv.Itoa(proc.FreePort(n.T))
+	n.Directives = append(n.Directives, "--http-port", port)
+	started := &node{Node: n.Start(), http: "127.0.0.1:" + port}
+	eventually(n.T, func(c *assert.CollectT) { // a node with a password answers NOAUTH while it loads
+		_, reason := get(c, started.http+"/readyz")
 		require.NotContains(c, reason, "load")
 	})
-	return n
+	return started
 }
 
 // send sends a command on a new connection and does not wait for the reply.
-func (n *node) send(argv ...string) *client.Client {
-	c, err := client.Dial(n.t.Context(), n.addr, client.Options{Timeout: patience, IOTimeout: patience})
-	require.NoError(n.t, err)
-	n.t.Cleanup(func() { _ = c.Close() })
-	require.NoError(n.t, c.Send(argv...))
-	require.NoError(n.t, c.Flush())
-	return c
-}
-
-// do returns the text of the reply, which may be an error.
-func (n *node) do(argv ...string) string {
-	v, err := n.send(argv...).Receive()
-	if err != nil {
-		return err.Error()
-	}
-	return v.Text()
+func (n *node) send(argv ...string) {
+	c := n.Dial()
+	require.NoError(n.T, c.Send(argv...))
+	require.NoError(n.T, c.Flush())
 }
 
 func get(t require.TestingT, url string) (status int, body string) {
-	r, err := (&http.Client{Timeout: patience}).Get("http://" + url)
+	r, err := (&http.Client{Timeout: proc.Patience}).Get("http://" + url)
 	require.NoError(t, err)
 	defer func() { _ = r.Body.Close() }()
 	text, err := io.ReadAll(r.Body)
@@ -71,15 +54,16 @@ func get(t require.TestingT, url string) (status int, body string) {
 	return r.StatusCode, string(text)
 }
 
-func eventually(t *testing.T, check func(*assert.CollectT)) {
+// eventually is proc.Await for assertions, and reports the last ones that failed.
+func eventually(t testing.TB, check func(*assert.CollectT)) {
 	t.Helper()
-	require.EventuallyWithT(t, check, patience, 100*time.Millisecond)
+	require.EventuallyWithT(t, check, proc.Patience, 100*time.Millisecond)
 }
 
 // await waits until path has the status and contains text.
 func (n *node) await(path string, status int, text string) {
-	n.t.Helper()
-	eventually(n.t, func(c *assert.CollectT) {
+	n.T.Helper()
+	eventually(n.T, func(c *assert.CollectT) {
 		got, body := get(c, n.http+path)
 		require.Contains(c, body, text)
 		require.Equal(c, status, got)

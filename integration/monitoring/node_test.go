@@ -3,6 +3,7 @@ package monitoring
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -32,21 +33,21 @@ func TestBusyScriptIsLiveButNotReady(t *testing.T) {
 	n.await("/readyz", 503, "script")
 	n.await("/livez", 200, "ok")
 	n.await("/metrics", 200, "\nsextant_ready 0\n")
-	require.Equal(t, "OK", n.do("SCRIPT", "KILL"))
+	require.Equal(t, "OK", n.Do("SCRIPT", "KILL"))
 	n.await("/readyz", 200, "ok")
 }
 
 func TestReplicaIsReadyOnceItHasData(t *testing.T) {
 	t.Parallel()
 	primary := start(t, "--requirepass", "right")
-	replica := start(t, "--replicaof", "127.0.0.1", primary.port, "--masterauth", "wrong")
+	replica := start(t, "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port), "--masterauth", "wrong")
 	replica.await("/readyz", 503, "not synchronized")
-	replica.do("CONFIG", "SET", "masterauth", "right")
+	replica.Do("CONFIG", "SET", "masterauth", "right")
 	replica.await("/metrics", 200, "\nsextant_primary_link_up 1\n")
 	primary.Kill()
 	replica.await("/metrics", 200, "\nsextant_primary_link_up 0\n")
 	replica.await("/readyz", 200, "ok")
-	replica.do("CONFIG", "SET", "replica-serve-stale-data", "no")
+	replica.Do("CONFIG", "SET", "replica-serve-stale-data", "no")
 	replica.await("/readyz", 503, "link to the primary")
 }
 
@@ -54,7 +55,9 @@ func TestSentinelServesProbesAndMetrics(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "sentinel.conf")
 	require.NoError(t, os.WriteFile(conf, nil, 0o600))
-	n := startProgram(t, binary, conf, "--sentinel")
+	sentinel := proc.NewNode(t)
+	sentinel.Args = []string{conf, "--sentinel"}
+	n := withHTTP(sentinel)
 	n.await("/livez", 200, "ok")
 	n.await("/readyz", 200, "ok")
 	n.await("/metrics", 200, `mode="sentinel"`)
@@ -65,30 +68,30 @@ func TestFailedSnapshotShowsInMetrics(t *testing.T) {
 	n, dir := start(t, "--enable-protected-configs", "yes"), t.TempDir()
 	n.await("/readyz", 200, "ok")
 	n.await("/metrics", 200, "\nsextant_rdb_last_bgsave_ok 1\n")
-	require.Equal(t, "OK", n.do("CONFIG", "SET", "dir", dir))
+	require.Equal(t, "OK", n.Do("CONFIG", "SET", "dir", dir))
 	require.NoError(t, os.RemoveAll(dir))
-	n.do("BGSAVE")
+	n.Do("BGSAVE")
 	n.await("/metrics", 200, "\nsextant_rdb_last_bgsave_ok 0\n")
 }
 
 func TestLatencyDirectivesApplyAtStartup(t *testing.T) {
 	t.Parallel()
 	n := start(t, "--latency-tracking", "no", "--latency-tracking-info-percentiles", "75")
-	n.do("INFO")
-	require.NotContains(t, n.do("INFO", "latencystats"), "latency_percentiles")
-	n.do("CONFIG", "SET", "latency-tracking", "yes")
-	require.Contains(t, n.do("INFO", "latencystats"), ":p75=")
+	n.Do("INFO")
+	require.NotContains(t, n.Do("INFO", "latencystats"), "latency_percentiles")
+	n.Do("CONFIG", "SET", "latency-tracking", "yes")
+	require.Contains(t, n.Do("INFO", "latencystats"), ":p75=")
 }
 
 func TestReleasedMetricsRemain(t *testing.T) {
 	t.Parallel()
 	scrape := func(t *testing.T, program string) string {
-		n := startProgram(t, program, "--cluster-enabled", "yes", "--cluster-consistency", "strict")
-		n.do("GET", "key")
+		n := withHTTP(proc.NewNodeOf(t, program, "--cluster-enabled", "yes", "--cluster-consistency", "strict"))
+		n.Do("GET", "key")
 		_, text := get(t, n.http+"/metrics")
 		return text
 	}
-	current := scrape(t, binary)
+	current := scrape(t, proc.Binary())
 	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) {
 		released, checked := scrape(t, proc.ReleaseOf(t, version)), 0
 		for line := range strings.Lines(released) {

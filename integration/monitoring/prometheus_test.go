@@ -46,7 +46,7 @@ func startPrometheus(t *testing.T, program string, nodes []*node) prometheus {
 	}
 	p := prometheus{t, "127.0.0.1:" + strconv.Itoa(proc.FreePort(t))}
 	proc.Prepare(t, program, "--config.file", dir+"/prometheus.yml", "--storage.tsdb.path", dir+"/data", "--web.listen-address", p.addr).
-		Serve(patience, func() bool { return proc.Listens(p.addr) })
+		Serve(proc.Patience, func() bool { return proc.Listens(p.addr) })
 	return p
 }
 
@@ -89,21 +89,19 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 		t.Skip("no prometheus (scripts/test.sh installs it)")
 	}
 	var nodes []*node
-	create := []string{"cluster", "create", "--replicas", "1", "--yes"}
+	cluster := proc.NewCluster(t, "--save", "", "--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "4000",
+		"--cluster-consistency", "strict", "--cluster-strict-min-in-sync", "1", "--appendonly", "yes")
 	for range 6 {
-		n := start(t, "--cluster-enabled", "yes", "--cluster-node-timeout", "4000", "--cluster-consistency", "strict",
-			"--cluster-strict-min-in-sync", "1", "--appendonly", "yes")
-		nodes, create = append(nodes, n), append(create, n.addr)
+		nodes = append(nodes, withHTTP(cluster.NewNode()))
 	}
 	p := startPrometheus(t, program, nodes)
-	out, err := exec.Command(binary, create...).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	cluster.Create(1)
 
 	p.await("sum(up) == 6 and sum(sextant_ready) == 6")
 	owner := func() (i int) {
 		eventually(t, func(c *assert.CollectT) {
 			for j, n := range nodes {
-				if n.do("SET", "key", "1") == "OK" {
+				if n.Do("SET", "key", "1") == "OK" {
 					i = j
 					return
 				}
@@ -113,7 +111,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 		return i
 	}
 	owner()
-	nodes[0].do("NOSUCHCOMMAND")
+	nodes[0].Do("NOSUCHCOMMAND")
 	p.await("sum(sextant_db_keys) == 2 and sum(sextant_is_primary) == 3 and sum(sextant_cluster_owned_slots) == 16384")
 	p.await(`min(sextant_cluster_quorum_margin) > 0 and min(sextant_cluster_survives_failure{domain="node"}) == 1`)
 	owner() // a rate needs a change between two scrapes
