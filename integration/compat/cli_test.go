@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -47,7 +46,7 @@ func TestModesOfRedisCLI(t *testing.T) {
 	require.Contains(t, out, "All data transferred. Waiting for the last reply...")
 	require.Contains(t, out, fmt.Sprintf("errors: 0, replies: %d", keys-6+2500+1))
 	require.Equal(t, strconv.Itoa(keys), s.cli("dbsize"))
-	fails := exec.Command("redis-cli", "-p", strconv.Itoa(s.port), "--pipe")
+	fails := exec.Command("redis-cli", "-p", strconv.Itoa(s.Port), "--pipe")
 	fails.Stdin = strings.NewReader("*2\r\n$4\r\nINCR\r\n$8\r\nthe:list\r\n*1\r\n$4\r\nPING\r\n")
 	text, err := fails.CombinedOutput()
 	require.Error(t, err, "it tells by its exit code that there was an error")
@@ -66,7 +65,7 @@ func TestModesOfRedisCLI(t *testing.T) {
 			require.Equal(t, digest, redis.say("DEBUG", "DIGEST"), mode)
 			require.Equal(t, s.say("FUNCTION", "LIST", "WITHCODE"), redis.say("FUNCTION", "LIST", "WITHCODE"), mode)
 		}
-		piped, err := exec.Command("redis-cli", "-p", strconv.Itoa(s.port), "--rdb", "-").Output()
+		piped, err := exec.Command("redis-cli", "-p", strconv.Itoa(s.Port), "--rdb", "-").Output()
 		require.NoError(t, err)
 		require.Equal(t, "REDIS0010", string(piped[:9]))
 	})
@@ -78,9 +77,9 @@ func TestModesOfRedisCLI(t *testing.T) {
 			w.until(`SYNC done after \d+ bytes. Logging commands from master.`)
 			require.Equal(t, "OK", s.cli("set", "seen by", mode))
 			w.until(`"set","seen by","` + mode + `"`)
-			w.end()
+			w.Kill()
 		}
-		s.eventually("they are gone", func() bool { return s.info("replication")["connected_slaves"] == "0" })
+		s.Await("they are gone", func() bool { return s.info("replication")["connected_slaves"] == "0" })
 		require.Equal(t, "1", s.cli("del", "seen by"))
 	})
 
@@ -134,7 +133,7 @@ func TestModesOfRedisCLI(t *testing.T) {
 		for range 3 {
 			w.until(fmt.Sprintf(`^%d +\d+\.\d\d[MK] +\d+ +0 +\d+ \(\+\d+\) +\d+`, keys))
 		}
-		w.end()
+		w.Kill()
 	})
 
 	t.Run("latency", func(t *testing.T) {
@@ -144,7 +143,7 @@ func TestModesOfRedisCLI(t *testing.T) {
 		require.Regexp(t, regexp.MustCompile(`^\d+,\d+,\d+\.\d\d,\d+$`), s.cli("--latency", "--csv", "-i", "1"))
 		w := watch(t, s, "--latency-history", "-i", "0.3")
 		w.until(`\d+ \d+ \d+\.\d\d \d+`)
-		w.end()
+		w.Kill()
 		require.Contains(t, s.cli("--intrinsic-latency", "1"), "Max latency so far: ")
 	})
 
@@ -152,7 +151,7 @@ func TestModesOfRedisCLI(t *testing.T) {
 		t.Parallel()
 		w := watch(t, s, "--latency-dist", "-i", "0.3")
 		w.until(`^From 0 to 100%`)
-		w.end()
+		w.Kill()
 	})
 
 	t.Run("eval and others", func(t *testing.T) {
@@ -166,56 +165,42 @@ func TestModesOfRedisCLI(t *testing.T) {
 		require.Equal(t, `"by tag"`, s.cli("--json", "get", "in the middle"))
 		require.Equal(t, "1", s.cli("hset", "one", "field", "value"))
 		require.Equal(t, `{"field":"value"}`, s.cli("--json", "hgetall", "one"))
-		require.Equal(t, "PONG", s.cli("-u", fmt.Sprintf("redis://127.0.0.1:%d/3", s.port), "ping"))
+		require.Equal(t, "PONG", s.cli("-u", fmt.Sprintf("redis://127.0.0.1:%d/3", s.Port), "ping"))
 		require.Contains(t, s.cli("--no-raw", "acl", "whoami"), `"default"`)
 		w := watch(t, s, "monitor")
 		w.until("^OK")
 		s.cli("echo", "seen")
 		w.until(`\[0 127\.0\.0\.1:\d+\] "echo" "seen"`)
-		w.end()
+		w.Kill()
 		w = watch(t, s, "subscribe", "news")
 		w.until("^subscribe")
 		require.Equal(t, "1", s.cli("publish", "news", "today"))
 		w.until("^today")
-		w.end()
+		w.Kill()
 	})
 }
 
 // watched is a redis-cli that runs until it is told to end.
 type watched struct {
+	*proc.Process
 	t    *testing.T
-	cmd  *exec.Cmd
-	out  *proc.Output
-	seen int // bytes of out that until has gone over
+	seen int // the bytes of output that until has consumed
 }
 
 func watch(t *testing.T, s *server, words ...string) *watched {
-	w := &watched{t: t, cmd: exec.Command("redis-cli", append([]string{"-p", strconv.Itoa(s.port)}, words...)...), out: new(proc.Output)}
-	w.cmd.Stdout, w.cmd.Stderr = w.out, w.out
-	require.NoError(t, w.cmd.Start())
-	t.Cleanup(w.end)
+	w := &watched{t: t, Process: proc.Prepare(t, append([]string{"redis-cli", "-p", strconv.Itoa(s.Port)}, words...)...)}
+	w.Start()
 	return w
 }
 
-// until waits for output that matches, behind what was waited for before; ^ is the beginning of a line.
+// until waits for output that matches, after that of the previous call. ^ is the beginning of a line.
 func (w *watched) until(pattern string) {
 	w.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
-	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		text := w.out.String()
-		if at := re.FindStringIndex(text[w.seen:]); at != nil {
-			w.seen += at[1]
-			return
-		}
-		if time.Now().After(end) {
-			w.t.Fatalf("redis-cli %s never printed %q:\n%s", w.cmd.Args[3:], pattern, proc.Tail(text, 10))
-		}
-	}
-}
-
-func (w *watched) end() {
-	if w.cmd.ProcessState == nil {
-		_ = w.cmd.Process.Kill()
-		_ = w.cmd.Wait() // killed
-	}
+	var at []int
+	proc.Await(w.t, "redis-cli prints "+pattern, func() bool {
+		at = re.FindStringIndex(w.Out.String()[w.seen:])
+		return at != nil
+	})
+	w.seen += at[1]
 }

@@ -25,7 +25,7 @@ func TestClientFiltersAgainstValkey(t *testing.T) {
 		sendLines(t, s.dial(t), "CLIENT SETNAME a; CLIENT SETINFO LIB-NAME py; CLIENT SETINFO LIB-VER 1; SELECT 3; CLIENT NO-EVICT on")
 		sendLines(t, s.dial(t), "CLIENT SETNAME b; CLIENT CAPA redirect; CLIENT NO-EVICT on; CLIENT NO-TOUCH on")
 		sendLines(t, s.dial(t), "CLIENT SETNAME c; ACL SETUSER app on nopass +@all &*; AUTH app x; SUBSCRIBE news")
-		s.eventually("the clients are idle", func() bool { return s.say("CLIENT", "LIST", "IDLE", "2", "NAME", "c") != "" })
+		s.Await("the clients are idle", func() bool { return s.say("CLIENT", "LIST", "IDLE", "2", "NAME", "c") != "" })
 	}
 	const (
 		valid = `NAME a; NAME ""; TYPE pubsub; TYPE primary; USER app; LIB-NAME py; LIB-VER 1; LIB-VER 2; DB 3; FLAGS e; FLAGS Te; FLAGS N; FLAGS "";
@@ -70,6 +70,6 @@ func TestImportModeSuspendsExpiryAndReplicates(t *testing.T) {
 	require.Equal(t, "3", sendLines(t, primary.dial(t), "CLIENT IMPORT-SOURCE on; SET a 7 PXAT 5; SET b 7 PXAT 5; SET c 7 PXAT 5; BLPOP none 0.3; DBSIZE"))
 	sendLines(t, primary.dial(t), "INCR a; CLIENT IMPORT-SOURCE on; INCR b; PERSIST b; CONFIG SET import-mode no")
 	for _, s := range []*server{primary, replica} {
-		s.eventually("c expires", func() bool { return s.say("DBSIZE") == "2" && s.say("MGET", "a", "b") == "1\n8" })
+		s.Await("c expires", func() bool { return s.say("DBSIZE") == "2" && s.say("MGET", "a", "b") == "1\n8" })
 	}
 }

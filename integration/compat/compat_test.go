@@ -30,10 +30,7 @@ var (
 	seed      = flag.Uint64("seed", 1, "seed of the generator")
 )
 
-// binary is the sextant under test, built once by TestMain.
-var binary string
-
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
+func TestMain(m *testing.M) { proc.Main(m) }
 
 // side is one of the two servers.
 type side struct {
@@ -44,7 +41,7 @@ type side struct {
 // both starts the two servers. The test is skipped with -short and without a redis-server.
 func both(t *testing.T) (ours, theirs *side) {
 	redis := realRedis(t)
-	return launch(t, "sextant", binary, "server"), launch(t, "redis", redis)
+	return launch(t, "sextant", proc.Binary(), "server"), launch(t, "redis", redis)
 }
 
 // realRedis is proc.Redis, and skips the test with -short.
@@ -55,12 +52,8 @@ func realRedis(t testing.TB) string {
 	return proc.Redis(t)
 }
 
-func launch(t *testing.T, name string, words ...string) *side {
-	port := proc.FreePort(t)
-	s := prepare(t, name, port, append(words, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(),
-		"--save", "", "--appendonly", "no", "--enable-debug-command", "yes")...)
-	s.start()
-	return &s.side
+func launch(t *testing.T, name string, argv ...string) *side {
+	return &startServer(t, name, argv, "--save", "", "--appendonly", "no", "--enable-debug-command", "yes").side
 }
 
 // client is one connection.

@@ -88,7 +88,7 @@ func TestEventClassesAgainstRedis(t *testing.T) {
 		for i, s := range p {
 			s.say("RESTORE", "d", "0", s.say("DUMP", "h\n"), "REPLACE")
 			s.say("HSETEX", "h", "PX", "20", "FIELDS", "1", "a", "1")
-			s.eventually("the field expires", func() bool { return s.say("EXISTS", "h") == "0" })
+			s.Await("the field expires", func() bool { return s.say("EXISTS", "h") == "0" })
 			for message := subscribers[i].do(t, [][]string{{"QUIT"}})[0]; message[0] == '*'; {
 				heard[i] = append(heard[i], strings.Join(leaves(message)[2:], " "))
 				var err error

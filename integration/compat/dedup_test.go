@@ -11,7 +11,7 @@ func TestProducersReachReplicaWithOtherDefaults(t *testing.T) {
 	t.Parallel()
 	primary := sextantServer(t, "--repl-diskless-sync-delay", "0")
 	replica := sextantServer(t, "--stream-idmp-maxsize", "7")
-	replica.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.port))
+	replica.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.Port))
 	replica.inSync(primary)
 	for _, first := range []string{
 		"XADD s IDMP p a * f v", "XADD s IDMPAUTO p MAXLEN 1 * f v", "XADD s IDMP p a MAXLEN 0 * f v",

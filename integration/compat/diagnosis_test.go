@@ -30,12 +30,12 @@ func besidePeer(t *testing.T, peer string, cluster bool, directives ...string) p
 		}
 		s := clusterServer(t, name, directives, argv...)
 		require.Equal(t, "OK", s.say("CLUSTER", "ADDSLOTSRANGE", "0", "16000"))
-		s.eventually("serves its slots", func() bool { return s.say("EXISTS", "a") == "0" })
+		s.Await("serves its slots", func() bool { return s.say("EXISTS", "a") == "0" })
 		return s
 	}
 	for _, program := range proc.Peers(t, "redis-server") {
 		if strings.HasPrefix(proc.PeerOf(program), peer) {
-			return peerPair{start("sextant", binary, "server"), start(peer, program)}
+			return peerPair{start("sextant", proc.Binary(), "server"), start(peer, program)}
 		}
 	}
 	t.Skipf("no later %s (scripts/test.sh installs it)", peer)
@@ -111,9 +111,9 @@ func TestSlotStatsDetailed(t *testing.T) {
 	require.Equal(t, "4", stat("commands"))
 
 	require.Equal(t, "OK", s.say("CLUSTER", "DELSLOTS", "3300"))
-	s.eventually("loses the slot", func() bool { return s.say("CLUSTER", "SLOT-STATS", "SLOTSRANGE", "3300", "3300") == "" })
+	s.Await("loses the slot", func() bool { return s.say("CLUSTER", "SLOT-STATS", "SLOTSRANGE", "3300", "3300") == "" })
 	require.Equal(t, "OK", s.say("CLUSTER", "ADDSLOTS", "3300"))
-	s.eventually("regains the slot", func() bool { return s.say("CLUSTER", "SLOT-STATS", "SLOTSRANGE", "3300", "3300") != "" })
+	s.Await("regains the slot", func() bool { return s.say("CLUSTER", "SLOT-STATS", "SLOTSRANGE", "3300", "3300") != "" })
 	require.Equal(t, "0", stat("commands"), "counters restart with a change of owner")
 }
 
@@ -141,7 +141,7 @@ func TestHotKeysByCPUAndDuration(t *testing.T) {
 	s.dial(t).do(t, [][]string{{"HOTKEYS", "START", "METRICS", "1", "CPU"}, {"EVAL", "for i = 1, 1e5 do end", "1", "hot"}, {"HOTKEYS", "STOP"}})
 	require.Regexp(t, `by-cpu-time-us\nhot\n[1-9]\d*$`, s.say("HOTKEYS", "GET"))
 	require.Equal(t, "OK", s.say("HOTKEYS", "START", "METRICS", "1", "CPU", "DURATION", "1"))
-	s.eventually("tracking ends", func() bool { return strings.HasPrefix(s.say("HOTKEYS", "GET"), "tracking-active\n0\n") })
+	s.Await("tracking ends", func() bool { return strings.HasPrefix(s.say("HOTKEYS", "GET"), "tracking-active\n0\n") })
 }
 
 func TestCommandLogAgainstValkey(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -138,7 +139,7 @@ func TestSequencesNotify(t *testing.T) {
 // effectsOf is what was published until "end", joined between one "next" and another. Redis 7.0 makes a consumer only when there is
 // something for it.
 func effectsOf(t *testing.T, c *client) (all [][]byte) {
-	require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(proc.Patience)))
 	for at := []byte(nil); ; {
 		m, err := readReply(c.in, nil)
 		require.NoError(t, err)

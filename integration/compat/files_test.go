@@ -79,10 +79,10 @@ func TestAppendOnlyDirectoriesOfBoth(t *testing.T) {
 						require.Contains(t, s.say("BGREWRITEAOF"), "rewriting started")
 					}
 				}
-				s.eventually("rewritten", func() bool { return s.info("persistence")["aof_rewrite_in_progress"] == "0" })
+				s.Await("rewritten", func() bool { return s.info("persistence")["aof_rewrite_in_progress"] == "0" })
 				require.Equal(t, "ok", s.info("persistence")["aof_last_bgrewrite_status"])
 				want = contentOf(s)
-				s.kill()
+				s.Kill()
 				out, ok := check(t, "redis-check-aof", "", manifest)
 				require.True(t, ok, "turn %d: %s", turn, out)
 				require.Contains(t, out, "All AOF files and manifest are valid")
@@ -104,7 +104,7 @@ func TestTornAppendOnlyFile(t *testing.T) {
 		require.Equal(t, "OK", s.say("SET", fmt.Sprint("k", i), "v"))
 	}
 	whole := contentOf(s)
-	s.kill()
+	s.Kill()
 	manifest := filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest")
 	incr := filepath.Join(dir, "appendonlydir", "appendonly.aof.1.incr.aof")
 	good, err := os.ReadFile(incr)
@@ -120,7 +120,7 @@ func TestTornAppendOnlyFile(t *testing.T) {
 		require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
 		s := here(t, ours, copied, directives...)
 		require.Equal(t, whole, contentOf(s), "ours: %v", ours)
-		s.kill()
+		s.Kill()
 		refuses(t, ours, copied, "*3\r\n$3\r\nSET\r\n$4\r\nto", append(directives, "--aof-load-truncated", "no")...)
 	}
 	out, ok = check(t, "redis-check-aof", "y\n", "--fix", manifest)
@@ -145,7 +145,7 @@ func TestTornAppendOnlyFile(t *testing.T) {
 	time.Sleep(1100 * time.Millisecond) // the marks are seconds
 	moment := time.Now().Unix() - 1
 	require.Equal(t, "OK", s.say("SET", "later", "1"))
-	s.kill()
+	s.Kill()
 	out, ok = check(t, "redis-check-aof", "", "--truncate-to-timestamp", strconv.FormatInt(moment, 10), manifest)
 	require.True(t, ok, out)
 	require.Contains(t, out, "Successfully truncated AOF")
@@ -167,15 +167,12 @@ func refuses(t *testing.T, ours bool, dir, text string, directives ...string) {
 		require.NoError(t, f.Close())
 	}
 	before := snapshotOf(t, dir)
-	argv := []string{"redis-server"}
+	program := "redis-server"
 	if ours {
-		argv = []string{binary, "server"}
+		program = proc.Binary()
 	}
-	port := proc.FreePort(t)
-	argv = append(argv, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--save", "")
-	s := prepare(t, "one that must not start", port, append(argv, directives...)...)
-	s.Start()
-	require.Equal(t, 1, s.Code(patience), "%s", s.Out)
+	s := proc.NewNodeOf(t, program, append([]string{"--save", ""}, directives...)...).In(dir).Launch()
+	require.Equal(t, 1, s.ExitCode(), "%s", s.Out)
 	require.Equal(t, before, snapshotOf(t, dir))
 }
 
@@ -216,7 +213,7 @@ func TestRDBFilesOfBoth(t *testing.T) {
 				}
 				want = contentOf(s)
 				require.Equal(t, "OK", s.say("SAVE"))
-				s.kill()
+				s.Kill()
 				out, ok := check(t, "redis-check-rdb", "", file)
 				require.True(t, ok, "turn %d: %s", turn, out)
 				require.Contains(t, out, "RDB looks OK!")

@@ -32,7 +32,7 @@ func primaryShows(t *testing.T, s *server, replicas int) {
 // resumedPrimaryShows is primaryShows with patterns for the previous history.
 func resumedPrimaryShows(t *testing.T, s *server, replicas int, replid2, secondOffset string) {
 	t.Helper()
-	s.eventually(fmt.Sprint(replicas, " replicas are online"), func() bool {
+	s.Await(fmt.Sprint(replicas, " replicas are online"), func() bool {
 		return strings.Count(s.say("INFO", "replication"), "state=online") == replicas
 	})
 	shown := s.info("replication")
@@ -62,7 +62,7 @@ func replicaShows(t *testing.T, s, primary *server) {
 	shows(t, s.info("replication"), map[string]string{
 		"role":                           `^slave$`,
 		"master_host":                    `^127\.0\.0\.1$`,
-		"master_port":                    fmt.Sprintf("^%d$", primary.port),
+		"master_port":                    fmt.Sprintf("^%d$", primary.Port),
 		"master_link_status":             `^up$`,
 		"master_last_io_seconds_ago":     `^\d+$`,
 		"master_sync_in_progress":        `^0$`,
@@ -95,8 +95,8 @@ func shows(t *testing.T, shown, want map[string]string) {
 
 // ours is a Sextant started from a configuration file.
 func ours(t *testing.T, port int, pass, file string) *server {
-	s := prepare(t, "sextant", port, binary, "server", file)
-	s.pass = pass
+	s := named("sextant", proc.NewNodeAt(t, port, proc.Binary(), "server", file))
+	s.Client.Password = pass
 	return s
 }
 
@@ -115,21 +115,21 @@ func TestGuideThreeServers(t *testing.T) {
 			"dir "+t.TempDir(),
 			quick)
 		files, servers = append(files, file), append(servers, ours(t, port, "", file))
-		servers[len(servers)-1].start()
+		servers[len(servers)-1].Start()
 	}
 	one, two, three := servers[0], servers[1], servers[2]
 
 	// "On the primary, set a password and let others in. Restart."
 	edit(t, files[0], "bind 127.0.0.1", "bind 127.0.0.1 -::1\nprotected-mode no\nrequirepass ThePassword")
-	one.stop()
-	one.pass = "ThePassword"
-	one.start()
+	one.Stop()
+	one.Client.Password = "ThePassword"
+	one.Start()
 	// "On both replicas, name the primary and its password. Restart."
 	for i, s := range []*server{two, three} {
-		edit(t, files[1+i], "bind 127.0.0.1", "bind 127.0.0.1\nprotected-mode no\nrequirepass ThePassword\nmasterauth ThePassword\nreplicaof 127.0.0.1 "+strconv.Itoa(one.port))
-		s.stop()
-		s.pass = "ThePassword"
-		s.start()
+		edit(t, files[1+i], "bind 127.0.0.1", "bind 127.0.0.1\nprotected-mode no\nrequirepass ThePassword\nmasterauth ThePassword\nreplicaof 127.0.0.1 "+strconv.Itoa(one.Port))
+		s.Stop()
+		s.Client.Password = "ThePassword"
+		s.Start()
 	}
 
 	// "INFO replication."
@@ -149,23 +149,23 @@ func TestGuideThreeServers(t *testing.T) {
 	require.Equal(t, "testvalue", say(three, "get", "testkey"))
 
 	// "Make one replica the primary; take `replicaof` out of its file, restart."
-	one.stop()
+	one.Stop()
 	require.Equal(t, "OK", say(two, "replicaof", "no", "one"))
 	require.Equal(t, "master", two.info("replication")["role"])
-	edit(t, files[1], "replicaof 127.0.0.1 "+strconv.Itoa(one.port), "")
-	two.restart()
+	edit(t, files[1], "replicaof 127.0.0.1 "+strconv.Itoa(one.Port), "")
+	two.Restart()
 	require.Equal(t, "master", two.info("replication")["role"])
 	require.Equal(t, "testvalue", say(two, "get", "testkey"))
 	// "Point the other to it."
-	require.Equal(t, "OK", say(three, "replicaof", "127.0.0.1", strconv.Itoa(two.port)))
+	require.Equal(t, "OK", say(three, "replicaof", "127.0.0.1", strconv.Itoa(two.Port)))
 	replicaShows(t, three, two)
-	two.eventually("its replica is online", func() bool { return strings.Contains(two.info("replication")["slave0"], "state=online") })
+	two.Await("its replica is online", func() bool { return strings.Contains(two.info("replication")["slave0"], "state=online") })
 	require.Equal(t, "OK", say(two, "set", "testkey", "another"))
 	three.inSync(two)
 	require.Equal(t, "another", say(three, "get", "testkey"))
 	// "CONFIG REWRITE keeps it after a restart."
 	require.Equal(t, "OK", say(three, "config", "rewrite"))
-	three.restart()
+	three.Restart()
 	replicaShows(t, three, two)
 }
 
@@ -192,9 +192,9 @@ func TestGuideOldSpellings(t *testing.T) {
 		"requirepass your_redis_slave_password",
 		"slaveof 127.0.0.1 "+strconv.Itoa(ports[0]),
 		"masterauth your_redis_master_password"))
-	master.start()
+	master.Start()
 	require.FileExists(t, filepath.Join(dir, "appendonlydir", "redis-staging-ao.aof.manifest"))
-	slave.start()
+	slave.Start()
 
 	// "INFO replication without AUTH is refused, with it both ends show each other."
 	require.Equal(t, "NOAUTH Authentication required.", strings.TrimSpace(master.cli("info", "replication")))
@@ -206,13 +206,13 @@ func TestGuideOldSpellings(t *testing.T) {
 	// "A key is there after a restart of the master."
 	require.Equal(t, "OK\nOK", master.session("auth your_redis_master_password\nset test 'this key was defined on the master server'\n"))
 	replid := master.info("replication")["master_replid"]
-	master.restart()
+	master.Restart()
 	require.Equal(t, "OK\nthis key was defined on the master server", master.session("auth your_redis_master_password\nget test\n"))
 	slave.inSync(master)
 
 	// "The slave has it and takes no write."
 	at := func(s *server, typed ...string) string {
-		return strings.TrimPrefix(s.session("auth "+s.pass+"\n"+strings.Join(typed, "\n")+"\n"), "OK\n")
+		return strings.TrimPrefix(s.session("auth "+s.Client.Password+"\n"+strings.Join(typed, "\n")+"\n"), "OK\n")
 	}
 	require.Equal(t, "this key was defined on the master server", at(slave, "get test"))
 	require.Equal(t, "READONLY You can't write against a read only replica.", strings.TrimSpace(at(slave, "set test2 'this key was defined on the slave server'")))
@@ -221,7 +221,7 @@ func TestGuideOldSpellings(t *testing.T) {
 	require.Equal(t, "OK\nOK\nanother", at(slave, "slaveof no one", "set test another", "get test"))
 	require.Equal(t, "master", slave.info("replication")["role"])
 	require.Equal(t, "this key was defined on the master server", at(master, "get test"))
-	require.Equal(t, "OK", at(slave, "slaveof 127.0.0.1 "+strconv.Itoa(master.port)))
+	require.Equal(t, "OK", at(slave, "slaveof 127.0.0.1 "+strconv.Itoa(master.Port)))
 	slave.inSync(master)
 	require.Equal(t, "this key was defined on the master server", at(slave, "get test"))
 	replicaShows(t, slave, master)
@@ -235,28 +235,28 @@ func TestGuideManualFailover(t *testing.T) {
 	pair := make([]*server, 2)
 	for i, port := range ports {
 		pair[i] = ours(t, port, "", configFile(t, "redis.conf", "bind 127.0.0.1", "port "+strconv.Itoa(port), "dir "+t.TempDir(), quick))
-		pair[i].start()
+		pair[i].Start()
 	}
 	primary, replica := pair[0], pair[1]
-	require.Equal(t, "OK", replica.cli("slaveof", "127.0.0.1", strconv.Itoa(primary.port)))
+	require.Equal(t, "OK", replica.cli("slaveof", "127.0.0.1", strconv.Itoa(primary.Port)))
 	replicaShows(t, replica, primary)
 	require.Equal(t, "OK", primary.cli("set", "foo", "bar"))
 
 	require.Empty(t, primary.cli("shutdown"))
-	primary.gone()
-	replica.eventually("sees that the primary is gone", func() bool { return replica.info("replication")["master_link_status"] == "down" })
+	primary.AwaitExit()
+	replica.Await("sees that the primary is gone", func() bool { return replica.info("replication")["master_link_status"] == "down" })
 	require.Equal(t, "bar", replica.cli("get", "foo"), "what was written before SHUTDOWN is at the replica")
 	require.Equal(t, "OK", replica.cli("slaveof", "no", "one"))
 	require.Equal(t, "OK", replica.cli("set", "foo", "baz"))
 	require.Equal(t, "1", replica.cli("rpush", "new", "x"))
 
-	primary.start()
+	primary.Start()
 	require.Equal(t, "bar", primary.cli("get", "foo"), "it comes back with what it had")
-	require.Equal(t, "OK", primary.cli("slaveof", "127.0.0.1", strconv.Itoa(replica.port)))
+	require.Equal(t, "OK", primary.cli("slaveof", "127.0.0.1", strconv.Itoa(replica.Port)))
 	replicaShows(t, primary, replica)
 	require.Equal(t, "baz", primary.cli("get", "foo"))
 	require.Equal(t, "x", primary.cli("lrange", "new", "0", "-1"))
-	require.Contains(t, replica.info("replication")["slave0"], "port="+strconv.Itoa(primary.port)+",state=online")
+	require.Contains(t, replica.info("replication")["slave0"], "port="+strconv.Itoa(primary.Port)+",state=online")
 }
 
 // Guide 4: six nodes with replicas, made by redis-cli.
@@ -274,17 +274,17 @@ func TestGuideSixNodes(t *testing.T) {
 			fmt.Sprintf("cluster-config-file nodes-%d.conf", port),
 			"cluster-node-timeout 2000", // the guide's 15000 is long to wait
 			"appendonly yes"))
-		nodes[i].start()
+		nodes[i].Start()
 		create = append(create, nodes[i].addr)
 	}
 	require.Contains(t, nodes[0].cli(append(create, "--cluster-replicas", "1", "--cluster-yes")...), "[OK] All 16384 slots covered.")
 	for _, n := range nodes {
-		n.eventually("cluster_state:ok", func() bool { return strings.Contains(n.say("CLUSTER", "INFO"), "cluster_state:ok") })
-		n.eventually("in sync", func() bool {
+		n.Await("cluster_state:ok", func() bool { return strings.Contains(n.say("CLUSTER", "INFO"), "cluster_state:ok") })
+		n.Await("in sync", func() bool {
 			r := n.info("replication")
 			return r["role"] == "master" || r["master_link_status"] == "up"
 		})
-		n.eventually("its replica counts", func() bool {
+		n.Await("its replica counts", func() bool {
 			return n.info("replication")["role"] == "slave" || strings.Contains(n.say("CLUSTER", "INFO"), "in_sync:2")
 		})
 	}
@@ -308,16 +308,16 @@ func TestGuideSixNodes(t *testing.T) {
 		require.Equal(t, []int{3, 3}, []int{masters, slaves}, text)
 	}
 	for _, n := range nodes {
-		require.Equal(t, "OK", n.cli("-c", "set", "name", fmt.Sprint("of ", n.port)))
+		require.Equal(t, "OK", n.cli("-c", "set", "name", fmt.Sprint("of ", n.Port)))
 		for _, other := range nodes {
-			require.Equal(t, fmt.Sprint("of ", n.port), other.cli("-c", "get", "name"))
+			require.Equal(t, fmt.Sprint("of ", n.Port), other.cli("-c", "get", "name"))
 		}
 	}
 
 	// "Stop a primary: its replica takes over." The one that has the key.
 	byPort := map[string]*server{}
 	for _, n := range nodes {
-		byPort[strconv.Itoa(n.port)] = n
+		byPort[strconv.Itoa(n.Port)] = n
 	}
 	moved := ""
 	for _, n := range nodes {
@@ -329,32 +329,32 @@ func TestGuideSixNodes(t *testing.T) {
 	require.NotNil(t, owner, moved)
 	var heir *server
 	for _, n := range nodes {
-		if n.info("replication")["master_port"] == strconv.Itoa(owner.port) {
+		if n.info("replication")["master_port"] == strconv.Itoa(owner.Port) {
 			heir = n
 		}
 	}
 	require.NotNil(t, heir)
 	value := owner.cli("get", "name")
-	owner.stop()
-	heir.eventually("takes over", func() bool { return heir.info("replication")["role"] == "master" })
+	owner.Stop()
+	heir.Await("takes over", func() bool { return heir.info("replication")["role"] == "master" })
 	for _, n := range nodes {
 		if n != owner {
-			n.eventually("serves the slot again", func() bool { return n.cli("-c", "get", "name") == value })
-			n.eventually("sees the one that ended", func() bool { return strings.Contains(n.say("CLUSTER", "NODES"), "fail") })
+			n.Await("serves the slot again", func() bool { return n.cli("-c", "get", "name") == value })
+			n.Await("sees the one that ended", func() bool { return strings.Contains(n.say("CLUSTER", "NODES"), "fail") })
 		}
 	}
 
 	// "Start it again: it is a replica."
-	owner.start()
-	owner.eventually("is a replica of the one that took over", func() bool {
+	owner.Start()
+	owner.Await("is a replica of the one that took over", func() bool {
 		r := owner.info("replication")
-		return r["role"] == "slave" && r["master_port"] == strconv.Itoa(heir.port) && r["master_link_status"] == "up"
+		return r["role"] == "slave" && r["master_port"] == strconv.Itoa(heir.Port) && r["master_link_status"] == "up"
 	})
 	require.Equal(t, "OK", heir.cli("-c", "set", "name", "later"))
 	for _, n := range nodes {
-		n.eventually("three of each", func() bool { _, masters, slaves := view(n); return masters == 3 && slaves == 3 })
+		n.Await("three of each", func() bool { _, masters, slaves := view(n); return masters == 3 && slaves == 3 })
 		require.Equal(t, "later", n.cli("-c", "get", "name"))
-		require.FileExists(t, filepath.Join(lines(n.say("CONFIG", "GET", "dir"))[1], fmt.Sprintf("nodes-%d.conf", n.port)))
+		require.FileExists(t, filepath.Join(lines(n.say("CONFIG", "GET", "dir"))[1], fmt.Sprintf("nodes-%d.conf", n.Port)))
 	}
 	require.Contains(t, owner.cli("--cluster", "check", owner.addr), "[OK] All 16384 slots covered.")
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // lacking are fields of 7.0's INFO everything that we do not say, and why.
@@ -102,7 +104,7 @@ func TestInfo(t *testing.T) {
 		require.Eventually(t, func() bool { return replica.info(t)["Keyspace"]["db0"] != "" }, 20*time.Second, 20*time.Millisecond, name)
 		return primary, replica
 	}
-	ours, oursReplica := pair("sextant", binary, "server")
+	ours, oursReplica := pair("sextant", proc.Binary(), "server")
 	theirs, theirsReplica := pair("redis", program)
 	for _, sides := range [][2]*side{{ours, theirs}, {oursReplica, theirsReplica}} {
 		mine, want := sides[0].info(t), sides[1].info(t)

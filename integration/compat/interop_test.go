@@ -25,16 +25,11 @@ func redisServer(t *testing.T, directives ...string) *server {
 }
 
 func sextantServer(t *testing.T, directives ...string) *server {
-	return serverOf(t, "sextant", directives, binary, "server")
+	return serverOf(t, "sextant", directives, proc.Binary(), "server")
 }
 
 func serverOf(t *testing.T, name string, directives []string, argv ...string) *server {
-	port := proc.FreePort(t)
-	argv = append(argv, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "", "--enable-debug-command", "yes",
-		"--repl-diskless-sync-delay", "0")
-	s := prepare(t, name, port, append(argv, directives...)...)
-	s.start()
-	return s
+	return startServer(t, name, argv, append([]string{"--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0"}, directives...)...)
 }
 
 // values are writes that make values of every type in every encoding, with and without expiry, in two databases.
@@ -234,7 +229,7 @@ func startLoad(t *testing.T, s *server) *load {
 func (l *load) goesOn(t *testing.T, rounds int64) {
 	t.Helper()
 	from := l.n.Load()
-	require.Eventually(t, func() bool { return l.n.Load() >= from+rounds }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return l.n.Load() >= from+rounds }, proc.Patience, time.Millisecond)
 }
 
 func (l *load) end() {
@@ -249,7 +244,7 @@ func sameData(t *testing.T, primary, replica *server, when string) {
 		replica.inSync(primary)
 		return replica.say("DEBUG", "DIGEST") == primary.say("DEBUG", "DIGEST") // keys expire meanwhile
 	}
-	for end := time.Now().Add(patience / 3); !digest(); {
+	for end := time.Now().Add(proc.Patience / 3); !digest(); {
 		if time.Now().After(end) {
 			tellDifference(t, primary, replica, when)
 		}
@@ -329,7 +324,7 @@ func TestReplicationWithRedis(t *testing.T) {
 			require.Equal(t, "OK", replica.say("REPLICAOF", "127.0.0.1", strconv.Itoa(road.Port())))
 			up := func() {
 				t.Helper()
-				replica.eventually("link up", func() bool { return replica.info("replication")["master_link_status"] == "up" })
+				replica.Await("link up", func() bool { return replica.info("replication")["master_link_status"] == "up" })
 			}
 			up()
 			l.goesOn(t, 20)
@@ -344,7 +339,7 @@ func TestReplicationWithRedis(t *testing.T) {
 			} {
 				l = startLoad(t, primary)
 				cut()
-				primary.eventually("a partial sync", func() bool { return primary.info("stats")["sync_partial_ok"] == strconv.Itoa(round+1) })
+				primary.Await("a partial sync", func() bool { return primary.info("stats")["sync_partial_ok"] == strconv.Itoa(round+1) })
 				up()
 				l.goesOn(t, 20)
 				l.end()
@@ -375,8 +370,8 @@ func TestChainWithRedis(t *testing.T) {
 	require.Equal(t, "interop", first.say("FUNCTION", "LOAD", library))
 	follow := func(s, primary *server) {
 		t.Helper()
-		require.Equal(t, "OK", s.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port)))
-		s.eventually("link up", func() bool { return s.info("replication")["master_link_status"] == "up" })
+		require.Equal(t, "OK", s.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.Port)))
+		s.Await("link up", func() bool { return s.info("replication")["master_link_status"] == "up" })
 	}
 	follow(middle, first)
 	follow(last, middle)
@@ -411,7 +406,7 @@ func TestChainWithRedis(t *testing.T) {
 func TestLaterCommandsReachRedis(t *testing.T) {
 	t.Parallel()
 	primary, replica := sextantServer(t), redisServer(t)
-	require.Equal(t, "OK", replica.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port)))
+	require.Equal(t, "OK", replica.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.Port)))
 	replica.inSync(primary)
 	for _, line := range []string{
 		"MSETEX 2 a 1 b 2 EX 1000 => 1",
@@ -443,23 +438,23 @@ func TestRestartsWithRedis(t *testing.T) {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
 			primary := way.primary(t, "--save", "3600", "1")
-			replica := way.replica(t, "--save", "3600", "1", "--replicaof", "127.0.0.1", strconv.Itoa(primary.port))
+			replica := way.replica(t, "--save", "3600", "1", "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port))
 			c := primary.dial(t)
 			c.do(t, values())
 			sameData(t, primary, replica, "at first")
 			history := primary.info("replication")["master_replid"]
 
-			replica.stop()
+			replica.Stop()
 			for i := range 20 {
 				c.do(t, writes(i))
 			}
-			replica.start()
+			replica.Start()
 			sameData(t, primary, replica, "after the replica's restart")
 			require.Equal(t, "1", primary.info("stats")["sync_full"], "that of the beginning")
 			require.Equal(t, "1", primary.info("stats")["sync_partial_ok"])
 
 			require.NoError(t, c.Close())
-			primary.restart()
+			primary.Restart()
 			sameData(t, primary, replica, "after the primary's restart")
 			require.Equal(t, "0", primary.info("stats")["sync_full"])
 			require.Equal(t, history, primary.info("replication")["master_replid2"], "it goes on with the history of its file")

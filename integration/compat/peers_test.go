@@ -150,7 +150,7 @@ func TestLaterServers(t *testing.T) {
 					theirs = replica
 				}
 				write(t, primary, theirs)
-				require.Equal(t, "OK", replica.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.port)))
+				require.Equal(t, "OK", replica.say("REPLICAOF", "127.0.0.1", strconv.Itoa(primary.Port)))
 				replica.inSync(primary)
 				sameEverything(t, primary, replica, "after the full sync")
 				require.Equal(t, "OK", primary.say("FLUSHALL"))
@@ -164,10 +164,10 @@ func TestLaterServers(t *testing.T) {
 					require.Equal(t, "0", replica.info("everything")["repl_apply_errors"], "%s", replica.Out)
 					// What the primary has said stands in its file too.
 					require.Equal(t, "OK", replica.say("REPLICAOF", "NO", "ONE"))
-					replica.eventually("the file has everything", func() bool {
+					replica.Await("the file has everything", func() bool {
 						return replica.info("persistence")["aof_rewrite_in_progress"] == "0" && replica.info("persistence")["aof_rewrite_scheduled"] == "0"
 					})
-					replica.stop()
+					replica.Stop()
 					from := sextantServer(t, "--dir", dir, "--appendonly", "yes")
 					sameEverything(t, primary, from, "from the append only file")
 					require.NotContains(t, from.Out.String(), "Its changes are missing")
@@ -183,9 +183,9 @@ func TestLaterServers(t *testing.T) {
 			file, err := os.ReadFile(dump(theirs))
 			require.NoError(t, err)
 			to := dump(ours)
-			ours.stop()
+			ours.Stop()
 			require.NoError(t, os.WriteFile(to, file, 0o600))
-			ours.start()
+			ours.Start()
 			sameEverything(t, theirs, ours, "from its file")
 
 			a, b := theirs.dial(t), ours.dial(t)

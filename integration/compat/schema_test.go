@@ -107,12 +107,10 @@ func (s *schemaScript) play(file string) {
 			require.NoError(s.t, err, at)
 			continue
 		}
-		for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		proc.Poll(proc.Patience, func() bool {
 			reply = c.do(s.t, [][]string{words})[0]
-			if !waits || regexp.MustCompile(s.filled(until)).Match(reply) || time.Now().After(end) {
-				break
-			}
-		}
+			return !waits || regexp.MustCompile(s.filled(until)).Match(reply)
+		})
 		if reply[0] == '(' {
 			require.Fail(s.t, at, "the connection ended")
 		}
@@ -140,12 +138,10 @@ func TestEveryReplyFitsItsSchema(t *testing.T) {
 			seen := map[string]bool{}
 			alone(t, proto, seen)
 			watching(t, proto, seen)
-			if !testing.Short() {
-				inCluster(t, proto, seen)
-			}
+			inCluster(t, proto, seen)
 			for _, c := range tab.All() {
 				name := c.FullName()
-				if c.Run == nil || testing.Short() && strings.HasPrefix(name, "CLUSTER") {
+				if c.Run == nil {
 					continue
 				}
 				why := onlyErrors[name] + noReply[name]
@@ -159,8 +155,8 @@ func alone(t *testing.T, proto int, seen map[string]bool) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(dir+"/redis.conf", []byte("aclfile "+dir+"/users.acl\n"), 0o600))
 	require.NoError(t, os.WriteFile(dir+"/users.acl", nil, 0o600))
-	node := launch(t, "sextant", binary, "server", dir+"/redis.conf")
-	target := launch(t, "target", binary, "server")
+	node := launch(t, "sextant", proc.Binary(), "server", dir+"/redis.conf")
+	target := launch(t, "target", proc.Binary(), "server")
 	s := &schemaScript{t: t, proto: proto, nodes: map[string]*side{"": node, "target": target}, clients: map[string]*client{}, seen: seen}
 	s.known = func(word string) string {
 		host, port, _ := net.SplitHostPort(target.addr)
@@ -209,18 +205,18 @@ func watching(t *testing.T, proto int, seen map[string]bool) {
 	primary, _ := ourServer.serve(t, ports[0], "", quick)
 	replica, _ := ourServer.serve(t, ports[1], "", quick, "replicaof 127.0.0.1 "+strconv.Itoa(ports[0]))
 	replica.inSync(primary)
-	monitor := fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.port)
+	monitor := fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.Port)
 	_, _ = ourSentinel.serve(t, ports[2], "", monitor)
 	own, _ := ourSentinel.serve(t, ports[3], "", monitor, "sentinel deny-scripts-reconfig no")
 	s := &schemaScript{t: t, proto: proto, nodes: map[string]*side{"": &own.side}, clients: map[string]*client{}, seen: seen}
-	s.known = func(string) string { return strconv.Itoa(primary.port) }
+	s.known = func(string) string { return strconv.Itoa(primary.Port) }
 	s.play("testdata/schemas/sentinel.txt")
 }
 
 func inCluster(t *testing.T, proto int, seen map[string]bool) {
 	s := &schemaScript{t: t, proto: proto, nodes: map[string]*side{}, clients: map[string]*client{}, seen: seen}
 	for _, name := range []string{"", "2", "3"} {
-		s.nodes[name] = launch(t, "node"+name, binary, "server", "--cluster-enabled", "yes", "--cluster-node-timeout", "2000")
+		s.nodes[name] = launch(t, "node"+name, proc.Binary(), "server", "--cluster-enabled", "yes", "--cluster-node-timeout", "2000")
 	}
 	s.known = func(word string) string {
 		node := s.nodes[strings.TrimLeft(word, "idport")]

@@ -25,8 +25,8 @@ type program struct {
 }
 
 var (
-	ourServer    = program{"sextant", func(_ testing.TB, file string) []string { return []string{binary, "server", file} }}
-	ourSentinel  = program{"sextant sentinel", func(_ testing.TB, file string) []string { return []string{binary, "sentinel", file} }}
+	ourServer    = program{"sextant", func(_ testing.TB, file string) []string { return []string{proc.Binary(), "server", file} }}
+	ourSentinel  = program{"sextant sentinel", func(_ testing.TB, file string) []string { return []string{proc.Binary(), "sentinel", file} }}
 	realServer   = program{"redis", func(t testing.TB, file string) []string { return []string{realRedis(t), file} }}
 	realSentinel = program{"redis-sentinel", func(t testing.TB, file string) []string { return []string{realRedis(t), file, "--sentinel"} }}
 )
@@ -34,17 +34,17 @@ var (
 // serve starts a program on a port of its own with these lines in its file, whose path it returns.
 func (p program) serve(t testing.TB, port int, pass string, lines ...string) (*server, string) {
 	file := configFile(t, "sentinel.conf", append([]string{"bind 127.0.0.1", "port " + strconv.Itoa(port), "dir " + t.TempDir()}, lines...)...)
-	s := prepare(t, p.name, port, p.argv(t, file)...)
-	s.pass = pass
-	s.start()
+	s := named(p.name, proc.NewNodeAt(t, port, p.argv(t, file)...))
+	s.Client.Password = pass
+	s.Start()
 	return s, file
 }
 
 // hurry has a Sentinel look and tell more often than every ten and two seconds: Sentinel's own switch. Four publish periods are also how
 // long it looks on before it makes a replica of one that another is just promoting: not too short.
 func hurry(s *server) {
-	s.t.Helper()
-	require.Equal(s.t, "OK", s.say("SENTINEL", "DEBUG", "info-period", "300", "publish-period", "1000", "ask-period", "300", "slave-reconf-timeout", "3000"))
+	s.T.Helper()
+	require.Equal(s.T, "OK", s.say("SENTINEL", "DEBUG", "info-period", "300", "publish-period", "1000", "ask-period", "300", "slave-reconf-timeout", "3000"))
 }
 
 // Three Sentinels watch one primary with two replicas, all with passwords, as their guide has it: quorum 2. The primary is killed; a
@@ -87,7 +87,7 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 	}
 	for i, port := range ports[3:] {
 		w, _ := sentinels[i].serve(t, port, "",
-			fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.port),
+			fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.Port),
 			"sentinel auth-pass mymaster "+pass,
 			"sentinel down-after-milliseconds mymaster 1500",
 			"sentinel failover-timeout mymaster 10000",
@@ -97,11 +97,11 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 	}
 	watch := watchers[0]
 	for _, w := range watchers {
-		w.eventually("knows the replicas and the others", func() bool {
+		w.Await("knows the replicas and the others", func() bool {
 			m := fields(w, "MASTER", "mymaster")
 			return m["num-slaves"] == "2" && m["num-other-sentinels"] == "2" && m["flags"] == "master"
 		})
-		w.eventually("sees the replicas in order", func() bool {
+		w.Await("sees the replicas in order", func() bool {
 			text := w.say("SENTINEL", "REPLICAS", "mymaster")
 			return strings.Count(text, "master-link-status\nok") == 2 && strings.Count(text, "flags\nslave\n") == 2
 		})
@@ -128,28 +128,28 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 
 	switches := watch.dial(t)
 	switches.do(t, [][]string{{"SUBSCRIBE", "+switch-master"}})
-	primary.kill()
+	primary.Kill()
 	master := func(w *server) string { return w.say("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") }
-	old := "127.0.0.1\n" + strconv.Itoa(primary.port)
+	old := "127.0.0.1\n" + strconv.Itoa(primary.Port)
 	for _, w := range watchers {
-		w.eventually("names another master", func() bool { return master(w) != old && master(w) != "" })
+		w.Await("names another master", func() bool { return master(w) != old && master(w) != "" })
 	}
 	var heir, other *server
 	for i, n := range nodes[1:] {
-		if master(watch) == "127.0.0.1\n"+strconv.Itoa(n.port) {
+		if master(watch) == "127.0.0.1\n"+strconv.Itoa(n.Port) {
 			heir, other = n, nodes[2-i]
 		}
 	}
 	require.NotNil(t, heir, master(watch))
-	require.NoError(t, switches.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, switches.SetDeadline(time.Now().Add(proc.Patience)))
 	message, err := readReply(switches.in, nil)
 	require.NoError(t, err)
-	require.Equal(t, fmt.Sprintf("message\n+switch-master\nmymaster 127.0.0.1 %d 127.0.0.1 %d", primary.port, heir.port), plain(message))
+	require.Equal(t, fmt.Sprintf("message\n+switch-master\nmymaster 127.0.0.1 %d 127.0.0.1 %d", primary.Port, heir.Port), plain(message))
 	require.Equal(t, "master", heir.info("replication")["role"])
 	require.Equal(t, "1", heir.say("GET", "app"))
 	require.Equal(t, "1", heir.say("GET", "before"))
 	other.inSync(heir)
-	heir.eventually("takes the application's writes", func() bool {
+	heir.Await("takes the application's writes", func() bool {
 		return app.Set(ctx, "app", "2", 0).Err() == nil && heir.say("GET", "app") == "2"
 	})
 	other.inSync(heir)
@@ -158,18 +158,18 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 	require.NotEqual(t, "0", heir.info("stats")["sync_partial_ok"])
 
 	// The old one comes back as the primary it was and is told better, and so is its file.
-	primary.start()
-	primary.eventually("is a replica now", func() bool {
-		return primary.info("replication")["master_port"] == strconv.Itoa(heir.port)
+	primary.Start()
+	primary.Await("is a replica now", func() bool {
+		return primary.info("replication")["master_port"] == strconv.Itoa(heir.Port)
 	})
 	primary.inSync(heir)
 	require.Equal(t, "2", primary.say("GET", "app"))
 	for _, n := range []*server{primary, other} {
-		fileSays(t, files[n], "replicaof 127.0.0.1 "+strconv.Itoa(heir.port), true)
+		fileSays(t, files[n], "replicaof 127.0.0.1 "+strconv.Itoa(heir.Port), true)
 	}
 	fileSays(t, files[heir], "replicaof", false)
 	for _, w := range watchers {
-		w.eventually("sees two replicas in order", func() bool {
+		w.Await("sees two replicas in order", func() bool {
 			// A Sentinel that still has the old primary's role on record would undo the failover below.
 			text := w.say("SENTINEL", "REPLICAS", "mymaster")
 			return strings.Count(text, "flags\nslave\n") == 2 && strings.Count(text, "role-reported\nslave\n") == 2
@@ -178,12 +178,12 @@ func failOver(t *testing.T, data program, sentinels [3]program) {
 
 	// What is asked for by hand: a failover back, with everyone alive.
 	require.Equal(t, "OK", primary.say("CONFIG", "SET", "replica-priority", "1"))
-	watch.eventually("knows the priority", func() bool {
+	watch.Await("knows the priority", func() bool {
 		return strings.Contains(watch.say("SENTINEL", "REPLICAS", "mymaster"), "slave-priority\n1\n")
 	})
 	for attempt := 1; master(watch) != old; attempt++ { // Sentinel gives one up after failover-timeout, should the machine be slow
 		require.LessOrEqual(t, attempt, 3)
-		watch.eventually("begins a failover", func() bool { return watch.say("SENTINEL", "FAILOVER", "mymaster") == "OK" })
+		watch.Await("begins a failover", func() bool { return watch.say("SENTINEL", "FAILOVER", "mymaster") == "OK" })
 		for end := time.Now().Add(20 * time.Second); master(watch) != old && time.Now().Before(end); {
 			time.Sleep(10 * time.Millisecond) // the event is in another process
 		}
@@ -220,7 +220,7 @@ func TestSentinelsOverTLS(t *testing.T) {
 		sentinels = append(sentinels, s)
 	}
 	for i, s := range sentinels {
-		s.eventually("is connected with the primary and the other", func() bool {
+		s.Await("is connected with the primary and the other", func() bool {
 			return fields(s, "MASTER", "mymaster")["flags"] == "master" && strings.Contains(s.say("SENTINEL", "CKQUORUM", "mymaster"), "OK 2 usable") &&
 				strings.Contains(s.say("SENTINEL", "SENTINELS", "mymaster"), "flags\nsentinel\n")
 		})
@@ -235,12 +235,12 @@ func TestSentinelCommandsAsTheRealOnes(t *testing.T) {
 	primary, _ := ourServer.serve(t, ports[0], "", quick)
 	replica, _ := ourServer.serve(t, ports[1], "", quick, "replicaof 127.0.0.1 "+strconv.Itoa(ports[0]))
 	replica.inSync(primary)
-	monitor := fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.port)
+	monitor := fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.Port)
 	ours, _ := ourSentinel.serve(t, ports[2], "", monitor)
 	theirs, _ := realSentinel.serve(t, ports[3], "", monitor)
 	for _, s := range []*server{ours, theirs} {
 		hurry(s)
-		s.eventually("knows everybody", func() bool {
+		s.Await("knows everybody", func() bool {
 			m := fields(s, "MASTER", "mymaster")
 			return m["num-slaves"] == "1" && strings.Contains(s.say("SENTINEL", "SENTINELS", "mymaster"), "flags\nsentinel\n") &&
 				strings.Contains(s.say("SENTINEL", "REPLICAS", "mymaster"), "master-link-status\nok")
@@ -249,7 +249,7 @@ func TestSentinelCommandsAsTheRealOnes(t *testing.T) {
 	own := map[string]string{} // what is each one's own has the same name in both answers
 	for _, s := range []*server{ours, theirs} {
 		own[s.say("SENTINEL", "MYID")] = "<id>"
-		own[strconv.Itoa(s.port)] = "<port>"
+		own[strconv.Itoa(s.Port)] = "<port>"
 	}
 	same := func(text string) string {
 		for is, name := range own {
@@ -257,7 +257,7 @@ func TestSentinelCommandsAsTheRealOnes(t *testing.T) {
 		}
 		return passing.ReplaceAllString(text, "$1<ms>")
 	}
-	for _, line := range strings.Split(strings.TrimSpace(fmt.Sprintf(sentinelCalls, primary.port)), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(fmt.Sprintf(sentinelCalls, primary.Port)), "\n") {
 		words, ok := resp.SplitArgs([]byte(line), nil)
 		require.True(t, ok, line)
 		argv := make([]string, len(words))
@@ -340,30 +340,30 @@ func TestASentinelGoesOnFromItsFile(t *testing.T) {
 	primary, _ := ourServer.serve(t, ports[0], "", quick)
 	replica, _ := ourServer.serve(t, ports[1], "", quick, "replicaof 127.0.0.1 "+strconv.Itoa(ports[0]))
 	replica.inSync(primary)
-	monitor := []string{fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.port), "# of mine", "sentinel down-after-milliseconds mymaster 60000"}
+	monitor := []string{fmt.Sprintf("sentinel monitor mymaster 127.0.0.1 %d 2", primary.Port), "# of mine", "sentinel down-after-milliseconds mymaster 60000"}
 	s, file := ourSentinel.serve(t, ports[2], "", monitor...)
 	other, _ := ourSentinel.serve(t, ports[3], "", monitor...)
 	for _, s := range []*server{s, other} {
 		hurry(s)
-		s.eventually("knows everybody", func() bool {
+		s.Await("knows everybody", func() bool {
 			m := fields(s, "MASTER", "mymaster")
 			return m["num-slaves"] == "1" && m["num-other-sentinels"] == "1"
 		})
 	}
-	s.eventually("can fail over", func() bool { return s.say("SENTINEL", "FAILOVER", "mymaster") == "OK" })
-	heir := "127.0.0.1\n" + strconv.Itoa(replica.port)
+	s.Await("can fail over", func() bool { return s.say("SENTINEL", "FAILOVER", "mymaster") == "OK" })
+	heir := "127.0.0.1\n" + strconv.Itoa(replica.Port)
 	for _, s := range []*server{s, other} {
-		s.eventually("knows the new primary", func() bool {
+		s.Await("knows the new primary", func() bool {
 			return s.say("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == heir && fields(s, "MASTER", "mymaster")["failover-state"] == ""
 		})
 	}
 	id, epoch := s.say("SENTINEL", "MYID"), fields(s, "MASTER", "mymaster")["config-epoch"]
 	require.NotEqual(t, "0", epoch)
-	primary.kill() // what is known of it comes from the file alone
+	primary.Kill() // what is known of it comes from the file alone
 	for _, p := range []program{ourSentinel, realSentinel, ourSentinel} {
-		s.stop()
+		s.Stop()
 		s.Argv = p.argv(t, file)
-		s.start()
+		s.Start()
 		require.Equal(t, id, s.say("SENTINEL", "MYID"))
 		m := fields(s, "MASTER", "mymaster")
 		require.Equal(t, []string{"1", "1", epoch, "60000"}, []string{m["num-slaves"], m["num-other-sentinels"], m["config-epoch"], m["down-after-milliseconds"]}, p.name)

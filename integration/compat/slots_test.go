@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestTrimSlotsAgainstRedis(t *testing.T) {
@@ -17,7 +19,7 @@ func TestTrimSlotsAgainstRedis(t *testing.T) {
 		RANGES 2 1 2; RANGES 1 16005 16001; RANGES 1 16001 16384; RANGES 1 -1 5; RANGES 1 x y; RANGES 1 16001 16002 16003`)+"; DBSIZE")
 	for _, s := range p {
 		require.Equal(t, "OK", s.say("CLUSTER", "DELSLOTS", "15495"))
-		s.eventually("deletes the slot's key", func() bool { return s.say("TRIMSLOTS", "RANGES", "1", "15495", "15495") == "OK" })
+		s.Await("deletes the slot's key", func() bool { return s.say("TRIMSLOTS", "RANGES", "1", "15495", "15495") == "OK" })
 	}
 	p.agree(t, nothingVaries, "KEYS *")
 }
@@ -33,12 +35,12 @@ func TestFlushSlotAgainstValkey(t *testing.T) {
 func TestClusterLinksAgainstRedis(t *testing.T) {
 	t.Parallel()
 	first := besidePeer(t, "redis", true)
-	for i, argv := range [][]string{{binary, "server"}, first[1].Argv[:1]} {
+	for i, argv := range [][]string{{proc.Binary(), "server"}, first[1].Argv[:1]} {
 		joining := clusterServer(t, first[i].name, nil, argv...)
 		busPort := lines(joining.say("CONFIG", "GET", "cluster-port"))[1]
-		require.Equal(t, "OK", first[i].say("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(joining.port), busPort))
+		require.Equal(t, "OK", first[i].say("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(joining.Port), busPort))
 		peer := "\nnode\n" + joining.say("CLUSTER", "MYID")
-		first[i].eventually("lists both directions", func() bool {
+		first[i].Await("lists both directions", func() bool {
 			links := first[i].say("CLUSTER", "LINKS")
 			return strings.Contains(links, "to"+peer) && strings.Contains(links, "from"+peer)
 		})

@@ -71,7 +71,7 @@ func TestBlockedClaim(t *testing.T) {
 		last = s.dial(t)
 		_, err := last.Write([]byte("XREADGROUP GROUP g bob BLOCK 0 " + option + " STREAMS s >\r\n"))
 		require.NoError(t, err)
-		s.eventually("the client blocks", func() bool { return s.info("clients")["blocked_clients"] == strconv.Itoa(i+1) })
+		s.Await("the client blocks", func() bool { return s.info("clients")["blocked_clients"] == strconv.Itoa(i+1) })
 	}
 	s.mustRun(t, "XNACK s g FAIL IDS 1 3")
 	assert.Equal(t, "3-0", leaves(last.do(t, [][]string{{"PING"}})[0])[1], "XNACK passes the client without CLAIM")
@@ -134,7 +134,7 @@ func TestNewerStreamStateSurvives(t *testing.T) {
 		primary.mustRun(t, "REPLICAOF NO ONE; DEBUG CHANGE-REPL-ID;"+newerStreamState)
 		want = state(primary)
 		require.Contains(t, want, "nacked-count\r\n:2")
-		replica.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.port))
+		replica.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.Port))
 		replica.inSync(primary)
 		assert.Equal(t, want, state(replica), "full sync to %s", replica.name)
 		primary.mustRun(t, newerStreamState)
@@ -146,9 +146,9 @@ func TestNewerStreamStateSurvives(t *testing.T) {
 	s.mustRun(t, newerStreamState)
 	for _, step := range []string{"PING", "DEBUG RELOAD", "BGREWRITEAOF", "CONFIG SET aof-use-rdb-preamble no; BGREWRITEAOF"} {
 		s.mustRun(t, step)
-		s.eventually("the rewrite ends", func() bool { return s.info("persistence")["aof_rewrite_in_progress"] == "0" })
+		s.Await("the rewrite ends", func() bool { return s.info("persistence")["aof_rewrite_in_progress"] == "0" })
 		assert.Equal(t, want, state(s), step)
-		s.restart()
+		s.Restart()
 		assert.Equal(t, want, state(s), "restart after %s", step)
 	}
 }
@@ -160,7 +160,7 @@ func TestReleaseFollowsNewerWrites(t *testing.T) {
 		SET k 1 IFNE 2 EX 1000; SET k 2 IFDNE 0000000000000000 KEEPTTL; DELEX text IFNE 2; HSETEX h NX EX 1000 FIELDS 1 a 1`
 	for _, phase := range []string{"full sync", "stream"} {
 		primary.mustRun(t, writes)
-		old.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.port))
+		old.mustRun(t, "REPLICAOF 127.0.0.1 "+strconv.Itoa(primary.Port))
 		old.inSync(primary)
 		sameEverything(t, primary, old, phase)
 	}

@@ -41,7 +41,7 @@ func TestSystemdUnit(t *testing.T) {
 			require.NoError(t, err, "%s", out)
 			return string(out)
 		}
-		here := strings.ReplaceAll(string(text), installed, binary)
+		here := strings.ReplaceAll(string(text), installed, proc.Binary())
 		require.Empty(t, verify(here))
 		require.Contains(t, verify(strings.Replace(here, "Type=", "Tipe=", 1)), "Unknown key", "it would tell")
 	})
@@ -52,11 +52,11 @@ func TestSystemdUnit(t *testing.T) {
 		socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
 		require.NoError(t, err)
 		defer socket.Close()
-		s := prepare(t, "sextant", port, strings.Fields(strings.NewReplacer(installed, binary, conf, file).Replace(line))...)
+		s := named("sextant", proc.NewNodeAt(t, port, strings.Fields(strings.NewReplacer(installed, proc.Binary(), conf, file).Replace(line))...))
 		s.Env = []string{"NOTIFY_SOCKET=" + socket.LocalAddr().String()}
-		s.start()
+		s.Start()
 		told := ""
-		require.NoError(t, socket.SetReadDeadline(time.Now().Add(patience)))
+		require.NoError(t, socket.SetReadDeadline(time.Now().Add(proc.Patience)))
 		until := func(want string) {
 			for b := make([]byte, 1000); !strings.Contains(told, want); {
 				n, err := socket.Read(b)
@@ -66,7 +66,7 @@ func TestSystemdUnit(t *testing.T) {
 		}
 		until("READY=1\n")
 		require.Equal(t, "systemd", s.info("server")["process_supervised"])
-		s.stop()
+		s.Stop()
 		until("STOPPING=1\n")
 	})
 }

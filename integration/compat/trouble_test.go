@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // A server that cannot save its data set refuses writes, and says so to PING, by which Sentinel and others watch it. Those are the
@@ -20,7 +22,7 @@ func TestUnsavableDataSet(t *testing.T) {
 		dir := strings.Split(s.say("CONFIG", "GET", "dir"), "\n")[1]
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "dump.rdb"), 0o700))
 		s.say("BGSAVE")
-		s.eventually("refuses writes", func() bool { return strings.HasPrefix(s.say("SET", "k", "v"), "MISCONF") })
+		s.Await("refuses writes", func() bool { return strings.HasPrefix(s.say("SET", "k", "v"), "MISCONF") })
 	}
 	for _, call := range []string{"PING", "PING hello", "SET k w", "GET k", "ECHO x", "DEL k", "FLUSHALL", "EVAL return(1) 0", "PUBLISH a b", "INFO nosuch"} {
 		require.Equal(t, theirs.say(strings.Fields(call)...), ours.say(strings.Fields(call)...), call)
@@ -33,7 +35,7 @@ func TestUnsavableDataSet(t *testing.T) {
 
 // Where the system allows few open files maxclients is lower, so that a client too many is told so and the data set can still be saved.
 func TestFewOpenFiles(t *testing.T) {
-	for i, argv := range [][]string{{realRedis(t)}, {binary, "server"}} {
+	for i, argv := range [][]string{{realRedis(t)}, {proc.Binary(), "server"}} {
 		name := []string{"redis", "sextant"}[i]
 		s := serverOf(t, name, nil, append([]string{"bash", "-c", `ulimit -n 150; exec "$0" "$@"`}, argv...)...)
 		most, err := strconv.Atoi(strings.Split(s.say("CONFIG", "GET", "maxclients"), "\n")[1])
