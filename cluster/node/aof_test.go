@@ -99,7 +99,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 				}
 				killed := time.Now() // not when its end is noticed
 				p.Kill()
-				p.code()
+				p.ExitCode()
 				all.Wait()
 
 				q := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync)

@@ -21,7 +21,7 @@ func TestJSONLogOfAProcess(t *testing.T) {
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "jemalloc-bg-thread", "yes"))
 	require.Equal(t, "OK", c.do("SET", "k", "v"))
 	c.send("SHUTDOWN", "SAVE")
-	require.Zero(t, p.code())
+	require.Zero(t, p.ExitCode())
 
 	var ignored []string
 	var saved int

@@ -30,17 +30,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// patience is how long a test waits for what must happen.
-const patience = time.Minute
+const patience = proc.Patience
 
-// eventually waits until ok.
+// eventually is proc.Await with a formatted description.
 func eventually(t testing.TB, ok func() bool, what string, args ...any) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: "+what, args...)
-		}
-	}
+	proc.Await(t, fmt.Sprintf(what, args...), ok)
 }
 
 // testNode is a Node in this process.
@@ -201,12 +196,7 @@ func (c *client) try() (string, error) {
 // info returns one field of INFO.
 func (c *client) info(name string) string {
 	c.t.Helper()
-	for line := range strings.Lines(c.do("INFO", "everything")) {
-		if v, ok := strings.CutPrefix(strings.TrimRight(line, "\r\n"), name+":"); ok {
-			return v
-		}
-	}
-	return ""
+	return proc.Field(c.do("INFO", "everything"), name)
 }
 
 // closed waits until the other side has closed the connection.
@@ -221,50 +211,42 @@ func (c *client) closed() {
 	}
 }
 
-// process is a server in a process of its own; Out and Err are apart.
-type child struct {
-	*proc.Process
-	t    testing.TB
-	port int
+// child is this test binary running as a server, so that the race detector covers it. Out and Err are separate.
+type child struct{ *proc.Node }
+
+func asChild(n *proc.Node, env ...string) *child {
+	n.Env, n.Err = append([]string{asServer + "=1"}, env...), new(proc.Output)
+	return &child{n}
 }
 
-// spawn starts this binary with arguments as redis-server's.
+// prepare describes a child with exactly these arguments.
+func prepare(t testing.TB, env []string, args ...string) *child {
+	return asChild(proc.NewNodeAt(t, 0, append([]string{os.Args[0]}, args...)...), env...)
+}
+
+// spawn is prepare, and starts the child without waiting for it.
 func spawn(t testing.TB, env []string, args ...string) *child {
 	t.Helper()
 	p := prepare(t, env, args...)
-	p.Start()
+	p.Launch()
 	return p
 }
 
-func prepare(t testing.TB, env []string, args ...string) *child {
-	p := &child{t: t, Process: proc.Prepare(t, append([]string{os.Args[0]}, args...)...)}
-	p.Env, p.Err = append([]string{asServer + "=1"}, env...), new(proc.Output)
-	return p
-}
-
-// launch starts a process that serves, and waits until it does.
+// launch starts a child in dir, and waits until it serves and has logged that.
 func launch(t testing.TB, dir string, args ...string) *child {
 	t.Helper()
-	port := proc.FreePort(t)
-	p := prepare(t, nil, append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--enable-debug-command", "yes"}, args...)...)
-	p.port = port
-	p.Serve(patience, func() bool { return strings.Contains(p.Out.String(), "Ready to accept connections tcp") })
+	p := asChild(proc.NewNodeOf(t, os.Args[0], append([]string{"--enable-debug-command", "yes"}, args...)...).In(dir))
+	p.Launch().AwaitOutput("Ready to accept connections tcp")
 	return p
 }
 
-func (p *child) dial() *client { return dialTo(p.t, "tcp", "127.0.0.1:"+strconv.Itoa(p.port)) }
+func (p *child) dial() *client { return dialTo(p.T, "tcp", p.Addr()) }
 
-// code waits for the end and returns the exit code.
-func (p *child) code() int { p.t.Helper(); return p.Code(patience) }
-
-// realRedis starts a real server and returns a client and its port.
+// realRedis starts Redis and returns a client and its port.
 func realRedis(t testing.TB, args ...string) (*client, int) {
 	t.Helper()
-	port := proc.FreePort(t)
-	addr := "127.0.0.1:" + strconv.Itoa(port)
-	proc.Prepare(t, append([]string{proc.Redis(t), "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", ""}, args...)...).
-		Serve(patience, func() bool { return proc.Listens(addr) })
-	return dialTo(t, "tcp", addr), port
+	n := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", ""}, args...)...).Start()
+	return dialTo(t, "tcp", n.Addr()), n.Port
 }
 
 func write(t testing.TB, dir, name, text string) string {

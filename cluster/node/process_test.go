@@ -55,7 +55,7 @@ func TestRefusalsOfAProcess(t *testing.T) {
 				write(t, dir, "dump.rdb", c.file)
 			}
 			p := spawn(t, nil, args...)
-			require.Equal(t, 1, p.code())
+			require.Equal(t, 1, p.ExitCode())
 			for _, w := range c.want {
 				require.Contains(t, p.Err.String(), w)
 			}
@@ -72,7 +72,7 @@ func TestClusterStateFileIsLocked(t *testing.T) {
 	t.Parallel()
 	a := serve(t, "cluster-enabled", "yes")
 	p := spawn(t, nil, "--port", strconv.Itoa(proc.FreePort(t)), "--bind", "127.0.0.1", "--dir", a.dir, "--cluster-enabled", "yes")
-	require.Equal(t, 1, p.code())
+	require.Equal(t, 1, p.ExitCode())
 	require.Contains(t, p.Err.String(), "nodes.conf")
 	require.Contains(t, p.Err.String(), "already used")
 }
@@ -91,7 +91,7 @@ func TestSigtermSavesAndRestartLoads(t *testing.T) {
 		require.Equal(t, "OK", c.read())
 	}
 	p.Signal(syscall.SIGTERM)
-	require.Equal(t, 0, p.code())
+	require.Equal(t, 0, p.ExitCode())
 	log := p.Out.String()
 	require.Contains(t, log, "Received SIGTERM scheduling shutdown...")
 	require.Contains(t, log, "Saving the final RDB snapshot before exiting.")
@@ -107,7 +107,7 @@ func TestSigtermSavesAndRestartLoads(t *testing.T) {
 	require.Equal(t, "1000", q.dial().do("DBSIZE"))
 	require.NoFileExists(t, filepath.Join(dir, "dump.rdb.complete"), "from now on it would be a lie")
 	q.Signal(syscall.SIGINT)
-	require.Equal(t, 0, q.code())
+	require.Equal(t, 0, q.ExitCode())
 }
 
 // What ps shows is what the template says, longer than the command line or shorter; the arguments are still known.
@@ -121,10 +121,10 @@ func TestProcessTitle(t *testing.T) {
 		require.NoError(t, err)
 		return strings.TrimRight(string(b), "\x00")
 	}
-	require.Equal(t, fmt.Sprintf("%s 127.0.0.1:%d", os.Args[0], p.port), shown())
+	require.Equal(t, fmt.Sprintf("%s 127.0.0.1:%d", os.Args[0], p.Port), shown())
 	long := strings.Repeat("long ", 40)
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "proc-title-template", "{{ "+long+"{port} {config-file} end"))
-	require.Equal(t, fmt.Sprintf("{ %s%d - end", long, p.port), shown())
+	require.Equal(t, fmt.Sprintf("{ %s%d - end", long, p.Port), shown())
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "proc-title-template", "x"))
 	require.Equal(t, "x", shown())
 	require.Equal(t, "[dbfilename title.rdb]", c.do("CONFIG", "GET", "dbfilename"))
@@ -186,7 +186,7 @@ func TestSigtermDuringLoading(t *testing.T) {
 	require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "100", "key", "100000"))
 	require.Equal(t, "OK", c.do("SAVE"))
 	c.send("SHUTDOWN", "NOSAVE")
-	require.Equal(t, 0, p.code())
+	require.Equal(t, 0, p.ExitCode())
 	before, err := os.Stat(filepath.Join(dir, "dump.rdb"))
 	require.NoError(t, err)
 	port := proc.FreePort(t)
@@ -204,7 +204,7 @@ func TestSigtermDuringLoading(t *testing.T) {
 	require.Equal(t, "-LOADING Redis is loading the dataset in memory", d.do("GET", "k"))
 	require.Equal(t, "1", d.info("loading"))
 	q.Signal(syscall.SIGTERM)
-	require.Equal(t, 0, q.code())
+	require.Equal(t, 0, q.ExitCode())
 	after, err := os.Stat(filepath.Join(dir, "dump.rdb"))
 	require.NoError(t, err)
 	require.Equal(t, before.ModTime(), after.ModTime())
@@ -217,7 +217,7 @@ func TestDaemonPIDFileAndLogFile(t *testing.T) {
 	pidFile, logFile := filepath.Join(dir, "s.pid"), filepath.Join(dir, "s.log")
 	p := spawn(t, nil, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--daemonize", "yes",
 		"--pidfile", pidFile, "--logfile", logFile, "--save", "")
-	require.Equal(t, 0, p.code(), "the process that was started ends at once")
+	require.Equal(t, 0, p.ExitCode(), "the process that was started ends at once")
 	read := func(name string) string {
 		b, _ := os.ReadFile(name) // not there yet
 		return string(b)
@@ -271,7 +271,7 @@ func TestSystemdIsTold(t *testing.T) {
 		if told {
 			require.Contains(t, heard(), "STOPPING=1")
 		}
-		require.Equal(t, 0, p.code())
+		require.Equal(t, 0, p.ExitCode())
 		require.Equal(t, supervised == "upstart", strings.Contains(p.Out.String(), "UPSTART_JOB not found"))
 	}
 }
@@ -285,7 +285,7 @@ func TestUpstartIsTold(t *testing.T) {
 	p.Signal(syscall.SIGCONT)
 	eventually(t, func() bool { return strings.Contains(p.Out.String(), "Ready to accept") }, "ready")
 	p.Signal(syscall.SIGTERM)
-	require.Equal(t, 0, p.code())
+	require.Equal(t, 0, p.ExitCode())
 }
 
 // SIGINT ends a node that still waits for its replicas; a repeated SIGTERM does not.
@@ -299,7 +299,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	require.Equal(t, "PONG", p.dial().do("PING"))
 	p.Signal(syscall.SIGINT)
-	require.Equal(t, 1, p.code())
+	require.Equal(t, 1, p.ExitCode())
 	require.Contains(t, p.Out.String(), "You insist... exiting now.")
 }
 
@@ -312,8 +312,8 @@ func TestDaemonFromStandardInput(t *testing.T) {
 	conf := fmt.Sprintf("daemonize yes\nbind 127.0.0.1\nport %d\ndir %s\npidfile %s\nlogfile %s/log\nsave \"\"\nmaxclients 77\n", port, dir, pidFile, dir)
 	p := prepare(t, nil, "-")
 	p.Stdin = strings.NewReader(conf)
-	p.Start()
-	require.Equal(t, 0, p.code(), p.Out.String())
+	p.Launch()
+	require.Equal(t, 0, p.ExitCode(), p.Out.String())
 	logged := func(line string) {
 		eventually(t, func() bool {
 			log, _ := os.ReadFile(filepath.Join(dir, "log")) // not there yet
@@ -348,7 +348,7 @@ func TestCrashIsInTheLog(t *testing.T) {
 		require.Equal(t, "OK", c.do("CONFIG", "SET", "crash-log-enabled", enabled))
 		require.Equal(t, "OK", c.do("DEBUG", "LOG", "after the rotation"))
 		c.send("DEBUG", "PANIC")
-		require.NotEqual(t, 0, p.code())
+		require.NotEqual(t, 0, p.ExitCode())
 		require.Contains(t, read(), "after the rotation")
 		require.Equal(t, enabled == "yes", strings.Contains(read(), "goroutine "), read())
 		require.Contains(t, p.Err.String(), "goroutine ")
@@ -359,18 +359,18 @@ func TestCrashIsInTheLog(t *testing.T) {
 func TestListensNowhere(t *testing.T) {
 	t.Parallel()
 	p := spawn(t, nil, "--port", strconv.Itoa(proc.FreePort(t)), "--bind", "", "--dir", t.TempDir())
-	require.Equal(t, 1, p.code())
+	require.Equal(t, 1, p.ExitCode())
 	require.Contains(t, p.Err.String(), "Configured to not listen anywhere, exiting.")
 
 	missing := filepath.Join(t.TempDir(), "no", "socket")
 	p = spawn(t, nil, "--port", "0", "--unixsocket", missing, "--dir", t.TempDir())
-	require.Equal(t, 1, p.code())
+	require.Equal(t, 1, p.ExitCode())
 	require.Contains(t, p.Err.String(), "Failed opening Unix socket: listen on unix socket "+missing)
 }
 
 func TestCheckSystemFlag(t *testing.T) {
 	t.Parallel()
 	p := spawn(t, nil, "--check-system")
-	p.code()
+	p.ExitCode()
 	require.Contains(t, p.Out.String(), "[slow-clocksource]...")
 }

@@ -126,7 +126,7 @@ func TestShutdownEndsASlowScriptThatWrote(t *testing.T) {
 	runner.send("EVAL", "redis.call('SET', KEYS[1], 'v') "+endless, "1", "key")
 	eventually(t, func() bool { return other.do("PING") == busyScript }, "nobody is told BUSY")
 	other.send("SHUTDOWN", "NOSAVE")
-	assert.Equal(t, 0, p.code())
+	assert.Equal(t, 0, p.ExitCode())
 }
 
 func TestTransactionsAndSlowScripts(t *testing.T) {

@@ -16,7 +16,7 @@ func TestShutdownWaitsForTheInitialAOF(t *testing.T) {
 	c.do("CONFIG", "SET", "appendonly", "yes")
 	c.send("SHUTDOWN")
 	c.closed()
-	require.Zero(t, p.code())
+	require.Zero(t, p.ExitCode())
 	require.Contains(t, launch(t, dir, "--appendonly", "yes").dial().do("GET", "k"), "v")
 }
 
@@ -35,9 +35,9 @@ func TestOffsetDoesNotGoBackAfterACleanShutdown(t *testing.T) {
 		return n
 	}
 	written := offset(c)
-	serve(t).dial().do("REPLICAOF", "127.0.0.1", strconv.Itoa(p.port))
+	serve(t).dial().do("REPLICAOF", "127.0.0.1", strconv.Itoa(p.Port))
 	eventually(t, func() bool { return offset(c) > written }, "a PING advances the offset")
 	c.send("SHUTDOWN")
-	require.Zero(t, p.code())
+	require.Zero(t, p.ExitCode())
 	require.Greater(t, offset(launch(t, dir, args...).dial()), written)
 }

@@ -566,11 +566,9 @@ func TestStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	const dual = "dual-channel-replication-enabled"
 	p := serve(t, dual, "yes", "repl-diskless-sync-delay", "0")
-	dir, port := t.TempDir(), strconv.Itoa(proc.FreePort(t))
-	r := prepare(t, nil, "--port", port, "--bind", "127.0.0.1", "--dir", dir, "--save", "", "--"+dual, "yes",
-		"--enable-debug-command", "yes", "--logfile", "log") // a file has at once what is written, a pipe's reader has not
-	r.Serve(patience, func() bool { return proc.Listens("127.0.0.1:" + port) })
-	c := dialTo(t, "tcp", "127.0.0.1:"+port)
+	r := asChild(proc.NewNodeOf(t, os.Args[0], "--save", "", "--"+dual, "yes",
+		"--enable-debug-command", "yes", "--logfile", "log")) // a file is up to date, while a pipe's reader may lag
+	dir, c := r.Start().Dir, r.dial()
 	require.Equal(t, "OK", c.do("DEBUG", "PAUSE-AFTER-FORK", "1"))
 	asked := func() int {
 		log, err := os.ReadFile(filepath.Join(dir, "log"))

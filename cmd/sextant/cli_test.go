@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -26,7 +25,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "server" || os.Args[1] == "cluster") {
 		main()
 	}
-	os.Exit(m.Run())
+	proc.Main(m)
 }
 
 // sextant runs a tool within the test; answers is what the user types, "" without a terminal.
@@ -132,14 +131,13 @@ func TestMistakesAreExplained(t *testing.T) {
 	assert.NotEmpty(t, f.Advice)
 }
 
-// peers starts n real redis-servers; the command line works with them as with our own.
-func peers(t *testing.T, n int, directives ...string) (addrs []string, procs []*proc.Process) {
-	for _, p := range proc.FreePorts(t, n) {
-		s := proc.Prepare(t, append([]string{proc.Redis(t), "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", ""}, directives...)...)
-		s.Serve(time.Minute, func() bool { return strings.Contains(s.Out.String(), "Ready to accept connections") })
-		addrs, procs = append(addrs, "127.0.0.1:"+strconv.Itoa(p)), append(procs, s)
+// peers starts n Redis servers. The tools work with them too.
+func peers(t *testing.T, n int, directives ...string) (addrs []string, nodes []*proc.Node) {
+	for range n {
+		node := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", ""}, directives...)...).Start()
+		addrs, nodes = append(addrs, node.Addr()), append(nodes, node)
 	}
-	return addrs, procs
+	return addrs, nodes
 }
 
 func TestCreateAndCheckWithRealServers(t *testing.T) {
@@ -237,7 +235,7 @@ func TestCreateEndsInTimeWithTheReason(t *testing.T) {
 }
 
 // stopper is a user who stops a node before saying yes.
-type stopper struct{ node *proc.Process }
+type stopper struct{ node *proc.Node }
 
 func (s *stopper) Read(p []byte) (int, error) {
 	s.node.Freeze()

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,14 +14,8 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// fleet is a set of restartable cluster nodes in three zones, without persistence.
-type fleet struct {
-	t     *testing.T
-	ports []int
-	addrs []string
-	argvs [][]string
-	procs []*proc.Process
-}
+// fleet is a cluster that the tests operate through the tools in the test's own process.
+type fleet struct{ *proc.Cluster }
 
 func self(t *testing.T) string {
 	exe, err := os.Executable()
@@ -32,55 +23,44 @@ func self(t *testing.T) string {
 	return exe
 }
 
-// program returns the binary to start as a process. It prefers SEXTANT_TEST_BINARY, because servers
-// are several times slower with the race detector. The tools still run in the test's process.
-func program(t *testing.T) string { return cmp.Or(os.Getenv("SEXTANT_TEST_BINARY"), self(t)) }
-
+// newFleet starts n nodes in three zones, without persistence.
 func newFleet(t *testing.T, n int, directives ...string) *fleet {
-	f := &fleet{t: t, ports: proc.FreePorts(t, n), procs: make([]*proc.Process, n)}
-	for i, port := range f.ports {
-		f.addrs = append(f.addrs, addrOf(port))
-		f.argvs = append(f.argvs, append([]string{program(t), "server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
-			"--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0", "--availability-zone", fmt.Sprint("z", i%3)}, directives...))
-		f.start(i)
+	f := &fleet{proc.NewCluster(t, append([]string{"--save", "", "--repl-diskless-sync-delay", "0"}, directives...)...)}
+	for i := range n {
+		f.NewNode("--availability-zone", fmt.Sprint("z", i%3)).Start()
 	}
 	return f
 }
 
-func (f *fleet) start(i int) {
-	f.procs[i] = proc.Prepare(f.t, f.argvs[i]...)
-	f.procs[i].Serve(time.Minute, func() bool { return strings.Contains(f.procs[i].Out.String(), "Ready to accept connections") })
-}
-
 func (f *fleet) create(replicas int) *admin.ClusterStatus {
-	must(f.t, append([]string{"cluster", "create", "--cluster-yes", "--cluster-replicas", strconv.Itoa(replicas)}, f.addrs...)...)
+	must(f.T, append([]string{"cluster", "create", "--cluster-yes", "--cluster-replicas", strconv.Itoa(replicas)}, f.Addrs()...)...)
 	return f.awaitStatus(func(s *admin.ClusterStatus) bool { // replicas get their votes last
 		return s.State == "healthy" && !slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.Votes == 0 })
 	})
 }
 
-func (f *fleet) index(addr string) int { return slices.Index(f.addrs, addr) }
+// node returns the node at an address.
+func (f *fleet) node(addr string) *proc.Node { return f.Nodes[slices.Index(f.Addrs(), addr)] }
 
 // entry returns the address of a running node.
-func (f *fleet) entry() string {
-	return f.addrs[slices.IndexFunc(f.procs, func(p *proc.Process) bool { return !p.HasEnded() })]
-}
+func (f *fleet) entry() string { return f.Running()[0].Addr() }
 
-func (f *fleet) awaitStatus(accept func(*admin.ClusterStatus) bool) *admin.ClusterStatus {
-	f.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		var status admin.ClusterStatus
-		code, out, _ := sextant("", "cluster", "status", f.entry(), "--json")
-		require.NoError(f.t, json.Unmarshal([]byte(out), &status))
-		if code == 0 && accept(&status) {
-			return &status
-		}
-		require.True(f.t, time.Now().Before(end), out)
-	}
+func (f *fleet) awaitStatus(accept func(*admin.ClusterStatus) bool) (status *admin.ClusterStatus) {
+	f.T.Helper()
+	var out string
+	accepted := proc.Poll(proc.Patience, func() bool {
+		var code int
+		code, out, _ = sextant("", "cluster", "status", f.entry(), "--json")
+		status = new(admin.ClusterStatus)
+		require.NoError(f.T, json.Unmarshal([]byte(out), status))
+		return code == 0 && accept(status)
+	})
+	require.True(f.T, accepted, out)
+	return status
 }
 
 func (f *fleet) awaitState(state string) *admin.ClusterStatus {
-	f.t.Helper()
+	f.T.Helper()
 	return f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == state })
 }
 

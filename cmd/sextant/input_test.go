@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -19,7 +18,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	files, tlsPort := tlstest.New(t).Files(t.TempDir(), "node"), proc.FreePort(t)
 	f := newFleet(t, 1, "--requirepass", "hunter2/?#", "--user", "weak", "on", ">hunter2", "+ping",
 		"--tls-port", strconv.Itoa(tlsPort), "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
-	expand := strings.NewReplacer("ADDR", f.addrs[0], "PORT", strconv.Itoa(f.ports[0]), "SECURE", addrOf(tlsPort),
+	expand := strings.NewReplacer("ADDR", f.Addrs()[0], "PORT", strconv.Itoa(f.Nodes[0].Port), "SECURE", addrOf(tlsPort),
 		"OTHER", tlstest.New(t).Files(t.TempDir(), "other").CA,
 		"TRUST", "--cacert "+files.CA, "IDENTITY", "--cert "+files.Cert+" --key "+files.Key).Replace
 	for line, want := range map[string]string{
@@ -84,9 +83,9 @@ func TestPackagedConfigurationStartsWithEveryExample(t *testing.T) {
 	t.Parallel()
 	ports := proc.FreePorts(t, 2)
 	server := proc.Prepare(t, "sh", "-c", `sed "s/^#\([a-z]\)/\1/; s|/var/lib/sextant|$1|" ../../scripts/packaging/redis.conf >"$1/redis.conf" &&
-		exec "$0" server "$1/redis.conf" --port "$2" --http-port "$3"`, program(t), t.TempDir(), strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))
-	server.Serve(time.Minute, func() bool {
-		info, _ := callWithPassword(t, ports[0], "PASSWORD", "INFO")
+		exec "$0" server "$1/redis.conf" --port "$2" --http-port "$3"`, proc.Binary(), t.TempDir(), strconv.Itoa(ports[0]), strconv.Itoa(ports[1]))
+	server.Serve(proc.Patience, func() bool {
+		info, _ := callWithPassword(ports[0], "PASSWORD", "INFO")
 		return strings.Contains(info, "cluster_enabled:1") && strings.Contains(info, "aof_enabled:1")
 	})
 }

@@ -13,13 +13,15 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 6)
 	nodes := f.create(1).Nodes
-	db := redis.NewClusterClient(&redis.ClusterOptions{Addrs: slices.Clone(f.addrs)})
+	db := redis.NewClusterClient(&redis.ClusterOptions{Addrs: f.Addrs()})
 	defer db.Close()
 	writing, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -48,7 +50,7 @@ func TestFailoverAndRollingRestartLoseNoWrite(t *testing.T) {
 	// The nodes persist nothing and get no chance to hand over.
 	selected := []string{before[0].Addr, before[1].Addr}
 	if os.Getenv("SEXTANT_SOAK") != "" {
-		selected = f.addrs
+		selected = f.Addrs()
 	}
 	out, restarted := f.roll("KILL", "--only", strings.Join(selected, ","))
 	require.Contains(t, out, "nodes restarted. The cluster is healthy.")
@@ -74,14 +76,15 @@ func (f *fleet) roll(signal string, flags ...string) (output string, restarted [
 		_, out, errs := sextant("", argv...)
 		run <- out + errs
 	}()
-	for ; len(run) == 0; time.Sleep(20 * time.Millisecond) {
-		for i, p := range f.procs {
-			if p.HasEnded() {
-				restarted = append(restarted, f.addrs[i])
-				f.start(i)
+	finished := proc.Poll(time.Duration(len(f.Nodes))*proc.Patience, func() bool {
+		for _, n := range f.Nodes {
+			if n.HasEnded() {
+				restarted = append(restarted, n.Start().Addr())
 			}
 		}
-	}
+		return len(run) > 0
+	})
+	require.True(f.T, finished, "the rolling restart does not end")
 	return <-run, restarted
 }
 
@@ -89,8 +92,8 @@ func TestRollingRestartStopsAtTheFirstDataLoss(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3, "--cluster-node-timeout", "3000", "--save", "3600 1")
 	f.create(0)
-	require.Eventually(t, f.acceptsAllWrites, time.Minute, 50*time.Millisecond)
-	out, restarted := f.roll("TERM", "--allow-downtime", "--only", slices.Min(f.addrs))
+	f.Await("all shards accept writes", f.acceptsAllWrites)
+	out, restarted := f.roll("TERM", "--allow-downtime", "--only", slices.Min(f.Addrs()))
 	require.Contains(t, out, "1 node restarted")
 	require.Len(t, restarted, 1)
 

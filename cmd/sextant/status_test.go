@@ -20,36 +20,26 @@ var shardKeys = []string{"b", "c", "a"}
 
 func (f *fleet) acceptsAllWrites() bool {
 	return !slices.ContainsFunc(shardKeys, func(key string) bool {
-		for i, port := range f.ports {
-			if !f.procs[i].HasEnded() {
-				if _, err := call(f.t, port, "SET", key, "v"); err == nil {
-					return false
-				}
-			}
-		}
-		return true
+		return !slices.ContainsFunc(f.Running(), func(n *proc.Node) bool { return n.Do("SET", key, "v") == "OK" })
 	})
 }
 
 // lose kills the nodes of a verdict and checks its prediction with real writes.
 func (f *fleet) lose(status *admin.ClusterStatus, v admin.Verdict) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, n := range status.Nodes {
 		if slices.Contains(v.Nodes, n.ID) {
-			f.procs[f.index(n.Addr)].Kill()
+			f.node(n.Addr).Kill()
 		}
 	}
 	if v.OK {
-		require.Eventually(f.t, f.acceptsAllWrites, time.Minute, 50*time.Millisecond, "%+v", v)
+		require.Eventually(f.T, f.acceptsAllWrites, proc.Patience, 50*time.Millisecond, "%+v", v)
 		return
 	}
 	f.awaitStatus(func(s *admin.ClusterStatus) bool {
 		return s.State == "down" && strings.Contains(strings.Join(s.Problems, " "), "reports the cluster as down")
 	})
-	for range 10 { // time for an election, if one were possible
-		require.False(f.t, f.acceptsAllWrites(), "%+v", v)
-		time.Sleep(100 * time.Millisecond)
-	}
+	proc.Throughout(time.Second, func() { require.False(f.T, f.acceptsAllWrites(), "%+v", v) }) // time for an election
 }
 
 func verdictOf(verdicts []admin.Verdict, name string) admin.Verdict {
@@ -61,13 +51,13 @@ func TestTolerancePredictsRealKills(t *testing.T) {
 	f := newFleet(t, 6, "--cluster-node-timeout", "3000")
 	status := f.create(1)
 	assert.Regexp(t, `(?s)9 of 9 votes.*node failure: +any node\n.*host failure: +NO\n.*zone failure: +any zone\n.*time: any node\n$`, renderStatus(status))
-	watch := proc.Prepare(t, self(t), "cluster", "status", f.addrs[0], "--watch", "--interval", "500ms")
-	watch.Serve(time.Minute, func() bool { return strings.Contains(watch.Out.String(), "HEALTHY") })
+	watch := proc.Prepare(t, self(t), "cluster", "status", f.Addrs()[0], "--watch", "--interval", "500ms")
+	watch.Serve(proc.Patience, func() bool { return strings.Contains(watch.Out.String(), "HEALTHY") })
 
 	f.lose(status, verdictOf(status.Tolerance.Zones, "z0"))
-	require.Eventually(t, func() bool { return strings.Contains(watch.Out.String(), "EXCEPT") }, time.Minute, 50*time.Millisecond, "the watch outlives its entry node")
+	require.Eventually(t, func() bool { return strings.Contains(watch.Out.String(), "EXCEPT") }, proc.Patience, 50*time.Millisecond, "the watch outlives its entry node")
 	watch.Signal(syscall.SIGTERM)
-	assert.Zero(t, watch.Code(time.Minute))
+	assert.Zero(t, watch.Code(proc.Patience))
 
 	// The votes have followed the promotion. One shard still has two copies.
 	status = f.awaitStatus(func(s *admin.ClusterStatus) bool {
@@ -102,14 +92,14 @@ func TestTolerancePredictsALostQuorum(t *testing.T) {
 func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
-	create := append([]string{"cluster", "create", "--yes"}, f.addrs...)
+	create := append([]string{"cluster", "create", "--yes"}, f.Addrs()...)
 	must(t, append(create, "--dry-run")...)
 	unformed := fails(t, "cluster", "check", f.entry())
 	assert.Contains(t, unformed, "sextant cluster create")
 	assert.NotContains(t, unformed, "quorum")
-	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "0", "99")
+	f.Nodes[0].MustRetry("CLUSTER", "ADDSLOTSRANGE", "0", "99")
 	assert.Contains(t, fails(t, create...), "is not empty")
-	ask(t, f.ports[0], "CLUSTER", "ADDSLOTSRANGE", "100", "5460")
+	f.Nodes[0].MustRetry("CLUSTER", "ADDSLOTSRANGE", "100", "5460")
 	n := f.create(0).Nodes
 	require.True(t, f.acceptsAllWrites())
 	assert.Contains(t, fails(t, create...), "holds 1 keys")
@@ -137,21 +127,21 @@ func TestInterruptedCreateAndDryRuns(t *testing.T) {
 	assert.Contains(t, fails(t, restart...), "not safe to stop")
 	must(t, append(restart, "--allow-downtime")...)
 
-	ask(t, f.ports[1], "CLIENT", "PAUSE", "60000", "WRITE") // stalls the migration
-	ask(t, f.ports[0], "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3000", "3400", "NODE", n[1].ID)
+	f.Nodes[1].MustRetry("CLIENT", "PAUSE", "60000", "WRITE") // stalls the migration
+	f.Nodes[0].MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3000", "3400", "NODE", n[1].ID)
 	assert.Contains(t, renderStatus(f.awaitState("healthy")), n[0].Addr+" -> "+n[1].Addr+", slots 3000-3400")
 	assert.Contains(t, fails(t, append(restart, "--wait", "200ms")...), "is migrating slots")
-	ask(t, f.ports[1], "CLIENT", "UNPAUSE")
+	f.Nodes[1].MustRetry("CLIENT", "UNPAUSE")
 	f.awaitStatus(func(s *admin.ClusterStatus) bool { return s.State == "healthy" && len(s.Migrations) == 0 })
 
 	closed := proc.FreePort(t)
-	ask(t, f.ports[2], "CONFIG", "SET", "cluster-announce-client-port", strconv.Itoa(closed))
+	f.Nodes[2].MustRetry("CONFIG", "SET", "cluster-announce-client-port", strconv.Itoa(closed))
 	f.awaitStatus(func(s *admin.ClusterStatus) bool {
 		return strings.Contains(renderStatus(s), addrOf(closed)+" counts as down, but is still connected")
 	})
-	ask(t, f.ports[2], "CONFIG", "SET", "cluster-announce-client-port", "0")
+	f.Nodes[2].MustRetry("CONFIG", "SET", "cluster-announce-client-port", "0")
 	f.awaitState("healthy")
 
-	ask(t, f.ports[0], "CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
+	f.Nodes[0].MustRetry("CLUSTER", "SETSLOT", "7", "MIGRATING", n[1].ID)
 	assert.Equal(t, []admin.MigrationStatus{{From: n[0].Addr, To: n[1].Addr, Slots: "7", State: "open"}}, f.awaitState("degraded").Migrations)
 }

@@ -31,7 +31,7 @@ type upRun struct {
 	errs  *proc.Output
 }
 
-func startUp(t *testing.T, args ...string) *upRun { return startUpWith(t, program(t), args...) }
+func startUp(t *testing.T, args ...string) *upRun { return startUpWith(t, proc.Binary(), args...) }
 
 func startUpWith(t *testing.T, exe string, args ...string) *upRun {
 	u := &upRun{t: t, lines: make(chan string, 64), errs: new(proc.Output)}
@@ -41,7 +41,7 @@ func startUpWith(t *testing.T, exe string, args ...string) *upRun {
 	require.NoError(t, err)
 	require.NoError(t, proc.Start(u.cmd))
 	t.Cleanup(func() { // the nodes must stop first: once their directory is gone, they refuse SIGTERM
-		defer time.AfterFunc(time.Minute, func() { _ = u.cmd.Process.Kill() }).Stop()
+		defer time.AfterFunc(proc.Patience, func() { _ = u.cmd.Process.Kill() }).Stop()
 		_ = u.cmd.Process.Signal(syscall.SIGINT)
 		for range u.lines {
 		}
@@ -67,7 +67,7 @@ func (u *upRun) event() (e struct {
 	case line, ok := <-u.lines:
 		require.True(u.t, ok, "ended without a word: %s", u.errs)
 		require.NoError(u.t, json.Unmarshal([]byte(line), &e), line)
-	case <-time.After(time.Minute):
+	case <-time.After(proc.Patience):
 		u.t.Fatalf("no event: %s", u.errs)
 	}
 	return e
@@ -97,20 +97,12 @@ func (u *upRun) stop() int {
 
 func nodeDir(dir string, port int) string { return filepath.Join(dir, strconv.Itoa(port)) }
 
-func call(t *testing.T, port int, argv ...string) (string, error) {
-	return callWithPassword(t, port, "", argv...)
+func call(port int, argv ...string) (string, error) {
+	return callWithPassword(port, "", argv...)
 }
 
-func callWithPassword(t *testing.T, port int, password string, argv ...string) (string, error) {
-	c, err := client.Dial(t.Context(), addrOf(port), client.Options{Password: password, IOTimeout: time.Minute})
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	v, err := c.Do(argv...)
-	if err != nil {
-		return "", err
-	}
+func callWithPassword(port int, password string, argv ...string) (string, error) {
+	v := proc.Send(addrOf(port), client.Options{Password: password}, argv)[0]
 	return v.Text(), v.Err()
 }
 
@@ -142,13 +134,13 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	})
 
 	first, second := keyIn(0, 5460), keyIn(5461, 10922)
-	_, err := call(t, port+1, "SET", first, "kept")
+	_, err := call(port+1, "SET", first, "kept")
 	require.ErrorContains(t, err, fmt.Sprintf("MOVED %d 127.0.0.1:%d", slot.OfString(first), port))
 	for i, key := range []string{first, second} {
-		_, err = call(t, port+i, "SET", key, "kept")
+		_, err = call(port+i, "SET", key, "kept")
 		require.NoError(t, err)
 	}
-	n, err := call(t, port+1, "WAIT", "1", "5000")
+	n, err := call(port+1, "WAIT", "1", "5000")
 	require.NoError(t, err)
 	require.NotEmpty(t, n)
 
@@ -158,9 +150,9 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 	assert.Equal(t, port+1, e.Port)
 	assert.Contains(t, e.Cause, "killed by signal 9")
 	require.Eventually(t, func() bool {
-		_, err := call(t, port+4, "SET", second, "changed")
+		_, err := call(port+4, "SET", second, "changed")
 		return err == nil
-	}, time.Minute, 50*time.Millisecond, "the replica takes over")
+	}, proc.Patience, 50*time.Millisecond, "the replica takes over")
 
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
 	for _, n := range nodes {
@@ -182,7 +174,7 @@ func TestUpFormsSurvivesAKillAndComesBack(t *testing.T) {
 		if key == second {
 			door = port + 4
 		}
-		got, err := call(t, door, "GET", key)
+		got, err := call(door, "GET", key)
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 	}
@@ -228,7 +220,7 @@ func TestUpStopsWhileItForms(t *testing.T) {
 	t.Parallel()
 	port := sixPorts(t)
 	u := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port))
-	require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), "starting nodes: 3") }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(u.errs.String(), "starting nodes: 3") }, proc.Patience, time.Millisecond)
 	u.stop()
 	for p := port; p < port+6; p++ {
 		assert.False(t, proc.Listens(addrOf(p)), "port %d", p)
@@ -242,7 +234,7 @@ func TestUpEndsWithoutItsDirectory(t *testing.T) {
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
 	nodes := u.up()
 	require.NoError(t, os.RemoveAll(dir))
-	_, err := call(t, port, "SHUTDOWN")
+	_, err := call(port, "SHUTDOWN")
 	require.ErrorContains(t, err, "Errors trying to SHUTDOWN", "as Redis: only who says so loses data")
 	require.NoError(t, u.cmd.Process.Signal(syscall.SIGINT))
 	e := u.event()
@@ -260,9 +252,9 @@ func TestUpEndsANodeThatKeepsItOut(t *testing.T) {
 	dir, port := t.TempDir(), sixPorts(t)
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
 	u.up()
-	_, err := call(t, port, "SET", keyIn(0, 5460), "kept")
+	_, err := call(port, "SET", keyIn(0, 5460), "kept")
 	require.NoError(t, err)
-	_, err = call(t, port, "CONFIG", "SET", "requirepass", "secret")
+	_, err = call(port, "CONFIG", "SET", "requirepass", "secret")
 	require.NoError(t, err)
 	require.NoError(t, u.cmd.Process.Signal(syscall.SIGINT))
 	for line := range u.lines {
@@ -283,7 +275,7 @@ func TestUpBeginsAnewAfterAnInterruptedForming(t *testing.T) {
 		u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
 		require.Eventually(t, func() bool { // if the previous signal came too late, the cluster is up at once
 			return strings.Contains(u.errs.String(), ">>> "+moment) || len(u.lines) > 0
-		}, time.Minute, time.Millisecond, moment)
+		}, proc.Patience, time.Millisecond, moment)
 		u.stop()
 	}
 	u := startUp(t, "--dir", dir, "--port", strconv.Itoa(port))
@@ -302,7 +294,7 @@ func TestUpKeepsTheOnlyDataOfANodeWithoutAName(t *testing.T) {
 	flags := []string{"--dir", dir, "--port", strconv.Itoa(port), "--nodes", "3", "--replicas", "0", "--", "--cluster-require-full-coverage", "no"}
 	u := startUp(t, flags...)
 	u.up()
-	_, err := call(t, port+2, "SET", keyIn(10923, 16383), "v")
+	_, err := call(port+2, "SET", keyIn(10923, 16383), "v")
 	require.NoError(t, err)
 	require.Equal(t, 0, u.stop(), "%s", u.errs)
 	home := nodeDir(dir, port+2)
@@ -316,7 +308,7 @@ func TestUpKeepsTheOnlyDataOfANodeWithoutAName(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(home, "nodes.conf"), name, 0o644))
 	u = startUp(t, flags...)
 	u.up()
-	got, err := call(t, port+2, "GET", keyIn(10923, 16383))
+	got, err := call(port+2, "GET", keyIn(10923, 16383))
 	require.NoError(t, err)
 	assert.Equal(t, "v", got)
 	assert.Equal(t, 0, u.stop(), "%s", u.errs)
@@ -329,7 +321,7 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 	flags := []string{"--dir", dir, "--port", strconv.Itoa(port), "--", "--requirepass", "secret"}
 	u := startUp(t, flags...)
 	before := u.up()
-	_, err := callWithPassword(t, port+2, "secret", "SET", keyIn(10923, 16383), "v")
+	_, err := callWithPassword(port+2, "secret", "SET", keyIn(10923, 16383), "v")
 	require.NoError(t, err)
 	require.Equal(t, 0, u.stop(), "%s", u.errs)
 	state := filepath.Join(nodeDir(dir, port+2), "nodes.conf")
@@ -355,18 +347,9 @@ func TestUpTakesInANodeThatLostItsDirectory(t *testing.T) {
 
 func TestCreateOverOurOwnNodes(t *testing.T) {
 	t.Parallel()
-	port := sixPorts(t)
-	args := []string{"cluster", "create", "--replicas", "1", "--yes", "--json"}
-	for p := port; p < port+6; p++ {
-		proc.Prepare(t, program(t), "server", "--port", strconv.Itoa(p), "--bind", "127.0.0.1", "--cluster-enabled", "yes", "--dir", t.TempDir(),
-			"--cluster-node-timeout", "5000").
-			Serve(time.Minute, func() bool { got, err := call(t, p, "PING"); return err == nil && got == "PONG" })
-		args = append(args, "127.0.0.1:"+strconv.Itoa(p))
-	}
-	code, out, errs := sextant("", args...)
-	require.Equal(t, 0, code, out+errs)
-	code, out, errs = sextant("", "cluster", "check", "127.0.0.1:"+strconv.Itoa(port+5))
-	assert.Equal(t, 0, code, out+errs)
-	checked, err := exec.Command("redis-cli", "--cluster", "check", "127.0.0.1:"+strconv.Itoa(port)).CombinedOutput()
-	assert.NoError(t, err, string(checked))
+	addrs := newFleet(t, 6, "--cluster-node-timeout", "5000").Addrs()
+	must(t, append([]string{"cluster", "create", "--replicas", "1", "--yes", "--json"}, addrs...)...)
+	must(t, "cluster", "check", addrs[5])
+	checked, err := proc.Run("redis-cli", "--cluster", "check", addrs[0])
+	assert.NoError(t, err, checked)
 }

@@ -20,11 +20,11 @@ func (d slowOperator) Read(p []byte) (int, error) {
 func TestReadingThePlanDoesNotCountTowardsTheTimeout(t *testing.T) {
 	t.Parallel()
 	const timeout = 10 * time.Second
-	ports, _ := ours(t, 3)
+	nodes := ours(t, 3)
 	argv := []string{"sextant", "cluster", "create", "--timeout", timeout.String()}
-	for _, port := range ports {
-		ask(t, port, "CONFIG", "SET", "timeout", "5") // the servers close idle connections meanwhile
-		argv = append(argv, addrOf(port))
+	for _, n := range nodes {
+		n.MustRetry("CONFIG", "SET", "timeout", "5") // the servers close idle connections meanwhile
+		argv = append(argv, n.Addr())
 	}
 	var out bytes.Buffer
 	code := run(argv, &terminal{in: slowOperator(timeout), out: &out, err: &out, asks: true})
