@@ -112,7 +112,7 @@ var law = []pkg{
 	{"cluster/node/internal/workload", false, "+family cluster/node/internal/config cluster/topology resp/observe"},
 	{"cluster/node/internal/metrics", false, "cluster/internal/tolerance cluster/repl cluster/topology resp/observe store store/persist store/slot store/stat"},
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
-	{"cluster/node/internal/transfer", false, "bus cluster/internal/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
+	{"cluster/internal/slots/transfer", false, "bus cluster/internal/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store store/arena store/rdb store/slot"},
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/slot store/value"},
