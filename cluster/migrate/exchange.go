@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -48,14 +49,14 @@ func (m *Mover) take(addr string, timeout time.Duration) (*conn, error) {
 		}
 	}
 	m.mu.Unlock()
-	o := client.Options{Timeout: timeout}
+	target := peers.Endpoint{Addr: addr}
 	if m.opt.LocalAddr != nil {
-		o.LocalAddr = m.opt.LocalAddr()
+		target.SourceAddr = m.opt.LocalAddr()
 	}
 	if m.opt.TLS != nil {
-		o.TLS = m.opt.TLS()
+		target.TLS = m.opt.TLS()
 	}
-	c, err := client.Dial(m.ctx, addr, o)
+	c, err := target.Dial(m.ctx, peers.Credentials{}, timeout) // connections are reused, so each request logs in
 	if err != nil {
 		return nil, err
 	}
@@ -158,13 +159,6 @@ func targetFailure(err error) resp.Error {
 	return resp.Error("ERR Target instance replied with error: " + err.Error())
 }
 
-func (r *request) authCall() []string {
-	if r.user != "" {
-		return []string{"AUTH", r.user, r.pass}
-	}
-	return []string{"AUTH", r.pass}
-}
-
 type writeError struct{ error }
 
 // talk sends everything and reads every reply. answer is the first error the target replied;
@@ -175,7 +169,7 @@ func (h *handover) talk(c *conn, asking bool) (answer resp.Error, replies int, e
 	heads := 0
 	if h.auth {
 		heads++
-		buf = resp.AppendCommandStrings(buf, h.authCall()...)
+		buf = resp.AppendCommandStrings(buf, h.login.Command()...)
 	}
 	if c.db != h.targetDB {
 		heads++

@@ -42,6 +42,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -201,7 +202,7 @@ func keysOf(argv [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) {
 // request is the call, parsed; what it says to authenticate is taken out of the call's sight. Its strings are copies.
 type request struct {
 	addr          string
-	user, pass    string
+	login         peers.Credentials
 	auth          bool
 	targetDB      int64
 	timeout       time.Duration
@@ -226,11 +227,11 @@ func parse(c *command.Ctx) (r request, ok bool) {
 			r.replace = true
 		case command.Is(word, "AUTH") && left >= 1:
 			secret := c.Redact(i+1, i+2)
-			r.auth, r.user, r.pass = true, "", string(secret[0])
+			r.auth, r.login = true, peers.Credentials{Password: string(secret[0])}
 			i++
 		case command.Is(word, "AUTH2") && left >= 2:
 			secret := c.Redact(i+1, i+3)
-			r.auth, r.user, r.pass = true, string(secret[0]), string(secret[1])
+			r.auth, r.login = true, peers.Credentials{User: string(secret[0]), Password: string(secret[1])}
 			i += 2
 		case command.Is(word, "KEYS"):
 			if len(argv[3]) != 0 {

@@ -92,7 +92,7 @@ func (m *Mover) commit(h *handover) bool {
 func (m *Mover) connect(h *handover, name string) (*conn, resp.Error) {
 	var hello [][]string
 	if h.auth {
-		hello = append(hello, h.authCall())
+		hello = append(hello, h.login.Command())
 	}
 	hello = append(hello, []string{"CLIENT", "SETNAME", name})
 	for {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -129,15 +128,5 @@ func (f *front) dropLink(id int64) bool { return f.repl != nil && f.repl.DropCon
 func (f *front) showTitle(v *Values) {
 	if f.title != nil && v.SetProcTitle {
 		f.title.Set(config.Title(f.cfg, v, f.title.Program))
-	}
-}
-
-// dialWith returns a source of TLS settings for outgoing connections. It yields nil while on is false.
-func (f *front) dialWith(on func(*Values) bool) func() *tls.Config {
-	return func() *tls.Config {
-		if on(f.cfg.Now()) {
-			return f.tls.Dial()
-		}
-		return nil
 	}
 }

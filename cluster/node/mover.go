@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
@@ -20,6 +21,6 @@ func (n *Node) newMover() *migrate.Mover {
 		Clustered: n.cfg.Now().ClusterEnabled,
 		Compress:  func() bool { return n.cfg.Now().RDBCompression },
 		LocalAddr: func() string { return n.cfg.Now().BindSourceAddr },
-		TLS:       n.dialWith(func(v *Values) bool { return v.TLSCluster }),
+		TLS:       n.peerTLS(peers.Migrate),
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -26,7 +27,7 @@ func (n *Node) replDeps() repl.Deps {
 	return repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
-		TLS: n.dialWith(func(v *Values) bool { return v.TLSReplication }), Pause: pause, Follows: n.primaryChanged,
+		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/console"
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -110,7 +111,7 @@ func (s *Sentinel) watchOptions(v *Values) watch.Options {
 		},
 		Log:      s.logEvent,
 		LogLevel: func() string { return s.cfg.Now().LogLevel.String() }, SetLogLevel: s.setLogLevel,
-		TLS: s.dialWith(func(v *Values) bool { return v.TLSReplication }), LocalAddr: v.BindSourceAddr,
+		TLS: s.peerTLS(peers.Replication), LocalAddr: v.BindSourceAddr,
 		Exit: func(code int) {
 			s.log.Flush()
 			os.Exit(code)

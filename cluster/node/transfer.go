@@ -1,18 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"net"
-	"strconv"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
-	"github.com/sextantdb/sextant/cluster/topology"
-	respclient "github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
@@ -23,7 +18,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Commit: n.commitTransfer, Files: newDataFiles(n), Froze: n.migration.lost.froze, Position: n.replicationPosition, Dial: n.dialPeer, Memory: n.memoryForImport,
+		Commit: n.commitTransfer, Files: newDataFiles(n), Froze: n.migration.lost.froze, Position: n.replicationPosition, Dial: n.dialMember, Memory: n.memoryForImport,
 	})
 }
 
@@ -58,16 +53,6 @@ func (n *Node) commitTransfer(ctx context.Context) bool {
 
 func (n *Node) replicationPosition() (offset int64, following bool) {
 	return n.repl.Stream.Offset(), n.repl.IsReplica() && n.repl.Status().LinkUp
-}
-
-// dialPeer logs in as a replica would. Clusters without replicas often have no masterauth, so requirepass is the fallback.
-func (n *Node) dialPeer(ctx context.Context, peer *topology.Node) (*respclient.Client, error) {
-	v := n.cfg.Now()
-	o := respclient.Options{Username: v.MasterUser, Password: cmp.Or(v.MasterAuth, v.RequirePass), LocalAddr: v.BindSourceAddr}
-	if v.TLSReplication || v.TLSCluster {
-		o.TLS = n.tls.Dial()
-	}
-	return respclient.Dial(ctx, net.JoinHostPort(peer.IP, strconv.Itoa(int(peer.ClientPort(o.TLS != nil)))), o)
 }
 
 // memoryForImport does not count hidden keys as evictable: they are in transit.

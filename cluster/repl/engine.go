@@ -2,8 +2,8 @@ package repl
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/stat"
@@ -658,22 +659,16 @@ func (e *Engine) dial(ctx context.Context, host string, port int) (net.Conn, err
 	if e.deps.Dial != nil {
 		return e.deps.Dial(ctx, addr, o.BindSource)
 	}
-	d := net.Dialer{}
-	if o.BindSource != "" {
-		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(o.BindSource)}
+	primary := peers.Endpoint{Addr: addr}
+	if net.ParseIP(o.BindSource) != nil { // replication ignores a source that is not an IP address
+		primary.SourceAddr = o.BindSource
 	}
-	nc, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil || e.deps.TLS == nil {
-		return nc, err
+	if e.deps.TLS != nil {
+		primary.TLS = e.deps.TLS()
 	}
-	config := e.deps.TLS()
-	if config == nil {
-		return nc, nil
+	conn, err := primary.Connect(ctx)
+	if handshake, failed := errors.AsType[*peers.HandshakeError](err); failed {
+		return nil, fmt.Errorf("TLS handshake: %w", handshake.Err)
 	}
-	tc := tls.Client(nc, config)
-	if err := tc.HandshakeContext(ctx); err != nil {
-		nc.Close()
-		return nil, fmt.Errorf("TLS handshake: %w", err)
-	}
-	return tc, nil
+	return conn, err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus/wire"
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -306,11 +307,7 @@ func (l *link) handshake(in *bufio.Reader, o *Options) error {
 // introduce says who we are and, in a cluster, whom we expect. send writes to the connection that in reads.
 func (l *link) introduce(send func([]byte) error, in *bufio.Reader, o *Options) error {
 	if o.MasterAuth != "" {
-		auth := []string{"AUTH", o.MasterAuth}
-		if o.MasterUser != "" {
-			auth = []string{"AUTH", o.MasterUser, o.MasterAuth}
-		}
-		reply, err := ask(send, in, auth...)
+		reply, err := ask(send, in, peers.Credentials{User: o.MasterUser, Password: o.MasterAuth}.Command()...)
 		if err != nil {
 			return err
 		}

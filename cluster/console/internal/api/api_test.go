@@ -84,14 +84,14 @@ func TestSessionsExpireAndAreBounded(t *testing.T) {
 
 func TestOnlyLinkedMembersAreDialed(t *testing.T) {
 	m := member{node: &topology.Node{IP: "127.0.0.1", Port: 1, TLSPort: 2, Linked: true}}
-	addr, options, err := endpoint(m, Settings{PreferTLS: true, TLS: &tls.Config{}})
+	target, err := endpoint(m, Settings{PreferTLS: true, TLS: &tls.Config{}})
 	require.NoError(t, err)
-	require.Equal(t, "127.0.0.1:2", addr)
-	require.NotNil(t, options.TLS)
+	require.Equal(t, "127.0.0.1:2", target.Addr)
+	require.NotNil(t, target.TLS)
 	require.True(t, redirectsTo("ASK 5 127.0.0.1:2", m))
 	require.False(t, redirectsTo("ASK 5 127.0.0.1:22", m))
 	m.node.Linked = false
-	_, _, err = endpoint(m, Settings{})
+	_, err = endpoint(m, Settings{})
 	require.ErrorIs(t, err, errUnreachable)
 }
 

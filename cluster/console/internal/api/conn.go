@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -22,6 +23,7 @@ var (
 	errTooLarge    = errors.New("the reply exceeds the console's limit of 16 MiB")
 	errTimeout     = errors.New("timed out")
 	errUnreachable = errors.New("unreachable on the cluster bus")
+	errNoTLS       = errors.New("it accepts only TLS, which the console's node has not configured")
 )
 
 // connLimiter bounds the outgoing connections.
@@ -113,27 +115,33 @@ func (c *conn) do(argv ...string) (resp.Value, error) {
 
 // endpoint says how to dial a member. It refuses one without a bus link, because its address may
 // belong to another program by now, which must not receive the password.
-func endpoint(m member, set Settings) (addr string, o client.Options, err error) {
-	addr, o.Network = set.Addr, set.Network
-	secure := set.SelfTLS
-	if n := m.node; !m.Me {
-		if n.Health != topology.Online || !n.Linked || n.NoAddr || n.IP == "" {
-			return "", o, errUnreachable
+func endpoint(m member, set Settings) (peers.Endpoint, error) {
+	if m.Me {
+		self := peers.Endpoint{Network: set.Network, Addr: set.Addr}
+		if set.SelfTLS {
+			if self.TLS = set.TLS; self.TLS == nil {
+				return peers.Endpoint{}, errNoTLS
+			}
 		}
-		addr, o.Network, o.LocalAddr = nodeAddr(n, set.PreferTLS), "tcp", set.SourceAddr
-		secure = n.ClientPort(set.PreferTLS) == n.TLSPort
+		return self, nil
 	}
-	if secure {
-		if o.TLS = set.TLS; o.TLS == nil {
-			return "", o, errors.New("it accepts only TLS, which the console's node has not configured")
-		}
+	if n := m.node; n.Health != topology.Online || !n.Linked || n.NoAddr || n.IP == "" {
+		return peers.Endpoint{}, errUnreachable
 	}
-	return addr, o, nil
+	d := peers.Dialer{TLS: set.TLS, SourceAddr: set.SourceAddr}
+	if set.PreferTLS {
+		d.Mode = peers.PreferTLS
+	}
+	e, err := d.Endpoint(m.node)
+	if errors.Is(err, peers.ErrNoTLS) {
+		err = errNoTLS
+	}
+	return e, err
 }
 
 // visit runs work on a new connection to m.
 func visit[T any](ctx context.Context, s *server, user credentials, m member, work func(*conn) (T, error)) (result T, err error) {
-	addr, options, err := endpoint(m, s.Settings())
+	target, err := endpoint(m, s.Settings())
 	if err != nil {
 		return result, err
 	}
@@ -146,7 +154,7 @@ func visit[T any](ctx context.Context, s *server, user credentials, m member, wo
 			err = errTimeout
 		}
 	}()
-	dialed, err := client.Dial(ctx, addr, options)
+	dialed, err := target.Dial(ctx, peers.Credentials{}, peers.DefaultTimeout) // the login follows, under the reply limits
 	if err != nil {
 		return result, err
 	}
@@ -155,7 +163,7 @@ func visit[T any](ctx context.Context, s *server, user credentials, m member, wo
 	defer context.AfterFunc(ctx, hangUp)()
 	c := &conn{client: client.New(&cappedConn{Conn: dialed.Conn()}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
 	// AUTH is needed even without a password: the node's certificate may have selected another user.
-	if _, err := c.do("AUTH", user.User, user.Password); err != nil {
+	if err := peers.Login(ctx, c.client, peers.Credentials{User: user.User, Password: user.Password}); err != nil {
 		return result, err
 	}
 	return work(c)

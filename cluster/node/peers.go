@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/topology"
+	respclient "github.com/sextantdb/sextant/resp/client"
+)
+
+func peerConfig(v *Values) peers.Config {
+	return peers.Config{
+		TLSCluster: v.TLSCluster, TLSReplication: v.TLSReplication,
+		MasterUser: v.MasterUser, MasterAuth: v.MasterAuth, RequirePass: v.RequirePass,
+	}
+}
+
+// peerTLS returns a source of the current TLS settings for p. It yields nil for plain text.
+func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
+	return func() *tls.Config {
+		if peerConfig(f.cfg.Now()).UsesTLS(p) {
+			return f.tls.Dial()
+		}
+		return nil
+	}
+}
+
+// dialMember connects to a member of the cluster and logs in as this node.
+func (n *Node) dialMember(ctx context.Context, member *topology.Node) (*respclient.Client, error) {
+	v := n.cfg.Now()
+	config, d := peerConfig(v), peers.Dialer{TLS: n.tls.Dial(), SourceAddr: v.BindSourceAddr}
+	if config.UsesTLS(peers.Member) {
+		d.Mode = peers.RequireTLS
+	}
+	endpoint, err := d.Endpoint(member)
+	if err != nil {
+		return nil, err
+	}
+	return endpoint.Dial(ctx, config.NodeCredentials(), peers.DefaultTimeout)
+}
