@@ -41,6 +41,12 @@ func (f *dataFiles) Exist() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+func (f *dataFiles) ScheduleSave() {
+	if len(f.n.cfg.Now().Save) > 0 {
+		f.n.saver.Schedule()
+	}
+}
+
 func (f *dataFiles) AsOf() time.Time {
 	if !f.Logged() {
 		return f.n.saver.SavedAsOf()

@@ -4,48 +4,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/slots"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
-
-// coverage is how many of the writes to a slot a node sees.
-type coverage uint8
-
-const (
-	seesNone     coverage = iota
-	seesImported          // those to keys that have arrived
-	seesExisting          // those to keys that have not left; new keys are created on the target
-	seesAll
-)
-
-func coverageOf(v *topology.View) (all [slot.Count]coverage) {
-	for s := range slot.Slot(slot.Count) {
-		if v.MyShardOwns(s) {
-			all[s] = seesAll
-		}
-	}
-	for _, marks := range [][]topology.Open{v.OpenSlots, v.PrimaryOpen} {
-		for _, o := range marks {
-			if owned := v.MyShardOwns(o.Slot); owned && !o.Importing {
-				all[o.Slot] = seesExisting
-			} else if !owned && o.Importing {
-				all[o.Slot] = seesImported
-			}
-		}
-	}
-	return all
-}
-
-// lessCovered returns the slots of which a node sees fewer writes under now than under old.
-func lessCovered(old, now *topology.View) (slots slot.Set) {
-	before, after := coverageOf(old), coverageOf(now)
-	for s := range slot.Slot(slot.Count) {
-		if after[s] < before[s] {
-			slots.Add(s)
-		}
-	}
-	return slots
-}
 
 // maxInvalidationRest bounds the pause between two passes over the tracking table.
 const maxInvalidationRest = 500 * time.Millisecond
@@ -72,10 +34,10 @@ func (l *lostSlots) froze(frozen slot.Set) {
 // rerouted runs once requests are routed by now.
 func (l *lostSlots) rerouted(old, now *topology.View) {
 	if l.n.disp.Tracking().Active() {
-		slots := lessCovered(old, now)
+		lost := slots.LessCovered(old, now)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.addLocked(slots)
+		l.addLocked(lost)
 	}
 }
 

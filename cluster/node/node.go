@@ -341,7 +341,7 @@ func (n *Node) Start() error {
 	}
 	n.setLoading(&n.loadingNow, true)
 	n.srv.Start()
-	beat, claimed := n.pulse.hear(), make(chan struct{})
+	beat := n.pulse.hear()
 	n.pulse.call(n.srv.Probe)
 	n.pulse.call(n.stall.Pulse)
 	if n.agent != nil {
@@ -377,13 +377,13 @@ func (n *Node) Start() error {
 	n.setLoading(&n.loadingNow, false) // only now, because a replica must refuse the writes that waited for the load
 	n.repl.Start()
 	n.goes(n.runRoles)
-	n.goes(func() { n.runCron(beat, claimed) })
+	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })
 	n.started.Store(true)
 	if n.agent != nil {
 		n.goes(n.runShardChannels)
 		n.agent.Poke()
-		n.goes(func() { n.claimLoaded(claimed) })
+		n.goes(n.transfers.ClaimLoaded)
 	}
 	n.ready(v)
 	return nil
@@ -472,8 +472,7 @@ func (f *front) ready(v *Values) {
 }
 
 // runCron does what happens some times a second: save points, gates that depend on time, rates.
-func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
-	sweep := sweeper{n: n, s: n.disp.NewSweeper(), ready: claimed}
+func (n *Node) runCron(beat <-chan time.Time) {
 	for round := 0; ; round++ {
 		select {
 		case <-n.quit:
@@ -487,8 +486,7 @@ func (n *Node) runCron(beat <-chan time.Time, claimed <-chan struct{}) {
 		n.weighBesides()
 		n.info.SampleRates()
 		if n.agent != nil {
-			sweep.run()
-			n.migration.maintain()
+			n.transfers.Tick()
 		}
 		if !n.stopping.Load() && !n.filesAhead() {
 			n.saver.Cron()

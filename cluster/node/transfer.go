@@ -18,7 +18,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Commit: n.commitTransfer, Files: newDataFiles(n), Froze: n.migration.lost.froze, Position: n.replicationPosition, Dial: n.dialMember, Memory: n.memoryForImport,
+		Shard: transferShard{n}, Files: newDataFiles(n), Froze: n.migration.lost.froze, Dial: n.dialMember, Memory: n.memoryForImport,
 	})
 }
 
@@ -41,18 +41,34 @@ func (n *Node) logTransfer(e transfer.Event) {
 		n.log.Info("Cleaning up after an interrupted migration of slots {slots}", slots)
 	case transfer.NotStored:
 		n.log.Warn("Slot migration {job} continues although node {peer} has not written it to disk: {error}", job, peer, zap.Error(e.Err))
+	case transfer.Swept:
+		n.log.Info("Deleted {keys} keys in slots that now belong to other nodes", zap.Int("keys", e.Keys))
+	case transfer.ClaimFailed:
+		n.log.Warn("Cannot claim the unassigned slots that hold keys on this node: {error}", zap.Error(e.Err))
 	case transfer.ExportLogFailed:
 		n.log.Warn("The log of exported slots is not usable, so their old keys may return after a crash: {error}", zap.Error(e.Err))
 	}
 }
 
-// commitTransfer also waits for the append-only file, so that a shard without replicas survives the crash of its process.
-func (n *Node) commitTransfer(ctx context.Context) bool {
-	return n.commitAsPrimary(ctx, commit.Written|commit.Committed)
+// transferShard implements transfer.Shard.
+type transferShard struct{ n *Node }
+
+// Commit also waits for the append-only file, so that a shard without replicas survives the crash of its process.
+func (s transferShard) Commit(ctx context.Context) bool {
+	return s.n.commitAsPrimary(ctx, commit.Written|commit.Committed)
 }
 
-func (n *Node) replicationPosition() (offset int64, following bool) {
-	return n.repl.Stream.Offset(), n.repl.IsReplica() && n.repl.Status().LinkUp
+func (s transferShard) Paused() bool   { return s.n.paused.Load() != 0 }
+func (s transferShard) Flushing() bool { return s.n.roles.flushing.Load() }
+
+func (s transferShard) Barrier() {
+	s.n.commits.Barrier()
+	s.n.repl.Ship()
+}
+
+func (s transferShard) Position() (offset int64, following bool) {
+	r := s.n.repl
+	return r.Stream.Offset(), r.IsReplica() && r.Status().LinkUp
 }
 
 // memoryForImport does not count hidden keys as evictable: they are in transit.
@@ -69,21 +85,6 @@ func (n *Node) memoryForImport() capacity.Node {
 	used := n.store.UsedBytes()
 	evictable := float64(max(used-n.store.UnevictableBytes(v.MaxMemoryPolicy), 0)) * float64(visible) / float64(max(keys, 1))
 	return capacity.Node{Max: v.MaxMemory, Used: used + n.besidesNow(), Evictable: int64(evictable)}
-}
-
-// saveAfterTransfers brings the data files up to date when migrations have ended. That stores the writes that a target received
-// after its last save, and lets a source drop the exported keys and its export log.
-func (m *migration) saveAfterTransfers() {
-	changedAt, idle := m.n.transfers.Settled()
-	if !idle || changedAt.Equal(m.savedFor) {
-		return
-	}
-	m.savedFor = changedAt
-	if v := m.n.cfg.Now(); v.AppendOnly {
-		m.n.transfers.StoreSoon()
-	} else if len(v.Save) > 0 {
-		m.n.saver.Schedule()
-	}
 }
 
 // clusterSink passes writes to the journal and to a running slot export.

@@ -32,12 +32,18 @@ func (t *Transit) Release(slots *slot.Set) {
 	t.Outgoing.Subtract(slots)
 }
 
-// Foreign returns the slots in transit whose keys do not count in the shard of v. An outgoing slot without an owner is not
-// among them, because no other shard keeps its keys.
+// IsForeign reports whether s is in transit and its keys do not count in the shard of v. That is false for an outgoing slot
+// without an owner, because no other shard keeps its keys.
+func (t *Transit) IsForeign(v *View, s slot.Slot) bool {
+	_, owned := v.OwnerOf(s)
+	return !v.MyShardOwns(s) && (t.Incoming.Has(s) || owned && t.Outgoing.Has(s))
+}
+
+// Foreign returns the slots for which IsForeign holds.
 func (t *Transit) Foreign(v *View) (foreign slot.Set) {
 	all := t.Slots()
 	for s := range all.All {
-		if _, owned := v.OwnerOf(s); !v.MyShardOwns(s) && (owned || t.Incoming.Has(s)) {
+		if t.IsForeign(v, s) {
 			foreign.Add(s)
 		}
 	}

@@ -11,6 +11,8 @@ const sweepStep = 64
 
 // Sweeper deletes the keys of slots that another shard serves now, so that they cannot come
 // back stale if the slot does. It is owned by one goroutine.
+//
+// Deprecated: The server deletes such keys through Units.
 type Sweeper struct {
 	w    *worker
 	keys []byte // the keys of one step, one behind the other

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/slots"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -16,8 +17,9 @@ import (
 const (
 	// stepKeys is about how many keys are copied, applied or deleted in one lock hold.
 	stepKeys = 128
-	// trimSlice is how long the cleaner deletes keys before it looks for frozen slots to release.
-	trimSlice = 20 * time.Millisecond
+	// cleanSlice is how long the cleaner deletes keys before it looks for frozen slots to release. It is also the delay before
+	// the cleaner retries blocked work: the agent announces neither a lease nor a map version that changes no route.
+	cleanSlice = 20 * time.Millisecond
 )
 
 func (e *Engine) wakeCleaner() { wake(e.wake) }
@@ -29,19 +31,35 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-// runCleaner ends the transit of slots that no job claims: those of finished jobs, and those of an earlier primary or process.
+// cleaner performs the plans of the slot table. It is the only code that deletes keys because of the owner of their slot. Its
+// goroutine owns it.
+type cleaner struct {
+	*Engine
+	units *dispatch.Units
+	batch words
+	swept int // keys of stray slots that were deleted and not yet reported
+}
+
 func (e *Engine) runCleaner() {
-	units := e.disp.NewUnits()
+	c := &cleaner{Engine: e, units: e.disp.NewUnits()}
 	for e.life.Err() == nil {
-		var retry <-chan time.Time
-		if awaitsMap, awaitsLease := e.thaw(), e.adoptInherited(); awaitsMap || awaitsLease {
-			retry = time.After(trimSlice)
+		if e.surveyDue.Swap(false) {
+			c.survey()
 		}
-		if term, settled, inDoubt := e.unclaimed(); term.Err() == nil && (!settled.Empty() || !inDoubt.Empty()) {
-			if leads(e.cluster.View()) && (e.fence(term, &inDoubt) || e.clean(term, units, &settled)) {
-				continue
-			}
-			retry = time.After(trimSlice)
+		e.mu.Lock()
+		awaitsMap := e.freezeLocked()
+		term, plan := e.term, e.table.Plan(e.inputLocked())
+		e.mu.Unlock()
+		if c.swept > 0 && plan.Sweep.Empty() {
+			e.Listen(Event{Kind: Swept, Keys: c.swept})
+			c.swept = 0
+		}
+		if c.perform(term, &plan) {
+			continue
+		}
+		var retry <-chan time.Time
+		if awaitsMap || plan.Pending {
+			retry = time.After(cleanSlice)
 		}
 		select {
 		case <-e.life.Done():
@@ -51,116 +69,103 @@ func (e *Engine) runCleaner() {
 	}
 }
 
-// thaw releases the slots that awaited a newer map, and reports whether some still do. A fence changes no route, so SetView does
-// not announce it.
-func (e *Engine) thaw() (awaitsMap bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.freezeLocked(e.Ledger.Transit())
+// perform does the most urgent part of a plan, and reports whether it made progress. Clients wait for the frozen slots, so those
+// come first. They can read the keys of stray slots but not those of obsolete ones, so the sweep precedes the trim.
+func (c *cleaner) perform(term context.Context, p *slots.Plan) bool {
+	return p.Adopt && c.adopt(term) || c.fence(term, &p.Fence) || c.release(term, &p.Release) ||
+		c.sweep(term, &p.Sweep) || c.trim(term, &p.Trim)
 }
 
-// adoptInherited makes the slots of the export log outgoing, as they would be if the data files were complete. It reports whether
-// it must be called again.
-func (e *Engine) adoptInherited() (again bool) {
-	e.mu.Lock()
-	term, none := e.term, e.exports.inherited.Empty()
-	e.mu.Unlock()
-	if none || term.Err() != nil {
-		return false
-	}
-	adopt := func(_ *store.Txn, t *topology.Transit) error {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		inherited := e.inheritedLocked()
-		t.Outgoing.Union(&inherited)
+func (c *cleaner) adopt(term context.Context) bool {
+	err := c.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.table.Adopt(t)
 		return nil
+	})
+	if err == nil {
+		c.dropLogged()
 	}
-	if !leads(e.cluster.View()) || e.changeTransit(term, adopt) != nil {
-		return true
-	}
-	e.dropInherited()
-	return false
+	return err == nil
 }
 
-// leads is false for a restarted primary that may have been replaced. A shard without a record has no lease to wait for.
-func leads(v *topology.View) bool { return v.Leading && (v.Serving || v.Rec.IsZero()) }
-
-func (e *Engine) unclaimed() (term context.Context, settled, inDoubt slot.Set) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	settled = e.Ledger.Transit().Slots()
-	for _, j := range e.jobs {
-		if j.claims {
-			settled.Subtract(&j.slots)
-		}
-	}
-	inDoubt = settled
-	inDoubt.Subtract(&e.settled)
-	settled.Subtract(&inDoubt)
-	return e.term, settled, inDoubt
-}
-
-// fence settles inherited slots, and reports whether it did.
-func (e *Engine) fence(term context.Context, inDoubt *slot.Set) bool {
-	if inDoubt.Empty() || e.ask(core.Admin{Kind: core.AdminFenceSlots}) != nil {
+func (c *cleaner) fence(term context.Context, inDoubt *slot.Set) bool {
+	if inDoubt.Empty() || c.ask(core.Admin{Kind: core.AdminFenceSlots}) != nil {
 		return false
 	}
-	e.Listen(Event{Kind: Recovering, Slots: inDoubt.Brief()})
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	c.Listen(Event{Kind: Recovering, Slots: inDoubt.Brief()})
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if term.Err() == nil {
-		e.settled.Union(inDoubt)
+		c.table.Settle(inDoubt)
 	}
 	return true
 }
 
-// clean releases the settled slots that the shard keeps, or else trims some of the others. It reports whether it made progress.
-func (e *Engine) clean(term context.Context, units *dispatch.Units, settled *slot.Set) bool {
-	v := e.cluster.View()
-	done, foreign := *settled, e.Ledger.Transit().Foreign(v)
-	done.Subtract(&foreign)
-	progress := !done.Empty()
-	if !progress {
-		deadline := time.Now().Add(trimSlice)
-		for s := range settled.All {
-			if v.Giving.Has(s) { // its clients wait until the new owner knows
-				continue
-			}
-			empty, err := e.trim(term, units, s, deadline)
-			if progress = err == nil; !empty {
-				break
-			}
-			done.Add(s)
-		}
-	}
-	if done.Empty() {
-		return progress
-	}
-	return e.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error { t.Release(&done); return nil }) == nil
+func (c *cleaner) release(term context.Context, done *slot.Set) bool {
+	return !done.Empty() && c.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error { t.Release(done); return nil }) == nil
 }
 
-// trim deletes the keys of a hidden slot, and reports whether it finished before the deadline. It yields to a snapshot, which
-// would keep the deleted keys in memory anyway.
-func (e *Engine) trim(term context.Context, units *dispatch.Units, s slot.Slot, deadline time.Time) (empty bool, _ error) {
-	var batch words
-	for only := oneSlot(s); !empty && time.Now().Before(deadline); runtime.Gosched() {
-		err := write(term, units, 0, &only, func(c *command.Ctx) error {
-			if !e.Store.Hidden(s) {
-				return errReassign
-			}
-			if c.Txn.Snapshotting() {
-				return errSnapshot
-			}
-			deleted := len(deleteSome(c, s, &batch))
-			e.trimmedKeys.Add(int64(deleted))
-			empty = deleted == 0
-			return nil
-		})
-		if err != nil {
-			return false, err
+// sweep deletes keys of stray slots. Clients could see them, so each deletion is a keyspace event.
+func (c *cleaner) sweep(term context.Context, stray *slot.Set) bool {
+	emptied, progress := c.deleteKeys(term, stray, func(unit *command.Ctx, s slot.Slot) (int, error) {
+		keys := deleteSome(unit, s, &c.batch)
+		for _, key := range keys {
+			unit.Notify(command.EventGeneric, "del", key)
 		}
+		c.swept += len(keys)
+		return len(keys), nil
+	})
+	if !emptied.Empty() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.table.Swept(&emptied)
 	}
-	return empty, nil
+	return progress
+}
+
+// trim deletes the hidden keys of obsolete slots. It yields to a snapshot, which would keep them in memory anyway.
+func (c *cleaner) trim(term context.Context, obsolete *slot.Set) bool {
+	emptied, progress := c.deleteKeys(term, obsolete, func(unit *command.Ctx, s slot.Slot) (int, error) {
+		if unit.Txn.Snapshotting() {
+			return 0, errSnapshot
+		}
+		deleted := len(deleteSome(unit, s, &c.batch))
+		c.trimmedKeys.Add(int64(deleted))
+		return deleted, nil
+	})
+	return c.release(term, &emptied) || progress
+}
+
+// deleteKeys repeats step on each slot until it deletes nothing, for about cleanSlice. It asks the slot table for permission in
+// each lock hold. progress is false if there are no slots or a step was refused.
+func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*command.Ctx, slot.Slot) (int, error)) (emptied slot.Set, progress bool) {
+	deadline := time.Now().Add(cleanSlice)
+	for s := range from.All {
+		for only, deleted := oneSlot(s), 1; deleted > 0; runtime.Gosched() {
+			if progress && time.Now().After(deadline) {
+				return emptied, true
+			}
+			err := write(term, c.units, 0, &only, func(unit *command.Ctx) (err error) {
+				if !c.mayDelete(s) {
+					return errReassign
+				}
+				deleted, err = step(unit, s)
+				return err
+			})
+			if progress = err == nil; !progress {
+				return emptied, false
+			}
+		}
+		emptied.Add(s)
+	}
+	return emptied, progress
+}
+
+func (e *Engine) mayDelete(s slot.Slot) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.table.MayDelete(e.inputLocked(), s)
 }
 
 // deleteSome deletes about stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.

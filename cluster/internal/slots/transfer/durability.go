@@ -40,6 +40,8 @@ type Files interface {
 	Exist() bool
 	// Store returns when the data files durably hold all earlier changes. Without an append-only file it saves a snapshot.
 	Store(context.Context) error
+	// ScheduleSave starts a background save as soon as possible, if the node has save points.
+	ScheduleSave()
 	// AsOf returns a time before which all changes are durable, or zero.
 	AsOf() time.Time
 	// ReadExports returns the export log, or fs.ErrNotExist.
@@ -298,7 +300,7 @@ func (e *Engine) requestOfReplica(ctx context.Context, j *job, replica *topology
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = l.conn.Close() })
-	offset, _ := e.Position()
+	offset, _ := e.Shard.Position()
 	if err := l.send(frame{kind: frameSync, number: uint64(max(offset, 0))}); err != nil {
 		return err
 	}
@@ -352,7 +354,7 @@ func (e *Engine) storeReplica(ctx context.Context, offset int64) error {
 	var following bool
 	deadline := time.Now().Add(peerTimeout)
 	err := await(ctx, func() bool {
-		at, following = e.Position()
+		at, following = e.Shard.Position()
 		return !following || at >= offset || time.Now().After(deadline)
 	})
 	if err != nil || !following || at < offset {
@@ -360,6 +362,3 @@ func (e *Engine) storeReplica(ctx context.Context, offset int64) error {
 	}
 	return e.Files.Store(ctx)
 }
-
-// StoreSoon calls Files.Store in the background. The persistence layer logs a failure.
-func (e *Engine) StoreSoon() { e.spawn(func() error { return e.Files.Store(e.life) }) }

@@ -1,12 +1,14 @@
-// Package transfer implements atomic slot migration. The source copies slots to the target, which keeps them hidden; it then
-// freezes them and has the voters change their owner. docs/cluster-protocol.md specifies the protocol.
+// Package transfer runs slot migration on one node. It performs the decisions of package slots for both migration methods, keeps
+// the migration ledger current, and runs the jobs of atomic migration. The MIGRATE command is in package migrate.
 //
-// Jobs exist only in memory. What must survive a failover or restart is the shard's topology.Transit and the node's export log,
-// and the cleaner resolves any slot in them that has no job.
+// In a job, the source copies slots to the target, which keeps them hidden; it then freezes them and has the voters change their
+// owner. docs/cluster-protocol.md specifies the protocol. Jobs exist only in memory. What must survive a failover or restart is
+// the shard's topology.Transit and the node's export log, and the cleaner resolves any slot in them that has no job.
 //
 // # Lock order
 //
-// Stripes or exportLog.mu, then feed.mu or Engine.mu, then the dispatcher's lock.
+// Stripes or exportLog.mu, then Engine.marksMu, then feed.mu or Engine.mu, then the dispatcher's lock. The ledger's lock is taken
+// after stripes and marksMu.
 package transfer
 
 import (
@@ -18,6 +20,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
+	"github.com/sextantdb/sextant/cluster/internal/slots"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/client"
@@ -56,21 +59,38 @@ var allSlots = slot.SetOf(slot.Range{Last: slot.Count - 1})
 type Cluster interface {
 	View() *topology.View
 	DoWait(core.Admin, time.Duration) (core.AdminReply, bool)
+	InheritMarks(*topology.Marks) bool
 }
 
-// Event reports the start or end of a job, the cleanup after one that was interrupted, or a gap in its durability.
+// Shard is the node's replication state.
+type Shard interface {
+	// Commit waits until the journal so far would survive a failover or a crash of the process, and reports whether the node then
+	// still holds its lease.
+	Commit(context.Context) bool
+	// Barrier sends the journal to the replicas. In strict mode, no later reply leaves before they have it.
+	Barrier()
+	// Position returns the replication offset, and whether the node is a replica that is streaming from its primary.
+	Position() (offset int64, following bool)
+	// Paused reports whether a handover has stopped the replication stream.
+	Paused() bool
+	// Flushing reports whether the node is still deleting the data of its previous role.
+	Flushing() bool
+}
+
+// Event reports the start or end of a job, the work of the cleaner, or a gap in its durability.
 type Event struct {
 	Kind             EventKind
 	Job, Peer, Slots string
 	Exporting        bool
 	Took             time.Duration
+	Keys             int
 	Err              error
 }
 
 // EventKind says what an Event reports.
 type EventKind uint8
 
-// The kinds of Event. Recovering has only Slots, and ExportLogFailed only Err.
+// The kinds of Event. Recovering has only Slots, Swept only Keys, and ExportLogFailed and ClaimFailed only Err.
 const (
 	Started EventKind = iota
 	Completed
@@ -79,6 +99,8 @@ const (
 	Recovering
 	NotStored // the job continues although Peer does not have the move on disk
 	ExportLogFailed
+	Swept       // the keys of stray slots were deleted
+	ClaimFailed // unassigned slots have keys here, and remain unassigned
 )
 
 // Deps connect an Engine to its node.
@@ -86,13 +108,10 @@ type Deps struct {
 	Store  *store.Store
 	Ledger *migrate.Ledger
 	Files  Files
+	Shard  Shard
 	Listen func(Event)
-	// Commit waits until the journal so far would survive a failover, and reports whether the node then still holds its lease.
-	Commit func(context.Context) bool
-	// Froze is told of each change of the frozen slots, under the engine's lock.
+	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)
-	// Position returns the replication offset, and whether the node is a replica that is streaming from its primary.
-	Position func() (offset int64, following bool)
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.
@@ -115,16 +134,20 @@ type Engine struct {
 	feed    atomic.Pointer[feed] // of the running export
 	log     exportLog
 	serving atomic.Int32 // requests of the primary to this replica
+	ticker  ticker
+
+	loadReported atomic.Bool // ClaimLoaded has returned
+	surveyDue    atomic.Bool
 
 	completed, failed, sentBytes, trimmedKeys stat.Counter
 
-	mu      sync.Mutex      // guards the fields below and each job's status
-	view    *topology.View  // the newest, which may not be published yet
-	frozen  slot.Set        // as last given to the dispatcher
+	marksMu sync.Mutex // orders the marks in the journal, and their last write before a demotion
+
+	mu      sync.Mutex // guards the fields below and each job's status
+	table   slots.Table
 	term    context.Context // ends when the node stops being a primary
 	endTerm context.CancelCauseFunc
-	settled slot.Set // slots in transit for which no handoff can be chosen any more; known for this term only
-	transit slot.Set // as of the last Refresh
+	transit slot.Set // as of the last refresh
 	exports exports
 	jobs    []*job // oldest first
 	// overdrawn is set while the incoming slots may exceed maxmemory; see overdraw.
@@ -143,7 +166,7 @@ func New(d Deps) *Engine {
 
 // Attach starts the engine.
 func (e *Engine) Attach(c Cluster, d *dispatch.Dispatcher) {
-	e.cluster, e.disp = c, d
+	e.cluster, e.disp, e.ticker.units = c, d, d.NewUnits()
 	e.loadExports()
 	e.workers.Go(e.runCleaner)
 	e.workers.Go(e.runExportLog)
@@ -155,73 +178,93 @@ func (e *Engine) Close() {
 	e.workers.Wait()
 }
 
-// SetRole follows a role change of the data side. REQUIRES: all stripes are held, or the node does not serve yet.
+// SetRole begins or ends a term. REQUIRES: all stripes are held, or the node does not serve yet.
 func (e *Engine) SetRole(primary bool) {
+	e.setTerm(primary)
+	if !primary {
+		e.marksMu.Lock()
+		defer e.marksMu.Unlock()
+		e.Ledger.Demote()
+		return
+	}
+	e.WriteMarks()
+}
+
+func (e *Engine) setTerm(primary bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !primary {
+	if primary != (e.term.Err() == nil) {
 		e.endTerm(errDemoted)
-	} else if e.term.Err() != nil {
-		e.term, e.endTerm = context.WithCancelCause(e.life)
-		e.settled = slot.Set{}
+		if primary {
+			e.term, e.endTerm = context.WithCancelCause(e.life)
+		}
+		e.table.Reset()
 		e.wakeCleaner()
 	}
-	if !e.exports.inherited.Empty() {
-		e.freezeLocked(e.Ledger.Transit())
+	if logged := e.table.Logged(); !logged.Empty() {
+		e.freezeLocked()
 	}
 }
 
-// SetView must run before any request is routed by v.
+// SetView must run before any request is routed by v, so that a mark precedes in the stream every write that depends on it.
 func (e *Engine) SetView(v *topology.View) {
 	e.mu.Lock()
-	e.view = v
+	e.table.SetView(v)
 	e.mu.Unlock()
-	e.Refresh()
+	e.refresh()
+	e.WriteMarks()
 }
 
-// Refresh hides and freezes slots according to the ledger. Call it after the ledger has changed.
-func (e *Engine) Refresh() {
+func (e *Engine) inputLocked() slots.Input {
+	// A slot stays outgoing until the view shows the outcome, so the view is read second.
+	in := slots.Input{Transit: e.Ledger.Transit(), View: e.table.Newest(), Primary: e.term.Err() == nil}
+	if e.cluster != nil { // the agent delivers its first view before Attach
+		in.View = e.cluster.View()
+	}
+	return in
+}
+
+// refresh hides and freezes slots. Call it after the ledger or the slot table has changed.
+func (e *Engine) refresh() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t := e.Ledger.Transit()
-	if slots := t.Slots(); slots != e.transit {
-		e.transit, e.exports.changedAt = slots, time.Now()
+	if all := t.Slots(); all != e.transit {
+		e.transit, e.exports.changedAt = all, time.Now()
 	}
 	if e.overdrawn && t.Incoming.Empty() {
 		e.overdrawn = false
 		e.disp.SetAllowance(0)
 	}
-	all := topology.Transit{Incoming: t.Incoming, Outgoing: e.inheritedLocked()}
-	all.Outgoing.Union(&t.Outgoing)
-	e.Store.Hide(all.Foreign(e.view))
-	e.freezeLocked(t)
+	e.Store.Hide(e.table.Hidden(t))
+	e.freezeLocked()
 	e.wakeCleaner()
 }
 
-// freezeLocked freezes the outgoing slots, and reports whether others remain frozen. The replication stream can be ahead of the
-// bus, so a replica keeps released slots frozen until it routes by its primary's map. It would otherwise serve them without keys.
-func (e *Engine) freezeLocked(t *topology.Transit) (awaitsMap bool) {
-	frozen := t.Outgoing
-	if e.term.Err() == nil {
-		inherited := e.inheritedLocked()
-		frozen.Union(&inherited)
-	} else if !e.frozen.Empty() && e.cluster.View().SlotVer < t.MapVersion {
-		frozen.Union(&e.frozen)
-	}
-	if e.frozen != frozen {
-		e.frozen = frozen
+// freezeLocked updates the frozen slots, and reports whether some are frozen although they are not outgoing.
+func (e *Engine) freezeLocked() (awaitsMap bool) {
+	in := e.inputLocked()
+	frozen, changed := e.table.Freeze(in)
+	if changed {
 		e.disp.FreezeSlots(&frozen)
 		e.Froze(frozen)
 	}
-	return frozen != t.Outgoing
+	return frozen != in.Transit.Outgoing
 }
 
-// Settled returns when a migration last changed the node's state, and whether none is in progress.
-func (e *Engine) Settled() (changedAt time.Time, idle bool) {
+// InTransit returns the slots that are in a state of atomic migration.
+func (e *Engine) InTransit() slot.Set {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	x := &e.exports
-	return x.changedAt, e.transit.Empty() && x.inherited.Empty() && len(x.pinned) == 0 && len(e.runningLocked()) == 0
+	return e.table.InTransit(e.Ledger.Transit())
+}
+
+// idleSince returns when a migration last changed the node's state, and whether none is in progress.
+func (e *Engine) idleSince() (changedAt time.Time, idle bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	x, logged := &e.exports, e.table.Logged()
+	return x.changedAt, e.transit.Empty() && logged.Empty() && len(x.pinned) == 0 && len(e.runningLocked()) == 0
 }
 
 // Exporting reports whether Observe needs the effects of commands.
@@ -257,7 +300,7 @@ func (e *Engine) changeTransit(ctx context.Context, change func(*store.Txn, *top
 		}
 		t.MapVersion = e.cluster.View().SlotVer
 		e.Ledger.WriteTransit(&c.Effects, &t)
-		e.Refresh()
+		e.refresh()
 		return nil
 	})
 }
@@ -271,7 +314,7 @@ func (e *Engine) awaitRelease(ctx context.Context, slots *slot.Set) error {
 }
 
 func (e *Engine) commit(ctx context.Context) error {
-	if e.Commit(ctx) {
+	if e.Shard.Commit(ctx) {
 		return nil
 	}
 	return causeOr(ctx, errors.New("the node has lost its lease"))

@@ -77,15 +77,14 @@ type exportLog struct {
 type exports struct {
 	pinned    map[*slot.Set]struct{} // a job on this node or on its primary is about to freeze them
 	seen      slot.Set               // they were outgoing since the log was last written
-	inherited slot.Set               // they were in the log at startup, and neither the cleaner nor a primary has taken over
 	changedAt time.Time              // the last change of these sets or of the slots in transit
 }
 
-// next returns what the log must hold, if it holds logged now and the data files have all changes before filesAsOf. It drops the
-// idle slots in owned: if they are reassigned by force while the node is down, its files have the only copy of their keys.
-func (x *exports) next(logged, outgoing, owned slot.Set, filesAsOf time.Time) slot.Set {
-	active := outgoing
-	active.Union(&x.inherited)
+// next returns what the log must hold, if it holds logged now and the data files have all changes before filesAsOf. unresolved are
+// the outgoing slots and those that the log named at startup. It drops the idle slots in owned: if they are reassigned by force
+// while the node is down, its files have the only copy of their keys.
+func (x *exports) next(logged, unresolved, owned slot.Set, filesAsOf time.Time) slot.Set {
+	active := unresolved
 	for slots := range x.pinned {
 		active.Union(slots)
 	}
@@ -113,9 +112,10 @@ func (e *Engine) loadExports() {
 	}
 	e.log.slots, e.log.exists = slots, true
 	e.mu.Lock()
-	e.exports.inherited, e.exports.changedAt = slots, time.Now()
+	e.table.SetLogged(slots)
+	e.exports.changedAt = time.Now()
 	e.mu.Unlock()
-	e.Refresh()
+	e.refresh()
 }
 
 // pin keeps slots in the export log until unpin is called. They are on disk if the error is nil.
@@ -132,9 +132,9 @@ func (e *Engine) pin(slots slot.Set) (unpin func(), _ error) {
 	}, e.writeExports()
 }
 
-// LogOutgoing adds the outgoing slots to the export log in the background. A replica calls it for each record, because a primary
+// logOutgoing adds the outgoing slots to the export log in the background. A replica calls it for each record, because a primary
 // of release 0.2.0, or one that cannot log in to the replica, does not announce its exports.
-func (e *Engine) LogOutgoing() {
+func (e *Engine) logOutgoing() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.exports.seen.Union(&e.Ledger.Transit().Outgoing)
@@ -150,17 +150,17 @@ func (e *Engine) writeExports() error {
 		asOf = e.Files.AsOf()
 	}
 	e.mu.Lock()
-	seen, outgoing := e.exports.seen, e.Ledger.Transit().Outgoing
+	in, seen, unresolved := e.inputLocked(), e.exports.seen, e.table.Logged()
+	unresolved.Union(&in.Transit.Outgoing)
 	var owned slot.Set
-	// A slot stays outgoing until the primary's view shows the outcome, so the view is read second. A replica's view can lag.
-	if v := e.cluster.View(); e.term.Err() == nil && leads(v) {
+	if in.Leads() { // a replica's view can lag
 		for s := range l.slots.All {
-			if v.MyShardOwns(s) {
+			if in.View.MyShardOwns(s) {
 				owned.Add(s)
 			}
 		}
 	}
-	next := e.exports.next(l.slots, outgoing, owned, asOf)
+	next := e.exports.next(l.slots, unresolved, owned, asOf)
 	e.mu.Unlock()
 	if next != l.slots || l.exists && next.Empty() {
 		if err := e.Files.WriteExports(encodeExports(e.cluster.View().Shard, &next)); err != nil {
@@ -197,44 +197,24 @@ func (e *Engine) runExportLog() {
 	}
 }
 
-// yieldToPrimary drops the inherited slots of a replica that has caught up: its primary's stream has decided about their keys.
+// yieldToPrimary drops the logged slots of a replica that has caught up: its primary's stream has decided about their keys.
 func (e *Engine) yieldToPrimary() {
 	e.mu.Lock()
-	inherited := e.exports.inherited
+	logged := e.table.Logged()
 	e.mu.Unlock()
 	v := e.cluster.View()
-	if inherited.Empty() || v.Role != topology.RoleReplica || v.Primary < 0 {
+	if logged.Empty() || v.Role != topology.RoleReplica || v.Primary < 0 {
 		return
 	}
-	if offset, following := e.Position(); following && offset >= v.Nodes[v.Primary].Offset {
-		e.dropInherited()
-		e.Refresh()
+	if offset, following := e.Shard.Position(); following && offset >= v.Nodes[v.Primary].Offset {
+		e.dropLogged()
+		e.refresh()
 	}
 }
 
-func (e *Engine) dropInherited() {
+func (e *Engine) dropLogged() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.exports.inherited, e.exports.changedAt = slot.Set{}, time.Now()
-}
-
-// inheritedLocked returns the inherited slots that are not open. An open slot may have received keys since it was exported.
-func (e *Engine) inheritedLocked() slot.Set {
-	slots := e.exports.inherited
-	if !slots.Empty() {
-		slots.Subtract(&e.view.Opened)
-		for _, o := range e.view.PrimaryOpen {
-			slots.Remove(o.Slot)
-		}
-	}
-	return slots
-}
-
-// InTransit returns the slots whose keys are the engine's responsibility.
-func (e *Engine) InTransit() slot.Set {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	slots, inherited := e.Ledger.Transit().Slots(), e.inheritedLocked()
-	slots.Union(&inherited)
-	return slots
+	e.table.DropLogged()
+	e.exports.changedAt = time.Now()
 }

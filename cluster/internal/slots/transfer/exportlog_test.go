@@ -16,21 +16,21 @@ func TestExportLogKeepsSlotsUntilTheFilesAreNewer(t *testing.T) {
 	logged, other, both := oneSlot(1), oneSlot(2), slot.SetOf(slot.Range{First: 1, Last: 2})
 	for name, c := range map[string]struct {
 		exports
-		outgoing, owned, want slot.Set
-		filesAsOf             time.Time
+		unresolved, owned, want slot.Set
+		filesAsOf               time.Time
 	}{
 		"never saved":        {want: logged},
 		"saved before":       {filesAsOf: older, want: logged},
 		"saved after":        {filesAsOf: newer},
 		"about to freeze":    {exports: exports{pinned: map[*slot.Set]struct{}{&other: {}}}, filesAsOf: newer, want: both},
-		"frozen":             {outgoing: other, filesAsOf: newer, want: both},
-		"not yet cleaned up": {exports: exports{inherited: logged}, filesAsOf: newer, want: logged},
+		"frozen":             {unresolved: other, filesAsOf: newer, want: both},
+		"not yet cleaned up": {unresolved: logged, filesAsOf: newer, want: logged},
 		"the job failed":     {owned: logged},
-		"outcome unknown":    {outgoing: logged, owned: logged, want: logged},
+		"outcome unknown":    {unresolved: logged, owned: logged, want: logged},
 		"frozen for a while": {exports: exports{seen: other}, filesAsOf: older, want: both},
 	} {
 		c.changedAt = changed
-		got := c.next(logged, c.outgoing, c.owned, c.filesAsOf)
+		got := c.next(logged, c.unresolved, c.owned, c.filesAsOf)
 		require.Equal(t, c.want.String(), got.String(), name)
 	}
 }

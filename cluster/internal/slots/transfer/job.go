@@ -59,7 +59,7 @@ type status struct {
 	retries          int64
 	started, updated time.Time
 	pause            time.Duration // from the freeze to the decision
-	claims           bool          // the slots are in transit for this job, so the cleaner must leave them alone
+	claims           bool          // the job has claimed its slots in the slot table
 }
 
 func newJob(exporting bool, peer bus.NodeID, slots slot.Set) *job {
@@ -163,17 +163,20 @@ func (e *Engine) enter(j *job, p phase) {
 func (e *Engine) claim(j *job) {
 	e.update(j, func(s *status) {
 		s.claims = true
-		e.settled.Subtract(&j.slots)
+		e.table.Claim(&j.slots)
 	})
 }
 
 // settle leaves the job's slots to the cleaner. REQUIRES: none of its handoffs is undecided, or the node is shutting down.
 func (e *Engine) settle(j *job) {
 	e.update(j, func(s *status) {
-		if s.claims && j.term.Err() == nil {
-			e.settled.Union(&j.slots)
+		if !s.claims {
+			return
 		}
 		s.claims = false
+		if e.table.Unclaim(&j.slots); j.term.Err() == nil {
+			e.table.Settle(&j.slots)
+		}
 	})
 	e.wakeCleaner()
 }

@@ -28,7 +28,7 @@ func (m *importer) admit(size uint64) error {
 	return nil
 }
 
-// overdraw lets the node exceed maxmemory by bytes until the incoming keys are owned or deleted, which Refresh notices.
+// overdraw lets the node exceed maxmemory by bytes until the incoming keys are owned or deleted, which refresh notices.
 func (e *Engine) overdraw(bytes int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
