@@ -89,36 +89,64 @@ type stripe struct {
 type patterns struct {
 	mu    sync.RWMutex // guards both
 	index patternNode
-	find  slot.KeySet[*members] // by pattern
+	find  slot.KeySet[*pattern]
 }
 
 // members are the subscribers of one name. Guarded by the lock of the name's stripe, or of the
 // patterns.
 type members struct {
-	name       string
-	node       *patternNode // of a pattern
-	prev, next *members     // among the patterns of node
-	list       []*membership
+	name   string
+	first  membership     // most names have one subscriber; first.sub is nil if it has left
+	others *[]*membership // nil if there are none
 }
 
 // Key implements slot.Keyed.
 func (e *members) Key() (int, string) { return 0, e.name }
 
-// membership is one subscription: list[at] of its members.
+func (e *members) rest() []*membership {
+	if e.others == nil {
+		return nil
+	}
+	return *e.others
+}
+
+func (e *members) count() int {
+	if e.first.sub == nil {
+		return len(e.rest())
+	}
+	return len(e.rest()) + 1
+}
+
+func (e *members) each(f func(*Subscriber)) {
+	if e.first.sub != nil {
+		f(e.first.sub)
+	}
+	for _, m := range e.rest() {
+		f(m.sub)
+	}
+}
+
+// membership is one subscription: of.first, or element at of of.others.
 type membership struct {
-	sub *Subscriber
-	of  *members
-	at  int // guarded as members are
+	sub *Subscriber // guarded as members are
+	of  *members    // immutable while sub is set
+	at  int         // guarded as members are
 }
 
 // Key implements slot.Keyed.
 func (m *membership) Key() (int, string) { return m.of.Key() }
 
-// subscriptionBytes is about what one subscription costs beside its name.
-const subscriptionBytes = 48
-
-// patternBytes is what a pattern costs in addition, in the index.
-const patternBytes = 64
+// SubscriptionBytes is what the registry counts for a subscription whose name has the given length.
+func SubscriptionBytes(k Kind, length int) int64 {
+	const (
+		anyKind = 40 // the session counts the rest
+		indexed = 64 // a pattern's links and its node in the index
+	)
+	if k == Pattern {
+		length += indexed
+	}
+	return int64(anyKind + length)
+}
 
 // New makes an empty registry. w may be nil.
 func New(w Watcher) *Registry {
@@ -168,16 +196,14 @@ func (st *stripe) deliver(from any, kind string, channel, payload []byte) int {
 }
 
 func (e *members) push(from any, m *Message) int {
-	for _, s := range e.list {
-		s.sub.to.Push(from, m)
-	}
-	return len(e.list)
+	e.each(func(s *Subscriber) { s.to.Push(from, m) })
+	return e.count()
 }
 
 func (p *patterns) deliver(from any, channel, payload []byte) (n int) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	p.index.candidates(channel, func(e *members) {
+	p.index.candidates(channel, func(e *pattern) {
 		if glob.Match(e.name, channel) {
 			n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
 		}
@@ -200,7 +226,7 @@ func (r *Registry) Subscribers(k Kind, name []byte) int {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if e := st.names.GetBytes(0, name); e != nil {
-		return len(e.list)
+		return e.count()
 	}
 	return 0
 }
@@ -230,48 +256,51 @@ func (r *Registry) EachSubscriber(k Kind, name string, f func(*Subscriber)) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if e := st.names.Get(0, name); e != nil {
-		for _, s := range e.list {
-			f(s.sub)
-		}
+		e.each(f)
 	}
 }
 
 // add makes s a subscriber of a name.
 func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
-	m := &membership{sub: s}
 	if k == Pattern {
 		p := &r.patterns
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		m.of = p.find.Get(0, name)
-		if m.of == nil {
-			m.of = &members{name: name}
-			p.find.Add(m.of)
-			p.index.insert(m.of)
+		e := p.find.Get(0, name)
+		if e == nil {
+			e = &pattern{members: members{name: name}}
+			p.find.Add(e)
+			p.index.insert(e)
 			r.appeared(k, name)
 		}
-		m.join()
-		return m
+		return e.join(s)
 	}
 	st := r.stripe(k, []byte(name))
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	m.of = st.names.Get(0, name)
-	if m.of == nil {
-		m.of = &members{name: name}
-		st.names.Add(m.of)
+	e := st.names.Get(0, name)
+	if e == nil {
+		e = &members{name: name}
+		st.names.Add(e)
 		r.appeared(k, name)
 	}
-	m.join()
+	return e.join(s)
+}
+
+func (e *members) join(s *Subscriber) *membership {
+	if e.first.sub == nil {
+		e.first = membership{sub: s, of: e}
+		return &e.first
+	}
+	if e.others == nil {
+		e.others = new([]*membership)
+	}
+	m := &membership{sub: s, of: e, at: len(*e.others)}
+	*e.others = append(*e.others, m)
 	return m
 }
 
-func (m *membership) join() {
-	m.at = len(m.of.list)
-	m.of.list = append(m.of.list, m)
-}
-
-// remove undoes add.
+// remove undoes add. Another subscriber may reuse m as soon as it returns.
 func (r *Registry) remove(k Kind, m *membership) {
 	name := m.of.name
 	if k == Pattern {
@@ -279,8 +308,9 @@ func (r *Registry) remove(k Kind, m *membership) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if m.leave() {
-			m.of.node.remove(m.of)
-			p.find.Delete(m.of)
+			e := p.find.Get(0, name)
+			p.index.remove(e)
+			p.find.Delete(e)
 			r.vanished(k, name)
 		}
 		return
@@ -294,15 +324,19 @@ func (r *Registry) remove(k Kind, m *membership) {
 	}
 }
 
-// leave reports whether nobody is left.
+// leave reports whether m was the last subscription to its name.
 func (m *membership) leave() bool {
 	e := m.of
-	last := len(e.list) - 1
-	e.list[m.at] = e.list[last]
-	e.list[m.at].at = m.at
-	e.list[last] = nil
-	e.list = e.list[:last]
-	return last == 0
+	if m.sub = nil; m != &e.first {
+		list, last := *e.others, len(*e.others)-1
+		list[m.at] = list[last]
+		list[m.at].at = m.at
+		list[last] = nil
+		if *e.others = list[:last]; last == 0 {
+			e.others = nil
+		}
+	}
+	return e.count() == 0
 }
 
 func (r *Registry) appeared(k Kind, name string) {

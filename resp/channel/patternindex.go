@@ -13,13 +13,18 @@ const (
 	literalBytes = 64 // of each literal after the prefix, this many bytes are indexed
 )
 
+// pattern is a subscribed pattern, linked among those of its patternNode.
+type pattern struct {
+	members
+	prev, next *pattern
+}
+
 // patternNode is a node of a tree that indexes patterns by their literal parts, so that a message is matched only against
 // patterns that can fit. The root's children are keyed by prefix; deeper nodes by a literal that occurs later in the channel.
+// Most patterns have a node of their own, so it stores nothing that can be derived.
 type patternNode struct {
-	parent   *patternNode
 	literal  string
-	first    *members                     // head of the list of its patterns
-	patterns int                          // length of that list
+	first    *pattern                     // head of the list of its patterns
 	children *prefixmap.Map[*patternNode] // nil in a leaf
 }
 
@@ -33,48 +38,70 @@ func (n *patternNode) child(literal string) *patternNode {
 	}
 	child := n.children.Get(literal)
 	if child == nil {
-		child = &patternNode{parent: n, literal: literal}
+		child = &patternNode{literal: literal}
 		n.children.Add(child)
 	}
 	return child
 }
 
+// path returns the literals of the nodes that may hold e, from the root down.
+func (e *pattern) path() []string {
+	literals := glob.Literals(e.name, maxLiterals)
+	for i := 1; i < len(literals); i++ {
+		literals[i] = literals[i][:min(len(literals[i]), literalBytes)]
+	}
+	return literals
+}
+
+func (n *patternNode) full() bool {
+	count := 0
+	for e := n.first; e != nil && count < nodePatterns; e = e.next {
+		count++
+	}
+	return count == nodePatterns
+}
+
 // insert adds e below the root n.
-func (n *patternNode) insert(e *members) {
-	for i, literal := range glob.Literals(e.name, maxLiterals) {
-		if i > 0 {
-			literal = literal[:min(len(literal), literalBytes)]
-		}
-		if n = n.child(literal); n.patterns < nodePatterns {
+func (n *patternNode) insert(e *pattern) {
+	for _, literal := range e.path() {
+		if n = n.child(literal); !n.full() {
 			break
 		}
 	}
 	if n.first != nil {
 		n.first.prev = e
 	}
-	e.node, e.next, n.first = n, n.first, e
-	n.patterns++
+	e.next, n.first = n.first, e
 }
 
-// remove takes e out of its node n and prunes empty nodes.
-func (n *patternNode) remove(e *members) {
+// remove takes e out of the tree below the root n.
+func (n *patternNode) remove(e *pattern) {
 	if e.next != nil {
 		e.next.prev = e.prev
 	}
 	if e.prev != nil {
 		e.prev.next = e.next
 	} else {
-		n.first = e.next
+		n.removeHead(e, e.path())
 	}
-	for n.patterns--; n.parent != nil && n.patterns == 0 && n.children == nil; n = n.parent {
-		if n.parent.children.Delete(n); n.parent.children.Len() == 0 {
-			n.parent.children = nil
+}
+
+// removeHead unlinks e from the node on path whose list it heads, and prunes the nodes that become empty.
+func (n *patternNode) removeHead(e *pattern, path []string) {
+	if n.first == e {
+		n.first = e.next
+		return
+	}
+	child := n.children.Get(path[0])
+	if child.removeHead(e, path[1:]); child.first == nil && child.children == nil {
+		if n.children.Delete(child); n.children.Len() == 0 {
+			n.children = nil
 		}
 	}
 }
 
 // candidates calls visit once for each pattern below the root n that may match channel.
-func (n *patternNode) candidates(channel []byte, visit func(*members)) {
+func (n *patternNode) candidates(channel []byte, visit func(*pattern)) {
 	if n.children == nil {
 		return
 	}
@@ -84,7 +111,7 @@ func (n *patternNode) candidates(channel []byte, visit func(*members)) {
 }
 
 // descend visits n's patterns and follows the first occurrence of each child's literal. text begins with n's literal.
-func (n *patternNode) descend(text []byte, visit func(*members)) {
+func (n *patternNode) descend(text []byte, visit func(*pattern)) {
 	for e := n.first; e != nil; e = e.next {
 		visit(e)
 	}

@@ -20,21 +20,21 @@ func TestPatternIndexFindsEachMatchOnce(t *testing.T) {
 		return b
 	}
 	var root patternNode
-	var all []*members
+	var all []*pattern
 	for range 2000 {
-		e := &members{name: string(text(`aaabbb*****?[]^-\`))}
+		e := &pattern{members: members{name: string(text(`aaabbb*****?[]^-\`))}}
 		root.insert(e)
 		all = append(all, e)
 	}
 	for ; len(all) > 0; all = all[1:] {
-		channel, visits := text(`aaaabbbb*]\`), map[*members]int{}
-		root.candidates(channel, func(e *members) { visits[e]++ })
+		channel, visits := text(`aaaabbbb*]\`), map[*pattern]int{}
+		root.candidates(channel, func(e *pattern) { visits[e]++ })
 		for _, e := range all {
 			if visits[e] != 1 && glob.Match(e.name, channel) {
 				t.Fatalf("%q visits %q %d times", channel, e.name, visits[e])
 			}
 		}
-		all[0].node.remove(all[0])
+		root.remove(all[0])
 	}
 	require.Nil(t, root.children)
 }
@@ -43,10 +43,10 @@ func TestPatternIndexSkipsUnrelatedPatterns(t *testing.T) {
 	for _, format := range []string{"*:%d:x", "user:*:%d:*", "*:%d:*", "user:[a-z]*:room:?:%d:x"} {
 		var root patternNode
 		for i := range 2000 {
-			root.insert(&members{name: fmt.Sprintf(format, i)})
+			root.insert(&pattern{members: members{name: fmt.Sprintf(format, i)}})
 		}
 		visits := 0
-		root.candidates([]byte("user:ann:room:a:1234:x"), func(*members) { visits++ })
+		root.candidates([]byte("user:ann:room:a:1234:x"), func(*pattern) { visits++ })
 		require.Less(t, visits, 3*nodePatterns, format)
 	}
 }

@@ -60,8 +60,8 @@ func (s *Subscriber) Leave(k Kind, name []byte) bool {
 		return false
 	}
 	own := m.of.name
-	s.r.remove(k, m)
 	s.sets[k].Delete(m)
+	s.r.remove(k, m)
 	s.count(k, -1, own)
 	if s.Total() == 0 {
 		s.r.clients.Add(-1)
@@ -71,10 +71,7 @@ func (s *Subscriber) Leave(k Kind, name []byte) bool {
 
 func (s *Subscriber) count(k Kind, by int, name string) {
 	s.counts[k].Add(int32(by))
-	size := int64(by) * int64(subscriptionBytes+len(name))
-	if k == Pattern {
-		size += int64(by) * patternBytes
-	}
+	size := int64(by) * SubscriptionBytes(k, len(name))
 	s.bytes.Add(size)
 	s.r.bytes.Add(size)
 }
