@@ -9,6 +9,15 @@ const (
 // PendingEntryBytes is the part of the arena that holds the pending entries of streams, which are the only tagged blocks.
 func (s *Store) PendingEntryBytes() int64 { return s.pool.TaggedBytes() }
 
+// HeaderBytes is the part of UsedBytes that is counted for objects on the Go heap. It takes no lock.
+func (s *Store) HeaderBytes() int64 {
+	var n objectSize
+	for i := range s.stripes {
+		n.heap += s.stripes[i].heapBytes.Load()
+	}
+	return n.used()
+}
+
 // ExcessSlackBytes estimates the unused space in slabs that compaction cannot return, beyond the ordinary overhead. It is
 // significant when little data of many sizes is spread over many stripes. UsedBytes does not include it.
 func (s *Store) ExcessSlackBytes() int64 {

@@ -54,14 +54,19 @@ func (n *Node) recountBesides() {
 const (
 	minScriptCache   = 8 << 20
 	scriptCacheShare = 4
+	fullScriptCache  = 2 << 20 // on a node that cannot evict keys to make room for it
 	minBufferPools   = 4 << 20
 	bufferPoolShare  = 64
 )
 
 // scriptCacheLimit is lua.Options.CacheLimit.
-func scriptCacheLimit(maxMemory int64) int64 {
+func (n *Node) scriptCacheLimit() int64 {
+	maxMemory := n.cfg.Now().MaxMemory
 	if maxMemory == 0 {
 		return 0
+	}
+	if n.disp.Full() {
+		return fullScriptCache
 	}
 	return max(minScriptCache, maxMemory/scriptCacheShare)
 }

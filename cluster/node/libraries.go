@@ -23,7 +23,7 @@ func (n *Node) newScripts() *lua.Engine {
 	start := time.Now()
 	return lua.New(lua.Options{
 		MemoryLimit: func() int64 { return n.cfg.Now().ScriptMemoryLimit },
-		CacheLimit:  func() int64 { return scriptCacheLimit(n.cfg.Now().MaxMemory) },
+		CacheLimit:  n.scriptCacheLimit,
 		Log: func(level int, text string) {
 			[]func(string, ...any){n.log.Debug, n.log.Verbose, n.log.Notice, n.log.Warning}[level]("%s", text)
 		},

@@ -76,7 +76,7 @@ var law = []pkg{
 	{"resp/command/txn", false, "+family"},
 	{"resp/command/script", false, "+family resp/lua resp/glob store/rdb"},
 	{"resp/command/pubsub", false, "+family resp/channel"},
-	{"resp/command/conn", false, "+family"},
+	{"resp/command/conn", false, "+family resp/tracking"},
 	{"resp/command/users", false, "+family"},
 	{"resp/command/admin", false, "+family resp/observe store/stat resp/glob store/rdb"},
 	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},

@@ -14,7 +14,7 @@ import (
 const (
 	fullMB        = 16
 	queuedEntries = 150_000
-	stateRefusal  = "this client has too many"
+	stateRefusal  = "no room for more"
 )
 
 // fullNode starts a node that holds a list and a stream with two groups, and fills it until it refuses writes.
@@ -53,7 +53,7 @@ func TestFullNodeRefusesTheClientThatKeepsGrowing(t *testing.T) {
 		for step := 0; !c.refuses(grow[0] + words(grow[1], step, 500)); step++ {
 			require.Less(t, n.info("used_memory"), (fullMB+4)<<20, grow[0])
 		}
-		require.False(t, n.dial().refuses(grow[0]+words(grow[1], -1, 100)), "another client: %s", grow[0])
+		require.False(t, n.dial().refuses(grow[0]+words(grow[1], -1, 50)), "another client: %s", grow[0])
 		c.do("RESET")
 	}
 	require.True(t, n.dial().refuses("BLPOP "+words("l:%d:%d", 0, 50_000)+" 0.01"))
@@ -72,10 +72,10 @@ func TestConsumersDrainAFullNode(t *testing.T) {
 
 	require.NoError(t, n.c.ConfigSet(ctx, "maxmemory", "1").Err())
 	for i := 0; !c.refuses(fmt.Sprint("XREADGROUP GROUP idle name", i, " STREAMS s 0")); i++ {
-		require.Less(t, i, 2000, "consumers")
+		require.Less(t, i, 20_000, "consumers")
 	}
 	require.Equal(t, []string{"list", "a"}, n.c.BLPop(ctx, time.Minute, "list").Val())
-	require.False(t, c.refuses("BLPOP "+words("l:%d:%d", 0, 500)+" 0.01"))
+	require.False(t, c.refuses("BLPOP "+words("l:%d:%d", 0, 50)+" 0.01"))
 	for next := 1; next <= 20_000; {
 		got, err := n.c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "busy", Consumer: "c", Streams: []string{"s", ">"}}).Result()
 		require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // List is the set of users of a node.
@@ -17,7 +18,7 @@ type List struct {
 	catalog  *Catalog            // guarded by mu; set once, before rules name commands
 	open     bool                // guarded by mu: acl-pubsub-default
 	accounts map[string]*Account // guarded by mu
-
+	bytes    atomic.Int64        // of all users; written under mu
 }
 
 // Change is what happened to one account, for whoever has to end what is no longer allowed.
@@ -30,7 +31,7 @@ type Change struct {
 // NewList returns a list with a default user that needs no password and may do everything.
 func NewList() *List {
 	l := &List{def: &Account{Name: DefaultName}}
-	l.def.user.Store(defaultUser(nil))
+	l.assign(l.def, defaultUser(nil))
 	l.accounts = map[string]*Account{DefaultName: l.def}
 	return l
 }
@@ -50,7 +51,7 @@ func (l *List) SetCatalog(c *Catalog) {
 	l.catalog = c
 	u := l.def.User().clone()
 	u.selectors[0].setAll(true, c)
-	l.def.user.Store(u.finish())
+	l.assign(l.def, u.finish())
 }
 
 // SetOpen says whether selectors made from now on allow all channels (acl-pubsub-default).
@@ -104,7 +105,7 @@ func (l *List) RequirePass(password string) {
 	if err := (editor{u, l.catalog, l.open}).apply(rules); err != nil {
 		panic(err)
 	}
-	l.def.user.Store(u.finish())
+	l.assign(l.def, u.finish())
 }
 
 // Authenticate returns the account when name exists, is enabled and accepts password.
@@ -127,6 +128,15 @@ func (l *List) Authenticate(name, password []byte) (*Account, bool) {
 
 // SetUser changes a user by rules, or makes it first. All rules hold or none.
 func (l *List) SetUser(name string, words []string) (Change, error) {
+	return l.SetUserIf(name, words, func(int64) bool { return true })
+}
+
+// ErrNoRoom is the error of SetUserIf for a change that does not fit.
+var ErrNoRoom = errors.New("no room for the ACL rules")
+
+// SetUserIf is SetUser with a limit. If the change makes the user larger, fits decides whether Bytes may grow by that much.
+// fits must not lock the list.
+func (l *List) SetUserIf(name string, words []string, fits func(growth int64) bool) (Change, error) {
 	rules, err := merge(words)
 	if err != nil {
 		return Change{}, err
@@ -144,11 +154,14 @@ func (l *List) SetUser(name string, words []string) (Change, error) {
 	if err := (editor{u, l.catalog, l.open}).apply(rules); err != nil {
 		return Change{}, err
 	}
+	if growth := u.finish().size() - old.size(); growth > 0 && !fits(growth) {
+		return Change{}, ErrNoRoom
+	}
 	if a == nil {
 		a = &Account{Name: name}
 		l.accounts[name] = a
 	}
-	a.user.Store(u.finish())
+	l.assign(a, u)
 	return Change{a, old, u}, nil
 }
 
@@ -161,7 +174,7 @@ func (l *List) Delete(name string) (Change, bool) {
 		return Change{}, false
 	}
 	delete(l.accounts, name)
-	return Change{Account: a, Old: a.user.Swap(nil)}, true
+	return Change{Account: a, Old: l.assign(a, nil)}, true
 }
 
 // Load puts the users of an ACL file in place of all there are. When there is anything wrong in the
@@ -188,7 +201,7 @@ func (l *List) Load(file, text string) ([]Change, error) {
 	var changes []Change
 	for name, a := range l.accounts {
 		u := users[name]
-		changes = append(changes, Change{a, a.user.Swap(u), u})
+		changes = append(changes, Change{a, l.assign(a, u), u})
 		if u == nil {
 			delete(l.accounts, name)
 		}
@@ -196,7 +209,7 @@ func (l *List) Load(file, text string) ([]Change, error) {
 	for name, u := range users {
 		if l.accounts[name] == nil {
 			a := &Account{Name: name}
-			a.user.Store(u)
+			l.assign(a, u)
 			l.accounts[name] = a
 		}
 	}
@@ -279,7 +292,7 @@ func (l *List) Add(declared []Declared) error {
 			a = &Account{Name: d.Name}
 			l.accounts[d.Name] = a
 		}
-		a.user.Store(u.finish())
+		l.assign(a, u.finish())
 	}
 	return nil
 }

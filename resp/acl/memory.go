@@ -8,14 +8,21 @@ const (
 	entryBytes    = 112
 )
 
-// Bytes is the memory of all users.
-func (l *List) Bytes() (n int64) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	for _, a := range l.accounts {
-		n += a.User().bytes
+// Bytes is the memory of all users. It takes no lock.
+func (l *List) Bytes() int64 { return l.bytes.Load() }
+
+// assign makes u, which may be nil, the user of a, and returns the previous one. REQUIRES: l.mu.
+func (l *List) assign(a *Account, u *User) (old *User) {
+	old = a.user.Swap(u)
+	l.bytes.Add(u.size() - old.size())
+	return old
+}
+
+func (u *User) size() int64 {
+	if u == nil {
+		return 0
 	}
-	return n
+	return u.bytes
 }
 
 func (u *User) measure() int64 {

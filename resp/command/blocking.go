@@ -46,10 +46,6 @@ func (c *Ctx) WaitFor(keys [][]byte, t value.Type, timeoutMs int64, nested func(
 		nested(c.Out)
 		return
 	}
-	if !c.MayKeep(keys) {
-		c.Fail(ErrClientState)
-		return
-	}
 	c.Park(Park{Keys: keys, Type: t, TimeoutMs: timeoutMs, TimedOut: (*resp.Writer).NullArray})
 }
 

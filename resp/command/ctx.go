@@ -229,6 +229,8 @@ type Park struct {
 	// Gone, if not nil, is told that the ticket ended in any way but Finish, so that whoever
 	// holds it can forget it. It runs on the client's loop and must not block.
 	Gone func()
+	// Bytes is the memory that the call holds while it waits, in addition to what Keys need.
+	Bytes int64
 }
 
 // ForChanges reports whether each change of its keys may have what the client waits for. Who waits for something else than

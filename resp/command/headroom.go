@@ -4,17 +4,18 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// ErrClientState refuses a command that would add to the state of a client that has no headroom left.
+// ErrClientState refuses a command that would add more client state than a full node has room for.
 const ErrClientState resp.Error = "OOM command not allowed when used memory > 'maxmemory': " +
-	"this client has too many subscriptions, watched or awaited keys, or unacknowledged stream entries"
+	"no room for more subscriptions, watched or awaited keys, names, consumers, pending entries or ACL rules"
 
 // limitedHost is a Host that limits the state that its clients keep on a full node.
 type limitedHost interface {
 	Headroom(held, wanted int64) int64
-	MayKeep(names [][]byte) bool
+	MayKeep(bytes int64) bool
 }
 
-// Headroom returns how many of the wanted bytes a client may add to the state that it holds.
+// Headroom returns how many of the wanted bytes may be added to state that outlives the connection, such as a consumer group.
+// held is the current size of that state.
 func (c *Ctx) Headroom(held, wanted int64) int64 {
 	if h, ok := c.Host.(limitedHost); ok {
 		return h.Headroom(held, wanted)
@@ -22,8 +23,8 @@ func (c *Ctx) Headroom(held, wanted int64) int64 {
 	return wanted
 }
 
-// MayKeep reports whether the connection has the headroom to watch, await or subscribe to names.
-func (c *Ctx) MayKeep(names [][]byte) bool {
+// MayKeep reports whether the state of the connection may grow by bytes.
+func (c *Ctx) MayKeep(bytes int64) bool {
 	h, ok := c.Host.(limitedHost)
-	return !ok || h.MayKeep(names)
+	return !ok || h.MayKeep(bytes)
 }

@@ -82,6 +82,7 @@ type limits struct {
 	onReplica atomic.Bool
 	evictNs   atomic.Int64 // how long a call evicts at most
 	since     atomic.Int64 // when makeRoom did not come to an end; 0: it has
+	baseline  atomic.Pointer[baseline]
 }
 
 // over notes whether the node is above maxmemory.

@@ -20,6 +20,7 @@ type cost struct {
 	session  int64 // Session.Bytes
 	blocked  int64 // bytes of the call that is parked or set aside
 	watching int64 // 1 if it watches keys
+	reserved int64 // state beyond connectionAllowance
 	noEvict  bool
 }
 
@@ -32,9 +33,8 @@ func (c *client) sessionChanged() bool {
 func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
 	now.blocked = callBytes(c.postponed)
-	if t := c.ticket; t != nil {
-		now.blocked += ticketBytes + t.bytes + callBytes(t.argv)
-	}
+	now.blocked += c.ticket.size()
+	now.reserved = max(0, c.stateBytes()-connectionAllowance)
 	c.setCost(now)
 	bytes := now.session + now.blocked
 	if cache := c.cache.Load(); cache != nil {
@@ -50,7 +50,39 @@ func (c *client) setCost(now cost) {
 	if n := now.blocked - c.cost.blocked; n != 0 {
 		c.w.d.Stats.BlockedBytes.Add(n)
 	}
+	if n := now.reserved - c.cost.reserved; n != 0 {
+		c.w.d.connectionState.Add(n)
+	}
 	c.cost = now
+}
+
+// stateBytes is the memory that the client's commands have left behind. On the client's loop.
+func (c *client) stateBytes() int64 {
+	n := c.sess.Bytes() + c.ticket.size()
+	if s := c.subs.Load(); s != nil {
+		n += s.Bytes()
+	}
+	if cache := c.cache.Load(); cache != nil {
+		n += cache.Bytes()
+	}
+	return n
+}
+
+// size is the memory of a ticket, which may be nil.
+func (t *ticket) size() int64 {
+	if t == nil {
+		return 0
+	}
+	return ticketBytes + t.bytes + callBytes(t.argv)
+}
+
+// parkBytes is the size of the ticket of a call that is the first to wait for each of its keys.
+func parkBytes(argv, keys [][]byte) int64 {
+	n := ticketBytes + callBytes(argv)
+	for _, key := range keys {
+		n += queueBytes + int64(len(key))
+	}
+	return n
 }
 
 func callBytes(argv [][]byte) int64 {

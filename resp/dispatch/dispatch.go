@@ -93,6 +93,9 @@ type Dispatcher struct {
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
 	rounds    atomic.Pointer[Commit]     // who is told when rounds end, or nil
 	limits    limits
+
+	connectionState atomic.Int64 // sum of cost.reserved
+
 	ownExpiry atomic.Bool   // see own.go
 	tickets   atomic.Uint64 // counts tickets with keys: their order
 	expire    atomic.Bool   // active expiry on (DEBUG SET-ACTIVE-EXPIRE)

@@ -4,47 +4,80 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Blocking commands, WATCH, subscriptions and XREADGROUP must work on a full node, because consumers use them to drain it.
-// They also add state, so they are limited by one rule: a client may always hold clientAllowance, and may hold more while the
-// node stays within a margin above maxmemory.
+// Clients need blocking commands, WATCH, subscriptions, consumer groups and ACL changes to drain or repair a full node, so
+// these commands are admitted although they add state. All such state shares one reserve above maxmemory. Any holder may use the
+// first half. The second half is kept for holders that stay within a small share, so that a greedy client cannot starve the rest.
+//
+// The reserve limits the growth of that state, not used_memory. It is therefore intact when a large value, a reply buffer or a
+// lowered maxmemory has put the node far above its limit.
 const (
-	clientAllowance  = 256 << 10
-	stateMarginMin   = 2 << 20
-	stateMarginShare = 32  // of maxmemory
-	keptNameBytes    = 200 // estimate for one watched, awaited or subscribed name, without its text
+	minReserve   = 4 << 20
+	reserveShare = 64  // of maxmemory
+	holderShare  = 256 // of the reserve
+
+	// connectionAllowance is the state that a connection may hold without the reserve. maxclients bounds the total.
+	connectionAllowance = 4 << 10
 )
+
+// baseline is the size of client state at the start of a period above maxmemory. Immutable.
+type baseline struct {
+	since int64 // limits.since of that period
+	bytes int64
+}
+
+// stateBytes is the memory of all state that the reserve limits. Consumers are counted among the headers of collections.
+func (d *Dispatcher) stateBytes() int64 {
+	return d.connectionState.Load() + d.store.PendingEntryBytes() + d.store.HeaderBytes() + d.acl.Bytes()
+}
+
+// ReserveUsed is the growth of client state since the node became full, or 0 if it is not full. Any goroutine.
+func (d *Dispatcher) ReserveUsed() int64 {
+	if b := d.limits.baseline.Load(); b != nil && b.since == d.limits.since.Load() {
+		return max(0, d.stateBytes()-b.bytes)
+	}
+	return 0
+}
+
+// stateGrowth is the change of client state since the node became full. REQUIRES: the node is above maxmemory.
+func (d *Dispatcher) stateGrowth() int64 {
+	d.over(true) // makeRoom does not run while clients are paused
+	since, now := d.limits.since.Load(), d.stateBytes()
+	b := d.limits.baseline.Load()
+	if b != nil && b.since == since {
+		return now - b.bytes
+	}
+	d.limits.baseline.CompareAndSwap(b, &baseline{since, now})
+	return 0
+}
+
+func (d *Dispatcher) canEvict() bool {
+	return Gate(d.gates.Load())&GateImport == 0 && d.store.Evictable(store.Policy(d.limits.policy.Load()))
+}
+
+// Full reports whether the node is above maxmemory and has no key to evict. Any goroutine.
+func (d *Dispatcher) Full() bool { return d.limits.since.Load() != 0 && !d.canEvict() }
 
 // Headroom implements command.Ctx.Headroom.
 func (w *worker) Headroom(held, wanted int64) int64 {
 	d := w.d
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || wanted <= clientAllowance-held || w.client.trusted || !d.evicts() {
+	if limit == 0 || w.client.trusted || !d.evicts() {
 		return wanted
 	}
-	margin := d.limits.allowance.Load() + max(stateMarginMin, limit/stateMarginShare)
-	excess := max(limit, d.store.UsedBytes()+d.other()+wanted-margin) - limit
-	if excess == 0 || w.room && d.store.Evictable(store.Policy(d.limits.policy.Load())) {
+	reserve := max(minReserve, limit/reserveShare)
+	spent := d.store.UsedBytes() + d.other() - d.limits.allowance.Load() - limit // negative below maxmemory
+	if spent <= 0 && wanted <= reserve/2-spent || d.canEvict() {
 		return wanted
 	}
-	return max(0, clientAllowance-held, wanted-excess)
+	if spent > 0 {
+		spent = d.stateGrowth()
+	}
+	return min(wanted, max(0, reserve/2-spent, min(reserve-spent, reserve/holderShare-held)))
 }
 
 // MayKeep implements command.Ctx.MayKeep.
-func (w *worker) MayKeep(names [][]byte) bool {
-	if w.again != nil {
-		return true // a blocked command that blocks again adds nothing
-	}
-	c := w.client
-	held := c.sess.Bytes()
-	if s := c.subs.Load(); s != nil {
-		held += s.Bytes()
-	}
-	if cache := c.cache.Load(); cache != nil {
-		held += cache.Bytes()
-	}
-	var added int64
-	for _, name := range names {
-		added += keptNameBytes + 2*int64(len(name))
-	}
-	return w.Headroom(held, added) == added
+func (w *worker) MayKeep(bytes int64) bool {
+	held := w.client.stateBytes()
+	wanted := min(bytes, held+bytes-connectionAllowance)
+	return wanted <= 0 || w.Headroom(held, wanted) == wanted
 }

@@ -23,6 +23,7 @@ type ticket struct {
 	cmd    *command.Command
 	silent bool        // the client does not want the reply (CLIENT REPLY)
 	timer  *time.Timer // set by start, on the client's loop
+	bytes  int64       // Park.Bytes, and the queues and classes that it created
 
 	// The same, only with Park.Keys.
 	seq      uint64 // order of parking
@@ -31,7 +32,6 @@ type ticket struct {
 	slots    []slot.Slot // of all keys the call names
 	asking   bool        // the call came with ASKING
 	readOnly bool        // the client is in READONLY mode
-	bytes    int64       // of the queues and classes that it created
 
 	// Guarded by the stripes of slots; only with Park.Keys.
 	places []place // where it stands; nil: it has ended
@@ -56,8 +56,12 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		p.TimedOut(c.Out)
 		return timedOut{}
 	}
+	if len(p.Keys) > 0 && !w.MayKeep(parkBytes(c.Argv, p.Keys)) {
+		c.Fail(command.ErrClientState)
+		return timedOut{}
+	}
 	t := &ticket{
-		w: w, c: w.client, p: p, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
+		w: w, c: w.client, p: p, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
 		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),
 	}
 	w.parked = t
@@ -197,6 +201,9 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 	out.Proto = t.c.sess.Proto()
 	mark := out.Len()
 	reply(out)
+	if t.c.sessionChanged() { // a subscription that waited for the other nodes
+		t.c.updateCost()
+	}
 	if text := out.From(mark); !t.keyed() && len(text) > 0 && text[0] == '-' {
 		t.w.d.observer.Failed(t.w.index, t.cmd, resp.Error(bytes.TrimSpace(text[1:])))
 	}

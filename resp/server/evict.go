@@ -11,6 +11,9 @@ const baseBytes = 1536
 // largeInput is how much waiting input is counted before it is executed, and not after the round only.
 const largeInput = 64 << 10
 
+// largeCost is the handler's cost from which a change is counted at once. One round of many clients can add much of it.
+const largeCost = 4 << 10
+
 // Memory returns what the client costs (tot-mem). Any goroutine.
 func (c *Conn) Memory() int64 { return c.memory(c.bufferBytes(c.pushedBytes())) }
 
@@ -36,6 +39,9 @@ func (c *Conn) noteTLSRead(n int) {
 // SetCost tells what the client costs the handler, and whether it may be closed for want of memory. On the loop.
 func (c *Conn) SetCost(bytes int64, keep bool) {
 	c.extra.Store(bytes)
+	if bytes >= largeCost {
+		c.loop.settle(c)
+	}
 	if c.keep.Swap(keep) && !keep {
 		c.loop.srv.futile.Store(0)
 		c.loop.srv.ranking.expire()

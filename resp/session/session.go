@@ -260,7 +260,7 @@ func (s *Session) Redirect() int64 { return s.redirect.Load() }
 // It reports whether that has changed.
 func (s *Session) SetSubscriptions(channels, patterns, shardChannels int) bool {
 	for i, n := range [...]int{channels, patterns, shardChannels} {
-		s.bytes.Add(subscriptionBytes * int64(int32(n)-s.subs[i].Swap(int32(n))))
+		s.bytes.Add(SubscriptionBytes * int64(int32(n)-s.subs[i].Swap(int32(n))))
 	}
 	some := channels+patterns+shardChannels > 0
 	if some == s.Has(Subscribed) {
@@ -279,13 +279,15 @@ func (s *Session) Subscriptions() (channels, patterns, shardChannels int) {
 	return int(s.subs[0].Load()), int(s.subs[1].Load()), int(s.subs[2].Load())
 }
 
-// What a queued command, a watched key and a subscription cost besides their words. A watched key has two copies: in
+// What a queued command and a watched key cost besides their words. A watched key has two copies: in
 // watches and in the store.
 const (
-	queuedBytes       = 56
-	watchBytes        = 160
-	subscriptionBytes = 90 // the registry counts its own part
+	queuedBytes = 56
+	watchBytes  = 160
 )
+
+// SubscriptionBytes is the part of a subscription that counts towards its client. The channel registry counts the rest.
+const SubscriptionBytes = 48
 
 // Bytes is the memory of what the session keeps: its names, queue, watches and subscriptions. Any goroutine.
 func (s *Session) Bytes() int64 { return s.bytes.Load() }
@@ -325,6 +327,18 @@ func (s *Session) IsWatching(db int, key []byte) bool {
 	return found
 }
 
+func watchSize(key []byte) int64 { return int64(watchBytes + 2*len(key)) }
+
+// WatchGrowth is the memory that watching keys of database db adds.
+func (s *Session) WatchGrowth(db int, keys [][]byte) (n int64) {
+	for _, key := range keys {
+		if !s.IsWatching(db, key) {
+			n += watchSize(key)
+		}
+	}
+	return n
+}
+
 // AddWatch remembers a watched key.
 func (s *Session) AddWatch(w Watch) {
 	if len(s.watches) == scannedWatches {
@@ -335,7 +349,7 @@ func (s *Session) AddWatch(w Watch) {
 		s.watched[hash] = int32(len(s.watches))
 	}
 	s.watches = append(s.watches, w)
-	size := int64(watchBytes + 2*len(w.Key))
+	size := watchSize(w.Key)
 	s.watchedB += size
 	s.bytes.Add(size)
 	s.watching.Store(int32(len(s.watches)))

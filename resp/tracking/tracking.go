@@ -75,6 +75,14 @@ var clientSerials atomic.Uint64
 // prefixBytes is what a prefix costs its client besides its name, here and in its maps.
 const prefixBytes = 100
 
+// PrefixBytes is the memory that a client needs to track the prefixes.
+func PrefixBytes(names ...string) (n int64) {
+	for _, name := range names {
+		n += prefixBytes + int64(len(name))
+	}
+	return n
+}
+
 // Bytes is the memory of the client's prefixes.
 func (c *Client) Bytes() int64 { return c.bytes.Load() }
 
@@ -241,7 +249,7 @@ func (t *Table) Join(c *Client, name string) {
 	}
 	if p.add(c) {
 		t.prefixes.byClient[c] = append(t.prefixes.byClient[c], p)
-		c.bytes.Add(int64(prefixBytes + len(name)))
+		c.bytes.Add(PrefixBytes(name))
 	}
 }
 

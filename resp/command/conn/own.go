@@ -180,6 +180,10 @@ func (f *family) hello(c *command.Ctx) {
 		return
 	}
 	if name != nil {
+		if !c.MayKeep(int64(len(*name) - len(c.Sess.Name()))) {
+			c.Fail(command.ErrClientState)
+			return
+		}
 		c.Sess.SetName(*name)
 	}
 	setProto(c, proto)
@@ -247,6 +251,10 @@ func setName(c *command.Ctx) {
 		c.Fail(errBadName)
 		return
 	}
+	if !c.MayKeep(int64(len(c.Argv[2]) - len(c.Sess.Name()))) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	c.Sess.SetName(string(c.Argv[2]))
 	c.Out.OK()
 }
@@ -264,6 +272,10 @@ func setInfo(c *command.Ctx) {
 	}
 	if !validName(val) {
 		c.Fail(resp.Errorf("ERR %s cannot contain spaces, newlines or special characters.", attr))
+		return
+	}
+	if !c.MayKeep(int64(len(val))) {
+		c.Fail(command.ErrClientState)
 		return
 	}
 	set(string(val))

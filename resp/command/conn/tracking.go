@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/resp/tracking"
 )
 
 // Tracking is client-side caching as CLIENT TRACKING and its kin steer it. The session says how a
@@ -106,7 +107,7 @@ func (f *family) track(c *command.Ctx, o trackingOptions) resp.Error {
 	case opt == session.TrackOptIn && s.Has(session.TrackOptOut), opt == session.TrackOptOut && s.Has(session.TrackOptIn):
 		return errSwitchOpt
 	}
-	if len(o.prefixes) > 0 && !c.MayKeep(c.Argv[3:]) {
+	if !c.MayKeep(tracking.PrefixBytes(o.prefixes...)) {
 		return command.ErrClientState
 	}
 	if broadcast {

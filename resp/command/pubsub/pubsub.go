@@ -153,11 +153,12 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			c.Fail(resp.ErrDenyBlocking(c.Cmd.FullName()))
 			return
 		}
-		if !c.MayKeep(c.Argv[1:]) {
+		s, names := f.Subscriber(c), c.Argv[1:]
+		growth := subscriptionGrowth(s, k, names)
+		if !c.MayKeep(growth) {
 			c.Fail(command.ErrClientState)
 			return
 		}
-		s, names := f.Subscriber(c), c.Argv[1:]
 		if f.Others == nil || k == channel.Shard {
 			join(s, k, names, c.Sess, c.Conn, c.Out)
 			return
@@ -171,7 +172,7 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 		}
 		sess, conn := c.Sess, c.Conn
 		release := func() { f.Others.Release(k, names) }
-		ticket := c.Park(command.Park{Gone: release})
+		ticket := c.Park(command.Park{Gone: release, Bytes: growth})
 		await(func() {
 			ticket.Finish(func(w *resp.Writer) {
 				join(s, k, names, sess, conn, w)
@@ -179,6 +180,16 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			})
 		})
 	}
+}
+
+// subscriptionGrowth is the memory that subscribing to names adds.
+func subscriptionGrowth(s *channel.Subscriber, k channel.Kind, names [][]byte) (n int64) {
+	for _, name := range names {
+		if !s.Has(k, name) {
+			n += session.SubscriptionBytes + channel.SubscriptionBytes(k, len(name))
+		}
+	}
+	return n
 }
 
 func cloned(words [][]byte) [][]byte {

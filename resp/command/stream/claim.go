@@ -72,13 +72,18 @@ func (r *claimCall) parse(c *command.Ctx, few []value.StreamID) (ids []value.Str
 }
 
 func xclaim(c *command.Ctx) {
-	if _, _, ok := pendingOf(c); !ok {
+	s, g, ok := pendingOf(c)
+	if !ok {
 		return
 	}
 	var r claimCall
 	var few [8]value.StreamID
 	ids, ok := r.parse(c, few[:0])
 	if !ok {
+		return
+	}
+	if !mayAddConsumer(c, g, c.Argv[3]) || r.force && !mayForce(c, s, g, ids) {
+		c.Fail(command.ErrClientState)
 		return
 	}
 	c.DontPropagate() // but what follows
@@ -196,6 +201,10 @@ func xautoclaim(c *command.Ctx) {
 	}
 	if !found || e.Object().(*value.StreamLog).Group(c.Argv[2]) == nil {
 		c.Fail(resp.ErrNoKeyOrGroup(c.Argv[1], c.Argv[2]))
+		return
+	}
+	if !mayAddConsumer(c, e.Object().(*value.StreamLog).Group(c.Argv[2]), c.Argv[3]) {
+		c.Fail(command.ErrClientState)
 		return
 	}
 	c.DontPropagate() // but what follows

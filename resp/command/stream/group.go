@@ -317,26 +317,39 @@ func (ed *groupEdit) deliver(o value.StreamOwner, r *readCall, key []byte, a aft
 		due, wait = ed.g.Claimable(c.Txn.Now(), r.minIdle, r.count)
 		r.retryMs = min(r.retryMs, wait)
 	}
-	if top, any := ed.s.LastEntry(); len(due) == 0 && (!any || top.Compare(ed.g.Last) <= 0) {
+	var room int64 // for new entries
+	if top, any := ed.s.LastEntry(); any && top.Compare(ed.g.Last) > 0 {
+		room = ed.room(o, r, min(cmp.Or(r.count, math.MaxInt64)-int64(len(due)), int64(ed.s.Len())))
+		r.withheld = r.withheld || room == 0
+	}
+	if len(due) == 0 && room == 0 {
 		return false
 	}
 	putKey(c.Out, key)
-	ed.fresh(o, r, due)
+	ed.fresh(o, r, due, room)
 	ed.changed()
 	return true
 }
 
-// fresh answers the claimed entries in due, then those that no consumer of the group has been given yet.
-func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamPending) {
+// room returns how many of the wanted new entries may be delivered. A full node delivers a large batch in parts.
+func (ed *groupEdit) room(o value.StreamOwner, r *readCall, wanted int64) int64 {
+	if r.noAck {
+		return wanted
+	}
+	return pendingHeadroom(ed.c, ed.g, ed.g.Consumer(o).Pending(), wanted)
+}
+
+// fresh answers the claimed entries in due, then up to room entries that no consumer of the group has been given yet.
+func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamPending, room int64) {
 	w, s, g := ed.c.Out, ed.s, ed.g
 	mark, n := w.Defer(), len(due)
 	ed.redeliver(o, due)
-	most := cmp.Or(r.count, math.MaxInt64)
-	if !r.noAck { // a full node delivers a large batch in parts
-		most = min(most, int64(n)+max(1, pendingHeadroom(ed.c, g.Consumer(o), min(most, int64(s.Len())))))
-	}
+	most := int64(n) + room
 	from, more := g.Last.Next()
 	for it := s.Range(from, value.StreamMaxID, false); more && int64(n) < most && it.Next(); n++ {
+		if (n-len(due))%headroomBatch == headroomBatch-1 && ed.room(o, r, 1) == 0 {
+			break
+		}
 		switch {
 		case g.Read != value.StreamReadUnknown && g.Last.Compare(s.First) >= 0 && !s.HasTombstones(g.Last):
 			g.Read++

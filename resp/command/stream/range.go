@@ -95,6 +95,8 @@ type readCall struct {
 	claims    bool // CLAIM was given
 	minIdle   int64
 	retryMs   int64 // until a pending entry can reach minIdle
+
+	withheld bool // a new entry was not delivered because the node is full
 }
 
 func (r *readCall) parse(c *command.Ctx, grouped bool) (ok bool) {
@@ -162,6 +164,7 @@ type after struct {
 	id value.StreamID
 	// fresh: what no consumer of the group has been given yet (">").
 	fresh bool
+	group *value.StreamGroup // as it was before the call; nil for XREAD
 }
 
 // ids reads the ids of the call and looks whether the streams, and the groups in them, are what the
@@ -173,11 +176,14 @@ func (r *readCall) ids(c *command.Ctx, dst []after) ([]after, bool) {
 		if !ok {
 			return nil, false
 		}
-		if r.group != nil && (!found || s.Group(r.group) == nil) {
+		var a after
+		if r.group != nil && found {
+			a.group = s.Group(r.group)
+		}
+		if r.group != nil && a.group == nil {
 			c.Fail(resp.ErrXReadGroupNoGroup(key, r.group))
 			return nil, false
 		}
-		var a after
 		switch string(c.Argv[at]) {
 		case "$", "+":
 			last := c.Argv[at][0] == '+'
@@ -227,7 +233,7 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 	if !ok {
 		return
 	}
-	if grouped && !r.hasHeadroom(c, ids) {
+	if grouped && !r.mayJoin(c, ids) {
 		c.Fail(command.ErrClientState)
 		return
 	}
@@ -243,6 +249,9 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 		w.EndMap(mark, n)
 	case n > 0:
 		w.EndArray(mark, n)
+	case r.withheld:
+		w.Truncate(begin)
+		c.Fail(command.ErrClientState)
 	case r.blocks && c.Nested == 0:
 		w.Truncate(begin)
 		r.park(c, ids)
@@ -253,10 +262,6 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 
 // park waits for one of the streams. A group may also go, and its key, which is an answer too.
 func (r *readCall) park(c *command.Ctx, ids []after) {
-	if !c.MayKeep(c.Argv[r.keys : r.keys+r.n]) {
-		c.Fail(command.ErrClientState)
-		return
-	}
 	p := command.Park{
 		Keys: c.Argv[r.keys : r.keys+r.n], Type: value.Stream, Missing: r.group != nil, Group: string(r.group),
 		TimeoutMs: r.timeoutMs, TimedOut: (*resp.Writer).NullArray,

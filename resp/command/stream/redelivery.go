@@ -84,6 +84,10 @@ func xnack(c *command.Ctx) {
 	if !r.parse(c) {
 		return
 	}
+	if g := s.Group(group); !mayOrderPending(c, g) || r.force && !mayForce(c, s, g, r.ids) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	ed, released := editGroup(c, key, group), int64(0)
 	for _, id := range r.ids {
 		p, pending := ed.g.Get(id)

@@ -108,7 +108,7 @@ func watch(c *command.Ctx) {
 		c.Fail(resp.ErrWatchInMulti)
 		return
 	}
-	if !c.MayKeep(c.Argv[1:]) {
+	if !c.MayKeep(c.Sess.WatchGrowth(c.Txn.DB(), c.Argv[1:])) {
 		c.Fail(command.ErrClientState)
 		return
 	}

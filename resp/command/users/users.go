@@ -6,6 +6,7 @@ package users
 
 import (
 	"encoding/hex"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -137,6 +138,10 @@ func (f *family) cat(c *command.Ctx) {
 	c.Out.EndArray(m, n)
 }
 
+// userAllowance is the memory that all users together may take on any node, so that an operator can change permissions after
+// clients have used up the reserve of a full one.
+const userAllowance = 1 << 20
+
 func (f *family) setUser(c *command.Ctx) {
 	words := c.Redact(2, len(c.Argv))
 	name := string(words[0])
@@ -148,7 +153,14 @@ func (f *family) setUser(c *command.Ctx) {
 	for i := range rules {
 		rules[i] = string(words[1+i])
 	}
-	change, err := f.Users.SetUser(name, rules)
+	change, err := f.Users.SetUserIf(name, rules, func(growth int64) bool {
+		held := f.Users.Bytes()
+		return held+growth <= userAllowance || c.Headroom(held, growth) == growth
+	})
+	if errors.Is(err, acl.ErrNoRoom) {
+		c.Fail(command.ErrClientState)
+		return
+	}
 	switch e := err.(type) {
 	case nil:
 		f.Enforce(c, change)

@@ -79,6 +79,7 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
 	now.Int("mem_clients_normal", "", stat.Gauge, func(m Memory) int64 { return m.Clients })
 	s.Int("mem_clients_blocked", "bytes of blocked and postponed commands, within mem_clients_normal", stat.Gauge, n.Dispatcher.Stats.BlockedBytes.Load)
+	s.Int("mem_reserve_used", "bytes that client state has grown by since the node became full", stat.Gauge, n.Dispatcher.ReserveUsed)
 	s.Int("mem_tracking_table", "bytes of the keys tracked for client-side caching", stat.Gauge, n.Dispatcher.Tracking().Bytes)
 	s.Int("mem_collection_headers", "bytes of collections on Go's heap", stat.Gauge, func() int64 { return n.Store.Stats().HeapBytes })
 	s.Int("mem_stream_pending", "bytes of the pending entries of consumer groups, within used_memory_dataset", stat.Gauge, n.Store.PendingEntryBytes)
