@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -57,13 +59,39 @@ func findExport(ctx context.Context, source *remote, b *manage.Transfers) (job e
 	return exportJob{}, false, err
 }
 
-// moveAtomically moves one batch. It repeats failed jobs and follows failovers on both sides.
-func (m *mover) moveAtomically(ctx context.Context, planned manage.Transfers) error {
+// moveAtomically moves one batch. The plan has only estimates of the slots' sizes, so it halves a job for which the target would
+// have to evict. A single slot moves then only under IgnoreCapacity.
+func (m *mover) moveAtomically(ctx context.Context, b manage.Transfers) error {
+	refusal := m.repeatJob(ctx, b, false)
+	if refusal == nil || !strings.Contains(refusal.Error(), capacity.WouldEvict) {
+		return refusal
+	}
+	if b.Slots.Len() > 1 {
+		halves := capacity.Split(&b.Slots, func(slot.Slot) int64 { return 1 }, int64(b.Slots.Len()+1)/2)
+		for _, b.Slots = range halves {
+			if err := m.moveAtomically(ctx, b); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if !m.IgnoreCapacity {
+		return refusal
+	}
+	err := m.repeatJob(ctx, b, true)
+	if errors.Is(err, resp.ErrSyntax) {
+		return fmt.Errorf("%s; the source is too old for EVICT, so use --key-by-key", capacity.WouldEvict)
+	}
+	return err
+}
+
+// repeatJob moves slots in one job. It repeats failed jobs and follows failovers on both sides.
+func (m *mover) repeatJob(ctx context.Context, planned manage.Transfers, evict bool) error {
 	b := planned
 	b.From, b.To = cmp.Or(m.successors[b.From], b.From), cmp.Or(m.successors[b.To], b.To)
 	defer func() { m.successors[planned.From], m.successors[planned.To] = b.From, b.To }()
 	for failures, active := 0, time.Now(); ; pause(ctx) {
-		job, err := m.runJob(ctx, &b)
+		job, err := m.runJob(ctx, &b, evict)
 		if job.int("bytes_done") > 0 {
 			failures, active = failures+1, time.Now()
 		}
@@ -79,7 +107,7 @@ func (m *mover) moveAtomically(ctx context.Context, planned manage.Transfers) er
 		case errorCode(err) == resp.NoPerm, jobFailed && loginRefused(failure.message):
 			return fmt.Errorf("%w: %w", errNoAtomic, err)
 		case jobFailed && (failure.cancelled || strings.Contains(failure.message, "OOM") || strings.Contains(failure.message, "function library")),
-			expired(ctx), failures == jobAttempts, stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
+			errors.Is(err, resp.ErrSyntax), expired(ctx), failures == jobAttempts, stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
 			return err
 		}
 		m.progress("moving slots, waiting: "+why, m.slots, m.total)
@@ -95,12 +123,15 @@ func loginRefused(message string) bool {
 }
 
 // runJob starts the job for b, or joins it if it is running, and waits for its end. It returns the last status that it saw.
-func (m *mover) runJob(ctx context.Context, b *manage.Transfers) (last exportJob, err error) {
+func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (last exportJob, err error) {
 	source := m.cluster.remotes[b.From]
 	job, found, err := findExport(ctx, source, b)
 	if err == nil && (!found || !job.running()) {
 		argv := appendRanges([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, b.Slots.Ranges()...)
-		err = source.do(ctx, append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10))...)
+		if argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10)); evict {
+			argv = append(argv, "EVICT")
+		}
+		err = source.do(ctx, argv...)
 	}
 	reported := time.Now()
 	for delay := jobPoll; err == nil; delay = min(delay+time.Millisecond, pollInterval) {

@@ -61,6 +61,7 @@ func (s *session) planRepairs(ctx context.Context, c *cluster, o MoveOptions) (*
 			batches = append(batches, manage.Transfers{From: r.Peer, To: r.Node, Slots: r.Slots})
 		}
 	}
+	o.KeyByKey = true // repairs use MIGRATE
 	check, err := o.checkMoves(ctx, c, batches)
 	if err != nil {
 		return nil, err

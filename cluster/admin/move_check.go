@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,6 +84,7 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		return err
 	}
 	var need int64
+	var oversized error
 	jobs := map[int][]slot.Set{}
 	for i := range batches {
 		b := &batches[i]
@@ -97,12 +99,15 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		if err != nil {
 			return err
 		}
+		before := memory
+		before.Used += need
 		need += int64(sizes.Sum(&b.Slots))
 		if job, found, _ := findExport(ctx, c.remotes[b.From], b); found && job.running() { // the move joins it
 			need -= job.int("bytes_done")
 			continue
 		}
 		jobs[i] = capacity.Split(&b.Slots, func(s slot.Slot) int64 { return int64(sizes[s]) }, memory.JobBytes())
+		oversized = cmp.Or(oversized, checkJobs(target.addr, before, jobs[i], sizes))
 	}
 	memory.Used += info.backlogGrowth(need)
 	if room := memory.MigrationRoom(); need > room {
@@ -116,11 +121,32 @@ func (o MoveOptions) checkRoom(ctx context.Context, c *cluster, id string, batch
 		}
 		check.warnings = append(check.warnings, err.Error())
 	}
+	if oversized != nil && !o.KeyByKey {
+		if !o.IgnoreCapacity {
+			return oversized
+		}
+		check.warnings = append(check.warnings, oversized.Error())
+	}
 	if evicted := memory.Evicts(need); need > 0 && evicted > 0 {
 		check.warnings = append(check.warnings, fmt.Sprintf("%s will evict about %s of its %s of keys to make room", target.addr, megabytes(evicted), megabytes(info.dataBytes())))
 		for i, parts := range jobs {
 			check.jobs[i] = parts
 		}
+	}
+	return nil
+}
+
+// checkJobs fails if one of jobs, run in order, makes the target evict before the handoff. Only a single slot can be that large.
+func checkJobs(addr string, target capacity.Node, jobs []slot.Set, sizes *manage.SlotLoads) error {
+	for i := range jobs {
+		size := int64(sizes.Sum(&jobs[i]))
+		if room := target.JobRoom(); size > room {
+			largest := slices.MaxFunc(slices.Collect(jobs[i].All), func(a, b slot.Slot) int { return cmp.Compare(sizes[a], sizes[b]) })
+			return Errorf("Nothing was changed. Raise its maxmemory, or add --ignore-capacity to accept that the evicted keys are lost if the move fails.",
+				"OOM: %s would evict its own keys during the copy of slot %d, which takes about %s; %s fit without eviction",
+				addr, largest, megabytes(size), megabytes(room))
+		}
+		target.Used += size
 	}
 	return nil
 }

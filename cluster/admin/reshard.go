@@ -25,7 +25,8 @@ type MoveOptions struct {
 	// By is what PlanRebalance evens out. Sample is how long ByOps counts; 0 means DefaultSample.
 	By     Measure
 	Sample time.Duration
-	// IgnoreCapacity moves slots even if their keys appear not to fit under the target's maxmemory.
+	// IgnoreCapacity moves slots even if their keys appear not to fit under the target's maxmemory, and lets the target
+	// evict during the copy of a slot that is too large for one job.
 	IgnoreCapacity bool
 }
 

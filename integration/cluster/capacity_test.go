@@ -65,25 +65,93 @@ func TestMovesCheckTheTargetsMemory(t *testing.T) {
 	require.Greater(t, keys, 900, "the cache is still full")
 }
 
-func TestGrowingImportLeavesTheTargetSomeKeys(t *testing.T) {
+// tagOf returns a hash tag of slot s.
+func tagOf(s slot.Slot) string {
+	for i := 0; ; i++ {
+		if tag := "{" + strconv.Itoa(i) + "}"; slot.OfString(tag) == s {
+			return tag
+		}
+	}
+}
+
+// fillSlot writes n values of size bytes to a slot of the source.
+func (m *slotMove) fillSlot(s slot.Slot, n, size int) {
+	const fill = "for i = 1, tonumber(ARGV[1]) do redis.call('SET', KEYS[1]..i, string.rep('v', tonumber(ARGV[2]))) end return 1"
+	require.Equal(m.T, "1", m.source.Do("EVAL", fill, 1, tagOf(s), n, size))
+}
+
+// newMoveIntoCache returns a move whose target is a nearly full cache of about 20 MB, so its allowance is about 1 MB.
+func newMoveIntoCache(t *testing.T) *slotMove {
+	m := newSlotMove(t, 0, "--save", "", "--repl-backlog-size", "64kb")
+	m.fillShard(m.target, "t", 2000)
+	m.target.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", m.target.Number("used_memory")+200<<10)
+	return m
+}
+
+func (m *slotMove) reshard(slots int) []string {
+	return []string{"reshard", m.source.Addr(), "--from", m.source.ID, "--to", m.target.ID, "--slots", strconv.Itoa(slots)}
+}
+
+func TestJobAboveTheAllowanceIsRefusedBeforeItEvicts(t *testing.T) {
 	t.Parallel()
-	m := newSlotMove(t, 0, "--repl-backlog-size", "64kb")
-	tag := 0
-	for slot.OfString(strconv.Itoa(tag)) != 9 { // the copy stays in this slot, so it forwards all writes to slot 0
-		tag++
-	}
-	const fill = "for i = 1, 5000 do redis.call('SET', KEYS[1]..i, string.rep('v', 200)) end return 1"
-	require.Equal(t, "1", m.source.Do("EVAL", fill, 1, "{"+strconv.Itoa(tag)+"}"))
-	m.fillShard(m.target, "t", 1000)
-	mustLines(m.target, "CONFIG SET maxmemory-policy allkeys-lru maxmemory "+strconv.Itoa(m.target.Number("used_memory")))
-	m.stage()
-	m.source.Await("has copied slot 0", func() bool { done, _ := strconv.Atoi(lastJob(m.source, "keys_done")); return done > 3 })
-	for i := 0; i < 100 && lastJob(m.source, "state") != "failed"; i++ {
-		m.repeat(20, "call('SET', k..'grown"+strconv.Itoa(i)+"-'..i, string.rep('v', 50000))")
-	}
+	m := newMoveIntoCache(t)
+	m.fillSlot(0, 400, 10000)
+
+	m.export(0)
 	awaitJob(m.source, "failed")
-	require.Contains(t, lastJob(m.source, "message"), "OOM")
-	require.Less(t, m.target.Number("evicted_keys"), 850)
+	require.Contains(t, lastJob(m.source, "message"), "would evict its own keys before the handoff")
+	m.target.Await("ends its job", func() bool { return m.target.Info("slot_migrations_active") == "0" })
+	m.target.Must("CLUSTER", "MIGRATION", "IMPORT", 0, 0)
+	m.target.Await("fails without a retry", func() bool { return m.target.Info("slot_migrations_failed") == "2" })
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		require.Contains(t, m.ToolFails(append(m.reshard(1), flag)...), "would evict its own keys during the copy of slot 0")
+	}
+	require.Equal(t, "2000", m.target.Do("DBSIZE"))
+
+	m.Tool(append(m.reshard(1), "--yes", "--ignore-capacity")...)
+	require.Contains(t, m.source.Do("GET", inSlot0("moved")), "MOVED")
+	require.Positive(t, m.target.Number("evicted_keys"))
+}
+
+func TestToolHalvesAJobThatItUnderestimated(t *testing.T) {
+	t.Parallel()
+	m := newMoveIntoCache(t)
+	for s := range slot.Slot(4) {
+		m.fillSlot(s, 4, 100000)
+	}
+	m.fillSlot(100, 5000, 1)
+	m.source.Must("ACL", "SETUSER", "default", "-cluster|slot-stats") // the tool estimates from the average key size
+	m.Tool(append(m.reshard(4), "--yes")...)
+	require.Positive(t, m.source.Number("slot_migrations_failed"))
+	require.Contains(t, m.source.Do("GET", tagOf(3)+"1"), "MOVED")
+}
+
+func TestGrowingImportFails(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		options    []any
+		minEvicted int
+		maxEvicted int
+	}{
+		"before the target evicts":           {nil, 0, 0},
+		"with EVICT, while some keys remain": {[]any{"EVICT"}, 500, 1700},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMoveIntoCache(t)
+			m.fillSlot(9, 2000, 200) // the copy stays in this slot, so it forwards all writes to slot 0
+			m.source.Must(append([]any{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.ID, "RATE", slowRate}, c.options...)...)
+			m.source.Await("has copied slot 0", func() bool { done, _ := strconv.Atoi(lastJob(m.source, "keys_done")); return done > 3 })
+			for i := 0; i < 100 && lastJob(m.source, "state") != "failed"; i++ {
+				m.repeat(20, "call('SET', k..'grown"+strconv.Itoa(i)+"-'..i, string.rep('v', 50000))")
+			}
+			awaitJob(m.source, "failed")
+			require.Contains(t, lastJob(m.source, "message"), "OOM")
+			evicted := m.target.Number("evicted_keys")
+			require.GreaterOrEqual(t, evicted, c.minEvicted)
+			require.LessOrEqual(t, evicted, c.maxEvicted)
+		})
+	}
 }
 
 func TestFailedJobEvictsNothing(t *testing.T) {

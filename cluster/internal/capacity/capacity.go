@@ -58,6 +58,24 @@ func (n Node) Allowance(size int64) int64 {
 	return n.Max / allowancesPerMaxMemory
 }
 
+// WouldEvict begins the message of a job that a target refuses because it exceeds JobRoom. The cluster tools look for it.
+const WouldEvict = "OOM the target would evict its own keys before the handoff"
+
+// JobRoom returns how many bytes the running jobs may bring before the node has to evict for them. A node that is above maxmemory
+// has to evict the excess in any case, so that does not count against a job.
+func (n Node) JobRoom() int64 {
+	if n.Max == 0 {
+		return math.MaxInt64
+	}
+	return max(n.Free(), 0) + n.Max/allowancesPerMaxMemory
+}
+
+// Outgrown reports whether the node would have to evict for imports that hold received bytes, if it stored size more bytes.
+func (n Node) Outgrown(received, size int64) bool {
+	allowance := n.Allowance(size)
+	return allowance > 0 && received > allowance && size > n.Free()+allowance
+}
+
 // Split divides slots, in ascending order, into parts of at most limit bytes. A larger slot forms a part of its own.
 func Split(slots *slot.Set, size func(slot.Slot) int64, limit int64) (parts []slot.Set) {
 	var bytes int64

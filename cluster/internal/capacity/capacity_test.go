@@ -26,6 +26,23 @@ func TestRoomAndEviction(t *testing.T) {
 	}
 }
 
+func TestJobsFitIntoFreeMemoryAndTheAllowance(t *testing.T) {
+	for name, c := range map[string]struct {
+		node           Node
+		room, received int64
+		outgrown       bool // by 10 more bytes
+	}{
+		"unlimited":                     {Node{Used: 900}, math.MaxInt64, 800, false},
+		"below the limit":               {Node{Max: 1000, Used: 900, Evictable: 500}, 150, 400, false},
+		"within the allowance":          {Node{Max: 1000, Used: 1030, Evictable: 500}, 50, 400, false},
+		"imports fill the allowance":    {Node{Max: 1000, Used: 1045, Evictable: 500}, 50, 60, true},
+		"own writes fill the allowance": {Node{Max: 1000, Used: 1050, Evictable: 500}, 50, 30, false},
+	} {
+		require.Equal(t, c.room, c.node.JobRoom(), name)
+		require.Equal(t, c.outgrown, c.node.Outgrown(c.received, 10), name)
+	}
+}
+
 func TestSplit(t *testing.T) {
 	sizes, slots := []int64{4, 4, 4, 0, 30, 1}, slot.SetOf(slot.Range{Last: 5})
 	var got []string

@@ -118,7 +118,11 @@ func (x *exporter) begin() error {
 		return err
 	}
 	x.measure()
-	return x.call(frame{kind: frameSize, number: uint64(x.job.bytesTotal.Load())})
+	size := frame{kind: frameSize, number: uint64(x.job.bytesTotal.Load())}
+	if x.job.evict {
+		size.payload = []byte(sizeEvict)
+	}
+	return x.call(size)
 }
 
 // measure counts the keys and their memory.

@@ -36,6 +36,7 @@ type importer struct {
 	generation uint64 // of the store when the import began
 	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
 	unsynced   int
+	mayEvict   bool  // the operator accepts evictions before the handoff
 	reserve    int64 // the evictable bytes that the import must leave to the node
 	next       call
 	storing    *task // the last request to store the copy
@@ -56,7 +57,7 @@ func (e *Engine) pull(j *job) error {
 		if err == nil {
 			err = e.receive(j, l)
 		}
-		if err == nil || attempt == pullAttempts || errors.Is(err, errNoMemory) || errors.Is(err, errFewDatabases) || errors.Is(err, errFlushed) || j.ctx.Err() != nil {
+		if err == nil || attempt == pullAttempts || permanent(err) || j.ctx.Err() != nil {
 			return err
 		}
 		e.update(j, func(s *status) { s.phase, s.message, s.retries = connecting, err.Error(), attempt })
@@ -66,12 +67,18 @@ func (e *Engine) pull(j *job) error {
 	}
 }
 
+// permanent reports whether another attempt would fail for the same reason.
+func permanent(err error) bool {
+	return errors.Is(err, errNoMemory) || errors.Is(err, errWouldEvict) || errors.Is(err, errFewDatabases) || errors.Is(err, errFlushed)
+}
+
 // receive runs the target's end of j. A nil result means that this shard owns the slots.
 func (e *Engine) receive(j *job, l *link) error {
 	attempt, end := context.WithCancel(j.ctx)
 	m := &importer{Engine: e, job: j, attempt: attempt, replayer: e.disp.NewReplayer()}
 	defer e.settle(j)
 	defer j.reserved.Store(0)
+	defer j.received.Store(0)
 	err := m.serve(l)
 	end()
 	e.hangUp(l, err)
@@ -120,7 +127,7 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 	case m.Store.Generation() != m.generation:
 		return errFlushed
 	case f.kind == frameSize:
-		return m.admit(f.number)
+		return m.admit(f.number, string(f.payload) == sizeEvict)
 	case f.kind == frameLibrary:
 		return m.loadLibrary(ctx, f.payload)
 	case f.kind == frameCommands && f.number >= uint64(m.Store.Databases()):
@@ -243,6 +250,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 			if !m.Store.Hidden(s) {
 				return errReassign
 			}
+			before := c.Txn.HeldBytes()
 			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < pieceWords; {
 				next.prefetch(c.Txn)
 				if err := m.replayer.Replay(next.cmd, next.argv, next.encoded); err != nil {
@@ -252,6 +260,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 					err = next.parse(table, commands, &m.job.slots)
 				}
 			}
+			m.job.received.Add(c.Txn.HeldBytes() - before)
 			return err
 		})
 	}

@@ -38,6 +38,7 @@ type job struct {
 	exporting bool
 	slots     slot.Set
 	rate      int64 // bytes per second for the copy; 0 is unlimited
+	evict     bool  // of an export: the target may evict before the handoff
 	created   time.Time
 	term      context.Context
 	ctx       context.Context // a child of term
@@ -50,6 +51,7 @@ type job struct {
 	backlog                                    atomic.Int64 // bytes of commands not yet sent
 	ackedAt                                    atomic.Int64 // Unix seconds
 	reserved                                   atomic.Int64 // bytes that an admitted import has yet to receive
+	received                                   atomic.Int64 // memory that an import's keys take
 }
 
 type status struct {

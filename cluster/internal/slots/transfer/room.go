@@ -4,12 +4,22 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/sextantdb/sextant/cluster/internal/capacity"
 )
+
+// sizeEvict is the payload of frameSize if the operator lets the target evict before the handoff. Release 0.2.0 ignores the
+// payload, and always does.
+const sizeEvict = "evict"
 
 var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
 
+var errWouldEvict = errors.New(capacity.WouldEvict)
+
+const evictAdvice = "Move fewer slots in one job, raise maxmemory, or accept the eviction with --ignore-capacity or the EVICT option of CLUSTER MIGRATESLOTS"
+
 // admit refuses an import of size bytes, before it has evicted anything, unless it fits together with the other running imports.
-func (m *importer) admit(size uint64) error {
+func (m *importer) admit(size uint64, mayEvict bool) error {
 	need := int64(min(size, math.MaxInt64/2))
 	m.job.reserved.Store(need) // first, so that one of two concurrent imports sees the other
 	for _, j := range m.running() {
@@ -21,27 +31,47 @@ func (m *importer) admit(size uint64) error {
 	if room := memory.MigrationRoom(); need > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, need, room)
 	}
-	if allowance := memory.Allowance(need); allowance > 0 {
-		m.overdraw(allowance)
+	received, before := m.receivedBytes(), memory
+	before.Used -= received
+	if room := before.JobRoom() - received; need > room && !mayEvict {
+		return fmt.Errorf("%w: the job needs %d bytes and %d fit without eviction. %s", errWouldEvict, need, max(room, 0), evictAdvice)
 	}
+	m.overdraw(memory.Allowance(need))
+	m.mayEvict = mayEvict
 	m.reserve = memory.Evictable / 4 // half of what admission leaves; the rest allows for writes to the slots during the copy
 	return nil
 }
 
+// receivedBytes returns the memory that the running imports hold.
+func (e *Engine) receivedBytes() (n int64) {
+	for _, j := range e.running() {
+		n += max(j.received.Load(), 0)
+	}
+	return n
+}
+
 // overdraw lets the node exceed maxmemory by bytes until the incoming keys are owned or deleted, which refresh notices.
 func (e *Engine) overdraw(bytes int64) {
+	if bytes == 0 {
+		return
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.overdrawn = true
 	e.disp.SetAllowance(bytes)
 }
 
-// checkRoom stops an import whose slots have outgrown its admission, before it evicts the rest of the node's keys.
+// checkRoom stops an import whose slots have outgrown its admission, before the node evicts for it. With mayEvict, it stops before
+// the node evicts the rest of its keys.
 func (m *importer) checkRoom(size int64) error {
 	m.job.reserved.Add(-size)
 	memory := m.Memory()
 	if size <= memory.Free() {
 		return nil
+	}
+	m.overdraw(memory.Allowance(size))
+	if received := m.receivedBytes(); !m.mayEvict && memory.Outgrown(received, size) {
+		return fmt.Errorf("%w: its memory is full after %d bytes of the copy. %s", errWouldEvict, received, evictAdvice)
 	}
 	if room := max(memory.Free()+max(memory.Evictable-m.reserve, 0), 0); size > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
