@@ -538,16 +538,17 @@ func (m *Machine) failover(a *Admin) {
 	}
 	m.handStop("superseded by a new CLUSTER FAILOVER")
 	m.reply(a.Tok, "")
+	reason := bus.VoteForce
+	if a.Mode == FailoverTakeover {
+		reason = bus.VoteTakeover
+	}
 	switch {
 	case a.Mode == FailoverPlain:
 		m.handBegin(primary.row.ID)
 	case !m.formed():
-		m.takeClaims(primary)
+		m.takeClaims(primary, reason)
 	default:
-		m.lead.order, m.lead.electAt = bus.VoteForce, m.now
-		if a.Mode == FailoverTakeover {
-			m.lead.order = bus.VoteTakeover
-		}
+		m.lead.order, m.lead.electAt = reason, m.now
 		m.lead.orderUntil = m.now + max(m.cfg.HandoverTimeout, 3*m.t())
 		if !primary.failed && !primary.suspect && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round

@@ -469,14 +469,31 @@ var eventNames = [...]string{
 
 func (k EventKind) String() string { return eventNames[k] }
 
-// Event is something worth a log line or a counter. Text holds all numbers of the decision.
+// Event is something worth a log line or a counter. Code decides by the typed fields; Text is for display only.
 type Event struct {
 	Kind  EventKind
 	Node  bus.NodeID
 	By    bus.NodeID // of EvNodeReported
 	Shard bus.ShardID
 	Epoch uint64
-	Text  string
+	// Text describes the event to an operator, with the numbers of the decision. The log and the console show it unchanged.
+	Text string
+
+	// Reason is why the candidate stands, and Offset is its replication offset. They are set in
+	// EvElectionStarted, EvElectionWon, EvVoteGranted and EvVoteRefused.
+	Reason bus.VoteReason
+	Offset int64
+	// Refusal is set in EvVoteRefused, and in EvElectionLost if an election rule caused the loss.
+	Refusal RefusalCode
+
+	// State is the new state in EvClusterState, and StateReason is topology.View.Reason.
+	// Planned is true if the state is fail only because of a planned failover.
+	State       topology.State
+	StateReason string
+	Planned     bool
+
+	// Follows is true in the EvRole event with which this node starts to replicate Node.
+	Follows bool
 }
 
 // The whole machine is driven by:

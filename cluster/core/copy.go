@@ -60,7 +60,7 @@ func (m *Machine) takeReport(report Local) {
 
 // forfeit takes a new incarnation, so that no in-sync set vouches for this node's copy any more.
 func (m *Machine) forfeit(why string) {
-	m.lose(m.rec(m.me.row.Shard), why, m.retryEvery())
+	m.lose(m.rec(m.me.row.Shard), lostBecause(why), m.retryEvery())
 	m.inc++
 	m.lead.resumed, m.lead.synced = false, false
 	m.changed(func(*bus.Row) {})
@@ -99,11 +99,11 @@ func (m *Machine) awaitsMembers(rec *bus.Rec) bool {
 }
 
 // onCopyRefused acts on a voter's objection to this candidate's copy.
-func (m *Machine) onCopyRefused(rec *bus.Rec, why string, floor int64) {
+func (m *Machine) onCopyRefused(rec *bus.Rec, why RefusalCode, floor int64) {
 	switch {
 	case why == dataTooOld:
 		m.lead.outlived = true
-		m.lose(rec, why, m.retryEvery())
+		m.lose(rec, lostByRule(why), m.retryEvery())
 	case why == rolledBack && m.lead.resumed && m.local.Offset < floor:
 		m.forfeit("the data files hold less than this node has acknowledged")
 	}
@@ -135,9 +135,6 @@ func (m *Machine) behindDamagedCopy(rec *bus.Rec) bool {
 	}
 	return false
 }
-
-// dataTooOld refuses a replica that may lack so much that only an operator should promote it.
-const dataTooOld = "data-too-old"
 
 // validityApplies reports whether this replica's age can keep it from replacing the primary of rec.
 // Once the primary is back, the voters compare the two copies instead.

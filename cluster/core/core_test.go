@@ -211,8 +211,8 @@ func TestAHandoverIsOutrun(t *testing.T) {
 		reason, _ := m.stand(&rec)
 		require.Equal(t, bus.VoteHandover, reason)
 		m.elect(&rec, reason)
-		_, no := m.winner(&rec)
-		require.Empty(t, no)
+		_, loss := m.winner(&rec)
+		require.Empty(t, loss)
 		rec.Epoch++
 		if heard {
 			m.learnRec(&rec, false)
@@ -223,7 +223,7 @@ func TestAHandoverIsOutrun(t *testing.T) {
 		}
 		require.Equal(t, idle, m.lead.phase)
 		require.Equal(t, handNone, m.hand.role)
-		_, no = m.stand(&rec)
+		_, no := m.stand(&rec)
 		require.Equal(t, "primary-heard", no)
 	}
 }

@@ -107,27 +107,27 @@ func TestJudgeVote(t *testing.T) {
 		return &bus.VoteReq{Shard: shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: reason, Stat: p.stat}
 	}
 	r := m.vote.reg(shard)
-	require.Equal(t, "lease-runs", m.judgeVote(p, r, req(bus.VoteSilence)).why)
+	require.Equal(t, leaseRuns, m.judgeVote(p, r, req(bus.VoteSilence)).why)
 	r.leaseUntil = 0
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteSilence)))
 	m.vote.quarantine(m.now + m.t())
-	require.Equal(t, "voter-started-lately", m.judgeVote(p, r, req(bus.VoteHandover)).why)
+	require.Equal(t, voterRestarted, m.judgeVote(p, r, req(bus.VoteHandover)).why)
 	r.unknownUntil = 0
-	require.Equal(t, "shard-has-a-record", m.judgeVote(p, r, req(bus.VoteNewShard)).why)
+	require.Equal(t, shardHasRecord, m.judgeVote(p, r, req(bus.VoteNewShard)).why)
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteCold)), "a member")
 	cold := req(bus.VoteCold)
 	cold.Cand.Inc++
-	require.Equal(t, "a-member-may-return", m.judgeVote(p, r, cold).why)
+	require.Equal(t, memberMayReturn, m.judgeVote(p, r, cold).why)
 	r.lease.Offset, r.lease.Flags = 100, 0
 	b := req(bus.VoteSilence)
 	b.Stat.Flags = bus.StatEmpty
-	require.Equal(t, "candidate-is-empty", m.judgeVote(p, r, b).why)
+	require.Equal(t, candidateEmpty, m.judgeVote(p, r, b).why)
 	sib := m.find(n.nodes[4].id)
 	sib.row.Shard, sib.stat.Shard, sib.stat.Offset = shard, shard, 10
 	sib.stat.ReplID = p.stat.ReplID
 	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(sib.row.ID, sib.statInc))
 	no := m.judgeVote(p, r, req(bus.VoteSilence))
-	require.Equal(t, "better-sibling", no.why)
+	require.Equal(t, betterSibling, no.why)
 	require.Equal(t, int64(10), no.num)
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteForce)))
 	require.Nil(t, m.judgeVote(p, r, req(bus.VoteTakeover)))
@@ -176,8 +176,8 @@ func TestABetterSiblingIsTold(t *testing.T) {
 		reason, no := better.m.stand(old)
 		require.Empty(t, no, name)
 		require.Equal(t, bus.VoteSilence, reason, name)
-		next, no := better.m.winner(old)
-		require.Equal(t, known, no != "", "%s: not a member by what the votes say, unless they know nothing", name)
+		next, loss := better.m.winner(old)
+		require.Equal(t, known, loss.code == notInSet, "%s: not a member by what the votes say, unless they know nothing", name)
 		require.Equal(t, known, next == nil, name)
 	}
 }
@@ -196,7 +196,7 @@ func TestARecordThatWasPassedOver(t *testing.T) {
 	reborn := m.member()
 	reborn.Inc++
 	req := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: reborn, Stat: bus.Stat{Shard: shard, Flags: bus.StatEmpty}}
-	require.Equal(t, "candidate-is-empty", voter.judgeVote(p, r, req).why)
+	require.Equal(t, candidateEmpty, voter.judgeVote(p, r, req).why)
 	p.statInc++
 	voter.find(n.nodes[0].id).statInc++
 	require.Nil(t, voter.judgeVote(p, r, req), "nobody of the last set is left")
@@ -271,8 +271,8 @@ func TestAnothersRecordIsNotWaitedFor(t *testing.T) {
 	reason, no := m.stand(rec)
 	require.Empty(t, no)
 	require.Equal(t, bus.VoteCold, reason)
-	_, no = m.winner(&rare)
-	require.NotEmpty(t, no, "unless the votes say that it counts")
+	_, loss := m.winner(&rare)
+	require.NotEmpty(t, loss, "unless the votes say that it counts")
 }
 
 // A replica that had copied nothing when its primary's process ended is a member, and the primary, back without proof of its data, is
@@ -411,7 +411,7 @@ func TestColdStartOfAMember(t *testing.T) {
 	m, r = newMachine(other)
 	no := m.judgeCold(m.find(cand.ID), r, req)
 	require.NotNil(t, no)
-	require.Equal(t, "a-member-may-return", no.why)
+	require.Equal(t, memberMayReturn, no.why)
 
 	// and what it proposes says so: no force when the record that counts has it as a member
 	m, _ = newMachine(other)
@@ -421,7 +421,7 @@ func TestColdStartOfAMember(t *testing.T) {
 	require.False(t, next.Forced)
 	require.Len(t, next.ISR, 2, "cand stays, the old primary goes")
 	_, refusal = m.winner(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other}})
-	require.Equal(t, "a-member-may-return", refusal)
+	require.Equal(t, memberMayReturn, refusal.code)
 }
 
 // A primary that dies before its replica is in the shard's record, as right after redis-cli --cluster create, is replaced as fast as any,
@@ -678,8 +678,8 @@ func TestEmptyCandidates(t *testing.T) {
 			Stat: bus.Stat{Shard: r.Shard, ReplID: id, Offset: offset, Flags: bus.StatEmpty}}
 	}
 	require.Nil(t, m.judgeOffset(r, req(bus.NodeID{7}, 60)))
-	require.Equal(t, "candidate-is-empty", m.judgeOffset(r, req(bus.NodeID{7}, 40)).why)
-	require.Equal(t, "candidate-is-empty", m.judgeOffset(r, req(bus.NodeID{8}, 60)).why)
+	require.Equal(t, candidateEmpty, m.judgeOffset(r, req(bus.NodeID{7}, 40)).why)
+	require.Equal(t, candidateEmpty, m.judgeOffset(r, req(bus.NodeID{8}, 60)).why)
 }
 
 // A primary that is started anew with all its data leads on in the same epoch. What it had proposed before may have been accepted: it

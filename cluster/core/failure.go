@@ -200,8 +200,7 @@ func (m *Machine) report(p *peer, by bus.NodeID) {
 	}
 	p.reports = kept
 	if fresh && by != m.self {
-		m.event(EvNodeReported, p.row.ID, 0, "%d of %d voting nodes cannot reach it", len(kept), len(m.electors()))
-		m.out.Events[len(m.out.Events)-1].By = by
+		m.emit(Event{Kind: EvNodeReported, Node: p.row.ID, By: by, Text: fmt.Sprintf("%d of %d voting nodes cannot reach it", len(kept), len(m.electors()))})
 	}
 	if p.failed || !p.suspect || !m.elector(m.self) {
 		return
@@ -284,7 +283,7 @@ func (m *Machine) judgeState() {
 	state, reason := m.stateNow()
 	if state != m.state || reason != m.reason {
 		if state != m.state || m.formed() && reason == m.quorumRefusal() {
-			m.event(EvClusterState, bus.NodeID{}, m.epoch, "cluster state is %s %s", state, reason)
+			m.emit(clusterStateEvent(m.epoch, state, reason))
 		}
 		m.state, m.reason = state, reason
 		m.viewDirty = true

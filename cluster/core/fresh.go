@@ -103,15 +103,15 @@ func (m *Machine) fresherOutsider(r *reg, cand dataCopy) *voteRefusal {
 		c, primary := m.copyOf(q), q.row.ID == r.Rec.Primary.ID
 		switch {
 		case primary && c.is(bus.StatRestored):
-			return &voteRefusal{why: "primary-was-restored", wait: m.t() / 4}
+			return &voteRefusal{why: primaryRestored, wait: m.t() / 4}
 		case !m.comparesCopies():
 		case primary && c.is(bus.StatLoading|bus.StatResumed):
 			if m.mayBeFresher(r, q, cand) {
 				// At first the candidate may still be applying the end of the stream.
-				return &voteRefusal{why: "a-member-is-loading", wait: clamp(m.now-q.bornAt, m.tickEvery(), m.t()/4), num: c.stat.Offset}
+				return &voteRefusal{why: memberLoading, wait: clamp(m.now-q.bornAt, m.tickEvery(), m.t()/4), num: c.stat.Offset}
 			}
 		case !r.Rec.Has(m.incarnationOf(q)) && m.mayStand(q, &r.Rec) && v.covers(c, cand) && v.compare(c, cand) > 0:
-			return &voteRefusal{why: "better-sibling", wait: m.t() / 10, num: c.stat.Offset, better: c.id}
+			return &voteRefusal{why: betterSibling, wait: m.t() / 10, num: c.stat.Offset, better: c.id}
 		}
 	}
 	return nil
@@ -138,9 +138,9 @@ func (m *Machine) judgeAge(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 	case m.belowFloor(r, p, &b.Stat):
 		return &voteRefusal{why: rolledBack, wait: m.t() / 4, num: r.floor}
 	case b.Stat.Offset < r.floor && b.Stat.Flags&bus.StatSynced == 0 && m.primaryDamaged(&r.Rec):
-		return &voteRefusal{why: "damaged-primary-holds-more", wait: m.t(), num: r.floor}
+		return &voteRefusal{why: damagedHoldsMore, wait: m.t(), num: r.floor}
 	case b.Stat.Offset < r.floor && m.cfg.Strict && !r.Rec.Has(b.Cand) && m.absentCopyHoldsMore(b):
-		return &voteRefusal{why: "a-better-copy-may-return", wait: m.t(), num: r.floor}
+		return &voteRefusal{why: betterCopyMayReturn, wait: m.t(), num: r.floor}
 	case m.now-r.renewedAt < Mono(b.Overdue) && !hasAll(&b.Stat, &r.lease) && m.applies(RuleValidity):
 		return &voteRefusal{why: dataTooOld, wait: m.t(), num: r.lease.Offset}
 	}

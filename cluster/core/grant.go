@@ -20,9 +20,6 @@ type leaseRequest struct {
 	stat     *bus.Stat
 }
 
-// rolledBack refuses a copy that holds less than its incarnation is known to have held.
-const rolledBack = "copy-rolled-back"
-
 // restart assumes that the previous process granted the longest lease just before it ended.
 func (g *leaseGrants) restart(now, timeout Mono) {
 	g.longest = max(g.longest, timeout)
@@ -47,10 +44,10 @@ func (m *Machine) voterLease(p *peer, b *bus.LeaseReq, msg *bus.Msg) {
 	who := bus.NewMember(p.row.ID, msg.Inc)
 	switch {
 	case b.Epoch < r.Promised && !r.promisedOnlyTo(p, b.Epoch):
-		m.nack(p, r, b.Epoch, "stale-epoch")
+		m.nack(p, r, b.Epoch, staleEpoch)
 		return
 	case r.Rec.Epoch == b.Epoch && r.Rec.Primary != who && (!m.off(AblateNoIncarnation) || r.Rec.Primary.ID != who.ID):
-		m.nack(p, r, b.Epoch, "not-the-primary")
+		m.nack(p, r, b.Epoch, notThePrimary)
 		return
 	case m.belowFloor(r, p, &b.Stat):
 		m.nack(p, r, b.Epoch, rolledBack)

@@ -636,13 +636,13 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 		}
 		if m.now-l.begun >= backoff(clamp(m.t()/2, 50*Millisecond, Second), l.timeouts) {
 			l.timeouts++
-			m.lose(rec, "a quorum of voters did not reply", 0)
+			m.lose(rec, lostBecause("a quorum of voters did not reply"), 0)
 		}
 		return
 	case accepting:
 		if l.tries++; m.now-l.begun >= backoff(m.t(), l.timeouts) {
 			l.timeouts++
-			m.lose(rec, "a quorum of voters did not accept the shard record", 0)
+			m.lose(rec, lostBecause("a quorum of voters did not accept the shard record"), 0)
 			return
 		}
 		m.resend()
@@ -652,7 +652,7 @@ func (m *Machine) candidateStep(rec *bus.Rec) {
 	if old := no == "data-too-old"; old != l.tooOld {
 		if l.tooOld = old; old {
 			m.refuse("election", "data-too-old: see cluster-replica-validity-factor, and CLUSTER FAILOVER FORCE")
-			m.event(EvElectionLost, m.self, rec.Epoch, "not starting an election, because the primary may hold newer data. Restart the primary, or run CLUSTER FAILOVER FORCE here to accept the loss")
+			m.emit(electionWithheldEvent(m.self, rec.Epoch))
 		}
 	}
 	if no != "" {
@@ -704,7 +704,7 @@ func (m *Machine) elect(rec *bus.Rec, reason bus.VoteReason) {
 	l.votes, l.waits = make([]*bus.VoteAck, len(m.voters)), make([]Mono, len(m.voters))
 	l.nacks = make([]bool, len(m.voters))
 	m.save("self") // R4: the fence is durable when the votes are there
-	m.event(EvElectionStarted, m.self, l.epoch, "reason %s, replication offset %d, previous epoch %d, sequence %d", reason, m.local.Offset, rec.Epoch, rec.Seq)
+	m.emit(electionStartedEvent(m.self, l.epoch, reason, m.local.Offset, rec))
 	for _, v := range m.voters {
 		m.askVote(v, rec)
 	}
@@ -714,7 +714,7 @@ func (m *Machine) elect(rec *bus.Rec, reason bus.VoteReason) {
 const maxWiden = 3
 
 // lose ends a round; the next one begins after wait, or after a drawn pause.
-func (m *Machine) lose(rec *bus.Rec, why string, wait Mono) {
+func (m *Machine) lose(rec *bus.Rec, why electionLoss, wait Mono) {
 	l := &m.lead
 	if l.phase == idle {
 		return
@@ -726,8 +726,8 @@ func (m *Machine) lose(rec *bus.Rec, why string, wait Mono) {
 	}
 	l.phase, l.pend = idle, nil
 	l.electAt = m.now + wait
-	m.event(EvElectionLost, m.self, l.epoch, "%s; retrying in %d ms", why, wait/Millisecond)
-	m.refuse("election", fmt.Sprintf("epoch=%d,%s", l.epoch, why))
+	m.emit(electionLostEvent(m.self, l.epoch, why, wait))
+	m.refuse("election", fmt.Sprintf("epoch=%d,%s", l.epoch, why.info))
 }
 
 // asLeader handles voters' answers.
@@ -755,13 +755,13 @@ func (m *Machine) asLeader(p *peer, msg *bus.Msg) {
 	case *bus.VoteWait:
 		l.hinted(m, &b.Rec)
 		if l.phase == voting && b.Shard == m.me.row.Shard && b.Epoch == l.epoch {
-			wait := max(Mono(b.LeftMs), 1) * Millisecond
-			if m.primaryRestarted(rec) && wait > m.earlyDeath() && (b.Why == leaseRuns || b.Why == startedLately) { // the voter is about to hear of the restart
+			why, wait := RefusalCode(b.Why), max(Mono(b.LeftMs), 1)*Millisecond
+			if m.primaryRestarted(rec) && wait > m.earlyDeath() && (why == leaseRuns || why == voterRestarted) { // the voter is about to hear of the restart
 				wait = min(wait, m.retryEvery())
 			}
 			l.waits[i] = m.now + wait
-			m.maybeWait(rec, b.Why)
-			m.onCopyRefused(rec, b.Why, b.Offset)
+			m.maybeWait(rec, why)
+			m.onCopyRefused(rec, why, b.Offset)
 		}
 	case *bus.VoteAck:
 		l.hinted(m, &b.Rec)
@@ -790,7 +790,7 @@ func (m *Machine) believed(rec *bus.Rec) *bus.Rec {
 
 // maybeWait gives a round up that waits have made unwinnable, and comes back exactly when
 // enough leases have run out.
-func (m *Machine) maybeWait(rec *bus.Rec, why string) {
+func (m *Machine) maybeWait(rec *bus.Rec, why RefusalCode) {
 	l := &m.lead
 	if !m.roundIsLost() {
 		return
@@ -802,7 +802,7 @@ func (m *Machine) maybeWait(rec *bus.Rec, why string) {
 		}
 	}
 	wait := max(ready-m.now, 0) + 2*Millisecond
-	m.lose(rec, why, wait+m.rank(rec)*clamp(m.t()/200, Millisecond, 20*Millisecond))
+	m.lose(rec, lostByRule(why), wait+m.rank(rec)*clamp(m.t()/200, Millisecond, 20*Millisecond))
 }
 
 // onNack: a greater epoch was promised. A primary that hears it stops; a candidate comes back
@@ -813,7 +813,7 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		return
 	}
 	m.seeEpoch(b.Promised)
-	if b.Why == rolledBack && m.leads(rec) && b.Epoch == rec.Epoch {
+	if RefusalCode(b.Why) == rolledBack && m.leads(rec) && b.Epoch == rec.Epoch {
 		m.forfeit("the data files hold less than a voter has seen this primary confirm")
 		return
 	}
@@ -822,7 +822,7 @@ func (m *Machine) onNack(i int, b *bus.Nack, rec *bus.Rec) {
 		// other, each with a majority behind it and the other one's own vote against it.
 		l.nacks[i] = true
 		if m.roundIsLost() {
-			m.lose(rec, "rejected by a voter: "+b.Why, 0)
+			m.lose(rec, lostByNack(RefusalCode(b.Why)), 0)
 		}
 	}
 	if other := b.Rec.Epoch == rec.Epoch && b.Rec.Primary != rec.Primary; l.was && b.Epoch == rec.Epoch && (b.Promised > rec.Epoch || other) && l.phase == idle {
@@ -862,10 +862,10 @@ func (m *Machine) maybeWin(rec *bus.Rec) {
 		l.passed, l.hint = h, *base
 	}
 	next, refusal := m.winner(base)
-	if refusal != "" {
+	if next == nil {
 		m.lose(rec, refusal, m.t()/4)
 		if l.reason == bus.VoteHandover {
-			m.handStop(refusal)
+			m.handStop(refusal.text)
 		}
 		if base.Newer(rec) { // its members may not know that they are in it
 			for _, x := range base.ISR {
@@ -922,7 +922,7 @@ func baseRec(byVoter []*bus.VoteAck, config voterConfig, first bool) *bus.Rec {
 const inASet = "you-are-in-a-set"
 
 // winner makes the record this candidate may propose on base, or says why it may not.
-func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
+func (m *Machine) winner(base *bus.Rec) (*bus.Rec, electionLoss) {
 	l := &m.lead
 	me := m.member()
 	next := &bus.Rec{Shard: m.me.row.Shard, Epoch: l.epoch, Primary: me, VoterVer: m.voterVer}
@@ -930,7 +930,7 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 	in := base.Has(me) || idThere && m.off(AblateNoIncarnation) || m.off(AblateAnyReplica)
 	cold := l.reason == bus.VoteCold && !in // a member by the record that counts needs no cold start
 	if l.reason == bus.VoteHandover && m.isOutrun(base) {
-		return nil, outrun
+		return nil, lostBecause(outrun)
 	}
 	reason := l.reason
 	if p := m.find(base.Primary.ID); reason == bus.VoteForce && !in && !m.cfg.Strict && (p == nil || p.suspect || p.failed) {
@@ -942,23 +942,23 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 	switch reason {
 	case bus.VoteNewShard:
 		if !base.IsZero() && !in {
-			return nil, "shard-has-a-record"
+			return nil, lostByRule(shardHasRecord)
 		}
 	case bus.VoteTakeover:
 		next.Forced = !in
 		if cold = m.restoring(); cold && l.orderUntil <= m.now {
 			if m.restorePathOver(base) != restoreByTakeover {
-				return nil, "another primary may have accepted writes since the shutdown"
+				return nil, lostBecause("another primary may have accepted writes since the shutdown")
 			}
 		}
 	case bus.VoteCold:
 		if why := m.coldBar(base); why != "" && cold {
-			return nil, why
+			return nil, lostByRule(why)
 		}
 		next.Forced = cold || base.Forced
 	default:
 		if never := base.IsZero() && m.rec(next.Shard).IsZero(); !in && !never { // never: what was hinted at was not chosen
-			return nil, fmt.Sprintf("not-in-set: the in-sync set of epoch %d, sequence %d lacks this node's incarnation %d", base.Epoch, base.Seq, m.inc)
+			return nil, lostOutsideSet(base, m.inc)
 		}
 		next.Forced = base.Forced
 	}
@@ -969,7 +969,7 @@ func (m *Machine) winner(base *bus.Rec) (*bus.Rec, string) {
 		}
 	}
 	sortMembers(next.ISR)
-	return next, ""
+	return next, electionLoss{}
 }
 
 func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
@@ -999,7 +999,7 @@ func (m *Machine) onAcceptAck(i int, b *bus.AcceptAck) {
 		return
 	}
 	l.phase, l.timeouts, l.resumed = idle, 0, false
-	m.event(EvElectionWon, m.self, rec.Epoch, "reason %s, took %d ms, replication offset %d, in-sync set of %d", l.reason, (m.now-l.begun)/Millisecond, m.local.Offset, len(rec.ISR))
+	m.emit(electionWonEvent(&rec, l.reason, m.local.Offset, m.now-l.begun))
 	m.learnRec(&rec, true)
 	if l.orderTok != 0 {
 		m.replyText(l.orderTok, fmt.Sprintf("BUMPED %d", rec.Epoch))

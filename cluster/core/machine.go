@@ -491,7 +491,12 @@ func (m *Machine) toVoters(body bus.Body) {
 }
 
 func (m *Machine) event(k EventKind, node bus.NodeID, epoch uint64, format string, args ...any) {
-	m.out.Events = append(m.out.Events, Event{Kind: k, Node: node, Shard: m.me.row.Shard, Epoch: epoch, Text: fmt.Sprintf(format, args...)})
+	m.emit(Event{Kind: k, Node: node, Epoch: epoch, Text: fmt.Sprintf(format, args...)})
+}
+
+func (m *Machine) emit(e Event) {
+	e.Shard = m.me.row.Shard
+	m.out.Events = append(m.out.Events, e)
 }
 
 // refuse counts a named refusal; its event is raised when its numbers change.

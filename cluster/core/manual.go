@@ -248,7 +248,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverReady {
 			h.step = bus.HandoverGo
 			if !m.formed() {
-				m.takeClaims(p)
+				m.takeClaims(p, bus.VoteHandover)
 				return
 			}
 			m.lead.order, m.lead.orderUntil, m.lead.electAt = bus.VoteHandover, h.until, m.now
@@ -264,10 +264,10 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 }
 
 // takeClaims makes a replica the owner of its primary's claims, before there are voters.
-func (m *Machine) takeClaims(p *peer) {
+func (m *Machine) takeClaims(p *peer, reason bus.VoteReason) {
 	m.hand = handover{}
 	m.epoch++
 	slots := p.row.Slots
-	m.event(EvElectionWon, m.self, m.epoch, "took over the slots of %s without a vote, because no voter set exists yet", p.row.ID.Short())
+	m.emit(claimsTakenEvent(m.self, p.row.ID, m.epoch, reason, m.local.Offset))
 	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = slots, m.epoch, bus.NodeID{} })
 }

@@ -60,6 +60,7 @@ type tnode struct {
 	wakeAt  Mono
 	view    *topology.View
 	replies map[uint64]AdminReply
+	events  []Event
 	peers   []Peer
 	cfg     Config
 	sync    Mono
@@ -240,6 +241,7 @@ func (x *tnode) perform(e Effects) {
 	for _, env := range e.Send {
 		x.route(env)
 	}
+	x.events = append(x.events, e.Events...)
 	for _, ev := range e.Events {
 		n.events = append(n.events, fmt.Sprintf("%6d n%d %s node=%s epoch=%d %s", n.now/Millisecond, x.i, ev.Kind, n.name(ev.Node), ev.Epoch, ev.Text))
 	}

@@ -120,7 +120,7 @@ func (m *Machine) discard() (refusal string) {
 		if rec.Primary == m.member() || l.fence > rec.Epoch && m.now-l.begun < 3*m.t() {
 			return "ERR this node may hold the shard's authoritative copy of the data"
 		}
-		m.lose(rec, "the local data is being discarded", m.t()/4)
+		m.lose(rec, lostBecause("the local data is being discarded"), m.t()/4)
 	}
 	m.inc++ // also without voters, who may be known before it has other data
 	m.changed(func(*bus.Row) {})

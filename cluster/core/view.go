@@ -222,11 +222,7 @@ func (m *Machine) deriveRole() {
 	m.roleKnown = true
 	m.lastRole = r
 	m.lastRole.Promoted = false
-	if r.Promoted {
-		m.event(EvRole, r.Primary, r.Epoch, "%s (promoted)", r.Role)
-	} else {
-		m.event(EvRole, r.Primary, r.Epoch, "%s", r.Role)
-	}
+	m.emit(roleEvent(r))
 	out := r
 	if r.Promoted {
 		out.Unchanged = m.lead.unchanged

@@ -189,8 +189,8 @@ func (v *voter) postpone(msg *bus.Msg) {
 	v.ahead = append(v.ahead[max(0, len(v.ahead)-maxAhead+1):], msg)
 }
 
-func (m *Machine) nack(p *peer, r *reg, epoch uint64, why string) {
-	m.sendVer(p.row.ID, &bus.Nack{Shard: r.Shard, Epoch: epoch, Promised: r.Promised, Why: why, Rec: r.Rec}, m.vote.ver)
+func (m *Machine) nack(p *peer, r *reg, epoch uint64, why RefusalCode) {
+	m.sendVer(p.row.ID, &bus.Nack{Shard: r.Shard, Epoch: epoch, Promised: r.Promised, Why: string(why), Rec: r.Rec}, m.vote.ver)
 }
 
 // saveReg saves a register that a request of p has changed.
@@ -206,7 +206,7 @@ func (m *Machine) saveReg(r *reg, p *peer, unless Ablation) {
 
 // voteRefusal is a voter's "not now", with when to come back and a number that explains it.
 type voteRefusal struct {
-	why  string
+	why  RefusalCode
 	wait Mono
 	num  int64
 	// better is the sibling that should stand in the candidate's place. It is told so, with the
@@ -214,12 +214,6 @@ type voteRefusal struct {
 	// whose primary it hears, and then nobody would ever be elected.
 	better bus.NodeID
 }
-
-// The refusals that last until a lease has ended.
-const (
-	leaseRuns     = "lease-runs"
-	startedLately = "voter-started-lately"
-)
 
 // judgeVote is the voter's whole decision but for the promise itself.
 func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
@@ -231,11 +225,11 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 			return &voteRefusal{why: leaseRuns, wait: left, num: int64(left / Millisecond)}
 		}
 		if left := min(r.unknownUntil, m.leaseVoidAt(r)) - m.now; left > 0 && !m.off(AblateNoQuarantine) {
-			return &voteRefusal{why: startedLately, wait: left, num: int64(left / Millisecond)}
+			return &voteRefusal{why: voterRestarted, wait: left, num: int64(left / Millisecond)}
 		}
 	}
 	if !holder && m.mayHaveGiven(r.Shard) {
-		return &voteRefusal{why: "slots-may-have-left", wait: m.tickEvery(), num: int64(v.slots.Ver)}
+		return &voteRefusal{why: slotsUndecided, wait: m.tickEvery(), num: int64(v.slots.Ver)}
 	}
 	if no := m.judgeAge(p, r, b); no != nil {
 		return no
@@ -245,7 +239,7 @@ func (m *Machine) judgeVote(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 		return nil
 	case bus.VoteNewShard:
 		if !r.Rec.IsZero() {
-			return &voteRefusal{why: "shard-has-a-record", wait: m.t(), num: int64(r.Rec.Epoch)}
+			return &voteRefusal{why: shardHasRecord, wait: m.t(), num: int64(r.Rec.Epoch)}
 		}
 		return nil
 	case bus.VoteCold:
@@ -339,7 +333,7 @@ func bare(s, last *bus.Stat) bool {
 func (m *Machine) judgeOffset(r *reg, b *bus.VoteReq) *voteRefusal {
 	mine := history(&b.Stat, &r.lease)
 	if bare(&b.Stat, &r.lease) {
-		return &voteRefusal{why: "candidate-is-empty", wait: m.t() / 2, num: r.lease.Offset}
+		return &voteRefusal{why: candidateEmpty, wait: m.t() / 2, num: r.lease.Offset}
 	}
 	for _, q := range m.nodes {
 		if q.row.ID == b.Cand.ID || q.row.Shard != b.Shard || m.silent(q) > m.t()/2 || q.statAt == 0 ||
@@ -349,7 +343,7 @@ func (m *Machine) judgeOffset(r *reg, b *bus.VoteReq) *voteRefusal {
 		}
 		theirs := history(&q.stat, &r.lease)
 		if theirs > mine || theirs == mine && q.stat.Offset > b.Stat.Offset {
-			return &voteRefusal{why: "better-sibling", wait: clamp(m.t()/10, 20*Millisecond, 500*Millisecond), num: q.stat.Offset, better: q.row.ID}
+			return &voteRefusal{why: betterSibling, wait: clamp(m.t()/10, 20*Millisecond, 500*Millisecond), num: q.stat.Offset, better: q.row.ID}
 		}
 	}
 	return m.fresherOutsider(r, dataCopy{b.Cand.ID, b.Stat})
@@ -389,10 +383,10 @@ func (m *Machine) judgeCold(p *peer, r *reg, b *bus.VoteReq) *voteRefusal {
 			continue
 		}
 		if _, in := r.Rec.HasID(q.row.ID); in && q.stat.Flags&bus.StatLoading != 0 {
-			return &voteRefusal{why: "a-member-is-loading", wait: m.t() / 4, num: q.stat.Offset}
+			return &voteRefusal{why: memberLoading, wait: m.t() / 4, num: q.stat.Offset}
 		}
 		if !member && m.mayStand(q, &r.Rec) && m.shardView(&r.Rec).compare(m.copyOf(q), cand) > 0 {
-			return &voteRefusal{why: "better-sibling", wait: m.t() / 10, num: q.stat.Offset, better: q.row.ID}
+			return &voteRefusal{why: betterSibling, wait: m.t() / 10, num: q.stat.Offset, better: q.row.ID}
 		}
 	}
 	return nil
@@ -407,7 +401,7 @@ func hasAll(s, last *bus.Stat) bool {
 }
 
 // coldBar is coldWait for this node itself.
-func (m *Machine) coldBar(rec *bus.Rec) string {
+func (m *Machine) coldBar(rec *bus.Rec) RefusalCode {
 	s := m.stat()
 	why, _ := m.coldWait(rec, m.copyOf(m.me), &s, m.local.Synced || m.local.Empty)
 	return why
@@ -415,7 +409,7 @@ func (m *Machine) coldBar(rec *bus.Rec) string {
 
 // coldWait says which member of a record still stands in the way of a cold start. last is what the shard is known to have had: by
 // the primary's lease, or by what the candidate holds itself. whole: the candidate has all that the primary was last known to have.
-func (m *Machine) coldWait(rec *bus.Rec, cand dataCopy, last *bus.Stat, whole bool) (why string, left Mono) {
+func (m *Machine) coldWait(rec *bus.Rec, cand dataCopy, last *bus.Stat, whole bool) (why RefusalCode, left Mono) {
 	if m.supersedesMember(rec, cand) {
 		return "", 0
 	}
@@ -432,10 +426,10 @@ func (m *Machine) coldWait(rec *bus.Rec, cand dataCopy, last *bus.Stat, whole bo
 			continue
 		}
 		if inc == x.Inc && x.ID == m.self {
-			return "a-member-is-here", 0
+			return memberAvailable, 0
 		}
 		if m.cfg.Strict && !m.off(AblateColdSilence) {
-			return "a-member-may-return", m.t()
+			return memberMayReturn, m.t()
 		}
 		grace := m.cfg.ColdGrace
 		if m.primaryReturned(rec) {
@@ -445,7 +439,7 @@ func (m *Machine) coldWait(rec *bus.Rec, cand dataCopy, last *bus.Stat, whole bo
 			grace = min(grace, m.t()) // its lease is over
 		}
 		if wait := grace - min(m.silent(q), m.now-m.vote.bootAt); wait > 0 {
-			return "a-member-may-return", wait
+			return memberMayReturn, wait
 		}
 	}
 	return "", 0
@@ -459,7 +453,7 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 		return
 	}
 	if b.Epoch <= r.Promised && !r.asksAgain(p, b) {
-		m.nack(p, r, b.Epoch, "stale-epoch")
+		m.nack(p, r, b.Epoch, staleEpoch)
 		return
 	}
 	if b.Reason == bus.VoteForce || b.Reason == bus.VoteTakeover {
@@ -474,10 +468,10 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 		}
 	}
 	if no != nil {
-		m.event(EvVoteRefused, p.row.ID, b.Epoch, "%s (%d), candidate offset %d, reason %s", no.why, no.num, b.Stat.Offset, b.Reason)
-		m.refuse("vote-"+no.why, fmt.Sprintf("shard=%s,number=%d", b.Shard.Short(), no.num))
+		m.emit(voteRefusedEvent(b, no.why, no.num))
+		m.refuse("vote-"+string(no.why), fmt.Sprintf("shard=%s,number=%d", b.Shard.Short(), no.num))
 		left := uint32(clamp(no.wait, Millisecond, 3600*Second) / Millisecond)
-		m.sendVer(p.row.ID, &bus.VoteWait{Shard: b.Shard, Epoch: b.Epoch, LeftMs: left, Why: no.why, Offset: no.num, Rec: r.Rec}, v.ver)
+		m.sendVer(p.row.ID, &bus.VoteWait{Shard: b.Shard, Epoch: b.Epoch, LeftMs: left, Why: string(no.why), Offset: no.num, Rec: r.Rec}, v.ver)
 		if !no.better.IsZero() {
 			m.sendVer(no.better, &bus.Nack{Shard: b.Shard, Why: "you-are-better", Rec: r.Rec}, v.ver)
 		}
@@ -501,7 +495,7 @@ func (m *Machine) voterVote(p *peer, b *bus.VoteReq) {
 	r.denyUntil = 0
 	if !repeat {
 		m.saveReg(r, p, AblateNoPromiseSave)
-		m.event(EvVoteGranted, p.row.ID, b.Epoch, "shard %s, candidate offset %d, reason %s", b.Shard.Short(), b.Stat.Offset, b.Reason)
+		m.emit(voteGrantedEvent(b))
 	}
 	m.seeEpoch(b.Epoch)
 	m.sendVer(p.row.ID, &bus.VoteAck{Shard: b.Shard, Epoch: b.Epoch, Rec: r.Rec, Offset: r.lease.Offset}, v.ver)
@@ -515,7 +509,7 @@ func (m *Machine) voterAccept(p *peer, b *bus.Accept) {
 		return
 	}
 	if b.Rec.Epoch < r.Promised && !m.off(AblateVoterAcceptsOld) {
-		m.nack(p, r, b.Rec.Epoch, "stale-epoch")
+		m.nack(p, r, b.Rec.Epoch, staleEpoch)
 		return
 	}
 	if b.Rec.Newer(&r.Rec) || r.Rec.IsZero() {

@@ -59,28 +59,6 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvRestore:         {logging.Warning, "Restore: {text}"},
 }
 
-// electionReasons explains the reason codes in election events. The codes themselves are part of the bus protocol and of CLUSTER INFO.
-var electionReasons = strings.NewReplacer(
-	"reason "+bus.VoteSilence.String(), "reason: the primary is unavailable",
-	"reason "+bus.VoteHandover.String(), "reason: planned failover",
-	"reason "+bus.VoteForce.String(), "reason: CLUSTER FAILOVER FORCE",
-	"reason "+bus.VoteTakeover.String(), "reason: CLUSTER FAILOVER TAKEOVER",
-	"reason "+bus.VoteNewShard.String(), "reason: first election of a new shard",
-	"reason "+bus.VoteCold.String(), "reason: cold start (no in-sync copy is left)",
-	"reason "+bus.VoteBump.String(), "reason: the primary needs a higher epoch",
-	"lease-runs", "the previous primary's lease has not expired",
-	"voter-started-lately", "a restarted voter is waiting for earlier leases to expire",
-	"slots-may-have-left", "a slot reassignment is undecided",
-	"shard-has-a-record", "the shard has already elected a primary",
-	"candidate-is-empty", "the candidate has no data",
-	"better-sibling", "another replica has newer data",
-	"a-member-is-loading", "an in-sync node is still loading",
-	"a-member-is-here", "an in-sync node is available",
-	"a-member-may-return", "waiting for an in-sync node to return",
-	"primary-was-restored", "the primary's data files were replaced for a restore",
-	"stale-epoch", "a higher epoch exists",
-)
-
 // clusterEvents logs events. It runs on the agent's loop, after the resulting View was published.
 func (n *Node) clusterEvents(events []core.Event) {
 	var v *topology.View
@@ -92,21 +70,30 @@ func (n *Node) clusterEvents(events []core.Event) {
 		if !n.log.Enabled(level) {
 			continue
 		}
-		fields := append(eventFields("cluster", e.Kind.String()), peerFields(v, e.Node)...)
-		if e.Epoch != 0 {
-			fields = append(fields, zap.Uint64("epoch", e.Epoch))
-		}
-		if e.Kind == core.EvClusterState {
-			state, _ := clusterStateOf(e)
-			fields = append(fields, zap.String("state", state))
-		}
-		n.log.Emit(level, clusterMessage(v, e), fields...)
+		n.log.Emit(level, clusterMessage(v, e), clusterFields(v, e)...)
 	}
 }
 
+// clusterFields returns the fields of an event for structured logs. They hold the codes that CLUSTER INFO shows.
+func clusterFields(v *topology.View, e core.Event) []zap.Field {
+	fields := append(eventFields("cluster", e.Kind.String()), peerFields(v, e.Node)...)
+	if e.Epoch != 0 {
+		fields = append(fields, zap.Uint64("epoch", e.Epoch))
+	}
+	switch e.Kind {
+	case core.EvClusterState:
+		fields = append(fields, zap.Stringer("state", e.State))
+	case core.EvElectionStarted, core.EvElectionWon, core.EvVoteGranted, core.EvVoteRefused:
+		fields = append(fields, zap.Stringer("reason", e.Reason), zap.Int64("offset", e.Offset))
+	}
+	if e.Refusal != "" {
+		fields = append(fields, zap.String("refusal", string(e.Refusal)))
+	}
+	return fields
+}
+
 func clusterLevel(v *topology.View, e core.Event) zapcore.Level {
-	state, reason := clusterStateOf(e)
-	outage := e.Kind == core.EvClusterState && state != topology.StateOK.String() && !strings.Contains(reason, "planned failover")
+	outage := e.Kind == core.EvClusterState && e.State != topology.StateOK && !e.Planned
 	if outage || repairsStateFile(v, e) {
 		return logging.Warning
 	}
@@ -118,21 +105,15 @@ func repairsStateFile(v *topology.View, e core.Event) bool {
 	return e.Kind == core.EvDropped && (v == nil || e.Node == v.Self)
 }
 
-func clusterStateOf(e core.Event) (state, reason string) {
-	state, reason, _ = strings.Cut(strings.TrimPrefix(e.Text, "cluster state is "), " ")
-	return state, reason
-}
-
 // clusterMessage describes an event for an operator. v may be nil.
 func clusterMessage(v *topology.View, e core.Event) string {
-	template, text := cmp.Or(clusterLines[e.Kind].template, "{Text}"), electionReasons.Replace(e.Text)
+	template, text := cmp.Or(clusterLines[e.Kind].template, "{Text}"), e.Text
 	switch {
 	case e.Kind == core.EvClusterState:
-		state, reason := clusterStateOf(e)
-		if text = state; reason != "" {
-			text += ". " + capitalize(reason)
+		if text = e.State.String(); e.StateReason != "" {
+			text += ". " + capitalize(e.StateReason)
 		}
-	case e.Kind == core.EvRole && !e.Node.IsZero() && e.Text == topology.RoleReplica.String():
+	case e.Follows:
 		template = "Configuration change detected. Reconfiguring myself as a replica of {id}. The primary is {node}"
 	case repairsStateFile(v, e):
 		template = "{Text}"

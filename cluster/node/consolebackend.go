@@ -2,7 +2,6 @@ package node
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,10 +43,6 @@ func (n *Node) onReroute(old, now *topology.View) {
 func (n *Node) updateTimeline(events []core.Event) {
 	if n.console == nil {
 		return
-	}
-	events = slices.Clone(events)
-	for i := range events {
-		events[i].Text = electionReasons.Replace(events[i].Text)
 	}
 	n.console.Observe(events, time.Duration(n.cfg.Now().ClusterNodeTimeout)*time.Millisecond)
 }

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -37,7 +39,7 @@ func TestClusterLogNamesNodes(t *testing.T) {
 
 	assert.Contains(t, clusterMessage(now, core.Event{Kind: core.EvNodeFailed, Node: b, Text: "why"}), "10.0.0.2:7001 (0b000000) is down: why")
 	assert.Equal(t, "Added node 0d000000: {id}", clusterMessage(nil, core.Event{Kind: core.EvNodeAdded, Node: bus.NodeID{0xd}, Text: "{id}"}))
-	assert.Equal(t, "Cluster state changed: fail. No quorum", clusterMessage(now, core.Event{Kind: core.EvClusterState, Text: "cluster state is fail no quorum"}))
+	assert.Equal(t, "Cluster state changed: fail. No quorum", clusterMessage(now, core.Event{Kind: core.EvClusterState, State: topology.StateFail, StateReason: "no quorum"}))
 }
 
 // Behind an id stands what people call the node, in Redis' words for what happens between nodes.
@@ -51,4 +53,21 @@ func TestClusterLogKnowsHumanNames(t *testing.T) {
 	assert.Equal(t, "Marking node A (blue) as failing (quorum reached).", said(core.Event{Kind: core.EvNodeFailed, Node: a}))
 	assert.Equal(t, "Marking node B as failing (quorum reached).", said(core.Event{Kind: core.EvNodeFailed, Node: b}))
 	assert.Equal(t, "Node B reported node A (blue) as not reachable.", said(core.Event{Kind: core.EvNodeReported, Node: a, By: b}))
+}
+
+func TestClusterLogDecidesByFields(t *testing.T) {
+	v := &topology.View{Self: bus.NodeID{0xa}}
+	down := core.Event{Kind: core.EvClusterState, State: topology.StateFail, Text: "planned failover"}
+	assert.Equal(t, logging.Warning, clusterLevel(v, down))
+	down.Planned = true
+	assert.Equal(t, logging.Notice, clusterLevel(v, down))
+
+	role := core.Event{Kind: core.EvRole, Node: bus.NodeID{0xb}, Text: "replica"}
+	assert.Equal(t, "Role of this node: replica", clusterMessage(v, role))
+	role.Follows = true
+	assert.Contains(t, clusterMessage(v, role), "Reconfiguring myself as a replica of 0b00")
+
+	refused := core.Event{Kind: core.EvVoteRefused, Reason: bus.VoteForce, Refusal: "lease-runs", Text: "lease-runs"}
+	assert.True(t, strings.HasSuffix(clusterMessage(v, refused), ": lease-runs"), "the text is not rewritten")
+	assert.Subset(t, clusterFields(v, refused), []zap.Field{zap.Stringer("reason", bus.VoteForce), zap.String("refusal", "lease-runs")})
 }

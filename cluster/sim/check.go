@@ -131,7 +131,7 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 	}
 	for _, ev := range e.Events {
 		if ev.Kind == core.EvElectionStarted { // an epoch may be tried twice: only the last round's votes count
-			c.rounds[round{p.i, p.life, ev.Epoch}] = &ballotBox{silence: strings.HasPrefix(ev.Text, "reason "+bus.VoteSilence.String())}
+			c.rounds[round{p.i, p.life, ev.Epoch}] = &ballotBox{silence: ev.Reason == bus.VoteSilence}
 		}
 	}
 	for i := range e.Send {
@@ -746,14 +746,13 @@ func (c *checker) won(p *proc, ev core.Event) {
 	if rec.Primary.ID != p.insp.Self || p.insp.VoterVer == 0 || c.void(p.insp.VoterVer) || p.foreign() {
 		return
 	}
-	_, why, _ := strings.Cut(ev.Text, "reason ")
-	why, _, _ = strings.Cut(why, ",")
+	why := ev.Reason
 	base := c.newest[rec.Shard]
 	if base.IsZero() || base.Epoch >= rec.Epoch {
 		return
 	}
 	me := bus.NewMember(p.insp.Self, p.insp.Inc)
-	if !rec.Forced && why != bus.VoteNewShard.String() { // R4
+	if !rec.Forced && why != bus.VoteNewShard { // R4
 		in := false
 		for _, x := range c.mayLead(rec.Shard, rec.Epoch) {
 			in = in || x == me
@@ -768,7 +767,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 	old := c.holder(base.Primary)
 	calm := 3 * w.p.T
 	switch why {
-	case "silence":
+	case bus.VoteSilence:
 		if w.p.quiet() && old != nil && old != p && old.serves() && c.calm(old, calm) && c.calmVoters(p, calm) && c.calm(p, calm) { // 19
 			w.violated("needless election", "%s wins epoch %d of shard %s while %s serves undisturbed", p, rec.Epoch, rec.Shard.Short(), old)
 		}
@@ -784,7 +783,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 				w.violated("worse sibling won", "%s wins shard %s at offset %d, %s has had offset %d for %d ms", p, rec.Shard.Short(), p.data.offset, q, q.data.offset, (w.now-q.grew)/ms)
 			}
 		}
-	case "handover":
+	case bus.VoteHandover:
 		if old != nil && old != p && old.up {
 			for k := range c.floor {
 				if c.owner[k] == rec.Shard && old.data.kv[k] > p.data.kv[k] && c.ackedBy[k] > p.data.kv[k] {
@@ -792,7 +791,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 				}
 			}
 		}
-	case "cold-start":
+	case bus.VoteCold:
 		if !rec.Forced {
 			break // a member by the record that counts
 		}
@@ -807,7 +806,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 			}
 		}
 	}
-	if rec.Forced && !base.Forced || why == "cold-start" || why == "failover-takeover" || why == "takeover" {
+	if rec.Forced && !base.Forced || why == bus.VoteCold || why == bus.VoteTakeover {
 		c.excuse(rec.Shard)
 	}
 	for k := range c.floor {
