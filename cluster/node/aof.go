@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/session"
@@ -54,7 +55,7 @@ func (o aofObserver) Wrote() { o.n.commits.Wrote() }
 func (o aofObserver) Complete(complete bool) {
 	if complete {
 		o.n.markAlways()
-	} else if err := removeMark(o.n.cfg.Now()); err != nil {
+	} else if err := o.n.lastRun.dropProof(o.n.cfg.Now()); err != nil {
 		o.n.log.Warn("{error}", zap.Error(err))
 	}
 }
@@ -100,7 +101,6 @@ func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 		return got, err
 	}
 	n.saver.MarkClean()
-	n.restore.truncated.Store(got.Truncated)
 	return got, nil
 }
 
@@ -109,7 +109,7 @@ func (n *Node) startAOF(v *Values) error {
 	if !v.AppendOnly {
 		return nil
 	}
-	if !n.damaged.Load() { // else resumePersistence starts it
+	if !n.shard.State().Damaged { // else resumePersistence starts it
 		if err := n.openAOF(v); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (n *Node) switchAOF(v *Values) error {
 		n.aof.Disable()
 		return nil
 	}
-	if n.damaged.Load() {
+	if n.shard.State().Damaged {
 		return nil // resumePersistence starts it
 	}
 	if err := n.aof.Enable(); err != nil {
@@ -141,7 +141,7 @@ func (n *Node) switchAOF(v *Values) error {
 func (n *Node) fsyncChanged(v *Values) error {
 	if !v.AppendOnly || v.AppendFsync != FsyncAlways {
 		// Before anything is acknowledged that the mark would vouch for.
-		if err := n.dropCleanMark(v); err != nil {
+		if err := n.renewProof(v); err != nil {
 			return err
 		}
 	}
@@ -181,8 +181,8 @@ func (s saver) LoadAOF(done func(resp.Error)) {
 func (n *Node) reloadAOF() resp.Error {
 	thaw := n.repl.Freeze()
 	defer thaw()
-	n.setLoading(&n.loadingNow, true)
-	defer n.setLoading(&n.loadingNow, false)
+	n.setLoading(shard.LoadReload, true)
+	defer n.setLoading(shard.LoadReload, false)
 	n.disp.Fence(nowMs())
 	err := n.aof.Flush(false)
 	if err == nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/persist"
@@ -355,7 +356,7 @@ func TestAppendOnlyFileAsProof(t *testing.T) {
 	dir := t.TempDir()
 	run := func(fsync string, end func(*testNode)) bool {
 		s := build(t, dir, proc.FreePort(t), "appendonly", "yes", "appendfsync", fsync)
-		complete := s.cleanStart
+		complete := s.boot.Recovery.Complete
 		require.NoError(t, s.Start())
 		require.Equal(t, "OK", s.dial().do("SET", "k", "v"))
 		end(s)
@@ -374,7 +375,7 @@ func TestAppendOnlyFileAsProof(t *testing.T) {
 	require.True(t, run("always", func(s *testNode) { require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "everysec")) }))
 	require.False(t, run("everysec", func(s *testNode) {
 		require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "always"))
-		eventually(t, func() bool { return s.hasCleanMark(s.cfg.Now()) }, "the mark")
+		eventually(t, func() bool { return new(shutdownRecord).read(s.cfg.Now()).Proof == shard.ProofAlways }, "the mark")
 	}))
 	require.True(t, run("always", crash))
 }

@@ -85,8 +85,7 @@ func (n *Node) takeResumePoint(v *Values) *rdb.Replication {
 // replayed means that every command in it succeeded.
 func (n *Node) resumeFromAOF(v *Values, at *rdb.Replication, replayed, replica bool) {
 	if at != nil && v.ClusterEnabled {
-		at.Offset = max(at.Offset, n.restore.offset.Load())
-		n.loadedAt.Store(at)
+		at.Offset = max(at.Offset, n.boot.Recovery.Offset)
 	}
 	if exact := n.takeResumePoint(v); exact != nil && replayed && n.repl.Resume(*exact, replica) == nil {
 		return

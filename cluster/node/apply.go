@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -106,7 +107,7 @@ func (n *Node) watchDispatch() {
 	})
 	config.Watch(c, func(v *Values) int64 { return v.ActiveExpireEffort }, n.disp.SetExpireEffort)
 	config.Watch(c, func(v *Values) bool { return v.ImportMode }, n.disp.SetImportMode)
-	config.Watch(c, func(v *Values) bool { return v.ProtectedMode }, func(on bool) { n.disp.SetGate(dispatch.GateProtected, on) })
+	config.Watch(c, func(v *Values) bool { return v.ProtectedMode }, n.disp.SetProtectedMode)
 	config.Watch(c, func(v *Values) string { return v.RequirePass }, n.acl.RequirePass)
 	config.Watch(c, func(v *Values) bool { return v.ACLPubsubDefault == ACLAllChannels }, n.acl.SetOpen)
 }
@@ -119,10 +120,7 @@ func (n *Node) watchReplication() {
 		n.refreshGates() // the next command must see the effect
 		return nil
 	})
-	config.Watch(n.cfg, func(v *Values) bool { return v.ReplicaReadOnly }, func(readOnly bool) {
-		n.disp.SetGate(dispatch.GateReadOnly, n.repl.IsReplica() && readOnly)
-		n.disp.TrackOwnExpiry(n.repl.IsReplica() && !readOnly)
-	})
+	config.Watch(n.cfg, func(v *Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.step(in) })
 }
 
 // stopsWritesOnSaveError reports whether the node refuses writes after a failed snapshot.

@@ -11,9 +11,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 // busPort is where the bus listens: cluster-port, else port + 10000.
@@ -100,52 +99,19 @@ func (n *Node) agentOptions() agent.Options {
 	_, err := os.Stat(v.Path(v.DBFilename))
 	present := err == nil || v.AppendOnly && n.aof.Present()
 	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present, DataComplete: n.cleanStart, RestoredFrom: n.restore.from.Load(), LedIn: n.restore.ledIn.Load(),
+		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present,
+		DataComplete: n.boot.Recovery.Complete, RestoredFrom: n.boot.Recovery.RestoredFrom, LedIn: n.boot.Recovery.LedIn,
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
-		Publishing: n.setQuorum, Rerouting: n.beforeReroute, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
-		Local: n.localReport, Role: n.clusterRole, Pause: n.clusterPause, Events: n.onClusterEvents,
+		Publishing: n.takeView, Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
+		Local: n.localReport, Events: n.onClusterEvents,
+		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
+		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },
 		Fatal: func(err error) {
 			n.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
 			n.finish(1)
 		},
 	}
-}
-
-// localReport is what the cluster machine knows of the data.
-func (n *Node) localReport() core.Local {
-	if !n.started.Load() {
-		return n.copy.starting
-	}
-	// The token first: an offset read behind it is at least that of the last write before the pause.
-	paused, shard := n.paused.Load(), n.copy.shard.Load()
-	st := n.repl.Status()
-	if st.Synced || st.Loading || n.agent.View().Leading {
-		n.pastLoaded.Store(true)
-	}
-	// Until the node has a role, its copy ranks by what it loaded: expiring keys must not advance it.
-	if at := n.loadedAt.Load(); at != nil && !n.pastLoaded.Load() {
-		st.ID, st.ID2, st.Offset = at.ID, "", at.Offset
-	}
-	keys := n.store.TotalKeys()
-	l := core.Local{
-		Offset: st.Offset, Second: st.Second, Keys: keys, Empty: keys == 0 && !n.loading(),
-		Loading: n.loading() || st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, Paused: paused,
-		Silent: core.Mono(n.stall.Duration()), CannotPersist: n.cannotPersist.Load(), Unchanged: n.unchangedAfter(), Truncated: n.restore.truncated.Load(),
-	}
-	l.Damaged, l.FullSync, l.Floor = n.damaged.Load(), st.Syncing, n.currentFloor()
-	if l.Damaged {
-		l.Lost = n.copy.starting.Offset
-	}
-	if shard != nil {
-		l.Shard = *shard
-	}
-	if n.strict != nil {
-		l.InSync, l.Caught, l.Late = n.repl.InSync()
-	}
-	l.ReplID, _ = bus.ParseNodeID(st.ID)
-	l.ReplID2, _ = bus.ParseNodeID(st.ID2)
-	return l
 }
 
 // clusterDatabases is cluster-databases, or 0 outside cluster mode.
@@ -154,51 +120,6 @@ func (n *Node) clusterDatabases() int {
 		return 0
 	}
 	return int(n.cfg.Now().ClusterDatabases)
-}
-
-// clusterRole takes a decision of the cluster machine about the data side's role.
-func (n *Node) clusterRole(r core.RoleChange) { n.roles.putRole(r) }
-
-// assume makes the data side what the machine says.
-func (n *Node) assume(r core.RoleChange) {
-	n.restoreFollowsRole(r)
-	if r.Flush {
-		n.roles.flushing.Store(true)
-		defer n.roles.flushing.Store(false)
-		// First nothing may come in any more. Afterwards the data is nobody's history.
-		n.repl.Promote(nil)
-		n.empty()
-		n.migration.Clear()
-		n.migration.clearTransit()
-		n.repl.ChangeID()
-	}
-	if r.FlushFiles {
-		n.emptyFiles()
-	}
-	switch {
-	case r.Role != topology.RoleReplica:
-		n.repl.Promote(nil)
-	case r.IP != "":
-		n.repl.Expect(memberOf(r))
-		port := r.Port
-		if n.cfg.Now().TLSReplication {
-			port = r.TLSPort
-		}
-		n.repl.Follow(r.IP, int(port), nil)
-	}
-	if r.Role != topology.RoleReplica || r.IP != "" { // otherwise the previous link stays
-		n.copy.shard.Store(&r.Shard)
-	}
-	n.endStrict()
-}
-
-// memberOf is whose data may be copied: nobody in particular while the machine has not heard
-// which life of the primary it is.
-func memberOf(r core.RoleChange) repl.Member {
-	if r.PrimaryInc == 0 {
-		return repl.Member{}
-	}
-	return repl.Member{Node: r.Primary.String(), Incarnation: r.PrimaryInc}
 }
 
 // leads answers a replica that asks whether this node is the member it must follow.
@@ -213,24 +134,6 @@ func (n *Node) leads(m repl.Member) string {
 		return "this node is not the primary of its shard"
 	}
 	return ""
-}
-
-// clusterPause takes a decision to hold client writes back for a manual failover, or to let
-// them go.
-func (n *Node) clusterPause(p core.Pause) { n.roles.putPause(p) }
-
-// hold holds writes back; tok tells the machine which of its pauses is in force.
-func (n *Node) hold(tok uint64) {
-	n.repl.PauseFeed(true)
-	n.disp.HoldWrites(dispatch.HoldHandover, true, nowMs())
-	n.paused.Store(tok)
-}
-
-func (n *Node) letGo() {
-	n.paused.Store(0)
-	n.migration.writeMarks()
-	n.repl.PauseFeed(false)
-	n.disp.HoldWrites(dispatch.HoldHandover, false, nowMs())
 }
 
 // leadsHook is leads in cluster mode; the agent does not exist yet when replication is built.

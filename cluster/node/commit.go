@@ -70,7 +70,7 @@ const stalledDiskRecheck = 20 * time.Millisecond
 func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
 	for {
 		written := n.aof.Written() // before behind, so that no write is missed
-		if !behind() || n.aof.Failed() != nil || n.stopping.Load() {
+		if !behind() || n.aof.Failed() != nil || n.stopping() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), stalledDiskRecheck)

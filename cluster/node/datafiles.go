@@ -64,7 +64,7 @@ func (f *dataFiles) Store(ctx context.Context) error {
 		switch {
 		case f.AsOf().After(began):
 			return nil
-		case n.filling(), n.stopping.Load():
+		case n.filling(), n.stopping():
 		case v.AppendOnly:
 			if done, err := f.syncLog(v, saving); done || err != nil {
 				return err
@@ -100,7 +100,7 @@ func (f *dataFiles) syncLog(v *Values, saving bool) (done bool, _ error) {
 
 // ReadExports ignores the log after a restore, because the operator has replaced the files that it describes.
 func (f *dataFiles) ReadExports() ([]byte, error) {
-	if f.n.restore.from.Load() != 0 {
+	if f.n.shard.State().Restoring {
 		if err := removeDurably(f.exports); err != nil {
 			return nil, err
 		}

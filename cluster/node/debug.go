@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
-	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 // debugger implements the DEBUG subcommands that act on the node.
@@ -58,8 +58,8 @@ func (d debugger) Restart(graceful bool, delay time.Duration) resp.Error {
 			return
 		}
 		if graceful {
-			n.disp.HoldWrites(dispatch.HoldShutdown, true, nowMs()) // what is saved is everything
-			defer n.disp.HoldWrites(dispatch.HoldShutdown, false, nowMs())
+			n.holdWrites(shard.HoldShutdown, true) // what is saved is everything
+			defer n.holdWrites(shard.HoldShutdown, false)
 			if err := n.saveAtEnd(admin.ShutdownOptions{}); err != nil {
 				n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))
 				return

@@ -22,7 +22,7 @@ func (f *front) stallReason() string {
 
 // notLive returns why the process should be restarted, or "".
 func (n *Node) notLive() string {
-	if n.stopping.Load() || n.loading() { // a restart would lose the final save or repeat the load
+	if n.stopping() || n.loading() { // a restart would lose the final save or repeat the load
 		return ""
 	}
 	return n.stallReason()
@@ -31,9 +31,9 @@ func (n *Node) notLive() string {
 // notReady returns why clients should not be sent to this node, or "".
 func (n *Node) notReady() string {
 	switch {
-	case n.stopping.Load():
+	case n.stopping():
 		return "shutting down"
-	case n.loading() || !n.started.Load():
+	case n.loading():
 		return "loading the data set"
 	case n.disp.Busy() != "":
 		return "a script has run for longer than busy-reply-threshold"

@@ -31,7 +31,7 @@ func (n *Node) registerInfo() {
 		BusMemory:          n.linkMemory,
 		ShutdownDeadlineMs: n.ending.deadlineMs.Load,
 		Loading:            n.loading,
-		Stopping:           n.stopping.Load,
+		Stopping:           n.stopping,
 		Go:                 n.goes,
 	}
 	cluster := n.info.Register(&n.stats)

@@ -78,7 +78,7 @@ var _ repl.FileKeeper = replStorage{}
 // KeepFiles keeps the files that a restart would load if they are damaged, or may hold writes that the primary lacks.
 func (s replStorage) KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Replication) bool) {
 	n := s.n
-	if n.damaged.Load() {
+	if n.shard.State().Damaged {
 		n.keepFiles("are damaged")
 		return
 	}

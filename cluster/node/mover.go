@@ -15,7 +15,7 @@ func (n *Node) newMover() *migrate.Mover {
 		Unit: func(db int, slots *slot.Set, f func(*command.Ctx)) bool {
 			return n.units.Run(nowMs(), db, slots, f)
 		},
-		Primary:   func() bool { return !n.repl.IsReplica() && !n.stopping.Load() },
+		Primary:   func() bool { return n.shard.State().Term != 0 && !n.stopping() },
 		Cluster:   n.migration.cluster(),
 		Busy:      n.stall.LongWork,
 		Clustered: n.cfg.Now().ClusterEnabled,

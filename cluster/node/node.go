@@ -20,9 +20,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
-	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -35,7 +35,6 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/stat"
 	values "github.com/sextantdb/sextant/store/value"
@@ -59,8 +58,8 @@ type Node struct {
 	limitsNow derived[values.Limits]       // see limits
 	agent     *agent.Agent                 // nil outside cluster mode
 	wire      *wire                        // nil outside cluster mode
-	promotion promotion
-	roles     *roleQueue // what the agent decided and is not carried out yet
+	shard     *shardDriver
+	boot      shard.Config // the data files as they were before the load
 	pulse     pulse
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
@@ -72,42 +71,32 @@ type Node struct {
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
-	cleanStart   bool // the data on disk is proven complete
 
 	// Counters and small states; atomics, any goroutine.
-	failovers     stat.Counter // see countFailover
-	badFrames     stat.Counter // cluster_bad_frames
-	sample        sampler
-	peak          memoryPeak
-	info          *info.Node
-	oomScore      process.OOMScore
-	paused        atomic.Uint64
-	besides       atomic.Int64 // see weighBesides
-	pacing        pacing
-	weighedMs     atomic.Int64 // Unix time
-	cronPaused    atomic.Bool
-	noChecksum    atomic.Bool
-	gateMu        sync.Mutex                      // orders changes of GateLoading; taken before Dispatcher's; see setLoading
-	loadedAt      atomic.Pointer[rdb.Replication] // position of the data loaded at startup; nil if unknown
-	started       atomic.Bool                     // the node has loaded its data and can take a role
-	pastLoaded    atomic.Bool                     // the node has led or replicated since the load
-	cannotPersist atomic.Bool                     // writes are refused with MISCONF
-	restore       restoreState
-	copy          copyState
-	loadPatience  time.Duration // loadingPatience, unless a test changes it before Start
-	loadingNow    atomic.Bool   // a file is being loaded
-	syncing       atomic.Bool   // a full sync is being loaded in place of the old data
-	damaged       atomic.Bool   // see discardDamagedLoad
-	kept          keptFiles
-	fullDisk      fullDisk
-	libraries     libraries
-	scripts       *lua.Engine // immutable
-	stopping      atomic.Bool
-	ending        ending
-	loadCtx       context.Context // of the load at the start; ended by endLoad
-	endLoad       context.CancelCauseFunc
-	background    sync.WaitGroup
-	stopped       sync.Once
+	failovers    stat.Counter // see countFailover
+	badFrames    stat.Counter // cluster_bad_frames
+	sample       sampler
+	peak         memoryPeak
+	info         *info.Node
+	oomScore     process.OOMScore
+	besides      atomic.Int64 // see weighBesides
+	pacing       pacing
+	weighedMs    atomic.Int64 // Unix time
+	cronPaused   atomic.Bool
+	noChecksum   atomic.Bool
+	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
+	floor        floor         // owned by the agent's loop
+	lastRun      shutdownRecord
+	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
+	kept         keptFiles
+	fullDisk     fullDisk
+	libraries    libraries
+	scripts      *lua.Engine // immutable
+	ending       ending
+	loadCtx      context.Context // of the load at the start; ended by endLoad
+	endLoad      context.CancelCauseFunc
+	background   sync.WaitGroup
+	stopped      sync.Once
 }
 
 func randomHex(bytes int) string {
@@ -131,7 +120,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := notYet(v); err != nil {
 		return nil, err
 	}
-	n := &Node{roles: newRoleQueue(), quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
+	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -173,11 +162,8 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
-	n.cleanStart = n.hasCleanMark(v)
-	if v.ClusterEnabled {
-		n.detectRestore(v)
-		n.peekPosition(v)
-	}
+	n.boot = n.inspectFiles(v)
+	n.shard = newShardDriver(n.boot, n.log)
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err
@@ -254,7 +240,7 @@ func (n *Node) buildDispatch(v *Values) {
 	n.disp.SetMemory(memoryLimits(v))
 	n.disp.SetScriptLimit(v.BusyReplyThreshold)
 	n.disp.SetExpireEffort(v.ActiveExpireEffort)
-	n.disp.SetGate(dispatch.GateProtected, v.ProtectedMode)
+	n.disp.SetProtectedMode(v.ProtectedMode)
 	n.disp.SetImportMode(v.ImportMode)
 }
 
@@ -339,7 +325,7 @@ func (n *Node) Start() error {
 	if err := n.aof.Bad(); err != nil && !n.canReplace(err) {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
-	n.setLoading(&n.loadingNow, true)
+	n.shard.enforce(n.admit)
 	n.srv.Start()
 	beat := n.pulse.hear()
 	n.pulse.call(n.srv.Probe)
@@ -350,12 +336,13 @@ func (n *Node) Start() error {
 		n.wire.serve()
 	}
 	n.goes(n.pulse.run)
-	err := n.loadOrAwaitCopy()
+	loaded, err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
-	if err == nil && n.agent != nil {
-		err = n.restoreLoaded(n.cfg.Now())
+	// A restore must survive a restart until the cluster has decided it.
+	if err == nil && n.agent != nil && (!n.shard.State().Restoring || loaded.Truncated) {
+		err = n.lastRun.dropDeparture(n.cfg.Now())
 	}
 	if err == nil {
 		err = n.startAOF(n.cfg.Now())
@@ -364,25 +351,20 @@ func (n *Node) Start() error {
 		n.commitFollows(n.cfg.Now())
 	}
 	if err == nil {
-		err = n.dropCleanMark(n.cfg.Now())
+		err = n.renewProof(n.cfg.Now())
 	}
 	if err != nil {
 		return err
 	}
 	v := n.cfg.Now()
-	if v.ReplicaOf.Host != "" {
-		n.repl.Follow(v.ReplicaOf.Host, v.ReplicaOf.Port, nil)
-	}
-	n.roleChanged()
-	n.setLoading(&n.loadingNow, false) // only now, because a replica must refuse the writes that waited for the load
-	n.repl.Start()
-	n.goes(n.runRoles)
+	loaded.Changes = n.store.Stats().Changes
+	n.shard.step(loaded)
+	n.performTasks() // starts replication, applies the role and admits clients
+	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })
-	n.started.Store(true)
 	if n.agent != nil {
 		n.goes(n.runShardChannels)
-		n.agent.Poke()
 		n.goes(n.transfers.ClaimLoaded)
 	}
 	n.ready(v)
@@ -400,7 +382,7 @@ func (n *Node) goes(f func()) {
 // load reads the append only file when it is on, else the RDB file, when there is one. Redis starts
 // empty when the append only file was switched on in the configuration and there is none yet; here the RDB file
 // becomes its base, because whoever switches on more safety does not mean to lose everything.
-func (n *Node) load() error {
+func (n *Node) load() (shard.Loaded, error) {
 	v := n.cfg.Now()
 	replica := v.ReplicaOf.Host != "" || n.agent != nil && n.isReplicaInView()
 	if v.AppendOnly {
@@ -409,7 +391,7 @@ func (n *Node) load() error {
 			n.resumeFromAOF(v, got.Replication, got.Failed == 0, replica)
 		}
 		if !errors.Is(err, persist.ErrNoAOF) {
-			return err
+			return shard.Loaded{At: positionOf(got.Replication), Truncated: got.Truncated}, err
 		}
 	}
 	var libs collector
@@ -420,18 +402,17 @@ func (n *Node) load() error {
 		Expired: func(db int, key []byte) { dead.Append(db, []byte("DEL"), key) },
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return shard.Loaded{}, nil
 	}
 	if err != nil {
 		n.log.Warning("Terminating server after rdb file reading failure.")
-		return fmt.Errorf("Fatal error loading the DB: %w. Exiting.", err)
+		return shard.Loaded{}, fmt.Errorf("Fatal error loading the DB: %w. Exiting.", err)
 	}
 	n.saver.MarkClean()
 	if err := n.libraries.replace(libs.code); err != nil {
-		return fmt.Errorf("Fatal error loading the DB: %w. Exiting.", err)
+		return shard.Loaded{}, fmt.Errorf("Fatal error loading the DB: %w. Exiting.", err)
 	}
 	if got.Replication != nil {
-		n.loadedAt.Store(got.Replication)
 		if err := n.repl.Resume(*got.Replication, replica); err != nil {
 			n.log.Warn("Cannot resume replication from the offset in the RDB file: {error}", zap.Error(err))
 		} else if !replica && !dead.Empty() {
@@ -440,7 +421,7 @@ func (n *Node) load() error {
 			n.repl.Stream.Append(&dead)
 		}
 	}
-	return nil
+	return shard.Loaded{At: positionOf(got.Replication)}, nil
 }
 
 // loadPace is key-load-delay, as it stands at each key.
@@ -488,7 +469,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		if n.agent != nil {
 			n.transfers.Tick()
 		}
-		if !n.stopping.Load() && !n.filesAhead() {
+		if !n.stopping() && !n.filesAhead() {
 			n.saver.Cron()
 			n.aof.Cron()
 		}
@@ -496,53 +477,6 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		if round%10 == 0 {
 			n.sampleMemory()
 		}
-	}
-}
-
-// refreshGates closes and opens what depends on time and on other goroutines' work.
-func (n *Node) refreshGates() {
-	v := n.cfg.Now()
-	n.countCopies()
-	n.disp.SetGate(dispatch.GateStale, n.repl.Stale())
-	var misconf resp.Error
-	if stopsWritesOnSaveError(v) && n.saver.Failed() {
-		misconf = resp.ErrMisconfRDB
-	} else if err := n.aofError(); err != nil {
-		misconf = resp.ErrMisconfAOF(config.Strerror(err).Error())
-	}
-	n.disp.SetMisconf(misconf)
-	n.cannotPersist.Store(misconf != "")
-}
-
-// roleChanged brings gates, log letter and the clients' view in line with the role. It runs
-// with every stripe held, or before the node serves.
-func (n *Node) roleChanged() {
-	replica := n.repl.IsReplica()
-	n.log.SetReplica(replica)
-	n.migration.setRole(!replica)
-	view := store.ViewPrimary
-	if replica {
-		view = store.ViewReplica
-	}
-	n.disp.SetView(view)
-	n.disp.SetGate(dispatch.GateReadOnly, replica && n.cfg.Now().ReplicaReadOnly)
-	n.disp.TrackOwnExpiry(replica && !n.cfg.Now().ReplicaReadOnly)
-	n.updatePromotion()
-	if err := n.oomScore.Apply(n.cfg.Now(), replica); err != nil {
-		n.log.Warn("{error}", zap.Error(err))
-	}
-}
-
-// exclusive runs f with every stripe held.
-func (n *Node) exclusive(f func()) {
-	before := n.repl.IsReplica()
-	var t store.Txn
-	t.BeginAll(n.store, nowMs())
-	f()
-	n.roleChanged()
-	t.End()
-	if !before && n.repl.IsReplica() {
-		n.disp.Demoted(resp.ErrUnblockedForce, nowMs())
 	}
 }
 
@@ -580,7 +514,9 @@ func (n *Node) release() {
 	if n.persist != nil {
 		_ = n.persist.Close() // failures are logged
 	}
-	n.recordShutdown()
+	if d := n.departure.Load(); d != nil {
+		n.recordDeparture(*d)
+	}
 	n.pulse.close()
 	n.background.Wait()
 	n.tls.Close()

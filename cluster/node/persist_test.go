@@ -23,7 +23,7 @@ func TestRestartKeepsTheData(t *testing.T) {
 	require.Equal(t, "OK", c.do("SAVE"))
 	require.Equal(t, "OK", c.do("SET", "late", "x")) // behind the save: lost, as there are no save points
 	s = s.again()
-	require.False(t, s.cleanStart)
+	require.False(t, s.boot.Recovery.Complete)
 	c = s.dial()
 	require.Equal(t, "1", c.do("GET", "a"))
 	ttl, err := strconv.Atoi(c.do("TTL", "e"))

@@ -2,24 +2,16 @@ package node
 
 import (
 	"errors"
-	"sync/atomic"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // This file tells the cluster machine where this node's copy of the data stands.
-
-// copyState is the part of core.Local that the replication engine does not know.
-type copyState struct {
-	starting core.Local                  // the report during the load; immutable after New
-	shard    atomic.Pointer[bus.ShardID] // core.Local.Shard
-	floor    floor                       // owned by the agent's loop
-}
 
 // floor computes core.Local.Floor in strict mode.
 type floor struct{ confirmed, pending int64 }
@@ -49,26 +41,32 @@ func (n *Node) currentFloor() int64 {
 	if synced, on := n.aof.Fsynced(); on && n.commits.Fsync() {
 		confirmed = min(confirmed, synced)
 	}
-	return n.copy.floor.advance(written, confirmed)
+	return n.floor.advance(written, confirmed)
 }
 
-// peekPosition prepares the report during the load, so that the voters can rank this copy before it is loaded.
-func (n *Node) peekPosition(v *Values) {
+// peekPosition returns where the data files end, or nil. An AOF omits PINGs, so it may end before finalOffset.
+func (n *Node) peekPosition(v *Values, finalOffset int64) *shard.Position {
 	var at *rdb.Replication
 	var err error
 	if n.loadsAOF(v) {
 		if at, err = n.aof.PeekPosition(); at != nil {
-			at.Offset = max(at.Offset, n.restore.offset.Load())
+			at.Offset = max(at.Offset, finalOffset)
 		}
 	} else {
 		at, err = n.loader.PeekPosition(v.Path(v.DBFilename))
 	}
-	l := &n.copy.starting
-	l.Starting, l.Loading = true, true
-	if err == nil && at != nil { // the load reports errors
-		l.ReplID, l.Positioned = bus.ParseNodeID(at.ID)
-		l.Offset = at.Offset
+	if err != nil { // the load reports it
+		return nil
 	}
+	return positionOf(at)
+}
+
+func positionOf(at *rdb.Replication) *shard.Position {
+	if at == nil {
+		return nil
+	}
+	id, _ := bus.ParseNodeID(at.ID)
+	return &shard.Position{ID: id, Offset: at.Offset}
 }
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
@@ -86,12 +84,12 @@ func (n *Node) canReplace(err error) bool {
 }
 
 // loadOrAwaitCopy loads the data files. If they are damaged, the node waits for a full sync instead.
-func (n *Node) loadOrAwaitCopy() error {
-	err := n.load()
+func (n *Node) loadOrAwaitCopy() (shard.Loaded, error) {
+	loaded, err := n.load()
 	if !n.canReplace(err) {
-		return err
+		return loaded, err
 	}
 	n.log.Warn("The data files are damaged: {error}. This node serves no data until it has copied another node of its shard. "+
 		"If the shard has no other copy, stop this node and repair the files.", zap.Error(err))
-	return n.discardDamagedLoad()
+	return shard.Loaded{}, n.discardDamagedLoad()
 }

@@ -20,11 +20,11 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 			eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
 			h, offset := s.repl.Stream.History()
-			want := &rdb.Replication{ID: h.ID, Offset: offset}
+			want := positionOf(&rdb.Replication{ID: h.ID, Offset: offset})
 
 			for _, rewrite := range []bool{false, true, false} {
 				s = s.again(args...)
-				require.Equal(t, want, s.loadedAt.Load())
+				require.Equal(t, want, s.boot.Files)
 				require.GreaterOrEqual(t, s.repl.Stream.Offset(), offset)
 				if rewrite {
 					s.dial().do("BGREWRITEAOF")
@@ -34,7 +34,7 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			for range 2 {
 				require.Equal(t, "OK", s.dial().do("SAVE"))
 				s = s.again(append(args, "appendonly", "no")...)
-				require.Equal(t, want, s.loadedAt.Load())
+				require.Equal(t, want, s.boot.Files)
 			}
 		})
 	}

@@ -147,8 +147,8 @@ func TestFailedStartKeepsTheMark(t *testing.T) {
 	require.Error(t, err)
 	require.NoError(t, taken.Close())
 	again := s.again()
-	require.True(t, again.cleanStart)
-	require.NoFileExists(t, cleanMark(again.cfg.Now()))
+	require.True(t, again.boot.Recovery.Complete)
+	require.NoFileExists(t, proofPath(again.cfg.Now()))
 }
 
 // Who connects as soon as the port is open gets the data, not LOADING, when they are loaded in no time.

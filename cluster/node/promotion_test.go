@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 )
 
 func TestWritesWaitForThePromotion(t *testing.T) {
@@ -39,5 +41,36 @@ func TestWritesWaitForThePromotion(t *testing.T) {
 				return strings.Contains(old.do("ROLE"), "connected") && old.do("GET", "b") == "1" && old.do("GET", "c") == "1"
 			}, "the old primary has both writes")
 		})
+	}
+}
+
+// The simulator has no dispatcher and uses Admission.Write in its place.
+func TestDispatcherAgreesWithTheControllersVerdict(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	c := s.dial()
+	for bits := range 1 << 7 {
+		on := func(i int) bool { return bits>>i&1 != 0 }
+		a := shard.Admission{Loading: on(0), ReadOnly: on(1), Promoting: on(2), Stale: on(3), FewReplicas: on(4)}
+		if on(5) {
+			a.DiskError = "MISCONF test"
+		}
+		if on(6) {
+			a.Holds = shard.HoldHandover
+		}
+		s.disp.SetAdmission(dispatchAdmission(a, 0))
+		c.send("SET", "k", "v")
+		switch a.Write() {
+		case shard.Admit:
+			require.Equal(t, "OK", c.read(), "%+v", a)
+		case shard.RefuseReadOnly:
+			require.Contains(t, c.read(), "READONLY", "%+v", a)
+		case shard.Refuse:
+			require.Regexp(t, "LOADING|MASTERDOWN|NOREPLICAS|MISCONF", c.read(), "%+v", a)
+		case shard.Wait:
+			eventually(t, func() bool { return s.disp.Stats.Blocked.Load() == 1 }, "the write waits under %+v", a)
+			s.disp.SetAdmission(dispatchAdmission(shard.Admission{}, 0))
+			require.Equal(t, "OK", c.read(), "%+v", a)
+		}
 	}
 }

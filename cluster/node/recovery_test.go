@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -164,7 +165,7 @@ func TestFailedFullSyncLeavesTheFiles(t *testing.T) {
 			require.Equal(t, "OK", c.do("CONFIG", "SET", "rdbcompression", "no", "rdb-key-save-delay", "200000"))
 			interruptSync := func() {
 				r = r.again(options...)
-				eventually(t, r.syncing.Load, "the replica loads")
+				eventually(t, r.loading, "the replica loads")
 				require.Equal(t, "OK", c.do("CONFIG", "SET", "requirepass", "no-more-syncs"))
 				c.do("CLIENT", "KILL", "TYPE", "replica")
 				eventually(t, func() bool { return !r.loading() }, "the load fails")
@@ -232,12 +233,15 @@ func TestDamagedFilesStayUntilAFullSync(t *testing.T) {
 			// A cluster node does this in Start.
 			startDamaged := func() *testNode {
 				n := build(t, s.dir, s.port, options...)
-				require.ErrorIs(t, n.load(), persist.ErrDamaged)
+				n.shard.enforce(n.admit)
+				_, err := n.load()
+				require.ErrorIs(t, err, persist.ErrDamaged)
 				require.NoError(t, n.discardDamagedLoad())
 				require.NoError(t, n.startAOF(n.cfg.Now()))
 				n.srv.Start()
 				n.goes(n.pulse.run)
-				n.repl.Start()
+				n.shard.step(shard.Loaded{})
+				n.performTasks()
 				return n
 			}
 			s = startDamaged()

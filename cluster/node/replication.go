@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -36,13 +37,8 @@ func (n *Node) replDeps() repl.Deps {
 func (n *Node) primaryChanged(host string, port int) {
 	// CONFIG GET shows it and CONFIG REWRITE keeps it.
 	n.cfg.Change(func(v *Values) { v.ReplicaOf = HostPort{Host: host, Port: port} })
-	if n.agent == nil {
-		n.disp.SetRedirect(primaryAddr(host, port))
-	}
-	n.refreshGates()                 // a link that is not up yet may make us stale
-	if n.cfg.Now().ReplicaReadOnly { // inside EXEC, before the role has changed: scripts ask
-		n.disp.SetGate(dispatch.GateReadOnly, host != "" || n.repl.IsReplica())
-	}
+	n.shard.step(shard.Upstream{Addr: primaryAddr(host, port)})
+	n.sampleReplication() // the new link is not up yet
 }
 
 // primaryAddr formats the address for client redirects, or returns "" if there is no primary.
@@ -61,7 +57,7 @@ func (a replApplier) Apply(argv [][]byte, ran func()) error { return a.ApplyWith
 // replDispatcher implements repl.Dispatcher.
 type replDispatcher struct{ n *Node }
 
-func (d replDispatcher) HoldWrites(on bool) { d.n.disp.HoldWrites(dispatch.HoldFailover, on, nowMs()) }
+func (d replDispatcher) HoldWrites(on bool) { d.n.holdWrites(shard.HoldFailover, on) }
 
 func (d replDispatcher) AwaitUnpaused(done <-chan struct{}) {
 	d.n.source.AwaitRoom(done)

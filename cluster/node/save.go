@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -114,8 +115,8 @@ func (n *Node) reload(o admin.ReloadOptions) resp.Error {
 	// First nothing may change any more: what came behind the save would be lost.
 	thaw := n.repl.Freeze()
 	defer thaw()
-	n.setLoading(&n.loadingNow, true)
-	defer n.setLoading(&n.loadingNow, false)
+	n.setLoading(shard.LoadReload, true)
+	defer n.setLoading(shard.LoadReload, false)
 	n.disp.Fence(nowMs())
 	if !o.NoSave {
 		n.saver.Cancel()
@@ -154,7 +155,7 @@ func (n *Node) empty() {
 
 // emptyFiles makes empty durable, so that a restart does not bring the old keys back. The saver logs a failure.
 func (n *Node) emptyFiles() {
-	if n.damaged.Load() {
+	if n.shard.State().Damaged {
 		n.keepFiles("are damaged")
 		n.resumePersistence()
 	}

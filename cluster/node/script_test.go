@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 )
 
 const (
@@ -40,10 +42,10 @@ func TestSlowScriptIsKilledWhileALoadBegins(t *testing.T) {
 	s := serve(t, "event-loops", "1", "busy-reply-threshold", "5")
 	runner := s.dial()
 	others := slow(t, s, busyScript, runner, "EVAL", endless, "1", "key")
-	s.setLoading(&s.loadingNow, true)
+	s.setLoading(shard.LoadReload, true)
 	require.Equal(t, "OK", others[0].do("SCRIPT", "KILL"))
 	require.Contains(t, runner.read(), "Script killed by user with SCRIPT KILL")
-	s.setLoading(&s.loadingNow, false)
+	s.setLoading(shard.LoadReload, false)
 	require.Equal(t, "PONG", runner.do("PING"))
 }
 

@@ -86,7 +86,7 @@ func NewSentinel(cfg *Config, log *Log) (_ *Sentinel, err error) {
 		Table: s.table, Store: s.store, ACL: s.acl, Observer: observer{&s.front}, Loops: s.loops, Feed: s.feed, Channels: s.channels, Denied: s.denied,
 		CertUser: s.certUser,
 	})
-	s.disp.SetGate(dispatch.GateProtected, v.ProtectedMode)
+	s.disp.SetProtectedMode(v.ProtectedMode)
 	if s.srv, err = server.New(s.serverOptions(v), s.disp); err != nil {
 		return nil, err
 	}

@@ -13,10 +13,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/persist"
 )
 
@@ -97,9 +97,7 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 		if !errors.Is(err, errShutdownAborted) {
 			n.log.Warning("Errors trying to shut down the server. Check the logs for more information.")
 		}
-		n.stopping.Store(false)
-		n.stayInCluster()
-		n.disp.HoldWrites(dispatch.HoldShutdown, false, nowMs())
+		n.cancelShutdown()
 		e.mu.Lock()
 		told := e.failed
 		e.abort, e.failed = nil, nil
@@ -120,8 +118,7 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	led, err := n.leaveCluster(ctx, o)
-	if err != nil {
+	if err := n.leaveCluster(ctx, o); err != nil {
 		return err
 	}
 	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
@@ -129,8 +126,8 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 	if patient && !o.Force {
 		n.awaitInitialAOF(ctx, limit)
 	}
-	n.stopping.Store(true)
-	n.disp.HoldWrites(dispatch.HoldShutdown, true, nowMs())
+	n.shard.step(shard.Stop{})
+	n.disp.Fence(nowMs())
 	if patient {
 		n.awaitReplicas(ctx, limit)
 	}
@@ -143,7 +140,7 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 		}
 		n.log.Warn("Error trying to save the DB, but shutdown is forced: {error}", zap.Error(err))
 	}
-	n.finishLeaving(led)
+	n.finishLeaving()
 	return nil
 }
 
@@ -216,7 +213,7 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
 		err = n.lastSave()
 	}
 	if err == nil && o.Save != admin.SaveNever {
-		if err = n.leaveCleanMark(v); diskFull(err) { // the data is safe without the mark
+		if err = n.stampFiles(v); diskFull(err) { // the data is safe without the mark
 			n.log.Warn("The next start will count as one after a crash: {error}", zap.Error(err))
 			err = nil
 		}

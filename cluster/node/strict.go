@@ -5,13 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -34,7 +30,7 @@ func (n *Node) newStrict() *repl.Strict {
 		},
 		Changed:  func() { n.agent.Poke() },
 		Discard:  n.discard,
-		Replaced: func() error { return removeMark(n.cfg.Now()) },
+		Replaced: func() error { return n.lastRun.dropProof(n.cfg.Now()) },
 		Durable:  func() bool { return n.commits.Fsync() },
 	}
 }
@@ -56,33 +52,7 @@ func (n *Node) require(s core.InSync) {
 		r.Members = append(r.Members, repl.Member{Node: m.ID.String(), Incarnation: m.Inc})
 	}
 	n.repl.Require(r)
-	n.countCopies()
-}
-
-// countCopies refuses writes while min-replicas-to-write or cluster-strict-min-in-sync is not kept.
-func (n *Node) countCopies() {
-	short := uint64(0)
-	if n.strict != nil {
-		var excused bool
-		if short, excused = n.commits.Shortage(); short != 0 && !excused {
-			n.roles.tell() // see endWrites
-		}
-	}
-	n.disp.SetGate(dispatch.GateReplicas, short != 0 || !n.repl.EnoughReplicas())
-}
-
-// endWrites sees to it that a lack of copies holds up nobody but writers: those whose writes were let in before are told that nobody
-// can say what becomes of them, and then readers are told of what there is.
-func (n *Node) endWrites() {
-	if n.strict == nil {
-		return
-	}
-	if short, excused := n.commits.Shortage(); short != 0 && !excused {
-		n.disp.SetGate(dispatch.GateReplicas, true)
-		n.disp.Fence(nowMs())
-		n.doubt("too few replicas were in sync")
-		n.commits.Excuse(short)
-	}
+	n.sampleReplication()
 }
 
 // infoStrict is what INFO cluster tells besides.
@@ -100,24 +70,6 @@ func (n *Node) infoStrict(s *stat.Section) {
 		return bytes
 	})
 	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, n.strict.inDoubt.Load)
-}
-
-// endStrict answers those who wait for what nobody can confirm any more, once this node follows another. They are told so
-// rather than MOVED: a client would send its command again, and may have it executed twice.
-func (n *Node) endStrict() {
-	if n.strict == nil || !n.repl.IsReplica() || !n.commits.Holding() {
-		return
-	}
-	n.doubt("this node was demoted")
-	n.commits.EndHold()
-}
-
-func (n *Node) doubt(when string) {
-	if replies := n.srv.Doubt(resp.ErrInDoubt, n.quit); replies > 0 {
-		n.strict.inDoubt.Add(replies)
-		n.log.Warn("{replies} replies were in doubt when {reason}. The clients received an error; their writes may or may not have been committed.",
-			zap.Int64("replies", replies), zap.String("reason", when))
-	}
 }
 
 // discard has the cluster forget that this node has the shard's data, which is about to be given up for a copy.

@@ -2,10 +2,9 @@ package node
 
 import (
 	"context"
-	"sync/atomic"
 
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	values "github.com/sextantdb/sextant/store/value"
 )
@@ -38,14 +37,14 @@ func (n *Node) replTarget() repl.Target {
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {
 			if how == repl.LoadAside {
-				n.disp.SetLoading(dispatch.GateAside, on, n.loadPatience)
+				n.setLoading(shard.LoadAside, on)
 				return
 			}
 			if on && how == repl.LoadInPlace {
 				n.aof.CancelRewrite(errEnding)
 				n.saver.Cancel() // its pre-images would be the whole old data
 			}
-			n.setLoading(&n.syncing, on)
+			n.setLoading(shard.LoadSync, on)
 		},
 		Replaced: func() {
 			n.resumePersistence()
@@ -59,21 +58,8 @@ func (n *Node) replTarget() repl.Target {
 	return moduleTarget{target, n}
 }
 
-// setLoading notes in flag that the data set is being loaded, or no longer, and closes or opens
-// the gate that goes with it.
-func (n *Node) setLoading(flag *atomic.Bool, on bool) {
-	n.gateMu.Lock()
-	defer n.gateMu.Unlock()
-	flag.Store(on)
-	n.disp.SetLoading(dispatch.GateLoading, n.loading(), n.loadPatience)
-}
-
 // filesAhead reports whether the data files hold more than memory does, so that no automatic save may replace them.
 func (n *Node) filesAhead() bool { return n.loading() || n.repl.Flushed() }
 
 // filling is loading, or that a full sync is being loaded beside the data.
 func (n *Node) filling() bool { return n.loading() || n.repl.Status().Beside }
-
-// loading reports whether the data set is incomplete: a file is being loaded, or a full sync
-// in place of the old data, or the files were damaged and no full sync has replaced them yet.
-func (n *Node) loading() bool { return n.loadingNow.Load() || n.syncing.Load() || n.damaged.Load() }

@@ -14,7 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -238,7 +239,7 @@ func TestReplicaContinuesAfterRestart(t *testing.T) {
 	require.Equal(t, 0, <-r.Over())
 	require.Equal(t, "3", w.do("INCR", "a"))
 	r = r.again("replicaof", "127.0.0.1 "+strconv.Itoa(p.port))
-	require.True(t, r.cleanStart)
+	require.True(t, r.boot.Recovery.Complete)
 	c = r.dial()
 	linked(t, c)
 	eventually(t, func() bool { return c.do("GET", "a") == "3" }, "caught up")
@@ -275,26 +276,6 @@ func TestReplicaAcknowledgesNothingBehindItsLastSave(t *testing.T) {
 	<-done
 }
 
-// Of several orders that wait, the newest count; a hold comes before a change of role and the
-// end of a hold after it.
-func TestRoleQueue(t *testing.T) {
-	q := newRoleQueue()
-	q.putRole(core.RoleChange{Role: topology.RolePrimary, Flush: true})
-	q.putPause(core.Pause{Tok: 1})
-	q.putRole(core.RoleChange{Role: topology.RoleReplica, IP: "x"})
-	q.putPause(core.Pause{})
-	role, pause := q.take()
-	require.Equal(t, core.RoleChange{Role: topology.RoleReplica, IP: "x", Flush: true}, *role, "what was to be flushed still is")
-	require.Zero(t, pause.Tok)
-	role, pause = q.take()
-	require.Nil(t, role)
-	require.Nil(t, pause)
-	<-q.wake
-	for i := range 1000 { // never waits, whoever is busy
-		q.putPause(core.Pause{Tok: uint64(i)})
-	}
-}
-
 // dead is a port nobody answers on.
 func dead(t *testing.T) int {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -307,10 +288,11 @@ func dead(t *testing.T) int {
 func TestFlushWithARoleBeginsANewHistory(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "cluster-enabled", "yes")
+	eventually(t, func() bool { return s.shard.State().Shard != bus.ShardID{} }, "the cluster machine's first role is in force")
 	old := s.repl.Status().ID
-	s.assume(core.RoleChange{Role: topology.RoleReplica, IP: "127.0.0.1", Port: uint16(dead(t)), Flush: true})
+	s.shard.step(shard.Role{Role: topology.RoleReplica, IP: "127.0.0.1", Port: uint16(dead(t)), Flush: true})
+	eventually(t, s.repl.IsReplica, "the node follows")
 	require.NotEqual(t, old, s.repl.Status().ID)
-	require.True(t, s.repl.IsReplica())
 	require.Zero(t, s.store.DBSize(0))
 }
 

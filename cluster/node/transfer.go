@@ -58,8 +58,8 @@ func (s transferShard) Commit(ctx context.Context) bool {
 	return s.n.commitAsPrimary(ctx, commit.Written|commit.Committed)
 }
 
-func (s transferShard) Paused() bool   { return s.n.paused.Load() != 0 }
-func (s transferShard) Flushing() bool { return s.n.roles.flushing.Load() }
+func (s transferShard) Paused() bool  { return s.n.shard.State().Paused != 0 }
+func (s transferShard) Leading() bool { return s.n.shard.State().Leading }
 
 func (s transferShard) Barrier() {
 	s.n.commits.Barrier()

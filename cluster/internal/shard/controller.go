@@ -13,6 +13,7 @@ type Controller struct {
 	// The newest inputs.
 	view     View
 	health   Health
+	disk     Disk
 	upstream string
 	loads    LoadKind
 	holds    HoldReason // without those of handover and shutdown
@@ -119,7 +120,7 @@ func (c *Controller) admission() Admission {
 		Promoting:    relaying && c.view.Serving,
 		Stale:        relaying && c.health.Stale,
 		FewReplicas:  !relaying && (c.health.FewReplicas || c.health.Shortage != 0),
-		DiskError:    c.health.DiskError,
+		DiskError:    c.disk.Error,
 		Holds:        c.holds,
 		RoleVersion:  last.RoleVersion,
 	}
@@ -158,6 +159,12 @@ func setBits[T ~uint8](set, bits T, on bool) T {
 func (in Health) apply(c *Controller, _ *Effects) {
 	if in.Seq >= c.health.Seq {
 		c.health = in
+	}
+}
+
+func (in Disk) apply(c *Controller, _ *Effects) {
+	if in.Seq >= c.disk.Seq {
+		c.disk = in
 	}
 }
 

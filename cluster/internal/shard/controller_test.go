@@ -84,7 +84,7 @@ func TestAdmission(t *testing.T) {
 		{"stale replica", standalone, true, []Input{Health{Stale: true, FewReplicas: true}}, Following, Admission{Replica: true, ReadOnly: true, Stale: true}, RefuseReadOnly},
 		{"too few replicas", standalone, false, []Input{Health{FewReplicas: true}}, Leading, Admission{FewReplicas: true}, Refuse},
 		{"an overtaken sample is ignored", strict, false, []Input{elected, Health{Seq: 2, Shortage: 1}, Health{Seq: 1}}, Leading, Admission{FewReplicas: true}, Refuse},
-		{"disk error", standalone, false, []Input{Health{DiskError: "MISCONF"}}, Leading, Admission{DiskError: "MISCONF"}, Refuse},
+		{"disk error", standalone, false, []Input{Disk{Error: "MISCONF"}}, Leading, Admission{DiskError: "MISCONF"}, Refuse},
 		{"a cluster does not use REDIRECT", clustered, true, []Input{Upstream{"h:1"}}, Following, Admission{Replica: true, ReadOnly: true}, RefuseReadOnly},
 		{"elected", clustered, true, []Input{elected}, Promoting, Admission{Replica: true, ReadOnly: true, Promoting: true}, Wait},
 		{"elected and writable", clustered, true, []Input{ReadOnly(false), elected}, Promoting, Admission{Replica: true, Promoting: true}, Wait},
@@ -182,7 +182,7 @@ func TestReport(t *testing.T) {
 	require.Zero(t, r.Step(Sample{Since: before}).Report.Paused, "the offset may predate the last write")
 	require.EqualValues(t, 7, r.report(live).Paused)
 
-	r.steps(Load{LoadDamaged, true}, Health{DiskError: "MISCONF"})
+	r.steps(Load{LoadDamaged, true}, Disk{Error: "MISCONF"})
 	l := r.report(live)
 	require.True(t, l.Damaged && l.Loading && l.CannotPersist && !l.Empty)
 	require.Equal(t, files.Offset, l.Lost)

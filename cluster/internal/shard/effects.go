@@ -29,7 +29,7 @@ type Effects struct {
 type State struct {
 	Phase     Phase
 	Admission Admission
-	// Started is true once the data is loaded and the first role is in force.
+	// Started is true once the data is loaded, and the journal's mode and any pending Role are in force.
 	Started bool
 	// Term is not 0 while the journal records local writes. Each promotion begins a higher term.
 	Term uint64

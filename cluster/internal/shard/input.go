@@ -74,16 +74,21 @@ type Upstream struct{ Addr string }
 // ReadOnly is a new value of replica-read-only.
 type ReadOnly bool
 
-// Health is a sample of the conditions that refuse commands.
+// Health is a sample of the replication conditions that refuse commands.
 type Health struct {
 	// Seq orders concurrent samples; the driver draws it before it reads the other fields. A sample with
 	// a lower number than an earlier one is ignored.
 	Seq         uint64
-	Stale       bool   // the link is down and replica-serve-stale-data is no
-	FewReplicas bool   // min-replicas-to-write is not met
-	DiskError   string // the reply to writes while persistence fails, or ""
+	Stale       bool // the link is down and replica-serve-stale-data is no
+	FewReplicas bool // min-replicas-to-write is not met
 	// Shortage is not 0 while cluster-strict-min-in-sync is not met. Each shortage has its own number.
 	Shortage uint64
+}
+
+// Disk is a sample of the state of persistence.
+type Disk struct {
+	Seq   uint64 // as in Health
+	Error string // the reply to writes while persistence fails, or ""
 }
 
 // Hold starts or ends a write pause other than a handover. The driver then waits for running writes.

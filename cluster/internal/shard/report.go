@@ -44,7 +44,7 @@ func (in Sample) apply(c *Controller, e *Effects) {
 	loading := in.Since.Admission.Loading || c.state.Admission.Loading
 	l.Starting, l.Positioned, l.Loading, l.Empty = false, false, l.Loading || loading, l.Keys == 0 && !loading
 	l.Paused, l.Shard = in.Since.Paused, in.Since.Shard
-	l.Truncated, l.CannotPersist = d.truncated, c.health.DiskError != ""
+	l.Truncated, l.CannotPersist = d.truncated, c.disk.Error != ""
 	l.Damaged, l.Lost, l.Unchanged = c.state.Damaged, 0, 0
 	if l.Damaged {
 		l.Lost = files.Offset

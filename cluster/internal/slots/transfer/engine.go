@@ -73,8 +73,8 @@ type Shard interface {
 	Position() (offset int64, following bool)
 	// Paused reports whether a handover has stopped the replication stream.
 	Paused() bool
-	// Flushing reports whether the node is still deleting the data of its previous role.
-	Flushing() bool
+	// Leading reports whether background writes are permitted; see shard.State.Leading.
+	Leading() bool
 }
 
 // Event reports the start or end of a job, the work of the cleaner, or a gap in its durability.

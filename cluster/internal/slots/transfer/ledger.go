@@ -117,7 +117,7 @@ func (e *Engine) maintainUnconfirmed() {
 	e.ticker.orphaned = 0
 	switch {
 	case e.Ledger.Len() == 0:
-	case in.Primary && v.Leading: // until the promotion, the journal would drop the records
+	case e.Shard.Leading():
 		anySlot := oneSlot(0)
 		e.ticker.units.Run(nowMs(), 0, &anySlot, func(*command.Ctx) {
 			v := e.cluster.View()

@@ -44,7 +44,7 @@ func (e *Engine) survey() {
 	}
 	e.mu.Lock()
 	in := e.inputLocked()
-	in.Primary = in.Primary && !e.Shard.Flushing() // the keys belong to the previous role
+	in.Primary = in.Primary && e.Shard.Leading() // before a flush, the keys belong to the previous role
 	survey, due := e.table.Survey(in)
 	e.mu.Unlock()
 	if !due {

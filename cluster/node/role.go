@@ -1,0 +1,182 @@
+package node
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store"
+)
+
+// This file gives the shard controller its inputs and publishes its state. roletasks.go performs its tasks.
+
+// shardDriver makes a shard.Controller safe for concurrent use.
+type shardDriver struct {
+	log     *Log
+	wake    chan struct{}               // capacity 1: the worker has a task
+	state   atomic.Pointer[shard.State] // written under mu
+	samples atomic.Uint64               // the last Seq of a shard.Health or shard.Disk
+
+	// mu is taken after stripes and before Dispatcher.mu. Its holder waits for nothing else, so the agent's loop may take it.
+	mu struct {
+		sync.Mutex
+		controller *shard.Controller
+		admit      func(shard.Admission) // nil before enforce
+	}
+}
+
+func newShardDriver(cfg shard.Config, log *Log) *shardDriver {
+	d := &shardDriver{log: log, wake: make(chan struct{}, 1)}
+	d.mu.controller = shard.New(cfg)
+	d.state.Store(new(d.mu.controller.State()))
+	return d
+}
+
+// State returns the current state, which the caller must not modify. It takes no lock.
+func (d *shardDriver) State() *shard.State { return d.state.Load() }
+
+// enforce passes the current admission state, and every later one, to admit.
+func (d *shardDriver) enforce(admit func(shard.Admission)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.admit = admit
+	admit(d.State().Admission)
+}
+
+// step returns once the resulting state is in force.
+func (d *shardDriver) step(in shard.Input) shard.Effects {
+	d.mu.Lock()
+	old, e := d.State(), d.mu.controller.Step(in)
+	if e.State != *old {
+		d.state.Store(new(e.State))
+	}
+	if a := e.State.Admission; a != old.Admission && d.mu.admit != nil {
+		d.mu.admit(a)
+	}
+	d.mu.Unlock()
+	if e.Wake {
+		select {
+		case d.wake <- struct{}{}:
+		default:
+		}
+	}
+	if e.State.Phase != old.Phase {
+		d.log.Verbose("Role phase changed from %s to %s.", old.Phase, e.State.Phase)
+	}
+	return e
+}
+
+// admit is the only writer of the dispatcher's admission state.
+func (n *Node) admit(a shard.Admission) {
+	n.log.SetReplica(a.Replica)
+	n.disp.SetAdmission(dispatchAdmission(a, n.loadPatience))
+}
+
+func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.Admission {
+	d := dispatch.Admission{
+		Loading: a.Loading, LoadingAside: a.LoadingAside, LoadPatience: loadPatience,
+		Replica: a.Replica, ReadOnly: a.ReadOnly, Promoting: a.Promoting, RoleVersion: a.RoleVersion,
+		Stale: a.Stale, FewReplicas: a.FewReplicas, Misconf: resp.Error(a.DiskError), Redirect: a.Redirect,
+	}
+	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
+		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,
+	} {
+		if a.Holds&reason != 0 {
+			d.Holds |= holder
+		}
+	}
+	return d
+}
+
+// loading reports whether the data set is incomplete.
+func (n *Node) loading() bool { return n.shard.State().Admission.Loading }
+
+// stopping reports whether a shutdown has ended writes.
+func (n *Node) stopping() bool { return n.shard.State().Phase == shard.Stopping }
+
+func (n *Node) setLoading(kind shard.LoadKind, on bool) { n.shard.step(shard.Load{Kind: kind, On: on}) }
+
+// holdWrites starts or ends a write pause. With on, it returns when no write is running.
+func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
+	n.shard.step(shard.Hold{Reason: reason, On: on})
+	if on {
+		n.disp.Fence(nowMs())
+	}
+}
+
+// takeView runs for every view, before any request is routed by it.
+func (n *Node) takeView(v *topology.View) {
+	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading})
+	n.setQuorum(v)
+}
+
+// exclusive runs f, which may change the journal's mode, with every stripe held.
+func (n *Node) exclusive(f func()) {
+	var t store.Txn
+	t.BeginAll(n.store, nowMs())
+	f()
+	n.sampleReplication() // a new primary must not admit a write before it has counted its replicas
+	e := n.shard.step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
+	n.migration.setRole(e.State.Term != 0)
+	if err := n.oomScore.Apply(n.cfg.Now(), e.State.Admission.Replica); err != nil {
+		n.log.Warn("{error}", zap.Error(err))
+	}
+	t.End()
+	if e.Demoted {
+		n.disp.Demoted(resp.ErrUnblockedForce, nowMs())
+	}
+}
+
+// refreshGates samples the conditions that depend on time and on other goroutines' work.
+func (n *Node) refreshGates() {
+	n.sampleReplication()
+	n.sampleDisk()
+}
+
+// sampleReplication does not wait for the disk, so the agent's loop may call it.
+func (n *Node) sampleReplication() {
+	h := shard.Health{Seq: n.shard.samples.Add(1)}
+	h.Stale, h.FewReplicas = n.repl.Stale(), !n.repl.EnoughReplicas()
+	if n.strict != nil {
+		h.Shortage, _ = n.commits.Shortage()
+	}
+	n.shard.step(h)
+}
+
+func (n *Node) sampleDisk() {
+	d := shard.Disk{Seq: n.shard.samples.Add(1)}
+	if stopsWritesOnSaveError(n.cfg.Now()) && n.saver.Failed() {
+		d.Error = string(resp.ErrMisconfRDB)
+	} else if err := n.aofError(); err != nil {
+		d.Error = string(resp.ErrMisconfAOF(config.Strerror(err).Error()))
+	}
+	n.shard.step(d)
+}
+
+// localReport describes the data to the cluster machine. It runs on the agent's loop.
+func (n *Node) localReport() core.Local {
+	s := shard.Sample{Since: *n.shard.State()}
+	if s.Since.Started {
+		st, l := n.repl.Status(), &s.Local
+		*l = core.Local{
+			Offset: st.Offset, Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.currentFloor(), Silent: core.Mono(n.stall.Duration()),
+			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing,
+		}
+		l.ReplID, _ = bus.ParseNodeID(st.ID)
+		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
+		if n.strict != nil {
+			l.InSync, l.Caught, l.Late = n.repl.InSync()
+		}
+		s.Changes = n.store.Stats().Changes
+	}
+	return n.shard.step(s).Report
+}

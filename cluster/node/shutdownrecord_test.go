@@ -1,0 +1,105 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// stoppedClusterNode returns a cluster node that has saved one key and shut down, and its directives.
+func stoppedClusterNode(t *testing.T) (*testNode, []string) {
+	args := []string{"cluster-enabled", "yes", "cluster-node-timeout", "2000", "save", "3600 1"}
+	s := serve(t, args...)
+	c := s.dial()
+	require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+	eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
+	s.shutDownCleanly()
+	return s, args
+}
+
+func TestClusterNodeLeavesOneShutdownRecord(t *testing.T) {
+	t.Parallel()
+	s, args := stoppedClusterNode(t)
+	v := s.cfg.Now()
+	require.FileExists(t, recordPath(v))
+	require.NoFileExists(t, proofPath(v))
+
+	s = s.again(args...)
+	require.True(t, s.boot.Recovery.Complete)
+	require.NoFileExists(t, recordPath(v))
+	require.False(t, s.again(args...).boot.Recovery.Complete, "Stop is not a clean shutdown")
+}
+
+func TestShutdownFilesOfTheReleasesAreRead(t *testing.T) {
+	t.Parallel()
+	for release, want := range map[string]shard.Recovery{
+		"0.1.0": {Complete: true},
+		"0.2.0": {Complete: true, LedIn: 7, Unchanged: 6, Offset: 99},
+	} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			s, args := stoppedClusterNode(t)
+			v := s.cfg.Now()
+			fingerprint := readRecordFile(v).Fingerprint
+			require.NoError(t, os.Remove(recordPath(v)))
+			info, err := os.Stat(v.Path(v.DBFilename))
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(proofPath(v), fmt.Appendf(nil, "%d %d\n", info.Size(), info.ModTime().UnixNano()), 0o644))
+			if release == "0.2.0" {
+				text := fmt.Appendf(nil, `{"appendonly":false,"fingerprint":%q,"led":7,"unchanged":6,"offset":99}`, fingerprint)
+				require.NoError(t, os.WriteFile(recordPath(v), text, 0o644))
+			}
+			dropSaveCount(t, v)
+
+			require.Equal(t, want, s.again(args...).boot.Recovery)
+			require.NoFileExists(t, proofPath(v))
+			require.NoFileExists(t, recordPath(v))
+		})
+	}
+}
+
+// dropSaveCount rewrites the state file as a release would.
+func dropSaveCount(t *testing.T, v *Values) {
+	path := v.Path(v.ClusterConfigFile)
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	state, err := topology.Decode(text, true)
+	require.NoError(t, err)
+	for i, r := range state.Records {
+		state.Records[i].Value = regexp.MustCompile(` saves=\d+`).ReplaceAllString(r.Value, "")
+	}
+	require.NoError(t, os.WriteFile(path, state.Log.Begin(state.Generation+1, state.Records), 0o644))
+}
+
+// Release 0.1.0 may have acknowledged writes and crashed, leaving the data files and the record as they were.
+func TestProofDoesNotSurviveARollback(t *testing.T) {
+	t.Parallel()
+	s, args := stoppedClusterNode(t)
+	dropSaveCount(t, s.cfg.Now())
+	require.Zero(t, s.again(args...).boot.Recovery)
+}
+
+func TestStandaloneRunRetractsTheClustersAlwaysProof(t *testing.T) {
+	t.Parallel()
+	args := []string{"cluster-enabled", "yes", "cluster-consistency", "strict", "appendonly", "yes", "appendfsync", "always"}
+	s := serve(t, args...).again(args...)
+	require.True(t, s.boot.Recovery.Complete)
+	require.False(t, s.again("appendonly", "yes").again(args...).boot.Recovery.Complete)
+}
+
+func TestRetractingAProofKeepsAPendingRestore(t *testing.T) {
+	v := &Values{Dir: t.TempDir(), ClusterEnabled: true, ClusterConfigFile: "nodes.conf", DBFilename: "dump.rdb"}
+	s := &shutdownRecord{record: shard.Record{Proof: "stamp", Departure: &shard.Departure{Fingerprint: "f", Led: 3}}}
+	require.NoError(t, s.dropProof(v))
+	text, err := os.ReadFile(recordPath(v))
+	require.NoError(t, err)
+	require.JSONEq(t, `{"appendonly":false,"fingerprint":"f","led":3,"unchanged":0,"offset":0}`, string(text))
+	require.NoError(t, s.dropDeparture(v))
+	require.NoFileExists(t, recordPath(v))
+}
