@@ -9,7 +9,7 @@ need() { local program; for program; do command -v -- "$program" >/dev/null || d
 positive() { [[ $2 =~ ^[1-9][0-9]*$ ]] || die "$1 must be a positive integer"; }
 positive PORT "$port"
 positive KEYS "$keys"
-need cc redis-cli redis-benchmark
+need cc openssl redis-cli redis-benchmark
 
 work=$(mktemp -d)
 pids=()
@@ -36,6 +36,22 @@ start() {
   pids[$1]=$!
   await "$1" $'\nloading:0' INFO persistence
 }
+
+# start_tls NUMBER TLS_PORT PROGRAM OPTIONS... is start with a second port for TLS.
+start_tls() {
+  [[ -e $work/cert ]] ||
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout "$work/key" -out "$work/cert" 2>/dev/null
+  start "$1" "${@:3}" --tls-port "$2" --tls-cert-file "$work/cert" --tls-key-file "$work/key" --tls-auth-clients no
+}
+
+# start_broad NUMBER PROGRAM starts a server for sweep.
+start_broad() {
+  start_tls "$1" $((port + 30 + $1)) "$2" "${production[@]}"
+  own_slots "$1"
+}
+
+# sweep FLAGS... NAME=SOCKET... runs the broad workloads.
+sweep() { go run -C "$root" ./scripts/sweep "$@"; }
 
 # stop SERVER SIGNAL
 stop() {

@@ -9,7 +9,7 @@
 #   SERVER    Redis or Valkey binaries; by default those that scripts/test.sh installs
 #
 # Environment: SEXTANT (binary), ROUNDS, MILLISECONDS (per run), KEYS, IO_THREADS, PORT (first of 60),
-# SUITES (any of: production standalone bullmq persistence idle costs).
+# SUITES (any of: broad production standalone bullmq persistence idle costs), ONLY (a regular expression that selects broad workloads).
 set -euo pipefail
 . "$(dirname "$0")/bench-lib.sh"
 
@@ -24,17 +24,18 @@ while (($#)); do
   shift
 done
 cpus=$(nproc)
+host="$cpus CPUs ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)), $(uname -sm)"
 rounds=${ROUNDS:-$rounds} ms=${MILLISECONDS:-$ms} io_threads=${IO_THREADS:-$((cpus < 4 ? 2 : cpus > 16 ? 8 : cpus / 2))}
-suites=${SUITES:-production standalone bullmq persistence idle costs}
+suites=${SUITES:-broad production standalone bullmq persistence idle costs}
 positive ROUNDS "$rounds"
 positive MILLISECONDS "$ms"
 positive IO_THREADS "$io_threads"
-for suite in $suites; do [[ $suite =~ ^(production|standalone|bullmq|persistence|idle|costs)$ ]] || die "unknown suite $suite"; done
+for suite in $suites; do [[ $suite =~ ^(broad|production|standalone|bullmq|persistence|idle|costs)$ ]] || die "unknown suite $suite"; done
 if ((!$#)); then
   peers=$(. "$root/scripts/lib.sh" && install_peers >&2 && echo "$SEXTANT_PEERS")
   set -- "$peers"/redis-server=*/bin/redis-server "$peers"/valkey-server=*/bin/valkey-server
 fi
-need openssl "$@"
+need "$@"
 sextant=${SEXTANT:-$work/sextant}
 [[ ${SEXTANT:-} ]] || go build -C "$root" -pgo=auto -o "$sextant" ./cmd/sextant
 
@@ -78,6 +79,21 @@ measure() {
   record "$1" cpu "$row" "$cost"
   record "$1" rate "$row" "$rate"
   (($3 > 1)) || record "$1" time "$row: p99, ms" "$p99"
+}
+
+# I/O threads cannot lower a peer's CPU per command, so this suite leaves them out.
+suite_broad() {
+  local i servers=()
+  for i in "${!names[@]}"; do
+    ((threads[i] == 1)) || continue
+    start_broad "$i" "${programs[i]}"
+    servers+=("${names[i]}=$work/$i/sock")
+  done
+  {
+    echo "$host, medians of $(((rounds + 2) / 2)) rounds."
+    echo
+    sweep -rounds $(((rounds + 2) / 2)) -only "${ONLY:-}" -plot "$work/broad.svg" "${servers[@]}"
+  } >"$work/broad"
 }
 
 suite_production() {
@@ -201,8 +217,7 @@ suite_costs() {
   each fill SET
   for i in 1 16; do turns strict_cost $i; done
   stop_all KILL
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout "$work/key" -out "$work/cert" 2>/dev/null
-  start 0 "$sextant" --tls-port $((port + 1)) --tls-cert-file "$work/cert" --tls-key-file "$work/key" --tls-auth-clients no
+  start_tls 0 $((port + 1)) "$sextant"
   fill 0 SET
   for i in 1 16; do turns tls_cost $i; done
 }
@@ -213,14 +228,23 @@ for suite in $suites; do
   stop_all KILL
 done
 
-{
-  echo "$cpus CPUs ($(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)), $(uname -sm), $keys keys, medians of $rounds rounds of $ms ms."
-  echo "A peer's figure is the better of \`io-threads 1\` and \`io-threads $io_threads\`; † marks the latter."
-  awk -v plot="$work/plot.svg" -f "$root/scripts/bench-report.awk" "$work/samples"
-} | tee "$work/results"
-
-if [[ $write ]]; then
-  cp "$work/plot.svg" "$root/docs/performance.svg"
-  printf '\n![Ratio of Sextant to the better peer for each workload](performance.svg)\n' >>"$work/results"
-  sed -i -e '/^<!-- results -->/,/^<!-- end of results -->/{/^<!--/!d}' -e "/^<!-- results -->/r $work/results" "$root/docs/performance.md"
+if [[ -s $work/samples ]]; then
+  {
+    echo "$host, $keys keys, medians of $rounds rounds of $ms ms."
+    echo "A peer's figure is the better of \`io-threads 1\` and \`io-threads $io_threads\`; † marks the latter."
+    awk -v plot="$work/results.svg" -f "$root/scripts/bench-report.awk" "$work/samples"
+  } >"$work/results"
 fi
+
+# report SECTION PLOT prints a section if it was measured, and with --write puts it and its plot into the manual.
+report() {
+  [[ -e $work/$1 ]] || return 0
+  cat "$work/$1"
+  [[ $write ]] || return 0
+  install -m 644 "$work/$1.svg" "$root/docs/$2"
+  printf '\n![Ratio of Sextant to the better peer for each workload](%s)\n' "$2" >>"$work/$1"
+  sed -i -e "/^<!-- $1 -->/,/^<!-- end of $1 -->/{/^<!--/!d}" -e "/^<!-- $1 -->/r $work/$1" "$root/docs/performance.md"
+}
+
+report broad performance-broad.svg
+report results performance.svg

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Regenerates the profile for profile-guided optimization. It merges CPU profiles of a standalone server, and of a primary and its
-# replica in the production configuration of bench.sh, including a snapshot and a restart. Run it on an idle machine after
-# the request path has changed, and measure before committing.
+# replica in the production configuration of bench.sh, including a snapshot and a restart, and of the broad workloads.
+# Run it on an idle machine after the request path has changed, and measure before committing.
 #
 #   scripts/profile.sh [file]     default: cmd/sextant/default.pgo
 set -euo pipefail
@@ -42,6 +42,10 @@ exercise
 stop 1 TERM
 serve 1 restart "${production[@]}"
 stop 1 TERM
+stop_all TERM
+
+SEXTANT_CPUPROFILE=$work/broad.prof start_broad 0 "$work/sextant"
+sweep -rounds 2 "Sextant=$work/0/sock" 2>/dev/null || die "the broad workloads failed"
 stop_all TERM
 
 go tool pprof -proto -output "$out" "$work"/*.prof
