@@ -247,6 +247,11 @@ func (e Entry) Object() value.Object {
 	return e.st.objects[get32(e.b, off)]
 }
 
+// Value returns the value, for reading only. It is valid as long as Payload and Object are.
+func (e Entry) Value() value.Value {
+	return value.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
+}
+
 // IdleSeconds is OBJECT IDLETIME: seconds since the last touch, by the LRU clock.
 func (e Entry) IdleSeconds() int64 { return lruIdle(entryClock(e.b), e.t.now) }
 

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -125,14 +127,22 @@ func (t *Txn) SwapDB(a, b int) {
 }
 
 // Reclaim frees detached tables and large deleted objects of the stripes held, up to budget keys and blocks or a few more, and
-// returns how many keys are left there to be freed (FLUSHALL SYNC calls it until 0;
-// housekeeping calls it in steps). What a running snapshot still needs is retired instead, and does not count.
-func (t *Txn) Reclaim(budget int) (left int64) {
+// returns how many keys are left there to be freed (housekeeping calls it in steps).
+// What a running snapshot still needs is retired instead, and does not count.
+func (t *Txn) Reclaim(budget int) (left int64) { return t.reclaim(budget, true) }
+
+// ReclaimNow frees all that Reclaim would, for a synchronous flush. It does not add to Stats.LazyFreed.
+func (t *Txn) ReclaimNow() {
+	for t.reclaim(math.MaxInt32, false) > 0 {
+	}
+}
+
+func (t *Txn) reclaim(budget int, background bool) (left int64) {
 	t.eachStripe(func(st *stripe) {
 		kept := st.garbage[:0]
 		for _, tab := range st.garbage {
 			switch {
-			case budget > 0 && t.reap(st, tab, &budget):
+			case budget > 0 && t.reap(st, tab, &budget, background):
 			default:
 				left += int64(tab.keys)
 				kept = append(kept, tab)
@@ -141,7 +151,7 @@ func (t *Txn) Reclaim(budget int) (left int64) {
 		for ; budget > 0 && st.retired.n.Load() > 0 && t.s.snap.Aborted(); budget-- {
 			st.freeRetired()
 		}
-		budget = st.freeDying(budget)
+		budget = st.freeDying(budget, background)
 		left += int64(len(st.dying))
 		clear(st.garbage[len(kept):])
 		if st.garbage = kept; len(kept) == 0 {
@@ -152,7 +162,7 @@ func (t *Txn) Reclaim(budget int) (left int64) {
 }
 
 // reap frees entries and segments of a detached table, and reports whether all are freed.
-func (t *Txn) reap(st *stripe, tab *detached, budget *int) bool {
+func (t *Txn) reap(st *stripe, tab *detached, budget *int, background bool) bool {
 	for tab.reaped < len(tab.dir) {
 		if *budget <= 0 {
 			return false
@@ -166,14 +176,19 @@ func (t *Txn) reap(st *stripe, tab *detached, budget *int) bool {
 				continue
 			}
 			if st.freeValue(b) != nil {
-				*budget -= st.freeDropped(max(*budget, 1))
+				dying := len(st.dying)
+				if *budget -= st.freeDropped(max(*budget, 1)); len(st.dying) > dying {
+					st.dying[dying].flushed = true
+				}
 			}
 			st.entries.Free(arena.Ref(w&refMask), entrySize(b))
 		}
 		n := int(g.n)
 		tab.keys -= n
 		st.garbageKeys.Add(int64(-n))
-		st.lazyFreed.Add(int64(n))
+		if background {
+			st.lazyFreed.Add(int64(n))
+		}
 		*budget -= n + 1
 		_, places := tab.places(g)
 		tab.reaped += places

@@ -35,6 +35,8 @@ func (n objectSize) used() int64 { return n.blocks + n.heap + n.heap/2 }
 type dyingObject struct {
 	blocks pool.Collection
 	cursor uint64
+	// flushed: its key was flushed, and counts as lazily freed in its place.
+	flushed bool
 }
 
 // ObjectPool is the value for rdb.ReaderOptions.Pool when loading into s. It is nil without Options.PoolObjects.
@@ -119,7 +121,7 @@ func (st *stripe) freeDropped(budget int) int {
 	}
 	st.dropped, st.visitor.Budget = nil, budget
 	if cursor := st.visitor.Free(c, 0); cursor != 0 {
-		st.dying = append(st.dying, dyingObject{c, cursor})
+		st.dying = append(st.dying, dyingObject{blocks: c, cursor: cursor})
 		st.dyingBytes += c.Owner().Bytes()
 		st.dyingObjects.Add(1)
 	}
@@ -127,7 +129,7 @@ func (st *stripe) freeDropped(budget int) int {
 }
 
 // freeDying frees about budget blocks of partly freed objects and returns the remaining budget.
-func (st *stripe) freeDying(budget int) int {
+func (st *stripe) freeDying(budget int, background bool) int {
 	st.visitor.Budget = budget
 	for n := len(st.dying); n > 0 && !st.visitor.Spent(); n = len(st.dying) {
 		d := &st.dying[n-1]
@@ -135,6 +137,9 @@ func (st *stripe) freeDying(budget int) int {
 		if d.cursor = st.visitor.Free(d.blocks, d.cursor); d.cursor != 0 {
 			st.dyingBytes += d.blocks.Owner().Bytes()
 			break
+		}
+		if background && !d.flushed {
+			st.lazyFreed.Add(1)
 		}
 		st.dying = slices.Delete(st.dying, n-1, n)
 		st.dyingObjects.Add(-1)

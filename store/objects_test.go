@@ -305,10 +305,37 @@ func TestVeryLargeObjectIsAttachedAndFreedInSteps(t *testing.T) {
 		require.Positive(t, s.UsedBytes(), typ)
 		withAll(s, func(x *Txn) { require.Zero(t, x.Reclaim(freeBudget), typ) })
 		require.Zero(t, s.UsedBytes(), typ)
+		require.EqualValues(t, 1, s.Stats().LazyFreed, typ)
 		require.True(t, slices.Equal(all, elementsOf(clone)), typ)
 		value.Release(clone)
 		require.Zero(t, s.PoolStats().Blocks, typ)
 	}
+}
+
+func TestOnlyBackgroundFreesCountAsLazy(t *testing.T) {
+	s, key := poisonedStore(t), []byte("k")
+	put := func(elements, padding int) {
+		o, _ := filledObject(value.Set, elements, padding)
+		withAll(s, func(x *Txn) { x.SetObject(key, o, NoExpire); defragAll(x) })
+	}
+	reclaim := func(x *Txn) {
+		for x.Reclaim(100) > 0 {
+		}
+	}
+	put(200, 10)
+	withAll(s, func(x *Txn) { x.SetString(key, key, NoExpire) })
+	withAll(s, reclaim)
+	require.Zero(t, s.Stats().LazyFreed, "an overwritten value")
+
+	put(freeBudget+500, 4200)
+	withAll(s, func(x *Txn) { x.FlushAll(); x.ReclaimNow() })
+	require.Zero(t, s.UsedBytes())
+	require.Zero(t, s.Stats().LazyFreed, "a synchronous flush")
+
+	put(freeBudget+500, 4200)
+	withAll(s, func(x *Txn) { x.FlushAll() })
+	withAll(s, reclaim)
+	require.EqualValues(t, 1, s.Stats().LazyFreed, "a flushed key that takes several steps counts once")
 }
 
 func TestUnreleasedCloneOutlivesTheStoreUntilItIsCollected(t *testing.T) {

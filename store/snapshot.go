@@ -38,6 +38,11 @@ type Image struct {
 	outline Loan // the block of a payload that Borrow can lend
 }
 
+// Value returns the value, for reading only.
+func (img *Image) Value() value.Value {
+	return value.Value{Type: img.Type, Encoding: img.Encoding, Payload: img.Payload, Object: img.Object}
+}
+
 // Sink receives pre-images while a snapshot runs.
 type Sink interface {
 	// PreImage is called under a stripe's lock, before a change of an entry the walk has not

@@ -14,7 +14,7 @@ import (
 
 const (
 	// NoExpire is the expiry time of a key that does not expire.
-	NoExpire int64 = -1
+	NoExpire = value.NoExpire
 	// KeepTTL, given as a new value's expiry, keeps the expiry the key has.
 	KeepTTL int64 = -2
 
@@ -271,7 +271,7 @@ type Stats struct {
 	Changes       int64 // as Changes; rdb_changes_since_last_save is a difference of two
 
 	LazyPending int64 // lazyfree_pending_objects: keys detached and not yet freed
-	LazyFreed   int64 // lazyfreed_objects: keys so freed, and large collections
+	LazyFreed   int64 // lazyfreed_objects: keys and objects that Reclaim has freed
 
 	UsedBytes   int64 // as UsedBytes
 	HeapBytes   int64 // what objects take of the Go heap; UsedBytes reserves half as much again for garbage

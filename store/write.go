@@ -64,7 +64,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 		sh.expire = old
 	}
 	t.retyped = entryType(p.b) != sh.typ
-	st.releaseValue(p.b)
+	st.freeValue(p.b)
 	oldSize, newSize := entrySize(p.b), sh.size(len(key))
 	clock := t.rewrittenClock(entryClock(p.b))
 	if st.entries.Resize(p.ref, oldSize, newSize) {
@@ -95,17 +95,7 @@ func (p *place) move(ref arena.Ref, size int) {
 	p.ref, p.b = ref, p.st.entries.At(ref)
 }
 
-// lazyElements is from how many elements on an object that goes is counted as freed in the background, as Redis has it.
-const lazyElements = 64
-
-// releaseValue frees what b owns besides itself. b's payload is meaningless afterwards.
-func (st *stripe) releaseValue(b block) {
-	if o := st.freeValue(b); o != nil && o.Len() > lazyElements {
-		st.lazyFreed.Add(1)
-	}
-}
-
-// freeValue is releaseValue for keys that are counted themselves. It returns the object that b had.
+// freeValue frees what b owns besides itself, and returns the object that b had. b's payload is meaningless afterwards.
 func (st *stripe) freeValue(b block) value.Object {
 	f := entryFlags(b)
 	if f&(flagObject|flagOutline) == 0 {
@@ -138,7 +128,7 @@ func (t *Txn) discardUnseen(p *place) {
 		return
 	}
 	size := entrySize(b)
-	st.releaseValue(b)
+	st.freeValue(b)
 	t.s.remove(p, entryExpire(b))
 	st.entries.Free(ref, size)
 	p.b = nil
@@ -214,6 +204,18 @@ func (t *Txn) SetObject(key []byte, o value.Object, at int64) bool {
 	existed := t.putObject(&p, key, o, at)
 	t.changed(&p, key)
 	return existed
+}
+
+// SetValue makes key hold v and reports whether the key existed. It copies a payload and takes ownership of an Object.
+// A string of text gets the encoding that SET would give it.
+func (t *Txn) SetValue(key []byte, v *value.Value, at int64) bool {
+	switch {
+	case v.Object != nil:
+		return t.SetObject(key, v.Object, at)
+	case v.Type == value.String && v.Encoding != value.Int:
+		return t.SetString(key, v.Payload, at)
+	}
+	return t.SetPayload(key, v.Type, v.Encoding, v.Payload, at)
 }
 
 func (t *Txn) putObject(p *place, key []byte, o value.Object, at int64) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // describeSkipped returns a warning for each entry of archive.Contents.Modules.
@@ -21,9 +22,11 @@ func describeSkipped(modules map[string]int64) (warnings []string) {
 	return warnings
 }
 
-// isCoreType reports whether a reply to TYPE names a missing key, or a type that does not belong to a module.
+// isCoreType reports whether a reply to TYPE names something that --skip-module-keys keeps: a supported type, a missing key,
+// or an array, which belongs to no module and stops the import.
 func isCoreType(name string) bool {
-	return slices.Contains([]string{"none", "string", "list", "set", "zset", "hash", "stream", "array"}, name)
+	_, supported := value.ParseType([]byte(name))
+	return supported || name == "none" || name == "array"
 }
 
 // moduleAdvice names the flag that gets past err, if there is one. The text ends with a space.

@@ -317,7 +317,7 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 			if at := e.ExpireAt(); at > 0 {
 				it.ttlMs = max(at-c.Txn.Now(), 1)
 			}
-			v := rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
+			v := rdb.Value(e.Value())
 			size += v.MemBytes()
 			m.opt.Busy(size, func() { it.payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: m.opt.Compress()}) })
 		} else if !it.unconfirmed || !h.logged() {

@@ -22,7 +22,7 @@ func (d debugger) PauseCron(on bool)            { d.n.cronPaused.Store(on) }
 func (d debugger) PauseSyncs(on bool)           { d.n.repl.PauseSyncs(on) }
 func (d debugger) SetSideGrace(t time.Duration) { d.n.repl.SetSideGrace(t) }
 func (d debugger) SetDenyScripts(on bool)       { d.n.disp.SetScriptsAllowAll(!on) }
-func (d debugger) SetReplyBuffer(*int64, *bool) {}
+func (d debugger) SetReplyBuffer(*int64, *bool) {} // DEBUG HELP says that it is ignored
 func (d debugger) ChangeReplicationID()         { d.n.goes(d.n.repl.ChangeID) }
 func (d debugger) Log(text string)              { d.n.log.Warning("%s", text) }
 

@@ -210,10 +210,6 @@ func (d *storeDataset) Put(rec *rdb.Record) error {
 	default:
 		return nil
 	}
-	at := store.NoExpire
-	if rec.ExpireAt != 0 {
-		at = rec.ExpireAt
-	}
 	if d.pace != nil {
 		defer d.pace()
 	}
@@ -226,24 +222,11 @@ func (d *storeDataset) Put(rec *rdb.Record) error {
 	} else {
 		t.SelectShadow(rec.DB)
 	}
-	var existed bool
-	switch v := &rec.Value; {
-	case v.Object != nil:
-		existed = t.SetObject(rec.Key, v.Object, at)
-	case v.IsString():
-		existed = t.SetString(rec.Key, v.Payload, at)
-	default:
-		existed = t.SetPayload(rec.Key, v.Type, v.Encoding, v.Payload, at)
+	if d.t.Policy == nil {
+		rec.Usage = rdb.UsageNone
 	}
-	if existed {
+	if rec.Insert(t, rec.Usage != rdb.UsageNone && d.t.Policy().LFU()) {
 		return fmt.Errorf("RDB has duplicated key '%s' in DB %d", rec.Key, rec.DB)
-	}
-	if d.t.Policy != nil && rec.Usage != rdb.UsageNone {
-		if lfu := d.t.Policy().LFU(); lfu && rec.Usage == rdb.UsageFreq {
-			t.SetFreq(rec.Key, rec.Freq)
-		} else if !lfu && rec.Usage == rdb.UsageIdle {
-			t.SetIdle(rec.Key, int64(min(rec.Idle, 1<<40)))
-		}
 	}
 	return nil
 }

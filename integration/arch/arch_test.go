@@ -103,7 +103,7 @@ var law = []pkg{
 	{"cluster/repl", false, "cluster/internal/commit cluster/internal/peers store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
 	{"cluster/fanout", false, "bus resp/channel store/stat"},
 	{"cluster/migrate", false, "cluster/internal/commit cluster/internal/peers cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
-	{"cluster/console", false, "cluster/internal/peers bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot cluster/topology"},
+	{"cluster/console", false, "cluster/internal/peers bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot store/value cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
@@ -118,7 +118,7 @@ var law = []pkg{
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store store/arena store/rdb store/slot"},
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/slot store/value"},
-	{"cluster/admin", false, "cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb cluster/manage resp resp/client store/slot"},
+	{"cluster/admin", false, "cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb store/value cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }

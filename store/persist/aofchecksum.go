@@ -126,7 +126,7 @@ func newCommandWriter(out io.Writer, ts int64, checksums bool) *commandWriter {
 	return w
 }
 
-// sealIfDue writes a checksum line between two entries, about once per buffer.
+// sealIfDue writes a checksum line between two commands, about once per buffer.
 func (w *commandWriter) sealIfDue() {
 	if w.file.unsealed > 0 && w.file.sum.Active() && w.out.Flush() == nil {
 		_ = w.file.put(w.file.sum.Seal(nil)) // finish returns the error

@@ -3,7 +3,6 @@ package persist
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"io"
 	"strconv"
 
@@ -13,9 +12,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// writeCommands writes everything in as commands (aof-use-rdb-preamble no): strings as SET, everything else
-// as RESTORE of its DUMP payload, which keeps every type and encoding exact, in one command that is never torn; but hashes with fields
-// that expire field by field, since Redis and Valkey do not read each other's payloads of those.
+// writeCommands writes the snapshot in as commands (aof-use-rdb-preamble no).
 func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o StreamOptions, ts int64, checksums bool) (err error) {
 	passed := in.Write(ctx, dst, func(out io.Writer) {
 		w := newCommandWriter(out, ts, checksums)
@@ -26,7 +23,17 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 			w.call([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), code)
 		}
 		failed := func() error { _, err := w.out.Write(nil); return err }
-		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) { w.entry(img, o); w.sealIfDue() }); err == nil {
+		encoder := value.CommandEncoder{Dumper: rdb.Dumper{Compress: o.Compress}, Emit: func(argv [][]byte, _ int) error {
+			w.call(argv...)
+			w.sealIfDue()
+			return failed()
+		}}
+		var v value.Value // outside the loop, because it escapes
+		if err = eachEntry(ctx, in, &o, failed, func(img *store.Image) {
+			w.selectDB(img.DB)
+			v = img.Value()
+			_ = encoder.Encode(img.Key, &v, img.ExpireAt) // failed returns the same error
+		}); err == nil {
 			err = w.finish(o.Info.Replication)
 		}
 	})
@@ -42,7 +49,6 @@ type commandWriter struct {
 	file summedFile
 	num  [20]byte
 	db   int
-	buf  []byte
 }
 
 func (w *commandWriter) head(words int) {
@@ -66,53 +72,9 @@ func (w *commandWriter) call(words ...[]byte) {
 	}
 }
 
-func (w *commandWriter) entry(img *store.Image, o StreamOptions) {
-	if img.DB != w.db {
-		w.db = img.DB
-		w.call([]byte("SELECT"), strconv.AppendInt(nil, int64(img.DB), 10))
-	}
-	v := rdb.Value{Type: img.Type, Encoding: img.Encoding, Payload: img.Payload, Object: img.Object}
-	expires := img.ExpireAt != store.NoExpire
-	if v.IsString() && v.Object == nil {
-		n := 3
-		if expires {
-			n = 5
-		}
-		w.head(n)
-		w.word([]byte("SET"))
-		w.word(img.Key)
-		if img.Encoding == value.Int {
-			w.word(strconv.AppendInt(nil, int64(binary.LittleEndian.Uint64(img.Payload)), 10))
-		} else {
-			w.word(img.Payload)
-		}
-		if expires {
-			w.word([]byte("PXAT"))
-			w.word(strconv.AppendInt(nil, max(img.ExpireAt, 1), 10))
-		}
-		return
-	}
-	at := int64(0)
-	if expires {
-		at = max(img.ExpireAt, 1)
-	}
-	if v.TimedFields() {
-		w.timedHash(img, at)
-		return
-	}
-	w.buf = rdb.AppendPayload(w.buf[:0], &v, rdb.WriterOptions{Compress: o.Compress})
-	w.call([]byte("RESTORE"), img.Key, strconv.AppendInt(nil, at, 10), w.buf, []byte("ABSTTL"))
-}
-
-func (w *commandWriter) timedHash(img *store.Image, keyAt int64) {
-	value.HashOf(img.Encoding, img.Payload, img.Object, 0).EachTimed(func(field, val []byte, at int64) bool {
-		w.call([]byte("HSET"), img.Key, field, val)
-		if at != 0 {
-			w.call([]byte("HPEXPIREAT"), img.Key, strconv.AppendInt(nil, at, 10), []byte("FIELDS"), []byte("1"), field)
-		}
-		return true
-	})
-	if keyAt != 0 {
-		w.call([]byte("PEXPIREAT"), img.Key, strconv.AppendInt(nil, keyAt, 10))
+func (w *commandWriter) selectDB(db int) {
+	if db != w.db {
+		w.db = db
+		w.call([]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10))
 	}
 }

@@ -23,9 +23,6 @@ const (
 	// progressBytes is how much is loaded between two reports of progress
 	// (loading-process-events-interval-bytes).
 	progressBytes = 2 << 20
-
-	// reclaimBudget bounds one step of emptying the store after a failed load.
-	reclaimBudget = 1 << 16
 )
 
 // LoaderOptions are fixed for the life of a Loader.
@@ -238,8 +235,7 @@ func (l *Loader) empty(nowMs int64) {
 	var t store.Txn
 	t.BeginAll(l.o.Store, nowMs)
 	t.FlushAll()
-	for t.Reclaim(reclaimBudget) > 0 {
-	}
+	t.ReclaimNow()
 	t.End()
 }
 
@@ -329,29 +325,10 @@ func (l *load) key(t *store.Txn, rec *rdb.Record) error {
 		l.got.Foreign++
 		return nil
 	}
-	at := store.NoExpire
-	if rec.ExpireAt != 0 {
-		at = rec.ExpireAt
-	}
 	t.Begin(l.Loader.o.Store, l.nowMs, sl)
 	t.SetView(store.ViewStream)
 	t.SelectDB(rec.DB)
-	var existed bool
-	switch v := &rec.Value; {
-	case v.Object != nil:
-		existed = t.SetObject(rec.Key, v.Object, at)
-	case v.IsString():
-		existed = t.SetString(rec.Key, v.Payload, at)
-	default:
-		existed = t.SetPayload(rec.Key, v.Type, v.Encoding, v.Payload, at)
-	}
-	if rec.Usage != rdb.UsageNone {
-		if lfu := l.o.Policy.LFU(); lfu && rec.Usage == rdb.UsageFreq {
-			t.SetFreq(rec.Key, rec.Freq)
-		} else if !lfu && rec.Usage == rdb.UsageIdle {
-			t.SetIdle(rec.Key, int64(min(rec.Idle, 1<<40)))
-		}
-	}
+	existed := rec.Insert(t, l.o.Policy.LFU())
 	t.End()
 	if existed && !l.o.Merge {
 		return damaged(fmt.Errorf("RDB has duplicated key '%s' in DB %d (RDB offset %d)", rec.Key, rec.DB, rec.Offset))

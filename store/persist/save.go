@@ -516,7 +516,7 @@ func writeRDB(ctx context.Context, out io.Writer, snap *snapshot.Snapshot, in *s
 		if img.ExpireAt != store.NoExpire {
 			a.ExpireAt = max(img.ExpireAt, 1) // 0 means never there
 		}
-		v = rdb.Value{Type: img.Type, Encoding: img.Encoding, Payload: img.Payload, Object: img.Object}
+		v = rdb.Value(img.Value())
 		w.Entry(a, img.Key, &v)
 	})
 	if err == nil {

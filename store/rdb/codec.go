@@ -10,12 +10,7 @@ import (
 // Value is a value on its way between RDB and the keyspace: a payload or an Object, as the
 // keyspace holds them (package value). A string read from RDB is always text: encoding Raw,
 // whether or not it looks like a number; the keyspace chooses its own encoding.
-type Value struct {
-	Type     value.Type
-	Encoding value.Encoding
-	Payload  []byte
-	Object   value.Object
-}
+type Value value.Value
 
 // codec is how the values of one data type look in RDB. To add a type: one file with its
 // codec, one line in codecs.
@@ -29,13 +24,17 @@ type codec struct {
 	read func(d *Decoder, rdbType byte, v *Value) error
 	// write returns the RDB type for v and how its bytes are written.
 	write func(v *Value) (rdbType byte, body func(e *Encoder, v *Value))
+	// header appends the DUMP payload of v without its elements. Only a type whose descriptor asks for that has it.
+	header func(dst []byte, v *Value) []byte
+	// module replaces reads, read and write for a type that Redis implements as a module.
+	module *moduleCodec
 }
 
 // errEmpty is a value without an element.
 var errEmpty = errors.New("empty key")
 
 // codecs has one line for each data type.
-var codecs = [...]codec{
+var codecs = []codec{
 	stringCodec,
 	hashCodec,
 	setCodec,
@@ -62,6 +61,9 @@ func (d *Decoder) read(rdbType byte, at int64, v *Value) error {
 	case d.valkey && rdbType >= firstOwnOfDialect:
 		rdbType += valkeyTypes
 	}
+	if rdbType == TypeModule2 {
+		return d.readModule(at, v)
+	}
 	i := codecFor[rdbType]
 	if i == 0 {
 		return d.noCodec(rdbType, at)
@@ -71,12 +73,6 @@ func (d *Decoder) read(rdbType byte, at int64, v *Value) error {
 
 func (d *Decoder) noCodec(rdbType byte, at int64) error {
 	switch {
-	case rdbType == TypeModule2:
-		id, err := d.Len()
-		if err != nil {
-			return err
-		}
-		return &UnsupportedError{Offset: at, Reason: "The RDB file contains module data I can't load: no matching module type '" + moduleName(id) + "'", cause: ErrModuleValue}
 	case rdbType == TypeModulePreGA:
 		return &UnsupportedError{Offset: at, Reason: "Pre-release module format not supported"}
 	case typeName(rdbType) != unknownType:

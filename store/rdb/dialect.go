@@ -13,7 +13,11 @@ func MarksValkey(name, value string) bool {
 
 // layout returns the type byte and the body of v, in Valkey's form or in Redis's.
 func layout(v *Value, valkey bool) (rdbType byte, body func(*Encoder, *Value)) {
-	rdbType, body = writerOf(v.Type).write(v)
+	c := writerOf(v.Type)
+	if c.module != nil {
+		return TypeModule2, c.module.writeValue
+	}
+	rdbType, body = c.write(v)
 	if valkey && (rdbType == TypeHashTimed || rdbType == TypeHashListpackEx) {
 		return TypeHashValkey - valkeyTypes, writeValkeyHash
 	}

@@ -23,4 +23,5 @@
 //
 // How the value of a data type looks is a Codec: one file per type, and one line in the table
 // in codec.go. The RDB type byte chooses the codec when reading, the value's type when writing.
+// The types that Redis implements as modules share one type byte, and their name chooses the codec.
 package rdb

@@ -113,11 +113,10 @@ func typeName(rdbType byte) string {
 // moduleName spells the name inside a 64-bit module id: nine characters of six bits, above ten
 // bits of encoding version.
 func moduleName(id uint64) string {
-	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
-	id >>= 10
+	id >>= moduleVersionBits
 	for i := len(name) - 1; i >= 0; i-- {
-		name[i] = alphabet[id&63]
+		name[i] = moduleAlphabet[id&63]
 		id >>= 6
 	}
 	return string(name[:])

@@ -1,6 +1,9 @@
 package rdb
 
-import "errors"
+import (
+	"errors"
+	"strings"
+)
 
 // ModuleData is a record of a module that a Reader has left out.
 type ModuleData struct {
@@ -22,10 +25,71 @@ const (
 	moduleString
 )
 
-// skipModule reads a module's type id and its data, and reports them.
-func (r *Reader) skipModule(data ModuleData) error {
-	d := r.d
+// moduleCodec is the format of a type that Redis implements as a module. All such types share the type byte TypeModule2,
+// which an id of name and version follows.
+type moduleCodec struct {
+	name    string // nine characters
+	version int    // the one that write produces
+	// read and write handle the tagged items between the id and the end marker. read refuses a version that it does not know.
+	read  func(d *Decoder, version int, v *Value) error
+	write func(e *Encoder, v *Value)
+}
+
+const (
+	moduleAlphabet    = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	moduleVersionBits = 10
+)
+
+func (m *moduleCodec) writeValue(e *Encoder, v *Value) {
+	var id uint64
+	for _, c := range []byte(m.name) {
+		id = id<<6 | uint64(strings.IndexByte(moduleAlphabet, c))
+	}
+	e.Len(id<<moduleVersionBits | uint64(m.version))
+	m.write(e, v)
+	e.Len(moduleEnd)
+}
+
+// readModule reads a value of TypeModule2. If no codec has its name, it stops after the id, with ErrModuleValue.
+func (d *Decoder) readModule(at int64, v *Value) error {
 	id, err := d.Len()
+	if err != nil {
+		return err
+	}
+	name := moduleName(id)
+	for i := range codecs {
+		m := codecs[i].module
+		if m == nil || m.name != name {
+			continue
+		}
+		if err := m.read(d, int(id&(1<<moduleVersionBits-1)), v); err != nil {
+			return err
+		}
+		end := d.Offset()
+		tag, err := d.Len()
+		if err == nil && tag != moduleEnd {
+			err = d.Corrupt(end, "a value of module type '%s' lacks its end marker", name)
+		}
+		return err
+	}
+	return &UnsupportedError{
+		Offset: at, Reason: "The RDB file contains module data I can't load: no matching module type '" + name + "'",
+		cause: ErrModuleValue, module: name,
+	}
+}
+
+// skipModuleAux skips an auxiliary record of a module, and reports it.
+func (r *Reader) skipModuleAux() error {
+	id, err := r.d.Len()
+	if err != nil {
+		return err
+	}
+	return r.skipModule(ModuleData{Module: moduleName(id)})
+}
+
+// skipModule skips the items that follow a module's type id, and reports them.
+func (r *Reader) skipModule(data ModuleData) (err error) {
+	d := r.d
 	for err == nil {
 		at := d.Offset()
 		var tag uint64
@@ -34,7 +98,7 @@ func (r *Reader) skipModule(data ModuleData) error {
 		}
 		switch tag {
 		case moduleEnd:
-			if data.Module = moduleName(id); r.o.SkippedModule != nil {
+			if r.o.SkippedModule != nil {
 				r.o.SkippedModule(data)
 			}
 			return nil
@@ -47,7 +111,7 @@ func (r *Reader) skipModule(data ModuleData) error {
 		case moduleString:
 			_, err = d.String()
 		default:
-			err = d.Corrupt(at, "unknown item type %d in the data of module '%s'", tag, moduleName(id))
+			err = d.Corrupt(at, "unknown item type %d in the data of module '%s'", tag, data.Module)
 		}
 	}
 	return err

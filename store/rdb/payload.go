@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
+
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // A DUMP payload is one value: its type byte, its bytes as in a file, the version (two bytes)
@@ -38,11 +41,27 @@ func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
 }
 
 // MemBytes returns roughly how much memory the value takes.
-func (v *Value) MemBytes() int64 {
-	if v.Object != nil {
-		return v.Object.MemBytes()
-	}
-	return int64(len(v.Payload))
+func (v *Value) MemBytes() int64 { return (*value.Value)(v).MemBytes() }
+
+// SerializedLen returns the size of v in a file without compression, apart from its type byte.
+func (v *Value) SerializedLen() int64 {
+	e := Encoder{dst: io.Discard, noCRC: true}
+	_, body := layout(v, false)
+	body(&e, v)
+	return e.passed + int64(len(e.buf))
+}
+
+// Dumper is the value.Dumper for payloads with these options.
+type Dumper WriterOptions
+
+// AppendDump implements value.Dumper.
+func (o Dumper) AppendDump(dst []byte, v *value.Value) []byte {
+	return AppendPayload(dst, (*Value)(v), WriterOptions(o))
+}
+
+// AppendHeader implements value.Dumper.
+func (Dumper) AppendHeader(dst []byte, v *value.Value) []byte {
+	return writerOf(v.Type).header(dst, (*Value)(v))
 }
 
 // ParsePayload reads a DUMP payload, as RESTORE gets it. The value's bytes may alias payload.

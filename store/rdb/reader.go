@@ -71,7 +71,8 @@ type UnsupportedError struct {
 	Offset int64
 	Reason string
 
-	cause error // ErrModuleValue or nil
+	cause  error  // ErrModuleValue or nil
+	module string // the name of the type, with ErrModuleValue
 }
 
 func (e *UnsupportedError) Error() string {
@@ -202,7 +203,7 @@ func (r *Reader) Next(rec *Record) error {
 		case opFunctionOld:
 			return &UnsupportedError{Offset: at, Reason: "Pre-release function format not supported."}
 		case opModuleAux:
-			if err := r.skipModule(ModuleData{}); err != nil {
+			if err := r.skipModuleAux(); err != nil {
 				return err
 			}
 			rec.Offset = d.Offset()
@@ -219,14 +220,14 @@ func (r *Reader) Next(rec *Record) error {
 			if err := r.readKey(rec); err != nil {
 				return err
 			}
-			if op == TypeModule2 && r.o.SkipModuleKeys {
-				if err := r.skipModule(ModuleData{Key: rec.Key, IsKey: true}); err != nil {
+			err = d.read(op, at, &rec.Value)
+			if refused, ok := errors.AsType[*UnsupportedError](err); ok && refused.module != "" && r.o.SkipModuleKeys {
+				if err := r.skipModule(ModuleData{Module: refused.module, Key: rec.Key, IsKey: true}); err != nil {
 					return err
 				}
 				rec.Attributes, rec.Offset = Attributes{}, d.Offset()
 				continue
 			}
-			err = d.read(op, at, &rec.Value)
 			if !errors.Is(err, errEmpty) {
 				return err
 			}

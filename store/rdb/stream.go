@@ -16,6 +16,7 @@ var streamCodec = codec{
 	write: func(v *Value) (byte, func(*Encoder, *Value)) {
 		return streamType(v.Object.(*value.StreamLog)), writeStream
 	},
+	header: func(dst []byte, v *Value) []byte { return AppendStreamGroups(dst, v.Object.(*value.StreamLog)) },
 }
 
 func writeStream(e *Encoder, v *Value) {

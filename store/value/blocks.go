@@ -1,23 +1,13 @@
 package value
 
-import (
-	"github.com/sextantdb/sextant/store/internal/pool"
-	"github.com/sextantdb/sextant/store/value/internal/stream"
-)
+import "github.com/sextantdb/sextant/store/internal/pool"
 
 // Blocks gives the store access to the memory of o. It returns nil for an Object that is implemented outside this package.
 func Blocks(o Object) pool.Collection {
-	switch o := o.(type) {
-	case *table:
-		return o
-	case *LargeList:
-		return o.l
-	case *LargeZSet:
-		return o.s
-	case *StreamLog:
-		return o.Stream
+	if o == nil {
+		return nil
 	}
-	return nil
+	return o.Type().descriptor().blocks(o)
 }
 
 // Release ends the life of a clone, so that memory which only it still uses is freed at once. Without Release, the memory is
@@ -37,15 +27,5 @@ func Repack(o Object) Object {
 	if c := Blocks(o); c == nil || o.MemBytes() > repackMaxBytes || !c.Owner().Movable() {
 		return o
 	}
-	switch o := o.(type) {
-	case *table:
-		t := *o
-		t.setDir(t.bits)
-		return &t
-	case *LargeZSet:
-		return &LargeZSet{o.s.Repack()}
-	case *StreamLog:
-		return &StreamLog{stream.Repack(o.Stream)}
-	}
-	return o // a large list has kilobytes of elements per header
+	return o.Type().descriptor().repack(o)
 }

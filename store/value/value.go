@@ -1,9 +1,9 @@
 package value
 
-import "github.com/sextantdb/sextant/store/value/internal/listpack"
+import "strings"
 
-// Type is what TYPE names: the kind of value a key holds. The numbers are RDB's object
-// type numbers (5, modules, does not occur here).
+// Type is what TYPE names: the kind of value a key holds. Each has an entry in descriptors.
+// The numbers are Redis's object types; 5, modules, does not occur here.
 type Type uint8
 
 const (
@@ -17,28 +17,17 @@ const (
 
 // String is the name TYPE answers.
 func (t Type) String() string {
-	switch t {
-	case String:
-		return "string"
-	case List:
-		return "list"
-	case Set:
-		return "set"
-	case ZSet:
-		return "zset"
-	case Hash:
-		return "hash"
-	case Stream:
-		return "stream"
+	if !t.known() {
+		return "unknown"
 	}
-	return "unknown"
+	return descriptors[t].Name
 }
 
 // ParseType reads a TYPE name in any letter case (SCAN … TYPE name).
 func ParseType(s []byte) (Type, bool) {
-	for _, t := range [...]Type{String, List, Set, ZSet, Hash, Stream} {
-		if EqualFold(s, t.String()) {
-			return t, true
+	for t, d := range descriptors {
+		if d != nil && len(s) == len(d.Name) && EqualFold(s, strings.ToLower(d.Name)) {
+			return Type(t), true
 		}
 	}
 	return 0, false
@@ -119,16 +108,7 @@ const WarmMost = 64
 
 // CompactLen is the number of elements of a compact collection.
 func CompactLen(t Type, enc Encoding, payload []byte) int {
-	switch t {
-	case Set:
-		return SetOf(enc, payload, nil).Len()
-	case Hash:
-		return HashOf(enc, payload, nil, 0).Len()
-	case ZSet:
-		return listpack.Pack(payload).Len() / 2
-	default:
-		return listpack.Pack(payload).Len()
-	}
+	return t.descriptor().compactLen(enc, payload)
 }
 
 // EqualFold reports whether s, in any letter case, is lower.

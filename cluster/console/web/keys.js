@@ -2,7 +2,7 @@
 import {call, latestOnly, rowsOf, sleep} from './api.js';
 import {attempt, badge, card, empty, failures, fill, h, meter, select, table} from './dom.js';
 import * as fmt from './format.js';
-import {max, sum} from './model.js';
+import {max, model, sum} from './model.js';
 import {pager, valuePanel} from './value.js';
 
 const topKeys = 100;
@@ -21,7 +21,7 @@ function cursorsAfter(results) {
 // searchForm calls submit with {match, type, db}.
 function searchForm(action, submit, extra) {
   const match = h('input.grow', {type: 'search', name: 'match', placeholder: 'Pattern, such as user:*', ariaLabel: 'Pattern'});
-  const type = select('Type', [['', 'All types'], ...['string', 'hash', 'list', 'set', 'zset', 'stream'].map(t => [t, t])]);
+  const type = select('Type', [['', 'All types'], ...model.overview.types.map(t => [t, t])]);
   const db = h('input', {type: 'number', min: 0, max: 9999, value: 0});
   const onsubmit = event => {
     event.preventDefault();

@@ -3,8 +3,6 @@ import {call, latestOnly} from './api.js';
 import {attempt, badge, card, empty, fill, h, table} from './dom.js';
 import * as fmt from './format.js';
 
-const units = {string: 'byte', hash: 'field', list: 'element', set: 'member', zset: 'member', stream: 'message'};
-
 // pager moves along a trail, the cursors of the pages up to the current one.
 export const pager = (trail, next, show) => (trail.length > 1 || next) && h('div.row',
   h('small.grow', `Page ${trail.length}`),
@@ -20,13 +18,13 @@ export function valuePanel(signal, db = () => 0) {
   const show = (target, trail) => attempt(panel, async () => {
     const page = await call('value', {...target, cursor: trail.at(-1)}, restart());
     const facts = [
-      page.length && fmt.plural(page.length, units[page.type]), page.memory && `${fmt.bytes(page.memory)} in memory`,
+      page.length && fmt.plural(page.length, page.unit), page.memory && `${fmt.bytes(page.memory)} in memory`,
       `TTL ${fmt.ttl(page.ttl)}`, `slot ${page.slot} on ${page.node}`,
     ];
     const columns = page.columns.map((title, i) => ({title, value: row => h('code', row[i])}));
     fill(panel, card(label(page), h('button', {onclick: () => show(target, trail)}, 'Refresh'),
       h('div.row', badge('info', page.type), h('small', facts.filter(Boolean).join(' · '))),
-      page.type === 'string' ? h('pre', page.rows[0][0]) : table(columns, page.rows ?? [], 'This page is empty.'),
+      page.text ? h('pre', page.rows[0][0]) : table(columns, page.rows ?? [], 'This page is empty.'),
       pager(trail, page.next, next => show(target, next))));
     panel.scrollIntoView({block: 'nearest'});
   });

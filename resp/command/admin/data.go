@@ -11,10 +11,6 @@ import (
 
 func dbsize(c *command.Ctx) { c.Out.Int(c.Txn.VisibleKeys()) }
 
-// reclaimStep is how many keys of a flushed database are freed between two looks whether any
-// are left.
-const reclaimStep = 1 << 16
-
 // flushMode reads the word behind FLUSHALL and FLUSHDB.
 func (f *family) flushMode(c *command.Ctx) (lazy, ok bool) {
 	switch {
@@ -32,7 +28,8 @@ func (f *family) flushMode(c *command.Ctx) (lazy, ok bool) {
 // flushed frees what was detached, unless that is left to housekeeping. The call is always
 // propagated: a replica may hold keys that this node has not.
 func (f *family) flushed(c *command.Ctx, lazy bool) {
-	for !lazy && c.Txn.Reclaim(reclaimStep) > 0 {
+	if !lazy {
+		c.Txn.ReclaimNow()
 	}
 	c.Propagate()
 }

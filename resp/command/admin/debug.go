@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -49,14 +49,14 @@ var debugVerbs = []debugVerb{
 	{"CRASH-AND-RECOVER", 0, 1, restart(false), []string{"CRASH-AND-RECOVER [<milliseconds>]", "    End the process at once and start it again after a delay."}},
 	{"DELAY-RDB-CLIENT-FREE-SECONDS", 1, 1, (*family).debugSideGrace, []string{"DELAY-RDB-CLIENT-FREE-SECONDS <seconds>",
 		"    Set how long the snapshot of a dual channel sync keeps its place in the stream once it has been sent."}},
-	{"DICT-RESIZING", 1, 1, (*family).debugIgnored, []string{"DICT-RESIZING <0|1>", "    Accepted; tables grow by themselves."}},
+	{"DICT-RESIZING", 1, 1, (*family).debugIgnored, []string{"DICT-RESIZING <0|1>", "    Accepted and ignored; tables always resize."}},
 	{"DIGEST", 0, 0, (*family).debugDigest, []string{"DIGEST", "    Return a signature of all data that does not depend on its order."}},
 	{"DIGEST-VALUE", 0, -1, (*family).debugDigestValue, []string{"DIGEST-VALUE <key> [<key> ...]", "    Return a signature of each value."}},
 	{"DROP-CLUSTER-PACKET-FILTER", 1, 1, func(f *family, c *command.Ctx, args [][]byte) { answer(c, f.Debug.DropBusPackets(string(args[0]))) },
 		[]string{"DROP-CLUSTER-PACKET-FILTER <packet-type>", "    Drop bus messages of a type, given as a Redis number or a Sextant name; -1 drops none."}},
 	{"ERROR", 1, 1, debugError, []string{"ERROR <string>", "    Return the error <string>."}},
-	{"HTSTATS", 1, 2, debugHTStats, []string{"HTSTATS <dbid> [full]", "    Return the size of a database's tables."}},
-	{"HTSTATS-KEY", 1, 2, debugHTStatsKey, []string{"HTSTATS-KEY <key> [full]", "    Return the size of the hash table that is the value of <key>."}},
+	{"HTSTATS", 1, 2, debugHTStats, []string{"HTSTATS <dbid> [full]", "    Return the number of keys, and of keys that expire, in a database."}},
+	{"HTSTATS-KEY", 1, 2, debugHTStatsKey, []string{"HTSTATS-KEY <key> [full]", "    Return the number of elements in the hash table of <key>."}},
 	{"LISTPACK", 1, 1, (*family).debugListpack, []string{"LISTPACK <key>", "    Write the compact encoding of a value to the log."}},
 	{"LOADAOF", 0, 0, func(f *family, c *command.Ctx, _ [][]byte) { wait(c, f.Saver.LoadAOF) },
 		[]string{"LOADAOF", "    Empty the node and load the append only file."}},
@@ -65,7 +65,7 @@ var debugVerbs = []debugVerb{
 		c.Out.OK()
 	},
 		[]string{"LOG <message>", "    Write <message> to the log."}},
-	{"OBJECT", 1, 1, debugObject, []string{"OBJECT <key>", "    Return how a value is kept."}},
+	{"OBJECT", 1, 1, debugObject, []string{"OBJECT <key>", "    Return the encoding, uncompressed RDB size and idle time of a value."}},
 	{"OOM", 0, -1, crash(CrashOOM), []string{"OOM", "    End the process as if there were no more memory."}},
 	{"PANIC", 0, -1, crash(CrashPanic), []string{"PANIC", "    End the process by a panic."}},
 	{"PAUSE-AFTER-FORK", 1, 1, toggle(func(d Debug, on bool) { d.PauseSyncs(on) }), []string{"PAUSE-AFTER-FORK <0|1>",
@@ -75,12 +75,12 @@ var debugVerbs = []debugVerb{
 		"    Create <count> strings key:<n>, or <prefix>:<n>, that are not sent to replicas."}},
 	{"PROTOCOL", 1, 1, debugProtocol, []string{"PROTOCOL <type>", "    Return a value of a type: string, integer, double, bignum, null, array, set, map,",
 		"    attrib, push, verbatim, true, false."}},
-	{"QUICKLIST-PACKED-THRESHOLD", 1, 1, (*family).debugIgnored, []string{"QUICKLIST-PACKED-THRESHOLD <size>", "    Accepted; list nodes have no such threshold."}},
+	{"QUICKLIST-PACKED-THRESHOLD", 1, 1, (*family).debugIgnored, []string{"QUICKLIST-PACKED-THRESHOLD <size>", "    Accepted and ignored; list nodes have no such threshold."}},
 	{"RELOAD", 0, -1, (*family).debugReload, []string{"RELOAD [option ...]", "    Save, empty the node and load the snapshot. Options:",
 		"    * MERGE: keys of the snapshot replace existing ones.", "    * NOFLUSH: do not empty the node.", "    * NOSAVE: do not save."}},
 	{"REPLICATE", 1, -1, func(_ *family, c *command.Ctx, args [][]byte) { debugReplicate(c, args) }, []string{"REPLICATE <string>", "    Send a command to the replicas only, whatever it is."}},
 	{"REPLYBUFFER", 2, 2, (*family).debugReplyBuffer, []string{"REPLYBUFFER PEAK-RESET-TIME <NEVER|RESET|milliseconds>",
-		"    Set how long the peak of a reply buffer is remembered.", "REPLYBUFFER RESIZING <0|1>", "    Let reply buffers shrink and grow."}},
+		"REPLYBUFFER RESIZING <0|1>", "    Accepted and ignored; reply buffers have no such settings."}},
 	{"RESTART", 0, 1, restart(true), []string{"RESTART [<milliseconds>]", "    Shut down cleanly and restart after a delay."}},
 	{"SEGFAULT", 0, -1, crash(CrashSegfault), []string{"SEGFAULT", "    End the process by a memory fault."}},
 	{"SET-ACTIVE-EXPIRE", 1, 1, toggle(func(d Debug, on bool) { d.SetActiveExpire(on) }), []string{"SET-ACTIVE-EXPIRE <0|1>", "    Look for expired keys in the background, or not."}},
@@ -88,7 +88,7 @@ var debugVerbs = []debugVerb{
 	{"SET-SKIP-CHECKSUM-VALIDATION", 1, 1, toggle(func(d Debug, on bool) { d.SetSkipChecksum(on) }), []string{"SET-SKIP-CHECKSUM-VALIDATION <0|1>", "    Do not check the checksums of snapshots and of RESTORE."}},
 	{"SLEEP", 1, 1, (*family).debugSleep, []string{"SLEEP <seconds>", "    Stop the node for <seconds>, which may have decimals."}},
 	{"STRINGMATCH-LEN", 2, 2, debugMatch, []string{"STRINGMATCH-LEN <pattern> <string>", "    Return whether the glob <pattern> matches."}},
-	{"STRUCTSIZE", 0, 0, debugStructSize, []string{"STRUCTSIZE", "    Return the size of some structures."}},
+	{"STRUCTSIZE", 0, 0, debugStructSize, []string{"STRUCTSIZE", "    Return the size of a pointer in bits."}},
 }
 
 func debugReplicate(c *command.Ctx, args [][]byte) {
@@ -286,21 +286,10 @@ func debugObject(_ *family, c *command.Ctx, args [][]byte) {
 		c.Fail(resp.ErrNoSuchKey)
 		return
 	}
-	idle := e.IdleSeconds()
+	v, idle := rdb.Value(e.Value()), e.IdleSeconds()
 	lru := (c.Txn.Now()/1000 - idle) & (1<<24 - 1)
 	c.Out.Simple(fmt.Sprintf("Value at:0x0 refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		e.Encoding(), serializedLen(e), lru, idle))
-}
-
-// serializedLen is about what the value takes in a snapshot, uncompressed.
-func serializedLen(e store.Entry) int64 {
-	if e.Type() == value.String {
-		return int64(e.StrLen()) + 1
-	}
-	if o := e.Object(); o != nil {
-		return o.MemBytes()
-	}
-	return int64(len(e.Payload())) + 1
+		e.Encoding(), v.SerializedLen(), lru, idle))
 }
 
 func (f *family) debugListpack(c *command.Ctx, args [][]byte) {
@@ -386,132 +375,45 @@ func debugPopulate(_ *family, c *command.Ctx, args [][]byte) {
 	c.Out.OK()
 }
 
-// digest is an order-independent signature, computed as Redis computes it so that two nodes,
-// ours or Redis, can be compared.
-type digest [sha1.Size]byte
-
-// xor adds data so that the order of additions does not matter.
-func (d *digest) xor(data []byte) {
-	sum := sha1.Sum(data)
-	for i := range d {
-		d[i] ^= sum[i]
-	}
-}
-
-// mix adds data so that the order of additions matters.
-func (d *digest) mix(data []byte) {
-	d.xor(data)
-	*d = sha1.Sum(d[:])
-}
-
-func (d *digest) mixInt(n uint32) {
-	var b [4]byte
-	binary.BigEndian.PutUint32(b[:], n)
-	d.mix(b[:])
-}
-
-// redisType is the number Redis mixes in for a type, its order of object types.
-func redisType(t value.Type) uint32 {
-	if t == value.Stream {
-		return 6
-	}
-	return uint32(t)
-}
-
-// value mixes in what e holds. Values of types that are not named are mixed as they are
-// encoded, so equal ones with different encodings differ.
-func (d *digest) value(e store.Entry) {
-	d.mixInt(redisType(e.Type()))
-	switch o := e.Object(); {
-	case e.Type() == value.String:
-		d.mix(e.Bytes(make([]byte, 0, 20)))
-	case e.Type() == value.Hash:
-		h := value.HashOf(e.Encoding(), e.Payload(), o, 0)
-		h.Each(func(field, val []byte) bool {
-			var one digest
-			one.mix(field)
-			one.mix(val)
-			if at, _ := h.ExpiresAt(field); at != 0 { // Redis 7.4 and later
-				one.xor([]byte("!!hexpire!!"))
-			}
-			d.xor(one[:])
-			return true
-		})
-	case e.Type() == value.Set:
-		value.SetOf(e.Encoding(), e.Payload(), o).Each(func(m []byte) bool {
-			d.xor(m)
-			return true
-		})
-	case e.Type() == value.List:
-		l := value.ListOf(e.Payload(), o)
-		for it := l.From(0, false); it.Next(); {
-			d.mix(it.Element())
-		}
-	case e.Type() == value.ZSet:
-		z := value.ZSetOf(e.Payload(), o)
-		for it := z.From(0, false); it.Next(); {
-			var one digest
-			one.mix(it.Member())
-			one.mix(digestScore(it.Score()))
-			d.xor(one[:])
-		}
-	case e.Type() == value.Stream:
-		for it := o.(*value.StreamLog).Range(value.StreamID{}, value.StreamMaxID, false); it.Next(); {
-			d.mix(fmt.Appendf(nil, "%d.%d", it.ID.Ms, it.ID.Seq))
-			for range it.N {
-				field, val := it.Field()
-				d.mix(field)
-				d.mix(val)
-			}
-		}
-	default:
-		d.mix(e.Payload())
-	}
+// digestEntry mixes a key's value, and whether it expires, into d.
+func digestEntry(d *value.Digest, e store.Entry) {
+	v := e.Value()
+	d.MixValue(&v)
 	if e.ExpireAt() != store.NoExpire {
-		d.xor([]byte("!!expire!!"))
+		d.Xor([]byte("!!expire!!"))
 	}
 }
-
-// digestScore writes a score as C's %.17g does.
-func digestScore(f float64) []byte {
-	if math.IsInf(f, 0) {
-		return []byte(strings.ToLower(strings.TrimPrefix(fmt.Sprint(f), "+")))
-	}
-	return strconv.AppendFloat(nil, f, 'g', 17, 64)
-}
-
-func (d *digest) String() string { return hex.EncodeToString(d[:]) }
 
 func (f *family) debugDigest(c *command.Ctx, _ [][]byte) {
-	var all digest
+	var all value.Digest
 	st := c.Txn.Store()
 	now := c.Txn.DB()
 	for db := range st.Databases() {
 		if st.DBSize(db) == 0 {
 			continue
 		}
-		all.mixInt(uint32(db))
+		all.Mix(binary.BigEndian.AppendUint32(nil, uint32(db)))
 		c.Txn.SelectDB(db)
 		c.Txn.Keys(func(e store.Entry) bool {
-			var one digest
-			one.mix(e.Key())
-			one.value(e)
-			all.xor(one[:])
+			var one value.Digest
+			one.Mix(e.Key())
+			digestEntry(&one, e)
+			all.Xor(one[:])
 			return true
 		})
 	}
 	c.Txn.SelectDB(now)
-	c.Out.Simple(all.String())
+	c.Out.Simple(hex.EncodeToString(all[:]))
 }
 
 func (f *family) debugDigestValue(c *command.Ctx, keys [][]byte) {
 	c.Out.Array(len(keys))
 	for _, key := range keys {
-		var d digest
+		var d value.Digest
 		if e, ok := peek(c, key); ok {
-			d.value(e)
+			digestEntry(&d, e)
 		}
-		c.Out.Simple(d.String())
+		c.Out.Simple(hex.EncodeToString(d[:]))
 	}
 }
 

@@ -17,7 +17,7 @@ func (f family) dump(c *command.Ctx) {
 		c.Out.Null()
 		return
 	}
-	v := rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
+	v := rdb.Value(e.Value())
 	f.Busy(v.MemBytes(), func() { c.Out.Bulk(rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress()})) })
 }
 
@@ -137,7 +137,7 @@ func (f family) restoreValue(c *command.Ctx) {
 	if later { // a replica may be older than who made it
 		payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
 	}
-	put(c, key, &v, at)
+	c.Txn.SetValue(key, (*value.Value)(&v), at)
 	if o.idle >= 0 {
 		c.Txn.SetIdle(key, o.idle)
 	}
@@ -153,18 +153,6 @@ func (f family) restoreValue(c *command.Ctx) {
 		propagateRestore(c, at, payload, o.absTTL)
 	}
 	c.Out.OK()
-}
-
-// put makes key hold v, whose bytes may alias the request.
-func put(c *command.Ctx, key []byte, v *rdb.Value, at int64) {
-	switch {
-	case v.Type == value.String:
-		c.Txn.SetString(key, v.Payload, at)
-	case v.Object != nil:
-		c.Txn.SetObject(key, v.Object, at)
-	default:
-		c.Txn.SetPayload(key, v.Type, v.Encoding, v.Payload, at)
-	}
 }
 
 // propagateRestore sends the call with the time at which the key dies instead of the time it

@@ -89,12 +89,13 @@ type overviewReply struct {
 	Timeline  []timeline.Entry  `json:"timeline,omitempty"`
 	User      string            `json:"user,omitempty"`
 	Guest     bool              `json:"guest"` // statistics need no login
+	Types     []string          `json:"types"` // the data types
 }
 
 // overview contacts no node, so it responds during any failure.
 func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 	user, _ := s.user(r)
-	o := overviewReply{Status: "healthy", User: user.User, Guest: s.admit(r, guest) == nil}
+	o := overviewReply{Status: "healthy", User: user.User, Guest: s.admit(r, guest) == nil, Types: typeNames()}
 	if s.view == nil {
 		o.Nodes, o.Sentinel = s.members(), s.Settings().Sentinel
 		return o, nil

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const (
@@ -31,25 +33,26 @@ type valuePage struct {
 	Node    string     `json:"node"`
 	Slot    slot.Slot  `json:"slot"`
 	Length  int64      `json:"length,omitempty"`
+	Unit    string     `json:"unit"`           // of Length
+	Text    bool       `json:"text,omitempty"` // the only cell is a piece of text
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
 	Next    string     `json:"next,omitempty"`
 }
 
 // pageReader reads about count rows. next is "" after the last page.
-type pageReader func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error)
+type pageReader func(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error)
 
-var valueTypes = map[string]struct {
-	length  string
-	columns []string
-	read    pageReader
-}{
-	"string": {"STRLEN", []string{"Value"}, readString},
-	"list":   {"LLEN", []string{"Index", "Element"}, byRank("LRANGE")},
-	"zset":   {"ZCARD", []string{"Rank", "Member", "Score"}, byRank("ZRANGE", "WITHSCORES")},
-	"hash":   {"HLEN", []string{"Field", "Value"}, byScan("HSCAN", 2)},
-	"set":    {"SCARD", []string{"Member"}, byScan("SSCAN", 1)},
-	"stream": {"XLEN", []string{"ID", "Fields"}, readStream},
+var pageReaders = map[value.Paging]pageReader{
+	value.ByOffset: readByOffset, value.ByRank: readByRank, value.ByCursor: readByCursor, value.ByID: readByID,
+}
+
+// typeNames lists the types that the key browser can filter by.
+func typeNames() (names []string) {
+	for _, t := range value.Types() {
+		names = append(names, t.String())
+	}
+	return names
 }
 
 // value reads one page of a key from its owner. It follows redirects only to members.
@@ -102,7 +105,7 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 		return page, err
 	}
 	page.keyInfo = keys[0]
-	kind, known := valueTypes[page.Type]
+	typ, known := value.ParseType([]byte(page.Type))
 	switch {
 	case page.err != nil:
 		return page, page.err
@@ -111,12 +114,13 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	case !known:
 		return page, fmt.Errorf("the console cannot show the type %q", page.Type)
 	}
-	length, _ := c.do(kind.length, string(in.Key)) // optional
-	page.Length, page.Columns = length.Int, kind.columns
+	view := typ.Info().View
+	length, _ := c.do(view.Length, string(in.Key)) // optional
+	page.Length, page.Unit, page.Columns, page.Text = length.Int, view.Unit, view.Columns, view.Paging == value.ByOffset
 	if page.Length > 0 && page.Memory > 0 { // the node builds the whole reply, even if the console stops reading it
 		count = min(count, 1+collectionPageBytes*page.Length/page.Memory)
 	}
-	page.Rows, page.Next, err = kind.read(c, string(in.Key), in.Cursor, count)
+	page.Rows, page.Next, err = pageReaders[view.Paging](c, view, string(in.Key), in.Cursor, count)
 	return page, err
 }
 
@@ -130,13 +134,18 @@ func parseOffset(cursor string) (int64, error) {
 	return int64(n), nil
 }
 
-// readString, byRank and readStream fetch one item beyond the page to learn whether another page follows.
-func readString(c *conn, key, cursor string, _ int64) (rows [][]string, next string, err error) {
+// readPage runs the view's command at a position.
+func readPage(c *conn, view value.View, key string, position ...string) (resp.Value, error) {
+	return c.do(slices.Concat([]string{view.Read, key}, position, view.Options)...)
+}
+
+// readByOffset, readByRank and readByID fetch one item beyond the page to learn whether another page follows.
+func readByOffset(c *conn, view value.View, key, cursor string, _ int64) (rows [][]string, next string, err error) {
 	start, err := parseOffset(cursor)
 	if err != nil {
 		return nil, "", err
 	}
-	reply, err := c.do("GETRANGE", key, decimal(start), decimal(start+stringPageBytes))
+	reply, err := readPage(c, view, key, decimal(start), decimal(start+stringPageBytes))
 	end := len(reply.Str)
 	if end > stringPageBytes {
 		end = stringPageBytes
@@ -148,36 +157,31 @@ func readString(c *conn, key, cursor string, _ int64) (rows [][]string, next str
 	return [][]string{{escape(reply.Str[:end])}}, next, err
 }
 
-// byRank reads a range command. Each option adds a column.
-func byRank(command string, options ...string) pageReader {
-	return func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
-		start, err := parseOffset(cursor)
-		if err != nil {
-			return nil, "", err
-		}
-		reply, err := c.do(append([]string{command, key, decimal(start), decimal(start + count)}, options...)...)
-		for i, row := range cells(reply.Texts(), 1+len(options)) {
-			if int64(i) == count {
-				return rows, decimal(start + count), nil
-			}
-			rows = append(rows, append([]string{decimal(start + int64(i))}, row...))
-		}
-		return rows, "", err
+func readByRank(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	start, err := parseOffset(cursor)
+	if err != nil {
+		return nil, "", err
 	}
+	reply, err := readPage(c, view, key, decimal(start), decimal(start+count))
+	for i, row := range cells(reply.Texts(), len(view.Columns)-1) {
+		if int64(i) == count {
+			return rows, decimal(start + count), nil
+		}
+		rows = append(rows, append([]string{decimal(start + int64(i))}, row...))
+	}
+	return rows, "", err
 }
 
-func byScan(command string, columns int) pageReader {
-	return func(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
-		reply, err := c.do(command, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
-		if next = elem(reply, 0).Text(); next == "0" {
-			next = ""
-		}
-		return cells(elem(reply, 1).Texts(), columns), next, err
+func readByCursor(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	reply, err := readPage(c, view, key, cmp.Or(cursor, "0"), "COUNT", decimal(count))
+	if next = elem(reply, 0).Text(); next == "0" {
+		next = ""
 	}
+	return cells(elem(reply, 1).Texts(), len(view.Columns)), next, err
 }
 
-func readStream(c *conn, key, cursor string, count int64) (rows [][]string, next string, err error) {
-	reply, err := c.do("XRANGE", key, cmp.Or(cursor, "-"), "+", "COUNT", decimal(count+1))
+func readByID(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	reply, err := readPage(c, view, key, cmp.Or(cursor, "-"), "+", "COUNT", decimal(count+1))
 	for i, entry := range reply.Elems {
 		id := elem(entry, 0).Text()
 		if int64(i) == count {

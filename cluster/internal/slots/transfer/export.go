@@ -16,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // paceInterval is the longest sleep of a rate-limited copy. Writes are forwarded between two sleeps.
@@ -31,11 +32,11 @@ type exporter struct {
 	generation uint64 // of the store when the copy began
 	libraries  map[string]bool
 	unacked    int
-	lastAck    uint64    // the number of the last acknowledgement
-	forwarded  int64     // bytes of writes sent
-	encoder    encoder   // of large values
-	pieces     []byte    // its output
-	due        time.Time // when the rate limit allows more of the copy
+	lastAck    uint64               // the number of the last acknowledgement
+	forwarded  int64                // bytes of writes sent
+	encoder    value.CommandEncoder // of large values
+	pieces     []byte               // its output
+	due        time.Time            // when the rate limit allows more of the copy
 	// stalled fails the job when throttled clients see no progress. The queue's callback shares it and throttled.
 	stalled   *time.Timer
 	throttled atomic.Bool
@@ -343,15 +344,15 @@ func (x *exporter) sendLarge(c *chunk) error {
 		}
 		return x.pace(func() error { return nil })
 	}
-	perPart := float64(c.size) / float64(max(c.large.parts(), 1))
-	x.encoder.emit = func(argv [][]byte, parts int) error {
+	perPart := float64(c.size) / float64(max(c.large.Parts(), 1))
+	x.encoder.Emit = func(argv [][]byte, parts int) error {
 		x.job.bytesDone.Add(int64(perPart * float64(parts)))
 		if x.pieces = resp.AppendCommand(x.pieces, argv...); len(x.pieces) < frameBytes {
 			return nil
 		}
 		return flush()
 	}
-	if err := x.encoder.encode(c.large); err != nil {
+	if err := c.large.encode(&x.encoder); err != nil {
 		return err
 	}
 	return flush()

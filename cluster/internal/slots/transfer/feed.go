@@ -9,7 +9,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -37,7 +36,7 @@ type feed struct {
 
 	// Scratch.
 	txn     store.Txn
-	encoder encoder
+	encoder value.CommandEncoder
 	record  record
 	entries []hashedEntry
 	argv    [][]byte
@@ -52,7 +51,7 @@ type hashedEntry struct {
 func newFeed(s *store.Store, table *command.Table, throttle func(on bool)) *feed {
 	f := &feed{store: s, table: table, slot: -1, stale: map[string]struct{}{}, usedDBs: map[int]bool{}}
 	f.limit, f.floor, f.throttle = copyBacklog, copyBacklog, throttle
-	f.encoder.emit = func(argv [][]byte, _ int) error {
+	f.encoder.Emit = func(argv [][]byte, _ int) error {
 		f.addCopy(f.txn.DB(), argv...)
 		return nil
 	}
@@ -200,9 +199,9 @@ func (f *feed) copyStale() (size int64) {
 func (f *feed) copyEntry(e store.Entry) (size int64) {
 	size = e.MemoryUsage()
 	r := &f.record
-	*r = record{e.Key(), rdb.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}, e.ExpireAt()}
-	if r.MemBytes() <= pieceBytes {
-		_ = f.encoder.encode(r) // its emit cannot fail
+	*r = record{e.Key(), e.Value(), e.ExpireAt()}
+	if r.MemBytes() <= value.PieceBytes {
+		_ = r.encode(&f.encoder) // its Emit cannot fail
 	} else {
 		f.chunks = append(f.chunks, chunk{db: f.txn.DB(), large: r.clone()})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 type feedSink struct{ *feed }
@@ -92,12 +93,12 @@ func TestFeedBuildsExactCopy(t *testing.T) {
 			}
 		}
 		for _, c := range sink.take() {
-			e := encoder{emit: func(argv [][]byte, _ int) error {
+			e := value.CommandEncoder{Emit: func(argv [][]byte, _ int) error {
 				c.commands = resp.AppendCommand(c.commands, argv...)
 				return nil
 			}}
 			if c.large != nil {
-				require.NoError(t, e.encode(c.large))
+				require.NoError(t, c.large.encode(&e))
 			}
 			for next := new(call); len(c.commands) > 0; c.commands = c.commands[len(next.encoded):] {
 				require.NoError(t, next.parse(sink.table, c.commands, &moving))

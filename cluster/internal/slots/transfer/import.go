@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 const (
@@ -251,7 +252,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 				return errReassign
 			}
 			before := c.Txn.HeldBytes()
-			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < pieceWords; {
+			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < value.PieceWords; {
 				next.prefetch(c.Txn)
 				if err := m.replayer.Replay(next.cmd, next.argv, next.encoded); err != nil {
 					return fmt.Errorf("%s failed in slot %d: %w", next.cmd.Name, s, err)

@@ -2,7 +2,9 @@ package info
 
 import (
 	"fmt"
+	"maps"
 	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -43,15 +45,6 @@ type sizeRow struct{ name, value string }
 
 // sizeBuckets has room for zero and each power of two.
 const sizeBuckets = 65
-
-// sizedTypes lists the reported types in the order of Redis 8.
-var sizedTypes = []struct {
-	of   value.Type
-	name string
-}{
-	{value.String, "strings_sizes"}, {value.List, "lists_items"}, {value.Set, "sets_items"},
-	{value.ZSet, "zsets_items"}, {value.Hash, "hashes_items"},
-}
 
 // sizes counts keys by type and bits.Len of their length.
 type sizes map[value.Type]*[sizeBuckets]int64
@@ -110,8 +103,10 @@ func (k *keySizes) walk() (rows []sizeRow) {
 			continue
 		}
 		found := sizes{}
-		for _, t := range sizedTypes {
-			found[t.of] = new([sizeBuckets]int64)
+		for _, t := range value.Types() {
+			if t.Info().SizesField != "" {
+				found[t] = new([sizeBuckets]int64)
+			}
 		}
 		for sl := range slot.Count {
 			if k.n.Stopping() {
@@ -142,9 +137,9 @@ func (z sizes) count(s *store.Store, db int, sl slot.Slot) {
 }
 
 func (z sizes) rows(rows []sizeRow, db int) []sizeRow {
-	for _, t := range sizedTypes {
+	for _, t := range slices.Sorted(maps.Keys(z)) { // the order of Redis 8
 		var b strings.Builder
-		for step, n := range z[t.of] {
+		for step, n := range z[t] {
 			if n == 0 {
 				continue
 			}
@@ -154,7 +149,7 @@ func (z sizes) rows(rows []sizeRow, db int) []sizeRow {
 			b.WriteString(bucketName(step) + "=" + strconv.FormatInt(n, 10))
 		}
 		if b.Len() > 0 {
-			rows = append(rows, sizeRow{"db" + strconv.Itoa(db) + "_distrib_" + t.name, b.String()})
+			rows = append(rows, sizeRow{"db" + strconv.Itoa(db) + "_distrib_" + t.Info().SizesField, b.String()})
 		}
 	}
 	return rows

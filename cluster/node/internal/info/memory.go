@@ -93,6 +93,6 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	s.Text("mem_allocator", "", constant("sextant-arena"))
 	s.Int("mem_go_heap", "bytes of Go's heap", stat.Gauge, n.GoHeap)
 	s.Int("active_defrag_running", "defragmentation moved a block in the last second", stat.Gauge, func() int64 { return boolInt(n.Dispatcher.Defrag().Running) })
-	s.Int("lazyfree_pending_objects", "keys flushed and not yet freed", stat.Gauge, func() int64 { return n.Store.Stats().LazyPending })
-	s.Int("lazyfreed_objects", "keys and large values freed in the background", stat.Count, func() int64 { return n.Store.Stats().LazyFreed })
+	s.Int("lazyfree_pending_objects", "flushed keys and very large deleted values that wait to be freed", stat.Gauge, func() int64 { return n.Store.Stats().LazyPending })
+	s.Int("lazyfreed_objects", "flushed keys and very large deleted values that were freed in the background", stat.Count, func() int64 { return n.Store.Stats().LazyFreed })
 }

@@ -132,7 +132,7 @@ func (f *Frontend) registerDenials(s *stat.Section) {
 
 func (n *Node) registerDebug(s *stat.Section) {
 	net := &n.Server.Stats
-	s.Int("eventloop_duration_aof_sum", "microseconds spent flushing the append only file", stat.Count, zero)
+	s.Int("eventloop_duration_aof_sum", "always 0: not measured", stat.Count, zero)
 	s.Int("eventloop_duration_cron_sum", "microseconds spent in periodic work", stat.Count, micros(net.TickNs.Load))
 	s.Int("eventloop_duration_max", "microseconds of the longest round", stat.Gauge, micros(net.LongestRoundNs.Load))
 	s.Int("eventloop_cmd_per_cycle_max", "most requests of one round", stat.Gauge, net.MostCommands.Load)

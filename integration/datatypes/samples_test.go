@@ -1,0 +1,112 @@
+package datatypes
+
+import (
+	"fmt"
+	"strings"
+)
+
+// sample describes a value at any size. Commands are words separated by spaces; the key is inserted after the name,
+// unless the word $key gives its position.
+type sample struct {
+	typ, variant string
+	// element returns the command that adds element i, and finish runs after the last one.
+	element func(i int) string
+	finish  []string
+	// read are commands that together return the whole value. Their replies are compared in order unless unordered is set.
+	read      []string
+	unordered bool
+	// changes each make the value different. DEBUG DIGEST notices them, and so does import verification.
+	changes []string
+	// hiddenChanges are changes that DEBUG DIGEST ignores in Redis, but that import verification must notice.
+	hiddenChanges []string
+	// inline is set if the value is a payload at any size, and compact if it never grows beyond one piece.
+	inline, compact bool
+	// otherRedisDigest is set if DEBUG DIGEST is known to differ from that of the latest Redis.
+	otherRedisDigest bool
+}
+
+const (
+	smallElements = 3
+	largeElements = 4000
+	future        = "4102444800000" // 2100-01-01 in milliseconds
+)
+
+func text(i int) string { return fmt.Sprintf("element-%05d-%s", i, strings.Repeat("x", 20)) }
+
+// samples has at least one entry for each type of value.Types.
+var samples = []sample{
+	{
+		typ: "string", inline: true,
+		element: func(i int) string { return "APPEND " + text(i) },
+		read:    []string{"GET"},
+		changes: []string{"APPEND x", "SETRANGE 9 y"},
+	},
+	{
+		typ: "string", variant: "integer", inline: true, compact: true,
+		element: func(i int) string { return fmt.Sprint("DECRBY ", i) },
+		read:    []string{"GET"},
+		changes: []string{"INCR"},
+	},
+	{
+		typ:     "list",
+		element: func(i int) string { return "RPUSH " + text(i) },
+		finish:  []string{"RPUSH 17"},
+		read:    []string{"LRANGE 0 -1"},
+		changes: []string{"LSET 1 other", "RPOP", "LMOVE $key $key LEFT RIGHT"},
+	},
+	{
+		typ:     "set",
+		element: func(i int) string { return "SADD " + text(i) },
+		read:    []string{"SMEMBERS"}, unordered: true,
+		changes: []string{"SADD other", "SREM " + text(1)},
+	},
+	{
+		typ: "set", variant: "integers",
+		element: func(i int) string { return fmt.Sprint("SADD ", i, " ", -i, " ", i<<40) },
+		read:    []string{"SMEMBERS"}, unordered: true,
+		changes: []string{"SREM 1"},
+	},
+	{
+		typ:     "zset",
+		element: func(i int) string { return fmt.Sprintf("ZADD %v %s", float64(i)/4, text(i)) },
+		finish:  []string{"ZADD -inf lowest inf highest 5000000 round"},
+		read:    []string{"ZRANGE 0 -1 WITHSCORES"},
+		changes: []string{"ZINCRBY 1e-9 " + text(1), "ZREM lowest"},
+	},
+	{
+		typ: "zset", variant: "inexact",
+		otherRedisDigest: true, // Sextant hashes 17 digits of a score, as Redis 7.0 does
+		element:          func(i int) string { return fmt.Sprintf("ZADD %v %s", float64(i)/3, text(i)) },
+		finish:           []string{"ZADD 1e300 huge 5e-324 tiny"},
+		read:             []string{"ZRANGE 0 -1 WITHSCORES"},
+		changes:          []string{"ZADD 0 tiny"},
+	},
+	{
+		typ:     "hash",
+		element: func(i int) string { return fmt.Sprintf("HSET field%d %s", i, text(i)) },
+		read:    []string{"HGETALL"}, unordered: true,
+		changes: []string{"HSET field1 other", "HSET field1 " + text(2) + " field2 " + text(1), "HDEL field1"},
+	},
+	{
+		typ: "hash", variant: "expiring",
+		element: func(i int) string { return fmt.Sprintf("HSET field%d %s", i, text(i)) },
+		finish:  []string{"HPEXPIREAT " + future + " FIELDS 2 field0 field2"},
+		read:    []string{"HGETALL", "HPEXPIRETIME FIELDS 3 field0 field1 field2"}, unordered: true,
+		changes:       []string{"HPERSIST FIELDS 1 field0"},
+		hiddenChanges: []string{"HPEXPIREAT 4102444800001 FIELDS 1 field0"},
+	},
+	{
+		typ:     "stream",
+		element: func(i int) string { return fmt.Sprintf("XADD %d-1 field %s", i+1, text(i)) },
+		finish: []string{
+			"XGROUP CREATE $key group 0", "XREADGROUP GROUP group alice COUNT 2 STREAMS $key >",
+			"XDEL 1-1", // its pending entry stays
+			"XADD 9000-0 field last", "XDEL 9000-0",
+		},
+		read:    []string{"XRANGE - +", "XPENDING group", "XINFO GROUPS $key"},
+		changes: []string{"XADD 9001-0 field other", "XDEL 3-1"},
+		hiddenChanges: []string{
+			"XSETID 9002-0", "XACK group 2-1", "XCLAIM group bob 0 2-1", "XGROUP SETID $key group 3-1", "XGROUP CREATE $key other 0",
+		},
+	},
+}
