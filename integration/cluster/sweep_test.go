@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
@@ -35,4 +36,26 @@ func TestKeysOfALostSlotGo(t *testing.T) {
 	}
 	require.Equal(t, "stays", old.Do("GET", other))
 	require.Equal(t, "(nil)", next.DoIn(2, "GET", "{"+key+"}1"))
+}
+
+func TestLostSlotIsSweptAfterAWritePause(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0, "--notify-keyspace-events", "Eg")
+	client := dial(m.source)
+	defer func() { _ = client.Close() }()
+	deletions := client.Subscribe(t.Context(), "__keyevent@0__:del")
+	_, err := deletions.Receive(t.Context())
+	require.NoError(t, err)
+
+	m.source.Must("CLIENT", "PAUSE", 1500, "WRITE")
+	m.target.Must("CLUSTER", "SETSLOT", 0, "NODE", m.target.ID)
+	m.source.Await("has deleted the keys", func() bool { return m.source.Do("DBSIZE") == "0" })
+	var deleted []string
+	for range 3 {
+		event, err := deletions.ReceiveTimeout(t.Context(), proc.Patience)
+		require.NoError(t, err)
+		deleted = append(deleted, event.(*redis.Message).Payload)
+	}
+	require.ElementsMatch(t, []string{inSlot0("moved"), inSlot0("deleted"), inSlot0("changed")}, deleted)
+	m.source.Await("logs the deletion", func() bool { return strings.Contains(m.source.Out.String(), "Deleted 3 keys in slots") })
 }
