@@ -103,7 +103,7 @@ func (n *Node) agentOptions() agent.Options {
 		DataComplete: n.boot.Recovery.Complete, RestoredFrom: n.boot.Recovery.RestoredFrom, LedIn: n.boot.Recovery.LedIn,
 		Core: coreConfig(v, randomUint64()), Endpoint: endpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
-		Publishing: n.takeView, Rerouting: n.migration.setView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
+		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
 		Local: n.localReport, Events: n.onClusterEvents,
 		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
 		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },

@@ -14,9 +14,8 @@ import (
 func (n *Node) discardDamagedLoad() error {
 	n.setLoading(shard.LoadDamaged, true)
 	n.empty()
-	n.migration.Clear()
 	if n.transfers != nil {
-		n.migration.clearTransit()
+		n.transfers.Clear()
 	}
 	return n.libraries.replace(nil)
 }

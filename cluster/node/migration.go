@@ -10,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/migrate"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -48,18 +47,6 @@ func (m *migration) denied(target string, refusal error) {
 			zap.String("target", target), zap.String("error", refusal.Error()))
 	}
 }
-
-func (m *migration) setView(v *topology.View) { m.n.transfers.SetView(v) }
-
-func (m *migration) setRole(primary bool) {
-	if m.n.transfers != nil {
-		m.n.transfers.SetRole(primary)
-	}
-}
-
-func (m *migration) writeMarks() { m.n.transfers.WriteMarks() }
-
-func (m *migration) clearTransit() { m.n.transfers.Clear() }
 
 // apply applies a record from the replication stream or a data file.
 func (m *migration) apply(record []byte, fromPrimary bool) error {

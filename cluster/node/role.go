@@ -126,7 +126,9 @@ func (n *Node) exclusive(f func()) {
 	f()
 	n.sampleReplication() // a new primary must not admit a write before it has counted its replicas
 	e := n.shard.step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
-	n.migration.setRole(e.State.Term != 0)
+	if n.transfers != nil {
+		n.transfers.SetTerm(e.State.Term)
+	}
 	if err := n.oomScore.Apply(n.cfg.Now(), e.State.Admission.Replica); err != nil {
 		n.log.Warn("{error}", zap.Error(err))
 	}

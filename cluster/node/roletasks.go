@@ -49,8 +49,7 @@ func (n *Node) perform(t shard.Task) bool {
 		n.follow(t.Role)
 	case shard.TaskFlush:
 		n.empty()
-		n.migration.Clear()
-		n.migration.clearTransit()
+		n.transfers.Clear()
 		n.repl.ChangeID()
 	case shard.TaskFlushFiles:
 		n.emptyFiles()
@@ -62,7 +61,7 @@ func (n *Node) perform(t shard.Task) bool {
 		n.repl.PauseFeed(true)
 		n.disp.Fence(nowMs())
 	case shard.TaskResume:
-		n.migration.writeMarks()
+		n.transfers.WriteMarks()
 		n.repl.PauseFeed(false)
 	case shard.TaskFailReplies:
 		n.failWaitingReplies("this node was demoted")

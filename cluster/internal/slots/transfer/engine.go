@@ -143,13 +143,14 @@ type Engine struct {
 
 	marksMu sync.Mutex // orders the marks in the journal, and their last write before a demotion
 
-	mu      sync.Mutex // guards the fields below and each job's status
-	table   slots.Table
-	term    context.Context // ends when the node stops being a primary
-	endTerm context.CancelCauseFunc
-	transit slot.Set // as of the last refresh
-	exports exports
-	jobs    []*job // oldest first
+	mu         sync.Mutex // guards the fields below and each job's status
+	table      slots.Table
+	termNumber uint64          // the controller's term that term stands for
+	term       context.Context // cancelled when that term ends
+	endTerm    context.CancelCauseFunc
+	transit    slot.Set // as of the last refresh
+	exports    exports
+	jobs       []*job // oldest first
 	// overdrawn is set while the incoming slots may exceed maxmemory; see overdraw.
 	overdrawn bool
 }
@@ -178,32 +179,33 @@ func (e *Engine) Close() {
 	e.workers.Wait()
 }
 
-// SetRole begins or ends a term. REQUIRES: all stripes are held, or the node does not serve yet.
-func (e *Engine) SetRole(primary bool) {
-	e.setTerm(primary)
-	if !primary {
-		e.marksMu.Lock()
-		defer e.marksMu.Unlock()
-		e.Ledger.Demote()
-		return
+// SetTerm follows shard.State.Term, which is 0 on a replica. REQUIRES: all stripes are held.
+func (e *Engine) SetTerm(term uint64) {
+	e.marksMu.Lock()
+	if e.changeTerm(term) {
+		e.Ledger.Demote() // the next term writes the marks again
 	}
+	e.marksMu.Unlock()
 	e.WriteMarks()
 }
 
-func (e *Engine) setTerm(primary bool) {
+// changeTerm ends the jobs of an earlier term and discards what the slot table learned in it.
+func (e *Engine) changeTerm(term uint64) (changed bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if primary != (e.term.Err() == nil) {
-		e.endTerm(errDemoted)
-		if primary {
-			e.term, e.endTerm = context.WithCancelCause(e.life)
-		}
-		e.table.Reset()
-		e.wakeCleaner()
+	if term == e.termNumber {
+		return false
 	}
+	e.endTerm(errDemoted)
+	if e.termNumber = term; term != 0 {
+		e.term, e.endTerm = context.WithCancelCause(e.life)
+	}
+	e.table.Reset()
 	if logged := e.table.Logged(); !logged.Empty() {
 		e.freezeLocked()
 	}
+	e.wakeCleaner()
+	return true
 }
 
 // SetView must run before any request is routed by v, so that a mark precedes in the stream every write that depends on it.
