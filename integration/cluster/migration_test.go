@@ -107,7 +107,7 @@ func (m *slotMove) finish() {
 
 func (m *slotMove) requireLatest(owner *proc.Node) {
 	m.T.Helper()
-	require.Equal(m.T, "[old <nil> new]", owner.Do("MGET", inSlot0("moved"), inSlot0("deleted"), inSlot0("changed")))
+	require.Equal(m.T, "[old (nil) new]", owner.Do("MGET", inSlot0("moved"), inSlot0("deleted"), inSlot0("changed")))
 }
 
 func (m *slotMove) awaitServing(p *proc.Node) {
