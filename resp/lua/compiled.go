@@ -4,7 +4,7 @@ import (
 	"github.com/sextantdb/sextant/resp/lua/vm"
 )
 
-// Compiled code takes about twenty times the memory of its source, so the engine keeps it only for scripts in use. A script
+// Compiled code takes several times the memory of its source, so the engine keeps it only for scripts in use. A script
 // without code is compiled again when it runs.
 
 // codeOf returns the compiled code of s.

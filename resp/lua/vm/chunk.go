@@ -13,13 +13,22 @@ const (
 	compileLevelBytes = 2048 // the compiler's stack per level of nesting
 )
 
-// chunk accounts for the memory of one compilation. It is immutable once that has ended.
+// Average sizes of what remains after compiling, in bytes.
+const (
+	closureBytes = 32  // a statement, an expression or an argument list
+	leafBytes    = 24  // a shared closure
+	protoBytes   = 192 // a function, with its effects
+)
+
+// chunk is what the functions of one compilation share. It is immutable once that has ended.
 type chunk struct {
-	bytes   int64
-	depth   int   // deepest nesting
-	limit   int64 // 0: none
-	private bool  // a script compiled it, so it belongs to one VM and counts toward that VM's limit
-	analyze bool  // see CompileOptions
+	bytes   int64      // needed for compiling
+	kept    int64      // of the compiled code, without the source and the names
+	names   []variable // see varName
+	depth   int        // deepest nesting
+	limit   int64      // 0: none
+	private bool       // a script compiled it, so it belongs to one VM and counts toward that VM's limit
+	analyze bool       // see CompileOptions
 }
 
 // CompileOptions configure CompileWith.

@@ -1,5 +1,10 @@
 package vm
 
+import (
+	"slices"
+	"unsafe"
+)
+
 // Proto is a compiled function. Immutable after Compile.
 type Proto struct {
 	source   string
@@ -16,8 +21,10 @@ type Proto struct {
 	effects  *effects // nil without CompileOptions.Analyze
 }
 
-// Bytes is about how much memory the code takes.
-func (p *Proto) Bytes() int { return int(p.chunk.bytes) }
+// Bytes is about how much memory the code takes, without the source that it refers to.
+func (p *Proto) Bytes() int {
+	return int(p.chunk.kept) + cap(p.chunk.names)*int(unsafe.Sizeof(variable{}))
+}
 
 type (
 	evalFn  func(f *frame) Value
@@ -65,14 +72,16 @@ func compile(src, source string, debug bool, k *chunk) (p *Proto, err error) {
 		}
 	}()
 	k.charge(chunkBytes + len(source) + len(src)*sourceFactor)
-	ps := &parser{lexer: lexer{src: src, source: source, chunk: k}, debug: debug}
+	ps := &parser{lexer: lexer{src: src, source: source, chunk: k}, debug: debug, constants: map[string]*Str{}}
 	tree := ps.parse()
-	c := &compiler{source: source, debug: debug, chunk: k}
+	c := &compiler{source: source, debug: debug, chunk: k, leaves: map[leaf]evalFn{}, names: map[variable]varName{}}
 	if k.analyze {
 		c.effects = map[*function]*effects{}
 		analyze(tree, c.effects)
 	}
-	return c.function(tree), nil
+	p = c.function(tree)
+	k.names = slices.Clone(k.names) // drops the spare capacity
+	return p, nil
 }
 
 func (e syntaxError) Error() string { return string(e) }
@@ -85,6 +94,8 @@ type compiler struct {
 	proto    *Proto // the function being compiled
 	nextTemp int    // its first free temporary register
 
+	leaves  map[leaf]evalFn
+	names   map[variable]varName
 	effects map[*function]*effects // nil without CompileOptions.Analyze
 }
 
@@ -101,6 +112,7 @@ func (c *compiler) function(fn *function) *Proto {
 		p.cells = append(p.cells, fn.arg.slot)
 	}
 	p.chunk, p.regs, p.effects = c.chunk, fn.most, c.effects[fn]
+	c.chunk.kept += protoBytes
 	inner := *c
 	inner.proto, inner.nextTemp = p, fn.most
 	inner.depth += -c.depth & (levelsPerUnit - 1) // a call starts a new stack unit
@@ -114,28 +126,6 @@ func (c *compiler) block(body []stmtNode) []stmtFn {
 		out = append(out, c.statement(s))
 	}
 	return out
-}
-
-// describe names an expression for messages: "local 'x'", "" when it has no name.
-func describe(e exprNode) string {
-	switch e := e.(type) {
-	case *exprLocal:
-		return "local '" + e.v.name + "'"
-	case *exprUpval:
-		return "upvalue '" + e.name + "'"
-	case *exprGlobal:
-		return "global '" + e.name.s + "'"
-	case *exprIndex:
-		if k, ok := e.key.(*exprConst); ok {
-			if s, ok := k.v.AsString(); ok {
-				return "field '" + cString(s) + "'"
-			}
-		}
-		return "field '?'"
-	case *exprParen:
-		return describe(e.e)
-	}
-	return ""
 }
 
 func newCell(f *frame, v Value) Value {
@@ -159,8 +149,17 @@ func (c *compiler) compileStatement(s stmtNode) stmtFn {
 	case *stmtAssign:
 		return c.assign(s)
 	case *stmtCall:
-		call := c.multi(s.call)
-		return func(f *frame) signal { call(f); return sigNext }
+		fn, push, line, name := c.callParts(s.call)
+		return func(f *frame) signal {
+			th := f.th
+			base := th.top
+			f.line = line
+			fv := fn(f)
+			push(f)
+			f.line, f.callName = line, name
+			th.call(fv, base)
+			return sigNext
+		}
 	case *stmtDo:
 		body := c.block(s.body)
 		return func(f *frame) signal { return runBlock(f, body) }
@@ -286,6 +285,7 @@ func (c *compiler) push(exprs []exprNode) pushFn {
 	if len(exprs) == 0 {
 		return func(*frame) {}
 	}
+	c.chunk.kept += closureBytes
 	last := exprs[len(exprs)-1]
 	if multi := c.multiOrNil(last); multi != nil {
 		fixed := c.list(exprs[:len(exprs)-1])
@@ -309,6 +309,9 @@ func (c *compiler) push(exprs []exprNode) pushFn {
 	case 2:
 		a, b := fixed[0], fixed[1]
 		return func(f *frame) { f.th.push(a(f)); f.th.push(b(f)) }
+	case 3:
+		a, b, c := fixed[0], fixed[1], fixed[2]
+		return func(f *frame) { f.th.push(a(f)); f.th.push(b(f)); f.th.push(c(f)) }
 	default:
 		return func(f *frame) {
 			for _, e := range fixed {
@@ -336,6 +339,14 @@ func (c *compiler) ifStatement(s *stmtIf) stmtFn {
 		bodies[i] = c.block(b)
 	}
 	switch {
+	case len(bodies) == 1 && len(bodies[0]) == 1:
+		cond, then := conds[0], bodies[0][0]
+		return func(f *frame) signal {
+			if cond(f) {
+				return then(f)
+			}
+			return sigNext
+		}
 	case len(conds) == 1 && len(bodies) == 1:
 		cond, body := conds[0], bodies[0]
 		return func(f *frame) signal {
@@ -441,7 +452,7 @@ func (c *compiler) genFor(s *stmtGenFor) stmtFn {
 			at := th.top
 			th.push(f.regs[base+1])
 			th.push(f.regs[base+2])
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			rets := th.call(f.regs[base], at)
 			if len(rets) == 0 || rets[0].IsNil() {
 				return sigNext
@@ -503,6 +514,7 @@ func (c *compiler) returnStatement(s *stmtReturn) stmtFn {
 			target, push, line, name := c.callParts(e)
 			return func(f *frame) signal {
 				base := f.th.top
+				f.line = line
 				fv := target(f)
 				push(f)
 				f.line, f.callName = line, name
@@ -542,7 +554,7 @@ func (c *compiler) assign(s *stmtAssign) stmtFn {
 	targets := make([]target, len(s.targets))
 	for i, t := range s.targets {
 		if x, ok := t.(*exprIndex); ok {
-			name, line := describe(x.obj), x.line
+			name, line := c.describe(x.obj), x.line
 			targets[i] = target{c.expr(x.obj), c.expr(x.key), func(f *frame, obj, key, v Value) { f.setIndex(obj, key, v, line, name) }}
 			continue
 		}
@@ -577,7 +589,7 @@ func (c *compiler) assignOne(t, e exprNode) stmtFn {
 		if store := c.localElementStore(t, e); store != nil {
 			return store
 		}
-		obj, name, line := c.operand(t.obj, t.key, e), describe(t.obj), t.line
+		obj, name, line := c.operand(t.obj, t.key, e), c.describe(t.obj), t.line
 		key, val := c.operand(t.key, e), c.expr(e)
 		if k, ok := t.key.(*exprConst); ok {
 			key := k.v
@@ -621,7 +633,7 @@ func (c *compiler) store(t exprNode) func(f *frame, v Value) {
 		return func(f *frame, v Value) { f.fn.upvals[i].v = v }
 	case *exprGlobal:
 		key, line := strValue(t.name), t.line
-		return func(f *frame, v Value) { f.setIndex(tableValue(f.fn.env), key, v, line, "") }
+		return func(f *frame, v Value) { f.setIndex(tableValue(f.fn.env), key, v, line, unnamed) }
 	}
 	panic("lua: cannot assign")
 }
@@ -664,23 +676,24 @@ func (c *compiler) cellMaker() func(*frame, Value) Value {
 	return newCell
 }
 
-// callParts compiles a call: what is called, and what leaves the arguments.
-func (c *compiler) callParts(e exprNode) (fn evalFn, push pushFn, line int32, name string) {
+// callParts compiles a call: what is called, and what leaves the arguments. The call must set frame.line before it runs fn.
+func (c *compiler) callParts(e exprNode) (fn evalFn, push pushFn, line int32, name varName) {
 	switch e := e.(type) {
 	case *exprCall:
-		return c.operand(e.fn, e.args...), c.push(e.args), e.line, describe(e.fn)
+		return c.callee(e), c.push(e.args), e.line, c.describe(e.fn)
 	case *exprMethod:
-		obj, key, line, objName := c.expr(e.obj), strValue(e.name), e.line, describe(e.obj)
+		obj, key, line, objName := c.expr(e.obj), e.name, e.line, c.describe(e.obj)
+		c.chunk.kept += closureBytes
 		slot := c.temp()
 		rest := c.push(e.args)
 		// The object is left on the stack by looking the method up; the arguments follow.
 		return func(f *frame) Value {
 			o := obj(f)
 			f.th.push(o)
-			fv := f.index(o, key, line, objName)
+			fv := f.index(o, strValue(key), line, objName)
 			f.regs[slot] = fv // see operand
 			return fv
-		}, rest, line, "method '" + e.name.s + "'"
+		}, rest, line, c.name(varMethod, e.name.s)
 	}
 	panic("lua: no call")
 }
@@ -702,6 +715,7 @@ func (c *compiler) compileMulti(e exprNode) multiFn {
 	return func(f *frame) []Value {
 		th := f.th
 		base := th.top
+		f.line = line
 		fv := fn(f)
 		push(f)
 		f.line, f.callName = line, name
@@ -711,27 +725,9 @@ func (c *compiler) compileMulti(e exprNode) multiFn {
 
 func (c *compiler) compileExpr(e exprNode) evalFn {
 	switch e := e.(type) {
-	case *exprConst:
-		v := e.v
-		return func(*frame) Value { return v }
-	case *exprLocal:
-		slot := e.v.slot
-		if e.v.captured {
-			return func(f *frame) Value { return (*cell)(f.regs[slot].p).v }
-		}
-		return func(f *frame) Value { return f.regs[slot] }
-	case *exprUpval:
-		i := e.index
-		return func(f *frame) Value { return f.fn.upvals[i].v }
 	case *exprGlobal:
 		name, line := e.name, e.line
-		return func(f *frame) Value {
-			env := f.fn.env
-			if v := env.getStr(name); !v.IsNil() || env.meta == nil {
-				return v
-			}
-			return f.index(tableValue(env), strValue(name), line, "")
-		}
+		return func(f *frame) Value { return f.global(name, line) }
 	case *exprIndex:
 		return c.indexExpr(e)
 	case *exprParen:
@@ -750,6 +746,7 @@ func (c *compiler) compileExpr(e exprNode) evalFn {
 		return func(f *frame) Value {
 			th := f.th
 			base := th.top
+			f.line = line
 			fv := fn(f)
 			push(f)
 			f.line, f.callName = line, name
@@ -769,18 +766,19 @@ func (c *compiler) compileExpr(e exprNode) evalFn {
 }
 
 func (c *compiler) indexExpr(e *exprIndex) evalFn {
-	obj, line, name := c.operand(e.obj, e.key), e.line, describe(e.obj)
-	if k, ok := e.key.(*exprConst); ok {
-		if s := k.v.str(); s != nil {
-			return func(f *frame) Value {
-				o := obj(f)
-				if t := o.AsTable(); t != nil {
-					if v := t.getStr(s); !v.IsNil() || t.meta == nil {
-						return v
-					}
+	if eval := c.globalElement(e); eval != nil {
+		return eval
+	}
+	obj, line, name := c.operand(e.obj, e.key), e.line, c.describe(e.obj)
+	if key := constantString(e.key); key != nil {
+		return func(f *frame) Value {
+			o := obj(f)
+			if t := o.AsTable(); t != nil { // frame.field, inlined
+				if v := t.getStr(key); !v.IsNil() || t.meta == nil {
+					return v
 				}
-				return f.index(o, k.v, line, name)
 			}
+			return f.index(o, strValue(key), line, name)
 		}
 	}
 	key := c.expr(e.key)
@@ -820,31 +818,44 @@ func (c *compiler) tableExpr(e *exprTable) evalFn {
 			items = items[:n-1]
 		}
 	}
-	narr, nhash := floatingByte(len(items)), floatingByte(len(e.keys))
+	narr, nhash := int32(floatingByte(len(items))), int32(floatingByte(len(e.keys)))
 	if len(e.order) == 0 {
 		return func(f *frame) Value { return f.th.vm.NewTable(0, 0).Value() }
 	}
-	vals, keyed, keys := c.list(items), c.list(e.vals), c.list(e.keys)
-	order, line := e.order, e.line
-	if tail != nil {
-		order = order[:len(order)-1]
+	entries := make([]tableEntry, 0, len(items)+len(e.keys))
+	keys, vals, line := e.keys, e.vals, e.line
+	for _, keyed := range e.order[:cap(entries)] { // without the tail
+		if keyed {
+			entries = append(entries, tableEntry{key: c.expr(keys[0]), value: c.expr(vals[0])})
+			keys, vals = keys[1:], vals[1:]
+		} else {
+			entries = append(entries, tableEntry{value: c.expr(items[0])})
+			items = items[1:]
+		}
 	}
+	c.chunk.kept += int64(len(entries)+2) * int64(unsafe.Sizeof(tableEntry{}))
+	return constructor(entries, tail, narr, nhash, line)
+}
+
+// tableEntry is one entry of a table constructor. key is nil for an item of the list.
+type tableEntry struct{ key, value evalFn }
+
+func constructor(entries []tableEntry, tail multiFn, narr, nhash, line int32) evalFn {
 	return func(f *frame) Value {
-		t := f.th.vm.NewTable(narr, nhash)
+		t := f.th.vm.NewTable(int(narr), int(nhash))
 		th := f.th
 		th.push(t.Value()) // so that it is weighed
 		base := th.top
-		k, i := 0, 0
-		for _, isKeyed := range order {
-			if isKeyed {
-				key := keys[k](f)
+		i := 0
+		for _, e := range entries {
+			if e.key != nil {
+				key := e.key(f)
 				th.push(key)
-				f.setIndex(t.Value(), key, keyed[k](f), line, "")
+				f.setIndex(t.Value(), key, e.value(f), line, unnamed)
 				th.top--
-				k++
 				continue
 			}
-			th.push(vals[i](f))
+			th.push(e.value(f))
 			if i++; th.top-base == flushItems {
 				t.store(i-(th.top-base), th.stack[base:th.top])
 				th.top = base
@@ -874,7 +885,7 @@ func (t *Table) store(at int, items []Value) {
 }
 
 func (c *compiler) unary(e *exprUn) evalFn {
-	x, line, name := c.expr(e.e), e.line, describe(e.e)
+	x, line, name := c.expr(e.e), e.line, c.describe(e.e)
 	switch e.op {
 	case tkNot:
 		return func(f *frame) Value { return Bool(!x(f).Truthy()) }
@@ -920,6 +931,13 @@ func (c *compiler) compileCond(e exprNode) condFn {
 }
 
 func (c *compiler) compare(e *exprBin) condFn {
+	if k, ok := e.r.(*exprConst); ok && (e.op == tkEq || e.op == tkNe) { // a constant has no metamethods
+		l, v := c.expr(e.l), k.v
+		if e.op == tkEq {
+			return func(f *frame) bool { return RawEqual(l(f), v) }
+		}
+		return func(f *frame) bool { return !RawEqual(l(f), v) }
+	}
 	l, r, line := c.operand(e.l, e.r), c.expr(e.r), e.line
 	switch e.op {
 	case tkEq:
@@ -987,46 +1005,60 @@ func (c *compiler) binary(e *exprBin) evalFn {
 	case tkConcat:
 		return c.concat(e)
 	}
-	return localArithmetic(e, c.arithmetic(e))
+	if eval := c.localArithmetic(e); eval != nil {
+		return eval
+	}
+	return c.arithmetic(e)
+}
+
+// concatPart is one operand of a chain of concatenations.
+type concatPart struct {
+	eval evalFn
+	name varName
 }
 
 func (c *compiler) concat(e *exprBin) evalFn {
-	var parts []evalFn
-	var names []string
+	var all []concatPart
 	line := e.line
 	var next exprNode = e
 	for {
 		b, ok := next.(*exprBin)
 		if !ok || b.op != tkConcat {
-			parts, names = append(parts, c.expr(next)), append(names, describe(next))
+			all = append(all, concatPart{c.expr(next), c.describe(next)})
 			break
 		}
-		parts, names = append(parts, c.expr(b.l)), append(names, describe(b.l))
+		all = append(all, concatPart{c.expr(b.l), c.describe(b.l)})
 		next = b.r
 	}
+	parts := slices.Clone(all) // drops the spare capacity
+	c.chunk.kept += int64(len(parts)+1) * int64(unsafe.Sizeof(concatPart{}))
 	return func(f *frame) Value {
 		th := f.th
 		base := th.top
 		for _, p := range parts {
-			th.push(p(f))
+			th.push(p.eval(f))
 		}
-		v := f.concat(th.stack[base:th.top], names, line)
+		v := f.concat(th.stack[base:th.top], parts, line)
 		th.top = base
 		return v
 	}
 }
 
+func (c *compiler) operandNames(e *exprBin) [2]varName {
+	return [2]varName{c.describe(e.l), c.describe(e.r)}
+}
+
 func (c *compiler) arithmetic(e *exprBin) evalFn {
-	l, r, line, names := c.operand(e.l, e.r), c.expr(e.r), e.line, [2]string{describe(e.l), describe(e.r)}
+	l, r, line, names := c.operand(e.l, e.r), c.expr(e.r), e.line, c.operandNames(e)
 	if k, ok := e.r.(*exprConst); ok && k.v.isNumber() {
-		n, kv := k.v.num(), k.v
+		n := k.v.num()
 		switch e.op {
 		case '+':
 			return func(f *frame) Value {
 				if a := l(f); a.isNumber() {
 					return Number(a.num() + n)
 				} else {
-					return f.arith('+', a, kv, line, &names)
+					return f.arith('+', a, Number(n), line, names)
 				}
 			}
 		case '-':
@@ -1034,7 +1066,7 @@ func (c *compiler) arithmetic(e *exprBin) evalFn {
 				if a := l(f); a.isNumber() {
 					return Number(a.num() - n)
 				} else {
-					return f.arith('-', a, kv, line, &names)
+					return f.arith('-', a, Number(n), line, names)
 				}
 			}
 		}
@@ -1048,7 +1080,7 @@ func (c *compiler) arithmetic(e *exprBin) evalFn {
 			if a.isNumber() && b.isNumber() {
 				return Number(a.num() + b.num())
 			}
-			return f.arith('+', a, b, line, &names)
+			return f.arith('+', a, b, line, names)
 		}
 	case '-':
 		return func(f *frame) Value {
@@ -1057,7 +1089,7 @@ func (c *compiler) arithmetic(e *exprBin) evalFn {
 			if a.isNumber() && b.isNumber() {
 				return Number(a.num() - b.num())
 			}
-			return f.arith('-', a, b, line, &names)
+			return f.arith('-', a, b, line, names)
 		}
 	case '*':
 		return func(f *frame) Value {
@@ -1066,7 +1098,7 @@ func (c *compiler) arithmetic(e *exprBin) evalFn {
 			if a.isNumber() && b.isNumber() {
 				return Number(a.num() * b.num())
 			}
-			return f.arith('*', a, b, line, &names)
+			return f.arith('*', a, b, line, names)
 		}
 	}
 	return func(f *frame) Value {
@@ -1075,6 +1107,6 @@ func (c *compiler) arithmetic(e *exprBin) evalFn {
 		if a.isNumber() && b.isNumber() {
 			return Number(compute(op, a.num(), b.num()))
 		}
-		return f.arith(op, a, b, line, &names)
+		return f.arith(op, a, b, line, names)
 	}
 }

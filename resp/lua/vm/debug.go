@@ -41,7 +41,7 @@ func (vm *VM) Levels() (levels []Level) {
 		l := Level{Line: int(f.line), f: f}
 		if i > 0 {
 			if from := th.frames[i-1]; from.fn != nil && from.fn.proto != nil {
-				_, l.Name = nameIn(from.callName)
+				_, l.Name = from.variable(from.callName)
 			}
 		}
 		levels = append(levels, l)

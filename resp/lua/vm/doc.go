@@ -12,6 +12,7 @@
 //   - value.go, table.go: values; tables after ltable.c's published algorithm
 //   - lex.go, parse.go, ast.go: source to tree; locals are resolved to registers, captured ones to cells
 //   - compile.go, ops.go: tree to closures over frames; there is no byte code
+//   - leaves.go, names.go: closures and variable names that the functions of a chunk share
 //   - thread.go, error.go, meter.go: calls, frames, errors as panics, the memory bound, interruption
 //   - effects.go, stateful.go: whether functions keep state between calls
 //   - scratch.go: memory that consecutive runs reuse

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-type token int
+type token int32
 
 const (
 	tkEOF token = iota + 256
@@ -283,6 +283,9 @@ func (l *lexer) long(level int, comment bool) string {
 		case ']':
 			if strings.HasPrefix(l.src[l.at:], end) {
 				l.at += len(end)
+				if !comment {
+					l.chunk.kept += int64(b.Cap())
+				}
 				return b.String()
 			}
 			b.WriteByte(']')
@@ -307,6 +310,11 @@ func (l *lexer) long(level int, comment bool) string {
 
 func (l *lexer) quoted(quote byte) string {
 	l.at++
+	rest := l.src[l.at:]
+	if n := strings.IndexByte(rest, quote); n >= 0 && !strings.ContainsAny(rest[:n], "\\\n\r") {
+		l.at += n + 1
+		return rest[:n] // shares the memory of the source
+	}
 	var b strings.Builder
 	for {
 		c := l.ch()
@@ -317,6 +325,7 @@ func (l *lexer) quoted(quote byte) string {
 			l.fail("unfinished string", cString(string([]byte{quote})+b.String()))
 		case c == int(quote):
 			l.at++
+			l.chunk.kept += int64(b.Cap())
 			return b.String()
 		case c == '\\':
 			l.at++

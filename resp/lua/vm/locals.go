@@ -8,32 +8,35 @@ func register(e exprNode) (slot int, ok bool) {
 	return 0, false
 }
 
-// localArithmetic specializes "local op local" and "local op number" to read the registers directly. general handles all other
-// expressions, and operands that turn out not to be numbers.
-func localArithmetic(e *exprBin, general evalFn) evalFn {
-	left, ok := register(e.l)
+// localArithmetic specializes "local op local" and "local op number" to read the registers directly. It returns nil for other
+// expressions.
+func (c *compiler) localArithmetic(e *exprBin) evalFn {
+	slot, ok := register(e.l)
 	if !ok {
-		return general
+		return nil
 	}
-	op := e.op
-	if right, ok := register(e.r); ok {
+	left, op, line, names := int32(slot), e.op, e.line, c.operandNames(e)
+	if slot, ok := register(e.r); ok {
+		right := int32(slot)
 		return func(f *frame) Value {
-			if a, b := f.regs[left], f.regs[right]; a.isNumber() && b.isNumber() {
+			a, b := f.regs[left], f.regs[right]
+			if a.isNumber() && b.isNumber() {
 				return Number(compute(op, a.num(), b.num()))
 			}
-			return general(f)
+			return f.arith(op, a, b, line, names)
 		}
 	}
 	if k, ok := e.r.(*exprConst); ok && k.v.isNumber() {
 		b := k.v.num()
 		return func(f *frame) Value {
-			if a := f.regs[left]; a.isNumber() {
+			a := f.regs[left]
+			if a.isNumber() {
 				return Number(compute(op, a.num(), b))
 			}
-			return general(f)
+			return f.arith(op, a, Number(b), line, names)
 		}
 	}
-	return general
+	return nil
 }
 
 // localElementStore specializes "local[local] = e" to read the registers directly. It returns nil for other targets.
@@ -43,7 +46,7 @@ func (c *compiler) localElementStore(target *exprIndex, e exprNode) stmtFn {
 	if !objOK || !keyOK {
 		return nil
 	}
-	val, name, line := c.expr(e), describe(target.obj), target.line
+	val, name, line := c.expr(e), c.describe(target.obj), target.line
 	return func(f *frame) signal {
 		v := val(f) // it cannot change the two variables, because no closure captures them
 		f.setElement(f.regs[obj], f.regs[key], v, line, name)
@@ -52,7 +55,7 @@ func (c *compiler) localElementStore(target *exprIndex, e exprNode) stmtFn {
 }
 
 // setElement is setIndex with a fast path for arrays.
-func (f *frame) setElement(obj, key, v Value, line int32, name string) {
+func (f *frame) setElement(obj, key, v Value, line int32, name varName) {
 	if t := obj.AsTable(); t != nil && t.meta == nil && !t.readOnly {
 		if place := t.element(key); place != nil {
 			*place = v

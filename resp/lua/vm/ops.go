@@ -57,7 +57,7 @@ func (th *Thread) invoke(fn Value, args ...Value) Value {
 }
 
 // index is obj[key] with metamethods; name is what obj is called in messages.
-func (f *frame) index(obj, key Value, line int32, name string) Value {
+func (f *frame) index(obj, key Value, line int32, name varName) Value {
 	th := f.th
 	for range maxMetaLoop {
 		var h Value
@@ -70,13 +70,13 @@ func (f *frame) index(obj, key Value, line int32, name string) Value {
 				return v
 			}
 		} else if h = th.metamethod(obj, strIndex); h.IsNil() {
-			f.failf(line, "attempt to index %s", named(name, obj))
+			f.failf(line, "attempt to index %s", f.named(name, obj))
 		}
 		if h.Kind() == KindFunction {
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			return th.invoke(h, obj, key)
 		}
-		obj, name = h, ""
+		obj, name = h, unnamed
 	}
 	f.failf(line, "loop in gettable")
 	return Nil
@@ -85,7 +85,7 @@ func (f *frame) index(obj, key Value, line int32, name string) Value {
 const readOnlyText = "Attempt to modify a readonly table"
 
 // setIndex is obj[key] = v with metamethods.
-func (f *frame) setIndex(obj, key, v Value, line int32, name string) {
+func (f *frame) setIndex(obj, key, v Value, line int32, name varName) {
 	th := f.th
 	for range maxMetaLoop {
 		var h Value
@@ -106,14 +106,14 @@ func (f *frame) setIndex(obj, key, v Value, line int32, name string) {
 				return
 			}
 		} else if h = th.metamethod(obj, strNewIndex); h.IsNil() {
-			f.failf(line, "attempt to index %s", named(name, obj))
+			f.failf(line, "attempt to index %s", f.named(name, obj))
 		}
 		if h.Kind() == KindFunction {
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			th.invoke(h, obj, key, v)
 			return
 		}
-		obj, name = h, ""
+		obj, name = h, unnamed
 	}
 	f.failf(line, "loop in settable")
 }
@@ -147,7 +147,7 @@ func compute(op token, a, b float64) float64 {
 }
 
 // arith is an operation whose operands are not both numbers.
-func (f *frame) arith(op token, a, b Value, line int32, names *[2]string) Value {
+func (f *frame) arith(op token, a, b Value, line int32, names [2]varName) Value {
 	x, okA := a.ToNumber()
 	y, okB := b.ToNumber()
 	if okA && okB {
@@ -163,25 +163,25 @@ func (f *frame) arith(op token, a, b Value, line int32, names *[2]string) Value 
 		if !okA {
 			bad, name = a, names[0]
 		}
-		f.failf(line, "attempt to perform arithmetic on %s", named(name, bad))
+		f.failf(line, "attempt to perform arithmetic on %s", f.named(name, bad))
 	}
-	f.line, f.callName = line, ""
+	f.line, f.callName = line, unnamed
 	return f.th.invoke(h, a, b)
 }
 
-func (f *frame) negate(v Value, line int32, name string) Value {
+func (f *frame) negate(v Value, line int32, name varName) Value {
 	if n, ok := v.ToNumber(); ok {
 		return Number(-n)
 	}
 	h := f.th.metamethod(v, strUnm)
 	if h.IsNil() {
-		f.failf(line, "attempt to perform arithmetic on %s", named(name, v))
+		f.failf(line, "attempt to perform arithmetic on %s", f.named(name, v))
 	}
-	f.line, f.callName = line, ""
+	f.line, f.callName = line, unnamed
 	return f.th.invoke(h, v, v)
 }
 
-func (f *frame) length(v Value, line int32, name string) Value {
+func (f *frame) length(v Value, line int32, name varName) Value {
 	switch v.Kind() {
 	case KindTable:
 		return Int((*Table)(v.p).Len())
@@ -190,14 +190,14 @@ func (f *frame) length(v Value, line int32, name string) Value {
 	}
 	h := f.th.metamethod(v, strLen)
 	if h.IsNil() {
-		f.failf(line, "attempt to get length of %s", named(name, v))
+		f.failf(line, "attempt to get length of %s", f.named(name, v))
 	}
-	f.line, f.callName = line, ""
+	f.line, f.callName = line, unnamed
 	return f.th.invoke(h, v)
 }
 
 // concat joins values; from the right, where metamethods are concerned.
-func (f *frame) concat(vals []Value, names []string, line int32) Value {
+func (f *frame) concat(vals []Value, parts []concatPart, line int32) Value {
 	total := 0
 	for i := range vals {
 		switch vals[i].Kind() {
@@ -207,7 +207,7 @@ func (f *frame) concat(vals []Value, names []string, line int32) Value {
 			vals[i] = String(FormatNumber(vals[i].num()))
 			total += len((*Str)(vals[i].p).s)
 		default:
-			return f.concatSlow(vals, names, line)
+			return f.concatSlow(vals, parts, line)
 		}
 	}
 	f.line = line
@@ -229,7 +229,7 @@ func (f *frame) concat(vals []Value, names []string, line int32) Value {
 	return String(b.String())
 }
 
-func (f *frame) concatSlow(vals []Value, names []string, line int32) Value {
+func (f *frame) concatSlow(vals []Value, parts []concatPart, line int32) Value {
 	vals = append([]Value(nil), vals...)
 	acc := vals[len(vals)-1]
 	for i := len(vals) - 2; i >= 0; i-- {
@@ -247,16 +247,16 @@ func (f *frame) concatSlow(vals []Value, names []string, line int32) Value {
 			h = f.th.metamethod(acc, strConcat)
 		}
 		if h.IsNil() {
-			bad, name := left, names[i]
+			bad, name := left, parts[i].name
 			if okA {
-				bad, name = acc, ""
+				bad, name = acc, unnamed
 				if i == len(vals)-2 {
-					name = names[i+1]
+					name = parts[i+1].name
 				}
 			}
-			f.failf(line, "attempt to concatenate %s", named(name, bad))
+			f.failf(line, "attempt to concatenate %s", f.named(name, bad))
 		}
-		f.line, f.callName = line, ""
+		f.line, f.callName = line, unnamed
 		acc = f.th.invoke(h, left, acc)
 	}
 	return acc
@@ -274,7 +274,7 @@ func (f *frame) equal(a, b Value, line int32) bool {
 	if h.IsNil() || !RawEqual(h, t.meta.getStr(strEq)) {
 		return false
 	}
-	f.line, f.callName = line, ""
+	f.line, f.callName = line, unnamed
 	return f.th.invoke(h, a, b).Truthy()
 }
 
@@ -296,7 +296,7 @@ func (f *frame) less(a, b Value, line int32) bool {
 			return (*Str)(a.p).s < (*Str)(b.p).s
 		}
 		if h := f.th.orderMeta(a, b, strLt); !h.IsNil() {
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			return f.th.invoke(h, a, b).Truthy()
 		}
 	}
@@ -313,11 +313,11 @@ func (f *frame) lessEqual(a, b Value, line int32) bool {
 			return (*Str)(a.p).s <= (*Str)(b.p).s
 		}
 		if h := f.th.orderMeta(a, b, strLe); !h.IsNil() {
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			return f.th.invoke(h, a, b).Truthy()
 		}
 		if h := f.th.orderMeta(b, a, strLt); !h.IsNil() {
-			f.line, f.callName = line, ""
+			f.line, f.callName = line, unnamed
 			return !f.th.invoke(h, b, a).Truthy()
 		}
 	}

@@ -17,6 +17,19 @@ type parser struct {
 	fn     *function
 	levels int
 	debug  bool // statements are told to VM.Line
+
+	constants map[string]*Str
+}
+
+// constant returns the chunk's only string constant with the text s.
+func (p *parser) constant(s string) *Str {
+	k := p.constants[s]
+	if k == nil {
+		k = p.chunk.constant(s)
+		p.constants[s] = k
+		p.chunk.kept += strBytes
+	}
+	return k
 }
 
 func (p *parser) enter() {
@@ -320,7 +333,7 @@ func (p *parser) functionStatement(line int32) stmtNode {
 	for p.tok == '.' || p.tok == ':' {
 		method = p.tok == ':'
 		p.next()
-		target = &exprIndex{target, &exprConst{strValue(p.chunk.constant(p.name()))}, line}
+		target = &exprIndex{target, &exprConst{strValue(p.constant(p.name()))}, line}
 		if method {
 			break
 		}
@@ -431,7 +444,7 @@ func (p *parser) resolve(name string) exprNode {
 	if i := p.capture(p.fn, name); i >= 0 {
 		return &exprUpval{i, name}
 	}
-	return &exprGlobal{p.chunk.constant(name), p.lastLine}
+	return &exprGlobal{p.constant(name), p.lastLine}
 }
 
 // capture returns the number of fn's upvalue called name, making it if a function around has such a local, or -1.
@@ -492,7 +505,7 @@ func (p *parser) primary() exprNode {
 		switch p.tok {
 		case '.':
 			p.next()
-			e = &exprIndex{e, &exprConst{strValue(p.chunk.constant(p.name()))}, line}
+			e = &exprIndex{e, &exprConst{strValue(p.constant(p.name()))}, line}
 		case '[':
 			p.next()
 			key := p.expr()
@@ -500,7 +513,7 @@ func (p *parser) primary() exprNode {
 			e = &exprIndex{e, key, line}
 		case ':':
 			p.next()
-			name := p.chunk.constant(p.name())
+			name := p.constant(p.name())
 			e = &exprMethod{e, name, p.args(), line}
 		case '(', tkString, '{':
 			e = &exprCall{e, p.args(), line}
@@ -516,7 +529,7 @@ func (p *parser) args() []exprNode {
 	case tkString:
 		s := p.text
 		p.next()
-		return []exprNode{&exprConst{strValue(p.chunk.constant(s))}}
+		return []exprNode{&exprConst{strValue(p.constant(s))}}
 	case '{':
 		return []exprNode{p.table()}
 	case '(':
@@ -548,7 +561,7 @@ func (p *parser) table() exprNode {
 			p.expect('=')
 			t.keys, t.vals, t.order = append(t.keys, key), append(t.vals, p.expr()), append(t.order, true)
 		case p.tok == tkName && p.peek() == '=':
-			key := &exprConst{strValue(p.chunk.constant(p.name()))}
+			key := &exprConst{strValue(p.constant(p.name()))}
 			p.expect('=')
 			t.keys, t.vals, t.order = append(t.keys, key), append(t.vals, p.expr()), append(t.order, true)
 		default:
@@ -571,7 +584,7 @@ func (p *parser) simple() exprNode {
 	case tkString:
 		s := p.text
 		p.next()
-		return &exprConst{strValue(p.chunk.constant(s))}
+		return &exprConst{strValue(p.constant(s))}
 	case tkNil:
 		p.next()
 		return &exprConst{Nil}

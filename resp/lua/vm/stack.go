@@ -27,6 +27,7 @@ func (c *Call) ReserveDepth(depth int) { c.th.reserveStack(depth / 4) }
 // nested compiles one level of code. At every levelsPerUnit-th level it adds a stack check, so shallow code pays nothing.
 func nested[F ~func(*frame) R, R Value | []Value | bool | signal](c *compiler, compile func() F) F {
 	c.enter()
+	c.chunk.kept += closureBytes
 	temps := c.nextTemp
 	code, check := compile(), c.depth%levelsPerUnit == 0
 	c.depth--
@@ -47,6 +48,9 @@ func nested[F ~func(*frame) R, R Value | []Value | bool | signal](c *compiler, c
 }
 
 func (c *compiler) expr(e exprNode) evalFn {
+	if eval := c.leaf(e); eval != nil {
+		return eval
+	}
 	return nested(c, func() evalFn { return c.compileExpr(e) })
 }
 
@@ -67,19 +71,15 @@ func (c *compiler) statement(s stmtNode) stmtFn {
 // see Go variables, so the value is also stored in a temporary register. The register stays reserved until the enclosing
 // expression or statement is compiled.
 func (c *compiler) operand(e exprNode, later ...exprNode) evalFn {
-	eval := c.expr(e)
 	if isStable(e) || !slices.ContainsFunc(later, mayCall) {
-		return eval
+		return c.expr(e)
 	}
-	slot := c.temp()
 	if up, ok := e.(*exprUpval); ok { // the usual callee; this saves a closure call
-		i := up.index
-		return func(f *frame) Value {
-			v := f.fn.upvals[i].v
-			f.regs[slot] = v
-			return v
-		}
+		return c.upvalueOperand(up.index)
 	}
+	eval := c.expr(e)
+	slot := c.temp()
+	c.chunk.kept += closureBytes
 	return func(f *frame) Value {
 		v := eval(f)
 		f.regs[slot] = v

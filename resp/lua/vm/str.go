@@ -240,7 +240,7 @@ func (m *matcher) replace(b *bytes.Buffer, i, e int, repl Value) {
 	switch repl.Kind() {
 	case KindTable:
 		th := m.c.th
-		v = th.frames[th.depth-1].index(repl, m.capture(0, i, e), -1, "")
+		v = th.frames[th.depth-1].index(repl, m.capture(0, i, e), -1, unnamed)
 	case KindFunction:
 		th := m.c.th
 		base := th.top

@@ -98,7 +98,7 @@ type frame struct {
 	regs     []Value
 	varargs  []Value
 	line     int32
-	callName string  // how the function it is calling is named in the source
+	callName varName // how the function it is calling is named in the source
 	rets     []Value // what return left
 	one      [1]Value
 	many     []Value
@@ -273,7 +273,7 @@ const (
 )
 
 func (f *frame) forget() {
-	f.regs, f.varargs, f.rets, f.fn, f.tailFn, f.one[0], f.callName = nil, nil, nil, nil, Nil, Nil, ""
+	f.regs, f.varargs, f.rets, f.fn, f.tailFn, f.one[0], f.callName = nil, nil, nil, nil, Nil, Nil, unnamed
 	f.call.Args = nil
 	if cap(f.many) > keptValues {
 		f.many = nil
@@ -380,7 +380,7 @@ func (th *Thread) call(fv Value, base int) []Value {
 		c := &fr.call
 		c.Args = th.stack[base:th.top:th.top]
 		c.rets, c.held = c.rets[:0], 0
-		fr.line, fr.callName = -1, ""
+		fr.line, fr.callName = -1, unnamed
 		fn.goFn(c)
 		th.goDepth--
 		th.depth--
@@ -474,22 +474,14 @@ func (th *Thread) callable(fv Value, base int) *Func {
 	h := th.metamethod(fv, strCall)
 	fn := h.AsFunc()
 	if fn == nil {
-		what := ""
+		caller := &frame{}
 		if th.depth > 0 {
-			what = th.frames[th.depth-1].callName
+			caller = th.frames[th.depth-1]
 		}
-		th.throw(String(th.where(0) + "attempt to call " + named(what, fv)))
+		th.throw(String(th.where(0) + "attempt to call " + caller.named(caller.callName, fv)))
 	}
 	th.push(Nil)
 	copy(th.stack[base+1:th.top], th.stack[base:th.top-1])
 	th.stack[base] = fv
 	return fn
-}
-
-// named is "local 'x' (a nil value)", or "a nil value" for what has no name.
-func named(what string, v Value) string {
-	if what == "" {
-		return "a " + v.TypeName() + " value"
-	}
-	return what + " (a " + v.TypeName() + " value)"
 }

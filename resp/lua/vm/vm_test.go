@@ -252,3 +252,17 @@ a = 0`
 	assert.Equal(t, "a=4 b=nil f=function g=function", seen[14])
 	assert.Equal(t, "a=4 b=nil f=function g=function", seen[18])
 }
+
+// Calls share the closure that reads their function, so its errors must take their line from the call.
+func TestSharedCalleesReportTheirOwnLine(t *testing.T) {
+	for src, want := range map[string]string{
+		"x = {f = type}\nx.f(1)\nx = nil\nx.f(1)":          "chunk:4: attempt to index global 'x' (a nil value) at @chunk:4",
+		"x = {}\nreturn x.f(\ntype(1)\n)":                  "chunk:2: attempt to call field 'f' (a nil value) at @chunk:2",
+		"type(1)\nlocal a = type(\nx.f(1))":                "chunk:3: attempt to index global 'x' (a nil value) at @chunk:3",
+		"x = {1}\nlocal a = x[1]\nx = nil\nreturn x[1]":    "chunk:4: attempt to index global 'x' (a nil value) at @chunk:4",
+		"local a, b = 1, {}\nreturn a * b":                 "chunk:2: attempt to perform arithmetic on local 'b' (a table value) at @chunk:2",
+		"x = {[0] = 'a', [1.5] = 'b'} return x[0]..x[1.5]": "ab",
+	} {
+		assert.Equal(t, want, run(t, vm.New(0), src), src)
+	}
+}
