@@ -1,23 +1,32 @@
 package vm
 
-import "iter"
+type coStatus uint8
 
-// coroutine is what a Thread that is not the main one has besides: a goroutine that runs only while its resumer waits.
+const (
+	coSuspended coStatus = iota
+	coRunning
+	coNormal // it has resumed another coroutine
+	coDead
+)
+
+var coStatusNames = [...]*Str{constStr("suspended"), constStr("running"), constStr("normal"), constStr("dead")}
+
+// coroutine is the state of a Thread other than the main one.
 type coroutine struct {
-	fn     Value
-	next   func() ([]Value, bool)
-	stop   func()
-	yield  func([]Value) bool
-	in     []Value // for the coroutine, at a resume
-	out    []Value // what it returned at its end
-	err    *Error
-	status string
+	fn      Value
+	carrier *carrier // nil before the first resume and after the end
+	index   int      // in VM.open, while it has a carrier
+	// transfer are the values of the current switch. They stay on the sender's stack, so the receiver copies them at once.
+	transfer []Value
+	err      *Error
+	status   coStatus
+	closing  bool // the next resume ends it
 }
 
 func (vm *VM) openCoroutine() {
 	vm.Library("coroutine", map[string]GoFunc{
 		"create": func(c *Call) { c.Push1(c.create(c.Func(1))) },
-		"resume": coResume, "running": coRunning, "status": coStatus, "wrap": coWrap, "yield": coYield,
+		"resume": coResume, "running": coCurrent, "status": coGetStatus, "wrap": coWrap, "yield": coYield,
 	})
 }
 
@@ -26,102 +35,115 @@ func (c *Call) create(fn Value) Value {
 		c.ArgError(1, "Lua function expected")
 	}
 	vm := c.th.vm
-	vm.meter.charge(threadBytes + firstStack*valueBytes)
+	vm.meter.charge(threadBytes)
 	t := vm.newThread()
-	t.co = &coroutine{fn: fn, status: "suspended"}
+	t.co = &coroutine{fn: fn}
 	return Value{p: threadPointer(t)}
 }
 
-// resume runs t until it yields or ends. The values are the caller's.
-func (th *Thread) resume(t *Thread, args []Value) ([]Value, *Error) {
-	vm, co := th.vm, t.co
-	if co == nil || co.status != "suspended" {
-		status := "running"
-		if co != nil {
-			status = co.status
-		}
-		return nil, &Error{Value: String("cannot resume " + status + " coroutine")}
+func (t *Thread) status() coStatus {
+	if t.co == nil {
+		return coRunning
 	}
-	vm.meter.charge(int64(len(args)) * valueBytes)
-	co.in = append([]Value(nil), args...)
-	if co.next == nil {
+	return t.co.status
+}
+
+func (t *Thread) setStatus(s coStatus) {
+	if t.co != nil {
+		t.co.status = s
+	}
+}
+
+// runCoroutine runs the function of t on its carrier.
+func (t *Thread) runCoroutine() {
+	co := t.co
+	if !co.closing {
+		co.transfer, co.err = t.protect(co.fn, co.transfer, 0)
+	}
+	co.status = coDead
+}
+
+// resume runs t until it yields or ends, and adds the values that it passes back to the results of c.
+func (c *Call) resume(t *Thread, args []Value) *Error {
+	th, vm, co := c.th, c.th.vm, t.co
+	if status := t.status(); status != coSuspended {
+		return &Error{Value: String("cannot resume " + coStatusNames[status].s + " coroutine")}
+	}
+	if co.carrier == nil {
 		if len(vm.open) >= maxThreads {
-			return nil, &Error{Value: String("too many coroutines")}
+			return &Error{Value: String("too many coroutines")}
 		}
-		vm.open[t] = struct{}{}
-		co.next, co.stop = iter.Pull(func(yield func([]Value) bool) {
-			co.yield = yield
-			rets, err := t.protect(co.fn, co.in, 0)
-			co.out, co.err = append([]Value(nil), rets...), err
-		})
+		t.attach()
+		vm.meter.charge(t.carrierBytes())
 	}
-	t.resumer, vm.cur = th, t
-	co.status = "running"
-	if th.co != nil {
-		th.co.status = "normal"
-	}
-	out, more := co.next()
+	co.transfer, co.status, vm.cur = args, coRunning, t
+	th.setStatus(coNormal)
+	co.carrier.next()
+	th.setStatus(coRunning)
 	vm.cur = th
-	t.resumer = nil
-	if th.co != nil {
-		th.co.status = "running"
+
+	room, err := cap(c.rets), co.err
+	c.rets, co.transfer = append(c.rets, co.transfer...), nil
+	if co.status == coDead {
+		t.finish()
 	}
-	if more {
-		co.status = "suspended"
-		return out, nil
-	}
-	out, err := co.out, co.err
-	t.finish()
 	if err != nil {
 		th.caught(err)
 	}
-	return out, err
+	vm.meter.charge(int64(cap(c.rets)-room) * valueBytes) // last, because it can throw
+	return err
 }
 
 // finish releases everything that a dead coroutine holds.
 func (t *Thread) finish() {
-	delete(t.vm.open, t)
-	*t.co = coroutine{status: "dead"}
+	t.detach()
+	*t.co = coroutine{status: coDead}
 	*t = Thread{kind: t.kind, id: t.id, vm: t.vm, co: t.co}
 }
 
 // CloseCoroutines ends what scripts have begun and not ended.
 func (vm *VM) CloseCoroutines() {
-	for t := range vm.open {
-		cur := vm.cur
-		vm.cur = t
-		t.co.stop()
-		vm.cur = cur
+	for cur := vm.cur; len(vm.open) > 0; vm.cur = cur {
+		t := vm.open[len(vm.open)-1]
+		vm.cur, t.co.closing = t, true
+		t.co.carrier.next()
 		t.finish()
 	}
 }
 
-func coResume(c *Call) {
+func (c *Call) coroutine() *Thread {
 	t := c.Arg(1).thread()
 	if t == nil {
 		c.ArgError(1, "coroutine expected")
 	}
-	out, err := c.th.resume(t, c.Args[1:])
-	if err != nil {
-		c.Push(False, err.Value)
-		return
-	}
-	c.Push1(True)
-	c.Push(out...)
+	return t
 }
+
+func coResume(c *Call) {
+	t := c.coroutine()
+	c.Push1(True)
+	if err := c.resume(t, c.Args[1:]); err != nil {
+		c.rets = append(c.rets[:0], False, err.Value)
+	}
+}
+
+// errClosed unwinds a suspended coroutine. Immutable.
+var errClosed = &Error{Value: strValue(constStr("coroutine closed")), Fatal: true}
 
 func coYield(c *Call) {
-	th := c.th
-	if th.co == nil || th.goDepth > 1 {
+	co := c.th.co
+	if co == nil || c.th.goDepth > 1 {
 		c.Throw(String("attempt to yield across metamethod/C-call boundary"))
 	}
-	if !th.co.yield(append([]Value(nil), c.Args...)) {
-		panic(&Error{Value: String("coroutine closed"), Fatal: true})
+	co.transfer, co.status = c.Args, coSuspended
+	co.carrier.yield(struct{}{})
+	if co.closing {
+		panic(errClosed)
 	}
-	c.Push(th.co.in...)
+	c.Push(co.transfer...)
 }
 
-func coRunning(c *Call) {
+func coCurrent(c *Call) {
 	if c.th.co == nil {
 		c.Push1(Nil)
 		return
@@ -129,29 +151,17 @@ func coRunning(c *Call) {
 	c.Push1(Value{p: threadPointer(c.th)})
 }
 
-func coStatus(c *Call) {
-	t := c.Arg(1).thread()
-	if t == nil {
-		c.ArgError(1, "coroutine expected")
-	}
-	if t.co == nil {
-		c.Push1(String("running"))
-		return
-	}
-	c.Push1(String(t.co.status))
-}
+func coGetStatus(c *Call) { c.Push1(strValue(coStatusNames[c.coroutine().status()])) }
 
 func coWrap(c *Call) {
 	t := c.create(c.Func(1)).thread()
 	c.Push1(c.th.vm.newClosure(func(c *Call) {
-		out, err := c.th.resume(t, c.Args)
-		if err != nil {
+		if err := c.resume(t, c.Args); err != nil {
 			v := err.Value
 			if s, ok := v.ToString(); ok {
 				v = String(c.th.where(1) + s)
 			}
 			c.th.throw(v)
 		}
-		c.Push(out...)
 	}, Value{p: threadPointer(t)}))
 }

@@ -31,6 +31,6 @@
 //
 // # Concurrency
 //
-// A VM is used by one goroutine at a time (coroutines run as iter.Pull: never beside their caller). A Proto is
+// A VM is used by one goroutine at a time (a coroutine runs on a carrier, never beside its caller). A Proto is
 // immutable and may be shared by any number of VMs.
 package vm

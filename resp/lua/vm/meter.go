@@ -108,7 +108,7 @@ func (vm *VM) measure() int64 {
 	for i := range vm.scratch.funcs {
 		w.value(funcValue(&vm.scratch.funcs[i]))
 	}
-	for t := range vm.open { // their goroutines keep them alive
+	for _, t := range vm.open { // their goroutines keep them alive
 		w.value(Value{p: threadPointer(t)})
 	}
 	w.value(Value{p: threadPointer(vm.main)})
@@ -208,7 +208,6 @@ func (w *weigher) thread(t *Thread) {
 	}
 	if t.co != nil {
 		w.value(t.co.fn)
-		w.values(t.co.in)
 	}
 }
 

@@ -37,8 +37,9 @@ type VM struct {
 	main, cur  *Thread
 	ticks      int
 	ids        uint32
-	rand       [3]uint16 // drand48's state
-	open       map[*Thread]struct{}
+	rand       [3]uint16     // drand48's state
+	open       []*Thread     // the coroutines that have a carrier
+	carriers   chan *carrier // idle ones; nil until a coroutine has ended
 }
 
 // Thread is one stack: the main one, or a coroutine's.
@@ -52,7 +53,6 @@ type Thread struct {
 	frames  []*frame // made when first needed, used again
 	depth   int
 	goDepth int
-	resumer *Thread // who waits for this coroutine
 	co      *coroutine
 
 	nesting    int       // stack units of the nested code that is running; see stack.go
@@ -154,10 +154,11 @@ func (c *Call) Call(fn Value, args ...Value) []Value {
 
 // New makes a VM whose scripts may hold limitBytes (0: no bound), with the base libraries.
 func New(limitBytes int64) *VM {
-	vm := &VM{ticks: tickInterval, open: map[*Thread]struct{}{}}
+	vm := &VM{ticks: tickInterval}
 	vm.meter.vm = vm
 	vm.meter.setLimit(0)
 	vm.main = vm.newThread()
+	vm.main.stack = make([]Value, firstStack)
 	vm.cur = vm.main
 	vm.Globals = vm.NewTable(0, 64)
 	vm.openBase()
@@ -174,7 +175,7 @@ func (vm *VM) SetLimit(bytes int64) { vm.meter.setLimit(bytes) }
 
 func (vm *VM) newThread() *Thread {
 	vm.ids++
-	return &Thread{kind: KindThread, id: vm.ids, vm: vm, stack: make([]Value, firstStack)}
+	return &Thread{kind: KindThread, id: vm.ids, vm: vm}
 }
 
 // NewString makes a string and charges it.
