@@ -17,10 +17,14 @@ type jsonConfig struct {
 	decodeDepth             int
 	encodeInvalid           int // 0: refused, 1: as they are, 2: null
 	decodeInvalid           bool
+	markArrays              bool // decode gives arrays a metatable with arrayMark
 	keepBuffer              bool
 	precision               int
 	buf                     *[]byte // shared by all instances in a machine
 }
+
+// arrayMark is the field of a metatable that makes encode write the table as an array, even if it is empty.
+const arrayMark = "__is_cjson_array"
 
 // Where the stack of PUC Lua would end, whatever depth is asked for.
 const deepestJSON = 2600
@@ -36,13 +40,14 @@ func newJSON(m *vm.VM, buf *[]byte) *vm.Table {
 			intOption(c, 2, &cfg.sparseRatio, 0, math.MaxInt32)
 			intOption(c, 3, &cfg.sparseSafe, 0, math.MaxInt32)
 		},
-		"encode_max_depth":        func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.encodeDepth, 1, math.MaxInt32) },
-		"decode_max_depth":        func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.decodeDepth, 1, math.MaxInt32) },
-		"encode_number_precision": func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.precision, 1, 14) },
-		"encode_keep_buffer":      func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.keepBuffer) },
-		"encode_invalid_numbers":  func(c *vm.Call) { noMoreThan(c, 1); invalidOption(c, &cfg.encodeInvalid) },
-		"decode_invalid_numbers":  func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.decodeInvalid) },
-		"new":                     func(c *vm.Call) { c.Push1(newJSON(c.VM(), buf).Value()) },
+		"encode_max_depth":           func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.encodeDepth, 1, math.MaxInt32) },
+		"decode_max_depth":           func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.decodeDepth, 1, math.MaxInt32) },
+		"encode_number_precision":    func(c *vm.Call) { noMoreThan(c, 1); intOption(c, 1, &cfg.precision, 1, 14) },
+		"encode_keep_buffer":         func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.keepBuffer) },
+		"encode_invalid_numbers":     func(c *vm.Call) { noMoreThan(c, 1); invalidOption(c, &cfg.encodeInvalid) },
+		"decode_invalid_numbers":     func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.decodeInvalid) },
+		"decode_array_with_array_mt": func(c *vm.Call) { noMoreThan(c, 1); boolOption(c, 1, &cfg.markArrays) },
+		"new":                        func(c *vm.Call) { c.Push1(newJSON(c.VM(), buf).Value()) },
 	})
 	t.SetString("null", vm.Null)
 	t.SetString("_NAME", vm.String("cjson"))
@@ -161,8 +166,10 @@ func (e *jsonEncoder) value(v vm.Value, depth int) {
 		e.c.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 	}
 	e.c.ReserveDepth(depth)
-	n := e.length(t)
-	if n <= 0 {
+	var n int
+	if markedAsArray(t) {
+		n = t.Len()
+	} else if n = e.length(t); n <= 0 {
 		e.object(t, depth)
 		return
 	}
@@ -174,6 +181,20 @@ func (e *jsonEncoder) value(v vm.Value, depth int) {
 		e.value(t.GetInt(i), depth)
 	}
 	e.b = append(e.b, ']')
+}
+
+// markedAsArray looks arrayMark up in the metatable of t and in the tables that it inherits from. It calls no __index function,
+// because the script could then change a table that is being encoded.
+func markedAsArray(t *vm.Table) bool {
+	const longestChain = 100
+	meta := t.Meta()
+	for i := 0; meta != nil && i < longestChain; i++ {
+		if mark := meta.GetString(arrayMark); !mark.IsNil() || meta.Meta() == nil {
+			return mark.Truthy()
+		}
+		meta = meta.Meta().GetString("__index").AsTable()
+	}
+	return false
 }
 
 // length is the highest index of an array, or -1 for what must be an object.
@@ -610,6 +631,12 @@ func (d *jsonDecoder) array() vm.Value {
 	d.descend()
 	t := d.c.VM().NewTable(0, 0)
 	d.c.VM().Pin(t.Value())
+	if d.cfg.markArrays {
+		meta := d.c.VM().NewTable(0, 1)
+		meta.Set(d.c.VM().NewString(arrayMark), vm.True)
+		meta.SetReadOnly(true)
+		t.SetMeta(meta)
+	}
 	if d.next(); d.tok != jsonArrayEnd {
 		for i := 1; ; i++ {
 			t.SetInt(i, d.value())

@@ -290,12 +290,6 @@ func (l *lexer) long(level int, comment bool) string {
 			}
 			b.WriteByte(']')
 			l.at++
-		case '[':
-			if level == 0 && strings.HasPrefix(l.src[l.at:], "[[") {
-				l.fail("nesting of [[...]] is deprecated", "[")
-			}
-			b.WriteByte('[')
-			l.at++
 		case '\n', '\r':
 			l.newline()
 			b.WriteByte('\n')

@@ -1,6 +1,10 @@
 package vm
 
-import "math"
+import (
+	"math"
+
+	"github.com/sextantdb/sextant/resp/lua/internal/libm"
+)
 
 func (vm *VM) openMath() {
 	one := func(f func(float64) float64) GoFunc { return func(c *Call) { c.Push1(Number(f(c.Num(1)))) } }
@@ -10,13 +14,13 @@ func (vm *VM) openMath() {
 	m := vm.Library("math", map[string]GoFunc{
 		"abs": one(math.Abs), "acos": one(math.Acos), "asin": one(math.Asin), "atan": one(math.Atan), "atan2": two(math.Atan2),
 		"ceil": one(math.Ceil), "cos": one(math.Cos), "cosh": one(math.Cosh), "deg": one(func(x float64) float64 { return x / (math.Pi / 180) }),
-		"exp": one(math.Exp), "floor": one(math.Floor), "fmod": two(math.Mod), "mod": two(math.Mod),
+		"exp": one(libm.Exp), "floor": one(math.Floor), "fmod": two(math.Mod), "mod": two(math.Mod),
 		"frexp": func(c *Call) {
 			f, e := math.Frexp(c.Num(1))
 			c.Push(Number(f), Int(e))
 		},
 		"ldexp": func(c *Call) { c.Push1(Number(math.Ldexp(c.Num(1), c.Int(2)))) },
-		"log":   one(math.Log), "log10": one(math.Log10),
+		"log":   one(libm.Log), "log10": one(libm.Log10),
 		"max": func(c *Call) { extreme(c, func(a, b float64) bool { return a > b }) },
 		"min": func(c *Call) { extreme(c, func(a, b float64) bool { return a < b }) },
 		"modf": func(c *Call) {
@@ -28,7 +32,7 @@ func (vm *VM) openMath() {
 			}
 			c.Push(Number(i), Number(f))
 		},
-		"pow": two(math.Pow), "rad": one(func(x float64) float64 { return x * (math.Pi / 180) }),
+		"pow": two(libm.Pow), "rad": one(func(x float64) float64 { return x * (math.Pi / 180) }),
 		"random": mathRandom, "randomseed": func(c *Call) { c.th.vm.SeedRandom(int32(c.Int(1))) },
 		"sin": one(math.Sin), "sinh": one(math.Sinh), "sqrt": one(math.Sqrt), "tan": one(math.Tan), "tanh": one(math.Tanh),
 	})

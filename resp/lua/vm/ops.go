@@ -3,6 +3,8 @@ package vm
 import (
 	"math"
 	"strings"
+
+	"github.com/sextantdb/sextant/resp/lua/internal/libm"
 )
 
 // The names of metamethods, made once.
@@ -142,7 +144,7 @@ func compute(op token, a, b float64) float64 {
 	case '%':
 		return a - math.Floor(a/b)*b
 	default:
-		return math.Pow(a, b)
+		return libm.Pow(a, b)
 	}
 }
 

@@ -13,13 +13,11 @@ func (vm *VM) openTable() {
 	})
 }
 
-// writable returns argument 1, a table scripts may change.
-func (c *Call) writable() *Table {
-	t := c.Table(1)
+// checkWritable precedes a write to t. As in Redis, a function that has nothing to write accepts a read-only table.
+func (c *Call) checkWritable(t *Table) {
 	if t.readOnly {
 		c.Throw(String(readOnlyText))
 	}
-	return t
 }
 
 func tabConcat(c *Call) {
@@ -92,13 +90,15 @@ func tabForeachi(c *Call) {
 }
 
 func tabInsert(c *Call) {
-	t := c.writable()
+	t := c.Table(1)
 	e := t.Len() + 1
 	switch len(c.Args) {
 	case 2:
+		c.checkWritable(t)
 		t.SetInt(e, c.Arg(2))
 	case 3:
 		pos := c.Int(2)
+		c.checkWritable(t)
 		e = max(e, pos)
 		vm := c.th.vm
 		for i := e; i > pos; i-- {
@@ -112,12 +112,13 @@ func tabInsert(c *Call) {
 }
 
 func tabRemove(c *Call) {
-	t := c.writable()
+	t := c.Table(1)
 	e := t.Len()
 	pos := c.OptInt(2, e)
 	if pos < 1 || pos > e {
 		return
 	}
+	c.checkWritable(t)
 	vm := c.th.vm
 	c.Push1(t.GetInt(pos))
 	for ; pos < e; pos++ {
@@ -140,7 +141,7 @@ func tabMaxn(c *Call) {
 
 // tabSort is PUC's quicksort: with an invalid order function scripts see the same result or the same error.
 func tabSort(c *Call) {
-	t := c.writable()
+	t := c.Table(1)
 	n := t.Len()
 	s := sorter{c: c, t: t, cmp: c.Arg(2)}
 	if !s.cmp.IsNil() {
@@ -192,6 +193,7 @@ func (s *sorter) compare(a, b Value) bool {
 }
 
 func (s *sorter) swap(i, j int, a, b Value) {
+	s.c.checkWritable(s.t)
 	s.t.SetInt(i, a)
 	s.t.SetInt(j, b)
 }
