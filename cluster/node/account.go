@@ -54,7 +54,7 @@ func (n *Node) recountBesides() {
 const (
 	minScriptCache   = 8 << 20
 	scriptCacheShare = 4
-	fullScriptCache  = 2 << 20 // on a node that cannot evict keys to make room for it
+	fullScriptCache  = 4 << 20 // on a node that cannot evict keys to make room for it
 	minBufferPools   = 4 << 20
 	bufferPoolShare  = 64
 )

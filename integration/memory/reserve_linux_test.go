@@ -113,5 +113,5 @@ func TestFullNodeLimitsTheRedeliveryIndex(t *testing.T) {
 func TestFullNodeLimitsTheScriptCache(t *testing.T) {
 	n := fullNode(t)
 	n.pipelined(100, func(i int) []any { return []any{"EVAL", fmt.Sprint("return #'", filler[:100_000], i, "'"), 0} })
-	require.LessOrEqual(t, n.info("used_memory_scripts_eval"), 4<<20)
+	require.LessOrEqual(t, n.info("used_memory_scripts_eval"), 5<<20)
 }

@@ -58,8 +58,9 @@ var structures = []structure{
 	}},
 	{"functions", "used_memory_functions", func(n *node, step int) {
 		n.pipelined(12, func(i int) []any {
-			return []any{"FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%[1]d\nredis.register_function('f%[1]d', function() %s end)", step*12+i, luaBranches)}
+			return []any{"FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%[1]d\nredis.register_function('f%[1]d', function(KEYS) %s return 0 end)", step*12+i, luaBranches)}
 		})
+		n.pipelined(12, func(i int) []any { return []any{"FCALL", fmt.Sprint("f", step*12+i), 1, "k"} })
 	}},
 	{"blocked clients", "mem_clients_blocked", func(n *node, step int) {
 		n.dial().send("BLPOP " + words("list:%d:%d", step, 1000) + " 0")

@@ -50,6 +50,33 @@ func TestLoadedScriptsOutliveTheirCode(t *testing.T) {
 	require.Zero(t, e.CacheBytes())
 }
 
+func TestOnlyLibrariesInUseKeepTheirCode(t *testing.T) {
+	const limit = 50 << 10
+	e := lua.New(lua.Options{CacheLimit: func() int64 { return limit }})
+	branches := strings.Repeat("if args[1] then return 0 end\n", 30)
+	counter := loadLibrary(t, e, "counter", "local n = 0", "n = n + 1 return n")
+	var functions []*lua.Function
+	for i := range 50 {
+		functions = append(functions, loadLibrary(t, e, fmt.Sprint("f", i), "", fmt.Sprint(branches, "return ", i)))
+	}
+	size := func() int64 { return e.Numbers().FunctionBytes }
+	source := size()
+	require.Less(t, source, int64(2*len(functions)*len(branches)))
+	for round := range 2 {
+		for i, f := range functions {
+			require.Equal(t, fmt.Sprintf(":%d\r\n", i), callFunction(e, f))
+			require.LessOrEqual(t, size(), source+limit)
+		}
+		e.Flush()
+		e.DropIdleCode()
+		require.Greater(t, size(), source, "libraries that have just run keep their code")
+		e.DropIdleCode()
+		require.Equal(t, source, size())
+		require.Zero(t, e.Numbers().ScriptBytes)
+		require.Equal(t, fmt.Sprintf(":%d\r\n", round+1), callFunction(e, counter), "state outlives the sweep")
+	}
+}
+
 func TestEvalScriptsAreEvictedBySize(t *testing.T) {
 	const limit = 50 << 10
 	e := lua.New(lua.Options{CacheLimit: func() int64 { return limit }})

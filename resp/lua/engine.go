@@ -29,7 +29,8 @@ type pool struct {
 type Options struct {
 	// MemoryLimit is how many bytes the values of one machine may take; 0 is no bound.
 	MemoryLimit func() int64
-	// CacheLimit is how many bytes the compiled code of scripts may take, and separately the source of those sent with EVAL.
+	// CacheLimit is how many bytes the compiled code of scripts and stateless libraries may take, and separately the source
+	// of the scripts sent with EVAL.
 	// The newest script is kept even if it is larger. 0 is no bound.
 	CacheLimit func() int64
 	// Log takes what scripts say with redis.log.
@@ -48,16 +49,17 @@ type Engine struct {
 
 	anyStrays atomic.Bool // some script Strays
 
-	mu        sync.Mutex
-	scripts   map[string]*Script // by SHA1 in lower-case hex
-	recent    Script             // ring of scripts that may be evicted: recent.next was used last
-	evictIt   int                // how many they are
-	evalBytes int64              // of their source
-	compiled  list.List          // the scripts that have code, oldest first; see compiled.go
-	codeBytes int64              // of that code
-	evicted   int64
-	pools     [2]pool // machines for scripts, and for functions
-	made      int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
+	mu               sync.Mutex
+	scripts          map[string]*Script // by SHA1 in lower-case hex
+	recent           Script             // ring of scripts that may be evicted: recent.next was used last
+	evictIt          int                // how many they are
+	evalBytes        int64              // of their source
+	compiled         list.List          // of *code, oldest first; see compiled.go
+	codeBytes        int64              // of the scripts among it
+	libraryCodeBytes int64              // of the libraries among it
+	evicted          int64
+	pools            [2]pool // machines for scripts, and for functions
+	made             int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
 
 	bytes    atomic.Int64              // of all scripts and their code; written under mu
 	libs     atomic.Pointer[Libraries] // written under mu
@@ -162,7 +164,7 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 		}
 		return s, ""
 	}
-	s, code, err := compile(sha, body, e.MemoryLimit())
+	s, proto, err := compile(sha, body, e.MemoryLimit())
 	if err != "" {
 		return nil, err
 	}
@@ -186,13 +188,13 @@ func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
 	for limit := e.cacheLimit(); e.evictIt > evalScripts || e.evictIt > 1 && e.evalBytes > limit; {
 		e.evictLocked(e.recent.prev)
 	}
-	e.keepCodeLocked(s, code)
+	e.keepCodeLocked(&s.code, proto)
 	return s, ""
 }
 
 func (e *Engine) evictLocked(s *Script) {
 	s.unlink()
-	e.dropCodeLocked(s)
+	e.dropCodeLocked(&s.code)
 	delete(e.scripts, s.SHA)
 	e.bytes.Add(-s.bytes())
 	e.evalBytes -= s.bytes()
@@ -215,9 +217,7 @@ func (e *Engine) Flush() {
 	defer e.mu.Unlock()
 	e.scripts = map[string]*Script{}
 	e.recent.prev, e.recent.next = &e.recent, &e.recent
-	for e.compiled.Len() > 0 {
-		e.dropCodeLocked(e.compiled.Front().Value.(*Script))
-	}
+	e.dropCodeIfLocked(func(c *code) bool { return c.library == nil })
 	e.evictIt, e.evalBytes = 0, 0
 	e.bytes.Store(0)
 	e.cache.clear()

@@ -8,14 +8,16 @@ import (
 	"github.com/sextantdb/sextant/resp/lua/vm"
 )
 
-// Library is one function library. Immutable.
+// Library is one function library. Its exported fields are immutable.
 type Library struct {
 	Name      string
 	Code      string // with its first line
 	Functions []*Function
-	proto     *vm.Proto
-	instance  *instance // nil unless Stateful
+	code      code
+	instance  *instance // immutable; nil unless Stateful
 }
+
+const librarySource = "@user_function"
 
 // Function is one function of a library. Immutable.
 type Function struct {
@@ -57,7 +59,7 @@ func (l *Libraries) Codes() [][]byte {
 
 func (l *Libraries) count() (libraries, functions, bytes int64) {
 	for _, lib := range l.list {
-		bytes += int64(len(lib.Code) + lib.proto.Bytes() + 256*len(lib.Functions))
+		bytes += int64(len(lib.Code)+len(lib.Code)/8+256*(1+len(lib.Functions))) + lib.code.bytes()
 	}
 	return int64(len(l.list)), int64(len(l.byFunc)), bytes
 }
@@ -97,6 +99,7 @@ func (e *Engine) Libraries() *Libraries { return e.libs.Load() }
 func (e *Engine) put(l *Libraries) {
 	e.mu.Lock()
 	e.libs.Store(l)
+	e.dropCodeIfLocked(func(c *code) bool { return c.library != nil && l.byName[c.library.Name] != c.library })
 	e.dropLocked(true)
 	e.mu.Unlock()
 }
@@ -143,20 +146,23 @@ func (e *Engine) build(code string, beside *Libraries, replace bool, compileLimi
 	if old = beside.byName[name]; old != nil && !replace {
 		return nil, nil, resp.Errorf("ERR Library '%s' already exists", name)
 	}
-	p, cerr := vm.CompileWith(rest, "@user_function", vm.CompileOptions{MemoryLimit: compileLimit, Analyze: true})
+	p, cerr := vm.CompileWith(rest, librarySource, vm.CompileOptions{MemoryLimit: compileLimit, Analyze: true})
 	if cerr != nil {
 		return nil, nil, resp.Errorf("ERR Error compiling function: %s", cerr.Error())
 	}
-	l = &Library{Name: name, Code: code, proto: p}
+	l = &Library{Name: name, Code: code}
+	l.code.library = l
 	in := newInterp(e, true)
-	if err := in.load(l, true); err != "" {
+	if err := in.load(l, p, true); err != "" {
 		return nil, nil, err
 	}
 	if len(l.Functions) == 0 {
 		return nil, nil, errNoFunctions
 	}
 	sort.Slice(l.Functions, func(i, j int) bool { return l.Functions[i].Name < l.Functions[j].Name })
-	l.instance = newInstance(in, l)
+	if l.instance = newInstance(in, l); l.Stateful() {
+		l.code.proto.Store(p)
+	}
 	return l, old, ""
 }
 
@@ -230,7 +236,7 @@ func (in *interp) openLibraryAPI() {
 }
 
 // load runs the code of a library, so that it registers its functions.
-func (in *interp) load(l *Library, first bool) resp.Error {
+func (in *interp) load(l *Library, p *vm.Proto, first bool) resp.Error {
 	m := in.vm
 	in.loading = &loading{lib: l, first: first, funcs: map[string]*vm.Func{}}
 	in.frontMeta.SetString("__index", in.libraryAPI.Value())
@@ -239,7 +245,7 @@ func (in *interp) load(l *Library, first bool) resp.Error {
 	if in.e.o.LoadInterrupt != nil && first {
 		m.Interrupt = in.e.o.LoadInterrupt()
 	}
-	fn := m.Load(l.proto)
+	fn := m.Load(p)
 	fn.SetEnv(in.front)
 	_, err := m.Call(fn)
 	m.Interrupt = before
@@ -365,13 +371,14 @@ func (e *Engine) Call(f *Function, keys, args [][]byte, h Host, out *resp.Writer
 	defer e.release(f.Library, in)
 	funcs := in.loaded[f.Library]
 	if funcs == nil {
-		if err := in.load(f.Library, false); err != "" {
+		if err := in.load(f.Library, e.libraryCode(f.Library), false); err != "" {
 			// It was loaded once; now it failed, for what it keeps apart from its text (the memory limit was lowered).
 			out.Error(err)
 			return Outcome{Err: err}
 		}
 		funcs = in.loaded[f.Library]
 	}
+	f.Library.code.markUsed()
 	in.begin(h)
 	var keyTable, argTable *vm.Table
 	if err := in.vm.Protect(func() { keyTable, argTable = in.array(keys), in.array(args) }); err != nil {

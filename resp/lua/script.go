@@ -1,7 +1,6 @@
 package lua
 
 import (
-	"container/list"
 	"crypto/sha1"
 	"encoding/hex"
 	"strings"
@@ -57,14 +56,12 @@ type Script struct {
 	Body  string
 	Flags Flags
 
-	proto  atomic.Pointer[vm.Proto] // nil while its code is not kept; written under Engine.mu
-	used   atomic.Bool              // it has run since its code was last considered for dropping
-	strays atomic.Bool              // it touched slots other than that of its keys
+	code   code
+	strays atomic.Bool // it touched slots other than that of its keys
 
 	// Guarded by Engine.mu.
-	loaded     bool          // by SCRIPT LOAD: never evicted
-	prev, next *Script       // in the order of last use, when not loaded
-	compiled   *list.Element // in Engine.compiled, if proto is set
+	loaded     bool    // by SCRIPT LOAD: never evicted
+	prev, next *Script // in the order of last use, when not loaded
 }
 
 // Strays reports whether the script touched slots other than that of its keys.
