@@ -14,22 +14,9 @@ type Replicas struct {
 }
 
 // ReplicasOf counts the other members of a primary's shard. It takes all healthy ones as electable and leaves Online zero.
-func ReplicasOf(v *topology.View, primary bus.NodeID) (r Replicas) {
-	at, ok := v.Find(primary)
-	if !ok {
-		return r
-	}
-	for i := range v.Nodes {
-		switch n := &v.Nodes[i]; {
-		case i == at || n.Handshake || n.Shard != v.Nodes[at].Shard:
-		case n.Health == topology.Failed:
-			r.Failed++
-		default:
-			r.Healthy++
-		}
-	}
-	r.Electable = r.Healthy
-	return r
+func ReplicasOf(v *topology.View, primary bus.NodeID) Replicas {
+	q := commit.QuorumOf(v, primary)
+	return Replicas{Healthy: q.Healthy, Failed: q.Failed, Electable: q.Electable}
 }
 
 // Needed returns how many acknowledgements show that a write will survive a failover.

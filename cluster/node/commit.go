@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/commit"
-	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/persist"
 )
@@ -20,10 +19,7 @@ func (r replReplies) Written() int64      { return r.n.aof.Written() }
 func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
 
 // setQuorum tells the tracker which replicas could succeed this node in async mode.
-func (n *Node) setQuorum(v *topology.View) {
-	r := migrate.ReplicasOf(v, v.Self)
-	n.commits.SetQuorum(commit.Quorum{Healthy: r.Healthy, Failed: r.Failed, Electable: max(len(v.Rec.ISR)-1, 0)})
-}
+func (n *Node) setQuorum(v *topology.View) { n.commits.SetQuorum(commit.OwnQuorum(v)) }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {

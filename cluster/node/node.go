@@ -85,7 +85,6 @@ type Node struct {
 	cronPaused   atomic.Bool
 	noChecksum   atomic.Bool
 	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
-	floor        floor         // owned by the agent's loop
 	lastRun      shutdownRecord
 	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
 	kept         keptFiles

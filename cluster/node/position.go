@@ -13,37 +13,6 @@ import (
 
 // This file tells the cluster machine where this node's copy of the data stands.
 
-// floor computes core.Local.Floor in strict mode.
-type floor struct{ confirmed, pending int64 }
-
-// advance returns the newest sampled write that is confirmed. written is the end of the last write, and
-// confirmed the offset up to which every copy that must survive holds the stream.
-func (f *floor) advance(written, confirmed int64) int64 {
-	switch {
-	case written < f.pending: // a new history
-		*f = floor{pending: written}
-	case written <= confirmed:
-		*f = floor{written, written}
-	case f.pending <= confirmed:
-		*f = floor{f.pending, written}
-	}
-	return f.confirmed
-}
-
-func (n *Node) currentFloor() int64 {
-	written := n.repl.Stream.LastWrite()
-	if n.strict == nil || written < 0 {
-		return written // only a clean shutdown keeps the incarnation
-	}
-	confirmed := n.repl.Stream.Offset()
-	lag, _ := n.repl.Lag()
-	confirmed -= lag
-	if synced, on := n.aof.Fsynced(); on && n.commits.Fsync() {
-		confirmed = min(confirmed, synced)
-	}
-	return n.floor.advance(written, confirmed)
-}
-
 // peekPosition returns where the data files end, or nil. An AOF omits PINGs, so it may end before finalOffset.
 func (n *Node) peekPosition(v *Values, finalOffset int64) *shard.Position {
 	var at *rdb.Replication

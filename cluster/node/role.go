@@ -170,7 +170,7 @@ func (n *Node) localReport() core.Local {
 	if s.Since.Started {
 		st, l := n.repl.Status(), &s.Local
 		*l = core.Local{
-			Offset: st.Offset, Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.currentFloor(), Silent: core.Mono(n.stall.Duration()),
+			Offset: st.Offset, Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.commits.Floor(n.repl.Stream.LastWrite()), Silent: core.Mono(n.stall.Duration()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing,
 		}
 		l.ReplID, _ = bus.ParseNodeID(st.ID)

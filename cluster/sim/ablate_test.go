@@ -61,13 +61,9 @@ var ablations = map[string]ablation{
 		step{300, faultCutBoth, 4, 1, 900, 0}, step{300, faultCutBoth, 4, 2, 900, 0}, step{300, faultCutBoth, 4, 3, 900, 0},
 		step{300, faultCutBoth, 4, 5, 900, 0}, step{300, faultCutBoth, 0, 2, 900, 0}, step{300, faultCutBoth, 0, 5, 900, 0},
 		step{300, faultCutBoth, 0, 1, 35, 0}, step{305, faultVoters, 1, 0, 5, 0b100110})},
-	"no-cluster-id": {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
-	"no-ban":        {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
-	"found-anew": {rule: core.AblateFoundAnew, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: func(pl *Plan) {
-		tune := pl.Tune
-		*pl = FounderPlan(pl.Seed)
-		pl.Tune = tune
-	}},
+	"no-cluster-id":  {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
+	"no-ban":         {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
+	"found-anew":     {rule: core.AblateFoundAnew, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
 	"shrink-early":   {rule: core.AblateShrinkEarly, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
 	"expand-behind":  {rule: core.AblateExpandBehind, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
 	"cold-silence":   {rule: core.AblateColdSilence, kinds: []faultKind{faultReplStall, faultCrash, faultPause, faultIsolate}, within: 300, tune: strictly},
@@ -114,6 +110,18 @@ func orders(x uint64, set int) bool {
 		seen |= 1 << r.n(6)
 	}
 	return seen == set
+}
+
+// unheardInstall has the founder die when the first voter set is durable, before any other node has heard of that.
+func unheardInstall(pl *Plan) {
+	tune := pl.Tune
+	*pl = FounderPlan(pl.Seed)
+	pl.Tune, pl.Faults = tune, pl.Faults[:1]
+	f := &pl.Faults[0]
+	f.Dur = foundersLimit(pl.params())
+	for r := (rng{f.X}); r.n(3) != 2 || buggifySync+faultKind(r.n(6)) != buggifySave; r = (rng{f.X}) { // see World.waylay
+		f.X++
+	}
 }
 
 func strictly(p *Params) { p.Strict, p.InPlace, p.ClientEvery = true, true, p.T/100 }

@@ -87,7 +87,9 @@ func (w *World) slotsServed() (n int) {
 // its lease. It reports whether all slots are served.
 func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
 	expected := w.connectedPartWouldServe()
-	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !expected || !wasServed || !p.serves() })
+	// A process that has just started in another boot may be a clone, so it grants no lease for about T.
+	voting := w.redisWouldServe(func(p *proc) bool { return p.up && !p.clone && (!p.hostDied || w.now-p.started > w.p.T) })
+	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !expected || !voting || !wasServed || !p.serves() })
 	renewed := w.now + w.p.T // a lease that outlasts this was granted after the operation
 	served := w.until(limit, func() bool {
 		if i := slices.IndexFunc(steady, (*proc).lapsed); i >= 0 {

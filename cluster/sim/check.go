@@ -663,7 +663,7 @@ func (c *checker) applied(l *feed) {
 	}
 	l.x.grew = c.w.now
 	y := l.y
-	if !y.up || y.insp.VoterVer == 0 || c.void(y.insp.VoterVer) || !y.insp.Leading || y.data.role.Role != topology.RolePrimary {
+	if !y.up || y.insp.VoterVer == 0 || c.void(y.insp.VoterVer) || !y.insp.Leading || !y.isPrimary() {
 		return
 	}
 	s := &y.data

@@ -49,36 +49,27 @@ func (c *client) ask(key int, write, asking bool, ip string, hop int, d core.Mon
 			c.ask(key, write, asking, ip, hop, until-w.now+1)
 			return
 		}
-		a := p.execute(key, write, asking, func() uint64 {
-			w.lastVal++
-			return w.lastVal
-		})
-		switch a.v {
-		case vDone:
-			c.home[key] = ip
-			then := func() {
+		p.srv.handle(request{key: key, write: write, asking: asking, answer: func(a answer) {
+			switch a.v {
+			case vDone:
+				c.home[key] = ip
 				if write {
 					w.counts.Acked++
 					w.check.acked(p, key, a.val)
 				} else {
 					w.counts.Reads++
 				}
+			case vMoved, vAsk:
+				if a.v == vMoved {
+					c.home[key] = a.ip
+				}
+				if hop < 5 && a.ip != "" {
+					c.ask(key, write, a.v == vAsk, a.ip, hop+1, d)
+				}
+			case vDown:
+				w.counts.Refused++
+				delete(c.home, key)
 			}
-			if a.told != nil {
-				a.told(then)
-			} else {
-				then()
-			}
-		case vMoved, vAsk:
-			if a.v == vMoved {
-				c.home[key] = a.ip
-			}
-			if hop < 5 && a.ip != "" {
-				c.ask(key, write, a.v == vAsk, a.ip, hop+1, d)
-			}
-		case vDown:
-			w.counts.Refused++
-			delete(c.home, key)
-		}
+		}})
 	})
 }

@@ -1,15 +1,19 @@
-// Package sim runs the production state machine, cluster/core, on a virtual network, clocks,
-// disks and processes. A run is single-threaded and determined by its seed. Product code must not
-// import this package, which uses no sockets, files, goroutines or real time.
+// Package sim runs the production state machines on a virtual network, clocks, disks and processes: the
+// cluster machine (cluster/core), the shard controller (cluster/internal/shard), the commit tracker
+// (cluster/internal/commit) and the slot table (cluster/internal/slots). A run is single-threaded and
+// determined by its seed. Product code must not import this package, which uses no sockets, files,
+// goroutines or real time.
 //
 // # Reading order
 //
 //   - run.go, form.go: a run forms a cluster, injects faults, heals and converges
 //   - params.go, fault.go: the conditions and faults that a seed draws
-//   - proc.go, driver.go, data.go: models of a node's agent and replication
-//   - transfer.go, transfer_files.go: a model of atomic slot migration
+//   - proc.go, driver.go: a process, and the driver of its cluster machine
+//   - server.go: the driver of its shard controller and commit tracker
+//   - data.go, link.go, request.go: models of the journal, the replication link and the request path
+//   - transfer.go, transfer_files.go: a model of the jobs of atomic slot migration
 //   - net.go, disk.go, client.go: the environment
-//   - check.go: safety invariants
+//   - check.go, check_server.go: safety invariants
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
 //   - shrink.go: minimizing a failure
@@ -44,6 +48,10 @@
 //	21     In strict mode, 4 and 10 hold across an atomic migration, and its source serves nothing after the handoff.
 //	22     When shards restart from snapshots, a moved key keeps the write that its source had saved, and
 //	       no primary holds a key that it has given away without knowing so.
+//	23     No client write or background write is admitted while the journal relays.
+//	24     No reply leaves before its level: the fsync under appendfsync always, and every member of
+//	       the in-sync set in strict mode. A write also needs cluster-strict-min-in-sync copies.
+//	25     A node does not answer READONLY for a slot that it serves.
 //
 // Machine.Check also runs after each step. Async mode may lose other writes (Counts.LostWrites),
 // and a takeover or cold start voids 20 for its shard. After quorum recovery, the invariants hold
@@ -52,10 +60,12 @@
 //
 // RunOperations checks two more while nodes are still down:
 //
-//   - Availability: all slots are served wherever Redis Cluster would serve them.
+//   - Availability: all slots are served wherever Redis Cluster would serve them. A lease may lapse while
+//     a voter that every quorum needs is on probation after a restart in another boot.
 //   - Freshest copy: a new primary does not overwrite a reachable node's newer data of the same history.
 //
-// TestAblationsBite and TestRulesBite switch protocol rules off one at a time and require a violation for each.
+// TestAblationsBite, TestRulesBite and TestShardRulesBite switch rules off one at a time and require a
+// violation for each.
 //
 // # Convergence
 //

@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 )
 
 // driver performs the effects of one life of a process. It implements outbox.Driver.
@@ -122,18 +123,20 @@ func (d driver) Perform(e *core.Effects) {
 		return
 	}
 	if e.InSync != nil {
-		p.data.require(*e.InSync)
+		p.srv.require(*e.InSync)
 	}
 	p.lease = e.Lease
 	if e.View != nil {
+		p.srv.setView(e.View)
 		p.publish(e.View)
 	}
 	if e.Role != nil {
-		p.data.order(*e.Role)
+		p.srv.step(shard.Role(*e.Role))
 	}
 	if e.Pause != nil {
-		p.data.pause(e.Pause.Tok)
+		p.srv.step(shard.Pause(*e.Pause))
 	}
+	p.srv.finishLoad()
 	if e.HangUp {
 		w.net.hangUp(p)
 	}

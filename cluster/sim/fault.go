@@ -467,8 +467,7 @@ func (w *World) moveSlot(r *rng, a, to *proc, step core.Mono) {
 		v := from.data.kv[key]
 		_, open := from.openSlot(s)
 		_, wants := to.openSlot(s)
-		if from.up && to.up && v != 0 && open && wants && from.serves() && to.data.role.Role == topology.RolePrimary &&
-			from.data.paused == 0 && to.data.paused == 0 {
+		if from.up && to.up && v != 0 && open && wants && from.serves() && from.admitsWrites() && to.admitsWrites() {
 			w.check.movedKey(key)
 			to.data.write(key, v)
 			from.data.write(key, 0)
@@ -493,7 +492,7 @@ func (p *proc) openSlot(s slot.Slot) (topology.Open, bool) {
 // serves: the data path would execute a write now.
 func (p *proc) serves() bool {
 	return p.running() && p.view != nil && p.view.Serving && p.view.State == topology.StateOK && p.local() < p.lease &&
-		p.data.known && p.data.role.Role == topology.RolePrimary
+		p.isPrimary()
 }
 
 // replace takes a replica out of the cluster and joins it anew under another name.

@@ -82,7 +82,7 @@ func TestStrictNodeLeavesTheInSyncSetBeforeItStops(t *testing.T) {
 	for _, p := range []*proc{o.w.procs[0], o.w.procs[4]} {
 		o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
 		require.Nil(t, o.w.bad)
-		require.Empty(t, o.w.replicasOf(p)[0].data.strict.set.Members)
+		require.True(t, o.w.replicasOf(p)[0].srv.commits.Alone())
 	}
 }
 

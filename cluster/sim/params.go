@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 )
 
 // Params are the conditions of one run, drawn from the seed. Safety must not depend on any
@@ -42,6 +43,8 @@ type Params struct {
 	FaultEvery             core.Mono
 	On                     [faultKinds]bool // the fault kinds of this seed
 	Strict                 bool             // no acknowledged write is lost
+	MinCopies              int              // cluster-strict-min-in-sync
+	FsyncAlways            bool             // replies wait for an fsync
 	InPlace                bool             // a full sync throws the old data away first
 	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
 	Migrations             bool             // slots move atomically while faults strike
@@ -50,9 +53,11 @@ type Params struct {
 	MixedTimeouts          bool             // some nodes have a node timeout below T
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	// Rules that are switched off, by tests only.
-	Omit       core.Rule
-	Ablate     core.Ablation
-	ablateMove moveAblation
+	Omit        core.Rule
+	Ablate      core.Ablation
+	ablateMove  moveAblation
+	ablateShard shard.Rule
+	ablateHold  bool // replies ignore the commit tracker
 }
 
 const (
@@ -119,6 +124,7 @@ func drawParams(seed uint64) Params {
 		p.On[faultCrash] = true
 	}
 	p.LoadMax, p.MixedTimeouts = pick(r, 0, 0, p.T/10, 2*p.T), r.pct(30) && p.T >= core.Second
+	p.FsyncAlways = r.pct(25)
 	return p
 }
 

@@ -42,32 +42,34 @@ type proc struct {
 	clk  clock
 	disk disk
 	data dataset
+	srv  *server // of the current or last life
 
-	up      bool
-	life    int       // processes so far
-	started core.Mono // true time of this life
-	retired bool      // an operator took the machine away
-	twin    *proc     // the other process under this name
-	lost    bool      // its promises are gone, or nobody listens to them
-	settled bool      // a life of its data has a durable name
-	refused string    // the state file was refused at the last start
-	id      bus.NodeID
-	cfg     core.Config
-	m       *core.Machine
-	outbox  *outbox.Outbox
-	unsaved uint64 // the machine's last save if it is not complete, else 0
-	clone   bool   // a copy of another process's disk, which must not become the node
-	insp    core.Inspect
-	view    *topology.View
-	lease   core.Mono // its clock
-	peers   []core.Peer
-	conns   []*conn
-	inbox   []core.Input
-	lazily  bool // an fsync for what is not urgent is planned
-	looped  bool // a pass of the loop is planned
-	wake    core.Mono
-	wakeAt  core.Mono // true time of the planned wake-up
-	sample  core.Mono // its clock: next report
+	up       bool
+	life     int       // processes so far
+	started  core.Mono // true time of this life
+	hostDied bool      // at the last crash
+	retired  bool      // an operator took the machine away
+	twin     *proc     // the other process under this name
+	lost     bool      // its promises are gone, or nobody listens to them
+	settled  bool      // a life of its data has a durable name
+	refused  string    // the state file was refused at the last start
+	id       bus.NodeID
+	cfg      core.Config
+	m        *core.Machine
+	outbox   *outbox.Outbox
+	unsaved  uint64 // the machine's last save if it is not complete, else 0
+	clone    bool   // a copy of another process's disk, which must not become the node
+	insp     core.Inspect
+	view     *topology.View
+	lease    core.Mono // its clock
+	peers    []core.Peer
+	conns    []*conn
+	inbox    []core.Input
+	lazily   bool // an fsync for what is not urgent is planned
+	looped   bool // a pass of the loop is planned
+	wake     core.Mono
+	wakeAt   core.Mono // true time of the planned wake-up
+	sample   core.Mono // its clock: next report
 
 	paused  core.Mono // SIGSTOP until
 	slow    core.Mono // slow CPU until
@@ -162,7 +164,7 @@ func (p *proc) start(complete bool) {
 	p.wakeAt = 0
 	p.touched = w.now
 	p.cfg.Seed = p.r.next()
-	p.data.boot()
+	p.srv = newServer(p)
 	if w.p.Announce {
 		p.cfg.IP = p.ip
 	}
@@ -170,7 +172,7 @@ func (p *proc) start(complete bool) {
 	// file, and makes its incarnation durable, before the data is touched.
 	complete = complete && p.settled
 	p.settled = complete
-	boot := core.Boot{State: loaded, DataComplete: complete, Local: p.data.report(), WallMs: p.wall()}
+	boot := core.Boot{State: loaded, DataComplete: complete, Local: p.srv.report(), WallMs: p.wall()}
 	w.counts.Restarts++
 	m, eff := core.New(p.cfg, boot, p.local())
 	p.m = m
@@ -195,6 +197,7 @@ func (p *proc) crash(keep keepData, torn uint64, quietly bool) {
 	p.up = false
 	p.touched = p.w.now
 	p.disk.crash(torn)
+	p.hostDied = quietly
 	if quietly { // the host has gone down, so the next process runs in another boot
 		p.cfg.Site = p.w.token()
 	}
@@ -255,7 +258,7 @@ func (p *proc) pass() {
 	now := p.local()
 	if now >= p.sample {
 		p.sample = now + sampleEvery
-		l := p.data.report()
+		l := p.srv.report()
 		if l.LinkUp && l.Shard == p.insp.Shard || p.serves() {
 			p.syncedLife = p.life
 		}

@@ -53,11 +53,11 @@ func rollBackAlone(t *testing.T, shrunk bool) {
 	w.run(w.p.T)
 	o.kill(replica)
 	o.kill(primary)
+	if !shrunk { // otherwise the replica leaves the set, because it does not acknowledge the new term's barrier
+		primary.cfg.AckTimeout = 100 * w.p.T
+	}
 	primary.start(true)
 	require.True(t, w.until(2*w.p.T, primary.serves))
-	if shrunk {
-		primary.data.hold(func() {})
-	}
 	w.run(w.p.T)
 	require.Len(t, primary.insp.Rec.ISR, 2-b2i(shrunk))
 
@@ -70,18 +70,16 @@ func rollBackAlone(t *testing.T, shrunk bool) {
 }
 
 // restartDamaged restarts p, whose load fails at its end.
-func (p *proc) restartDamaged() {
+func (p *proc) restartDamaged(positionLost bool) {
 	p.crash(keepAll, 0, false)
+	p.data.damaged, p.data.unpositioned = true, positionLost
 	p.start(true)
-	p.w.run(p.data.loaded - p.w.now - 1)
-	p.data.damaged, p.data.lost = true, p.data.offset
-	p.data.die(keepNone)
-	p.data.replid = p.data.newReplID()
+	p.w.run(max(p.data.loaded-p.w.now, 0))
 }
 
 func TestDamagedPrimaryCopiesItsReplica(t *testing.T) {
 	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
-		primary.restartDamaged()
+		primary.restartDamaged(false)
 		require.True(t, o.w.until(o.w.p.T, func() bool { return replica.serves() && !primary.data.damaged }))
 	})
 }
@@ -90,8 +88,7 @@ func TestStaleReplicaDoesNotReplaceDamagedFiles(t *testing.T) {
 	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
 		o.kill(replica)
 		o.w.run(3 * o.w.p.T)
-		primary.restartDamaged()
-		primary.data.lost = 0 // the damage hides the position
+		primary.restartDamaged(true)
 		replica.start(true)
 		require.False(t, o.w.until(15*o.w.p.T, replica.serves))
 	})

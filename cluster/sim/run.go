@@ -52,7 +52,7 @@ func play(pl Plan, traced bool) *World {
 	if !w.form() {
 		return w
 	}
-	w.phase = faulty
+	w.phase, w.home = faulty, w.procs[0].view.Cluster
 	w.addClients()
 	w.run(2 * w.p.T)
 	for _, f := range pl.Faults {
@@ -330,6 +330,10 @@ func (w *World) repair() (acted bool) {
 			p.start(false)
 			acted = true
 		}
+	}
+	if k := w.foreigner(); k != nil && k.up && k.view != nil && k.view.Cluster == w.home {
+		k.crash(keepAll, 0, false) // a MEET has drawn it into this cluster; it is forgotten below
+		k.retired, k.view, acted = true, nil, true
 	}
 	var anchor *proc // a member whose word counts
 	for _, p := range w.procs {

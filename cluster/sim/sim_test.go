@@ -101,6 +101,7 @@ func (c *Counts) add(o *Counts) {
 	c.Messages += o.Messages
 	c.Acked += o.Acked
 	c.Reads += o.Reads
+	c.InDoubt += o.InDoubt
 	c.LostWrites += o.LostWrites
 	c.Elections += o.Elections
 	c.Handoffs += o.Handoffs

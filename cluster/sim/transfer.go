@@ -5,12 +5,14 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	slottable "github.com/sextantdb/sextant/cluster/internal/slots"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file models the engine of atomic slot migration (cluster/node/internal/transfer) over the real slot map. A key's transit
-// state is stored as a second key, so that it is replicated, persisted and lost together with the data.
+// This file models the jobs of atomic slot migration (cluster/internal/slots/transfer) over the real slot map, slot table and
+// commit tracker. A key's transit state is stored as a second key, so that it is replicated, persisted and lost with the data.
 
 const (
 	stable uint64 = iota
@@ -24,27 +26,25 @@ func (d *dataset) setTransit(key int, state uint64) { d.write(d.p.w.p.Keys+key, 
 
 // actor is a job's end or the cleaner, at work on one key during one term of a primary.
 type actor struct {
-	p       *proc
-	life    int
-	history bus.ReplID
-	key     int
-	ended   bool
-	saved   uint64 // of a source: the write that all files of its shard held when the target had stored the copy
+	p     *proc
+	srv   *server
+	term  uint64
+	key   int
+	ended bool
+	saved uint64 // of a source: the write that all files of its shard held when the target had stored the copy
 }
 
 func (a *actor) alive() bool {
-	d := &a.p.data
-	return !a.ended && a.p.up && a.p.life == a.life && d.known && d.role.Role == topology.RolePrimary && d.replid == a.history
+	return !a.ended && a.p.up && a.p.srv == a.srv && a.srv.state.Term == a.term
 }
 
 // newActor returns nil if p is not a primary or is at work on the key already.
 func (w *World) newActor(p *proc, key int) *actor {
-	a := &actor{p: p, life: p.life, history: p.data.replid, key: key}
-	if p.view == nil || !p.view.Leading || !a.alive() ||
+	if !p.isPrimary() || !p.srv.state.Leading ||
 		slices.ContainsFunc(w.actors, func(b *actor) bool { return b.p == p && b.key == key && b.alive() }) {
 		return nil
 	}
-	return a
+	return &actor{p: p, srv: p.srv, term: p.srv.state.Term, key: key}
 }
 
 // when runs then as soon as the actor can run and ready holds.
@@ -61,15 +61,15 @@ func (a *actor) when(ready func() bool, then func()) {
 	})
 }
 
-func (a *actor) writable() bool { return a.p.data.paused == 0 }
+func (a *actor) writable() bool { return a.p.admitsWrites() }
 
 // committed returns a condition: what the actor has written by now is replicated, and it still holds its lease.
 func (a *actor) committed() func() bool {
-	replicated := !a.p.w.p.Strict // async mode is checked for convergence only, so assume the worst
-	if !replicated {
-		a.p.data.hold(func() { replicated = true })
-	}
-	return func() bool { return replicated && a.p.serves() }
+	s, committed := a.srv, false
+	s.commits.Watch(&commit.Waiter{Goal: s.commits.EndGoal(commit.Committed), Done: func(r commit.Result) { committed = r.Err == nil }})
+	s.syncAOF()
+	s.advance()
+	return func() bool { return committed && a.p.serves() }
 }
 
 // fence repeats the request until the voters have decided it.
@@ -84,7 +84,7 @@ func (a *actor) fence(then func()) {
 	})
 }
 
-// resolve cleans up once a handoff at version can no longer be chosen.
+// resolve settles the slot once a handoff at version can no longer be chosen.
 func (a *actor) resolve(version uint64) {
 	if a.p.view.SlotVer > version {
 		a.clean()
@@ -93,20 +93,32 @@ func (a *actor) resolve(version uint64) {
 	}
 }
 
+// clean performs the slot table's plan for a settled slot.
 func (a *actor) clean() {
-	a.when(func() bool { return a.writable() && a.p.view.Leading }, func() {
-		var t topology.Transit
-		d, s := &a.p.data, a.p.w.slotOf(a.key)
+	d, s := &a.p.data, a.p.w.slotOf(a.key)
+	var plan slottable.Plan
+	a.when(func() bool {
+		var transit topology.Transit
 		switch d.transit(a.key) {
 		case incoming:
-			t.Incoming.Add(s)
+			transit.Incoming.Add(s)
 		case outgoing:
-			t.Outgoing.Add(s)
+			transit.Outgoing.Add(s)
+		default: // the job ended before it froze the slot
+			return true
 		}
-		if foreign := t.Foreign(a.p.view); foreign.Has(s) {
+		var table slottable.Table
+		table.SetView(a.p.view)
+		table.Settle(new(transit.Slots()))
+		plan = table.Plan(slottable.Input{View: a.p.view, Transit: &transit, Primary: a.srv.state.Leading})
+		return a.writable() && (plan.Trim.Has(s) || plan.Release.Has(s))
+	}, func() {
+		if plan.Trim.Has(s) {
 			d.write(a.key, 0)
 		}
-		d.setTransit(a.key, stable)
+		if d.transit(a.key) != stable {
+			d.setTransit(a.key, stable)
+		}
 		a.ended = true
 	})
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // This file adds save points to the model of atomic migration: whole shards crash and restart from their last snapshots. It
@@ -14,7 +13,7 @@ import (
 // moveAblation switches off one rule that keeps an atomic migration durable.
 type moveAblation uint8
 
-// The rules are those of cluster/node/internal/transfer/durability.go.
+// The rules are those of cluster/internal/slots/transfer/durability.go.
 const (
 	ablateNoStore        moveAblation = iota + 1 // the target does not save before the handoff
 	ablateNoReplicaStore                         // only its primary saves
@@ -163,7 +162,7 @@ func (w *World) crashShard(r *rng, members []*proc) {
 	for _, p := range members {
 		f, d := w.filesOf(p), &p.data
 		p.revive(down, false)
-		if s := &w.snapshots; !s.diskLost && d.role.Role == topology.RolePrimary && len(members) > 1 && r.pct(40) {
+		if s := &w.snapshots; !s.diskLost && p.isPrimary() && len(members) > 1 && r.pct(40) {
 			p.crash(keepNone, 0, false)
 			s.diskLost = true
 			delete(s.files, p)
@@ -199,7 +198,7 @@ func (w *World) yieldToPrimary(p *proc) {
 }
 
 func (w *World) checkSnapshots(p *proc) {
-	if !p.up || !p.serves() || !p.data.known || p.data.role.Role != topology.RolePrimary {
+	if !p.serves() {
 		return
 	}
 	if p.view.SlotVer > w.check.topMap[p.view.Cluster] { // the checker learns a map when a node has saved it

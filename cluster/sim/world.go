@@ -56,6 +56,7 @@ const (
 	forNodes // + index
 
 	forMigrations uint64 = 1 << 32
+	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
 
 type event struct {
@@ -93,6 +94,7 @@ type World struct {
 	q    events
 	hash uint64 // over everything that left any machine, in order
 
+	home    bus.ClusterID // of the cluster under test, when it had formed
 	procs   []*proc
 	ids     map[bus.NodeID]*proc // by the id of each process's last machine
 	ips     map[string]*proc
@@ -103,6 +105,7 @@ type World struct {
 	net     network
 	clients []*client
 	next    uint64 // tokens of admin commands, replids
+	feeds   int64  // replication connections so far
 	lastVal uint64 // of the last executed write
 
 	ambush      []Fault   // faultFounder: who founds next is struck
@@ -135,6 +138,7 @@ const (
 type Counts struct {
 	Steps, Messages, Acked, Reads, Refused, Elections, Handovers, Restarts, Partials, Fulls, LostWrites uint64
 	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
+	InDoubt                                                                                             uint64 // held replies that were failed
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono

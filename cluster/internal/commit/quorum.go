@@ -1,9 +1,40 @@
 package commit
 
+import (
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
 // Quorum counts the other members of an asynchronous primary's shard.
 type Quorum struct {
 	Healthy, Failed int // according to the failure detector
 	Electable       int // members that the shard's record allows to be promoted
+}
+
+// QuorumOf counts the other members of a primary's shard. It takes every healthy member as electable.
+func QuorumOf(v *topology.View, primary bus.NodeID) (q Quorum) {
+	at, ok := v.Find(primary)
+	if !ok {
+		return q
+	}
+	for i := range v.Nodes {
+		switch n := &v.Nodes[i]; {
+		case i == at || n.Handshake || n.Shard != v.Nodes[at].Shard:
+		case n.Health == topology.Failed:
+			q.Failed++
+		default:
+			q.Healthy++
+		}
+	}
+	q.Electable = q.Healthy
+	return q
+}
+
+// OwnQuorum is QuorumOf for the node whose view v is, which knows its shard's record.
+func OwnQuorum(v *topology.View) Quorum {
+	q := QuorumOf(v, v.Self)
+	q.Electable = max(len(v.Rec.ISR)-1, 0)
+	return q
 }
 
 // Needed returns how many acknowledgements show that a write will survive a failover, given the number of online

@@ -63,6 +63,7 @@ type State struct {
 	replicas  []Replica
 	quorum    Quorum
 	set       inSyncSet
+	floor     floor
 	released  int64 // the last Ready.Release
 	waiters   []*Waiter
 }
@@ -79,6 +80,7 @@ func NewState(j Journal) *State {
 func (s *State) Lead(barrier func() int64) {
 	s.following = false
 	if barrier != nil {
+		s.floor = floor{}
 		s.set.begin(s.journal.Offset())
 		s.set.least = barrier()
 	}

@@ -187,3 +187,14 @@ func TestBarrierDelaysReadsOnlyInStrictMode(t *testing.T) {
 	s.Barrier()
 	require.EqualValues(t, NoWait, s.Least())
 }
+
+func TestFloorTrailsUncommittedWrites(t *testing.T) {
+	s, j := strictPrimary(memberA)
+	for _, step := range []struct{ written, acked, want int64 }{{20, 10, 0}, {30, 19, 0}, {40, 25, 20}, {40, 39, 20}, {40, 40, 40}} {
+		j.offset.Store(step.written)
+		s.SetReplica(Replica{ID: 1, Member: memberA, Applied: step.acked})
+		s.Advance()
+		require.Equal(t, step.want, s.Floor(step.written), "%+v", step)
+	}
+	require.EqualValues(t, 50, NewState(j).Floor(50), "async mode")
+}

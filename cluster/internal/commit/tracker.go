@@ -216,6 +216,14 @@ func (t *Tracker) Lag() (bytes int64, members int) {
 	return t.state.Lag()
 }
 
+// Floor calls State.Floor with the current progress of the AOF.
+func (t *Tracker) Floor(lastWrite int64) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.state.SetDisk(t.host.Disk())
+	return t.state.Floor(lastWrite)
+}
+
 // Report calls State.Report with the current time.
 func (t *Tracker) Report() Report {
 	t.mu.Lock()

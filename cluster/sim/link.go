@@ -1,0 +1,262 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+)
+
+// feed models a replication connection. It carries journal entries in order, and acknowledgements back.
+type feed struct {
+	id     int64
+	x, y   *proc // replica, primary
+	lx, ly int   // their lives
+	up     bool  // streaming; false during a full sync
+	dead   bool
+	sent   int64     // the offset that the primary has sent
+	last   core.Mono // when the last batch arrives
+	heard  core.Mono
+
+	acked   int64 // the offset that the primary knows to be applied
+	ackLost bool  // the replica must repeat its acknowledgement
+}
+
+// feeds yields the open connections from this process to its replicas.
+func (d *dataset) feeds(yield func(*feed) bool) {
+	for _, q := range d.p.w.procs {
+		if l := q.data.link; l != nil && !l.dead && l.y == d.p && l.ly == d.p.life && !yield(l) {
+			return
+		}
+	}
+}
+
+func (l *feed) primaryAlive() bool { return l.y.up && l.y.life == l.ly }
+
+func (l *feed) close() {
+	l.dead = true
+	if s := l.y.srv; l.primaryAlive() {
+		s.commits.RemoveReplica(l.id)
+		s.advance()
+	}
+}
+
+func (d *dataset) dropReplicas() {
+	for l := range d.feeds {
+		l.close()
+	}
+}
+
+func (d *dataset) closeLink() {
+	if l := d.link; l != nil {
+		d.link = nil
+		l.close()
+	}
+}
+
+// unlink closes the link to the primary and abandons its full sync.
+func (d *dataset) unlink() {
+	d.closeLink()
+	d.setLoading(false)
+}
+
+func (d *dataset) setLoading(on bool) {
+	if d.loading != on {
+		d.loading = on
+		d.p.srv.step(shard.Load{Kind: shard.LoadSync, On: on})
+	}
+}
+
+// run drives the link to the primary for one life.
+func (d *dataset) run(life int) {
+	w := d.p.w
+	w.at(d.p.r.in(w.p.ReplEvery/2, w.p.ReplEvery), func() {
+		if !d.p.up || d.p.life != life {
+			return
+		}
+		if d.answers() && d.relaying && d.upstream.IP != "" {
+			d.pull()
+		}
+		d.run(life)
+	})
+}
+
+// pull connects to the primary, times the link out, or moves data over it.
+func (d *dataset) pull() {
+	w := d.p.w
+	if l := d.link; l != nil {
+		timedOut := w.now-l.heard > w.p.ReplTimeout
+		switch {
+		case !l.dead && !timedOut && l.primaryAlive() && !l.y.data.relaying:
+			d.pump(l)
+		case l.dead || timedOut || w.net.passes(l.y, l.x) && l.y.data.answers():
+			d.unlink()
+			d.p.poke()
+		}
+		return
+	}
+	if d.p.r.pct(80) { // dials are less frequent than batches
+		return
+	}
+	y := w.byIP(d.upstream.IP)
+	if y == nil || y == d.p || !w.net.reach(d.p, y) || !y.data.answers() || !y.isPrimary() {
+		return
+	}
+	if y.id == d.upstream.Primary && y.insp.Inc == d.upstream.PrimaryInc && y.view.Leading { // see repl.Engine.Expect
+		d.connect(y)
+	}
+}
+
+// connect models PSYNC: the sync is partial if the primary's backlog has the missing entries.
+func (d *dataset) connect(y *proc) {
+	w, p, s := d.p.w, d.p, &y.data
+	if s.resumed {
+		s.fork()
+	}
+	w.feeds++
+	l := &feed{id: w.feeds, x: p, y: y, lx: p.life, ly: y.life, heard: w.now}
+	d.link = l
+	same := d.replid == s.replid && d.offset <= s.offset || d.replid == s.replid2 && d.offset <= s.second
+	if same && d.offset >= s.base && !w.p.FullOnly && d.slowSync == 0 {
+		w.counts.Partials++
+		d.replid, d.replid2, d.second = s.replid, s.replid2, s.second
+		d.synced, l.up, l.sent, d.shard = true, true, d.offset, s.shard
+		d.ack(l)
+		p.poke()
+		return
+	}
+	w.counts.Fulls++
+	if w.p.InPlace && w.p.Strict && !d.empty() {
+		d.discard()
+	} else {
+		d.fullSync(l)
+	}
+}
+
+// fullSync replaces the data with a snapshot, unless the connection ends first.
+func (d *dataset) fullSync(l *feed) {
+	w, p, s := d.p.w, d.p, &l.y.data
+	kv := slices.Clone(s.kv)
+	keys, offset, id, id2, second := s.keys, s.offset, s.replid, s.replid2, s.second
+	took := max(p.r.in(w.p.FullMin, w.p.FullMax), d.slowSync)
+	l.sent, l.heard = offset, w.now+took
+	d.slowSync, p.syncedLife = 0, 0
+	p.poke()
+	w.at(took, func() {
+		if l.dead || !p.up || p.life != l.lx || d.link != l {
+			return
+		}
+		if !l.primaryAlive() || !w.net.passes(l.y, p) || s.relaying {
+			d.unlink()
+			return
+		}
+		copy(d.kv, kv)
+		d.reset(id, offset)
+		d.keys, d.replid2, d.second, d.changes = keys, id2, second, d.changes+1
+		d.synced, d.shard, d.damaged, d.unpositioned = true, s.shard, false, false
+		l.up, l.heard = true, w.now
+		p.srv.step(shard.Load{Kind: shard.LoadDamaged})
+		w.check.applied(l)
+		d.ack(l)
+		p.poke()
+	})
+}
+
+// discard deletes a strict replica's data before a full sync in place, once the cluster no longer counts on it.
+func (d *dataset) discard() {
+	p := d.p
+	d.closeLink()
+	tok := p.admin(core.Admin{Kind: core.AdminDiscard})
+	if !p.up { // a trap has ended the process
+		return
+	}
+	d.setLoading(true)
+	p.srv.after(p.w.p.T/50, func() {
+		if r, ok := p.replies[tok]; ok && r.Err == "" && d.loading && d.link == nil {
+			d.flush()
+			d.reset(d.newReplID(), 0)
+			p.dataLife++
+		}
+		d.setLoading(false)
+	})
+}
+
+// pump sends the entries that the primary has appended since the last batch.
+func (d *dataset) pump(l *feed) {
+	w, s := d.p.w, &l.y.data
+	if !l.up || !s.answers() || !w.net.passes(l.y, l.x) || !w.net.passes(l.x, l.y) || w.net.stall[l.y.i][l.x.i] > w.now {
+		return
+	}
+	if s.replid != d.replid || l.sent < s.base {
+		d.unlink()
+		return
+	}
+	if w.p.StreamPing > 0 && w.now-s.p.leads.pinged > w.p.StreamPing {
+		s.p.leads.pinged = w.now
+		s.append(op{key: -1})
+	}
+	l.heard, d.p.fedAt = w.now, w.now
+	if l.ackLost {
+		d.ack(l)
+	}
+	if l.sent == s.offset {
+		return
+	}
+	ops := slices.Clone(s.log[l.sent-s.base:])
+	l.sent = s.offset
+	l.last = max(l.last+1, w.now+w.net.lat[l.y.i][l.x.i]+w.net.r.in(0, w.p.Jitter))
+	d.arrive(l, ops, s.replid)
+}
+
+func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
+	w := d.p.w
+	w.at(l.last-w.now, func() {
+		if l.dead || !d.p.up || d.p.life != l.lx || d.link != l || d.replid != id {
+			return
+		}
+		if d.held() > w.now { // the batch waits in the socket
+			l.last = max(l.last, d.held()) + 1
+			d.arrive(l, ops, id)
+			return
+		}
+		for _, o := range ops {
+			d.apply(o)
+		}
+		w.check.applied(l)
+		d.ack(l)
+	})
+}
+
+// ack reports the replica's offset to the primary's commit tracker.
+func (d *dataset) ack(l *feed) {
+	w := d.p.w
+	if !w.p.Strict && !w.p.Migrations { // nothing waits for it
+		return
+	}
+	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
+	l.ackLost = false
+	if l.primaryAlive() {
+		l.y.srv.audit.applied(member, offset)
+	}
+	var arrive func()
+	arrive = func() {
+		switch held := l.y.data.held(); {
+		case l.dead || !l.primaryAlive():
+		case !w.net.passes(l.x, l.y):
+			l.ackLost = true
+		case held > w.now:
+			w.at(held-w.now+1, arrive)
+		default:
+			l.acked = max(l.acked, offset)
+			l.y.srv.commits.SetReplica(commit.Replica{ID: l.id, Member: trackedMember(member), Applied: l.acked})
+			l.y.srv.advance()
+		}
+	}
+	w.at(w.net.lat[l.x.i][l.y.i], arrive)
+}
+
+func trackedMember(m bus.Member) commit.Member {
+	return commit.Member{Node: string(m.ID[:]), Incarnation: m.Inc}
+}

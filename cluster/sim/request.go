@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// This file models the path of a request through the dispatcher, the router and the AOF.
+
+type request struct {
+	key           int
+	write, asking bool
+	answer        func(answer) // not called if the process ends or the reply is in doubt
+}
+
+type verdict uint8
+
+const (
+	vDone verdict = iota
+	vMoved
+	vAsk
+	vDown
+)
+
+type answer struct {
+	v   verdict
+	ip  string // of vMoved and vAsk
+	val uint64 // of vDone
+}
+
+// handle admits a request, routes it and executes it.
+func (s *server) handle(q request) {
+	admission, verdict := s.state.Admission, shard.Admit
+	if q.write {
+		verdict = admission.Write()
+	}
+	switch {
+	case admission.Loading && !s.state.Started, verdict == shard.Wait:
+		s.parked = append(s.parked, func() { s.handle(q) })
+	case verdict == shard.RefuseReadOnly && s.r.pct(30): // the event loop is preempted before it routes
+		s.whenRunning(s.r.in(0, s.p.w.p.T/20), func() { s.refuseReadOnly(q, admission.RoleVersion) })
+	case verdict == shard.RefuseReadOnly:
+		s.refuseReadOnly(q, admission.RoleVersion)
+	default:
+		if a := s.route(q); a.v != vDone {
+			q.answer(a)
+		} else if admission.Loading || verdict != shard.Admit {
+			q.answer(answer{v: vDown})
+		} else {
+			s.execute(q)
+		}
+	}
+}
+
+// refuseReadOnly answers a write that was refused under the given role version. A redirection takes precedence.
+func (s *server) refuseReadOnly(q request, version uint8) {
+	switch a := s.route(q); {
+	case a.v != vDone:
+		q.answer(a)
+	case version != s.state.Admission.RoleVersion:
+		s.handle(q)
+	default:
+		s.p.w.violated(readOnlyFromOwner, "%s answers READONLY for key %d, which it serves", s.p, q.key)
+		q.answer(answer{v: vDown})
+	}
+}
+
+// route models agent.Agent.Route. vDone means that the request runs here.
+func (s *server) route(q request) answer {
+	p, v := s.p, s.p.view
+	if v == nil {
+		return answer{v: vDown}
+	}
+	sl := p.w.slotOf(q.key)
+	owner, ok := v.OwnerOf(sl)
+	if !ok || v.State != topology.StateOK {
+		return answer{v: vDown}
+	}
+	local := owner == v.Me
+	if o, open := v.OpenSlot(sl); open {
+		switch {
+		case local && !o.Importing && s.d.kv[q.key] == 0:
+			if i, ok := v.Find(o.Peer); ok {
+				return answer{v: vAsk, ip: v.Nodes[i].IP}
+			}
+		case !local && o.Importing && q.asking:
+			local = true
+		}
+	}
+	switch {
+	case !local:
+		return answer{v: vMoved, ip: v.Nodes[owner].IP}
+	case !v.Serving, p.local() >= p.lease, p.w.p.Strict && !s.commits.Holding():
+		return answer{v: vDown}
+	case s.d.transit(q.key) == outgoing:
+		return answer{v: vDown} // the slot is frozen, and this client gives up first
+	}
+	return answer{v: vDone}
+}
+
+func (s *server) execute(q request) {
+	p, w, v := s.p, s.p.w, s.p.view
+	w.check.executing(p, q.key, q.asking)
+	p.servedAt = w.now
+	if q.write {
+		w.lastVal++
+		s.d.write(q.key, w.lastVal)
+	}
+	val, moves, level := s.d.kv[q.key], w.check.moves[q.key], s.audit.levelOf(q)
+	r := reply{need: max(s.marks[q.key], s.commits.Least()), send: func() {
+		s.audit.sent(level)
+		if v.VoterVer > 0 && w.p.Strict {
+			w.check.told(p, v.Shard, v.VoterVer, q.key, val, moves)
+		}
+		q.answer(answer{v: vDone, val: val})
+	}}
+	if !s.trySend(r) {
+		s.held = append(s.held, r)
+		s.syncAOF()
+	}
+}
+
+// wrote notes a local write of key.
+func (s *server) wrote(key int) {
+	s.audit.wrote(key)
+	s.marks[key] = commit.NoWait
+	if s.commits.RepliesWait() {
+		s.marks[key] = s.d.Need()
+	}
+}
+
+func (s *server) trySend(r reply) (sent bool) {
+	if r.need > s.released && !s.p.w.p.ablateHold {
+		return false
+	}
+	r.send()
+	return true
+}
+
+// syncAOF models the group commit of appendfsync always.
+func (s *server) syncAOF() {
+	end := s.d.End()
+	if !s.p.w.p.FsyncAlways || s.syncing || s.audit.synced >= end {
+		return
+	}
+	s.syncing = true
+	s.whenRunning(s.r.in(0, s.p.w.p.FsyncMax), func() {
+		s.syncing, s.audit.synced = false, end
+		s.commits.Synced(end)
+		s.commits.SetDisk(commit.Disk{Enabled: true, Written: end, Durable: end - s.d.shift})
+		s.advance()
+		s.syncAOF()
+	})
+}

@@ -1,0 +1,267 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// server runs the production shard controller and commit tracker for one life of a process. Like cluster/node, it
+// only passes inputs to them and performs their effects.
+type server struct {
+	p       *proc
+	d       *dataset
+	life    int
+	r       *rng
+	ctl     shard.Ablated
+	state   shard.State // the controller's last state
+	commits *commit.State
+	audit   replyAudit
+
+	files    *shard.Position // where the data files end; nil if unknown
+	loaded   bool
+	working  bool   // the worker is awake
+	shortage uint64 // the last shard.Health.Shortage
+
+	parked   []func() // requests that wait for a change of the admission
+	marks    []int64  // by key: the total that a reply about it needs
+	held     []reply
+	released int64
+	syncing  bool // an fsync of the AOF is running
+}
+
+// reply is a reply that waits until the tracker releases need.
+type reply struct {
+	need int64
+	send func()
+}
+
+// newServer boots the data side of p.
+func newServer(p *proc) *server {
+	w, d := p.w, &p.data
+	s := &server{p: p, d: d, life: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
+	if !d.replid.IsZero() && !d.unpositioned {
+		s.files = &shard.Position{ID: d.replid, Offset: d.offset}
+	}
+	d.boot()
+	s.ctl = shard.Ablated{Controller: shard.New(shard.Config{Cluster: true, Strict: w.p.Strict, ReadOnly: true, Files: s.files}), Off: w.p.ablateShard}
+	s.state, s.commits, s.audit = s.ctl.State(), commit.NewState(d), newReplyAudit(p)
+	s.commits.SetMinCopies(w.p.MinCopies)
+	s.commits.SetFsync(w.p.FsyncAlways)
+	if d.loaded > w.now {
+		s.after(d.loaded-w.now, s.finishLoad)
+	}
+	return s
+}
+
+// after runs f after d, unless the process has ended.
+func (s *server) after(d core.Mono, f func()) {
+	s.p.w.at(d, func() {
+		if s.p.up && s.p.life == s.life {
+			f()
+		}
+	})
+}
+
+// whenRunning is after, but also waits while the data path is stopped.
+func (s *server) whenRunning(d core.Mono, f func()) {
+	s.after(d, func() {
+		if wait := s.d.held() - s.p.w.now; wait > 0 {
+			s.whenRunning(wait, f)
+		} else {
+			f()
+		}
+	})
+}
+
+// step gives the controller an input and puts its state in force.
+func (s *server) step(in shard.Input) shard.Effects {
+	e, old := s.ctl.Step(in), s.state
+	s.state = e.State
+	s.p.w.check.published(s.p, e.State)
+	if e.State.Phase != old.Phase {
+		s.p.w.log("%s is %s", s.p, e.State.Phase)
+	}
+	if e.State.Admission != old.Admission {
+		for _, retry := range s.parked {
+			s.whenRunning(0, retry)
+		}
+		s.parked = nil
+	}
+	if e.Wake && !s.working {
+		s.working = true
+		s.whenRunning(s.r.in(0, s.p.w.p.RoleDelay), s.work)
+	}
+	return e
+}
+
+// work is the controller's worker. Each task takes time, so that other inputs and requests come in between.
+func (s *server) work() {
+	task := s.step(shard.Next{}).Task
+	if task.Kind == shard.TaskNone {
+		s.working = false
+		s.p.poke()
+		return
+	}
+	s.whenRunning(s.r.in(0, s.p.w.p.RoleDelay/4), func() {
+		s.perform(task)
+		s.work()
+	})
+}
+
+func (s *server) perform(t shard.Task) {
+	d := s.d
+	switch t.Kind {
+	case shard.TaskStart:
+		if !d.relaying {
+			s.lead()
+		}
+		s.reportJournal()
+	case shard.TaskPromote:
+		if d.relaying {
+			d.unlink()
+			d.dropReplicas()
+			d.fork()
+			d.relaying, d.synced, d.upstream = false, false, core.RoleChange{}
+			s.lead()
+			s.reportJournal()
+		}
+		d.shard = t.Role.Shard
+	case shard.TaskFollow:
+		if t.Role.IP != d.upstream.IP {
+			d.unlink()
+			d.synced = false
+		}
+		d.upstream = t.Role
+		s.relay()
+		s.reportJournal()
+	case shard.TaskFlush:
+		d.flush()
+		d.dropReplicas()
+		d.reset(d.newReplID(), d.offset)
+	case shard.TaskFailReplies:
+		s.failReplies()
+		s.commits.EndHold()
+	case shard.TaskFailWrites:
+		s.failReplies()
+		s.commits.Excuse(t.Shortage)
+	case shard.TaskNone, shard.TaskDrain, shard.TaskResume, shard.TaskEndRestore, shard.TaskFlushFiles:
+		// Simulated commands are instantaneous, and the data files have no state of their own.
+	}
+	s.advance()
+}
+
+func (s *server) reportJournal() { s.step(shard.Journal{Relaying: s.d.relaying, Changes: s.d.changes}) }
+
+// lead and relay tell the tracker about the journal's mode, as repl.Engine does.
+func (s *server) lead() {
+	s.audit.beginTerm()
+	if !s.p.w.p.Strict {
+		s.commits.Lead(nil)
+		return
+	}
+	s.commits.Lead(func() int64 {
+		s.d.append(op{key: -1})
+		return s.d.Need()
+	})
+}
+
+func (s *server) relay() {
+	s.audit.settle()
+	s.commits.Follow()
+	s.d.relaying, s.d.resumed, s.d.lastWrite = true, false, 0
+}
+
+func (s *server) failReplies() {
+	s.p.w.counts.InDoubt += uint64(len(s.held))
+	s.held = nil
+}
+
+// finishLoad ends the load at startup. The server opens its cluster state first, so this also needs a view.
+func (s *server) finishLoad() {
+	d, v := s.d, s.p.view
+	if s.loaded || v == nil || d.loaded > s.p.w.now {
+		return
+	}
+	s.loaded = true
+	at := s.files
+	if d.damaged {
+		d.flush()
+		d.reset(d.newReplID(), 0)
+		at = nil
+		s.step(shard.Load{Kind: shard.LoadDamaged, On: true})
+	}
+	if at != nil && v.Primary >= 0 && v.Primary != v.Me { // see repl.Engine.Resume
+		s.relay()
+	}
+	s.step(shard.Loaded{At: at, Changes: d.changes})
+}
+
+// require passes the in-sync set to the tracker.
+func (s *server) require(set core.InSync) {
+	s.audit.require(set)
+	r := commit.Requirement{Token: set.Tok, Sure: set.Sure, AckTimeout: time.Duration(set.AckTimeout)}
+	for _, m := range set.Members {
+		r.Members = append(r.Members, trackedMember(m))
+	}
+	s.commits.Require(r)
+	s.advance()
+}
+
+// setView runs before requests are routed by v.
+func (s *server) setView(v *topology.View) {
+	s.step(shard.View{Serving: v.Serving, Leading: v.Leading})
+	if s.p.w.p.Migrations {
+		s.commits.SetQuorum(commit.OwnQuorum(v))
+		s.advance()
+	}
+}
+
+// advance performs the tracker's effects.
+func (s *server) advance() {
+	rd := s.commits.Advance()
+	if rd.Release != commit.NoWait {
+		s.released = rd.Release
+		s.held = slices.DeleteFunc(s.held, s.trySend)
+	}
+	for _, w := range rd.Done {
+		w.Done(w.Result)
+	}
+	if rd.Report {
+		s.p.poke()
+	}
+	if id, _ := s.commits.Shortage(); id != s.shortage {
+		s.shortage = id
+		s.step(shard.Health{Shortage: id})
+	}
+}
+
+// report returns what the cluster machine knows about the data.
+func (s *server) report() core.Local {
+	d, now := s.d, s.p.w.now
+	l := core.Local{
+		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset, Keys: d.keys,
+		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite),
+	}
+	if d.link != nil {
+		l.LinkUp, l.FullSync = d.link.up, !d.link.up
+	}
+	if d.stuck > now {
+		l.Silent = now - d.stuckSince
+	}
+	if s.p.w.p.Strict && s.state.Started {
+		r := s.commits.Report(time.Duration(s.p.local()))
+		l.InSync, l.Caught, l.Late = r.Token, r.Caught, r.Late
+	}
+	return s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
+}
+
+// isPrimary reports whether p's journal records local writes.
+func (p *proc) isPrimary() bool { return p.up && p.srv.state.Started && p.srv.state.Term != 0 }
+
+// admitsWrites reports whether p's dispatcher would run a write now.
+func (p *proc) admitsWrites() bool { return p.up && p.srv.state.Admission.Write() == shard.Admit }
