@@ -380,7 +380,7 @@ func TestRedisAgrees(t *testing.T) {
 			continue
 		}
 		t.Run(peer, func(t *testing.T) {
-			all := instances()
+			all := slices.DeleteFunc(instances(), func(in instance) bool { return in.module })
 			n := fill(proc.NewNode(t, directives...).Start(), all)
 			want := states(n, all)
 			rewriteAOF(n, "no")

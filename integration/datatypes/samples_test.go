@@ -23,6 +23,8 @@ type sample struct {
 	inline, compact bool
 	// otherRedisDigest is set if DEBUG DIGEST is known to differ from that of the latest Redis.
 	otherRedisDigest bool
+	// module is set if Redis needs a module for the type.
+	module bool
 }
 
 const (
