@@ -87,6 +87,7 @@ type cell struct {
 }
 
 func TestMatrix(t *testing.T) {
+	proc.SkipIfShort(t, "starts clusters")
 	s := reduced
 	if *full {
 		s = fullSize

@@ -5,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
 func TestBrowserThroughAFailover(t *testing.T) {
 	t.Parallel()
+	proc.SkipIfShort(t, "starts a browser")
 	b := startBrowser(t)
 	nodes := startCluster(t, 1, client.Options{Password: "secret"}, []string{"-a", "secret"},
 		"--cluster-node-timeout", "4000", "--slowlog-log-slower-than", "0")

@@ -39,7 +39,7 @@ type devtoolsResult struct {
 func startBrowser(t *testing.T) *browser {
 	path, err := exec.LookPath(cmp.Or(os.Getenv("SEXTANT_CHROMIUM"), "chromium"))
 	if err != nil {
-		t.Skip("Chromium is not installed; put chromium on PATH or set SEXTANT_CHROMIUM")
+		t.Skip("Chromium is not installed; scripts/test.sh installs it, or set SEXTANT_CHROMIUM")
 	}
 	profile, err := os.MkdirTemp("", "chromium") // not t.TempDir: helper processes may write while they exit
 	require.NoError(t, err)

@@ -28,8 +28,10 @@ type Cluster struct {
 	Client  client.Options
 }
 
-// NewCluster returns a cluster without nodes.
+// NewCluster returns a cluster without nodes. It skips the test with -short.
 func NewCluster(t testing.TB, directives ...string) *Cluster {
+	t.Helper()
+	SkipIfShort(t, "starts a cluster")
 	return &Cluster{T: t, Program: Binary(), Dir: t.TempDir(), Directives: append([]string{"--cluster-enabled", "yes"}, directives...)}
 }
 

@@ -30,7 +30,7 @@ func Isolated(t *testing.T) bool {
 	}
 	argv := []string{os.Args[0], "-test.run=^" + t.Name() + "$", "-test.v"}
 	flag.Visit(func(f *flag.Flag) {
-		if !strings.HasPrefix(f.Name, "test.") {
+		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" {
 			argv = append(argv, "-"+f.Name+"="+f.Value.String())
 		}
 	})

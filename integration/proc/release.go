@@ -46,7 +46,7 @@ func Release(t testing.TB) string {
 }
 
 // ReleaseOf returns the path of a release's binary, built from the git history and cached. It skips
-// the test if the history is not available.
+// the test with -short, or if the history is not available.
 func ReleaseOf(t testing.TB, version string) string {
 	t.Helper()
 	return buildRelease(t, version)
@@ -62,6 +62,7 @@ func BuildWithRelease(t testing.TB, version, file string) string {
 
 func buildRelease(t testing.TB, args ...string) string {
 	t.Helper()
+	SkipIfShort(t, "builds a release")
 	dir, err := scriptsDir()
 	require.NoError(t, err)
 	building.Lock()

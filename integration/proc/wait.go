@@ -13,6 +13,14 @@ const Patience = time.Minute
 // does not depend on that timeout.
 const Forever = 2 * Patience
 
+// SkipIfShort skips a slow test when the tests run with -short.
+func SkipIfShort(t testing.TB, reason string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: " + reason)
+	}
+}
+
 // Await waits until done returns true, and fails the test after Patience.
 func Await(t testing.TB, what string, done func() bool) {
 	t.Helper()
