@@ -15,6 +15,7 @@ work=$(mktemp -d)
 pids=()
 trap 'stop_all KILL; rm -rf "$work"' EXIT
 
+# shellcheck disable=SC2034 # for the scripts that source this file
 production=(--cluster-enabled yes --appendonly yes --auto-aof-rewrite-percentage 0 --maxmemory 4gb --maxmemory-policy allkeys-lru)
 
 # Control commands use a private socket, so an unrelated server on the port is never written to.
@@ -24,7 +25,7 @@ cli() { redis-cli -s "$work/$1/sock" "${@:2}" | tr -d '\r'; }
 await() {
   local deadline=$((SECONDS + 120))
   until [[ $(cli "$1" "${@:3}" 2>/dev/null) == *"$2"* ]]; do
-    kill -0 "${pids[$1]}" 2>/dev/null && ((SECONDS < deadline)) || die "no '$2' from ${*:3}: $(tail -3 "$work/$1/log")"
+    { kill -0 "${pids[$1]}" 2>/dev/null && ((SECONDS < deadline)); } || die "no '$2' from ${*:3}: $(tail -3 "$work/$1/log")"
     sleep 0.02
   done
 }

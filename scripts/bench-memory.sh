@@ -16,7 +16,7 @@ measure() {
   "${server[@]}" --port 0 --unixsocket "$work/sock" --dir "$work" --save '' >"$work/log" 2>&1 &
   local pid=$! deadline=$((SECONDS + 30)) before
   until redis-cli -s "$work/sock" PING &>/dev/null; do
-    kill -0 $pid 2>/dev/null && ((SECONDS < deadline)) || { cat "$work/log" >&2; exit 1; }
+    { kill -0 $pid 2>/dev/null && ((SECONDS < deadline)); } || { cat "$work/log" >&2; exit 1; }
     sleep 0.1
   done
   before=$(rss $pid)

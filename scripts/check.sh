@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Runs the static checks: all of them, or the named ones.
 #
-#   scripts/check.sh [format] [vet] [lint] [api] [cross]
+#   scripts/check.sh [format] [vet] [lint] [shell] [js] [api] [cross]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 golangci_lint_version=v2.12.2
+eslint_packages=(eslint@9.39.1 @eslint/js@9.39.1 globals@16.5.0)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -15,18 +16,35 @@ check_format() { gofmt -l . >"$work/unformatted" && ! grep . "$work/unformatted"
 
 check_vet() { go vet ./...; }
 
-# Lints the files added since the first release, including tests and uncommitted files.
-check_lint() {
+# list_added PATHSPEC... writes the files added since the first release to $work/added, including uncommitted
+# ones. The linters apply only to those. It fails if there is nothing to lint.
+list_added() {
   local release=${releases%%$'\n'*}
-  have_release "$release" || { skip "golangci-lint: the git history lacks release $release"; return; }
-  go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version conda || return
+  have_release "$release" || { skip "lint of $1: the git history lacks release $release"; return 1; }
+  { git diff --name-only --find-renames --diff-filter=A "$(commit_of "$release")" -- "$@" && git ls-files --others --exclude-standard -- "$@"; } >"$work/added" || exit
+  [ -s "$work/added" ]
+}
+
+check_lint() {
   local file
-  { git diff --name-only --find-renames --diff-filter=A "$(commit_of "$release")" -- '*.go' && git ls-files --others --exclude-standard '*.go'; } >"$work/added" || return
-  [ -s "$work/added" ] || return 0
+  list_added '*.go' || return 0
+  go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version conda || return
   while read -r file; do diff -u -L /dev/null -L "b/$file" /dev/null "$file" || true; done <"$work/added" >"$work/added.patch"
   sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e ^./scripts/ -e /testdata/ |
     xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files &&
     (cd scripts/apicheck && golangci-lint run --allow-parallel-runners) # a module of its own
+}
+
+check_shell() {
+  list_added '*.sh' || return 0
+  debian_tool shellcheck shellcheck || { skip "shellcheck: it could not be installed"; return; }
+  xargs shellcheck --external-sources --source-path=SCRIPTDIR <"$work/added"
+}
+
+check_js() {
+  list_added '*.js' '*.cjs' ':!*/third_party/*' || return 0
+  npm_tool "${eslint_packages[@]}" || { skip "ESLint: it could not be installed with npm"; return; }
+  xargs eslint --config scripts/eslint.config.cjs --max-warnings 0 <"$work/added"
 }
 
 # Fails if a program written against a release's exported Go API would no longer compile.
@@ -35,7 +53,7 @@ check_api() {
   go -C scripts/apicheck test . || return
   for release in $releases; do
     have_release "$release" || { skip "apidiff: the git history lacks release $release"; continue; }
-    unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD" ||
+    { unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD"; } ||
       { echo "The API is not compatible with release $release."; status=1; }
   done
   return $status
@@ -49,7 +67,7 @@ check_cross() {
   done
 }
 
-[ $# -gt 0 ] || set -- format vet lint api cross
+[ $# -gt 0 ] || set -- format vet lint shell js api cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

@@ -2,6 +2,7 @@
 # shellcheck shell=bash
 
 # The releases that programs and data must stay compatible with, oldest first.
+# shellcheck disable=SC2034 # for the scripts that source this file
 releases=$(cut -d' ' -f1 scripts/releases.txt)
 
 # Everything the scripts download or build goes here. They change nothing else on the machine.
@@ -57,6 +58,8 @@ debian_tool() {
   for deb in "$dir"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$dir/root" || return 1; done
   # redis-server is a link to this program; its own package adds only the service.
   [ "$package" != redis-tools ] || ln -s redis-check-rdb "$dir/root/usr/bin/redis-server"
+  # Debian's launcher script for Chromium has absolute paths.
+  [ "$package" != chromium ] || ln -sf ../lib/chromium/chromium "$dir/root/usr/bin/chromium"
   find "$dir/root" -path '*/systemd/system/*' -type l -delete # systemd-analyze warns of relocated aliases
   libs=$(find "$dir/root" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
   for program; do
@@ -66,6 +69,17 @@ debian_tool() {
   done
   rm -rf "$dir/apt"
   mv "$dir/wrappers" "$dir/bin"
+}
+
+# npm_tool NAME@VERSION [LIBRARY@VERSION...] puts a Node.js program on PATH, and its libraries on NODE_PATH.
+npm_tool() {
+  local dir=$tools/${1/@/-}
+  PATH=$dir/node_modules/.bin:$PATH
+  export NODE_PATH=$dir/node_modules
+  [ ! -d "$dir" ] || return 0
+  have npm || return 1
+  echo "== installing $1 with npm"
+  npm install --silent --prefix "$dir" --ignore-scripts --no-audit --no-fund "$@" || { rm -rf "$dir"; return 1; }
 }
 
 # install_peers provides the servers and clients that the tests compare with.

@@ -3,7 +3,7 @@
 # a C compiler. Missing tools, and the servers to compare with, go into the user's cache directory.
 #
 #   scripts/test.sh           everything
-#   scripts/test.sh --quick   formatting, vet and tests, without the race detector and the cluster tests
+#   scripts/test.sh --quick   formatting, vet and `go test -short`, which leaves out the tests of whole clusters
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -40,6 +40,7 @@ packages() { go list ./... | grep -E "$@"; }
 # The race detector is for packages with goroutines of their own, so it leaves out these.
 sequential='/(slot|value|glob|core|sentinel|topology|sim)$'
 external='/(manage|rdb|integration/[a-z]+)$'
+allocator='/store(/arena|/internal/pool)?$'
 clusters='/integration/(cluster|availability|busy)$'
 # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
 race=(-race -gcflags=./cluster/core=-race=false)
@@ -49,23 +50,36 @@ compute_jobs() {
   local niceness=19
   step compile-race go list "${race[@]}" -test -export -f '{{""}}' $(packages -v "$sequential|$external")
   step static scripts/check.sh
+  # The race detector replaces the allocator with a checking one, so these packages also run without it.
+  tests allocator $(packages "$allocator")
   tests sequential $(packages "$sequential" | grep -v '/sim$')
   tests simulator -short ./cluster/sim # scripts/soak.sh runs more seeds
+  step compile-pgo env CGO_ENABLED=0 go build -pgo=auto -o "$work/sextant-pgo" ./cmd/sextant # as scripts/package.sh does
+}
+
+# install_tools provides the programs that only the full run uses.
+install_tools() {
+  debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
+  debian_tool strace strace || skip "slow-disk test and the comparison with Redis Cluster: strace could not be installed"
+  # Ubuntu's package unpacks, but holds no browser.
+  if [ -z "${SEXTANT_CHROMIUM:-}" ] && ! { debian_tool chromium chromium && chromium --version >/dev/null; }; then
+    skip "browser test: Chromium could not be installed"
+    export SEXTANT_CHROMIUM=/nonexistent
+  fi
 }
 
 install_peers
 debian_tool systemd systemd-analyze || skip "check of the systemd unit: systemd-analyze could not be installed"
-debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
-debian_tool strace strace || skip "slow-disk test and the comparison with Redis Cluster: strace could not be installed"
 go_tool gotest.tools/gotestsum v1.13.0
 echo "== building the server"
 go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
 
 if [ "$*" = --quick ]; then
-  skip "lint, apidiff, cross-builds, race detector, portable network path and cluster tests: --quick"
+  skip "linters, apidiff, cross-builds, race detector, portable network path and long tests: --quick"
   step static scripts/check.sh format vet
-  tests quick $(packages -v "$clusters")
+  tests quick -short -p 4 ./...
 else
+  install_tools
   scripts/release-binary.sh >/dev/null
   set -m # gives the job its own process group, for the trap
   compute_jobs </dev/null &
@@ -76,11 +90,13 @@ else
   tests busy -parallel 4 ./integration/busy
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
   tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
-  SEXTANT_EVENT_LOOPS=3 tests loops -short -run '^Test(KillNineLosesNothing|WholeClusterKilled)' ./cluster/node ./integration/cluster
+  SEXTANT_EVENT_LOOPS=3 tests loops -run '^Test(KillNine|WholeClusterKilled)' ./cluster/node ./integration/cluster
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)
   wait $compute
+  # The other tests use a server without profile-guided optimization, but users get one with it.
+  SEXTANT_TEST_BINARY=$work/sextant-pgo tests pgo -run '^TestCleanRestartsWithAOFNeedNoFullSync$' ./integration/availability
 fi
 
 echo "== summary after $SECONDS s"
