@@ -40,8 +40,9 @@ const setsInMemory = 2000
 
 // applySets returns a function that parses, applies and relays a stream that lies in memory.
 func applySets(t testing.TB, to Applier) func() {
-	e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Apply: to}, DefaultOptions())
+	e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Storage: new(testStorage)}, DefaultOptions())
 	require.NoError(t, err)
+	e.Attach(testDispatcher{}, to)
 	e.Stream.Reset(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
 	l := newLink(e, "", 0)
 	var buf []byte
@@ -104,7 +105,7 @@ func BenchmarkReplica(b *testing.B) {
 				rc, _ = realRedis(b, "--replicaof", "127.0.0.1 "+strconv.Itoa(p.port))
 			} else {
 				r := benchNode(b)
-				r.e.deps.Apply = &storeApplier{s: newStore(b, false), now: wallMs()}
+				r.e.Attach(testDispatcher{}, &storeApplier{s: newStore(b, false), now: wallMs()})
 				r.e.Follow("127.0.0.1", p.port, nil)
 			}
 			acked := func() int64 {

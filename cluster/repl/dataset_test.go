@@ -85,8 +85,8 @@ func writeImages(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *
 
 // useStore puts a real store behind a node: its commands change s, under s's stripes.
 func useStore(n *testNode, s *store.Store) {
-	n.e.deps.Exclusive = Exclusive(s, wallMs)
-	n.e.deps.Save = SaveFrom(snapshot.NewSource(s), snapshot.Options{}, wallMs, writeImages)
+	n.storage.exclusive = Exclusive(s, wallMs)
+	n.storage.save = SaveFrom(snapshot.NewSource(s), snapshot.Options{}, wallMs, writeImages)
 	n.e.deps.Target = StoreTarget{Store: s, Now: wallMs}
 }
 
@@ -178,7 +178,7 @@ func TestSaveFromIsACut(t *testing.T) {
 	read, write := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		err := n.e.deps.Save(context.Background(), write, SaveRequest{
+		err := n.storage.Save(context.Background(), write, SaveRequest{
 			Quiesce: n.e.Quiesce,
 			Cut: func() rdb.Replication {
 				return rdb.Replication{ID: NoID, Offset: 7, StreamDB: 3}

@@ -51,6 +51,22 @@ type testNode struct {
 	conns map[net.Conn]bool
 
 	apply *testApplier
+
+	storage testStorage // tests may replace it before start
+}
+
+// testStorage implements Storage for a node without files.
+type testStorage struct {
+	exclusive func(func())
+	save      func(context.Context, io.Writer, SaveRequest) error
+}
+
+func (s *testStorage) Exclusive(f func())                { s.exclusive(f) }
+func (*testStorage) Supersede(rename func() error) error { return rename() }
+func (*testStorage) Fsynced() (int64, bool)              { return 0, false }
+
+func (s *testStorage) Save(ctx context.Context, w io.Writer, req SaveRequest) error {
+	return s.save(ctx, w, req)
 }
 
 type nodeOption func(*Options)
@@ -68,6 +84,14 @@ func quiet(o *Options) { o.PingPeriod = time.Hour }
 // freshNode makes a node that is not started: replication begins with start.
 func freshNode(t testing.TB, opts ...nodeOption) *testNode {
 	t.Helper()
+	n := nodeWith(t, func(*testNode, *Deps) {}, opts...)
+	n.e.Attach(testDispatcher{}, n.apply)
+	return n
+}
+
+// nodeWith is freshNode without Attach. change edits the engine's dependencies.
+func nodeWith(t testing.TB, change func(*testNode, *Deps), opts ...nodeOption) *testNode {
+	t.Helper()
 	n := &testNode{t: t, conns: map[net.Conn]bool{}}
 	for i := range n.data {
 		n.data[i] = map[string]string{}
@@ -84,17 +108,18 @@ func freshNode(t testing.TB, opts ...nodeOption) *testNode {
 		f(&o)
 	}
 	n.apply = &testApplier{n: n}
-	n.e, err = New(Deps{
+	n.storage = testStorage{exclusive: func(f func()) { n.mu.Lock(); defer n.mu.Unlock(); f() }, save: n.save}
+	deps := Deps{
 		Listen: func(ev Event) {
 			n.logMu.Lock()
 			n.log = append(n.log, ev)
 			n.logMu.Unlock()
 		},
 		Rand: rand.Reader, Now: func() int64 { return time.Now().UnixMilli() },
-		Detach:    n.detach,
-		Exclusive: func(f func()) { n.mu.Lock(); defer n.mu.Unlock(); f() },
-		Save:      n.save, Target: testTarget{n}, Apply: n.apply,
-	}, o)
+		Storage: &n.storage, Target: testTarget{n},
+	}
+	change(n, &deps)
+	n.e, err = New(deps, o)
 	require.NoError(t, err)
 	n.table, err = command.New(nil, n.e.Commands())
 	require.NoError(t, err)
@@ -169,14 +194,7 @@ func (n *testNode) count(text string) (c int) {
 	return c
 }
 
-func (n *testNode) field(name string) string {
-	for _, line := range strings.Split(string(n.info.Info("all")), "\r\n") {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return v
-		}
-	}
-	return ""
-}
+func (n *testNode) field(name string) string { return proc.Field(string(n.info.Info("all")), name) }
 
 // testConn is one client's connection.
 type testConn struct {
@@ -196,7 +214,14 @@ func (c *testConn) TakePushes()       {}
 func (c *testConn) SetProto(int)      {}
 func (c *testConn) SetPubSub(bool)    {}
 
-func (n *testNode) detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
+// testDispatcher implements Dispatcher for clients that are never paused.
+type testDispatcher struct{}
+
+func (testDispatcher) HoldWrites(bool)                  {}
+func (testDispatcher) AwaitUnpaused(<-chan struct{})    {}
+func (testDispatcher) CommandName(argv [][]byte) string { return strings.ToLower(string(argv[0])) }
+
+func (testDispatcher) Detach(c *command.Ctx) (net.Conn, []byte, []byte, error) {
 	tc, ok := c.Conn.(*testConn)
 	if !ok {
 		return nil, nil, nil, errors.New("no connection")
@@ -650,23 +675,15 @@ func (c *client) reply() any {
 func (c *client) field(name string) string {
 	c.t.Helper()
 	text, _ := c.do("INFO", "everything").(string)
-	for _, line := range strings.Split(text, "\r\n") {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return v
-		}
-	}
-	return ""
+	return proc.Field(text, name)
 }
 
-// realRedis starts redis-server 7.0.15 and returns a client and its port.
+// realRedis starts Redis and returns a client and its port.
 func realRedis(t testing.TB, args ...string) (*client, int) {
 	t.Helper()
-	port := proc.FreePort(t)
-	addr := "127.0.0.1:" + strconv.Itoa(port)
-	proc.Prepare(t, append([]string{proc.Redis(t), "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "",
-		"--logfile", "redis.log", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1", "--enable-debug-command", "yes"}, args...)...).
-		Serve(time.Minute, func() bool { return proc.Listens(addr) })
-	return dial(t, addr), port
+	n := proc.NewNodeOf(t, proc.Redis(t), append([]string{"--save", "", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1",
+		"--enable-debug-command", "yes"}, args...)...).Start()
+	return dial(t, n.Addr()), n.Port
 }
 
 // newFakePrimary answers a handshake and then sends payload as the full sync.

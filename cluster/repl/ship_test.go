@@ -22,8 +22,9 @@ func shippingEngine(t *testing.T, opts ...nodeOption) (*Engine, net.Conn) {
 	for _, f := range opts {
 		f(&o)
 	}
-	e, err := New(Deps{Listen: func(Event) {}, Rand: rand.Reader, Now: wallMs, Apply: nothing{}, Shipped: true}, o)
+	e, err := New(Deps{Listen: func(Event) {}, Rand: rand.Reader, Now: wallMs, Storage: new(testStorage), Shipped: true}, o)
 	require.NoError(t, err)
+	e.Attach(testDispatcher{}, nothing{})
 	e.Stream.EnableBacklog("")
 	ours, theirs := tcpPair(t)
 	admitOnline(t, e, ours)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -23,32 +24,37 @@ import (
 	"github.com/sextantdb/sextant/store/snapshot"
 )
 
-// feed is a stream of writes as dumb as can be: all bytes, for ever.
-type feed struct {
-	mu   sync.Mutex
-	all  []byte     // guarded by mu
-	taps []*feedTap // guarded by mu
-
-	endless atomic.Bool // while anything is written more is appended, as by other event loops
+// endlessLog is a journal that other event loops refill as fast as the AOF reads it.
+type endlessLog struct {
+	journalLog
+	w  *world
+	on atomic.Bool
 }
 
-// endlessBlock is how much of an endless feed is seen at a time: like the blocks of a real stream it ends inside a command.
+// endlessBlock is how much of an endless journal is visible at a time. Like a real block, it ends inside a command.
 const endlessBlock = 33
 
-type feedTap struct {
-	f     *feed
-	pos   int
-	idle  bool
-	ended bool
-	ready chan struct{}
+func (l *endlessLog) tap() (Tap, int) {
+	tap, db := l.journalLog.tap()
+	return endlessTap{tap, l}, db
 }
 
-func (f *feed) append(words ...string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.all = append(f.all, recordOf(words...)...)
-	for _, t := range f.taps {
-		t.wake()
+type endlessTap struct {
+	Tap
+	log *endlessLog
+}
+
+func (t endlessTap) Look() (p []byte, whole, ok bool) {
+	if p, whole, ok = t.Tap.Look(); t.log.on.Load() && len(p) > endlessBlock {
+		return p[:endlessBlock], false, ok
+	}
+	return p, whole, ok
+}
+
+func (t endlessTap) Advance(n int) {
+	t.Tap.Advance(n)
+	if _, read := t.Place(); t.log.on.Load() && t.log.Total()-read < 10*endlessBlock {
+		t.log.w.append("SET", "other", "loop")
 	}
 }
 
@@ -60,73 +66,12 @@ func recordOf(words ...string) string {
 	return s
 }
 
-// leave ends the taps, as a full sync does.
-func (f *feed) leave() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, t := range f.taps {
-		t.ended = true
-		t.wake()
-	}
-	f.taps = nil
-}
-
-func (f *feed) total() int64 {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return int64(len(f.all))
-}
-
-func (f *feed) tap() (Tap, int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	t := &feedTap{f: f, pos: len(f.all), ready: make(chan struct{}, 1)}
-	f.taps = append(f.taps, t)
-	return t, 0
-}
-
-func (t *feedTap) wake() {
-	if t.idle || t.ended {
-		t.idle = false
-		select {
-		case t.ready <- struct{}{}:
-		default:
-		}
-	}
-}
-
-func (t *feedTap) Look() ([]byte, bool, bool) {
-	t.f.mu.Lock()
-	defer t.f.mu.Unlock()
-	p := t.f.all[t.pos:]
-	t.idle = len(p) == 0
-	if t.f.endless.Load() && len(p) > endlessBlock {
-		return p[:endlessBlock], false, !t.ended
-	}
-	return p, true, !t.ended
-}
-
-func (t *feedTap) Advance(n int) {
-	t.f.mu.Lock()
-	t.pos += n
-	little := len(t.f.all)-t.pos < 10*endlessBlock
-	t.f.mu.Unlock()
-	if t.f.endless.Load() && little {
-		t.f.append("SET", "other", "loop")
-	}
-}
-
-func (t *feedTap) Ready() <-chan struct{} { return t.ready }
-func (t *feedTap) Place() (int64, int64)  { return int64(t.pos), int64(t.pos) }
-func (t *feedTap) Close()                 {}
-
 // world is a node reduced to its data: a store, its stream, a disk.
 type world struct {
 	t       *testing.T
 	store   *store.Store
 	source  *snapshot.Source
-	feed    feed
-	journal *journal.Stream // replaces feed if AOFSettings.Positions is set
+	journal *journal.Stream
 	disk    *disktest.Disk
 	aof     *AOF
 	loader  *Loader
@@ -160,27 +105,35 @@ func makeWorld(t *testing.T, d *disktest.Disk, change ...func(*AOFSettings)) *wo
 		f(&st)
 	}
 	w.settings.Store(&st)
-	if st.Positions {
-		w.journal = journal.New("first", 0, 0, true)
-	}
+	w.journal = journal.New("first", 0, 0, true)
 	w.aof = NewAOF(AOFOptions{
-		Journal: w.journal,
-		Store:   s, Source: w.source, FS: d, Now: time.Now, PID: 42, Listener: w.hear,
+		Store: s, Source: w.source, Journal: w.journal, Observer: w, FS: d, Now: time.Now, PID: 42, Listener: w.hear,
 		Settings: func() AOFSettings { return *w.settings.Load() },
-		Tap:      w.feed.tap, Mark: func() (int64, int) { return w.feed.total(), 0 }, Total: w.feed.total,
-		Synced: func(n int64) {
-			w.moved.L.Lock()
-			w.synced.Store(max(n, w.synced.Load()))
-			w.moved.L.Unlock()
-			w.moved.Broadcast()
-		},
-		Trouble: func() { w.trouble <- w.aof.Failed() != nil },
-		Whole:   func(is bool) { w.whole <- is },
-		Fatal:   func(error) { w.fatal.Add(1) },
 	})
 	w.loader = NewLoader(LoaderOptions{Store: s, FS: d, Now: time.Now, Listener: w.hear})
 	t.Cleanup(func() { _ = w.aof.Close(); s.Close() })
 	return w
+}
+
+// The world is the AOFObserver.
+
+func (w *world) Synced(total int64) {
+	w.moved.L.Lock()
+	w.synced.Store(max(total, w.synced.Load()))
+	w.moved.L.Unlock()
+	w.moved.Broadcast()
+}
+
+func (w *world) HealthChanged()                { w.trouble <- w.aof.Failed() != nil }
+func (w *world) Complete(complete bool)        { w.whole <- complete }
+func (w *world) Fatal(error)                   { w.fatal.Add(1) }
+func (w *world) Latency(string, time.Duration) {}
+
+// append adds a command to the journal.
+func (w *world) append(words ...string) {
+	var e journal.Effects
+	e.AppendEncoded(0, []byte(recordOf(words...)))
+	w.journal.Append(&e)
 }
 
 func (w *world) change(f func(*AOFSettings)) {
@@ -259,7 +212,7 @@ func (w *world) set(key, val string) int64 {
 	var t store.Txn
 	t.Begin(w.store, 1000, slot.OfString(key))
 	t.SetString([]byte(key), []byte(val), store.NoExpire)
-	w.feed.append("SET", key, val)
+	w.append("SET", key, val)
 	t.End()
 	if w.settings.Load().Fsync == FsyncAlways {
 		for w.aof.SyncNow() {
@@ -267,7 +220,7 @@ func (w *world) set(key, val string) int64 {
 	} else {
 		w.aof.WriteNow()
 	}
-	return w.feed.total()
+	return w.journal.Total()
 }
 
 // state is everything in the store.
@@ -356,9 +309,11 @@ func TestAOFUnderWritesThatNeverPause(t *testing.T) {
 	for name, fsync := range map[string]FsyncPolicy{"always": FsyncAlways, "everysec": FsyncEverySec} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync, st.LoadTruncated = fsync, false })
+			endless := &endlessLog{journalLog: journalLog{w.journal}, w: w}
+			w.aof.journal = endless
 			require.NoError(t, w.open())
-			w.feed.endless.Store(true)
-			defer w.feed.endless.Store(false)
+			endless.on.Store(true)
+			defer endless.on.Store(false)
 			ends := func(what string, f func() error) {
 				done := make(chan error, 1)
 				go func() { done <- f() }()
@@ -371,9 +326,9 @@ func TestAOFUnderWritesThatNeverPause(t *testing.T) {
 			}
 			for _, val := range []string{"first", "second"} {
 				ends("a loop's round", func() error { w.set("k", val); return nil })
-				ends("the wait for a sync", func() error { w.committed(w.feed.total()); return nil })
+				ends("the wait for a sync", func() error { w.committed(w.journal.Total()); return nil })
 			}
-			before := w.feed.total()
+			before := w.journal.Total()
 			ends("Flush", func() error { return w.aof.Flush(true) })
 			require.GreaterOrEqual(t, w.synced.Load(), before)
 			_, err := w.aof.Rewrite(false)
@@ -471,7 +426,9 @@ func TestAOFPowerCut(t *testing.T) {
 	}
 }
 
-func TestAOFSurvivesADiskThatFails(t *testing.T) {
+func TestAOFSurvivesADiskThatFails(t *testing.T) { synctest.Test(t, testAOFSurvivesADiskThatFails) }
+
+func testAOFSurvivesADiskThatFails(t *testing.T) {
 	for _, op := range []string{"write", "sync"} {
 		w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = FsyncEverySec })
 		require.NoError(t, w.open())
@@ -700,7 +657,7 @@ func TestAOFAfterTheDataWasReplaced(t *testing.T) {
 	var txn store.Txn
 	txn.BeginAll(w.store, 1000)
 	txn.FlushAll()
-	w.feed.leave()
+	w.journal.Reset(journal.History{ID: "other"}, 0, false) // as a full sync does
 	txn.End()
 	require.False(t, <-w.whole)
 	w.put("new", "1") // what the full sync brought
@@ -817,6 +774,10 @@ func TestAOFTimestamps(t *testing.T) {
 
 // What was written under no is synced once everysec is in force, though nothing is written any more.
 func TestAOFEverySecTakesOverWhatNoLeft(t *testing.T) {
+	synctest.Test(t, testAOFEverySecTakesOverWhatNoLeft)
+}
+
+func testAOFEverySecTakesOverWhatNoLeft(t *testing.T) {
 	w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = FsyncNo })
 	require.NoError(t, w.open())
 	last := w.set("k", "1")

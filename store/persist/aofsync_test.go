@@ -1,8 +1,11 @@
 package persist
 
 import (
+	"strconv"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -43,4 +46,30 @@ func TestNothingIsDurableAfterAFailedFsyncUntilARewrite(t *testing.T) {
 		require.NoError(t, after.load())
 		require.Equal(t, w.state(), after.state())
 	}
+}
+
+// Under everysec, a power cut loses at most the last second, and the disk gets at most one fsync per second.
+func TestEverySecSyncsOncePerSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const step, perSecond, seconds = 50 * time.Millisecond, 20, 10
+		w := newWorld(t, disktest.New(), func(st *AOFSettings) { st.Fsync = FsyncEverySec })
+		require.NoError(t, w.open())
+		var ends []int64
+		synced := map[int64]bool{}
+		for i := range perSecond * seconds {
+			ends = append(ends, w.set("k", strconv.Itoa(i)))
+			time.Sleep(step)
+			synctest.Wait()
+			synced[w.synced.Load()] = true
+			if i >= perSecond {
+				require.GreaterOrEqual(t, w.synced.Load(), ends[i-perSecond], "write %d", i)
+			}
+		}
+		require.LessOrEqual(t, len(synced), seconds+1)
+		after := w.again(w.disk.PowerCut(func(int) int { return 0 }))
+		require.NoError(t, after.load())
+		last, err := strconv.Atoi(after.state()["k"])
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, last, len(ends)-1-perSecond)
+	})
 }
