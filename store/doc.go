@@ -39,5 +39,5 @@
 // # Memory
 //
 // A key of 16 bytes with a value of 64 takes an entry of 88 bytes and about 9 bytes of its table
-// (TestBytesPerKey). An expiry time takes 8 bytes more, finding it when it has come some 0.2.
+// (BenchmarkBytesPerKey). An expiry time takes 8 bytes more, finding it when it has come some 0.2.
 package store
