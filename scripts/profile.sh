@@ -48,5 +48,7 @@ SEXTANT_CPUPROFILE=$work/broad.prof start_broad 0 "$work/sextant"
 sweep -rounds 2 "Sextant=$work/0/sock" 2>/dev/null || die "the broad workloads failed"
 stop_all TERM
 
-go tool pprof -proto -output "$out" "$work"/*.prof
+# Naming the binary replaces its temporary path in the profile.
+(cd "$work" && go tool pprof -proto -symbolize=none -output merged sextant ./*.prof)
+cp "$work/merged" "$out"
 ls -l "$out"

@@ -540,7 +540,6 @@ func BenchmarkIdleCluster(b *testing.B) {
 }
 
 // CONFIG SET cluster-announce-port and then CLUSTER NODES: the answer must have the new port.
-// (Found by the Tcl suite's announced-endpoints.)
 func TestReconfigurationShowsAtOnce(t *testing.T) {
 	g := newGrid(t, 1)
 	m := g.nodes[0]

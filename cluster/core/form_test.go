@@ -52,8 +52,7 @@ func (n *net) form() {
 	}
 }
 
-// (Found by the Tcl suite, which kills a primary a moment after the cluster is up: there were
-// no voters yet, and never would be without it.)
+// A primary that dies just after the cluster is up must not prevent the first voter set.
 func TestOwnerThatDiesBeforeThereAreVoters(t *testing.T) {
 	for dead := range 3 {
 		n := unformed(t, 3, 2*Second)
@@ -360,7 +359,7 @@ func TestReplicaHearsOfARestartBeforeTheVoters(t *testing.T) {
 	assert.Less(t, took, 3*Second) // T/4 until the old process counts as gone for a voter that hears of it, twice
 }
 
-// As in Redis, a node's own opinion is no report. (Found by the Tcl suite's failure-marking.)
+// As in Redis, a node's own opinion is no report.
 func TestOwnSuspicionIsNoReport(t *testing.T) {
 	n := newNet(t, 3, Second)
 	n.create(3, 0)
