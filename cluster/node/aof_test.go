@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,74 +63,80 @@ func (w *writer) run() {
 	}
 }
 
-// TestKillNineLosesNothing ends a server under load with SIGKILL at random moments, again and again in the same
-// directory, with rewrites under way: under appendfsync always everything acknowledged comes back, under everysec what was
-// acknowledged two seconds before (in truth all but what came while a sync ran). No transaction comes back in half.
-func TestKillNineLosesNothing(t *testing.T) {
-	for _, fsync := range []string{"always", "everysec"} {
-		t.Run(fsync, func(t *testing.T) {
-			t.Parallel()
-			rounds := 6
-			if testing.Short() {
-				rounds = 2
-			}
-			dir := t.TempDir()
-			const clients = 8
-			var last [clients]int
-			var mostLost time.Duration
-			for round := range rounds {
-				p := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync, "--aof-use-rdb-preamble", []string{"yes", "no"}[round%2],
-					"--auto-aof-rewrite-min-size", "100kb", "--auto-aof-rewrite-percentage", "50")
-				c := p.dial()
-				var writers [clients]*writer
-				for i := range writers {
-					w := &writer{c: p.dial(), name: fmt.Sprint("w", i), from: last[i]}
-					writers[i] = w
-					if last[i] > 0 {
-						require.Equal(t, fmt.Sprintf("[%d %d]", last[i], last[i]), c.do("MGET", w.name+":a", w.name+":b"), "round %d", round)
-					}
-				}
-				var all sync.WaitGroup
-				for _, w := range writers {
-					all.Add(1)
-					go func() { defer all.Done(); w.run() }()
-				}
-				for range 3 {
-					time.Sleep(time.Duration(rand.IntN(150)) * time.Millisecond) // the moment is what is tested
-					c.do("BGREWRITEAOF")
-				}
-				killed := time.Now() // not when its end is noticed
-				p.Kill()
-				p.ExitCode()
-				all.Wait()
+func TestKillNineLosesNoAcknowledgedWriteUnderAlways(t *testing.T) {
+	t.Parallel()
+	killUnderLoad(t, "always", 0)
+}
 
-				q := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync)
-				c = q.dial()
-				for i, w := range writers {
-					reply := c.do("MGET", w.name+":a", w.name+":b")
-					var a, b int
-					if _, err := fmt.Sscanf(reply, "[%d %d]", &a, &b); err != nil {
-						require.Equal(t, "[(nil) (nil)]", reply)
-					}
-					require.Equal(t, a, b, "a transaction came back in half")
-					last[i] = a
-					if a >= w.acked {
-						continue
-					}
-					require.NotEqual(t, "always", fsync, "round %d: %s:%d was acknowledged, %d came back\n%s", round, w.name, w.acked, a, q.Out)
-					lost := killed.Sub(w.at[a-w.from])
-					mostLost = max(mostLost, lost)
-					require.Less(t, lost, 2*time.Second)
-				}
-				if path, err := exec.LookPath("redis-check-aof"); err == nil {
-					text, err := exec.Command(path, filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest")).CombinedOutput()
-					require.NoError(t, err, "%s", text)
-				}
-				q.Kill()
-			}
-			t.Logf("%s: acknowledged up to %v before the kill and lost", fsync, mostLost)
-		})
+func TestKillNineLosesLessThanTwoSecondsUnderEverysec(t *testing.T) {
+	t.Parallel()
+	killUnderLoad(t, "everysec", 2*time.Second)
+}
+
+// killUnderLoad kills a server repeatedly at random moments, during writes and AOF rewrites. Only writes acknowledged
+// within mayLose of the kill may be missing after a restart, and no transaction may be partial. The page cache survives
+// a kill, so this does not test fsync; the power-cut tests in store/persist do.
+func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
+	rounds := 6
+	if testing.Short() {
+		rounds = 2
 	}
+	dir := t.TempDir()
+	const clients = 8
+	var last [clients]int
+	var mostLost time.Duration
+	for round := range rounds {
+		p := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync, "--aof-use-rdb-preamble", []string{"yes", "no"}[round%2],
+			"--auto-aof-rewrite-min-size", "100kb", "--auto-aof-rewrite-percentage", "50")
+		c := p.dial()
+		var writers [clients]*writer
+		for i := range writers {
+			w := &writer{c: p.dial(), name: fmt.Sprint("w", i), from: last[i]}
+			writers[i] = w
+			if last[i] > 0 {
+				require.Equal(t, fmt.Sprintf("[%d %d]", last[i], last[i]), c.do("MGET", w.name+":a", w.name+":b"), "round %d", round)
+			}
+		}
+		var all sync.WaitGroup
+		for _, w := range writers {
+			all.Add(1)
+			go func() { defer all.Done(); w.run() }()
+		}
+		for range 3 {
+			time.Sleep(time.Duration(rand.IntN(150)) * time.Millisecond) // the moment is what is tested
+			c.do("BGREWRITEAOF")
+		}
+		killed := time.Now() // not when its end is noticed
+		p.Kill()
+		p.ExitCode()
+		all.Wait()
+
+		q := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync)
+		c = q.dial()
+		for i, w := range writers {
+			reply := c.do("MGET", w.name+":a", w.name+":b")
+			var a, b int
+			if _, err := fmt.Sscanf(reply, "[%d %d]", &a, &b); err != nil {
+				require.Equal(t, "[(nil) (nil)]", reply)
+			}
+			require.Equal(t, a, b, "a transaction came back in half")
+			last[i] = a
+			if a >= w.acked {
+				continue
+			}
+			require.NotZero(t, mayLose, "round %d: %s:%d was acknowledged, %d came back\n%s", round, w.name, w.acked, a, q.Out)
+			lost := killed.Sub(w.at[a-w.from])
+			mostLost = max(mostLost, lost)
+			require.Less(t, lost, mayLose)
+		}
+		if path, err := exec.LookPath("redis-check-aof"); err == nil {
+			text, err := exec.Command(path, filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest")).CombinedOutput()
+			require.NoError(t, err, "%s", text)
+		}
+		q.Kill()
+	}
+	require.NotZero(t, slices.Max(last[:]), "no write came back")
+	t.Logf("%s: acknowledged up to %v before the kill and lost", fsync, mostLost)
 }
 
 // TestRealRedisAndWeTakeOverFromEachOther: a directory of ours starts a redis-server, and one of it starts us.
@@ -207,6 +214,8 @@ type faulty struct {
 	disk.FS
 	hangs sync.RWMutex // locked: writes wait
 	err   atomic.Pointer[error]
+
+	writing atomic.Int32 // writes in progress, including those that hang
 }
 
 type faultyFile struct {
@@ -233,6 +242,8 @@ func (f *faulty) Create(path string) (disk.File, error) {
 }
 
 func (f faultyFile) Write(p []byte) (int, error) {
+	f.on.writing.Add(1)
+	defer f.on.writing.Add(-1)
 	f.on.hangs.RLock()
 	defer f.on.hangs.RUnlock()
 	if err := f.on.err.Load(); err != nil {

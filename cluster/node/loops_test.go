@@ -42,8 +42,7 @@ func TestLoopsWaitForEachOthersAOFWrite(t *testing.T) {
 		d.hangs.Lock()
 		var resumed atomic.Bool
 		first.send("SET", "first", "v")
-		eventually(t, func() bool { return s.aof.Lag() > 0 }, "the first write is in the journal")
-		time.Sleep(20 * time.Millisecond)
+		eventually(t, func() bool { return d.writing.Load() > 0 }, "the first write has reached the disk")
 		done := make(chan struct{})
 		time.AfterFunc(100*time.Millisecond, func() { resumed.Store(true); d.hangs.Unlock(); close(done) })
 		second.do("SET", "second", "v")

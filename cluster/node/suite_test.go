@@ -14,7 +14,7 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// What the Tcl suite of Redis and Valkey found in a whole node, each as a test of ours.
+// Details of Redis compatibility that need a whole node.
 
 func TestRolesAreInConfigGetAndInClientList(t *testing.T) {
 	t.Parallel()
@@ -277,7 +277,6 @@ func TestInfoAboutTheEventLoop(t *testing.T) {
 		return c.info("eventloop_duration_sum") != "0" && c.info("eventloop_duration_cmd_sum") != "0"
 	}, "time is counted")
 	require.Equal(t, "OK", c.do("CONFIG", "RESETSTAT"))
-	time.Sleep(time.Millisecond)
 }
 
 func TestResetStatForgetsTheCommands(t *testing.T) {

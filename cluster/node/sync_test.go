@@ -269,7 +269,10 @@ func TestReplicaAcknowledgesNothingBehindItsLastSave(t *testing.T) {
 	eventually(t, func() bool { return r.dial().do("GET", "n") != "(nil)" }, "it runs")
 	r.dial().send("SHUTDOWN", "SAVE")
 	require.Equal(t, 0, <-r.Over())
-	time.Sleep(20 * time.Millisecond) // time to acknowledge what it must not
+	counter := p.dial()
+	writes := func() int { n, _ := strconv.Atoi(counter.do("GET", "n")); return n }
+	atSave := writes()
+	eventually(t, func() bool { return writes() >= atSave+20 }, "more writes, each of which has waited for the replica")
 	saved := r.saver.Info().ChangesSinceLastSave
 	require.Zero(t, saved, "changed behind the save")
 	close(stop)

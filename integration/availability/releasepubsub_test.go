@@ -3,7 +3,6 @@ package availability
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,7 +19,7 @@ func TestPublishInAMixedCluster(t *testing.T) {
 		c.AwaitReplicating(upgrade(current), old)
 		c.requireServing()
 		dial := func(n *proc.Node) *client.Client {
-			conn, err := client.Dial(t.Context(), n.Addr(), client.Options{IOTimeout: time.Minute})
+			conn, err := client.Dial(t.Context(), n.Addr(), client.Options{IOTimeout: proc.Patience})
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = conn.Close() })
 			return conn

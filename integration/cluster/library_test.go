@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -81,13 +82,9 @@ func (a *application) goesOn(when string, n int64) {
 	for i, v := range a.activities {
 		from[i] = v.done.Load()
 	}
-	deadline := time.Now().Add(time.Minute)
 	for i, v := range a.activities {
-		for v.done.Load() < from[i]+n {
-			if time.Now().After(deadline) {
-				a.t.Fatalf("%s: %s does not go on: %d done, %d failed, at last: %v", when, v.name, v.done.Load(), v.failed.Load(), v.last.Load())
-			}
-			time.Sleep(5 * time.Millisecond)
+		if !proc.Poll(proc.Patience, func() bool { return v.done.Load() >= from[i]+n }) {
+			a.t.Fatalf("%s: %s does not go on: %d done, %d failed, at last: %v", when, v.name, v.done.Load(), v.failed.Load(), v.last.Load())
 		}
 	}
 }

@@ -234,6 +234,7 @@ func TestStrictEveryWayToAsk(t *testing.T) {
 	ask("pushed", "BLPOP", list, 0)
 	ask("added", "XREAD", "BLOCK", 0, "STREAMS", stream, "$")
 	p.Await("both wait", func() bool { return p.Info("blocked_clients") == "2" })
+	p.Must("CONFIG", "RESETSTAT")
 	replica.Freeze()
 	ask("OK", "EVAL", "redis.call('SET', KEYS[1], 'new') redis.call('RPUSH', KEYS[2], 'pushed') redis.call('XADD', KEYS[3], '*', 'f', 'added') return 'OK'",
 		3, key, list, stream)
@@ -246,10 +247,18 @@ func TestStrictEveryWayToAsk(t *testing.T) {
 	ask(key, "SCAN", 0, "COUNT", 100)
 	ask("2", "DBSIZE")
 	ask(key, "RANDOMKEY")
+	p.Await("all requests have been executed", func() bool {
+		stats := p.Do("INFO", "commandstats")
+		for command, calls := range map[string]string{"get": "3", "exists": "1", "eval": "3", "keys": "1", "scan": "1", "dbsize": "1", "randomkey": "1"} {
+			if !strings.HasPrefix(proc.Field(stats, "cmdstat_"+command), "calls="+calls+",") {
+				return false
+			}
+		}
+		return true
+	})
 	for _, words := range [][]any{{"PING"}, {"INFO"}, {"CLUSTER", "NODES"}, {"CONFIG", "GET", "save"}} {
 		require.True(t, answered(p.Do(words...)), words)
 	}
-	time.Sleep(time.Second) // gives a premature reply time to arrive
 	thawed.Store(true)
 	replica.Signal(syscall.SIGCONT)
 	asked.Wait()

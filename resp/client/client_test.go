@@ -9,10 +9,12 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // server runs talk for each connection and returns its address.
@@ -141,37 +143,50 @@ func TestPipelineReportsTheBreak(t *testing.T) {
 	require.Len(t, replies, 2)
 }
 
-func TestTimeoutsAndContext(t *testing.T) {
-	silent := server(t, func(r *bufio.Reader, _ net.Conn) { io.Copy(io.Discard, r) })
-	c := dial(t, silent, Options{IOTimeout: 30 * time.Millisecond})
-	_, err := c.Do("PING")
-	var ne net.Error
-	require.True(t, errors.As(err, &ne) && ne.Timeout(), "%v", err)
+// piped returns a client of an in-memory server, which works with the clock of testing/synctest.
+func piped(t *testing.T, opts Options, serve func(*bufio.Reader, net.Conn)) *Client {
+	ours, theirs := net.Pipe()
+	go serve(bufio.NewReader(theirs), theirs)
+	t.Cleanup(func() { _ = ours.Close() })
+	return New(ours, opts)
+}
 
-	c = dial(t, silent, Options{})
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
-	defer cancel()
-	_, err = c.DoContext(ctx, "PING")
-	require.ErrorIs(t, err, context.DeadlineExceeded)
+func TestTimeoutsAndContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := func(r *bufio.Reader, _ net.Conn) { io.Copy(io.Discard, r) }
+		began := time.Now()
+		_, err := piped(t, Options{IOTimeout: time.Second}, silent).Do("PING")
+		var ne net.Error
+		require.True(t, errors.As(err, &ne) && ne.Timeout(), "%v", err)
+		require.Equal(t, time.Second, time.Since(began))
+
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_, err = piped(t, Options{}, silent).DoContext(ctx, "PING")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, 2*time.Second, time.Since(began))
+	})
 }
 
 func TestSettingNoTimeoutRemovesTheOldOne(t *testing.T) {
-	c := dial(t, server(t, func(r *bufio.Reader, nc net.Conn) {
-		for {
-			if _, err := r.ReadString('\n'); err != nil {
-				return
+	synctest.Test(t, func(t *testing.T) {
+		c := piped(t, Options{IOTimeout: time.Second}, func(r *bufio.Reader, nc net.Conn) {
+			for {
+				if _, err := r.ReadString('\n'); err != nil {
+					return
+				}
+				if r.Buffered() == 0 {
+					io.WriteString(nc, "+OK\r\n")
+				}
 			}
-			if r.Buffered() == 0 {
-				io.WriteString(nc, "+OK\r\n")
-			}
-		}
-	}), Options{IOTimeout: 50 * time.Millisecond})
-	_, err := c.Do("PING")
-	require.NoError(t, err)
-	c.SetIOTimeout(0)
-	time.Sleep(80 * time.Millisecond)
-	_, err = c.Do("PING")
-	require.NoError(t, err)
+		})
+		_, err := c.Do("PING")
+		require.NoError(t, err)
+		c.SetIOTimeout(0)
+		time.Sleep(2 * time.Second)
+		_, err = c.Do("PING")
+		require.NoError(t, err)
+	})
 }
 
 // What a replica does: PSYNC, an announced RDB in either form, then the endless stream.

@@ -191,6 +191,18 @@ func newRig(t *testing.T, router dispatch.Router, tickets chan command.Ticket) *
 	return r
 }
 
+// awaitTicks waits until every event loop has ticked n more times.
+func (r *rig) awaitTicks(n int) {
+	for range n {
+		began := time.Now()
+		require.Eventually(r.t, func() bool {
+			waited := time.Since(began)
+			age, _ := r.srv.SinceTick()
+			return age < waited
+		}, time.Minute, time.Millisecond)
+	}
+}
+
 // watched is how many keys are under WATCH.
 func (r *rig) watched() int {
 	var t store.Txn
@@ -332,7 +344,7 @@ func TestActiveExpiryIsPublished(t *testing.T) {
 	}, time.Minute, time.Millisecond)
 	r.d.SetView(store.ViewReplica)
 	c.send("SET k v PX 1").want("+OK")
-	time.Sleep(300 * time.Millisecond) // three rounds of housekeeping must leave the key alone
+	r.awaitTicks(3) // housekeeping must leave the key alone
 	c.send("GET k").want("$-1")
 	assert.EqualValues(t, 1, r.s.DBSize(0), "a replica hides the key and waits for its primary")
 }
@@ -887,7 +899,7 @@ func TestNothingIsEvictedOrExpiredWhileWritesAreHeld(t *testing.T) {
 	r.d.SetActiveExpire(true)
 	r.d.SetMemory(dispatch.Memory{MaxBytes: 1, Policy: store.AllKeysLRU, Samples: 5})
 	c.send("STRLEN a").want(":3000")
-	time.Sleep(150 * time.Millisecond) // its time has come, and so has a round of housekeeping
+	r.awaitTicks(2) // the key has expired, and housekeeping has run since
 	c.send("GET e").want("$-1")
 	assert.Empty(t, r.tape.take())
 }
@@ -929,7 +941,8 @@ func TestTicketOfAClosedConnectionIsGivenBack(t *testing.T) {
 	r := newRig(t, nil, tickets)
 	a := r.dial()
 	a.send("GET k").want("$-1") // is adopted by the first loop
-	r.dial().send("GET k").want("$-1")
+	other := r.dial()
+	other.send("GET k").want("$-1")
 	b := r.dial() // by the first again
 	b.send("GET k").want("$-1")
 	a.send("PARK 300")
@@ -938,7 +951,7 @@ func TestTicketOfAClosedConnectionIsGivenBack(t *testing.T) {
 	first := <-r.stall
 	require.NoError(t, a.Close())
 	b.send("STALL")
-	time.Sleep(20 * time.Millisecond) // both have arrived at the socket
+	other.send("GET k").want("$-1") // loopback delivers in order, so both have arrived
 	first <- func() {}
 	second := <-r.stall // in the round that also sees the end of a
 	second <- func() { time.Sleep(400 * time.Millisecond) }
