@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/tracking"
 )
 
@@ -199,12 +201,10 @@ func TestNobodyIsForgotten(t *testing.T) {
 				}
 				got := c.take()
 				for k := range 4 {
-					if !strings.Contains(got, fmt.Sprintf("$1 %d ", k)) {
-						// Another writer took the note and tells just now.
-						for !strings.Contains(got, fmt.Sprintf("$1 %d ", k)) {
-							got += c.take()
-						}
-					}
+					assert.True(t, proc.Poll(proc.Patience, func() bool { // another writer may be sending the notification
+						got += c.take()
+						return strings.Contains(got, fmt.Sprintf("$1 %d ", k))
+					}), "no invalidation of key %d", k)
 				}
 				table.Exit(client)
 				client.Close()
