@@ -48,9 +48,13 @@ type aofObserver struct{ n *Node }
 func (o aofObserver) Synced(total int64) {
 	o.n.commits.Synced(total)
 	o.n.repl.AOFSynced()
+	o.n.aofWrote.notify() // the AOF may have stopped writing
 }
 
-func (o aofObserver) Wrote() { o.n.commits.Wrote() }
+func (o aofObserver) Wrote() {
+	o.n.commits.Wrote()
+	o.n.aofWrote.notify()
+}
 
 func (o aofObserver) Complete(complete bool) {
 	if complete {
@@ -71,6 +75,7 @@ func (o aofObserver) Fatal(error) { o.n.finish(1) }
 func (o aofObserver) HealthChanged() {
 	n := o.n
 	n.refreshGates()
+	n.changed.notify()
 	if n.aof.Failed() == nil || !n.repl.IsReplica() || n.holdsStream() {
 		return
 	}
@@ -125,6 +130,7 @@ func (n *Node) switchAOF(v *Values) error {
 	}
 	if !v.AppendOnly {
 		n.aof.Disable()
+		n.changed.notify()
 		return nil
 	}
 	if n.shard.State().Damaged {
@@ -153,13 +159,7 @@ func (n *Node) fsyncChanged(v *Values) error {
 // awaitApplying returns when more of our primary's stream may be applied, or done is closed. The stream stops for a slow disk
 // before event loops do, so that a replica goes on answering.
 func (n *Node) awaitApplying(done <-chan struct{}) {
-	for n.holdsStream() {
-		select {
-		case <-time.After(probeInterval / 10):
-		case <-done:
-			return
-		}
-	}
+	n.changed.await(done, func() bool { return !n.holdsStream() })
 	n.awaitAOF(done, func() bool { return n.aof.Lag() > persist.MaxAOFLag/2 })
 	n.disp.AwaitUnpaused(done)
 }

@@ -24,8 +24,9 @@ import (
 // bindConfig passes CONFIG SET on to the components that keep their own copy of a setting. A directive that is
 // read from Config.Now where it is used needs nothing here.
 //
-// The listeners come first, so that the node never announces a port that it could not open.
+// The listeners come before the other components, so that the node never announces a port that it could not open.
 func (n *Node) bindConfig() {
+	config.Watch(n.cfg, func(v *Values) *Values { return v }, func(*Values) { n.changed.notify() }) // first, so that it sees every rollback
 	n.watchListeners()
 	n.watchDispatch()
 	n.watchReplication()

@@ -1,9 +1,6 @@
 package node
 
 import (
-	"context"
-	"time"
-
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/persist"
@@ -58,24 +55,22 @@ func (c *groupCommit) RoundEnded() (again bool) {
 	return again
 }
 
-// stalledDiskRecheck is how often a wait for a disk that makes no progress looks for another reason to end: a write
-// error, a shutdown, a role change or a new appendfsync. These have no common signal.
-const stalledDiskRecheck = 20 * time.Millisecond
-
 // awaitAOF applies backpressure. It blocks while a working AOF is behind, or until done is closed.
 func (n *Node) awaitAOF(done <-chan struct{}, behind func() bool) {
-	for {
-		written := n.aof.Written() // before behind, so that no write is missed
-		if !behind() || n.aof.Failed() != nil || n.stopping() {
+	blocked := func() bool { return behind() && n.aof.Failed() == nil && !n.stopping() }
+	for blocked() {
+		wrote, changed := n.aofWrote.next(), n.changed.next()
+		if !blocked() {
 			return
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), stalledDiskRecheck)
-		_ = n.commits.WaitFor(ctx, commit.Goal{Level: commit.Written, Total: written + 1}) // behind decides
-		cancel()
+		n.aof.Commit()
 		select {
+		case <-wrote:
+		case <-changed:
 		case <-done:
 			return
-		default:
+		case <-n.quit:
+			return
 		}
 	}
 }

@@ -11,9 +11,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 )
 
-// storePoll is how often dataFiles.Store looks at a save or rewrite, which do not signal their end.
-const storePoll = 5 * time.Millisecond
-
 // dataFiles implements transfer.Files. It is safe for concurrent use.
 type dataFiles struct {
 	n        *Node
@@ -60,6 +57,7 @@ func (f *dataFiles) AsOf() time.Time {
 func (f *dataFiles) Store(ctx context.Context) error {
 	n, began, saveStarted := f.n, time.Now(), false
 	for {
+		changed := n.changed.next()
 		v, saving := n.cfg.Now(), n.persist.Saving()
 		switch {
 		case f.AsOf().After(began):
@@ -79,7 +77,7 @@ func (f *dataFiles) Store(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(storePoll):
+		case <-changed:
 		}
 	}
 }

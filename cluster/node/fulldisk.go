@@ -89,6 +89,7 @@ func (n *Node) awaitSpace() {
 	n.commitFollows(n.cfg.Now())
 	n.markAlways()
 	n.fullDisk.cause.Store(nil)
+	n.changed.notify()
 	n.refreshGates()
 	n.log.Notice("Writes are accepted again.")
 }

@@ -72,6 +72,10 @@ type Node struct {
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
 
+	// changed is notified when the role state, the configuration or the disk's health has changed, and when a snapshot, a save or
+	// an AOF rewrite has ended. aofWrote is notified of all progress of the AOF writer.
+	changed, aofWrote notifier
+
 	// Counters and small states; atomics, any goroutine.
 	failovers    stat.Counter // see countFailover
 	badFrames    stat.Counter // cluster_bad_frames
@@ -148,6 +152,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.source = snapshot.NewSource(n.store)
 	n.source.Cut = func(took time.Duration) { observer{&n.front}.Worked(observe.EventSnapshotCut, took.Nanoseconds()) }
+	n.source.Ended = n.changed.notify
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts} // before whoever takes its methods
@@ -162,7 +167,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
 	n.boot = n.inspectFiles(v)
-	n.shard = newShardDriver(n.boot, n.log)
+	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err

@@ -22,6 +22,7 @@ import (
 // shardDriver makes a shard.Controller safe for concurrent use.
 type shardDriver struct {
 	log     *Log
+	changed *notifier                   // notified of every new state
 	wake    chan struct{}               // capacity 1: the worker has a task
 	state   atomic.Pointer[shard.State] // written under mu
 	samples atomic.Uint64               // the last Seq of a shard.Health or shard.Disk
@@ -34,8 +35,8 @@ type shardDriver struct {
 	}
 }
 
-func newShardDriver(cfg shard.Config, log *Log) *shardDriver {
-	d := &shardDriver{log: log, wake: make(chan struct{}, 1)}
+func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver {
+	d := &shardDriver{log: log, changed: changed, wake: make(chan struct{}, 1)}
 	d.mu.controller = shard.New(cfg)
 	d.state.Store(new(d.mu.controller.State()))
 	return d
@@ -58,6 +59,7 @@ func (d *shardDriver) step(in shard.Input) shard.Effects {
 	old, e := d.State(), d.mu.controller.Step(in)
 	if e.State != *old {
 		d.state.Store(new(e.State))
+		d.changed.notify()
 	}
 	if a := e.State.Admission; a != old.Admission && d.mu.admit != nil {
 		d.mu.admit(a)

@@ -19,7 +19,7 @@ func (n *Node) buildPersistence() {
 	n.removeTempFiles()
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	n.persist = persist.NewManager(persist.Options{
-		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
+		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent, Ended: n.changed.notify,
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
 		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },

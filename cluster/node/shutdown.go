@@ -171,27 +171,9 @@ func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 	_ = n.aof.Flush(false) // makes the AOF notice a full sync that has just ended
 	if n.aof.Waiting() {
 		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
-		pollUntil(ctx, limit, func() bool { return !n.aof.Waiting() })
-	}
-}
-
-// pollUntil returns when done reports true, ctx ends or limit has passed.
-func pollUntil(ctx context.Context, limit time.Duration, done func() bool) {
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-deadline.C:
-			return
-		case <-tick.C:
-			if done() {
-				return
-			}
-		}
+		bounded, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		n.changed.await(bounded.Done(), func() bool { return !n.aof.Waiting() })
 	}
 }
 

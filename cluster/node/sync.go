@@ -62,4 +62,7 @@ func (n *Node) replTarget() repl.Target {
 func (n *Node) filesAhead() bool { return n.loading() || n.repl.Flushed() }
 
 // filling is loading, or that a full sync is being loaded beside the data.
-func (n *Node) filling() bool { return n.loading() || n.repl.Status().Beside }
+func (n *Node) filling() bool {
+	a := n.shard.State().Admission
+	return a.Loading || a.LoadingAside
+}

@@ -53,12 +53,13 @@ type AOFOptions struct {
 	PID      int
 	Listener Listener // optional
 
-	// Migration, Replication, Libraries, UsedMemory and ValkeyDialect are optional; see Options.
+	// Migration, Replication, Libraries, UsedMemory, ValkeyDialect and Ended are optional; see Options.
 	Migration     func() []byte
 	Replication   func() *rdb.Replication
 	Libraries     func() [][]byte
 	UsedMemory    func() int64
 	ValkeyDialect func() bool
+	Ended         func()
 	// Saving reports whether an RDB file is being written, for no-appendfsync-on-rewrite. NewManager sets it.
 	Saving func() bool
 

@@ -448,6 +448,9 @@ func (a *AOF) finish(j *rewrite, err error) {
 	}
 	a.mu.Unlock()
 	close(j.done)
+	if a.o.Ended != nil {
+		a.o.Ended()
+	}
 }
 
 // CancelRewrite stops a rewrite that runs: its snapshot would be in the way. It does not wait.

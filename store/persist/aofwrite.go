@@ -88,6 +88,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			return true, true
 		case t != nil:
 			s.pendingSince.Store(0) // that syncs, beside a rewrite: no loop shall stand still for it
+			a.wrote()
 			err := s.rotate(t)
 			age = a.age()
 			s.pendingSince.Store(age)

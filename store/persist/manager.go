@@ -32,7 +32,7 @@ func NewManager(o Options, j *journal.Stream, settings func() AOFSettings, obser
 		AOF: NewAOF(AOFOptions{
 			Store: o.Store, Source: o.Source, Journal: j, Observer: observer, Settings: settings,
 			FS: o.FS, Now: o.Now, PID: o.PID, Listener: o.Listener, Libraries: o.Libraries, UsedMemory: o.UsedMemory,
-			Replication: o.Replication, Migration: o.Migration, ValkeyDialect: o.ValkeyDialect,
+			Replication: o.Replication, Migration: o.Migration, ValkeyDialect: o.ValkeyDialect, Ended: o.Ended,
 			Saving: func() bool { return saver.Info().BgsaveInProgress },
 		}),
 	}
@@ -63,6 +63,7 @@ func (m *Manager) BGSave(schedule bool) (scheduled bool, err error) {
 			m.Saver.Abandon()
 		}
 		m.pending, m.cancelled = false, false
+		m.Saver.o.Ended() // the save may have ended before pending was cleared
 	})
 	return false, nil
 }

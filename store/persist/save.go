@@ -57,6 +57,8 @@ type Options struct {
 	ValkeyDialect func() bool
 	// SkipModuleKeys is passed to the Manager's Loader. May be nil.
 	SkipModuleKeys func() bool
+	// Ended is called when a save or a Manager's AOF rewrite has ended and its result is visible. It must not block. May be nil.
+	Ended func()
 }
 
 // The refusals of SAVE and BGSAVE, in Redis' words (without the "ERR ").
@@ -120,6 +122,9 @@ func NewSaver(o Options) *Saver {
 	}
 	if o.Listener == nil {
 		o.Listener = func(Event) {}
+	}
+	if o.Ended == nil {
+		o.Ended = func() {}
 	}
 	return &Saver{o: o, clean: o.Store.Stats().Changes, lastSave: o.Now().Unix(), lastTook: -1}
 }
@@ -354,6 +359,7 @@ func (p *Saver) start(ctx context.Context, background bool) error {
 		p.mu.Unlock()
 		close(j.done)
 		cancel(nil)
+		p.o.Ended()
 		var busy *snapshot.BusyError
 		if errors.As(err, &busy) && busy.Purpose == snapshot.ForRewrite {
 			return ErrOtherChild
@@ -418,6 +424,7 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 	p.mu.Unlock()
 	j.cancel(nil)
 	close(j.done)
+	p.o.Ended()
 }
 
 // save writes the temporary file and gives it its name. Each failure is told where it happens.

@@ -35,6 +35,8 @@ func (e *BusyError) Error() string {
 type Source struct {
 	// Cut, if not nil, is told how long each cut took. Set before the first.
 	Cut func(took time.Duration)
+	// Ended, if not nil, is called when a snapshot has ended. It must not block or call the Source. Set it before the first cut.
+	Ended func()
 
 	// Throttle, if not nil, is told when writers must wait because a snapshot is at its memory limit, and when they may
 	// continue. It may be called under a stripe's lock and must not block. Writers that neither obey it nor call AwaitRoom
@@ -111,6 +113,9 @@ func (c *Source) ended() {
 	c.mu.Lock()
 	c.busy, c.current = false, nil
 	close(c.idle)
+	if c.Ended != nil {
+		c.Ended()
+	}
 	c.mu.Unlock()
 }
 

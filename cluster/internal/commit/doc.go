@@ -1,6 +1,5 @@
 // Package commit tracks how far a node's journal is written, synced and replicated. It decides when a reply may
-// leave, and it wakes every caller that waits for a journal position: WAIT, WAITAOF, slot migration, shutdown and
-// AOF backpressure.
+// leave, and it wakes every caller that waits for a journal position: WAIT, WAITAOF, slot migration and shutdown.
 //
 // State makes the decisions. It has no lock, clock or goroutine, so cluster/sim runs it unchanged. Tracker adds a
 // mutex and performs the effects. The package does not choose the node's role or the members of the in-sync set.

@@ -86,7 +86,7 @@ func (s *State) Lead(barrier func() int64) {
 	}
 }
 
-// Follow records that the journal relays. Waits for replicas fail with ErrDemoted. In strict mode, replies that are
+// Follow records that the journal relays. All waits fail with ErrDemoted. In strict mode, replies that are
 // held stay held until EndHold.
 func (s *State) Follow() { s.following = true }
 

@@ -77,8 +77,7 @@ func TestLevels(t *testing.T) {
 			func(s *State) { s.SetQuorum(Quorum{Healthy: 1, Electable: 1}) }, Goal{Level: Committed, Offset: 60}, true, Result{Replicas: 2}},
 		"committed needs the fsync under always": {
 			func(s *State) { s.SetFsync(true); s.Synced(100) }, Goal{Level: Committed, Offset: 101, Total: 101}, false, Result{}},
-		"demoted":                       {(*State).Follow, Goal{Level: Written | Committed, Offset: 101}, true, Result{Err: ErrDemoted}},
-		"a replica waits for its files": {(*State).Follow, Goal{Level: Written, Offset: 101, Total: 81}, false, Result{}},
+		"demoted": {(*State).Follow, Goal{Level: Written | Committed, Offset: 101}, true, Result{Err: ErrDemoted}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := NewState(new(fakeJournal))

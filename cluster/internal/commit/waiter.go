@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	// ErrDemoted ends every wait except one for Written alone when the node is a replica.
+	// ErrDemoted ends every wait when the node is a replica.
 	ErrDemoted = errors.New("the node is not a primary")
 	// ErrNoAOF ends a wait for Synced when the AOF is off.
 	ErrNoAOF = errors.New("the AOF is disabled")
@@ -82,7 +82,7 @@ func (s *State) Check(g Goal) (r Result, ended bool) {
 	r.Synced = s.disk.Enabled && s.disk.Durable >= g.Offset
 	r.Replicas = s.count(g.Offset, g.Level&ReplicaSynced != 0)
 	switch {
-	case s.following && g.Level != Written:
+	case s.following:
 		r.Err = ErrDemoted
 	case g.Level&Synced != 0 && !s.disk.Enabled:
 		r.Err = ErrNoAOF

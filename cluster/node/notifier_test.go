@@ -1,0 +1,48 @@
+package node
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNotifierWakesAllWaitersOnceTheyAreReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s notifier
+		var ready atomic.Bool
+		var returned atomic.Int32
+		for range 2 {
+			go func() {
+				s.await(nil, ready.Load)
+				returned.Add(1)
+			}()
+		}
+		synctest.Wait()
+		s.notify()
+		synctest.Wait()
+		require.Zero(t, returned.Load())
+		ready.Store(true)
+		s.notify()
+		synctest.Wait()
+		require.EqualValues(t, 2, returned.Load())
+	})
+}
+
+// The condition becomes true, and is announced, right after the waiter has found it false.
+func TestNotifierMissesNoChange(t *testing.T) {
+	for at := 1; at <= 2; at++ {
+		synctest.Test(t, func(t *testing.T) {
+			var s notifier
+			checks := 0
+			s.await(nil, func() bool { // a missed change deadlocks the bubble, which fails the test
+				if checks++; checks == at {
+					s.notify()
+				}
+				return checks > at
+			})
+			require.Equal(t, at+1, checks)
+		})
+	}
+}
