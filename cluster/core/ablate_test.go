@@ -77,24 +77,24 @@ func TestAblationsBite(t *testing.T) {
 		"nofsync-promise: a voter forgets a promise": {AblateNoPromiseSave, func(n *net) bool {
 			n.nodes[0].kill()
 			force(n)
-			was := *n.nodes[1].m.vote.reg(n.nodes[3].m.me.row.Shard)
+			was := *n.nodes[1].m.voter.register(n.nodes[3].m.me.row.Shard)
 			for was.Promised == 1 { // stop between promise and record
 				n.run(Millisecond / 4)
-				was = *n.nodes[1].m.vote.reg(was.Shard)
+				was = *n.nodes[1].m.voter.register(was.Shard)
 			}
 			require.Equal(n.t, uint64(1), was.Rec.Epoch)
 			n.nodes[1].kill()
 			n.nodes[1].start(true)
-			return n.nodes[1].m.vote.reg(was.Shard).Promised < was.Promised
+			return n.nodes[1].m.voter.register(was.Shard).Promised < was.Promised
 		}},
 		"nofsync-record: a voter forgets a record": {AblateNoRecordSave, func(n *net) bool {
 			n.pin(0, 1, 2) // a voter change would save the record
 			n.nodes[3].ok(Admin{Kind: AdminFailover})
 			n.run(Second)
-			was := *n.nodes[1].m.vote.reg(n.nodes[3].m.me.row.Shard)
+			was := *n.nodes[1].m.voter.register(n.nodes[3].m.me.row.Shard)
 			n.nodes[1].kill()
 			n.nodes[1].start(true)
-			return was.Rec.Newer(&n.nodes[1].m.vote.reg(was.Shard).Rec)
+			return was.Rec.Newer(&n.nodes[1].m.voter.register(was.Shard).Rec)
 		}},
 		"no-slot-ballot: two changes of the map, one of them lost": {AblateNoSlotBallot, func(n *net) bool {
 			n.noise, n.jitter = &rng{5}, 5*Millisecond
@@ -125,7 +125,7 @@ func TestAblationsBite(t *testing.T) {
 			row.Ver = 1 << 40
 			n.nodes[1].step(Input{Kind: InTick})
 			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.Table{Rows: []bus.Row{row}}}})
-			return n.nodes[0].m.find(id) != nil
+			return n.nodes[0].m.members.find(id) != nil
 		}},
 		"no-cluster-id: a node of another cluster is listened to": {AblateNoClusterID, func(n *net) bool {
 			h := n.nodes[1].m.header(n.nodes[1].m.voterVer)
@@ -135,12 +135,12 @@ func TestAblationsBite(t *testing.T) {
 		}},
 		"any-offset: voters let the shorter history win": {AblateAnyOffset, func(n *net) bool {
 			m := n.nodes[1].m
-			p, q := m.find(n.nodes[3].id), m.find(n.nodes[4].id)
-			r := m.vote.reg(p.row.Shard)
+			p, q := m.members.find(n.nodes[3].id), m.members.find(n.nodes[4].id)
+			r := m.voter.register(p.row.Shard)
 			q.row.Shard, q.stat.Shard, q.stat.ReplID, q.stat.Offset = p.row.Shard, p.row.Shard, p.stat.ReplID, 10
 			r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(q.row.ID, q.statInc))
 			r.leaseUntil = 0
-			return m.judgeVote(p, r, &bus.VoteReq{Shard: p.row.Shard, Epoch: 99, Cand: bus.NewMember(p.row.ID, 1), Stat: p.stat}) == nil
+			return m.voter.judgeVote(p, r, &bus.VoteReq{Shard: p.row.Shard, Epoch: 99, Cand: bus.NewMember(p.row.ID, 1), Stat: p.stat}) == nil
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 // tickSearch turns the search for moved nodes on while no quorum answers.
 func (m *Machine) tickSearch() {
-	search := m.formed() && m.now-m.lead.heardAt > 2*m.retryEvery() && !m.quorumOf(m.responsive)
+	search := m.formed() && m.now-m.listeningSince > 2*m.retryEvery() && !m.members.quorumResponsive()
 	if search != m.searching {
 		m.searching, m.peersDirt = search, true
 	}
@@ -24,17 +24,12 @@ func (m *Machine) tickSearch() {
 // nodes may have restarted with each other's addresses.
 func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 	for _, p := range peers {
-		if m.searching && p.IP != "" && !m.responsive(p.ID) && !m.linkedWith(p.ID) &&
+		if m.searching && p.IP != "" && !m.members.responsive(p.ID) && !m.members.linkedWith(p.ID) &&
 			!slices.ContainsFunc(m.meets, func(x meet) bool { return x.ip == p.IP && x.cport == p.CPort }) {
 			out = append(out, Peer{IP: p.IP, CPort: p.CPort, MembersOnly: true})
 		}
 	}
 	return out
-}
-
-func (m *Machine) linkedWith(id bus.NodeID) bool {
-	p := m.find(id)
-	return p != nil && p.linked
 }
 
 // formatAddress renders a row's address for the state file, where operators may edit it.

@@ -15,23 +15,6 @@ type waiting struct {
 	until Mono
 }
 
-func (m *Machine) reply(tok uint64, err string) {
-	if tok == 0 {
-		return
-	}
-	r := AdminReply{Tok: tok, Err: err}
-	if err == "" {
-		r.Text = "OK"
-	}
-	m.out.Replies = append(m.out.Replies, r)
-}
-
-func (m *Machine) replyText(tok uint64, text string) {
-	if tok != 0 {
-		m.out.Replies = append(m.out.Replies, AdminReply{Tok: tok, Text: text})
-	}
-}
-
 // opened answers SETSLOT IMPORTING. Whoever asks may send keys in the next moment, and a shard that is new has no
 // leader yet who could take them.
 func (m *Machine) opened(a *Admin) {
@@ -58,23 +41,6 @@ func (m *Machine) answerWaiting() {
 	for takes := m.takesKeys(); len(m.waiting) > 0 && (takes || m.now >= m.waiting[0].until); m.waiting = m.waiting[1:] {
 		m.reply(m.waiting[0].tok, "")
 	}
-}
-
-// tickWaiting answers orders that ran out of time.
-func (m *Machine) tickWaiting() {
-	l := &m.lead
-	if l.orderTok != 0 && l.orderUntil <= m.now {
-		m.replyText(l.orderTok, fmt.Sprintf("STILL %d", m.rec(m.me.row.Shard).Epoch))
-		l.orderTok = 0
-	}
-}
-
-func (m *Machine) isReplica() bool {
-	rec := m.rec(m.me.row.Shard)
-	if m.formed() && !rec.IsZero() {
-		return rec.Primary.ID != m.self
-	}
-	return !m.me.row.Primary.IsZero()
 }
 
 func (m *Machine) onAdmin(a *Admin) {
@@ -147,7 +113,7 @@ func (m *Machine) onAdmin(a *Admin) {
 					n++
 				}
 			}
-			m.out.Replies = append(m.out.Replies, AdminReply{Tok: a.Tok, Int: int64(n)})
+			m.effects.Replies = append(m.effects.Replies, AdminReply{Tok: a.Tok, Int: int64(n)})
 		}
 	case AdminVoters:
 		m.adminVoters(a)
@@ -165,7 +131,7 @@ func (m *Machine) onAdmin(a *Admin) {
 // named finds a node by the id an operator gave.
 func (m *Machine) named(s string) (*peer, string) {
 	id, ok := bus.ParseNodeID(s)
-	if p := m.find(id); ok && p != nil {
+	if p := m.members.find(id); ok && p != nil {
 		return p, ""
 	}
 	return nil, "ERR Unknown node " + s
@@ -174,7 +140,7 @@ func (m *Machine) named(s string) (*peer, string) {
 func (m *Machine) forget(a *Admin) string {
 	p, err := m.named(a.Node)
 	switch id, _ := bus.ParseNodeID(a.Node); {
-	case err != "" && m.banned(id):
+	case err != "" && m.members.banned(id):
 		return "" // forgotten already, perhaps by gossip
 	case err != "":
 		return err
@@ -184,26 +150,8 @@ func (m *Machine) forget(a *Admin) string {
 		return "ERR Can't forget my master!"
 	}
 	m.remove(p.row.ID, m.cfg.BanTime)
-	m.note(news{ban: p.row.ID}, true)
+	m.news.add(news{ban: p.row.ID}, true)
 	return ""
-}
-
-func (m *Machine) myPrimary() bus.NodeID {
-	if rec := m.rec(m.me.row.Shard); m.formed() && !rec.IsZero() {
-		return rec.Primary.ID
-	}
-	return m.me.row.Primary
-}
-
-// replicaNode: what tools would call a replica.
-func (m *Machine) replicaNode(p *peer) bool {
-	if p == m.me {
-		return m.isReplica()
-	}
-	if rec := m.rec(p.row.Shard); m.formed() && !rec.IsZero() {
-		return rec.Primary.ID != p.row.ID
-	}
-	return !p.row.Primary.IsZero()
 }
 
 func (m *Machine) replicate(a *Admin) string {
@@ -218,8 +166,8 @@ func (m *Machine) replicate(a *Admin) string {
 	case !m.isReplica() && (m.claimed() > 0 || a.Keys > 0):
 		return "ERR To set a master the node must be empty and without assigned slots."
 	}
-	m.handStop("told to replicate another node")
-	m.lead.newShard = false
+	m.leader.endHandover("told to replicate another node")
+	m.leader.newShard = false
 	m.changed(func(r *bus.Row) { r.Primary, r.Shard = p.row.ID, p.row.Shard })
 	return ""
 }
@@ -270,7 +218,7 @@ func (m *Machine) loaded(a *Admin) {
 	var free, strange slot.Set
 	for _, s := range a.Slots {
 		_, open := m.findOpen(s)
-		switch owner := m.ownerNode(s); {
+		switch owner := m.owners.of(s); {
 		case open || owner != nil && owner.row.Shard == m.me.row.Shard:
 		case owner == nil:
 			free.Add(s)
@@ -295,7 +243,7 @@ func (m *Machine) loaded(a *Admin) {
 // keys of slots without a mark may be deleted once this is answered.
 func (m *Machine) stray(a *Admin) {
 	for _, s := range a.Slots {
-		if owner := m.ownerNode(s); m.left.Has(s) && owner != nil && owner.row.Shard != m.me.row.Shard {
+		if owner := m.owners.of(s); m.left.Has(s) && owner != nil && owner.row.Shard != m.me.row.Shard {
 			m.left.Remove(s)
 			m.mark(topology.Open{Slot: s, Importing: true, Peer: owner.row.ID})
 		}
@@ -339,11 +287,11 @@ func (m *Machine) setSlot(a *Admin) {
 		m.reply(a.Tok, "ERR Invalid or out of range slot")
 		return
 	}
-	if a.Kind != AdminSetSlotNode && m.hand.role == handPrimary { // the heir has been told what is open, or is just being told
+	if a.Kind != AdminSetSlotNode && m.leader.hand.role == handPrimary { // the heir has been told what is open, or is just being told
 		m.reply(a.Tok, "TRYAGAIN Slot migration state cannot be changed now: "+handingOver)
 		return
 	}
-	owner := m.ownerNode(a.Slot)
+	owner := m.owners.of(a.Slot)
 	if a.Kind == AdminSetSlotStable {
 		one := setOfSlots([]slot.Slot{a.Slot})
 		m.dropOpen(&one)
@@ -455,7 +403,7 @@ func (m *Machine) moveSlots(a *Admin) {
 			break
 		}
 		op.set.Add(s)
-		if m.ownerNode(s) == m.me && p != m.me {
+		if m.owners.of(s) == m.me && p != m.me {
 			op.counted.Add(s)
 		}
 	}
@@ -491,21 +439,14 @@ func (m *Machine) bumpEpoch(a *Admin) {
 		m.replyText(a.Tok, fmt.Sprintf("%s %d", word, m.me.row.Epoch))
 		return
 	}
-	// A node of Redis has last heard of others' epochs up to a second ago, and mostly says STILL when several nodes are asked
-	// in turn, as redis-cli --cluster fix does for each slot. Here each would outdo the one before, by two decisions of the voters.
-	rec := m.rec(m.me.row.Shard)
-	if !m.leads(rec) || rec.Epoch >= m.epoch || m.lead.bumpedAt > 0 && m.now-m.lead.bumpedAt < Second {
-		m.replyText(a.Tok, fmt.Sprintf("STILL %d", rec.Epoch))
-		return
-	}
-	m.lead.order, m.lead.orderUntil, m.lead.orderTok = bus.VoteBump, m.now+2*m.t(), a.Tok
+	m.leader.bumpEpoch(a.Tok)
 }
 
 func (m *Machine) setConfigEpoch(a *Admin) string {
 	switch {
 	case a.Epoch < 0:
 		return fmt.Sprintf("ERR Invalid config epoch specified: %d", a.Epoch)
-	case len(m.nodes) > 1:
+	case len(m.members.nodes) > 1:
 		return "ERR The user can assign a config epoch only when the node does not know any other node."
 	case m.me.row.Epoch != 0 || m.formed():
 		return "ERR Node config epoch is already non-zero"
@@ -520,11 +461,11 @@ func (m *Machine) setConfigEpoch(a *Admin) string {
 func (m *Machine) failover(a *Admin) {
 	if a.Mode == FailoverAbort {
 		m.handAbort("aborted by the operator")
-		m.lead.orderUntil = 0
+		m.leader.cancelOrder()
 		m.reply(a.Tok, "")
 		return
 	}
-	primary := m.find(m.myPrimary())
+	primary := m.members.find(m.myPrimary())
 	switch {
 	case !m.isReplica():
 		m.reply(a.Tok, "ERR You should send CLUSTER FAILOVER to a replica")
@@ -536,7 +477,7 @@ func (m *Machine) failover(a *Admin) {
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
 	}
-	m.handStop("superseded by a new CLUSTER FAILOVER")
+	m.leader.endHandover("superseded by a new CLUSTER FAILOVER")
 	m.reply(a.Tok, "")
 	reason := bus.VoteForce
 	if a.Mode == FailoverTakeover {
@@ -548,21 +489,21 @@ func (m *Machine) failover(a *Admin) {
 	case !m.formed():
 		m.takeClaims(primary, reason)
 	default:
-		m.lead.order, m.lead.electAt = reason, m.now
-		m.lead.orderUntil = m.now + max(m.cfg.HandoverTimeout, 3*m.t())
+		startAt := m.now
 		if !primary.failed && !primary.suspect && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.
 			m.handBegin(primary.row.ID)
-			m.lead.electAt = m.now + clamp(m.t()/10, 50*Millisecond, 500*Millisecond)
+			startAt += clamp(m.t()/10, 50*Millisecond, 500*Millisecond)
 		}
+		m.leader.orderElection(reason, startAt, m.now+max(m.cfg.HandoverTimeout, 3*m.t()))
 	}
 }
 
 // ---- reset ----
 
 func (m *Machine) resetRefusal(a *Admin) string {
-	if !a.Hard && len(m.vote.gone) >= maxGone {
+	if !a.Hard && len(m.voter.lostSeats) >= maxLostSeats {
 		return "ERR this node has been reset too many times to keep its ID, use CLUSTER RESET HARD"
 	}
 	if !m.isReplica() && a.Keys > 0 {
@@ -576,22 +517,23 @@ func (m *Machine) reset(a *Admin) string {
 		return why
 	}
 	replica := m.isReplica()
-	m.event(EvReset, m.self, m.epoch, "hard reset: %v, %d nodes forgotten", a.Hard, len(m.nodes)-1)
-	if replica && !m.off(AblateNoIncarnation) {
-		m.inc++ // the data goes: this is another member, and sets that name the old one mean nobody (H5)
+	m.event(EvReset, m.self, m.epoch, "hard reset: %v, %d nodes forgotten", a.Hard, len(m.members.nodes)-1)
+	if replica {
+		m.newIncarnation(0) // the data goes: this is another member, and sets that name the old one mean nobody (H5)
 	}
-	for _, p := range append([]*peer(nil), m.nodes...) {
+	for _, p := range append([]*peer(nil), m.members.nodes...) {
 		if p != m.me {
 			m.remove(p.row.ID, 0)
 		}
 	}
-	m.forgetVotes(max(m.vote.ver, m.voterVer))
-	m.handStop("reset")
-	m.lead, m.foreign = lead{heardAt: m.now}, foreignCopy{}
+	m.voter.resign(max(m.voter.ver, m.voterVer))
+	m.leader.endHandover("reset")
+	m.leader.clear(0)
+	m.listeningSince, m.data.foreign = m.now, foreignCopy{}
 	m.change, m.prop, m.form = changer{}, slotProp{round: m.prop.round}, former{}
-	m.recs, m.voterConfig, m.voterVer, m.slots = nil, voterConfig{}, 0, mapOf(0, nil)
+	m.chosenState = chosenState{env: &m.env, slots: mapOf(0, nil)}
 	m.forgotten, m.rejoin, m.sawTable = nil, nil, false
-	m.bans, m.meets, m.news, m.open, m.left = nil, nil, nil, nil, slot.Set{}
+	m.meets, m.news.items, m.open, m.left = nil, nil, nil, slot.Set{}
 	m.given, m.giving = nil, nil
 	m.cluster, m.joining = bus.ClusterID(m.rng.next()|1), false
 	row := bus.Row{ID: m.self, IP: m.me.row.IP, Ver: m.me.row.Ver, Shard: m.rng.id(), Epoch: m.me.row.Epoch}
@@ -599,18 +541,17 @@ func (m *Machine) reset(a *Admin) string {
 		m.self = m.rng.id()
 		row.ID, row.Epoch, row.Ver = m.self, 0, 0
 		m.epoch = 0
-		m.vote.gone, m.newer = nil, superseded{}
+		m.voter.lostSeats, m.newer = nil, superseded{}
 	}
 	m.me = &peer{row: row, addedAt: m.now}
-	m.alone()
-	m.buckets, m.tableHash = [bus.HashBuckets]uint64{}, 0
+	m.members.keepOnlySelf()
 	m.announce(m.me)
 	m.saveAll = true
-	m.ownerDirt, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
+	m.owners.stale, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
 	m.roleKnown = false
 	m.deriveRole()
-	if m.out.Role != nil && replica {
-		m.out.Role.Flush = true
+	if m.effects.Role != nil && replica {
+		m.effects.Role.Flush = true
 	}
 	return ""
 }
@@ -623,7 +564,7 @@ func (m *Machine) adminVoters(a *Admin) {
 	set := append([]bus.NodeID(nil), a.Voters...)
 	sortIDs(set)
 	for i, id := range set {
-		if m.find(id) == nil {
+		if m.members.find(id) == nil {
 			m.reply(a.Tok, "ERR Unknown node "+id.String())
 			return
 		}

@@ -47,7 +47,7 @@ type Config struct {
 	// MaxDataAge is for how long a replica may have been without its living primary's stream and still stand for
 	// election by itself (cluster-replica-validity-factor). 0: any time.
 	MaxDataAge Mono
-	// Strict is cluster-consistency strict: see strict.go. AckTimeout is how long a replica may keep a reply waiting
+	// Strict is cluster-consistency strict: see insync.go. AckTimeout is how long a replica may keep a reply waiting
 	// before it leaves the set (cluster-strict-ack-timeout); 0: min(T/4, 500 ms).
 	Strict     bool
 	AckTimeout Mono

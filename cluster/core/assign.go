@@ -117,10 +117,10 @@ func (m *Machine) putAside(set *slot.Set) {
 // unassign is DELSLOTS once there are voters.
 // REQUIRES: all slots of set are assigned.
 func (m *Machine) unassign(a *Admin, set slot.Set) {
-	m.refreshOwners()
+	m.owners.refresh()
 	var mine, lost slot.Set // lost have an owner that does not serve them
 	for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
-		switch p := m.ownerNode(n); {
+		switch p := m.owners.of(n); {
 		case p == nil || p.failed:
 			lost.Add(n)
 		case p.row.Shard == m.me.row.Shard:

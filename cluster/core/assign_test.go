@@ -51,7 +51,7 @@ func TestFixedSlotIsNeverWithoutOwner(t *testing.T) {
 			}
 			n.run(2 * Second)
 			for _, x := range n.nodes {
-				assert.Equal(t, owner.id, x.m.ownerNode(609).row.ID)
+				assert.Equal(t, owner.id, x.m.owners.of(609).row.ID)
 				assert.Empty(t, x.view.OpenSlots)
 			}
 		}
@@ -75,7 +75,7 @@ func TestSlotIsTakenBeforeThereAreVoters(t *testing.T) {
 		n.run(2 * Second)
 		for _, x := range n.nodes {
 			require.Equal(t, topology.StateOK, x.view.State, x.view.Reason)
-			assert.Equal(t, round.owner.id, x.m.ownerNode(609).row.ID)
+			assert.Equal(t, round.owner.id, x.m.owners.of(609).row.ID)
 		}
 	}
 	// The target of a move has taken the slot, and its source has not heard of it.
@@ -84,7 +84,7 @@ func TestSlotIsTakenBeforeThereAreVoters(t *testing.T) {
 	b.take(609)
 	n.isolate(0, false)
 	n.run(2 * Second)
-	assert.Equal(t, b.id, a.m.ownerNode(609).row.ID)
+	assert.Equal(t, b.id, a.m.owners.of(609).row.ID)
 }
 
 // DELSLOTS means the slots of the node that is asked. Those of others stay where they are, and are free to take for a moment.
@@ -96,7 +96,7 @@ func TestDelSlotsOfOthers(t *testing.T) {
 	busy := "ERR Slot 7 is already busy"
 	one := slotsOf(7, 7)
 	owner := func(s slot.Slot) string { // as node 0 sees it
-		if p := a.m.ownerNode(s); p != nil {
+		if p := a.m.owners.of(s); p != nil {
 			return n.name(p.row.ID)
 		}
 		return ""
@@ -126,7 +126,7 @@ func TestDelSlotsOfOthers(t *testing.T) {
 	// Who has died has nothing to say.
 	n.delay = Millisecond
 	a.kill()
-	n.until(10*Second, "failed", func() bool { return b.m.find(a.id).failed })
+	n.until(10*Second, "failed", func() bool { return b.m.members.find(a.id).failed })
 	b.ok(Admin{Kind: AdminDelSlots, Slots: one})
 	_, owned := b.m.slots.at(7)
 	assert.False(t, owned)

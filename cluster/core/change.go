@@ -33,12 +33,12 @@ type changer struct {
 	adopted   bus.Ballot // highest ballot under which a frozen voter had accepted next
 	ballot    bus.Ballot
 	round     uint64
-	frozen    []*voter // by index of old voter; nil: no answer yet
-	final     []*voter // the same for the answers whose lease state is final
-	chosenBy  uint64   // the save that holds this node's own acceptance
+	frozen    []*voterState // by index of old voter; nil: no answer yet
+	final     []*voterState // the same for the answers whose lease state is final
+	chosenBy  uint64        // the save that holds this node's own acceptance
 	accepted  []bool
 	done      []bus.NodeID
-	merged    *voter // the state that the next version starts with
+	merged    *voterState // the state that the next version starts with
 	at        Mono
 	begun     Mono
 	retryAt   Mono
@@ -73,35 +73,30 @@ func with(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
 // version of the set it starts anew from what the others remember (R11).
 func (m *Machine) forgetful() (id bus.NodeID) {
 	for _, v := range m.voters {
-		p := m.find(v)
-		if p != nil && (p == m.me && m.forgot(m.voterVer) || p != m.me && p.stat.Flags&bus.StatForgot != 0 && m.silent(p) < m.t()/2) {
+		p := m.members.find(v)
+		if p != nil && (p == m.me && m.voter.resigned() || p != m.me && p.stat.Flags&bus.StatForgot != 0 && m.members.silent(p) < m.t()/2) {
 			return v
 		}
 	}
 	return id
 }
 
-func (m *Machine) inReach(id bus.NodeID) bool {
-	p := m.find(id)
-	return p != nil && (p == m.me || !p.suspect && !p.failed && p.heardAt > 0)
-}
-
 // deciding reports whether this node is coordinating a change that it cannot install yet.
 func (c *changer) deciding() bool { return c.phase != changeIdle && c.phase != changeInstalling }
 
 // installPending reports whether this node has had a version chosen that no quorum has installed yet.
-func (m *Machine) installPending() bool {
-	c := &m.change
-	return c.phase == changeInstalling && m.voterVer <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return has(c.done, id) })
+// known is the newest version that this node knows to be active.
+func (c *changer) installPending(known uint64) bool {
+	return c.phase == changeInstalling && known <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return has(c.done, id) })
 }
 
 func (m *Machine) beginChange(ver uint64, old, next voterConfig, why string) {
 	c := &m.change
-	c.round = m.nextRound(max(c.round, m.vote.promised.Round))
+	c.round = m.nextRound(max(c.round, m.voter.promised.Round))
 	c.phase, c.ver, c.old, c.next = changeFreezing, ver, old, next
 	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: m.self}, bus.Ballot{}
-	c.frozen, c.accepted, c.done = make([]*voter, len(old.voters)), make([]bool, len(old.voters)), nil
-	c.final, c.begun = make([]*voter, len(old.voters)), m.now
+	c.frozen, c.accepted, c.done = make([]*voterState, len(old.voters)), make([]bool, len(old.voters)), nil
+	c.final, c.begun = make([]*voterState, len(old.voters)), m.now
 	m.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
 	m.sendChange()
 }
@@ -120,7 +115,7 @@ func (m *Machine) endChange(why string) {
 // changeOvertaken reports whether another coordinator has completed the change.
 func (m *Machine) changeOvertaken() bool {
 	c := &m.change
-	needsInstall := m.vote.ver == c.ver && has(m.voters, m.self)
+	needsInstall := m.voter.ver == c.ver && has(m.voters, m.self)
 	return m.voterVer > c.ver+1 || m.voterVer > c.ver && c.deciding() && !needsInstall
 }
 
@@ -191,74 +186,6 @@ func indexOf(ids []bus.NodeID, id bus.NodeID) int {
 	return -1
 }
 
-// ---- at the voters ----
-
-func (m *Machine) onFreeze(p *peer, b *bus.Freeze) {
-	v := &m.vote
-	if v.ver == 0 || b.Ver != v.ver {
-		if b.Ver < v.ver {
-			m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
-		}
-		return
-	}
-	if b.Scope == bus.FreezeLeases { // the next version is chosen, so ballots no longer matter
-		if !v.frozen {
-			m.freeze(v.promised)
-		}
-		v.renewing, v.frozenAt = false, m.now
-		m.sendUrgent(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Leases: v.exportLeases(m.now)}, v.ver, v.frozenBy)
-		return
-	}
-	if b.Ballot.Less(v.promised) {
-		m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, Promised: v.promised}, v.ver)
-		return
-	}
-	m.freeze(b.Ballot)
-	v.renewing = v.renewing && b.Scope == bus.FreezeRegisters
-	next, weighted := v.next.wireForm()
-	m.sendVer(p.row.ID, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Promised: v.promised, Renewing: v.renewing,
-		Accepted: v.accepted, Next: next, Weighted: weighted, Regs: v.wire(), Slots: v.slots, Leases: v.exportLeases(m.now)}, v.ver)
-}
-
-// freeze durably stops this voter's registers and promises a ballot of the change.
-func (m *Machine) freeze(ballot bus.Ballot) {
-	v := &m.vote
-	if v.promised != ballot {
-		v.promised = ballot
-		v.ballots++
-		m.save("voter")
-	}
-	if !v.frozen {
-		m.save("voter")
-		v.frozen, v.renewing, v.frozenBy = true, m.applies(RuleFrozenRenewal), m.nextSave()
-	}
-	v.frozenAt = m.now
-}
-
-// tellVoterSet answers a request of an older version.
-func (m *Machine) tellVoterSet(p *peer) {
-	v := &m.vote
-	if v.announces {
-		m.sendUrgent(p.row.ID, m.voterSet(v.ver, v.config), v.ver, 0)
-	} else {
-		m.sendVer(p.row.ID, m.voterSet(v.ver, v.config), v.ver)
-	}
-}
-
-func (m *Machine) onSetAccept(p *peer, b *bus.SetAccept) {
-	v := &m.vote
-	next := configOf(b.Next, b.Weighted)
-	if v.ver == 0 || b.Ver != v.ver || b.Ballot.Less(v.promised) || len(next.voters) == 0 {
-		return
-	}
-	m.freeze(b.Ballot)
-	if v.accepted != b.Ballot {
-		v.accepted, v.next = b.Ballot, next
-		m.save("voter")
-	}
-	m.sendVer(p.row.ID, &bus.SetAccepted{Ver: b.Ver, Ballot: b.Ballot}, v.ver)
-}
-
 // ---- at the one who changes it ----
 
 func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
@@ -274,10 +201,10 @@ func (m *Machine) onFrozen(p *peer, b *bus.Frozen) {
 		}
 		return
 	}
-	f := new(voter)
+	f := new(voterState)
 	f.merge(b.Regs, &b.Slots)
 	f.importLeases(b.Leases, m.now, m.t())
-	if !b.Renewing || !m.applies(RuleFinalLeases) {
+	if m.rules.leasesFinal(b) {
 		c.final[i] = f
 	}
 	if c.phase != changeFreezing {
@@ -297,10 +224,10 @@ func (m *Machine) proposeConfig() {
 	if !c.old.isQuorum(func(i int) bool { return c.frozen[i] != nil }) {
 		return
 	}
-	c.merged = &voter{ver: c.ver + 1, config: c.next}
+	c.merged = &voterState{ver: c.ver + 1, config: c.next}
 	for _, f := range c.frozen {
 		if f != nil {
-			c.merged.merge(f.wire(), &f.slots)
+			c.merged.merge(f.durableRegisters(), &f.slots)
 		}
 	}
 	c.phase, c.begun = changeAccepting, m.now
@@ -318,12 +245,12 @@ func (m *Machine) endLeases() {
 	if c.phase != changeEndingLeases || !c.old.blocks(func(i int) bool { return c.final[i] != nil }) {
 		return
 	}
-	next := &voter{ver: c.merged.ver, config: c.merged.config}
-	next.merge(c.merged.wire(), &c.merged.slots)
+	next := &voterState{ver: c.merged.ver, config: c.merged.config}
+	next.merge(c.merged.durableRegisters(), &c.merged.slots)
 	next.mergeLeases(c.old, c.final, m.now)
-	quarantined := slices.ContainsFunc(next.regs, func(r reg) bool { return r.unknownUntil > m.now })
+	quarantined := slices.ContainsFunc(next.regs, func(r shardRegister) bool { return r.quarantineUntil > m.now })
 	for i, id := range c.old.voters {
-		if quarantined && c.final[i] == nil && m.responsive(id) && m.now-c.begun < m.tickEvery()/2 {
+		if quarantined && c.final[i] == nil && m.members.responsive(id) && m.now-c.begun < m.tickEvery()/2 {
 			return // another answer may lift the quarantine
 		}
 	}
@@ -350,7 +277,7 @@ func (m *Machine) onInstalled(p *peer, b *bus.Installed) {
 		if !has(c.done, p.row.ID) {
 			c.done = append(c.done, p.row.ID)
 		}
-		if !m.installPending() {
+		if !m.change.installPending(m.voterVer) {
 			m.learnVoters(c.ver+1, c.next)
 		}
 		if !slices.ContainsFunc(c.targets(), func(id bus.NodeID) bool { return !has(c.done, id) }) {
@@ -358,18 +285,13 @@ func (m *Machine) onInstalled(p *peer, b *bus.Installed) {
 		}
 		return
 	}
-	// A member that missed its INSTALL: the state of anyone who has installed the version will do,
-	// since the newcomer has neither promised nor accepted anything in it, and is given the running leases.
-	v := &m.vote
-	if b.Ver < v.ver && v.ver >= m.voterVer && has(v.config.voters, p.row.ID) && p != m.me {
-		m.sendVer(p.row.ID, v.installMsg(m.now), v.ver)
-	}
+	m.voter.resendInstall(p, b.Ver)
 }
 
 // askInstall: I am a member of a version that I was never given.
 func (m *Machine) askInstall() {
 	c := &m.change
-	if m.vote.ver >= m.voterVer || !has(m.voters, m.self) || m.now-c.askedAt < m.retryEvery()*2 || m.change.phase == changeInstalling {
+	if m.voter.ver >= m.voterVer || !has(m.voters, m.self) || m.now-c.askedAt < m.retryEvery()*2 || m.change.phase == changeInstalling {
 		return
 	}
 	c.askedAt = m.now
@@ -383,17 +305,24 @@ func (m *Machine) askInstall() {
 			ids = append(ids, id)
 		}
 	}
-	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !m.responsive(id) }); len(live) > 0 {
+	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !m.members.responsive(id) }); len(live) > 0 {
 		ids = live
 	}
 	if k := c.asked % (len(ids) + 1); k < len(ids) {
-		m.sendVer(ids[k], &bus.Installed{Ver: m.vote.ver}, m.vote.ver)
-	} else if p := m.nodes[c.asked/(len(ids)+1)%len(m.nodes)]; p != m.me {
-		m.sendVer(p.row.ID, &bus.Installed{Ver: m.vote.ver}, m.vote.ver)
+		m.sendVer(ids[k], &bus.Installed{Ver: m.voter.ver}, m.voter.ver)
+	} else if p := m.members.nodes[c.asked/(len(ids)+1)%len(m.members.nodes)]; p != m.me {
+		m.sendVer(p.row.ID, &bus.Installed{Ver: m.voter.ver}, m.voter.ver)
+	}
+}
+
+// rebuildVoter lets a member of the active version that cannot obtain its state rebuild it.
+func (m *Machine) rebuildVoter() {
+	if m.voter.ver < m.voterVer && has(m.voters, m.self) && (m.voter.resigned() || m.change.asked > m.askRound()) {
+		m.voter.rebuild()
 	}
 }
 
 // askRound is after how many questions of askInstall everyone has been asked.
 func (m *Machine) askRound() int {
-	return (len(m.voters) + len(m.change.before.voters) + 1) * len(m.nodes)
+	return (len(m.voters) + len(m.change.before.voters) + 1) * len(m.members.nodes)
 }

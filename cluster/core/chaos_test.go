@@ -50,7 +50,7 @@ func (c *chaos) watch(x *tnode) {
 	if v := x.view; v != nil && v.State == topology.StateOK && v.Nodes[v.Me].SlotCount > 0 && !v.Serving {
 		c.broken("ok, and n%d does not serve: %s", x.i, v.NotServing)
 	}
-	now := [3]uint64{x.m.tableHash, in.SlotVer, in.VoterVer}
+	now := [3]uint64{x.m.members.hash, in.SlotVer, in.VoterVer}
 	same := c.seen[x.m] == now
 	c.seen[x.m] = now
 	for i := range x.m.recs {

@@ -9,25 +9,25 @@ import (
 
 // Check verifies the machine's local invariants. It costs O(nodes): for tests and the simulator.
 func (m *Machine) Check() error {
-	for i, p := range m.nodes {
-		if i > 0 && !m.nodes[i-1].row.ID.Less(p.row.ID) {
+	for i, p := range m.members.nodes {
+		if i > 0 && !m.members.nodes[i-1].row.ID.Less(p.row.ID) {
 			return fmt.Errorf("node table out of order at %d", i)
 		}
-		if m.byID[p.row.ID] != p {
+		if m.members.byID[p.row.ID] != p {
 			return fmt.Errorf("node %s is another one by its id", p.row.ID.Short())
 		}
 		if p.row.ID == m.self && p != m.me {
 			return fmt.Errorf("my own entry is not mine")
 		}
 	}
-	if i, ok := m.index(m.self); !ok || m.nodes[i] != m.me {
+	if i, ok := m.members.index(m.self); !ok || m.members.nodes[i] != m.me {
 		return fmt.Errorf("I am not in my own table")
 	}
-	if len(m.byID) != len(m.nodes) {
-		return fmt.Errorf("%d nodes by id, %d in order", len(m.byID), len(m.nodes))
+	if len(m.members.byID) != len(m.members.nodes) {
+		return fmt.Errorf("%d nodes by id, %d in order", len(m.members.byID), len(m.members.nodes))
 	}
 	var hash uint64
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		hash ^= p.hash
 	}
 	for i := range m.recs {
@@ -40,26 +40,26 @@ func (m *Machine) Check() error {
 			return fmt.Errorf("record of %s: set lacks its primary", r.Shard.Short())
 		}
 	}
-	if hash != m.tableHash {
-		return fmt.Errorf("table hash %x, recomputed %x", m.tableHash, hash)
+	if hash != m.members.hash {
+		return fmt.Errorf("table hash %x, recomputed %x", m.members.hash, hash)
 	}
-	for i := range m.vote.regs {
-		r := &m.vote.regs[i]
-		if i > 0 && !m.vote.regs[i-1].Shard.Less(r.Shard) {
+	for i := range m.voter.regs {
+		r := &m.voter.regs[i]
+		if i > 0 && !m.voter.regs[i-1].Shard.Less(r.Shard) {
 			return fmt.Errorf("registers out of order at %d", i)
 		}
-		if !r.Rec.IsZero() && r.Rec.Epoch > r.Promised && !m.off(AblateNoPromiseSave|AblateNoRecordSave) {
+		if !r.Rec.IsZero() && r.Rec.Epoch > r.Promised {
 			return fmt.Errorf("register of %s: accepted epoch %d above promise %d", r.Shard.Short(), r.Rec.Epoch, r.Promised)
 		}
 	}
-	if m.vote.ver > m.voterVer {
-		return fmt.Errorf("installed version %d above known %d", m.vote.ver, m.voterVer)
+	if m.voter.ver > m.voterVer {
+		return fmt.Errorf("installed version %d above known %d", m.voter.ver, m.voterVer)
 	}
 	if m.formed() && m.me.row.Slots != nil {
 		return fmt.Errorf("claims outlived the formation")
 	}
-	if m.lead.was && m.lead.exp != 0 && !m.off(AblateLeaseFromReceipt) && m.lead.exp > m.now+m.t() {
-		return fmt.Errorf("lease of %d ms is longer than the node timeout", (m.lead.exp-m.now)/Millisecond)
+	if m.leader.leading && m.leader.lease.expires != 0 && m.leader.lease.expires > m.now+m.t() {
+		return fmt.Errorf("lease of %d ms is longer than the node timeout", (m.leader.lease.expires-m.now)/Millisecond)
 	}
 	for i := 1; i < len(m.open); i++ {
 		if m.open[i-1].Slot >= m.open[i].Slot {
@@ -72,10 +72,10 @@ func (m *Machine) Check() error {
 // Inspect copies facts for checkers.
 func (m *Machine) Inspect() Inspect {
 	rec := m.rec(m.me.row.Shard)
-	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.leads(rec), Rec: *rec,
-		Epoch: m.lead.fence, Lease: m.leaseDeadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.vote.ver,
-		IsVoter: m.vote.ver > 0 && has(m.vote.config.voters, m.self), Frozen: m.vote.frozen, Regs: m.vote.wire(),
-		SlotVer: m.slots.ver, SlotReg: m.vote.slots, Electing: m.lead.phase != idle}
+	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.leader.leads(rec), Rec: *rec,
+		Epoch: m.leader.fence, Lease: m.leader.deadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.voter.ver,
+		IsVoter: m.voter.isMember(), Frozen: m.voter.frozen, Regs: m.voter.durableRegisters(),
+		SlotVer: m.slots.ver, SlotReg: m.voter.slots, Electing: m.leader.election.phase != idle}
 }
 
 // Hash is a hash over everything the machine has said since it was made: two runs with the

@@ -2,28 +2,61 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// This file judges this node's own copy of the data: whether it belongs to the shard, how old it is,
+// localData describes this node's own copy of the data: whether it belongs to the shard, how old it is,
 // and whether it is still what its incarnation vouches for. fresh.go compares copies.
+type localData struct {
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	out     *output
 
-// foreignCopy describes the data that this node held when it last changed shards. It is durable.
+	report       Local       // the data side's last report, after ownCopy
+	foreign      foreignCopy // durable
+	restoredFrom uint64      // Boot.RestoredFrom, until the restore has ended
+	copyStatus
+}
+
+// copyStatus is what this process has observed about the copy. It is volatile.
+type copyStatus struct {
+	fedAt    Mono   // when the primary's stream last arrived, or this node was last not a replica
+	synced   bool   // this process has replicated or led its shard, and needs no full sync
+	outlived bool   // a voter has seen the primary serve after this copy exceeded its validity
+	tooOld   bool   // the age of the copy kept this node from standing at the last check
+	resumed  bool   // see bus.StatResumed
+	ledIn    uint64 // Boot.LedIn
+}
+
+// foreignCopy describes the data that this node held when it last changed shards.
 type foreignCopy struct {
 	held    bool       // the node has neither replicated nor led since
 	history bus.ReplID // the data files can keep this history for longer than memory does
 }
 
+// stalled reports whether the data path has been unresponsive for so long that another node should serve. The lease is not
+// renewed, and other nodes stop counting this node's messages as signs of life, as if the process had been stopped.
+func (d *localData) stalled() bool { return d.report.Silent > d.t()/4 }
+
+// stuck reports whether this node could not serve under a lease. A node that loads its files is alive, but stuck.
+func (d *localData) stuck() bool { return d.stalled() || d.report.Starting }
+
+// restoring reports whether this node holds restored data that may still take its shard.
+func (d *localData) restoring() bool { return d.restoredFrom != 0 }
+
+// validUntil is when this replica's copy exceeds MaxDataAge.
+func (d *localData) validUntil() Mono { return max(d.fedAt, d.listeningSince) + d.cfg.MaxDataAge }
+
 // leaveShard marks the current data as another shard's.
-func (m *Machine) leaveShard() {
-	if !m.foreign.held {
-		m.foreign = foreignCopy{held: true, history: m.local.ReplID}
+func (d *localData) leaveShard() {
+	d.synced, d.resumed, d.ledIn, d.restoredFrom = false, false, 0, 0
+	if !d.foreign.held {
+		d.foreign = foreignCopy{held: true, history: d.report.ReplID}
 	}
-	m.local = m.ownCopy(m.local)
+	d.report = d.ownCopy(d.report)
 }
 
 // ownCopy removes from a report whatever does not describe a usable copy of this node's shard.
-func (m *Machine) ownCopy(l Local) Local {
-	f := m.foreign
-	foreign := (f.held || !f.history.IsZero() && f.history == l.ReplID) && m.applies(RuleForeignCopy)
-	if foreign || l.Damaged {
+func (d *localData) ownCopy(l Local) Local {
+	if d.rules.isForeign(d.foreign, l.ReplID) || l.Damaged {
 		l.ReplID, l.ReplID2, l.Second, l.Offset, l.Synced, l.LinkUp = bus.ReplID{}, bus.ReplID{}, 0, 0, false, false
 		l.Empty = !l.Damaged // an empty node must not replace damaged files
 		l.Loading = l.Loading && !l.Damaged
@@ -31,139 +64,64 @@ func (m *Machine) ownCopy(l Local) Local {
 	return l
 }
 
-// takeReport makes a report of the data side the current one.
-func (m *Machine) takeReport(report Local) {
-	old, l := m.local, &m.lead
-	current := report.Shard.IsZero() || report.Shard == m.me.row.Shard
-	if current && (report.LinkUp || l.held) || !m.isReplica() && m.rec(m.me.row.Shard).IsZero() {
-		native := foreignCopy{history: m.foreign.history}
+// update makes a report of the data side the current one. leased is true while this node holds the shard's lease.
+func (d *localData) update(report Local, leased bool) {
+	replica := d.chosen.isReplica()
+	current := report.Shard.IsZero() || report.Shard == d.shard()
+	if current && (report.LinkUp || leased) || !replica && d.chosen.myRec().IsZero() {
+		native := foreignCopy{history: d.foreign.history}
 		if native.history == report.ReplID {
 			native.history = bus.ReplID{}
 		}
-		if native != m.foreign {
-			m.foreign = native
-			m.save("self")
+		if native != d.foreign {
+			d.foreign = native
+			d.out.save("self")
 		}
 	}
-	m.local = m.ownCopy(report)
-	now := &m.local
+	old, now := d.report, d.ownCopy(report)
+	d.report = now
 	// A link stays up for a while after its primary has become unreachable.
-	if !m.isReplica() || (old.LinkUp || now.LinkUp) && (old.Offset != now.Offset || m.responsive(m.myPrimary())) {
-		l.fedAt, l.outlived = m.now, false
+	if !replica || (old.LinkUp || now.LinkUp) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
+		d.fedAt, d.outlived = d.now, false
 	}
-	l.synced = (l.synced || now.LinkUp || l.held) && (!now.FullSync || !m.applies(RuleFullSync))
-	l.resumed = l.resumed && !now.LinkUp
-	if now.Damaged && !old.Damaged {
-		m.forfeit("the local copy is damaged")
-	}
+	d.synced = (d.synced || now.LinkUp || leased) && !d.rules.copyBeingReplaced(&now)
+	d.resumed = d.resumed && !now.LinkUp
 }
 
-// forfeit takes a new incarnation, so that no in-sync set vouches for this node's copy any more.
-func (m *Machine) forfeit(why string) {
-	m.lose(m.rec(m.me.row.Shard), lostBecause(why), m.retryEvery())
-	m.inc++
-	m.lead.resumed, m.lead.synced = false, false
-	m.changed(func(*bus.Row) {})
-	m.event(EvForfeit, m.self, m.epoch, "%s. Continuing as incarnation %d; the shard's best copy will be served", why, m.inc)
+// stat describes the copy. It lacks the flags that nodeStatus and leader add.
+func (d *localData) stat() bus.Stat {
+	l := &d.report
+	s := bus.Stat{Shard: d.shard(), ReplID: l.ReplID, ReplID2: l.ReplID2, Second: l.Second, Offset: l.Offset, Unchanged: l.Unchanged}
+	s.Flags = flagIf(l.CannotPersist, bus.StatCannotPersist) | flagIf(d.restoring(), bus.StatRestored) |
+		flagIf(d.tooOld || l.Diverged, bus.StatStale) | flagIf(l.LinkUp, bus.StatLinkUp) | flagIf(l.Synced, bus.StatSynced) |
+		flagIf(l.Loading, bus.StatLoading) | flagIf(l.Empty, bus.StatEmpty) | flagIf(d.stalled(), bus.StatStuck) |
+		flagIf(l.Starting && l.Positioned, bus.StatPositioned) | flagIf(d.resumed, bus.StatResumed) | flagIf(l.Damaged, bus.StatDamaged)
+	if l.Damaged {
+		s.Lost = l.Lost
+	}
+	return s
 }
 
-// checkResumed keeps a restarted primary from resuming its epoch while another copy holds more.
-func (m *Machine) checkResumed(rec *bus.Rec) {
-	if !m.lead.resumed || m.local.Starting || !m.leads(rec) {
-		return
+func flagIf(set bool, flag bus.StatFlags) bus.StatFlags {
+	if set {
+		return flag
 	}
-	for _, q := range m.nodes {
-		if q == m.me || !m.reports(q, rec.Shard) || q.row.Flags&bus.RowNoFailover != 0 {
-			continue
-		}
-		c := m.copyOf(q)
-		related := c.continues(m.local.ReplID) || m.cfg.Strict && rec.Has(m.incarnationOf(q))
-		if related && c.stat.Offset > m.local.Offset {
-			m.forfeit("replica " + q.row.ID.Short() + " is ahead of this primary's data files")
-			return
-		}
-	}
+	return 0
 }
 
-// awaitsMembers reports whether a restarted strict primary has yet to hear what a member of its in-sync set holds.
-func (m *Machine) awaitsMembers(rec *bus.Rec) bool {
-	if !m.lead.resumed || !m.cfg.Strict || m.now-m.lead.heardAt >= m.t()/2 {
-		return false
-	}
-	for _, x := range rec.ISR {
-		if q := m.find(x.ID); q != nil && q != m.me && !q.failed && !q.leaving() && q.statAt == 0 {
-			return true
-		}
-	}
-	return false
+// nodeStatus reads the parts of the machine that a bus.Stat describes, except for the leader.
+type nodeStatus struct {
+	data   *localData
+	saves  *saveQueue
+	voter  *voterState
+	change *changer
 }
 
-// onCopyRefused acts on a voter's objection to this candidate's copy.
-func (m *Machine) onCopyRefused(rec *bus.Rec, why RefusalCode, floor int64) {
-	switch {
-	case why == dataTooOld:
-		m.lead.outlived = true
-		m.lose(rec, lostByRule(why), m.retryEvery())
-	case why == rolledBack && m.lead.resumed && m.local.Offset < floor:
-		m.forfeit("the data files hold less than this node has acknowledged")
-	}
-}
-
-// behindDamagedCopy reports whether this node's copy would be a poor replacement for damaged files, which an operator may
-// be able to repair: it is not known to be in sync, and lacks writes that the files hold. If their end is
-// unknown, strict mode assumes that it does, and async mode leaves it to the voters (judgeAge).
-func (m *Machine) behindDamagedCopy(rec *bus.Rec) bool {
-	inSync := m.lead.synced && !m.lead.outlived && m.now <= m.validUntil() || m.cfg.MaxDataAge == 0
-	if m.cfg.Strict {
-		inSync = rec.Has(m.member())
-	}
-	if inSync {
-		return false
-	}
-	for _, x := range rec.ISR {
-		q := m.find(x.ID)
-		if q == nil || q == m.me || q.stat.Flags&bus.StatDamaged == 0 || x != rec.Primary && !m.cfg.Strict {
-			continue
-		}
-		needed := q.stat.Lost
-		if r := m.vote.findReg(rec.Shard); r != nil && r.floor > 0 && !m.cfg.Strict {
-			needed = r.floor // async mode may lose the writes since the last lease renewal
-		}
-		if m.local.Offset < needed || needed == 0 && m.cfg.Strict {
-			return true
-		}
-	}
-	return false
-}
-
-// validityApplies reports whether this replica's age can keep it from replacing the primary of rec.
-// Once the primary is back, the voters compare the two copies instead.
-func (m *Machine) validityApplies(rec *bus.Rec) bool {
-	p := m.find(rec.Primary.ID)
-	if m.cfg.MaxDataAge == 0 || m.cfg.Strict || p == nil || p == m.me || m.primaryReturned(rec) {
-		return false
-	}
-	handedOverEverything := rec.Has(m.member()) && m.stoppedUnchanged(p, m.lead.ledIn)
-	return !handedOverEverything && !m.supersedesMember(rec, m.copyOf(m.me))
-}
-
-// validUntil is when this replica's copy exceeds MaxDataAge.
-func (m *Machine) validUntil() Mono { return max(m.lead.fedAt, m.lead.heardAt) + m.cfg.MaxDataAge }
-
-// overdue is bus.VoteReq.Overdue.
-func (m *Machine) overdue(rec *bus.Rec) Mono {
-	if m.now <= m.validUntil() || !m.validityApplies(rec) {
-		return 0
-	}
-	return m.now - m.validUntil()
-}
-
-// tooOld reports whether this replica is not known to have been in sync within MaxDataAge of the primary's end.
-func (m *Machine) tooOld(rec *bus.Rec) bool {
-	if !m.validityApplies(rec) {
-		return false
-	}
-	p, r := m.find(rec.Primary.ID), m.vote.findReg(rec.Shard)
-	nothingToLose := (p.statAt == 0 || p.stat.Flags&bus.StatEmpty != 0) && r != nil && r.lease.Flags&bus.StatEmpty != 0
-	return !m.lead.synced && !nothingToLose && !m.off(AblateStaleWins) || m.lead.outlived || p.heardAt > m.validUntil()
+func (n nodeStatus) stat() bus.Stat {
+	d, c := n.data, n.data.chosen
+	s := d.stat()
+	s.Flags |= flagIf(n.saves.lag(d.now) > d.t(), bus.StatSlowDisk) |
+		flagIf(c.formed() && has(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
+		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet)
+	return s
 }

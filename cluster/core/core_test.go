@@ -72,7 +72,7 @@ func TestSlotsChangeHandsWhileForming(t *testing.T) {
 	require.False(t, n.nodes[1].m.formed())
 	n.nodes[1].ok(Admin{Kind: AdminSetSlotNode, Slot: 5000, Node: n.nodes[0].id.String()})
 	require.True(t, n.nodes[1].m.formed())
-	n.until(5*Second, "moved", func() bool { return n.nodes[0].m.ownerNode(5000) == n.nodes[0].m.me })
+	n.until(5*Second, "moved", func() bool { return n.nodes[0].m.owners.of(5000) == n.nodes[0].m.me })
 }
 
 // A founder that dies between locks and INSTALL leaves a lock. Where the others are no majority, its return
@@ -165,7 +165,7 @@ func TestHandoverTimesOut(t *testing.T) {
 		n.run(Second)
 		n.nodes[3].step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover}})
 		p := n.nodes[0]
-		for p.m.hand.role != handPrimary || p.m.hand.step != after {
+		for p.m.leader.hand.role != handPrimary || p.m.leader.hand.step != after {
 			n.run(Millisecond / 4)
 		}
 		require.NotZero(t, p.pause)
@@ -185,7 +185,7 @@ func TestALeaseGivenBackIsOver(t *testing.T) {
 		p, heir := n.nodes[0], n.nodes[3]
 		epoch := p.view.Rec.Epoch
 		heir.ok(Admin{Kind: AdminFailover})
-		for !p.m.lead.released {
+		for !p.m.leader.lease.released {
 			n.run(Millisecond / 4)
 		}
 		heir.kill()
@@ -206,25 +206,25 @@ func TestAHandoverIsOutrun(t *testing.T) {
 		n.run(Second)
 		m := n.nodes[3].m
 		rec := *m.rec(m.me.row.Shard)
-		m.hand = handover{role: handReplica, peer: rec.Primary.ID, step: bus.HandoverGo, epoch: rec.Epoch, until: m.now + Second}
-		m.lead.order, m.lead.orderUntil = bus.VoteHandover, m.now+Second
-		reason, _ := m.stand(&rec)
+		m.leader.hand = handover{role: handReplica, peer: rec.Primary.ID, step: bus.HandoverGo, epoch: rec.Epoch, until: m.now + Second}
+		m.leader.order.reason, m.leader.order.until = bus.VoteHandover, m.now+Second
+		reason, _ := m.leader.candidacy(&rec)
 		require.Equal(t, bus.VoteHandover, reason)
-		m.elect(&rec, reason)
-		_, loss := m.winner(&rec)
+		m.leader.startRound(&rec, reason)
+		_, loss := m.leader.recordToPropose(&rec)
 		require.Empty(t, loss)
 		rec.Epoch++
 		if heard {
 			m.learnRec(&rec, false)
 		} else {
 			for _, v := range m.voters {
-				m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: rec}})
+				m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.leader.election.epoch, Rec: rec}})
 			}
 		}
-		require.Equal(t, idle, m.lead.phase)
-		require.Equal(t, handNone, m.hand.role)
-		_, no := m.stand(&rec)
-		require.Equal(t, "primary-heard", no)
+		require.Equal(t, idle, m.leader.election.phase)
+		require.Equal(t, handNone, m.leader.hand.role)
+		_, no := m.leader.candidacy(&rec)
+		require.Equal(t, notNeeded, no)
 	}
 }
 
@@ -238,11 +238,11 @@ func TestABarrierOfAnotherHistory(t *testing.T) {
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
 	m.handBegin(p.id)
 	m.Step(n.now, Input{Kind: InMsg, From: p.id, Msg: &bus.Msg{Header: p.m.header(p.m.voterVer),
-		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
-	require.Equal(t, bus.HandoverBarrier, m.hand.step)
+		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.leader.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
+	require.Equal(t, bus.HandoverBarrier, m.leader.hand.step)
 	l.ReplID, l.Offset = p.local.ReplID, 50
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
-	require.Equal(t, bus.HandoverReady, m.hand.step)
+	require.Equal(t, bus.HandoverReady, m.leader.hand.step)
 }
 
 // An unfinished FAILOVER is called off by ABORT.
@@ -307,7 +307,7 @@ func BenchmarkStep(b *testing.B) {
 	m := n.nodes[0].m
 	from := n.nodes[1].m
 	msg := &bus.Msg{Header: from.header(from.voterVer), Body: &bus.Ping{Stat: from.stat()}}
-	msg.Table = m.tableHash
+	msg.Table = m.members.hash
 	now := n.now
 	b.ReportAllocs()
 	for range b.N {

@@ -61,7 +61,7 @@ func TestBaseRecord(t *testing.T) {
 	} {
 		byVoter := make([]*bus.VoteAck, tc.voters)
 		copy(byVoter, tc.votes)
-		got := baseRec(byVoter, voterConfig{voters: make([]bus.NodeID, tc.voters)}, false)
+		got := rules{}.baseRecord(byVoter, voterConfig{voters: make([]bus.NodeID, tc.voters)})
 		require.Equal(t, tc.want, [2]uint64{got.Epoch, got.Seq}, name)
 	}
 }
@@ -89,11 +89,11 @@ func TestSlotMapDiffAndSpans(t *testing.T) {
 
 func TestHistoryRanks(t *testing.T) {
 	lease := &bus.Stat{ReplID: nid(3), ReplID2: nid(2), Second: 100}
-	require.Equal(t, 2, history(&bus.Stat{ReplID: nid(3), Offset: 500}, lease))
-	require.Equal(t, 1, history(&bus.Stat{ReplID: nid(2), Offset: 100}, lease))
-	require.Equal(t, 0, history(&bus.Stat{ReplID: nid(2), Offset: 101}, lease))
-	require.Equal(t, 0, history(&bus.Stat{ReplID: nid(1)}, lease))
-	require.Equal(t, 2, history(&bus.Stat{ReplID: nid(1)}, &bus.Stat{}))
+	require.Equal(t, 2, historyRank(&bus.Stat{ReplID: nid(3), Offset: 500}, lease))
+	require.Equal(t, 1, historyRank(&bus.Stat{ReplID: nid(2), Offset: 100}, lease))
+	require.Equal(t, 0, historyRank(&bus.Stat{ReplID: nid(2), Offset: 101}, lease))
+	require.Equal(t, 0, historyRank(&bus.Stat{ReplID: nid(1)}, lease))
+	require.Equal(t, 2, historyRank(&bus.Stat{ReplID: nid(1)}, &bus.Stat{}))
 }
 
 // The vote decision, refusal by refusal.
@@ -102,35 +102,35 @@ func TestJudgeVote(t *testing.T) {
 	n.create(3, 1)
 	m := n.nodes[1].m
 	shard := n.nodes[0].m.me.row.Shard
-	p := m.find(n.nodes[3].id)
+	p := m.members.find(n.nodes[3].id)
 	req := func(reason bus.VoteReason) *bus.VoteReq {
 		return &bus.VoteReq{Shard: shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: reason, Stat: p.stat}
 	}
-	r := m.vote.reg(shard)
-	require.Equal(t, leaseRuns, m.judgeVote(p, r, req(bus.VoteSilence)).why)
+	r := m.voter.register(shard)
+	require.Equal(t, leaseRuns, m.voter.judgeVote(p, r, req(bus.VoteSilence)).why)
 	r.leaseUntil = 0
-	require.Nil(t, m.judgeVote(p, r, req(bus.VoteSilence)))
-	m.vote.quarantine(m.now + m.t())
-	require.Equal(t, voterRestarted, m.judgeVote(p, r, req(bus.VoteHandover)).why)
-	r.unknownUntil = 0
-	require.Equal(t, shardHasRecord, m.judgeVote(p, r, req(bus.VoteNewShard)).why)
-	require.Nil(t, m.judgeVote(p, r, req(bus.VoteCold)), "a member")
+	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteSilence)))
+	m.voter.quarantine(m.now + m.t())
+	require.Equal(t, voterRestarted, m.voter.judgeVote(p, r, req(bus.VoteHandover)).why)
+	r.quarantineUntil = 0
+	require.Equal(t, shardHasRecord, m.voter.judgeVote(p, r, req(bus.VoteNewShard)).why)
+	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteCold)), "a member")
 	cold := req(bus.VoteCold)
 	cold.Cand.Inc++
-	require.Equal(t, memberMayReturn, m.judgeVote(p, r, cold).why)
-	r.lease.Offset, r.lease.Flags = 100, 0
+	require.Equal(t, memberMayReturn, m.voter.judgeVote(p, r, cold).why)
+	r.leaseStat.Offset, r.leaseStat.Flags = 100, 0
 	b := req(bus.VoteSilence)
 	b.Stat.Flags = bus.StatEmpty
-	require.Equal(t, candidateEmpty, m.judgeVote(p, r, b).why)
-	sib := m.find(n.nodes[4].id)
+	require.Equal(t, candidateEmpty, m.voter.judgeVote(p, r, b).why)
+	sib := m.members.find(n.nodes[4].id)
 	sib.row.Shard, sib.stat.Shard, sib.stat.Offset = shard, shard, 10
 	sib.stat.ReplID = p.stat.ReplID
 	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(sib.row.ID, sib.statInc))
-	no := m.judgeVote(p, r, req(bus.VoteSilence))
+	no := m.voter.judgeVote(p, r, req(bus.VoteSilence))
 	require.Equal(t, betterSibling, no.why)
 	require.Equal(t, int64(10), no.num)
-	require.Nil(t, m.judgeVote(p, r, req(bus.VoteForce)))
-	require.Nil(t, m.judgeVote(p, r, req(bus.VoteTakeover)))
+	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteForce)))
+	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteTakeover)))
 }
 
 // Whom a voter prefers hears of it, with the record that has it as a member: it may know an older one
@@ -142,14 +142,14 @@ func TestABetterSiblingIsTold(t *testing.T) {
 	n.run(Second)
 	voter, cand, better := n.nodes[1], n.nodes[3], n.nodes[4]
 	shard := n.nodes[0].m.me.row.Shard
-	q := voter.m.find(better.id)
-	q.row.Shard, q.stat.Shard, q.stat.Offset, q.stat.ReplID = shard, shard, 10, voter.m.find(cand.id).stat.ReplID
-	r := voter.m.vote.reg(shard)
+	q := voter.m.members.find(better.id)
+	q.row.Shard, q.stat.Shard, q.stat.Offset, q.stat.ReplID = shard, shard, 10, voter.m.members.find(cand.id).stat.ReplID
+	r := voter.m.voter.register(shard)
 	r.Rec.Seq++
 	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(better.id, q.statInc))
 	r.leaseUntil = 0
 	e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: cand.m.header(cand.m.voterVer),
-		Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.find(cand.id).stat}}})
+		Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.members.find(cand.id).stat}}})
 	var told *bus.Msg
 	for _, x := range e.Send {
 		if b, ok := x.Msg.Body.(*bus.Nack); ok && x.To == better.id && b.Why == "you-are-better" {
@@ -166,17 +166,17 @@ func TestABetterSiblingIsTold(t *testing.T) {
 			name = "by none"
 			better.m.recs = slices.Delete(better.m.recs, i, i+1)
 		}
-		better.m.lead.hint = bus.Rec{}
+		better.m.leader.hints.newest = bus.Rec{}
 		old := better.m.rec(shard)
-		_, no := better.m.stand(old)
+		_, no := better.m.leader.candidacy(old)
 		require.NotEmpty(t, no, name)
-		better.m.find(n.nodes[0].id).heardAt = 0
+		better.m.members.find(n.nodes[0].id).heardAt = 0
 		better.m.now += 3 * Second
-		better.m.asLeader(better.m.find(voter.id), told)
-		reason, no := better.m.stand(old)
+		better.m.onVoterAnswer(better.m.members.find(voter.id), told)
+		reason, no := better.m.leader.candidacy(old)
 		require.Empty(t, no, name)
 		require.Equal(t, bus.VoteSilence, reason, name)
-		next, loss := better.m.winner(old)
+		next, loss := better.m.leader.recordToPropose(old)
 		require.Equal(t, known, loss.code == notInSet, "%s: not a member by what the votes say, unless they know nothing", name)
 		require.Equal(t, known, next == nil, name)
 	}
@@ -191,42 +191,42 @@ func TestARecordThatWasPassedOver(t *testing.T) {
 	n.pin(0, 1, 2)
 	voter, x := n.nodes[1].m, n.nodes[3]
 	m, shard := x.m, n.nodes[0].m.me.row.Shard
-	r, p := voter.vote.reg(shard), voter.find(x.id)
-	r.leaseUntil, r.lease.Offset, r.lease.Flags = 0, 100, 0
+	r, p := voter.voter.register(shard), voter.members.find(x.id)
+	r.leaseUntil, r.leaseStat.Offset, r.leaseStat.Flags = 0, 100, 0
 	reborn := m.member()
 	reborn.Inc++
 	req := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: reborn, Stat: bus.Stat{Shard: shard, Flags: bus.StatEmpty}}
-	require.Equal(t, candidateEmpty, voter.judgeVote(p, r, req).why)
+	require.Equal(t, candidateEmpty, voter.voter.judgeVote(p, r, req).why)
 	p.statInc++
-	voter.find(n.nodes[0].id).statInc++
-	require.Nil(t, voter.judgeVote(p, r, req), "nobody of the last set is left")
+	voter.members.find(n.nodes[0].id).statInc++
+	require.Nil(t, voter.voter.judgeVote(p, r, req), "nobody of the last set is left")
 
 	base := bus.Rec{Shard: shard, Epoch: 21, Primary: bus.NewMember(n.nodes[0].id, 1), ISR: []bus.Member{bus.NewMember(n.nodes[0].id, 1)}}
 	rare := bus.Rec{Shard: shard, Epoch: 28, Primary: m.member(), ISR: []bus.Member{m.member()}}
 	m.recs[slices.IndexFunc(m.recs, func(x bus.Rec) bool { return x.Shard == shard })] = base
-	m.find(n.nodes[0].id).statInc = 2
-	m.lead.hint = rare
-	reason, no := m.stand(m.rec(shard))
+	m.members.find(n.nodes[0].id).statInc = 2
+	m.leader.hints.newest = rare
+	reason, no := m.leader.candidacy(m.rec(shard))
 	require.Empty(t, no)
 	require.Equal(t, bus.VoteSilence, reason)
 	m.seeEpoch(rare.Epoch)
-	m.elect(m.rec(shard), reason)
+	m.leader.startRound(m.rec(shard), reason)
 	for i, v := range m.voters {
 		rec := base
 		if i == 0 {
 			rec = rare
 		}
-		m.lead.votes[i] = nil
+		m.leader.election.votes[i] = nil
 		if v != m.self {
-			m.asLeader(m.find(v), &bus.Msg{Header: voter.header(voter.voterVer), Body: &bus.VoteAck{Shard: shard, Epoch: m.lead.epoch, Rec: rec}})
+			m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: voter.header(voter.voterVer), Body: &bus.VoteAck{Shard: shard, Epoch: m.leader.election.epoch, Rec: rec}})
 		}
 		if i == 1 { // the first two say no more than that it may have been chosen
-			m.lead.phase, m.lead.pend = voting, nil
+			m.leader.election.phase, m.leader.proposal.rec = voting, nil
 		}
 	}
-	require.Equal(t, idle, m.lead.phase)
-	m.lead.hinted(m, &rare)
-	reason, no = m.stand(m.rec(shard))
+	require.Equal(t, idle, m.leader.election.phase)
+	m.leader.noteHint(&rare)
+	reason, no = m.leader.candidacy(m.rec(shard))
 	require.Empty(t, no)
 	require.Equal(t, bus.VoteCold, reason)
 }
@@ -239,7 +239,7 @@ func memberless(t *testing.T) (n *net, m *Machine, rec *bus.Rec) {
 	m = n.nodes[3].m
 	m.inc++
 	rec = m.rec(m.me.row.Shard)
-	m.find(rec.Primary.ID).statInc++
+	m.members.find(rec.Primary.ID).statInc++
 	return n, m, rec
 }
 
@@ -248,17 +248,17 @@ func TestARecordOfNoVote(t *testing.T) {
 	n, m, rec := memberless(t)
 	rare := *rec
 	rare.Seq, rare.ISR = rec.Seq+1, []bus.Member{m.member()}
-	m.lead.hinted(m, &rare)
+	m.leader.noteHint(&rare)
 	for _, want := range []bus.VoteReason{bus.VoteSilence, bus.VoteCold} {
-		reason, no := m.stand(rec)
+		reason, no := m.leader.candidacy(rec)
 		require.Empty(t, no)
 		require.Equal(t, want, reason)
-		m.elect(rec, reason)
+		m.leader.startRound(rec, reason)
 		for _, v := range m.voters[1:] {
-			m.asLeader(m.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.lead.epoch, Rec: *rec}})
+			m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.leader.election.epoch, Rec: *rec}})
 		}
 	}
-	require.Equal(t, accepting, m.lead.phase)
+	require.Equal(t, accepting, m.leader.election.phase)
 }
 
 // A record that may never have been chosen has another node as a member. Whoever might start cold by the record that was decided
@@ -267,11 +267,11 @@ func TestAnothersRecordIsNotWaitedFor(t *testing.T) {
 	n, m, rec := memberless(t)
 	rare := *rec
 	rare.Seq, rare.ISR = rec.Seq+1, []bus.Member{bus.NewMember(n.nodes[4].id, 1)}
-	m.lead.hinted(m, &rare)
-	reason, no := m.stand(rec)
+	m.leader.noteHint(&rare)
+	reason, no := m.leader.candidacy(rec)
 	require.Empty(t, no)
 	require.Equal(t, bus.VoteCold, reason)
-	_, loss := m.winner(&rare)
+	_, loss := m.leader.recordToPropose(&rare)
 	require.NotEmpty(t, loss, "unless the votes say that it counts")
 }
 
@@ -308,13 +308,13 @@ func TestALostVoteIsGivenAgain(t *testing.T) {
 	n.run(Second)
 	voter, cand := n.nodes[1], n.nodes[3]
 	shard := n.nodes[0].m.me.row.Shard
-	r := voter.m.vote.reg(shard)
+	r := voter.m.voter.register(shard)
 	r.leaseUntil = 0
 	ask := func(life uint64) bus.Kind {
 		h := cand.m.header(cand.m.voterVer)
 		h.Boot = life
 		e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: h,
-			Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.find(cand.id).stat}}})
+			Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.members.find(cand.id).stat}}})
 		for _, x := range e.Send {
 			if x.To == cand.id {
 				return x.Msg.Kind()
@@ -392,35 +392,35 @@ func FuzzStep(f *testing.F) {
 func TestColdStartOfAMember(t *testing.T) {
 	shard := nid(9)
 	cand, other := bus.NewMember(nid(1), 1), bus.NewMember(nid(2), 1)
-	newMachine := func(isr ...bus.Member) (*Machine, *reg) {
+	newMachine := func(isr ...bus.Member) (*Machine, *shardRegister) {
 		m, _ := New(DefaultConfig(), Boot{Local: Local{}}, Second)
 		m.learn(&bus.Row{ID: cand.ID, Ver: 1, Inc: 1, Shard: shard}, true)
 		m.learn(&bus.Row{ID: other.ID, Ver: 1, Inc: 1, Shard: shard}, true)
 		for _, id := range []bus.NodeID{cand.ID, other.ID} {
-			p := m.find(id)
+			p := m.members.find(id)
 			p.statInc, p.heardAt, p.statAt = 1, m.now, m.now
 		}
-		r := m.vote.reg(shard)
+		r := m.voter.register(shard)
 		r.Rec = bus.Rec{Shard: shard, Epoch: 3, Primary: isr[0], ISR: isr}
 		return m, r
 	}
 	req := &bus.VoteReq{Shard: shard, Epoch: 9, Cand: cand, Reason: bus.VoteCold, Stat: bus.Stat{Offset: 7}}
 
 	m, r := newMachine(cand, other)
-	require.Nil(t, m.judgeCold(m.find(cand.ID), r, req), "the candidate is the member that is here")
+	require.Nil(t, m.voter.judgeCold(r, req), "the candidate is the member that is here")
 	m, r = newMachine(other)
-	no := m.judgeCold(m.find(cand.ID), r, req)
+	no := m.voter.judgeCold(r, req)
 	require.NotNil(t, no)
 	require.Equal(t, memberMayReturn, no.why)
 
 	// and what it proposes says so: no force when the record that counts has it as a member
 	m, _ = newMachine(other)
-	m.lead.reason, m.lead.epoch = bus.VoteCold, 9
-	next, refusal := m.winner(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other, m.member(), cand}})
+	m.leader.election.reason, m.leader.election.epoch = bus.VoteCold, 9
+	next, refusal := m.leader.recordToPropose(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other, m.member(), cand}})
 	require.Empty(t, refusal)
 	require.False(t, next.Forced)
 	require.Len(t, next.ISR, 2, "cand stays, the old primary goes")
-	_, refusal = m.winner(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other}})
+	_, refusal = m.leader.recordToPropose(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other}})
 	require.Equal(t, memberMayReturn, refusal.code)
 }
 
@@ -438,7 +438,7 @@ func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {
 			heir.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
 			n.until(5*Second, "known to all", func() bool { return n.agree(4, 4) })
 			heir.ok(Admin{Kind: AdminReplicate, Node: old.id.String()})
-			old.m.lead.expandAt = Never // no time to enter it
+			old.m.leader.inSync.checkAt = Never // no time to enter it
 			if has == "nothing, as the primary" {
 				n.cut[[2]int{1, 3}], n.cut[[2]int{3, 1}] = true, true
 			} else {
@@ -483,12 +483,12 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	require.Greater(t, first.m.life, h.Boot)
 	require.Greater(t, first.m.life, life)
 	require.True(t, first.m.inc > 1, "the other may have acknowledged writes")
-	require.Zero(t, first.m.vote.ver, "and may have voted")
-	n.until(10*Second, "its seat is given anew", func() bool { return first.m.vote.ver > ver })
+	require.Zero(t, first.m.voter.ver, "and may have voted")
+	n.until(10*Second, "its seat is given anew", func() bool { return first.m.voter.ver > ver })
 	require.True(t, first.m.sameConfig(voter.m.voterConfig) && has(first.m.voters, first.id))
 	n.until(10*Second, "all is well", func() bool {
 		for _, x := range n.nodes {
-			if x.view.State != topology.StateOK || x.m.find(first.id).suspect || x.m.forgetful() != (bus.NodeID{}) {
+			if x.view.State != topology.StateOK || x.m.members.find(first.id).suspect || x.m.forgetful() != (bus.NodeID{}) {
 				return false
 			}
 		}
@@ -530,7 +530,7 @@ func TestTwinsDoNotBothLead(t *testing.T) {
 				first.kill()
 			}
 			asked, got := n.now, Mono(0)
-			lastRenewal := voter.m.vote.reg(first.m.me.row.Shard).leaseUntil - 2*Second
+			lastRenewal := voter.m.voter.register(first.m.me.row.Shard).leaseUntil - 2*Second
 			for got == 0 && n.now < asked+5*Second {
 				e := voter.m.Step(n.now, Input{Kind: InMsg, From: first.id, Msg: &bus.Msg{Header: h,
 					Body: &bus.LeaseReq{Shard: first.m.me.row.Shard, Epoch: epoch, TSend: 1}}})
@@ -544,7 +544,7 @@ func TestTwinsDoNotBothLead(t *testing.T) {
 			require.NotZero(t, got, "the second process gets the lease at last")
 			if firstGoesOn {
 				require.GreaterOrEqual(t, got, lastRenewal+2*Second, "after the first one's")
-				require.True(t, voter.m.find(first.id).twin)
+				require.True(t, voter.m.members.find(first.id).twin)
 			} else {
 				require.InDelta(t, int64(Second/2), int64(got-asked), float64(100*Millisecond), "T/4")
 			}
@@ -566,9 +566,9 @@ func TestALateMessageIsNoTwin(t *testing.T) {
 			n.cut[[2]int{first.i, reader.i}] = !twin
 			first.kill()
 			first.start(true)
-			p := reader.m.find(first.id)
+			p := reader.m.members.find(first.id)
 			n.until(Second, "the reader knows of the new process", func() bool { return p.newest() == first.m.life && (p.boot == first.m.life) == twin })
-			member, ver := first.m.member(), first.m.vote.ver
+			member, ver := first.m.member(), first.m.voter.ver
 			tell := func(h bus.Header) {
 				for _, x := range reader.m.Step(n.now, Input{Kind: InMsg, From: first.id, Msg: &bus.Msg{Header: h, Body: &bus.Ping{}}}).Send {
 					if x.To == first.id {
@@ -578,11 +578,11 @@ func TestALateMessageIsNoTwin(t *testing.T) {
 			}
 			tell(old)
 			require.Equal(t, member, first.m.member())
-			require.Equal(t, ver, first.m.vote.ver)
+			require.Equal(t, ver, first.m.voter.ver)
 			tell(first.m.header(ver))
 			require.Equal(t, twin, first.m.disowned)
 			require.Equal(t, twin, first.m.member() != member, "the other may have acknowledged writes")
-			require.Equal(t, twin, first.m.vote.ver != ver, "and may have voted")
+			require.Equal(t, twin, first.m.voter.ver != ver, "and may have voted")
 		})
 	}
 }
@@ -599,7 +599,7 @@ func TestALateMessageMakesNobodyDeaf(t *testing.T) {
 	first.kill()
 	first.start(true)
 	n.run(3 * Second)
-	p := reader.m.find(first.id)
+	p := reader.m.members.find(first.id)
 	require.Greater(t, p.newest(), old.Boot)
 	reader.m.Step(n.now, Input{Kind: InMsg, From: first.id, Msg: &bus.Msg{Header: old, Body: &bus.Ping{}}})
 	n.cut = map[[2]int]bool{}
@@ -621,7 +621,7 @@ func TestASeatWithoutAMajorityBesideIt(t *testing.T) {
 			n.until(5*Second, "known to all", func() bool { return n.agree(3, 3) })
 			first.ok(Admin{Kind: AdminVoters, Voters: []bus.NodeID{first.id, other.id}[:voters]})
 			n.until(10*Second, "the voters vote", func() bool {
-				return len(first.m.voters) == voters && first.m.vote.ver == first.m.voterVer && other.m.voterVer == first.m.voterVer
+				return len(first.m.voters) == voters && first.m.voter.ver == first.m.voterVer && other.m.voterVer == first.m.voterVer
 			})
 			n.run(5 * Second)
 			n.isolate(away.i, true)
@@ -629,13 +629,13 @@ func TestASeatWithoutAMajorityBesideIt(t *testing.T) {
 			twin := &bus.Older{Life: first.m.life, Inc: first.m.inc, Twin: true}
 			first.step(Input{Kind: InMsg, From: other.id, Msg: &bus.Msg{Header: other.m.header(ver), Body: twin}})
 			n.run(20 * Second)
-			require.Zero(t, first.m.vote.ver)
+			require.Zero(t, first.m.voter.ver)
 			require.Nil(t, n.server(0))
 			for _, x := range []*tnode{first, other} {
 				x.ok(Admin{Kind: AdminForget, Node: away.id.String()})
 			}
 			n.until(10*Second, "served again", func() bool { return n.server(0) != nil })
-			require.Greater(t, first.m.vote.ver, ver, "what was promised before counts no more")
+			require.Greater(t, first.m.voter.ver, ver, "what was promised before counts no more")
 			require.Greater(t, n.server(0).m.rec(first.m.me.row.Shard).Epoch, epoch)
 		})
 	}
@@ -660,7 +660,7 @@ func TestAnOldStateFileIsNoticed(t *testing.T) {
 			first.disk = old
 			first.start(false)
 			n.until(20*Second, "a new incarnation", func() bool { return first.m.inc > inc })
-			n.until(20*Second, "all is well", func() bool { return n.agree(6, 6) && n.healthy(1) && !first.m.forgot(first.m.voterVer) })
+			n.until(20*Second, "all is well", func() bool { return n.agree(6, 6) && n.healthy(1) && !first.m.voter.lostPromises(first.m.cluster, first.m.voterVer) })
 		})
 	}
 }
@@ -671,15 +671,15 @@ func TestEmptyCandidates(t *testing.T) {
 	n.create(3, 1)
 	n.run(Second)
 	m := n.nodes[1].m
-	r := m.vote.reg(n.nodes[0].m.me.row.Shard)
-	r.lease = bus.Stat{ReplID: bus.NodeID{7}, Offset: 50}
+	r := m.voter.register(n.nodes[0].m.me.row.Shard)
+	r.leaseStat = bus.Stat{ReplID: bus.NodeID{7}, Offset: 50}
 	req := func(id bus.ReplID, offset int64) *bus.VoteReq {
 		return &bus.VoteReq{Shard: r.Shard, Epoch: 99, Cand: bus.NewMember(n.nodes[3].id, 1),
 			Stat: bus.Stat{Shard: r.Shard, ReplID: id, Offset: offset, Flags: bus.StatEmpty}}
 	}
-	require.Nil(t, m.judgeOffset(r, req(bus.NodeID{7}, 60)))
-	require.Equal(t, candidateEmpty, m.judgeOffset(r, req(bus.NodeID{7}, 40)).why)
-	require.Equal(t, candidateEmpty, m.judgeOffset(r, req(bus.NodeID{8}, 60)).why)
+	require.Nil(t, m.voter.judgeOffset(r, req(bus.NodeID{7}, 60)))
+	require.Equal(t, candidateEmpty, m.voter.judgeOffset(r, req(bus.NodeID{7}, 40)).why)
+	require.Equal(t, candidateEmpty, m.voter.judgeOffset(r, req(bus.NodeID{8}, 60)).why)
 }
 
 // A primary that is started anew with all its data leads on in the same epoch. What it had proposed before may have been accepted: it
@@ -697,7 +697,7 @@ func TestARestartedPrimaryRepeatsItsProposal(t *testing.T) {
 	named, died := map[number][]bus.Member{}, false
 	n.check = func(x *tnode) {
 		known := slices.Clone(x.m.recs)
-		for _, g := range x.m.vote.regs {
+		for _, g := range x.m.voter.regs {
 			known = append(known, g.Rec)
 		}
 		for _, rec := range known {
@@ -707,7 +707,7 @@ func TestARestartedPrimaryRepeatsItsProposal(t *testing.T) {
 			}
 			named[k] = rec.ISR
 		}
-		if x == p && p.m.lead.pend != nil && !died {
+		if x == p && p.m.leader.proposal.rec != nil && !died {
 			died = true
 			p.kill()
 		}
@@ -737,7 +737,7 @@ func TestTwoRecordsOfOneNumber(t *testing.T) {
 				sortMembers(other.ISR)
 			}
 			i := slices.IndexFunc(far.m.recs, func(r bus.Rec) bool { return r.Shard == rec.Shard })
-			far.m.mixHash(rec.Shard, recHash(&rec)^recHash(&other))
+			far.m.members.toggleHash(rec.Shard, recHash(&rec)^recHash(&other))
 			far.m.recs[i] = other
 			n.until(20*Second, "one record, and it is served by", func() bool {
 				for _, x := range n.nodes {
@@ -767,6 +767,6 @@ func TestHearsayIsNotPassedOn(t *testing.T) {
 	dead.kill()
 	n.run(Second)
 	told.m.Step(n.now, Input{Kind: InMsg, From: helper.id, Msg: &bus.Msg{Header: helper.m.header(helper.m.voterVer), Body: &bus.Ping{Reply: true, For: dead.id}}})
-	require.Zero(t, told.m.silent(told.m.find(dead.id)))
+	require.Zero(t, told.m.members.silent(told.m.members.find(dead.id)))
 	require.False(t, answers(told.m))
 }

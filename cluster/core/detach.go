@@ -8,15 +8,15 @@ func (m *Machine) detach(a *Admin) (refusal string) {
 	switch {
 	case !m.isReplica():
 		return ""
-	case m.hand.role != handNone:
+	case m.leader.hand.role != handNone:
 		return "TRYAGAIN A manual failover is in progress"
-	case a.Keys > 0 && !m.local.LinkUp && !m.responsive(m.myPrimary()):
+	case a.Keys > 0 && !m.data.report.LinkUp && !m.members.responsive(m.myPrimary()):
 		return "ERR The primary is unreachable, so this replica may have the only copy of its data. Use CLUSTER FAILOVER to promote it, or CLUSTER RESET to discard the data"
 	}
-	m.lead.newShard = false
+	m.leader.newShard = false
 	m.changed(func(r *bus.Row) { r.Primary, r.Shard = bus.NodeID{}, m.rng.id() })
 	m.roleKnown = false // this is not a promotion
 	m.deriveRole()
-	m.out.Role.Flush, m.out.Role.FlushFiles = true, true
+	m.effects.Role.Flush, m.effects.Role.FlushFiles = true, true
 	return ""
 }

@@ -31,8 +31,7 @@ func Era(ver uint64) uint64 { return ver >> eraDrawn }
 
 // tickEra begins a new era when an order to take over waits for voters that are lost.
 func (m *Machine) tickEra() {
-	l := &m.lead
-	if l.order != bus.VoteTakeover || l.orderUntil <= m.now || m.slots.ver == 0 {
+	if !m.leader.ordered(bus.VoteTakeover) || m.slots.ver == 0 {
 		return
 	}
 	if m.now-m.change.setAt <= eraSpacing*m.t() { // else two who cannot hear each other's voters, only of them, replace them in turn
@@ -40,22 +39,22 @@ func (m *Machine) tickEra() {
 	}
 	if m.quorumLost() {
 		m.beginEra("CLUSTER FAILOVER TAKEOVER")
-		l.orderUntil = m.now + 3*m.t() // the new voters vote T from now
+		m.leader.order.until = m.now + 3*m.t() // the new voters vote T from now
 	}
 }
 
 // beginEra replaces the voters by the reachable nodes. order names the operator's command.
 func (m *Machine) beginEra(order string) {
 	set := []bus.NodeID{m.self}
-	for _, p := range m.gossip {
-		if len(set) < maxVoters && m.inReach(p.row.ID) && p.ver == m.voterVer {
+	for _, p := range m.members.neighbors {
+		if len(set) < maxVoters && m.members.inReach(p.row.ID) && p.ver == m.voterVer {
 			set = append(set, p.row.ID)
 		}
 	}
 	config := m.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
 	m.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
 		"If the missing voters are partitioned rather than down, both sides now accept writes, and theirs will be lost when they reconnect",
-		order, shorts(m.missingVoters()), shorts(config.voters))
+		order, shorts(m.members.missingVoters()), shorts(config.voters))
 
 	ver := (max(m.voterVer, m.slots.ver)>>eraCount+1)<<eraCount | m.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
 	first := bus.Ballot{Round: 1, By: m.self}
@@ -66,7 +65,7 @@ func (m *Machine) beginEra(order string) {
 		r.VoterVer = ver
 		b.Regs = append(b.Regs, bus.Register{Shard: r.Shard, Promised: r.Epoch, Rec: r})
 	}
-	for _, p := range m.gossip { // before the news of the voters, so that these come with their records and their map
+	for _, p := range m.members.neighbors { // before the news of the voters, so that these come with their records and their map
 		m.send(p.row.ID, b)
 	}
 	m.install(b)
@@ -79,12 +78,11 @@ func (m *Machine) enterEra(ver uint64) {
 			"Decisions and writes made since then under the old voters are discarded", ver, m.voterVer)
 	}
 	for i := range m.recs {
-		m.mixHash(m.recs[i].Shard, recHash(&m.recs[i]))
+		m.members.toggleHash(m.recs[i].Shard, recHash(&m.recs[i]))
 	}
 	m.recs = nil
 	m.firstSlots() // who began the era may not have known my shard's record
-	m.vote = voter{bootAt: m.now, gone: m.vote.gone}
-	m.lead.phase, m.lead.pend, m.lead.hint = idle, nil, bus.Rec{}
-	m.lead.exp, m.lead.lent = min(m.lead.exp, m.now), false // the new voters did not wait for a lease of the old ones
+	m.voter.clear()
+	m.leader.eraChanged()
 	m.saveAll = true
 }

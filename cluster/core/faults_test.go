@@ -121,7 +121,7 @@ func TestSiblingThatCannotWin(t *testing.T) {
 	n.create(1, 2)
 	p, a, b := n.nodes[0], n.nodes[1], n.nodes[2]
 	n.until(60*Second, "3 voters", func() bool {
-		return len(p.m.voters) == 3 && a.m.vote.ver == p.m.voterVer && b.m.vote.ver == p.m.voterVer
+		return len(p.m.voters) == 3 && a.m.voter.ver == p.m.voterVer && b.m.voter.ver == p.m.voterVer
 	})
 	n.run(3 * Second)
 	for _, x := range n.nodes {
@@ -145,12 +145,12 @@ func TestSiblingThatCannotWin(t *testing.T) {
 	a.local.Offset += 50
 	for x, r := range map[*tnode]bus.Rec{a: decided, b: first} {
 		x.m.learnRec(&decided, false)
-		x.m.vote.reg(shard).Rec = r
+		x.m.voter.register(shard).Rec = r
 	}
 	n.run(500 * Millisecond)
 	p.start(false)
 	p.m.learnRec(&decided, false)
-	p.m.vote.reg(shard).Rec = last
+	p.m.voter.register(shard).Rec = last
 	n.until(60*Second, "somebody serves", func() bool { return n.server(5) != nil })
 }
 
@@ -164,12 +164,12 @@ func TestReleasedLeaseIsNotTakenUpAgain(t *testing.T) {
 	tok++
 	heir.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover, Tok: tok}})
 	for range 1000 {
-		if old.m.lead.released {
+		if old.m.leader.lease.released {
 			break
 		}
 		n.run(Millisecond / 4)
 	}
-	require.True(t, old.m.lead.released)
+	require.True(t, old.m.leader.lease.released)
 	n.isolate(heir.i, true) // GO is lost
 	n.run(5 * Millisecond)  // the voters have heard of the release
 	tok++

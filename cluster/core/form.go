@@ -30,7 +30,7 @@ import (
 //
 // An owner that died before there were voters would never be failed over. So a minority of owners may be missing, when a
 // majority of the owners calls them failed and they have been silent long enough to have stopped serving by themselves
-// (leaseDeadline): they need not lock. They are voters and primaries of their shards all the same; elections do the rest. One that
+// (claimLease): they need not lock. They are voters and primaries of their shards all the same; elections do the rest. One that
 // is not dead but cut off or stopped may have heard from a majority until it founded the set, so for T nobody is elected in a
 // shard that has had no lease.
 
@@ -46,7 +46,6 @@ type former struct {
 	hash     uint64       // table hash the agreement is about
 	since    Mono         // since when all agree, 0 = they do not
 	ballot   uint64       // greatest round that I have used or met
-	made     bus.Ballot   // names the proposal by which version 1 was installed
 	founds   bool         // I am the founder
 	want     []bus.NodeID // voters an operator named
 	tok      uint64
@@ -131,12 +130,12 @@ func (m *Machine) formRefusal() string {
 	if m.founder() != m.me {
 		return "not the owner of slot 0"
 	}
-	for s, o := range m.ownerTab {
-		if int(o) >= len(m.nodes) {
+	for s, o := range m.owners.table {
+		if int(o) >= len(m.members.nodes) {
 			return fmt.Sprintf("slot %d has no owner", s)
 		}
 	}
-	owners, here := m.claimants(), 0
+	owners, here := m.owners.claimants(), 0
 	epochs := map[uint64]bool{} // membership only
 	for _, p := range owners {
 		id := p.row.ID.Short()
@@ -147,9 +146,9 @@ func (m *Machine) formRefusal() string {
 		case len(owners) > 1 && epochs[claimEpoch(p)]:
 			return fmt.Sprintf("epoch %d is claimed twice", p.row.Epoch)
 		case p == m.me, m.missing(p):
-		case p.heardAt == 0 || p.suspect || p.failed || m.silent(p) > m.t()/2+m.pingEvery():
+		case p.heardAt == 0 || p.suspect || p.failed || m.members.silent(p) > m.t()/2+m.pingEvery():
 			return id + " has not responded"
-		case p.table != m.tableHash:
+		case p.table != m.members.hash:
 			return id + " has a different node table"
 		case p.ver > 0:
 			return id + " is in a formed cluster"
@@ -167,10 +166,10 @@ func (m *Machine) formRefusal() string {
 
 // founder is the owner of the first slot that has one which is not missing.
 func (m *Machine) founder() *peer {
-	m.refreshOwners()
-	for _, o := range m.ownerTab {
-		if int(o) < len(m.nodes) && !m.missing(m.nodes[o]) {
-			return m.nodes[o]
+	m.owners.refresh()
+	for _, o := range m.owners.table {
+		if int(o) < len(m.members.nodes) && !m.missing(m.members.nodes[o]) {
+			return m.members.nodes[o]
 		}
 	}
 	return nil
@@ -178,7 +177,7 @@ func (m *Machine) founder() *peer {
 
 // missing: p is failed and has been silent for so long that it no longer serves.
 func (m *Machine) missing(p *peer) bool {
-	return p != m.me && p.failed && m.silent(p) > m.t()+m.t()/2
+	return p != m.me && p.failed && m.members.silent(p) > m.t()+m.t()/2
 }
 
 func (m *Machine) tickForm() {
@@ -211,8 +210,8 @@ func (m *Machine) tickForm() {
 		m.hastenForm()
 		return
 	}
-	if f.since == 0 || f.hash != m.tableHash {
-		f.since, f.hash = m.now, m.tableHash
+	if f.since == 0 || f.hash != m.members.hash {
+		f.since, f.hash = m.now, m.members.hash
 	}
 	if f.want == nil && m.now-f.since < clamp(m.t()/20, 50*Millisecond, 250*Millisecond) {
 		return
@@ -226,8 +225,8 @@ func (m *Machine) hastenForm() {
 	if !m.form.founds {
 		return
 	}
-	for _, p := range m.claimants() {
-		if p != m.me && p.linked && p.table != m.tableHash && m.now-p.sentAt >= m.retryEvery() {
+	for _, p := range m.owners.claimants() {
+		if p != m.me && p.linked && p.table != m.members.hash && m.now-p.sentAt >= m.retryEvery() {
 			m.ping(p)
 		}
 	}
@@ -246,7 +245,7 @@ func (m *Machine) propose() {
 
 // compose makes a proposal anew, of what the owners claim.
 func (m *Machine) compose() *bus.Form {
-	owners := m.claimants()
+	owners := m.owners.claimants()
 	b := &bus.Form{Step: bus.FormPropose, Founder: m.self, Ballot: m.form.ballot, Set: m.form.want}
 	b.Made, b.Cluster = ballotOf(b), m.cluster
 	if b.Set == nil && !m.cfg.AutoVoters {
@@ -269,16 +268,16 @@ func (m *Machine) compose() *bus.Form {
 		sortIDs(b.Set)
 	}
 	b.Slots = bus.SlotReg{Promised: bus.Ballot{Round: 1, By: m.self}, Accepted: bus.Ballot{Round: 1, By: m.self}, Ver: 1}
-	m.refreshOwners()
+	m.owners.refresh()
 	for _, p := range owners {
-		k, _ := m.index(p.row.ID)
+		k, _ := m.members.index(p.row.ID)
 		var pairs []uint16
-		for s := 0; s < len(m.ownerTab); s++ {
-			if int(m.ownerTab[s]) != k {
+		for s := 0; s < len(m.owners.table); s++ {
+			if int(m.owners.table[s]) != k {
 				continue
 			}
 			first := s
-			for s+1 < len(m.ownerTab) && int(m.ownerTab[s+1]) == k {
+			for s+1 < len(m.owners.table) && int(m.owners.table[s+1]) == k {
 				s++
 			}
 			pairs = append(pairs, uint16(first), uint16(s))
@@ -293,7 +292,7 @@ func (m *Machine) compose() *bus.Form {
 		}
 	}
 	for _, id := range b.Set {
-		if q := m.find(id); !has(b.Peers, id) && (q == nil || !m.missing(q)) {
+		if q := m.members.find(id); !has(b.Peers, id) && (q == nil || !m.missing(q)) {
 			b.Peers = append(b.Peers, id)
 		}
 	}
@@ -315,7 +314,7 @@ func (m *Machine) firstSet(p *peer, who bus.Member) []bus.Member {
 	if m.cfg.Strict && !gone {
 		return set
 	}
-	for _, q := range m.nodes {
+	for _, q := range m.members.nodes {
 		s := &q.stat
 		if q == m.me || q.row.Primary != p.row.ID || q.row.Shard != p.row.Shard || q.statAt == 0 || s.Shard != p.row.Shard ||
 			s.Flags&bus.StatSynced == 0 || s.Flags&bus.StatLoading != 0 || s.ReplID != primary.ReplID || s.ReplID.IsZero() {
@@ -489,7 +488,7 @@ func (m *Machine) onFormAck(p *peer, b *bus.FormAck) {
 func (m *Machine) proposeAsked() {
 	a := m.form.mine
 	what := "proposing"
-	if old := mustKeep(a.form.Peers, a.locks); old != nil && !m.off(AblateFoundAnew) {
+	if old := m.rules.proposalToKeep(a.form.Peers, a.locks); old != nil {
 		again := *old
 		again.Founder, again.Ballot, again.Peers = a.form.Founder, a.form.Ballot, a.form.Peers
 		a.form = &again

@@ -296,7 +296,7 @@ func TestTornWhileForming(t *testing.T) {
 		if !m.formed() {
 			slots++
 			require.NotEmpty(t, m.me.row.Slots, "after %d of %d bytes", end-before, len(disk)-before)
-			require.Empty(t, m.vote.regs, "another set may be installed, with other records of the same numbers")
+			require.Empty(t, m.voter.regs, "another set may be installed, with other records of the same numbers")
 		}
 		require.NoError(t, m.Check())
 	}
@@ -313,10 +313,10 @@ func TestAnsweredMeetSurvivesPowerFailure(t *testing.T) {
 	a, b := n.nodes[0], n.nodes[2]
 	b.m.cluster = ^bus.ClusterID(0) // the greater id gives way: for a nothing else changes than that it knows b
 	b.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
-	n.until(5*Second, "met", func() bool { return b.m.find(a.id) != nil })
+	n.until(5*Second, "met", func() bool { return b.m.members.find(a.id) != nil })
 	a.powerFails()
 	a.start(false)
-	assert.NotNil(t, a.m.find(b.id))
+	assert.NotNil(t, a.m.members.find(b.id))
 }
 
 // Learning of the voters before the slot map must not look like a cluster without owners.

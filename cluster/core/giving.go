@@ -64,7 +64,7 @@ func (m *Machine) handOn(old *slotMap) (lost bool) {
 		return lost
 	}
 	for _, s := range givers {
-		if p := m.primaryOf(s); p != nil && p != m.me {
+		if p := m.members.primaryOf(s); p != nil && p != m.me {
 			m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat()})
 		}
 	}
@@ -92,14 +92,14 @@ func (m *Machine) migrating(n slot.Slot, to bus.ShardID) bool {
 	if !marked || m.open[i].Importing {
 		return false
 	}
-	p := m.find(m.open[i].Peer)
+	p := m.members.find(m.open[i].Peer)
 	return p != nil && p.row.Shard == to
 }
 
 // isGiven reports whether nothing is left to be said about g: its new primary knows, there is none,
 // or the time is up.
 func (m *Machine) isGiven(g *giving) bool {
-	p := m.primaryOf(g.to)
+	p := m.members.primaryOf(g.to)
 	return p == nil || p == m.me || p.slotVer >= g.ver || g.until <= m.now
 }
 
@@ -123,7 +123,7 @@ func (m *Machine) tickGiving() {
 		}
 		if m.now >= g.askAt {
 			g.askAt = m.now + m.retryEvery()
-			m.ping(m.primaryOf(g.to)) // its header says that there is news, and so does the answer's
+			m.ping(m.members.primaryOf(g.to)) // its header says that there is news, and so does the answer's
 		}
 		kept = append(kept, *g)
 	}
@@ -171,12 +171,12 @@ const handingOver = "a planned failover is in progress"
 const deposedErr = "TRYAGAIN This primary lost its lease before the slots were reassigned"
 
 // deposed: another node may have become the primary, and have keys in slots that are empty here.
-func (m *Machine) deposed() bool { return m.isReplica() || m.leaseRefusal() != "" }
+func (m *Machine) deposed() bool { return m.isReplica() || m.leader.leaseRefusal() != "" }
 
 // mayGive says why this primary must not begin to give slots away: another node may be the primary, or soon be.
 func (m *Machine) mayGive() string {
-	why := m.leaseRefusal()
-	if m.hand.role == handPrimary {
+	why := m.leader.leaseRefusal()
+	if m.leader.hand.role == handPrimary {
 		why = handingOver
 	}
 	if why != "" {

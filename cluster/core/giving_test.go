@@ -167,7 +167,7 @@ func TestEarlyMessagesDoNotTellWhatIsPublished(t *testing.T) {
 		h := to.m.header(to.m.voterVer)
 		h.SlotVer = 9
 		x.step(Input{Kind: InMsg, From: to.id, Msg: &bus.Msg{Header: h, Body: c.body}})
-		assert.Equal(t, c.want, x.m.find(to.id).slotVer, fmt.Sprintf("%T", c.body))
+		assert.Equal(t, c.want, x.m.members.find(to.id).slotVer, fmt.Sprintf("%T", c.body))
 	}
 }
 
@@ -214,11 +214,11 @@ func TestGivenUpChangeIsDeadBeforeTheSlotIsServed(t *testing.T) {
 			n.isolate(0, true)
 			r := from.admin(Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(7, 7)})
 			require.Contains(t, r.Err, "lost its lease")
-			require.Equal(t, accepted, from.m.vote.slots.Ver > from.m.slots.ver)
+			require.Equal(t, accepted, from.m.voter.slots.Ver > from.m.slots.ver)
 			require.Equal(t, accepted, from.view.Giving.Has(7))
 			require.False(t, from.serves(), "it has no lease by now")
 			n.check = func(*tnode) {
-				require.False(t, from.serves() && !from.view.Giving.Has(7) && from.m.vote.slots.Ver > from.m.slots.ver, "served too early")
+				require.False(t, from.serves() && !from.view.Giving.Has(7) && from.m.voter.slots.Ver > from.m.slots.ver, "served too early")
 			}
 			n.isolate(0, false)
 			n.until(5*Second, "served again by one of them", func() bool {
@@ -256,7 +256,7 @@ func TestHandoverWaitsForWhatIsBeingGiven(t *testing.T) {
 	n.run(Second)
 	n.check = nil
 	from.ok(Admin{Kind: AdminFailover})
-	n.until(Second, "asked", func() bool { return heir.m.hand.role == handPrimary })
+	n.until(Second, "asked", func() bool { return heir.m.leader.hand.role == handPrimary })
 	for _, a := range []Admin{{Kind: AdminMoveSlots, Slots: slotsOf(9, 9)}, {Kind: AdminSetSlotNode, Slot: 9}} {
 		a.Node = to.id.String()
 		tok++
@@ -296,7 +296,7 @@ func TestWhoHasToBeElectedAnewGivesNothing(t *testing.T) {
 	m := n.nodes[0].m
 	require.False(t, m.deposed())
 	require.Empty(t, m.mayGive())
-	m.lead.fence = m.rec(m.me.row.Shard).Epoch + 1
+	m.leader.fence = m.rec(m.me.row.Shard).Epoch + 1
 	require.True(t, m.deposed())
 	require.NotEmpty(t, m.mayGive())
 }
@@ -310,7 +310,7 @@ func TestWhatAloneAVoterAcceptedIsDead(t *testing.T) {
 	n.run(Second)
 	n.isolate(0, true)
 	from.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(7, 7)}})
-	require.Less(t, from.m.slots.ver, from.m.vote.slots.Ver)
+	require.Less(t, from.m.slots.ver, from.m.voter.slots.Ver)
 	n.until(10*Second, "a successor", func() bool { return n.server(7) == heir })
 	n.isolate(0, false)
 	n.run(5 * Second)

@@ -1,114 +1,23 @@
 package core
 
 import (
-	"math/bits"
-
 	"github.com/sextantdb/sextant/bus"
 )
 
-// news is one thing to tell; exactly one field is set.
-type news struct {
-	row  bus.NodeID
-	rec  bus.ShardID
-	fail bus.NodeID
-	ban  bus.NodeID
-	left int // pings it still rides on
-	// unpushed is true for news that this node originated and has not pushed yet.
-	unpushed bool
-}
-
-func (n news) same(o news) bool {
-	return n.row == o.row && n.rec == o.rec && n.fail == o.fail && n.ban == o.ban
-}
-
-const (
-	// newsPerPing bounds what one ping carries, maxNews what waits.
-	newsPerPing = 6
-	maxNews     = 512
-	// newsPerPush bounds what is pushed at once. Rows of others are passed on after passOnPause,
-	// together: when a thousand nodes join, each row alone would be told to everyone by everyone.
-	newsPerPush = 128
-	passOnPause = 10 * Millisecond
-	// rowsPerTable bounds a Table message far below the frame limit.
-	rowsPerTable = 512
-)
-
-// note queues news. Its origin tells everyone it is connected with at once; in a partial
-// mesh everyone who hears it first passes it on at once. In a full mesh that would be N^2
-// messages for nothing: there the pings carry it to whoever missed it.
-func (m *Machine) note(n news, origin bool) {
-	n.left = 4 + 4*bits.Len(uint(len(m.nodes)))/3
-	n.unpushed = n.unpushed || origin
-	if m.largeMesh() && !n.unpushed {
-		n.left = largeMeshRelays
-	}
-	for i := range m.news {
-		if m.news[i].same(n) {
-			n.unpushed = n.unpushed || m.news[i].unpushed
-			m.news = append(m.news[:i], m.news[i+1:]...)
-			break
-		}
-	}
-	if len(m.news) >= maxNews {
-		m.news = m.news[1:] // the table hashes will repair it
-	}
-	m.news = append(m.news, n)
-	switch {
-	case origin, !m.mesh && n.row.IsZero():
-		m.pushNow = true
-	case !m.mesh && m.pushAt == 0:
-		m.pushAt = m.now + passOnPause
-	}
-}
-
-// carry puts up to n of the newest news into b.
-func (m *Machine) carry(b *bus.Ping, n int) {
-	from := max(0, len(m.news)-n)
-	kept := m.news[:from]
-	for _, x := range m.news[from:] {
-		m.write(b, x)
-		if x.left--; x.left > 0 {
-			kept = append(kept, x)
-		}
-	}
-	m.news = kept
-}
-
-func (m *Machine) write(b *bus.Ping, x news) {
-	switch {
-	case !x.row.IsZero():
-		if p := m.find(x.row); p != nil && p.row.Ver != 0 {
-			b.Rows = append(b.Rows, p.row)
-		}
-	case !x.rec.IsZero():
-		if r := m.rec(x.rec); !r.IsZero() {
-			b.Recs = append(b.Recs, *r)
-		}
-	case !x.fail.IsZero():
-		if p := m.find(x.fail); p != nil && p.failed {
-			b.Fails = append(b.Fails, bus.FailNote{ID: x.fail, Ver: p.row.Ver, By: m.self, Count: uint16(len(p.reports))})
-		}
-	case !x.ban.IsZero():
-		for _, bn := range m.bans {
-			if bn.id == x.ban && bn.until > m.now {
-				b.Bans = append(b.Bans, bus.Ban{ID: bn.id, LeftMs: uint32((bn.until - m.now) / Millisecond)})
-			}
-		}
-	}
-}
+// rowsPerTable bounds a Table message far below the frame limit.
+const rowsPerTable = 512
 
 // push tells fresh news to everyone at once.
 func (m *Machine) push() {
-	if m.dormant() || !m.pushNow && (m.pushAt == 0 || m.now < m.pushAt) {
+	if m.dormant() || !m.news.takePush() {
 		return
 	}
-	m.pushNow, m.pushAt = false, 0
 	if m.peersDirt {
-		m.chooseGossip()
+		m.members.chooseNeighbors(m.form.founds)
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat()}
-	m.carryPush(b)
-	for _, p := range m.gossip {
+	m.news.fillPush(b)
+	for _, p := range m.members.neighbors {
 		m.send(p.row.ID, b)
 	}
 }
@@ -118,9 +27,9 @@ func (m *Machine) ping(p *peer) {
 	if m.dormant() { // all it does is ask (tickOlder)
 		return
 	}
-	b := &bus.Ping{Stat: m.stat(), Suspects: m.suspects(), Open: m.openSlots(p)}
+	b := &bus.Ping{Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.openSlots(p)}
 	m.address(p, b)
-	m.carry(b, newsPerPing)
+	m.news.fill(b, newsPerPing)
 	if p.heardAt == 0 { // it may know another process by my name, at another address
 		b.Rows = append(b.Rows, m.me.row)
 	}
@@ -141,9 +50,9 @@ func (m *Machine) address(p *peer, b *bus.Ping) {
 // sender's position, which sets and votes are judged by.
 func (m *Machine) tickLinks() {
 	if m.peersDirt {
-		m.chooseGossip()
+		m.members.chooseNeighbors(m.form.founds)
 	}
-	for _, p := range m.gossip {
+	for _, p := range m.members.neighbors {
 		if m.pingDue(p) {
 			m.ping(p)
 		}
@@ -166,8 +75,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 	p.pingMs = 0
 	if msg.Boot != p.boot {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.
-		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc ||
-			msg.SavesAtBoot != 0 && msg.SavesAtBoot < p.saves && m.applies(RuleSaveCount) // an older release drops the count
+		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc || m.rules.stateRolledBack(msg.SavesAtBoot, p.saves)
 		p.boot, p.bornAt, p.twin, p.twinUpTo, p.twinAt = msg.Boot, m.now, behind, p.statInc, 0
 		p.slotVer, p.site, p.unleasedAt, p.saves = 0, msg.Site, 0, 0
 		m.tellFails(p)
@@ -193,7 +101,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		}
 	}
 	if alive && (p.suspect || p.failed) {
-		m.back(p, "received a message from it")
+		m.detector.markAlive(p, "received a message from it")
 	}
 	m.seeEpoch(msg.Epoch)
 	m.viewStale = true
@@ -230,29 +138,29 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
-	m.takeReports(p, b.Suspects)
+	m.detector.onSuspicions(p, b.Suspects)
 	m.learnOpen(p, b.Open)
 	if !b.For.IsZero() {
-		if q := m.find(b.For); q != nil && q != m.me && !q.unserving() {
+		if q := m.members.find(b.For); q != nil && q != m.me && !q.unserving() {
 			q.heardAt = m.now // a helper heard it for us
 			if p.ver == 0 {
 				q.plainAt = m.now
 			}
 			if q.suspect {
-				m.back(q, "reported reachable by "+p.row.ID.Short())
+				m.detector.markAlive(q, "reported reachable by "+p.row.ID.Short())
 			}
 		}
 	}
-	if !b.Reply && m.find(p.row.ID) != nil {
-		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.suspects(), Open: m.openSlots(p)}
+	if !b.Reply && m.members.find(p.row.ID) != nil {
+		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.openSlots(p)}
 		m.address(p, r)
-		m.carry(r, newsPerPing)
+		m.news.fill(r, newsPerPing)
 		m.send(p.row.ID, r)
 	}
 }
 
 func (m *Machine) learnBan(b *bus.Ban) {
-	if b.ID == m.self || m.banned(b.ID) {
+	if b.ID == m.self || m.members.banned(b.ID) {
 		return
 	}
 	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime)
@@ -260,7 +168,7 @@ func (m *Machine) learnBan(b *bus.Ban) {
 		return
 	}
 	m.remove(b.ID, left)
-	m.note(news{ban: b.ID}, false)
+	m.news.add(news{ban: b.ID}, false)
 }
 
 // ---- table comparison ----
@@ -292,22 +200,10 @@ func recHash(r *bus.Rec) uint64 {
 	return uint64(h)
 }
 
-func (m *Machine) mixHash(id bus.NodeID, h uint64) {
-	m.rowsVer++
-	m.buckets[id[0]%bus.HashBuckets] ^= h
-	m.tableHash ^= h
-}
-
-func (m *Machine) rehash(p *peer) {
-	m.mixHash(p.row.ID, p.hash)
-	p.hash = rowHash(&p.row)
-	m.mixHash(p.row.ID, p.hash)
-}
-
 // compare begins an exchange when the other's table has differed twice in a row.
 func (m *Machine) compare(p *peer, msg *bus.Msg) {
-	m.sawTable = m.sawTable || msg.VoterVer > 0 && msg.Table == m.tableHash
-	if msg.Table == m.tableHash || m.find(p.row.ID) != p {
+	m.sawTable = m.sawTable || msg.VoterVer > 0 && msg.Table == m.members.hash
+	if msg.Table == m.members.hash || m.members.find(p.row.ID) != p {
 		p.mismatch = 0
 		return
 	}
@@ -315,11 +211,11 @@ func (m *Machine) compare(p *peer, msg *bus.Msg) {
 	if p.mismatch < 2 || m.now-p.askedAt < m.pingEvery()/2 {
 		return
 	}
-	if (!m.mesh || m.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
+	if (!m.members.fullMesh || m.members.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
 		return // what one peer tells makes most of the others' tables equal
 	}
 	p.mismatch, p.askedAt, m.comparedAt = 0, m.now, m.now
-	m.send(p.row.ID, &bus.Buckets{Hash: append([]uint64(nil), m.buckets[:]...)})
+	m.send(p.row.ID, &bus.Buckets{Hash: append([]uint64(nil), m.members.buckets[:]...)})
 }
 
 func (m *Machine) onBuckets(p *peer, b *bus.Buckets) {
@@ -328,7 +224,7 @@ func (m *Machine) onBuckets(p *peer, b *bus.Buckets) {
 	}
 	var mask uint64
 	for i, h := range b.Hash {
-		if h != m.buckets[i] {
+		if h != m.members.buckets[i] {
 			mask |= 1 << i
 		}
 	}
@@ -341,14 +237,14 @@ func (m *Machine) onBuckets(p *peer, b *bus.Buckets) {
 // sendTable sends the rows and records of the buckets in mask, in pieces.
 func (m *Machine) sendTable(p *peer, mask, want uint64) {
 	rows, recs := 0, 0
-	for _, q := range m.nodes {
+	for _, q := range m.members.nodes {
 		rows += int(mask >> (q.row.ID[0] % bus.HashBuckets) & 1)
 	}
 	for i := range m.recs {
 		recs += int(mask >> (m.recs[i].Shard[0] % bus.HashBuckets) & 1)
 	}
 	t := &bus.Table{Mask: mask, Rows: make([]bus.Row, 0, min(rows, rowsPerTable))}
-	for _, q := range m.nodes {
+	for _, q := range m.members.nodes {
 		if mask&(1<<(q.row.ID[0]%bus.HashBuckets)) == 0 || q.row.Ver == 0 {
 			continue
 		}
@@ -392,7 +288,7 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 		m.learnFail(&b.Fails[i])
 	}
 	m.sawTable = m.sawTable || p.ver > 0 && b.Want == ^uint64(0) // the last piece of a whole table
-	if b.Want != 0 && m.find(p.row.ID) != nil {
+	if b.Want != 0 && m.members.find(p.row.ID) != nil {
 		m.sendTable(p, b.Want, 0)
 	}
 }
@@ -407,19 +303,13 @@ func (m *Machine) onVoterSet(p *peer, b *bus.VoterSet) {
 		return
 	}
 	if !m.formed() {
-		m.form.made = b.Made
+		m.formedBy = b.Made
 		if m.tellsOfLock(b) {
 			m.install(decided(m.form.lock)) // its founder may not live to tell me more
 			return
 		}
 	}
 	m.learnVoters(b.Ver, configOf(b.Set, b.Weighted))
-}
-
-func (m *Machine) voterSet(ver uint64, c voterConfig) *bus.VoterSet {
-	b := &bus.VoterSet{Ver: ver, Made: m.form.made}
-	b.Set, b.Weighted = c.wireForm()
-	return b
 }
 
 // learnVoters takes a decided voter set. Answers of other versions never count (R11), so
@@ -430,7 +320,7 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 	}
 	first := m.voterVer == 0
 	if first && m.slots.ver == 0 {
-		m.slots = m.claimedMap() // until the decided map comes, a moment behind its voters
+		m.slots = m.owners.claimedMap() // until the decided map comes, a moment behind its voters
 	}
 	if Era(ver) != Era(m.voterVer) {
 		m.enterEra(ver)
@@ -447,16 +337,16 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 	if !first {
 		m.change.setAt = m.now
 	}
-	m.lead.newVersion(m)
-	m.prop.newVersion(m)
+	m.leader.votersChanged()
+	m.prop.newVersion(m.now)
 	m.form.lock, m.form.mine, m.form.promised = nil, nil, bus.Ballot{}
 	m.save("form")
 	m.save("ask")
 	if first {
 		m.startFormed()
 	}
-	m.viewDirty, m.peersDirt, m.roleDirt, m.ownerDirt = true, true, true, true
-	for _, p := range m.gossip { // whoever hears it asks for it if its own is older
+	m.viewDirty, m.peersDirt, m.roleDirt, m.owners.stale = true, true, true, true
+	for _, p := range m.members.neighbors { // whoever hears it asks for it if its own is older
 		m.send(p.row.ID, m.voterSet(ver, config))
 	}
 }

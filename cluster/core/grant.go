@@ -26,90 +26,128 @@ func (g *leaseGrants) restart(now, timeout Mono) {
 	g.shortenAt, g.quietUntil = now+g.longest, now+g.longest
 }
 
+// timeoutLowered keeps the old bound until the leases granted under it have ended.
+func (v *voter) timeoutLowered() { v.grants.shortenAt = v.now + v.grants.longest }
+
 // boundLeases keeps leaseGrants.longest in step with the node timeout.
-func (m *Machine) boundLeases() {
-	switch g := &m.grants; {
-	case m.t() > g.longest:
-		g.longest = m.t()
-		m.save("self")
-	case m.t() < g.longest && m.now >= g.shortenAt:
-		g.longest = m.t()
-		m.saveSoon("self")
+func (v *voter) boundLeases() {
+	switch g := &v.grants; {
+	case v.t() > g.longest:
+		g.longest = v.t()
+		v.out.save("self")
+	case v.t() < g.longest && v.now >= g.shortenAt:
+		g.longest = v.t()
+		v.out.saveSoon("self")
 	}
 }
 
-// voterLease grants the lease to the primary of the newest promised epoch.
-func (m *Machine) voterLease(p *peer, b *bus.LeaseReq, msg *bus.Msg) {
-	r := m.vote.reg(b.Shard)
-	who := bus.NewMember(p.row.ID, msg.Inc)
+// onLeaseReq grants the lease to the primary of the newest promised epoch. inc is the sender's incarnation.
+func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
+	r := v.register(b.Shard)
 	switch {
 	case b.Epoch < r.Promised && !r.promisedOnlyTo(p, b.Epoch):
-		m.nack(p, r, b.Epoch, staleEpoch)
+		v.nack(p, r, b.Epoch, staleEpoch)
 		return
-	case r.Rec.Epoch == b.Epoch && r.Rec.Primary != who && (!m.off(AblateNoIncarnation) || r.Rec.Primary.ID != who.ID):
-		m.nack(p, r, b.Epoch, notThePrimary)
+	case r.Rec.Epoch == b.Epoch && r.Rec.Primary != bus.NewMember(p.row.ID, inc):
+		v.nack(p, r, b.Epoch, notThePrimary)
 		return
-	case m.belowFloor(r, p, &b.Stat):
-		m.nack(p, r, b.Epoch, rolledBack)
+	case v.belowFloor(r, p, &b.Stat):
+		v.nack(p, r, b.Epoch, rolledBack)
 		return
-	case r.denyUntil > m.now, m.vote.frozen && b.Epoch > r.Promised:
+	case r.denyUntil > v.now, v.frozen && b.Epoch > r.Promised:
 		return
-	case m.otherLife(p, r), m.unsure(), r.life != p.boot && m.mayHaveGiven(r.Shard):
-		return // the next request may find it over
+	case v.leasedToOtherProcess(p, r), v.slotMapInDoubt(), r.holderLife != p.boot && v.mayHaveLostSlots(r.Shard):
+		return // a later request may succeed
 	}
 	if b.Epoch > r.Promised {
-		r.Promised, r.bumpFrom = b.Epoch, 0
-		m.saveReg(r, p, AblateNoPromiseSave)
+		r.bumpFrom = 0
+		v.promise(r, p, b.Epoch)
 	}
-	granted := m.grant(r, p, leaseRequest{b.Epoch, b.TSend, Mono(b.Duration), &b.Stat})
+	granted := v.grant(r, p, leaseRequest{b.Epoch, b.TSend, Mono(b.Duration), &b.Stat})
 	if r.floor = max(r.floor, b.Floor); b.Floor < 0 {
 		r.floor = 0
 	}
-	ack := &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend, Duration: int64(granted), SlotVer: m.slots.ver}
+	ack := &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend, Duration: int64(granted), SlotVer: v.chosen.slots.ver}
 	if b.Duration == 0 { // an older release reads the slot map's version from the header
-		m.sendVer(p.row.ID, ack, m.vote.ver)
+		v.answer(p, ack)
 		return
 	}
-	m.sendUrgent(p.row.ID, ack, m.vote.ver, r.savedBy)
+	v.out.sendUrgent(p.row.ID, ack, v.ver, r.savedBy)
 }
 
-// promisedOnlyTo reports whether all promises above epoch went to the holder p, which is moving to a higher epoch.
-func (r *reg) promisedOnlyTo(p *peer, epoch uint64) bool {
-	return r.bumpFrom != 0 && epoch >= r.bumpFrom && r.holder == p.row.ID && r.life == p.boot
+// onLeaseRelease ends the lease of a primary that hands its shard over.
+func (v *voter) onLeaseRelease(p *peer, b *bus.LeaseRelease) {
+	if r := v.register(b.Shard); b.Epoch >= r.Promised && (r.Rec.Primary.ID == p.row.ID || r.Rec.IsZero()) {
+		r.leaseUntil, r.quarantineUntil = 0, 0
+	}
 }
 
 // belowFloor reports whether p has restarted in the same incarnation with less than the last lease vouched for.
-func (m *Machine) belowFloor(r *reg, p *peer, s *bus.Stat) bool {
-	vouched := r.holder == p.row.ID || m.cfg.Strict
-	return s.Flags&bus.StatResumed != 0 && vouched && r.Rec.Has(m.incarnationOf(p)) && r.leaseEpoch == r.Rec.Epoch && s.Offset < r.floor
+func (v *voter) belowFloor(r *shardRegister, p *peer, s *bus.Stat) bool {
+	vouched := r.holder == p.row.ID || v.cfg.Strict
+	return s.Flags&bus.StatResumed != 0 && vouched && r.Rec.Has(v.members.incarnationOf(p)) && r.leaseEpoch == r.Rec.Epoch && s.Offset < r.floor
 }
 
 // grant gives p the lease and returns its duration. The leases of other primaries had ended when p
 // was elected. An earlier lease of p stays in force for as long as p says that it relies on one.
-func (m *Machine) grant(r *reg, p *peer, req leaseRequest) Mono {
-	granted := m.t()
+func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
+	granted := v.t()
 	if req.duration > 0 {
 		granted = min(granted, req.duration)
 	}
-	until, earlier := m.now+granted, max(r.leaseUntil, r.unknownUntil)
-	switch renewal := r.holder == p.row.ID && r.life == p.boot; {
-	case renewal && req.sentAt < r.requestedAt:
+	until, earlier := v.now+granted, max(r.leaseUntil, r.quarantineUntil)
+	if reordered := r.heldBy(p) && req.sentAt < r.requestedAt; reordered {
 		until = max(until, earlier)
-	default:
-		until = max(until, min(earlier, m.now+req.duration))
+	} else {
+		until = max(until, min(earlier, v.now+req.duration))
 		r.requestedAt = req.sentAt
 		if req.stat.Offset < r.floor { // the shard has continued from a shorter copy
 			r.floor = 0
 		}
 	}
-	r.leaseEpoch, r.unknownUntil, r.renewedAt = req.epoch, 0, m.now
-	r.leaseUntil, r.holder, r.life, r.site, r.lease = until, p.row.ID, p.boot, p.site, *req.stat
+	r.leaseEpoch, r.quarantineUntil, r.renewedAt = req.epoch, 0, v.now
+	r.leaseUntil, r.holder, r.holderLife, r.holderSite, r.leaseStat = until, p.row.ID, p.boot, p.site, *req.stat
 	return granted
 }
 
-// holderEnded reports whether the lease holder has provably ended: a later process of the node runs
-// at its site. It is false until that process has reported its copy, which the election must consider.
-func (m *Machine) holderEnded(r *reg) bool {
-	p := m.find(r.holder)
-	return p != nil && p.boot > r.life && p.statAt >= p.bornAt && r.site != 0 && r.site == p.site && m.applies(RuleSiteProof)
+// leaseLeft returns for how long the last lease can still be in use. A restart of the holder ends it early.
+func (v *voter) leaseLeft(r *shardRegister) Mono {
+	until := r.leaseUntil
+	if p := v.members.find(r.holder); p != nil && p.boot > r.holderLife {
+		// The proof counts only once the new process has reported its copy, which the election must consider.
+		if r.holderSite != 0 && r.holderSite == p.site && v.rules.trustsSite() && p.statAt >= p.bornAt {
+			return 0
+		}
+		if p != v.me {
+			until = min(until, v.predecessorEndsAt(p))
+		}
+	}
+	return max(0, until-v.now)
+}
+
+// predecessorEndsAt returns when p's earlier processes count as ended, or Never while one of them is still heard.
+func (v *voter) predecessorEndsAt(p *peer) Mono {
+	if p.twin {
+		return Never
+	}
+	return p.bornAt + v.earlyDeath()
+}
+
+// leasedToOtherProcess reports whether another process with p's ID holds a running lease.
+func (v *voter) leasedToOtherProcess(p *peer, r *shardRegister) bool {
+	return r.holder == p.row.ID && r.holderLife != p.boot && v.leaseLeft(r) > 0
+}
+
+// quarantineLeft returns for how long a lease that this voter has no record of can still be in use. Leases of the promised
+// epoch go only to the primary of record, so they end with its process. A cluster that lost power therefore returns without waiting T.
+func (v *voter) quarantineLeft(r *shardRegister) Mono {
+	until := r.quarantineUntil
+	switch p := v.members.find(r.Rec.Primary.ID); {
+	case r.Promised != r.Rec.Epoch || p == nil:
+	case p != v.me && p.statInc > r.Rec.Primary.Inc:
+		until = min(until, v.predecessorEndsAt(p))
+	case p == v.me && (v.inc > r.Rec.Primary.Inc || v.probation.proven && v.rules.trustsSite()):
+		return 0
+	}
+	return max(0, until-v.now)
 }

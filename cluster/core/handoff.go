@@ -22,7 +22,7 @@ func (m *Machine) handOff(a *Admin) {
 }
 
 func (m *Machine) fenceSlots(a *Admin) {
-	if !m.formed() || m.off(AblateNoSlotFence) { // without voters there has been no handoff
+	if !m.formed() || !m.rules.fencesSlots() { // without voters there has been no handoff
 		m.reply(a.Tok, "")
 		return
 	}
@@ -31,9 +31,7 @@ func (m *Machine) fenceSlots(a *Admin) {
 
 // prepareImport gives a shard without slots its first record, so that it has an in-sync set and a lease before the handoff.
 func (m *Machine) prepareImport(a *Admin) {
-	if m.rec(m.me.row.Shard).IsZero() && m.me.row.Primary.IsZero() {
-		m.lead.newShard = true
-	}
+	m.leader.needFirstRecord()
 	m.opened(a)
 }
 
@@ -51,7 +49,7 @@ func (m *Machine) requireMap(msg *bus.Msg) {
 	if ack, ok := msg.Body.(*bus.LeaseAck); ok {
 		ver = max(ver, ack.SlotVer)
 	}
-	if !m.lead.held && m.slots.ver > 0 && ver > max(m.slots.ver, m.prop.required) {
+	if !m.leader.lease.held && m.slots.ver > 0 && ver > max(m.slots.ver, m.prop.required) {
 		m.prop.required, m.viewDirty = ver, true
 	}
 }

@@ -52,7 +52,7 @@ func (m *Machine) depart(a *Admin) {
 	switch {
 	case a.Kind == AdminLeave:
 		m.setLeaving(true)
-		if m.hand.role == handReplica && m.hand.step < bus.HandoverReady {
+		if m.leader.hand.role == handReplica && m.leader.hand.step < bus.HandoverReady {
 			m.handAbort("the replica is shutting down")
 		}
 		if a.Handover {
@@ -84,21 +84,21 @@ func (m *Machine) departureStep() {
 
 // advance reports whether d is finished.
 func (m *Machine) advance(d *departure) bool {
-	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.quorumOf(m.responsive) }
+	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.members.quorumResponsive() }
 	if d.step == handingShard {
-		if patient() && (m.hand.role != handNone || m.offerHandover()) {
+		if patient() && (m.leader.hand.role != handNone || m.offerHandover()) {
 			return false
 		}
 		d.step, d.until = settling, m.now+voteHandoverWindow
 	}
-	if patient() && (!m.votersSettled() || m.change.deciding() || m.installPending() || m.repliesWaitForMe()) {
+	if patient() && (!m.votersSettled() || m.change.deciding() || m.change.installPending(m.voterVer) || m.repliesWaitForMe()) {
 		return false
 	}
 	refusal := ""
 	switch {
 	case d.cmd.Kind == AdminReset:
 		if m.me.statAt > d.began { // clients may have written during the wait
-			d.cmd.Keys = m.local.Keys
+			d.cmd.Keys = m.data.report.Keys
 		}
 		if refusal = m.reset(&d.cmd); refusal != "" {
 			m.setLeaving(false)
@@ -117,17 +117,17 @@ func (m *Machine) advance(d *departure) bool {
 // leaving node's acknowledgements.
 func (m *Machine) repliesWaitForMe() bool {
 	rec := m.rec(m.me.row.Shard)
-	return m.cfg.Strict && m.me.leaving() && rec.Has(m.member()) && m.responsive(rec.Primary.ID) && !m.find(rec.Primary.ID).leaving()
+	return m.cfg.Strict && m.me.leaving() && rec.Has(m.member()) && m.members.responsive(rec.Primary.ID) && !m.members.find(rec.Primary.ID).leaving()
 }
 
 // successors lists the replicas that could take this primary's shard, most advanced first.
 func (m *Machine) successors() (out []*peer) {
 	rec := m.rec(m.me.row.Shard)
-	if !m.leads(rec) || !m.lead.held {
+	if !m.leader.leads(rec) || !m.leader.lease.held {
 		return nil
 	}
-	for _, p := range m.nodes {
-		if p != m.me && m.reports(p, rec.Shard) && m.mayStand(p, rec) && p.row.Flags&bus.RowProtocol2 != 0 &&
+	for _, p := range m.members.nodes {
+		if p != m.me && m.members.reportsCopy(p, rec.Shard) && m.copies.mayStand(p, rec) && p.row.Flags&bus.RowProtocol2 != 0 &&
 			p.stat.Flags&(bus.StatLinkUp|bus.StatCannotPersist|bus.StatStale) == bus.StatLinkUp {
 			out = append(out, p)
 		}
@@ -148,14 +148,14 @@ func (m *Machine) offerHandover() bool {
 
 // tickPersistence hands the shard over while this primary refuses writes because of its disk.
 func (m *Machine) tickPersistence() {
-	if m.local.CannotPersist && m.hand.role == handNone {
+	if m.data.report.CannotPersist && m.leader.hand.role == handNone {
 		m.offerHandover()
 	}
 }
 
 func (m *Machine) onOffer(p *peer) {
-	if m.isReplica() && m.myPrimary() == p.row.ID && m.hand.role == handNone && !m.local.CannotPersist &&
-		m.mayStand(m.me, m.rec(m.me.row.Shard)) {
+	if m.isReplica() && m.myPrimary() == p.row.ID && m.leader.hand.role == handNone && !m.data.report.CannotPersist &&
+		m.copies.mayStand(m.me, m.rec(m.me.row.Shard)) {
 		m.handBegin(p.row.ID)
 	}
 }

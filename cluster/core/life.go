@@ -45,7 +45,7 @@ import (
 // # The seat of a doubled voter
 //
 // A voter's memory that is given up comes back from a majority of the set without it. A voter that is alone, as in a cluster of two
-// nodes, has none, nor has one of two. It takes the memory from all nodes together instead (recall). That is as good, because
+// nodes, has none, nor has one of two. It takes the memory from all nodes together instead (voter.rebuild). That is as good, because
 //
 //   - what the other process promised or accepted matters only through those whom it told, and to those it speaks no more: every node
 //     that is known has told that its table equals mine, and in mine stands my new life;
@@ -77,25 +77,6 @@ const maxLife = 1 << 63
 // newest is the newest life of p that is known: no older one is listened to.
 func (p *peer) newest() uint64 { return max(p.boot, p.row.Life, p.told) }
 
-// newestOf is the life of p from which on it is listened to.
-func (m *Machine) newestOf(p *peer) uint64 {
-	if !m.off(AblateNoLives) {
-		return p.newest()
-	}
-	if m.silent(p) > m.t() { // what one hears with one's own ears, and nothing more
-		return 0
-	}
-	return p.boot
-}
-
-// newLife names this process.
-func (m *Machine) newLife() { m.life = m.boot<<32 | m.rng.next()>>32 }
-
-// nextRound is a ballot's round above another, which no other life of this node uses.
-func (m *Machine) nextRound(after uint64) uint64 {
-	return (max(after, m.boot<<32)>>16+1)<<16 | m.life&0xffff
-}
-
 // heardOlder: a life of p that is over, or should be, has spoken. Only one that asks is promised anything: another one may be gone,
 // and the promise would keep the newest one out for nothing.
 func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
@@ -105,11 +86,11 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 		m.event(EvTwin, p.row.ID, 0, "ignoring an older process that also uses node ID %s. Check whether its data directory was copied", p.row.ID.Short())
 	}
 	m.dropped(p.row.ID, "sent before the sender's last restart")
-	if m.now-p.toldOlder < m.tickEvery() || m.off(AblateNoLives) {
+	if m.now-p.toldOlder < m.tickEvery() || !m.rules.sharesLives() {
 		return
 	}
 	p.toldOlder = m.now
-	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Gone: ask != nil && ask.Ask && m.silent(p) > m.t()}
+	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Gone: ask != nil && ask.Ask && m.members.silent(p) > m.t()}
 	if b.Gone {
 		p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 	}
@@ -119,7 +100,7 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 // tellLife has the other voters hear at once of a new life of p, when the old one was well a moment
 // ago: it may live on, and one of them may hear only that one.
 func (m *Machine) tellLife(p *peer) {
-	if !has(m.voters, m.self) || m.silent(p) > m.t() {
+	if !has(m.voters, m.self) || m.members.silent(p) > m.t() {
 		return
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat(), Rows: []bus.Row{p.row}}
@@ -134,7 +115,7 @@ func (m *Machine) tellLife(p *peer) {
 func (m *Machine) supersede(life, inc uint64) {
 	s := &m.newer
 	s.inc = max(s.inc, inc)
-	if life <= max(s.life, m.life) || life >= maxLife || m.off(AblateNoLives) {
+	if life <= max(s.life, m.life) || life >= maxLife || !m.rules.sharesLives() {
 		return
 	}
 	if s.life != 0 {
@@ -151,17 +132,14 @@ func (m *Machine) standDown(life, inc uint64) {
 		"nodes.conf was restored. Refusing requests until the other process is gone; stop one of the two", life, m.life)
 	m.refuse("older-life", olderReason)
 	m.save("self")
-	m.handStop("another process uses this node's ID")
-	m.prop.newVersion(m)
+	m.leader.endHandover("another process uses this node's ID")
+	m.prop.newVersion(m.now)
 	m.reply(m.change.wantTok, "ERR "+olderReason)
 	m.reply(m.form.tok, "ERR "+olderReason)
 	m.change.want, m.change.wantTok, m.form.want, m.form.tok = nil, 0, nil, 0
 	m.rest()
-	m.viewDirty, m.ownerDirt = true, true
+	m.viewDirty, m.owners.stale = true, true
 }
-
-// isOlder: another process is the node.
-func (m *Machine) isOlder() bool { return m.newer.life != 0 }
 
 // rest lets go of all connections, so that others find the other process, and asks again later.
 func (m *Machine) rest() {
@@ -172,7 +150,7 @@ func (m *Machine) rest() {
 		s.askAt += Mono(min(s.rounds, 2)) * m.t()
 		s.rounds++
 	}
-	m.out.HangUp, m.peersDirt = true, true
+	m.effects.HangUp, m.peersDirt = true, true
 }
 
 // tickOlder asks whether the newer life is still heard.
@@ -194,8 +172,8 @@ func (m *Machine) tickOlder() {
 			return
 		}
 		s.sentAt = m.now
-		m.chooseGossip()
-		for _, p := range m.nodes {
+		m.members.chooseNeighbors(m.form.founds)
+		for _, p := range m.members.nodes {
 			if p != m.me && (p.pinging || p.linked) {
 				m.probe(p)
 			}
@@ -233,10 +211,10 @@ func (m *Machine) onOlder(p *peer, b *bus.Older) {
 
 // newerIsGone reports whether enough nodes have promised to ignore the newer process.
 func (m *Machine) newerIsGone() bool {
-	judges := m.electorate()
+	judges := m.owners.electorate()
 	if len(without(judges.voters, m.self)) == 0 { // alone among the voters: then the word of whoever is there
 		judges = voterConfig{}
-		for _, q := range m.nodes {
+		for _, q := range m.members.nodes {
 			judges.voters = append(judges.voters, q.row.ID)
 		}
 	}
@@ -265,11 +243,12 @@ func (m *Machine) succeed() {
 // disown: another process has spoken in this node's name, up to incarnation inc. What this one holds
 // is neither all that was acknowledged in the name nor all that was promised in it.
 func (m *Machine) disown(inc uint64) {
-	m.inc = max(m.inc, inc) + 1
+	m.newIncarnation(inc)
 	m.probation.proven = false
-	m.forgetVotes(untold)
-	m.lead = lead{heardAt: m.now, fence: m.lead.fence}
-	m.lead.newVersion(m)
+	m.voter.resign(unknownVersion)
+	m.listeningSince = m.now
+	m.leader.clear(m.leader.fence)
+	m.leader.votersChanged()
 	m.change, m.prop = changer{}, slotProp{round: m.prop.round}
 	m.form.mine = nil
 	m.changed(func(*bus.Row) {})
@@ -279,98 +258,9 @@ func (m *Machine) disown(inc uint64) {
 // tellTwin: p is the newest, and there is more to its name than it remembers: an older process went on after its start, or one has had
 // a greater incarnation. It is told again until it has taken a greater one itself.
 func (m *Machine) tellTwin(p *peer, inc uint64) {
-	if !p.twin || inc > p.twinUpTo || p.twinAt != 0 && m.now-p.twinAt < m.retryEvery() || m.off(AblateNoLives|AblateNoIncarnation) {
+	if !p.twin || inc > p.twinUpTo || p.twinAt != 0 && m.now-p.twinAt < m.retryEvery() || !m.rules.sharesLives() {
 		return
 	}
 	p.twinAt = m.now
 	m.send(p.row.ID, &bus.Older{Life: p.boot, Inc: p.twinUpTo, Twin: true})
-}
-
-// untold stands for the newest version of the voter set until this node knows which that is.
-const untold = 1<<64 - 1
-
-// forgetVotes gives up the seats this node has, or had, among the voters, up to a version: it cannot answer for what
-// it promised in them.
-func (m *Machine) forgetVotes(ver uint64) {
-	if m.vote.ver == 0 && !m.formed() {
-		return
-	}
-	gone := m.vote.gone
-	m.vote = voter{bootAt: m.now}
-	for _, g := range gone {
-		if g.cluster != m.cluster {
-			m.vote.gone = append(m.vote.gone, g)
-		}
-	}
-	m.vote.gone = append(m.vote.gone, seat{m.cluster, ver})
-}
-
-// forgot: this node may not speak for version ver of the voter set as if it had kept its memory.
-func (m *Machine) forgot(ver uint64) bool {
-	for _, g := range m.vote.gone {
-		if g.cluster == m.cluster && ver <= g.ver {
-			return true
-		}
-	}
-	return false
-}
-
-// countGone finds out up to which version another process may have voted: up to the one in force when a majority of the other voters
-// listens to this process only.
-func (m *Machine) countGone() {
-	for i := range m.vote.gone {
-		if g := &m.vote.gone[i]; g.cluster == m.cluster && g.ver == untold && m.majorityAgrees() {
-			g.ver = m.voterVer
-			m.save("voter")
-		}
-	}
-}
-
-func (m *Machine) majorityAgrees() bool {
-	if len(without(m.voters, m.self)) == 0 {
-		return m.allAgree()
-	}
-	return m.excludes(m.self, func(id bus.NodeID) bool { p := m.find(id); return p != nil && m.agrees(p) })
-}
-
-// recall gives a voter that has forgotten its promises its seat back, when there are too few others in the set who have kept
-// theirs. What it promised matters only through those who were told of it, and they are all here (allAgree): so what was decided is
-// what they know. It takes the seat frozen, to hand that over to the next version of the set and for nothing else (change.go).
-func (m *Machine) recall() {
-	if m.vote.ver >= m.voterVer || !has(m.voters, m.self) || !m.forgot(m.voterVer) && m.change.asked <= m.askRound() {
-		return
-	}
-	remembers := func(id bus.NodeID) bool {
-		p := m.find(id)
-		return p != nil && p != m.me && p.stat.Flags&bus.StatForgot == 0
-	}
-	if m.quorumOf(remembers) || !m.allAgree() && !m.off(AblateRecallAlone) {
-		return // the others give it anew, or cannot yet be asked
-	}
-	v := voter{ver: m.voterVer, config: m.voterConfig, frozen: true, frozenAt: m.now, bootAt: m.now, gone: m.vote.gone,
-		slots: bus.SlotReg{Ver: m.slots.ver, Spans: m.slots.spans()}}
-	for i := range m.recs {
-		r := v.reg(m.recs[i].Shard)
-		r.Promised, r.Rec = m.recs[i].Epoch, m.recs[i]
-	}
-	v.quarantine(m.now + m.t())
-	m.vote, m.saveAll = v, true
-	m.event(EvVoterSet, m.self, 0, "version %d lost its quorum state; rebuilding it from all %d nodes", v.ver, len(m.nodes))
-}
-
-// allAgree: every node that I know agrees with me.
-func (m *Machine) allAgree() bool {
-	for _, p := range m.nodes {
-		if p != m.me && !m.agrees(p) {
-			return false
-		}
-	}
-	return true
-}
-
-// agrees: p has told lately that it knows what I know: that this life is the newest of mine, all records, the map and the
-// voters, and that no others are decided. So no other life of mine has its ear any more.
-func (m *Machine) agrees(p *peer) bool {
-	return p.heardAt != 0 && m.silent(p) <= m.t()/2 && p.table == m.tableHash && p.ver == m.voterVer && p.slotVer == m.slots.ver &&
-		p.stat.Flags&bus.StatNewSet == 0
 }

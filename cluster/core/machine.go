@@ -3,18 +3,29 @@
 // its effects; cluster/sim runs the very same code over virtual networks. It is pure: it must
 // not know sockets, files, clocks, goroutines, or the data it decides about.
 //
-// # Reading order
+// docs/cluster-protocol.md is the specification, and api.go has the inputs, effects and configuration.
 //
-// api.go (inputs, effects, configuration) → machine.go (one step) → table.go and gossip.go
-// (membership) → life.go (which process a node is) → failure.go → claims.go and slotmap.go (slot ownership before and after there
-// are voters) → assign.go and giving.go (what clients are told meanwhile) → form.go (how voters come about) → voter.go (what a voter promises) → lead.go
-// (records, leases, elections) → strict.go (no acknowledged write is lost) → change.go (changing the voters) → era.go (replacing
-// them when most are lost) → manual.go, orphan.go →
-// admin.go → view.go → persist.go.
+// # Components
 //
-// docs/cluster-protocol.md is the specification. Voting power is in quorum.go, weights.go, policy.go
-// and leases.go; granting leases in grant.go; judging copies in copy.go, fresh.go and restore.go; restarts in
-// probation.go and unleased.go; slow disks in saves.go; planned stops in leave.go.
+// Machine owns these components. Each holds pointers to those above it that it needs, and none can
+// reach Machine. wiring.go builds them and carries out the decisions that affect more than one.
+//
+//	env              env.go         configuration, time and this node's identity
+//	chosenState      chosen.go      the voter configuration, shard records and slot map that the voters have chosen
+//	membership       membership.go  the known nodes, their liveness, bans and the gossip neighbors
+//	slotOwners       owners.go      the node that serves each slot
+//	output           output.go      the messages, saves and events of the current step
+//	newsQueue        news.go        the changes to gossip
+//	failureDetector  detector.go    suspicions and failure marks
+//	localData        copy.go        the state of this node's copy of the data
+//	copyJudge        fresh.go       comparisons of copies
+//	voter            voter.go       promises, accepted values and granted leases
+//	leader           lead.go        elections, the lease and the in-sync set of this node's shard
+//
+// Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
+// processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go, open.go), forming and
+// changing the voters (form.go, change.go, policy.go, era.go), handovers and departures (manual.go, leave.go), admin
+// commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
 // # Two regimes
 //
@@ -27,7 +38,7 @@
 //
 // Feed InTick at or after Effects.Wake; any time will do, early ticks are harmless. Perform
 // Effects in field order; a crash may happen between any two, and an unsaved Save is lost.
-// Config.Ablate switches single rules off (Ablations lists them by name). Check holds after
+// Config.Ablate and Config.Omit switch single rules off (see rules.go). Check holds after
 // every Step; Inspect gives the facts for invariants over several nodes.
 //
 // # Limits
@@ -39,7 +50,6 @@
 package core
 
 import (
-	"fmt"
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
@@ -50,127 +60,80 @@ import (
 // Machine is one node's part of the cluster. It is owned by one goroutine; every field is
 // that goroutine's.
 type Machine struct {
-	cfg   Config
-	rng   rng
-	codec *bus.Codec
-	now   Mono
-	wall  int64
+	env
+	chosenState
+	output
+	members  membership
+	owners   slotOwners
+	news     newsQueue
+	detector failureDetector
+	data     localData
+	copies   copyJudge
+	voter    voter
+	leader   leader
 
-	// identity; me is also in nodes
-	self      bus.NodeID
-	cluster   bus.ClusterID
-	joining   bool   // I have taken the id of a cluster that has voters; volatile
-	boot      uint64 // starts so far, durable
-	life      uint64 // names this process: boot, and below it a number drawn at its start
-	inc       uint64
-	newer     superseded
-	probation probation
-	// disowned: this life has been told of an older one that went on beside it.
-	disowned bool
-	me       *peer
-	epoch    uint64 // greatest epoch seen
+	// Joining and gossip.
+	meets      []meet
+	joining    bool        // this node has taken the ID of a cluster that has voters; volatile
+	rejoin     []slot.Slot // claims with which a formed cluster has admitted this node
+	sawTable   bool        // the node table has matched that of a member of the formed cluster
+	searching  bool        // see searchPeers
+	comparedAt Mono        // when an exchange of tables was last begun
+	received   [bus.Kinds]uint64
 
-	// membership
-	nodes     []*peer // sorted by id, with me
-	byID      map[bus.NodeID]*peer
-	bans      []ban // sorted by id
-	meets     []meet
-	buckets   [bus.HashBuckets]uint64 // xor of row and record hashes
-	tableHash uint64
-	rowsVer   uint64  // counts changes of rows
-	gossip    []*peer // whom I keep connections to, sorted by id
-	mesh      bool
-	// comparedAt is when an exchange of tables was last begun.
-	comparedAt Mono
-	news       []news
-	pushNow    bool // news to be pushed at the end of this step
-	pushAt     Mono // rows of others to be passed on then, 0 = none
+	// Forming and changing the voters.
+	form      former
+	change    changer
+	plan      voterPlan
+	forgotten []bus.NodeID // voters with slots that an operator has removed; durable
 
-	// decided knowledge
-	voterVer uint64
-	voterConfig
-	recs  []bus.Rec // sorted by shard
-	slots slotMap
+	// Slot changes.
+	prop      slotProp
+	aside     slot.Set // slots that DELSLOTS has put aside until asideEnd; see assign.go
+	asideEnd  Mono
+	given     []giving         // slots just given to other shards, one entry per shard
+	giving    *topology.Giving // the same as the View shows them
+	slotsLost uint64           // counts the slot maps by which this node's shard has lost slots
 
-	local   Local
-	foreign foreignCopy
-	grants  leaseGrants
-
-	vote   voter    // what this node is as a voter
-	lead   lead     // what this node is in its shard
-	prop   slotProp // slot map change under way here
-	form   former
-	change changer
-	hand   handover
-
-	plan          voterPlan
-	offer         offer
-	departures    []departure  // oldest first
-	forgotten     []bus.NodeID // voters with slots that an operator has removed; durable
-	rejoin        []slot.Slot  // claims with which a formed cluster has admitted this node
-	sawTable      bool         // the node table has matched that of a member of the formed cluster
-	searching     bool         // see searchPeers
-	restoredFrom  uint64       // Boot.RestoredFrom, until the restore has ended
-	savedProtocol int          // of the current generation of the state file
-
-	// classic migration marks: see open.go
-	open     []topology.Open // sorted by slot
-	left     slot.Set        // went to others while they were marked as migrating: see stray
-	openIn   bus.ShardID     // whose slots they are of
-	openOf   bus.NodeID      // whose they are: mine, or my primary's
-	openDirt bool            // my shard is to be told
-
+	// Classic migration marks; see open.go.
+	open      []topology.Open // sorted by slot
+	left      slot.Set        // slots that changed owner while they were marked as migrating; see stray
+	openIn    bus.ShardID     // the shard that the marks belong to
+	openOf    bus.NodeID      // the primary that set them
+	openDirt  bool            // the replicas have yet to be told
 	inherited inherited
-	// slots that DELSLOTS has put aside here, until when: see assign.go
-	aside    slot.Set
-	asideEnd Mono
-	// slots just given to other shards, one entry a shard, and all of them as the View shows them
-	given  []giving
-	giving *topology.Giving
 
-	// before there are voters: a slot that the primary I replicate had when it last had any
+	// Before there are voters: a slot that this replica's primary hadBy owned when it last owned any.
 	hadSlot slot.Slot
 	hadBy   bus.NodeID
 
-	orphans  Mono // since when I see a primary that I should help, 0 = none
-	orphanAt Mono // next look
+	orphans  Mono // since when this replica sees a primary that it should move to; 0 if none
+	orphanAt Mono // next check
 
-	tickAt    Mono
-	wokenAt   Mono      // last step after none for T/2 (the process had been stopped), or when T was lowered
-	waiting   []waiting // oldest first
-	forming   []Admin   // see whenFormed
-	sent      [bus.Kinds]uint64
-	received  [bus.Kinds]uint64
-	refusals  []topology.Refusal
-	dropsSeen []string
+	// Admin commands that wait.
+	offer      offer
+	departures []departure // oldest first
+	waiting    []waiting   // oldest first
+	forming    []Admin     // see whenFormed
 
-	// results of the step under way
-	out       Effects
-	selfBox   []*bus.Msg
-	dirty     map[string]bool // state records to save, true: durably; sorted before use
-	saveTok   uint64
-	savedTok  uint64
-	saves     saveQueue
-	tenure    tenure
-	tenures   uint64 // changes of tenure
-	slotsLost uint64 // slot maps by which this node's shard has lost slots
-	saveAll   bool
-	slotsDue  Mono // when the slot map is to be written, 0 = it is
-	viewDirty bool // publish now
-	viewStale bool // times and offsets changed: publish within a second
-	viewSoon  Mono // rows of others changed: publish then, 0 = they have not
-	viewAt    Mono
+	// The state file.
+	codec         *bus.Codec
+	savedProtocol int  // of the current generation
+	slotsDue      Mono // when the slot map is to be written; 0 if it is
+
+	// What the driver was last told.
 	view      *topology.View
-	ownerTab  *topology.SlotTable
-	owned     []owned // the same by index in nodes
-	ownerDirt bool
-	peersDirt bool
-	roleDirt  bool
-	lastRole  RoleChange
-	roleKnown bool
+	viewAt    Mono
+	viewSoon  Mono // when changed rows of other nodes are published; 0 if there are none
 	state     topology.State
 	reason    string
-	stepHash  uint64
+	lastRole  RoleChange
+	roleKnown bool
+	tenure    tenure
+	tenures   uint64 // changes of tenure
+
+	tickAt   Mono
+	stepHash uint64
 }
 
 // rng is splitmix64.
@@ -222,39 +185,25 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func clamp(v, lo, hi Mono) Mono { return min(max(v, lo), hi) }
-
-func (m *Machine) t() Mono         { return m.cfg.NodeTimeout }
-func (m *Machine) tickEvery() Mono { return clamp(m.t()/20, 10*Millisecond, 100*Millisecond) }
-func (m *Machine) pingEvery() Mono { return clamp(m.t()/4, 20*Millisecond, Second) }
-
-// retryEvery is how often an unanswered request to voters is repeated.
-func (m *Machine) retryEvery() Mono { return clamp(m.t()/10, 10*Millisecond, 200*Millisecond) }
-func (m *Machine) off(a Ablation) bool {
-	return m.cfg.Ablate&a != 0
-}
-func (m *Machine) formed() bool       { return m.voterVer > 0 }
-func (m *Machine) member() bus.Member { return bus.NewMember(m.self, m.inc) }
-
 // New starts a node. The Effects are to be performed like those of a Step.
 func New(cfg Config, boot Boot, now Mono) (*Machine, Effects) {
-	m := &Machine{cfg: cfg.withDefaults(), rng: rng{cfg.Seed}, codec: bus.NewCodec(), now: now, wall: boot.WallMs,
-		dirty: map[string]bool{}, local: boot.Local, restoredFrom: boot.RestoredFrom}
-	m.roleDirt, m.viewDirty, m.ownerDirt, m.peersDirt = true, true, true, true
+	m := newMachine(cfg.withDefaults(), now)
+	m.wall, m.data.report, m.data.restoredFrom = boot.WallMs, boot.Local, boot.RestoredFrom
+	m.roleDirt, m.viewDirty, m.owners.stale, m.peersDirt = true, true, true, true
 	if boot.State == nil || boot.State.Fresh {
 		m.fresh()
 	} else {
 		m.restore(boot)
 	}
-	m.vote.bootAt = now
-	m.lead.heardAt, m.lead.ledIn = now, boot.LedIn
+	m.voter.startedAt = now
+	m.listeningSince, m.data.ledIn = now, boot.LedIn
 	m.tickAt = now
 	m.saveAll = true
 	m.me.boot, m.me.site = m.life, m.cfg.Site
-	m.local = m.ownCopy(m.local)
-	m.boundLeases()
+	m.data.report = m.data.ownCopy(m.data.report)
+	m.voter.boundLeases()
 	m.beginProbation()
-	m.note(news{row: m.self}, true) // my life is news: another one may be taken for this node
+	m.news.add(news{row: m.self}, true) // my life is news: another one may be taken for this node
 	m.settle()
 	return m, m.finish()
 }
@@ -266,15 +215,8 @@ func (m *Machine) fresh() {
 	m.boot, m.inc = 1, 1
 	m.newLife()
 	m.me = &peer{row: bus.Row{ID: m.self, Inc: 1, Shard: m.rng.id()}, addedAt: m.now}
-	m.alone()
+	m.members.keepOnlySelf()
 	m.announce(m.me)
-}
-
-func (m *Machine) ownProtocol() uint8 {
-	if m.off(AblateStaticVoters) {
-		return bus.Protocol1
-	}
-	return bus.Protocol2
 }
 
 // announce puts the configured addresses into my row.
@@ -289,7 +231,7 @@ func (m *Machine) announce(p *peer) {
 	if client := c.Client; client != (bus.ClientAddr{}) {
 		p.row.Client = &client
 	}
-	if m.ownProtocol() >= bus.Protocol2 {
+	if m.rules.protocol() >= bus.Protocol2 {
 		p.row.Flags |= bus.RowProtocol2
 	}
 	if c.Strict {
@@ -303,7 +245,7 @@ func (m *Machine) announce(p *peer) {
 	}
 	p.row.Inc = m.inc
 	p.row.Ver, p.row.Life = max(p.row.Ver+1, m.boot<<32), m.life
-	m.rehash(p)
+	m.members.rehash(p)
 	m.save("self")
 }
 
@@ -317,7 +259,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 	if in.WallMs > 0 {
 		m.wall = in.WallMs
 	}
-	m.out = Effects{}
+	m.effects = Effects{}
 	switch in.Kind {
 	case InMsg:
 		m.onMsg(in.From, in.Addr, in.Msg)
@@ -355,10 +297,11 @@ func (m *Machine) reconfig(c Config) {
 	m.cfg = c.withDefaults()
 	m.plan.valid = false
 	if m.t() < old.NodeTimeout {
-		m.wokenAt, m.tickAt, m.grants.shortenAt = m.now, m.now, m.now+m.grants.longest
-		m.shortenLease()
+		m.wokenAt, m.tickAt = m.now, m.now
+		m.voter.timeoutLowered()
+		m.leader.timeoutLowered()
 	}
-	m.boundLeases()
+	m.voter.boundLeases()
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
 		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone || old.Client != c.Client {
 		m.changed(func(r *bus.Row) {
@@ -398,7 +341,7 @@ func (m *Machine) settle() {
 		}
 	}
 	if m.viewSoon != 0 && m.now >= m.viewSoon {
-		m.viewDirty, m.ownerDirt = true, true
+		m.viewDirty, m.owners.stale = true, true
 	}
 	m.answerWaiting()
 	m.push()
@@ -425,16 +368,16 @@ func (m *Machine) tick() {
 		m.tickOlder()
 		m.tickSearch()
 		m.tickSlotProp()
-		m.tickWaiting()
+		m.leader.expireOrder()
 		return
 	}
 	m.pauseTimeouts()
-	m.boundLeases()
-	m.tickUnleased()
+	m.voter.boundLeases()
+	m.leader.excuseUnleasedPrimary()
 	m.tickMeets()
-	m.tickBans()
+	m.members.expireBans()
 	m.tickLinks()
-	m.tickFailure()
+	m.detector.tick(m.voter.startedAt)
 	m.tickClaims()
 	m.readMap()
 	m.tickSlotProp()
@@ -449,93 +392,9 @@ func (m *Machine) tick() {
 	m.tickHandover()
 	m.tickOrphans()
 	m.tickForming()
-	m.tickWaiting()
-	if m.viewStale && m.now-m.viewAt >= max(Second, Mono(len(m.nodes))*10*Millisecond) {
+	m.leader.expireOrder()
+	if m.viewStale && m.now-m.viewAt >= max(Second, Mono(len(m.members.nodes))*10*Millisecond) {
 		m.viewDirty = true
-	}
-}
-
-// send queues a message with this node's header.
-func (m *Machine) send(to bus.NodeID, body bus.Body) { m.sendVer(to, body, m.voterVer) }
-
-// sendVer is send for a voter, which speaks for its own version of the set.
-func (m *Machine) sendVer(to bus.NodeID, body bus.Body, ver uint64) {
-	if m.probation.active && body.Kind() != bus.KindOlder {
-		return // any other message would announce this life
-	}
-	msg := &bus.Msg{Header: m.header(ver), Body: body}
-	if to == m.self {
-		m.selfBox = append(m.selfBox, msg)
-		return
-	}
-	m.sent[body.Kind()]++
-	m.out.Send = append(m.out.Send, Envelope{To: to, Msg: msg, Early: early(body.Kind())})
-}
-
-// early are a proposer's words: they promise nothing, and the voter in the same process is waited
-// for like any other before anything is decided.
-func early(k bus.Kind) bool {
-	return k == bus.KindSlotPrepare || k == bus.KindSlotAccept || k == bus.KindVoteReq
-}
-
-func (m *Machine) header(ver uint64) bus.Header {
-	return bus.Header{Cluster: m.cluster, From: m.self, Inc: m.inc, Boot: m.life, VoterVer: ver,
-		SlotVer: m.slots.ver, Epoch: m.epoch, Table: m.tableHash, Protocol: m.ownProtocol(), Site: m.cfg.Site,
-		Saves: m.saves.performed.count, SavesAtBoot: m.saves.atBoot}
-}
-
-func (m *Machine) toVoters(body bus.Body) {
-	for _, v := range m.voters {
-		m.send(v, body)
-	}
-}
-
-func (m *Machine) event(k EventKind, node bus.NodeID, epoch uint64, format string, args ...any) {
-	m.emit(Event{Kind: k, Node: node, Epoch: epoch, Text: fmt.Sprintf(format, args...)})
-}
-
-func (m *Machine) emit(e Event) {
-	e.Shard = m.me.row.Shard
-	m.out.Events = append(m.out.Events, e)
-}
-
-// refuse counts a named refusal; its event is raised when its numbers change.
-func (m *Machine) refuse(name, detail string) {
-	i := sort.Search(len(m.refusals), func(i int) bool { return m.refusals[i].Name >= name })
-	if i == len(m.refusals) || m.refusals[i].Name != name {
-		m.refusals = append(m.refusals, topology.Refusal{})
-		copy(m.refusals[i+1:], m.refusals[i:])
-		m.refusals[i] = topology.Refusal{Name: name}
-	}
-	r := &m.refusals[i]
-	r.Count++
-	if r.Detail != detail {
-		r.Detail = detail
-		m.event(EvRefusal, bus.NodeID{}, 0, "%s: %s", name, detail)
-	}
-	m.viewStale = true
-}
-
-// dropped notes a message that was not listened to, once per reason and sender.
-func (m *Machine) dropped(from bus.NodeID, why string) {
-	key := from.Short() + why
-	for _, d := range m.dropsSeen {
-		if d == key {
-			return
-		}
-	}
-	if len(m.dropsSeen) >= 256 { // bounded: forget the oldest
-		m.dropsSeen = append(m.dropsSeen[:0], m.dropsSeen[1:]...)
-	}
-	m.dropsSeen = append(m.dropsSeen, key)
-	m.event(EvDropped, from, 0, "%s", why)
-}
-
-func (m *Machine) seeEpoch(e uint64) {
-	if e > m.epoch {
-		m.epoch = e
-		m.viewStale = true
-		m.saveSoon("self") // what this node itself asks votes for is its fence
 	}
 }
 
@@ -546,7 +405,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 		return
 	}
 	m.received[msg.Kind()]++
-	if p := m.find(from); p != nil {
+	if p := m.members.find(from); p != nil {
 		if b, ok := msg.Body.(*bus.Older); ok && b.Ask {
 			p.told = max(p.told, min(b.Life, maxLife))
 			if b.Probe {
@@ -560,7 +419,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 			}
 			return
 		}
-		if msg.Boot < m.newestOf(p) {
+		if msg.Boot < m.rules.currentLife(&m.members, p) {
 			m.heardOlder(p, msg)
 			return
 		}
@@ -579,12 +438,12 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 		m.onMeetAck(msg, b, addr)
 		return
 	}
-	p := m.find(from)
+	p := m.members.find(from)
 	if p == nil {
 		m.dropped(from, "stranger")
 		return
 	}
-	if msg.Cluster != m.cluster && !m.off(AblateNoClusterID) && !m.joinCluster(p, msg) {
+	if !m.rules.sameCluster(msg.Cluster, m.cluster) && !m.joinCluster(p, msg) {
 		return
 	}
 	if b, ok := msg.Body.(*bus.Older); ok && !b.Ask {
@@ -615,7 +474,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 	case *bus.VoterSet:
 		m.onVoterSet(p, b)
 	case *bus.Suspect:
-		m.onSuspect(p, b)
+		m.detector.onSuspicions(p, b.Nodes)
 	case *bus.Probe:
 		m.onProbe(p, b)
 	case *bus.Form:
@@ -626,11 +485,11 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		m.onHandover(p, b)
 	case *bus.LeaseReq, *bus.LeaseRelease, *bus.VoteReq, *bus.Accept, *bus.SlotPrepare, *bus.SlotAccept,
 		*bus.Freeze, *bus.SetAccept, *bus.Install:
-		m.asVoter(p, msg)
+		m.onVoterRequest(p, msg)
 	case *bus.LeaseAck, *bus.VoteAck, *bus.VoteWait, *bus.AcceptAck, *bus.Nack:
 		if m.sameVersion(msg) {
 			m.requireMap(msg)
-			m.asLeader(p, msg)
+			m.onVoterAnswer(p, msg)
 		}
 	case *bus.SlotTurn:
 		if m.sameVersion(msg) {
@@ -655,34 +514,37 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 
 // sameVersion is R11 on the asking side: answers of another version never count.
 func (m *Machine) sameVersion(msg *bus.Msg) bool {
-	return msg.VoterVer == m.voterVer || m.off(AblateNoVersion)
+	return m.rules.compareVersions(msg.VoterVer, m.voterVer) == 0
 }
 
 func (m *Machine) onLocal(l *Local) {
-	old := m.local
-	m.takeReport(*l)
-	if old != m.local {
+	old := m.data.report
+	m.data.update(*l, m.leader.lease.held)
+	if l.Damaged && !old.Damaged {
+		m.forfeit("the local copy is damaged")
+	}
+	if old != m.data.report {
 		m.viewStale = true
 	}
 	was := m.me.stat
 	m.me.stat = m.stat()
 	m.me.statAt = m.now
 	if old.Starting && !l.Starting {
-		m.lead.renewAt = m.now
+		m.leader.renewNow()
 		m.follow(func(*bus.Row) {}) // announces the loaded position and refutes a FAIL
 	} else if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 && !l.Starting {
 		m.stuckChanged()
 	}
 	if was.ReplID != m.me.stat.ReplID || (was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
-		m.lead.renewAt = m.now // the voters measure my replicas by what my lease says
+		m.leader.renewNow() // the voters measure my replicas by what my lease says
 	}
 	if was.Flags != m.me.stat.Flags || was.ReplID != m.me.stat.ReplID {
-		if p := m.find(m.myPrimary()); p != nil && p != m.me {
+		if p := m.members.find(m.myPrimary()); p != nil && p != m.me {
 			m.ping(p) // it may now put me into its set
 		}
 		if !m.formed() { // and one of these into its first set
-			for _, id := range m.electors() {
-				if p := m.find(id); p != nil && p != m.me && id != m.myPrimary() {
+			for _, id := range m.owners.electors() {
+				if p := m.members.find(id); p != nil && p != m.me && id != m.myPrimary() {
 					m.ping(p)
 				}
 			}
@@ -691,76 +553,28 @@ func (m *Machine) onLocal(l *Local) {
 	m.handLocal()
 }
 
-func (m *Machine) stat() bus.Stat {
-	s := bus.Stat{Shard: m.me.row.Shard, ReplID: m.local.ReplID, ReplID2: m.local.ReplID2, Second: m.local.Second, Offset: m.local.Offset,
-		Unchanged: m.local.Unchanged}
-	if m.local.CannotPersist {
-		s.Flags |= bus.StatCannotPersist
-	}
-	if m.restoring() {
-		s.Flags |= bus.StatRestored
-	}
-	if m.lead.tooOld || m.local.Diverged {
-		s.Flags |= bus.StatStale
-	}
-	if m.local.LinkUp {
-		s.Flags |= bus.StatLinkUp
-	}
-	if m.local.Synced {
-		s.Flags |= bus.StatSynced
-	}
-	if m.local.Loading {
-		s.Flags |= bus.StatLoading
-	}
-	if m.local.Empty {
-		s.Flags |= bus.StatEmpty
-	}
-	if m.stalled() {
-		s.Flags |= bus.StatStuck
-	}
-	if m.local.Starting && m.local.Positioned {
-		s.Flags |= bus.StatPositioned
-	}
-	if m.unleased() {
-		s.Flags |= bus.StatUnleased
-	}
-	if m.lead.resumed {
-		s.Flags |= bus.StatResumed
-	}
-	if m.local.Damaged {
-		s.Flags, s.Lost = s.Flags|bus.StatDamaged, m.local.Lost
-	}
-	if m.saves.lag(m.now) > m.t() {
-		s.Flags |= bus.StatSlowDisk
-	}
-	if m.formed() && has(m.voters, m.self) && m.forgot(m.voterVer) {
-		s.Flags |= bus.StatForgot
-	}
-	if m.installPending() {
-		s.Flags |= bus.StatNewSet
-	}
-	return s
-}
+// stat describes this node to others.
+func (m *Machine) stat() bus.Stat { return m.leader.stat() }
 
 // finish turns what changed into Effects.
 func (m *Machine) finish() Effects {
 	m.countSave()
-	m.out.Save = m.takeSave()
-	m.requireStep()
+	m.effects.Save = m.takeSave()
+	m.leader.publishRequired()
 	if m.peersDirt {
 		m.peersDirt = false
-		m.out.Peers = m.peerList()
+		m.effects.Peers = m.peerList()
 	}
 	m.showGiving()
 	if m.viewDirty {
 		m.publish()
 	}
-	m.out.Lease, m.out.Tenure = m.leaseDeadline(), m.currentTenure()
+	m.effects.Lease, m.effects.Tenure = m.leader.deadline(), m.currentTenure()
 	m.trackSave()
-	sort.SliceStable(m.out.Send, func(i, j int) bool { return m.out.Send[i].To.Less(m.out.Send[j].To) })
-	m.out.Wake = m.wake()
-	m.stepHash = hashEffects(m.stepHash, &m.out)
-	return m.out
+	sort.SliceStable(m.effects.Send, func(i, j int) bool { return m.effects.Send[i].To.Less(m.effects.Send[j].To) })
+	m.effects.Wake = m.wake()
+	m.stepHash = hashEffects(m.stepHash, &m.effects)
+	return m.effects
 }
 
 func (m *Machine) wake() Mono {
@@ -768,9 +582,9 @@ func (m *Machine) wake() Mono {
 	if m.dormant() {
 		return max(w, m.now+1)
 	}
-	w = min(w, m.lead.wake(m))
-	if m.pushAt != 0 {
-		w = min(w, m.pushAt)
+	w = min(w, m.leader.wake())
+	if m.news.pushAt != 0 {
+		w = min(w, m.news.pushAt)
 	}
 	if m.formed() {
 		w = min(w, m.prop.due())

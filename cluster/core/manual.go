@@ -45,92 +45,39 @@ type handover struct {
 	unchanged uint64 // the primary's Local.Unchanged at the barrier
 }
 
-// outrun is why a replica has no right to the shard any more.
-const outrun = "the shard had another election after writes were paused"
-
-// isOutrun: r is of a later epoch than the barrier, and not my own.
-func (m *Machine) isOutrun(r *bus.Rec) bool {
-	h := &m.hand
-	return h.role == handReplica && h.step != bus.HandoverAsk && r.Epoch > h.epoch && r.Primary.ID != m.self
-}
-
-// savedFence is the fence of the next process: a lease that this one has given back is over for it too.
-//
-// While votes are gathered it is the epoch asked for: so it is being made durable at the same time as the voters' promises, and
-// the record can be proposed as soon as they are there.
-func (m *Machine) savedFence() uint64 {
-	fence := m.lead.fence
-	if m.lead.released {
-		fence = max(fence, m.hand.epoch+1)
-	}
-	if m.lead.phase == voting {
-		fence = max(fence, m.lead.epoch)
-	}
-	return fence
-}
-
 func (m *Machine) handSend(step bus.HandoverStep, why string) {
-	h := &m.hand
+	h := &m.leader.hand
 	h.at = m.now
 	b := &bus.Handover{Step: step, Shard: m.me.row.Shard, Epoch: h.epoch, Tok: h.tok, Offset: h.offset, ReplID: h.replID, Why: why}
 	if step == bus.HandoverBarrier {
-		b.Open, b.Unchanged = m.openSlots(m.find(h.peer)), m.local.Unchanged
+		b.Open, b.Unchanged = m.openSlots(m.members.find(h.peer)), m.data.report.Unchanged
 	}
 	m.send(h.peer, b)
 }
 
 // handBegin starts a handover at the replica.
 func (m *Machine) handBegin(primary bus.NodeID) {
-	m.hand = handover{role: handReplica, peer: primary, tok: m.rng.next() | 1, step: bus.HandoverAsk,
+	m.leader.hand = handover{role: handReplica, peer: primary, tok: m.rng.next() | 1, step: bus.HandoverAsk,
 		until: m.now + m.cfg.HandoverTimeout, epoch: m.rec(m.me.row.Shard).Epoch}
-	m.event(EvHandover, primary, m.hand.epoch, "asking the primary to hand over")
+	m.event(EvHandover, primary, m.leader.hand.epoch, "asking the primary to hand over")
 	m.handSend(bus.HandoverAsk, "")
 }
 
-// handStop ends an attempt. The primary lets writes go on.
-func (m *Machine) handStop(why string) {
-	h, fence := m.hand, m.savedFence()
-	m.hand = handover{}
-	if h.role == handNone {
-		return
-	}
-	m.event(EvHandover, h.peer, h.epoch, "ended: %s", why)
-	if h.role == handPrimary {
-		m.out.Pause = &Pause{}
-		if m.lead.released {
-			m.lead.released, m.lead.exp, m.lead.fence = false, 0, fence // only votes can give it back
-			m.viewDirty = true
-		}
-	} else if m.lead.order == bus.VoteHandover {
-		m.lead.orderUntil = 0
-		if m.lead.phase == voting {
-			m.lead.phase = idle
-		}
-	}
-}
-
 func (m *Machine) handAbort(why string) {
-	if m.hand.role != handNone {
+	if m.leader.hand.role != handNone {
 		m.handSend(bus.HandoverAbort, why)
 		m.refuse("handover", why)
-		m.handStop(why)
-	}
-}
-
-// handDone: this node has won the shard.
-func (m *Machine) handDone() {
-	if m.hand.role == handReplica {
-		m.hand = handover{}
+		m.leader.endHandover(why)
 	}
 }
 
 func (m *Machine) tickHandover() {
-	h := &m.hand
+	h := &m.leader.hand
 	if h.role == handNone {
 		return
 	}
 	if h.role == handPrimary && !m.formed() && !m.me.row.Primary.IsZero() {
-		m.handStop("done") // without voters the heir's claim is all the news there is
+		m.leader.endHandover("done") // without voters the heir's claim is all the news there is
 		return
 	}
 	if m.now >= h.until {
@@ -153,17 +100,17 @@ func (m *Machine) tickHandover() {
 
 // handLocal looks whether the data side has reached what the handover waits for.
 func (m *Machine) handLocal() {
-	h := &m.hand
+	h := &m.leader.hand
 	switch {
-	case h.role == handPrimary && h.step == bus.HandoverAsk && m.local.Paused == h.tok:
-		h.step, h.offset, h.replID = bus.HandoverBarrier, m.local.Offset, m.local.ReplID
+	case h.role == handPrimary && h.step == bus.HandoverAsk && m.data.report.Paused == h.tok:
+		h.step, h.offset, h.replID = bus.HandoverBarrier, m.data.report.Offset, m.data.report.ReplID
 		m.event(EvHandover, h.peer, h.epoch, "writes paused at offset %d", h.offset)
 		m.handSend(bus.HandoverBarrier, "")
-	case h.role == handReplica && h.step == bus.HandoverBarrier && m.restoring() && !unchangedAfter(h.unchanged, m.restoredFrom):
+	case h.role == handReplica && h.step == bus.HandoverBarrier && m.data.restoring() && !unchangedAfter(h.unchanged, m.data.restoredFrom):
 		m.handAbort("the primary has accepted writes since the restored node stopped")
-	case h.role == handReplica && h.step == bus.HandoverBarrier && (m.restoring() || m.local.ReplID == h.replID && m.local.Offset >= h.offset):
+	case h.role == handReplica && h.step == bus.HandoverBarrier && (m.data.restoring() || m.data.report.ReplID == h.replID && m.data.report.Offset >= h.offset):
 		h.step = bus.HandoverReady
-		m.event(EvHandover, h.peer, h.epoch, "caught up to offset %d; the primary paused at %d", m.local.Offset, h.offset)
+		m.event(EvHandover, h.peer, h.epoch, "caught up to offset %d; the primary paused at %d", m.data.report.Offset, h.offset)
 		m.handSend(bus.HandoverReady, "")
 	}
 }
@@ -172,13 +119,13 @@ func (m *Machine) handLocal() {
 func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 	rec := m.rec(m.me.row.Shard)
 	switch {
-	case m.formed() && !m.leads(rec), !m.formed() && !m.me.row.Primary.IsZero():
+	case m.formed() && !m.leader.leads(rec), !m.formed() && !m.me.row.Primary.IsZero():
 		return "not the primary"
 	case b.Shard != m.me.row.Shard:
 		return "the replica belongs to another shard"
 	case !m.formed() && m.form.lock != nil:
 		return formingErr
-	case m.hand.role != handNone && m.hand.tok != b.Tok && m.hand.peer != p.row.ID:
+	case m.leader.hand.role != handNone && m.leader.hand.tok != b.Tok && m.leader.hand.peer != p.row.ID:
 		return "another planned failover is in progress"
 	}
 	return ""
@@ -187,11 +134,11 @@ func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
 // handoverWaits names an obstacle that usually passes within a few round trips.
 func (m *Machine) handoverWaits(p *peer) string {
 	switch {
-	case m.formed() && !m.lead.held:
+	case m.formed() && !m.leader.lease.held:
 		return "the primary holds no lease"
-	case m.formed() && !m.rec(m.me.row.Shard).Has(m.incarnationOf(p)) && !m.copyOf(p).is(bus.StatRestored):
+	case m.formed() && !m.rec(m.me.row.Shard).Has(m.members.incarnationOf(p)) && !m.copies.copyOf(p).is(bus.StatRestored):
 		return "the replica is not in the in-sync set yet"
-	case m.lead.phase != idle:
+	case m.leader.election.phase != idle:
 		return "the epoch is changing"
 	case m.givesAway():
 		return "waiting for a slot reassignment to commit"
@@ -200,7 +147,7 @@ func (m *Machine) handoverWaits(p *peer) string {
 }
 
 func (m *Machine) onHandover(p *peer, b *bus.Handover) {
-	h := &m.hand
+	h := &m.leader.hand
 	switch b.Step {
 	case bus.HandoverOffer:
 		m.onOffer(p)
@@ -218,12 +165,12 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 			return
 		}
 		if h.role != handNone {
-			m.handStop("superseded by a new request")
+			m.leader.endHandover("superseded by a new request")
 		}
-		m.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
+		m.leader.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
 			until: m.now + m.cfg.HandoverTimeout, at: m.now, epoch: m.rec(m.me.row.Shard).Epoch}
-		m.out.Pause = &Pause{Tok: b.Tok}
-		m.event(EvHandover, p.row.ID, m.hand.epoch, "requested by the replica; pausing writes")
+		m.effects.Pause = &Pause{Tok: b.Tok}
+		m.event(EvHandover, p.row.ID, m.leader.hand.epoch, "requested by the replica; pausing writes")
 	case bus.HandoverBarrier:
 		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverAsk {
 			m.learnOpen(p, b.Open)
@@ -234,10 +181,7 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 	case bus.HandoverReady:
 		if h.role == handPrimary && h.tok == b.Tok && h.step == bus.HandoverBarrier {
 			h.step = bus.HandoverGo
-			m.lead.released = true
-			m.save("self")
-			m.lead.held = false
-			m.viewDirty = true
+			m.leader.releaseLease()
 			m.event(EvHandover, p.row.ID, h.epoch, "lease released at offset %d", h.offset)
 			if m.formed() {
 				m.toVoters(&bus.LeaseRelease{Shard: b.Shard, Epoch: h.epoch})
@@ -251,23 +195,23 @@ func (m *Machine) onHandover(p *peer, b *bus.Handover) {
 				m.takeClaims(p, bus.VoteHandover)
 				return
 			}
-			m.lead.order, m.lead.orderUntil, m.lead.electAt = bus.VoteHandover, h.until, m.now
-		} else if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverGo && m.lead.phase == idle {
-			m.lead.electAt = m.now // the lease was given back again: do not sit out what voters said before
+			m.leader.orderElection(bus.VoteHandover, m.now, h.until)
+		} else if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverGo {
+			m.leader.standNow() // the lease was given back again: do not sit out what voters said before
 		}
 	case bus.HandoverAbort:
 		if h.role != handNone && h.tok == b.Tok && h.peer == p.row.ID {
 			m.refuse("handover", b.Why)
-			m.handStop("aborted by the peer: " + b.Why)
+			m.leader.endHandover("aborted by the peer: " + b.Why)
 		}
 	}
 }
 
 // takeClaims makes a replica the owner of its primary's claims, before there are voters.
 func (m *Machine) takeClaims(p *peer, reason bus.VoteReason) {
-	m.hand = handover{}
+	m.leader.hand = handover{}
 	m.epoch++
 	slots := p.row.Slots
-	m.emit(claimsTakenEvent(m.self, p.row.ID, m.epoch, reason, m.local.Offset))
+	m.emit(claimsTakenEvent(m.self, p.row.ID, m.epoch, reason, m.data.report.Offset))
 	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = slots, m.epoch, bus.NodeID{} })
 }

@@ -127,7 +127,7 @@ func (m *Machine) tellOpen() {
 		return
 	}
 	m.openDirt = false
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		if open := m.openSlots(p); open != nil {
 			m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat(), Open: open})
 		}
@@ -170,11 +170,11 @@ func (m *Machine) renameOpen() {
 		return
 	}
 	for i := range m.open {
-		p := m.find(m.open[i].Peer)
+		p := m.members.find(m.open[i].Peer)
 		if p == nil || !m.replicaNode(p) {
 			continue
 		}
-		if q := m.primaryOf(p.row.Shard); q != nil && q != m.me {
+		if q := m.members.primaryOf(p.row.Shard); q != nil && q != m.me {
 			m.open[i].Peer = q.row.ID
 			m.openChanged()
 		}

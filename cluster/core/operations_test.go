@@ -107,7 +107,7 @@ func TestVoterChangesDoNotDelayAnElection(t *testing.T) {
 func TestAFailedCandidacyCostsNoVotes(t *testing.T) {
 	n, primary, _ := sixWithData(t)
 	for _, i := range []int{3, 4} {
-		n.nodes[i].m.vote.reg(primary.m.me.row.Shard).Promised = 50
+		n.nodes[i].m.voter.register(primary.m.me.row.Shard).Promised = 50
 	}
 	n.check = func(*tnode) { require.True(t, primary.view.Serving && primary.lease > n.now) }
 	n.run(Second)
@@ -259,7 +259,7 @@ func TestAnnouncedTextStaysText(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, ValidateState(state))
 		m, _ := New(y.cfg, Boot{State: state}, Second)
-		row := m.find(x.id).row
+		row := m.members.find(x.id).row
 		require.Equal(t, []string{c.IP, c.Host, c.Name, c.Zone}, []string{row.IP, row.Host, row.Name, row.Zone})
 		require.Len(t, bytes.Fields([]byte(m.View().NodesText(false))), 6*8+3)
 	}

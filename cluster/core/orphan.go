@@ -9,7 +9,7 @@ const orphanDelay = 5 * Second
 // computes the same answer; only the one it names acts: the replica with the smallest id in
 // the shard with most good replicas, if that shard keeps its barrier.
 func (m *Machine) tickOrphans() {
-	if !m.cfg.ReplicaMigration || len(m.nodes) < 4 {
+	if !m.cfg.ReplicaMigration || len(m.members.nodes) < 4 {
 		return
 	}
 	if m.now < m.orphanAt {
@@ -46,12 +46,12 @@ func (m *Machine) markMigrateTo() {
 
 // countReplicas counts, per node, the replicas that are in reach.
 func (m *Machine) countReplicas() {
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		p.good = 0
 	}
-	for _, q := range m.nodes {
+	for _, q := range m.members.nodes {
 		if !q.row.Primary.IsZero() && q.row.Ver != 0 && !q.failed && !q.suspect {
-			if p := m.find(q.row.Primary); p != nil {
+			if p := m.members.find(q.row.Primary); p != nil {
 				p.good++
 			}
 		}
@@ -60,11 +60,11 @@ func (m *Machine) countReplicas() {
 
 // orphanTarget works on what countReplicas has counted.
 func (m *Machine) orphanTarget() *peer {
-	m.refreshOwners()
+	m.owners.refresh()
 	var orphan *peer
 	most := 0
-	for i, p := range m.nodes {
-		if m.owned[i].count == 0 || p.failed || p.suspect {
+	for i, p := range m.members.nodes {
+		if m.owners.owned[i].count == 0 || p.failed || p.suspect {
 			continue
 		}
 		if p.good == 0 && orphan == nil && p.row.Flags&bus.RowMigrateTo != 0 {
@@ -75,11 +75,11 @@ func (m *Machine) orphanTarget() *peer {
 	if orphan == nil || most < 2 || most <= m.cfg.MigrationBarrier {
 		return nil
 	}
-	for _, q := range m.nodes {
+	for _, q := range m.members.nodes {
 		if q.row.Primary.IsZero() || q.failed || q.suspect {
 			continue
 		}
-		if p := m.find(q.row.Primary); p != nil && p.good == most {
+		if p := m.members.find(q.row.Primary); p != nil && p.good == most {
 			if q == m.me {
 				return orphan
 			}

@@ -27,17 +27,6 @@ import (
 //	form             the proposal of a founder that I am locked to
 //	ask              the founder's ballot below which I listen to none
 
-func (m *Machine) save(key string) { m.dirty[key] = true }
-
-// saveSoon is save for what a crash of the whole machine may take: others can tell it again, or
-// the operator sees that it is gone (marks of open slots). It is written at once, so the end
-// of the process alone loses nothing.
-func (m *Machine) saveSoon(key string) {
-	if !m.dirty[key] {
-		m.dirty[key] = false
-	}
-}
-
 // rank orders the records of a save: a torn write keeps the first of them. Knowledge of what voters decided
 // is written behind what this node holds as a voter, since a sole voter decides by what it has accepted in the same
 // step. What I am locked to goes last, when the voters that it led to are known.
@@ -88,7 +77,7 @@ func (m *Machine) takeSave() *Save {
 
 // stateProtocol is the protocol that a program must support to start from this node's state.
 func (m *Machine) stateProtocol() int {
-	return max(m.protocol(), m.vote.config.protocol(), m.vote.next.protocol())
+	return max(m.protocol(), m.voter.config.protocol(), m.voter.next.protocol())
 }
 
 // addressKeys lists the address records that accompany the given records.
@@ -109,7 +98,7 @@ func (m *Machine) addressKeys(keys ...string) (out []string) {
 // Records is the whole durable state, for a new generation of the file.
 func (m *Machine) Records() (out []topology.Record) {
 	keys := []string{"self"}
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		if p != m.me && p.row.Ver != 0 {
 			keys = append(keys, "node."+p.row.ID.String())
 		}
@@ -126,14 +115,14 @@ func (m *Machine) Records() (out []topology.Record) {
 	for i := range m.recs {
 		keys = append(keys, "rec."+m.recs[i].Shard.String())
 	}
-	if m.lead.pend != nil {
+	if m.leader.proposal.rec != nil {
 		keys = append(keys, "pend")
 	}
 	keys = append(keys, "voter")
-	if m.vote.ver > 0 {
+	if m.voter.ver > 0 {
 		keys = append(keys, "slotreg")
-		for i := range m.vote.regs {
-			keys = append(keys, "reg."+m.vote.regs[i].Shard.String())
+		for i := range m.voter.regs {
+			keys = append(keys, "reg."+m.voter.regs[i].Shard.String())
 		}
 	}
 	if m.form.lock != nil {
@@ -163,7 +152,7 @@ func (m *Machine) encode(key string) string {
 	case topology.ProtocolKey:
 		return strconv.Itoa(m.stateProtocol())
 	case topology.AddressKey:
-		if p := m.find(id); p != nil {
+		if p := m.members.find(id); p != nil {
 			return formatAddress(&p.row)
 		}
 	case "self":
@@ -184,10 +173,10 @@ func (m *Machine) encode(key string) string {
 		}
 		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s "+
 			"saves=%d site=%d lease=%d foreign=%d foreignid=%s row=%s", m.self, m.cluster, m.boot, m.inc,
-			m.epoch, m.savedFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
-			m.saves.count, m.probation.site, m.grants.longest, b2i(m.foreign.held), m.foreign.history, m.pack(&bus.Table{Rows: []bus.Row{row}}))
+			m.epoch, m.leader.durableFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
+			m.saves.count, m.probation.site, m.voter.grants.longest, b2i(m.data.foreign.held), m.data.foreign.history, m.pack(&bus.Table{Rows: []bus.Row{row}}))
 	case "node":
-		if p := m.find(id); p != nil && p != m.me {
+		if p := m.members.find(id); p != nil && p != m.me {
 			return m.pack(&bus.Table{Rows: []bus.Row{p.row}})
 		}
 	case "voters":
@@ -203,13 +192,13 @@ func (m *Machine) encode(key string) string {
 			return m.pack(&bus.Table{Recs: []bus.Rec{*r}})
 		}
 	case "pend":
-		if r := m.lead.pend; r != nil && r.Seq > 0 {
+		if r := m.leader.proposal.rec; r != nil && r.Seq > 0 {
 			return m.pack(&bus.Accept{Rec: *r})
 		}
 	case "voter":
-		v := &m.vote
+		v := &m.voter
 		var gone []string
-		for _, g := range v.gone {
+		for _, g := range v.lostSeats {
 			gone = append(gone, fmt.Sprintf("%s:%d", g.cluster, g.ver))
 		}
 		next, weighted := v.next.wireForm()
@@ -217,13 +206,11 @@ func (m *Machine) encode(key string) string {
 			m.pack(&bus.Frozen{Ver: v.ver, OK: v.frozen, Promised: v.promised, Accepted: v.accepted, Next: next, Weighted: weighted})) +
 			" " + m.pack(m.voterSet(v.ver, v.config))
 	case "reg":
-		for i := range m.vote.regs {
-			if m.vote.regs[i].Shard == id {
-				return m.pack(&bus.Install{Regs: []bus.Register{m.vote.regs[i].Register}})
-			}
+		if r := m.voter.findRegister(id); r != nil {
+			return m.pack(&bus.Install{Regs: []bus.Register{r.Register}})
 		}
 	case "slotreg":
-		return m.pack(&bus.Install{Slots: m.vote.slots})
+		return m.pack(&bus.Install{Slots: m.voter.slots})
 	case "form":
 		if m.form.lock != nil {
 			return m.pack(m.form.lock)
@@ -269,21 +256,21 @@ func (m *Machine) restore(b Boot) {
 	}
 	m.self, m.cluster = id, cluster
 	m.me = &peer{row: bus.Row{ID: id}, addedAt: m.now}
-	m.alone()
+	m.members.keepOnlySelf()
 	for _, r := range b.State.Records {
 		m.restoreRecord(r)
 	}
 	for _, r := range b.State.Records {
 		name, isAddress := strings.CutPrefix(r.Key, topology.AddressKey+".")
-		if id, _ := bus.ParseNodeID(name); isAddress && m.find(id) != nil {
-			overrideAddress(&m.find(id).row, r.Value)
+		if id, _ := bus.ParseNodeID(name); isAddress && m.members.find(id) != nil {
+			overrideAddress(&m.members.find(id).row, r.Value)
 		}
 	}
-	if m.vote.ver > m.voterVer { // a torn write kept what was installed and lost that it is known
-		m.voterVer, m.voterConfig = m.vote.ver, m.vote.config
+	if m.voter.ver > m.voterVer { // a torn write kept what was installed and lost that it is known
+		m.voterVer, m.voterConfig = m.voter.ver, m.voter.config
 	}
-	if m.vote.ver == 0 { // registers of a set that was not installed to the end
-		m.vote.regs, m.vote.slots = nil, bus.SlotReg{}
+	if m.voter.ver == 0 { // registers of a set that was not installed to the end
+		m.voter.regs, m.voter.slots = nil, bus.SlotReg{}
 	}
 	if m.me.row.Flags&bus.RowFormed != 0 && !m.formed() { // one that kept that my claims are over, and lost why
 		m.me.row.Flags &^= bus.RowFormed
@@ -294,41 +281,29 @@ func (m *Machine) restore(b Boot) {
 	m.boot++
 	if m.isOlder() { // it was stopped for that: this start is the newest one now
 		m.boot = max(m.boot, m.newer.life>>32+1)
-		m.inc = max(m.inc, m.newer.inc) + 1
-		m.forgetVotes(untold)
+		m.newIncarnation(m.newer.inc)
+		m.voter.resign(unknownVersion)
 		m.newer = superseded{}
 	} else if !b.DataComplete {
-		m.inc++
+		m.newIncarnation(0)
 	} else {
-		m.lead.resumed = m.formed() && m.applies(RuleResume)
+		m.data.resumed = m.formed() && m.rules.verifiesResumedCopy()
 	}
 	m.newLife()
-	if m.off(AblateNoIncarnation) {
-		m.inc = 1
-	}
-	m.vote.bootAt = m.now
-	m.grants.restart(m.now, m.t())
-	m.vote.quarantine(m.grants.quietUntil)
-	m.vote.mapSeen = m.vote.slots.Ver
+	m.voter.restart()
 	if m.me.row.Shard.IsZero() {
 		m.me.row.Shard = m.rng.id()
 	}
 	m.announce(m.me)
-	for _, p := range m.nodes {
-		m.rehash(p)
+	for _, p := range m.members.nodes {
+		m.members.rehash(p)
 		p.statInc = p.row.Inc
 	}
-	if r, rec := m.lead.pend, m.rec(m.me.row.Shard); r != nil && (!m.leads(rec) || r.Shard != rec.Shard || r.Epoch != rec.Epoch || !r.Newer(rec)) {
-		m.lead.pend = nil
-	}
-	m.lead.newVersion(m)
+	m.leader.restart()
 	m.openIn, m.openOf = m.me.row.Shard, m.openBy()
 	m.firstSlots()
-	if m.vote.frozen {
-		m.vote.frozenAt = m.now
-	}
 	if b.State.Original != "" {
-		m.event(EvFormation, m.self, 0, "converted a Redis cluster configuration of %d nodes; the original is kept in %s", len(m.nodes), b.State.Original)
+		m.event(EvFormation, m.self, 0, "converted a Redis cluster configuration of %d nodes; the original is kept in %s", len(m.members.nodes), b.State.Original)
 	}
 	if b.State.Repaired != "" {
 		m.event(EvDropped, m.self, 0, "state file repaired: %s", b.State.Repaired)
@@ -349,11 +324,11 @@ func (m *Machine) restoreRecord(r topology.Record) {
 	case "self":
 		f := fields(r.Value)
 		num := func(k string) uint64 { n, _ := strconv.ParseUint(f[k], 10, 64); return n }
-		m.boot, m.inc, m.epoch, m.lead.fence = num("boot"), num("inc"), max(m.epoch, num("epoch")), num("fence")
+		m.boot, m.inc, m.epoch, m.leader.fence = num("boot"), num("inc"), max(m.epoch, num("epoch")), num("fence")
 		m.newer.life, m.newer.inc = num("newer"), num("newerinc")
-		m.probation.site, m.grants.longest, m.foreign.held = num("site"), Mono(num("lease")), num("foreign") != 0
+		m.probation.site, m.voter.grants.longest, m.data.foreign.held = num("site"), Mono(num("lease")), num("foreign") != 0
 		m.saves.count, m.saves.atBoot = num("saves"), num("saves")
-		m.foreign.history, _ = bus.ParseNodeID(f["foreignid"])
+		m.data.foreign.history, _ = bus.ParseNodeID(f["foreignid"])
 		if t, ok := m.unpack(f["row"]).(*bus.Table); ok && len(t.Rows) == 1 && t.Rows[0].ID == m.self {
 			m.me.row = t.Rows[0]
 		}
@@ -380,15 +355,15 @@ func (m *Machine) restoreRecord(r topology.Record) {
 			c, v, ok := strings.Cut(g, ":")
 			cluster, _ := strconv.ParseUint(c, 16, 64)
 			if ver, _ := strconv.ParseUint(v, 10, 64); ok {
-				m.vote.gone = append(m.vote.gone, seat{bus.ClusterID(cluster), ver})
+				m.voter.lostSeats = append(m.voter.lostSeats, lostSeat{bus.ClusterID(cluster), ver})
 			}
 		}
 		if len(f) == 4 {
 			if b, ok := m.unpack(f[2]).(*bus.Frozen); ok {
-				m.vote.ver, m.vote.frozen, m.vote.promised, m.vote.accepted, m.vote.next = b.Ver, b.OK, b.Promised, b.Accepted, configOf(b.Next, b.Weighted)
+				m.voter.ver, m.voter.frozen, m.voter.promised, m.voter.accepted, m.voter.next = b.Ver, b.OK, b.Promised, b.Accepted, configOf(b.Next, b.Weighted)
 			}
 			if b, ok := m.unpack(f[3]).(*bus.VoterSet); ok {
-				m.vote.config, m.form.made = configOf(b.Set, b.Weighted), b.Made
+				m.voter.config, m.formedBy = configOf(b.Set, b.Weighted), b.Made
 			}
 		}
 	case topology.ProtocolKey, topology.AddressKey:
@@ -402,7 +377,7 @@ func (m *Machine) restoreBody(body bus.Body) {
 	case *bus.Table:
 		for i := range b.Rows {
 			if b.Rows[i].ID != m.self && !b.Rows[i].ID.IsZero() {
-				p := m.find(b.Rows[i].ID)
+				p := m.members.find(b.Rows[i].ID)
 				if p == nil {
 					p = m.add(b.Rows[i].ID)
 				}
@@ -414,19 +389,19 @@ func (m *Machine) restoreBody(body bus.Body) {
 		}
 	case *bus.VoterSet:
 		if b.Ver > m.voterVer {
-			m.voterVer, m.voterConfig, m.form.made = b.Ver, configOf(b.Set, b.Weighted), b.Made
+			m.voterVer, m.voterConfig, m.formedBy = b.Ver, configOf(b.Set, b.Weighted), b.Made
 		}
 	case *bus.SlotMap:
 		m.slots = mapOf(b.Ver, b.Spans)
 	case *bus.Install:
 		for i := range b.Regs {
-			*m.vote.reg(b.Regs[i].Shard) = reg{Register: b.Regs[i]}
+			*m.voter.register(b.Regs[i].Shard) = shardRegister{Register: b.Regs[i]}
 		}
 		if b.Slots.Ver > 0 || b.Slots.Promised.Round > 0 {
-			m.vote.slots = b.Slots
+			m.voter.slots = b.Slots
 		}
 	case *bus.Accept:
-		m.lead.pend = &b.Rec
+		m.leader.proposal.rec = &b.Rec
 	case *bus.Form:
 		if m.form.promised.Less(ballotOf(b)) {
 			m.form.promised = ballotOf(b)

@@ -14,12 +14,13 @@ import (
 // voterPlan caches plannedVoters until the topology changes.
 type voterPlan struct {
 	valid  bool
+	owners uint64 // slotOwners.generation
 	config voterConfig
 }
 
 // protocolSupported is the highest cluster protocol that every known node supports.
 func (m *Machine) protocolSupported() int {
-	if slices.ContainsFunc(m.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
+	if slices.ContainsFunc(m.members.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
 		return bus.Protocol1
 	}
 	return bus.Protocol2
@@ -33,19 +34,6 @@ func (m *Machine) configFor(ids []bus.NodeID) voterConfig {
 	return equalWeights(ids[:min(len(ids), maxWeightedVoters)])
 }
 
-func (p *peer) leaving() bool { return p.row.Flags&bus.RowLeaving != 0 }
-
-// responsive reports whether a request to the node is likely to be answered. A node whose data
-// path is loading or stuck is responsive: it still votes.
-func (m *Machine) responsive(id bus.NodeID) bool {
-	p := m.find(id)
-	if p == nil || p == m.me {
-		return p != nil
-	}
-	last := max(p.ownAt, p.statAt)
-	return last > 0 && last >= p.closedAt && m.now-last <= m.t()/2
-}
-
 // votingShards lists the shards that own slots and the witnesses, without nodes that are leaving.
 // A primary votes for as long as it owns slots.
 func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
@@ -54,10 +42,10 @@ func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
 	}
 	index := map[bus.ShardID]int{}
 	for _, shard := range m.slots.owners() {
-		p := m.primaryOf(shard)
+		p := m.members.primaryOf(shard)
 		// The register may show a promotion that gossip has not delivered yet.
-		if r := m.vote.findReg(shard); r != nil && r.Rec.Newer(m.rec(shard)) {
-			p = m.find(r.Rec.Primary.ID)
+		if r := m.voter.findRegister(shard); r != nil && r.Rec.Newer(m.rec(shard)) {
+			p = m.members.find(r.Rec.Primary.ID)
 		}
 		if p != nil && p.row.Shard == shard {
 			index[shard] = len(shards)
@@ -65,7 +53,7 @@ func (m *Machine) votingShards() (shards []votingShard, witnesses []nominee) {
 			shards[len(shards)-1].primary.primary = true
 		}
 	}
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		switch i, member := index[p.row.Shard]; {
 		case p.leaving():
 		case member && shards[i].primary.id != p.row.ID:
@@ -103,16 +91,16 @@ func primariesOf(shards []votingShard) (ids []bus.NodeID) {
 
 // plannedVoters is the configuration that the current topology calls for.
 func (m *Machine) plannedVoters() voterConfig {
-	if !m.plan.valid || m.ownerDirt {
-		m.refreshOwners()
-		m.plan = voterPlan{valid: true, config: m.computePlan()}
+	if !m.plan.valid || m.owners.stale || m.plan.owners != m.owners.generation {
+		m.owners.refresh()
+		m.plan = voterPlan{valid: true, owners: m.owners.generation, config: m.computePlan()}
 	}
 	return m.plan.config
 }
 
 func (m *Machine) computePlan() voterConfig {
 	shards, witnesses := m.votingShards()
-	lost := func(id bus.NodeID) bool { p := m.find(id); return p == nil || p.failed || p.leaving() }
+	lost := func(id bus.NodeID) bool { p := m.members.find(id); return p == nil || p.failed || p.leaving() }
 	mixed := m.protocolSupported() == bus.Protocol1
 	switch {
 	case len(shards) == 0, m.slots.ver == 0, mixed && !m.weighted():
@@ -150,7 +138,7 @@ func (m *Machine) orderedVoters(ids []bus.NodeID) voterConfig {
 // coordinatorRank is the number of responsive voters of c that precede this node.
 func (m *Machine) coordinatorRank(c voterConfig) (rank Mono) {
 	for _, id := range c.voters {
-		rank += Mono(b2i(id.Less(m.self) && m.responsive(id)))
+		rank += Mono(b2i(id.Less(m.self) && m.members.responsive(id)))
 	}
 	return rank
 }
@@ -160,8 +148,8 @@ func (m *Machine) tickChange() {
 	if !m.formed() {
 		return
 	}
-	m.countGone()
-	m.recall()
+	m.voter.boundResignation()
+	m.rebuildVoter()
 	if c.want != nil && m.now > c.until {
 		m.reply(c.wantTok, "ERR the voter set could not be changed in time")
 		c.want, c.wantTok = nil, 0
@@ -175,17 +163,17 @@ func (m *Machine) tickChange() {
 // considerChange starts a change if one is due and it is this node's turn. The first responsive
 // voter acts at once; the others act later, in case the first cannot.
 func (m *Machine) considerChange() {
-	c, v := &m.change, &m.vote
-	if !m.formed() || c.deciding() || m.installPending() || m.now < c.retryAt {
+	c, v := &m.change, &m.voter
+	if !m.formed() || c.deciding() || m.change.installPending(m.voterVer) || m.now < c.retryAt {
 		return
 	}
 	// A frozen voter needs the change completed. So does one that has heard of the next version
 	// but finds no node that has installed it.
 	if v.frozen && (v.ver == m.voterVer || v.ver+1 == m.voterVer && has(m.voters, m.self)) {
 		patience := backoff(clamp(m.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
-		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.responsive) {
+		if m.now-v.frozenAt > patience+m.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(m.members.responsive) {
 			next := m.plannedVoters() // otherwise another change would follow, and might stall too
-			if !next.quorumOf(m.mayAnswer) {
+			if !next.quorumOf(m.members.mayAnswer) {
 				next = v.config
 			}
 			m.beginChange(v.ver, v.config, next, "completing a stalled change")
@@ -200,16 +188,10 @@ func (m *Machine) considerChange() {
 	if c.dueSince == 0 {
 		c.dueSince = m.now
 	}
-	if m.now-c.dueSince >= delay && m.quorumOf(m.responsive) && next.quorumOf(m.mayAnswer) {
+	if m.now-c.dueSince >= delay && m.members.quorumResponsive() && next.quorumOf(m.members.mayAnswer) {
 		c.dueSince = 0
 		m.beginChange(m.voterVer, m.voterConfig, next, why)
 	}
-}
-
-// mayAnswer is responsive, extended to healthy nodes outside this node's part of a partial mesh.
-func (m *Machine) mayAnswer(id bus.NodeID) bool {
-	p := m.find(id)
-	return m.responsive(id) || p != nil && !p.pinging && !has(m.voters, m.self) && !p.suspect && !p.failed
 }
 
 // dueChange returns the next configuration, the reason for it ("" if none is due), and how long
@@ -223,7 +205,7 @@ func (m *Machine) dueChange() (next voterConfig, why string, delay Mono) {
 		m.reply(c.wantTok, "")
 		c.want, c.wantTok = nil, 0
 	}
-	if !has(m.voters, m.self) || m.vote.ver != m.voterVer {
+	if !has(m.voters, m.self) || m.voter.ver != m.voterVer {
 		return next, "", 0
 	}
 	rank := m.coordinatorRank(m.voterConfig)
@@ -245,4 +227,4 @@ func (m *Machine) dueChange() (next voterConfig, why string, delay Mono) {
 }
 
 // planStamp changes whenever a node row, a shard record or the slot map does.
-func (m *Machine) planStamp() uint64 { return m.tableHash ^ mix(m.slots.ver) }
+func (m *Machine) planStamp() uint64 { return m.members.hash ^ mix(m.slots.ver) }

@@ -23,22 +23,11 @@ const probationReason = "waiting for another node to confirm that no other proce
 // connection from the same node ID for a handshake timeout, and the next dial follows after a pause.
 const loneProbation = 8 * Second
 
-// dormant reports whether this process must not act as the node.
-func (m *Machine) dormant() bool { return m.isOlder() || m.probation.active }
-
-// dormantReason explains dormant.
-func (m *Machine) dormantReason() string {
-	if m.isOlder() {
-		return olderReason
-	}
-	return probationReason
-}
-
 // beginProbation runs at startup.
 func (m *Machine) beginProbation() {
 	pr := &m.probation
 	pr.startedAt, pr.proven = m.now, pr.site != 0 && pr.site == m.cfg.Site
-	pr.active = m.cfg.Site != 0 && m.formed() && len(m.nodes) > 1 && m.applies(RuleProbation) && !m.off(AblateNoLives)
+	pr.active = m.cfg.Site != 0 && m.formed() && len(m.members.nodes) > 1 && m.rules.startsOnProbation()
 	if !pr.active {
 		pr.site = m.cfg.Site
 		return
@@ -50,7 +39,7 @@ func (m *Machine) beginProbation() {
 func (m *Machine) endProbation() {
 	m.probation.active, m.probation.site = false, m.cfg.Site
 	m.newer = superseded{}
-	m.lead.heardAt, m.wokenAt, m.tickAt = m.now, m.now, m.now
+	m.listeningSince, m.wokenAt, m.tickAt = m.now, m.now, m.now
 	m.changed(func(*bus.Row) {})
 }
 
@@ -69,7 +58,7 @@ func (m *Machine) probationStep() {
 	since, wait := pr.clearedAt, m.t()/4
 	quorum := m.quorumOf(func(id bus.NodeID) bool { return id == m.self || has(s.gone, id) })
 	switch {
-	case len(s.gone) == len(m.nodes)-1:
+	case len(s.gone) == len(m.members.nodes)-1:
 		wait = 0
 	case pr.proven && since == 0:
 		since, wait = s.askAt, min(wait, Second)
@@ -99,7 +88,7 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 	case msg.Boot == p.boot || ask.Life == 0 && msg.Site == p.site || heard == 0 && ask.Life == 0:
 		b.Gone = true
 	case ask.Life != 0: // the asker has been refused before
-		if b.Gone = m.silent(p) > m.t() && !m.responsive(p.row.ID); b.Gone {
+		if b.Gone = m.members.silent(p) > m.t() && !m.members.responsive(p.row.ID); b.Gone {
 			p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 		}
 	case m.now-heard < min(Mono(ask.Uptime), m.t()/2) && !p.leaving():

@@ -10,13 +10,13 @@ import "github.com/sextantdb/sextant/bus"
 func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 	var spare [3]bus.NodeID // best addition per class: primary, witness, replica
 	primaries, able := 0, 0
-	for _, p := range m.nodes {
+	for _, p := range m.members.nodes {
 		if p.row.Ver == 0 {
 			continue
 		}
 		class := 2
-		leader := m.primaryOf(p.row.Shard)
-		if leader == p && m.formedSlots(p.row.Shard) {
+		leader := m.members.primaryOf(p.row.Shard)
+		if leader == p && m.ownsSlots(p.row.Shard) {
 			class = 0
 			primaries++
 		} else if p.row.Flags&bus.RowWitness != 0 {
@@ -25,7 +25,7 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 			continue // an empty primary: neither data nor a declared witness
 		}
 		able++
-		up := p == m.me || !p.suspect && !p.failed && p.heardAt > 0 && m.silent(p) < m.t()/2
+		up := p == m.me || !p.suspect && !p.failed && p.heardAt > 0 && m.members.silent(p) < m.t()/2
 		// A recently suspected node is not a safe replacement: its last messages may predate its death.
 		up = up && (p.suspectAt == 0 || m.now-p.suspectAt > 2*m.t())
 		if up && spare[class].IsZero() && !has(m.voters, p.row.ID) {
@@ -43,16 +43,16 @@ func (m *Machine) autoVoters() (next []bus.NodeID, why string) {
 	var gone, surplus bus.NodeID
 	needless := -1 // of surplus
 	for _, v := range m.voters {
-		p := m.find(v)
-		if p == nil || p != m.me && (p.failed || p.suspect) && m.silent(p) > max(5*m.t(), 5*Second) {
+		p := m.members.find(v)
+		if p == nil || p != m.me && (p.failed || p.suspect) && m.members.silent(p) > max(5*m.t(), 5*Second) {
 			gone = v
 		}
 		// Remove unreachable voters first, or two of three could become one of two.
 		rank := 0
 		switch {
-		case !m.inReach(v):
+		case !m.members.inReach(v):
 			rank = 2
-		case m.primaryOfNode(p) != p || !m.formedSlots(p.row.Shard):
+		case m.primaryOfNode(p) != p || !m.ownsSlots(p.row.Shard):
 			rank = 1
 		}
 		if rank >= max(needless, 1) || surplus.IsZero() {
@@ -82,5 +82,5 @@ func (m *Machine) primaryOfNode(p *peer) *peer {
 	if p == nil {
 		return nil
 	}
-	return m.primaryOf(p.row.Shard)
+	return m.members.primaryOf(p.row.Shard)
 }

@@ -15,8 +15,8 @@ import (
 // quorumLost reports whether no quorum has been heard for a node timeout.
 func (m *Machine) quorumLost() bool {
 	return m.slots.ver > 0 && m.formed() && !m.quorumOf(func(id bus.NodeID) bool {
-		p := m.find(id)
-		return p != nil && (m.silent(p) <= m.t() || m.responsive(id))
+		p := m.members.find(id)
+		return p != nil && (m.members.silent(p) <= m.t() || m.members.responsive(id))
 	})
 }
 
@@ -25,7 +25,7 @@ func (m *Machine) recoverQuorum() (refusal string) {
 	switch {
 	case !m.formed():
 		return "ERR the cluster has no voters yet"
-	case m.quorumOf(m.responsive):
+	case m.members.quorumResponsive():
 		return "ERR a quorum of the voters is reachable"
 	case !m.quorumLost():
 		return fmt.Sprintf("TRYAGAIN The missing voters have been unreachable for less than %d ms", m.t()/Millisecond)
@@ -37,12 +37,12 @@ func (m *Machine) recoverQuorum() (refusal string) {
 // tickForgotten follows the Redis procedure for a lost majority: once an operator has forgotten
 // so many primaries that the survivors are a majority of the rest, the survivors continue.
 func (m *Machine) tickForgotten() {
-	m.forgotten = slices.DeleteFunc(m.forgotten, func(id bus.NodeID) bool { return !has(m.voters, id) || m.find(id) != nil })
+	m.forgotten = slices.DeleteFunc(m.forgotten, func(id bus.NodeID) bool { return !has(m.voters, id) || m.members.find(id) != nil })
 	if len(m.forgotten) == 0 || !m.quorumLost() {
 		return
 	}
 	shards, _ := m.votingShards()
-	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.mayAnswer(id) })
+	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.members.mayAnswer(id) })
 	if 2*len(alive) > len(shards) && alive[0] == m.self {
 		m.beginEra("CLUSTER FORGET")
 	}
@@ -50,27 +50,16 @@ func (m *Machine) tickForgotten() {
 
 // noteForgotten remembers that an operator has removed a voter that owned slots.
 func (m *Machine) noteForgotten(p *peer) {
-	if has(m.voters, p.row.ID) && m.primaryOf(p.row.Shard) == p && m.formedSlots(p.row.Shard) {
+	if has(m.voters, p.row.ID) && m.members.primaryOf(p.row.Shard) == p && m.ownsSlots(p.row.Shard) {
 		m.forgotten = append(m.forgotten, p.row.ID)
 		m.save("self")
 	}
 }
 
-// votes reports whether a voter counts toward the quorum that the cluster state is judged by.
-func (m *Machine) votes(id bus.NodeID) bool {
-	p := m.find(id)
-	return p != nil && (!p.suspect && !p.failed || m.formed() && m.responsive(id))
-}
-
-// missingVoters lists the voters that do not count toward the quorum now.
-func (m *Machine) missingVoters() []bus.NodeID {
-	return slices.DeleteFunc(slices.Clone(m.voters), m.votes)
-}
-
 // quorumRefusal explains a missing quorum and the next step, or returns "".
 func (m *Machine) quorumRefusal() string {
-	c := m.electorate()
-	have, need := c.tally(func(i int) bool { return m.votes(c.voters[i]) })
+	c := m.owners.electorate()
+	have, need := c.tally(func(i int) bool { return m.members.available(c.voters[i]) })
 	if have >= need {
 		return ""
 	}
@@ -78,23 +67,15 @@ func (m *Machine) quorumRefusal() string {
 		return fmt.Sprintf("%d voting nodes reachable, %d needed", have, need)
 	}
 	var names []string
-	for _, id := range m.missingVoters() {
+	for _, id := range m.members.missingVoters() {
 		where := "forgotten"
-		if p := m.find(id); p != nil {
+		if p := m.members.find(id); p != nil {
 			where = fmt.Sprintf("%s:%d", topology.Word(p.row.IP), p.row.Port)
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", id.Short(), where))
 	}
 	return fmt.Sprintf("no quorum: %d votes reachable, %d needed; missing voters: %s. Restart them, or run 'sextant cluster fix' if they are lost for good",
 		have, need, strings.Join(names, ", "))
-}
-
-// electorate is the quorum system of failure detection.
-func (m *Machine) electorate() voterConfig {
-	if m.formed() {
-		return m.voterConfig
-	}
-	return voterConfig{voters: m.electors()}
 }
 
 // abandonedShards lists the shards whose primary was forgotten and that have no live node left.
@@ -106,7 +87,7 @@ func (m *Machine) abandonedShards() (out []bus.ShardID) {
 	}
 	for _, shard := range m.slots.shards {
 		live := func(p *peer) bool { return p.row.Shard == shard && !p.suspect && !p.failed }
-		if m.primaryOf(shard) == nil && !slices.ContainsFunc(m.nodes, live) {
+		if m.members.primaryOf(shard) == nil && !slices.ContainsFunc(m.members.nodes, live) {
 			out = append(out, shard)
 		}
 	}
@@ -119,7 +100,7 @@ func (m *Machine) tableComplete() bool { return m.sawTable || has(m.voters, m.se
 // assigned reports whether s belongs to a shard other than the abandoned ones.
 func (m *Machine) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
 	if !m.formed() {
-		return m.ownerNode(s) != nil
+		return m.owners.of(s) != nil
 	}
 	shard, ok := m.slots.at(s)
 	return ok && !has(abandoned, shard)

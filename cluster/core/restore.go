@@ -21,25 +21,22 @@ const (
 	restoreByTakeover                    // no other process can serve under the record
 )
 
-// restoring reports whether this node holds restored data that may still take its shard.
-func (m *Machine) restoring() bool { return m.restoredFrom != 0 }
-
 // restorePathOver decides how this node can replace the primary of rec.
-func (m *Machine) restorePathOver(rec *bus.Rec) restorePath {
-	p := m.find(rec.Primary.ID)
+func (j *copyJudge) restorePathOver(rec *bus.Rec) restorePath {
+	p := j.members.find(rec.Primary.ID)
 	switch {
-	case p == m.me:
+	case p == j.me:
 	case p == nil || p.row.Shard != rec.Shard:
-		if slices.ContainsFunc(m.nodes, func(q *peer) bool { return q != m.me && q.row.Shard == rec.Shard }) {
+		if slices.ContainsFunc(j.members.nodes, func(q *peer) bool { return q != j.me && q.row.Shard == rec.Shard }) {
 			return restoreRefused // its replicas may hold its writes
 		}
-	case !m.reports(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0:
-		if !m.stoppedUnchanged(p, m.restoredFrom) {
+	case !j.members.reportsCopy(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0:
+		if !j.stoppedUnchanged(p, j.data.restoredFrom) {
 			return restoreUndecided
 		}
-	case !unchangedAfter(p.stat.Unchanged, m.restoredFrom):
+	case !unchangedAfter(p.stat.Unchanged, j.data.restoredFrom):
 		return restoreRefused
-	case !m.primaryReturned(rec):
+	case !j.primaryReturned(rec):
 		return restoreByHandover
 	}
 	return restoreByTakeover
@@ -49,35 +46,35 @@ func unchangedAfter(unchanged, epoch uint64) bool { return unchanged != 0 && unc
 
 // stoppedUnchanged reports whether the primary p has shut down without the shard having accepted a
 // write after epoch. The row of p counts only once this node has caught up with the gossip.
-func (m *Machine) stoppedUnchanged(p *peer, epoch uint64) bool {
-	return unchangedAfter(p.row.Unchanged, epoch) && m.silent(p) >= m.t() &&
-		m.quorumOf(func(id bus.NodeID) bool { q := m.find(id); return q == m.me || q != nil && m.agrees(q) })
+func (j *copyJudge) stoppedUnchanged(p *peer, epoch uint64) bool {
+	return unchangedAfter(p.row.Unchanged, epoch) && j.members.silent(p) >= j.t() &&
+		j.chosen.quorumOf(func(id bus.NodeID) bool { q := j.members.find(id); return q == j.me || q != nil && j.members.agrees(q) })
 }
 
 // restoreStep asks the successor for a handover, and ends a restore that has succeeded or cannot succeed.
 func (m *Machine) restoreStep() {
-	if !m.restoring() || m.local.Loading {
+	if !m.data.restoring() || m.data.report.Loading {
 		return
 	}
 	rec := m.rec(m.me.row.Shard)
-	switch path := m.restorePathOver(rec); {
-	case rec.IsZero() || m.leads(rec):
-	case m.local.Damaged:
+	switch path := m.copies.restorePathOver(rec); {
+	case rec.IsZero() || m.leader.leads(rec):
+	case m.data.report.Damaged:
 		m.event(EvRestore, m.self, rec.Epoch, "the data files are damaged; not treating them as a restore")
-	case m.local.Empty:
+	case m.data.report.Empty:
 		m.event(EvRestore, m.self, rec.Epoch, "the replaced data files hold no keys; not treating them as a restore")
-	case m.local.Truncated:
+	case m.data.report.Truncated:
 		m.event(EvRestore, m.self, rec.Epoch, "the AOF ended in the middle of a command; treating it as damaged, not as a restore")
 	case path == restoreRefused:
 		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary may have accepted writes "+
 			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
 	default:
-		if path == restoreByHandover && m.hand.role == handNone && m.now >= m.offer.nextAt && !m.me.leaving() {
+		if path == restoreByHandover && m.leader.hand.role == handNone && m.now >= m.offer.nextAt && !m.me.leaving() {
 			m.offer.nextAt = m.now + m.retryEvery()
 			m.handBegin(rec.Primary.ID)
 		}
 		return
 	}
 	m.handAbort("the restore has ended")
-	m.restoredFrom, m.roleDirt = 0, true
+	m.data.restoredFrom, m.roleDirt = 0, true
 }

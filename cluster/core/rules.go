@@ -1,5 +1,16 @@
 package core
 
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file states the protocol rules that a test can switch off, to show that an invariant breaks without
+// them. Each switch is read in exactly one function here and nowhere else. The rest of the package calls these
+// functions by the name of the rule. To add a switch, add a Rule, its function, and a case in cluster/sim.
+
 // Rule is a set of protocol rules that a test switches off with Config.Omit. It continues Ablation, whose bits are used up.
 type Rule uint32
 
@@ -30,8 +41,298 @@ const (
 	RuleForeignCopy
 	// RuleSaveCount detects a state file that was rolled back.
 	RuleSaveCount
+	// RuleDamagedPrimary keeps a stale replica from replacing a primary whose files are damaged.
+	RuleDamagedPrimary
+	// RuleHungDisk has a primary whose save hangs give up its lease.
+	RuleHungDisk
+	// RuleFutileRenewal stops the renewals of a primary that has no lease and reaches no quorum.
+	RuleFutileRenewal
 	// RuleEnd follows the last rule.
 	RuleEnd
 )
 
-func (m *Machine) applies(r Rule) bool { return m.cfg.Omit&r == 0 }
+// rules holds the switches. In production it is the zero value, in which every rule applies.
+type rules struct {
+	ablate Ablation
+	omit   Rule
+}
+
+func (r rules) off(a Ablation) bool  { return r.ablate&a != 0 }
+func (r rules) omits(rule Rule) bool { return r.omit&rule != 0 }
+
+// Elections
+
+// eligible: only a member of the in-sync set may be elected without a cold start (R4).
+func (r rules) eligible(rec *bus.Rec, candidate bus.Member) bool {
+	return rec.Has(candidate) || r.off(AblateAnyReplica)
+}
+
+// fenced: a node that has proposed a record in a higher epoch no longer leads by an older one (R4).
+func (r rules) fenced(rec *bus.Rec, fence uint64) bool {
+	return rec.Epoch < fence && !r.off(AblateNoFence)
+}
+
+// baseRecord: a candidate builds on the highest record among its votes (R4), skipping records
+// that too few voters can hold for them to have been chosen (R5). byVoter is nil where a voter has not voted.
+func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
+	votes := slices.DeleteFunc(slices.Clone(byVoter), func(v *bus.VoteAck) bool { return v == nil })
+	base := &votes[0].Rec
+	if r.off(AblateFirstRecord) {
+		return base
+	}
+	for _, v := range votes {
+		if v.Rec.Newer(base) {
+			base = &v.Rec
+		}
+	}
+	for {
+		var older *bus.Rec
+		for _, v := range votes {
+			if base.Newer(&v.Rec) && (older == nil || v.Rec.Newer(older)) {
+				older = &v.Rec
+			}
+		}
+		mayBeChosen := config.isQuorum(func(i int) bool { return byVoter[i] == nil || !base.Newer(&byVoter[i].Rec) })
+		if mayBeChosen || older == nil || older.IsZero() {
+			return base
+		}
+		base = older
+	}
+}
+
+// comparesOffsets: voters compare the candidate's copy with the others, unless an operator forces the failover (H4).
+func (r rules) comparesOffsets(reason bus.VoteReason) bool {
+	return reason != bus.VoteForce && !r.off(AblateAnyOffset)
+}
+
+// weighsRestartedCopies: in async mode the copy of a restarted node competes with those of the in-sync
+// members, and a replica that has not synchronized since its restart does not stand.
+func (r rules) weighsRestartedCopies() bool { return !r.off(AblateStaleWins) }
+
+// positionKnown: a loading node is ranked by the position of its files, if it has announced one.
+func (r rules) positionKnown(c dataCopy) bool {
+	return c.is(bus.StatPositioned) && !r.omits(RulePosition)
+}
+
+// outlived: a copy is too old if the primary renewed its lease after the copy had exceeded its validity.
+func (r rules) outlived(sinceRenewal, overdue Mono) bool {
+	return sinceRenewal < overdue && !r.omits(RuleValidity)
+}
+
+// protectsDamagedCopy: a stale replica does not replace damaged files, which an operator may be able to repair.
+func (r rules) protectsDamagedCopy(c dataCopy) bool {
+	return c.is(bus.StatDamaged) && !r.omits(RuleDamagedPrimary)
+}
+
+// reportsNoLease: a primary that answers but holds no lease can be replaced.
+func (r rules) reportsNoLease(primary *peer) bool {
+	return primary.unleasedAt != 0 && !r.omits(RuleUnleased)
+}
+
+// Leases
+
+// awaitLeases: a voter elects no successor while a lease that it granted is running (R9), or during the quarantine in
+// which a lease that it has no record of may be running (R8). The arguments are the times left.
+func (r rules) awaitLeases(lease, quarantine Mono) *voteRefusal {
+	switch {
+	case r.off(AblateNoLeaseWait):
+	case lease > 0:
+		return &voteRefusal{why: leaseRuns, wait: lease, num: int64(lease / Millisecond)}
+	case quarantine > 0 && !r.off(AblateNoQuarantine):
+		return &voteRefusal{why: voterRestarted, wait: quarantine, num: int64(quarantine / Millisecond)}
+	}
+	return nil
+}
+
+// servesUntil: a primary serves only until its lease expires (R9).
+func (r rules) servesUntil(expiry Mono) Mono {
+	if r.off(AblateNoLeaseCheck) {
+		return Never
+	}
+	return expiry
+}
+
+// leaseStart: a primary counts a lease from the time at which it sent the request (R9).
+func (r rules) leaseStart(sentAt, receivedAt Mono) Mono {
+	if r.off(AblateLeaseFromReceipt) {
+		return receivedAt
+	}
+	return sentAt
+}
+
+// leaseDuration: a primary relies on no more than the voter granted. granted is 0 if the voter does not say.
+func (r rules) leaseDuration(requested, granted Mono) Mono {
+	if granted <= 0 || r.omits(RuleLeaseDuration) {
+		return requested
+	}
+	return min(requested, granted)
+}
+
+// trustsSite: a new process at the same site proves that the previous one has ended, and its lease with it.
+func (r rules) trustsSite() bool { return !r.omits(RuleSiteProof) }
+
+// renewalFutile: a primary that has no lease and reaches no quorum stops renewing. Renewals at a
+// minority give it no lease, and would keep those voters from electing a successor.
+func (r rules) renewalFutile(expired, reachesQuorum bool) bool {
+	return expired && !reachesQuorum && !r.omits(RuleFutileRenewal)
+}
+
+// hungSave is the number of node timeouts after which a pending save counts as hung.
+const hungSave = 5
+
+// saveHangs: a primary whose oldest pending save is this old makes way for a replica.
+func (r rules) saveHangs(age, timeout Mono) bool {
+	return age >= hungSave*timeout && !r.omits(RuleHungDisk)
+}
+
+// overtakesSaves: renewals and heartbeats do not wait for pending saves.
+func (r rules) overtakesSaves() bool { return !r.omits(RuleUrgent) }
+
+// Voters
+
+// syncsPromises: a voter makes a promise durable before it answers (R8).
+func (r rules) syncsPromises() bool { return !r.off(AblateNoPromiseSave) }
+
+// syncsRecords: a voter makes an accepted record durable before it answers (R8).
+func (r rules) syncsRecords() bool { return !r.off(AblateNoRecordSave) }
+
+// breaksPromise: a voter accepts no record below the epoch that it has promised (R8).
+func (r rules) breaksPromise(epoch, promised uint64) bool {
+	return epoch < promised && !r.off(AblateVoterAcceptsOld)
+}
+
+// admitsSlotBallot: a voter prepares and accepts no slot map below the ballot that it has promised.
+func (r rules) admitsSlotBallot(ballot, promised bus.Ballot) bool {
+	return !ballot.Less(promised) || r.off(AblateNoSlotBallot)
+}
+
+// fencesSlots: a fence is answered only when the voters have chosen a new version of the slot map.
+func (r rules) fencesSlots() bool { return !r.off(AblateNoSlotFence) }
+
+// Voter changes
+
+// protocol is the highest cluster protocol that this node supports. In protocol 2, votes follow promotions.
+func (r rules) protocol() uint8 {
+	if r.off(AblateStaticVoters) {
+		return bus.Protocol1
+	}
+	return bus.Protocol2
+}
+
+// compareVersions: requests and answers count only within one version of the voter configuration (R11).
+func (r rules) compareVersions(a, b uint64) int {
+	if r.off(AblateNoVersion) {
+		return 0
+	}
+	return cmp.Compare(a, b)
+}
+
+// frozenFor: a frozen voter answers nothing but lease renewals, and those only until the next configuration is chosen (R11).
+func (r rules) frozenFor(s *voterState, request bus.Kind) bool {
+	return s.frozen && !(s.renewing && request == bus.KindLeaseReq) && !r.off(AblateNoFreeze)
+}
+
+// renewsWhileFrozen: a freeze does not interrupt lease renewals.
+func (r rules) renewsWhileFrozen() bool { return !r.omits(RuleFrozenRenewal) }
+
+// leasesFinal: the next configuration inherits only the leases of voters that have stopped renewing.
+func (r rules) leasesFinal(answer *bus.Frozen) bool {
+	return !answer.Renewing || r.omits(RuleFinalLeases)
+}
+
+// inheritsRegisters: a new configuration starts from the promises and records of the previous one (R11).
+func (r rules) inheritsRegisters() bool { return !r.off(AblateNoCopy) }
+
+// inheritsLeases: a new configuration honors the leases of the previous one (R11).
+func (r rules) inheritsLeases() bool { return !r.off(AblateInstallNoQuarantine) }
+
+// mayRebuildVoter: a voter rebuilds lost state from gossip only when every known node agrees with it.
+func (r rules) mayRebuildVoter(members *membership) bool {
+	return members.allAgree() || r.off(AblateRecallAlone)
+}
+
+// proposalToKeep: a founder completes an earlier proposal that may have been installed. It returns nil if there is none.
+func (r rules) proposalToKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
+	if r.off(AblateFoundAnew) {
+		return nil
+	}
+	return mustKeep(peers, locks)
+}
+
+// Identity
+
+// incarnationAfter: a node whose data may be incomplete becomes a different member, which no in-sync set names (H5, R10).
+func (r rules) incarnationAfter(inc uint64) uint64 {
+	if r.off(AblateNoIncarnation) {
+		return inc
+	}
+	return inc + 1
+}
+
+// sameCluster: a node ignores the messages of other clusters (H17).
+func (r rules) sameCluster(a, b bus.ClusterID) bool { return a == b || r.off(AblateNoClusterID) }
+
+// keepsOut: gossip does not bring a forgotten node back while it is banned (S33).
+func (r rules) keepsOut(members *membership, id bus.NodeID) bool {
+	return members.banned(id) && !r.off(AblateNoBan)
+}
+
+// sharesLives: nodes tell each other which process of a node is the newest, and an older one stands down.
+func (r rules) sharesLives() bool { return !r.off(AblateNoLives) }
+
+// currentLife: a node ignores the processes of p below the newest that it has heard of from any source.
+func (r rules) currentLife(members *membership, p *peer) uint64 {
+	switch {
+	case r.sharesLives():
+		return p.newest()
+	case members.silent(p) > members.t():
+		return 0
+	}
+	return p.boot
+}
+
+// startsOnProbation: a process checks for its predecessor before it acts as the node.
+func (r rules) startsOnProbation() bool { return r.sharesLives() && !r.omits(RuleProbation) }
+
+// stateRolledBack: a process whose state file holds fewer saves than its predecessor announced has lost promises.
+// An older release announces 0.
+func (r rules) stateRolledBack(savesAtBoot, announced uint64) bool {
+	return savesAtBoot != 0 && savesAtBoot < announced && !r.omits(RuleSaveCount)
+}
+
+// The local copy
+
+// verifiesResumedCopy: a copy that keeps its incarnation across a restart is checked against the other copies.
+func (r rules) verifiesResumedCopy() bool { return !r.omits(RuleResume) }
+
+// copyBeingReplaced: a replica that has begun a full sync no longer counts as synchronized.
+func (r rules) copyBeingReplaced(report *Local) bool {
+	return report.FullSync && !r.omits(RuleFullSync)
+}
+
+// isForeign: the data of a previous shard counts as no data.
+func (r rules) isForeign(f foreignCopy, history bus.ReplID) bool {
+	return (f.held || !f.history.IsZero() && f.history == history) && !r.omits(RuleForeignCopy)
+}
+
+// Strict mode
+
+// requiredMembers: a member is required from the proposal that adds it until its removal is chosen (R2). proposed may be nil.
+func (r rules) requiredMembers(chosen, proposed *bus.Rec) []bus.Member {
+	switch {
+	case proposed == nil:
+		return chosen.ISR
+	case r.off(AblateShrinkEarly):
+		return proposed.ISR
+	}
+	return slices.Concat(chosen.ISR, proposed.ISR)
+}
+
+// joinsAfterCatchUp: in strict mode a replica enters the in-sync set only when it has every acknowledged write (R3).
+func (r rules) joinsAfterCatchUp(strict bool) bool { return strict && !r.off(AblateExpandBehind) }
+
+// awaitsSilentMembers: in strict mode a cold start waits for a silent member without a time limit (R4).
+func (r rules) awaitsSilentMembers(strict bool) bool { return strict && !r.off(AblateColdSilence) }
+
+// discardEndsMembership: a node takes a new incarnation before it discards its data for a full sync (R10).
+func (r rules) discardEndsMembership() bool { return !r.off(AblateKeepDiscarded) }

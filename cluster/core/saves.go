@@ -1,8 +1,6 @@
 package core
 
 import (
-	"slices"
-
 	"github.com/sextantdb/sextant/bus"
 )
 
@@ -56,21 +54,6 @@ func (q *saveQueue) lag(now Mono) Mono {
 	return now - q.pending[0].at
 }
 
-// nextSave returns the token of the save that will hold every change made so far.
-func (m *Machine) nextSave() uint64 { return m.saveTok + uint64(b2i(len(m.dirty) > 0 || m.saveAll)) }
-
-// durable reports whether the save with this token is complete. A synchronous driver completes each
-// save before it performs any other effect.
-func (m *Machine) durable(tok uint64) bool { return !m.cfg.AsyncSaves || tok <= m.savedTok }
-
-// sendUrgent sends a message that depends only on the saves up to tok and on this node's identity.
-func (m *Machine) sendUrgent(to bus.NodeID, body bus.Body, ver, tok uint64) {
-	m.sendVer(to, body, ver)
-	if n := len(m.out.Send); n > 0 && m.out.Send[n-1].To == to && m.out.Send[n-1].Msg.Body == body {
-		m.out.Send[n-1].Urgent = m.cfg.AsyncSaves && m.durable(tok)
-	}
-}
-
 // countSave numbers the save of this step if other nodes may come to depend on it.
 func (m *Machine) countSave() {
 	binding := m.saveAll
@@ -88,24 +71,24 @@ func (m *Machine) trackSave() {
 	if !m.cfg.AsyncSaves {
 		return
 	}
-	q, now := &m.saves, checkpoint{m.header(m.voterVer), m.grants.longest, m.saves.count}
-	if m.out.Save != nil {
-		q.pending = append(q.pending, pendingSave{m.out.Save.Tok, m.now, now})
+	q, now := &m.saves, checkpoint{m.header(m.voterVer), m.voter.grants.longest, m.saves.count}
+	if m.effects.Save != nil {
+		q.pending = append(q.pending, pendingSave{m.effects.Save.Tok, m.now, now})
 	}
 	if len(q.pending) == 0 {
 		q.performed = now
 	}
-	allowed := len(q.pending) > 0 && m.applies(RuleUrgent) && q.performed.sameNode(now)
-	for i, e := range m.out.Send {
+	allowed := len(q.pending) > 0 && m.rules.overtakesSaves() && q.performed.sameNode(now)
+	for i, e := range m.effects.Send {
 		ack, isAck := e.Msg.Body.(*bus.LeaseAck)
 		urgent := e.Urgent && allowed && (!isAck || Mono(ack.Duration) <= q.performed.leaseBound)
-		if m.out.Send[i].Urgent = urgent; urgent {
+		if m.effects.Send[i].Urgent = urgent; urgent {
 			e.Msg.Header = q.performed.headerFor(e.Msg)
 		}
 		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && q.lag(m.now) >= m.tickEvery() {
 			heartbeat := &bus.Ping{Reply: ping.Reply, For: ping.For, Stat: ping.Stat, Suspects: ping.Suspects}
 			m.sent[bus.KindPing]++
-			m.out.Send = append(m.out.Send, Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: heartbeat}, Urgent: true})
+			m.effects.Send = append(m.effects.Send, Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: heartbeat}, Urgent: true})
 		}
 	}
 }
@@ -128,14 +111,14 @@ func (c checkpoint) headerFor(msg *bus.Msg) bus.Header {
 func (m *Machine) currentTenure() uint64 {
 	now := tenure{
 		self: m.member(), shard: m.me.row.Shard, era: Era(m.voterVer), slotsLost: m.slotsLost,
-		leading:  m.formed() && !m.dormant() && m.leads(m.rec(m.me.row.Shard)) && !m.lead.released,
+		leading:  m.formed() && !m.dormant() && m.leader.leads(m.rec(m.me.row.Shard)) && !m.leader.lease.released,
 		mapKnown: m.slots.ver >= m.prop.required,
 	}
 	if now != m.tenure {
 		m.tenure = now
 		m.tenures++
 	}
-	if !now.leading || !m.applies(RuleUrgent) {
+	if !now.leading || !m.rules.overtakesSaves() {
 		return 0
 	}
 	return m.tenures
@@ -147,29 +130,10 @@ func (m *Machine) pauseTimeouts() {
 	waited := min(m.now-q.checkedAt, q.lag(m.now))
 	q.checkedAt = m.now
 	if q.lag(m.now) > m.tickEvery() {
-		for _, began := range []*Mono{&m.lead.begun, &m.change.begun, &m.vote.frozenAt} {
+		for _, began := range []*Mono{&m.leader.election.begun, &m.change.begun, &m.voter.frozenAt} {
 			*began = min(*began+waited, m.now)
 		}
 	}
-}
-
-// hungSave is the number of node timeouts after which a pending save counts as hung.
-const hungSave = 5
-
-// diskHangs reports whether this primary should let its lease run out. Behind a hung save it cannot
-// follow any change of the cluster, so it makes way if a replica and a quorum have working disks.
-func (m *Machine) diskHangs() bool {
-	if m.saves.lag(m.now) < hungSave*m.t() {
-		return false
-	}
-	works := func(id bus.NodeID) bool {
-		return id != m.self && m.responsive(id) && m.find(id).stat.Flags&bus.StatSlowDisk == 0
-	}
-	rec := m.rec(m.me.row.Shard)
-	return m.quorumOf(works) && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
-		q := m.find(x.ID)
-		return works(x.ID) && m.incarnationOf(q) == x && m.mayStand(q, rec) && q.stat.Flags&(bus.StatSynced|bus.StatStale) == bus.StatSynced
-	})
 }
 
 // maxBackoff bounds how often a timeout doubles.

@@ -23,7 +23,7 @@ func TestPartialMesh(t *testing.T) {
 	n.run(3 * Second)
 	links := 0
 	for _, x := range n.nodes {
-		links = max(links, len(x.m.gossip))
+		links = max(links, len(x.m.members.neighbors))
 	}
 	require.Less(t, links, 31, "log2(40)+4 peers and 20 voters")
 	before, msgs := n.bytes, n.count()
@@ -64,10 +64,10 @@ func TestFailureIsToldToWhoStarts(t *testing.T) {
 	dead.kill()
 	n.run(5 * Second)
 	for _, x := range n.nodes[1:] {
-		require.True(t, x.m.find(dead.id).failed)
+		require.True(t, x.m.members.find(dead.id).failed)
 		x.kill()
 		x.start(true)
-		n.until(5*Second, "it knows", func() bool { return x.m.find(dead.id).failed })
+		n.until(5*Second, "it knows", func() bool { return x.m.members.find(dead.id).failed })
 	}
 }
 

@@ -19,18 +19,20 @@ type Seed struct {
 // Records returns the durable state of a node that knows these members and their slot claims, and has no voters yet. From there
 // the cluster forms like one built with CLUSTER MEET, and the claim with the greater epoch wins where two nodes' views differ.
 func (s *Seed) Records() []topology.Record {
-	m := &Machine{codec: bus.NewCodec(), self: s.Self, boot: 1, inc: 1, epoch: s.Epoch, open: s.Open, byID: map[bus.NodeID]*peer{}}
+	m := newMachine(Config{}, 0)
+	m.identity, m.open = identity{self: s.Self, boot: 1, inc: 1, epoch: s.Epoch}, s.Open
+	m.members.byID = map[bus.NodeID]*peer{}
 	lowest := s.Self
 	for _, row := range s.Rows {
 		// A row from a more recent view replaces this one, and so does any row that the node itself announces.
 		row.Ver, row.Inc = min(s.Epoch, math.MaxUint32-1)+1, 1
 		p := &peer{row: row}
-		m.nodes, m.byID[row.ID] = append(m.nodes, p), p
+		m.members.nodes, m.members.byID[row.ID] = append(m.members.nodes, p), p
 		if row.ID.Less(lowest) {
 			lowest = row.ID
 		}
 	}
-	m.me = m.byID[s.Self]
+	m.me = m.members.byID[s.Self]
 	// All members derive the same cluster id, so one that starts late is not taken for a node of another cluster.
 	m.cluster = bus.ClusterID(binary.BigEndian.Uint64(lowest[:]) | 1)
 	return m.Records()

@@ -313,12 +313,12 @@ const (
 	slotOpWindow = 5 * Second
 )
 
-func (sp *slotProp) newVersion(m *Machine) {
+func (sp *slotProp) newVersion(now Mono) {
 	sp.held = false
 	if sp.phase != slotIdle {
 		sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 		sp.ops, sp.phase = nil, slotIdle
-		sp.retryAt = m.now
+		sp.retryAt = now
 	}
 }
 
@@ -401,7 +401,7 @@ func (m *Machine) tickSlotProp() {
 	}
 	switch {
 	case sp.phase == slotIdle && len(sp.queue) > 0 && m.now >= sp.retryAt:
-		holder := m.find(sp.by)
+		holder := m.members.find(sp.by)
 		switch {
 		case m.holdsBallot():
 			m.proposeNext()
@@ -419,7 +419,7 @@ func (m *Machine) tickSlotProp() {
 	case sp.phase == slotAccepting && m.deposed() && sp.gives():
 		m.slotRetry("this node has lost its lease") // in the queue they become void
 	case sp.phase != slotIdle && m.now-sp.begun > backoff(m.t(), sp.timeouts):
-		sp.timeouts += b2i(m.quorumOf(m.responsive))
+		sp.timeouts += b2i(m.members.quorumResponsive())
 		m.slotRetry("a quorum of voters did not reply")
 	case sp.phase != slotIdle && m.now-sp.at >= m.retryEvery():
 		sp.at = m.now
@@ -435,7 +435,7 @@ func (m *Machine) tickSlotProp() {
 
 // holdsBallot: this node may propose the version behind the newest without a prepare.
 func (m *Machine) holdsBallot() bool {
-	return m.prop.held && m.prop.next.ver >= m.slots.ver && !m.off(AblateNoSlotBallot)
+	return m.prop.held && m.prop.next.ver >= m.slots.ver
 }
 
 // proposeNext has the queue decided under the ballot that is held.
@@ -451,7 +451,7 @@ func (m *Machine) prepareMap() {
 	sp := &m.prop
 	sp.ops, sp.queue = sp.queue, nil
 	sp.held, sp.by, sp.retryAt = false, bus.NodeID{}, m.now
-	sp.round = m.nextRound(max(sp.round, m.vote.slots.Promised.Round))
+	sp.round = m.nextRound(max(sp.round, m.voter.slots.Promised.Round))
 	sp.ballot = bus.Ballot{Round: sp.round, By: m.self}
 	sp.phase, sp.at, sp.begun = slotPreparing, m.now, m.now
 	sp.promises = make([]*bus.SlotPromise, len(m.voters))
@@ -521,15 +521,6 @@ func (sp *slotProp) gives() bool {
 	return false
 }
 
-func (m *Machine) voterIndex(id bus.NodeID) int {
-	for i, v := range m.voters {
-		if v == id {
-			return i
-		}
-	}
-	return -1
-}
-
 func (m *Machine) onSlotPromise(p *peer, b *bus.SlotPromise) {
 	sp := &m.prop
 	i := m.voterIndex(p.row.ID)
@@ -580,8 +571,8 @@ func (m *Machine) proposeMap(before slotMap) {
 func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 	sp := &m.prop
 	if b.Ballot.By == p.row.ID && p != m.me && b.Ballot != sp.ballot { // not an answer: p tells that it was decided
-		if b.Ballot == m.vote.slots.Accepted {
-			sp.settled = max(sp.settled, m.vote.slotsAt)
+		if b.Ballot == m.voter.slots.Accepted {
+			sp.settled = max(sp.settled, m.voter.slotsAt)
 		}
 		return
 	}
@@ -600,7 +591,7 @@ func (m *Machine) onSlotAccepted(p *peer, b *bus.SlotAccepted) {
 	ops := sp.ops
 	sp.settled = sp.begun
 	sp.ops, sp.phase, sp.held, sp.tries, sp.timeouts = nil, slotIdle, true, 0, 0
-	m.vote.mapSeen = 0 // whatever had been decided before is in this one
+	m.voter.slotMapResolved()
 	if sp.next.ver == m.slots.ver {
 		for _, v := range m.voters { // there is no news to tell, but nobody else need look for any
 			if v != m.self {
@@ -625,36 +616,11 @@ func (m *Machine) tellSlots(next *slotMap) {
 	if next.ver != m.slots.ver+1 || b.Base == 0 { // version 0 is what I made of claims, and Base 0 says that this is all
 		b.Base, b.Spans = 0, next.spans()
 	}
-	// A majority of the voters has it on disk: when all lose power they read it back (unsure).
+	// A majority of the voters has it on disk: when all lose power they read it back (voter.slotMapInDoubt).
 	m.learnSlots(*next)
-	for _, p := range m.gossip {
+	for _, p := range m.members.neighbors {
 		m.send(p.row.ID, b)
 	}
-}
-
-// unsure: after its start this voter has accepted a map that it has not heard was decided. It may
-// have been, and everyone may have lost the news with the power. Until it knows, it gives no
-// lease: a majority of voters would have to be sure for a shard to serve slots that it has
-// handed over.
-func (m *Machine) unsure() bool { return m.vote.mapSeen > m.slots.ver }
-
-// forsaken: this voter has accepted a map, and nobody has told since that it was decided. Who proposed it may be
-// dead, and it may be decided: if it was the primary that gives slots away, its successor would serve them until
-// somebody finds the map. There is no successor before earlyDeath; if it takes longer to find out, he waits (mayHaveGiven).
-func (m *Machine) forsaken() bool {
-	return m.vote.slots.Ver > m.slots.ver && m.now-m.vote.slotsAt > m.earlyDeath()/2
-}
-
-// mayHaveGiven: shard has lost slots by the map that this voter has accepted and does not know to be decided.
-// Whoever begins to serve the shard must know first.
-func (m *Machine) mayHaveGiven(shard bus.ShardID) bool {
-	if m.vote.slots.Ver <= m.slots.ver {
-		return false
-	}
-	next := mapOf(m.vote.slots.Ver, m.vote.slots.Spans)
-	lost, left := m.slots.of(shard), next.of(shard)
-	lost.Subtract(&left)
-	return !lost.Empty()
 }
 
 // voterGone: another voter is not heard, and may have accepted a map that nobody else has: with a primary that is cut
@@ -669,15 +635,15 @@ func (m *Machine) voterGone() bool {
 		return false
 	}
 	for _, v := range m.voters {
-		p := m.find(v)
+		p := m.members.find(v)
 		if p == nil || p == m.me {
 			continue
 		}
 		heard, wait := max(p.heardAt, p.addedAt), m.t()/2+Mono(i)*m.t()/Mono(max(20, 3*len(m.voters)))
-		if m.vote.turnAt > heard { // another is at it, or was: on a slow disk it takes its time
+		if m.voter.slotPrepareAt > heard { // another is at it, or was: on a slow disk it takes its time
 			wait = min(wait+m.t()/4, m.t()*9/10)
 		}
-		if m.silent(p) > wait && m.prop.settled <= heard {
+		if m.members.silent(p) > wait && m.prop.settled <= heard {
 			return true
 		}
 	}
@@ -686,7 +652,7 @@ func (m *Machine) voterGone() bool {
 
 // readMap has the register decided anew, without a change of its own.
 func (m *Machine) readMap() {
-	if (m.unsure() || m.forsaken() || m.voterGone()) && m.prop.phase == slotIdle && len(m.prop.queue) == 0 && m.now >= m.prop.retryAt {
+	if (m.voter.slotMapInDoubt() || m.voter.slotMapAbandoned() || m.voterGone()) && m.prop.phase == slotIdle && len(m.prop.queue) == 0 && m.now >= m.prop.retryAt {
 		m.prop.by = bus.NodeID{} // who holds the ballot may be what is the matter
 		m.wantSlots(slotOp{to: m.me.row.Shard})
 	}
@@ -717,12 +683,12 @@ func (m *Machine) onSlotMap(p *peer, b *bus.SlotMap) {
 		next.apply(b.Spans)
 	}
 	m.prop.by = bus.NodeID{}
-	if m.mesh { // else p may only be passing it on
+	if m.members.fullMesh { // else p may only be passing it on
 		m.prop.by = p.row.ID
 	}
 	m.learnSlots(next)
-	if !m.mesh {
-		for _, q := range m.gossip {
+	if !m.members.fullMesh {
+		for _, q := range m.members.neighbors {
 			if q != p {
 				m.send(q.row.ID, b)
 			}
@@ -735,7 +701,7 @@ func (m *Machine) learnSlots(next slotMap) {
 	had, owned := m.slots.first(m.me.row.Shard)
 	old := m.slots
 	m.slots = next
-	m.ownerDirt, m.viewDirty = true, true
+	m.owners.stale, m.viewDirty = true, true
 	m.event(EvSlotMap, bus.NodeID{}, 0, "now at version %d", next.ver)
 	if m.handOn(&old) {
 		m.slotsLost++
@@ -754,10 +720,8 @@ func (m *Machine) learnSlots(next slotMap) {
 
 // firstSlots has this node ask for its shard's first record when the shard has none and owns slots, or is importing some.
 func (m *Machine) firstSlots() {
-	_, owns := m.slots.first(m.me.row.Shard)
-	owns = owns || m.imports()
-	if owns && m.rec(m.me.row.Shard).IsZero() && m.me.row.Primary.IsZero() {
-		m.lead.newShard = true
+	if m.ownsSlots(m.shard()) || m.imports() {
+		m.leader.needFirstRecord()
 	}
 }
 
@@ -768,7 +732,7 @@ func (m *Machine) closeOpen() {
 	}
 	kept := m.open[:0]
 	for _, o := range m.open {
-		owner := m.ownerNode(o.Slot)
+		owner := m.owners.of(o.Slot)
 		mine := owner != nil && owner.row.Shard == m.me.row.Shard
 		if o.Importing == mine { // importing and now mine, or migrating and no longer mine
 			if !mine {
@@ -779,7 +743,7 @@ func (m *Machine) closeOpen() {
 		kept = append(kept, o)
 	}
 	for n, ok := m.left.Next(0); ok; n, ok = m.left.Next(int(n) + 1) {
-		if owner := m.ownerNode(n); owner != nil && owner.row.Shard == m.me.row.Shard {
+		if owner := m.owners.of(n); owner != nil && owner.row.Shard == m.me.row.Shard {
 			m.left.Remove(n) // it is back
 		}
 	}
@@ -798,7 +762,7 @@ func (m *Machine) drained(had slot.Slot) {
 		return
 	}
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {
-		if p := m.primaryOf(to); p != nil && p != m.me {
+		if p := m.members.primaryOf(to); p != nil && p != m.me {
 			m.event(EvRole, p.row.ID, 0, "this shard has no slots left; replicating %s", p.row.ID.Short())
 			m.changed(func(r *bus.Row) { r.Shard, r.Primary = to, p.row.ID })
 		}

@@ -25,7 +25,7 @@ func TestOnePromiseForManyMoves(t *testing.T) {
 	assert.LessOrEqual(t, n.sent[bus.KindSlotPrepare], 2)
 	n.run(Second)
 	for _, x := range n.nodes {
-		require.Equal(t, to.id, x.m.ownerNode(49).row.ID)
+		require.Equal(t, to.id, x.m.owners.of(49).row.ID)
 		require.EqualValues(t, 51, x.m.slots.ver)
 	}
 
@@ -37,7 +37,7 @@ func TestOnePromiseForManyMoves(t *testing.T) {
 	n.run(Second)
 	for s := range uint16(20) {
 		for _, x := range n.nodes {
-			require.Equal(t, n.nodes[1+s%2].id, x.m.ownerNode(100+s).row.ID)
+			require.Equal(t, n.nodes[1+s%2].id, x.m.owners.of(100+s).row.ID)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestTellingEveryPrimaryIsNoContest(t *testing.T) {
 
 	// If nobody has made it, whoever is asked does.
 	n.nodes[0].ok(Admin{Kind: AdminSetSlotNode, Slot: 100, Node: to.id.String()})
-	assert.Equal(t, to.id, n.nodes[0].m.ownerNode(100).row.ID)
+	assert.Equal(t, to.id, n.nodes[0].m.owners.of(100).row.ID)
 }
 
 // What redis-cli --cluster fix does for slots that nobody has: each is given to a node drawn anew, in a transaction with
@@ -77,7 +77,7 @@ func TestEachUncoveredSlotTakesOneRound(t *testing.T) {
 	n.run(Second)
 	for _, x := range n.nodes {
 		for s := range slots {
-			if x.m.ownerNode(slot.Slot(s)) == x.m.me {
+			if x.m.owners.of(slot.Slot(s)) == x.m.me {
 				x.ok(Admin{Kind: AdminDelSlots, Slots: slotsOf(s, s)})
 			}
 		}
@@ -92,7 +92,7 @@ func TestEachUncoveredSlotTakesOneRound(t *testing.T) {
 	for s := range slots {
 		x := n.nodes[(s*7+s/3)%4]
 		x.ok(Admin{Kind: AdminAddSlots, Slots: slotsOf(s, s), Grouped: true})
-		require.Equal(t, x.m.me, x.m.ownerNode(slot.Slot(s)))
+		require.Equal(t, x.m.me, x.m.owners.of(slot.Slot(s)))
 		x.admin(Admin{Kind: AdminBumpEpoch, Grouped: true})
 	}
 	took := n.now - began
@@ -143,10 +143,10 @@ func TestBallotIsHandedOnOnce(t *testing.T) {
 	for _, x := range n.nodes {
 		for s, owner := range []*tnode{nil, b, c, b, c} {
 			if owner != nil {
-				assert.Equal(t, owner.id, x.m.ownerNode(slot.Slot(s)).row.ID, "slot %d at %s", s, n.name(x.id))
+				assert.Equal(t, owner.id, x.m.owners.of(slot.Slot(s)).row.ID, "slot %d at %s", s, n.name(x.id))
 			}
 		}
-		assert.Equal(t, a.id, x.m.ownerNode(10000).row.ID)
+		assert.Equal(t, a.id, x.m.owners.of(10000).row.ID)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestMapIsNotForsaken(t *testing.T) {
 	from.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(7, 7)}})
 	n.run(30 * Millisecond)
 	from.kill()
-	require.Less(t, to.m.slots.ver, to.m.vote.slots.Ver)
+	require.Less(t, to.m.slots.ver, to.m.voter.slots.Ver)
 	n.check = func(x *tnode) {
 		require.False(t, x == heir && x.serves() && x.view.Nodes[x.view.Me].Owns(7), "its writes would go with the slot")
 	}
@@ -215,7 +215,7 @@ func TestMapIsFoundBeforeTheNextLife(t *testing.T) {
 			from.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminMoveSlots, Node: to.id.String(), Slots: slotsOf(7, 7)}})
 			n.run(delay + Millisecond)
 			from.kill()
-			require.Less(t, to.m.slots.ver, to.m.vote.slots.Ver)
+			require.Less(t, to.m.slots.ver, to.m.voter.slots.Ver)
 			n.delay = 5 * Millisecond
 			from.start(true)
 			n.delay = delay
@@ -246,15 +246,15 @@ func TestNobodyBeginsToServeWhatMayHaveLeft(t *testing.T) {
 		return 0
 	}
 	lease := &bus.LeaseReq{Shard: shard, Epoch: from.m.rec(shard).Epoch, TSend: int64(n.now)}
-	vote := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: heir.m.member(), Stat: voter.m.find(heir.id).stat}
+	vote := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: heir.m.member(), Stat: voter.m.members.find(heir.id).stat}
 	known := voter.m.slots
 	next := known
 	next.ver++
 	next.apply([]bus.SlotSpan{{Shard: voter.m.me.row.Shard, Slots: []uint16{7, 7}}})
-	voter.m.vote.slots.Ver, voter.m.vote.slots.Spans, voter.m.vote.slotsAt = next.ver, next.spans(), n.now
+	voter.m.voter.slots.Ver, voter.m.voter.slots.Spans, voter.m.voter.slotsAt = next.ver, next.spans(), n.now
 
 	require.Equal(t, bus.KindLeaseAck, answer(from, from.m.life, lease))
-	r := voter.m.vote.reg(shard)
+	r := voter.m.voter.register(shard)
 	r.leaseUntil = 0
 	require.Zero(t, answer(from, from.m.life+1, lease))
 	require.Equal(t, bus.KindVoteWait, answer(heir, heir.m.life, vote))
@@ -278,8 +278,8 @@ func TestMapsUnderOneBallotAreOrdered(t *testing.T) {
 	offer(7, 7)
 	offer(8, 8)
 	offer(7, 7) // the network repeats itself
-	assert.EqualValues(t, 8, x.m.vote.slots.Ver)
-	assert.EqualValues(t, 8, x.m.vote.slots.Spans[0].Slots[0])
+	assert.EqualValues(t, 8, x.m.voter.slots.Ver)
+	assert.EqualValues(t, 8, x.m.voter.slots.Spans[0].Slots[0])
 
 	old, new := bus.SlotReg{Accepted: ballot, Ver: 7}, bus.SlotReg{Accepted: ballot, Ver: 8}
 	assert.True(t, olderMap(&old, &new))
@@ -333,9 +333,9 @@ func TestFirstMapIsToldWhole(t *testing.T) {
 	n.create(3, 0)
 	m := n.nodes[1].m
 	first := m.slots
-	m.slots.ver, m.out = 0, Effects{}
+	m.slots.ver, m.effects = 0, Effects{}
 	m.tellSlots(&first)
-	told := m.out.Send[0].Msg.Body.(*bus.SlotMap)
+	told := m.effects.Send[0].Msg.Body.(*bus.SlotMap)
 	heard := mapOf(told.Ver, told.Spans)
 	assert.Empty(t, heard.diff(&first))
 }
@@ -366,7 +366,7 @@ func TestEmptyPrimaryIsLeftByWhoMay(t *testing.T) {
 			of[false] = primary.id
 			assert.Equal(t, of[c.replicaGoes], replica.m.me.row.Primary)
 			for _, x := range n.nodes {
-				assert.Equal(t, replica.m.me.row.Primary, x.m.find(replica.id).row.Primary, "as %s sees it", n.name(x.id))
+				assert.Equal(t, replica.m.me.row.Primary, x.m.members.find(replica.id).row.Primary, "as %s sees it", n.name(x.id))
 			}
 		})
 	}

@@ -1,68 +1,10 @@
 package core
 
 import (
-	"math/bits"
-	"slices"
-	"sort"
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
 )
-
-// peer is a known node and what this node has seen of it.
-type peer struct {
-	row        bus.Row
-	addedAt    Mono
-	seenIP     string // where its connection comes from
-	linked     bool
-	closedAt   Mono   // when its last connection closed
-	pinging    bool   // is in m.gossip
-	heardAt    Mono   // last valid message, or word of a helper that had one; 0 = never
-	ownAt      Mono   // last valid message: what helpers say is not passed on
-	plainAt    Mono   // the last one that told of no voters
-	boot       uint64 // the newest life of it that was heard
-	site       uint64 // Header.Site of that life
-	saves      uint64 // and its highest Header.Saves
-	bornAt     Mono   // when that was heard first
-	twin       bool   // an older life has been heard since, or had been something that this one knows nothing of
-	twinUpTo   uint64 // greatest incarnation that was known then
-	twinAt     Mono   // when it was told last, 0 = never
-	told       uint64 // the newest life that an older one has asked about
-	deafTo     uint64 // up to here no life is listened to until deafEnd: what I promised an older one (Older.Gone)
-	deafEnd    Mono
-	sentAt     Mono // last message of ours meant to be answered
-	pingMs     int64
-	pongMs     int64
-	stat       bus.Stat
-	statAt     Mono
-	statInc    uint64
-	unleasedAt Mono // since when it reports bus.StatUnleased; 0 if it does not
-
-	good      int  // scratch of tickOrphans: its replicas in reach
-	suspect   bool // silent for T, by my own ears
-	suspectAt Mono
-	probedAt  Mono
-	failed    bool
-	reports   []report // electors that suspect it, sorted by id
-	askedAt   Mono     // last table, slot map or voter set exchange begun with it
-	toldAt    Mono
-	toldOlder Mono // last Older
-	mismatch  int  // table hashes differed so many times in a row
-	table     uint64
-	ver       uint64
-	slotVer   uint64 // version of the slot map that it has published
-	hash      uint64
-}
-
-type report struct {
-	by bus.NodeID
-	at Mono
-}
-
-type ban struct {
-	id    bus.NodeID
-	until Mono
-}
 
 // meet is a MEET under way: an address, no id yet.
 type meet struct {
@@ -83,26 +25,12 @@ const (
 	rowsPause = 50 * Millisecond
 	// banTime is how long a forgotten node is kept out (S33).
 	banTime = 60 * Second
-	// maxNodes and maxMeets bound the tables.
-	maxNodes = 16384
+	// maxMeets bounds the handshakes under way.
 	maxMeets = 16384
 )
 
-// alone makes me the only node I know.
-func (m *Machine) alone() {
-	m.nodes = []*peer{m.me}
-	m.byID = map[bus.NodeID]*peer{m.me.row.ID: m.me}
-}
-
-func (m *Machine) index(id bus.NodeID) (int, bool) {
-	i := sort.Search(len(m.nodes), func(i int) bool { return !m.nodes[i].row.ID.Less(id) })
-	return i, i < len(m.nodes) && m.nodes[i].row.ID == id
-}
-
-func (m *Machine) find(id bus.NodeID) *peer { return m.byID[id] }
-
 // lone: knows nobody and owns nothing that others could lose.
-func (m *Machine) lone() bool { return len(m.nodes) == 1 && !m.formed() }
+func (m *Machine) lone() bool { return len(m.members.nodes) == 1 && !m.formed() }
 
 // changed makes a new version of my own row, durably, and tells everyone.
 func (m *Machine) changed(f func(*bus.Row)) {
@@ -114,22 +42,21 @@ func (m *Machine) changed(f func(*bus.Row)) {
 func (m *Machine) follow(f func(*bus.Row)) {
 	was := m.me.row.Shard
 	f(&m.me.row)
-	if m.formed() && m.me.row.Shard != was && !m.off(AblateNoIncarnation) {
+	if m.formed() && m.me.row.Shard != was {
 		// The copy of the old shard's data goes: the member that its set names is nobody now (R10).
 		// Without this it could come back and lead with another shard's data, and while it is
 		// elsewhere a cold start would wait for it for ever.
-		m.inc++
-		m.lead.synced, m.lead.resumed, m.lead.ledIn, m.restoredFrom = false, false, 0, 0
-		m.lead.phase, m.lead.pend, m.lead.electAt = idle, nil, 0
-		m.leaveShard()
+		m.newIncarnation(0)
+		m.leader.shardChanged()
+		m.data.leaveShard()
 		m.save("self")
 	}
 	m.me.row.Inc = m.inc
 	m.me.row.Ver, m.me.row.Life = max(m.me.row.Ver+1, m.boot<<32), m.life
 	m.saveSoon("self")
-	m.rehash(m.me)
-	m.note(news{row: m.self}, true)
-	m.ownerDirt, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
+	m.members.rehash(m.me)
+	m.news.add(news{row: m.self}, true)
+	m.owners.stale, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
 }
 
 // learn takes another node's row; origin says the row came from its owner.
@@ -138,12 +65,12 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		m.refute(row)
 		return
 	}
-	if row.ID.IsZero() || m.banned(row.ID) && !m.off(AblateNoBan) {
+	if row.ID.IsZero() || m.rules.keepsOut(&m.members, row.ID) {
 		return
 	}
-	p := m.find(row.ID)
+	p := m.members.find(row.ID)
 	if p == nil {
-		if len(m.nodes) >= maxNodes {
+		if len(m.members.nodes) >= maxNodes {
 			m.refuse("node-table-full", "more than 16384 nodes")
 			return
 		}
@@ -153,7 +80,7 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 	}
 	reborn := p.row.Life != 0 && row.Life > p.row.Life
 	if p.failed {
-		m.back(p, "it refuted the failure report")
+		m.detector.markAlive(p, "it refuted the failure report")
 	}
 	if p.row.Ver != 0 && (p.row.IP != row.IP || p.row.Port != row.Port || p.row.CPort != row.CPort || p.row.Host != row.Host) {
 		m.event(EvNodeAddress, row.ID, 0, "address changed from %s:%d to %s:%d", p.row.IP, p.row.Port, row.IP, row.Port)
@@ -169,9 +96,9 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		m.tellLife(p)
 	}
 	m.seeEpoch(row.Epoch)
-	m.rehash(p)
+	m.members.rehash(p)
 	m.saveSoon("node." + row.ID.String())
-	m.note(news{row: row.ID}, false)
+	m.news.add(news{row: row.ID}, false)
 	m.rowsChanged()
 }
 
@@ -179,8 +106,8 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 // large one within rowsPause, since every picture costs as much as there are nodes and slots.
 func (m *Machine) rowsChanged() {
 	m.roleDirt, m.peersDirt = true, true
-	if len(m.nodes) <= m.cfg.MeshLimit {
-		m.ownerDirt, m.viewDirty = true, true
+	if len(m.members.nodes) <= m.cfg.MeshLimit {
+		m.owners.stale, m.viewDirty = true, true
 	} else if m.viewSoon == 0 {
 		m.viewSoon = m.now + rowsPause
 	}
@@ -188,14 +115,9 @@ func (m *Machine) rowsChanged() {
 
 // add makes an entry for a node whose row follows.
 func (m *Machine) add(id bus.NodeID) *peer {
-	i, _ := m.index(id)
-	p := &peer{addedAt: m.now, row: bus.Row{ID: id}}
-	m.nodes = append(m.nodes, nil)
-	copy(m.nodes[i+1:], m.nodes[i:])
-	m.nodes[i] = p
-	m.byID[id] = p
-	m.event(EvNodeAdded, id, 0, "%d nodes known", len(m.nodes))
-	m.ownerDirt = true // indexes have moved
+	p := m.members.add(id)
+	m.event(EvNodeAdded, id, 0, "%d nodes known", len(m.members.nodes))
+	m.owners.stale = true // indexes have moved
 	m.rowsChanged()
 	return p
 }
@@ -203,50 +125,23 @@ func (m *Machine) add(id bus.NodeID) *peer {
 // remove forgets a node and, with a ban, keeps it out for a while.
 func (m *Machine) remove(id bus.NodeID, left Mono) {
 	if left > 0 {
-		i := sort.Search(len(m.bans), func(i int) bool { return !m.bans[i].id.Less(id) })
-		if i < len(m.bans) && m.bans[i].id == id {
-			m.bans[i].until = max(m.bans[i].until, m.now+left)
-		} else {
-			m.bans = append(m.bans, ban{})
-			copy(m.bans[i+1:], m.bans[i:])
-			m.bans[i] = ban{id, m.now + left}
-		}
+		m.members.ban(id, left)
 	}
-	i, ok := m.index(id)
-	if !ok || id == m.self {
+	p := m.members.find(id)
+	if p == nil || id == m.self {
 		return
 	}
 	if left > 0 {
-		m.noteForgotten(m.nodes[i])
+		m.noteForgotten(p)
 	}
-	m.mixHash(id, m.nodes[i].hash)
-	m.nodes = append(m.nodes[:i], m.nodes[i+1:]...)
-	delete(m.byID, id)
-	for _, p := range m.nodes {
-		p.reports = dropReport(p.reports, id)
-	}
+	m.members.remove(p)
 	m.save("node." + id.String())
-	m.event(EvNodeRemoved, id, 0, "%d nodes known", len(m.nodes))
+	m.event(EvNodeRemoved, id, 0, "%d nodes known", len(m.members.nodes))
 	if m.form.lock != nil && m.form.lock.Founder == id {
 		m.form.lock = nil // the operator's word: this founder will not come back
 		m.save("form")
 	}
-	m.ownerDirt, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
-}
-
-func (m *Machine) banned(id bus.NodeID) bool {
-	i := sort.Search(len(m.bans), func(i int) bool { return !m.bans[i].id.Less(id) })
-	return i < len(m.bans) && m.bans[i].id == id && m.bans[i].until > m.now
-}
-
-func (m *Machine) tickBans() {
-	kept := m.bans[:0]
-	for _, b := range m.bans {
-		if b.until > m.now {
-			kept = append(kept, b)
-		}
-	}
-	m.bans = kept
+	m.owners.stale, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
 }
 
 // refute answers an outdated or false statement about me with a newer row.
@@ -280,7 +175,7 @@ func (m *Machine) sendMeet(x *meet) {
 	x.pause = max(2*x.pause, m.tickEvery())
 	x.nextAt = m.now + x.pause
 	m.sent[bus.KindMeet]++
-	m.out.Send = append(m.out.Send, Envelope{IP: x.ip, CPort: x.cport, Msg: &bus.Msg{Header: m.header(m.voterVer), Body: &bus.Meet{
+	m.effects.Send = append(m.effects.Send, Envelope{IP: x.ip, CPort: x.cport, Msg: &bus.Msg{Header: m.header(m.voterVer), Body: &bus.Meet{
 		Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: x.tok, YouAre: x.ip}}})
 }
 
@@ -351,7 +246,7 @@ func mayJoin(mine, theirs bus.ClusterID, iFormed, theyFormed bool, mySlots, thei
 // that counts on it.
 func (m *Machine) agreesWithMap(row *bus.Row) bool {
 	claims, ok := bus.SetOf(row.Slots)
-	return ok && m.formed() && m.find(row.ID) != nil && !claims.Empty() && claims == m.slots.of(row.Shard)
+	return ok && m.formed() && m.members.find(row.ID) != nil && !claims.Empty() && claims == m.slots.of(row.Shard)
 }
 
 // claimsAgree is agreesWithMap at the other end: what I claim is what a whole map gives to my shard.
@@ -367,7 +262,7 @@ func (m *Machine) ofFormed() bool { return m.formed() || m.joining }
 // adopt takes the id of the cluster that from is in. Into a formed one nobody is taken along who owns
 // slots elsewhere: before I know the voters, and can say so, such a node would follow me (H17).
 func (m *Machine) adopt(c bus.ClusterID, from bus.NodeID, formed bool, why string) {
-	for _, p := range append([]*peer(nil), m.nodes...) {
+	for _, p := range append([]*peer(nil), m.members.nodes...) {
 		if formed && p != m.me && p.row.ID != from && len(p.row.Slots) > 0 {
 			m.remove(p.row.ID, 0)
 		}
@@ -401,7 +296,7 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 			m.adopt(msg.Cluster, msg.From, b.Formed, "CLUSTER MEET from "+msg.From.Short())
 		}
 		m.youAre(b.YouAre)
-		m.unban(msg.From)
+		m.members.unban(msg.From)
 		m.admit(&b.Row, msg, addr)
 	} else {
 		m.refuse("meet", refuse)
@@ -437,29 +332,19 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 		m.adopt(msg.Cluster, msg.From, b.Formed, "met "+msg.From.Short())
 	}
 	m.youAre(b.YouAre)
-	m.unban(msg.From)
+	m.members.unban(msg.From)
 	m.admit(&b.Row, msg, addr)
-}
-
-// unban lifts a ban: an operator's MEET says the node is wanted again.
-func (m *Machine) unban(id bus.NodeID) {
-	for i := range m.bans {
-		if m.bans[i].id == id {
-			m.bans = append(m.bans[:i], m.bans[i+1:]...)
-			return
-		}
-	}
 }
 
 // admit adds a met node and brings it up to date. Other nodes' rows can be told again; that two
 // have met is known to nobody else yet, and the other end will not ask to be met a second time.
 func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
-	if p := m.find(row.ID); p != nil && m.largeMesh() && p.heardAt != 0 && m.now-p.addedAt < joinTimeout && msg.Kind() == bus.KindMeet {
+	if p := m.members.find(row.ID); p != nil && m.members.largeMesh() && p.heardAt != 0 && m.now-p.addedAt < joinTimeout && msg.Kind() == bus.KindMeet {
 		m.save("node." + row.ID.String())
 		return // a repeat: the table is on its way
 	}
 	m.learn(row, true)
-	p := m.find(row.ID)
+	p := m.members.find(row.ID)
 	if p == nil {
 		return
 	}
@@ -469,8 +354,8 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 	if p.row.IP == "" && addr != "" {
 		p.seenIP = addr
 	}
-	if m.largeMesh() && msg.Kind() == bus.KindMeet {
-		m.announceSoon(news{row: row.ID}) // the others ignore the new node until they have its row
+	if m.members.largeMesh() && msg.Kind() == bus.KindMeet {
+		m.news.addBatched(news{row: row.ID}) // the others ignore the new node until they have its row
 	}
 	p.askedAt = 0
 	m.sendTable(p, ^uint64(0), ^uint64(0))
@@ -529,9 +414,9 @@ func (m *Machine) peerList() []Peer {
 	if m.dormant() && !m.newer.asking {
 		return []Peer{}
 	}
-	m.chooseGossip()
-	out := make([]Peer, 0, len(m.gossip)+len(m.meets))
-	for _, p := range m.gossip {
+	m.members.chooseNeighbors(m.form.founds)
+	out := make([]Peer, 0, len(m.members.neighbors)+len(m.meets))
+	for _, p := range m.members.neighbors {
 		ip := p.row.IP
 		if ip == "" {
 			ip = p.seenIP
@@ -545,64 +430,8 @@ func (m *Machine) peerList() []Peer {
 	return out
 }
 
-// chooseGossip picks the connections. Up to MeshLimit nodes: everyone. Above: four ring
-// successors by id and one node per power of two of distance (log2 N + 4 peers, diameter
-// log2 N, stable under joins because distance is measured in ids), the voters, and the own
-// shard.
-func (m *Machine) chooseGossip() {
-	m.mesh = len(m.nodes) <= m.cfg.MeshLimit
-	for _, p := range m.nodes {
-		p.pinging = false
-	}
-	if m.mesh {
-		for _, p := range m.nodes {
-			p.pinging = p != m.me
-		}
-	} else {
-		me, _ := m.index(m.self)
-		n := len(m.nodes)
-		for k := 1; k <= 4; k++ {
-			m.nodes[(me+k)%n].pinging = true
-		}
-		for b := range bits.Len(uint(n)) {
-			t := m.self
-			t[0] ^= 0x80 >> (b % 8) // flips one of the leading bits: a node that far away
-			if b >= 8 {
-				t = m.self
-				t[1] ^= 0x80 >> (b % 8)
-			}
-			i := sort.Search(n, func(i int) bool { return !m.nodes[i].row.ID.Less(t) })
-			m.nodes[i%n].pinging = true
-		}
-		for _, v := range m.voters {
-			if p := m.find(v); p != nil {
-				p.pinging = true
-			}
-		}
-		mine, _ := bus.SetOf(m.me.row.Slots)
-		founder := !m.formed() && (mine.Has(0) || m.form.founds) // must hear every slot owner
-		for _, p := range m.nodes {
-			if p.row.Shard == m.me.row.Shard || founder && len(p.row.Slots) > 0 {
-				p.pinging = true
-			}
-		}
-		if !slices.ContainsFunc(m.nodes, func(p *peer) bool { return p.pinging && p != m.me && p.heardAt != 0 && !p.suspect }) {
-			for _, p := range m.nodes { // none of them is found: their addresses may be old, and who is connected knows the new ones
-				p.pinging = p.pinging || p.linked
-			}
-		}
-		m.me.pinging = false
-	}
-	m.gossip = m.gossip[:0]
-	for _, p := range m.nodes {
-		if p.pinging {
-			m.gossip = append(m.gossip, p)
-		}
-	}
-}
-
 func (m *Machine) onLink(id bus.NodeID, addr string, up bool) {
-	p := m.find(id)
+	p := m.members.find(id)
 	if p == nil {
 		if up { // an address we MEET has answered the link handshake
 			for i := range m.meets {

@@ -14,7 +14,7 @@ func TestHandoverTimeoutIsConfigurable(t *testing.T) {
 		replica.m.cfg.HandoverTimeout = timeout
 		n.byID(replica.m.me.row.Primary).stop()
 		replica.ok(Admin{Kind: AdminFailover})
-		took := n.until(10*Second, "the abort", func() bool { return replica.m.hand.role == handNone })
+		took := n.until(10*Second, "the abort", func() bool { return replica.m.leader.hand.role == handNone })
 		require.InDelta(t, int64(timeout), int64(took), float64(300*Millisecond))
 	}
 }
@@ -31,12 +31,12 @@ func TestBanTimeIsConfigurable(t *testing.T) {
 		row := removed.m.me.row
 		x.ok(Admin{Kind: AdminMeet, IP: row.IP, Port: row.Port, CPort: row.CPort})
 		n.run(3 * Second)
-		return x.m.find(removed.id) != nil
+		return x.m.members.find(removed.id) != nil
 	}
 	n.run(3 * Second)
-	require.Nil(t, x.m.find(removed.id))
-	require.NotEmpty(t, x.m.bans)
+	require.Nil(t, x.m.members.find(removed.id))
+	require.NotEmpty(t, x.m.members.bans)
 	n.run(4 * Second)
-	require.Empty(t, x.m.bans)
+	require.Empty(t, x.m.members.bans)
 	require.True(t, meet())
 }

@@ -26,7 +26,7 @@ func TestLargeMeshIsQuietAndFailsOverInTime(t *testing.T) {
 
 func requireNoSuspicion(t *testing.T) func(*tnode) {
 	return func(x *tnode) {
-		for _, p := range x.m.nodes {
+		for _, p := range x.m.members.nodes {
 			require.False(t, p.suspect)
 		}
 	}

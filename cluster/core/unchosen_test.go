@@ -17,12 +17,12 @@ func TestUnchosenRecordDoesNotBarThePrimaryOfRecord(t *testing.T) {
 	rec := m.rec(m.me.row.Shard)
 	unchosen := *rec
 	unchosen.Epoch, unchosen.Primary, unchosen.ISR = m.epoch+1, replica.m.member(), []bus.Member{replica.m.member()}
-	m.lead.hinted(m, &unchosen)
-	m.lead.fence, m.lead.synced = unchosen.Epoch+1, false
+	m.leader.noteHint(&unchosen)
+	m.leader.fence, m.data.synced = unchosen.Epoch+1, false
 
-	reason, refusal := m.stand(rec)
+	reason, refusal := m.leader.candidacy(rec)
 	require.Empty(t, refusal)
 	require.Equal(t, bus.VoteSilence, reason)
-	next, _ := m.winner(&unchosen)
+	next, _ := m.leader.recordToPropose(&unchosen)
 	require.Nil(t, next, "the primary cannot win if the votes confirm the record")
 }

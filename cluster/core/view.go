@@ -11,14 +11,14 @@ import (
 func (m *Machine) publish() {
 	m.viewDirty, m.viewStale, m.viewSoon = false, false, 0
 	m.viewAt = m.now
-	m.refreshOwners()
+	m.owners.refresh()
 	v := &topology.View{Self: m.self, Cluster: m.cluster, State: m.state, Reason: m.reason,
 		FullCoverage: m.cfg.FullCoverage, ReadsWhenDown: m.cfg.ReadsDown, Shard: m.me.row.Shard,
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
-	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.missingVoters(), m.votersSettled()
-	v.HasQuorum = m.electorate().quorumOf(m.votes)
+	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.votersSettled()
+	v.HasQuorum = m.owners.electorate().quorumOf(m.members.available)
 	for i := range m.voters {
 		v.VoterWeights = append(v.VoterWeights, m.weight(i))
 	}
@@ -27,15 +27,15 @@ func (m *Machine) publish() {
 		v.Opened.Add(o.Slot)
 	}
 	v.Giving = m.giving
-	v.Nodes = make([]topology.Node, 0, len(m.nodes)+len(m.meets))
-	for i, p := range m.nodes {
-		v.Nodes = append(v.Nodes, m.viewNode(p, m.owned[i]))
+	v.Nodes = make([]topology.Node, 0, len(m.members.nodes)+len(m.meets))
+	for i, p := range m.members.nodes {
+		v.Nodes = append(v.Nodes, m.viewNode(p, m.owners.owned[i]))
 	}
 	for i := range m.meets {
 		x := &m.meets[i]
 		v.Nodes = append(v.Nodes, topology.Node{ID: x.showAs, IP: x.ip, Port: x.port, CPort: x.cport, Handshake: true})
 	}
-	owner := m.ownerTab
+	owner := m.owners.table
 	if len(m.meets) > 0 {
 		owner = reorder(v, owner)
 	}
@@ -68,8 +68,8 @@ func (m *Machine) publish() {
 	}
 	v.Serving, v.NotServing = m.serving()
 	v.Incarnation = m.inc
-	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leads(&v.Rec) && !m.lead.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
-	m.view, m.out.View = v, v
+	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
+	m.view, m.effects.View = v, v
 }
 
 // notElected: the record names this node, in another life of its data or in an epoch that is over for it.
@@ -84,18 +84,18 @@ func (m *Machine) serving() (bool, string) {
 		return false, "replica"
 	case !m.formed():
 		return true, ""
-	case rec.IsZero() && m.now < m.lead.lentUntil:
+	case rec.IsZero() && m.now < m.leader.lease.provisionalUntil:
 		return true, "" // the voter set has just formed
 	case rec.IsZero():
 		return false, "the shard has not elected a primary yet"
-	case !m.leads(rec):
+	case !m.leader.leads(rec):
 		return false, notElected
 	case m.slots.ver < m.prop.required:
 		return false, "the slot map is out of date"
-	case m.lead.released:
+	case m.leader.lease.released:
 		return false, handingOver
-	case !m.lead.held && !m.off(AblateNoLeaseCheck):
-		return false, "primary lease expired"
+	case !m.leader.lease.held:
+		return false, leaseExpired
 	}
 	return true, ""
 }
@@ -130,7 +130,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Role, n.Primary = topology.RoleReplica, r.Primary
 		if rec := m.rec(r.Shard); m.formed() && !rec.IsZero() {
 			n.Primary, n.Epoch = rec.Primary.ID, rec.Epoch
-		} else if q := m.find(r.Primary); q != nil {
+		} else if q := m.members.find(r.Primary); q != nil {
 			n.Epoch = q.row.Epoch
 		}
 	} else if rec := m.rec(r.Shard); m.formed() && !rec.IsZero() {
@@ -150,7 +150,7 @@ func (m *Machine) holdsCurrentCopy(p *peer) bool {
 		return !m.replicaNode(p)
 	}
 	member, listed := rec.HasID(p.row.ID)
-	return listed && member.Inc >= m.incarnationOf(p).Inc && (member == rec.Primary || !m.copyOf(p).is(bus.StatLoading|bus.StatStale|bus.StatDamaged))
+	return listed && member.Inc >= m.members.incarnationOf(p).Inc && (member == rec.Primary || !m.copies.copyOf(p).is(bus.StatLoading|bus.StatStale|bus.StatDamaged))
 }
 
 // reorder sorts handshake entries into the node list and moves the owners' indexes along.
@@ -191,14 +191,14 @@ func (m *Machine) deriveRole() {
 	}
 	if m.isReplica() {
 		r.Role, r.Primary = topology.RoleReplica, m.myPrimary()
-		p := m.find(r.Primary)
+		p := m.members.find(r.Primary)
 		switch {
 		case p == nil:
 		case m.probation.active:
 			r.Primary = bus.NodeID{} // the primary would take this process's acknowledgements for the node's
-		case m.restoring():
+		case m.data.restoring():
 			r.Primary = bus.NodeID{} // a sync would overwrite the restored data
-		case m.formed() && p.statInc > rec.Primary.Inc && !rec.IsZero() && !m.off(AblateNoIncarnation):
+		case m.formed() && p.statInc > rec.Primary.Inc && !rec.IsZero():
 			r.Primary = bus.NodeID{} // it restarted without its data: whoever has data must keep it (H5)
 		default:
 			r.IP, r.Port, r.TLSPort, r.PrimaryInc = p.row.IP, p.row.Port, p.row.TLSPort, p.statInc
@@ -209,7 +209,7 @@ func (m *Machine) deriveRole() {
 				r.PrimaryInc = rec.Primary.Inc
 			}
 		}
-	} else if m.formed() && rec.Primary.ID == m.self && rec.Primary.Inc != m.inc && !m.off(AblateNoIncarnation) {
+	} else if m.formed() && rec.Primary.ID == m.self && rec.Primary.Inc != m.inc {
 		r.Role = topology.RoleReplica // in the record, but not in this life: wait for the voters
 	}
 	// The epoch alone is no change of role: BUMPEPOCH must not restart replication.
@@ -225,7 +225,7 @@ func (m *Machine) deriveRole() {
 	m.emit(roleEvent(r))
 	out := r
 	if r.Promoted {
-		out.Unchanged = m.lead.unchanged
+		out.Unchanged = m.leader.election.unchanged
 	}
-	m.out.Role = &out
+	m.effects.Role = &out
 }

@@ -1,0 +1,479 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file is the leader as a candidate: whether to stand, collecting votes, and choosing the record to propose.
+
+type phase uint8
+
+const (
+	idle      phase = iota
+	voting          // collecting promises for election.epoch
+	accepting       // collecting acceptances of leader.proposal
+)
+
+// election is the current round of votes, and the schedule of the next.
+type election struct {
+	phase  phase
+	epoch  uint64
+	reason bus.VoteReason
+	begun  Mono // start of the phase
+	sentAt Mono // last time that the requests were sent
+
+	// By voter index.
+	votes []*bus.VoteAck
+	waits []Mono // when a voter that refused may be asked again; 0 if it has not refused
+	nacks []bool // the voter has rejected this phase for good
+
+	startAt   Mono // when the next round starts; 0 if this node does not stand
+	yieldedAt Mono // when startAt was last postponed for another candidate
+	losses    int  // consecutive rounds lost without a known winner
+	timeouts  int  // consecutive rounds that no quorum answered in time
+
+	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
+}
+
+// asksAfterWaits reports whether a voter is asked again in the same round once its wait is over, which keeps the promises already
+// synced. A candidate without proof of its data takes a new epoch instead: another process with its ID may have used this one.
+func (e *election) asksAfterWaits() bool { return e.phase == voting && e.reason == bus.VoteSilence }
+
+// obstacle is why a node does not stand.
+type obstacle uint8
+
+const (
+	noObstacle   obstacle = iota
+	notNeeded             // the shard has a working primary, or needs no record
+	unfit                 // this node is damaged, loading, stalled or leaving, or must not fail over
+	copyTooOld            // the copy may lack so much that only an operator should promote it
+	restoreWaits          // a restore needs a handover, or cannot succeed
+	notEligible           // an in-sync member or a better copy comes first
+)
+
+// candidacy returns why this node should stand for its shard now, or why it should not. rec is the chosen record.
+func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
+	report := &l.data.report
+	if report.Damaged {
+		return 0, unfit
+	}
+	if o := &l.order; o.until > l.now && (o.reason != bus.VoteBump || o.tok != 0) {
+		return o.reason, noObstacle
+	}
+	newest := l.newestRecord(rec)
+	switch {
+	case newest.IsZero() && l.newShard && l.me.row.Primary.IsZero():
+		return bus.VoteNewShard, noObstacle
+	case newest.IsZero():
+		return 0, notNeeded
+	case report.Loading, l.data.stuck(), l.me.leaving():
+		return 0, unfit
+	case rec.Primary == l.member() && rec.Epoch >= l.fence:
+		return 0, notNeeded // with a higher fence, this node leads again only after an election
+	case l.data.restoring():
+		return l.restoreCandidacy(newest)
+	case l.cfg.NoFailover && rec.Primary.ID != l.self && !(rec.IsZero() && l.newShard):
+		return 0, unfit
+	case rec.Primary.ID != l.self && newest.Primary.ID == rec.Primary.ID && l.primaryWorks(rec):
+		return 0, notNeeded
+	}
+	return l.failoverCandidacy(rec, newest)
+}
+
+// newestRecord returns the hint if it is newer than the chosen record rec.
+func (l *leader) newestRecord(rec *bus.Rec) *bus.Rec {
+	if h := &l.hints.newest; h.Shard == l.shard() && h.Newer(rec) {
+		return h
+	}
+	return rec
+}
+
+// restoreCandidacy is candidacy for a node that holds restored data.
+func (l *leader) restoreCandidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
+	switch path, report := l.copies.restorePathOver(rec), &l.data.report; {
+	case path == restoreUndecided && l.now-l.listeningSince > l.t():
+		return 0, copyTooOld
+	case path != restoreByTakeover || report.Empty || report.Truncated:
+		return 0, restoreWaits
+	}
+	return bus.VoteTakeover, noObstacle
+}
+
+// failoverCandidacy is candidacy for a shard without a working primary. newest may never have been chosen (R5),
+// so a node that qualifies only by rec still stands; recordToPropose refuses if the votes confirm newest.
+func (l *leader) failoverCandidacy(rec, newest *bus.Rec) (bus.VoteReason, obstacle) {
+	me, diverged := l.member(), l.data.report.Diverged
+	if l.copies.tooOld(newest) || l.copies.behindDamagedCopy(newest) || diverged && !l.copies.primaryReturned(newest) {
+		if rec.Primary == me && !newest.Has(me) && !diverged { // the proposer of newest may be waiting for this node
+			return bus.VoteSilence, noObstacle
+		}
+		return 0, copyTooOld
+	}
+	if l.rules.eligible(newest, me) {
+		return bus.VoteSilence, noObstacle
+	}
+	if l.copies.coldStartBlocked(newest) != "" {
+		if rec.Has(me) {
+			return bus.VoteSilence, noObstacle
+		}
+		if rec.IsZero() || l.copies.coldStartBlocked(rec) != "" {
+			return 0, notEligible
+		}
+	}
+	if l.copies.emptyBesideBetterCopy(newest) {
+		return 0, notEligible
+	}
+	return bus.VoteCold, noObstacle
+}
+
+// primaryWorks reports whether the primary of rec has kept its incarnation, can serve, and has been heard within T.
+func (l *leader) primaryWorks(rec *bus.Rec) bool {
+	p := l.members.find(rec.Primary.ID)
+	return p != nil && p.statInc <= rec.Primary.Inc && !l.unleasedTooLong(p) &&
+		(l.now-max(p.heardAt, l.listeningSince, p.addedAt) < l.t() || !p.suspect && l.catchingUp())
+}
+
+// loadGrace is how long a replica lets a restarted primary load before it stands.
+const loadGrace = 250 * Millisecond
+
+// unleasedTooLong reports whether the primary p has been without a lease for long enough to be replaced. It may be loading its
+// files or cut off from the voters. A replica that lacks some of its writes gives it a whole node timeout.
+func (l *leader) unleasedTooLong(p *peer) bool {
+	if !l.rules.reportsNoLease(p) || !l.data.synced {
+		return false
+	}
+	grace, c := l.t()/2, l.copies.copyOf(p)
+	switch {
+	case l.data.report.Offset < c.stat.Offset:
+		grace = l.t()
+	case c.is(bus.StatPositioned):
+		grace = min(grace, loadGrace)
+	}
+	return l.now-p.unleasedAt >= grace
+}
+
+// excuseUnleasedPrimary restarts that wait while this replica reaches no quorum either, so that the primary
+// keeps its role when the voters return.
+func (l *leader) excuseUnleasedPrimary() {
+	if p := l.members.find(l.chosen.myPrimary()); p != nil && p.unleasedAt != 0 && !l.members.quorumResponsive() {
+		p.unleasedAt = l.now
+	}
+}
+
+// primaryRestarted reports whether the primary of rec runs as a process that has not held the lease.
+func (l *leader) primaryRestarted(rec *bus.Rec) bool {
+	p := l.members.find(rec.Primary.ID)
+	return p != nil && p != l.me && (p.statInc > rec.Primary.Inc || p.stat.Flags&bus.StatResumed != 0)
+}
+
+// rank counts the live nodes of the shard that should stand before this one: by offset, then the last primary, then by ID.
+// It only staggers the candidates; the voters decide.
+func (l *leader) rank(rec *bus.Rec) (n Mono) {
+	offset := l.data.report.Offset
+	for _, q := range l.members.nodes {
+		if q == l.me || q.row.Shard != rec.Shard || l.members.silent(q) > l.t()/2 || q.statAt == 0 {
+			continue
+		}
+		winsTie := q.row.ID == rec.Primary.ID || rec.Primary.ID != l.self && q.row.ID.Less(l.self)
+		if q.stat.Offset > offset || q.stat.Offset == offset && winsTie {
+			n++
+		}
+	}
+	return n
+}
+
+// campaign advances the current round, or starts one when it is due.
+func (l *leader) campaign(rec *bus.Rec) {
+	switch e := &l.election; e.phase {
+	case idle:
+		l.considerStanding(rec)
+	case voting:
+		l.resendVoteRequests(rec)
+		if l.now-e.begun >= backoff(clamp(l.t()/2, 50*Millisecond, Second), e.timeouts) {
+			e.timeouts++
+			l.loseRound(lostBecause("a quorum of voters did not reply"), 0)
+		}
+	case accepting:
+		if l.now-e.begun >= backoff(l.t(), e.timeouts) {
+			e.timeouts++
+			l.loseRound(lostBecause("a quorum of voters did not accept the shard record"), 0)
+			return
+		}
+		l.resendProposal()
+	}
+}
+
+func (l *leader) considerStanding(rec *bus.Rec) {
+	e := &l.election
+	reason, blocked := l.candidacy(rec)
+	if blocked == copyTooOld && !l.data.tooOld {
+		l.out.refuse("election", string(dataTooOld)+": see cluster-replica-validity-factor, and CLUSTER FAILOVER FORCE")
+		l.out.emit(electionWithheldEvent(l.self, rec.Epoch))
+	}
+	l.data.tooOld = blocked == copyTooOld
+	if blocked != noObstacle {
+		e.startAt = 0
+		return
+	}
+	if e.startAt == 0 {
+		e.startAt = l.now
+		if reason == bus.VoteSilence || reason == bus.VoteCold {
+			e.startAt += l.rank(rec) * clamp(l.t()/50, 5*Millisecond, 100*Millisecond)
+		}
+	}
+	if l.now >= e.startAt {
+		l.startRound(rec, reason)
+	}
+}
+
+// considerBump starts the round by which a serving primary moves to a higher epoch.
+func (l *leader) considerBump(rec *bus.Rec) {
+	if e := &l.election; e.phase == idle && l.ordered(bus.VoteBump) && l.now >= e.startAt && l.proposal.rec == nil && l.hand.role == handNone {
+		l.startRound(rec, bus.VoteBump)
+	}
+}
+
+// yieldToCandidate postpones this node's candidacy after it has voted for a sibling, because a new round would revoke that vote.
+// It does so at most once in T/2, so that candidates that cannot win do not keep this node from standing.
+func (l *leader) yieldToCandidate() {
+	if e := &l.election; e.phase == idle && e.startAt != 0 && l.now-e.yieldedAt > l.t()/2 {
+		e.yieldedAt, e.startAt = l.now, max(e.startAt, l.now+2*l.retryEvery())
+	}
+}
+
+// standNow cancels the pause between two rounds.
+func (l *leader) standNow() {
+	if l.election.phase == idle {
+		l.election.startAt = l.now
+	}
+}
+
+// startRound requests votes for a new epoch.
+func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
+	e, voters := &l.election, l.chosen.voters
+	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
+	e.begun, e.sentAt = l.now, l.now
+	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
+	l.out.save("self") // the fence is durable by the time the votes arrive (R4)
+	l.out.emit(electionStartedEvent(l.self, e.epoch, reason, l.data.report.Offset, rec))
+	for _, v := range voters {
+		l.requestVote(v, rec)
+	}
+}
+
+func (l *leader) resendVoteRequests(rec *bus.Rec) {
+	e, every := &l.election, l.members.resendEvery()
+	elapsed := l.now - e.sentAt
+	if elapsed >= 2*every {
+		e.begun += elapsed // the machine was not stepped, so the answers may be queued
+	}
+	resend := elapsed >= every
+	if resend {
+		e.sentAt = l.now
+	}
+	for i, v := range l.chosen.voters {
+		waitOver := e.waits[i] > 0 && l.now >= e.waits[i] && e.asksAfterWaits()
+		if waitOver || resend && e.votes[i] == nil && e.waits[i] == 0 {
+			e.waits[i] = 0
+			l.requestVote(v, rec)
+		}
+	}
+}
+
+// requestVote asks one voter. A candidate casts its own vote last, when that completes a quorum: a
+// promise made in a hopeless round would keep it from renewing the current primary's lease.
+func (l *leader) requestVote(voter bus.NodeID, rec *bus.Rec) {
+	e := &l.election
+	if voter == l.self && !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil || l.chosen.voters[i] == l.self }) {
+		return
+	}
+	b := &bus.VoteReq{Shard: l.shard(), Epoch: e.epoch, Cand: l.member(), Reason: e.reason, Stat: l.stat(),
+		Overdue: int64(l.copies.overdue(l.newestRecord(rec)))}
+	switch {
+	case l.hand.role == handReplica && l.hand.step == bus.HandoverGo:
+		b.Released = l.hand.epoch
+	case rec.Primary == l.member() && l.fence > rec.Epoch:
+		b.Released = rec.Epoch
+	}
+	l.out.send(voter, b)
+}
+
+// abandonRound drops the current round and proposal.
+func (l *leader) abandonRound() { l.election.phase, l.proposal.rec = idle, nil }
+
+// maxJitterShift bounds the random pause between lost rounds to 8 retry intervals.
+const maxJitterShift = 3
+
+// loseRound ends the current round, if there is one. The next starts after wait or, if that is 0, after a random pause.
+func (l *leader) loseRound(why electionLoss, wait Mono) {
+	e := &l.election
+	if e.phase == idle {
+		return
+	}
+	if wait == 0 {
+		// The range grows with each loss, or candidates on slow links would keep splitting the vote.
+		wait = l.retryEvery() + l.rng.upTo(l.retryEvery()<<min(e.losses, maxJitterShift))
+		e.losses++
+	}
+	l.abandonRound()
+	e.startAt = l.now + wait
+	l.out.emit(electionLostEvent(l.self, e.epoch, why, wait))
+	l.out.refuse("election", fmt.Sprintf("epoch=%d,%s", e.epoch, why.info))
+}
+
+// roundIsLost reports whether the voters that refused, deferred or are down rule out a quorum in this phase.
+func (l *leader) roundIsLost() bool {
+	e := &l.election
+	return l.chosen.blocks(func(i int) bool {
+		return e.nacks[i] || e.phase == voting && e.waits[i] > 0 || !l.members.available(l.chosen.voters[i])
+	})
+}
+
+// inRound reports whether an answer belongs to the current round of votes.
+func (l *leader) inRound(shard bus.ShardID, epoch uint64) bool {
+	return l.election.phase == voting && shard == l.shard() && epoch == l.election.epoch
+}
+
+// onVoteWait handles a temporary refusal by voter i.
+func (l *leader) onVoteWait(i int, b *bus.VoteWait, rec *bus.Rec) leaderResult {
+	l.noteHint(&b.Rec)
+	if !l.inRound(b.Shard, b.Epoch) {
+		return leaderResult{}
+	}
+	why, wait := RefusalCode(b.Why), max(Mono(b.LeftMs), 1)*Millisecond
+	if (why == leaseRuns || why == voterRestarted) && wait > l.earlyDeath() && l.primaryRestarted(rec) {
+		wait = min(wait, l.retryEvery()) // the voter is about to learn of the restart, which ends the lease
+	}
+	l.election.waits[i] = l.now + wait
+	if l.roundIsLost() {
+		l.loseRound(lostByRule(why), l.timeToQuorum()+l.rank(rec)*clamp(l.t()/200, Millisecond, 20*Millisecond))
+	}
+	switch {
+	case why == dataTooOld:
+		l.data.outlived = true
+		l.loseRound(lostByRule(why), l.retryEvery())
+	case why == rolledBack && l.data.resumed && l.data.report.Offset < b.Offset:
+		return leaderResult{forfeit: "the data files hold less than this node has acknowledged"}
+	}
+	return leaderResult{}
+}
+
+// timeToQuorum returns how long it takes until the waits of a responsive quorum are over, with a small margin.
+func (l *leader) timeToQuorum() Mono {
+	waits := l.election.waits
+	ready := slices.Max(waits)
+	for _, at := range waits {
+		if at > 0 && at < ready && l.chosen.isQuorum(func(i int) bool { return waits[i] <= at && l.members.responsive(l.chosen.voters[i]) }) {
+			ready = at
+		}
+	}
+	return max(ready-l.now, 0) + 2*Millisecond
+}
+
+// onVoteAck counts voter i's vote. With a quorum, the candidate finds the base record and proposes its successor.
+func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
+	l.noteHint(&b.Rec)
+	if !l.inRound(b.Shard, b.Epoch) {
+		return
+	}
+	e := &l.election
+	e.votes[i], e.waits[i] = b, 0
+	if !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil }) {
+		l.requestVote(l.self, rec)
+		return
+	}
+	base := l.rules.baseRecord(e.votes, l.chosen.voterConfig)
+	if h := &l.hints; h.newest.Newer(base) && h.newest.Epoch < e.epoch { // had it been chosen, it would be the base
+		h.skipped, h.newest = h.newest, *base
+	}
+	next, loss := l.recordToPropose(base)
+	if next == nil {
+		l.concede(rec, base, loss)
+		return
+	}
+	if e.unchanged = base.Epoch; e.reason == bus.VoteHandover && l.hand.unchanged != 0 && !l.data.restoring() {
+		e.unchanged = l.hand.unchanged
+	}
+	e.phase, e.begun = accepting, l.now
+	clear(e.nacks)
+	if l.lease.released { // earlier acks no longer amount to a lease
+		l.forgetLeaseAcks()
+	}
+	if e.reason != bus.VoteBump || base.Newer(rec) { // a primary keeps serving while it raises its own epoch
+		l.fence = max(l.fence, e.epoch) // fence before proposing (R4); startRound has saved it
+	}
+	l.propose(next)
+}
+
+// concede ends a round whose base record rules this node out. If the base is newer than the chosen record rec, its
+// members may not know that they can stand, so they are sent the base.
+func (l *leader) concede(rec, base *bus.Rec, loss electionLoss) {
+	l.loseRound(loss, l.t()/4)
+	if l.election.reason == bus.VoteHandover {
+		l.endHandover(loss.text)
+	}
+	if !base.Newer(rec) {
+		return
+	}
+	for _, x := range base.ISR {
+		if x.ID != l.self {
+			l.out.send(x.ID, &bus.Nack{Shard: base.Shard, Why: hintInSet, Rec: *base})
+		}
+	}
+}
+
+// recordToPropose returns the record that succeeds base with this node as the primary, or nil and the reason why there is none.
+func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
+	e, me := &l.election, l.member()
+	handover := e.reason == bus.VoteHandover
+	if handover && l.handoverOvertaken(base) {
+		return nil, lostBecause(overtaken)
+	}
+	next := &bus.Rec{Shard: l.shard(), Epoch: e.epoch, Primary: me, VoterVer: l.chosen.voterVer, ISR: []bus.Member{me}}
+	inSync := l.rules.eligible(base, me)
+	alone := false // the other copies become obsolete
+	switch l.effectiveReason(base, inSync) {
+	case bus.VoteNewShard:
+		if !base.IsZero() && !inSync {
+			return nil, lostByRule(shardHasRecord)
+		}
+	case bus.VoteTakeover:
+		next.Forced, alone = !inSync, l.data.restoring()
+		if alone && l.order.until <= l.now && l.copies.restorePathOver(base) != restoreByTakeover {
+			return nil, lostBecause("another primary may have accepted writes since the shutdown")
+		}
+	case bus.VoteCold:
+		if alone = !inSync; alone { // a member of the base needs no cold start
+			if why := l.copies.coldStartBlocked(base); why != "" {
+				return nil, lostByRule(why)
+			}
+		}
+		next.Forced = alone || base.Forced
+	default:
+		if neverLed := base.IsZero() && l.chosen.myRec().IsZero(); !inSync && !neverLed {
+			return nil, lostOutsideSet(base, l.inc)
+		}
+		next.Forced = base.Forced
+	}
+	for _, x := range base.ISR {
+		if !alone && x.ID != l.self && (x != base.Primary || handover) {
+			next.ISR = append(next.ISR, x)
+		}
+	}
+	sortMembers(next.ISR)
+	return next, electionLoss{}
+}
+
+// effectiveReason turns two kinds of election into a takeover, which needs no membership of the in-sync set: FORCE in async
+// mode while the primary is down, and a handover to a restored node.
+func (l *leader) effectiveReason(base *bus.Rec, inSync bool) bus.VoteReason {
+	reason, p := l.election.reason, l.members.find(base.Primary.ID)
+	primaryDown := p == nil || p.suspect || p.failed
+	if reason == bus.VoteForce && !inSync && !l.cfg.Strict && primaryDown || reason == bus.VoteHandover && l.data.restoring() {
+		return bus.VoteTakeover
+	}
+	return reason
+}

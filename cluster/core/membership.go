@@ -1,0 +1,346 @@
+package core
+
+import (
+	"math/bits"
+	"slices"
+	"sort"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// membership is the table of known nodes: their rows, when each was last heard, which are banned, and which
+// this node keeps a connection to. It sends nothing and saves nothing.
+type membership struct {
+	*env
+	chosen *chosenState // read only
+
+	nodes []*peer // sorted by ID; includes this node
+	byID  map[bus.NodeID]*peer
+	bans  []ban // sorted by ID
+
+	// hash is the XOR of the hashes of all rows and shard records; buckets splits it by the first byte of the ID.
+	// Nodes compare them to find out what to exchange.
+	hash    uint64
+	buckets [bus.HashBuckets]uint64
+	changes uint64 // counts the changes of hash
+
+	neighbors []*peer // the nodes that this node pings, sorted by ID
+	fullMesh  bool    // neighbors are all other nodes
+}
+
+// peer is a known node and what this node has observed of it.
+type peer struct {
+	row     bus.Row
+	hash    uint64 // of row, as included in membership.hash
+	addedAt Mono
+
+	// The connection.
+	seenIP   string // its remote address
+	linked   bool
+	closedAt Mono // when the last connection closed
+	pinging  bool // the peer is in membership.neighbors
+	sentAt   Mono // last message that expects an answer
+	pingMs   int64
+	pongMs   int64
+
+	// Signs of life; 0 means never.
+	heardAt Mono // last valid message, or indirect probe that succeeded
+	ownAt   Mono // last valid message; only these answer another node's probe
+	plainAt Mono // last sign of life from a time when the peer knew of no voters
+
+	// What its last messages said.
+	stat       bus.Stat
+	statAt     Mono
+	statInc    uint64
+	unleasedAt Mono   // since when it reports bus.StatUnleased; 0 if it does not
+	table      uint64 // its table hash
+	ver        uint64 // its version of the voter configuration
+	slotVer    uint64 // the version of the slot map that it has published
+
+	// Its processes; see life.go.
+	boot      uint64 // the newest life heard
+	site      uint64 // Header.Site of that life
+	saves     uint64 // the highest Header.Saves of that life
+	bornAt    Mono   // when that life was first heard
+	twin      bool   // an older life has spoken since, or this life started from an outdated state file
+	twinUpTo  uint64 // the highest incarnation known at that time
+	twinAt    Mono   // when the peer was last notified of that; 0 if never
+	told      uint64 // the newest life that an older process has asked about
+	deafTo    uint64 // lives up to this one are ignored until deafEnd, as promised in Older.Gone
+	deafEnd   Mono
+	toldOlder Mono // when Older was last sent
+
+	// Failure detection.
+	suspect   bool // this node has not heard it for T
+	suspectAt Mono
+	probedAt  Mono
+	failed    bool
+	reports   []report // the electors that suspect it, sorted by ID
+
+	// Anti-entropy.
+	askedAt  Mono // last request for its table or voter configuration
+	toldAt   Mono // last request for its slot map, or notice of the cluster ID
+	mismatch int  // consecutive messages with a different table hash
+
+	good int // scratch space of tickOrphans: its reachable replicas
+}
+
+// leaving reports whether p has announced its shutdown.
+func (p *peer) leaving() bool { return p.row.Flags&bus.RowLeaving != 0 }
+
+// unserving reports whether p says that its data path is stalled.
+func (p *peer) unserving() bool { return p.stat.Flags&bus.StatStuck != 0 }
+
+type ban struct {
+	id    bus.NodeID
+	until Mono
+}
+
+// maxNodes bounds the table.
+const maxNodes = 16384
+
+// keepOnlySelf empties the table, except for this node.
+func (t *membership) keepOnlySelf() {
+	t.nodes, t.byID = []*peer{t.me}, map[bus.NodeID]*peer{t.me.row.ID: t.me}
+	t.bans, t.hash, t.buckets = nil, 0, [bus.HashBuckets]uint64{}
+}
+
+// find returns nil for an unknown node.
+func (t *membership) find(id bus.NodeID) *peer { return t.byID[id] }
+
+// index returns the position of id in nodes, or where it would be inserted.
+func (t *membership) index(id bus.NodeID) (int, bool) {
+	i := sort.Search(len(t.nodes), func(i int) bool { return !t.nodes[i].row.ID.Less(id) })
+	return i, i < len(t.nodes) && t.nodes[i].row.ID == id
+}
+
+// add creates an entry with an empty row. REQUIRES: id is unknown.
+func (t *membership) add(id bus.NodeID) *peer {
+	i, _ := t.index(id)
+	p := &peer{addedAt: t.now, row: bus.Row{ID: id}}
+	t.nodes, t.byID[id] = slices.Insert(t.nodes, i, p), p
+	return p
+}
+
+// remove deletes p and the failure reports that it has made.
+func (t *membership) remove(p *peer) {
+	id := p.row.ID
+	i, _ := t.index(id)
+	t.toggleHash(id, p.hash)
+	t.nodes = append(t.nodes[:i], t.nodes[i+1:]...)
+	delete(t.byID, id)
+	for _, q := range t.nodes {
+		q.reports = slices.DeleteFunc(q.reports, func(r report) bool { return r.by == id })
+	}
+}
+
+// toggleHash adds the hash of a row or record to the table hash, or removes it if it was added before.
+func (t *membership) toggleHash(id bus.NodeID, h uint64) {
+	t.changes++
+	t.buckets[id[0]%bus.HashBuckets] ^= h
+	t.hash ^= h
+}
+
+// rehash updates the table hash after p's row has changed.
+func (t *membership) rehash(p *peer) {
+	t.toggleHash(p.row.ID, p.hash)
+	p.hash = rowHash(&p.row)
+	t.toggleHash(p.row.ID, p.hash)
+}
+
+func (t *membership) banIndex(id bus.NodeID) (int, bool) {
+	return slices.BinarySearchFunc(t.bans, id, func(b ban, id bus.NodeID) int { return b.id.Compare(id) })
+}
+
+// ban keeps a node out of the table for at least d.
+func (t *membership) ban(id bus.NodeID, d Mono) {
+	i, exists := t.banIndex(id)
+	if !exists {
+		t.bans = slices.Insert(t.bans, i, ban{id, t.now + d})
+	}
+	t.bans[i].until = max(t.bans[i].until, t.now+d)
+}
+
+func (t *membership) unban(id bus.NodeID) {
+	if i, exists := t.banIndex(id); exists {
+		t.bans = slices.Delete(t.bans, i, i+1)
+	}
+}
+
+// banLeft returns for how long a node remains banned, or 0.
+func (t *membership) banLeft(id bus.NodeID) Mono {
+	if i, exists := t.banIndex(id); exists {
+		return max(0, t.bans[i].until-t.now)
+	}
+	return 0
+}
+
+func (t *membership) banned(id bus.NodeID) bool { return t.banLeft(id) > 0 }
+
+func (t *membership) expireBans() {
+	t.bans = slices.DeleteFunc(t.bans, func(b ban) bool { return b.until <= t.now })
+}
+
+// silent returns for how long p has not been heard.
+func (t *membership) silent(p *peer) Mono {
+	if p == t.me {
+		return 0
+	}
+	return t.now - max(p.heardAt, p.addedAt)
+}
+
+// responsive reports whether a request to the node is likely to be answered. A node whose data
+// path is loading or stuck is responsive: it still votes.
+func (t *membership) responsive(id bus.NodeID) bool {
+	p := t.find(id)
+	if p == nil || p == t.me {
+		return p != nil
+	}
+	last := max(p.ownAt, p.statAt)
+	return last > 0 && last >= p.closedAt && t.now-last <= t.t()/2
+}
+
+// mayAnswer is responsive, extended to healthy nodes outside this node's part of a partial mesh.
+func (t *membership) mayAnswer(id bus.NodeID) bool {
+	p := t.find(id)
+	return t.responsive(id) || p != nil && !p.pinging && !has(t.chosen.voters, t.self) && !p.suspect && !p.failed
+}
+
+// inReach reports whether the node has been heard and is not suspected.
+func (t *membership) inReach(id bus.NodeID) bool {
+	p := t.find(id)
+	return p != nil && (p == t.me || !p.suspect && !p.failed && p.heardAt > 0)
+}
+
+func (t *membership) linkedWith(id bus.NodeID) bool {
+	p := t.find(id)
+	return p != nil && p.linked
+}
+
+// available reports whether a voter counts toward the quorum by which the cluster state is judged.
+func (t *membership) available(id bus.NodeID) bool {
+	p := t.find(id)
+	return p != nil && (!p.suspect && !p.failed || t.chosen.formed() && t.responsive(id))
+}
+
+// missingVoters lists the voters that are not available.
+func (t *membership) missingVoters() []bus.NodeID {
+	return slices.DeleteFunc(slices.Clone(t.chosen.voters), t.available)
+}
+
+// quorumResponsive reports whether the responsive voters form a quorum.
+func (t *membership) quorumResponsive() bool { return t.chosen.quorumOf(t.responsive) }
+
+// agrees reports whether p has recently shown the same rows, records, slot map and voters as this node has, with no
+// voter change pending. p then knows that this process is the node's newest, and ignores older ones.
+func (t *membership) agrees(p *peer) bool {
+	return p.heardAt != 0 && t.silent(p) <= t.t()/2 && p.table == t.hash && p.ver == t.chosen.voterVer && p.slotVer == t.chosen.slots.ver &&
+		p.stat.Flags&bus.StatNewSet == 0
+}
+
+// allAgree reports whether every other node agrees.
+func (t *membership) allAgree() bool {
+	return !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p != t.me && !t.agrees(p) })
+}
+
+// incarnationOf returns p as a member of an in-sync set.
+func (t *membership) incarnationOf(p *peer) bus.Member {
+	if p == t.me {
+		return t.member()
+	}
+	return bus.NewMember(p.row.ID, p.statInc)
+}
+
+// reportsCopy reports whether p is reachable and its last Stat describes a copy of the shard.
+func (t *membership) reportsCopy(p *peer, shard bus.ShardID) bool {
+	return p.row.Shard == shard && (p == t.me || p.statAt >= p.bornAt && p.stat.Shard == shard && t.responsive(p.row.ID))
+}
+
+// primaryOf returns the primary of a shard: the node that its record names or, without a record, the node whose
+// row says so. It returns nil if that node is unknown or has left the shard.
+func (t *membership) primaryOf(shard bus.ShardID) *peer {
+	if r := t.chosen.rec(shard); !r.IsZero() {
+		p := t.find(r.Primary.ID)
+		if p != nil && p.row.Shard != shard && (p == t.me || p.row.Inc > r.Primary.Inc) {
+			return nil // the record names an earlier incarnation
+		}
+		return p
+	}
+	for _, p := range t.nodes {
+		if p.row.Shard == shard && p.row.Primary.IsZero() {
+			return p
+		}
+	}
+	return nil
+}
+
+// largeMesh reports whether the cluster is a full mesh of enough nodes for traffic to matter.
+func (t *membership) largeMesh() bool { return t.fullMesh && len(t.nodes) > t.cfg.MeshLimit/4 }
+
+// resendEvery is how often a request to the voters is repeated. In a large mesh, fast repeats from
+// every shard would keep overloaded voters from catching up.
+func (t *membership) resendEvery() Mono {
+	if t.largeMesh() {
+		return 3 * t.retryEvery()
+	}
+	return t.retryEvery()
+}
+
+// stillJoining reports whether p's silence is expected, because it was added to a large mesh moments ago.
+// Nodes added up to startedAt were loaded from the state file.
+func (t *membership) stillJoining(p *peer, startedAt Mono) bool {
+	return t.largeMesh() && p.heardAt == 0 && p.addedAt > startedAt && t.now-p.addedAt < joinTimeout
+}
+
+// chooseNeighbors selects the nodes to ping: all of them up to Config.MeshLimit, and a subset above it.
+// founder is true while this node would propose the first voter configuration.
+func (t *membership) chooseNeighbors(founder bool) {
+	t.fullMesh = len(t.nodes) <= t.cfg.MeshLimit
+	for _, p := range t.nodes {
+		p.pinging = t.fullMesh
+	}
+	if !t.fullMesh {
+		t.markPartialMesh(founder)
+	}
+	t.me.pinging = false
+	t.neighbors = t.neighbors[:0]
+	for _, p := range t.nodes {
+		if p.pinging {
+			t.neighbors = append(t.neighbors, p)
+		}
+	}
+}
+
+// markPartialMesh marks the voters, this node's shard, its four successors by ID, and one node for each power of two of
+// distance between IDs. That gives a diameter of log2 N, and joins change few connections.
+func (t *membership) markPartialMesh(founder bool) {
+	me, _ := t.index(t.self)
+	n := len(t.nodes)
+	for k := 1; k <= 4; k++ {
+		t.nodes[(me+k)%n].pinging = true
+	}
+	for bit := range bits.Len(uint(n)) {
+		target := t.self
+		target[bit/8] ^= 0x80 >> (bit % 8)
+		i, _ := t.index(target)
+		t.nodes[i%n].pinging = true
+	}
+	for _, v := range t.chosen.voters {
+		if p := t.find(v); p != nil {
+			p.pinging = true
+		}
+	}
+	claims, _ := bus.SetOf(t.me.row.Slots)
+	needsOwners := !t.chosen.formed() && (founder || claims.Has(0))
+	for _, p := range t.nodes {
+		if p.row.Shard == t.shard() || needsOwners && len(p.row.Slots) > 0 {
+			p.pinging = true
+		}
+	}
+	// If none of these answers, their addresses may be outdated. A connected node can supply the new ones.
+	if !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && p.heardAt != 0 && !p.suspect }) {
+		for _, p := range t.nodes {
+			p.pinging = p.pinging || p.linked
+		}
+	}
+}

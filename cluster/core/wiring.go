@@ -1,0 +1,223 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// This file connects the components. None of them can reach Machine, so a decision that affects
+// several of them is returned to Machine and carried out here.
+
+// newMachine returns a machine without an identity.
+func newMachine(cfg Config, now Mono) *Machine {
+	m := &Machine{codec: bus.NewCodec()}
+	m.env = env{cfg: cfg, rules: rules{cfg.Ablate, cfg.Omit}, rng: rng{cfg.Seed}, now: now}
+	e, members, chosen, out := &m.env, &m.members, &m.chosenState, &m.output
+
+	m.chosenState = chosenState{env: e}
+	m.members = membership{env: e, chosen: chosen}
+	m.owners = slotOwners{members: members, chosen: chosen}
+	m.output = output{env: e, members: members, chosen: chosen, dirty: map[string]bool{}}
+	m.news = newsQueue{env: e, members: members, chosen: chosen}
+	m.detector = failureDetector{env: e, members: members, owners: &m.owners, news: &m.news, out: out}
+	m.data = localData{env: e, members: members, chosen: chosen, out: out}
+	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
+	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
+	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, out: out,
+		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change}}
+	return m
+}
+
+// onVoterRequest passes a request to the voter.
+func (m *Machine) onVoterRequest(p *peer, msg *bus.Msg) {
+	if b, ok := msg.Body.(*bus.Install); ok {
+		if m.voter.mayInstall(b) {
+			m.install(b)
+		}
+		m.voter.confirmInstall(p, b)
+	} else if voted := m.voter.step(p, msg); voted && p != m.me && msg.Body.(*bus.VoteReq).Shard == m.shard() {
+		m.leader.yieldToCandidate()
+	}
+}
+
+// install starts a version of the voter configuration on this node.
+func (m *Machine) install(b *bus.Install) {
+	previous, config := m.voter.ver, configOf(b.Set, b.Weighted)
+	if Era(b.Ver) != Era(m.voterVer) {
+		m.learnVoters(b.Ver, config) // voids the promises of the previous era
+	}
+	m.voter.install(b, config)
+	m.event(EvVoterSet, bus.NodeID{}, 0, "installed version %d (was %d), %d shards", b.Ver, previous, len(b.Regs))
+	if b.Decided { // the first INSTALL of an era also chooses its records and slot map
+		m.formedBy = b.Made
+		m.takeID(b.Cluster, "the voter set was created with that ID")
+		m.learnVoters(b.Ver, config)
+		if b.Slots.Ver > m.slots.ver {
+			m.learnSlots(mapOf(b.Slots.Ver, b.Slots.Spans))
+		}
+		for i := range b.Regs {
+			m.learnRec(&b.Regs[i].Rec, true)
+		}
+	}
+	m.learnVoters(b.Ver, config)
+	m.plan.valid = false
+	for _, msg := range m.voter.takePostponed() {
+		if p := m.members.find(msg.From); p != nil && msg.Boot >= p.newest() {
+			m.onVoterRequest(p, msg)
+		}
+	}
+}
+
+// onVoterAnswer passes a voter's answer to the leader and carries out the result.
+func (m *Machine) onVoterAnswer(p *peer, msg *bus.Msg) {
+	result := m.leader.step(p, msg)
+	if result.forfeit != "" {
+		m.forfeit(result.forfeit)
+	}
+	rec := result.chosen
+	if rec == nil {
+		return
+	}
+	m.learnRec(rec, true)
+	if !result.elected {
+		return
+	}
+	m.leader.takeOffice(rec)
+	m.primaryStep(m.rec(rec.Shard))
+	if !m.me.row.Primary.IsZero() || m.me.row.Epoch != rec.Epoch {
+		m.follow(func(r *bus.Row) { r.Primary, r.Epoch = bus.NodeID{}, rec.Epoch })
+	}
+}
+
+// learnRec stores a chosen record. origin is true if this node had it chosen.
+func (m *Machine) learnRec(r *bus.Rec, origin bool) {
+	replaced, stored := m.storeRec(r)
+	if !stored {
+		return
+	}
+	var oldPrimary bus.Member
+	if replaced != nil {
+		oldPrimary = replaced.Primary
+		m.members.toggleHash(r.Shard, recHash(replaced))
+	}
+	m.members.toggleHash(r.Shard, recHash(r))
+	m.seeEpoch(r.Epoch)
+	m.news.add(news{rec: r.Shard}, origin)
+	m.event(EvRecord, r.Primary.ID, r.Epoch, "shard %s has primary %s (incarnation %d), sequence %d, in-sync set of %d",
+		r.Shard.Short(), r.Primary.ID.Short(), r.Primary.Inc, r.Seq, len(r.ISR))
+	primaryChanged := oldPrimary != r.Primary
+	if r.Shard == m.shard() {
+		m.save("rec." + r.Shard.String()) // restarted with an older record, this node would overwrite its data with the old primary's
+		m.leader.recordChosen(r, primaryChanged)
+		m.peersDirt = m.peersDirt || primaryChanged
+	} else {
+		m.saveSoon("rec." + r.Shard.String()) // a quorum has it on disk
+	}
+	if primaryChanged {
+		m.owners.stale, m.roleDirt = true, true
+	}
+	m.viewDirty = true
+}
+
+// leadStep lets the leader do what is due.
+func (m *Machine) leadStep() {
+	l := &m.leader
+	if !m.formed() {
+		l.trackClaimLease()
+		return
+	}
+	l.convertClaimLease(m.form.lockAt)
+	rec := m.myRec()
+	if m.data.resumed && !m.data.report.Starting && l.leads(rec) {
+		if q := m.copies.replicaAhead(rec); q != nil { // a restarted primary resumes its epoch only with the best copy
+			m.forfeit("replica " + q.row.ID.Short() + " is ahead of this primary's data files")
+		}
+	}
+	leading := l.syncRole(rec)
+	if leading {
+		m.primaryStep(rec)
+		l.considerBump(rec)
+	}
+	if !leading || l.election.phase != idle {
+		l.campaign(rec)
+	}
+	if l.unleasedChanged() { // the replicas need to know at once
+		for _, p := range m.members.neighbors {
+			if p.row.Shard == m.shard() {
+				m.ping(p)
+			}
+		}
+	}
+}
+
+func (m *Machine) primaryStep(rec *bus.Rec) {
+	if m.leader.renewLease(rec) {
+		m.drain() // this node's own vote may complete the quorum
+	}
+	m.leader.checkLease(rec)
+	m.leader.maintainInSyncSet(rec)
+}
+
+// forfeit takes a new incarnation, so that no in-sync set vouches for this node's copy any more.
+func (m *Machine) forfeit(why string) {
+	m.leader.loseRound(lostBecause(why), m.retryEvery())
+	m.newIncarnation(0)
+	m.data.resumed, m.data.synced = false, false
+	m.changed(func(*bus.Row) {})
+	m.event(EvForfeit, m.self, m.epoch, "%s. Continuing as incarnation %d; the shard's best copy will be served", why, m.inc)
+}
+
+// discard takes a new incarnation before the data side replaces its data by a full sync. It refuses while this node is the primary
+// of record or may become it: a quorum may have accepted a recent proposal of this node, whose in-sync set names no other copy.
+func (m *Machine) discard() (refusal string) {
+	if !m.rules.discardEndsMembership() {
+		return ""
+	}
+	if rec, l := m.myRec(), &m.leader; m.formed() {
+		if rec.Primary == m.member() || l.fence > rec.Epoch && m.now-l.election.begun < 3*m.t() {
+			return "ERR this node may hold the shard's authoritative copy of the data"
+		}
+		l.loseRound(lostBecause("the local data is being discarded"), m.t()/4)
+	}
+	m.newIncarnation(0) // also without voters, because the cluster may form before the sync ends
+	m.changed(func(*bus.Row) {})
+	return ""
+}
+
+// tickFollow derives this node's row from its shard's record, so that replicas form no chains or loops (H19).
+func (m *Machine) tickFollow() {
+	row, rec := &m.me.row, m.myRec()
+	if rec.IsZero() {
+		m.followWithoutRecord()
+		return
+	}
+	primary := rec.Primary.ID
+	if primary == m.self {
+		primary = bus.NodeID{}
+	} else if p := m.members.find(primary); p != nil && p.row.Ver != 0 && p.row.Shard != rec.Shard && !m.ownsSlots(rec.Shard) {
+		// The primary has left a shard without slots, and its replicas follow it (S29).
+		target := p
+		if q := m.members.primaryOf(p.row.Shard); q != nil {
+			target = q
+		}
+		m.follow(func(r *bus.Row) { r.Shard, r.Primary = p.row.Shard, target.row.ID })
+		return
+	}
+	if row.Primary != primary && !(m.me.leaving() && row.Primary.IsZero()) { // a stopping primary is still shown as one after its exit
+		m.follow(func(r *bus.Row) { r.Primary = primary })
+	}
+}
+
+// followWithoutRecord keeps a replica in the shard of the node that it was told to replicate.
+func (m *Machine) followWithoutRecord() {
+	row := &m.me.row
+	switch p := m.members.find(row.Primary); {
+	case row.Primary.IsZero():
+	case p != nil:
+		if p.row.Ver != 0 && p.row.Shard != row.Shard && p.row.Primary != m.self {
+			m.follow(func(r *bus.Row) { r.Shard = p.row.Shard })
+		}
+	case m.ownsSlots(row.Shard): // the primary was forgotten, and its replicas inherit the slots
+		m.follow(func(r *bus.Row) { r.Primary = bus.NodeID{} })
+		m.firstSlots()
+	default: // the primary was forgotten and had no slots
+		m.follow(func(r *bus.Row) { r.Shard, r.Primary = m.rng.id(), bus.NodeID{} })
+	}
+}
