@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -84,7 +83,7 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminSetSlotMigrating, AdminSetSlotImporting, AdminSetSlotNode, AdminSetSlotStable:
 		m.setSlot(a)
 	case AdminInheritMarks:
-		m.inheritMarks(a.Marks)
+		m.marks.inherit(a.Marks)
 		m.reply(a.Tok, "")
 	case AdminMoveSlots:
 		m.moveSlots(a)
@@ -167,7 +166,7 @@ func (m *Machine) replicate(a *Admin) string {
 		return "ERR To set a master the node must be empty and without assigned slots."
 	}
 	m.leader.endHandover("told to replicate another node")
-	m.leader.newShard = false
+	m.leader.cancelFirstRecord()
 	m.changed(func(r *bus.Row) { r.Primary, r.Shard = p.row.ID, p.row.Shard })
 	return ""
 }
@@ -217,14 +216,14 @@ func (m *Machine) loaded(a *Admin) {
 	}
 	var free, strange slot.Set
 	for _, s := range a.Slots {
-		_, open := m.findOpen(s)
+		_, open := m.marks.find(s)
 		switch owner := m.owners.of(s); {
 		case open || owner != nil && owner.row.Shard == m.me.row.Shard:
 		case owner == nil:
 			free.Add(s)
 		default:
 			strange.Add(s)
-			m.mark(topology.Open{Slot: s, Importing: true, Peer: owner.row.ID})
+			m.marks.set(topology.Open{Slot: s, Importing: true, Peer: owner.row.ID})
 		}
 	}
 	if !strange.Empty() {
@@ -243,39 +242,12 @@ func (m *Machine) loaded(a *Admin) {
 // keys of slots without a mark may be deleted once this is answered.
 func (m *Machine) stray(a *Admin) {
 	for _, s := range a.Slots {
-		if owner := m.owners.of(s); m.left.Has(s) && owner != nil && owner.row.Shard != m.me.row.Shard {
-			m.left.Remove(s)
-			m.mark(topology.Open{Slot: s, Importing: true, Peer: owner.row.ID})
+		if owner := m.owners.of(s); m.marks.left.Has(s) && owner != nil && owner.row.Shard != m.me.row.Shard {
+			m.marks.left.Remove(s)
+			m.marks.set(topology.Open{Slot: s, Importing: true, Peer: owner.row.ID})
 		}
 	}
 	m.reply(a.Tok, "")
-}
-
-// dropOpen removes the migration marks of slots.
-func (m *Machine) dropOpen(set *slot.Set) {
-	kept := m.open[:0]
-	for _, o := range m.open {
-		if !set.Has(o.Slot) {
-			kept = append(kept, o)
-		}
-	}
-	m.open = kept
-	m.left.Subtract(set)
-	m.openChanged()
-}
-
-// findOpen is where the mark of a slot stands in open, or would.
-func (m *Machine) findOpen(n slot.Slot) (i int, marked bool) {
-	return slices.BinarySearchFunc(m.open, n, func(o topology.Open, n slot.Slot) int { return int(o.Slot) - int(n) })
-}
-
-func (m *Machine) mark(o topology.Open) {
-	i, marked := m.findOpen(o.Slot)
-	if !marked {
-		m.open = slices.Insert(m.open, i, o)
-	}
-	m.open[i] = o
-	m.openChanged()
 }
 
 func (m *Machine) setSlot(a *Admin) {
@@ -287,14 +259,14 @@ func (m *Machine) setSlot(a *Admin) {
 		m.reply(a.Tok, "ERR Invalid or out of range slot")
 		return
 	}
-	if a.Kind != AdminSetSlotNode && m.leader.hand.role == handPrimary { // the heir has been told what is open, or is just being told
+	if a.Kind != AdminSetSlotNode && m.leader.handingOver() { // the heir has been told what is open, or is just being told
 		m.reply(a.Tok, "TRYAGAIN Slot migration state cannot be changed now: "+handingOver)
 		return
 	}
 	owner := m.owners.of(a.Slot)
 	if a.Kind == AdminSetSlotStable {
 		one := setOfSlots([]slot.Slot{a.Slot})
-		m.dropOpen(&one)
+		m.marks.drop(&one)
 		m.reply(a.Tok, "")
 		return
 	}
@@ -324,10 +296,10 @@ func (m *Machine) setSlot(a *Admin) {
 	}
 	switch a.Kind {
 	case AdminSetSlotMigrating:
-		m.mark(topology.Open{Slot: a.Slot, Peer: p.row.ID})
+		m.marks.set(topology.Open{Slot: a.Slot, Peer: p.row.ID})
 		m.reply(a.Tok, "")
 	case AdminSetSlotImporting:
-		m.mark(topology.Open{Slot: a.Slot, Importing: true, Peer: p.row.ID})
+		m.marks.set(topology.Open{Slot: a.Slot, Importing: true, Peer: p.row.ID})
 		m.firstSlots()
 		m.opened(a)
 	case AdminSetSlotNode:
@@ -347,9 +319,9 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 	if m.formed() {
 		if owner == p {
 			if p == m.me && a.SlotKeys == 0 {
-				m.dropOpen(&one) // whoever has a slot and no keys in it takes a migration back so, as in Redis
+				m.marks.drop(&one) // whoever has a slot and no keys in it takes a migration back so, as in Redis
 			}
-			m.closeOpen()
+			m.marks.closeFinished()
 			m.reply(a.Tok, "")
 			return
 		}
@@ -388,7 +360,7 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 			}
 		})
 	}
-	m.dropOpen(&one)
+	m.marks.drop(&one)
 	m.reply(a.Tok, "")
 }
 
@@ -460,7 +432,7 @@ func (m *Machine) setConfigEpoch(a *Admin) string {
 
 func (m *Machine) failover(a *Admin) {
 	if a.Mode == FailoverAbort {
-		m.handAbort("aborted by the operator")
+		m.leader.abortHandover("aborted by the operator")
 		m.leader.cancelOrder()
 		m.reply(a.Tok, "")
 		return
@@ -485,7 +457,7 @@ func (m *Machine) failover(a *Admin) {
 	}
 	switch {
 	case a.Mode == FailoverPlain:
-		m.handBegin(primary.row.ID)
+		m.leader.requestHandover(primary.row.ID)
 	case !m.formed():
 		m.takeClaims(primary, reason)
 	default:
@@ -493,7 +465,7 @@ func (m *Machine) failover(a *Admin) {
 		if !primary.failed && !primary.suspect && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.
-			m.handBegin(primary.row.ID)
+			m.leader.requestHandover(primary.row.ID)
 			startAt += clamp(m.t()/10, 50*Millisecond, 500*Millisecond)
 		}
 		m.leader.orderElection(reason, startAt, m.now+max(m.cfg.HandoverTimeout, 3*m.t()))
@@ -533,7 +505,7 @@ func (m *Machine) reset(a *Admin) string {
 	m.change, m.prop, m.form = changer{}, slotProp{round: m.prop.round}, former{}
 	m.chosenState = chosenState{env: &m.env, slots: mapOf(0, nil)}
 	m.forgotten, m.rejoin, m.sawTable = nil, nil, false
-	m.meets, m.news.items, m.open, m.left = nil, nil, nil, slot.Set{}
+	m.meets, m.news.items, m.marks.open, m.marks.left = nil, nil, nil, slot.Set{}
 	m.given, m.giving = nil, nil
 	m.cluster, m.joining = bus.ClusterID(m.rng.next()|1), false
 	row := bus.Row{ID: m.self, IP: m.me.row.IP, Ver: m.me.row.Ver, Shard: m.rng.id(), Epoch: m.me.row.Epoch}

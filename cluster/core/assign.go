@@ -105,7 +105,7 @@ func (m *Machine) claimSlots(a *Admin, del bool, set *slot.Set, fromOthers bool)
 	if !del && fromOthers {
 		m.bump() // now, or the greater claim of who has them would undo mine before BUMPEPOCH comes
 	}
-	m.dropOpen(set)
+	m.marks.drop(set)
 	m.reply(a.Tok, "")
 }
 

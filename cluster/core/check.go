@@ -61,8 +61,8 @@ func (m *Machine) Check() error {
 	if m.leader.leading && m.leader.lease.expires != 0 && m.leader.lease.expires > m.now+m.t() {
 		return fmt.Errorf("lease of %d ms is longer than the node timeout", (m.leader.lease.expires-m.now)/Millisecond)
 	}
-	for i := 1; i < len(m.open); i++ {
-		if m.open[i-1].Slot >= m.open[i].Slot {
+	for i := 1; i < len(m.marks.open); i++ {
+		if m.marks.open[i-1].Slot >= m.marks.open[i].Slot {
 			return fmt.Errorf("open slots out of order")
 		}
 	}

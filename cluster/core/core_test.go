@@ -236,7 +236,7 @@ func TestABarrierOfAnotherHistory(t *testing.T) {
 	m, p := n.nodes[3].m, n.nodes[0]
 	l := Local{ReplID: bus.NodeID{77}, Offset: 100, LinkUp: true}
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
-	m.handBegin(p.id)
+	m.leader.requestHandover(p.id)
 	m.Step(n.now, Input{Kind: InMsg, From: p.id, Msg: &bus.Msg{Header: p.m.header(p.m.voterVer),
 		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.leader.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
 	require.Equal(t, bus.HandoverBarrier, m.leader.hand.step)

@@ -660,7 +660,9 @@ func TestAnOldStateFileIsNoticed(t *testing.T) {
 			first.disk = old
 			first.start(false)
 			n.until(20*Second, "a new incarnation", func() bool { return first.m.inc > inc })
-			n.until(20*Second, "all is well", func() bool { return n.agree(6, 6) && n.healthy(1) && !first.m.voter.lostPromises(first.m.cluster, first.m.voterVer) })
+			n.until(20*Second, "all is well", func() bool {
+				return n.agree(6, 6) && n.healthy(1) && !first.m.voter.lostPromises(first.m.cluster, first.m.voterVer)
+			})
 		})
 	}
 }

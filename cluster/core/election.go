@@ -231,7 +231,7 @@ func (l *leader) considerStanding(rec *bus.Rec) {
 
 // considerBump starts the round by which a serving primary moves to a higher epoch.
 func (l *leader) considerBump(rec *bus.Rec) {
-	if e := &l.election; e.phase == idle && l.ordered(bus.VoteBump) && l.now >= e.startAt && l.proposal.rec == nil && l.hand.role == handNone {
+	if e := &l.election; e.phase == idle && l.ordered(bus.VoteBump) && l.now >= e.startAt && l.proposal.rec == nil && !l.inHandover() {
 		l.startRound(rec, bus.VoteBump)
 	}
 }
@@ -241,13 +241,6 @@ func (l *leader) considerBump(rec *bus.Rec) {
 func (l *leader) yieldToCandidate() {
 	if e := &l.election; e.phase == idle && e.startAt != 0 && l.now-e.yieldedAt > l.t()/2 {
 		e.yieldedAt, e.startAt = l.now, max(e.startAt, l.now+2*l.retryEvery())
-	}
-}
-
-// standNow cancels the pause between two rounds.
-func (l *leader) standNow() {
-	if l.election.phase == idle {
-		l.election.startAt = l.now
 	}
 }
 
@@ -293,7 +286,7 @@ func (l *leader) requestVote(voter bus.NodeID, rec *bus.Rec) {
 	b := &bus.VoteReq{Shard: l.shard(), Epoch: e.epoch, Cand: l.member(), Reason: e.reason, Stat: l.stat(),
 		Overdue: int64(l.copies.overdue(l.newestRecord(rec)))}
 	switch {
-	case l.hand.role == handReplica && l.hand.step == bus.HandoverGo:
+	case l.hand.at(handReplica, bus.HandoverGo):
 		b.Released = l.hand.epoch
 	case rec.Primary == l.member() && l.fence > rec.Epoch:
 		b.Released = rec.Epoch

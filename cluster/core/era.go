@@ -39,7 +39,7 @@ func (m *Machine) tickEra() {
 	}
 	if m.quorumLost() {
 		m.beginEra("CLUSTER FAILOVER TAKEOVER")
-		m.leader.order.until = m.now + 3*m.t() // the new voters vote T from now
+		m.leader.extendOrder(m.now + 3*m.t()) // the new voters vote T from now
 	}
 }
 

@@ -88,11 +88,11 @@ func (m *Machine) give(n slot.Slot, to bus.ShardID) {
 
 // migrating reports whether n is marked as migrating to a node of shard to.
 func (m *Machine) migrating(n slot.Slot, to bus.ShardID) bool {
-	i, marked := m.findOpen(n)
-	if !marked || m.open[i].Importing {
+	i, marked := m.marks.find(n)
+	if !marked || m.marks.open[i].Importing {
 		return false
 	}
-	p := m.members.find(m.open[i].Peer)
+	p := m.members.find(m.marks.open[i].Peer)
 	return p != nil && p.row.Shard == to
 }
 
@@ -148,8 +148,8 @@ func (m *Machine) leavers(yield func(*slot.Set) bool) {
 func (m *Machine) leaving(hold *slot.Set) {
 	for set := range m.leavers {
 		for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
-			k, marked := m.findOpen(n)
-			if to, _ := m.slots.at(n); to == m.me.row.Shard && !(marked && !m.open[k].Importing) {
+			k, marked := m.marks.find(n)
+			if to, _ := m.slots.at(n); to == m.me.row.Shard && !(marked && !m.marks.open[k].Importing) {
 				hold.Add(n)
 			}
 		}
@@ -176,7 +176,7 @@ func (m *Machine) deposed() bool { return m.isReplica() || m.leader.leaseRefusal
 // mayGive says why this primary must not begin to give slots away: another node may be the primary, or soon be.
 func (m *Machine) mayGive() string {
 	why := m.leader.leaseRefusal()
-	if m.leader.hand.role == handPrimary {
+	if m.leader.handingOver() {
 		why = handingOver
 	}
 	if why != "" {

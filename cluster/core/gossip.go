@@ -22,12 +22,24 @@ func (m *Machine) push() {
 	}
 }
 
+// pushMarks sends changed migration marks to this node's replicas at once.
+func (m *Machine) pushMarks() {
+	if !m.marks.takeUnsent() {
+		return
+	}
+	for _, p := range m.members.nodes {
+		if open := m.marks.forReplica(p); open != nil {
+			m.send(p.row.ID, &bus.Ping{Reply: true, Stat: m.stat(), Open: open})
+		}
+	}
+}
+
 // ping asks p for a sign of life.
 func (m *Machine) ping(p *peer) {
 	if m.dormant() { // all it does is ask (tickOlder)
 		return
 	}
-	b := &bus.Ping{Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.openSlots(p)}
+	b := &bus.Ping{Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.marks.forReplica(p)}
 	m.address(p, b)
 	m.news.fill(b, newsPerPing)
 	if p.heardAt == 0 { // it may know another process by my name, at another address
@@ -139,7 +151,7 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 		m.learnFail(&b.Fails[i])
 	}
 	m.detector.onSuspicions(p, b.Suspects)
-	m.learnOpen(p, b.Open)
+	m.marks.learn(p, b.Open)
 	if !b.For.IsZero() {
 		if q := m.members.find(b.For); q != nil && q != m.me && !q.unserving() {
 			q.heardAt = m.now // a helper heard it for us
@@ -152,7 +164,7 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 		}
 	}
 	if !b.Reply && m.members.find(p.row.ID) != nil {
-		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.openSlots(p)}
+		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.marks.forReplica(p)}
 		m.address(p, r)
 		m.news.fill(r, newsPerPing)
 		m.send(p.row.ID, r)

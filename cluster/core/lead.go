@@ -9,8 +9,8 @@ import (
 )
 
 // leader is this node's part in its own shard: the Paxos proposer for the shard record, and the holder of the lease.
-// This file has the state and its transitions, election.go the candidate, lease.go the lease, and insync.go
-// the in-sync set. Decisions that affect other components are returned to Machine; see wiring.go.
+// This file has the state and its transitions, election.go the candidate, lease.go the lease, insync.go
+// the in-sync set, and manual.go handovers. Decisions that affect other components are returned to Machine; see wiring.go.
 type leader struct {
 	*env
 	members *membership  // read only
@@ -18,11 +18,12 @@ type leader struct {
 	owners  *slotOwners
 	data    *localData
 	copies  *copyJudge
+	marks   *migrationMarks // a handover carries them
 	status  nodeStatus
 	out     *output
 
 	leaderState
-	hand handover // manual.go runs the exchange
+	hand handover
 }
 
 // leaderState is volatile, except for the fence and a proposal with a sequence number above 0.
@@ -231,6 +232,9 @@ func (l *leader) needFirstRecord() {
 	}
 }
 
+// cancelFirstRecord precedes an operator's move of this node to another shard.
+func (l *leader) cancelFirstRecord() { l.newShard = false }
+
 // Orders
 
 // orderElection makes this node stand for the given reason from startAt until the deadline.
@@ -242,6 +246,8 @@ func (l *leader) orderElection(reason bus.VoteReason, startAt, deadline Mono) {
 func (l *leader) ordered(reason bus.VoteReason) bool {
 	return l.order.reason == reason && l.order.until > l.now
 }
+
+func (l *leader) extendOrder(deadline Mono) { l.order.until = deadline }
 
 func (l *leader) cancelOrder() { l.order.until = 0 }
 
@@ -261,39 +267,6 @@ func (l *leader) expireOrder() {
 	if o := &l.order; o.tok != 0 && o.until <= l.now {
 		l.out.replyText(o.tok, fmt.Sprintf("STILL %d", l.chosen.myRec().Epoch))
 		o.tok = 0
-	}
-}
-
-// Handovers
-
-// overtaken is why a replica loses its right to the shard during a handover.
-const overtaken = "the shard had another election after writes were paused"
-
-// handoverOvertaken reports whether rec elects another node in an epoch after the barrier of this replica's handover.
-func (l *leader) handoverOvertaken(rec *bus.Rec) bool {
-	h := &l.hand
-	return h.role == handReplica && h.step != bus.HandoverAsk && rec.Epoch > h.epoch && rec.Primary.ID != l.self
-}
-
-// endHandover ends the current attempt, if there is one. The primary resumes writes, but needs an election if it has released its lease.
-func (l *leader) endHandover(why string) {
-	h, fence := l.hand, l.durableFence()
-	l.hand = handover{}
-	if h.role == handNone {
-		return
-	}
-	l.out.event(EvHandover, h.peer, h.epoch, "ended: %s", why)
-	if h.role == handPrimary {
-		l.out.effects.Pause = &Pause{}
-		if l.lease.released {
-			l.lease.released, l.lease.expires, l.fence = false, 0, fence
-			l.out.viewDirty = true
-		}
-	} else if l.order.reason == bus.VoteHandover {
-		l.cancelOrder()
-		if l.election.phase == voting {
-			l.election.phase = idle
-		}
 	}
 }
 
@@ -410,7 +383,7 @@ func (l *leader) onNack(i int, b *bus.Nack, rec *bus.Rec) leaderResult {
 func (l *leader) onRenewalRefused(b *bus.Nack, rec *bus.Rec) {
 	if l.lease.expires <= l.now {
 		l.fence = max(l.fence, rec.Epoch+1)
-	} else if l.order.until <= l.now && l.hand.role == handNone && !b.Rec.Newer(rec) {
+	} else if l.order.until <= l.now && !l.inHandover() && !b.Rec.Newer(rec) {
 		l.order.reason, l.order.until = bus.VoteBump, l.now+l.t()/2
 	}
 }

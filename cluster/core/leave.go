@@ -52,9 +52,7 @@ func (m *Machine) depart(a *Admin) {
 	switch {
 	case a.Kind == AdminLeave:
 		m.setLeaving(true)
-		if m.leader.hand.role == handReplica && m.leader.hand.step < bus.HandoverReady {
-			m.handAbort("the replica is shutting down")
-		}
+		m.leader.withdrawHandover()
 		if a.Handover {
 			d.step, d.until, m.offer.nextAt = handingShard, m.now+handoverWindow, m.now+leaveNotice
 		}
@@ -86,7 +84,7 @@ func (m *Machine) departureStep() {
 func (m *Machine) advance(d *departure) bool {
 	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.members.quorumResponsive() }
 	if d.step == handingShard {
-		if patient() && (m.leader.hand.role != handNone || m.offerHandover()) {
+		if patient() && (m.leader.inHandover() || m.offerHandover()) {
 			return false
 		}
 		d.step, d.until = settling, m.now+voteHandoverWindow
@@ -148,14 +146,7 @@ func (m *Machine) offerHandover() bool {
 
 // tickPersistence hands the shard over while this primary refuses writes because of its disk.
 func (m *Machine) tickPersistence() {
-	if m.data.report.CannotPersist && m.leader.hand.role == handNone {
+	if m.data.report.CannotPersist && !m.leader.inHandover() {
 		m.offerHandover()
-	}
-}
-
-func (m *Machine) onOffer(p *peer) {
-	if m.isReplica() && m.myPrimary() == p.row.ID && m.leader.hand.role == handNone && !m.data.report.CannotPersist &&
-		m.copies.mayStand(m.me, m.rec(m.me.row.Shard)) {
-		m.handBegin(p.row.ID)
 	}
 }

@@ -17,14 +17,15 @@
 //	output           output.go      the messages, saves and events of the current step
 //	newsQueue        news.go        the changes to gossip
 //	failureDetector  detector.go    suspicions and failure marks
+//	migrationMarks   open.go        the MIGRATING and IMPORTING marks
 //	localData        copy.go        the state of this node's copy of the data
 //	copyJudge        fresh.go       comparisons of copies
 //	voter            voter.go       promises, accepted values and granted leases
-//	leader           lead.go        elections, the lease and the in-sync set of this node's shard
+//	leader           lead.go        elections, the lease, the in-sync set and handovers of this node's shard
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
-// processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go, open.go), forming and
-// changing the voters (form.go, change.go, policy.go, era.go), handovers and departures (manual.go, leave.go), admin
+// processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go), forming and
+// changing the voters (form.go, change.go, policy.go, era.go), departures (leave.go), admin
 // commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
 // # Two regimes
@@ -67,6 +68,7 @@ type Machine struct {
 	owners   slotOwners
 	news     newsQueue
 	detector failureDetector
+	marks    migrationMarks
 	data     localData
 	copies   copyJudge
 	voter    voter
@@ -94,14 +96,6 @@ type Machine struct {
 	given     []giving         // slots just given to other shards, one entry per shard
 	giving    *topology.Giving // the same as the View shows them
 	slotsLost uint64           // counts the slot maps by which this node's shard has lost slots
-
-	// Classic migration marks; see open.go.
-	open      []topology.Open // sorted by slot
-	left      slot.Set        // slots that changed owner while they were marked as migrating; see stray
-	openIn    bus.ShardID     // the shard that the marks belong to
-	openOf    bus.NodeID      // the primary that set them
-	openDirt  bool            // the replicas have yet to be told
-	inherited inherited
 
 	// Before there are voters: a slot that this replica's primary hadBy owned when it last owned any.
 	hadSlot slot.Slot
@@ -347,8 +341,8 @@ func (m *Machine) settle() {
 	m.push()
 	m.judgeState()
 	m.deriveRole()
-	m.renameOpen()
-	m.tellOpen()
+	m.marks.followFailovers()
+	m.pushMarks()
 }
 
 // drain delivers messages this node sent to itself (a primary is usually a voter too).
@@ -389,7 +383,7 @@ func (m *Machine) tick() {
 	m.tickSearch()
 	m.tickPersistence()
 	m.tickChange()
-	m.tickHandover()
+	m.leader.tickHandover()
 	m.tickOrphans()
 	m.tickForming()
 	m.leader.expireOrder()
@@ -550,7 +544,7 @@ func (m *Machine) onLocal(l *Local) {
 			}
 		}
 	}
-	m.handLocal()
+	m.leader.advanceHandover()
 }
 
 // stat describes this node to others.

@@ -1,28 +1,27 @@
 package core
 
-import (
-	"github.com/sextantdb/sextant/bus"
-)
+import "github.com/sextantdb/sextant/bus"
 
-// A plain CLUSTER FAILOVER is a barrier in the log and a lease handed back; no clock decides
-// anything (H13):
+// This file is both sides of a handover (a planned failover). It uses a barrier in the replication
+// stream and a released lease, so no clock decides anything (H13):
 //
-//	replica   ASK ─────────────►  primary  stops writes, waits for the data side's offset
+//	replica   ASK ─────────────►  primary  pauses writes and waits for the data side's offset
 //	replica  ◄──────── BARRIER o  primary
-//	replica   waits until it has o, READY ─►
-//	replica  ◄───────────────GO   primary  drops its own lease, then LEASE-RELEASE to the voters
-//	replica   asks for votes at once
+//	replica   waits for offset o, READY ─►
+//	replica  ◄───────────────GO   primary  drops its lease, then sends LEASE-RELEASE to the voters
+//	replica   requests votes at once
 //
-// Until it has sent GO the primary may give up and let writes go on: its lease was never
-// dropped. A lease that was given back is never taken again in that epoch: after GO the primary
-// serves again only when it has been elected anew, also when it was started anew meanwhile. So the replica's
-// votes tell whether anything can have been written behind the barrier, and if so its right to the
-// shard has ended. Five seconds end every attempt (S27).
+// Until it has sent GO, the primary may abort and resume writes. After GO it serves again only if it wins an
+// election, even after a restart. The replica's votes therefore show whether a write can have followed the
+// barrier, and in that case the handover fails. Config.HandoverTimeout ends every attempt (S27).
 //
-// Offsets of two histories cannot be compared: what a replica has of another primary's never reaches
-// a barrier, however much it is. It has to copy its primary first.
+// Offsets of different histories are not comparable, so a replica must be in its primary's history to reach the barrier.
 
+// handoverWindow is the default of Config.HandoverTimeout.
 const handoverWindow = 5 * Second
+
+// overtaken is why a replica loses its right to the shard during a handover.
+const overtaken = "the shard had another election after writes were paused"
 
 type handRole uint8
 
@@ -32,186 +31,231 @@ const (
 	handPrimary
 )
 
+// handover is this node's side of the current attempt.
 type handover struct {
 	role      handRole
 	peer      bus.NodeID
-	tok       uint64
+	tok       uint64 // names the attempt, and the primary's Pause
 	step      bus.HandoverStep
-	offset    int64
+	offset    int64      // of the barrier
 	replID    bus.ReplID // the history in which offset counts
 	until     Mono
-	at        Mono
-	epoch     uint64 // of the primary that stops its writes; from the barrier on both sides know it
+	sentAt    Mono
+	epoch     uint64 // the primary's epoch; the replica learns it with the barrier
 	unchanged uint64 // the primary's Local.Unchanged at the barrier
 }
 
-func (m *Machine) handSend(step bus.HandoverStep, why string) {
-	h := &m.leader.hand
-	h.at = m.now
-	b := &bus.Handover{Step: step, Shard: m.me.row.Shard, Epoch: h.epoch, Tok: h.tok, Offset: h.offset, ReplID: h.replID, Why: why}
+// at reports whether this node has the given role and has reached the given step.
+func (h *handover) at(role handRole, step bus.HandoverStep) bool {
+	return h.role == role && h.step == step
+}
+
+// slotActivity is what a primary must know about slot changes before it hands over.
+type slotActivity struct {
+	forming bool // this node has agreed to a first voter configuration, so its claims are fixed
+	giving  bool // a change that gives slots away is undecided
+}
+
+func (l *leader) inHandover() bool { return l.hand.role != handNone }
+
+// handingOver reports whether this primary has paused writes for a replica.
+func (l *leader) handingOver() bool { return l.hand.role == handPrimary }
+
+func (l *leader) sendHandover(step bus.HandoverStep, why string) {
+	h := &l.hand
+	h.sentAt = l.now
+	b := &bus.Handover{Step: step, Shard: l.shard(), Epoch: h.epoch, Tok: h.tok, Offset: h.offset, ReplID: h.replID, Why: why}
 	if step == bus.HandoverBarrier {
-		b.Open, b.Unchanged = m.openSlots(m.members.find(h.peer)), m.data.report.Unchanged
+		b.Open, b.Unchanged = l.marks.forReplica(l.members.find(h.peer)), l.data.report.Unchanged
 	}
-	m.send(h.peer, b)
+	l.out.send(h.peer, b)
 }
 
-// handBegin starts a handover at the replica.
-func (m *Machine) handBegin(primary bus.NodeID) {
-	m.leader.hand = handover{role: handReplica, peer: primary, tok: m.rng.next() | 1, step: bus.HandoverAsk,
-		until: m.now + m.cfg.HandoverTimeout, epoch: m.rec(m.me.row.Shard).Epoch}
-	m.event(EvHandover, primary, m.leader.hand.epoch, "asking the primary to hand over")
-	m.handSend(bus.HandoverAsk, "")
+// requestHandover starts an attempt on the replica.
+func (l *leader) requestHandover(primary bus.NodeID) {
+	l.hand = handover{role: handReplica, peer: primary, tok: l.rng.next() | 1, step: bus.HandoverAsk,
+		until: l.now + l.cfg.HandoverTimeout, epoch: l.chosen.myRec().Epoch}
+	l.out.event(EvHandover, primary, l.hand.epoch, "asking the primary to hand over")
+	l.sendHandover(bus.HandoverAsk, "")
 }
 
-func (m *Machine) handAbort(why string) {
-	if m.leader.hand.role != handNone {
-		m.handSend(bus.HandoverAbort, why)
-		m.refuse("handover", why)
-		m.leader.endHandover(why)
-	}
+// handoverOvertaken reports whether rec elects another node in an epoch after the barrier of this replica's handover.
+func (l *leader) handoverOvertaken(rec *bus.Rec) bool {
+	h := &l.hand
+	return h.role == handReplica && h.step != bus.HandoverAsk && rec.Epoch > h.epoch && rec.Primary.ID != l.self
 }
 
-func (m *Machine) tickHandover() {
-	h := &m.leader.hand
+// endHandover ends the current attempt, if there is one. The primary resumes writes, but needs an election if it has released its lease.
+func (l *leader) endHandover(why string) {
+	h, fence := l.hand, l.durableFence()
+	l.hand = handover{}
 	if h.role == handNone {
 		return
 	}
-	if h.role == handPrimary && !m.formed() && !m.me.row.Primary.IsZero() {
-		m.leader.endHandover("done") // without voters the heir's claim is all the news there is
-		return
-	}
-	if m.now >= h.until {
-		m.handAbort("timed out")
-		return
-	}
-	if m.now-h.at >= m.retryEvery() {
-		switch {
-		case h.role == handReplica && (h.step == bus.HandoverAsk || h.step == bus.HandoverReady):
-			m.handSend(h.step, "")
-		case h.role == handPrimary && (h.step == bus.HandoverBarrier || h.step == bus.HandoverGo):
-			m.handSend(h.step, "")
-			if h.step == bus.HandoverGo {
-				m.toVoters(&bus.LeaseRelease{Shard: m.me.row.Shard, Epoch: h.epoch})
-			}
+	l.out.event(EvHandover, h.peer, h.epoch, "ended: %s", why)
+	if h.role == handPrimary {
+		l.out.effects.Pause = &Pause{}
+		if l.lease.released {
+			l.lease.released, l.lease.expires, l.fence = false, 0, fence
+			l.out.viewDirty = true
+		}
+	} else if l.order.reason == bus.VoteHandover {
+		l.cancelOrder()
+		if l.election.phase == voting {
+			l.election.phase = idle
 		}
 	}
-	m.handLocal()
 }
 
-// handLocal looks whether the data side has reached what the handover waits for.
-func (m *Machine) handLocal() {
-	h := &m.leader.hand
-	switch {
-	case h.role == handPrimary && h.step == bus.HandoverAsk && m.data.report.Paused == h.tok:
-		h.step, h.offset, h.replID = bus.HandoverBarrier, m.data.report.Offset, m.data.report.ReplID
-		m.event(EvHandover, h.peer, h.epoch, "writes paused at offset %d", h.offset)
-		m.handSend(bus.HandoverBarrier, "")
-	case h.role == handReplica && h.step == bus.HandoverBarrier && m.data.restoring() && !unchangedAfter(h.unchanged, m.data.restoredFrom):
-		m.handAbort("the primary has accepted writes since the restored node stopped")
-	case h.role == handReplica && h.step == bus.HandoverBarrier && (m.data.restoring() || m.data.report.ReplID == h.replID && m.data.report.Offset >= h.offset):
-		h.step = bus.HandoverReady
-		m.event(EvHandover, h.peer, h.epoch, "caught up to offset %d; the primary paused at %d", m.data.report.Offset, h.offset)
-		m.handSend(bus.HandoverReady, "")
+// abortHandover ends the current attempt, if there is one, and notifies the peer.
+func (l *leader) abortHandover(why string) {
+	if l.inHandover() {
+		l.sendHandover(bus.HandoverAbort, why)
+		l.out.refuse("handover", why)
+		l.endHandover(why)
 	}
 }
 
-// mayHandOver decides at the primary.
-func (m *Machine) mayHandOver(p *peer, b *bus.Handover) string {
-	rec := m.rec(m.me.row.Shard)
+// withdrawHandover aborts the attempt of a replica that is shutting down, unless the primary may have released its lease.
+func (l *leader) withdrawHandover() {
+	if l.hand.role == handReplica && l.hand.step < bus.HandoverReady {
+		l.abortHandover("the replica is shutting down")
+	}
+}
+
+// tickHandover repeats the last message and enforces the timeout.
+func (l *leader) tickHandover() {
+	h := &l.hand
 	switch {
-	case m.formed() && !m.leader.leads(rec), !m.formed() && !m.me.row.Primary.IsZero():
+	case h.role == handNone:
+		return
+	case h.role == handPrimary && !l.chosen.formed() && !l.me.row.Primary.IsZero():
+		l.endHandover("done") // without voters, the successor's claim has made this node a replica
+		return
+	case l.now >= h.until:
+		l.abortHandover("timed out")
+		return
+	case l.now-h.sentAt < l.retryEvery():
+	case h.at(handReplica, bus.HandoverAsk), h.at(handReplica, bus.HandoverReady), h.at(handPrimary, bus.HandoverBarrier):
+		l.sendHandover(h.step, "")
+	case h.at(handPrimary, bus.HandoverGo):
+		l.sendHandover(h.step, "")
+		l.out.toVoters(&bus.LeaseRelease{Shard: l.shard(), Epoch: h.epoch})
+	}
+	l.advanceHandover()
+}
+
+// advanceHandover takes the next step once the data side has paused writes, or has reached the barrier.
+func (l *leader) advanceHandover() {
+	h, report, restoring := &l.hand, &l.data.report, l.data.restoring()
+	switch {
+	case h.at(handPrimary, bus.HandoverAsk) && report.Paused == h.tok:
+		h.step, h.offset, h.replID = bus.HandoverBarrier, report.Offset, report.ReplID
+		l.out.event(EvHandover, h.peer, h.epoch, "writes paused at offset %d", h.offset)
+		l.sendHandover(bus.HandoverBarrier, "")
+	case !h.at(handReplica, bus.HandoverBarrier):
+	case restoring && !unchangedAfter(h.unchanged, l.data.restoredFrom):
+		l.abortHandover("the primary has accepted writes since the restored node stopped")
+	case restoring || report.ReplID == h.replID && report.Offset >= h.offset:
+		h.step = bus.HandoverReady
+		l.out.event(EvHandover, h.peer, h.epoch, "caught up to offset %d; the primary paused at %d", report.Offset, h.offset)
+		l.sendHandover(bus.HandoverReady, "")
+	}
+}
+
+// onHandover handles a message of the exchange. It reports whether the handover is complete in a cluster
+// without voters, where Machine must transfer the primary's claims instead of holding an election.
+func (l *leader) onHandover(p *peer, b *bus.Handover, slots slotActivity) (takeClaims bool) {
+	h := &l.hand
+	switch {
+	case b.Step == bus.HandoverOffer:
+		l.onHandoverOffer(p)
+	case b.Step == bus.HandoverAsk:
+		l.onHandoverRequest(p, b, slots)
+	case h.tok != b.Tok:
+	case b.Step == bus.HandoverBarrier && h.at(handReplica, bus.HandoverAsk):
+		l.marks.learn(p, b.Open)
+		h.step, h.offset, h.replID, h.epoch, h.unchanged = bus.HandoverBarrier, b.Offset, b.ReplID, b.Epoch, b.Unchanged
+		l.advanceHandover()
+	case b.Step == bus.HandoverReady && h.at(handPrimary, bus.HandoverBarrier):
+		h.step = bus.HandoverGo
+		l.releaseLease()
+		l.out.event(EvHandover, p.row.ID, h.epoch, "lease released at offset %d", h.offset)
+		l.out.toVoters(&bus.LeaseRelease{Shard: b.Shard, Epoch: h.epoch})
+		l.sendHandover(bus.HandoverGo, "")
+	case b.Step == bus.HandoverGo && h.at(handReplica, bus.HandoverReady):
+		if !l.chosen.formed() {
+			l.hand = handover{}
+			return true
+		}
+		h.step = bus.HandoverGo
+		l.orderElection(bus.VoteHandover, l.now, h.until)
+	case b.Step == bus.HandoverGo && h.at(handReplica, bus.HandoverGo):
+		if l.election.phase == idle {
+			l.election.startAt = l.now // the release was repeated too, so the voters' waits are obsolete
+		}
+	case b.Step == bus.HandoverAbort && l.inHandover() && h.peer == p.row.ID:
+		l.out.refuse("handover", b.Why)
+		l.endHandover("aborted by the peer: " + b.Why)
+	}
+	return false
+}
+
+// onHandoverOffer accepts the invitation of a primary that is stopping or cannot write to its disk.
+func (l *leader) onHandoverOffer(p *peer) {
+	if l.chosen.isReplica() && l.chosen.myPrimary() == p.row.ID && !l.inHandover() && !l.data.report.CannotPersist &&
+		l.copies.mayStand(l.me, l.chosen.myRec()) {
+		l.requestHandover(p.row.ID)
+	}
+}
+
+// onHandoverRequest pauses writes on the primary, or refuses.
+func (l *leader) onHandoverRequest(p *peer, b *bus.Handover, slots slotActivity) {
+	if l.handingOver() && l.hand.tok == b.Tok {
+		return // a repeat
+	}
+	if why := l.handoverRefusal(p, b, slots); why != "" {
+		l.out.refuse("handover", why)
+		l.out.send(p.row.ID, &bus.Handover{Step: bus.HandoverAbort, Shard: b.Shard, Tok: b.Tok, Why: why})
+		return
+	}
+	if why := l.handoverDelay(p, slots); why != "" { // the replica asks again until its timeout
+		l.out.refuse("handover", why)
+		return
+	}
+	l.endHandover("superseded by a new request")
+	l.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
+		until: l.now + l.cfg.HandoverTimeout, sentAt: l.now, epoch: l.chosen.myRec().Epoch}
+	l.out.effects.Pause = &Pause{Tok: b.Tok}
+	l.out.event(EvHandover, p.row.ID, l.hand.epoch, "requested by the replica; pausing writes")
+}
+
+// handoverRefusal returns why the primary rejects a request for good, or "".
+func (l *leader) handoverRefusal(p *peer, b *bus.Handover, slots slotActivity) string {
+	switch formed := l.chosen.formed(); {
+	case formed && !l.leads(l.chosen.myRec()), !formed && !l.me.row.Primary.IsZero():
 		return "not the primary"
-	case b.Shard != m.me.row.Shard:
+	case b.Shard != l.shard():
 		return "the replica belongs to another shard"
-	case !m.formed() && m.form.lock != nil:
+	case !formed && slots.forming:
 		return formingErr
-	case m.leader.hand.role != handNone && m.leader.hand.tok != b.Tok && m.leader.hand.peer != p.row.ID:
+	case l.inHandover() && l.hand.tok != b.Tok && l.hand.peer != p.row.ID:
 		return "another planned failover is in progress"
 	}
 	return ""
 }
 
-// handoverWaits names an obstacle that usually passes within a few round trips.
-func (m *Machine) handoverWaits(p *peer) string {
-	switch {
-	case m.formed() && !m.leader.lease.held:
+// handoverDelay names an obstacle that usually passes within a few round trips, or returns "".
+func (l *leader) handoverDelay(p *peer, slots slotActivity) string {
+	switch formed := l.chosen.formed(); {
+	case formed && !l.lease.held:
 		return "the primary holds no lease"
-	case m.formed() && !m.rec(m.me.row.Shard).Has(m.members.incarnationOf(p)) && !m.copies.copyOf(p).is(bus.StatRestored):
+	case formed && !l.chosen.myRec().Has(l.members.incarnationOf(p)) && !l.copies.copyOf(p).is(bus.StatRestored):
 		return "the replica is not in the in-sync set yet"
-	case m.leader.election.phase != idle:
+	case l.election.phase != idle:
 		return "the epoch is changing"
-	case m.givesAway():
+	case slots.giving:
 		return "waiting for a slot reassignment to commit"
 	}
 	return ""
-}
-
-func (m *Machine) onHandover(p *peer, b *bus.Handover) {
-	h := &m.leader.hand
-	switch b.Step {
-	case bus.HandoverOffer:
-		m.onOffer(p)
-	case bus.HandoverAsk:
-		if h.role == handPrimary && h.tok == b.Tok {
-			return // a repeat
-		}
-		if why := m.mayHandOver(p, b); why != "" {
-			m.refuse("handover", why)
-			m.send(p.row.ID, &bus.Handover{Step: bus.HandoverAbort, Shard: b.Shard, Tok: b.Tok, Why: why})
-			return
-		}
-		if why := m.handoverWaits(p); why != "" { // the replica asks again until its window ends
-			m.refuse("handover", why)
-			return
-		}
-		if h.role != handNone {
-			m.leader.endHandover("superseded by a new request")
-		}
-		m.leader.hand = handover{role: handPrimary, peer: p.row.ID, tok: b.Tok, step: bus.HandoverAsk,
-			until: m.now + m.cfg.HandoverTimeout, at: m.now, epoch: m.rec(m.me.row.Shard).Epoch}
-		m.effects.Pause = &Pause{Tok: b.Tok}
-		m.event(EvHandover, p.row.ID, m.leader.hand.epoch, "requested by the replica; pausing writes")
-	case bus.HandoverBarrier:
-		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverAsk {
-			m.learnOpen(p, b.Open)
-			h.step, h.offset, h.replID, h.epoch = bus.HandoverBarrier, b.Offset, b.ReplID, b.Epoch
-			h.unchanged = b.Unchanged
-			m.handLocal()
-		}
-	case bus.HandoverReady:
-		if h.role == handPrimary && h.tok == b.Tok && h.step == bus.HandoverBarrier {
-			h.step = bus.HandoverGo
-			m.leader.releaseLease()
-			m.event(EvHandover, p.row.ID, h.epoch, "lease released at offset %d", h.offset)
-			if m.formed() {
-				m.toVoters(&bus.LeaseRelease{Shard: b.Shard, Epoch: h.epoch})
-			}
-			m.handSend(bus.HandoverGo, "")
-		}
-	case bus.HandoverGo:
-		if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverReady {
-			h.step = bus.HandoverGo
-			if !m.formed() {
-				m.takeClaims(p, bus.VoteHandover)
-				return
-			}
-			m.leader.orderElection(bus.VoteHandover, m.now, h.until)
-		} else if h.role == handReplica && h.tok == b.Tok && h.step == bus.HandoverGo {
-			m.leader.standNow() // the lease was given back again: do not sit out what voters said before
-		}
-	case bus.HandoverAbort:
-		if h.role != handNone && h.tok == b.Tok && h.peer == p.row.ID {
-			m.refuse("handover", b.Why)
-			m.leader.endHandover("aborted by the peer: " + b.Why)
-		}
-	}
-}
-
-// takeClaims makes a replica the owner of its primary's claims, before there are voters.
-func (m *Machine) takeClaims(p *peer, reason bus.VoteReason) {
-	m.leader.hand = handover{}
-	m.epoch++
-	slots := p.row.Slots
-	m.emit(claimsTakenEvent(m.self, p.row.ID, m.epoch, reason, m.data.report.Offset))
-	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = slots, m.epoch, bus.NodeID{} })
 }

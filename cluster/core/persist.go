@@ -164,7 +164,7 @@ func (m *Machine) encode(key string) string {
 			forgotten = append(forgotten, id.String())
 		}
 		var open []string
-		for _, o := range m.open {
+		for _, o := range m.marks.open {
 			dir := ">"
 			if o.Importing {
 				dir = "<"
@@ -269,9 +269,6 @@ func (m *Machine) restore(b Boot) {
 	if m.voter.ver > m.voterVer { // a torn write kept what was installed and lost that it is known
 		m.voterVer, m.voterConfig = m.voter.ver, m.voter.config
 	}
-	if m.voter.ver == 0 { // registers of a set that was not installed to the end
-		m.voter.regs, m.voter.slots = nil, bus.SlotReg{}
-	}
 	if m.me.row.Flags&bus.RowFormed != 0 && !m.formed() { // one that kept that my claims are over, and lost why
 		m.me.row.Flags &^= bus.RowFormed
 		if m.form.lock != nil {
@@ -300,7 +297,7 @@ func (m *Machine) restore(b Boot) {
 		p.statInc = p.row.Inc
 	}
 	m.leader.restart()
-	m.openIn, m.openOf = m.me.row.Shard, m.openBy()
+	m.marks.restart()
 	m.firstSlots()
 	if b.State.Original != "" {
 		m.event(EvFormation, m.self, 0, "converted a Redis cluster configuration of %d nodes; the original is kept in %s", len(m.members.nodes), b.State.Original)
@@ -345,7 +342,7 @@ func (m *Machine) restoreRecord(r topology.Record) {
 			n, okN := slot.Parse([]byte(o[:i]))
 			peer, okP := bus.ParseNodeID(o[i+1:])
 			if okN && okP {
-				m.open = append(m.open, topology.Open{Slot: n, Importing: o[i] == '<', Peer: peer})
+				m.marks.open = append(m.marks.open, topology.Open{Slot: n, Importing: o[i] == '<', Peer: peer})
 			}
 		}
 	case "voter":

@@ -69,12 +69,12 @@ func (m *Machine) restoreStep() {
 		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary may have accepted writes "+
 			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
 	default:
-		if path == restoreByHandover && m.leader.hand.role == handNone && m.now >= m.offer.nextAt && !m.me.leaving() {
+		if path == restoreByHandover && !m.leader.inHandover() && m.now >= m.offer.nextAt && !m.me.leaving() {
 			m.offer.nextAt = m.now + m.retryEvery()
-			m.handBegin(rec.Primary.ID)
+			m.leader.requestHandover(rec.Primary.ID)
 		}
 		return
 	}
-	m.handAbort("the restore has ended")
+	m.leader.abortHandover("the restore has ended")
 	m.data.restoredFrom, m.roleDirt = 0, true
 }

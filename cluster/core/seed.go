@@ -20,7 +20,7 @@ type Seed struct {
 // the cluster forms like one built with CLUSTER MEET, and the claim with the greater epoch wins where two nodes' views differ.
 func (s *Seed) Records() []topology.Record {
 	m := newMachine(Config{}, 0)
-	m.identity, m.open = identity{self: s.Self, boot: 1, inc: 1, epoch: s.Epoch}, s.Open
+	m.identity, m.marks.open = identity{self: s.Self, boot: 1, inc: 1, epoch: s.Epoch}, s.Open
 	m.members.byID = map[bus.NodeID]*peer{}
 	lowest := s.Self
 	for _, row := range s.Rows {

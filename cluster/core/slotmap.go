@@ -709,8 +709,7 @@ func (m *Machine) learnSlots(next slotMap) {
 	} else if m.slotsDue == 0 {
 		m.slotsDue = m.now + m.tickEvery()
 	}
-	m.catchUpMarks()
-	m.closeOpen()
+	m.marks.slotMapChanged()
 	m.tickTold()
 	if _, owns := m.slots.first(m.me.row.Shard); owned && !owns {
 		m.drained(had)
@@ -720,37 +719,8 @@ func (m *Machine) learnSlots(next slotMap) {
 
 // firstSlots has this node ask for its shard's first record when the shard has none and owns slots, or is importing some.
 func (m *Machine) firstSlots() {
-	if m.ownsSlots(m.shard()) || m.imports() {
+	if m.ownsSlots(m.shard()) || m.marks.importing() {
 		m.leader.needFirstRecord()
-	}
-}
-
-// closeOpen ends classic migration marks that the map has overtaken.
-func (m *Machine) closeOpen() {
-	if m.marksAhead() {
-		return
-	}
-	kept := m.open[:0]
-	for _, o := range m.open {
-		owner := m.owners.of(o.Slot)
-		mine := owner != nil && owner.row.Shard == m.me.row.Shard
-		if o.Importing == mine { // importing and now mine, or migrating and no longer mine
-			if !mine {
-				m.left.Add(o.Slot)
-			}
-			continue
-		}
-		kept = append(kept, o)
-	}
-	for n, ok := m.left.Next(0); ok; n, ok = m.left.Next(int(n) + 1) {
-		if owner := m.owners.of(n); owner != nil && owner.row.Shard == m.me.row.Shard {
-			m.left.Remove(n) // it is back
-		}
-	}
-	changed := len(kept) != len(m.open)
-	m.open = kept
-	if changed {
-		m.openChanged()
 	}
 }
 
@@ -758,7 +728,7 @@ func (m *Machine) closeOpen() {
 // first of them (S29). Its own configuration allows that, as in Redis: a replica leaves an empty primary that stays, and
 // one that would stay follows its primary when that goes (tickFollow).
 func (m *Machine) drained(had slot.Slot) {
-	if !m.cfg.ReplicaMigration || m.imports() { // a replica would discard the keys imported so far
+	if !m.cfg.ReplicaMigration || m.marks.importing() { // a replica would discard the keys imported so far
 		return
 	}
 	if to, ok := m.slots.at(had); ok && to != m.me.row.Shard {

@@ -22,7 +22,7 @@ func (m *Machine) publish() {
 	for i := range m.voters {
 		v.VoterWeights = append(v.VoterWeights, m.weight(i))
 	}
-	v.OpenSlots, v.PrimaryOpen = m.shownOpen()
+	v.OpenSlots, v.PrimaryOpen = m.marks.forView()
 	for _, o := range v.OpenSlots {
 		v.Opened.Add(o.Slot)
 	}
@@ -181,7 +181,7 @@ func (m *Machine) deriveRole() {
 		return
 	}
 	m.roleDirt = false
-	m.keepOpen()
+	m.marks.roleChanged()
 	r := RoleChange{Role: topology.RolePrimary, Shard: m.me.row.Shard}
 	rec := m.rec(r.Shard)
 	if m.formed() {

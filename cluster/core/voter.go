@@ -370,6 +370,9 @@ func (v *voter) resendInstall(p *peer, installed uint64) {
 
 // restart follows the load of the state file. Leases are not durable, so every shard starts in quarantine.
 func (v *voter) restart() {
+	if v.ver == 0 { // a torn write has kept only part of an install
+		v.regs, v.slots = nil, bus.SlotReg{}
+	}
 	v.startedAt, v.slotsAtStart = v.now, v.slots.Ver
 	v.grants.restart(v.now, v.t())
 	v.quarantine(v.grants.quietUntil)

@@ -17,10 +17,11 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.output = output{env: e, members: members, chosen: chosen, dirty: map[string]bool{}}
 	m.news = newsQueue{env: e, members: members, chosen: chosen}
 	m.detector = failureDetector{env: e, members: members, owners: &m.owners, news: &m.news, out: out}
+	m.marks = migrationMarks{env: e, members: members, chosen: chosen, owners: &m.owners, out: out}
 	m.data = localData{env: e, members: members, chosen: chosen, out: out}
 	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
 	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
-	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, out: out,
+	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
 		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change}}
 	return m
 }
@@ -153,6 +154,19 @@ func (m *Machine) primaryStep(rec *bus.Rec) {
 	}
 	m.leader.checkLease(rec)
 	m.leader.maintainInSyncSet(rec)
+}
+
+func (m *Machine) onHandover(p *peer, b *bus.Handover) {
+	if m.leader.onHandover(p, b, slotActivity{forming: m.form.lock != nil, giving: m.givesAway()}) {
+		m.takeClaims(p, bus.VoteHandover)
+	}
+}
+
+// takeClaims is a failover in a cluster without voters: this replica claims its primary's slots with a higher epoch.
+func (m *Machine) takeClaims(primary *peer, reason bus.VoteReason) {
+	m.epoch++
+	m.emit(claimsTakenEvent(m.self, primary.row.ID, m.epoch, reason, m.data.report.Offset))
+	m.changed(func(r *bus.Row) { r.Slots, r.Epoch, r.Primary = primary.row.Slots, m.epoch, bus.NodeID{} })
 }
 
 // forfeit takes a new incarnation, so that no in-sync set vouches for this node's copy any more.
