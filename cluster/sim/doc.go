@@ -65,7 +65,7 @@
 //   - Freshest copy: a new primary does not overwrite a reachable node's newer data of the same history.
 //
 // TestAblationsBite, TestRulesBite and TestShardRulesBite switch rules off one at a time and require a
-// violation for each.
+// violation for each. TestRulesDecideTheirScenarios requires a different outcome instead.
 //
 // # Convergence
 //

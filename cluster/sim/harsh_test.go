@@ -22,12 +22,12 @@ func TestHarshOperations(t *testing.T) {
 	require.Greater(t, total.Elections, 2*n)
 }
 
-// A primary without a quorum keeps its lease at one voter, which the successor needs.
-func TestPrimaryInAMinorityDoesNotBlockTheElection(t *testing.T) {
-	o := sixNodes(t, func(*Params) {})
-	p, replica := o.w.procs[0], o.w.procs[3]
-	o.cut(func(x, y *proc) bool { return x == p && y != o.w.procs[1] || x == replica && y.i > 3 })
-	require.True(t, o.w.until(4*o.w.p.T, replica.serves), "%v", o.w.bad)
+// harshCluster forms three shards with one replica each. Odd seeds use async mode, even seeds strict mode.
+func harshCluster(seed uint64, omit core.Rule) operator {
+	pl := HarshPlan(seed)
+	tune := pl.Tune
+	pl.Primaries, pl.Replicas, pl.Tune = 3, 1, func(p *Params) { tune(p); p.Omit = omit }
+	return beginOperations(pl, false)
 }
 
 // Each rule is switched off in a run of the fault that it is for. The same run must pass with the rule.
@@ -53,14 +53,14 @@ func TestRulesBite(t *testing.T) {
 		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
 	}
 	var covered core.Rule
+	for _, c := range scenarioRules {
+		covered |= c.rule
+	}
 	for _, c := range cases {
 		covered |= c.rule
 		t.Run(c.name, func(t *testing.T) {
 			run := func(seed uint64, omit core.Rule) *Violation {
-				pl := HarshPlan(seed)
-				tune := pl.Tune
-				pl.Primaries, pl.Replicas, pl.Tune = 3, 1, func(p *Params) { tune(p); p.Omit = omit }
-				o := beginOperations(pl, false)
+				o := harshCluster(seed, omit)
 				c.fault(o)
 				return o.w.bad
 			}

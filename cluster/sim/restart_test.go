@@ -12,9 +12,7 @@ import (
 func inBothModes(t *testing.T, scenario func(t *testing.T, o operator, primary, replica *proc)) {
 	for seed, name := range []string{1: "async", 2: "strict"}[1:] {
 		t.Run(name, func(t *testing.T) {
-			pl := HarshPlan(uint64(seed + 1))
-			pl.Primaries, pl.Replicas = 3, 1
-			o := beginOperations(pl, false)
+			o := harshCluster(uint64(seed+1), 0)
 			primary, replica := o.pair()
 			scenario(t, o, primary, replica)
 			require.Nil(t, o.w.bad)
@@ -81,27 +79,6 @@ func TestDamagedPrimaryCopiesItsReplica(t *testing.T) {
 	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
 		primary.restartDamaged(false)
 		require.True(t, o.w.until(o.w.p.T, func() bool { return replica.serves() && !primary.data.damaged }))
-	})
-}
-
-func TestStaleReplicaDoesNotReplaceDamagedFiles(t *testing.T) {
-	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
-		o.kill(replica)
-		o.w.run(3 * o.w.p.T)
-		primary.restartDamaged(true)
-		replica.start(true)
-		require.False(t, o.w.until(15*o.w.p.T, replica.serves))
-	})
-}
-
-func TestPrimaryWithAHungDiskIsReplaced(t *testing.T) {
-	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
-		w := o.w
-		primary.disk.slow, primary.disk.slowAtLeast, primary.disk.slowBy = core.Never, 1000*core.Second, 1000*core.Second
-		primary.touched = core.Never
-		o.choose(func(p *proc) bool { return p != primary && p.serves() }).admin(core.Admin{Kind: core.AdminBumpEpoch})
-		o.requireSteady(4*w.p.T, w.primaries())
-		require.True(t, w.until(4*w.p.T, replica.serves))
 	})
 }
 
