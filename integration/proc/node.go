@@ -119,8 +119,11 @@ func (n *Node) readID() bool {
 		return true
 	}
 	id := n.Reply("CLUSTER", "MYID")
+	if id.Err() != nil {
+		return strings.HasPrefix(id.Text(), "NOAUTH") // the test has given Client no password
+	}
 	n.ID = id.Text()
-	return id.Err() == nil
+	return true
 }
 
 // Stop sends SIGTERM and requires a successful exit.
