@@ -155,14 +155,6 @@ func (l *leader) unleasedTooLong(p *peer) bool {
 	return l.now-p.unleasedAt >= grace
 }
 
-// excuseUnleasedPrimary restarts that wait while this replica reaches no quorum either, so that the primary
-// keeps its role when the voters return.
-func (l *leader) excuseUnleasedPrimary() {
-	if p := l.members.find(l.chosen.myPrimary()); p != nil && p.unleasedAt != 0 && !l.members.quorumResponsive() {
-		p.unleasedAt = l.now
-	}
-}
-
 // primaryRestarted reports whether the primary of rec runs as a process that has not held the lease.
 func (l *leader) primaryRestarted(rec *bus.Rec) bool {
 	p := l.members.find(rec.Primary.ID)

@@ -367,7 +367,7 @@ func (m *Machine) tick() {
 	}
 	m.pauseTimeouts()
 	m.voter.boundLeases()
-	m.leader.excuseUnleasedPrimary()
+	m.members.excuseUnleasedPrimary()
 	m.tickMeets()
 	m.members.expireBans()
 	m.tickLinks()

@@ -231,6 +231,14 @@ func (t *membership) missingVoters() []bus.NodeID {
 // quorumResponsive reports whether the responsive voters form a quorum.
 func (t *membership) quorumResponsive() bool { return t.chosen.quorumOf(t.responsive) }
 
+// excuseUnleasedPrimary restarts the time for which this replica's primary counts as being without a lease, while
+// the replica reaches no quorum either. The primary then keeps its role when the voters return.
+func (t *membership) excuseUnleasedPrimary() {
+	if p := t.find(t.chosen.myPrimary()); p != nil && p.unleasedAt != 0 && !t.quorumResponsive() {
+		p.unleasedAt = t.now
+	}
+}
+
 // agrees reports whether p has recently shown the same rows, records, slot map and voters as this node has, with no
 // voter change pending. p then knows that this process is the node's newest, and ignores older ones.
 func (t *membership) agrees(p *peer) bool {
