@@ -58,7 +58,7 @@ type saver struct{ n *Node }
 func (s saver) LastSave() int64 { return s.n.saver.LastSave() }
 
 func (s saver) Save(done func(resp.Error)) {
-	s.n.goes(func() { done(saveError(s.n.saver.Save(context.Background()))) })
+	s.n.goes(func() { done(saveError(s.n.persist.Save(context.Background()))) })
 }
 
 func saveError(err error) resp.Error {

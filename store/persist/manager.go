@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"context"
 	"sync"
 
 	"github.com/sextantdb/sextant/store/journal"
@@ -66,6 +67,17 @@ func (m *Manager) BGSave(schedule bool) (scheduled bool, err error) {
 		m.Saver.o.Ended() // the save may have ended before pending was cleared
 	})
 	return false, nil
+}
+
+// Save is Saver.Save, except that it also yields to a BGSAVE that has no snapshot yet.
+func (m *Manager) Save(ctx context.Context) error {
+	m.mu.Lock()
+	pending := m.pending
+	m.mu.Unlock()
+	if pending {
+		return ErrInProgress
+	}
+	return m.Saver.Save(ctx)
 }
 
 // CancelBGSave cancels the running background save, or else the scheduled one, and reports which.
