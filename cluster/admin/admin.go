@@ -1,5 +1,5 @@
-// Package admin runs the operator's cluster commands against live nodes: create, check, fix,
-// add-node, del-node, reshard and rebalance.
+// Package admin runs the operator's cluster commands against live nodes: membership, repair,
+// resharding, failover, restarts, backup, restore and import.
 //
 // A command that changes a cluster has two phases. Its Plan function inspects the nodes and changes
 // nothing; Plan.Apply carries the plan out. The caller shows the plan and asks for confirmation in

@@ -1,6 +1,6 @@
 // Package migrate hands keys to another server: the MIGRATE command, which redis-cli --cluster
 // reshard and rebalance and our own tools move slots with. cluster/node builds one Mover and
-// joins it to the walk of a request by three functions. It must not know the cluster machine or
+// joins it to the walk of a request through Options. It must not know the cluster machine or
 // the replication engine.
 //
 // # One MIGRATE

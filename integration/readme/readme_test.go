@@ -42,7 +42,7 @@ func table(t *testing.T) string {
 		}
 	}
 	var order []string
-	for g := range groups {
+	for g := range names {
 		order = append(order, g)
 	}
 	sort.Strings(order)

@@ -5,7 +5,7 @@
 //	admit    everything that can refuse a call before it runs              (admit.go)
 //	queue    inside MULTI: append, answer QUEUED                           (walk.go)
 //	route    slots of the keys → local, MOVED, ASK, CROSSSLOT, CLUSTERDOWN (route.go)
-//	lock     the stripes of those slots; the view's version again          (walk.go)
+//	lock     the stripes of those slots; the view's version again          (lock.go)
 //	run      the handler, over a store.Txn; nested calls for EXEC          (walk.go)
 //	events   keyspace events, so that those of a key keep their order      (walk.go)
 //	publish  the effects to the Sink, stripes still held                   (walk.go); the Shipper sends them on before the round's replies
@@ -23,7 +23,6 @@
 //
 // A worker (one per event loop, one per Applier) is owned by one goroutine. A client is
 // owned by its loop; while it is parked for keys its session may also be read, and its ticket
-// ended, by whoever holds the stripes of those keys. Locks, in the order they are taken: stripes
-// ascending, then the Sink's mutex, or those of resp/channel and a client's push queue;
-// Dispatcher.mu (the registry) is a leaf. The queues of parked clients have no lock of their own: a key's is guarded by its stripe.
+// ended, by whoever holds the stripes of those keys. docs/architecture.md has the lock order.
+// The queues of parked clients have no lock of their own: a key's is guarded by its stripe.
 package dispatch
