@@ -35,7 +35,9 @@ const patience = proc.Patience
 // eventually is proc.Await with a formatted description.
 func eventually(t testing.TB, ok func() bool, what string, args ...any) {
 	t.Helper()
-	proc.Await(t, fmt.Sprintf(what, args...), ok)
+	if !proc.Poll(proc.Patience, ok) {
+		t.Fatalf("timed out waiting for: "+what, args...)
+	}
 }
 
 // testNode is a Node in this process.
