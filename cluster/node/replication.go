@@ -21,7 +21,10 @@ import (
 
 // replDeps is what replication needs.
 func (n *Node) replDeps() repl.Deps {
-	pause := process.Suspend
+	pause := func() {
+		n.log.Flush() // the log must show how far the stopped process has come
+		process.Suspend()
+	}
 	if n.cfg.Embedded {
 		pause = nil // it would stop the host program
 	}
