@@ -38,7 +38,7 @@ func (st *stripe) fieldExpiry(b block) int64 {
 	if entryFlags(b)&flagObject != 0 {
 		return value.NextFieldExpiry(value.Hash, value.Hashtable, nil, st.objects[get32(b, off)])
 	}
-	if entryEnc(b) != value.ListpackEx {
+	if !entryEnc(b).HasFieldTimes() {
 		return never
 	}
 	return value.NextFieldExpiry(value.Hash, value.ListpackEx, st.payload(b), nil)

@@ -140,7 +140,7 @@ func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding,
 	if len(val) <= inlineMax {
 		payload, existed := t.put(p, key, &sh)
 		copy(payload, val)
-		if enc == value.ListpackEx {
+		if enc.HasFieldTimes() {
 			t.s.noteFields(p)
 		}
 		return existed
@@ -151,7 +151,7 @@ func (t *Txn) putBytes(p *place, key []byte, typ value.Type, enc value.Encoding,
 	copy(p.st.values.bytes(r), val)
 	binary.LittleEndian.PutUint64(payload, r)
 	binary.LittleEndian.PutUint64(payload[8:], uint64(len(val)))
-	if enc == value.ListpackEx {
+	if enc.HasFieldTimes() {
 		t.s.noteFields(p)
 	}
 	return existed

@@ -87,7 +87,8 @@ func limitsOf(v *Values) values.Limits {
 		HashEntries: int(v.HashMaxListpackEntries), HashValue: int(v.HashMaxListpackValue),
 		SetIntset: int(v.SetMaxIntsetEntries), SetEntries: int(v.SetMaxListpackEntries), SetValue: int(v.SetMaxListpackValue),
 		ZSetEntries: int(v.ZSetMaxListpackEntries), ZSetValue: int(v.ZSetMaxListpackValue),
-		ListSize: int(v.ListMaxListpackSize), ListDepth: int(v.ListCompressDepth),
+		PackedEntries: values.UsualLimits().PackedEntries,
+		ListSize:      int(v.ListMaxListpackSize), ListDepth: int(v.ListCompressDepth),
 		StreamBytes: int(v.StreamNodeMaxBytes), StreamEntries: int(v.StreamNodeMaxEntries),
 		StreamDedup: values.StreamDedupWindow{Seconds: v.StreamIdmpDuration, Messages: v.StreamIdmpMaxSize},
 	}

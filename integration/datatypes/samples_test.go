@@ -33,6 +33,9 @@ const (
 	future        = "4102444800000" // 2100-01-01 in milliseconds
 )
 
+// longText exceeds the default length limit of the listpack encodings.
+var longText = strings.Repeat("l", 100)
+
 func text(i int) string { return fmt.Sprintf("element-%05d-%s", i, strings.Repeat("x", 20)) }
 
 // samples has at least one entry for each type of value.Types.
@@ -69,6 +72,13 @@ var samples = []sample{
 		changes: []string{"SREM 1"},
 	},
 	{
+		typ: "set", variant: "long member",
+		element: func(i int) string { return "SADD " + text(i) },
+		finish:  []string{"SADD 17 " + longText},
+		read:    []string{"SMEMBERS"}, unordered: true,
+		changes: []string{"SADD other", "SREM " + longText},
+	},
+	{
 		typ:     "zset",
 		element: func(i int) string { return fmt.Sprintf("ZADD %v %s", float64(i)/4, text(i)) },
 		finish:  []string{"ZADD -inf lowest inf highest 5000000 round"},
@@ -96,6 +106,20 @@ var samples = []sample{
 		read:    []string{"HGETALL", "HPEXPIRETIME FIELDS 3 field0 field1 field2"}, unordered: true,
 		changes:       []string{"HPERSIST FIELDS 1 field0"},
 		hiddenChanges: []string{"HPEXPIREAT 4102444800001 FIELDS 1 field0"},
+	},
+	{
+		typ: "hash", variant: "long value",
+		element: func(i int) string { return fmt.Sprintf("HSET field%d %d", i, i) },
+		finish:  []string{"HSET long " + longText},
+		read:    []string{"HGETALL"}, unordered: true,
+		changes: []string{"HSET long short", "HDEL field1"},
+	},
+	{
+		typ: "hash", variant: "long expiring value",
+		element: func(i int) string { return fmt.Sprintf("HSET field%d %d", i, i) },
+		finish:  []string{"HSET long " + longText, "HPEXPIREAT " + future + " FIELDS 2 long field2"},
+		read:    []string{"HGETALL", "HPEXPIRETIME FIELDS 3 long field1 field2"}, unordered: true,
+		changes: []string{"HPERSIST FIELDS 1 long"},
 	},
 	{
 		typ:     "stream",

@@ -13,7 +13,7 @@ var hashCodec = codec{
 	// The forms of Redis 7.4 are only for hashes with fields that expire: what reads version 10
 	// can read all others.
 	write: func(v *Value) (byte, func(*Encoder, *Value)) {
-		compact := v.Object == nil
+		compact := v.Object == nil && v.Encoding.Reported() != value.Hashtable
 		mortal := v.hash().FirstExpiry() != value.Never
 		switch {
 		case compact && mortal:
@@ -29,7 +29,7 @@ var hashCodec = codec{
 
 // TimedFields reports whether v is a hash with a field that expires.
 func (v *Value) TimedFields() bool {
-	return v.Type == value.Hash && (v.Object != nil || v.Encoding == value.ListpackEx) && v.hash().FirstExpiry() != value.Never
+	return v.Type == value.Hash && (v.Object != nil || v.Encoding.HasFieldTimes()) && v.hash().FirstExpiry() != value.Never
 }
 
 // hash is the hash that v is, with all its fields.

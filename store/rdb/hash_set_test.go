@@ -336,7 +336,7 @@ func TestHashesAndSetsAgainstRedis(t *testing.T) {
 		back, err := ParsePayload([]byte(payload), ReaderOptions{})
 		require.NoError(t, err)
 		require.Equal(t, contents(&v), contents(&back))
-		if v.Payload != nil && v.Type == value.Hash {
+		if v.Encoding == value.Listpack && v.Type == value.Hash {
 			require.Equal(t, v.Payload, back.Payload, "byte for byte")
 		}
 		require.NoError(t, c.Del(ctx, "k").Err())

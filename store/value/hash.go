@@ -7,7 +7,7 @@ import (
 )
 
 // A hash is fields with values, and with times at which fields expire where that was asked for.
-// While it is small (Limits) it is one listpack, else an Object of encoding Hashtable.
+// While it is small (Limits) it is one listpack, else a PackedTable or an Object of encoding Hashtable.
 //
 // A listpack of encoding Listpack has fields and values in turn, in the order in which the fields
 // came. In one of encoding ListpackEx the time follows the value, 0 standing for never: a hash
@@ -26,7 +26,7 @@ const Never = math.MaxInt64
 type HashView struct {
 	p     listpack.Pack
 	t     *table
-	timed bool  // p is a ListpackEx
+	timed bool  // p has the layout of ListpackEx
 	now   int64 // fields whose time was before are not shown
 }
 
@@ -36,7 +36,7 @@ func HashOf(enc Encoding, payload []byte, o Object, now int64) HashView {
 	if o != nil {
 		return HashView{t: o.(*table), now: now}
 	}
-	return HashView{p: payload, timed: enc == ListpackEx, now: now}
+	return HashView{p: payload, timed: enc.HasFieldTimes(), now: now}
 }
 
 // stride is how many elements of the listpack a field takes.
@@ -260,6 +260,8 @@ type HashEdit struct {
 	HashView
 	limits *Limits // not changed
 	was    *table  // the Object it began as
+
+	packedTable bool // p is a PackedTable or PackedTableEx
 }
 
 // EditHash begins an edit of the hash HashOf would return; of a new one when payload and o are
@@ -270,7 +272,7 @@ func EditHash(enc Encoding, payload []byte, o Object, now int64, scratch []byte,
 	case e.t != nil:
 		e.was = e.t
 	case payload != nil:
-		e.p = append(scratch[:0], payload...)
+		e.p, e.packedTable = append(scratch[:0], payload...), enc.Reported() == Hashtable
 	default:
 		e.p, e.timed = listpack.New(scratch), false
 	}
@@ -304,8 +306,11 @@ func (e *HashEdit) Set(field, val []byte) bool {
 
 // SetKeeping is Set for a field that goes on expiring when it would have.
 func (e *HashEdit) SetKeeping(field, val []byte) bool {
-	if e.t == nil && (len(field) > e.limits.HashValue || len(val) > e.limits.HashValue || len(e.p)+len(field)+len(val) > packMax) {
-		e.convert()
+	if e.t == nil {
+		e.packedTable = e.packedTable || max(len(field), len(val)) > e.limits.HashValue
+		if size := len(field) + len(val); len(e.p)+size > packMax || e.packedTable && !e.limits.fitsPackedTable(1, size) {
+			e.convert()
+		}
 	}
 	if e.t != nil {
 		if e.t.firstTime() != 0 {
@@ -317,7 +322,9 @@ func (e *HashEdit) SetKeeping(field, val []byte) bool {
 	}
 	if at := e.findAny(field); at >= 0 {
 		if !e.gone(e.timeAt(at)) {
-			e.p = e.p.Replace(e.p.Next(at), val)
+			if e.p = e.p.Replace(e.p.Next(at), val); e.overfullPackedTable() {
+				e.convert()
+			}
 			return false
 		}
 		e.p = e.p.Delete(at, e.stride())
@@ -327,10 +334,14 @@ func (e *HashEdit) SetKeeping(field, val []byte) bool {
 	if e.timed {
 		e.p = e.p.AppendInt(0)
 	}
-	if e.p.Len()/e.stride() > e.limits.HashEntries {
+	if e.p.Len()/e.stride() > e.limits.HashEntries || e.overfullPackedTable() {
 		e.convert()
 	}
 	return true
+}
+
+func (e *HashEdit) overfullPackedTable() bool {
+	return e.packedTable && !e.limits.fitsPackedTable(e.p.Len()/e.stride(), len(e.p))
 }
 
 // SetExpiry sets the time at which a field expires, 0 for never. REQUIRES: Has(field).
@@ -440,6 +451,10 @@ func (e *HashEdit) convert() {
 // there has been changed in place), or a payload with its encoding.
 func (e *HashEdit) Result() (enc Encoding, payload []byte, o Object) {
 	switch {
+	case e.t == nil && e.packedTable && e.timed:
+		return PackedTableEx, e.p, nil
+	case e.t == nil && e.packedTable:
+		return PackedTable, e.p, nil
 	case e.t == nil && e.timed:
 		return ListpackEx, e.p, nil
 	case e.t == nil:
@@ -455,7 +470,7 @@ func (e *HashEdit) Scratch() []byte { return e.p }
 
 // NextFieldExpiry is HashView.NextExpiry of any value: Never for what is no hash.
 func NextFieldExpiry(typ Type, enc Encoding, payload []byte, o Object) int64 {
-	if typ != Hash || o == nil && enc != ListpackEx {
+	if typ != Hash || o == nil && !enc.HasFieldTimes() {
 		return Never
 	}
 	return HashOf(enc, payload, o, 0).NextExpiry()

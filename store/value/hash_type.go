@@ -49,7 +49,7 @@ func (hashType) digest(v *Value, d digester) {
 // rebuild uses no payload for fields that expire, because Redis and Valkey cannot read each other's.
 func (hashType) rebuild(v *Value, e *CommandEncoder) {
 	hash := HashOf(v.Encoding, v.Payload, v.Object, 0)
-	expiring := (v.Object != nil || v.Encoding == ListpackEx) && hash.FirstExpiry() != Never
+	expiring := (v.Object != nil || v.Encoding.HasFieldTimes()) && hash.FirstExpiry() != Never
 	if !expiring && e.restoreSmall(v) {
 		return
 	}

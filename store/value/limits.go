@@ -7,6 +7,8 @@ type Limits struct {
 	HashEntries, HashValue          int
 	SetIntset, SetEntries, SetValue int
 	ZSetEntries, ZSetValue          int
+	// PackedEntries is the largest number of members or fields of a PackedTable. 0 disables that encoding.
+	PackedEntries int
 	// ListSize is list-max-listpack-size: a number of entries, or -1 to -5 for 4, 8, 16, 32
 	// and 64 KiB.
 	ListSize int
@@ -25,8 +27,9 @@ func DefaultLimits() Limits {
 		HashEntries: 512, HashValue: 64,
 		SetIntset: 512, SetEntries: 128, SetValue: 64,
 		ZSetEntries: 128, ZSetValue: 64,
-		ListSize:    -2,
-		StreamBytes: 4096, StreamEntries: 100,
+		PackedEntries: 8,
+		ListSize:      -2,
+		StreamBytes:   4096, StreamEntries: 100,
 		StreamDedup: StreamDedupWindow{Seconds: 100, Messages: 100},
 	}
 }
@@ -38,3 +41,12 @@ func UsualLimits() *Limits { return &usual }
 
 // packMax is the size no listpack in memory may reach, whatever the limits say.
 const packMax = 1 << 30
+
+// packedTableBytes is the largest payload of a PackedTable. Above it, the fixed cost of a table is at most about a tenth
+// of the value.
+const packedTableBytes = 4 << 10
+
+// fitsPackedTable reports whether a listpack of n members or fields and size bytes may be a PackedTable.
+func (l *Limits) fitsPackedTable(n, size int) bool {
+	return n <= l.PackedEntries && size <= packedTableBytes
+}

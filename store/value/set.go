@@ -8,17 +8,19 @@ import (
 )
 
 // A set is members: an intset while all are integers and not too many, a listpack while there
-// are few and short ones (Limits), else an Object of encoding Hashtable.
+// are few and short ones (Limits), else a PackedTable or an Object of encoding Hashtable.
 
 // SetView is a set for reading. It aliases what it was made of.
 type SetView struct {
 	ints intset.Set
 	p    listpack.Pack
 	t    *table
+
+	packedTable bool // p has the encoding PackedTable
 }
 
-// SetOf is the set of an entry: o if it is not nil, else the payload in encoding enc, Intset or
-// Listpack. The zero SetView is empty.
+// SetOf is the set of an entry: o if it is not nil, else the payload in encoding enc, Intset,
+// Listpack or PackedTable. The zero SetView is empty.
 func SetOf(enc Encoding, payload []byte, o Object) SetView {
 	switch {
 	case o != nil:
@@ -28,7 +30,7 @@ func SetOf(enc Encoding, payload []byte, o Object) SetView {
 	case enc == Intset:
 		return SetView{ints: payload}
 	}
-	return SetView{p: payload}
+	return SetView{p: payload, packedTable: enc == PackedTable}
 }
 
 // Encoding is how the set is kept.
@@ -36,6 +38,8 @@ func (s SetView) Encoding() Encoding {
 	switch {
 	case s.t != nil:
 		return Hashtable
+	case s.packedTable:
+		return PackedTable
 	case s.p != nil:
 		return Listpack
 	}
@@ -174,7 +178,8 @@ func (e *SetEdit) Add(m []byte) bool {
 		if e.p.Find(e.p.First(), m, 0) >= 0 {
 			return false
 		}
-		if e.p.Len() < e.limits.SetEntries && len(m) <= e.limits.SetValue && len(e.p)+len(m) < packMax {
+		e.packedTable = e.packedTable || len(m) > e.limits.SetValue
+		if e.fitsListpack(e.p.Len()+1, len(e.p)+len(m)) {
 			e.p = e.p.Append(m)
 			return true
 		}
@@ -189,7 +194,8 @@ func (e *SetEdit) Add(m []byte) bool {
 		}
 		return added
 	}
-	if n := e.ints.Len(); n < e.limits.SetEntries && len(m) <= e.limits.SetValue && e.longestInt() <= e.limits.SetValue {
+	e.packedTable = max(len(m), e.longestInt()) > e.limits.SetValue
+	if n := e.ints.Len(); e.fitsListpack(n+1, len(e.ints)+len(m)) {
 		p := listpack.New(make([]byte, 0, listpack.EmptyBytes+n*6+len(m)+16))
 		for i := range n {
 			p = p.AppendInt(e.ints.At(i))
@@ -199,6 +205,11 @@ func (e *SetEdit) Add(m []byte) bool {
 	}
 	e.convert()
 	return e.t.set(m, nil)
+}
+
+// fitsListpack reports whether n members of size bytes in total may be stored in a listpack.
+func (e *SetEdit) fitsListpack(n, size int) bool {
+	return n <= e.limits.SetEntries && size < packMax && (!e.packedTable || e.limits.fitsPackedTable(n, size))
 }
 
 // longestInt is the number of digits of the longest number of an intset.
@@ -235,7 +246,7 @@ func (e *SetEdit) Remove(m []byte) bool {
 func (e *SetEdit) convert() {
 	t := newTable(Set)
 	e.Each(func(m []byte) bool { t.set(m, nil); return true })
-	e.t, e.p, e.ints = t, nil, nil
+	e.SetView = SetView{t: t}
 }
 
 // PreferInts makes the set an intset if all its members are integers and not too many, as Redis
@@ -254,7 +265,7 @@ func (e *SetEdit) PreferInts() {
 		return all
 	})
 	if all {
-		e.ints, e.p, e.t = ints, nil, nil
+		e.SetView = SetView{ints: ints}
 	}
 }
 
@@ -263,7 +274,7 @@ func (e *SetEdit) PreferInts() {
 func (e *SetEdit) Result() (enc Encoding, payload []byte, o Object) {
 	switch {
 	case e.t == nil && e.p != nil:
-		return Listpack, e.p, nil
+		return e.Encoding(), e.p, nil
 	case e.t == nil:
 		return Intset, e.ints, nil
 	case e.t != e.was:

@@ -47,11 +47,29 @@ const (
 	Skiplist                       // a large zset
 	StreamEncoding                 // every stream
 	ListpackEx                     // a small hash with fields that expire: one compact byte string
+
+	// PackedTable is a set or hash with a few members, some of which exceed the length limit of Listpack. Redis converts
+	// such a value to a hash table, so clients and RDB files see Hashtable. In memory it remains a listpack, because the
+	// fixed cost of a table would exceed the size of the data. See Limits.PackedEntries.
+	PackedTable
+	// PackedTableEx is PackedTable with the layout of ListpackEx.
+	PackedTableEx
 )
+
+// Reported is the encoding that Redis has for the same value.
+func (e Encoding) Reported() Encoding {
+	if e == PackedTable || e == PackedTableEx {
+		return Hashtable
+	}
+	return e
+}
+
+// HasFieldTimes reports whether a payload stores an expiry time with each field.
+func (e Encoding) HasFieldTimes() bool { return e == ListpackEx || e == PackedTableEx }
 
 // String is the name OBJECT ENCODING answers.
 func (e Encoding) String() string {
-	switch e {
+	switch e.Reported() {
 	case Int:
 		return "int"
 	case Embstr:

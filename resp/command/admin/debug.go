@@ -329,10 +329,10 @@ func debugHTStatsKey(_ *family, c *command.Ctx, args [][]byte) {
 	switch {
 	case !ok:
 		c.Fail(resp.ErrNoSuchKey)
-	case e.Encoding() != value.Hashtable && e.Encoding() != value.Skiplist:
+	case e.Encoding().Reported() != value.Hashtable && e.Encoding() != value.Skiplist:
 		c.Fail("ERR The value stored at the specified key is not represented using an hash table")
 	default:
-		c.Out.Verbatim("txt", fmt.Sprintf("Hash table 0 stats (main hash table):\n number of elements: %d\n", e.Object().Len()))
+		c.Out.Verbatim("txt", fmt.Sprintf("Hash table 0 stats (main hash table):\n number of elements: %d\n", e.Len()))
 	}
 }
 

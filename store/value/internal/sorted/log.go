@@ -92,7 +92,7 @@ func (s *Set) write(number uint32, member []byte, size int) {
 	c := &s.chunks[number]
 	at := len(c.data)
 	if at+size > cap(c.data) {
-		c.data = s.owner.Replace(c.data, c.data, min(size+at/2, chunkMax-at))
+		c.data = s.owner.Replace(c.data, c.data, min(size+at/8, chunkMax-at))
 	}
 	p := c.data[at : at+size]
 	copy(p[binary.PutUvarint(p, uint64(len(member))):], member)
