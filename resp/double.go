@@ -2,6 +2,7 @@ package resp
 
 import (
 	"math"
+	"math/bits"
 	"strconv"
 )
 
@@ -27,7 +28,56 @@ func AppendDouble(dst []byte, f float64) []byte {
 	if f >= -maxExactInteger && f <= maxExactInteger && f == math.Trunc(f) {
 		return strconv.AppendInt(dst, int64(f), 10)
 	}
+	if out, ok := appendFraction(dst, f); ok {
+		return out
+	}
 	return appendShortest(dst, f)
+}
+
+var powersOfTen = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
+
+// appendFraction is a fast path of appendShortest for numbers whose fraction fits 64-bit fixed-point arithmetic and whose
+// notation has no exponent. It reports false for all others. REQUIRES: f is not an integer.
+func appendFraction(dst []byte, f float64) (out []byte, ok bool) {
+	word := math.Float64bits(f)
+	shift := 1075 - uint(word>>52&0x7ff) // |f| = mantissa / 2^shift
+	if shift < 1 || shift > 59 {
+		return dst, false
+	}
+	mantissa := word&(1<<52-1) | 1<<52
+	whole, fraction := mantissa>>shift, mantissa<<(64-shift)
+
+	// With this many decimals, decimal numbers are further apart than doubles, so at most one of them reads back as f.
+	// With one decimal more, the nearest one always does.
+	decimals := int(shift * 1233 >> 12) // floor(shift * log10(2))
+	digits, rest := bits.Mul64(fraction, powersOfTen[decimals])
+	switch halfULP := powersOfTen[decimals] << (63 - shift); {
+	case rest < halfULP:
+	case -rest < halfULP:
+		digits++
+	default:
+		decimals++
+		if digits, rest = bits.Mul64(fraction, powersOfTen[decimals]); rest > 1<<63 || rest == 1<<63 && digits&1 == 1 {
+			digits++
+		}
+	}
+	for ; digits%1e4 == 0; digits /= 1e4 {
+		decimals -= 4
+	}
+	for ; digits%10 == 0; digits /= 10 {
+		decimals--
+	}
+	if whole >= 1e4 && decimals >= 7 {
+		return dst, false
+	}
+	if f < 0 {
+		dst = append(dst, '-')
+	}
+	dst = strconv.AppendUint(dst, whole, 10)
+	point := len(dst)
+	dst = strconv.AppendUint(dst, powersOfTen[decimals]+digits, 10) // the leading 1 keeps the zeros after the point
+	dst[point] = '.'
+	return dst, true
 }
 
 // appendShortest lays out the shortest digits of f the way the fpconv library does, whose rules differ from %g's: an

@@ -1,9 +1,6 @@
 package value
 
-import (
-	"math"
-	"strconv"
-)
+import "math"
 
 // A place on earth is a member of a sorted set whose score is its geohash: longitude and
 // latitude in steps of 1/2^26 of their ranges, bit by bit in turn, 52 bits. Places near each
@@ -105,9 +102,18 @@ func GeoScore(p GeoPoint) float64 { return float64(cellOf(p, geoSteps).bits) }
 
 // GeoPointOf is the place of a score: the middle of the smallest cell.
 func GeoPointOf(score float64) GeoPoint {
-	sw, ne := geoCell{uint64(int64(score)), geoSteps}.corners()
-	clamp := func(v, most float64) float64 { return max(min(v, most), -most) }
-	return GeoPoint{clamp((sw.Lon+ne.Lon)/2, GeoLonMax), clamp((sw.Lat+ne.Lat)/2, GeoLatMax)}
+	bits := uint64(int64(score))
+	return GeoPoint{cellMiddle(gather(bits>>1), GeoLonMax), cellMiddle(gather(bits), GeoLatMax)}
+}
+
+// cellMiddle is the middle of step i of a coordinate that ranges from -most to most. It rounds as geoCell.corners does.
+func cellMiddle(i uint32, most float64) float64 {
+	const step = 1.0 / (1 << geoSteps)
+	low, high := -most+float64(float64(i)*step*(most+most)), -most+float64(float64(i+1)*step*(most+most))
+	if middle := (low + high) / 2; middle < most {
+		return middle
+	}
+	return most
 }
 
 // AppendGeohash appends the geohash that others know, of eleven characters, whose latitudes
@@ -136,13 +142,13 @@ func latDistance(a, b float64) float64 { return earthRadius * math.Abs(b*degree-
 
 // AppendDistance appends a distance with four decimals.
 func AppendDistance(dst []byte, d float64) []byte {
-	return strconv.AppendFloat(dst, math.RoundToEven(d*10000)/10000, 'f', 4, 64)
+	return appendFixed(dst, math.RoundToEven(d*10000)/10000, 4)
 }
 
 // AppendDegrees appends a coordinate: 17 decimals, trailing zeros cut.
 func AppendDegrees(dst []byte, d float64) []byte {
 	from := len(dst)
-	dst = strconv.AppendFloat(dst, d, 'f', 17, 64)
+	dst = appendFixed(dst, d, 17)
 	for dst[len(dst)-1] == '0' {
 		dst = dst[:len(dst)-1]
 	}

@@ -363,11 +363,12 @@ func (e *HashEdit) SetExpiry(field []byte, at int64) {
 		return
 	}
 	// The field moves to its place in the order of times.
-	var d1, d2 [20]byte
-	f := append([]byte(nil), e.p.Get(i).Bytes(d1[:])...)
-	v := append([]byte(nil), e.p.Get(vi).Bytes(d2[:])...)
+	var digits [20]byte
+	var room [128]byte
+	field = append(room[:0:64], field...) // the caller's bytes may be in the listpack
+	v := append(room[64:64], e.p.Get(vi).Bytes(digits[:])...)
 	e.p = e.p.Delete(i, 3)
-	e.insert(f, v, at)
+	e.insert(field, v, at)
 }
 
 // insert puts a field, with its value and time, into a ListpackEx.

@@ -244,7 +244,12 @@ func (e *SetEdit) Remove(m []byte) bool {
 }
 
 func (e *SetEdit) convert() {
-	t := newTable(Set)
+	var t *table
+	if e.ints != nil {
+		t = newSizedTable(Set, e.Len(), 1+e.longestInt())
+	} else {
+		t = newTable(Set)
+	}
 	e.Each(func(m []byte) bool { t.set(m, nil); return true })
 	e.SetView = SetView{t: t}
 }

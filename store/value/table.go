@@ -17,7 +17,7 @@ import (
 //
 // The hash of a key chooses, by its highest bits, one place of a directory whose size is a
 // power of two, and through it a chunk. A chunk holds up to chunkItems items (fewer when they
-// are long): the low byte of each hash in one row, which a lookup searches as a whole, the
+// are long): one byte of each hash in one row, which a lookup searches as a whole, the
 // offsets of the items beside it, and the items back to back in one byte string. A chunk that
 // is full is split in two by the next bit of the hash; when it has used all bits of the
 // directory, the directory doubles. So growing never moves more than one chunk and, rarely, a
@@ -85,6 +85,23 @@ func newTable(typ Type) *table {
 	t := &table{typ: typ, deep: 1}
 	t.first[0] = t.newChunk(0, 2, 32)
 	t.dir = t.first[:]
+	return t
+}
+
+// newSizedTable returns an empty table that takes n items of itemBytes each with few splits and reallocations.
+func newSizedTable(typ Type, n, itemBytes int) *table {
+	depth := uint8(0)
+	for n>>depth > min(chunkItems, chunkBytes/itemBytes)*7/8 {
+		depth++
+	}
+	if depth == 0 {
+		return newTable(typ)
+	}
+	t := &table{typ: typ, bits: depth, deep: 1 << depth, dir: make([]chunk, 1<<depth)}
+	items := n >> depth * 9 / 8
+	for i := range t.dir {
+		t.dir[i] = t.newChunk(depth, items, items*itemBytes)
+	}
 	return t
 }
 
@@ -188,13 +205,13 @@ func (t *table) Warm(calls []Foreseen) {
 	}
 	for _, h := range hashes[:n] {
 		c := t.at(h)
-		if i := bytes.IndexByte(c.tags(), byte(h)); i >= 0 {
+		if i := bytes.IndexByte(c.tags(), c.tag(h)); i >= 0 {
 			arena.Prefetch(uintptr(unsafe.Pointer(&c.offs()[i])))
 		}
 	}
 	for _, h := range hashes[:n] {
 		c := t.at(h)
-		if i := bytes.IndexByte(c.tags(), byte(h)); i >= 0 {
+		if i := bytes.IndexByte(c.tags(), c.tag(h)); i >= 0 {
 			item := uintptr(unsafe.Pointer(&c.data()[c.offs()[i]]))
 			arena.Prefetch(item)
 			arena.Prefetch(item + 64)
@@ -326,12 +343,12 @@ func (t *table) split(h uint64) {
 		t.deep = 0
 	}
 	depth := c.depth + 1
-	var sides [chunkItems]uint8
+	var sides, tags [chunkItems]uint8
 	var items, size [2]int
 	for i, off := range c.offs() {
 		key, _ := c.str(int(off))
-		side := uint8(hashOf(key) >> (64 - depth) & 1)
-		sides[i] = side
+		side := c.tags()[i] >> 7
+		sides[i], tags[i] = side, c.tag(hashOf(key)<<1)
 		items[side]++
 		size[side] += len(t.encoded(c, i))
 	}
@@ -340,7 +357,7 @@ func (t *table) split(h uint64) {
 		halves[side] = t.newChunk(depth, withSpare(items[side], depth), withSpare(size[side], depth))
 	}
 	for i, side := range sides[:c.n] {
-		t.moveItem(&halves[side], c, i)
+		t.moveItem(&halves[side], c, i, tags[i])
 	}
 	bit := uint64(1) << (64 - depth)
 	t.place(h&^bit, halves[0])
@@ -361,10 +378,12 @@ func (t *table) merge(h uint64, c chunk) bool {
 		return false
 	}
 	m := t.newChunk(depth-1, items, size)
+	side := m.tag(h) & 0x80
 	for _, from := range [2]chunk{c, other} {
-		for i := range int(from.n) {
-			t.moveItem(&m, from, i)
+		for i, tag := range from.tags() {
+			t.moveItem(&m, from, i, side|tag>>1)
 		}
+		side ^= 0x80
 	}
 	t.place(h, m)
 	t.freeChunk(c)
@@ -462,24 +481,24 @@ func (t *table) random(rnd func() uint64) (key, val []byte) {
 	return key, val
 }
 
-// pageEnd returns the position after the first count items from pos on, or end if the chunk has no more. To keep cursors small,
-// it does not separate items whose hashes are very close.
-func (c *chunk) pageEnd(pos, end uint64, count int) uint64 {
-	const extraBits = 10
-	hashes := make([]uint64, 0, chunkItems)
-	for _, off := range c.offs() {
-		key, _ := c.str(int(off))
-		if h := hashOf(key); h >= pos {
-			hashes = append(hashes, h)
+// pageEnd returns the tag after the first count distinct tags from first on, or 256 if the chunk has no more.
+func (c *chunkHead) pageEnd(first byte, count int) uint64 {
+	if int(c.n) <= count {
+		return 256
+	}
+	var present [4]uint64
+	for _, tag := range c.tags() {
+		present[tag>>6] |= 1 << (tag & 63)
+	}
+	present[first>>6] &^= 1<<(first&63) - 1
+	for i := first >> 6; i < 4; i++ {
+		for word := present[i]; word != 0; word &= word - 1 {
+			if count--; count < 0 {
+				return uint64(i)<<6 + uint64(bits.TrailingZeros64(word))
+			}
 		}
 	}
-	slices.Sort(hashes)
-	for i := count; i < len(hashes); i++ {
-		if shift := bits.Len64(hashes[i-1]^hashes[i]) - 1; shift >= 0 && 64-shift <= int(c.depth)+extraBits {
-			return hashes[i] >> shift << shift
-		}
-	}
-	return end
+	return 256
 }
 
 // scan visits about count items from a cursor on, with the times at which they expire, and
@@ -488,17 +507,18 @@ func (t *table) scan(cursor uint64, count int, fn func(key, val []byte, at int64
 	pos := bits.Reverse64(cursor)
 	for chunks := 10 * int64(count); ; chunks-- {
 		c := t.at(pos)
-		step := uint64(1) << (64 - c.depth)
-		next, whole := pos&^(step-1)+step, pos&(step-1) == 0
-		if len(c.offs()) > count {
-			next, whole = c.pageEnd(pos, next, max(count, 1)), false
-		}
-		for _, off := range c.offs() {
+		first, shift := c.tag(pos), c.tagShift()
+		limit := c.pageEnd(first, max(count, 1))
+		next := (pos>>shift&^0xff + limit) << shift
+		partial := pos&(1<<shift-1) != 0 // the cursor comes from a chunk that has been merged since
+		for i, tag := range c.tags() {
+			if uint64(tag-first) >= limit-uint64(first) {
+				continue
+			}
+			off := c.offs()[i]
 			key, end := c.str(int(off))
-			if !whole {
-				if h := hashOf(key); h < pos || next != 0 && h >= next {
-					continue
-				}
+			if partial && tag == first && hashOf(key) < pos {
+				continue
 			}
 			count--
 			var val []byte

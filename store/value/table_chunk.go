@@ -31,7 +31,13 @@ type chunkHead struct {
 
 const chunkHeadBytes = int(unsafe.Sizeof(chunkHead{}))
 
-// tags holds the low byte of each item's hash.
+// tagShift is the position of the tag in a hash. The tag is the byte after the bits that all items of the chunk share, so
+// tags are in the order of hashes, and a scan can select items without hashing them.
+func (c *chunkHead) tagShift() uint8 { return (56 - c.depth) & 63 }
+
+func (c *chunkHead) tag(h uint64) byte { return byte(h >> c.tagShift()) }
+
+// tags holds the tag of each item.
 func (c *chunkHead) tags() []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(c), chunkHeadBytes)), c.n)
 }
@@ -56,9 +62,9 @@ func (c *chunkHead) full() bool { return c.n >= chunkItems || c.used >= chunkByt
 
 // find returns the number of the item with key and the position of its value, or -1.
 func (c chunk) find(h uint64, key []byte) (i, end int) {
-	tags := c.tags()
+	tags, tag := c.tags(), c.tag(h)
 	for from := 0; ; from = i + 1 {
-		if i = bytes.IndexByte(tags[from:], byte(h)); i < 0 {
+		if i = bytes.IndexByte(tags[from:], tag); i < 0 {
 			return -1, 0
 		}
 		i += from
@@ -262,7 +268,7 @@ func (t *table) addItem(c *chunk, h uint64, key, val []byte) {
 	if c.n == c.rows || int(c.used)+size > c.room() {
 		t.reallocate(c, int(c.n)+1, int(c.used)+size)
 	}
-	if rest := t.putStr(c, c.begin(byte(h), size), key); t.hasValues() {
+	if rest := t.putStr(c, c.begin(c.tag(h), size), key); t.hasValues() {
 		t.putStr(c, rest, val)
 	}
 }
@@ -278,9 +284,9 @@ func (t *table) encoded(c chunk, i int) []byte {
 }
 
 // moveItem copies item number i of another chunk to c, which takes over its big strings. REQUIRES: c has room.
-func (t *table) moveItem(c *chunk, from chunk, i int) {
+func (t *table) moveItem(c *chunk, from chunk, i int, tag byte) {
 	at, item := int(c.used), t.encoded(from, i)
-	copy(c.begin(from.tags()[i], len(item)), item)
+	copy(c.begin(tag, len(item)), item)
 	if from.next != 0 {
 		c.noteTime(0, c.time(at))
 	}

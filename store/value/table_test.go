@@ -38,7 +38,7 @@ func checkTable(t *testing.T, tab *table, model map[string]string) {
 		at := make([]int, 0, len(c.offs()))
 		for i, off := range c.offs() {
 			key, _ := c.str(int(off))
-			require.Equal(t, byte(hashOf(key)), c.tags()[i])
+			require.Equal(t, c.tag(hashOf(key)), c.tags()[i])
 			require.True(t, c == tab.at(hashOf(key)))
 			at = append(at, int(off))
 		}

@@ -61,6 +61,29 @@ func NewZSet(dst []byte, n, memberLen int, l *Limits) SortedSet {
 	return SortedSet{pack: listpack.New(dst)}
 }
 
+// NewOrderedZSet is an empty sorted set to which the caller will Append n members. dst is memory for a payload.
+func NewOrderedZSet(dst []byte, n int, l *Limits) SortedSet {
+	if n > l.ZSetEntries {
+		return SortedSet{large: &LargeZSet{sorted.NewSized(n)}}
+	}
+	return SortedSet{pack: listpack.New(dst)}
+}
+
+// Append is a faster Put. REQUIRES: member is not in the set, and sorts after all that are.
+func (z *SortedSet) Append(member []byte, score float64, l *Limits) {
+	if z.large == nil && z.fitsPack(member, l) {
+		z.appendPair(member, score)
+		return
+	}
+	z.Grow()
+	z.large.s.Append(member, score)
+}
+
+// fitsPack reports whether the listpack may take another member.
+func (z *SortedSet) fitsPack(member []byte, l *Limits) bool {
+	return z.Len() < l.ZSetEntries && len(member) <= l.ZSetValue && len(z.pack)+len(member) < packMax
+}
+
 // CheckZSet reports whether a listpack from outside is a sorted set: pairs of members and
 // scores in order, no member twice, at least one.
 func CheckZSet(payload []byte) bool {
@@ -119,6 +142,15 @@ func (z *SortedSet) Score(member []byte) (float64, bool) {
 	return z.scoreAt(z.pack.Next(at)), true
 }
 
+// Has reports whether member is in the set.
+func (z *SortedSet) Has(member []byte) bool {
+	if z.large != nil {
+		_, ok := z.large.s.Score(member)
+		return ok
+	}
+	return z.pack.Find(z.pack.First(), member, 1) >= 0
+}
+
 // scoreAt reads the score at a position of the listpack.
 func (z *SortedSet) scoreAt(at int) float64 {
 	v := z.pack.Get(at)
@@ -130,6 +162,9 @@ func (z *SortedSet) scoreAt(at int) float64 {
 }
 
 func parsePackScore(b []byte) (float64, bool) {
+	if f, ok := parsePlainDecimal(b); ok {
+		return f, true
+	}
 	f, err := strconv.ParseFloat(string(b), 64)
 	return f, err == nil && !math.IsNaN(f)
 }
@@ -146,7 +181,7 @@ func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) 
 				z.insert(member, score)
 			}
 			return true
-		case z.Len() < l.ZSetEntries && len(member) <= l.ZSetValue && len(z.pack)+len(member) < packMax:
+		case z.fitsPack(member, l):
 			z.insert(member, score)
 			return false
 		}
@@ -197,9 +232,9 @@ func (z *SortedSet) Grow() {
 	if z.large != nil {
 		return
 	}
-	large := NewLargeZSet()
+	large := &LargeZSet{sorted.NewSized(z.Len())}
 	for it := z.From(0, false); it.Next(); {
-		large.s.Put(it.Member(), it.Score())
+		large.s.Append(it.Member(), it.Score())
 	}
 	*z = SortedSet{large: large}
 }
@@ -266,13 +301,11 @@ func (z *SortedSet) Rank(member []byte) (int, float64, bool) {
 	if z.large != nil {
 		return z.large.s.Rank(member)
 	}
-	rank := 0
-	for it := z.From(0, false); it.Next(); rank++ {
-		if it.is(member) {
-			return rank, it.Score(), true
-		}
+	at, rank := z.pack.Search(z.pack.First(), member, 1)
+	if at < 0 {
+		return 0, 0, false
 	}
-	return 0, 0, false
+	return rank, z.scoreAt(z.pack.Next(at)), true
 }
 
 // ScoreBound is one end of a range of scores: at Score, which an exclusive bound leaves out.
@@ -283,26 +316,39 @@ type ScoreBound struct {
 
 // ScoreRange is the ranks [from, to) of the members with scores from lo to hi.
 func (z *SortedSet) ScoreRange(lo, hi ScoreBound) (from, to int) {
+	if z.large == nil {
+		from, at := z.skipScores(z.pack.First(), lo.Score, lo.Exclusive)
+		n := 0
+		switch {
+		case math.IsInf(hi.Score, 1) && !hi.Exclusive:
+			n = z.Len() - from
+		case lo.Score <= hi.Score:
+			n, _ = z.skipScores(at, hi.Score, !hi.Exclusive)
+		}
+		return from, from + n
+	}
 	from = z.countScores(lo.Score, lo.Exclusive)
-	to = z.countScores(hi.Score, !hi.Exclusive)
 	if lo.Score > hi.Score {
 		return from, from
 	}
-	return from, max(from, to)
+	return from, max(from, z.countScores(hi.Score, !hi.Exclusive))
 }
 
-// countScores counts the members with scores below bound, or up to it.
+// countScores counts the members of a large set with scores below bound, or up to it.
 func (z *SortedSet) countScores(bound float64, upTo bool) int {
-	if z.large != nil {
-		return z.large.s.Search(func(score float64, _ []byte) bool { return score < bound || upTo && score == bound })
-	}
-	n := 0
-	for it := z.From(0, false); it.Next(); n++ {
-		if s := it.Score(); !(s < bound || upTo && s == bound) {
+	return z.large.s.Search(func(score float64, _ []byte) bool { return score < bound || upTo && score == bound })
+}
+
+// skipScores is countScores for a listpack, from the member at a position on. It also returns the position after those members.
+func (z *SortedSet) skipScores(at int, bound float64, upTo bool) (n, end int) {
+	for ; at != z.pack.End(); n++ {
+		next := z.pack.Next(at)
+		if s := z.scoreAt(next); !(s < bound || upTo && s == bound) {
 			break
 		}
+		at = z.pack.Next(next)
 	}
-	return n
+	return n, at
 }
 
 // LexBound is one end of a range of members of equal score. Least and Most are before and
@@ -420,18 +466,10 @@ func (it *ZSetIter) Member() []byte {
 // Score is its score.
 func (it *ZSetIter) Score() float64 {
 	if it.isBig {
-		_, s := it.large.Here()
-		return s
+		return it.large.Score()
 	}
 	z := SortedSet{pack: it.pack}
 	return z.scoreAt(it.pack.Next(it.at))
-}
-
-func (it *ZSetIter) is(member []byte) bool {
-	if it.isBig {
-		return bytes.Equal(it.Member(), member)
-	}
-	return it.pack.Get(it.at).Equal(member)
 }
 
 // Scan visits some members (ZSCAN), a compact set's all at once; see sorted.Set.Scan for what
@@ -469,6 +507,9 @@ func ParseScoreBound(b []byte) (float64, bool) {
 func parseDouble(b []byte, lax bool) (float64, bool) {
 	if n, ok := ParseInt(b); ok {
 		return float64(n), true
+	}
+	if f, ok := parsePlainDecimal(b); ok {
+		return f, true
 	}
 	if len(b) == 0 {
 		return 0, false

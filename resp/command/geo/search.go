@@ -1,11 +1,13 @@
 package geo
 
 import (
+	"bytes"
 	"cmp"
-	"slices"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/keysort"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -31,7 +33,6 @@ type search struct {
 
 // found is one place in the shape. Its member is names[from:to] of results.
 type found struct {
-	at       value.GeoPoint
 	score    float64
 	metres   float64
 	from, to int
@@ -40,7 +41,26 @@ type found struct {
 type results struct {
 	all   []found
 	names []byte
+
+	sorter, byScore keysort.Sorter
 }
+
+// Larger results are left to the garbage collector, so that the pool holds little memory.
+const (
+	pooledResults = 8 << 10
+	pooledBytes   = 256 << 10
+)
+
+var resultsPool = sync.Pool{New: func() any { return new(results) }}
+
+func (r *results) release() {
+	if len(r.all) <= pooledResults && len(r.names) <= pooledBytes {
+		r.all, r.names = r.all[:0], r.names[:0]
+		resultsPool.Put(r)
+	}
+}
+
+func (r *results) member(i int) []byte { return r.names[r.all[i].from:r.all[i].to] }
 
 func (f family) geosearch(c *command.Ctx)      { f.run(c, search{}) }
 func (f family) geosearchstore(c *command.Ctx) { f.run(c, search{storing: true}) }
@@ -62,19 +82,15 @@ func (f family) run(c *command.Ctx, s search) {
 	if !ok || !s.parse(c, &z, exists) {
 		return
 	}
-	switch {
-	case !exists && s.to != nil:
-		f.store(c, &s, results{})
-	case !exists:
-		c.Out.Array(0)
-	default:
-		r := s.find(&z)
-		r.cut(&s)
-		if s.to != nil {
-			f.store(c, &s, r)
-		} else {
-			s.answer(c, r)
-		}
+	r := resultsPool.Get().(*results)
+	defer r.release()
+	if exists {
+		s.find(&z, r)
+	}
+	if s.to != nil {
+		f.store(c, &s, r)
+	} else {
+		s.answer(c, r)
 	}
 }
 
@@ -246,64 +262,51 @@ func (s *search) corners(c *command.Ctx, i int) (end int, ok bool) {
 	return i + 2*int(n), true
 }
 
-// find is the places of z within the shape, in the order of the cells that are looked through;
-// with ANY, the first ones.
-func (s *search) find(z *value.SortedSet) (r results) {
-	var room [9]value.GeoRange
-	for _, scores := range s.shape.Ranges(room[:0]) {
-		from, to := z.ScoreRange(value.ScoreBound{Score: scores.Min}, value.ScoreBound{Score: scores.Max, Exclusive: true})
-		it := z.From(from, false)
-		for range to - from {
-			if s.any && int64(len(r.all)) >= s.count {
-				return r
-			}
-			it.Next()
-			score := it.Score()
-			p := value.GeoPointOf(score)
-			if d, within := s.shape.Distance(p); within {
-				n := len(r.names)
-				r.names = append(r.names, it.Member()...)
-				if len(r.all) == cap(r.all) { // twice the room, not a quarter more: new memory is dear
-					r.all = slices.Grow(r.all, len(r.all)+1)
-				}
-				r.all = append(r.all, found{p, score, d, n, len(r.names)})
-			}
-		}
-	}
-	return r
+// find collects the places of z within the shape, in the order of the cells that are searched; with ANY, the first ones.
+func (s *search) find(z *value.SortedSet, r *results) {
+	s.shape.Search(z, func(member []byte, score, metres float64) bool {
+		from := len(r.names)
+		r.names = append(r.names, member...)
+		r.all = append(r.all, found{score, metres, from, len(r.names)})
+		return !s.any || int64(len(r.all)) < s.count
+	})
 }
 
-// cut sorts the results as the call says and leaves as many as it wants.
-func (r *results) cut(s *search) {
+// selected returns the positions of the results that the call asks for, in its order. Places at the same distance stay in
+// the order in which they were found.
+func (s *search) selected(r *results) []keysort.Item {
 	n := len(r.all)
 	if s.count > 0 {
 		n = int(min(s.count, int64(n)))
 	}
-	if s.ordered {
-		command.SortFirst(r.all, n, func(a, b found) (order int) {
-			if order = cmp.Compare(a.metres, b.metres); s.descending {
-				order = -order
+	r.sorter.Reset(len(r.all))
+	for i := range r.all {
+		key := uint64(i)
+		if s.ordered {
+			if key = keysort.FloatKey(r.all[i].metres); s.descending {
+				key = ^key
 			}
-			return cmp.Or(order, cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) // the same distance: as they were found
-		})
+		}
+		r.sorter.Add(key, i)
 	}
-	r.all = r.all[:n]
+	return r.sorter.First(n, func(a, b int) int { return a - b })
 }
 
-func (s *search) answer(c *command.Ctx, r results) {
+func (s *search) answer(c *command.Ctx, r *results) {
 	parts := 1
 	for _, with := range []bool{s.dist, s.hash, s.coord} {
 		if with {
 			parts++
 		}
 	}
-	c.Out.Array(len(r.all))
-	for i := range r.all {
-		e := &r.all[i]
+	selected := s.selected(r)
+	c.Out.Array(len(selected))
+	for _, it := range selected {
+		e := &r.all[it.Index]
 		if parts > 1 {
 			c.Out.Array(parts)
 		}
-		c.Out.Bulk(r.names[e.from:e.to])
+		c.Out.Bulk(r.member(it.Index))
 		if s.dist {
 			answerDistance(c, e.metres/s.shape.Unit)
 		}
@@ -311,25 +314,32 @@ func (s *search) answer(c *command.Ctx, r results) {
 			c.Out.Int(int64(e.score))
 		}
 		if s.coord {
-			answerPlace(c, e.at)
+			answerPlace(c, value.GeoPointOf(e.score))
 		}
 	}
 }
 
-func (f family) store(c *command.Ctx, s *search, r results) {
-	l := f.Limits()
-	longest := 0
-	for i := range r.all {
-		longest = max(longest, r.all[i].to-r.all[i].from)
-	}
-	z := value.NewZSet(c.Scratch, len(r.all), longest, l)
-	for i := range r.all {
-		e := &r.all[i]
-		score := e.score
+func (f family) store(c *command.Ctx, s *search, r *results) {
+	selected := s.selected(r)
+	r.byScore.Reset(len(selected))
+	for _, it := range selected {
+		e := &r.all[it.Index]
 		if s.toDist {
-			score = s.shape.PreciseDistance(value.GeoPointOf(e.score)) / s.shape.Unit
+			e.score = s.shape.PreciseDistance(value.GeoPointOf(e.score)) / s.shape.Unit
 		}
-		z.Put(r.names[e.from:e.to], score, l)
+		r.byScore.Add(keysort.FloatKey(e.score), it.Index)
+	}
+	l := f.Limits()
+	z := value.NewOrderedZSet(c.Scratch, len(selected), l)
+	var last []byte
+	for i, it := range r.byScore.First(len(selected), func(a, b int) int {
+		return cmp.Or(bytes.Compare(r.member(a), r.member(b)), a-b)
+	}) {
+		// A search of most of the world can visit a cell twice.
+		if member := r.member(it.Index); i == 0 || !bytes.Equal(member, last) {
+			z.Append(member, r.all[it.Index].score, l)
+			last = member
+		}
 	}
 	if s.polygon {
 		c.PropagateZSet(s.to, &z)

@@ -33,7 +33,7 @@ func openAll(c *command.Ctx, keys [][]byte) (sets []value.SetView, ok bool) {
 
 // intersect visits the members that all sets have until fn returns false. It orders sets.
 func intersect(sets []value.SetView, fn func([]byte) bool) {
-	slices.SortStableFunc(sets, func(a, b value.SetView) int { return a.Len() - b.Len() })
+	sortBySize(sets)
 	if sets[0].Len() == 0 {
 		return
 	}
@@ -47,9 +47,30 @@ func intersect(sets []value.SetView, fn func([]byte) bool) {
 	})
 }
 
+// result begins a new set in c.Scratch.
+func (f family) result(c *command.Ctx) value.SetEdit {
+	e := value.EditSet(0, nil, nil, c.Scratch, f.Limits())
+	e.Begin(value.Intset)
+	return e
+}
+
+// intersectInts makes the new set e the intersection of sets, if they are all intsets. It orders sets.
+func intersectInts(e *value.SetEdit, sets []value.SetView) bool {
+	sortBySize(sets)
+	return e.FilterInts(sets[0], sets[1:], true)
+}
+
+func sortBySize(sets []value.SetView) {
+	slices.SortStableFunc(sets, func(a, b value.SetView) int { return a.Len() - b.Len() })
+}
+
 func (f family) sinter(c *command.Ctx) {
 	sets, ok := openAll(c, c.Argv[1:])
 	if !ok {
+		return
+	}
+	if e := f.result(c); intersectInts(&e, sets) {
+		answerSet(c, &e)
 		return
 	}
 	mark, n := c.Out.Defer(), 0
@@ -90,6 +111,12 @@ func (f family) sintercard(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	// With a small limit, the lookups below can stop early.
+	if e := f.result(c); limit >= int64(sets[0].Len()/8) && intersectInts(&e, sets) {
+		c.Scratch = e.Scratch()
+		c.Out.Int(min(int64(e.Len()), limit))
+		return
+	}
 	n := int64(0)
 	intersect(sets, func([]byte) bool {
 		n++
@@ -103,15 +130,15 @@ func (f family) sinterstore(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	e := value.EditSet(0, nil, nil, nil, f.Limits())
-	smallest := slices.MinFunc(sets, func(a, b value.SetView) int { return a.Len() - b.Len() })
-	if smallest.Encoding() == value.Intset {
-		e.Begin(value.Intset)
-	} else {
-		e.Begin(value.Listpack)
+	e := f.result(c)
+	if !intersectInts(&e, sets) {
+		if sets[0].Encoding() != value.Intset {
+			e = value.EditSet(0, nil, nil, c.Scratch, f.Limits())
+			e.Begin(value.Listpack)
+		}
+		intersect(sets, func(m []byte) bool { return e.Add(m) || true })
+		e.PreferInts()
 	}
-	intersect(sets, func(m []byte) bool { return e.Add(m) || true })
-	e.PreferInts()
 	storeResult(c, &e, "sinterstore")
 }
 
@@ -130,22 +157,23 @@ func storeResult(c *command.Ctx, e *value.SetEdit, event string) {
 }
 
 // union is the set of the members of all sets.
-func (f family) union(sets []value.SetView) value.SetEdit {
-	e := value.EditSet(0, nil, nil, nil, f.Limits())
-	e.Begin(value.Intset)
+func (f family) union(c *command.Ctx, sets []value.SetView) value.SetEdit {
+	e := f.result(c)
 	for _, s := range sets {
-		s.Each(func(m []byte) bool { return e.Add(m) || true })
+		e.AddAll(s)
 	}
 	return e
 }
 
 // diff is the set of the members of the first set that none of the others has. There are two
 // ways: to look each of them up in the others, or to take the others' members out of a copy.
-func (f family) diff(sets []value.SetView, keys [][]byte) value.SetEdit {
-	e := value.EditSet(0, nil, nil, nil, f.Limits())
-	e.Begin(value.Intset)
+func (f family) diff(c *command.Ctx, sets []value.SetView, keys [][]byte) value.SetEdit {
+	e := f.result(c)
 	first, others := sets[0], sets[1:]
 	if first.Len() == 0 || slices.ContainsFunc(keys[1:], func(k []byte) bool { return bytes.Equal(k, keys[0]) }) {
+		return e
+	}
+	if e.FilterInts(first, others, false) {
 		return e
 	}
 	total := 0
@@ -162,7 +190,7 @@ func (f family) diff(sets []value.SetView, keys [][]byte) value.SetEdit {
 		})
 		return e
 	}
-	first.Each(func(m []byte) bool { return e.Add(m) || true })
+	e.AddAll(first)
 	for _, s := range others {
 		s.Each(func(m []byte) bool {
 			e.Remove(m)
@@ -175,32 +203,33 @@ func (f family) diff(sets []value.SetView, keys [][]byte) value.SetEdit {
 func answerSet(c *command.Ctx, e *value.SetEdit) {
 	c.Out.Set(e.Len())
 	e.Each(func(m []byte) bool { c.Out.Bulk(m); return true })
+	c.Scratch = e.Scratch()
 }
 
 func (f family) sunion(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[1:]); ok {
-		e := f.union(sets)
+		e := f.union(c, sets)
 		answerSet(c, &e)
 	}
 }
 
 func (f family) sunionstore(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[2:]); ok {
-		e := f.union(sets)
+		e := f.union(c, sets)
 		storeResult(c, &e, "sunionstore")
 	}
 }
 
 func (f family) sdiff(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[1:]); ok {
-		e := f.diff(sets, c.Argv[1:])
+		e := f.diff(c, sets, c.Argv[1:])
 		answerSet(c, &e)
 	}
 }
 
 func (f family) sdiffstore(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[2:]); ok {
-		e := f.diff(sets, c.Argv[2:])
+		e := f.diff(c, sets, c.Argv[2:])
 		storeResult(c, &e, "sdiffstore")
 	}
 }

@@ -38,6 +38,6 @@ func TestPartsAreThoseOfTheWholeOrder(t *testing.T) {
 			return n
 		})
 		from, to := s.part(len(want))
-		require.Equal(t, want[from:to], s.ordered(all), "seed %d", seed)
+		require.Equal(t, want[from:to], append([]element{}, s.ordered(all)...), "seed %d", seed)
 	}
 }

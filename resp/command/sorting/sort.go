@@ -3,11 +3,12 @@ package sorting
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
-	"math"
+	"slices"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/keysort"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -21,6 +22,34 @@ type call struct {
 	keepOrder         bool // BY a constant: elements stay in the order they are in
 	gets              [][]byte
 	to                []byte // STORE; nil: the client gets the result
+
+	buffers
+}
+
+// buffers is the working memory of a call.
+type buffers struct {
+	texts       []byte
+	ends        []int // of each element in texts
+	all, sorted []element
+	sorter      keysort.Sorter
+}
+
+// Larger buffers are left to the garbage collector, so that the pool holds little memory.
+const (
+	pooledElements = 4 << 10
+	pooledBytes    = 256 << 10
+)
+
+var callPool = sync.Pool{New: func() any { return new(call) }}
+
+func (s *call) release() {
+	if cap(s.all) > pooledElements || len(s.texts) > pooledBytes {
+		return
+	}
+	clear(s.all)
+	clear(s.sorted)
+	*s = call{buffers: buffers{s.texts[:0], s.ends[:0], s.all[:0], s.sorted[:0], s.sorter}}
+	callPool.Put(s)
 }
 
 // element is one element with what it is ordered by. Its bytes are copies: reading the next key
@@ -35,8 +64,9 @@ func (f family) sort(c *command.Ctx)   { f.run(c, false) }
 func (f family) sortRO(c *command.Ctx) { f.run(c, true) }
 
 func (f family) run(c *command.Ctx, readOnly bool) {
-	s := call{count: -1}
-	if !f.parse(c, &s, readOnly) {
+	s := callPool.Get().(*call)
+	defer s.release()
+	if s.count = -1; !f.parse(c, s, readOnly) {
 		return
 	}
 	e, found := c.Read(c.Argv[1])
@@ -64,7 +94,7 @@ func (f family) run(c *command.Ctx, readOnly bool) {
 		all = s.ordered(all)
 	}
 	if s.to != nil {
-		f.store(c, &s, all)
+		f.store(c, s, all)
 		return
 	}
 	if s.gets == nil {
@@ -155,12 +185,11 @@ func isElement(pattern []byte) bool { return len(pattern) == 1 && pattern[0] == 
 
 // read copies the elements numbered from from to to. Without an order to make, those of sorted sets and lists come in the
 // order that the call wants.
-func (s *call) read(e store.Entry, from, to int) (all []element) {
-	var texts []byte
-	ends := make([]int, 0, to-from)
+func (s *call) read(e store.Entry, from, to int) []element {
+	s.ends = slices.Grow(s.ends, to-from)
 	add := func(text []byte) {
-		texts = append(texts, text...)
-		ends = append(ends, len(texts))
+		s.texts = append(s.texts, text...)
+		s.ends = append(s.ends, len(s.texts))
 	}
 	back, first := s.keepOrder && s.descending, from
 	if back {
@@ -169,7 +198,7 @@ func (s *call) read(e store.Entry, from, to int) (all []element) {
 	switch e.Type() {
 	case value.List:
 		q := value.ListOf(e.Payload(), e.Object())
-		for it := q.From(first, back); len(ends) < to-from && it.Next(); {
+		for it := q.From(first, back); len(s.ends) < to-from && it.Next(); {
 			add(it.Element())
 		}
 	case value.Set:
@@ -183,14 +212,14 @@ func (s *call) read(e store.Entry, from, to int) (all []element) {
 		})
 	case value.ZSet:
 		z := value.ZSetOf(e.Payload(), e.Object())
-		for it := z.From(first, back); len(ends) < to-from && it.Next(); {
+		for it := z.From(first, back); len(s.ends) < to-from && it.Next(); {
 			add(it.Member())
 		}
 	}
-	all = make([]element, len(ends))
-	begin := 0
-	for i, end := range ends {
-		all[i].text = texts[begin:end:end]
+	s.all = slices.Grow(s.all, len(s.ends))[:len(s.ends)]
+	all, begin := s.all, 0
+	for i, end := range s.ends {
+		all[i].text = s.texts[begin:end:end]
 		begin = end
 	}
 	return all
@@ -233,6 +262,9 @@ func (s *call) weigh(c *command.Ctx, all []element) bool {
 
 // weight reads a number as strtod does: after spaces, up to a NUL byte, nothing counting as 0.
 func weight(b []byte) (float64, bool) {
+	if n, ok := value.ParseInt(b); ok {
+		return float64(n), true
+	}
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
 	}
@@ -243,70 +275,62 @@ func weight(b []byte) (float64, bool) {
 	return value.ParseScore(b)
 }
 
-// place is an element while it is put in order: most comparisons need not look at the element itself.
-type place struct {
-	head uint64 // orders as what the element is ordered by, as far as it tells them apart
-	at   int32  // in all
-}
-
-// heads makes the places of all elements.
-func (s *call) heads(all []element) []place {
-	places := make([]place, len(all))
-	for i := range all {
-		p := &places[i]
-		p.at = int32(i)
-		if s.alpha {
-			var first [8]byte
-			copy(first[:], all[i].by)
-			p.head = binary.BigEndian.Uint64(first[:])
-			continue
-		}
-		// As integers, floats order as they do as numbers once the sign of positive ones is set and negative ones are inverted.
-		p.head = math.Float64bits(all[i].weight + 0) // + 0: of the two zeros the positive one
-		if p.head>>63 == 0 {
-			p.head |= 1 << 63
-		} else {
-			p.head = ^p.head
-		}
-	}
-	return places
-}
-
-// compare orders two elements. What is equal stays in the order it came in.
-func (s *call) compare(all []element, a, b place) (n int) {
-	if n = cmp.Compare(a.head, b.head); n == 0 {
-		x, y := &all[a.at], &all[b.at]
-		switch {
-		case !s.alpha:
-			n = bytes.Compare(x.text, y.text)
-		case x.by == nil && y.by == nil:
-		case x.by == nil: // nothing comes before anything
-			n = -1
-		case y.by == nil:
-			n = 1
-		default:
-			n = bytes.Compare(x.by, y.by)
-		}
+// compare orders two elements with equal sort keys. Equal elements keep their order.
+func (s *call) compare(all []element, a, b int) (n int) {
+	x, y := &all[a], &all[b]
+	switch {
+	case !s.alpha:
+		n = bytes.Compare(x.text, y.text)
+	case x.by == nil && y.by == nil:
+	case x.by == nil: // a missing weight comes first
+		n = -1
+	case y.by == nil:
+		n = 1
+	default:
+		n = bytes.Compare(x.by, y.by)
 	}
 	if s.descending {
 		n = -n
 	}
-	if n == 0 {
-		n = cmp.Compare(a.at, b.at)
+	return cmp.Or(n, a-b)
+}
+
+// sharedPrefix is the length of the prefix that all ALPHA weights have in common. The sort key starts after it.
+func sharedPrefix(all []element) int {
+	if len(all) == 0 {
+		return 0
 	}
-	return n
+	prefix := all[0].by
+	for i := 1; i < len(all) && len(prefix) > 0; i++ {
+		by, n := all[i].by, 0
+		for n < min(len(prefix), len(by)) && prefix[n] == by[n] {
+			n++
+		}
+		prefix = prefix[:n]
+	}
+	return len(prefix)
 }
 
 // ordered returns the elements in the order that the call wants, as far as LIMIT leaves them.
 func (s *call) ordered(all []element) []element {
-	from, to := s.part(len(all))
-	places := s.heads(all)
-	command.SortFirst(places, to, func(a, b place) int { return s.compare(all, a, b) })
-	part := make([]element, 0, to-from)
-	for _, p := range places[from:to] {
-		part = append(part, all[p.at])
+	skip := sharedPrefix(all)
+	s.sorter.Reset(len(all))
+	for i := range all {
+		key := keysort.FloatKey(all[i].weight)
+		if s.alpha {
+			key = keysort.PrefixKey(all[i].by[skip:])
+		}
+		if s.descending {
+			key = ^key
+		}
+		s.sorter.Add(key, i)
 	}
-	return part
+	from, to := s.part(len(all))
+	s.sorted = slices.Grow(s.sorted[:0], to-from)
+	for _, it := range s.sorter.First(to, func(a, b int) int { return s.compare(all, a, b) })[from:] {
+		s.sorted = append(s.sorted, all[it.Index])
+	}
+	return s.sorted
 }
 
 // part is what LIMIT leaves of n elements.

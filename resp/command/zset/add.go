@@ -150,7 +150,7 @@ func (f family) zrem(c *command.Ctx) {
 	n := int64(0)
 	if ed.found {
 		for _, member := range c.Argv[2:] {
-			if _, there := ed.z.Score(member); there {
+			if ed.z.Has(member) {
 				ed.begin()
 				ed.z.Remove(member)
 				n++

@@ -34,11 +34,17 @@ func (s *source) score(member []byte) (float64, bool) {
 	if !s.isZSet {
 		return 1, s.set.Has(member)
 	}
-	score, there := s.z.Score(member)
 	if s.ones {
-		score = 1
+		return 1, s.z.Has(member)
 	}
-	return score, there
+	return s.z.Score(member)
+}
+
+func (s *source) has(member []byte) bool {
+	if s.isZSet {
+		return s.z.Has(member)
+	}
+	return s.set.Has(member)
 }
 
 // each visits the members until fn returns false. fn gets the score times the weight.
@@ -188,30 +194,23 @@ func (co *combination) bySize() {
 	slices.SortStableFunc(co.sources, func(a, b source) int { return a.len() - b.len() })
 }
 
-func (co *combination) union() value.SortedSet {
+func (co *combination) union(out *result) {
 	co.bySize()
-	out := value.NewZSet(nil, 1, 1, &value.Limits{}) // large: the members come in any order
+	largest := co.sources[len(co.sources)-1].len()
+	out.reserve(largest + largest/2)
 	for i := range co.sources {
 		co.sources[i].each(func(member []byte, score float64) bool {
-			if i > 0 {
-				if was, there := out.Score(member); there {
-					score = co.join(was, score)
-				}
-			}
-			out.Put(member, score, &value.Limits{})
+			out.upsert(member, score, co.join)
 			return true
 		})
 	}
-	return out
 }
 
-func (co *combination) inter() value.SortedSet {
-	out := value.NewZSet(nil, 1, 1, &value.Limits{})
+func (co *combination) inter(out *result) {
 	co.eachCommon(func(member []byte, score float64) bool {
-		out.Put(member, score, &value.Limits{})
+		out.add(member, score)
 		return true
 	})
-	return out
 }
 
 // eachCommon visits the members that all inputs have until fn returns false.
@@ -232,32 +231,35 @@ func (co *combination) eachCommon(fn func(member []byte, score float64) bool) {
 
 // diff either looks each member of the first input up in the others, or removes the others' members from a copy, whichever
 // takes fewer steps.
-func (co *combination) diff() value.SortedSet {
-	first, lookUp, subtract := &co.sources[0], co.sources[1:], []source(nil)
+func (co *combination) diff(out *result) {
+	first, others := &co.sources[0], co.sources[1:]
 	total := 0
 	for i := range co.sources {
 		total += co.sources[i].len()
 	}
-	if first.len()*len(lookUp)/4 > total {
-		lookUp, subtract = nil, lookUp
-	}
-	out := value.NewZSet(nil, 1, 1, &value.Limits{})
-	first.each(func(member []byte, score float64) bool {
-		for i := range lookUp {
-			if _, there := lookUp[i].score(member); there {
-				return true
+	if first.len()*len(others)/4 <= total {
+		first.each(func(member []byte, score float64) bool {
+			for i := range others {
+				if others[i].has(member) {
+					return true
+				}
 			}
-		}
-		out.Put(member, score, &value.Limits{})
+			out.add(member, score)
+			return true
+		})
+		return
+	}
+	out.reserve(first.len())
+	first.each(func(member []byte, score float64) bool {
+		out.upsert(member, score, co.join)
 		return true
 	})
-	for i := range subtract {
-		subtract[i].each(func(member []byte, _ float64) bool {
-			out.Remove(member)
-			return out.Len() > 0
+	for i := range others {
+		others[i].each(func(member []byte, _ float64) bool {
+			out.remove(member)
+			return out.len() > 0
 		})
 	}
-	return out
 }
 
 var (
@@ -269,13 +271,15 @@ func (f family) zunion(c *command.Ctx) { answer(c, reading, (*combination).union
 func (f family) zinter(c *command.Ctx) { answer(c, reading, (*combination).inter) }
 func (f family) zdiff(c *command.Ctx)  { answer(c, wants{scores: true}, (*combination).diff) }
 
-func answer(c *command.Ctx, w wants, combine func(*combination) value.SortedSet) {
+func answer(c *command.Ctx, w wants, combine func(*combination, *result)) {
 	var co combination
 	if !co.parse(c, 1, w) {
 		return
 	}
-	out := combine(&co)
-	answerMembers(c, &out, 0, out.Len(), false, co.withScores)
+	out := newResult()
+	defer out.release()
+	combine(&co, out)
+	out.reply(c, co.withScores)
 }
 
 func (f family) zunionstore(c *command.Ctx) {
@@ -286,14 +290,15 @@ func (f family) zinterstore(c *command.Ctx) {
 }
 func (f family) zdiffstore(c *command.Ctx) { f.store(c, wants{}, "zdiffstore", (*combination).diff) }
 
-func (f family) store(c *command.Ctx, w wants, event string, combine func(*combination) value.SortedSet) {
+func (f family) store(c *command.Ctx, w wants, event string, combine func(*combination, *result)) {
 	var co combination
 	if !co.parse(c, 2, w) {
 		return
 	}
-	out := combine(&co)
-	l := f.Limits()
-	out.Compact(c.Scratch, l)
+	members := newResult()
+	defer members.release()
+	combine(&co, members)
+	out := members.build(c.Scratch, f.Limits())
 	if co.sources[0].ones {
 		c.PropagateZSet(c.Argv[1], &out) // AGGREGATE COUNT is of Redis 8.8
 	}
@@ -304,6 +309,9 @@ func (f family) zintercard(c *command.Ctx) {
 	var co combination
 	if !co.parse(c, 1, wants{limit: true}) {
 		return
+	}
+	for i := range co.sources {
+		co.sources[i].ones = true // skips parsing the scores
 	}
 	n := int64(0)
 	co.eachCommon(func([]byte, float64) bool {

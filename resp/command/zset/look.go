@@ -150,11 +150,11 @@ func zscan(c *command.Ctx) {
 	c.Out.EndArray(list, n)
 	if next != 0 && !c.Out.Overflowed() {
 		// The cursor stands before what it took to find it.
-		found := append([]byte(nil), c.Out.From(mark)...)
+		c.Scratch = append(c.Scratch[:0], c.Out.From(mark)...)
 		c.Out.Truncate(mark)
 		c.Out.Array(2)
 		c.Out.BulkUint(next)
-		c.Out.Raw(found[len("*2\r\n$1\r\n0\r\n"):])
+		c.Out.Raw(c.Scratch[len("*2\r\n$1\r\n0\r\n"):])
 	}
 }
 
@@ -204,25 +204,18 @@ func (f family) zrandmember(c *command.Ctx) {
 		return
 	}
 	n := int64(z.Len())
-	answer := func(member []byte, score float64) {
-		if withScores {
-			answerPair(c, member, score)
-		} else {
-			c.Out.Bulk(member)
-		}
-	}
 	switch {
 	case count >= n:
 		answerMembers(c, &z, int(n)-1, int(n), true, withScores) // from the last, as Redis does
 	case count < 0:
-		f.withRepetition(c, &z, -count, withScores, answer)
+		f.withRepetition(c, &z, -count, withScores)
 	case count*3 > n:
 		// Every member is chosen with the chance that is left for it: one walk, no memory.
 		beginMembers(c, int(count), withScores)
 		it := z.From(0, false)
 		for left := n; count > 0 && it.Next(); left-- {
 			if int64(f.Rand()%uint64(left)) < count {
-				answer(it.Member(), it.Score())
+				answerMember(c, &it, withScores)
 				count--
 			}
 		}
@@ -237,7 +230,7 @@ func (f family) zrandmember(c *command.Ctx) {
 			chosen[i] = struct{}{}
 			it := z.From(i, false)
 			it.Next()
-			answer(it.Member(), it.Score())
+			answerMember(c, &it, withScores)
 		}
 	}
 }
@@ -245,12 +238,12 @@ func (f family) zrandmember(c *command.Ctx) {
 func (f family) pick(n int) int { return int(f.Rand() % uint64(n)) }
 
 // withRepetition answers count members, each chosen anew.
-func (f family) withRepetition(c *command.Ctx, z *value.SortedSet, count int64, withScores bool, answer func([]byte, float64)) {
+func (f family) withRepetition(c *command.Ctx, z *value.SortedSet, count int64, withScores bool) {
 	begin := c.Out.Len()
 	beginMembers(c, int(count), withScores)
 	c.Repeat(begin, count, func() {
 		it := z.From(f.pick(z.Len()), false)
 		it.Next()
-		answer(it.Member(), it.Score())
+		answerMember(c, &it, withScores)
 	})
 }

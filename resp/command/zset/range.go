@@ -225,11 +225,15 @@ func answerMembers(c *command.Ctx, z *value.SortedSet, start, n int, reverse, wi
 	}
 	it := z.From(start, reverse)
 	for ; n > 0 && it.Next(); n-- {
-		if !withScores {
-			c.Out.Bulk(it.Member())
-		} else {
-			answerPair(c, it.Member(), it.Score())
-		}
+		answerMember(c, &it, withScores)
+	}
+}
+
+func answerMember(c *command.Ctx, it *value.ZSetIter, withScore bool) {
+	if withScore {
+		answerPair(c, it.Member(), it.Score())
+	} else {
+		c.Out.Bulk(it.Member())
 	}
 }
 
@@ -264,11 +268,13 @@ func (f family) zrangestore(c *command.Ctx) {
 		start, n = r.selected(&src)
 	}
 	l := f.Limits()
-	dst = value.NewZSet(c.Scratch, n, 0, l)
+	dst = value.NewOrderedZSet(c.Scratch, n, l)
 	if n > 0 {
-		it := src.From(start, r.reverse)
-		for ; n > 0 && it.Next(); n-- {
-			dst.Put(it.Member(), it.Score(), l)
+		if r.reverse {
+			start -= n - 1
+		}
+		for it := src.From(start, false); n > 0 && it.Next(); n-- {
+			dst.Append(it.Member(), it.Score(), l)
 		}
 	}
 	c.StoreZSet(c.Argv[1], &dst, "zrangestore")

@@ -17,6 +17,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 )
 
 const headerBytes = 8
@@ -144,6 +145,64 @@ func (s Set) RemoveAt(i int) Set {
 	copy(s[from:], s[from+w:])
 	binary.LittleEndian.PutUint32(s[4:], uint32(s.Len()-1))
 	return s[:len(s)-w]
+}
+
+// AppendTo appends the integers in ascending order.
+func (s Set) AppendTo(dst []int64) []int64 {
+	dst = slices.Grow(dst, s.Len())
+	b, w := s[headerBytes:], s.width()
+	for i := range s.Len() {
+		dst = append(dst, read(b, w, i))
+	}
+	return dst
+}
+
+// FromSorted builds the narrowest intset of ascending, distinct integers in dst[:0].
+func FromSorted(dst []byte, ints []int64) Set {
+	w := 2
+	if len(ints) > 0 {
+		w = max(widthOf(ints[0]), widthOf(ints[len(ints)-1]))
+	}
+	s := slices.Grow(New(dst), w*len(ints))[:headerBytes+w*len(ints)]
+	s[0] = byte(w)
+	binary.LittleEndian.PutUint32(s[4:], uint32(len(ints)))
+	for i, n := range ints {
+		write(s[headerBytes:], w, i, n)
+	}
+	return s
+}
+
+// Filter keeps those of the ascending ints that are in s or, if members is false, those that are not. It reuses ints.
+func (s Set) Filter(ints []int64, members bool) []int64 {
+	kept, n := ints[:0], s.Len()
+	if len(ints) < n/8 { // a search for each is cheaper than a merge
+		return slices.DeleteFunc(ints, func(v int64) bool { return s.Has(v) != members })
+	}
+	b, w, i := s[headerBytes:], s.width(), 0
+	for _, v := range ints {
+		for i < n && read(b, w, i) < v {
+			i++
+		}
+		if (i < n && read(b, w, i) == v) == members {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+// Merge appends the union of s and the ascending ints to dst, in ascending order.
+func (s Set) Merge(dst, ints []int64) []int64 {
+	b, w := s[headerBytes:], s.width()
+	for i := range s.Len() {
+		v := read(b, w, i)
+		for ; len(ints) > 0 && ints[0] <= v; ints = ints[1:] {
+			if ints[0] < v {
+				dst = append(dst, ints[0])
+			}
+		}
+		dst = append(dst, v)
+	}
+	return append(dst, ints...)
 }
 
 // ErrCorrupt says that bytes are no intset.

@@ -128,8 +128,27 @@ func (p Pack) End() int { return len(p) - 1 }
 
 // Next is the position behind the element at.
 func (p Pack) Next(at int) int {
+	n := int(elementBytes[p[at]])
+	if n == 0 {
+		n = p.longElementBytes(at)
+	}
+	return at + n
+}
+
+// elementBytes is the size of an element, including its backward length, by its first byte. It is 0 for strings of more
+// than 63 bytes, whose length does not fit that byte.
+var elementBytes = func() (sizes [256]uint8) {
+	for c := range sizes {
+		if c < 0xE0 || c > 0xF0 {
+			sizes[c] = uint8(entryBytes([]byte{byte(c)}) + 1)
+		}
+	}
+	return sizes
+}()
+
+func (p Pack) longElementBytes(at int) int {
 	n := entryBytes(p[at:])
-	return at + n + backBytes(n)
+	return n + backBytes(n)
 }
 
 // Prev is the position of the element before at (which may be End()), or -1 before the first.
@@ -247,7 +266,8 @@ func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
 		c := p[at]
 		if c >= 0x80 && c < 0xC0 {
 			n := int(c & 0x3F)
-			if n == len(s) && string(p[at+1:at+1+n]) == string(s) {
+			// Members often share a prefix, so the last byte rules most of them out.
+			if n == len(s) && (n == 0 || p[at+n] == s[n-1] && string(p[at+1:at+1+n]) == string(s)) {
 				return at, before
 			}
 			at += n + 2
@@ -263,7 +283,11 @@ func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
 		}
 		before++
 		for k := skip; k > 0 && at < end; k-- {
-			at = p.Next(at)
+			if n := elementBytes[p[at]]; n != 0 { // Next is too large to be inlined
+				at += int(n)
+			} else {
+				at += p.longElementBytes(at)
+			}
 		}
 	}
 	return -1, before

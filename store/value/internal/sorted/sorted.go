@@ -57,12 +57,7 @@ type Set struct {
 const setBytes = 256
 
 // New makes an empty set.
-func New() *Set {
-	s := &Set{gen: 1, bytes: setBytes}
-	s.chunks = make([]chunk, 1, 2)
-	s.dir = []*segment{s.newSegment(0, 0)}
-	return s
-}
+func New() *Set { return NewSized(0) }
 
 // Len is the number of members.
 func (s *Set) Len() int { return s.n }

@@ -2,6 +2,7 @@ package sorted
 
 import (
 	"bytes"
+	"cmp"
 	"hash/maphash"
 	"slices"
 	"unsafe"
@@ -264,31 +265,30 @@ func (s *Set) shrink(g *segment, tag uint32) {
 // in the set from the first call (cursor 0) to the last is visited exactly once, whatever
 // else changes in between.
 func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float64)) uint64 {
-	var sorted [segMax]entry
+	var room [64]entry
 	for cursor < 1<<32 {
 		g := s.segmentOf(uint32(cursor))
-		some := sorted[:0]
-		g.each(func(e entry) {
-			if uint64(e.tag) >= cursor {
-				some = append(some, e)
+		span := uint64(1) << (32 - g.depth)
+		end := (cursor + span) &^ (span - 1)
+		if count < g.n {
+			// Tags are uniform, so this range probably holds a page, and only that much has to be sorted.
+			end = min(end, cursor+1+span*uint64(max(count, 0)*3/2+2)/uint64(g.n+1))
+		}
+		page := room[:0]
+		for _, e := range g.slots() {
+			if uint64(e.tag)-cursor < end-cursor && e.ref != 0 {
+				page = append(page, e)
 			}
-		})
-		slices.SortFunc(some, func(a, b entry) int {
-			if a.tag < b.tag {
-				return -1
-			}
-			return 1
-		})
-		for i, e := range some {
-			if count <= 0 && e.tag != some[max(i-1, 0)].tag {
+		}
+		slices.SortFunc(page, func(a, b entry) int { return cmp.Compare(a.tag, b.tag) })
+		for i, e := range page {
+			if count <= 0 && e.tag != page[max(i-1, 0)].tag {
 				return uint64(e.tag)
 			}
 			fn(s.member(e.ref), e.score)
 			count--
 		}
-		span := uint64(1) << (32 - g.depth)
-		cursor = (cursor + span) &^ (span - 1)
-		if count <= 0 && cursor < 1<<32 {
+		if cursor = end; count <= 0 && cursor < 1<<32 {
 			return cursor
 		}
 	}

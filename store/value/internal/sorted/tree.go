@@ -475,6 +475,9 @@ func (it *Iter) Here() (member []byte, score float64) {
 	return it.s.member(it.leaf.refs()[it.i]), it.leaf.scores()[it.i]
 }
 
+// Score is the score that Here returns.
+func (it *Iter) Score() float64 { return it.leaf.scores()[it.i] }
+
 // Step goes to the next member, or with back to the one before. It reports false, and the
 // Iter is of no more use, when there is none.
 func (it *Iter) Step(back bool) bool {

@@ -1,0 +1,41 @@
+package zset
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/value"
+)
+
+func TestResultMatchesSortedSet(t *testing.T) {
+	l := value.UsualLimits()
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		n := 1 << r.IntN(11)
+		want, out := value.NewZSet(nil, 0, 0, l), newResult()
+		out.reserve(r.IntN(n))
+		for range n {
+			member, score := strconv.AppendInt(nil, r.Int64N(int64(n)), 16), float64(r.IntN(40)-20)/4
+			out.upsert(member, score, sum)
+			old, _ := want.Score(member)
+			want.Put(member, old+score, l)
+		}
+		for range r.IntN(n) {
+			member := strconv.AppendInt(nil, r.Int64N(int64(n)), 16)
+			out.remove(member)
+			want.Remove(member)
+		}
+		got := out.build(nil, l)
+		out.release()
+		require.Equal(t, want.Len(), got.Len(), "seed %d", seed)
+		require.Equal(t, want.Len() > l.ZSetEntries, got.Large() != nil, "seed %d", seed)
+		for a, b := want.From(0, false), got.From(0, false); a.Next() && b.Next(); {
+			if string(a.Member()) != string(b.Member()) || a.Score() != b.Score() {
+				t.Fatalf("seed %d: got %s %v, want %s %v", seed, b.Member(), b.Score(), a.Member(), a.Score())
+			}
+		}
+	}
+}

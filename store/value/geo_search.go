@@ -1,0 +1,92 @@
+package value
+
+import "math"
+
+// Search visits the members of z that lie within the shape until fn returns false. The order is that of Ranges, and of
+// scores within each range. member is valid during the call.
+func (s *GeoShape) Search(z *SortedSet, fn func(member []byte, score, metres float64) bool) {
+	var room [9]GeoRange
+	ranges, box := s.Ranges(room[:0]), s.boundingBox()
+	if z.large == nil {
+		s.searchPack(z, ranges, box, fn)
+		return
+	}
+	for _, r := range ranges {
+		from := z.countScores(r.Min, false)
+		if from == z.Len() {
+			continue
+		}
+		for it, more := z.large.s.From(from), true; more && it.Score() < r.Max; more = it.Step(false) {
+			if p := GeoPointOf(it.Score()); box.contains(p) {
+				if metres, within := s.Distance(p); within {
+					if member, score := it.Here(); !fn(member, score, metres) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// searchPack reads the listpack once for all ranges.
+func (s *GeoShape) searchPack(z *SortedSet, ranges []GeoRange, box geoBox, fn func(member []byte, score, metres float64) bool) {
+	type candidate struct {
+		at    int
+		score float64
+	}
+	var room [128]candidate
+	candidates := room[:0]
+	for at, end := z.pack.First(), z.pack.End(); at != end; {
+		next := z.pack.Next(at)
+		if score := z.scoreAt(next); box.contains(GeoPointOf(score)) {
+			candidates = append(candidates, candidate{at, score})
+		}
+		at = z.pack.Next(next)
+	}
+	var member, digits []byte
+	for _, r := range ranges {
+		for _, c := range candidates {
+			if c.score < r.Min || c.score >= r.Max {
+				continue
+			}
+			if metres, within := s.Distance(GeoPointOf(c.score)); within {
+				if member, digits = textOf(z.pack.Get(c.at), digits); !fn(member, c.score, metres) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// geoBox is a region that contains a shape. It rules out most points without trigonometry.
+type geoBox struct {
+	center     GeoPoint
+	dLon, dLat float64 // the largest differences from center, in degrees
+}
+
+func (b *geoBox) contains(p GeoPoint) bool {
+	dLon := math.Abs(p.Lon - b.center.Lon)
+	return math.Abs(p.Lat-b.center.Lat) <= b.dLat && (dLon <= b.dLon || 360-dLon <= b.dLon)
+}
+
+func (s *GeoShape) boundingBox() geoBox {
+	// The margin is far above the rounding errors here and in Distance.
+	widen := func(radians float64) float64 { return radians/degree*(1+1e-6) + 1e-9 }
+	box := geoBox{s.Center, math.Inf(1), math.Inf(1)}
+	lat := math.Abs(s.Center.Lat) * degree
+	north, east := s.Radius*s.Unit/earthRadius, s.Radius*s.Unit/earthRadius // as angles
+	if s.Box {
+		north, east = s.Height*s.Unit/2/earthRadius, s.Width*s.Unit/2/earthRadius
+	}
+	if s.corners != nil || !(north < 1 && east < 1) {
+		return box
+	}
+	box.dLat = widen(north)
+	// The haversine formula gives sin(distance/2) >= cos(highest latitude) * sin(difference in longitude/2).
+	if highest := lat + north; highest < math.Pi/2 {
+		if sine := math.Sin(east/2) / math.Cos(highest); sine < 0.9 {
+			box.dLon = widen(2 * math.Asin(sine))
+		}
+	}
+	return box
+}
