@@ -71,7 +71,7 @@ var peerSizes = []struct {
 
 func TestSmallCollectionsStayCloseToPeerSize(t *testing.T) {
 	const fill = "for i = 1, ARGV[1] do redis.call(ARGV[3], '{u}' .. ARGV[2] .. ':' .. i, unpack(ARGV, 4)) end"
-	n := proc.NewNode(t, "cluster-enabled", "no", "appendonly", "no", "save", "").Start()
+	n := proc.NewNode(t, "--appendonly", "no", "--save", "").Start()
 	for _, c := range peerSizes {
 		var args []any
 		if c.command == "HSETEX" {
