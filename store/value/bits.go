@@ -122,6 +122,8 @@ func CombineBitsInto(op BitOp, dst, a, b []byte) {
 	n := min(len(a), len(b))
 	vector.Combine(vectorOps[op], dst[:n], a[:n], b[:n])
 	switch {
+	case n == len(dst):
+		return
 	case op != BitAnd && len(a) > n:
 		n += copy(dst[n:], a[n:])
 	case op == BitOr || op == BitXor:
@@ -131,6 +133,8 @@ func CombineBitsInto(op BitOp, dst, a, b []byte) {
 }
 
 // OnceBits adds src to the bitmaps of the bits that have been set once at least and twice at least. REQUIRES: as CombineBits.
+//
+// Deprecated: use CombineBitsInto on blocks, which needs no second bitmap.
 func OnceBits(once, twice, src []byte) {
 	var buf [4 * stride]byte
 	for ; len(src) > 0; once, twice, src = once[len(buf):], twice[len(buf):], src[len(buf):] {

@@ -16,14 +16,35 @@ const (
 const maxFloatChars = 5*1024 - 1
 
 // Float is a number with the 64-bit mantissa of the x87 long double.
-type Float struct{ f big.Float }
+type Float struct {
+	small extended   // the value if large is nil
+	large *big.Float // immutable; for the values and notations that extended does not handle
+}
+
+// big returns f as a big.Float, which the caller must not modify.
+func (f Float) big() *big.Float {
+	if f.large != nil {
+		return f.large
+	}
+	z := new(big.Float).SetUint64(f.small.mant)
+	if z.SetMantExp(z, f.small.exp); f.small.neg {
+		z.Neg(z)
+	}
+	return z
+}
 
 // ParseFloat reads b as Redis reads INCRBYFLOAT's arguments and stored value: the whole of
 // b as strtold does (decimal, hexadecimal with 0x, inf, infinity), no leading space, not NaN,
 // neither overflowing nor vanishing.
 func ParseFloat(b []byte) (Float, bool) {
-	var f Float
-	f.f.SetPrec(floatPrec)
+	if x, ok := parseExtended(b); ok {
+		return Float{small: x}, true
+	}
+	return parseBigFloat(b)
+}
+
+func parseBigFloat(b []byte) (Float, bool) {
+	f := Float{large: new(big.Float).SetPrec(floatPrec)}
 	if len(b) == 0 || len(b) > maxFloatChars {
 		return f, false
 	}
@@ -32,21 +53,21 @@ func ParseFloat(b []byte) (Float, bool) {
 		body = body[1:]
 	}
 	if EqualFold(body, "inf") || EqualFold(body, "infinity") {
-		f.f.SetInf(b[0] == '-')
+		f.large.SetInf(b[0] == '-')
 		return f, true
 	}
 	if !floatSyntax(body) {
 		return f, false
 	}
-	if _, _, err := f.f.Parse(string(b), 0); err != nil {
+	if _, _, err := f.large.Parse(string(b), 0); err != nil {
 		return f, false
 	}
-	if f.f.Sign() == 0 {
+	if f.large.Sign() == 0 {
 		// Zero that was written with other digits has vanished.
 		return f, allZero(body)
 	}
-	e := f.f.MantExp(nil)
-	return f, e <= floatMaxExp && e > floatMinExp && !f.f.IsInf()
+	e := f.large.MantExp(nil)
+	return f, e <= floatMaxExp && e > floatMinExp && !f.large.IsInf()
 }
 
 // floatSyntax admits what strtold reads to the end and keeps big.Float's own forms out
@@ -100,49 +121,62 @@ func allZero(s []byte) bool {
 }
 
 // FloatOfInt is n as a Float.
-func FloatOfInt(n int64) (f Float) {
-	f.f.SetPrec(floatPrec).SetInt64(n)
-	return f
+func FloatOfInt(n int64) Float {
+	abs := uint64(n)
+	if n < 0 {
+		abs = -abs
+	}
+	return Float{small: roundExtended(uint128{0, abs}, 0, n < 0)}
 }
 
 // Add is f+g rounded to the format; false means that the result is NaN or infinite.
 func (f Float) Add(g Float) (Float, bool) {
-	if f.f.IsInf() || g.f.IsInf() {
+	if f.IsInf() || g.IsInf() {
 		return f, false
 	}
-	var sum Float
-	sum.f.SetPrec(floatPrec).Add(&f.f, &g.f)
-	return sum, sum.f.MantExp(nil) <= floatMaxExp
+	if f.large == nil && g.large == nil {
+		if sum, ok := f.small.add(g.small); ok {
+			return Float{small: sum}, sum.exp+floatPrec <= floatMaxExp
+		}
+	}
+	sum := new(big.Float).SetPrec(floatPrec).Add(f.big(), g.big())
+	return Float{large: sum}, sum.MantExp(nil) <= floatMaxExp
 }
 
 // MaxFloat returns the largest finite Float.
-func MaxFloat() (f Float) {
-	f.f.SetMantExp(new(big.Float).SetUint64(1<<floatPrec-1), floatMaxExp-floatPrec)
-	return f
+func MaxFloat() Float {
+	return Float{small: extended{mant: 1<<floatPrec - 1, exp: floatMaxExp - floatPrec}}
 }
 
 // Neg returns -f.
-func (f Float) Neg() (neg Float) {
-	neg.f.Neg(&f.f)
-	return neg
+func (f Float) Neg() Float {
+	if f.large != nil {
+		return Float{large: new(big.Float).Neg(f.large)}
+	}
+	f.small.neg = !f.small.neg
+	return f
 }
 
 // Compare returns -1, 0 or 1 as f is less than, equal to or greater than g.
-func (f Float) Compare(g Float) int { return f.f.Cmp(&g.f) }
+func (f Float) Compare(g Float) int { return f.big().Cmp(g.big()) }
 
 // IsInf reports whether f is infinite.
-func (f Float) IsInf() bool { return f.f.IsInf() }
+func (f Float) IsInf() bool { return f.large != nil && f.large.IsInf() }
 
 // AppendTo appends f as INCRBYFLOAT stores it: 17 decimals, trailing zeros cut.
 func (f Float) AppendTo(dst []byte) []byte {
-	if f.f.IsInf() {
-		if f.f.Signbit() {
+	if f.IsInf() {
+		if f.large.Signbit() {
 			dst = append(dst, '-')
 		}
 		return append(dst, "inf"...)
 	}
 	at := len(dst)
-	dst = f.f.Append(dst, 'f', 17)
+	if f.large == nil && f.small.printable() {
+		dst = f.small.appendFixed(dst)
+	} else {
+		dst = append(dst, f.big().Text('f', floatDecimals)...)
+	}
 	for dst[len(dst)-1] == '0' {
 		dst = dst[:len(dst)-1]
 	}

@@ -510,6 +510,9 @@ func CheckListpackEx(payload []byte) bool {
 func FitHash(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 	h := HashOf(enc, payload, nil, 0)
 	fits := h.Len() <= l.HashEntries
+	if enc == Listpack && fits && packWithin(payload, l.HashValue) {
+		return nil, packDistinct(payload, h.Len(), 2)
+	}
 	t := newTable(Hash)
 	h.each(func(f, v []byte, at int64) bool {
 		fits = fits && len(f) <= l.HashValue && len(v) <= l.HashValue

@@ -123,7 +123,7 @@ func (h HLL) SetDenseRegister(i int, v uint8) {
 // grow beyond sparseMax bytes; else it may grow and shrink.
 func (h *HLL) Raise(register int, count uint8, sparseMax int) (changed, ok bool) {
 	if !h.Dense() {
-		return h.raiseSparse(register, count, sparseMax)
+		return h.raiseSparse(&hllCursor{at: hllHeader}, register, count, sparseMax)
 	}
 	if changed = h.DenseRegister(register) < count; changed {
 		h.SetDenseRegister(register, count)
@@ -172,12 +172,37 @@ func appendValues(b []byte, v uint8, n int) []byte {
 	return append(b, hllValueRun(v, n))
 }
 
-func (h *HLL) raiseSparse(register int, count uint8, sparseMax int) (changed, ok bool) {
+// hllCursor is the offset of a sparse run and its first register.
+type hllCursor struct{ at, first int }
+
+// RaiseAll raises every register to its value in to, with the same bytes as a Raise of each in ascending order.
+// REQUIRES: the runs are not corrupt, and no register of h is greater than in to.
+func (h *HLL) RaiseAll(to *HLLRegisters, sparseMax int) {
+	from := hllCursor{at: hllHeader}
+	for i := 0; i < len(to) && !h.Dense(); i += 8 {
+		for word := binary.LittleEndian.Uint64(to[i:]); word != 0; {
+			n := bits.TrailingZeros64(word) / 8
+			word &^= 0xff << (8 * n)
+			if h.raiseSparse(&from, i+n, to[i+n], sparseMax); h.Dense() {
+				break
+			}
+		}
+	}
+	if h.Dense() {
+		h.SetDenseRegisters(to)
+	}
+}
+
+// raiseSparse searches from the given run, which is the first or ends before register. It leaves there a run from which the search
+// for a greater register can start.
+func (h *HLL) raiseSparse(from *hllCursor, register int, count uint8, sparseMax int) (changed, ok bool) {
 	if count > hllValueMax {
 		return true, h.ToDense() && h.raiseDense(register, count)
 	}
-	// The run that has the register: at `at`, beginning with register first; prev is the run before.
-	at, prev, first := hllHeader, hllHeader, 0
+	// The run that has the register is at `at` and begins with register first. The edit may extend prev, the run before it, so
+	// the next search starts one run earlier still.
+	at, first := from.at, from.first
+	prev, resume := hllCursor{at: hllHeader}, hllCursor{at: hllHeader}
 	var run hllRun
 	for {
 		if at >= len(h.b) {
@@ -189,10 +214,11 @@ func (h *HLL) raiseSparse(register int, count uint8, sparseMax int) (changed, ok
 		if register < first+run.n {
 			break
 		}
-		prev = at
+		resume, prev = prev, hllCursor{at, first}
 		at += run.size
 		first += run.n
 	}
+	*from = resume
 	if run.value >= count {
 		return false, true
 	}
@@ -213,7 +239,7 @@ func (h *HLL) raiseSparse(register int, count uint8, sparseMax int) (changed, ok
 		return true, h.ToDense() && h.raiseDense(register, count)
 	}
 	h.splice(at, run.size, seq)
-	h.join(prev)
+	h.join(prev.at)
 	h.Forget()
 	return true, true
 }

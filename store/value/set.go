@@ -307,6 +307,9 @@ func FitSet(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 		return nil, true // sorted: no member is there twice
 	}
 	fits := enc == Listpack && s.Len() <= l.SetEntries
+	if fits && packWithin(payload, l.SetValue) {
+		return nil, packDistinct(payload, s.Len(), 1)
+	}
 	t := newTable(Set)
 	s.Each(func(m []byte) bool {
 		fits = fits && len(m) <= l.SetValue

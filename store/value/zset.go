@@ -92,11 +92,11 @@ func CheckZSet(payload []byte) bool {
 		return false
 	}
 	p := listpack.Pack(payload)
-	seen := make(map[string]struct{}, n/2)
-	var last []byte
+	var last listpack.Value
+	var digits [2][20]byte
 	lastScore := math.Inf(-1)
 	for at, end := p.First(), p.End(); at != end; {
-		member := p.Get(at).Append(nil)
+		member, first := p.Get(at), at == p.First()
 		at = p.Next(at)
 		v := p.Get(at)
 		score, ok := float64(v.Int), true
@@ -104,16 +104,12 @@ func CheckZSet(payload []byte) bool {
 			score, ok = parsePackScore(v.Str)
 		}
 		at = p.Next(at)
-		if !ok || score < lastScore || score == lastScore && last != nil && bytes.Compare(last, member) >= 0 {
+		if !ok || score < lastScore || score == lastScore && !first && bytes.Compare(last.Bytes(digits[0][:]), member.Bytes(digits[1][:])) >= 0 {
 			return false
 		}
-		if _, twice := seen[string(member)]; twice {
-			return false
-		}
-		seen[string(member)] = struct{}{}
 		last, lastScore = member, score
 	}
-	return true
+	return packDistinct(p, n/2, 2)
 }
 
 // Payload is the listpack, or nil for a large set.

@@ -194,3 +194,54 @@ func TestThePrimaryIsObeyed(t *testing.T) {
 	assert.Error(t, b.Client(0).Do("SETBIT", "k", "80", "1").Reply.Err())
 	assert.NoError(t, b.Client(session.Primary).Do("SETBIT", "k", "80", "1").Reply.Err())
 }
+
+// Operands end in different blocks of the result, and some are integers.
+func TestBitopOfManyKeysMatchesBytewiseResults(t *testing.T) {
+	c := commandtest.New(t, setup(commandtest.Settings{})...).Client(0)
+	r := rand.New(rand.NewPCG(3, 4))
+	for range 30 {
+		var keys, values []string
+		longest := 0
+		for i := range 2 + r.IntN(10) {
+			b := make([]byte, r.IntN(14000))
+			for j := range b {
+				b[j] = byte(r.Uint32() & r.Uint32())
+			}
+			if r.IntN(4) == 0 {
+				b = fmt.Append(nil, r.Int64())
+			}
+			keys, values, longest = append(keys, fmt.Sprint("k", i)), append(values, string(b)), max(longest, len(b))
+			c.Do("SET", keys[i], values[i])
+		}
+		want := map[string][]byte{}
+		for at := range longest {
+			var first, others, odd, several byte
+			all := byte(0xff)
+			for i, v := range values {
+				var b byte
+				if at < len(v) {
+					b = v[at]
+				}
+				several |= (first | others) & b
+				if all, odd = all&b, odd^b; i == 0 {
+					first = b
+				} else {
+					others |= b
+				}
+			}
+			for _, result := range []struct {
+				op string
+				b  byte
+			}{
+				{"AND", all}, {"OR", first | others}, {"XOR", odd}, {"ONE", (first | others) &^ several},
+				{"DIFF", first &^ others}, {"DIFF1", others &^ first}, {"ANDOR", first & others},
+			} {
+				want[result.op] = append(want[result.op], result.b)
+			}
+		}
+		for op, b := range want {
+			c.Do(append([]string{"BITOP", op, "z"}, keys...)...)
+			require.Equal(t, string(b), c.Do("GET", "z").Reply.Text(), op)
+		}
+	}
+}

@@ -323,39 +323,62 @@ func bitop(c *command.Ctx) {
 	c.Out.Int(int64(longest))
 }
 
+// combineBlock is how many bytes of the result are completed at a time, so that intermediate results stay in the L1 cache.
+const combineBlock = 4 << 10
+
 // combine overwrites result with the combination of the strings at keys.
 func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
-	var digits [2][20]byte
-	operand := func(i int) []byte {
-		if e, found := c.Txn.Lookup(keys[i], store.NoTouch|store.NoStats); found {
-			return e.Bytes(digits[i%2][:])
+	var digits [8][20]byte // calls with more keys allocate
+	operands := make([][]byte, 0, len(digits))
+	for i, key := range keys {
+		var b, room []byte
+		if i < len(digits) {
+			room = digits[i][:]
 		}
-		return nil
+		if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
+			b = e.Bytes(room)
+		}
+		operands = append(operands, b)
+	}
+	for at := 0; at < len(result); at += combineBlock {
+		op.apply(result[at:min(at+combineBlock, len(result))], operands, at)
+	}
+}
+
+// apply computes the block of the result that starts at offset at.
+func (op *bitOp) apply(block []byte, operands [][]byte, at int) {
+	operand := func(i int) []byte {
+		b := operands[i]
+		return b[min(at, len(b)):min(at+len(block), len(b))]
 	}
 	switch {
-	case op.once:
-		clear(result)
-		twice := make([]byte, len(result))
-		for i := range keys {
-			value.OnceBits(result, twice, operand(i))
-		}
-		value.CombineBits(value.BitAndNot, result, twice)
 	case op.each == value.BitNot:
-		value.CombineBits(value.BitNot, result, operand(0))
-	case len(keys) == 1:
-		copy(result, operand(0))
+		value.CombineBits(value.BitNot, block, operand(0))
+	case len(operands) == 1:
+		copy(block, operand(0))
+	case op.once: // the bits that are set in an odd number of operands, without those that are set in several
+		var buf [2][combineBlock]byte
+		several, both := buf[0][:len(block)], buf[1][:len(block)]
+		value.CombineBitsInto(value.BitAnd, several, operand(0), operand(1))
+		value.CombineBitsInto(value.BitXor, block, operand(0), operand(1))
+		for i := 2; i < len(operands); i++ {
+			value.CombineBitsInto(value.BitAnd, both, block, operand(i))
+			value.CombineBits(value.BitOr, several, both)
+			value.CombineBits(value.BitXor, block, operand(i))
+		}
+		value.CombineBits(value.BitAndNot, block, several)
 	case op.aside: // the union of the others, and then the first key
 		sofar := operand(1)
-		for i := 2; i < len(keys); i++ {
-			value.CombineBitsInto(value.BitOr, result, sofar, operand(i))
-			sofar = result
+		for i := 2; i < len(operands); i++ {
+			value.CombineBitsInto(value.BitOr, block, sofar, operand(i))
+			sofar = block
 		}
-		value.CombineBitsInto(op.each, result, sofar, operand(0))
+		value.CombineBitsInto(op.each, block, sofar, operand(0))
 	default:
 		sofar := operand(0)
-		for i := 1; i < len(keys); i++ {
-			value.CombineBitsInto(op.each, result, sofar, operand(i))
-			sofar = result
+		for i := 1; i < len(operands); i++ {
+			value.CombineBitsInto(op.each, block, sofar, operand(i))
+			sofar = block
 		}
 	}
 }

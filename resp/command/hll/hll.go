@@ -219,15 +219,7 @@ func (f family) pfmerge(c *command.Ctx) {
 	if anyDense {
 		h.ToDense() // its runs are whole: they were merged above
 	}
-	sparseMax := f.SparseMax()
-	for i := 0; i < len(all) && !h.Dense(); i++ {
-		if all[i] > 0 {
-			h.Raise(i, all[i], sparseMax)
-		}
-	}
-	if h.Dense() {
-		h.SetDenseRegisters(&all) // all includes the destination
-	}
+	h.RaiseAll(&all, f.SparseMax()) // all includes the destination
 	h.Forget()
 	if !wasDense {
 		save(c, key, h)

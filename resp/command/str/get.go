@@ -176,14 +176,16 @@ func (f family) lcs(c *command.Ctx) {
 		c.Fail(resp.Errorf("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"))
 		return
 	}
-	seq, matches := value.LCS(a, b)
-	switch {
-	case idx:
+	if idx {
+		seq, matches := value.LCS(a, b)
 		answerMatches(c, matches, int(max(least, 0)), withLen, len(seq))
-	case length:
-		c.Out.Int(int64(len(seq)))
-	default:
-		c.Out.Bulk(seq)
+		return
+	}
+	c.Scratch = value.AppendLCS(c.Scratch[:0], a, b)
+	if length {
+		c.Out.Int(int64(len(c.Scratch)))
+	} else {
+		c.Out.Bulk(c.Scratch)
 	}
 }
 

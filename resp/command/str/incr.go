@@ -90,7 +90,8 @@ func incrbyfloat(c *command.Ctx) {
 		c.Fail(resp.ErrIncrNaNOrInfinity)
 		return
 	}
-	text := sum.AppendTo(nil)
+	text := sum.AppendTo(c.Scratch[:0])
+	c.Scratch = text
 	c.Txn.SetPayload(key, value.String, value.TextEncoding(len(text)), text, store.KeepTTL)
 	if !found {
 		c.Created(key)
