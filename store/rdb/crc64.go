@@ -6,7 +6,9 @@ import "encoding/binary"
 // that Redis puts at the end of RDB files and DUMP payloads: polynomial 0xad93d23594c935a9,
 // reflected, no initial and no final inversion (hash/crc64 inverts both, and rebuilds its wide
 // tables for each long call with a polynomial of one's own).
-func CRC64(crc uint64, p []byte) uint64 {
+func CRC64(crc uint64, p []byte) uint64 { return crcPortable(crcFast(crc, p)) }
+
+func crcPortable(crc uint64, p []byte) uint64 {
 	t := &crcTable
 	// Sixteen bytes a step: the running CRC meets the first eight, the other eight only need
 	// to be carried forward, so the two halves of the step do not wait for each other.
@@ -28,8 +30,9 @@ func CRC64(crc uint64, p []byte) uint64 {
 // crcTable[k][b] is the CRC of byte b followed by k zero bytes.
 var crcTable = buildCRCTable()
 
+const reflected = 0x95ac9329ac4bc9b5 // 0xad93d23594c935a9 with its bits in reverse order
+
 func buildCRCTable() (t [16][256]uint64) {
-	const reflected = 0x95ac9329ac4bc9b5 // 0xad93d23594c935a9 with its bits in reverse order
 	for i := range t[0] {
 		crc := uint64(i)
 		for range 8 {

@@ -131,7 +131,13 @@ func lzfDecompress(dst, src []byte) error {
 			if n > len(src)-i || n > len(dst)-o {
 				return errLZF
 			}
-			copy(dst[o:], src[i:i+n])
+			if len(src)-i >= lzfMaxLiteral && len(dst)-o >= lzfMaxLiteral {
+				// Moves of a fixed size need no call. Later items overwrite the excess.
+				to, from := (*[lzfMaxLiteral]byte)(dst[o:]), (*[lzfMaxLiteral]byte)(src[i:])
+				*(*[16]byte)(to[:]), *(*[16]byte)(to[16:]) = [16]byte(from[:]), [16]byte(from[16:])
+			} else {
+				copy(dst[o:], src[i:i+n])
+			}
 			i += n
 			o += n
 			continue
@@ -153,17 +159,21 @@ func lzfDecompress(dst, src []byte) error {
 		if from < 0 || n > len(dst)-o {
 			return errLZF
 		}
+		if o-from >= 8 && n <= 32 && len(dst)-o >= n+8 {
+			for k := 0; k < n; k += 8 {
+				binary.LittleEndian.PutUint64(dst[o+k:], binary.LittleEndian.Uint64(dst[from+k:]))
+			}
+			o += n
+			continue
+		}
 		if from+n <= o {
 			copy(dst[o:o+n], dst[from:])
 			o += n
 			continue
 		}
-		// The source runs into what is being written: that is how a run of one byte is
-		// expressed, so it must go byte by byte.
-		for range n {
-			dst[o] = dst[from]
-			o++
-			from++
+		// The source runs into what is being written, which repeats it. Each copy doubles the part that can be copied.
+		for end := o + n; o < end; {
+			o += copy(dst[o:end], dst[from:o])
 		}
 	}
 	if o != len(dst) {

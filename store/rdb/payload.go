@@ -20,20 +20,21 @@ var (
 	ErrPayloadData   = errors.New("Bad data format")
 )
 
-// compressors keeps LZF tables between payloads: a table is 16 KB, far more than a typical value.
-var compressors = sync.Pool{New: func() any { return new(lzfCompressor) }}
+// encoders keeps Encoders between payloads: an LZF table is 16 KB, far more than a typical value.
+var encoders = sync.Pool{New: func() any { return new(Encoder) }}
 
 // AppendPayload appends the DUMP payload of a value to dst.
 func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
-	e := Encoder{buf: dst, compress: o.Compress}
-	if o.Compress {
-		e.lzf = compressors.Get().(*lzfCompressor)
-		defer compressors.Put(e.lzf)
-	}
+	e := encoders.Get().(*Encoder)
+	e.buf, e.compress = dst, o.Compress
+	defer func() {
+		e.buf = nil
+		encoders.Put(e)
+	}()
 	from := len(dst)
 	rdbType, body := layout(v, o.Valkey)
 	e.Byte(rdbType)
-	body(&e, v)
+	body(e, v)
 	if o.Valkey && v.TimedFields() {
 		return appendFooterOf(valkeyVersion, e.buf, from)
 	}

@@ -18,7 +18,10 @@ func (f family) dump(c *command.Ctx) {
 		return
 	}
 	v := rdb.Value(e.Value())
-	f.Busy(v.MemBytes(), func() { c.Out.Bulk(rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress()})) })
+	f.Busy(v.MemBytes(), func() {
+		c.Scratch = rdb.AppendPayload(c.Scratch[:0], &v, rdb.WriterOptions{Compress: f.Compress()})
+		c.Out.Bulk(c.Scratch)
+	})
 }
 
 // restoreOptions are the words behind RESTORE's payload; idle and freq are -1 when not said.
