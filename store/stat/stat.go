@@ -87,11 +87,13 @@ const (
 type field struct {
 	name, help string
 	kind       Kind
-	read       func(rendering) string
+	append     func(dst []byte, r rendering) []byte // appends the value, if there is a single one
 	rows       func(emit func(name, value string))
 	label      string // of the numbers that each emits; see Labelled
 	each       func(emit func(label string, value float64))
 }
+
+func (f *field) read(r rendering) string { return string(f.append(nil, r)) }
 
 // Measured says that the section's numbers take too long to be looked up when asked for: measure does it on
 // another goroutine and calls done, and until then the section shows what was measured last. It must not block.
@@ -175,22 +177,24 @@ func (s *Section) Float(name, help string, kind Kind, prec int, read func() floa
 }
 
 func (s *Section) int(name, help string, kind Kind, read func(rendering) int64) {
-	s.add(field{name: name, help: help, kind: kind, read: func(r rendering) string { return strconv.FormatInt(read(r), 10) }})
+	s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, r rendering) []byte {
+		return strconv.AppendInt(dst, read(r), 10)
+	}})
 }
 
 func (s *Section) float(name, help string, kind Kind, prec int, read func(rendering) float64) {
-	s.add(field{name: name, help: help, kind: kind, read: func(r rendering) string {
+	s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, r rendering) []byte {
 		f := read(r)
 		if math.IsNaN(f) || math.IsInf(f, 0) {
 			f = 0
 		}
-		return strconv.FormatFloat(f, 'f', prec, 64)
+		return strconv.AppendFloat(dst, f, 'f', prec, 64)
 	}})
 }
 
 // Text registers a field that INFO shows and /metrics leaves out.
 func (s *Section) Text(name, help string, read func() string) {
-	s.add(field{name: name, help: help, kind: Text, read: func(rendering) string { return read() }})
+	s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, _ rendering) []byte { return append(dst, read()...) }})
 }
 
 // rendering is what has been looked up for one rendering, by Sample.
@@ -225,7 +229,7 @@ func (p *Sample[T]) Float(name, help string, kind Kind, prec int, of func(T) flo
 }
 
 func (p *Sample[T]) Text(name, help string, of func(T) string) {
-	p.s.add(field{name: name, help: help, kind: Text, read: func(r rendering) string { return of(p.in(r)) }})
+	p.s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, r rendering) []byte { return append(dst, of(p.in(r))...) }})
 }
 
 // Rows registers lines whose names are known only when asked for, such as slave0:... or
@@ -264,20 +268,43 @@ func (r *Registry) Reset() {
 // Info renders the sections that the INFO arguments name, in registry order: none or
 // "default" for the default ones, "all", "everything", or section names, without regard
 // to case. Unknown names render nothing. Every line ends in \r\n.
-func (r *Registry) Info(args ...string) []byte {
-	var b strings.Builder
-	want := wanted(args)
+func (r *Registry) Info(args ...string) []byte { return r.AppendInfo([]byte{}, args...) }
+
+// AppendInfo appends what Info returns to dst.
+func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
+	start, want, samples := len(dst), wanted(args), rendering{}
+	emit := func(name, value string) {
+		dst = endLine(append(append(append(dst, name...), ':'), value...), len(dst))
+	}
 	for _, s := range r.sections {
 		if !want(s) {
 			continue
 		}
-		if b.Len() > 0 {
-			b.WriteString("\r\n")
+		if len(dst) > start {
+			dst = append(dst, "\r\n"...)
 		}
-		b.WriteString("# " + s.title + "\r\n")
-		s.each(func(name, value string) { b.WriteString(oneLine.Replace(name+":"+value) + "\r\n") })
+		dst = append(append(append(dst, "# "...), s.title...), "\r\n"...)
+		for i := range s.fields {
+			switch f := &s.fields[i]; {
+			case f.rows != nil:
+				f.rows(emit)
+			case f.append != nil:
+				dst = append(append(dst, f.name...), ':')
+				dst = endLine(f.append(dst, samples), len(dst))
+			}
+		}
 	}
-	return []byte(b.String())
+	return dst
+}
+
+// endLine terminates a line of INFO. It replaces line breaks in dst[from:], so that user text cannot start another line.
+func endLine(dst []byte, from int) []byte {
+	for i, c := range dst[from:] {
+		if c == '\r' || c == '\n' {
+			dst[from+i] = ' '
+		}
+	}
+	return append(dst, "\r\n"...)
 }
 
 // wanted is which sections the INFO arguments name.
@@ -296,23 +323,11 @@ func wanted(args []string) func(*Section) bool {
 	}
 }
 
-func (s *Section) each(emit func(name, value string)) {
-	r := rendering{}
-	for _, f := range s.fields {
-		switch {
-		case f.rows != nil:
-			f.rows(emit)
-		case f.read != nil:
-			emit(f.name, f.read(r))
-		}
-	}
-}
-
 // Value returns what INFO would print for one registered field, for tests and tools.
 func (r *Registry) Value(name string) (string, bool) {
 	for _, s := range r.sections {
 		for _, f := range s.fields {
-			if f.name == name && f.read != nil {
+			if f.name == name && f.append != nil {
 				return f.read(rendering{}), true
 			}
 		}
@@ -357,6 +372,3 @@ func (r *Registry) Metrics() []byte {
 
 // escaper makes a label's value of any text.
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
-// oneLine keeps user text in a field from starting another line of INFO.
-var oneLine = strings.NewReplacer("\r", " ", "\n", " ")

@@ -108,13 +108,14 @@ func (f *family) info(c *command.Ctx) {
 	for i, word := range c.Argv[1:] {
 		sections[i] = string(word)
 	}
-	answer := func(w *resp.Writer) { w.Verbatim("txt", string(f.Stats.Info(sections...))) }
 	if c.Nested == 0 && f.Stats.Measures(sections...) {
+		answer := func(w *resp.Writer) { w.Verbatim("txt", string(f.Stats.Info(sections...))) }
 		t := c.Park(command.Park{TimedOut: answer})
 		f.Stats.Measure(func() { t.Finish(answer) }, sections...)
 		return
 	}
-	answer(c.Out)
+	c.Scratch = f.Stats.AppendInfo(c.Scratch[:0], sections...)
+	c.Out.Verbatim("txt", string(c.Scratch))
 }
 
 // wait parks the client until done is called: "" answers OK. Inside EXEC or a script there is

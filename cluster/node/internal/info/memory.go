@@ -3,6 +3,7 @@ package info
 import (
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -81,7 +82,8 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	s.Int("mem_clients_blocked", "bytes of blocked and postponed commands, within mem_clients_normal", stat.Gauge, n.Dispatcher.Stats.BlockedBytes.Load)
 	s.Int("mem_reserve_used", "bytes that client state has grown by since the node became full", stat.Gauge, n.Dispatcher.ReserveUsed)
 	s.Int("mem_tracking_table", "bytes of the keys tracked for client-side caching", stat.Gauge, n.Dispatcher.Tracking().Bytes)
-	s.Int("mem_collection_headers", "bytes of collections on Go's heap", stat.Gauge, func() int64 { return n.Store.Stats().HeapBytes })
+	keyspace := stat.Sampled(s, n.Store.Stats)
+	keyspace.Int("mem_collection_headers", "bytes of collections on Go's heap", stat.Gauge, func(k store.Stats) int64 { return k.HeapBytes })
 	s.Int("mem_stream_pending", "bytes of the pending entries of consumer groups, within used_memory_dataset", stat.Gauge, n.Store.PendingEntryBytes)
 	now.Int("mem_acl_users", "bytes of ACL users", stat.Gauge, func(m Memory) int64 { return m.Parts.Users })
 	now.Int("mem_logs", "bytes of the slow log, the command logs and the ACL log", stat.Gauge, func(m Memory) int64 { return m.Parts.Logs })
@@ -93,6 +95,6 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	s.Text("mem_allocator", "", constant("sextant-arena"))
 	s.Int("mem_go_heap", "bytes of Go's heap", stat.Gauge, n.GoHeap)
 	s.Int("active_defrag_running", "defragmentation moved a block in the last second", stat.Gauge, func() int64 { return boolInt(n.Dispatcher.Defrag().Running) })
-	s.Int("lazyfree_pending_objects", "flushed keys and very large deleted values that wait to be freed", stat.Gauge, func() int64 { return n.Store.Stats().LazyPending })
-	s.Int("lazyfreed_objects", "flushed keys and very large deleted values that were freed in the background", stat.Count, func() int64 { return n.Store.Stats().LazyFreed })
+	keyspace.Int("lazyfree_pending_objects", "flushed keys and very large deleted values that wait to be freed", stat.Gauge, func(k store.Stats) int64 { return k.LazyPending })
+	keyspace.Int("lazyfreed_objects", "flushed keys and very large deleted values that were freed in the background", stat.Count, func(k store.Stats) int64 { return k.LazyFreed })
 }

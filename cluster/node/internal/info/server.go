@@ -36,7 +36,8 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 	}
 	s.Text("multiplexing_api", "", constant(poller))
 	s.Text("go_version", "", constant(runtime.Version()))
-	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return int64(os.Getpid()) })
+	pid := int64(os.Getpid())
+	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return pid })
 	s.Text("process_supervised", "", func() string { return process.Supervisor(f.Config.Now()) })
 	s.Text("run_id", "", constant(f.RunID))
 	s.Int("tcp_port", "", stat.Gauge, func() int64 {
@@ -54,7 +55,8 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 	s.Int("hz", "housekeeping rounds a second", stat.Gauge, func() int64 { return f.Config.Now().Hz })
 	s.Text("configured_hz", "", func() string { return strconv.FormatInt(f.Config.Now().Hz, 10) })
 	s.Text("lru_clock", "", func() string { return strconv.FormatInt(time.Now().Unix()&(1<<24-1), 10) })
-	s.Text("executable", "", func() string { p, _ := os.Executable(); return p })
+	executable, _ := os.Executable()
+	s.Text("executable", "", constant(executable))
 	s.Text("config_file", "", func() string {
 		if p := f.Config.File(); p != "" {
 			abs, _ := filepath.Abs(p)
@@ -86,23 +88,20 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 func buildID() string { return strings.ReplaceAll(runtime.Version(), ".", "") }
 
 func (f *Frontend) registerCPU(s *stat.Section) {
-	rusage := func(who int, system bool) func() float64 {
-		return func() float64 {
-			var r unix.Rusage
-			if unix.Getrusage(who, &r) != nil {
-				return 0
-			}
-			t := r.Utime
-			if system {
-				t = r.Stime
-			}
-			return float64(t.Sec) + float64(t.Usec)/1e6
-		}
+	usage := func(who int) *stat.Sample[unix.Rusage] {
+		return stat.Sampled(s, func() (r unix.Rusage) {
+			_ = unix.Getrusage(who, &r) // the fields show 0 if it fails
+			return r
+		})
 	}
-	s.Float("used_cpu_sys", "seconds of system time", stat.Count, 6, rusage(unix.RUSAGE_SELF, true))
-	s.Float("used_cpu_user", "seconds of user time", stat.Count, 6, rusage(unix.RUSAGE_SELF, false))
-	s.Float("used_cpu_sys_children", "", stat.Count, 6, rusage(unix.RUSAGE_CHILDREN, true))
-	s.Float("used_cpu_user_children", "", stat.Count, 6, rusage(unix.RUSAGE_CHILDREN, false))
-	s.Float("used_cpu_sys_main_thread", "", stat.Count, 6, rusage(unix.RUSAGE_SELF, true))
-	s.Float("used_cpu_user_main_thread", "", stat.Count, 6, rusage(unix.RUSAGE_SELF, false))
+	self, children := usage(unix.RUSAGE_SELF), usage(unix.RUSAGE_CHILDREN)
+	seconds := func(t unix.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }
+	system := func(r unix.Rusage) float64 { return seconds(r.Stime) }
+	user := func(r unix.Rusage) float64 { return seconds(r.Utime) }
+	self.Float("used_cpu_sys", "seconds of system time", stat.Count, 6, system)
+	self.Float("used_cpu_user", "seconds of user time", stat.Count, 6, user)
+	children.Float("used_cpu_sys_children", "", stat.Count, 6, system)
+	children.Float("used_cpu_user_children", "", stat.Count, 6, user)
+	self.Float("used_cpu_sys_main_thread", "", stat.Count, 6, system)
+	self.Float("used_cpu_user_main_thread", "", stat.Count, 6, user)
 }

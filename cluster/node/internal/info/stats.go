@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/tracking"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -27,8 +28,9 @@ func (n *Node) registerStats(s *stat.Section) {
 	kbps("instantaneous_output_repl_kbps", func(r *sample) int64 { return r.replOut })
 	s.Counted("rejected_connections", "connections turned away at maxclients", &net.Rejected)
 	n.Repl.RegisterStats(s)
-	s.Int("expired_keys", "keys deleted on expiry", stat.Count, func() int64 { return n.Store.Stats().ExpiredKeys })
-	s.Int("expired_subkeys", "hash fields deleted on expiry", stat.Count, func() int64 { return n.Store.Stats().ExpiredFields })
+	keyspace := stat.Sampled(s, n.Store.Stats)
+	keyspace.Int("expired_keys", "keys deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredKeys })
+	keyspace.Int("expired_subkeys", "hash fields deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredFields })
 	s.Float("expired_stale_perc", "estimated percentage of keys with a TTL that have expired but are not deleted yet", stat.Gauge, 2, n.StalePercent)
 	s.Counted("expired_time_cap_reached_count", "expiry rounds that ran out of time", &d.ExpireStopped)
 	s.Int("expire_cycle_cpu_milliseconds", "time spent in expiry rounds", stat.Count, func() int64 { return d.ExpireNs.Load() / 1e6 })
@@ -43,8 +45,8 @@ func (n *Node) registerStats(s *stat.Section) {
 		current, _ := n.Dispatcher.OverMemory()
 		return current.Milliseconds()
 	})
-	s.Int("keyspace_hits", "lookups that found a key", stat.Count, func() int64 { return n.Store.Stats().Hits })
-	s.Int("keyspace_misses", "lookups of a missing key", stat.Count, func() int64 { return n.Store.Stats().Misses })
+	keyspace.Int("keyspace_hits", "lookups that found a key", stat.Count, func(k store.Stats) int64 { return k.Hits })
+	keyspace.Int("keyspace_misses", "lookups of a missing key", stat.Count, func(k store.Stats) int64 { return k.Misses })
 	n.registerPubSub(s)
 	s.Int("tracking_total_keys", "keys that clients may cache", stat.Gauge, n.trackingGauge((*tracking.Table).Keys))
 	s.Int("tracking_total_items", "tracked pairs of key and client", stat.Gauge, n.trackingGauge((*tracking.Table).Items))

@@ -4,15 +4,29 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
 )
+
+// statm stays open for the life of the process, because opening it costs several times as much as reading it. It is nil if the
+// file is unavailable.
+var statm = sync.OnceValue(func() *os.File {
+	f, _ := os.Open("/proc/self/statm")
+	return f
+})
 
 // ResidentBytes returns the resident set size, or 0 if it is unknown.
 func ResidentBytes() int64 {
-	b, err := os.ReadFile("/proc/self/statm")
+	if statm() == nil {
+		return 0
+	}
+	var buf [64]byte // enough for the first two numbers
+	n, err := unix.Pread(int(statm().Fd()), buf[:], 0)
 	if err != nil {
 		return 0
 	}
-	f := strings.Fields(string(b))
+	f := strings.Fields(string(buf[:n]))
 	if len(f) < 2 {
 		return 0
 	}
