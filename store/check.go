@@ -79,7 +79,7 @@ func (s *Store) checkLocked(st *stripe) {
 		must(keys == int64(tab.keys), "slot %d: %d keys counted as %d", tab.slot, keys, tab.keys)
 		must(p == nil || tab.next == nil || tab.next[1] == least, "slot %d: least bound %d kept as %d", tab.slot, least, tab.next)
 		if p != nil && p.next != nil {
-			must(p.next[tab.slot>>s.stripeBits] <= least, "slot %d: its bound is later than its keys", tab.slot)
+			must(p.next[p.position(tab.slot, s.stripeBits)] <= least, "slot %d: its bound is later than its keys", tab.slot)
 		} else {
 			must(p == nil || least == never, "slot %d: bounds without a part's", tab.slot)
 		}
@@ -95,6 +95,8 @@ func (s *Store) checkLocked(st *stripe) {
 			if tab != nil {
 				k, v, x := table(tab, 0, p)
 				must(k > 0, "an empty table is kept")
+				must(p.table(tab.slot, s.stripeBits) == tab, "slot %d: its table is unreachable", tab.slot)
+				must(s.occupancyOf(space).next(int(tab.slot), nil) == int(tab.slot), "slot %d is not marked as occupied", tab.slot)
 				keys, volatile, sum = keys+k, volatile+v, sum+x
 			}
 		}

@@ -41,7 +41,14 @@ func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
 				x.Check()
 			}
 			for range 2 {
-				run(inEachDB(func(x *Txn) { x.SetString(key, key, 2000) }))
+				run(inEachDB(func(x *Txn) {
+					x.SetString(key, key, 2000)
+					// Give the part the size that it has after keys in all of its slots.
+					_, st := x.tableOf(slot.Of(key))
+					for p := st.parts[x.space].Load(); len(p.tables) < slot.Count/stripes; {
+						s.growPart(st, p)
+					}
+				}))
 				require.Greater(t, s.UsedBytes(), int64((databases-exemptDatabases)*partBytes))
 				run(remove)
 				require.Zero(t, s.TotalKeys())

@@ -46,7 +46,7 @@ func (s *Store) moveSegment(st *stripe, r arena.Ref) bool {
 	if p == nil {
 		return false
 	}
-	tab := p.tables[g.slot>>s.stripeBits]
+	tab := p.table(g.slot, s.stripeBits)
 	if tab == nil {
 		return false
 	}

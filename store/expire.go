@@ -104,13 +104,10 @@ func (p *place) lowerBound(s *Store, to int64) {
 
 func (s *Store) lowerNext(p *place, at int64) {
 	if p.part.next == nil {
-		p.part.next = make([]int64, len(p.part.tables))
-		for i := range p.part.next {
-			p.part.next[i] = never
-		}
+		p.part.resetBounds()
 		p.st.fixedBytes += 8 * int64(len(p.part.next))
 	}
-	i := p.slot >> s.stripeBits
+	i := p.part.position(p.slot, s.stripeBits)
 	p.part.next[i] = min(p.part.next[i], at)
 	if at < p.st.nextExpire.Load() {
 		p.st.nextExpire.Store(at)

@@ -58,7 +58,7 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 		if p == nil {
 			continue
 		}
-		tab := p.tables[sl>>t.s.stripeBits]
+		tab := p.table(sl, t.s.stripeBits)
 		if tab == nil {
 			continue
 		}

@@ -73,6 +73,14 @@ func (s *Store) VisibleCounts(db int) (keys, expires int64) {
 // Hidden reports whether sl is hidden.
 func (s *Store) Hidden(sl slot.Slot) bool { return hides(s.hiddenSlots.Load(), sl) }
 
+// NextHidden returns the first hidden slot from sl on.
+func (s *Store) NextHidden(sl slot.Slot) (slot.Slot, bool) {
+	if hidden := s.hiddenSlots.Load(); hidden != nil {
+		return hidden.Next(int(sl))
+	}
+	return 0, false
+}
+
 func hides(hidden *slot.Set, sl slot.Slot) bool { return hidden != nil && hidden.Has(sl) }
 
 // VisibleKeys is DBSize of the current database without the hidden slots. REQUIRES: BeginAll, unless CountedKeys is available.

@@ -152,20 +152,18 @@ func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 // they reverse to small numbers.
 func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uint64 {
 	sl, pos := int(cursor&(slot.Count-1)), reverse(cursor>>14)
-	for {
-		if only != nil {
-			next, ok := only.Next(sl)
-			if !ok {
-				return 0
-			}
-			if int(next) != sl {
-				sl, pos = int(next), 0
-			}
+	for occupied := t.s.occupancyOf(t.space); ; sl, pos = sl+1, 0 {
+		next := occupied.next(sl, only)
+		if next == slot.Count {
+			return 0
+		}
+		if next != sl {
+			sl, pos = next, 0
 		}
 		if !t.tryExtend(slot.Slot(sl)) {
 			return uint64(sl)
 		}
-		if tab, st := t.tableOf(slot.Slot(sl)); tab != nil && !t.s.Hidden(tab.slot) {
+		if tab, st := t.visit(slot.Slot(sl)); tab != nil {
 			for {
 				if count <= 0 {
 					return uint64(sl) | reverse(pos)<<14
@@ -182,10 +180,6 @@ func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uin
 				}
 			}
 		}
-		sl, pos = sl+1, 0
-		if sl == slot.Count {
-			return 0
-		}
 	}
 }
 
@@ -199,15 +193,16 @@ func (t *Txn) tableOf(sl slot.Slot) (*table, *stripe) {
 	if p == nil {
 		return nil, st
 	}
-	return p.tables[sl>>t.s.stripeBits], st
+	return p.table(sl, t.s.stripeBits), st
 }
 
 // Keys visits every key of the current database that has not expired until fn returns
 // false (KEYS). REQUIRES: BeginAll. fn must not change the store.
 func (t *Txn) Keys(fn func(Entry) bool) {
-	for sl := range slot.Count {
-		tab, st := t.tableOf(slot.Slot(sl))
-		if tab == nil || t.s.Hidden(tab.slot) {
+	occupied := t.s.occupancyOf(t.space)
+	for sl := occupied.next(0, nil); sl < slot.Count; sl = occupied.next(sl+1, nil) {
+		tab, st := t.visit(slot.Slot(sl))
+		if tab == nil {
 			continue
 		}
 		if !st.each(tab, func(b block) bool {

@@ -215,11 +215,11 @@ func (w *walker) walkSlot(pos *WalkPos) (done bool) {
 	}
 	for ; pos.space < len(sn.s.spaces); pos.space++ {
 		p := st.parts[pos.space].Load()
-		if p == nil || p.tables[sl>>sn.s.stripeBits] == nil {
+		if p == nil || p.table(sl, sn.s.stripeBits) == nil {
 			pos.pos = 0
 			continue
 		}
-		if !w.walk(p.tables[sl>>sn.s.stripeBits], &pos.pos) {
+		if !w.walk(p.table(sl, sn.s.stripeBits), &pos.pos) {
 			return false
 		}
 	}

@@ -53,6 +53,8 @@ type Store struct {
 	stripes    []stripe
 	hints      *[slot.Count]tableHint
 
+	occupancies []occupancy // see occupancyOf
+
 	totals totals
 
 	// Written with all stripes held, read with any one held.
@@ -98,7 +100,7 @@ type stripe struct {
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
 	goBytes     int64          // tables' directories and headers on Go's heap
-	fixedBytes  int64          // the parts' lists of tables; see exemptDatabases
+	fixedBytes  int64          // the parts, without their tables; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
 	visitor      pool.Visitor // scratch
@@ -129,17 +131,6 @@ type stripe struct {
 	_ [64]byte // keep neighbours' locks off this one's cache line
 }
 
-// part is what a stripe holds of one space (database). Guarded by the stripe's lock, but
-// for the atomics, which are written under it.
-type part struct {
-	tables []*table // by slot >> stripeBits; nil when the slot has no key
-	next   []int64  // lower bound of the expiry times in each table; nil while none has one
-	// sumExpire is the sum of all expiry times in ms, modulo 2^64: differences come out right.
-	keys, volatile, sumExpire atomic.Int64
-	// The share of keys and volatile that is in the slots of stripe.hidden.
-	hiddenKeys, hiddenVolatile atomic.Int64
-}
-
 // New makes an empty keyspace.
 func New(o Options) (*Store, error) {
 	if o.Databases == 0 {
@@ -168,6 +159,7 @@ func New(o Options) (*Store, error) {
 		numbers *= 2
 	}
 	s.spaces = make([]atomic.Int32, numbers)
+	s.occupancies = make([]occupancy, min(numbers, maxOccupancies))
 	for n := o.Stripes; n > 1; n >>= 1 {
 		s.stripeBits++
 	}
@@ -348,17 +340,6 @@ func (st *stripe) random(n int) int {
 	x ^= x << 17
 	st.rand = x
 	return int((x >> 33) % uint64(n))
-}
-
-// partOf returns what st holds of a space, made if need be.
-func (s *Store) partOf(st *stripe, space int) *part {
-	p := st.parts[space].Load()
-	if p == nil {
-		p = &part{tables: make([]*table, slot.Count>>s.stripeBits)}
-		st.parts[space].Store(p)
-		st.fixedBytes += int64(len(p.tables)) * 8
-	}
-	return p
 }
 
 // garbageBytes estimates what detached tables hold: their share of the stripe's blocks.

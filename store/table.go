@@ -127,7 +127,7 @@ func (s *Store) refind(p *place, key []byte) {
 	if p.part == nil {
 		return
 	}
-	tab := p.part.tables[p.slot>>s.stripeBits]
+	tab := p.part.table(p.slot, s.stripeBits)
 	if tab == nil {
 		return
 	}
@@ -165,12 +165,11 @@ func (s *Store) findRef(p *place, key []byte, ref arena.Ref) bool {
 func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	st := p.st
 	if p.tab == nil {
-		p.part = s.partOf(st, p.space)
 		tab := &table{slot: p.slot, space: int32(p.space), deep: 1}
 		tab.dir = tab.dir0[:]
 		tab.dir[0] = st.newSegment(tab, 4, segment{})
 		st.goBytes += tableBytes
-		p.part.tables[p.slot>>s.stripeBits] = tab
+		p.part = s.linkTable(st, tab)
 		p.tab, p.dir, p.seg, p.i = tab, 0, st.seg(tab.dir[0]), 0
 	}
 	tab := p.tab
@@ -367,18 +366,6 @@ func (s *Store) dropTable(p *place) {
 	s.unlinkTable(p.st, p.part, p.tab)
 	s.forgetTable(p.st, p.tab)
 	p.tab, p.b = nil, nil
-}
-
-// unlinkTable takes tab out of its part.
-func (s *Store) unlinkTable(st *stripe, part *part, tab *table) {
-	i := tab.slot >> s.stripeBits
-	part.tables[i] = nil
-	if part.next != nil {
-		part.next[i] = never
-	}
-	if s.countedPartBytes(st) > 0 && part.keys.Load() == 0 {
-		st.dropPart(int(tab.space))
-	}
 }
 
 // forgetTable ends the accounting of a table's Go memory.

@@ -68,7 +68,9 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 	it.space, it.from, it.to = space, w.added-1, w.added
 	arena.Prefetch(uintptr(unsafe.Pointer(&s.hints[spot.Slot])))
 	if p := it.st.parts[space].Load(); p != nil {
-		arena.Prefetch(uintptr(unsafe.Pointer(&p.tables[spot.Slot>>s.stripeBits])))
+		if tables := p.direct.Load(); tables != 0 {
+			arena.Prefetch(tables + 8*uintptr(spot.Slot>>s.stripeBits))
+		}
 	}
 	w.last = key
 	w.n++
@@ -201,7 +203,7 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 		}
 	}
 	if p := it.st.parts[it.space].Load(); p != nil {
-		if tab := p.tables[it.Slot>>s.stripeBits]; tab != nil {
+		if tab := p.table(it.Slot, s.stripeBits); tab != nil {
 			return tab
 		}
 	}

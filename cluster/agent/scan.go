@@ -127,7 +127,7 @@ func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scanCurs
 		last = r.endOfRun(last, c.Txn.Store())
 	}
 	slots := slot.SetOf(slot.Range{First: cursor.slot, Last: last})
-	var keys [][]byte
+	keys := make([][]byte, 0, 32)
 	next := c.Txn.Scan(cursor.position*slot.Count+uint64(cursor.slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
 		if o.matches(e) {
 			keys = append(keys, e.Key())
@@ -153,9 +153,17 @@ func (r *routes) endOfRun(s slot.Slot, data *store.Store) slot.Slot {
 			end = min(end, open)
 		}
 	}
-	for ; s+1 < end && !data.Hidden(s+1); s++ {
+	if hidden, ok := data.NextHidden(s + 1); ok {
+		end = min(end, hidden)
+	}
+	// Ranges are long, so blocks of slots with one owner are compared at once.
+	const block = 128
+	for s+1 < end {
 		if owner := r.owner[s+1]; owner == topology.NoOwner || owner != r.me && owner != r.primary {
 			break
+		}
+		for s++; s+block < end && *(*[block]uint16)(r.owner[s:]) == *(*[block]uint16)(r.owner[s+1:]); {
+			s += block
 		}
 	}
 	return s

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"bytes"
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,7 +26,7 @@ const (
 func startOf(s slot.Slot) string { return scanCursor{origin: "0", slot: s}.String() }
 
 func (c scanCursor) String() string {
-	return fmt.Sprintf("%s-{%s}-%d", c.origin, slotTags()[c.slot], c.position)
+	return c.origin + "-{" + slotTags()[c.slot] + "}-" + strconv.FormatUint(c.position, 10)
 }
 
 func parseScanCursor(word []byte) (scanCursor, bool) {

@@ -151,10 +151,7 @@ func (v *View) Slots() (out []SlotRange) {
 	replicas := map[uint16][]int{} // looked up by key only; order comes from the slots
 	for at := 0; at < slot.Count; {
 		o := v.Owner[at]
-		end := at
-		for end+1 < slot.Count && v.Owner[end+1] == o {
-			end++
-		}
+		end := v.Owner.endOfRun(at)
 		if o != NoOwner {
 			nodes, seen := replicas[o]
 			if !seen {
@@ -171,6 +168,18 @@ func (v *View) Slots() (out []SlotRange) {
 		at = end + 1
 	}
 	return out
+}
+
+// endOfRun returns the last of the consecutive slots that have the owner of at.
+func (t *SlotTable) endOfRun(at int) int {
+	const block = 128 // comparing arrays is much faster than a loop over their elements
+	for at+block < len(t) && *(*[block]uint16)(t[at:]) == *(*[block]uint16)(t[at+1:]) {
+		at += block
+	}
+	for at+1 < len(t) && t[at+1] == t[at] {
+		at++
+	}
+	return at
 }
 
 // Shard is one element of CLUSTER SHARDS.

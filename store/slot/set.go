@@ -53,8 +53,8 @@ func (s *Set) Remove(n Slot)   { s[n>>6] &^= 1 << (n & 63) }
 
 // AddRange adds every slot of r.
 func (s *Set) AddRange(r Range) {
-	for n := int(r.First); n <= int(r.Last); n++ {
-		s.Add(Slot(n))
+	for n, last := int(r.First), int(r.Last); n <= last; n = n | 63 + 1 {
+		s[n>>6] |= ^uint64(0) << (n & 63) & (^uint64(0) >> (63 - min(n|63, last)&63))
 	}
 }
 

@@ -1,6 +1,7 @@
 package generic
 
 import (
+	"encoding/binary"
 	"math"
 	"strconv"
 
@@ -129,7 +130,8 @@ func scan(c *command.Ctx) {
 			return
 		}
 	}
-	var found, dead names
+	found, dead := names(c.Scratch[:0]), names(nil)
+	n := 0
 	// Redis deletes the expired keys that a scan meets. So they must be seen here; what becomes
 	// of them is for the eyes of the client to decide.
 	view := c.Txn.View()
@@ -142,14 +144,16 @@ func scan(c *command.Ctx) {
 		case typed && (!known || e.Type() != typ):
 		default:
 			found.add(e.Key())
+			n++
 		}
 	})
 	c.Txn.SetView(view)
 	dead.each(func(key []byte) { c.Txn.Exists(key) }) // the scan itself must not change anything
 	c.Out.Array(2)
 	c.Out.BulkUint(cursor)
-	c.Out.Array(len(found.ends))
+	c.Out.Array(n)
 	found.each(c.Out.Bulk)
+	c.Scratch = found
 }
 
 func expired(c *command.Ctx, e store.Entry) bool {
@@ -157,22 +161,16 @@ func expired(c *command.Ctx, e store.Entry) bool {
 	return at != store.NoExpire && at < c.Txn.Now()
 }
 
-// names is a list of names in one piece of memory.
-type names struct {
-	bytes []byte
-	ends  []int
-}
+// names is a list of names in one piece of memory, each after its length.
+type names []byte
 
-func (l *names) add(name []byte) {
-	l.bytes = append(l.bytes, name...)
-	l.ends = append(l.ends, len(l.bytes))
-}
+func (l *names) add(name []byte) { *l = append(binary.AppendUvarint(*l, uint64(len(name))), name...) }
 
 func (l *names) each(do func([]byte)) {
-	from := 0
-	for _, end := range l.ends {
-		do(l.bytes[from:end])
-		from = end
+	for rest := *l; len(rest) > 0; {
+		n, skip := binary.Uvarint(rest)
+		do(rest[skip:][:n])
+		rest = rest[skip:][n:]
 	}
 }
 

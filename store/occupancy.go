@@ -1,0 +1,62 @@
+package store
+
+import (
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// maxOccupancies bounds the memory of the occupancy bitmaps. With more spaces, those that are congruent modulo it share one.
+const maxOccupancies = 32
+
+// occupancy has a bit for each slot that may have keys, which lets a walk skip the other slots without locking their stripes.
+// A bit is written under the lock of its slot's stripe. Creating a table sets it, and a walk that finds the slot empty clears it.
+// Deleting a key leaves it set, so a transaction that deletes and recreates a key cannot hide the key from a concurrent walk.
+type occupancy [slot.Count / 64]atomic.Uint64
+
+func (s *Store) occupancyOf(space int) *occupancy { return &s.occupancies[space%maxOccupancies] }
+
+func (o *occupancy) add(sl slot.Slot) {
+	if word, bit := &o[sl>>6], uint64(1)<<(sl&63); word.Load()&bit == 0 {
+		word.Or(bit)
+	}
+}
+
+// next returns the first slot from sl on that may have keys and is in only, or slot.Count. A nil only means all slots.
+func (o *occupancy) next(sl int, only *slot.Set) int {
+	mask := ^uint64(0) << (sl & 63)
+	for i := sl >> 6; i < len(o); i, mask = i+1, ^uint64(0) {
+		word := o[i].Load() & mask
+		if word != 0 && only != nil {
+			word &= only[i]
+		}
+		if word != 0 {
+			return i<<6 + bits.TrailingZeros64(word)
+		}
+	}
+	return slot.Count
+}
+
+// visit returns the table of sl in the current database for a walk, or nil if the slot is empty or hidden. It clears the bit of
+// an empty slot. REQUIRES: the slot's stripe is held.
+func (t *Txn) visit(sl slot.Slot) (*table, *stripe) {
+	tab, st := t.tableOf(sl)
+	if tab == nil && t.dirty == 0 && !t.s.occupied(st, t.space, sl) {
+		t.s.occupancyOf(t.space)[sl>>6].And(^(uint64(1) << (sl & 63)))
+	}
+	if t.s.Hidden(sl) {
+		return nil, st
+	}
+	return tab, st
+}
+
+// occupied reports whether any space that shares the bitmap of space has keys in sl.
+func (s *Store) occupied(st *stripe, space int, sl slot.Slot) bool {
+	for i := space % maxOccupancies; i < len(st.parts); i += maxOccupancies {
+		if p := st.parts[i].Load(); p != nil && p.table(sl, s.stripeBits) != nil {
+			return true
+		}
+	}
+	return false
+}
