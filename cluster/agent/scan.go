@@ -156,15 +156,11 @@ func (r *routes) endOfRun(s slot.Slot, data *store.Store) slot.Slot {
 	if hidden, ok := data.NextHidden(s + 1); ok {
 		end = min(end, hidden)
 	}
-	// Ranges are long, so blocks of slots with one owner are compared at once.
-	const block = 128
 	for s+1 < end {
 		if owner := r.owner[s+1]; owner == topology.NoOwner || owner != r.me && owner != r.primary {
 			break
 		}
-		for s++; s+block < end && *(*[block]uint16)(r.owner[s:]) == *(*[block]uint16)(r.owner[s+1:]); {
-			s += block
-		}
+		s = min(slot.Slot(r.owner.EndOfRun(int(s)+1)), end-1)
 	}
 	return s
 }

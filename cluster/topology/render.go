@@ -151,7 +151,7 @@ func (v *View) Slots() (out []SlotRange) {
 	replicas := map[uint16][]int{} // looked up by key only; order comes from the slots
 	for at := 0; at < slot.Count; {
 		o := v.Owner[at]
-		end := v.Owner.endOfRun(at)
+		end := v.Owner.EndOfRun(at)
 		if o != NoOwner {
 			nodes, seen := replicas[o]
 			if !seen {
@@ -170,8 +170,8 @@ func (v *View) Slots() (out []SlotRange) {
 	return out
 }
 
-// endOfRun returns the last of the consecutive slots that have the owner of at.
-func (t *SlotTable) endOfRun(at int) int {
+// EndOfRun returns the last of the consecutive slots that have the owner of at.
+func (t *SlotTable) EndOfRun(at int) int {
 	const block = 128 // comparing arrays is much faster than a loop over their elements
 	for at+block < len(t) && *(*[block]uint16)(t[at:]) == *(*[block]uint16)(t[at+1:]) {
 		at += block

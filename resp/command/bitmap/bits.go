@@ -328,21 +328,32 @@ const combineBlock = 4 << 10
 
 // combine overwrites result with the combination of the strings at keys.
 func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
-	var digits [8][20]byte // calls with more keys allocate
-	operands := make([][]byte, 0, len(digits))
-	for i, key := range keys {
-		var b, room []byte
-		if i < len(digits) {
-			room = digits[i][:]
+	var few [8][]byte // calls with more keys allocate
+	var digits [len(few)][20]byte
+	var operands [][]byte
+	if len(keys) <= len(few) {
+		for i, key := range keys {
+			few[i] = operandAt(c, key, digits[i][:])
 		}
-		if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
-			b = e.Bytes(room)
+		operands = few[:len(keys)]
+	} else {
+		many := make([][]byte, len(keys))
+		for i, key := range keys {
+			many[i] = operandAt(c, key, nil)
 		}
-		operands = append(operands, b)
+		operands = many
 	}
 	for at := 0; at < len(result); at += combineBlock {
 		op.apply(result[at:min(at+combineBlock, len(result))], operands, at)
 	}
+}
+
+// operandAt returns the string at key, or nil. An integer is formatted into digits.
+func operandAt(c *command.Ctx, key, digits []byte) []byte {
+	if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
+		return e.Bytes(digits)
+	}
+	return nil
 }
 
 // apply computes the block of the result that starts at offset at.
