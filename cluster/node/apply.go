@@ -25,13 +25,15 @@ import (
 // read from Config.Now where it is used needs nothing here.
 //
 // The listeners come before the other components, so that the node never announces a port that it could not open.
+// Every component that can refuse a value comes before watchDispatch, because a rollback cannot undo all effects of the later ones:
+// requirepass replaces the default user's passwords, and a lower maxmemory evicts keys.
 func (n *Node) bindConfig() {
 	config.Watch(n.cfg, func(v *Values) *Values { return v }, func(*Values) { n.changed.notify() }) // first, so that it sees every rollback
 	n.watchListeners()
-	n.watchDispatch()
 	n.watchReplication()
 	n.watchPersistence()
 	n.watchProcess()
+	n.watchDispatch()
 	n.watchMonitoring()
 	if n.agent != nil {
 		n.watchCluster()

@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,4 +38,18 @@ func TestBusPortSurvivesANewClientPort(t *testing.T) {
 	c := s.dial()
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "port", strconv.Itoa(port)))
 	require.Contains(t, c.do("CLUSTER", "NODES"), fmt.Sprintf(":%d@%d", port, s.port+10000))
+}
+
+func TestFailedConfigSetKeepsTheDefaultUsersPassword(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := serve(t, "dir", dir)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "appendonlydir"), nil, 0o600)) // the AOF cannot create its directory
+	c := s.dial()
+	require.Equal(t, "OK", c.do("ACL", "SETUSER", "default", ">secret"))
+	require.Contains(t, c.do("CONFIG", "SET", "requirepass", "other", "appendonly", "yes"), "Unable to turn on AOF")
+
+	stranger := s.dial()
+	require.Contains(t, stranger.do("PING"), "NOAUTH")
+	require.Equal(t, "OK", stranger.do("AUTH", "secret"))
 }
