@@ -317,9 +317,9 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 			if at := e.ExpireAt(); at > 0 {
 				it.ttlMs = max(at-c.Txn.Now(), 1)
 			}
-			v := rdb.Value(e.Value())
-			size += v.MemBytes()
-			m.opt.Busy(size, func() { it.payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: m.opt.Compress()}) })
+			v := e.Value()
+			size += v.UncompressedBytes()
+			m.opt.Busy(size, func() { it.payload = rdb.Dumper{Compress: m.opt.Compress()}.AppendDump(nil, &v) })
 		} else if !it.unconfirmed || !h.logged() {
 			continue
 		}

@@ -557,10 +557,8 @@ func eachEntry(ctx context.Context, in *snapshot.Stream, o *StreamOptions, faile
 			continue // the batches are taken so that the walk comes to its end
 		}
 		for img := range batch.All() {
-			size := len(img.Payload)
-			if img.Object != nil {
-				size = int(img.Object.MemBytes())
-			}
+			v := img.Value()
+			size := int(v.UncompressedBytes())
 			if size > asideBytes {
 				in.Aside(func() { write(img) })
 			} else {

@@ -60,7 +60,7 @@ func (e *CommandEncoder) Encode(key []byte, v *Value, expireAt int64) error {
 
 // restoreSmall emits v as one RESTORE, which keeps its encoding, unless v must be split.
 func (e *CommandEncoder) restoreSmall(v *Value) (done bool) {
-	if v.Object != nil && v.Object.MemBytes() > PieceBytes {
+	if v.Object != nil && v.UncompressedBytes() > PieceBytes {
 		return false
 	}
 	e.begin("RESTORE")

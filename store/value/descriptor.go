@@ -117,3 +117,12 @@ func (v *Value) MemBytes() int64 {
 	}
 	return int64(len(v.Payload))
 }
+
+// UncompressedBytes is MemBytes for a value that is not compressed in memory. Use it to estimate the cost of encoding a value:
+// a compressed list can be many thousand times larger than its memory.
+func (v *Value) UncompressedBytes() int64 {
+	if l, ok := v.Object.(*LargeList); ok {
+		return l.l.UncompressedBytes()
+	}
+	return v.MemBytes()
+}

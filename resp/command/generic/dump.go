@@ -17,9 +17,9 @@ func (f family) dump(c *command.Ctx) {
 		c.Out.Null()
 		return
 	}
-	v := rdb.Value(e.Value())
-	f.Busy(v.MemBytes(), func() {
-		c.Scratch = rdb.AppendPayload(c.Scratch[:0], &v, rdb.WriterOptions{Compress: f.Compress()})
+	v := e.Value()
+	f.Busy(v.UncompressedBytes(), func() {
+		c.Scratch = rdb.Dumper{Compress: f.Compress()}.AppendDump(c.Scratch[:0], &v)
 		c.Out.Bulk(c.Scratch)
 	})
 }

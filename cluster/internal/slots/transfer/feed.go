@@ -200,7 +200,7 @@ func (f *feed) copyEntry(e store.Entry) (size int64) {
 	size = e.MemoryUsage()
 	r := &f.record
 	*r = record{e.Key(), e.Value(), e.ExpireAt()}
-	if r.MemBytes() <= value.PieceBytes {
+	if r.UncompressedBytes() <= value.PieceBytes {
 		_ = r.encode(&f.encoder) // its Emit cannot fail
 	} else {
 		f.chunks = append(f.chunks, chunk{db: f.txn.DB(), large: r.clone()})

@@ -24,6 +24,12 @@ func (nd *node) size() int {
 	return len(nd.pack())
 }
 
+// saved is the number of bytes by which compression has shrunk the node.
+func (nd *node) saved() int64 { return int64(nd.size() - len(nd.pack())) }
+
+// UncompressedBytes is what Bytes would be without compression.
+func (l *List) UncompressedBytes() int64 { return l.Bytes() + l.saved }
+
 // readable returns nd or, if it is compressed, a temporary uncompressed copy. Reading never changes a list.
 func (nd *node) readable() *node {
 	if nd.rawBytes == 0 {
@@ -45,6 +51,7 @@ func (nd *node) decompress(dst []byte) []byte {
 func (l *List) expand(k int) *node {
 	nd := l.row.at(k)
 	raw := &node{mem: nd.decompress(l.owner.Make(nd.size())), n: nd.n, plain: nd.plain}
+	l.saved -= nd.saved()
 	l.owner.Free(pool.Of(nd.mem))
 	l.row.set(k, raw)
 	return raw
@@ -57,6 +64,7 @@ func (l *List) compress(k int) {
 	scratch := l.owner.Make(s2.MaxEncodedLen(len(raw)))
 	if packed := s2.Encode(scratch, raw); len(packed) <= len(raw)-len(raw)/8 {
 		nd.mem, nd.lo, nd.rawBytes = l.owner.Replace(nd.mem, packed, 0), 0, uint32(len(raw))
+		l.saved += nd.saved()
 	} else {
 		nd.incompressible = true
 	}

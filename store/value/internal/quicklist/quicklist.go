@@ -82,8 +82,9 @@ const (
 type List struct {
 	owner pool.Owner
 	row   row
-	n     int // elements
-	depth int // see SetDepth
+	n     int   // elements
+	depth int   // see SetDepth
+	saved int64 // sum of node.saved
 }
 
 // New makes an empty list.
@@ -129,6 +130,7 @@ func (l *List) shared(nd *node) bool { return l.owner.Shared(pool.Of(nd.mem)) }
 func (l *List) drop(from, to int) {
 	for _, nd := range l.row.nodes()[from:to] {
 		l.n -= int(nd.n)
+		l.saved -= nd.saved()
 		l.owner.Free(pool.Of(nd.mem))
 	}
 	l.row.remove(from, to)

@@ -51,7 +51,7 @@ func check(t *testing.T, l *List, want []string) {
 		require.Equal(t, want, contents(l))
 		require.Equal(t, want, runs(l))
 	}
-	n, size := 0, int64(0)
+	n, size, saved := 0, int64(0), int64(0)
 	for k, nd := range l.row.nodes() {
 		require.Positive(t, nd.n)
 		checkCompression(t, l, k)
@@ -62,9 +62,11 @@ func check(t *testing.T, l *List, want []string) {
 		}
 		n += int(nd.n)
 		size += pool.Of(nd.mem).Size()
+		saved += int64(len(nd.readable().pack()) - len(nd.pack()))
 	}
 	require.Equal(t, l.n, n)
 	require.Equal(t, size, l.owner.Bytes(), "memory count")
+	require.Equal(t, l.Bytes()+saved, l.UncompressedBytes())
 	for i, nd := range l.row.all {
 		require.Equal(t, i >= l.row.lo && i < l.row.hi, nd != nil)
 	}
