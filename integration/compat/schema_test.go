@@ -107,10 +107,11 @@ func (s *schemaScript) play(file string) {
 			require.NoError(s.t, err, at)
 			continue
 		}
-		proc.Poll(proc.Patience, func() bool {
+		matched := proc.Poll(proc.Patience, func() bool {
 			reply = c.do(s.t, [][]string{words})[0]
 			return !waits || regexp.MustCompile(s.filled(until)).Match(reply)
 		})
+		require.True(s.t, matched, "%s: %s still answers %q", at, line, reply)
 		if reply[0] == '(' {
 			require.Fail(s.t, at, "the connection ended")
 		}
