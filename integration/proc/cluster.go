@@ -1,8 +1,10 @@
 package proc
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -158,6 +160,7 @@ func (c *Cluster) Tool(args ...string) string {
 func (c *Cluster) ToolFails(args ...string) string {
 	c.T.Helper()
 	out, err := Run(append([]string{Binary(), "cluster"}, args...)...)
-	require.Error(c.T, err, "%v succeeded:\n%s", args, out)
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	require.True(c.T, ok && exit.Exited(), "%v succeeded or timed out: %v\n%s", args, err, out)
 	return out
 }
