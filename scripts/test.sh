@@ -3,7 +3,7 @@
 # a C compiler. Missing tools, and the servers to compare with, go into the user's cache directory.
 #
 #   scripts/test.sh           everything
-#   scripts/test.sh --quick   formatting, vet and `go test -short`, which leaves out the tests of whole clusters
+#   scripts/test.sh --quick   formatting, vet and `go test -short`, without the simulator, the comparisons with Redis and whole clusters
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -75,9 +75,9 @@ echo "== building the server"
 go build -o "$SEXTANT_TEST_BINARY" ./cmd/sextant
 
 if [ "$*" = --quick ]; then
-  skip "linters, apidiff, cross-builds, race detector, portable network path and long tests: --quick"
+  skip "linters, apidiff, cross-builds, race detector, portable network path, simulator, compatibility suite and long tests: --quick"
   step static scripts/check.sh format vet
-  tests quick -short -p 4 ./...
+  tests quick -short -p 4 $(packages -v '/(sim|compat)$')
 else
   install_tools
   scripts/release-binary.sh >/dev/null

@@ -13,6 +13,7 @@ import (
 // (first-record, no-fence, lease-from-receipt, no-freeze, no-copy, no-version,
 // install-noquarantine, voter-accepts-old, found-anew) are cluster/sim's to prove over many seeds.
 func TestAblationsBite(t *testing.T) {
+	skipIfShort(t)
 	twoLeased := func(n *net) bool {
 		a, b := n.nodes[0], n.nodes[3]
 		return a.lease > n.now && b.lease > n.now && a.m.Inspect().Leading && b.m.Inspect().Leading

@@ -189,6 +189,7 @@ func (n *net) founding(d Mono) {
 // The founder dies for good at any moment of its attempt: the others finish it, or make another one, and its replica
 // leads its shard. Whatever the founder has installed is what they have when it comes back.
 func TestFounderDiesForGood(t *testing.T) {
+	skipIfShort(t)
 	for after := Mono(0); after < 10*Millisecond; after += Millisecond {
 		for _, primaries := range []int{3, 4, 5} {
 			n := unformed(t, primaries, 2*Second)
@@ -204,6 +205,7 @@ func TestFounderDiesForGood(t *testing.T) {
 
 // It was only stopped, and goes on with all answers to its proposal when the others have finished it.
 func TestFounderIsStoppedAndGoesOn(t *testing.T) {
+	skipIfShort(t)
 	for after := Mono(0); after < 10*Millisecond; after += Millisecond {
 		n := unformed(t, 4, 2*Second)
 		n.founding(after)

@@ -621,3 +621,10 @@ func (x *tnode) pump() {
 	}
 	rest()
 }
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: simulates many runs or many nodes")
+	}
+}

@@ -19,6 +19,7 @@ func (x *tnode) stopWithHandover() (led uint64, successor *tnode) {
 
 // The successor's first write arrives at various moments around the start of the restored node.
 func TestRestoreNeverDiscardsASuccessorsWrite(t *testing.T) {
+	skipIfShort(t)
 	outcomes := map[bool]int{}
 	for delay := Millisecond; delay < 4*Second; delay *= 2 {
 		n, primary, _ := sixWithData(t)

@@ -10,6 +10,7 @@ import (
 
 // Above MeshLimit nodes keep few connections, and a death is known everywhere all the same.
 func TestPartialMesh(t *testing.T) {
+	skipIfShort(t)
 	n := newNet(t, 0, 2*Second)
 	n.cfg.MeshLimit = 8
 	for range 40 {

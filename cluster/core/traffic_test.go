@@ -10,6 +10,7 @@ import (
 )
 
 func TestLargeMeshIsQuietAndFailsOverInTime(t *testing.T) {
+	skipIfShort(t)
 	const nodes, timeout = 36, 6 * Second
 	n := newNet(t, nodes, timeout)
 	n.create(nodes/2, 1)

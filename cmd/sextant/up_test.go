@@ -34,6 +34,7 @@ type upRun struct {
 func startUp(t *testing.T, args ...string) *upRun { return startUpWith(t, proc.Binary(), args...) }
 
 func startUpWith(t *testing.T, exe string, args ...string) *upRun {
+	proc.SkipIfShort(t, "starts a cluster")
 	u := &upRun{t: t, lines: make(chan string, 64), errs: new(proc.Output)}
 	u.cmd = exec.Command(exe, append([]string{"cluster", "up", "--json"}, args...)...)
 	u.cmd.Stderr = u.errs

@@ -44,6 +44,7 @@ func stringsBetween(least, most float64) shape {
 }
 
 func TestResidentSizeFollowsMaxmemory(t *testing.T) {
+	proc.SkipIfShort(t, "writes hundreds of megabytes")
 	maxMB := 200
 	hashes, lists := collection("HSET", 2000, 200, true), collection("RPUSH", 1000, 100, false)
 	workloads := map[string][]shape{"large hashes": {hashes}, "lists": {lists}}

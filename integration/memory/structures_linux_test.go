@@ -122,6 +122,7 @@ var structures = []structure{
 
 // Each structure grows on a full cache, and data then replaces it as far as the clients have released it.
 func TestEveryStructureStaysWithinTheBound(t *testing.T) {
+	proc.SkipIfShort(t, "writes hundreds of megabytes")
 	maxMB, steps := 64, 32
 	if os.Getenv("SEXTANT_SOAK") != "" {
 		maxMB, steps = 400, 400
