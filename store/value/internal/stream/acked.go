@@ -107,7 +107,7 @@ func (sel *selection) add(nd *node) bool {
 	if t.Approx && (!whole || t.Limit > 0 && int64(len(sel.ids))+int64(nd.live) > t.Limit) {
 		return false
 	}
-	for at := int(nd.head); at != nd.pack.End(); {
+	for at := nd.start(); at != nd.pack.End(); {
 		e := nd.read(at)
 		if at = nd.skip(e); e.flags&flagDeleted != 0 {
 			continue

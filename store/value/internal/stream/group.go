@@ -145,11 +145,16 @@ func (g *Group) Get(id ID) (Pending, bool) {
 // Put makes an entry pending, or changes the pending one with its id. REQUIRES: Owner is a
 // consumer of the group.
 func (g *Group) Put(p Pending) {
+	at, ok := g.pel.seek(p.ID)
+	g.putAt(at, ok, p)
+}
+
+// putAt is Put with the result of a seek for p.ID.
+func (g *Group) putAt(at place, ok bool, p Pending) {
 	if g.redelivery != nil {
 		g.redelivery.enqueue(g.s, p.ID, rankOf(p))
 	}
 	mem := g.s.inBlocks()
-	at, ok := g.pel.seek(p.ID)
 	if !ok {
 		g.pel.insert(g.gen, p, mem)
 		g.EditConsumer(p.Owner).pel.insert(g.gen, p.ID, mem)
@@ -196,12 +201,13 @@ func (g *Group) PutUnowned(id ID, time int64, count uint64) bool {
 // Own gives the pending entry to a consumer; false if there is no such entry, or another
 // consumer has it.
 func (g *Group) Own(id ID, o Owner) bool {
-	p, ok := g.Get(id)
-	if !ok || p.Owner != NoOwner {
+	at, ok := g.pel.seek(id)
+	if !ok || g.pel.at(at).Owner != NoOwner {
 		return false
 	}
+	p := g.pel.at(at)
 	p.Owner = o
-	g.Put(p)
+	g.putAt(at, true, p)
 	return true
 }
 
@@ -211,19 +217,9 @@ func (g *Group) AllOwned() bool { return g.Released() == 0 }
 // From is the first pending entry with an id not below that; false if there is none. With an
 // owner, the first of that consumer.
 func (g *Group) From(id ID, o Owner) (Pending, bool) {
-	if o == NoOwner {
-		at, _ := g.pel.seek(id)
-		if !g.pel.ok(at) {
-			return Pending{}, false
-		}
-		return g.pel.at(at), true
-	}
-	pel := &g.slots[o].pel
-	at, _ := pel.seek(id)
-	if !pel.ok(at) {
-		return Pending{}, false
-	}
-	return g.Get(pel.at(at))
+	it := g.Walk(id, o)
+	found := it.Next()
+	return it.Pending, found
 }
 
 // PendingIter walks pending entries. They may be changed and taken out meanwhile.
@@ -233,6 +229,8 @@ type PendingIter struct {
 	o    Owner
 	next ID
 	end  bool
+
+	inGroup, inConsumer place // of the current entry; only hints, because the indexes may change
 }
 
 // Walk walks the pending entries from an id on; with an owner, those of that consumer.
@@ -243,15 +241,21 @@ func (it *PendingIter) Next() bool {
 	if it.end {
 		return false
 	}
-	p, ok := it.g.From(it.next, it.o)
-	if !ok {
+	if it.o != NoOwner {
+		pel := &it.g.slots[it.o].pel
+		if it.inConsumer = pel.seekAfter(it.inConsumer, it.next); !pel.ok(it.inConsumer) {
+			it.end = true
+			return false
+		}
+		it.next = pel.at(it.inConsumer)
+	}
+	if it.inGroup = it.g.pel.seekAfter(it.inGroup, it.next); !it.g.pel.ok(it.inGroup) {
 		it.end = true
 		return false
 	}
-	it.Pending = p
-	if it.next, ok = p.ID.Next(); !ok {
-		it.end = true
-	}
+	it.Pending = it.g.pel.at(it.inGroup)
+	next, more := it.ID.Next()
+	it.next, it.end = next, !more
 	return true
 }
 

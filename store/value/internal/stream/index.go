@@ -38,8 +38,15 @@ func (x *index[T]) lastPlace() place {
 // seek is the place of the first item that is not below id, and whether it has that id. Without
 // such an item the place is one behind the last.
 func (x *index[T]) seek(id ID) (place, bool) {
+	// Most ids are new, or the oldest.
+	if len(x.pages) == 0 || x.last().key().Compare(id) < 0 {
+		return place{len(x.pages), 0}, false
+	}
+	if order := x.first().key().Compare(id); order >= 0 {
+		return place{}, order == 0
+	}
 	// The page is the last one that begins at or below id.
-	lo, hi := 0, len(x.pages)
+	lo, hi := 1, len(x.pages)
 	for lo < hi {
 		m := int(uint(lo+hi) >> 1)
 		if x.pages[m].items[0].key().Compare(id) <= 0 {
@@ -47,9 +54,6 @@ func (x *index[T]) seek(id ID) (place, bool) {
 		} else {
 			hi = m
 		}
-	}
-	if lo == 0 {
-		return place{}, false
 	}
 	k := lo - 1
 	items := x.pages[k].items
@@ -66,6 +70,17 @@ func (x *index[T]) seek(id ID) (place, bool) {
 		return place{k + 1, 0}, false
 	}
 	return place{k, lo}, items[lo].key() == id
+}
+
+// seekAfter is seek for an id that is likely to follow the item at hint, which may be out of date.
+func (x *index[T]) seekAfter(hint place, id ID) place {
+	if x.ok(hint) && hint.item < len(x.pages[hint.page].items) && x.at(hint).key().Compare(id) < 0 {
+		if at := x.next(hint); !x.ok(at) || x.at(at).key().Compare(id) >= 0 {
+			return at
+		}
+	}
+	at, _ := x.seek(id)
+	return at
 }
 
 // ok reports whether an item stands at p.

@@ -23,6 +23,7 @@ type node struct {
 	live, dead int32
 	head       int32 // position of the first entry
 	fields     int32 // k
+	trimmed    int32 // bytes from head on that are known to hold only deleted entries
 }
 
 const (
@@ -31,6 +32,9 @@ const (
 )
 
 func (nd *node) key() ID { return nd.id }
+
+// start is the position from which a forward search for live entries begins.
+func (nd *node) start() int { return int(nd.head + nd.trimmed) }
 
 // nodeBytes is what a node takes of the Go heap.
 const nodeBytes = (int64(unsafe.Sizeof(node{})) + 15) &^ 15
@@ -331,7 +335,7 @@ func (it *Iter) Next() bool {
 				return false
 			}
 			it.nd = it.s.nodes.at(it.place)
-			it.at = int(it.nd.head)
+			it.at = it.nd.start()
 			if it.back {
 				it.at = it.nd.pack.End()
 			}

@@ -249,6 +249,9 @@ func (s *Stream) Delete(id ID) bool {
 	} else {
 		nd = s.own(at)
 		nd.mark(&s.owner, it.from)
+		if it.from == nd.start() {
+			nd.trimmed = int32(nd.skip(nd.read(it.from))) - nd.head
+		}
 		nd.recount(&s.owner, nd.live-1, nd.dead+1)
 		s.n--
 	}
@@ -328,8 +331,8 @@ func (s *Stream) Oldest(t *Trim, spared func(ID) bool) (ids []ID) {
 // trimWithin is Trim for the first node, which does not go as a whole.
 func (s *Stream) trimWithin(t *Trim) (taken int64) {
 	nd := s.nodes.first()
-	owned := false
-	for at := int(nd.head); at != nd.pack.End(); {
+	owned, at := false, nd.start()
+	for at != nd.pack.End() {
 		e := nd.read(at)
 		if t.ByID && e.id.Compare(t.MinID) >= 0 || !t.ByID && uint64(s.n) <= t.MaxLen {
 			break
@@ -338,7 +341,9 @@ func (s *Stream) trimWithin(t *Trim) (taken int64) {
 			if !owned {
 				nd, owned = s.own(place{}), true
 			}
+			size := len(nd.pack)
 			nd.mark(&s.owner, at)
+			e.body += len(nd.pack) - size // a restored node may encode its flags in more bytes than necessary
 			taken++
 			s.n--
 		}
@@ -347,6 +352,7 @@ func (s *Stream) trimWithin(t *Trim) (taken int64) {
 	if taken == 0 {
 		return 0
 	}
+	nd.trimmed = int32(at) - nd.head
 	nd.recount(&s.owner, nd.live-int32(taken), nd.dead+int32(taken))
 	if nd.live == 0 { // its last entry, a deleted one, is beyond MinID
 		s.drop(place{})

@@ -302,6 +302,9 @@ func TestIndex(t *testing.T) {
 			at, ok := x.seek(id)
 			i, has := slices.BinarySearchFunc(want, id, ID.Compare)
 			require.Equal(t, has, ok)
+			for _, hint := range []place{{at.page, max(at.item-1, 0)}, at, {i % 30, i % pageItems}} {
+				require.Equal(t, at, x.seekAfter(hint, id))
+			}
 			if add := r.IntN(10) < []int{9, 5, 1}[phase%3]; add && !ok {
 				x.insert(1, id, account{heap: &mem})
 				want = slices.Insert(want, i, id)
