@@ -17,7 +17,14 @@ func (st *stripe) entryAt(word uint64) block { return st.entries.At(arena.Ref(wo
 func (st *stripe) each(tab *table, fn func(block) bool) bool {
 	for i := 0; i < len(tab.dir); {
 		g := st.seg(tab.dir[i])
-		for _, w := range g.all() {
+		words := g.all()
+		for _, w := range words[:min(scanWarm, len(words))] {
+			arena.Prefetch(uintptr(st.entryAt(w)))
+		}
+		for j, w := range words {
+			if j+scanWarm < len(words) {
+				arena.Prefetch(uintptr(st.entryAt(words[j+scanWarm])))
+			}
 			if !fn(st.entryAt(w)) {
 				return false
 			}

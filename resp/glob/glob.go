@@ -43,7 +43,7 @@ func match[P, N Text](pattern P, name N, fold bool) bool {
 	star, from := -1, 0 // after the last star; where in name it stopped taking bytes
 	stars := 0
 	for steps := 0; n < len(name); steps++ {
-		if steps == MaxSteps {
+		if steps >= MaxSteps {
 			return false
 		}
 		if p < len(pattern) && pattern[p] == '*' {
@@ -72,6 +72,12 @@ func match[P, N Text](pattern P, name N, fold bool) bool {
 			return false
 		}
 		from++
+		if c := pattern[star]; !fold && c != '?' && c != '[' && c != '\\' && c != '*' {
+			// A literal follows the star, so the star takes every byte up to its next occurrence.
+			for ; from < len(name) && name[from] != c; from++ {
+				steps++
+			}
+		}
 		p, n = star, from
 	}
 	for p < len(pattern) && pattern[p] == '*' {

@@ -23,7 +23,8 @@ var zsetCodec = codec{
 func writeZSet(e *Encoder, v *Value) {
 	z := value.ZSetOf(nil, v.Object)
 	e.Len(uint64(z.Len()))
-	for it := z.From(z.Len()-1, true); it.Next() && e.err == nil; {
+	it := z.From(z.Len()-1, true) // as a loop variable it would be allocated for each member
+	for it.Next() && e.err == nil {
 		e.String(it.Member())
 		e.Double(it.Score())
 	}

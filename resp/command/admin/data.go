@@ -115,6 +115,10 @@ func (f *family) info(c *command.Ctx) {
 		return
 	}
 	c.Scratch = f.Stats.AppendInfo(c.Scratch[:0], sections...)
+	if c.Out.Proto < resp.RESP3 {
+		c.Out.Bulk(c.Scratch) // the same reply as Verbatim, without a copy
+		return
+	}
 	c.Out.Verbatim("txt", string(c.Scratch))
 }
 

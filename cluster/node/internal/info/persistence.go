@@ -9,38 +9,39 @@ import (
 
 func (n *Node) registerPersistence(s *stat.Section) {
 	gauge := func(name, help string, f func() int64) { s.Int(name, help, stat.Gauge, f) }
+	saver := stat.Sampled(s, func() persist.Info { return n.Persist.Saver.Info() })
 	gauge("loading", "the data set is being loaded", func() int64 {
 		return boolInt(n.Loading())
 	})
 	gauge("async_loading", "a full sync is being loaded beside the old data", func() int64 {
 		return boolInt(n.Repl.Status().Beside)
 	})
-	gauge("current_cow_peak", "peak copy-on-write bytes of the running snapshot", func() int64 { return n.Persist.Saver.Info().PreImageBytesPeak })
-	gauge("current_cow_size", "current copy-on-write bytes", func() int64 { return n.Persist.Saver.Info().PreImageBytes })
+	saver.Int("current_cow_peak", "peak copy-on-write bytes of the running snapshot", stat.Gauge, func(i persist.Info) int64 { return i.PreImageBytesPeak })
+	saver.Int("current_cow_size", "current copy-on-write bytes", stat.Gauge, func(i persist.Info) int64 { return i.PreImageBytes })
 	gauge("current_cow_size_age", "", zero)
-	s.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func() float64 { return n.Persist.Saver.Info().Percent })
-	gauge("current_save_keys_processed", "keys of the running snapshot written", func() int64 { return n.Persist.Saver.Info().KeysProcessed })
-	gauge("current_save_keys_total", "keys of the running snapshot", func() int64 { return n.Persist.Saver.Info().KeysTotal })
-	gauge("rdb_changes_since_last_save", "", func() int64 { return n.Persist.Saver.Info().ChangesSinceLastSave })
+	saver.Float("current_fork_perc", "per cent of the running snapshot done", stat.Gauge, 2, func(i persist.Info) float64 { return i.Percent })
+	saver.Int("current_save_keys_processed", "keys of the running snapshot written", stat.Gauge, func(i persist.Info) int64 { return i.KeysProcessed })
+	saver.Int("current_save_keys_total", "keys of the running snapshot", stat.Gauge, func(i persist.Info) int64 { return i.KeysTotal })
+	saver.Int("rdb_changes_since_last_save", "", stat.Gauge, func(i persist.Info) int64 { return i.ChangesSinceLastSave })
 	gauge("rdb_bgsave_in_progress", "", func() int64 { return boolInt(n.Persist.Saving() || n.Repl.Saving()) })
-	gauge("rdb_last_save_time", "Unix time", func() int64 { return n.Persist.Saver.Info().LastSaveTime })
+	saver.Int("rdb_last_save_time", "Unix time", stat.Gauge, func(i persist.Info) int64 { return i.LastSaveTime })
 	s.Text("rdb_last_bgsave_status", "", func() string {
 		if n.Persist.Saver.Failed() {
 			return "err"
 		}
 		return "ok"
 	})
-	gauge("rdb_last_bgsave_time_sec", "", func() int64 { return n.Persist.Saver.Info().LastBgsaveSeconds })
-	gauge("rdb_current_bgsave_time_sec", "", func() int64 { return n.Persist.Saver.Info().CurrentBgsaveSeconds })
-	s.Int("rdb_saves", "snapshots saved", stat.Count, func() int64 { return n.Persist.Saver.Info().Saves })
+	saver.Int("rdb_last_bgsave_time_sec", "", stat.Gauge, func(i persist.Info) int64 { return i.LastBgsaveSeconds })
+	saver.Int("rdb_current_bgsave_time_sec", "", stat.Gauge, func(i persist.Info) int64 { return i.CurrentBgsaveSeconds })
+	saver.Int("rdb_saves", "snapshots saved", stat.Count, func(i persist.Info) int64 { return i.Saves })
 	s.OnReset(n.Persist.Saver.ResetStats)
-	gauge("rdb_last_cow_size", "peak copy-on-write bytes of the last snapshot", func() int64 { return n.Persist.Saver.Info().LastPreImageBytes })
+	saver.Int("rdb_last_cow_size", "peak copy-on-write bytes of the last snapshot", stat.Gauge, func(i persist.Info) int64 { return i.LastPreImageBytes })
 	gauge("rdb_last_load_keys_expired", "", func() int64 { return n.Persist.Loader.Last().Expired })
 	gauge("rdb_last_load_keys_loaded", "", func() int64 { return n.Persist.Loader.Last().Keys })
 	n.registerAOF(s)
 	gauge("module_fork_in_progress", "", zero)
 	gauge("module_fork_last_cow_size", "", zero)
-	gauge("snapshot_retained_bytes", "deleted and flushed data that the running snapshot has yet to write", func() int64 { return n.Persist.Saver.Info().DetachedBytes })
+	saver.Int("snapshot_retained_bytes", "deleted and flushed data that the running snapshot has yet to write", stat.Gauge, func(i persist.Info) int64 { return i.DetachedBytes })
 	s.Int("snapshot_spilled_bytes", "output of full syncs that was queued on disk", stat.Count, n.Snapshots.Spilled)
 	s.Int("snapshot_throttled_ms", "time for which writes waited at snapshot-memory-limit", stat.Count, func() int64 { return n.Snapshots.Throttled().Milliseconds() })
 	s.Rows("sizes of the append only file", n.aofSizes)

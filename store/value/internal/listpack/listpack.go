@@ -643,6 +643,15 @@ func Check(b []byte) (n int, err error) {
 	end := len(b) - 1
 	at := headerBytes
 	for at < end {
+		if c := b[at]; c < 0xC0 { // a 7-bit integer or a short string, whose backward length is one byte
+			size := 1 + int(c&0x3F)*int(c>>7)
+			if size >= end-at || int(b[at+size]) != size {
+				return 0, ErrCorrupt
+			}
+			at += size + 1
+			n++
+			continue
+		}
 		size, ok := checkedBytes(b[at:end])
 		if !ok {
 			return 0, ErrCorrupt
