@@ -110,7 +110,7 @@ func (n *Node) recordDeparture(d shard.Departure) {
 // renewProof drops the proof, or replaces it with shard.ProofAlways. At startup it runs just before the
 // node acknowledges writes, so a failed start keeps the proof.
 func (n *Node) renewProof(v *Values) error {
-	if n.syncsAlways(v) && !n.shard.State().Damaged {
+	if n.syncsAlways(v) {
 		if err := n.lastRun.setProof(v, shard.ProofAlways); !diskFull(err) {
 			return err
 		}
@@ -118,19 +118,24 @@ func (n *Node) renewProof(v *Values) error {
 	return n.lastRun.dropProof(v)
 }
 
-// markAlways sets shard.ProofAlways after a policy change, once all earlier writes are on disk.
+// markAlways sets shard.ProofAlways after a policy change, once all earlier writes are on disk. If the policy
+// changes again or the AOF is restarted during the flush, the proof stays dropped.
 func (n *Node) markAlways() {
+	drops := n.lastRun.proofDrops.Load()
 	v := n.cfg.Now()
 	if !n.syncsAlways(v) || n.aof.Flush(true) != nil {
 		return
 	}
-	if err := n.lastRun.setProof(v, shard.ProofAlways); err != nil {
+	if err := n.lastRun.setProofUnlessDropped(v, shard.ProofAlways, drops); err != nil {
 		n.log.Warn("{error}", zap.Error(err))
 	}
 }
 
+// syncsAlways reports whether appendfsync always applies to a complete AOF. The directive alone does not show
+// that: it is set before the AOF is enabled, and while the node loads or has damaged files.
 func (n *Node) syncsAlways(v *Values) bool {
-	return v.AppendOnly && v.AppendFsync == FsyncAlways && !n.aof.Waiting()
+	_, enabled := n.aof.Fsynced()
+	return enabled && v.AppendOnly && v.AppendFsync == FsyncAlways && !n.aof.Waiting()
 }
 
 // changeDir applies CONFIG SET dir. It drops the proof in both directories, since neither is current.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -25,6 +26,8 @@ import (
 type shutdownRecord struct {
 	mu     sync.Mutex // held during file operations; a leaf
 	record shard.Record
+
+	proofDrops atomic.Uint64 // calls of dropProof; incremented under mu
 }
 
 func recordPath(v *Values) string { return v.Path(v.ClusterConfigFile) + ".shutdown" }
@@ -69,9 +72,22 @@ func (s *shutdownRecord) setProof(v *Values, proof string) error {
 	return s.add(v, func(r *shard.Record) { r.Proof = proof })
 }
 
+// setProofUnlessDropped is setProof, except that it does nothing if proofDrops no longer equals drops.
+func (s *shutdownRecord) setProofUnlessDropped(v *Values, proof string, drops uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.proofDrops.Load() != drops {
+		return nil
+	}
+	return s.addLocked(v, func(r *shard.Record) { r.Proof = proof })
+}
+
 // dropProof must return before the node acknowledges a write that the proof does not cover.
 func (s *shutdownRecord) dropProof(v *Values) error {
-	return s.retract(v, func(r *shard.Record) { r.Proof = "" })
+	return s.retract(v, func(r *shard.Record) {
+		r.Proof = ""
+		s.proofDrops.Add(1)
+	})
 }
 
 // dropDeparture must return before the node changes its data files, or the next start would take them for a restore.
@@ -83,6 +99,10 @@ func (s *shutdownRecord) dropDeparture(v *Values) error {
 func (s *shutdownRecord) add(v *Values, change func(*shard.Record)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.addLocked(v, change)
+}
+
+func (s *shutdownRecord) addLocked(v *Values, change func(*shard.Record)) error {
 	r := s.record
 	change(&r)
 	if err := storeRecord(v, r); err != nil {

@@ -4,12 +4,16 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // stoppedClusterNode returns a cluster node that has saved one key and shut down, and its directives.
@@ -102,4 +106,36 @@ func TestRetractingAProofKeepsAPendingRestore(t *testing.T) {
 	require.JSONEq(t, `{"appendonly":false,"fingerprint":"f","led":3,"unchanged":0,"offset":0}`, string(text))
 	require.NoError(t, s.dropDeparture(v))
 	require.NoFileExists(t, recordPath(v))
+}
+
+func storedProof(s *testNode) string { return new(shutdownRecord).read(s.cfg.Now()).Proof }
+
+// CONFIG SET appendonly publishes the directive before it enables the AOF.
+func TestNoAlwaysProofBeforeTheAOFIsEnabled(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "appendfsync", "always")
+	s.cfg.Change(func(v *Values) { v.AppendOnly = true })
+	s.markAlways()
+	require.Empty(t, storedProof(s))
+}
+
+func TestNoAlwaysProofAfterThePolicyHasChangedAgain(t *testing.T) {
+	t.Parallel()
+	d := &faulty{FS: disk.OS{}}
+	s := buildOn(t, d, t.TempDir(), proc.FreePort(t), "appendonly", "yes", "appendfsync", "always")
+	require.NoError(t, s.Start())
+	d.hangs.Lock()
+	resume := sync.OnceFunc(d.hangs.Unlock)
+	defer resume()
+	s.aof.SetFlushSleep(time.Nanosecond) // keeps the write off the event loop
+	s.dial().send("SET", "k", "v")
+	eventually(t, func() bool { return d.writing.Load() > 0 }, "the write hangs")
+
+	var marking sync.WaitGroup
+	marking.Go(s.markAlways)
+	time.Sleep(50 * time.Millisecond) // no signal shows that markAlways waits for the disk; if it is late, the test still passes
+	require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "everysec"))
+	resume()
+	marking.Wait()
+	require.Empty(t, storedProof(s))
 }
