@@ -78,11 +78,7 @@ func (m *mover) moveAtomically(ctx context.Context, b manage.Transfers) error {
 	if !m.IgnoreCapacity {
 		return refusal
 	}
-	err := m.repeatJob(ctx, b, true)
-	if errors.Is(err, resp.ErrSyntax) {
-		return fmt.Errorf("%s; the source is too old for EVICT, so use --key-by-key", capacity.WouldEvict)
-	}
-	return err
+	return m.repeatJob(ctx, b, true)
 }
 
 // repeatJob moves slots in one job. It repeats failed jobs and follows failovers on both sides.
@@ -107,7 +103,7 @@ func (m *mover) repeatJob(ctx context.Context, planned manage.Transfers, evict b
 		case errorCode(err) == resp.NoPerm, jobFailed && loginRefused(failure.message):
 			return fmt.Errorf("%w: %w", errNoAtomic, err)
 		case jobFailed && (failure.cancelled || strings.Contains(failure.message, "OOM") || strings.Contains(failure.message, "function library")),
-			errors.Is(err, resp.ErrSyntax), expired(ctx), failures == jobAttempts, stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
+			expired(ctx), failures == jobAttempts, stalled > stallTimeout, outcome == moveFailed && stalled > gossipTimeout:
 			return err
 		}
 		m.progress("moving slots, waiting: "+why, m.slots, m.total)
@@ -128,10 +124,13 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (la
 	job, found, err := findExport(ctx, source, b)
 	if err == nil && (!found || !job.running()) {
 		argv := appendRanges([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, b.Slots.Ranges()...)
-		if argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10)); evict {
-			argv = append(argv, "EVICT")
+		argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10))
+		if !evict {
+			err = source.do(ctx, append(argv, "NOEVICT")...)
 		}
-		err = source.do(ctx, argv...)
+		if evict || errors.Is(err, resp.ErrSyntax) { // release 0.2.0 does not know the option
+			err = source.do(ctx, argv...)
+		}
 	}
 	reported := time.Now()
 	for delay := jobPoll; err == nil; delay = min(delay+time.Millisecond, pollInterval) {

@@ -102,7 +102,7 @@ func TestImportThatCannotFitEvictsNothing(t *testing.T) {
 
 	require.Equal(t, "OK", m.target.Do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"))
 	m.target.Await("ends its job", func() bool { return m.target.Info("slot_migrations_active") == "0" })
-	m.source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.ID, "EVICT")
+	m.export(0)
 	awaitJob(m.source, "success")
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -97,12 +98,10 @@ func TestJobAboveTheAllowanceIsRefusedBeforeItEvicts(t *testing.T) {
 	m := newMoveIntoCache(t)
 	m.fillSlot(0, 400, 10000)
 
-	m.export(0)
+	m.source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", m.target.ID, "NOEVICT")
 	awaitJob(m.source, "failed")
 	require.Contains(t, lastJob(m.source, "message"), "would evict its own keys before the handoff")
 	m.target.Await("ends its job", func() bool { return m.target.Info("slot_migrations_active") == "0" })
-	m.target.Must("CLUSTER", "MIGRATION", "IMPORT", 0, 0)
-	m.target.Await("fails without a retry", func() bool { return m.target.Info("slot_migrations_failed") == "2" })
 	for _, flag := range []string{"--dry-run", "--yes"} {
 		require.Contains(t, m.ToolFails(append(m.reshard(1), flag)...), "would evict its own keys during the copy of slot 0")
 	}
@@ -111,6 +110,19 @@ func TestJobAboveTheAllowanceIsRefusedBeforeItEvicts(t *testing.T) {
 	m.Tool(append(m.reshard(1), "--yes", "--ignore-capacity")...)
 	require.Contains(t, m.source.Do("GET", inSlot0("moved")), "MOVED")
 	require.Positive(t, m.target.Number("evicted_keys"))
+}
+
+// The tools of release 0.2.0, Redis and Valkey do not split a move into small jobs.
+func TestPlainCommandsMoveLargeJobsIntoACache(t *testing.T) {
+	t.Parallel()
+	m := newMoveIntoCache(t)
+	m.fillSlot(0, 300, 10000)
+	m.fillSlot(10, 300, 10000)
+
+	m.export(0)
+	awaitJob(m.source, "success")
+	m.target.Must("CLUSTER", "MIGRATION", "IMPORT", 10, 10)
+	m.source.Await("redirects the slot", func() bool { return strings.HasPrefix(m.source.Do("EXISTS", tagOf(10)), "-MOVED") })
 }
 
 func TestToolHalvesAJobThatItUnderestimated(t *testing.T) {
@@ -133,8 +145,8 @@ func TestGrowingImportFails(t *testing.T) {
 		minEvicted int
 		maxEvicted int
 	}{
-		"before the target evicts":           {nil, 0, 0},
-		"with EVICT, while some keys remain": {[]any{"EVICT"}, 500, 1700},
+		"with NOEVICT, before the target evicts": {[]any{"NOEVICT"}, 0, 0},
+		"while some keys remain":                 {nil, 500, 1700},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -58,7 +58,7 @@ func (n Node) Allowance(size int64) int64 {
 	return n.Max / allowancesPerMaxMemory
 }
 
-// WouldEvict begins the message of a job that a target refuses because it exceeds JobRoom. The cluster tools look for it.
+// WouldEvict begins the message of a NOEVICT job that a target refuses because it exceeds JobRoom. The cluster tools look for it.
 const WouldEvict = "OOM the target would evict its own keys before the handoff"
 
 // JobRoom returns how many bytes the running jobs may bring before the node has to evict for them. A node that is above maxmemory

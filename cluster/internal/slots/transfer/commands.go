@@ -52,7 +52,7 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 		flushSlot,
 		entry("GETSLOTMIGRATIONS", 2, admin, "", valkeyStatusReply, "Lists running and recent atomic slot migrations.", "O(N), N jobs",
 			func(e *Engine, c *command.Ctx) { e.list(c.Out, anyJob, report.valkey) }),
-		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int] [EVICT])...", "OK",
+		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int] [NOEVICT])...", "OK",
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
 		entry("MIGRATION", -4, admin, "(subcommand=IMPORT "+rangeArgs+"|CANCEL (cancel=ID task-id|ALL)|STATUS (status=ID task-id|ALL))",
 			"bulk | int | "+redisStatusReply, "Starts, cancels or lists atomic slot migrations to this node.", "O(N), N slots or jobs", (*Engine).migration),
@@ -128,7 +128,7 @@ func parseExports(v *topology.View, args [][]byte) (jobs []*job, _ resp.Error) {
 			}
 			args = args[2:]
 		}
-		if j.evict = len(args) > 0 && command.Is(args[0], "EVICT"); j.evict {
+		if j.noEvict = len(args) > 0 && command.Is(args[0], "NOEVICT"); j.noEvict {
 			args = args[1:]
 		}
 		jobs = append(jobs, j)

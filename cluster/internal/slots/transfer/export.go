@@ -120,8 +120,8 @@ func (x *exporter) begin() error {
 	}
 	x.measure()
 	size := frame{kind: frameSize, number: uint64(x.job.bytesTotal.Load())}
-	if x.job.evict {
-		size.payload = []byte(sizeEvict)
+	if x.job.noEvict {
+		size.payload = []byte(sizeNoEvict)
 	}
 	return x.call(size)
 }

@@ -37,7 +37,7 @@ type importer struct {
 	generation uint64 // of the store when the import began
 	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
 	unsynced   int
-	mayEvict   bool  // the operator accepts evictions before the handoff
+	noEvict    bool  // the job fails rather than evict before the handoff
 	reserve    int64 // the evictable bytes that the import must leave to the node
 	next       call
 	storing    *task // the last request to store the copy
@@ -128,7 +128,7 @@ func (m *importer) handle(ctx context.Context, f frame) error {
 	case m.Store.Generation() != m.generation:
 		return errFlushed
 	case f.kind == frameSize:
-		return m.admit(f.number, string(f.payload) == sizeEvict)
+		return m.admit(f.number, string(f.payload) == sizeNoEvict)
 	case f.kind == frameLibrary:
 		return m.loadLibrary(ctx, f.payload)
 	case f.kind == frameCommands && f.number >= uint64(m.Store.Databases()):

@@ -38,7 +38,7 @@ type job struct {
 	exporting bool
 	slots     slot.Set
 	rate      int64 // bytes per second for the copy; 0 is unlimited
-	evict     bool  // of an export: the target may evict before the handoff
+	noEvict   bool  // of an export: the target must not evict before the handoff
 	created   time.Time
 	term      context.Context
 	ctx       context.Context // a child of term

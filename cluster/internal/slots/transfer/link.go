@@ -22,7 +22,7 @@ type frameKind byte
 
 const (
 	frameBegin    frameKind = 'B' // number: the source's map version; payload: the target's shard id
-	frameSize     frameKind = 'Z' // number: the memory that the keys take; payload: empty or sizeEvict
+	frameSize     frameKind = 'Z' // number: the memory that the keys take; payload: empty or sizeNoEvict
 	frameLibrary  frameKind = 'L' // payload: the code of a function library
 	frameCommands frameKind = 'C' // number: the database; payload: RESP commands
 	frameSync     frameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see syncLegacy

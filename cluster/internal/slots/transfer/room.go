@@ -8,18 +8,18 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
 )
 
-// sizeEvict is the payload of frameSize if the operator lets the target evict before the handoff. Release 0.2.0 ignores the
-// payload, and always does.
-const sizeEvict = "evict"
+// sizeNoEvict is the payload of frameSize if the target must not evict before the handoff. The source has to ask for this, because
+// a client that does not split its jobs could otherwise not move slots into a full cache. Release 0.2.0 ignores the payload.
+const sizeNoEvict = "noevict"
 
 var errNoMemory = errors.New("OOM the slots do not fit under maxmemory")
 
 var errWouldEvict = errors.New(capacity.WouldEvict)
 
-const evictAdvice = "Move fewer slots in one job, raise maxmemory, or accept the eviction with --ignore-capacity or the EVICT option of CLUSTER MIGRATESLOTS"
+const evictAdvice = "Move fewer slots in one job, raise maxmemory, or accept the eviction with --ignore-capacity, which omits NOEVICT"
 
 // admit refuses an import of size bytes, before it has evicted anything, unless it fits together with the other running imports.
-func (m *importer) admit(size uint64, mayEvict bool) error {
+func (m *importer) admit(size uint64, noEvict bool) error {
 	need := int64(min(size, math.MaxInt64/2))
 	m.job.reserved.Store(need) // first, so that one of two concurrent imports sees the other
 	for _, j := range m.running() {
@@ -33,11 +33,11 @@ func (m *importer) admit(size uint64, mayEvict bool) error {
 	}
 	received, before := m.receivedBytes(), memory
 	before.Used -= received
-	if room := before.JobRoom() - received; need > room && !mayEvict {
+	if room := before.JobRoom() - received; need > room && noEvict {
 		return fmt.Errorf("%w: the job needs %d bytes and %d fit without eviction. %s", errWouldEvict, need, max(room, 0), evictAdvice)
 	}
 	m.overdraw(memory.Allowance(need))
-	m.mayEvict = mayEvict
+	m.noEvict = noEvict
 	m.reserve = memory.Evictable / 4 // half of what admission leaves; the rest allows for writes to the slots during the copy
 	return nil
 }
@@ -61,7 +61,7 @@ func (e *Engine) overdraw(bytes int64) {
 	e.disp.SetAllowance(bytes)
 }
 
-// checkRoom stops an import whose slots have outgrown its admission, before the node evicts for it. With mayEvict, it stops before
+// checkRoom stops an import whose slots have outgrown its admission, before the node evicts for it. Without noEvict, it stops before
 // the node evicts the rest of its keys.
 func (m *importer) checkRoom(size int64) error {
 	m.job.reserved.Add(-size)
@@ -70,7 +70,7 @@ func (m *importer) checkRoom(size int64) error {
 		return nil
 	}
 	m.overdraw(memory.Allowance(size))
-	if received := m.receivedBytes(); !m.mayEvict && memory.Outgrown(received, size) {
+	if received := m.receivedBytes(); m.noEvict && memory.Outgrown(received, size) {
 		return fmt.Errorf("%w: its memory is full after %d bytes of the copy. %s", errWouldEvict, received, evictAdvice)
 	}
 	if room := max(memory.Free()+max(memory.Evictable-m.reserve, 0), 0); size > room {
