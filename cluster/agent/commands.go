@@ -547,8 +547,8 @@ LINKS
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
 MEET <ip> <port> [<bus-port>]
     Join the node at that address into one cluster with this node.
-MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [EVICT] [SLOTSRANGE ...]
-    Start moving slots atomically from this node to another primary. EVICT lets the target evict its own keys during the copy.
+MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [NOEVICT] [SLOTSRANGE ...]
+    Start moving slots atomically from this node to another primary. NOEVICT fails the job if the target would have to evict during the copy.
 MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID <id>|ALL))
     Start moving slots atomically to this node, or list or cancel such moves.
 MOVESLOTSRANGE <node-id> <start slot> <end slot> [<start slot> <end slot> ...]
