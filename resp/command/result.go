@@ -35,7 +35,8 @@ func (c *Ctx) PropagateZSet(key []byte, z *value.SortedSet) {
 	const pairs = 1000 // in one call
 	c.PropagateAs([]byte("DEL"), key)
 	zadd := [][]byte{[]byte("ZADD"), key}
-	for it := z.From(0, false); it.Next(); {
+	it := z.From(0, false)
+	for it.Next() {
 		zadd = append(zadd, resp.AppendDouble(nil, it.Score()), slices.Clone(it.Member()))
 		if len(zadd) == 2+2*pairs {
 			c.PropagateAs(zadd...)

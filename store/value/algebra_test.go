@@ -1,6 +1,8 @@
 package value_test
 
 import (
+	"bytes"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -12,12 +14,13 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// requireSameSet compares the encodings and members of two sets, and the bytes of compact ones.
+// requireSameSet compares the encodings and members of two sets, and the bytes of intsets.
 func requireSameSet(t *testing.T, want, got *value.SetEdit, seed uint64) {
 	t.Helper()
-	_, wantPayload, _ := want.Result()
-	_, gotPayload, _ := got.Result()
-	require.Equal(t, wantPayload, gotPayload, "seed %d", seed)
+	wantEncoding, wantPayload, _ := want.Result()
+	gotEncoding, gotPayload, _ := got.Result()
+	require.Equal(t, wantEncoding, gotEncoding, "seed %d", seed)
+	require.True(t, wantEncoding != value.Intset || bytes.Equal(wantPayload, gotPayload), "seed %d", seed)
 	require.Equal(t, want.Len(), got.Len(), "seed %d", seed)
 	want.Each(func(m []byte) bool {
 		require.True(t, got.Has(m), "seed %d", seed)
@@ -62,6 +65,50 @@ func TestIntsetAlgebraMatchesSingleAdds(t *testing.T) {
 			})
 			require.True(t, got.FilterInts(sets[0], sets[1:], common))
 			requireSameSet(t, want, got, seed)
+		}
+	}
+}
+
+func TestSetFilterMatchesSingleAdds(t *testing.T) {
+	for seed := range uint64(60) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		l := value.DefaultLimits()
+		source, want, got := value.EditSet(0, nil, nil, nil, &l), value.EditSet(0, nil, nil, nil, &l), value.EditSet(0, nil, nil, nil, &l)
+		want.Begin(value.Intset)
+		got.Begin(value.Intset)
+		for i := range 1 << r.IntN(13) {
+			source.Add(strconv.AppendInt(bytes.Repeat([]byte("m"), []int{0, 1, r.IntN(2) * 300}[seed%3]), int64(i), 10))
+		}
+		share := uint32(1) << r.IntN(6)
+		keep := func(m []byte) bool { return crc32.ChecksumIEEE(m)%share == 0 }
+		source.Each(func(m []byte) bool {
+			if keep(m) {
+				want.Add(m)
+			}
+			return true
+		})
+		got.Filter(source.SetView, keep)
+		requireSameSet(t, &want, &got, seed)
+	}
+}
+
+func TestSetExpiringMatchesSetAndSetExpiry(t *testing.T) {
+	for seed := range uint64(50) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		l := value.DefaultLimits()
+		want, got := value.NewHash(nil, &l), value.NewHash(nil, &l)
+		for range 100 {
+			field, val, at := strconv.AppendInt(nil, r.Int64N(4+int64(seed)), 16), make([]byte, r.IntN(66)), r.Int64N(6)+int64(seed%2)
+			want.Set(field, val)
+			want.SetExpiry(field, at)
+			got.SetExpiring(field, val, at)
+			wantEncoding, wantPayload, _ := want.Result()
+			gotEncoding, gotPayload, _ := got.Result()
+			require.Equal(t, wantEncoding, gotEncoding, "seed %d", seed)
+			require.Equal(t, wantPayload, gotPayload, "seed %d", seed)
+			require.True(t, !gotEncoding.HasFieldTimes() || value.CheckListpackEx(gotPayload), "seed %d", seed)
+			gotAt, _ := got.ExpiresAt(field)
+			require.Equal(t, at, gotAt, "seed %d", seed)
 		}
 	}
 }

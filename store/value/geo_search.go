@@ -16,7 +16,8 @@ func (s *GeoShape) Search(z *SortedSet, fn func(member []byte, score, metres flo
 		if from == z.Len() {
 			continue
 		}
-		for it, more := z.large.s.From(from), true; more && it.Score() < r.Max; more = it.Step(false) {
+		it := z.large.s.From(from)
+		for more := true; more && it.Score() < r.Max; more = it.Step(false) {
 			if p := GeoPointOf(it.Score()); box.contains(p) {
 				if metres, within := s.Distance(p); within {
 					if member, score := it.Here(); !fn(member, score, metres) {

@@ -344,6 +344,24 @@ func (e *HashEdit) overfullPackedTable() bool {
 	return e.packedTable && !e.limits.fitsPackedTable(e.p.Len()/e.stride(), len(e.p))
 }
 
+// SetExpiring is Set followed by SetExpiry.
+func (e *HashEdit) SetExpiring(field, val []byte, at int64) {
+	if e.t != nil {
+		e.SetKeeping(field, val)
+		e.t.setTime(field, at)
+		return
+	}
+	if at != 0 && e.timed && !e.packedTable && max(len(field), len(val)) <= e.limits.HashValue && len(e.p)+len(val) <= packMax {
+		if i := e.find(field); i >= 0 { // the field moves once instead of twice
+			e.p = e.p.Delete(i, 3)
+			e.insert(field, val, at)
+			return
+		}
+	}
+	e.Set(field, val)
+	e.SetExpiry(field, at)
+}
+
 // SetExpiry sets the time at which a field expires, 0 for never. REQUIRES: Has(field).
 func (e *HashEdit) SetExpiry(field []byte, at int64) {
 	if e.t != nil {
@@ -373,19 +391,33 @@ func (e *HashEdit) SetExpiry(field []byte, at int64) {
 
 // insert puts a field, with its value and time, into a ListpackEx.
 func (e *HashEdit) insert(field, val []byte, at int64) {
-	i, end := e.p.First(), e.p.End()
-	if at == 0 {
-		i = end
-	}
-	for i != end {
-		if has := e.timeAt(i); has == 0 || has > at {
-			break
-		}
-		i = e.p.Next(e.p.Next(e.p.Next(i)))
-	}
+	i := e.placeOf(at)
 	e.p = e.p.InsertInt(i, at)
 	e.p = e.p.Insert(i, val)
 	e.p = e.p.Insert(i, field)
+}
+
+// placeOf is the position in a ListpackEx after all fields that expire no later than at.
+func (e *HashEdit) placeOf(at int64) int {
+	first, end := e.p.First(), e.p.End()
+	if at == 0 || first == end {
+		return end
+	}
+	// A new time is usually the latest, so the search starts at the end, unless fields without a time are there.
+	if e.p.Get(e.p.Prev(end)).Int != 0 {
+		i := end
+		for i != first && e.p.Get(e.p.Prev(i)).Int > at {
+			i = e.p.Prev(e.p.Prev(e.p.Prev(i)))
+		}
+		return i
+	}
+	for i := first; ; {
+		time := e.p.Next(e.p.Next(i))
+		if has := e.p.Get(time).Int; has == 0 || has > at {
+			return i
+		}
+		i = e.p.Next(time)
+	}
 }
 
 // addTimes makes a Listpack a ListpackEx.

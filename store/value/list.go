@@ -238,6 +238,8 @@ type ListIter struct {
 
 // From walks from element number i on, forwards or, with back, to the front. Without such an
 // element there is nothing to walk.
+//
+// Declare the iterator before the loop: Go copies a variable of the for clause on every pass, to the heap if it escapes.
 func (q *Sequence) From(i int, back bool) (it ListIter) {
 	it.back, it.at = back, -1
 	switch {

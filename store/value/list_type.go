@@ -30,7 +30,8 @@ func (listType) repack(o Object) Object { return o }
 
 func (listType) digest(v *Value, d digester) {
 	list := ListOf(v.Payload, v.Object)
-	for it := list.From(0, false); it.Next(); {
+	it := list.From(0, false)
+	for it.Next() {
 		d.add(it.Element())
 	}
 }
@@ -41,7 +42,8 @@ func (listType) rebuild(v *Value, e *CommandEncoder) {
 	}
 	e.begin("RPUSH")
 	list := ListOf(v.Payload, v.Object)
-	for it := list.From(0, false); e.err == nil && it.Next(); {
+	it := list.From(0, false)
+	for e.err == nil && it.Next() {
 		e.addElement(it.Element())
 	}
 	e.flushElements()

@@ -178,13 +178,8 @@ func (e *SetEdit) Add(m []byte) bool {
 		if e.p.Find(e.p.First(), m, 0) >= 0 {
 			return false
 		}
-		e.packedTable = e.packedTable || len(m) > e.limits.SetValue
-		if e.fitsListpack(e.p.Len()+1, len(e.p)+len(m)) {
-			e.p = e.p.Append(m)
-			return true
-		}
-		e.convert()
-		return e.t.set(m, nil)
+		e.appendMember(m)
+		return true
 	}
 	if n, ok := ParseInt(m); ok {
 		ints, added := e.ints.Add(n)
@@ -196,15 +191,28 @@ func (e *SetEdit) Add(m []byte) bool {
 	}
 	e.packedTable = max(len(m), e.longestInt()) > e.limits.SetValue
 	if n := e.ints.Len(); e.fitsListpack(n+1, len(e.ints)+len(m)) {
-		p := listpack.New(make([]byte, 0, listpack.EmptyBytes+n*6+len(m)+16))
-		for i := range n {
-			p = p.AppendInt(e.ints.At(i))
+		var room [128]int64
+		ints := e.ints.AppendTo(room[:0])
+		p := listpack.New(e.ints) // reuses the scratch memory
+		for _, v := range ints {
+			p = p.AppendInt(v)
 		}
 		e.ints, e.p = nil, p.Append(m)
 		return true
 	}
 	e.convert()
 	return e.t.set(m, nil)
+}
+
+// appendMember adds a new member to a listpack, which may become a table.
+func (e *SetEdit) appendMember(m []byte) {
+	e.packedTable = e.packedTable || len(m) > e.limits.SetValue
+	if e.fitsListpack(e.p.Len()+1, len(e.p)+len(m)) {
+		e.p = e.p.Append(m)
+		return
+	}
+	e.convert()
+	e.t.set(m, nil)
 }
 
 // fitsListpack reports whether n members of size bytes in total may be stored in a listpack.

@@ -452,6 +452,40 @@ func (t *table) eachTimed(fn func(key, val []byte, at int64) bool) bool {
 	return true
 }
 
+// filter returns a new table with the members of a set for which keep reports true. It copies chunk by chunk, without
+// hashing or splitting.
+func (t *table) filter(keep func(member []byte) bool) *table {
+	to := &table{typ: t.typ, bits: t.bits, deep: t.deep}
+	if to.dir = to.first[:]; t.bits > 0 {
+		to.dir = make([]chunk, len(t.dir))
+	}
+	var room [chunkItems]uint8
+	for place := 0; place < len(t.dir); place += 1 << (t.bits - t.dir[place].depth) {
+		from, kept, size := t.dir[place], room[:0], 0
+		for i, off := range from.offs() {
+			if member, _ := from.str(int(off)); keep(member) {
+				kept, size = append(kept, uint8(i)), size+storedBytes(member)
+			}
+		}
+		c := to.newChunk(from.depth, len(kept), size)
+		for _, i := range kept {
+			member, _ := from.str(int(from.offs()[i]))
+			to.putStr(&c, c.begin(from.tags()[i], storedBytes(member)), member)
+		}
+		to.place(t.hashAt(place), c)
+		to.n += len(kept)
+	}
+	for h := uint64(0); ; {
+		c := to.at(h)
+		for c.depth > 0 && to.merge(h, c) {
+			c = to.at(h)
+		}
+		if h = h | (1<<(64-c.depth) - 1) + 1; h == 0 {
+			return to
+		}
+	}
+}
+
 // random is an item, each with the same chance. rnd gives 64 random bits. REQUIRES: Len() > 0.
 func (t *table) random(rnd func() uint64) (key, val []byte) {
 	// A directory place is one share of the hashes. Items get equal chances when a place is

@@ -379,3 +379,35 @@ func BenchmarkTable(b *testing.B) {
 		}
 	})
 }
+
+func TestFilteredAndSizedTablesAreValid(t *testing.T) {
+	for seed := range uint64(20) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		n := 1 << r.IntN(12)
+		source, all, kept := newSizedTable(Set, n, 10), map[string]string{}, map[string]string{}
+		for range n {
+			key := someKey(r, n)
+			source.set(key, nil)
+			all[string(key)] = ""
+		}
+		share := 1 << r.IntN(9)
+		filtered := source.filter(func(member []byte) bool {
+			keep := r.IntN(share) == 0
+			if keep {
+				kept[string(member)] = ""
+			}
+			return keep
+		})
+		checkTable(t, filtered, kept)
+		for range 200 {
+			if key := someKey(r, n); filtered.remove(key) {
+				delete(kept, string(key))
+			} else {
+				filtered.set(key, nil)
+				kept[string(key)] = ""
+			}
+		}
+		checkTable(t, filtered, kept)
+		checkTable(t, source, all)
+	}
+}

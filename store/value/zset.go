@@ -229,7 +229,8 @@ func (z *SortedSet) Grow() {
 		return
 	}
 	large := &LargeZSet{sorted.NewSized(z.Len())}
-	for it := z.From(0, false); it.Next(); {
+	it := z.From(0, false)
+	for it.Next() {
 		large.s.Append(it.Member(), it.Score())
 	}
 	*z = SortedSet{large: large}
@@ -242,7 +243,8 @@ func (z *SortedSet) Compact(dst []byte, l *Limits) {
 		return
 	}
 	total := 0
-	for it := z.From(0, false); it.Next(); {
+	it := z.From(0, false)
+	for it.Next() {
 		if len(it.Member()) > l.ZSetValue {
 			return
 		}
@@ -252,7 +254,8 @@ func (z *SortedSet) Compact(dst []byte, l *Limits) {
 		return
 	}
 	small := SortedSet{pack: listpack.New(dst)}
-	for it := z.From(0, false); it.Next(); {
+	it = z.From(0, false)
+	for it.Next() {
 		small.appendPair(it.Member(), it.Score())
 	}
 	*z = small
@@ -388,7 +391,8 @@ func (z *SortedSet) countLex(b *LexBound, upTo bool) int {
 		return z.large.s.Search(func(_ float64, m []byte) bool { return lexBefore(m, b.Member, upTo) })
 	}
 	n := 0
-	for it := z.From(0, false); it.Next() && lexBefore(it.Member(), b.Member, upTo); n++ {
+	it := z.From(0, false)
+	for ; it.Next() && lexBefore(it.Member(), b.Member, upTo); n++ {
 	}
 	return n
 }
@@ -411,6 +415,8 @@ type ZSetIter struct {
 
 // From walks from a rank on, forwards or, with back, to the front. The rank counts from the
 // front in both cases. Without such a rank there is nothing to walk.
+//
+// Declare the iterator before the loop: Go copies a variable of the for clause on every pass, to the heap if it escapes.
 func (z *SortedSet) From(rank int, back bool) (it ZSetIter) {
 	it.back, it.at = back, -1
 	if rank < 0 || rank >= z.Len() {
@@ -474,7 +480,8 @@ func (z *SortedSet) Scan(cursor uint64, count int, fn func(member []byte, score 
 	if z.large != nil {
 		return z.large.s.Scan(cursor, count, fn)
 	}
-	for it := z.From(0, false); it.Next(); {
+	it := z.From(0, false)
+	for it.Next() {
 		fn(it.Member(), it.Score())
 	}
 	return 0

@@ -32,7 +32,8 @@ func (zsetType) repack(o Object) Object { return &LargeZSet{o.(*LargeZSet).s.Rep
 
 func (zsetType) digest(v *Value, d digester) {
 	zset := ZSetOf(v.Payload, v.Object)
-	for it := zset.From(0, false); it.Next(); {
+	it := zset.From(0, false)
+	for it.Next() {
 		d.begin()
 		d.add(it.Member())
 		d.addScore(it.Score())
@@ -46,7 +47,8 @@ func (zsetType) rebuild(v *Value, e *CommandEncoder) {
 	}
 	e.begin("ZADD")
 	zset := ZSetOf(v.Payload, v.Object)
-	for it := zset.From(0, false); e.err == nil && it.Next(); {
+	it := zset.From(0, false)
+	for e.err == nil && it.Next() {
 		e.extend(appendScore(e.buf, it.Score()))
 		e.addElement(it.Member())
 	}

@@ -189,17 +189,29 @@ func (t *timing) finish() {
 		c.Notify(command.EventGeneric, "del", t.key)
 	}
 	if len(t.removed) > 0 {
-		c.PropagateAs(append([][]byte{wordHDel, t.key}, t.removed...)...)
+		propagate(c, wordHDel, t.key, t.removed)
 	}
-	if n := len(t.timed); n > 0 {
-		count := strconv.AppendInt(nil, int64(n), 10)
-		if t.at == 0 {
-			c.PropagateAs(append([][]byte{wordHPersist, t.key, wordFields, count}, t.timed...)...)
-			return
-		}
-		when := strconv.AppendInt(nil, t.at, 10)
-		c.PropagateAs(append([][]byte{wordHPExpireAt, t.key, when, wordFields, count}, t.timed...)...)
+	if len(t.timed) > 0 {
+		propagateTime(c, t.key, t.at, t.timed)
 	}
+}
+
+// propagate propagates a command with a key and arguments.
+func propagate(c *command.Ctx, name, key []byte, args [][]byte) {
+	var room [8][]byte
+	c.PropagateAs(append(append(room[:0], name, key), args...)...)
+}
+
+// propagateTime propagates the expiry time of fields, 0 for never.
+func propagateTime(c *command.Ctx, key []byte, at int64, fields [][]byte) {
+	var room [8][]byte
+	var when, count [20]byte
+	argv := append(room[:0], wordHPersist, key)
+	if at != 0 {
+		argv = append(room[:0], wordHPExpireAt, key, strconv.AppendInt(when[:0], at, 10))
+	}
+	argv = append(argv, wordFields, strconv.AppendInt(count[:0], int64(len(fields)), 10))
+	c.PropagateAs(append(argv, fields...)...)
 }
 
 func (f family) hpersist(c *command.Ctx) {
@@ -429,11 +441,14 @@ func (f family) hsetex(c *command.Ctx) {
 	e := f.change(c, key, entry, found)
 	e.Expect(len(s.pairs) / 2)
 	for i := 0; i < len(s.pairs); i += 2 {
-		if field := s.pairs[i]; s.keep {
-			e.SetKeeping(field, s.pairs[i+1])
-		} else if e.Set(field, s.pairs[i+1]); s.timed {
-			e.SetExpiry(field, s.at)
+		switch field, val := s.pairs[i], s.pairs[i+1]; {
+		case s.keep:
+			e.SetKeeping(field, val)
+		case s.timed:
+			e.SetExpiring(field, val, s.at)
 			e.timed = true
+		default:
+			e.Set(field, val)
 		}
 	}
 	save(c, key, &e)
@@ -441,14 +456,15 @@ func (f family) hsetex(c *command.Ctx) {
 	if s.timed {
 		notifyPairs(c, "hexpire", key, s.pairs)
 	}
-	c.PropagateAs(append([][]byte{wordHSet, key}, s.pairs...)...)
+	propagate(c, wordHSet, key, s.pairs)
 	propagateTimes(c, key, e.HashView, s.pairs...)
 }
 
 // propagateTimes follows an HSET, which takes away the times at which fields expire: it tells those that the fields of pairs
 // have in h. Redis 7.4 and Valkey 9 know these words; HSETEX, which would say it all at once, is of Redis 8.
 func propagateTimes(c *command.Ctx, key []byte, h value.HashView, pairs ...[]byte) {
-	var same [][]byte // fields that expire at the same time
+	var room [4][]byte
+	same := room[:0] // fields that expire at the same time
 	for i := 0; i < len(pairs); i += 2 {
 		at, _ := h.ExpiresAt(pairs[i])
 		if at == 0 {
@@ -460,8 +476,7 @@ func propagateTimes(c *command.Ctx, key []byte, h value.HashView, pairs ...[]byt
 				continue
 			}
 		}
-		when, count := strconv.AppendInt(nil, at, 10), strconv.AppendInt(nil, int64(len(same)), 10)
-		c.PropagateAs(append([][]byte{wordHPExpireAt, key, when, wordFields, count}, same...)...)
+		propagateTime(c, key, at, same)
 		same = same[:0]
 	}
 }

@@ -37,14 +37,25 @@ func intersect(sets []value.SetView, fn func([]byte) bool) {
 	if sets[0].Len() == 0 {
 		return
 	}
-	sets[0].Each(func(m []byte) bool {
-		for i := range sets[1:] {
-			if !sets[1+i].Has(m) {
-				return true
-			}
+	sets[0].Each(func(m []byte) bool { return !inAll(sets[1:], m) || fn(m) })
+}
+
+func inAll(sets []value.SetView, m []byte) bool {
+	for i := range sets {
+		if !sets[i].Has(m) {
+			return false
 		}
-		return fn(m)
-	})
+	}
+	return true
+}
+
+func inAny(sets []value.SetView, m []byte) bool {
+	for i := range sets {
+		if sets[i].Has(m) {
+			return true
+		}
+	}
+	return false
 }
 
 // result begins a new set in c.Scratch.
@@ -136,7 +147,7 @@ func (f family) sinterstore(c *command.Ctx) {
 			e = value.EditSet(0, nil, nil, c.Scratch, f.Limits())
 			e.Begin(value.Listpack)
 		}
-		intersect(sets, func(m []byte) bool { return e.Add(m) || true })
+		e.Filter(sets[0], func(m []byte) bool { return inAll(sets[1:], m) })
 		e.PreferInts()
 	}
 	storeResult(c, &e, "sinterstore")
@@ -182,12 +193,7 @@ func (f family) diff(c *command.Ctx, sets []value.SetView, keys [][]byte) value.
 	}
 	if first.Len()*len(sets)/2 <= total {
 		slices.SortStableFunc(others, func(a, b value.SetView) int { return b.Len() - a.Len() })
-		first.Each(func(m []byte) bool {
-			if !slices.ContainsFunc(others, func(s value.SetView) bool { return s.Has(m) }) {
-				e.Add(m)
-			}
-			return true
-		})
+		e.Filter(first, func(m []byte) bool { return !inAny(others, m) })
 		return e
 	}
 	e.AddAll(first)

@@ -85,9 +85,7 @@ func (f family) srandmember(c *command.Ctx) {
 		s.Each(func(m []byte) bool { c.Out.Bulk(m); return true })
 	default:
 		c.Out.Array(int(count))
-		for _, m := range f.choose(s, int(count)) {
-			c.Out.Bulk(m)
-		}
+		f.sample(s, int(count), c.Out.Bulk)
 	}
 }
 

@@ -98,12 +98,12 @@ func (f family) smove(c *command.Ctx) {
 	// both are looked up once for that, and again for what is in them.
 	c.Write(from)
 	c.Write(to)
-	if _, found := c.Write(from); !found {
-		c.Out.Int(0)
+	source, s, found, ok := look(c, from)
+	if !ok {
 		return
 	}
-	source, s, _, ok := look(c, from)
-	if !ok {
+	if !found {
+		c.Out.Int(0)
 		return
 	}
 	_, t, _, ok := look(c, to)
@@ -212,23 +212,29 @@ func (f family) spopCount(c *command.Ctx) {
 // choose copies count different members, chosen at random. REQUIRES: count <= s.Len().
 func (f family) choose(s value.SetView, count int) [][]byte {
 	chosen := make([][]byte, 0, count)
+	f.sample(s, count, func(m []byte) { chosen = append(chosen, bytes.Clone(m)) })
+	return chosen
+}
+
+// sample visits count different members, chosen at random. REQUIRES: count <= s.Len().
+func (f family) sample(s value.SetView, count int, fn func(member []byte)) {
 	if size := s.Len(); count > size/3 || s.Encoding() != value.Hashtable {
 		sample := value.NewSample(size, count, f.Rand)
 		s.Each(func(m []byte) bool {
 			if sample.Take() {
-				chosen = append(chosen, bytes.Clone(m))
+				fn(m)
 			}
 			return !sample.Done()
 		})
-		return chosen
+		return
 	}
 	var seen value.Names // few of many: choose until there are enough different ones
-	for len(chosen) < count {
+	for count > 0 {
 		if m := s.Random(f.Rand, nil); seen.Add(m) {
-			chosen = append(chosen, bytes.Clone(m))
+			fn(m)
+			count--
 		}
 	}
-	return chosen
 }
 
 // keepRest replaces the set at key by a new one of its members that are not in popped.

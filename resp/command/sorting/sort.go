@@ -198,7 +198,8 @@ func (s *call) read(e store.Entry, from, to int) []element {
 	switch e.Type() {
 	case value.List:
 		q := value.ListOf(e.Payload(), e.Object())
-		for it := q.From(first, back); len(s.ends) < to-from && it.Next(); {
+		it := q.From(first, back)
+		for len(s.ends) < to-from && it.Next() {
 			add(it.Element())
 		}
 	case value.Set:
@@ -212,7 +213,8 @@ func (s *call) read(e store.Entry, from, to int) []element {
 		})
 	case value.ZSet:
 		z := value.ZSetOf(e.Payload(), e.Object())
-		for it := z.From(first, back); len(s.ends) < to-from && it.Next(); {
+		it := z.From(first, back)
+		for len(s.ends) < to-from && it.Next() {
 			add(it.Member())
 		}
 	}

@@ -3,6 +3,7 @@
 package zset_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -48,4 +49,22 @@ func words(line string) (argv [][]byte) {
 		argv = append(argv, []byte(w))
 	}
 	return argv
+}
+
+func TestAllocationsDoNotGrowWithTheSet(t *testing.T) {
+	b := commandtest.New(t, setup(commandtest.Settings{})...)
+	c := b.Client(0)
+	for i := range 100 {
+		c.Do("ZADD", "a", strconv.Itoa(i)+".25", "m"+strconv.Itoa(i))
+		c.Do("ZADD", "b", strconv.Itoa(i), "m"+strconv.Itoa(2*i))
+	}
+	for _, line := range []string{
+		"ZSCAN a 0", "ZUNION 2 a b WITHSCORES", "ZINTER 2 a b", "ZDIFF 2 a b", "ZINTERCARD 2 a b", "ZINTERSTORE c 2 a b", "ZRANGESTORE c a 0 -1",
+	} {
+		argv := words(line)
+		cmd, refusal := b.Table.Find(argv)
+		require.Empty(t, refusal)
+		side := c.Side()
+		assert.Less(t, testing.AllocsPerRun(50, func() { side.Run(cmd, argv, b.Now) }), 10.0, line)
+	}
 }

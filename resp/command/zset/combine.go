@@ -53,7 +53,8 @@ func (s *source) each(fn func(member []byte, score float64) bool) {
 		s.set.Each(func(m []byte) bool { return fn(m, weighted(1, s.weight)) })
 		return
 	}
-	for it := s.z.From(0, false); it.Next(); {
+	it := s.z.From(0, false)
+	for it.Next() {
 		score := 1.0
 		if !s.ones {
 			score = it.Score()

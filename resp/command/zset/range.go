@@ -273,7 +273,8 @@ func (f family) zrangestore(c *command.Ctx) {
 		if r.reverse {
 			start -= n - 1
 		}
-		for it := src.From(start, false); n > 0 && it.Next(); n-- {
+		it := src.From(start, false)
+		for ; n > 0 && it.Next(); n-- {
 			dst.Append(it.Member(), it.Score(), l)
 		}
 	}

@@ -2,13 +2,40 @@ package value
 
 import "github.com/sextantdb/sextant/store/value/internal/intset"
 
-// This file combines intsets by merging their sorted arrays, without converting members to text.
+// This file builds the results of set algebra in bulk. They have the encoding that adding each member would give.
 
 // stackInts is the default of set-max-intset-entries. Buffers of this size stay on the stack.
 const stackInts = 512
 
-// AddAll adds the members of s.
+// Filter makes the set the members of s for which keep reports true. REQUIRES: the set is new, and Begin was called.
+func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
+	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && s.Len() > compactMax {
+		if s = (SetView{t: s.t.filter(keep)}); s.Len() > compactMax {
+			e.SetView = s
+			return
+		}
+		keep = anyMember
+	}
+	s.Each(func(m []byte) bool {
+		switch {
+		case !keep(m):
+		case e.p != nil: // the members of s are distinct, so there is no need to search
+			e.appendMember(m)
+		default:
+			e.Add(m)
+		}
+		return true
+	})
+}
+
+func anyMember([]byte) bool { return true }
+
+// AddAll adds the members of s. REQUIRES: the set is new, and Begin was called.
 func (e *SetEdit) AddAll(s SetView) {
+	if e.Len() == 0 && s.ints == nil {
+		e.Filter(s, anyMember)
+		return
+	}
 	// A merge rewrites the whole result, which does not pay for a much smaller set.
 	if e.ints == nil || s.ints == nil || s.Len() < e.Len()/8 {
 		s.Each(func(m []byte) bool { e.Add(m); return true })
