@@ -92,6 +92,10 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 			p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 		}
 	case m.now-heard < min(Mono(ask.Uptime), m.t()/2) && !p.leaving():
+		// What this node read as it resumed from a pause may predate the restart. The asker probes again.
+		if m.wokenAt != 0 && heard-m.wokenAt < m.t()/10 {
+			break
+		}
 		b.Twin = true
 		m.event(EvTwin, p.row.ID, 0, "refusing a second process with node ID %s, because the first still answers. Check whether its data directory was copied", p.row.ID.Short())
 	default: // a probe can itself have closed the predecessor's connection

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
@@ -92,4 +93,24 @@ func TestReplicaNeedsItsOwnVoteToReplaceACutOffPrimary(t *testing.T) {
 		o.cut(func(x, y *proc) bool { return x == primary && y != replica })
 		require.True(t, o.w.until(3*o.w.p.T, replica.serves))
 	})
+}
+
+// A node that resumes from a pause reads old messages of a process that has since been replaced.
+func TestPausedNodeDoesNotTakeARestartForAClone(t *testing.T) {
+	o := sixNodes(t, func(*Params) {})
+	w, restarted := o.w, o.w.procs[3]
+	for _, p := range w.procs {
+		if p != restarted {
+			p.paused = w.now + w.p.T*9/10
+		}
+	}
+	w.run(w.p.T / 2)
+	restarted.crash(keepAll, 0, true)
+	restarted.start(true)
+	w.run(w.p.T / 4)
+	w.tap = func(m *bus.Msg) {
+		b, ok := m.Body.(*bus.Older)
+		require.False(t, ok && b.Twin, "%s reports a clone", w.name(m.From))
+	}
+	require.True(t, w.until(3*w.p.T, func() bool { return w.unwell() == "" }), w.unwell())
 }
