@@ -328,7 +328,11 @@ func (m *Machine) wantSlots(op slotOp) {
 		m.reply(op.tok, "ERR too many slot changes are in progress")
 		return
 	}
-	op.until = m.now + max(slotOpWindow, 2*m.t())
+	window := max(slotOpWindow, 2*m.t())
+	op.until = m.now + window
+	if op.tok != 0 && !op.fence { // a fence is repeated until it succeeds, so it keeps the whole backoff
+		m.prop.retryAt = min(m.prop.retryAt, m.now+window/2) // a backoff from a slow period can outlast the command
+	}
 	m.prop.queue = append(m.prop.queue, op)
 	m.tickSlotProp()
 }

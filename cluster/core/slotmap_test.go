@@ -398,3 +398,13 @@ func TestEmptyPrimaryIsLeftBeforeThereAreVoters(t *testing.T) {
 		assert.Equal(t, map[bool]bus.NodeID{true: to.id, false: primary.id}[may], replica.m.me.row.Primary)
 	}
 }
+
+func TestOldBackoffDoesNotFailASlotCommand(t *testing.T) {
+	n := newNet(t, 3, 2*Second)
+	n.create(3, 0)
+	n.run(Second)
+	to := n.nodes[1]
+	to.m.prop.retryAt = to.m.now + backoff(2*to.m.t(), maxBackoff) // the longest pause of slotRetry
+	to.ok(Admin{Kind: AdminSetSlotNode, Slot: 0, Node: to.id.String()})
+	require.Equal(t, to.id, to.m.owners.of(0).row.ID)
+}
