@@ -18,3 +18,26 @@ func TestBumpedPrimaryServes(t *testing.T) {
 	require.True(t, x.view.Serving, x.view.NotServing)
 	require.Greater(t, x.lease, n.now)
 }
+
+// The voters have promised a higher epoch to a primary that then gave up its round. They renew its lease, but accept no record.
+func TestAbandonedBumpDoesNotFreezeTheInSyncSet(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	n.run(4 * Second)
+	primary, replica := n.nodes[0], n.nodes[3]
+	rec := primary.view.Rec
+	require.Equal(t, rec.Shard, replica.view.Shard)
+	primary.m.leader.election.epoch = primary.m.epoch + 1
+	for _, x := range n.nodes {
+		if has(primary.m.voters, x.id) {
+			r := x.m.voter.register(rec.Shard)
+			r.Promised, r.bumpFrom = primary.m.leader.election.epoch, rec.Epoch
+		}
+	}
+	replica.kill()
+	replica.start(false)
+	n.until(10*Second, "the restarted replica is in the set", func() bool {
+		require.True(t, primary.serves())
+		return primary.view.Rec.Has(replica.m.member())
+	})
+}

@@ -36,10 +36,20 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 	if l.proposal.rec == nil && l.election.phase == idle && l.lease.held && l.now >= l.inSync.checkAt {
 		l.inSync.checkAt = l.now + l.tickEvery()
 		if id, ok := l.memberToRemove(rec); ok {
-			l.propose(l.recordWith(rec, id, nil))
+			l.changeSet(rec, l.recordWith(rec, id, nil))
 		} else if x, ok := l.memberToAdd(rec); ok {
-			l.propose(l.recordWith(rec, x.ID, &x))
+			l.changeSet(rec, l.recordWith(rec, x.ID, &x))
 		}
+	}
+}
+
+// changeSet proposes next, unless this primary has abandoned a round for a higher epoch. Voters that promised that epoch
+// still renew the lease but refuse next, and a pending proposal would block another round, so that round comes first.
+func (l *leader) changeSet(rec, next *bus.Rec) {
+	if l.election.epoch <= rec.Epoch {
+		l.propose(next)
+	} else if l.order.until <= l.now && !l.inHandover() {
+		l.order.reason, l.order.until = bus.VoteBump, l.now+l.t()/2
 	}
 }
 
