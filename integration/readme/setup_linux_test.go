@@ -14,9 +14,7 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-var binary string
-
-func TestMain(m *testing.M) { proc.MainWithSextant(m, &binary) }
+func TestMain(m *testing.M) { proc.Main(m) }
 
 // TestSetupPage runs the commands of docs/setup.md with a loopback address and a directory for each
 // machine. It skips the installation, which needs root, and runs the unit's ExecStart in place of systemd.
@@ -28,7 +26,7 @@ func TestSetupPage(t *testing.T) {
 	port := strconv.Itoa(proc.FreePort(t))
 	localize := func(text, dir string) string {
 		return strings.NewReplacer("10.0.0.", subnet, "6379", port, "/etc/sextant", dir, "/var/lib/sextant", dir,
-			"/usr/local/bin/sextant", binary, "sextant cluster", binary+" cluster").Replace(text)
+			"/usr/local/bin/sextant", proc.Binary(), "sextant cluster", proc.Binary()+" cluster").Replace(text)
 	}
 	run := func(heading, dir string, env ...string) string {
 		blocks := captures("(?s)\n## "+heading+"\n.*?```sh\n(.*?)```", read(t, "docs/setup.md"))
