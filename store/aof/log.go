@@ -2,6 +2,7 @@ package aof
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -12,8 +13,9 @@ type Log struct {
 	File File
 	Path string
 
-	f    disk.File
-	size int64
+	f      disk.File
+	size   int64
+	joined []byte // see WriteVector
 }
 
 // CreateLog makes an empty file.
@@ -44,7 +46,33 @@ func (l *Log) Size() int64 { return l.size }
 // Write appends p. When it fails, n bytes of p are in the file for good: 0 if what was written of
 // it could be cut off again. Either way the next Write goes on behind them.
 func (l *Log) Write(p []byte) (n int, err error) {
-	n, err = l.f.Write(p)
+	return l.settle(l.f.Write(p))
+}
+
+// maxJoinBytes is the size up to which copying the parts of a write costs less than a vectored write.
+const maxJoinBytes = 8 << 10
+
+// WriteVector is Write for the concatenation of parts.
+func (l *Log) WriteVector(parts [][]byte) (n int, err error) {
+	size := 0
+	for _, p := range parts {
+		size += len(p)
+	}
+	if w, ok := l.f.(disk.VectorWriter); ok && size > maxJoinBytes {
+		return l.settle(w.WriteVector(parts))
+	}
+	joined := slices.Grow(l.joined[:0], size)
+	for _, p := range parts {
+		joined = append(joined, p...)
+	}
+	if size <= maxJoinBytes {
+		l.joined = joined
+	}
+	return l.Write(joined)
+}
+
+// settle accounts for a write, and tries to undo one that failed.
+func (l *Log) settle(n int, err error) (int, error) {
 	if err == nil {
 		l.size += int64(n)
 		return n, nil

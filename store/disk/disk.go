@@ -48,6 +48,12 @@ type File interface {
 	Truncate(size int64) error
 }
 
+// VectorWriter is a File that can write several buffers with one system call.
+type VectorWriter interface {
+	// WriteVector is Write for the concatenation of parts.
+	WriteVector(parts [][]byte) (int, error)
+}
+
 // QuickWriter is kept for programs written against release 0.1.0. Its methods are now the same as Write and
 // Sync: file I/O that bypasses the Go scheduler stalls the whole process when the disk hangs.
 type QuickWriter interface {

@@ -116,6 +116,24 @@ func (c *Cursor) Look() (p []byte, whole, ok bool) {
 	return p, c.pos+c.shift+int64(len(p)) == s.offset+s.shift, ok
 }
 
+// Gather extends parts, which holds the bytes that Look returned, with the blocks that follow, and returns their combined
+// size. It stops at most parts, at the total end or at the next detour. The bytes stay valid until Advance passes them.
+func (c *Cursor) Gather(parts [][]byte, most int, end int64) (all [][]byte, size int) {
+	c.s.lock()
+	defer c.s.unlock()
+	limit := end - c.shift
+	if len(c.detours) > 0 {
+		limit = min(limit, c.detours[0].at)
+	}
+	at := c.pos + int64(len(parts[0]))
+	for b := c.b.next; b != nil && b.start == at && at < limit && len(b.buf) > 0 && len(parts) < most; b = b.next {
+		n := min(int64(len(b.buf)), limit-at)
+		parts = append(parts, b.buf[:n:n])
+		at += n
+	}
+	return parts, int(at - c.pos)
+}
+
 // Place returns the cursor's offset and total.
 func (c *Cursor) Place() (pos, total int64) {
 	c.s.mu.Lock()
@@ -135,7 +153,7 @@ func (c *Cursor) atDetour() bool { return len(c.detours) > 0 && c.detours[0].at 
 // Ready gets a token when there is something to Look at again, and when the cursor has ended.
 func (c *Cursor) Ready() <-chan struct{} { return c.ready }
 
-// Advance moves the cursor over n bytes that Next returned.
+// Advance moves the cursor over n bytes that Next or Gather returned.
 func (c *Cursor) Advance(n int) {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()

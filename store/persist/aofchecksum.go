@@ -9,9 +9,6 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// maxJoinBytes is the largest write that is copied so that its checksum line needs no system call of its own.
-const maxJoinBytes = 64 << 10
-
 // keyedLog returns the file to append to at startup and its key, or 0 if it has none yet. REQUIRES: dirMu.
 func (a *AOF) keyedLog(log *aof.Log, st AOFSettings) (*aof.Log, aof.Key) {
 	if log.Size() == 0 || !st.RecordChecksums {
@@ -39,33 +36,40 @@ func (s *session) beginChecksums() {
 	s.head = s.sum.Begin(s.head, s.key, s.log.Size()+int64(len(s.head)))
 }
 
-// writeRecords writes the journal bytes p and returns how many of them are in the file. If p ends on a unit
-// boundary (whole), the same write carries the checksum line. REQUIRES: head is empty.
-func (s *session) writeRecords(p []byte, whole bool) (int, error) {
-	out, sum, anchored := p, s.sum, s.anchored
-	if whole && sum.Active() && len(p) <= maxJoinBytes {
+// writeRecords writes size journal bytes, given in parts, and returns how many of them are in the file. If they end on a
+// unit boundary (whole), the same write carries the checksum line. REQUIRES: head is empty.
+func (s *session) writeRecords(parts [][]byte, size int, whole bool) (int, error) {
+	sum, anchored := s.sum, s.anchored
+	for _, p := range parts {
+		s.sum.Add(p)
+	}
+	if s.trailer = s.trailer[:0]; whole && sum.Active() {
 		at := s.position
 		if !at.Local {
-			at.Offset += int64(len(p))
+			at.Offset += int64(size)
 		}
-		s.sum.Add(p)
-		s.scratch = s.appendTrailer(append(s.scratch[:0], p...), at)
-		out = s.scratch
+		s.trailer = s.appendTrailer(s.trailer, size, at)
 	}
-	n, err := s.log.Write(out)
+	n, err := s.log.WriteVector(append(parts, s.trailer))
 	s.a.size.Add(int64(n))
-	if len(out) > len(p) && n >= len(p) {
-		s.head = append(s.head, out[n:]...) // the unwritten part of the trailer
-		return len(p), err
+	if n >= size {
+		s.head = append(s.head, s.trailer[n-size:]...) // the unwritten part of the trailer
+		return size, err
 	}
 	s.sum, s.anchored = sum, anchored
-	s.sum.Add(p[:n])
+	left := n
+	for _, p := range parts {
+		p = p[:min(len(p), left)]
+		s.sum.Add(p)
+		left -= len(p)
+	}
 	return n, err
 }
 
-// appendTrailer appends the checksum line to the unwritten bytes b. At intervals it also repeats the position at.
-func (s *session) appendTrailer(b []byte, at aof.Position) []byte {
-	size := s.log.Size() + int64(len(b))
+// appendTrailer appends to b the checksum line that follows the given number of unwritten bytes. At intervals it also repeats
+// the position at.
+func (s *session) appendTrailer(b []byte, unwritten int, at aof.Position) []byte {
+	size := s.log.Size() + int64(unwritten)
 	if at.ID == "" || !s.sum.Active() || size-s.anchored < aof.AnchorBytes {
 		return s.sum.Seal(b)
 	}
@@ -75,7 +79,7 @@ func (s *session) appendTrailer(b []byte, at aof.Position) []byte {
 
 // writeTrailer covers the bytes that have no checksum yet. REQUIRES: the file ends on a unit boundary.
 func (s *session) writeTrailer() error {
-	s.head = s.appendTrailer(s.head, s.position)
+	s.head = s.appendTrailer(s.head, len(s.head), s.position)
 	return s.writeHead()
 }
 

@@ -33,16 +33,17 @@ type session struct {
 	suspectTo, baseTo int64
 
 	log         *aof.Log
-	at          place        // everything before it is in a file
-	whole       bool         // at is the end of a unit
-	firstDB     int          // the database that is to be selected before anything else; -1: the stream says so
-	head        []byte       // written before the next bytes of the stream
-	second      int64        // of the last annotation
-	position    aof.Position // what a reader of the file computes at its end
-	key         aof.Key      // of the file; 0 until it has one
-	sum         aof.Summer   // covers the file and head
-	anchored    int64        // file size at the last position anchor
-	scratch     []byte       // joins journal bytes and their checksum line
+	at          place                // everything before it is in a file
+	whole       bool                 // at is the end of a unit
+	firstDB     int                  // the database that is to be selected before anything else; -1: the stream says so
+	head        []byte               // written before the next bytes of the stream
+	second      int64                // of the last annotation
+	position    aof.Position         // what a reader of the file computes at its end
+	key         aof.Key              // of the file; 0 until it has one
+	sum         aof.Summer           // covers the file and head
+	anchored    int64                // file size at the last position anchor
+	parts       [maxParts + 1][]byte // the journal blocks and the trailer of the current write
+	trailer     []byte               // the checksum line of the current write
 	syncDone    chan syncResult
 	behind      bool // run has left more unwritten than an event loop should take on
 	syncRunning bool // a sync runs

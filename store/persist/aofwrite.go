@@ -40,6 +40,9 @@ func (a *AOF) WriteNow() {
 	}
 }
 
+// maxParts is the number of journal blocks in one write.
+const maxParts = 16
+
 // rotation is a switch to the next incremental file at a journal total.
 type rotation struct {
 	total   int64
@@ -75,6 +78,7 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 	if st.Fsync == FsyncAlways {
 		enough = min(end, s.at.total+batchBytes)
 	}
+	defer clear(s.parts[:])
 	for {
 		before, clean := s.at, s.clean()
 		p, whole, t, skip, ok := s.look(loop)
@@ -111,6 +115,12 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 		case s.at.total+int64(len(p)) >= end:
 			p, whole = p[:end-s.at.total], true
 		}
+		parts, size := append(s.parts[:0], p), len(p)
+		if cursor, ok := s.tap.(*journal.Cursor); ok && !whole && !s.rotationPending() {
+			// A rotation that is requested from now on lies at or after end.
+			parts, size = cursor.Gather(parts, maxParts, end)
+			whole = s.at.total+int64(size) == end
+		}
 		if err := s.prefix(st); err != nil {
 			s.writeFailed(err)
 			return true, false
@@ -119,18 +129,18 @@ func (s *session) write(end int64, loop bool) (alive, more bool) {
 			time.Sleep(time.Duration(ns))
 		}
 		began := a.o.Now()
-		n, err := s.writeRecords(p, whole)
+		n, err := s.writeRecords(parts, size, whole)
 		if took := a.o.Now().Sub(began); took >= slowWrite {
 			a.observer.Latency(s.writeEvent(), took)
 		}
 		if n > 0 {
-			s.advance(n, whole && n == len(p))
+			s.advance(n, whole && n == size)
 			s.position.Offset = s.at.pos
 			s.lastWrite = began
 		}
 		if err != nil {
-			if n < len(p) && n > 0 {
-				err = fmt.Errorf("%w (nwritten=%d, expected=%d)", err, n, len(p))
+			if n < size && n > 0 {
+				err = fmt.Errorf("%w (nwritten=%d, expected=%d)", err, n, size)
 			}
 			s.writeFailed(err)
 			return true, false
@@ -244,6 +254,12 @@ func (s *session) nextRotation() *rotation {
 		return nil
 	}
 	return s.rotations[0]
+}
+
+func (s *session) rotationPending() bool {
+	s.a.mu.Lock()
+	defer s.a.mu.Unlock()
+	return s.nextRotation() != nil
 }
 
 // rotate makes the current file durable and switches to the next one.
