@@ -58,6 +58,12 @@ func (s *Store) moveSegment(st *stripe, r arena.Ref) bool {
 	return true
 }
 
+// LargeAllocations counts the allocations above 32 KB so far. It needs no Txn.
+func (s *Store) LargeAllocations() int64 { return s.arena.Spans() }
+
+// SetFreeReserve sets how much free memory may stay resident while the data grows. It needs no Txn.
+func (s *Store) SetFreeReserve(bytes int64) { s.arena.SetReserve(bytes) }
+
 // ReleaseFree gives up to maxBytes of free memory back to the system (MADV_DONTNEED) and
 // returns how much it gave. It needs no Txn.
 func (s *Store) ReleaseFree(maxBytes int64) int64 {

@@ -1,6 +1,9 @@
 package dispatch
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
@@ -24,20 +27,29 @@ const (
 	releaseShare    = 16      // or this fraction of what is free, if that is more
 )
 
+// While large values are being written, some free memory stays resident, so that the next values need no page faults.
+const (
+	residentMax   = 8 << 20
+	residentShare = 64  // of maxmemory: the share of free memory that the arena of a full node tolerates anyway
+	residentNs    = 1e9 // after the last large allocation
+)
+
 // keeper is where a worker's housekeeping stands. Owned by the worker.
 type keeper struct {
-	stripe    int   // next stripe for tidying
-	todo      int   // stripes to tidy before this tick's tidying is complete
-	tidyNs    int64 // what it has taken in this tick
-	tidiedAt  int64 // when its last slice ended
-	behind    bool  // it may take catchUpBudgetNs
-	release   int64 // bytes to give back to the system in this tick
-	level     int64 // memory in use after the last eviction or at the last tick
-	evicted   int64 // bytes evicted since compactAfterEviction last worked
-	compacted int   // the stripe that it worked on
-	evictor   store.Evictor
-	short     bool // makeRoom ran out of time
-	large     bool // the data set is larger than warmFrom
+	stripe        int   // next stripe for tidying
+	todo          int   // stripes to tidy before this tick's tidying is complete
+	tidyNs        int64 // what it has taken in this tick
+	tidiedAt      int64 // when its last slice ended
+	behind        bool  // it may take catchUpBudgetNs
+	release       int64 // bytes to give back to the system in this tick
+	largeAllocs   int64 // Store.LargeAllocations at the last tick
+	residentUntil int64 // see residentNs
+	level         int64 // memory in use after the last eviction or at the last tick
+	evicted       int64 // bytes evicted since compactAfterEviction last worked
+	compacted     int   // the stripe that it worked on
+	evictor       store.Evictor
+	short         bool // makeRoom ran out of time
+	large         bool // the data set is larger than warmFrom
 }
 
 // Housekeeping implements server.Handler: each loop looks after its share of the stripes.
@@ -79,7 +91,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	d.tracking.Flush(l)
 	if tick && w.index == 0 {
 		d.tracking.Trim(l)
-		w.keeper.release = max(releaseMin, d.store.Stats().DirtyBytes/releaseShare)
+		w.planRelease()
 	}
 	if w.releaseFree() {
 		l.Again()
@@ -93,6 +105,20 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 			l.Again()
 		}
 	}
+}
+
+// planRelease decides how much free memory goes back to the system in this tick.
+func (w *worker) planRelease() {
+	d, k := w.d, &w.keeper
+	if n := d.store.LargeAllocations(); n != k.largeAllocs {
+		k.largeAllocs, k.residentUntil = n, w.mono+residentNs
+	}
+	dirty, reserve := d.store.Stats().DirtyBytes, int64(0)
+	if k.release = max(releaseMin, dirty/releaseShare); w.mono < k.residentUntil {
+		reserve = min(residentMax, cmp.Or(d.limits.maxMemory.Load(), math.MaxInt64)/residentShare)
+		k.release = min(k.release, dirty-reserve)
+	}
+	d.store.SetFreeReserve(reserve)
 }
 
 // expire removes keys whose time has come, on a primary.

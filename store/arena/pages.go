@@ -31,11 +31,15 @@ type Arena struct {
 	dirty  atomic.Int64 // bytes of free pages that may be resident
 	slack  atomic.Int64 // see Slack
 
+	spans   atomic.Int64 // see Spans
+	reserve atomic.Int64 // see SetReserve
+
 	mu     sync.Mutex
 	chunks []*chunk           // guarded by mu; in the order they were mapped
 	byAddr map[uintptr]*chunk // guarded by mu; by address / chunkSize
 	first  int                // guarded by mu; no chunk before it has a free page
 	huge   map[uintptr]int    // guarded by mu; mappings of their own: address -> bytes
+	spares []mapping          // guarded by mu; freed mappings, oldest first, which count as free and dirty
 	grown  int64              // guarded by mu; bytes that offsetGrowth has yet to act on
 }
 
@@ -68,6 +72,12 @@ func (a *Arena) Dirty() int64 { return a.dirty.Load() }
 // actual free space, it does not rise when blocks are freed.
 func (a *Arena) Slack() int64 { return a.slack.Load() }
 
+// Spans is the number of spans that have been allocated so far.
+func (a *Arena) Spans() int64 { return a.spans.Load() }
+
+// SetReserve lets the given number of dirty bytes stay resident while the arena grows. Release ignores it.
+func (a *Arena) SetReserve(bytes int64) { a.reserve.Store(bytes) }
+
 // Close unmaps everything. REQUIRES: no block is used any more.
 func (a *Arena) Close() {
 	a.collapsing.Lock()
@@ -80,6 +90,7 @@ func (a *Arena) Close() {
 	for addr, n := range a.huge {
 		unmap(addr, n)
 	}
+	a.releaseSpares(0)
 	a.chunks, a.byAddr, a.huge, a.first = nil, map[uintptr]*chunk{}, map[uintptr]int{}, 0
 	a.mapped.Store(0)
 	a.free.Store(0)
@@ -123,7 +134,7 @@ func (a *Arena) offsetGrowth(pages int) {
 	if a.grown += int64(pages) * pageSize; a.grown < batchBytes {
 		return
 	}
-	if a.Dirty() > max(dirtyMinBytes, (a.Mapped()-a.Free())/dirtyShare) {
+	if a.Dirty() > max(dirtyMinBytes, a.reserve.Load(), (a.Mapped()-a.Free())/dirtyShare) {
 		a.releaseLocked(a.grown)
 	}
 	a.grown = 0
@@ -133,8 +144,13 @@ func (a *Arena) offsetGrowth(pages int) {
 func (a *Arena) allocSpan(n int) (addr uintptr, warm bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.spans.Add(1)
 	if n > spanMax/pageSize {
 		size := n * pageSize
+		if addr, ok := a.takeSpare(size); ok {
+			a.huge[addr] = size
+			return addr, true
+		}
 		a.offsetGrowth(n)
 		addr := mmap(size)
 		a.huge[addr] = size
@@ -165,8 +181,7 @@ func (a *Arena) release(addr uintptr, n int) {
 			panic("arena: release of a mapping that is not one")
 		}
 		delete(a.huge, addr)
-		unmap(addr, size)
-		a.mapped.Add(-int64(size))
+		a.keepSpare(mapping{addr, size})
 		return
 	}
 	c := a.byAddr[addr/chunkSize]
@@ -265,6 +280,8 @@ func (a *Arena) Release(maxBytes int64) (given int64) {
 }
 
 func (a *Arena) releaseLocked(maxBytes int64) (given int64) {
+	unmapped := a.releaseSpares(0)
+	maxBytes -= unmapped
 	spare := false
 	for i := len(a.chunks) - 1; i >= 0 && given < maxBytes; i-- {
 		c := a.chunks[i]
@@ -290,7 +307,7 @@ func (a *Arena) releaseLocked(maxBytes int64) (given int64) {
 		given += a.discardDirty(c, maxBytes-given)
 	}
 	a.dirty.Add(-given)
-	return given
+	return given + unmapped
 }
 
 // discardDirty returns about maxBytes of c's dirty pages to the kernel. The kernel discards whole system pages, so a dirty
