@@ -351,6 +351,9 @@ func (st *stripe) volatileSegment(tab *table, g *segment, right *int) *segment {
 
 // offer keeps the entry if it is worth more than the least one kept.
 func (e *Evictor) offer(db int, b block, worth uint64) {
+	if e.n == evictionPool && worth <= e.pool[0].worth {
+		return
+	}
 	key := entryKey(b)
 	at := e.n
 	for i := range e.pool[:e.n] {
@@ -362,9 +365,6 @@ func (e *Evictor) offer(db int, b block, worth uint64) {
 		}
 	}
 	if e.n == evictionPool {
-		if at == 0 {
-			return
-		}
 		// Drop the least one, and use its key's memory again.
 		at--
 		first := e.pool[0]
