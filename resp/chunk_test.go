@@ -10,6 +10,7 @@ import (
 
 // A Writer that goes on in other slices answers every question as one that writes a single slice, whatever stands where.
 func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
+	allChunks := 0
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		plain, chunked := NewWriter(nil, RESP3), NewWriter(nil, RESP3)
@@ -18,6 +19,8 @@ func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
 			chunks++
 			return make([]byte, 0, r.IntN(2*ChunkBytes))
 		}
+		chunked.Borrow = true
+		loans := 0
 		var marks []Mark
 		var counts []int
 		var sent []byte // what TakeFull returned
@@ -57,11 +60,32 @@ func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
 				if r.IntN(20) == 0 {
 					b = make([]byte, 3*ChunkBytes)
 				}
-				each(func(w *Writer) { w.Bulk(b) })
+				for i := 0; i < len(b); i += 512 {
+					b[i] = byte(r.Uint32())
+				}
+				if plain.Bulk(b); r.IntN(3) == 0 && chunked.Borrows(len(b)) {
+					loans++
+					chunked.BulkBorrowed(b, testLoan{b, &loans})
+				} else {
+					chunked.Bulk(b)
+				}
 			}
 			require.Equal(t, plain.Len(), chunked.Len())
 		}
-		require.Positive(t, chunks)
+		allChunks += chunks
 		require.True(t, bytes.Equal(plain.Bytes(), chunked.Bytes()))
+		require.Zero(t, loans)
 	}
+	require.Positive(t, allChunks)
+}
+
+// testLoan overwrites its bytes when it is returned.
+type testLoan struct {
+	b    []byte
+	open *int
+}
+
+func (l testLoan) Return() {
+	copy(l.b, bytes.Repeat([]byte("?"), len(l.b)))
+	*l.open--
 }

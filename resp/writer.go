@@ -18,7 +18,7 @@ const (
 //
 // A reply of many megabytes in one slice costs more to grow than to write: each time the slice is full all of it is copied
 // into memory that the system has yet to hand over page by page. A Writer with a Chunk goes on in another slice instead.
-// Whoever asks for bytes across such a seam gets them joined, so only who sends the output need know (TakeFull).
+// Whoever asks for bytes across such a seam gets them joined, so only who sends the output need know (TakePieces).
 //
 // A Writer belongs to one goroutine at a time; a connection's Writer belongs to the connection's loop.
 type Writer struct {
@@ -29,10 +29,12 @@ type Writer struct {
 	Max int
 	// Chunk, unless nil, returns an empty slice to go on in when the present one holds ChunkBytes.
 	Chunk func() []byte
+	// Borrow allows BulkBorrowed. The owner that sets it must return the loans that TakePieces gives it.
+	Borrow bool
 
-	buf     []byte   // the end of the output
-	full    [][]byte // what stands before buf, in order
-	fullLen int      // len of all of full
+	buf     []byte  // the end of the output
+	full    []Piece // what stands before buf, in order
+	fullLen int     // len of all of full
 
 	overflowed bool
 }
@@ -88,9 +90,14 @@ func (w *Writer) From(mark int) []byte {
 func (w *Writer) Truncate(mark int) {
 	for mark < w.fullLen {
 		last := len(w.full) - 1
-		w.buf = w.full[last]
+		piece := w.full[last]
+		w.buf = piece.Bytes
 		w.fullLen -= len(w.buf)
 		w.full = w.full[:last]
+		if piece.Loan != nil {
+			w.buf = slices.Clone(w.buf[:max(mark-w.fullLen, 0)])
+			piece.Loan.Return()
+		}
 	}
 	w.buf = w.buf[:mark-w.fullLen]
 }
@@ -103,17 +110,23 @@ func (w *Writer) Swap(buf []byte) []byte {
 }
 
 // TakeFull returns the slices that are full and forgets them: what is left begins behind them. Nil is the rule.
-func (w *Writer) TakeFull() [][]byte {
-	full := w.full
-	w.full, w.fullLen = nil, 0
+//
+// Deprecated: Use TakePieces, which does not copy borrowed bytes.
+func (w *Writer) TakeFull() (full [][]byte) {
+	for _, piece := range w.TakePieces() {
+		if piece.Loan != nil {
+			piece.Bytes = slices.Clone(piece.Bytes)
+			piece.Loan.Return()
+		}
+		full = append(full, piece.Bytes)
+	}
 	return full
 }
 
 // goOn begins another slice if the present one is long enough.
 func (w *Writer) goOn() {
 	if len(w.buf) >= ChunkBytes && w.Chunk != nil {
-		w.full = append(w.full, w.buf)
-		w.fullLen += len(w.buf)
+		w.appendPiece(Piece{Bytes: w.buf})
 		w.buf = w.Chunk()
 	}
 }
@@ -121,8 +134,10 @@ func (w *Writer) goOn() {
 // join puts everything into one slice.
 func (w *Writer) join() {
 	all := make([]byte, 0, w.Len()+ChunkBytes)
-	for _, b := range w.full {
-		all = append(all, b...)
+	for _, piece := range w.full {
+		if all = append(all, piece.Bytes...); piece.Loan != nil {
+			piece.Loan.Return()
+		}
 	}
 	w.full, w.fullLen, w.buf = nil, 0, append(all, w.buf...)
 }
@@ -497,10 +512,11 @@ func (w *Writer) sliceOf(mark int) (in *[]byte, at int) {
 		return &w.buf, mark - w.fullLen
 	}
 	for i := range w.full {
-		if mark < len(w.full[i]) {
-			return &w.full[i], mark
+		b := &w.full[i].Bytes
+		if mark < len(*b) {
+			return b, mark
 		}
-		mark -= len(w.full[i])
+		mark -= len(*b)
 	}
 	panic("resp: a mark outside the output")
 }

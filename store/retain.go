@@ -132,7 +132,7 @@ func (st *stripe) moveCutExpiry(from, to block) {
 	}
 }
 
-// Loan keeps the payload of an Image valid. Return must be called exactly once.
+// Loan keeps the payload of an Image or an Entry valid. Return must be called exactly once.
 type Loan struct {
 	pool  *pool.Pool
 	block *pool.Block
@@ -146,6 +146,18 @@ func (img *Image) Borrow() (Loan, bool) {
 	}
 	img.outline.pool.Lend(img.outline.block)
 	return img.outline, true
+}
+
+// Borrow keeps e.Payload() valid and unchanged until the Loan is returned, even if the key is changed or deleted. It reports
+// false for a small payload, which the caller must copy.
+func (e Entry) Borrow() (Loan, bool) {
+	if entryFlags(e.b)&flagOutline == 0 {
+		return Loan{}, false
+	}
+	off, _ := inlineAt(e.b)
+	loan := Loan{e.t.s.pool, e.st.values.blocks[get64(e.b, off)]}
+	loan.pool.Lend(loan.block)
+	return loan, true
 }
 
 // Size is the memory that the loan keeps.

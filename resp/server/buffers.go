@@ -2,31 +2,35 @@ package server
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/resp"
 )
 
 const (
-	pooledOut    = 64 << 10  // largest buffer in outputPool
-	pooledOuts   = 256       // buffers in outputPool
-	keptOuts     = 4         // of them, how many an idle loop keeps
-	pooledLarge  = 512 << 10 // largest buffer in largePool: a turn's output plus one reply
-	pooledLarges = 64        // buffers in largePool
-	pooledHuge   = 32 << 20  // bytes in hugePool
-	maxDoubled   = 2 << 20   // input from this size grows by an eighth at a time
-	keptInput    = 4 << 10   // largest input buffer that an idle connection keeps
+	pooledOut    = 64 << 10                    // largest buffer in outputPool
+	pooledOuts   = 256                         // buffers in outputPool
+	keptOuts     = 4                           // of them, how many an idle loop keeps
+	pooledLarge  = 512 << 10                   // largest buffer in largePool: a turn's output plus one reply
+	pooledLarges = 64                          // buffers in largePool
+	pooledHuge   = 32 << 20                    // bytes in hugePool
+	chunkCap     = resp.ChunkBytes + pooledOut // capacity of a new buffer for a long reply
+	trimInterval = int64(time.Second)          // a buffer is freed after one to two intervals without use
+	maxDoubled   = 2 << 20                     // input from this size grows by an eighth at a time
+	keptInput    = 4 << 10                     // largest input buffer that an idle connection keeps
 )
 
 // bufferPools holds a loop's free buffers by size. Owned by the loop.
 type bufferPools struct {
+	trimmedAt   int64 // Loop.Mono at the last trim
 	outputPool  [][]byte
 	outputBytes int // total capacity of outputPool
-	outputIdle  int // minimum length of outputPool since the last tick
+	outputIdle  int // minimum length of outputPool since the last trim
 	largePool   [][]byte
-	largeIdle   int      // minimum length of largePool since the last tick
+	largeIdle   int      // minimum length of largePool since the last trim
 	hugePool    [][]byte // input buffers above pooledLarge
 	hugeBytes   int      // total capacity of hugePool
-	hugeIdle    int      // minimum length of hugePool since the last tick
+	hugeIdle    int      // minimum length of hugePool since the last trim
 }
 
 // acquireOutput gives c an output buffer: a large one if its last output was large.
@@ -68,7 +72,7 @@ func (l *Loop) newChunk() []byte {
 	if len(l.largePool) > 0 {
 		return l.takeLarge()
 	}
-	return make([]byte, 0, resp.ChunkBytes+pooledOut)
+	return make([]byte, 0, chunkCap)
 }
 
 // takeLarge removes a buffer from largePool, which must not be empty.
@@ -122,8 +126,13 @@ func (s *Server) PoolBytes() int64 {
 	return n
 }
 
-// trimPools frees the buffers that were not used since the last tick, apart from a few small ones.
+// trimPools frees the buffers that were not used since the last trim, apart from a few small ones.
 func (l *Loop) trimPools() {
+	if l.Mono-l.trimmedAt < trimInterval {
+		l.smallPooled.Store(int64(l.outputBytes))
+		return
+	}
+	l.trimmedAt = l.Mono
 	unused := max(l.outputIdle-keptOuts, 0)
 	for _, buf := range l.outputPool[:unused] {
 		l.outputBytes -= cap(buf)

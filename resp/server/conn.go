@@ -75,6 +75,7 @@ type Conn struct {
 	queueBytes  int    // len of all of queue, without what was sent of queue[0]
 	queueCap    int    // cap of all of queue
 	queueOff    int    // sent bytes of queue[0]
+	borrowing   bool   // queue may hold borrowed chunks
 	outSent     int    // sent bytes of Out
 	muchOut     bool   // the last loan of a buffer was for much output
 	sentTotal   int64  // stream position of the next byte to send
@@ -85,7 +86,7 @@ type Conn struct {
 	// mu guards what other goroutines leave for the loop.
 	mu struct {
 		sync.Mutex
-		chunks  [][]byte // pushed before what is in pushed; may be shared with other connections, so never changed
+		chunks  []chunk // pushed before what is in pushed
 		pushed  []byte
 		bytes   int  // len of all of chunks and of pushed
 		proto   int  // the protocol that Messages are pushed in
@@ -223,17 +224,22 @@ func (c *Conn) pushLocked(from *Loop, b []byte, shared bool) bool {
 	}
 	shared = shared && len(b) >= chunkBytes
 	if len(c.mu.pushed) > 0 && (shared || len(c.mu.pushed)+len(b) > max(chunkBytes, cap(c.mu.pushed))) {
-		c.mu.chunks, c.mu.pushed = append(c.mu.chunks, c.mu.pushed), nil
+		c.mu.chunks, c.mu.pushed = append(c.mu.chunks, chunk{b: c.mu.pushed, kind: chunkPush}), nil
 	}
 	if shared {
-		c.mu.chunks = append(c.mu.chunks, b)
+		c.mu.chunks = append(c.mu.chunks, chunk{b: b, kind: chunkShared})
 	} else {
+		if need := len(c.mu.pushed) + len(b); need > cap(c.mu.pushed) {
+			c.mu.pushed = s.pushPool.grow(c.mu.pushed, need)
+		}
 		c.mu.pushed = append(c.mu.pushed, b...)
 	}
 	c.mu.bytes += len(b)
 	pending := int64(c.mu.bytes) + c.outBytes.Load()
 	first := !c.hasPush.Load()
-	c.hasPush.Store(true)
+	if first {
+		c.hasPush.Store(true)
+	}
 	// A loop that is held up cannot enforce the limit, so the hard one is looked at here too.
 	hard := s.settings.Load().Output[c.Class()].Hard
 	over := hard > 0 && countedOutput(pending) >= hard
@@ -400,12 +406,6 @@ type Detached struct {
 // while replies are held back.
 func (c *Conn) Detach() (*Detached, error) {
 	return c.loop.detach(c)
-}
-
-// chunk is a piece of output that waits to be sent. own says that nobody else has it, so that the loop may lend it again.
-type chunk struct {
-	b   []byte
-	own bool
 }
 
 // hold keeps back the output stream from start on until off is released.

@@ -11,6 +11,7 @@ func (l *Loop) adopt(c *Conn) {
 	l.srv.mu.Unlock()
 	l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
 	c.Out.Chunk = l.chunkFunc
+	c.Out.Borrow = c.plain() // other sockets would send the framing and the value separately
 	l.acquireOutput(c)
 	l.srv.handler.Opened(c)
 	l.markDirty(c)
@@ -57,7 +58,10 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	c.mu.Unlock()
 	s.countClosed(why)
 	s.handler.Closed(c, why)
-	c.Out.TakeFull()
+	c.queueFull()
+	for _, next := range c.queue {
+		l.releaseChunk(next)
+	}
 	c.Out.Swap(nil)
 	c.in, c.cur, c.queue, c.holds = nil, nil, nil, nil
 	if !c.detached {

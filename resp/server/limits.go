@@ -71,8 +71,8 @@ func (c *Conn) endReply() {
 		c.loop.limitHit(c, ErrOutputLimit, countedOutput(reached), set.Output[c.Class()].Hard)
 	}
 	// Free the reply now: many connections can reach their limit in one round.
-	for _, chunk := range c.Out.TakeFull() {
-		c.loop.recycle(chunk)
+	for _, piece := range c.Out.TakePieces() {
+		c.loop.releaseChunk(replyChunk(piece))
 	}
 }
 

@@ -76,6 +76,7 @@ func listenTCP(spec string, port int, tls bool, backlog int) (*listener, *BindEr
 	}
 	bindPort := max(port, 0) // −1: any free port
 	var lc net.ListenConfig
+	lc.SetMultipathTCP(false) // accepted sockets must inherit the TCP options
 	nl, err := lc.Listen(context.Background(), network, net.JoinHostPort(host, strconv.Itoa(bindPort)))
 	if err == nil {
 		var a acceptor

@@ -2,7 +2,7 @@ package server
 
 const (
 	chunkBytes = 64 << 10  // unsent output of this size moves to the chunk queue
-	maxWrite   = 256 << 10 // bytes per write call, which occupies a processor while the kernel copies
+	maxWrite   = 256 << 10 // bytes per write call of a single buffer
 	maxFlush   = 1 << 20   // bytes per connection and round, so that one large reply does not delay other clients
 )
 
@@ -46,6 +46,9 @@ func (l *Loop) flush(c *Conn) {
 	if c.Pending() > 0 && (!l.checkOutput(c, set) || !c.wantsWrite && !l.send(c)) {
 		return
 	}
+	if c.borrowing {
+		l.endLoans(c)
+	}
 	pending := c.Pending()
 	if pending == 0 {
 		l.releaseOutput(c)
@@ -67,42 +70,18 @@ func (l *Loop) flush(c *Conn) {
 // send writes until the socket is full. It returns false if the connection failed.
 func (l *Loop) send(c *Conn) bool {
 	end := c.sendable()
-	rest := c.sentTotal + maxFlush
-	for len(c.queue) > 0 && c.sentTotal < end {
-		first := c.queue[0]
-		left := first.b[c.queueOff:]
-		n, again, ok := l.write(c, left[:min(int64(len(left)), end-c.sentTotal)])
+	for limit := min(end, c.sentTotal+maxFlush); c.sentTotal < limit; {
+		n, again, ok := l.write(c, int(limit-c.sentTotal))
 		if !ok {
 			return false
 		}
-		c.queueOff += n
-		c.queueBytes -= n
-		if c.queueOff == len(first.b) {
-			c.queueCap -= cap(first.b)
-			if first.own {
-				l.recycle(first.b)
-			}
-			c.queue[0] = chunk{}
-			c.queue = c.queue[1:]
-			c.queueOff = 0
-		}
-		if again || c.sentTotal >= rest && c.sentTotal < end {
-			return l.awaitWritable(c)
+		l.consume(c, n)
+		if again {
+			break
 		}
 	}
-	if len(c.queue) == 0 {
-		c.queue = nil
-	}
-	for c.sentTotal < end {
-		left := c.Out.Bytes()[c.outSent:]
-		n, again, ok := l.write(c, left[:min(int64(len(left)), end-c.sentTotal)])
-		if !ok {
-			return false
-		}
-		c.outSent += n
-		if again || c.sentTotal >= rest && c.sentTotal < end {
-			return l.awaitWritable(c)
-		}
+	if c.sentTotal < end {
+		return l.awaitWritable(c)
 	}
 	if c.wantsWrite {
 		return l.watchWritable(c, false)
@@ -110,11 +89,48 @@ func (l *Loop) send(c *Conn) bool {
 	return true
 }
 
-// write makes one write call. again reports a full socket; a short write implies that and saves a call.
-func (l *Loop) write(c *Conn, p []byte) (n int, again, ok bool) {
-	p = p[:min(len(p), maxWrite)]
+// write makes one write call for up to limit bytes of c's output. again reports a full socket; a short write implies that
+// and saves a call.
+func (l *Loop) write(c *Conn, limit int) (n int, again, ok bool) {
+	if len(c.queue) > 0 && c.plain() {
+		n, size, err := l.poll.writeVector(c, limit)
+		return l.recordWrite(c, n, size, err)
+	}
+	p := c.unsent(0)
+	p = p[:min(len(p), limit, maxWrite)]
 	n, err := c.sock.write(p)
 	return l.recordWrite(c, n, len(p), err)
+}
+
+// unsent returns the unsent bytes of chunk i, or those of Out for i = len(c.queue).
+func (c *Conn) unsent(i int) []byte {
+	switch i {
+	case len(c.queue):
+		return c.Out.Bytes()[c.outSent:]
+	case 0:
+		return c.queue[0].b[c.queueOff:]
+	}
+	return c.queue[i].b
+}
+
+// consume removes n sent bytes from the start of c's output.
+func (l *Loop) consume(c *Conn, n int) {
+	for len(c.queue) > 0 {
+		first := c.queue[0]
+		sent := min(n, len(first.b)-c.queueOff)
+		n -= sent
+		c.queueBytes -= sent
+		if c.queueOff += sent; c.queueOff < len(first.b) {
+			return
+		}
+		c.queueCap -= cap(first.b)
+		l.releaseChunk(first)
+		c.queue[0] = chunk{}
+		if c.queue, c.queueOff = c.queue[1:], 0; len(c.queue) == 0 {
+			c.queue = nil
+		}
+	}
+	c.outSent += n
 }
 
 // recordWrite accounts for an attempt to write size bytes.
@@ -178,8 +194,8 @@ func (c *Conn) takePushes() {
 	if len(c.mu.chunks) > 0 {
 		c.toQueue()
 		c.loop.acquireOutput(c)
-		for _, b := range c.mu.chunks {
-			c.enqueue(b, false)
+		for _, next := range c.mu.chunks {
+			c.enqueue(next)
 		}
 		c.mu.chunks = nil
 	}
@@ -190,6 +206,7 @@ func (c *Conn) takePushes() {
 	if cap(c.mu.pushed) <= keptInput {
 		c.mu.pushed = c.mu.pushed[:0]
 	} else {
+		c.loop.srv.pushPool.put(c.mu.pushed)
 		c.mu.pushed = nil
 	}
 	if kept := int64(cap(c.mu.pushed)); kept != c.pushCap.Load() {
@@ -198,30 +215,4 @@ func (c *Conn) takePushes() {
 	c.mu.bytes = 0
 	c.hasPush.Store(false)
 	c.mu.Unlock()
-}
-
-// toQueue moves the contents of Out to the chunk queue.
-func (c *Conn) toQueue() {
-	c.queueFull()
-	if c.Out.Len() == c.outSent {
-		c.Out.Truncate(0)
-	} else {
-		c.enqueue(c.Out.Swap(nil)[c.outSent:], true)
-	}
-	c.outSent = 0
-}
-
-// queueFull moves Out's completed chunks to the chunk queue.
-func (c *Conn) queueFull() {
-	for _, b := range c.Out.TakeFull() {
-		c.enqueue(b[c.outSent:], true)
-		c.outSent = 0
-	}
-}
-
-// enqueue appends b, which must not be empty, to the chunk queue.
-func (c *Conn) enqueue(b []byte, own bool) {
-	c.queue = append(c.queue, chunk{b, own})
-	c.queueBytes += len(b)
-	c.queueCap += cap(b)
 }

@@ -3,9 +3,11 @@
 package server
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -18,6 +20,9 @@ import (
 
 // pollEvents is how many events one poll takes; more wait for the next round.
 const pollEvents = 512
+
+// maxVector is the number of buffers in one vectored write.
+const maxVector = 64
 
 // acceptsPerRound bounds how many connections a listener adds in one round.
 const acceptsPerRound = 128
@@ -49,6 +54,8 @@ type poller struct {
 	aside  []unix.EpollEvent // see setAside
 	apart  bool              // events are set aside: the requests further up the stack may lie in together's slots
 	cipher []byte            // lent to a TLS connection while it encrypts
+
+	vector [maxVector]unix.Iovec // see writeVector
 
 	together *together // nil without io_uring
 
@@ -268,8 +275,11 @@ func clearCount(fd int) {
 }
 
 func (p *poller) ctl(op, fd int, events uint32, gen int32) error {
-	err := unix.EpollCtl(p.epfd, op, fd, &unix.EpollEvent{Events: events, Fd: int32(fd), Pad: gen})
-	return os.NewSyscallError("epoll_ctl", err)
+	ev := unix.EpollEvent{Events: events, Fd: int32(fd), Pad: gen}
+	if _, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(p.epfd), uintptr(op), uintptr(fd), uintptr(unsafe.Pointer(&ev)), 0, 0); errno != 0 {
+		return os.NewSyscallError("epoll_ctl", errno)
+	}
+	return nil
 }
 
 func (p *poller) watch(fd int, conn *Conn, ln *listener) error {
@@ -339,6 +349,25 @@ func (s *fdSocket) write(p []byte) (int, error) {
 	}
 }
 
+// writeVector sends up to limit bytes of c's queue and Out with one call. size is the number of bytes that it offered.
+// REQUIRES: c.plain().
+func (p *poller) writeVector(c *Conn, limit int) (n, size int, err error) {
+	vector := p.vector[:0]
+	for i := 0; i <= len(c.queue) && i < maxVector && size < limit; i++ {
+		b := c.unsent(i)
+		b = b[:min(len(b), limit-size)]
+		vector = append(vector, unix.Iovec{Base: unsafe.SliceData(b)})
+		vector[i].SetLen(len(b))
+		size += len(b)
+	}
+	msg := unix.Msghdr{Iov: &vector[0]}
+	msg.SetIovlen(len(vector))
+	sent, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, uintptr(c.sock.fd()), uintptr(unsafe.Pointer(&msg)), unix.MSG_NOSIGNAL)
+	clear(vector)
+	n, err = writeResult(result(sent, errno))
+	return n, size, err
+}
+
 // result is what the kernel returned: bytes, or −errno.
 func result(n uintptr, errno unix.Errno) int32 {
 	if errno != 0 {
@@ -389,7 +418,8 @@ func (s *fdSocket) rewatch() error {
 
 func (s *fdSocket) forget() { s.poll.unwatch(s.num) }
 
-func (s *fdSocket) close() { unix.Close(s.num) }
+// close cannot block, because SO_LINGER is not set. A raw call does not wake the runtime's monitor thread.
+func (s *fdSocket) close() { _, _, _ = unix.RawSyscall(unix.SYS_CLOSE, uintptr(s.num), 0, 0) }
 
 func (s *fdSocket) detach() (net.Conn, []byte, []byte, error) {
 	file := os.NewFile(uintptr(s.num), "client")
@@ -403,7 +433,12 @@ type acceptor struct {
 	lfd      int
 	failing  bool // the last accept failed; owned by the loop
 	unixPath string
-	dead     bool // closed before the loops were started
+	dead     bool   // closed before the loops were started
+	local    string // the local address of every connection; empty for a wildcard or a unix socket
+
+	// Accepted sockets inherit the listener's TCP options, which saves five system calls each. Owned by the loop.
+	keepAlive int  // the setting that the listener has, or -1 at first
+	inherited bool // the backlog has been empty since the options were set
 }
 
 // newAcceptor takes over nl's descriptor; the net package is used for its address parsing and socket options only.
@@ -416,7 +451,10 @@ func newAcceptor(nl net.Listener, backlog int) (acceptor, error) {
 		unix.Close(fd)
 		return acceptor{}, err
 	}
-	a := acceptor{lfd: fd}
+	a := acceptor{lfd: fd, keepAlive: -1}
+	if addr, ok := nl.Addr().(*net.TCPAddr); ok && !addr.IP.IsUnspecified() {
+		a.local = (&net.TCPAddr{IP: addr.IP, Port: addr.Port}).String() // without a zone
+	}
 	if ul, ok := nl.(*net.UnixListener); ok {
 		ul.SetUnlinkOnClose(false)
 		a.unixPath = nl.Addr().String()
@@ -480,9 +518,14 @@ func (l *Loop) unserve(ln *listener) {
 }
 
 func (ln *listener) acceptSome(l *Loop) {
+	if keepAlive := l.srv.settings.Load().TCPKeepAlive; keepAlive != ln.keepAlive && ln.unix == "" {
+		tuneTCP(ln.lfd, keepAlive)
+		ln.keepAlive, ln.inherited = keepAlive, false
+	}
 	for range acceptsPerRound {
-		fd, sa, err := unix.Accept4(ln.lfd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		fd, peer, err := accept(ln.lfd)
 		if err != nil {
+			ln.inherited = ln.inherited || err == unix.EAGAIN
 			if err == unix.EAGAIN || err == unix.EINTR || err == unix.ECONNABORTED {
 				ln.failing = false
 				return
@@ -496,8 +539,40 @@ func (ln *listener) acceptSome(l *Loop) {
 			return
 		}
 		ln.failing = false
-		l.accepted(ln, fd, sa)
+		l.accepted(ln, fd, peer)
 	}
+}
+
+// accept takes a connection from a non-blocking listener. peer is the zero value on a unix socket.
+func accept(lfd int) (fd int, peer netip.AddrPort, err error) {
+	var sa unix.RawSockaddrAny
+	size := uint32(unix.SizeofSockaddrAny)
+	n, _, errno := unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(lfd), uintptr(unsafe.Pointer(&sa)), uintptr(unsafe.Pointer(&size)),
+		unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0)
+	if errno != 0 {
+		return -1, peer, errno
+	}
+	return int(n), addrPort(&sa), nil
+}
+
+// localAddr returns the local address of a TCP socket, or the zero value.
+func localAddr(fd int) netip.AddrPort {
+	var sa unix.RawSockaddrAny
+	size := uint32(unix.SizeofSockaddrAny)
+	_, _, _ = unix.RawSyscall(unix.SYS_GETSOCKNAME, uintptr(fd), uintptr(unsafe.Pointer(&sa)), uintptr(unsafe.Pointer(&size)))
+	return addrPort(&sa)
+}
+
+func addrPort(sa *unix.RawSockaddrAny) netip.AddrPort {
+	v4, v6 := (*unix.RawSockaddrInet4)(unsafe.Pointer(sa)), (*unix.RawSockaddrInet6)(unsafe.Pointer(sa))
+	port := binary.BigEndian.Uint16((*[2]byte)(unsafe.Pointer(&v4.Port))[:]) // at the same offset in both
+	switch sa.Addr.Family {
+	case unix.AF_INET:
+		return netip.AddrPortFrom(netip.AddrFrom4(v4.Addr), port)
+	case unix.AF_INET6:
+		return netip.AddrPortFrom(netip.AddrFrom16(v6.Addr).Unmap(), port)
+	}
+	return netip.AddrPort{}
 }
 
 // rest stops polling the listener for acceptPause.
@@ -513,17 +588,19 @@ func (ln *listener) rest(l *Loop) {
 	})
 }
 
-func (l *Loop) accepted(ln *listener, fd int, sa unix.Sockaddr) {
+func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 	s := l.srv
-	local := ln.name()
 	isUnix := ln.unix != ""
-	addr := ln.unix + ":0"
+	var addr, local string
 	if isUnix {
+		addr = ln.unix + ":0"
 		local = addr
 	} else {
-		addr = sockaddrName(sa)
-		if own, err := unix.Getsockname(fd); err == nil {
-			local = sockaddrName(own)
+		if addr, local = peer.String(), ln.local; local == "" {
+			local = localAddr(fd).String()
+		}
+		if !ln.inherited {
+			tuneTCP(fd, ln.keepAlive)
 		}
 	}
 	if s.inReserve(fd, addr) {
@@ -534,7 +611,6 @@ func (l *Loop) accepted(ln *listener, fd int, sa unix.Sockaddr) {
 		return
 	}
 	if ln.tls {
-		tuneTCP(fd, s.settings.Load().TCPKeepAlive)
 		file := os.NewFile(uintptr(fd), "client")
 		nc, err := net.FileConn(file) // duplicates the descriptor
 		file.Close()
@@ -546,9 +622,6 @@ func (l *Loop) accepted(ln *listener, fd int, sa unix.Sockaddr) {
 	if !s.admit(addr, func(text []byte) { _, _ = unix.Write(fd, text) }) {
 		unix.Close(fd)
 		return
-	}
-	if !isUnix {
-		tuneTCP(fd, s.settings.Load().TCPKeepAlive)
 	}
 	to := s.nextLoop()
 	c := s.newConn(to, &fdSocket{num: fd, poll: to.poll}, addr, local, isUnix)
@@ -575,20 +648,11 @@ func (l *Loop) adoptFD(c *Conn) {
 func tuneTCP(fd, keepAlive int) {
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	if keepAlive <= 0 {
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 0)
 		return
 	}
 	unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAlive)
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(keepAlive/3, 1))
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, 3)
-}
-
-func sockaddrName(sa unix.Sockaddr) string {
-	switch sa := sa.(type) {
-	case *unix.SockaddrInet4:
-		return (&net.TCPAddr{IP: sa.Addr[:], Port: sa.Port}).String()
-	case *unix.SockaddrInet6:
-		return (&net.TCPAddr{IP: sa.Addr[:], Port: sa.Port}).String()
-	}
-	return "?:0"
 }

@@ -59,6 +59,12 @@ func (p *poller) serve() {}
 // send has nothing to gain here.
 func (p *poller) send([]*Conn) {}
 
+func (c *Conn) plain() bool { return false }
+
+func (p *poller) writeVector(*Conn, int) (n, size int, err error) {
+	panic("server: vectored write without a descriptor")
+}
+
 func (p *poller) close() { p.ticker.Stop() }
 
 // acceptor is a listener with a goroutine that accepts from it.

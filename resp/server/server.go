@@ -98,6 +98,7 @@ type Server struct {
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
 
+	pushPool    pushPool
 	largePooled atomic.Int64 // capacity of every loop's largePool and hugePool
 
 	clientBytes atomic.Int64 // sum of Conn.counted: see evict.go

@@ -654,7 +654,7 @@ func TestLongMessagesAreShared(t *testing.T) {
 	require.LessOrEqual(t, testing.AllocsPerRun(100, func() { conn.PushMessage(nil, m) }), 1.0)
 	require.EqualValues(t, 101*chunkBytes, conn.Numbers().PushWaiting)
 	for i := range conn.mu.chunks {
-		require.Same(t, &m[0][0], &conn.mu.chunks[i][0])
+		require.Same(t, &m[0][0], &conn.mu.chunks[i].b[0])
 	}
 	close(waiting)
 }

@@ -33,6 +33,7 @@ type carrier struct {
 	sock     *fdSocket
 	unsent   []byte // encrypted and not taken by the descriptor
 	lent     bool   // unsent is the loop's buffer, until flush
+	drained  bool   // a read of the current tlsSocket.read was short, so another one would find nothing
 	names    [2]net.Addr
 }
 
@@ -47,7 +48,11 @@ func (c *carrier) Read(p []byte) (int, error) {
 	if c.Conn != nil {
 		return c.Conn.Read(p)
 	}
+	if c.drained {
+		return 0, notNow{}
+	}
 	n, err := c.sock.read(p)
+	c.drained = n < len(p)
 	if err == errAgain {
 		err = notNow{}
 	}
@@ -159,7 +164,7 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier) {
 func (s *tlsSocket) state() (readable, writable bool) { return s.more, false }
 
 func (s *tlsSocket) read(p []byte) (n int, err error) {
-	s.more = false
+	s.more, s.carrier.drained = false, false
 	for n < len(p) && err == nil {
 		var m int
 		m, err = s.tc.Read(p[n:]) // a record at most

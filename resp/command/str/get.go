@@ -19,7 +19,14 @@ func read(c *command.Ctx, key []byte) (e store.Entry, found, ok bool) {
 // bulk answers the string of e.
 func bulk(c *command.Ctx, e store.Entry) {
 	var digits [20]byte
-	c.Out.Bulk(e.Bytes(digits[:]))
+	text := e.Bytes(digits[:])
+	if c.Out.Borrows(len(text)) {
+		if loan, ok := e.Borrow(); ok {
+			c.Out.BulkBorrowed(e.Payload(), loan)
+			return
+		}
+	}
+	c.Out.Bulk(text)
 }
 
 // answerString answers the string at key or nil. It reports false when it answered an error.

@@ -1,0 +1,52 @@
+package resp
+
+import (
+	"slices"
+	"strconv"
+)
+
+// minBorrow is the length from which a loan costs less than a copy.
+const minBorrow = 16 << 10
+
+// Loan keeps borrowed bytes valid and unchanged. Return must be called exactly once.
+type Loan interface{ Return() }
+
+// Piece is a completed part of a Writer's output. It is never empty.
+type Piece struct {
+	Bytes []byte
+	Loan  Loan // nil unless Bytes is borrowed
+}
+
+// Borrows reports whether BulkBorrowed may be used, and is worthwhile, for a string of n bytes.
+func (w *Writer) Borrows(n int) bool { return n >= minBorrow && w.Borrow }
+
+// BulkBorrowed is like Bulk, but refers to b instead of copying it. The Writer takes over the loan.
+// REQUIRES: Borrows(len(b)).
+func (w *Writer) BulkBorrowed(b []byte, loan Loan) {
+	if !w.reserve(len(b)) {
+		loan.Return()
+		return
+	}
+	w.buf = append(strconv.AppendUint(append(w.buf, '$'), uint64(len(b)), 10), '\r', '\n')
+	if len(w.buf) < minBorrow {
+		w.appendPiece(Piece{Bytes: slices.Clone(w.buf)}) // usually only framing, so the buffer stays in use
+		w.buf = w.buf[:0]
+	} else {
+		w.appendPiece(Piece{Bytes: w.buf})
+		w.buf = nil
+	}
+	w.appendPiece(Piece{b, loan})
+	w.buf = append(w.buf, '\r', '\n')
+}
+
+// TakePieces removes and returns the completed pieces at the start of the output. Short output has none.
+func (w *Writer) TakePieces() []Piece {
+	full := w.full
+	w.full, w.fullLen = nil, 0
+	return full
+}
+
+func (w *Writer) appendPiece(p Piece) {
+	w.full = append(w.full, p)
+	w.fullLen += len(p.Bytes)
+}
