@@ -157,12 +157,17 @@ type entry struct {
 // read reads the beginning of the entry at a position.
 func (nd *node) read(at int) (e entry) {
 	p := nd.pack
-	e.flags = p.Get(at).Int
-	at = p.Next(at)
-	e.id.Ms = nd.id.Ms + uint64(p.Get(at).Int)
-	at = p.Next(at)
-	e.id.Seq = nd.id.Seq + uint64(p.Get(at).Int)
-	at = p.Next(at)
+	if head := p[at:]; len(head) > 6 && head[0]|head[2]|head[4] < 0x80 { // three 7-bit integers of two bytes each
+		e.flags, e.id = int64(head[0]), ID{nd.id.Ms + uint64(head[2]), nd.id.Seq + uint64(head[4])}
+		at += 6
+	} else {
+		e.flags = p.Get(at).Int
+		at = p.Next(at)
+		e.id.Ms = nd.id.Ms + uint64(p.Get(at).Int)
+		at = p.Next(at)
+		e.id.Seq = nd.id.Seq + uint64(p.Get(at).Int)
+		at = p.Next(at)
+	}
 	e.n = int(nd.fields)
 	if e.flags&flagSameFields == 0 {
 		e.n = int(p.Get(at).Int)
@@ -325,6 +330,26 @@ func (s *Stream) Range(lo, hi ID, back bool) (it Iter) {
 		}
 	}
 	return it
+}
+
+// find is the first Next of a forward range of one id. It searches the node backwards if the id is near its end.
+func (it *Iter) find() bool {
+	if it.s.nodes.ok(it.place) {
+		it.back = it.s.nodes.at(it.place).nearEnd(it.lo)
+	}
+	return it.Next()
+}
+
+// nearEnd estimates whether id lies in the last third of the node or after it. A backward step costs about two forward steps.
+func (nd *node) nearEnd(id ID) bool {
+	switch last := nd.lastID(); {
+	case id.Compare(last) >= 0:
+		return true
+	case last.Ms != nd.id.Ms:
+		return last.Ms-id.Ms <= (last.Ms-nd.id.Ms)/3
+	default:
+		return id.Ms == last.Ms && last.Seq-id.Seq <= (last.Seq-nd.id.Seq)/3
+	}
 }
 
 // Next goes to the next entry, at first to the first, and reports whether there is one.

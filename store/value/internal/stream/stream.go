@@ -234,13 +234,13 @@ func (s *Stream) fit(nd *node) {
 // Has reports whether there is an entry with the id.
 func (s *Stream) Has(id ID) bool {
 	it := s.Range(id, id, false)
-	return it.Next()
+	return it.find()
 }
 
 // Delete takes an entry out and reports whether it was there. It sets First and MaxDeleted.
 func (s *Stream) Delete(id ID) bool {
 	it := s.Range(id, id, false)
-	if !it.Next() {
+	if !it.find() {
 		return false
 	}
 	at := it.place
