@@ -205,13 +205,19 @@ func propagate(c *command.Ctx, name, key []byte, args [][]byte) {
 // propagateTime propagates the expiry time of fields, 0 for never.
 func propagateTime(c *command.Ctx, key []byte, at int64, fields [][]byte) {
 	var room [8][]byte
-	var when, count [20]byte
 	argv := append(room[:0], wordHPersist, key)
 	if at != 0 {
-		argv = append(room[:0], wordHPExpireAt, key, strconv.AppendInt(when[:0], at, 10))
+		argv = append(room[:0], wordHPExpireAt, key, scratchInt(c, at))
 	}
-	argv = append(argv, wordFields, strconv.AppendInt(count[:0], int64(len(fields)), 10))
+	argv = append(argv, wordFields, scratchInt(c, int64(len(fields))))
 	c.PropagateAs(append(argv, fields...)...)
+}
+
+// scratchInt formats n after the current content of c.Scratch, which may be the hash.
+func scratchInt(c *command.Ctx, n int64) []byte {
+	from := len(c.Scratch)
+	c.Scratch = strconv.AppendInt(c.Scratch, n, 10)
+	return c.Scratch[from:]
 }
 
 func (f family) hpersist(c *command.Ctx) {

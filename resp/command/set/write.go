@@ -94,22 +94,22 @@ func removed(c *command.Ctx, key []byte, e *edit, event string) {
 
 func (f family) smove(c *command.Ctx) {
 	from, to, member := c.Argv[1], c.Argv[2], c.Argv[3]
-	// Finding a key may delete it, if its time has come, and then what was found before is void:
-	// both are looked up once for that, and again for what is in them.
-	c.Write(from)
-	c.Write(to)
-	source, s, found, ok := look(c, from)
-	if !ok {
-		return
+	source, found := c.Write(from)
+	target, targetFound := c.Write(to)
+	if !targetFound || target.Type() != value.Set {
+		// The second lookup may have deleted an expired key or field, which invalidates earlier entries.
+		source, found = c.Write(from)
+		target, targetFound = c.Write(to)
 	}
 	if !found {
 		c.Out.Int(0)
 		return
 	}
-	_, t, _, ok := look(c, to)
-	switch {
-	case !ok:
+	if !c.Typed(source, true, value.Set) || !c.Typed(target, targetFound, value.Set) {
 		return
+	}
+	s := viewOf(source)
+	switch {
 	case !s.Has(member):
 		c.Out.Int(0)
 		return
@@ -117,7 +117,7 @@ func (f family) smove(c *command.Ctx) {
 		c.Out.Int(1)
 		return
 	}
-	there := t.Has(member)
+	there := targetFound && viewOf(target).Has(member)
 	e := f.change(c, from, source, true)
 	e.Remove(member)
 	removed(c, from, &e, "srem")

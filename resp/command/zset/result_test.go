@@ -1,6 +1,7 @@
 package zset
 
 import (
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -38,4 +39,14 @@ func TestResultMatchesSortedSet(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Redis adds the scores, so the sum of -0 and 0 is 0.
+func TestUnionOfBothZerosIsPositive(t *testing.T) {
+	out := newResult()
+	defer out.release()
+	out.reserve(1)
+	out.upsert([]byte("m"), math.Copysign(0, -1), sum)
+	out.upsert([]byte("m"), 0, sum)
+	require.False(t, math.Signbit(out.entries[0].score))
 }
