@@ -115,7 +115,7 @@ func TestAOFPositionsOfTheRelease(t *testing.T) {
 		require.NoError(t, os.CopyFS(stale, os.DirFS(primary.Path("appendonlydir"))))
 		c.write()
 		key := "{" + c.tags[0] + "}last"
-		require.Equal(t, []string{"OK", "1 1"}, mustAll(primary, [][]string{{"SET", key, key}, {"WAITAOF", "1", "1", "0"}}))
+		require.Equal(t, []string{"OK", "[1 1]"}, mustAll(primary, [][]string{{"SET", key, key}, {"WAITAOF", "1", "1", "0"}}))
 		c.acked[c.tags[0]] = append(c.acked[c.tags[0]], key)
 		c.Kill(primary, replica)
 		require.NoError(t, os.RemoveAll(primary.Path("appendonlydir")))
