@@ -26,13 +26,13 @@ list_added() {
 }
 
 check_lint() {
-  local file
+  local file module modules=(scripts/apicheck scripts/vectorgen) # these have their own go.mod
   list_added '*.go' || return 0
   go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version conda || return
   while read -r file; do diff -u -L /dev/null -L "b/$file" /dev/null "$file" || true; done <"$work/added" >"$work/added.patch"
-  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e ^./scripts/ -e /testdata/ |
-    xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files &&
-    (cd scripts/apicheck && golangci-lint run --allow-parallel-runners) # a module of its own
+  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e /testdata/ "${modules[@]/#/-e^./}" |
+    xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files || return
+  for module in "${modules[@]}"; do (cd "$module" && golangci-lint run --allow-parallel-runners) || return; done
 }
 
 check_shell() {

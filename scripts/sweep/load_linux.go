@@ -42,18 +42,18 @@ func (l *load) dial() (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = c.(*net.TCPConn).SetLinger(0); err != nil { //nolint:forcetypeassert // the network is tcp
+	if err = c.(*net.TCPConn).SetLinger(0); err != nil {
 		return nil, err
 	}
 	if l.tls {
-		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // a throwaway certificate on loopback
+		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true}) // a throwaway certificate on loopback
 	}
 	return &conn{c, bufio.NewReaderSize(c, 64<<10)}, c.SetDeadline(time.Now().Add(10 * time.Minute))
 }
 
 // open connects the clients and warms the server up.
 func (l *load) open() error {
-	l.rand = rand.New(rand.NewPCG(1, 1)) //nolint:gosec // every server gets the same requests
+	l.rand = rand.New(rand.NewPCG(1, 1)) // every server gets the same requests
 	fixed := strings.NewReplacer("$n", strconv.Itoa(l.size), "$v", strings.Repeat("v", l.valueBytes))
 	for request := range strings.SplitSeq(l.unit, "; ") {
 		argv := strings.Fields(request)

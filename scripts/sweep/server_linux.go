@@ -60,7 +60,7 @@ func (s *server) do(argv ...string) (resp.Value, error) {
 func (s *server) cpu() time.Duration {
 	const schedClock = 2
 	var t unix.Timespec
-	if unix.ClockGettime(int32(^s.pid<<3|schedClock), &t) != nil { //nolint:gosec // a pid has at most 22 bits
+	if unix.ClockGettime(int32(^s.pid<<3|schedClock), &t) != nil {
 		return 0
 	}
 	return time.Duration(t.Nano())

@@ -2,8 +2,8 @@
 package main
 
 import (
-	. "github.com/mmcloughlin/avo/build"   //nolint:revive // avo's instructions are designed for a dot import
-	. "github.com/mmcloughlin/avo/operand" //nolint:revive // the same
+	. "github.com/mmcloughlin/avo/build"
+	. "github.com/mmcloughlin/avo/operand"
 	"github.com/mmcloughlin/avo/reg"
 )
 
@@ -87,7 +87,7 @@ func bitwise(name string, op func(b, a, dst Op)) {
 
 // returnSum returns the sum of the four 64-bit lanes of y.
 func returnSum(y reg.Register) {
-	sum, x, r := y.(reg.Vec).AsX(), XMM(), GP64() //nolint:forcetypeassert // the callers pass vector registers
+	sum, x, r := y.(reg.Vec).AsX(), XMM(), GP64()
 	VEXTRACTI128(U8(1), y, x)
 	VPADDQ(x, sum, sum)
 	VPSHUFD(U8(0x4e), sum, x)
