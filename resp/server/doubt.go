@@ -72,6 +72,8 @@ func (c *Conn) recant(err resp.Error) (replies int64) {
 // cutOutput takes the unsent output from a stream position on away and returns it.
 func (c *Conn) cutOutput(from int64) (rest []byte) {
 	c.toQueue()
+	// The chunks that are cut off are not released, so none may be borrowed.
+	c.loop.endLoans(c)
 	at := c.sentTotal - int64(c.queueOff) // where the next chunk begins
 	for i := range c.queue {
 		b := c.queue[i].b

@@ -116,3 +116,25 @@ func TestClosingReturnsLoans(t *testing.T) {
 		require.Zero(t, late.Load())
 	}
 }
+
+// A paused read is retried by Conn.Do, so its reply can still be borrowed when Doubt discards it.
+func TestDoubtReturnsLoans(t *testing.T) {
+	var late atomic.Int64
+	h := lender(&late)
+	s := serve(t, h, nil)
+	c := dial(t, s)
+	c.send("PING\r\n")
+	c.expect("+PONG\r\n")
+	conn := s.Conns()[0]
+	conn.loop.Post(func() { // posting from the loop puts both functions into one round
+		conn.Do(func() {
+			h.onCmd(conn, [][]byte{[]byte("LEND"), []byte("20000")})
+			conn.HoldUntil(1)
+		})
+		conn.loop.Post(func() { conn.loop.doubt("INDOUBT unknown") })
+	})
+	c.expect("-INDOUBT unknown\r\n")
+	ticks := h.ticks.Load()
+	eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
+	require.Zero(t, late.Load())
+}
