@@ -1,6 +1,8 @@
 package zset
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
@@ -262,21 +264,42 @@ func (f family) zrangestore(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	var dst value.SortedSet
 	n, start := 0, 0
 	if found {
 		start, n = r.selected(&src)
 	}
-	l := f.Limits()
-	dst = value.NewOrderedZSet(c.Scratch, n, l)
-	if n > 0 {
-		if r.reverse {
-			start -= n - 1
-		}
-		it := src.From(start, false)
-		for ; n > 0 && it.Next(); n-- {
-			dst.Append(it.Member(), it.Score(), l)
-		}
-	}
+	dst := copyRange(c.Scratch, &src, start, n, r.reverse, f.Limits())
 	c.StoreZSet(c.Argv[1], &dst, "zrangestore")
+}
+
+// copyRange returns a new set of n members of src from rank start on. room is memory for a payload.
+func copyRange(room []byte, src *value.SortedSet, start, n int, reverse bool, l *value.Limits) value.SortedSet {
+	dst := value.NewOrderedZSet(room, n, l)
+	if n == 0 {
+		return dst
+	}
+	first := start
+	if reverse {
+		first -= n - 1
+	}
+	it := src.From(first, false)
+	for left := n; left > 0 && it.Next(); left-- {
+		score := it.Score()
+		if reverse && score == 0 && math.Signbit(score) {
+			return copyDescending(room, src, start, n, l)
+		}
+		dst.Append(it.Member(), score, l)
+	}
+	return dst
+}
+
+// copyDescending is copyRange in the order in which Redis inserts a reversed range. The order matters for a score of -0, which
+// loses its sign if it is inserted before a long member converts the listpack.
+func copyDescending(room []byte, src *value.SortedSet, start, n int, l *value.Limits) value.SortedSet {
+	dst := value.NewZSet(room, n, 0, l)
+	it := src.From(start, true)
+	for ; n > 0 && it.Next(); n-- {
+		dst.Put(it.Member(), it.Score(), l)
+	}
+	return dst
 }
