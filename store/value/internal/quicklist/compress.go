@@ -1,7 +1,7 @@
 package quicklist
 
 import (
-	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy"
 
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
@@ -40,7 +40,7 @@ func (nd *node) readable() *node {
 
 // decompress returns the content of a compressed node, in dst if that has the capacity.
 func (nd *node) decompress(dst []byte) []byte {
-	raw, err := s2.Decode(dst, nd.mem)
+	raw, err := snappy.Decode(dst, nd.mem)
 	if err != nil {
 		panic("quicklist: a compressed node is damaged: " + err.Error())
 	}
@@ -61,8 +61,8 @@ func (l *List) expand(k int) *node {
 func (l *List) compress(k int) {
 	nd := *l.row.at(k) // a clone may have the node
 	raw := nd.pack()
-	scratch := l.owner.Make(s2.MaxEncodedLen(len(raw)))
-	if packed := s2.Encode(scratch, raw); len(packed) <= len(raw)-len(raw)/8 {
+	scratch := l.owner.Make(snappy.MaxEncodedLen(len(raw)))
+	if packed := snappy.Encode(scratch, raw); len(packed) <= len(raw)-len(raw)/8 {
 		nd.mem, nd.lo, nd.rawBytes = l.owner.Replace(nd.mem, packed, 0), 0, uint32(len(raw))
 		l.saved += nd.saved()
 	} else {
