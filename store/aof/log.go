@@ -15,7 +15,7 @@ type Log struct {
 
 	f      disk.File
 	size   int64
-	joined []byte // see WriteVector
+	joined *[maxJoinBytes]byte // see WriteVector; a slice would make Log incomparable
 }
 
 // CreateLog makes an empty file.
@@ -61,12 +61,12 @@ func (l *Log) WriteVector(parts [][]byte) (n int, err error) {
 	if w, ok := l.f.(disk.VectorWriter); ok && size > maxJoinBytes {
 		return l.settle(w.WriteVector(parts))
 	}
+	if l.joined == nil {
+		l.joined = new([maxJoinBytes]byte)
+	}
 	joined := slices.Grow(l.joined[:0], size)
 	for _, p := range parts {
 		joined = append(joined, p...)
-	}
-	if size <= maxJoinBytes {
-		l.joined = joined
 	}
 	return l.Write(joined)
 }
