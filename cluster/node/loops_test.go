@@ -66,6 +66,11 @@ func TestKeyspaceQueriesDoNotNeedEveryStripe(t *testing.T) {
 	found, err := strconv.Atoi(c.do("CLUSTER", "COUNTKEYSINSLOT", "0"))
 	require.NoError(t, err)
 
+	busy := s.store.Stripes() // the next slot of the first stripe that has keys; a scan skips the empty ones
+	for c.do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(busy)) == "0" {
+		busy += s.store.Stripes()
+	}
+
 	// Background work that needs all stripes waits for the first without holding the others.
 	var other store.Txn
 	other.BeginStripe(s.store, nowMs(), 0)
@@ -77,12 +82,12 @@ func TestKeyspaceQueriesDoNotNeedEveryStripe(t *testing.T) {
 	var first string
 	eventually(t, func() bool {
 		first = c.do("SCAN", "1", "COUNT", "100000")
-		return strings.HasPrefix(first, "[64 ")
+		return strings.HasPrefix(first, "["+strconv.Itoa(busy)+" ")
 	}, "the scan stops at the next slot of the busy stripe")
 	release()
 
 	found += strings.Count(first, "key:")
-	for cursor := "64"; cursor != "0"; {
+	for cursor := strconv.Itoa(busy); cursor != "0"; {
 		page := c.do("SCAN", cursor, "COUNT", "1000")
 		found += strings.Count(page, "key:")
 		cursor, _, _ = strings.Cut(page[1:], " ")
