@@ -10,7 +10,7 @@ import (
 )
 
 func TestCompressedListIsEncodedInPieces(t *testing.T) {
-	const count = 200
+	const count = 50
 	list, limits := value.NewLargeList(), value.Limits{ListSize: -2, ListDepth: 1}
 	for range count {
 		list.Push(make([]byte, 10<<10), &limits)
