@@ -146,7 +146,7 @@ func TestGrowingImportFails(t *testing.T) {
 		maxEvicted int
 	}{
 		"with NOEVICT, before the target evicts": {[]any{"NOEVICT"}, 0, 0},
-		"while some keys remain":                 {nil, 500, 1700},
+		"while some keys remain":                 {nil, 500, 1850}, // of 2,000; the target estimates its evictable bytes from key counts
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
