@@ -18,7 +18,7 @@ const (
 //
 // A reply of many megabytes in one slice costs more to grow than to write: each time the slice is full all of it is copied
 // into memory that the system has yet to hand over page by page. A Writer with a Chunk goes on in another slice instead.
-// Whoever asks for bytes across such a seam gets them joined, so only who sends the output need know (TakePieces).
+// A read across such a seam returns the bytes joined, so only the sender of the output sees the pieces (TakePieces).
 //
 // A Writer belongs to one goroutine at a time; a connection's Writer belongs to the connection's loop.
 type Writer struct {
