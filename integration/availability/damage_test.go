@@ -62,6 +62,7 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 				n := step.damaged
 				c.awaitSettled()
 				c.awaitInSync()
+				n.AwaitAOF() // a replica rewrites its AOF after a full sync
 				c.write()
 				n.MustRetry("SAVE")
 				step.end(n)
