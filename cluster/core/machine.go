@@ -226,7 +226,7 @@ func (m *Machine) announce(p *peer) {
 		p.row.Client = &client
 	}
 	if m.rules.protocol() >= bus.Protocol2 {
-		p.row.Flags |= bus.RowProtocol2
+		p.row.Flags |= bus.RowProtocol2 | bus.RowFeatures1
 	}
 	if c.Strict {
 		p.row.Flags |= bus.RowStrict

@@ -28,8 +28,10 @@ func (m *Machine) publish() {
 	}
 	v.Giving = m.giving
 	v.Nodes = make([]topology.Node, 0, len(m.members.nodes)+len(m.meets))
+	v.FeatureLevel = m.me.row.FeatureLevel()
 	for i, p := range m.members.nodes {
 		v.Nodes = append(v.Nodes, m.viewNode(p, m.owners.owned[i]))
+		v.FeatureLevel = min(v.FeatureLevel, p.row.FeatureLevel())
 	}
 	for i := range m.meets {
 		x := &m.meets[i]
@@ -110,7 +112,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	if r.Client != nil {
 		n.Client = *r.Client
 	}
-	n.InSync = m.holdsCurrentCopy(p)
+	n.InSync, n.FeatureLevel = m.holdsCurrentCopy(p), r.FeatureLevel()
 	if n.IP == "" {
 		n.IP = p.seenIP
 	}

@@ -119,6 +119,7 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 func (n *Node) takeView(v *topology.View) {
 	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading})
 	n.setQuorum(v)
+	n.disp.SetMixedReleases(!v.Supports(bus.FeatureLevel1))
 }
 
 // exclusive runs f, which may change the journal's mode, with every stripe held.

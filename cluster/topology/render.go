@@ -277,7 +277,8 @@ func (v *View) Info() []Field {
 		Field{"cluster_quorum", quorum},
 		Field{"cluster_voter_weights", strings.Join(weights, ",")},
 		Field{"cluster_voters_missing", joinIDs(v.MissingVoters)},
-		Field{"cluster_voters_settled", flag(v.VotersSettled)})
+		Field{"cluster_voters_settled", flag(v.VotersSettled)},
+		Field{"cluster_feature_level", strconv.Itoa(int(v.FeatureLevel))})
 	if v.Reason != "" {
 		out = append(out, Field{"cluster_fail_reason", v.Reason})
 	}

@@ -84,6 +84,8 @@ type Node struct {
 	SlotCount int
 	// InSync is true if the running process is in its shard's in-sync set and its data is usable.
 	InSync bool
+	// FeatureLevel is the level that the node last announced.
+	FeatureLevel bus.FeatureLevel
 }
 
 // Owns reports whether n owns s.
@@ -170,6 +172,9 @@ type View struct {
 	MissingVoters []bus.NodeID
 	HasQuorum     bool
 	VotersSettled bool // the voter configuration matches the current roles
+
+	// FeatureLevel is the lowest level of any member, including members that are down.
+	FeatureLevel bus.FeatureLevel
 }
 
 // Refusal is a decision's "no" with its numbers.
@@ -178,6 +183,10 @@ type Refusal struct {
 	Detail string
 	Count  uint64
 }
+
+// Supports reports whether every member supports a feature level. The result becomes false again if an earlier release
+// joins or a member is rolled back.
+func (v *View) Supports(level bus.FeatureLevel) bool { return v.FeatureLevel >= level }
 
 // Find returns the index of id in v.Nodes.
 func (v *View) Find(id bus.NodeID) (int, bool) {

@@ -178,6 +178,9 @@ const (
 	// Health asks whether the server is well: as long as the data set cannot be saved, the reply is why (PING). Sentinel and
 	// others who watch a server go by it.
 	Health
+	// NewFormat marks a command whose values or effects earlier releases cannot load. A cluster refuses it while a member
+	// runs such a release.
+	NewFormat
 )
 
 // flagNames are the names COMMAND prints, in Redis' order.

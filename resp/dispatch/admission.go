@@ -70,6 +70,14 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 // SetProtectedMode applies protected-mode.
 func (d *Dispatcher) SetProtectedMode(on bool) { d.setGate(GateProtected, on) }
 
+// SetMixedReleases records whether a member of the cluster runs an earlier release.
+func (d *Dispatcher) SetMixedReleases(on bool) { d.setGate(GateMixedReleases, on) }
+
+// MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
+func (w *worker) MixedReleases() bool {
+	return Gate(w.d.gates.Load())&GateMixedReleases != 0 && !w.client.trusted
+}
+
 // swapGatesLocked gives the gates in mask the values in closed and replaces the holds, in one atomic step. It then
 // retries the commands that waited for the old state. REQUIRES: d.mu.
 func (d *Dispatcher) swapGatesLocked(mask, closed Gate, holds Holder, patience time.Duration) {

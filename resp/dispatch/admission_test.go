@@ -76,3 +76,16 @@ func TestWaitingWritesGetTheNextAdmission(t *testing.T) {
 		c.want(tc.want)
 	}
 }
+
+func TestMixedReleasesRefuseNewFormats(t *testing.T) {
+	r := newRig(t, nil, nil)
+	c, queued := r.dial(), r.dial()
+	queued.send("MULTI").want("+OK")
+	queued.send("NEWTYPE").want("+QUEUED")
+	r.d.SetMixedReleases(true)
+	c.send("NEWTYPE").want("-" + string(resp.ErrMixedReleases))
+	c.send("SET k v").want("+OK")
+	queued.send("EXEC").want("-" + string(resp.ErrExecAbortBecause(resp.ErrMixedReleases)))
+	r.d.SetMixedReleases(false)
+	c.send("NEWTYPE").want("+OK")
+}

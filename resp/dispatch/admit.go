@@ -47,6 +47,8 @@ const (
 	GateImport
 	// GatePromoting: this replica has been elected, so writes wait instead of being refused.
 	GatePromoting
+	// GateMixedReleases: a member of the cluster runs an earlier release; NewFormat is refused.
+	GateMixedReleases
 )
 
 // setGate closes (on) or opens a gate. Any goroutine.
@@ -165,6 +167,9 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	}
 	if g&^(GateProtected|GatePause|GateMoving|viewBits|roleVersionBits) == 0 {
 		return ""
+	}
+	if g&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
+		return resp.ErrMixedReleases
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {
 		return *d.elsewhere.Load()

@@ -111,6 +111,9 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 				Data: true, TimeoutMs: ms, TimedOut: func(w *resp.Writer) { w.Simple("TIMEOUT") }, Gone: func() { r.gone.Add(1) },
 			})
 		}},
+		{Name: "NEWTYPE", Since: "1", Group: command.Generic, Arity: 1, Reply: "OK", Flags: command.NewFormat, Doc: doc, Run: func(c *command.Ctx) {
+			c.Out.Simple("OK")
+		}},
 		{Name: "WELL", Since: "1", Group: command.Generic, Arity: 1, Reply: "simple", Flags: command.Health, Doc: doc, Run: func(c *command.Ctx) {
 			c.Out.Simple("YES")
 		}},

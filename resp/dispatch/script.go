@@ -199,6 +199,9 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if gates&GateStale != 0 && flags&command.Stale == 0 {
 		return resp.ErrScriptStale
 	}
+	if gates&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
+		return resp.ErrMixedReleases
+	}
 	if u := c.Sess.User(); u != nil && !u.MayAll() && !w.client.trusted {
 		if err := w.permitScript(u, cmd, argv); err != "" {
 			return err

@@ -191,7 +191,7 @@ func (w *worker) flags(c *client, cmd *command.Command, argv [][]byte) command.F
 	if f&command.Queued != 0 {
 		for _, q := range c.sess.Queue() {
 			queued := q.Cmd.(*command.Command).FlagsOf(q.Argv)
-			f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript)
+			f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript | command.NewFormat)
 			f &= queued | ^(command.Stale | command.Loading)
 		}
 		if f&command.RunsScript != 0 && w.d.router == nil && len(w.d.workers) > 1 {
