@@ -424,6 +424,36 @@ func TestColdStartOfAMember(t *testing.T) {
 	require.Equal(t, memberMayReturn, refusal.code)
 }
 
+func TestColdStartWithoutPositionsPrefersTheLastPrimary(t *testing.T) {
+	shard, primary, replica := nid(9), nid(1), nid(2)
+	refusal := func(cand bus.NodeID, stats map[bus.NodeID]bus.Stat) *voteRefusal {
+		m, _ := New(DefaultConfig(), Boot{Local: Local{}}, Second)
+		for id, stat := range stats {
+			m.learn(&bus.Row{ID: id, Ver: 1, Inc: 2, Shard: shard}, true)
+			p := m.members.find(id)
+			stat.Shard = shard
+			p.stat, p.statInc, p.heardAt, p.statAt = stat, 2, m.now, m.now
+		}
+		r := m.voter.register(shard)
+		r.Rec = bus.Rec{Shard: shard, Epoch: 3, Primary: bus.NewMember(primary, 1), ISR: []bus.Member{bus.NewMember(primary, 1), bus.NewMember(replica, 1)}}
+		return m.voter.judgeCold(r, &bus.VoteReq{Shard: shard, Epoch: 9, Cand: bus.NewMember(cand, 2), Reason: bus.VoteCold, Stat: stats[cand]})
+	}
+	for name, c := range map[string]struct {
+		primary, replica bus.Stat
+		winner, loser    bus.NodeID
+	}{
+		"neither has a position":     {winner: primary, loser: replica},
+		"the primary lost its files": {primary: bus.Stat{Flags: bus.StatEmpty}, winner: replica, loser: primary},
+		"the replica has a position": {replica: bus.Stat{Offset: 7}, winner: replica, loser: primary},
+	} {
+		stats := map[bus.NodeID]bus.Stat{primary: c.primary, replica: c.replica}
+		require.Nil(t, refusal(c.winner, stats), name)
+		no := refusal(c.loser, stats)
+		require.NotNil(t, no, name)
+		require.Equal(t, c.winner, no.better, name)
+	}
+}
+
 // A primary that dies before its replica is in the shard's record, as right after redis-cli --cluster create, is replaced as fast as any,
 // if the replica has all that the voters know the primary to have had; else it has the grace of a cold start to come back.
 func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {

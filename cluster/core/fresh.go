@@ -71,6 +71,13 @@ func (v shardView) compare(a, b dataCopy) int {
 		b2i(v.current(a))-b2i(v.current(b)), cmp.Compare(a.stat.Offset, b.stat.Offset))
 }
 
+// compareCold is compare for a cold start. Files without a position, such as an AOF of release 0.1.0, all report offset 0.
+// Among those the last primary's are the freshest, because its replicas received every write from it.
+func (v shardView) compareCold(a, b dataCopy) int {
+	unpositionedPrimary := func(c dataCopy) int { return b2i(c.id == v.rec.Primary.ID && c.stat.Offset == 0 && !c.blank()) }
+	return cmp.Or(v.compare(a, b), unpositionedPrimary(a)-unpositionedPrimary(b))
+}
+
 // covers reports whether c holds everything that an in-sync member holds. Offsets decide only
 // within one lineage. Every restart of a primary starts a new history id, so the primary's copy
 // counts as that lineage unless the member is known to have followed the latest id.

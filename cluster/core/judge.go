@@ -168,7 +168,7 @@ func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 		if _, in := r.Rec.HasID(q.row.ID); in && q.stat.Flags&bus.StatLoading != 0 {
 			return &voteRefusal{why: memberLoading, wait: v.t() / 4, num: q.stat.Offset}
 		}
-		if !unbeatable && v.copies.mayStand(q, &r.Rec) && v.copies.shardView(&r.Rec).compare(v.copies.copyOf(q), cand) > 0 {
+		if !unbeatable && v.copies.mayStand(q, &r.Rec) && v.copies.shardView(&r.Rec).compareCold(v.copies.copyOf(q), cand) > 0 {
 			return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: q.stat.Offset, better: q.row.ID}
 		}
 	}
