@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/disk/disktest"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -343,6 +344,38 @@ func TestCancel(t *testing.T) {
 	require.Contains(t, b.said(), "Background saving cancelled: cancelled")
 	require.False(t, b.saver.Failed(), "stopping on purpose is no failure")
 	require.Empty(t, b.fs.Names())
+}
+
+// syncHook is a file system that calls before at the start of each fsync of a created file.
+type syncHook struct {
+	disk.FS
+	before func()
+}
+
+type hookedFile struct {
+	disk.File
+	before func()
+}
+
+func (h syncHook) Create(path string) (disk.File, error) {
+	f, err := h.FS.Create(path)
+	return hookedFile{f, h.before}, err
+}
+
+func (f hookedFile) Sync() error {
+	f.before()
+	return f.File.Sync()
+}
+
+func TestSaveCancelledDuringItsFsyncLeavesNoFile(t *testing.T) {
+	b := newBench(t)
+	b.fill(10)
+	b.saver.o.FS = syncHook{b.fs, func() { b.saver.Abandon() }}
+	_, err := b.saver.Background(false)
+	require.NoError(t, err)
+	b.saver.Wait()
+	require.Empty(t, b.fs.Names())
+	require.False(t, b.saver.Failed())
 }
 
 func TestNoSaveBeginsAfterClose(t *testing.T) {

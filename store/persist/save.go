@@ -450,6 +450,9 @@ func (p *Saver) write(ctx context.Context, st Settings, snap *snapshot.Snapshot,
 	if closeErr := file.Close(); err == nil && closeErr != nil {
 		step, err = "fclose", closeErr
 	}
+	if err == nil {
+		err = context.Cause(ctx) // the fsync can take long
+	}
 	if err != nil {
 		_ = fs.Remove(temp)
 		var broken *SnapshotError

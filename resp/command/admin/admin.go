@@ -103,7 +103,7 @@ type Saver interface {
 	// written, remembers to start it afterwards (scheduled is then true). The error is "" or
 	// ErrRewriteInProgress.
 	RewriteAOF(later bool) (scheduled bool, err resp.Error)
-	// Flushed says that FLUSHALL emptied every database: a running background save is
+	// Flushed says that FLUSHALL empties every database: a running background save is
 	// abandoned. It reports whether the emptiness is to be saved: save points are configured.
 	Flushed() bool
 	// SaveEmpty saves it, and calls done("") however that ends.

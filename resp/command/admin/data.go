@@ -39,9 +39,10 @@ func (f *family) flushAll(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	save := f.Saver.Flushed() // first, because the flush can let a running save finish
 	c.Txn.FlushAll()
 	f.flushed(c, lazy)
-	switch save := f.Saver.Flushed(); {
+	switch {
 	case save && c.Nested == 0 && c.Conn != nil:
 		// Whoever has the answer has it on disk: the old data will not come back with a restart.
 		wait(c, f.Saver.SaveEmpty)
