@@ -99,8 +99,8 @@ func TestShutdownFingerprintOfTheRelease(t *testing.T) {
 		c.Stop(replica)
 		c.Stop(primary)
 		primary.WriteFile("dump.rdb", backup)
+		upgrade(primary) // the order of the runbook
 		upgrade(replica)
-		upgrade(primary)
 		c.AwaitReplicating(replica, primary)
 		c.requireServing()
 	})
