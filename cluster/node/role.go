@@ -88,6 +88,7 @@ func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.A
 		Loading: a.Loading, LoadingAside: a.LoadingAside, LoadPatience: loadPatience,
 		Replica: a.Replica, ReadOnly: a.ReadOnly, Promoting: a.Promoting, RoleVersion: a.RoleVersion,
 		Stale: a.Stale, FewReplicas: a.FewReplicas, Misconf: resp.Error(a.DiskError), Redirect: a.Redirect,
+		MixedReleases: a.MixedReleases,
 	}
 	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
 		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,
@@ -117,9 +118,8 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 
 // takeView runs for every view, before any request is routed by it.
 func (n *Node) takeView(v *topology.View) {
-	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading})
+	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1)})
 	n.setQuorum(v)
-	n.disp.SetMixedReleases(!v.Supports(bus.FeatureLevel1))
 }
 
 // exclusive runs f, which may change the journal's mode, with every stripe held.

@@ -25,6 +25,8 @@ type Admission struct {
 	// RoleVersion must change when a READONLY refusal becomes void. A request that was refused under
 	// another version is admitted again after routing.
 	RoleVersion uint8
+	// MixedReleases closes GateMixedReleases: a member of the cluster runs an earlier release.
+	MixedReleases bool
 }
 
 // The gate word also carries the clients' store.View and Admission.RoleVersion, so that they change with the gates.
@@ -35,7 +37,8 @@ const (
 	roleVersionBits  Gate = 0xff << roleVersionShift
 
 	loadGates      = GateLoading | GateAside
-	admissionGates = loadGates | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | viewBits | roleVersionBits
+	admissionGates = loadGates | GateReadOnly | GatePromoting | GateStale | GateReplicas | GateDisk | GateRedirect | GateMixedReleases |
+		viewBits | roleVersionBits
 )
 
 // SetAdmission replaces the admission state in one atomic step. It does not wait for running commands, so the caller
@@ -48,7 +51,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 	}{
 		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << viewShift, a.Replica},
 		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
-		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""},
+		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {GateMixedReleases, a.MixedReleases},
 	} {
 		if g.on {
 			closed |= g.gate
@@ -69,9 +72,6 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 
 // SetProtectedMode applies protected-mode.
 func (d *Dispatcher) SetProtectedMode(on bool) { d.setGate(GateProtected, on) }
-
-// SetMixedReleases records whether a member of the cluster runs an earlier release.
-func (d *Dispatcher) SetMixedReleases(on bool) { d.setGate(GateMixedReleases, on) }
 
 // MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
 func (w *worker) MixedReleases() bool {
