@@ -37,7 +37,7 @@ func createCommand(t *terminal) *cobra.Command {
 			fmt.Fprintln(t.out, "[OK] The cluster is up. All 16384 slots are covered, all nodes agree.")
 			printNodes(t.out, nodes...)
 			colon := strings.LastIndexByte(addrs[0], ':')
-			fmt.Fprintf(t.out, "Try: redis-cli -c%s -h %s -p %s\n", v.tlsFlags(), strings.Trim(addrs[0][:colon], "[]"), addrs[0][colon+1:])
+			fmt.Fprintf(t.out, "Try: sextant cli -c%s -h %s -p %s\n", v.tlsFlags(), strings.Trim(addrs[0][:colon], "[]"), addrs[0][colon+1:])
 			return nil
 		},
 	}

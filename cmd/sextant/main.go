@@ -28,9 +28,12 @@ type terminal struct {
 	draws    bool // err understands a progress bar
 }
 
-// run finds out which of the two programs is meant. A server's arguments pass as they are:
+// run finds out which program is meant. A server's arguments pass as they are:
 // they are directives, not flags of ours.
 func run(argv []string, t *terminal) int {
+	if args, client := clientArgs(argv); client {
+		return runClient(args, t)
+	}
 	argv = slices.Concat(argv[:1], verbFirst(argv[1:]))
 	if args, server := serverArgs(argv); server {
 		if len(args) == 1 && (args[0] == "-h" || args[0] == "--help") { // only alone, as in redis-server
@@ -61,14 +64,14 @@ Examples:
 `
 
 // serverArgs returns the arguments of the server when argv means it: under the name
-// redis-server or redis-sentinel, after the word server or sentinel, or when the first word can only be redis-server's (a
+// of a Redis or Valkey server or Sentinel, after the word server or sentinel, or when the first word can only be redis-server's (a
 // configuration file, a directive, "-" for standard input).
 func serverArgs(argv []string) ([]string, bool) {
 	args := argv[1:]
-	switch name := filepath.Base(argv[0]); {
-	case strings.HasPrefix(name, "redis-server"):
+	switch {
+	case invokedAs(argv[0], "server"):
 		return args, true
-	case strings.HasPrefix(name, "redis-sentinel"):
+	case invokedAs(argv[0], "sentinel"):
 		return asSentinel(args), true
 	}
 	if len(args) == 0 {
@@ -90,6 +93,12 @@ func serverArgs(argv []string) ([]string, bool) {
 		return args, true
 	}
 	return nil, false
+}
+
+// invokedAs reports whether path has the name of a Redis or Valkey program, such as valkey-server for "server".
+func invokedAs(path, program string) bool {
+	name := filepath.Base(path)
+	return strings.HasPrefix(name, "redis-"+program) || strings.HasPrefix(name, "valkey-"+program)
 }
 
 // asSentinel adds what makes a server a Sentinel, unless it is only asked something.

@@ -59,6 +59,7 @@ func tools(t *terminal) *cobra.Command {
 		Short: "A datastore compatible with Redis Cluster",
 		Long: "Sextant is a sharded in-memory datastore, compatible with Redis Cluster.\n\n" +
 			"  sextant cluster up                        start a six-node test cluster on this machine\n" +
+			"  sextant cli -c -p 7000                    send commands to it\n" +
 			"  sextant server /path/redis.conf           run one node\n" +
 			"  sextant sentinel /path/sentinel.conf      run a Sentinel for standalone nodes\n" +
 			"  sextant cluster create a:6379 b:6379 ...  create a cluster from running nodes\n" +
@@ -94,7 +95,7 @@ func tools(t *terminal) *cobra.Command {
 	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), upCommand(t))
 	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), importCommand(t))
 	cluster.AddCommand(statusCommand(t), failoverCommand(t), callCommand(t), rollingRestartCommand(t))
-	root.AddCommand(cluster, versionCommand(t))
+	root.AddCommand(cluster, clientCommand(t), versionCommand(t))
 	root.SetGlobalNormalizationFunc(canonicalFlag)
 	root.SetFlagErrorFunc(flagError)
 	return root
@@ -113,6 +114,15 @@ type login struct {
 }
 
 func (l *login) flags(c *cobra.Command) {
+	l.credentialFlags(c)
+	impliedFlag(c, "no-auth-warning", "")
+	impliedFlag(c, "follow-redirects", "c")
+	impliedFlag(c, "fail-on-error", "e")
+	l.acceptEntry(c)
+}
+
+// credentialFlags adds the flags for authentication and TLS.
+func (l *login) credentialFlags(c *cobra.Command) {
 	c.Flags().StringVarP(&l.pass, "pass", "a", "", "password (prefer REDISCLI_AUTH: other users can see arguments)")
 	c.Flags().StringVar(&l.user, "user", "", "ACL user name")
 	c.Flags().BoolVar(&l.ask, "askpass", false, "prompt for the password")
@@ -123,9 +133,6 @@ func (l *login) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&l.anyone, "insecure", false, "skip verification of server certificates")
 	c.Flags().StringVar(&l.caDir, "cacertdir", "", "directory of CA certificates")
 	c.Flags().StringVar(&l.sni, "sni", "", "server name to send in the TLS handshake")
-	impliedFlag(c, "no-auth-warning", "")
-	impliedFlag(c, "follow-redirects", "c")
-	l.acceptEntry(c)
 }
 
 // options returns the connection options that the flags describe.

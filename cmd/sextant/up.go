@@ -123,7 +123,7 @@ func stopSignals() (first, second context.Context, release func()) {
 }
 
 func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON bool) {
-	try := fmt.Sprintf("redis-cli -c -p %d", cluster.Shape().Port)
+	clientFlags := fmt.Sprintf("-c -p %d", cluster.Shape().Port)
 	// The last node starts as a replica, so its console outlives the primary that the user is invited to kill.
 	console := nodes[len(nodes)-1].Console
 	if asJSON {
@@ -134,7 +134,7 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 			OK      bool         `json:"ok"`
 			Nodes   []local.Node `json:"nodes"`
 			Console string       `json:"console,omitempty"`
-		}{"up", cluster.Dir(), try, true, nodes, console})
+		}{"up", cluster.Dir(), "redis-cli " + clientFlags, true, nodes, console})
 		return
 	}
 	fmt.Fprintln(t.out, "The cluster is up:")
@@ -147,7 +147,7 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 	if console != "" {
 		fmt.Fprintf(t.out, "Console: %s (every node serves it, starting at %s)\n", console, nodes[0].Console)
 	}
-	fmt.Fprintf(t.out, "Try: %s\nKill a primary (kill -9 <pid>) to see its replica take over. Ctrl-C stops all nodes; the data stays.\n", try)
+	fmt.Fprintf(t.out, "Try: sextant cli %s\nKill a primary (kill -9 <pid>) to see its replica take over. Ctrl-C stops all nodes; the data stays.\n", clientFlags)
 }
 
 // printExits reports nodes that exit, until ctx ends or none is left.

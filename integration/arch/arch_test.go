@@ -122,6 +122,7 @@ var law = []pkg{
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/slot store/value"},
 	{"cluster/admin", false, "cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb store/value cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
+	{"cmd/sextant/internal/cli", false, "resp resp/client resp/command"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }
 
@@ -136,6 +137,7 @@ var outside = []struct{ pkg, homes, why string }{
 	{"go.uber.org/zap", "cluster/node cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
 	{"github.com/prometheus", "cluster/node/internal/metrics", "packages count with store/stat, which keeps the library off the hot path"},
 	{"github.com/spf13/cobra", "cmd/sextant", "the command line is cmd's"},
+	{"github.com/reeflective/readline", "cmd/sextant/internal/cli", "only the built-in client edits lines"},
 	{"github.com/redis/go-redis", "", "a client for tests only"},
 	{"github.com/redis/rueidis", "", "a client for tests only"},
 	{"github.com/youmark/pkcs8", "cluster/node/internal/tlsconf", "keys are read where their directives are"},
