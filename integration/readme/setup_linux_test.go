@@ -26,7 +26,7 @@ func TestSetupPage(t *testing.T) {
 	port := strconv.Itoa(proc.FreePort(t))
 	localize := func(text, dir string) string {
 		return strings.NewReplacer("10.0.0.", subnet, "6379", port, "/etc/sextant", dir, "/var/lib/sextant", dir,
-			"/usr/local/bin/sextant", proc.Binary(), "sextant cluster", proc.Binary()+" cluster").Replace(text)
+			"/usr/local/bin/sextant", proc.Binary(), "sextant cl", proc.Binary()+" cl").Replace(text)
 	}
 	run := func(heading, dir string, env ...string) string {
 		blocks := captures("(?s)\n## "+heading+"\n.*?```sh\n(.*?)```", read(t, "docs/setup.md"))
