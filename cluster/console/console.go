@@ -54,6 +54,8 @@ type (
 	Backend = api.Backend
 	// Settings are the parts of that configuration which the console follows.
 	Settings = api.Settings
+	// Command describes a call for the command line.
+	Command = api.Command
 )
 
 // Console is a running HTTP server.

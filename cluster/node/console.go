@@ -34,7 +34,7 @@ func (s *Sentinel) openConsole(v *Values) (err error) {
 }
 
 func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
-	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl}
+	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall}
 	scheme := "http"
 	if v.HTTPTLS {
 		if f.tls.Dial() == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 func (f *front) consoleSettings() console.Settings {
@@ -18,7 +19,7 @@ func (f *front) consoleSettings() console.Settings {
 		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: peerConfig(v).UsesTLS(peers.Member), TLS: f.tls.Dial(),
 		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
 		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
-		MinCopies: f.requiredCopies(), Sentinel: f.mode == "sentinel",
+		MinCopies: f.requiredCopies(), Sentinel: f.mode == "sentinel", Writes: v.HTTPConsoleWrites,
 	}
 	if name, err := os.Hostname(); err == nil {
 		s.Hosts = append(s.Hosts, name)
@@ -27,6 +28,30 @@ func (f *front) consoleSettings() console.Settings {
 		s.Network = "unix"
 	}
 	return s
+}
+
+// describeCall looks up a call of the console's command line.
+func (f *front) describeCall(argv [][]byte) (console.Command, error) {
+	c, refusal := f.table.Find(argv)
+	if refusal != "" {
+		return console.Command{}, refusal
+	}
+	call := console.Command{
+		Name: c.LowerName(), ReadOnly: c.Flags&command.ReadOnly != 0, Dangerous: c.Categories()&command.CatDangerous != 0,
+		Protected: c.Flags&command.Protected != 0,
+	}
+	if call.Name == "config|set" {
+		for _, d := range f.cfg.Describe() {
+			for i := 2; d.Protected && i < len(argv); i += 2 {
+				call.Protected = call.Protected || strings.EqualFold(string(argv[i]), d.Name)
+			}
+		}
+	}
+	refs, _ := c.KeysOf(argv, nil, true) // the node that runs the call reports bad arguments
+	for _, ref := range refs {
+		call.Keys = append(call.Keys, argv[ref.Index])
+	}
+	return call, nil
 }
 
 // onClusterEvents and onReroute run on the agent's loop.

@@ -135,7 +135,7 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 	files, config := ca.Files(t.TempDir(), "node"), ca.Config("browser")
 	client.Trust(config, config.RootCAs)
 	nodes := startCluster(t, 0, client.Options{TLS: config}, []string{"--tls", "--cert", files.Cert, "--key", files.Key, "--cacert", files.CA},
-		"--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA, "--tls-cluster", "yes")
+		"--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA, "--tls-cluster", "yes", "--http-console-writes", "yes")
 	source := write(t, nodes, "MSET", "{b}1", "moved", "{b}2", "x", "{b}3", "x")
 	target, other := write(t, nodes, "SET", "c", "x"), write(t, nodes, "SET", "a", "x")
 	s := other.login("", "")
@@ -163,6 +163,11 @@ func TestTLSClusterWithMigrationAndHungNode(t *testing.T) {
 	require.ElementsMatch(t, []string{"a", "c", "{b}1", "{b}2", "{b}3"}, s.keys(request{}))
 	cells, _ := s.column("{b}1", 0)
 	require.Equal(t, []string{"moved"}, cells)
+	for _, key := range []string{"{b}1", "{b}2"} { // on the target and on the source
+		require.Equal(t, http.StatusOK, s.change(s.open("string", key, ""), "replace", "edited"))
+		require.Equal(t, `"edited"`, s.run("GET "+key).Output)
+	}
+	require.Contains(t, fetch[commandReply](s, "command", request{Line: "GET c", Node: source.ID}).Output, "MOVED")
 
 	type move struct {
 		Slots string

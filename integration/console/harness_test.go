@@ -72,7 +72,10 @@ type request struct {
 	DB                                  int
 	Key                                 []byte
 	Cursors                             map[string]string
-	Biggest, Start, Memory              bool
+	Biggest, Start, Memory, Confirmed   bool
+	Action, Version, Line, Node, Entry  string
+	ID, Value, Group, Consumer          []byte
+	TTL                                 int64
 }
 
 type result[T any] struct {
@@ -84,6 +87,7 @@ type session struct {
 	*node
 	token          string
 	expectTimeouts bool
+	proxied        bool // the browser is not local
 }
 
 func (s session) send(route string, in request) (body []byte, status int) {
@@ -93,6 +97,9 @@ func (s session) send(route string, in request) (body []byte, status int) {
 	r, err := http.NewRequestWithContext(s.T.Context(), http.MethodPost, s.url+"/api/"+route, bytes.NewReader(body))
 	require.NoError(s.T, err)
 	r.Header.Set("Sextant-Session", s.token)
+	if s.proxied {
+		r.Header.Set("X-Forwarded-For", "192.0.2.1")
+	}
 	reply, err := (&http.Transport{TLSClientConfig: s.Client.TLS, DisableKeepAlives: true}).RoundTrip(r)
 	require.NoError(s.T, err)
 	defer func() { _ = reply.Body.Close() }()

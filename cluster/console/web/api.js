@@ -1,5 +1,6 @@
 // Requests to the node. The session token lives in sessionStorage, which is private to the origin and the tab.
 const timeoutMs = 6000;
+const writeRoutes = ['edit', 'editgroup', 'command'];
 
 export async function call(route, body = {}, signal) {
   let response, text;
@@ -13,7 +14,8 @@ export async function call(route, body = {}, signal) {
     text = await response.text();
   } catch {
     signal?.throwIfAborted();
-    throw new Error('The node that serves this page is not responding. Other nodes with an http-port show the same cluster.');
+    throw new Error('The node that serves this page is not responding. Other nodes with an http-port show the same cluster.' +
+      (writeRoutes.includes(route) ? ' The command may have run.' : ''));
   }
   if (response.headers.get('Content-Type') !== 'application/json') throw new Error(`HTTP ${response.status} ${response.statusText}`);
   const reply = JSON.parse(text);

@@ -1,15 +1,20 @@
-// Live charts with one line per shard.
-import {card, fill, h, swatch} from './dom.js';
+// Charts with one line per shard.
+import {poll} from './api.js';
+import {card, fill, h, swatch, tabs} from './dom.js';
 import * as fmt from './format.js';
+import {recorded, refreshHistory, sampleSeconds} from './history.js';
 import {model, watch} from './model.js';
 
 const height = 130;
+const ranges = {'5 min': 300, '15 min': 900, '1 hour': 3600};
+let range = '1 hour';
 const binarySteps = Array.from({length: 50}, (_, i) => 2 ** i);
 
 // isolated returns the samples that no line reaches.
 const isolated = ({data}, series) => data[series].flatMap((v, i, all) => (v != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
 
-function chart(title, figure, format, signal) {
+// chart plots one figure of the points that source returns. ceiling fixes the top of the scale.
+function chart(title, source, figure, format, signal, ceiling) {
   const host = h('div.chart'), current = h('b'), readout = h('div.readout', {hidden: true});
   const axis = {stroke: '#7d889e', font: '11px Inter, system-ui, sans-serif', ticks: {show: false}, grid: {stroke: '#8892a626', width: 1}};
   let plot, plotted;
@@ -25,7 +30,7 @@ function chart(title, figure, format, signal) {
     width: host.clientWidth, height, padding: [8, 26, 0, 0], legend: {show: false}, cursor: {y: false, drag: {x: false}},
     scales: {
       x: {range: (_, first, last) => [Math.min(first, last - 30), last]},
-      y: {range: (_, __, top) => [0, Math.max(top * 1.15, 4)]},
+      y: {range: (_, __, top) => [0, ceiling ?? Math.max(top * 1.15, 4)]},
     },
     axes: [
       {...axis, size: 22, space: 75, grid: {show: false}, values: (_, ticks) => ticks.map(t => fmt.clock(t * 1000))},
@@ -36,9 +41,10 @@ function chart(title, figure, format, signal) {
   });
 
   function draw() {
-    if (!host.clientWidth || !model.history.length) return;
-    current.textContent = format(model.history.at(-1).total[figure]);
-    const data = [model.history.map(p => p.time), ...model.shards.map(s => model.history.map(p => p.shards.get(s.id)?.[figure] ?? null))];
+    const points = source();
+    if (!host.clientWidth || !points.length) return;
+    current.textContent = format(points.at(-1).total[figure]);
+    const data = [points.map(p => p.time), ...model.shards.map(s => points.map(p => p.shards.get(s.id)?.[figure] ?? null))];
     const layout = `${host.clientWidth} ${model.shards.length}`;
     if (layout === plotted) return plot.setData(data);
     plot?.destroy();
@@ -57,8 +63,20 @@ function chart(title, figure, format, signal) {
   return card(title, current, host);
 }
 
-export const charts = signal => h('div.charts',
-  chart('Operations per second', 'ops', fmt.compact, signal),
-  chart('Command latency, p99', 'latency', fmt.micros, signal),
-  chart('Memory', 'memory', fmt.bytes, signal),
-  chart('Replication lag', 'lag', fmt.bytes, signal));
+export function charts(signal) {
+  const within = points => points.filter(p => p.time > points.at(-1).time - ranges[range]);
+  const fromNodes = () => within(recorded.points), fromPage = () => within(model.history);
+  poll(() => Math.max(1000 * sampleSeconds, 500 * model.overview.nodes.length), () => refreshHistory(signal), signal); // at most two nodes a second
+  return h('div.stack.viewer',
+    h('div.row.spread', h('small', 'The nodes keep an hour of history. This page collects latency and lag while it is open.'),
+      tabs(Object.keys(ranges), range, name => { range = name; })),
+    h('div.charts',
+      chart('Operations per second', fromNodes, 'ops', fmt.compact, signal),
+      chart('Hit ratio', fromNodes, 'hitRatio', fmt.percent, signal, 100),
+      chart('CPU, in % of one core', fromNodes, 'cpu', fmt.percent, signal),
+      chart('Command latency, p99', fromPage, 'latency', fmt.micros, signal),
+      chart('Memory', fromNodes, 'memory', fmt.bytes, signal),
+      chart('Evictions per second', fromNodes, 'evictions', fmt.compact, signal),
+      chart('Clients', fromNodes, 'clients', fmt.compact, signal),
+      chart('Replication lag', fromPage, 'lag', fmt.bytes, signal)));
+}

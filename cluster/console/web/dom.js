@@ -65,3 +65,41 @@ export async function attempt(el, work) {
     if (e.name !== 'AbortError') fill(el, notice('bad', e.message));
   }
 }
+
+// pager moves along a trail, the cursors of the pages up to the current one.
+export const pager = (trail, next, show) => (trail.length > 1 || next) && h('div.row',
+  h('small.grow', `Page ${trail.length}`),
+  h('button', {disabled: trail.length === 1, onclick: () => show(trail.slice(0, -1))}, 'Previous'),
+  h('button', {disabled: !next, onclick: () => show([...trail, next])}, 'Next'));
+
+export const field = (label, input) => h('label.field', label, input);
+
+export function tabs(names, current, choose) {
+  const buttons = names.map(name => h('button', {type: 'button', ariaPressed: name === current, onclick({currentTarget}) {
+    for (const button of buttons) button.ariaPressed = button === currentTarget;
+    choose(name);
+  }}, name));
+  return h('div.tabs', buttons);
+}
+
+// dialog opens a modal form. An action is {label, run, danger}, and the last one is the default.
+// If run fails, the dialog shows why and stays open, so that the user keeps the input.
+export function dialog(title, body, ...actions) {
+  const message = h('div', {role: 'alert'}), offered = actions.filter(Boolean);
+  const buttons = offered.map((a, i) => h(a.danger ? 'button.danger' : i === offered.length - 1 ? 'button.primary' : 'button', a.label));
+  const cancel = h('button', {type: 'button', onclick: () => el.close()}, offered.length ? 'Cancel' : 'Close');
+  async function onsubmit(event) {
+    event.preventDefault();
+    const action = offered[buttons.indexOf(event.submitter)];
+    for (const button of buttons) button.disabled = true;
+    await attempt(message, async () => {
+      await action.run();
+      el.close();
+    });
+    for (const button of buttons) button.disabled = false;
+  }
+  const el = h('dialog', {onclose: () => el.remove()},
+    h('form.card.tall', {onsubmit}, h('h2', title), body, message, h('div.row.end', cancel, buttons)));
+  document.querySelector('main').append(el);
+  el.showModal();
+}

@@ -11,6 +11,7 @@ export const count = orDash(n => Math.round(n).toLocaleString('en-US'));
 export const compact = scaled(1000, ['', 'k', 'M', 'G']);
 export const bytes = scaled(1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
 export const micros = scaled(1000, [' µs', ' ms', ' s']);
+export const percent = orDash(n => `${+n.toFixed(1)}%`);
 export const seconds = orDash(s => {
   const [size, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([size]) => s >= 2 * size) ?? [1, 's'];
   return `${Math.round(s / size)} ${unit}`;

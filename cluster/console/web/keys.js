@@ -1,12 +1,16 @@
 // The key browser, big keys and hot keys.
 import {call, latestOnly, rowsOf, sleep} from './api.js';
-import {attempt, badge, card, empty, failures, fill, h, meter, select, table} from './dom.js';
+import {attempt, badge, card, empty, failures, fill, h, meter, pager, select, table, tabs} from './dom.js';
+import {createKey} from './edit.js';
 import * as fmt from './format.js';
 import {max, model, sum} from './model.js';
-import {pager, valuePanel} from './value.js';
+import {keyTree} from './tree.js';
+import {valuePanel} from './value.js';
 
 const topKeys = 100;
 const scanPauseMs = 50; // between batches, to leave the nodes time for other clients
+
+let layout = 'List'; // of the key browser; it lasts while the user visits other pages
 
 const typeColumn = {title: 'Type', value: k => badge('plain', k.type || 'moving')};
 const memoryColumn = {title: 'Memory', value: k => k.memory, format: fmt.bytes, number: true};
@@ -31,12 +35,13 @@ function searchForm(action, submit, extra) {
 }
 
 export function keysPage(signal) {
-  let query = {};
-  const body = h('div.stack.tall'), restart = latestOnly(signal), [panel, keyColumn] = valuePanel(signal, () => query.db);
+  let query = {db: 0}, tree, redrawTree;
+  const body = h('div.stack.tall'), restart = latestOnly(signal);
+  const [panel, keyColumn, open] = valuePanel(signal, () => query.db, key => tree?.remove(key) && redrawTree());
   const columns = [keyColumn, typeColumn, {title: 'TTL', value: k => k.ttl, format: fmt.ttl, number: true}, memoryColumn];
 
   // A position has the nodes' cursors, and the failures that made the scan incomplete so far.
-  const show = trail => attempt(body, async () => {
+  const showList = trail => attempt(body, async () => {
     const running = restart();
     let {cursors, failed = []} = trail.at(-1), keys;
     fill(body, empty('Scanning…'));
@@ -47,15 +52,48 @@ export function keysPage(signal) {
     } while (!keys.length && cursors);
     keys.sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
     fill(body, failures(failed), table(columns, keys, trail.length > 1 ? 'No more keys.' : 'No keys found.'),
-      pager(trail, cursors && {cursors, failed}, show));
+      pager(trail, cursors && {cursors, failed}, showList));
   });
 
-  const search = wanted => {
+  // growTree sends one request. The scan continues only when the user asks for more.
+  const growTree = (from, failedBefore = []) => attempt(body, async () => {
+    const results = await call('names', {...query, cursors: from}, restart());
+    const cursors = cursorsAfter(results), failed = [...failedBefore, ...results.filter(r => r.error)];
+    for (const key of results.flatMap(r => r.data?.keys ?? [])) tree.add(key);
+    const total = sum(model.overview.nodes.filter(n => !n.replica).map(n => model.stats.get(n.id)?.keys[query.db]));
+    const progress = () => (!cursors && !failed.length ? `${fmt.plural(tree.count(), 'key')}, complete`
+      : `${fmt.plural(tree.count(), 'key')} found${total ? ` in a database of ${fmt.count(total)}` : ''}; counts are partial.`);
+    redrawTree = () => fill(body, failures(failed), tree.count() ? tree.render() : empty(cursors ? 'No keys found yet.' : 'No keys found.'),
+      h('div.row', h('small.grow', progress(), cursors && tree.full() && ' The tree is full. Use a narrower pattern.'),
+        cursors && h('button', {disabled: tree.full(), onclick: () => growTree(cursors, failed)}, 'Scan more')));
+    redrawTree();
+  });
+
+  function narrow(pattern) {
+    form.elements.match.value = pattern;
+    form.requestSubmit();
+  }
+  function search(wanted = query) {
     query = wanted;
-    show([{}]);
-  };
-  search({});
-  return h('div.split', card('Keys', h('small', 'read-only'), searchForm('Search', search), body), panel);
+    separatorField.hidden = layout !== 'Tree';
+    tree = layout === 'Tree' ? keyTree(separator.value, keyColumn.value, narrow) : null;
+    fill(body, empty('Scanning…'));
+    return tree ? growTree() : showList([{}]);
+  }
+  function created({key}) {
+    search();
+    open(key);
+  }
+
+  const form = searchForm('Search', search);
+  const separator = h('input.separator', {value: ':', maxLength: 8, onchange: () => search()}), separatorField = h('label.row', 'Separator', separator);
+  const layouts = tabs(['List', 'Tree'], layout, name => {
+    layout = name;
+    search();
+  });
+  search();
+  return h('div.split', card('Keys', h('div.row', separatorField, layouts,
+    model.overview.writes ? h('button', {onclick: () => createKey(query.db, created)}, 'New key') : h('small', 'read-only')), form, body), panel);
 }
 
 export function bigKeysPage(signal) {

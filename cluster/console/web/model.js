@@ -104,10 +104,11 @@ export function figures(nodes) {
 // Each refused command is recorded in ACL LOG, so a user without INFO is polled rarely.
 const refusalPauseMs = 60000;
 let refusal = {};
+export const statsRefused = () => refusal.token === sessionStorage.token && Date.now() < refusal.until;
 
 export async function refreshStats() {
   const token = sessionStorage.token;
-  if (!model.overview || (refusal.token === token && Date.now() < refusal.until)) return;
+  if (!model.overview || statsRefused()) return;
   model.results = mayQuery() ? await call('stats').catch(e => [{addr: 'any node', error: e.message}]) : [];
   if (!model.results.some(r => r.data) && model.results.some(r => r.error.startsWith('NOPERM'))) {
     refusal = {token, until: Date.now() + refusalPauseMs};

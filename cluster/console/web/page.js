@@ -1,6 +1,7 @@
 // The entry point: navigation, the header and the login form.
 import {clientsPage, slowlogPage} from './activity.js';
 import {call, poll} from './api.js';
+import {commandPage} from './command.js';
 import {attempt, badge, fill, h, notice, patch} from './dom.js';
 import {sentence} from './format.js';
 import {bigKeysPage, hotKeysPage, keysPage} from './keys.js';
@@ -18,6 +19,7 @@ const pages = [
   {id: 'slots', title: 'Slots', render: slotsPage, allowed: mayQuery, clusterOnly: true},
   {id: 'timeline', title: 'Timeline', render: timelinePage, allowed: always, clusterOnly: true},
   {id: 'keys', title: 'Keys', render: keysPage, allowed: loggedIn},
+  {id: 'command', title: 'Command line', render: commandPage, allowed: loggedIn},
   {id: 'hotkeys', title: 'Hot keys', render: hotKeysPage, allowed: loggedIn},
   {id: 'bigkeys', title: 'Big keys', render: bigKeysPage, allowed: loggedIn},
   {id: 'slowlog', title: 'Slow commands', render: slowlogPage, allowed: loggedIn},
@@ -41,7 +43,7 @@ function loginPage() {
   };
   return h('form.card.login', {onsubmit},
     h('h2', 'Log in as an ACL user'),
-    h('p.muted', 'The console shows what that user may read, and never changes data.',
+    h('p.muted', `The console has the permissions of that user${model.overview.writes ? '' : ', and is read-only'}.`,
       model.overview.guest && ' The default user has no password here, so you can leave both fields empty.'),
     !isSecureContext && notice('warn', 'This connection is not encrypted. Use http-tls or an SSH tunnel to protect the password.'),
     h('label', 'User', user), h('label', 'Password', password), message, h('button.primary', 'Log in'));
@@ -77,7 +79,7 @@ function render() {
   const {cluster, sentinel, user} = model.overview;
   const available = pages.filter(p => (sentinel ? ['overview', 'clients', 'login'].includes(p.id) : cluster || !p.clusterOnly));
   const page = available.find(p => `#${p.id}` === location.hash) ?? available[0];
-  const key = JSON.stringify([page.id, page.allowed(), user, cluster]);
+  const key = JSON.stringify([page.id, page.allowed(), user, cluster, model.overview.writes]);
   if (key === shown.key) return;
   shown.controller?.abort();
   shown = {key, controller: new AbortController()};

@@ -1,40 +1,77 @@
 // The panel that shows one key, a page at a time.
 import {call, latestOnly} from './api.js';
-import {attempt, badge, card, empty, fill, h, table} from './dom.js';
+import {fromBase64, fromEscaped} from './bytes.js';
+import {attempt, badge, card, dialog, empty, fill, h, notice, pager, table} from './dom.js';
+import {addElement, changeTTL, deleteKey, openElement} from './edit.js';
 import * as fmt from './format.js';
+import {groupsCard} from './groups.js';
+import {model} from './model.js';
+import {viewer} from './viewer.js';
 
-// pager moves along a trail, the cursors of the pages up to the current one.
-export const pager = (trail, next, show) => (trail.length > 1 || next) && h('div.row',
-  h('small.grow', `Page ${trail.length}`),
-  h('button', {disabled: trail.length === 1, onclick: () => show(trail.slice(0, -1))}, 'Previous'),
-  h('button', {disabled: !next, onclick: () => show([...trail, next])}, 'Next'));
+const maxCellBytes = 2 << 10; // maxTextBytes on the server; an abbreviated cell is longer, because of its suffix
 
 const label = key => h('code', key.name || h('i', '(empty name)'));
 
-// valuePanel returns the panel, and a table column whose keys open in it.
-export function valuePanel(signal, db = () => 0) {
-  const panel = h('div.tall.value', h('div.card', empty('Select a key to see its value.'))), restart = latestOnly(signal);
+function inspectCell(title, cell) {
+  const data = fromEscaped(cell);
+  dialog(title, [data.length > maxCellBytes && notice('warn', 'This is the first 2 KiB.'), viewer(data.subarray(0, maxCellBytes))]);
+}
 
-  const show = (target, trail) => attempt(panel, async () => {
-    const page = await call('value', {...target, cursor: trail.at(-1)}, restart());
+// valuePanel returns the panel, a table column whose keys open in it, and a function that opens a key.
+// onDelete receives each key that the user deletes.
+export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
+  const panel = h('div.stack.tall.value', h('div.card', empty('Select a key to see its value.'))), restart = latestOnly(signal);
+
+  // state is the viewer's, and lasts while the key is open.
+  const show = (address, trail, state = {}) => attempt(panel, async () => {
+    const running = restart(), page = await call('value', {...address, cursor: trail.at(-1)}, running);
+    const target = {...address, type: page.type}, {writes, editors} = model.overview, form = editors[page.type];
+    const message = h('div', {role: 'alert'}), refresh = () => show(address, trail, state);
+    const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
       page.length && fmt.plural(page.length, page.unit), page.memory && `${fmt.bytes(page.memory)} in memory`,
       `TTL ${fmt.ttl(page.ttl)}`, `slot ${page.slot} on ${page.node}`,
     ];
-    const columns = page.columns.map((title, i) => ({title, value: row => h('code', row[i])}));
-    fill(panel, card(label(page), h('button', {onclick: () => show(target, trail)}, 'Refresh'),
-      h('div.row', badge('info', page.type), h('small', facts.filter(Boolean).join(' · '))),
-      page.text ? h('pre', page.rows[0][0]) : table(columns, page.rows ?? [], 'This page is empty.'),
-      pager(trail, page.next, next => show(target, next))));
-    panel.scrollIntoView({block: 'nearest'});
+
+    function deleted() {
+      fill(panel, h('div.card', empty('The key was deleted.')));
+      document.querySelector('tr.selected')?.remove();
+      onDelete(address.key);
+    }
+    async function loadAll() {
+      const whole = form && await call('element', target, running);
+      if (!whole || whole.truncated) throw new Error('This value is too large for the JSON view.');
+      return fromBase64(whole.value);
+    }
+    function openRow(row, column) {
+      const id = form && fromEscaped(row[form.id_column]);
+      return id && id.length <= maxCellBytes ? openElement(target, id, refresh) : inspectCell(page.columns[column], row[column]);
+    }
+    function content() {
+      if (page.opaque) return empty('The console cannot read this type. Use the command line.');
+      if (page.text) {
+        return viewer(fromEscaped(page.rows[0][0]), {offset: +trail.at(-1) || 0, state, loadAll: (trail.length > 1 || page.next) && loadAll});
+      }
+      return table(page.columns.map((title, i) => ({title, value: row =>
+        h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))})), page.rows ?? [], 'This page is empty.');
+    }
+
+    fill(panel, card(label(page), h('div.row',
+      writes && [
+        form && (page.text ? button('Edit', () => openElement(target, null, refresh)) : button('Add', () => addElement(target, refresh))),
+        button('TTL', () => changeTTL(target, page, refresh)), button('Delete', () => deleteKey(target, page, deleted)),
+      ], button('Refresh', refresh)),
+    h('div.row', badge('info', page.type), h('small', facts.filter(Boolean).join(' · '))),
+    message, content(), pager(trail, page.next, next => show(address, next, state))),
+    page.type === 'stream' && groupsCard(address, running));
+    panel.firstChild.scrollIntoView({block: 'nearest'});
   });
 
-  const link = row => h('button.link', {
-    onclick({currentTarget}) {
-      document.querySelector('tr.selected')?.classList.remove('selected');
-      currentTarget.closest('tr').classList.add('selected');
-      show({key: row.key, db: db()}, ['']);
-    },
-  }, label(row));
-  return [panel, {title: 'Key', value: link}];
+  function open(key, row) {
+    document.querySelector('.selected')?.classList.remove('selected');
+    row?.classList.add('selected');
+    show({key, db: db()}, ['']);
+  }
+  const link = row => h('button.link', {onclick: event => open(row.key, event.currentTarget.closest('tr, li'))}, label(row));
+  return [panel, {title: 'Key', value: link}, open];
 }

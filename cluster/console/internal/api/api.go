@@ -1,7 +1,7 @@
 // Package api serves the JSON routes behind the console's page.
 //
-// It reads data as an ordinary client: it connects to the members of the cluster and authenticates as
-// the console's user, so each node enforces its own ACL. A request never supplies an address or a command.
+// It reads and writes data as an ordinary client: it connects to the members of the cluster and authenticates as
+// the console's user, so each node enforces its own ACL. A request never supplies an address.
 package api
 
 import (
@@ -29,12 +29,15 @@ type Settings struct {
 	Hosts         []string    // host names accepted besides localhost
 	MinCopies     int         // in-sync copies that a primary needs to accept writes
 	Sentinel      bool        // the node holds no data
+	Writes        bool        // http-console-writes
 }
 
 // Backend connects the console to its node. With the zero value, it shows only the topology.
 type Backend struct {
 	Settings func() Settings
 	Users    *acl.List
+	// Describe looks up a call in the command table. It enables the command line.
+	Describe func(argv [][]byte) (Command, error)
 }
 
 const (
@@ -69,6 +72,14 @@ func New(b Backend, view func() *topology.View, history *timeline.Log) http.Hand
 	mux.Handle("POST /api/hotkeys", query(s.user, queryTimeout, s.hotkeys))
 	mux.Handle("POST /api/keys", query(s.user, queryTimeout, s.keys))
 	mux.Handle("POST /api/value", query(s.user, queryTimeout, s.value))
+	mux.Handle("POST /api/history", query(s.userOrGuest, queryTimeout, s.history))
+	mux.Handle("POST /api/names", query(s.user, queryTimeout, s.names))
+	mux.Handle("POST /api/element", query(s.user, queryTimeout, s.element))
+	mux.Handle("POST /api/groups", query(s.user, queryTimeout, s.groups))
+	mux.Handle("POST /api/group", query(s.user, queryTimeout, s.group))
+	mux.Handle("POST /api/edit", query(s.writer, queryTimeout, s.edit))
+	mux.Handle("POST /api/editgroup", query(s.writer, queryTimeout, s.editGroup))
+	mux.Handle("POST /api/command", route(s.command))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// The topology is public under any host name, as it is at /cluster.
 		if err := checkOrigin(r, s.Settings().Hosts); err != nil && r.URL.Path != "/api/overview" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -47,7 +48,7 @@ func TestAccess(t *testing.T) {
 		"oversized password":      {password: strings.Repeat("x", 5000), want: 400},
 		"malformed JSON password": {password: `"`, want: 400},
 	}
-	for _, route := range []string{"keys", "value", "hotkeys", "slowlog", "clients"} {
+	for _, route := range []string{"keys", "value", "hotkeys", "slowlog", "clients", "names", "element", "groups", "group", "edit", "editgroup", "command"} {
 		cases[route+" without a login"] = access{route: route, want: 401}
 	}
 	for name, c := range cases {
@@ -60,9 +61,59 @@ func TestAccess(t *testing.T) {
 			r.Header.Set(key, value)
 		}
 		w := httptest.NewRecorder()
-		New(Backend{settings, users}, nil, nil).ServeHTTP(w, r)
+		New(Backend{Settings: settings, Users: users}, nil, nil).ServeHTTP(w, r)
 		require.Equal(t, c.want, w.Code, "%s: %s", name, w.Body)
 	}
+}
+
+// The console has no address to dial here, so status 502 means that a request passed every guard.
+func TestWriteGuards(t *testing.T) {
+	for _, route := range []string{"edit", "editgroup", "command"} {
+		for name, c := range map[string]struct {
+			writes, noSession bool
+			header            string
+			want              int
+		}{
+			"enabled":        {writes: true, want: 502},
+			"disabled":       {want: 403},
+			"guest":          {writes: true, noSession: true, want: 401},
+			"cross site":     {writes: true, header: "Sec-Fetch-Site cross-site", want: 403},
+			"sibling site":   {writes: true, header: "Sec-Fetch-Site same-site", want: 403},
+			"another origin": {writes: true, header: "Origin http://localhost:81", want: 403},
+		} {
+			handler := New(Backend{
+				Settings: func() Settings { return Settings{Writes: c.writes, SelfTLS: true} }, Users: acl.NewList(),
+				Describe: func([][]byte) (Command, error) { return Command{Name: "set"}, nil },
+			}, nil, nil)
+			post := func(route, token, header string) *httptest.ResponseRecorder {
+				r := httptest.NewRequest(http.MethodPost, "/api/"+route, strings.NewReader(`{"line":"SET a b","action":"create"}`))
+				r.Host, r.RemoteAddr = "localhost:80", "127.0.0.1:9"
+				r.Header.Set("Sextant-Session", token)
+				if key, value, ok := strings.Cut(header, " "); ok {
+					r.Header.Set(key, value)
+				}
+				w := httptest.NewRecorder()
+				handler.ServeHTTP(w, r)
+				return w
+			}
+			var login loginReply
+			if !c.noSession {
+				require.NoError(t, json.Unmarshal(post("login", "", "").Body.Bytes(), &login))
+			}
+			w := post(route, login.Token, c.header)
+			require.Equal(t, c.want, w.Code, "%s, %s: %s", route, name, w.Body)
+		}
+	}
+}
+
+func TestFormatReply(t *testing.T) {
+	bulk := func(s string) resp.Value { return resp.Value{Kind: resp.KindBulk, Str: []byte(s)} }
+	array := func(elems ...resp.Value) resp.Value { return resp.Value{Kind: resp.KindArray, Elems: elems} }
+	require.Equal(t, `1) "a\"\xff\n"`+"\n2) 1) (integer) 7\n   2) (nil)\n3) (empty array)",
+		formatReply(array(bulk("a\"\xff\n"), array(resp.Value{Kind: resp.KindInt, Int: 7}, resp.Value{Kind: resp.KindNull}), array())))
+	large := formatReply(bulk(strings.Repeat("x", 4*maxOutputBytes)))
+	require.Less(t, len(large), maxOutputBytes+100)
+	require.Contains(t, large, "limited to 256 KiB")
 }
 
 func TestSessionsExpireAndAreBounded(t *testing.T) {

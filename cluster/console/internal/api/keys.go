@@ -48,19 +48,34 @@ type keyPage struct {
 
 // keys advances a scan on every primary.
 func (s *server) keys(ctx context.Context, user credentials, in keysRequest) ([]nodeResult[keyPage], error) {
-	members := slices.DeleteFunc(s.primaries(), func(m member) bool { return in.Cursors != nil && in.Cursors[m.ID] == "" })
 	want, mayRead := pageSize, s.mayRead(user)
 	if in.Biggest {
 		want = sizingBatch
 	}
-	want = max(want/max(len(members), 1), 10)
-	results := gather(ctx, s, user, members, func(c *conn, m member) (keyPage, error) {
-		return scan(c, in, cmp.Or(in.Cursors[m.ID], "0"), want, mayRead)
+	return gatherScan(ctx, s, user, in.Cursors, func(c *conn, cursor string, nodes int) (keyPage, error) {
+		return scan(c, in, cursor, max(want/nodes, 10), mayRead)
+	}), nil
+}
+
+// gatherScan runs step on each primary whose scan is unfinished. nodes is the number of those primaries.
+func gatherScan[T any](ctx context.Context, s *server, user credentials, cursors map[string]string,
+	step func(c *conn, cursor string, nodes int) (T, error)) []nodeResult[T] {
+	members := slices.DeleteFunc(s.primaries(), func(m member) bool { return cursors != nil && cursors[m.ID] == "" })
+	results := gather(ctx, s, user, members, func(c *conn, m member) (T, error) {
+		return step(c, cmp.Or(cursors[m.ID], "0"), len(members))
 	})
-	if len(members) < len(in.Cursors) { // a cursor is valid only on the node that issued it
-		results = append(results, nodeResult[keyPage]{Addr: "a shard", Error: "its primary changed during the scan; start again"})
+	if len(members) < len(cursors) { // a cursor is valid only on the node that issued it
+		results = append(results, nodeResult[T]{Addr: "a shard", Error: "its primary changed during the scan; start again"})
 	}
-	return results, nil
+	return results
+}
+
+func (in keysRequest) scanCommand(cursor string, count int) []string {
+	argv := []string{"SCAN", cursor, "COUNT", strconv.Itoa(count), "MATCH", cmp.Or(in.Match, "*")}
+	if in.Type != "" {
+		argv = append(argv, "TYPE", in.Type)
+	}
+	return argv
 }
 
 func scan(c *conn, in keysRequest, cursor string, want int, mayRead func([]byte) bool) (page keyPage, err error) {
@@ -70,11 +85,7 @@ func scan(c *conn, in keysRequest, cursor string, want int, mayRead func([]byte)
 	var names [][]byte
 	count := want
 	for range maxScanCalls {
-		argv := []string{"SCAN", cursor, "COUNT", strconv.Itoa(count), "MATCH", cmp.Or(in.Match, "*")}
-		if in.Type != "" {
-			argv = append(argv, "TYPE", in.Type)
-		}
-		reply, err := c.do(argv...)
+		reply, err := c.do(in.scanCommand(cursor, count)...)
 		if err != nil {
 			return page, err
 		}

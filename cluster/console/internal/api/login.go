@@ -63,6 +63,16 @@ func (s *server) user(r *http.Request) (credentials, error) {
 	return credentials{}, errNoSession
 }
 
+// writer is user for routes that change data. Another site cannot forge such a request: checkOrigin refuses it,
+// and the browser never adds the session header by itself.
+func (s *server) writer(r *http.Request) (credentials, error) {
+	c, err := s.user(r)
+	if err == nil && !s.Settings().Writes {
+		return credentials{}, errWritesOff
+	}
+	return c, err
+}
+
 // userOrGuest falls back to the default user if that needs no password. Its routes show no keys.
 func (s *server) userOrGuest(r *http.Request) (credentials, error) {
 	c, err := s.user(r)

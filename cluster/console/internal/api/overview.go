@@ -80,22 +80,25 @@ func (s *server) primaries() []member {
 }
 
 type overviewReply struct {
-	Cluster   bool              `json:"cluster"`
-	Sentinel  bool              `json:"sentinel"`
-	Status    string            `json:"status"` // healthy, degraded or down
-	Reason    string            `json:"reason,omitempty"`
-	Nodes     []member          `json:"nodes"`
-	Tolerance *tolerance.Report `json:"tolerance,omitempty"`
-	Timeline  []timeline.Entry  `json:"timeline,omitempty"`
-	User      string            `json:"user,omitempty"`
-	Guest     bool              `json:"guest"` // statistics need no login
-	Types     []string          `json:"types"` // the data types
+	Cluster   bool                `json:"cluster"`
+	Sentinel  bool                `json:"sentinel"`
+	Status    string              `json:"status"` // healthy, degraded or down
+	Reason    string              `json:"reason,omitempty"`
+	Nodes     []member            `json:"nodes"`
+	Tolerance *tolerance.Report   `json:"tolerance,omitempty"`
+	Timeline  []timeline.Entry    `json:"timeline,omitempty"`
+	User      string              `json:"user,omitempty"`
+	Guest     bool                `json:"guest"` // statistics need no login
+	Types     []string            `json:"types"` // the data types
+	Writes    bool                `json:"writes"`
+	Editors   map[string]editForm `json:"editors"` // by type
 }
 
 // overview contacts no node, so it responds during any failure.
 func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 	user, _ := s.user(r)
 	o := overviewReply{Status: "healthy", User: user.User, Guest: s.admit(r, guest) == nil, Types: typeNames()}
+	o.Writes, o.Editors = s.Settings().Writes, editForms()
 	if s.view == nil {
 		o.Nodes, o.Sentinel = s.members(), s.Settings().Sentinel
 		return o, nil

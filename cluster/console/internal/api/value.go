@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/sextantdb/sextant/resp"
@@ -19,7 +17,6 @@ import (
 const (
 	stringPageBytes     = 16 << 10
 	collectionPageBytes = 1 << 20 // by the average size of an element
-	maxRedirects        = 3
 )
 
 type valueRequest struct {
@@ -38,6 +35,8 @@ type valuePage struct {
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
 	Next    string     `json:"next,omitempty"`
+	Expiry  string     `json:"expiry"`           // the reply to PEXPIRETIME
+	Opaque  bool       `json:"opaque,omitempty"` // the console cannot read this type
 }
 
 // pageReader reads about count rows. next is "" after the last page.
@@ -55,51 +54,22 @@ func typeNames() (names []string) {
 	return names
 }
 
-// value reads one page of a key from its owner. It follows redirects only to members.
+// value reads one page of a key from its owner.
 func (s *server) value(ctx context.Context, user credentials, in valueRequest) (valuePage, error) {
-	members, keySlot := s.members(), slot.Of(in.Key)
-	at := slices.IndexFunc(members, func(m member) bool { return m.node == nil || m.node.Owns(keySlot) })
-	count, asking := int64(pageSize), false
-	for redirects := 0; at >= 0 && redirects <= maxRedirects; {
-		page, err := visit(ctx, s, user, members[at], func(c *conn) (valuePage, error) {
-			c.asking = asking
-			return readValue(c, in, count)
-		})
-		switch code := errorCode(err); {
-		case err == nil:
-			page.Node, page.Slot = members[at].Addr, keySlot
-			return page, nil
-		case errors.Is(err, errTooLarge) && count > 1:
-			count /= 10
-		case code == "ASK" || code == "MOVED":
-			at, asking = slices.IndexFunc(members, func(m member) bool { return redirectsTo(err.Error(), m) }), code == "ASK"
-			redirects++
-		default:
-			return valuePage{}, fmt.Errorf("%s: %w", members[at].Addr, err)
+	for count := int64(pageSize); ; count /= 10 {
+		page, owner, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) (valuePage, error) { return readValue(c, in, count) })
+		if !errors.Is(err, errTooLarge) || count == 1 {
+			page.Node, page.Slot = owner.Addr, slot.Of(in.Key)
+			return page, err
 		}
 	}
-	return valuePage{}, fmt.Errorf("no known member serves slot %d", keySlot)
 }
 
-func redirectsTo(redirect string, m member) bool {
-	if m.node == nil {
-		return false
-	}
-	for _, host := range []string{m.node.IP, m.node.Host, m.node.Client.IPv4, m.node.Client.IPv6} {
-		for _, port := range []uint16{m.node.Port, m.node.TLSPort, m.node.Client.Port, m.node.Client.TLSPort} {
-			if strings.HasSuffix(redirect, fmt.Sprintf(" %s:%d", host, port)) {
-				return true
-			}
-		}
-	}
-	return false
-}
+// keepEvictionOrder has no effect if the user may not run the command.
+func (c *conn) keepEvictionOrder() { _, _ = c.do("CLIENT", "NO-TOUCH", "ON") }
 
 func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error) {
-	if err := c.selectDB(in.DB); err != nil {
-		return page, err
-	}
-	_, _ = c.do("CLIENT", "NO-TOUCH", "ON") // keeps the eviction order, if the user may run it
+	c.keepEvictionOrder()
 	keys, err := describe(c, [][]byte{in.Key}, false)
 	if err != nil {
 		return page, err
@@ -110,9 +80,14 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	case page.err != nil:
 		return page, page.err
 	case page.Type == "none":
-		return page, statusError{http.StatusNotFound, "the key does not exist"}
-	case !known:
-		return page, fmt.Errorf("the console cannot show the type %q", page.Type)
+		return page, errNoKey
+	}
+	if expiry, err := c.do("PEXPIRETIME", string(in.Key)); err == nil { // optional
+		page.Expiry = expiry.Text()
+	}
+	if !known || pageReaders[typ.Info().View.Paging] == nil { // the owner may run a later release
+		page.Opaque = true
+		return page, nil
 	}
 	view := typ.Info().View
 	length, _ := c.do(view.Length, string(in.Key)) // optional

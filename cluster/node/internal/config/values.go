@@ -258,6 +258,7 @@ type Values struct {
 	ClusterBusAuth            BusAuth
 	ClusterBusSecret          string
 	HTTPPort                  int64
+	HTTPConsoleWrites         bool
 	HTTPTLS                   bool
 	HTTPAllowedHosts          string
 	HTTPBind                  string

@@ -56,7 +56,8 @@ type Node struct {
 	Loading, Stopping                func() bool
 	Go                               func(func()) // starts a goroutine that the node waits for when it stops
 
-	rates rates
+	rates   rates
+	history history
 }
 
 // Register adds a data node's sections to r in the order INFO prints them. It returns the cluster
@@ -79,6 +80,7 @@ func (n *Node) Register(r *stat.Registry) (cluster *stat.Section) {
 	cluster.Text("cluster_enabled", "", constant(strconv.FormatInt(boolInt(n.Config.Now().ClusterEnabled), 10)))
 	n.registerKeyspace(r.Section("keyspace", "Keyspace", stat.Default))
 	(&keySizes{n: n}).register(r.Section("keysizes", "Keysizes", stat.Asked))
+	r.Section("history", "History", stat.Asked).Rows("rates and gauges of the last hour", n.history.emit)
 	n.registerDebug(r.Section("debug", "Debug", stat.Asked))
 	n.Repl.RegisterExtra(r.Section("replication_links", "Replication_links", stat.Everything))
 	return cluster

@@ -70,5 +70,9 @@ func (n *Node) sample() sample {
 	}
 }
 
-// SampleRates samples the counters behind the instantaneous_* fields. Call it ten times a second.
-func (n *Node) SampleRates() { n.rates.add(n.sample) }
+// SampleRates samples the counters behind the instantaneous_* fields and INFO history.
+// Call it ten times a second, from one goroutine.
+func (n *Node) SampleRates() {
+	n.rates.add(n.sample)
+	n.history.add(time.Now(), n.reading)
+}
