@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,7 +47,7 @@ func startWritable(t *testing.T, directives ...string) (*node, session) {
 func TestEditsKeepBytesAndExpiriesAndDetectConflicts(t *testing.T) {
 	t.Parallel()
 	n, s := startWritable(t)
-	const key, id, old, edited, expiry = "k\xff\x00", "\xfe\r\n", "\x00\xc3\r\n", "\xff\\x00\r", "99999999999999"
+	const key, id, old, edited, expiry = "k\xff\x00", "\xfe\r\n", "\x00\xc3\r\n", "\xff\\x00\r", "9999999999999"
 	for _, c := range []struct {
 		typ, id, old, edited string
 		write, read          []string // "?" in write stands for the value
@@ -114,22 +115,48 @@ func TestEditsKeepBytesAndExpiriesAndDetectConflicts(t *testing.T) {
 	require.Zero(t, n.MustReply("EXISTS", "new set").Int)
 }
 
-func TestConcurrentEditsLoseNoUpdate(t *testing.T) {
+// Of three edits of one version, exactly one succeeds, also while another client writes other fields without pause.
+func TestConcurrentEdits(t *testing.T) {
 	t.Parallel()
 	n, s := startWritable(t)
-	n.Must("SET", "counter", "0")
-	const rounds = 20
-	for i := range rounds {
-		in := s.open("string", "counter", "")
-		in.Action, in.Value = "replace", []byte(strconv.Itoa(i+1))
-		statuses := make([]int, 3)
-		var wg sync.WaitGroup
-		for j := range statuses {
-			wg.Go(func() { statuses[j] = s.status("edit", in) })
+	n.Must("HSET", "h", "counter", "0")
+	count := 0
+	race := func() {
+		for range 10 {
+			count++
+			in := s.open("hash", "h", "counter")
+			in.Action, in.Value = "replace", []byte(strconv.Itoa(count))
+			statuses := make([]int, 3)
+			var wg sync.WaitGroup
+			for j := range statuses {
+				wg.Go(func() { statuses[j] = s.status("edit", in) })
+			}
+			wg.Wait()
+			require.ElementsMatch(t, []int{http.StatusOK, http.StatusConflict, http.StatusConflict}, statuses)
+			require.Equal(t, strconv.Itoa(count), n.MustReply("HGET", "h", "counter").Text())
 		}
-		wg.Wait()
-		require.ElementsMatch(t, []int{http.StatusOK, http.StatusConflict, http.StatusConflict}, statuses)
 	}
+	race()
+
+	writer, err := client.Dial(t.Context(), n.Addr(), client.Options{})
+	require.NoError(t, err)
+	defer func() { _ = writer.Close() }()
+	batch := slices.Repeat([][]string{{"HINCRBY", "h", "busy", "1"}, {"XADD", "s", "MAXLEN", "1000000", "*", "f", "v"}}, 5)
+	first := n.MustReply("XADD", "s", "*", "f", "v").Text()
+	go func() {
+		for {
+			if _, err := writer.Pipeline(batch); err != nil {
+				return
+			}
+		}
+	}()
+	race()
+	require.Equal(t, http.StatusOK, s.change(request{Type: "hash", Key: []byte("h"), ID: []byte("new")}, "add", "v"))
+	require.Equal(t, http.StatusOK, s.change(request{Type: "hash", Key: []byte("h"), Version: "-1", TTL: 3_600_000}, "expire", ""))
+	require.Equal(t, http.StatusOK, s.change(s.open("stream", "s", first), "remove", ""))
+	require.Empty(t, n.MustReply("XRANGE", "s", first, first).Elems)
+	require.Equal(t, http.StatusOK, s.change(request{Type: "hash", Key: []byte("h")}, "delete", ""))
+	require.True(t, n.MustReply("HGET", "h", "new").IsNull())
 }
 
 func TestWritesNeedTheDirectiveAndTheACL(t *testing.T) {

@@ -23,7 +23,7 @@ export function keyTree(separatorText, link, narrow) {
 
   function folder(prefix, start, keys) {
     const list = h('div'), details = h('details', {open: expanded.has(prefix)},
-      h('summary', h('code', display(prefix.slice(start))), h('small.grow', fmt.count(keys.length)),
+      h('summary', h('code', display(prefix.slice(start))), h('small.grow', fmt.plural(keys.length, 'key')),
         h('button.link', {title: 'Scan only this prefix', onclick: () => narrow(patternOf(prefix))}, 'Scan')), list);
     details.ontoggle = () => {
       expanded[details.open ? 'add' : 'delete'](prefix);

@@ -45,7 +45,7 @@ const notations = {
 // editor returns an input for bytes, and a function that reads them.
 export function editor(ariaLabel, data = new Uint8Array()) {
   let notation = bytes.toPlainText(data) !== null ? 'Text' : bytes.toText(data) !== null ? 'Escaped' : 'Hex';
-  const area = h('textarea', {ariaLabel, spellcheck: false, rows: data.length > 60 ? 12 : 3, value: notations[notation].write(data)});
+  const area = h('textarea', {ariaLabel, autofocus: data.length > 0, spellcheck: false, rows: data.length > 60 ? 12 : 3, value: notations[notation].write(data)});
   const message = h('div', {role: 'alert'}), bar = h('div.row.spread'), read = () => notations[notation].read(area.value);
   const change = work => () => attempt(message, () => {
     fill(message);

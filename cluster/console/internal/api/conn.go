@@ -84,8 +84,9 @@ func (c *cappedConn) Read(p []byte) (int, error) {
 
 // conn is an authenticated connection to a member.
 type conn struct {
-	client *client.Client
-	asking bool // send ASKING before each command
+	client   *client.Client
+	asking   bool           // send ASKING before each command
+	observed *[]observation // if set, do records its calls here
 }
 
 // pipeline returns error replies as values.
@@ -109,6 +110,9 @@ func (c *conn) do(argv ...string) (resp.Value, error) {
 	replies, err := c.pipeline(argv)
 	if err != nil {
 		return resp.Value{}, err
+	}
+	if c.observed != nil {
+		*c.observed = append(*c.observed, observation{argv, replies[0]})
 	}
 	return replies[0], replies[0].Err()
 }

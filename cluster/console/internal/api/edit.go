@@ -7,17 +7,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
-	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 )
 
-const (
-	// maxElementBytes is the largest value that can be edited. Its base64 form fits in maxBodyBytes.
-	maxElementBytes = 512 << 10
-	// maxEditAttempts bounds the retries after other clients modify the key between WATCH and EXEC.
-	maxEditAttempts = 20
-)
+// maxElementBytes is the largest value that can be edited. Its base64 form fits in maxBodyBytes.
+const maxElementBytes = 512 << 10
 
 var (
 	errWritesOff = statusError{http.StatusForbidden, "The console is read-only. Set http-console-writes to yes on the node that serves it."}
@@ -25,7 +20,7 @@ var (
 	errNoElement = statusError{http.StatusNotFound, "the element does not exist"}
 	errChanged   = statusError{http.StatusConflict, "another client changed this value after it was loaded; nothing was written"}
 	errExists    = statusError{http.StatusConflict, "the name is already in use; nothing was written"}
-	errBusyKey   = statusError{http.StatusConflict, "other clients keep modifying this key; nothing was written"}
+	errBusyKey   = statusError{http.StatusConflict, "other clients keep modifying this key, so the change needs permission to run EVAL; nothing was written"}
 	errTruncated = statusError{http.StatusRequestEntityTooLarge, "a value over 512 KiB cannot be edited in the console"}
 	errBadEdit   = statusError{http.StatusBadRequest, "the console does not support this change for this type"}
 )
@@ -204,37 +199,22 @@ type editRequest struct {
 	Version string `json:"version"` // from elementReply, or valuePage.Expiry for expire
 }
 
-// edit applies one change with optimistic locking: it checks its preconditions under WATCH and writes in a transaction.
+// edit applies one change if the key is still as the page saw it.
 func (s *server) edit(ctx context.Context, user credentials, in editRequest) (none, error) {
 	if in.TTL < 0 || in.TTL > 1<<53 {
 		return none{}, statusError{http.StatusBadRequest, "invalid TTL"}
 	}
 	_, _, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) (none, error) {
-		for range maxEditAttempts {
-			if _, err := c.do("WATCH", string(in.Key)); err != nil {
-				return none{}, err
-			}
-			commands, err := planEdit(c, in)
-			if err != nil {
-				return none{}, err
-			}
-			results, err := c.transaction(commands)
-			if err != nil {
-				return none{}, err
-			}
-			if !results.IsNull() {
-				if commands[0][0] == "HSETEX" && elem(results, 0).Int == 0 { // WATCH may miss the expiry of a field
-					return none{}, errChanged
-				}
-				return none{}, nil
-			}
+		results, err := c.applyAtomically(string(in.Key), func() ([][]string, error) { return planEdit(c, in) })
+		if err == nil && in.Type == "hash" && in.Action == "replace" && elem(results, 0).Int == 0 { // the field has just expired
+			err = errChanged
 		}
-		return none{}, errBusyKey
+		return none{}, err
 	})
 	return none{}, withUnknownOutcome(err)
 }
 
-// planEdit checks the preconditions of a change and returns its commands. REQUIRES: c watches the key.
+// planEdit checks the preconditions of a change and returns its commands.
 func planEdit(c *conn, in editRequest) ([][]string, error) {
 	e, ed := element{string(in.Key), string(in.ID), string(in.Value)}, editors[in.Type]
 	wantType, expire := in.Type, []string{"PEXPIRE", e.key, decimal(in.TTL)}
@@ -289,26 +269,6 @@ func readVersion(c *conn, ed editor, e element, version string) (resp.Value, err
 		err = errChanged
 	}
 	return current, err
-}
-
-// transaction returns the reply to EXEC, which is null if a watched key has changed.
-func (c *conn) transaction(commands [][]string) (resp.Value, error) {
-	// MULTI goes first and alone: if the user may not run it, the commands must not run unchecked.
-	// The ASKING that precedes it lasts until EXEC.
-	if _, err := c.do("MULTI"); err != nil {
-		return resp.Value{}, err
-	}
-	replies, err := c.client.Pipeline(append(slices.Clone(commands), []string{"EXEC"}))
-	if err != nil {
-		return resp.Value{}, err
-	}
-	results := replies[len(replies)-1]
-	for _, reply := range append(replies, results.Elems...) {
-		if err := reply.Err(); err != nil {
-			return resp.Value{}, err
-		}
-	}
-	return results, nil
 }
 
 // withUnknownOutcome adds a warning to the error of a write for which the node's reply is missing.
