@@ -534,6 +534,8 @@ FLUSHSLOTS
     Make all slots of this node unassigned.
 FORGET <node-id>
     Remove <node-id> from the cluster.
+FORWARD
+    Internal: open the connection over which an endpoint forwards requests.
 GETKEYSINSLOT <slot> <count>
     Name up to <count> keys this node holds in <slot>.
 GETSLOTMIGRATIONS

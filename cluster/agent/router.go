@@ -51,6 +51,7 @@ type routes struct {
 	me        uint16
 	primary   uint16 // my primary's index when I am a replica, else NoOwner
 	up        bool   // cluster state ok
+	single    bool   // see SingleShard
 	serving   bool
 	readsDown bool
 	opened    slot.Set
@@ -77,7 +78,10 @@ func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
 		r.primary = uint16(v.Primary)
 	}
 	r.addrs = make([][audiences]string, len(v.Nodes))
-	for to := range audiences {
+	for i := range v.Nodes {
+		r.addrs[i][viaLink] = " " + v.Nodes[i].ID.String()
+	}
+	for to := range viaLink {
 		nodes := v.ForClient(to&viaIPv6 != 0).Nodes
 		for i := range nodes {
 			r.addrs[i][to] = " " + e.host(&nodes[i]) + ":" + strconv.Itoa(int(nodes[i].ClientPort(to&viaTLS != 0)))
@@ -92,6 +96,7 @@ func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
 		}
 		r.asks = append(r.asks, a)
 	}
+	r.single = len(r.asks) == 0 && v.Giving == nil && r.owner[0] != topology.NoOwner && v.Nodes[r.owner[0]].SlotCount == slot.Count
 	if v.Giving != nil {
 		r.withhold(&v.Giving.Hold)
 	}
@@ -114,10 +119,14 @@ type audience uint8
 const (
 	viaTLS audience = 1 << iota
 	viaIPv6
-	audiences // the number of combinations
+	viaLink                 // an endpoint's link; never combined with the others
+	audiences = viaLink + 1 // the number of combinations
 )
 
 func audienceOf(q command.RouteQuery) (to audience) {
+	if q.NodeIDs {
+		return viaLink
+	}
 	if q.TLS {
 		to |= viaTLS
 	}
@@ -157,6 +166,9 @@ func (r *routes) same(v *topology.View, e Endpoint) bool {
 
 // Version changes whenever Route may answer differently for another reason than the lease.
 func (a *Agent) Version() uint64 { return a.routes.Load().version }
+
+// SingleShard reports whether one shard owns all slots, and this node knows of none that is being moved.
+func (a *Agent) SingleShard() bool { return a.routes.Load().single }
 
 // Route says where a call on one slot may run: contract S36-S40, in the order in which Redis
 // decides. It does not allocate for Local.

@@ -174,7 +174,7 @@ func (n *Node) watchCluster() {
 	config.Watch(c, func(v *Values) membership {
 		pinned := *v
 		pinned.ClusterPort = openBusPort
-		return membership{coreConfig(&pinned, 0), endpoint(v)}
+		return membership{coreConfig(&pinned, 0), preferredEndpoint(v)}
 	}, func(m membership) { n.agent.Reconfigure(m.core, m.endpoint) })
 
 	type linkTiming struct{ heartbeat, deadAfter time.Duration }

@@ -3,6 +3,7 @@ package node
 import (
 	"math/rand/v2"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
@@ -35,7 +36,8 @@ type collections struct {
 	pub    pubsub.Deps
 	mover  *migrate.Mover // nil in a table that is only read
 
-	transfers *transfer.Engine // nil outside cluster mode
+	transfers *transfer.Engine   // nil outside cluster mode
+	endpoint  *endpoint.Endpoint // nil outside cluster mode
 }
 
 func (c collections) commands() [][]command.Command {
@@ -58,7 +60,7 @@ func (c collections) commands() [][]command.Command {
 
 func (n *Node) collections() collections {
 	return collections{
-		mover: n.mover, transfers: n.transfers,
+		mover: n.mover, transfers: n.transfers, endpoint: n.endpoint,
 		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
 		set: sets.Options{
 			Limits: n.limits, Rand: rand.Uint64,
@@ -69,7 +71,7 @@ func (n *Node) collections() collections {
 		bits: bitmap.Options{MaxBulk: n.maxBulk},
 		hll:  hll.Options{SparseMax: func() int { return int(n.cfg.Now().HLLSparseMaxBytes) }, Rand: rand.Uint64},
 		geo:  geo.Options{Limits: n.limits},
-		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, Limits: n.limits},
+		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: n.singleShard, Limits: n.limits},
 
 		stream: streams.Options{Limits: n.limits},
 		pub:    n.pubsubDeps(),

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -30,7 +31,7 @@ func (n *Node) families() [][]command.Command {
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, ag *agent.Agent, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(more.commands(),
-		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), transfer.Extend(agent.Commands(ag), more.transfers),
+		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), endpoint.Extend(transfer.Extend(agent.Commands(ag), more.transfers), more.endpoint),
 		script.Commands(sc), users.Commands(us),
 	)
 }
@@ -86,7 +87,7 @@ func (n *Node) adminDeps() admin.Deps {
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
 		Loading:    n.filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version:   CompatVersion,
+		Version: CompatVersion, EndpointInfo: endpoint.StandaloneInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

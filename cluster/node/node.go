@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
@@ -64,10 +65,11 @@ type Node struct {
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration *migration
-	transfers *transfer.Engine // nil outside cluster mode
-	units     *dispatch.Units  // of mover
-	quit      chan struct{}    // closed when the node stops
-	over      chan int         // takes the exit code once
+	transfers *transfer.Engine   // nil outside cluster mode
+	endpoint  *endpoint.Endpoint // nil outside cluster mode
+	units     *dispatch.Units    // of mover
+	quit      chan struct{}      // closed when the node stops
+	over      chan int           // takes the exit code once
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
@@ -172,6 +174,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err
 		}
+		n.endpoint = n.newEndpoint()
 	}
 	n.mover = n.newMover()
 	if err := n.makeTable(n.families()); err != nil {
@@ -184,6 +187,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
 	serverOptions := n.serverOptions(v)
 	serverOptions.SpareFiles = n.spareFiles
+	serverOptions.EndpointPort, serverOptions.EndpointTLSPort = endpointPorts(v)
 	if n.srv, err = server.New(serverOptions, n.disp); err != nil {
 		return nil, err
 	}
@@ -191,6 +195,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.agent != nil {
+		n.endpoint.Attach(n.disp, n.srv)
 		if err := n.openBus(v); err != nil {
 			return nil, err
 		}
@@ -213,6 +218,8 @@ func notYet(v *Values) error {
 	switch {
 	case v.ClusterConsistency == ConsistencyStrict && !v.ClusterEnabled:
 		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
+	case (v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0) && !v.ClusterEnabled:
+		return errors.New("cluster-endpoint-port and cluster-endpoint-tls-port need cluster-enabled yes")
 	case tcpPort(v) == 0 && tlsPort(v) == 0 && v.UnixSocket == "":
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}
@@ -233,6 +240,7 @@ func (n *Node) buildDispatch(v *Values) {
 	}
 	if n.agent != nil {
 		o.Router, o.Unconfirmed = n.agent, n.migration.Unconfirmed
+		o.Endpoint = n.endpointHooks()
 		o.Sink = &clusterSink{n.repl.Stream, n.transfers}
 	}
 	n.disp = dispatch.New(o)
@@ -330,6 +338,9 @@ func (n *Node) Start() error {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
 	n.shard.enforce(n.admit)
+	if n.endpoint != nil {
+		n.endpoint.Start()
+	}
 	n.srv.Start()
 	beat := n.pulse.hear()
 	n.pulse.call(n.srv.Probe)
@@ -495,7 +506,13 @@ func (n *Node) release() {
 		n.console.Close()
 	}
 	if n.srv != nil {
+		if n.endpoint != nil {
+			n.drainEndpoint()
+		}
 		n.stopServer()
+	}
+	if n.endpoint != nil {
+		n.endpoint.Close()
 	}
 	if n.mover != nil {
 		n.mover.Close()

@@ -28,14 +28,20 @@ func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
 
 // dialMember connects to a member of the cluster and logs in as this node.
 func (n *Node) dialMember(ctx context.Context, member *topology.Node) (*respclient.Client, error) {
+	to, login, err := n.memberEndpoint(member)
+	if err != nil {
+		return nil, err
+	}
+	return to.Dial(ctx, login, peers.DefaultTimeout)
+}
+
+// memberEndpoint returns how this node reaches a member and logs in to it.
+func (n *Node) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
 	v := n.cfg.Now()
 	config, d := peerConfig(v), peers.Dialer{TLS: n.tls.Dial(), SourceAddr: v.BindSourceAddr}
 	if config.UsesTLS(peers.Member) {
 		d.Mode = peers.RequireTLS
 	}
-	endpoint, err := d.Endpoint(member)
-	if err != nil {
-		return nil, err
-	}
-	return endpoint.Dial(ctx, config.NodeCredentials(), peers.DefaultTimeout)
+	to, err := d.Endpoint(member)
+	return to, config.NodeCredentials(), err
 }

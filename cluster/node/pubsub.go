@@ -128,6 +128,7 @@ func (l pubLinks) Break(serial uint64, id bus.NodeID) {
 // reroute notes that slots may have another owner. It is called on the agent's loop.
 func (n *Node) reroute(old, now *topology.View) {
 	n.disp.Rerouted()
+	n.endpointRerouted(old, now)
 	n.migration.lost.rerouted(old, now)
 	logRoleChanges(n.log, old, now)
 	n.workload.TopologyChanged()

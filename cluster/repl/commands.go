@@ -479,7 +479,7 @@ func (e *Engine) role(c *command.Ctx) {
 	offset := e.Stream.Offset()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if l := e.toldLinkLocked(); l != nil {
+	if l := e.toldLinkLocked(); l != nil && !c.Sess.Endpoint() {
 		out.Array(5)
 		out.BulkString("slave")
 		out.BulkString(l.host)

@@ -46,6 +46,7 @@ var onlyErrors = map[string]string{
 // noReply are commands that a client hears nothing of, and why.
 var noReply = map[string]string{
 	"SHUTDOWN": "ends the server", "PSYNC": "takes the connection over", "SYNC": "takes the connection over",
+	"CLUSTER|FORWARD":       "takes the connection over",
 	"CLUSTER|TRANSFERSLOTS": "takes the connection over",
 }
 

@@ -67,7 +67,8 @@ func (c *Command) deniedDatabase(rules *acl.Selector, in Selection, argv [][]byt
 			return 1, true
 		}
 		return 2, forbids(2)
-	case "flushall", "trimslots", "cluster|flushslot", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|migration", "cluster|transferslots":
+	case "flushall", "trimslots", "cluster|flushslot", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|migration", "cluster|transferslots",
+		"cluster|forward":
 		for db := range in.Databases {
 			if !rules.MayAccess(db) {
 				return 0, true

@@ -22,6 +22,8 @@ type RouteQuery struct {
 	TLS bool
 	// IPv6 says that the client connected over IPv6.
 	IPv6 bool
+	// NodeIDs makes a redirection name the node by its id instead of its address.
+	NodeIDs bool
 	// Mono is the round's CLOCK_BOOTTIME in ns, for the lease.
 	Mono int64
 }

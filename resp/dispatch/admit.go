@@ -142,6 +142,9 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	}
 	u := s.User()
 	if u == nil && flags&command.NoAuth == 0 {
+		if c.isLink.Load() {
+			return errUnknownUser
+		}
 		// Whoever came when a password was needed may go on when none is needed any more.
 		def := d.acl.Default()
 		if u = def.User(); !u.Open() {
@@ -170,6 +173,9 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 	}
 	if g&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
 		return resp.ErrMixedReleases
+	}
+	if cmd.Group == command.Connection && s.Endpoint() {
+		return "" // the state of this node's data does not concern an endpoint client
 	}
 	if g&GateRedirect != 0 && w.sentAway(c, cmd, flags) {
 		return *d.elsewhere.Load()

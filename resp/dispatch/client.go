@@ -27,6 +27,7 @@ type client struct {
 	trusted bool // the link to our primary, or a loader: no gates, no routing, its effects are not sent on
 	local   bool // see Local
 
+	isLink  atomic.Bool // forwarding.link is set
 	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone
 
 	// Made on the client's loop when it is first needed; read by anyone.
@@ -34,10 +35,11 @@ type client struct {
 	cache atomic.Pointer[tracking.Client]
 
 	// Owned by the client's loop.
-	ticket    *ticket  // parked
-	postponed [][]byte // the call that was set aside
-	asking    bool     // it came with ASKING
-	cost      cost     // as last published
+	forwarding *forwarding // nil on the ordinary port
+	ticket     *ticket     // parked
+	postponed  [][]byte    // the call that was set aside
+	asking     bool        // it came with ASKING
+	cost       cost        // as last published
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so
@@ -62,7 +64,7 @@ func crossProtocol(word []byte) bool { return command.Is(word, "POST") || comman
 // face adapts a connection for handlers.
 type face struct{ c *server.Conn }
 
-func (f face) Addr() string      { return f.c.Addr() }
+func (f face) Addr() string      { return f.c.Context.(*client).addr() }
 func (f face) LocalAddr() string { return f.c.LocalAddr() }
 func (f face) CloseAfterReply()  { f.c.CloseAfterReply() }
 func (f face) Push(b []byte)     { f.c.PushFrom(f.c.Loop(), b) }
@@ -105,6 +107,9 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 	d.mu.Lock()
 	d.mu.clients[c.sess.ID] = c
 	d.mu.Unlock()
+	if sc.Endpoint() {
+		d.openEntry(c)
+	}
 	if cert := sc.PeerCertificate(); cert != nil && d.certUser != nil {
 		if account := d.certUser(&c.sess, cert); account != nil {
 			c.sess.SetAccount(account)
@@ -128,11 +133,15 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
 	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
-	w.serve(c, argv)
+	if c.forwarding == nil {
+		w.serve(c, argv)
+	} else {
+		w.serveForwarding(c, argv)
+	}
 	w.noted, w.request = server.Note{}, request{}
 	w.holdReply(c)
 	if now := c.sess.Account(); before != now {
-		sc.SetUnauthenticated(now == nil)
+		sc.SetUnauthenticated(now == nil && !c.isLink.Load())
 	}
 	if c.sessionChanged() {
 		c.updateCost()
@@ -161,6 +170,9 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	d.mu.Unlock()
 	if c.ticket != nil {
 		c.ticket.abandon()
+	}
+	if c.forwarding != nil {
+		d.closeForwarding(c)
 	}
 	d.unhold(c)
 	c.w.discard(c)
@@ -203,10 +215,10 @@ func (d *Dispatcher) find(id int64) *client {
 }
 
 // Each calls f for every connected client by ascending ID until f returns false. Any
-// goroutine; of s and c only what is marked so may be used.
+// goroutine; of s and c only what is marked so may be used. The links of endpoints are left out.
 func (d *Dispatcher) Each(f func(s *session.Session, c *server.Conn) bool) {
 	more := true
-	d.each(func(c *client) { more = more && f(&c.sess, c.conn) })
+	d.each(func(c *client) { more = more && (c.isLink.Load() || f(&c.sess, c.conn)) })
 }
 
 // Client returns the client with this ID. Any goroutine.

@@ -17,11 +17,12 @@ const (
 // cost is what a client adds to the node's totals beside its connection. The totals are maintained as clients change, so that
 // INFO does not visit every client.
 type cost struct {
-	session  int64 // Session.Bytes
-	blocked  int64 // bytes of the call that is parked or set aside
-	watching int64 // 1 if it watches keys
-	reserved int64 // state beyond connectionAllowance
-	noEvict  bool
+	session   int64 // Session.Bytes
+	blocked   int64 // bytes of the call that is parked or set aside
+	forwarded int64 // requests and replies of an endpoint client that are in transit
+	watching  int64 // 1 if it watches keys
+	reserved  int64 // state beyond connectionAllowance
+	noEvict   bool
 }
 
 // sessionChanged reports whether the last command changed the client's cost.
@@ -34,9 +35,12 @@ func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
 	now.blocked = callBytes(c.postponed)
 	now.blocked += c.ticket.size()
+	if c.forwarding != nil {
+		now.forwarded = c.forwarding.bytes
+	}
 	now.reserved = max(0, c.stateBytes()-connectionAllowance)
 	c.setCost(now)
-	bytes := now.session + now.blocked
+	bytes := now.session + now.blocked + now.forwarded
 	if cache := c.cache.Load(); cache != nil {
 		bytes += cache.Bytes()
 	}

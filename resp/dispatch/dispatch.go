@@ -60,6 +60,8 @@ type Options struct {
 	Fill func() (more bool)
 	// Pace is called between two rounds of a loop, with no stripe held. It may block briefly to apply backpressure. It may be nil.
 	Pace func()
+	// Endpoint connects the dispatcher to the cluster endpoint. It is nil outside cluster mode.
+	Endpoint *Endpoint
 }
 
 // Dispatcher is the server.Handler of a node.
@@ -69,6 +71,7 @@ type Dispatcher struct {
 	store    *store.Store
 	acl      *acl.List
 	router   Router
+	endpoint *Endpoint
 	retained func(db int, key []byte) bool // Options.Unconfirmed
 	sink     Sink
 	shipper  Shipper
@@ -146,6 +149,8 @@ type Stats struct {
 	ExpireStopped stat.Counter // expired_time_cap_reached_count
 	ExpireNs      stat.Counter // time spent in active expiry, ns
 
+	Links stat.Level // connections over which endpoints forward to this node
+
 	Watching     stat.Level // watching_clients
 	BlockedBytes stat.Level // mem_clients_blocked
 
@@ -158,7 +163,7 @@ type Stats struct {
 // New returns a Dispatcher that lets everything in; see SetAdmission.
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
-		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, retained: o.Unconfirmed,
+		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
 		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock, other: o.OtherBytes,
 	}
 	if d.feed = o.Feed; d.feed == nil {

@@ -60,6 +60,9 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		c.Fail(command.ErrClientState)
 		return timedOut{}
 	}
+	if f := w.client.forwarding; f != nil {
+		f.shorten(&p)
+	}
 	t := &ticket{
 		w: w, c: w.client, p: p, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
 		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),
@@ -264,6 +267,10 @@ func (t *ticket) uncount() {
 // answer is sure only about the moment of asking.
 func (d *Dispatcher) Unblock(id int64, err resp.Error) bool {
 	c := d.find(id)
+	if c != nil && c.isEntry() && c.waiting.Load() {
+		c.conn.Do(func() { c.forwarding.forwarder.Unblock(err != "") })
+		return true
+	}
 	return c != nil && d.unblock(c, err, false)
 }
 
@@ -494,5 +501,14 @@ func (w *worker) retry(c *client) {
 	w.serve(c, argv)
 	w.holdReply(c)
 	c.updateCost()
+	c.conn.Resume()
+}
+
+// cancelWait undoes setAside. On the client's loop.
+func (w *worker) cancelWait(c *client) {
+	w.d.unhold(c)
+	c.sess.Clear(session.Blocked | session.AskingOnce)
+	c.updateCost()
+	c.conn.UnlimitInput()
 	c.conn.Resume()
 }

@@ -105,7 +105,7 @@ func (d *Dispatcher) Enforce(c *command.Ctx, change acl.Change) {
 	}
 	d.each(func(other *client) {
 		switch {
-		case other.sess.Account() != change.Account:
+		case other.sess.Account() != change.Account || other.isLink.Load():
 		case change.New != nil:
 			if other.subs.Load() != nil {
 				other.conn.Do(func() { other.checkSubscriptions(change) })

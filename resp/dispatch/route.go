@@ -19,14 +19,23 @@ func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQu
 		Several:  len(w.refs) > 1,
 		TLS:      c.sess.Any(session.TLS),
 		IPv6:     c.sess.Any(session.IPv6),
+		NodeIDs:  c.forwarding != nil,
 		Mono:     w.mono,
 	}
+}
+
+// ask returns the verdict on the collected slots.
+func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
+	if c.forwarding != nil && w.crossesShards(c) {
+		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
+	}
+	return w.d.router.Route(w.query(c, cmdFlags, flags))
 }
 
 // route asks the router. If the verdict is Refuse, the call has been answered or postponed.
 func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (v command.Verdict, version uint64) {
 	version = w.d.router.Version()
-	if v = w.d.router.Route(w.query(c, cmd.Flags, flags)); v.Kind != command.Refuse {
+	if v = w.ask(c, cmd.Flags, flags); v.Kind != command.Refuse {
 		return v, version
 	}
 	switch holds := w.d.holds.Load(); {
@@ -54,7 +63,7 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 			return false
 		}
 		holds := w.d.holds.Load()
-		if w.d.router.Version() != version {
+		if w.d.router.Version() != version || c.forwarding != nil && w.crossesShards(c) {
 			w.txn.End()
 			continue
 		}

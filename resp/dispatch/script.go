@@ -57,6 +57,7 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 		gates = 0
 	}
 	oom := gates&GateMemory != 0 && !w.room
+	r.NoCluster = r.NoCluster && !w.mayUseAnyKey(w.client)
 	if err := refuseScript(r, gates, oom, d); err != "" {
 		return err
 	}
@@ -337,7 +338,11 @@ func (w *worker) hashKey(key []byte) slot.Slot {
 // reachScript takes the stripes a call of a script needs and the script did not come with.
 func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	d := w.d
-	if d.router != nil && !w.client.trusted {
+	anyKey := w.mayUseAnyKey(w.client)
+	if d.router != nil && !w.client.trusted && !anyKey {
+		if err := w.confineScript(cmd, argv); err != "" {
+			return err
+		}
 		if err := w.routeScript(c, cmd, argv, flags); err != "" {
 			return err
 		}
@@ -361,6 +366,9 @@ func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 				return resp.ErrScriptCrossSlot
 			}
 		}
+	}
+	if anyKey && !w.mayUseAnyKey(w.client) { // a migration began before the stripes were taken
+		return w.reachScript(c, cmd, argv, flags)
 	}
 	return ""
 }

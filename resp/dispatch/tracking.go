@@ -19,6 +19,9 @@ func (d *Dispatcher) Tracking() *tracking.Table { return d.tracking }
 
 // Tracks, Subscribed, Broken and Invalidate implement tracking.Receiver.
 func (c *client) Tracks() tracking.State {
+	if c.isEntry() {
+		return tracking.State{} // its invalidations come from the primaries; see Entry.Invalidate
+	}
 	s := &c.sess
 	return tracking.State{
 		On: s.Any(session.Tracking), Broadcast: s.Any(session.TrackBroadcast), NoLoop: s.Any(session.TrackNoLoop), Redirect: s.Redirect(),

@@ -391,8 +391,7 @@ func (w *worker) rerun(t *ticket) {
 	}
 	switch {
 	case err != "":
-		d.observer.Rejected(w.index, t.cmd, err)
-		w.reply.Error(err)
+		w.refuseParked(t, err)
 	case gates&GateMoving != 0 && d.mustAwaitMove(t): // BLMOVE to a key that is being handed over
 		w.again = nil
 		t.remove()
@@ -412,6 +411,16 @@ func (w *worker) rerun(t *ticket) {
 	}
 	t.remove()
 	w.answers = append(w.answers, a)
+}
+
+// refuseParked writes the reason why a parked call cannot run to w.reply.
+func (w *worker) refuseParked(t *ticket, err resp.Error) {
+	if t.c.isLink.Load() && retryable(err) {
+		writeDeclined(&w.reply, err)
+		return
+	}
+	w.d.observer.Rejected(w.index, t.cmd, err)
+	w.reply.Error(err)
 }
 
 // takeAnswer moves the contents of w.reply into an answer for t.
@@ -484,9 +493,8 @@ func (w *worker) redirectParked() {
 				continue
 			}
 			t.remove()
-			d.observer.Rejected(w.index, t.cmd, v.Err)
 			w.reply.Max = 0
-			w.reply.Error(v.Err)
+			w.refuseParked(t, v.Err)
 			w.answers = append(w.answers, w.takeAnswer(t))
 		}
 		w.txn.End()
@@ -503,7 +511,7 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 	if w.collect(t.c, t.cmd, t.argv) != "" || len(w.slots) == 0 {
 		return command.Verdict{}
 	}
-	return w.d.router.Route(w.query(t.c, t.cmd.Flags, t.cmd.Flags))
+	return w.ask(t.c, t.cmd.Flags, t.cmd.Flags)
 }
 
 // tickets returns the tickets of the classes whose first ticket is wanted, oldest first.

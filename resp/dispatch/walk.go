@@ -217,6 +217,9 @@ func (w *worker) reject(c *client, cmd *command.Command, err resp.Error) {
 
 // refuse counts err and answers text.
 func (w *worker) refuse(c *client, cmd *command.Command, err, text resp.Error) {
+	if c.forwarding != nil && c.forwarding.decline(c.out, err) {
+		return
+	}
 	w.d.observer.Rejected(w.index, cmd, err)
 	c.out.Error(text)
 }
@@ -273,7 +276,7 @@ func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
 // queue takes a command into the transaction. In a cluster it is routed first, so that the
 // client is redirected before EXEC.
 func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
-	if w.d.router != nil && !c.trusted {
+	if w.d.router != nil && !c.trusted && c.forwarding == nil {
 		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
 			if v, _ := w.route(c, cmd, argv, cmd.Flags); v.Kind == command.Refuse {
 				return
@@ -308,7 +311,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		w.makeWay()
 		d.scripts.Add(1) // before it locks; see noScript
 		defer d.scripts.Add(-1)
-		if c.trusted || d.router == nil && gates&GateMoving != 0 {
+		if c.trusted || d.router == nil && gates&GateMoving != 0 || len(d.workers) > 1 && w.mayUseAnyKey(c) {
 			flags |= command.WholeDB // it shall not have to stray: see reachScript
 		}
 		w.whole = flags&command.WholeDB != 0
@@ -385,27 +388,33 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 		return ""
 	}
 	one := w.d.router != nil && !c.trusted
+	if c.forwarding != nil && c.sess.Endpoint() {
+		one = false // route decides whether the unit may span slots
+	}
 	if cmd.Flags&command.Queued != 0 {
 		for _, q := range c.sess.Queue() {
-			if err := w.add(q.Cmd.(*command.Command), q.Argv, one); err != "" {
+			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one); err != "" {
 				return err
 			}
 		}
-	} else if err := w.add(cmd, argv, one); err != "" {
+	} else if err := w.add(c, cmd, argv, one); err != "" {
 		return err
 	}
 	if cmd.Flags&(command.Queued|command.Watched) != 0 {
 		w.slots = watchedSlots(w.slots, &c.sess)
 	}
+	if f := c.forwarding; f != nil && len(w.slots) == 0 && f.context.Flags&LinkSlot != 0 {
+		w.slots = append(w.slots, f.context.Slot)
+	}
 	return ""
 }
 
 // add appends the slots of one command's keys. one: all must be the same (cluster mode).
-func (w *worker) add(cmd *command.Command, argv [][]byte, one bool) resp.Error {
+func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one bool) resp.Error {
 	if !cmd.HasKeys() {
 		return ""
 	}
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one)
+	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
 	for i, r := range w.refs {
 		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
 		sl := w.slotOf(i, argv[r.Index])
@@ -548,6 +557,9 @@ func (w *worker) after() {
 	if t := w.parked; t != nil {
 		w.parked = nil
 		t.start()
+		if t.c.forwarding != nil {
+			t.announce()
+		}
 	}
 }
 

@@ -41,6 +41,8 @@ type Conn struct {
 	addr      string
 	localAddr string
 	unix, tls bool
+	endpoint  bool
+	receiver  Receiver // of an outbound connection; nil for a client
 	cert      *x509.Certificate
 	createdMs int64
 	sock      socket
@@ -48,6 +50,7 @@ type Conn struct {
 	// Owned by the loop.
 	unauth      bool
 	noIdle      bool
+	shared      bool  // see SetShared
 	paused      int   // depth of Pause
 	throttled   bool  // see Throttle
 	limited     bool  // see LimitInput
@@ -82,6 +85,7 @@ type Conn struct {
 	mark        int64  // stream position where the running command's reply begins
 	holds       []hold // ascending by off and by start
 	softSinceMs int64  // since when above the soft limit; 0: below
+	deferred
 
 	// mu guards what other goroutines leave for the loop.
 	mu struct {

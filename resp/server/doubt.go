@@ -29,8 +29,14 @@ func (s *Server) Doubt(err resp.Error, stop <-chan struct{}) (replies int64) {
 func (l *Loop) doubt(err resp.Error) (replies int64) {
 	for _, c := range l.holding {
 		c.holding = false
+		if c.noRecant {
+			l.releaseUntil(c, l.srv.released.Load())
+		}
 		switch {
 		case c.gone || len(c.holds) == 0:
+		case c.noRecant:
+			replies += int64(len(c.holds))
+			c.Close(nil)
 		case c.busy(): // its reply is being written further up the stack
 			c.Close(nil)
 		default:

@@ -51,7 +51,7 @@ func (l *Loop) executeGroup() {
 
 // parseAhead parses up to prefetchBatch complete requests from buf into a and returns their number.
 func (l *Loop) parseAhead(a *ahead, c *Conn, buf []byte) (n int) {
-	if c.unauth {
+	if c.unauth || c.receiver != nil {
 		return 0
 	}
 	lim := resp.Limits{MaxBulk: l.srv.settings.Load().MaxBulk}
@@ -79,6 +79,9 @@ func (l *Loop) prefetch(next []Next) {
 
 // turn executes requests from the start of buf and returns the bytes consumed. known holds those already parsed.
 func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
+	if c.receiver != nil {
+		return c.receiver.Receive(buf)
+	}
 	set := l.srv.settings.Load()
 	lim := resp.Limits{MaxBulk: set.MaxBulk}
 	if c.duePushes() {
@@ -135,8 +138,10 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		}
 		l.Request = nil
 		if c.yielded {
-			c.yielded, l.yields, used = false, true, start
-			l.makeReady(c)
+			if c.yielded, used = false, start; c.paused == 0 {
+				l.yields = true
+				l.makeReady(c)
+			}
 			break
 		}
 		l.commands++
@@ -161,6 +166,11 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 
 func (l *Loop) protocolFailed(c *Conn, bad resp.Error, query []byte) {
 	l.srv.opts.Events(ProtocolFailed{ID: c.id, Addr: c.addr, Err: bad, Query: slices.Clone(query[:min(len(query), loggedQueryBytes)])})
+	if c.owed {
+		c.malformed = bad
+		c.Pause()
+		return
+	}
 	c.mark = c.position()
 	c.Out.Error(bad)
 	c.closeAfterReply(ErrProtocol)

@@ -1,9 +1,12 @@
 package server
 
+import "io"
+
 const (
 	batchReadSize = 4 << 10  // size of one read in an io_uring batch; a connection that fills it is read separately next time
 	readSize      = 64 << 10 // bytes read from a connection per turn
 	maxCarry      = 16 << 10 // an incomplete request up to this size is copied in front of the next read
+	maxMoved      = 1 << 20  // unexecuted input up to this size is moved to the start of its buffer
 )
 
 // pendingRead is input in the loop's read buffer that has not been executed. Its first carried bytes are also in Conn.in.
@@ -17,7 +20,7 @@ type pendingRead struct {
 // readable reads from c at most once per round, so that requests are answered before a following EOF is seen. executeGroup
 // runs the requests.
 func (l *Loop) readable(c *Conn) {
-	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.readIn == l.rounds || c.busy() {
+	if c.gone || c.closeWhy != nil || c.ready || c.throttled || c.halfClose || c.readIn == l.rounds || c.busy() {
 		return // buffered input runs first, and the poller reports the socket again; for busy, see Interlude
 	}
 	if c.limited && len(c.in) >= largeInput {
@@ -57,7 +60,10 @@ func (l *Loop) readable(c *Conn) {
 // recordRead accounts for a read and reports whether it returned data.
 func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	if err != nil {
-		if err != errAgain {
+		if err == io.EOF && c.owed {
+			c.halfClose = true
+			c.watchReadable(false)
+		} else if err != errAgain {
 			c.Close(err)
 		}
 		return false
@@ -89,7 +95,7 @@ func (l *Loop) serveStream(c *Conn, s inward) {
 // requeueIfReadable schedules c again if its socket has buffered input. It does so once per round: each mailbox entry
 // schedules its own successor, so duplicates would accumulate while c is not read.
 func (l *Loop) requeueIfReadable(c *Conn, s inward) {
-	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && c.requeuedIn != l.rounds {
+	if readable, _ := s.state(); readable && c.closeWhy == nil && !c.gone && !c.throttled && !c.halfClose && c.requeuedIn != l.rounds {
 		c.requeuedIn = l.rounds
 		l.wakeFor(c)
 	}
@@ -106,6 +112,8 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 	switch {
 	case c.gone || c.detached:
 		c.in = nil
+	case own && len(buf)-used > maxMoved:
+		c.in = buf[used:] // moving a long backlog after every turn would take quadratic time
 	case own:
 		n := len(buf)
 		if used > 0 {

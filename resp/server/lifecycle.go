@@ -6,14 +6,18 @@ import "slices"
 func (l *Loop) adopt(c *Conn) {
 	c.at = len(l.all)
 	l.all = append(l.all, c)
-	l.srv.mu.Lock()
-	l.srv.mu.conns[c.id] = c
-	l.srv.mu.Unlock()
-	l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
 	c.Out.Chunk = l.chunkFunc
 	c.Out.Borrow = c.plain() // other sockets would send the framing and the value separately
 	l.acquireOutput(c)
-	l.srv.handler.Opened(c)
+	if c.receiver != nil {
+		c.receiver.Attached(c)
+	} else {
+		l.srv.mu.Lock()
+		l.srv.mu.conns[c.id] = c
+		l.srv.mu.Unlock()
+		l.srv.opts.Events(ConnAccepted{ID: c.id, Addr: c.addr})
+		l.srv.handler.Opened(c)
+	}
 	l.markDirty(c)
 	if l.stopping {
 		c.Close(ErrStopped)
@@ -56,8 +60,12 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	c.mu.Lock()
 	c.dropPushesLocked()
 	c.mu.Unlock()
-	s.countClosed(why)
-	s.handler.Closed(c, why)
+	if c.receiver != nil {
+		c.receiver.Closed(why)
+	} else {
+		s.countClosed(why)
+		s.handler.Closed(c, why)
+	}
 	c.queueFull()
 	for _, next := range c.queue {
 		l.releaseChunk(next)
@@ -66,6 +74,9 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	c.in, c.cur, c.queue, c.holds = nil, nil, nil, nil
 	if !c.detached {
 		c.sock.close()
+	}
+	if c.receiver != nil {
+		return
 	}
 	s.open.Add(-1)
 	s.Stats.Connected.Add(-1)

@@ -33,6 +33,9 @@ func (c *Conn) ReplyLimit() int {
 
 // replyLimit returns the lower of the class's hard limit and maxmemory-clients, and the reason for closing at it.
 func (c *Conn) replyLimit(set *Settings) (limit int64, why error) {
+	if c.shared {
+		return 0, nil
+	}
 	class := c.Class()
 	if hard := set.Output[class].Hard; hard > 0 {
 		limit, why = hardLimitBytes(hard)+1, ErrOutputLimit
@@ -80,7 +83,7 @@ func (c *Conn) endReply() {
 // client could read it in this round.
 func (l *Loop) checkOutput(c *Conn, set *Settings) bool {
 	lim := &set.Output[c.Class()]
-	if lim.Hard == 0 && lim.Soft == 0 {
+	if lim.Hard == 0 && lim.Soft == 0 || c.shared {
 		return true
 	}
 	pending := countedOutput(int64(c.Pending()))
@@ -148,7 +151,7 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
 		return
 	}
-	if set.IdleTimeout > 0 && !c.noIdle && c.paused == 0 && c.Class() == ClassNormal &&
+	if set.IdleTimeout > 0 && !c.noIdle && !c.owed && c.paused == 0 && c.Class() == ClassNormal &&
 		(l.NowMs-c.lastMs.Load())/1000 > int64(set.IdleTimeout) {
 		l.limitHit(c, ErrIdle, 0, int64(set.IdleTimeout))
 	}

@@ -44,11 +44,12 @@ func (e *BindError) missing() bool {
 
 // listener is one open listening socket.
 type listener struct {
-	spec string // the bind word it came from
-	port int    // the configured port
-	tls  bool   // clients speak TLS
-	unix string // path, or ""
-	addr net.Addr
+	spec     string // the bind word it came from
+	port     int    // the configured port
+	tls      bool   // clients speak TLS
+	unix     string // path, or ""
+	endpoint bool   // see Options.EndpointPort
+	addr     net.Addr
 	acceptor
 }
 

@@ -171,6 +171,7 @@ func (l *Loop) round() {
 		l.checkTimeouts()
 	}
 	l.closeScheduled()
+	l.again = l.again || len(l.dirty) > 0 // a Receiver's Closed may have written to other connections
 	executed := l.commands
 	l.flushStats()
 	if tick {

@@ -55,6 +55,10 @@ func (l *Loop) flush(c *Conn) {
 		if c.afterReply != nil {
 			c.Close(c.afterReply)
 		}
+		if f := c.drained; f != nil {
+			c.drained = nil
+			f()
+		}
 	}
 	if pending == 0 && c.outBytes.Load() == 0 {
 		return

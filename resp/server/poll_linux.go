@@ -615,7 +615,7 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 		nc, err := net.FileConn(file) // duplicates the descriptor
 		file.Close()
 		if err == nil {
-			s.secure(nc, local)
+			s.secure(nc, local, ln.endpoint)
 		}
 		return
 	}
@@ -625,6 +625,7 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 	}
 	to := s.nextLoop()
 	c := s.newConn(to, &fdSocket{num: fd, poll: to.poll}, addr, local, isUnix)
+	c.endpoint = ln.endpoint
 	if to == l {
 		l.adoptFD(c)
 		return

@@ -116,9 +116,9 @@ func (l *Loop) accept(ln *listener, nl net.Listener) {
 			tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle > 0, Idle: idle, Interval: idle / 3, Count: 3})
 		}
 		if ln.tls {
-			l.srv.secure(nc, ln.name())
+			l.srv.secure(nc, ln.name(), ln.endpoint)
 		} else {
-			l.srv.Adopt(nc)
+			l.srv.admitStream(nc, ln.endpoint)
 		}
 	}
 }

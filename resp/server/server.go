@@ -186,9 +186,11 @@ func (s *Server) Rebind(bind []string, port, tlsPort int) error {
 		return ErrStopped
 	}
 	var b rebinding
-	err := s.rebind(&b, bind, port, false)
-	if err == nil {
-		err = s.rebind(&b, bind, tlsPort, true)
+	var err error
+	for _, p := range []portSpec{{port, false, false}, {tlsPort, true, false}, {s.opts.EndpointPort, false, true}, {s.opts.EndpointTLSPort, true, true}} {
+		if err == nil {
+			err = s.rebind(&b, bind, p)
+		}
 	}
 	for _, ln := range b.muted { // who stays has to listen beside the new ones
 		if err == nil && slices.Contains(b.keep, ln) {
@@ -229,15 +231,22 @@ type rebinding struct {
 	muted       []*listener // do not listen for now
 }
 
+// portSpec is a TCP port and the kind of its connections.
+type portSpec struct {
+	port          int
+	tls, endpoint bool
+}
+
 // rebind is Rebind for one port; 0 is none. REQUIRES: s.mu.
-func (s *Server) rebind(b *rebinding, bind []string, port int, secure bool) error {
+func (s *Server) rebind(b *rebinding, bind []string, p portSpec) error {
+	port, secure := p.port, p.tls
 	if port == 0 {
 		return nil
 	}
 	backlog := s.Settings().TCPBacklog
 	before, tried := len(b.keep)+len(b.fresh), false
 	for _, addr := range bind {
-		if i := slices.IndexFunc(s.mu.listeners, func(ln *listener) bool { return ln.spec == addr && ln.port == port && ln.tls == secure }); i >= 0 {
+		if i := slices.IndexFunc(s.mu.listeners, func(ln *listener) bool { return ln.spec == addr && portSpec{ln.port, ln.tls, ln.endpoint} == p }); i >= 0 {
 			b.keep = append(b.keep, s.mu.listeners[i])
 			continue
 		}
@@ -252,6 +261,7 @@ func (s *Server) rebind(b *rebinding, bind []string, port int, secure bool) erro
 		}
 		switch {
 		case err == nil:
+			ln.endpoint = p.endpoint
 			b.fresh = append(b.fresh, ln)
 		case err.Optional && err.missing():
 			s.opts.Events(BindFailed{Addr: addr, Err: err.Err})
@@ -421,7 +431,9 @@ func (s *Server) Release(off int64) {
 
 // Adopt serves a connection that somebody else accepted, for example at another kind of listener. The server owns nc from then on.
 // Any goroutine.
-func (s *Server) Adopt(nc net.Conn) error {
+func (s *Server) Adopt(nc net.Conn) error { return s.admitStream(nc, false) }
+
+func (s *Server) admitStream(nc net.Conn, endpoint bool) error {
 	s.mu.Lock()
 	stopped := s.mu.stopped
 	s.mu.Unlock()
@@ -434,14 +446,15 @@ func (s *Server) Adopt(nc net.Conn) error {
 		nc.Close()
 		return s.settings.Load().MaxClientsText
 	}
-	return s.adoptStream(nc)
+	return s.adoptStream(nc, endpoint)
 }
 
 // adoptStream serves a connection that was admitted.
-func (s *Server) adoptStream(nc net.Conn) error {
+func (s *Server) adoptStream(nc net.Conn, endpoint bool) error {
 	sock := newStreamSocket(nc)
 	l := s.nextLoop()
 	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
+	c.endpoint = endpoint
 	if tc, ok := nc.(*tls.Conn); ok {
 		c.setTLS(tc)
 	}

@@ -20,6 +20,9 @@ type Options struct {
 	// connection (GetConfigForClient).
 	TLSPort int
 	TLS     *tls.Config
+	// EndpointPort and EndpointTLSPort are two more ports like Port and TLSPort, whose connections report Conn.Endpoint. They
+	// cannot be changed.
+	EndpointPort, EndpointTLSPort int
 
 	// UnixSocket is the path of a unix socket, or empty; UnixGroup the group it is given to, or empty; UnixPerm its mode, or 0
 	// for what umask leaves.

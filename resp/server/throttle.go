@@ -12,6 +12,13 @@ func (c *Conn) Throttle() {
 func (c *Conn) Unthrottle() {
 	c.throttled = false
 	c.Resume()
+	c.resumeReading()
+}
+
+func (c *Conn) resumeReading() {
+	if c.throttled || c.halfClose {
+		return
+	}
 	c.watchReadable(true)
 	if _, buffers := c.sock.(inward); buffers {
 		c.loop.wakeFor(c)

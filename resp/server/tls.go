@@ -19,7 +19,7 @@ func atOnceHandshakes() int { return max(1, runtime.NumCPU()/2) }
 
 // secure takes a connection to the TLS port through the handshake, on a goroutine of its own, and adopts it. It counts as a
 // client from the beginning.
-func (s *Server) secure(nc net.Conn, listener string) {
+func (s *Server) secure(nc net.Conn, listener string, endpoint bool) {
 	addr := peerName(nc.RemoteAddr(), nc.LocalAddr())
 	var refusal []byte
 	if !s.admit(addr, func(text []byte) { refusal = text }) && s.refusals.Add(1) > maxRefusals {
@@ -49,7 +49,7 @@ func (s *Server) secure(nc net.Conn, listener string) {
 		}
 		nc.SetDeadline(time.Time{})
 		c.Conn = nc
-		s.adoptTLS(tc, c)
+		s.adoptTLS(tc, c, endpoint)
 	}()
 }
 

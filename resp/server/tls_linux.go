@@ -136,7 +136,7 @@ func (c *carrier) deadline(set func() error) error {
 }
 
 // adoptTLS serves a connection that was admitted and whose handshake is done.
-func (s *Server) adoptTLS(tc *tls.Conn, under *carrier) {
+func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, endpoint bool) {
 	raw := under.Conn
 	under.names = [2]net.Addr{raw.LocalAddr(), raw.RemoteAddr()}
 	peer, local := peerName(raw.RemoteAddr(), raw.LocalAddr()), peerName(raw.LocalAddr(), raw.LocalAddr())
@@ -151,6 +151,7 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier) {
 	sock := &tlsSocket{fdSocket: fdSocket{num: fd, poll: l.poll}, tc: tc, carrier: under, more: true}
 	under.Conn, under.sock = nil, &sock.fdSocket
 	c := s.newConn(l, sock, peer, local, false)
+	c.endpoint = endpoint
 	c.setTLS(tc)
 	if !l.postOpen(func() {
 		l.adoptFD(c)

@@ -62,7 +62,7 @@ func (p *poller) receive() {
 
 // readsPlainly reports whether what comes from c can be executed from wherever it lies.
 func (c *Conn) readsPlainly() bool {
-	return !c.muchIn && len(c.in) == 0 && c.paused == 0 && !c.ready && !c.busy() && !c.Closing() && c.plain()
+	return !c.muchIn && len(c.in) == 0 && c.paused == 0 && !c.halfClose && !c.ready && !c.busy() && !c.Closing() && c.plain()
 }
 
 // plain reports whether what goes through c's descriptor is what the client says and is told.

@@ -7,6 +7,7 @@ const yieldRest = 20 * time.Microsecond
 
 // Yield puts the running request back into the connection's input and ends its turn. The next round passes the request to the
 // handler again. Unlike Pause, it stops reading, so the request still runs if the client disconnects.
+// If the connection is paused as well, the request is passed again after Resume.
 // REQUIRES: called inside Handler.Command, before any reply or change to the arguments.
 func (c *Conn) Yield() {
 	c.yielded = true

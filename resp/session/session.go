@@ -64,6 +64,7 @@ type Session struct {
 	ID int64
 
 	flags    atomic.Uint32
+	endpoint atomic.Bool
 	db       atomic.Int32
 	proto    atomic.Int32
 	account  atomic.Pointer[acl.Account] // nil: not authenticated
@@ -140,6 +141,17 @@ func (s *Session) Set(f Flags) {
 func (s *Session) Clear(f Flags) {
 	if s.Any(f) {
 		s.flags.And(^uint32(f))
+	}
+}
+
+// Endpoint reports whether the session belongs to a client of the cluster endpoint, or acts for one. Such a client sees the
+// cluster as a standalone primary. Any goroutine.
+func (s *Session) Endpoint() bool { return s.endpoint.Load() }
+
+// SetEndpoint sets what Endpoint reports.
+func (s *Session) SetEndpoint(on bool) {
+	if s.endpoint.Load() != on {
+		s.endpoint.Store(on)
 	}
 }
 

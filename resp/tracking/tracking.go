@@ -343,6 +343,11 @@ func (t *Table) tell(from any, key []byte, all []*Client, by *Client) {
 	}
 }
 
+// Relay passes on an invalidation from another node to a client in state s. nil keys mean all keys.
+func (t *Table) Relay(from any, to Receiver, s State, keys [][]byte) {
+	t.send(from, to, s, newMessage(keys))
+}
+
 // send pushes m to the client, or to the one it redirects to.
 func (t *Table) send(from any, to Receiver, s State, m *Message) {
 	if s.Redirect == 0 {
@@ -393,6 +398,9 @@ func (t *Table) Flush(from any) {
 				continue
 			}
 			s := to.Tracks()
+			if !s.On {
+				continue
+			}
 			if !s.NoLoop {
 				t.send(from, to, s, m)
 			} else if others := p.keys(c); len(others) > 0 {

@@ -109,13 +109,17 @@ func (f *family) info(c *command.Ctx) {
 	for i, word := range c.Argv[1:] {
 		sections[i] = string(word)
 	}
+	present := func(info []byte) []byte { return info }
+	if c.Sess.Endpoint() && f.EndpointInfo != nil {
+		present = f.EndpointInfo
+	}
 	if c.Nested == 0 && f.Stats.Measures(sections...) {
-		answer := func(w *resp.Writer) { w.Verbatim("txt", string(f.Stats.Info(sections...))) }
+		answer := func(w *resp.Writer) { w.Verbatim("txt", string(present(f.Stats.Info(sections...)))) }
 		t := c.Park(command.Park{TimedOut: answer})
 		f.Stats.Measure(func() { t.Finish(answer) }, sections...)
 		return
 	}
-	c.Scratch = f.Stats.AppendInfo(c.Scratch[:0], sections...)
+	c.Scratch = present(f.Stats.AppendInfo(c.Scratch[:0], sections...))
 	if c.Out.Proto < resp.RESP3 {
 		c.Out.Bulk(c.Scratch) // the same reply as Verbatim, without a copy
 		return

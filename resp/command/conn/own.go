@@ -86,6 +86,8 @@ func (f *family) selectDB(c *command.Ctx) {
 	n, ok := c.IntIn(1, math.MinInt32, math.MaxInt32)
 	switch {
 	case !ok:
+	case f.Databases == 1 && n != 0 && c.Sess.Endpoint():
+		c.Fail(resp.ErrDBIndexOutOfRange + ": the cluster has one database; see cluster-databases")
 	case f.ClusterMode && f.Databases == 1 && n != 0:
 		c.Fail(resp.ErrSelectInCluster)
 	case n < 0 || n >= int64(f.Databases):
@@ -214,10 +216,14 @@ func (f *family) greet(c *command.Ctx) {
 	w.BulkString("id")
 	w.Int(c.Sess.ID)
 	w.BulkString("mode")
-	w.BulkString(f.Node.Mode)
+	mode, role := f.Node.Mode, f.Node.Role
+	if c.Sess.Endpoint() {
+		mode, role = "standalone", func() string { return "master" }
+	}
+	w.BulkString(mode)
 	if !sentinel {
 		w.BulkString("role")
-		w.BulkString(f.Node.Role())
+		w.BulkString(role())
 	}
 	w.BulkString("modules")
 	w.Array(0)

@@ -7,7 +7,8 @@
 // The patterns of BY and GET make keys out of elements, so which keys a call reads is not known
 // before it runs. Alone, such a call therefore locks the whole keyspace (KeySpec.Anywhere). In a
 // cluster a pattern is taken only when its hash tag puts all its keys into the slot of the key
-// that is sorted, so there the one stripe is enough.
+// that is sorted, so there the one stripe is enough. The cluster endpoint allows any pattern while
+// one shard owns all slots.
 package sorting
 
 import (
@@ -22,6 +23,8 @@ import (
 type Options struct {
 	// Cluster says that the node runs in cluster mode.
 	Cluster bool
+	// SingleShard, if not nil, reports whether one shard owns all slots.
+	SingleShard func() bool
 	// Limits are the thresholds of compact forms, as CONFIG SET last said.
 	Limits func() *value.Limits
 }
@@ -37,8 +40,8 @@ func Commands(o Options) []command.Command {
 		args = "key [BY by-pattern:pattern] [LIMIT offset:int count:int] [GET get-pattern:pattern]... [order=ASC|DESC] [sorting=ALPHA]"
 	)
 	patterns := command.Unknown(look, func(_ [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) { return refs, true })
-	if !o.Cluster {
-		patterns.Anywhere = makesKeys
+	if patterns.Anywhere = makesKeys; o.Cluster {
+		patterns.Anywhere = leavesSlot
 	}
 	entries := []command.Command{
 		{
@@ -89,6 +92,17 @@ func makesKeys(argv [][]byte) (makes bool) {
 		}
 	})
 	return makes
+}
+
+// leavesSlot reports whether a call has patterns that make keys outside the slot of the sorted key.
+func leavesSlot(argv [][]byte) (leaves bool) {
+	eachOption(argv, func(word []byte, more [][]byte) {
+		if (command.Is(word, "BY") || command.Is(word, "GET")) && bytes.IndexByte(more[0], '*') >= 0 {
+			sl, ok := patternSlot(more[0])
+			leaves = leaves || !ok || sl != slot.Of(argv[1])
+		}
+	})
+	return leaves
 }
 
 // destination finds STORE's key: the last one counts.

@@ -222,6 +222,10 @@ type Values struct {
 	ClusterConfigFile               string
 	ClusterNodeTimeout              int64
 	ClusterPort                     int64
+	ClusterEndpointPort             int64
+	ClusterEndpointTLSPort          int64
+	ClusterEndpointParallel         bool
+	ClusterEndpointRetryTimeout     int64
 	ClusterDatabases                int64
 	ClusterPingInterval             int64
 	ClusterAnnounceIP               string

@@ -1,0 +1,48 @@
+package endpoint
+
+import (
+	"context"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+// addBuiltins adds the handlers that this package provides. Later calls of Handle replace them.
+func (e *Endpoint) addBuiltins() {
+	for _, name := range []string{"SAVE", "BGSAVE", "BGREWRITEAOF", "CLIENT|PAUSE", "CLIENT|UNPAUSE"} {
+		e.Handle(name, onPrimaries(func(_, next Reply) Reply { return next }))
+	}
+	e.Handle("LASTSAVE", onPrimaries(func(oldest, next Reply) Reply {
+		if next.Value().Int < oldest.Value().Int {
+			return next
+		}
+		return oldest
+	}))
+}
+
+// onPrimaries returns a Handler that runs a command on each primary in turn, and stops at the first error.
+func onPrimaries(merge func(merged, next Reply) Reply) Handler {
+	return func(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
+		shards, err := c.Shards()
+		if err != nil {
+			return err
+		}
+		call := u.Call()
+		call.Dedicated, call.Idempotent = true, true
+		var merged Reply
+		for _, shard := range shards {
+			reply, err := c.ToSlot(ctx, shard.Slot, call)
+			if err == nil {
+				err = reply.Err()
+			}
+			if err != nil {
+				return err
+			}
+			if merged == nil {
+				merged = reply
+			}
+			merged = merge(merged, reply)
+		}
+		out.Raw(merged)
+		return nil
+	}
+}

@@ -1,0 +1,418 @@
+package endpoint
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// ErrOutcomeUnknown means that a request was sent and its link failed before the reply.
+var ErrOutcomeUnknown = errors.New("the outcome of a forwarded request is unknown")
+
+// NotRunError means that a request provably did not run.
+type NotRunError struct{ Reason resp.Error }
+
+func (e *NotRunError) Error() string { return string(e.Reason) }
+
+// Unwrap returns the error for the client, which is never a redirection.
+func (e *NotRunError) Unwrap() error { return finalError(e.Reason) }
+
+// Call is a request that a handler sends.
+type Call struct {
+	Argv [][]byte
+	// Multi, if not nil, replaces Argv by a transaction of these commands. The reply is that of EXEC.
+	Multi [][][]byte
+	// AsNode runs the call as the user that nodes log in with, instead of the client's user.
+	AsNode bool
+	// Idempotent allows a retry after a link has failed. Reads imply it.
+	Idempotent bool
+	// Dedicated gives the call a link of its own. Set it if the call can block or run long. Blocking commands imply it.
+	Dedicated bool
+	// DB and Proto override the client's, unless they are nil and 0.
+	DB    *int
+	Proto int
+}
+
+// Reply is one RESP value.
+type Reply []byte
+
+// Value decodes the reply.
+func (r Reply) Value() resp.Value {
+	v, err := resp.NewReader(bytes.NewReader(r), resp.ReadLimits{}).ReadValue()
+	if err != nil {
+		return resp.Value{Kind: resp.KindError, Str: []byte("ERR unreadable reply from another node: " + err.Error())}
+	}
+	return v
+}
+
+// Err returns the resp.Error that the reply is, or nil.
+func (r Reply) Err() error {
+	if len(r) > 0 && (r[0] == byte(resp.KindError) || r[0] == byte(resp.KindBulkError)) {
+		return r.Value().Err()
+	}
+	return nil
+}
+
+// Client sends the requests of a handler. Its methods may be called concurrently, until the handler returns.
+type Client struct {
+	// Immutable.
+	loop     *loop
+	context  dispatch.LinkContext
+	proto    int
+	tracking bool
+	wrote    []bus.NodeID
+
+	// Both are nil for NodeClient. What they point to is owned by the loop.
+	conn *conn
+	task *task
+
+	unblocked atomic.Pointer[bool] // see Unblocked
+	unblock   chan struct{}
+}
+
+// NodeClient returns a Client that acts as this node, for work that no endpoint client waits for. It may be used after Attach.
+func (e *Endpoint) NodeClient() *Client { return &Client{loop: e.loops[0], proto: resp.RESP2} }
+
+func (c *conn) client(untracked bool) *Client {
+	cl := &Client{
+		loop: c.loop, conn: c, context: c.linkContext(), proto: c.sess.Proto(), tracking: c.sess.Any(session.Tracking),
+		wrote: slices.Clone(c.wrote), unblock: make(chan struct{}),
+	}
+	if untracked {
+		cl.context.Flags |= dispatch.LinkUntracked
+	}
+	return cl
+}
+
+// User is the name of the client's user.
+func (c *Client) User() string { return c.context.User }
+
+// DB is the client's database.
+func (c *Client) DB() int { return c.context.DB }
+
+// Proto is the client's protocol.
+func (c *Client) Proto() int { return c.proto }
+
+// Tracking reports whether CLIENT TRACKING is on. Calls without AsNode are then tracked.
+func (c *Client) Tracking() bool { return c.tracking }
+
+// Wrote returns the nodes that the client has sent writes to.
+func (c *Client) Wrote() []bus.NodeID { return c.wrote }
+
+// View returns the current topology.
+func (c *Client) View() *topology.View { return c.loop.e.deps.View() }
+
+// SetBlocked shows the client as blocked in INFO and CLIENT LIST until the handler returns, or no longer.
+func (c *Client) SetBlocked(on bool) {
+	if c.conn != nil {
+		c.loop.events.Post(func() { c.conn.setBlocked(c.task, on, false) })
+	}
+}
+
+// Unblocked is closed by CLIENT UNBLOCK after SetBlocked. withError may be called after that, and reports the option ERROR.
+func (c *Client) Unblocked() (done <-chan struct{}, withError func() bool) {
+	return c.unblock, func() bool { return *c.unblocked.Load() }
+}
+
+// Shard is a shard that owns slots.
+type Shard struct {
+	ID      bus.ShardID
+	Primary bus.NodeID
+	Slot    slot.Slot // its first
+	Ranges  []slot.Range
+}
+
+// Shards returns the shards in the order of their first slots. It fails if there are none, or if a slot has no owner and
+// cluster-require-full-coverage is set.
+func (c *Client) Shards() ([]Shard, error) {
+	v := c.View()
+	var shards []Shard
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; len(n.Ranges) > 0 && n.Role == topology.RolePrimary {
+			shards = append(shards, Shard{ID: n.Shard, Primary: n.ID, Slot: n.Ranges[0].First, Ranges: n.Ranges})
+		}
+	}
+	if len(shards) == 0 || v.FullCoverage && v.Assigned < slot.Count {
+		return nil, resp.ErrClusterDownUnbound
+	}
+	slices.SortFunc(shards, func(a, b Shard) int { return int(a.Slot) - int(b.Slot) })
+	return shards, nil
+}
+
+// Backoff paces the retries of one request.
+type Backoff struct {
+	e     *Endpoint
+	retry retryState
+}
+
+// Backoff returns a new Backoff.
+func (c *Client) Backoff() *Backoff { return &Backoff{e: c.loop.e} }
+
+// Wait sleeps until the next attempt. It returns a resp.Error once the retry time has passed since its first call.
+func (b *Backoff) Wait(ctx context.Context) error {
+	return b.waitAfter(ctx, resp.ErrClusterDown, false)
+}
+
+func (b *Backoff) waitAfter(ctx context.Context, reason resp.Error, redirected bool) error {
+	delay, ok := b.retry.next(time.Now(), b.e.deps.Settings().RetryFor, redirected)
+	if !ok {
+		b.e.Stats.TimedOut.Inc()
+		return finalError(reason)
+	}
+	b.e.Stats.Retried.Inc()
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-b.e.ctx.Done():
+		return b.e.ctx.Err()
+	}
+}
+
+// ToSlot runs a call on the owner of s, and retries it through failovers and migrations. The owner checks that it may serve s even
+// if the call has no keys. When the retry time has passed, the error is a resp.Error.
+func (c *Client) ToSlot(ctx context.Context, s slot.Slot, call Call) (Reply, error) {
+	res, err := c.route(ctx, s, c.prepare(call))
+	return res.reply, err
+}
+
+// ToNode makes one attempt to run a call on a node, which may be this one.
+func (c *Client) ToNode(ctx context.Context, id bus.NodeID, call Call) (Reply, error) {
+	a := c.prepare(call)
+	a.node = id
+	res, err := c.try(ctx, a)
+	if err == nil && res.reason == dispatch.LinkMustWait {
+		a.dedicated = true
+		res, err = c.try(ctx, a)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return res.reply, res.err()
+}
+
+// attempt is an encoded Call and its destination.
+type attempt struct {
+	context    dispatch.LinkContext
+	raw        []byte
+	idempotent bool
+	dedicated  bool
+	pinned     bool // it uses the client's own link to the node, which stays open afterwards
+	node       bus.NodeID
+	link       *link // if set, it replaces node
+}
+
+func (c *Client) prepare(call Call) attempt {
+	a := attempt{context: c.context, dedicated: call.Dedicated, idempotent: true, pinned: c.tracking && !call.AsNode}
+	commands := call.Multi
+	if commands == nil {
+		commands = [][][]byte{call.Argv}
+	}
+	for _, argv := range commands {
+		a.raw = resp.AppendCommand(a.raw, argv...)
+		cmd, _ := c.loop.e.table.Find(argv)
+		if cmd == nil {
+			a.idempotent = false
+			continue
+		}
+		a.idempotent = a.idempotent && isRead(cmd)
+		a.dedicated = a.dedicated || call.Multi == nil && mayBlock(cmd, argv)
+		if isWait(cmd) {
+			a.context.Flags |= dispatch.LinkAllWrites
+		}
+	}
+	if call.Multi != nil {
+		a.raw = append(a.raw, execRequest...)
+		a.context.Flags |= dispatch.LinkMulti
+		a.context.Queued = len(commands)
+	}
+	a.idempotent = a.idempotent || call.Idempotent
+	if call.AsNode {
+		a.context.User = ""
+	}
+	if call.DB != nil {
+		a.context.DB = *call.DB
+	}
+	if call.Proto != 0 {
+		a.context.Flags = a.context.Flags&^dispatch.LinkRESP3 | protoFlag(call.Proto)
+	}
+	return a
+}
+
+const execRequest = "*1\r\n$4\r\nEXEC\r\n"
+
+// route is the retry loop of ToSlot.
+func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, error) {
+	e, backoff, began := c.loop.e, c.Backoff(), time.Now()
+	a.context.Flags |= dispatch.LinkSlot
+	a.context.Slot = s
+	var to redirect
+	for {
+		res := result{reason: resp.ErrClusterDownUnbound}
+		if a.node = to.node; a.node.IsZero() {
+			a.node = ownerOf(c.View(), s)
+		}
+		if a.context.Flags &^= dispatch.LinkAsking; to.asking {
+			a.context.Flags |= dispatch.LinkAsking
+		}
+		if !a.node.IsZero() {
+			var err error
+			if res, err = c.try(ctx, a); err != nil {
+				return res, err
+			}
+		}
+		res.asking = to.asking
+		switch {
+		case res.reply != nil:
+			return res, nil
+		case res.lost && !a.idempotent:
+			return res, ErrOutcomeUnknown
+		case !e.mayRetry(res.reason):
+			return res, res.reason
+		}
+		if res.parked {
+			backoff = c.Backoff() // the time that it was blocked is not retry time
+		}
+		if res.resume != nil {
+			a.raw = res.resume
+		}
+		to = to.after(res.reason)
+		a.dedicated = a.dedicated || to.mayWait
+		if err := backoff.waitAfter(ctx, res.reason, to.immediate()); err != nil {
+			return res, err
+		}
+		a.context.ElapsedMs = time.Since(began).Milliseconds()
+	}
+}
+
+// try sends a request once. It returns an error only if ctx has ended or the node stops.
+func (c *Client) try(ctx context.Context, a attempt) (result, error) {
+	if err := ctx.Err(); err != nil {
+		return result{}, err
+	}
+	done := make(chan result, 1)
+	r := &request{raw: a.raw, call: &callState{task: c.task, done: done}}
+	l := c.loop
+	l.events.Post(func() { c.send(r, a) })
+	select {
+	case res := <-done:
+		return res, nil
+	case <-ctx.Done():
+		l.events.Post(func() {
+			if k := r.link; k != nil && !k.shared { // closing the link ends a blocked command
+				k.close()
+			}
+		})
+		return result{}, ctx.Err()
+	case <-l.e.ctx.Done():
+		return result{}, l.e.ctx.Err()
+	}
+}
+
+// send picks the link of an attempt. On the loop.
+func (c *Client) send(r *request, a attempt) {
+	l, k := c.loop, a.link
+	l.refresh()
+	if k == nil {
+		p := l.byID[a.node]
+		switch {
+		case p == nil || c.conn != nil && c.conn.closed:
+			r.call.done <- result{reason: errUnknownNode}
+			return
+		case a.pinned:
+			k = c.conn.pin(p)
+		case a.dedicated:
+			k, r.call.release = p.acquire(), true
+		default:
+			k = p.shared(laneCalls)
+		}
+	}
+	if r.call.conn = c.conn; c.conn != nil && !a.idempotent {
+		c.conn.noteWrite(k.peer)
+	}
+	if !k.shared {
+		a.context.Flags |= dispatch.LinkMayWait
+	}
+	k.send(r, &a.context)
+}
+
+// Link is a connection to one node for the use of one caller.
+type Link struct {
+	client *Client
+	node   bus.NodeID
+	link   *link // owned by the loop
+}
+
+// Dial returns a dedicated link. A failure to connect shows in the first Do. The caller must call Release or Close.
+func (c *Client) Dial(ctx context.Context, id bus.NodeID) (*Link, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	l, done := c.loop, make(chan *link, 1)
+	l.events.Post(func() {
+		if l.refresh(); l.byID[id] == nil {
+			close(done)
+			return
+		}
+		done <- l.byID[id].acquire()
+	})
+	select {
+	case k := <-done:
+		if k == nil {
+			return nil, &NotRunError{errUnknownNode}
+		}
+		return &Link{client: c, node: id, link: k}, nil
+	case <-l.e.ctx.Done():
+		return nil, l.e.ctx.Err()
+	}
+}
+
+// Node returns the node at the other end.
+func (k *Link) Node() bus.NodeID { return k.node }
+
+// Do makes one attempt to run a call. If ctx ends first, the link is closed.
+func (k *Link) Do(ctx context.Context, call Call) (Reply, error) {
+	a := k.client.prepare(call)
+	a.link = k.link
+	res, err := k.client.try(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	return res.reply, res.err()
+}
+
+// Release returns a link from Dial to the pool. Its session must hold no state.
+func (k *Link) Release() { k.client.loop.events.Post(k.link.release) }
+
+// Close closes the link.
+func (k *Link) Close() { k.client.loop.events.Post(k.link.close) }
+
+// isRead reports whether running cmd twice has the effect of running it once.
+func isRead(cmd *command.Command) bool {
+	return cmd.Flags&(command.ReadOnly|command.Write) == command.ReadOnly || cmd.Name == "WATCH" ||
+		cmd.Parent() == nil && (cmd.Name == "PING" || cmd.Name == "SELECT")
+}
+
+func isWait(cmd *command.Command) bool { return cmd.Name == "WAIT" || cmd.Name == "WAITAOF" }
+
+// mayBlock reports whether a request can hold up its link for an unbounded time.
+func mayBlock(cmd *command.Command, argv [][]byte) bool {
+	if cmd.Flags&command.Blocking == 0 {
+		return cmd.Flags&command.HandsOver != 0 || isWait(cmd)
+	}
+	return cmd.Group != command.Stream || slices.ContainsFunc(argv, func(word []byte) bool { return command.Is(word, "BLOCK") })
+}

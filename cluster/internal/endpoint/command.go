@@ -1,0 +1,40 @@
+package endpoint
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+)
+
+// Extend adds CLUSTER FORWARD to the cluster family. e is nil outside cluster mode.
+func Extend(family []command.Command, e *Endpoint) []command.Command {
+	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
+	cluster.Sub = append(cluster.Sub, command.Command{
+		Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: 4, Args: "version:int node-id", Reply: "int",
+		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
+		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
+		Run:   e.acceptLink,
+	})
+	return family
+}
+
+func (e *Endpoint) acceptLink(c *command.Ctx) {
+	switch user := c.Sess.User(); {
+	case e == nil:
+		c.Fail(resp.ErrClusterDisabled)
+	case string(c.Argv[2]) != strconv.Itoa(dispatch.LinkVersion):
+		c.Fail("ERR Unsupported version of the link protocol")
+	case string(c.Argv[3]) != e.deps.View().Self.String():
+		c.Fail("TRYAGAIN Another node has this address")
+	case user == nil || !user.MayAll() && user.Name != e.deps.NodeUser():
+		// A link acts as any user, so the permission for this command alone must not be enough.
+		c.Fail("NOPERM Only masteruser, or a user with all permissions, may forward requests")
+	case !e.disp.AcceptLink(c):
+		c.Fail("ERR This connection cannot forward requests")
+	default:
+		c.Out.Int(c.Sess.ID)
+	}
+}

@@ -1,0 +1,272 @@
+package endpoint
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// conn is an endpoint client. Owned by its loop.
+type conn struct {
+	loop   *loop
+	entry  *dispatch.Entry
+	sess   *session.Session
+	socket *server.Conn
+
+	// The pipeline; see pipeline.go.
+	queue    fifo[*request]      // accepted requests whose replies are not written yet
+	unsent   int                 // index in queue from which requests have not been sent
+	inFlight []flight            // links with unanswered requests of this client
+	routedBy *topology.SlotTable // the slot map that those were sent by
+	replyMax int                 // decaying maximum of the reply sizes
+	retrying bool                // a request of the queue was not answered
+	retry    retryState
+	timer    *time.Timer // delays the next attempt
+
+	task    *task // the running handler; the queue is empty meanwhile
+	paused  bool
+	waitFor int // the queue length at which a paused client resumes
+	owed    bool
+	closed  bool
+
+	pins    []*link // see pin
+	watches []Watch
+	wrote   []bus.NodeID
+
+	tracks           bool // it is in loop.trackers
+	missedBroadcasts bool // see followTopology
+
+	bytes, published int64 // memory of the queue, the task and the watches; its last reported value
+}
+
+func (l *loop) open(entry *dispatch.Entry) *conn {
+	l.e.Stats.Clients.Add(1)
+	return &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
+}
+
+// Request implements dispatch.Forwarder.
+func (c *conn) Request(argv [][]byte) {
+	l := c.loop
+	if l.refresh(); c.mustWait() {
+		return
+	}
+	cmd, err := c.entry.Find(argv)
+	if err == "" {
+		err = c.entry.Admit(cmd, argv)
+	}
+	if err != "" {
+		c.reject(cmd, argv, err)
+		return
+	}
+	switch p := &l.e.plans[cmd.ID()]; {
+	case p.place == nowhere && p.handler == nil:
+		c.reject(cmd, argv, p.refusal)
+	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
+		silent, _ := c.entry.Accept(cmd)
+		c.replyInOrder(silent, func() { c.entry.Queue(cmd, argv) })
+	case p.handler != nil:
+		c.takeOver(p.handler, cmd, argv)
+	case p.place == onEntry:
+		c.runOnEntry(argv)
+	case p.place == inSession:
+		c.transaction(cmd, argv)
+	case p.place == onShards && !l.single:
+		c.reject(cmd, argv, errNeedsOneShard(cmd))
+	case p.place == onShards || mayBlock(cmd, argv):
+		c.takeOver(l.e.forwardUnit, cmd, argv)
+	default:
+		c.forward(p, cmd, argv)
+	}
+}
+
+// reject refuses a request.
+func (c *conn) reject(cmd *command.Command, argv [][]byte, err resp.Error) {
+	if cmd != nil && cmd.Flags&command.Queued != 0 {
+		if len(c.watches) > 0 && !c.awaitQueue() {
+			return
+		}
+		c.dropWatches()
+	}
+	silent, _ := c.entry.Accept(cmd)
+	c.replyInOrder(silent, func() { c.entry.Reject(cmd, argv, err) })
+}
+
+// runOnEntry runs a request on this node, after the earlier ones.
+func (c *conn) runOnEntry(argv [][]byte) {
+	if !c.awaitQueue() {
+		return
+	}
+	resets := c.watches != nil && command.Is(argv[0], "RESET")
+	if c.entry.Run(argv); resets {
+		c.dropWatches()
+	}
+	c.syncTracking()
+}
+
+// takeOver passes a command to a handler, after the earlier requests.
+func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
+	if !c.awaitQueue() {
+		return
+	}
+	u := &Unit{Commands: []Command{{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}}}
+	u.findSlots()
+	silent, caching := c.entry.Accept(cmd)
+	c.start(h, u, silent, c.untracked(caching))
+}
+
+// forward sends a command to the owner of its slot.
+func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
+	l := c.loop
+	s, keys := l.slotOf(cmd, argv)
+	if keys == severalSlots { // the owner may decline it, and a handler must then take over
+		if !l.single || l.e.crossSlot != nil && !l.e.deps.SingleShard() {
+			c.takeOver(l.e.forwardUnit, cmd, argv)
+			return
+		}
+	}
+	if p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
+		if done := c.runInPlace(p, argv); done {
+			if keys == severalSlots && !c.paused {
+				l.e.Stats.MultiSlot.Inc()
+			}
+			return
+		}
+	}
+	if keys == severalSlots {
+		l.e.Stats.MultiSlot.Inc()
+	}
+	r := c.newRequest(cmd, s, keys)
+	r.read = p.read
+	if raw := l.events.Request; raw != nil {
+		r.raw = append(r.raw, raw...)
+	} else {
+		r.raw = resp.AppendCommand(r.raw, argv...)
+	}
+	c.enqueue(r)
+}
+
+// runInPlace tries to run a request on this node without a link. It reports whether the request needs no further handling.
+func (c *conn) runInPlace(p *plan, argv [][]byte) (done bool) {
+	if c.queue.len() > 0 && !c.mayOvertake() {
+		if c.inFlightOn(c.loop.self.byLane[laneFast]) != nil {
+			return false // it can follow the earlier requests on their link
+		}
+		return !c.awaitQueue()
+	}
+	c.replyInOrder(false, func() { done = c.entry.TryRun(argv) })
+	if done && !p.read {
+		c.noteWrite(c.loop.self)
+	}
+	return done
+}
+
+// keySpread says how many slots a request names.
+type keySpread uint8
+
+const (
+	noKeys keySpread = iota
+	oneSlot
+	severalSlots
+)
+
+func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys keySpread) {
+	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
+		return slot.Of(argv[k]), oneSlot
+	}
+	l.refs, _ = cmd.KeysOf(argv, l.refs[:0], true)
+	for _, r := range l.refs {
+		if at := slot.Of(argv[r.Index]); keys == noKeys {
+			s, keys = at, oneSlot
+		} else if at != s {
+			return s, severalSlots
+		}
+	}
+	return s, keys
+}
+
+func (c *conn) linkContext() dispatch.LinkContext {
+	x := dispatch.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr()}
+	if account := c.sess.Account(); account != nil {
+		x.User = account.Name
+	}
+	if c.sess.Any(session.NoTouch) {
+		x.Flags |= dispatch.LinkNoTouch
+	}
+	return x
+}
+
+func protoFlag(proto int) dispatch.LinkFlags {
+	if proto == resp.RESP3 {
+		return dispatch.LinkRESP3
+	}
+	return 0
+}
+
+func (c *conn) noteWrite(p *peer) {
+	if !slices.Contains(c.wrote, p.node.ID) {
+		c.wrote = append(c.wrote, p.node.ID)
+	}
+}
+
+// Unblock implements dispatch.Forwarder.
+func (c *conn) Unblock(withError bool) {
+	t := c.task
+	if t == nil {
+		return
+	}
+	if t.client.unblocked.CompareAndSwap(nil, &withError) {
+		close(t.client.unblock)
+	}
+	if k := t.parked; k != nil {
+		k.unblock(withError)
+	}
+}
+
+// Closed implements dispatch.Forwarder.
+func (c *conn) Closed() {
+	c.abandon()
+	c.loop.e.Stats.Clients.Add(-1)
+}
+
+// closeInDoubt closes the connection after the replies that are known, as a crashed server would.
+func (c *conn) closeInDoubt() {
+	c.loop.e.Stats.InDoubt.Inc()
+	c.socket.CloseAfterReply()
+	c.resume()
+	c.abandon()
+}
+
+// abandon ends all work for the client. Replies to its requests on shared links are dropped when they arrive.
+func (c *conn) abandon() {
+	if c.closed {
+		return
+	}
+	if t := c.task; t != nil {
+		c.setBlocked(t, false, false)
+		t.cancel()
+	}
+	c.closed, c.task, c.queue = true, nil, fifo[*request]{}
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	c.setOwed(false)
+	delete(c.loop.trackers, c)
+	c.dropWatches()
+}
+
+func cloneArgv(argv [][]byte) [][]byte {
+	buf, own := bytes.Join(argv, nil), make([][]byte, len(argv))
+	for i, word := range argv {
+		own[i], buf = buf[:len(word):len(word)], buf[len(word):]
+	}
+	return own
+}

@@ -1,0 +1,156 @@
+// Package endpoint makes a cluster look like one standalone primary to the clients of cluster-endpoint-port. The node that a client
+// connects to, the entry node, runs the commands that concern the connection and forwards the others to the owner of their slot.
+// The package owns the routing, order and retries of those requests. It must not know the store or the cluster protocol.
+//
+// # Two paths
+//
+// A request that needs one round trip stays on the client's event loop (pipeline.go). It runs in place if this node owns its slot,
+// and otherwise travels over a link that all clients of the loop share. Any other request is taken over by a [Handler], which
+// runs on a goroutine while the client's later requests wait.
+//
+// # Retries
+//
+// A request is retried only if it provably did not run, or if it is a read. The proof is the owner's declined reply, or the
+// fact that the request never left this node. When the link of any other request fails, the client's connection is closed.
+//
+// # Concurrency
+//
+// Each event loop has its own links, and owns them and its clients. Handlers reach that state by posting functions to the loop.
+package endpoint
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// Settings may change while the node runs.
+type Settings struct {
+	// Parallel lets the requests of a pipeline run on different shards at the same time.
+	Parallel bool
+	// RetryFor is how long a request is retried before it fails.
+	RetryFor time.Duration
+	// Strict makes a shortage of replicas a reason to retry.
+	Strict bool
+}
+
+// Transport is a connection to another node's client port, before the TLS handshake and the login.
+type Transport struct {
+	Conn  net.Conn
+	TLS   *tls.Config // nil for plain text
+	Login peers.Credentials
+}
+
+// Deps is what the endpoint needs from the node. All fields are required.
+type Deps struct {
+	View     func() *topology.View
+	Settings func() Settings
+	// SingleShard reports whether one shard owns all slots and this node knows of no migration.
+	SingleShard func() bool
+	Connect     func(context.Context, *topology.Node) (Transport, error)
+	// LinkFailed reports the first of a series of failures to open a link.
+	LinkFailed func(node *topology.Node, err error)
+	// NodeUser returns masteruser.
+	NodeUser  func() string
+	Databases int
+}
+
+// Stats are the counters of an entry node.
+type Stats struct {
+	Clients   stat.Level
+	Links     stat.Level
+	Forwarded stat.Counter // requests sent over a link, retries included
+	Retried   stat.Counter
+	TimedOut  stat.Counter // requests that failed after Settings.RetryFor
+	InDoubt   stat.Counter // clients closed because the outcome of a write was unknown
+	MultiSlot stat.Counter // units with keys in several slots, sent to the only shard
+}
+
+// Endpoint is the entry side of one node.
+type Endpoint struct {
+	Stats Stats
+
+	// Immutable after Start.
+	deps       Deps
+	table      *command.Table
+	disp       *dispatch.Dispatcher
+	loops      []*loop
+	plans      []plan // by command id
+	handlers   map[string]Handler
+	crossSlot  Handler
+	intercepts []func(*Unit) Handler
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup // handlers and dials; added to only on a loop
+}
+
+// New returns an endpoint, to which handlers can be added until Start.
+func New(deps Deps) *Endpoint {
+	e := &Endpoint{deps: deps, handlers: map[string]Handler{}}
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.addBuiltins()
+	return e
+}
+
+// Attach connects the endpoint to the node's dispatcher and event loops.
+func (e *Endpoint) Attach(d *dispatch.Dispatcher, srv *server.Server) {
+	e.disp, e.table = d, d.Table()
+	for _, l := range srv.Loops() {
+		e.loops = append(e.loops, newLoop(e, l))
+	}
+}
+
+// Start puts the handlers into effect. It must be called after Attach and before the loops run.
+func (e *Endpoint) Start() {
+	e.plans = make([]plan, e.table.Len())
+	for _, cmd := range e.table.All() {
+		e.plans[cmd.ID()] = e.planFor(cmd)
+	}
+}
+
+// Open implements dispatch.Endpoint.Open.
+func (e *Endpoint) Open(entry *dispatch.Entry) dispatch.Forwarder {
+	return e.loops[entry.Conn().Loop().Index()].open(entry)
+}
+
+// ViewChanged makes the endpoint react to a new topology at once. Any goroutine.
+func (e *Endpoint) ViewChanged() {
+	for _, l := range e.loops {
+		l.events.Post(l.viewChanged)
+	}
+}
+
+// Drain stops accepting requests, and waits until those in progress are answered or ctx ends. Blocked clients are not waited for.
+// The loops must be running.
+func (e *Endpoint) Drain(ctx context.Context) {
+	if e.Stats.Clients.Load() == 0 {
+		return
+	}
+	idle := make(chan struct{}, len(e.loops))
+	for _, l := range e.loops {
+		l.events.Post(func() { l.drain(idle) })
+	}
+	for range e.loops {
+		select {
+		case <-idle:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Close cancels the handlers and waits for them. The loops must have stopped.
+func (e *Endpoint) Close() {
+	e.cancel()
+	e.running.Wait()
+}

@@ -1,0 +1,176 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Handler takes over a unit of an endpoint client. It runs on its own goroutine, after the client's earlier requests have been
+// answered and before its later ones start. The entry node has checked the client's permissions.
+//
+// If it returns nil, out is the reply. A resp.Error, or the reason of a *NotRunError, becomes the reply. Any other error closes the
+// connection. ctx ends when the client disconnects or the node stops.
+type Handler func(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error
+
+// Unit is a command, or the queued commands of an EXEC. The handler owns its memory.
+type Unit struct {
+	Commands []Command
+	Multi    bool        // it is an EXEC
+	Slots    []slot.Slot // of its keys and watches, sorted and distinct
+	Watches  []Watch     // of an EXEC; they end when the handler returns
+}
+
+// Command is one command of a Unit.
+type Command struct {
+	Cmd  *command.Command
+	Argv [][]byte
+	DB   int // the database that it runs in
+}
+
+// Watch is a watched key. The watch itself is in the session of Link on the key's owner.
+type Watch struct {
+	DB   int
+	Key  []byte
+	Slot slot.Slot
+	Link *Link
+
+	asking bool // the owner redirected the WATCH with ASK
+}
+
+// Handle makes h take over the command with this full name, such as "SCAN" or "CONFIG|SET", outside transactions.
+func (e *Endpoint) Handle(name string, h Handler) { e.handlers[name] = h }
+
+// HandleCrossSlot makes h take over the units that span slots while no single shard can run them. Without it they get CROSSSLOT.
+func (e *Endpoint) HandleCrossSlot(h Handler) { e.crossSlot = h }
+
+// Intercept lets choose pick a handler for each EXEC, or return nil. It runs on the event loop, and may be called again for the
+// same EXEC.
+func (e *Endpoint) Intercept(choose func(*Unit) Handler) { e.intercepts = append(e.intercepts, choose) }
+
+// Call returns the unit as one request.
+func (u *Unit) Call() Call {
+	if !u.Multi {
+		return Call{Argv: u.Commands[0].Argv}
+	}
+	call := Call{Multi: make([][][]byte, len(u.Commands))}
+	for i, c := range u.Commands {
+		call.Multi[i] = c.Argv
+	}
+	return call
+}
+
+// firstSlot is the slot that routes the unit. Units without keys go to the owner of slot 0.
+func (u *Unit) firstSlot() slot.Slot {
+	if len(u.Slots) == 0 {
+		return 0
+	}
+	return u.Slots[0]
+}
+
+// findSlots sets u.Slots.
+func (u *Unit) findSlots() {
+	var refs []command.KeyRef
+	for _, c := range u.Commands {
+		if c.Cmd.Flags&(command.Unlocked|command.WhileSubscribed) != 0 {
+			continue
+		}
+		refs, _ = c.Cmd.KeysOf(c.Argv, refs[:0], true)
+		for _, r := range refs {
+			u.Slots = append(u.Slots, slot.Of(c.Argv[r.Index]))
+		}
+	}
+	for _, w := range u.Watches {
+		u.Slots = append(u.Slots, w.Slot)
+	}
+	slices.Sort(u.Slots)
+	u.Slots = slices.Compact(u.Slots)
+}
+
+func (u *Unit) bytes() (n int64) {
+	for _, c := range u.Commands {
+		for _, word := range c.Argv {
+			n += int64(len(word)) + wordBytes
+		}
+	}
+	return n
+}
+
+// wordBytes is the size of a slice header.
+const wordBytes = 24
+
+// task is a running Handler. Owned by the client's loop.
+type task struct {
+	cancel  context.CancelFunc
+	client  *Client
+	unit    *Unit
+	silent  bool
+	bytes   int64
+	parked  *link // on which the client is blocked, if that is known
+	blocked bool  // dispatch.Entry.SetBlocked is in effect
+	counted bool  // its second argument
+}
+
+// start runs h. REQUIRES: the client's queue is empty.
+func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
+	e := c.loop.e
+	ctx, cancel := context.WithCancel(e.ctx)
+	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
+	t.client.task, c.task = t, t
+	for _, w := range u.Watches {
+		w.Link.client = t.client
+	}
+	c.account(t.bytes)
+	// A command that may block for ever must notice a disconnect, however much input follows it.
+	blocks := !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
+	c.pause(!blocks)
+	c.setOwed(!blocks)
+	e.running.Go(func() {
+		out := resp.NewWriter(nil, t.client.proto)
+		err := h(ctx, t.client, u, out)
+		cancel()
+		c.loop.events.Post(func() { c.finish(t, out.Bytes(), err) })
+	})
+}
+
+// finish writes the result of a handler and resumes the client.
+func (c *conn) finish(t *task, reply []byte, err error) {
+	if c.closed {
+		return
+	}
+	c.setBlocked(t, false, false)
+	c.task = nil
+	c.account(-t.bytes)
+	var refusal resp.Error
+	if errors.As(err, &refusal) {
+		reply = errorReply(refusal)
+	} else if err != nil {
+		c.closeInDoubt()
+		return
+	}
+	if t.unit.Multi {
+		c.finishExec(t.unit, reply)
+	}
+	if !t.silent {
+		c.socket.Write(reply)
+	}
+	c.releasePins()
+	c.advance()
+}
+
+func (c *conn) setBlocked(t *task, on, counted bool) {
+	if c.task != t || t.blocked == on {
+		return
+	}
+	if t.blocked = on; on {
+		t.counted = counted
+		c.setOwed(false)
+	}
+	c.entry.SetBlocked(on, t.counted)
+}
+
+func errorReply(err resp.Error) []byte { return []byte("-" + err + "\r\n") }

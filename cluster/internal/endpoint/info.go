@@ -1,0 +1,52 @@
+package endpoint
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// Register adds the endpoint's fields to a section of INFO.
+func (e *Endpoint) Register(s *stat.Section, inboundLinks *stat.Level) {
+	st := &e.Stats
+	s.Int("endpoint_clients", "clients of this node's endpoint", stat.Gauge, st.Clients.Load)
+	s.Int("endpoint_links", "connections over which this node forwards requests", stat.Gauge, st.Links.Load)
+	s.Int("endpoint_inbound_links", "connections over which endpoints forward requests to this node", stat.Gauge, inboundLinks.Load)
+	s.Counted("endpoint_forwarded", "requests sent over a link, including retries", &st.Forwarded)
+	s.Counted("endpoint_retries", "attempts repeated because of a failover, a migration or a lost link", &st.Retried)
+	s.Counted("endpoint_timeouts", "requests that failed after cluster-endpoint-retry-timeout", &st.TimedOut)
+	s.Counted("endpoint_closed_in_doubt", "clients disconnected because the outcome of a write was unknown", &st.InDoubt)
+	s.Counted("endpoint_multislot_units", "commands and transactions with keys in several slots that ran on the only shard", &st.MultiSlot)
+}
+
+// standaloneFields are the fields of INFO that differ for an endpoint client.
+var standaloneFields = map[string]string{
+	"redis_mode": "standalone", "server_mode": "standalone", "cluster_enabled": "0", "role": "master", "loading": "0", "async_loading": "0",
+}
+
+// replicaFields are the prefixes of the fields that only a replica has.
+var replicaFields = []string{
+	"master_host", "master_port", "master_link_", "master_last_io_", "master_sync_", "slave_read_", "slave_repl_", "slave_priority",
+	"replica_announced", "loading_",
+}
+
+// StandaloneInfo rewrites the text of INFO to that of a standalone primary.
+func StandaloneInfo(info []byte) []byte {
+	out := make([]byte, 0, len(info))
+lines:
+	for line := range bytes.Lines(info) {
+		name, _, _ := strings.Cut(string(line), ":")
+		if value, ok := standaloneFields[name]; ok {
+			out = append(out, name+":"+value+"\r\n"...)
+			continue
+		}
+		for _, prefix := range replicaFields {
+			if strings.HasPrefix(name, prefix) {
+				continue lines
+			}
+		}
+		out = append(out, line...)
+	}
+	return out
+}

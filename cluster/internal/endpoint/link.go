@@ -1,0 +1,344 @@
+package endpoint
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
+)
+
+// link is a connection to a node. Replies come in the order of the requests. Owned by the loop.
+type link struct {
+	peer   *peer
+	shared bool
+
+	socket  *server.Conn // nil until it is attached
+	login   []byte       // the requests that open the link
+	logins  int          // their replies that are still to come
+	ready   bool
+	closed  bool
+	backlog []byte // requests that wait for the login
+	remote  int64  // the link's client id on the node
+
+	written int64          // position behind the last request, where 0 is the end of the login
+	sent    fifo[*request] // unanswered requests
+	batch   *conn          // whose batch the last request belongs to
+	context dispatch.LinkContext
+
+	scanner replyScanner
+	partial []byte // the start of the current reply
+
+	pinnedBy *conn    // see conn.pin
+	tracking tracking // as set up on the node
+	watched  bool     // its session has watches
+	retired  bool     // it must not return to the pool
+	idleFrom int64    // when it entered the pool, on the loop's monotonic clock
+}
+
+// callState is the part of a request that a handler has sent. Owned by the loop.
+type callState struct {
+	conn    *conn
+	task    *task
+	done    chan<- result // has room for the result; nil if it is of no interest
+	release bool          // the link returns to the pool afterwards
+	parked  bool
+	resume  []byte
+}
+
+func (p *peer) newLink(shared bool) *link {
+	k := &link{peer: p, shared: shared}
+	l := p.loop
+	p.links[k] = struct{}{}
+	l.e.Stats.Links.Add(1)
+	l.needTick()
+	if p.failure != "" && l.events.Mono < p.redialAt {
+		reason := p.failure
+		l.events.Post(func() { k.fail(reason) })
+		return k
+	}
+	node := *p.node
+	l.e.running.Go(func() {
+		ctx, cancel := context.WithTimeout(l.e.ctx, peers.DefaultTimeout)
+		defer cancel()
+		var err error
+		if node.Myself {
+			err = l.events.Pipe(ctx, k, func(c *server.Conn) {
+				k.remote = int64(c.ID())
+				l.e.disp.AcceptOwnLink(c)
+			})
+		} else {
+			var t Transport
+			if t, err = l.e.deps.Connect(ctx, &node); err == nil {
+				k.login, k.logins = loginRequests(t.Login, node.ID.String()) // the loop reads them after Attach
+				err = l.events.Attach(ctx, t.Conn, t.TLS, k)
+			}
+		}
+		if err != nil {
+			l.events.Post(func() { k.refused("CLUSTERDOWN", err) })
+		}
+	})
+	return k
+}
+
+func loginRequests(user peers.Credentials, id string) (requests []byte, n int) {
+	if user != (peers.Credentials{}) {
+		requests, n = resp.AppendCommandStrings(nil, user.Command()...), 1
+	}
+	return resp.AppendCommandStrings(requests, "CLUSTER", "FORWARD", strconv.Itoa(dispatch.LinkVersion), id), n + 1
+}
+
+// refused fails a link that could not be opened. The code decides whether its requests are retried.
+func (k *link) refused(code string, err error) {
+	if k.closed {
+		return
+	}
+	p := k.peer
+	if p.failure == "" {
+		p.loop.e.deps.LinkFailed(p.node, err)
+	}
+	p.failure = resp.Errorf("%s The endpoint cannot open a link to node %s: %v", code, p.node.ID, err)
+	p.redialAt = p.loop.events.Mono + int64(redialAfter)
+	k.fail(p.failure)
+}
+
+// Attached implements server.Receiver.
+func (k *link) Attached(c *server.Conn) {
+	k.socket = c
+	switch {
+	case k.closed:
+		c.Close(nil)
+	case k.logins > 0:
+		c.Write(k.login)
+	default:
+		k.open()
+	}
+}
+
+func (k *link) open() {
+	k.ready, k.peer.failure = true, ""
+	k.socket.Write(k.backlog)
+	k.backlog = nil
+}
+
+func (k *link) loginReplied(reply Reply) {
+	k.logins--
+	var refusal resp.Error
+	switch failed := errors.As(reply.Err(), &refusal); {
+	case failed && k.logins > 0 && refusal.Code() == "ERR":
+		// The node has no password. If it needs one after all, the next reply says so.
+	case failed && (refusal.Code() == "TRYAGAIN" || refusal == resp.ErrMaxClientsBus):
+		k.refused("CLUSTERDOWN", refusal)
+	case failed:
+		k.refused("ERR", refusal)
+	case k.logins == 0:
+		k.remote = reply.Value().Int
+		k.open()
+	}
+}
+
+func (k *link) write(b []byte) {
+	if k.written += int64(len(b)); k.ready {
+		k.socket.Write(b)
+	} else {
+		k.backlog = append(k.backlog, b...)
+	}
+}
+
+func (k *link) writeContext(x *dispatch.LinkContext) {
+	l := k.peer.loop
+	l.scratch = x.Append(l.scratch[:0])
+	k.write(l.scratch)
+	k.context = *x
+}
+
+// send sends a request that starts a batch.
+func (k *link) send(r *request, x *dispatch.LinkContext) {
+	if k.closed { // only a handler can hold a closed link
+		r.call.finish(k, result{reason: errLinkLost})
+		return
+	}
+	k.batch = r.conn
+	k.writeContext(x)
+	k.append(r)
+}
+
+// extend sends a request that must not run unless the previous one has.
+func (k *link) extend(r *request, x *dispatch.LinkContext) {
+	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
+		x.Flags |= dispatch.LinkChained
+		k.writeContext(x)
+	}
+	k.append(r)
+}
+
+func (k *link) append(r *request) {
+	k.write(r.raw)
+	r.link, r.end = k, k.written
+	k.sent.push(r)
+	k.peer.loop.forwarded++
+}
+
+// Receive implements server.Receiver.
+func (k *link) Receive(in []byte) (used int) {
+	for used < len(in) && !k.closed {
+		n, complete, err := k.scanner.scan(in[used:])
+		if err != nil {
+			k.close()
+			break
+		}
+		reply := in[used : used+n]
+		used += n
+		if !complete {
+			k.partial = append(slices.Grow(k.partial, n+int(min(k.scanner.skip, maxPreallocation))), reply...)
+			k.socket.SetCost(int64(cap(k.partial)), true)
+			break
+		}
+		if len(k.partial) > 0 {
+			reply, k.partial = append(k.partial, reply...), nil
+			k.socket.SetCost(0, true)
+		}
+		k.replied(reply)
+	}
+	k.peer.loop.publishStats()
+	return used
+}
+
+// maxPreallocation bounds the memory that is reserved for a string that has not arrived yet.
+const maxPreallocation = 512 << 20
+
+// replied handles one value, which is valid until it returns.
+func (k *link) replied(reply []byte) {
+	switch {
+	case !k.ready:
+		k.loginReplied(reply)
+	case reply[0] == byte(resp.KindPush):
+		k.pushed(Reply(reply).Value().Elems)
+	case reply[0] == dispatch.LinkDeclined:
+		if reason := resp.Error(reply[1 : len(reply)-2]); reason == dispatch.LinkClosing {
+			k.fail(reason)
+		} else {
+			k.complete(result{reason: reason})
+		}
+	default:
+		k.complete(result{reply: reply})
+	}
+}
+
+func (k *link) complete(res result) {
+	if k.sent.len() == 0 {
+		k.close()
+		return
+	}
+	k.sent.pop().complete(k, res)
+}
+
+func (r *request) complete(k *link, res result) {
+	if r.link = nil; r.call != nil {
+		r.call.finish(k, res)
+	} else {
+		r.conn.completed(r, k, res)
+	}
+}
+
+func (s *callState) finish(k *link, res result) {
+	if s.task != nil && s.task.parked == k {
+		s.task.parked = nil
+	}
+	if s.release {
+		k.release()
+	}
+	if s.done != nil {
+		res.reply, res.link, res.parked, res.resume = bytes.Clone(res.reply), k, s.parked, s.resume
+		s.done <- res
+	} else if res.reply.Err() != nil {
+		k.close() // its session is not in the state that the client needs
+	}
+}
+
+func (k *link) pushed(words []resp.Value) {
+	switch {
+	case len(words) == 2 && words[0].Text() == "invalidate" && k.pinnedBy != nil:
+		var keys [][]byte
+		for _, key := range words[1].Elems {
+			keys = append(keys, key.Str)
+		}
+		k.pinnedBy.entry.Invalidate(keys)
+	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
+		s := k.sent.at(0).call
+		if s.parked = true; len(words) > 1 {
+			s.resume = resp.AppendCommandStrings(nil, resp.Value{Elems: words[1:]}.Texts()...)
+		}
+		if s.conn != nil {
+			s.task.parked = k
+			s.conn.setBlocked(s.task, true, k.peer.node.Myself)
+		}
+	}
+}
+
+// Closed implements server.Receiver.
+func (k *link) Closed(why error) {
+	if !k.ready {
+		k.refused("CLUSTERDOWN", why)
+	}
+	k.close()
+}
+
+// close closes the link. The requests that may have reached the node are lost.
+func (k *link) close() {
+	if !k.shut() {
+		return
+	}
+	var accepted int64
+	if k.ready {
+		accepted = k.socket.Sent() - int64(len(k.login))
+	}
+	for k.sent.len() > 0 {
+		r := k.sent.pop()
+		r.complete(k, result{reason: errLinkLost, lost: k.ready && (r.end <= accepted || k.socket.TLS())})
+	}
+}
+
+// fail closes a link on which no unanswered request has run.
+func (k *link) fail(reason resp.Error) {
+	if !k.shut() {
+		return
+	}
+	for k.sent.len() > 0 {
+		k.sent.pop().complete(k, result{reason: reason})
+	}
+}
+
+// shut takes the link out of use, and reports whether it was open. Nothing more is sent after it.
+func (k *link) shut() bool {
+	if k.closed {
+		return false
+	}
+	k.closed, k.backlog, k.batch = true, nil, nil
+	if k.socket != nil {
+		k.socket.Close(nil)
+	}
+	k.peer.forget(k)
+	if c := k.pinnedBy; c != nil {
+		c.pinLost(k)
+	}
+	return true
+}
+
+// release returns a dedicated link to the pool.
+func (k *link) release() {
+	p := k.peer
+	switch {
+	case k.closed:
+	case k.sent.len() > 0 || k.tracking.on || k.retired || len(p.idle) >= maxIdleLinks:
+		k.close()
+	default:
+		k.idleFrom = p.loop.events.Mono
+		p.idle = append(p.idle, k)
+	}
+}

@@ -1,0 +1,211 @@
+package endpoint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	tickEvery    = 100 * time.Millisecond // while the loop has links
+	redialAfter  = 20 * time.Millisecond  // after a link could not be opened
+	maxIdleLinks = 256                    // in the pool of one loop and node
+	idleFor      = 30 * time.Second       // after which a pooled link is closed
+)
+
+// lane separates the shared links to one node, so that requests of one kind do not delay the others.
+type lane uint8
+
+const (
+	laneFast    lane = iota // pipelined requests; the owner declines those that would wait
+	laneWaiting             // the requests that it declined for that reason
+	laneCalls               // the calls of handlers, which must get through while a script holds up the fast lane
+	lanes
+)
+
+// peer is a node as one loop sees it. Owned by the loop.
+type peer struct {
+	loop *loop
+	node *topology.Node
+
+	links    map[*link]struct{}
+	byLane   [lanes]*link
+	idle     []*link    // pooled dedicated links, oldest first
+	failure  resp.Error // of the last attempt to open a link; empty if it succeeded
+	redialAt int64
+}
+
+// loop is the endpoint's state on one event loop, which owns it.
+type loop struct {
+	e      *Endpoint
+	events *server.Loop
+
+	view    *topology.View
+	byIndex []*peer // parallel to view.Nodes
+	byID    map[bus.NodeID]*peer
+	self    *peer
+	single  bool // one shard owns all slots
+
+	trackers map[*conn]struct{} // clients with CLIENT TRACKING
+	owed     int                // clients that wait for a reply that comes in bounded time
+	draining chan<- struct{}    // see Endpoint.Drain; set for good
+	drained  bool
+	ticking  bool
+
+	free      []*request
+	refs      []command.KeyRef
+	scratch   []byte
+	forwarded int64 // not yet in Stats
+}
+
+func newLoop(e *Endpoint, events *server.Loop) *loop {
+	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, trackers: map[*conn]struct{}{}}
+}
+
+// refresh adopts the current view.
+func (l *loop) refresh() {
+	if v := l.e.deps.View(); v != l.view {
+		l.adopt(v)
+	}
+}
+
+func (l *loop) adopt(v *topology.View) {
+	l.view, l.byIndex, l.single = v, l.byIndex[:0], false
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		p := l.byID[n.ID]
+		if p == nil {
+			p = &peer{loop: l, links: map[*link]struct{}{}}
+			l.byID[n.ID] = p
+		}
+		p.node = n
+		l.byIndex = append(l.byIndex, p)
+		l.single = l.single || n.SlotCount == slot.Count
+	}
+	l.self = l.byIndex[v.Me]
+}
+
+// owner returns the primary of a slot, or nil.
+func (l *loop) owner(s slot.Slot) *peer {
+	if t := l.view.Owner; t != nil && t[s] != topology.NoOwner {
+		return l.byIndex[t[s]]
+	}
+	return nil
+}
+
+func (l *loop) viewChanged() {
+	if l.view != nil {
+		l.maintain()
+	}
+}
+
+func (l *loop) needTick() {
+	if !l.ticking {
+		l.ticking = true
+		time.AfterFunc(tickEvery, func() { l.events.Post(l.tick) })
+	}
+}
+
+func (l *loop) tick() {
+	l.ticking = false
+	l.maintain()
+	l.publishStats()
+	keep := len(l.free) / 2
+	clear(l.free[keep:])
+	l.free = l.free[:keep]
+	if keep > 0 || len(l.trackers) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
+		l.needTick()
+	}
+}
+
+// maintain closes the links that will not deliver replies or are not needed, and updates the clients that track keys.
+func (l *loop) maintain() {
+	l.refresh()
+	var doomed []*link
+	for id, p := range l.byID {
+		_, member := l.view.Find(id)
+		if !member {
+			delete(l.byID, id)
+		}
+		for k := range p.links {
+			if !member || p.replaced() || k.loginOverdue() {
+				doomed = append(doomed, k)
+			}
+		}
+		for _, k := range p.idle {
+			if l.events.Mono-k.idleFrom > int64(idleFor) {
+				doomed = append(doomed, k)
+			}
+		}
+	}
+	for _, k := range doomed { // closing a link may open others
+		k.close()
+	}
+	for c := range l.trackers {
+		c.followTopology()
+	}
+}
+
+// replaced reports whether a node does not respond and owns no slots. While it still owns them, waiting for its replies is better
+// than giving up on writes: it may only be slow.
+func (p *peer) replaced() bool { return p.node.Health != topology.Online && p.node.SlotCount == 0 }
+
+func (k *link) loginOverdue() bool {
+	return !k.ready && k.socket != nil && k.peer.loop.events.NowMs-k.socket.CreatedMs() > peers.DefaultTimeout.Milliseconds()
+}
+
+func (l *loop) publishStats() {
+	if l.forwarded > 0 {
+		l.e.Stats.Forwarded.Add(l.forwarded)
+		l.forwarded = 0
+	}
+}
+
+func (l *loop) drain(idle chan<- struct{}) {
+	l.draining = idle
+	l.checkDrained()
+}
+
+func (l *loop) checkDrained() {
+	if l.draining != nil && l.owed == 0 && !l.drained {
+		l.drained = true
+		l.draining <- struct{}{}
+	}
+}
+
+// shared returns the shared link of a lane.
+func (p *peer) shared(in lane) *link {
+	if p.byLane[in] == nil {
+		p.byLane[in] = p.newLink(true)
+	}
+	return p.byLane[in]
+}
+
+// acquire returns a dedicated link.
+func (p *peer) acquire() *link {
+	n := len(p.idle)
+	if n == 0 {
+		return p.newLink(false)
+	}
+	k := p.idle[n-1]
+	p.idle = slices.Delete(p.idle, n-1, n)
+	return k
+}
+
+func (p *peer) forget(k *link) {
+	delete(p.links, k)
+	p.loop.e.Stats.Links.Add(-1)
+	if i := slices.Index(p.byLane[:], k); i >= 0 {
+		p.byLane[i] = nil
+	}
+	if i := slices.Index(p.idle, k); i >= 0 {
+		p.idle = slices.Delete(p.idle, i, i+1)
+	}
+}

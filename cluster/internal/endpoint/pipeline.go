@@ -1,0 +1,370 @@
+package endpoint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A client's requests keep their order by these rules:
+//
+//  1. Its unanswered requests on one link are one batch, with no request of another client in between. When the owner declines
+//     a request, it skips the rest of the batch.
+//  2. It has unanswered requests on one link only. Parallel dispatch lifts this rule while the slot map stays the same, so that
+//     the requests for one slot still take one link.
+//  3. After a request has failed, the queue is sent one request at a time until it is empty.
+
+// Bounds of what one client has in transit. When one is reached, its further requests wait in its connection.
+const (
+	maxQueued        = 1024    // requests
+	maxQueuedBytes   = 1 << 20 // of requests and buffered replies
+	maxExpectedBytes = 4 << 20 // of the replies to come, estimated from recent ones
+	maxUnreadBytes   = 1 << 20 // of replies that the client has not read
+	initialReplyMax  = 64 << 10
+)
+
+const (
+	requestBytes   = 192     // memory of a request without its buffers
+	maxPooledBytes = 4 << 10 // of each buffer that a free request keeps
+	maxPooled      = 4096    // free requests of a loop
+	accountingStep = 4 << 10 // a client's memory is reported when it has changed by this much
+)
+
+// request is a command or a transaction on its way. Owned by the loop.
+type request struct {
+	raw  []byte
+	link *link // on which it is unanswered
+	end  int64 // the link's position behind it
+
+	call *callState // set for a handler's request, which uses none of the fields below
+
+	conn   *conn
+	slot   slot.Slot
+	flags  dispatch.LinkFlags
+	queued int // commands of a transaction
+	read   bool
+	silent bool
+	to     redirect
+	done   bool
+	reply  []byte // if it is done before an earlier request
+}
+
+// flight counts a client's unanswered requests on a link.
+type flight struct {
+	link *link
+	n    int
+}
+
+func (l *loop) newRequest() *request {
+	if n := len(l.free); n > 0 {
+		r := l.free[n-1]
+		l.free[n-1], l.free = nil, l.free[:n-1]
+		return r
+	}
+	return new(request)
+}
+
+func (l *loop) recycle(r *request) {
+	if len(l.free) < maxPooled && cap(r.raw) <= maxPooledBytes && cap(r.reply) <= maxPooledBytes {
+		*r = request{raw: r.raw[:0], reply: r.reply[:0]}
+		l.free = append(l.free, r)
+	}
+}
+
+func (c *conn) newRequest(cmd *command.Command, s slot.Slot, keys keySpread) *request {
+	r := c.loop.newRequest()
+	silent, caching := c.entry.Accept(cmd)
+	r.conn, r.slot, r.silent = c, s, silent
+	if keys == noKeys {
+		r.flags |= dispatch.LinkSlot
+	}
+	if c.untracked(caching) {
+		r.flags |= dispatch.LinkUntracked
+	}
+	return r
+}
+
+// mustWait applies backpressure. If it returns true, the current request is passed again later.
+func (c *conn) mustWait() bool {
+	n := c.queue.len()
+	switch {
+	case c.loop.draining != nil:
+		c.postpone(-1, false)
+	case c.retrying:
+		c.postpone(0, true)
+	case n > 0 && (n >= maxQueued || c.bytes >= maxQueuedBytes || n*c.replyMax >= maxExpectedBytes):
+		c.postpone(0, true)
+	case c.socket.Pending() >= maxUnreadBytes:
+		// Its input is still read: a client may not read any reply until it has written its whole pipeline.
+		c.postpone(-1, false)
+		c.socket.OnDrained(func() {
+			c.waitFor = maxQueued
+			c.advance()
+		})
+	default:
+		return false
+	}
+	return true
+}
+
+// awaitQueue reports whether all earlier requests are answered. If not, the current request is passed again when they are.
+func (c *conn) awaitQueue() bool {
+	if c.queue.len() == 0 {
+		return true
+	}
+	c.postpone(0, true)
+	return false
+}
+
+func (c *conn) postpone(untilQueued int, limitInput bool) {
+	c.socket.Yield()
+	c.pause(limitInput)
+	c.waitFor = untilQueued
+}
+
+func (c *conn) pause(limitInput bool) {
+	c.paused, c.waitFor = true, 0
+	c.socket.Pause()
+	if limitInput {
+		c.socket.LimitInput()
+	}
+}
+
+func (c *conn) resume() {
+	if c.paused {
+		c.paused = false
+		c.socket.UnlimitInput()
+		c.socket.Resume()
+	}
+}
+
+func (c *conn) setOwed(on bool) {
+	if c.owed == on {
+		return
+	}
+	c.owed = on
+	c.socket.SetOwed(on)
+	if on {
+		c.loop.owed++
+	} else {
+		c.loop.owed--
+		c.loop.checkDrained()
+	}
+}
+
+func (c *conn) account(bytes int64) {
+	c.bytes += bytes
+	if d := c.bytes - c.published; !c.closed && (d >= accountingStep || d <= -accountingStep || c.bytes == 0 && d != 0) {
+		c.published = c.bytes
+		c.entry.SetCost(c.bytes)
+	}
+}
+
+// replyInOrder calls write, and moves the reply that it writes behind those of the queued requests.
+func (c *conn) replyInOrder(silent bool, write func()) {
+	out := &c.socket.Out
+	mark := out.Len()
+	if write(); c.queue.len() == 0 && !silent || out.Len() == mark {
+		return
+	}
+	if !silent {
+		r := c.loop.newRequest()
+		r.conn, r.done, r.reply = c, true, append(r.reply, out.From(mark)...)
+		c.account(requestBytes + int64(len(r.reply)))
+		if c.queue.push(r); c.unsent == c.queue.len()-1 {
+			c.unsent++
+		}
+	}
+	out.Truncate(mark)
+}
+
+func (c *conn) parallel() bool {
+	// An invalidation must not reach a tracking client before the reply that it concerns.
+	return c.loop.e.deps.Settings().Parallel && c.routedBy == c.loop.view.Owner && !c.sess.Any(session.Tracking)
+}
+
+// mayOvertake reports whether a request for this node may run before the queued ones are answered.
+func (c *conn) mayOvertake() bool {
+	return c.unsent == c.queue.len() && c.parallel() && c.inFlightOn(c.loop.self.byLane[laneFast]) == nil &&
+		!c.entry.RepliesWait() && !c.sess.Any(session.Subscribed)
+}
+
+func (c *conn) inFlightOn(k *link) *flight {
+	for i := range c.inFlight {
+		if c.inFlight[i].link == k {
+			return &c.inFlight[i]
+		}
+	}
+	return nil
+}
+
+func (c *conn) enqueue(r *request) {
+	c.queue.push(r)
+	c.account(requestBytes + int64(len(r.raw)))
+	c.setOwed(true)
+	c.advance()
+}
+
+// advance writes the replies that are next, sends what may be sent, and resumes the client if it can.
+func (c *conn) advance() {
+	for !c.closed {
+		for c.queue.len() > 0 && c.queue.at(0).done {
+			r := c.queue.pop()
+			if len(r.reply) > 0 {
+				c.socket.Write(r.reply)
+			}
+			c.unsent = max(c.unsent-1, 0)
+			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
+			c.loop.recycle(r)
+		}
+		if c.sendQueued() {
+			break
+		}
+	}
+	if c.closed || c.task != nil {
+		return
+	}
+	if c.queue.len() == 0 {
+		c.retrying, c.retry = false, retryState{}
+		c.setOwed(false)
+	}
+	if c.queue.len() <= c.waitFor {
+		c.resume()
+	}
+}
+
+// sendQueued sends requests as far as the rules above allow. It returns false if one of them failed at once.
+func (c *conn) sendQueued() bool {
+	l := c.loop
+	for ; c.unsent < c.queue.len() && c.timer == nil; c.unsent++ {
+		r := c.queue.at(c.unsent)
+		if r.done {
+			continue
+		}
+		if c.retrying && len(c.inFlight) > 0 {
+			break
+		}
+		p := l.owner(r.slot)
+		if !r.to.node.IsZero() {
+			p = l.byID[r.to.node]
+		}
+		if p == nil {
+			c.failed(r, resp.ErrClusterDownUnbound)
+			return false
+		}
+		k := c.linkTo(p, r.to.mayWait)
+		f := c.inFlightOn(k)
+		if f != nil && k.batch != c || len(c.inFlight) > 0 && (f == nil || len(c.inFlight) > 1) && !c.parallel() {
+			break
+		}
+		c.send(r, k, f)
+	}
+	return true
+}
+
+func (c *conn) linkTo(p *peer, mayWait bool) *link {
+	switch {
+	case c.sess.Any(session.Tracking):
+		return c.pin(p)
+	case mayWait:
+		return p.shared(laneWaiting)
+	}
+	return p.shared(laneFast)
+}
+
+func (c *conn) send(r *request, k *link, f *flight) {
+	x := c.linkContext()
+	x.Flags, x.Slot, x.Queued = x.Flags|r.flags, r.slot, r.queued
+	if r.to.asking {
+		x.Flags |= dispatch.LinkAsking
+	}
+	if r.to.mayWait || !k.shared {
+		x.Flags |= dispatch.LinkMayWait
+	}
+	if !r.read {
+		c.noteWrite(k.peer)
+	}
+	if f != nil {
+		f.n++
+		k.extend(r, &x)
+		return
+	}
+	if len(c.inFlight) == 0 {
+		c.routedBy = c.loop.view.Owner
+	}
+	c.inFlight = append(c.inFlight, flight{k, 1})
+	k.send(r, &x)
+}
+
+// completed handles the outcome of sending r over k.
+func (c *conn) completed(r *request, k *link, res result) {
+	if c.closed {
+		return
+	}
+	f := c.inFlightOn(k)
+	if f.n--; f.n == 0 {
+		c.inFlight = slices.DeleteFunc(c.inFlight, func(f flight) bool { return f.n == 0 })
+	}
+	switch {
+	case res.reply != nil:
+		c.retry.attempts = 0
+		c.replyMax = max(len(res.reply), c.replyMax-c.replyMax/8)
+		c.answer(r, res.reply)
+	case res.lost && !r.read:
+		c.closeInDoubt()
+		return
+	default:
+		c.loop.refresh()
+		c.failed(r, res.reason)
+	}
+	c.advance()
+}
+
+func (c *conn) answer(r *request, reply []byte) {
+	switch r.done = true; {
+	case r.silent:
+	case c.queue.at(0) == r:
+		c.socket.Write(reply)
+	default:
+		r.reply = append(r.reply, reply...)
+		c.account(int64(len(reply)))
+	}
+}
+
+// failed schedules another attempt of a request that has no reply, or gives up on it.
+func (c *conn) failed(r *request, reason resp.Error) {
+	e := c.loop.e
+	// No request is sent until all are back, so that the queue can be sent again from its start.
+	first := !c.retrying
+	c.retrying, c.unsent = true, 0
+	if reason == dispatch.LinkSkipped {
+		return
+	}
+	if !e.mayRetry(reason) {
+		c.answer(r, errorReply(reason))
+		return
+	}
+	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
+		return // an earlier request sets the pace
+	}
+	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
+	if !ok {
+		e.Stats.TimedOut.Inc()
+		c.answer(r, errorReply(finalError(reason)))
+		return
+	}
+	if e.Stats.Retried.Inc(); delay > 0 && c.timer == nil {
+		c.timer = time.AfterFunc(delay, func() {
+			c.loop.events.Post(func() {
+				c.timer = nil
+				c.loop.refresh()
+				c.advance()
+			})
+		})
+	}
+}

@@ -1,0 +1,248 @@
+package endpoint
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A transaction is queued on the entry node and forwarded whole at EXEC. A watch lives on the owner of its key, in the session of a
+// link that is pinned to the client.
+
+// watchBytes is the memory of a Watch without its key.
+const watchBytes = 96
+
+// transaction handles MULTI, EXEC, DISCARD, WATCH and UNWATCH.
+func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
+	multi := c.sess.Any(session.Multi)
+	switch {
+	case cmd.Name == "MULTI" && !multi:
+		ran := false
+		if c.replyInOrder(false, func() { ran = c.entry.TryRun(argv) }); !ran {
+			c.runOnEntry(argv)
+		}
+	case cmd.Name == "EXEC" && multi && !c.sess.Any(session.DirtyExec):
+		c.exec(cmd, argv)
+	case cmd.Name == "WATCH" && !multi:
+		c.takeOver(watch, cmd, argv)
+	case !c.awaitQueue():
+	case cmd.Name == "EXEC" && multi:
+		c.dropWatches()
+		c.endMulti(cmd, errorReply(resp.ErrExecAbort))
+	default:
+		if cmd.Name == "UNWATCH" || cmd.Name == "DISCARD" && multi {
+			c.dropWatches()
+		}
+		c.entry.Run(argv)
+	}
+}
+
+// endMulti answers an EXEC that does not run. REQUIRES: the queue is empty.
+func (c *conn) endMulti(cmd *command.Command, reply []byte) {
+	if silent, _ := c.entry.Accept(cmd); !silent {
+		c.socket.Write(reply)
+	}
+	c.sess.EndMulti()
+}
+
+func (c *conn) exec(cmd *command.Command, argv [][]byte) {
+	l, e := c.loop, c.loop.e
+	u := &Unit{Multi: true, Watches: slices.Clone(c.watches), Commands: make([]Command, 0, len(c.sess.Queue()))}
+	in := command.Selection{DB: c.sess.DB(), Databases: e.deps.Databases}
+	remote, read, selects := len(u.Watches) > 0, true, false
+	var refusal resp.Error
+	for _, q := range c.sess.Queue() {
+		queued := q.Cmd.(*command.Command)
+		u.Commands = append(u.Commands, Command{Cmd: queued, Argv: q.Argv, DB: in.DB})
+		in = in.After(queued, q.Argv)
+		p := &e.plans[queued.ID()]
+		remote, read, selects = remote || p.place == onOwner || p.place == onShards, read && p.read, selects || in.DB != c.sess.DB()
+		switch {
+		case p.place == nowhere:
+			refusal = p.refusal
+		case p.place == onShards && !l.single:
+			refusal = errNeedsOneShard(queued)
+		case p.stateful:
+			refusal = resp.Errorf("ERR on the cluster endpoint, '%s' cannot be in a transaction that uses keys", queued.LowerName())
+		}
+	}
+	u.findSlots()
+	var h Handler
+	for _, choose := range e.intercepts {
+		if h == nil {
+			h = choose(u)
+		}
+	}
+	switch spans := len(u.Slots) > 1; {
+	case h != nil:
+	case !remote:
+		c.runOnEntry(argv)
+		return
+	case refusal != "":
+		c.reject(cmd, argv, refusal)
+		return
+	case len(u.Watches) > 0 || selects || spans && (!l.single || e.crossSlot != nil && !e.deps.SingleShard()):
+		h = e.forwardUnit
+	default:
+		c.forwardExec(cmd, u, read)
+		return
+	}
+	if !c.awaitQueue() {
+		return
+	}
+	if slices.ContainsFunc(u.Watches, func(w Watch) bool { return w.Link.link.closed }) {
+		c.dropWatches()
+		out := resp.NewWriter(nil, c.sess.Proto())
+		out.NullArray()
+		c.endMulti(cmd, out.Bytes())
+		return
+	}
+	silent, caching := c.entry.Accept(cmd)
+	c.sess.EndMulti()
+	c.start(h, u, silent, c.untracked(caching))
+}
+
+// forwardExec sends a transaction through the pipeline.
+func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
+	if len(u.Slots) > 1 {
+		c.loop.e.Stats.MultiSlot.Inc()
+	}
+	r := c.newRequest(cmd, u.firstSlot(), keySpread(min(len(u.Slots), int(severalSlots))))
+	for _, queued := range u.Commands {
+		r.raw = resp.AppendCommand(r.raw, queued.Argv...)
+	}
+	r.raw = append(r.raw, execRequest...)
+	r.flags |= dispatch.LinkMulti
+	r.queued, r.read = len(u.Commands), read
+	c.sess.EndMulti()
+	c.enqueue(r)
+}
+
+// finishExec ends the watches of a transaction that a handler has run, and applies its SELECT commands.
+func (c *conn) finishExec(u *Unit, reply []byte) {
+	c.dropWatches()
+	if n := len(u.Commands); n > 0 && len(reply) > 1 && reply[0] == byte(resp.KindArray) && reply[1] != '-' {
+		last := u.Commands[n-1]
+		c.sess.Select(command.Selection{DB: last.DB, Databases: c.loop.e.deps.Databases}.After(last.Cmd, last.Argv).DB)
+	}
+}
+
+// forwardUnit is the Handler of the units that one shard can run, but that do not fit the pipeline.
+func (e *Endpoint) forwardUnit(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
+	spans := len(u.Slots) > 1
+	var reply Reply
+	var err error
+	switch {
+	case spans && !e.hasOneShard():
+		err = resp.ErrCrossSlot
+	case len(u.Watches) > 0:
+		reply, err = execWatched(ctx, c, u)
+	default:
+		reply, err = c.ToSlot(ctx, u.firstSlot(), u.Call())
+	}
+	if errors.Is(err, resp.ErrCrossSlot) && e.crossSlot != nil {
+		return e.crossSlot(ctx, c, u, out)
+	}
+	if spans && err == nil {
+		e.Stats.MultiSlot.Inc()
+	}
+	out.Raw(reply)
+	return err
+}
+
+// hasOneShard reports whether a unit that spans slots is worth sending to their owner.
+func (e *Endpoint) hasOneShard() bool {
+	v := e.deps.View()
+	if v.Owner == nil || v.Assigned < slot.Count {
+		return v.Size <= 1 // the cluster is still forming
+	}
+	return v.Size == 1
+}
+
+// execWatched runs a transaction on the link that holds its watches. If the keys have moved since, the transaction fails as if they
+// had changed.
+func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
+	aborted := resp.NewWriter(nil, c.proto)
+	aborted.NullArray()
+	first := u.Watches[0]
+	a := c.prepare(u.Call())
+	a.link = first.Link.link
+	for _, w := range u.Watches {
+		if w.Link.link != a.link {
+			return aborted.Bytes(), nil
+		}
+	}
+	if first.asking {
+		a.context.Flags |= dispatch.LinkAsking
+	}
+	res, err := c.try(ctx, a)
+	switch {
+	case err != nil || res.reply != nil:
+		return res.reply, err
+	case res.lost && !a.idempotent:
+		return nil, ErrOutcomeUnknown
+	case res.reason == resp.ErrCrossSlot || c.loop.e.mayRetry(res.reason):
+		return aborted.Bytes(), nil // the owner has dropped the watches
+	}
+	return nil, resp.ErrExecAbortBecause(res.reason)
+}
+
+// watch is the Handler of WATCH. It needs no atomicity, so it is split by slot.
+func watch(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
+	argv := u.Commands[0].Argv
+	bySlot := map[slot.Slot][][]byte{}
+	for _, key := range argv[1:] {
+		bySlot[slot.Of(key)] = append(bySlot[slot.Of(key)], key)
+	}
+	for _, s := range u.Slots {
+		a := c.prepare(Call{Argv: append([][]byte{argv[0]}, bySlot[s]...)})
+		a.pinned = true
+		res, err := c.route(ctx, s, a)
+		if err == nil {
+			err = res.reply.Err()
+		}
+		if err != nil {
+			return err
+		}
+		c.loop.events.Post(func() {
+			for _, key := range bySlot[s] {
+				link := &Link{client: c, node: res.link.peer.node.ID, link: res.link}
+				c.conn.addWatch(Watch{DB: c.DB(), Key: key, Slot: s, Link: link, asking: res.asking})
+			}
+		})
+	}
+	out.OK()
+	return nil
+}
+
+func (c *conn) addWatch(w Watch) {
+	w.Link.link.watched = true
+	if c.closed {
+		w.Link.link.close()
+		return
+	}
+	recent := c.watches[max(len(c.watches)-16, 0):] // the owner keeps one watch per key; this only bounds a WATCH in a loop
+	if !slices.ContainsFunc(recent, func(o Watch) bool { return o.DB == w.DB && o.Link.link == w.Link.link && bytes.Equal(o.Key, w.Key) }) {
+		c.watches = append(c.watches, w)
+		c.account(watchBytes + int64(len(w.Key)))
+	}
+}
+
+func (c *conn) dropWatches() {
+	for _, w := range c.watches {
+		c.account(-watchBytes - int64(len(w.Key)))
+		if k := w.Link.link; k.watched && !k.closed {
+			k.watched, k.batch = false, nil
+			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkUnwatch})
+		}
+	}
+	c.watches = nil
+	c.releasePins()
+}

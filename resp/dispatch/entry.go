@@ -1,0 +1,136 @@
+package dispatch
+
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/resp/tracking"
+)
+
+// Forwarder handles the requests of one endpoint client. Its methods run on the client's loop.
+type Forwarder interface {
+	// Request handles one request. argv is valid until it returns.
+	Request(argv [][]byte)
+	// Unblock implements CLIENT UNBLOCK after Entry.SetBlocked.
+	Unblock(withError bool)
+	// Closed is the last call.
+	Closed()
+}
+
+// Entry is an endpoint client as its Forwarder sees it. Its methods must be called on the client's loop, and those that take a
+// request only inside Forwarder.Request.
+type Entry struct {
+	c *client
+	w *worker // of the running request
+}
+
+func (d *Dispatcher) openEntry(c *client) {
+	f := &forwarding{entry: Entry{c: c}}
+	c.forwarding = f
+	c.sess.SetEndpoint(true)
+	c.conn.CloseOnDoubt()
+	f.forwarder = d.endpoint.Open(&f.entry)
+}
+
+// Session returns the client's session.
+func (e *Entry) Session() *session.Session { return &e.c.sess }
+
+// Conn returns the client's connection.
+func (e *Entry) Conn() *server.Conn { return e.c.conn }
+
+// Find looks up the command of a request and checks its arity.
+func (e *Entry) Find(argv [][]byte) (*command.Command, resp.Error) { return e.w.finder.Find(argv) }
+
+// Run executes a request on this node, as the ordinary port would.
+func (e *Entry) Run(argv [][]byte) { e.w.serve(e.c, argv) }
+
+// TryRun is Run if this node can execute the request at once. Otherwise it has no effect and returns false.
+func (e *Entry) TryRun(argv [][]byte) bool {
+	c, w := e.c, e.w
+	f, mark, skip := c.forwarding, c.out.Len(), c.sess.Any(session.ReplySkip)
+	f.declines, f.declined = true, false
+	w.serveOrDecline(c, argv)
+	f.declines = false
+	if f.declined {
+		discardReply(c.out, mark)
+		if w.need = 0; skip {
+			c.sess.Set(session.ReplySkip)
+		}
+	}
+	return !f.declined
+}
+
+// RepliesWait reports whether the replies of this node may be held for a commit, so that they must stay in the connection's output.
+func (e *Entry) RepliesWait() bool { return e.w.d.commit.Load() != nil }
+
+// Accept starts a request that will not be passed to Run. It returns whether CLIENT REPLY suppresses the reply, and whether
+// CLIENT CACHING preceded the request.
+func (e *Entry) Accept(cmd *command.Command) (silent, caching bool) {
+	s := &e.c.sess
+	if cmd != nil {
+		s.SetLastCommand(cmd.LowerNameRef())
+	}
+	if !s.Any(session.ReplySkip | session.ReplyOff | session.TrackCaching) {
+		return false, false
+	}
+	silent, caching = s.Any(session.ReplySkip|session.ReplyOff), s.Any(session.TrackCaching)
+	s.Clear(session.ReplySkip)
+	if !s.Any(session.Multi) || cmd != nil && cmd.Flags&command.Queued != 0 {
+		s.Clear(session.TrackCaching)
+	}
+	return silent, caching
+}
+
+// Admit checks the client's authentication, permissions and mode. It ignores the state of this node's data.
+func (e *Entry) Admit(cmd *command.Command, argv [][]byte) resp.Error {
+	return e.w.admit(e.c, cmd, argv, cmd.Flags, 0)
+}
+
+// Reject writes and counts a refusal, which also fails an open transaction. cmd is nil for an unknown command.
+func (e *Entry) Reject(cmd *command.Command, argv [][]byte, err resp.Error) {
+	if cmd == nil && crossProtocol(argv[0]) {
+		e.c.conn.Close(ErrCrossProtocol)
+		return
+	}
+	e.w.reject(e.c, cmd, err)
+}
+
+// Queue adds a command to the open transaction and writes QUEUED.
+func (e *Entry) Queue(cmd *command.Command, argv [][]byte) { e.w.queue(e.c, cmd, argv) }
+
+// SetCost reports the memory that the Forwarder holds for the client.
+func (e *Entry) SetCost(bytes int64) {
+	e.c.forwarding.bytes = bytes
+	e.c.updateCost()
+}
+
+// SetBlocked shows the client as blocked in INFO and CLIENT LIST, or no longer. Calls must alternate. counted says that a link to
+// this node is blocked for the client and already counts in blocked_clients.
+func (e *Entry) SetBlocked(on, counted bool) {
+	c, n := e.c, int64(1)
+	if c.waiting.Store(on); on {
+		c.sess.Set(session.Blocked)
+	} else {
+		c.sess.Clear(session.Blocked)
+		n = -1
+	}
+	if !counted {
+		c.w.d.Stats.Blocked.Add(n)
+	}
+}
+
+// TrackedPrefixes returns the prefixes of CLIENT TRACKING BCAST.
+func (e *Entry) TrackedPrefixes() []string {
+	if cache := e.c.cache.Load(); cache != nil {
+		return e.c.w.d.tracking.PrefixesOf(cache)
+	}
+	return nil
+}
+
+// Invalidate passes an invalidation to the client, or to the client that it redirects to. nil keys mean all keys.
+func (e *Entry) Invalidate(keys [][]byte) {
+	if c := e.c; c.sess.Any(session.Tracking) {
+		c.w.d.tracking.Relay(c.conn.Loop(), c, tracking.State{On: true, Redirect: c.sess.Redirect()}, keys)
+	}
+}

@@ -1,0 +1,136 @@
+package dispatch
+
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The cluster endpoint has two sides. The entry node passes the requests of an endpoint client to a Forwarder (entry.go), which
+// sends them over a link to the owner of their slot (link.go). This file has what both sides share.
+
+// Endpoint is what the dispatcher needs from the cluster endpoint. All fields are required.
+type Endpoint struct {
+	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
+	Open func(*Entry) Forwarder
+	// SingleShard reports whether one shard owns all slots and none of them is being moved.
+	SingleShard func() bool
+	// Offset returns the end of the replication stream.
+	Offset func() int64
+}
+
+// forwarding is the state of an endpoint client or of a link. Owned by the client's loop.
+type forwarding struct {
+	context  LinkContext // of the next request; zero for an endpoint client
+	declines bool        // a request that cannot run here now is declined instead of refused
+	declined bool        // one has been, so the rest of its batch must not run
+
+	// Of an endpoint client.
+	entry     Entry
+	forwarder Forwarder
+	bytes     int64 // see Entry.SetCost
+
+	link *link // nil for an endpoint client
+}
+
+func (c *client) isEntry() bool { return c.conn != nil && c.conn.Endpoint() }
+
+func (w *worker) serveForwarding(c *client, argv [][]byte) {
+	f := c.forwarding
+	if f.link != nil {
+		w.serveLink(c, argv)
+		return
+	}
+	f.entry.w = w
+	f.forwarder.Request(argv)
+}
+
+func (d *Dispatcher) closeForwarding(c *client) {
+	if f := c.forwarding; f.link != nil {
+		d.Stats.Links.Add(-1)
+	} else {
+		f.forwarder.Closed()
+	}
+}
+
+// retryable reports whether a refusal says that another node, or this node a little later, may run the request.
+func retryable(err resp.Error) bool {
+	switch err.Code() {
+	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "CROSSSLOT", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS":
+		return true
+	}
+	return false
+}
+
+func writeDeclined(out *resp.Writer, reason resp.Error) {
+	out.RawString(string(LinkDeclined) + string(reason) + "\r\n")
+}
+
+// decline writes a retryable refusal in the form that the entry node recognizes, and reports whether it did.
+func (f *forwarding) decline(out *resp.Writer, err resp.Error) bool {
+	if !f.declines || !retryable(err) {
+		return false
+	}
+	f.declined = true
+	writeDeclined(out, err)
+	return true
+}
+
+// serveOrDecline is serve for a request that must not wait, because requests of other clients may be behind it.
+func (w *worker) serveOrDecline(c *client, argv [][]byte) {
+	w.serve(c, argv)
+	if c.postponed == nil {
+		return
+	}
+	w.cancelWait(c)
+	w.discard(c)
+	c.forwarding.declined = true
+	writeDeclined(c.out, LinkMustWait)
+}
+
+// singleShard reports whether all slots are routed alike, and no migration copies the effects of some of them.
+func (d *Dispatcher) singleShard() bool {
+	if h := d.holds.Load(); h != nil && h.frozen != (slot.Set{}) {
+		return false
+	}
+	return d.endpoint.SingleShard()
+}
+
+// mayUseAnyKey reports whether c's unit may span slots. Under the unit's stripes, a true result holds until they are unlocked.
+func (w *worker) mayUseAnyKey(c *client) bool { return c.sess.Endpoint() && w.d.singleShard() }
+
+// crossesShards reports whether the collected slots of an endpoint client's unit differ although they must not.
+func (w *worker) crossesShards(c *client) bool {
+	if !c.sess.Endpoint() {
+		return false
+	}
+	for _, s := range w.slots {
+		if s != w.slots[0] {
+			return !w.d.singleShard()
+		}
+	}
+	return false
+}
+
+const (
+	errScriptSlots    resp.Error = "ERR With several shards, a script may only use the slot of its declared keys. Give its keys a common hash tag, or use one shard."
+	errScriptKeyspace resp.Error = "ERR With several shards, a script cannot use commands that cover the whole keyspace"
+)
+
+// confineScript keeps an endpoint client's script within its slot. Whether another slot is on this node depends on the slot map,
+// so allowing it would let a reshard break the application.
+func (w *worker) confineScript(cmd *command.Command, argv [][]byte) resp.Error {
+	if !w.client.sess.Endpoint() {
+		return ""
+	}
+	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
+		return errScriptKeyspace
+	}
+	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], true)
+	for _, r := range w.refs {
+		if int(slot.Of(argv[r.Index])) != w.script.slot {
+			return errScriptSlots
+		}
+	}
+	return ""
+}

@@ -1,0 +1,213 @@
+package dispatch
+
+import (
+	"cmp"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+// link is a connection over which an entry node forwards the requests of its endpoint clients. Each request gets exactly one
+// reply, except contexts and the queued commands of a transaction, which get none. Owned by the client's loop.
+type link struct {
+	login  *acl.Account // the user that opened it
+	user   *acl.Account // named by the last context that named an existing one
+	addr   []byte       // of the endpoint client
+	queued int          // commands of the transaction that are still to come
+	err    resp.Error   // fails the next request that gets a reply
+}
+
+const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
+
+// AcceptLink turns the connection that a handler was called on into a link. The caller must have checked that the client may act
+// as any user.
+func (d *Dispatcher) AcceptLink(c *command.Ctx) bool {
+	f, ok := c.Conn.(face)
+	if !ok || f.c.Context.(*client).forwarding != nil {
+		return false
+	}
+	d.startLink(f.c.Context.(*client), c.Sess.Account())
+	return true
+}
+
+// AcceptOwnLink turns a connection from this node itself into a link, which has all permissions. On the connection's loop.
+func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
+	sc.SetUnauthenticated(false)
+	d.startLink(sc.Context.(*client), acl.NewList().Default())
+}
+
+func (d *Dispatcher) startLink(c *client, login *acl.Account) {
+	c.forwarding = &forwarding{declines: true, link: &link{login: login}}
+	c.isLink.Store(true)
+	c.sess.SetAccount(login)
+	c.sess.Set(session.NoEvict)
+	c.conn.SetShared()
+	c.conn.CloseOnDoubt()
+	c.conn.SetProto(resp.RESP3) // invalidations must be distinguishable from replies in either protocol
+	d.Stats.Links.Add(1)
+}
+
+// addr is the client's address. For a link it is that of the endpoint client.
+func (c *client) addr() string {
+	if c.isLink.Load() && len(c.forwarding.link.addr) > 0 {
+		return string(c.forwarding.link.addr)
+	}
+	return c.conn.Addr()
+}
+
+func (w *worker) serveLink(c *client, argv [][]byte) {
+	f, s := c.forwarding, &c.sess
+	k := f.link
+	switch {
+	case isLinkContext(argv):
+		w.setLinkContext(c, argv[0])
+	case k.queued > 0:
+		k.queued--
+		w.queueFromLink(c, argv)
+	case f.declined:
+		s.EndMulti()
+		writeDeclined(c.out, LinkSkipped)
+	case k.err != "" && s.Any(session.Multi):
+		w.discard(c)
+		c.out.Error(resp.ErrExecAbortBecause(k.err))
+	case k.err != "":
+		c.out.Error(k.err)
+	default:
+		flags := f.context.Flags
+		if flags&LinkAsking != 0 {
+			s.Set(session.AskingOnce)
+		}
+		if flags&LinkUntracked != 0 {
+			s.Set(session.TrackCaching) // the link tracks in OPTOUT mode
+		}
+		if flags&LinkMayWait != 0 {
+			w.serve(c, argv)
+		} else {
+			w.serveOrDecline(c, argv)
+		}
+	}
+}
+
+func (w *worker) setLinkContext(c *client, word []byte) {
+	f, s := c.forwarding, &c.sess
+	k, x := f.link, &f.context
+	addr, user, ok := x.parse(word)
+	if !ok || k.login.User() == nil {
+		c.conn.Close(server.ErrProtocol)
+		return
+	}
+	if x.Flags&LinkChained == 0 {
+		f.declined = false
+	}
+	k.addr, k.queued, k.err = append(k.addr[:0], addr...), 0, ""
+	account := k.login
+	if len(user) > 0 {
+		if k.user == nil || k.user.Name != string(user) || k.user.User() == nil {
+			k.user = w.d.acl.Get(string(user))
+		}
+		if account = k.user; account == nil {
+			k.err = errUnknownUser
+		}
+	}
+	if s.Account() != account {
+		s.SetAccount(account)
+	}
+	s.SetEndpoint(len(user) > 0)
+	if x.DB >= w.d.store.Databases() {
+		k.err = resp.ErrDBIndexOutOfRange
+	} else if s.DB() != x.DB {
+		s.Select(x.DB)
+	}
+	proto := resp.RESP2
+	if x.Flags&LinkRESP3 != 0 {
+		proto = resp.RESP3
+	}
+	if s.Proto() != proto {
+		s.SetProto(proto)
+	}
+	if s.Clear(session.NoTouch | session.AskingOnce | session.TrackCaching); x.Flags&LinkNoTouch != 0 {
+		s.Set(session.NoTouch)
+	}
+	if x.Flags&LinkUnwatch != 0 {
+		w.unwatch(c)
+	}
+	if x.Flags&LinkAllWrites != 0 {
+		s.WriteOffset = w.d.endpoint.Offset()
+	}
+	if x.Flags&LinkMulti != 0 {
+		s.Set(session.Multi)
+		k.queued = x.Queued
+	}
+}
+
+// queueFromLink queues a command without a reply. The gates and the route are checked at EXEC.
+func (w *worker) queueFromLink(c *client, argv [][]byte) {
+	cmd, err := w.finder.Find(argv)
+	if err == "" {
+		err = w.admit(c, cmd, argv, cmd.Flags, 0)
+	}
+	if err == "" && cmd.Flags&command.InMulti != 0 {
+		err = resp.ErrNotInMulti
+	}
+	if k := c.forwarding.link; err != "" {
+		k.err = cmp.Or(k.err, err)
+		w.d.observer.Rejected(w.index, cmd, err)
+		return
+	}
+	c.sess.Enqueue(cmd, argv)
+}
+
+// shorten subtracts the time that a retried command has already waited from its timeout.
+func (f *forwarding) shorten(p *command.Park) {
+	if p.TimeoutMs > 0 {
+		p.TimeoutMs = max(p.TimeoutMs-f.context.ElapsedMs, p.RetryMs+1)
+	}
+	f.context.ElapsedMs = 0
+}
+
+// announce tells the entry node that a request waits for data. A read also passes the request that resumes it on another node:
+// XREAD has replaced "$" by an id there, so that a retry misses no entry.
+func (t *ticket) announce() {
+	if !t.c.isLink.Load() || !t.keyed() && !t.p.Data {
+		return
+	}
+	var resume [][]byte
+	if t.cmd.Flags&command.Write == 0 {
+		resume = t.argv
+	}
+	out := resp.NewWriter(nil, resp.RESP3)
+	out.Push(1 + len(resume))
+	out.BulkString(LinkParked)
+	for _, word := range resume {
+		out.Bulk(word)
+	}
+	t.c.out.Raw(out.Bytes())
+}
+
+// CloseLinks tells the entry nodes that their unanswered requests did not run, and closes the links. Call it before the server
+// stops. Any goroutine.
+func (d *Dispatcher) CloseLinks() {
+	d.each(func(c *client) {
+		if c.isLink.Load() {
+			c.conn.Do(func() { d.closeLink(c) })
+		}
+	})
+}
+
+func (d *Dispatcher) closeLink(c *client) {
+	defer c.conn.CloseAfterReply()
+	if t := c.ticket; t != nil {
+		if !t.keyed() {
+			return // the command has run and waits for its result
+		}
+		if won, _ := t.claim(); !won {
+			return
+		}
+		t.leave()
+	}
+	d.unhold(c)
+	writeDeclined(c.out, LinkClosing)
+}

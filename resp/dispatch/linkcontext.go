@@ -1,0 +1,88 @@
+package dispatch
+
+import (
+	"encoding/binary"
+	"strconv"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The link protocol extends RESP with a context request and a declined reply. docs/formats.md describes it.
+const (
+	// LinkVersion is the version of the link protocol.
+	LinkVersion = 1
+	// LinkDeclined starts a one-line reply which guarantees that the request did not run. The line is the reason. No command
+	// can produce this type of reply, unlike an error.
+	LinkDeclined byte = '^'
+	// LinkParked is the first element of the push which says that the request is blocked. The others, if any, are a request
+	// that resumes it.
+	LinkParked = "parked"
+
+	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
+	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
+	// LinkSkipped declines a request that follows a declined one in its batch.
+	LinkSkipped resp.Error = "TRYAGAIN an earlier request did not run"
+	// LinkClosing declines every unanswered request. The node then closes the link.
+	LinkClosing resp.Error = "CLUSTERDOWN the node is shutting down"
+)
+
+// LinkFlags qualify the requests that follow a LinkContext.
+type LinkFlags uint16
+
+const (
+	LinkChained   LinkFlags = 1 << iota // they continue the current batch instead of starting one
+	LinkRESP3                           // the replies use RESP3
+	LinkAsking                          // as after ASKING
+	LinkNoTouch                         // as after CLIENT NO-TOUCH ON
+	LinkUntracked                       // their reads are not tracked
+	LinkMayWait                         // they may wait for a pause or a migration
+	LinkSlot                            // without keys, they are routed by LinkContext.Slot
+	LinkMulti                           // the next LinkContext.Queued requests form a transaction, and EXEC follows
+	LinkUnwatch                         // the link's watches end first
+	LinkAllWrites                       // WAIT covers all writes of the node so far
+)
+
+// LinkContext says on whose behalf and how the following requests of a link run.
+type LinkContext struct {
+	Flags     LinkFlags
+	Slot      slot.Slot
+	DB        int
+	Queued    int
+	ElapsedMs int64  // is subtracted from the timeout of a blocking command
+	User      string // empty for the user that opened the link
+	Addr      string // of the client, for logs
+}
+
+// contextHeader is the size of the fixed part: a zero byte, flags, slot, database, queued, elapsed time, and the length of Addr.
+const contextHeader = 1 + 2 + 2 + 4 + 4 + 8 + 1
+
+// Append encodes the context as a request of one word.
+func (x *LinkContext) Append(dst []byte) []byte {
+	addr := x.Addr[:min(len(x.Addr), 255)]
+	dst = append(dst, "*1\r\n$"...)
+	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(x.User)), 10)
+	dst = append(dst, '\r', '\n', 0)
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Flags))
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Slot))
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.DB))
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.Queued))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(x.ElapsedMs))
+	dst = append(dst, byte(len(addr)))
+	dst = append(append(dst, addr...), x.User...)
+	return append(dst, '\r', '\n')
+}
+
+func isLinkContext(argv [][]byte) bool { return len(argv) == 1 && len(argv[0]) > 0 && argv[0][0] == 0 }
+
+// parse decodes the word that Append wrote. The strings are returned separately, so that they need no allocation.
+func (x *LinkContext) parse(b []byte) (addr, user []byte, ok bool) {
+	if len(b) < contextHeader || len(b) < contextHeader+int(b[contextHeader-1]) {
+		return nil, nil, false
+	}
+	le := binary.LittleEndian
+	x.Flags, x.Slot = LinkFlags(le.Uint16(b[1:])), slot.Slot(le.Uint16(b[3:]))
+	x.DB, x.Queued, x.ElapsedMs = int(int32(le.Uint32(b[5:]))), int(int32(le.Uint32(b[9:]))), int64(le.Uint64(b[13:]))
+	end := contextHeader + int(b[contextHeader-1])
+	return b[contextHeader:end], b[end:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
+}

@@ -1,0 +1,60 @@
+package server
+
+import "github.com/sextantdb/sextant/resp"
+
+// This file supports a handler that replies after Command has returned, while it goes on accepting requests.
+
+// deferred is the state of such a connection. Owned by the loop.
+type deferred struct {
+	owed      bool       // see SetOwed
+	halfClose bool       // the client has closed its side while replies were owed
+	malformed resp.Error // a protocol error to report after the owed replies
+	drained   func()     // see OnDrained
+	noRecant  bool       // see CloseOnDoubt
+}
+
+// Write appends b to the output, behind earlier pushes and subject to the output limit. It may be called anywhere on the loop.
+func (c *Conn) Write(b []byte) {
+	if c.gone {
+		return
+	}
+	l := c.loop
+	if c.duePushes() {
+		c.takePushes()
+	}
+	l.acquireOutput(c)
+	if c.busy() || c.shared || !l.srv.settings.Load().limitsReplies(c.Class()) {
+		c.Out.Raw(b)
+	} else {
+		c.beginReply()
+		c.Out.Raw(b)
+		c.endReply()
+	}
+	l.markDirty(c)
+}
+
+// SetOwed says whether the handler owes replies that will come in bounded time. Until they are written, the end of the client's
+// input and a protocol error do not close the connection, and it is not idle. On the loop.
+func (c *Conn) SetOwed(on bool) {
+	if c.owed = on; on {
+		return
+	}
+	if c.halfClose {
+		c.halfClose = false
+		c.readIn = c.loop.rounds // the replies are sent before the end of the input is read again
+		c.resumeReading()
+	}
+	if c.malformed != "" && !c.Closing() {
+		c.Write([]byte("-" + c.malformed + "\r\n"))
+		c.closeAfterReply(ErrProtocol)
+	}
+}
+
+// OnDrained calls f once, on the loop, when all output has been sent. REQUIRES: Pending is not 0.
+func (c *Conn) OnDrained(f func()) { c.drained = f }
+
+// CloseOnDoubt makes Server.Doubt close the connection instead of replacing its held replies. On the loop.
+func (c *Conn) CloseOnDoubt() { c.noRecant = true }
+
+// Endpoint reports whether the client connected to Options.EndpointPort or Options.EndpointTLSPort. Any goroutine.
+func (c *Conn) Endpoint() bool { return c.endpoint }
