@@ -9,6 +9,7 @@ import {valuePanel} from './value.js';
 
 const topKeys = 100;
 const scanPauseMs = 50; // between batches, to leave the nodes time for other clients
+const treeStepKeys = 5000, treeStepRequests = 20; // a step repeats its request while matches are rare
 
 let layout = 'List'; // of the key browser; it lasts while the user visits other pages
 
@@ -55,17 +56,26 @@ export function keysPage(signal) {
       pager(trail, cursors && {cursors, failed}, showList));
   });
 
-  // growTree sends one request. The scan continues only when the user asks for more.
+  // growTree runs one step of the scan. The next one starts only when the user asks for more.
   const growTree = (from, failedBefore = []) => attempt(body, async () => {
-    const results = await call('names', {...query, cursors: from}, restart());
-    const cursors = cursorsAfter(results), failed = [...failedBefore, ...results.filter(r => r.error)];
-    for (const key of results.flatMap(r => r.data?.keys ?? [])) tree.add(key);
+    const running = restart(), failed = [...failedBefore], enough = tree.count() + treeStepKeys;
+    let cursors = from, requests = 0;
+    do {
+      if (requests) await sleep(scanPauseMs);
+      const results = await call('names', {...query, cursors}, running);
+      for (const key of results.flatMap(r => r.data?.keys ?? [])) tree.add(key);
+      failed.push(...results.filter(r => r.error));
+      cursors = cursorsAfter(results);
+    } while (cursors && ++requests < treeStepRequests && tree.count() < enough && !tree.full());
     const total = sum(model.overview.nodes.filter(n => !n.replica).map(n => model.stats.get(n.id)?.keys[query.db]));
     const progress = () => (!cursors && !failed.length ? `${fmt.plural(tree.count(), 'key')}, complete`
       : `${fmt.plural(tree.count(), 'key')} found${total ? ` in a database of ${fmt.count(total)}` : ''}; counts are partial.`);
     redrawTree = () => fill(body, failures(failed), tree.count() ? tree.render() : empty(cursors ? 'No keys found yet.' : 'No keys found.'),
       h('div.row', h('small.grow', progress(), cursors && tree.full() && ' The tree is full. Use a narrower pattern.'),
-        cursors && h('button', {disabled: tree.full(), onclick: () => growTree(cursors, failed)}, 'Scan more')));
+        cursors && h('button', {disabled: tree.full(), onclick({currentTarget}) {
+          Object.assign(currentTarget, {disabled: true, textContent: 'Scanning…'});
+          growTree(cursors, failed);
+        }}, 'Scan more')));
     redrawTree();
   });
 
