@@ -88,6 +88,8 @@ type Options struct {
 	Tombstones func(*store.Txn, slot.Slot) [][]byte
 	// Conflict, if not nil, returns why clients may not reassign or open these slots now, or "". Command handlers call it.
 	Conflict func(*slot.Set) resp.Error
+	// Info, if not nil, returns further fields for CLUSTER INFO. Command handlers call it.
+	Info func() []topology.Field
 
 	// Pulse brings a beat at each whole multiple of sampleEvery on Clock, shortly after it: the loop sets no timer of its
 	// own for what is not due before the next. nil: it always does.

@@ -15,7 +15,13 @@ func clusterInfo(a *Agent, c *command.Ctx) {
 	if links := a.shown.Load(); links != nil {
 		over = (*links).OverLimit()
 	}
-	c.Out.Verbatim("txt", a.View().InfoText(over))
+	text := a.View().InfoText(over)
+	if a.opt.Info != nil {
+		for _, f := range a.opt.Info() {
+			text += f.Name + ":" + f.Value + "\r\n"
+		}
+	}
+	c.Out.Verbatim("txt", text)
 }
 
 // overTLS reports whether the client that asks is to see the TLS ports.

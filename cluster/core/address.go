@@ -14,6 +14,7 @@ import (
 
 // tickSearch turns the search for moved nodes on while no quorum answers.
 func (m *Machine) tickSearch() {
+	m.expireSearches()
 	search := m.formed() && m.now-m.listeningSince > 2*m.retryEvery() && !m.members.quorumResponsive()
 	if search != m.searching {
 		m.searching, m.peersDirt = search, true
@@ -21,12 +22,17 @@ func (m *Machine) tickSearch() {
 }
 
 // searchPeers dials the addresses of silent peers without expecting a particular id, because
-// nodes may have restarted with each other's addresses.
+// nodes may have restarted with each other's addresses. It adds the addresses of AdminSearch.
 func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 	for _, p := range peers {
 		if m.searching && p.IP != "" && !m.members.responsive(p.ID) && !m.members.linkedWith(p.ID) &&
 			!slices.ContainsFunc(m.meets, func(x meet) bool { return x.ip == p.IP && x.cport == p.CPort }) {
 			out = append(out, Peer{IP: p.IP, CPort: p.CPort, MembersOnly: true})
+		}
+	}
+	for _, s := range m.searched {
+		if p := (Peer{IP: s.ip, CPort: s.cport, MembersOnly: true}); !slices.Contains(out, p) {
+			out = append(out, p)
 		}
 	}
 	return out

@@ -74,6 +74,14 @@ func (m *Machine) onAdmin(a *Admin) {
 		} else {
 			m.reply(a.Tok, "")
 		}
+	case AdminClaim:
+		m.reply(a.Tok, m.setClaims(a))
+	case AdminFound:
+		m.permitFounding(a.Voters)
+		m.reply(a.Tok, "")
+	case AdminSearch:
+		m.search(a.IP, a.CPort)
+		m.reply(a.Tok, "")
 	case AdminDetach:
 		m.reply(a.Tok, m.detach(a))
 	case AdminReplicate:

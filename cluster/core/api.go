@@ -53,6 +53,8 @@ type Config struct {
 	AckTimeout Mono
 	// AutoVoters lets the machine change the voter set by itself (cluster-voters auto).
 	AutoVoters bool
+	// Seeded is true with cluster-seeds: an empty node then waits for AdminFound. See seeded.go.
+	Seeded bool
 	// ColdGrace is how long a member of the last in-sync set must be silent before a cold
 	// start of a shard may go on without it, in async mode. Default 10 T.
 	ColdGrace Mono
@@ -371,6 +373,9 @@ const (
 	AdminFenceSlots    // answered when a new version of the slot map is decided
 	AdminPrepareImport // an atomic slot migration to this shard begins
 	AdminDetach        // CLUSTER REPLICATE NO ONE
+	AdminClaim         // before a seeded cluster has voters: claim exactly Slots, with at least Epoch
+	AdminFound         // the first voter set may be proposed, and the nodes in Voters must accept it too
+	AdminSearch        // a member may have moved to IP and CPort
 )
 
 // FailoverMode of AdminFailover.

@@ -92,6 +92,9 @@ func (m *Machine) stateNow() (topology.State, string) {
 	if m.dormant() {
 		return topology.StateFail, m.dormantReason()
 	}
+	if m.awaitsFounding() {
+		return topology.StateFail, "the cluster has not formed yet"
+	}
 	if why := m.quorumRefusal(); why != "" {
 		return topology.StateFail, why
 	}

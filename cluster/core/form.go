@@ -50,6 +50,7 @@ type former struct {
 	want     []bus.NodeID // voters an operator named
 	tok      uint64
 	until    Mono
+	permit   permit
 }
 
 // attempt is a founder's. First it asks, then it proposes.
@@ -175,9 +176,9 @@ func (m *Machine) founder() *peer {
 	return nil
 }
 
-// missing: p is failed and has been silent for so long that it no longer serves.
+// missing: p is failed and has been silent for so long that it no longer serves. A seeded cluster has no data yet, and waits for p.
 func (m *Machine) missing(p *peer) bool {
-	return p != m.me && p.failed && m.members.silent(p) > m.t()+m.t()/2
+	return p != m.me && !m.awaitsFounding() && p.failed && m.members.silent(p) > m.t()+m.t()/2
 }
 
 func (m *Machine) tickForm() {
@@ -197,7 +198,7 @@ func (m *Machine) tickForm() {
 		m.tickAttempt()
 		return
 	}
-	if !m.cfg.AutoVoters && f.want == nil && f.lock == nil || len(m.me.row.Slots) == 0 {
+	if !m.cfg.AutoVoters && f.want == nil && f.lock == nil || len(m.me.row.Slots) == 0 || !m.mayFound() {
 		return
 	}
 	if f.want != nil && m.now > f.until {
@@ -296,7 +297,9 @@ func (m *Machine) compose() *bus.Form {
 			b.Peers = append(b.Peers, id)
 		}
 	}
+	b.Peers = append(b.Peers, m.rules.seedsToAsk(m.form.permit.seeds)...)
 	sortIDs(b.Peers)
+	b.Peers = slices.Compact(b.Peers)
 	return b
 }
 

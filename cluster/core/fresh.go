@@ -288,10 +288,17 @@ func (j *copyJudge) overdue(rec *bus.Rec) Mono {
 // tooOld reports whether this replica is not known to have been in sync within MaxDataAge of the primary's end.
 func (j *copyJudge) tooOld(rec *bus.Rec) bool {
 	if !j.validityApplies(rec) {
-		return false
+		return j.awaitsFirstCopy(rec)
 	}
 	p, r := j.members.find(rec.Primary.ID), j.leases.findRegister(rec.Shard)
 	nothingToLose := (p.statAt == 0 || p.stat.Flags&bus.StatEmpty != 0) && r != nil && r.leaseStat.Flags&bus.StatEmpty != 0
 	neverSynced := !j.data.synced && !nothingToLose && j.rules.weighsRestartedCopies()
 	return neverSynced || j.data.outlived || p.heardAt > j.data.validUntil()
+}
+
+// awaitsFirstCopy reports whether this seeded node is still empty while its primary may return with data. No operator has placed the
+// node, so it waits even if the validity check is disabled.
+func (j *copyJudge) awaitsFirstCopy(rec *bus.Rec) bool {
+	p := j.members.find(rec.Primary.ID)
+	return j.cfg.Seeded && p != nil && p != j.me && !j.primaryReturned(rec) && !j.data.synced && j.copyOf(j.me).blank() && !rec.Has(j.member())
 }

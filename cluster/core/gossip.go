@@ -214,7 +214,9 @@ func recHash(r *bus.Rec) uint64 {
 
 // compare begins an exchange when the other's table has differed twice in a row.
 func (m *Machine) compare(p *peer, msg *bus.Msg) {
-	m.sawTable = m.sawTable || msg.VoterVer > 0 && msg.Table == m.members.hash
+	if msg.VoterVer > 0 && msg.Table == m.members.hash {
+		m.sawWholeTable()
+	}
 	if msg.Table == m.members.hash || m.members.find(p.row.ID) != p {
 		p.mismatch = 0
 		return
@@ -299,7 +301,9 @@ func (m *Machine) onTable(p *peer, b *bus.Table) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
-	m.sawTable = m.sawTable || p.ver > 0 && b.Want == ^uint64(0) // the last piece of a whole table
+	if p.ver > 0 && b.Want == ^uint64(0) { // the last piece of a whole table
+		m.sawWholeTable()
+	}
 	if b.Want != 0 && m.members.find(p.row.ID) != nil {
 		m.sendTable(p, b.Want, 0)
 	}

@@ -25,7 +25,7 @@
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
 // processes (life.go, probation.go), slot changes (claims.go, slotmap.go, assign.go, giving.go), forming and
-// changing the voters (form.go, change.go, policy.go, era.go), departures (leave.go), admin
+// changing the voters (form.go, seeded.go, change.go, policy.go, era.go), departures (leave.go), admin
 // commands (admin.go), views (view.go) and the state file (persist.go, saves.go).
 //
 // # Two regimes
@@ -80,6 +80,7 @@ type Machine struct {
 	rejoin     []slot.Slot // claims with which a formed cluster has admitted this node
 	sawTable   bool        // the node table has matched that of a member of the formed cluster
 	searching  bool        // see searchPeers
+	searched   []searched  // see AdminSearch
 	comparedAt Mono        // when an exchange of tables was last begun
 	received   [bus.Kinds]uint64
 

@@ -341,7 +341,7 @@ func (t *membership) markPartialMesh(founder bool) {
 	claims, _ := bus.SetOf(t.me.row.Slots)
 	needsOwners := !t.chosen.formed() && (founder || claims.Has(0))
 	for _, p := range t.nodes {
-		if p.row.Shard == t.shard() || needsOwners && len(p.row.Slots) > 0 {
+		if p.row.Shard == t.shard() || needsOwners && (len(p.row.Slots) > 0 || t.cfg.Seeded) {
 			p.pinging = true
 		}
 	}

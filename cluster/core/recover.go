@@ -97,6 +97,15 @@ func (m *Machine) abandonedShards() (out []bus.ShardID) {
 // tableComplete reports whether a node missing from the table is gone, rather than not heard of yet.
 func (m *Machine) tableComplete() bool { return m.sawTable || has(m.voters, m.self) }
 
+// sawWholeTable notes that a member of the formed cluster has shown its whole table.
+func (m *Machine) sawWholeTable() {
+	m.viewDirty = m.viewDirty || !m.sawTable
+	m.sawTable = true
+}
+
+// knowsTopology reports whether this node has the voters, the slot map and the members of a formed cluster.
+func (m *Machine) knowsTopology() bool { return m.formed() && m.slots.ver > 0 && m.tableComplete() }
+
 // assigned reports whether s belongs to a shard other than the abandoned ones.
 func (m *Machine) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
 	if !m.formed() {
@@ -119,7 +128,7 @@ func (m *Machine) claimsUnassigned(row *bus.Row) bool {
 
 // tickRejoin asks the voters for the slots with which this node was admitted.
 func (m *Machine) tickRejoin() {
-	if m.rejoin != nil && m.formed() && m.slots.ver > 0 && m.tableComplete() {
+	if m.rejoin != nil && m.knowsTopology() {
 		slots := m.rejoin
 		m.rejoin = nil
 		m.loaded(&Admin{Kind: AdminLoaded, Slots: slots})

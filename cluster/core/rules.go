@@ -47,6 +47,8 @@ const (
 	RuleHungDisk
 	// RuleFutileRenewal stops the renewals of a primary that has no lease and reaches no quorum.
 	RuleFutileRenewal
+	// RuleSeedsAccept has every seed accept the first voter set of a seeded cluster.
+	RuleSeedsAccept
 	// RuleEnd follows the last rule.
 	RuleEnd
 )
@@ -336,3 +338,11 @@ func (r rules) awaitsSilentMembers(strict bool) bool { return strict && !r.off(A
 
 // discardEndsMembership: a node takes a new incarnation before it discards its data for a full sync (R10).
 func (r rules) discardEndsMembership() bool { return !r.off(AblateKeepDiscarded) }
+
+// seedsToAsk: the seeds must accept the first voter set as well as the slot owners, because two founders may know different owners.
+func (r rules) seedsToAsk(seeds []bus.NodeID) []bus.NodeID {
+	if r.omits(RuleSeedsAccept) {
+		return nil
+	}
+	return seeds
+}

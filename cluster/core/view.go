@@ -9,6 +9,7 @@ import (
 
 // publish makes a View of everything.
 func (m *Machine) publish() {
+	m.owners.stale = m.owners.stale || m.viewSoon != 0 // see rowsChanged
 	m.viewDirty, m.viewStale, m.viewSoon = false, false, 0
 	m.viewAt = m.now
 	m.owners.refresh()
@@ -69,7 +70,7 @@ func (m *Machine) publish() {
 		}
 	}
 	v.Serving, v.NotServing = m.serving()
-	v.Incarnation = m.inc
+	v.Incarnation, v.Complete = m.inc, m.knowsTopology() && !m.dormant()
 	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
 	m.view, m.effects.View = v, v
 }

@@ -2,9 +2,9 @@ package manage
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/placement"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -57,7 +57,7 @@ func Create(places []Place, replicas int) (*Plan, error) {
 		return nil, &TooFewError{len(places), replicas}
 	}
 	order := interleave(places)
-	p := &Plan{Primaries: order[:primaries], Slots: deal(primaries)}
+	p := &Plan{Primaries: order[:primaries], Slots: placement.Ranges(primaries)}
 	rest := order[primaries:]
 	if len(rest) == 0 {
 		return p, nil
@@ -93,25 +93,6 @@ func interleave(places []Place) (order []int) {
 		}
 	}
 	return order
-}
-
-// deal cuts the slots into n ranges. The arithmetic is redis-cli's, in single precision, so
-// that the cuts fall where its cuts fall.
-func deal(n int) (out []slot.Range) {
-	per := slot.Count / float32(n)
-	cursor := float32(0)
-	first := 0
-	for i := range n {
-		last := int(math.Round(float64(cursor + per - 1)))
-		if last > slot.Count || i == n-1 {
-			last = slot.Count - 1
-		}
-		last = max(last, first)
-		out = append(out, slot.Range{First: slot.Slot(first), Last: slot.Slot(last)})
-		first = last + 1
-		cursor += per
-	}
-	return out
 }
 
 // assign gives each primary its replicas: the first free node on another host, else the first

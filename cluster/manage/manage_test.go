@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/placement"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -57,14 +58,14 @@ func TestCreateDealsAllSlotsOnce(t *testing.T) {
 	for n := 3; n < 200; n++ {
 		var all slot.Set
 		total := 0
-		for _, r := range deal(n) {
+		for _, r := range placement.Ranges(n) {
 			all.AddRange(r)
 			total += r.Len()
 		}
 		assert.Equal(t, slot.Count, total, "%d primaries", n)
 		assert.Equal(t, slot.Count, all.Len())
 	}
-	assert.Equal(t, []slot.Range{{First: 0, Last: 5460}, {First: 5461, Last: 10922}, {First: 10923, Last: 16383}}, deal(3))
+	assert.Equal(t, []slot.Range{{First: 0, Last: 5460}, {First: 5461, Last: 10922}, {First: 10923, Last: 16383}}, placement.Ranges(3))
 }
 
 func TestCreateEveryNodeHasAPlace(t *testing.T) {

@@ -70,6 +70,7 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	c.DriftPPM = v.ClusterMaxClockDriftPPM
 	c.NoFailover = v.ClusterReplicaNoFailover
 	c.Witness = v.ClusterWitness
+	c.Seeded = seeded(v)
 	c.FullCoverage = v.ClusterRequireFullCoverage
 	c.ReadsDown = v.ClusterAllowReadsWhenDown
 	c.ReplicaMigration = v.ClusterAllowReplicaMigration
@@ -104,7 +105,7 @@ func (n *Node) agentOptions() agent.Options {
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
-		Local: n.localReport, Events: n.onClusterEvents,
+		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields,
 		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
 		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },
 		Fatal: func(err error) {

@@ -45,7 +45,7 @@ func (n *Node) notReady() string {
 	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
 	}
-	return cmp.Or(n.notServing(), n.notLive())
+	return cmp.Or(n.notJoined(), n.notServing(), n.notLive())
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.

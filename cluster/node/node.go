@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/formation"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
@@ -92,7 +93,8 @@ type Node struct {
 	noChecksum   atomic.Bool
 	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
 	lastRun      shutdownRecord
-	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
+	departure    atomic.Pointer[shard.Departure]  // set by a clean shutdown, stored by release
+	formation    atomic.Pointer[formation.Status] // set by runFormation
 	kept         keptFiles
 	fullDisk     fullDisk
 	libraries    libraries
@@ -220,6 +222,8 @@ func notYet(v *Values) error {
 		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
 	case (v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0) && !v.ClusterEnabled:
 		return errors.New("cluster-endpoint-port and cluster-endpoint-tls-port need cluster-enabled yes")
+	case len(v.ClusterSeeds) > 0 && !v.ClusterEnabled:
+		return errors.New("cluster-seeds needs cluster-enabled yes")
 	case tcpPort(v) == 0 && tlsPort(v) == 0 && v.UnixSocket == "":
 		return errors.New("Configured to not listen anywhere, exiting.")
 	}
@@ -381,6 +385,7 @@ func (n *Node) Start() error {
 	if n.agent != nil {
 		n.goes(n.runShardChannels)
 		n.goes(n.transfers.ClaimLoaded)
+		n.goes(n.runFormation)
 	}
 	n.ready(v)
 	return nil

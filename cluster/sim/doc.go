@@ -1,6 +1,7 @@
 // Package sim runs the production state machines on a virtual network, clocks, disks and processes: the
 // cluster machine (cluster/core), the shard controller (cluster/internal/shard), the commit tracker
-// (cluster/internal/commit) and the slot table (cluster/internal/slots). A run is single-threaded and
+// (cluster/internal/commit), the slot table (cluster/internal/slots) and formation from seeds
+// (cluster/internal/formation). A run is single-threaded and
 // determined by its seed. Product code must not import this package, which uses no sockets, files,
 // goroutines or real time.
 //
@@ -16,6 +17,7 @@
 //   - check.go, check_server.go: safety invariants
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
+//   - seeded.go: nodes with cluster-seeds, which form and heal their cluster by themselves
 //   - shrink.go: minimizing a failure
 //
 // # Reproducing a failure

@@ -52,7 +52,7 @@ func TestRulesBite(t *testing.T) {
 		{"foreign-copy", core.RuleForeignCopy, operator.moveReplica, "stale copy won"},
 		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
 	}
-	var covered core.Rule
+	covered := core.RuleSeedsAccept // TestSeedsMustAcceptTheFirstVoters
 	for _, c := range scenarioRules {
 		covered |= c.rule
 	}

@@ -172,6 +172,8 @@ type View struct {
 	MissingVoters []bus.NodeID
 	HasQuorum     bool
 	VotersSettled bool // the voter configuration matches the current roles
+	// Complete is true if this process acts as the node, and has the voters, the slot map and the members of a formed cluster.
+	Complete bool
 
 	// FeatureLevel is the lowest level of any member, including members that are down.
 	FeatureLevel bus.FeatureLevel

@@ -45,6 +45,8 @@ func notInTheirs(name string) bool {
 	switch name {
 	case "server-cpulist", "bio-cpulist", "aof-rewrite-cpulist", "bgsave-cpulist":
 		return true // names of 7.4 and later; 7.0 has them with an underscore
+	case "cluster-seeds", "cluster-shards", "cluster-replicas":
+		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",
 		"cluster-slot-stats-enabled", "import-mode", "cluster-databases":
 		return true // from Valkey

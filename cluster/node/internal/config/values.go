@@ -254,6 +254,9 @@ type Values struct {
 
 	ClusterConsistency        Consistency
 	ClusterVoters             string
+	ClusterSeeds              []string
+	ClusterShards             int64
+	ClusterReplicas           int64
 	ClusterWitness            bool
 	ClusterStrictMinInSync    int64
 	ClusterStrictAckTimeout   int64
