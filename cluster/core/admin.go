@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -183,33 +184,50 @@ func (m *Machine) replicate(a *Admin) string {
 
 const formingErr = "TRYAGAIN The cluster is forming its voter set"
 
-// whenFormed puts off a change of slots that comes while my claims stand still: the voter set that I am locked to is there in a
-// moment, and tools do not try again.
+// claimsFrozen reports whether a change of this node's claims would be lost, because a slot map is about to replace them: the node
+// has accepted a proposal for the first voter set, or has joined a cluster that has one.
+func (m *Machine) claimsFrozen() bool {
+	return !m.formed() && (m.form.lock != nil || m.awaitsVoters())
+}
+
+// awaitsVoters reports whether this node has joined a formed cluster. After a restart, only the members' rows show that.
+func (m *Machine) awaitsVoters() bool {
+	return m.joining || slices.ContainsFunc(m.members.nodes, func(p *peer) bool {
+		return p.ver > 0 || p.row.Flags&bus.RowFormed != 0 && len(m.me.row.Slots) == 0
+	})
+}
+
+// deferred is a change of slots that waits for the voter set.
+type deferred struct {
+	cmd   Admin
+	until Mono
+}
+
+// whenFormed defers a change of slots while claimsFrozen holds. The voter set arrives in a moment, and tools do not retry.
 func (m *Machine) whenFormed(a *Admin) {
-	if a.Grouped || !m.formsSoon() {
+	until := m.now + slotOpWindow
+	if m.form.lock != nil {
+		until = m.form.lockAt + slotOpWindow
+	}
+	if a.Grouped || m.now >= until || m.form.lock != nil && m.form.lockAt == 0 {
 		m.reply(a.Tok, formingErr)
 		return
 	}
-	m.forming = append(m.forming, *a)
+	m.forming = append(m.forming, deferred{*a, until})
 }
 
-func (m *Machine) formsSoon() bool {
-	f := &m.form
-	return f.lock != nil && f.lockAt != 0 && m.now-f.lockAt < slotOpWindow
-}
-
-// tickForming takes up what whenFormed has put off, or gives up.
+// tickForming runs the deferred commands once the slot map and the members are known, or fails them.
 func (m *Machine) tickForming() {
-	if len(m.forming) == 0 || !m.formed() && m.formsSoon() {
-		return
-	}
 	all := m.forming
 	m.forming = nil
-	for i := range all {
-		if m.formed() {
-			m.onAdmin(&all[i])
-		} else {
-			m.reply(all[i].Tok, formingErr)
+	for _, d := range all {
+		switch waits := m.now < d.until; {
+		case m.knowsTopology(), m.formed() && !waits:
+			m.onAdmin(&d.cmd)
+		case waits && (m.formed() || m.claimsFrozen()):
+			m.forming = append(m.forming, d)
+		default:
+			m.reply(d.cmd.Tok, formingErr)
 		}
 	}
 }
@@ -348,7 +366,7 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 		}
 		return
 	}
-	if m.form.lock != nil {
+	if m.claimsFrozen() {
 		m.whenFormed(a)
 		return
 	}

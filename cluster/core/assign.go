@@ -31,7 +31,7 @@ func (m *Machine) adminSlots(a *Admin) {
 			return
 		}
 	}
-	if !m.formed() && m.form.lock != nil {
+	if m.claimsFrozen() {
 		if a.Kind == AdminFlushSlots { // whoever has keys by then must not flush
 			m.reply(a.Tok, formingErr)
 		} else {

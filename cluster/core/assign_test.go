@@ -199,3 +199,53 @@ func TestKeysLeftByAHalfMovedSlotStay(t *testing.T) {
 	a.ok(Admin{Kind: AdminStray, Slots: slotsOf(0, 3)})
 	require.Empty(t, a.view.OpenSlots)
 }
+
+// A node that has met a formed cluster, but has no voter set yet, must not answer with a claim that the slot map then replaces.
+func TestSlotsOfAForgottenOwnerGoToANodeThatIsStillJoining(t *testing.T) {
+	for _, kind := range []AdminKind{AdminAddSlots, AdminSetSlotNode} {
+		for _, restart := range []bool{false, true} {
+			n := newNet(t, 3, 2*Second)
+			n.create(3, 0)
+			n.nodes[0].kill()
+			for _, x := range n.nodes[1:] {
+				x.ok(Admin{Kind: AdminForget, Node: n.nodes[0].id.String()})
+			}
+			n.run(2 * Second)
+			n.delay = 20 * Millisecond
+			x := n.addNode()
+			x.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: n.nodes[1].cfg.Port, CPort: n.nodes[1].cfg.CPort})
+			for !x.m.joining {
+				n.run(Millisecond)
+			}
+			if restart {
+				x.kill()
+				x.start(true)
+			}
+			require.False(t, x.m.formed())
+			x.ok(Admin{Kind: kind, Slots: slotsOf(7, 7), Slot: 7, Node: x.id.String()})
+			n.run(2 * Second)
+			for _, y := range n.nodes[1:] {
+				owner := y.m.owners.of(7)
+				require.NotNil(t, owner, "command %d, restart %v", kind, restart)
+				assert.Equal(t, x.id, owner.row.ID)
+			}
+		}
+	}
+}
+
+// Above the mesh limit, changed rows reach the owner table after a pause. A view that is published sooner must not cancel that.
+func TestEarlyViewShowsTheClaimsOfChangedRows(t *testing.T) {
+	n := newNet(t, 2, 2*Second)
+	a, b := n.nodes[0], n.nodes[1]
+	b.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: a.cfg.Port, CPort: a.cfg.CPort})
+	a.cfg.MeshLimit = 1
+	a.step(Input{Kind: InReconfig, Config: &a.cfg})
+	n.run(Second)
+	b.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminAddSlots, Slots: slotsOf(0, 9)}})
+	for a.m.viewSoon == 0 {
+		n.run(Millisecond)
+	}
+	a.step(Input{Kind: InReconfig, Config: &a.cfg})
+	n.run(Second)
+	assert.Equal(t, 10, a.view.Assigned)
+}

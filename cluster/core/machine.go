@@ -109,7 +109,7 @@ type Machine struct {
 	offer      offer
 	departures []departure // oldest first
 	waiting    []waiting   // oldest first
-	forming    []Admin     // see whenFormed
+	forming    []deferred  // see whenFormed
 
 	// The state file.
 	codec         *bus.Codec

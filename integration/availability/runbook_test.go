@@ -27,8 +27,6 @@ func TestForgettingDeadPrimariesFreesTheirSlots(t *testing.T) {
 			for i := range lost {
 				delete(c.acked, c.tags[i])
 				n := c.Join(c.newNode().Start(), nodes[2])
-				// Until then, ADDSLOTS is only a local claim, which the cluster's slot map overrides.
-				n.Await("has the voter set", func() bool { return n.ClusterInfo("cluster_protocol") == "2" })
 				c.Await("the slots are free", func() bool { return n.Do("CLUSTER", "ADDSLOTSRANGE", ranges[i][0], ranges[i][1]) == "OK" })
 			}
 			c.requireServing()
