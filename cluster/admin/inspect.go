@@ -6,14 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 
 const (
 	// settleTimeout bounds the time for a change to reach all nodes.
 	settleTimeout = 30 * time.Second
-	// handoverGrace is how long Check tolerates a primary that is briefly not serving.
-	handoverGrace = time.Second
+	// checkGrace is how long Check waits for a handover or a replica's reconnection to end.
+	checkGrace = 3 * time.Second
 )
 
 // cluster is a snapshot of an existing cluster.
@@ -67,7 +68,11 @@ func (s *session) refresh(ctx context.Context, old *cluster, patience time.Durat
 		if err := r.retryWhileBusy(ctx, patience, func() error { return r.readView(ctx, seen) }); err != nil {
 			seen.Nodes, seen.Err = nil, explain(err)
 		} else if info, err := r.info(ctx, "INFO", "server"); err == nil {
-			manage.Find(c.nodes, seen.Want).Zone = info["availability_zone"]
+			n := manage.Find(c.nodes, seen.Want)
+			n.Zone, n.Witness = info["availability_zone"], seen.Status.Witness
+			if !n.Witness && !n.Replica() && n.Slots.Empty() { // release 0.2.0 does not report it in CLUSTER INFO
+				n.Witness = r.setting(ctx, "cluster-witness") == "yes"
+			}
 		}
 	})
 	return c, nil
@@ -176,14 +181,36 @@ func Check(ctx context.Context, opts Options, addr string) (*manage.Report, []No
 	if err != nil {
 		return nil, nil, err
 	}
-	if manage.Check(c.seen).OK() {
-		c = s.refreshUntil(ctx, c, handoverGrace, func(c *cluster) bool { return manage.Diagnose(c.seen).OK() })
-	}
+	var report *manage.Report
+	c = s.refreshUntil(ctx, c, checkGrace, func(c *cluster) bool {
+		report = s.judge(ctx, c)
+		return !slices.ContainsFunc(report.Findings, isTransient) || !manage.Check(c.seen).OK()
+	})
 	var members []Node
 	for i := range c.nodes {
 		if n := &c.nodes[i]; c.remotes[n.ID] != nil {
 			members = append(members, describe(c.nodes, n))
 		}
 	}
-	return manage.Diagnose(c.seen), members, nil
+	return report, members, nil
+}
+
+// judge returns the health of a snapshot. If the user may not run INFO, it judges the members' views only.
+func (s *session) judge(ctx context.Context, c *cluster) *manage.Report {
+	o, err := s.observeSnapshot(ctx, c)
+	if err != nil {
+		report := manage.Diagnose(c.seen)
+		report.Add(health.ObserverLimited.Findingf("", "memory, replication, settings and certificates were not checked: %v", err))
+		return report
+	}
+	_, report := o.assess()
+	return report
+}
+
+// isTransient reports whether a healthy cluster shows f for a moment after a change.
+func isTransient(f health.Finding) bool {
+	return slices.Contains([]health.Kind{
+		health.SlotsUnavailable, health.ClusterDown, health.NotServing, health.NodeCutOff, health.QuorumLost, health.RefusesNoReplicas,
+		health.ReplicaSyncing, health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading,
+	}, f.Kind())
 }

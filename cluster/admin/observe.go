@@ -1,28 +1,29 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/internal/tolerance"
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // observation is a cluster snapshot together with what each reachable member reports about itself.
 type observation struct {
 	*cluster
-	vitals map[string]vitals // by node id; nil for a member that did not answer
+	vitals map[string]vitals            // by node id; nil for a member that did not answer
+	users  map[string]map[string]string // by node id, the ACL rules by user; nil where ACL LIST is denied
 }
 
-// vitals are the fields of a node's INFO and CLUSTER INFO, and its observedSettings.
+// vitals are the fields of a node's INFO, INFO health and CLUSTER INFO, and its observedSettings.
 type vitals map[string]string
 
-var observedSettings = []string{"cluster-consistency", "cluster-strict-min-in-sync", "min-replicas-to-write", "min-replicas-max-lag", "save", "shutdown-on-sigterm"}
+var observedSettings = append([]string{"shutdown-on-sigterm"}, health.ComparedSettings...)
 
 func (v vitals) number(field string) int64 {
 	n, _ := strconv.ParseInt(v[field], 10, 64)
@@ -68,7 +69,7 @@ func (v vitals) minCopies() int {
 
 func (r *remote) readVitals(ctx context.Context) (vitals, error) {
 	v := vitals{}
-	for _, argv := range [][]string{{"INFO"}, {"CLUSTER", "INFO"}} {
+	for _, argv := range [][]string{{"INFO"}, {"INFO", "health"}, {"CLUSTER", "INFO"}} {
 		fields, err := r.info(ctx, argv...)
 		if err != nil {
 			return nil, err
@@ -80,6 +81,19 @@ func (r *remote) readVitals(ctx context.Context) (vitals, error) {
 		v.add(reply)
 	}
 	return v, nil
+}
+
+// readUsers returns nil if the node does not list its users.
+func (r *remote) readUsers(ctx context.Context) map[string]string {
+	reply, err := r.call(ctx, queryTimeout, "ACL", "LIST")
+	if err != nil {
+		return nil
+	}
+	lines := make([]string, len(reply.Elems))
+	for i, line := range reply.Elems {
+		lines[i] = line.Text()
+	}
+	return health.ParseUsers(lines)
 }
 
 // observeAt observes the cluster of the node at addr.
@@ -97,10 +111,20 @@ func (s *session) observe(ctx context.Context, old *cluster) (*observation, erro
 	if err != nil {
 		return nil, err
 	}
+	return s.observeSnapshot(ctx, c)
+}
+
+// observeSnapshot asks the reachable members of c about themselves.
+func (s *session) observeSnapshot(ctx context.Context, c *cluster) (*observation, error) {
 	rs := c.live()
 	all, errs := make([]vitals, len(rs)), make([]error, len(rs))
-	s.each("querying nodes", rs, func(i int, r *remote) { all[i], errs[i] = r.readVitals(ctx) })
-	o := &observation{c, map[string]vitals{}}
+	users := make([]map[string]string, len(rs))
+	s.each("querying nodes", rs, func(i int, r *remote) {
+		if all[i], errs[i] = r.readVitals(ctx); errs[i] == nil {
+			users[i] = r.readUsers(ctx)
+		}
+	})
+	o := &observation{c, map[string]vitals{}, map[string]map[string]string{}}
 	for i := range c.seen {
 		seen := &c.seen[i]
 		switch at := slices.Index(rs, c.remotes[seen.Want]); {
@@ -110,7 +134,7 @@ func (s *session) observe(ctx context.Context, old *cluster) (*observation, erro
 		case errs[at] != nil:
 			seen.Nodes, seen.Err = nil, explain(errs[at])
 		default:
-			o.vitals[seen.Want] = all[at]
+			o.vitals[seen.Want], o.users[seen.Want] = all[at], users[at]
 		}
 	}
 	return o, nil
@@ -172,25 +196,49 @@ func (o *observation) inSync(n *manage.Node) bool {
 	return !o.up(n.Primary) && (v["in_sync_member"] == "1" || v["master_link_down_since_seconds"] != "-1")
 }
 
-// model converts the observation to the input of package tolerance.
-func (o *observation) model() tolerance.Cluster {
-	m, votes := tolerance.Cluster{Unassigned: slot.Count, VoteHandover: o.status().Protocol >= 2}, o.votes()
-	open := openMigrations(o.seen)
+// model converts the observation to the input of the health model.
+func (o *observation) model() health.Cluster {
+	c, votes, open := health.Cluster{VoteHandover: o.status().Protocol >= 2}, o.votes(), openMigrations(o.seen)
 	for i := range o.nodes {
 		n := &o.nodes[i]
 		if n.Has("handshake") {
 			continue
 		}
-		cannotPersist := slices.ContainsFunc(o.seen, func(s manage.Seen) bool { return s.Want == n.ID && s.Status.PersistError != "" })
-		importing := slices.ContainsFunc(open, func(move MigrationStatus) bool { return move.To == n.ID })
-		m.Unassigned -= n.Slots.Len()
-		m.Nodes = append(m.Nodes, tolerance.Node{ID: n.ID, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Primary: n.Primary,
-			OwnsSlots: !n.Slots.Empty(), Importing: importing, Votes: votes[n.ID], Up: o.up(n.ID), InSync: o.inSync(n),
-			NoFailover: n.Has("nofailover") || cannotPersist, MinCopies: o.vitals[n.ID].minCopies()})
+		m := n.Member()
+		m.Importing = slices.ContainsFunc(open, func(move MigrationStatus) bool { return move.To == n.ID })
+		m.Votes, m.InSync, m.MinCopies = votes[n.ID], o.inSync(n), o.vitals[n.ID].minCopies()
+		switch at := slices.IndexFunc(o.seen, func(s manage.Seen) bool { return s.Want == n.ID }); {
+		case at < 0:
+			m.Unreachable = "its address is unknown"
+		case o.vitals[n.ID] == nil:
+			m.Unreachable = cmp.Or(o.seen[at].Err, "another node answers at its address")
+		default:
+			m.Report = health.ParseReport(o.vitals[n.ID])
+			m.Report.Users = o.users[n.ID]
+			m.Report.WriteError = cmp.Or(o.seen[at].Status.PersistError, m.Report.WriteError) // Redis reveals MISCONF only to PING
+			m.Report.OpenSlots = 0                                                            // manage.Check names the slots
+		}
+		c.Members = append(c.Members, m)
 		delete(votes, n.ID)
 	}
-	for id, weight := range votes { // forgotten nodes that still have a vote
-		m.Nodes = append(m.Nodes, tolerance.Node{ID: id, Votes: weight})
+	c.LostVotes = slices.Collect(maps.Values(votes))
+	return c
+}
+
+// assess returns the health verdict, and the same findings as a report with the next steps.
+func (o *observation) assess() (health.Verdict, *manage.Report) {
+	c, views := o.model(), manage.Diagnose(o.seen)
+	// Diagnose applies some of the model's rules to less input. Only what it finds by comparing views is new.
+	c.Observed = slices.DeleteFunc(views.Findings, func(f health.Finding) bool { return slices.Contains(health.Kinds, f.Kind()) })
+	for i := range o.nodes {
+		// The cause may be the caller's network, in which case the cluster is healthier than its status.
+		if n := &o.nodes[i]; o.vitals[n.ID] == nil && n.Linked && !n.Has("fail") && !n.Has("fail?") && !n.Has("handshake") {
+			c.Observed = append(c.Observed, health.ObserverLimited.Findingf(n.ID,
+				"%s counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from this machine", n.Addr()))
+		}
 	}
-	return m
+	verdict := health.Assess(c)
+	report := &manage.Report{Agree: views.Agree, Covered: views.Covered, Missing: views.Missing, Problems: []string{}, Warnings: []string{}, Advice: views.Advice}
+	report.Add(verdict.Findings...)
+	return verdict, report
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -128,13 +129,7 @@ func (r *remote) info(ctx context.Context, argv ...string) (map[string]string, e
 	if err != nil {
 		return nil, err
 	}
-	fields := map[string]string{}
-	for line := range strings.Lines(v.Text()) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields, nil
+	return health.ParseFields(v.Text()), nil
 }
 
 // status runs CLUSTER INFO.

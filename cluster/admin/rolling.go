@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/tolerance"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -128,7 +129,8 @@ func checkReload(before, after vitals) error {
 
 // checkStop fails if n must not be stopped now. Otherwise it says why requests will fail, or returns "".
 func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
-	for _, verdict := range tolerance.Assess(r.now.model()).Stop {
+	model := r.now.model()
+	for _, verdict := range tolerance.Assess(model.Tolerance()).Stop {
 		if slices.Contains(verdict.Nodes, n.ID) {
 			downtime = verdict.Reason
 		}
@@ -238,10 +240,16 @@ func (r *rollout) until(ctx context.Context, holds func() error) (reason error) 
 	}
 }
 
+// curedByRestart are the problems that do not hold up a rollout, because its purpose may be to apply the remedy.
+var curedByRestart = []health.Kind{health.RefusesOOM, health.ReplicaTooSmall, health.CertificateExpired}
+
 // healthy returns nil if all members are up and in sync in every member's view, and no slot is migrating.
 func (r *rollout) healthy() error {
-	if report := r.now.diagnose(); !report.OK() {
-		return errors.New(report.Problems[0])
+	verdict, _ := r.now.assess()
+	for _, f := range verdict.Findings {
+		if f.IsProblem() && !slices.Contains(curedByRestart, f.Kind()) {
+			return errors.New(f.Summary)
+		}
 	}
 	for _, seen := range r.now.seen {
 		if err := seen.Status.Ready(seen.Nodes); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/tolerance"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
@@ -17,25 +18,28 @@ type (
 	Tolerance = tolerance.Report
 	// Verdict is the prediction for one node, host or zone.
 	Verdict = tolerance.Verdict
+	// Finding is a problem or a warning with its code and severity.
+	Finding = health.Finding
 )
 
 // ClusterStatus describes a cluster at one moment.
 type ClusterStatus struct {
 	Time       time.Time         `json:"time"`
-	State      string            `json:"state"` // "healthy", "degraded" (all slots are served) or "down"
+	State      string            `json:"state"` // "healthy", "degraded" (all slots are served) or "down" (some refuse reads or writes)
 	Nodes      []NodeStatus      `json:"nodes"` // by shard, each primary before its replicas
 	Migrations []MigrationStatus `json:"migrations"`
 	Problems   []string          `json:"problems"`
 	Warnings   []string          `json:"warnings"`
 	Advice     []string          `json:"next_steps,omitempty"`
 	Tolerance  Tolerance         `json:"tolerance"`
+	Findings   []Finding         `json:"findings"` // Problems and Warnings, the most severe first
 }
 
 // NodeStatus describes one member.
 type NodeStatus struct {
 	Node
 	Shard     int    `json:"shard"`  // numbered from 1 by lowest slot; 0 if the shard has no slots
-	Health    string `json:"health"` // "ok", "syncing", "link-down", "suspected", "unreachable" or "failed"
+	Health    string `json:"health"` // "ok", "no-writes", "syncing", "link-down", "suspected", "unreachable" or "failed"
 	SlotCount int    `json:"slot_count"`
 	Votes     int    `json:"votes"`
 	*Usage           // nil if the node did not answer
@@ -79,61 +83,11 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 		return nil, err
 	}
 	m.last = o
-	report := o.diagnose()
-	status := &ClusterStatus{Time: time.Now(), State: "healthy", Nodes: o.members(), Migrations: m.session.migrations(ctx, o),
-		Problems: report.Problems, Warnings: append(report.Warnings, o.reachabilityWarnings()...), Advice: report.Advice, Tolerance: tolerance.Assess(o.model())}
-	switch {
-	case status.Tolerance.Outage != "" || slices.ContainsFunc(o.seen, o.refusesRequests):
-		status.State = "down"
-	case !report.OK():
-		status.State = "degraded"
-	}
-	return status, nil
-}
-
-// reachabilityWarnings names the members that the entry node reaches but the caller does not. The
-// cause may be the caller's network, in which case the cluster is healthier than its status.
-func (o *observation) reachabilityWarnings() (warnings []string) {
-	for _, n := range o.byShard() {
-		if o.health(n) == "unreachable" && n.Linked && !n.Has("fail?") {
-			warnings = append(warnings, n.Addr()+" counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from this machine")
-		}
-	}
-	return warnings
-}
-
-func (o *observation) refusesRequests(s manage.Seen) bool {
-	return !manage.Find(o.nodes, s.Want).Slots.Empty() && cmp.Or(s.Status.Down, s.Status.NotServing, s.Status.PersistError) != ""
-}
-
-// diagnose extends manage.Diagnose by the state of replication.
-func (o *observation) diagnose() *manage.Report {
-	report := manage.Diagnose(o.seen)
-	for i := range o.nodes {
-		switch n := &o.nodes[i]; o.health(n) {
-		case "link-down":
-			report.Problems = append(report.Problems, n.Addr()+" is not connected to its primary")
-		case "syncing":
-			report.Problems = append(report.Problems, n.Addr()+" is not in sync with its primary")
-		}
-	}
-	return report
-}
-
-func (o *observation) health(n *manage.Node) string {
-	switch {
-	case n.Has("fail"):
-		return "failed"
-	case o.vitals[n.ID] == nil:
-		return "unreachable"
-	case n.Has("fail?"):
-		return "suspected"
-	case n.Replica() && !o.vitals[n.ID].linkUp() && o.vitals[n.ID]["master_sync_in_progress"] != "1":
-		return "link-down"
-	case n.Replica() && (!o.vitals[n.ID].linkUp() || o.firstSlot(n) < slot.Count && !o.inSync(n)):
-		return "syncing"
-	}
-	return "ok"
+	verdict, report := o.assess()
+	return &ClusterStatus{
+		Time: time.Now(), State: string(verdict.State), Nodes: o.members(verdict), Migrations: m.session.migrations(ctx, o),
+		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
+	}, nil
 }
 
 // firstSlot returns the lowest slot of n's shard, or slot.Count if it has none.
@@ -160,15 +114,11 @@ func (o *observation) byShard() (nodes []*manage.Node) {
 	return nodes
 }
 
-func (o *observation) members() (out []NodeStatus) {
-	votes, shard := o.votes(), 0
+func (o *observation) members(verdict health.Verdict) (out []NodeStatus) {
+	votes := o.votes()
 	for _, n := range o.byShard() {
-		if !n.Slots.Empty() {
-			shard++
-		} else if o.firstSlot(n) == slot.Count {
-			shard = 0
-		}
-		out = append(out, NodeStatus{Node: describe(o.nodes, n), Shard: shard, Health: o.health(n), SlotCount: n.Slots.Len(), Votes: votes[n.ID], Usage: o.usage(n)})
+		m := verdict.Members[n.ID]
+		out = append(out, NodeStatus{Node: describe(o.nodes, n), Shard: m.Shard, Health: string(m.Condition), SlotCount: n.Slots.Len(), Votes: votes[n.ID], Usage: o.usage(n)})
 	}
 	return out
 }

@@ -1,10 +1,11 @@
 package manage
 
 import (
-	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -25,6 +26,32 @@ type Report struct {
 	Problems []string `json:"problems"`
 	Warnings []string `json:"warnings"`
 	Advice   []string `json:"next_steps,omitempty"` // set by Diagnose
+
+	// Findings are the problems and warnings with their codes.
+	Findings []health.Finding `json:"-"`
+}
+
+// Add records findings, and their advice unless it is listed already.
+func (r *Report) Add(findings ...health.Finding) {
+	for _, f := range findings {
+		r.Findings = append(r.Findings, f)
+		if f.IsProblem() {
+			r.Problems = append(r.Problems, f.Summary)
+		} else {
+			r.Warnings = append(r.Warnings, f.Summary)
+		}
+		if f.Advice != "" && !slices.Contains(r.Advice, f.Advice) {
+			r.Advice = append(r.Advice, f.Advice)
+		}
+	}
+}
+
+// Member converts n to the input of the health model.
+func (n *Node) Member() health.Member {
+	return health.Member{
+		ID: n.ID, Addr: n.Addr(), Host: n.Host, Zone: n.Zone, Replica: n.Replica(), Primary: n.Primary, Witness: n.Witness, Slots: n.Slots,
+		NoFailover: n.Has("nofailover"), Failed: n.Has("fail"), Suspected: n.Has("fail?"),
+	}
 }
 
 // OK reports whether nothing is wrong. Warnings do not count.
@@ -67,28 +94,26 @@ func self(nodes []Node) string {
 // Check judges agreement, coverage, open slots and the health of nodes.
 func Check(seen []Seen) *Report {
 	r := &Report{Agree: true, Problems: []string{}, Warnings: []string{}}
-	problem := func(format string, a ...any) { r.Problems = append(r.Problems, fmt.Sprintf(format, a...)) }
-	warn := func(format string, a ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, a...)) }
 	var first *Seen
 	var covered slot.Set
 	owners := map[slot.Slot]string{}
 	for i := range seen {
 		s := &seen[i]
 		if s.Err != "" {
-			problem("%s is unreachable: %s", s.Addr, s.Err)
+			r.Add((&health.Member{ID: s.Want, Addr: s.Addr, Unreachable: s.Err}).UnreachableFinding())
 			continue
 		}
 		if me := self(s.Nodes); s.Want != "" && me != "" && me != s.Want {
 			r.Agree = false
-			problem("%s answers as another node, %s: expected %s. Restore that node's nodes.conf, or send CLUSTER FORGET %s to all nodes, "+
-				"then CLUSTER MEET and CLUSTER REPLICATE for the new one", s.Addr, me, s.Want, s.Want)
+			r.Add(health.ViewsDiffer.Findingf(s.Want, "%s answers as another node, %s: expected %s. Restore that node's nodes.conf, or send CLUSTER FORGET %s to all nodes, "+
+				"then CLUSTER MEET and CLUSTER REPLICATE for the new one", s.Addr, me, s.Want, s.Want))
 			continue
 		}
 		if first == nil {
 			first = s
 		} else if Signature(first.Nodes) != Signature(s.Nodes) {
 			r.Agree = false
-			problem("%s and %s do not agree about the slots: %s", first.Addr, s.Addr, difference(first.Nodes, s.Nodes))
+			r.Add(health.ViewsDiffer.Findingf("", "%s and %s do not agree about the slots: %s", first.Addr, s.Addr, difference(first.Nodes, s.Nodes)))
 		}
 		for j := range s.Nodes {
 			n := &s.Nodes[j]
@@ -96,15 +121,15 @@ func Check(seen []Seen) *Report {
 				continue
 			}
 			for _, o := range openRanges(n.Migrating) {
-				problem("%s: %s open, migrating to %s", s.Addr, o.what, o.peer)
+				r.Add(health.MigrationOpen.Findingf(n.ID, "%s: %s open, migrating to %s", s.Addr, o.what, o.peer))
 			}
 			for _, o := range openRanges(n.Importing) {
-				problem("%s: %s open, importing from %s", s.Addr, o.what, o.peer)
+				r.Add(health.MigrationOpen.Findingf(n.ID, "%s: %s open, importing from %s", s.Addr, o.what, o.peer))
 			}
 			for _, rg := range n.Slots.Ranges() {
 				for at := int(rg.First); at <= int(rg.Last); at++ {
 					if other, twice := owners[slot.Slot(at)]; twice && other != n.ID {
-						problem("slot %d is served by %s and by %s", at, other, n.ID)
+						r.Add(health.ViewsDiffer.Findingf("", "slot %d is served by %s and by %s", at, other, n.ID))
 					}
 					owners[slot.Slot(at)] = n.ID
 				}
@@ -112,38 +137,27 @@ func Check(seen []Seen) *Report {
 		}
 	}
 	if first == nil {
-		problem("no node is reachable")
+		r.Add(health.SlotsUncovered.Findingf("", "no node is reachable"))
 		return r
 	}
-	replicas := map[string]int{}
+	var members []health.Member
 	for i := range first.Nodes {
 		n := &first.Nodes[i]
 		if !n.Has("fail") {
 			covered.Union(&n.Slots)
 		}
-		switch {
-		case n.Has("fail") && !n.Slots.Empty():
-			problem("%s (%s) has failed and no replica has replaced it: slots %s are unavailable", n.Addr(), n.ID, n.Slots.Brief())
-		case n.Has("fail"):
-			problem("%s (%s) has failed", n.Addr(), n.ID)
-		case n.Has("fail?"):
-			warn("%s (%s) is suspected to have failed", n.Addr(), n.ID)
-		case n.Has("handshake"):
-			warn("%s is still in handshake", n.Addr())
-		case n.Replica():
-			replicas[n.Primary]++
+		if n.Has("handshake") {
+			r.Add(health.NodeInHandshake.Findingf("", "%s is still in handshake", n.Addr()))
+		} else {
+			members = append(members, n.Member())
 		}
 	}
-	for i := range first.Nodes {
-		if n := &first.Nodes[i]; !n.Slots.Empty() && !n.Has("fail") && replicas[n.ID] == 0 {
-			warn("%s has no working replica: it holds the only copy of slots %s", n.Addr(), n.Slots.Brief())
-		}
-	}
+	r.Add(health.Membership(members)...)
 	if r.Covered = covered.Len(); r.Covered < slot.Count {
 		all := slot.SetOf(slot.Range{First: 0, Last: slot.Count - 1})
 		all.Subtract(&covered)
 		r.Missing = all.String()
-		problem("not all %d slots are covered by nodes: %s missing", slot.Count, r.Missing)
+		r.Add(health.SlotsUncovered.Findingf("", "not all %d slots are covered by nodes: %s missing", slot.Count, r.Missing))
 	}
 	return r
 }

@@ -5,8 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/store/slot"
 )
+
+// IsolationAdvice is the next step for a node that has reached no other member since it started.
+const IsolationAdvice = "Start the other members or restore the network. If their addresses have changed, send this node CLUSTER MEET NEW_IP NEW_PORT " +
+	"for each of them. If they are gone for good, see \"Recover a lost quorum\" in the manual."
 
 // Diagnose extends Check, which judges the configuration, by whether the nodes serve requests. It
 // also fills in Report.Advice.
@@ -32,17 +37,23 @@ func Diagnose(seen []Seen) *Report {
 		r.advise("%s has not joined a cluster. Use sextant cluster create or add-node.", view.Addr)
 		return r
 	case quorumLost(seen):
-		r.Problems = slices.Insert(r.Problems, 0, "the cluster has lost its quorum; missing voters: "+missing)
+		lost := health.QuorumLost.Findingf("", "the cluster has lost its quorum; missing voters: %s", missing)
+		r.Findings, r.Problems = slices.Insert(r.Findings, 0, lost), slices.Insert(r.Problems, 0, lost.Summary)
+		if view.Status.Isolated {
+			r.advise("%s has not reached another member since it started. %s", view.Addr, IsolationAdvice)
+			return r
+		}
 		if view.Status.Protocol >= 2 {
 			r.advise("Start the missing voters or restore the network. If they are gone for good, run: sextant cluster fix %s", view.Addr)
 			return r
 		}
 	case missing != "":
-		r.Warnings = append(r.Warnings, "missing voters: "+missing)
+		r.Add(health.VotersMissing.Findingf("", "missing voters: %s", missing))
 	}
 	r.adviseOnMembers(seen, view)
-	if doubtful := Doubtful(seen); !doubtful.Empty() {
-		r.advise("sextant cluster fix closes open slots and assigns uncovered ones.")
+	// Slots that a missing member may still hold must not be assigned empty.
+	if doubtful := Doubtful(seen); !doubtful.Empty() && !slices.ContainsFunc(view.Nodes, func(n Node) bool { return !n.Slots.Empty() && !Reachable(seen, n.ID) }) {
+		r.advise("If no migration is running, sextant cluster fix closes open slots and assigns uncovered ones.")
 	}
 	if !r.OK() && len(r.Advice) == 0 {
 		r.advise("Check that the nodes reach each other's bus ports, and read their logs. A failover in progress ends within cluster-node-timeout.")
@@ -58,21 +69,11 @@ func (r *Report) advise(format string, args ...any) {
 }
 
 func (r *Report) judgeStatus(s *Seen) {
-	primary := ownsSlots(s.Nodes)
-	switch {
-	case s.Status.Down != "":
-		r.Problems = append(r.Problems, s.Addr+" reports the cluster as down: "+s.Status.Down)
-	case s.Status.NotServing != "" && primary:
-		r.Problems = append(r.Problems, s.Addr+" is not serving its slots: "+s.Status.NotServing)
+	m := health.Member{ID: s.Want, Addr: s.Addr, Report: &health.Report{ClusterDown: s.Status.Down, NotServing: s.Status.NotServing, WriteError: s.Status.PersistError}}
+	if me := Find(s.Nodes, self(s.Nodes)); me != nil {
+		m.Slots = me.Slots
 	}
-	switch {
-	case s.Status.PersistError == "":
-	case primary:
-		r.Problems = append(r.Problems, s.Addr+" refuses writes: "+s.Status.PersistError)
-		r.advise("Free or repair the disk of %s, or send CLUSTER FAILOVER to one of its replicas.", s.Addr)
-	default:
-		r.Warnings = append(r.Warnings, s.Addr+" cannot persist its data: "+s.Status.PersistError)
-	}
+	r.Add(m.Serving()...)
 }
 
 // adviseOnMembers gives the next step for each unreachable node.

@@ -30,6 +30,8 @@ type Node struct {
 	Importing []OpenSlot
 	// Zone is the availability zone. CLUSTER NODES does not report it; the caller fills it in.
 	Zone string
+	// Witness is true for a node that only votes. The caller fills it in, too.
+	Witness bool
 }
 
 // OpenSlot is a slot in classic migration and the other side's id.

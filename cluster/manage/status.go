@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/health"
 )
 
 // Status is what a node reports about its ability to serve. A field that the server does not
@@ -21,6 +23,10 @@ type Status struct {
 	MissingVoters []string
 	QuorumLost    bool
 	Reconfiguring bool // the voter configuration does not match the current roles yet
+	// Isolated is true if the node has received no bus message since it started. It then cannot tell members that are gone from
+	// members that have new addresses.
+	Isolated bool
+	Witness  bool
 }
 
 // ParseStatus reads the fields of CLUSTER INFO.
@@ -33,13 +39,10 @@ func ParseStatus(info map[string]string) Status {
 		s.Protocol, _ = strconv.Atoi(cmp.Or(info["cluster_protocol"], "1"))
 		s.Reconfiguring = version == "0" || info["cluster_voters_settled"] == "0"
 	}
+	s.Isolated, s.Witness = info["cluster_stats_messages_received"] == "0", info["cluster_witness"] == "1"
 	s.InSync, _ = strconv.Atoi(info["in_sync"])
-	if info["cluster_state"] == "fail" {
-		s.Down = cmp.Or(info["cluster_fail_reason"], "cluster_state is fail")
-	}
-	if info["cluster_serving"] == "0" {
-		s.NotServing = cmp.Or(info["cluster_not_serving_reason"], "cluster_serving is 0")
-	}
+	report := health.ParseReport(info)
+	s.Down, s.NotServing = report.ClusterDown, report.NotServing
 	return s
 }
 

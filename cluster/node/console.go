@@ -27,14 +27,14 @@ func (n *Node) openConsole(v *Values) error {
 // openConsole serves http-port.
 func (s *Sentinel) openConsole(v *Values) (err error) {
 	if v.HTTPPort != 0 {
-		from := console.Sources{Metrics: s.exportMetrics(s.stallReason, s.stallReason), Value: s.stats.Value, Live: s.stallReason, Ready: s.stallReason}
+		from := console.Sources{Metrics: s.exportMetrics(s.stallReason, s.stallReason, nil), Value: s.stats.Value, Live: s.stallReason, Ready: s.stallReason}
 		s.console, err = s.serveHTTP(v, from)
 	}
 	return err
 }
 
 func (f *front) serveHTTP(v *Values, from console.Sources) (*console.Console, error) {
-	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall}
+	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall, Health: f.healthReport}
 	scheme := "http"
 	if v.HTTPTLS {
 		if f.tls.Dial() == nil {

@@ -20,6 +20,7 @@
 //	save.go, aof.go, commit.go       persistence, and the replies that wait for it
 //	replication.go, sync.go          replication
 //	cluster.go, bus.go               the cluster state machine and its transport
+//	health.go, findings.go           the probes, and the node's input to the health model
 //	shutdown.go, leave.go            graceful shutdown
 //	shutdownrecord.go, datastamp.go  what a shutdown proves to the next start
 //

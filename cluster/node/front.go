@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -54,6 +55,8 @@ type front struct {
 	repl     *repl.Engine // nil in a Sentinel
 	tls      *tlsconf.Provider
 	title    *process.Title // nil: not ours to change. Set by run before Start
+
+	findings []func() []health.Finding // see reportFindings
 
 	largeRequests, largeReplies *observe.Slowlog // of COMMANDLOG; they measure bytes instead of microseconds
 	workload                    workload.Recorder

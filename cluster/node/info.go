@@ -44,9 +44,12 @@ func (n *Node) registerInfo() {
 		n.endpoint.Register(n.stats.Section("endpoint", "Endpoint", stat.Everything), &n.disp.Stats.Links)
 		n.infoFanout(n.stats.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
 	}
+	n.registerHealth(n.healthFields)
 }
 
 func (s *Sentinel) registerInfo() {
 	info.RegisterSentinel(&s.stats, s.infoSources())
 	s.watcher.Register(s.stats.Section("sentinel", "Sentinel", stat.Default))
+	s.reportFindings(s.primaryFindings)
+	s.registerHealth(func(func(name, value string)) {})
 }

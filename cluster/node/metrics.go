@@ -9,10 +9,10 @@ import (
 )
 
 // exportMetrics returns the function that renders /metrics.
-func (f *front) exportMetrics(notLive, notReady func() string, more ...metrics.Source) func() []byte {
+func (f *front) exportMetrics(notLive, notReady func() string, view func() *topology.View, more ...metrics.Source) func() []byte {
 	exporter := metrics.New(append(more, metrics.Process{
 		Version: config.Version, Mode: f.mode, Stats: &f.stats, Commands: f.commands, NotLive: notLive, NotReady: notReady,
-	})...)
+	}, metrics.Health{Own: f.healthReport, View: view, MinCopies: f.requiredCopies})...)
 	return func() []byte {
 		text, err := exporter.Text()
 		if err != nil {
@@ -24,10 +24,12 @@ func (f *front) exportMetrics(notLive, notReady func() string, more ...metrics.S
 
 func (n *Node) metricsText() func() []byte {
 	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
+	var view func() *topology.View
 	if n.agent != nil {
-		sources = append(sources, metrics.Cluster{View: n.agent.View, MinCopies: n.requiredCopies, Failovers: n.failovers.Load})
+		view = n.agent.View
+		sources = append(sources, metrics.Cluster{View: n.agent.View, Failovers: n.failovers.Load})
 	}
-	return n.exportMetrics(n.notLive, n.notReady, sources...)
+	return n.exportMetrics(n.notLive, n.notReady, view, sources...)
 }
 
 // requiredCopies returns how many nodes a shard needs to accept writes.

@@ -32,6 +32,7 @@ func (n *Node) paceCollector(step <-chan time.Time) {
 		maxMemory := n.cfg.Now().MaxMemory
 		if now := [2]int64{maxMemory, limit}; now != checked {
 			checked = now
+			n.pacing.cgroup.Store(limit)
 			n.checkCgroupLimit(maxMemory, limit)
 		}
 		pacer.Step(n.usage(min(cmp.Or(maxMemory, limit), limit)))
@@ -59,8 +60,9 @@ func (n *Node) usage(budget int64) memlimit.Usage {
 
 // pacing is what the pacer's goroutine shares with the event loops.
 type pacing struct {
-	step  atomic.Pointer[pacerStep] // nil if the node does not own the process
-	arena atomic.Int64              // the arena's size when a loop last checked
+	step   atomic.Pointer[pacerStep] // nil if the node does not own the process
+	arena  atomic.Int64              // the arena's size when a loop last checked
+	cgroup atomic.Int64              // the cgroup's limit when it was last read
 }
 
 // pacerStep is the result of one step of the pacer. Immutable.

@@ -287,6 +287,18 @@ func (e *Engine) Status() Status {
 	return st
 }
 
+// LinkError returns why the last attempt to synchronize with the primary failed, or "" if the link is up or none has failed.
+func (e *Engine) LinkError() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if l := e.link; l != nil && linkState(l.state.Load()) != linkConnected {
+		if why := l.failure.Load(); why != nil {
+			return *why
+		}
+	}
+	return ""
+}
+
 // Stale reports whether clients' reads must be refused: the link is down and
 // replica-serve-stale-data is no.
 func (e *Engine) Stale() bool {

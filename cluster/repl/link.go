@@ -75,6 +75,7 @@ type link struct {
 	// owesFack: the last acknowledgement may have told the primary of more bytes than are on disk, or not yet of all.
 	owesFack atomic.Bool
 	stash    atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
+	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
 	said     atomic.Pointer[Member] // who we have called ourselves since we stream; strict mode only
 
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
@@ -144,6 +145,7 @@ func (l *link) run(prev <-chan struct{}) {
 			return
 		}
 		if wasUp {
+			l.failure.Store(nil)
 			e.mu.Lock()
 			e.downSince = e.deps.Now()
 			e.mu.Unlock()
@@ -155,6 +157,8 @@ func (l *link) run(prev <-chan struct{}) {
 			}
 			continue // at once: the primary's backlog may be moving on
 		}
+		why, _, _ := strings.Cut(err.Error(), ", with args") // an unknown AUTH command is quoted with its password
+		l.failure.Store(&why)
 		if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
 			if was == linkTransfer {
 				e.warn(EvLinkError, "Timeout receiving bulk data from MASTER... If the problem persists try to set the 'repl-timeout' parameter in redis.conf to a larger value.")

@@ -238,6 +238,10 @@ type Summary struct {
 type PrimarySummary struct {
 	Name, Status, Host        string
 	Port, Replicas, Sentinels int // this one is counted too
+
+	UsableReplicas int  // connected and not down
+	CanFailOver    bool // enough Sentinels are reachable to agree on a failover
+	FailingOver    bool
 }
 
 // Summary returns it.
@@ -250,7 +254,17 @@ func (m *Machine) Summary(now Millis) Summary {
 		} else if p.down {
 			status = "sdown"
 		}
-		s.Primaries = append(s.Primaries, PrimarySummary{p.name, status, m.host(p.addr), p.addr.Port, len(p.replicas), len(p.peers) + 1})
+		_, noQuorum := m.Quorum(p.name)
+		sum := PrimarySummary{
+			Name: p.name, Status: status, Host: m.host(p.addr), Port: p.addr.Port, Replicas: len(p.replicas), Sentinels: len(p.peers) + 1,
+			CanFailOver: noQuorum == "", FailingOver: p.step != idle,
+		}
+		for _, r := range p.replicas {
+			if !r.down && r.link.connected(r.kind) {
+				sum.UsableReplicas++
+			}
+		}
+		s.Primaries = append(s.Primaries, sum)
 	}
 	return s
 }

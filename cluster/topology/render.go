@@ -279,6 +279,9 @@ func (v *View) Info() []Field {
 		Field{"cluster_voters_missing", joinIDs(v.MissingVoters)},
 		Field{"cluster_voters_settled", flag(v.VotersSettled)},
 		Field{"cluster_feature_level", strconv.Itoa(int(v.FeatureLevel))})
+	if v.Nodes[v.Me].Witness {
+		out = append(out, Field{"cluster_witness", "1"})
+	}
 	if v.Reason != "" {
 		out = append(out, Field{"cluster_fail_reason", v.Reason})
 	}

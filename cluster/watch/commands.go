@@ -423,9 +423,9 @@ func (w *Watcher) Role(c *command.Ctx) {
 
 // Register adds what INFO tells of the primaries.
 func (w *Watcher) Register(s *stat.Section) {
+	w.registerMetrics(s)
 	s.Rows("what is watched, and how it is", func(emit func(name, value string)) {
-		var sum sentinel.Summary
-		w.look(func(m *sentinel.Machine, now sentinel.Millis) { sum = m.Summary(now) })
+		sum := w.Summary()
 		tilted := int64(-1)
 		if sum.Tilted {
 			tilted = int64(sum.TiltedFor / 1000)

@@ -20,8 +20,9 @@ func checkCommand(t *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "check ENTRY",
 		Short: "Check that a cluster is healthy and serves all slots",
-		Long: "Check that all nodes are reachable and agree, that the cluster has a quorum, and that every slot\n" +
-			"is served and none is open. Otherwise, name the problems and the next step, and exit with status 1.",
+		Long: "Check that all nodes are reachable and agree, that every slot accepts reads and writes, and that the\n" +
+			"replicas are in sync and could take over. Otherwise, name the problems and the next step, and exit with\n" +
+			"status 1. That happens exactly when sextant cluster status does not say healthy; warnings do not count.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return check(t, args[0], &l, asJSON) },
 	}
@@ -66,5 +67,6 @@ func check(t *terminal, addr string, l *login, asJSON bool) error {
 	if !report.OK() {
 		return admin.Errorf(strings.Join(report.Advice, "\n"), "problems found: %d", len(report.Problems))
 	}
+	printLines(t.out, "Next: ", report.Advice)
 	return nil
 }

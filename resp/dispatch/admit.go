@@ -84,6 +84,7 @@ type limits struct {
 	onReplica atomic.Bool
 	evictNs   atomic.Int64 // how long a call evicts at most
 	since     atomic.Int64 // when makeRoom did not come to an end; 0: it has
+	until     atomic.Int64 // when the last period above maxmemory ended
 	baseline  atomic.Pointer[baseline]
 }
 
@@ -96,6 +97,7 @@ func (d *Dispatcher) over(is bool) {
 		d.limits.since.CompareAndSwap(0, now)
 	} else if since := d.limits.since.Swap(0); since != 0 {
 		d.Stats.OverNs.Add(now - since)
+		d.limits.until.Store(now)
 	}
 }
 

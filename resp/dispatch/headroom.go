@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"time"
+
 	"github.com/sextantdb/sextant/store"
 )
 
@@ -56,6 +58,18 @@ func (d *Dispatcher) canEvict() bool {
 
 // Full reports whether the node is above maxmemory and has no key to evict. Any goroutine.
 func (d *Dispatcher) Full() bool { return d.limits.since.Load() != 0 && !d.canEvict() }
+
+// OutOfMemory reports whether clients' writes are failing for lack of memory. A full node falls below maxmemory whenever a buffer
+// is freed or a key expires, so it still counts while it stays within 1% of the limit and was above it recently. Any goroutine.
+func (d *Dispatcher) OutOfMemory() bool {
+	const recently = 30 * time.Second
+	limit, until := d.limits.maxMemory.Load(), d.limits.until.Load()
+	if limit == 0 || !d.evicts() || d.canEvict() {
+		return false
+	}
+	free := limit + d.limits.allowance.Load() - d.store.UsedBytes() - d.other()
+	return free < 0 || free < limit/100 && until != 0 && d.clock()-until < int64(recently)
+}
 
 // Headroom implements command.Ctx.Headroom.
 func (w *worker) Headroom(held, wanted int64) int64 {

@@ -36,10 +36,12 @@ function shardsOf({nodes, cluster}) {
     const slots = members[0].slots ?? [];
     return {id, nodes: members, slots, size: sum(slots.map(([first, last]) => last - first + 1)) ?? 0};
   });
-  // The order of addresses survives failovers and slot moves, so a shard keeps its number and colour.
+  // The order of addresses survives failovers and slot moves, so a shard keeps its colour.
   const lowestAddr = shard => shard.nodes.map(n => n.addr).sort()[0];
   shards.sort((a, b) => lowestAddr(a).localeCompare(lowestAddr(b), 'en', {numeric: true}));
-  return shards.map((shard, i) => ({...shard, color: shardColor(i), name: cluster ? `Shard ${i + 1}` : 'This node'}));
+  const number = shard => shard.nodes[0].shard_number || slotCount + 1;
+  const name = shard => (!cluster ? 'This node' : shard.size ? `Shard ${number(shard)}` : `Shard of ${shard.nodes[0].addr}`);
+  return shards.map((shard, i) => ({...shard, color: shardColor(i), name: name(shard)})).sort((a, b) => number(a) - number(b));
 }
 
 export async function refreshOverview() {

@@ -27,10 +27,8 @@ function tiles() {
 }
 
 function healthBadge(node) {
-  if (!online(node)) return badge(node.health === 'failed' ? 'bad' : 'warn', node.health);
-  if (model.results.find(r => r.id === node.id)?.unreachable) return badge('warn', 'no reply');
-  const problem = stat('problems')(node)?.[0] ?? (node.replica && !node.in_sync && 'not in sync');
-  return problem ? badge('warn', problem) : badge('ok', 'online');
+  const tone = {ok: 'ok', failed: 'bad', 'no-writes': 'bad'}[node.condition] ?? 'warn';
+  return badge(tone, node.condition === 'ok' ? 'online' : node.condition, model.overview.findings.find(f => f.node === node.id)?.summary);
 }
 
 function stopBadge(node) {

@@ -57,23 +57,24 @@ async function logOut() {
   await attempt($('#banner'), () => ended);
 }
 
-function health() {
-  if (model.error) return ['bad', 'disconnected', model.error];
-  const {status, reason} = model.overview;
-  if (status === 'down') return ['bad', status, `Slots are unavailable: ${reason}.`];
-  if (status === 'degraded') return ['warn', status, `${reason}. All slots have a primary.`];
-  const troubled = model.results.find(r => r.data?.problems || r.unreachable);
-  return troubled ? ['warn', 'degraded', `${troubled.addr}: ${troubled.error ?? troubled.data.problems.join(', ')}.`] : ['ok', status];
+const tones = {healthy: 'ok', degraded: 'warn', down: 'bad', warning: 'info'};
+const shownFindings = 4;
+
+function showHealth() {
+  const status = model.error ? 'disconnected' : model.overview.status;
+  const findings = model.error ? [{severity: 'down', summary: model.error}] : model.overview.findings;
+  const line = f => notice(tones[f.severity] ?? 'info', sentence(f.summary).replace(/\.?$/, '.'), f.advice && ` ${f.advice}`);
+  document.title = `${sentence(status)} · Sextant`;
+  patch($('#status'), badge(tones[status] ?? 'bad', sentence(status)));
+  patch($('#banner'), [findings.slice(0, shownFindings).map(line),
+    findings.length > shownFindings && notice('info', `${findings.length - shownFindings} more findings: see sextant cluster check.`)]);
 }
 
 let shown = {};
 
 function render() {
-  const [tone, status, reason] = health();
-  document.title = `${sentence(status)} · Sextant`;
+  showHealth();
   document.body.classList.toggle('offline', Boolean(model.error));
-  patch($('#status'), badge(tone, sentence(status)));
-  patch($('#banner'), reason && notice(tone, reason));
   if (!model.overview) return;
 
   const {cluster, sentinel, user} = model.overview;

@@ -5,9 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // sixNodes returns p0, r0, p1, r1, p2, r2. Zone i holds primary i and the replica of the previous shard.
@@ -73,13 +70,4 @@ func TestDegradedClusters(t *testing.T) {
 		assert.Equal(t, tc.crash, failing(r.Nodes), name)
 		assert.Equal(t, tc.stop, failing(r.Stop), name)
 	}
-}
-
-func TestViewCountsForgottenVoters(t *testing.T) {
-	a, b, forgotten := bus.NodeID{1}, bus.NodeID{2}, bus.NodeID{3}
-	r := Assess(FromView(&topology.View{Assigned: 16384, Protocol: 2, Voters: []bus.NodeID{a, b, forgotten}, VoterWeights: []int{1, 1, 1},
-		Nodes: []topology.Node{{ID: a, Port: 1, SlotCount: 16384, InSync: true}, {ID: b, Port: 2, Role: topology.RoleReplica, Primary: a, InSync: true}}}, 1))
-	assert.Equal(t, Quorum{Total: 3, Live: 2, Needed: 2}, r.Quorum)
-	assert.Len(t, failing(r.Nodes), 2)
-	assert.True(t, AllOK(r.Stop))
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -36,6 +37,7 @@ type Settings struct {
 type Backend struct {
 	Settings func() Settings
 	Users    *acl.List
+	Health   func() *health.Report // the node's own
 	// Describe looks up a call in the command table. It enables the command line.
 	Describe func(argv [][]byte) (Command, error)
 }
@@ -53,6 +55,7 @@ type server struct {
 	timeline *timeline.Log
 	sessions sessions
 	limiter  connLimiter
+	reports  reportCache
 }
 
 // New returns the handler of /api/. view is nil in standalone mode.

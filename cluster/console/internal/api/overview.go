@@ -1,13 +1,13 @@
 package api
 
 import (
-	"cmp"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/console/internal/timeline"
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -26,6 +26,9 @@ type member struct {
 	Votes   int         `json:"votes"`
 	Me      bool        `json:"me"`
 	Slots   [][2]uint16 `json:"slots,omitempty"`
+	// ShardNumber and Condition are those of sextant cluster status.
+	ShardNumber int              `json:"shard_number"`
+	Condition   health.Condition `json:"condition"`
 
 	node *topology.Node // nil in standalone mode
 }
@@ -84,6 +87,7 @@ type overviewReply struct {
 	Sentinel  bool                `json:"sentinel"`
 	Status    string              `json:"status"` // healthy, degraded or down
 	Reason    string              `json:"reason,omitempty"`
+	Findings  []health.Finding    `json:"findings"`
 	Nodes     []member            `json:"nodes"`
 	Tolerance *tolerance.Report   `json:"tolerance,omitempty"`
 	Timeline  []timeline.Entry    `json:"timeline,omitempty"`
@@ -94,38 +98,28 @@ type overviewReply struct {
 	Editors   map[string]editForm `json:"editors"` // by type
 }
 
-// overview contacts no node, so it responds during any failure.
+// overview does not depend on another node, so it responds during any failure.
 func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 	user, _ := s.user(r)
-	o := overviewReply{Status: "healthy", User: user.User, Guest: s.admit(r, guest) == nil, Types: typeNames()}
+	o := overviewReply{User: user.User, Guest: s.admit(r, guest) == nil, Types: typeNames()}
 	o.Writes, o.Editors = s.Settings().Writes, editForms()
+	var verdict health.Verdict
 	if s.view == nil {
 		o.Nodes, o.Sentinel = s.members(), s.Settings().Sentinel
-		return o, nil
+		verdict = health.AssessStandalone(o.Nodes[0].ID, o.Nodes[0].Addr, s.ownReport())
+	} else {
+		reports := s.memberReports(r)
+		v := s.view()
+		verdict = s.assess(v, reports)
+		o.Cluster, o.Nodes, o.Tolerance, o.Timeline = true, s.membersOf(v), &verdict.Tolerance, s.timeline.Entries()
 	}
-	v := s.view()
-	report := tolerance.Assess(tolerance.FromView(v, max(s.Settings().MinCopies, 1)))
-	o.Cluster, o.Nodes, o.Tolerance = true, s.membersOf(v), &report
-	o.Status, o.Reason = status(cmp.Or(report.Outage, v.Reason), o.Nodes)
-	o.Timeline = s.timeline.Entries()
+	o.Status, o.Findings = string(verdict.State), verdict.Findings
+	if verdict.State != health.StateHealthy {
+		o.Reason = verdict.Findings[0].Summary
+	}
+	for i := range o.Nodes {
+		m := verdict.Members[o.Nodes[i].ID]
+		o.Nodes[i].ShardNumber, o.Nodes[i].Condition = m.Shard, m.Condition
+	}
 	return o, nil
-}
-
-func status(outage string, members []member) (level, reason string) {
-	if outage != "" {
-		return "down", outage
-	}
-	hasSlots := map[string]bool{}
-	for _, m := range members {
-		if m.Health != healthNames[topology.Online] {
-			return "degraded", m.Addr + " is not responding"
-		}
-		hasSlots[m.Shard] = hasSlots[m.Shard] || len(m.Slots) > 0
-	}
-	for _, m := range members {
-		if m.Replica && !m.InSync && hasSlots[m.Shard] {
-			return "degraded", m.Addr + " is not in sync"
-		}
-	}
-	return "healthy", ""
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -45,13 +46,6 @@ func (s *server) stats(ctx context.Context, user credentials, _ none) ([]nodeRes
 	return results, nil
 }
 
-var problems = []struct{ field, value, text string }{
-	{"loading", "1", "loading data"},
-	{"master_link_status", "down", "replication link down"},
-	{"rdb_last_bgsave_status", "err", "last snapshot failed"},
-	{"aof_last_write_status", "err", "AOF write failed"},
-}
-
 func parseInfo(text string) nodeStats {
 	f := parseFields(text, "\r\n", ":")
 	stats := nodeStats{
@@ -72,10 +66,8 @@ func parseInfo(text string) nodeStats {
 			stats.Replicas[net.JoinHostPort(r["ip"], r["port"])] = max(stats.Offset-number(r["offset"]), 0)
 		}
 	}
-	for _, p := range problems {
-		if f[p.field] == p.value {
-			stats.Problems = append(stats.Problems, p.text)
-		}
+	for _, finding := range health.AssessStandalone("", "the node", health.ParseReport(f)).Findings {
+		stats.Problems = append(stats.Problems, finding.Summary)
 	}
 	return stats
 }

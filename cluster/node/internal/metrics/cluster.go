@@ -3,7 +3,6 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/sextantdb/sextant/cluster/internal/tolerance"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -11,7 +10,6 @@ import (
 // Cluster is the cluster as one node sees it.
 type Cluster struct {
 	View      func() *topology.View
-	MinCopies func() int // see tolerance.FromView
 	Failovers func() int64
 }
 
@@ -35,9 +33,6 @@ func (c Cluster) collect(s sink) {
 		s.gauge("cluster_nodes", "Known nodes by health.", nodes[health], "state", state)
 	}
 	collectShard(s, v)
-	if len(v.Voters) > 0 {
-		collectTolerance(s, tolerance.Assess(tolerance.FromView(v, c.MinCopies())))
-	}
 }
 
 func collectShard(s sink, v *topology.View) {
@@ -48,15 +43,5 @@ func collectShard(s sink, v *topology.View) {
 		s.gauge("shard_nodes", "The primary and its replicas.", float64(1+len(v.Replicas(v.Me))))
 		s.gauge("shard_in_sync_nodes", "Size of the in-sync set.", float64(len(v.Rec.ISR)))
 		s.flag("shard_possible_loss", "Whether the shard resumed from a copy that may lack writes.", v.Rec.Forced)
-	}
-}
-
-func collectTolerance(s sink, r tolerance.Report) {
-	s.gauge("cluster_quorum_margin", "Reachable votes minus the votes needed; negative without a quorum.", float64(r.Quorum.Margin))
-	for domain, verdicts := range map[string][]tolerance.Verdict{"node": r.Nodes, "host": r.Hosts, "zone": r.Zones} {
-		if len(verdicts) > 0 {
-			s.flag("cluster_survives_failure", "Whether every slot would be served after the loss of any one node, host or zone.",
-				tolerance.AllOK(verdicts), "domain", domain)
-		}
 	}
 }

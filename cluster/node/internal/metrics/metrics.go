@@ -14,7 +14,7 @@ import (
 
 const prefix = "sextant_"
 
-// Source is a group of metrics: a Process, Data or Cluster.
+// Source is a group of metrics: a Process, Data, Cluster or Health.
 type Source interface{ collect(sink) }
 
 // Exporter renders its sources. It is safe for concurrent use.

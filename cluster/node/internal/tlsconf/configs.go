@@ -19,6 +19,7 @@ type configs struct {
 	bus      *tls.Config // of accepted bus connections, which must always show a certificate
 	dial     *tls.Config // of connections to other nodes
 	warnings []string
+	expiries []Expiry
 
 	settings *Settings // what they were built from
 	material material
@@ -62,7 +63,7 @@ func buildConfigs(v *Settings, m material) (*configs, error) {
 	if v.userField != config.CertUserOff && v.authClients == config.TLSAuthNo {
 		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
 	}
-	s := &configs{settings: v, material: m, warnings: warnings, clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
+	s := &configs{settings: v, material: m, warnings: warnings, expiries: m.expiries(), clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
 	s.clients.ClientAuth = [...]tls.ClientAuthType{
 		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
 	}[v.authClients]

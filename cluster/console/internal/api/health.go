@@ -1,0 +1,136 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+const (
+	// A poll of the members stays current for reportAge, or for reportAgePerNode each in a large cluster.
+	reportAge        = time.Second
+	reportAgePerNode = 200 * time.Millisecond
+	// refusalPause replaces that for a user who may not run INFO, because each refusal is recorded in ACL LOG.
+	refusalPause = time.Minute
+	// reportWait is how long the overview waits for a poll before it uses the previous one.
+	reportWait = 500 * time.Millisecond
+	// reportExpiry is how long after its time a poll may still stand in for the next one.
+	reportExpiry = 10 * time.Second
+)
+
+// memberReport is a member's report, or why there is none.
+type memberReport = nodeResult[*health.Report]
+
+// reportCache keeps the last poll of each user. Users do not share polls, because their permissions differ.
+type reportCache struct {
+	mu     sync.Mutex
+	byUser map[string]*reportPoll // guarded by mu, as are the fields of its values
+}
+
+type reportPoll struct {
+	reports []memberReport // replaced, never changed
+	due     time.Time      // when the next poll may start
+	running chan struct{}  // closed when the running poll ends; nil if none runs
+}
+
+// get returns a user's reports. If they are out of date, it starts poll and waits briefly for it.
+func (c *reportCache) get(user string, poll func() ([]memberReport, time.Duration)) []memberReport {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(c.byUser, func(_ string, p *reportPoll) bool { return p.running == nil && now.Sub(p.due) > reportExpiry })
+	if c.byUser == nil {
+		c.byUser = map[string]*reportPoll{}
+	}
+	p := c.byUser[user]
+	if p == nil {
+		p = &reportPoll{}
+		c.byUser[user] = p
+	}
+	if p.running == nil && now.After(p.due) {
+		p.running = make(chan struct{})
+		go func() {
+			reports, age := poll()
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			close(p.running)
+			p.reports, p.due, p.running = reports, time.Now().Add(age), nil
+		}()
+	}
+	if running := p.running; running != nil {
+		c.mu.Unlock()
+		select {
+		case <-running:
+		case <-time.After(reportWait):
+		}
+		c.mu.Lock()
+	}
+	return p.reports
+}
+
+// memberReports returns the reports of the other members, or nil if the request may not query them.
+func (s *server) memberReports(r *http.Request) []memberReport {
+	user, err := s.userOrGuest(r)
+	if err != nil {
+		return nil
+	}
+	return s.reports.get(user.User, func() ([]memberReport, time.Duration) {
+		ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
+		defer cancel()
+		var others []member
+		for _, m := range s.members() {
+			if !m.Me {
+				others = append(others, m)
+			}
+		}
+		reports := gather(ctx, s, user, others, readReport)
+		for _, report := range reports {
+			if report.Data != nil || report.Unreachable {
+				return reports, max(reportAge, time.Duration(len(others))*reportAgePerNode)
+			}
+		}
+		return reports, refusalPause
+	})
+}
+
+func readReport(c *conn, _ member) (*health.Report, error) {
+	replies, err := c.pipeline(append([]string{"INFO"}, health.Sections...), []string{"CLUSTER", "INFO"})
+	if err == nil {
+		err = replies[0].Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return health.ParseReport(health.ParseFields(replies[0].Text() + replies[1].Text())), nil
+}
+
+func (s *server) ownReport() *health.Report {
+	if s.Health == nil {
+		return &health.Report{}
+	}
+	return s.Health()
+}
+
+// assess judges the cluster by this node's view, its own report and the given ones.
+func (s *server) assess(v *topology.View, reports []memberReport) health.Verdict {
+	c := health.FromView(v, *s.ownReport(), max(s.Settings().MinCopies, 1))
+	byID := map[string]memberReport{}
+	for _, r := range reports {
+		byID[r.ID] = r
+	}
+	for i := range c.Members {
+		switch m, r := &c.Members[i], byID[c.Members[i].ID]; {
+		case m.Failed || m.Unreachable != "":
+		case r.Data != nil && (*r.Data).Replica == m.Replica: // a report from before a failover would contradict the view
+			m.Report = *r.Data
+		case r.Unreachable && r.Error != errUnreachable.Error(): // the view is more recent than that error
+			c.Observed = append(c.Observed, health.NodeUnreachable.Findingf(m.ID, "%s does not answer the console: %s", m.Addr, r.Error))
+		}
+	}
+	return health.Assess(c)
+}

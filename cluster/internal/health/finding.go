@@ -1,0 +1,119 @@
+// Package health decides whether a cluster is healthy. sextant cluster status and check, the console and the metrics all call
+// Assess, and differ only in how many members' reports they can collect. The package is pure: it must not know how its input was
+// collected.
+//
+// A condition that follows from INFO fields, or from comparing members, is a rule in this package. A component that knows its own
+// condition publishes a Finding through its node's reportFindings instead.
+package health
+
+import "fmt"
+
+// State is the verdict on a cluster or a standalone node.
+type State string
+
+// The states, from best to worst.
+const (
+	StateHealthy  State = "healthy"  // there are at most warnings
+	StateDegraded State = "degraded" // all slots are served, but a member needs repair
+	StateDown     State = "down"     // some slots refuse reads or writes
+)
+
+// Severity is the effect of a finding on the State.
+type Severity string
+
+// The severities, from least to most severe.
+const (
+	Warning  Severity = "warning"
+	Degraded Severity = "degraded"
+	Down     Severity = "down"
+)
+
+// rank orders severities. One that only a later release knows counts as a warning.
+func (s Severity) rank() int {
+	switch s {
+	case Down:
+		return 2
+	case Degraded:
+		return 1
+	}
+	return 0
+}
+
+// Finding is one condition that an operator should know about.
+type Finding struct {
+	Code     string   `json:"code"` // stable, in kebab-case; a metric label
+	Severity Severity `json:"severity"`
+	Node     string   `json:"node,omitempty"` // the id of the member concerned; set by Assess
+	Summary  string   `json:"summary"`
+	Advice   string   `json:"advice,omitempty"` // the operator's next step
+	// ClusterWide marks a published finding that is not about the node that reports it. Assess lists it once, and does not
+	// prefix the summary with that node's address.
+	ClusterWide bool `json:"cluster_wide,omitempty"`
+}
+
+// IsProblem reports whether f makes the state worse than healthy.
+func (f Finding) IsProblem() bool { return f.Severity.rank() > 0 }
+
+// Kind is the code and severity of a rule's findings.
+type Kind struct {
+	Code     string
+	Severity Severity
+}
+
+// The kinds of findings that the rules produce.
+var (
+	SlotsUnavailable    = Kind{"slots-unavailable", Down}
+	ClusterDown         = Kind{"cluster-down", Down}
+	NotServing          = Kind{"not-serving", Down}
+	RefusesOOM          = Kind{"writes-refused-oom", Down}
+	RefusesMisconf      = Kind{"writes-refused-misconf", Down}
+	RefusesNoReplicas   = Kind{"writes-refused-noreplicas", Down}
+	SlotsOpen           = Kind{"slots-open", Degraded}
+	NodeUnreachable     = Kind{"node-unreachable", Degraded}
+	NodeFailed          = Kind{"node-failed", Degraded}
+	NodeLoading         = Kind{"node-loading", Degraded}
+	NodeCutOff          = Kind{"node-cut-off", Degraded}
+	ReplicaNeverSynced  = Kind{"replica-never-synchronized", Degraded}
+	ReplicaLinkDown     = Kind{"replica-link-down", Degraded}
+	ReplicaSyncing      = Kind{"replica-not-in-sync", Degraded}
+	ReplicaDiverged     = Kind{"replica-diverged", Degraded}
+	ReplicaTooSmall     = Kind{"replica-too-small", Degraded}
+	CertificateExpired  = Kind{"certificate-expired", Degraded}
+	CertificateExpiring = Kind{"certificate-expiring", Warning}
+	NodeSuspected       = Kind{"node-suspected", Warning}
+	NoReplica           = Kind{"no-replica", Warning}
+	PersistenceFailing  = Kind{"persistence-failing", Warning}
+	SettingsDiffer      = Kind{"settings-differ", Warning}
+	UsersDiffer         = Kind{"users-differ", Warning}
+)
+
+// The kinds of findings that need the views of several members, which only the cluster tools collect.
+var (
+	QuorumLost      = Kind{"quorum-lost", Down}
+	SlotsUncovered  = Kind{"slots-uncovered", Down}
+	ViewsDiffer     = Kind{"views-differ", Degraded}
+	MigrationOpen   = Kind{"migration-open", Degraded}
+	VotersMissing   = Kind{"voters-missing", Warning}
+	NodeInHandshake = Kind{"node-in-handshake", Warning}
+	ObserverLimited = Kind{"observer-limited", Warning}
+)
+
+// Kinds lists the kinds that the rules produce.
+var Kinds = []Kind{
+	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
+	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
+	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer,
+}
+
+// Kind returns the code and severity of f.
+func (f Finding) Kind() Kind { return Kind{f.Code, f.Severity} }
+
+// Findingf returns a finding of this kind about the member with the given id, or about the cluster if that is "".
+func (k Kind) Findingf(node, format string, args ...any) Finding {
+	return Finding{Code: k.Code, Severity: k.Severity, Node: node, Summary: fmt.Sprintf(format, args...)}
+}
+
+func (f Finding) advise(format string, args ...any) Finding {
+	f.Advice = fmt.Sprintf(format, args...)
+	return f
+}
