@@ -293,6 +293,9 @@ func (s *Selector) set(rule string, c *Catalog) error {
 		if strings.HasPrefix(rule[1:], "@") {
 			return s.setCategory(lowered(rule[2:]), rule[0] == '+', c)
 		}
+		if s.setForeignCommand(lowered(rule[1:]), rule[0] == '+', c) {
+			return nil
+		}
 		if rule[0] == '+' && strings.Contains(rule, "|") {
 			return s.addSub(lowered(rule[1:]), c)
 		}
@@ -347,13 +350,12 @@ func (s *Selector) setBit(id int, on bool) {
 
 func (s *Selector) setCategory(name string, on bool, c *Catalog) error {
 	if c == nil || c.categories[name] == 0 {
+		if s.setForeignCategory(name, on, c) {
+			return nil
+		}
 		return ErrUnknown
 	}
-	sign := "-"
-	if on {
-		sign = "+"
-	}
-	s.note(sign, "@"+name)
+	s.note(signOf(on), "@"+name)
 	for _, e := range c.all {
 		if e.Categories&c.categories[name] != 0 {
 			s.setCommand(e, on)
