@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/cluster/node"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -55,14 +56,15 @@ func (c *Cluster) startProcess(port, httpPort int) (*process, error) {
 		return nil, unusableDir(err)
 	}
 	p := &process{port: port, password: c.password, dir: dir, log: filepath.Join(dir, "sextant.log"), done: make(chan struct{})}
-	args := []string{"server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--cluster-enabled", "yes",
+	args := []string{"--bind", "127.0.0.1", "--cluster-enabled", "yes",
 		"--cluster-config-file", stateFile, "--cluster-node-timeout", nodeTimeoutMillis, "--dir", dir, "--logfile", p.log,
 		"--shutdown-on-sigterm", "force"} // an orphaned node must exit even if it cannot save
 	args = append(args, c.opts.Directives...)
 	if httpPort != 0 {
 		args = append(args, "--http-port", strconv.Itoa(httpPort))
 	}
-	p.cmd = exec.Command(c.opts.Executable, args...)
+	p.cmd = exec.Command(c.opts.Executable, "server", "--port", strconv.Itoa(port), "-")
+	p.cmd.Stdin = strings.NewReader(node.ConfigText(args)) // arguments would show passwords in the process list
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
 	p.cmd.SysProcAttr = processAttr()
 	started := make(chan error)

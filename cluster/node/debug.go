@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command/admin"
 )
@@ -66,6 +67,10 @@ func (d debugger) Restart(graceful bool, delay time.Duration) resp.Error {
 			}
 		}
 		n.log.Flush()
+		if err := process.ReplayStdin(n.stdinConfig); err != nil {
+			n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))
+			return
+		}
 		// exec keeps pid, standard streams and arguments; descriptors are close-on-exec.
 		if err := syscall.Exec(exe, append([]string{os.Args[0]}, os.Args[1:]...), os.Environ()); err != nil {
 			n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))

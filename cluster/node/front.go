@@ -56,7 +56,8 @@ type front struct {
 	tls      *tlsconf.Provider
 	title    *process.Title // nil: not ours to change. Set by run before Start
 
-	findings []func() []health.Finding // see reportFindings
+	stdinConfig []byte                    // the configuration that came from standard input. Set by run before Start
+	findings    []func() []health.Finding // see reportFindings
 
 	largeRequests, largeReplies *observe.Slowlog // of COMMANDLOG; they measure bytes instead of microseconds
 	workload                    workload.Recorder

@@ -70,7 +70,19 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		procs += loopCount(v)
 	}
 	runtime.GOMAXPROCS(max(procs, 2))
-	return run(cfg, log, title, stderr)
+	return run(cfg, log, title, given.Bytes(), stderr)
+}
+
+// ConfigText converts --directive arguments to configuration text. A server reads it from standard input if its last argument is
+// "-", which keeps passwords out of the process list.
+func ConfigText(directives []string) string { return config.OptionLines(directives) }
+
+// SetProcessTitle replaces the command line that ps shows after the program's name, where the system allows it. It overwrites the
+// original arguments, so the caller must have copied any that it still uses. It has an effect only once, and not after Main.
+func SetProcessTitle(arguments string) {
+	if title := process.ClaimTitle(); title != nil {
+		title.Set(title.Program + " " + arguments)
+	}
 }
 
 // cloned are the arguments in memory of their own: see process.ClaimTitle.
@@ -99,7 +111,7 @@ func compose(cfg *Config, log *Log) (program, error) {
 }
 
 // run is a program's life from construction to exit.
-func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
+func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr io.Writer) int {
 	v := cfg.Now()
 	log.Notice("oO0OoO0OoO0Oo Sextant is starting oO0OoO0OoO0Oo")
 	log.Info("Sextant version={version}, speaks Redis={redis_version}, bits={bits}, pid={process_id}, just started",
@@ -125,7 +137,7 @@ func run(cfg *Config, log *Log, title *process.Title, stderr io.Writer) int {
 		explain(err, log, stderr)
 		return 1
 	}
-	n.face().title = title
+	n.face().title, n.face().stdinConfig = title, stdinConfig
 	n.face().showTitle(v)
 	if err := process.WritePIDFile(v); err != nil {
 		log.Warn("{error}", zap.Error(err))

@@ -15,7 +15,7 @@ import (
 )
 
 func main() {
-	t := &terminal{in: os.Stdin, out: os.Stdout, err: os.Stderr,
+	t := &terminal{in: os.Stdin, out: os.Stdout, err: os.Stderr, setTitle: node.SetProcessTitle,
 		asks: term.IsTerminal(int(os.Stdin.Fd())), draws: term.IsTerminal(int(os.Stderr.Fd()))}
 	os.Exit(profiled(func() int { return run(os.Args, t) }, os.Stderr))
 }
@@ -26,6 +26,8 @@ type terminal struct {
 	out, err io.Writer
 	asks     bool // in is a person who can answer
 	draws    bool // err understands a progress bar
+
+	setTitle func(arguments string) // nil if the command does not own the process
 }
 
 // run finds out which program is meant. A server's arguments pass as they are:

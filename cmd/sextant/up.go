@@ -34,6 +34,7 @@ func upCommand(t *terminal) *cobra.Command {
 				return admin.Errorf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
 			}
 			o.Directives = directives
+			t.hideDirectives(&o)
 			o.RequireShape = c.Flags().Changed("nodes") || c.Flags().Changed("replicas") || c.Flags().Changed("port")
 			if dryRun {
 				steps, err := local.Preview(o)
@@ -56,6 +57,22 @@ func upCommand(t *terminal) *cobra.Command {
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and change nothing")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON line when the cluster is up, and one for each later event")
 	return c
+}
+
+// hideDirectives removes the directives, which may contain passwords, from the process title.
+func (t *terminal) hideDirectives(o *local.Options) {
+	if t.setTitle == nil || len(o.Directives) == 0 {
+		return
+	}
+	o.Dir = strings.Clone(o.Dir) // the title overwrites the memory of the arguments
+	for i, word := range o.Directives {
+		o.Directives[i] = strings.Clone(word)
+	}
+	title := fmt.Sprintf("cluster up --port %d", o.Port)
+	if o.Dir != "" {
+		title += " --dir " + o.Dir
+	}
+	t.setTitle(title)
 }
 
 // up runs the cluster until the first signal. A second signal kills the nodes.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -353,4 +355,35 @@ func TestCreateOverOurOwnNodes(t *testing.T) {
 	must(t, "cluster", "check", addrs[5])
 	checked, err := proc.Run("redis-cli", "--cluster", "check", addrs[0])
 	assert.NoError(t, err, checked)
+}
+
+func TestUpKeepsPasswordsOutOfProcessTitles(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("process titles can be changed only on Linux")
+	}
+	const password = "hunter2 \"quoted\""
+	port := sixPorts(t)
+	u := startUp(t, "--dir", t.TempDir(), "--port", strconv.Itoa(port), "--nodes", "3", "--replicas", "0",
+		"--", "--requirepass", password, "--set-proc-title", "no", "--enable-debug-command", "yes")
+	pids := []int{u.cmd.Process.Pid}
+	for _, n := range u.up() {
+		pids = append(pids, n.Pid)
+	}
+	for _, pid := range pids {
+		title, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		require.NoError(t, err)
+		assert.Contains(t, string(title), strconv.Itoa(port+max(slices.Index(pids, pid)-1, 0)))
+		assert.NotContains(t, string(title), "hunter2")
+	}
+
+	runID := func() string {
+		info, _ := callWithPassword(port, password, "INFO", "server")
+		return proc.Field(info, "run_id")
+	}
+	before := runID()
+	require.NotEmpty(t, before)
+	_, _ = callWithPassword(port, password, "DEBUG", "RESTART") // the connection closes
+	proc.Await(t, "a restart with the same password", func() bool { now := runID(); return now != "" && now != before })
+	assert.Zero(t, u.stop())
 }

@@ -72,6 +72,12 @@ func (c *Config) load(text, cwd string) (*Config, error) {
 	return c, nil
 }
 
+// OptionLines converts the --directive arguments of a command line to the lines of a configuration file.
+func OptionLines(args []string) string {
+	_, _, options := splitCommandLine(args)
+	return options
+}
+
 // splitCommandLine turns arguments into the name of the file, whether stdin is to be read,
 // and the options as lines of a configuration file.
 func splitCommandLine(args []string) (file string, stdin bool, options string) {

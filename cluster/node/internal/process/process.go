@@ -9,6 +9,9 @@ import (
 	"os/exec"
 	"strconv"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -47,6 +50,24 @@ func Daemonize(stdin []byte, stderr io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+// ReplayStdin makes text the content of standard input, so that the program reads it again after an exec.
+func ReplayStdin(text []byte) error {
+	if len(text) == 0 {
+		return nil
+	}
+	r, w, err := os.Pipe() // a file would put passwords on disk
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	defer w.Close()
+	_ = w.SetWriteDeadline(time.Now().Add(time.Second)) // the pipe has no reader yet, so the text must fit its buffer
+	if _, err := w.Write(text); err != nil {
+		return fmt.Errorf("passing on the configuration from standard input: %w", err)
+	}
+	return unix.Dup2(int(r.Fd()), 0)
 }
 
 func pidFile(v *config.Values) string {
