@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/manage"
 )
@@ -41,6 +42,10 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 	for i := 1; i < len(facts); i++ {
 		facts[i].Member = true
 	}
+	if inUse := func(f manage.Fact) bool { return f.Known > 1 || f.Slots > 0 }; inUse(facts[0]) && facts[1].Err == "" && !inUse(facts[1]) {
+		return nil, Errorf(fmt.Sprintf("Name the new node first: sextant cluster add-node %s %s", addr, newAddr),
+			"the arguments appear to be swapped: %s belongs to a cluster, and %s does not", newAddr, addr)
+	}
 	if problems := manage.Preflight(facts, reach); len(problems) > 0 {
 		return nil, preflightError(problems)
 	}
@@ -50,18 +55,23 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 	}
 
 	plan := &Plan[Node]{session: s}
+	if err := checkRole(plan, facts, primary); err != nil {
+		return nil, err
+	}
 	plan.warnOfUnreachable(c, "")
 	added, as := Node{Addr: newAddr, ID: facts[0].ID, Role: "primary", Zone: facts[0].Zone}, "a primary without slots"
 	if primary != nil {
 		added.Role, added.Primary = "replica", primary.Addr()
 		as = fmt.Sprintf("a replica of %s (%s)", primary.Addr(), primary.ID)
 		plan.warnOfSharedZone(&facts[0], primary.Addr(), primary.Zone)
+	} else if added.Witness = facts[0].Witness; added.Witness {
+		as = "a witness"
 	} else {
 		plan.warnOfLibraries(ctx, c.entry, newcomer)
 	}
 	plan.stepf(">>> %s (%s) joins the cluster of %d nodes as %s.", newAddr, added.ID, len(c.nodes), as)
 	plan.apply = func(ctx context.Context) (Node, error) {
-		if primary == nil {
+		if primary == nil && !added.Witness {
 			if err := copyLibraries(ctx, c.entry, newcomer); err != nil {
 				return Node{}, Errorf("The node has not joined.", "%v", err)
 			}
@@ -72,6 +82,24 @@ func PlanAddNode(ctx context.Context, opts Options, addr, newAddr string, role A
 		return added, nil
 	}
 	return plan, nil
+}
+
+// checkRole fails if the new node, facts[0], could not replicate primary, which is nil for a new primary.
+func checkRole(plan *Plan[Node], facts []manage.Fact, primary *manage.Node) error {
+	const advice = "Set masterauth to the cluster's password, with CONFIG SET and in its configuration."
+	newcomer := facts[0]
+	needsPassword := func(f manage.Fact) bool { return f.NeedsPassword && (primary == nil || f.ID == primary.ID) }
+	switch lockedOut := newcomer.NoMasterAuth && slices.ContainsFunc(facts[1:], needsPassword); {
+	case newcomer.Witness && primary != nil:
+		return Errorf("Add it without --replica and --replica-of.", "%s is a witness, which holds no data", newcomer.Addr)
+	case primary != nil && primary.Witness:
+		return Errorf(listAdvice, "%s is a witness, which has no data to replicate", primary.Addr())
+	case lockedOut && primary != nil:
+		return Errorf(advice, "%s has no masterauth, but its primary %s requires a password; nothing was changed", newcomer.Addr, primary.Addr())
+	case lockedOut && !newcomer.Witness:
+		plan.warnf("%s has no masterauth, so it could not become a replica after a failover. %s", newcomer.Addr, advice)
+	}
+	return nil
 }
 
 const listAdvice = "sextant cluster status lists the nodes, their ids and their slots."

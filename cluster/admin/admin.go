@@ -56,6 +56,7 @@ type Node struct {
 	Slots   string `json:"slots,omitempty"`   // ranges
 	Primary string `json:"primary,omitempty"` // the address of a replica's primary
 	Zone    string `json:"zone,omitempty"`
+	Witness bool   `json:"witness,omitempty"` // a primary that only votes
 
 	// SlotSummary is Slots, abbreviated if there are many ranges.
 	SlotSummary string `json:"-"`

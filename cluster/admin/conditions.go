@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 
@@ -73,10 +75,20 @@ func synchronized(ctx context.Context, r *remote) error {
 		return err
 	}
 	info, err := r.info(ctx, "INFO", "replication")
-	if err == nil && info["master_link_status"] != "up" {
-		return errors.New("it has not synchronized with its primary")
+	if err != nil || info["master_link_status"] == "up" {
+		return err
 	}
-	return err
+	more, _ := r.info(ctx, "INFO", "health") // only for the reason
+	maps.Copy(info, more)
+	switch report := health.ParseReport(info); {
+	case report.LoginRefused():
+		return permanentError{fmt.Errorf("its primary refuses its login (%s); set masterauth, and masteruser if needed, on this node", report.LinkError)}
+	case report.LinkError != "":
+		return fmt.Errorf("it has not synchronized with its primary: %s", report.LinkError)
+	case !report.Syncing:
+		return errors.New("it has not synchronized with its primary; check its log and its masterauth")
+	}
+	return errors.New("it has not synchronized with its primary")
 }
 
 // ready holds on a node that serves requests and is prepared for a failover.

@@ -58,7 +58,7 @@ func (s *session) newCreation(ctx context.Context, rs []*remote, replicas int) (
 	for i := range c.earlier {
 		facts[i].Known, facts[i].Slots = 1, 0 // the node counts as empty
 	}
-	problems := manage.Preflight(facts, reach)
+	problems := append(manage.Preflight(facts, reach), manage.Witnesses(facts)...)
 	if replicas > 0 {
 		problems = append(problems, manage.LockedOut(facts)...)
 	}

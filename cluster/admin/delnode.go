@@ -100,7 +100,7 @@ func checkUnused(ctx context.Context, r *remote) error {
 	case !myself(nodes).Slots.Empty():
 		return Errorf("Add --drain.", "%s serves %d slots", r.addr, myself(nodes).Slots.Len())
 	case keys > 0:
-		return Errorf("It does not own their slots. Send it FLUSHALL if they can be deleted.", "%s still has %d keys", r.addr, keys)
+		return Errorf("It does not own their slots. Stop it with SHUTDOWN SAVE, which keeps the keys on its disk, and run this command again.", "%s still has %d keys", r.addr, keys)
 	}
 	return nil
 }

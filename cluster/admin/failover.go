@@ -83,7 +83,7 @@ func (o *observation) checkFailover(replica, primary *manage.Node, mode Failover
 	case primary == nil:
 		return Errorf("Run sextant cluster check.", "the primary of %s is not a member of the cluster", replica.Addr())
 	case mode != Takeover && o.status().QuorumLost:
-		return Errorf("Start the missing voters. If they are gone for good, run sextant cluster fix.", "the cluster has no quorum")
+		return Errorf("Start the missing voters. sextant cluster check names them and the alternatives.", "the cluster has no quorum")
 	case mode == Handover && !o.up(primary.ID):
 		return Errorf("Wait for the automatic failover, or add --force, which can lose recent writes.", "primary %s is unreachable and cannot hand over", primary.Addr())
 	case mode == Handover && !o.vitals[replica.ID].linkUp():

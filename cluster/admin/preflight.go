@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,13 +81,13 @@ func (r *remote) readFact(ctx context.Context, f *manage.Fact) error {
 	}
 	self := myself(nodes)
 	f.ID, f.CPort = self.ID, self.CPort
-	f.LockedOut = r.setting(ctx, "requirepass") != "" && r.setting(ctx, "masterauth") == ""
-	dialer := net.Dialer{Timeout: queryTimeout}
-	if conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(r.ip, strconv.Itoa(f.CPort))); err != nil {
-		f.BusErr = explain(err)
-	} else {
-		_ = conn.Close()
+	settings := vitals{}
+	if reply, err := r.call(ctx, queryTimeout, "CONFIG", "GET", "requirepass", "masterauth", "cluster-witness"); err == nil {
+		settings.add(reply)
 	}
+	masterAuth, revealed := settings["masterauth"]
+	f.NeedsPassword, f.NoMasterAuth = settings["requirepass"] != "", revealed && masterAuth == ""
+	f.LockedOut, f.Witness = f.NeedsPassword && f.NoMasterAuth, settings["cluster-witness"] == "yes" || state["cluster_witness"] == "1"
 	return nil
 }
 

@@ -45,6 +45,10 @@ func (s *session) awaitFailureDetection(ctx context.Context, c *cluster) *cluste
 
 func (s *session) planRecovery(c *cluster, r *manage.Recovery, o MoveOptions) *Plan[Fixed] {
 	plan := &Plan[Fixed]{session: s}
+	if c.status().Isolated {
+		plan.warnf("%s has not reached another member since it started, so they may be running at new addresses. "+
+			"In that case stop here, and send it CLUSTER MEET NEW_IP NEW_PORT for each of them, which loses nothing.", c.entry.addr)
+	}
 	plan.warnf("The cluster has lost its quorum. Continue only if the missing voters are gone for good: %s.", strings.Join(r.MissingVoters, ", "))
 	plan.warnf("If they are only cut off from this network, recovery creates two clusters that both accept writes. If they can be started, start them instead.")
 	plan.warnf("Writes that did not reach a surviving node are lost. Do not start the removed nodes again with their old nodes.conf.")

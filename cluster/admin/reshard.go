@@ -52,6 +52,9 @@ func PlanReshard(ctx context.Context, opts Options, addr string, from []string, 
 		if err != nil {
 			return nil, err
 		}
+		if target.Witness {
+			return nil, fmt.Errorf("%s is a witness, which holds no data", target.Addr())
+		}
 		named := map[string]bool{}
 		for _, name := range from {
 			if name == "all" {

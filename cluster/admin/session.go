@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -126,11 +127,18 @@ func (s *session) run(ctx context.Context, r *remote, argv ...string) error {
 // A condition returns nil if it holds on a node, and otherwise the reason why it does not.
 type condition func(ctx context.Context, r *remote) error
 
+// permanentError is a reason that only the operator can remove. await gives up once a node has reported one for permanentAfter,
+// which leaves a node time to retry with settings that were just corrected.
+type permanentError struct{ error }
+
+const permanentAfter = 3 * time.Second
+
 // await polls until all conditions hold on all nodes. If ctx ends first, it reports the last reason
 // that a node gave. A poll that ctx interrupted says nothing about the node, so it is reported only
 // if there is no other reason.
 func (s *session) await(ctx context.Context, phase string, rs []*remote, conditions ...condition) error {
 	reasons, interrupted := make([]error, len(rs)), make([]error, len(rs))
+	permanentSince := make([]time.Time, len(rs))
 	for {
 		var wg sync.WaitGroup
 		for i, r := range rs {
@@ -153,6 +161,14 @@ func (s *session) await(ctx context.Context, phase string, rs []*remote, conditi
 		for i := range rs {
 			if reasons[i] == nil && interrupted[i] == nil {
 				done++
+			}
+			switch _, permanent := errors.AsType[permanentError](reasons[i]); {
+			case !permanent:
+				permanentSince[i] = time.Time{}
+			case permanentSince[i].IsZero():
+				permanentSince[i] = time.Now()
+			case time.Since(permanentSince[i]) > permanentAfter:
+				return fmt.Errorf("%s: %w", rs[i].addr, reasons[i])
 			}
 		}
 		s.progress(phase, done, len(rs))

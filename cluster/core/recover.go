@@ -74,8 +74,11 @@ func (m *Machine) quorumRefusal() string {
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", id.Short(), where))
 	}
-	return fmt.Sprintf("no quorum: %d votes reachable, %d needed; missing voters: %s. Restart them, or run 'sextant cluster fix' if they are lost for good",
-		have, need, strings.Join(names, ", "))
+	next := "run 'sextant cluster fix' if they are lost for good"
+	if m.received == [bus.Kinds]uint64{} { // since its start, this node has seen nothing that tells a lost node from a moved one
+		next = "send CLUSTER MEET if their addresses have changed"
+	}
+	return fmt.Sprintf("no quorum: %d votes reachable, %d needed; missing voters: %s. Restart them, or %s", have, need, strings.Join(names, ", "), next)
 }
 
 // abandonedShards lists the shards whose primary was forgotten and that have no live node left.

@@ -9,10 +9,6 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// IsolationAdvice is the next step for a node that has reached no other member since it started.
-const IsolationAdvice = "Start the other members or restore the network. If their addresses have changed, send this node CLUSTER MEET NEW_IP NEW_PORT " +
-	"for each of them. If they are gone for good, see \"Recover a lost quorum\" in the manual."
-
 // Diagnose extends Check, which judges the configuration, by whether the nodes serve requests. It
 // also fills in Report.Advice.
 func Diagnose(seen []Seen) *Report {
@@ -40,11 +36,13 @@ func Diagnose(seen []Seen) *Report {
 		lost := health.QuorumLost.Findingf("", "the cluster has lost its quorum; missing voters: %s", missing)
 		r.Findings, r.Problems = slices.Insert(r.Findings, 0, lost), slices.Insert(r.Problems, 0, lost.Summary)
 		if view.Status.Isolated {
-			r.advise("%s has not reached another member since it started. %s", view.Addr, IsolationAdvice)
+			r.advise("%s has not reached another member since it started. Start the others or restore the network. If their addresses have changed, "+
+				"send it CLUSTER MEET NEW_IP NEW_PORT for each of them. If they are gone for good, see \"Recover a lost quorum\" in the manual.", view.Addr)
 			return r
 		}
 		if view.Status.Protocol >= 2 {
-			r.advise("Start the missing voters or restore the network. If they are gone for good, run: sextant cluster fix %s", view.Addr)
+			r.advise("Start the missing voters or restore the network. Send CLUSTER MEET for one that has a new address. "+
+				"Only if they are gone for good, run: sextant cluster fix %s", view.Addr)
 			return r
 		}
 	case missing != "":

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -66,6 +67,7 @@ type landscape struct {
 	primary []string       // the ids of have, sorted
 	marks   []openMark     // of those, ascending by slot
 	names   map[string]string
+	witness map[string]bool // they are given no slots
 	dead    map[string]bool // primaries that have failed or do not answer
 	failed  []*Node         // of them, those with slots
 }
@@ -74,9 +76,10 @@ func land(seen []Seen) *landscape {
 	l := &landscape{owner: map[slot.Slot]string{}, have: map[string]int{}, names: map[string]string{}, dead: map[string]bool{}}
 	first := true
 	alive := map[string]bool{}
+	l.witness = map[string]bool{}
 	for i := range seen {
 		if me := self(seen[i].Nodes); seen[i].Err == "" && me != "" && (seen[i].Want == "" || seen[i].Want == me) {
-			alive[me] = true
+			alive[me], l.witness[me] = true, seen[i].Status.Witness
 		}
 	}
 	for i := range seen {
@@ -126,7 +129,7 @@ func land(seen []Seen) *landscape {
 // who has most keys of it, and without keys to the primaries that have least slots. stuck tells what no plan can mend.
 func Fix(seen []Seen, keys KeyCounts) (steps []Repair, stuck []string) {
 	l := land(seen)
-	if len(l.primary) == 0 {
+	if !slices.ContainsFunc(l.primary, func(id string) bool { return !l.witness[id] }) {
 		return nil, []string{"no primary answers"}
 	}
 	for _, n := range l.failed {
@@ -241,7 +244,7 @@ func (l *landscape) cover(p *repairs, keys KeyCounts) {
 		}
 	}
 	if len(takers) == 0 {
-		takers = append(takers, l.primary...)
+		takers = slices.DeleteFunc(slices.Clone(l.primary), func(id string) bool { return l.witness[id] })
 	}
 	sort.SliceStable(takers, func(i, j int) bool { return have[takers[i]] < have[takers[j]] })
 	for n := len(takers) - 1; n > 0 && have[takers[n]]*(n+1) > total; n-- { // it has more than its share already

@@ -35,11 +35,9 @@ func RebalanceLoad(nodes []Node, o RebalanceOptions, loads *SlotLoads) ([]Move, 
 	var shares []*share
 	var total, weights float64
 	for i := range nodes {
-		if n := &nodes[i]; !n.Replica() && (o.UseEmpty || !n.Slots.Empty()) {
-			s := &share{node: n, goal: 1, excess: loads.Sum(&n.Slots)}
-			if weight, given := o.Weights[n.ID]; given {
-				s.goal = float64(weight)
-			}
+		n := &nodes[i]
+		if weight, takesPart := o.weight(n); takesPart && !n.Replica() {
+			s := &share{node: n, goal: float64(weight), excess: loads.Sum(&n.Slots)}
 			shares, total, weights = append(shares, s), total+s.excess, weights+s.goal
 		}
 	}

@@ -63,3 +63,24 @@ func TestDrainEvensOutTheRest(t *testing.T) {
 	}
 	require.Empty(t, Drain(nodes[:1], "a"))
 }
+
+func TestWitnessReceivesNoSlots(t *testing.T) {
+	nodes, err := ParseNodes("a a:1@2 master - 0 0 1 connected 0-16383\nb b:1@2 master - 0 0 1 connected\nw w:1@2 master - 0 0 1 connected\n")
+	require.NoError(t, err)
+	nodes[2].Witness = true
+	transfers, _, err := Rebalance(nodes, RebalanceOptions{UseEmpty: true})
+	require.NoError(t, err)
+	require.Equal(t, []Transfer{{"a", "b", 8192}}, transfers)
+
+	var loads SlotLoads
+	for i := range loads {
+		loads[i] = 1
+	}
+	moves, err := RebalanceLoad(nodes, RebalanceOptions{UseEmpty: true}, &loads)
+	require.NoError(t, err)
+	require.Len(t, Group(moves, len(moves)), 1)
+	require.Equal(t, "b", moves[0].To)
+
+	_, _, err = Rebalance(nodes, RebalanceOptions{UseEmpty: true, Weights: map[string]float32{"w": 1}})
+	require.ErrorContains(t, err, "w:1 is a witness")
+}

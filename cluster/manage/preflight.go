@@ -25,12 +25,15 @@ type Fact struct {
 	Member  bool   // of the cluster that the others are to join: it need not be empty
 	// LockedOut: it asks for a password and has no masterauth, so it could not log in at a primary that asks for one too.
 	LockedOut bool
-	// BusErr says why its bus port cannot be reached from here, "" when it can.
+	// BusErr says why its bus port cannot be reached from here, "" when it can. Only the nodes need that port, so the tools leave it empty.
 	BusErr string
 	// Zone is its availability-zone, or "".
 	Zone string
 	// Advice is the next step for Err, if the caller knows one.
-	Advice string
+	Advice  string
+	Witness bool // cluster-witness
+	// NeedsPassword is true if it has a requirepass, and NoMasterAuth if its masterauth is known to be empty.
+	NeedsPassword, NoMasterAuth bool
 }
 
 // Reach is one node's attempt to reach another's two ports.
@@ -87,7 +90,7 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 			add("is still loading its data set", "Wait until it has loaded, or start it with an empty directory.")
 		}
 		if !f.Member && (f.Known > 1 || f.Keys > 0 || f.Slots > 0) {
-			add(notEmpty(&f), "Choose another node, or empty this one: FLUSHALL, then CLUSTER RESET HARD.")
+			add(notEmpty(&f), "%s", notEmptyAdvice(&f))
 		}
 		if f.BusErr != "" {
 			add(fmt.Sprintf("its bus port %d cannot be reached from here: %s", f.CPort, f.BusErr),
@@ -140,6 +143,27 @@ func notEmpty(f *Fact) string {
 		why = append(why, fmt.Sprintf("holds %d keys", f.Keys))
 	}
 	return "is not empty: it " + strings.Join(why, " and ")
+}
+
+// notEmptyAdvice never suggests erasing the node, which may be the wrong one.
+func notEmptyAdvice(f *Fact) string {
+	switch {
+	case f.Known > 1:
+		return "It already belongs to a cluster: see sextant cluster status " + f.Addr + ". Choose a new node; sextant cluster add-node adds one to that cluster."
+	case f.Keys > 0:
+		return "Choose a node with an empty data directory. sextant cluster import can copy these keys into the cluster afterwards."
+	}
+	return "Choose another node. If this one is not in use, CLUSTER FLUSHSLOTS releases its slots."
+}
+
+// Witnesses are the nodes that cannot take part in a new cluster's layout, because they must not hold data.
+func Witnesses(facts []Fact) (out []Problem) {
+	for _, f := range facts {
+		if f.Witness {
+			out = append(out, Problem{f.Addr, "is a witness, which holds no data", "Leave it out, and add it afterwards with sextant cluster add-node."})
+		}
+	}
+	return out
 }
 
 func mixedVersions(versions map[string][]string) (Problem, bool) {

@@ -74,6 +74,15 @@ type RebalanceOptions struct {
 	UseEmpty  bool               // give slots to primaries without any
 }
 
+// weight returns a primary's weight, and whether it takes part in the rebalancing. A witness only gives slots away.
+func (o RebalanceOptions) weight(n *Node) (w float32, takesPart bool) {
+	w, given := o.Weights[n.ID]
+	if !given && !n.Witness {
+		w = 1
+	}
+	return w, !n.Slots.Empty() || o.UseEmpty && !n.Witness
+}
+
 // Transfer is how many slots go from one primary to another.
 type Transfer struct {
 	From, To string
@@ -100,17 +109,17 @@ func Rebalance(nodes []Node, o RebalanceOptions) (transfers []Transfer, moves []
 			continue
 		}
 		known[n.ID] = true
-		w, given := o.Weights[n.ID]
-		if !given {
-			w = 1
-		}
+		w, takesPart := o.weight(n)
 		if math.IsNaN(float64(w)) || math.IsInf(float64(w), 0) {
 			return nil, nil, fmt.Errorf("the weight of %s is not a finite number", n.ID)
 		}
 		if w < 0 {
 			return nil, nil, fmt.Errorf("the weight of %s is negative", n.ID)
 		}
-		if !o.UseEmpty && n.Slots.Empty() {
+		if n.Witness && w > 0 {
+			return nil, nil, fmt.Errorf("%s is a witness, which holds no data", n.Addr())
+		}
+		if !takesPart {
 			continue
 		}
 		weights += w

@@ -30,6 +30,8 @@ func addNodeCommand(t *terminal) *cobra.Command {
 				printJSON(t, nodeList{true, []admin.Node{n}})
 			case n.Primary != "":
 				fmt.Fprintf(t.out, "[OK] %s has joined the cluster as a replica of %s.\n", n.Addr, n.Primary)
+			case n.Witness:
+				fmt.Fprintf(t.out, "[OK] %s has joined the cluster as a witness.\n", n.Addr)
 			default:
 				fmt.Fprintf(t.out, "[OK] %s has joined the cluster as a primary without slots.\n", n.Addr)
 				fmt.Fprintf(t.out, "Give it slots: sextant cluster rebalance %s --use-empty-masters\n", args[1])

@@ -48,6 +48,9 @@ func renderNodes(w io.Writer, nodes []admin.NodeStatus) {
 		return strconv.Itoa(n)
 	}
 	for _, n := range nodes {
+		if n.Witness {
+			n.Role = "witness"
+		}
 		fmt.Fprintf(table, "%s\t%s\t%.8s\t%s\t%s\t%s\t%d\t%s\t%s\n", orDash(n.Shard), printable(n.Addr), n.ID, n.Role, n.Health,
 			cmp.Or(printable(n.Zone), "-"), n.Votes, orDash(n.SlotCount), usageCells(n.Usage))
 	}

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+const destructive = `FLUSHALL|RESET|cluster fix`
+
+func TestMistakesGetSafeAdvice(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3, "--cluster-node-timeout", "2000")
+	f.create(0)
+	require.True(t, f.acceptsAllWrites())
+	members, entry := f.Nodes[:3:3], f.entry()
+
+	out := fails(t, append([]string{"cluster", "create", "--yes"}, f.Addrs()...)...)
+	assert.Contains(t, out, "already belongs to a cluster")
+	assert.NotRegexp(t, destructive, out)
+
+	spare := proc.NewNode(t, "--cluster-enabled", "yes", "--cluster-announce-bus-port", strconv.Itoa(proc.FreePort(t))).Start()
+	out = fails(t, "cluster", "add-node", entry, spare.Addr(), "--yes")
+	assert.Contains(t, out, "sextant cluster add-node "+spare.Addr()+" "+entry)
+	assert.NotRegexp(t, destructive, out)
+
+	out = fails(t, "cluster", "add-node", spare.Addr(), entry, "--yes")
+	assert.Contains(t, out, entry+": cannot reach the bus port of "+spare.Addr())
+	assert.NotContains(t, out, "from here", "only the nodes need the bus port")
+
+	f.Stop(members...)
+	for _, n := range members {
+		n.Port = proc.FreePort(t)
+	}
+	f.Start(members...)
+	proc.Await(t, "a lost quorum", func() bool { return members[0].ClusterInfo("cluster_quorum") == "lost" })
+	out = fails(t, "cluster", "check", f.entry())
+	assert.Contains(t, out, "CLUSTER MEET NEW_IP NEW_PORT")
+	assert.NotRegexp(t, destructive, out)
+	for _, n := range members[1:] {
+		members[0].MustRetry("CLUSTER", "MEET", n.Host, n.Port)
+	}
+	f.awaitState("healthy")
+}
+
+func TestWitnessGetsNoData(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3)
+	f.create(0)
+	witness := f.NewNode("--cluster-witness", "yes").Start()
+	assert.Contains(t, fails(t, "cluster", "add-node", witness.Addr(), f.entry(), "--replica", "--yes"), "is a witness")
+	out, _ := must(t, "cluster", "add-node", witness.Addr(), f.entry(), "--yes")
+	assert.Contains(t, out, "has joined the cluster as a witness")
+	assert.NotContains(t, out, "rebalance")
+
+	f.awaitState("healthy")
+	out, _ = must(t, "cluster", "rebalance", f.entry(), "--use-empty-masters", "--dry-run")
+	assert.NotContains(t, out, witness.Addr())
+	assert.Contains(t, fails(t, "cluster", "reshard", f.entry(), "--cluster-from", "all", "--cluster-to", witness.ID, "--cluster-slots", "1", "--yes"), "is a witness")
+}
+
+// The replication user has the rules that Kubernetes operators for Valkey give it.
+func TestReplicationUserFromAnACLFile(t *testing.T) {
+	t.Parallel()
+	users := filepath.Join(t.TempDir(), "users.acl")
+	rules := "user copier on >secret -@all +psync +sync +replconf +ping +cluster|syncslots +select +@write ~* -flushall -flushdb -swapdb\n" +
+		"user app on >other ~* +@read +@search +ts.add -@timeseries -ft.dropindex\n"
+	require.NoError(t, os.WriteFile(users, []byte(rules), 0o600))
+	f := newFleet(t, 3, "--aclfile", users, "--masteruser", "copier", "--masterauth", "secret")
+	f.create(0)
+	require.True(t, f.acceptsAllWrites())
+	source, target := f.Nodes[0], f.Nodes[1]
+
+	replica := f.NewNode("--masteruser", "unknown").Start()
+	assert.Contains(t, fails(t, "cluster", "add-node", replica.Addr(), f.entry(), "--replica-of", target.ID, "--yes"), "set masterauth, and masteruser")
+	replica.Must("CONFIG", "SET", "masteruser", "copier")
+	f.awaitState("healthy")
+
+	source.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 5460, "NODE", target.ID)
+	proc.Await(t, "the migration", func() bool { return strings.Contains(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "success") })
+	replica.AwaitReply("2", "DBSIZE")
+}
+
+func TestAddNodeNamesAMissingMasterauth(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3)
+	f.create(0)
+	newcomer := f.NewNode().Start()
+	for _, n := range f.Nodes {
+		n.Must("CONFIG", "SET", "requirepass", "secret")
+	}
+	out := fails(t, "cluster", "add-node", newcomer.Addr(), f.Nodes[0].Addr(), "--replica", "--yes", "-a", "secret")
+	assert.Contains(t, out, newcomer.Addr()+" has no masterauth")
+	assert.Contains(t, out, "nothing was changed")
+}
