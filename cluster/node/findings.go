@@ -39,7 +39,7 @@ func (f *front) registerHealth(fields func(emit func(name, value string))) {
 		}
 	})
 
-	s := f.stats.Section("health", "Health", stat.Everything)
+	s := f.stats.Section("health", "Health", stat.Asked)
 	s.Rows("input of the health model", fields)
 	s.Rows("the findings of components", func(emit func(name, value string)) {
 		count := 0

@@ -51,16 +51,27 @@ func TestReplicaIsReadyOnceItHasData(t *testing.T) {
 	replica.await("/readyz", 503, "link to the primary")
 }
 
-func TestSentinelServesProbesAndMetrics(t *testing.T) {
-	t.Parallel()
+// startSentinel starts a Sentinel that monitors primary as "orders".
+func startSentinel(t *testing.T, primary *proc.Node) *node {
 	conf := filepath.Join(t.TempDir(), "sentinel.conf")
-	require.NoError(t, os.WriteFile(conf, nil, 0o600))
+	text := "sentinel monitor orders 127.0.0.1 " + strconv.Itoa(primary.Port) + " 1\nsentinel down-after-milliseconds orders 2000\n"
+	require.NoError(t, os.WriteFile(conf, []byte(text), 0o600))
 	sentinel := proc.NewNode(t)
 	sentinel.Args = []string{conf, "--sentinel"}
-	n := withHTTP(sentinel)
+	return withHTTP(sentinel)
+}
+
+func TestSentinelServesProbesAndMetrics(t *testing.T) {
+	t.Parallel()
+	primary := proc.NewNode(t, "--save", "").Start()
+	n := startSentinel(t, primary)
 	n.await("/livez", 200, "ok")
 	n.await("/readyz", 200, "ok")
 	n.await("/metrics", 200, `mode="sentinel"`)
+	n.await("/metrics", 200, `sextant_sentinel_primary_up{primary="orders"} 1`)
+	primary.Kill()
+	n.await("/metrics", 200, `sextant_sentinel_primary_objectively_down{primary="orders"} 1`)
+	n.await("/metrics", 200, `sextant_health_state{state="down"} 1`)
 }
 
 func TestFailedSnapshotShowsInMetrics(t *testing.T) {

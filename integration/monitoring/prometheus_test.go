@@ -31,7 +31,7 @@ type prometheus struct {
 }
 
 // startPrometheus scrapes the nodes and evaluates the shipped rules without their delays.
-func startPrometheus(t *testing.T, program string, nodes []*node) prometheus {
+func startPrometheus(t *testing.T, program string, nodes []*node, sentinel *node) prometheus {
 	var targets []string
 	for _, n := range nodes {
 		targets = append(targets, strconv.Quote(n.http))
@@ -40,7 +40,8 @@ func startPrometheus(t *testing.T, program string, nodes []*node) prometheus {
 	for name, text := range map[string]string{
 		"alerts.yml": regexp.MustCompile(`for: \d+[smh]\n`).ReplaceAllString(readFile(t, "scripts/monitoring/alerts.yml"), "for: 0s\n"),
 		"prometheus.yml": fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 500ms}\nrule_files: [alerts.yml]\n"+
-			"scrape_configs: [{job_name: sextant, static_configs: [{targets: [%s]}]}]\n", strings.Join(targets, ", ")),
+			"scrape_configs: [{job_name: sextant, static_configs: [{targets: [%s]}]}, {job_name: sextant-sentinel, static_configs: [{targets: [%q]}]}]\n",
+			strings.Join(targets, ", "), sentinel.http),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -94,10 +95,12 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	for range 6 {
 		nodes = append(nodes, withHTTP(cluster.NewNode()))
 	}
-	p := startPrometheus(t, program, nodes)
+	monitored := proc.NewNode(t, "--save", "").Start()
+	sentinel := startSentinel(t, monitored)
+	p := startPrometheus(t, program, nodes, sentinel)
 	cluster.Create(1)
 
-	p.await("sum(up) == 6 and sum(sextant_ready) == 6")
+	p.await("sum(up) == 7 and sum(sextant_ready) == 7")
 	owner := func() (i int) {
 		eventually(t, func(c *assert.CollectT) {
 			for j, n := range nodes {
@@ -125,6 +128,12 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	// Alerts about past events are left out: a stall of the test machine can cause such an event.
 	p.await(`absent(ALERTS{severity="critical"} or ALERTS{alertname=~"Sextant(Node.*|NoFailureTolerance|Replication.*|MemoryNearLimit)"})`)
 
+	full := nodes[owner()]
+	full.Must("CONFIG", "SET", "maxmemory", "1", "notify-keyspace-events", "Kg")
+	monitored.Kill()
+	p.awaitAlerts("WritesRefused", "SettingsDiffer", "SentinelPrimaryDown", "SentinelCannotFailOver")
+	full.Must("CONFIG", "SET", "maxmemory", "0")
+
 	kill := func(i int) {
 		nodes[i].Kill()
 		nodes = slices.Delete(nodes, i, i+1)
@@ -141,4 +150,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 		n.await("/readyz", 503, "")
 		n.await("/livez", 200, "ok")
 	}
+
+	cluster.Kill(cluster.Running()...)
+	p.await(`ALERTS{alertstate="firing", alertname="SextantClusterUnreachable", severity="critical", job="sextant"}`)
 }

@@ -10,6 +10,23 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
           description: Check the process and its host.
 
+      - alert: SextantClusterUnreachable
+        # Service discovery removes the targets of a deleted cluster, which leaves no "up" series.
+        expr: max by (job) (up{job=~"sextant.*"}) == 0 or absent(up{job=~"sextant.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot scrape any node of {{ or $labels.job \"Sextant\" }}."
+          description: Check the nodes, the network and the scrape configuration.
+
+      - alert: SextantWritesRefused
+        expr: sextant_health_findings{code=~"writes-refused-.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes ({{ $labels.code }})."
+          description: sextant cluster check gives the cause and the next step.
+
       - alert: SextantNodeHung
         expr: sextant_live == 0
         for: 1m
@@ -179,3 +196,61 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had open slots for an hour."
           description: If no resharding is running, run sextant cluster fix.
+
+      - alert: SextantReplicaTooSmall
+        expr: sextant_health_findings{code="replica-too-small"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not hold its shard after a failover."
+          description: Give it the memory and the maxmemory of its primary.
+
+      - alert: SextantSettingsDiffer
+        expr: count by (job, name) (count by (job, name, value) (sextant_setting_info)) > 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} differs between the nodes of {{ $labels.job }}."
+          description: sextant cluster check names the nodes.
+
+      - alert: SextantCertificateExpiring
+        expr: sextant_health_findings{code="certificate-expiring"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} expires within 14 days."
+          description: INFO tls says which one. Replace it and load it with CONFIG SET.
+
+      - alert: SextantCertificateExpired
+        expr: sextant_health_findings{code="certificate-expired"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} has expired, so new connections fail."
+          description: INFO tls says which one. Replace it and load it with CONFIG SET.
+
+      - alert: SextantUnhealthy
+        # Covers the findings that have no alert of their own. It stays silent while a critical alert is active.
+        expr: >-
+          max by (job) (sextant_health_state{state="healthy"} == bool 0) == 1
+          unless on (job) ALERTS{alertname=~"Sextant.*", alertname!="SextantUnhealthy", severity="critical"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has not been healthy for 15 minutes."
+          description: sextant cluster check lists the findings.
+
+      - alert: SextantSentinelPrimaryDown
+        expr: max by (job, primary) (sextant_sentinel_primary_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No Sentinel reaches the primary of {{ $labels.primary }}, and no failover has replaced it."
+          description: Start the primary. SENTINEL CKQUORUM and the Sentinels' logs say what prevents a failover.
+
+      - alert: SextantSentinelCannotFailOver
+        expr: max by (job, primary) (sextant_sentinel_primary_quorum_ok * sextant_sentinel_primary_replicas_up) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.primary }} has no reachable replica, or too few Sentinels for a failover."
+          description: See SENTINEL CKQUORUM and SENTINEL REPLICAS.

@@ -18,6 +18,7 @@ contents:
   - {src: completions/sextant.fish, dst: /usr/share/fish/vendor_completions.d/sextant.fish}
   - {src: completions/sextant.zsh, dst: /usr/share/zsh/vendor-completions/_sextant, packager: deb}
   - {src: completions/sextant.zsh, dst: /usr/share/zsh/site-functions/_sextant, packager: rpm}
+  - {src: monitoring/, dst: /usr/share/sextant/monitoring}
   - {src: LICENSE, dst: /usr/share/doc/sextant/copyright}
   - {src: "*.md", dst: /usr/share/doc/sextant/}
   - {src: docs/, dst: /usr/share/doc/sextant/docs}
