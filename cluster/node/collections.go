@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
 	"github.com/sextantdb/sextant/resp/command/geo"
 	"github.com/sextantdb/sextant/resp/command/hash"
@@ -53,6 +54,7 @@ func (c collections) commands() [][]command.Command {
 		geo.Commands(c.geo),
 		sorting.Commands(c.sort),
 		streams.Commands(c.stream),
+		admin.BuiltinModules(),
 		pubsub.Commands(c.pub),
 		migrate.Commands(c.mover),
 	}

@@ -92,6 +92,7 @@ func (f *front) connDeps(role func() string) conn.Deps {
 	return conn.Deps{
 		Clients: clients{f}, Tracking: tracker{f}, Users: f.acl, Databases: int(v.Databases), ClusterMode: v.ClusterEnabled,
 		ImportMode:        func() bool { return f.cfg.Now().ImportMode },
+		Table:             func() *command.Table { return f.table },
 		BeginImportStream: func(s *session.Session) { f.disp.BeginImportStream(s) },
 		Node:              conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}

@@ -18,7 +18,7 @@ func (n *Node) registerInfo() {
 	n.info = &info.Node{
 		Frontend: n.infoSources(),
 		Store:    n.store, Repl: n.repl, Snapshots: n.source, Persist: n.persist,
-		Scripts: n.scripts, Mover: n.mover,
+		Scripts: n.scripts, Mover: n.mover, Modules: n.table.Modules(),
 
 		Memory:             n.memoryNow,
 		ResetPeak:          func() { n.peak.n.Store(0) },

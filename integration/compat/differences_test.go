@@ -22,7 +22,7 @@ func notGenerated(name string) string {
 		"REPLCONF": "makes a replica", "MIGRATE": "needs a target; TestMigrate compares it", "ROLE": "replication", "FAILOVER": "replication", "WAIT": "waits", "WAITAOF": "of 7.2; waits",
 		"MONITOR": "changes what is read", "CLIENT|": "about connections; scripts compare it", "HELLO": "tells the version", "CONFIG|": "configuration; scripts compare it",
 		"INFO": "about the server", "MEMORY|": "about the server", "SLOWLOG|": "about the server", "LATENCY|": "about the server",
-		"COMMAND": "tells of all commands and in our own words; the table's tests compare it", "COMMAND|": "as COMMAND", "LOLWUT": "art", "TIME": "the clock", "MODULE|": "none",
+		"COMMAND": "tells of all commands and in our own words; the table's tests compare it", "COMMAND|": "as COMMAND", "LOLWUT": "art", "TIME": "the clock", "MODULE|": "built in",
 		"CLUSTER|": "cluster mode", "READONLY": "cluster mode", "READWRITE": "cluster mode", "ASKING": "cluster mode",
 		"AUTH": "password", "RANDOMKEY": "random",
 		"|HELP": "our own words", "PFSELFTEST": "half a second of work each time", "SCRIPT|DEBUG": "no debugger", "RESET": "stands at the beginning of every sequence",

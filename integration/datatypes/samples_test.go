@@ -135,4 +135,31 @@ var samples = []sample{
 			"XSETID 9002-0", "XACK group 2-1", "XCLAIM group bob 0 2-1", "XGROUP SETID $key group 3-1", "XGROUP CREATE $key other 0",
 		},
 	},
+	{
+		typ: "ReJSON-RL", module: true,
+		element: func(i int) string {
+			if i == 0 {
+				return `JSON.SET $ {"first":null}`
+			}
+			return fmt.Sprintf(`JSON.SET $.member%d ["%s",%d.5,{"a":null}]`, i, text(i), i)
+		},
+		read:    []string{"JSON.GET"},
+		changes: []string{"JSON.NUMINCRBY $.member1[1] 1", "JSON.DEL $.first", "JSON.ARRINSERT $.member2 0 1"},
+	},
+	{
+		typ: "ReJSON-RL", variant: "nested", module: true,
+		element: func(i int) string {
+			switch {
+			case i == 0:
+				return `JSON.SET $ [{"a\"\\":[[]],"":""}]`
+			case i%3 == 0:
+				return fmt.Sprintf(`JSON.STRAPPEND $[0][""] "é\n%s"`, text(i))
+			case i%3 == 1:
+				return fmt.Sprintf(`JSON.ARRAPPEND $[0].*[0] "%s"`, text(i))
+			}
+			return fmt.Sprint("JSON.ARRAPPEND $ ", -i)
+		},
+		read:    []string{"JSON.GET"},
+		changes: []string{"JSON.ARRPOP $[0].*[0] 0", `JSON.STRAPPEND $[0].* "x"`},
+	},
 }

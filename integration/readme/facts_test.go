@@ -251,7 +251,9 @@ func TestEntriesAgainstFacts(t *testing.T) {
 	for _, c := range tab.All() {
 		row := rows[c.FullName()]
 		if row == nil {
-			assert.Contains(t, ours, c.FullName(), "Redis 7.2 has no such command")
+			if c.Module == nil {
+				assert.Contains(t, ours, c.FullName(), "Redis 7.2 has no such command")
+			}
 			continue
 		}
 		for column, got := range described(c) {

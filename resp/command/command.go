@@ -37,6 +37,8 @@ type Command struct {
 	// Refine changes the flags for one call by its words (a script declares what it does); nil:
 	// never. See FlagsOf.
 	Refine func(argv [][]byte, f Flags) Flags
+	// Module is set if Redis implements the command in a module. Subcommands inherit it, and its writes get NewFormat.
+	Module *Module
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.
 	Run func(*Ctx)
 	// Sub are the subcommands of a container.
@@ -112,6 +114,7 @@ const (
 	Geo          Group = "geo"
 	Hash         Group = "hash"
 	HyperLogLog  Group = "hyperloglog"
+	JSON         Group = "json"
 	List         Group = "list"
 	Pubsub       Group = "pubsub"
 	Scripting    Group = "scripting"
@@ -209,6 +212,9 @@ func (c *Command) FlagNames() (names []string) {
 			names = append(names, f.name)
 		}
 	}
+	if c.Module != nil {
+		names = append(names, "module")
+	}
 	if c.MovableKeys() {
 		names = append(names, "movablekeys")
 	}
@@ -240,12 +246,14 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatJSON
 )
 
 // CategoryNames are the names ACL CAT prints, in bit order.
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+	"json",
 }
 
 // Names lists the categories in the order of CategoryNames.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/bitmap"
 	"github.com/sextantdb/sextant/resp/command/commandtest"
 	"github.com/sextantdb/sextant/resp/command/generic"
@@ -50,6 +51,7 @@ func dataFamilies() [][]command.Command {
 		lists.Commands(lists.Options{Limits: value.UsualLimits}), lists.Blocking(lists.Options{Limits: value.UsualLimits}),
 		zsets, zset.Blocking(zset.Options{Limits: value.UsualLimits, Rand: dice.Uint64}),
 		stream.Commands(stream.Options{Limits: value.UsualLimits}), txn.Commands(),
+		admin.BuiltinModules(),
 	}
 }
 
@@ -59,7 +61,9 @@ func FuzzCalls(f *testing.F) {
 	scripts, err := filepath.Glob("*/testdata/*.txt")
 	require.NoError(f, err)
 	require.NotEmpty(f, scripts)
-	for _, file := range scripts {
+	modules, err := filepath.Glob("internal/*/testdata/*.txt")
+	require.NoError(f, err)
+	for _, file := range append(scripts, modules...) {
 		text, err := os.ReadFile(file)
 		require.NoError(f, err)
 		var calls []string

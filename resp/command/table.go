@@ -15,6 +15,7 @@ type Table struct {
 	original map[string]*Command // byName before the renames
 	commands []*Command          // top level, by name
 	all      []*Command          // with subcommands; index is Command.ID
+	modules  []*Module
 }
 
 // Rename gives the command that is called From at that moment the name To; an empty one removes it
@@ -62,6 +63,7 @@ func New(renames []Rename, families ...[]Command) (*Table, error) {
 		}
 		t.byName[to] = c
 	}
+	t.modules = modulesOf(t.commands)
 	sort.Slice(t.commands, func(i, j int) bool { return t.commands[i].Name < t.commands[j].Name })
 	for _, c := range t.commands {
 		t.number(c)
@@ -100,6 +102,7 @@ func (t *Table) adopt(c, parent *Command) error {
 			return fmt.Errorf("command %s: %w", c.full, err)
 		}
 	}
+	c.deriveFromModule()
 	c.deriveCategories()
 	c.deriveSoleKey()
 	if err := c.check(); err != nil {
@@ -147,7 +150,7 @@ func (t *Table) Find(argv [][]byte) (*Command, resp.Error) {
 	var buf [longestName]byte
 	c := t.byName[string(upper(argv[0], &buf))]
 	if c == nil {
-		return nil, resp.ErrUnknownCommand(argv)
+		return nil, unknownCommand(argv)
 	}
 	if len(c.Sub) > 0 {
 		if len(argv) > 1 {

@@ -17,7 +17,7 @@ func (e SkippedModuleData) String() string {
 	if e.Keys {
 		return fmt.Sprintf("Skipping the keys of module type '%s', as rdb-skip-module-keys allows. The next save drops them.", e.Module)
 	}
-	return fmt.Sprintf("Skipping the auxiliary RDB data of module type '%s': modules are not supported", e.Module)
+	return fmt.Sprintf("Skipping the auxiliary RDB data of module type '%s': that module is not supported", e.Module)
 }
 
 // ModuleOptions returns o with the handling of module data for one load.

@@ -60,6 +60,7 @@ type Decoder struct {
 	limits  value.Limits
 	valkey  bool // what came is of Valkey 9 or later
 	stage   pool.Stage
+	json    *value.JSONBuilder // nil until the first document
 }
 
 // grown is called after each addition to the collection being read. o is nil while the collection is compact.

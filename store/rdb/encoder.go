@@ -32,6 +32,7 @@ type Encoder struct {
 	compress bool
 	lzf      *lzfCompressor
 	scratch  []byte
+	text     []byte // of a JSON document
 	err      error
 }
 

@@ -78,7 +78,7 @@ func (d *Decoder) readModule(at int64, v *Value) error {
 	}
 }
 
-// skipModuleAux skips an auxiliary record of a module, and reports it.
+// skipModuleAux skips an auxiliary record of a module, and reports it unless it is empty.
 func (r *Reader) skipModuleAux() error {
 	id, err := r.d.Len()
 	if err != nil {
@@ -87,23 +87,27 @@ func (r *Reader) skipModuleAux() error {
 	return r.skipModule(ModuleData{Module: moduleName(id)})
 }
 
-// skipModule skips the items that follow a module's type id, and reports them.
+// skipModule skips the items that follow a module's type id, and reports them. An auxiliary record starts with an integer that
+// says when to load it. It is empty if only zeros follow, as in the search records of every Redis Stack file without an index.
 func (r *Reader) skipModule(data ModuleData) (err error) {
-	d := r.d
-	for err == nil {
+	d, empty := r.d, !data.IsKey
+	for item := 0; err == nil; item++ {
 		at := d.Offset()
 		var tag uint64
 		if tag, err = d.Len(); err != nil {
 			break
 		}
+		empty = empty && tag <= moduleUnsigned
 		switch tag {
 		case moduleEnd:
-			if r.o.SkippedModule != nil {
+			if r.o.SkippedModule != nil && !empty {
 				r.o.SkippedModule(data)
 			}
 			return nil
 		case moduleSigned, moduleUnsigned:
-			_, err = d.Len()
+			var n uint64
+			n, err = d.Len()
+			empty = empty && (item == 0 || n == 0)
 		case moduleFloat:
 			_, err = d.take(4)
 		case moduleDouble:

@@ -41,6 +41,33 @@ func TestModuleKeysAreSkippedOnlyOnRequest(t *testing.T) {
 	require.Equal(t, []string{aux, `skipped scdtype00 "doc" true`, "k=v expires 0", aux}, log)
 }
 
+func TestEmptyAuxiliaryRecordsAreNotReported(t *testing.T) {
+	const id, when = "\x81\xb1\xc7\x6d\xca\x97\xb4\xd0\x00", "\x02\x01"
+	for items, reports := range map[string]int{"": 0, "\x02\x00": 0, "\x02\x01": 1, "\x02\x00\x05\x00": 1} {
+		log, err := readModuleFile("REDIS0010\xf7"+id+when+items+"\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00", false)
+		require.NoError(t, err)
+		require.Len(t, log, reports, "%q", items)
+	}
+}
+
+func TestModuleItemsRoundTrip(t *testing.T) {
+	var e Encoder
+	e.moduleUint(1 << 40)
+	e.moduleFloat(1.5)
+	e.moduleDouble(-0.1)
+	e.moduleString([]byte("17"))
+	e.beginModuleString(2)
+	e.Raw([]byte("ab"))
+	e.moduleDouble(1)
+
+	r := moduleReader{d: newPayloadDecoder(e.buf)}
+	require.Equal(t, "1099511627776 1.5 -0.1 17 ab", fmt.Sprintf("%v %v %v %s %s", r.uint(), r.float(), r.double(), string(r.string()), r.string()))
+	require.NoError(t, r.err)
+	require.Zero(t, r.uint())
+	require.Empty(t, r.string())
+	require.ErrorContains(t, r.err, "an item of type 4 instead of 2")
+}
+
 func TestDamagedModuleDataIsRefused(t *testing.T) {
 	for n := range len(moduleFile) {
 		_, err := readModuleFile(moduleFile[:n], true)

@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// No built-in type is a module's, so the test registers one whose value is a single string.
+// The test registers module types whose value is a single string.
 func TestModuleCodecIsChosenByName(t *testing.T) {
 	builtIn := codecs
 	t.Cleanup(func() { codecs = builtIn })

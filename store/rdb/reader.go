@@ -51,7 +51,7 @@ type ReaderOptions struct {
 	// SkipModuleKeys leaves out the keys whose type belongs to a module, instead of refusing them. The auxiliary records of
 	// modules are always left out.
 	SkipModuleKeys bool
-	// SkippedModule, when set, is called for each key and auxiliary record of a module that is left out.
+	// SkippedModule, when set, is called for each key and non-empty auxiliary record of a module that is left out.
 	SkippedModule func(ModuleData)
 	// Pool, when set to a store's ObjectPool, makes a Reader decode large collections directly into that store's memory. The
 	// next call of Next, or Release, frees an Object that has not been stored there.

@@ -14,14 +14,18 @@ var descriptors = [16]*descriptor{
 	ZSet:   &zsetDescriptor,
 	Hash:   &hashDescriptor,
 	Stream: &streamDescriptor,
+	JSON:   &jsonDescriptor,
 }
+
+// redisModuleType is the redisType of every type that Redis implements as a module.
+const redisModuleType = 5
 
 // descriptor is what code outside a type's own commands knows about the type, apart from its codec in package rdb.
 // It is immutable.
 type descriptor struct {
 	TypeInfo
 	operations
-	// redisType is the object type that Redis mixes into DEBUG DIGEST. It is 5 for every type that Redis implements as a module.
+	// redisType is the object type that Redis mixes into DEBUG DIGEST.
 	redisType uint32
 }
 
@@ -51,6 +55,7 @@ type TypeInfo struct {
 // View tells a client, such as the web console, how to read a value a page at a time.
 type View struct {
 	// Length is the command that returns the size of the value, and Unit is what it counts, in the singular.
+	// Length and Read may name a subcommand after a space.
 	Length, Unit string
 	// Read is the command that returns a page. Its arguments are the key, the position as Paging defines it, and Options.
 	Read    string

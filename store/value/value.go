@@ -3,7 +3,7 @@ package value
 import "strings"
 
 // Type is what TYPE names: the kind of value a key holds. Each has an entry in descriptors.
-// The numbers are Redis's object types; 5, modules, does not occur here.
+// Up to Stream, the numbers are Redis's object types. Later numbers are never persisted, and must stay below 16.
 type Type uint8
 
 const (
@@ -13,7 +13,11 @@ const (
 	ZSet   Type = 3
 	Hash   Type = 4
 	Stream Type = 6
+	JSON   Type = 7
 )
+
+// NewFormat reports whether releases before 0.3.0 cannot load the type.
+func (t Type) NewFormat() bool { return t > Stream }
 
 // String is the name TYPE answers.
 func (t Type) String() string {

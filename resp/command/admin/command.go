@@ -332,7 +332,7 @@ func (f *family) commandList(c *command.Ctx) {
 		what := string(args[2])
 		switch {
 		case command.Is(args[1], "MODULE"):
-			keep = func(*command.Command) bool { return false } // there are none
+			keep = func(cmd *command.Command) bool { return cmd.Module != nil && strings.EqualFold(cmd.Module.Name, what) }
 		case command.Is(args[1], "ACLCAT"):
 			category := categoryNamed(what)
 			keep = func(cmd *command.Command) bool { return cmd.Categories()&category != 0 }

@@ -25,6 +25,8 @@ type Deps struct {
 	ImportMode func() bool
 	// BeginImportStream, if not nil, implements CLIENT IMPORT-STREAM.
 	BeginImportStream func(*session.Session)
+	// Table, if not nil, supplies the modules that HELLO lists.
+	Table func() *command.Table
 }
 
 // Node is what HELLO tells.

@@ -226,7 +226,11 @@ func (f *family) greet(c *command.Ctx) {
 		w.BulkString(role())
 	}
 	w.BulkString("modules")
-	w.Array(0)
+	if f.Table != nil {
+		f.Table().WriteModules(w)
+	} else {
+		w.Array(0)
+	}
 	if zone != "" {
 		w.BulkString("availability_zone")
 		w.BulkString(zone)

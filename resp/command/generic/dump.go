@@ -117,6 +117,9 @@ func (f family) restoreValue(c *command.Ctx) {
 		}
 		c.Fail(resp.ErrBadDataFormat)
 		return
+	case v.Type.NewFormat() && c.MixedReleases():
+		c.Fail(resp.ErrMixedReleases)
+		return
 	}
 	mortal := at != 0
 	if mortal && !o.absTTL {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/sextantdb/sextant/resp"
@@ -90,7 +91,7 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 		return page, nil
 	}
 	view := typ.Info().View
-	length, _ := c.do(view.Length, string(in.Key)) // optional
+	length, _ := c.do(append(strings.Fields(view.Length), string(in.Key))...) // optional
 	page.Length, page.Unit, page.Columns, page.Text = length.Int, view.Unit, view.Columns, view.Paging == value.ByOffset
 	if page.Length > 0 && page.Memory > 0 { // the node builds the whole reply, even if the console stops reading it
 		count = min(count, 1+collectionPageBytes*page.Length/page.Memory)
@@ -111,7 +112,7 @@ func parseOffset(cursor string) (int64, error) {
 
 // readPage runs the view's command at a position.
 func readPage(c *conn, view value.View, key string, position ...string) (resp.Value, error) {
-	return c.do(slices.Concat([]string{view.Read, key}, position, view.Options)...)
+	return c.do(slices.Concat(strings.Fields(view.Read), []string{key}, position, view.Options)...)
 }
 
 // readByOffset, readByRank and readByID fetch one item beyond the page to learn whether another page follows.

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -45,6 +46,7 @@ type Node struct {
 	Persist   *persist.Manager
 	Scripts   *lua.Engine
 	Mover     *migrate.Mover
+	Modules   []*command.Module
 
 	Memory                           func() Memory
 	ResetPeak                        func()
@@ -72,7 +74,7 @@ func (n *Node) Register(r *stat.Registry) (cluster *stat.Section) {
 	n.registerStats(stats)
 	n.Repl.Register(r.Section("replication", "Replication", stat.Default))
 	n.registerCPU(r.Section("cpu", "CPU", stat.Default))
-	r.Section("modules", "Modules", stat.Default)
+	n.registerModules(r.Section("modules", "Modules", stat.Default))
 	n.Commands.RegisterCommandstats(r.Section("commandstats", "Commandstats", stat.All))
 	n.Commands.RegisterErrorstats(r.Section("errorstats", "Errorstats", stat.Default))
 	n.Commands.RegisterLatencystats(r.Section("latencystats", "Latencystats", stat.All))

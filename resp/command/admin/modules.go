@@ -1,0 +1,15 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/json"
+)
+
+// BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
+func BuiltinModules() []command.Command {
+	return slices.Concat(
+		json.Commands(),
+	)
+}

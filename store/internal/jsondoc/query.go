@@ -1,0 +1,290 @@
+package jsondoc
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+)
+
+// Limits of one evaluation. A step is a visit to a value, or work on bytesPerStep bytes of a string.
+const (
+	maxMatches       = 1 << 22
+	maxLocationBytes = 256 << 20
+	baseSteps        = 1 << 22
+	stepsPerByte     = 4 // of the document
+	bytesPerStep     = 16
+)
+
+var (
+	errTooManyMatches = fmt.Errorf("the path has too many matches; the limit is %d", maxMatches)
+	errTooExpensive   = errors.New("the path takes too many steps for the size of the document")
+	errNotStatic      = errors.New("wrong static path")
+	errIndexRange     = errors.New("array index out of range")
+)
+
+// Match is a value that a path selects.
+type Match struct {
+	Node
+	// Location is set by Query.Locate.
+	Location Location
+}
+
+// Query evaluates paths. The zero value is ready for use.
+type Query struct {
+	// Unlimited lifts the limits, for a command that another server has already accepted.
+	Unlimited bool
+
+	root      Node
+	matches   []Match
+	locating  bool
+	current   Location
+	locations []byte // backs the locations of matches; stays valid until Reset
+	budget    int64
+	err       error
+}
+
+// Reset invalidates all locations and releases large buffers.
+func (q *Query) Reset() {
+	const keptMatches, keptBytes = 1024, 64 << 10
+	if q.locations = q.locations[:0]; cap(q.matches) > keptMatches || cap(q.locations)+cap(q.current) > keptBytes {
+		*q = Query{}
+	}
+}
+
+// Select returns the matches of a path in Redis's order. The slice is valid until the next evaluation.
+func (q *Query) Select(root Node, p *Path) ([]Match, error) { return q.run(root, p.steps, false) }
+
+// Locate is Select with locations.
+func (q *Query) Locate(root Node, p *Path) ([]Match, error) { return q.run(root, p.steps, true) }
+
+// Vacancy returns the location of the member that a path would add to an object, if there is one. The result has no Node.
+// Only a path of single names and indexes can add a member. REQUIRES: p is not the root.
+func (q *Query) Vacancy(root Node, p *Path) ([]Match, error) {
+	if slices.ContainsFunc(p.steps, func(s step) bool { return s.kind != stepKey }) {
+		return nil, errNotStatic
+	}
+	last := p.steps[len(p.steps)-1].key
+	if !last.named {
+		existing, err := q.Select(root, p)
+		if err == nil && len(existing) == 0 {
+			err = errIndexRange
+		}
+		return nil, err
+	}
+	parents, err := q.run(root, p.steps[:len(p.steps)-1], true)
+	if len(parents) == 0 || parents[0].Kind() != Object || parents[0].Member(last.name).Kind() != 0 {
+		return nil, err
+	}
+	start := len(q.locations) - len(parents[0].Location)
+	q.locations = Location(q.locations).with(last)
+	parents[0] = Match{Location: slices.Clip(q.locations[start:])}
+	return parents, nil
+}
+
+func (q *Query) run(root Node, steps []step, locating bool) ([]Match, error) {
+	q.root, q.matches, q.locating, q.current, q.err = root, q.matches[:0], locating, q.current[:0], nil
+	if q.budget = baseSteps + stepsPerByte*root.DocumentBytes(); q.Unlimited {
+		q.budget = math.MaxInt64
+	}
+	if q.walk(root, steps); q.budget < 0 {
+		return nil, cmp.Or(q.err, errTooExpensive)
+	}
+	return q.matches, nil
+}
+
+func (q *Query) found(v Node) {
+	if !q.Unlimited && (len(q.matches) >= maxMatches || len(q.locations) > maxLocationBytes) {
+		q.budget, q.err = -1, errTooManyMatches
+		return
+	}
+	m := Match{Node: v}
+	if q.locating {
+		start := len(q.locations)
+		q.locations = append(q.locations, q.current...)
+		m.Location = slices.Clip(q.locations[start:])
+	}
+	q.matches = append(q.matches, m)
+}
+
+func (q *Query) walk(v Node, steps []step) {
+	if q.budget--; q.budget < 0 {
+		return
+	}
+	if len(steps) == 0 {
+		q.found(v)
+		return
+	}
+	if v.Kind()&(Array|Object) == 0 {
+		return
+	}
+	switch s, rest := &steps[0], steps[1:]; s.kind {
+	case stepKey:
+		q.walkKey(v, s.key, rest)
+	case stepUnion:
+		for i := 0; i < len(s.union) && q.budget >= 0; i++ {
+			q.walkKey(v, s.union[i], rest)
+		}
+	case stepSlice:
+		if v.Kind() == Array {
+			q.walkEntries(v, resolveIndex(s.start, v.Len()), resolveIndex(s.end, v.Len()), s.stride, nil, rest)
+		}
+	case stepAll, stepFilter:
+		q.walkEntries(v, 0, v.Len(), 1, s.filter, rest)
+	case stepDescend:
+		q.walk(v, rest)
+		q.walkEntries(v, 0, v.Len(), 1, nil, steps)
+	}
+}
+
+// resolveIndex counts a negative index from the end. As in Redis, an index before the start means the first element.
+func resolveIndex(index, length int) int {
+	if index < 0 {
+		return max(0, length+index)
+	}
+	return min(index, length)
+}
+
+func (q *Query) walkKey(v Node, k key, rest []step) {
+	if !k.named {
+		k.index = resolveIndex(k.index, v.Len())
+	}
+	// A lookup scans an inline container or one chunk.
+	q.budget -= 1 + int64(min(v.Len(), chunkEntries)/bytesPerStep+len(k.name)/bytesPerStep)
+	if child := v.child(k); child.Kind() != 0 {
+		q.enter(child, k, rest)
+	}
+}
+
+func (q *Query) walkEntries(v Node, start, end, stride int, filter *condition, rest []step) {
+	it := v.Entries(start)
+	for i := start; i < end && q.budget >= 0 && it.Next(); i++ {
+		if q.budget--; (stride == 1 || (i-start)%stride == 0) && (filter == nil || q.holds(filter, it.Value)) {
+			q.enter(it.Value, key{name: it.Name, index: i, named: it.object}, rest)
+		}
+	}
+}
+
+func (q *Query) enter(child Node, k key, rest []step) {
+	parent := len(q.current)
+	if q.locating {
+		q.current = q.current.with(k)
+		q.budget -= int64(len(k.name) / bytesPerStep)
+	}
+	q.walk(child, rest)
+	q.current = q.current[:parent]
+}
+
+func (q *Query) holds(c *condition, v Node) bool {
+	for _, all := range *c {
+		i := 0
+		for i < len(all) && q.budget >= 0 && q.passes(&all[i], v) {
+			i++
+		}
+		if i == len(all) {
+			return true
+		}
+	}
+	return false
+}
+
+// passes evaluates the operands onto the end of q.matches, and removes them again.
+func (q *Query) passes(t *test, v Node) (passed bool) {
+	if t.group != nil {
+		return q.holds(t.group, v)
+	}
+	start, locating := len(q.matches), q.locating
+	q.locating = false
+	q.evaluate(&t.left, v)
+	if middle := len(q.matches); t.operator == "" {
+		passed = middle > start
+	} else {
+		q.evaluate(&t.right, v)
+		passed = q.anyPair(t, q.matches[start:middle], q.matches[middle:]) != (t.operator == "!=")
+	}
+	q.matches, q.locating = q.matches[:start], locating
+	return passed
+}
+
+func (q *Query) evaluate(o *operand, v Node) {
+	if o.literal.Kind() != 0 {
+		v = o.literal
+	} else if o.absolute {
+		v = q.root
+	}
+	q.walk(v, o.steps)
+}
+
+func (q *Query) anyPair(t *test, left, right []Match) bool {
+	for _, a := range left {
+		for _, b := range right {
+			if q.budget--; q.budget < 0 {
+				return false
+			}
+			if q.related(t, a.Node, b.Node) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// related applies the operator, except that it treats != as ==.
+func (q *Query) related(t *test, a, b Node) bool {
+	var order int
+	equality := t.operator == "==" || t.operator == "!="
+	switch kinds := a.Kind() | b.Kind(); {
+	case t.operator == "=~":
+		return kinds == String && q.matchesPattern(t, a.Text(), b.Text())
+	case kinds&^(Integer|Float) == 0:
+		order = compareNumbers(a, b)
+	case equality:
+		return equal(a, b, &q.budget)
+	case kinds == String:
+		q.budget -= int64((a.Len() + b.Len()) / bytesPerStep)
+		order = bytes.Compare(a.Text(), b.Text())
+	case kinds == Bool || kinds == Null:
+		order = cmp.Compare(a.b[0], b.b[0])
+	default:
+		return false
+	}
+	if order == 0 {
+		return equality || len(t.operator) == 2
+	}
+	return t.operator[0] == '<' && order < 0 || t.operator[0] == '>' && order > 0
+}
+
+// matchesPattern charges the worst case in advance, because a match cannot be interrupted. An invalid pattern matches nothing.
+func (q *Query) matchesPattern(t *test, text, pattern []byte) bool {
+	const stepsPerInstruction = 16 // to compile it
+	if t.patternText == nil || !bytes.Equal(t.patternText, pattern) {
+		if q.budget -= stepsPerInstruction * int64(1+len(pattern)); q.budget < 0 {
+			return false
+		}
+		t.patternText, t.pattern, t.patternSize = append([]byte{}, pattern...), nil, 0
+		if parsed, err := syntax.Parse(string(pattern), syntax.Perl); err == nil {
+			t.patternSize = programSize(parsed)
+			if q.budget -= stepsPerInstruction * t.patternSize; q.budget >= 0 {
+				t.pattern, _ = regexp.Compile(string(pattern))
+			}
+		}
+	}
+	q.budget -= (int64(len(text))*(1+t.patternSize) + int64(len(pattern))) / bytesPerStep
+	return t.pattern != nil && q.budget >= 0 && t.pattern.Match(text)
+}
+
+// programSize estimates the number of instructions of a regular expression.
+func programSize(re *syntax.Regexp) int64 {
+	size := int64(1)
+	if re.Op == syntax.OpLiteral {
+		size = int64(len(re.Rune))
+	}
+	for _, sub := range re.Sub {
+		size += programSize(sub)
+	}
+	return size * int64(max(1, re.Min, re.Max))
+}
