@@ -21,16 +21,20 @@ type Node struct {
 	Shard int // an index, or Unplaced
 }
 
-// zoneWeight makes one shared zone worse than any number of shared hosts.
-const zoneWeight = 1 << 16
+// The costs of a placement. Each outweighs any sum of the later ones.
+const (
+	zoneCost = 1 << 20 // two copies in one zone
+	hostCost = 1 << 10 // two copies on one host
+	moveCost = 1       // a node changes its shard
+)
 
-// Overlap is the cost of keeping two copies of a shard on a and b.
-func Overlap(a, b Node) (cost int) {
+// overlap is the cost of keeping two copies of a shard on a and b.
+func overlap(a, b Node) (cost int) {
 	if a.Zone != "" && a.Zone == b.Zone {
-		cost += zoneWeight
+		cost += zoneCost
 	}
 	if a.Host == b.Host {
-		cost++
+		cost += hostCost
 	}
 	return cost
 }
@@ -47,7 +51,7 @@ func Spread(nodes []Node, n int) (order []int) {
 		}
 		order, taken[best] = append(order, best), true
 		for i := range nodes {
-			cost[i] += Overlap(nodes[i], nodes[best])
+			cost[i] += overlap(nodes[i], nodes[best])
 		}
 	}
 	return order
@@ -55,7 +59,10 @@ func Spread(nodes []Node, n int) (order []int) {
 
 // Assign gives each unplaced node a shard below shards, and moves no other node. It fills the smallest shards first, and then
 // separates the copies of each shard by zone and host. REQUIRES: shards > 0.
-func Assign(nodes []Node, shards int) {
+func Assign(nodes []Node, shards int) { assign(nodes, shards, nil) }
+
+// assign is Assign for nodes that prefer to stay in the shard that home gives by index.
+func assign(nodes []Node, shards int, home []int) {
 	members := make([][]int, shards)
 	var movable []int
 	for i, n := range nodes {
@@ -67,9 +74,12 @@ func Assign(nodes []Node, shards int) {
 	}
 	// cost is that of node i in a shard, in place of node except.
 	cost := func(i, shard, except int) (sum int) {
+		if home != nil && home[i] != shard {
+			sum = moveCost
+		}
 		for _, j := range members[shard] {
 			if j != except {
-				sum += Overlap(nodes[i], nodes[j])
+				sum += overlap(nodes[i], nodes[j])
 			}
 		}
 		return sum
