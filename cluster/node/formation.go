@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/formation"
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/seeds"
@@ -46,6 +47,19 @@ func (n *Node) formationFields() []topology.Field {
 		return seeds.Fields(st, shapeOf(n.cfg.Now()))
 	}
 	return nil
+}
+
+// formationFindings reports a node that is not a member yet, with the operator's choices if it depends on one.
+func (n *Node) formationFindings() []health.Finding {
+	st := n.formationStatus()
+	if st.Reason == "" || st.State == formation.Syncing { // the health model has its own findings for replicas
+		return nil
+	}
+	finding := health.Finding{Code: "formation-" + string(st.State), Severity: health.Warning, Summary: st.Reason, Advice: st.Advice}
+	if st.State == formation.Waiting {
+		finding.Severity = health.Degraded
+	}
+	return []health.Finding{finding}
 }
 
 // notJoined returns why a node with seeds is not a working member of its cluster, or "".
@@ -98,7 +112,7 @@ func (n *Node) performFormation(commands []core.Admin) {
 		case reply.Err != "":
 			n.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
 		case c.Kind == core.AdminForget:
-			n.log.Notice("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
+			n.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}
 	}
 }
@@ -115,7 +129,7 @@ func (n *Node) publishFormation(st formation.Status) {
 	case formation.Waiting, formation.Removed:
 		n.log.Warn("Cluster formation: {reason}", text)
 	default:
-		n.log.Notice("Cluster formation: {reason}", text)
+		n.log.Info("Cluster formation: {reason}", text)
 	}
 }
 

@@ -202,6 +202,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			return nil, err
 		}
 	}
+	n.reportFindings(n.formationFindings)
 	n.registerInfo()
 	n.bindConfig()
 	if err := n.openConsole(v); err != nil {

@@ -141,11 +141,7 @@ func TestEmptyNodeWaitsForDataThatMayReturn(t *testing.T) {
 			replica.start(false)
 			w.run(3 * w.p.ColdGrace)
 			require.Zero(t, replica.view.Nodes[replica.view.Me].SlotCount, "the empty node has taken over")
-			require.NotEqual(t, formation.Member, f.status[replica.i].State)
-			if !duringSync {
-				require.Equal(t, formation.Waiting, f.status[replica.i].State)
-				require.Contains(t, f.status[replica.i].Advice, "--drop-slots")
-			}
+			require.Equal(t, formation.Waiting, f.status[replica.i].State)
 			f.converge()
 			require.Zero(t, w.counts.LostWrites)
 			require.Equal(t, topology.RoleReplica, replica.view.Role)

@@ -17,6 +17,9 @@ import (
 // turnTime is how long a new node waits for each node that is placed before it. That node may be a spare primary, and never act.
 const turnTime = core.Second
 
+// afterLoss is what remains to do when sextant cluster fix has given a lost shard's slots to the other shards.
+const afterLoss = "Then sextant cluster scale brings the shard back, and sextant cluster restore loads a backup."
+
 // takeRole advances a joined node towards Member.
 func (m *Machine) takeRole(s *step) Status {
 	v := s.View
@@ -107,7 +110,7 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 		}
 		if v.Assigned < slot.Count {
 			st := status(Waiting, "%d slots are unassigned, and this empty node does not take them by itself", slot.Count-v.Assigned)
-			st.Advice = fmt.Sprintf("Assign them, empty, with sextant cluster fix %s, and then restore their keys from a backup.", address(s.me))
+			st.Advice = fmt.Sprintf("Assign them, empty, with sextant cluster fix %s. %s", address(s.me), afterLoss)
 			return st
 		}
 		if primary = m.neediestPrimary(s); primary == nil {
@@ -133,16 +136,18 @@ func awaitPrimary(s *step, primary *topology.Node) Status {
 	if primary.Health == topology.Online || v.HasQuorum && replica != nil && replica.InSync && !replica.NoFail {
 		return status(Joining, "waiting for primary %s to answer or to be replaced", describe(primary))
 	}
-	st := status(Waiting, "this node is empty and does not take over the slots of %s, whose data may return", describe(primary))
-	st.Advice = "Start a node of that shard with its data directory. If the data is gone for good, "
-	switch entry := address(s.me); {
+	st := status(Waiting, "this node is empty and does not take over the slots of %s", describe(primary))
+	entry := address(s.me)
+	st.Advice = fmt.Sprintf("The empty node %s waits for a shard whose data may return. Start a node of that shard with its data directory. "+
+		"If the data is gone for good, ", entry)
+	switch {
 	case !v.HasQuorum:
 		st.Advice += fmt.Sprintf("recover the quorum with sextant cluster fix %s.", entry)
 	case replica != nil:
-		st.Advice += fmt.Sprintf("promote the replica, which may lack writes: sextant cluster failover %s %s --force.", entry, replica.ID)
+		st.Advice += fmt.Sprintf("promote the replica, which may lack some or all keys: sextant cluster failover %s %s --force.", entry, replica.ID)
 	default:
-		st.Advice += fmt.Sprintf("give it up with sextant cluster del-node %[1]s %[2]s --drop-slots and sextant cluster fix %[1]s, and then restore a backup.",
-			entry, primary.ID)
+		st.Advice += fmt.Sprintf("give it up with sextant cluster del-node %[1]s %[2]s --drop-slots and sextant cluster fix %[1]s. %[3]s",
+			entry, primary.ID, afterLoss)
 	}
 	return st
 }
@@ -211,6 +216,8 @@ func forgetReplaced(s *step) {
 // catchUp returns Member once the cluster can lose any other node without losing data or its quorum because of this one.
 func catchUp(s *step, old []*topology.Node) Status {
 	switch v := s.View; {
+	case s.Keys == 0 && !s.me.InSync && v.Primary >= 0 && !alive(&v.Nodes[v.Primary]):
+		return awaitPrimary(s, &v.Nodes[v.Primary])
 	case v.Role == topology.RoleReplica && (!s.me.InSync || v.Primary < 0 || !heard(&v.Nodes[v.Primary])):
 		return status(Syncing, "this replica is not in its shard's in-sync set yet")
 	case s.me.SlotCount > 0 && !v.Serving:

@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
+)
+
+// seededGrid prepares the nodes of a cluster that forms by itself, and does not start them.
+func seededGrid(t *testing.T, shards, replicas int, directives ...string) *grid {
+	g := newGrid(t, 0, append([]string{"--cluster-node-timeout", "5000", "--save", "",
+		"--cluster-shards", strconv.Itoa(shards), "--cluster-replicas", strconv.Itoa(replicas)}, directives...)...)
+	for range shards * (1 + replicas) {
+		g.NewNode()
+	}
+	g.Directives = append(append(g.Directives, "--cluster-seeds"), g.Addrs()...)
+	return g
+}
+
+func awaitFormation(state string, nodes ...*proc.Node) {
+	proc.AwaitEach(nodes, "cluster_formation_state:"+state, func(n *proc.Node) bool { return n.ClusterInfo("cluster_formation_state") == state })
+}
+
+func emptyDirectory(n *proc.Node) {
+	require.NoError(n.T, os.RemoveAll(n.Dir))
+	require.NoError(n.T, os.Mkdir(n.Dir, 0o700))
+}
+
+func (g *grid) primaries() []*proc.Node {
+	return slices.DeleteFunc(g.Running(), func(n *proc.Node) bool { return n.View(n).Slots.Empty() })
+}
+
+// Each node restarts with an empty directory as soon as the previous one is ready, as in a StatefulSet without volumes.
+func TestRollingUpdateWithoutVolumesOverTLS(t *testing.T) {
+	t.Parallel()
+	f := tlstest.New(t).Files(t.TempDir(), "node")
+	g := seededGrid(t, 1, 2, "--requirepass", "secret", "--masterauth", "secret", "--tls-cluster", "yes", "--tls-replication", "yes",
+		"--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA)
+	g.Directives = g.Directives[:len(g.Directives)-len(g.Nodes)]
+	probes := map[*proc.Node]string{}
+	for _, n := range g.Nodes {
+		secure, web := strconv.Itoa(proc.FreePort(t)), strconv.Itoa(proc.FreePort(t))
+		n.Client.Password, probes[n] = "secret", "http://127.0.0.1:"+web+"/readyz"
+		n.Directives = []string{"--tls-port", secure, "--http-port", web, "--cluster-announce-hostname", "localhost"}
+		g.Directives = append(g.Directives, "localhost:"+secure)
+	}
+	ready := func(n *proc.Node) bool {
+		reply, err := http.Get(probes[n])
+		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
+	}
+
+	g.Start(g.Nodes[:2]...)
+	g.Await("the wait for the third seed", func() bool { return g.Nodes[0].ClusterInfo("cluster_known_nodes") == "2" })
+	require.Contains(t, g.Nodes[0].ClusterInfo("cluster_formation_reason"), "seeds have not answered")
+	require.False(t, ready(g.Nodes[0]))
+	g.Start(g.Nodes[2])
+	g.AwaitAll("readiness", ready)
+	g.primaries()[0].Must("SET", "written", "before")
+
+	for _, n := range slices.Backward(g.Nodes) {
+		n.Stop()
+		emptyDirectory(n)
+		n.Start().Await("readiness", func() bool { return ready(n) })
+		require.Equal(t, "3", n.ClusterInfo("cluster_known_nodes"))
+	}
+	require.Equal(t, "before", g.primaries()[0].Do("GET", "written"))
+}
+
+// An operator follows the advice of status for a shard whose only node has lost its disk.
+func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 3, 0, "--cluster-node-timeout", "1500")
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	lost, entry := g.Nodes[0], g.Nodes[1]
+	old := lost.ID
+	g.Kill(lost)
+	emptyDirectory(lost)
+	awaitFormation("waiting", lost.Start())
+	require.Equal(t, old, lost.ClusterInfo("cluster_formation_replaces"))
+	require.True(t, lost.View(lost).Slots.Empty())
+
+	status, _ := proc.Run(proc.Binary(), "cluster", "status", entry.Addr())
+	require.Contains(t, status, "whose data may return")
+	require.Contains(t, status, fmt.Sprintf("del-node %s %s --drop-slots", lost.Addr(), old))
+	g.AwaitAll("the failure of the old node", func(n *proc.Node) bool { return strings.Contains(n.Do("CLUSTER", "NODES"), "master,fail") })
+	g.Tool("del-node", lost.Addr(), old, "--drop-slots", "--yes")
+	g.Tool("fix", lost.Addr(), "--yes")
+	g.Tool("scale", entry.Addr(), "--shards", "3", "--yes")
+	require.Len(t, g.primaries(), 3)
+	awaitFormation("member", g.Nodes...)
+}
+
+func TestScaleUpAndDownUnderLoad(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 2, 1)
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	entry := slices.MinFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
+	requireShape := func(shards, nodes int) {
+		t.Helper()
+		require.Len(t, g.primaries(), shards)
+		for _, p := range g.primaries() {
+			require.InDelta(t, 16384/shards, p.View(p).Slots.Len(), 2)
+			require.Len(t, p.MustReply("CLUSTER", "REPLICAS", p.ID).Elems, nodes/shards-1)
+			require.Equal(t, strconv.Itoa(nodes), p.ClusterInfo("cluster_known_nodes"))
+		}
+	}
+	load := countUp(g, 300)
+	g.StartNodes(2)
+
+	// The first run is killed during a slow copy.
+	interrupted := proc.Prepare(t, proc.Binary(), "cluster", "scale", entry.Addr(), "--shards", "3", "--replicas", "1", "--rate", "0.001", "--yes")
+	interrupted.Start()
+	g.Await("a migration", func() bool {
+		require.False(t, interrupted.HasEnded())
+		return slices.ContainsFunc(g.Nodes, func(n *proc.Node) bool { return n.Info("slot_migrations_active") == "1" })
+	})
+	interrupted.Kill()
+	for _, n := range g.primaries() {
+		n.Do("CLUSTER", "CANCELSLOTMIGRATIONS")
+	}
+	g.Tool("scale", entry.Addr(), "--shards", "3", "--replicas", "1", "--yes")
+	requireShape(3, 6)
+	require.Contains(t, g.Tool("scale", entry.Addr(), "--shards", "3", "--dry-run"), "Nothing to do")
+
+	g.Tool("scale", entry.Addr(), "--shards", "2", "--yes")
+	requireShape(2, 6)
+	load.end()
+
+	g.Tool("scale", entry.Addr(), "--shards", "1", "--replicas", "2", "--yes")
+	requireShape(1, 3)
+	slices.SortFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
+	awaitFormation("removed", g.Nodes[3:]...)
+	require.Contains(t, g.ToolFails("scale", g.Nodes[5].Addr(), "--shards", "1"), "has been removed")
+}
