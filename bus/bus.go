@@ -256,6 +256,7 @@ const (
 	RowProtocol2                       // supports Protocol2; a flag, because protocol 1 nodes drop unknown fields when they relay a row
 	RowLeaving                         // is shutting down or being reset, and gives up its vote
 	RowFeatures1                       // supports FeatureLevel1
+	RowEndpoint                        // listens on a cluster endpoint port
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The

@@ -662,6 +662,10 @@ func NewBody(k Kind) Body {
 		return new(InterestAck)
 	case KindSlotTurn:
 		return new(SlotTurn)
+	case KindSharedPart:
+		return new(SharedPart)
+	case KindKeyspace:
+		return new(Keyspace)
 	}
 	return nil
 }

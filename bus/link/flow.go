@@ -25,6 +25,16 @@ func (n *Net) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 	return queued, full
 }
 
+// QueueBounded is Queue for a sender that repeats its messages and cannot wait. It drops the message, without an event, if the node
+// is not connected or its queue is far over budget.
+func (n *Net) QueueBounded(to bus.NodeID, frames [][]byte) {
+	if box := n.boxFor(to, PubSub); box != nil {
+		if queued, _ := box.numbers(); int64(queued) <= 4*n.budget[PubSub].Load() {
+			box.addMessage(frames)
+		}
+	}
+}
+
 // AwaitRoom calls ready once the pub/sub queue for a node is half empty or has been dropped. A node that stops reading loses its
 // connection after DeadAfter, which bounds the wait. ready runs on any goroutine, and must not block.
 func (n *Net) AwaitRoom(to bus.NodeID, ready func()) {

@@ -547,6 +547,8 @@ KEYSLOT <key>
 LINKS
     List the connections to other nodes, one map each:
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
+LOCALSTATE (SLOTS|PATTERNS)
+    Internal: report this node's part of a reply that an endpoint merges.
 MEET <ip> <port> [<bus-port>]
     Join the node at that address into one cluster with this node.
 MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [NOEVICT] [SLOTSRANGE ...]

@@ -1,10 +1,10 @@
 package agent
 
 import (
-	"crypto/rand"
+	"bytes"
 	"math"
-	"strings"
 
+	"github.com/sextantdb/sextant/cluster/internal/scancursor"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -81,22 +81,24 @@ func (o *scanOptions) matches(e store.Entry) bool {
 // scanner runs CLUSTERSCAN. Each process orders keys differently, so a cursor of another origin restarts its slot.
 type scanner struct{ origin string }
 
-func newScanner() scanner { return scanner{rand.Text()[:8]} } // upper case, unlike atTarget
+func newScanner() scanner { return scanner{scancursor.NewOrigin()} }
+
+func startOf(s slot.Slot) string { return scancursor.Cursor{Slot: s}.String() }
 
 func (s scanner) scan(a *Agent, c *command.Ctx) {
 	o, ok := parseScanOptions(c)
 	if !ok {
 		return
 	}
-	first, only := string(c.Argv[1]) == scanEdge, max(o.slot, o.matchSlot)
-	switch cursor, valid := parseScanCursor(c.Argv[1]); {
+	first, only := string(c.Argv[1]) == scancursor.Edge, max(o.slot, o.matchSlot)
+	switch cursor, valid := scancursor.Parse(c.Argv[1]); {
 	case !first && !valid:
 		c.Fail("ERR Invalid cursor")
-	case !first && o.slot != anySlot && o.slot != int(cursor.slot):
+	case !first && o.slot != anySlot && o.slot != int(cursor.Slot):
 		c.Fail("ERR Cursor slot mismatch with SLOT argument")
-	case o.slot != anySlot && o.matchSlot != anySlot && o.slot != o.matchSlot, only != anySlot && only < int(cursor.slot):
-		writeScanPage(c.Out, scanEdge, nil)
-	case first, only > int(cursor.slot):
+	case o.slot != anySlot && o.matchSlot != anySlot && o.slot != o.matchSlot, only != anySlot && only < int(cursor.Slot):
+		writeScanPage(c.Out, scancursor.Edge, nil)
+	case first, only > int(cursor.Slot):
 		writeScanPage(c.Out, startOf(slot.Slot(max(only, 0))), nil)
 	default:
 		s.page(c, a.routes.Load(), &o, cursor, only != anySlot)
@@ -105,41 +107,39 @@ func (s scanner) scan(a *Agent, c *command.Ctx) {
 
 // page answers one step of a scan. A migrating slot is scanned on its source and then, through ASK, on its target. Keys move in
 // the same direction, so none is missed.
-func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scanCursor, oneSlot bool) {
-	v, _ := r.open(true, command.RouteQuery{Slot: cursor.slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6)})
-	origin, migrating := s.origin, v.Kind == command.Migrating
-	if strings.HasPrefix(cursor.origin, atTarget) {
-		if migrating {
-			c.Fail(v.Err)
-			return
-		}
-		origin = atTarget + origin
+func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
+	v, _ := r.open(true, command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6)})
+	migrating := v.Kind == command.Migrating
+	if cursor.AtTarget && migrating {
+		c.Fail(v.Err)
+		return
 	}
-	if c.Txn.Store().Hidden(cursor.slot) {
+	if c.Txn.Store().Hidden(cursor.Slot) {
 		c.Fail(resp.ErrTryAgain)
 		return
 	}
-	if cursor.origin != origin {
-		cursor.position = 0
+	if !cursor.IsFrom(s.origin) {
+		cursor.Position = 0
 	}
-	last := cursor.slot
-	if !oneSlot && !migrating && origin == s.origin {
+	last := cursor.Slot
+	if !oneSlot && !migrating && !cursor.AtTarget {
 		last = r.endOfRun(last, c.Txn.Store())
 	}
-	slots := slot.SetOf(slot.Range{First: cursor.slot, Last: last})
+	slots := slot.SetOf(slot.Range{First: cursor.Slot, Last: last})
 	keys := make([][]byte, 0, 32)
-	next := c.Txn.Scan(cursor.position*slot.Count+uint64(cursor.slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
+	next := c.Txn.Scan(cursor.Position*slot.Count+uint64(cursor.Slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
 		if o.matches(e) {
 			keys = append(keys, e.Key())
 		}
 	})
 	switch {
 	case next != 0:
-		writeScanPage(c.Out, scanCursor{origin, slot.Slot(next % slot.Count), next / slot.Count}.String(), keys)
+		cursor.Origin, cursor.Slot, cursor.Position = s.origin, slot.Slot(next%slot.Count), next/slot.Count
+		writeScanPage(c.Out, cursor.String(), keys)
 	case migrating:
-		writeScanPage(c.Out, scanCursor{origin: atTarget, slot: last}.String(), keys)
+		writeScanPage(c.Out, scancursor.Cursor{AtTarget: true, Slot: last}.String(), keys)
 	case oneSlot || last == slot.Count-1:
-		writeScanPage(c.Out, scanEdge, keys)
+		writeScanPage(c.Out, scancursor.Edge, keys)
 	default:
 		writeScanPage(c.Out, startOf(last+1), keys)
 	}
@@ -172,4 +172,15 @@ func writeScanPage(w *resp.Writer, cursor string, keys [][]byte) {
 	for _, key := range keys {
 		w.Bulk(key)
 	}
+}
+
+// patternSlot returns the slot of all keys that match a glob pattern, or anySlot.
+func patternSlot(pattern []byte) int {
+	literal := pattern
+	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
+		if literal = pattern[:i]; len(slot.Tag(literal)) == len(literal) {
+			return anySlot
+		}
+	}
+	return int(slot.Of(literal))
 }

@@ -39,6 +39,7 @@ type Config struct {
 	DriftPPM     int64
 	NoFailover   bool // cluster-replica-no-failover
 	Witness      bool // cluster-witness
+	Endpoint     bool // cluster-endpoint-port or its TLS twin is set; fixed
 	FullCoverage bool // cluster-require-full-coverage
 	ReadsDown    bool // cluster-allow-reads-when-down
 	// ReplicaMigration is cluster-allow-replica-migration, MigrationBarrier its reserve.

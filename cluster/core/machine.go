@@ -235,6 +235,9 @@ func (m *Machine) announce(p *peer) {
 	if c.NoFailover {
 		p.row.Flags |= bus.RowNoFailover
 	}
+	if c.Endpoint {
+		p.row.Flags |= bus.RowEndpoint
+	}
 	if c.Witness {
 		p.row.Flags |= bus.RowWitness
 	}

@@ -33,6 +33,7 @@ func (m *Machine) publish() {
 	for i, p := range m.members.nodes {
 		v.Nodes = append(v.Nodes, m.viewNode(p, m.owners.owned[i]))
 		v.FeatureLevel = min(v.FeatureLevel, p.row.FeatureLevel())
+		v.Endpoints += b2i(v.Nodes[i].Endpoint)
 	}
 	for i := range m.meets {
 		x := &m.meets[i]
@@ -113,7 +114,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	if r.Client != nil {
 		n.Client = *r.Client
 	}
-	n.InSync, n.FeatureLevel = m.holdsCurrentCopy(p), r.FeatureLevel()
+	n.InSync, n.FeatureLevel, n.Endpoint = m.holdsCurrentCopy(p), r.FeatureLevel(), r.Flags&bus.RowEndpoint != 0
 	if n.IP == "" {
 		n.IP = p.seenIP
 	}

@@ -215,6 +215,10 @@ func (w *wire) Frame(from link.Peer, purpose link.Purpose, frame []byte) {
 		w.n.heard(from, m)
 		return
 	}
+	if int(m.Kind()) >= bus.Kinds { // valid only on a pub/sub connection
+		w.n.badFrames.Inc()
+		return
+	}
 	w.n.agent.Receive(from.ID, from.IP, m)
 }
 

@@ -24,8 +24,9 @@ import (
 
 // families are the node's families, as New puts them into the table.
 func (n *Node) families() [][]command.Command {
-	return withWorkloadCommands(&n.workload,
+	all := withWorkloadCommands(&n.workload,
 		families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps()))
+	return append(withLocalState(n, all), sharedCommands(n.shared))
 }
 
 // families are the families of a server.
@@ -41,7 +42,7 @@ func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *r
 func DocTable() (*command.Table, error) {
 	all := withWorkloadCommands(new(workload.Recorder),
 		families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{}))
-	return command.New(nil, append(all, new(watch.Watcher).Commands())...)
+	return command.New(nil, append(withLocalState(nil, all), sharedCommands(nil), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
 	return str.Options{

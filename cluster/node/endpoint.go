@@ -27,7 +27,7 @@ func (n *Node) newEndpoint() *endpoint.Endpoint {
 }
 
 func (n *Node) endpointHooks() *dispatch.Endpoint {
-	return &dispatch.Endpoint{Open: n.endpoint.Open, SingleShard: n.singleShard, Offset: n.repl.Stream.Offset}
+	return &dispatch.Endpoint{Open: n.endpoint.Open, SingleShard: n.singleShard, Offset: n.repl.Stream.Offset, Subscriptions: n.keyspace}
 }
 
 // singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so

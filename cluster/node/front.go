@@ -42,7 +42,8 @@ type front struct {
 	stats    stat.Registry
 	acl      *acl.List
 	aclLog   *acl.Log
-	store    *store.Store // a Sentinel's stays empty
+	loadACL  func(file, text string) ([]acl.Change, error) // replaces acl.Load in a cluster
+	store    *store.Store                                  // a Sentinel's stays empty
 	table    *command.Table
 	commands *observe.Commands
 	slowlog  *observe.Slowlog

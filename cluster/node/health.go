@@ -35,6 +35,8 @@ func (n *Node) notReady() string {
 		return "shutting down"
 	case n.loading():
 		return "loading the data set"
+	case n.shared != nil && n.shared.status().CatchingUp:
+		return "the shared users and settings have not been fetched from a quorum yet"
 	case n.disp.Busy() != "":
 		return "a script has run for longer than busy-reply-threshold"
 	case n.repl.Stale():

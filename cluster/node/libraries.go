@@ -95,7 +95,10 @@ func (h debugHost) Interrupt() string {
 }
 
 // libraries are the function libraries as files and replicas carry them.
-type libraries struct{ e *lua.Engine }
+type libraries struct {
+	e        *lua.Engine
+	replaced func() // restores the cluster's shared libraries
+}
 
 // replace puts code in the place of what was there. When it fails nothing has changed.
 func (l libraries) replace(code [][]byte) error {
@@ -104,6 +107,7 @@ func (l libraries) replace(code [][]byte) error {
 		return err
 	}
 	l.e.Put(p)
+	l.replaced()
 	return nil
 }
 

@@ -22,12 +22,15 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/formation"
+	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -68,6 +71,9 @@ type Node struct {
 	migration *migration
 	transfers *transfer.Engine   // nil outside cluster mode
 	endpoint  *endpoint.Endpoint // nil outside cluster mode
+	shared    *sharedState       // nil outside cluster mode
+	overlay   *overlay.Overlay   // nil outside cluster mode
+	keyspace  *keyspaceFanout    // nil outside cluster mode
 	units     *dispatch.Units    // of mover
 	quit      chan struct{}      // closed when the node stops
 	over      chan int           // takes the exit code once
@@ -88,7 +94,8 @@ type Node struct {
 	oomScore     process.OOMScore
 	besides      atomic.Int64 // see weighBesides
 	pacing       pacing
-	weighedMs    atomic.Int64 // Unix time
+	weighedMs    atomic.Int64                  // Unix time
+	nextView     atomic.Pointer[topology.View] // the view that is published next, or was last
 	cronPaused   atomic.Bool
 	noChecksum   atomic.Bool
 	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
@@ -128,6 +135,12 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
+	if v.ClusterEnabled {
+		if err := n.loadSharedState(cfg, log); err != nil {
+			return nil, err
+		}
+		v = cfg.Now()
+	}
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -159,7 +172,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.source.Ended = n.changed.notify
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
-	n.libraries = libraries{n.scripts} // before whoever takes its methods
+	n.libraries = libraries{n.scripts, n.restoreLibraries} // before whoever takes its methods
 	n.migration = newMigration(n)
 	n.transfers = n.newTransfers()
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
@@ -177,6 +190,8 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			return nil, err
 		}
 		n.endpoint = n.newEndpoint()
+		gather.Register(n.endpoint, v.ClusterConsistency == ConsistencyStrict)
+		n.shared.handle(n.endpoint)
 	}
 	n.mover = n.newMover()
 	if err := n.makeTable(n.families()); err != nil {
@@ -201,6 +216,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		if err := n.openBus(v); err != nil {
 			return nil, err
 		}
+		n.shared.attach()
 	}
 	n.reportFindings(n.formationFindings)
 	n.registerInfo()
@@ -354,12 +370,14 @@ func (n *Node) Start() error {
 		n.pulse.call(n.wire.net.Pulse)
 		n.agent.Start(n.wire) // a loading node votes, and its shard knows that it is coming
 		n.wire.serve()
+		n.goes(func() { n.shared.replica.Load().Run(n.quit) })
 	}
 	n.goes(n.pulse.run)
 	loaded, err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
+	n.restoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
 	if err == nil && n.agent != nil && (!n.shard.State().Restoring || loaded.Truncated) {
 		err = n.lastRun.dropDeparture(n.cfg.Now())

@@ -26,7 +26,7 @@ func (n *Node) pubsubDeps() pubsub.Deps {
 		Origin:     dispatch.Origin,
 	}
 	if n.fanout != nil {
-		d.Others = n.fanout
+		d.Others, d.EndpointOthers = n.fanout, endpointOthers{n.fanout, n.keyspace}
 	}
 	return d
 }
@@ -39,7 +39,7 @@ func (n *Node) newChannels(clustered bool) {
 		return
 	}
 	n.fanout = fanout.New(fanout.Options{Links: pubLinks{n}, Flow: pubLinks{n}, Peers: n.peers, Deliver: n.deliver})
-	n.channels = channel.New(n.fanout)
+	n.channels, n.keyspace = channel.New(n.fanout), n.newKeyspaceFanout()
 	n.rerouted = make(chan struct{}, 1)
 }
 
@@ -81,11 +81,23 @@ func (n *Node) locate(id bus.NodeID) []string {
 // heard takes what came over a pub/sub connection. Nobody of another cluster is listened to.
 func (n *Node) heard(from link.Peer, m *bus.Msg) {
 	if v := n.agent.View(); m.Cluster == v.Cluster && m.From == from.ID {
-		if _, member := v.Find(from.ID); member && n.fanout.Received(from.ID, from.Serial, m.Body) {
+		if _, member := v.Find(from.ID); member && n.received(from, m.Body) {
 			return
 		}
 	}
 	n.badFrames.Inc()
+}
+
+// received reports whether a member's message is valid on a pub/sub connection.
+func (n *Node) received(from link.Peer, body bus.Body) bool {
+	switch b := body.(type) {
+	case *bus.SharedPart:
+		return n.shared.replica.Load().Receive(from.ID, b)
+	case *bus.Keyspace:
+		return n.keyspace.received(from.ID, from.Serial, b)
+	default:
+		return n.fanout.Received(from.ID, from.Serial, body)
+	}
 }
 
 // pubLinks are the bus' pub/sub connections as fanout sees them.
@@ -150,6 +162,7 @@ func (n *Node) runShardChannels() {
 			return
 		case <-tick.C:
 			n.fanout.Tidy()
+			n.keyspace.Tidy()
 			continue
 		case <-n.rerouted:
 		}
@@ -167,6 +180,8 @@ func (n *Node) infoFanout(s *stat.Section) {
 	s.Counted("cluster_pubsub_dropped", "published messages, or parts of long ones, dropped because a link was down", &f.Dropped)
 	s.Counted("cluster_pubsub_throttled", "times that a publisher waited for another node", &f.Throttled)
 	s.Int("cluster_pubsub_queued_bytes", "published messages queued for other nodes, per receiving node", stat.Gauge, n.wire.net.QueuedMessageBytes)
+	s.Counted("cluster_keyspace_events_sent", "keyspace events sent for endpoint subscribers, per receiving node", &n.keyspace.Stats.Sent)
+	s.Counted("cluster_keyspace_events_dropped", "keyspace events dropped because a link was down", &n.keyspace.Stats.Dropped)
 	s.Counted("cluster_pubsub_received", "published messages received from other nodes", &f.Received)
 	s.Counted("cluster_pubsub_unwanted", "messages received for channels without subscribers", &f.Unwanted)
 	s.Counted("cluster_pubsub_torn", "fragmented messages that arrived incomplete", &f.Torn)
@@ -175,13 +190,13 @@ func (n *Node) infoFanout(s *stat.Section) {
 	s.Counted("cluster_pubsub_unanswered", "nodes that did not acknowledge a subscription in time", &f.Unanswered)
 }
 
-// events publishes keyspace events to this node's own subscribers.
+// events publishes keyspace events; see keyspaceevents.go.
 type events struct{ n *Node }
 
 // Wants implements dispatch.Broadcaster: without a channel, no event is published.
 func (e events) Wants() command.EventClass {
 	classes := e.n.cfg.Now().NotifyKeyspaceEvents
-	if classes&(command.EventKeyspace|command.EventKeyevent|command.EventSubkeys) == 0 || e.n.channels.Clients() == 0 {
+	if classes&(command.EventKeyspace|command.EventKeyevent|command.EventSubkeys) == 0 || e.n.channels.Clients() == 0 && !e.mayHaveRemoteSubscribers() {
 		return 0
 	}
 	return classes
@@ -195,12 +210,12 @@ func (e events) Keyspace(from any, _ command.EventClass, event string, db int, k
 		b := append(room[:0], "__keyspace@"...)
 		b = strconv.AppendInt(b, int64(db), 10)
 		b = append(b, "__:"...)
-		e.n.channels.Publish(from, append(b, key...), []byte(event))
+		e.publish(from, key, append(b, key...), []byte(event))
 	}
 	if classes&command.EventKeyevent != 0 {
 		b := append(room[:0], "__keyevent@"...)
 		b = strconv.AppendInt(b, int64(db), 10)
 		b = append(b, "__:"...)
-		e.n.channels.Publish(from, append(b, event...), key)
+		e.publish(from, key, append(b, event...), key)
 	}
 }

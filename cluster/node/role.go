@@ -120,6 +120,8 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 func (n *Node) takeView(v *topology.View) {
 	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1)})
 	n.setQuorum(v)
+	n.nextView.Store(v)
+	n.shared.viewChanged()
 }
 
 // exclusive runs f, which may change the journal's mode, with every stripe held.

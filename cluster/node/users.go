@@ -70,6 +70,9 @@ func (f *front) readACLFile(name string) ([]acl.Change, error) {
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
 	}
+	if f.loadACL != nil {
+		return f.loadACL(name, text)
+	}
 	return f.acl.Load(name, text)
 }
 

@@ -86,6 +86,8 @@ type Node struct {
 	InSync bool
 	// FeatureLevel is the level that the node last announced.
 	FeatureLevel bus.FeatureLevel
+	// Endpoint is true if the node listens on a cluster endpoint port.
+	Endpoint bool
 }
 
 // Owns reports whether n owns s.
@@ -177,6 +179,8 @@ type View struct {
 
 	// FeatureLevel is the lowest level of any member, including members that are down.
 	FeatureLevel bus.FeatureLevel
+	// Endpoints counts the members with Node.Endpoint.
+	Endpoints int
 }
 
 // Refusal is a decision's "no" with its numbers.

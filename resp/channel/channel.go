@@ -161,15 +161,20 @@ func (r *Registry) stripe(k Kind, name []byte) *stripe {
 // Publish gives a message to the subscribers of channel and of the patterns it matches, and
 // returns how many they are. It keeps neither slice.
 func (r *Registry) Publish(from any, channel, payload []byte) int {
+	return r.PublishTo(Everyone, from, channel, payload)
+}
+
+// PublishTo is Publish for a message that only some receivers pass on. The result counts all of them.
+func (r *Registry) PublishTo(to Audience, from any, channel, payload []byte) int {
 	if r.names[Channel].Load() == 0 && r.names[Pattern].Load() == 0 {
 		return 0
 	}
 	st := r.stripe(Channel, channel)
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	n := st.deliver(from, "message", channel, payload)
+	n := st.deliver(to, from, "message", channel, payload)
 	if r.names[Pattern].Load() > 0 {
-		n += r.patterns.deliver(from, channel, payload)
+		n += r.patterns.deliver(to, from, channel, payload)
 	}
 	return n
 }
@@ -182,16 +187,16 @@ func (r *Registry) PublishShard(from any, channel, payload []byte) int {
 	st := r.stripe(Shard, channel)
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return st.deliver(from, "smessage", channel, payload)
+	return st.deliver(Everyone, from, "smessage", channel, payload)
 }
 
 // deliver REQUIRES: mu.
-func (st *stripe) deliver(from any, kind string, channel, payload []byte) int {
+func (st *stripe) deliver(to Audience, from any, kind string, channel, payload []byte) int {
 	e := st.names.GetBytes(0, channel)
 	if e == nil {
 		return 0
 	}
-	m := &Message{kind: kind, channel: channel, payload: payload}
+	m := &Message{Audience: to, kind: kind, channel: channel, payload: payload}
 	return e.push(from, m)
 }
 
@@ -200,12 +205,12 @@ func (e *members) push(from any, m *Message) int {
 	return e.count()
 }
 
-func (p *patterns) deliver(from any, channel, payload []byte) (n int) {
+func (p *patterns) deliver(to Audience, from any, channel, payload []byte) (n int) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	p.index.candidates(channel, func(e *pattern) {
 		if glob.Match(e.name, channel) {
-			n += e.push(from, &Message{kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
+			n += e.push(from, &Message{Audience: to, kind: "pmessage", pattern: e.name, patterned: true, channel: channel, payload: payload})
 		}
 	})
 	return n
@@ -246,6 +251,16 @@ func (r *Registry) Matching(k Kind, pattern []byte) []string {
 		st.mu.Unlock()
 	}
 	slices.Sort(names)
+	return names
+}
+
+// Patterns returns the patterns that have subscribers, in no order.
+func (r *Registry) Patterns() (names []string) {
+	r.patterns.mu.RLock()
+	defer r.patterns.mu.RUnlock()
+	for e := range r.patterns.find.All() {
+		names = append(names, e.name)
+	}
 	return names
 }
 

@@ -2,8 +2,20 @@ package channel
 
 import "github.com/sextantdb/sextant/resp"
 
+// Audience selects the clients that get a message.
+type Audience uint8
+
+// The audiences.
+const (
+	Everyone        Audience = iota
+	NodeClients              // of the ordinary port
+	EndpointClients          // of the cluster endpoint
+)
+
 // Message is one message on its way to receivers. It belongs to the goroutine that publishes it.
 type Message struct {
+	Audience Audience
+
 	kind      string // message, smessage or pmessage
 	pattern   string // of a pmessage
 	patterned bool

@@ -10,8 +10,9 @@ import (
 // Subscriber is one client's subscriptions.
 type Subscriber struct {
 	// Immutable.
-	r  *Registry
-	to Receiver
+	r       *Registry
+	to      Receiver
+	watcher Watcher // may be nil
 
 	sets [numKinds]slot.KeySet[*membership] // owned by the client's goroutine
 
@@ -22,6 +23,11 @@ type Subscriber struct {
 
 // NewSubscriber makes a Subscriber without subscriptions.
 func (r *Registry) NewSubscriber(to Receiver) *Subscriber { return &Subscriber{r: r, to: to} }
+
+// NewWatchedSubscriber is NewSubscriber with a Watcher that is told of each of its subscriptions, except to shard channels.
+func (r *Registry) NewWatchedSubscriber(to Receiver, w Watcher) *Subscriber {
+	return &Subscriber{r: r, to: to, watcher: w}
+}
 
 // Receiver is whom the messages go to. Any goroutine.
 func (s *Subscriber) Receiver() Receiver { return s.to }
@@ -74,6 +80,13 @@ func (s *Subscriber) count(k Kind, by int, name string) {
 	size := int64(by) * SubscriptionBytes(k, len(name))
 	s.bytes.Add(size)
 	s.r.bytes.Add(size)
+	switch {
+	case s.watcher == nil || k == Shard:
+	case by > 0:
+		s.watcher.Appeared(k, name)
+	default:
+		s.watcher.Vanished(k, name)
+	}
 }
 
 // Names are the subscriptions of a kind, sorted.

@@ -82,10 +82,10 @@ func TestMixedReleasesRefuseNewFormats(t *testing.T) {
 	c, queued := r.dial(), r.dial()
 	queued.send("MULTI").want("+OK")
 	queued.send("NEWTYPE").want("+QUEUED")
-	r.d.SetAdmission(Admission{MixedReleases: true})
+	r.d.SetAdmission(dispatch.Admission{MixedReleases: true})
 	c.send("NEWTYPE").want("-" + string(resp.ErrMixedReleases))
 	c.send("SET k v").want("+OK")
 	queued.send("EXEC").want("-" + string(resp.ErrExecAbortBecause(resp.ErrMixedReleases)))
-	r.d.SetAdmission(Admission{})
+	r.d.SetAdmission(dispatch.Admission{})
 	c.send("NEWTYPE").want("+OK")
 }

@@ -143,6 +143,11 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return ""
 	}
 	u := s.User()
+	if u == nil {
+		if err := d.refuseAnonymous(s, cmd); err != "" {
+			return err
+		}
+	}
 	if u == nil && flags&command.NoAuth == 0 {
 		if c.isLink.Load() {
 			return errUnknownUser

@@ -12,6 +12,9 @@ func (d *Dispatcher) Channels() *channel.Registry { return d.channels }
 
 // Push implements channel.Receiver. from is the *server.Loop of the publisher, or nil.
 func (c *client) Push(from any, m *channel.Message) {
+	if !c.hears(m.Audience) {
+		return
+	}
 	loop, _ := from.(*server.Loop)
 	c.conn.PushMessage(loop, m)
 }
@@ -23,7 +26,11 @@ func (d *Dispatcher) Subscriber(c *command.Ctx) *channel.Subscriber {
 	if s := cl.subs.Load(); s != nil {
 		return s
 	}
-	s := d.channels.NewSubscriber(cl)
+	var watcher channel.Watcher
+	if cl.sess.Endpoint() {
+		watcher = d.endpoint.Subscriptions
+	}
+	s := d.channels.NewWatchedSubscriber(cl, watcher)
 	cl.subs.Store(s)
 	return s
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/server"
@@ -82,11 +81,6 @@ func (f face) SetPubSub(on bool) {
 // Opened implements server.Handler.
 func (d *Dispatcher) Opened(sc *server.Conn) {
 	c := &client{conn: sc, face: face{sc}, w: d.workers[sc.Loop().Index()], out: &sc.Out}
-	var user *acl.Account
-	def := d.acl.Default().User()
-	if def.Open() {
-		user = d.acl.Default()
-	}
 	var f session.Flags
 	if sc.Unix() {
 		f |= session.Unix
@@ -97,24 +91,17 @@ func (d *Dispatcher) Opened(sc *server.Conn) {
 	if sc.TLS() {
 		f |= session.TLS
 	}
-	c.sess.Init(int64(sc.ID()), user, f)
+	c.sess.Init(int64(sc.ID()), nil, f)
 	sc.Context = c
-	if d.gates.Load()&uint32(GateProtected) != 0 && def.NoPass && !sc.Loopback() {
-		sc.Out.Error(resp.ErrDenied)
-		sc.CloseAfterReply()
-	}
-	sc.SetUnauthenticated(user == nil)
-	d.mu.Lock()
-	d.mu.clients[c.sess.ID] = c
-	d.mu.Unlock()
 	if sc.Endpoint() {
 		d.openEntry(c)
 	}
-	if cert := sc.PeerCertificate(); cert != nil && d.certUser != nil {
-		if account := d.certUser(&c.sess, cert); account != nil {
-			c.sess.SetAccount(account)
-			sc.SetUnauthenticated(false)
-		}
+	d.mu.Lock()
+	d.mu.clients[c.sess.ID] = c
+	waits := d.awaitLoginsLocked(c)
+	d.mu.Unlock()
+	if !waits {
+		d.loginImplicitly(c)
 	}
 }
 

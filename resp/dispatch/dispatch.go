@@ -115,6 +115,8 @@ type Dispatcher struct {
 	certUser        func(*session.Session, *x509.Certificate) *acl.Account
 	denied          func(*session.Session, acl.Denial)
 
+	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
+
 	holds atomic.Pointer[slotHolds] // nil: none; written under mu
 
 	lots []lot // by stripe, guarded by it: see wake.go
@@ -128,6 +130,7 @@ type Dispatcher struct {
 		pause   pause
 		moving  moving
 		loading loading
+		logins  logins
 		slow    []*slowScript // scripts that run over their time
 
 		slotWaiters aside // see slothold.go

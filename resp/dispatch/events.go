@@ -62,6 +62,7 @@ func (w *worker) fireEvents() {
 			b.Fields(w.loop, e.event, e.db, key, e.fields)
 		}
 	}
+	w.throttleEvents()
 	clear(w.events)
 	w.events, w.names = w.events[:0], w.names[:0]
 }

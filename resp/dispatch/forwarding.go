@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -17,6 +18,8 @@ type Endpoint struct {
 	SingleShard func() bool
 	// Offset returns the end of the replication stream.
 	Offset func() int64
+	// Subscriptions is told of the subscriptions of endpoint clients.
+	Subscriptions channel.Watcher
 }
 
 // forwarding is the state of an endpoint client or of a link. Owned by the client's loop.

@@ -110,6 +110,17 @@ func (c *Client) Tracking() bool { return c.tracking }
 // Wrote returns the nodes that the client has sent writes to.
 func (c *Client) Wrote() []bus.NodeID { return c.wrote }
 
+// ForgetFormerPrimaries removes the nodes that are not primaries from later results of Wrote.
+func (c *Client) ForgetFormerPrimaries() {
+	c.loop.events.Post(func() {
+		v := c.View()
+		c.conn.wrote = slices.DeleteFunc(c.conn.wrote, func(id bus.NodeID) bool {
+			i, member := v.Find(id)
+			return !member || v.Nodes[i].SlotCount == 0
+		})
+	})
+}
+
 // View returns the current topology.
 func (c *Client) View() *topology.View { return c.loop.e.deps.View() }
 

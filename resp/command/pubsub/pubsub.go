@@ -24,6 +24,8 @@ type Deps struct {
 	// Others carries messages to the other nodes of a cluster; nil outside of one, where the
 	// replication stream does it.
 	Others Others
+	// EndpointOthers replaces Others for the subscriptions of endpoint clients. It is set with Others.
+	EndpointOthers Others
 }
 
 // Others are the other nodes of a cluster. No method waits for one of them.
@@ -164,14 +166,18 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			return
 		}
 		names = cloned(names)
-		await := f.Others.Claim(k, names)
+		others := f.Others
+		if c.Sess.Endpoint() {
+			others = f.EndpointOthers
+		}
+		await := others.Claim(k, names)
 		if await == nil || c.Nested > 0 {
 			join(s, k, names, c.Sess, c.Conn, c.Out)
-			f.Others.Release(k, names)
+			others.Release(k, names)
 			return
 		}
 		sess, conn := c.Sess, c.Conn
-		release := func() { f.Others.Release(k, names) }
+		release := func() { others.Release(k, names) }
 		ticket := c.Park(command.Park{Gone: release, Bytes: growth})
 		await(func() {
 			ticket.Finish(func(w *resp.Writer) {

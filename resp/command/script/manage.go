@@ -112,7 +112,7 @@ func kill(c *command.Ctx, eval bool) {
 }
 
 func (f *family) functionLoad(c *command.Ctx) {
-	replace := false
+	replace := c.Obeys() // the cluster's shared libraries change outside the stream
 	words := c.Argv[2:]
 	for len(words) > 1 {
 		if !command.Is(words[0], "REPLACE") {
@@ -136,7 +136,7 @@ func (f *family) functionLoad(c *command.Ctx) {
 }
 
 func (f *family) functionDelete(c *command.Ctx) {
-	if !f.Engine.Delete(string(c.Argv[2])) {
+	if !f.Engine.Delete(string(c.Argv[2])) && !c.Obeys() {
 		c.Fail(errNoLibrary)
 		return
 	}
@@ -176,6 +176,9 @@ func (f *family) functionRestore(c *command.Ctx) {
 	default:
 		c.Fail(errPolicy)
 		return
+	}
+	if policy == lua.RestoreAppend && c.Obeys() {
+		policy = lua.RestoreReplace
 	}
 	codes, err := rdb.ParseFunctions(c.Argv[2], rdb.ReaderOptions{})
 	if errors.Is(err, rdb.ErrPayloadFooter) {

@@ -32,7 +32,7 @@ var inspections = strings.Fields(`ping echo time info role lastsave command
 	command|count command|docs command|getkeys command|getkeysandflags command|info command|list commandlog|get commandlog|len config|get
 	function|dump function|list function|stats hotkeys|get latency|doctor latency|graph latency|histogram latency|history latency|latest
 	memory|doctor memory|malloc-stats memory|stats module|list pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels
-	pubsub|shardnumsub script|exists script|show slowlog|get slowlog|len`)
+	pubsub|shardnumsub script|exists script|show sharedstate|list slowlog|get slowlog|len`)
 
 // connectionCommands need a connection that outlives one command, or would change its user or protocol.
 var connectionCommands = strings.Fields(`auth hello reset quit select asking readonly readwrite multi exec discard watch unwatch wait waitaof

@@ -1,0 +1,193 @@
+// Package gather runs the commands without keys of an endpoint client on all shards or all nodes, and merges the replies. A command
+// fails rather than covers a part. The package knows the other nodes only through their commands.
+package gather
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	errSlotsMoving resp.Error = "CLUSTERDOWN The shards did not agree on the owners of all slots within cluster-endpoint-retry-timeout"
+	errMalformed   resp.Error = "ERR Another node sent an unexpected reply"
+)
+
+// Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write.
+func Register(e *endpoint.Endpoint, strict bool) {
+	for name, h := range map[string]endpoint.Handler{
+		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
+		"WAIT": waiter{strict}.wait, "WAITAOF": waiter{strict}.wait,
+		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
+		"SCRIPT|LOAD": everywhere, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
+		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": everywhere,
+	} {
+		e.Handle(name, h)
+	}
+}
+
+func words(argv ...string) (out [][]byte) {
+	for _, word := range argv {
+		out = append(out, []byte(word))
+	}
+	return out
+}
+
+// each calls send for all targets concurrently. It returns the replies, or else an error, which may be an error reply. An unknown
+// outcome takes precedence over other errors, and those over NOTBUSY.
+func each[T any](targets []T, send func(T) (endpoint.Reply, error)) ([]endpoint.Reply, error) {
+	replies, errs := make([]endpoint.Reply, len(targets)), make([]error, len(targets))
+	var wg sync.WaitGroup
+	for i, target := range targets {
+		wg.Go(func() {
+			if replies[i], errs[i] = send(target); errs[i] == nil {
+				errs[i] = replies[i].Err()
+			}
+		})
+	}
+	wg.Wait()
+	var worst error
+	for _, err := range errs {
+		if err != nil && (worst == nil || errors.Is(worst, resp.ErrNotBusy)) || errors.Is(err, endpoint.ErrOutcomeUnknown) {
+			worst = err
+		}
+	}
+	return replies, worst
+}
+
+func toShards(ctx context.Context, c *endpoint.Client, shards []endpoint.Shard, call endpoint.Call) ([]endpoint.Reply, error) {
+	return each(shards, func(s endpoint.Shard) (endpoint.Reply, error) { return c.ToSlot(ctx, s.Slot, call) })
+}
+
+// coverage is the replies of all shards to CLUSTER LOCALSTATE SLOTS.
+type coverage struct {
+	replies string
+	// exact says that each slot is visible on exactly one shard.
+	exact bool
+	// open says that a slot is being migrated key by key.
+	open bool
+}
+
+func coverageOf(ctx context.Context, c *endpoint.Client, shards []endpoint.Shard) (cov coverage, err error) {
+	call := endpoint.Call{Argv: words("CLUSTER", "LOCALSTATE", "SLOTS"), AsNode: true, Idempotent: true, Proto: resp.RESP2}
+	replies, err := toShards(ctx, c, shards, call)
+	if err != nil {
+		return cov, err
+	}
+	var all slot.Set
+	count := 0
+	for _, reply := range replies {
+		cov.replies += string(reply)
+		fields := reply.Value().Elems
+		if len(fields) < 2 || len(fields)%2 != 0 {
+			return cov, errMalformed
+		}
+		cov.open = cov.open || fields[1].Int != 0
+		for ranges := fields[2:]; len(ranges) > 0; ranges = ranges[2:] {
+			first, last := ranges[0].Int, ranges[1].Int
+			if first < 0 || first > last || last >= slot.Count {
+				return cov, errMalformed
+			}
+			set := slot.SetOf(slot.Range{First: slot.Slot(first), Last: slot.Slot(last)})
+			all.Union(&set)
+			count += int(last - first + 1)
+		}
+	}
+	cov.exact = count == slot.Count && all.Len() == slot.Count
+	return cov, nil
+}
+
+// overAllSlots runs a call on every shard, and repeats that until no slot has changed its owner meanwhile. It sends nothing before
+// all shards have answered.
+//
+// A key that is migrated on its own can be missed by both shards, but only once. With twice, such a migration causes a second
+// pass, whose replies are appended, and passes is then 2.
+func overAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, twice bool) (replies []endpoint.Reply, passes int, err error) {
+	for backoff := c.Backoff(); ; {
+		if replies, passes, err = tryAllSlots(ctx, c, call, twice); err != nil || passes > 0 {
+			return replies, passes, err
+		}
+		if err := backoff.Wait(ctx); ctx.Err() != nil {
+			return nil, 0, err
+		} else if err != nil {
+			return nil, 0, errSlotsMoving
+		}
+	}
+}
+
+// tryAllSlots returns no passes if slots have moved.
+func tryAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, twice bool) (replies []endpoint.Reply, passes int, err error) {
+	shards, err := c.Shards()
+	if err != nil {
+		return nil, 0, err
+	}
+	before, err := coverageOf(ctx, c, shards)
+	if err != nil || !before.exact {
+		return nil, 0, err
+	}
+	for ; passes == 0 || passes == 1 && twice && before.open; passes++ {
+		pass, err := toShards(ctx, c, shards, call)
+		if err != nil {
+			return nil, 0, err
+		}
+		replies = append(replies, pass...)
+	}
+	if after, err := coverageOf(ctx, c, shards); err != nil || after != before {
+		return nil, 0, err
+	}
+	return replies, passes, nil
+}
+
+// isDown reports whether the cluster does without a node. Without a quorum, this node may be the one that is cut off.
+func isDown(v *topology.View, n *topology.Node) bool {
+	return n.Handshake || n.Health != topology.Online && v.HasQuorum
+}
+
+// onNode retries an idempotent call until the node answers. It returns no reply once the node is found to be down.
+func onNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoint.Call) (endpoint.Reply, error) {
+	for backoff := c.Backoff(); ; {
+		v := c.View()
+		if i, member := v.Find(id); !member || i != v.Me && isDown(v, &v.Nodes[i]) {
+			return nil, nil
+		}
+		reply, err := c.ToNode(ctx, id, call)
+		if err == nil || ctx.Err() != nil {
+			return reply, err
+		}
+		if backoff.Wait(ctx) != nil {
+			return nil, resp.Errorf("CLUSTERDOWN Node %s did not answer: %v", id, err)
+		}
+	}
+}
+
+// onAllNodes runs an idempotent call on every node that is up. It also returns the replies if one is an error.
+func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) (replies []endpoint.Reply, err error) {
+	call.Idempotent = true
+	all, err := each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
+		return onNode(ctx, c, n.ID, call)
+	})
+	for _, reply := range all {
+		if reply != nil {
+			replies = append(replies, reply)
+		}
+	}
+	if err == nil && len(replies) == 0 {
+		err = resp.ErrClusterDown
+	}
+	return replies, err
+}
+
+// everywhere runs a command that has the same reply on every node.
+func everywhere(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	replies, err := onAllNodes(ctx, c, u.Call())
+	if err == nil {
+		out.Raw(replies[0])
+	}
+	return err
+}

@@ -1,0 +1,92 @@
+package gather
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/scancursor"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// maxScanHops bounds the ranges of slots that one SCAN visits while it has fewer keys than COUNT.
+const maxScanHops = 64
+
+// parseScan checks the arguments of SCAN. matchless is true if TYPE names no type.
+func parseScan(argv [][]byte) (cursor uint64, count int64, matchless bool, err error) {
+	digits, negative := strings.CutPrefix(string(argv[1]), "-")
+	if cursor, err = strconv.ParseUint(strings.TrimPrefix(digits, "+"), 10, 64); err != nil && len(argv[1]) > 0 {
+		return 0, 0, false, resp.ErrInvalidCursor
+	}
+	if negative { // a client that keeps the cursor in a signed integer
+		cursor = -cursor
+	}
+	count = 10
+	for option := range slices.Chunk(argv[2:], 2) {
+		var ok bool
+		switch {
+		case len(option) < 2:
+		case command.Is(option[0], "COUNT"):
+			if count, ok = value.ParseInt(option[1]); !ok {
+				return 0, 0, false, resp.ErrNotInteger
+			}
+			ok = count > 0
+		case command.Is(option[0], "TYPE"):
+			_, known := value.ParseType(option[1])
+			matchless, ok = !known, true
+		default:
+			ok = command.Is(option[0], "MATCH")
+		}
+		if !ok {
+			return 0, 0, false, resp.ErrSyntax
+		}
+	}
+	return cursor, count, matchless, nil
+}
+
+// scan is CLUSTERSCAN with a numeric cursor. The cursor has all the state, so each call may come through another entry node.
+func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	argv := u.Commands[0].Argv
+	number, count, done, err := parseScan(argv)
+	if err != nil {
+		return err
+	}
+	var keys []resp.Value
+	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
+		call := endpoint.Call{Argv: append(words("CLUSTERSCAN", cursor.String()), argv[2:]...), AsNode: true}
+		reply, err := c.ToSlot(ctx, cursor.Slot, call)
+		if err == nil {
+			err = reply.Err()
+		}
+		if err != nil {
+			return err
+		}
+		page := reply.Value().Elems
+		if len(page) != 2 {
+			return errMalformed
+		}
+		keys, done = append(keys, page[1].Elems...), string(page[0].Str) == scancursor.Edge
+		var valid bool
+		if cursor, valid = scancursor.Parse(page[0].Str); !valid && !done {
+			return errMalformed
+		}
+		// A cursor with an origin means that the shard has used up COUNT.
+		if number = cursor.Number(); number != 0 && (cursor.Origin != "" || int64(len(keys)) >= count || hops >= maxScanHops) {
+			break
+		}
+	}
+	if done {
+		number = 0
+	}
+	out.Array(2)
+	out.BulkUint(number)
+	out.Array(len(keys))
+	for _, key := range keys {
+		out.Bulk(key.Str)
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+// Package scancursor encodes the position of a scan over all shards, as text for CLUSTERSCAN and as a number for SCAN on the cluster
+// endpoint. It does not know the keyspace or the topology.
+package scancursor
+
+import (
+	"crypto/rand"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Edge is the first and the last cursor of a scan.
+const Edge = "0"
+
+const (
+	noOrigin = "0"
+	atTarget = "m" // origins are upper case
+
+	// A numeric cursor has, from its low bits on: the slot, AtTarget, the first shortOrigin digits of the origin, and the position.
+	targetShift   = 14
+	originShift   = 15
+	shortOrigin   = 4
+	positionShift = originShift + 5*shortOrigin
+	originDigits  = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
+)
+
+// Cursor is written as origin-{tag}-position. Clients route it like a key, by its hash tag.
+type Cursor struct {
+	// Origin names the process for which Position is valid, and is empty at the start of a slot.
+	Origin string
+	// AtTarget is set once the source of a migrating slot has been scanned.
+	AtTarget bool
+	Slot     slot.Slot
+	Position uint64
+}
+
+// NewOrigin returns the name of a process.
+func NewOrigin() string { return rand.Text()[:8] }
+
+// IsFrom reports whether the position is valid for a process.
+func (c Cursor) IsFrom(origin string) bool {
+	return len(c.Origin) >= shortOrigin && strings.HasPrefix(origin, c.Origin)
+}
+
+func (c Cursor) String() string {
+	origin := c.Origin
+	if c.AtTarget {
+		origin = atTarget + origin
+	} else if origin == "" {
+		origin = noOrigin
+	}
+	return origin + "-{" + slotTags()[c.Slot] + "}-" + strconv.FormatUint(c.Position, 10)
+}
+
+// Parse is the inverse of String.
+func Parse(word []byte) (c Cursor, ok bool) {
+	parts := strings.SplitN(string(word), "-", 3)
+	if len(parts) != 3 {
+		return Cursor{}, false
+	}
+	if parts[0] != noOrigin {
+		c.Origin, c.AtTarget = strings.CutPrefix(parts[0], atTarget)
+	}
+	position, err := strconv.ParseUint(parts[2], 10, 64)
+	c.Slot, c.Position = slot.Of(word), position // the slot by which the call was routed
+	return c, err == nil && c.Slot == slot.OfString(parts[1])
+}
+
+// Number returns the numeric cursor. It fits a double while no slot has more than 65,536 keys. Bits beyond the 64th are the finest
+// of the position, so losing them only repeats keys.
+func (c Cursor) Number() uint64 {
+	n := uint64(c.Slot)
+	if c.AtTarget {
+		n |= 1 << targetShift
+	}
+	if c.Position == 0 || len(c.Origin) < shortOrigin {
+		return n
+	}
+	for i := range shortOrigin {
+		n |= uint64(strings.IndexByte(originDigits, c.Origin[i])&31) << (originShift + 5*i)
+	}
+	return n | c.Position<<positionShift
+}
+
+// FromNumber is the inverse of Number, with a shorter origin.
+func FromNumber(n uint64) Cursor {
+	c := Cursor{Slot: slot.Slot(n % slot.Count), AtTarget: n>>targetShift&1 != 0, Position: n >> positionShift}
+	for i := 0; i < shortOrigin && c.Position != 0; i++ {
+		c.Origin += string(originDigits[n>>(originShift+5*i)&31])
+	}
+	return c
+}
+
+// slotTags returns the shortest alphanumeric hash tag of each slot.
+var slotTags = sync.OnceValue(func() *[slot.Count]string {
+	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	tags := new([slot.Count]string)
+	var buf [8]byte
+	for n, missing := 1, slot.Count; missing > 0; n++ {
+		i := len(buf)
+		for rest := n; rest > 0; rest = (rest - 1) / len(digits) {
+			i--
+			buf[i] = digits[(rest-1)%len(digits)]
+		}
+		if s := slot.Of(buf[i:]); tags[s] == "" {
+			tags[s] = string(buf[i:])
+			missing--
+		}
+	}
+	return tags
+})

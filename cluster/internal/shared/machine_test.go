@@ -1,0 +1,238 @@
+package shared
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// simulation runs machines over a network that loses, duplicates and reorders messages.
+type simulation struct {
+	t       *testing.T
+	rng     *rand.Rand
+	now     time.Duration
+	nodes   []*simNode
+	flight  []packet
+	loss    float64
+	next    int
+	acked   []string // changes that were acknowledged
+	refused []string // changes that were reported as not applied
+}
+
+type simNode struct {
+	id     bus.NodeID
+	weight int
+	m      *Machine // nil while it is down
+	disk   string
+	tokens map[*Proposal]string
+	owed   []string // acknowledged before this process started
+}
+
+type packet struct {
+	from, to int
+	at       time.Duration
+	data     []byte
+}
+
+func newSimulation(t *testing.T, seed uint64, weights ...int) *simulation {
+	s := &simulation{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1}
+	for i, weight := range weights {
+		s.nodes = append(s.nodes, &simNode{id: bus.NodeID{byte(i)}, weight: weight, disk: Register{}.Encode()})
+	}
+	for i := range s.nodes {
+		s.start(i)
+	}
+	return s
+}
+
+func (s *simulation) start(i int) {
+	n := s.nodes[i]
+	saved, err := Decode([]byte(n.disk))
+	require.NoError(s.t, err)
+	n.m, n.tokens, n.owed = NewMachine(saved, s.rng.Uint64()), map[*Proposal]string{}, slices.Clone(s.acked)
+	s.tick(i)
+}
+
+// tick gives each node its own, partly wrong, idea of which members are online.
+func (s *simulation) tick(i int) {
+	view := Membership{Self: s.nodes[i].id, Cluster: 1, NodeTimeout: time.Second, InUse: true}
+	for k, n := range s.nodes {
+		online := n.m != nil
+		if k != i && s.rng.Float64() < s.loss/8 {
+			online = !online
+		}
+		view.Members = append(view.Members, Member{ID: n.id, Weight: n.weight, Online: online})
+	}
+	s.nodes[i].m.Tick(s.now, view)
+	s.perform(i)
+}
+
+func logOf(state State) []string {
+	e, _ := state.Get(Setting, "log")
+	return strings.Fields(string(e.Value))
+}
+
+// propose appends a token to one entry, so that a lost or repeated change is visible.
+func (s *simulation) propose(i int) {
+	s.next++
+	token := strconv.Itoa(s.next)
+	p := &Proposal{Edit: func(d *Draft) []byte {
+		log := append(logOf(d.State), token)
+		d.Set(Setting, "log", strings.Join(log, " "))
+		return []byte(strconv.Itoa(len(log)))
+	}}
+	s.nodes[i].tokens[p] = token
+	s.nodes[i].m.Propose(p)
+	s.perform(i)
+}
+
+func (s *simulation) perform(i int) {
+	n := s.nodes[i]
+	e, register := n.m.Take(), n.m.Register()
+	if e.Save {
+		n.disk = register.Encode()
+	}
+	for _, out := range e.Send {
+		for sent := false; !sent || s.rng.Float64() < s.loss; sent = true {
+			delay := time.Duration(s.rng.ExpFloat64() * (0.002 + s.loss/4) * float64(time.Second))
+			if s.rng.Float64() >= s.loss {
+				s.flight = append(s.flight, packet{i, int(out.To[0]), s.now + delay, mustMarshal(out.Message)})
+			}
+		}
+	}
+	for _, outcome := range e.Done {
+		token := n.tokens[outcome.Proposal]
+		delete(n.tokens, outcome.Proposal)
+		switch outcome.Err {
+		case nil:
+			require.Equal(s.t, strconv.Itoa(slices.Index(logOf(register.State), token)+1), string(outcome.Reply), "the reply of change %s", token)
+			s.acked = append(s.acked, token)
+		case ErrNoQuorum:
+			s.refused = append(s.refused, token)
+		}
+	}
+	if !n.m.CatchingUp() && n.owed != nil {
+		require.Subset(s.t, logOf(register.State), n.owed, "node %d has caught up", i)
+		n.owed = nil
+	}
+}
+
+func (s *simulation) run(d time.Duration, faults func()) {
+	for end := s.now + d; s.now < end; s.now += busyTick {
+		faults()
+		flight := s.flight
+		s.flight = nil
+		for _, p := range flight {
+			if p.at > s.now {
+				s.flight = append(s.flight, p)
+			} else if m := s.nodes[p.to].m; m != nil {
+				msg, err := decodeMessage(p.data)
+				require.NoError(s.t, err)
+				m.Receive(s.nodes[p.from].id, msg)
+				s.perform(p.to)
+			}
+		}
+		for i, n := range s.nodes {
+			if n.m != nil {
+				s.tick(i)
+			}
+		}
+	}
+}
+
+func TestAcknowledgedChangesSurviveFaults(t *testing.T) {
+	acked := 0
+	for seed := range uint64(20) {
+		s := newSimulation(t, seed, [][]int{{1, 1, 1}, {2, 2, 1, 1, 1, 0}}[seed%2]...)
+		s.loss = []float64{0, 0.05, 0.2}[seed%3]
+		s.run(10*time.Second, func() {
+			i, dice := s.rng.IntN(len(s.nodes)), s.rng.Float64()
+			switch up := s.nodes[i].m != nil; {
+			case !up && dice < 0.05:
+				s.start(i)
+			case up && dice < 0.015:
+				s.nodes[i].m = nil
+			case up && dice < 0.08:
+				s.propose(i)
+			}
+		})
+		s.loss = 0
+		for i, n := range s.nodes {
+			if n.m == nil {
+				s.start(i)
+			}
+		}
+		s.run(5*time.Second, func() {})
+
+		log := logOf(s.nodes[0].m.Register().State)
+		require.Subset(t, log, s.acked, "seed %d", seed)
+		require.Len(t, slices.Compact(slices.Sorted(slices.Values(log))), len(log), "seed %d: a change took effect twice", seed)
+		for _, token := range s.refused {
+			require.NotContains(t, log, token, "seed %d", seed)
+		}
+		for i, n := range s.nodes {
+			require.Equal(t, log, logOf(n.m.Register().State), "seed %d, node %d", seed, i)
+			require.False(t, n.m.Busy(), "seed %d, node %d", seed, i)
+		}
+		require.Empty(t, s.flight, "seed %d: a cluster that agrees is silent", seed)
+		acked += len(s.acked)
+	}
+	require.Greater(t, acked, 400)
+}
+
+func TestAMinorityChangesNothingAndDoesNotCatchUp(t *testing.T) {
+	s := newSimulation(t, 1, 1, 1, 1)
+	s.nodes[1].m, s.nodes[2].m = nil, nil
+	s.start(0)
+	s.propose(0)
+	s.run(10*time.Second, func() {})
+	require.Equal(t, []string{"1"}, s.refused)
+	require.True(t, s.nodes[0].m.CatchingUp())
+}
+
+func TestLegacyVotersDoNotDelayCatchingUp(t *testing.T) {
+	m := NewMachine(Register{}, 1)
+	m.Tick(1, Membership{Cluster: 1, InUse: true, Members: []Member{{Online: true}, {ID: bus.NodeID{1}, Weight: 1, Online: true, Legacy: true}}})
+	require.False(t, m.CatchingUp())
+	require.Empty(t, m.Take().Send)
+}
+
+func TestOldTombstonesAreDropped(t *testing.T) {
+	d := State{}.Edit()
+	d.Set(User, "kept", "on")
+	for i := range maxTombstones + 1 {
+		d.Version++
+		d.Delete(User, fmt.Sprintf("u%05d", i))
+	}
+	d.dropOldTombstones()
+	require.Len(t, d.Of(User), maxTombstones+1)
+	_, ok := d.Get(User, "u00000")
+	require.False(t, ok)
+}
+
+func FuzzDecode(f *testing.F) {
+	d := State{}.Edit()
+	d.Set(User, "\xff", "on")
+	f.Add([]byte(Register{State: d.State}.Encode()))
+	f.Add(mustMarshal(Message{Op: Accept, Ballot: Ballot{Round: 1}, State: &d.State}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if r, err := Decode(data); err == nil {
+			again, err := Decode([]byte(r.Encode()))
+			require.NoError(t, err)
+			require.Equal(t, r.Encode(), again.Encode())
+		}
+		if msg, err := decodeMessage(data); err == nil {
+			m := NewMachine(Register{}, 1)
+			m.Tick(1, Membership{Members: []Member{{Weight: 1, Online: true}}})
+			m.Receive(bus.NodeID{}, msg)
+		}
+	})
+}

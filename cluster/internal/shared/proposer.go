@@ -1,0 +1,231 @@
+package shared
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// Proposal is a requested change.
+type Proposal struct {
+	// Edit makes the change and returns the reply for the client. It may run several times, on different states, but takes
+	// effect at most once.
+	Edit func(*Draft) []byte
+
+	deadline time.Duration
+}
+
+// Outcome ends a proposal. Without Err, a quorum has saved the change.
+type Outcome struct {
+	Proposal *Proposal
+	Reply    []byte
+	Err      error
+	// Problem names a member that could not save or apply the state.
+	Problem string
+}
+
+// batch is the proposals that one ballot decides together.
+type batch struct {
+	proposals []*Proposal
+	// edits has the outcomes of each round that has sent an Accept.
+	edits map[uint64][]Outcome
+
+	ballot   Ballot
+	phase    Op            // Prepare, Accept or Learn; empty during a backoff
+	attempts int           // ballots used so far
+	resendAt time.Duration // or the end of the backoff
+	quorumAt time.Duration // when this phase reached a quorum; 0 before
+	replies  map[bus.NodeID]Message
+	highest  Ballot // the highest promise that a reply has reported
+	state    State  // proposed
+	outcomes []Outcome
+}
+
+func (b *batch) note(from bus.NodeID, reply Message) {
+	if reply.Op != b.phase || reply.Ballot != b.ballot {
+		return
+	}
+	if !b.replies[from].OK {
+		b.replies[from] = reply
+	}
+	if b.highest.less(reply.Promised) {
+		b.highest = reply.Promised
+	}
+}
+
+func (b *batch) enter(phase Op) {
+	b.phase, b.resendAt, b.quorumAt, b.replies = phase, 0, 0, map[bus.NodeID]Message{}
+}
+
+func (b *batch) granted(p Member) bool { return b.replies[p.ID].OK }
+
+func (b *batch) replied(p Member) bool {
+	_, ok := b.replies[p.ID]
+	return ok
+}
+
+// Propose queues a change.
+func (m *Machine) Propose(p *Proposal) {
+	p.deadline = m.now + 2*m.view.NodeTimeout + 5*time.Second
+	m.queue = append(m.queue, p)
+	m.advance()
+}
+
+func (m *Machine) propose() {
+	if m.batch == nil && len(m.queue) > 0 {
+		m.batch, m.queue = &batch{proposals: m.queue, edits: map[uint64][]Outcome{}}, nil
+	}
+	b := m.batch
+	switch {
+	case b == nil:
+		return
+	case b.phase == Learn:
+	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
+		m.finish(ErrNoQuorum)
+		return
+	case m.now >= b.proposals[0].deadline:
+		m.finish(ErrInDoubt)
+		return
+	case b.phase == "" && m.now >= b.resendAt:
+		b.ballot = Ballot{max(m.register.Promised.Round, b.highest.Round) + 1, m.view.Self.String()}
+		b.attempts++
+		m.promise(b.ballot) // saved first, so that a later process cannot reuse the ballot
+		b.enter(Prepare)
+	case b.phase == "":
+		return
+	}
+	if b.phase == Prepare {
+		m.prepare(b)
+	}
+	if b.phase == Accept {
+		m.accept(b)
+	}
+	if b.phase == Learn {
+		m.deliver(b)
+	}
+}
+
+// backOff abandons a ballot if another has overtaken it.
+func (m *Machine) backOff(b *batch) bool {
+	if !b.ballot.less(b.highest) && !b.ballot.less(m.register.Promised) {
+		return false
+	}
+	b.enter("")
+	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(10*time.Millisecond<<min(b.attempts, 6))))
+	return true
+}
+
+// broadcast sends a request to the online members that need it, and repeats it periodically.
+func (m *Machine) broadcast(b *batch, every time.Duration, request Message, done func(Member) bool) {
+	if m.now < b.resendAt {
+		return
+	}
+	b.resendAt = m.now + every
+	for _, p := range m.view.Members {
+		if p.Online && !done(p) {
+			m.send(p.ID, request)
+		}
+	}
+}
+
+func (m *Machine) prepare(b *batch) {
+	if m.backOff(b) {
+		return
+	}
+	m.broadcast(b, resendEvery, Message{Op: Prepare, Ballot: b.ballot}, b.granted)
+	if !m.view.quorum(b.granted) {
+		return
+	}
+	if b.quorumAt == 0 {
+		b.quorumAt = m.now
+	}
+	if !m.view.allOnline(b.replied) && m.now < b.quorumAt+stragglerWait {
+		return
+	}
+	for _, reply := range b.replies {
+		if m.register.Accepted.less(reply.Accepted) {
+			if m.now >= b.quorumAt+2*transferEvery { // the member has not delivered its state
+				b.enter("")
+			}
+			return // see fetchNewer
+		}
+	}
+	m.edit(b)
+	b.enter(Accept)
+}
+
+// edit applies the proposals to the register's state, unless that descends from an earlier round of this batch.
+func (m *Machine) edit(b *batch) {
+	b.state = m.register.State
+	self := b.ballot.Node
+	if outcomes, ok := b.edits[b.state.Proposers[self]]; ok {
+		b.outcomes = outcomes
+		return
+	}
+	b.outcomes = nil
+	for _, p := range b.proposals {
+		draft := b.state.Edit()
+		outcome := Outcome{Proposal: p, Reply: p.Edit(draft)}
+		draft.dropOldTombstones()
+		if size := draft.Bytes(); size > MaxBytes && size > b.state.Bytes() {
+			outcome = Outcome{Proposal: p, Err: ErrTooLarge}
+		} else if draft.changed {
+			b.state = draft.State
+		}
+		b.outcomes = append(b.outcomes, outcome)
+	}
+	b.edits[b.ballot.Round] = b.outcomes
+	members := map[string]bool{}
+	for _, p := range m.view.Members {
+		members[p.ID.String()] = true
+	}
+	proposers := map[string]uint64{}
+	maps.Copy(proposers, b.state.Proposers)
+	if len(proposers) > 2*len(members) {
+		maps.DeleteFunc(proposers, func(id string, _ uint64) bool { return !members[id] })
+	}
+	proposers[self] = b.ballot.Round
+	b.state.Proposers = proposers
+}
+
+func (m *Machine) accept(b *batch) {
+	if m.view.quorum(b.granted) {
+		m.adopt(b.ballot, b.state)
+		b.phase, b.quorumAt, b.resendAt = Learn, m.now, m.now+resendEvery
+		return
+	}
+	if !m.backOff(b) {
+		m.broadcast(b, transferEvery, Message{Op: Accept, Ballot: b.ballot, State: new(b.state)}, b.granted)
+	}
+}
+
+// deliver waits until every online member has the chosen state or a later one. A member that stays silent is left to query.
+func (m *Machine) deliver(b *batch) {
+	has := func(p Member) bool { return !m.heard[p.ID].Accepted.less(b.ballot) }
+	if m.view.allOnline(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
+		m.finish(nil)
+		return
+	}
+	m.broadcast(b, transferEvery, Message{Op: Learn, State: new(m.register.State)}, has)
+}
+
+func (m *Machine) finish(err error) {
+	b, problem := m.batch, ""
+	for _, p := range m.view.Members {
+		if text := m.heard[p.ID].Problem; text != "" {
+			problem = fmt.Sprintf("node %s: %s", p.ID, text)
+		}
+	}
+	for i, p := range b.proposals {
+		outcome := Outcome{Proposal: p, Err: err}
+		if err == nil {
+			outcome = b.outcomes[i]
+			outcome.Problem = problem
+		}
+		m.effects.Done = append(m.effects.Done, outcome)
+	}
+	m.batch = nil
+	m.propose()
+}

@@ -1,0 +1,45 @@
+package config
+
+import "strings"
+
+// nodeSpecific lists the directives that describe one node: its addresses, files, placement and process. A trailing * matches any
+// suffix.
+var nodeSpecific = []string{
+	"availability-zone", "bind", "bind-source-addr", "cluster-announce-*",
+	"cluster-replica-no-failover", "cluster-seeds", "dbfilename", "dir", "http-*", "huge-pages", "oom-score-adj*", "port",
+	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
+}
+
+func matchesDirective(pattern, name string) bool {
+	prefix, wildcard := strings.CutSuffix(pattern, "*")
+	return name == prefix || wildcard && strings.HasPrefix(name, prefix)
+}
+
+// Shared reports whether CONFIG SET on the cluster endpoint changes a directive on all nodes, and returns its main name.
+func (c *Config) Shared(name string) (canonical string, ok bool) {
+	d := c.byName[strings.ToLower(name)]
+	if d == nil || d.flags&(fixed|protected) != 0 {
+		return "", false
+	}
+	for _, pattern := range nodeSpecific {
+		if matchesDirective(pattern, d.name) {
+			return "", false
+		}
+	}
+	return d.name, true
+}
+
+// Value returns a directive's value as CONFIG GET shows it, or "" for an unknown name.
+func (c *Config) Value(name string) string {
+	if d := c.byName[name]; d != nil {
+		return d.get(c.Now())
+	}
+	return ""
+}
+
+// Scratch returns a copy without watchers, on which a change can be tried.
+func (c *Config) Scratch() *Config {
+	scratch := &Config{table: c.table, byName: c.byName}
+	scratch.now.Store(c.Now())
+	return scratch
+}

@@ -1,0 +1,199 @@
+package overlay
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/resp/command/script"
+	"github.com/sextantdb/sextant/resp/command/users"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store"
+)
+
+// Commands are the full names of the commands that Edit evaluates.
+var Commands = []string{
+	"ACL|SETUSER", "ACL|DELUSER", "CONFIG|SET", "FUNCTION|LOAD", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|RESTORE",
+}
+
+const errMixedSettings resp.Error = "ERR CONFIG SET on the cluster endpoint cannot combine shared and node-specific directives"
+
+// Call is one of Commands with its arguments.
+type Call struct {
+	Cmd  *command.Command
+	Argv [][]byte
+	// Elsewhere lists the libraries of all shards, if the call Flushes.
+	Elsewhere []string
+}
+
+// Flushes reports whether the call deletes the libraries that it does not name.
+func (c Call) Flushes() bool {
+	name := c.Cmd.FullName()
+	return name == "FUNCTION|FLUSH" || name == "FUNCTION|RESTORE" && len(c.Argv) == 4 && command.Is(c.Argv[3], "FLUSH")
+}
+
+// Params returns the arguments of CONFIG SET, or nil if one has no value.
+func (c Call) Params() (params []admin.Param) {
+	if len(c.Argv)%2 != 0 {
+		return nil
+	}
+	for pair := range slices.Chunk(c.Argv[2:], 2) {
+		params = append(params, admin.Param{Name: string(pair[0]), Value: string(pair[1])})
+	}
+	return params
+}
+
+// IsLocal reports whether the call is a CONFIG SET without a shared directive.
+func (o *Overlay) IsLocal(c Call) bool {
+	return c.Cmd.FullName() == "CONFIG|SET" && !slices.ContainsFunc(c.Params(), func(p admin.Param) bool {
+		_, ok := o.cfg.Shared(p.Name)
+		return ok
+	})
+}
+
+// Edit writes the effect of a call to a draft, and its reply to out. It does not change the node. An item without an entry starts
+// from its value on this node.
+func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {
+	switch name := c.Cmd.FullName(); name {
+	case "CONFIG|SET":
+		if err := o.editSettings(d, c.Params()); err != "" {
+			out.Error(err)
+		} else {
+			out.OK()
+		}
+	case "ACL|SETUSER":
+		o.editUsers(d, c, c.Argv[2:3], out)
+	case "ACL|DELUSER":
+		o.editUsers(d, c, c.Argv[2:], out)
+	default:
+		o.editLibraries(d, c, out)
+	}
+}
+
+// runOn runs a call with the handler of a family that is bound to scratch objects, so that it replies as it does on the ordinary
+// port. It reports whether the call succeeded.
+func runOn(family []command.Command, c Call, out *resp.Writer) bool {
+	ctx := command.Ctx{Sess: new(session.Session), Txn: new(store.Txn), Out: out}
+	ctx.Effects.Off = true
+	ctx.Reset(c.Cmd, slices.Clone(c.Argv))
+	for _, container := range family {
+		for _, sub := range container.Sub {
+			if container.Name+"|"+sub.Name == c.Cmd.FullName() {
+				sub.Run(&ctx)
+				return ctx.Err == ""
+			}
+		}
+	}
+	panic("overlay: no handler for " + c.Cmd.FullName())
+}
+
+// copyUser defines a user in list as the draft or else this node has it.
+func (o *Overlay) copyUser(d *shared.Draft, list *acl.List, name string) {
+	e, isShared := d.Get(shared.User, name)
+	if account := o.node.Users.Get(name); !isShared && account != nil {
+		if u := account.User(); u != nil {
+			e.Value = shared.Text(u.Text())
+		}
+	}
+	if e.Value == "" {
+		return
+	}
+	if _, err := defineUser(list, name, string(e.Value)); err != nil {
+		_, _ = defineUser(list, name, "off") // as in applyUsers
+	}
+}
+
+func (o *Overlay) editUsers(d *shared.Draft, c Call, names [][]byte, out *resp.Writer) {
+	list, mark := o.scratchUsers(), out.Len()
+	for _, name := range names {
+		o.copyUser(d, list, string(name))
+	}
+	if !runOn(users.Commands(users.Deps{Users: list, Enforce: func(*command.Ctx, acl.Change) {}}), c, out) {
+		return
+	}
+	for _, word := range names {
+		name := string(word)
+		account := list.Get(name)
+		if account == nil {
+			d.Delete(shared.User, name) // other nodes may have it even if this one does not
+			continue
+		}
+		rules := account.User().Text()
+		if _, err := defineUser(list, name, rules); err != nil {
+			out.Truncate(mark)
+			out.Error(resp.Errorf("ERR The rules cannot be stored in the form of ACL LIST: %v", err))
+			return
+		}
+		d.Set(shared.User, name, rules)
+	}
+}
+
+func (o *Overlay) editSettings(d *shared.Draft, params []admin.Param) resp.Error {
+	if params == nil {
+		return resp.ErrSyntax
+	}
+	scratch := o.cfg.Scratch()
+	var names []string
+	for _, p := range params {
+		name, isShared := o.cfg.Shared(p.Name)
+		if !isShared {
+			continue
+		}
+		names = append(names, name)
+		if e, ok := d.Get(shared.Setting, name); ok { // some directives change only a part of their value
+			_ = scratch.Set([]admin.Param{{Name: name, Value: string(e.Value)}}, false, false)
+		}
+	}
+	if err := scratch.Set(params, false, false); err != "" {
+		return err
+	}
+	if len(names) < len(params) {
+		return errMixedSettings
+	}
+	for _, name := range names {
+		d.Set(shared.Setting, name, scratch.Value(name))
+	}
+	if slices.Contains(names, requirePass) {
+		list := o.scratchUsers()
+		o.copyUser(d, list, acl.DefaultName)
+		list.RequirePass(scratch.Now().RequirePass)
+		d.Set(shared.User, acl.DefaultName, list.Default().User().Text())
+	}
+	return ""
+}
+
+func (o *Overlay) editLibraries(d *shared.Draft, c Call, out *resp.Writer) {
+	engine := o.node.NewScripts()
+	for _, l := range o.node.Scripts.Libraries().List() {
+		if _, isShared := d.Get(shared.Library, l.Name); !isShared {
+			_, _ = engine.Load([]byte(l.Code), true) // it has loaded before; without it, only a name conflict goes unnoticed
+		}
+	}
+	_, _ = installLibraries(engine, d.Of(shared.Library)) // Apply reports the failures
+	before := engine.Libraries()
+	if !runOn(script.Commands(script.Deps{Engine: engine}), c, out) {
+		return
+	}
+	after, gone := engine.Libraries(), slices.Clone(c.Elsewhere)
+	for _, l := range before.List() {
+		gone = append(gone, l.Name)
+	}
+	for _, e := range d.Of(shared.Library) {
+		if c.Flushes() && !e.Deleted { // even if it does not load here
+			gone = append(gone, string(e.Name))
+		}
+	}
+	for _, name := range gone {
+		if after.Library(name) == nil {
+			d.Delete(shared.Library, name)
+		}
+	}
+	for _, l := range after.List() {
+		if before.Library(l.Name) != l {
+			d.Set(shared.Library, l.Name, l.Code)
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package overlay
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+func rulesOf(list *acl.List) map[string]string {
+	rules := map[string]string{}
+	for _, u := range list.Users() {
+		rules[u.Name] = u.Text()
+	}
+	return rules
+}
+
+// defineUser replaces all rules of a user.
+func defineUser(list *acl.List, name, rules string) (acl.Change, error) {
+	return list.SetUser(name, strings.Split("reset "+rules, " "))
+}
+
+// scratchUsers returns a list that parses rules as the node's does.
+func (o *Overlay) scratchUsers() *acl.List {
+	list := acl.NewList()
+	list.SetCatalog(o.node.Table.Catalog())
+	list.SetOpen(o.cfg.Now().ACLPubsubDefault == config.ACLAllChannels)
+	return list
+}
+
+// applyUsers also restores the shared default user if requirepass has just replaced its passwords.
+func (o *Overlay) applyUsers(s shared.State, passwordSet bool) (err error) {
+	u := &o.users
+	u.Lock()
+	defer u.Unlock()
+	set := func(name, rules string, exists bool) bool {
+		if !exists {
+			if change, ok := o.node.Users.Delete(name); ok {
+				o.node.Enforce(change)
+			}
+			return true
+		}
+		change, invalid := defineUser(o.node.Users, name, rules)
+		if invalid != nil { // the previous rules may allow what the cluster has revoked
+			err = errors.Join(err, fmt.Errorf("the user %q is disabled because its rules cannot be applied: %w", name, invalid))
+			change, _ = defineUser(o.node.Users, name, "off")
+		}
+		o.node.Enforce(change)
+		return invalid == nil
+	}
+	changed, released := u.applied.diff(s.Of(shared.User))
+	if e, ok := s.Get(shared.User, acl.DefaultName); ok && passwordSet {
+		changed = append(changed, e)
+	}
+	for _, e := range changed {
+		if !set(string(e.Name), string(e.Value), !e.Deleted) {
+			e = shared.Entry{Key: e.Key, Value: "off"} // differs from the state, so it is tried again
+		}
+		u.applied[e.Name] = e
+	}
+	for _, name := range released {
+		rules, exists := u.local[string(name)]
+		set(string(name), rules, exists)
+		delete(u.applied, name)
+	}
+	return err
+}
+
+// LoadUsers is acl.List.Load for the node's ACL file. Shared users take precedence over the file's.
+func (o *Overlay) LoadUsers(file, text string) ([]acl.Change, error) {
+	parsed := o.scratchUsers()
+	if _, err := parsed.Load(file, text); err != nil {
+		return nil, err
+	}
+	u := &o.users
+	u.Lock()
+	defer u.Unlock()
+	local := rulesOf(parsed)
+	merged := maps.Clone(local)
+	for name, e := range u.applied {
+		if merged[string(name)] = string(e.Value); e.Deleted {
+			delete(merged, string(name))
+		}
+	}
+	var lines strings.Builder
+	for name, rules := range merged {
+		fmt.Fprintf(&lines, "user %s %s\n", name, rules)
+	}
+	changes, err := o.node.Users.Load(file, lines.String())
+	if err == nil {
+		u.local = local
+	}
+	return changes, err
+}
+
+// MayRecover reports whether the node's own configuration defines a user, and the user may restore a lost quorum.
+func (o *Overlay) MayRecover(user *acl.User) bool {
+	o.users.Lock()
+	_, local := o.users.local[user.Name]
+	o.users.Unlock()
+	argv := [][]byte{[]byte("CLUSTER"), []byte("FAILOVER"), []byte("TAKEOVER")}
+	cmd, _ := o.node.Table.FindJournaled(argv)
+	if !local || cmd == nil {
+		return false
+	}
+	why, _ := cmd.Permission(user, argv, new([]command.KeyRef))
+	return why == acl.Allowed
+}

@@ -1,0 +1,147 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/fanout"
+	"github.com/sextantdb/sextant/resp/channel"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A subscriber on the ordinary port gets the keyspace events of its node. A subscriber on the endpoint gets those of each key's
+// primary, through a second fan-out whose interest counts only such subscribers.
+
+// keyspaceFanout carries keyspace events to the other entry nodes.
+type keyspaceFanout struct {
+	*fanout.Fanout
+	congested atomic.Pointer[func(ready func())] // from the last event that filled a queue
+}
+
+func (n *Node) newKeyspaceFanout() *keyspaceFanout {
+	links := keyspaceLinks{pubLinks{n}}
+	return &keyspaceFanout{Fanout: fanout.New(fanout.Options{
+		Links: links, Flow: links,
+		Deliver: func(name, payload []byte, _ bool) { n.channels.PublishTo(channel.EndpointClients, nil, name, payload) },
+		Peers: func(_ bool, f func(bus.NodeID)) {
+			v := n.agent.View()
+			for i := range v.Nodes {
+				if p := &v.Nodes[i]; p.Endpoint && i != v.Me && mayReceive(p) {
+					f(p.ID)
+				}
+			}
+		},
+	})}
+}
+
+// keyspaceLinks wraps the messages of the fan-out.
+type keyspaceLinks struct{ pubLinks }
+
+func (l keyspaceLinks) Encode(b bus.Body) []byte {
+	var wrapped bus.Keyspace
+	wrapped.Publish, _ = b.(*bus.Publish)
+	wrapped.Interest, _ = b.(*bus.Interest)
+	wrapped.InterestAck, _ = b.(*bus.InterestAck)
+	return l.pubLinks.Encode(&wrapped)
+}
+
+func (k *keyspaceFanout) received(from bus.NodeID, serial uint64, m *bus.Keyspace) bool {
+	switch {
+	case m.Publish != nil:
+		return k.Received(from, serial, m.Publish)
+	case m.Interest != nil:
+		return k.Received(from, serial, m.Interest)
+	}
+	return m.InterestAck != nil && k.Received(from, serial, m.InterestAck)
+}
+
+// mayMatchEvents reports whether a subscription can receive keyspace events.
+func mayMatchEvents(kind channel.Kind, name string) bool {
+	wildcard := -1
+	if kind == channel.Pattern {
+		wildcard = strings.IndexAny(name, `*?[\`)
+	}
+	return slices.ContainsFunc([]string{"__key", "__subkey"}, func(prefix string) bool {
+		return strings.HasPrefix(name, prefix) || wildcard >= 0 && strings.HasPrefix(prefix, name[:wildcard])
+	})
+}
+
+// Appeared and Vanished implement channel.Watcher for the subscriptions of endpoint clients.
+func (k *keyspaceFanout) Appeared(kind channel.Kind, name string) {
+	if mayMatchEvents(kind, name) {
+		k.Fanout.Appeared(kind, name)
+	}
+}
+
+func (k *keyspaceFanout) Vanished(kind channel.Kind, name string) {
+	if mayMatchEvents(kind, name) {
+		k.Fanout.Vanished(kind, name)
+	}
+}
+
+// endpointOthers confirms a subscription when both fan-outs have announced it.
+type endpointOthers struct {
+	*fanout.Fanout
+	keyspace *keyspaceFanout
+}
+
+func eventNames(kind channel.Kind, names [][]byte) [][]byte {
+	return slices.DeleteFunc(slices.Clone(names), func(name []byte) bool { return !mayMatchEvents(kind, string(name)) })
+}
+
+func (o endpointOthers) Claim(kind channel.Kind, names [][]byte) func(ready func()) {
+	messages, events := o.Fanout.Claim(kind, names), o.keyspace.Claim(kind, eventNames(kind, names))
+	switch {
+	case events == nil:
+		return messages
+	case messages == nil:
+		return events
+	}
+	return func(ready func()) { messages(func() { events(ready) }) }
+}
+
+func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
+	o.Fanout.Release(kind, names)
+	o.keyspace.Release(kind, eventNames(kind, names))
+}
+
+// mayHaveRemoteSubscribers reports whether other nodes may want this node's events.
+func (e events) mayHaveRemoteSubscribers() bool {
+	if e.n.agent == nil || e.n.agent.View().Endpoints == 0 {
+		return false
+	}
+	a := &e.n.shard.State().Admission
+	return !a.Replica && !a.Loading
+}
+
+// publish sends one event about key. Replicas, and the other side of a migration, repeat the events of the key's primary, so endpoint
+// clients do not get theirs.
+func (e events) publish(from any, key, name, payload []byte) {
+	n := e.n
+	if !e.mayHaveRemoteSubscribers() || !n.servesKey(key) {
+		n.channels.PublishTo(channel.NodeClients, from, name, payload)
+		return
+	}
+	n.channels.Publish(from, name, payload)
+	if await := n.keyspace.Offer(name, payload, false); await != nil {
+		n.keyspace.congested.Store(new(await))
+	}
+}
+
+// servesKey consults both views, because requests are routed by a view just before it is published.
+func (n *Node) servesKey(key []byte) bool {
+	s, v, next := slot.Of(key), n.agent.View(), n.nextView.Load()
+	return v.MyShardOwns(s) || v.Opened.Has(s) || next.MyShardOwns(s) || next.Opened.Has(s)
+}
+
+// Congested implements dispatch.ThrottlingBroadcaster.
+func (e events) Congested() func(ready func()) {
+	if k := e.n.keyspace; k != nil && k.congested.Load() != nil {
+		if await := k.congested.Swap(nil); await != nil {
+			return *await
+		}
+	}
+	return nil
+}

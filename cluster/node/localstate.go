@@ -1,0 +1,62 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// withLocalState adds CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. n is nil for
+// the documentation.
+func withLocalState(n *Node, families [][]command.Command) [][]command.Command {
+	for _, family := range families {
+		if i := slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" }); i >= 0 {
+			family[i].Sub = append(family[i].Sub, command.Command{
+				Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
+				Args: "(part=SLOTS|PATTERNS)", Reply: "[int...] | [bulk...]", Run: n.localState,
+				Doc: command.Doc{Summary: "Returns this node's visible slots or subscribed patterns to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
+			})
+		}
+	}
+	return families
+}
+
+func (n *Node) localState(c *command.Ctx) {
+	switch {
+	case n.agent == nil:
+		c.Fail(resp.ErrClusterDisabled)
+	case command.Is(c.Argv[2], "SLOTS"):
+		n.visibleSlots(c.Out)
+	case command.Is(c.Argv[2], "PATTERNS"):
+		patterns := n.channels.Patterns()
+		c.Out.Array(len(patterns))
+		for _, pattern := range patterns {
+			c.Out.BulkString(pattern)
+		}
+	default:
+		c.Fail(resp.ErrSyntax)
+	}
+}
+
+// visibleSlots writes the version of the slot map, the number of open slots, and the first and last slot of each owned range. It
+// leaves the ranges out while the store shows other slots than the view.
+func (n *Node) visibleSlots(out *resp.Writer) {
+	v := n.agent.View()
+	ranges := v.Nodes[v.Me].Ranges
+	for _, r := range ranges {
+		if hidden, ok := n.store.NextHidden(r.First); ok && hidden <= r.Last {
+			ranges = nil
+		}
+	}
+	if n.nextView.Load().SlotVer != v.SlotVer {
+		ranges = nil
+	}
+	out.Array(2 + 2*len(ranges))
+	out.Int(int64(v.SlotVer))
+	out.Int(int64(len(v.OpenSlots)))
+	for _, r := range ranges {
+		out.Int(int64(r.First))
+		out.Int(int64(r.Last))
+	}
+}

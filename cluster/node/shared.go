@@ -1,0 +1,211 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// This file connects the cluster's shared users, libraries and settings to the node. sharedcommands.go changes them.
+
+// loginPatience is how long a new connection waits for the node to catch up, before its login is refused.
+const loginPatience = 2 * time.Second
+
+// sharedState is the node's shared.Host.
+type sharedState struct {
+	n       *Node
+	path    string
+	saved   shared.Register                // as it was at startup
+	replica atomic.Pointer[shared.Replica] // set by attach
+
+	// Owned by the replica.
+	cluster bus.ClusterID // of the applied register
+	wasOpen bool          // logins were possible before the current suspension
+}
+
+// loadSharedState reads the node's copy and applies its settings, from which the node is then built.
+func (n *Node) loadSharedState(cfg *Config, log *Log) error {
+	v := cfg.Now()
+	s := &sharedState{n: n, path: v.Path(v.ClusterConfigFile) + ".shared"}
+	file, err := os.ReadFile(s.path)
+	if err == nil {
+		s.saved, err = shared.Decode(file)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("Cannot read %s: %w. Remove the file to fetch the shared state from the other nodes.", s.path, err)
+	}
+	s.cluster, n.shared, n.overlay = s.saved.Cluster, s, overlay.New(cfg, s.saved.State)
+	var names []string
+	for _, e := range s.saved.State.Of(shared.Setting) {
+		names = append(names, string(e.Name))
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	now := cfg.Now()
+	if now.LogLevel != v.LogLevel || logging.FormatOf(now) != logging.FormatOf(v) {
+		log.SetLevel(now.LogLevel.String())
+		log.SetFormat(logging.FormatOf(now))
+	}
+	if now.MaxClients > v.MaxClients {
+		process.CapMaxClients(cfg, log, reservedFiles(now))
+	}
+	log.Info("These directives were set through the cluster endpoint and override the configuration: {directives}", zap.String("directives", strings.Join(names, " ")))
+	return nil
+}
+
+// attach applies the saved users and libraries, and suspends logins if the node has to catch up.
+func (s *sharedState) attach() {
+	n := s.n
+	n.overlay.Attach(overlay.Node{
+		Table: n.table, Users: n.acl, Scripts: n.scripts, NewScripts: n.newScripts, Loading: n.filling,
+		Enforce: func(change acl.Change) { n.enforce(nil, change) },
+		Exclusive: func(f func()) {
+			var t store.Txn
+			t.BeginAll(n.store, nowMs())
+			defer t.End()
+			f()
+		},
+	})
+	n.reportFindings(s.findings)
+	n.loadACL = n.overlay.LoadUsers
+	r := shared.NewReplica(s, shared.NewMachine(s.saved, randomUint64()))
+	s.wasOpen = !r.Status().CatchingUp
+	s.replica.Store(r)
+}
+
+// restoreLibraries follows each load of a data set.
+func (n *Node) restoreLibraries() {
+	if n.overlay == nil {
+		return
+	}
+	if err := n.overlay.RestoreLibraries(); err != nil {
+		n.log.Warn("The shared function libraries conflict with those of the data set: {error}", zap.Error(err))
+	}
+}
+
+// viewChanged may be called before attach.
+func (s *sharedState) viewChanged() {
+	if r := s.replica.Load(); r != nil {
+		r.Wake()
+	}
+}
+
+func (s *sharedState) Membership() shared.Membership {
+	v := s.n.nextView.Load()
+	m := shared.Membership{Self: v.Self, Cluster: v.Cluster, NodeTimeout: nodeTimeout(s.n.cfg.Now()), InUse: v.Endpoints > 0}
+	if v.VoterVer == 0 {
+		return m
+	}
+	m.Members = make([]shared.Member, 0, len(v.Nodes))
+	weights := make(map[bus.NodeID]int, len(v.Voters))
+	for i, id := range v.Voters {
+		weights[id] = v.VoterWeights[i]
+		if _, known := v.Find(id); !known {
+			m.Members = append(m.Members, shared.Member{ID: id, Weight: weights[id]})
+		}
+	}
+	for i := range v.Nodes {
+		if p := &v.Nodes[i]; !p.Handshake {
+			m.Members = append(m.Members, shared.Member{
+				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online,
+				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0,
+			})
+		}
+	}
+	return m
+}
+
+// Send drops a message that the link cannot take, because the protocol repeats it.
+func (s *sharedState) Send(to bus.NodeID, parts []*bus.SharedPart) {
+	v, links := s.n.agent.View(), pubLinks{s.n}
+	if i, member := v.Find(to); !member || v.Nodes[i].FeatureLevel < bus.FeatureLevel1 {
+		return
+	}
+	frames := make([][]byte, len(parts))
+	for i, part := range parts {
+		frames[i] = links.Encode(part)
+	}
+	s.n.wire.net.QueueBounded(to, frames)
+}
+
+func (s *sharedState) Save(contents string) error { return config.ReplaceFile(s.path, contents) }
+
+func (s *sharedState) Apply(r shared.Register) error {
+	if r.Cluster != s.cluster { // reverting could lock out the operator who has reset the node
+		s.cluster = r.Cluster
+		s.n.overlay.Forget()
+	}
+	return s.n.overlay.Apply(r.State)
+}
+
+func (s *sharedState) Changed(old, now shared.Status) {
+	n := s.n
+	if now.State.Version != old.State.Version {
+		n.log.Info("The shared users, libraries and settings are at version {version}.", zap.Uint64("version", now.State.Version))
+	}
+	if now.Problem != "" && now.Problem != old.Problem {
+		n.log.Warn("The shared state is not fully in effect: {error}", zap.String("error", now.Problem))
+	}
+	switch {
+	case now.CatchingUp && !old.CatchingUp:
+		n.disp.SuspendLogins(loginPatience, n.overlay.MayRecover)
+	case old.CatchingUp && !now.CatchingUp:
+		if s.wasOpen {
+			s.closeEarlyLogins(now.State)
+		}
+		s.wasOpen = true
+		n.disp.ResumeLogins()
+	}
+}
+
+// closeEarlyLogins disconnects the endpoint clients that logged in before the node joined, as a user that the cluster defines.
+func (s *sharedState) closeEarlyLogins(state shared.State) {
+	s.n.disp.Each(func(sess *session.Session, c *server.Conn) bool {
+		if account := sess.Account(); account != nil && sess.Endpoint() {
+			if _, defined := state.Get(shared.User, account.Name); defined {
+				c.CloseAsync(server.ErrClosedByServer)
+			}
+		}
+		return true
+	})
+}
+
+func (s *sharedState) status() *shared.Status { return s.replica.Load().Status() }
+
+func (s *sharedState) findings() []health.Finding {
+	problem := s.status().Problem
+	if problem == "" {
+		return nil
+	}
+	return []health.Finding{{
+		Code: "shared-state-failed", Severity: health.Degraded, Summary: problem,
+		Advice: "Remove the cause, change the item through the endpoint, or release it with SHAREDSTATE RELEASE.",
+	}}
+}
+
+func (s *sharedState) register(section *stat.Section) {
+	section.Int("shared_state_version", "version of the shared users, libraries and settings", stat.Gauge, func() int64 { return int64(s.status().State.Version) })
+	section.Int("shared_state_entries", "shared users, libraries and settings, including deleted ones", stat.Gauge, func() int64 { return int64(len(s.status().State.Entries)) })
+	section.Int("shared_state_bytes", "size of their names and values", stat.Gauge, func() int64 { return int64(s.status().State.Bytes()) })
+}

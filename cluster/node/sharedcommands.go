@@ -1,0 +1,186 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/gather"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"
+
+// handle makes the endpoint's commands change the shared state.
+func (s *sharedState) handle(e *endpoint.Endpoint) {
+	for _, name := range overlay.Commands {
+		e.Handle(name, s.run)
+	}
+	e.Intercept(func(u *endpoint.Unit) endpoint.Handler {
+		if slices.ContainsFunc(u.Commands, s.changes) {
+			return s.run
+		}
+		return nil
+	})
+}
+
+func (s *sharedState) changes(c endpoint.Command) bool {
+	return c.Cmd.Parent() != nil && slices.Contains(overlay.Commands, c.Cmd.FullName()) && !s.n.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
+}
+
+// run makes one change of a command or of a whole transaction.
+func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) (err error) {
+	calls := make([]overlay.Call, len(u.Commands))
+	for i, queued := range u.Commands {
+		call := overlay.Call{Cmd: queued.Cmd, Argv: queued.Argv}
+		switch {
+		case u.Multi && (len(u.Watches) > 0 || !s.changes(queued)):
+			return resp.ErrExecAbortBecause(errSharedInMulti)
+		case !s.changes(queued):
+			return s.setLocally(call, out)
+		case call.Flushes():
+			if call.Elsewhere, err = gather.Libraries(ctx, c); err != nil {
+				return err
+			}
+		}
+		calls[i] = call
+	}
+	reply, refusal := s.change(ctx, func(d *shared.Draft) []byte {
+		reply := resp.NewWriter(nil, c.Proto())
+		if u.Multi {
+			reply.Array(len(calls))
+		}
+		for _, call := range calls {
+			s.n.overlay.Edit(d, call, reply)
+		}
+		return reply.Bytes()
+	})
+	if refusal != "" {
+		return refusal
+	}
+	out.Raw(reply)
+	return nil
+}
+
+// setLocally runs CONFIG SET on this node. An endpoint client is never local, because a load balancer may be.
+func (s *sharedState) setLocally(call overlay.Call, out *resp.Writer) error {
+	params := call.Params()
+	if params == nil {
+		return resp.ErrSyntax
+	}
+	if err := s.n.cfg.Set(params, s.n.filling(), false); err != "" {
+		return err
+	}
+	out.OK()
+	return nil
+}
+
+func (s *sharedState) change(ctx context.Context, edit func(*shared.Draft) []byte) (reply []byte, refusal resp.Error) {
+	switch v := s.n.agent.View(); {
+	case !v.Supports(bus.FeatureLevel1):
+		return nil, resp.ErrMixedReleases
+	case v.VoterVer == 0:
+		return nil, "CLUSTERDOWN The cluster has not formed yet"
+	}
+	switch outcome := s.replica.Load().Change(ctx, edit); {
+	case errors.Is(outcome.Err, shared.ErrNoQuorum):
+		return nil, resp.Errorf("CLUSTERDOWN %v", outcome.Err)
+	case errors.Is(outcome.Err, shared.ErrTooLarge):
+		return nil, resp.Errorf("ERR %v", outcome.Err)
+	case outcome.Err != nil:
+		return nil, resp.Errorf("INDOUBT %v", outcome.Err)
+	case outcome.Problem != "":
+		return nil, resp.Errorf("ERR The change is stored, but there is a problem on %s", outcome.Problem)
+	default:
+		return outcome.Reply, ""
+	}
+}
+
+// sharedCommands returns SHAREDSTATE. s is nil outside cluster mode.
+func sharedCommands(s *sharedState) []command.Command {
+	const flags = command.Admin | command.NoScript | command.Loading | command.Stale
+	inCluster := func(run func(*sharedState, *command.Ctx)) func(*command.Ctx) {
+		return func(c *command.Ctx) {
+			if s == nil {
+				c.Fail(resp.ErrClusterDisabled)
+				return
+			}
+			run(s, c)
+		}
+	}
+	return []command.Command{{
+		Name: "SHAREDSTATE", Since: "7.2.0", Group: command.Server, Arity: -2,
+		Doc: command.Doc{Summary: "A container for commands about the users, libraries and settings that a cluster shares.", Complexity: "Depends on subcommand."},
+		Sub: []command.Command{
+			{
+				Name: "HELP", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: command.Loading | command.Stale, Reply: "[simple...]",
+				Doc: command.Doc{Summary: "Lists the subcommands.", Complexity: "O(1)"},
+				Run: func(c *command.Ctx) {
+					c.Help("LIST", "    List the shared users, libraries and settings.",
+						"RELEASE USER|LIBRARY|SETTING <name>", "    Return an item to the control of each node.")
+				},
+			},
+			{
+				Name: "LIST", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: flags, Run: inCluster((*sharedState).list),
+				Reply: "[{'kind': bulk, 'name': bulk, 'version': int, 'deleted': int}...]",
+				Doc:   command.Doc{Summary: "Lists the shared users, libraries and settings. Only in Sextant.", Complexity: "O(n) for n items"},
+			},
+			{
+				Name: "RELEASE", Since: "7.2.0", Group: command.Server, Arity: 4, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).release),
+				Args: "(kind=USER|LIBRARY|SETTING) name", Reply: "int",
+				Doc: command.Doc{Summary: "Returns a shared item to the control of each node. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
+			},
+		},
+	}}
+}
+
+func (s *sharedState) list(c *command.Ctx) {
+	entries := s.status().State.Entries
+	c.Out.Array(len(entries))
+	for _, e := range entries {
+		c.Out.Map(4)
+		c.Out.BulkString("kind")
+		c.Out.BulkString(string(e.Kind))
+		c.Out.BulkString("name")
+		c.Out.BulkString(string(e.Name))
+		c.Out.BulkString("version")
+		c.Out.Int(int64(e.Version))
+		c.Out.BulkString("deleted")
+		c.Out.Raw(boolReply(e.Deleted))
+	}
+}
+
+func boolReply(b bool) []byte {
+	if b {
+		return []byte(":1\r\n")
+	}
+	return []byte(":0\r\n")
+}
+
+func (s *sharedState) release(c *command.Ctx) {
+	kind, name := shared.Kind(strings.ToLower(string(c.Argv[2]))), string(c.Argv[3])
+	if !slices.Contains([]shared.Kind{shared.User, shared.Library, shared.Setting}, kind) {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
+	if canonical, ok := s.n.cfg.Shared(name); ok && kind == shared.Setting {
+		name = canonical
+	}
+	ticket := c.Park(command.Park{})
+	s.n.goes(func() {
+		reply, refusal := s.change(context.Background(), func(d *shared.Draft) []byte { return boolReply(d.Release(kind, name)) })
+		ticket.Finish(func(w *resp.Writer) {
+			if refusal != "" {
+				w.Error(refusal)
+			} else {
+				w.Raw(reply)
+			}
+		})
+	})
+}

@@ -1,0 +1,50 @@
+// Package oneserver tests the commands that make a cluster act as one server on its endpoint port.
+package oneserver
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+func TestMain(m *testing.M) { proc.Main(m) }
+
+type cluster struct {
+	*proc.Cluster
+	endpoints map[*proc.Node]*proc.Node
+}
+
+// startCluster creates three shards. Nodes 0 to 2 are their primaries.
+func startCluster(t *testing.T, replicas int, directives ...string) *cluster {
+	c := &cluster{proc.NewCluster(t, append([]string{"--cluster-node-timeout", "1000", "--save", ""}, directives...)...), map[*proc.Node]*proc.Node{}}
+	for range 3 * (1 + replicas) {
+		c.newNode().Start()
+	}
+	c.Create(replicas)
+	c.AwaitReady()
+	c.awaitSettled()
+	return c
+}
+
+func (c *cluster) newNode() *proc.Node {
+	port := proc.FreePort(c.T)
+	n := c.NewNode("--cluster-endpoint-port", strconv.Itoa(port))
+	c.endpoints[n] = proc.NewNodeAt(c.T, port)
+	return n
+}
+
+// at returns the endpoint port of node i.
+func (c *cluster) at(i int) *proc.Node { return c.endpoints[c.Nodes[i]] }
+
+func (c *cluster) awaitSettled() {
+	c.T.Helper()
+	c.AwaitAll("has settled", func(n *proc.Node) bool {
+		return n.ClusterInfo("cluster_state") == "ok" && n.ClusterInfo("cluster_voters_settled") == "1"
+	})
+}
+
+func (c *cluster) reshard(from, to *proc.Node, slots int, flags ...string) {
+	c.T.Helper()
+	c.Tool(append([]string{"reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(slots), "--yes"}, flags...)...)
+}

@@ -1,0 +1,146 @@
+package oneserver
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+func library(name string, result int) string {
+	return fmt.Sprintf("#!lua name=%s\nredis.register_function{function_name='%[1]s', callback=function() return %d end, flags={'no-writes'}}", name, result)
+}
+
+// firstLogin launches a node and returns its first answer to AUTH that is not a reason to try again.
+func firstLogin(n *proc.Node, port *proc.Node, user, password string) (reply string) {
+	n.Launch()
+	n.Await("a login", func() bool {
+		reply = port.Do("AUTH", user, password)
+		return reply == "OK" || reply[:10] == "-WRONGPASS"
+	})
+	return reply
+}
+
+func TestSharedStateReachesEveryNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--appendonly", "yes")
+	down := c.Nodes[2]
+	requireState := func(n *proc.Node) {
+		t.Helper()
+		require.Equal(t, "OK", n.Do("AUTH", "app", "secret"))
+		require.Equal(t, "[app default]", n.Do("ACL", "USERS"))
+		require.Equal(t, "[maxmemory-policy allkeys-lru]", n.Do("CONFIG", "GET", "maxmemory-policy"))
+		require.Equal(t, "2", n.MustRetry("FCALL_RO", "kept", 0))
+		require.Contains(t, n.Do("FCALL_RO", "dropped", 0), "Function not found")
+	}
+
+	c.at(0).Must("ACL", "SETUSER", "former", "on", ">old", "+@all")
+	c.at(1).Must("FUNCTION", "LOAD", library("kept", 1))
+	c.at(2).Must("FUNCTION", "LOAD", library("dropped", 1))
+	require.Equal(t, "-ERR Library 'kept' already exists", c.at(0).Do("FUNCTION", "LOAD", library("kept", 1)))
+	require.Contains(t, c.at(0).Do("ACL", "SETUSER", "app", "bad"), "Syntax error")
+	require.Equal(t, "OK", down.Do("AUTH", "former", "old"))
+
+	c.Kill(down)
+	require.Equal(t, "1", c.at(0).Do("ACL", "DELUSER", "former"))
+	replies := c.at(1).Send([]string{"MULTI"}, []string{"ACL", "SETUSER", "app", "on", ">secret", "+get"},
+		[]string{"CONFIG", "SET", "maxmemory-policy", "allkeys-lru"}, []string{"FUNCTION", "DELETE", "dropped"},
+		[]string{"FUNCTION", "LOAD", "REPLACE", library("kept", 2)}, []string{"EXEC"})
+	require.Equal(t, "[OK OK OK kept]", proc.Text(replies[5]))
+
+	// Without a quorum, the node that was down admits only the administrators of its own configuration.
+	c.Kill(c.Nodes[0], c.Nodes[1])
+	down.Start()
+	require.Regexp(t, "^-LOADING", down.Do("AUTH", "former", "old"))
+	require.Regexp(t, "^-LOADING", c.at(2).Do("PING"))
+	c.Kill(down)
+
+	c.Nodes[0].Launch()
+	require.Regexp(t, "^-WRONGPASS", firstLogin(down, c.at(2), "former", "old"))
+	c.Nodes[1].Start()
+	c.awaitSettled()
+	for _, n := range c.Nodes {
+		requireState(n)
+	}
+
+	newcomer := c.newNode().Start()
+	early := c.endpoints[newcomer].Dial()
+	c.at(0).Must("ACL", "SETUSER", "default", "-keys")
+	c.Join(newcomer, c.Nodes[0])
+	newcomer.Await("the early client is disconnected", func() bool {
+		_, err := early.Do("PING")
+		return err != nil
+	})
+	requireState(newcomer)
+}
+
+func TestConcurrentChangesAreAllKept(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	var wg sync.WaitGroup
+	for i := range 6 {
+		wg.Go(func() {
+			for k := range 5 {
+				assert.Equal(t, "OK", c.at(i%3).Do("ACL", "SETUSER", "app", fmt.Sprintf("~%d:%d:*", i, k)))
+			}
+		})
+	}
+	wg.Wait()
+	for _, n := range c.Nodes {
+		rules := n.Must("ACL", "GETUSER", "app")
+		for i := range 30 {
+			require.Contains(t, rules, fmt.Sprintf("~%d:%d:*", i/5, i%5))
+		}
+		require.Equal(t, "30", n.Info("shared_state_version"))
+	}
+}
+
+func TestSharedStateOverridesLocalState(t *testing.T) {
+	t.Parallel()
+	c := &cluster{proc.NewCluster(t, "--aclfile", "users.acl", "--maxmemory-samples", "7"), map[*proc.Node]*proc.Node{}}
+	n := c.newNode()
+	n.WriteFile("users.acl", "user local on >file +ping\nuser both on >file +ping\nuser gone on >file\n")
+	n.Start().Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	c.awaitSettled()
+	entry, samples := c.at(0), func() string { return n.Reply("CONFIG", "GET", "maxmemory-samples").Texts()[1] }
+
+	entry.Must("ACL", "SETUSER", "both", "resetpass", ">shared")
+	entry.Must("ACL", "DELUSER", "gone")
+	entry.Must("CONFIG", "SET", "maxmemory-samples", 9)
+	entry.Must("CONFIG", "SET", "availability-zone", "here")
+	require.Contains(t, entry.Do("CONFIG", "SET", "availability-zone", "there", "hz", 20), "cannot combine")
+	require.Contains(t, entry.Do("CONFIG", "SET", "maxmemory-samples", "x"), "CONFIG SET failed")
+	require.Equal(t, "OK", entry.Do("ACL", "DRYRUN", "both", "PING"), "the change starts from the local rules")
+
+	n.Must("CONFIG", "SET", "maxmemory-samples", 3)
+	entry.Must("CONFIG", "SET", "hz", 20)
+	require.Equal(t, "3", samples(), "a local change outlasts changes to other items")
+
+	for _, reload := range []func(){func() { n.Must("ACL", "LOAD") }, n.Restart} {
+		reload()
+		require.Equal(t, "[both default local]", n.Do("ACL", "USERS"))
+		require.Equal(t, "OK", n.Do("AUTH", "both", "shared"))
+	}
+	require.Equal(t, "9", samples())
+	require.Equal(t, "[availability-zone ]", n.Do("CONFIG", "GET", "availability-zone"))
+
+	require.Equal(t, "1", entry.Do("SHAREDSTATE", "RELEASE", "USER", "both"))
+	require.Equal(t, "1", n.Do("SHAREDSTATE", "RELEASE", "SETTING", "maxmemory-samples"))
+	require.Equal(t, "OK", n.Do("AUTH", "both", "file"))
+	require.Equal(t, "7", samples())
+	require.Equal(t, "[[kind setting name hz version 4 deleted 0] [kind user name gone version 2 deleted 1]]", n.Do("SHAREDSTATE", "LIST"))
+
+	n.MustRetry("FUNCTION", "LOAD", library("own", 1))
+	entry.Must("FUNCTION", "FLUSH")
+	require.Equal(t, "[]", n.Do("FUNCTION", "LIST"))
+
+	entry.Must("CONFIG", "SET", "requirepass", "new")
+	n.Client = client.Options{Password: "new"}
+	n.Restart()
+	require.Regexp(t, "^-NOAUTH", entry.Do("PING"))
+}
