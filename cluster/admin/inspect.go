@@ -15,6 +15,10 @@ const (
 	settleTimeout = 30 * time.Second
 	// checkGrace is how long Check waits for a handover or a replica's reconnection to end.
 	checkGrace = 3 * time.Second
+	// syncGrace replaces it while replicas are synchronizing. It exceeds the default repl-diskless-sync-delay.
+	syncGrace = 8 * time.Second
+	// checkInterval is the pause between its attempts.
+	checkInterval = 250 * time.Millisecond
 )
 
 // cluster is a snapshot of an existing cluster.
@@ -181,11 +185,22 @@ func Check(ctx context.Context, opts Options, addr string) (*manage.Report, []No
 	if err != nil {
 		return nil, nil, err
 	}
-	var report *manage.Report
-	c = s.refreshUntil(ctx, c, checkGrace, func(c *cluster) bool {
-		report = s.judge(ctx, c)
-		return !slices.ContainsFunc(report.Findings, isTransient) || !manage.Check(c.seen).OK()
-	})
+	report := s.judge(ctx, c)
+	for start := time.Now(); time.Since(start) < grace(report) && manage.Check(c.seen).OK(); {
+		select {
+		case <-time.After(checkInterval):
+		case <-ctx.Done():
+		}
+		next, err := s.refresh(ctx, c, queryTimeout)
+		if err != nil {
+			break
+		}
+		later := s.judge(ctx, next)
+		if expired(ctx) {
+			break
+		}
+		c, report = next, later
+	}
 	var members []Node
 	for i := range c.nodes {
 		if n := &c.nodes[i]; c.remotes[n.ID] != nil {
@@ -207,10 +222,17 @@ func (s *session) judge(ctx context.Context, c *cluster) *manage.Report {
 	return report
 }
 
-// isTransient reports whether a healthy cluster shows f for a moment after a change.
-func isTransient(f health.Finding) bool {
-	return slices.Contains([]health.Kind{
-		health.SlotsUnavailable, health.ClusterDown, health.NotServing, health.NodeCutOff, health.QuorumLost, health.RefusesNoReplicas,
-		health.ReplicaSyncing, health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading,
-	}, f.Kind())
+// grace returns how long to wait for the problems of a report, which a healthy cluster may show for a moment after a change.
+func grace(report *manage.Report) time.Duration {
+	var limit time.Duration
+	for _, f := range report.Findings {
+		switch f.Kind() {
+		case health.ReplicaSyncing:
+			limit = syncGrace
+		case health.SlotsUnavailable, health.ClusterDown, health.NotServing, health.NodeCutOff, health.QuorumLost, health.RefusesNoReplicas,
+			health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading:
+			limit = max(limit, checkGrace)
+		}
+	}
+	return limit
 }

@@ -82,8 +82,10 @@ func (r *remote) readFact(ctx context.Context, f *manage.Fact) error {
 	self := myself(nodes)
 	f.ID, f.CPort = self.ID, self.CPort
 	settings := vitals{}
-	if reply, err := r.call(ctx, queryTimeout, "CONFIG", "GET", "requirepass", "masterauth", "cluster-witness"); err == nil {
-		settings.add(reply)
+	for _, name := range []string{"requirepass", "masterauth", "cluster-witness"} { // Redis 6 takes one at a time
+		if reply, err := r.call(ctx, queryTimeout, "CONFIG", "GET", name); err == nil {
+			settings.add(reply)
+		}
 	}
 	masterAuth, revealed := settings["masterauth"]
 	f.NeedsPassword, f.NoMasterAuth = settings["requirepass"] != "", revealed && masterAuth == ""

@@ -20,8 +20,11 @@ groups:
           description: Check the nodes, the network and the scrape configuration.
 
       - alert: SextantWritesRefused
-        expr: sextant_health_findings{code=~"writes-refused-.*"} > 0
-        for: 1m
+        # The error rate covers a full shard whose expiring keys make room between scrapes.
+        expr: >-
+          sextant_health_findings{code=~"writes-refused-.*"} > 0
+          or on (job, instance) rate(sextant_errors_total{code=~"OOM|MISCONF|NOREPLICAS"}[1m]) > 0
+        for: 90s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.code }})."

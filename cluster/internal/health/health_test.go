@@ -54,6 +54,8 @@ func TestAssess(t *testing.T) {
 		"users":             {info{"r2": FieldUsers + "=b"}, StateHealthy, []string{UsersDiffer.Code}, "variant 1 on r2:1;"},
 		"never synchronized": {info{"r0": "master_link_status=down;master_link_down_since_seconds=-1;" + FieldLinkError + "=-NOAUTH"},
 			StateDegraded, []string{ReplicaNeverSynced.Code}, "-NOAUTH Set masterauth"},
+		"first sync is due": {info{"r0": "master_link_status=down;master_link_down_since_seconds=-1;" + FieldLinkError + "="},
+			StateDegraded, []string{ReplicaSyncing.Code}, "Wait for the full sync"},
 		"link down":      {info{"r0": "master_link_status=down;master_link_down_since_seconds=3"}, StateDegraded, []string{ReplicaLinkDown.Code}, ""},
 		"full sync":      {info{"r0": "master_link_status=down;master_sync_in_progress=1;loading=1"}, StateDegraded, []string{ReplicaSyncing.Code}, ""},
 		"diverged":       {info{"r0": "slave_diverged=1"}, StateDegraded, []string{ReplicaDiverged.Code}, ""},

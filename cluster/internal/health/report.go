@@ -44,7 +44,7 @@ type Report struct {
 
 	Replica  bool
 	LinkDown bool
-	Syncing  bool // a full sync is running
+	Syncing  bool // a full sync is running, or the first one is about to begin
 	NeverUp  bool // the link has not been up since the node started
 	Diverged bool
 	// LinkError says why the last attempt to connect to the primary failed.
@@ -93,6 +93,9 @@ func ParseReport(f map[string]string) *Report {
 		UsedMemory: number("used_memory") - number("mem_not_counted_for_evict"), MaxMemory: number("maxmemory"),
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
 		Settings:    map[string]string{}, UsersDigest: f[FieldUsers],
+	}
+	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
+		r.Syncing = true
 	}
 	if f["cluster_state"] == "fail" {
 		r.ClusterDown = cmp.Or(f["cluster_fail_reason"], "cluster_state is fail")

@@ -100,6 +100,9 @@ func (m *Member) replication(primary *Member, shardHasSlots bool) []Finding {
 	case m.Replica && r.Diverged:
 		return []Finding{ReplicaDiverged.Findingf(m.ID, "%s failed to apply a command of its primary, so its copy differs", m.Addr).
 			advise("Read the log of %s. It repairs its copy with a full sync.", m.Addr)}
+	case condition == Syncing && r.NeverUp:
+		return []Finding{ReplicaSyncing.Findingf(m.ID, "%s is not in sync with its primary: it has never synchronized since it started", m.Addr).
+			advise("Wait for the full sync of %s. INFO replication shows its progress.", m.Addr)}
 	case condition == Syncing:
 		return []Finding{ReplicaSyncing.Findingf(m.ID, "%s is not in sync with its primary", m.Addr).
 			advise("Wait for %s to catch up. INFO replication shows its progress.", m.Addr)}
