@@ -62,8 +62,9 @@ const shownFindings = 4;
 
 function showHealth() {
   const status = model.error ? 'disconnected' : model.overview.status;
-  const findings = model.error ? [{severity: 'down', summary: model.error}] : model.overview.findings;
-  const line = f => notice(tones[f.severity] ?? 'info', sentence(f.summary).replace(/\.?$/, '.'), f.advice && ` ${f.advice}`);
+  // The failure tolerance card already shows missing replicas.
+  const findings = model.error ? [{severity: 'down', summary: model.error}] : model.overview.findings.filter(f => f.code !== 'no-replica');
+  const line = f => notice(tones[f.severity] ?? 'info', f.summary.replace(/\.?$/, '.'), f.advice && ` ${f.advice}`);
   document.title = `${sentence(status)} · Sextant`;
   patch($('#status'), badge(tones[status] ?? 'bad', sentence(status)));
   patch($('#banner'), [findings.slice(0, shownFindings).map(line),
