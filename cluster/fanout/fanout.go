@@ -74,13 +74,15 @@ type Links interface {
 	Break(serial uint64, id bus.NodeID)
 }
 
-// Options make a Fanout. All but Flow are needed.
+// Options make a Fanout. Links, Peers and Deliver are required.
 type Options struct {
 	Links Links
 	// Flow lets publishers wait for slow peers. Without it, messages that Links.Send refuses are dropped.
 	Flow Flow
 	// Peers calls f for the other nodes, with sharded those of this node's shard only.
 	Peers func(sharded bool, f func(bus.NodeID))
+	// ShardSubscribers, if not nil, calls f for the nodes of other shards that want the messages of a shard channel.
+	ShardSubscribers func(channel []byte, f func(bus.NodeID))
 	// Deliver gives a message to this node's subscribers.
 	Deliver func(channel, payload []byte, sharded bool)
 }

@@ -40,7 +40,7 @@ func (f *Fanout) Offer(channel, payload []byte, sharded bool) (await func(ready 
 	var frames [][]byte
 	var congested []bus.NodeID
 	b := bucket(channel)
-	f.opt.Peers(sharded, func(id bus.NodeID) {
+	send := func(id bus.NodeID) {
 		if !sharded && !f.wants(id, b) {
 			f.Stats.Spared.Inc()
 			return
@@ -57,7 +57,10 @@ func (f *Fanout) Offer(channel, payload []byte, sharded bool) (await func(ready 
 		if full {
 			congested = append(congested, id)
 		}
-	})
+	}
+	if f.opt.Peers(sharded, send); sharded && f.opt.ShardSubscribers != nil {
+		f.opt.ShardSubscribers(channel, send)
+	}
 	if congested == nil {
 		return nil
 	}

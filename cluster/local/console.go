@@ -35,16 +35,11 @@ func planConsoles(s Shape, directives []string) ([]console, error) {
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	for i := range consoles {
-		l, err := net.Listen("tcp", net.JoinHostPort(v.HTTPBind, strconv.Itoa(first+i)))
-		if err != nil && first == preferred {
-			l, err = net.Listen("tcp", net.JoinHostPort(v.HTTPBind, "0"))
-		}
-		if err != nil {
-			return nil, admin.Errorf("Choose another --http-port after --, or 0 for no console.", "the console of node %d cannot listen: %v", s.Port+i, err)
-		}
-		defer func() { _ = l.Close() }() // held until all ports are chosen, so that they differ
-		port := l.Addr().(*net.TCPAddr).Port
+	ports, err := pickPorts(v.HTTPBind, first, s.Nodes, first == preferred)
+	if err != nil {
+		return nil, admin.Errorf("Choose another --http-port after --, or 0 for no console.", "the console of node %d cannot listen: %v", s.Port+len(ports), err)
+	}
+	for i, port := range ports {
 		consoles[i] = console{port, scheme + net.JoinHostPort(host, strconv.Itoa(port))}
 	}
 	return consoles, nil

@@ -45,6 +45,8 @@ type Node struct {
 	Log string `json:"log,omitempty"`
 	// Console is the URL of the node's console, if it has one.
 	Console string `json:"console,omitempty"`
+	// Endpoint is the address for clients without cluster support, if the node has one.
+	Endpoint string `json:"endpoint,omitempty"`
 }
 
 // Exit reports that the process of a node has ended.
@@ -122,9 +124,13 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	endpoints, err := planEndpoints(c.dir.Shape, c.opts.Directives)
+	if err != nil {
+		return nil, err
+	}
 	var addrs []string
 	for i := range c.dir.Nodes {
-		p, err := c.startProcess(c.dir.Port+i, consoles[i].port)
+		p, err := c.startProcess(c.dir.Port+i, consoles[i].port, endpoints[i])
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +148,10 @@ func (c *Cluster) Start(ctx context.Context) ([]Node, error) {
 	}
 	nodes := make([]Node, len(members))
 	for i, m := range members {
-		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log, consoles[i].url}
+		nodes[i] = Node{m, c.procs[i].cmd.Process.Pid, c.procs[i].log, consoles[i].url, ""}
+		if endpoints[i] != 0 {
+			nodes[i].Endpoint = loopback(endpoints[i])
+		}
 	}
 	return nodes, c.dir.markFormed()
 }

@@ -50,7 +50,7 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (c *Cluster) startProcess(port, httpPort int) (*process, error) {
+func (c *Cluster) startProcess(port, httpPort, endpointPort int) (*process, error) {
 	dir := c.dir.nodeDir(port)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, unusableDir(err)
@@ -62,6 +62,9 @@ func (c *Cluster) startProcess(port, httpPort int) (*process, error) {
 	args = append(args, c.opts.Directives...)
 	if httpPort != 0 {
 		args = append(args, "--http-port", strconv.Itoa(httpPort))
+	}
+	if endpointPort != 0 {
+		args = append(args, "--cluster-endpoint-port", strconv.Itoa(endpointPort))
 	}
 	p.cmd = exec.Command(c.opts.Executable, "server", "--port", strconv.Itoa(port), "-")
 	p.cmd.Stdin = strings.NewReader(node.ConfigText(args)) // arguments would show passwords in the process list

@@ -32,7 +32,7 @@ type Assignment struct {
 	Extra            bool
 }
 
-// TooFewError refuses a cluster of less than three primaries.
+// TooFewError refuses a cluster of less than three primaries, unless it is one shard of at least three nodes.
 type TooFewError struct{ Nodes, Replicas int }
 
 func (e *TooFewError) Error() string {
@@ -53,7 +53,7 @@ func Create(places []Place, replicas int) (*Plan, error) {
 		return nil, fmt.Errorf("a primary cannot have %d replicas", replicas)
 	}
 	primaries := len(places) / (replicas + 1)
-	if primaries < 3 {
+	if oneShard := len(places) == replicas+1 && len(places) >= 3; primaries < 3 && !oneShard {
 		return nil, &TooFewError{len(places), replicas}
 	}
 	order := interleave(places)

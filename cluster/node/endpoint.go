@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -55,6 +56,8 @@ func (n *Node) connectLink(ctx context.Context, member *topology.Node) (endpoint
 	t.Conn, err = to.Connect(ctx)
 	return t, err
 }
+
+func (n *Node) shardSubscribers(channel []byte, f func(bus.NodeID)) { n.endpoint.ShardSubscribers(channel, f) }
 
 // endpointPorts returns the ports to listen on, 0 for none.
 func endpointPorts(v *Values) (plain, tls int) {

@@ -38,7 +38,7 @@ func (n *Node) newChannels(clustered bool) {
 		n.channels = channel.New(nil)
 		return
 	}
-	n.fanout = fanout.New(fanout.Options{Links: pubLinks{n}, Flow: pubLinks{n}, Peers: n.peers, Deliver: n.deliver})
+	n.fanout = fanout.New(fanout.Options{Links: pubLinks{n}, Flow: pubLinks{n}, Peers: n.peers, ShardSubscribers: n.shardSubscribers, Deliver: n.deliver})
 	n.channels, n.keyspace = channel.New(n.fanout), n.newKeyspaceFanout()
 	n.rerouted = make(chan struct{}, 1)
 }

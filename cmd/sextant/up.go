@@ -28,7 +28,8 @@ func upCommand(t *terminal) *cobra.Command {
 		Short: "Run a cluster on this machine, one process per node",
 		Long: "Run a cluster on this machine, one process per node, until Ctrl-C. The data stays in the directory,\n" +
 			"so the same command starts the same cluster again. Directives after -- apply to every node.\n" +
-			"Each node serves the web console 5000 above its client port; -- --http-port N sets the first port, and 0 disables it.",
+			"Each node serves the web console 5000 above its client port; -- --http-port N sets the first port, and 0 disables it.\n" +
+			"Clients without cluster support use the endpoint, 4000 above; -- --cluster-endpoint-port N works the same way.",
 		RunE: func(c *cobra.Command, directives []string) (err error) {
 			if len(directives) > 0 && !strings.HasPrefix(directives[0], "--") {
 				return admin.Errorf("Directives begin with two dashes: sextant cluster up -- --maxmemory 1gb", "unexpected argument %q", directives[0])
@@ -142,16 +143,17 @@ func stopSignals() (first, second context.Context, release func()) {
 func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON bool) {
 	clientFlags := fmt.Sprintf("-c -p %d", cluster.Shape().Port)
 	// The last node starts as a replica, so its console outlives the primary that the user is invited to kill.
-	console := nodes[len(nodes)-1].Console
+	console, endpoint := nodes[len(nodes)-1].Console, nodes[len(nodes)-1].Endpoint
 	if asJSON {
 		printJSON(t, struct {
-			Event   string       `json:"event"`
-			Dir     string       `json:"dir"`
-			Try     string       `json:"try"`
-			OK      bool         `json:"ok"`
-			Nodes   []local.Node `json:"nodes"`
-			Console string       `json:"console,omitempty"`
-		}{"up", cluster.Dir(), "redis-cli " + clientFlags, true, nodes, console})
+			Event    string       `json:"event"`
+			Dir      string       `json:"dir"`
+			Try      string       `json:"try"`
+			OK       bool         `json:"ok"`
+			Nodes    []local.Node `json:"nodes"`
+			Console  string       `json:"console,omitempty"`
+			Endpoint string       `json:"endpoint,omitempty"`
+		}{"up", cluster.Dir(), "redis-cli " + clientFlags, true, nodes, console, endpoint})
 		return
 	}
 	fmt.Fprintln(t.out, "The cluster is up:")
@@ -160,6 +162,9 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 	}
 	for _, n := range nodes {
 		fmt.Fprintf(t.out, "  %-21s pid %-8d log %s\n", n.Addr, n.Pid, n.Log)
+	}
+	if endpoint != "" {
+		fmt.Fprintf(t.out, "Endpoint: redis://%s (for clients without cluster support; every node has one, starting at %s)\n", endpoint, nodes[0].Endpoint)
 	}
 	if console != "" {
 		fmt.Fprintf(t.out, "Console: %s (every node serves it, starting at %s)\n", console, nodes[0].Console)

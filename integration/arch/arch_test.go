@@ -123,7 +123,7 @@ var law = []pkg{
 	{"cluster/node/internal/metrics", false, "cluster/internal/health cluster/internal/tolerance cluster/repl cluster/topology resp/observe store store/persist store/slot store/stat"},
 	{"cluster/node/internal/info", false, "cluster/node/internal/config cluster/node/internal/process cluster/migrate cluster/repl resp/... store store/..."},
 	{"cluster/internal/slots/transfer", false, "bus cluster/internal/slots cluster/internal/capacity cluster/core cluster/migrate cluster/topology resp resp/client resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
-	{"cluster/internal/endpoint", false, "bus cluster/internal/peers cluster/topology resp resp/command resp/dispatch resp/server resp/session store/slot store/stat"},
+	{"cluster/internal/endpoint", false, "bus cluster/internal/peers cluster/topology resp resp/channel resp/command resp/dispatch resp/server resp/session store/slot store/stat"},
 	{"cluster/internal/gather", false, "bus cluster/internal/endpoint cluster/internal/scancursor cluster/topology resp resp/command store/slot store/value"},
 	{"cluster/internal/scancursor", false, "store/slot"},
 	{"cluster/internal/shared", false, "bus"},

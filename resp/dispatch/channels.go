@@ -63,8 +63,9 @@ func (d *Dispatcher) DropShardChannels(lost func(slot.Slot) bool) {
 			continue
 		}
 		d.channels.EachSubscriber(channel.Shard, name, func(s *channel.Subscriber) {
-			c := s.Receiver().(*client)
-			c.conn.Do(func() { c.dropShardChannel(s, name) })
+			if c := s.Receiver().(*client); !c.isEntry() { // an endpoint client hears from all shards
+				c.conn.Do(func() { c.dropShardChannel(s, name) })
+			}
 		})
 	}
 }

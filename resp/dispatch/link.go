@@ -11,7 +11,7 @@ import (
 )
 
 // link is a connection over which an entry node forwards the requests of its endpoint clients. Each request gets exactly one
-// reply, except contexts and the queued commands of a transaction, which get none. Owned by the client's loop.
+// reply, except contexts, scripts and the queued commands of a transaction, which get none. Owned by the client's loop.
 type link struct {
 	login  *acl.Account // the user that opened it
 	user   *acl.Account // named by the last context that named an existing one
@@ -20,10 +20,13 @@ type link struct {
 	err    resp.Error   // fails the next request that gets a reply
 }
 
+// nodeAccount has all permissions. It is in no list of users, so it never changes.
+var nodeAccount = acl.NewList().Default()
+
 const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
 
-// AcceptLink turns the connection that a handler was called on into a link. The caller must have checked that the client may act
-// as any user.
+// AcceptLink turns the connection that a handler was called on into a link. The caller must have checked that the client may have
+// all permissions.
 func (d *Dispatcher) AcceptLink(c *command.Ctx) bool {
 	f, ok := c.Conn.(face)
 	if !ok || f.c.Context.(*client).forwarding != nil {
@@ -36,7 +39,7 @@ func (d *Dispatcher) AcceptLink(c *command.Ctx) bool {
 // AcceptOwnLink turns a connection from this node itself into a link, which has all permissions. On the connection's loop.
 func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 	sc.SetUnauthenticated(false)
-	d.startLink(sc.Context.(*client), acl.NewList().Default())
+	d.startLink(sc.Context.(*client), nodeAccount)
 }
 
 func (d *Dispatcher) startLink(c *client, login *acl.Account) {
@@ -44,6 +47,7 @@ func (d *Dispatcher) startLink(c *client, login *acl.Account) {
 	c.isLink.Store(true)
 	c.sess.SetAccount(login)
 	c.sess.Set(session.NoEvict)
+	c.sess.Clear(session.Unix) // whether a client is local depends on its own address
 	c.conn.SetShared()
 	c.conn.CloseOnDoubt()
 	c.conn.SetProto(resp.RESP3) // invalidations must be distinguishable from replies in either protocol
@@ -64,6 +68,8 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 	switch {
 	case isLinkContext(argv):
 		w.setLinkContext(c, argv[0])
+	case len(argv) == 2 && string(argv[0]) == linkScriptWord:
+		w.loadForLink(c, argv[1])
 	case k.queued > 0:
 		k.queued--
 		w.queueFromLink(c, argv)
@@ -103,7 +109,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		f.declined = false
 	}
 	k.addr, k.queued, k.err = append(k.addr[:0], addr...), 0, ""
-	account := k.login
+	account := nodeAccount
 	if len(user) > 0 {
 		if k.user == nil || k.user.Name != string(user) || k.user.User() == nil {
 			k.user = w.d.acl.Get(string(user))
@@ -141,6 +147,18 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		s.Set(session.Multi)
 		k.queued = x.Queued
 	}
+}
+
+// loadForLink runs SCRIPT LOAD. If that fails, the following EVALSHA answers NOSCRIPT.
+func (w *worker) loadForLink(c *client, body []byte) {
+	f, account, mark := c.forwarding, c.sess.Account(), c.out.Len()
+	context, declined := f.context, f.declined
+	f.context = LinkContext{}
+	c.sess.SetAccount(nodeAccount)
+	w.serveOrDecline(c, [][]byte{[]byte("SCRIPT"), []byte("LOAD"), body})
+	discardReply(c.out, mark)
+	c.sess.SetAccount(account)
+	f.context, f.declined = context, declined
 }
 
 // queueFromLink queues a command without a reply. The gates and the route are checked at EXEC.

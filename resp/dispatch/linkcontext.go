@@ -50,7 +50,7 @@ type LinkContext struct {
 	DB        int
 	Queued    int
 	ElapsedMs int64  // is subtracted from the timeout of a blocking command
-	User      string // empty for the user that opened the link
+	User      string // empty for the entry node itself, which has all permissions
 	Addr      string // of the client, for logs
 }
 
@@ -71,6 +71,14 @@ func (x *LinkContext) Append(dst []byte) []byte {
 	dst = append(dst, byte(len(addr)))
 	dst = append(append(dst, addr...), x.User...)
 	return append(dst, '\r', '\n')
+}
+
+// linkScriptWord starts the request of AppendLinkScript.
+const linkScriptWord = "\x01"
+
+// AppendLinkScript encodes a request that loads a script. It gets no reply.
+func AppendLinkScript(dst, body []byte) []byte {
+	return resp.AppendCommand(dst, []byte(linkScriptWord), body)
 }
 
 func isLinkContext(argv [][]byte) bool { return len(argv) == 1 && len(argv[0]) > 0 && argv[0][0] == 0 }

@@ -33,7 +33,7 @@ type Call struct {
 	Argv [][]byte
 	// Multi, if not nil, replaces Argv by a transaction of these commands. The reply is that of EXEC.
 	Multi [][][]byte
-	// AsNode runs the call as the user that nodes log in with, instead of the client's user.
+	// AsNode runs the call with all permissions, instead of the client's user.
 	AsNode bool
 	// Idempotent allows a retry after a link has failed. Reads imply it.
 	Idempotent bool
@@ -220,6 +220,7 @@ func (c *Client) ToNode(ctx context.Context, id bus.NodeID, call Call) (Reply, e
 type attempt struct {
 	context    dispatch.LinkContext
 	raw        []byte
+	scripts    []*script
 	idempotent bool
 	dedicated  bool
 	pinned     bool // it uses the client's own link to the node, which stays open afterwards
@@ -240,6 +241,7 @@ func (c *Client) prepare(call Call) attempt {
 			a.idempotent = false
 			continue
 		}
+		a.scripts = c.loop.e.scripts.needed(a.scripts, cmd, argv)
 		a.idempotent = a.idempotent && isRead(cmd)
 		a.dedicated = a.dedicated || call.Multi == nil && mayBlock(cmd, argv)
 		if isWait(cmd) {
@@ -316,7 +318,7 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 		return result{}, err
 	}
 	done := make(chan result, 1)
-	r := &request{raw: a.raw, call: &callState{task: c.task, done: done}}
+	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, done: done}}
 	l := c.loop
 	l.events.Post(func() { c.send(r, a) })
 	select {

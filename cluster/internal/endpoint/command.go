@@ -1,19 +1,24 @@
 package endpoint
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Extend adds CLUSTER FORWARD to the cluster family. e is nil outside cluster mode.
 func Extend(family []command.Command, e *Endpoint) []command.Command {
 	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
 	cluster.Sub = append(cluster.Sub, command.Command{
-		Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: 4, Args: "version:int node-id", Reply: "int",
+		Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
+		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
 		Run:   e.acceptLink,
@@ -30,11 +35,27 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 	case string(c.Argv[3]) != e.deps.View().Self.String():
 		c.Fail("TRYAGAIN Another node has this address")
 	case user == nil || !user.MayAll() && user.Name != e.deps.NodeUser():
-		// A link acts as any user, so the permission for this command alone must not be enough.
+		// A link has all permissions, so the permission for this command alone must not be enough.
 		c.Fail("NOPERM Only masteruser, or a user with all permissions, may forward requests")
+	case len(c.Argv) > 4:
+		e.takeAnnouncement(c, c.Argv[4:])
 	case !e.disp.AcceptLink(c):
 		c.Fail("ERR This connection cannot forward requests")
 	default:
 		c.Out.Int(c.Sess.ID)
 	}
+}
+
+func (e *Endpoint) takeAnnouncement(c *command.Ctx, words [][]byte) {
+	if len(words) != 3 || !command.Is(words[0], "SHARDCHANNELS") || len(words[2]) != slot.Count/8 {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
+	id, _ := bus.ParseNodeID(string(words[1]))
+	if _, member := e.deps.View().Find(id); !member {
+		c.Fail(errUnknownNode)
+		return
+	}
+	e.audience.update(id, bytes.Clone(words[2]), time.UnixMilli(c.Txn.Now()))
+	c.Out.OK()
 }

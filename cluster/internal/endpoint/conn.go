@@ -67,7 +67,7 @@ func (c *conn) Request(argv [][]byte) {
 		c.reject(cmd, argv, err)
 		return
 	}
-	switch p := &l.e.plans[cmd.ID()]; {
+	switch p := l.e.planOf(cmd, argv); {
 	case p.place == nowhere && p.handler == nil:
 		c.reject(cmd, argv, p.refusal)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
@@ -75,8 +75,10 @@ func (c *conn) Request(argv [][]byte) {
 		c.replyInOrder(silent, func() { c.entry.Queue(cmd, argv) })
 	case p.handler != nil:
 		c.takeOver(p.handler, cmd, argv)
+	case p.place == onEntry && cmd.Name == "SSUBSCRIBE":
+		c.subscribeToShards(argv)
 	case p.place == onEntry:
-		c.runOnEntry(argv)
+		c.runOnEntry(cmd, argv)
 	case p.place == inSession:
 		c.transaction(cmd, argv)
 	case p.place == onShards && !l.single:
@@ -101,15 +103,33 @@ func (c *conn) reject(cmd *command.Command, argv [][]byte, err resp.Error) {
 }
 
 // runOnEntry runs a request on this node, after the earlier ones.
-func (c *conn) runOnEntry(argv [][]byte) {
+func (c *conn) runOnEntry(cmd *command.Command, argv [][]byte) {
 	if !c.awaitQueue() {
 		return
 	}
-	resets := c.watches != nil && command.Is(argv[0], "RESET")
+	resets := cmd.Name == "RESET" && cmd.Parent() == nil
 	if c.entry.Run(argv); resets {
 		c.dropWatches()
 	}
 	c.syncTracking()
+}
+
+// subscribeToShards runs SSUBSCRIBE once the other nodes send the messages here.
+func (c *conn) subscribeToShards(argv [][]byte) {
+	if !c.awaitQueue() {
+		return
+	}
+	if c.loop.e.claimShardChannels(argv[1:], func() { c.loop.events.Post(c.retryRequest) }) {
+		c.entry.Run(argv)
+	} else {
+		c.postpone(-1, true)
+	}
+}
+
+// retryRequest resumes a client that postpone has paused until further notice.
+func (c *conn) retryRequest() {
+	c.waitFor = maxQueued
+	c.advance()
 }
 
 // takeOver passes a command to a handler, after the earlier requests.
@@ -119,6 +139,7 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 	}
 	u := &Unit{Commands: []Command{{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}}}
 	u.findSlots()
+	c.loop.e.scripts.needed(nil, cmd, argv) // a handler may never forward SCRIPT LOAD or SCRIPT FLUSH as it is
 	silent, caching := c.entry.Accept(cmd)
 	c.start(h, u, silent, c.untracked(caching))
 }
@@ -145,7 +166,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		l.e.Stats.MultiSlot.Inc()
 	}
 	r := c.newRequest(cmd, s, keys)
-	r.read = p.read
+	r.read, r.scripts = p.read, l.e.scripts.needed(nil, cmd, argv)
 	if raw := l.events.Request; raw != nil {
 		r.raw = append(r.raw, raw...)
 	} else {
@@ -253,6 +274,7 @@ func (c *conn) abandon() {
 	if t := c.task; t != nil {
 		c.setBlocked(t, false, false)
 		t.cancel()
+		delete(c.loop.busy, c)
 	}
 	c.closed, c.task, c.queue = true, nil, fifo[*request]{}
 	if c.timer != nil {

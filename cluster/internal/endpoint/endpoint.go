@@ -89,6 +89,10 @@ type Endpoint struct {
 	crossSlot  Handler
 	intercepts []func(*Unit) Handler
 
+	scripts   scriptCache
+	announcer announcer
+	audience  audience
+
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup // handlers and dials; added to only on a loop
@@ -98,6 +102,7 @@ type Endpoint struct {
 func New(deps Deps) *Endpoint {
 	e := &Endpoint{deps: deps, handlers: map[string]Handler{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.announcer.wake = make(chan struct{}, 1)
 	e.addBuiltins()
 	return e
 }
@@ -130,8 +135,8 @@ func (e *Endpoint) ViewChanged() {
 	}
 }
 
-// Drain stops accepting requests, and waits until those in progress are answered or ctx ends. Blocked clients are not waited for.
-// The loops must be running.
+// Drain stops accepting requests, and waits until those in progress are answered or ctx ends. Blocked clients are unblocked
+// on the owner, so that an element that was just taken for one still reaches it. The loops must be running.
 func (e *Endpoint) Drain(ctx context.Context) {
 	if e.Stats.Clients.Load() == 0 {
 		return

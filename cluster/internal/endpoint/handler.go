@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -121,6 +122,7 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
 	t.client.task, c.task = t, t
+	c.loop.busy[c] = struct{}{}
 	for _, w := range u.Watches {
 		w.Link.client = t.client
 	}
@@ -144,6 +146,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	}
 	c.setBlocked(t, false, false)
 	c.task = nil
+	delete(c.loop.busy, c)
 	c.account(-t.bytes)
 	var refusal resp.Error
 	if errors.As(err, &refusal) {
@@ -155,7 +158,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	if t.unit.Multi {
 		c.finishExec(t.unit, reply)
 	}
-	if !t.silent {
+	if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
 		c.socket.Write(reply)
 	}
 	c.releasePins()
@@ -163,12 +166,19 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 }
 
 func (c *conn) setBlocked(t *task, on, counted bool) {
-	if c.task != t || t.blocked == on {
+	if c.task != t {
+		return
+	}
+	if on && c.loop.draining != nil {
+		c.Unblock(true)
+	} else if on {
+		c.setOwed(false)
+	}
+	if t.blocked == on {
 		return
 	}
 	if t.blocked = on; on {
 		t.counted = counted
-		c.setOwed(false)
 	}
 	c.entry.SetBlocked(on, t.counted)
 }

@@ -31,6 +31,8 @@ type link struct {
 	batch   *conn          // whose batch the last request belongs to
 	context dispatch.LinkContext
 
+	scripts map[scriptID]struct{} // that were loaded over it
+
 	scanner replyScanner
 	partial []byte // the start of the current reply
 
@@ -164,12 +166,14 @@ func (k *link) send(r *request, x *dispatch.LinkContext) {
 		return
 	}
 	k.batch = r.conn
+	k.load(r.scripts)
 	k.writeContext(x)
 	k.append(r)
 }
 
 // extend sends a request that must not run unless the previous one has.
 func (k *link) extend(r *request, x *dispatch.LinkContext) {
+	k.load(r.scripts)
 	if (x.Flags^k.context.Flags)&^dispatch.LinkChained != 0 || x.Flags&(dispatch.LinkMulti|dispatch.LinkSlot) != 0 {
 		x.Flags |= dispatch.LinkChained
 		k.writeContext(x)

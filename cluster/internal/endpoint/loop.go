@@ -53,6 +53,7 @@ type loop struct {
 	self    *peer
 	single  bool // one shard owns all slots
 
+	busy     map[*conn]struct{} // clients with a running handler
 	trackers map[*conn]struct{} // clients with CLIENT TRACKING
 	owed     int                // clients that wait for a reply that comes in bounded time
 	draining chan<- struct{}    // see Endpoint.Drain; set for good
@@ -66,7 +67,7 @@ type loop struct {
 }
 
 func newLoop(e *Endpoint, events *server.Loop) *loop {
-	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, trackers: map[*conn]struct{}{}}
+	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, busy: map[*conn]struct{}{}, trackers: map[*conn]struct{}{}}
 }
 
 // refresh adopts the current view.
@@ -170,6 +171,11 @@ func (l *loop) publishStats() {
 
 func (l *loop) drain(idle chan<- struct{}) {
 	l.draining = idle
+	for c := range l.busy {
+		if c.setOwed(true); c.task.blocked {
+			c.Unblock(true)
+		}
+	}
 	l.checkDrained()
 }
 

@@ -37,9 +37,10 @@ const (
 
 // request is a command or a transaction on its way. Owned by the loop.
 type request struct {
-	raw  []byte
-	link *link // on which it is unanswered
-	end  int64 // the link's position behind it
+	raw     []byte
+	scripts []*script // that it needs
+	link    *link     // on which it is unanswered
+	end     int64     // the link's position behind it
 
 	call *callState // set for a handler's request, which uses none of the fields below
 
@@ -102,10 +103,7 @@ func (c *conn) mustWait() bool {
 	case c.socket.Pending() >= maxUnreadBytes:
 		// Its input is still read: a client may not read any reply until it has written its whole pipeline.
 		c.postpone(-1, false)
-		c.socket.OnDrained(func() {
-			c.waitFor = maxQueued
-			c.advance()
-		})
+		c.socket.OnDrained(c.retryRequest)
 	default:
 		return false
 	}

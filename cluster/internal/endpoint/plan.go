@@ -26,6 +26,16 @@ type plan struct {
 	stateful bool       // it changes the connection, so it cannot be part of a forwarded transaction
 }
 
+// debugProtocol is the plan of DEBUG PROTOCOL, whose reply may be a push that a link would not recognize as a reply.
+var debugProtocol = plan{place: onEntry, stateful: true}
+
+func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
+	if cmd.Flags&command.Protected != 0 && len(argv) > 1 && command.Is(argv[1], "PROTOCOL") {
+		return &debugProtocol
+	}
+	return &e.plans[cmd.ID()]
+}
+
 func (e *Endpoint) planFor(cmd *command.Command) plan {
 	p := plan{handler: e.handlers[cmd.FullName()], read: isRead(cmd)}
 	top := cmd
@@ -42,6 +52,8 @@ func (e *Endpoint) planFor(cmd *command.Command) plan {
 		p.place = onOwner
 		p.inPlace = cmd.Flags&(command.RunsScript|command.PubSub) == 0
 	case cmd.Name == "HELP":
+	case cmd.Name == "DEBUG":
+		p.place = onShards
 	case cmd.Categories()&command.CatKeyspace != 0, cmd.Flags&command.Write != 0, top.Group == command.Scripting, isWait(cmd):
 		p.place = onShards
 	default:

@@ -26,7 +26,7 @@ func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
 	case cmd.Name == "MULTI" && !multi:
 		ran := false
 		if c.replyInOrder(false, func() { ran = c.entry.TryRun(argv) }); !ran {
-			c.runOnEntry(argv)
+			c.runOnEntry(cmd, argv)
 		}
 	case cmd.Name == "EXEC" && multi && !c.sess.Any(session.DirtyExec):
 		c.exec(cmd, argv)
@@ -62,7 +62,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		queued := q.Cmd.(*command.Command)
 		u.Commands = append(u.Commands, Command{Cmd: queued, Argv: q.Argv, DB: in.DB})
 		in = in.After(queued, q.Argv)
-		p := &e.plans[queued.ID()]
+		p := e.planOf(queued, q.Argv)
 		remote, read, selects = remote || p.place == onOwner || p.place == onShards, read && p.read, selects || in.DB != c.sess.DB()
 		switch {
 		case p.place == nowhere:
@@ -83,7 +83,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	switch spans := len(u.Slots) > 1; {
 	case h != nil:
 	case !remote:
-		c.runOnEntry(argv)
+		c.runOnEntry(cmd, argv)
 		return
 	case refusal != "":
 		c.reject(cmd, argv, refusal)
@@ -117,6 +117,7 @@ func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
 	r := c.newRequest(cmd, u.firstSlot(), keySpread(min(len(u.Slots), int(severalSlots))))
 	for _, queued := range u.Commands {
 		r.raw = resp.AppendCommand(r.raw, queued.Argv...)
+		r.scripts = c.loop.e.scripts.needed(r.scripts, queued.Cmd, queued.Argv)
 	}
 	r.raw = append(r.raw, execRequest...)
 	r.flags |= dispatch.LinkMulti

@@ -1,0 +1,119 @@
+package endpoint
+
+import (
+	"bytes"
+	"crypto/sha1" //nolint:gosec // EVALSHA names scripts by SHA-1
+	"encoding/hex"
+	"sync"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+)
+
+// A client that has sent a script once expects EVALSHA to find it, on any shard and after a failover. The entry node therefore
+// remembers the scripts that pass through it, and loads one over a link before its first EVALSHA there.
+
+// Bounds of the remembered scripts. Beyond them, EVALSHA may answer NOSCRIPT, as it may on a standalone server.
+const (
+	maxScripts     = 1024
+	maxScriptBytes = 8 << 20
+)
+
+type scriptID [sha1.Size]byte
+
+// script is immutable, except for used.
+type script struct {
+	id   scriptID
+	body []byte
+	used bool // EVALSHA has named it since the last eviction; guarded by scriptCache.mu
+}
+
+type scriptCache struct {
+	mu    sync.Mutex
+	byID  map[scriptID]*script
+	bytes int
+}
+
+// observe learns from a command that the client may run, and returns the script that the command needs, or nil.
+func (s *scriptCache) observe(cmd *command.Command, argv [][]byte) *script {
+	switch cmd.FullName() {
+	case "EVAL", "EVAL_RO":
+		s.add(argv[1])
+	case "SCRIPT|LOAD":
+		s.add(argv[2])
+	case "SCRIPT|FLUSH":
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.byID, s.bytes = nil, 0
+	case "EVALSHA", "EVALSHA_RO":
+		return s.find(argv[1])
+	}
+	return nil
+}
+
+func (s *scriptCache) find(name []byte) *script {
+	var id scriptID
+	if len(name) != hex.EncodedLen(len(id)) {
+		return nil
+	}
+	if _, err := hex.Decode(id[:], name); err != nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found := s.byID[id]
+	if found != nil {
+		found.used = true
+	}
+	return found
+}
+
+func (s *scriptCache) add(body []byte) {
+	if len(body) > maxScriptBytes/4 {
+		return
+	}
+	id := scriptID(sha1.Sum(body)) //nolint:gosec // as above
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byID[id] != nil {
+		return
+	}
+	for len(s.byID) >= maxScripts || s.bytes+len(body) > maxScriptBytes {
+		for _, old := range s.byID {
+			if !old.used {
+				delete(s.byID, old.id)
+				s.bytes -= len(old.body)
+			}
+			old.used = false
+		}
+	}
+	if s.byID == nil {
+		s.byID = map[scriptID]*script{}
+	}
+	s.byID[id] = &script{id: id, body: bytes.Clone(body)}
+	s.bytes += len(body)
+}
+
+// needed appends the script that a command needs, if any.
+func (s *scriptCache) needed(scripts []*script, cmd *command.Command, argv [][]byte) []*script {
+	if cmd.Flags&command.RunsScript != 0 || cmd.Group == command.Scripting {
+		if found := s.observe(cmd, argv); found != nil {
+			return append(scripts, found)
+		}
+	}
+	return scripts
+}
+
+// load sends the scripts that the link has not carried yet.
+func (k *link) load(scripts []*script) {
+	for _, s := range scripts {
+		if _, loaded := k.scripts[s.id]; loaded {
+			continue
+		}
+		if k.scripts == nil || len(k.scripts) >= maxScripts {
+			k.scripts = map[scriptID]struct{}{}
+		}
+		k.scripts[s.id] = struct{}{}
+		k.write(dispatch.AppendLinkScript(nil, s.body))
+	}
+}
