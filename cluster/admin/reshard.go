@@ -141,6 +141,9 @@ func planMoves(ctx context.Context, opts Options, addr string, o MoveOptions, ch
 		return nil, err
 	}
 	plan.Warnings = append(plan.Warnings, check.warnings...)
+	if len(moves) > 0 {
+		plan.warnOfMultiSlotUnits(ctx, c)
+	}
 	for i, b := range batches {
 		if i == 0 || b.From != batches[i-1].From || b.To != batches[i-1].To {
 			plan.warnOfLibraries(ctx, c.remotes[b.From], c.remotes[b.To])

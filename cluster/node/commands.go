@@ -88,7 +88,7 @@ func (n *Node) adminDeps() admin.Deps {
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
 		Loading:    n.filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version: CompatVersion, EndpointInfo: endpoint.StandaloneInfo,
+		Version: CompatVersion, SingleShard: n.singleShard, EndpointInfo: endpoint.StandaloneInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

@@ -18,7 +18,7 @@ const endpointDrainTime = time.Second
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func (n *Node) newEndpoint() *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
-		View: n.agent.View, SingleShard: n.singleShard, Settings: n.endpointSettings, Connect: n.connectLink,
+		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink,
 		NodeUser:  func() string { return n.cfg.Now().MasterUser },
 		Databases: int(n.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
@@ -57,7 +57,9 @@ func (n *Node) connectLink(ctx context.Context, member *topology.Node) (endpoint
 	return t, err
 }
 
-func (n *Node) shardSubscribers(channel []byte, f func(bus.NodeID)) { n.endpoint.ShardSubscribers(channel, f) }
+func (n *Node) shardSubscribers(channel []byte, f func(bus.NodeID)) {
+	n.endpoint.ShardSubscribers(channel, f)
+}
 
 // endpointPorts returns the ports to listen on, 0 for none.
 func endpointPorts(v *Values) (plain, tls int) {
@@ -70,8 +72,8 @@ func endpointPorts(v *Values) (plain, tls int) {
 // endpointRerouted is called on the agent's loop when slots may have another owner.
 func (n *Node) endpointRerouted(old, now *topology.View) {
 	n.endpoint.ViewChanged()
-	if units := n.endpoint.Stats.MultiSlot.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
-		n.log.Warn("The cluster now has several shards, and clients of this endpoint have used keys of several slots in one command, "+
+	if units := n.endpoint.Stats.MultiSlot.Load() + n.disp.Stats.MultiSlotScripts.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
+		n.log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
 			"transaction or script {units} times. Such scripts now fail, and other such requests fail or take longer.", zap.Int64("units", units))
 	}
 }

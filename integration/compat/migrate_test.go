@@ -36,6 +36,7 @@ target select 0
 set e 5
 migrate 127.0.0.1 1 e 0 500
 migrate 127.0.0.1 PORT e 99 500
+target set e 5
 migrate 127.0.0.1 PORT e 0 500 auth foo
 migrate 127.0.0.1 PORT e 0 500 auth2 u p
 migrate 127.0.0.1 PORT e 0 500 auth

@@ -152,7 +152,8 @@ type Stats struct {
 	ExpireStopped stat.Counter // expired_time_cap_reached_count
 	ExpireNs      stat.Counter // time spent in active expiry, ns
 
-	Links stat.Level // connections over which endpoints forward to this node
+	Links            stat.Level   // connections over which endpoints forward to this node
+	MultiSlotScripts stat.Counter // scripts of endpoint clients that need one shard to own all slots
 
 	Watching     stat.Level // watching_clients
 	BlockedBytes stat.Level // mem_clients_blocked

@@ -118,7 +118,9 @@ func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags 
 // EXEC without EXECABORT, as clients expect.
 func (w *worker) redirect(c *client, cmd *command.Command, err resp.Error) {
 	if cmd.Flags&command.Queued != 0 {
-		w.discard(c)
+		if c.sess.EndMulti(); !c.isLink.Load() { // the entry node may run the transaction in another way
+			w.unwatch(c)
+		}
 		w.refuse(c, cmd, err, err)
 		return
 	}

@@ -23,6 +23,7 @@ type scriptRun struct {
 	withheld command.Targets // by redis.set_repl
 	db       int             // the caller's
 	slot     int             // of the keys so far in cluster mode; -1: none yet
+	spread   bool            // it counts in Stats.MultiSlotScripts
 	strayed  bool            // it touched a slot whose stripe it did not hold
 	apart    bool            // each of its calls is a unit of its own; see Debugger
 	anew     bool            // it could not have that stripe, and is run again with all
@@ -339,6 +340,10 @@ func (w *worker) hashKey(key []byte) slot.Slot {
 func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	d := w.d
 	anyKey := w.mayUseAnyKey(w.client)
+	if anyKey && !w.script.spread && w.confineScript(cmd, argv) != "" {
+		w.script.spread = true
+		d.Stats.MultiSlotScripts.Inc()
+	}
 	if d.router != nil && !w.client.trusted && !anyKey {
 		if err := w.confineScript(cmd, argv); err != "" {
 			return err

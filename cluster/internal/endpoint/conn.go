@@ -32,7 +32,7 @@ type conn struct {
 	retry    retryState
 	timer    *time.Timer // delays the next attempt
 
-	task    *task // the running handler; the queue is empty meanwhile
+	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool
 	waitFor int // the queue length at which a paused client resumes
 	owed    bool
@@ -58,6 +58,9 @@ func (c *conn) Request(argv [][]byte) {
 	l := c.loop
 	if l.refresh(); c.mustWait() {
 		return
+	}
+	if c.tracks != c.sess.Any(session.Tracking) { // the command that changed it had to wait for a pause
+		c.syncTracking()
 	}
 	cmd, err := c.entry.Find(argv)
 	if err == "" {
@@ -108,10 +111,16 @@ func (c *conn) runOnEntry(cmd *command.Command, argv [][]byte) {
 		return
 	}
 	resets := cmd.Name == "RESET" && cmd.Parent() == nil
+	out := &c.socket.Out
+	mark := out.Len()
 	if c.entry.Run(argv); resets {
 		c.dropWatches()
 	}
 	c.syncTracking()
+	if cmd.Name == "TRACKING" && c.sess.Any(session.TrackBroadcast) && bytes.HasSuffix(out.From(mark), []byte("+OK\r\n")) {
+		out.Truncate(out.Len() - len("+OK\r\n"))
+		c.start(confirmBroadcast, &Unit{Commands: []Command{{Cmd: cmd}}}, false, false)
+	}
 }
 
 // subscribeToShards runs SSUBSCRIBE once the other nodes send the messages here.
@@ -123,6 +132,7 @@ func (c *conn) subscribeToShards(argv [][]byte) {
 		c.entry.Run(argv)
 	} else {
 		c.postpone(-1, true)
+		c.setOwed(true)
 	}
 }
 
@@ -148,11 +158,9 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	l := c.loop
 	s, keys := l.slotOf(cmd, argv)
-	if keys == severalSlots { // the owner may decline it, and a handler must then take over
-		if !l.single || l.e.crossSlot != nil && !l.e.deps.SingleShard() {
-			c.takeOver(l.e.forwardUnit, cmd, argv)
-			return
-		}
+	if keys == severalSlots && !l.single {
+		c.takeOver(l.e.forwardUnit, cmd, argv)
+		return
 	}
 	if p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
 		if done := c.runInPlace(p, argv); done {

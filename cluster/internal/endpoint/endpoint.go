@@ -54,9 +54,7 @@ type Transport struct {
 type Deps struct {
 	View     func() *topology.View
 	Settings func() Settings
-	// SingleShard reports whether one shard owns all slots and this node knows of no migration.
-	SingleShard func() bool
-	Connect     func(context.Context, *topology.Node) (Transport, error)
+	Connect  func(context.Context, *topology.Node) (Transport, error)
 	// LinkFailed reports the first of a series of failures to open a link.
 	LinkFailed func(node *topology.Node, err error)
 	// NodeUser returns masteruser.

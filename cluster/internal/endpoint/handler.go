@@ -109,6 +109,7 @@ type task struct {
 	cancel  context.CancelFunc
 	client  *Client
 	unit    *Unit
+	request *request // in the queue, if the unit came from there
 	silent  bool
 	bytes   int64
 	parked  *link // on which the client is blocked, if that is known
@@ -116,7 +117,7 @@ type task struct {
 	counted bool  // its second argument
 }
 
-// start runs h. REQUIRES: the client's queue is empty.
+// start runs h. REQUIRES: the client's earlier requests are answered.
 func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	e := c.loop.e
 	ctx, cancel := context.WithCancel(e.ctx)
@@ -158,7 +159,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	if t.unit.Multi {
 		c.finishExec(t.unit, reply)
 	}
-	if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
+	if t.request != nil {
+		c.answer(t.request, reply)
+	} else if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
 		c.socket.Write(reply)
 	}
 	c.releasePins()

@@ -4,20 +4,22 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
 // Register adds the endpoint's fields to a section of INFO.
-func (e *Endpoint) Register(s *stat.Section, inboundLinks *stat.Level) {
+func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 	st := &e.Stats
 	s.Int("endpoint_clients", "clients of this node's endpoint", stat.Gauge, st.Clients.Load)
 	s.Int("endpoint_links", "connections over which this node forwards requests", stat.Gauge, st.Links.Load)
-	s.Int("endpoint_inbound_links", "connections over which endpoints forward requests to this node", stat.Gauge, inboundLinks.Load)
+	s.Int("endpoint_inbound_links", "connections over which endpoints forward requests to this node", stat.Gauge, inbound.Links.Load)
 	s.Counted("endpoint_forwarded", "requests sent over a link, including retries", &st.Forwarded)
 	s.Counted("endpoint_retries", "attempts repeated because of a failover, a migration or a lost link", &st.Retried)
 	s.Counted("endpoint_timeouts", "requests that failed after cluster-endpoint-retry-timeout", &st.TimedOut)
 	s.Counted("endpoint_closed_in_doubt", "clients disconnected because the outcome of a write was unknown", &st.InDoubt)
-	s.Counted("endpoint_multislot_units", "commands and transactions with keys in several slots that ran on the only shard", &st.MultiSlot)
+	s.Counted("endpoint_multislot_units", "commands, transactions and scripts that used several slots of the only shard",
+		&st.MultiSlot, &inbound.MultiSlotScripts)
 }
 
 // standaloneFields are the fields of INFO that differ for an endpoint client.

@@ -35,11 +35,12 @@ type peer struct {
 	loop *loop
 	node *topology.Node
 
-	links    map[*link]struct{}
-	byLane   [lanes]*link
-	idle     []*link    // pooled dedicated links, oldest first
-	failure  resp.Error // of the last attempt to open a link; empty if it succeeded
-	redialAt int64
+	links     map[*link]struct{}
+	byLane    [lanes]*link
+	idle      []*link    // pooled dedicated links, oldest first
+	failure   resp.Error // of the last attempt to open a link; empty if it succeeded
+	redialAt  int64
+	downSince int64 // when the node was first seen as unreachable; 0 while it is reachable
 }
 
 // loop is the endpoint's state on one event loop, which owns it.
@@ -135,8 +136,9 @@ func (l *loop) maintain() {
 		if !member {
 			delete(l.byID, id)
 		}
+		gone := !member || p.lost()
 		for k := range p.links {
-			if !member || p.replaced() || k.loginOverdue() {
+			if gone || k.loginOverdue() {
 				doomed = append(doomed, k)
 			}
 		}
@@ -154,9 +156,19 @@ func (l *loop) maintain() {
 	}
 }
 
-// replaced reports whether a node does not respond and owns no slots. While it still owns them, waiting for its replies is better
-// than giving up on writes: it may only be slow.
-func (p *peer) replaced() bool { return p.node.Health != topology.Online && p.node.SlotCount == 0 }
+// lost reports whether the replies of an unreachable node are no longer worth waiting for. While it owns slots it may only be slow,
+// and giving up would leave the outcome of its writes unknown.
+func (p *peer) lost() bool {
+	now := p.loop.events.Mono
+	if p.node.Health == topology.Online {
+		p.downSince = 0
+		return false
+	}
+	if p.downSince == 0 || len(p.links) == 0 {
+		p.downSince = now
+	}
+	return p.node.SlotCount == 0 || now-p.downSince > int64(p.loop.e.deps.Settings().RetryFor)
+}
 
 func (k *link) loginOverdue() bool {
 	return !k.ready && k.socket != nil && k.peer.loop.events.NowMs-k.socket.CreatedMs() > peers.DefaultTimeout.Milliseconds()

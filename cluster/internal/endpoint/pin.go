@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -70,9 +71,11 @@ func (c *conn) untracked(caching bool) bool {
 // syncTracking applies a change of CLIENT TRACKING to the links. REQUIRES: the queue is empty.
 func (c *conn) syncTracking() {
 	l := c.loop
-	if on := c.sess.Any(session.Tracking); on == c.tracks && !on {
+	on := c.sess.Any(session.Tracking)
+	if !on && !c.tracks {
 		return
-	} else if c.tracks = on; on {
+	}
+	if c.tracks = on; on {
 		l.trackers[c] = struct{}{}
 		l.needTick()
 	} else {
@@ -125,6 +128,18 @@ func (c *conn) pinPrimaries() {
 			c.pin(p)
 		}
 	}
+}
+
+// confirmBroadcast is the Handler that answers CLIENT TRACKING BCAST once every primary tracks for the client.
+func confirmBroadcast(ctx context.Context, c *Client, _ *Unit, out *resp.Writer) error {
+	shards, _ := c.Shards()
+	for _, shard := range shards {
+		a := c.prepare(Call{Argv: [][]byte{[]byte("PING")}, AsNode: true})
+		a.pinned, a.node = true, shard.Primary
+		_, _ = c.try(ctx, a) // for a primary that is down, followTopology takes over
+	}
+	out.OK()
+	return nil
 }
 
 // followTopology drops the client's cache if keys have changed their owner.

@@ -51,6 +51,7 @@ type request struct {
 	read   bool
 	silent bool
 	to     redirect
+	spread bool // the only shard has declined it because a migration has begun; see handOver
 	done   bool
 	reply  []byte // if it is done before an earlier request
 }
@@ -103,6 +104,7 @@ func (c *conn) mustWait() bool {
 	case c.socket.Pending() >= maxUnreadBytes:
 		// Its input is still read: a client may not read any reply until it has written its whole pipeline.
 		c.postpone(-1, false)
+		c.setOwed(true)
 		c.socket.OnDrained(c.retryRequest)
 	default:
 		return false
@@ -126,8 +128,10 @@ func (c *conn) postpone(untilQueued int, limitInput bool) {
 }
 
 func (c *conn) pause(limitInput bool) {
+	if !c.paused {
+		c.socket.Pause()
+	}
 	c.paused, c.waitFor = true, 0
-	c.socket.Pause()
 	if limitInput {
 		c.socket.LimitInput()
 	}
@@ -229,7 +233,7 @@ func (c *conn) advance() {
 	}
 	if c.queue.len() == 0 {
 		c.retrying, c.retry = false, retryState{}
-		c.setOwed(false)
+		c.setOwed(c.paused && c.waitFor < 0 && c.loop.draining == nil)
 	}
 	if c.queue.len() <= c.waitFor {
 		c.resume()
@@ -239,12 +243,16 @@ func (c *conn) advance() {
 // sendQueued sends requests as far as the rules above allow. It returns false if one of them failed at once.
 func (c *conn) sendQueued() bool {
 	l := c.loop
-	for ; c.unsent < c.queue.len() && c.timer == nil; c.unsent++ {
+	for ; c.unsent < c.queue.len() && c.timer == nil && c.task == nil; c.unsent++ {
 		r := c.queue.at(c.unsent)
 		if r.done {
 			continue
 		}
 		if c.retrying && len(c.inFlight) > 0 {
+			break
+		}
+		if r.spread {
+			c.handOver(r)
 			break
 		}
 		p := l.owner(r.slot)
@@ -334,6 +342,21 @@ func (c *conn) answer(r *request, reply []byte) {
 	}
 }
 
+// handOver passes the first request of the queue to the handler for units that span shards.
+func (c *conn) handOver(r *request) {
+	e := c.loop.e
+	u := &Unit{Multi: r.flags&dispatch.LinkMulti != 0}
+	var parser resp.Parser
+	for rest := r.raw; len(u.Commands) < max(r.queued, 1); {
+		argv, n, _ := parser.Next(rest, nil, resp.Limits{MaxBulk: len(rest)})
+		cmd, _ := e.table.Find(argv)
+		u.Commands, rest = append(u.Commands, Command{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}), rest[n:]
+	}
+	u.findSlots()
+	c.start(e.crossSlot, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
+	c.task.request = r
+}
+
 // failed schedules another attempt of a request that has no reply, or gives up on it.
 func (c *conn) failed(r *request, reason resp.Error) {
 	e := c.loop.e
@@ -341,6 +364,9 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	first := !c.retrying
 	c.retrying, c.unsent = true, 0
 	if reason == dispatch.LinkSkipped {
+		return
+	}
+	if r.spread = reason == resp.ErrCrossSlot && e.crossSlot != nil; r.spread {
 		return
 	}
 	if !e.mayRetry(reason) {

@@ -68,7 +68,7 @@ func refusalOf(top, cmd *command.Command) resp.Error {
 		return resp.ErrClusterDisabled // clients detect a standalone server by this text
 	}
 	switch cmd.FullName() {
-	case "SYNC", "PSYNC", "REPLCONF", "REPLICAOF", "SLAVEOF", "FAILOVER", "SHUTDOWN", "MONITOR", "SCRIPT|DEBUG", "RESTORE-ASKING",
+	case "SYNC", "PSYNC", "REPLCONF", "REPLICAOF", "SLAVEOF", "FAILOVER", "SHUTDOWN", "MONITOR", "SCRIPT|DEBUG",
 		"CLIENT|IMPORT-SOURCE", "CLIENT|IMPORT-STREAM":
 		return resp.Errorf("ERR '%s' concerns one node, so it is not available on the cluster endpoint. Use the node's own port.", cmd.LowerName())
 	}

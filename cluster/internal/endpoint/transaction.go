@@ -33,6 +33,10 @@ func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
 	case cmd.Name == "WATCH" && !multi:
 		c.takeOver(watch, cmd, argv)
 	case !c.awaitQueue():
+	case cmd.Name == "WATCH":
+		if silent, _ := c.entry.Accept(cmd); !silent {
+			c.socket.Write(errorReply(resp.ErrWatchInMulti))
+		}
 	case cmd.Name == "EXEC" && multi:
 		c.dropWatches()
 		c.endMulti(cmd, errorReply(resp.ErrExecAbort))
@@ -88,7 +92,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	case refusal != "":
 		c.reject(cmd, argv, refusal)
 		return
-	case len(u.Watches) > 0 || selects || spans && (!l.single || e.crossSlot != nil && !e.deps.SingleShard()):
+	case len(u.Watches) > 0 || selects || spans && !l.single:
 		h = e.forwardUnit
 	default:
 		c.forwardExec(cmd, u, read)
@@ -189,8 +193,10 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 		return res.reply, err
 	case res.lost && !a.idempotent:
 		return nil, ErrOutcomeUnknown
-	case res.reason == resp.ErrCrossSlot || c.loop.e.mayRetry(res.reason):
-		return aborted.Bytes(), nil // the owner has dropped the watches
+	case res.reason == resp.ErrCrossSlot:
+		return nil, res.reason // the owner has kept the watches
+	case c.loop.e.mayRetry(res.reason):
+		return aborted.Bytes(), nil
 	}
 	return nil, resp.ErrExecAbortBecause(res.reason)
 }

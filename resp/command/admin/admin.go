@@ -42,6 +42,8 @@ type Deps struct {
 	AllowDebug, AllowModule Permission
 	// ClusterMode refuses SWAPDB.
 	ClusterMode bool
+	// SingleShard, if not nil, reports whether one shard owns all slots. The cluster endpoint then allows SWAPDB.
+	SingleShard func() bool
 	// EndpointInfo, if not nil, rewrites the text of INFO for a client of the cluster endpoint.
 	EndpointInfo func(info []byte) []byte
 	// Version is the Redis version we answer as, for LOLWUT and the like: "7.2.4".

@@ -71,7 +71,8 @@ func dbIndex(word []byte) (int, bool) {
 }
 
 func (f *family) swapDB(c *command.Ctx) {
-	if f.ClusterMode {
+	oneShard := c.Sess.Endpoint() && f.SingleShard != nil && f.SingleShard() && !c.MixedReleases()
+	if f.ClusterMode && !oneShard && !c.Obeys() {
 		c.Fail(resp.ErrSwapDBInCluster)
 		return
 	}
