@@ -63,6 +63,7 @@ debian_tool() {
   find "$dir/root" -path '*/systemd/system/*' -type l -delete # systemd-analyze warns of relocated aliases
   libs=$(find "$dir/root" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
   for program; do
+    [ ! -e "$dir/root/usr/sbin/$program" ] || { mkdir -p "$dir/root/usr/bin" && ln -sf "../sbin/$program" "$dir/root/usr/bin/$program"; }
     printf '#!/bin/bash\nLD_LIBRARY_PATH=%q SYSTEMD_UNIT_PATH=%q exec %q "$@"\n' "$libs" \
       "$dir/root/lib/systemd/system:$dir/root/usr/lib/systemd/system:" "$dir/root/usr/bin/$program" >"$dir/wrappers/$program"
     chmod +x "$dir/wrappers/$program"

@@ -12,7 +12,7 @@ import (
 func TestThroughEndpoint(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"Scripts": TestScripts, "GeneratedSequences": TestGeneratedSequences, "WrappedSequences": TestWrappedSequences,
-		"SequencesNotify": TestSequencesNotify, "DigestsOfValues": TestDigestsOfValues, "Migrate": TestMigrate,
+		"Migrate": TestMigrate,
 		"CommandGetKeys": TestCommandGetKeys,
 	} {
 		t.Run(name, test)

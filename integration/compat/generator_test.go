@@ -28,7 +28,7 @@ func newGenerator(t *testing.T, seed uint64) *generator {
 	for _, c := range table.All() {
 		switch {
 		case c.Run == nil || c.Flags&command.OnlySentinel != 0 || notGenerated(c.FullName()) != "":
-		case !since70(c.Since): // the other side is 7.0
+		case !since70(c.Since) || strings.Contains(c.FullName(), "."): // the other side is 7.0, without modules
 		case subscribes(c): // changes what is read next; scripts compare them
 		default:
 			g.entries = append(g.entries, c)
