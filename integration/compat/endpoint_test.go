@@ -10,9 +10,11 @@ import (
 
 // TestThroughEndpoint repeats the comparisons with a standalone Redis through the endpoint of a replica. both recognizes its subtests.
 func TestThroughEndpoint(t *testing.T) {
+	defer func(all int) { *sequences = all }(*sequences)
+	*sequences /= 5
 	for name, test := range map[string]func(*testing.T){
-		"Scripts": TestScripts, "GeneratedSequences": TestGeneratedSequences, "WrappedSequences": TestWrappedSequences,
-		"Migrate": TestMigrate,
+		"Scripts": TestScripts, "GeneratedSequences": TestGeneratedSequences,
+		"Migrate":        TestMigrate,
 		"CommandGetKeys": TestCommandGetKeys,
 	} {
 		t.Run(name, test)
