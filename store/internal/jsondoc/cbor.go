@@ -195,5 +195,6 @@ func (t typedArray) appendElement(buf []byte, word uint64) ([]byte, error) {
 	case BFloat16:
 		f = float64(math.Float32frombits(uint32(word) << 16))
 	}
-	return t.precision.appendFloat(buf, f)
+	// Redis narrows an array whose floats fit exactly, so the exact value is what the client wrote.
+	return Float64.appendFloat(buf, f)
 }

@@ -94,7 +94,8 @@ func (e *Editor) appendEntries(buf []byte, v Node, n int, entries func([]byte) [
 	return append(buf[:start], v.b...)
 }
 
-// Delete removes the value at a location, if there is one. REQUIRES: at is not the root.
+// Delete removes the value at a location, if there is one. As in Redis, the last member of an object takes the place of a
+// removed one. REQUIRES: at is not the root.
 func (e *Editor) Delete(at Location) {
 	parent, k := at.cutLast()
 	e.edit(parent, func(buf []byte, old Node) []byte {
@@ -104,10 +105,15 @@ func (e *Editor) Delete(at Location) {
 		}
 		e.Doc.release(p.entries[p.value:p.end])
 		switch {
+		case !old.isLarge() && k.named && p.end < len(p.entries):
+			last := skipEntries(p.entries, Object, old.Len()-1)
+			return e.spliceInline(buf, old, p.entry, len(p.entries), -1, func(buf []byte) []byte {
+				return append(append(buf, p.entries[last:]...), p.entries[p.end:last]...)
+			})
 		case !old.isLarge():
 			return e.spliceInline(buf, old, p.entry, p.end, -1, insertNothing)
 		case k.named:
-			old.large().removeMember(p, k.name)
+			old.large().removeMember(k.name)
 		default:
 			old.large().splice(p, p.entry, p.end, nil, -1)
 		}

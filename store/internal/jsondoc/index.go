@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"bytes"
 	"hash/maphash"
 	"math/bits"
 )
@@ -133,8 +134,21 @@ func (l large) findMember(name []byte) (p place, ok bool) {
 	}
 }
 
-func (l large) removeMember(p place, name []byte) {
-	l.index().remove(slotFor(name, p.chunk))
-	l.splice(p, p.entry, p.end, nil, -1)
+// removeMember moves the last member into the place of the named one.
+func (l large) removeMember(name []byte) {
+	refs := l.directory().refs()
+	last := place{chunk: refs[len(refs)-1].chunk}
+	c := l.doc.chunk(last.chunk)
+	last.entries = c.data()
+	last.entry = skipEntries(last.entries, Object, int(c.count)-1)
+	moved := bytes.Clone(last.entries[last.entry:])
+	movedName, _ := inlineText(moved)
+	l.index().remove(slotFor(movedName, last.chunk))
+	l.splice(last, last.entry, len(last.entries), nil, -1)
+	if p, ok := l.findMember(name); ok {
+		l.index().remove(slotFor(name, p.chunk))
+		l.indexMembers(moved, p.chunk)
+		l.splice(p, p.entry, p.end, moved, 0)
+	}
 	l.resizeIndex()
 }

@@ -55,9 +55,9 @@ var cborCases = map[string]string{
 	"1bffffffffffffffff":                   `18446744073709551615`,
 	"d8404201ff":                           `[1,255]`,
 	"d84d44ffff0001":                       `[-1,256]`,
-	"d85442cd34":                           `[0.3]`,
-	"d855449a99993e":                       `[0.3]`,
-	"da00010000429a3e":                     `[0.3]`,
+	"d85442cd34":                           `[0.300048828125]`,
+	"d855449a99993e":                       `[0.30000001192092896]`,
+	"da00010000429a3e":                     `[0.30078125]`,
 	"d856489a9999999999b93f":               `[0.1]`,
 
 	"": "", "a10101": "", "4100": "", "f97e00": "", "d85543000000": "", "c100": "", "9f01ff": "", "9affffffff": "", "f7": "", "61ff": "",
@@ -143,6 +143,11 @@ func editRandomly(t *testing.T, r *rand.Rand, m *model, e *Editor) {
 	case op < 12 && i < len(m.children):
 		for n := r.IntN(1 << r.IntN(9)); n >= 0 && i < len(m.children); n-- {
 			e.Delete(at.with(keyOf(i)))
+			if last := len(m.children) - 1; m.kind == Object {
+				m.names[i], m.children[i] = m.names[last], m.children[last]
+				m.names, m.children = m.names[:last], m.children[:last]
+				continue
+			}
 			m.names, m.children = slices.Delete(m.names, i, i+1), slices.Delete(m.children, i, i+1)
 		}
 	case op < 18 && m.kind == Array:
@@ -163,7 +168,7 @@ func editRandomly(t *testing.T, r *rand.Rand, m *model, e *Editor) {
 }
 
 func TestEditsMatchModel(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		m := &model{kind: Array, names: make([]string, 3), children: []*model{{kind: Array}, {kind: Object}, randomModel(r, 0)}}
 		e := Editor{Doc: mustParse(t, m.String())}

@@ -215,7 +215,7 @@ func (l large) resized(rank, delta int) {
 }
 
 // splice replaces bytes start to end of p's chunk with data, which changes the number of entries by delta.
-// REQUIRES: data is not in a block, and adds no member to an object.
+// REQUIRES: data is not in a block, and the index of an object already lists its members under that chunk.
 func (l large) splice(p place, start, end int, data []byte, delta int) {
 	if delta != 0 {
 		l.resized(p.rank, delta)
@@ -225,8 +225,11 @@ func (l large) splice(p place, start, end int, data []byte, delta int) {
 		l.doc.editChunk(p.chunk, start, end, data, delta)
 		return
 	}
-	if l.kind == Object {
-		p.rank = slices.IndexFunc(l.directory().refs(), func(ref chunkRef) bool { return ref.chunk == p.chunk })
+	if l.kind == Object { // search from the end, where removals empty a chunk
+		refs := l.directory().refs()
+		for p.rank = len(refs) - 1; refs[p.rank].chunk != p.chunk; {
+			p.rank--
+		}
 	}
 	if count == 0 {
 		l.removeChunks(p.rank, p.rank+1)

@@ -129,7 +129,8 @@ func (p *Printer) printEntries(v Node, opening, closing byte) {
 	p.Close(closing, n)
 }
 
-// Hash summarizes a value regardless of its layout. It ignores the order of members, which Redis changes when it deletes one.
+// Hash summarizes a value regardless of its layout. It ignores the order of members, which can differ from that in Redis
+// after a command has deleted several.
 func (n Node) Hash() uint64 {
 	kind := n.Kind()
 	var buf [16]byte

@@ -130,6 +130,8 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		if db == e.Steps[0].Key.DB {
 			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
 		}
+	case roundsJSON(name, args):
+		recopy(args[0])
 	case name == "RESTORE-ASKING" && n > 0: // the target must not take it for its own migration
 		recopy(args[0])
 	default:
@@ -142,6 +144,18 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		}
 	}
 	return e, err
+}
+
+// roundsJSON reports whether Redis may round the result of a JSON command to the narrow float type of an array.
+func roundsJSON(name string, args []string) bool {
+	const firstOption = 3
+	switch {
+	case len(args) < firstOption:
+		return false
+	case name == "JSON.NUMINCRBY" || name == "JSON.NUMMULTBY":
+		return strings.HasSuffix(args[1], "*") || strings.HasSuffix(args[1], "]") && !strings.HasSuffix(args[1], `"]`) && !strings.HasSuffix(args[1], "']")
+	}
+	return name == "JSON.SET" && slices.ContainsFunc(args[firstOption:], func(word string) bool { return strings.EqualFold(word, "FPHA") })
 }
 
 // listEnd returns the first letter of the commands for the end of a list that LMOVE calls LEFT or RIGHT.

@@ -17,6 +17,19 @@ func TestMigrationRecordStopsImport(t *testing.T) {
 	require.ErrorIs(t, err, ErrSlotsMoving)
 }
 
+func TestRoundedJSONIsCopied(t *testing.T) {
+	table := Table{"JSON.SET": 1, "JSON.NUMINCRBY": 1}
+	for line, copied := range map[string]bool{
+		"JSON.SET k $ [0.1] NX fpha FP16": true, "JSON.NUMINCRBY k $.a[0] 0.1": true,
+		"JSON.SET k FPHA 1": false, "JSON.NUMINCRBY k $[0].a 0.1": false, "JSON.NUMINCRBY k $['a'] 0.1": false,
+	} {
+		e, err := table.Translate(0, strings.Fields(line))
+		require.NoError(t, err)
+		require.Len(t, e.Steps, 1)
+		require.Equal(t, copied, e.Steps[0].Argv == nil, line)
+	}
+}
+
 func TestExceptions(t *testing.T) {
 	var x Exceptions
 	for i, key := range []string{"a", "b", "a"} {

@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# Compares the CPU time and memory of JSON commands with a server that has a JSON module.
+#
+#   scripts/bench-json.sh SEXTANT SERVER MODULE
+#
+# SERVER is a valkey-server or redis-server, with its -cli and -benchmark programs beside it. MODULE is the module's shared
+# library. PORT (default 7890) must be free, and REQUESTS (default 200000) is the length of each workload.
+set -euo pipefail
+
+[ $# -eq 3 ] || { sed -n '2,7s/^# \?//p' "$0"; exit 2; }
+sextant=$1 server=$2 module=$3
+port=${PORT:-7890} requests=${REQUESTS:-200000} keys=100000
+dir=$(mktemp -d)
+pid=
+trap '[ -z "$pid" ] || kill "$pid"; rm -rf "$dir"' EXIT
+
+document='{"id":48213,"name":"Example Customer","email":"customer@example.com","active":true,"balance":1234.56,'
+document+='"address":{"street":"1 Example Street","city":"Springfield","zip":"12345"},"tags":["retail","priority","newsletter"],'
+document+='"orders":[{"id":1001,"total":25.5,"items":3},{"id":1002,"total":99.99,"items":1},{"id":1003,"total":7.25,"items":2}]}'
+
+cli() { "${server%-server}-cli" -p "$port" "$@"; }
+ticks() { awk '{ print $14 + $15 }' "/proc/$pid/stat"; }
+resident() { awk '/^RssAnon/ { print $2 * 1024 }' "/proc/$pid/status"; }
+
+# Prints the server's CPU time per request.
+workload() {
+	local name=$1 before
+	shift
+	before=$(ticks)
+	"${server%-server}-benchmark" -p "$port" -n "$requests" -r "$keys" -c 20 -P 32 -q "$@" >/dev/null 2>&1
+	awk -v name="$name" -v ticks=$(($(ticks) - before)) -v hz="$(getconf CLK_TCK)" -v n="$requests" \
+		'BEGIN { printf "  %-28s %6.2f us\n", name, ticks / hz * 1e6 / n }'
+}
+
+measure() {
+	local empty
+	echo "$1"
+	shift
+	"$@" --bind 127.0.0.1 --port "$port" --dir "$dir" --save '' >"$dir/log" 2>&1 &
+	pid=$!
+	until [ "$(cli PING 2>/dev/null)" = PONG ]; do
+		kill -0 "$pid" || { pid=; cat "$dir/log"; exit 1; }
+		sleep 0.1
+	done
+	empty=$(resident)
+	awk -v n="$keys" -v doc="$document" 'BEGIN {
+		for (i = 0; i < n; i++) printf "*4\r\n$8\r\nJSON.SET\r\n$16\r\ndoc:%012d\r\n$1\r\n$\r\n$%d\r\n%s\r\n", i, length(doc), doc
+	}' | cli --pipe >/dev/null
+	printf '  %-28s %6d bytes\n' "resident memory per key" $((($(resident) - empty) / keys))
+	workload "JSON.SET of a document" JSON.SET doc:__rand_int__ '$' "$document"
+	workload "JSON.SET of a path" JSON.SET doc:__rand_int__ '$.address.city' '"Shelbyville"'
+	workload "JSON.GET of a path" JSON.GET doc:__rand_int__ '$.address.city'
+	workload "JSON.GET of a document" JSON.GET doc:__rand_int__
+	awk -v n="$keys" 'BEGIN { printf "{"; for (i = 0; i < n; i++) printf "%s\"%012d\":{\"n\":0}", i ? "," : "", i; printf "}" }' |
+		cli -x JSON.SET large '$' >/dev/null
+	workload "JSON.SET in a large object" JSON.SET large '$["__rand_int__"].n' 7
+	if cli INFO errorstats | grep errorstat_; then exit 1; fi
+	kill "$pid"
+	wait "$pid" || true
+	pid=
+}
+
+measure Sextant "$sextant" server
+measure Reference "$server" --loadmodule "$module"
