@@ -41,6 +41,7 @@ var own = map[string]string{
 	"repl_apply_errors": "counter", "repl_buffer_bytes": "gauge of a bound", "repl_handshakes_evicted": "counter of a bound", "repl_link_attempts": "counter",
 	"log_lines_dropped":     "counter of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",
+	"module":                     "names a built-in module",
 	"acl_access_denied_db":       "of Valkey 9.1",
 	"acl_access_denied_tls_cert": "of Valkey 9", "paused_actions": "of Valkey 9", "availability_zone": "of Valkey 9",
 }

@@ -23,13 +23,13 @@ func Commands() []command.Command {
 		lengths  = "nil | " + integers
 		numbers  = "bulk | [int | double | nil...]"
 	)
-	entry := func(name, since string, arity int, flags command.Flags, args, reply string, run func(*call), complexity, summary string) command.Command {
+	entry := func(name string, arity int, flags command.Flags, args, reply string, run func(*call), complexity, summary string) command.Command {
 		access := updates
 		if flags == read {
 			access = reads
 		}
 		return command.Command{
-			Name: name, Since: since, Group: command.JSON, Module: &module, ACL: command.CatJSON, Arity: arity, Flags: flags,
+			Name: name, Since: "8.0.0", Group: command.JSON, Module: &module, ACL: command.CatJSON, Arity: arity, Flags: flags,
 			Keys: []command.KeySpec{command.At(1, access)}, Args: args, Reply: reply, Run: handler(run),
 			Doc: command.Doc{Summary: summary, Complexity: complexity},
 		}
@@ -38,46 +38,46 @@ func Commands() []command.Command {
 		c.Keys = keys
 		return c
 	}
-	debug := withKeys(entry("JSON.DEBUG", "1.0.0", -2, 0, "", "", nil, "", "A container for commands that inspect JSON documents."))
+	debug := withKeys(entry("JSON.DEBUG", -2, 0, "", "", nil, "", "A container for commands that inspect JSON documents."))
 	debug.Run, debug.Sub = nil, []command.Command{
-		withKeys(entry("HELP", "1.0.0", 2, read, "", "[simple...]", (*call).debugHelp, "O(1)", "Describes the subcommands.")),
-		withKeys(entry("ITEMS", "8.8.0", 5, read, "key start:int stop:int", "[bulk...]", (*call).debugItems, "O(n) for n items",
+		withKeys(entry("HELP", 2, read, "", "[simple...]", (*call).debugHelp, "O(1)", "Describes the subcommands.")),
+		withKeys(entry("ITEMS", 5, read, "key start:int stop:int", "[bulk...]", (*call).debugItems, "O(n) for n items",
 			"Returns the paths and the abbreviated values of a range of top-level items."), command.At(2, reads)),
-		withKeys(entry("LENGTH", "8.8.0", 3, read, "key", "int", (*call).debugLength, "O(1)",
+		withKeys(entry("LENGTH", 3, read, "key", "int", (*call).debugLength, "O(1)",
 			"Returns the number of top-level items."), command.At(2, reads)),
-		withKeys(entry("MEMORY", "1.0.0", -3, read, "key [path]", "int | [int...]", (*call).debugMemory, "O(n) for n values within the matches",
+		withKeys(entry("MEMORY", -3, read, "key [path]", "int | [int...]", (*call).debugMemory, "O(n) for n values within the matches",
 			"Returns the memory of values in bytes."), command.At(2, reads)),
 	}
 	return []command.Command{
-		entry("JSON.ARRAPPEND", "1.0.0", -4, grow, "key path value...", integers, (*call).arrAppend, perChange, "Appends values to arrays."),
-		entry("JSON.ARRINDEX", "1.0.0", -4, read, "key path value [range=start:int [stop:int]]", integers, (*call).arrIndex,
+		entry("JSON.ARRAPPEND", -4, grow, "key path value...", integers, (*call).arrAppend, perChange, "Appends values to arrays."),
+		entry("JSON.ARRINDEX", -4, read, "key path value [range=start:int [stop:int]]", integers, (*call).arrIndex,
 			"O(n) for n elements searched", "Returns the first index of a value in arrays."),
-		entry("JSON.ARRINSERT", "1.0.0", -5, grow, "key path index:int value...", integers, (*call).arrInsert, perChange, "Inserts values into arrays."),
-		entry("JSON.ARRLEN", "1.0.0", -2, read, "key [path]", lengths, (*call).arrLen, perMatch, "Returns the lengths of arrays."),
-		entry("JSON.ARRPOP", "1.0.0", -2, shrink, "key [FORMAT format] [element=path [index:int]]", "nil | bulk | [any...]", (*call).arrPop, perChange,
+		entry("JSON.ARRINSERT", -5, grow, "key path index:int value...", integers, (*call).arrInsert, perChange, "Inserts values into arrays."),
+		entry("JSON.ARRLEN", -2, read, "key [path]", lengths, (*call).arrLen, perMatch, "Returns the lengths of arrays."),
+		entry("JSON.ARRPOP", -2, shrink, "key [FORMAT format] [element=path [index:int]]", "nil | bulk | [any...]", (*call).arrPop, perChange,
 			"Removes and returns an element of arrays."),
-		entry("JSON.ARRTRIM", "1.0.0", 5, shrink, "key path start:int stop:int", integers, (*call).arrTrim, perChange, "Trims arrays to a range."),
-		entry("JSON.CLEAR", "2.0.0", -2, shrink, "key [path]", "int", (*call).clear, perChange, "Empties containers and sets numbers to zero."),
+		entry("JSON.ARRTRIM", 5, shrink, "key path start:int stop:int", integers, (*call).arrTrim, perChange, "Trims arrays to a range."),
+		entry("JSON.CLEAR", -2, shrink, "key [path]", "int", (*call).clear, perChange, "Empties containers and sets numbers to zero."),
 		debug,
-		entry("JSON.DEL", "1.0.0", -2, shrink, "key [path]", "int", (*call).del, perChange, "Deletes values."),
-		entry("JSON.FORGET", "1.0.0", -2, shrink, "key [path]", "int", (*call).del, perChange, "Deletes values, like JSON.DEL."),
-		entry("JSON.GET", "1.0.0", -2, read, "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path...]", "nil | bulk | [[any...]...]",
+		entry("JSON.DEL", -2, shrink, "key [path]", "int", (*call).del, perChange, "Deletes values."),
+		entry("JSON.FORGET", -2, shrink, "key [path]", "int", (*call).del, perChange, "Deletes values, like JSON.DEL."),
+		entry("JSON.GET", -2, read, "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path...]", "nil | bulk | [[any...]...]",
 			(*call).get, perResult, "Returns values as JSON text."),
-		entry("JSON.MERGE", "2.6.0", -4, grow, "key path value [FORMAT format]", "OK | nil", (*call).merge, perChange, "Applies a merge patch to values."),
-		withKeys(entry("JSON.MGET", "1.0.0", -3, read, "key... path", "[bulk | nil...]", (*call).mget, perResult,
+		entry("JSON.MERGE", -4, grow, "key path value [FORMAT format]", "OK | nil", (*call).merge, perChange, "Applies a merge patch to values."),
+		withKeys(entry("JSON.MGET", -3, read, "key... path", "[bulk | nil...]", (*call).mget, perResult,
 			"Returns the values at a path in several documents."), command.Span(1, -2, 1, reads)),
-		withKeys(entry("JSON.MSET", "2.6.0", -4, grow, "(triplet=key path value)...", "OK", (*call).mset, perChange,
+		withKeys(entry("JSON.MSET", -4, grow, "(triplet=key path value)...", "OK", (*call).mset, perChange,
 			"Sets values in several documents atomically."), command.Span(1, -1, 3, updates)),
-		entry("JSON.NUMINCRBY", "1.0.0", 4, shrink, "key path value:double", numbers, (*call).numIncrBy, perMatch, "Adds to numbers."),
-		entry("JSON.NUMMULTBY", "1.0.0", 4, shrink, "key path value:double", numbers, (*call).numMultBy, perMatch, "Multiplies numbers."),
-		entry("JSON.OBJKEYS", "1.0.0", -2, read, "key [path]", "nil | [bulk | nil | [bulk...]...]", (*call).objKeys, perResult, "Returns the member names of objects."),
-		entry("JSON.OBJLEN", "1.0.0", -2, read, "key [path]", lengths, (*call).objLen, perMatch, "Returns the numbers of members of objects."),
-		entry("JSON.RESP", "1.0.0", -2, read, "key [path]", "any", (*call).respValues, perResult, "Returns values as nested replies."),
-		entry("JSON.SET", "1.0.0", -4, grow, "key path value [condition=NX|XX] [FORMAT format] [FPHA type]", "OK | nil", (*call).set, perChange,
+		entry("JSON.NUMINCRBY", 4, shrink, "key path value:double", numbers, (*call).numIncrBy, perMatch, "Adds to numbers."),
+		entry("JSON.NUMMULTBY", 4, shrink, "key path value:double", numbers, (*call).numMultBy, perMatch, "Multiplies numbers."),
+		entry("JSON.OBJKEYS", -2, read, "key [path]", "nil | [bulk | nil | [bulk...]...]", (*call).objKeys, perResult, "Returns the member names of objects."),
+		entry("JSON.OBJLEN", -2, read, "key [path]", lengths, (*call).objLen, perMatch, "Returns the numbers of members of objects."),
+		entry("JSON.RESP", -2, read, "key [path]", "any", (*call).respValues, perResult, "Returns values as nested replies."),
+		entry("JSON.SET", -4, grow, "key path value [condition=NX|XX] [FORMAT format] [FPHA type]", "OK | nil", (*call).set, perChange,
 			"Sets values, creating the document or a member if needed."),
-		entry("JSON.STRAPPEND", "1.0.0", -3, grow, "key [path] value", integers, (*call).strAppend, perChange, "Appends to strings."),
-		entry("JSON.STRLEN", "1.0.0", -2, read, "key [path]", lengths, (*call).strLen, perMatch, "Returns the lengths of strings in bytes."),
-		entry("JSON.TOGGLE", "2.0.0", 3, shrink, "key path", "bulk | [int | nil...]", (*call).toggle, perMatch, "Inverts Boolean values."),
-		entry("JSON.TYPE", "1.0.0", -2, read, "key [path]", "nil | bulk | [bulk | nil | [bulk...]...]", (*call).typeOf, perMatch, "Returns the types of values."),
+		entry("JSON.STRAPPEND", -3, grow, "key [path] value", integers, (*call).strAppend, perChange, "Appends to strings."),
+		entry("JSON.STRLEN", -2, read, "key [path]", lengths, (*call).strLen, perMatch, "Returns the lengths of strings in bytes."),
+		entry("JSON.TOGGLE", 3, shrink, "key path", "bulk | [int | nil...]", (*call).toggle, perMatch, "Inverts Boolean values."),
+		entry("JSON.TYPE", -2, read, "key [path]", "nil | bulk | [bulk | nil | [bulk...]...]", (*call).typeOf, perMatch, "Returns the types of values."),
 	}
 }
