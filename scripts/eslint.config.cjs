@@ -9,7 +9,7 @@ module.exports = [
     languageOptions: {globals: {...globals.browser, uPlot: 'readonly'}},
   },
   {
-    files: ['scripts/**'],
+    files: ['scripts/**', 'integration/apps/testdata/**'],
     languageOptions: {sourceType: 'commonjs', globals: globals.node},
   },
 ];

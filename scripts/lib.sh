@@ -19,11 +19,11 @@ have() { command -v "$1" >/dev/null 2>&1; }
 # skip REASON reports a step that cannot run here. scripts/test.sh repeats the list at its end.
 skip() { echo "SKIPPED: $*" | tee -a "${SEXTANT_SKIPPED:-/dev/null}"; }
 
-# conda_install DIR PACKAGE=VERSION
+# conda_install DIR PACKAGE=VERSION...
 conda_install() {
   have micromamba || return 1
   echo "== installing $2 from conda-forge"
-  timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2" >/dev/null || { rm -rf "$1"; return 1; }
+  timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
 }
 
 # go_tool PACKAGE VERSION [conda] puts that version of a Go program on PATH. With "conda", it
@@ -58,6 +58,7 @@ debian_tool() {
   for deb in "$dir"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$dir/root" || return 1; done
   # redis-server is a link to this program; its own package adds only the service.
   [ "$package" != redis-tools ] || ln -s redis-check-rdb "$dir/root/usr/bin/redis-server"
+  [ "$package" != haproxy ] || ln -s ../sbin/haproxy "$dir/root/usr/bin/haproxy"
   # Debian's launcher script for Chromium has absolute paths.
   [ "$package" != chromium ] || ln -sf ../lib/chromium/chromium "$dir/root/usr/bin/chromium"
   find "$dir/root" -path '*/systemd/system/*' -type l -delete # systemd-analyze warns of relocated aliases
@@ -92,6 +93,26 @@ install_peers() {
     [ -x "$SEXTANT_PEERS/$peer/bin/redis-server" ] || conda_install "$SEXTANT_PEERS/$peer" "$peer" ||
       skip "tests against $peer: it could not be installed with micromamba"
   done
+}
+
+# install_node_apps provides HAProxy and the Node.js applications of integration/apps.
+install_node_apps() {
+  debian_tool haproxy haproxy &&
+    npm_tool bullmq@6.9.0 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
+}
+
+# install_apps provides all applications of integration/apps.
+install_apps() {
+  local python=$tools/python-apps root=$tools/ruby-sidekiq/root/usr
+  install_node_apps || return 1
+  [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
+  PATH=$python/bin:$PATH
+  # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
+  debian_tool ruby-sidekiq sidekiq-ruby || return 1
+  printf '#!/bin/bash\nRUBYLIB=%q GEM_PATH=%q PATH=%q:$PATH exec ruby "$@"\n' \
+    "$(printf '%s:' "$root"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
+    "$(printf '%s:' "$root"/share/rubygems-integration/* "$root"/lib/ruby/gems/*)" "$root/bin" >"$root/bin/sidekiq-ruby"
+  chmod +x "$root/bin/sidekiq-ruby"
 }
 
 # commit_of VERSION

@@ -5,6 +5,7 @@
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
+#   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 3
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with three event loops per server. The matrix of background jobs
@@ -38,6 +39,15 @@ fuzz() {
   return $failed
 }
 
+# Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards.
+apps() (
+  install_apps && go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2"
+)
+
+if [ "${1:-}" = apps ]; then
+  apps "${2:-.}" "${3:-1}"
+  exit
+fi
 if [ "${1:-}" = fuzz ]; then
   fuzz "${2:-10s}" "${3:-.}"
   exit
@@ -70,6 +80,7 @@ go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
+apps . 1 || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
 scripts/test-install.sh || status=1

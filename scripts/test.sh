@@ -61,6 +61,7 @@ compute_jobs() {
 install_tools() {
   debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
   debian_tool strace strace || skip "slow-disk test and the comparison with Redis Cluster: strace could not be installed"
+  install_node_apps || skip "application test on the endpoint: HAProxy or BullMQ could not be installed"
   # Ubuntu's package unpacks, but holds no browser.
   if [ -z "${SEXTANT_CHROMIUM:-}" ] && ! { debian_tool chromium chromium && chromium --version >/dev/null; }; then
     skip "browser test: Chromium could not be installed"

@@ -1,0 +1,176 @@
+// Package apps runs real applications with their default settings on the cluster endpoint, behind HAProxy, while nodes are killed
+// and restarted. scripts/soak.sh apps installs and runs all of them.
+//
+// An application is a producer and a worker in testdata. They append job numbers to the files accepted, failed and done in
+// $APP_DIR. While the file pause exists, the producer submits nothing and appends to paused.
+package apps
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+var (
+	selected = flag.String("apps", "bullmq", "a regular expression for the applications to run")
+	shards   = flag.Int("apps.shards", 1, "the number of shards; with more than one, the test also reshards")
+)
+
+func TestMain(m *testing.M) { proc.Main(m) }
+
+// delivery says when an application's worker can lose a job that the server has stored.
+type delivery int
+
+const (
+	// atLeastOnce: never.
+	atLeastOnce delivery = iota
+	// popped: when a node is killed between removing the job from a list and delivering the reply, as with any server.
+	popped
+	// stored: never, and the worker reads all jobs back at the end.
+	stored
+	// broadcast: the server stores nothing, and a job is accepted when the worker has answered.
+	broadcast
+)
+
+type application struct {
+	name     string
+	delivery delivery
+	// installed succeeds if the application's libraries are present.
+	installed, producer, worker []string
+}
+
+var applications = []application{
+	{"sidekiq", popped, []string{"sidekiq-ruby", "-e", `require "sidekiq"`}, []string{"sidekiq-ruby", "sidekiq_app.rb"},
+		[]string{"sidekiq-ruby", "-e", `load Gem.bin_path("sidekiq", "sidekiq")`, "--", "-r", "./sidekiq_app.rb"}},
+	{"celery", popped, []string{"python3", "-c", "import celery, redis"}, []string{"python3", "celery_app.py"},
+		[]string{"python3", "-m", "celery", "-A", "celery_app", "worker"}},
+	{"rq", popped, []string{"python3", "-c", "import rq"}, []string{"python3", "rq_app.py"}, []string{"python3", "-m", "rq.cli", "worker"}},
+	{"django", stored, []string{"python3", "-c", "import django, redis"}, []string{"python3", "django_app.py", "produce"},
+		[]string{"python3", "django_app.py", "work"}},
+	{"bullmq", atLeastOnce, []string{"node", "-e", `require.resolve("bullmq")`}, []string{"node", "bullmq_app.cjs", "produce"},
+		[]string{"node", "bullmq_app.cjs", "work"}},
+	{"socketio", broadcast, []string{"node", "-e", `require.resolve("socket.io")`}, []string{"node", "socketio_app.cjs", "produce"},
+		[]string{"node", "socketio_app.cjs", "work"}},
+}
+
+func TestApplications(t *testing.T) {
+	t.Chdir("testdata")
+	for _, app := range applications {
+		if regexp.MustCompile(*selected).MatchString(app.name) {
+			t.Run(app.name, func(t *testing.T) { testApplication(t, app) })
+		}
+	}
+}
+
+func testApplication(t *testing.T, app application) {
+	proc.SkipIfShort(t, "starts a cluster")
+	for _, argv := range [][]string{{"haproxy", "-v"}, app.installed} {
+		if err := exec.Command(argv[0], argv[1:]...).Run(); err != nil {
+			t.Skipf("%v: %v; scripts/soak.sh apps installs it", argv, err)
+		}
+	}
+	c := startCluster(t, *shards)
+	r := &run{t: t, app: app, dir: t.TempDir()}
+	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "APP_SHARDS=" + strconv.Itoa(*shards), "PYTHONDONTWRITEBYTECODE=1"}
+	r.producer, r.worker = proc.Prepare(t, app.producer...), proc.Prepare(t, app.worker...)
+	r.producer.Env, r.worker.Env = env, env
+
+	r.producer.Start()
+	if app.delivery == broadcast {
+		r.worker.Start()
+	}
+	r.awaitProgress()
+	if app.delivery == popped { // kill once with a backlog, and below with blocked workers
+		c.killPrimary(r.awaitProgress)
+	}
+	if app.delivery != stored && app.delivery != broadcast {
+		r.worker.Start()
+		r.awaitProgress()
+	}
+	if app.delivery == popped {
+		r.drain()
+	}
+	c.killPrimary(func() {
+		r.resume()
+		r.awaitProgress()
+	})
+	if *shards > 1 {
+		c.reshard()
+		r.awaitProgress()
+	}
+	c.restartEach(r.awaitProgress)
+	r.drain()
+	t.Logf("%d jobs accepted and done, %d refused, %d worker restarts", len(r.jobs("accepted")), len(r.jobs("failed")), r.restarts)
+}
+
+// run is one application's processes.
+type run struct {
+	t                *testing.T
+	app              application
+	dir              string
+	producer, worker *proc.Process
+	restarts         int
+}
+
+func (r *run) jobs(file string) []string {
+	text, err := os.ReadFile(filepath.Join(r.dir, file))
+	if !os.IsNotExist(err) {
+		require.NoError(r.t, err)
+	}
+	return strings.Fields(string(text))
+}
+
+// await restarts a worker that exits, as a process supervisor would. The limit allows for BullMQ, which takes up to a minute to
+// recover a job whose delivery was interrupted.
+func (r *run) await(done func() bool) bool {
+	return proc.Poll(3*proc.Patience, func() bool {
+		require.True(r.t, r.producer.Running(), "the producer has exited")
+		if r.worker.HasEnded() {
+			r.t.Logf("the worker has exited:\n%s", proc.Tail(r.worker.Out.String(), 5))
+			r.restarts++
+			require.Less(r.t, r.restarts, 20)
+			r.worker.Start()
+		}
+		return done()
+	})
+}
+
+// awaitProgress waits until further jobs have been accepted, and done if the worker is running.
+func (r *run) awaitProgress() {
+	r.t.Helper()
+	const further = 10
+	accepted, done := len(r.jobs("accepted")), len(r.jobs("done"))
+	require.True(r.t, r.await(func() bool {
+		return len(r.jobs("accepted")) >= accepted+further && (r.worker.Ended() == nil || len(r.jobs("done")) > done)
+	}), "no progress")
+}
+
+// drain pauses the producer and requires that every accepted job gets done.
+func (r *run) drain() {
+	r.t.Helper()
+	paused := len(r.jobs("paused"))
+	require.NoError(r.t, os.WriteFile(filepath.Join(r.dir, "pause"), nil, 0o600))
+	require.True(r.t, r.await(func() bool { return len(r.jobs("paused")) > paused }), "the producer does not pause")
+	if r.app.delivery == stored {
+		r.worker.Start()
+	}
+	var lost []string
+	r.await(func() bool {
+		done := r.jobs("done")
+		lost = slices.DeleteFunc(r.jobs("accepted"), func(job string) bool { return slices.Contains(done, job) })
+		return len(lost) == 0
+	})
+	require.Empty(r.t, lost, "accepted jobs were lost")
+}
+
+func (r *run) resume() { require.NoError(r.t, os.RemoveAll(filepath.Join(r.dir, "pause"))) }

@@ -1,0 +1,12 @@
+const { Queue, Worker } = require('bullmq');
+const { url, record, report, produce } = require('./harness.cjs');
+
+// With several shards, BullMQ's scripts need a hash tag.
+const options = { connection: { url }, ...(process.env.APP_SHARDS !== '1' && { prefix: '{bull}' }) };
+
+if (process.argv[2] === 'produce') {
+  const queue = new Queue('jobs', options).on('error', report);
+  produce((job) => queue.add('work', job));
+} else {
+  new Worker('jobs', async ({ data }) => record('done', data), options).on('error', report);
+}

@@ -1,0 +1,27 @@
+// The protocol between the Node.js applications and apps_test.go.
+const fs = require('node:fs');
+const path = require('node:path');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+const file = (name) => path.join(process.env.APP_DIR, name);
+const record = (name, job) => fs.appendFileSync(file(name), `${job}\n`);
+const report = (error) => console.log(String(error));
+
+async function produce(submit) {
+  for (let job = 1; ; job++) {
+    await sleep(20);
+    if (fs.existsSync(file('pause'))) {
+      record('paused', job);
+      continue;
+    }
+    try {
+      await submit(job);
+      record('accepted', job);
+    } catch (error) {
+      report(error);
+      record('failed', job);
+    }
+  }
+}
+
+module.exports = { url: process.env.REDIS_URL, record, report, produce };
