@@ -548,8 +548,8 @@ func (m *Machine) reset(a *Admin) string {
 	m.owners.stale, m.viewDirty, m.roleDirt, m.peersDirt = true, true, true, true
 	m.roleKnown = false
 	m.deriveRole()
-	if m.effects.Role != nil && replica {
-		m.effects.Role.Flush = true
+	if m.effects.Role != nil && (replica || m.cfg.Seeded) { // keys left in its files would keep a seeded node from joining again
+		m.effects.Role.Flush, m.effects.Role.FlushFiles = true, m.cfg.Seeded
 	}
 	return ""
 }

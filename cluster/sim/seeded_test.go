@@ -36,7 +36,8 @@ func quietFleet(seed uint64, shards, replicas, spares int, tune func(*Params)) *
 
 // eachFleet runs a scenario on formed clusters with clients, and then requires convergence.
 func eachFleet(t *testing.T, shards, replicas, spares int, tune func(*Params), scenario func(*testing.T, *fleet)) {
-	for seed := *simSeed; seed < *simSeed+uint64(seedCount(4, 2)); seed++ {
+	for i := range uint64(seedCount(2, 1)) {
+		seed := *simSeed + 3*i // from 1: async without host names, then strict with them
 		t.Run(fmt.Sprintf("%dx%d+%d/%d", shards, replicas, spares, seed), func(t *testing.T) {
 			f := quietFleet(seed, shards, replicas, spares, tune)
 			if f.converge() {

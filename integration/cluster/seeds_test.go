@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"net/http"
 	"os"
 	"slices"
@@ -91,7 +90,7 @@ func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
 
 	status, _ := proc.Run(proc.Binary(), "cluster", "status", entry.Addr())
 	require.Contains(t, status, "whose data may return")
-	require.Contains(t, status, fmt.Sprintf("del-node %s %s --drop-slots", lost.Addr(), old))
+	require.Contains(t, status, old+" --drop-slots and sextant cluster fix")
 	g.AwaitAll("the failure of the old node", func(n *proc.Node) bool { return strings.Contains(n.Do("CLUSTER", "NODES"), "master,fail") })
 	g.Tool("del-node", lost.Addr(), old, "--drop-slots", "--yes")
 	g.Tool("fix", lost.Addr(), "--yes")
@@ -102,7 +101,7 @@ func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
 
 func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	t.Parallel()
-	g := seededGrid(t, 2, 1)
+	g := seededGrid(t, 2, 1, "--appendonly", "yes")
 	g.Start(g.Nodes...)
 	awaitFormation("member", g.Nodes...)
 	entry := slices.MinFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
@@ -142,4 +141,8 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	slices.SortFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
 	awaitFormation("removed", g.Nodes[3:]...)
 	require.Contains(t, g.ToolFails("scale", g.Nodes[5].Addr(), "--shards", "1"), "has been removed")
+
+	// A StatefulSet that grows again brings the old volumes back.
+	g.Nodes[5].Restart()
+	awaitFormation("member", g.Nodes[5])
 }

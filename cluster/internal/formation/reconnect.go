@@ -28,7 +28,7 @@ func (m *Machine) reconnect(s *step) Status {
 			strangers = append(strangers, seed)
 		default:
 			acquainted = true
-			if n.IP != seed.Host || n.CPort != r.BusPort {
+			if !alive(n) && (n.IP != seed.Host || n.CPort != r.BusPort) {
 				s.do(core.Admin{Kind: core.AdminSearch, IP: seed.Host, CPort: r.BusPort})
 			}
 		}

@@ -110,7 +110,7 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 		}
 		if v.Assigned < slot.Count {
 			st := status(Waiting, "%d slots are unassigned, and this empty node does not take them by itself", slot.Count-v.Assigned)
-			st.Advice = fmt.Sprintf("Assign them, empty, with sextant cluster fix %s. %s", address(s.me), afterLoss)
+			st.Advice = fmt.Sprintf("Assign them, empty, with sextant cluster fix %s. %s", entryAddress(v), afterLoss)
 			return st
 		}
 		if primary = m.neediestPrimary(s); primary == nil {
@@ -137,10 +137,8 @@ func awaitPrimary(s *step, primary *topology.Node) Status {
 		return status(Joining, "waiting for primary %s to answer or to be replaced", describe(primary))
 	}
 	st := status(Waiting, "this node is empty and does not take over the slots of %s", describe(primary))
-	entry := address(s.me)
-	st.Advice = fmt.Sprintf("The empty node %s waits for a shard whose data may return. Start a node of that shard with its data directory. "+
-		"If the data is gone for good, ", entry)
-	switch {
+	st.Advice = "An empty node waits for a shard whose data may return. Start a node of that shard with its data directory. If the data is gone for good, "
+	switch entry := entryAddress(v); {
 	case !v.HasQuorum:
 		st.Advice += fmt.Sprintf("recover the quorum with sextant cluster fix %s.", entry)
 	case replica != nil:
@@ -150,6 +148,12 @@ func awaitPrimary(s *step, primary *topology.Node) Status {
 			entry, primary.ID, afterLoss)
 	}
 	return st
+}
+
+// entryAddress names a live node for the tools. All waiting nodes name the same one, so that status gives their advice once.
+func entryAddress(v *topology.View) string {
+	i := slices.IndexFunc(v.Nodes, func(n topology.Node) bool { return n.Myself || alive(&n) })
+	return address(&v.Nodes[i])
 }
 
 // neediestPrimary places this node together with the other new nodes, or returns nil while it is another's turn. The nodes act one at
