@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -18,6 +19,7 @@ const backupTimeout = 24 * time.Hour
 func backupCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.BackupOptions
+	var keep uint
 	c := &cobra.Command{
 		Use:   "backup ENTRY directory",
 		Short: "Save all shards at one point in time as RDB files",
@@ -27,6 +29,10 @@ func backupCommand(t *terminal) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			if o.MaxPause < time.Millisecond {
 				return admin.Errorf("", "--max-pause must be at least 1ms")
+			}
+			dir := args[1]
+			if keep > 0 {
+				dir = filepath.Join(dir, time.Now().UTC().Format(rotatedName))
 			}
 			bar := &progress{t: t}
 			opts, err := v.options(t, bar)
@@ -39,15 +45,18 @@ func backupCommand(t *terminal) *cobra.Command {
 			ctx, cancel := context.WithTimeout(ctx, v.timeout)
 			defer cancel()
 			if v.dryRun {
-				steps, err := admin.PreviewBackup(ctx, opts, args[0], args[1], o)
+				steps, err := admin.PreviewBackup(ctx, opts, args[0], dir, o)
 				if bar.clear(); err != nil {
 					return err
 				}
 				return printDryRun(t, v.json, nil, steps)
 			}
-			info, err := admin.Backup(ctx, opts, args[0], args[1], o)
+			info, err := admin.Backup(ctx, opts, args[0], dir, o)
 			if bar.clear(); err == nil {
 				printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
+			}
+			if err == nil && keep > 0 {
+				err = pruneBackups(dir, keep)
 			}
 			return err
 		},
@@ -55,6 +64,7 @@ func backupCommand(t *terminal) *cobra.Command {
 	v.flags(c, backupTimeout)
 	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
+	c.Flags().UintVar(&keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` of them")
 	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
 	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
