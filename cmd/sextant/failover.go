@@ -42,7 +42,7 @@ func failoverCommand(t *terminal) *cobra.Command {
 					admin.Promoted
 				}{true, promoted})
 			default:
-				fmt.Fprintf(t.out, "[OK] %s has replaced %s as primary.\n", promoted.Addr, promoted.Replaced)
+				printPromoted(t, promoted)
 			}
 			return err
 		},
@@ -52,4 +52,8 @@ func failoverCommand(t *terminal) *cobra.Command {
 	c.Flags().BoolVar(&takeover, "takeover", false, "like --force, but without a quorum; use it only if the primary is stopped")
 	exclusiveFlags(c, "force", "takeover")
 	return c
+}
+
+func printPromoted(t *terminal, promoted admin.Promoted) {
+	fmt.Fprintf(t.out, "[OK] %s has replaced %s as primary.\n", promoted.Addr, promoted.Replaced)
 }

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sextantdb/sextant/cluster/admin"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+func prepareStopCommand(t *terminal) *cobra.Command {
+	var l login
+	var timeout, linger time.Duration
+	c := &cobra.Command{
+		Use:   "prepare-stop ENTRY",
+		Short: "Hand over the node's shard, and give clients time to follow",
+		Long: "If the node is a primary, hand its shard to a replica, without asking for confirmation. Then wait, even\n" +
+			"after a failure, while the node redirects its clients. Run this before stopping a node whose address\n" +
+			"disappears with it, such as a container: a client that has not been redirected waits for a timeout.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := l.complete(t); err != nil {
+				return err
+			}
+			opts := admin.Options{User: l.user, Password: l.pass, TLS: l.tls}
+			ctx, cancel := context.WithTimeout(c.Context(), timeout)
+			defer cancel()
+			defer time.Sleep(linger) // no signal says that all clients have followed
+			return handOver(ctx, t, opts, args[0])
+		},
+	}
+	l.flags(c)
+	c.Flags().DurationVar(&timeout, "timeout", 20*time.Second, "time limit for the handover")
+	c.Flags().DurationVar(&linger, "linger", 5*time.Second, "how long to wait afterwards")
+	return c
+}
+
+func handOver(ctx context.Context, t *terminal, opts admin.Options, addr string) error {
+	conn, err := client.Dial(ctx, addr, client.Options{Username: opts.User, Password: opts.Password, TLS: opts.TLS})
+	if err != nil {
+		return admin.Errorf("", "%v", err)
+	}
+	defer func() { _ = conn.Close() }()
+	role, err := conn.DoContext(ctx, "ROLE")
+	if err == nil {
+		err = role.Err()
+	}
+	if err != nil {
+		return admin.Errorf("", "reading the role of %s: %v", addr, err)
+	}
+	if len(role.Elems) == 0 || role.Elems[0].Text() != "master" {
+		fmt.Fprintf(t.out, "[OK] %s is not a primary.\n", addr)
+		return nil
+	}
+	plan, err := admin.PlanFailover(ctx, opts, addr, "", admin.Handover)
+	if err != nil {
+		return err
+	}
+	promoted, err := plan.Apply(ctx)
+	if err == nil {
+		printPromoted(t, promoted)
+	}
+	return err
+}
