@@ -26,6 +26,16 @@ conda_install() {
   timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
 }
 
+# conda_tool PACKAGE=VERSION puts the programs of a conda-forge package on PATH.
+conda_tool() {
+  local dir=$tools/${1/=/-}
+  [ -d "$dir/bin" ] || conda_install "$dir" "$1" || return 1
+  PATH=$dir/bin:$PATH
+}
+
+# install_renderers provides the programs that read the Helm chart and the Compose file.
+install_renderers() { conda_tool kubernetes-helm=4.2.0 && conda_tool docker-compose=5.5.1; }
+
 # go_tool PACKAGE VERSION [conda] puts that version of a Go program on PATH. With "conda", it
 # prefers the prebuilt package of the same name.
 go_tool() {

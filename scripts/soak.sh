@@ -6,10 +6,12 @@
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 3
+#   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with three event loops per server. The matrix of background jobs
-# and loads follows, then every fuzz target for 10 s, and the install tests run last.
+# and loads follows, then every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the
+# Compose file and the install tests run last.
 #
 # The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
@@ -48,6 +50,19 @@ if [ "${1:-}" = apps ]; then
   apps "${2:-.}" "${3:-1}"
   exit
 fi
+
+# Runs the tests of integration/deploy whose name matches $1. They need unprivileged user namespaces.
+deploy() {
+  local package
+  install_renderers || return
+  for package in etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-client=1.34.3; do conda_tool "$package" || return; done
+  SEXTANT_SOAK=1 go test ./integration/deploy -count=1 -v -timeout 0 -run "$1"
+}
+
+if [ "${1:-}" = deploy ]; then
+  deploy "${2:-.}"
+  exit
+fi
 if [ "${1:-}" = fuzz ]; then
   fuzz "${2:-10s}" "${3:-.}"
   exit
@@ -83,5 +98,6 @@ go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
+deploy . || status=1
 scripts/test-install.sh || status=1
 exit $status

@@ -1,0 +1,32 @@
+{{- $labels := merge (include "sextant.labels" . | fromYaml) (.Values.monitoring.labels | default dict) }}
+{{- if .Values.monitoring.serviceMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "sextant.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "sextant.releaseLabels" . | nindent 6 }}
+      app.kubernetes.io/component: discovery
+  endpoints:
+    - port: http
+      interval: {{ .Values.monitoring.interval }}
+      relabelings:
+        {{- /* The alert rules and the dashboard need one job per cluster, with the prefix "sextant". */}}
+        - {action: replace, targetLabel: job, replacement: sextant-{{ .Release.Namespace }}-{{ .Release.Name }}}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if .Values.monitoring.alertRules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "sextant.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  groups: {{- (.Files.Get "files/alerts.yml" | fromYaml).groups | required "files/alerts.yml must link to scripts/monitoring/alerts.yml" | toYaml | nindent 4 }}
+{{- end }}

@@ -1,0 +1,105 @@
+# The StatefulSet has shards * (1 + replicasPerShard) Pods. An upgrade that changes either value moves the data.
+shards: 3
+replicasPerShard: 1
+
+image:
+  repository: sextant
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # a list of {name: SECRET}
+
+# Directives, in redis.conf syntax. A list writes one line per item.
+config:
+  cluster-node-timeout: 5000
+  repl-backlog-size: 64mb
+  maxmemory-clients: 5%
+
+# The memory request defaults to the limit.
+resources:
+  requests:
+    cpu: 500m
+  limits:
+    memory: 2Gi
+# maxmemory as a share of the memory limit. The rest is for snapshots, replica buffers and the runtime.
+maxmemoryPercent: 60
+
+auth:
+  enabled: true
+  # Without password or existingSecret, the chart generates a password at the first install.
+  password: ""
+  existingSecret: ""
+  secretKey: password
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. It turns on TLS for clients, replication and the cluster bus.
+  existingSecret: ""
+
+persistence:
+  enabled: true
+  size: 8Gi
+  storageClass: "" # default: the cluster's default class
+
+# The Service for cluster clients.
+service:
+  annotations: {}
+
+# The Service at which the cluster looks like one standalone server.
+endpoint:
+  enabled: true
+  type: ClusterIP
+  annotations: {}
+
+# The unit that the copies of a shard avoid sharing: zone, node, or auto (zone from Kubernetes 1.35, otherwise node).
+failureDomain: auto
+# Whether a Pod may break the even spread over zones and Nodes: ScheduleAnyway or DoNotSchedule.
+spread:
+  zones: ScheduleAnyway
+  nodes: ScheduleAnyway
+
+disruptionBudget:
+  enabled: true
+
+monitoring:
+  # These need the Prometheus Operator. The alert rules cover all Sextant jobs, so enable them in one release.
+  serviceMonitor: false
+  alertRules: false
+  interval: 15s
+  labels: {} # labels that your Prometheus selects
+
+backup:
+  # A PersistentVolumeClaim for the backups. It turns on the CronJob.
+  existingClaim: ""
+  schedule: "0 3 * * *"
+  keep: 7
+  extraArgs: [] # for sextant cluster backup, such as --from-replicas
+
+# The backup, scaling and test Pods.
+jobs:
+  scaleTimeout: 6h
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+
+# How long a stopping Pod redirects clients after its handover.
+lingerSeconds: 5
+# This must cover the handover, lingerSeconds and the final save.
+terminationGracePeriodSeconds: 120
+# The pause between two Pods of a rolling update, during which clients learn the new topology.
+minReadySeconds: 5
+clusterDomain: cluster.local
+
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
