@@ -170,12 +170,15 @@ func (f *clientFlags) dispatch(ctx context.Context, s *cli.Session, t *terminal,
 			return errReported
 		}
 		return err
-	case len(argv) > 0:
+	case len(argv) > 0 && !strings.EqualFold(argv[0], "help"):
 		return s.Run(ctx, argv, f.repeat)
 	}
 	table, err := node.DocTable()
 	if err != nil {
 		return fmt.Errorf("building the command table: %w", err)
+	}
+	if len(argv) > 0 {
+		return s.Help(table, argv[1:])
 	}
 	if t.asks && isTerminal(t.out) && os.Getenv("TERM") != "dumb" {
 		return s.Prompt(ctx, table, historyFile())

@@ -157,6 +157,7 @@ PING
 	compare(closed, "PING\n")
 
 	ours := linkAs(t, "valkey-cli")
+	assert.Contains(t, runClient(t, ours, closed+"help get", "").Stdout, "GET key\n")
 	refused := runClient(t, ours, port+"-n 99 FLUSHDB", "")
 	assert.Equal(t, clientResult{"", "SELECT 99 failed: ERR DB index is out of range\n", 1}, refused)
 

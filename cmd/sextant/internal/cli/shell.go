@@ -34,6 +34,11 @@ func (s *Session) Script(ctx context.Context, input io.Reader, table *command.Ta
 	}
 }
 
+// Help prints the help on a command or group, without connecting.
+func (s *Session) Help(table *command.Table, topic []string) error {
+	return s.write([]byte(catalog{table}.help(topic)))
+}
+
 // Prompt runs the line editor on the process's terminal until the user quits. An empty
 // historyFile keeps the history in memory.
 func (s *Session) Prompt(ctx context.Context, table *command.Table, historyFile string) error {
