@@ -52,17 +52,18 @@ func (l *ledger) writeDuring(t *testing.T, step func()) {
 	writer.Go(func() {
 		client := l.connect()
 		defer func() { _ = client.Close() }()
-		failed, longest, last := 0, time.Duration(0), time.Now()
+		failed, longest, last := map[string]int{}, time.Duration(0), time.Now()
 		for pace := time.Tick(2 * time.Millisecond); ctx.Err() == nil; <-pace {
-			if key := l.newKey(); client.Set(ctx, key, valueOf(key), 0).Err() == nil {
+			key := l.newKey()
+			if err := client.Set(ctx, key, valueOf(key), 0).Err(); err == nil {
 				l.acked = append(l.acked, key)
 				acked.Add(1)
 				longest, last = max(longest, time.Since(last)), time.Now()
 			} else if ctx.Err() == nil {
-				failed++
+				failed[err.Error()]++
 			}
 		}
-		t.Logf("%d writes acknowledged, %d failed; longest gap %v", acked.Load(), failed, longest.Round(time.Millisecond))
+		t.Logf("%d writes acknowledged; longest gap %v; errors: %v", acked.Load(), longest.Round(time.Millisecond), failed)
 	})
 	progress := func() {
 		goal := acked.Load() + 100

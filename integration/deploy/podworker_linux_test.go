@@ -233,7 +233,7 @@ func (w *podWorker) volumeDir(v volume, dir string) (string, error) {
 	var err error
 	switch {
 	case v.PersistentVolumeClaim != nil:
-		return w.standIn.claimDir(v.PersistentVolumeClaim.ClaimName)
+		return w.standIn.attach(v.PersistentVolumeClaim.ClaimName, w.pod.Spec.NodeName)
 	case v.Secret != nil:
 		files, err = get[secret](w.standIn.api, corePath+"/secrets/"+v.Secret.SecretName)
 	case v.ConfigMap != nil:

@@ -73,6 +73,16 @@ func (s *standIn) syncVolumes() error {
 	return err
 }
 
+// attach pins a claim's volume to a Node, like a zonal disk, and returns its directory.
+func (s *standIn) attach(name, node string) (string, error) {
+	dir, err := s.claimDir(name)
+	if err == nil {
+		_, err = s.api.request(http.MethodPatch, "/api/v1/persistentvolumes/"+filepath.Base(dir), fmt.Sprintf(`{"spec": {"nodeAffinity": {"required":
+			{"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [%q]}]}]}}}}`, node))
+	}
+	return dir, err
+}
+
 func (s *standIn) claimDir(name string) (string, error) {
 	c, err := get[claim](s.api, corePath+"/persistentvolumeclaims/"+name)
 	return filepath.Join(s.volumes, c.Spec.VolumeName), err
