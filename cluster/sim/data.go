@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -24,8 +25,9 @@ func (k keepData) String() string {
 
 // op is one entry of a journal.
 type op struct {
-	key int    // -1 for a PING
-	val uint64 // 0 deletes
+	key  int    // -1 for a PING or a unit
+	val  uint64 // 0 deletes
+	unit *unitEntry
 }
 
 // dataset models a node's keyspace and journal, and its link to a primary (link.go). It makes no decision about
@@ -34,6 +36,7 @@ type dataset struct {
 	p       *proc
 	kv      []uint64 // by key: the write it holds, 0 = absent; then the transit state of each key
 	keys    int64
+	units   txn.Ledger
 	changes int64
 	shard   bus.ShardID // the owner of the data, for the checker
 
@@ -78,6 +81,7 @@ func (d *dataset) init(p *proc) {
 // copyOf takes another process's data as it lies on disk.
 func (d *dataset) copyOf(o *dataset) {
 	copy(d.kv, o.kv)
+	d.replaceUnits(o.units.Snapshot())
 	d.keys, d.shard = o.keys, o.shard
 	d.replid, d.replid2, d.second, d.offset = o.replid, o.replid2, o.second, o.offset
 	d.log, d.base = slices.Clone(o.log), o.base
@@ -111,7 +115,7 @@ func (d *dataset) boot() {
 // flush deletes all keys.
 func (d *dataset) flush() {
 	clear(d.kv)
-	d.keys = 0
+	d.keys, d.units = 0, txn.Ledger{}
 	d.changes++
 }
 
@@ -167,7 +171,7 @@ func (d *dataset) held() core.Mono { return max(d.loaded, d.stuck, d.p.paused) }
 
 // write executes a local write.
 func (d *dataset) write(key int, val uint64) {
-	d.append(op{key, val})
+	d.append(op{key: key, val: val})
 	d.lastWrite = d.offset
 	d.p.srv.wrote(key)
 }
@@ -189,9 +193,14 @@ func (d *dataset) apply(o op) {
 	if k := d.p.w.p.Backlog; len(d.log) > 2*k {
 		d.trim(d.offset - int64(k))
 	}
-	if o.key < 0 {
-		return
+	if o.unit != nil {
+		d.applyUnit(o.unit)
+	} else if o.key >= 0 {
+		d.set(o)
 	}
+}
+
+func (d *dataset) set(o op) {
 	had := d.kv[o.key] != 0
 	d.kv[o.key] = o.val
 	if o.key >= d.p.w.p.Keys {

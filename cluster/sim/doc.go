@@ -13,6 +13,7 @@
 //   - server.go: the driver of its shard controller and commit tracker
 //   - data.go, link.go, request.go: models of the journal, the replication link and the request path
 //   - transfer.go, transfer_files.go: a model of the jobs of atomic slot migration
+//   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/txn) and their invariants
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - operate.go, availability.go: random maintenance and its invariants
@@ -54,6 +55,9 @@
 //	24     No reply leaves before its level: the fsync under appendfsync always, and every member of
 //	       the in-sync set in strict mode. A write also needs cluster-strict-min-in-sync copies.
 //	25     A node does not answer READONLY for a slot that it serves.
+//	26     In strict mode, all writes of a cross-shard unit survive or none does, as its client was told.
+//	27     In strict mode, units and ordinary requests are strictly serializable.
+//	28     After healing, no hold, intent or decision remains.
 //
 // Machine.Check also runs after each step. Async mode may lose other writes (Counts.LostWrites),
 // and a takeover or cold start voids 20 for its shard. After quorum recovery, the invariants hold

@@ -138,7 +138,7 @@ func (d *dataset) connect(y *proc) {
 // fullSync replaces the data with a snapshot, unless the connection ends first.
 func (d *dataset) fullSync(l *feed) {
 	w, p, s := d.p.w, d.p, &l.y.data
-	kv := slices.Clone(s.kv)
+	kv, units := slices.Clone(s.kv), s.units.Snapshot()
 	keys, offset, id, id2, second := s.keys, s.offset, s.replid, s.replid2, s.second
 	took := max(p.r.in(w.p.FullMin, w.p.FullMax), d.slowSync)
 	l.sent, l.heard = offset, w.now+took
@@ -153,6 +153,7 @@ func (d *dataset) fullSync(l *feed) {
 			return
 		}
 		copy(d.kv, kv)
+		d.replaceUnits(units)
 		d.reset(id, offset)
 		d.keys, d.replid2, d.second, d.changes = keys, id2, second, d.changes+1
 		d.synced, d.shard, d.damaged, d.unpositioned = true, s.shard, false, false

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/txn"
 )
 
 // Params are the conditions of one run, drawn from the seed. Safety must not depend on any
@@ -49,15 +50,18 @@ type Params struct {
 	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
 	Migrations             bool             // slots move atomically while faults strike
 	snapshots              bool             // and shards restart from their last saves
+	Units                  bool             // clients also run cross-shard units
 	LoadMax                core.Mono        // a start loads the data for up to this long
 	MixedTimeouts          bool             // some nodes have a node timeout below T
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	// Rules that are switched off, by tests only.
-	Omit        core.Rule
-	Ablate      core.Ablation
-	ablateMove  moveAblation
-	ablateShard shard.Rule
-	ablateHold  bool // replies ignore the commit tracker
+	Omit           core.Rule
+	Ablate         core.Ablation
+	ablateMove     moveAblation
+	ablateShard    shard.Rule
+	ablateUnit     txn.Rule
+	ablateUnitWait bool // ordinary requests ignore holds
+	ablateHold     bool // replies ignore the commit tracker
 }
 
 const (

@@ -47,7 +47,7 @@ func (s *server) handle(q request) {
 			q.answer(a)
 		} else if admission.Loading || verdict != shard.Admit {
 			q.answer(answer{v: vDown})
-		} else {
+		} else if !s.units.delays(q) {
 			s.execute(q)
 		}
 	}
@@ -103,13 +103,16 @@ func (s *server) execute(q request) {
 	p, w, v := s.p, s.p.w, s.p.view
 	w.check.executing(p, q.key, q.asking)
 	p.servedAt = w.now
+	found := s.d.kv[q.key]
 	if q.write {
 		w.lastVal++
 		s.d.write(q.key, w.lastVal)
 	}
 	val, moves, level := s.d.kv[q.key], w.check.moves[q.key], s.audit.levelOf(q)
+	replied := w.ordinary(q.key, found, val)
 	r := reply{need: max(s.marks[q.key], s.commits.Least()), send: func() {
 		s.audit.sent(level)
+		replied()
 		if v.VoterVer > 0 && w.p.Strict {
 			w.check.told(p, v.Shard, v.VoterVer, q.key, val, moves)
 		}

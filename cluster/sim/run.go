@@ -54,6 +54,9 @@ func play(pl Plan, traced bool) *World {
 	}
 	w.phase, w.home = faulty, w.procs[0].view.Cluster
 	w.addClients()
+	if w.p.Units {
+		w.startUnits()
+	}
 	w.run(2 * w.p.T)
 	for _, f := range pl.Faults {
 		w.at(f.At, func() { w.strike(f) })
@@ -64,6 +67,9 @@ func play(pl Plan, traced bool) *World {
 	w.run(pl.Length)
 	if w.bad == nil {
 		w.heal()
+	}
+	if w.bad == nil && w.p.Units {
+		w.checkUnits()
 	}
 	return w
 }

@@ -21,6 +21,7 @@ type server struct {
 	state   shard.State // the controller's last state
 	commits *commit.State
 	audit   replyAudit
+	units   *unitShard // nil unless the node is a primary in a run with units
 
 	files    *shard.Position // where the data files end; nil if unknown
 	loaded   bool
@@ -83,6 +84,7 @@ func (s *server) step(in shard.Input) shard.Effects {
 	e, old := s.ctl.Step(in), s.state
 	s.state = e.State
 	s.p.w.check.published(s.p, e.State)
+	s.followTerm()
 	if e.State.Phase != old.Phase {
 		s.p.w.log("%s is %s", s.p, e.State.Phase)
 	}

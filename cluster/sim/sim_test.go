@@ -105,6 +105,10 @@ func (c *Counts) add(o *Counts) {
 	c.LostWrites += o.LostWrites
 	c.Elections += o.Elections
 	c.Handoffs += o.Handoffs
+	c.Units += o.Units
+	c.UnitsInDoubt += o.UnitsInDoubt
+	c.InheritedIntents += o.InheritedIntents
+	c.Histories += o.Histories
 	c.Inherited += o.Inherited
 	c.Handovers += o.Handovers
 	c.Restarts += o.Restarts

@@ -172,7 +172,7 @@ func (w *World) migrate(r *rng, key int, to *proc) {
 	var value, promised, proposed uint64
 	var committed func() bool
 	source.steps(w.now+r.in(w.p.T/20, w.p.T), func() { source.resolve(proposed) }, append(w.durableSteps(source, target),
-		func() bool { return source.writable() && from.view.MyShardOwns(s) },
+		func() bool { return source.writable() && from.view.MyShardOwns(s) && source.drained() },
 		func() bool {
 			from.data.setTransit(key, outgoing)
 			frozen, value, h.version, committed = true, from.data.kv[key], from.view.SlotVer, source.committed()

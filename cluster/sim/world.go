@@ -56,6 +56,7 @@ const (
 	forNodes // + index
 
 	forMigrations uint64 = 1 << 32
+	forUnits      uint64 = 1 << 31 // and the next
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
 
@@ -85,6 +86,10 @@ func (q *events) Pop() any {
 type World struct {
 	actors    []*actor // of atomic migrations
 	snapshots snapshots
+
+	history    history // of a run with units
+	unitFaults *rng
+	disturbed  core.Mono // disturb rests until then
 
 	plan Plan
 	p    Params
@@ -139,6 +144,7 @@ type Counts struct {
 	Steps, Messages, Acked, Reads, Refused, Elections, Handovers, Restarts, Partials, Fulls, LostWrites uint64
 	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
 	InDoubt                                                                                             uint64 // held replies that were failed
+	Units, UnitsInDoubt, InheritedIntents, Histories                                                    uint64 // of cross-shard units
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono

@@ -1,0 +1,329 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Op is a call whose keys are in one slot.
+type Op struct {
+	Call
+	Slot slot.Slot
+	// Write is set if the call changes data. In a planned unit, it means that the plan may change the slot.
+	Write bool
+}
+
+// Unit is work that must be atomic. A Coordinator does not modify it.
+type Unit struct {
+	// Ops run in this order on each shard.
+	Ops []Op
+	// Plan, if not nil, makes the unit a planned one: Ops only read, and Plan derives the writes from their replies while all
+	// slots are held. It may write only to slots of Ops that have Write set.
+	Plan func(replies [][]byte, operandBytes int64) []Op
+	// Watched, Operands and Checks are distributed to the shards' locks by slot; see Lock.
+	Watched          []slot.Slot
+	Operands, Checks []Op
+	// Admit are the Checks of every shard.
+	Admit []Call
+	User  string
+	Proto int
+}
+
+// Owner is a shard and its primary.
+type Owner struct{ Shard, Node string }
+
+// Network is the cluster as a Coordinator sees it. Callbacks run on the coordinator's goroutine, after the call that took them
+// has returned.
+type Network interface {
+	Now() time.Duration
+	After(d time.Duration, f func())
+	// Owner returns the current owner of s, if it has one.
+	Owner(s slot.Slot) (Owner, bool)
+	// Call sends r at most once, and calls done once. The status is Lost after timeout.
+	Call(node string, r *Request, timeout time.Duration, done func(Response))
+	// Send is Call without an answer.
+	Send(node string, r *Request)
+	// Cancelled reports whether the client has left.
+	Cancelled() bool
+}
+
+// Result is the outcome of an attempt. With the status OK the unit has taken effect, with Lost it may have, and otherwise it has
+// not and never will.
+type Result struct {
+	Status Status
+	Err    string
+	// Replies belong to Unit.Ops, or to the result of Unit.Plan. A reply is nil if it was lost in a failure after the decision.
+	Replies [][]byte
+}
+
+// part is one shard's share of an attempt.
+type part struct {
+	Owner
+	lock     Lock
+	readAt   []int // for each of lock.Reads, its index in Unit.Ops
+	calls    []Call
+	callAt   []int // for each of calls, its index in Result.Replies
+	asked    bool  // it may have a hold or an intent
+	advanced bool  // it has confirmed or prepared
+}
+
+func (p *part) slot() slot.Slot { return p.lock.Slots[0] }
+
+// Coordinator runs one attempt. It is not safe for concurrent use.
+type Coordinator struct {
+	id       ID
+	unit     *Unit
+	net      Network
+	timeouts Timeouts
+	done     func(Result) // nil after the attempt has ended
+
+	parts        []*part // in the order of shard ids
+	bySlot       map[slot.Slot]*part
+	home         *part   // nil if nothing is written
+	others       []*part // the other written shards
+	replies      [][]byte
+	operandBytes int64
+}
+
+// Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
+func Coordinate(id ID, u *Unit, net Network, t Timeouts, done func(Result)) {
+	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: map[slot.Slot]*part{}, replies: make([][]byte, len(u.Ops))}
+	if !c.split() {
+		c.finish(Result{Status: Retry})
+		return
+	}
+	c.hold(0)
+}
+
+// split assigns the unit to shards, and reports whether all its slots have an owner.
+func (c *Coordinator) split() bool {
+	u := c.unit
+	for _, op := range u.Ops {
+		p := c.partOf(op.Slot)
+		if p == nil {
+			return false
+		}
+		p.lock.Exclusive = p.lock.Exclusive || op.Write
+	}
+	for _, s := range u.Watched {
+		p := c.partOf(s)
+		if p == nil {
+			return false
+		}
+		p.lock.Watched = append(p.lock.Watched, s)
+	}
+	slices.SortFunc(c.parts, func(a, b *part) int { return cmp.Compare(a.Shard, b.Shard) })
+	for i, op := range u.Ops {
+		if p := c.bySlot[op.Slot]; u.Plan != nil || !p.lock.Exclusive {
+			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
+		} else {
+			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
+		}
+	}
+	for _, op := range u.Operands {
+		l := &c.bySlot[op.Slot].lock
+		l.Operands = append(l.Operands, op.Call)
+	}
+	for _, op := range u.Checks {
+		l := &c.bySlot[op.Slot].lock
+		l.Checks = append(l.Checks, op.Call)
+	}
+	c.chooseHome()
+	return true
+}
+
+// partOf returns the part that holds s, or nil if s has no owner.
+func (c *Coordinator) partOf(s slot.Slot) *part {
+	if p := c.bySlot[s]; p != nil {
+		return p
+	}
+	owner, ok := c.net.Owner(s)
+	if !ok {
+		return nil
+	}
+	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.Shard == owner.Shard })
+	if i < 0 {
+		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: Lock{Checks: slices.Clip(c.unit.Admit), User: c.unit.User, Proto: c.unit.Proto}})
+	}
+	p := c.parts[i]
+	p.lock.Slots, c.bySlot[s] = append(p.lock.Slots, s), p
+	return p
+}
+
+func (c *Coordinator) chooseHome() {
+	for _, p := range c.parts {
+		switch {
+		case len(p.calls) == 0:
+		case c.home == nil:
+			c.home = p
+		default:
+			c.others = append(c.others, p)
+		}
+	}
+}
+
+// next returns the request that follows the hold of p.
+func (c *Coordinator) next(p *part) *Request {
+	if len(p.calls) == 0 {
+		return &Request{Kind: Confirm, ID: c.id}
+	}
+	r := &Request{Kind: Prepare, ID: c.id, Calls: p.calls, Home: c.home.slot()}
+	if p == c.home {
+		r.Kind = Decide
+		for _, other := range c.others {
+			r.Others = append(r.Others, other.slot())
+		}
+	}
+	return r
+}
+
+// hold takes the hold of parts[i] and of all later parts. The last request includes the next step if that is known and does not
+// have to wait for another shard.
+func (c *Coordinator) hold(i int) {
+	if i == len(c.parts) {
+		c.prepare()
+		return
+	}
+	p, r := c.parts[i], &Request{ID: c.id}
+	if i == len(c.parts)-1 && c.unit.Plan == nil && (p != c.home || i == 0) {
+		r = c.next(p)
+	}
+	r.Kind, r.Then, r.Lock, p.asked = Hold, r.Kind, &p.lock, true
+	if r.Then == Decide {
+		c.decide(r)
+		return
+	}
+	c.net.Call(p.Node, r, c.timeouts.Hold, func(got Response) {
+		if got.Status != OK || len(got.Reads) != len(p.readAt) {
+			c.abort(got)
+			return
+		}
+		for k, at := range p.readAt {
+			c.replies[at] = got.Reads[k]
+		}
+		p.advanced, c.operandBytes = r.Then != 0, c.operandBytes+got.OperandBytes
+		c.hold(i + 1)
+	})
+}
+
+// prepare runs while all slots are held. It has every shard except the home confirm or prepare.
+func (c *Coordinator) prepare() {
+	if c.unit.Plan != nil {
+		writes := c.unit.Plan(c.replies, c.operandBytes)
+		c.replies = make([][]byte, len(writes))
+		for i, op := range writes {
+			p := c.bySlot[op.Slot]
+			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
+		}
+		c.chooseHome()
+	}
+	pending := 1
+	advanced := func() {
+		switch pending--; {
+		case pending > 0:
+		case c.home == nil:
+			c.finish(Result{Status: OK, Replies: c.replies})
+		default:
+			c.decide(c.next(c.home))
+		}
+	}
+	for _, p := range c.parts {
+		if p == c.home || p.advanced {
+			continue
+		}
+		pending++
+		c.net.Call(p.Node, c.next(p), c.timeouts.Hold, func(got Response) {
+			if p.advanced = got.Status == OK; p.advanced {
+				advanced()
+			} else {
+				c.abort(got)
+			}
+		})
+	}
+	advanced()
+}
+
+func (c *Coordinator) decide(r *Request) {
+	if c.net.Cancelled() {
+		c.abort(Response{Status: Retry})
+		return
+	}
+	c.net.Call(c.home.Node, r, c.timeouts.Finish, func(got Response) {
+		switch got.Status {
+		case OK:
+			c.collect(c.home, got)
+			c.apply()
+		case Lost: // the shards recover by themselves
+			c.finish(Result{Status: Lost})
+		default:
+			c.abort(got)
+		}
+	})
+}
+
+func (c *Coordinator) collect(p *part, got Response) {
+	if len(got.Results) == len(p.callAt) {
+		for k, at := range p.callAt {
+			c.replies[at] = got.Results[k]
+		}
+	}
+}
+
+// apply completes a decided unit. It follows failovers until the time limit, and leaves the rest to the home.
+func (c *Coordinator) apply() {
+	pending, applied, deadline := len(c.others), true, c.net.Now()+c.timeouts.Finish
+	if pending == 0 {
+		c.finish(Result{Status: OK, Replies: c.replies})
+	}
+	for _, p := range c.others {
+		var send func()
+		receive := func(got Response) {
+			if got.Status != OK && c.net.Now() < deadline {
+				c.net.After(c.timeouts.Retry(), send)
+				return
+			}
+			c.collect(p, got)
+			applied = applied && got.Status == OK
+			if pending--; pending > 0 {
+				return
+			}
+			if applied {
+				c.net.Send(c.home.Node, &Request{Kind: Forget, ID: c.id})
+			}
+			c.finish(Result{Status: OK, Replies: c.replies})
+		}
+		send = func() {
+			if owner, ok := c.net.Owner(p.slot()); ok {
+				c.net.Call(owner.Node, &Request{Kind: Apply, ID: c.id, Slot: p.slot()}, c.timeouts.Finish, receive)
+			} else {
+				receive(Response{Status: Retry})
+			}
+		}
+		send()
+	}
+}
+
+// abort ends an attempt that has not been decided and cannot be, because its Decide was refused or is never sent.
+func (c *Coordinator) abort(why Response) {
+	if c.done == nil {
+		return
+	}
+	for _, p := range c.parts {
+		if confirmed := p.advanced && len(p.calls) == 0; p.asked && !confirmed {
+			c.net.Send(p.Node, &Request{Kind: Release, ID: c.id})
+		}
+	}
+	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
+		why.Status = Retry
+	}
+	c.finish(Result{Status: why.Status, Err: why.Err})
+}
+
+func (c *Coordinator) finish(r Result) {
+	done := c.done
+	c.done = nil
+	done(r)
+}

@@ -1,0 +1,397 @@
+package txn
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The bounds of one shard. A request that would exceed one is answered Busy.
+const (
+	MaxHolds       = 4096 // granted and waiting
+	MaxDecisions   = 16384
+	MaxIntentBytes = 256 << 20 // a single intent may be larger
+)
+
+// Durability says what Shard.Commit waits for.
+type Durability uint8
+
+const (
+	// Visible is what the reply to an ordinary command waits for.
+	Visible Durability = iota
+	// Durable means that the journal survives a failover, in async mode too.
+	Durable
+)
+
+// Write is one atomic change to a shard.
+type Write struct {
+	ID ID
+	// Calls run at NowMs, and are journaled in one unit with Record, which may be nil.
+	Calls  []Call
+	NowMs  int64
+	Proto  int
+	Record *Record
+	// Release ends the unit's hold in the same step.
+	Release bool
+	// Recovery marks a write that completes a prepared unit. CLIENT PAUSE does not delay it.
+	Recovery bool
+}
+
+// Shard is a primary during one term, as its Participant sees it. Callbacks run on the participant's goroutine, after the call
+// that took them has returned, and never after the term has ended.
+type Shard interface {
+	Now() time.Duration
+	// Serves reports whether the node owns s and has its lease.
+	Serves(s slot.Slot) bool
+	// Acquire checks that the shard can run the unit, makes other commands on the slots wait, and runs the reads. With wait set it
+	// did nothing, because other commands have waited longer, and the shard calls Participant.Resume when they have run.
+	Acquire(id ID, l *Lock) (r Response, wait bool)
+	// Inherit makes other commands wait for the slots of an intent from an earlier term.
+	Inherit(in *Intent)
+	// Release ends the effect of Acquire or Inherit.
+	Release(id ID)
+	// Write performs w, or does nothing and returns false while writes are paused or the node has no lease.
+	Write(w *Write) (results [][]byte, ok bool)
+	// Commit calls done when the journal so far has reached d and the node has its lease.
+	Commit(d Durability, done func())
+	// Call sends r to the owner of r.Slot, and calls done once.
+	Call(r *Request, done func(Response))
+}
+
+// hold is a granted Lock.
+type hold struct {
+	id       ID
+	lock     *Lock
+	nowMs    int64
+	since    time.Duration
+	deadline time.Duration // for the next request of the coordinator
+	intent   *Intent       // nil until the hold is prepared
+	asking   bool          // an Inquire is outstanding
+}
+
+type waiter struct {
+	request  *Request
+	reply    func(Response)
+	deadline time.Duration
+}
+
+type decision struct {
+	*Decision
+	deadline time.Duration // for the coordinator's Forget
+	applying bool
+}
+
+// savedResults are the replies of an intent that was applied without its coordinator, which may still ask for them.
+type savedResults struct {
+	id      ID
+	results [][]byte
+	expires time.Duration
+}
+
+// Participant runs one shard's part of all units during one term of its primary. It is not safe for concurrent use.
+type Participant struct {
+	shard    Shard
+	timeouts Timeouts
+	off      Rule
+
+	holds       map[ID]*hold
+	locked      lockTable
+	queue       []*waiter // in order of arrival
+	regrant     bool      // a waiter may be able to proceed
+	intentBytes int64
+	decisions   map[ID]*decision
+	saved       []savedResults // oldest first
+}
+
+// NewParticipant takes over the ledger of a new primary, which must not serve before it returns. off is 0 outside the simulator.
+func NewParticipant(s Shard, inherited *Record, t Timeouts, off Rule) *Participant {
+	p := &Participant{shard: s, timeouts: t, off: off, holds: map[ID]*hold{}, locked: lockTable{}, decisions: map[ID]*decision{}}
+	for _, in := range inherited.Intents {
+		h := &hold{id: in.ID, lock: &Lock{Exclusive: true}, since: s.Now(), intent: in}
+		if off != RuleInherit {
+			h.lock.Slots = in.Slots
+			s.Inherit(in)
+		}
+		p.holds[in.ID], p.intentBytes = h, p.intentBytes+Size(in.Calls)
+		p.locked.add(h.lock)
+	}
+	for _, d := range inherited.Decisions {
+		p.decisions[d.ID] = &decision{Decision: d}
+	}
+	return p
+}
+
+// SetTimeouts changes the limits for later requests.
+func (p *Participant) SetTimeouts(t Timeouts) { p.timeouts = t }
+
+// Handle takes a request. It calls reply once, possibly before it returns, unless the term ends first.
+func (p *Participant) Handle(r *Request, reply func(Response)) {
+	defer p.grant()
+	switch r.Kind {
+	case Hold:
+		p.enqueue(r, reply)
+	case Confirm, Prepare, Decide:
+		p.advance(r.Kind, r, reply)
+	case Apply:
+		p.apply(r, reply)
+	case Release:
+		p.abort(r.ID)
+		reply(Response{Status: OK})
+	case Forget:
+		p.forget(r.ID)
+		reply(Response{Status: OK})
+	case Inquire:
+		p.answer(r, reply)
+	default:
+		reply(Response{Status: Failed, Err: "ERR unknown request for a cross-shard unit"})
+	}
+}
+
+// Resume retries the holds that Shard.Acquire has delayed.
+func (p *Participant) Resume() {
+	p.regrant = true
+	p.grant()
+}
+
+func (p *Participant) enqueue(r *Request, reply func(Response)) {
+	if len(p.holds)+len(p.queue) >= MaxHolds || p.holds[r.ID] != nil {
+		reply(Response{Status: Busy})
+		return
+	}
+	p.queue, p.regrant = append(p.queue, &waiter{r, reply, p.shard.Now() + p.timeouts.queue()}), true
+}
+
+// grant serves the queue. A waiter does not overtake an earlier one that it conflicts with.
+func (p *Participant) grant() {
+	for p.regrant {
+		p.regrant = false
+		queue, ahead := p.queue, lockTable{}
+		p.queue = nil
+		for _, w := range queue {
+			l := w.request.Lock
+			if p.off != RuleExclusion && (p.locked.conflicts(l) || ahead.conflicts(l)) || !p.acquire(w) {
+				ahead.add(l)
+				p.queue = append(p.queue, w)
+			}
+		}
+	}
+}
+
+// acquire reports whether w has left the queue.
+func (p *Participant) acquire(w *waiter) bool {
+	r, now := w.request, p.shard.Now()
+	granted, wait := p.shard.Acquire(r.ID, r.Lock)
+	if wait {
+		return false
+	}
+	if granted.Status == OK {
+		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, since: now, deadline: now + p.timeouts.Hold}
+		p.locked.add(r.Lock)
+	}
+	if granted.Status != OK || r.Then == 0 {
+		w.reply(granted)
+		return true
+	}
+	p.advance(r.Then, r, func(next Response) {
+		granted.Status, granted.Results = next.Status, next.Results
+		w.reply(granted)
+	})
+	return true
+}
+
+// advance performs the step that follows a hold.
+func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
+	h := p.holds[r.ID]
+	switch {
+	case step == Confirm && p.off == RuleConfirm:
+		p.abort(r.ID)
+		reply(Response{Status: OK})
+	case h == nil || h.intent != nil:
+		reply(Response{Status: Retry})
+	case step == Prepare && h.lock.Exclusive:
+		p.prepare(h, r, reply)
+	case step == Decide && h.lock.Exclusive:
+		p.decide(h, r, reply)
+	case step == Confirm:
+		p.release(h)
+		p.shard.Commit(Visible, func() { reply(Response{Status: OK}) })
+	default:
+		p.release(h)
+		reply(Response{Status: Failed, Err: "ERR invalid step of a cross-shard unit"})
+	}
+}
+
+func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
+	in := &Intent{ID: h.id, Home: r.Home, Slots: h.lock.Slots, NowMs: h.nowMs, Proto: h.lock.Proto, Calls: r.Calls}
+	size, ok := Size(in.Calls), false
+	if p.intentBytes == 0 || p.intentBytes+size <= MaxIntentBytes {
+		_, ok = p.shard.Write(&Write{ID: h.id, Record: &Record{Intents: []*Intent{in}}})
+	}
+	if !ok {
+		p.release(h)
+		reply(Response{Status: Busy})
+		return
+	}
+	h.intent, h.deadline, p.intentBytes = in, p.shard.Now()+p.timeouts.Hold, p.intentBytes+size
+	p.commit(RuleCommitIntent, func() { reply(Response{Status: OK}) })
+}
+
+// decide releases the slots before the commit. Later replies that depend on them wait for their own commits.
+func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
+	w := &Write{ID: h.id, Calls: r.Calls, NowMs: h.nowMs, Proto: h.lock.Proto, Release: true}
+	if len(r.Others) > 0 {
+		w.Record = &Record{Decisions: []*Decision{{ID: h.id, Home: r.Home, Others: r.Others}}}
+	}
+	var results [][]byte
+	ok := w.Record == nil || len(p.decisions) < MaxDecisions
+	if ok {
+		results, ok = p.shard.Write(w)
+	}
+	if !ok {
+		p.release(h)
+		reply(Response{Status: Busy})
+		return
+	}
+	p.drop(h)
+	done := func() { reply(Response{Status: OK, Results: results}) }
+	if w.Record == nil {
+		p.shard.Commit(Visible, done)
+		return
+	}
+	p.decisions[h.id] = &decision{Decision: w.Record.Decisions[0], deadline: p.shard.Now() + p.timeouts.Hold}
+	p.commit(RuleCommitDecision, done)
+}
+
+// apply answers OK once the unit's effects on this shard are committed, whichever request caused them.
+func (p *Participant) apply(r *Request, reply func(Response)) {
+	h := p.holds[r.ID]
+	if h != nil && (h.intent == nil || !p.run(h)) || h == nil && p.off != RuleOwnerApplies && !p.shard.Serves(r.Slot) {
+		reply(Response{Status: Retry})
+		return
+	}
+	done := Response{Status: OK}
+	if i := slices.IndexFunc(p.saved, func(s savedResults) bool { return s.id == r.ID }); i >= 0 && !r.Recovery {
+		done.Results = p.saved[i].results
+		p.saved = slices.Delete(p.saved, i, i+1)
+	}
+	p.commit(RuleCommitApply, func() { reply(done) })
+}
+
+// run runs the intent of a decided unit, and reports whether writes were possible.
+func (p *Participant) run(h *hold) bool {
+	in := h.intent
+	results, ok := p.shard.Write(&Write{
+		ID: h.id, Calls: in.Calls, NowMs: in.NowMs, Proto: in.Proto, Record: &Record{Ended: []ID{h.id}}, Release: true, Recovery: true,
+	})
+	if ok {
+		p.drop(h)
+		if len(p.saved) == MaxHolds {
+			p.saved = slices.Delete(p.saved, 0, 1)
+		}
+		p.saved = append(p.saved, savedResults{h.id, results, p.shard.Now() + p.timeouts.Finish})
+	}
+	return ok
+}
+
+// abort ends a unit that will not be decided, and reports whether nothing of it remains. The end of an intent needs no commit: if
+// a failover undoes it, the next primary asks the home.
+func (p *Participant) abort(id ID) bool {
+	p.dequeue(func(w *waiter) bool { return w.request.ID == id })
+	switch h := p.holds[id]; {
+	case h == nil:
+	case h.intent == nil:
+		p.release(h)
+	default:
+		if _, ok := p.shard.Write(&Write{ID: id, Record: &Record{Ended: []ID{id}}, Release: true, Recovery: true}); !ok {
+			h.deadline = 0
+			return false
+		}
+		p.drop(h)
+	}
+	return true
+}
+
+func (p *Participant) dequeue(leaves func(*waiter) bool) {
+	p.queue = slices.DeleteFunc(p.queue, func(w *waiter) bool {
+		if !leaves(w) {
+			return false
+		}
+		p.regrant = true
+		w.reply(Response{Status: Busy})
+		return true
+	})
+}
+
+func (p *Participant) release(h *hold) {
+	p.shard.Release(h.id)
+	p.drop(h)
+}
+
+// drop forgets a hold that the shard has released.
+func (p *Participant) drop(h *hold) {
+	delete(p.holds, h.id)
+	p.locked.remove(h.lock)
+	if h.intent != nil {
+		p.intentBytes -= Size(h.intent.Calls)
+	}
+	p.regrant = true
+}
+
+// commit waits until the journal is durable, as rule requires.
+func (p *Participant) commit(rule Rule, done func()) {
+	if p.off == rule {
+		done()
+		return
+	}
+	p.shard.Commit(Durable, done)
+}
+
+// Uses reports whether a unit needs one of slots to stay on this shard.
+func (p *Participant) Uses(slots *slot.Set) bool {
+	for s := range p.locked {
+		if slots.Has(s) && p.off != RuleKeepSlots {
+			return true
+		}
+	}
+	for _, d := range p.decisions {
+		if slots.Has(d.Home) && p.off != RuleKeepHome {
+			return true
+		}
+	}
+	return false
+}
+
+// Counts returns the number of granted and of waiting holds.
+func (p *Participant) Counts() (held, waiting int) { return len(p.holds), len(p.queue) }
+
+// lockTable has the number of shared locks on each slot, or a negative number for exclusive ones.
+type lockTable map[slot.Slot]int
+
+// exclusiveWeight outweighs any number of shared locks.
+const exclusiveWeight = -2 * MaxHolds
+
+func (l *Lock) weight() int {
+	if l.Exclusive {
+		return exclusiveWeight
+	}
+	return 1
+}
+
+func (t lockTable) conflicts(l *Lock) bool {
+	return len(t) > 0 && slices.ContainsFunc(l.Slots, func(s slot.Slot) bool { return t[s] < 0 || t[s] > 0 && l.Exclusive })
+}
+
+func (t lockTable) add(l *Lock) {
+	for _, s := range l.Slots {
+		t[s] += l.weight()
+	}
+}
+
+func (t lockTable) remove(l *Lock) {
+	for _, s := range l.Slots {
+		if t[s] -= l.weight(); t[s] == 0 {
+			delete(t, s)
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package txn
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// ID identifies one attempt to run a unit. Origin is random for each process.
+type ID struct{ Origin, Seq uint64 }
+
+func (id ID) String() string { return fmt.Sprintf("%016x-%d", id.Origin, id.Seq) }
+
+// ParseID reads the result of ID.String.
+func ParseID(text string) (id ID, ok bool) {
+	origin, seq, _ := strings.Cut(text, "-")
+	var originErr, seqErr error
+	id.Origin, originErr = strconv.ParseUint(origin, 16, 64)
+	id.Seq, seqErr = strconv.ParseUint(seq, 10, 64)
+	return id, originErr == nil && seqErr == nil
+}
+
+func (id ID) compare(other ID) int {
+	return cmp.Or(cmp.Compare(id.Origin, other.Origin), cmp.Compare(id.Seq, other.Seq))
+}
+
+// Call is one command and its database.
+type Call struct {
+	DB   int      `json:"db"`
+	Argv [][]byte `json:"argv"`
+}
+
+// Size returns the total length of the arguments of calls.
+func Size(calls []Call) (bytes int64) {
+	for _, c := range calls {
+		for _, arg := range c.Argv {
+			bytes += int64(len(arg))
+		}
+	}
+	return bytes
+}
+
+// Kind is the type of a Request.
+type Kind uint8
+
+// A Hold, Confirm, Prepare or Decide is sent at most once for an ID. The others may be repeated.
+const (
+	Hold    Kind = iota + 1 // take Lock
+	Confirm                 // release the hold, and answer OK if its reads were current and survive a failover
+	Prepare                 // store Calls as an intent
+	Decide                  // run Calls, and record the decision if there are Others
+	Apply                   // run the intent
+	Release                 // drop the hold and the intent
+	Forget                  // drop the decision
+	Inquire                 // answer OK if the unit was decided, or else prevent that and answer Aborted
+)
+
+// Request is a message to a participant.
+type Request struct {
+	Kind Kind
+	ID   ID
+	// Slot is the slot that the receiver of Apply or Inquire must own.
+	Slot slot.Slot
+	Lock *Lock
+	// Then is a Confirm, Prepare or Decide that follows a successful Hold at once, which saves a round trip.
+	Then  Kind
+	Calls []Call
+	// Home is a slot of the home shard, and Others has a slot of each shard with an intent.
+	Home   slot.Slot
+	Others []slot.Slot
+	// Recovery is set if the sender is a participant.
+	Recovery bool
+}
+
+// Lock describes the hold of one unit on one shard.
+type Lock struct {
+	Slots []slot.Slot
+	// Exclusive makes all other commands on the slots wait. Otherwise only writes wait.
+	Exclusive bool
+	// Reads run when the hold is granted.
+	Reads []Call
+	// Watched are the slots of watched keys, which must be unchanged.
+	Watched []slot.Slot
+	// Operands name keys, as the only argument, whose values will be copied. Their size must not exceed the shard's limit.
+	Operands []Call
+	// Checks are the client's commands that concern this shard. User must be allowed to run them, and the shard must admit them.
+	Checks []Call
+	User   string
+	Proto  int
+}
+
+// Status is the result of a Request.
+type Status uint8
+
+const (
+	// OK means that the request succeeded.
+	OK Status = iota + 1
+	// Retry means that the request had no effect, because it did not reach a primary that could serve it.
+	Retry
+	// Busy means that the request had no effect, because the slots are in use, moving or paused.
+	Busy
+	// Changed means that a watched key has changed.
+	Changed
+	// Failed means that the shard refuses the unit with Response.Err.
+	Failed
+	// Aborted means that the unit was not decided and never will be.
+	Aborted
+	// Lost means that the request may or may not have taken effect.
+	Lost
+)
+
+// Response answers a Request.
+type Response struct {
+	Status Status
+	Err    string
+	// Reads and Results are the RESP replies to Lock.Reads and Request.Calls. An Apply has no Results if they were lost.
+	Reads, Results [][]byte
+	// OperandBytes is the size of Lock.Operands.
+	OperandBytes int64
+	// NowMs is the Unix time at which the hold was granted. All commands of the unit run at that time on that shard.
+	NowMs int64
+}
+
+// Timeouts are the time limits of the protocol. Safety does not depend on them.
+type Timeouts struct {
+	// Hold is how long a participant waits for the coordinator, and the coordinator for an answer before the decision.
+	Hold time.Duration
+	// Finish is how long the coordinator waits for the decision, and then for the results.
+	Finish time.Duration
+}
+
+// TimeoutsFor derives the limits from cluster-node-timeout.
+func TimeoutsFor(nodeTimeout time.Duration) Timeouts {
+	return Timeouts{Hold: min(max(nodeTimeout/2, 250*time.Millisecond), 2*time.Second), Finish: 2*nodeTimeout + time.Second}
+}
+
+// queue is how long a Hold waits for its slots.
+func (t Timeouts) queue() time.Duration { return t.Hold / 2 }
+
+// Retry is the delay before an Apply or Inquire is repeated, and the longest interval between calls of Participant.Tick.
+func (t Timeouts) Retry() time.Duration { return min(t.Hold/8, 50*time.Millisecond) }
+
+// Rule names a rule of the protocol, so that the simulator can switch it off and show what it prevents.
+type Rule uint8
+
+const (
+	// RuleExclusion keeps other units off a held slot.
+	RuleExclusion Rule = iota + 1
+	// RuleConfirm makes a shard that was only read confirm its hold, its lease and the data.
+	RuleConfirm
+	// RuleCommitIntent commits an intent before the home may decide.
+	RuleCommitIntent
+	// RuleCommitDecision commits a decision before any shard learns of it.
+	RuleCommitDecision
+	// RuleCommitApply commits the effects of an intent before the home may forget the decision.
+	RuleCommitApply
+	// RuleCommitAbort journals and commits an abort before the home reports it.
+	RuleCommitAbort
+	// RuleOwnerAborts lets only the owner of the home slot report an abort.
+	RuleOwnerAborts
+	// RuleOwnerApplies lets only the owner of a slot report that it has no intent left.
+	RuleOwnerApplies
+	// RuleReleaseOnAbort drops the home's hold when it reports an abort, so that a late Decide fails.
+	RuleReleaseOnAbort
+	// RuleInherit makes a new primary hold the slots of its intents before it serves.
+	RuleInherit
+	// RuleKeepSlots keeps a slot with a hold or an intent from moving.
+	RuleKeepSlots
+	// RuleKeepHome keeps the home slot of a decision from moving.
+	RuleKeepHome
+)

@@ -1,0 +1,115 @@
+package txn
+
+import (
+	"slices"
+	"time"
+)
+
+// This file completes the units whose coordinator is silent.
+
+// Tick applies the time limits. Call it at least every Timeouts.Retry.
+func (p *Participant) Tick() {
+	defer p.grant()
+	now := p.shard.Now()
+	p.dequeue(func(w *waiter) bool { return now >= w.deadline })
+	p.saved = slices.DeleteFunc(p.saved, func(s savedResults) bool { return now >= s.expires })
+	for _, h := range sorted(p.holds) {
+		switch {
+		case now < h.deadline:
+		case h.intent == nil:
+			p.release(h)
+		case !h.asking:
+			p.inquire(h)
+		}
+	}
+	for _, d := range sorted(p.decisions) {
+		if now >= d.deadline && !d.applying {
+			p.complete(d)
+		}
+	}
+}
+
+// inquire asks the home about an intent. Tick asks again until the intent has ended.
+func (p *Participant) inquire(h *hold) {
+	h.asking = true
+	p.shard.Call(&Request{Kind: Inquire, ID: h.id, Slot: h.intent.Home, Recovery: true}, func(r Response) {
+		if h.asking = false; r.Status == OK || r.Status == Aborted {
+			p.Resolve(h.id, r.Status == OK)
+		}
+	})
+}
+
+// answer tells a participant whether the home has decided a unit. A decision is forgotten only when no intent is left, so the
+// absence of one means an abort to a shard that still has an intent. It means nothing to the coordinator.
+func (p *Participant) answer(r *Request, reply func(Response)) {
+	if p.decisions[r.ID] != nil {
+		p.commit(RuleCommitDecision, func() { reply(Response{Status: OK}) })
+		return
+	}
+	ok := (p.off == RuleOwnerAborts || p.shard.Serves(r.Slot)) && (p.off == RuleReleaseOnAbort || p.abort(r.ID))
+	if ok && p.off != RuleCommitAbort {
+		// A former primary may have sent a decision to a replica only. This write makes that replica's journal the older one.
+		_, ok = p.shard.Write(&Write{ID: r.ID, Record: &Record{Ended: []ID{r.ID}}, Recovery: true})
+	}
+	if !ok {
+		reply(Response{Status: Retry})
+		return
+	}
+	p.commit(RuleCommitAbort, func() { reply(Response{Status: Aborted}) })
+}
+
+// complete has the other shards apply a decided unit, and then forgets it.
+func (p *Participant) complete(d *decision) {
+	d.applying = true
+	p.commit(RuleCommitDecision, func() {
+		pending, applied := len(d.Others), true
+		for _, s := range d.Others {
+			p.shard.Call(&Request{Kind: Apply, ID: d.ID, Slot: s, Recovery: true}, func(r Response) {
+				applied = applied && r.Status == OK
+				if pending--; pending > 0 {
+					return
+				}
+				if d.applying = false; applied {
+					p.forget(d.ID)
+				}
+			})
+		}
+	})
+}
+
+func (p *Participant) forget(id ID) {
+	if p.decisions[id] == nil {
+		return
+	}
+	if _, ok := p.shard.Write(&Write{ID: id, Record: &Record{Ended: []ID{id}}}); ok {
+		delete(p.decisions, id)
+	}
+}
+
+// Resolve runs or discards an intent, and reports whether it did. An operator may call it in place of a lost home.
+func (p *Participant) Resolve(id ID, run bool) bool {
+	defer p.grant()
+	switch h := p.holds[id]; {
+	case h == nil || h.intent == nil:
+		return false
+	case run:
+		return p.run(h)
+	}
+	return p.abort(id)
+}
+
+// Prepared is an intent and the time for which this primary has held it.
+type Prepared struct {
+	*Intent
+	Age time.Duration
+}
+
+// Prepared returns the intents in the order of their ids.
+func (p *Participant) Prepared() (all []Prepared) {
+	for _, h := range sorted(p.holds) {
+		if h.intent != nil {
+			all = append(all, Prepared{h.intent, p.shard.Now() - h.since})
+		}
+	}
+	return all
+}

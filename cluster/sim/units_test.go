@@ -1,0 +1,85 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+)
+
+// unitPlan runs cross-shard units on three shards while slots move. Most seeds leave out the faults that give up data by design,
+// after which only invariant 28 can be checked.
+func unitPlan(seed uint64, tune func(*Params)) Plan {
+	pl := newPlan(seed, 20, func(p *Params) {
+		if p.Migrations = true; seed%8 != 0 {
+			migrating(p)
+			p.On[faultTakeover] = false
+		}
+		p.Units, p.Strict, p.InPlace, p.Keys = true, seed%8 != 4, seed%2 == 0, min(p.Keys, 16)
+		p.ClientEvery = max(p.ClientEvery, p.T/30)
+		tune(p)
+	})
+	pl.Primaries, pl.Replicas, pl.Foreign = 3, 1+int(seed%3)/2, false
+	for i := range pl.Faults {
+		pl.Faults[i].A %= 3*(1+pl.Replicas) + pl.Spares
+		pl.Faults[i].B %= 3*(1+pl.Replicas) + pl.Spares
+	}
+	return pl
+}
+
+func TestCrossShardUnits(t *testing.T) {
+	n := seedCount(24, 6)
+	total := runSeeds(t, n, func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) })
+	t.Logf("%d seeds, %d histories checked: %d units, %d in doubt, %d inherited intents, %d handoffs, %d elections",
+		n, total.Histories, total.Units, total.UnitsInDoubt, total.InheritedIntents, total.Handoffs, total.Elections)
+	require.Greater(t, total.Units, uint64(10*n))
+	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
+	require.Positive(t, total.InheritedIntents)
+	require.Positive(t, total.Handoffs)
+}
+
+// The search starts at a seed that showed the violation when it was recorded, and continues if the protocol has changed.
+// RuleCommitAbort matters only in async mode, where other faults hide it, so package txn has its ablation.
+func TestUnitAblationsBite(t *testing.T) {
+	for name, a := range map[string]struct {
+		rule txn.Rule
+		from uint64
+	}{
+		"commands-do-not-wait": {0, 1},
+		"no-exclusion":         {txn.RuleExclusion, 1},
+		"no-confirm":           {txn.RuleConfirm, 6},
+		"no-intent-commit":     {txn.RuleCommitIntent, 1},
+		"no-decision-commit":   {txn.RuleCommitDecision, 2},
+		"no-apply-commit":      {txn.RuleCommitApply, 1},
+		"any-node-aborts":      {txn.RuleOwnerAborts, 5},
+		"any-node-applies":     {txn.RuleOwnerApplies, 3},
+		"no-release-on-abort":  {txn.RuleReleaseOnAbort, 5},
+		"no-inherit":           {txn.RuleInherit, 1},
+		"held-slots-move":      {txn.RuleKeepSlots, 3},
+		"home-slots-move":      {txn.RuleKeepHome, 19},
+	} {
+		t.Run(name, func(t *testing.T) {
+			plan := func(seed uint64, ablate bool) Plan {
+				return unitPlan(seed, func(p *Params) {
+					calmNet(p)
+					p.On, p.Encode = [faultKinds]bool{faultCrash: true}, false
+					if p.FaultEvery = 10 * p.T; ablate {
+						p.ablateUnit, p.ablateUnitWait = a.rule, a.rule == 0
+					}
+				})
+			}
+			for seed := a.from; seed < a.from+uint64(seedCount(500, 500)); seed++ {
+				v := Run(plan(seed, true)).Violation
+				if v != nil && (v.Name == unitTorn || v.Name == unitReordered) {
+					if !testing.Short() {
+						require.Nil(t, Run(plan(seed, false)).Violation, "seed %d fails with the rule too", seed)
+					}
+					t.Logf("seed %d: %.200s", seed, v.Error())
+					return
+				}
+			}
+			t.Fatal("no seed shows a violation")
+		})
+	}
+}
