@@ -142,7 +142,7 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 				continue
 			}
 			for i := range p.next {
-				for p.next[i] < t.now && (p.tables[i] == nil || !t.s.Hidden(p.tables[i].slot)) {
+				for p.next[i] < t.now && (p.tables[i] == nil || !t.s.Hidden(p.tables[i].slot) && !t.s.Held(p.tables[i].slot)) {
 					if budget <= 0 {
 						more = true
 						return

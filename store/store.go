@@ -75,6 +75,7 @@ type Store struct {
 	timed atomic.Bool // there is, or was, a hash with a field that expires
 
 	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none
+	held        heldSlots                // see SetHeld
 	keysAtHide  atomic.Int64             // keys of database 0 when hiding began
 	generation  atomic.Uint64            // see Generation
 }

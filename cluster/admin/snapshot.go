@@ -20,6 +20,7 @@ import (
 //
 // Consistency does not rest on the write pause, which may expire or be lifted by another client. Once all syncs have started, every
 // primary must still be at the replication offset where its shard's started. Then all the snapshots were current at one moment.
+// No shard had a prepared cross-shard transaction at that moment, so none is half applied.
 type snapshot struct {
 	cluster   *cluster
 	primaries []*manage.Node
@@ -106,6 +107,9 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	positions, selves := make([]string, len(s.control)), make([]*manage.Node, len(s.control))
 	err := onAll(s.control, func(i int, r *remote) (err error) {
 		if err = r.do(ctx, "CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"); err == nil {
+			if err = awaitTransactions(ctx, r); err != nil {
+				return err
+			}
 			if err = s.awaitSender(ctx, i); err == nil {
 				positions[i], err = startSync(ctx, s.streams[i])
 			}
@@ -130,6 +134,21 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 		}
 	}
 	return err
+}
+
+var errPrepared = errors.New("a cross-shard transaction is still prepared; see CLUSTER TRANSACTIONS")
+
+// awaitTransactions waits until a paused primary has applied or aborted its prepared transactions. It prepares no new ones.
+func awaitTransactions(ctx context.Context, r *remote) error {
+	for {
+		info, err := r.info(ctx, "INFO", "cluster")
+		if err != nil || vitals(info).number("cross_shard_prepared") == 0 {
+			return err
+		}
+		if time.Sleep(time.Millisecond); expired(ctx) { // no command waits for this
+			return errPrepared
+		}
+	}
 }
 
 // onSender adds the replica's address to an error of shard i, if a replica sends its snapshot.
@@ -223,6 +242,10 @@ func confirmPosition(ctx context.Context, r *remote, position string) (*manage.N
 	if err != nil {
 		return nil, err
 	}
+	shard, err := r.info(ctx, "INFO", "cluster") // before the offset, so that it describes the position
+	if err != nil {
+		return nil, err
+	}
 	info, err := r.info(ctx, "INFO", "replication")
 	switch me := myself(nodes); {
 	case err != nil:
@@ -233,6 +256,8 @@ func confirmPosition(ctx context.Context, r *remote, position string) (*manage.N
 		return nil, errors.New("it is not serving: " + status.NotServing)
 	case info["master_replid"]+" "+info["master_repl_offset"] != position:
 		return nil, errors.New("its replication offset advanced during the pause")
+	case vitals(shard).number("cross_shard_prepared") > 0:
+		return nil, errPrepared
 	default:
 		return me, nil
 	}

@@ -90,6 +90,8 @@ type Options struct {
 	Conflict func(*slot.Set) resp.Error
 	// Info, if not nil, returns further fields for CLUSTER INFO. Command handlers call it.
 	Info func() []topology.Field
+	// InUse, if not nil, reports whether a cross-shard transaction needs the slot to stay here. Command handlers call it.
+	InUse func(slot.Slot) bool
 
 	// Pulse brings a beat at each whole multiple of sampleEvery on Clock, shortly after it: the loop sets no timer of its
 	// own for what is not due before the next. nil: it always does.

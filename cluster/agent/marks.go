@@ -38,8 +38,11 @@ func (a *Agent) countKeys(t *store.Txn, s slot.Slot) int {
 	return t.CountInSlot(s) + len(a.tombstones(t, s))
 }
 
-// totalKeys is the sum of countKeys over all databases.
+// totalKeys is the sum of countKeys over all databases. A cross-shard transaction on s counts as a key, because it may create one.
 func (a *Agent) totalKeys(t *store.Txn, s slot.Slot) (n int) {
+	if a.opt.InUse != nil && a.opt.InUse(s) {
+		n++
+	}
 	for range t.EachDB {
 		n += a.countKeys(t, s)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // busPort is where the bus listens: cluster-port, else port + 10000.
@@ -107,6 +108,7 @@ func (n *Node) agentOptions() agent.Options {
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
 		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields,
+		InUse: func(s slot.Slot) bool { return n.disp.HasHold(s) },
 		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
 		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },
 		Fatal: func(err error) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -37,8 +38,9 @@ type collections struct {
 	pub    pubsub.Deps
 	mover  *migrate.Mover // nil in a table that is only read
 
-	transfers *transfer.Engine   // nil outside cluster mode
-	endpoint  *endpoint.Endpoint // nil outside cluster mode
+	transfers  *transfer.Engine // nil outside cluster mode
+	crossShard *service.Service
+	endpoint   *endpoint.Endpoint // nil outside cluster mode
 }
 
 func (c collections) commands() [][]command.Command {
@@ -62,7 +64,7 @@ func (c collections) commands() [][]command.Command {
 
 func (n *Node) collections() collections {
 	return collections{
-		mover: n.mover, transfers: n.transfers, endpoint: n.endpoint,
+		mover: n.mover, transfers: n.transfers, crossShard: n.crossShard, endpoint: n.endpoint,
 		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
 		set: sets.Options{
 			Limits: n.limits, Rand: rand.Uint64,

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -32,7 +33,7 @@ func (n *Node) families() [][]command.Command {
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, ag *agent.Agent, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(more.commands(),
-		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), endpoint.Extend(transfer.Extend(agent.Commands(ag), more.transfers), more.endpoint),
+		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), endpoint.Extend(service.Extend(transfer.Extend(agent.Commands(ag), more.transfers), more.crossShard), more.endpoint),
 		script.Commands(sc), users.Commands(us),
 	)
 }

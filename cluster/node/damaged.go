@@ -15,7 +15,7 @@ func (n *Node) discardDamagedLoad() error {
 	n.setLoading(shard.LoadDamaged, true)
 	n.empty()
 	if n.transfers != nil {
-		n.transfers.Clear()
+		n.migration.clear()
 	}
 	return n.libraries.replace(nil)
 }

@@ -39,6 +39,8 @@ func (n *Node) registerInfo() {
 	if n.agent != nil {
 		n.infoStrict(cluster)
 		n.migration.register(cluster)
+		n.crossShard.Register(cluster)
+		n.reportFindings(n.crossShardFindings)
 		n.agent.Stats(n.stats.Section("cluster_bus", "Cluster_bus", stat.Everything))
 		n.infoBus(n.stats.Section("cluster_links", "Cluster_links", stat.Everything))
 		n.endpoint.Register(n.stats.Section("endpoint", "Endpoint", stat.Everything), &n.disp.Stats)

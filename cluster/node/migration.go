@@ -53,6 +53,9 @@ func (m *migration) apply(record []byte, fromPrimary bool) error {
 	if m.n.transfers == nil {
 		return nil
 	}
+	if own, err := m.n.crossShard.Apply(record); own || err != nil {
+		return err
+	}
 	return m.n.transfers.Apply(record, fromPrimary)
 }
 
@@ -64,7 +67,25 @@ func (m *migration) replace(record []byte) error {
 	if m.n.transfers == nil {
 		return nil
 	}
+	m.n.crossShard.Clear()
+	if _, err := m.n.crossShard.Apply(record); err != nil {
+		return err
+	}
 	return m.n.transfers.Replace(record)
+}
+
+// clear forgets the state that belongs to the data. REQUIRES: cluster mode.
+func (m *migration) clear() {
+	m.n.transfers.Clear()
+	m.n.crossShard.Clear()
+}
+
+// Snapshot returns the record for a snapshot of the data, or nil. REQUIRES: all stripes are held.
+func (m *migration) Snapshot() []byte {
+	if m.n.crossShard == nil {
+		return nil
+	}
+	return m.n.crossShard.Snapshot(m.Ledger.Snapshot())
 }
 
 func (m *migration) discardCopy(c *command.Ctx, key []byte) bool {

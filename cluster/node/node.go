@@ -25,6 +25,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
@@ -77,6 +78,8 @@ type Node struct {
 	units     *dispatch.Units    // of mover
 	quit      chan struct{}      // closed when the node stops
 	over      chan int           // takes the exit code once
+
+	crossShard *service.Service // immutable; nil outside cluster mode
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
@@ -174,6 +177,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts, n.restoreLibraries} // before whoever takes its methods
 	n.migration = newMigration(n)
+	n.crossShard = n.newCrossShard()
 	n.transfers = n.newTransfers()
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
@@ -267,6 +271,8 @@ func (n *Node) buildDispatch(v *Values) {
 	n.disp = dispatch.New(o)
 	if n.agent != nil {
 		n.transfers.Attach(n.agent, n.disp)
+		n.crossShard.Attach(n.disp)
+		n.endpoint.HandleCrossSlot(n.serveCrossSlot)
 	}
 	n.units = n.disp.NewUnits()
 	n.disp.Tracking().SetMax(v.TrackingTableMaxKeys)
@@ -534,6 +540,9 @@ func (n *Node) release() {
 			n.drainEndpoint()
 		}
 		n.stopServer()
+	}
+	if n.crossShard != nil {
+		n.crossShard.Close()
 	}
 	if n.endpoint != nil {
 		n.endpoint.Close()

@@ -133,6 +133,7 @@ func (n *Node) exclusive(f func()) {
 	e := n.shard.step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
 	if n.transfers != nil {
 		n.transfers.SetTerm(e.State.Term)
+		n.crossShard.SetTerm(e.State.Term)
 	}
 	if err := n.oomScore.Apply(n.cfg.Now(), e.State.Admission.Replica); err != nil {
 		n.log.Warn("{error}", zap.Error(err))

@@ -49,7 +49,7 @@ func (n *Node) perform(t shard.Task) bool {
 		n.follow(t.Role)
 	case shard.TaskFlush:
 		n.empty()
-		n.transfers.Clear()
+		n.migration.clear()
 		n.repl.ChangeID()
 	case shard.TaskFlushFiles:
 		n.emptyFiles()

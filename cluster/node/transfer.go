@@ -19,6 +19,7 @@ func (n *Node) newTransfers() *transfer.Engine {
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
 		Shard: transferShard{n}, Files: newDataFiles(n), Froze: n.migration.lost.froze, Dial: n.dialMember, Memory: n.memoryForImport,
+		Units: n.crossShard,
 	})
 }
 

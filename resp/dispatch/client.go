@@ -39,6 +39,8 @@ type client struct {
 	postponed  [][]byte    // the call that was set aside
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
+
+	waitedForUnits bool // the call is being retried for that reason; see scanner
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so

@@ -119,6 +119,8 @@ type Dispatcher struct {
 
 	holds atomic.Pointer[slotHolds] // nil: none; written under mu
 
+	units unitHolds // see unithold.go
+
 	lots []lot // by stripe, guarded by it: see wake.go
 
 	// Counters are exported for node to register.

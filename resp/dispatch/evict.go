@@ -133,6 +133,10 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 		w.txn.End()
 		return false, false
 	}
+	if w.d.store.Held(slot.Of(key)) {
+		w.txn.End()
+		return false, true
+	}
 	w.txn.SelectDB(db)
 	e.Clear()
 	e.Off = !w.d.sink.Active()

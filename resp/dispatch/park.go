@@ -479,6 +479,7 @@ func (d *Dispatcher) unhold(c *client) {
 		held.forget(c)
 	}
 	d.mu.Unlock()
+	d.forgetWaiter(c)
 }
 
 // retry runs a postponed call. On the client's loop.

@@ -72,6 +72,10 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 			w.awaitSlot(c, w.argv, holds, version)
 			return false
 		}
+		if w.awaitUnits(c, cmd, flags) { // before an ASK, which would let the client pass the hold
+			w.txn.End()
+			return false
+		}
 		w.admitted = w.admitted[:0]
 		if v.Kind == command.Local {
 			return true

@@ -232,6 +232,9 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 		if err := w.reachScript(c, cmd, argv, flags); err != "" {
 			return err
 		}
+		if w.scriptMeetsHold(cmd, argv, flags) {
+			return errScriptHeld
+		}
 	}
 	if flags&command.Write != 0 {
 		s.dirty = true

@@ -75,6 +75,8 @@ type lot struct {
 	queues  slot.KeySet[*queue]
 	classes compactmap.Map[waitClass, *extraClass]
 	own     map[waitKey]struct{} // see own.go
+
+	listeners map[waitKey][]*listener // see Listen
 }
 
 // readyKey is a key that was changed and has a queue.
@@ -235,7 +237,11 @@ func (w *worker) noteReady() {
 			continue
 		}
 		sl := slot.Of(n.Key)
-		if l := &w.d.lots[w.d.store.Stripe(sl)]; l.queues.Len() > 0 {
+		l := &w.d.lots[w.d.store.Stripe(sl)]
+		if len(l.listeners) > 0 {
+			w.notifyListeners(l, n.DB, n.Key)
+		}
+		if l.queues.Len() > 0 {
 			switch q := l.queues.GetBytes(n.DB, n.Key); {
 			case q == nil:
 			case q.noted != w:
@@ -392,7 +398,8 @@ func (w *worker) rerun(t *ticket) {
 	switch {
 	case err != "":
 		w.refuseParked(t, err)
-	case gates&GateMoving != 0 && d.mustAwaitMove(t): // BLMOVE to a key that is being handed over
+	case gates&GateMoving != 0 && d.mustAwaitMove(t), // BLMOVE to a key that is being handed over
+		d.held(t.slots, t.cmd.Flags):
 		w.again = nil
 		t.remove()
 		w.answers = append(w.answers, answer{t: t, anew: true})

@@ -323,6 +323,9 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	} else if !w.lock(w.narrow(cmd, flags)) {
 		w.lockFailed(c, cmd)
 		return true
+	} else if w.awaitUnits(c, cmd, flags) {
+		w.txn.End()
+		return true
 	}
 	if Gate(d.gates.Load()) != gates && !c.trusted {
 		w.txn.End()

@@ -79,6 +79,8 @@ type Client struct {
 
 	unblocked atomic.Pointer[bool] // see Unblocked
 	unblock   chan struct{}
+
+	untracked [][]byte // see Untracked; owned by the handler until it returns
 }
 
 // NodeClient returns a Client that acts as this node, for work that no endpoint client waits for. It may be used after Attach.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -163,6 +164,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.answer(t.request, reply)
 	} else if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
 		c.socket.Write(reply)
+	}
+	if keys := t.client.untracked; len(keys) > 0 && !c.sess.Any(session.TrackBroadcast) {
+		c.entry.Invalidate(keys)
 	}
 	c.releasePins()
 	c.advance()

@@ -50,6 +50,7 @@ var (
 	errReassign  = errors.New("the slots were reassigned or opened by another command")
 	errNoTarget  = errors.New("the target is not a primary of this cluster")
 	errSnapshot  = errors.New("a snapshot is in progress")
+	errUnits     = errors.New("a cross-shard transaction on these slots has not ended; see CLUSTER TRANSACTIONS")
 	errPaused    = errors.New("clients waited too long for the target or a replica")
 )
 
@@ -75,6 +76,14 @@ type Shard interface {
 	Paused() bool
 	// Leading reports whether background writes are permitted; see shard.State.Leading.
 	Leading() bool
+}
+
+// Units are the node's cross-shard transactions, whose state must not move with a slot.
+type Units interface {
+	// Drain refuses new units on slots until end is called.
+	Drain(slots *slot.Set) (end func())
+	// Uses reports whether a unit needs one of slots to stay on this shard.
+	Uses(slots *slot.Set) bool
 }
 
 // Event reports the start or end of a job, the work of the cleaner, or a gap in its durability.
@@ -109,6 +118,7 @@ type Deps struct {
 	Ledger *migrate.Ledger
 	Files  Files
 	Shard  Shard
+	Units  Units
 	Listen func(Event)
 	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)

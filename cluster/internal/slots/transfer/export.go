@@ -244,6 +244,10 @@ func (x *exporter) commitBothShards() error {
 // handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
 func (x *exporter) handOff() error {
 	j := x.job
+	defer x.Units.Drain(&j.slots)()
+	if err := x.awaitUnits(); err != nil {
+		return err
+	}
 	err := x.changeTransit(j.ctx, func(txn *store.Txn, t *topology.Transit) error {
 		j.keysDone.Store(countKeys(txn, &j.slots)) // forwarded writes have created and deleted keys too
 		x.claim(j)
@@ -271,6 +275,21 @@ func (x *exporter) handOff() error {
 			return err
 		}
 	}
+}
+
+// awaitUnits waits until no cross-shard transaction uses the slots. Ordinary clients are not affected.
+func (x *exporter) awaitUnits() error {
+	ctx, cancel := context.WithTimeoutCause(x.job.ctx, pauseTimeout, errUnits)
+	defer cancel()
+	var err error
+	waitErr := await(ctx, func() bool {
+		if !x.Units.Uses(&x.job.slots) {
+			return true
+		}
+		err = x.drain()
+		return err != nil
+	})
+	return cmp.Or(err, waitErr)
 }
 
 func countKeys(t *store.Txn, slots *slot.Set) (n int64) {

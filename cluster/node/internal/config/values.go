@@ -258,6 +258,8 @@ type Values struct {
 	ClusterShards             int64
 	ClusterReplicas           int64
 	ClusterWitness            bool
+	ClusterCrossShardMaxSize  int64
+	ClusterCrossShardSplit    bool
 	ClusterStrictMinInSync    int64
 	ClusterStrictAckTimeout   int64
 	ClusterStrictReplicaReads ReplicaReads

@@ -1,0 +1,54 @@
+package endpoint
+
+import (
+	"context"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+)
+
+// This file serves a handler that reaches the owners of keys without the client's session, as a cross-shard transaction does.
+
+// NoteWrite makes a later WAIT of the client cover a node.
+func (c *Client) NoteWrite(id bus.NodeID) {
+	c.loop.events.Post(func() {
+		if p := c.loop.byID[id]; p != nil {
+			c.conn.noteWrite(p)
+		}
+	})
+}
+
+// Untracked says that no owner tracks what u has read. A client that would cache those keys gets their invalidation right after
+// the reply. The handler must call it on its own goroutine.
+func (c *Client) Untracked(u *Unit) {
+	if !c.tracking || c.context.Flags&dispatch.LinkUntracked != 0 {
+		return
+	}
+	for _, cmd := range u.Commands {
+		if cmd.Cmd.Flags&command.ReadOnly != 0 {
+			refs, _ := cmd.Cmd.KeysOf(cmd.Argv, nil, false)
+			for _, r := range refs {
+				c.untracked = append(c.untracked, cmd.Argv[r.Index])
+			}
+		}
+	}
+}
+
+// Owe makes a graceful stop wait for the reply of a blocking command, which is about to take an element, or ends that. Once the
+// stop has begun, it waits for ctx instead and returns its error.
+func (c *Client) Owe(ctx context.Context, on bool) error {
+	done := make(chan struct{})
+	c.loop.events.Post(func() {
+		if c.conn.task == c.task && !c.conn.closed && (!on || c.loop.draining == nil) {
+			c.conn.setOwed(on)
+			close(done)
+		}
+	})
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

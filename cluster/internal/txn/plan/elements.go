@@ -1,0 +1,111 @@
+package plan
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// This file plans the commands that take or move single elements. They copy no collection, so they have no size limit.
+
+// wait makes the plan block for keys. REQUIRES: the timeout, in the given unit, is valid.
+func (b *builder) wait(c Command, timeoutAt int, unit time.Duration, keys ...[]byte) {
+	timeout, _ := value.ParseScore(c.Argv[timeoutAt])
+	b.plan.Wait = &Wait{Keys: keys, Again: c, timeoutAt: timeoutAt}
+	if ns := math.Ceil(timeout * float64(unit)); ns < math.MaxInt64/2 {
+		b.plan.Wait.Timeout = time.Duration(ns)
+	}
+}
+
+func names(c Command, keys []command.KeyRef) (all [][]byte) {
+	for _, key := range keys {
+		all = append(all, c.Argv[key.Index])
+	}
+	return all
+}
+
+// pop runs the command on the first key that exists.
+func (b *builder) pop(c Command, keys []command.KeyRef) {
+	null, valid := b.validate(c)
+	if !valid {
+		return
+	}
+	before, after := slices.Clone(c.Argv[:keys[0].Index]), c.Argv[keys[len(keys)-1].Index+1:]
+	timeoutAt := len(c.Argv) - 1
+	if strings.HasSuffix(c.Cmd.Name, "MPOP") {
+		before[len(before)-1], timeoutAt = one, 1
+	}
+	if c.Cmd.Flags&command.Blocking != 0 {
+		b.wait(c, timeoutAt, time.Second, names(c, keys)...)
+	}
+	for _, key := range keys {
+		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
+	}
+	b.planned(c, func(exists [][]byte, _ int64) ([]txn.Op, merge) {
+		i := slices.IndexFunc(exists, func(reply []byte) bool { return number(reply) > 0 })
+		if i < 0 {
+			return nil, fixed(null)
+		}
+		argv := slices.Concat(before, names(c, keys[i:i+1]), after)
+		return []txn.Op{{Call: txn.Call{DB: c.DB, Argv: argv}, Slot: c.slot(keys[i]), Write: true}}, pick(0)
+	})
+}
+
+// moveElement turns LMOVE and its variants into a pop, and a push of the element that the pop will return.
+func (b *builder) moveElement(c Command) {
+	null, valid := b.validate(c)
+	if !valid {
+		return
+	}
+	from, to := c.Argv[1], c.Argv[2]
+	index, pop, push := "-1", "RPOP", "LPUSH"
+	if strings.HasSuffix(c.Cmd.Name, "MOVE") {
+		if command.Is(c.Argv[3], "LEFT") {
+			index, pop = "0", "LPOP"
+		}
+		if command.Is(c.Argv[4], "RIGHT") {
+			push = "RPUSH"
+		}
+	}
+	if c.Cmd.Flags&command.Blocking != 0 {
+		b.wait(c, len(c.Argv)-1, time.Second, from)
+	}
+	b.probe(c.DB, true, "LINDEX", from, []byte(index))
+	b.probe(c.DB, true, "LLEN", to)
+	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+		switch element, target := probed[0], probed[1]; {
+		case IsNull(element):
+			return nil, fixed(null)
+		case isError(element):
+			return nil, fixed(element)
+		case isError(target):
+			return nil, fixed(target)
+		default:
+			return []txn.Op{newOp(c.DB, pop, from), newOp(c.DB, push, to, bulk(element))}, fixed(element)
+		}
+	})
+}
+
+func (b *builder) moveMember(c Command) {
+	from, to, member := c.Argv[1], c.Argv[2], c.Argv[3]
+	b.probe(c.DB, true, "SCARD", from)
+	b.probe(c.DB, true, "SCARD", to)
+	b.probe(c.DB, true, "SISMEMBER", from, member)
+	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+		switch source, target, isMember := probed[0], probed[1], probed[2]; {
+		case isError(source), number(source) == 0:
+			return nil, fixed(source)
+		case isError(target):
+			return nil, fixed(target)
+		case number(isMember) == 0:
+			return nil, fixed(isMember)
+		default:
+			return []txn.Op{newOp(c.DB, "SREM", from, member), newOp(c.DB, "SADD", to, member)}, fixed(isMember)
+		}
+	})
+}

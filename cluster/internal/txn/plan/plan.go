@@ -1,0 +1,298 @@
+// Package plan turns a command or a transaction whose keys span slots into a txn.Unit, and the unit's results into the client's
+// reply. It knows commands and slots, but not shards, so whether it accepts a request never depends on where the slots are.
+package plan
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The refusals. Each starts like Redis's, which some clients match.
+const (
+	errScript      = resp.ErrCrossSlot + ". A script cannot span shards: give its keys a common hash tag, or use one shard"
+	errInseparable = resp.ErrCrossSlot + ". In a transaction across slots, each command must use one slot or split by key, like MSET"
+	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
+	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
+	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
+)
+
+// Command is a client's command and its database.
+type Command struct {
+	Cmd  *command.Command
+	Argv [][]byte
+	DB   int
+}
+
+// Request is a command, or a transaction with the slots of its watched keys.
+type Request struct {
+	Commands []Command
+	Multi    bool
+	Watched  []slot.Slot
+	User     string
+	Proto    int
+}
+
+// Plan is the way to run a Request.
+type Plan struct {
+	// Unit has no Ops and no Watched if the reply needs no shard.
+	Unit txn.Unit
+	// Reply turns txn.Result.Replies into the client's reply. It returns nil if a reply that it needs was lost.
+	Reply func(replies [][]byte) []byte
+	// Wait is set for a blocking command.
+	Wait *Wait
+	// Splittable is set if a cache may run the Ops without isolation.
+	Splittable bool
+}
+
+// Wait says how a blocking command continues after a null reply.
+type Wait struct {
+	Keys    [][]byte
+	Timeout time.Duration // 0 is forever
+	// Again is the command of the next attempt. Plan.Reply may change it.
+	Again Command
+	// timeoutAt is the index of the timeout in Again.Argv.
+	timeoutAt int
+}
+
+// Queue names the commands that wait for the same data.
+func (w *Wait) Queue() string {
+	argv := slices.Clone(w.Again.Argv)
+	argv[w.timeoutAt] = strconv.AppendInt(nil, int64(w.Again.DB), 10)
+	return string(resp.AppendCommand(nil, argv...))
+}
+
+// Planner is safe for concurrent use.
+type Planner struct {
+	scratch  *scratchPool
+	maxBytes func() int64
+}
+
+// New returns a Planner. maxBytes returns the limit on a unit's arguments, and on its operands.
+func New(table *command.Table, databases int, maxBytes func() int64) *Planner {
+	return &Planner{scratch: newScratchPool(table, databases), maxBytes: maxBytes}
+}
+
+// Close frees the planner's memory. No plan may be in use.
+func (p *Planner) Close() { p.scratch.close() }
+
+// builder collects the plan of one request.
+type builder struct {
+	*Planner
+	plan  Plan
+	proto int
+}
+
+// Plan returns the plan for r, or the error that the client gets.
+func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
+	b := &builder{Planner: p, proto: r.Proto, plan: Plan{Unit: txn.Unit{Watched: r.Watched, User: r.User, Proto: r.Proto}}}
+	var size int64
+	for _, c := range r.Commands {
+		if size += txn.Size([]txn.Call{{Argv: c.Argv}}); size > p.maxBytes() {
+			return nil, ErrTooLarge
+		}
+		if c.Cmd.Flags&command.RunsScript != 0 {
+			return nil, errScript
+		}
+	}
+	var refusal resp.Error
+	if r.Multi {
+		refusal = b.transaction(r)
+	} else {
+		refusal = b.command(r.Commands[0])
+	}
+	if refusal != "" {
+		return nil, refusal
+	}
+	return &b.plan, ""
+}
+
+func (b *builder) command(c Command) resp.Error {
+	keys := keysOf(c)
+	if !dispatch.Executable(c.Cmd, c.Argv) || len(keys) == 0 {
+		return errUnsupported
+	}
+	switch c.Cmd.Name {
+	case "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "LMPOP", "ZMPOP", "BLMPOP", "BZMPOP":
+		b.pop(c, keys)
+	case "LMOVE", "BLMOVE", "RPOPLPUSH", "BRPOPLPUSH":
+		b.moveElement(c)
+	case "SMOVE":
+		b.moveMember(c)
+	case "XREAD", "XREADGROUP":
+		b.readStreams(c, keys)
+	default:
+		if merge := b.split(c, keys); merge != nil {
+			b.plan.Reply, b.plan.Splittable = merge, c.Cmd.Name != "MSETEX"
+		} else if c.Cmd.Name == "MSETNX" || c.Cmd.Name == "MSETEX" {
+			b.setIf(c, keys)
+		} else if c.Cmd.Flags&command.Blocking != 0 {
+			return errUnsupported
+		} else {
+			b.compute(c, keys)
+		}
+	}
+	return ""
+}
+
+// transaction plans EXEC. A command without keys runs on the shard of the first key.
+func (b *builder) transaction(r *Request) resp.Error {
+	var anchor slot.Slot
+	if i := slices.IndexFunc(r.Commands, func(c Command) bool { return len(keysOf(c)) > 0 }); i >= 0 {
+		anchor = r.Commands[i].slot(keysOf(r.Commands[i])[0])
+	} else if len(r.Watched) > 0 {
+		anchor = r.Watched[0]
+	}
+	merges := make([]merge, len(r.Commands))
+	for i, c := range r.Commands {
+		if !dispatch.Executable(c.Cmd, c.Argv) {
+			return errInseparable
+		}
+		keys, at := keysOf(c), anchor
+		if len(keys) > 0 {
+			at = c.slot(keys[0])
+		}
+		if !slices.ContainsFunc(keys, func(k command.KeyRef) bool { return c.slot(k) != at }) {
+			merges[i] = pick(b.run(c, at, c.Argv))
+		} else if merges[i] = b.split(c, keys); merges[i] == nil {
+			return errInseparable
+		}
+	}
+	b.plan.Reply = func(replies [][]byte) []byte {
+		out := header('*', len(merges))
+		for _, merge := range merges {
+			reply := merge(replies)
+			if reply == nil {
+				return nil
+			}
+			out = append(out, reply...)
+		}
+		return out
+	}
+	return ""
+}
+
+func keysOf(c Command) []command.KeyRef {
+	refs, _ := c.Cmd.KeysOf(c.Argv, nil, true)
+	return refs
+}
+
+func (c Command) slot(key command.KeyRef) slot.Slot { return slot.Of(c.Argv[key.Index]) }
+
+func (c Command) writes() bool {
+	return c.Cmd.FlagsOf(c.Argv)&(command.Write|command.MayReplicate) != 0
+}
+
+// run adds argv, which is c or a part of it, and returns the index of its reply.
+func (b *builder) run(c Command, at slot.Slot, argv [][]byte) int {
+	u := &b.plan.Unit
+	u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: argv}, Slot: at, Write: c.writes()})
+	u.Checks = append(u.Checks, txn.Op{Call: check(Command{c.Cmd, argv, c.DB}), Slot: at})
+	return len(u.Ops) - 1
+}
+
+// longArgument is the length from which an argument that is not a key is left out of a permission check.
+const longArgument = 1024
+
+// check returns c for a shard to admit. A command with channels stays whole, because its permission depends on them.
+func check(c Command) txn.Call {
+	argv := c.Argv
+	if c.Cmd.Flags&command.PubSub == 0 && slices.ContainsFunc(argv, func(arg []byte) bool { return len(arg) > longArgument }) {
+		argv = make([][]byte, len(c.Argv))
+		for i, arg := range c.Argv {
+			if len(arg) <= longArgument {
+				argv[i] = arg
+			}
+		}
+		for _, key := range keysOf(c) {
+			argv[key.Index] = c.Argv[key.Index]
+		}
+	}
+	return txn.Call{DB: c.DB, Argv: argv}
+}
+
+// probe adds a read of a planned unit, and returns the index of its reply. The first of args is the key.
+func (b *builder) probe(db int, mayWrite bool, name string, args ...[]byte) int {
+	op := newOp(db, name, args...)
+	op.Write = mayWrite
+	b.plan.Unit.Ops = append(b.plan.Unit.Ops, op)
+	return len(b.plan.Unit.Ops) - 1
+}
+
+// newOp returns a write whose first argument is its key.
+func newOp(db int, name string, args ...[]byte) txn.Op {
+	return txn.Op{Call: txn.Call{DB: db, Argv: append([][]byte{[]byte(name)}, args...)}, Slot: slot.Of(args[0]), Write: true}
+}
+
+// planned completes a unit whose writes depend on its probes. decide returns the writes, and the function that gives the reply from
+// theirs. Every shard that is probed admits the client's own command.
+func (b *builder) planned(c Command, decide func(probed [][]byte, operandBytes int64) ([]txn.Op, merge)) {
+	var reply merge
+	b.plan.Unit.Plan = func(probed [][]byte, operandBytes int64) (writes []txn.Op) {
+		writes, reply = decide(probed, operandBytes)
+		return writes
+	}
+	b.plan.Reply = func(replies [][]byte) []byte { return reply(replies) }
+	b.plan.Unit.Admit = []txn.Call{check(c)}
+}
+
+// validate runs c on empty keys after setup, and returns the reply. If that is an error, it becomes the plan's reply.
+func (b *builder) validate(c Command, setup ...txn.Op) (reply []byte, valid bool) {
+	reply = b.scratch.use(func(s *scratch) []byte {
+		for _, op := range setup {
+			s.do(op.DB, op.Argv...)
+		}
+		s.nowMs, s.proto = time.Now().UnixMilli(), b.proto
+		return s.do(c.DB, c.Argv...)
+	})
+	if isError(reply) {
+		b.plan.Reply = fixed(reply)
+	}
+	return reply, !isError(reply)
+}
+
+// merge derives a client's reply from the replies of a unit, or returns nil if one of those was lost.
+type merge func(replies [][]byte) []byte
+
+func fixed(reply []byte) merge { return func([][]byte) []byte { return reply } }
+func pick(i int) merge         { return func(replies [][]byte) []byte { return replies[i] } }
+
+func isError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
+
+// IsNull reports whether a reply is null in either protocol.
+func IsNull(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("_")) || bytes.HasPrefix(reply, []byte("*-")) || bytes.HasPrefix(reply, []byte("$-"))
+}
+
+func header(kind byte, n int) []byte {
+	return append(strconv.AppendInt([]byte{kind}, int64(n), 10), '\r', '\n')
+}
+
+func errorReply(err resp.Error) []byte { return []byte("-" + string(err) + "\r\n") }
+
+// cutHeader returns the number in the first line of a reply, and the rest.
+func cutHeader(reply []byte) (n int64, rest []byte) {
+	line, rest, _ := bytes.Cut(reply, []byte("\r\n"))
+	if len(line) > 0 {
+		n, _ = strconv.ParseInt(string(line[1:]), 10, 64)
+	}
+	return n, rest
+}
+
+func number(reply []byte) int64 {
+	n, _ := cutHeader(reply)
+	return n
+}
+
+// bulk returns the string at the start of reply.
+func bulk(reply []byte) []byte {
+	n, rest := cutHeader(reply)
+	return rest[:min(max(n, 0), int64(len(rest)))]
+}

@@ -1,0 +1,123 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+var (
+	one     = []byte("1")
+	replyOK = []byte("+OK\r\n")
+)
+
+// split adds one call for each key of a command that splits by key. It returns nil for any other command.
+func (b *builder) split(c Command, keys []command.KeyRef) merge {
+	first := len(b.plan.Unit.Ops)
+	each := func(part func(at int) [][]byte) {
+		for _, key := range keys {
+			b.run(c, c.slot(key), part(key.Index))
+		}
+	}
+	parts := func(merge merge) merge {
+		return func(replies [][]byte) []byte {
+			replies = replies[first : first+len(keys)]
+			if i := slices.IndexFunc(replies, isError); i >= 0 {
+				return replies[i]
+			}
+			if slices.ContainsFunc(replies, func(reply []byte) bool { return reply == nil }) {
+				return nil
+			}
+			return merge(replies)
+		}
+	}
+	name := c.Argv[0]
+	switch c.Cmd.Name {
+	case "MGET":
+		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at]} })
+		return parts(func(replies [][]byte) []byte { return concat('*', replies) })
+	case "DEL", "UNLINK", "EXISTS", "TOUCH":
+		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at]} })
+		return parts(sum)
+	case "MSET":
+		if len(c.Argv)%2 == 0 {
+			return fixed(errorReply(resp.ErrWrongArgs("mset")))
+		}
+		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at], c.Argv[at+1]} })
+		return fixed(replyOK)
+	case "MSETEX":
+		options, ok := msetexOptions(c, keys)
+		if !ok || slices.ContainsFunc(options, isCondition) {
+			return nil
+		}
+		each(func(at int) [][]byte { return append([][]byte{name, one, c.Argv[at], c.Argv[at+1]}, options...) })
+		return parts(pick(0))
+	case "XREAD":
+		if reply, valid := b.validate(c); !valid {
+			return fixed(reply)
+		}
+		each(func(at int) [][]byte { return oneStream(c, keys, at) })
+		return parts(b.mergeStreams)
+	}
+	return nil
+}
+
+// concat joins the elements of aggregates.
+func concat(kind byte, replies [][]byte) []byte {
+	var total int64
+	for _, reply := range replies {
+		total += max(number(reply), 0)
+	}
+	out := header(kind, int(total))
+	for _, reply := range replies {
+		_, elements := cutHeader(reply)
+		out = append(out, elements...)
+	}
+	return out
+}
+
+func sum(replies [][]byte) []byte {
+	var total int64
+	for _, reply := range replies {
+		total += number(reply)
+	}
+	return header(':', int(total))
+}
+
+func msetexOptions(c Command, keys []command.KeyRef) (options [][]byte, ok bool) {
+	end := 2 + 2*len(keys)
+	return c.Argv[min(end, len(c.Argv)):], end <= len(c.Argv)
+}
+
+func isCondition(word []byte) bool { return command.Is(word, "NX") || command.Is(word, "XX") }
+
+// setIf plans MSETNX, and MSETEX with NX or XX.
+func (b *builder) setIf(c Command, keys []command.KeyRef) {
+	var options [][]byte
+	sample, complete := c, len(c.Argv)%2 == 1
+	if c.Cmd.Name == "MSETEX" {
+		if options, complete = msetexOptions(c, keys); complete {
+			sample.Argv = append([][]byte{c.Argv[0], one, one, one}, options...)
+		}
+	} else if complete {
+		sample.Argv = [][]byte{c.Argv[0], one, one}
+	}
+	if _, valid := b.validate(sample); !valid {
+		return
+	}
+	mustExist := slices.ContainsFunc(options, func(word []byte) bool { return command.Is(word, "XX") })
+	options = slices.DeleteFunc(slices.Clone(options), isCondition)
+	var writes []txn.Op
+	for _, key := range keys {
+		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
+		writes = append(writes, newOp(c.DB, "SET", append([][]byte{c.Argv[key.Index], c.Argv[key.Index+1]}, options...)...))
+	}
+	b.planned(c, func(exists [][]byte, _ int64) ([]txn.Op, merge) {
+		if slices.ContainsFunc(exists, func(reply []byte) bool { return number(reply) > 0 != mustExist }) {
+			return nil, fixed(header(':', 0))
+		}
+		return writes, fixed(header(':', 1))
+	})
+}

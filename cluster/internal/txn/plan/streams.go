@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// oneStream restricts XREAD or XREADGROUP to the key at index at.
+func oneStream(c Command, keys []command.KeyRef, at int) [][]byte {
+	return slices.Concat(c.Argv[:keys[0].Index], [][]byte{c.Argv[at], c.Argv[at+len(keys)]})
+}
+
+func (b *builder) mergeStreams(replies [][]byte) []byte {
+	switch {
+	case !slices.ContainsFunc(replies, func(reply []byte) bool { return !IsNull(reply) }):
+		return replies[0]
+	case b.proto >= resp.RESP3:
+		return concat('%', replies)
+	}
+	return concat('*', replies)
+}
+
+// streamOptions returns the indexes of the group's name and of the timeout, or 0 for those that are absent.
+func streamOptions(argv [][]byte, keysAt int) (groupAt, timeoutAt int) {
+	for i := 1; i < keysAt-1; i++ {
+		switch {
+		case command.Is(argv[i], "GROUP"):
+			groupAt, i = i+1, i+2
+		case command.Is(argv[i], "BLOCK"):
+			timeoutAt, i = i+1, i+1
+		}
+	}
+	return groupAt, timeoutAt
+}
+
+func (b *builder) readStreams(c Command, keys []command.KeyRef) {
+	groupAt, timeoutAt := streamOptions(c.Argv, keys[0].Index)
+	if c.Cmd.Name == "XREADGROUP" {
+		b.readGroup(c, keys, c.Argv[groupAt])
+	} else {
+		b.plan.Reply = b.split(c, keys)
+	}
+	if timeoutAt == 0 || len(b.plan.Unit.Ops) == 0 {
+		return
+	}
+	b.wait(c, timeoutAt, time.Millisecond, names(c, keys)...)
+	// "$" means the last entry at the first attempt.
+	last := map[int]int{} // from the index of an id to that of a reply
+	for _, key := range keys {
+		if idAt := key.Index + len(keys); string(c.Argv[idAt]) == "$" {
+			last[idAt] = b.probe(c.DB, false, "XREVRANGE", c.Argv[key.Index], []byte("+"), []byte("-"), []byte("COUNT"), one)
+		}
+	}
+	reply, again := b.plan.Reply, &b.plan.Wait.Again
+	b.plan.Reply = func(replies [][]byte) []byte {
+		again.Argv = slices.Clone(c.Argv)
+		for idAt, i := range last {
+			again.Argv[idAt] = []byte("0-0")
+			if n, entry := cutHeader(replies[i]); n > 0 {
+				_, id := cutHeader(entry)
+				again.Argv[idAt] = bulk(id)
+			}
+		}
+		return reply(replies)
+	}
+}
+
+// readGroup checks every stream first, so that no stream delivers entries to a command that fails.
+func (b *builder) readGroup(c Command, keys []command.KeyRef, group []byte) {
+	var setup, reads []txn.Op
+	for _, key := range keys {
+		create := [][]byte{[]byte("XGROUP"), []byte("CREATE"), c.Argv[key.Index], group, []byte("$"), []byte("MKSTREAM")}
+		setup = append(setup, txn.Op{Call: txn.Call{DB: c.DB, Argv: create}})
+	}
+	if _, valid := b.validate(c, setup...); !valid {
+		return
+	}
+	for _, key := range keys {
+		b.probe(c.DB, true, "XPENDING", c.Argv[key.Index], group, []byte("-"), []byte("+"), []byte("0"))
+		reads = append(reads, txn.Op{Call: txn.Call{DB: c.DB, Argv: oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true})
+	}
+	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+		if i := slices.IndexFunc(probed, isError); i >= 0 {
+			return reads[i : i+1], pick(0) // it fails with the text that XREADGROUP has
+		}
+		return reads, func(replies [][]byte) []byte {
+			if slices.ContainsFunc(replies, func(reply []byte) bool { return reply == nil }) {
+				return nil
+			}
+			// A stream can still refuse a new consumer for lack of memory. The entries of the others must be delivered.
+			delivered := slices.DeleteFunc(slices.Clone(replies), func(reply []byte) bool { return isError(reply) || IsNull(reply) })
+			if len(delivered) > 0 {
+				return b.mergeStreams(delivered)
+			}
+			return replies[max(slices.IndexFunc(replies, isError), 0)]
+		}
+	})
+}

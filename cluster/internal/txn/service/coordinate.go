@@ -1,0 +1,295 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/cluster/internal/txn/plan"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// ErrInDoubt means that a unit may have taken effect, or that it has and its reply was lost.
+var ErrInDoubt = errors.New("the result of a cross-shard transaction is unknown")
+
+const (
+	errUnavailable resp.Error = "CLUSTERDOWN A shard of this cross-shard command is unavailable"
+	errOldMembers             = resp.ErrCrossSlot + ", and some members of the cluster run a release without cross-shard transactions"
+)
+
+// Watch is a watched slot and the connection whose session on the owner has the watch.
+type Watch struct {
+	Slot slot.Slot
+	Node bus.NodeID
+	Send func(ctx context.Context, argv [][]byte) Delivery
+}
+
+// Request is a client's command or transaction.
+type Request struct {
+	plan.Request
+	Watches []Watch
+	Client  Client
+}
+
+// Client is the connection of a Request.
+type Client interface {
+	// NoteWrite makes a later WAIT cover a node.
+	NoteWrite(bus.NodeID)
+	// Owe says whether a graceful stop must wait for the reply of a blocking command. It fails once the node is stopping.
+	Owe(ctx context.Context, on bool) error
+	// SetBlocked says whether a blocking command waits for data.
+	SetBlocked(bool)
+	// Unblocked is closed by CLIENT UNBLOCK. withError then reports its option.
+	Unblocked() (done <-chan struct{}, withError func() bool)
+}
+
+// Serve runs r and returns its reply. The error is a resp.Error if r had no effect. ctx ends when the client leaves.
+func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
+	if !s.running.enter() {
+		return nil, errUnavailable
+	}
+	defer s.running.wg.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)()
+	for _, w := range r.Watches {
+		r.Watched = append(r.Watched, w.Slot)
+	}
+	p, refusal := s.planner.Plan(&r.Request)
+	switch {
+	case refusal != "":
+		return nil, refusal
+	case !s.node.View().Supports(bus.FeatureLevel1):
+		return nil, errOldMembers
+	}
+	began := time.Now()
+	reply, err := s.execute(ctx, r, p)
+	if err == nil && p.Wait != nil && plan.IsNull(reply) {
+		reply, err = s.block(ctx, r, p.Wait, began)
+	}
+	if errors.Is(err, ErrInDoubt) {
+		s.inDoubt.Inc()
+	}
+	return reply, err
+}
+
+func nullArray(proto int) []byte {
+	w := resp.NewWriter(nil, proto)
+	w.NullArray()
+	return w.Bytes()
+}
+
+// execute runs a plan once, without blocking for data.
+func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte, error) {
+	if p.Wait != nil {
+		if err := r.Client.Owe(ctx, true); err != nil {
+			return nil, err
+		}
+	}
+	res := txn.Result{Status: txn.OK}
+	if p.Splittable && s.node.Settings().Split {
+		res = s.runSplit(ctx, r, &p.Unit)
+	} else if len(p.Unit.Ops)+len(p.Unit.Watched) > 0 {
+		res = s.run(ctx, r, &p.Unit)
+	}
+	switch res.Status {
+	case txn.OK:
+		if reply := p.Reply(res.Replies); reply != nil {
+			s.completed.Inc()
+			return reply, nil
+		}
+		return nil, ErrInDoubt
+	case txn.Lost:
+		return nil, ErrInDoubt
+	case txn.Changed:
+		return nullArray(r.Proto), nil
+	case txn.Failed:
+		if r.Multi {
+			return nil, resp.ErrExecAbortBecause(resp.Error(res.Err))
+		}
+		return nil, resp.Error(res.Err)
+	}
+	return nil, cmp.Or[error](ctx.Err(), errUnavailable)
+}
+
+// run repeats attempts until one has a result. It waits for busy slots as an ordinary command does, and for an unavailable shard
+// until a failover should have ended.
+func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
+	timeouts, patience := s.timeouts(), s.node.Settings().RetryFor
+	giveUp := s.now() + patience
+	for delay := time.Millisecond; ; delay = min(2*delay, timeouts.Retry()) {
+		res := s.attempt(ctx, r, u, timeouts)
+		if res.Status == txn.Busy {
+			giveUp = s.now() + patience
+		} else if res.Status != txn.Retry {
+			return res
+		}
+		if s.now() > giveUp || sleep(ctx, delay) != nil {
+			return res
+		}
+		s.retries.Inc()
+	}
+}
+
+// runSplit runs the part of each shard as a unit of its own, all at once.
+func (s *Service) runSplit(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
+	type part struct {
+		txn.Unit
+		at []int
+		txn.Result
+	}
+	v, parts := s.node.View(), map[*topology.Node]*part{}
+	for i, op := range u.Ops {
+		owner := ownerOf(v, op.Slot)
+		if parts[owner] == nil {
+			parts[owner] = &part{Unit: txn.Unit{User: u.User, Proto: u.Proto}}
+		}
+		p := parts[owner]
+		p.Ops, p.Checks, p.at = append(p.Ops, op), append(p.Checks, u.Checks[i]), append(p.at, i)
+	}
+	var all sync.WaitGroup
+	for _, p := range parts {
+		all.Go(func() { p.Result = s.run(ctx, r, &p.Unit) })
+	}
+	all.Wait()
+	res := txn.Result{Status: txn.OK, Replies: make([][]byte, len(u.Ops))}
+	for _, p := range parts {
+		if p.Status != txn.OK && res.Status != txn.Lost {
+			res.Status, res.Err = p.Status, p.Err
+		}
+		for k, reply := range p.Replies {
+			res.Replies[p.at[k]] = reply
+		}
+	}
+	return res
+}
+
+// network implements txn.Network for one attempt. The coordinator runs on the goroutine of the client's request.
+type network struct {
+	s      *Service
+	client context.Context
+	*Request
+	view   *topology.View // for the holds, so that a shard has one primary
+	events chan func()
+	ended  chan struct{}
+}
+
+func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, t txn.Timeouts) (res txn.Result) {
+	n := &network{s: s, client: ctx, Request: r, view: s.node.View(), events: make(chan func()), ended: make(chan struct{})}
+	defer close(n.ended)
+	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, n, t, func(r txn.Result) { res = r })
+	for n.view = nil; res.Status == 0; {
+		select {
+		case f := <-n.events:
+			f()
+		case <-s.life.Done():
+			return txn.Result{Status: txn.Lost}
+		}
+	}
+	return res
+}
+
+func (n *network) post(f func()) {
+	select {
+	case n.events <- f:
+	case <-n.ended:
+	}
+}
+
+func (n *network) Now() time.Duration              { return n.s.now() }
+func (n *network) Cancelled() bool                 { return n.client.Err() != nil }
+func (n *network) After(d time.Duration, f func()) { time.AfterFunc(d, func() { n.post(f) }) }
+
+func ownerOf(v *topology.View, s slot.Slot) *topology.Node {
+	if i, ok := v.OwnerOf(s); ok {
+		return &v.Nodes[i]
+	}
+	return nil
+}
+
+func (n *network) Owner(s slot.Slot) (txn.Owner, bool) {
+	v := n.view
+	if v == nil {
+		v = n.s.node.View()
+	}
+	owner := ownerOf(v, s)
+	if owner == nil {
+		return txn.Owner{}, false
+	}
+	return txn.Owner{Shard: string(owner.Shard[:]), Node: string(owner.ID[:])}, true
+}
+
+func (n *network) Send(node string, r *txn.Request) {
+	n.s.running.spawn(func() { n.s.send(bus.NodeID([]byte(node)), r, n.s.timeouts().Hold) })
+}
+
+func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done func(txn.Response)) {
+	if len(r.Calls) > 0 {
+		n.Client.NoteWrite(bus.NodeID([]byte(node)))
+	}
+	n.s.running.spawn(func() {
+		var got txn.Response
+		if to := bus.NodeID([]byte(node)); r.Kind == txn.Hold && len(r.Lock.Watched) > 0 {
+			got = n.sendWatched(to, r, timeout)
+		} else {
+			got = n.s.send(to, r, timeout)
+		}
+		n.post(func() { done(got) })
+	})
+}
+
+// sendWatched sends a Hold on the connection that has the watches. A watch fails if its slot has moved or its connection is lost.
+func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Duration) txn.Response {
+	i := slices.IndexFunc(n.Watches, func(w Watch) bool { return w.Node == to })
+	if i < 0 || slices.ContainsFunc(n.Watches, func(w Watch) bool { return w.Node != to && slices.Contains(r.Lock.Watched, w.Slot) }) {
+		return txn.Response{Status: txn.Changed}
+	}
+	ctx, cancel := context.WithTimeout(n.s.life, timeout)
+	defer cancel()
+	d := n.Watches[i].Send(ctx, stepCommand(r))
+	if d.NotRun {
+		return txn.Response{Status: txn.Changed}
+	}
+	return d.response()
+}
+
+// send delivers a request to a participant, which may be this node's.
+func (s *Service) send(to bus.NodeID, r *txn.Request, timeout time.Duration) txn.Response {
+	ctx, cancel := context.WithTimeout(s.life, timeout)
+	defer cancel()
+	if to == s.node.View().Self {
+		return s.handle(ctx, r, nil)
+	}
+	return s.node.Send(ctx, to, stepCommand(r)).response()
+}
+
+func stepCommand(r *txn.Request) [][]byte {
+	return [][]byte{[]byte("CLUSTER"), []byte("TXNSTEP"), encode(r, (*coder).request)}
+}
+
+func (d Delivery) response() txn.Response {
+	line, rest, _ := bytes.Cut(d.Reply, []byte("\r\n"))
+	switch {
+	case d.NotRun:
+		return txn.Response{Status: txn.Retry}
+	case bytes.HasPrefix(line, []byte("$")):
+		if got, err := decode(bytes.TrimSuffix(rest, []byte("\r\n")), (*coder).response); err == nil {
+			return *got
+		}
+	case bytes.HasPrefix(line, []byte("-")): // the command was refused before it reached the participant
+		if err := resp.Error(line[1:]); transient(err) {
+			return txn.Response{Status: txn.Retry}
+		} else if err.Code() != resp.ErrInDoubt.Code() {
+			return txn.Response{Status: txn.Failed, Err: string(err)}
+		}
+	}
+	return txn.Response{Status: txn.Lost}
+}

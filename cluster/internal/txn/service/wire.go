@@ -1,0 +1,145 @@
+package service
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file encodes the argument and the reply of CLUSTER TXNSTEP. docs/formats.md specifies the format.
+
+var errMalformed = errors.New("malformed message of a cross-shard transaction")
+
+// coder reads or writes a message, so that one function describes each layout. Decoded byte strings alias the input.
+type coder struct {
+	buf     []byte
+	reading bool
+	bad     bool
+}
+
+type unsigned interface {
+	~uint8 | ~uint16 | ~uint64 | ~int | ~int64
+}
+
+func number[T unsigned](c *coder, v *T, most uint64) {
+	if !c.reading {
+		c.buf = binary.AppendUvarint(c.buf, uint64(*v))
+		return
+	}
+	n, size := binary.Uvarint(c.buf)
+	if size <= 0 || n > most {
+		c.bad, c.buf = true, nil
+		return
+	}
+	*v, c.buf = T(n), c.buf[size:]
+}
+
+func (c *coder) flag(v *bool) {
+	var n uint8
+	if *v {
+		n = 1
+	}
+	if number(c, &n, 1); c.reading {
+		*v = n == 1
+	}
+}
+
+// length codes the length of a list or a string. Every element takes at least one byte.
+func (c *coder) length(n int) int {
+	number(c, &n, math.MaxInt32)
+	if c.reading && (c.bad || n > len(c.buf)) {
+		c.bad, c.buf = true, nil
+		return 0
+	}
+	return n
+}
+
+func (c *coder) bytes(v *[]byte) {
+	if n := c.length(len(*v)); c.reading {
+		*v, c.buf = c.buf[:n:n], c.buf[n:]
+	} else {
+		c.buf = append(c.buf, *v...)
+	}
+}
+
+func (c *coder) text(v *string) {
+	b := []byte(*v)
+	if c.bytes(&b); c.reading {
+		*v = string(b)
+	}
+}
+
+func list[T any](c *coder, v *[]T, element func(*T)) {
+	if n := c.length(len(*v)); c.reading && n > 0 {
+		*v = make([]T, n)
+	}
+	for i := range *v {
+		element(&(*v)[i])
+	}
+}
+
+func (c *coder) slot(s *slot.Slot) { number(c, s, slot.Count-1) }
+
+func (c *coder) call(call *txn.Call) {
+	number(c, &call.DB, math.MaxInt32)
+	list(c, &call.Argv, c.bytes)
+	if c.reading && len(call.Argv) == 0 {
+		c.bad = true
+	}
+}
+
+func (c *coder) request(r *txn.Request) {
+	number(c, &r.Kind, math.MaxUint8)
+	number(c, &r.Then, math.MaxUint8)
+	number(c, &r.ID.Origin, math.MaxUint64)
+	number(c, &r.ID.Seq, math.MaxUint64)
+	c.flag(&r.Recovery)
+	c.slot(&r.Slot)
+	c.slot(&r.Home)
+	list(c, &r.Others, c.slot)
+	list(c, &r.Calls, c.call)
+	if r.Kind != txn.Hold {
+		return
+	}
+	if c.reading {
+		r.Lock = new(txn.Lock)
+	}
+	l := r.Lock
+	c.flag(&l.Exclusive)
+	c.text(&l.User)
+	number(c, &l.Proto, 3)
+	list(c, &l.Slots, c.slot)
+	list(c, &l.Watched, c.slot)
+	list(c, &l.Reads, c.call)
+	list(c, &l.Operands, c.call)
+	list(c, &l.Checks, c.call)
+	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
+		c.bad = true
+	}
+}
+
+func (c *coder) response(r *txn.Response) {
+	number(c, &r.Status, uint64(txn.Lost))
+	c.text(&r.Err)
+	number(c, &r.OperandBytes, math.MaxInt64)
+	list(c, &r.Reads, c.bytes)
+	list(c, &r.Results, c.bytes)
+}
+
+func encode[T any](v *T, layout func(*coder, *T)) []byte {
+	c := coder{buf: make([]byte, 0, 256)}
+	layout(&c, v)
+	return c.buf
+}
+
+// decode ignores trailing bytes, so that later releases can append fields.
+func decode[T any](b []byte, layout func(*coder, *T)) (*T, error) {
+	c, v := coder{buf: b, reading: true}, new(T)
+	if layout(&c, v); c.bad {
+		return nil, errMalformed
+	}
+	return v, nil
+}

@@ -1,0 +1,58 @@
+package service
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+var sampleCalls = []txn.Call{{DB: 3, Argv: [][]byte{[]byte("SET"), {0, 0xff}, {}}}}
+
+func FuzzRequest(f *testing.F) {
+	sample := &txn.Request{
+		Kind: txn.Hold, Then: txn.Decide, ID: txn.ID{Origin: 1 << 63, Seq: 2}, Slot: 4, Home: 5, Others: []slot.Slot{16383}, Recovery: true, Calls: sampleCalls,
+		Lock: &txn.Lock{Slots: []slot.Slot{5}, Watched: []slot.Slot{5}, Exclusive: true, Reads: sampleCalls, Operands: sampleCalls, Checks: sampleCalls, User: "u", Proto: 3},
+	}
+	encoded := encode(sample, (*coder).request)
+	decoded, err := decode(encoded, (*coder).request)
+	require.NoError(f, err)
+	require.Equal(f, sample, decoded)
+	for end := range encoded {
+		_, err := decode(encoded[:end], (*coder).request)
+		require.Error(f, err)
+	}
+	f.Add(encoded)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = decode(b, (*coder).response)
+		if r, err := decode(b, (*coder).request); err == nil {
+			again, err := decode(encode(r, (*coder).request), (*coder).request)
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+	})
+}
+
+func FuzzRecord(f *testing.F) {
+	sample := &txn.Record{
+		Intents:   []*txn.Intent{{ID: txn.ID{Origin: 1, Seq: 2}, Home: 1, Slots: []slot.Slot{2}, NowMs: 3, Proto: 2, Calls: sampleCalls}},
+		Decisions: []*txn.Decision{{ID: txn.ID{Origin: 1, Seq: 3}, Home: 4, Others: []slot.Slot{5}}},
+	}
+	var source, target Service
+	source.record(sample)
+	snapshot := source.Snapshot([]byte(`{"writer":"","reset":true}`))
+	own, err := target.Apply(snapshot)
+	require.NoError(f, err)
+	require.False(f, own, "the record also has migration state")
+	require.Equal(f, sample, target.ledgerSnapshot())
+	f.Add(snapshot)
+	f.Add([]byte(`{"units":{"intents":[null]}}`))
+	f.Fuzz(func(_ *testing.T, b []byte) {
+		var s Service
+		if _, err := s.Apply(b); err == nil {
+			s.Snapshot(nil)
+		}
+	})
+}

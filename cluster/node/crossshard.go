@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/txn/plan"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file connects cross-shard transactions to the node and its endpoint.
+
+// newCrossShard returns nil outside cluster mode.
+func (n *Node) newCrossShard() *service.Service {
+	if !n.cfg.Now().ClusterEnabled {
+		return nil
+	}
+	return service.New(crossShardNode{n}, n.store)
+}
+
+// crossShardNode implements service.Node.
+type crossShardNode struct{ n *Node }
+
+func (c crossShardNode) Settings() service.Settings {
+	v, e := c.n.cfg.Now(), c.n.endpointSettings()
+	return service.Settings{
+		NodeTimeout: nodeTimeout(v), RetryFor: e.RetryFor, Strict: e.Strict, MaxBytes: v.ClusterCrossShardMaxSize, Split: v.ClusterCrossShardSplit,
+	}
+}
+
+func (c crossShardNode) View() *topology.View { return c.n.agent.View() }
+func (c crossShardNode) Waits() bool          { return c.n.strict != nil || c.n.commits.Fsync() }
+
+func (c crossShardNode) Leased() bool {
+	return c.n.agent.View().Serving && agent.BootTime() < c.n.agent.Lease()
+}
+
+func (c crossShardNode) Route(s slot.Slot) command.Verdict {
+	return c.n.agent.Route(command.RouteQuery{Slot: s, Write: true, Mono: int64(agent.BootTime())})
+}
+
+func (c crossShardNode) Commit(ctx context.Context, durable bool) error {
+	level := commit.Committed
+	if durable {
+		level |= commit.Written
+	}
+	return c.n.commits.Wait(ctx, level)
+}
+
+func (c crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) service.Delivery {
+	return delivery(c.n.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
+}
+
+func stepCall(argv [][]byte) endpoint.Call {
+	return endpoint.Call{Argv: argv, AsNode: true, Dedicated: true}
+}
+
+func delivery(reply endpoint.Reply, err error) service.Delivery {
+	_, notRun := errors.AsType[*endpoint.NotRunError](err)
+	return service.Delivery{Reply: reply, NotRun: notRun}
+}
+
+// crossShardFindings reports a prepared transaction that has outlasted a failover of its home.
+func (n *Node) crossShardFindings() []health.Finding {
+	status := n.crossShard.Status()
+	age := status.OldestPrepared()
+	if age < 2*nodeTimeout(n.cfg.Now()) {
+		return nil
+	}
+	return []health.Finding{{
+		Code: "transaction-unresolved", Severity: health.Degraded,
+		Summary: fmt.Sprintf("prepared cross-shard transactions block their slots: %d, the oldest for %v", len(status.Prepared), age.Round(time.Second)),
+		Advice:  "Start the home shard. If it is lost, list them with CLUSTER TRANSACTIONS and end each with CLUSTER RESOLVE.",
+	}}
+}
+
+// serveCrossSlot is the endpoint's handler of units that span slots.
+func (n *Node) serveCrossSlot(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
+	for _, cmd := range u.Commands {
+		r.Commands = append(r.Commands, plan.Command(cmd))
+	}
+	for _, w := range u.Watches {
+		r.Watches = append(r.Watches, service.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) service.Delivery {
+			return delivery(w.Link.Do(ctx, stepCall(argv)))
+		}})
+	}
+	reply, err := n.crossShard.Serve(ctx, r)
+	out.Raw(reply)
+	c.Untracked(u)
+	return err
+}

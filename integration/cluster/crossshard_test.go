@@ -1,0 +1,311 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The keys b, c and a are on the first, second and third of three shards, and f shares the first.
+
+// shards is a cluster of three primaries whose first node has an endpoint.
+type shards struct {
+	*grid
+	endpoint string
+}
+
+func newShards(t *testing.T, directives ...string) *shards {
+	g, port := newGrid(t, 0, directives...), strconv.Itoa(proc.FreePort(t))
+	entry := g.NewNode("--cluster-endpoint-port", port).Start()
+	g.StartNodes(2)
+	g.formOurs(0)
+	return &shards{g, net.JoinHostPort(entry.Host, port)}
+}
+
+// dialogue is one connection.
+type dialogue struct {
+	t testing.TB
+	*client.Client
+}
+
+func dialogueWith(t testing.TB, addr string) dialogue {
+	c, err := client.Dial(t.Context(), addr, client.Options{Timeout: proc.Patience, IOTimeout: proc.Patience})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return dialogue{t, c}
+}
+
+// send sends a command without waiting for its reply.
+func (s dialogue) send(command string) {
+	require.NoError(s.t, s.Send(strings.Fields(command)...))
+	require.NoError(s.t, s.Flush())
+}
+
+func (s dialogue) value() resp.Value {
+	v, err := s.Receive()
+	require.NoError(s.t, err)
+	return v
+}
+
+// do runs commands that are separated by semicolons, and returns the last reply.
+func (s dialogue) do(commands string) (reply string) {
+	for command := range strings.SplitSeq(commands, ";") {
+		s.send(command)
+		reply = proc.Text(s.value())
+	}
+	return reply
+}
+
+// randomCommand returns a command on random keys, some of which have the wrong type.
+func randomCommand(r *rand.Rand) string {
+	templates := []string{
+		"SET K V", "SET K V PXAT 99999999999999", "RPUSH K V V", "SADD K V V", "ZADD K N V N V", "PFADD K V", "DEL K", "DEL K K", "UNLINK K K K",
+		"XADD K N-N f V", "XGROUP CREATE K g 0 MKSTREAM", "HSET K V V", "GEOADD K N N V",
+		"MGET K K K", "MSET K V K V", "MSET K V K", "MSETNX K V K V", "MSETNX K V K", "EXISTS K K K", "TOUCH K K",
+		"MSETEX 2 K V K V PXAT 88888888888888", "MSETEX 2 K V K V NX", "MSETEX 2 K V K V XX KEEPTTL", "MSETEX 2 K V K V NX XX", "MSETEX 2 K V K V EX 0",
+		"RENAME K K", "RENAMENX K K", "COPY K K", "COPY K K REPLACE", "COPY K K DB 1 REPLACE", "COPY K K WRONG",
+		"LMOVE K K LEFT RIGHT", "LMOVE K K RIGHT LEFT", "LMOVE K K UP DOWN", "RPOPLPUSH K K", "BLMOVE K K LEFT LEFT 0.001", "BRPOPLPUSH K K -1", "SMOVE K K V",
+		"LMPOP 3 K K K RIGHT COUNT 2", "ZMPOP 2 K K MAX", "LMPOP 2 K K UP", "BLPOP K K K 0.001", "BRPOP K K x", "BZPOPMIN K K 0.001", "BZMPOP 0.001 2 K K MIN COUNT 2",
+		"XREAD STREAMS K K 0 0", "XREAD COUNT 1 BLOCK 1 STREAMS K K $ 0", "XREAD STREAMS K K + +", "XREADGROUP GROUP g me STREAMS K K > >",
+		"XREADGROUP GROUP g me COUNT 1 STREAMS K K 0 >",
+		"SUNION K K", "SINTER K K", "SDIFF K K", "SINTERCARD 2 K K", "SUNIONSTORE K K K", "SINTERSTORE K K K", "SDIFFSTORE K K K",
+		"ZUNION 2 K K WITHSCORES", "ZINTERCARD 2 K K", "ZUNIONSTORE K 2 K K WEIGHTS 2 3", "ZINTERSTORE K 2 K K", "ZDIFFSTORE K 2 K K", "ZRANGESTORE K K 0 0",
+		"BITOP XOR K K K", "BITOP NOT K K", "PFCOUNT K K", "PFMERGE K K K", "LCS K K", "SORT K ALPHA STORE K", "GEOSEARCHSTORE K K FROMLONLAT 1 1 BYRADIUS 900 km",
+		"MULTI;INCR K;LPUSH K V;PING;MGET K K;DEL K K;EXEC", "MULTI;MSET K V K V;SELECT 1;APPEND K V;SELECT 0;BLPOP K 0;EXEC",
+		"WATCH K K;SET K V;MULTI;STRLEN K;SET K V;EXEC", "WATCH a b;MULTI;EXEC",
+	}
+	var b strings.Builder
+	for word := range strings.SplitSeq(strings.ReplaceAll(templates[r.IntN(len(templates))], ";", " ; "), " ") {
+		switch word {
+		case "K":
+			word = string("abcf"[r.IntN(4)])
+		case "V", "N":
+			word = strconv.Itoa(r.IntN(4))
+		case "N-N":
+			word = fmt.Sprint(1+r.IntN(9), "-", r.IntN(9))
+		}
+		b.WriteString(word + " ")
+	}
+	return b.String()
+}
+
+// exact returns the encoding of the last reply to commands, with the members of sets in order.
+func (s dialogue) exact(commands string, proto int) string {
+	var v resp.Value
+	for command := range strings.SplitSeq(commands, ";") {
+		s.send(command)
+		v = s.value()
+	}
+	if slices.Contains([]string{"SUNION", "SINTER", "SDIFF"}, strings.Fields(commands)[0]) {
+		slices.SortFunc(v.Elems, func(a, b resp.Value) int { return strings.Compare(a.Text(), b.Text()) })
+	}
+	w := resp.NewWriter(nil, proto)
+	v.AppendTo(w)
+	return string(w.Bytes())
+}
+
+func TestCrossShardCommands(t *testing.T) {
+	t.Parallel()
+	c := newShards(t, "--cluster-databases", "2")
+	run := func(name string, test func(*testing.T, dialogue)) {
+		t.Run(name, func(t *testing.T) {
+			c.AwaitAll("is empty", func(n *proc.Node) bool { return n.Do("FLUSHALL") == "OK" })
+			test(t, dialogueWith(t, c.endpoint))
+		})
+	}
+	configure := func(t *testing.T, n *proc.Node, name, value string) {
+		old := n.MustReply("CONFIG", "GET", name).Elems[1].Text()
+		n.Must("CONFIG", "SET", name, value)
+		t.Cleanup(func() { n.Must("CONFIG", "SET", name, old) })
+	}
+	run("replies and data equal those of one server", func(t *testing.T, s dialogue) {
+		alone := dialogueWith(t, proc.NewNode(t, "--databases", "2").Start().Addr())
+		r := rand.New(rand.NewPCG(1, 2))
+		for _, proto := range []int{2, 3} {
+			s.do(fmt.Sprint("HELLO ", proto))
+			alone.do(fmt.Sprint("HELLO ", proto))
+			for range 700 {
+				command := randomCommand(r)
+				require.Equal(t, alone.exact(command, proto), s.exact(command, proto), command)
+				const state = "MULTI;TYPE a;TYPE b;TYPE c;TYPE f;PEXPIRETIME a;PEXPIRETIME b;PEXPIRETIME c;SELECT 1;MGET a b c f;SELECT 0;MGET a b c f;EXEC"
+				if r.IntN(8) == 0 {
+					require.Equal(t, alone.do(state), s.do(state), "after %s", command)
+				}
+			}
+		}
+	})
+	run("refusals do not depend on the shard", func(t *testing.T, s dialogue) {
+		for _, keys := range []string{"b c", "b f"} {
+			require.Regexp(t, "^-CROSSSLOT.*hash tag, or use one shard", s.do("EVAL return 2 "+keys))
+			require.Regexp(t, "^-CROSSSLOT.*split by key", s.do("MULTI;SET a 1;RENAME "+keys+";EXEC"))
+			require.Equal(t, "0", s.do("EXISTS a"))
+		}
+	})
+	run("size limit", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[0], "cluster-cross-shard-max-size", "2048")
+		s.do("SETRANGE b 1500 x;SETRANGE c 1500 x;SETRANGE f 1500 x;SET a kept")
+		for _, command := range []string{"BITOP OR a b c", "BITOP OR a b f", "MSET a 1 b " + strings.Repeat("x", 3000)} {
+			require.Regexp(t, "^-CROSSSLOT.*cluster-cross-shard-max-size", s.do(command))
+		}
+		require.Equal(t, "kept", s.do("GET a"))
+		require.Equal(t, "OK", s.do("RENAME b c"), "a value that is only replaced is not copied")
+	})
+	run("a shard that refuses leaves all unchanged", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[1], "maxmemory", "1")
+		require.Regexp(t, "^-OOM", s.do("MSET a 1 b 1 c 1"))
+		require.Regexp(t, "^-EXECABORT.*OOM", s.do("MULTI;SET a 1;SET b 1;SET c 1;EXEC"))
+		require.Equal(t, "0", s.do("EXISTS a b c"))
+	})
+	run("the owner checks the client's own command", func(t *testing.T, s dialogue) {
+		for _, n := range c.Nodes {
+			n.Must("ACL", "SETUSER", "mover", "on", "nopass", "~*", "+lmove", "+rename")
+		}
+		s.do("RPUSH b x y;AUTH mover any")
+		require.Equal(t, "x", s.do("LMOVE b c LEFT LEFT"))
+		c.Nodes[1].Must("ACL", "SETUSER", "mover", "-rename")
+		require.Regexp(t, "^-NOPERM", s.do("RENAME b c"))
+		require.Equal(t, "OK", s.do("RENAME b a"))
+	})
+	run("WATCH sees the ordinary port", func(t *testing.T, s dialogue) {
+		s.do("WATCH a c")
+		c.Nodes[2].Must("SET", "a", "changed")
+		require.Equal(t, "(nil)", s.do("MULTI;SET b 1;SET c 1;EXEC"))
+		require.Equal(t, "[OK OK]", s.do("WATCH a c;MULTI;SET b 1;SET c 1;EXEC"))
+	})
+	run("a tracking client does not cache", func(t *testing.T, s dialogue) {
+		require.Equal(t, "[(nil) (nil)]", s.do("HELLO 3;CLIENT TRACKING on;MGET a c"))
+		require.Equal(t, "[invalidate [a c]]", proc.Text(s.value()))
+	})
+	run("blocked clients take only what they deliver", func(t *testing.T, s dialogue) {
+		block := func(command string, blocked int) dialogue {
+			waiter := dialogueWith(t, c.endpoint)
+			waiter.send(command)
+			c.Nodes[0].AwaitInfo("cross_shard_blocked_clients", strconv.Itoa(blocked))
+			return waiter
+		}
+		first, gone := block("BRPOP a b c 0", 1), block("BRPOP a b c 0", 2)
+		require.NoError(t, gone.Close())
+		c.Nodes[0].AwaitInfo("cross_shard_blocked_clients", "1")
+		s.do("MULTI;RPUSH c 1;RPUSH a 2;EXEC")
+		require.Equal(t, "[a 2]", proc.Text(first.value()))
+		require.Equal(t, "1", s.do("RPOP c"))
+
+		mover, local := block("BLMOVE c a LEFT LEFT 0", 1), dialogueWith(t, c.Nodes[2].Addr())
+		local.send("BLPOP a 0")
+		c.Nodes[1].Must("RPUSH", "c", "job")
+		require.Equal(t, "job", proc.Text(mover.value()))
+		require.Equal(t, "[a job]", proc.Text(local.value()))
+
+		s.do("XADD a 1-1 old entry;XGROUP CREATE a g $;XGROUP CREATE c g $ MKSTREAM")
+		reader, member := block("XREAD BLOCK 0 STREAMS a c $ $", 1), block("XREADGROUP GROUP g me BLOCK 0 STREAMS a c > >", 2)
+		s.do("XADD c 2-2 new entry")
+		require.Equal(t, "[[c [[2-2 [new entry]]]]]", proc.Text(reader.value()))
+		require.Equal(t, "[[c [[2-2 [new entry]]]]]", proc.Text(member.value()))
+	})
+	run("a hold without a coordinator times out", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[1], "cluster-node-timeout", "1000")
+		c.Nodes[1].Must("CLUSTER", "TXNSTEP", holdRequest(1, "c", ""))
+		require.Equal(t, "OK", s.do("MSET b 1 c 1"))
+	})
+	run("the checker fails without holds", func(t *testing.T, _ dialogue) {
+		configure(t, c.Nodes[0], "cluster-cross-shard-split", "yes")
+		proc.Await(t, "a history that is not linearizable", func() bool {
+			w := startWorkload(t, []string{c.endpoint})
+			w.awaitProgress()
+			return !w.stop().linearizable(t)
+		})
+	})
+}
+
+// holdRequest encodes a step of a coordinator as docs/formats.md specifies it: hold key, and unless home is empty prepare INCR key.
+func holdRequest(seq int, key, home string) []byte {
+	var b []byte
+	numbers := func(all ...int) {
+		for _, n := range all {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+	}
+	text := func(s string) { numbers(len(s)); b = append(b, s...) }
+	const hold, prepare = 1, 3
+	if home == "" {
+		numbers(hold, 0, 0, seq, 0, 0, 0, 0, 0)
+	} else {
+		numbers(hold, prepare, 0, seq, 0, 0, int(slot.OfString(home)), 0, 1, 0, 2)
+		text("INCR")
+		text(key)
+	}
+	numbers(1)
+	text("default")
+	numbers(2, 1, int(slot.OfString(key)), 0, 0, 0, 0)
+	return b
+}
+
+// A prepared transaction whose home is down survives restarts from each kind of file, blocks its slot, a migration and a backup,
+// and shows in the status until an operator or the home resolves it.
+func TestPreparedTransactionWithoutItsHome(t *testing.T) {
+	t.Parallel()
+	c := newShards(t, "--cluster-require-full-coverage", "no", "--cluster-node-timeout", "1000", "--appendonly", "yes")
+	owner, home := c.Nodes[1], c.Nodes[2]
+	const first, second = "0000000000000000-1", "0000000000000000-2"
+	home.Stop()
+	owner.MustRetry("SET", "{c}expiring", "1")
+	owner.Must("CLUSTER", "TXNSTEP", holdRequest(1, "c", "a"))
+	owner.Must("BGREWRITEAOF") // the first intent is in the base file, and the second in the log
+	owner.AwaitAOF()
+	owner.Must("CLUSTER", "TXNSTEP", holdRequest(2, "g", "a"))
+	c.Kill(owner)
+	owner.Start()
+	owner.AwaitInfo("cross_shard_held", "2")
+	require.Regexp(t, first+".*INCR c.*"+second+".*INCR g", owner.Do("CLUSTER", "TRANSACTIONS"))
+	owner.Await("serves other slots", func() bool { return owner.Do("GET", "k") == "(nil)" })
+
+	reader, counter := dialogueWith(t, owner.Addr()), dialogueWith(t, owner.Addr())
+	reader.send("GET c")
+	counter.send("DBSIZE")
+	owner.AwaitInfo("blocked_clients", "2")
+	require.Contains(t, owner.Do("EVAL", "return redis.call('GET', 'c')", 1, "k"), "cross-shard transaction holds")
+	require.True(t, refused(owner.Do("CLUSTER", "MOVESLOTSRANGE", c.Nodes[0].ID, slot.OfString("g"), slot.OfString("g"))))
+	c.Await("the status shows the transaction", func() bool {
+		out, _ := proc.Run(proc.Binary(), "cluster", "status", owner.Addr())
+		return strings.Contains(out, "CLUSTER RESOLVE")
+	})
+
+	owner.Must("CLUSTER", "RESOLVE", first, "COMMIT")
+	require.Equal(t, "1", proc.Text(reader.value()))
+	require.True(t, refused(owner.Do("CLUSTER", "RESOLVE", first, "COMMIT")))
+	home.Start()
+	require.Equal(t, "2", proc.Text(counter.value()), "the home has no decision, so the second one is aborted")
+	owner.AwaitInfo("cross_shard_prepared", "0")
+}
+
+// Every backup that is taken during transfers has the sum 0.
+func TestBackupHasNoHalfTransaction(t *testing.T) {
+	t.Parallel()
+	c := newShards(t)
+	w, dir := startWorkload(t, []string{c.endpoint}), t.TempDir()
+	const backups = 4
+	for i := range backups {
+		w.awaitProgress()
+		c.Tool("backup", c.Nodes[0].Addr(), filepath.Join(dir, strconv.Itoa(i)), "--max-pause", "10s")
+	}
+	w.stop()
+	s := dialogueWith(t, c.endpoint)
+	for i := range backups {
+		c.Tool("restore", c.Nodes[0].Addr(), filepath.Join(dir, strconv.Itoa(i)), "--flush", "--no-undo", "--yes")
+		s.send("MGET " + strings.Join(accounts, " "))
+		require.Zero(t, balance(s.value()), "backup %d", i)
+	}
+}

@@ -1,0 +1,52 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// listener is the owner's side of a blocking command across shards. Unlike a parked client it takes nothing.
+type listener struct{ changed func() }
+
+// Listen calls changed whenever a write leaves one of keys in existence, until stop is called. changed runs under the key's stripe
+// and must not block. Neither Listen nor stop may be called on an event loop.
+func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func()) {
+	me := &listener{changed}
+	edit := func(noting int, change func([]*listener) []*listener) {
+		var t store.Txn
+		for _, key := range keys {
+			sl, id := slot.Of(key), waitKey{db, string(key)}
+			t.Begin(d.store, 0, sl)
+			l := &d.lots[d.store.Stripe(sl)]
+			if l.listeners == nil {
+				l.listeners = map[waitKey][]*listener{}
+			}
+			if l.listeners[id] = change(l.listeners[id]); len(l.listeners[id]) == 0 {
+				delete(l.listeners, id)
+			}
+			d.store.NoteTouched(noting)
+			t.End()
+		}
+	}
+	edit(1, func(all []*listener) []*listener { return append(all, me) })
+	return func() {
+		edit(-1, func(all []*listener) []*listener {
+			return slices.DeleteFunc(all, func(l *listener) bool { return l == me })
+		})
+	}
+}
+
+// notifyListeners reports a changed key. REQUIRES: its stripe is held, and the unit has ended.
+func (w *worker) notifyListeners(l *lot, db int, key []byte) {
+	all := l.listeners[waitKey{db, string(key)}]
+	if len(all) == 0 {
+		return
+	}
+	if _, exists := w.peek(readyKey{id: waitKey{db, string(key)}}); exists {
+		for _, each := range all {
+			each.changed()
+		}
+	}
+}
