@@ -572,6 +572,8 @@ REPLICATE (<node-id>|NO ONE)
     Make this node a replica of <node-id>, or make a replica an empty primary without slots.
 RESET [HARD|SOFT]
     Forget the cluster (SOFT, the default); HARD also takes a new node id.
+RESOLVE <id> (COMMIT|ABORT)
+    Apply or discard a prepared cross-shard transaction whose home shard is lost.
 SAVECONFIG
     Write the cluster state to disk.
 SET-CONFIG-EPOCH <epoch>
@@ -584,8 +586,14 @@ SLOT-STATS (SLOTSRANGE <start slot> <end slot> | ORDERBY <metric> [LIMIT <limit>
     Return usage statistics for the slots of this shard.
 SLOTS
     List ranges of slots with the nodes that serve them: start, end, primary, replicas.
+TRANSACTIONS
+    List the prepared cross-shard transactions of this primary.
 TRANSFERSLOTS
     Internal: open the connection of an atomic slot migration.
+TXNSTEP
+    Internal: run one step of a cross-shard transaction.
+TXNWAIT
+    Internal: wait for the keys of a blocking command on another node.
 VOTERS [AUTO|RECOVER|<node-id> ...]
     List or pin the nodes that decide about failovers. AUTO makes votes follow roles again.
     RECOVER replaces a lost quorum by the reachable nodes; writes on the other nodes are lost.`

@@ -178,6 +178,8 @@ func TestCrossShardCommands(t *testing.T) {
 		c.Nodes[1].Must("ACL", "SETUSER", "mover", "-rename")
 		require.Regexp(t, "^-NOPERM", s.do("RENAME b c"))
 		require.Equal(t, "OK", s.do("RENAME b a"))
+		c.Nodes[1].Must("ACL", "SETUSER", "narrow", "on", "nopass", "~b", "+@all")
+		require.Regexp(t, "^-NOPERM Only masteruser", dialogueWith(t, c.Nodes[1].Addr()).do("AUTH narrow any;CLUSTER TXNSTEP x"))
 	})
 	run("WATCH sees the ordinary port", func(t *testing.T, s dialogue) {
 		s.do("WATCH a c")

@@ -416,4 +416,6 @@ var ours = map[string]string{
 	"CLUSTER|MIGRATESLOTS": "of Valkey 9", "CLUSTER|GETSLOTMIGRATIONS": "of Valkey 9", "CLUSTER|CANCELSLOTMIGRATIONS": "of Valkey 9",
 	"CLUSTER|FLUSHSLOT": "of Valkey 9", "CLUSTER|MIGRATION": "of Redis 8.4", "TRIMSLOTS": "of Redis 8.4", "CLUSTER|TRANSFERSLOTS": cluster,
 	"CLUSTER|FORWARD": cluster,
+
+	"CLUSTER|RESOLVE": cluster, "CLUSTER|TRANSACTIONS": cluster, "CLUSTER|TXNSTEP": cluster, "CLUSTER|TXNWAIT": cluster,
 }

@@ -57,7 +57,19 @@ func (s *Service) park(c *command.Ctx, work func(ctx context.Context) func(*resp
 	})
 }
 
+// fromNode refuses a client that may not act as any user, which the internal commands allow.
+func (s *Service) fromNode(c *command.Ctx) bool {
+	if user := c.Sess.User(); user != nil && (user.MayAll() || user.Name == s.node.Settings().NodeUser) {
+		return true
+	}
+	c.Fail("NOPERM Only masteruser, or a user with all permissions, may run steps of a transaction")
+	return false
+}
+
 func (s *Service) step(c *command.Ctx) {
+	if !s.fromNode(c) {
+		return
+	}
 	r, err := decode(bytes.Clone(c.Argv[2]), (*coder).request)
 	if err != nil {
 		c.Fail(resp.Errorf("ERR %v", err))
@@ -78,6 +90,9 @@ func (s *Service) step(c *command.Ctx) {
 }
 
 func (s *Service) awaitKeys(c *command.Ctx) {
+	if !s.fromNode(c) {
+		return
+	}
 	db, ok := value.ParseInt(c.Argv[3])
 	if !ok || db < 0 || db >= int64(s.store.Databases()) {
 		c.Fail(resp.ErrDBIndexOutOfRange)
