@@ -19,6 +19,7 @@ type fleet struct {
 	shape formation.Shape
 	seeds []*proc // each has a name that resolves to its current address
 	named bool    // nodes announce host names, so a replacement may have another address
+	gated bool    // members refuse surveys while their cluster is down, like those that await the cluster's users
 	// By process index.
 	status []formation.Status
 	wiped  []bool
@@ -100,7 +101,7 @@ func (f *fleet) survey(p *proc, skips func(string, uint16) bool) (survey *format
 		switch {
 		case skips(seed.Host, seed.Port):
 			continue
-		case !f.w.net.reach(p, q) || !q.data.answers() || q.view == nil:
+		case !f.w.net.reach(p, q) || !q.data.answers() || q.view == nil, f.gated && q.view.VoterVer > 0 && q.view.State != topology.StateOK:
 			seed.Err, took = "no answer", max(took, f.r.in(0, surveyTimeout))
 		default:
 			seed.Report, took = f.report(q, p), max(took, 4*f.w.net.lat[p.i][q.i])

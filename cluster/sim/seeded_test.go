@@ -88,9 +88,15 @@ func TestSeededRollingUpdateWithoutVolumesLosesNothing(t *testing.T) {
 }
 
 func TestSeededNodesFindEachOtherAtNewAddresses(t *testing.T) {
-	eachFleet(t, 3, 1, 0, nil, func(_ *testing.T, f *fleet) {
-		f.strike(Fault{Kind: faultSwapIP, Dur: f.w.p.T})
-	})
+	for _, gated := range []bool{false, true} {
+		eachFleet(t, 3, 1, 0, nil, func(_ *testing.T, f *fleet) {
+			f.gated = gated
+			for _, p := range f.w.procs {
+				p.crash(keepAll, 0, true)
+				f.move(p)
+			}
+		})
+	}
 }
 
 // Enough nodes for a cluster lose their disks while the others are cut off or down.

@@ -54,10 +54,11 @@ type Report struct {
 
 // Seed is one address of cluster-seeds, or a name that did not resolve.
 type Seed struct {
-	Host   string // an IP address, unless the name did not resolve
-	Port   uint16
-	Err    string // why there is no report
-	Report Report
+	Host       string // an IP address, unless Unresolved
+	Unresolved bool
+	Port       uint16
+	Err        string // why there is no report
+	Report     Report
 }
 
 func (s *Seed) addr() string { return hostPort(s.Host, s.Port) }

@@ -18,7 +18,9 @@ func (m *Machine) reconnect(s *step) Status {
 		seed := &s.Survey.Seeds[i]
 		r := &seed.Report
 		switch n := s.node(r.ID); {
-		case seed.Err != "" || r.ID == v.Self:
+		case seed.Err != "":
+			searchSilent(s, seed)
+		case r.ID == v.Self:
 		case !r.Formed:
 			if (r.State == Forming || r.State == Joining) && v.Complete {
 				s.do(seed.meet())
@@ -53,4 +55,15 @@ func (m *Machine) reconnect(s *step) Status {
 		s.do(seed.meet())
 	}
 	return Status{}
+}
+
+// searchSilent looks for a disconnected member at a seed that has not answered. A member refuses the survey while it loads its data or
+// waits for a quorum, but its bus is up. The member is assumed to have kept its ports.
+func searchSilent(s *step, seed *Seed) {
+	i := slices.IndexFunc(s.View.Nodes, func(n topology.Node) bool {
+		return !alive(&n) && !n.Handshake && n.IP != seed.Host && (n.Port == seed.Port || n.TLSPort == seed.Port)
+	})
+	if i >= 0 && !seed.Unresolved {
+		s.do(core.Admin{Kind: core.AdminSearch, IP: seed.Host, CPort: s.View.Nodes[i].CPort})
+	}
 }

@@ -111,7 +111,7 @@ func (s *Surveyor) resolve(ctx context.Context, e Entry) (seeds []formation.Seed
 	defer cancel()
 	ips, err := s.Lookup(ctx, "ip", e.Host)
 	if err != nil || len(ips) == 0 {
-		return []formation.Seed{{Host: e.Host, Port: e.Port, Err: "the name does not resolve"}}
+		return []formation.Seed{{Host: e.Host, Port: e.Port, Unresolved: true, Err: "the name does not resolve"}}
 	}
 	preferred := func(ip netip.Addr) bool { return ip.Unmap().Is6() == s.PreferIPv6 }
 	filter := slices.ContainsFunc(ips, preferred)
