@@ -194,7 +194,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			return nil, err
 		}
 		n.endpoint = n.newEndpoint()
-		gather.Register(n.endpoint, v.ClusterConsistency == ConsistencyStrict)
+		gather.Register(n.endpoint, n.agent.View, v.ClusterConsistency == ConsistencyStrict)
 		n.shared.handle(n.endpoint)
 	}
 	n.mover = n.newMover()

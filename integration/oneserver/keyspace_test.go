@@ -66,6 +66,8 @@ func TestCommandsCoverAllShards(t *testing.T) {
 		require.Equal(t, "[news]", entry.Do("PUBSUB", "CHANNELS"))
 		require.Equal(t, "[news 2 other 0]", entry.Do("PUBSUB", "NUMSUB", "news", "other"))
 		require.Equal(t, "1", entry.Do("PUBSUB", "NUMPAT"))
+		replies := entry.Send([]string{"MULTI"}, []string{"PUBSUB", "NUMSUB", "news"}, []string{"SCAN", "x"}, []string{"DBSIZE"}, []string{"EXEC"})
+		require.Equal(t, "[[news 2] -ERR invalid cursor 900]", proc.Text(replies[4]))
 	})
 
 	t.Run("scripts", func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -20,16 +21,53 @@ const (
 )
 
 // Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write.
-func Register(e *endpoint.Endpoint, strict bool) {
-	for name, h := range map[string]endpoint.Handler{
+func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
+	all := handlers{
 		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
-		"WAIT": waiter{strict}.wait, "WAITAOF": waiter{strict}.wait,
 		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
 		"SCRIPT|LOAD": everywhere, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
 		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": everywhere,
-	} {
+	}
+	for name, h := range all {
 		e.Handle(name, h)
 	}
+	e.Handle("WAIT", waiter{strict}.wait)
+	e.Handle("WAITAOF", waiter{strict}.wait)
+	e.Intercept(func(u *endpoint.Unit) endpoint.Handler { return all.forTransaction(u, view().Size) })
+}
+
+// handlers are by the full name of their command.
+type handlers map[string]endpoint.Handler
+
+// forTransaction takes over a transaction of only these commands, unless the only shard can run it atomically. Some clients wrap
+// every pipeline in MULTI.
+func (all handlers) forTransaction(u *endpoint.Unit, shards int) endpoint.Handler {
+	needed := shards > 1
+	for _, c := range u.Commands {
+		if all[c.Cmd.FullName()] == nil {
+			return nil
+		}
+		needed = needed || c.Cmd.Categories()&command.CatKeyspace == 0
+	}
+	if !needed || len(u.Commands) == 0 || len(u.Watches) > 0 {
+		return nil
+	}
+	return all.inTurn
+}
+
+func (all handlers) inTurn(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	out.Array(len(u.Commands))
+	for i, next := range u.Commands {
+		mark := out.Len()
+		err := all[next.Cmd.FullName()](ctx, c, &endpoint.Unit{Commands: u.Commands[i : i+1]}, out)
+		if refusal, ok := errors.AsType[resp.Error](err); ok {
+			out.Truncate(mark)
+			out.Error(refusal)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func words(argv ...string) (out [][]byte) {

@@ -56,7 +56,7 @@ func Libraries(ctx context.Context, c *endpoint.Client) (names []string, err err
 	if err != nil {
 		return nil, err
 	}
-	replies, err := toShards(ctx, c, shards, endpoint.Call{Argv: words("FUNCTION", "LIST"), Idempotent: true, Proto: resp.RESP3})
+	replies, err := toShards(ctx, c, shards, endpoint.Call{Argv: words("FUNCTION", "LIST"), AsNode: true, Idempotent: true, Proto: resp.RESP3})
 	if err != nil {
 		return nil, err
 	}

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// resendEvery paces the requests without a state, and transferEvery those that carry or ask for one.
-	resendEvery   = 100 * time.Millisecond
-	transferEvery = time.Second
+	// resendEvery paces the requests without a state, and transferEvery those that carry or ask for one. That interval
+	// doubles up to maxTransferDoublings times, so that repetitions do not swamp a slow node.
+	resendEvery          = 100 * time.Millisecond
+	transferEvery        = time.Second
+	maxTransferDoublings = 3
 	// stragglerWait is how long a read waits for online members after it has a quorum.
 	stragglerWait = 500 * time.Millisecond
 )
@@ -84,6 +86,7 @@ type Machine struct {
 	quorumAt time.Duration       // when they first formed a quorum; 0 before
 	queryAt  time.Duration       // earliest next Query
 	fetchAt  time.Duration       // earliest next Fetch
+	fetches  int                 // sent without an answer
 
 	queue []*Proposal
 	batch *batch // nil: nothing is being proposed
@@ -145,7 +148,7 @@ func (m *Machine) Receive(from bus.NodeID, msg Message) {
 	}
 	if msg.State != nil && msg.Op != Accept {
 		m.adopt(msg.Accepted, *msg.State)
-		m.fetchAt = 0
+		m.fetchAt, m.fetches = 0, 0
 	}
 	if !msg.Reply {
 		m.answer(from, msg)
@@ -166,7 +169,7 @@ func (m *Machine) Receive(from bus.NodeID, msg Message) {
 func (m *Machine) answer(from bus.NodeID, request Message) {
 	r, reply := &m.register, Message{Op: request.Op, Reply: true, Ballot: request.Ballot, Nonce: request.Nonce}
 	switch request.Op {
-	case Query, Learn:
+	case Query:
 	case Fetch:
 		if request.Accepted.less(r.Accepted) {
 			reply.State = new(r.State)
@@ -175,9 +178,14 @@ func (m *Machine) answer(from bus.NodeID, request Message) {
 		reply.OK = !request.Ballot.less(r.Promised)
 		m.promise(request.Ballot)
 	case Accept:
-		if reply.OK = !request.Ballot.less(r.Promised) && request.State != nil; reply.OK {
+		switch {
+		case request.Ballot.less(r.Promised) || request.State == nil:
+		case request.Base == Ballot{}:
 			m.adopt(request.Ballot, *request.State)
+		case request.Base == r.Accepted:
+			m.adopt(request.Ballot, request.State.complete(r.State))
 		}
+		reply.OK = r.Accepted == request.Ballot && r.Promised == request.Ballot
 	default:
 		return
 	}
@@ -225,8 +233,12 @@ func (m *Machine) fetchNewer() bool {
 		}
 	}
 	if len(newer) > 0 && m.now >= m.fetchAt {
-		m.fetchAt = m.now + transferEvery
+		m.fetchAt = m.now + transferEvery<<min(m.fetches, maxTransferDoublings)
+		m.fetches++
 		m.send(newer[m.rng.IntN(len(newer))], Message{Op: Fetch})
+	}
+	if len(newer) == 0 {
+		m.fetchAt, m.fetches = 0, 0
 	}
 	return len(newer) > 0
 }

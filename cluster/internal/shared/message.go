@@ -38,8 +38,6 @@ const (
 	Prepare Op = "prepare"
 	// Accept proposes State under Ballot.
 	Accept Op = "accept"
-	// Learn delivers the sender's state, whatever the receiver has promised.
-	Learn Op = "learn"
 )
 
 // Message is a request or its reply. Each reports the sender's register.
@@ -57,6 +55,8 @@ type Message struct {
 	Synced bool `json:"synced,omitempty"`
 	// State belongs to Ballot in an Accept, and otherwise to Accepted.
 	State *State `json:"state,omitempty"`
+	// Base, unless it is zero, says that State is a delta to the state of that ballot.
+	Base Ballot `json:"base,omitzero"`
 	// Problem is why the sender could not save or apply its state.
 	Problem string `json:"problem,omitempty"`
 }

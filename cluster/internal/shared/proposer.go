@@ -32,15 +32,18 @@ type batch struct {
 	// edits has the outcomes of each round that has sent an Accept.
 	edits map[uint64][]Outcome
 
-	ballot   Ballot
-	phase    Op            // Prepare, Accept or Learn; empty during a backoff
-	attempts int           // ballots used so far
-	resendAt time.Duration // or the end of the backoff
-	quorumAt time.Duration // when this phase reached a quorum; 0 before
-	replies  map[bus.NodeID]Message
-	highest  Ballot // the highest promise that a reply has reported
-	state    State  // proposed
-	outcomes []Outcome
+	ballot       Ballot
+	phase        Op            // Prepare, Accept, or Query once the state is chosen; empty during a backoff
+	attempts     int           // ballots used so far
+	resendAt     time.Duration // or the end of the backoff
+	quorumAt     time.Duration // when this phase reached a quorum; 0 before
+	replies      map[bus.NodeID]Message
+	highest      Ballot // the highest promise that a reply has reported
+	state        State  // proposed
+	base         Ballot // of the state that it was made from
+	whole, delta *State // copies of state for messages; delta is relative to base
+	sends        int    // broadcasts in this phase
+	outcomes     []Outcome
 }
 
 func (b *batch) note(from bus.NodeID, reply Message) {
@@ -56,7 +59,7 @@ func (b *batch) note(from bus.NodeID, reply Message) {
 }
 
 func (b *batch) enter(phase Op) {
-	b.phase, b.resendAt, b.quorumAt, b.replies = phase, 0, 0, map[bus.NodeID]Message{}
+	b.phase, b.resendAt, b.quorumAt, b.sends, b.replies = phase, 0, 0, 0, map[bus.NodeID]Message{}
 }
 
 func (b *batch) granted(p Member) bool { return b.replies[p.ID].OK }
@@ -81,7 +84,7 @@ func (m *Machine) propose() {
 	switch {
 	case b == nil:
 		return
-	case b.phase == Learn:
+	case b.phase == Query:
 	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
 		m.finish(ErrNoQuorum)
 		return
@@ -102,7 +105,7 @@ func (m *Machine) propose() {
 	if b.phase == Accept {
 		m.accept(b)
 	}
-	if b.phase == Learn {
+	if b.phase == Query {
 		m.deliver(b)
 	}
 }
@@ -118,15 +121,23 @@ func (m *Machine) backOff(b *batch) bool {
 }
 
 // broadcast sends a request to the online members that need it, and repeats it periodically.
-func (m *Machine) broadcast(b *batch, every time.Duration, request Message, done func(Member) bool) {
+func (m *Machine) broadcast(b *batch, every time.Duration, done func(Member) bool) {
 	if m.now < b.resendAt {
 		return
 	}
 	b.resendAt = m.now + every
+	b.sends++
 	for _, p := range m.view.Members {
-		if p.Online && !done(p) {
-			m.send(p.ID, request)
+		if !p.Online || done(p) {
+			continue
 		}
+		request := Message{Op: b.phase, Ballot: b.ballot}
+		if b.phase == Accept {
+			if request.State = b.whole; m.heard[p.ID].Accepted == b.base && b.base != (Ballot{}) {
+				request.Base, request.State = b.base, b.delta
+			}
+		}
+		m.send(p.ID, request)
 	}
 }
 
@@ -134,7 +145,7 @@ func (m *Machine) prepare(b *batch) {
 	if m.backOff(b) {
 		return
 	}
-	m.broadcast(b, resendEvery, Message{Op: Prepare, Ballot: b.ballot}, b.granted)
+	m.broadcast(b, resendEvery, b.granted)
 	if !m.view.quorum(b.granted) {
 		return
 	}
@@ -153,6 +164,7 @@ func (m *Machine) prepare(b *batch) {
 		}
 	}
 	m.edit(b)
+	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
 	b.enter(Accept)
 }
 
@@ -193,22 +205,22 @@ func (m *Machine) edit(b *batch) {
 func (m *Machine) accept(b *batch) {
 	if m.view.quorum(b.granted) {
 		m.adopt(b.ballot, b.state)
-		b.phase, b.quorumAt, b.resendAt = Learn, m.now, m.now+resendEvery
+		b.phase, b.quorumAt, b.resendAt = Query, m.now, m.now+resendEvery
 		return
 	}
 	if !m.backOff(b) {
-		m.broadcast(b, transferEvery, Message{Op: Accept, Ballot: b.ballot, State: new(b.state)}, b.granted)
+		m.broadcast(b, transferEvery<<min(b.sends, maxTransferDoublings), b.granted)
 	}
 }
 
-// deliver waits until every online member has the chosen state or a later one. A member that stays silent is left to query.
+// deliver waits until every online member has the chosen state or a later one. A member that has missed the Accept fetches it.
 func (m *Machine) deliver(b *batch) {
 	has := func(p Member) bool { return !m.heard[p.ID].Accepted.less(b.ballot) }
 	if m.view.allOnline(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
 		m.finish(nil)
 		return
 	}
-	m.broadcast(b, transferEvery, Message{Op: Learn, State: new(m.register.State)}, has)
+	m.broadcast(b, resendEvery, has)
 }
 
 func (m *Machine) finish(err error) {

@@ -15,7 +15,7 @@ const (
 	// partBytes is the largest part of a message in one bus frame.
 	partBytes = 512 << 10
 	// maxMessageBytes allows for the encoding of a state of MaxBytes.
-	maxMessageBytes = 8 * MaxBytes
+	maxMessageBytes = 4 * MaxBytes
 
 	busyTick = 10 * time.Millisecond
 	idleTick = time.Second
@@ -152,7 +152,7 @@ func (r *Replica) Receive(from bus.NodeID, part *bus.SharedPart) bool {
 }
 
 func split(msg Message) (parts []*bus.SharedPart) {
-	data := mustMarshal(msg)
+	data := encode(msg, msg.State)
 	for at := 0; at < len(data); at += partBytes {
 		end := min(at+partBytes, len(data))
 		parts = append(parts, &bus.SharedPart{At: uint32(at), More: end < len(data), Data: data[at:end]})

@@ -12,7 +12,7 @@ import (
 	"slices"
 )
 
-// MaxBytes bounds the names and values of a state, because each change sends all of it to every node.
+// MaxBytes bounds the names and values of a state, because each change rewrites the file on every node.
 const MaxBytes = 16 << 20
 
 // maxTombstones bounds the deleted entries that are remembered. The oldest are dropped first.
@@ -57,7 +57,7 @@ func (k Key) Compare(o Key) int {
 // Entry is one user, library or setting.
 type Entry struct {
 	Key
-	Value Text `json:"value,omitempty"`
+	Value Text `json:"-"` // follows the JSON; see encode
 	// Deleted marks a tombstone, which hides a local user or library of the same name.
 	Deleted bool `json:"deleted,omitempty"`
 	// Version is the version of the state that last wrote the entry.
@@ -97,6 +97,28 @@ func (s State) Bytes() (n int) {
 		n += len(e.Name) + len(e.Value)
 	}
 	return n
+}
+
+// delta returns s without the values that it has kept from an earlier version.
+func (s State) delta(baseVersion uint64) *State {
+	s.Entries = slices.Clone(s.Entries)
+	for i, e := range s.Entries {
+		if e.Version <= baseVersion {
+			s.Entries[i].Value = ""
+		}
+	}
+	return &s
+}
+
+// complete is the inverse of delta.
+func (s State) complete(base State) State {
+	s.Entries = slices.Clone(s.Entries)
+	for i, e := range s.Entries {
+		if kept, ok := base.Get(e.Kind, string(e.Name)); ok && e.Version <= base.Version {
+			s.Entries[i].Value = kept.Value
+		}
+	}
+	return s
 }
 
 // Draft is the next version of a state.
