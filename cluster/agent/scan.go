@@ -105,10 +105,14 @@ func (s scanner) scan(a *Agent, c *command.Ctx) {
 	}
 }
 
+// linkHost is a command.Host that serves the links of endpoints.
+type linkHost interface{ OverLink() bool }
+
 // page answers one step of a scan. A migrating slot is scanned on its source and then, through ASK, on its target. Keys move in
 // the same direction, so none is missed.
 func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
-	v, _ := r.open(true, command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6)})
+	link, ok := c.Host.(linkHost)
+	v, _ := r.open(true, command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: ok && link.OverLink()})
 	migrating := v.Kind == command.Migrating
 	if cursor.AtTarget && migrating {
 		c.Fail(v.Err)

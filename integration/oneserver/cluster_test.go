@@ -17,7 +17,7 @@ type cluster struct {
 
 // startCluster creates three shards. Nodes 0 to 2 are their primaries.
 func startCluster(t *testing.T, replicas int, directives ...string) *cluster {
-	c := &cluster{proc.NewCluster(t, append([]string{"--cluster-node-timeout", "1000", "--save", ""}, directives...)...), map[*proc.Node]*proc.Node{}}
+	c := &cluster{proc.NewCluster(t, append([]string{"--cluster-node-timeout", "2000", "--save", ""}, directives...)...), map[*proc.Node]*proc.Node{}}
 	for range 3 * (1 + replicas) {
 		c.newNode().Start()
 	}

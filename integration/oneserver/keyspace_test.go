@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -81,6 +82,18 @@ func TestCommandsCoverAllShards(t *testing.T) {
 		require.Contains(t, entry.Do("SCRIPT", "KILL"), "NOTBUSY")
 	})
 
+	t.Run("open slot", func(t *testing.T) {
+		source, target := c.Nodes[0], c.Nodes[1]
+		target.Must("CLUSTER", "SETSLOT", 0, "IMPORTING", source.ID)
+		source.Must("CLUSTER", "SETSLOT", 0, "MIGRATING", target.ID)
+		source.Must("MIGRATE", target.Host, target.Port, "{06S}:1", 0, proc.Patience.Milliseconds())
+		requireAllKeys(t)
+		page := entry.MustReply("SCAN", 0, "COUNT", 10000).Elems
+		require.Equal(t, "0", page[0].Text())
+		require.ElementsMatch(t, keys, page[1].Texts())
+		c.Tool("fix", source.Addr(), "--yes")
+	})
+
 	// While the slots of a scan's cursor move or fail over, the other commands must keep seeing every key once.
 	t.Run("scan", func(t *testing.T) {
 		seen, cursor, calls := map[string]bool{}, "0", 0
@@ -110,7 +123,7 @@ func TestCommandsCoverAllShards(t *testing.T) {
 		defer close(stop)
 
 		scanUntil(func() bool { return seen["{06S}:1"] || len(seen) > 100 })
-		c.reshard(c.Nodes[0], c.Nodes[1], 2000)
+		c.reshard(c.Nodes[1], c.Nodes[0], 2000)
 		scanUntil(func() bool { return countPrefix(seen, "{a}:") > 100 })
 		require.NotEqual(t, "0", cursor)
 		c.awaitSettled()
@@ -127,7 +140,7 @@ func TestCommandsCoverAllShards(t *testing.T) {
 
 func countPrefix(keys map[string]bool, prefix string) (n int) {
 	for key := range keys {
-		if key[:len(prefix)] == prefix {
+		if strings.HasPrefix(key, prefix) {
 			n++
 		}
 	}

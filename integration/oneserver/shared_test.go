@@ -2,6 +2,7 @@ package oneserver
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -21,7 +22,7 @@ func firstLogin(n *proc.Node, port *proc.Node, user, password string) (reply str
 	n.Launch()
 	n.Await("a login", func() bool {
 		reply = port.Do("AUTH", user, password)
-		return reply == "OK" || reply[:10] == "-WRONGPASS"
+		return reply == "OK" || strings.HasPrefix(reply, "-WRONGPASS")
 	})
 	return reply
 }
@@ -70,6 +71,8 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 
 	newcomer := c.newNode().Start()
 	early := c.endpoints[newcomer].Dial()
+	_, err := early.Do("PING")
+	require.NoError(t, err)
 	c.at(0).Must("ACL", "SETUSER", "default", "-keys")
 	c.Join(newcomer, c.Nodes[0])
 	newcomer.Await("the early client is disconnected", func() bool {
@@ -92,11 +95,11 @@ func TestConcurrentChangesAreAllKept(t *testing.T) {
 	}
 	wg.Wait()
 	for _, n := range c.Nodes {
+		n.AwaitInfo("shared_state_version", "30")
 		rules := n.Must("ACL", "GETUSER", "app")
 		for i := range 30 {
 			require.Contains(t, rules, fmt.Sprintf("~%d:%d:*", i/5, i%5))
 		}
-		require.Equal(t, "30", n.Info("shared_state_version"))
 	}
 }
 

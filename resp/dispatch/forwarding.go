@@ -38,6 +38,9 @@ type forwarding struct {
 
 func (c *client) isEntry() bool { return c.conn != nil && c.conn.Endpoint() }
 
+// OverLink reports whether the running command came from an endpoint's link, whose redirections name node ids.
+func (w *worker) OverLink() bool { return w.client.isLink.Load() }
+
 func (w *worker) serveForwarding(c *client, argv [][]byte) {
 	f := c.forwarding
 	if f.link != nil {

@@ -39,6 +39,8 @@ type Call struct {
 	Idempotent bool
 	// Dedicated gives the call a link of its own. Set it if the call can block or run long. Blocking commands imply it.
 	Dedicated bool
+	// Redirects says that the command itself may reply ASK or TRYAGAIN, which ToSlot then follows.
+	Redirects bool
 	// DB and Proto override the client's, unless they are nil and 0.
 	DB    *int
 	Proto int
@@ -225,13 +227,14 @@ type attempt struct {
 	scripts    []*script
 	idempotent bool
 	dedicated  bool
+	redirects  bool
 	pinned     bool // it uses the client's own link to the node, which stays open afterwards
 	node       bus.NodeID
 	link       *link // if set, it replaces node
 }
 
 func (c *Client) prepare(call Call) attempt {
-	a := attempt{context: c.context, dedicated: call.Dedicated, idempotent: true, pinned: c.tracking && !call.AsNode}
+	a := attempt{context: c.context, dedicated: call.Dedicated, redirects: call.Redirects, idempotent: true, pinned: c.tracking && !call.AsNode}
 	commands := call.Multi
 	if commands == nil {
 		commands = [][][]byte{call.Argv}
@@ -288,6 +291,11 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 			var err error
 			if res, err = c.try(ctx, a); err != nil {
 				return res, err
+			}
+		}
+		if a.redirects {
+			if refusal, _ := errors.AsType[resp.Error](res.reply.Err()); refusal.Code() == "ASK" || refusal.Code() == "TRYAGAIN" {
+				res = result{reason: refusal}
 			}
 		}
 		res.asking = to.asking

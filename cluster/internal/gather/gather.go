@@ -144,42 +144,46 @@ func coverageOf(ctx context.Context, c *endpoint.Client, shards []endpoint.Shard
 // overAllSlots runs a call on every shard, and repeats that until no slot has changed its owner meanwhile. It sends nothing before
 // all shards have answered.
 //
-// A key that is migrated on its own can be missed by both shards, but only once. With twice, such a migration causes a second
-// pass, whose replies are appended, and passes is then 2.
-func overAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, twice bool) (replies []endpoint.Reply, passes int, err error) {
+// passesIfOpen is how often the call runs while a slot is migrated key by key. A key can then be missed by both shards, but not in two
+// passes. The replies of all passes are returned.
+func overAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, passesIfOpen int) ([]endpoint.Reply, error) {
 	for backoff := c.Backoff(); ; {
-		if replies, passes, err = tryAllSlots(ctx, c, call, twice); err != nil || passes > 0 {
-			return replies, passes, err
+		if replies, err := tryAllSlots(ctx, c, call, passesIfOpen); err != nil || replies != nil {
+			return replies, err
 		}
 		if err := backoff.Wait(ctx); ctx.Err() != nil {
-			return nil, 0, err
+			return nil, err
 		} else if err != nil {
-			return nil, 0, errSlotsMoving
+			return nil, errSlotsMoving
 		}
 	}
 }
 
-// tryAllSlots returns no passes if slots have moved.
-func tryAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, twice bool) (replies []endpoint.Reply, passes int, err error) {
+// tryAllSlots returns no replies if slots have moved.
+func tryAllSlots(ctx context.Context, c *endpoint.Client, call endpoint.Call, passesIfOpen int) (replies []endpoint.Reply, err error) {
 	shards, err := c.Shards()
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	before, err := coverageOf(ctx, c, shards)
 	if err != nil || !before.exact {
-		return nil, 0, err
+		return nil, err
 	}
-	for ; passes == 0 || passes == 1 && twice && before.open; passes++ {
+	passes := 1
+	if before.open {
+		passes = passesIfOpen
+	}
+	for range passes {
 		pass, err := toShards(ctx, c, shards, call)
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		replies = append(replies, pass...)
 	}
 	if after, err := coverageOf(ctx, c, shards); err != nil || after != before {
-		return nil, 0, err
+		return nil, err
 	}
-	return replies, passes, nil
+	return replies, nil
 }
 
 // isDown reports whether the cluster does without a node. Without a quorum, this node may be the one that is cut off.

@@ -40,7 +40,7 @@ func info(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		ctx, cancel = context.WithTimeout(ctx, keyspaceWait)
 		defer cancel()
 	}
-	replies, _, err := overAllSlots(ctx, c, endpoint.Call{Argv: [][]byte{call.Argv[0], []byte("keyspace")}, Idempotent: true}, false)
+	replies, err := overAllSlots(ctx, c, endpoint.Call{Argv: [][]byte{call.Argv[0], []byte("keyspace")}, Idempotent: true}, 1)
 	rows := sumKeyspace(replies)
 	if err != nil && named {
 		return err

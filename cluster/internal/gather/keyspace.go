@@ -9,11 +9,12 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/scancursor"
 	"github.com/sextantdb/sextant/resp"
 )
 
 func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	replies, _, err := overAllSlots(ctx, c, u.Call(), false)
+	replies, err := overAllSlots(ctx, c, u.Call(), 1)
 	var sum int64
 	for _, reply := range replies {
 		sum += reply.Value().Int
@@ -22,16 +23,16 @@ func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp
 	return err
 }
 
+// keys falls back to a scan while slots move, because KEYS can take longer than the time between two moves.
 func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	call := u.Call()
 	call.Dedicated = true
-	replies, passes, err := overAllSlots(ctx, c, call, true)
+	replies, err := tryAllSlots(ctx, c, call, 0)
 	if err != nil {
 		return err
 	}
-	if passes > 1 {
-		writeUnion(out, replies)
-		return nil
+	if replies == nil {
+		return keysByScan(ctx, c, call.Argv[1], out)
 	}
 	total, elements := 0, make([][]byte, len(replies))
 	for i, reply := range replies { // the keys may take gigabytes, so they are not decoded
@@ -49,28 +50,32 @@ func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	return nil
 }
 
-// union returns the distinct strings of array replies, sorted.
-func union(replies []endpoint.Reply) []string {
+func keysByScan(ctx context.Context, c *endpoint.Client, pattern []byte, out *resp.Writer) error {
 	seen := map[string]bool{}
-	for _, reply := range replies {
-		for _, e := range reply.Value().Elems {
-			seen[string(e.Str)] = true
+	for cursor, done := (scancursor.Cursor{}), false; !done; {
+		var page []resp.Value
+		var err error
+		if page, cursor, done, err = scanPage(ctx, c, cursor, append(words("COUNT", "10000", "MATCH"), pattern)); err != nil {
+			return err
+		}
+		for _, key := range page {
+			seen[string(key.Str)] = true
 		}
 	}
-	return slices.Sorted(maps.Keys(seen))
+	writeSet(out, seen)
+	return nil
 }
 
-func writeUnion(out *resp.Writer, replies []endpoint.Reply) {
-	names := union(replies)
+func writeSet(out *resp.Writer, names map[string]bool) {
 	out.Array(len(names))
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		out.BulkString(name)
 	}
 }
 
 // randomKey gives each shard that has keys the same chance.
 func randomKey(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	replies, _, err := overAllSlots(ctx, c, u.Call(), true)
+	replies, err := overAllSlots(ctx, c, u.Call(), 2)
 	if replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Value().IsNull() }); len(replies) == 0 {
 		out.Null()
 	} else {
@@ -82,7 +87,7 @@ func randomKey(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *r
 func flush(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	call := u.Call()
 	call.Dedicated = true
-	_, _, err := overAllSlots(ctx, c, call, true)
+	_, err := overAllSlots(ctx, c, call, 2)
 	out.OK()
 	return err
 }

@@ -9,9 +9,20 @@ import (
 
 // A subscriber can be on any node, including a replica.
 
+// union returns the distinct strings of array replies.
+func union(replies []endpoint.Reply) map[string]bool {
+	names := map[string]bool{}
+	for _, reply := range replies {
+		for _, e := range reply.Value().Elems {
+			names[string(e.Str)] = true
+		}
+	}
+	return names
+}
+
 func channels(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	replies, err := onAllNodes(ctx, c, u.Call())
-	writeUnion(out, replies)
+	writeSet(out, union(replies))
 	return err
 }
 

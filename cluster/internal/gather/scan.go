@@ -57,23 +57,11 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	}
 	var keys []resp.Value
 	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
-		call := endpoint.Call{Argv: append(words("CLUSTERSCAN", cursor.String()), argv[2:]...), AsNode: true}
-		reply, err := c.ToSlot(ctx, cursor.Slot, call)
-		if err == nil {
-			err = reply.Err()
-		}
-		if err != nil {
+		var page []resp.Value
+		if page, cursor, done, err = scanPage(ctx, c, cursor, argv[2:]); err != nil {
 			return err
 		}
-		page := reply.Value().Elems
-		if len(page) != 2 {
-			return errMalformed
-		}
-		keys, done = append(keys, page[1].Elems...), string(page[0].Str) == scancursor.Edge
-		var valid bool
-		if cursor, valid = scancursor.Parse(page[0].Str); !valid && !done {
-			return errMalformed
-		}
+		keys = append(keys, page...)
 		// A cursor with an origin means that the shard has used up COUNT.
 		if number = cursor.Number(); number != 0 && (cursor.Origin != "" || int64(len(keys)) >= count || hops >= maxScanHops) {
 			break
@@ -89,4 +77,24 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 		out.Bulk(key.Str)
 	}
 	return nil
+}
+
+// scanPage runs one CLUSTERSCAN.
+func scanPage(ctx context.Context, c *endpoint.Client, at scancursor.Cursor, options [][]byte) (keys []resp.Value, next scancursor.Cursor, done bool, err error) {
+	reply, err := c.ToSlot(ctx, at.Slot, endpoint.Call{Argv: append(words("CLUSTERSCAN", at.String()), options...), AsNode: true, Redirects: true})
+	if err == nil {
+		err = reply.Err()
+	}
+	if err != nil {
+		return nil, next, false, err
+	}
+	page := reply.Value().Elems
+	if len(page) != 2 {
+		return nil, next, false, errMalformed
+	}
+	next, valid := scancursor.Parse(page[0].Str)
+	if done = string(page[0].Str) == scancursor.Edge; !done && !valid {
+		return nil, next, false, errMalformed
+	}
+	return page[1].Elems, next, done, nil
 }
