@@ -29,7 +29,8 @@ for i in 0 1 2; do
   start $i "$sextant" --cluster-enabled yes --cluster-endpoint-port $((port + 10 + i)) --cluster-endpoint-parallel yes
   start $((3 + i)) "$redis"
 done
-"$sextant" cluster create 127.0.0.1:{"$port",$((port + 1)),$((port + 2))} --replicas 0 --yes >/dev/null
+"$sextant" cluster create 127.0.0.1:{"$port",$((port + 1)),$((port + 2))} --replicas 0 --yes >"$work/create" 2>&1 ||
+  die "$(cat "$work/create")"
 mkdir "$work/6"
 cat >"$work/6/conf.yml" <<YAML
 bench:
@@ -40,7 +41,7 @@ bench:
   servers:
 $(for i in 3 4 5; do echo "    - 127.0.0.1:$((port + i)):1"; done)
 YAML
-"$nutcracker" -c "$work/6/conf.yml" -a 127.0.0.1 -s $((port + 16)) >"$work/6/log" 2>&1 &
+"$nutcracker" -c "$work/6/conf.yml" -o "$work/6/log" -a 127.0.0.1 -s $((port + 16)) &
 pids[6]=$!
 until redis-cli -p $((port + 6)) PING >/dev/null 2>&1; do
   kill -0 "${pids[6]}" || die "nutcracker: $(cat "$work/6/log")"

@@ -41,7 +41,7 @@ type side struct {
 // both starts the two servers. The test is skipped with -short and without a redis-server.
 func both(t *testing.T) (ours, theirs *side) {
 	redis := realRedis(t)
-	if strings.HasPrefix(t.Name(), "TestThroughEndpoint/") {
+	if throughEndpoint(t) {
 		return launchEndpoint(t), launch(t, "redis", redis)
 	}
 	return launch(t, "sextant", proc.Binary(), "server"), launch(t, "redis", redis)

@@ -49,6 +49,9 @@ func TestWrappedSequences(t *testing.T) {
 	bad := 0
 	for n := range *sequences {
 		seq := g.wrap(g.sequence())
+		if throughEndpoint(t) {
+			seq = withoutSharedChanges(seq)
+		}
 		got, want := a.do(t, seq), b.do(t, seq)
 		// After a tolerated difference the users may differ, and FLUSHALL does not remove them.
 		dropUsers := [][]string{{"RESET"}, {"ACL", "DELUSER", "alice", "bob", "carol"}}
@@ -112,11 +115,11 @@ func TestSequencesNotify(t *testing.T) {
 		seq := g.sequence()
 		var calls [][]string
 		for _, call := range seq {
-			calls = append(calls, call, []string{"PUBLISH", "next", ""})
+			calls = append(calls, call, marker(t, "next"))
 		}
 		var replies, effects [2][][]byte
 		for i, c := range callers {
-			replies[i] = c.do(t, append(calls, []string{"RESET"}, []string{"PUBLISH", "end", ""}))
+			replies[i] = c.do(t, append(calls, []string{"RESET"}, marker(t, "end")))
 			effects[i] = effectsOf(t, hearers[i])
 		}
 		for i, call := range seq {
