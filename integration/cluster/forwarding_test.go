@@ -318,7 +318,7 @@ func TestEndpointHidesTopologyChanges(t *testing.T) {
 	first, second, third := f.Nodes[0], f.Nodes[1], f.Nodes[2]
 	heir, entry := f.ReplicaOf(third), f.ReplicaOf(second)
 	second.Must("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
-	w := f.write(entry, second)
+	w := f.write(entry, second, third)
 	popper, reader, cacher, watcher := f.dial(entry), f.dial(entry), f.dial(entry), f.dial(entry)
 	popper.send("BLPOP {a}q 0")
 	reader.send("XREAD BLOCK 0 STREAMS {a}s $")
@@ -341,9 +341,9 @@ func TestEndpointHidesTopologyChanges(t *testing.T) {
 	// {b}, slot 3300, moves key by key.
 	second.Must("CLUSTER", "SETSLOT", 3300, "IMPORTING", first.ID)
 	first.Must("CLUSTER", "SETSLOT", 3300, "MIGRATING", second.ID)
-	first.MustRetry("MIGRATE", second.Host, second.Port, "", 0, proc.Patience.Milliseconds(), "KEYS", "{b}0", "{b}2")
+	first.MustRetry("MIGRATE", second.Host, second.Port, "", 0, proc.Patience.Milliseconds(), "KEYS", "{b}0", "{b}2", "{b}4")
 	w.awaitProgress(t)
-	first.MustRetry("MIGRATE", second.Host, second.Port, "", 0, proc.Patience.Milliseconds(), "KEYS", "{b}1", "{b}3")
+	first.MustRetry("MIGRATE", second.Host, second.Port, "", 0, proc.Patience.Milliseconds(), "KEYS", "{b}1", "{b}3", "{b}5")
 	second.MustRetry("CLUSTER", "SETSLOT", 3300, "NODE", second.ID)
 	first.MustRetry("CLUSTER", "SETSLOT", 3300, "NODE", second.ID)
 	w.awaitProgress(t)

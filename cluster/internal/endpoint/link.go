@@ -134,7 +134,7 @@ func (k *link) loginReplied(reply Reply) {
 	switch failed := errors.As(reply.Err(), &refusal); {
 	case failed && k.logins > 0 && refusal.Code() == "ERR":
 		// The node has no password. If it needs one after all, the next reply says so.
-	case failed && (refusal.Code() == "TRYAGAIN" || refusal == resp.ErrMaxClientsBus):
+	case failed && (slices.Contains([]string{"TRYAGAIN", "LOADING", "BUSY"}, refusal.Code()) || refusal == resp.ErrMaxClientsBus):
 		k.refused("CLUSTERDOWN", refusal)
 	case failed:
 		k.refused("ERR", refusal)

@@ -167,7 +167,7 @@ func (f family) parse(c *command.Ctx, s *call, readOnly bool) bool {
 
 // elsewhere reports whether keys of a pattern may be on other nodes than the key that is sorted.
 func (f family) elsewhere(c *command.Ctx, pattern []byte) bool {
-	if !f.Cluster || c.Obeys() || c.Sess.Endpoint() && f.SingleShard != nil && f.SingleShard() && !c.MixedReleases() {
+	if !f.Cluster || f.SingleShard != nil && (c.Obeys() || c.Sess.Endpoint() && f.SingleShard() && !c.MixedReleases()) {
 		return false
 	}
 	sl, ok := patternSlot(pattern)

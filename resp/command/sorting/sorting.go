@@ -40,7 +40,9 @@ func Commands(o Options) []command.Command {
 		args = "key [BY by-pattern:pattern] [LIMIT offset:int count:int] [GET get-pattern:pattern]... [order=ASC|DESC] [sorting=ALPHA]"
 	)
 	patterns := command.Unknown(look, func(_ [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) { return refs, true })
-	if patterns.Anywhere = makesKeys; o.Cluster {
+	if !o.Cluster {
+		patterns.Anywhere = makesKeys
+	} else if o.SingleShard != nil {
 		patterns.Anywhere = leavesSlot
 	}
 	entries := []command.Command{

@@ -1,6 +1,10 @@
 package config
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/sextantdb/sextant/resp/command"
+)
 
 // nodeSpecific lists the directives that describe one node: its addresses, files, placement and process. A trailing * matches any
 // suffix.
@@ -29,12 +33,17 @@ func (c *Config) Shared(name string) (canonical string, ok bool) {
 	return d.name, true
 }
 
-// Value returns a directive's value as CONFIG GET shows it, or "" for an unknown name.
+// Value returns a directive's value in a form that CONFIG SET restores, or "" for an unknown name.
 func (c *Config) Value(name string) string {
-	if d := c.byName[name]; d != nil {
-		return d.get(c.Now())
+	d, v := c.byName[name], c.Now()
+	if d == nil {
+		return ""
 	}
-	return ""
+	value := d.get(v)
+	if d.name == "notify-keyspace-events" && strings.HasPrefix(value, "A") { // CONFIG GET omits these classes beside A
+		value += formatEvents(v.NotifyKeyspaceEvents & (command.EventNew | command.EventArray))
+	}
+	return value
 }
 
 // Scratch returns a copy without watchers, on which a change can be tried.
