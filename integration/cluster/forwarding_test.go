@@ -392,6 +392,17 @@ func TestEndpointOfOneShard(t *testing.T) {
 
 	newcomer := f.Join(f.add(), entry)
 	f.AwaitHealthy(entry)
+
+	// Only the owner knows that a migration has begun, and it declines units that span slots.
+	owner := primary
+	if owner.Info("role") != "master" {
+		owner = f.Nodes[1]
+	}
+	owner.MustRetry("CLUSTER", "SETSLOT", 1, "MIGRATING", newcomer.ID)
+	c.want("OK|OK|2|[2 1]|OK|QUEUED|QUEUED|[3 2]|3", "SET a 0", "MSET a 1 b 1", "INCR a", "MGET a b", "MULTI", "INCR a", "INCR b", "EXEC", "GET a")
+	c.want("OK|OK|QUEUED|[3]", "WATCH a", "MULTI", "INCR b", "EXEC")
+	owner.MustRetry("CLUSTER", "SETSLOT", 1, "STABLE")
+	f.AwaitHealthy(entry)
 	assert.Contains(t, f.Tool("reshard", entry.Addr(), "--from", "all", "--to", newcomer.ID, "--slots", "10", "--yes"), "have used several slots")
 	entry.AwaitOutput("The cluster now has several shards")
 }

@@ -31,7 +31,7 @@ const (
 const (
 	requestBytes   = 192     // memory of a request without its buffers
 	maxPooledBytes = 4 << 10 // of each buffer that a free request keeps
-	maxPooled      = 4096    // free requests of a loop
+	maxPooled      = 1024    // free requests of a loop
 	accountingStep = 4 << 10 // a client's memory is reported when it has changed by this much
 )
 
