@@ -72,6 +72,9 @@ func send(n *proc.Node, requests [][]string) []resp.Value {
 func fill(n *proc.Node, all []instance) *proc.Node {
 	for _, in := range all {
 		var commands []string
+		if in.create != nil {
+			commands = append(commands, in.create(in.elements))
+		}
 		for i := range in.elements {
 			commands = append(commands, in.element(i))
 		}
@@ -301,6 +304,8 @@ func checkConsole(t *testing.T, in instance, c console) {
 	c.call(t, "overview", "{}", &overview)
 	require.Contains(t, overview.Types, in.typ)
 
+	typ, _ := value.ParseType([]byte(in.typ))
+	summary := typ.Info().View.Unit == "field" && typ.Info().View.Paging == value.Whole
 	var shown, length int
 	for cursor, pages := "", 0; pages == 0 || cursor != ""; pages++ {
 		var page struct {
@@ -317,7 +322,7 @@ func checkConsole(t *testing.T, in instance, c console) {
 		require.NoError(t, err)
 		c.call(t, "value", string(request), &page)
 		require.NotEmpty(t, page.Unit)
-		require.Equal(t, in.split(), pages > 0 || page.Next != "", "only a large value has several pages")
+		require.Equal(t, in.split() && !summary, pages > 0 || page.Next != "", "only a large value has several pages")
 		for _, row := range page.Rows {
 			require.Len(t, row, len(page.Columns))
 			if shown++; page.Text {

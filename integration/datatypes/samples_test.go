@@ -25,6 +25,8 @@ type sample struct {
 	otherRedisDigest bool
 	// module is set if Redis needs a module for the type.
 	module bool
+	// create returns the command that precedes the first element, if the type needs one. n is the number of elements.
+	create func(n int) string
 }
 
 const (
@@ -161,5 +163,43 @@ var samples = []sample{
 		},
 		read:    []string{"JSON.GET"},
 		changes: []string{"JSON.ARRPOP $[0].*[0] 0", `JSON.STRAPPEND $[0].* "x"`},
+	},
+	{
+		typ: "MBbloom--", module: true,
+		create:  func(n int) string { return fmt.Sprint("BF.RESERVE 1e-30 ", n/2) },
+		element: func(i int) string { return "BF.ADD " + text(i) },
+		read:    []string{"BF.INFO", "BF.MEXISTS other " + text(1), "BF.SCANDUMP 1"},
+		changes: []string{"BF.ADD other"},
+	},
+	{
+		typ: "MBbloomCF", module: true,
+		create:  func(n int) string { return fmt.Sprint("CF.RESERVE ", 8*n, " EXPANSION 2") },
+		element: func(i int) string { return "CF.ADD " + text(i) },
+		finish:  []string{"CF.INSERT ITEMS a a a a a a"},
+		read:    []string{"CF.INFO", "CF.COUNT a", "CF.SCANDUMP 1"},
+		changes: []string{"CF.ADD a", "CF.DEL " + text(1)},
+	},
+	{
+		typ: "CMSk-TYPE", module: true,
+		create:  func(n int) string { return fmt.Sprint("CMS.INITBYDIM ", 2*n, " 3") },
+		element: func(i int) string { return fmt.Sprint("CMS.INCRBY ", text(i), " ", i) },
+		read:    []string{"CMS.INFO", "CMS.QUERY other " + text(2)},
+		changes: []string{"CMS.INCRBY other 1", "CMS.MERGE $key 1 $key WEIGHTS 2"},
+	},
+	{
+		typ: "TopK-TYPE", module: true,
+		create:  func(n int) string { return fmt.Sprint("TOPK.RESERVE 250 ", n, " 3 0.9") },
+		element: func(i int) string { return fmt.Sprint("TOPK.INCRBY ", text(i), " ", 1+i%9) },
+		read:    []string{"TOPK.INFO", "TOPK.LIST WITHCOUNT", "TOPK.COUNT " + text(1)},
+		changes: []string{"TOPK.INCRBY other 100"},
+	},
+	{
+		typ: "TDIS-TYPE", module: true,
+		create: func(int) string { return "TDIGEST.CREATE $key COMPRESSION 2000" },
+		element: func(i int) string {
+			return fmt.Sprint("TDIGEST.ADD ", float64(i*7919%3000)/3, strings.Repeat(" 500", i/3900))
+		},
+		read:    []string{"TDIGEST.QUANTILE 0 0.1 0.5 0.99 1", "TDIGEST.RANK 1 500", "TDIGEST.TRIMMED_MEAN 0 1"},
+		changes: []string{"TDIGEST.ADD 1", "TDIGEST.RESET"},
 	},
 }

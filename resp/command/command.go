@@ -108,8 +108,11 @@ type Group string
 
 const (
 	Bitmap       Group = "bitmap"
+	Bloom        Group = "bf"
 	Cluster      Group = "cluster"
 	Connection   Group = "connection"
+	CountMin     Group = "cms"
+	Cuckoo       Group = "cf"
 	Generic      Group = "generic"
 	Geo          Group = "geo"
 	Hash         Group = "hash"
@@ -124,6 +127,8 @@ const (
 	SortedSet    Group = "sorted_set"
 	Stream       Group = "stream"
 	String       Group = "string"
+	TDigest      Group = "tdigest"
+	TopK         Group = "topk"
 	Transactions Group = "transactions"
 )
 
@@ -247,13 +252,18 @@ const (
 	CatTransaction
 	CatScripting
 	CatJSON
+	CatBloom
+	CatCuckoo
+	CatCountMin
+	CatTopK
+	CatTDigest
 )
 
 // CategoryNames are the names ACL CAT prints, in bit order.
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"json",
+	"json", "bloom", "cuckoo", "cms", "topk", "tdigest",
 }
 
 // Names lists the categories in the order of CategoryNames.

@@ -12,6 +12,7 @@ const ErrClientState resp.Error = "OOM command not allowed when used memory > 'm
 type limitedHost interface {
 	Headroom(held, wanted int64) int64
 	MayKeep(bytes int64) bool
+	MayAllocate(bytes int64) bool
 }
 
 // Headroom returns how many of the wanted bytes may be added to state that outlives the connection, such as a consumer group.
@@ -27,4 +28,12 @@ func (c *Ctx) Headroom(held, wanted int64) int64 {
 func (c *Ctx) MayKeep(bytes int64) bool {
 	h, ok := c.Host.(limitedHost)
 	return !ok || h.MayKeep(bytes)
+}
+
+// MayAllocate reports whether a value may grow by bytes. A command asks if a short request can make it allocate much memory.
+// Replicas are always allowed to, so a command that was refused in part must propagate only what it did.
+// It may settle the memory count, so an edit that is in progress must be amended again.
+func (c *Ctx) MayAllocate(bytes int64) bool {
+	h, ok := c.Host.(limitedHost)
+	return !ok || h.MayAllocate(bytes)
 }

@@ -95,3 +95,20 @@ func (w *worker) MayKeep(bytes int64) bool {
 	wanted := min(bytes, held+bytes-connectionAllowance)
 	return wanted <= 0 || w.Headroom(held, wanted) == wanted
 }
+
+// ordinaryGrowth is the growth that MayAllocate leaves to the check that precedes every write.
+const ordinaryGrowth = 64 << 10
+
+// MayAllocate implements command.Ctx.MayAllocate.
+func (w *worker) MayAllocate(bytes int64) bool {
+	d := w.d
+	limit := d.limits.maxMemory.Load()
+	if limit == 0 || bytes <= ordinaryGrowth || w.client.trusted || !d.evicts() {
+		return true
+	}
+	room := limit + d.limits.allowance.Load() - d.other()
+	if !d.canEvict() {
+		room -= w.txn.UsedBytes()
+	}
+	return bytes <= room
+}

@@ -42,6 +42,11 @@ var codecs = []codec{
 	zsetCodec,
 	streamCodec,
 	jsonCodec,
+	bloomCodec,
+	cuckooCodec,
+	countMinCodec,
+	topKCodec,
+	tDigestCodec,
 }
 
 // codecFor maps RDB types to codecs: codecFor[t] is 0 or one more than an index of codecs.

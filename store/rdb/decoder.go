@@ -256,6 +256,11 @@ func (d *Decoder) String() ([]byte, error) {
 	if !special {
 		return d.raw(n, &d.scratch)
 	}
+	return d.specialString(n, from)
+}
+
+// specialString reads the rest of a string whose first byte, at offset from, names the special form n.
+func (d *Decoder) specialString(n uint64, from int64) ([]byte, error) {
 	switch n {
 	case encInt8:
 		b, err := d.Byte()

@@ -32,7 +32,7 @@ type Encoder struct {
 	compress bool
 	lzf      *lzfCompressor
 	scratch  []byte
-	text     []byte // of a JSON document
+	text     []byte // of a JSON document or a sketch
 	err      error
 }
 

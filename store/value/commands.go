@@ -20,7 +20,7 @@ type Dumper interface {
 }
 
 // CommandEncoder turns values into commands of bounded size, for AOF rewrites and slot migration.
-// Redis and Valkey accept the same commands. It is not safe for concurrent use.
+// Redis accepts the same commands, except for large count-min sketches, top-k lists and t-digests. It is not safe for concurrent use.
 type CommandEncoder struct {
 	Dumper Dumper
 	// Emit receives a command, which is valid during the call. parts is the share of Value.Parts that the command carries,

@@ -15,6 +15,12 @@ var descriptors = [16]*descriptor{
 	Hash:   &hashDescriptor,
 	Stream: &streamDescriptor,
 	JSON:   &jsonDescriptor,
+
+	Bloom:    &bloomDescriptor,
+	Cuckoo:   &cuckooDescriptor,
+	CountMin: &countMinDescriptor,
+	TopK:     &topKDescriptor,
+	TDigest:  &tDigestDescriptor,
 }
 
 // redisModuleType is the redisType of every type that Redis implements as a module.
@@ -76,6 +82,8 @@ const (
 	ByCursor
 	// ByID takes a range of IDs and COUNT, like XRANGE.
 	ByID
+	// Whole takes no position and returns all rows, like BF.INFO. The view has no Length command.
+	Whole
 )
 
 // Types returns all data types in ascending order.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/store/value/internal/vector"
+
+	"github.com/sextantdb/sextant/store/internal/sketch"
 )
 
 // HLL is a HyperLogLog in Redis' format: a string of a header (the magic, the encoding, the
@@ -76,27 +78,9 @@ func (h HLL) Forget() { h.b[15] |= 1 << 7 }
 
 // HLLHash is what an element does to a HyperLogLog: it raises a register to count.
 func HLLHash(element []byte) (register int, count uint8) {
-	h := murmur64A(element, 0xadc83b19)
+	h := sketch.Murmur64(element, 0xadc83b19)
 	register = int(h & (hllRegisters - 1))
 	return register, uint8(bits.TrailingZeros64(h>>hllIndexBits|1<<hllHashBits)) + 1
-}
-
-func murmur64A(b []byte, seed uint64) uint64 {
-	const m, r = 0xc6a4a7935bd1e995, 47
-	h := seed ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		k ^= k >> r
-		h = (h ^ k*m) * m
-	}
-	if len(b) > 0 {
-		var rest [8]byte
-		copy(rest[:], b)
-		h = (h ^ binary.LittleEndian.Uint64(rest[:])) * m
-	}
-	h ^= h >> r
-	h *= m
-	return h ^ h>>r
 }
 
 // DenseRegister is one register. REQUIRES: Dense.

@@ -5,11 +5,13 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/internal/json"
+	"github.com/sextantdb/sextant/resp/command/internal/sketch"
 )
 
 // BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
 func BuiltinModules() []command.Command {
 	return slices.Concat(
 		json.Commands(),
+		sketch.Commands(),
 	)
 }

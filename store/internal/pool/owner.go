@@ -31,7 +31,10 @@ func (b *Block) Bytes() []byte {
 }
 
 // Size is the memory that the block occupies.
-func (b *Block) Size() int64 { return int64(arena.ClassSize(headerBytes + b.Len())) }
+func (b *Block) Size() int64 { return SizeFor(b.Len()) }
+
+// SizeFor is the Size of a block with n bytes of content.
+func SizeFor(n int) int64 { return int64(arena.ClassSize(headerBytes + n)) }
 
 func (b *Block) pooled() bool { return b.word&flagPooled != 0 }
 
@@ -78,6 +81,9 @@ type Owner struct {
 
 // Bytes is the total size of the collection's blocks, shared or not.
 func (o *Owner) Bytes() int64 { return o.bytes }
+
+// Reserve adds n, which may be negative, to Bytes. A collection uses it to count blocks that it allocates on demand.
+func (o *Owner) Reserve(n int64) { o.bytes += n }
 
 // Alloc returns a block with n bytes of arbitrary content. REQUIRES: n > 0.
 func (o *Owner) Alloc(n int) (b *Block) {

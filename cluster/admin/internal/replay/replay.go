@@ -69,6 +69,10 @@ func (t Table) add(commands resp.Value) {
 	}
 }
 
+// irreproducible are the commands whose effect on their first key the target cannot repeat. In Redis, a top-k list decays at random,
+// reads change a t-digest, and the key positions of a merge may omit its sources.
+var irreproducible = []string{"TOPK.ADD", "TOPK.INCRBY", "TDIGEST.ADD", "TDIGEST.MERGE", "CMS.MERGE"}
+
 // Translate returns the effect of a command that ran in database db. The command's name is in upper case.
 func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 	name, args := argv[0], argv[1:]
@@ -130,7 +134,7 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		if db == e.Steps[0].Key.DB {
 			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
 		}
-	case roundsJSON(name, args):
+	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):
 		recopy(args[0])
 	case name == "RESTORE-ASKING" && n > 0: // the target must not take it for its own migration
 		recopy(args[0])

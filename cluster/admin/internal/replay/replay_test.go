@@ -30,6 +30,17 @@ func TestRoundedJSONIsCopied(t *testing.T) {
 	}
 }
 
+func TestIrreproducibleSketchesAreCopied(t *testing.T) {
+	table := Table{"TOPK.ADD": 1, "TDIGEST.ADD": 1, "CMS.MERGE": 1, "CMS.INCRBY": 1}
+	for line, copied := range map[string]bool{"TOPK.ADD k a": true, "TDIGEST.ADD k 1": true, "CMS.MERGE k 1 other": true, "CMS.INCRBY k a 1": false} {
+		e, err := table.Translate(0, strings.Fields(line))
+		require.NoError(t, err)
+		require.Len(t, e.Steps, 1)
+		require.Equal(t, Key{0, "k"}, e.Steps[0].Key)
+		require.Equal(t, copied, e.Steps[0].Argv == nil, line)
+	}
+}
+
 func TestExceptions(t *testing.T) {
 	var x Exceptions
 	for i, key := range []string{"a", "b", "a"} {

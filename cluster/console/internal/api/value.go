@@ -86,11 +86,16 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 	if expiry, err := c.do("PEXPIRETIME", string(in.Key)); err == nil { // optional
 		page.Expiry = expiry.Text()
 	}
-	if !known || pageReaders[typ.Info().View.Paging] == nil { // the owner may run a later release
+	if !known { // the owner may run a later release
 		page.Opaque = true
 		return page, nil
 	}
 	view := typ.Info().View
+	if view.Paging == value.Whole {
+		page.Unit, page.Columns = view.Unit, view.Columns
+		err = readWhole(c, view, in, count, &page)
+		return page, err
+	}
 	length, _ := c.do(append(strings.Fields(view.Length), string(in.Key))...) // optional
 	page.Length, page.Unit, page.Columns, page.Text = length.Int, view.Unit, view.Columns, view.Paging == value.ByOffset
 	if page.Length > 0 && page.Memory > 0 { // the node builds the whole reply, even if the console stops reading it
@@ -166,6 +171,21 @@ func readByID(c *conn, view value.View, key, cursor string, count int64) (rows [
 		rows = append(rows, []string{id, words(elem(entry, 1).Elems)})
 	}
 	return rows, "", err
+}
+
+// readWhole reads all rows, and keeps one page of them.
+func readWhole(c *conn, view value.View, in valueRequest, count int64, page *valuePage) error {
+	start, err := parseOffset(in.Cursor)
+	if err != nil {
+		return err
+	}
+	reply, err := readPage(c, view, string(in.Key))
+	rows := cells(reply.Texts(), len(view.Columns))
+	if page.Length = int64(len(rows)); start+count < page.Length {
+		page.Next = decimal(start + count)
+	}
+	page.Rows = rows[min(start, page.Length):min(start+count, page.Length)]
+	return err
 }
 
 // cells abbreviates items in place and groups them into rows.

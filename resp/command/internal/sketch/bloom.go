@@ -1,0 +1,275 @@
+package sketch
+
+import (
+	"errors"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+func bloomCommands() []command.Command {
+	const (
+		perItem = "O(k) per item for k hash functions in all layers"
+		results = "[bool...]"
+	)
+	g := group{command.Bloom, command.CatBloom}
+	return []command.Command{
+		g.entry("BF.ADD", 3, grow, "key item", "bool", bloomAdd, perItem, "Adds an item to a Bloom filter, which is created if needed."),
+		g.entry("BF.CARD", 2, read|fast, "key", "int", bloomCard, "O(1)", "Returns the number of items that were added to a Bloom filter."),
+		g.entry("BF.EXISTS", 3, read|fast, "key item", "bool", bloomExists, perItem, "Tests whether an item may be in a Bloom filter."),
+		g.entry("BF.INFO", -2, read|fast, "key [field=CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION]", "{simple: int | nil} | [int | nil]", bloomInfo,
+			"O(n) for n layers", "Describes a Bloom filter."),
+		g.entry("BF.INSERT", -4, grow, "key [CAPACITY capacity:int] [ERROR error:double] [EXPANSION expansion:int] [NOCREATE] [NONSCALING] ITEMS item...",
+			results, bloomInsert, perItem, "Adds items to a Bloom filter, which is created with the given parameters if needed."),
+		g.entry("BF.LOADCHUNK", 4, grow, chunkArgs, "OK", loadChunk[value.BloomFilter], perChunk, "Restores a part of a Bloom filter from BF.SCANDUMP."),
+		g.entry("BF.MADD", -3, grow, "key item...", results, bloomMAdd, perItem, "Adds items to a Bloom filter, which is created if needed."),
+		g.entry("BF.MEXISTS", -3, read|fast, "key item...", results, bloomMExists, perItem, "Tests whether items may be in a Bloom filter."),
+		g.entry("BF.RESERVE", -4, grow|fast, "key error_rate:double capacity:int [EXPANSION expansion:int] [NONSCALING]", "OK", bloomReserve,
+			"O(1)", "Creates a Bloom filter."),
+		g.entry("BF.SCANDUMP", 3, read|fast, "key iterator:int", "[int, bulk]", bloomScanDump, perChunk, "Returns the next part of a Bloom filter."),
+	}
+}
+
+const (
+	maxCapacity  = 1 << 30
+	maxExpansion = 32768
+	// maxErrorRate replaces any higher rate.
+	maxErrorRate = 0.25
+)
+
+// bloomOptions say how to create a filter that does not exist.
+type bloomOptions struct {
+	capacity, expansion  uint64
+	errorRate            float64
+	nonScaling, noCreate bool
+}
+
+var bloomDefaults = bloomOptions{capacity: 100, expansion: 2, errorRate: 0.01}
+
+const errBloomCreate resp.Error = "ERR could not create filter"
+
+func (o *bloomOptions) newFilter(c *command.Ctx) (*value.BloomFilter, error) {
+	b := new(value.BloomFilter)
+	return b, b.Init(o.capacity, min(o.errorRate, maxErrorRate), uint32(o.expansion), !o.nonScaling && o.expansion > 0, c)
+}
+
+func bloomReserve(c *command.Ctx) {
+	if len(c.Argv) > 7 {
+		wrongArity(c)
+		return
+	}
+	o, ok := bloomDefaults, false
+	if o.errorRate, ok = value.ParseScore(c.Argv[2]); !ok {
+		c.Fail("ERR bad error rate")
+		return
+	}
+	if o.errorRate <= 0 || o.errorRate >= 1 {
+		c.Fail("ERR error rate must be in the range (0.000000, 1.000000)")
+		return
+	}
+	if o.capacity, ok = (bounds{1, maxCapacity, "ERR bad capacity", "ERR capacity must be in the range [1, 1073741824]"}).parse(c, 3); !ok {
+		return
+	}
+	o.nonScaling = option(c, 4, "NONSCALING") >= 0
+	if i := option(c, 4, "EXPANSION"); i == len(c.Argv)-1 {
+		c.Fail("ERR no expansion")
+		return
+	} else if i >= 0 {
+		if o.expansion, ok = (bounds{0, maxExpansion, "ERR bad expansion", "ERR expansion must be in the range [0, 32768]"}).parse(c, i+1); !ok {
+			return
+		}
+		if o.nonScaling && o.expansion > 0 {
+			c.Fail("Nonscaling filters cannot expand")
+			return
+		}
+	}
+	if vacant[*value.BloomFilter](c, errItemExists) {
+		b, err := o.newFilter(c)
+		create(c, b, err, errBloomCreate)
+	}
+}
+
+func bloomAdd(c *command.Ctx)  { bloomAddItems(c, &bloomDefaults, 2, false) }
+func bloomMAdd(c *command.Ctx) { bloomAddItems(c, &bloomDefaults, 2, true) }
+
+func bloomInsert(c *command.Ctx) {
+	o := bloomDefaults
+	for i, ok := 2, true; i < len(c.Argv)-1; i++ {
+		switch word := c.Argv[i]; {
+		case command.Is(word, "ITEMS"):
+			bloomAddItems(c, &o, i+1, true)
+			return
+		case command.Is(word, "NOCREATE"):
+			o.noCreate = true
+		case command.Is(word, "NONSCALING"):
+			o.nonScaling = true
+		case command.Is(word, "CAPACITY"):
+			i++
+			o.capacity, ok = bounds{low: 1, high: maxCapacity, malformed: "Bad capacity"}.parse(c, i)
+		case command.Is(word, "EXPANSION"):
+			i++
+			o.expansion, ok = bounds{high: maxExpansion, malformed: "Bad expansion"}.parse(c, i)
+		case command.Is(word, "ERROR"):
+			i++
+			o.errorRate, ok = fraction(c, i, "Bad error rate")
+		default:
+			c.Fail("Unknown argument received")
+			return
+		}
+		if !ok {
+			return
+		}
+	}
+	wrongArity(c)
+}
+
+// fraction parses an argument that lies strictly between 0 and 1.
+func fraction(c *command.Ctx, i int, invalid resp.Error) (float64, bool) {
+	f, ok := value.ParseScore(c.Argv[i])
+	if ok = ok && f > 0 && f < 1; !ok {
+		c.Fail(invalid)
+	}
+	return f, ok
+}
+
+// bloomAddItems adds the arguments from first on. The reply ends with the error of the first item that cannot be added.
+func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
+	t, ok := openTarget[*value.BloomFilter](c, "")
+	if !ok {
+		return
+	}
+	var err error
+	if t.created {
+		if o.noCreate {
+			c.Fail(errNotFound)
+			return
+		}
+		if t.sketch, err = o.newFilter(c); err != nil {
+			c.Fail(explain(err, errBloomCreate))
+			return
+		}
+	}
+	var mark resp.Mark
+	if array {
+		mark = c.Out.Defer()
+	}
+	end, before := first, t.sketch.Items()
+	for ; end < len(c.Argv); end++ {
+		h := t.sketch.Hash(c.Argv[end])
+		isNew := !t.sketch.Has(h)
+		if isNew {
+			if err = t.edit(c).Insert(h, c); err != nil {
+				break
+			}
+		}
+		c.Out.Bool(isNew)
+	}
+	replies := end - first
+	if err != nil {
+		reply := explain(err, "ERR problem inserting into filter")
+		if errors.Is(err, value.ErrSketchFull) {
+			reply = "ERR non scaling filter is full"
+		}
+		if replies++; array {
+			c.Out.Error(reply)
+		} else {
+			c.Fail(reply)
+		}
+	}
+	if array {
+		c.Out.EndArray(mark, replies)
+	}
+	if t.sketch.Items() != before {
+		if t.commit(c); err != nil { // a replica does not check maxmemory, and would add the rest
+			c.PropagateAs(c.Argv[:end]...)
+		}
+	}
+}
+
+func bloomExists(c *command.Ctx) {
+	b, ok := filter[*value.BloomFilter](c)
+	for _, item := range c.Argv[2:] {
+		c.Out.Bool(ok && b.Has(b.Hash(item)))
+	}
+}
+
+func bloomMExists(c *command.Ctx) {
+	c.Out.Array(len(c.Argv) - 2)
+	bloomExists(c)
+}
+
+func bloomCard(c *command.Ctx) {
+	if e, found := c.Read(c.Argv[1]); !found {
+		c.Out.Int(0)
+	} else if b, ok := as[*value.BloomFilter](c, e, found, ""); ok {
+		c.Out.Int(int64(b.Items()))
+	}
+}
+
+func bloomInfo(c *command.Ctx) {
+	const filterOverhead, layerOverhead = 32, 64 // of Redis, so that Size is the same on both
+	if len(c.Argv) > 3 {
+		wrongArity(c)
+		return
+	}
+	b, ok := source[*value.BloomFilter](c, c.Argv[1], errNotFound)
+	if !ok {
+		return
+	}
+	var capacity uint64
+	for _, l := range b.Layers() {
+		capacity += l.Capacity
+	}
+	fields := []struct {
+		option, name string
+		n            uint64
+		null         bool
+	}{
+		{"CAPACITY", "Capacity", capacity, false},
+		{"SIZE", "Size", uint64(filterOverhead + layerOverhead*len(b.Layers()) + b.Len()), false},
+		{"FILTERS", "Number of filters", uint64(len(b.Layers())), false},
+		{"ITEMS", "Number of items inserted", b.Items(), false},
+		{"EXPANSION", "Expansion rate", uint64(b.Expansion()), !b.Scaling()},
+	}
+	if len(c.Argv) == 3 {
+		for len(fields) > 0 && !command.Is(c.Argv[2], fields[0].option) {
+			fields = fields[1:]
+		}
+		if len(fields) == 0 {
+			c.Fail("Invalid information value")
+			return
+		}
+		fields = fields[:1]
+	}
+	named := len(c.Argv) == 2 || c.Out.Proto >= resp.RESP3
+	if named {
+		c.Out.Map(len(fields))
+	} else {
+		c.Out.Array(1)
+	}
+	for _, f := range fields {
+		if named {
+			c.Out.Simple(f.name)
+		}
+		if f.null {
+			c.Out.Null()
+		} else {
+			c.Out.Int(int64(f.n))
+		}
+	}
+}
+
+func bloomScanDump(c *command.Ctx) {
+	b, ok := source[*value.BloomFilter](c, c.Argv[1], errNotFound)
+	if !ok {
+		return
+	}
+	if position, ok := value.ParseInt(c.Argv[2]); !ok {
+		c.Fail("Second argument must be numeric")
+	} else if !scanDump(c, b, position) {
+		c.Out.Array(2)
+		c.Out.Int(0)
+		c.Out.BulkString("")
+	}
+}
