@@ -16,6 +16,9 @@ import (
 // AllNodes as ScaleOptions.Replicas keeps every node.
 const AllNodes = -1
 
+// redirectTime is how long leaving nodes keep redirecting clients to the new owners of their slots.
+const redirectTime = 2 * time.Second
+
 // ScaleOptions are the goal of PlanScale.
 type ScaleOptions struct {
 	Shards int
@@ -412,6 +415,10 @@ func (s *scaling) moveSlots(ctx context.Context) (Moved, error) {
 func (s *scaling) removeSurplus(ctx context.Context) (removed []Node, err error) {
 	if err := s.await(ctx, "synchronizing", s.cluster.live(s.leaving...), synchronized); err != nil {
 		return nil, err
+	}
+	// No signal shows that every client has reloaded the topology.
+	for end := time.Now().Add(redirectTime); len(s.leaving) > 0 && time.Now().Before(end) && pause(ctx); {
+		s.progress("letting clients follow the slots", 0, 1)
 	}
 	for _, id := range slices.Backward(s.leaving) {
 		n := manage.Find(s.cluster.nodes, id)

@@ -90,6 +90,8 @@ type Options struct {
 	Conflict func(*slot.Set) resp.Error
 	// Info, if not nil, returns further fields for CLUSTER INFO. Command handlers call it.
 	Info func() []topology.Field
+	// Removed, if not nil, reports whether this node has left a cluster whose clients may still ask it for the topology.
+	Removed func() bool
 	// InUse, if not nil, reports whether a cross-shard transaction needs the slot to stay here. Command handlers call it.
 	InUse func(slot.Slot) bool
 

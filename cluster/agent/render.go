@@ -58,7 +58,19 @@ func clusterReplicas(a *Agent, c *command.Ctx) {
 	}
 }
 
+// refuseIfRemoved makes a client ask another node. It would take an empty reply for the topology of its cluster.
+func refuseIfRemoved(a *Agent, c *command.Ctx) bool {
+	removed := a.opt.Removed != nil && a.opt.Removed()
+	if removed {
+		c.Fail("CLUSTERDOWN This node has been removed from its cluster")
+	}
+	return removed
+}
+
 func clusterSlots(a *Agent, c *command.Ctx) {
+	if refuseIfRemoved(a, c) {
+		return
+	}
 	v := clientView(a, c)
 	e := a.routes.Load().endpoint
 	ranges := v.Slots()
@@ -112,6 +124,9 @@ func slotsNode(w *resp.Writer, n *topology.Node, e Endpoint, tls bool) {
 }
 
 func clusterShards(a *Agent, c *command.Ctx) {
+	if refuseIfRemoved(a, c) {
+		return
+	}
 	v := clientView(a, c)
 	e := a.routes.Load().endpoint
 	shards := v.Shards()

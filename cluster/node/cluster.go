@@ -107,7 +107,7 @@ func (n *Node) agentOptions() agent.Options {
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(),
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
-		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields,
+		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields, Removed: n.removed,
 		InUse: func(s slot.Slot) bool { return n.disp.HasHold(s) },
 		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
 		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },

@@ -62,6 +62,12 @@ func (n *Node) formationFindings() []health.Finding {
 	return []health.Finding{finding}
 }
 
+// removed reports whether a seeded member has been reset. The view shows that before the next step does.
+func (n *Node) removed() bool {
+	state := n.formationStatus().State
+	return state == formation.Removed || (state == formation.Member || state == formation.Syncing) && n.agent.View().VoterVer == 0
+}
+
 // notJoined returns why a node with seeds is not a working member of its cluster, or "".
 func (n *Node) notJoined() string { return n.formationStatus().Reason }
 

@@ -141,6 +141,7 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	slices.SortFunc(g.Nodes, func(a, b *proc.Node) int { return a.Port - b.Port })
 	awaitFormation("removed", g.Nodes[3:]...)
 	require.Contains(t, g.ToolFails("scale", g.Nodes[5].Addr(), "--shards", "1"), "has been removed")
+	require.Contains(t, g.Nodes[5].Do("CLUSTER", "SLOTS"), "-CLUSTERDOWN", "a client must not take an empty reply for the topology")
 
 	// A StatefulSet that grows again brings the old volumes back.
 	g.Nodes[5].Restart()
