@@ -51,6 +51,7 @@ var differences = []struct {
 	why          string
 }{
 	{regexp.MustCompile(`^HELLO `), regexp.MustCompile(`7\.2`), regexp.MustCompile(`7\.`), "the version; ids of connections"},
+	{regexp.MustCompile(`^WAIT 0 0$`), regexp.MustCompile(`^:[12]\r`), regexp.MustCompile(`^:0\r`), "the shard behind the endpoint has replicas"},
 	{regexp.MustCompile(`^HSCAN .*NOVALUES|^ZSCAN .*NOSCORES`), regexp.MustCompile(``), regexp.MustCompile(`syntax error`), "of 7.4 and Valkey 8.1"},
 	{regexp.MustCompile(`^BITCOUNT \S+ \S+$`), regexp.MustCompile(``), regexp.MustCompile(`syntax error`), "a start without an end, of Valkey 8"},
 	{regexp.MustCompile(`^LPOS .*-9223372036854775808`), regexp.MustCompile(`value must|greater`), regexp.MustCompile(``), "7.2 refuses the rank that has no opposite"},

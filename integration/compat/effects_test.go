@@ -113,6 +113,9 @@ func TestSequencesNotify(t *testing.T) {
 	g := newGenerator(t, *seed)
 	for n, bad := 0, 0; n < *sequences && bad < 20; n++ {
 		seq := g.sequence()
+		if throughEndpoint(t) { // the entry node's own messages are not ordered with the markers
+			seq = slices.DeleteFunc(seq, func(call []string) bool { return strings.EqualFold(call[0], "PUBLISH") })
+		}
 		var calls [][]string
 		for _, call := range seq {
 			calls = append(calls, call, marker(t, "next"))

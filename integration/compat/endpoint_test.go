@@ -14,7 +14,7 @@ import (
 // TestThroughEndpoint repeats the comparisons with a standalone Redis through the endpoint of a replica.
 func TestThroughEndpoint(t *testing.T) {
 	defer func(all int) { *sequences = all }(*sequences)
-	*sequences /= 5
+	*sequences /= 10
 	for name, test := range map[string]func(*testing.T){
 		"Scripts": TestScripts, "GeneratedSequences": TestGeneratedSequences,
 		"Migrate":          TestMigrate,

@@ -64,7 +64,7 @@ func (x *LinkContext) Append(dst []byte) []byte {
 	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(x.User)), 10)
 	dst = append(dst, '\r', '\n', 0)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Flags))
-	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Slot))
+	dst = binary.LittleEndian.AppendUint16(dst, x.Slot)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.DB))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.Queued))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(x.ElapsedMs))
@@ -89,7 +89,7 @@ func (x *LinkContext) parse(b []byte) (addr, user []byte, ok bool) {
 		return nil, nil, false
 	}
 	le := binary.LittleEndian
-	x.Flags, x.Slot = LinkFlags(le.Uint16(b[1:])), slot.Slot(le.Uint16(b[3:]))
+	x.Flags, x.Slot = LinkFlags(le.Uint16(b[1:])), le.Uint16(b[3:])
 	x.DB, x.Queued, x.ElapsedMs = int(int32(le.Uint32(b[5:]))), int(int32(le.Uint32(b[9:]))), int64(le.Uint64(b[13:]))
 	end := contextHeader + int(b[contextHeader-1])
 	return b[contextHeader:end], b[end:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
