@@ -119,6 +119,7 @@ install_apps() {
   PATH=$python/bin:$PATH
   # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
+  # shellcheck disable=SC2016 # the wrapper expands PATH
   printf '#!/bin/bash\nRUBYLIB=%q GEM_PATH=%q PATH=%q:$PATH exec ruby "$@"\n' \
     "$(printf '%s:' "$root"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
     "$(printf '%s:' "$root"/share/rubygems-integration/* "$root"/lib/ruby/gems/*)" "$root/bin" >"$root/bin/sidekiq-ruby"
