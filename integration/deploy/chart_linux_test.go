@@ -1,10 +1,13 @@
 package deploy
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,10 +43,22 @@ func (r *release) install(t *testing.T, values string) {
 	r.password = string(s.Data["password"])
 	addr := r.serviceAddr(t, r.name)
 	r.data.connect = func() redis.UniversalClient {
-		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, Password: r.password, TLSConfig: r.tls,
-			DialTimeout: time.Second, ClusterStateReloadInterval: time.Second})
+		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, Password: r.password, Dialer: r.dial,
+			ClusterStateReloadInterval: time.Second})
 	}
 	r.awaitHealthy(t)
+}
+
+func (r *release) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	addr = r.network.resolve(addr)
+	if _, err := netip.ParseAddrPort(addr); err != nil {
+		return nil, fmt.Errorf("%s is not published", addr)
+	}
+	plain := &net.Dialer{Timeout: time.Second}
+	if r.tls == nil {
+		return plain.DialContext(ctx, network, addr)
+	}
+	return (&tls.Dialer{NetDialer: plain, Config: r.tls}).DialContext(ctx, network, addr)
 }
 
 func (r *release) upgrade(t *testing.T, values string) {
@@ -117,6 +132,16 @@ func (r *release) shard(t *testing.T) (primary, replica pod) {
 		return pods[i]
 	}
 	return podOf(nodes[0]), podOf(nodes[1])
+}
+
+// replicatedPrimary returns a primary once its replica has all writes, so that a crash may lose none.
+func (r *release) replicatedPrimary(t *testing.T) pod {
+	primary, replica := r.shard(t)
+	offset := func(p pod) string {
+		return proc.Field(r.do(p.Status.PodIP+":6379", "INFO", "replication"), "master_repl_offset")
+	}
+	await(t, "the replica has all writes", func() bool { return offset(primary) == offset(replica) })
+	return primary
 }
 
 func (r *release) assertZonesDiffer(t *testing.T) {
@@ -219,12 +244,7 @@ func testWithVolumes(t *testing.T, s *standIn) {
 		r.assertReplaced(t, primary)
 	})
 	r.scenario(t, "lost volume", func(t *testing.T) {
-		primary, replica := r.shard(t)
-		// A crash may lose writes that are not replicated yet.
-		offset := func(p pod) string {
-			return proc.Field(r.do(p.Status.PodIP+":6379", "INFO", "replication"), "master_repl_offset")
-		}
-		await(t, "the replica has all writes", func() bool { return offset(primary) == offset(replica) })
+		primary := r.replicatedPrimary(t)
 		id := r.do(primary.Status.PodIP+":6379", "CLUSTER", "MYID")
 		r.api.must(t, "kubectl", "delete", "pvc", "data-"+primary.Metadata.Name, "--wait=false")
 		r.api.must(t, "kubectl", "delete", "pod", primary.Metadata.Name, "--force")
@@ -269,8 +289,7 @@ func testWithoutVolumes(t *testing.T, s *standIn) {
 	s.api.must(t, "kubectl", "create", "secret", "generic", "tls",
 		"--from-file=tls.crt="+files.Cert, "--from-file=tls.key="+files.Key, "--from-file=ca.crt="+files.CA)
 	r := &release{standIn: s, name: "sextant-memory", shards: 3, replicas: 1, tls: ca.Config("sextant")}
-	// The test's own client cannot resolve the Pods' names.
-	r.install(t, `persistence.enabled=false,tls.existingSecret=tls,config.cluster-preferred-endpoint-type=ip,auth.password=--a "b" $c`)
+	r.install(t, `persistence.enabled=false,tls.existingSecret=tls,auth.password=--a "b" $c`)
 	r.data.fill(t, 50000)
 
 	r.scenario(t, "install", func(t *testing.T) {
@@ -286,6 +305,12 @@ func testWithoutVolumes(t *testing.T, s *standIn) {
 			r.awaitHealthy(t)
 		})
 		r.assertReplaced(t, primary)
+	})
+	r.scenario(t, "container crash", func(t *testing.T) {
+		// The container keeps its address and nodes.conf, but has no data.
+		w := r.worker(r.replicatedPrimary(t))
+		w.crash <- struct{}{}
+		await(t, "the container restarts", func() bool { return w.restarts.Load() == 1 })
 	})
 	r.scenario(t, "scale down to one shard", func(t *testing.T) { r.scale(t, 1) })
 }

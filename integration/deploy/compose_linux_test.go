@@ -26,7 +26,7 @@ func TestComposeServices(t *testing.T) {
 	}
 	var published string
 	data := ledger{connect: func() redis.UniversalClient {
-		return redis.NewClient(&redis.Options{Addr: published, Password: password})
+		return redis.NewClient(&redis.Options{Addr: published, Password: password, ReadTimeout: proc.Patience})
 	}}
 
 	up := func(t *testing.T) {

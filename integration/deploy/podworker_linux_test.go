@@ -16,12 +16,18 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
+var errCrashed = errors.New("the test killed the container")
+
 // podWorker runs the only container of a Pod, probes it, and reports the Pod's status.
 type podWorker struct {
 	standIn *standIn
 	pod     pod
 	log     proc.Output
 	started atomic.Pointer[containerSpec] // nil until the sandbox exists
+
+	// A send on crash kills the container, which then restarts at once in the same sandbox.
+	crash    chan struct{}
+	restarts atomic.Int32
 
 	// The container gets its preStop hook and SIGTERM when deleted ends, and SIGKILL when killed ends.
 	deleted, killed   context.Context
@@ -40,7 +46,7 @@ func (c *containerSpec) command(args ...string) *exec.Cmd {
 }
 
 func newPodWorker(ctx context.Context, s *standIn, p pod) *podWorker {
-	w := &podWorker{standIn: s, pod: p}
+	w := &podWorker{standIn: s, pod: p, crash: make(chan struct{})}
 	w.killed, w.kill = context.WithCancel(ctx)
 	w.deleted, w.markDeleted = context.WithCancel(w.killed)
 	return w
@@ -80,7 +86,9 @@ func (w *podWorker) runSandbox() error {
 		return err
 	}
 	w.started.Store(spec)
-	err = w.runContainer(spec)
+	for err = w.runContainer(spec); errors.Is(err, errCrashed); err = w.runContainer(spec) {
+		w.restarts.Add(1)
+	}
 	phase := "Succeeded"
 	if err != nil {
 		phase = "Failed"
@@ -89,7 +97,7 @@ func (w *podWorker) runSandbox() error {
 	if w.pod.Spec.RestartPolicy == "Never" {
 		return nil
 	}
-	// A kubelet would restart the container, but no scenario should make a server exit.
+	// A kubelet would restart the container, but no scenario should make a server exit by itself.
 	return errors.Join(err, fmt.Errorf("the container exited:\n%s", proc.Tail(w.log.String(), 30)))
 }
 
@@ -115,7 +123,14 @@ func (w *podWorker) runContainer(spec *containerSpec) error {
 		w.probe(running, c.ReadinessProbe, false, func(ready bool) { w.report("Running", ready) })
 	}()
 	go w.probe(running, c.LivenessProbe, true, func(bool) { _ = cmd.Process.Kill() })
-	err := cmd.Wait()
+	exited := make(chan error)
+	go func() { exited <- cmd.Wait() }()
+	var err error
+	select {
+	case err = <-exited:
+	case <-w.crash:
+		err = errors.Join(errCrashed, cmd.Process.Kill(), <-exited)
+	}
 	stopProbes()
 	<-probed
 	return err

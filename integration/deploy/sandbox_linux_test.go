@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -59,6 +60,18 @@ func (n *network) publish(lines []string) error {
 		return err
 	}
 	return os.Rename(next, filepath.Join(n.dir, "names", "hosts"))
+}
+
+// resolve replaces a published name in addr with its address, for clients outside the sandboxes.
+func (n *network) resolve(addr string) string {
+	host, port, _ := net.SplitHostPort(addr)
+	hosts, _ := os.ReadFile(filepath.Join(n.dir, "names", "hosts"))
+	for line := range strings.Lines(string(hosts)) {
+		if words := strings.Fields(line); slices.Contains(words, host) {
+			return net.JoinHostPort(words[0], port)
+		}
+	}
+	return addr
 }
 
 // sandbox is a network namespace on the bridge, with an address that is never reused.
