@@ -59,6 +59,7 @@ bloom() {
 	empty=$(resident)
 	awk -v n="$keys" 'BEGIN { for (i = 0; i < n; i++) printf "BF.ADD filter:%012d item\r\n", i }' | cli --pipe >/dev/null
 	printf '  %-28s %6d bytes\n' "default filter, resident" $((($(resident) - empty) / keys))
+	printf '  %-28s %6d bytes\n' "default filter, MEMORY USAGE" "$(cli MEMORY USAGE filter:000000000000)"
 	workload "BF.ADD, default filters" BF.ADD filter:__rand_int__ item:__rand_int__
 	workload "BF.EXISTS, default filters" BF.EXISTS filter:__rand_int__ item:__rand_int__
 }

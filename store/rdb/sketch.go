@@ -27,11 +27,11 @@ func sketchCodec[S value.Sketch](t value.Type, oldest, latest int, read func(r *
 				return unsupportedModuleVersion(r.start, t.String(), version)
 			}
 			if s := read(&r); r.err == nil {
-				*v = Value{Type: t, Encoding: value.Raw, Object: s}
+				*v = Value(value.SketchValue(s))
 			}
 			return r.err
 		},
-		write: func(e *Encoder, v *Value) { write(e, v.Object.(S)) },
+		write: func(e *Encoder, v *Value) { write(e, (*value.Value)(v).Sketch().(S)) },
 	}}
 }
 

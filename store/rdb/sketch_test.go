@@ -28,7 +28,7 @@ func recordedSketch(t testing.TB, name string) (payload []byte, s value.Sketch) 
 	require.NoError(t, err)
 	v, err := ParsePayload(payload, ReaderOptions{})
 	require.NoError(t, err)
-	return payload, v.Object.(value.Sketch)
+	return payload, (*value.Value)(&v).Sketch()
 }
 
 func sketchPayload(s value.Sketch) []byte {
@@ -122,8 +122,8 @@ func FuzzSketchPayload(f *testing.F) {
 		f.Add(payload[:len(payload)-payloadFooter])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		v, err := ParsePayload(appendFooter(body[:len(body):len(body)], 0), ReaderOptions{})
-		if s, ok := v.Object.(value.Sketch); ok && err == nil {
+		v, _ := ParsePayload(appendFooter(body[:len(body):len(body)], 0), ReaderOptions{})
+		if s := (*value.Value)(&v).Sketch(); s != nil {
 			exerciseSketch(t, s)
 		}
 	})

@@ -21,6 +21,7 @@ type (
 type (
 	Centroid         = sketch.Centroid
 	Distribution     = sketch.Distribution
+	PackedBloom      = sketch.PackedBloom
 	WeightedCountMin = sketch.WeightedCountMin
 )
 
@@ -84,3 +85,31 @@ func (*TDigestSketch) Encoding() Encoding { return Raw }
 
 // Clone implements Object.
 func (s *TDigestSketch) Clone() Object { return &TDigestSketch{s.TDigest.Clone()} }
+
+// Warm implements Warmer.
+func (s *BloomFilter) Warm(calls []Foreseen) {
+	for _, call := range calls[:min(len(calls), WarmMost)] {
+		s.Prefetch(call[0])
+	}
+}
+
+// SketchValue returns s in the form in which a key holds it: a small Bloom filter becomes a payload.
+func SketchValue(s Sketch) Value {
+	if b, ok := s.(*BloomFilter); ok {
+		if packed := b.Pack(); packed != nil {
+			return Value{Type: Bloom, Encoding: Raw, Payload: packed}
+		}
+	}
+	return Value{Type: s.Type(), Encoding: Raw, Object: s}
+}
+
+// Sketch returns the sketch that v holds, or nil if v has another type. For a payload, it returns a copy.
+func (v *Value) Sketch() Sketch {
+	if v.Type == Bloom && v.Object == nil {
+		b := new(BloomFilter)
+		b.Unpack(v.Payload)
+		return b
+	}
+	s, _ := v.Object.(Sketch)
+	return s
+}

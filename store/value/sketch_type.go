@@ -20,15 +20,15 @@ func infoView(command string) View {
 	return View{Unit: "field", Read: command, Paging: Whole, Columns: []string{"Field", "Value"}}
 }
 
-// sketchType serves all probabilistic types. Their values are always objects.
+// sketchType serves all probabilistic types. Only small Bloom filters are payloads.
 type sketchType struct {
 	loadChunk string // the command that takes a header or a chunk
 }
 
-func (sketchType) compactLen(Encoding, []byte) int { return 0 }
-func (sketchType) blocks(o Object) pool.Collection { return o.(Sketch) }
-func (sketchType) repack(o Object) Object          { return o }
-func (sketchType) digest(v *Value, d digester)     { v.Object.(Sketch).Digest(d.add) }
+func (sketchType) compactLen(_ Encoding, payload []byte) int { return len(payload) }
+func (sketchType) blocks(o Object) pool.Collection           { return o.(Sketch) }
+func (sketchType) repack(o Object) Object                    { return o }
+func (sketchType) digest(v *Value, d digester)               { v.Sketch().Digest(d.add) }
 
 func (t sketchType) rebuild(v *Value, e *CommandEncoder) {
 	if e.restoreSmall(v) {

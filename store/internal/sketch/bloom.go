@@ -136,8 +136,23 @@ func (b *Bloom) Hash(item []byte) BloomHash {
 		first := murmur32(item, 0x9747b28c)
 		return BloomHash{uint64(first), uint64(murmur32(item, first))}
 	}
+	return hash64(item)
+}
+
+func hash64(item []byte) BloomHash {
 	first := Murmur64(item, 0xc6a4a7935bd1e995)
 	return BloomHash{first, Murmur64(item, first)}
+}
+
+// Prefetch starts loading an item's bits of the newest layer into the cache.
+func (b *Bloom) Prefetch(item []byte) {
+	const minBytes, maxProbes = 256 << 10, 16
+	if l := &b.layers[len(b.layers)-1]; l.Bits/8 >= minBytes {
+		h, modulus := b.Hash(item), l.modulus()
+		for i := range uint64(min(l.Probes, maxProbes)) {
+			b.prefetch(l.Offset + (h.first+i*h.step)%modulus/8)
+		}
+	}
 }
 
 // Has reports whether the item may have been inserted.

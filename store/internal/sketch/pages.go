@@ -6,6 +6,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -119,6 +120,12 @@ func (p *pages) byteAt(offset uint64) byte {
 		return 0
 	}
 	return *(*byte)(unsafe.Add(unsafe.Pointer(b), blockHeaderBytes+offset%PageBytes))
+}
+
+func (p *pages) prefetch(offset uint64) {
+	if b := p.table[offset/PageBytes]; b != nil {
+		arena.Prefetch(uintptr(unsafe.Pointer(b)) + uintptr(blockHeaderBytes+offset%PageBytes))
+	}
 }
 
 // view returns the bytes from offset to the end of its page, for reading.

@@ -167,3 +167,21 @@ func TestTDigestMeansStayFinite(t *testing.T) {
 		require.LessOrEqual(t, math.Abs(c.Mean), math.MaxFloat64)
 	}
 }
+
+func TestPackedBloomAgreesWithBloom(t *testing.T) {
+	var b, unpacked Bloom
+	require.NoError(t, b.Init(100, 0.1, 2, true, nil))
+	packed := b.Pack()
+	for i := 0; packed.Room() > 0; i++ {
+		h := b.Hash(item(i))
+		require.Equal(t, b.Has(h), packed.Has(packed.Hash(item(i))))
+		if !b.Has(h) {
+			require.NoError(t, b.Insert(h, nil))
+			packed.Insert(h)
+		}
+		require.Equal(t, b.Pack(), packed)
+	}
+	unpacked.Unpack(packed)
+	require.Equal(t, digestOf(&b), digestOf(&unpacked))
+	require.Equal(t, uint64(100), unpacked.Items())
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -135,7 +136,12 @@ func fraction(c *command.Ctx, i int, invalid resp.Error) (float64, bool) {
 
 // bloomAddItems adds the arguments from first on. The reply ends with the error of the first item that cannot be added.
 func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
-	t, ok := openTarget[*value.BloomFilter](c, "")
+	e, found := c.Write(c.Argv[1])
+	if p := packedBloom(e, found); p != nil && p.Room() >= uint64(len(c.Argv)-first) {
+		bloomAddPacked(c, p, c.Argv[first:], array)
+		return
+	}
+	t, ok := targetOf[*value.BloomFilter](c, e, found, "")
 	if !ok {
 		return
 	}
@@ -187,10 +193,45 @@ func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
 	}
 }
 
+// packedBloom returns the filter of an entry if it is packed, and otherwise nil.
+func packedBloom(e store.Entry, found bool) value.PackedBloom {
+	if !found || e.Type() != value.Bloom {
+		return nil
+	}
+	return e.Payload()
+}
+
+// bloomAddPacked is bloomAddItems for a packed filter that has room for all items.
+func bloomAddPacked(c *command.Ctx, p value.PackedBloom, items [][]byte, array bool) {
+	if array {
+		c.Out.Array(len(items))
+	}
+	c.Scratch = append(c.Scratch, p...)
+	p, room := c.Scratch, p.Room()
+	for _, item := range items {
+		h := p.Hash(item)
+		isNew := !p.Has(h)
+		if isNew {
+			p.Insert(h)
+		}
+		c.Out.Bool(isNew)
+	}
+	if p.Room() != room {
+		c.Txn.SetPayload(c.Argv[1], value.Bloom, value.Raw, p, store.KeepTTL)
+		c.Notify(command.EventModule, c.Cmd.LowerName(), c.Argv[1])
+	}
+}
+
+// bloomExists treats a key of another type as empty, as Redis does.
 func bloomExists(c *command.Ctx) {
-	b, ok := filter[*value.BloomFilter](c)
+	var b *value.BloomFilter
+	e, found := c.Read(c.Argv[1])
+	p := packedBloom(e, found)
+	if found {
+		b, _ = e.Object().(*value.BloomFilter)
+	}
 	for _, item := range c.Argv[2:] {
-		c.Out.Bool(ok && b.Has(b.Hash(item)))
+		c.Out.Bool(b != nil && b.Has(b.Hash(item)) || p != nil && p.Has(p.Hash(item)))
 	}
 }
 

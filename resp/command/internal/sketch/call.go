@@ -37,7 +37,10 @@ func wrongArity(c *command.Ctx) { c.Fail(resp.ErrWrongArgs(c.Cmd.LowerName())) }
 func as[S value.Sketch](c *command.Ctx, e store.Entry, found bool, missing resp.Error) (s S, ok bool) {
 	if !found {
 		c.Fail(missing)
-	} else if s, ok = e.Object().(S); !ok {
+		return s, false
+	}
+	v := e.Value()
+	if s, ok = v.Sketch().(S); !ok {
 		c.Fail(resp.ErrWrongType)
 	}
 	return s, ok
@@ -47,14 +50,6 @@ func as[S value.Sketch](c *command.Ctx, e store.Entry, found bool, missing resp.
 func source[S value.Sketch](c *command.Ctx, key []byte, missing resp.Error) (S, bool) {
 	e, found := c.Read(key)
 	return as[S](c, e, found, missing)
-}
-
-// filter looks up the command's key for a membership test. As in Redis, a key of another type counts as empty.
-func filter[S value.Sketch](c *command.Ctx) (s S, ok bool) {
-	if e, found := c.Read(c.Argv[1]); found {
-		s, ok = e.Object().(S)
-	}
-	return s, ok
 }
 
 // target is the sketch under the command's key. The handler calls edit before it changes the sketch, and commit if it has.
@@ -67,8 +62,12 @@ type target[S value.Sketch] struct {
 
 // openTarget looks up the command's key. If missing is empty, an absent key is no error and sets created.
 func openTarget[S value.Sketch](c *command.Ctx, missing resp.Error) (t target[S], ok bool) {
-	var found bool
-	if t.entry, found = c.Write(c.Argv[1]); !found && missing == "" {
+	e, found := c.Write(c.Argv[1])
+	return targetOf[S](c, e, found, missing)
+}
+
+func targetOf[S value.Sketch](c *command.Ctx, e store.Entry, found bool, missing resp.Error) (t target[S], ok bool) {
+	if t.entry = e; !found && missing == "" {
 		t.created = true
 		return t, true
 	}
@@ -77,7 +76,7 @@ func openTarget[S value.Sketch](c *command.Ctx, missing resp.Error) (t target[S]
 }
 
 func (t *target[S]) edit(c *command.Ctx) S {
-	if !t.created && !t.editing {
+	if !t.created && !t.editing && t.entry.Object() != nil {
 		c.Txn.AmendEntry(t.entry, c.Argv[1])
 		t.editing = true
 	}
@@ -86,8 +85,12 @@ func (t *target[S]) edit(c *command.Ctx) S {
 
 func (t *target[S]) commit(c *command.Ctx) {
 	if t.created {
-		c.Txn.SetObject(c.Argv[1], t.sketch, store.NoExpire)
+		v := value.SketchValue(t.sketch)
+		c.Txn.SetValue(c.Argv[1], &v, store.NoExpire)
 		c.Created(c.Argv[1])
+	} else if t.entry.Object() == nil { // the handler has changed a copy
+		v := value.SketchValue(t.sketch)
+		c.Txn.SetValue(c.Argv[1], &v, store.KeepTTL)
 	} else {
 		c.Txn.EditEntry(t.entry, c.Argv[1]) // amends again, in case MayAllocate has settled the memory count
 	}

@@ -172,8 +172,16 @@ func (in cuckooInsertion) reply(c *command.Ctx, isNew bool, err error) {
 	}
 }
 
+// readCuckoo looks up the command's key. As in Redis, a key of another type counts as empty.
+func readCuckoo(c *command.Ctx) (f *value.CuckooFilter, ok bool) {
+	if e, found := c.Read(c.Argv[1]); found {
+		f, ok = e.Object().(*value.CuckooFilter)
+	}
+	return f, ok
+}
+
 func cuckooExists(c *command.Ctx) {
-	f, ok := filter[*value.CuckooFilter](c)
+	f, ok := readCuckoo(c)
 	for _, item := range c.Argv[2:] {
 		c.Out.Bool(ok && f.Has(f.Hash(item)))
 	}
@@ -186,7 +194,7 @@ func cuckooMExists(c *command.Ctx) {
 
 func cuckooCount(c *command.Ctx) {
 	var n int64
-	if f, ok := filter[*value.CuckooFilter](c); ok {
+	if f, ok := readCuckoo(c); ok {
 		n = f.Count(f.Hash(c.Argv[2]))
 	}
 	c.Out.Int(n)
