@@ -98,6 +98,7 @@ go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
+apps 'sidekiq|celery|rq|django' 3 || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
 deploy . || status=1

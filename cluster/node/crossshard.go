@@ -35,7 +35,7 @@ type crossShardNode struct{ n *Node }
 func (c crossShardNode) Settings() service.Settings {
 	v, e := c.n.cfg.Now(), c.n.endpointSettings()
 	return service.Settings{
-		NodeTimeout: nodeTimeout(v), RetryFor: e.RetryFor, Strict: e.Strict, NodeUser: v.MasterUser,
+		NodeTimeout: nodeTimeout(v), RetryFor: e.RetryFor, Strict: e.Strict,
 		MaxBytes: v.ClusterCrossShardMaxSize, Split: v.ClusterCrossShardSplit,
 	}
 }

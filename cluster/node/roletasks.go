@@ -58,6 +58,9 @@ func (n *Node) perform(t shard.Task) bool {
 			n.log.Warn("{error}", zap.Error(err))
 		}
 	case shard.TaskDrain:
+		if n.crossShard != nil {
+			n.crossShard.AwaitCommits() // before the feed stops asking for acknowledgements
+		}
 		n.repl.PauseFeed(true)
 		n.disp.Fence(nowMs())
 	case shard.TaskResume:

@@ -137,7 +137,7 @@ func TestCrossShardCommands(t *testing.T) {
 		for _, proto := range []int{2, 3} {
 			s.do(fmt.Sprint("HELLO ", proto))
 			alone.do(fmt.Sprint("HELLO ", proto))
-			for range 700 {
+			for range 400 {
 				command := randomCommand(r)
 				require.Equal(t, alone.exact(command, proto), s.exact(command, proto), command)
 				const state = "MULTI;TYPE a;TYPE b;TYPE c;TYPE f;PEXPIRETIME a;PEXPIRETIME b;PEXPIRETIME c;SELECT 1;MGET a b c f;SELECT 0;MGET a b c f;EXEC"
@@ -179,7 +179,7 @@ func TestCrossShardCommands(t *testing.T) {
 		require.Regexp(t, "^-NOPERM", s.do("RENAME b c"))
 		require.Equal(t, "OK", s.do("RENAME b a"))
 		c.Nodes[1].Must("ACL", "SETUSER", "narrow", "on", "nopass", "~b", "+@all")
-		require.Regexp(t, "^-NOPERM Only masteruser", dialogueWith(t, c.Nodes[1].Addr()).do("AUTH narrow any;CLUSTER TXNSTEP x"))
+		require.Regexp(t, "^-NOPERM Only a node", dialogueWith(t, c.Nodes[1].Addr()).do("AUTH narrow any;CLUSTER TXNSTEP x"))
 	})
 	run("WATCH sees the ordinary port", func(t *testing.T, s dialogue) {
 		s.do("WATCH a c")

@@ -154,6 +154,10 @@ func (p *Participant) Resume() {
 	p.grant()
 }
 
+// RefuseWaiting answers the holds that have not been granted. After the end of the term, it tells their coordinators that they
+// may retry.
+func (p *Participant) RefuseWaiting() { p.dequeue(func(*waiter) bool { return true }) }
+
 func (p *Participant) enqueue(r *Request, reply func(Response)) {
 	if len(p.holds)+len(p.queue) >= MaxHolds || p.holds[r.ID] != nil {
 		reply(Response{Status: Busy})

@@ -59,10 +59,10 @@ func (s *Service) park(c *command.Ctx, work func(ctx context.Context) func(*resp
 
 // fromNode refuses a client that may not act as any user, which the internal commands allow.
 func (s *Service) fromNode(c *command.Ctx) bool {
-	if user := c.Sess.User(); user != nil && (user.MayAll() || user.Name == s.node.Settings().NodeUser) {
+	if user := c.Sess.User(); user != nil && user.MayAll() {
 		return true
 	}
-	c.Fail("NOPERM Only masteruser, or a user with all permissions, may run steps of a transaction")
+	c.Fail("NOPERM Only a node, or a user with all permissions, may run steps of a transaction")
 	return false
 }
 

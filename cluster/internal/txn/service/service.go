@@ -31,8 +31,6 @@ type Settings struct {
 	// RetryFor is how long a request waits for an unavailable shard.
 	RetryFor time.Duration
 	Strict   bool
-	// NodeUser is the user that other nodes log in with.
-	NodeUser string
 	// MaxBytes limits a unit's arguments, and its operands.
 	MaxBytes int64
 	// Split runs MGET, MSET and their like on each shard independently.

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,9 @@ import (
 // leasePoll is the interval at which a commit checks for the return of a lease, which has no signal.
 const leasePoll = 5 * time.Millisecond
 
+// handoverWait bounds AwaitCommits.
+const handoverWait = 250 * time.Millisecond
+
 // term is the participant of one term of a primary, and implements txn.Shard for it.
 type term struct {
 	// Immutable.
@@ -33,9 +37,10 @@ type term struct {
 	participant *txn.Participant
 	exec        *dispatch.Executor
 	holds       map[txn.ID]*dispatch.Hold
-	homes       map[txn.ID]*dispatch.Hold // of decisions
-	watches     map[txn.ID][]watch        // of the Hold requests that have not been answered
-	deferred    []func()                  // callbacks to run before mu is released
+	homes       map[txn.ID]*dispatch.Hold  // of decisions
+	watches     map[txn.ID][]watch         // of the Hold requests that have not been answered
+	commits     map[chan struct{}]struct{} // each is closed when its wait has ended
+	deferred    []func()                   // callbacks to run before mu is released
 }
 
 // watch is a key that the session of a request watches. Its stripe guards *Watch, which is zeroed when the session ends.
@@ -59,7 +64,7 @@ func (s *Service) SetTerm(number uint64) {
 		s.term.Store(nil)
 		return
 	}
-	t := &term{s: s, number: number, exec: s.disp.NewExecutor()}
+	t := &term{s: s, number: number, exec: s.disp.NewExecutor(), commits: map[chan struct{}]struct{}{}}
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
 	t.ctx, t.end = context.WithCancel(s.life)
 	t.status.Store(new(Status))
@@ -117,6 +122,9 @@ func (s *Service) handle(ctx context.Context, r *txn.Request, watches []watch) t
 	case got := <-answer:
 		return got
 	case <-t.ctx.Done():
+		t.mu.Lock()
+		t.participant.RefuseWaiting()
+		t.mu.Unlock()
 	case <-ctx.Done():
 	}
 	select {
@@ -283,15 +291,38 @@ func (t *term) Commit(d txn.Durability, done func()) {
 		t.deferred = append(t.deferred, done)
 		return
 	}
+	finished := make(chan struct{})
+	t.commits[finished] = struct{}{}
 	t.s.running.spawn(func() {
+		defer close(finished)
 		err := t.s.node.Commit(t.ctx, d == txn.Durable)
 		for err == nil && !t.s.node.Leased() {
 			err = sleep(t.ctx, leasePoll)
 		}
 		if err == nil {
-			t.do(func(*txn.Participant) { done() })
+			t.do(func(*txn.Participant) {
+				delete(t.commits, finished)
+				done()
+			})
 		}
 	})
+}
+
+// AwaitCommits gives the steps that have been journaled a moment to commit and answer. Call it when a handover has paused writes:
+// after the handover their results would be lost, and their clients disconnected.
+func (s *Service) AwaitCommits() {
+	var pending []chan struct{}
+	t := s.term.Load()
+	t.do(func(*txn.Participant) { pending = slices.Collect(maps.Keys(t.commits)) })
+	limit := time.NewTimer(handoverWait)
+	defer limit.Stop()
+	for _, finished := range pending {
+		select {
+		case <-finished:
+		case <-limit.C:
+			return
+		}
+	}
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {
