@@ -255,7 +255,7 @@ func holdRequest(seq int, key, home string) []byte {
 	return b
 }
 
-// A prepared transaction whose home is down survives restarts from each kind of file, blocks its slot, a migration and a backup,
+// A prepared transaction whose home is down survives a restart from both kinds of file, keeps its slot unchanged and in place,
 // and shows in the status until an operator or the home resolves it.
 func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 	t.Parallel()
@@ -263,8 +263,19 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 	owner, home := c.Nodes[1], c.Nodes[2]
 	const first, second = "0000000000000000-1", "0000000000000000-2"
 	home.Stop()
-	owner.MustRetry("SET", "{c}expiring", "1")
+	owner.Must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+	for _, tag := range []string{"{c}", "{k}"} {
+		owner.MustRetry("SET", tag+"evictable", "1")
+		owner.MustRetry("SET", tag+"expired", "1", "PX", 1)
+	}
 	owner.Must("CLUSTER", "TXNSTEP", holdRequest(1, "c", "a"))
+	owner.Must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+	owner.AwaitInfo("expired_keys", "1")
+	owner.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", 1)
+	owner.Await("has nothing left to evict", func() bool { return strings.HasPrefix(owner.Do("SET", "k", "1"), "-OOM") })
+	require.Contains(t, owner.Info("db0"), "keys=2,", "the held slot keeps its keys")
+	owner.Must("CONFIG", "SET", "maxmemory", 0)
+
 	owner.Must("BGREWRITEAOF") // the first intent is in the base file, and the second in the log
 	owner.AwaitAOF()
 	owner.Must("CLUSTER", "TXNSTEP", holdRequest(2, "g", "a"))
@@ -285,12 +296,13 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 		return strings.Contains(out, "CLUSTER RESOLVE")
 	})
 
-	owner.Must("CLUSTER", "RESOLVE", first, "COMMIT")
+	owner.MustRetry("CLUSTER", "RESOLVE", first, "COMMIT")
 	require.Equal(t, "1", proc.Text(reader.value()))
 	require.True(t, refused(owner.Do("CLUSTER", "RESOLVE", first, "COMMIT")))
 	home.Start()
-	require.Equal(t, "2", proc.Text(counter.value()), "the home has no decision, so the second one is aborted")
-	owner.AwaitInfo("cross_shard_prepared", "0")
+	require.NoError(t, counter.value().Err())
+	require.Equal(t, "0", owner.Info("cross_shard_prepared"))
+	owner.AwaitReply("0", "EXISTS", "g") // the home has no decision, so the second one is aborted
 }
 
 // Every backup that is taken during transfers has the sum 0.
