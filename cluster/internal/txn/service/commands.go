@@ -147,13 +147,16 @@ func (s *Service) resolve(c *command.Ctx) {
 		return
 	}
 	s.park(c, func(ctx context.Context) func(*resp.Writer) {
-		var resolved bool
-		s.term.Load().do(func(p *txn.Participant) { resolved = p.Resolve(id, run) })
+		var known, resolved bool
+		s.term.Load().do(func(p *txn.Participant) {
+			known = slices.ContainsFunc(p.Prepared(), func(in txn.Prepared) bool { return in.ID == id })
+			resolved = p.Resolve(id, run)
+		})
 		switch {
+		case !known:
+			return func(w *resp.Writer) { w.Error("ERR This node is not a primary with that prepared transaction") }
 		case !resolved:
-			return func(w *resp.Writer) {
-				w.Error("ERR This node is not a writable primary with that prepared transaction")
-			}
+			return func(w *resp.Writer) { w.Error("TRYAGAIN This primary has no lease, or is handing over its shard") }
 		case s.node.Commit(ctx, true) != nil:
 			return func(w *resp.Writer) { w.Error(resp.ErrInDoubt) }
 		}
