@@ -95,7 +95,8 @@ func (in cuckooInsertion) run(c *command.Ctx) {
 		in.add(c, 2, capacity, missing)
 		return
 	}
-	for i, ok := 2, true; i < len(c.Argv)-1; i++ {
+	var ok bool
+	for i := 2; i < len(c.Argv)-1; i++ {
 		switch word := c.Argv[i]; {
 		case command.Is(word, "ITEMS"):
 			in.add(c, i+1, capacity, missing)
