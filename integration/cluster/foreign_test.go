@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -59,14 +60,25 @@ func TestAdoptedDirectoryStaysReadableByValkey(t *testing.T) {
 	}
 }
 
+// buildOpaqueModule compiles a Redis module whose data type Sextant does not have.
+func buildOpaqueModule(t *testing.T) string {
+	if _, err := exec.LookPath("cc"); err != nil {
+		t.Skip("no C compiler is installed")
+	}
+	library := filepath.Join(t.TempDir(), "opaque.so")
+	out, err := proc.Run("cc", "-shared", "-fPIC", "-o", library, "testdata/opaque.c")
+	require.NoError(t, err, out)
+	return library
+}
+
 func TestModuleKeysAreSkippedOnRequest(t *testing.T) {
 	t.Parallel()
-	from, to := startPeer(t, laterPeer(t, "redis")), newGrid(t, 3)
+	from, to := startPeer(t, laterPeer(t, "redis"), "--loadmodule", buildOpaqueModule(t)), newGrid(t, 3)
 	to.formOurs(0)
-	mustLines(from, "SET plain 1", "VADD vectors VALUES 2 1 2 a", "SAVE") // vector sets are a built-in module
+	mustLines(from, "SET plain 1", "OPAQUE.SET opaque", "SAVE")
 	door, file := to.Nodes[0].Addr(), filepath.Join(from.Dir, "dump.rdb")
 	require.Contains(t, to.ToolFails("restore", door, file, "--yes"), "--skip-module-keys")
-	require.Contains(t, to.Tool("restore", door, file, "--yes", "--skip-module-keys"), `1 keys of module type "vectorset" are skipped`)
+	require.Contains(t, to.Tool("restore", door, file, "--yes", "--skip-module-keys"), `1 keys of module type "opaque-ty" are skipped`)
 
 	dir := t.TempDir()
 	require.NoError(t, os.Link(file, filepath.Join(dir, "dump.rdb")))
@@ -78,13 +90,13 @@ func TestModuleKeysAreSkippedOnRequest(t *testing.T) {
 	mustLines(from, "SET more 1")
 	mustLines(loaded, "REPLICAOF 127.0.0.1 "+strconv.Itoa(from.Port))
 	loaded.Await("syncs", func() bool { return loaded.Do("DBSIZE") == "2" })
-	require.Contains(t, loaded.Out.String(), "Skipping the keys of module type 'vectorset'")
+	require.Contains(t, loaded.Out.String(), "Skipping the keys of module type 'opaque-ty'")
 	loaded.Kill()
 
 	require.Contains(t, to.ToolFails("import", door, "--from", from.Addr(), "--yes", "--flush"), "--skip-module-keys")
 	im := startImport(to, from.Addr(), "--flush", "--skip-module-keys")
-	im.await(`module type "vectorset" are skipped`, "Ready")
-	mustLines(from, "VADD vectors VALUES 2 3 4 b", "RENAME vectors more", "SET last 1")
+	im.await(`module type "opaque-ty" are skipped`, "Ready")
+	mustLines(from, "OPAQUE.SET opaque", "RENAME opaque more", "SET last 1")
 	im.Signal(syscall.SIGUSR1)
 	im.await("[OK]")
 	require.Equal(t, map[string]string{"plain": "1 expires -1", "last": "1 expires -1"}, contentsOf(t, to.Nodes...))

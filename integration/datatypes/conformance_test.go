@@ -261,7 +261,7 @@ func checkCompaction(t *testing.T, n *proc.Node, in instance) {
 			_, more = txn.Defrag(1 << 10)
 		}
 	}
-	if !in.inline { // a large payload has pages of its own
+	if !in.inline && !in.fillsSlabs { // a large payload has pages of its own
 		require.Less(t, s.PoolStats().Slab, before*3/4, "compaction must empty sparse slabs")
 	}
 	for i := 0; i < copies; i += keepEvery {

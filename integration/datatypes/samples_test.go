@@ -21,6 +21,8 @@ type sample struct {
 	hiddenChanges []string
 	// inline is set if the value is a payload at any size, and compact if it never grows beyond one piece.
 	inline, compact bool
+	// fillsSlabs is set if the large value has so many small blocks that copies share few slabs, which leaves little to compact.
+	fillsSlabs bool
 	// otherRedisDigest is set if DEBUG DIGEST is known to differ from that of the latest Redis.
 	otherRedisDigest bool
 	// module is set if Redis needs a module for the type.
@@ -136,6 +138,23 @@ var samples = []sample{
 		hiddenChanges: []string{
 			"XSETID 9002-0", "XACK group 2-1", "XCLAIM group bob 0 2-1", "XGROUP SETID $key group 3-1", "XGROUP CREATE $key other 0",
 		},
+	},
+	{
+		typ: "vectorset", module: true, fillsSlabs: true,
+		element: func(i int) string {
+			return fmt.Sprintf(`VADD VALUES 3 %d %d 9 %s EF 16 SETATTR {"n":%d}`, i%61-30, i/61-30, text(i), i)
+		},
+		finish:  []string{"VADD VALUES 3 1 2 3 last", "VREM " + text(0)},
+		read:    []string{"VRANGE - +", "VINFO", "VSIM ELE last WITHSCORES WITHATTRIBS", "VLINKS last", "VEMB last RAW"},
+		changes: []string{"VADD VALUES 3 2 4 6 last", "VSETATTR last {}", "VREM " + text(1)},
+	},
+	{
+		typ: "vectorset", variant: "projected", module: true, fillsSlabs: true,
+		element: func(i int) string {
+			return fmt.Sprintf("VADD REDUCE 2 VALUES 3 %d %d 9 %d NOQUANT M 4 EF 8", i%61-30, i/61-30, i)
+		},
+		read:    []string{"VRANGE - +", "VINFO", "VSIM VALUES 3 1 2 3 WITHSCORES"},
+		changes: []string{"VADD REDUCE 2 VALUES 3 1 2 3 1 NOQUANT M 4"},
 	},
 	{
 		typ: "ReJSON-RL", module: true,

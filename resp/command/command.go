@@ -130,6 +130,7 @@ const (
 	TDigest      Group = "tdigest"
 	TopK         Group = "topk"
 	Transactions Group = "transactions"
+	VectorSet    Group = "vector_set"
 )
 
 // Flags say when a command may run and what running it means. Those before WholeDB are

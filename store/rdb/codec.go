@@ -47,6 +47,7 @@ var codecs = []codec{
 	countMinCodec,
 	topKCodec,
 	tDigestCodec,
+	vectorSetCodec,
 }
 
 // codecFor maps RDB types to codecs: codecFor[t] is 0 or one more than an index of codecs.

@@ -16,11 +16,12 @@ var descriptors = [16]*descriptor{
 	Stream: &streamDescriptor,
 	JSON:   &jsonDescriptor,
 
-	Bloom:    &bloomDescriptor,
-	Cuckoo:   &cuckooDescriptor,
-	CountMin: &countMinDescriptor,
-	TopK:     &topKDescriptor,
-	TDigest:  &tDigestDescriptor,
+	Bloom:     &bloomDescriptor,
+	Cuckoo:    &cuckooDescriptor,
+	CountMin:  &countMinDescriptor,
+	TopK:      &topKDescriptor,
+	TDigest:   &tDigestDescriptor,
+	VectorSet: &vectorSetDescriptor,
 }
 
 // redisModuleType is the redisType of every type that Redis implements as a module.
@@ -68,6 +69,8 @@ type View struct {
 	Options []string
 	Paging  Paging
 	Columns []string
+	// Details are commands that take the key and an element of a page ByName. Each fills one more column.
+	Details []string
 }
 
 // Paging is the way in which a command selects a page.
@@ -84,6 +87,8 @@ const (
 	ByID
 	// Whole takes no position and returns all rows, like BF.INFO. The view has no Length command.
 	Whole
+	// ByName takes a lexicographical range and a count, like VRANGE.
+	ByName
 )
 
 // Types returns all data types in ascending order.

@@ -15,11 +15,12 @@ const (
 	Stream Type = 6
 	JSON   Type = 7
 
-	Bloom    Type = 8
-	Cuckoo   Type = 9
-	CountMin Type = 10
-	TopK     Type = 11
-	TDigest  Type = 12
+	Bloom     Type = 8
+	Cuckoo    Type = 9
+	CountMin  Type = 10
+	TopK      Type = 11
+	TDigest   Type = 12
+	VectorSet Type = 13
 )
 
 // NewFormat reports whether releases before 0.3.0 cannot load the type.

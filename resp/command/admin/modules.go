@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/internal/json"
 	"github.com/sextantdb/sextant/resp/command/internal/sketch"
+	"github.com/sextantdb/sextant/resp/command/internal/vectorset"
 )
 
 // BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
@@ -13,5 +14,6 @@ func BuiltinModules() []command.Command {
 	return slices.Concat(
 		json.Commands(),
 		sketch.Commands(),
+		vectorset.Commands(),
 	)
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"net/http"
 	"slices"
@@ -45,6 +46,7 @@ type pageReader func(c *conn, view value.View, key, cursor string, count int64) 
 
 var pageReaders = map[value.Paging]pageReader{
 	value.ByOffset: readByOffset, value.ByRank: readByRank, value.ByCursor: readByCursor, value.ByID: readByID,
+	value.ByName: readByName,
 }
 
 // typeNames lists the types that the key browser can filter by.
@@ -186,6 +188,38 @@ func readWhole(c *conn, view value.View, in valueRequest, count int64, page *val
 	}
 	page.Rows = rows[min(start, page.Length):min(start+count, page.Length)]
 	return err
+}
+
+// readByName uses the name of the page's first element as the cursor, in hexadecimal.
+func readByName(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	start := "-"
+	if first, err := hex.DecodeString(cursor); err != nil {
+		return nil, "", statusError{http.StatusBadRequest, "invalid cursor"}
+	} else if len(first) > 0 {
+		start = "[" + string(first)
+	}
+	reply, err := readPage(c, view, key, start, "+", decimal(count+1))
+	if err != nil {
+		return nil, "", err
+	}
+	for i, name := range reply.Elems {
+		if int64(i) == count {
+			return rows, hex.EncodeToString(name.Str), nil
+		}
+		row := []string{abbreviate(name.Str)}
+		for _, command := range view.Details {
+			detail, err := c.do(command, key, name.Text())
+			if err != nil {
+				return nil, "", err
+			}
+			if len(detail.Elems) > 0 {
+				detail.Str = []byte(strings.Join(detail.Texts(), " "))
+			}
+			row = append(row, abbreviate(detail.Str))
+		}
+		rows = append(rows, row)
+	}
+	return rows, "", nil
 }
 
 // cells abbreviates items in place and groups them into rows.

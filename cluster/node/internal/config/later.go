@@ -45,7 +45,7 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"slot-migration-max-failover-repl-bytes", "0", "the limits of slot migration are not configurable"},
 	{"slowlog-entry-max-argc", "32", "the limit is always 32 arguments"},
 	{"slowlog-entry-max-string-len", "128", "the limit is always 128 bytes"},
-	{"vset-force-single-threaded-execution", "no", "there are no vector sets"},
+	{"vset-force-single-threaded-execution", "no", "vector set commands always run on an event loop"},
 }
 
 func ignoredLaterDirectives() (all []*directive) {

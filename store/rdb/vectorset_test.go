@@ -1,0 +1,65 @@
+package rdb
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// These are DUMP payloads of Redis 8.8: two quantized elements, one with attributes; and one element after a projection.
+const (
+	redisQuantizedSet = "\x07\x81\xbd\xe7-\xa2\xbb\x1e\xb4\x00\x02\x03\x02\x02\x02P\x01\x02\x02\x05\x01b\x05\x07{\"x\":1}\x05\x03\x7f\x04\x7f\x02\x07\x02\x03" +
+		"\x02\x80\x01\x00\x00\x00\x02\x01\x02 \x02\x02\x02\x81?\xaf\x06\xf0\x00\x00\x00\x00\x02\x81?4\xf8\x15@\x87\xcd^\x05\x01a\x05\x00\x05\x03*U\x81" +
+		"\x02\n\x02\x02\x02\x80\x01\x00\x00\x01\x02\x01\x02 \x02\x03\x02\x81?\xaf\x06\xf0\x00\x00\x00\x00\x02\x00\x02\x10\x02\x00\x02\x81?MA\xb2@owQ" +
+		"\x00\x0e\x00\x12\x89~\xf8T\xc1Pa"
+	redisProjectedSet = "\x07\x81\xbd\xe7-\xa2\xbb\x1e\xb4\x00\x02\x02\x02\x01\x02P\x00\x02\x01\x02\x03\x05\x18:\xcd\x13?:\xcd\x13?:\xcd\x13?:\xcd\x13?" +
+		":\xcd\x13\xbf:\xcd\x13?\x05\x01a\x05\x08\xe8\xdcr?\x9b\xe8\xa1>\x02\x06\x02\x01\x02\x80\x01\x00\x00\x00\x02\x00\x02 \x02\x00\x02\x80@i\xb1\xe9" +
+		"\x00\x0e\x00\x92^\xbbTI\xb2\xe7)"
+)
+
+func TestVectorSetOfRedis(t *testing.T) {
+	v, err := ParsePayload([]byte(redisQuantizedSet), ReaderOptions{})
+	require.NoError(t, err)
+	s := v.Object.(value.Vectors)
+	require.Equal(t, `{"x":1}`, string(s.Attributes(0)))
+	require.Equal(t, []float32{0.992125928401947, 2.007874011993408, -3}, s.Vector(1))
+	require.Equal(t, [][]uint32{{1}, {0}, {}}, [][]uint32{s.Links(0, 0), s.Links(1, 0), s.Links(1, 1)})
+
+	for _, damage := range [][2]string{{"\x05\x01a", "\x05\x01b"}, {"*U\x81", "*U\x80"}, {"\x02\x03\x02\x02\x02P", "\x02\x04\x02\x02\x02P"}} {
+		_, err = ParsePayload(bytes.Replace([]byte(redisQuantizedSet), []byte(damage[0]), []byte(damage[1]), 1), ReaderOptions{SkipChecksum: true})
+		require.ErrorIs(t, err, ErrPayloadData, "%q", damage)
+	}
+}
+
+func TestVectorSetKeepsAnyProjection(t *testing.T) {
+	const footerBytes = 10
+	for _, payload := range [][]byte{[]byte(redisProjectedSet), bytes.Replace([]byte(redisProjectedSet), []byte("\x13\xbf"), []byte("\x14\xbf"), 1)} {
+		v, err := ParsePayload(payload, ReaderOptions{SkipChecksum: true})
+		require.NoError(t, err)
+		written := AppendPayload(nil, &v, WriterOptions{})
+		require.Equal(t, payload[:len(payload)-footerBytes], written[:len(written)-footerBytes])
+	}
+}
+
+func FuzzVectorSetPayload(f *testing.F) {
+	f.Add([]byte(redisQuantizedSet))
+	f.Add([]byte(redisProjectedSet))
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		v, err := ParsePayload(payload, ReaderOptions{SkipChecksum: true})
+		if err != nil || v.Type != value.VectorSet {
+			return
+		}
+		s := v.Object.(value.Vectors)
+		s.Put([]byte("new"), s.Vector(0), nil, 10)
+		if s.Len() > 1 {
+			s.Remove(0)
+		}
+		written := AppendPayload(nil, &v, WriterOptions{})
+		again, err := ParsePayload(written, ReaderOptions{})
+		require.NoError(t, err)
+		require.Equal(t, written, AppendPayload(nil, &again, WriterOptions{}))
+	})
+}
