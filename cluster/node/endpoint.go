@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -47,6 +48,9 @@ func (n *Node) endpointSettings() endpoint.Settings {
 }
 
 func (n *Node) connectLink(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
+	if !n.shared.mayForward() {
+		return endpoint.Transport{}, errors.New("this node has not yet received the cluster's users")
+	}
 	to, login, err := n.memberEndpoint(member)
 	if err != nil {
 		return endpoint.Transport{}, err

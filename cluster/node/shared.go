@@ -37,6 +37,8 @@ type sharedState struct {
 	path    string
 	saved   shared.Register                // as it was at startup
 	replica atomic.Pointer[shared.Replica] // set by attach
+	// loginsFrom is the cluster whose users all endpoint clients have been checked against. It is set by attach.
+	loginsFrom atomic.Pointer[bus.ClusterID]
 
 	// Owned by the replica.
 	cluster bus.ClusterID // of the applied register
@@ -89,8 +91,11 @@ func (s *sharedState) attach() {
 	})
 	n.reportFindings(s.findings)
 	n.loadACL = n.overlay.LoadUsers
+	s.loginsFrom.Store(new(bus.ClusterID))
 	r := shared.NewReplica(s, shared.NewMachine(s.saved, randomUint64()))
-	s.wasOpen = !r.Status().CatchingUp
+	if s.wasOpen = !r.Status().CatchingUp; !s.wasOpen { // no client can log in before the node has caught up
+		s.loginsFrom.Store(new(n.nextView.Load().Cluster))
+	}
 	s.replica.Store(r)
 }
 
@@ -175,8 +180,18 @@ func (s *sharedState) Changed(old, now shared.Status) {
 			s.closeEarlyLogins(now.State)
 		}
 		s.wasOpen = true
-		n.disp.ResumeLogins()
+		defer n.disp.ResumeLogins()
 	}
+	if now.SyncedWith != old.SyncedWith {
+		s.loginsFrom.Store(&now.SyncedWith)
+	}
+}
+
+// mayForward reports false between a join and closeEarlyLogins. The owner of a key trusts the entry node's login, and until then
+// a client may have logged in with a password that the cluster does not accept.
+func (s *sharedState) mayForward() bool {
+	v := s.n.nextView.Load()
+	return !v.Nodes[v.Me].Endpoint || v.VoterVer == 0 || *s.loginsFrom.Load() == v.Cluster
 }
 
 // closeEarlyLogins disconnects the endpoint clients that logged in before the node joined, as a user that the cluster defines.

@@ -43,6 +43,8 @@ type Host interface {
 type Status struct {
 	State      State
 	CatchingUp bool
+	// SyncedWith is the cluster that the node has caught up with since it started or joined, or zero.
+	SyncedWith bus.ClusterID
 	// Problem is why the state is not saved or not completely applied.
 	Problem string
 }
@@ -236,13 +238,16 @@ func (r *Replica) perform(e Effects) (stepped bool) {
 
 func (r *Replica) publish() *Status {
 	now := &Status{State: r.machine.Register().State, CatchingUp: r.machine.CatchingUp()}
+	if r.machine.synced {
+		now.SyncedWith = r.machine.Register().Cluster
+	}
 	if r.saveErr != nil {
 		now.Problem = r.saveErr.Error()
 	} else if r.applyErr != nil {
 		now.Problem = r.applyErr.Error()
 	}
 	old := r.status.Swap(now)
-	if old.State.Version != now.State.Version || old.CatchingUp != now.CatchingUp || old.Problem != now.Problem {
+	if old.State.Version != now.State.Version || old.CatchingUp != now.CatchingUp || old.SyncedWith != now.SyncedWith || old.Problem != now.Problem {
 		r.host.Changed(*old, *now)
 	}
 	return now
