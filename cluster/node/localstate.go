@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -14,8 +15,8 @@ func withLocalState(n *Node, families [][]command.Command) [][]command.Command {
 		if i := slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" }); i >= 0 {
 			family[i].Sub = append(family[i].Sub, command.Command{
 				Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
-				Args: "(part=SLOTS|PATTERNS)", Reply: "[int...] | [bulk...]", Run: n.localState,
-				Doc: command.Doc{Summary: "Returns this node's visible slots or subscribed patterns to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
+				Args: "(part=SLOTS|PATTERNS|HISTORY)", Reply: "[int...] | [bulk...]", Run: n.localState,
+				Doc: command.Doc{Summary: "Returns this node's visible slots, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
 			})
 		}
 	}
@@ -34,6 +35,8 @@ func (n *Node) localState(c *command.Ctx) {
 		for _, pattern := range patterns {
 			c.Out.BulkString(pattern)
 		}
+	case command.Is(c.Argv[2], "HISTORY"):
+		n.writeHistory(c.Out)
 	default:
 		c.Fail(resp.ErrSyntax)
 	}
@@ -58,5 +61,21 @@ func (n *Node) visibleSlots(out *resp.Writer) {
 	for _, r := range ranges {
 		out.Int(int64(r.First))
 		out.Int(int64(r.Last))
+	}
+}
+
+// writeHistory writes the shard's epoch, and the id and end offset of the current and of the previous replication stream. The array
+// is empty unless this node is the primary of that epoch.
+func (n *Node) writeHistory(out *resp.Writer) {
+	v := n.agent.View()
+	h, offset := n.repl.Stream.History()
+	if next := n.nextView.Load(); !v.Leading || !next.Leading || next.MyEpoch != v.MyEpoch {
+		out.Array(0)
+		return
+	}
+	fields := []string{strconv.FormatUint(v.MyEpoch, 10), h.ID, strconv.FormatInt(offset, 10), h.ID2, strconv.FormatInt(h.Second-1, 10)}
+	out.Array(len(fields))
+	for _, field := range fields {
+		out.BulkString(field)
 	}
 }

@@ -82,6 +82,26 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 	requireState(newcomer)
 }
 
+func TestJoiningNodeDoesNotForwardForEarlyLogins(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-node-timeout", "15000")
+	c.at(0).Must("ACL", "SETUSER", "app", "on", ">current", "~*", "+@all")
+	c.at(0).Must("SET", "{06S}", "secret")
+	newcomer := c.newNode().Start()
+	newcomer.Must("ACL", "SETUSER", "app", "on", ">revoked", "~*", "+@all")
+	newcomer.Must("CONFIG", "SET", "cluster-endpoint-retry-timeout", 100)
+	operator, early := newcomer.Dial(), c.endpoints[newcomer].Dial()
+	require.Equal(t, "OK", ask(t, early, "AUTH", "app", "revoked"))
+
+	// Node 0 serves until its lease ends, but the new node finds no quorum.
+	c.Kill(c.Nodes[1], c.Nodes[2])
+	require.Equal(t, "OK", ask(t, operator, "CLUSTER", "MEET", c.Nodes[0].Host, c.Nodes[0].Port))
+	newcomer.Await("knows the slots", func() bool {
+		return proc.Field(ask(t, operator, "CLUSTER", "INFO"), "cluster_slots_assigned") == "16384"
+	})
+	require.Regexp(t, "^-CLUSTERDOWN", ask(t, early, "GET", "{06S}"))
+}
+
 func TestConcurrentChangesAreAllKept(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)

@@ -14,7 +14,7 @@ import (
 func (c *Client) NoteWrite(id bus.NodeID) {
 	c.loop.events.Post(func() {
 		if p := c.loop.byID[id]; p != nil {
-			c.conn.noteWrite(p)
+			c.conn.noteWrite(p.node)
 		}
 	})
 }

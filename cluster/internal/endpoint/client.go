@@ -73,7 +73,7 @@ type Client struct {
 	context  dispatch.LinkContext
 	proto    int
 	tracking bool
-	wrote    []bus.NodeID
+	writes   Writes
 
 	// Both are nil for NodeClient. What they point to is owned by the loop.
 	conn *conn
@@ -91,7 +91,7 @@ func (e *Endpoint) NodeClient() *Client { return &Client{loop: e.loops[0], proto
 func (c *conn) client(untracked bool) *Client {
 	cl := &Client{
 		loop: c.loop, conn: c, context: c.linkContext(), proto: c.sess.Proto(), tracking: c.sess.Any(session.Tracking),
-		wrote: slices.Clone(c.wrote), unblock: make(chan struct{}),
+		writes: Writes{slices.Clone(c.writes.List), c.writes.InDoubt}, unblock: make(chan struct{}),
 	}
 	if untracked {
 		cl.context.Flags |= dispatch.LinkUntracked
@@ -110,20 +110,6 @@ func (c *Client) Proto() int { return c.proto }
 
 // Tracking reports whether CLIENT TRACKING is on. Calls without AsNode are then tracked.
 func (c *Client) Tracking() bool { return c.tracking }
-
-// Wrote returns the nodes that the client has sent writes to.
-func (c *Client) Wrote() []bus.NodeID { return c.wrote }
-
-// ForgetFormerPrimaries removes the nodes that are not primaries from later results of Wrote.
-func (c *Client) ForgetFormerPrimaries() {
-	c.loop.events.Post(func() {
-		v := c.View()
-		c.conn.wrote = slices.DeleteFunc(c.conn.wrote, func(id bus.NodeID) bool {
-			i, member := v.Find(id)
-			return !member || v.Nodes[i].SlotCount == 0
-		})
-	})
-}
 
 // View returns the current topology.
 func (c *Client) View() *topology.View { return c.loop.e.deps.View() }
@@ -365,7 +351,7 @@ func (c *Client) send(r *request, a attempt) {
 		}
 	}
 	if r.call.conn = c.conn; c.conn != nil && !a.idempotent {
-		c.conn.noteWrite(k.peer)
+		r.writesTo = k.peer.node
 	}
 	if !k.shared {
 		a.context.Flags |= dispatch.LinkMayWait

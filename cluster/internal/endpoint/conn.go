@@ -2,10 +2,8 @@ package endpoint
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -40,7 +38,7 @@ type conn struct {
 
 	pins    []*link // see pin
 	watches []Watch
-	wrote   []bus.NodeID
+	writes  Writes
 
 	tracks           bool // it is in loop.trackers
 	missedBroadcasts bool // see followTopology
@@ -193,7 +191,7 @@ func (c *conn) runInPlace(p *plan, argv [][]byte) (done bool) {
 	}
 	c.replyInOrder(false, func() { done = c.entry.TryRun(argv) })
 	if done && !p.read {
-		c.noteWrite(c.loop.self)
+		c.noteWrite(c.loop.self.node)
 	}
 	return done
 }
@@ -238,12 +236,6 @@ func protoFlag(proto int) dispatch.LinkFlags {
 		return dispatch.LinkRESP3
 	}
 	return 0
-}
-
-func (c *conn) noteWrite(p *peer) {
-	if !slices.Contains(c.wrote, p.node.ID) {
-		c.wrote = append(c.wrote, p.node.ID)
-	}
 }
 
 // Unblock implements dispatch.Forwarder.

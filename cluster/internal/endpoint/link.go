@@ -243,6 +243,7 @@ func (k *link) complete(res result) {
 }
 
 func (r *request) complete(k *link, res result) {
+	r.noteOutcome(k, res)
 	if r.link = nil; r.call != nil {
 		r.call.finish(k, res)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -41,6 +42,8 @@ type request struct {
 	scripts []*script // that it needs
 	link    *link     // on which it is unanswered
 	end     int64     // the link's position behind it
+
+	writesTo *topology.Node // the receiver of an unanswered write, in the view at the time of sending
 
 	call *callState // set for a handler's request, which uses none of the fields below
 
@@ -293,7 +296,7 @@ func (c *conn) send(r *request, k *link, f *flight) {
 		x.Flags |= dispatch.LinkMayWait
 	}
 	if !r.read {
-		c.noteWrite(k.peer)
+		r.writesTo = k.peer.node
 	}
 	if f != nil {
 		f.n++
