@@ -75,6 +75,7 @@ func (c *call) runUpdate(
 		}
 	}
 	c.commit(u.event)
+	c.replyLimit = math.MaxInt // the write has happened, so its reply must not become an error
 	return true
 }
 
@@ -86,11 +87,11 @@ func (c *call) writeResults(legacy bool, write func(value.JSONNode)) {
 	} else {
 		c.Out.Array(len(results))
 	}
-	for i := 0; i < len(results) && c.withinLimit(); i++ {
-		if results[i].Kind() == 0 {
+	for _, result := range results {
+		if result.Kind() == 0 {
 			c.Out.Null()
 		} else {
-			write(results[i])
+			write(result)
 		}
 	}
 }
@@ -284,6 +285,15 @@ func (c *call) arrPop() {
 		c.Fail("ERR Legacy paths are supported only with FORMAT STRINGS")
 		return
 	}
+	room := int64(c.room())
+	plan := func(m value.JSONMatch) (none value.JSONNode, _ resp.Error) {
+		if m.Len() > 0 && !c.path.Legacy && !c.Propagated() { // repeated matches multiply the reply
+			if room -= replyBytesPerByte * m.Element(clampIndex(index, m.Len())).MemBytes(); room < 0 {
+				return none, errReplyTooLong
+			}
+		}
+		return c.planLength(m)
+	}
 	apply := func(m value.JSONMatch, length value.JSONNode) (popped value.JSONNode) {
 		if intOf(length) > 0 {
 			i, e := clampIndex(index, intOf(length)), c.edit()
@@ -292,7 +302,7 @@ func (c *call) arrPop() {
 		}
 		return popped
 	}
-	if c.runUpdate(update{event: "json.arrpop", kinds: value.JSONArray, noMatch: errNotArray}, c.planLength, apply) {
+	if c.runUpdate(update{event: "json.arrpop", kinds: value.JSONArray, noMatch: errNotArray}, plan, apply) {
 		c.writeResults(c.path.Legacy, func(v value.JSONNode) { c.writeFormatted(v, format) })
 	}
 }
