@@ -67,3 +67,20 @@ func TestSketchesReplicateDeterministically(t *testing.T) {
 	update(1000)
 	replica.AwaitReply(primary.Must("DEBUG", "DIGEST"), "DEBUG", "DIGEST")
 }
+
+func TestCuckooLayerLimits(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, append(directives, "--appendonly", "yes")...).Start()
+	n.Must("CF.RESERVE", "k", 4)
+	replies := n.Send(strings.Fields("CF.INSERT k ITEMS" + strings.Repeat(" a", 5000)))[0].Elems
+	require.Len(t, replies, 5000)
+	require.EqualValues(t, -1, replies[4999].Int)
+	require.Contains(t, n.Must("CF.INFO", "k"), "Number of filters 1024 ")
+	require.Contains(t, n.Do("CF.ADD", "k", "b"), "Maximum expansions reached")
+
+	// A Redis source can have a higher limit. The AOF must repeat that addition, but none of the refused ones.
+	send(n, [][]string{{"CLIENT", "IMPORT-STREAM"}, {"CF.ADD", "k", "b"}})
+	digest := n.Must("DEBUG", "DIGEST")
+	n.Restart()
+	require.Equal(t, digest, n.Must("DEBUG", "DIGEST"))
+}

@@ -44,6 +44,9 @@ const (
 	cuckooExpansion  = 1
 	// cuckooMaxLayers is the number of layers at which a filter refuses further commands that add items.
 	cuckooMaxLayers = 32
+	// cuckooMaxLayersInCommand stops a command that is adding items. Each insertion searches all layers, so repeated items would
+	// otherwise take quadratic time. Neither limit applies to a command that another server has accepted.
+	cuckooMaxLayersInCommand = 1024
 
 	errCuckooCreate   resp.Error = "ERR Could not create filter"
 	errCuckooPosition resp.Error = "Invalid position"
@@ -129,7 +132,7 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 			c.Fail(explain(err, errCuckooCreate))
 			return
 		}
-	case t.sketch.Params().Layers >= cuckooMaxLayers:
+	case t.sketch.Params().Layers >= cuckooMaxLayers && !c.Propagated():
 		c.Fail("Maximum expansions reached")
 		return
 	}
@@ -137,10 +140,13 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		c.Out.Array(len(c.Argv) - first)
 	}
 	var err error
-	end, before := len(c.Argv), t.sketch.Params().Items // end excludes the items that maxmemory keeps out
+	end, before := len(c.Argv), t.sketch.Params().Items // end excludes the items that a limit of this node refuses
 	for i := first; i < len(c.Argv); i++ {
 		h := t.sketch.Hash(c.Argv[i])
 		isNew := !in.unique || !t.sketch.Has(h)
+		if i < end && t.sketch.Params().Layers >= cuckooMaxLayersInCommand && !c.Propagated() {
+			end, err = i, value.ErrSketchFull
+		}
 		if i < end {
 			if err = nil; isNew {
 				err = t.edit(c).Insert(h, c)
@@ -152,7 +158,7 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		in.reply(c, isNew, err)
 	}
 	if t.sketch.Params().Items != before {
-		if t.commit(c); end < len(c.Argv) { // a replica does not check maxmemory, and would add the rest
+		if t.commit(c); end < len(c.Argv) { // a replica does not check those limits, and would add the rest
 			c.PropagateAs(c.Argv[:end]...)
 		}
 	}
