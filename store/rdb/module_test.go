@@ -86,3 +86,14 @@ func FuzzModuleData(f *testing.F) {
 		}
 	})
 }
+
+func TestSearchAndTimeSeriesKeysAreRefused(t *testing.T) {
+	for _, name := range []string{"TSDB-TYPE", "ft_index0", "trietype0"} {
+		var e Encoder
+		m := moduleCodec{name: name, version: 1, write: func(e *Encoder, _ *Value) { e.moduleUint(1) }}
+		m.writeValue(&e, nil)
+		_, err := readModuleFile("REDIS0010\xfe\x00\x07\x01k"+string(e.buf)+"\xff\x00\x00\x00\x00\x00\x00\x00\x00", false)
+		require.ErrorIs(t, err, ErrModuleValue)
+		require.ErrorContains(t, err, name)
+	}
+}
