@@ -22,11 +22,10 @@ func describeSkipped(modules map[string]int64) (warnings []string) {
 	return warnings
 }
 
-// isCoreType reports whether a reply to TYPE names something that --skip-module-keys keeps: a supported type, a missing key,
-// or an array, which belongs to no module and stops the import.
+// isCoreType reports whether a reply to TYPE names something that --skip-module-keys keeps: a supported type or a missing key.
 func isCoreType(name string) bool {
 	_, supported := value.ParseType([]byte(name))
-	return supported || name == "none" || name == "array"
+	return supported || name == "none"
 }
 
 // moduleAdvice names the flag that gets past err, if there is one. The text ends with a space.

@@ -22,6 +22,7 @@ func TestMixedClusterRefusesNewTypes(t *testing.T) {
 		c.Failover(primaries[0], current)
 		key := "{" + c.tags[0] + "}doc"
 		require.Contains(t, current.Do("JSON.SET", key, "$", "[1]"), "needs release 0.3.0")
+		require.Contains(t, current.Do("ARSET", key, "0", "x"), "needs release 0.3.0")
 		require.Contains(t, current.Do("RESTORE", key, "0", payload), "needs release 0.3.0")
 	})
 }

@@ -393,6 +393,10 @@ func TestRedisAgrees(t *testing.T) {
 
 			redis := proc.NewNodeOf(t, program, append(directives, "--appendonly", "yes")...).In(n.Dir).Start()
 			for _, in := range all {
+				if in.noRedisDigest {
+					require.Equal(t, want[in.key].fingerprint, fingerprint(parse(redis, in.key)), in.key)
+					continue
+				}
 				got := in.state(redis, in.key)
 				if in.otherRedisDigest {
 					got.digest = want[in.key].digest

@@ -25,6 +25,8 @@ type sample struct {
 	fillsSlabs bool
 	// otherRedisDigest is set if DEBUG DIGEST is known to differ from that of the latest Redis.
 	otherRedisDigest bool
+	// noRedisDigest is set if Redis would not finish DEBUG DIGEST.
+	noRedisDigest bool
 	// module is set if Redis needs a module for the type.
 	module bool
 	// create returns the command that precedes the first element, if the type needs one. n is the number of elements.
@@ -41,6 +43,10 @@ const (
 var longText = strings.Repeat("l", 100)
 
 func text(i int) string { return fmt.Sprintf("element-%05d-%s", i, strings.Repeat("x", 20)) }
+
+// arrayText fills the chunks of an array, so that they use the largest slabs. The samples then trim the array to a fraction of
+// a slab. Otherwise deleting a copy would free whole slabs and leave checkCompaction nothing to measure.
+func arrayText(i int) string { return text(i) + strings.Repeat("y", 20) }
 
 // samples has at least one entry for each type of value.Types.
 var samples = []sample{
@@ -155,6 +161,23 @@ var samples = []sample{
 		},
 		read:    []string{"VRANGE - +", "VINFO", "VSIM VALUES 3 1 2 3 WITHSCORES"},
 		changes: []string{"VADD REDUCE 2 VALUES 3 1 2 3 1 NOQUANT M 4"},
+	},
+	{
+		typ:           "array",
+		element:       func(i int) string { return "ARINSERT " + arrayText(i) },
+		finish:        []string{"ARDELRANGE 1500 4000", "ARSEEK 3", "ARINSERT 17 1.5 2.0", "ARDEL 1"},
+		read:          []string{"ARSCAN 0 " + maxArrayIndex, "ARNEXT"},
+		changes:       []string{"ARSET 0 other", "ARSET 1 other", "ARDEL 2", "ARRING 2 x"},
+		hiddenChanges: []string{"ARSEEK 1"},
+	},
+	{
+		typ: "array", variant: "sparse",
+		noRedisDigest: true,
+		element:       func(i int) string { return fmt.Sprint("ARSET ", uint64(i)<<52, " ", arrayText(i)) },
+		finish:        []string{fmt.Sprint("ARDELRANGE ", 1500<<52, " ", maxArrayIndex), "ARSEEK " + maxArrayIndex, "ARINSERT last"},
+		read:          []string{"ARSCAN 0 " + maxArrayIndex, "ARNEXT"},
+		changes:       []string{"ARDEL " + maxArrayIndex, "ARSET 1000 other"},
+		hiddenChanges: []string{"ARSEEK 0"},
 	},
 	{
 		typ: "ReJSON-RL", module: true,

@@ -251,7 +251,7 @@ func TestEntriesAgainstFacts(t *testing.T) {
 	for _, c := range tab.All() {
 		row := rows[c.FullName()]
 		if row == nil {
-			if c.Module == nil {
+			if c.Module == nil && c.Group != command.Array {
 				assert.Contains(t, ours, c.FullName(), "Redis 7.2 has no such command")
 			}
 			continue

@@ -29,7 +29,6 @@ var families = []family{
 	{"cms", "cms.", "incrby info initbydim initbyprob merge query"},
 	{"topk", "topk.", "add count incrby info list query reserve"},
 	{"tdigest", "tdigest.", "add byrank byrevrank cdf create info max merge min quantile rank reset revrank trimmed_mean"},
-	{"array", "ar", "count del delrange get getrange grep info insert lastitems len mget mset next op ring scan seek set"},
 	{"", "v", "add card dim emb getattr info ismember links randmember range rem setattr sim"},
 }
 

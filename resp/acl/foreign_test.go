@@ -14,10 +14,10 @@ func TestRulesOfOtherServers(t *testing.T) {
 		{Name: "get", ID: get}, {Name: "cluster", ID: 1}, {Name: "cluster|transferslots", ID: transfer}, {Name: "json.set", ID: jsonSet},
 	}))
 	for rules, allowed := range map[string][]int{
-		"+@all -@search -@timeseries -@array -ft.config|set -vadd -arset -ts.add": {get, transfer, jsonSet},
-		"-@all +@search +ft.search +ft.config|get +_ft.debug +json.resp +get":     {get},
-		"-@all +cluster|syncslots":        {transfer},
-		"+@all -cluster|syncslots -@json": {get},
+		"+@all -@search -@timeseries -ft.config|set -vadd -ts.add":            {get, transfer, jsonSet},
+		"-@all +@search +ft.search +ft.config|get +_ft.debug +json.resp +get": {get},
+		"-@all +cluster|syncslots":                                            {transfer},
+		"+@all -cluster|syncslots -@json":                                     {get},
 	} {
 		_, err := l.Load("users.acl", "user u on "+rules)
 		require.NoError(t, err)

@@ -107,6 +107,7 @@ func (c *Command) ArityOK(n int) bool {
 type Group string
 
 const (
+	Array        Group = "array"
 	Bitmap       Group = "bitmap"
 	Bloom        Group = "bf"
 	Cluster      Group = "cluster"
@@ -252,6 +253,7 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatArray
 	CatJSON
 	CatBloom
 	CatCuckoo
@@ -264,7 +266,7 @@ const (
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"json", "bloom", "cuckoo", "cms", "topk", "tdigest",
+	"array", "json", "bloom", "cuckoo", "cms", "topk", "tdigest",
 }
 
 // Names lists the categories in the order of CategoryNames.

@@ -4,7 +4,7 @@ package command
 const (
 	EventOverwritten      EventClass = EventNew << (iota + 1) // o
 	EventTypeChanged                                          // c
-	EventArray                                                // a; there are no arrays, so it never fires
+	EventArray                                                // a
 	EventSubkeyspace                                          // S
 	EventSubkeyevent                                          // T
 	EventSubkeyspaceItem                                      // I

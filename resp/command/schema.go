@@ -38,10 +38,12 @@ const (
 	MapOf                  // a RESP3 map of Elem[0] to Elem[1]; flat array in RESP2
 	Quoted                 // one particular bulk string
 	Record                 // a RESP3 map of Keys to Elem and no others; flat array in RESP2
+	BigNumber              // RESP3 big number; bulk in RESP2
 )
 
 var schemaWords = map[string]Kind{
 	"simple": Simple, "bulk": Bulk, "int": Int, "nil": Nil, "double": Double, "bool": Bool, "any": Any, "none": None,
+	"bignum": BigNumber,
 }
 
 // parseSchema reads the notation of Command.Reply:
@@ -237,6 +239,8 @@ func (s *Schema) allows(v resp.Value, proto int) bool {
 		return v.IsNull()
 	case Double:
 		return form(resp.KindDouble, resp.KindBulk)
+	case BigNumber:
+		return form(resp.KindBigNumber, resp.KindBulk)
 	case Bool:
 		return form(resp.KindBool, resp.KindInt)
 	case Any:

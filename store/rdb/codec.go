@@ -41,6 +41,7 @@ var codecs = []codec{
 	listCodec,
 	zsetCodec,
 	streamCodec,
+	arrayCodec,
 	jsonCodec,
 	bloomCodec,
 	cuckooCodec,
@@ -65,7 +66,7 @@ func (d *Decoder) read(rdbType byte, at int64, v *Value) error {
 	switch {
 	case rdbType >= valkeyTypes: // nobody writes such a number
 		return d.Corrupt(at, "Unknown RDB encoding type %d", rdbType)
-	case d.valkey && rdbType >= firstOwnOfDialect:
+	case d.valkey && rdbType >= firstOwnOfDialect && rdbType < firstInBothDialects:
 		rdbType += valkeyTypes
 	}
 	if rdbType == TypeModule2 {

@@ -80,6 +80,8 @@ const (
 	valkeyTypes       = 128
 	TypeHashValkey    = valkeyTypes + 22
 	firstOwnOfDialect = 22
+	// Valkey has no form for the types from here on, so Sextant writes Redis's in either dialect.
+	firstInBothDialects = TypeStreamListpacks5
 )
 
 // Begins reports whether a file that begins with head is an RDB file.

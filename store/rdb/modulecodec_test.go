@@ -31,8 +31,8 @@ func TestModuleCodecIsChosenByName(t *testing.T) {
 			},
 		}})
 	}
-	known := Value{Type: 14, Encoding: value.Raw, Payload: []byte("known")}
-	other := Value{Type: 15, Encoding: value.Raw, Payload: []byte("other")}
+	known := Value{Type: 100, Encoding: value.Raw, Payload: []byte("known")}
+	other := Value{Type: 101, Encoding: value.Raw, Payload: []byte("other")}
 	register(known.Type, "Known-_09")
 	withKnown := codecs
 	register(other.Type, "OtherType")

@@ -56,7 +56,7 @@ func bodies() map[byte][]string {
 		TypeHashListpackEx:   {body(timed, WriterOptions{})},
 		TypeStreamListpacks4: {third + sent},
 		TypeStreamListpacks5: {givenBack},
-		TypeArray:            {"\x01"},
+		TypeArray:            {redisArray},
 		TypeHashValkey:       {"\x02\x01a\x01b" + never + "\x01c\xc0\x07\x00\xf0\xef\x4b\x8c\x01\x00\x00"},
 	}
 }
@@ -79,7 +79,7 @@ const (
 
 // refusedTypes are those whose values are not read, and what is said.
 var refusedTypes = map[byte]string{
-	TypeModulePreGA: "module", TypeModule2: "module", TypeHashTimedOld: "", TypeHashListpackOld: "", TypeArray: "values of the type array",
+	TypeModulePreGA: "module", TypeModule2: "module", TypeHashTimedOld: "", TypeHashListpackOld: "",
 }
 
 // otherForms are the stream in the first and the third form, which we do not write.

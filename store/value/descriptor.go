@@ -22,6 +22,7 @@ var descriptors = [16]*descriptor{
 	TopK:      &topKDescriptor,
 	TDigest:   &tDigestDescriptor,
 	VectorSet: &vectorSetDescriptor,
+	Array:     &arrayDescriptor,
 }
 
 // redisModuleType is the redisType of every type that Redis implements as a module.
@@ -89,6 +90,8 @@ const (
 	Whole
 	// ByName takes a lexicographical range and a count, like VRANGE.
 	ByName
+	// ByIndex takes a range of indexes and LIMIT, and returns pairs of an index and an element, like ARSCAN.
+	ByIndex
 )
 
 // Types returns all data types in ascending order.

@@ -21,6 +21,7 @@ const (
 	TopK      Type = 11
 	TDigest   Type = 12
 	VectorSet Type = 13
+	Array     Type = 14
 )
 
 // NewFormat reports whether releases before 0.3.0 cannot load the type.
@@ -65,6 +66,9 @@ const (
 	PackedTable
 	// PackedTableEx is PackedTable with the layout of ListpackEx.
 	PackedTableEx
+
+	// SlicedArray is every array, whether it is a payload or an Object.
+	SlicedArray
 )
 
 // Reported is the encoding that Redis has for the same value.
@@ -101,6 +105,8 @@ func (e Encoding) String() string {
 		return "listpackex"
 	case StreamEncoding:
 		return "stream"
+	case SlicedArray:
+		return "sliced-array"
 	}
 	return "unknown"
 }

@@ -63,7 +63,7 @@ func (be *backend) Wants() command.EventClass {
 	if !be.recording {
 		return 0
 	}
-	return command.EventOverwritten - 1 // the classes of Redis 7, which the scripts are compared with
+	return (command.EventOverwritten - 1) | command.EventArray // without the classes that Redis 8 adds to the commands of Redis 7
 }
 
 // Keyspace implements dispatch.Broadcaster.

@@ -46,7 +46,8 @@ type pageReader func(c *conn, view value.View, key, cursor string, count int64) 
 
 var pageReaders = map[value.Paging]pageReader{
 	value.ByOffset: readByOffset, value.ByRank: readByRank, value.ByCursor: readByCursor, value.ByID: readByID,
-	value.ByName: readByName,
+	value.ByName:  readByName,
+	value.ByIndex: readByIndex,
 }
 
 // typeNames lists the types that the key browser can filter by.
@@ -122,7 +123,7 @@ func readPage(c *conn, view value.View, key string, position ...string) (resp.Va
 	return c.do(slices.Concat(strings.Fields(view.Read), []string{key}, position, view.Options)...)
 }
 
-// readByOffset, readByRank and readByID fetch one item beyond the page to learn whether another page follows.
+// readByOffset, readByRank, readByID and readByIndex fetch one item beyond the page to learn whether another page follows.
 func readByOffset(c *conn, view value.View, key, cursor string, _ int64) (rows [][]string, next string, err error) {
 	start, err := parseOffset(cursor)
 	if err != nil {
@@ -220,6 +221,18 @@ func readByName(c *conn, view value.View, key, cursor string, count int64) (rows
 		rows = append(rows, row)
 	}
 	return rows, "", nil
+}
+
+func readByIndex(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
+	reply, err := readPage(c, view, key, cmp.Or(cursor, "0"), strconv.FormatUint(value.ArrayMaxIndex, 10), "LIMIT", decimal(count+1))
+	for i, pair := range reply.Elems {
+		index := elem(pair, 0).Text()
+		if int64(i) == count {
+			return rows, index, nil
+		}
+		rows = append(rows, []string{index, abbreviate(elem(pair, 1).Str)})
+	}
+	return rows, "", err
 }
 
 // cells abbreviates items in place and groups them into rows.

@@ -7,9 +7,9 @@ import "strings"
 var laterDirectives = [...]struct{ name, initial, why string }{
 	{"active-defrag-cycle-us", "500", "defragmentation paces itself"},
 	{"aof-load-corrupt-tail-max-size", "0", "a corrupt AOF is refused; aof-load-truncated covers an incomplete last command"},
-	{"array-slice-size", "4096", "there are no arrays"},
-	{"array-sparse-kmax", "10", "there are no arrays"},
-	{"array-sparse-kmin", "5", "there are no arrays"},
+	{"array-slice-size", "4096", "the layout of arrays is not configurable"},
+	{"array-sparse-kmax", "10", "the layout of arrays is not configurable"},
+	{"array-sparse-kmin", "5", "the layout of arrays is not configurable"},
 	{"cluster-compatibility-sample-ratio", "0", "nothing is sampled"},
 	{"cluster-config-save-behavior", "sync", "votes are always made durable"},
 	{"cluster-message-gossip-perc", "10", "the amount of gossip is not configurable"},

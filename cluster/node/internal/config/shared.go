@@ -40,8 +40,8 @@ func (c *Config) Value(name string) string {
 		return ""
 	}
 	value := d.get(v)
-	if d.name == "notify-keyspace-events" && strings.HasPrefix(value, "A") { // CONFIG GET omits these classes beside A
-		value += formatEvents(v.NotifyKeyspaceEvents & (command.EventNew | command.EventArray))
+	if d.name == "notify-keyspace-events" && strings.HasPrefix(value, "A") { // CONFIG GET omits n beside A
+		value += formatEvents(v.NotifyKeyspaceEvents & command.EventNew)
 	}
 	return value
 }

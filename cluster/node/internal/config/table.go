@@ -389,7 +389,7 @@ func directives() []*directive {
 			"Maximum number of keys tracked for client-side caching; 0 is no limit."),
 		notifyDirective("notify-keyspace-events", "", mutable,
 			func(v *Values) *command.EventClass { return &v.NotifyKeyspaceEvents },
-			"Which keyspace events are published, as letters of KESTIVg$lshzxetmdnocA."),
+			"Which keyspace events are published, as letters of KESTIVg$lshzxetmdanocA."),
 		integer("busy-reply-threshold", "lua-time-limit", number, 0, math.MaxInt64, 5000, mutable,
 			func(v *Values) *int64 { return &v.BusyReplyThreshold },
 			"Milliseconds that a script may run before other clients receive BUSY."),

@@ -297,7 +297,7 @@ var eventLetters = []named[command.EventClass]{
 }
 
 const eventAll = command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
-	command.EventZSet | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule
+	command.EventZSet | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule | command.EventArray
 
 func parseEvents(letters string) (classes command.EventClass, ok bool) {
 next:
@@ -322,7 +322,7 @@ func formatEvents(classes command.EventClass) string {
 	skip := command.EventClass(0)
 	if classes&eventAll == eventAll {
 		// n is not part of A, but Redis prints it only when A is not.
-		out, skip = "A", eventAll|command.EventArray|command.EventNew
+		out, skip = "A", eventAll|command.EventNew
 	}
 	for _, l := range eventLetters {
 		if classes&l.value != 0 && skip&l.value == 0 {

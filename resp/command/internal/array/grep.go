@@ -1,0 +1,167 @@
+package array
+
+import (
+	"bytes"
+	"math"
+	"regexp"
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/glob"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+const (
+	maxPredicates  = 250
+	maxRegexpBytes = 2048
+
+	errPredicates   resp.Error = "ERR too many predicates, maximum is 250"
+	errRegexpLength resp.Error = "ERR regular expression is too long, maximum is 2048 bytes"
+)
+
+type predicateKind int
+
+const (
+	exactPredicate predicateKind = iota
+	substringPredicate
+	globPredicate
+	regexpPredicate
+)
+
+// predicateNames is indexed by predicateKind.
+var predicateNames = []string{"exact", "match", "glob", "re"}
+
+type predicate struct {
+	kind    predicateKind
+	operand []byte
+	regexp  *regexp.Regexp
+}
+
+// search is the predicates and options of ARGREP.
+type search struct {
+	predicates              []predicate
+	all, noCase, withValues bool
+	limit                   int64
+
+	lowered, widened []byte // buffers for the element being tested
+}
+
+func (c *call) grep() {
+	from, ok := c.grepBound(2)
+	if !ok {
+		return
+	}
+	to, ok := c.grepBound(3)
+	s := search{limit: math.MaxInt64}
+	if ok && c.parseSearch(&s) && c.compile(&s) && c.open() {
+		c.replyMatches(from.in(c.array), to.in(c.array), s.limit, s.withValues, s.matches)
+	}
+}
+
+// bound is an index, or lastBound for the highest index of the array.
+type bound uint64
+
+const lastBound = bound(value.ArrayMaxIndex + 1)
+
+func (b bound) in(a *value.SparseArray) uint64 {
+	if b == lastBound {
+		return max(a.End(), 1) - 1
+	}
+	return uint64(b)
+}
+
+func (c *call) grepBound(arg int) (b bound, ok bool) {
+	switch string(c.Argv[arg]) {
+	case "-":
+		return 0, true
+	case "+":
+		return lastBound, true
+	}
+	index, ok := c.index(arg)
+	return bound(index), ok
+}
+
+func (c *call) parseSearch(s *search) (ok bool) {
+	for arg := 4; arg < len(c.Argv); arg++ {
+		is := func(name string) bool { return value.EqualFold(c.Argv[arg], name) }
+		hasOperand := arg+1 < len(c.Argv)
+		switch kind := predicateKind(slices.IndexFunc(predicateNames, is)); {
+		case kind >= 0 && hasOperand:
+			arg++
+			if !c.require(len(s.predicates) < maxPredicates, errPredicates) ||
+				!c.require(kind != regexpPredicate || len(c.Argv[arg]) <= maxRegexpBytes, errRegexpLength) {
+				return false
+			}
+			s.predicates = append(s.predicates, predicate{kind: kind, operand: c.Argv[arg]})
+		case is("limit") && hasOperand:
+			arg++
+			if s.limit, ok = c.limit(arg); !ok {
+				return false
+			}
+		case is("and"), is("or"):
+			s.all = is("and")
+		case is("withvalues"):
+			s.withValues = true
+		case is("nocase"):
+			s.noCase = true
+		default:
+			c.Fail(resp.ErrSyntax)
+			return false
+		}
+	}
+	return c.require(len(s.predicates) > 0, resp.ErrSyntax)
+}
+
+func (c *call) compile(s *search) (ok bool) {
+	budget := maxRegexpSize
+	for i := range s.predicates {
+		if p := &s.predicates[i]; p.kind == regexpPredicate {
+			var err resp.Error
+			if p.regexp, err = compileRegexp(p.operand, s.noCase, &budget); !c.require(err == "", err) {
+				return false
+			}
+		} else if s.noCase && p.kind != globPredicate {
+			p.operand = appendLower(nil, p.operand)
+		}
+	}
+	return true
+}
+
+func (s *search) matches(element []byte) bool {
+	if s.noCase {
+		s.lowered = appendLower(s.lowered[:0], element)
+		element = s.lowered
+	}
+	for _, p := range s.predicates {
+		if s.test(p, element) != s.all {
+			return !s.all
+		}
+	}
+	return s.all
+}
+
+func (s *search) test(p predicate, element []byte) bool {
+	switch {
+	case p.kind == exactPredicate:
+		return bytes.Equal(element, p.operand)
+	case p.kind == substringPredicate:
+		return bytes.Contains(element, p.operand)
+	case p.kind == globPredicate && s.noCase:
+		return glob.MatchFold(p.operand, element)
+	case p.kind == globPredicate:
+		return glob.Match(p.operand, element)
+	}
+	s.widened = appendWidened(s.widened[:0], element...)
+	return p.regexp.Match(s.widened)
+}
+
+// appendLower folds only ASCII letters, as Redis does.
+func appendLower(dst, text []byte) []byte {
+	for _, b := range text {
+		if 'A' <= b && b <= 'Z' {
+			b += 'a' - 'A'
+		}
+		dst = append(dst, b)
+	}
+	return dst
+}
