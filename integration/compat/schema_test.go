@@ -114,7 +114,7 @@ func (s *schemaScript) play(file string) {
 			return !waits || regexp.MustCompile(s.filled(until)).Match(reply)
 		})
 		require.True(s.t, matched, "%s: %s still answers %q", at, line, reply)
-		if reply[0] == '(' {
+		if reply[0] == '(' && !bytes.HasSuffix(reply, []byte("\r\n")) { // a big number starts with the same byte
 			require.Fail(s.t, at, "the connection ended")
 		}
 		if queued(reply) {
