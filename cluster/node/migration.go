@@ -68,8 +68,12 @@ func (m *migration) replace(record []byte) error {
 		return nil
 	}
 	m.n.crossShard.Clear()
-	if _, err := m.n.crossShard.Apply(record); err != nil {
+	own, err := m.n.crossShard.Apply(record)
+	if err != nil {
 		return err
+	}
+	if own {
+		record = nil // the primary has no migration state, so this node must drop its own
 	}
 	return m.n.transfers.Replace(record)
 }
