@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -57,6 +58,7 @@ func typeOf(c *command.Ctx) {
 // randomkey deletes the expired keys it comes upon, as any lookup does, and draws again.
 func randomkey(c *command.Ctx) {
 	view := c.Txn.View()
+	defer c.Txn.SetView(view)
 	var dead []byte
 	for {
 		if view == store.ViewPrimary {
@@ -71,6 +73,10 @@ func randomkey(c *command.Ctx) {
 		case view != store.ViewPrimary || !expired(c, e):
 			c.Out.Bulk(e.Key())
 			return
+		case inHeldSlot(c, e): // draw among the live keys, without deleting any
+			view = store.ViewReplica
+			c.Txn.SetView(view)
+			continue
 		}
 		dead = append(dead[:0], e.Key()...)
 		c.Txn.Exists(dead)
@@ -140,7 +146,9 @@ func scan(c *command.Ctx) {
 		switch {
 		case pattern != nil && !glob.Match(pattern, e.Key()):
 		case view != store.ViewStream && expired(c, e):
-			dead.add(e.Key())
+			if !inHeldSlot(c, e) {
+				dead.add(e.Key())
+			}
 		case typed && (!known || e.Type() != typ):
 		default:
 			found.add(e.Key())
@@ -160,6 +168,10 @@ func expired(c *command.Ctx, e store.Entry) bool {
 	at := e.ExpireAt()
 	return at != store.NoExpire && at < c.Txn.Now()
 }
+
+// inHeldSlot reports whether a cross-shard transaction holds the slot of e. The transaction runs at an earlier time, at which e
+// may not have expired.
+func inHeldSlot(c *command.Ctx, e store.Entry) bool { return c.Txn.Store().Held(slot.Of(e.Key())) }
 
 // names is a list of names in one piece of memory, each after its length.
 type names []byte
