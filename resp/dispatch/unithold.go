@@ -145,10 +145,24 @@ func (d *Dispatcher) HasHold(s slot.Slot) bool {
 // Frozen reports whether s is among the slots of FreezeSlots.
 func (d *Dispatcher) Frozen(s slot.Slot) bool { return d.holds.Load().freezes(s) }
 
-// Delays reports whether a migration or a snapshot makes an ordinary read or write on s wait.
+// Delays reports whether a migration or a snapshot keeps a new hold off s. A MIGRATE in progress also keeps shared holds off,
+// because it deletes its keys without checking for holds. REQUIRES: the stripe is held.
 func (d *Dispatcher) Delays(s slot.Slot, write bool) bool {
 	h := d.holds.Load()
-	return h.freezes(s) || write && h != nil && (h.writes || h.throttled.Has(s))
+	if h.freezes(s) || write && h != nil && (h.writes || h.throttled.Has(s)) {
+		return true
+	}
+	if Gate(d.gates.Load())&GateMoving == 0 {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for k := range d.mu.moving.keys {
+		if slot.OfString(k.key) == s {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *Dispatcher) releaseLocked(h *Hold) {
