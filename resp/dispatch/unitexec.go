@@ -76,10 +76,11 @@ func (x *Executor) Writable(despiteClients bool) bool {
 func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 
 // Call runs a command and returns its reply. A blocking command does not wait. With write unset, it deletes no expired key while
-// clients are paused. REQUIRES: Begin.
-func (x *Executor) Call(db, proto int, argv [][]byte, write bool) []byte {
+// clients are paused. It returns nil if the command only reads and its reply exceeds limit bytes. The reply of a write is never
+// dropped, because it may contain data that the write has removed. REQUIRES: Begin.
+func (x *Executor) Call(db, proto int, argv [][]byte, write bool, limit int) []byte {
 	w, c := x.w, &x.client
-	x.out.Proto = proto
+	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
 		x.out.Error(refusal)
 	} else {
@@ -90,10 +91,16 @@ func (x *Executor) Call(db, proto int, argv [][]byte, write bool) []byte {
 			w.txn.SetView(c.view(w.d, Gate(w.d.gates.Load())))
 		}
 		w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested, w.argv = &c.sess, &x.out, nil, 1, argv
+		if !writes(cmd.FlagsOf(argv)) {
+			x.out.Max = limit
+		}
 		w.call(cmd, argv)
 	}
-	reply := bytes.Clone(x.out.Bytes())
-	if x.out.Truncate(0); x.out.Cap() > keptReply {
+	var reply []byte
+	if !x.out.Full() {
+		reply = bytes.Clone(x.out.Bytes())
+	}
+	if discardReply(&x.out, 0); x.out.Cap() > keptReply {
 		x.out.Swap(nil)
 	}
 	return reply

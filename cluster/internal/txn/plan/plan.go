@@ -95,7 +95,7 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	b := &builder{Planner: p, proto: r.Proto, plan: Plan{Unit: txn.Unit{Watched: r.Watched, User: r.User, Proto: r.Proto}}}
 	var size int64
 	for _, c := range r.Commands {
-		if size += txn.Size([]txn.Call{{Argv: c.Argv}}); size > p.maxBytes() {
+		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > p.maxBytes() {
 			return nil, ErrTooLarge
 		}
 		if c.Cmd.Flags&command.RunsScript != 0 {

@@ -64,6 +64,25 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 	return nil
 }
 
+// wordBytes is the memory that an argument takes besides its text.
+const wordBytes = 24
+
+// repeatedBytes returns the size of the copies of c's options that splitting it by key makes.
+func repeatedBytes(c Command) int64 {
+	if c.Cmd.Name != "MSETEX" && c.Cmd.Name != "XREAD" && c.Cmd.Name != "XREADGROUP" {
+		return 0
+	}
+	keys := keysOf(c)
+	if len(keys) == 0 {
+		return 0
+	}
+	options := c.Argv[:keys[0].Index]
+	if c.Cmd.Name == "MSETEX" {
+		options, _ = msetexOptions(c, keys)
+	}
+	return int64(len(keys)-1) * (txn.Size([]txn.Call{{Argv: options}}) + int64(len(options))*wordBytes)
+}
+
 // concat joins the elements of aggregates.
 func concat(kind byte, replies [][]byte) []byte {
 	var total int64

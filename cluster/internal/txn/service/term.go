@@ -23,6 +23,16 @@ const leasePoll = 5 * time.Millisecond
 // handoverWait bounds AwaitCommits.
 const handoverWait = 250 * time.Millisecond
 
+const (
+	// replyFactor times Settings.MaxBytes bounds the replies to the reads of one step. Without a bound, a read in an intent could
+	// exhaust the memory of the primary, and then of each successor.
+	replyFactor = 16
+	// smallReply is the size up to which a reply is kept beyond that bound.
+	smallReply = 256
+
+	errReplyTooLarge resp.Error = "ERR The reply is too large for a cross-shard transaction; see cluster-cross-shard-max-size"
+)
+
 // term is the participant of one term of a primary, and implements txn.Shard for it.
 type term struct {
 	// Immutable.
@@ -171,12 +181,15 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	if r.OperandBytes = t.measure(l.Operands); r.OperandBytes > t.s.node.Settings().MaxBytes {
 		return txn.Response{Status: txn.Failed, Err: string(plan.ErrTooLarge)}, false
 	}
+	var complete bool
+	if r.Reads, complete = t.run(l.Reads, l.Proto, false); !complete {
+		return txn.Response{Status: txn.Failed, Err: string(errReplyTooLarge)}, false
+	}
 	mode := dispatch.HoldShared
 	if l.Exclusive {
 		mode = dispatch.HoldExclusive
 	}
 	t.holds[id] = t.s.disp.Hold(l.Slots, mode)
-	r.Reads = t.run(l.Reads, l.Proto, false)
 	return r, false
 }
 
@@ -233,12 +246,17 @@ func (t *term) measure(operands []txn.Call) (bytes int64) {
 	return bytes
 }
 
-func (t *term) run(calls []txn.Call, proto int, write bool) [][]byte {
-	replies := make([][]byte, len(calls))
+// run returns the replies to calls. It is not complete if an error stands in for a reply that was too large.
+func (t *term) run(calls []txn.Call, proto int, write bool) (replies [][]byte, complete bool) {
+	replies, complete = make([][]byte, len(calls)), true
+	room := int(replyFactor * t.s.node.Settings().MaxBytes)
 	for i, c := range calls {
-		replies[i] = t.exec.Call(c.DB, proto, c.Argv, write)
+		if replies[i] = t.exec.Call(c.DB, proto, c.Argv, write, max(room, smallReply)); replies[i] == nil {
+			replies[i], complete, room = []byte("-"+errReplyTooLarge+"\r\n"), false, 0
+		}
+		room -= len(replies[i])
 	}
-	return replies
+	return replies, complete
 }
 
 func (t *term) Inherit(in *txn.Intent) {
@@ -274,7 +292,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if t.ctx.Err() != nil || !t.exec.Writable(w.Recovery) || !t.s.node.Leased() {
 		return nil, false
 	}
-	results = t.run(w.Calls, w.Proto, true)
+	results, _ = t.run(w.Calls, w.Proto, true)
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
