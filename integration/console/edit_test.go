@@ -172,6 +172,7 @@ func TestWritesNeedTheDirectiveAndTheACL(t *testing.T) {
 	for _, line := range []string{
 		"SET a b", "getdel other", "FLUSHALL", "TIME", `EVAL "return 1" 0`, "CONFIG SET http-console-writes yes", "ACL SETUSER x",
 		"PUBLISH a b", "CLIENT KILL ID 1", "SHUTDOWN", "SORT a STORE b", "DEBUG SLEEP 0",
+		`EVAL_RO "return redis.call('SLOWLOG', 'RESET')" 0`, "EVALSHA_RO 0 0", "FCALL_RO f 0",
 	} {
 		require.Equal(t, http.StatusForbidden, status(admin, line), line)
 	}

@@ -40,11 +40,18 @@ var connectionCommands = strings.Fields(`auth hello reset quit select asking rea
 	client|caching client|capa client|import-source client|import-stream client|no-evict client|no-touch client|reply client|setinfo
 	client|setname client|tracking`)
 
+// readOnlyScripts cannot write keys, but can run commands such as CLUSTER FORGET.
+var readOnlyScripts = []string{"eval_ro", "evalsha_ro", "fcall_ro"}
+
 // reports reply with lines of text, which are shown without quotes.
 var reports = strings.Fields(`info lolwut client|info client|list cluster|info cluster|nodes latency|doctor latency|graph memory|doctor memory|malloc-stats`)
 
 func (c Command) inspects() bool {
 	return slices.Contains(inspections, c.Name) || strings.HasSuffix(c.Name, "|help")
+}
+
+func (c Command) mayWrite() bool {
+	return !c.ReadOnly && !c.inspects() || slices.Contains(readOnlyScripts, c.Name)
 }
 
 // check decides whether the console may send the call. The node then applies the user's ACL.
@@ -53,7 +60,7 @@ func (c Command) check(writes, local bool) error {
 	switch {
 	case slices.Contains(connectionCommands, c.Name):
 		return statusError{http.StatusBadRequest, name + " is not available here, because each command runs on its own connection."}
-	case !writes && !c.ReadOnly && !c.inspects():
+	case !writes && c.mayWrite():
 		return errWritesOff
 	case c.Protected && !local: // the node would see the console's address instead of the browser's
 		return statusError{http.StatusForbidden, "This " + name + " command can be sent only from a browser on localhost."}
@@ -101,7 +108,7 @@ func (s *server) command(r *http.Request, in commandRequest) (commandReply, erro
 	ctx, cancel := context.WithTimeout(r.Context(), queryTimeout)
 	defer cancel()
 	reply, at, err := s.send(ctx, user, in, call, args)
-	if err != nil && !call.ReadOnly && !call.inspects() {
+	if err != nil && call.mayWrite() {
 		err = withUnknownOutcome(err)
 	}
 	if reply.Kind == resp.KindBulk && slices.Contains(reports, call.Name) {
