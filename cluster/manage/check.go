@@ -105,8 +105,11 @@ func Check(seen []Seen) *Report {
 		}
 		if me := self(s.Nodes); s.Want != "" && me != "" && me != s.Want {
 			r.Agree = false
-			r.Add(health.ViewsDiffer.Findingf(s.Want, "%s answers as another node, %s: expected %s. Restore that node's nodes.conf, or send CLUSTER FORGET %s to all nodes, "+
-				"then CLUSTER MEET and CLUSTER REPLICATE for the new one", s.Addr, me, s.Want, s.Want))
+			remedy := "Restore that node's nodes.conf, or send CLUSTER FORGET " + s.Want + " to all nodes, then CLUSTER MEET and CLUSTER REPLICATE for the new one"
+			if s.Status.Seeded {
+				remedy = "It has cluster-seeds and joins by itself; if it waits, its CLUSTER INFO gives the reason"
+			}
+			r.Add(health.ViewsDiffer.Findingf(s.Want, "%s answers as another node, %s: expected %s. %s", s.Addr, me, s.Want, remedy))
 			continue
 		}
 		if first == nil {

@@ -30,7 +30,11 @@ func Diagnose(seen []Seen) *Report {
 	missing := strings.Join(missingVoters(seen, view.Nodes), ", ")
 	switch {
 	case len(view.Nodes) == 1 && len(view.Status.Voters) == 0 && !ownsSlots(view.Nodes):
-		r.advise("%s has not joined a cluster. Use sextant cluster create or add-node.", view.Addr)
+		remedy := "Use sextant cluster create or add-node."
+		if view.Status.Seeded {
+			remedy = "It has cluster-seeds, and its CLUSTER INFO gives the reason."
+		}
+		r.advise("%s has not joined a cluster. %s", view.Addr, remedy)
 		return r
 	case quorumLost(seen):
 		lost := health.QuorumLost.Findingf("", "the cluster has lost its quorum; missing voters: %s", missing)

@@ -227,6 +227,12 @@ func TestCheck(t *testing.T) {
 	r = Check(pictures)
 	require.Len(t, r.Problems, 1)
 	assert.Contains(t, r.Problems[0], "n1 answers as another node, "+idC+": expected "+idB)
+	assert.Contains(t, r.Problems[0], "CLUSTER FORGET "+idB)
+
+	pictures[1].Status = ParseStatus(map[string]string{"cluster_formation_state": "joining"})
+	assert.NotContains(t, Check(pictures).Problems[0], "CLUSTER FORGET")
+	pictures[1].Want = idC
+	assert.NotContains(t, fmt.Sprint(Diagnose(pictures[1:]).Advice), "cluster create")
 
 	r = Check([]Seen{{Addr: "n0", Err: "connection refused"}})
 	assert.Contains(t, fmt.Sprint(r.Problems), "connection refused")

@@ -27,6 +27,7 @@ type Status struct {
 	// members that have new addresses.
 	Isolated bool
 	Witness  bool
+	Seeded   bool // it has cluster-seeds, so it joins a cluster and replaces a member by itself
 }
 
 // ParseStatus reads the fields of CLUSTER INFO.
@@ -40,6 +41,7 @@ func ParseStatus(info map[string]string) Status {
 		s.Reconfiguring = version == "0" || info["cluster_voters_settled"] == "0"
 	}
 	s.Isolated, s.Witness = info["cluster_stats_messages_received"] == "0", info["cluster_witness"] == "1"
+	s.Seeded = info["cluster_formation_state"] != ""
 	s.InSync, _ = strconv.Atoi(info["in_sync"])
 	report := health.ParseReport(info)
 	s.Down, s.NotServing = report.ClusterDown, report.NotServing
