@@ -54,7 +54,7 @@ type Config struct {
 	AckTimeout Mono
 	// AutoVoters lets the machine change the voter set by itself (cluster-voters auto).
 	AutoVoters bool
-	// Seeded is true with cluster-seeds: an empty node then waits for AdminFound. See seeded.go.
+	// Seeded is true with cluster-seeds: the node then proposes the first voter set only after AdminFound. See seeded.go.
 	Seeded bool
 	// ColdGrace is how long a member of the last in-sync set must be silent before a cold
 	// start of a shard may go on without it, in async mode. Default 10 T.

@@ -31,13 +31,13 @@ const (
 	maxSearched = 1024
 )
 
-// awaitsFounding reports whether this node neither serves nor proposes voters on the strength of its claims. A node with keys is
-// exempt, because it belongs to a cluster that an operator has built or converted.
+// awaitsFounding reports whether this node does not serve its claims yet. A node with keys is exempt, because it may belong to a
+// cluster that an operator has built or converted.
 func (m *Machine) awaitsFounding() bool { return m.cfg.Seeded && !m.formed() && m.data.report.Empty }
 
 // mayFound reports whether this node may propose the first voter set.
 func (m *Machine) mayFound() bool {
-	return !m.awaitsFounding() || m.form.want != nil || m.now < m.form.permit.until
+	return !m.cfg.Seeded || m.form.want != nil || m.now < m.form.permit.until
 }
 
 // setClaims is AdminClaim. The node serves no claim yet, so a lock on a proposal need not freeze them.

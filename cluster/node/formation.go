@@ -39,7 +39,7 @@ func (n *Node) formationStatus() formation.Status {
 	if st := n.formation.Load(); st != nil {
 		return *st
 	}
-	return formation.Status{State: formation.Forming, Reason: "the node is starting"}
+	return formation.Status{State: formation.Forming, Reason: "the node is starting", Stray: n.store.TotalKeys() > 0}
 }
 
 func (n *Node) formationFields() []topology.Field {

@@ -114,7 +114,7 @@ func (f *fleet) survey(p *proc, skips func(string, uint16) bool) (survey *format
 func (f *fleet) report(seed, caller *proc) formation.Report {
 	v := seed.view
 	r := formation.Report{ID: v.Self, Cluster: v.Cluster.String(), Port: seed.cfg.Port, BusPort: seed.cfg.CPort, Formed: v.VoterVer > 0,
-		Serving: v.State == topology.StateOK, State: f.status[seed.i].State, Shape: f.shape}
+		Serving: v.State == topology.StateOK, State: f.status[seed.i].State, Stray: f.status[seed.i].Stray, Shape: f.shape}
 	if r.State == "" {
 		r.State = formation.Forming
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,6 +98,40 @@ func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
 	g.Tool("scale", entry.Addr(), "--shards", "3", "--yes")
 	require.Len(t, g.primaries(), 3)
 	awaitFormation("member", g.Nodes...)
+}
+
+// Two nodes have lost only nodes.conf, so both claim every slot. If they met, one would drop its keys.
+func TestNodesWithKeysAndNoClusterWaitForTheOperator(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 1, 2, "--enable-debug-command", "yes")
+	keyed, empty := g.Nodes[:2], g.Nodes[2]
+	const keys = "250000" // enough for all slots
+	for _, n := range keyed {
+		g.Start(n)
+		n.Must("DEBUG", "POPULATE", keys)
+		n.Must("SAVE")
+		n.Stop()
+		require.NoError(t, os.Remove(filepath.Join(n.Dir, "nodes.conf")))
+	}
+	g.Start(g.Nodes...)
+	empty.Await("the refusal to meet", func() bool { return strings.Contains(empty.ClusterInfo("cluster_formation_reason"), "has keys") })
+	for _, n := range keyed {
+		n.Await("its claims", func() bool { return n.ClusterInfo("cluster_slots_assigned") == "16384" })
+		require.Equal(t, "waiting", n.ClusterInfo("cluster_formation_state"))
+		require.Equal(t, "1", n.ClusterInfo("cluster_known_nodes"))
+	}
+
+	keyed[1].Stop()
+	emptyDirectory(keyed[1])
+	keyed[1].Start()
+	require.Equal(t, "0", keyed[0].ClusterInfo("cluster_voter_set_version"))
+	for _, n := range g.Nodes[1:] {
+		keyed[0].Must("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(n.Port))
+	}
+	awaitFormation("member", g.Nodes...)
+	for _, n := range g.Nodes {
+		require.Equal(t, keys, n.Do("DBSIZE"))
+	}
 }
 
 func TestScaleUpAndDownUnderLoad(t *testing.T) {

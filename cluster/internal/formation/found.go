@@ -18,13 +18,30 @@ import (
 // they compute the same placement. If they do not, the cluster machine resolves the conflicting claims.
 const settleTime = 400 * core.Millisecond
 
-// foundOrJoin acts on a survey. REQUIRES: the node knows of no voters.
-func (m *Machine) foundOrJoin(s *step) Status {
-	if s.Keys > 0 {
-		st := status(Waiting, "this node has keys, but belongs to no cluster with voters")
-		st.Advice = "Restore its cluster-config-file, or add it with CLUSTER MEET. To discard the keys, restart it with an empty directory."
+const strayAdvice = "Restore the cluster-config-file of the node with keys, or restart it with an empty directory to discard them. " +
+	"To found a cluster on its keys, give it all slots with sextant cluster fix, and send it CLUSTER MEET for each seed."
+
+// holdKeys is the step of a node that has keys and knows of no voters. The node may be a member that has lost its state file, so it
+// founds a cluster only with seeds that an operator has joined to it.
+func holdKeys(s *step) Status {
+	st := status(Waiting, "this node has keys, but belongs to no cluster with voters")
+	st.Advice, st.Stray = strayAdvice, true
+	if s.Survey == nil {
 		return st
 	}
+	var ids []bus.NodeID
+	for _, seed := range s.Survey.Seeds {
+		if seed.Err != "" || seed.Report.Formed || s.node(seed.Report.ID) == nil {
+			return st
+		}
+		ids = append(ids, seed.Report.ID)
+	}
+	s.do(core.Admin{Kind: core.AdminFound, Voters: ids})
+	return st
+}
+
+// foundOrJoin acts on a survey. REQUIRES: the node is empty and knows of no voters.
+func (m *Machine) foundOrJoin(s *step) Status {
 	var members []*Seed
 	for i := range s.Survey.Seeds {
 		if seed := &s.Survey.Seeds[i]; seed.Err == "" && seed.Report.Formed {
@@ -78,6 +95,10 @@ func (m *Machine) found(s *step) Status {
 		case r.State == "" || r.State == Removed:
 			st := status(Waiting, "seed %s belongs to no cluster, and does not form one", seed.addr())
 			st.Advice = "Restart it with cluster-seeds, or remove it from cluster-seeds on the other nodes."
+			return st
+		case r.Stray && n == nil:
+			st := status(Waiting, "seed %s has keys, but belongs to no cluster with voters", seed.addr())
+			st.Advice = strayAdvice
 			return st
 		case r.Shape != s.Shape:
 			st := status(Waiting, "seed %s has cluster-shards %d and cluster-replicas %d, but this node has %d and %d",
