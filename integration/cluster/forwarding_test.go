@@ -19,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
+	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 // With three shards, the tags {b}, {c} and {a} belong to the first, second and third.
@@ -166,6 +167,24 @@ func TestEndpointForwardsCommands(t *testing.T) {
 		third.Must("CLIENT", "UNPAUSE")
 		require.Equal(t, "11OK", a.next()+a.next()+a.next())
 	})
+	run("paused writes together exceed the query buffer limit", func(t *testing.T, _, _ plainClient) {
+		third.Must("CONFIG", "SET", "client-query-buffer-limit", "2mb")
+		defer third.Must("CONFIG", "SET", "client-query-buffer-limit", "1gb")
+		third.Must("CLIENT", "PAUSE", proc.Forever.Milliseconds(), "WRITE")
+		before := first.Number("endpoint_forwarded")
+		writers := make([]plainClient, 32)
+		for i := range writers {
+			writers[i] = dialPlain(t, f.addr(first), client.Options{})
+			writers[i].send("SET {a}bulk " + strings.Repeat("x", 256<<10))
+		}
+		first.Await("each write to be declined and sent again", func() bool {
+			return first.Number("endpoint_forwarded") >= before+2*len(writers)
+		})
+		third.Must("CLIENT", "UNPAUSE")
+		for _, c := range writers {
+			require.Equal(t, "OK", c.next())
+		}
+	})
 	run("parallel dispatch", func(t *testing.T, a, _ plainClient) {
 		first.Must("CONFIG", "SET", "cluster-endpoint-parallel", "yes")
 		defer first.Must("CONFIG", "SET", "cluster-endpoint-parallel", "no")
@@ -189,6 +208,29 @@ func TestEndpointForwardsCommands(t *testing.T) {
 		assert.Contains(t, a.do("GET {a}x"), "-NOPERM The user does not exist")
 		direct := dialPlain(t, second.Addr(), client.Options{Username: "app", Password: "any"})
 		assert.Contains(t, direct.do("CLUSTER FORWARD 1 "+second.ID), "-NOPERM Only masteruser")
+	})
+	run("a user with an empty name", func(t *testing.T, a, _ plainClient) {
+		for _, n := range []*proc.Node{first, third} {
+			n.Must("ACL", "SETUSER", "", "on", ">pw", "~{a}own", "+@all")
+		}
+		a.want("OK|OK", `AUTH "" pw`, "SET {a}own 1")
+		assert.Contains(t, a.do(`EVAL "return redis.call('set', '{a}foreign', 1)" 1 {a}own`), "ACL failure")
+		direct := dialPlain(t, third.Addr(), client.Options{})
+		assert.Contains(t, direct.do(`AUTH "" pw`, "CLUSTER FORWARD 1 "+third.ID), "-NOPERM Only masteruser")
+	})
+	run("a link ends with the rights of its user", func(t *testing.T, _, _ plainClient) {
+		for _, revoke := range []string{"ACL SETUSER peer -set", "ACL DELUSER peer"} {
+			third.Must("ACL", "SETUSER", "peer", "on", ">pw", "~*", "&*", "+@all")
+			link := dialPlain(t, third.Addr(), client.Options{Username: "peer", Password: "pw"})
+			link.do("CLUSTER FORWARD 1 " + third.ID)
+			require.NoError(t, link.SendRaw((&dispatch.LinkContext{Flags: dispatch.LinkAsNode}).Append(nil)))
+			link.want("OK", "SET {a}revoked before")
+			dialPlain(t, third.Addr(), client.Options{}).do(revoke)
+			link.send("SET {a}revoked after")
+			_, err := link.Receive()
+			require.Error(t, err, revoke)
+			require.Equal(t, "before", third.Do("GET", "{a}revoked"), revoke)
+		}
 	})
 	run("channels", func(t *testing.T, a, b plainClient) {
 		a.want("[subscribe news 1]|[ssubscribe {a}news 1]", "SUBSCRIBE news", "SSUBSCRIBE {a}news")
@@ -237,6 +279,19 @@ func TestEndpointForwardsCommands(t *testing.T) {
 			require.Len(t, a.next(), size)
 		}
 		require.Equal(t, "1", a.next())
+	})
+	run("a link that is not read", func(t *testing.T, _, _ plainClient) {
+		const gets, size = 100, 300 << 10
+		link, other := dialPlain(t, third.Addr(), client.Options{}), dialPlain(t, third.Addr(), client.Options{})
+		link.do("SETRANGE {a}large "+strconv.Itoa(size-1)+" x", "CLUSTER FORWARD 1 "+third.ID)
+		link.send(strings.Split(strings.Repeat("GET {a}large\n", gets)+"INCR {a}behind", "\n")...)
+		for range 2 * gets { // each takes a round of an event loop, as does each GET of the link
+			other.want("(nil)", "GET {a}behind")
+		}
+		for range gets {
+			require.Len(t, link.next(), size)
+		}
+		require.Equal(t, "1", link.next())
 	})
 }
 

@@ -13,7 +13,10 @@ import (
 // link is a connection over which an entry node forwards the requests of its endpoint clients. Each request gets exactly one
 // reply, except contexts, scripts and the queued commands of a transaction, which get none. Owned by the client's loop.
 type link struct {
-	login  *acl.Account // the user that opened it
+	login      *acl.Account         // the user that opened it
+	mayForward func(*acl.User) bool // reports whether a version of login may have a link
+	checked    *acl.User            // the last version that passed
+
 	user   *acl.Account // named by the last context that named an existing one
 	addr   []byte       // of the endpoint client
 	queued int          // commands of the transaction that are still to come
@@ -23,27 +26,30 @@ type link struct {
 // nodeAccount has all permissions. It is in no list of users, so it never changes.
 var nodeAccount = acl.NewList().Default()
 
+// maxLinkOutput is the unsent output at which a link's further requests wait. Output limits do not apply to a link.
+const maxLinkOutput = 4 << 20
+
 const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
 
-// AcceptLink turns the connection that a handler was called on into a link. The caller must have checked that the client may have
-// all permissions.
-func (d *Dispatcher) AcceptLink(c *command.Ctx) bool {
+// AcceptLink turns the connection that a handler was called on into a link, which has all permissions. The link is closed at
+// its next request if its user is deleted, or changed so that mayForward returns false.
+func (d *Dispatcher) AcceptLink(c *command.Ctx, mayForward func(*acl.User) bool) bool {
 	f, ok := c.Conn.(face)
 	if !ok || f.c.Context.(*client).forwarding != nil {
 		return false
 	}
-	d.startLink(f.c.Context.(*client), c.Sess.Account())
+	d.startLink(f.c.Context.(*client), c.Sess.Account(), mayForward)
 	return true
 }
 
 // AcceptOwnLink turns a connection from this node itself into a link, which has all permissions. On the connection's loop.
 func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 	sc.SetUnauthenticated(false)
-	d.startLink(sc.Context.(*client), nodeAccount)
+	d.startLink(sc.Context.(*client), nodeAccount, (*acl.User).MayAll)
 }
 
-func (d *Dispatcher) startLink(c *client, login *acl.Account) {
-	c.forwarding = &forwarding{declines: true, link: &link{login: login}}
+func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*acl.User) bool) {
+	c.forwarding = &forwarding{declines: true, link: &link{login: login, mayForward: mayForward}}
 	c.isLink.Store(true)
 	c.sess.SetAccount(login)
 	c.sess.Set(session.NoEvict)
@@ -62,10 +68,35 @@ func (c *client) addr() string {
 	return c.conn.Addr()
 }
 
+// authorized reports whether the link's user may still forward requests.
+func (k *link) authorized() bool {
+	u := k.login.User()
+	if u == nil || u != k.checked && !k.mayForward(u) {
+		return false
+	}
+	k.checked = u
+	return true
+}
+
+// awaitOutput postpones the running request until the connection's output has been sent.
+func awaitOutput(sc *server.Conn) {
+	sc.Yield()
+	sc.Pause()
+	sc.LimitInput()
+	sc.OnDrained(func() {
+		sc.UnlimitInput()
+		sc.Resume()
+	})
+}
+
 func (w *worker) serveLink(c *client, argv [][]byte) {
 	f, s := c.forwarding, &c.sess
 	k := f.link
 	switch {
+	case !k.authorized():
+		w.d.closeLink(c)
+	case c.conn.Pending() >= maxLinkOutput:
+		awaitOutput(c.conn)
 	case isLinkContext(argv):
 		w.setLinkContext(c, argv[0])
 	case len(argv) == 2 && string(argv[0]) == linkScriptWord:
@@ -101,7 +132,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 	f, s := c.forwarding, &c.sess
 	k, x := f.link, &f.context
 	addr, user, ok := x.parse(word)
-	if !ok || k.login.User() == nil {
+	if !ok {
 		c.conn.Close(server.ErrProtocol)
 		return
 	}
@@ -109,8 +140,8 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		f.declined = false
 	}
 	k.addr, k.queued, k.err = append(k.addr[:0], addr...), 0, ""
-	account := nodeAccount
-	if len(user) > 0 {
+	account, forClient := nodeAccount, x.Flags&LinkAsNode == 0
+	if forClient {
 		if k.user == nil || k.user.Name != string(user) || k.user.User() == nil {
 			k.user = w.d.acl.Get(string(user))
 		}
@@ -121,7 +152,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 	if s.Account() != account {
 		s.SetAccount(account)
 	}
-	s.SetEndpoint(len(user) > 0)
+	s.SetEndpoint(forClient)
 	if x.DB >= w.d.store.Databases() {
 		k.err = resp.ErrDBIndexOutOfRange
 	} else if s.DB() != x.DB {

@@ -41,6 +41,7 @@ const (
 	LinkMulti                           // the next LinkContext.Queued requests form a transaction, and EXEC follows
 	LinkUnwatch                         // the link's watches end first
 	LinkAllWrites                       // WAIT covers all writes of the node so far
+	LinkAsNode                          // they run with all permissions instead of as LinkContext.User
 )
 
 // LinkContext says on whose behalf and how the following requests of a link run.
@@ -50,7 +51,7 @@ type LinkContext struct {
 	DB        int
 	Queued    int
 	ElapsedMs int64  // is subtracted from the timeout of a blocking command
-	User      string // empty for the entry node itself, which has all permissions
+	User      string // the client's; the empty name is a valid one
 	Addr      string // of the client, for logs
 }
 

@@ -454,6 +454,9 @@ func (w *worker) setAside(c *client, argv [][]byte) {
 	c.postponed, c.asking = cloneArgv(argv), w.asking
 	c.updateCost()
 	c.conn.Pause()
+	if c.isLink.Load() {
+		c.conn.LimitInput() // the requests of many clients together must not reach the query buffer limit
+	}
 	c.sess.Set(session.Blocked)
 	w.d.Stats.Blocked.Add(1)
 }

@@ -86,7 +86,9 @@ type Client struct {
 }
 
 // NodeClient returns a Client that acts as this node, for work that no endpoint client waits for. It may be used after Attach.
-func (e *Endpoint) NodeClient() *Client { return &Client{loop: e.loops[0], proto: resp.RESP2} }
+func (e *Endpoint) NodeClient() *Client {
+	return &Client{loop: e.loops[0], context: dispatch.LinkContext{Flags: dispatch.LinkAsNode}, proto: resp.RESP2}
+}
 
 func (c *conn) client(untracked bool) *Client {
 	cl := &Client{
@@ -246,7 +248,7 @@ func (c *Client) prepare(call Call) attempt {
 	}
 	a.idempotent = a.idempotent || call.Idempotent
 	if call.AsNode {
-		a.context.User = ""
+		a.context.User, a.context.Flags = "", a.context.Flags|dispatch.LinkAsNode
 	}
 	if call.DB != nil {
 		a.context.DB = *call.DB

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
@@ -27,6 +28,7 @@ func Extend(family []command.Command, e *Endpoint) []command.Command {
 }
 
 func (e *Endpoint) acceptLink(c *command.Ctx) {
+	mayForward := e.mayForward(c.Cmd, cloneArgv(c.Argv[:4]))
 	switch user := c.Sess.User(); {
 	case e == nil:
 		c.Fail(resp.ErrClusterDisabled)
@@ -34,15 +36,23 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		c.Fail("ERR Unsupported version of the link protocol")
 	case string(c.Argv[3]) != e.deps.View().Self.String():
 		c.Fail("TRYAGAIN Another node has this address")
-	case user == nil || !user.MayAll() && user.Name != e.deps.NodeUser():
-		// A link has all permissions, so the permission for this command alone must not be enough.
+	case user == nil || !mayForward(user):
 		c.Fail("NOPERM Only masteruser, or a user with all permissions, may forward requests")
 	case len(c.Argv) > 4:
 		e.takeAnnouncement(c, c.Argv[4:])
-	case !e.disp.AcceptLink(c):
+	case !e.disp.AcceptLink(c, mayForward):
 		c.Fail("ERR This connection cannot forward requests")
 	default:
 		c.Out.Int(c.Sess.ID)
+	}
+}
+
+// mayForward returns the rule for who may open a link with this call of CLUSTER FORWARD, and keep it. A link has all permissions,
+// so the permission for the command alone is not enough.
+func (e *Endpoint) mayForward(cmd *command.Command, argv [][]byte) func(*acl.User) bool {
+	return func(u *acl.User) bool {
+		why, _ := cmd.Permission(u, argv, new([]command.KeyRef))
+		return u.MayAll() || why == acl.Allowed && u.Name != "" && u.Name == e.deps.NodeUser()
 	}
 }
 

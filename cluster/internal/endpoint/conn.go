@@ -275,6 +275,10 @@ func (c *conn) abandon() {
 		c.setBlocked(t, false, false)
 		t.cancel()
 		delete(c.loop.busy, c)
+		// The handler may still send a WATCH or an EXEC over these links, so they must not reach the pool.
+		for _, k := range c.pins {
+			k.retired = true
+		}
 	}
 	c.closed, c.task, c.queue = true, nil, fifo[*request]{}
 	if c.timer != nil {

@@ -188,5 +188,5 @@ func (k *link) unblock(withError bool) {
 	}
 	k.retired = true // the command may arrive late, and must not hit the link's next user
 	r := &request{raw: resp.AppendCommandStrings(nil, argv...), call: &callState{done: make(chan result, 1)}}
-	k.peer.shared(laneCalls).send(r, &dispatch.LinkContext{})
+	k.peer.shared(laneCalls).send(r, &dispatch.LinkContext{Flags: dispatch.LinkAsNode})
 }

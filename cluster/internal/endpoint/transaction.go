@@ -247,7 +247,7 @@ func (c *conn) dropWatches() {
 		c.account(-watchBytes - int64(len(w.Key)))
 		if k := w.Link.link; k.watched && !k.closed {
 			k.watched, k.batch = false, nil
-			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkUnwatch})
+			k.writeContext(&dispatch.LinkContext{Flags: dispatch.LinkUnwatch | dispatch.LinkAsNode})
 		}
 	}
 	c.watches = nil
