@@ -256,6 +256,11 @@ func TestEndpointForwardsCommands(t *testing.T) {
 			require.Equal(t, "[message __redis__:invalidate ["+key+"]]", listener.next())
 		}
 	})
+	run("an invalidation follows the reply of a watched transaction", func(t *testing.T, a, _ plainClient) {
+		a.do("HELLO 3", "SET {a}iw old", "CLIENT TRACKING ON", "GET {a}iw")
+		a.want("OK|OK|QUEUED|QUEUED|[old OK]", "WATCH {a}iw", "MULTI", "GET {a}iw", "SET {a}iw new", "EXEC")
+		require.Equal(t, "[invalidate [{a}iw]]", a.next())
+	})
 	run("shared links", func(t *testing.T, _, _ plainClient) {
 		before := third.Number("total_connections_received")
 		var clients []plainClient

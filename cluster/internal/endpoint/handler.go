@@ -116,6 +116,10 @@ type task struct {
 	parked  *link // on which the client is blocked, if that is known
 	blocked bool  // dispatch.Entry.SetBlocked is in effect
 	counted bool  // its second argument
+	blocks  bool  // the unit is a blocking command
+
+	hasValues     bool       // a tracked read has been answered, and the handler is about to pass the reply on
+	invalidations [][][]byte // that arrived since then; see conn.invalidate
 }
 
 // start runs h. REQUIRES: the client's earlier requests are answered.
@@ -130,9 +134,9 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	}
 	c.account(t.bytes)
 	// A command that may block for ever must notice a disconnect, however much input follows it.
-	blocks := !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
-	c.pause(!blocks)
-	c.setOwed(!blocks)
+	t.blocks = !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
+	c.pause(!t.blocks)
+	c.setOwed(!t.blocks)
 	e.running.Go(func() {
 		out := resp.NewWriter(nil, t.client.proto)
 		err := h(ctx, t.client, u, out)
@@ -164,6 +168,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.answer(t.request, reply)
 	} else if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
 		c.socket.Write(reply)
+	}
+	for _, keys := range t.invalidations {
+		c.entry.Invalidate(keys)
 	}
 	if keys := t.client.untracked; len(keys) > 0 && !c.sess.Any(session.TrackBroadcast) {
 		c.entry.Invalidate(keys)

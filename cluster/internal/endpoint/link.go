@@ -255,6 +255,9 @@ func (s *callState) finish(k *link, res result) {
 	if s.task != nil && s.task.parked == k {
 		s.task.parked = nil
 	}
+	if s.task != nil && k.tracking.on && res.reply != nil {
+		s.task.hasValues = s.task.unit.Multi || s.task.blocks
+	}
 	if s.release {
 		k.release()
 	}
@@ -273,7 +276,7 @@ func (k *link) pushed(words []resp.Value) {
 		for _, key := range words[1].Elems {
 			keys = append(keys, key.Str)
 		}
-		k.pinnedBy.entry.Invalidate(keys)
+		k.pinnedBy.invalidate(keys)
 	case len(words) > 0 && words[0].Text() == dispatch.LinkParked && k.sent.len() > 0 && k.sent.at(0).call != nil:
 		s := k.sent.at(0).call
 		if s.parked = true; len(words) > 1 {

@@ -56,11 +56,21 @@ func (c *conn) pinLost(k *link) {
 	k.pinnedBy = nil
 	c.pins = slices.DeleteFunc(c.pins, func(other *link) bool { return other == k })
 	if k.tracking.on && k.ready {
-		c.entry.Invalidate(nil)
+		c.invalidate(nil)
 	}
 	if k.tracking.broadcast {
 		c.missedBroadcasts = true
 	}
+}
+
+// invalidate passes an invalidation to the client. It must not overtake a reply that is on its way through a handler, or the client
+// would cache the old value with no invalidation to come.
+func (c *conn) invalidate(keys [][]byte) {
+	if t := c.task; t != nil && t.hasValues {
+		t.invalidations = append(t.invalidations, keys)
+		return
+	}
+	c.entry.Invalidate(keys)
 }
 
 // untracked reports whether the client's next read is exempt from tracking.
@@ -158,7 +168,7 @@ func (c *conn) followTopology() {
 		}
 	}
 	if stale {
-		c.entry.Invalidate(nil)
+		c.invalidate(nil)
 	}
 }
 
