@@ -31,6 +31,16 @@ const maxLinkOutput = 4 << 20
 
 const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
 
+// MayForward returns a function that reports whether a user may open a link with this call, and keep it. A link has all
+// permissions, so the permission for the call alone is enough only for nodeUser, which returns "" if there is none.
+func MayForward(cmd *command.Command, argv [][]byte, nodeUser func() string) func(*acl.User) bool {
+	argv = cloneArgv(argv)
+	return func(u *acl.User) bool {
+		why, _ := cmd.Permission(u, argv, new([]command.KeyRef))
+		return u.MayAll() || why == acl.Allowed && u.Name != "" && u.Name == nodeUser()
+	}
+}
+
 // AcceptLink turns the connection that a handler was called on into a link, which has all permissions. The link is closed at
 // its next request if its user is deleted, or changed so that mayForward returns false.
 func (d *Dispatcher) AcceptLink(c *command.Ctx, mayForward func(*acl.User) bool) bool {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
@@ -28,10 +27,12 @@ func Extend(family []command.Command, e *Endpoint) []command.Command {
 }
 
 func (e *Endpoint) acceptLink(c *command.Ctx) {
-	mayForward := e.mayForward(c.Cmd, cloneArgv(c.Argv[:4]))
-	switch user := c.Sess.User(); {
-	case e == nil:
+	if e == nil {
 		c.Fail(resp.ErrClusterDisabled)
+		return
+	}
+	mayForward := dispatch.MayForward(c.Cmd, c.Argv[:4], e.deps.NodeUser)
+	switch user := c.Sess.User(); {
 	case string(c.Argv[2]) != strconv.Itoa(dispatch.LinkVersion):
 		c.Fail("ERR Unsupported version of the link protocol")
 	case string(c.Argv[3]) != e.deps.View().Self.String():
@@ -44,15 +45,6 @@ func (e *Endpoint) acceptLink(c *command.Ctx) {
 		c.Fail("ERR This connection cannot forward requests")
 	default:
 		c.Out.Int(c.Sess.ID)
-	}
-}
-
-// mayForward returns the rule for who may open a link with this call of CLUSTER FORWARD, and keep it. A link has all permissions,
-// so the permission for the command alone is not enough.
-func (e *Endpoint) mayForward(cmd *command.Command, argv [][]byte) func(*acl.User) bool {
-	return func(u *acl.User) bool {
-		why, _ := cmd.Permission(u, argv, new([]command.KeyRef))
-		return u.MayAll() || why == acl.Allowed && u.Name != "" && u.Name == e.deps.NodeUser()
 	}
 }
 
