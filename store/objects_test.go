@@ -450,3 +450,25 @@ func TestLargeCollectionsAreDecodedIntoThePool(t *testing.T) {
 		require.Equal(t, all, elementsOf(stored.Value.Object), typ)
 	}
 }
+
+func TestLargeVectorSetIsDecodedIntoThePool(t *testing.T) {
+	const elements, attributeBytes = 2000, 500
+	s, set := poisonedStore(t), value.NewVectors(value.VectorConfig{Dim: 2, M: value.VectorMinM})
+	for i := range elements {
+		set.Put([]byte{byte(i), byte(i >> 8)}, []float32{100, float32(i)}, make([]byte, attributeBytes), 4)
+	}
+	dump := rdb.AppendPayload(nil, &rdb.Value{Type: value.VectorSet, Encoding: set.Encoding(), Object: set}, rdb.WriterOptions{})
+	record := slices.Concat(dump[:1], []byte("\x01k"), dump[1:len(dump)-10])
+	file := slices.Concat([]byte("REDIS0012"), record, record[:len(record)/2])
+	r := rdb.NewReader(bytes.NewReader(file), rdb.ReaderOptions{Databases: 1, Pool: s.ObjectPool()})
+
+	var stored, truncated rdb.Record
+	require.NoError(t, r.Next(&stored))
+	one := s.PoolStats().Block
+	require.Greater(t, one, int64(elements*attributeBytes))
+	withAll(s, func(x *Txn) { x.SetObject(stored.Key, stored.Value.Object, NoExpire) })
+	require.Error(t, r.Next(&truncated))
+	r.Release()
+	require.Equal(t, one, s.PoolStats().Block)
+	require.Equal(t, dump, rdb.AppendPayload(nil, &stored.Value, rdb.WriterOptions{}))
+}

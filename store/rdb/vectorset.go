@@ -59,6 +59,7 @@ func readVectorSet(d *Decoder, version int, v *Value) error {
 		at = d.Offset()
 		if elements.read(flags&vectorsAttributed != 0, hnsw.ID(s.Len())); r.err == nil {
 			err = s.Append(&elements.element)
+			d.grown(value.Vectors{Set: s})
 		}
 	}
 	switch {

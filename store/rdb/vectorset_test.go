@@ -44,6 +44,28 @@ func TestVectorSetKeepsAnyProjection(t *testing.T) {
 	}
 }
 
+// A replica can load a snapshot that was taken between any two pieces of a slot migration.
+func TestVectorSetPiecesContinueAfterASnapshot(t *testing.T) {
+	const rowBytes = 4 * 4
+	payload := func(s value.Vectors) []byte {
+		return AppendPayload(nil, &Value{Type: value.VectorSet, Encoding: value.Raw, Object: s}, WriterOptions{})
+	}
+	source := value.NewVectors(value.VectorConfig{Dim: 3, InputDim: 4, M: value.VectorMinM})
+	firstRowIsDefault := append(source.AppendRow(nil, 0), bytes.Repeat([]byte{0x3f}, 2*rowBytes)...)
+	require.NoError(t, source.SetProjection(firstRowIsDefault))
+	source.Put([]byte("a"), []float32{1, 2, 3}, nil, 10)
+
+	var replica value.Vectors
+	for piece := range source.Pieces(rowBytes) {
+		s, err := replica.LoadPiece(piece)
+		require.NoError(t, err)
+		v, err := ParsePayload(payload(s), ReaderOptions{})
+		require.NoError(t, err)
+		replica = v.Object.(value.Vectors)
+	}
+	require.Equal(t, payload(source), payload(replica))
+}
+
 func FuzzVectorSetPayload(f *testing.F) {
 	f.Add([]byte(redisQuantizedSet))
 	f.Add([]byte(redisProjectedSet))

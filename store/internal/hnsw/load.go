@@ -176,11 +176,13 @@ func LoadPiece(s *Set, piece []byte) (*Set, error) {
 	case s.Config != config:
 	case kind == elementsPiece && first == s.count:
 		return s, s.loadElements(r)
-	case kind == rowsPiece && first == len(s.rows) && s.count > 0:
+	case kind == rowsPiece && s.count > 0:
+		// Rows may start anywhere. An RDB file has the whole matrix, so a set that was saved between two pieces does not
+		// record how many rows it had received.
 		if first*4*s.InputDim+len(r.rest) > s.MatrixBytes() || len(r.rest)%(4*s.InputDim) != 0 {
 			return nil, errProjection
 		}
-		s.storeRows(r.rest)
+		s.storeRows(first, r.rest)
 		return s, nil
 	}
 	return nil, errSequence

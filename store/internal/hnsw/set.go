@@ -74,7 +74,7 @@ type Set struct {
 	perPage uint32
 	groups  []group
 	names   []*pool.Block // see names.go
-	rows    []*pool.Block // the first rows of the projection matrix; see AppendRow
+	rows    []*pool.Block // the first rows of the projection matrix, or nil for a default row; see AppendRow
 
 	entry      ID // where searches start: the lowest ID of the highest level
 	attributed int
@@ -140,8 +140,10 @@ func (s *Set) Walk(cursor uint64, v *pool.Visitor) uint64 {
 			if v.Spent() {
 				return cursor
 			}
-			if moved := v.Visit(table[cursor-first]); moved != nil {
-				table[cursor-first] = moved
+			if b := table[cursor-first]; b != nil {
+				if moved := v.Visit(b); moved != nil {
+					table[cursor-first] = moved
+				}
 			}
 		}
 		first += uint64(len(table))

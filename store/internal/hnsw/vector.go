@@ -131,7 +131,7 @@ func (s *Set) Vector(id ID) []float32 {
 // AppendRow appends a row of the projection matrix as little-endian floats. Unless the set stores the row, it is that of a
 // Hadamard matrix, which Redis 8.8 uses too.
 func (s *Set) AppendRow(dst []byte, row int) []byte {
-	if row < len(s.rows) {
+	if row < len(s.rows) && s.rows[row] != nil {
 		return append(dst, s.rows[row].Bytes()...)
 	}
 	scale := math.Float32bits(float32(1 / math.Sqrt(float64(s.InputDim))))
@@ -149,16 +149,24 @@ func (s *Set) SetProjection(matrix []byte) error {
 	var standard []byte
 	for row, rowBytes := 0, 4*s.InputDim; row < s.Dim; row++ {
 		if standard = s.AppendRow(standard[:0], row); !slices.Equal(standard, matrix[row*rowBytes:][:rowBytes]) {
-			s.storeRows(matrix)
+			s.storeRows(0, matrix)
 			break
 		}
 	}
 	return nil
 }
 
-func (s *Set) storeRows(rows []byte) {
+// storeRows replaces the rows from index at on.
+func (s *Set) storeRows(at int, rows []byte) {
 	for row := range slices.Chunk(rows, 4*s.InputDim) {
-		s.rows = append(s.rows, s.owner.Store(row))
+		for len(s.rows) <= at {
+			s.rows = append(s.rows, nil)
+		}
+		if old := s.rows[at]; old != nil {
+			s.owner.Free(old)
+		}
+		s.rows[at] = s.owner.Store(row)
+		at++
 	}
 }
 
