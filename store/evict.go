@@ -49,6 +49,9 @@ func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 func (p Policy) Clocks() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU || p.lrm() }
 
 // lrm reports whether only writes advance access clocks under p.
+// AllKeys reports whether p may evict keys that have no expiry.
+func (p Policy) AllKeys() bool { return p != NoEviction && !p.volatile() }
+
 func (p Policy) lrm() bool { return p >= VolatileLRM }
 
 // volatile reports whether p evicts only keys that have an expiry.

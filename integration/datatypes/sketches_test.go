@@ -28,6 +28,12 @@ func TestSketchesRespectMaxmemory(t *testing.T) {
 	require.NoError(t, results[0].Err())
 	require.ErrorContains(t, results[1].Err(), "OOM")
 	require.Greater(t, n.MustReply("MEMORY", "USAGE", "a").Int, int64(60_000_000))
+
+	// A small key with an expiry does not make room for a large sketch.
+	n.Must("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+	n.Must("SET", "volatile", "v", "EX", 1000)
+	require.Contains(t, n.Do("CMS.INITBYDIM", "b", 20_000_000, 1), "does not fit in 'maxmemory'")
+	n.Must("CONFIG", "SET", "maxmemory-policy", "noeviction")
 	n.Must("FLUSHALL", "SYNC")
 
 	// The AOF, which is replayed without the check, must hold only the items that were added.

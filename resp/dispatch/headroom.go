@@ -99,6 +99,10 @@ func (w *worker) MayKeep(bytes int64) bool {
 // ordinaryGrowth is the growth that MayAllocate leaves to the check that precedes every write.
 const ordinaryGrowth = 64 << 10
 
+// volatileShare limits what MayAllocate expects a volatile-* policy to free, as a share of maxmemory. The store does not track the
+// size of keys with an expiry, so this bounds the excess if they are small.
+const volatileShare = 10
+
 // MayAllocate implements command.Ctx.MayAllocate.
 func (w *worker) MayAllocate(bytes int64) bool {
 	d := w.d
@@ -107,8 +111,11 @@ func (w *worker) MayAllocate(bytes int64) bool {
 		return true
 	}
 	room := limit + d.limits.allowance.Load() - d.other()
-	if !d.canEvict() {
+	switch {
+	case !d.canEvict():
 		room -= w.txn.UsedBytes()
+	case !store.Policy(d.limits.policy.Load()).AllKeys():
+		room = min(room, room-w.txn.UsedBytes()+limit/volatileShare)
 	}
 	return bytes <= room
 }

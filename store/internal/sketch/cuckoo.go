@@ -11,6 +11,8 @@ const (
 	// maxCuckooLayerBytes is the size above which Redis's offsets within a layer wrap around.
 	maxCuckooLayerBytes = 4 << 30
 	cuckooHeaderBytes   = 38
+	// fewCuckooLayers is the number of layers that a compaction searches without a fullLayers table.
+	fewCuckooLayers = 32
 )
 
 // Cuckoo is a cuckoo filter. Each item has a fingerprint of one byte, which is stored in one of two buckets of some layer.
@@ -210,20 +212,49 @@ func (c *Cuckoo) Delete(h CuckooHash) bool {
 // the first layer that it cannot empty.
 func (c *Cuckoo) Compact(thorough bool) {
 	p := &c.params
+	var full fullLayers
+	if p.Expansion == 1 && p.Layers > fewCuckooLayers {
+		full = make(fullLayers, p.Buckets)
+	}
 	for i := p.Layers - 1; i > 0; i-- {
-		emptied := c.drain(i)
+		emptied := c.drain(i, full)
 		if emptied && i == p.Layers-1 {
 			p.Layers--
-			c.resize(c.Layer(i).Offset)
 		} else if !emptied && !thorough {
 			break
 		}
 	}
+	if end := c.Layer(p.Layers - 1).End; end < c.size {
+		c.resize(end)
+	}
 	p.Deletes = 0
 }
 
+// fullLayers holds, for each bucket number, how many of the oldest layers are known to be full there. It keeps a compaction linear
+// in the size of a filter with many layers, which all have the same size. A nil table records nothing.
+type fullLayers []uint16
+
+// skip returns the number of oldest layers in which both buckets of h are known to be full.
+func (f fullLayers) skip(h CuckooHash) uint64 {
+	if f == nil {
+		return 0
+	}
+	mask := uint64(len(f) - 1)
+	return uint64(min(f[h.index&mask], f[h.alternate().index&mask]))
+}
+
+func (f fullLayers) record(h CuckooHash, layers uint64) {
+	if f == nil {
+		return
+	}
+	for _, index := range [...]uint64{h.index, h.alternate().index} {
+		n := &f[index&uint64(len(f)-1)]
+		*n = max(*n, uint16(layers))
+	}
+}
+
 // drain moves the fingerprints of a layer to older ones where possible, and reports whether none is left.
-func (c *Cuckoo) drain(layer uint64) bool {
+func (c *Cuckoo) drain(layer uint64, full fullLayers) bool {
 	l, left := c.Layer(layer), 0
 	for at := l.Offset; at < l.End; at++ {
 		if c.table[at/PageBytes] == nil {
@@ -231,7 +262,8 @@ func (c *Cuckoo) drain(layer uint64) bool {
 		} else if fingerprint := c.byteAt(at); fingerprint != 0 {
 			left++
 			h := CuckooHash{(at - l.Offset) / c.params.BucketSize, fingerprint}
-			for older := range layer {
+			older := full.skip(h)
+			for ; older < layer; older++ {
 				if to, ok := c.findInLayer(older, h, 0); ok {
 					c.edit(to)[0] = fingerprint
 					c.edit(at)[0] = 0
@@ -239,6 +271,7 @@ func (c *Cuckoo) drain(layer uint64) bool {
 					break
 				}
 			}
+			full.record(h, older)
 		}
 	}
 	return left == 0

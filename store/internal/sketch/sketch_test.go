@@ -121,6 +121,31 @@ func TestCuckooNeverLosesAnItem(t *testing.T) {
 	}
 }
 
+func TestCuckooCompactsManyLayers(t *testing.T) {
+	filled := func(layers uint64, percent int) *Cuckoo {
+		c, r := new(Cuckoo), rand.New(rand.NewPCG(layers, 3))
+		require.NoError(t, c.Restore(CuckooParams{Layers: layers, Buckets: 8, BucketSize: 2, MaxIterations: 1, Expansion: 1}, nil))
+		for at := range c.size {
+			if r.IntN(100) < percent {
+				c.edit(at)[0] = byte(1 + r.IntN(255))
+			}
+		}
+		return c
+	}
+	got, want := filled(200, 60), filled(200, 60)
+	got.Compact(true)
+	for i := want.params.Layers - 1; i > 0; i-- {
+		want.drain(i, nil)
+	}
+	require.Less(t, got.size, want.size)
+	require.Equal(t, want.AppendRange(nil, 0, got.size), got.AppendRange(nil, 0, got.size))
+	require.Equal(t, make([]byte, want.size-got.size), want.AppendRange(nil, got.size, want.size))
+
+	largest := filled(math.MaxUint16, 100) // a quadratic search would exceed the test's timeout
+	largest.Compact(true)
+	require.EqualValues(t, math.MaxUint16, largest.params.Layers)
+}
+
 func TestTopKFindsHeavyItems(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var list TopK

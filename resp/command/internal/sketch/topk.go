@@ -27,6 +27,7 @@ func topKCommands() []command.Command {
 const (
 	errTopKMissing resp.Error = "TopK: key does not exist"
 	errTopKDecay   resp.Error = "TopK: invalid decay value. must be '<= 1' & '> 0'"
+	errTopKSteps   resp.Error = "TopK: increment times depth must not exceed 6,400,000"
 )
 
 func topKReserve(c *command.Ctx) {
@@ -78,13 +79,22 @@ func topKAdd(c *command.Ctx) {
 	}
 }
 
+// maxTopKSteps bounds an increment times the depth, because each unit of the increment can draw a random number in each row.
+const maxTopKSteps = 6_400_000
+
+// withinTopKSteps fails the command if an increment is too large for the depth. It accepts any increment that a primary has applied.
+func withinTopKSteps(c *command.Ctx, t *value.TopKSketch) bool {
+	_, depth := t.Dimensions()
+	return c.Obeys() || validIncrements(c, bounds{high: maxTopKSteps / int64(depth), malformed: errTopKSteps})
+}
+
 func topKIncrBy(c *command.Ctx) {
 	if len(c.Argv)%2 != 0 {
 		wrongArity(c)
 		return
 	}
 	increments := bounds{high: 100_000, malformed: "TopK: increment must be an integer greater or equal to 0 and smaller or equal to 100,000"}
-	if t, ok := openTarget[*value.TopKSketch](c, errTopKMissing); ok && validIncrements(c, increments) {
+	if t, ok := openTarget[*value.TopKSketch](c, errTopKMissing); ok && validIncrements(c, increments) && withinTopKSteps(c, t.sketch) {
 		c.Out.Array(len(c.Argv)/2 - 1)
 		for i := 2; i < len(c.Argv); i += 2 {
 			increment, _ := value.ParseInt(c.Argv[i+1])
