@@ -18,7 +18,8 @@ func (n *Node) newTransfers() *transfer.Engine {
 	}
 	return transfer.New(transfer.Deps{
 		Store: n.store, Ledger: n.migration.Ledger, Listen: n.logTransfer, Libraries: n.libraries.all,
-		Shard: transferShard{n}, Files: newDataFiles(n), Froze: n.migration.lost.froze, Dial: n.dialMember, Memory: n.memoryForImport,
+		HasLibrary: func(code []byte) bool { return n.scripts.Libraries().HasNameOf(code) },
+		Shard:      transferShard{n}, Files: newDataFiles(n), Froze: n.migration.lost.froze, Dial: n.dialMember, Memory: n.memoryForImport,
 		Units: n.crossShard,
 	})
 }

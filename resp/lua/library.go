@@ -92,6 +92,12 @@ func (l *Libraries) link(lib *Library) {
 	}
 }
 
+// HasNameOf reports whether the set has a library with the name that code declares.
+func (l *Libraries) HasNameOf(code []byte) bool {
+	_, name, _, err := metadata(string(code))
+	return err == "" && l.byName[name] != nil
+}
+
 // Libraries returns the set in force.
 func (e *Engine) Libraries() *Libraries { return e.libs.Load() }
 

@@ -126,6 +126,8 @@ type Deps struct {
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.
 	Libraries func() [][]byte
+	// HasLibrary reports whether the node has a library with the name that code declares.
+	HasLibrary func(code []byte) bool
 	// Memory returns the node's account under maxmemory.
 	Memory func() capacity.Node
 }

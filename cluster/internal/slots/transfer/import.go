@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -222,12 +221,15 @@ func (m *importer) loadLibrary(ctx context.Context, code []byte) error {
 		return refusal
 	}
 	err := write(ctx, m.replayer.Units, 0, &allSlots, func(*command.Ctx) error {
+		if m.HasLibrary(code) { // a replayed FUNCTION LOAD would replace it
+			return nil
+		}
 		return m.replayer.Replay(cmd, argv, resp.AppendCommand(nil, argv...))
 	})
-	if err == nil || strings.HasPrefix(err.Error(), "ERR Library '") && strings.HasSuffix(err.Error(), "' already exists") {
-		return nil
+	if err != nil {
+		return fmt.Errorf("cannot load a function library: %w", err)
 	}
-	return fmt.Errorf("cannot load a function library: %w", err)
+	return nil
 }
 
 // apply replays commands, several for one slot in each lock hold.
