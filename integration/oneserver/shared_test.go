@@ -47,6 +47,17 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 	require.Contains(t, c.at(0).Do("ACL", "SETUSER", "app", "bad"), "Syntax error")
 	require.Equal(t, "OK", down.Do("AUTH", "former", "old"))
 
+	revoked := c.at(0).Dial()
+	for _, argv := range [][]string{{"AUTH", "former", "old"}, {"MULTI"}, {"ACL", "SETUSER", "backdoor", "on", "nopass", "+@all"}} {
+		reply, err := revoked.Do(argv...)
+		require.NoError(t, err)
+		require.NoError(t, reply.Err())
+	}
+	c.at(0).Must("ACL", "SETUSER", "former", "-acl")
+	reply, err := revoked.Do("EXEC")
+	require.NoError(t, err)
+	require.ErrorContains(t, reply.Err(), "NOPERM")
+
 	c.Kill(down)
 	require.Equal(t, "1", c.at(0).Do("ACL", "DELUSER", "former"))
 	replies := c.at(1).Send([]string{"MULTI"}, []string{"ACL", "SETUSER", "app", "on", ">secret", "+get"},
@@ -71,7 +82,7 @@ func TestSharedStateReachesEveryNode(t *testing.T) {
 
 	newcomer := c.newNode().Start()
 	early := c.endpoints[newcomer].Dial()
-	_, err := early.Do("PING")
+	_, err = early.Do("PING")
 	require.NoError(t, err)
 	c.at(0).Must("ACL", "SETUSER", "default", "-keys")
 	c.Join(newcomer, c.Nodes[0])

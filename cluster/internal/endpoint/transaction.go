@@ -86,6 +86,13 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	}
 	switch spans := len(u.Slots) > 1; {
 	case h != nil:
+		// The handler may act without the dispatcher, and permissions may have changed since the commands were queued.
+		for _, queued := range u.Commands {
+			if err := c.entry.Admit(queued.Cmd, queued.Argv); err != "" {
+				c.reject(cmd, argv, err)
+				return
+			}
+		}
 	case !remote:
 		c.runOnEntry(cmd, argv)
 		return
