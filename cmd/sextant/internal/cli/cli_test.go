@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,6 +45,36 @@ func TestCompletionHintsAndHelp(t *testing.T) {
 	}
 	assert.Contains(t, c.help([]string{"config"}), "CONFIG REWRITE\n")
 	assert.Contains(t, c.help([]string{"@list"}), "LPUSH key element [element ...]\n")
+}
+
+func TestTransactionDoesNotContinueOnANewConnection(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	var accepted atomic.Int32
+	go func() { // answers one command on each connection
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			accepted.Add(1)
+			if _, err := conn.Read(make([]byte, 1024)); err == nil {
+				_, _ = conn.Write([]byte("+OK\r\n"))
+			}
+			_ = conn.Close()
+		}
+	}()
+	s := NewSession(Options{Network: "tcp", Addr: listener.Addr().String()}, io.Discard, io.Discard)
+	defer s.Close()
+	run := func(argv ...string) error { return s.Run(t.Context(), argv, 1) }
+
+	require.NoError(t, run("MULTI"))
+	require.Error(t, run("DECR", "from"))
+	require.ErrorIs(t, run("INCR", "to"), errLostMulti)
+	require.ErrorIs(t, run("EXEC"), errLostMulti)
+	require.EqualValues(t, 1, accepted.Load())
+	require.NoError(t, run("PING"))
 }
 
 func TestHistoryFileOmitsSecretsAndIsBounded(t *testing.T) {

@@ -51,6 +51,7 @@ type Session struct {
 	conn         *client.Client // nil while disconnected
 	inMulti      bool
 	queuedDB     int  // the database after EXEC; valid while inMulti
+	lostMulti    bool // the connection failed inside MULTI; commands are refused up to EXEC or DISCARD
 	loginPending bool // the server refused the handshake until the user authenticates
 	interactive  bool // commands come from standard input
 	unreachable  bool // the last command or connection attempt failed
@@ -168,16 +169,26 @@ func (s *Session) pause(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// errLostMulti refuses the rest of a transaction, which a new connection would run command by command.
+var errLostMulti = errors.New("(error) not sent: the connection was lost during this transaction, which EXEC or DISCARD ends")
+
 func (s *Session) execute(ctx context.Context, argv []string) error {
 	name := strings.ToLower(argv[0])
 	if name == "sync" || name == "psync" {
 		return errors.New("sextant cli does not support SYNC or PSYNC; use sextant cluster backup")
 	}
+	endsMulti := name == "exec" || name == "discard" || name == "reset"
+	if s.lostMulti {
+		s.lostMulti = !endsMulti
+		return errLostMulti
+	}
+	queuing := (s.inMulti || name == "multi") && !endsMulti
 	reply, err := s.route(ctx, argv)
 	if errors.Is(err, errShutDown) {
 		return nil
 	}
 	if err != nil {
+		s.lostMulti = queuing
 		return err
 	}
 	if reply.Err() != nil && s.opts.FailOnError && !s.interactive {
