@@ -314,6 +314,9 @@ next:
 		}
 		return 0, false
 	}
+	if (classes|command.EventArray)&eventAll == eventAll { // releases before 0.3.0 spell A without a
+		classes |= eventAll
+	}
 	return classes, true
 }
 
