@@ -238,7 +238,7 @@ func TestInfoRendersAndParses(t *testing.T) {
 				}
 				name, v, ok := strings.Cut(line, ":")
 				require.True(t, ok, line)
-				require.False(t, words[name], "%s twice", name)
+				require.False(t, words[name] && name != "module", "%s twice", name) // each module has a line, as in Redis
 				words[name] = true
 				if strings.Contains(v, "=") {
 					for _, part := range strings.Split(v, ",") {

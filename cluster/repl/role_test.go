@@ -273,7 +273,7 @@ func TestPromisedRoles(t *testing.T) {
 	hold := func(f func()) { later = append(later, f) }
 	role := func() string {
 		var out resp.Writer
-		n.e.role(&command.Ctx{Out: &out})
+		n.e.role(&command.Ctx{Out: &out, Sess: new(session.Session)})
 		return strings.ReplaceAll(string(out.Bytes()), "\r\n", " ")
 	}
 	require.True(t, n.e.Follow("127.0.0.1", 1, hold))
