@@ -59,9 +59,13 @@ func keyContent(t *testing.T, c *client, key string) string {
 		}
 	case "hash":
 		what = pairs(ask("HGETALL", key))
-		for i, pair := range what {
+		times := []string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(what))}
+		for _, pair := range what {
 			field, _, _ := strings.Cut(pair, " = ")
-			if at := ask("HPEXPIRETIME", key, "FIELDS", "1", field)[0]; at != "-1" && !strings.HasPrefix(at, "ERR") {
+			times = append(times, field)
+		}
+		for i, at := range ask(times...) {
+			if at != "-1" && !strings.HasPrefix(at, "ERR") {
 				what[i] += " until " + at
 			}
 		}
