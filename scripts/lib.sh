@@ -113,7 +113,7 @@ install_node_apps() {
 
 # install_apps provides all applications of integration/apps.
 install_apps() {
-  local python=$tools/python-apps root=$tools/ruby-sidekiq/root/usr
+  local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr
   install_node_apps || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
   PATH=$python/bin:$PATH
@@ -121,9 +121,9 @@ install_apps() {
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
   # shellcheck disable=SC2016 # the wrapper expands PATH
   printf '#!/bin/bash\nRUBYLIB=%q GEM_PATH=%q PATH=%q:$PATH exec ruby "$@"\n' \
-    "$(printf '%s:' "$root"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
-    "$(printf '%s:' "$root"/share/rubygems-integration/* "$root"/lib/ruby/gems/*)" "$root/bin" >"$root/bin/sidekiq-ruby"
-  chmod +x "$root/bin/sidekiq-ruby"
+    "$(printf '%s:' "$ruby"/lib/{,*/}ruby/{vendor_ruby,vendor_ruby/[0-9]*,[0-9]*})" \
+    "$(printf '%s:' "$ruby"/share/rubygems-integration/* "$ruby"/lib/ruby/gems/*)" "$ruby/bin" >"$ruby/bin/sidekiq-ruby"
+  chmod +x "$ruby/bin/sidekiq-ruby"
 }
 
 # commit_of VERSION

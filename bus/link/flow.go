@@ -29,7 +29,7 @@ func (n *Net) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 // is not connected or its queue is far over budget.
 func (n *Net) QueueBounded(to bus.NodeID, frames [][]byte) {
 	if box := n.boxFor(to, PubSub); box != nil {
-		if queued, _ := box.numbers(); int64(queued) <= 4*n.budget[PubSub].Load() {
+		if queued, _ := box.numbers(); queued <= 4*n.budget[PubSub].Load() {
 			box.addMessage(frames)
 		}
 	}

@@ -91,9 +91,10 @@ func (d *Doc) newLarge(kind Kind) large {
 
 func (l large) appendHandle(dst []byte) []byte {
 	tag := byte(tagLargeString)
-	if l.kind == Array {
+	switch l.kind {
+	case Array:
 		tag = tagLargeArray
-	} else if l.kind == Object {
+	case Object:
 		tag = tagLargeObject
 	}
 	return binary.LittleEndian.AppendUint32(append(dst, tag), uint32(l.dir))
