@@ -359,11 +359,23 @@ func (s *scaling) awaitSibling(ctx context.Context, id string) error {
 	})
 }
 
+// finishedJoining fails while a seeded node still chooses its own role, because it would undo a reassignment.
+func finishedJoining(ctx context.Context, r *remote) error {
+	info, err := r.info(ctx, "CLUSTER", "INFO")
+	if state := info["cluster_formation_state"]; state == "joining" || state == "syncing" {
+		return errors.New(info["cluster_formation_reason"])
+	}
+	return err
+}
+
 // reassign makes a node a synchronized replica of primary or, if that is "", an empty primary.
 func (s *scaling) reassign(ctx context.Context, id, primary string) error {
 	r, argv := s.cluster.remotes[id], []string{"CLUSTER", "REPLICATE", primary}
 	if primary == "" {
 		argv = []string{"CLUSTER", "REPLICATE", "NO", "ONE"}
+	}
+	if err := s.await(ctx, "waiting for "+r.addr+" to join", []*remote{r}, finishedJoining); err != nil {
+		return err
 	}
 	if err := s.awaitSibling(ctx, id); err != nil {
 		return err
