@@ -72,6 +72,9 @@ func TestStateAndBusKeysOfTheRelease(t *testing.T) {
 	sinceSecondRelease(t, func(t *testing.T, version string) {
 		c, nodes := releasePrimaries(t, version, "--save", "3600 1")
 		keys := map[*proc.Node]string{}
+		c.AwaitAll("has stored the keys of its peers", func(n *proc.Node) bool {
+			return len(strings.Fields(n.ReadFile("nodes.conf.keys"))) == 2*len(nodes)
+		})
 		c.Stop(nodes...)
 		for i, n := range nodes {
 			require.Contains(t, n.ReadFile("nodes.conf"), "sextant-cluster 2")
