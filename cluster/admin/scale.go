@@ -130,8 +130,8 @@ func (s *scaling) obstacle(ctx context.Context) (temporary bool, err error) {
 // staysSpare holds on a primary without slots that is not about to become a replica by itself, and has not just become one.
 func staysSpare(ctx context.Context, r *remote) error {
 	info, _ := r.info(ctx, "CLUSTER", "INFO")
-	if state := info["cluster_formation_state"]; state == "forming" || state == "joining" {
-		return errors.New(info["cluster_formation_reason"])
+	if err := formationObstacle(info, "forming", "joining"); err != nil {
+		return err
 	}
 	nodes, err := r.nodes(ctx)
 	if err == nil && myself(nodes).Replica() {
@@ -362,10 +362,15 @@ func (s *scaling) awaitSibling(ctx context.Context, id string) error {
 // finishedJoining fails while a seeded node still chooses its own role, because it would undo a reassignment.
 func finishedJoining(ctx context.Context, r *remote) error {
 	info, err := r.info(ctx, "CLUSTER", "INFO")
-	if state := info["cluster_formation_state"]; state == "joining" || state == "syncing" {
+	return cmp.Or(formationObstacle(info, "joining", "syncing"), err)
+}
+
+// formationObstacle returns the node's reason if its CLUSTER INFO shows one of the formation states.
+func formationObstacle(info map[string]string, states ...string) error {
+	if slices.Contains(states, info["cluster_formation_state"]) {
 		return errors.New(info["cluster_formation_reason"])
 	}
-	return err
+	return nil
 }
 
 // reassign makes a node a synchronized replica of primary or, if that is "", an empty primary.

@@ -175,7 +175,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.source.Ended = n.changed.notify
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
-	n.libraries = libraries{n.scripts, n.restoreLibraries} // before whoever takes its methods
+	n.libraries = libraries{n.scripts, n.restoreLibraries} // set first, because later components bind its methods
 	n.migration = newMigration(n)
 	n.crossShard = n.newCrossShard()
 	n.transfers = n.newTransfers()

@@ -48,7 +48,7 @@ func Scale(members []Member, shards int) (leaderOf []int) {
 			staying = append(staying, i)
 		}
 	}
-	// The largest shards may keep the nodes that do not divide evenly. The replicas of a shard above its quota are placed anew.
+	// If the nodes do not divide evenly, the largest shards get the extra ones. All replicas of a shard above its quota are reassigned.
 	slices.SortStableFunc(groups, func(a, b []int) int { return len(b) - len(a) })
 	nodes, home := make([]Node, len(staying)), make([]int, len(staying))
 	for k, i := range staying {
