@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,8 +14,8 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
-// endpointDrainTime is how long a stopping node waits for the replies to the requests that it has forwarded.
-const endpointDrainTime = time.Second
+// minDrainTime is how long a stopping node waits for forwarded requests if it does not wait for shutdown-timeout.
+const minDrainTime = time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func (n *Node) newEndpoint() *endpoint.Endpoint {
@@ -40,11 +41,12 @@ func (n *Node) singleShard() bool {
 
 func (n *Node) endpointSettings() endpoint.Settings {
 	v := n.cfg.Now()
-	ms := v.ClusterEndpointRetryTimeout
-	if ms == 0 {
-		ms = max(4*min(v.ClusterNodeTimeout, time.Hour.Milliseconds()), 10_000)
+	nodeTimeout := time.Duration(min(v.ClusterNodeTimeout, time.Hour.Milliseconds())) * time.Millisecond
+	retryFor := time.Duration(v.ClusterEndpointRetryTimeout) * time.Millisecond
+	if retryFor == 0 {
+		retryFor = max(4*nodeTimeout, 10*time.Second)
 	}
-	return endpoint.Settings{Parallel: v.ClusterEndpointParallel, RetryFor: time.Duration(ms) * time.Millisecond, Strict: n.strict != nil}
+	return endpoint.Settings{Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: n.strict != nil}
 }
 
 func (n *Node) connectLink(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
@@ -82,11 +84,14 @@ func (n *Node) endpointRerouted(old, now *topology.View) {
 	}
 }
 
-// drainEndpoint lets the requests in transit finish before the server stops.
+// drainEndpoint lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
+// stopping nodes may each hold a request of the other.
 func (n *Node) drainEndpoint() {
-	ctx, cancel := context.WithTimeout(context.Background(), endpointDrainTime)
+	ctx, cancel := context.WithTimeout(context.Background(), max(time.Duration(n.ending.patience.Load()), minDrainTime))
 	defer cancel()
 	n.srv.StopAccepting()
+	var links sync.WaitGroup
+	links.Go(func() { n.disp.CloseLinks(ctx) })
 	n.endpoint.Drain(ctx)
-	n.disp.CloseLinks()
+	links.Wait()
 }

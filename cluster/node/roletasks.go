@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
@@ -61,6 +64,7 @@ func (n *Node) perform(t shard.Task) bool {
 		if n.crossShard != nil {
 			n.crossShard.AwaitCommits() // before the feed stops asking for acknowledgements
 		}
+		n.awaitHeldReplies()
 		n.repl.PauseFeed(true)
 		n.disp.Fence(nowMs())
 	case shard.TaskResume:
@@ -91,6 +95,25 @@ func (n *Node) follow(r core.RoleChange) {
 		port = r.TLSPort
 	}
 	n.repl.Follow(r.IP, int(port), nil)
+}
+
+// awaitHeldReplies lets the writes before a handover commit, because the demotion fails the replies that are still held. It leaves
+// half of the handover's time for the election.
+func (n *Node) awaitHeldReplies() {
+	if !n.commits.Holding() {
+		return
+	}
+	n.disp.Fence(nowMs())
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(n.cfg.Now().ClusterManualFailoverTimeout)*time.Millisecond/2)
+	defer cancel()
+	go func() {
+		select {
+		case <-n.quit:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	_ = n.commits.Wait(ctx, commit.Committed) // failWaitingReplies reports what is left
 }
 
 func (n *Node) failWaitingReplies(reason string) {

@@ -32,6 +32,7 @@ var (
 // ending is an orderly end under way.
 type ending struct {
 	deadlineMs atomic.Int64 // Unix time until which replicas are waited for; 0: none are
+	patience   atomic.Int64 // the time.Duration for which the endpoint may drain
 
 	mu      sync.Mutex
 	abort   context.CancelFunc // guarded by mu, like all here; nil: none is under way
@@ -139,6 +140,9 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 			return fmt.Errorf("Error trying to save the DB, can't exit: %w", err)
 		}
 		n.log.Warn("Error trying to save the DB, but shutdown is forced: {error}", zap.Error(err))
+	}
+	if patient {
+		n.ending.patience.Store(int64(limit))
 	}
 	n.finishLeaving()
 	return nil

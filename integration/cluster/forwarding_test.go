@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -465,6 +466,56 @@ func TestEndpointOfOneShard(t *testing.T) {
 	f.AwaitHealthy(entry)
 	assert.Contains(t, f.Tool("reshard", entry.Addr(), "--from", "all", "--to", newcomer.ID, "--slots", "10", "--yes"), "have used several slots")
 	entry.AwaitOutput("The cluster now has several shards")
+}
+
+// The link to the primary is slower than the cluster bus, so the entry node learns of the stop before the link's last replies.
+func TestEndpointDelaysThroughGracefulStop(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 2)
+	primary, entry := f.Nodes[0], f.Nodes[2]
+	entry.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+	road := proc.NewRoad(t, primary.Addr())
+	primary.Must("CONFIG", "SET", "cluster-announce-port", road.Port())
+	entry.Await("the announced port", func() bool { return strings.Contains(entry.Do("CLUSTER", "NODES"), road.Addr()) })
+	f.AwaitReady()
+
+	w := f.write(entry)
+	w.awaitProgress(t)
+	served, waiting, replicated := f.dial(entry), f.dial(entry), f.dial(entry)
+	served.send("BRPOP early 0")
+	waiting.send("BRPOP late 0")
+	replicated.send("WAIT 3 0")
+	entry.AwaitInfo("blocked_clients", "3")
+	road.Delay(150 * time.Millisecond)
+	primary.Must("LPUSH", "early", "one")
+	primary.Stop()
+
+	require.Equal(t, "[early one]", served.next())
+	f.dial(entry).want("1", "LPUSH late two")
+	require.Equal(t, "[late two]", waiting.next())
+	w.awaitProgress(t)
+	require.Zero(t, w.reconnects.Load())
+	entry.AwaitInfo("blocked_clients", "1")
+	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
+}
+
+func TestHandoverWaitsForHeldReplies(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 2, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000", "--cluster-manual-failover-timeout", "60000")
+	primary, heir, slow := f.Nodes[0], f.Nodes[1], f.Nodes[2]
+	primary.AwaitInfo("strict_replicas", "2")
+	c := f.dial(heir)
+	c.want("2", "RPUSH q a b")
+	slow.Freeze()
+	before := heir.Number("rdb_changes_since_last_save")
+	c.send("LPOP q")
+	heir.Await("the write", func() bool { return heir.Number("rdb_changes_since_last_save") > before })
+	heir.MustRetry("CLUSTER", "FAILOVER")
+	primary.AwaitOutput("pausing writes")
+	proc.Throughout(200*time.Millisecond, func() { require.Equal(t, "master", primary.Info("role")) })
+	slow.Signal(syscall.SIGCONT)
+	require.Equal(t, "a", c.next())
+	f.AwaitReplicating(primary, heir)
 }
 
 func TestEndpointOverTLS(t *testing.T) {

@@ -17,6 +17,7 @@ type Road struct {
 
 	running sync.WaitGroup
 	rate    atomic.Int64 // see Limit
+	delay   atomic.Int64 // see Delay
 
 	mu     sync.Mutex
 	closed bool       // guarded by mu: nothing gets through
@@ -73,7 +74,7 @@ func (r *Road) enter(c net.Conn) {
 		r.running.Add(1)
 		go func() {
 			defer r.running.Done()
-			_, _ = io.Copy(way[0], r.limited(way[1])) // it ends when either end is closed
+			_, _ = io.Copy(way[0], r.limited(delayedReader{way[1], r})) // it ends when either end is closed
 			_ = c.Close()
 			_ = d.Close()
 		}()
@@ -82,6 +83,20 @@ func (r *Road) enter(c net.Conn) {
 
 // Limit sets the speed of each direction of new connections, in bytes per second; 0 is no limit.
 func (r *Road) Limit(rate int) { r.rate.Store(int64(rate)) }
+
+// Delay holds back each read of all connections for d, in both directions.
+func (r *Road) Delay(d time.Duration) { r.delay.Store(int64(d)) }
+
+type delayedReader struct {
+	from io.Reader
+	road *Road
+}
+
+func (d delayedReader) Read(p []byte) (int, error) {
+	n, err := d.from.Read(p)
+	time.Sleep(time.Duration(d.road.delay.Load()))
+	return n, err
+}
 
 func (r *Road) limited(from io.Reader) io.Reader {
 	if rate := r.rate.Load(); rate > 0 {

@@ -117,6 +117,8 @@ type Dispatcher struct {
 
 	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
 
+	linksClosing atomic.Bool // see CloseLinks
+
 	holds atomic.Pointer[slotHolds] // nil: none; written under mu
 
 	units unitHolds // see unithold.go

@@ -54,6 +54,7 @@ func (w *worker) serveForwarding(c *client, argv [][]byte) {
 func (d *Dispatcher) closeForwarding(c *client) {
 	if f := c.forwarding; f.link != nil {
 		d.Stats.Links.Add(-1)
+		close(f.link.closed)
 	} else {
 		f.forwarder.Closed()
 	}

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -16,6 +17,7 @@ type link struct {
 	login      *acl.Account         // the user that opened it
 	mayForward func(*acl.User) bool // reports whether a version of login may have a link
 	checked    *acl.User            // the last version that passed
+	closed     chan struct{}        // immutable; closed with the connection
 
 	user   *acl.Account // named by the last context that named an existing one
 	addr   []byte       // of the endpoint client
@@ -59,7 +61,7 @@ func (d *Dispatcher) AcceptOwnLink(sc *server.Conn) {
 }
 
 func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*acl.User) bool) {
-	c.forwarding = &forwarding{declines: true, link: &link{login: login, mayForward: mayForward}}
+	c.forwarding = &forwarding{declines: true, link: &link{login: login, mayForward: mayForward, closed: make(chan struct{})}}
 	c.isLink.Store(true)
 	c.sess.SetAccount(login)
 	c.sess.Set(session.NoEvict)
@@ -68,6 +70,9 @@ func (d *Dispatcher) startLink(c *client, login *acl.Account, mayForward func(*a
 	c.conn.CloseOnDoubt()
 	c.conn.SetProto(resp.RESP3) // invalidations must be distinguishable from replies in either protocol
 	d.Stats.Links.Add(1)
+	if d.linksClosing.Load() { // CloseLinks may not have seen isLink
+		c.conn.Do(func() { d.closeLink(c) })
+	}
 }
 
 // addr is the client's address. For a link it is that of the endpoint client.
@@ -104,7 +109,8 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 	k := f.link
 	switch {
 	case !k.authorized():
-		w.d.closeLink(c)
+		writeDeclined(c.out, LinkClosing)
+		c.conn.CloseAfterReply()
 	case c.conn.Pending() >= maxLinkOutput:
 		awaitOutput(c.conn)
 	case isLinkContext(argv):
@@ -246,27 +252,48 @@ func (t *ticket) announce() {
 	t.c.out.Raw(out.Bytes())
 }
 
-// CloseLinks tells the entry nodes that their unanswered requests did not run, and closes the links. Call it before the server
-// stops. Any goroutine.
-func (d *Dispatcher) CloseLinks() {
+// CloseLinks declines the unanswered requests of all links, and waits until the entry nodes have closed them or ctx ends. Links
+// that open later are declined too. The loops must be running.
+func (d *Dispatcher) CloseLinks(ctx context.Context) {
+	d.linksClosing.Store(true) // before the links are listed; see startLink
+	var closed []<-chan struct{}
 	d.each(func(c *client) {
 		if c.isLink.Load() {
+			closed = append(closed, c.forwarding.link.closed)
 			c.conn.Do(func() { d.closeLink(c) })
 		}
 	})
+	for _, done := range closed {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
+// closeLink declines the requests that have not run, after the replies of those that have.
 func (d *Dispatcher) closeLink(c *client) {
-	defer c.conn.CloseAfterReply()
+	if c.conn.Closing() {
+		return
+	}
 	if t := c.ticket; t != nil {
-		if !t.keyed() {
-			return // the command has run and waits for its result
+		won := false
+		if t.keyed() || t.p.Data { // any other command has run and waits for its result
+			won, _ = t.claim()
 		}
-		if won, _ := t.claim(); !won {
+		if !won { // its reply is on the way, or a script holds its stripes
+			postLater(c.conn.Do, func() { d.closeLink(c) })
 			return
 		}
 		t.leave()
 	}
 	d.unhold(c)
+	declineRest(c)
+}
+
+// declineRest ends a link. REQUIRES: none of its unanswered requests has had an effect.
+func declineRest(c *client) {
 	writeDeclined(c.out, LinkClosing)
+	c.conn.Linger()
 }

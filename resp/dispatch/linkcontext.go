@@ -23,7 +23,7 @@ const (
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
 	// LinkSkipped declines a request that follows a declined one in its batch.
 	LinkSkipped resp.Error = "TRYAGAIN an earlier request did not run"
-	// LinkClosing declines every unanswered request. The node then closes the link.
+	// LinkClosing declines every unanswered request. The node discards all further input, and the entry node closes the link.
 	LinkClosing resp.Error = "CLUSTERDOWN the node is shutting down"
 )
 

@@ -204,6 +204,11 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 	out.Proto = t.c.sess.Proto()
 	mark := out.Len()
 	reply(out)
+	if t.p.Data && t.c.isLink.Load() && t.c.conn.Closing() { // a demotion has ended a WAIT, which the new primary can answer
+		discardReply(out, mark)
+		declineRest(t.c)
+		return
+	}
 	if t.c.sessionChanged() { // a subscription that waited for the other nodes
 		t.c.updateCost()
 	}

@@ -11,6 +11,7 @@ type deferred struct {
 	malformed resp.Error // a protocol error to report after the owed replies
 	drained   func()     // see OnDrained
 	noRecant  bool       // see CloseOnDoubt
+	lingers   bool       // see Linger
 }
 
 // Write appends b to the output, behind earlier pushes and subject to the output limit. It may be called anywhere on the loop.
@@ -52,6 +53,14 @@ func (c *Conn) SetOwed(on bool) {
 
 // OnDrained calls f once, on the loop, when all output has been sent. REQUIRES: Pending is not 0.
 func (c *Conn) OnDrained(f func()) { c.drained = f }
+
+// Linger is CloseAfterReply, but discards input until the peer closes its side or the server stops. Closing a socket that still
+// receives input resets it, which destroys the replies in transit. On the loop.
+func (c *Conn) Linger() {
+	c.lingers = true
+	c.UnlimitInput()
+	c.CloseAfterReply()
+}
 
 // CloseOnDoubt makes Server.Doubt close the connection instead of replacing its held replies. On the loop.
 func (c *Conn) CloseOnDoubt() { c.noRecant = true }

@@ -228,6 +228,7 @@ func (l *Loop) flushStats() {
 func (l *Loop) stopGracefully() {
 	l.stopping = true
 	for _, c := range l.all {
+		c.lingers = false
 		c.closeAfterReply(ErrStopped)
 	}
 }

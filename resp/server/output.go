@@ -1,5 +1,10 @@
 package server
 
+import (
+	"errors"
+	"syscall"
+)
+
 const (
 	chunkBytes = 64 << 10  // unsent output of this size moves to the chunk queue
 	maxWrite   = 256 << 10 // bytes per write call of a single buffer
@@ -52,7 +57,7 @@ func (l *Loop) flush(c *Conn) {
 	pending := c.Pending()
 	if pending == 0 {
 		l.releaseOutput(c)
-		if c.afterReply != nil {
+		if c.afterReply != nil && !c.lingers {
 			c.Close(c.afterReply)
 		}
 		if f := c.drained; f != nil {
@@ -143,7 +148,10 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 	case err == errAgain:
 		return 0, true, true
 	case err != nil:
-		c.Close(err)
+		// The replies that arrived before a reset are still readable, and the read after them closes the connection.
+		if c.receiver == nil || !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+			c.Close(err)
+		}
 		return 0, false, false
 	}
 	l.netOut += int64(n)

@@ -162,12 +162,16 @@ type Backoff struct {
 // Backoff returns a new Backoff.
 func (c *Client) Backoff() *Backoff { return &Backoff{e: c.loop.e} }
 
-// Wait sleeps until the next attempt. It returns a resp.Error once the retry time has passed since its first call.
+// Wait sleeps until the next attempt. It returns a resp.Error once the retry time has passed since its first call, and another
+// error if the node stops.
 func (b *Backoff) Wait(ctx context.Context) error {
 	return b.waitAfter(ctx, resp.ErrClusterDown, false)
 }
 
 func (b *Backoff) waitAfter(ctx context.Context, reason resp.Error, redirected bool) error {
+	if b.e.retriesEnded.Load() {
+		return errStopping
+	}
 	delay, ok := b.retry.next(time.Now(), b.e.deps.Settings().RetryFor, redirected)
 	if !ok {
 		b.e.Stats.TimedOut.Inc()

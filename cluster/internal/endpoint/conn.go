@@ -261,6 +261,11 @@ func (c *conn) Closed() {
 // closeInDoubt closes the connection after the replies that are known, as a crashed server would.
 func (c *conn) closeInDoubt() {
 	c.loop.e.Stats.InDoubt.Inc()
+	c.hangUp()
+}
+
+// hangUp closes the connection after the replies that have been written.
+func (c *conn) hangUp() {
 	c.socket.CloseAfterReply()
 	c.resume()
 	c.abandon()

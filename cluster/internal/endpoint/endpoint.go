@@ -23,6 +23,7 @@ import (
 	"crypto/tls"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/peers"
@@ -39,6 +40,8 @@ type Settings struct {
 	Parallel bool
 	// RetryFor is how long a request is retried before it fails.
 	RetryFor time.Duration
+	// NodeTimeout is how long a node must be silent before its links are given up.
+	NodeTimeout time.Duration
 	// Strict makes a shortage of replicas a reason to retry.
 	Strict bool
 }
@@ -91,6 +94,8 @@ type Endpoint struct {
 	announcer announcer
 	audience  audience
 
+	retriesEnded atomic.Bool // see Drain
+
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup // handlers and dials; added to only on a loop
@@ -134,11 +139,13 @@ func (e *Endpoint) ViewChanged() {
 }
 
 // Drain stops accepting requests, and waits until those in progress are answered or ctx ends. Blocked clients are unblocked
-// on the owner, so that an element that was just taken for one still reaches it. The loops must be running.
+// on the owner, so that an element that was just taken for one still reaches it. Retries end after drainRetryTime. The loops must
+// be running.
 func (e *Endpoint) Drain(ctx context.Context) {
 	if e.Stats.Clients.Load() == 0 {
 		return
 	}
+	defer time.AfterFunc(drainRetryTime, func() { e.retriesEnded.Store(true) }).Stop()
 	idle := make(chan struct{}, len(e.loops))
 	for _, l := range e.loops {
 		l.events.Post(func() { l.drain(idle) })

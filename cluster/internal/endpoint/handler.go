@@ -157,6 +157,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	var refusal resp.Error
 	if errors.As(err, &refusal) {
 		reply = errorReply(refusal)
+	} else if errors.Is(err, errStopping) {
+		c.hangUp()
+		return
 	} else if err != nil {
 		c.closeInDoubt()
 		return

@@ -156,8 +156,9 @@ func (l *loop) maintain() {
 	}
 }
 
-// lost reports whether the replies of an unreachable node are no longer worth waiting for. While it owns slots it may only be slow,
-// and giving up would leave the outcome of its writes unknown.
+// lost reports whether the replies of a node that is down are no longer worth waiting for. Giving up leaves the outcome of its
+// writes unknown. While it owns slots, it may only be slow. If it was heard from recently, it has stopped gracefully, and its last
+// replies are still in transit.
 func (p *peer) lost() bool {
 	now := p.loop.events.Mono
 	if p.node.Health == topology.Online {
@@ -167,7 +168,9 @@ func (p *peer) lost() bool {
 	if p.downSince == 0 || len(p.links) == 0 {
 		p.downSince = now
 	}
-	return p.node.SlotCount == 0 || now-p.downSince > int64(p.loop.e.deps.Settings().RetryFor)
+	set := p.loop.e.deps.Settings()
+	silent := p.loop.events.NowMs-p.node.PongMs >= set.NodeTimeout.Milliseconds()
+	return p.node.SlotCount == 0 && silent || now-p.downSince > int64(set.RetryFor)
 }
 
 func (k *link) loginOverdue() bool {

@@ -379,6 +379,10 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
+	if e.retriesEnded.Load() && c.queue.at(0) == r {
+		c.hangUp()
+		return
+	}
 	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"errors"
 	"strings"
 	"time"
 
@@ -15,6 +16,9 @@ const (
 	errUnknownNode resp.Error = "CLUSTERDOWN The node is not a member of the cluster"
 	errLinkLost    resp.Error = "CLUSTERDOWN The connection to the owner of the key was lost"
 )
+
+// errStopping ends the retries of a request that did not run, and closes its connection.
+var errStopping = errors.New("the entry node is stopping")
 
 // result is the outcome of sending a request once.
 type result struct {
@@ -85,6 +89,7 @@ const (
 	immediateRetries = 3 // redirections that are followed without a delay; more indicate views that disagree
 	firstRetryDelay  = time.Millisecond
 	maxRetryDelay    = 50 * time.Millisecond
+	drainRetryTime   = time.Second // bounds the stop of a node when the rest of the cluster is down
 )
 
 // retryState paces the attempts of a request.
