@@ -40,7 +40,8 @@ type client struct {
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
 
-	waitedForUnits bool // the call is being retried for that reason; see scanner
+	parkedUntil    int64 // ticket.until of the postponed call, if it was parked before
+	waitedForUnits bool  // the call is being retried for that reason; see scanner
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so

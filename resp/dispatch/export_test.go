@@ -1,6 +1,9 @@
 package dispatch
 
-import "github.com/sextantdb/sextant/resp/server"
+import (
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store"
+)
 
 // SomeoneWaits reports whether a loop's worker waits for stripes.
 func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
@@ -14,4 +17,17 @@ func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].
 // EffectsBytes is the memory that l's worker keeps for effects. On l.
 func (d *Dispatcher) EffectsBytes(l *server.Loop) int {
 	return cap(d.workers[l.Index()].ctx.Effects.Buf)
+}
+
+// ParkedTimeouts returns the timeout in milliseconds of each client that waits for keys.
+func (d *Dispatcher) ParkedTimeouts() (ms []int64) {
+	var x store.Txn
+	x.BeginAll(d.store, 0)
+	defer x.End()
+	for i := range d.lots {
+		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
+			ms = append(ms, t.p.TimeoutMs)
+		}
+	}
+	return ms
 }

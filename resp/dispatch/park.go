@@ -23,6 +23,7 @@ type ticket struct {
 	cmd    *command.Command
 	silent bool        // the client does not want the reply (CLIENT REPLY)
 	timer  *time.Timer // set by start, on the client's loop
+	until  int64       // when the timeout ends, on Dispatcher.clock; 0 if there is none
 	bytes  int64       // Park.Bytes, and the queues and classes that it created
 
 	// The same, only with Park.Keys.
@@ -63,8 +64,9 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 	if f := w.client.forwarding; f != nil {
 		f.shorten(&p)
 	}
+	until := w.keepDeadline(&p)
 	t := &ticket{
-		w: w, c: w.client, p: p, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
+		w: w, c: w.client, p: p, until: until, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
 		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),
 	}
 	w.parked = t
@@ -87,6 +89,19 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 	w.client.updateCost()
 	w.d.Stats.Blocked.Add(1) // last: whom it counts is in all queues
 	return t
+}
+
+// keepDeadline returns when the timeout of p ends, or 0. A call that was parked before it had to wait for its slot keeps its deadline.
+func (w *worker) keepDeadline(p *command.Park) int64 {
+	const ms = int64(time.Millisecond)
+	if p.TimeoutMs <= 0 || p.TimeoutMs > math.MaxInt64/2/ms {
+		return 0
+	}
+	now := w.d.clock()
+	if until := w.client.parkedUntil; until != 0 {
+		p.TimeoutMs = max(min(p.TimeoutMs, (until-now+ms-1)/ms), p.RetryMs+1)
+	}
+	return now + p.TimeoutMs*ms
 }
 
 // start begins the time-out, once the stripes are unlocked. On the client's loop, as all below
@@ -224,11 +239,11 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 	t.c.conn.Resume()
 }
 
-// walkAnew runs the call of a ticket that has ended as if it had just come. Its time begins anew.
+// walkAnew runs the call of a ticket that has ended as if it had just come, but with the same deadline.
 func (t *ticket) walkAnew() {
 	t.leave()
 	c := t.c
-	c.postponed, c.asking = t.argv, t.asking
+	c.postponed, c.asking, c.parkedUntil = t.argv, t.asking, t.until
 	if t.silent {
 		c.sess.Set(session.ReplySkip)
 	}
@@ -480,7 +495,7 @@ func (d *Dispatcher) unhold(c *client) {
 	if c.postponed == nil {
 		return
 	}
-	c.postponed = nil
+	c.postponed, c.parkedUntil = nil, 0
 	d.Stats.Blocked.Add(-1)
 	d.mu.Lock()
 	for _, held := range []*aside{&d.mu.pause.held, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
@@ -507,7 +522,9 @@ func (w *worker) retry(c *client) {
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	w.ended = 0
 	c.out.Proto = c.sess.Proto()
-	w.serve(c, argv)
+	if w.serve(c, argv); c.postponed == nil {
+		c.parkedUntil = 0
+	}
 	w.holdReply(c)
 	c.updateCost()
 	c.conn.Resume()
