@@ -59,6 +59,20 @@ func (c crossShardNode) Commit(ctx context.Context, durable bool) error {
 	return c.n.commits.Wait(ctx, level)
 }
 
+func (c crossShardNode) Script(digest string) []byte {
+	if s := c.n.scripts.Find([]byte(digest)); s != nil {
+		return []byte(s.Body)
+	}
+	return nil
+}
+
+func (c crossShardNode) Library(function string) []byte {
+	if f := c.n.scripts.Libraries().Function([]byte(function)); f != nil {
+		return []byte(f.Library.Code)
+	}
+	return nil
+}
+
 func (c crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) service.Delivery {
 	return delivery(c.n.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
 }
@@ -89,6 +103,7 @@ func (n *Node) crossShardFindings() []health.Finding {
 // serveCrossSlot is the endpoint's handler of units that span slots.
 func (n *Node) serveCrossSlot(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
+	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command(cmd))
 	}

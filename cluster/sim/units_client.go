@@ -104,7 +104,7 @@ func (w *World) startUnit(r *rng, s *server) {
 	o.writeCount = len(writes)
 	var probed [][]byte
 	if planned {
-		u.Plan = func(replies [][]byte, _ int64) []txn.Op {
+		u.Plan = func(replies [][]byte) []txn.Op {
 			probed = replies
 			return writes
 		}

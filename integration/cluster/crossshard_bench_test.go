@@ -1,43 +1,79 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
-// BenchmarkCrossShard sends one request at a time to the endpoint of a replica, in a cluster of three shards with one replica each.
-// cpu-µs/op is the CPU time of all six nodes. docs/performance.md has the command and the results.
+// BenchmarkCrossShard sends requests to the endpoint of a replica, in a cluster of three shards with one replica each. Each client has
+// its own slots and sends one request at a time. cpu-µs/op is the CPU time of all six nodes. docs/performance.md has the command and
+// the results.
 func BenchmarkCrossShard(b *testing.B) {
 	for _, mode := range []string{"async", "strict"} {
 		b.Run(mode, func(b *testing.B) {
 			g, port := newGrid(b, 5, "--cluster-consistency", mode), strconv.Itoa(proc.FreePort(b))
 			entry := g.NewNode("--cluster-endpoint-port", port).Start()
 			g.formOurs(1)
-			s := dialogueWith(b, net.JoinHostPort(entry.Host, port))
+			// A, B and C stand for a key on the first, second and third shard.
 			for _, c := range []struct{ name, split, command string }{
-				{"MGET-1-slot", "no", "MGET {b}1 {b}2"}, {"MGET-2-shards", "no", "MGET b c"}, {"MGET-3-shards", "no", "MGET b c a"},
-				{"MGET-3-shards-split", "yes", "MGET b c a"},
-				{"MSET-1-slot", "no", "MSET {b}1 x {b}2 x"}, {"MSET-2-shards", "no", "MSET b x c x"}, {"MSET-3-shards", "no", "MSET b x c x a x"},
-				{"MSET-3-shards-split", "yes", "MSET b x c x a x"},
+				{"MGET-1-slot", "no", "MGET B B"}, {"MGET-2-shards", "no", "MGET A B"}, {"MGET-3-shards", "no", "MGET A B C"},
+				{"MGET-3-shards-split", "yes", "MGET A B C"},
+				{"MSET-1-slot", "no", "MSET B x B x"}, {"MSET-2-shards", "no", "MSET A x B x"}, {"MSET-3-shards", "no", "MSET A x B x C x"},
+				{"MSET-3-shards-split", "yes", "MSET A x B x C x"},
 			} {
-				b.Run(c.name, func(b *testing.B) {
-					entry.Must("CONFIG", "SET", "cluster-cross-shard-split", c.split)
-					argv, before := strings.Fields(c.command), g.cpuSeconds()
-					for b.Loop() {
-						reply, err := s.Do(argv...)
-						require.NoError(b, err)
-						require.NoError(b, reply.Err())
-					}
-					b.ReportMetric((g.cpuSeconds()-before)*1e6/float64(b.N), "cpu-µs/op")
-				})
+				for _, clients := range []int{1, 50} {
+					b.Run(fmt.Sprintf("%s/clients=%d", c.name, clients), func(b *testing.B) {
+						entry.Must("CONFIG", "SET", "cluster-cross-shard-split", c.split)
+						benchmarkClients(b, g, net.JoinHostPort(entry.Host, port), c.command, clients)
+					})
+				}
 			}
 		})
+	}
+}
+
+func benchmarkClients(b *testing.B, g *grid, endpoint, command string, clients int) {
+	var sent atomic.Int64
+	var all sync.WaitGroup
+	start := make(chan struct{})
+	for i := range clients {
+		const third = slot.Count/3 + 1
+		keys := strings.NewReplacer("A", keyOfSlot(i), "B", keyOfSlot(third+i), "C", keyOfSlot(2*third+i))
+		s, argv := dialogueWith(b, endpoint), strings.Fields(keys.Replace(command))
+		all.Go(func() {
+			for <-start; sent.Add(1) <= int64(b.N); {
+				if reply, err := s.Do(argv...); !assert.NoError(b, errors.Join(err, reply.Err())) {
+					return
+				}
+			}
+		})
+	}
+	before := g.cpuSeconds()
+	b.ResetTimer()
+	close(start)
+	all.Wait()
+	b.StopTimer()
+	b.ReportMetric((g.cpuSeconds()-before)*1e6/float64(b.N), "cpu-µs/op")
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "requests/s")
+}
+
+func keyOfSlot(at int) string {
+	for i := 0; ; i++ {
+		if key := strconv.Itoa(i); int(slot.OfString(key)) == at {
+			return key
+		}
 	}
 }
 

@@ -24,7 +24,10 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-var faultRounds = flag.Int("crossshard.rounds", 1, "how often TestCrossShardUnderFaults repeats its faults")
+var (
+	faultRounds = flag.Int("crossshard.rounds", 1, "how often TestCrossShardUnderFaults repeats its faults")
+	linkDelay   = flag.Duration("crossshard.delay", 0, "the longest delay that TestCrossShardUnderFaults adds to a message between nodes")
+)
 
 var (
 	accounts     = []string{"{a}account", "{b}account", "{c}account", "{d}account", "{f}account", "{g}account"}
@@ -105,6 +108,10 @@ func (w *workload) exec(c *client.Client, commands ...[]string) error {
 
 func (w *workload) transfer(c *client.Client) error {
 	from, to := twoOf(accounts)
+	if rand.IntN(2) == 0 {
+		const add = "return redis.call('INCRBY', KEYS[1], ARGV[1])"
+		return w.exec(c, proc.Words("EVAL", add, 1, from, -5), proc.Words("EVALSHA", digest(add), 1, to, 5))
+	}
 	return w.exec(c, []string{"DECRBY", from, "7"}, []string{"INCRBY", to, "7"})
 }
 
@@ -214,6 +221,7 @@ func TestCrossShardUnderFaults(t *testing.T) {
 			port := strconv.Itoa(proc.FreePort(t))
 			s := newSplit(t, 6, "--cluster-consistency", "strict", "--cluster-node-timeout", "1000", "--appendonly", "yes",
 				"--event-loops", loops, "--cluster-endpoint-port", port)
+			s.delay.Store(int64(*linkDelay))
 			var endpoints []string
 			for _, n := range s.Nodes {
 				endpoints = append(endpoints, net.JoinHostPort(n.Host, port))
@@ -221,7 +229,7 @@ func TestCrossShardUnderFaults(t *testing.T) {
 			dialogueWith(t, endpoints[0]).do("RPUSH " + lists[0] + " 0 1 2 3 4 5 6 7 8 9")
 			w := startWorkload(t, endpoints)
 			for range *faultRounds {
-				for _, fault := range []func(*split){killPrimary, reshardAccounts, isolatePrimary} {
+				for _, fault := range []func(*split){killPrimary, reshardAccounts, isolatePrimary, handOver} {
 					w.awaitProgress()
 					fault(s)
 					s.AwaitReady()
@@ -263,6 +271,18 @@ func killPrimary(s *split) {
 	s.Kill(victim)
 	s.primaryOf(key)
 	victim.Start()
+}
+
+func handOver(s *split) {
+	at := s.primaryOf(accounts[rand.IntN(len(accounts))])
+	s.Await("a handover", func() bool {
+		for _, n := range s.Nodes {
+			if n.Info("master_host") == s.hosts[at] {
+				n.Do("CLUSTER", "FAILOVER")
+			}
+		}
+		return proc.Poll(time.Second, func() bool { return s.Nodes[at].Info("role") == "slave" })
+	})
 }
 
 func isolatePrimary(s *split) {

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"encoding/binary"
+	"crypto/sha1" //nolint:gosec // EVALSHA names scripts by SHA-1
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -69,6 +69,10 @@ func (s dialogue) do(commands string) (reply string) {
 	return reply
 }
 
+const appendScript = "return(redis.pcall('APPEND',KEYS[1],ARGV[1]))"
+
+func digest(script string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(script))) } //nolint:gosec // the name of a script
+
 // randomCommand returns a command on random keys, some of which have the wrong type.
 func randomCommand(r *rand.Rand) string {
 	templates := []string{
@@ -86,6 +90,8 @@ func randomCommand(r *rand.Rand) string {
 		"BITOP XOR K K K", "BITOP NOT K K", "PFCOUNT K K", "PFMERGE K K K", "LCS K K", "SORT K ALPHA STORE K", "GEOSEARCHSTORE K K FROMLONLAT 1 1 BYRADIUS 900 km",
 		"MULTI;INCR K;LPUSH K V;PING;MGET K K;DEL K K;EXEC", "MULTI;MSET K V K V;SELECT 1;APPEND K V;SELECT 0;BLPOP K 0;EXEC",
 		"WATCH K K;SET K V;MULTI;STRLEN K;SET K V;EXEC", "WATCH a b;MULTI;EXEC",
+		"MULTI;GET K;EVAL " + appendScript + " 1 K V;GET K;EVALSHA " + digest(appendScript) + " 1 K V;EVAL_RO return{KEYS,#ARGV} 1 K V;EVAL return(1) 0;EXEC",
+		"MULTI;SET K V;COMMAND GETKEYS GET K;ACL WHOAMI;EVALSHA " + digest("unknown") + " 1 K;FCALL unknown 1 K;EVAL ( 1 K;MGET a b;EXEC",
 	}
 	var b strings.Builder
 	for word := range strings.SplitSeq(strings.ReplaceAll(templates[r.IntN(len(templates))], ";", " ; "), " ") {
@@ -151,8 +157,43 @@ func TestCrossShardCommands(t *testing.T) {
 		for _, keys := range []string{"b c", "b f"} {
 			require.Regexp(t, "^-CROSSSLOT.*hash tag, or use one shard", s.do("EVAL return 2 "+keys))
 			require.Regexp(t, "^-CROSSSLOT.*split by key", s.do("MULTI;SET a 1;RENAME "+keys+";EXEC"))
+			require.Regexp(t, "^-CROSSSLOT.*hash tag, or use one shard", s.do("MULTI;SET a 1;EVAL return 2 "+keys+";EXEC"))
+			require.Regexp(t, "^-EXECABORT.*'dbsize' covers all shards", s.do("MULTI;SET a 1;MGET "+keys+";DBSIZE;EXEC"))
+			require.Regexp(t, "^-CROSSSLOT.*'migrate'.*because", s.do("MULTI;SET a 1;MIGRATE 127.0.0.1 1 b 0 1;EXEC"))
 			require.Equal(t, "0", s.do("EXISTS a"))
 		}
+	})
+	run("a script in a transaction uses only its own slot", func(t *testing.T, s dialogue) {
+		const set = "EVAL return(redis.pcall('SET',ARGV[1],1))"
+		for _, other := range []string{"c", "f"} {
+			require.Regexp(t, `^\[1 OK -ERR.*only use the slot.* -ERR.*only use the slot.* -ERR.*whole keyspace\]$`,
+				s.do("MULTI;LPUSH "+other+" x;"+set+" 1 b {b}undeclared;"+set+" 1 b "+other+";"+set+" 0 "+other+";EVAL return(redis.pcall('FLUSHALL')) 1 b;EXEC"))
+			require.Equal(t, "[list 1]", s.do("MULTI;TYPE "+other+";GET {b}undeclared;EXEC"))
+		}
+		require.Regexp(t, `^\[1 OK \[w\] -ERR BY option.*\]$`, s.do("MULTI;RPUSH a 1;SET {a}1 w;SORT a GET {a}*;SORT c BY {k}*;EXEC"))
+	})
+	run("a script is found on the entry node or on the owner", func(t *testing.T, s dialogue) {
+		s.do("SCRIPT LOAD return(1)")
+		c.Nodes[1].Must("SCRIPT", "FLUSH")
+		c.Nodes[2].Must("SCRIPT", "LOAD", "return(2)")
+		require.Equal(t, "[1 2]", s.do("MULTI;EVALSHA "+digest("return(1)")+" 1 c;EVALSHA_RO "+digest("return(2)")+" 1 a;EXEC"))
+	})
+	run("an endless script is stopped", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[1], "busy-reply-threshold", "20")
+		require.Regexp(t, `^\[1 -ERR Script stopped.* 2 1\]$`, s.do("MULTI;INCR a;EVAL redis.call('INCR','c')repeat(pcall)(type,1)until(false) 1 c;INCR c;INCR b;EXEC"))
+	})
+	run("commands without keys run only if the transaction does", func(t *testing.T, s dialogue) {
+		require.Regexp(t, `(?s)^\[OK \[maxmemory 0\] OK .*db0:keys=2.* \[news 0\]\]$`, s.do("MULTI;SET a 1;CONFIG GET maxmemory;SET c 1;INFO keyspace;PUBSUB NUMSUB news;EXEC"))
+		c.Nodes[0].Do("AUTH", "nobody", "wrong")
+		require.Equal(t, "(nil)", s.do("WATCH a;SET a 2;MULTI;GET c;ACL LOG RESET;EXEC"))
+		require.Contains(t, c.Nodes[0].Do("ACL", "LOG"), "nobody")
+	})
+	run("a slot that was left migrating ends the wait", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[0], "cluster-endpoint-retry-timeout", "50")
+		c.Nodes[1].MustRetry("CLUSTER", "SETSLOT", slot.OfString("c"), "MIGRATING", c.Nodes[2].ID)
+		require.Regexp(t, "^-CLUSTERDOWN Slot 7365 is still being migrated", s.do("MSET b 1 c 1"))
+		c.Nodes[1].MustRetry("CLUSTER", "SETSLOT", slot.OfString("c"), "STABLE")
+		require.Equal(t, "0", s.do("EXISTS b"))
 	})
 	run("size limit", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[0], "cluster-cross-shard-max-size", "2048")
@@ -161,6 +202,9 @@ func TestCrossShardCommands(t *testing.T) {
 			require.Regexp(t, "^-CROSSSLOT.*cluster-cross-shard-max-size", s.do(command))
 		}
 		require.Equal(t, "kept", s.do("GET a"))
+		c.Nodes[1].Must("RPUSH", "k", strings.Repeat("x", 3000))
+		require.Regexp(t, "^-CROSSSLOT.*cluster-cross-shard-max-size", s.do("LMOVE k {a}list LEFT LEFT"))
+		require.Equal(t, "1", s.do("LLEN k"))
 		require.Equal(t, "OK", s.do("RENAME b c"), "a value that is only replaced is not copied")
 	})
 	run("options count once for each key", func(t *testing.T, s dialogue) {
@@ -169,12 +213,24 @@ func TestCrossShardCommands(t *testing.T) {
 		require.Regexp(t, "^-CROSSSLOT.*max-size", s.do("XREAD"+strings.Repeat(" COUNT 1", 20)+" STREAMS"+keys+strings.Repeat(" 0", 20)))
 		require.Regexp(t, "^-CROSSSLOT.*max-size", s.do("MSETEX 20"+keys+" c c"+keys[4:]+" EX "+strings.Repeat("1", 500)))
 	})
-	run("the replies of reads are bounded", func(t *testing.T, s dialogue) {
-		configure(t, c.Nodes[1], "cluster-cross-shard-max-size", "1024")
-		s.do("SADD c member;SETRANGE k 10000 x")
-		require.Regexp(t, "^-ERR The reply is too large", s.do("MGET a k k"))
-		require.Regexp(t, "^-EXECABORT.*too large", s.do("MULTI;INCR a;SRANDMEMBER c -100000;EXEC"))
-		require.Regexp(t, `^\[1 -ERR The reply is too large.* 1\]$`, s.do("MULTI;INCR a;SRANDMEMBER c -100000;INCR g;EXEC"))
+	run("a step may exceed proto-max-bulk-len", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[1], "proto-max-bulk-len", "1mb")
+		value := strings.Repeat("x", 600<<10)
+		require.Equal(t, "OK", s.do("MSET c "+value+" k "+value))
+	})
+	run("the replies of reads are bounded, wherever the slots are", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[0], "cluster-cross-shard-max-size", "1024")
+		s.do("SADD c member;SETRANGE k 10000 x;SETRANGE b 10000 x;SETRANGE f 10000 x")
+		for _, other := range []string{"k", "f"} {
+			require.Regexp(t, "^-ERR The reply is too large", s.do("MGET b "+other))
+			require.Regexp(t, "^-EXECABORT.*too large", s.do("MULTI;INCR {"+other+"}n;GET b;GET b;EXEC"))
+			require.Regexp(t, `^\[10002 -ERR The reply is too large.* 10002 -ERR The reply is too large.*\]$`,
+				s.do("MULTI;SETRANGE b 10001 x;GET b;SETRANGE "+other+" 10001 x;GET "+other+";EXEC"))
+			require.Equal(t, "0", s.do("EXISTS {"+other+"}n"))
+		}
+		require.Regexp(t, `^\[1 0 -ERR The reply is too large.* 1\]$`, s.do("MULTI;INCR a;SADD c member;SRANDMEMBER c -100000;INCR g;EXEC"))
+		configure(t, c.Nodes[0], "cluster-cross-shard-split", "yes")
+		require.Regexp(t, "^-ERR The reply is too large", s.do("MGET b k"))
 		job := strings.Repeat("x", 20000)
 		require.Equal(t, "[g "+job+"]", s.do("DEL g;RPUSH g "+job+";BLPOP g b 0"), "a pop delivers what it takes")
 	})
@@ -199,7 +255,13 @@ func TestCrossShardCommands(t *testing.T) {
 		require.Equal(t, "[new new]", s.do("MGET b c"))
 	})
 	run("a shard that refuses leaves all unchanged", func(t *testing.T, s dialogue) {
+		s.do("SADD f member;SADD k member")
 		configure(t, c.Nodes[1], "maxmemory", "1")
+		for _, command := range []string{"RENAME f c", "RENAMENX f c", "SMOVE f c member", "RENAME k c"} {
+			require.Regexp(t, "^-OOM", s.do(command), command)
+		}
+		require.Equal(t, "OK", s.do("RENAME k f"), "a full shard can give data away")
+		require.Regexp(t, "^-EXECABORT.*OOM", s.do("MULTI;SET a 1;EVAL "+appendScript+" 1 c x;EXEC"))
 		require.Regexp(t, "^-OOM", s.do("MSET a 1 b 1 c 1"))
 		require.Regexp(t, "^-EXECABORT.*OOM", s.do("MULTI;SET a 1;SET b 1;SET c 1;EXEC"))
 		require.Equal(t, "0", s.do("EXISTS a b c"))
@@ -213,6 +275,10 @@ func TestCrossShardCommands(t *testing.T) {
 		c.Nodes[1].Must("ACL", "SETUSER", "mover", "-rename")
 		require.Regexp(t, "^-NOPERM", s.do("RENAME b c"))
 		require.Equal(t, "OK", s.do("RENAME b a"))
+		for _, n := range c.Nodes {
+			n.Must("ACL", "SETUSER", "mover", "+eval", "+multi", "+exec", "+get")
+		}
+		require.Regexp(t, `^\[\(nil\) -NOPERM ACL failure in script.*\]$`, s.do("MULTI;GET f;EVAL "+appendScript+" 1 k x;EXEC"))
 		c.Nodes[1].Must("ACL", "SETUSER", "narrow", "on", "nopass", "~b", "+@all")
 		require.Regexp(t, "^-NOPERM Only a node", dialogueWith(t, c.Nodes[1].Addr()).do("AUTH narrow any;CLUSTER TXNSTEP x"))
 	})
@@ -254,7 +320,7 @@ func TestCrossShardCommands(t *testing.T) {
 	})
 	run("a hold without a coordinator times out", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[1], "cluster-node-timeout", "1000")
-		c.Nodes[1].Must("CLUSTER", "TXNSTEP", holdRequest(1, "c", ""))
+		c.Nodes[1].Must("CLUSTER", "TXNSTEP", holdRequest(1, "c"))
 		require.Equal(t, "OK", s.do("MSET b 1 c 1"))
 	})
 	run("the checker fails without holds", func(t *testing.T, _ dialogue) {
@@ -265,29 +331,6 @@ func TestCrossShardCommands(t *testing.T) {
 			return !w.stop().linearizable(t)
 		})
 	})
-}
-
-// holdRequest encodes a step of a coordinator as docs/formats.md specifies it: hold key, and unless home is empty prepare INCR key.
-func holdRequest(seq int, key, home string) []byte {
-	var b []byte
-	numbers := func(all ...int) {
-		for _, n := range all {
-			b = binary.AppendUvarint(b, uint64(n))
-		}
-	}
-	text := func(s string) { numbers(len(s)); b = append(b, s...) }
-	const hold, prepare = 1, 3
-	if home == "" {
-		numbers(hold, 0, 0, seq, 0, 0, 0, 0, 0)
-	} else {
-		numbers(hold, prepare, 0, seq, 0, 0, int(slot.OfString(home)), 0, 1, 0, 2)
-		text("INCR")
-		text(key)
-	}
-	numbers(1)
-	text("default")
-	numbers(2, 1, int(slot.OfString(key)), 0, 0, 0, 0)
-	return b
 }
 
 // A prepared transaction whose home is down survives a restart from both kinds of file, keeps its slot unchanged and in place,
@@ -303,7 +346,7 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 		owner.MustRetry("SET", tag+"evictable", "1")
 		owner.MustRetry("SET", tag+"expired", "1", "PX", 1)
 	}
-	owner.Must("CLUSTER", "TXNSTEP", holdRequest(1, "c", "a"))
+	owner.Must("CLUSTER", "TXNSTEP", prepareRequest(1, "c", "default", "INCR c"))
 	owner.Must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
 	owner.AwaitInfo("expired_keys", "1")
 	owner.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", 1)
@@ -314,7 +357,7 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 
 	owner.Must("BGREWRITEAOF") // the first intent is in the base file, and the second in the log
 	owner.AwaitAOF()
-	owner.Must("CLUSTER", "TXNSTEP", holdRequest(2, "g", "a"))
+	owner.Must("CLUSTER", "TXNSTEP", prepareRequest(2, "g", "default", "INCR g"))
 	c.Kill(owner)
 	owner.Start()
 	owner.AwaitInfo("cross_shard_held", "2")

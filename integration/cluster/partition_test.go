@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +24,8 @@ import (
 type split struct {
 	*grid
 	hosts []string
-	gates []int // the client ports that nodes announce
+	gates []int        // the client ports that nodes announce
+	delay atomic.Int64 // the longest random delay of a message between nodes, in nanoseconds
 
 	mu   sync.Mutex
 	open *sync.Cond
@@ -95,6 +97,9 @@ func (s *split) carry(in net.Conn, i, port int) {
 		b := make([]byte, 32<<10)
 		for {
 			n, err := from.Read(b)
+			if most := s.delay.Load(); most > 0 && j >= 0 {
+				time.Sleep(time.Duration(rand.Int64N(most)))
+			}
 			s.await(i, j)
 			if n > 0 {
 				if _, err := to.Write(b[:n]); err != nil {

@@ -133,6 +133,11 @@ func (w *worker) confineScript(cmd *command.Command, argv [][]byte) resp.Error {
 	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
 		return errScriptKeyspace
 	}
+	return w.requireScriptSlot(cmd, argv)
+}
+
+// requireScriptSlot refuses a script's call that has a key outside the slot of the declared keys.
+func (w *worker) requireScriptSlot(cmd *command.Command, argv [][]byte) resp.Error {
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], true)
 	for _, r := range w.refs {
 		if int(slot.Of(argv[r.Index])) != w.script.slot {

@@ -54,7 +54,7 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	d := w.d
 	gates := Gate(d.gates.Load())
 	trusted := w.client.trusted
-	if trusted {
+	if trusted || w.unit != nil {
 		gates = 0
 	}
 	oom := gates&GateMemory != 0 && !w.room
@@ -194,7 +194,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 		return resp.ErrScriptDenied
 	}
 	gates := Gate(d.gates.Load())
-	if w.client.trusted {
+	if w.client.trusted || w.unit != nil {
 		gates = 0
 	}
 	flags := cmd.FlagsOf(argv)
@@ -228,7 +228,11 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if flags&(command.Write|command.MayReplicate) != 0 && w.effectsOverLimit(len(c.Effects.Buf)) {
 		return resp.ErrScriptWritesTooLong
 	}
-	if !s.apart {
+	if w.unit != nil {
+		if err := w.confineUnitScript(cmd, argv); err != "" {
+			return err
+		}
+	} else if !s.apart {
 		if err := w.reachScript(c, cmd, argv, flags); err != "" {
 			return err
 		}
@@ -407,7 +411,7 @@ func (w *worker) stray(c *command.Ctx, at slot.Slot) bool {
 	giveUp := func() bool {
 		now := d.clock()
 		d.scriptPulse.Store(now)
-		return len(d.workers) > 1 && now >= end
+		return (len(d.workers) > 1 || d.scripts.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for w.txn.Extend(at, giveUp) {
 		if Gate(d.gates.Load())&GateMoving == 0 || !d.movesWithin(at) {
@@ -486,6 +490,9 @@ func (w *worker) ScriptInterrupt(c *command.Ctx) string {
 		limit := d.scriptLimit.Load()
 		if limit <= 0 || now-s.start < limit {
 			return ""
+		}
+		if w.unit != nil {
+			return unitScriptTimeout
 		}
 		s.slow = d.scriptIsSlow(w, c)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -16,6 +17,9 @@ type Executor struct {
 	w      *worker
 	client client
 	out    resp.Writer
+
+	admitted *acl.User // as the last Admit found it
+	scripts  bool      // the stripes were locked by BeginScripts
 }
 
 // NewExecutor returns an Executor.
@@ -23,28 +27,47 @@ func (d *Dispatcher) NewExecutor() *Executor {
 	x := &Executor{w: newWorker(d, len(d.workers))}
 	x.client.w, x.client.out, x.client.local = x.w, &x.out, true
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
-	x.w.client = &x.client
+	x.w.client, x.w.unit = &x.client, new(unitCall)
 	return x
 }
 
-// Admit returns the error that user would get for a command before it runs, or "". It may evict keys.
-// REQUIRES: not between Begin and End.
-func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte) resp.Error {
+// Admit returns the error that user would get for a command before it runs, or "". With grows set, the command needs free memory
+// even if it would not on one server. It may evict keys. REQUIRES: not between Begin and End.
+func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows bool) resp.Error {
 	w, s := x.w, &x.client.sess
 	account := w.d.acl.Get(user)
+	if x.admitted = nil; account != nil {
+		x.admitted = account.User()
+	}
 	cmd, refusal := w.finder.Find(argv)
 	switch {
 	case refusal != "":
 		return refusal
-	case account == nil || account.User() == nil:
+	case x.admitted == nil:
 		return "NOPERM The user does not exist on the node that owns the key"
 	case db >= w.d.store.Databases():
 		return resp.ErrDBIndexOutOfRange
 	}
+	flags := UnitFlags(cmd, argv)
+	if grows {
+		flags |= command.DenyOOM
+	}
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs
-	return w.admit(&x.client, cmd, argv, cmd.FlagsOf(argv), Gate(w.d.gates.Load()))
+	return w.admit(&x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
+}
+
+// UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between
+// nodes. A script that may write counts as a write that needs memory, because its calls cannot be refused later.
+func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
+	switch {
+	case cmd.Flags&command.RunsScript == 0:
+		return cmd.FlagsOf(argv)
+	case writes(cmd.Flags):
+		return cmd.Flags | command.Write | command.DenyOOM
+	}
+	return cmd.Flags
 }
 
 // Begin locks the stripes of slots. The commands until End run at nowMs.
@@ -61,7 +84,7 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
 	gates := Gate(d.gates.Load())
-	if gates&GateLoading != 0 || d.view() != store.ViewPrimary {
+	if gates&GateLoading != 0 || d.view() != store.ViewPrimary || x.Interrupted() {
 		return false
 	}
 	if gates&GatePause == 0 {
@@ -77,9 +100,11 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 
 // Call runs a command and returns its reply. A blocking command does not wait. With write unset, it deletes no expired key while
 // clients are paused. It returns nil if the command only reads and its reply exceeds limit bytes. The reply of a write is never
-// dropped, because it may contain data that the write has removed. REQUIRES: Begin.
-func (x *Executor) Call(db, proto int, argv [][]byte, write bool, limit int) []byte {
+// dropped, because it may contain data that the write has removed. code, if not nil, is the script of EVALSHA or the library of
+// FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
+func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
 	w, c := x.w, &x.client
+	w.unit.code, w.ended = code, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
 		x.out.Error(refusal)
@@ -91,7 +116,7 @@ func (x *Executor) Call(db, proto int, argv [][]byte, write bool, limit int) []b
 			w.txn.SetView(c.view(w.d, Gate(w.d.gates.Load())))
 		}
 		w.ctx.Sess, w.ctx.Out, w.ctx.Conn, w.ctx.Nested, w.argv = &c.sess, &x.out, nil, 1, argv
-		if !writes(cmd.FlagsOf(argv)) {
+		if !writes(UnitFlags(cmd, argv)) {
 			x.out.Max = limit
 		}
 		w.call(cmd, argv)
@@ -106,51 +131,60 @@ func (x *Executor) Call(db, proto int, argv [][]byte, write bool, limit int) []b
 	return reply
 }
 
-// find refuses what a malformed request could use to reach stripes that are not locked.
+// find refuses what a malformed request could use to reach stripes that are not locked. It leaves the slots of the keys in w.slots.
 func (x *Executor) find(db int, argv [][]byte, write bool) (*command.Command, resp.Error) {
 	w := x.w
 	cmd, refusal := w.finder.Find(argv)
 	if refusal != "" {
 		return nil, refusal
 	}
-	if flags := cmd.FlagsOf(argv); !Executable(cmd, argv) || !write && writes(flags) || db >= w.d.store.Databases() {
+	if flags := UnitFlags(cmd, argv); !Executable(cmd) || flags&command.RunsScript != 0 && !x.scripts || !write && writes(flags) || db >= w.d.store.Databases() {
 		return nil, resp.ErrCrossSlot
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
+	w.slots = w.slots[:0]
 	for _, r := range w.refs {
-		if !w.txn.Holds(slot.Of(argv[r.Index])) {
-			return nil, resp.ErrCrossSlot
-		}
+		w.slots = append(w.slots, slot.Of(argv[r.Index]))
+	}
+	if !w.txn.Holds(w.slots...) {
+		return nil, resp.ErrCrossSlot
 	}
 	return cmd, ""
 }
 
-// Executable reports whether an Executor can run a command: it must need no connection and use only the keys that it names.
-func Executable(cmd *command.Command, argv [][]byte) bool {
+// Executable reports whether an Executor can run a command: it must need no connection and use only the slots of its keys. The
+// patterns of SORT do, because its session is not that of an endpoint client.
+func Executable(cmd *command.Command) bool {
 	switch cmd.FullName() {
 	case "PING", "ECHO", "TIME", "SELECT", "UNWATCH", "PUBLISH", "SPUBLISH":
 		return true
 	}
-	const special = command.WholeDB | command.RunsScript | command.HandsOver | command.Unlocked | command.InMulti | command.PubSub | command.Admin
-	return cmd.HasKeys() && cmd.FlagsOf(argv)&special == 0
+	const special = command.WholeDB | command.HandsOver | command.Unlocked | command.InMulti | command.PubSub
+	return cmd.HasKeys() && cmd.Flags&special == 0
 }
 
 // Journal adds a command to the unit's effects without running it. REQUIRES: Begin.
 func (x *Executor) Journal(argv [][]byte) { x.w.ctx.Effects.Append(x.w.txn.DB(), argv...) }
 
-// End journals the effects as one unit, serves the blocked clients, and unlocks.
+// End journals the effects as one unit, serves the blocked clients, and unlocks. Ship must follow soon if there were effects.
 func (x *Executor) End() {
 	w := x.w
-	journaled := !w.ctx.Effects.Empty()
-	if journaled {
+	if x.scripts && x.Interrupted() {
+		w.ctx.Effects.Clear()
+	}
+	if !w.ctx.Effects.Empty() {
 		w.publish(&w.ctx.Effects)
 	}
 	w.conclude()
+	if x.scripts {
+		x.scripts = false
+		w.d.scripts.Add(-1)
+	}
 	w.ctx.Unlocked()
 	w.tally()
-	w.argv, w.ctx.Argv = nil, nil
+	w.argv, w.ctx.Argv, w.unit.code = nil, nil, nil
 	w.ctx.Effects.Shrink()
-	if journaled {
-		w.d.shipper.Ship()
-	}
 }
+
+// Ship sends the journal to the replicas. Any goroutine may call it.
+func (x *Executor) Ship() { x.w.d.shipper.Ship() }

@@ -48,12 +48,13 @@ type worker struct {
 	asking bool     // the client said ASKING just before
 	room   bool     // the node was within maxmemory when the call was admitted
 	script scriptRun
-	whole  bool    // of the script being run: it came with all stripes
-	inner  *worker // runs commands while a script of this worker does; see Command
-	within bool    // this worker is another's inner: it must not wait for what that one's script holds
-	turn   uint64  // the loop's, of the call before
-	ended  int64   // when the call before in this turn ended, on Dispatcher.clock; 0: there was none
-	ran    func()  // see Applier.ApplyWith; nil but for an applier's
+	unit   *unitCall // nil except in an Executor
+	whole  bool      // of the script being run: it came with all stripes
+	inner  *worker   // runs commands while a script of this worker does; see Command
+	within bool      // this worker is another's inner: it must not wait for what that one's script holds
+	turn   uint64    // the loop's, of the call before
+	ended  int64     // when the call before in this turn ended, on Dispatcher.clock; 0: there was none
+	ran    func()    // see Applier.ApplyWith; nil but for an applier's
 
 	finder   command.Finder
 	done     tally

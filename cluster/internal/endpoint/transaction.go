@@ -74,7 +74,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		case p.place == onShards && !l.single:
 			refusal = errNeedsOneShard(queued)
 		case p.stateful:
-			refusal = resp.Errorf("ERR on the cluster endpoint, '%s' cannot be in a transaction that uses keys", queued.LowerName())
+			refusal = resp.Errorf("ERR on the cluster endpoint, '%s' cannot be in a transaction that uses keys, because it concerns the connection", queued.LowerName())
 		}
 	}
 	u.findSlots()

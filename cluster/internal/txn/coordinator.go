@@ -18,18 +18,22 @@ type Op struct {
 
 // Unit is work that must be atomic. A Coordinator does not modify it.
 type Unit struct {
-	// Ops run in this order on each shard.
+	// Ops run in this order in each slot.
 	Ops []Op
 	// Plan, if not nil, makes the unit a planned one: Ops only read, and Plan derives the writes from their replies while all
 	// slots are held. It may write only to slots of Ops that have Write set.
-	Plan func(replies [][]byte, operandBytes int64) []Op
-	// Watched, Operands and Checks are distributed to the shards' locks by slot; see Lock.
-	Watched          []slot.Slot
+	Plan func(replies [][]byte) []Op
+	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
+	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
 	// Admit are the Checks of every shard.
 	Admit []Call
-	User  string
-	Proto int
+	// Scripts go to every shard.
+	Scripts [][]byte
+	// MaxOperandBytes and MaxReadBytes become the Limits.
+	MaxOperandBytes, MaxReadBytes int64
+	User                          string
+	Proto                         int
 }
 
 // Owner is a shard and its primary.
@@ -80,12 +84,12 @@ type Coordinator struct {
 	timeouts Timeouts
 	done     func(Result) // nil after the attempt has ended
 
-	parts        []*part // in the order of shard ids
-	bySlot       map[slot.Slot]*part
-	home         *part   // nil if nothing is written
-	others       []*part // the other written shards
-	replies      [][]byte
-	operandBytes int64
+	parts   []*part // in the order of shard ids
+	bySlot  map[slot.Slot]*part
+	home    *part   // nil if nothing is written
+	others  []*part // the other written shards
+	replies [][]byte
+	left    Limits // after the holds so far
 }
 
 // Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
@@ -116,12 +120,9 @@ func (c *Coordinator) split() bool {
 		p.lock.Watched = append(p.lock.Watched, s)
 	}
 	slices.SortFunc(c.parts, func(a, b *part) int { return cmp.Compare(a.Shard, b.Shard) })
-	for i, op := range u.Ops {
-		if p := c.bySlot[op.Slot]; u.Plan != nil || !p.lock.Exclusive {
-			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
-		} else {
-			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
-		}
+	c.assignOps()
+	for _, s := range u.Grows {
+		c.bySlot[s].lock.Grows = true
 	}
 	for _, op := range u.Operands {
 		l := &c.bySlot[op.Slot].lock
@@ -135,6 +136,27 @@ func (c *Coordinator) split() bool {
 	return true
 }
 
+// assignOps decides when each op runs, and sets the limits. A read runs with the hold unless it follows a write to its slot. That
+// rule does not involve shards, so neither does the effect of the limits.
+func (c *Coordinator) assignOps() {
+	u, written, lateReads := c.unit, map[slot.Slot]bool{}, int64(0)
+	for i, op := range u.Ops {
+		p := c.bySlot[op.Slot]
+		if u.Plan != nil || !op.Write && !written[op.Slot] {
+			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
+			continue
+		}
+		p.calls, p.callAt, written[op.Slot] = append(p.calls, op.Call), append(p.callAt, i), true
+		if !op.Write {
+			lateReads++
+		}
+	}
+	c.left = Limits{OperandBytes: u.MaxOperandBytes, ReadBytes: u.MaxReadBytes}
+	if lateReads > 0 {
+		c.left.LateReadBytes = u.MaxReadBytes / lateReads
+	}
+}
+
 // partOf returns the part that holds s, or nil if s has no owner.
 func (c *Coordinator) partOf(s slot.Slot) *part {
 	if p := c.bySlot[s]; p != nil {
@@ -146,7 +168,8 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	}
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.Shard == owner.Shard })
 	if i < 0 {
-		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: Lock{Checks: slices.Clip(c.unit.Admit), User: c.unit.User, Proto: c.unit.Proto}})
+		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Proto: c.unit.Proto}
+		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: lock})
 	}
 	p := c.parts[i]
 	p.lock.Slots, c.bySlot[s] = append(p.lock.Slots, s), p
@@ -192,6 +215,7 @@ func (c *Coordinator) hold(i int) {
 		r = c.next(p)
 	}
 	r.Kind, r.Then, r.Lock, p.asked = Hold, r.Kind, &p.lock, true
+	p.lock.Limits = c.left
 	if r.Then == Decide {
 		c.decide(r)
 		return
@@ -201,10 +225,11 @@ func (c *Coordinator) hold(i int) {
 			c.abort(got)
 			return
 		}
-		for k, at := range p.readAt {
-			c.replies[at] = got.Reads[k]
+		c.collect(p.readAt, got.Reads)
+		for _, reply := range got.Reads {
+			c.left.ReadBytes -= int64(len(reply))
 		}
-		p.advanced, c.operandBytes = r.Then != 0, c.operandBytes+got.OperandBytes
+		p.advanced, c.left.OperandBytes = r.Then != 0, c.left.OperandBytes-got.OperandBytes
 		c.hold(i + 1)
 	})
 }
@@ -212,7 +237,7 @@ func (c *Coordinator) hold(i int) {
 // prepare runs while all slots are held. It has every shard except the home confirm or prepare.
 func (c *Coordinator) prepare() {
 	if c.unit.Plan != nil {
-		writes := c.unit.Plan(c.replies, c.operandBytes)
+		writes := c.unit.Plan(c.replies)
 		c.replies = make([][]byte, len(writes))
 		for i, op := range writes {
 			p := c.bySlot[op.Slot]
@@ -254,7 +279,10 @@ func (c *Coordinator) decide(r *Request) {
 	c.net.Call(c.home.Node, r, c.timeouts.Finish, func(got Response) {
 		switch got.Status {
 		case OK:
-			c.collect(c.home, got)
+			if r.Kind == Hold {
+				c.collect(c.home.readAt, got.Reads)
+			}
+			c.collect(c.home.callAt, got.Results)
 			c.apply()
 		case Lost: // the shards recover by themselves
 			c.finish(Result{Status: Lost})
@@ -264,10 +292,11 @@ func (c *Coordinator) decide(r *Request) {
 	})
 }
 
-func (c *Coordinator) collect(p *part, got Response) {
-	if len(got.Results) == len(p.callAt) {
-		for k, at := range p.callAt {
-			c.replies[at] = got.Results[k]
+// collect stores replies at the given indexes, unless they were lost.
+func (c *Coordinator) collect(indexes []int, replies [][]byte) {
+	if len(replies) == len(indexes) {
+		for k, at := range indexes {
+			c.replies[at] = replies[k]
 		}
 	}
 }
@@ -285,7 +314,7 @@ func (c *Coordinator) apply() {
 				c.net.After(c.timeouts.Retry(), send)
 				return
 			}
-			c.collect(p, got)
+			c.collect(p.callAt, got.Results)
 			applied = applied && got.Status == OK
 			if pending--; pending > 0 {
 				return

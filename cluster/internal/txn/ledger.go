@@ -18,7 +18,13 @@ type Intent struct {
 	NowMs int64       `json:"time"`
 	Proto int         `json:"proto"`
 	Calls []Call      `json:"calls"`
+	// Env is nil unless Calls include a script.
+	Env *ScriptEnv `json:"env,omitempty"`
+	// LateReadBytes is that of Limits.
+	LateReadBytes int64 `json:"limit,omitempty"`
 }
+
+func (in *Intent) size() int64 { return Size(in.Calls) + in.Env.size() }
 
 // Decision records that the home has run its part of a unit. It is immutable.
 type Decision struct {

@@ -32,6 +32,9 @@ type Write struct {
 	NowMs  int64
 	Proto  int
 	Record *Record
+	// Env and LateReadBytes are those of an Intent.
+	Env           *ScriptEnv
+	LateReadBytes int64
 	// Release ends the unit's hold in the same step.
 	Release bool
 	// Recovery marks a write that completes a prepared unit. CLIENT PAUSE does not delay it.
@@ -64,6 +67,7 @@ type hold struct {
 	id       ID
 	lock     *Lock
 	nowMs    int64
+	env      *ScriptEnv
 	since    time.Duration
 	deadline time.Duration // for the next request of the coordinator
 	intent   *Intent       // nil until the hold is prepared
@@ -113,7 +117,7 @@ func NewParticipant(s Shard, inherited *Record, t Timeouts, off Rule) *Participa
 			h.lock.Slots = in.Slots
 			s.Inherit(in)
 		}
-		p.holds[in.ID], p.intentBytes = h, p.intentBytes+Size(in.Calls)
+		p.holds[in.ID], p.intentBytes = h, p.intentBytes+in.size()
 		p.locked.add(h.lock)
 	}
 	for _, d := range inherited.Decisions {
@@ -139,7 +143,7 @@ func (p *Participant) Handle(r *Request, reply func(Response)) {
 		p.abort(r.ID)
 		reply(Response{Status: OK})
 	case Forget:
-		p.forget(r.ID)
+		p.forget(append([]ID{r.ID}, r.Also...)...)
 		reply(Response{Status: OK})
 	case Inquire:
 		p.answer(r, reply)
@@ -184,13 +188,14 @@ func (p *Participant) grant() {
 
 // acquire reports whether w has left the queue.
 func (p *Participant) acquire(w *waiter) bool {
-	r, now := w.request, p.shard.Now()
+	r := w.request
 	granted, wait := p.shard.Acquire(r.ID, r.Lock)
+	now := p.shard.Now()
 	if wait {
 		return false
 	}
 	if granted.Status == OK {
-		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, since: now, deadline: now + p.timeouts.Hold}
+		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, env: granted.Env, since: now, deadline: now + p.timeouts.Hold}
 		p.locked.add(r.Lock)
 	}
 	if granted.Status != OK || r.Then == 0 {
@@ -227,8 +232,11 @@ func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
 }
 
 func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
-	in := &Intent{ID: h.id, Home: r.Home, Slots: h.lock.Slots, NowMs: h.nowMs, Proto: h.lock.Proto, Calls: r.Calls}
-	size, ok := Size(in.Calls), false
+	in := &Intent{
+		ID: h.id, Home: r.Home, Slots: h.lock.Slots, NowMs: h.nowMs, Proto: h.lock.Proto, Calls: r.Calls,
+		Env: h.env, LateReadBytes: h.lock.Limits.LateReadBytes,
+	}
+	size, ok := in.size(), false
 	if p.intentBytes == 0 || p.intentBytes+size <= MaxIntentBytes {
 		_, ok = p.shard.Write(&Write{ID: h.id, Record: &Record{Intents: []*Intent{in}}})
 	}
@@ -243,7 +251,7 @@ func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
 
 // decide releases the slots before the commit. Later replies that depend on them wait for their own commits.
 func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
-	w := &Write{ID: h.id, Calls: r.Calls, NowMs: h.nowMs, Proto: h.lock.Proto, Release: true}
+	w := &Write{ID: h.id, Calls: r.Calls, NowMs: h.nowMs, Proto: h.lock.Proto, Env: h.env, LateReadBytes: h.lock.Limits.LateReadBytes, Release: true}
 	if len(r.Others) > 0 {
 		w.Record = &Record{Decisions: []*Decision{{ID: h.id, Home: r.Home, Others: r.Others}}}
 	}
@@ -286,7 +294,8 @@ func (p *Participant) apply(r *Request, reply func(Response)) {
 func (p *Participant) run(h *hold) bool {
 	in := h.intent
 	results, ok := p.shard.Write(&Write{
-		ID: h.id, Calls: in.Calls, NowMs: in.NowMs, Proto: in.Proto, Record: &Record{Ended: []ID{h.id}}, Release: true, Recovery: true,
+		ID: h.id, Calls: in.Calls, NowMs: in.NowMs, Proto: in.Proto, Env: in.Env, LateReadBytes: in.LateReadBytes,
+		Record: &Record{Ended: []ID{h.id}}, Release: true, Recovery: true,
 	})
 	if ok {
 		p.drop(h)
@@ -337,7 +346,7 @@ func (p *Participant) drop(h *hold) {
 	delete(p.holds, h.id)
 	p.locked.remove(h.lock)
 	if h.intent != nil {
-		p.intentBytes -= Size(h.intent.Calls)
+		p.intentBytes -= h.intent.size()
 	}
 	p.regrant = true
 }

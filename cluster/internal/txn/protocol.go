@@ -44,6 +44,41 @@ func Size(calls []Call) (bytes int64) {
 	return bytes
 }
 
+// ScriptEnv is what the scripts of a unit depend on besides the data. A shard fixes it when it grants the hold, so that a failover,
+// SCRIPT FLUSH or a change of a library or user cannot take away a part of the unit. It is immutable.
+type ScriptEnv struct {
+	// Scripts are the scripts of EVALSHA by SHA-1, and Libraries the libraries of FCALL by function name. Names are in lower case.
+	Scripts   map[string][]byte `json:"scripts,omitempty"`
+	Libraries map[string][]byte `json:"libraries,omitempty"`
+	// Permissions are the ACL rules of User, or empty if the user may do everything.
+	User        []byte `json:"user"`
+	Permissions []byte `json:"permissions,omitempty"`
+}
+
+// size returns the bytes in e, which may be nil.
+func (e *ScriptEnv) size() (bytes int64) {
+	if e == nil {
+		return 0
+	}
+	for _, codes := range []map[string][]byte{e.Scripts, e.Libraries} {
+		for _, code := range codes {
+			bytes += int64(len(code))
+		}
+	}
+	return bytes + int64(len(e.Permissions))
+}
+
+// Limits bound the memory of a unit. They come from the entry node and apply to the whole unit, so they do not depend on which
+// shards own its slots.
+type Limits struct {
+	// OperandBytes bounds the total size of the operands, and ReadBytes that of the replies to Lock.Reads. A shard refuses a hold
+	// that exceeds them. In a Lock, they are what the earlier shards have left.
+	OperandBytes, ReadBytes int64
+	// LateReadBytes bounds the reply to each read that follows a write to its slot. Such a read runs after the decision, so an
+	// error replaces a longer reply.
+	LateReadBytes int64
+}
+
 // Kind is the type of a Request.
 type Kind uint8
 
@@ -72,6 +107,8 @@ type Request struct {
 	// Home is a slot of the home shard, and Others has a slot of each shard with an intent.
 	Home   slot.Slot
 	Others []slot.Slot
+	// Also are further units that a Forget applies to.
+	Also []ID
 	// Recovery is set if the sender is a participant.
 	Recovery bool
 }
@@ -85,12 +122,17 @@ type Lock struct {
 	Reads []Call
 	// Watched are the slots of watched keys, which must be unchanged.
 	Watched []slot.Slot
-	// Operands name keys, as the only argument, whose values will be copied. Their size must not exceed the shard's limit.
+	// Operands name keys, as the only argument, whose values will be copied.
 	Operands []Call
 	// Checks are the client's commands that concern this shard. User must be allowed to run them, and the shard must admit them.
 	Checks []Call
-	User   string
-	Proto  int
+	// Grows makes the Checks fail on a shard that is out of memory.
+	Grows bool
+	// Scripts are the scripts of EVALSHA calls that the entry node knows.
+	Scripts [][]byte
+	Limits  Limits
+	User    string
+	Proto   int
 }
 
 // Status is the result of a Request.
@@ -99,7 +141,8 @@ type Status uint8
 const (
 	// OK means that the request succeeded.
 	OK Status = iota + 1
-	// Retry means that the request had no effect, because it did not reach a primary that could serve it.
+	// Retry means that the request had no effect, because it did not reach a primary that could serve it. Response.Err, if set, is
+	// the error for a client that gives up.
 	Retry
 	// Busy means that the request had no effect, because the slots are in use, moving or paused.
 	Busy
@@ -123,6 +166,8 @@ type Response struct {
 	OperandBytes int64
 	// NowMs is the Unix time at which the hold was granted. All commands of the unit run at that time on that shard.
 	NowMs int64
+	// Env is set by Shard.Acquire if the unit has a script on that shard. It is not sent.
+	Env *ScriptEnv
 }
 
 // Timeouts are the time limits of the protocol. Safety does not depend on them.

@@ -77,12 +77,14 @@ func (p *Participant) complete(d *decision) {
 	})
 }
 
-func (p *Participant) forget(id ID) {
-	if p.decisions[id] == nil {
+func (p *Participant) forget(ids ...ID) {
+	if ids = slices.DeleteFunc(ids, func(id ID) bool { return p.decisions[id] == nil }); len(ids) == 0 {
 		return
 	}
-	if _, ok := p.shard.Write(&Write{ID: id, Record: &Record{Ended: []ID{id}}}); ok {
-		delete(p.decisions, id)
+	if _, ok := p.shard.Write(&Write{ID: ids[0], Record: &Record{Ended: ids}}); ok {
+		for _, id := range ids {
+			delete(p.decisions, id)
+		}
 	}
 }
 

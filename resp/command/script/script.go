@@ -292,7 +292,7 @@ func (f *family) evalSHA(c *command.Ctx, readOnly bool) {
 		c.Fail(errDebugSHA)
 		return
 	}
-	s := f.Engine.Find(c.Argv[1])
+	s := f.findScript(c)
 	if len(c.Argv[1]) != 40 {
 		c.Fail(resp.ErrNoScript)
 		return
@@ -346,7 +346,7 @@ func (f *family) rules(name string, eval, readOnly bool, flags lua.Flags) comman
 }
 
 func (f *family) fcall(c *command.Ctx, readOnly bool) {
-	fn := f.Engine.Libraries().Function(c.Argv[1])
+	fn, engine := f.findFunction(c)
 	if fn == nil {
 		c.Fail(errNoFunction)
 		return
@@ -364,7 +364,7 @@ func (f *family) fcall(c *command.Ctx, readOnly bool) {
 		c.Fail(err)
 		return
 	}
-	o := f.Engine.Call(fn, keys, args, h, c.Out)
+	o := engine.Call(fn, keys, args, h, c.Out)
 	h.scripts().EndScript(c)
 	h.done(o)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // operand is a key of a command that runs on copies.
@@ -15,7 +16,8 @@ type operand struct {
 	key     []byte
 	copied  bool // otherwise the command only asks whether it exists
 	written bool
-	probe   int // index of its first probe
+	grows   bool // it may receive data
+	probe   int  // index of its first probe
 }
 
 // compute plans any other command, such as RENAME or ZUNIONSTORE: it copies the keys to a scratch store, runs the command there,
@@ -23,6 +25,9 @@ type operand struct {
 func (b *builder) compute(c Command, keys []command.KeyRef) {
 	operands := b.operands(c, keys)
 	for _, o := range operands {
+		if o.grows {
+			b.plan.Unit.Grows = append(b.plan.Unit.Grows, slot.Of(o.key))
+		}
 		if !o.copied {
 			o.probe = b.probe(o.db, o.written, "EXISTS", o.key)
 			continue
@@ -31,10 +36,7 @@ func (b *builder) compute(c Command, keys []command.KeyRef) {
 		b.probe(o.db, o.written, "PEXPIRETIME", o.key)
 		b.plan.Unit.Operands = append(b.plan.Unit.Operands, txn.Op{Call: txn.Call{DB: o.db, Argv: [][]byte{o.key}}, Slot: b.plan.Unit.Ops[o.probe].Slot})
 	}
-	b.planned(c, func(probed [][]byte, operandBytes int64) (writes []txn.Op, _ merge) {
-		if operandBytes > b.maxBytes() {
-			return nil, fixed(errorReply(ErrTooLarge))
-		}
+	b.planned(c, func(probed [][]byte) (writes []txn.Op, _ merge) {
 		reply := b.scratch.use(func(s *scratch) (reply []byte) {
 			writes, reply = b.evaluate(s, c, operands, probed)
 			return reply
@@ -62,6 +64,7 @@ func (b *builder) operands(c Command, keys []command.KeyRef) (all []*operand) {
 		o := seen[id]
 		o.copied = o.copied || !overwrites(c.Cmd, ref)
 		o.written = o.written || c.Cmd.Flags&command.Write != 0 && ref.Access&command.RO == 0
+		o.grows = o.grows || o.written && ref.Access&command.Delete == 0
 	}
 	return all
 }
@@ -106,7 +109,7 @@ func (b *builder) evaluate(s *scratch, c Command, operands []*operand, probed []
 			writes, size = append(writes, after), size+txn.Size([]txn.Call{after.Call})
 		}
 	}
-	if size > b.maxBytes() {
+	if size > b.maxBytes {
 		return nil, errorReply(ErrTooLarge)
 	}
 	return writes, reply

@@ -8,10 +8,12 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// This file plans the commands that take or move single elements. They copy no collection, so they have no size limit.
+// This file plans the commands that take or move single elements. They copy no collection, so the size limit applies only
+// to an element that they move.
 
 // wait makes the plan block for keys. REQUIRES: the timeout, in the given unit, is valid.
 func (b *builder) wait(c Command, timeoutAt int, unit time.Duration, keys ...[]byte) {
@@ -46,7 +48,7 @@ func (b *builder) pop(c Command, keys []command.KeyRef) {
 	for _, key := range keys {
 		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
 	}
-	b.planned(c, func(exists [][]byte, _ int64) ([]txn.Op, merge) {
+	b.planned(c, func(exists [][]byte) ([]txn.Op, merge) {
 		i := slices.IndexFunc(exists, func(reply []byte) bool { return number(reply) > 0 })
 		if i < 0 {
 			return nil, fixed(null)
@@ -77,7 +79,7 @@ func (b *builder) moveElement(c Command) {
 	}
 	b.probe(c.DB, true, "LINDEX", from, []byte(index))
 	b.probe(c.DB, true, "LLEN", to)
-	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
 		switch element, target := probed[0], probed[1]; {
 		case IsNull(element):
 			return nil, fixed(null)
@@ -85,6 +87,8 @@ func (b *builder) moveElement(c Command) {
 			return nil, fixed(element)
 		case isError(target):
 			return nil, fixed(target)
+		case number(element) > b.maxBytes:
+			return nil, fixed(errorReply(ErrTooLarge))
 		default:
 			return []txn.Op{newOp(c.DB, pop, from), newOp(c.DB, push, to, bulk(element))}, fixed(element)
 		}
@@ -93,10 +97,11 @@ func (b *builder) moveElement(c Command) {
 
 func (b *builder) moveMember(c Command) {
 	from, to, member := c.Argv[1], c.Argv[2], c.Argv[3]
+	b.plan.Unit.Grows = []slot.Slot{slot.Of(to)}
 	b.probe(c.DB, true, "SCARD", from)
 	b.probe(c.DB, true, "SCARD", to)
 	b.probe(c.DB, true, "SISMEMBER", from, member)
-	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
 		switch source, target, isMember := probed[0], probed[1], probed[2]; {
 		case isError(source), number(source) == 0:
 			return nil, fixed(source)

@@ -4,6 +4,7 @@ package plan
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -20,9 +21,16 @@ const (
 	errScript      = resp.ErrCrossSlot + ". A script cannot span shards: give its keys a common hash tag, or use one shard"
 	errInseparable = resp.ErrCrossSlot + ". In a transaction across slots, each command must use one slot or split by key, like MSET"
 	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
+	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot store its result in another slot"
 	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
 	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
+	// ErrReplyTooLarge refuses a unit whose reads return too much, or replaces the reply of a read that follows a write.
+	ErrReplyTooLarge resp.Error = "ERR The reply is too large for a cross-shard transaction; see cluster-cross-shard-max-size"
 )
+
+// readFactor times the size limit bounds the replies to a unit's reads. Without a bound, a read in an intent could exhaust the
+// memory of the primary, and then of each successor.
+const readFactor = 16
 
 // Command is a client's command and its database.
 type Command struct {
@@ -38,6 +46,10 @@ type Request struct {
 	Watched  []slot.Slot
 	User     string
 	Proto    int
+	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
+	Scripts [][]byte
+	// RunOnEntry runs the command at an index of Commands as if the client had sent it alone, and returns the reply.
+	RunOnEntry func(index int) []byte
 }
 
 // Plan is the way to run a Request.
@@ -71,13 +83,13 @@ func (w *Wait) Queue() string {
 
 // Planner is safe for concurrent use.
 type Planner struct {
-	scratch  *scratchPool
-	maxBytes func() int64
+	scratch *scratchPool
+	limit   func() int64
 }
 
 // New returns a Planner. maxBytes returns the limit on a unit's arguments, and on its operands.
 func New(table *command.Table, databases int, maxBytes func() int64) *Planner {
-	return &Planner{scratch: newScratchPool(table, databases), maxBytes: maxBytes}
+	return &Planner{scratch: newScratchPool(table, databases), limit: maxBytes}
 }
 
 // Close frees the planner's memory. No plan may be in use.
@@ -86,20 +98,22 @@ func (p *Planner) Close() { p.scratch.close() }
 // builder collects the plan of one request.
 type builder struct {
 	*Planner
-	plan  Plan
-	proto int
+	plan     Plan
+	proto    int
+	maxBytes int64
 }
 
 // Plan returns the plan for r, or the error that the client gets.
 func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
-	b := &builder{Planner: p, proto: r.Proto, plan: Plan{Unit: txn.Unit{Watched: r.Watched, User: r.User, Proto: r.Proto}}}
+	b := &builder{Planner: p, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
+	b.plan.Unit = txn.Unit{
+		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Proto: r.Proto,
+		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
+	}
 	var size int64
 	for _, c := range r.Commands {
-		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > p.maxBytes() {
+		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > b.maxBytes {
 			return nil, ErrTooLarge
-		}
-		if c.Cmd.Flags&command.RunsScript != 0 {
-			return nil, errScript
 		}
 	}
 	var refusal resp.Error
@@ -116,8 +130,13 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 
 func (b *builder) command(c Command) resp.Error {
 	keys := keysOf(c)
-	if !dispatch.Executable(c.Cmd, c.Argv) || len(keys) == 0 {
+	switch {
+	case c.runsScript():
+		return errScript
+	case !dispatch.Executable(c.Cmd) || len(keys) == 0:
 		return errUnsupported
+	case c.Cmd.FlagsOf(c.Argv)&command.WholeDB != 0:
+		return errPattern
 	}
 	switch c.Cmd.Name {
 	case "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "LMPOP", "ZMPOP", "BLMPOP", "BZMPOP":
@@ -142,43 +161,6 @@ func (b *builder) command(c Command) resp.Error {
 	return ""
 }
 
-// transaction plans EXEC. A command without keys runs on the shard of the first key.
-func (b *builder) transaction(r *Request) resp.Error {
-	var anchor slot.Slot
-	if i := slices.IndexFunc(r.Commands, func(c Command) bool { return len(keysOf(c)) > 0 }); i >= 0 {
-		anchor = r.Commands[i].slot(keysOf(r.Commands[i])[0])
-	} else if len(r.Watched) > 0 {
-		anchor = r.Watched[0]
-	}
-	merges := make([]merge, len(r.Commands))
-	for i, c := range r.Commands {
-		if !dispatch.Executable(c.Cmd, c.Argv) {
-			return errInseparable
-		}
-		keys, at := keysOf(c), anchor
-		if len(keys) > 0 {
-			at = c.slot(keys[0])
-		}
-		if !slices.ContainsFunc(keys, func(k command.KeyRef) bool { return c.slot(k) != at }) {
-			merges[i] = pick(b.run(c, at, c.Argv))
-		} else if merges[i] = b.split(c, keys); merges[i] == nil {
-			return errInseparable
-		}
-	}
-	b.plan.Reply = func(replies [][]byte) []byte {
-		out := header('*', len(merges))
-		for _, merge := range merges {
-			reply := merge(replies)
-			if reply == nil {
-				return nil
-			}
-			out = append(out, reply...)
-		}
-		return out
-	}
-	return ""
-}
-
 func keysOf(c Command) []command.KeyRef {
 	refs, _ := c.Cmd.KeysOf(c.Argv, nil, true)
 	return refs
@@ -187,8 +169,10 @@ func keysOf(c Command) []command.KeyRef {
 func (c Command) slot(key command.KeyRef) slot.Slot { return slot.Of(c.Argv[key.Index]) }
 
 func (c Command) writes() bool {
-	return c.Cmd.FlagsOf(c.Argv)&(command.Write|command.MayReplicate) != 0
+	return dispatch.UnitFlags(c.Cmd, c.Argv)&(command.Write|command.MayReplicate) != 0
 }
+
+func (c Command) runsScript() bool { return c.Cmd.Flags&command.RunsScript != 0 }
 
 // run adds argv, which is c or a part of it, and returns the index of its reply.
 func (b *builder) run(c Command, at slot.Slot, argv [][]byte) int {
@@ -201,10 +185,10 @@ func (b *builder) run(c Command, at slot.Slot, argv [][]byte) int {
 // longArgument is the length from which an argument that is not a key is left out of a permission check.
 const longArgument = 1024
 
-// check returns c for a shard to admit. A command with channels stays whole, because its permission depends on them.
+// check returns c for a shard to admit. A command with channels or patterns stays whole, because its permission depends on them.
 func check(c Command) txn.Call {
 	argv := c.Argv
-	if c.Cmd.Flags&command.PubSub == 0 && slices.ContainsFunc(argv, func(arg []byte) bool { return len(arg) > longArgument }) {
+	if dispatch.UnitFlags(c.Cmd, argv)&(command.PubSub|command.WholeDB) == 0 && slices.ContainsFunc(argv, func(arg []byte) bool { return len(arg) > longArgument }) {
 		argv = make([][]byte, len(c.Argv))
 		for i, arg := range c.Argv {
 			if len(arg) <= longArgument {
@@ -213,6 +197,9 @@ func check(c Command) txn.Call {
 		}
 		for _, key := range keysOf(c) {
 			argv[key.Index] = c.Argv[key.Index]
+		}
+		if c.Cmd.Name == "FCALL" || c.Cmd.Name == "FCALL_RO" {
+			argv[1] = c.Argv[1] // the shard looks up the function's library
 		}
 	}
 	return txn.Call{DB: c.DB, Argv: argv}
@@ -233,10 +220,10 @@ func newOp(db int, name string, args ...[]byte) txn.Op {
 
 // planned completes a unit whose writes depend on its probes. decide returns the writes, and the function that gives the reply from
 // theirs. Every shard that is probed admits the client's own command.
-func (b *builder) planned(c Command, decide func(probed [][]byte, operandBytes int64) ([]txn.Op, merge)) {
+func (b *builder) planned(c Command, decide func(probed [][]byte) ([]txn.Op, merge)) {
 	var reply merge
-	b.plan.Unit.Plan = func(probed [][]byte, operandBytes int64) (writes []txn.Op) {
-		writes, reply = decide(probed, operandBytes)
+	b.plan.Unit.Plan = func(probed [][]byte) (writes []txn.Op) {
+		writes, reply = decide(probed)
 		return writes
 	}
 	b.plan.Reply = func(replies [][]byte) []byte { return reply(replies) }

@@ -133,7 +133,7 @@ func (b *builder) setIf(c Command, keys []command.KeyRef) {
 		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
 		writes = append(writes, newOp(c.DB, "SET", append([][]byte{c.Argv[key.Index], c.Argv[key.Index+1]}, options...)...))
 	}
-	b.planned(c, func(exists [][]byte, _ int64) ([]txn.Op, merge) {
+	b.planned(c, func(exists [][]byte) ([]txn.Op, merge) {
 		if slices.ContainsFunc(exists, func(reply []byte) bool { return number(reply) > 0 != mustExist }) {
 			return nil, fixed(header(':', 0))
 		}

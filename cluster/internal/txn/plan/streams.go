@@ -83,7 +83,7 @@ func (b *builder) readGroup(c Command, keys []command.KeyRef, group []byte) {
 		b.probe(c.DB, true, "XPENDING", c.Argv[key.Index], group, []byte("-"), []byte("+"), []byte("0"))
 		reads = append(reads, txn.Op{Call: txn.Call{DB: c.DB, Argv: oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true})
 	}
-	b.planned(c, func(probed [][]byte, _ int64) ([]txn.Op, merge) {
+	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
 		if i := slices.IndexFunc(probed, isError); i >= 0 {
 			return reads[i : i+1], pick(0) // it fails with the text that XREADGROUP has
 		}

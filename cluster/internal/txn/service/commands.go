@@ -37,7 +37,7 @@ func Extend(family []command.Command, s *Service) []command.Command {
 			"Applies or discards a prepared cross-shard transaction on this shard.", "That of its commands", (*Service).resolve),
 		entry("TRANSACTIONS", 2, 0, "", "[{'id': bulk, 'age-ms': int, 'home-slot': int, 'slots': [int...], 'commands': [bulk...]}...]",
 			"Lists the prepared cross-shard transactions of this primary.", "O(N), N transactions", (*Service).list),
-		entry("TXNSTEP", 3, internal, "request", "bulk",
+		entry("TXNSTEP", -3, internal, "request...", "bulk",
 			"Runs one internal step of a cross-shard transaction.", "That of its commands", (*Service).step),
 		entry("TXNWAIT", -5, internal, "token db:int name...", "OK",
 			"Waits for the keys of a blocking command on another node to change.", "O(N), N keys", (*Service).awaitKeys),
@@ -70,7 +70,7 @@ func (s *Service) step(c *command.Ctx) {
 	if !s.fromNode(c) {
 		return
 	}
-	r, err := decode(bytes.Clone(c.Argv[2]), (*coder).request)
+	r, err := decode(bytes.Join(c.Argv[2:], nil), (*coder).request)
 	if err != nil {
 		c.Fail(resp.Errorf("ERR %v", err))
 		return
@@ -82,10 +82,13 @@ func (s *Service) step(c *command.Ctx) {
 			watches = append(watches, watch{seen, seen.Slot()})
 		}
 	}
-	s.park(c, func(ctx context.Context) func(*resp.Writer) {
-		got := s.handle(ctx, r, watches)
-		encoded := encode(&got, (*coder).response)
-		return func(w *resp.Writer) { w.Bulk(encoded) }
+	ticket := c.Park(command.Park{})
+	c.AfterUnlock(func() {
+		s.running.spawn(func() {
+			s.handle(r, watches, func(got txn.Response) {
+				ticket.Finish(func(w *resp.Writer) { w.Bulk(encode(&got, (*coder).response)) })
+			})
+		})
 	})
 }
 

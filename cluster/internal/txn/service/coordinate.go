@@ -117,7 +117,7 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 		}
 		return nil, resp.Error(res.Err)
 	}
-	return nil, cmp.Or[error](ctx.Err(), errUnavailable)
+	return nil, cmp.Or[error](ctx.Err(), cmp.Or(resp.Error(res.Err), errUnavailable))
 }
 
 // run repeats attempts until one has a result. It waits for busy slots as an ordinary command does, and for an unavailable shard
@@ -150,7 +150,7 @@ func (s *Service) runSplit(ctx context.Context, r *Request, u *txn.Unit) txn.Res
 	for i, op := range u.Ops {
 		owner := ownerOf(v, op.Slot)
 		if parts[owner] == nil {
-			parts[owner] = &part{Unit: txn.Unit{User: u.User, Proto: u.Proto}}
+			parts[owner] = &part{Unit: txn.Unit{User: u.User, Proto: u.Proto, MaxReadBytes: u.MaxReadBytes}}
 		}
 		p := parts[owner]
 		p.Ops, p.Checks, p.at = append(p.Ops, op), append(p.Checks, u.Checks[i]), append(p.at, i)
@@ -161,13 +161,17 @@ func (s *Service) runSplit(ctx context.Context, r *Request, u *txn.Unit) txn.Res
 	}
 	all.Wait()
 	res := txn.Result{Status: txn.OK, Replies: make([][]byte, len(u.Ops))}
+	var replyBytes int64
 	for _, p := range parts {
 		if p.Status != txn.OK && res.Status != txn.Lost {
 			res.Status, res.Err = p.Status, p.Err
 		}
 		for k, reply := range p.Replies {
-			res.Replies[p.at[k]] = reply
+			res.Replies[p.at[k]], replyBytes = reply, replyBytes+int64(len(reply))
 		}
+	}
+	if !u.Ops[0].Write && replyBytes > u.MaxReadBytes {
+		return txn.Result{Status: txn.Failed, Err: string(plan.ErrReplyTooLarge)}
 	}
 	return res
 }
@@ -180,6 +184,10 @@ type network struct {
 	view   *topology.View // for the holds, so that a shard has one primary
 	events chan func()
 	ended  chan struct{}
+
+	// Each operation blocks, and returns the callback with its result.
+	starting []func() func()
+	running  int
 }
 
 func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, t txn.Timeouts) (res txn.Result) {
@@ -187,8 +195,20 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, t txn.Ti
 	defer close(n.ended)
 	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, n, t, func(r txn.Result) { res = r })
 	for n.view = nil; res.Status == 0; {
+		if len(n.starting) == 1 && n.running == 0 { // handing it to another goroutine would cost two thread wake-ups
+			only := n.starting[0]
+			n.starting = n.starting[:0]
+			only()()
+			continue
+		}
+		for _, operation := range n.starting {
+			n.running++
+			s.running.spawn(func() { n.post(operation()) })
+		}
+		n.starting = n.starting[:0]
 		select {
 		case f := <-n.events:
+			n.running--
 			f()
 		case <-s.life.Done():
 			return txn.Result{Status: txn.Lost}
@@ -204,9 +224,13 @@ func (n *network) post(f func()) {
 	}
 }
 
-func (n *network) Now() time.Duration              { return n.s.now() }
-func (n *network) Cancelled() bool                 { return n.client.Err() != nil }
-func (n *network) After(d time.Duration, f func()) { time.AfterFunc(d, func() { n.post(f) }) }
+func (n *network) Now() time.Duration { return n.s.now() }
+func (n *network) Cancelled() bool    { return n.client.Err() != nil }
+
+func (n *network) After(d time.Duration, f func()) {
+	n.running++
+	time.AfterFunc(d, func() { n.post(f) })
+}
 
 func ownerOf(v *topology.View, s slot.Slot) *topology.Node {
 	if i, ok := v.OwnerOf(s); ok {
@@ -228,6 +252,10 @@ func (n *network) Owner(s slot.Slot) (txn.Owner, bool) {
 }
 
 func (n *network) Send(node string, r *txn.Request) {
+	if r.Kind == txn.Forget {
+		n.s.finished.add(bus.NodeID([]byte(node)), r.ID)
+		return
+	}
 	n.s.running.spawn(func() { n.s.send(bus.NodeID([]byte(node)), r, n.s.timeouts().Hold) })
 }
 
@@ -235,14 +263,14 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	if len(r.Calls) > 0 {
 		n.Client.NoteWrite(bus.NodeID([]byte(node)))
 	}
-	n.s.running.spawn(func() {
+	n.starting = append(n.starting, func() func() {
 		var got txn.Response
 		if to := bus.NodeID([]byte(node)); r.Kind == txn.Hold && len(r.Lock.Watched) > 0 {
 			got = n.sendWatched(to, r, timeout)
 		} else {
 			got = n.s.send(to, r, timeout)
 		}
-		n.post(func() { done(got) })
+		return func() { done(got) }
 	})
 }
 
@@ -265,14 +293,27 @@ func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Durati
 func (s *Service) send(to bus.NodeID, r *txn.Request, timeout time.Duration) txn.Response {
 	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
-	if to == s.node.View().Self {
-		return s.handle(ctx, r, nil)
+	if to != s.node.View().Self {
+		return s.node.Send(ctx, to, stepCommand(r)).response()
 	}
-	return s.node.Send(ctx, to, stepCommand(r)).response()
+	answer := make(chan txn.Response, 1)
+	s.handle(r, nil, func(got txn.Response) { answer <- got })
+	if len(answer) > 0 { // it counts even if a script has outlasted the timeout
+		return <-answer
+	}
+	select {
+	case got := <-answer:
+		return got
+	case <-ctx.Done():
+		return txn.Response{Status: txn.Lost}
+	}
 }
 
+// stepChunk is the lowest proto-max-bulk-len. A step has the commands of one shard, so its size depends on where the slots are.
+const stepChunk = 1 << 20
+
 func stepCommand(r *txn.Request) [][]byte {
-	return [][]byte{[]byte("CLUSTER"), []byte("TXNSTEP"), encode(r, (*coder).request)}
+	return slices.AppendSeq([][]byte{[]byte("CLUSTER"), []byte("TXNSTEP")}, slices.Chunk(encode(r, (*coder).request), stepChunk))
 }
 
 func (d Delivery) response() txn.Response {

@@ -31,7 +31,7 @@ type Settings struct {
 	// RetryFor is how long a request waits for an unavailable shard.
 	RetryFor time.Duration
 	Strict   bool
-	// MaxBytes limits a unit's arguments, and its operands.
+	// MaxBytes limits the arguments and the operands of the units that this node coordinates.
 	MaxBytes int64
 	// Split runs MGET, MSET and their like on each shard independently.
 	Split bool
@@ -49,6 +49,9 @@ type Node interface {
 	Waits() bool
 	// Commit waits until the journal so far would survive a failover, and if durable is set a crash of the process.
 	Commit(ctx context.Context, durable bool) error
+	// Script returns the cached script with a SHA-1, and Library the code of the library with a function, or nil.
+	Script(digest string) []byte
+	Library(function string) []byte
 	// Send runs a command that may park on another node, as this node's user.
 	Send(ctx context.Context, to bus.NodeID, argv [][]byte) Delivery
 }
@@ -83,6 +86,7 @@ type Service struct {
 		sync.Mutex
 		txn.Ledger
 	}
+	finished  finishedUnits
 	queues    waitQueues
 	blocked   stat.Level
 	listeners listeners
@@ -133,6 +137,7 @@ func (s *Service) keepTime() {
 			timeouts := s.timeouts()
 			s.term.Load().tick(timeouts)
 			s.listeners.expire()
+			s.sendForgets()
 			tick.Reset(timeouts.Retry())
 		}
 	}

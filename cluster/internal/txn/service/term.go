@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -23,15 +24,11 @@ const leasePoll = 5 * time.Millisecond
 // handoverWait bounds AwaitCommits.
 const handoverWait = 250 * time.Millisecond
 
-const (
-	// replyFactor times Settings.MaxBytes bounds the replies to the reads of one step. Without a bound, a read in an intent could
-	// exhaust the memory of the primary, and then of each successor.
-	replyFactor = 16
-	// smallReply is the size up to which a reply is kept beyond that bound.
-	smallReply = 256
+// smallReply is the size up to which a reply is built regardless of the limits.
+const smallReply = 256
 
-	errReplyTooLarge resp.Error = "ERR The reply is too large for a cross-shard transaction; see cluster-cross-shard-max-size"
-)
+// errOpenSlot is the reason for a Retry that only an operator may be able to end.
+const errOpenSlot = "CLUSTERDOWN Slot %d is still being migrated key by key. Finish or cancel the move."
 
 // term is the participant of one term of a primary, and implements txn.Shard for it.
 type term struct {
@@ -47,10 +44,12 @@ type term struct {
 	participant *txn.Participant
 	exec        *dispatch.Executor
 	holds       map[txn.ID]*dispatch.Hold
-	homes       map[txn.ID]*dispatch.Hold  // of decisions
-	watches     map[txn.ID][]watch         // of the Hold requests that have not been answered
-	commits     map[chan struct{}]struct{} // each is closed when its wait has ended
-	deferred    []func()                   // callbacks to run before mu is released
+	homes       map[txn.ID]*dispatch.Hold           // of decisions
+	watches     map[txn.ID][]watch                  // of the Hold requests that have not been answered
+	commits     map[chan struct{}]struct{}          // each is closed when its wait has ended
+	requests    map[*txn.Request]func(txn.Response) // that have not been answered
+	unshipped   bool                                // the journal has a write that no commit will send to the replicas
+	deferred    []func()                            // callbacks to run before mu is released
 }
 
 // watch is a key that the session of a request watches. Its stripe guards *Watch, which is zeroed when the session ends.
@@ -77,10 +76,12 @@ func (s *Service) SetTerm(number uint64) {
 	t := &term{s: s, number: number, exec: s.disp.NewExecutor(), commits: map[chan struct{}]struct{}{}}
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
 	t.ctx, t.end = context.WithCancel(s.life)
+	t.requests = map[*txn.Request]func(txn.Response){}
 	t.status.Store(new(Status))
 	inherited := s.ledgerSnapshot()
 	t.holdHomes(inherited)
 	t.participant = txn.NewParticipant(t, inherited, s.timeouts(), 0)
+	context.AfterFunc(t.ctx, t.abandon)
 	s.term.Store(t)
 }
 
@@ -100,6 +101,10 @@ func (t *term) do(f func(*txn.Participant)) bool {
 	}
 	clear(t.deferred)
 	t.deferred = t.deferred[:0]
+	if t.unshipped {
+		t.unshipped = false
+		t.exec.Ship()
+	}
 	return true
 }
 
@@ -113,36 +118,33 @@ func (t *term) tick(timeouts txn.Timeouts) {
 	})
 }
 
-// handle gives a request to the participant and waits for its response.
-func (s *Service) handle(ctx context.Context, r *txn.Request, watches []watch) txn.Response {
-	t, answer := s.term.Load(), make(chan txn.Response, 1)
+// handle gives a request to the participant, and calls reply once. reply must not block.
+func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Response)) {
+	t := s.term.Load()
 	taken := t.do(func(p *txn.Participant) {
-		if len(watches) > 0 {
+		if t.requests[r] = reply; len(watches) > 0 {
 			t.watches[r.ID] = watches
 		}
 		p.Handle(r, func(got txn.Response) {
 			delete(t.watches, r.ID)
-			answer <- got
+			delete(t.requests, r)
+			reply(got)
 		})
 	})
 	if !taken {
-		return txn.Response{Status: txn.Retry}
+		reply(txn.Response{Status: txn.Retry})
 	}
-	select {
-	case got := <-answer:
-		return got
-	case <-t.ctx.Done():
-		t.mu.Lock()
-		t.participant.RefuseWaiting()
-		t.mu.Unlock()
-	case <-ctx.Done():
+}
+
+// abandon answers the open requests after the term has ended.
+func (t *term) abandon() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.participant.RefuseWaiting()
+	for _, reply := range t.requests {
+		reply(txn.Response{Status: txn.Lost})
 	}
-	select {
-	case got := <-answer:
-		return got
-	default:
-		return txn.Response{Status: txn.Lost}
-	}
+	clear(t.requests)
 }
 
 func (t *term) Now() time.Duration { return t.s.now() }
@@ -162,28 +164,33 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	}
 	r.NowMs = time.Now().UnixMilli()
 	for _, c := range l.Checks {
-		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv); transient(err) || err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
+		if err := t.exec.Admit(r.NowMs, l.User, c.DB, c.Argv, l.Grows); transient(err) || err == resp.ErrNoReplicas && t.s.node.Settings().Strict {
 			return txn.Response{Status: txn.Retry}, false
 		} else if err != "" {
 			return txn.Response{Status: txn.Failed, Err: string(err)}, false
 		}
 	}
-	t.exec.Begin(r.NowMs, l.Slots)
+	r.Env = t.pinScripts(l)
+	t.begin(r.NowMs, l.Slots, l.Reads, r.Env)
 	defer t.exec.End()
 	r.NowMs = time.Now().UnixMilli() // no command on these stripes has seen a later time
 	t.exec.Txn().Advance(r.NowMs)
-	if r.Status = t.available(l); r.Status != txn.OK {
+	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
 		return r, false
 	}
 	if t.changed(t.watches[id], l.Watched) {
 		return txn.Response{Status: txn.Changed}, false
 	}
-	if r.OperandBytes = t.measure(l.Operands); r.OperandBytes > t.s.node.Settings().MaxBytes {
+	if r.OperandBytes = t.measure(l.Operands); r.OperandBytes > l.Limits.OperandBytes {
 		return txn.Response{Status: txn.Failed, Err: string(plan.ErrTooLarge)}, false
 	}
-	var complete bool
-	if r.Reads, complete = t.run(l.Reads, l.Proto, false); !complete {
-		return txn.Response{Status: txn.Failed, Err: string(errReplyTooLarge)}, false
+	room := int(l.Limits.ReadBytes)
+	for _, c := range l.Reads {
+		reply := t.exec.Call(c.DB, l.Proto, c.Argv, t.s.codeOf(c, r.Env), false, room+smallReply)
+		if room -= len(reply); reply == nil || room < 0 {
+			return txn.Response{Status: txn.Failed, Err: string(plan.ErrReplyTooLarge)}, false
+		}
+		r.Reads = append(r.Reads, reply)
 	}
 	mode := dispatch.HoldShared
 	if l.Exclusive {
@@ -193,24 +200,26 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	return r, false
 }
 
-// available reports whether the slots may be held now. REQUIRES: their stripes are held.
-func (t *term) available(l *txn.Lock) txn.Status {
+// available reports whether the slots may be held now, and for some refusals why not. REQUIRES: their stripes are held.
+func (t *term) available(l *txn.Lock) (_ txn.Status, why string) {
 	if t.ctx.Err() != nil {
-		return txn.Retry
+		return txn.Retry, ""
 	}
 	draining := t.s.draining.Load()
 	for _, s := range l.Slots {
 		switch kind := t.s.node.Route(s).Kind; {
 		case kind == command.Refuse:
-			return txn.Retry
-		case kind != command.Local, draining != nil && draining.Has(s), t.s.disp.Delays(s, l.Exclusive):
-			return txn.Busy
+			return txn.Retry, ""
+		case kind != command.Local: // not Busy, for which the coordinator waits without a limit
+			return txn.Retry, fmt.Sprintf(errOpenSlot, s)
+		case draining != nil && draining.Has(s), t.s.disp.Delays(s, l.Exclusive):
+			return txn.Busy, ""
 		}
 	}
 	if l.Exclusive && !t.exec.Writable(false) {
-		return txn.Busy
+		return txn.Busy, ""
 	}
-	return txn.OK
+	return txn.OK, ""
 }
 
 // changed reports whether a watch on one of slots has fired or is missing. REQUIRES: their stripes are held.
@@ -246,19 +255,6 @@ func (t *term) measure(operands []txn.Call) (bytes int64) {
 	return bytes
 }
 
-// run returns the replies to calls. It is not complete if an error stands in for a reply that was too large.
-func (t *term) run(calls []txn.Call, proto int, write bool) (replies [][]byte, complete bool) {
-	replies, complete = make([][]byte, len(calls)), true
-	room := int(replyFactor * t.s.node.Settings().MaxBytes)
-	for i, c := range calls {
-		if replies[i] = t.exec.Call(c.DB, proto, c.Argv, write, max(room, smallReply)); replies[i] == nil {
-			replies[i], complete, room = []byte("-"+errReplyTooLarge+"\r\n"), false, 0
-		}
-		room -= len(replies[i])
-	}
-	return replies, complete
-}
-
 func (t *term) Inherit(in *txn.Intent) {
 	t.holds[in.ID] = t.s.disp.Hold(in.Slots, dispatch.HoldExclusive)
 }
@@ -287,12 +283,22 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if h := t.holds[w.ID]; h != nil {
 		slots = h.Slots()
 	}
-	t.exec.Begin(w.NowMs, slots)
+	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
 	if t.ctx.Err() != nil || !t.exec.Writable(w.Recovery) || !t.s.node.Leased() {
 		return nil, false
 	}
-	results, _ = t.run(w.Calls, w.Proto, true)
+	results = make([][]byte, len(w.Calls))
+	for i, c := range w.Calls {
+		results[i] = t.exec.Call(c.DB, w.Proto, c.Argv, t.s.codeOf(c, w.Env), true, max(int(w.LateReadBytes), smallReply))
+		if results[i] == nil {
+			results[i] = []byte("-" + plan.ErrReplyTooLarge + "\r\n")
+		}
+	}
+	if w.Env != nil && t.exec.Interrupted() {
+		return nil, false
+	}
+	t.unshipped = true
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
@@ -311,9 +317,11 @@ func (t *term) Commit(d txn.Durability, done func()) {
 	}
 	finished := make(chan struct{})
 	t.commits[finished] = struct{}{}
+	t.unshipped = false // a wait sends the journal and the request for an acknowledgement in one write
 	t.s.running.spawn(func() {
 		defer close(finished)
 		err := t.s.node.Commit(t.ctx, d == txn.Durable)
+		t.exec.Ship() // in case there was nothing to wait for
 		for err == nil && !t.s.node.Leased() {
 			err = sleep(t.ctx, leasePoll)
 		}

@@ -83,6 +83,11 @@ func list[T any](c *coder, v *[]T, element func(*T)) {
 
 func (c *coder) slot(s *slot.Slot) { number(c, s, slot.Count-1) }
 
+func (c *coder) id(id *txn.ID) {
+	number(c, &id.Origin, math.MaxUint64)
+	number(c, &id.Seq, math.MaxUint64)
+}
+
 func (c *coder) call(call *txn.Call) {
 	number(c, &call.DB, math.MaxInt32)
 	list(c, &call.Argv, c.bytes)
@@ -94,13 +99,15 @@ func (c *coder) call(call *txn.Call) {
 func (c *coder) request(r *txn.Request) {
 	number(c, &r.Kind, math.MaxUint8)
 	number(c, &r.Then, math.MaxUint8)
-	number(c, &r.ID.Origin, math.MaxUint64)
-	number(c, &r.ID.Seq, math.MaxUint64)
+	c.id(&r.ID)
 	c.flag(&r.Recovery)
 	c.slot(&r.Slot)
 	c.slot(&r.Home)
 	list(c, &r.Others, c.slot)
 	list(c, &r.Calls, c.call)
+	if r.Kind == txn.Forget {
+		list(c, &r.Also, c.id)
+	}
 	if r.Kind != txn.Hold {
 		return
 	}
@@ -116,6 +123,11 @@ func (c *coder) request(r *txn.Request) {
 	list(c, &l.Reads, c.call)
 	list(c, &l.Operands, c.call)
 	list(c, &l.Checks, c.call)
+	c.flag(&l.Grows)
+	list(c, &l.Scripts, c.bytes)
+	for _, limit := range []*int64{&l.Limits.OperandBytes, &l.Limits.ReadBytes, &l.Limits.LateReadBytes} {
+		number(c, limit, math.MaxInt64/2)
+	}
 	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
 		c.bad = true
 	}

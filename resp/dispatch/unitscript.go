@@ -1,0 +1,68 @@
+package dispatch
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file runs scripts in an Executor. Such a script may run long after its transaction was accepted, and on another node, so it
+// gets the code and the permissions of that time. It need not be deterministic: its effects are journaled together with the end of
+// the intent, and no client sees its result before they are committed.
+
+// unitCall is the state of an Executor's running command.
+type unitCall struct{ code []byte }
+
+// unitScriptTimeout stops a script. Otherwise an endless script in a decided transaction would block the primary, and then each of
+// its successors.
+const unitScriptTimeout = "Script stopped because it ran longer than busy-reply-threshold in a cross-shard transaction."
+
+// PinnedCode returns the code that Executor.CallScript was given, or nil.
+func (w *worker) PinnedCode() []byte {
+	if w.unit == nil {
+		return nil
+	}
+	return w.unit.code
+}
+
+// Permissions returns what SetCaller needs to act as a user, or "" if the user may do everything. Admit must have accepted the user.
+func (x *Executor) Permissions() string {
+	if x.admitted.MayAll() {
+		return ""
+	}
+	return x.admitted.Permissions()
+}
+
+// SetCaller sets the user whose permissions apply to the calls of scripts.
+func (x *Executor) SetCaller(name, permissions string) {
+	account := nodeAccount
+	if permissions != "" {
+		account = x.w.d.acl.Detached(name, permissions)
+	}
+	x.client.sess.SetAccount(account)
+}
+
+// BeginScripts is Begin for commands that include a script. Event loops then serve other clients instead of waiting for the stripes.
+func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
+	d := x.w.d
+	x.w.makeWay()
+	x.scripts = true
+	d.scripts.Add(1) // before it locks; see noScript
+	for x.Begin(nowMs, slots); d.anyLoopWaits(); x.Begin(nowMs, slots) {
+		x.w.txn.End()
+		time.Sleep(lockWaitLeast) // the loop does not signal that it has its stripes
+	}
+}
+
+// Interrupted reports whether the node is ending without saving, so that a script may have stopped halfway.
+func (x *Executor) Interrupted() bool { return x.w.d.scriptsEnded.Load() }
+
+// confineUnitScript keeps a script within the slot of its declared keys, which the unit holds.
+func (w *worker) confineUnitScript(cmd *command.Command, argv [][]byte) resp.Error {
+	if cmd.Flags&command.WholeDB != 0 {
+		return errScriptKeyspace
+	}
+	return w.requireScriptSlot(cmd, argv)
+}
