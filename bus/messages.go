@@ -438,16 +438,17 @@ const (
 
 // Handover is the talk of a manual failover between the replica and its primary.
 type Handover struct {
-	_struct   bool `codec:",toarray"`
-	Step      HandoverStep
-	Shard     ShardID
-	Epoch     uint64
-	Tok       uint64 // drawn by the replica for this attempt
-	Offset    int64
-	Why       string
-	Open      *OpenSlots // with HandoverBarrier: see Ping
-	ReplID    ReplID     // with HandoverBarrier: the history in which Offset counts
-	Unchanged uint64     // with HandoverBarrier: the primary's Stat.Unchanged
+	_struct     bool `codec:",toarray"`
+	Step        HandoverStep
+	Shard       ShardID
+	Epoch       uint64
+	Tok         uint64 // drawn by the replica for this attempt
+	Offset      int64
+	Why         string
+	Open        *OpenSlots // with HandoverBarrier: see Ping
+	ReplID      ReplID     // with HandoverBarrier: the history in which Offset counts
+	Unchanged   uint64     // with HandoverBarrier: the primary's Stat.Unchanged
+	IntactSince uint64     // with HandoverBarrier: the primary has every write of the shard from this epoch on; 0 if unknown
 }
 
 // Publish fans a pub/sub message out. It is opaque to the machine and travels on the

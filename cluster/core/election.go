@@ -382,6 +382,7 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 	if e.unchanged = base.Epoch; e.reason == bus.VoteHandover && l.hand.unchanged != 0 && !l.data.restoring() {
 		e.unchanged = l.hand.unchanged
 	}
+	l.intact = l.intactAfter(base)
 	e.phase, e.begun = accepting, l.now
 	clear(e.nacks)
 	if l.lease.released { // earlier acks no longer amount to a lease

@@ -32,6 +32,7 @@ type leaderState struct {
 	fence    uint64 // the highest epoch in which this node has proposed itself; it does not lead in an older one
 	newShard bool   // the shard owns or imports slots and needs its first record
 
+	intact     intactEpochs
 	hints      recordHints
 	election   election
 	proposal   proposal

@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"cmp"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // This file is both sides of a handover (a planned failover). It uses a barrier in the replication
 // stream and a released lease, so no clock decides anything (H13):
@@ -33,16 +37,17 @@ const (
 
 // handover is this node's side of the current attempt.
 type handover struct {
-	role      handRole
-	peer      bus.NodeID
-	tok       uint64 // names the attempt, and the primary's Pause
-	step      bus.HandoverStep
-	offset    int64      // of the barrier
-	replID    bus.ReplID // the history in which offset counts
-	until     Mono
-	sentAt    Mono
-	epoch     uint64 // the primary's epoch; the replica learns it with the barrier
-	unchanged uint64 // the primary's Local.Unchanged at the barrier
+	role        handRole
+	peer        bus.NodeID
+	tok         uint64 // names the attempt, and the primary's Pause
+	step        bus.HandoverStep
+	offset      int64      // of the barrier
+	replID      bus.ReplID // the history in which offset counts
+	until       Mono
+	sentAt      Mono
+	epoch       uint64 // the primary's epoch; the replica learns it with the barrier
+	unchanged   uint64 // the primary's Local.Unchanged at the barrier
+	intactSince uint64 // the primary's leader.intactSince at the barrier
 }
 
 // at reports whether this node has the given role and has reached the given step.
@@ -67,6 +72,7 @@ func (l *leader) sendHandover(step bus.HandoverStep, why string) {
 	b := &bus.Handover{Step: step, Shard: l.shard(), Epoch: h.epoch, Tok: h.tok, Offset: h.offset, ReplID: h.replID, Why: why}
 	if step == bus.HandoverBarrier {
 		b.Open, b.Unchanged = l.marks.forReplica(l.members.find(h.peer)), l.data.report.Unchanged
+		b.IntactSince = l.intactSince()
 	}
 	l.out.send(h.peer, b)
 }
@@ -176,6 +182,7 @@ func (l *leader) onHandover(p *peer, b *bus.Handover, slots slotActivity) (takeC
 	case b.Step == bus.HandoverBarrier && h.at(handReplica, bus.HandoverAsk):
 		l.marks.learn(p, b.Open)
 		h.step, h.offset, h.replID, h.epoch, h.unchanged = bus.HandoverBarrier, b.Offset, b.ReplID, b.Epoch, b.Unchanged
+		h.intactSince = cmp.Or(b.IntactSince, b.Epoch)
 		l.advanceHandover()
 	case b.Step == bus.HandoverReady && h.at(handPrimary, bus.HandoverBarrier):
 		h.step = bus.HandoverGo

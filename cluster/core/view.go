@@ -52,7 +52,7 @@ func (m *Machine) publish() {
 			v.Primary = i
 		}
 	}
-	v.MyEpoch = v.Nodes[v.Me].Epoch
+	v.MyEpoch, v.IntactSince = v.Nodes[v.Me].Epoch, m.leader.intactSince()
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		c := n.SlotCount

@@ -64,8 +64,8 @@ func (n *Node) visibleSlots(out *resp.Writer) {
 	}
 }
 
-// writeHistory writes the shard's epoch, and the id and end offset of the current and of the previous replication stream. The array
-// is empty unless this node is the primary of that epoch.
+// writeHistory writes the shard's epoch, the id and end offset of the current and of the previous replication stream, and
+// View.IntactSince. The array is empty unless this node is the primary of that epoch.
 func (n *Node) writeHistory(out *resp.Writer) {
 	v := n.agent.View()
 	h, offset := n.repl.Stream.History()
@@ -73,7 +73,8 @@ func (n *Node) writeHistory(out *resp.Writer) {
 		out.Array(0)
 		return
 	}
-	fields := []string{strconv.FormatUint(v.MyEpoch, 10), h.ID, strconv.FormatInt(offset, 10), h.ID2, strconv.FormatInt(h.Second-1, 10)}
+	fields := []string{strconv.FormatUint(v.MyEpoch, 10), h.ID, strconv.FormatInt(offset, 10), h.ID2, strconv.FormatInt(h.Second-1, 10),
+		strconv.FormatUint(v.IntactSince, 10)}
 	out.Array(len(fields))
 	for _, field := range fields {
 		out.BulkString(field)

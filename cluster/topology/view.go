@@ -147,6 +147,8 @@ type View struct {
 	// not matter here.
 	Incarnation uint64
 	Leading     bool
+	// IntactSince is the earliest epoch from which a leading node has every write of its shard.
+	IntactSince uint64
 	// FullCoverage and ReadsWhenDown repeat the two switches, so that routing needs one load.
 	FullCoverage  bool
 	ReadsWhenDown bool

@@ -70,3 +70,28 @@ func TestWaitDoesNotConfirmWritesThatARestartLost(t *testing.T) {
 	require.Equal(t, "OK", ask(t, conn, "SET", "{06S}later", "v"))
 	require.Equal(t, "[0 0]", ask(t, conn, "WAITAOF", 1, 0, 0))
 }
+
+func TestWaitConfirmsWritesThroughHandovers(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	primary, entry := c.Nodes[0], c.at(1)
+	replica := c.ReplicaOf(primary)
+	idle, blocked := entry.Dial(), entry.Dial()
+	for _, conn := range []*client.Client{idle, blocked} {
+		require.Equal(t, "OK", ask(t, conn, "SET", "{06S}k", "v"))
+	}
+	id := ask(t, blocked, "CLIENT", "ID")
+	require.NoError(t, blocked.Send("WAIT", "2", "0"))
+	require.NoError(t, blocked.Flush())
+	for range 2 {
+		primary.AwaitInfo("blocked_clients", "1")
+		c.Failover(primary, replica)
+		primary, replica = replica, primary
+	}
+	require.Equal(t, "1", ask(t, idle, "WAIT", 1, 0))
+	primary.AwaitInfo("blocked_clients", "1")
+	require.Equal(t, "1", entry.Do("CLIENT", "UNBLOCK", id))
+	reply, err := blocked.Receive()
+	require.NoError(t, err)
+	require.Equal(t, "1", proc.Text(reply))
+}

@@ -21,8 +21,9 @@ type Forwarder interface {
 // Entry is an endpoint client as its Forwarder sees it. Its methods must be called on the client's loop, and those that take a
 // request only inside Forwarder.Request.
 type Entry struct {
-	c *client
-	w *worker // of the running request
+	c       *client
+	w       *worker // of the running request
+	blocked int64   // its share of Stats.Blocked
 }
 
 func (d *Dispatcher) openEntry(c *client) {
@@ -105,19 +106,21 @@ func (e *Entry) SetCost(bytes int64) {
 	e.c.updateCost()
 }
 
-// SetBlocked shows the client as blocked in INFO and CLIENT LIST, or no longer. Calls must alternate. counted says that a link to
-// this node is blocked for the client and already counts in blocked_clients.
+// SetBlocked shows the client as blocked in INFO and CLIENT LIST, or no longer. counted says that a link to this node is blocked
+// for the client and already counts in blocked_clients.
 func (e *Entry) SetBlocked(on, counted bool) {
-	c, n := e.c, int64(1)
+	c := e.c
 	if c.waiting.Store(on); on {
 		c.sess.Set(session.Blocked)
 	} else {
 		c.sess.Clear(session.Blocked)
-		n = -1
 	}
-	if !counted {
-		c.w.d.Stats.Blocked.Add(n)
+	var n int64
+	if on && !counted {
+		n = 1
 	}
+	c.w.d.Stats.Blocked.Add(n - e.blocked)
+	e.blocked = n
 }
 
 // TrackedPrefixes returns the prefixes of CLIENT TRACKING BCAST.

@@ -28,8 +28,10 @@ type link struct {
 // nodeAccount has all permissions. It is in no list of users, so it never changes.
 var nodeAccount = acl.NewList().Default()
 
-// maxLinkOutput is the unsent output at which a link's further requests wait. Output limits do not apply to a link.
+// maxLinkOutput is the unsent output at which a link's further requests wait. Output limits apply to each reply instead.
 const maxLinkOutput = 4 << 20
+
+var overflowReply = []byte(string(LinkOverflow) + "ERR The reply exceeds client-output-buffer-limit or maxmemory-clients on the node that owns the key\r\n")
 
 const errUnknownUser resp.Error = "NOPERM The user does not exist on the node that owns the key"
 
@@ -169,6 +171,11 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		s.SetAccount(account)
 	}
 	s.SetEndpoint(forClient)
+	if forClient && x.Flags&LinkNoEvict == 0 {
+		c.conn.BoundSharedReplies(overflowReply)
+	} else {
+		c.conn.BoundSharedReplies(nil)
+	}
 	if x.DB >= w.d.store.Databases() {
 		k.err = resp.ErrDBIndexOutOfRange
 	} else if s.DB() != x.DB {

@@ -15,6 +15,8 @@ const (
 	// LinkDeclined starts a one-line reply which guarantees that the request did not run. The line is the reason. No command
 	// can produce this type of reply, unlike an error.
 	LinkDeclined byte = '^'
+	// LinkOverflow starts a one-line reply which replaces one that has exceeded the output limit. The request has run.
+	LinkOverflow byte = '&'
 	// LinkParked is the first element of the push which says that the request is blocked. The others, if any, are a request
 	// that resumes it.
 	LinkParked = "parked"
@@ -42,6 +44,7 @@ const (
 	LinkUnwatch                         // the link's watches end first
 	LinkAllWrites                       // WAIT covers all writes of the node so far
 	LinkAsNode                          // they run with all permissions instead of as LinkContext.User
+	LinkNoEvict                         // as after CLIENT NO-EVICT ON
 )
 
 // LinkContext says on whose behalf and how the following requests of a link run.

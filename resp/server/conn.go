@@ -50,14 +50,15 @@ type Conn struct {
 	// Owned by the loop.
 	unauth      bool
 	noIdle      bool
-	shared      bool  // see SetShared
-	paused      int   // depth of Pause
-	throttled   bool  // see Throttle
-	limited     bool  // see LimitInput
-	atLimit     bool  // LimitInput is why it is throttled
-	closeWhy    error // set: in loop.toClose
-	afterReply  error // set: close for this reason once everything is sent; no more input is executed
-	gone        bool  // Closed was called, or is being called
+	shared      bool   // see SetShared
+	substitute  []byte // see BoundSharedReplies
+	paused      int    // depth of Pause
+	throttled   bool   // see Throttle
+	limited     bool   // see LimitInput
+	atLimit     bool   // LimitInput is why it is throttled
+	closeWhy    error  // set: in loop.toClose
+	afterReply  error  // set: close for this reason once everything is sent; no more input is executed
+	gone        bool   // Closed was called, or is being called
 	detached    bool
 	inTurn      bool   // commands of this connection are being executed further up the stack
 	inDo        bool   // so is a function given to Do: a call that was set aside may be run again there

@@ -33,14 +33,14 @@ func (c *Conn) ReplyLimit() int {
 
 // replyLimit returns the lower of the class's hard limit and maxmemory-clients, and the reason for closing at it.
 func (c *Conn) replyLimit(set *Settings) (limit int64, why error) {
-	if c.shared {
+	if c.shared && c.substitute == nil {
 		return 0, nil
 	}
 	class := c.Class()
 	if hard := set.Output[class].Hard; hard > 0 {
 		limit, why = hardLimitBytes(hard)+1, ErrOutputLimit
 	}
-	if set.ClientMemory > 0 && class != ClassReplica && !c.keep.Load() {
+	if set.ClientMemory > 0 && class != ClassReplica && (c.shared || !c.keep.Load()) {
 		// Client memory is counted after a round's writes, which send up to maxFlush.
 		if evictAt := min(set.ClientMemory, math.MaxInt64-maxFlush) + maxFlush; limit == 0 || evictAt < limit {
 			return evictAt, ErrEvicted
@@ -54,15 +54,25 @@ func (s *Settings) limitsReplies(class Class) bool { return s.Output[class].Hard
 
 // beginReply has the writer enforce the connection's limit until endReply.
 func (c *Conn) beginReply() {
-	if limit := c.ReplyLimit(); limit > 0 {
+	switch limit := c.ReplyLimit(); {
+	case limit == 0:
+	case c.shared: // the earlier output belongs to other clients
+		c.Out.Max = c.Out.Len() + min(limit, math.MaxInt-c.Out.Len())
+	default:
 		c.Out.Max = max(limit-(c.queueBytes-c.outSent), 1)
 	}
 }
 
-// endReply closes the connection if the reply reached the limit.
+// endReply closes the connection if the reply reached the limit, or replaces the reply of a shared one.
 func (c *Conn) endReply() {
 	full := c.Out.Full()
 	if c.Out.Max = 0; !full {
+		return
+	}
+	if start := c.Out.Len() - int(c.position()-c.mark); c.substitute != nil && start >= 0 {
+		c.Out.SetOverflowed(false)
+		c.Out.Truncate(start)
+		c.Out.Raw(c.substitute)
 		return
 	}
 	set := c.loop.srv.settings.Load()

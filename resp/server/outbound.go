@@ -96,5 +96,9 @@ func socketPair() (ends [2]net.Conn, err error) {
 // which apply to each of those clients instead. On the loop.
 func (c *Conn) SetShared() { c.shared, c.noIdle = true, true }
 
+// BoundSharedReplies applies the limit of a normal client to each further reply of a shared connection. A longer reply is replaced
+// by substitute, and the connection stays open. nil removes the bound. On the loop.
+func (c *Conn) BoundSharedReplies(substitute []byte) { c.substitute = substitute }
+
 // Sent returns the number of bytes that the socket has accepted. With TLS, more may have been sent. On the loop.
 func (c *Conn) Sent() int64 { return c.sentTotal }

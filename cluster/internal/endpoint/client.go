@@ -41,6 +41,8 @@ type Call struct {
 	Dedicated bool
 	// Redirects says that the command itself may reply ASK or TRYAGAIN, which ToSlot then follows.
 	Redirects bool
+	// Elapsed is the time that earlier attempts have taken. It is subtracted from the timeout of a blocking command.
+	Elapsed time.Duration
 	// DB and Proto override the client's, unless they are nil and 0.
 	DB    *int
 	Proto int
@@ -119,7 +121,7 @@ func (c *Client) View() *topology.View { return c.loop.e.deps.View() }
 // SetBlocked shows the client as blocked in INFO and CLIENT LIST until the handler returns, or no longer.
 func (c *Client) SetBlocked(on bool) {
 	if c.conn != nil {
-		c.loop.events.Post(func() { c.conn.setBlocked(c.task, on, false) })
+		c.loop.events.Post(func() { c.conn.setBlocked(c.task, on) })
 	}
 }
 
@@ -220,6 +222,7 @@ type attempt struct {
 	idempotent bool
 	dedicated  bool
 	redirects  bool
+	awaitsKeys bool // it is a blocking command with keys
 	pinned     bool // it uses the client's own link to the node, which stays open afterwards
 	node       bus.NodeID
 	link       *link // if set, it replaces node
@@ -241,6 +244,7 @@ func (c *Client) prepare(call Call) attempt {
 		a.scripts = c.loop.e.scripts.needed(a.scripts, cmd, argv)
 		a.idempotent = a.idempotent && isRead(cmd)
 		a.dedicated = a.dedicated || call.Multi == nil && mayBlock(cmd, argv)
+		a.awaitsKeys = call.Multi == nil && cmd.Flags&command.Blocking != 0 && cmd.HasKeys()
 		if isWait(cmd) {
 			a.context.Flags |= dispatch.LinkAllWrites
 		}
@@ -254,6 +258,7 @@ func (c *Client) prepare(call Call) attempt {
 	if call.AsNode {
 		a.context.User, a.context.Flags = "", a.context.Flags|dispatch.LinkAsNode
 	}
+	a.context.ElapsedMs = call.Elapsed.Milliseconds()
 	if call.DB != nil {
 		a.context.DB = *call.DB
 	}
@@ -267,7 +272,7 @@ const execRequest = "*1\r\n$4\r\nEXEC\r\n"
 
 // route is the retry loop of ToSlot.
 func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, error) {
-	e, backoff, began := c.loop.e, c.Backoff(), time.Now()
+	e, backoff, began := c.loop.e, c.Backoff(), time.Now().Add(-time.Duration(a.context.ElapsedMs)*time.Millisecond)
 	a.context.Flags |= dispatch.LinkSlot
 	a.context.Slot = s
 	var to redirect
@@ -299,6 +304,9 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 		case !e.mayRetry(res.reason):
 			return res, res.reason
 		}
+		if withError := c.unblocked.Load(); withError != nil && a.awaitsKeys {
+			return result{reply: unblockedReply(*withError, c.proto)}, nil
+		}
 		if res.parked {
 			backoff = c.Backoff() // the time that it was blocked is not retry time
 		}
@@ -312,6 +320,20 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 		}
 		a.context.ElapsedMs = time.Since(began).Milliseconds()
 	}
+}
+
+// unblockedReply is the reply of a command that CLIENT UNBLOCK has ended while it waited for keys.
+func unblockedReply(withError bool, proto int) Reply {
+	if withError {
+		return errorReply(resp.ErrUnblocked)
+	}
+	return nullArray(proto)
+}
+
+func nullArray(proto int) Reply {
+	out := resp.NewWriter(nil, proto)
+	out.NullArray()
+	return out.Bytes()
 }
 
 // try sends a request once. It returns an error only if ctx has ended or the node stops.

@@ -228,6 +228,9 @@ func (c *conn) linkContext() dispatch.LinkContext {
 	if c.sess.Any(session.NoTouch) {
 		x.Flags |= dispatch.LinkNoTouch
 	}
+	if c.sess.Any(session.NoEvict) {
+		x.Flags |= dispatch.LinkNoEvict
+	}
 	return x
 }
 
@@ -241,13 +244,11 @@ func protoFlag(proto int) dispatch.LinkFlags {
 // Unblock implements dispatch.Forwarder.
 func (c *conn) Unblock(withError bool) {
 	t := c.task
-	if t == nil {
+	if t == nil || !t.client.unblocked.CompareAndSwap(nil, &withError) {
 		return
 	}
-	if t.client.unblocked.CompareAndSwap(nil, &withError) {
-		close(t.client.unblock)
-	}
-	if k := t.parked; k != nil {
+	close(t.client.unblock)
+	for _, k := range t.parked {
 		k.unblock(withError)
 	}
 }
@@ -277,7 +278,7 @@ func (c *conn) abandon() {
 		return
 	}
 	if t := c.task; t != nil {
-		c.setBlocked(t, false, false)
+		c.setBlocked(t, false)
 		t.cancel()
 		delete(c.loop.busy, c)
 		// The handler may still send a WATCH or an EXEC over these links, so they must not reach the pool.

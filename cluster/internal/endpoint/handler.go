@@ -113,10 +113,9 @@ type task struct {
 	request *request // in the queue, if the unit came from there
 	silent  bool
 	bytes   int64
-	parked  *link // on which the client is blocked, if that is known
-	blocked bool  // dispatch.Entry.SetBlocked is in effect
-	counted bool  // its second argument
-	blocks  bool  // the unit is a blocking command
+	parked  []*link // on which the client is known to be blocked
+	blocked bool    // dispatch.Entry.SetBlocked is in effect
+	blocks  bool    // the unit is a blocking command
 
 	hasValues     bool       // a tracked read has been answered, and the handler is about to pass the reply on
 	invalidations [][][]byte // that arrived since then; see conn.invalidate
@@ -150,7 +149,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	if c.closed {
 		return
 	}
-	c.setBlocked(t, false, false)
+	c.setBlocked(t, false)
 	c.task = nil
 	delete(c.loop.busy, c)
 	c.account(-t.bytes)
@@ -182,7 +181,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	c.advance()
 }
 
-func (c *conn) setBlocked(t *task, on, counted bool) {
+func (c *conn) setBlocked(t *task, on bool) {
 	if c.task != t {
 		return
 	}
@@ -191,13 +190,21 @@ func (c *conn) setBlocked(t *task, on, counted bool) {
 	} else if on {
 		c.setOwed(false)
 	}
-	if t.blocked == on {
-		return
+	if on || t.blocked {
+		t.blocked = on
+		c.entry.SetBlocked(on, slices.ContainsFunc(t.parked, func(k *link) bool { return k.peer.node.Myself }))
 	}
-	if t.blocked = on; on {
-		t.counted = counted
+}
+
+// parkedOn records that a request of the task is blocked on a link.
+func (c *conn) parkedOn(t *task, k *link) {
+	if !slices.Contains(t.parked, k) {
+		t.parked = append(t.parked, k)
 	}
-	c.entry.SetBlocked(on, t.counted)
+	if withError := t.client.unblocked.Load(); withError != nil { // CLIENT UNBLOCK came while the request was in transit
+		k.unblock(*withError)
+	}
+	c.setBlocked(t, true)
 }
 
 func errorReply(err resp.Error) []byte { return []byte("-" + err + "\r\n") }

@@ -229,6 +229,9 @@ func (k *link) replied(reply []byte) {
 		} else {
 			k.complete(result{reason: reason})
 		}
+	case reply[0] == dispatch.LinkOverflow:
+		k.retired = true // what was too long may be the push of a request that is still blocked
+		k.complete(result{reason: resp.Error(reply[1 : len(reply)-2]), lost: true})
 	default:
 		k.complete(result{reply: reply})
 	}
@@ -252,8 +255,8 @@ func (r *request) complete(k *link, res result) {
 }
 
 func (s *callState) finish(k *link, res result) {
-	if s.task != nil && s.task.parked == k {
-		s.task.parked = nil
+	if s.task != nil {
+		s.task.parked = slices.DeleteFunc(s.task.parked, func(other *link) bool { return other == k })
 	}
 	if s.task != nil && k.tracking.on && res.reply != nil {
 		s.task.hasValues = s.task.unit.Multi || s.task.blocks
@@ -283,8 +286,7 @@ func (k *link) pushed(words []resp.Value) {
 			s.resume = resp.AppendCommandStrings(nil, resp.Value{Elems: words[1:]}.Texts()...)
 		}
 		if s.conn != nil {
-			s.task.parked = k
-			s.conn.setBlocked(s.task, true, k.peer.node.Myself)
+			s.conn.parkedOn(s.task, k)
 		}
 	}
 }

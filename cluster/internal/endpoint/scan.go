@@ -3,6 +3,8 @@ package endpoint
 import (
 	"bytes"
 	"errors"
+
+	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 var errMalformedReply = errors.New("malformed reply")
@@ -49,7 +51,7 @@ func (s *replyScanner) scan(in []byte) (used int, complete bool, err error) {
 
 func (s *replyScanner) header(line []byte) error {
 	switch line[0] {
-	case '+', '-', ':', '_', ',', '#', '(', '^':
+	case '+', '-', ':', '_', ',', '#', '(', dispatch.LinkDeclined, dispatch.LinkOverflow:
 		return nil
 	}
 	if string(line[1:]) == "-1" {

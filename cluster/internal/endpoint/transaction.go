@@ -110,9 +110,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	}
 	if slices.ContainsFunc(u.Watches, func(w Watch) bool { return w.Link.link.closed }) {
 		c.dropWatches()
-		out := resp.NewWriter(nil, c.sess.Proto())
-		out.NullArray()
-		c.endMulti(cmd, out.Bytes())
+		c.endMulti(cmd, nullArray(c.sess.Proto()))
 		return
 	}
 	silent, caching := c.entry.Accept(cmd)
@@ -181,14 +179,12 @@ func (e *Endpoint) hasOneShard() bool {
 // execWatched runs a transaction on the link that holds its watches. If the keys have moved since, the transaction fails as if they
 // had changed.
 func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
-	aborted := resp.NewWriter(nil, c.proto)
-	aborted.NullArray()
 	first := u.Watches[0]
 	a := c.prepare(u.Call())
 	a.link = first.Link.link
 	for _, w := range u.Watches {
 		if w.Link.link != a.link {
-			return aborted.Bytes(), nil
+			return nullArray(c.proto), nil
 		}
 	}
 	if first.asking {
@@ -203,7 +199,7 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 	case res.reason == resp.ErrCrossSlot:
 		return nil, res.reason // the owner has kept the watches
 	case c.loop.e.mayRetry(res.reason):
-		return aborted.Bytes(), nil
+		return nullArray(c.proto), nil
 	}
 	return nil, resp.ErrExecAbortBecause(res.reason)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
@@ -42,17 +43,14 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 		if w.strict || written[s.ID] == nil {
 			return c.ToSlot(ctx, s.Slot, call)
 		}
-		reply, err := c.ToNode(ctx, s.Primary, call)
-		if err == nil && !errors.Is(reply.Err(), resp.ErrUnblockedForce) {
-			// The history is read last, so that it shows a failover during the wait.
-			if h, ok := historyOf(ctx, c, s.Primary); ok {
-				mu.Lock()
-				defer mu.Unlock()
-				histories[s.ID] = h
-				return reply, nil
-			}
+		reply, h, ok := waitOnShard(ctx, c, s.ID, call)
+		if !ok {
+			return unconfirmed, ctx.Err()
 		}
-		return unconfirmed, ctx.Err()
+		mu.Lock()
+		defer mu.Unlock()
+		histories[s.ID] = h
+		return reply, nil
 	})
 	if err != nil {
 		return err
@@ -75,6 +73,32 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	}
 	lowestCounts(replies).AppendTo(out)
 	return nil
+}
+
+// waitOnShard runs the call on the primary of a shard, and follows the shard to a new primary. It reports false if none answers.
+func waitOnShard(ctx context.Context, c *endpoint.Client, id bus.ShardID, call endpoint.Call) (endpoint.Reply, history, bool) {
+	began, backoff := time.Now(), c.Backoff()
+	var primary bus.NodeID
+	for {
+		shards, _ := c.Shards() // without full coverage, the WAIT is unconfirmed
+		i := slices.IndexFunc(shards, func(s endpoint.Shard) bool { return s.ID == id })
+		if i < 0 {
+			return nil, history{}, false
+		}
+		if shards[i].Primary != primary {
+			primary, backoff = shards[i].Primary, c.Backoff()
+		}
+		call.Elapsed = time.Since(began)
+		if reply, err := c.ToNode(ctx, primary, call); err == nil {
+			// The history is read last, so that it shows a failover during the wait.
+			if h, ok := historyOf(ctx, c, primary); ok {
+				return reply, h, true
+			}
+		}
+		if backoff.Wait(ctx) != nil {
+			return nil, history{}, false
+		}
+	}
 }
 
 // byShard groups writes by shard. retired has those to shards that own no slots.
@@ -105,7 +129,7 @@ func lowestCounts(replies []endpoint.Reply) resp.Value {
 // history is a primary's reply to CLUSTER LOCALSTATE HISTORY.
 type history struct {
 	node                 bus.NodeID
-	epoch                uint64
+	epoch, intactSince   uint64
 	replID, formerReplID string
 	offset, formerOffset int64 // the ends of both streams
 }
@@ -117,22 +141,23 @@ func historyOf(ctx context.Context, c *endpoint.Client, id bus.NodeID) (history,
 		return history{}, false
 	}
 	fields := reply.Value().Texts()
-	if len(fields) != 5 {
+	if len(fields) != 6 {
 		return history{}, false
 	}
 	h := history{node: id, replID: fields[1], formerReplID: fields[3]}
-	var errs [3]error
+	var errs [4]error
 	h.epoch, errs[0] = strconv.ParseUint(fields[0], 10, 64)
 	h.offset, errs[1] = strconv.ParseInt(fields[2], 10, 64)
 	h.formerOffset, errs[2] = strconv.ParseInt(fields[4], 10, 64)
+	h.intactSince, errs[3] = strconv.ParseUint(fields[5], 10, 64)
 	return h, errors.Join(errs[:]...) == nil
 }
 
-// mayLack reports whether the primary may not have a write. It has the writes of its own epoch, and those that its replication
-// stream includes. A restarted primary needs a new epoch.
+// mayLack reports whether the primary may not have a write. It has the writes of its own epoch, of the epochs that ended with a
+// handover, and those that its replication stream includes. A restarted primary needs a new epoch.
 func (h history) mayLack(w endpoint.Write) bool {
 	switch {
-	case w.Node == h.node && w.Epoch == h.epoch:
+	case w.Node == h.node && w.Epoch == h.epoch, h.intactSince <= w.Epoch && w.Epoch < h.epoch:
 		return false
 	case w.ReplID == h.replID:
 		return w.Offset > h.offset

@@ -1,0 +1,31 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// intactEpochs says that the primary of the epoch last has every write that its shard accepted from the epoch first on. That holds
+// across handovers, and while one process stays the primary. A failover or a restart may lose writes in async mode.
+type intactEpochs struct{ first, last uint64 }
+
+// since returns the first epoch whose writes the primary of epoch has in full.
+func (x intactEpochs) since(epoch uint64) uint64 {
+	if x.last == epoch {
+		return x.first
+	}
+	return epoch
+}
+
+// intactSince is View.IntactSince.
+func (l *leader) intactSince() uint64 { return l.intact.since(l.chosen.myRec().Epoch) }
+
+// intactAfter returns what holds if this node wins its election as the successor of base.
+func (l *leader) intactAfter(base *bus.Rec) intactEpochs {
+	e, h := &l.election, &l.hand
+	next := intactEpochs{first: e.epoch, last: e.epoch}
+	switch {
+	case e.reason == bus.VoteHandover && h.at(handReplica, bus.HandoverGo) && base.Epoch == h.epoch && !l.data.restoring():
+		next.first = h.intactSince
+	case base.Primary == l.member():
+		next.first = l.intact.since(base.Epoch)
+	}
+	return next
+}
