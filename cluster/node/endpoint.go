@@ -15,7 +15,7 @@ import (
 )
 
 // minDrainTime is how long a stopping node waits for forwarded requests if it does not wait for shutdown-timeout.
-const minDrainTime = time.Second
+const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func (n *Node) newEndpoint() *endpoint.Endpoint {

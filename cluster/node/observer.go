@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/observe"
 )
 
@@ -68,7 +69,7 @@ func logCommand(log *observe.Slowlog, c *command.Ctx, amount int64) {
 	if c.Conn != nil {
 		addr = c.Conn.Addr()
 	}
-	log.Add(time.Now().Unix(), amount, c.Argv, addr, c.Sess.Name())
+	log.Add(time.Now().Unix(), amount, c.Argv, addr, dispatch.ClientName(c))
 }
 
 func (o observer) Rejected(worker int, cmd *command.Command, err resp.Error) {

@@ -108,11 +108,7 @@ func testApplication(t *testing.T, app application) {
 		c.reshard()
 		r.awaitProgress()
 	}
-	// RQ abandons the job in hand when its connection closes between two commands. On several shards its worker is never idle, so
-	// a restart of its entry node would nearly always hit one.
-	if *shards == 1 || app.name != "rq" {
-		c.restartEach(r.awaitProgress)
-	}
+	c.restartEach(r.awaitProgress)
 	r.drain()
 	t.Logf("%d jobs accepted and done, %d refused, %d worker restarts", len(r.jobs("accepted")), len(r.jobs("failed")), r.restarts)
 }

@@ -523,6 +523,29 @@ func TestEndpointDelaysThroughGracefulStop(t *testing.T) {
 	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
 }
 
+func TestStoppingEntryNodeLetsClientsFinish(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0)
+	entry := f.Nodes[0]
+	idle, blocked, busy := f.dial(entry), f.dial(entry), f.dial(entry)
+	idle.want("PONG", "PING")
+	blocked.send("BLPOP {a}q 0", "INCR {a}behind")
+	entry.AwaitInfo("blocked_clients", "1")
+	busy.want("OK|OK|QUEUED", "WATCH {a}n", "MULTI", "INCR {a}n")
+	began := time.Now()
+	entry.Signal(syscall.SIGTERM)
+	_, err := idle.Receive()
+	require.ErrorIs(t, err, io.EOF)
+	busy.send("EXEC")
+	if reply, err := busy.Receive(); err == nil || time.Since(began) < time.Second { // after which the node stops serving
+		require.Equal(t, "[1]", proc.Text(reply), err)
+	}
+	_, err = blocked.Receive()
+	require.ErrorIs(t, err, io.EOF)
+	entry.AwaitExit()
+	f.dial(f.Nodes[2]).want("1|1|(nil)", "RPUSH {a}q kept", "LLEN {a}q", "GET {a}behind")
+}
+
 func TestHandoverWaitsForHeldReplies(t *testing.T) {
 	t.Parallel()
 	f := newForwarding(t, 3, 2, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000", "--cluster-manual-failover-timeout", "60000")

@@ -21,6 +21,7 @@ type link struct {
 
 	user   *acl.Account // named by the last context that named an existing one
 	addr   []byte       // of the endpoint client
+	name   []byte       // of the endpoint client
 	queued int          // commands of the transaction that are still to come
 	err    resp.Error   // fails the next request that gets a reply
 }
@@ -83,6 +84,16 @@ func (c *client) addr() string {
 		return string(c.forwarding.link.addr)
 	}
 	return c.conn.Addr()
+}
+
+// ClientName is the name of the client that a handler was called for. For a link it is that of the endpoint client.
+func ClientName(c *command.Ctx) string {
+	if f, ok := c.Conn.(face); ok {
+		if client := f.c.Context.(*client); client.isLink.Load() {
+			return string(client.forwarding.link.name)
+		}
+	}
+	return c.Sess.Name()
 }
 
 // authorized reports whether the link's user may still forward requests.
@@ -149,7 +160,7 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 func (w *worker) setLinkContext(c *client, word []byte) {
 	f, s := c.forwarding, &c.sess
 	k, x := f.link, &f.context
-	addr, user, ok := x.parse(word)
+	addr, name, user, ok := x.parse(word)
 	if !ok {
 		c.conn.Close(server.ErrProtocol)
 		return
@@ -157,7 +168,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 	if x.Flags&LinkChained == 0 {
 		f.declined = false
 	}
-	k.addr, k.queued, k.err = append(k.addr[:0], addr...), 0, ""
+	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := nodeAccount, x.Flags&LinkAsNode == 0
 	if forClient {
 		if k.user == nil || k.user.Name != string(user) || k.user.User() == nil {

@@ -49,31 +49,32 @@ const (
 
 // LinkContext says on whose behalf and how the following requests of a link run.
 type LinkContext struct {
-	Flags     LinkFlags
-	Slot      slot.Slot
-	DB        int
-	Queued    int
-	ElapsedMs int64  // is subtracted from the timeout of a blocking command
-	User      string // the client's; the empty name is a valid one
-	Addr      string // of the client, for logs
+	Flags      LinkFlags
+	Slot       slot.Slot
+	DB         int
+	Queued     int
+	ElapsedMs  int64  // is subtracted from the timeout of a blocking command
+	User       string // the client's; the empty name is a valid one
+	Addr, Name string // of the client, for logs
 }
 
-// contextHeader is the size of the fixed part: a zero byte, flags, slot, database, queued, elapsed time, and the length of Addr.
-const contextHeader = 1 + 2 + 2 + 4 + 4 + 8 + 1
+// contextHeader is the size of the fixed part: a zero byte, flags, slot, database, queued, elapsed time, and the lengths of Addr and
+// Name.
+const contextHeader = 1 + 2 + 2 + 4 + 4 + 8 + 1 + 1
 
 // Append encodes the context as a request of one word.
 func (x *LinkContext) Append(dst []byte) []byte {
-	addr := x.Addr[:min(len(x.Addr), 255)]
+	addr, name := x.Addr[:min(len(x.Addr), 255)], x.Name[:min(len(x.Name), 255)]
 	dst = append(dst, "*1\r\n$"...)
-	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(x.User)), 10)
+	dst = strconv.AppendInt(dst, int64(contextHeader+len(addr)+len(name)+len(x.User)), 10)
 	dst = append(dst, '\r', '\n', 0)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(x.Flags))
 	dst = binary.LittleEndian.AppendUint16(dst, x.Slot)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.DB))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(x.Queued))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(x.ElapsedMs))
-	dst = append(dst, byte(len(addr)))
-	dst = append(append(dst, addr...), x.User...)
+	dst = append(dst, byte(len(addr)), byte(len(name)))
+	dst = append(append(append(dst, addr...), name...), x.User...)
 	return append(dst, '\r', '\n')
 }
 
@@ -88,13 +89,17 @@ func AppendLinkScript(dst, body []byte) []byte {
 func isLinkContext(argv [][]byte) bool { return len(argv) == 1 && len(argv[0]) > 0 && argv[0][0] == 0 }
 
 // parse decodes the word that Append wrote. The strings are returned separately, so that they need no allocation.
-func (x *LinkContext) parse(b []byte) (addr, user []byte, ok bool) {
-	if len(b) < contextHeader || len(b) < contextHeader+int(b[contextHeader-1]) {
-		return nil, nil, false
+func (x *LinkContext) parse(b []byte) (addr, name, user []byte, ok bool) {
+	if len(b) < contextHeader {
+		return nil, nil, nil, false
+	}
+	addrEnd := contextHeader + int(b[contextHeader-2])
+	nameEnd := addrEnd + int(b[contextHeader-1])
+	if len(b) < nameEnd {
+		return nil, nil, nil, false
 	}
 	le := binary.LittleEndian
 	x.Flags, x.Slot = LinkFlags(le.Uint16(b[1:])), le.Uint16(b[3:])
 	x.DB, x.Queued, x.ElapsedMs = int(int32(le.Uint32(b[5:]))), int(int32(le.Uint32(b[9:]))), int64(le.Uint64(b[13:]))
-	end := contextHeader + int(b[contextHeader-1])
-	return b[contextHeader:end], b[end:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
+	return b[contextHeader:addrEnd], b[addrEnd:nameEnd], b[nameEnd:], x.Slot < slot.Count && x.DB >= 0 && x.Queued >= 0 && x.ElapsedMs >= 0
 }

@@ -15,12 +15,12 @@ func FuzzLinkContext(f *testing.F) {
 		return argv[0]
 	}
 	f.Add(word(LinkContext{}))
-	f.Add(word(LinkContext{Flags: LinkMulti | LinkSlot, Slot: 16383, DB: 15, Queued: 3, ElapsedMs: 1 << 40, User: "app", Addr: "[::1]:5"}))
+	f.Add(word(LinkContext{Flags: LinkMulti | LinkSlot, Slot: 16383, DB: 15, Queued: 3, ElapsedMs: 1 << 40, User: "app", Addr: "[::1]:5", Name: "web"}))
 	f.Add([]byte{0, 1})
 	f.Fuzz(func(t *testing.T, in []byte) {
 		var x LinkContext
-		if addr, user, ok := x.parse(in); ok && isLinkContext([][]byte{in}) {
-			x.Addr, x.User = string(addr), string(user)
+		if addr, name, user, ok := x.parse(in); ok && isLinkContext([][]byte{in}) {
+			x.Addr, x.Name, x.User = string(addr), string(name), string(user)
 			require.Equal(t, in, word(x))
 		}
 	})

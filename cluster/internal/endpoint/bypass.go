@@ -35,19 +35,22 @@ func (c *Client) Untracked(u *Unit) {
 	}
 }
 
-// Owe makes a graceful stop wait for the reply of a blocking command, which is about to take an element, or ends that. Once the
-// stop has begun, it waits for ctx instead and returns its error.
+// Owe makes a graceful stop wait for the reply of a blocking command, which is about to take an element, or ends that. It fails once
+// the stop has begun.
 func (c *Client) Owe(ctx context.Context, on bool) error {
-	done := make(chan struct{})
+	done := make(chan error, 1)
 	c.loop.events.Post(func() {
-		if c.conn.task == c.task && !c.conn.closed && (!on || c.loop.draining == nil) {
+		switch {
+		case c.loop.drain.begun:
+			done <- errStopping
+		case c.conn.task == c.task && !c.conn.closed:
 			c.conn.setOwed(on)
-			close(done)
+			done <- nil
 		}
 	})
 	select {
-	case <-done:
-		return nil
+	case err := <-done:
+		return err
 	case <-ctx.Done():
 		return ctx.Err()
 	}

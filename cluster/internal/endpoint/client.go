@@ -171,7 +171,7 @@ func (b *Backoff) Wait(ctx context.Context) error {
 }
 
 func (b *Backoff) waitAfter(ctx context.Context, reason resp.Error, redirected bool) error {
-	if b.e.retriesEnded.Load() {
+	if b.e.refusing.Load() {
 		return errStopping
 	}
 	delay, ok := b.retry.next(time.Now(), b.e.deps.Settings().RetryFor, redirected)

@@ -32,8 +32,8 @@ type conn struct {
 
 	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool
-	waitFor int // the queue length at which a paused client resumes
-	owed    bool
+	waitFor int  // the queue length at which a paused client resumes
+	owed    bool // it waits for a reply that comes in bounded time
 	closed  bool
 
 	pins    []*link // see pin
@@ -48,7 +48,9 @@ type conn struct {
 
 func (l *loop) open(entry *dispatch.Entry) *conn {
 	l.e.Stats.Clients.Add(1)
-	return &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
+	c := &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
+	l.clients[c] = struct{}{}
+	return c
 }
 
 // Request implements dispatch.Forwarder.
@@ -221,7 +223,7 @@ func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys ke
 }
 
 func (c *conn) linkContext() dispatch.LinkContext {
-	x := dispatch.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr()}
+	x := dispatch.LinkContext{Flags: protoFlag(c.sess.Proto()), DB: c.sess.DB(), Addr: c.socket.Addr(), Name: c.sess.Name()}
 	if account := c.sess.Account(); account != nil {
 		x.User = account.Name
 	}
@@ -280,7 +282,6 @@ func (c *conn) abandon() {
 	if t := c.task; t != nil {
 		c.setBlocked(t, false)
 		t.cancel()
-		delete(c.loop.busy, c)
 		// The handler may still send a WATCH or an EXEC over these links, so they must not reach the pool.
 		for _, k := range c.pins {
 			k.retired = true
@@ -291,6 +292,7 @@ func (c *conn) abandon() {
 		c.timer.Stop()
 	}
 	c.setOwed(false)
+	delete(c.loop.clients, c)
 	delete(c.loop.trackers, c)
 	c.dropWatches()
 }

@@ -94,7 +94,7 @@ type Endpoint struct {
 	announcer announcer
 	audience  audience
 
-	retriesEnded atomic.Bool // see Drain
+	refusing atomic.Bool // the second phase of Drain has begun
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -135,27 +135,6 @@ func (e *Endpoint) Open(entry *dispatch.Entry) dispatch.Forwarder {
 func (e *Endpoint) ViewChanged() {
 	for _, l := range e.loops {
 		l.events.Post(l.viewChanged)
-	}
-}
-
-// Drain stops accepting requests, and waits until those in progress are answered or ctx ends. Blocked clients are unblocked
-// on the owner, so that an element that was just taken for one still reaches it. Retries end after drainRetryTime. The loops must
-// be running.
-func (e *Endpoint) Drain(ctx context.Context) {
-	if e.Stats.Clients.Load() == 0 {
-		return
-	}
-	defer time.AfterFunc(drainRetryTime, func() { e.retriesEnded.Store(true) }).Stop()
-	idle := make(chan struct{}, len(e.loops))
-	for _, l := range e.loops {
-		l.events.Post(func() { l.drain(idle) })
-	}
-	for range e.loops {
-		select {
-		case <-idle:
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 

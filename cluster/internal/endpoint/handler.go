@@ -127,7 +127,6 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
 	t.client.task, c.task = t, t
-	c.loop.busy[c] = struct{}{}
 	for _, w := range u.Watches {
 		w.Link.client = t.client
 	}
@@ -135,7 +134,7 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	// A command that may block for ever must notice a disconnect, however much input follows it.
 	t.blocks = !u.Multi && u.Commands[0].Cmd.Flags&command.Blocking != 0
 	c.pause(!t.blocks)
-	c.setOwed(!t.blocks)
+	c.setOwed(!t.blocks || c.loop.drain.begun)
 	e.running.Go(func() {
 		out := resp.NewWriter(nil, t.client.proto)
 		err := h(ctx, t.client, u, out)
@@ -151,7 +150,6 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	}
 	c.setBlocked(t, false)
 	c.task = nil
-	delete(c.loop.busy, c)
 	c.account(-t.bytes)
 	var refusal resp.Error
 	if errors.As(err, &refusal) {
@@ -168,7 +166,10 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	}
 	if t.request != nil {
 		c.answer(t.request, reply)
-	} else if interrupted := c.loop.draining != nil && bytes.Equal(reply, errorReply(resp.ErrUnblocked)); !t.silent && !interrupted {
+	} else if c.loop.drain.begun && bytes.Equal(reply, errorReply(resp.ErrUnblocked)) {
+		c.hangUp()
+		return
+	} else if !t.silent {
 		c.socket.Write(reply)
 	}
 	for _, keys := range t.invalidations {
@@ -185,7 +186,7 @@ func (c *conn) setBlocked(t *task, on bool) {
 	if c.task != t {
 		return
 	}
-	if on && c.loop.draining != nil {
+	if on && c.loop.drain.begun {
 		c.Unblock(true)
 	} else if on {
 		c.setOwed(false)

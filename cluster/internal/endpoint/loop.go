@@ -54,11 +54,9 @@ type loop struct {
 	self    *peer
 	single  bool // one shard owns all slots
 
-	busy     map[*conn]struct{} // clients with a running handler
+	clients  map[*conn]struct{} // that have not been abandoned
 	trackers map[*conn]struct{} // clients with CLIENT TRACKING
-	owed     int                // clients that wait for a reply that comes in bounded time
-	draining chan<- struct{}    // see Endpoint.Drain; set for good
-	drained  bool
+	drain    drainState
 	ticking  bool
 
 	free      []*request
@@ -68,7 +66,7 @@ type loop struct {
 }
 
 func newLoop(e *Endpoint, events *server.Loop) *loop {
-	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, busy: map[*conn]struct{}{}, trackers: map[*conn]struct{}{}}
+	return &loop{e: e, events: events, byID: map[bus.NodeID]*peer{}, clients: map[*conn]struct{}{}, trackers: map[*conn]struct{}{}}
 }
 
 // refresh adopts the current view.
@@ -181,23 +179,6 @@ func (l *loop) publishStats() {
 	if l.forwarded > 0 {
 		l.e.Stats.Forwarded.Add(l.forwarded)
 		l.forwarded = 0
-	}
-}
-
-func (l *loop) drain(idle chan<- struct{}) {
-	l.draining = idle
-	for c := range l.busy {
-		if c.setOwed(true); c.task.blocked {
-			c.Unblock(true)
-		}
-	}
-	l.checkDrained()
-}
-
-func (l *loop) checkDrained() {
-	if l.draining != nil && l.owed == 0 && !l.drained {
-		l.drained = true
-		l.draining <- struct{}{}
 	}
 }
 

@@ -98,7 +98,7 @@ func (c *conn) newRequest(cmd *command.Command, s slot.Slot, keys keySpread) *re
 func (c *conn) mustWait() bool {
 	n := c.queue.len()
 	switch {
-	case c.loop.draining != nil:
+	case c.loop.drain.refusing:
 		c.postpone(-1, false)
 	case c.retrying:
 		c.postpone(0, true)
@@ -154,12 +154,6 @@ func (c *conn) setOwed(on bool) {
 	}
 	c.owed = on
 	c.socket.SetOwed(on)
-	if on {
-		c.loop.owed++
-	} else {
-		c.loop.owed--
-		c.loop.checkDrained()
-	}
 }
 
 func (c *conn) account(bytes int64) {
@@ -236,7 +230,7 @@ func (c *conn) advance() {
 	}
 	if c.queue.len() == 0 {
 		c.retrying, c.retry = false, retryState{}
-		c.setOwed(c.paused && c.waitFor < 0 && c.loop.draining == nil)
+		c.setOwed(c.paused && c.waitFor < 0 && !c.loop.drain.refusing)
 	}
 	if c.queue.len() <= c.waitFor {
 		c.resume()
@@ -379,7 +373,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
-	if e.retriesEnded.Load() && c.queue.at(0) == r {
+	if e.refusing.Load() && c.queue.at(0) == r {
 		c.hangUp()
 		return
 	}

@@ -89,7 +89,6 @@ const (
 	immediateRetries = 3 // redirections that are followed without a delay; more indicate views that disagree
 	firstRetryDelay  = time.Millisecond
 	maxRetryDelay    = 50 * time.Millisecond
-	drainRetryTime   = time.Second // bounds the stop of a node when the rest of the cluster is down
 )
 
 // retryState paces the attempts of a request.
