@@ -9,9 +9,10 @@
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
-# Then the integration tests run with three event loops per server. The matrix of background jobs
-# and loads follows, then every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the
-# Compose file and the install tests run last.
+# Then the integration tests run with three event loops per server, and the comparisons with Redis and
+# Valkey through the endpoint of a replica. The matrix of background jobs and loads follows, then
+# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file and
+# the install tests run last.
 #
 # The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
@@ -97,6 +98,7 @@ go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
+go test ./integration/compat -count=1 -timeout 0 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 apps 'sidekiq|celery|rq|django' 3 || status=1

@@ -52,6 +52,7 @@ func TestClientFiltersAgainstValkey(t *testing.T) {
 }
 
 func TestImportModeAgainstValkey(t *testing.T) {
+	skipThroughEndpoint(t, "CLIENT IMPORT-SOURCE is refused")
 	t.Parallel()
 	p := besidePeer(t, "valkey", false)
 	p.agree(t, onlyNames, `FLUSHALL; COMMAND INFO client|import-source; CLIENT SETNAME tool;`+withPrefix("CLIENT IMPORT-SOURCE", "; on; x; off")+`;

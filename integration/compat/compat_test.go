@@ -42,7 +42,7 @@ type side struct {
 func both(t *testing.T) (ours, theirs *side) {
 	redis := realRedis(t)
 	if throughEndpoint(t) {
-		return launchEndpoint(t), launch(t, "redis", redis)
+		return &launchEndpoint(t).side, launch(t, "redis", redis)
 	}
 	return launch(t, "sextant", proc.Binary(), "server"), launch(t, "redis", redis)
 }

@@ -33,14 +33,20 @@ func TestDatabaseRulesAgainstValkey(t *testing.T) {
 	p := besidePeer(t, "valkey", false)
 	const calls = `GET a; PING; DBSIZE; SPUBLISH c m; FLUSHALL; FLUSHDB; SELECT 3; SELECT 99; SWAPDB 1 2; SWAPDB 1 3; SWAPDB 3 1; MOVE a 3;
 		EVAL "return 1" 0; SELECT 1;`
+	resetInMulti := "MULTI; ACL SETUSER u resetdbs; GET a; EXEC;"
+	if throughEndpoint(t) { // a transaction cannot change both users and keys
+		resetInMulti = "ACL SETUSER u resetdbs; GET a;"
+	}
 	p.agree(t, `(?s)^-\w+( ACL failure in script: .*?) script:.*|age-seconds.*|^.*?passwords`, withPrefix("ACL SETUSER u", `reset on nopass ~* &* +@all db=5 DB=2,1,2,99 "(db=4 +select +get ~x)";
 		db=; db=1,; db=,1; db=1,,2; db=x; db=-1; db=2147483648`)+"; ACL GETUSER u;"+withPrefix("ACL DRYRUN u", calls+"GET x")+"; AUTH u x;"+calls+
 		`SET a 1; COPY a b DB 3; COPY a b DB 2; MOVE a 2; ACL LOG RESET; SELECT 0; ACL LOG; FLUSHALL; ACL LOG 1;
 		MULTI; SELECT 4; GET x; SELECT 1; GET a; EXEC; MULTI; SELECT 4; GET a; EXEC; GET a; MULTI; SELECT 3; EXEC;
 		EVAL "return redis.call('SELECT', 3)" 0; EVAL "redis.call('SELECT', 4) return redis.call('GET', 'a')" 0;
-		EVAL "return redis.acl_check_cmd('SELECT', '3')" 0; MULTI; ACL SETUSER u resetdbs; GET a; EXEC; ACL GETUSER u; ACL SETUSER u alldbs; FLUSHALL`)
+		EVAL "return redis.acl_check_cmd('SELECT', '3')" 0;`+resetInMulti+`ACL GETUSER u; ACL SETUSER u alldbs; FLUSHALL`)
 	p.agree(t, "^$", `ACL SETUSER empty %RW +get; ACL DRYRUN empty GET x; ACL DRYRUN empty GET ""`)
-	require.Equal(t, p[1].info("stats")["acl_access_denied_db"], p[0].info("stats")["acl_access_denied_db"])
+	if !throughEndpoint(t) { // a denial in a script counts on the owner
+		require.Equal(t, p[1].info("stats")["acl_access_denied_db"], p[0].info("stats")["acl_access_denied_db"])
+	}
 
 	// Valkey 9.1 allows these calls, which reach a forbidden database.
 	ours := p[0]

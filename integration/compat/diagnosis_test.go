@@ -25,7 +25,10 @@ func clusterServer(t *testing.T, name string, directives []string, argv ...strin
 // besidePeer starts a pair whose peer is "redis" or "valkey". In cluster mode both own slots 0 to 16000.
 func besidePeer(t *testing.T, peer string, cluster bool, directives ...string) peerPair {
 	start := func(name string, argv ...string) *server {
-		if !cluster {
+		switch {
+		case !cluster && name == "sextant" && throughEndpoint(t):
+			return launchEndpoint(t, directives...)
+		case !cluster:
 			return serverOf(t, name, directives, argv...)
 		}
 		s := clusterServer(t, name, directives, argv...)
@@ -153,5 +156,8 @@ func TestCommandLogAgainstValkey(t *testing.T) {
 		CLIENT SETNAME app; SET a `+long+`; SET b 1; GET a; MGET a a; GETRANGE a 1 -1; GET a;`+
 		withPrefix("COMMANDLOG", `GET -1 large-request; GET 5 LARGE-REPLY; GET 1 large-reply; GET 0 large-reply; GET 1 slow; LEN large-reply;
 			RESET large-reply; LEN large-reply; LEN large-request; ; x; GET 1; GET 1 x; GET -2 slow; GET x x; LEN; LEN x; RESET x`))
+	if throughEndpoint(t) { // PING runs on the entry node, whose log is not covered
+		return
+	}
 	p.agree(t, "", `CONFIG SET commandlog-execution-slower-than 0; COMMANDLOG RESET slow; PING; COMMANDLOG LEN slow; SLOWLOG LEN`)
 }

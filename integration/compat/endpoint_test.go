@@ -1,7 +1,7 @@
 package compat
 
 import (
-	"net"
+	"flag"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,8 +11,13 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// TestThroughEndpoint repeats the comparisons with a standalone Redis through the endpoint of a replica.
+var allThroughEndpoint = flag.Bool("endpoint", false, "run every comparison with a standalone server through the endpoint of a replica")
+
+// TestThroughEndpoint is the share of -endpoint that runs by default.
 func TestThroughEndpoint(t *testing.T) {
+	if *allThroughEndpoint {
+		t.Skip("-endpoint runs these tests in full")
+	}
 	defer func(all int) { *sequences = all }(*sequences)
 	*sequences /= 10
 	for name, test := range map[string]func(*testing.T){
@@ -25,7 +30,16 @@ func TestThroughEndpoint(t *testing.T) {
 	}
 }
 
-func throughEndpoint(t *testing.T) bool { return strings.HasPrefix(t.Name(), "TestThroughEndpoint/") }
+func throughEndpoint(t *testing.T) bool {
+	return *allThroughEndpoint || strings.HasPrefix(t.Name(), "TestThroughEndpoint/")
+}
+
+// skipThroughEndpoint skips the rest of a test that needs one of the endpoint's documented differences.
+func skipThroughEndpoint(t *testing.T, difference string) {
+	if throughEndpoint(t) {
+		t.Skip("on the endpoint, " + difference)
+	}
+}
 
 // changesSharedState matches the commands that the endpoint refuses in a transaction with other commands.
 var changesSharedState = regexp.MustCompile(`(?i)^(ACL (SETUSER|DELUSER)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE))\b`)
@@ -49,12 +63,12 @@ func marker(t *testing.T, channel string) []string {
 }
 
 // launchEndpoint starts a cluster of one shard and returns the endpoint of a replica.
-func launchEndpoint(t *testing.T) *side {
-	c := proc.NewCluster(t, "--save", "", "--appendonly", "no", "--enable-debug-command", "yes", "--cluster-databases", "16")
+func launchEndpoint(t *testing.T, directives ...string) *server {
+	c := proc.NewCluster(t, append([]string{"--save", "", "--appendonly", "no", "--enable-debug-command", "yes", "--cluster-databases", "16"}, directives...)...)
 	c.StartNodes(2)
-	port := strconv.Itoa(proc.FreePort(t))
-	replica := c.NewNode("--cluster-endpoint-port", port).Start()
+	port := proc.FreePort(t)
+	c.NewNode("--cluster-endpoint-port", strconv.Itoa(port)).Start()
 	c.Create(2)
 	c.AwaitReady()
-	return &side{name: "endpoint", addr: net.JoinHostPort(replica.Host, port)}
+	return named("endpoint", proc.NewNodeAt(t, port))
 }

@@ -116,6 +116,7 @@ const newerStreamState = fiveEntries + futureIDs + `XADD s IDMP p a * f v; XADD 
 	XREADGROUP GROUP g alice COUNT 4 STREAMS s >; XNACK s g SILENT IDS 3 2 4 1; XREADGROUP GROUP g bob CLAIM 99999 COUNT 1 STREAMS s >`
 
 func TestNewerStreamStateSurvives(t *testing.T) {
+	skipThroughEndpoint(t, "REPLICAOF is refused")
 	t.Parallel()
 	mask := regexp.MustCompile(streamTimes)
 	// state works on a copy, so it covers COPY and leaves the original as it is.

@@ -26,6 +26,7 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
 		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
 		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
 		"SCRIPT|LOAD": everywhere, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
+		"SLOWLOG|GET": logGet, "SLOWLOG|LEN": logLen, "SLOWLOG|RESET": logReset, "COMMANDLOG|GET": logGet, "COMMANDLOG|LEN": logLen, "COMMANDLOG|RESET": logReset,
 		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": everywhere,
 	}
 	for name, h := range all {
@@ -101,6 +102,24 @@ func each[T any](targets []T, send func(T) (endpoint.Reply, error)) ([]endpoint.
 
 func toShards(ctx context.Context, c *endpoint.Client, shards []endpoint.Shard, call endpoint.Call) ([]endpoint.Reply, error) {
 	return each(shards, func(s endpoint.Shard) (endpoint.Reply, error) { return c.ToSlot(ctx, s.Slot, call) })
+}
+
+// onPrimaries runs an idempotent call on every shard.
+func onPrimaries(ctx context.Context, c *endpoint.Client, call endpoint.Call) ([]endpoint.Reply, error) {
+	shards, err := c.Shards()
+	if err != nil {
+		return nil, err
+	}
+	call.Idempotent = true
+	return toShards(ctx, c, shards, call)
+}
+
+// sum adds integer replies.
+func sum(replies []endpoint.Reply) (n int64) {
+	for _, reply := range replies {
+		n += reply.Value().Int
+	}
+	return n
 }
 
 // coverage is the replies of all shards to CLUSTER LOCALSTATE SLOTS.

@@ -15,11 +15,7 @@ import (
 
 func dbSize(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	replies, err := overAllSlots(ctx, c, u.Call(), 1)
-	var sum int64
-	for _, reply := range replies {
-		sum += reply.Value().Int
-	}
-	out.Int(sum)
+	out.Int(sum(replies))
 	return err
 }
 

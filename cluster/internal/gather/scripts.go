@@ -10,13 +10,8 @@ import (
 
 // scriptExists reports the scripts that every shard has.
 func scriptExists(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
-	shards, err := c.Shards()
-	if err != nil {
-		return err
-	}
 	call := u.Call()
-	call.Idempotent = true
-	replies, err := toShards(ctx, c, shards, call)
+	replies, err := onPrimaries(ctx, c, call)
 	if err != nil {
 		return err
 	}

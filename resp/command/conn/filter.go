@@ -38,10 +38,11 @@ func (k *clientFilter) matches(i *Info, me int64) bool {
 	return true
 }
 
-// eachMatch visits the matching clients in order of id.
-func (f *family) eachMatch(k clientFilter, me int64, visit func(*Info)) {
+// eachMatch visits the matching clients in order of id. To its clients the endpoint is a primary, so they do not see the
+// connection to this node's own primary.
+func (f *family) eachMatch(k clientFilter, me *session.Session, visit func(*Info)) {
 	try := func(i *Info) bool {
-		if k.matches(i, me) {
+		if k.matches(i, me.ID) && !(me.Endpoint() && i.Sess.Has(session.Primary)) {
 			visit(i)
 		}
 		return true

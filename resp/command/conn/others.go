@@ -88,7 +88,7 @@ func (f *family) list(c *command.Ctx) {
 		c.Fail(err)
 		return
 	default:
-		f.eachMatch(filter, c.Sess.ID, add)
+		f.eachMatch(filter, c.Sess, add)
 	}
 	c.Out.Verbatim("txt", string(lines))
 }
@@ -231,7 +231,7 @@ func (f *family) kill(c *command.Ctx) {
 		return
 	}
 	var ids []int64
-	f.eachMatch(filter, c.Sess.ID, func(info *Info) { ids = append(ids, info.Sess.ID) })
+	f.eachMatch(filter, c.Sess, func(info *Info) { ids = append(ids, info.Sess.ID) })
 	killed, me := int64(0), false
 	for _, id := range ids {
 		if id == c.Sess.ID {

@@ -41,7 +41,7 @@ func hotKeysHelp(c *command.Ctx) {
 }
 
 func (r *Recorder) hotKeysStart(c *command.Ctx) {
-	o, err := r.parseTracking(c.Argv[2:])
+	o, err := r.parseTracking(c.Argv[2:], r.View == nil || c.Sess.Endpoint())
 	switch {
 	case err != "":
 		c.Fail(err)
@@ -52,7 +52,7 @@ func (r *Recorder) hotKeysStart(c *command.Ctx) {
 	}
 }
 
-func (r *Recorder) parseTracking(args [][]byte) (o trackingOptions, err resp.Error) {
+func (r *Recorder) parseTracking(args [][]byte, standalone bool) (o trackingOptions, err resp.Error) {
 	o = trackingOptions{count: 10, sample: 1}
 	if args, err = o.parseMetrics(args); err != "" {
 		return o, err
@@ -79,7 +79,7 @@ func (r *Recorder) parseTracking(args [][]byte) (o trackingOptions, err resp.Err
 			o.sample = number(math.MaxInt32, "ERR SAMPLE ratio must be positive")
 		case !command.Is(name, "SLOTS"):
 			err = resp.ErrSyntax
-		case r.View == nil:
+		case standalone:
 			err = "ERR SLOTS parameter cannot be used in non-cluster mode"
 		default:
 			args, err = o.parseSlots(arg, args, r.ownedSlots())
