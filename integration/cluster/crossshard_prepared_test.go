@@ -69,7 +69,7 @@ func mustStep(n *proc.Node, request []byte) {
 // newUndecidedShards returns a cluster whose home cannot report an abort, because no shard owns the home slot. A prepared
 // transaction therefore waits until the test calls decide.
 func newUndecidedShards(t *testing.T, directives ...string) (c *shards, decide func(seq int, other string)) {
-	c = newShards(t, append(directives, "--cluster-require-full-coverage", "no", "--cluster-node-timeout", "1000", "--appendonly", "yes")...)
+	c = newShards(t, append(directives, "--cluster-require-full-coverage", "no", "--cluster-node-timeout", "3000", "--appendonly", "yes")...)
 	home := c.Nodes[2]
 	home.MustRetry("CLUSTER", "DELSLOTS", slot.OfString("a"))
 	return c, func(seq int, other string) {
@@ -122,7 +122,8 @@ func TestPreparedTransactionFollowsItsShard(t *testing.T) {
 
 	decide(1, "c")
 	require.Equal(t, "11", primary.MustRetry("GET", "c"))
-	require.Equal(t, "[1 0]", "["+primary.MustRetry("EXISTS", "{c}time")+" "+primary.MustRetry("EXISTS", "{c}denied")+"]")
+	require.Equal(t, "1", primary.MustRetry("EXISTS", "{c}time"))
+	require.Equal(t, "0", primary.MustRetry("EXISTS", "{c}denied"))
 	replica.AwaitInfo("cross_shard_prepared", "0")
 	replica.AwaitReply(primary.Do("DEBUG", "DIGEST"), "DEBUG", "DIGEST")
 	c.Nodes[2].AwaitInfo("cross_shard_decisions", "0")

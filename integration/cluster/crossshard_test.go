@@ -184,9 +184,9 @@ func TestCrossShardCommands(t *testing.T) {
 	})
 	run("commands without keys run only if the transaction does", func(t *testing.T, s dialogue) {
 		require.Regexp(t, `(?s)^\[OK \[maxmemory 0\] OK .*db0:keys=2.* \[news 0\]\]$`, s.do("MULTI;SET a 1;CONFIG GET maxmemory;SET c 1;INFO keyspace;PUBSUB NUMSUB news;EXEC"))
-		c.Nodes[0].Do("AUTH", "nobody", "wrong")
+		c.Nodes[0].Do("AUTH", "stranger", "wrong")
 		require.Equal(t, "(nil)", s.do("WATCH a;SET a 2;MULTI;GET c;ACL LOG RESET;EXEC"))
-		require.Contains(t, c.Nodes[0].Do("ACL", "LOG"), "nobody")
+		require.Contains(t, c.Nodes[0].Do("ACL", "LOG"), "stranger")
 	})
 	run("a slot that was left migrating ends the wait", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[0], "cluster-endpoint-retry-timeout", "50")
@@ -382,6 +382,21 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 	require.NoError(t, counter.value().Err())
 	require.Equal(t, "0", owner.Info("cross_shard_prepared"))
 	owner.AwaitReply("0", "EXISTS", "g") // the home has no decision, so the second one is aborted
+}
+
+func TestTransactionsStartWhenAllMembersSupportThem(t *testing.T) {
+	t.Parallel()
+	release := proc.ReleaseOf(t, "0.2.0")
+	c := newShards(t)
+	old := c.NewNode()
+	old.Program = release
+	c.Join(old.Start(), c.Nodes[0])
+	s := dialogueWith(t, c.endpoint)
+	c.Await("the refusal", func() bool { return strings.Contains(s.do("MSET b 1 c 1"), "without cross-shard transactions") })
+	old.Stop()
+	old.Program = proc.Binary()
+	old.Start()
+	c.Await("the transaction", func() bool { return s.do("MSET b 2 c 2") == "OK" })
 }
 
 // Every backup that is taken during transfers has the sum 0.
