@@ -232,11 +232,9 @@ type bitOp struct {
 	once bool
 	// two: fewer strings make no sense.
 	two bool
-	// later: Redis before 8.2, and Valkey, do not know it: replicas and files get the result.
+	// later: Redis before 8.2, and Valkey, do not know it: see propagateLater.
 	later bool
 }
-
-var wordSet, wordDel = []byte("SET"), []byte("DEL")
 
 var bitOps = [...]bitOp{
 	{name: "AND", each: value.BitAnd},
@@ -316,8 +314,7 @@ func bitop(c *command.Ctx) {
 		c.NotifyOverwritten(dst)
 	}
 	if op.later {
-		e, _ := c.Txn.Lookup(dst, store.NoTouch|store.NoStats)
-		c.PropagateAs(wordSet, dst, e.Bytes(nil))
+		propagateLater(c, op, dst, keys)
 	}
 	c.Notify(command.EventString, "set", dst)
 	c.Out.Int(int64(longest))
@@ -343,6 +340,10 @@ func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
 		}
 		operands = many
 	}
+	if op.once && len(operands) > 1 {
+		combineOnce(result, operands)
+		return
+	}
 	for at := 0; at < len(result); at += combineBlock {
 		op.apply(result[at:min(at+combineBlock, len(result))], operands, at)
 	}
@@ -356,28 +357,38 @@ func operandAt(c *command.Ctx, key, digits []byte) []byte {
 	return nil
 }
 
+// blockOf returns what b has of the n bytes at offset at.
+func blockOf(b []byte, at, n int) []byte { return b[min(at, len(b)):min(at+n, len(b))] }
+
+// combineOnce computes the bits that are set in an odd number of operands, without those that are set in several.
+func combineOnce(result []byte, operands [][]byte) {
+	var buf [2][combineBlock]byte
+	for at := 0; at < len(result); at += combineBlock {
+		block := blockOf(result, at, combineBlock)
+		several, both := buf[0][:len(block)], buf[1][:len(block)]
+		first, second := blockOf(operands[0], at, combineBlock), blockOf(operands[1], at, combineBlock)
+		value.CombineBitsInto(value.BitAnd, several, first, second)
+		value.CombineBitsInto(value.BitXor, block, first, second)
+		for i, operand := range operands[2:] {
+			operand = blockOf(operand, at, combineBlock)
+			if i+3 < len(operands) { // the XOR itself clears the bits that the last operand repeats
+				value.CombineBitsInto(value.BitAnd, both, block, operand)
+				value.CombineBits(value.BitOr, several, both)
+			}
+			value.CombineBits(value.BitXor, block, operand)
+		}
+		value.CombineBits(value.BitAndNot, block, several)
+	}
+}
+
 // apply computes the block of the result that starts at offset at.
 func (op *bitOp) apply(block []byte, operands [][]byte, at int) {
-	operand := func(i int) []byte {
-		b := operands[i]
-		return b[min(at, len(b)):min(at+len(block), len(b))]
-	}
+	operand := func(i int) []byte { return blockOf(operands[i], at, len(block)) }
 	switch {
 	case op.each == value.BitNot:
 		value.CombineBits(value.BitNot, block, operand(0))
 	case len(operands) == 1:
 		copy(block, operand(0))
-	case op.once: // the bits that are set in an odd number of operands, without those that are set in several
-		var buf [2][combineBlock]byte
-		several, both := buf[0][:len(block)], buf[1][:len(block)]
-		value.CombineBitsInto(value.BitAnd, several, operand(0), operand(1))
-		value.CombineBitsInto(value.BitXor, block, operand(0), operand(1))
-		for i := 2; i < len(operands); i++ {
-			value.CombineBitsInto(value.BitAnd, both, block, operand(i))
-			value.CombineBits(value.BitOr, several, both)
-			value.CombineBits(value.BitXor, block, operand(i))
-		}
-		value.CombineBits(value.BitAndNot, block, several)
 	case op.aside: // the union of the others, and then the first key
 		sofar := operand(1)
 		for i := 2; i < len(operands); i++ {
