@@ -12,6 +12,12 @@ const maxExactInteger = float64(math.MaxInt64 / 2)
 // AppendDouble appends f as Redis 7.2 prints scores and other doubles: whole numbers up to 2^62 as integers, everything
 // else as the shortest digits that read back as f, without exponent where that is short.
 func AppendDouble(dst []byte, f float64) []byte {
+	var tmp [40]byte
+	return append(dst, appendDouble(tmp[:0], f)...)
+}
+
+// appendDouble is AppendDouble, but may overwrite spare capacity.
+func appendDouble(dst []byte, f float64) []byte {
 	switch {
 	case math.IsNaN(f):
 		return append(dst, "nan"...)
@@ -26,7 +32,7 @@ func AppendDouble(dst []byte, f float64) []byte {
 		return append(dst, '0')
 	}
 	if f >= -maxExactInteger && f <= maxExactInteger && f == math.Trunc(f) {
-		return strconv.AppendInt(dst, int64(f), 10)
+		return appendInt(dst, int64(f))
 	}
 	if out, ok := appendFraction(dst, f); ok {
 		return out
@@ -73,9 +79,9 @@ func appendFraction(dst []byte, f float64) (out []byte, ok bool) {
 	if f < 0 {
 		dst = append(dst, '-')
 	}
-	dst = strconv.AppendUint(dst, whole, 10)
+	dst = appendUint(dst, whole)
 	point := len(dst)
-	dst = strconv.AppendUint(dst, powersOfTen[decimals]+digits, 10) // the leading 1 keeps the zeros after the point
+	dst = appendUint(dst, powersOfTen[decimals]+digits) // the leading 1 keeps the zeros after the point
 	dst[point] = '.'
 	return dst, true
 }

@@ -168,12 +168,7 @@ func (w *Writer) Error(e Error) {
 }
 
 // Int writes an integer reply.
-func (w *Writer) Int(n int64) {
-	if !w.reserve(1) {
-		return
-	}
-	w.buf = redcon.AppendInt(w.buf, n)
-}
+func (w *Writer) Int(n int64) { w.header(':', n) }
 
 // Uint writes an integer reply of an unsigned number.
 func (w *Writer) Uint(n uint64) {
@@ -267,14 +262,14 @@ func (w *Writer) BulkString(s string) {
 
 // BulkInt writes a number as a bulk string.
 func (w *Writer) BulkInt(n int64) {
-	var tmp [20]byte
-	w.Bulk(strconv.AppendInt(tmp[:0], n, 10))
+	var tmp [24]byte
+	w.Bulk(appendInt(tmp[:0], n))
 }
 
 // BulkUint writes an unsigned number as a bulk string.
 func (w *Writer) BulkUint(n uint64) {
-	var tmp [20]byte
-	w.Bulk(strconv.AppendUint(tmp[:0], n, 10))
+	var tmp [24]byte
+	w.Bulk(appendUint(tmp[:0], n))
 }
 
 // Null writes the null reply: $-1 in RESP2, _ in RESP3.
@@ -302,12 +297,7 @@ func (w *Writer) NullArray() {
 }
 
 // Array begins an array of n elements.
-func (w *Writer) Array(n int) {
-	if !w.reserve(1) {
-		return
-	}
-	w.buf = redcon.AppendArray(w.buf, n)
-}
+func (w *Writer) Array(n int) { w.header('*', int64(n)) }
 
 // Map begins a map of n pairs; in RESP2 an array of 2n elements.
 func (w *Writer) Map(n int) {
@@ -348,8 +338,8 @@ func (w *Writer) Attribute(n int) bool {
 
 // Double writes f in Redis' notation: `,` in RESP3, a bulk string in RESP2.
 func (w *Writer) Double(f float64) {
-	var tmp [32]byte
-	w.DoubleText(AppendDouble(tmp[:0], f))
+	var tmp [40]byte
+	w.DoubleText(appendDouble(tmp[:0], f))
 }
 
 // DoubleText is Double for a number that is text already.
@@ -491,9 +481,7 @@ func (w *Writer) end(m Mark, kind byte, n int) {
 		return
 	}
 	var tmp [24]byte
-	head := append(tmp[:0], kind)
-	head = strconv.AppendInt(head, int64(n), 10)
-	head = append(head, '\r', '\n')
+	head := appendHeader(tmp[:0], kind, int64(n))
 	in, at := w.sliceOf(m.at)
 	if extra := len(head) - deferredRoom; extra > 0 {
 		body := len(*in)
@@ -525,14 +513,12 @@ func (w *Writer) header(kind byte, n int64) {
 	if !w.reserve(1) {
 		return
 	}
-	w.buf = append(w.buf, kind)
-	w.buf = strconv.AppendInt(w.buf, n, 10)
-	w.buf = append(w.buf, '\r', '\n')
+	w.buf = appendHeader(w.buf, kind, n)
 }
 
 // AppendCommand appends a request, or an effect for the AOF and the replication stream: an array of bulk strings.
 func AppendCommand(dst []byte, argv ...[]byte) []byte {
-	dst = redcon.AppendArray(dst, len(argv))
+	dst = appendHeader(dst, '*', int64(len(argv)))
 	for _, a := range argv {
 		dst = appendBulk(dst, a)
 	}
