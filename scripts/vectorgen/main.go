@@ -19,7 +19,9 @@ func main() {
 	countAVX2()
 	countAVX512()
 	unpackMax()
+	unpackMaxAVX512()
 	pack()
+	tally()
 	Generate()
 }
 
@@ -177,5 +179,75 @@ func pack() {
 		VMOVDQU(y.AsX(), Mem{Base: p[0]})
 		VEXTRACTI128(U8(1), y, Mem{Base: p[0], Disp: 12})
 	})
+	finish()
+}
+
+// unpackMaxAVX512 turns 48 bytes into 64 values per iteration. It reads 16 bytes beyond them.
+func unpackMaxAVX512() {
+	p := kernel("unpackMaxAVX512", "", "dst", "packed")
+	var places, offsets []byte
+	for i := range byte(64) {
+		places, offsets = append(places, i/8*6+i%8), append(offsets, i%8*6)
+	}
+	// Fixed registers, because VZEROUPPER does not clear the upper sixteen.
+	spread, shifts, mask, values := reg.Z0, reg.Z1, reg.Z2, reg.Z3
+	VMOVDQU64(ConstData("spreadSixes", String(places)), spread)
+	VMOVDQU64(ConstData("sixBitOffsets", String(offsets)), shifts)
+	r := GP32()
+	MOVL(U32(0x3f3f3f3f), r)
+	VPBROADCASTD(r, mask)
+	loop(p, []uint32{64, 48}, func() {
+		VPERMB(Mem{Base: p[1]}, spread, values)
+		VPMULTISHIFTQB(values, shifts, values)
+		VPANDQ(mask, values, values)
+		VPMAXUB(Mem{Base: p[0]}, values, values)
+		VMOVDQU64(values, Mem{Base: p[0]})
+	})
+	finish()
+}
+
+// tally counts the bytes that equal each of eight consecutive values, 32 bytes per iteration. Each byte position has its own
+// counter, so n must be below 256. It stores four partial sums per value.
+func tally() {
+	TEXT("tallyAVX2", NOSPLIT, "func(sums *[8][4]uint64, b *byte, first byte, n int)")
+	Pragma("noescape")
+	sums, b := Load(Param("sums"), GP64()), Load(Param("b"), GP64())
+	first, one := YMM(), splat(0x01010101)
+	r := GP32()
+	Load(Param("first"), r)
+	VMOVD(r, first.AsX())
+	VPBROADCASTB(first.AsX(), first)
+	var counts [8]reg.VecVirtual
+	for i := range counts {
+		counts[i] = YMM()
+		VPXOR(counts[i], counts[i], counts[i])
+	}
+	// Sixteen registers do not hold eight values beside their counters, so the input is shifted between two groups of four.
+	var values [4]reg.VecVirtual
+	for i := range values {
+		if values[i] = first; i > 0 {
+			values[i] = YMM()
+			VPADDB(one, values[i-1], values[i])
+		}
+	}
+	four := splat(0x04040404)
+	loop([]reg.Register{b}, []uint32{32}, func() {
+		in := YMM()
+		VMOVDQU(Mem{Base: b}, in)
+		for i, count := range counts {
+			if i == len(values) {
+				VPSUBB(four, in, in)
+			}
+			equal := YMM()
+			VPCMPEQB(values[i%len(values)], in, equal)
+			VPSUBB(equal, count, count)
+		}
+	})
+	zero := YMM()
+	VPXOR(zero, zero, zero)
+	for i, count := range counts {
+		VPSADBW(zero, count, count)
+		VMOVDQU(count, Mem{Base: sums, Disp: 32 * i})
+	}
 	finish()
 }

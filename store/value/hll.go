@@ -1,7 +1,6 @@
 package value
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -187,21 +186,26 @@ func (h *HLL) raiseSparse(from *hllCursor, register int, count uint8, sparseMax 
 	// the next search starts one run earlier still.
 	at, first := from.at, from.first
 	prev, resume := hllCursor{at: hllHeader}, hllCursor{at: hllHeader}
-	var run hllRun
-	for {
-		if at >= len(h.b) {
+	for b := h.b; ; { // hllRunAt without the values, because this loop is most of a PFADD
+		if at >= len(b) {
 			return false, false
 		}
-		if run = hllRunAt(h.b, at); run.size == 0 {
-			return false, false
+		n, size := int(b[at]&3), 1
+		if c := b[at]; c < 0x40 {
+			n = int(c)
+		} else if c < 0x80 {
+			if at+1 == len(b) {
+				return false, false
+			}
+			n, size = int(c&63)<<8|int(b[at+1]), 2
 		}
-		if register < first+run.n {
+		if register <= first+n {
 			break
 		}
 		resume, prev = prev, hllCursor{at, first}
-		at += run.size
-		first += run.n
+		at, first = at+size, first+n+1
 	}
+	run := hllRunAt(h.b, at)
 	*from = resume
 	if run.value >= count {
 		return false, true
@@ -339,11 +343,7 @@ func (h HLL) Count() (n uint64, ok bool) {
 // Count is HLL.Count of what the registers are of.
 func (r *HLLRegisters) Count() uint64 {
 	var histogram hllHistogram
-	// Registers take few different values, so one vectorized pass per value is faster than one increment per register.
-	for v, left := 0, len(r); v < len(histogram) && left > 0; v++ {
-		histogram[v] = bytes.Count(r[:], []byte{byte(v)})
-		left -= histogram[v]
-	}
+	vector.Histogram((*[64]int)(&histogram), r[:])
 	return histogram.estimate()
 }
 

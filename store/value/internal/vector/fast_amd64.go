@@ -7,7 +7,7 @@ import "golang.org/x/sys/cpu"
 // What the processor supports. Only tests change these.
 var (
 	hasAVX2   = cpu.X86.HasAVX2
-	hasAVX512 = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPOPCNTDQ
+	hasAVX512 = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPOPCNTDQ && cpu.X86.HasAVX512BW && cpu.X86.HasAVX512VBMI
 )
 
 const (
@@ -60,11 +60,33 @@ func packedBlocks(packed, values []byte) int {
 }
 
 func unpackMaxFast(dst, packed []byte) (done int) {
+	if n := min((len(packed)-16)/48, len(dst)/64); hasAVX512 && n > 0 {
+		unpackMaxAVX512(&dst[0], &packed[0], n)
+		dst, packed, done = dst[n*64:], packed[n*48:], n*64
+	}
 	n := packedBlocks(packed, dst)
 	if n > 0 {
 		unpackMaxAVX2(&dst[0], &packed[0], n)
 	}
-	return n * 32
+	return done + n*32
+}
+
+func histogramFast(counts *[64]int, b []byte) (done int) {
+	const maxTallied = 255 // iterations, after which the kernel's counters would overflow
+	for hasAVX2 && len(b)-done >= 32 {
+		n := min((len(b)-done)/32, maxTallied)
+		for first, left := 0, 32*n; first < len(counts) && left > 0; first += 8 {
+			var sums [8][4]uint64
+			tallyAVX2(&sums, &b[done], byte(first), n)
+			for i := range sums {
+				count := int(sums[i][0] + sums[i][1] + sums[i][2] + sums[i][3])
+				counts[first+i] += count
+				left -= count
+			}
+		}
+		done += 32 * n
+	}
+	return done
 }
 
 func packFast(packed, src []byte) (done int) {

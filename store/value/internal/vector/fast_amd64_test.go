@@ -4,8 +4,9 @@ package vector
 
 import "testing"
 
-func TestCountWithoutAVX512(t *testing.T) {
+func TestWithoutAVX512(t *testing.T) {
 	defer func(had bool) { hasAVX512 = had }(hasAVX512)
 	hasAVX512 = false
 	TestCount(t)
+	TestPackAndUnpack(t)
 }

@@ -6,3 +6,4 @@ func combineFast(Op, []byte, []byte, []byte) (done int) { return 0 }
 func countFast([]byte) (count, done int)                { return 0, 0 }
 func unpackMaxFast([]byte, []byte) (done int)           { return 0 }
 func packFast([]byte, []byte) (done int)                { return 0 }
+func histogramFast(*[64]int, []byte) (done int)         { return 0 }

@@ -26,4 +26,10 @@ func countAVX512(b *byte, n int) int
 func unpackMaxAVX2(dst *byte, packed *byte, n int)
 
 //go:noescape
+func unpackMaxAVX512(dst *byte, packed *byte, n int)
+
+//go:noescape
 func packAVX2(packed *byte, src *byte, n int)
+
+//go:noescape
+func tallyAVX2(sums *[8][4]uint64, b *byte, first byte, n int)

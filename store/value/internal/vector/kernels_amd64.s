@@ -271,6 +271,36 @@ loop:
 DATA spreadTriples<>+0(SB)/16, $"\x00\x01\x02\x80\x03\x04\x05\x80\x06\a\b\x80\t\n\v\x80"
 GLOBL spreadTriples<>(SB), RODATA|NOPTR, $16
 
+// func unpackMaxAVX512(dst *byte, packed *byte, n int)
+// Requires: AVX, AVX512BW, AVX512F, AVX512VBMI
+TEXT ·unpackMaxAVX512(SB), NOSPLIT, $0-24
+	MOVQ         dst+0(FP), AX
+	MOVQ         packed+8(FP), CX
+	VMOVDQU64    spreadSixes<>+0(SB), Z0
+	VMOVDQU64    sixBitOffsets<>+0(SB), Z1
+	MOVL         $0x3f3f3f3f, DX
+	VPBROADCASTD DX, Z2
+	MOVQ         n+16(FP), DX
+
+loop:
+	VPERMB         (CX), Z0, Z3
+	VPMULTISHIFTQB Z3, Z1, Z3
+	VPANDQ         Z2, Z3, Z3
+	VPMAXUB        (AX), Z3, Z3
+	VMOVDQU64      Z3, (AX)
+	ADDQ           $0x00000040, AX
+	ADDQ           $0x00000030, CX
+	DECQ           DX
+	JNZ            loop
+	VZEROUPPER
+	RET
+
+DATA spreadSixes<>+0(SB)/64, $"\x00\x01\x02\x03\x04\x05\x06\a\x06\a\b\t\n\v\f\r\f\r\x0e\x0f\x10\x11\x12\x13\x12\x13\x14\x15\x16\x17\x18\x19\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x1e\x1f !\"#$%$%&'()*+*+,-./01"
+GLOBL spreadSixes<>(SB), RODATA|NOPTR, $64
+
+DATA sixBitOffsets<>+0(SB)/64, $"\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*\x00\x06\f\x12\x18\x1e$*"
+GLOBL sixBitOffsets<>(SB), RODATA|NOPTR, $64
+
 // func packAVX2(packed *byte, src *byte, n int)
 // Requires: AVX, AVX2
 TEXT ·packAVX2(SB), NOSPLIT, $0-24
@@ -301,3 +331,72 @@ loop:
 
 DATA gatherTriples<>+0(SB)/16, $"\x00\x01\x02\x04\x05\x06\b\t\n\f\r\x0e\x80\x80\x80\x80"
 GLOBL gatherTriples<>(SB), RODATA|NOPTR, $16
+
+// func tallyAVX2(sums *[8][4]uint64, b *byte, first byte, n int)
+// Requires: AVX, AVX2
+TEXT ·tallyAVX2(SB), NOSPLIT, $0-32
+	MOVQ         sums+0(FP), AX
+	MOVQ         b+8(FP), CX
+	MOVL         $0x01010101, DX
+	VMOVD        DX, X1
+	VPBROADCASTD X1, Y1
+	MOVBLZX      first+16(FP), DX
+	VMOVD        DX, X0
+	VPBROADCASTB X0, Y0
+	VPXOR        Y2, Y2, Y2
+	VPXOR        Y3, Y3, Y3
+	VPXOR        Y4, Y4, Y4
+	VPXOR        Y5, Y5, Y5
+	VPXOR        Y6, Y6, Y6
+	VPXOR        Y7, Y7, Y7
+	VPXOR        Y8, Y8, Y8
+	VPXOR        Y9, Y9, Y9
+	VPADDB       Y1, Y0, Y10
+	VPADDB       Y1, Y10, Y11
+	VPADDB       Y1, Y11, Y1
+	MOVL         $0x04040404, DX
+	VMOVD        DX, X12
+	VPBROADCASTD X12, Y12
+	MOVQ         n+24(FP), DX
+
+loop:
+	VMOVDQU  (CX), Y13
+	VPCMPEQB Y0, Y13, Y14
+	VPSUBB   Y14, Y2, Y2
+	VPCMPEQB Y10, Y13, Y14
+	VPSUBB   Y14, Y3, Y3
+	VPCMPEQB Y11, Y13, Y14
+	VPSUBB   Y14, Y4, Y4
+	VPCMPEQB Y1, Y13, Y14
+	VPSUBB   Y14, Y5, Y5
+	VPSUBB   Y12, Y13, Y13
+	VPCMPEQB Y0, Y13, Y14
+	VPSUBB   Y14, Y6, Y6
+	VPCMPEQB Y10, Y13, Y14
+	VPSUBB   Y14, Y7, Y7
+	VPCMPEQB Y11, Y13, Y14
+	VPSUBB   Y14, Y8, Y8
+	VPCMPEQB Y1, Y13, Y13
+	VPSUBB   Y13, Y9, Y9
+	ADDQ     $0x00000020, CX
+	DECQ     DX
+	JNZ      loop
+	VPXOR    Y0, Y0, Y0
+	VPSADBW  Y0, Y2, Y2
+	VMOVDQU  Y2, (AX)
+	VPSADBW  Y0, Y3, Y3
+	VMOVDQU  Y3, 32(AX)
+	VPSADBW  Y0, Y4, Y4
+	VMOVDQU  Y4, 64(AX)
+	VPSADBW  Y0, Y5, Y5
+	VMOVDQU  Y5, 96(AX)
+	VPSADBW  Y0, Y6, Y6
+	VMOVDQU  Y6, 128(AX)
+	VPSADBW  Y0, Y7, Y7
+	VMOVDQU  Y7, 160(AX)
+	VPSADBW  Y0, Y8, Y8
+	VMOVDQU  Y8, 192(AX)
+	VPSADBW  Y0, Y9, Y9
+	VMOVDQU  Y9, 224(AX)
+	VZEROUPPER
+	RET

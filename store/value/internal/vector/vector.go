@@ -5,6 +5,7 @@ package vector
 //go:generate go -C ../../../../scripts/vectorgen run . -out ../../store/value/internal/vector/kernels_amd64.s -stubs ../../store/value/internal/vector/kernels_amd64.go -pkg vector
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 )
@@ -96,5 +97,17 @@ func Pack(packed, src []byte) {
 func packPortable(p, src []byte) {
 	for ; len(src) >= 4 && len(p) >= 3; src, p = src[4:], p[3:] {
 		p[0], p[1], p[2] = src[0]|src[1]<<6, src[1]>>2|src[2]<<4, src[2]>>4|src[3]<<2
+	}
+}
+
+// Histogram adds to counts how often each value occurs in b. REQUIRES: the values are below 64.
+func Histogram(counts *[64]int, b []byte) { histogramPortable(counts, b[histogramFast(counts, b):]) }
+
+func histogramPortable(counts *[64]int, b []byte) {
+	// The values are mostly small, so one vectorized pass per value is faster than one increment per byte.
+	for v, left := 0, len(b); v < len(counts) && left > 0; v++ {
+		n := bytes.Count(b, []byte{byte(v)})
+		counts[v] += n
+		left -= n
 	}
 }

@@ -86,3 +86,18 @@ func TestPackAndUnpack(t *testing.T) {
 		}
 	})
 }
+
+func TestHistogram(t *testing.T) {
+	eachLength(t, func(n int, random func(int) []byte) {
+		b := random(n)
+		var want, got, portable [64]int
+		for i := range b {
+			b[i] &= 63 >> (n % 7) // with few distinct values, the kernel's counters reach their limit
+			want[b[i]]++
+		}
+		Histogram(&got, b)
+		histogramPortable(&portable, b)
+		require.Equal(t, want, got)
+		require.Equal(t, want, portable)
+	})
+}
