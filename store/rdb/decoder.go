@@ -70,6 +70,12 @@ func (d *Decoder) grown(o value.Object) {
 	}
 }
 
+// expected returns the number of elements to prepare for when the input announces n. It trusts n only as far as input has
+// arrived, but still exceeds compactMax if n does.
+func (d *Decoder) expected(n uint64, compactMax int) int {
+	return int(min(n, max(uint64(d.end-d.pos)/2, uint64(compactMax)+1), math.MaxInt32))
+}
+
 func newStreamDecoder(src io.Reader) *Decoder {
 	return &Decoder{src: src, window: make([]byte, windowBytes)}
 }

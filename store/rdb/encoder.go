@@ -33,6 +33,7 @@ type Encoder struct {
 	lzf      *lzfCompressor
 	scratch  []byte
 	text     []byte // of a JSON document or a sketch
+	value    Value  // AppendPayload's copy, which keeps the caller's value off the heap
 	err      error
 }
 

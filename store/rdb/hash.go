@@ -172,7 +172,7 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 	}
 	h := value.NewHash(d.build, &d.limits)
 	if n > uint64(d.limits.HashEntries) {
-		h.Expect(d.limits.HashEntries + 1)
+		h.Reserve(d.expected(n, d.limits.HashEntries))
 	}
 	for range n {
 		from := d.Offset()

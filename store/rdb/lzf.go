@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
+	"slices"
 )
 
 // LZF, the compression of strings inside RDB. A compressed block is a row of items:
@@ -45,54 +46,60 @@ func (c *lzfCompressor) compress(dst, src []byte) ([]byte, bool) {
 	base := c.base
 	c.base += uint32(len(src)) + 1
 
-	start := len(dst)
-	limit := start + len(src) - 4
+	out, o := dst[:cap(dst)], len(dst) // out[:o] is written
+	limit := o + len(src) - 4
 	literal := 0 // src[literal:i] is not yet written
-	i := 0
 	// misses lets the step grow in data that does not compress, so that such data costs
 	// little; any match sets it back.
-	misses := 0
-	for i+4 <= len(src) {
-		three := binary.LittleEndian.Uint32(src[i:]) << 8
+	for i, misses := 0, 0; i+4 <= len(src); {
+		three := binary.LittleEndian.Uint32(src[i:i+4]) << 8
 		slot := &c.table[three*2654435761>>(32-lzfHashBits)]
-		seen := *slot
+		at := int(*slot) - int(base) - 1
 		*slot = base + uint32(i) + 1
-		at := int(seen) - int(base) - 1
-		if seen <= base || i-at > lzfMaxOffset || binary.LittleEndian.Uint32(src[at:])<<8 != three {
+		if at < 0 || i-at > lzfMaxOffset || binary.LittleEndian.Uint32(src[at:at+4])<<8 != three {
 			misses++
 			i += 1 + misses>>5
 			continue
 		}
 		misses = 0
-		if literal < i {
-			dst = lzfLiterals(dst, src[literal:i])
-		}
-		n := 3 + lzfAlike(src[at+3:], src[i+3:min(len(src), i+lzfMaxMatch)])
-		offset := i - at - 1
-		if n < 9 {
-			dst = append(dst, byte(n-2)<<5|byte(offset>>8), byte(offset))
+		if run := i - literal; run <= 8 && literal+8 <= len(src) && o+12 <= len(out) { // an empty run is overwritten
+			out[o] = byte(run - 1)
+			binary.LittleEndian.PutUint64(out[o+1:o+9], binary.LittleEndian.Uint64(src[literal:literal+8]))
+			o += run + min(run, 1)
 		} else {
-			dst = append(dst, 7<<5|byte(offset>>8), byte(n-9), byte(offset))
+			out = slices.Grow(lzfLiterals(out[:o], src[literal:i]), 3)
+			out, o = out[:cap(out)], len(out)
 		}
-		if len(dst) > limit {
-			return dst[:start], false
+		n := 3
+		if i+11 <= len(src) {
+			n += bits.TrailingZeros64(binary.LittleEndian.Uint64(src[at+3:at+11])^binary.LittleEndian.Uint64(src[i+3:i+11])) / 8
+		}
+		if n == 11 || i+11 > len(src) {
+			n += lzfAlike(src[at+n:], src[i+n:min(len(src), i+lzfMaxMatch)])
+		}
+		if offset, item := i-at-1, out[o:o+3]; n < 9 {
+			item[0], item[1] = byte(n-2)<<5|byte(offset>>8), byte(offset)
+			o += 2
+		} else {
+			item[0], item[1], item[2] = 7<<5|byte(offset>>8), byte(n-9), byte(offset)
+			o += 3
+		}
+		if o > limit {
+			return out[:len(dst)], false
 		}
 		i += n
 		literal = i
 		// The last place of the match is worth remembering; the places between cost more
 		// than they find.
 		if i+2 <= len(src) {
-			last := uint32(src[i-1])<<8 | uint32(src[i])<<16 | uint32(src[i+1])<<24
+			last := binary.LittleEndian.Uint32(src[i-2:i+2]) &^ 0xff
 			c.table[last*2654435761>>(32-lzfHashBits)] = base + uint32(i-1) + 1
 		}
 	}
-	if literal < len(src) {
-		dst = lzfLiterals(dst, src[literal:])
+	if out = lzfLiterals(out[:o], src[literal:]); len(out) > limit {
+		return out[:len(dst)], false
 	}
-	if len(dst) > limit {
-		return dst[:start], false
-	}
-	return dst, true
+	return out, true
 }
 
 // lzfAlike is with how many bytes a and b begin alike. REQUIRES: a is not shorter than b.
@@ -158,6 +165,11 @@ func lzfDecompress(dst, src []byte) error {
 		i++
 		if from < 0 || n > len(dst)-o {
 			return errLZF
+		}
+		if n <= 8 && n <= o-from && len(dst)-o >= 8 {
+			binary.LittleEndian.PutUint64(dst[o:o+8], binary.LittleEndian.Uint64(dst[from:from+8]))
+			o += n
+			continue
 		}
 		if o-from >= 8 && n <= 32 && len(dst)-o >= n+8 {
 			for k := 0; k < n; k += 8 {

@@ -26,16 +26,16 @@ var encoders = sync.Pool{New: func() any { return new(Encoder) }}
 // AppendPayload appends the DUMP payload of a value to dst.
 func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
 	e := encoders.Get().(*Encoder)
-	e.buf, e.compress = dst, o.Compress
+	e.buf, e.compress, e.value = dst, o.Compress, *v
 	defer func() {
-		e.buf = nil
+		e.buf, e.value = nil, Value{}
 		encoders.Put(e)
 	}()
 	from := len(dst)
-	rdbType, body := layout(v, o.Valkey)
+	rdbType, body := layout(&e.value, o.Valkey)
 	e.Byte(rdbType)
-	body(e, v)
-	if o.Valkey && v.TimedFields() {
+	body(e, &e.value)
+	if o.Valkey && e.value.TimedFields() {
 		return appendFooterOf(valkeyVersion, e.buf, from)
 	}
 	return appendFooter(e.buf, from)
@@ -68,24 +68,58 @@ func (Dumper) AppendHeader(dst []byte, v *value.Value) []byte {
 // ParsePayload reads a DUMP payload, as RESTORE gets it. The value's bytes may alias payload.
 // The error is ErrPayloadFooter, or wraps ErrPayloadData with the reason.
 func ParsePayload(payload []byte, o ReaderOptions) (v Value, err error) {
-	body, version, err := checkFooter(payload, o.SkipChecksum)
+	parsed, err := new(PayloadParser).Parse(payload, o)
 	if err != nil {
 		return Value{}, err
 	}
-	d := newPayloadDecoder(body)
+	return *parsed, nil
+}
+
+// PayloadParser reads one DUMP payload after another with the same buffers. The zero value is ready. One goroutine uses it
+// at a time.
+type PayloadParser struct {
+	decoder Decoder
+	value   Value
+}
+
+// payloadKeep bounds each buffer that a PayloadParser keeps.
+const payloadKeep = 64 << 10
+
+// Release invalidates the last value, and drops the references to it and to its payload.
+func (p *PayloadParser) Release() {
+	keep := func(b []byte) []byte {
+		if cap(b) > payloadKeep {
+			return nil
+		}
+		return b[:0]
+	}
+	d := &p.decoder
+	scratch, build, element := keep(d.scratch), keep(d.build), keep(d.element)
+	*p = PayloadParser{}
+	d.scratch, d.build, d.element = scratch, build, element
+}
+
+// Parse is ParsePayload. The caller must call Release before the next Parse.
+func (p *PayloadParser) Parse(payload []byte, o ReaderOptions) (*Value, error) {
+	body, version, err := checkFooter(payload, o.SkipChecksum)
+	if err != nil {
+		return nil, err
+	}
+	d := &p.decoder
+	d.window, d.end, d.noCRC = body, len(body), true
 	d.valkey = version >= valkeyVersion
 	d.limits = o.limits()
 	rdbType, err := d.Byte()
 	if err == nil {
-		err = d.read(rdbType, 0, &v)
+		err = d.read(rdbType, 0, &p.value)
 	}
 	if err == nil && d.pos != d.end {
 		err = d.Corrupt(d.Offset(), "%d bytes too many", d.end-d.pos)
 	}
 	if err != nil {
-		return Value{}, fmt.Errorf("%w: %w", ErrPayloadData, err)
+		return nil, fmt.Errorf("%w: %w", ErrPayloadData, err)
 	}
-	return v, nil
+	return &p.value, nil
 }
 
 // Later reports whether a payload, which ParsePayload has read, is of a version that not everybody reads who reads ours.

@@ -55,6 +55,7 @@ func readSet(d *Decoder, rdbType byte, v *Value) error {
 
 // readMembers reads a set that was written member by member.
 func (d *Decoder) readMembers(v *Value) error {
+	from := d.Offset()
 	n, err := d.Len()
 	if err != nil {
 		return err
@@ -62,22 +63,23 @@ func (d *Decoder) readMembers(v *Value) error {
 	if n == 0 {
 		return errEmpty
 	}
-	s := value.EditSet(0, nil, nil, d.build, &d.limits)
-	for i := range n {
-		from := d.Offset()
+	s := value.NewSetLoader(d.build, d.expected(n, max(d.limits.SetIntset, d.limits.SetEntries)), &d.limits)
+	for range n {
+		at := d.Offset()
 		m, err := d.String()
 		if err != nil {
 			return err
 		}
-		if i == 0 {
-			// A set of more integers than an intset takes is a table at once.
-			s.Expect(m, int(min(n, uint64(d.limits.SetIntset+d.limits.SetEntries+1))))
+		if !s.Load(m) {
+			return d.Corrupt(at, "a set with the same member twice")
 		}
-		if !s.Add(m) {
-			return d.Corrupt(from, "a set with the same member twice")
+		if d.stage.Pool != nil {
+			_, _, o := s.Result()
+			d.grown(o)
 		}
-		_, _, o := s.Result()
-		d.grown(o)
+	}
+	if !s.Distinct() {
+		return d.Corrupt(from, "a set with the same member twice")
 	}
 	enc, payload, o := s.Result()
 	d.build = s.Scratch()

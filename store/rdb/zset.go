@@ -86,7 +86,7 @@ func (d *Decoder) readScored(rdbType byte, v *Value) error {
 	if n == 0 {
 		return errEmpty
 	}
-	z := value.NewZSet(d.build, int(min(n, math.MaxInt32)), 0, &d.limits)
+	loader := value.NewZSetLoader(d.build, d.expected(n, d.limits.ZSetEntries), &d.limits)
 	for range n {
 		from := d.Offset()
 		member, err := d.String()
@@ -101,13 +101,14 @@ func (d *Decoder) readScored(rdbType byte, v *Value) error {
 		if math.IsNaN(score) {
 			return d.Corrupt(from, "Zset with NAN score detected")
 		}
-		if z.Put(d.element, score, &d.limits) {
+		if !loader.Load(d.element, score) {
 			return d.Corrupt(from, "a sorted set with the same member twice")
 		}
-		if large := z.Large(); large != nil {
+		if large := loader.Large(); large != nil {
 			d.grown(large)
 		}
 	}
+	z := loader.Finish()
 	return v.builtZSet(d, &z)
 }
 

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
@@ -40,7 +41,7 @@ func HashOf(enc Encoding, payload []byte, o Object, now int64) HashView {
 }
 
 // stride is how many elements of the listpack a field takes.
-func (h HashView) stride() int {
+func (h *HashView) stride() int {
 	if h.timed {
 		return 3
 	}
@@ -48,10 +49,14 @@ func (h HashView) stride() int {
 }
 
 // gone reports whether a field with that time is not shown.
-func (h HashView) gone(at int64) bool { return at != 0 && at < h.now }
+func (h *HashView) gone(at int64) bool { return at != 0 && at < h.now }
 
 // Len is the number of fields.
-func (h HashView) Len() int {
+func (h HashView) Len() int { return h.count() }
+
+// The unexported methods take a pointer, because a HashView is too large for registers and each call would copy it.
+
+func (h *HashView) count() int {
 	n := 0
 	switch {
 	case h.t != nil:
@@ -59,7 +64,7 @@ func (h HashView) Len() int {
 	case h.p != nil:
 		n = h.p.Len() / h.stride()
 	}
-	if h.Due() {
+	if h.due() {
 		if h.t != nil {
 			return n - h.t.countDue(h.now)
 		}
@@ -70,7 +75,9 @@ func (h HashView) Len() int {
 }
 
 // NextExpiry is the first time at which a field expires, Never if none has a time.
-func (h HashView) NextExpiry() int64 {
+func (h HashView) NextExpiry() int64 { return h.nextExpiry() }
+
+func (h *HashView) nextExpiry() int64 {
 	switch {
 	case h.t != nil && h.t.firstTime() != 0:
 		return h.t.firstTime()
@@ -86,7 +93,9 @@ func (h HashView) NextExpiry() int64 {
 func (h HashView) FirstExpiry() int64 { return h.NextExpiry() }
 
 // Due reports whether there may be fields that are not shown.
-func (h HashView) Due() bool { return h.now != 0 && h.NextExpiry() < h.now }
+func (h HashView) Due() bool { return h.due() }
+
+func (h *HashView) due() bool { return (h.timed || h.t != nil) && h.now != 0 && h.nextExpiry() < h.now }
 
 // Compact reports whether the hash is one byte string: walking through it all is nothing then.
 func (h HashView) Compact() bool { return h.t == nil }
@@ -119,11 +128,14 @@ func (h HashView) ExpiresAt(field []byte) (at int64, ok bool) {
 		_, at, ok = h.t.get(field)
 		return at, ok && !h.gone(at)
 	}
-	i := h.find(field)
+	i := h.findAny(field)
 	if i < 0 {
 		return 0, false
 	}
-	return h.timeAt(i), true
+	if at = h.timeAt(i); h.gone(at) {
+		return 0, false
+	}
+	return at, true
 }
 
 // ValueLen is the length of a field's value, 0 without the field.
@@ -142,7 +154,7 @@ func (h HashView) ValueLen(field []byte) int {
 }
 
 // find is where a field that is shown stands in the listpack, or -1.
-func (h HashView) find(field []byte) int {
+func (h *HashView) find(field []byte) int {
 	i := h.findAny(field)
 	if i >= 0 && h.timed && h.gone(h.timeAt(i)) {
 		return -1
@@ -150,7 +162,7 @@ func (h HashView) find(field []byte) int {
 	return i
 }
 
-func (h HashView) findAny(field []byte) int {
+func (h *HashView) findAny(field []byte) int {
 	if h.p == nil {
 		return -1
 	}
@@ -158,7 +170,7 @@ func (h HashView) findAny(field []byte) int {
 }
 
 // timeAt is the time of the field at a place of the listpack.
-func (h HashView) timeAt(i int) int64 {
+func (h *HashView) timeAt(i int) int64 {
 	if !h.timed {
 		return 0
 	}
@@ -296,7 +308,7 @@ func (e *HashEdit) Expect(n int) {
 // be of the hash itself.
 func (e *HashEdit) Set(field, val []byte) bool {
 	isNew := e.SetKeeping(field, val)
-	if e.NextExpiry() != Never {
+	if e.nextExpiry() != Never {
 		if at, _ := e.ExpiresAt(field); at != 0 {
 			e.SetExpiry(field, 0)
 		}
@@ -374,19 +386,14 @@ func (e *HashEdit) SetExpiry(field []byte, at int64) {
 		}
 		e.addTimes()
 	}
-	i := e.find(field)
-	vi := e.p.Next(i)
-	ti := e.p.Next(vi)
+	i := e.findAny(field)
+	ti := e.p.Next(e.p.Next(i))
 	if e.p.Get(ti).Int == at {
 		return
 	}
 	// The field moves to its place in the order of times.
-	var digits [20]byte
-	var room [128]byte
-	field = append(room[:0:64], field...) // the caller's bytes may be in the listpack
-	v := append(room[64:64], e.p.Get(vi).Bytes(digits[:])...)
-	e.p = e.p.Delete(i, 3)
-	e.insert(field, v, at)
+	moved := e.p.Move(i, e.p.Next(ti), e.placeOf(at))
+	e.p = e.p.ReplaceInt(moved+ti-i, at)
 }
 
 // insert puts a field, with its value and time, into a ListpackEx.
@@ -506,7 +513,11 @@ func NextFieldExpiry(typ Type, enc Encoding, payload []byte, o Object) int64 {
 	if typ != Hash || o == nil && !enc.HasFieldTimes() {
 		return Never
 	}
-	return HashOf(enc, payload, o, 0).NextExpiry()
+	if o != nil {
+		return cmp.Or(o.(*table).firstTime(), Never)
+	}
+	h := HashView{p: payload, timed: true}
+	return h.nextExpiry()
 }
 
 // CheckListpackEx reports whether a listpack from outside is a hash with times: fields, values
@@ -522,7 +533,7 @@ func CheckListpackEx(payload []byte) bool {
 		ti := h.p.Next(h.p.Next(i))
 		v := h.p.Get(ti)
 		switch {
-		case !v.IsInt || v.Int < 0:
+		case !v.IsInt() || v.Int < 0:
 			return false
 		case v.Int == 0:
 			last = Never
@@ -542,7 +553,7 @@ func CheckListpackEx(payload []byte) bool {
 func FitHash(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 	h := HashOf(enc, payload, nil, 0)
 	fits := h.Len() <= l.HashEntries
-	if enc == Listpack && fits && packWithin(payload, l.HashValue) {
+	if enc == Listpack && fits && h.p.Within(l.HashValue) {
 		return nil, packDistinct(payload, h.Len(), 2)
 	}
 	t := newTable(Hash)

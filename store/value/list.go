@@ -302,7 +302,7 @@ func (it *ListIter) Element() []byte { return it.here().Bytes(it.tmp[:]) }
 // Int is the element as the number it is kept as, if it is.
 func (it *ListIter) Int() (int64, bool) {
 	v := it.here()
-	return v.Int, v.IsInt
+	return v.Int, v.IsInt()
 }
 
 func (it *ListIter) here() listpack.Value {

@@ -33,7 +33,7 @@ func EachInPack(b []byte, fn func([]byte) bool) {
 
 // textOf is an element as text: a number is written into digits, which may grow.
 func textOf(v listpack.Value, digits []byte) (text, room []byte) {
-	if !v.IsInt {
+	if !v.IsInt() {
 		return v.Str, digits
 	}
 	digits = v.Append(digits[:0])

@@ -7,16 +7,6 @@ import (
 	"github.com/sextantdb/sextant/store/value/internal/listpack"
 )
 
-// packWithin reports whether no element of a valid listpack is longer than limit.
-func packWithin(p listpack.Pack, limit int) bool {
-	for at, end := p.First(), p.End(); at != end; at = p.Next(at) {
-		if p.Get(at).Len() > limit {
-			return false
-		}
-	}
-	return true
-}
-
 var distinctSeed = maphash.MakeSeed()
 
 // packDistinct reports whether n groups of width elements in a valid listpack all begin with different elements.

@@ -315,7 +315,7 @@ func FitSet(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 		return nil, true // sorted: no member is there twice
 	}
 	fits := enc == Listpack && s.Len() <= l.SetEntries
-	if fits && packWithin(payload, l.SetValue) {
+	if fits && s.p.Within(l.SetValue) {
 		return nil, packDistinct(payload, s.Len(), 1)
 	}
 	t := newTable(Set)

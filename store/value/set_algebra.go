@@ -7,6 +7,20 @@ import "github.com/sextantdb/sextant/store/value/internal/intset"
 // stackInts is the default of set-max-intset-entries. Buffers of this size stay on the stack.
 const stackInts = 512
 
+// fewInts is the size of the buffer for a small set, for which clearing stackInts would cost more than the operation.
+const fewInts = 64
+
+// intBuffer returns an empty slice for about n integers. It is inlined, so the array is on the caller's stack.
+func intBuffer(n int) []int64 {
+	if n <= fewInts {
+		return make([]int64, 0, fewInts)
+	}
+	if n <= stackInts {
+		return make([]int64, 0, stackInts)
+	}
+	return make([]int64, 0, 2*stackInts)
+}
+
 // Filter makes the set the members of s for which keep reports true. REQUIRES: the set is new, and Begin was called.
 func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
 	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && s.Len() > compactMax {
@@ -41,9 +55,8 @@ func (e *SetEdit) AddAll(s SetView) {
 		s.Each(func(m []byte) bool { e.Add(m); return true })
 		return
 	}
-	var own [stackInts]int64
-	var union [2 * stackInts]int64
-	e.setInts(s.ints.Merge(union[:0], e.ints.AppendTo(own[:0])))
+	own := e.ints.AppendTo(intBuffer(e.ints.Len()))
+	e.setInts(s.ints.Merge(intBuffer(len(own)+s.ints.Len()), own))
 }
 
 // FilterInts makes the set the members of first that all others have or, if common is false, that none of the others
@@ -53,15 +66,14 @@ func (e *SetEdit) FilterInts(first SetView, others []SetView, common bool) bool 
 	if first.ints == nil {
 		return false
 	}
-	for _, s := range others {
-		if s.ints == nil && s.Len() > 0 {
+	for i := range others {
+		if s := &others[i]; s.ints == nil && s.Len() > 0 {
 			return false
 		}
 	}
-	var room [stackInts]int64
-	ints := first.ints.AppendTo(room[:0])
-	for _, s := range others {
-		if s.ints != nil {
+	ints := first.ints.AppendTo(intBuffer(first.ints.Len()))
+	for i := range others {
+		if s := &others[i]; s.ints != nil {
 			ints = s.ints.Filter(ints, common)
 		} else if common {
 			ints = nil

@@ -43,7 +43,7 @@ func ParseInt(b []byte) (int64, bool) {
 			return 0, false
 		}
 		d := uint64(c - '0')
-		if u > (1<<64-1-d)/10 {
+		if u >= 1e18 && u > (1<<64-1-d)/10 {
 			return 0, false
 		}
 		u = u*10 + d

@@ -100,7 +100,7 @@ func CheckZSet(payload []byte) bool {
 		at = p.Next(at)
 		v := p.Get(at)
 		score, ok := float64(v.Int), true
-		if !v.IsInt {
+		if !v.IsInt() {
 			score, ok = parsePackScore(v.Str)
 		}
 		at = p.Next(at)
@@ -150,7 +150,7 @@ func (z *SortedSet) Has(member []byte) bool {
 // scoreAt reads the score at a position of the listpack.
 func (z *SortedSet) scoreAt(at int) float64 {
 	v := z.pack.Get(at)
-	if v.IsInt {
+	if v.IsInt() {
 		return float64(v.Int)
 	}
 	f, _ := parsePackScore(v.Str)

@@ -3,6 +3,7 @@ package generic
 import (
 	"errors"
 	"strconv"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -18,11 +19,24 @@ func (f family) dump(c *command.Ctx) {
 		return
 	}
 	v := e.Value()
-	f.Busy(v.UncompressedBytes(), func() {
-		c.Scratch = rdb.Dumper{Compress: f.Compress()}.AppendDump(c.Scratch[:0], &v)
-		c.Out.Bulk(c.Scratch)
-	})
+	if size := v.UncompressedBytes(); size < quickBytes {
+		answerDump(c, e, f.Compress())
+	} else {
+		compress := f.Compress()
+		f.Busy(size, func() { answerDump(c, e, compress) })
+	}
 }
+
+// quickBytes is the size below which a value is encoded or decoded without Options.Busy, whose closure is an allocation.
+const quickBytes = 4 << 10
+
+func answerDump(c *command.Ctx, e store.Entry, compress bool) {
+	v := e.Value()
+	c.Scratch = rdb.Dumper{Compress: compress}.AppendDump(c.Scratch[:0], &v)
+	c.Out.Bulk(c.Scratch)
+}
+
+var payloadParsers = sync.Pool{New: func() any { return new(rdb.PayloadParser) }}
 
 // restoreOptions are the words behind RESTORE's payload; idle and freq are -1 when not said.
 type restoreOptions struct {
@@ -81,7 +95,11 @@ func (f family) restoreAsking(c *command.Ctx) {
 }
 
 func (f family) restore(c *command.Ctx) {
-	f.Busy(int64(len(c.Argv[3])), func() { f.restoreValue(c) })
+	if size := int64(len(c.Argv[3])); size < quickBytes {
+		f.restoreValue(c)
+	} else {
+		f.Busy(size, func() { f.restoreValue(c) })
+	}
 }
 
 func (f family) restoreValue(c *command.Ctx) {
@@ -103,7 +121,12 @@ func (f family) restoreValue(c *command.Ctx) {
 		c.Fail(resp.ErrInvalidTTL)
 		return
 	}
-	v, err := rdb.ParsePayload(c.Argv[3], rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum()})
+	parser := payloadParsers.Get().(*rdb.PayloadParser)
+	defer func() {
+		parser.Release()
+		payloadParsers.Put(parser)
+	}()
+	v, err := parser.Parse(c.Argv[3], rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum()})
 	if f.Validated != nil && !errors.Is(err, rdb.ErrPayloadFooter) {
 		f.Validated()
 	}
@@ -141,9 +164,9 @@ func (f family) restoreValue(c *command.Ctx) {
 	valkey := f.ValkeyDialect != nil && v.TimedFields() && f.ValkeyDialect()
 	later := rdb.Later(payload) || valkey
 	if later { // a replica may be older than who made it
-		payload = rdb.AppendPayload(nil, &v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
+		payload = rdb.AppendPayload(nil, v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
 	}
-	c.Txn.SetValue(key, (*value.Value)(&v), at)
+	c.Txn.SetValue(key, (*value.Value)(v), at)
 	if o.idle >= 0 {
 		c.Txn.SetIdle(key, o.idle)
 	}

@@ -114,14 +114,14 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h, at: at}
 	c.Out.Array(len(fields))
-	for _, field := range fields {
+	for i, field := range fields {
 		has, there := t.h.ExpiresAt(field)
 		switch {
 		case !there:
 			c.Out.Int(noField)
 		case !d.Allows(has == 0, has, at):
 			c.Out.Int(refused)
-		case t.set(field):
+		case t.set(fields[i:]):
 			c.Out.Int(deleted)
 		default:
 			c.Out.Int(done)
@@ -154,17 +154,26 @@ func (t *timing) begin() {
 	}
 }
 
-// set gives a field that is there the time, and reports whether that deleted it.
-func (t *timing) set(field []byte) (gone bool) {
+// appendFirst appends fields[0] to list. A list of one field, the usual case, aliases the request instead of being allocated.
+func appendFirst(list, fields [][]byte) [][]byte {
+	if list == nil {
+		return fields[:1:1]
+	}
+	return append(list, fields[0])
+}
+
+// set gives the time to fields[0], which exists, and reports whether that deleted it.
+func (t *timing) set(fields [][]byte) (gone bool) {
+	field := fields[0]
 	t.begin()
 	if t.at != 0 && t.c.ExpiresAtOnce(t.at) {
 		t.e.Delete(field)
-		t.removed = append(t.removed, field)
+		t.removed = appendFirst(t.removed, fields)
 		gone = true
 	} else {
 		t.e.SetExpiry(field, t.at)
 		t.e.timed = true
-		t.timed = append(t.timed, field)
+		t.timed = appendFirst(t.timed, fields)
 	}
 	t.h = t.e.HashView
 	return gone
@@ -236,14 +245,14 @@ func (f family) hpersist(c *command.Ctx) {
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h}
 	c.Out.Array(len(fields))
-	for _, field := range fields {
+	for i, field := range fields {
 		switch at, there := t.h.ExpiresAt(field); {
 		case !there:
 			c.Out.Int(noField)
 		case at == 0:
 			c.Out.Int(noTime)
 		default:
-			t.set(field)
+			t.set(fields[i:])
 			c.Out.Int(done)
 		}
 	}
@@ -316,11 +325,11 @@ func (f family) hgetex(c *command.Ctx) {
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h, at: at}
 	c.Out.Array(len(fields))
-	for _, field := range fields {
+	for i, field := range fields {
 		answer(c, t.h, field)
 		has, there := t.h.ExpiresAt(field)
 		if found && there && (timed || persist && has != 0) {
-			t.set(field)
+			t.set(fields[i:])
 		}
 	}
 	t.finish()
@@ -339,13 +348,13 @@ func (f family) hgetdel(c *command.Ctx) {
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h}
 	c.Out.Array(len(fields))
-	for _, field := range fields {
+	for i, field := range fields {
 		answer(c, t.h, field)
 		if found && t.h.Has(field) {
 			t.begin()
 			t.e.Delete(field)
 			t.h = t.e.HashView
-			t.removed = append(t.removed, field)
+			t.removed = appendFirst(t.removed, fields[i:])
 		}
 	}
 	t.finish()

@@ -11,18 +11,26 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
+// fewSets is the number of operands that need no allocation.
+const fewSets = 4
+
 // openAll finds the sets at keys; those that do not exist are empty. ok is false when one holds
-// something else and the error is answered.
-func openAll(c *command.Ctx, keys [][]byte) (sets []value.SetView, ok bool) {
-	for _, key := range keys {
+// something else and the error is answered. It appends to the empty slice room.
+func openAll(c *command.Ctx, keys [][]byte, room []value.SetView) (sets []value.SetView, ok bool) {
+	sets = slices.Grow(room, len(keys))[:len(keys)]
+	for i, key := range keys {
 		e, found := c.Read(key)
 		if !c.Typed(e, found, value.Set) {
 			return nil, false
 		}
+		if found {
+			sets[i] = viewOf(e)
+		}
 	}
-	// Finding a key may have deleted it, if its time had come, and made what was found before
-	// void. Now nothing more can expire: the time stands still.
-	sets = make([]value.SetView, len(keys))
+	if !c.Txn.HasExpired() {
+		return sets, true
+	}
+	// Deleting an expired key invalidates the entries found before it. Nothing more can expire, because the time stands still.
 	for i, key := range keys {
 		if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
 			sets[i] = viewOf(e)
@@ -72,11 +80,15 @@ func intersectInts(e *value.SetEdit, sets []value.SetView) bool {
 }
 
 func sortBySize(sets []value.SetView) {
-	slices.SortStableFunc(sets, func(a, b value.SetView) int { return a.Len() - b.Len() })
+	if len(sets) != 2 {
+		slices.SortStableFunc(sets, func(a, b value.SetView) int { return a.Len() - b.Len() })
+	} else if sets[1].Len() < sets[0].Len() {
+		sets[0], sets[1] = sets[1], sets[0]
+	}
 }
 
 func (f family) sinter(c *command.Ctx) {
-	sets, ok := openAll(c, c.Argv[1:])
+	sets, ok := openAll(c, c.Argv[1:], make([]value.SetView, 0, fewSets))
 	if !ok {
 		return
 	}
@@ -118,7 +130,7 @@ func (f family) sintercard(c *command.Ctx) {
 	if limit == 0 {
 		limit = math.MaxInt64
 	}
-	sets, ok := openAll(c, c.Argv[2:2+keys])
+	sets, ok := openAll(c, c.Argv[2:2+keys], make([]value.SetView, 0, fewSets))
 	if !ok {
 		return
 	}
@@ -137,7 +149,7 @@ func (f family) sintercard(c *command.Ctx) {
 }
 
 func (f family) sinterstore(c *command.Ctx) {
-	sets, ok := openAll(c, c.Argv[2:])
+	sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets))
 	if !ok {
 		return
 	}
@@ -213,28 +225,28 @@ func answerSet(c *command.Ctx, e *value.SetEdit) {
 }
 
 func (f family) sunion(c *command.Ctx) {
-	if sets, ok := openAll(c, c.Argv[1:]); ok {
+	if sets, ok := openAll(c, c.Argv[1:], make([]value.SetView, 0, fewSets)); ok {
 		e := f.union(c, sets)
 		answerSet(c, &e)
 	}
 }
 
 func (f family) sunionstore(c *command.Ctx) {
-	if sets, ok := openAll(c, c.Argv[2:]); ok {
+	if sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets)); ok {
 		e := f.union(c, sets)
 		storeResult(c, &e, "sunionstore")
 	}
 }
 
 func (f family) sdiff(c *command.Ctx) {
-	if sets, ok := openAll(c, c.Argv[1:]); ok {
+	if sets, ok := openAll(c, c.Argv[1:], make([]value.SetView, 0, fewSets)); ok {
 		e := f.diff(c, sets, c.Argv[1:])
 		answerSet(c, &e)
 	}
 }
 
 func (f family) sdiffstore(c *command.Ctx) {
-	if sets, ok := openAll(c, c.Argv[2:]); ok {
+	if sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets)); ok {
 		e := f.diff(c, sets, c.Argv[2:])
 		storeResult(c, &e, "sdiffstore")
 	}

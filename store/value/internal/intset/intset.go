@@ -178,14 +178,17 @@ func (s Set) Filter(ints []int64, members bool) []int64 {
 	if len(ints) < n/8 { // a search for each is cheaper than a merge
 		return slices.DeleteFunc(ints, func(v int64) bool { return s.Has(v) != members })
 	}
-	b, w, i := s[headerBytes:], s.width(), 0
-	for _, v := range ints {
-		for i < n && read(b, w, i) < v {
-			i++
+	b, w, at := s[headerBytes:], s.width(), 0
+	for i := 0; i < n && at < len(ints); i++ {
+		member := read(b, w, i)
+		for ; at < len(ints) && ints[at] <= member; at++ {
+			if (ints[at] == member) == members {
+				kept = append(kept, ints[at])
+			}
 		}
-		if (i < n && read(b, w, i) == v) == members {
-			kept = append(kept, v)
-		}
+	}
+	if !members {
+		kept = append(kept, ints[at:]...)
 	}
 	return kept
 }

@@ -40,6 +40,10 @@ const (
 	countMax    = 65535 // in the header: the number of elements is not known
 	endMark     = 0xFF
 
+	shortString    = 0x80 // the header of a string of up to shortStringMax bytes, plus its length
+	shortStringMax = 63
+	int64Header    = 0xF4
+
 	// EmptyBytes is the size of a listpack without elements.
 	EmptyBytes = headerBytes + 1
 	// MaxBytes is the size no listpack may exceed. Insert and Replace do not look.
@@ -56,16 +60,19 @@ func New(dst []byte) Pack {
 	return append(dst[:0], EmptyBytes, 0, 0, 0, 0, 0, endMark)
 }
 
-// Value is an element: an integer when IsInt, else the bytes of a string, which alias the Pack.
+// Value is an element: the bytes of a string, which alias the Pack, or an integer if Str is nil. It has four words, the
+// most that the compiler keeps in registers.
 type Value struct {
-	Str   []byte
-	Int   int64
-	IsInt bool
+	Str []byte
+	Int int64
 }
+
+// IsInt reports whether the element is stored as an integer.
+func (v Value) IsInt() bool { return v.Str == nil }
 
 // Append appends the element as text.
 func (v Value) Append(dst []byte) []byte {
-	if v.IsInt {
+	if v.IsInt() {
 		return strconv.AppendInt(dst, v.Int, 10)
 	}
 	return append(dst, v.Str...)
@@ -74,7 +81,7 @@ func (v Value) Append(dst []byte) []byte {
 // Bytes is the element as text: the string itself, or the integer written into scratch[:0],
 // which should have room for 20 bytes.
 func (v Value) Bytes(scratch []byte) []byte {
-	if v.IsInt {
+	if v.IsInt() {
 		return strconv.AppendInt(scratch[:0], v.Int, 10)
 	}
 	return v.Str
@@ -82,7 +89,7 @@ func (v Value) Bytes(scratch []byte) []byte {
 
 // Len is the length of the element as text.
 func (v Value) Len() int {
-	if !v.IsInt {
+	if !v.IsInt() {
 		return len(v.Str)
 	}
 	return digits(v.Int)
@@ -101,7 +108,7 @@ func digits(n int64) int {
 
 // Equal reports whether the element is s as text.
 func (v Value) Equal(s []byte) bool {
-	if !v.IsInt {
+	if !v.IsInt() {
 		return bytes.Equal(v.Str, s)
 	}
 	var tmp [20]byte
@@ -165,7 +172,7 @@ func (p Pack) Get(at int) Value {
 	b := p[at:]
 	switch c := b[0]; {
 	case c < 0x80:
-		return Value{Int: int64(c), IsInt: true}
+		return Value{Int: int64(c)}
 	case c < 0xC0:
 		n := int(c & 0x3F)
 		return Value{Str: b[1 : 1+n : 1+n]}
@@ -174,7 +181,7 @@ func (p Pack) Get(at int) Value {
 		if n >= 1<<12 {
 			n -= 1 << 13
 		}
-		return Value{Int: n, IsInt: true}
+		return Value{Int: n}
 	case c < 0xF0:
 		n := int(c&0x0F)<<8 | int(b[1])
 		return Value{Str: b[2 : 2+n : 2+n]}
@@ -182,14 +189,14 @@ func (p Pack) Get(at int) Value {
 		n := int(binary.LittleEndian.Uint32(b[1:]))
 		return Value{Str: b[5 : 5+n : 5+n]}
 	case c == 0xF1:
-		return Value{Int: int64(int16(binary.LittleEndian.Uint16(b[1:]))), IsInt: true}
+		return Value{Int: int64(int16(binary.LittleEndian.Uint16(b[1:])))}
 	case c == 0xF2:
 		n := uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24
-		return Value{Int: int64(int32(n) >> 8), IsInt: true}
+		return Value{Int: int64(int32(n) >> 8)}
 	case c == 0xF3:
-		return Value{Int: int64(int32(binary.LittleEndian.Uint32(b[1:]))), IsInt: true}
+		return Value{Int: int64(int32(binary.LittleEndian.Uint32(b[1:])))}
 	}
-	return Value{Int: int64(binary.LittleEndian.Uint64(b[1:])), IsInt: true}
+	return Value{Int: int64(binary.LittleEndian.Uint64(b[1:]))}
 }
 
 // Strings puts elements from the position at on into dst, up to its length and the first one that is kept
@@ -260,37 +267,50 @@ func (p Pack) Find(at int, s []byte, skip int) int {
 // Search is Find that also tells how many elements it looked at in vain.
 func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
 	num, isNum := parseInt(s)
-	end := p.End()
-	for at < end {
-		// The usual element, a string of up to 63 bytes, without a call.
-		c := p[at]
-		if c >= 0x80 && c < 0xC0 {
-			n := int(c & 0x3F)
-			// Members often share a prefix, so the last byte rules most of them out.
-			if n == len(s) && (n == 0 || p[at+n] == s[n-1] && string(p[at+1:at+1+n]) == string(s)) {
-				return at, before
-			}
-			at += n + 2
-		} else {
-			if v := p.Get(at); v.IsInt {
-				if isNum && v.Int == num {
-					return at, before
-				}
-			} else if bytes.Equal(v.Str, s) {
+	// Each position depends on the header before it. Branching on the header lets the processor predict the position instead.
+	for end := p.End(); at < end; before++ {
+		switch n := int(p[at]) - shortString; {
+		case uint(n) > shortStringMax:
+			if v := p.Get(at); v.IsInt() && isNum && v.Int == num || !v.IsInt() && bytes.Equal(v.Str, s) {
 				return at, before
 			}
 			at = p.Next(at)
+		case n != len(s):
+			at += n + 2
+		// Members often share a prefix, so the last byte rules most of them out.
+		case n == 0 || p[at+len(s)] == s[len(s)-1] && string(p[at+1:at+1+n]) == string(s):
+			return at, before
+		default:
+			at += len(s) + 2
 		}
-		before++
 		for k := skip; k > 0 && at < end; k-- {
-			if n := elementBytes[p[at]]; n != 0 { // Next is too large to be inlined
-				at += int(n)
-			} else {
-				at += p.longElementBytes(at)
+			switch c := p[at]; {
+			case c < shortString:
+				at += 2
+			case c <= shortString+shortStringMax:
+				at += int(c) - shortString + 2
+			case c == int64Header: // such as an expiry time
+				at += 10
+			default:
+				at = p.Next(at)
 			}
 		}
 	}
 	return -1, before
+}
+
+// Within reports whether no element is longer than limit as text.
+func (p Pack) Within(limit int) bool {
+	for at, end := p.First(), p.End(); at != end; {
+		if n := int(p[at]) - shortString; uint(n) <= shortStringMax && n <= limit {
+			at += n + 2
+		} else if p.Get(at).Len() <= limit {
+			at = p.Next(at)
+		} else {
+			return false
+		}
+	}
+	return true
 }
 
 // Index is the number of the first element equal to s from number i on; -1 when there is none. REQUIRES: there is a number i.
@@ -377,6 +397,20 @@ func (p Pack) Delete(at, count int) Pack {
 		to = p.Next(to)
 	}
 	return p.splice(at, to-at, 0, -n)
+}
+
+// Move puts the elements between the positions from and end before the position to, which is not strictly between them. It
+// returns their new position.
+func (p Pack) Move(from, end, to int) int {
+	moved := append(make([]byte, 0, 160), p[from:end]...)
+	if to <= from {
+		copy(p[to+len(moved):], p[to:from])
+	} else {
+		copy(p[from:], p[end:to])
+		to -= len(moved)
+	}
+	copy(p[to:], moved)
+	return to
 }
 
 // PrependBefore is Prepend without moving anything: p lies in mem from lo on and has EntryBytes(s) bytes of room
@@ -616,7 +650,7 @@ func parseInt(s []byte) (int64, bool) {
 			return 0, false
 		}
 		d := uint64(c - '0')
-		if u > (math.MaxUint64-d)/10 {
+		if u >= 1e18 && u > (math.MaxUint64-d)/10 {
 			return 0, false
 		}
 		u = u*10 + d

@@ -375,7 +375,7 @@ func (l *List) split(k, off int) {
 	at := pack.Seek(off)
 	rest := listpack.New(make([]byte, 0, len(pack)-at+listpack.EmptyBytes))
 	for p := at; p != pack.End(); p = pack.Next(p) {
-		if v := pack.Get(p); v.IsInt {
+		if v := pack.Get(p); v.IsInt() {
 			rest = rest.AppendInt(v.Int)
 		} else {
 			rest = rest.Append(v.Str)

@@ -274,7 +274,7 @@ func (w *checker) int() int64 {
 	}
 	v := w.p.Get(w.at)
 	w.at = w.p.Next(w.at)
-	w.bad = !v.IsInt
+	w.bad = !v.IsInt()
 	return v.Int
 }
 

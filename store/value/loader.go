@@ -1,0 +1,82 @@
+package value
+
+import "github.com/sextantdb/sextant/store/value/internal/sorted"
+
+// The loaders build a collection whose size is known and whose members should be distinct, as in an RDB file. The result has
+// the members and the encoding that adding each member would give.
+
+// reservedMax bounds the members for which memory is reserved before they have arrived.
+const reservedMax = 1 << 16
+
+// reservedBytes is the size assumed for strings that have not arrived. It is low, because growing a chunk costs less than the
+// memory of one that is too large.
+const reservedBytes = 6
+
+// Reserve makes an empty hash a table with room for about n fields.
+func (e *HashEdit) Reserve(n int) { e.t = newSizedTable(Hash, min(n, reservedMax), 2*reservedBytes) }
+
+// SetLoader builds a set.
+type SetLoader struct {
+	SetEdit
+	expected, added int
+}
+
+// NewSetLoader begins a set of about n members.
+func NewSetLoader(scratch []byte, n int, l *Limits) SetLoader {
+	return SetLoader{SetEdit: EditSet(0, nil, nil, scratch, l), expected: n}
+}
+
+// Load adds a member. It reports false for a duplicate, or leaves it for Distinct to find.
+func (s *SetLoader) Load(member []byte) bool {
+	if s.added++; s.added == 1 {
+		if s.Expect(member, s.expected); s.t != nil {
+			s.t = newSizedTable(Set, min(s.expected, reservedMax), reservedBytes)
+		}
+	}
+	if s.p == nil {
+		return s.Add(member)
+	}
+	s.appendMember(member)
+	return true
+}
+
+// Distinct reports whether all members differed. The set must not be used otherwise.
+func (s *SetLoader) Distinct() bool {
+	return s.Len() == s.added && (s.p == nil || packDistinct(s.p, s.added, 1))
+}
+
+// ZSetLoader builds a sorted set. It is fastest for members in descending order.
+type ZSetLoader struct {
+	set    SortedSet
+	bulk   *sorted.Loader // nil if the set began as a listpack
+	limits *Limits
+}
+
+// NewZSetLoader begins a sorted set of about n members. dst is memory for a payload.
+func NewZSetLoader(dst []byte, n int, l *Limits) ZSetLoader {
+	if n <= l.ZSetEntries {
+		return ZSetLoader{set: NewZSet(dst, n, 0, l), limits: l}
+	}
+	n = min(n, reservedMax)
+	large := sorted.NewSized(n)
+	return ZSetLoader{set: SortedSet{large: &LargeZSet{large}}, bulk: sorted.NewLoader(large, n)}
+}
+
+// Load adds a member, and reports false for a duplicate. REQUIRES: score is not NaN.
+func (z *ZSetLoader) Load(member []byte, score float64) bool {
+	if z.bulk == nil {
+		return !z.set.Put(member, score, z.limits)
+	}
+	return z.bulk.Add(member, score)
+}
+
+// Large is the Object, or nil for a payload. Only its memory may be used before Finish.
+func (z *ZSetLoader) Large() *LargeZSet { return z.set.large }
+
+// Finish returns the set.
+func (z *ZSetLoader) Finish() SortedSet {
+	if z.bulk != nil {
+		z.bulk.Flush()
+	}
+	return z.set
+}
