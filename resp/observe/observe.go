@@ -320,7 +320,11 @@ func (e *errorCounts) reset() {
 // Micros is the time all calls took, in µs.
 func (c *Commands) Micros() (us int64) {
 	for id := range c.names {
-		us += c.Stat(id).Micros
+		var nanos int64
+		for _, s := range c.shards {
+			nanos += s.cmds[id].nanos.Load()
+		}
+		us += nanos / 1000
 	}
 	return us
 }

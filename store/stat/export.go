@@ -15,7 +15,7 @@ type Series struct {
 
 // Series reads every numeric field. If two sections use one name, the first wins.
 func (r *Registry) Series() (all []Series) {
-	seen, samples := map[string]bool{}, rendering{}
+	seen, samples := map[string]bool{}, new([]taken)
 	for _, section := range r.sections {
 		for _, f := range section.fields {
 			if f.kind == Text || seen[f.name] {

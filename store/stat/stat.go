@@ -12,6 +12,7 @@ package stat
 
 import (
 	"math"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -197,8 +198,11 @@ func (s *Section) Text(name, help string, read func() string) {
 	s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, _ rendering) []byte { return append(dst, read()...) }})
 }
 
-// rendering is what has been looked up for one rendering, by Sample.
-type rendering map[any]any
+// rendering is what has been looked up for one rendering, by Sample. There are few, and the last is usually the one wanted.
+type rendering = *[]taken
+
+// taken is a *Sample[T] and its *T.
+type taken struct{ sample, value any }
 
 // Sample is numbers of a section that are looked up together, once a rendering: for what costs
 // more than a few loads.
@@ -210,26 +214,28 @@ type Sample[T any] struct {
 // Sampled makes a Sample. take must be safe to call from any goroutine.
 func Sampled[T any](s *Section, take func() T) *Sample[T] { return &Sample[T]{s, take} }
 
-func (p *Sample[T]) in(r rendering) T {
-	v, ok := r[p].(T)
-	if !ok {
-		v = p.take()
-		r[p] = v
+func (p *Sample[T]) in(r rendering) *T {
+	for _, t := range slices.Backward(*r) {
+		if sample, _ := t.sample.(*Sample[T]); sample == p {
+			return t.value.(*T)
+		}
 	}
-	return v
+	v := p.take()
+	*r = append(*r, taken{p, &v})
+	return &v
 }
 
 // Int, Float and Text are Section's, of a number of the Sample.
 func (p *Sample[T]) Int(name, help string, kind Kind, of func(T) int64) {
-	p.s.int(name, help, kind, func(r rendering) int64 { return of(p.in(r)) })
+	p.s.int(name, help, kind, func(r rendering) int64 { return of(*p.in(r)) })
 }
 
 func (p *Sample[T]) Float(name, help string, kind Kind, prec int, of func(T) float64) {
-	p.s.float(name, help, kind, prec, func(r rendering) float64 { return of(p.in(r)) })
+	p.s.float(name, help, kind, prec, func(r rendering) float64 { return of(*p.in(r)) })
 }
 
 func (p *Sample[T]) Text(name, help string, of func(T) string) {
-	p.s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, r rendering) []byte { return append(dst, of(p.in(r))...) }})
+	p.s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, r rendering) []byte { return append(dst, of(*p.in(r))...) }})
 }
 
 // Rows registers lines whose names are known only when asked for, such as slave0:... or
@@ -272,7 +278,7 @@ func (r *Registry) Info(args ...string) []byte { return r.AppendInfo([]byte{}, a
 
 // AppendInfo appends what Info returns to dst.
 func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
-	start, want, samples := len(dst), wanted(args), rendering{}
+	start, want, samples := len(dst), wanted(args), new([]taken)
 	emit := func(name, value string) {
 		dst = endLine(append(append(append(dst, name...), ':'), value...), len(dst))
 	}
@@ -288,6 +294,8 @@ func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
 			switch f := &s.fields[i]; {
 			case f.rows != nil:
 				f.rows(emit)
+			case f.append != nil && f.kind != Text: // a number has no line break
+				dst = append(f.append(append(append(dst, f.name...), ':'), samples), "\r\n"...)
 			case f.append != nil:
 				dst = append(append(dst, f.name...), ':')
 				dst = endLine(f.append(dst, samples), len(dst))
@@ -328,7 +336,7 @@ func (r *Registry) Value(name string) (string, bool) {
 	for _, s := range r.sections {
 		for _, f := range s.fields {
 			if f.name == name && f.append != nil {
-				return f.read(rendering{}), true
+				return f.read(new([]taken)), true
 			}
 		}
 	}
@@ -341,7 +349,7 @@ func (r *Registry) Metrics() []byte {
 	type metric struct{ name, help, kind, lines string }
 	var ms []metric
 	seen := map[string]bool{}
-	looked := rendering{}
+	looked := new([]taken)
 	for _, s := range r.sections {
 		for _, f := range s.fields {
 			if f.kind == Text || seen[f.name] {
