@@ -347,3 +347,22 @@ func (m *matcher) pushCaptures(from, to int) {
 		m.c.Push1(m.capture(i, from, to))
 	}
 }
+
+// candidate returns the first position from s on at which a match can start. It passes over the bytes that a mandatory first
+// character class rejects.
+func (m *matcher) candidate(s int) int {
+	if m.pat == "" || strings.IndexByte("()$", m.pat[0]) >= 0 {
+		return s
+	}
+	if m.pat[0] == '%' && len(m.pat) > 1 && (m.pat[1] == 'b' || m.pat[1] == 'f' || '0' <= m.pat[1] && m.pat[1] <= '9') {
+		return s
+	}
+	end := m.classEnd(0)
+	if end < len(m.pat) && (m.pat[end] == '*' || m.pat[end] == '?' || m.pat[end] == '-') {
+		return s
+	}
+	for vm := m.c.th.vm; s < len(m.src) && !m.one(s, 0, end); s++ {
+		vm.step(1)
+	}
+	return s
+}

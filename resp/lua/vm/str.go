@@ -209,6 +209,12 @@ func strGsub(c *Call) {
 	var b bytes.Buffer
 	n, i := 0, 0
 	for n < most {
+		if !anchor {
+			from := i
+			i = m.candidate(i)
+			c.Hold(b.Len() + i - from)
+			b.WriteString(s[from:i])
+		}
 		m.level = 0
 		e := m.match(i, 0)
 		if e >= 0 {
