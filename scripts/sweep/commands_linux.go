@@ -15,7 +15,7 @@ var families = []family{
 		linear: []string{
 			"GET {t}s$k", "SET {t}s$k $v", "SETEX {t}s$k 9999 $v", "PSETEX {t}s$k 9999999 $v", "GETSET {t}s$k $v", "GETEX {t}s$k EX 9999",
 			"GETDEL and SETNX: GETDEL {t}s$k; SETNX {t}s$k $v", "APPEND {t}x $v; APPEND {t}x $v; APPEND {t}x $v; DEL {t}x", "DIGEST {t}s$k",
-			"MGET {t}s$k {t}s1 {t}s2 {t}s3", "MSET {t}s$k $v {t}s1 $v", "MSETEX 2 {t}s$k $v {t}s1 $v EX 9999", "MSETNX {t}x $v {t}y $v; DEL {t}x {t}y",
+			"MGET {t}s$k {t}s1 {t}s2 {t}s3", "MSET {t}s$k $v {t}s1 $v", "MSETEX 2 {t}s$k $v {t}s1 $v EX 9999", "MSETNX {t}x$s $v {t}y$s $v; DEL {t}x$s {t}y$s",
 		},
 	},
 	{
