@@ -138,8 +138,10 @@ func lzfDecompress(dst, src []byte) error {
 			if n > len(src)-i || n > len(dst)-o {
 				return errLZF
 			}
-			if len(src)-i >= lzfMaxLiteral && len(dst)-o >= lzfMaxLiteral {
-				// Moves of a fixed size need no call. Later items overwrite the excess.
+			// Moves of a fixed size need no call. Later items overwrite the excess.
+			if n <= 8 && len(src)-i >= 8 && len(dst)-o >= 8 {
+				binary.LittleEndian.PutUint64(dst[o:o+8], binary.LittleEndian.Uint64(src[i:i+8]))
+			} else if len(src)-i >= lzfMaxLiteral && len(dst)-o >= lzfMaxLiteral {
 				to, from := (*[lzfMaxLiteral]byte)(dst[o:]), (*[lzfMaxLiteral]byte)(src[i:])
 				*(*[16]byte)(to[:]), *(*[16]byte)(to[16:]) = [16]byte(from[:]), [16]byte(from[16:])
 			} else {
@@ -166,7 +168,15 @@ func lzfDecompress(dst, src []byte) error {
 		if from < 0 || n > len(dst)-o {
 			return errLZF
 		}
-		if n <= 8 && n <= o-from && len(dst)-o >= 8 {
+		if n <= 8 && o-from < 32 { // a wide load would wait for the recent stores that it spans
+			to := dst[o : o+n]
+			for k, c := range dst[from : from+n] {
+				to[k] = c
+			}
+			o += n
+			continue
+		}
+		if n <= 8 && len(dst)-o >= 8 {
 			binary.LittleEndian.PutUint64(dst[o:o+8], binary.LittleEndian.Uint64(dst[from:from+8]))
 			o += n
 			continue
