@@ -16,6 +16,10 @@ func main() {
 	bitwise("orAVX2", VPOR)
 	bitwise("xorAVX2", VPXOR)
 	bitwise("andNotAVX2", func(b, a, dst Op) { VPANDN(a, b, dst) })
+	fold("foldAndAVX2", VPAND, false)
+	fold("foldOrAVX2", VPOR, false)
+	fold("foldXorAVX2", VPXOR, false)
+	fold("foldOnceAVX2", VPXOR, true)
 	countAVX2()
 	countAVX512()
 	unpackMax()
@@ -82,6 +86,53 @@ func bitwise(name string, op func(b, a, dst Op)) {
 			VMOVDQU(Mem{Base: p[2], Disp: at}, b)
 			op(b, a, a)
 			VMOVDQU(a, Mem{Base: p[0], Disp: at})
+		}
+	})
+	finish()
+}
+
+// fold emits a kernel that combines count operands, at least two, in registers. It processes n blocks from offset at. With
+// once, it clears the bits that several operands have.
+func fold(name string, op func(b, a, dst Op), once bool) {
+	TEXT(name, NOSPLIT, "func(dst *byte, operands *[]byte, count, at, n int)")
+	Pragma("noescape")
+	dst, operands, at := Load(Param("dst"), GP64()), Load(Param("operands"), GP64()), Load(Param("at"), GP64())
+	const sliceBytes = 24
+	end := Load(Param("count"), GP64())
+	IMUL3Q(U32(sliceBytes), end, end)
+	ADDQ(operands, end)
+	loop([]reg.Register{at}, []uint32{blockBytes}, func() {
+		next, base := GP64(), GP64()
+		lane := func(base reg.Register, i int) Mem { return Mem{Base: base, Index: at, Scale: 1, Disp: 32 * i} }
+		var result, several [blockBytes / 32]reg.VecVirtual
+		MOVQ(Mem{Base: operands}, base)
+		LEAQ(Mem{Base: operands, Disp: sliceBytes}, next)
+		for i := range result {
+			result[i], several[i] = YMM(), YMM()
+			VMOVDQU(lane(base, i), result[i])
+			if once {
+				VPXOR(several[i], several[i], several[i])
+			}
+		}
+		Label("operand")
+		MOVQ(Mem{Base: next}, base)
+		for i := range result {
+			in, both := YMM(), YMM()
+			VMOVDQU(lane(base, i), in)
+			if once {
+				VPAND(in, result[i], both)
+				VPOR(both, several[i], several[i])
+			}
+			op(in, result[i], result[i])
+		}
+		ADDQ(U8(sliceBytes), next)
+		CMPQ(next, end)
+		JNE(LabelRef("operand"))
+		for i := range result {
+			if once {
+				VPANDN(result[i], several[i], result[i])
+			}
+			VMOVDQU(result[i], lane(dst, i))
 		}
 	})
 	finish()

@@ -99,6 +99,7 @@ const (
 	BitXor
 	BitNot    // of one bitmap
 	BitAndNot // takes away
+	BitOnce   // the bits that exactly one bitmap has; only for FoldBits
 )
 
 // CombineBits changes dst into dst op src, or for BitNot into the opposite of src. REQUIRES:
@@ -114,7 +115,7 @@ func CombineBits(op BitOp, dst, src []byte) {
 	}
 }
 
-var vectorOps = [...]vector.Op{BitAnd: vector.And, BitOr: vector.Or, BitXor: vector.Xor, BitAndNot: vector.AndNot}
+var vectorOps = [...]vector.Op{BitAnd: vector.And, BitOr: vector.Or, BitXor: vector.Xor, BitAndNot: vector.AndNot, BitOnce: vector.Once}
 
 // CombineBitsInto overwrites all of dst with a op b; zeros follow each operand. REQUIRES: op is not BitNot; no operand is longer than
 // dst; dst is an operand or overlaps neither.
@@ -130,6 +131,16 @@ func CombineBitsInto(op BitOp, dst, a, b []byte) {
 		n += copy(dst[n:], b[n:])
 	}
 	clear(dst[n:])
+}
+
+// FoldBits overwrites the start of dst with the combination of all operands, as far as the shortest one reaches, and returns
+// that length. REQUIRES: op is BitAnd, BitOr, BitXor or BitOnce; there are at least two operands, and none overlaps dst.
+func FoldBits(op BitOp, dst []byte, operands [][]byte) int {
+	for _, operand := range operands {
+		dst = dst[:min(len(dst), len(operand))]
+	}
+	vector.Fold(vectorOps[op], dst, operands)
+	return len(dst)
 }
 
 // OnceBits adds src to the bitmaps of the bits that have been set once at least and twice at least. REQUIRES: as CombineBits.

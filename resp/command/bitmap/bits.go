@@ -228,8 +228,6 @@ type bitOp struct {
 	each value.BitOp
 	// aside: the others are put together by OR, then the first one is added by each.
 	aside bool
-	// once: what is set in one string only.
-	once bool
 	// two: fewer strings make no sense.
 	two bool
 	// later: Redis before 8.2, and Valkey, do not know it: see propagateLater.
@@ -244,7 +242,7 @@ var bitOps = [...]bitOp{
 	{name: "DIFF", each: value.BitAndNot, two: true, later: true},
 	{name: "DIFF1", each: value.BitAndNot, aside: true, two: true, later: true},
 	{name: "ANDOR", each: value.BitAnd, aside: true, two: true, later: true},
-	{name: "ONE", once: true, later: true},
+	{name: "ONE", each: value.BitOnce, later: true},
 }
 
 func parseOp(word []byte) *bitOp {
@@ -340,11 +338,16 @@ func combine(c *command.Ctx, op *bitOp, result []byte, keys [][]byte) {
 		}
 		operands = many
 	}
-	if op.once && len(operands) > 1 {
-		combineOnce(result, operands)
+	at := 0
+	// One pass reads all operands side by side, which the processor can prefetch only for a few.
+	if n := len(operands); n > 1 && n <= len(few) && !op.two {
+		at = value.FoldBits(op.each, result, operands)
+	}
+	if op.each == value.BitOnce && len(operands) > 1 && at < len(result) {
+		combineOnce(result, operands, at)
 		return
 	}
-	for at := 0; at < len(result); at += combineBlock {
+	for ; at < len(result); at += combineBlock {
 		op.apply(result[at:min(at+combineBlock, len(result))], operands, at)
 	}
 }
@@ -360,10 +363,10 @@ func operandAt(c *command.Ctx, key, digits []byte) []byte {
 // blockOf returns what b has of the n bytes at offset at.
 func blockOf(b []byte, at, n int) []byte { return b[min(at, len(b)):min(at+n, len(b))] }
 
-// combineOnce computes the bits that are set in an odd number of operands, without those that are set in several.
-func combineOnce(result []byte, operands [][]byte) {
+// combineOnce computes, from offset at on, the bits that an odd number of operands have, without those that several have.
+func combineOnce(result []byte, operands [][]byte, at int) {
 	var buf [2][combineBlock]byte
-	for at := 0; at < len(result); at += combineBlock {
+	for ; at < len(result); at += combineBlock {
 		block := blockOf(result, at, combineBlock)
 		several, both := buf[0][:len(block)], buf[1][:len(block)]
 		first, second := blockOf(operands[0], at, combineBlock), blockOf(operands[1], at, combineBlock)

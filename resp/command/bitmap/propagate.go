@@ -21,8 +21,9 @@ const recomputeBytes = 1 << 10
 // computed from AND, OR and XOR, with dst as the only temporary. If that is not possible, the result itself is sent.
 func propagateLater(c *command.Ctx, op *bitOp, dst []byte, keys [][]byte) {
 	e, _ := c.Txn.Lookup(dst, store.NoTouch|store.NoStats)
+	once := op.each == value.BitOnce
 	isSource := slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, dst) })
-	if e.StrLen() < recomputeBytes || isSource || op.once && len(keys) > 3 {
+	if e.StrLen() < recomputeBytes || isSource || once && len(keys) > 3 {
 		c.PropagateAs(wordSet, dst, e.Bytes(nil))
 		return
 	}
@@ -32,9 +33,9 @@ func propagateLater(c *command.Ctx, op *bitOp, dst []byte, keys [][]byte) {
 	}
 	first, others := keys[0], keys[1:]
 	switch {
-	case op.once && len(keys) < 3:
+	case once && len(keys) < 3:
 		step(wordXor, keys...)
-	case op.once: // XOR alone would keep the bits that all three have
+	case once: // XOR alone would keep the bits that all three have
 		step(wordAnd, keys...)
 		step(wordXor, dst, keys[0], keys[1], keys[2])
 	case op.aside && op.each == value.BitAndNot: // DIFF1

@@ -2,7 +2,11 @@
 
 package vector
 
-import "golang.org/x/sys/cpu"
+import (
+	"slices"
+
+	"golang.org/x/sys/cpu"
+)
 
 // What the processor supports. Only tests change these.
 var (
@@ -30,8 +34,29 @@ func combineFast(op Op, dst, a, b []byte) (done int) {
 			orAVX2(to, x, y, n)
 		case Xor:
 			xorAVX2(to, x, y, n)
-		case AndNot:
+		default:
 			andNotAVX2(to, x, y, n)
+		}
+		done += n * blockBytes
+	}
+	return done
+}
+
+func foldFast(op Op, dst []byte, operands [][]byte) (done int) {
+	if len(operands) < 2 || slices.ContainsFunc(operands, func(b []byte) bool { return len(b) < len(dst) }) {
+		panic("vector: the kernel would read beyond its operands")
+	}
+	for hasAVX2 && len(dst)-done >= blockBytes {
+		n := min((len(dst)-done)/blockBytes, maxBlocks)
+		switch to, from, count := &dst[0], &operands[0], len(operands); op {
+		case And:
+			foldAndAVX2(to, from, count, done, n)
+		case Or:
+			foldOrAVX2(to, from, count, done, n)
+		case Xor:
+			foldXorAVX2(to, from, count, done, n)
+		default:
+			foldOnceAVX2(to, from, count, done, n)
 		}
 		done += n * blockBytes
 	}

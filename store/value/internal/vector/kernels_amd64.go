@@ -17,6 +17,18 @@ func xorAVX2(dst *byte, a *byte, b *byte, n int)
 func andNotAVX2(dst *byte, a *byte, b *byte, n int)
 
 //go:noescape
+func foldAndAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+
+//go:noescape
+func foldOrAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+
+//go:noescape
+func foldXorAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+
+//go:noescape
+func foldOnceAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+
+//go:noescape
 func countAVX2(b *byte, n int) int
 
 //go:noescape

@@ -136,6 +136,190 @@ loop:
 	VZEROUPPER
 	RET
 
+// func foldAndAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+// Requires: AVX, AVX2
+TEXT ·foldAndAVX2(SB), NOSPLIT, $0-40
+	MOVQ   dst+0(FP), AX
+	MOVQ   operands+8(FP), CX
+	MOVQ   at+24(FP), DX
+	MOVQ   count+16(FP), BX
+	IMUL3Q $0x00000018, BX, BX
+	ADDQ   CX, BX
+	MOVQ   n+32(FP), SI
+
+loop:
+	MOVQ    (CX), R8
+	LEAQ    24(CX), DI
+	VMOVDQU (R8)(DX*1), Y0
+	VMOVDQU 32(R8)(DX*1), Y1
+	VMOVDQU 64(R8)(DX*1), Y2
+	VMOVDQU 96(R8)(DX*1), Y3
+
+operand:
+	MOVQ    (DI), R8
+	VMOVDQU (R8)(DX*1), Y4
+	VPAND   Y4, Y0, Y0
+	VMOVDQU 32(R8)(DX*1), Y4
+	VPAND   Y4, Y1, Y1
+	VMOVDQU 64(R8)(DX*1), Y4
+	VPAND   Y4, Y2, Y2
+	VMOVDQU 96(R8)(DX*1), Y4
+	VPAND   Y4, Y3, Y3
+	ADDQ    $0x18, DI
+	CMPQ    DI, BX
+	JNE     operand
+	VMOVDQU Y0, (AX)(DX*1)
+	VMOVDQU Y1, 32(AX)(DX*1)
+	VMOVDQU Y2, 64(AX)(DX*1)
+	VMOVDQU Y3, 96(AX)(DX*1)
+	ADDQ    $0x00000080, DX
+	DECQ    SI
+	JNZ     loop
+	VZEROUPPER
+	RET
+
+// func foldOrAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+// Requires: AVX, AVX2
+TEXT ·foldOrAVX2(SB), NOSPLIT, $0-40
+	MOVQ   dst+0(FP), AX
+	MOVQ   operands+8(FP), CX
+	MOVQ   at+24(FP), DX
+	MOVQ   count+16(FP), BX
+	IMUL3Q $0x00000018, BX, BX
+	ADDQ   CX, BX
+	MOVQ   n+32(FP), SI
+
+loop:
+	MOVQ    (CX), R8
+	LEAQ    24(CX), DI
+	VMOVDQU (R8)(DX*1), Y0
+	VMOVDQU 32(R8)(DX*1), Y1
+	VMOVDQU 64(R8)(DX*1), Y2
+	VMOVDQU 96(R8)(DX*1), Y3
+
+operand:
+	MOVQ    (DI), R8
+	VMOVDQU (R8)(DX*1), Y4
+	VPOR    Y4, Y0, Y0
+	VMOVDQU 32(R8)(DX*1), Y4
+	VPOR    Y4, Y1, Y1
+	VMOVDQU 64(R8)(DX*1), Y4
+	VPOR    Y4, Y2, Y2
+	VMOVDQU 96(R8)(DX*1), Y4
+	VPOR    Y4, Y3, Y3
+	ADDQ    $0x18, DI
+	CMPQ    DI, BX
+	JNE     operand
+	VMOVDQU Y0, (AX)(DX*1)
+	VMOVDQU Y1, 32(AX)(DX*1)
+	VMOVDQU Y2, 64(AX)(DX*1)
+	VMOVDQU Y3, 96(AX)(DX*1)
+	ADDQ    $0x00000080, DX
+	DECQ    SI
+	JNZ     loop
+	VZEROUPPER
+	RET
+
+// func foldXorAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+// Requires: AVX, AVX2
+TEXT ·foldXorAVX2(SB), NOSPLIT, $0-40
+	MOVQ   dst+0(FP), AX
+	MOVQ   operands+8(FP), CX
+	MOVQ   at+24(FP), DX
+	MOVQ   count+16(FP), BX
+	IMUL3Q $0x00000018, BX, BX
+	ADDQ   CX, BX
+	MOVQ   n+32(FP), SI
+
+loop:
+	MOVQ    (CX), R8
+	LEAQ    24(CX), DI
+	VMOVDQU (R8)(DX*1), Y0
+	VMOVDQU 32(R8)(DX*1), Y1
+	VMOVDQU 64(R8)(DX*1), Y2
+	VMOVDQU 96(R8)(DX*1), Y3
+
+operand:
+	MOVQ    (DI), R8
+	VMOVDQU (R8)(DX*1), Y4
+	VPXOR   Y4, Y0, Y0
+	VMOVDQU 32(R8)(DX*1), Y4
+	VPXOR   Y4, Y1, Y1
+	VMOVDQU 64(R8)(DX*1), Y4
+	VPXOR   Y4, Y2, Y2
+	VMOVDQU 96(R8)(DX*1), Y4
+	VPXOR   Y4, Y3, Y3
+	ADDQ    $0x18, DI
+	CMPQ    DI, BX
+	JNE     operand
+	VMOVDQU Y0, (AX)(DX*1)
+	VMOVDQU Y1, 32(AX)(DX*1)
+	VMOVDQU Y2, 64(AX)(DX*1)
+	VMOVDQU Y3, 96(AX)(DX*1)
+	ADDQ    $0x00000080, DX
+	DECQ    SI
+	JNZ     loop
+	VZEROUPPER
+	RET
+
+// func foldOnceAVX2(dst *byte, operands *[]byte, count int, at int, n int)
+// Requires: AVX, AVX2
+TEXT ·foldOnceAVX2(SB), NOSPLIT, $0-40
+	MOVQ   dst+0(FP), AX
+	MOVQ   operands+8(FP), CX
+	MOVQ   at+24(FP), DX
+	MOVQ   count+16(FP), BX
+	IMUL3Q $0x00000018, BX, BX
+	ADDQ   CX, BX
+	MOVQ   n+32(FP), SI
+
+loop:
+	MOVQ    (CX), R8
+	LEAQ    24(CX), DI
+	VMOVDQU (R8)(DX*1), Y0
+	VPXOR   Y1, Y1, Y1
+	VMOVDQU 32(R8)(DX*1), Y2
+	VPXOR   Y3, Y3, Y3
+	VMOVDQU 64(R8)(DX*1), Y4
+	VPXOR   Y5, Y5, Y5
+	VMOVDQU 96(R8)(DX*1), Y6
+	VPXOR   Y7, Y7, Y7
+
+operand:
+	MOVQ    (DI), R8
+	VMOVDQU (R8)(DX*1), Y8
+	VPAND   Y8, Y0, Y9
+	VPOR    Y9, Y1, Y1
+	VPXOR   Y8, Y0, Y0
+	VMOVDQU 32(R8)(DX*1), Y8
+	VPAND   Y8, Y2, Y9
+	VPOR    Y9, Y3, Y3
+	VPXOR   Y8, Y2, Y2
+	VMOVDQU 64(R8)(DX*1), Y8
+	VPAND   Y8, Y4, Y9
+	VPOR    Y9, Y5, Y5
+	VPXOR   Y8, Y4, Y4
+	VMOVDQU 96(R8)(DX*1), Y8
+	VPAND   Y8, Y6, Y9
+	VPOR    Y9, Y7, Y7
+	VPXOR   Y8, Y6, Y6
+	ADDQ    $0x18, DI
+	CMPQ    DI, BX
+	JNE     operand
+	VPANDN  Y0, Y1, Y0
+	VMOVDQU Y0, (AX)(DX*1)
+	VPANDN  Y2, Y3, Y2
+	VMOVDQU Y2, 32(AX)(DX*1)
+	VPANDN  Y4, Y5, Y4
+	VMOVDQU Y4, 64(AX)(DX*1)
+	VPANDN  Y6, Y7, Y6
+	VMOVDQU Y6, 96(AX)(DX*1)
+	ADDQ    $0x00000080, DX
+	DECQ    SI
+	JNZ     loop
+	VZEROUPPER
+	RET
+
 // func countAVX2(b *byte, n int) int
 // Requires: AVX, AVX2
 TEXT ·countAVX2(SB), NOSPLIT, $0-24

@@ -19,6 +19,7 @@ const (
 	Or
 	Xor
 	AndNot // a &^ b
+	Once   // the bits that exactly one operand has; only for Fold
 )
 
 var le = binary.LittleEndian
@@ -49,6 +50,41 @@ func (op Op) apply(a, b uint64) uint64 {
 	default:
 		return a &^ b
 	}
+}
+
+// Fold sets dst to the combination of all operands in one pass. REQUIRES: op is not AndNot; there are at least two operands,
+// and none is shorter than dst or overlaps it.
+func Fold(op Op, dst []byte, operands [][]byte) {
+	foldPortable(op, dst, operands, foldFast(op, dst, operands))
+}
+
+// foldPortable is Fold from offset at on.
+func foldPortable(op Op, dst []byte, operands [][]byte, at int) {
+	for ; at < len(dst); at += 8 {
+		result, several := loadWord(operands[0][at:]), uint64(0)
+		for _, operand := range operands[1:] {
+			if word := loadWord(operand[at:]); op == Once {
+				result, several = result^word, several|result&word
+			} else {
+				result = op.apply(result, word)
+			}
+		}
+		if result &^= several; len(dst)-at >= 8 {
+			le.PutUint64(dst[at:], result)
+		} else {
+			copy(dst[at:], le.AppendUint64(make([]byte, 0, 8), result))
+		}
+	}
+}
+
+// loadWord returns the first eight bytes of b, padded with zeros.
+func loadWord(b []byte) uint64 {
+	if len(b) >= 8 {
+		return le.Uint64(b)
+	}
+	var padded [8]byte
+	copy(padded[:], b)
+	return le.Uint64(padded[:])
 }
 
 // Count returns the number of set bits in b.

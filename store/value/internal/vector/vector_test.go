@@ -101,3 +101,27 @@ func TestHistogram(t *testing.T) {
 		require.Equal(t, want, portable)
 	})
 }
+
+func TestFold(t *testing.T) {
+	eachLength(t, func(n int, random func(int) []byte) {
+		operands := make([][]byte, 2+n%4)
+		for i := range operands {
+			operands[i] = random(n + i)
+		}
+		for _, op := range []Op{And, Or, Xor, Once} {
+			got, portable := random(n), random(n)
+			Fold(op, got, operands)
+			foldPortable(op, portable, operands, 0)
+			require.True(t, bytes.Equal(portable, got), "operation %d, %d bytes", op, n)
+			for bit := range 8 * min(n, 40) {
+				set := 0
+				for _, operand := range operands {
+					set += int(operand[bit/8] >> (bit % 8) & 1)
+				}
+				if want := [...]bool{And: set == len(operands), Or: set > 0, Xor: set%2 == 1, Once: set == 1}[op]; want != (got[bit/8]>>(bit%8)&1 == 1) {
+					t.Fatalf("operation %d, %d bytes: bit %d", op, n, bit)
+				}
+			}
+		}
+	})
+}
