@@ -1,0 +1,11 @@
+//go:build !portable
+
+#include "textflag.h"
+
+// func counter() uint64
+TEXT ·counter(SB), NOSPLIT|NOFRAME, $0-8
+	RDTSC
+	SHLQ $32, DX
+	ORQ  DX, AX
+	MOVQ AX, ret+0(FP)
+	RET
