@@ -10,6 +10,17 @@ import (
 // warmFrom is the size of the data set below which it lies in the processor's caches anyway.
 const warmFrom = 1 << 20
 
+// warmFromKeys is the number of keys below which their entries are cached, however long their strings are.
+const warmFromKeys = 1024
+
+// worthPrefetching reports whether lookups are likely to miss the cache. A few keys can still hold large collections, which are
+// the only values with memory on the Go heap.
+func (d *Dispatcher) worthPrefetching() bool {
+	s := d.store
+	first, _ := s.CountedKeys(0) // usually spares the sums over all stripes
+	return s.UsedBytes() > warmFrom && (first >= warmFromKeys || s.Stats().HeapBytes > 0 || s.TotalKeys() >= warmFromKeys)
+}
+
 // Foresee implements server.Foreseer: it brings the keys of the next requests into the
 // processor's cache, all of them at a time.
 func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {

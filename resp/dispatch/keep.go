@@ -49,7 +49,7 @@ type keeper struct {
 	compacted     int   // the stripe that it worked on
 	evictor       store.Evictor
 	short         bool // makeRoom ran out of time
-	large         bool // the data set is larger than warmFrom
+	large         bool // see worthPrefetching
 }
 
 // Housekeeping implements server.Handler: each loop looks after its share of the stripes.
@@ -69,7 +69,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if tick {
 		w.keeper.level = d.store.UsedBytes() + d.other()
-		w.keeper.large = d.store.UsedBytes() > warmFrom
+		w.keeper.large = d.worthPrefetching()
 		w.ctx.Effects.Shrink()
 		w.spare.Shrink()
 		w.prefetch.begin() // its keys keep input buffers alive
