@@ -2,7 +2,6 @@ package aof
 
 import (
 	"bytes"
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -26,7 +25,7 @@ const (
 
 // AppendTo appends the annotation for p to b.
 func (p Position) AppendTo(b []byte) []byte {
-	b = fmt.Appendf(b, "%s%s:%d", positionPrefix, p.ID, p.Offset)
+	b = strconv.AppendInt(append(append(append(b, positionPrefix...), p.ID...), ':'), p.Offset, 10)
 	if p.Local {
 		b = append(b, localSuffix...)
 	}

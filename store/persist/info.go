@@ -22,7 +22,7 @@ type Info struct {
 
 // Info may be called by any goroutine, also one that holds stripes.
 func (p *Saver) Info() Info {
-	changes := p.o.Store.Stats().Changes
+	changes := p.o.Store.Changes()
 	now := p.o.Now().Unix()
 	p.mu.Lock()
 	in := Info{

@@ -88,6 +88,11 @@ func (e *Encoder) Int(v int64) {
 // String writes s in the smallest of the forms strings have: integer, compressed (when the
 // Encoder was told to compress), or length and bytes. It does not keep s.
 func (e *Encoder) String(s []byte) {
+	if len(s) > 0 && len(s) <= compressAbove && s[0] > '9' { // the usual member: too short to compress, and no number
+		e.buf = append(append(e.buf, byte(len(s))), s...)
+		e.maybeFlush()
+		return
+	}
 	if v, ok := canonicalInt32(s); ok {
 		e.buf, _ = appendInt(e.buf, v)
 		e.maybeFlush()
