@@ -171,10 +171,8 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 		return errEmpty
 	}
 	h := value.NewHash(d.build, &d.limits)
-	if n > uint64(d.limits.HashEntries) {
-		h.Reserve(d.expected(n, d.limits.HashEntries))
-	}
-	for range n {
+	expected := d.expected(n, d.limits.HashEntries)
+	for i := range n {
 		from := d.Offset()
 		after := uint64(0)
 		if timed {
@@ -193,6 +191,9 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 		val, err := d.String()
 		if err != nil {
 			return err
+		}
+		if i == 0 && expected > d.limits.HashEntries {
+			h.Reserve(expected, d.element, val)
 		}
 		if !h.Set(d.element, val) {
 			return d.Corrupt(from, "a hash with the same field twice")

@@ -8,12 +8,16 @@ import "github.com/sextantdb/sextant/store/value/internal/sorted"
 // reservedMax bounds the members for which memory is reserved before they have arrived.
 const reservedMax = 1 << 16
 
-// reservedBytes is the size assumed for strings that have not arrived. It is low, because growing a chunk costs less than the
-// memory of one that is too large.
-const reservedBytes = 6
+// newReservedTable returns an empty table for about n items, of which the first has size bytes. It assumes that the others
+// are somewhat shorter, because growing a chunk costs less than the memory of one that is too large.
+func newReservedTable(typ Type, n, size int) *table {
+	return newSizedTable(typ, min(n, reservedMax), min(size, 24)*7/8+1)
+}
 
-// Reserve makes an empty hash a table with room for about n fields.
-func (e *HashEdit) Reserve(n int) { e.t = newSizedTable(Hash, min(n, reservedMax), 2*reservedBytes) }
+// Reserve makes an empty hash a table with room for about n fields, of which these will be the first.
+func (e *HashEdit) Reserve(n int, field, val []byte) {
+	e.t = newReservedTable(Hash, n, len(field)+len(val)+1)
+}
 
 // SetLoader builds a set.
 type SetLoader struct {
@@ -30,7 +34,7 @@ func NewSetLoader(scratch []byte, n int, l *Limits) SetLoader {
 func (s *SetLoader) Load(member []byte) bool {
 	if s.added++; s.added == 1 {
 		if s.Expect(member, s.expected); s.t != nil {
-			s.t = newSizedTable(Set, min(s.expected, reservedMax), reservedBytes)
+			s.t = newReservedTable(Set, s.expected, len(member))
 		}
 	}
 	if s.p == nil {
