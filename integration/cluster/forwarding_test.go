@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -294,22 +295,34 @@ func TestEndpointForwardsCommands(t *testing.T) {
 		assert.Less(t, third.Number("total_connections_received")-before, 50)
 	})
 	run("a client that does not read", func(t *testing.T, a, b plainClient) {
-		const gets, size = 400, 256 << 10
+		const gets, size = 80, 1 << 20
 		b.do("SETRANGE {a}big " + strconv.Itoa(size-1) + " x")
 		a.send(strings.Split(strings.Repeat("GET {a}big\n", gets)+"INCR {a}after", "\n")...)
 		first.Await("unread replies", func() bool { return first.Number("mem_clients_normal") > 1<<20 })
 		dialPlain(t, f.addr(first), client.Options{}).want("(nil)", "GET {a}after")
-		assert.Less(t, first.Number("mem_clients_normal"), gets*size/2)
+		assert.Less(t, first.Number("mem_clients_normal"), 16<<20)
 		for range gets {
 			require.Len(t, a.next(), size)
 		}
 		require.Equal(t, "1", a.next())
 	})
+	run("a client that reads only after a long pipeline", func(t *testing.T, a, _ plainClient) {
+		const size = 1 << 20
+		value := strings.Repeat("v", size)
+		a.want("OK", "SET {a}long "+value)
+		a.send(slices.Concat(slices.Repeat([]string{"GET {a}long"}, 20), slices.Repeat([]string{"SET {c}long " + value}, 20))...)
+		for i := range 40 {
+			require.Len(t, a.next(), []int{size, len("OK")}[i/20])
+		}
+	})
 	run("a link that is not read", func(t *testing.T, _, _ plainClient) {
 		const gets, size = 100, 300 << 10
 		link, other := dialPlain(t, third.Addr(), client.Options{}), dialPlain(t, third.Addr(), client.Options{})
 		link.do("SETRANGE {a}large "+strconv.Itoa(size-1)+" x", "CLUSTER FORWARD 1 "+third.ID)
-		link.send(strings.Split(strings.Repeat("GET {a}large\n", gets)+"INCR {a}behind", "\n")...)
+		for _, line := range append(slices.Repeat([]string{"GET {a}large"}, gets), "INCR {a}behind") {
+			require.NoError(t, link.SendRaw((&dispatch.LinkContext{Flags: dispatch.LinkAsNode}).Append(nil)))
+			link.send(line)
+		}
 		for range 2 * gets { // each takes a round of an event loop, as does each GET of the link
 			other.want("(nil)", "GET {a}behind")
 		}

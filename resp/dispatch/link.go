@@ -19,11 +19,12 @@ type link struct {
 	checked    *acl.User            // the last version that passed
 	closed     chan struct{}        // immutable; closed with the connection
 
-	user   *acl.Account // named by the last context that named an existing one
-	addr   []byte       // of the endpoint client
-	name   []byte       // of the endpoint client
-	queued int          // commands of the transaction that are still to come
-	err    resp.Error   // fails the next request that gets a reply
+	user       *acl.Account // named by the last context that named an existing one
+	addr       []byte       // of the endpoint client
+	name       []byte       // of the endpoint client
+	batchStart int64        // outputEnd when the current batch began
+	queued     int          // commands of the transaction that are still to come
+	err        resp.Error   // fails the next request that gets a reply
 }
 
 // nodeAccount has all permissions. It is in no list of users, so it never changes.
@@ -31,6 +32,13 @@ var nodeAccount = acl.NewList().Default()
 
 // maxLinkOutput is the unsent output at which a link's further requests wait. Output limits apply to each reply instead.
 const maxLinkOutput = 4 << 20
+
+// maxBatchOutput is the size of a batch's replies at which its other requests are skipped. The entry node must buffer all replies
+// that it has asked for, even if its client does not read them.
+const maxBatchOutput = 4 << 20
+
+// outputEnd returns the number of bytes that have been written to a connection.
+func outputEnd(sc *server.Conn) int64 { return sc.Sent() + int64(sc.Pending()) }
 
 var overflowReply = []byte(string(LinkOverflow) + "ERR The reply exceeds client-output-buffer-limit or maxmemory-clients on the node that owns the key\r\n")
 
@@ -133,7 +141,8 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 	case k.queued > 0:
 		k.queued--
 		w.queueFromLink(c, argv)
-	case f.declined:
+	case f.declined || outputEnd(c.conn)-k.batchStart >= maxBatchOutput:
+		f.declined = true
 		s.EndMulti()
 		writeDeclined(c.out, LinkSkipped)
 	case k.err != "" && s.Any(session.Multi):
@@ -166,7 +175,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		return
 	}
 	if x.Flags&LinkChained == 0 {
-		f.declined = false
+		f.declined, k.batchStart = false, outputEnd(c.conn)
 	}
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := nodeAccount, x.Flags&LinkAsNode == 0

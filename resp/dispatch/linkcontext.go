@@ -23,8 +23,8 @@ const (
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
-	// LinkSkipped declines a request that follows a declined one in its batch.
-	LinkSkipped resp.Error = "TRYAGAIN an earlier request did not run"
+	// LinkSkipped declines a request that follows a declined one in its batch, or too many bytes of replies.
+	LinkSkipped resp.Error = "TRYAGAIN the rest of the batch was skipped"
 	// LinkClosing declines every unanswered request. The node discards all further input, and the entry node closes the link.
 	LinkClosing resp.Error = "CLUSTERDOWN the node is shutting down"
 )

@@ -34,6 +34,21 @@ func (c *Conn) Write(b []byte) {
 	l.markDirty(c)
 }
 
+// WriteShared is Write without a copy. b must never change. The output limits apply at the end of the round.
+func (c *Conn) WriteShared(b []byte) {
+	if c.gone || c.busy() { // a running command may still refer to positions in Out
+		c.Write(b)
+		return
+	}
+	if c.duePushes() {
+		c.takePushes()
+	}
+	c.toQueue()
+	c.enqueue(chunk{b: b, kind: chunkShared})
+	c.loop.acquireOutput(c)
+	c.loop.markDirty(c)
+}
+
 // SetOwed says whether the handler owes replies that will come in bounded time. Until they are written, the end of the client's
 // input and a protocol error do not close the connection, and it is not idle. On the loop.
 func (c *Conn) SetOwed(on bool) {

@@ -21,14 +21,16 @@ type conn struct {
 	socket *server.Conn
 
 	// The pipeline; see pipeline.go.
-	queue    fifo[*request]      // accepted requests whose replies are not written yet
-	unsent   int                 // index in queue from which requests have not been sent
-	inFlight []flight            // links with unanswered requests of this client
-	routedBy *topology.SlotTable // the slot map that those were sent by
-	replyMax int                 // decaying maximum of the reply sizes
-	retrying bool                // a request of the queue was not answered
-	retry    retryState
-	timer    *time.Timer // delays the next attempt
+	queue     fifo[*request]      // accepted requests whose replies are not written yet
+	unsent    int                 // index in queue from which requests have not been sent
+	inFlight  []flight            // links with unanswered requests of this client
+	routedBy  *topology.SlotTable // the slot map that those were sent by
+	replyMax  int                 // decaying maximum of the reply sizes
+	recalling bool                // a request of the queue was not answered, and others may still be in flight
+	retrying  bool                // a request of the queue has failed
+	stalled   bool                // see stall
+	retry     retryState
+	timer     *time.Timer // delays the next attempt
 
 	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool

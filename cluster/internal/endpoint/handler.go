@@ -165,12 +165,12 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.finishExec(t.unit, reply)
 	}
 	if t.request != nil {
-		c.answer(t.request, reply)
+		c.answer(t.request, reply, true)
 	} else if c.loop.drain.begun && bytes.Equal(reply, errorReply(resp.ErrUnblocked)) {
 		c.hangUp()
 		return
 	} else if !t.silent {
-		c.socket.Write(reply)
+		write(c.socket, reply)
 	}
 	for _, keys := range t.invalidations {
 		c.entry.Invalidate(keys)

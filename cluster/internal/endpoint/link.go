@@ -124,7 +124,7 @@ func (k *link) Attached(c *server.Conn) {
 
 func (k *link) open() {
 	k.ready, k.peer.failure = true, ""
-	k.socket.Write(k.backlog)
+	write(k.socket, k.backlog)
 	k.backlog = nil
 }
 
@@ -182,7 +182,12 @@ func (k *link) extend(r *request, x *dispatch.LinkContext) {
 }
 
 func (k *link) append(r *request) {
-	k.write(r.raw)
+	if k.ready {
+		k.written += int64(len(r.raw))
+		write(k.socket, r.raw)
+	} else {
+		k.write(r.raw)
+	}
 	r.link, r.end = k, k.written
 	k.sent.push(r)
 	k.peer.loop.forwarded++
@@ -203,11 +208,12 @@ func (k *link) Receive(in []byte) (used int) {
 			k.socket.SetCost(int64(cap(k.partial)), true)
 			break
 		}
-		if len(k.partial) > 0 {
+		owned := len(k.partial) > 0
+		if owned {
 			reply, k.partial = append(k.partial, reply...), nil
 			k.socket.SetCost(0, true)
 		}
-		k.replied(reply)
+		k.replied(reply, owned)
 	}
 	k.peer.loop.publishStats()
 	return used
@@ -216,8 +222,8 @@ func (k *link) Receive(in []byte) (used int) {
 // maxPreallocation bounds the memory that is reserved for a string that has not arrived yet.
 const maxPreallocation = 512 << 20
 
-// replied handles one value, which is valid until it returns.
-func (k *link) replied(reply []byte) {
+// replied handles one value, which is valid until it returns unless it is owned.
+func (k *link) replied(reply []byte, owned bool) {
 	switch {
 	case !k.ready:
 		k.loginReplied(reply)
@@ -233,7 +239,7 @@ func (k *link) replied(reply []byte) {
 		k.retired = true // what was too long may be the push of a request that is still blocked
 		k.complete(result{reason: resp.Error(reply[1 : len(reply)-2]), lost: true})
 	default:
-		k.complete(result{reply: reply})
+		k.complete(result{reply: reply, owned: owned})
 	}
 }
 
@@ -265,7 +271,10 @@ func (s *callState) finish(k *link, res result) {
 		k.release()
 	}
 	if s.done != nil {
-		res.reply, res.link, res.parked, res.resume = bytes.Clone(res.reply), k, s.parked, s.resume
+		if !res.owned {
+			res.reply = bytes.Clone(res.reply)
+		}
+		res.link, res.parked, res.resume = k, s.parked, s.resume
 		s.done <- res
 	} else if res.reply.Err() != nil {
 		k.close() // its session is not in the state that the client needs

@@ -26,6 +26,7 @@ type lane uint8
 const (
 	laneFast    lane = iota // pipelined requests; the owner declines those that would wait
 	laneWaiting             // the requests that it declined for that reason
+	laneBulk                // large requests, and those of a client whose recent replies were large
 	laneCalls               // the calls of handlers, which must get through while a script holds up the fast lane
 	lanes
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -18,7 +19,8 @@ import (
 //     a request, it skips the rest of the batch.
 //  2. It has unanswered requests on one link only. Parallel dispatch lifts this rule while the slot map stays the same, so that
 //     the requests for one slot still take one link.
-//  3. After a request has failed, the queue is sent one request at a time until it is empty.
+//  3. After a request has been skipped or has failed, none is sent until all are back. After a failure, the queue is then sent one
+//     request at a time until it is empty.
 
 // Bounds of what one client has in transit. When one is reached, its further requests wait in its connection.
 const (
@@ -28,6 +30,9 @@ const (
 	maxUnreadBytes   = 1 << 20 // of replies that the client has not read
 	initialReplyMax  = 64 << 10
 )
+
+// bulkBytes is the size from which a request or a reply is not copied into an output buffer, and takes laneBulk.
+const bulkBytes = 256 << 10
 
 const (
 	requestBytes   = 192     // memory of a request without its buffers
@@ -100,19 +105,31 @@ func (c *conn) mustWait() bool {
 	switch {
 	case c.loop.drain.refusing:
 		c.postpone(-1, false)
+	case c.stalled:
+		c.postpone(-1, false)
 	case c.retrying:
 		c.postpone(0, true)
 	case n > 0 && (n >= maxQueued || c.bytes >= maxQueuedBytes || n*c.replyMax >= maxExpectedBytes):
 		c.postpone(0, true)
 	case c.socket.Pending() >= maxUnreadBytes:
-		// Its input is still read: a client may not read any reply until it has written its whole pipeline.
 		c.postpone(-1, false)
-		c.setOwed(true)
-		c.socket.OnDrained(c.retryRequest)
+		c.stall()
 	default:
 		return false
 	}
 	return true
+}
+
+// stall sends no further request until the client has read its replies. Its input is still read, because a client may not read any
+// reply until it has written its whole pipeline.
+func (c *conn) stall() {
+	c.stalled = true
+	c.setOwed(true)
+	c.socket.UnlimitInput()
+	c.socket.OnDrained(func() {
+		c.stalled = false
+		c.retryRequest()
+	})
 }
 
 // awaitQueue reports whether all earlier requests are answered. If not, the current request is passed again when they are.
@@ -215,7 +232,7 @@ func (c *conn) advance() {
 		for c.queue.len() > 0 && c.queue.at(0).done {
 			r := c.queue.pop()
 			if len(r.reply) > 0 {
-				c.socket.Write(r.reply)
+				write(c.socket, r.reply)
 			}
 			c.unsent = max(c.unsent-1, 0)
 			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
@@ -245,7 +262,11 @@ func (c *conn) sendQueued() bool {
 		if r.done {
 			continue
 		}
-		if c.retrying && len(c.inFlight) > 0 {
+		if (c.retrying || c.recalling) && len(c.inFlight) > 0 {
+			break
+		}
+		if c.recalling = false; c.socket.Pending() >= maxUnreadBytes {
+			c.stall()
 			break
 		}
 		if r.spread {
@@ -260,9 +281,9 @@ func (c *conn) sendQueued() bool {
 			c.failed(r, resp.ErrClusterDownUnbound)
 			return false
 		}
-		k := c.linkTo(p, r.to.mayWait)
+		k := c.linkTo(p, r)
 		f := c.inFlightOn(k)
-		if f != nil && k.batch != c || len(c.inFlight) > 0 && (f == nil || len(c.inFlight) > 1) && !c.parallel() {
+		if !c.maySend(k, f) {
 			break
 		}
 		c.send(r, k, f)
@@ -270,12 +291,25 @@ func (c *conn) sendQueued() bool {
 	return true
 }
 
-func (c *conn) linkTo(p *peer, mayWait bool) *link {
+// maySend reports whether the next request may take k now. f is the client's flight on k, or nil.
+func (c *conn) maySend(k *link, f *flight) bool {
+	switch {
+	case len(c.inFlight) == 0:
+		return true
+	case f != nil:
+		return k.batch == c && f.n*c.replyMax < maxExpectedBytes && (len(c.inFlight) == 1 || c.parallel())
+	}
+	return c.parallel() && !slices.ContainsFunc(c.inFlight, func(f flight) bool { return f.link.peer == k.peer })
+}
+
+func (c *conn) linkTo(p *peer, r *request) *link {
 	switch {
 	case c.sess.Any(session.Tracking):
 		return c.pin(p)
-	case mayWait:
+	case r.to.mayWait:
 		return p.shared(laneWaiting)
+	case max(len(r.raw), c.replyMax) >= bulkBytes && p != c.loop.self: // see mayOvertake
+		return p.shared(laneBulk)
 	}
 	return p.shared(laneFast)
 }
@@ -317,7 +351,7 @@ func (c *conn) completed(r *request, k *link, res result) {
 	case res.reply != nil:
 		c.retry.attempts = 0
 		c.replyMax = max(len(res.reply), c.replyMax-c.replyMax/8)
-		c.answer(r, res.reply)
+		c.answer(r, res.reply, res.owned)
 	case res.lost && !r.read:
 		c.closeInDoubt()
 		return
@@ -328,14 +362,27 @@ func (c *conn) completed(r *request, k *link, res result) {
 	c.advance()
 }
 
-func (c *conn) answer(r *request, reply []byte) {
+// answer sets the reply of r. owned says that the caller will not change or reuse its bytes.
+func (c *conn) answer(r *request, reply []byte, owned bool) {
 	switch r.done = true; {
 	case r.silent:
+	case owned && len(reply) >= bulkBytes:
+		r.reply = reply
+		c.account(int64(len(reply)))
 	case c.queue.at(0) == r:
 		c.socket.Write(reply)
 	default:
 		r.reply = append(r.reply, reply...)
 		c.account(int64(len(reply)))
+	}
+}
+
+// write appends b to the output of a socket. REQUIRES: b does not change if it has bulkBytes or more.
+func write(socket *server.Conn, b []byte) {
+	if len(b) >= bulkBytes {
+		socket.WriteShared(b)
+	} else {
+		socket.Write(b)
 	}
 }
 
@@ -357,17 +404,16 @@ func (c *conn) handOver(r *request) {
 // failed schedules another attempt of a request that has no reply, or gives up on it.
 func (c *conn) failed(r *request, reason resp.Error) {
 	e := c.loop.e
-	// No request is sent until all are back, so that the queue can be sent again from its start.
-	first := !c.retrying
-	c.retrying, c.unsent = true, 0
-	if reason == dispatch.LinkSkipped {
+	if c.recalling, c.unsent = true, 0; reason == dispatch.LinkSkipped {
 		return
 	}
+	first := !c.retrying
+	c.retrying = true
 	if r.spread = reason == resp.ErrCrossSlot && e.crossSlot != nil; r.spread {
 		return
 	}
 	if !e.mayRetry(reason) {
-		c.answer(r, errorReply(reason))
+		c.answer(r, errorReply(reason), true)
 		return
 	}
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
@@ -380,7 +426,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()
-		c.answer(r, errorReply(finalError(reason)))
+		c.answer(r, errorReply(finalError(reason)), true)
 		return
 	}
 	if e.Stats.Retried.Inc(); delay > 0 && c.timer == nil {

@@ -23,6 +23,7 @@ var errStopping = errors.New("the entry node is stopping")
 // result is the outcome of sending a request once.
 type result struct {
 	reply  Reply      // nil if there is none
+	owned  bool       // reply is not part of the read buffer
 	reason resp.Error // why there is no reply
 	lost   bool       // the request may have run
 
