@@ -315,6 +315,13 @@ func TestEndpointForwardsCommands(t *testing.T) {
 			require.Len(t, a.next(), []int{size, len("OK")}[i/20])
 		}
 	})
+	run("a long array", func(t *testing.T, a, b plainClient) {
+		member := strings.Repeat("m", 1000)
+		a.want("1", "SADD {a}many-times "+member)
+		want := "[" + strings.Repeat(member+" ", 2999) + member + "]"
+		require.True(t, a.do("SRANDMEMBER {a}many-times -3000", "PING") == want+"|PONG")
+		require.True(t, b.do("WATCH {a}w", "MULTI", "SRANDMEMBER {a}many-times -3000", "EXEC") == "OK|OK|QUEUED|["+want+"]")
+	})
 	run("a link that is not read", func(t *testing.T, _, _ plainClient) {
 		const gets, size = 100, 300 << 10
 		link, other := dialPlain(t, third.Addr(), client.Options{}), dialPlain(t, third.Addr(), client.Options{})

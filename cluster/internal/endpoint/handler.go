@@ -165,7 +165,7 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.finishExec(t.unit, reply)
 	}
 	if t.request != nil {
-		c.answer(t.request, reply, true)
+		c.answer(t.request, result{reply: reply, owned: true})
 	} else if c.loop.drain.begun && bytes.Equal(reply, errorReply(resp.ErrUnblocked)) {
 		c.hangUp()
 		return

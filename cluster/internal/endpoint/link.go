@@ -34,7 +34,7 @@ type link struct {
 	scripts map[scriptID]struct{} // that were loaded over it
 
 	scanner replyScanner
-	partial []byte // the start of the current reply
+	partial partialReply
 
 	pinnedBy *conn    // see conn.pin
 	tracking tracking // as set up on the node
@@ -204,26 +204,25 @@ func (k *link) Receive(in []byte) (used int) {
 		reply := in[used : used+n]
 		used += n
 		if !complete {
-			k.partial = append(slices.Grow(k.partial, n+int(min(k.scanner.skip, maxPreallocation))), reply...)
-			k.socket.SetCost(int64(cap(k.partial)), true)
+			k.partial.add(reply, k.scanner.skip)
+			k.socket.SetCost(k.partial.bytes, true)
 			break
 		}
-		owned := len(k.partial) > 0
-		if owned {
-			reply, k.partial = append(k.partial, reply...), nil
+		res := result{reply: reply}
+		if len(k.partial.pieces) > 0 {
+			k.partial.add(reply, 0)
+			res = k.partial.take(k.sent.len() > 0 && k.sent.at(0).call == nil)
 			k.socket.SetCost(0, true)
 		}
-		k.replied(reply, owned)
+		k.replied(res)
 	}
 	k.peer.loop.publishStats()
 	return used
 }
 
-// maxPreallocation bounds the memory that is reserved for a string that has not arrived yet.
-const maxPreallocation = 512 << 20
-
-// replied handles one value, which is valid until it returns unless it is owned.
-func (k *link) replied(reply []byte, owned bool) {
+// replied handles one value. Unless it is owned, it is valid until replied returns.
+func (k *link) replied(res result) {
+	reply := res.reply
 	switch {
 	case !k.ready:
 		k.loginReplied(reply)
@@ -239,7 +238,7 @@ func (k *link) replied(reply []byte, owned bool) {
 		k.retired = true // what was too long may be the push of a request that is still blocked
 		k.complete(result{reason: resp.Error(reply[1 : len(reply)-2]), lost: true})
 	default:
-		k.complete(result{reply: reply, owned: owned})
+		k.complete(res)
 	}
 }
 

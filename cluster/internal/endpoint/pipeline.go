@@ -61,7 +61,8 @@ type request struct {
 	to     redirect
 	spread bool // the only shard has declined it because a migration has begun; see handOver
 	done   bool
-	reply  []byte // if it is done before an earlier request
+	reply  []byte   // if it is long, or done before an earlier request
+	rest   [][]byte // see result.rest
 }
 
 // flight counts a client's unanswered requests on a link.
@@ -234,6 +235,10 @@ func (c *conn) advance() {
 			if len(r.reply) > 0 {
 				write(c.socket, r.reply)
 			}
+			for _, piece := range r.rest {
+				write(c.socket, piece)
+				c.account(-int64(len(piece)))
+			}
 			c.unsent = max(c.unsent-1, 0)
 			c.account(-requestBytes - int64(len(r.raw)+len(r.reply)))
 			c.loop.recycle(r)
@@ -350,8 +355,8 @@ func (c *conn) completed(r *request, k *link, res result) {
 	switch {
 	case res.reply != nil:
 		c.retry.attempts = 0
-		c.replyMax = max(len(res.reply), c.replyMax-c.replyMax/8)
-		c.answer(r, res.reply, res.owned)
+		c.replyMax = max(res.size(), c.replyMax-c.replyMax/8)
+		c.answer(r, res)
 	case res.lost && !r.read:
 		c.closeInDoubt()
 		return
@@ -362,13 +367,13 @@ func (c *conn) completed(r *request, k *link, res result) {
 	c.advance()
 }
 
-// answer sets the reply of r. owned says that the caller will not change or reuse its bytes.
-func (c *conn) answer(r *request, reply []byte, owned bool) {
+func (c *conn) answer(r *request, res result) {
+	reply := res.reply
 	switch r.done = true; {
 	case r.silent:
-	case owned && len(reply) >= bulkBytes:
-		r.reply = reply
-		c.account(int64(len(reply)))
+	case res.owned && len(reply) >= bulkBytes:
+		r.reply, r.rest = reply, res.rest
+		c.account(int64(res.size()))
 	case c.queue.at(0) == r:
 		c.socket.Write(reply)
 	default:
@@ -413,7 +418,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		return
 	}
 	if !e.mayRetry(reason) {
-		c.answer(r, errorReply(reason), true)
+		c.answer(r, result{reply: errorReply(reason)})
 		return
 	}
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
@@ -426,7 +431,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()
-		c.answer(r, errorReply(finalError(reason)), true)
+		c.answer(r, result{reply: errorReply(finalError(reason))})
 		return
 	}
 	if e.Stats.Retried.Inc(); delay > 0 && c.timer == nil {

@@ -23,6 +23,7 @@ var errStopping = errors.New("the entry node is stopping")
 // result is the outcome of sending a request once.
 type result struct {
 	reply  Reply      // nil if there is none
+	rest   [][]byte   // the further pieces of a long reply, only for a request of the pipeline
 	owned  bool       // reply is not part of the read buffer
 	reason resp.Error // why there is no reply
 	lost   bool       // the request may have run
@@ -31,6 +32,14 @@ type result struct {
 	asking bool
 	parked bool   // the request was blocked on the owner
 	resume []byte // replaces the request in a retry
+}
+
+func (r result) size() int {
+	n := len(r.reply)
+	for _, piece := range r.rest {
+		n += len(piece)
+	}
+	return n
 }
 
 func (r result) err() error {

@@ -30,31 +30,47 @@ func keys(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	if replies == nil {
 		return keysByScan(ctx, c, call.Argv[1], out)
 	}
-	total, elements := 0, make([][]byte, len(replies))
-	for i, reply := range replies { // the keys may take gigabytes, so they are not decoded
-		header, rest, _ := bytes.Cut(reply, []byte("\r\n"))
-		n, err := strconv.Atoi(string(bytes.TrimPrefix(header, []byte("*"))))
-		if err != nil {
+	var all elements
+	for _, reply := range replies {
+		if !all.add(reply) {
 			return errMalformed
 		}
-		total, elements[i] = total+n, rest
 	}
-	out.Array(total)
-	for _, rest := range elements {
+	all.write(out)
+	return nil
+}
+
+// elements joins arrays without decoding them, because keys may take gigabytes.
+type elements struct {
+	count, size int
+	encoded     [][]byte
+}
+
+// add reports whether array is one.
+func (e *elements) add(array []byte) bool {
+	header, rest, _ := bytes.Cut(array, []byte("\r\n"))
+	n, err := strconv.Atoi(string(bytes.TrimPrefix(header, []byte("*"))))
+	e.count, e.size, e.encoded = e.count+n, e.size+len(rest), append(e.encoded, rest)
+	return err == nil
+}
+
+func (e *elements) write(out *resp.Writer) {
+	out.Array(e.count)
+	out.Swap(slices.Grow(out.Bytes(), e.size))
+	for _, rest := range e.encoded {
 		out.Raw(rest)
 	}
-	return nil
 }
 
 func keysByScan(ctx context.Context, c *endpoint.Client, pattern []byte, out *resp.Writer) error {
 	seen := map[string]bool{}
 	for cursor, done := (scancursor.Cursor{}), false; !done; {
-		var page []resp.Value
+		var page endpoint.Reply
 		var err error
 		if page, cursor, done, err = scanPage(ctx, c, cursor, append(words("COUNT", "10000", "MATCH"), pattern)); err != nil {
 			return err
 		}
-		for _, key := range page {
+		for _, key := range page.Value().Elems {
 			seen[string(key.Str)] = true
 		}
 	}

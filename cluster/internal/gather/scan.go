@@ -1,6 +1,7 @@
 package gather
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strconv"
@@ -55,15 +56,17 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	if err != nil {
 		return err
 	}
-	var keys []resp.Value
+	var keys elements
 	for hops, cursor := 0, scancursor.FromNumber(number); !done; hops++ {
-		var page []resp.Value
+		var page endpoint.Reply
 		if page, cursor, done, err = scanPage(ctx, c, cursor, argv[2:]); err != nil {
 			return err
 		}
-		keys = append(keys, page...)
+		if !keys.add(page) {
+			return errMalformed
+		}
 		// A cursor with an origin means that the shard has used up COUNT.
-		if number = cursor.Number(); number != 0 && (cursor.Origin != "" || int64(len(keys)) >= count || hops >= maxScanHops) {
+		if number = cursor.Number(); number != 0 && (cursor.Origin != "" || int64(keys.count) >= count || hops >= maxScanHops) {
 			break
 		}
 	}
@@ -72,15 +75,12 @@ func scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	}
 	out.Array(2)
 	out.BulkUint(number)
-	out.Array(len(keys))
-	for _, key := range keys {
-		out.Bulk(key.Str)
-	}
+	keys.write(out)
 	return nil
 }
 
-// scanPage runs one CLUSTERSCAN.
-func scanPage(ctx context.Context, c *endpoint.Client, at scancursor.Cursor, options [][]byte) (keys []resp.Value, next scancursor.Cursor, done bool, err error) {
+// scanPage runs one CLUSTERSCAN. keys is an array.
+func scanPage(ctx context.Context, c *endpoint.Client, at scancursor.Cursor, options [][]byte) (keys endpoint.Reply, next scancursor.Cursor, done bool, err error) {
 	reply, err := c.ToSlot(ctx, at.Slot, endpoint.Call{Argv: append(words("CLUSTERSCAN", at.String()), options...), AsNode: true, Redirects: true})
 	if err == nil {
 		err = reply.Err()
@@ -88,13 +88,13 @@ func scanPage(ctx context.Context, c *endpoint.Client, at scancursor.Cursor, opt
 	if err != nil {
 		return nil, next, false, err
 	}
-	page := reply.Value().Elems
-	if len(page) != 2 {
+	lines := bytes.SplitN(reply, []byte("\r\n"), 4) // the header, the cursor's length, the cursor, the keys
+	if len(lines) != 4 || string(lines[0]) != "*2" {
 		return nil, next, false, errMalformed
 	}
-	next, valid := scancursor.Parse(page[0].Str)
-	if done = string(page[0].Str) == scancursor.Edge; !done && !valid {
+	next, valid := scancursor.Parse(lines[2])
+	if done = string(lines[2]) == scancursor.Edge; !done && !valid {
 		return nil, next, false, errMalformed
 	}
-	return page[1].Elems, next, done, nil
+	return lines[3], next, done, nil
 }
