@@ -1,6 +1,8 @@
 package rdb
 
 import (
+	"io"
+
 	"github.com/sextantdb/sextant/store/internal/jsondoc"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -20,16 +22,37 @@ func readJSON(d *Decoder, version int, v *Value) error {
 		return unsupportedModuleVersion(at, "ReJSON-RL", version)
 	}
 	r := moduleReader{d: d}
-	data := r.string()
-	if r.err != nil {
-		return r.err
+	if r.expect(moduleString) {
+		r.err = readDocument(d, version == jsonCBOR, v)
+	}
+	if version == jsonTextWithIndex && r.uint() > 0 { // the key and the name of an index, which Redis ignores too
+		r.string()
+		r.string()
+	}
+	return r.err
+}
+
+// readDocument reads a string that holds a document. It parses a long, uncompressed text as it arrives.
+func readDocument(d *Decoder, isCBOR bool, v *Value) error {
+	at := d.Offset()
+	n, special, err := d.lenOrSpecial()
+	var data []byte
+	switch {
+	case err != nil:
+	case special:
+		data, err = d.specialString(n, at)
+	case n > scratchKeep && !isCBOR:
+		return streamDocument(d, n, v)
+	default:
+		data, err = d.Raw(n)
+	}
+	if err != nil {
+		return err
 	}
 	if d.json == nil {
 		d.json = new(jsondoc.Builder)
 	}
-	d.json.Reset()
-	var err error
-	if version == jsonCBOR {
+	if d.json.Reset(); isCBOR {
 		err = d.json.ParseCBOR(data)
 	} else {
 		_, err = d.json.Parse(data, jsondoc.Float64)
@@ -38,11 +61,41 @@ func readJSON(d *Decoder, version int, v *Value) error {
 		return d.Corrupt(at, "JSON document: %v", err)
 	}
 	*v = Value(value.JSONValue(d.json.Document()))
-	if version == jsonTextWithIndex && r.uint() > 0 { // the key and the name of an index, which Redis ignores too
-		r.string()
-		r.string()
+	return nil
+}
+
+func streamDocument(d *Decoder, n uint64, v *Value) error {
+	at, text, large := d.Offset(), stringReader{d: d, left: n}, new(value.LargeJSON)
+	switch err := jsondoc.ParseStream(&large.Doc, &text, func() { d.grown(large) }); {
+	case text.err != nil:
+		return text.err
+	case err != nil:
+		return d.Corrupt(at, "JSON document: %v", err)
+	case large.Doc.Packed():
+		*v = Value(value.JSONValue(&large.Doc))
+	default: // a staged document must not move
+		*v = Value{Type: value.JSON, Encoding: value.Raw, Object: large}
 	}
-	return r.err
+	return nil
+}
+
+// stringReader reads the bytes of an uncompressed string.
+type stringReader struct {
+	d    *Decoder
+	left uint64
+	err  error // of d
+}
+
+func (r *stringReader) Read(p []byte) (n int, err error) {
+	if r.left == 0 {
+		return 0, io.EOF
+	}
+	for n < len(p) && r.left > 0 && r.err == nil { // fills p, because the parser may rescan a long token after each read
+		var part []byte
+		part, r.err = r.d.take(int(min(r.left, uint64(len(p)-n), windowBytes)))
+		n, r.left = n+copy(p[n:], part), r.left-uint64(len(part))
+	}
+	return n, r.err
 }
 
 // writeJSON prints a long document twice, first to learn its length, so that its text is never in memory at once.

@@ -71,3 +71,23 @@ func FuzzJSONPayload(f *testing.F) {
 		require.Equal(t, jsonTextOf(&v), jsonTextOf(&again))
 	})
 }
+
+func TestLongDocumentIsParsedAsAStream(t *testing.T) {
+	read := func(text string, missing int) error {
+		input := string(appendLen(nil, uint64(len(text)+missing))) + text
+		return readDocument(newStreamDecoder(strings.NewReader(input)), false, new(Value))
+	}
+	array := "[0" + strings.Repeat(`,{"a":"text"}`, scratchKeep/10) + "]"
+	padding := strings.Repeat(" ", scratchKeep)
+	for text, elements := range map[string]int{array: 1 + scratchKeep/10, "[1,2]" + padding: 2} {
+		var v Value
+		d := newStreamDecoder(strings.NewReader(string(appendLen(nil, uint64(len(text)))) + text))
+		require.NoError(t, readDocument(d, false, &v))
+		require.Equal(t, elements, (*value.Value)(&v).JSONRoot().Len())
+		require.Zero(t, cap(d.scratch), "the text was copied whole")
+	}
+	for text, missing := range map[string]int{array: 1, array + "1": 0, array + `"`: 0, array[1:]: 0, array[:len(array)-1]: 0, padding + " ": 0} {
+		var corrupt *CorruptError
+		require.ErrorAs(t, read(text, missing), &corrupt)
+	}
+}

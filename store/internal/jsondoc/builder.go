@@ -99,6 +99,8 @@ type Builder struct {
 	doc Doc
 	buf []byte
 
+	target    *Doc   // receives the blocks of the value being parsed
+	grown     func() // see ParseStream
 	decoder   jsontext.Decoder
 	input     bytes.Buffer
 	unquoted  []byte
@@ -167,7 +169,7 @@ var allowDuplicates = []jsontext.Options{jsontext.AllowDuplicateNames(true)}
 
 // Parse reads JSON text. It rounds the floats that are array elements to precision.
 func (b *Builder) Parse(text []byte, precision Precision) (Parsed, error) {
-	b.input, b.precision, b.depth = *bytes.NewBuffer(text), precision, 0
+	b.input, b.target, b.precision, b.depth = *bytes.NewBuffer(text), &b.doc, precision, 0
 	b.decoder.Reset(&b.input, allowDuplicates...)
 	buf, err := b.parseValue(b.buf, 0, Float64)
 	if end := b.decoder.InputOffset(); err == nil && len(bytes.TrimLeft(text[end:], " \t\r\n")) > 0 {
@@ -178,15 +180,38 @@ func (b *Builder) Parse(text []byte, precision Precision) (Parsed, error) {
 	if err == nil {
 		return Parsed{b.finish(buf), b.depth}, nil
 	}
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		err = fmt.Errorf("invalid JSON: %w at offset %d", syntax.Err, syntax.ByteOffset)
-	} else if errors.Is(err, io.EOF) {
-		err = errors.New("invalid JSON: expected a value")
+	return Parsed{}, explainSyntax(err)
+}
+
+// ParseStream fills an empty document from JSON text, of which it buffers only the longest token. It calls grown before each
+// value, and grown may move the document's blocks.
+func ParseStream(d *Doc, text io.Reader, grown func()) (err error) {
+	b := Builder{target: d, grown: grown, precision: Float64}
+	b.decoder.Reset(text, allowDuplicates...)
+	if d.root, err = b.parseValue(nil, 0, Float64); err != nil {
+		return explainSyntax(err)
 	}
-	return Parsed{}, err
+	end := b.decoder.InputOffset()
+	if _, err := b.decoder.ReadToken(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("invalid JSON: trailing characters at offset %d", end)
+	}
+	return nil
+}
+
+func explainSyntax(err error) error {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("invalid JSON: %w at offset %d", syntax.Err, syntax.ByteOffset)
+	}
+	if errors.Is(err, io.EOF) {
+		return errors.New("invalid JSON: expected a value")
+	}
+	return err
 }
 
 func (b *Builder) parseValue(buf []byte, depth int, precision Precision) ([]byte, error) {
+	if b.grown != nil {
+		b.grown()
+	}
 	kind := b.decoder.PeekKind()
 	if kind == '[' || kind == '{' {
 		if depth++; depth > MaxDepth {
@@ -207,7 +232,7 @@ func (b *Builder) parseValue(buf []byte, depth int, precision Precision) ([]byte
 	}
 	switch raw[0] {
 	case '"':
-		return b.doc.appendString(buf, b.unquote(raw)), nil
+		return b.target.appendString(buf, b.unquote(raw)), nil
 	case 'n':
 		return append(buf, tagNull), nil
 	case 'f':
@@ -229,13 +254,13 @@ func (b *Builder) unquote(raw []byte) []byte {
 
 func (b *Builder) parseArray(buf []byte, depth int) (_ []byte, err error) {
 	var c container
-	for buf = c.open(buf, Array); b.decoder.PeekKind() != ']'; buf = c.added(&b.doc, buf) {
+	for buf = c.open(buf, Array); b.decoder.PeekKind() != ']'; buf = c.added(b.target, buf) {
 		if buf, err = b.parseValue(buf, depth, b.precision); err != nil {
 			return buf, err
 		}
 	}
 	_, err = b.decoder.ReadToken()
-	return c.close(&b.doc, buf), err
+	return c.close(b.target, buf), err
 }
 
 func (b *Builder) parseObject(buf []byte, depth int) ([]byte, error) {
@@ -250,8 +275,8 @@ func (b *Builder) parseObject(buf []byte, depth int) ([]byte, error) {
 		if buf, err = b.parseValue(appendInlineText(buf, b.unquote(name)), depth, Float64); err != nil {
 			return buf, err
 		}
-		buf = c.addedMember(&b.doc, buf, entry, &seen)
+		buf = c.addedMember(b.target, buf, entry, &seen)
 	}
 	_, err := b.decoder.ReadToken()
-	return c.close(&b.doc, buf), err
+	return c.close(b.target, buf), err
 }
