@@ -99,15 +99,9 @@ func (e *Encoder) String(s []byte) {
 		return
 	}
 	if e.compress && len(s) > compressAbove && len(s) <= compressMax {
-		if e.lzf == nil {
-			e.lzf = new(lzfCompressor)
-		}
-		packed, ok := e.lzf.compress(e.scratch[:0], s)
+		packed, ok := e.compressor().compress(e.scratch[:0], s)
 		if ok {
-			e.Byte(encMark | encLZF)
-			e.Len(uint64(len(packed)))
-			e.Len(uint64(len(s)))
-			e.Raw(packed)
+			e.compressedString(packed, len(s))
 		}
 		if e.scratch = packed[:0]; cap(packed) > flushBytes {
 			e.scratch = nil // do not keep a giant's memory
@@ -118,6 +112,21 @@ func (e *Encoder) String(s []byte) {
 	}
 	e.Len(uint64(len(s)))
 	e.Raw(s)
+}
+
+func (e *Encoder) compressor() *lzfCompressor {
+	if e.lzf == nil {
+		e.lzf = new(lzfCompressor)
+	}
+	return e.lzf
+}
+
+// compressedString writes a string of n bytes from its LZF form.
+func (e *Encoder) compressedString(packed []byte, n int) {
+	e.Byte(encMark | encLZF)
+	e.Len(uint64(len(packed)))
+	e.Len(uint64(n))
+	e.Raw(packed)
 }
 
 // The first byte of a length, or of a string that is stored in a special form instead.

@@ -142,12 +142,7 @@ func writeVectorSet(e *Encoder, v *Value) {
 	e.moduleUint(flags)
 	if s.InputDim > 0 {
 		e.moduleUint(uint64(s.InputDim))
-		e.beginModuleString(s.MatrixBytes())
-		var row []byte
-		for i := range s.Dim {
-			row = s.AppendRow(row[:0], i)
-			e.Raw(row)
-		}
+		writeProjection(e, s.Set)
 	}
 	var numbers []uint64
 	for id := range hnsw.ID(s.Len()) {
@@ -172,5 +167,29 @@ func writeVectorSet(e *Encoder, v *Value) {
 		for _, n := range numbers {
 			e.moduleUint(n)
 		}
+	}
+}
+
+// writeProjection writes the matrix as one string. Redis needs it even if it is the default, which compresses to about a fifth.
+// LZF streams can be concatenated, so the matrix is compressed in parts and never exists whole.
+func writeProjection(e *Encoder, s *hnsw.Set) {
+	const partBytes = 256 << 10
+	var part, packed []byte
+	compressed := e.compress && s.MatrixBytes() > compressAbove
+	for row := 0; compressed && row < s.Dim; {
+		// The last part takes the remainder, which might be too short to compress.
+		for part = part[:0]; row < s.Dim && (len(part) < partBytes || (s.Dim-row)*4*s.InputDim < partBytes); row++ {
+			part = s.AppendRow(part, row)
+		}
+		packed, compressed = e.compressor().compress(packed, part)
+	}
+	if e.Len(moduleString); compressed {
+		e.compressedString(packed, s.MatrixBytes())
+		return
+	}
+	e.Len(uint64(s.MatrixBytes()))
+	for row := range s.Dim {
+		part = s.AppendRow(part[:0], row)
+		e.Raw(part)
 	}
 }

@@ -44,6 +44,17 @@ func TestVectorSetKeepsAnyProjection(t *testing.T) {
 	}
 }
 
+func TestDefaultProjectionIsCompressed(t *testing.T) {
+	s := value.NewVectors(value.VectorConfig{Dim: 129, InputDim: 1536, M: value.VectorMinM})
+	s.Put([]byte("a"), make([]float32, s.Dim), nil, 10)
+	v := Value{Type: value.VectorSet, Encoding: value.Raw, Object: s}
+	payload := AppendPayload(nil, &v, WriterOptions{Compress: true})
+	require.Less(t, len(payload), s.MatrixBytes()/4)
+	loaded, err := ParsePayload(payload, ReaderOptions{})
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(AppendPayload(nil, &v, WriterOptions{}), AppendPayload(nil, &loaded, WriterOptions{})))
+}
+
 // A replica can load a snapshot that was taken between any two pieces of a slot migration.
 func TestVectorSetPiecesContinueAfterASnapshot(t *testing.T) {
 	const rowBytes = 4 * 4
