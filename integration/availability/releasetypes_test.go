@@ -21,8 +21,15 @@ func TestMixedClusterRefusesNewTypes(t *testing.T) {
 		c.Await("the replica is in sync", func() bool { return primaries[0].ClusterInfo("in_sync") == "2" })
 		c.Failover(primaries[0], current)
 		key := "{" + c.tags[0] + "}doc"
-		require.Contains(t, current.Do("JSON.SET", key, "$", "[1]"), "needs release 0.3.0")
-		require.Contains(t, current.Do("ARSET", key, "0", "x"), "needs release 0.3.0")
-		require.Contains(t, current.Do("RESTORE", key, "0", payload), "needs release 0.3.0")
+		for _, command := range [][]any{
+			{"JSON.SET", key, "$", "[1]"}, {"ARSET", key, "0", "x"}, {"RESTORE", key, "0", payload},
+			{"JSON.GET", key}, {"JSON.MGET", key, key, "$"}, {"JSON.DEBUG", "MEMORY", key}, {"BF.EXISTS", key, "a"}, {"VCARD", key}, {"ARLEN", key},
+			{"EVAL", "return redis.call('ARLEN', KEYS[1])", 1, key},
+		} {
+			require.Contains(t, current.Do(command...), "needs release 0.3.0", command)
+		}
+		alone.Must("RENAME", "doc", key)
+		require.Contains(t, alone.Do("MIGRATE", current.Host, current.Port, key, 0, 60_000), "needs release 0.3.0")
+		require.Equal(t, "[1]", alone.Must("JSON.GET", key))
 	})
 }

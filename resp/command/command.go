@@ -37,7 +37,7 @@ type Command struct {
 	// Refine changes the flags for one call by its words (a script declares what it does); nil:
 	// never. See FlagsOf.
 	Refine func(argv [][]byte, f Flags) Flags
-	// Module is set if Redis implements the command in a module. Subcommands inherit it, and its writes get NewFormat.
+	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.
 	Module *Module
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.
 	Run func(*Ctx)
@@ -189,7 +189,7 @@ const (
 	// others who watch a server go by it.
 	Health
 	// NewFormat marks a command whose values or effects earlier releases cannot load. A cluster refuses it while a member
-	// runs such a release.
+	// runs such a release. The writes of modules and arrays get it automatically, and gateRead checks their reads.
 	NewFormat
 )
 

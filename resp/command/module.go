@@ -13,12 +13,17 @@ type Module struct {
 	Version int
 }
 
+// deriveFromModule makes a cluster of mixed releases refuse the commands of modules and of arrays.
 func (c *Command) deriveFromModule() {
 	if c.parent != nil {
 		c.Module = c.parent.Module
 	}
-	if c.Module != nil && c.Flags&Write != 0 {
+	switch {
+	case c.Module == nil && c.Group != Array:
+	case c.Flags&Write != 0:
 		c.Flags |= NewFormat
+	case c.Run != nil && c.HasKeys():
+		c.Run = gateRead(c.Run)
 	}
 }
 

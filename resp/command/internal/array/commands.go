@@ -7,7 +7,7 @@ import "github.com/sextantdb/sextant/resp/command"
 func Commands() []command.Command {
 	const (
 		read   = command.ReadOnly
-		change = command.Write | command.NewFormat
+		change = command.Write
 		grow   = change | command.DenyOOM
 		fast   = command.Fast
 
