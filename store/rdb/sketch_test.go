@@ -48,7 +48,8 @@ func TestSketchesHaveTheBytesOfRedis(t *testing.T) {
 		if h := b.Hash(item); !b.Has(h) {
 			require.NoError(t, b.Insert(h, nil))
 		}
-		require.NoError(t, c.Insert(c.Hash(item), nil))
+		_, err := c.Insert(c.Hash(item), nil)
+		require.NoError(t, err)
 		m.Add(item, int64(i))
 		k.Add(nil, item, uint32(i%7))
 	}
@@ -91,7 +92,8 @@ func exerciseSketch(t *testing.T, s value.Sketch) {
 				require.True(t, s.Has(h))
 			}
 		case *value.CuckooFilter:
-			if h := s.Hash(item); s.Insert(h, fuzzBudget{}) == nil && i%8 == 0 {
+			h := s.Hash(item)
+			if _, err := s.Insert(h, fuzzBudget{}); err == nil && i%8 == 0 {
 				require.True(t, s.Delete(h))
 			}
 		case *value.CountMinSketch:

@@ -22,6 +22,7 @@ type (
 	Centroid         = sketch.Centroid
 	Distribution     = sketch.Distribution
 	PackedBloom      = sketch.PackedBloom
+	SketchBudget     = sketch.Budget
 	WeightedCountMin = sketch.WeightedCountMin
 )
 

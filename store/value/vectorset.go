@@ -20,6 +20,7 @@ const (
 	VectorMaxDim        = hnsw.MaxDim
 	VectorMaxLen        = hnsw.MaxLen
 	VectorMaxProjection = hnsw.MaxProjection
+	VectorMaxPutCost    = hnsw.MaxPutCost
 	VectorMinM          = hnsw.MinM
 	VectorMaxM          = hnsw.MaxM
 )

@@ -161,10 +161,16 @@ func TestRecallSurvivesRemovals(t *testing.T) {
 	recall := func(filter func([]byte) bool) float64 {
 		hits := 0
 		for range queries {
-			q := Query{Vector: clustered(), Count: count, Effort: 30, Filter: filter, FilterEffort: 1000}
-			found := s.Search(q)
+			q := Query{Vector: clustered(), Count: count, Effort: 30, FilterEffort: 1000}
+			if filter != nil {
+				q.Filter = func(attributes []byte) (bool, error) { return filter(attributes), nil }
+			}
+			found, err := s.Search(q)
+			require.NoError(t, err)
 			q.Exact = true
-			for _, m := range s.Search(q) {
+			exact, err := s.Search(q)
+			require.NoError(t, err)
+			for _, m := range exact {
 				if slices.Contains(found, m) {
 					hits++
 				}
@@ -278,4 +284,14 @@ func FuzzLoadPiece(f *testing.F) {
 		s.Remove(0)
 		checkInvariants(t, s)
 	})
+}
+
+func TestDefaultProjectionEqualsItsStoredMatrix(t *testing.T) {
+	config := Config{Dim: 23, InputDim: 101, M: MinM}
+	computed, stored := New(config), New(config)
+	for row := range config.Dim {
+		stored.storeRows(row, computed.AppendRow(nil, row))
+	}
+	v := randomVector(rand.New(rand.NewPCG(1, 2)), config.InputDim)
+	require.Equal(t, stored.Project(v), computed.Project(v))
 }

@@ -28,13 +28,13 @@ type Query struct {
 	// Exact compares the vector with every element.
 	Exact bool
 	// Filter, if set, selects elements by their attributes. It rejects those without any. FilterEffort then bounds the number of
-	// elements whose links are followed.
-	Filter       func(attributes []byte) bool
+	// elements whose links are followed. An error ends the search.
+	Filter       func(attributes []byte) (bool, error)
 	FilterEffort int
 }
 
 // Search returns the matches of q, nearest first. REQUIRES: the set is not empty.
-func (s *Set) Search(q Query) []Match {
+func (s *Set) Search(q Query) ([]Match, error) {
 	w := s.newSearch()
 	defer w.release()
 	w.encoded = s.encode(w.encoded, q.Vector)
@@ -48,14 +48,15 @@ func (s *Set) Search(q Query) []Match {
 	} else {
 		w.explore(w.descend(0), 0, effort, budget)
 	}
-	return slices.Clone(w.best[:min(q.Count, len(w.best))])
+	return slices.Clone(w.best[:min(q.Count, len(w.best))]), w.err
 }
 
 // search holds the scratch memory of one operation.
 type search struct {
 	*Set
 	encoded record // the vector to search for
-	filter  func(attributes []byte) bool
+	filter  func(attributes []byte) (bool, error)
+	err     error // of filter
 
 	best     heap     // the nearest matches so far; sorted once a search returns
 	frontier heap     // the complements of the matches to expand, so that the nearest is on top
@@ -76,7 +77,7 @@ func (s *Set) newSearch() *search {
 
 func (w *search) release() {
 	clear(w.records[:cap(w.records)])
-	w.Set, w.filter = nil, nil
+	w.Set, w.filter, w.err = nil, nil, nil
 	searches.Put(w)
 }
 
@@ -104,7 +105,11 @@ func (w *search) rank(dst []Match, v record, ids []ID) []Match {
 // offer keeps m among the best if it passes the filter. REQUIRES: w.improves(m, limit).
 func (w *search) offer(m Match, limit int) {
 	if w.filter != nil {
-		if attributes := w.Attributes(m.ID()); len(attributes) == 0 || !w.filter(attributes) {
+		var passed bool
+		if attributes := w.Attributes(m.ID()); len(attributes) > 0 && w.err == nil {
+			passed, w.err = w.filter(attributes)
+		}
+		if !passed {
 			return
 		}
 	}
@@ -122,7 +127,7 @@ func (w *search) improves(m Match, limit int) bool {
 
 func (w *search) scan(limit int) {
 	w.best = w.best[:0]
-	for id := range ID(w.count) {
+	for id := ID(0); id < ID(w.count) && w.err == nil; id++ {
 		if m := newMatch(id, w.distance(w.encoded, w.record(id))); w.improves(m, limit) {
 			w.offer(m, limit)
 		}
@@ -152,7 +157,7 @@ func (w *search) explore(start Match, layer, limit, budget int) {
 	w.best, w.frontier, w.touched = w.best[:0], append(w.frontier[:0], ^start), append(w.touched[:0], start.ID())
 	w.visited[start.ID()/64] |= 1 << (start.ID() % 64)
 	w.offer(start, limit)
-	for ; len(w.frontier) > 0 && budget > 0; budget-- {
+	for ; len(w.frontier) > 0 && budget > 0 && w.err == nil; budget-- {
 		next := ^w.frontier.pop()
 		if len(w.best) == limit && next > w.best[0] {
 			break

@@ -24,6 +24,8 @@ const (
 	MaxM          = 4096
 	MaxLevel      = 16
 	MaxLen        = math.MaxInt32
+	// MaxPutCost bounds PutCost. It admits the default M and effort at any dimension.
+	MaxPutCost = 1 << 30
 )
 
 var (
@@ -253,6 +255,12 @@ func (s *Set) Put(name []byte, v []float32, attributes []byte, effort int) (adde
 	}
 	s.offerEntry(id)
 	return !found
+}
+
+// PutCost estimates the bytes that Put reads: it compares each candidate with about M other vectors.
+func (s *Set) PutCost(effort int) int64 {
+	const comparisonOverhead = 256
+	return int64(min(max(effort, s.M), s.count)) * int64(min(s.M, s.count)) * int64(s.componentBytes()+comparisonOverhead)
 }
 
 // levelFor derives a level from a name, so that no random state has to be replicated. One element in M reaches the next level.

@@ -134,7 +134,7 @@ func (s *Set) AppendRow(dst []byte, row int) []byte {
 	if row < len(s.rows) && s.rows[row] != nil {
 		return append(dst, s.rows[row].Bytes()...)
 	}
-	scale := math.Float32bits(float32(1 / math.Sqrt(float64(s.InputDim))))
+	scale := math.Float32bits(s.defaultEntry())
 	for column := range s.InputDim {
 		dst = binary.LittleEndian.AppendUint32(dst, scale|uint32(bits.OnesCount(uint(row&column)))<<31)
 	}
@@ -172,6 +172,9 @@ func (s *Set) storeRows(at int, rows []byte) {
 
 // Project reduces a vector of InputDim components to Dim.
 func (s *Set) Project(v []float32) []float32 {
+	if len(s.rows) == 0 {
+		return s.projectByDefault(v)
+	}
 	out := make([]float32, s.Dim)
 	var row []byte
 	for i := range out {
@@ -184,3 +187,25 @@ func (s *Set) Project(v []float32) []float32 {
 	}
 	return out
 }
+
+// projectByDefault gives the same bits as the general case. The entries differ only in sign, and four consecutive rows have a fixed
+// pattern of relative signs, so it sums four rows at a time.
+func (s *Set) projectByDefault(v []float32) []float32 {
+	out, scale := make([]float32, 0, s.Dim+3), s.defaultEntry()
+	for row := 0; row < s.Dim; row += 4 {
+		var a, b, c, d float32
+		for column, x := range v {
+			term := math.Float32bits(float32(x*scale)) ^ uint32(bits.OnesCount(uint(row&column)))<<31
+			bit0, bit1 := uint32(column)<<31, uint32(column>>1)<<31
+			a += math.Float32frombits(term)
+			b += math.Float32frombits(term ^ bit0)
+			c += math.Float32frombits(term ^ bit1)
+			d += math.Float32frombits(term ^ bit0 ^ bit1)
+		}
+		out = append(out, a, b, c, d)
+	}
+	return out[:s.Dim]
+}
+
+// defaultEntry is the magnitude of all entries of the default matrix.
+func (c Config) defaultEntry() float32 { return float32(1 / math.Sqrt(float64(c.InputDim))) }

@@ -11,18 +11,19 @@ import (
 	"slices"
 )
 
-// Limits of one evaluation. A step is a visit to a value, or work on bytesPerStep bytes of a string.
+// Limits of an evaluation. All evaluations of a command share the steps. A step is a visit to a value, or work on bytesPerStep bytes of a string.
 const (
 	maxMatches       = 1 << 22
 	maxLocationBytes = 256 << 20
 	baseSteps        = 1 << 22
 	stepsPerByte     = 4 // of the document
+	stepsPerPath     = 64
 	bytesPerStep     = 16
 )
 
 var (
 	errTooManyMatches = fmt.Errorf("the path has too many matches; the limit is %d", maxMatches)
-	errTooExpensive   = errors.New("the path takes too many steps for the size of the document")
+	errTooExpensive   = fmt.Errorf("the paths take too many steps; the limit is %d plus %d per byte of the documents", baseSteps, stepsPerByte)
 	errNotStatic      = errors.New("wrong static path")
 	errIndexRange     = errors.New("array index out of range")
 )
@@ -34,7 +35,7 @@ type Match struct {
 	Location Location
 }
 
-// Query evaluates paths. The zero value is ready for use.
+// Query evaluates the paths of one command. The zero value is ready for use.
 type Query struct {
 	// Unlimited lifts the limits, for a command that another server has already accepted.
 	Unlimited bool
@@ -44,13 +45,18 @@ type Query struct {
 	locating  bool
 	current   Location
 	locations []byte // backs the locations of matches; stays valid until Reset
-	budget    int64
+	budget    int64  // the steps that are left
+	granted   bool   // budget includes baseSteps
 	err       error
 }
 
-// Reset invalidates all locations and releases large buffers.
+// Allow adds the steps for a document that the command reads.
+func (q *Query) Allow(root Node) { q.budget += stepsPerByte * root.DocumentBytes() }
+
+// Reset prepares q for another command. It invalidates all locations and releases large buffers.
 func (q *Query) Reset() {
 	const keptMatches, keptBytes = 1024, 64 << 10
+	q.budget, q.granted = 0, false
 	if q.locations = q.locations[:0]; cap(q.matches) > keptMatches || cap(q.locations)+cap(q.current) > keptBytes {
 		*q = Query{}
 	}
@@ -88,9 +94,12 @@ func (q *Query) Vacancy(root Node, p *Path) ([]Match, error) {
 
 func (q *Query) run(root Node, steps []step, locating bool) ([]Match, error) {
 	q.root, q.matches, q.locating, q.current, q.err = root, q.matches[:0], locating, q.current[:0], nil
-	if q.budget = baseSteps + stepsPerByte*root.DocumentBytes(); q.Unlimited {
-		q.budget = math.MaxInt64
+	if q.Unlimited {
+		q.budget = math.MaxInt64 / 2 // leaves room for Allow
+	} else if !q.granted {
+		q.budget, q.granted = q.budget+baseSteps, true
 	}
+	q.budget += stepsPerPath
 	if q.walk(root, steps); q.budget < 0 {
 		return nil, cmp.Or(q.err, errTooExpensive)
 	}
@@ -262,7 +271,7 @@ func (q *Query) related(t *test, a, b Node) bool {
 func (q *Query) matchesPattern(t *test, text, pattern []byte) bool {
 	const stepsPerInstruction = 16 // to compile it
 	if t.patternText == nil || !bytes.Equal(t.patternText, pattern) {
-		if q.budget -= stepsPerInstruction * int64(1+len(pattern)); q.budget < 0 {
+		if q.budget -= stepsPerInstruction*int64(1+len(pattern)) + classSteps(pattern); q.budget < 0 {
 			return false
 		}
 		t.patternText, t.pattern, t.patternSize = append([]byte{}, pattern...), nil, 0
@@ -275,6 +284,22 @@ func (q *Query) matchesPattern(t *test, text, pattern []byte) bool {
 	}
 	q.budget -= (int64(len(text))*(1+t.patternSize) + int64(len(pattern))) / bytesPerStep
 	return t.pattern != nil && q.budget >= 0 && t.pattern.Match(text)
+}
+
+// classSteps estimates the cost of parsing large character classes: a Unicode class is a long table, and case folding visits every
+// rune of a range.
+func classSteps(pattern []byte) (steps int64) {
+	const stepsPerTable, stepsPerFoldedRange = 1 << 12, 1 << 18
+	hasFlags := bytes.Contains(pattern, []byte("(?"))
+	for i := 1; i < len(pattern); i++ {
+		switch previous, c := pattern[i-1], pattern[i]; {
+		case previous == '\\' && c|0x20 == 'p':
+			steps += stepsPerTable
+		case previous == '-' && hasFlags && (c >= 0xe0 || bytes.HasPrefix(pattern[i:], []byte(`\x{`))): // the end may be above U+07FF
+			steps += stepsPerFoldedRange
+		}
+	}
+	return steps
 }
 
 // programSize estimates the number of instructions of a regular expression.

@@ -16,10 +16,10 @@ func Murmur64(b []byte, seed uint64) uint64 {
 		k ^= k >> r
 		h = (h ^ k*m) * m
 	}
-	if len(b) > 0 {
-		var rest [8]byte
-		copy(rest[:], b)
-		h = (h ^ le.Uint64(rest[:])) * m
+	if n := len(b); n >= 4 { // two loads that may overlap
+		h = (h ^ (uint64(le.Uint32(b)) | uint64(le.Uint32(b[n-4:]))<<(8*(n-4)))) * m
+	} else if n > 0 {
+		h = (h ^ (uint64(b[0]) | uint64(b[n/2])<<(8*(n/2)) | uint64(b[n-1])<<(8*(n-1)))) * m
 	}
 	h ^= h >> r
 	h *= m

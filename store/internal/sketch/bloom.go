@@ -32,6 +32,9 @@ type Bloom struct {
 	layers             []BloomLayer // oldest first
 	items              uint64
 	options, expansion uint32
+	// writable has a bit for each page that is known to be allocated and not shared. It saves Insert from reading the headers of
+	// pages, which would double its cache misses.
+	writable []uint64
 }
 
 // BloomLayer describes one fixed-size filter.
@@ -112,6 +115,7 @@ func (b *Bloom) AddLayer(l BloomLayer, budget Budget) error {
 		return err
 	}
 	b.layers = append(b.layers, l)
+	b.writable = append(b.writable, make([]uint64, (len(b.table)+63)/64-len(b.writable))...)
 	return nil
 }
 
@@ -130,9 +134,17 @@ func (b *Bloom) Expansion() uint32 { return b.expansion }
 // Scaling reports whether the filter adds layers.
 func (b *Bloom) Scaling() bool { return b.options&bloomNonScaling == 0 }
 
+// HashBits is the width of the hash function.
+func (b *Bloom) HashBits() int {
+	if b.options&bloomHash64 == 0 {
+		return 32
+	}
+	return 64
+}
+
 // Hash hashes an item for Has and Insert.
 func (b *Bloom) Hash(item []byte) BloomHash {
-	if b.options&bloomHash64 == 0 {
+	if b.HashBits() == 32 {
 		first := murmur32(item, 0x9747b28c)
 		return BloomHash{uint64(first), uint64(murmur32(item, first))}
 	}
@@ -157,6 +169,15 @@ func (b *Bloom) Prefetch(item []byte) {
 
 // Has reports whether the item may have been inserted.
 func (b *Bloom) Has(h BloomHash) bool {
+	found, _ := b.Find(h)
+	return found
+}
+
+// InsertSteps is the cost of Insert.
+func (b *Bloom) InsertSteps() int64 { return int64(b.layers[len(b.layers)-1].Probes) }
+
+// Find is Has, and returns the steps that it took.
+func (b *Bloom) Find(h BloomHash) (found bool, steps int64) {
 	for i := len(b.layers) - 1; i >= 0; i-- {
 		l := &b.layers[i]
 		left, modulus := l.Probes, l.modulus()
@@ -165,46 +186,68 @@ func (b *Bloom) Has(h BloomHash) bool {
 				break
 			}
 		}
-		if left == 0 {
-			return true
+		if steps += int64(l.Probes-left) + 2; left == 0 {
+			return true, steps
 		}
 	}
-	return false
+	return false, steps
 }
 
 // Insert adds an item. REQUIRES: Has is false.
 func (b *Bloom) Insert(h BloomHash, budget Budget) error {
-	l := &b.layers[len(b.layers)-1]
-	if l.Items >= l.Capacity {
+	if !b.HasRoom() {
 		if !b.Scaling() {
 			return ErrFull
 		}
+		l := &b.layers[len(b.layers)-1]
 		if err := b.extend(float64(l.Capacity)*float64(b.expansion), l.ErrorRate/2, budget); err != nil {
 			return err
 		}
-		l = &b.layers[len(b.layers)-1]
 	}
+	b.InsertWithin(h)
+	return nil
+}
+
+// HasRoom reports whether the newest layer is below its capacity.
+func (b *Bloom) HasRoom() bool {
+	l := &b.layers[len(b.layers)-1]
+	return l.Items < l.Capacity
+}
+
+// InsertWithin adds an item to the newest layer. REQUIRES: Has is false.
+func (b *Bloom) InsertWithin(h BloomHash) {
+	l := &b.layers[len(b.layers)-1]
 	x, modulus := h.first, l.modulus()
 	for range l.Probes {
 		bit := x % modulus
-		b.edit(l.Offset + bit/8)[0] |= 1 << (bit % 8)
+		offset := l.Offset + bit/8
+		page := offset / PageBytes
+		if b.writable[page/64]>>(page%64)&1 == 0 {
+			b.makeWritable(page)
+		}
+		*byteIn(b.table[page], offset) |= 1 << (bit % 8)
 		x += h.step
 	}
 	l.Items++
 	b.items++
-	return nil
+}
+
+func (b *Bloom) makeWritable(page uint64) {
+	b.edit(page * PageBytes)
+	b.writable[page/64] |= 1 << (page % 64)
 }
 
 // Clone returns a copy that shares pages with b.
 func (b *Bloom) Clone() Bloom {
+	clear(b.writable)
 	c := *b
-	c.pages, c.layers = b.clone(), slices.Clone(b.layers)
+	c.pages, c.layers, c.writable = b.clone(), slices.Clone(b.layers), slices.Clone(b.writable)
 	return c
 }
 
 // MemBytes implements Sketch.
 func (b *Bloom) MemBytes() int64 {
-	return b.memBytes() + int64(unsafe.Sizeof(*b)) + int64(cap(b.layers))*int64(unsafe.Sizeof(BloomLayer{}))
+	return b.memBytes() + int64(unsafe.Sizeof(*b)) + int64(cap(b.layers))*int64(unsafe.Sizeof(BloomLayer{})) + 8*int64(len(b.writable))
 }
 
 // Header implements Sketch in the format of BF.SCANDUMP.

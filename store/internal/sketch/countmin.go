@@ -3,6 +3,7 @@ package sketch
 import (
 	"iter"
 	"math"
+	"slices"
 	"unsafe"
 )
 
@@ -32,6 +33,9 @@ func (g *grid) Dimensions() (width, depth uint64) { return uint64(g.width), uint
 func (g *grid) cell(item []byte, row uint32) uint64 {
 	return uint64(row)*uint64(g.width) + uint64(murmur32(item, row)%g.width)
 }
+
+// Steps is the cost of finding the cells of an item.
+func (g *grid) Steps(item []byte) int64 { return int64(g.depth) * int64(4+len(item)/8) }
 
 func (g *grid) cloneGrid() grid { return grid{g.clone(), g.width, g.depth} }
 
@@ -104,6 +108,9 @@ func (s *CountMin) Merge(sources []WeightedCountMin) error {
 	page := make([]byte, 0, s.pageLen(0))
 	for _, write := range []bool{false, true} { // the first pass only looks for an overflow
 		for i := range s.table {
+			if s.table[i] == nil && !slices.ContainsFunc(sources, func(w WeightedCountMin) bool { return w.Sketch.table[i] != nil }) {
+				continue
+			}
 			offset, sums := uint64(i)*PageBytes, sums[:s.pageLen(i)/counterBytes]
 			if !sumPage(sums, offset, sources) {
 				return ErrOverflow

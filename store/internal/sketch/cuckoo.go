@@ -12,7 +12,9 @@ const (
 	maxCuckooLayerBytes = 4 << 30
 	cuckooHeaderBytes   = 38
 	// fewCuckooLayers is the number of layers that a compaction searches without a fullLayers table.
-	fewCuckooLayers = 32
+	fewCuckooLayers = 4
+	// narrowBucket is the size up to which a bucket is searched byte by byte.
+	narrowBucket = 8
 )
 
 // Cuckoo is a cuckoo filter. Each item has a fingerprint of one byte, which is stored in one of two buckets of some layer.
@@ -106,6 +108,9 @@ func (c *Cuckoo) bucket(l CuckooLayer, h CuckooHash) uint64 {
 // findInBucket returns the offset of the first slot of h's bucket that holds content.
 func (c *Cuckoo) findInBucket(l CuckooLayer, h CuckooHash, content byte) (uint64, bool) {
 	start := c.bucket(l, h)
+	if c.params.BucketSize > narrowBucket {
+		return c.indexByte(start, start+c.params.BucketSize, content)
+	}
 	for at := start; at < start+c.params.BucketSize; at++ {
 		if c.byteAt(at) == content {
 			return at, true
@@ -113,6 +118,11 @@ func (c *Cuckoo) findInBucket(l CuckooLayer, h CuckooHash, content byte) (uint64
 	}
 	return 0, false
 }
+
+func (c *Cuckoo) bucketSteps() int64 { return int64(min(c.params.BucketSize, narrowBucket)) }
+
+// Steps is the cost of Has.
+func (c *Cuckoo) Steps() int64 { return 2 * int64(c.params.Layers) * c.bucketSteps() }
 
 // findInLayer is findInBucket for both buckets of h.
 func (c *Cuckoo) findInLayer(layer uint64, h CuckooHash, content byte) (uint64, bool) {
@@ -154,26 +164,34 @@ func (c *Cuckoo) Count(h CuckooHash) (n int64) {
 	return n
 }
 
-// Insert adds an item, even if it is present.
-func (c *Cuckoo) Insert(h CuckooHash, budget Budget) error {
-	if at, ok := c.find(h, 0); ok {
+// Insert adds an item, even if it is present. It returns the steps that it took, also with an error.
+func (c *Cuckoo) Insert(h CuckooHash, budget Budget) (steps int64, err error) {
+	steps = c.Steps()
+	at, ok := c.find(h, 0)
+	if ok {
 		c.edit(at)[0] = h.fingerprint
-	} else if !c.displace(h) {
+	} else {
+		var moves uint64
+		moves, ok = c.displace(h)
+		steps += int64(moves) * (2 + c.bucketSteps())
+	}
+	if !ok {
 		if c.params.Expansion == 0 {
-			return ErrFull
+			return steps, ErrFull
 		}
 		if err := c.growTo(c.params.Layers+1, budget); err != nil {
-			return err
+			return steps, err
 		}
-		return c.Insert(h, budget)
+		more, err := c.Insert(h, budget)
+		return steps + more, err
 	}
 	c.params.Items++
-	return nil
+	return steps, nil
 }
 
 // displace makes room in the newest layer by moving a chain of fingerprints to their alternate buckets. If the chain finds no
 // free slot, it restores the layer.
-func (c *Cuckoo) displace(h CuckooHash) bool {
+func (c *Cuckoo) displace(h CuckooHash) (moves uint64, ok bool) {
 	l := c.Layer(c.params.Layers - 1)
 	exchange := func(step uint64) {
 		slot := &c.edit(c.bucket(l, h) + step%c.params.BucketSize)[0]
@@ -184,14 +202,14 @@ func (c *Cuckoo) displace(h CuckooHash) bool {
 		h = h.alternate()
 		if at, ok := c.findInBucket(l, h, 0); ok {
 			c.edit(at)[0] = h.fingerprint
-			return true
+			return step + 1, true
 		}
 	}
 	for step := c.params.MaxIterations; step > 0; step-- {
 		h = h.alternate()
 		exchange(step - 1)
 	}
-	return false
+	return 2 * c.params.MaxIterations, false
 }
 
 // Delete removes one occurrence of an item. It compacts the filter once deletions exceed a tenth of the items.

@@ -3,6 +3,9 @@ package sketch
 // maxPackedBytes bounds the bits of a PackedBloom, which every insertion copies.
 const maxPackedBytes = 512
 
+// maxPackedProbes bounds the cost of an item, so that operations on a PackedBloom need not count steps.
+const maxPackedProbes = 64
+
 // The offsets of fields in the header of a filter with one layer.
 const (
 	packedItemsAt      = 0
@@ -17,7 +20,8 @@ type PackedBloom []byte
 
 // Pack returns b as a PackedBloom, or nil if it does not qualify.
 func (b *Bloom) Pack() PackedBloom {
-	if len(b.layers) != 1 || b.size > maxPackedBytes || b.options&bloomHash64 == 0 || b.layers[0].Log2Bits != 0 {
+	if len(b.layers) != 1 || b.size > maxPackedBytes || b.options&bloomHash64 == 0 || b.layers[0].Log2Bits != 0 ||
+		b.layers[0].Probes > maxPackedProbes {
 		return nil
 	}
 	return b.AppendRange(b.Header(), 0, b.size)

@@ -119,7 +119,12 @@ func (p *pages) byteAt(offset uint64) byte {
 	if b == nil {
 		return 0
 	}
-	return *(*byte)(unsafe.Add(unsafe.Pointer(b), blockHeaderBytes+offset%PageBytes))
+	return *byteIn(b, offset)
+}
+
+// byteIn returns the byte at an offset of the array. REQUIRES: b is the page of that offset.
+func byteIn(b *pool.Block, offset uint64) *byte {
+	return (*byte)(unsafe.Add(unsafe.Pointer(b), blockHeaderBytes+offset%PageBytes))
 }
 
 func (p *pages) prefetch(offset uint64) {
@@ -167,6 +172,16 @@ func (p *pages) Spans(from, to uint64) iter.Seq2[uint64, []byte] {
 			at += uint64(len(data))
 		}
 	}
+}
+
+// indexByte returns the offset of the first c in [from, to).
+func (p *pages) indexByte(from, to uint64, c byte) (uint64, bool) {
+	for at, data := range p.Spans(from, to) {
+		if i := bytes.IndexByte(data, c); i >= 0 {
+			return at + uint64(i), true
+		}
+	}
+	return 0, false
 }
 
 // AppendRange appends the bytes in [from, to) to dst.

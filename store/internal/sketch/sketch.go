@@ -3,6 +3,8 @@
 //
 // Every update is a deterministic function of the sketch and its arguments, on every architecture, and reads change nothing.
 // A replica that runs the same updates therefore holds the same bytes.
+//
+// A step is the work of reading one bit or counter. Callers count steps to bound the time of a command.
 package sketch
 
 import (

@@ -111,7 +111,7 @@ func TestCuckooNeverLosesAnItem(t *testing.T) {
 				i := r.IntN(len(present))
 				require.True(t, c.Delete(c.Hash(item(present[i]))))
 				present = slices.Delete(present, i, i+1)
-			} else if before := digestOf(&c); c.Insert(c.Hash(item(step)), nil) == nil {
+			} else if before := digestOf(&c); inserted(&c, item(step)) {
 				present = append(present, step)
 			} else {
 				require.Equal(t, before, digestOf(&c), "a failed insertion must change nothing")
@@ -193,6 +193,19 @@ func TestTDigestMeansStayFinite(t *testing.T) {
 	}
 }
 
+// A page that Insert has written before must be copied again after each Clone, by either side.
+func TestBloomClonesStayApart(t *testing.T) {
+	var b Bloom
+	require.NoError(t, b.Init(100, 0.01, 2, true, nil))
+	b.InsertWithin(b.Hash(item(0)))
+	clone := b.Clone()
+	b.InsertWithin(b.Hash(item(1)))
+	require.False(t, clone.Has(b.Hash(item(1))))
+	second := b.Clone()
+	second.InsertWithin(b.Hash(item(2)))
+	require.False(t, b.Has(b.Hash(item(2))))
+}
+
 func TestPackedBloomAgreesWithBloom(t *testing.T) {
 	var b, unpacked Bloom
 	require.NoError(t, b.Init(100, 0.1, 2, true, nil))
@@ -209,4 +222,9 @@ func TestPackedBloomAgreesWithBloom(t *testing.T) {
 	unpacked.Unpack(packed)
 	require.Equal(t, digestOf(&b), digestOf(&unpacked))
 	require.Equal(t, uint64(100), unpacked.Items())
+}
+
+func inserted(c *Cuckoo, item []byte) bool {
+	_, err := c.Insert(c.Hash(item), nil)
+	return err == nil
 }

@@ -82,13 +82,15 @@ func (t *TopK) SetEntry(i int, fingerprint, count uint32, item []byte) {
 }
 
 // Add counts an item. If it displaces another from the list, Add appends that one to dst and returns true.
-func (t *TopK) Add(dst, item []byte, increment uint32) (expelled []byte, ok bool) {
+func (t *TopK) Add(dst, item []byte, increment uint32) (expelled []byte, ok bool, steps int64) {
+	steps = t.Steps(item)
 	fingerprint, estimate := murmur32(item, topKFingerprintSeed), uint32(0)
 	for row := range t.depth {
 		bucket := t.edit(topKBucketBytes * t.cell(item, row))
 		holder, count, left := le.Uint32(bucket), le.Uint32(bucket[4:]), increment
 		if count > 0 && holder != fingerprint {
 			count, left = t.erode(count, increment, fingerprint)
+			steps += int64(increment - left)
 		}
 		if count == 0 || holder == fingerprint {
 			holder, count = fingerprint, count+min(left, math.MaxUint32-count)
@@ -97,7 +99,7 @@ func (t *TopK) Add(dst, item []byte, increment uint32) (expelled []byte, ok bool
 		le.PutUint64(bucket, uint64(count)<<32|uint64(holder))
 	}
 	if estimate < t.heap[0].Count {
-		return dst, false
+		return dst, false, steps
 	}
 	i := t.index(item, fingerprint)
 	if i < 0 {
@@ -106,16 +108,16 @@ func (t *TopK) Add(dst, item []byte, increment uint32) (expelled []byte, ok bool
 	}
 	t.heap[i].Count = estimate
 	t.sink(i)
-	return dst, ok
+	return dst, ok, steps + t.SearchSteps()
 }
 
-// erode makes attempts to decrement the count of another item. If the count reaches zero, it also returns the number of
-// attempts that were not needed, including the last.
+// erode makes attempts to decrement the count of another item. It also returns the number of attempts that it did not
+// make, which includes the last one if the count reaches zero.
 func (t *TopK) erode(count, attempts, fingerprint uint32) (newCount, left uint32) {
 	const negligible = 0x1p-53
 	chance := power(t.decay, count)
 	if chance < negligible {
-		return count, 0
+		return count, attempts
 	}
 	t.draws++
 	var random rand.PCG
@@ -145,6 +147,9 @@ func (t *TopK) sink(i int) {
 		h[i], h[child], i = h[child], h[i], child
 	}
 }
+
+// SearchSteps is the cost of searching the list for an item.
+func (t *TopK) SearchSteps() int64 { return int64(len(t.heap) / 4) }
 
 func (t *TopK) index(item []byte, fingerprint uint32) int {
 	for i := len(t.heap) - 1; i >= 0; i-- { // frequent items are at the end

@@ -3,10 +3,10 @@ package array
 import (
 	"bytes"
 	"math"
-	"regexp"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -14,6 +14,8 @@ import (
 const (
 	maxPredicates  = 250
 	maxRegexpBytes = 2048
+	// The allowance for an element, and for each of its bytes.
+	stepsPerElement, stepsPerByte = 256, 16
 
 	errPredicates   resp.Error = "ERR too many predicates, maximum is 250"
 	errRegexpLength resp.Error = "ERR regular expression is too long, maximum is 2048 bytes"
@@ -34,7 +36,8 @@ var predicateNames = []string{"exact", "match", "glob", "re"}
 type predicate struct {
 	kind    predicateKind
 	operand []byte
-	regexp  *regexp.Regexp
+	regexp  *automaton
+	retried int64 // for a glob pattern, the steps per byte of an element at worst
 }
 
 // search is the predicates and options of ARGREP.
@@ -43,7 +46,8 @@ type search struct {
 	all, noCase, withValues bool
 	limit                   int64
 
-	lowered, widened []byte // buffers for the element being tested
+	budget  work.Budget
+	lowered []byte // a buffer for the element being tested
 }
 
 func (c *call) grep() {
@@ -54,7 +58,7 @@ func (c *call) grep() {
 	to, ok := c.grepBound(3)
 	s := search{limit: math.MaxInt64}
 	if ok && c.parseSearch(&s) && c.compile(&s) && c.open() {
-		c.replyMatches(from.in(c.array), to.in(c.array), s.limit, s.withValues, s.matches)
+		c.replyMatches(from.in(c.array), to.in(c.array), s.limit, s.withValues, &s.budget, s.matches)
 	}
 }
 
@@ -116,43 +120,63 @@ func (c *call) compile(s *search) (ok bool) {
 	budget := maxRegexpSize
 	for i := range s.predicates {
 		if p := &s.predicates[i]; p.kind == regexpPredicate {
-			var err resp.Error
-			if p.regexp, err = compileRegexp(p.operand, s.noCase, &budget); !c.require(err == "", err) {
+			program, err := compileRegexp(p.operand, s.noCase, &budget)
+			if !c.require(err == "", err) {
 				return false
 			}
-		} else if s.noCase && p.kind != globPredicate {
+			p.regexp = newAutomaton(program, automataBytes/len(s.predicates))
+		} else if p.kind == globPredicate {
+			p.retried = retriedSteps(p.operand)
+		} else if s.noCase {
 			p.operand = appendLower(nil, p.operand)
 		}
 	}
 	return true
 }
 
+// retriedSteps estimates the cost of the longest part of a glob pattern that follows a star, which a match can retry at each byte.
+func retriedSteps(pattern []byte) int64 {
+	_, rest, _ := bytes.Cut(pattern, []byte("*"))
+	longest := len(rest)
+	if !bytes.ContainsAny(pattern, `[\`) { // every star is a wildcard
+		longest = 0
+		for part := range bytes.SplitSeq(rest, []byte("*")) {
+			longest = max(longest, len(part))
+		}
+	}
+	return int64(longest+3) / 4
+}
+
 func (s *search) matches(element []byte) bool {
+	s.budget.Allow(stepsPerElement + stepsPerByte*int64(len(element)))
 	if s.noCase {
 		s.lowered = appendLower(s.lowered[:0], element)
 		element = s.lowered
 	}
-	for _, p := range s.predicates {
-		if s.test(p, element) != s.all {
+	for i := range s.predicates {
+		if s.test(&s.predicates[i], element) != s.all {
 			return !s.all
 		}
 	}
 	return s.all
 }
 
-func (s *search) test(p predicate, element []byte) bool {
+// test returns false once the budget is exhausted.
+func (s *search) test(p *predicate, element []byte) bool {
+	n := int64(len(element))
 	switch {
 	case p.kind == exactPredicate:
-		return bytes.Equal(element, p.operand)
+		return len(element) == len(p.operand) && s.budget.Spend(1+n/64) && bytes.Equal(element, p.operand)
 	case p.kind == substringPredicate:
-		return bytes.Contains(element, p.operand)
-	case p.kind == globPredicate && s.noCase:
+		return s.budget.Spend(1+n/8) && bytes.Contains(element, p.operand)
+	case p.kind == regexpPredicate:
+		return p.regexp.match(element, &s.budget)
+	case !s.budget.Spend(int64(len(p.operand)) + n*p.retried):
+		return false
+	case s.noCase:
 		return glob.MatchFold(p.operand, element)
-	case p.kind == globPredicate:
-		return glob.Match(p.operand, element)
 	}
-	s.widened = appendWidened(s.widened[:0], element...)
-	return p.regexp.Match(s.widened)
+	return glob.Match(p.operand, element)
 }
 
 // appendLower folds only ASCII letters, as Redis does.

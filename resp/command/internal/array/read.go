@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -132,16 +133,18 @@ func (c *call) scan() {
 		}
 	}
 	if ok && c.open() {
-		c.replyMatches(from, to, limit, true, func([]byte) bool { return true })
+		c.replyMatches(from, to, limit, true, new(work.Budget), func([]byte) bool { return true })
 	}
 }
 
-// replyMatches writes the indexes, or the indexes and values, of up to limit matching elements.
-func (c *call) replyMatches(from, to uint64, limit int64, withValues bool, matches func([]byte) bool) {
+// replyMatches writes the indexes, or the indexes and values, of up to limit matching elements. It fails the command if
+// matches exhausts the budget.
+func (c *call) replyMatches(from, to uint64, limit int64, withValues bool, budget *work.Budget, matches func([]byte) bool) {
+	start := c.Out.Len()
 	mark, n := c.Out.Defer(), 0
 	c.array.Scan(from, to, func(index uint64, element []byte) bool {
 		if !matches(element) {
-			return true
+			return !budget.Exhausted()
 		}
 		if n++; withValues {
 			c.Out.Array(2)
@@ -152,7 +155,10 @@ func (c *call) replyMatches(from, to uint64, limit int64, withValues bool, match
 		}
 		return int64(n) < limit
 	})
-	c.Out.EndArray(mark, n)
+	if c.Out.EndArray(mark, n); budget.Exhausted() {
+		c.Out.Truncate(start)
+		c.Fail(work.ErrLimit)
+	}
 }
 
 // info has Redis's field names. A slice is a chunk, and the super-directory lists the pages of the directory.

@@ -15,6 +15,11 @@ import (
 const (
 	// maxRegexpSize bounds the regular expressions of one command, with their repetitions expanded.
 	maxRegexpSize = 1 << 16
+	// foldedRangeSize is the size of a range that ends beyond ASCII with NOCASE, because the parser folds each of its runes.
+	foldedRangeSize = 1 << 10
+
+	privateUse     = 0xe000
+	privateUseLead = "\xee" // in UTF-8
 
 	errRegexpSize    resp.Error = "ERR regular expressions are too large"
 	errRegexpEmpty   resp.Error = "ERR regular expression is empty"
@@ -22,8 +27,8 @@ const (
 	errRegexp        resp.Error = "ERR invalid regular expression: "
 )
 
-// compileRegexp compiles a POSIX extended regular expression for text from appendWidened, and charges its size to budget.
-func compileRegexp(pattern []byte, noCase bool, budget *int) (*regexp.Regexp, resp.Error) {
+// compileRegexp compiles a POSIX extended regular expression for the runes that widen returns, and charges its size to budget.
+func compileRegexp(pattern []byte, noCase bool, budget *int) (*syntax.Prog, resp.Error) {
 	if len(pattern) == 0 {
 		return nil, errRegexpEmpty
 	}
@@ -33,6 +38,9 @@ func compileRegexp(pattern []byte, noCase bool, budget *int) (*regexp.Regexp, re
 	}
 	if expr = "(?s)" + expr; noCase {
 		expr = "(?i)" + expr
+		if *budget -= foldedRangeSize * strings.Count(expr, "-"+privateUseLead); *budget < 0 {
+			return nil, errRegexpSize
+		}
 	}
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
@@ -41,11 +49,11 @@ func compileRegexp(pattern []byte, noCase bool, budget *int) (*regexp.Regexp, re
 	if *budget -= expandedSize(tree); *budget < 0 {
 		return nil, errRegexpSize
 	}
-	re, err := regexp.Compile(expr)
+	program, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		return nil, regexpError(err)
 	}
-	return re, ""
+	return program, ""
 }
 
 func regexpError(err error) resp.Error {
@@ -65,16 +73,18 @@ func expandedSize(re *syntax.Regexp) int {
 	return size * max(1, re.Min, re.Max)
 }
 
-// appendWidened makes package regexp match bytes instead of UTF-8, as Redis does: it maps each byte beyond ASCII to a
-// private-use rune, which has no letter case.
+// widen makes an expression match bytes instead of UTF-8, as Redis does: it maps each byte beyond ASCII to a private-use rune,
+// which has no letter case.
+func widen(b byte) rune {
+	if b < utf8.RuneSelf {
+		return rune(b)
+	}
+	return privateUse + rune(b)
+}
+
 func appendWidened(dst []byte, text ...byte) []byte {
-	const privateUse = 0xe000
 	for _, b := range text {
-		if b < utf8.RuneSelf {
-			dst = append(dst, b)
-		} else {
-			dst = utf8.AppendRune(dst, privateUse+rune(b))
-		}
+		dst = utf8.AppendRune(dst, widen(b))
 	}
 	return dst
 }

@@ -25,6 +25,7 @@ type call struct {
 	path    value.JSONPath
 	query   value.JSONQuery
 	printer value.JSONPrinter
+	allowed map[value.Object]bool // see allowSteps
 
 	// The key that was opened last. root is zero if the key does not exist.
 	key      []byte
@@ -61,6 +62,7 @@ func (c *call) reset() {
 	const keptBytes, keptItems = 256 << 10, 1024
 	c.builder.Reset()
 	c.query.Reset()
+	c.allowed = nil
 	if c.printer = (value.JSONPrinter{Buf: c.printer.Buf[:0]}); cap(c.printer.Buf) > keptBytes {
 		c.printer.Buf = nil
 	}
@@ -110,7 +112,22 @@ func (c *call) lookUp(key []byte) bool {
 	v := c.entry.Value()
 	c.root, c.expireAt = v.JSONRoot(), c.entry.ExpireAt()
 	c.replyLimit += replyBytesPerByte * int(c.root.DocumentBytes())
+	c.allowSteps(v.Object)
 	return true
+}
+
+// allowSteps adds the allowance for the open key. A large document counts once, however often the command names it.
+func (c *call) allowSteps(large value.Object) {
+	if large != nil && c.Cmd.SoleKey() <= 0 {
+		if c.allowed[large] {
+			return
+		}
+		if c.allowed == nil {
+			c.allowed = map[value.Object]bool{}
+		}
+		c.allowed[large] = true
+	}
+	c.query.Allow(c.root)
 }
 
 var legacyRoot = []byte(".")

@@ -2,9 +2,12 @@ package sketch
 
 import (
 	"errors"
+	"fmt"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -18,6 +21,7 @@ func bloomCommands() []command.Command {
 	return []command.Command{
 		g.entry("BF.ADD", 3, grow, "key item", "bool", bloomAdd, perItem, "Adds an item to a Bloom filter, which is created if needed."),
 		g.entry("BF.CARD", 2, read|fast, "key", "int", bloomCard, "O(1)", "Returns the number of items that were added to a Bloom filter."),
+		g.entry("BF.DEBUG", 2, read|fast, "key", "[bulk...]", bloomDebug, "O(n) for n layers", "Describes the layers of a Bloom filter."),
 		g.entry("BF.EXISTS", 3, read|fast, "key item", "bool", bloomExists, perItem, "Tests whether an item may be in a Bloom filter."),
 		g.entry("BF.INFO", -2, read|fast, "key [field=CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION]", "{simple: int | nil} | [int | nil]", bloomInfo,
 			"O(n) for n layers", "Describes a Bloom filter."),
@@ -48,11 +52,20 @@ type bloomOptions struct {
 
 var bloomDefaults = bloomOptions{capacity: 100, expansion: 2, errorRate: 0.01}
 
+// emptyDefaultBloom is copied into new keys, so that creating many filters leaves no garbage. It must not be modified.
+var emptyDefaultBloom = sync.OnceValue(func() value.PackedBloom {
+	b, err := bloomDefaults.newFilter(nil)
+	if err != nil {
+		panic(err)
+	}
+	return b.Pack()
+})
+
 const errBloomCreate resp.Error = "ERR could not create filter"
 
-func (o *bloomOptions) newFilter(c *command.Ctx) (*value.BloomFilter, error) {
+func (o *bloomOptions) newFilter(budget value.SketchBudget) (*value.BloomFilter, error) {
 	b := new(value.BloomFilter)
-	return b, b.Init(o.capacity, min(o.errorRate, maxErrorRate), uint32(o.expansion), !o.nonScaling && o.expansion > 0, c)
+	return b, b.Init(o.capacity, min(o.errorRate, maxErrorRate), uint32(o.expansion), !o.nonScaling && o.expansion > 0, budget)
 }
 
 func bloomReserve(c *command.Ctx) {
@@ -91,15 +104,36 @@ func bloomReserve(c *command.Ctx) {
 	}
 }
 
-func bloomAdd(c *command.Ctx)  { bloomAddItems(c, &bloomDefaults, 2, false) }
-func bloomMAdd(c *command.Ctx) { bloomAddItems(c, &bloomDefaults, 2, true) }
+// bloomAdd serves the common case, a large filter with room, without the bookkeeping for growth and for several items.
+func bloomAdd(c *command.Ctx) {
+	key := c.Argv[1]
+	e, found := c.Write(key)
+	var b *value.BloomFilter
+	if found {
+		b, _ = e.Object().(*value.BloomFilter)
+	}
+	if b == nil || !b.HasRoom() {
+		bloomAddToEntry(c, e, found, &bloomDefaults, 2, false)
+		return
+	}
+	h := b.Hash(c.Argv[2])
+	isNew := !b.Has(h)
+	if isNew {
+		c.Txn.EditEntry(e, key)
+		b.InsertWithin(h)
+		c.Notify(command.EventModule, c.Cmd.LowerName(), key)
+	}
+	c.Out.Bool(isNew)
+}
+
+func bloomMAdd(c *command.Ctx) { bloomAddItems(c, &bloomDefaults, 2) }
 
 func bloomInsert(c *command.Ctx) {
 	o := bloomDefaults
 	for i, ok := 2, true; i < len(c.Argv)-1; i++ {
 		switch word := c.Argv[i]; {
 		case command.Is(word, "ITEMS"):
-			bloomAddItems(c, &o, i+1, true)
+			bloomAddItems(c, &o, i+1)
 			return
 		case command.Is(word, "NOCREATE"):
 			o.noCreate = true
@@ -134,11 +168,20 @@ func fraction(c *command.Ctx, i int, invalid resp.Error) (float64, bool) {
 	return f, ok
 }
 
-// bloomAddItems adds the arguments from first on. The reply ends with the error of the first item that cannot be added.
-func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
+func bloomAddItems(c *command.Ctx, o *bloomOptions, first int) {
 	e, found := c.Write(c.Argv[1])
+	bloomAddToEntry(c, e, found, o, first, true)
+}
+
+// bloomAddToEntry adds the arguments from first on. The reply ends with the error of the first item that cannot be added.
+func bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o *bloomOptions, first int, array bool) {
 	if p := packedBloom(e, found); p != nil && p.Room() >= uint64(len(c.Argv)-first) {
 		bloomAddPacked(c, p, c.Argv[first:], array)
+		return
+	}
+	if !found && *o == bloomDefaults && uint64(len(c.Argv)-first) <= o.capacity {
+		c.Created(c.Argv[1])
+		bloomAddPacked(c, emptyDefaultBloom(), c.Argv[first:], array)
 		return
 	}
 	t, ok := targetOf[*value.BloomFilter](c, e, found, "")
@@ -157,19 +200,24 @@ func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
 		}
 	}
 	var mark resp.Mark
+	var budget work.Budget
 	if array {
-		mark = c.Out.Defer()
+		mark, budget = c.Out.Defer(), budgetOf(c)
 	}
 	end, before := first, t.sketch.Items()
 	for ; end < len(c.Argv); end++ {
 		h := t.sketch.Hash(c.Argv[end])
-		isNew := !t.sketch.Has(h)
-		if isNew {
+		present, steps := t.sketch.Find(h)
+		if !budget.Spend(steps + t.sketch.InsertSteps()) {
+			err = work.ErrLimit
+			break
+		}
+		if !present {
 			if err = t.edit(c).Insert(h, c); err != nil {
 				break
 			}
 		}
-		c.Out.Bool(isNew)
+		c.Out.Bool(!present)
 	}
 	replies := end - first
 	if err != nil {
@@ -187,7 +235,7 @@ func bloomAddItems(c *command.Ctx, o *bloomOptions, first int, array bool) {
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Items() != before {
-		if t.commit(c); err != nil { // a replica does not check maxmemory, and would add the rest
+		if t.commit(c); err != nil { // a replica does not check the limits, and would add the rest
 			c.PropagateAs(c.Argv[:end]...)
 		}
 	}
@@ -201,7 +249,7 @@ func packedBloom(e store.Entry, found bool) value.PackedBloom {
 	return e.Payload()
 }
 
-// bloomAddPacked is bloomAddItems for a packed filter that has room for all items.
+// bloomAddPacked is bloomAddToEntry for a packed filter that has room for all items.
 func bloomAddPacked(c *command.Ctx, p value.PackedBloom, items [][]byte, array bool) {
 	if array {
 		c.Out.Array(len(items))
@@ -222,22 +270,37 @@ func bloomAddPacked(c *command.Ctx, p value.PackedBloom, items [][]byte, array b
 	}
 }
 
-// bloomExists treats a key of another type as empty, as Redis does.
-func bloomExists(c *command.Ctx) {
-	var b *value.BloomFilter
+// readBloom returns the filter under the command's key in one of its two forms. As in Redis, a key of another type counts as empty.
+func readBloom(c *command.Ctx) (b *value.BloomFilter, p value.PackedBloom) {
 	e, found := c.Read(c.Argv[1])
-	p := packedBloom(e, found)
 	if found {
 		b, _ = e.Object().(*value.BloomFilter)
 	}
-	for _, item := range c.Argv[2:] {
-		c.Out.Bool(b != nil && b.Has(b.Hash(item)) || p != nil && p.Has(p.Hash(item)))
-	}
+	return b, packedBloom(e, found)
+}
+
+func bloomExists(c *command.Ctx) {
+	b, p := readBloom(c)
+	c.Out.Bool(b != nil && b.Has(b.Hash(c.Argv[2])) || p != nil && p.Has(p.Hash(c.Argv[2])))
 }
 
 func bloomMExists(c *command.Ctx) {
+	b, p := readBloom(c)
+	start, budget := c.Out.Len(), budgetOf(c)
 	c.Out.Array(len(c.Argv) - 2)
-	bloomExists(c)
+	for _, item := range c.Argv[2:] {
+		if b == nil {
+			c.Out.Bool(p != nil && p.Has(p.Hash(item)))
+			continue
+		}
+		present, steps := b.Find(b.Hash(item))
+		if !budget.Spend(steps) {
+			c.Out.Truncate(start)
+			c.Fail(work.ErrLimit)
+			return
+		}
+		c.Out.Bool(present)
+	}
 }
 
 func bloomCard(c *command.Ctx) {
@@ -298,6 +361,19 @@ func bloomInfo(c *command.Ctx) {
 		} else {
 			c.Out.Int(int64(f.n))
 		}
+	}
+}
+
+func bloomDebug(c *command.Ctx) {
+	b, ok := source[*value.BloomFilter](c, c.Argv[1], errNotFound)
+	if !ok {
+		return
+	}
+	c.Out.Array(1 + len(b.Layers()))
+	c.Out.Bulk(fmt.Appendf(nil, "size:%d", b.Items()))
+	for _, l := range b.Layers() {
+		c.Out.Bulk(fmt.Appendf(nil, "bytes:%d bits:%d hashes:%d hashwidth:%d capacity:%d size:%d ratio:%.6g",
+			l.Bits/8, l.Bits, l.Probes, b.HashBits(), l.Capacity, l.Items, l.ErrorRate))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -23,6 +24,8 @@ const (
 // explain returns the reply for an error of a sketch operation. other is for errors that are not about its size.
 func explain(err error, other resp.Error) resp.Error {
 	switch {
+	case errors.Is(err, work.ErrLimit):
+		return work.ErrLimit
 	case errors.Is(err, value.ErrSketchNoMemory):
 		return errNoMemory
 	case errors.Is(err, value.ErrSketchTooLarge):

@@ -86,7 +86,8 @@ func countMinIncrBy(c *command.Ctx) {
 		return
 	}
 	t, ok := openTarget[*value.CountMinSketch](c, errCountMinMissing)
-	if !ok || !validIncrements(c, bounds{0, math.MaxInt64, "CMS: Cannot parse number", "CMS: Number cannot be negative"}) {
+	if !ok || !validIncrements(c, bounds{0, math.MaxInt64, "CMS: Cannot parse number", "CMS: Number cannot be negative"}) ||
+		!affordable(c, 2, t.sketch.Steps) {
 		return
 	}
 	c.Out.Array(len(c.Argv)/2 - 1)
@@ -102,7 +103,7 @@ func countMinIncrBy(c *command.Ctx) {
 }
 
 func countMinQuery(c *command.Ctx) {
-	if s, ok := source[*value.CountMinSketch](c, c.Argv[1], errCountMinMissing); ok {
+	if s, ok := source[*value.CountMinSketch](c, c.Argv[1], errCountMinMissing); ok && affordable(c, 1, s.Steps) {
 		c.Out.Array(len(c.Argv) - 2)
 		for _, item := range c.Argv[2:] {
 			c.Out.Int(int64(s.Count(item)))
@@ -130,7 +131,7 @@ func countMinMerge(c *command.Ctx) {
 		return
 	}
 	width, depth := t.sketch.Dimensions()
-	sources := make([]value.WeightedCountMin, n)
+	sources, budget := make([]value.WeightedCountMin, n), newMergeBudget(c)
 	for i := range sources {
 		weight := int64(1)
 		if weighted {
@@ -140,7 +141,7 @@ func countMinMerge(c *command.Ctx) {
 			}
 		}
 		s, ok := source[*value.CountMinSketch](c, words[i], errCountMinMissing)
-		if !ok {
+		if !ok || !budget.admit(c, words[i], s.Len()/4) {
 			return
 		}
 		if w, d := s.Dimensions(); w != width || d != depth {

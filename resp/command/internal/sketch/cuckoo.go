@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -136,12 +137,20 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		c.Fail("Maximum expansions reached")
 		return
 	}
+	var mark resp.Mark
 	if in.array {
-		c.Out.Array(len(c.Argv) - first)
+		mark = c.Out.Defer()
 	}
+	replies := len(c.Argv) - first
 	var err error
+	budget := budgetOf(c)
 	end, before := len(c.Argv), t.sketch.Params().Items // end excludes the items that a limit of this node refuses
 	for i := first; i < len(c.Argv); i++ {
+		if in.array && !budget.Spend(t.sketch.Steps()) {
+			c.Out.Error(work.ErrLimit)
+			end, replies = min(end, i), i-first+1
+			break
+		}
 		h := t.sketch.Hash(c.Argv[i])
 		isNew := !in.unique || !t.sketch.Has(h)
 		if i < end && t.sketch.Params().Layers >= cuckooMaxLayersInCommand && !c.Propagated() {
@@ -149,13 +158,18 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		}
 		if i < end {
 			if err = nil; isNew {
-				err = t.edit(c).Insert(h, c)
+				var steps int64
+				steps, err = t.edit(c).Insert(h, c)
+				budget.Spend(steps)
 			}
 			if errors.Is(err, value.ErrSketchNoMemory) {
 				end = i
 			}
 		}
 		in.reply(c, isNew, err)
+	}
+	if in.array {
+		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Params().Items != before {
 		if t.commit(c); end < len(c.Argv) { // a replica does not check those limits, and would add the rest
@@ -189,14 +203,18 @@ func readCuckoo(c *command.Ctx) (f *value.CuckooFilter, ok bool) {
 
 func cuckooExists(c *command.Ctx) {
 	f, ok := readCuckoo(c)
-	for _, item := range c.Argv[2:] {
-		c.Out.Bool(ok && f.Has(f.Hash(item)))
-	}
+	c.Out.Bool(ok && f.Has(f.Hash(c.Argv[2])))
 }
 
 func cuckooMExists(c *command.Ctx) {
+	f, ok := readCuckoo(c)
+	if ok && !affordable(c, 1, func([]byte) int64 { return f.Steps() }) {
+		return
+	}
 	c.Out.Array(len(c.Argv) - 2)
-	cuckooExists(c)
+	for _, item := range c.Argv[2:] {
+		c.Out.Bool(ok && f.Has(f.Hash(item)))
+	}
 }
 
 func cuckooCount(c *command.Ctx) {

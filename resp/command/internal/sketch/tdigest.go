@@ -35,6 +35,7 @@ func tDigestCommands() []command.Command {
 
 const (
 	defaultCompression = 100
+	stepsPerCentroid   = 128 // of a merge
 
 	errTDigest         resp.Error = "ERR T-Digest: "
 	errTDigestMissing             = errTDigest + "key does not exist"
@@ -154,6 +155,7 @@ func tDigestMerge(c *command.Ctx) {
 	}
 	var sources []*value.TDigestSketch
 	var highest uint64
+	budget := newMergeBudget(c)
 	if !t.created && !override {
 		if sources = append(sources, t.sketch); compression == 0 {
 			compression = t.sketch.State().Compression
@@ -161,7 +163,7 @@ func tDigestMerge(c *command.Ctx) {
 	}
 	for _, key := range c.Argv[3 : 3+n] {
 		s, ok := source[*value.TDigestSketch](c, key, errTDigestMissing)
-		if !ok {
+		if !ok || !budget.admit(c, key, stepsPerCentroid*s.State().Centroids) {
 			return
 		}
 		sources, highest = append(sources, s), max(highest, s.State().Compression)

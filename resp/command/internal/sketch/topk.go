@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -59,23 +60,37 @@ func topKReserve(c *command.Ctx) {
 	create(c, t, t.Init(k, width, depth, decay, c), errTopKDecay)
 }
 
-// topKCountItem adds an item and replies with the one that it expels.
-func topKCountItem(c *command.Ctx, t *value.TopKSketch, item []byte, increment uint32) {
-	var expelled bool
-	if c.Scratch, expelled = t.Add(c.Scratch[:0], item, increment); expelled {
-		c.Out.Bulk(c.Scratch)
-	} else {
-		c.Out.Null()
+// topKCountItems adds the items after the key, and replies with those that they expel. If stride is 2, each has an increment.
+func topKCountItems(c *command.Ctx, t *target[*value.TopKSketch], stride int) {
+	if !affordable(c, stride, t.sketch.Steps) {
+		return
 	}
+	mark, budget, end := c.Out.Defer(), budgetOf(c), 2
+	for ; end < len(c.Argv) && !budget.Exhausted(); end += stride {
+		increment := int64(1)
+		if stride == 2 {
+			increment, _ = value.ParseInt(c.Argv[end+1])
+		}
+		expelled, ok, steps := t.edit(c).Add(c.Scratch[:0], c.Argv[end], uint32(increment))
+		if c.Scratch = expelled; ok {
+			c.Out.Bulk(expelled)
+		} else {
+			c.Out.Null()
+		}
+		budget.Spend(steps)
+	}
+	replies := (end - 2) / stride
+	if t.commit(c); end < len(c.Argv) {
+		c.PropagateAs(c.Argv[:end]...)
+		c.Out.Error(work.ErrLimit)
+		replies++
+	}
+	c.Out.EndArray(mark, replies)
 }
 
 func topKAdd(c *command.Ctx) {
 	if t, ok := openTarget[*value.TopKSketch](c, errTopKMissing); ok {
-		c.Out.Array(len(c.Argv) - 2)
-		for _, item := range c.Argv[2:] {
-			topKCountItem(c, t.edit(c), item, 1)
-		}
-		t.commit(c)
+		topKCountItems(c, &t, 1)
 	}
 }
 
@@ -95,17 +110,13 @@ func topKIncrBy(c *command.Ctx) {
 	}
 	increments := bounds{high: 100_000, malformed: "TopK: increment must be an integer greater or equal to 0 and smaller or equal to 100,000"}
 	if t, ok := openTarget[*value.TopKSketch](c, errTopKMissing); ok && validIncrements(c, increments) && withinTopKSteps(c, t.sketch) {
-		c.Out.Array(len(c.Argv)/2 - 1)
-		for i := 2; i < len(c.Argv); i += 2 {
-			increment, _ := value.ParseInt(c.Argv[i+1])
-			topKCountItem(c, t.edit(c), c.Argv[i], uint32(increment))
-		}
-		t.commit(c)
+		topKCountItems(c, &t, 2)
 	}
 }
 
 func topKQuery(c *command.Ctx) {
-	if t, ok := source[*value.TopKSketch](c, c.Argv[1], errTopKMissing); ok {
+	t, ok := source[*value.TopKSketch](c, c.Argv[1], errTopKMissing)
+	if ok && affordable(c, 1, func([]byte) int64 { return t.SearchSteps() }) {
 		c.Out.Array(len(c.Argv) - 2)
 		for _, item := range c.Argv[2:] {
 			c.Out.Bool(t.Has(item))
@@ -114,7 +125,8 @@ func topKQuery(c *command.Ctx) {
 }
 
 func topKCount(c *command.Ctx) {
-	if t, ok := source[*value.TopKSketch](c, c.Argv[1], errTopKMissing); ok {
+	t, ok := source[*value.TopKSketch](c, c.Argv[1], errTopKMissing)
+	if ok && affordable(c, 1, func(item []byte) int64 { return t.Steps(item) + t.SearchSteps() }) {
 		c.Out.Array(len(c.Argv) - 2)
 		for _, item := range c.Argv[2:] {
 			c.Out.Int(int64(t.Count(item)))

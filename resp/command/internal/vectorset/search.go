@@ -124,7 +124,11 @@ func vsim(c *command.Ctx) {
 	if q.Count = min(q.Count, s.Len()); q.FilterEffort == 0 {
 		q.FilterEffort = filterEffortPerMatch * q.Count
 	}
-	matches := s.Search(q.VectorQuery)
+	matches, filterErr := s.Search(q.VectorQuery)
+	if filterErr != nil {
+		c.Fail(resp.Error(filterErr.Error()))
+		return
+	}
 	near := sort.Search(len(matches), func(i int) bool { return float64(matches[i].Distance())/2 > q.epsilon })
 	q.reply(c.Out, s.Vectors, matches[:near])
 }

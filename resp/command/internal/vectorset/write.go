@@ -123,6 +123,10 @@ func vadd(c *command.Ctx) {
 		c.Fail(err)
 		return
 	}
+	if s.PutCost(a.effort) > value.VectorMaxPutCost && !c.Propagated() {
+		c.Fail(resp.Errorf("ERR EF * M * (bytes per vector + 256) may not exceed %d in a set of this size", value.VectorMaxPutCost))
+		return
+	}
 	if s.InputDim > 0 {
 		a.vector = s.Project(a.vector)
 	}

@@ -7,7 +7,19 @@ import (
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/internal/work"
 )
+
+// The costs of an evaluation in steps, and the allowance for each object and each of its bytes.
+const (
+	stepsPerInstruction          = 4
+	stepsPerConversion           = 32 // from a string to a number
+	stepsPerObject, stepsPerByte = 1024, 4
+)
+
+const errTooManyItems resp.Error = "ERR FILTER may read at most 262144 array items of an element"
 
 type kind uint8
 
@@ -24,6 +36,41 @@ type operand struct {
 	number float64 // 0 unless kind is number
 	text   []byte
 	items  []operand
+	index  *index // of a literal list
+}
+
+// index finds the items of a list in constant time, with the result of operand.equal.
+type index struct {
+	texts   map[string]bool
+	numbers map[float64]bool // true if an item that is not a string has the value
+	null    bool
+}
+
+func newIndex(items []operand) *index {
+	x := &index{texts: map[string]bool{}, numbers: map[float64]bool{}}
+	for _, item := range items {
+		if item.kind == null {
+			x.null = true
+			continue
+		}
+		if item.kind == text {
+			x.texts[string(item.text)] = true
+		}
+		f := item.float()
+		x.numbers[f] = x.numbers[f] || item.kind != text
+	}
+	return x
+}
+
+func (x *index) has(o *operand) bool {
+	if o.kind == null {
+		return x.null
+	}
+	notText, found := x.numbers[o.float()]
+	if o.kind == text {
+		return notText || x.texts[string(o.text)]
+	}
+	return found
 }
 
 func numeric(f float64) operand { return operand{kind: number, number: f} }
@@ -64,13 +111,52 @@ func (o *operand) contains(part *operand) bool {
 	if o.kind == text {
 		return part.kind == text && bytes.Contains(o.text, part.text)
 	}
+	if o.index != nil {
+		return o.index.has(part)
+	}
 	return slices.ContainsFunc(o.items, func(item operand) bool { return item.equal(part) })
 }
 
-// Filter is a compiled expression. It is not safe for concurrent use.
+// steps estimates the cost of comparing or converting a scalar.
+func (o *operand) steps() int64 {
+	switch {
+	case o.kind != text:
+		return 1
+	case len(o.text) > maxNumberBytes:
+		return int64(len(o.text) / 4)
+	}
+	return stepsPerConversion + int64(len(o.text))
+}
+
+// operatorSteps estimates the cost of apply.
+func operatorSteps(op opcode, a, b *operand) int64 {
+	steps := a.steps() + b.steps()
+	switch {
+	case op == opIn && b.index == nil:
+		for i := range b.items {
+			if item := &b.items[i]; item.kind == a.kind { // no conversion
+				steps += 2 + int64(len(item.text)/16)
+			} else {
+				steps += a.steps() + item.steps()
+			}
+		}
+	case op == opModulo: // math.Mod loops over the bits of the quotient
+		_, dividend := math.Frexp(a.float())
+		_, divisor := math.Frexp(b.float())
+		steps += 2 * int64(max(dividend-divisor, 0))
+	case op == opPower:
+		steps += stepsPerConversion
+	case (op == opEqual || op == opNotEqual) && a.kind == b.kind:
+		steps = int64(len(a.text) / 16)
+	}
+	return steps
+}
+
+// Filter is a compiled expression for one search. It is not safe for concurrent use.
 type Filter struct {
 	program []instruction
 	fields  map[string]int // indexes of values
+	budget  work.Budget    // of all calls of Match
 
 	// The rest is scratch memory for Match.
 	values, stack, items []operand
@@ -80,10 +166,17 @@ type Filter struct {
 }
 
 // Match reports whether the expression is true for a JSON object. It is false if a field that it names is missing, is an object, or
-// is an array that contains an array or an object.
-func (f *Filter) Match(object []byte) bool {
+// is an array that contains an array or an object. An error is a reply for the client.
+func (f *Filter) Match(object []byte) (bool, error) {
+	f.budget.Allow(stepsPerObject + stepsPerByte*int64(len(object)))
+	if !f.budget.Spend(stepsPerInstruction * int64(len(f.program))) {
+		return false, work.ErrLimit
+	}
 	if len(f.fields) > 0 && !f.readFields(object) {
-		return false
+		if len(f.items) > MaxItems {
+			return false, errTooManyItems
+		}
+		return false, nil
 	}
 	stack := f.stack[:0]
 	for i := range f.program {
@@ -95,12 +188,15 @@ func (f *Filter) Match(object []byte) bool {
 		case opNot:
 			stack[top] = boolean(!stack[top].truth())
 		default:
+			if !f.budget.Spend(operatorSteps(step.op, &stack[top-1], &stack[top])) {
+				return false, work.ErrLimit
+			}
 			stack[top-1] = apply(step.op, &stack[top-1], &stack[top])
 			stack = stack[:top]
 		}
 	}
 	f.stack = stack
-	return stack[0].truth()
+	return stack[0].truth(), nil
 }
 
 func apply(op opcode, a, b *operand) operand {
@@ -180,7 +276,9 @@ func (f *Filter) readValue() operand {
 		if item.kind == missing {
 			return item
 		}
-		f.items = append(f.items, item)
+		if f.items = append(f.items, item); len(f.items) > MaxItems {
+			return operand{}
+		}
 	}
 	_, _ = d.ReadToken()
 	return operand{kind: list, items: f.items[first:]}

@@ -27,7 +27,9 @@ func TestExpressions(t *testing.T) {
 		for _, expression := range expressions {
 			f, err := Compile([]byte(expression))
 			require.NoError(t, err, expression)
-			require.Equal(t, want, f.Match([]byte(object)), expression)
+			got, err := f.Match([]byte(object))
+			require.NoError(t, err, expression)
+			require.Equal(t, want, got, expression)
 		}
 	}
 	for _, expression := range invalid {
@@ -45,6 +47,18 @@ func TestLimits(t *testing.T) {
 	require.ErrorIs(t, err, errTooLong)
 }
 
+func TestIndexAgreesWithAScan(t *testing.T) {
+	all := []operand{{kind: null}, {kind: list}, numeric(0), numeric(7), textual([]byte("7")), textual([]byte("7.0")), textual([]byte("x")), textual([]byte("nan"))}
+	for _, a := range all[2:] {
+		for _, b := range append([]operand{{kind: null}}, all[2:]...) {
+			scanned := operand{kind: list, items: []operand{a, b}}
+			for _, part := range all {
+				require.Equal(t, scanned.contains(&part), newIndex(scanned.items).has(&part), "%v in %v", part, scanned.items)
+			}
+		}
+	}
+}
+
 func FuzzFilter(f *testing.F) {
 	for _, expressions := range [][]string{matching, failing, invalid} {
 		for _, expression := range expressions {
@@ -56,8 +70,10 @@ func FuzzFilter(f *testing.F) {
 		if err != nil {
 			return
 		}
-		first := compiled.Match(attributes)
-		compiled.Match([]byte(object))
-		require.Equal(t, first, compiled.Match(attributes), "a match depends on the previous one")
+		first, _ := compiled.Match(attributes)
+		_, _ = compiled.Match([]byte(object))
+		if again, err := compiled.Match(attributes); err == nil {
+			require.Equal(t, first, again, "a match depends on the previous one")
+		}
 	})
 }

@@ -11,6 +11,8 @@ import (
 const (
 	MaxBytes = 64 << 10
 	MaxDepth = 128
+	// MaxItems bounds the array items in the fields that an expression names, per object.
+	MaxItems = 1 << 18
 )
 
 var (
@@ -168,6 +170,7 @@ func (p *parser) list() (operand, bool) {
 		}
 		all.items = append(all.items, item)
 	}
+	all.index = newIndex(all.items)
 	return all, true
 }
 
