@@ -228,3 +228,12 @@ func inserted(c *Cuckoo, item []byte) bool {
 	_, err := c.Insert(c.Hash(item), nil)
 	return err == nil
 }
+
+func TestLoadedTDigestKnowsItsOrder(t *testing.T) {
+	var digest TDigest
+	require.NoError(t, digest.Restore(100, 0, 1, 5))
+	require.NoError(t, digest.Append([]Centroid{{1, 1}, {3, 1}}))
+	require.NoError(t, digest.Append([]Centroid{{3, 2}, {2, 1}, {5, 1}}))
+	require.Equal(t, 3, digest.sorted)
+	require.Equal(t, []Centroid{{1, 1}, {2, 1}, {3, 1}, {3, 2}, {5, 1}}, digest.Distribution().Centroids)
+}

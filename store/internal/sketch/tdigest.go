@@ -78,6 +78,10 @@ func (t *TDigest) put(i int, c Centroid) {
 	le.PutUint64(b[8:], math.Float64bits(c.Weight))
 }
 
+func (t *TDigest) mean(i int) float64 {
+	return math.Float64frombits(le.Uint64(t.view(uint64(i) * centroidBytes)))
+}
+
 func appendCentroids(dst []Centroid, data []byte) []Centroid {
 	for f := fields(data); len(f) > 0; {
 		dst = append(dst, Centroid{f.float(), f.float()})
@@ -105,6 +109,9 @@ func (t *TDigest) Append(centroids []Centroid) error {
 	}
 	t.resize(max(t.size, uint64(t.Len()+len(centroids)*centroidBytes)))
 	for _, c := range centroids {
+		if t.sorted == t.state.Centroids && (t.sorted == 0 || t.mean(t.sorted-1) <= c.Mean) {
+			t.sorted++
+		}
 		t.push(c)
 	}
 	return nil
