@@ -1,6 +1,7 @@
 package availability
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,5 +32,35 @@ func TestMixedClusterRefusesNewTypes(t *testing.T) {
 		alone.Must("RENAME", "doc", key)
 		require.Contains(t, alone.Do("MIGRATE", current.Host, current.Port, key, 0, 60_000), "needs release 0.3.0")
 		require.Equal(t, "[1]", alone.Must("JSON.GET", key))
+	})
+}
+
+// An earlier release joins a cluster that already holds new types. They stay readable, and stay where they are.
+func TestMixedClusterKeepsNewTypes(t *testing.T) {
+	sinceSecondRelease(t, func(t *testing.T, version string) {
+		c := proc.NewCluster(t)
+		c.StartNodes(3)
+		c.Create(0)
+		c.AwaitReady()
+		source, target := c.Nodes[0], c.Nodes[1]
+		const small, large = "{b}small", "{f}large" // both in the first third of the slots
+		source.MustRetry("JSON.SET", small, "$", "[1]")
+		source.Must("ARSET", large, 0, strings.Repeat("x", 1<<20))
+
+		c.Program = proc.ReleaseOf(t, version)
+		old := c.NewNode().Start()
+		source.Must("CLUSTER", "MEET", old.Host, old.Port)
+		for missing, n := range map[string]*proc.Node{"{b}": source, "{c}": target} {
+			n.Await("refuses the new types", func() bool { return strings.Contains(n.Do("JSON.GET", missing), "needs release 0.3.0") })
+		}
+		for i, key := range []string{small, large} {
+			s := source.Must("CLUSTER", "KEYSLOT", key)
+			source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", s, s, "NODE", target.ID)
+			source.Await("the target has refused the slot", func() bool {
+				return strings.Count(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "needs release 0.3.0") > i
+			})
+		}
+		require.Equal(t, "[1]", source.Must("JSON.GET", small))
+		require.Equal(t, "1", source.Must("ARLEN", large))
 	})
 }

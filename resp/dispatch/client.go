@@ -25,6 +25,8 @@ type client struct {
 	out     *resp.Writer
 	trusted bool // the link to our primary, or a loader: no gates, no routing, its effects are not sent on
 	local   bool // see Local
+	// replayer marks the client of a Replayer, which is trusted but brings new data into the shard.
+	replayer bool
 
 	isLink  atomic.Bool // forwarding.link is set
 	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone

@@ -18,7 +18,7 @@ type Replayer struct {
 // NewReplayer returns a Replayer.
 func (d *Dispatcher) NewReplayer() *Replayer {
 	r := &Replayer{Units: d.NewUnits()}
-	r.client.w, r.client.out, r.client.trusted = r.w, &r.out, true
+	r.client.w, r.client.out, r.client.trusted, r.client.replayer = r.w, &r.out, true, true
 	r.client.sess.Init(0, d.acl.Default(), session.Primary|session.Internal)
 	r.out.Proto = 2
 	r.w.client = &r.client
@@ -29,6 +29,9 @@ func (d *Dispatcher) NewReplayer() *Replayer {
 // Replay runs one command; encoded is argv in RESP. REQUIRES: it is called within Run, on the slots of the command's keys.
 func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) error {
 	w, ctx := r.w, &r.w.ctx
+	if cmd.Flags&command.NewFormat != 0 && w.MixedReleases() { // a replica of this node might lose the value
+		return resp.ErrMixedReleases
+	}
 	db, off := w.txn.DB(), ctx.Effects.Off
 	r.client.sess.Select(db)
 	r.out.Truncate(0)
