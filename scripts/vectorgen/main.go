@@ -16,6 +16,7 @@ func main() {
 	bitwise("orAVX2", VPOR)
 	bitwise("xorAVX2", VPXOR)
 	bitwise("andNotAVX2", func(b, a, dst Op) { VPANDN(a, b, dst) })
+	bitwise("notAVX2", func(b, a, dst Op) { VPCMPEQB(b, b, b); VPXOR(b, a, dst) })
 	fold("foldAndAVX2", VPAND, false)
 	fold("foldOrAVX2", VPOR, false)
 	fold("foldXorAVX2", VPXOR, false)

@@ -109,9 +109,9 @@ func CombineBits(op BitOp, dst, src []byte) {
 		CombineBitsInto(op, dst, dst, src)
 		return
 	}
-	for i := 0; i < len(dst); i += stride {
-		part := dst[i:min(i+stride, len(dst))]
-		CombineBitsInto(BitXor, part, allOnes[:len(part)], src[min(i, len(src)):min(i+stride, len(src))])
+	vector.Combine(vector.Not, dst[:len(src)], src, src)
+	for rest := dst[len(src):]; len(rest) > 0; {
+		rest = rest[copy(rest, allOnes[:]):]
 	}
 }
 

@@ -307,18 +307,31 @@ func (h *HLL) ToDense() bool {
 
 // MergeInto raises the registers in to those of h; false: the runs are corrupt.
 func (h HLL) MergeInto(to *HLLRegisters) bool {
-	if !h.Dense() {
-		return h.eachRun(func(first int, run hllRun) {
-			if run.value == 0 {
-				return
-			}
-			for i := range run.n {
-				to[first+i] = max(to[first+i], run.value)
-			}
-		})
+	if h.Dense() {
+		vector.UnpackMax(to[:], h.b[hllHeader:hllDenseSize])
+		return true
 	}
-	vector.UnpackMax(to[:], h.b[hllHeader:hllDenseSize])
-	return true
+	next := 0 // eachRun without its two calls per run
+	for b := h.b[hllHeader:]; len(b) > 0; b = b[1:] {
+		switch c := b[0]; {
+		case c >= 0x80:
+			end := next + int(c&3) + 1
+			if end > len(to) {
+				return false
+			}
+			for ; next < end; next++ {
+				to[next] = max(to[next], c>>2&31+1)
+			}
+		case c < 0x40:
+			next += int(c) + 1
+		case len(b) == 1:
+			return false
+		default:
+			b = b[1:]
+			next += int(c&63)<<8 + int(b[0]) + 1
+		}
+	}
+	return next == len(to)
 }
 
 // SetDenseRegisters sets all registers, in place. REQUIRES: Dense.

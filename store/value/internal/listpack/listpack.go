@@ -338,7 +338,18 @@ func (p Pack) LastIndex(i int, s []byte) int {
 }
 
 // Append adds s behind the last element.
-func (p Pack) Append(s []byte) Pack { return p.Insert(p.End(), s) }
+func (p Pack) Append(s []byte) Pack {
+	count := binary.LittleEndian.Uint16(p[4:])
+	if len(s) == 0 || len(s) > shortStringMax || s[0] <= '9' || count == countMax {
+		return p.Insert(p.End(), s)
+	}
+	// The usual element, a short string that is no number, takes the place of the end mark.
+	p = append(slices.Grow(p, len(s)+2)[:p.End()], shortString|byte(len(s)))
+	p = append(append(p, s...), byte(len(s)+1), endMark)
+	binary.LittleEndian.PutUint32(p, uint32(len(p)))
+	binary.LittleEndian.PutUint16(p[4:], count+1)
+	return p
+}
 
 // AppendInt is Append of a number.
 func (p Pack) AppendInt(n int64) Pack { return p.InsertInt(p.End(), n) }

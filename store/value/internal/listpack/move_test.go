@@ -31,7 +31,11 @@ func TestMoveSearchAndWithinAgreeWithASlice(t *testing.T) {
 			model[i] = element()
 			longest = max(longest, len(model[i]))
 		}
-		p := pack(model)
+		p, inserted := pack(model), New(nil)
+		for _, s := range model {
+			inserted = inserted.Insert(inserted.End(), []byte(s))
+		}
+		require.Equal(t, inserted, p)
 		require.True(t, p.Within(longest))
 		require.False(t, p.Within(longest-1))
 

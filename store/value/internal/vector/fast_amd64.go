@@ -34,6 +34,8 @@ func combineFast(op Op, dst, a, b []byte) (done int) {
 			orAVX2(to, x, y, n)
 		case Xor:
 			xorAVX2(to, x, y, n)
+		case Not:
+			notAVX2(to, x, y, n)
 		default:
 			andNotAVX2(to, x, y, n)
 		}

@@ -17,6 +17,9 @@ func xorAVX2(dst *byte, a *byte, b *byte, n int)
 func andNotAVX2(dst *byte, a *byte, b *byte, n int)
 
 //go:noescape
+func notAVX2(dst *byte, a *byte, b *byte, n int)
+
+//go:noescape
 func foldAndAVX2(dst *byte, operands *[]byte, count int, at int, n int)
 
 //go:noescape

@@ -136,6 +136,43 @@ loop:
 	VZEROUPPER
 	RET
 
+// func notAVX2(dst *byte, a *byte, b *byte, n int)
+// Requires: AVX, AVX2
+TEXT ·notAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ a+8(FP), CX
+	MOVQ b+16(FP), DX
+	MOVQ n+24(FP), BX
+
+loop:
+	VMOVDQU  (CX), Y0
+	VMOVDQU  (DX), Y1
+	VPCMPEQB Y1, Y1, Y1
+	VPXOR    Y1, Y0, Y0
+	VMOVDQU  Y0, (AX)
+	VMOVDQU  32(CX), Y0
+	VMOVDQU  32(DX), Y1
+	VPCMPEQB Y1, Y1, Y1
+	VPXOR    Y1, Y0, Y0
+	VMOVDQU  Y0, 32(AX)
+	VMOVDQU  64(CX), Y0
+	VMOVDQU  64(DX), Y1
+	VPCMPEQB Y1, Y1, Y1
+	VPXOR    Y1, Y0, Y0
+	VMOVDQU  Y0, 64(AX)
+	VMOVDQU  96(CX), Y0
+	VMOVDQU  96(DX), Y1
+	VPCMPEQB Y1, Y1, Y1
+	VPXOR    Y1, Y0, Y0
+	VMOVDQU  Y0, 96(AX)
+	ADDQ     $0x00000080, AX
+	ADDQ     $0x00000080, CX
+	ADDQ     $0x00000080, DX
+	DECQ     BX
+	JNZ      loop
+	VZEROUPPER
+	RET
+
 // func foldAndAVX2(dst *byte, operands *[]byte, count int, at int, n int)
 // Requires: AVX, AVX2
 TEXT ·foldAndAVX2(SB), NOSPLIT, $0-40

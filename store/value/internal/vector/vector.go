@@ -19,6 +19,7 @@ const (
 	Or
 	Xor
 	AndNot // a &^ b
+	Not    // ^a
 	Once   // the bits that exactly one operand has; only for Fold
 )
 
@@ -47,12 +48,14 @@ func (op Op) apply(a, b uint64) uint64 {
 		return a | b
 	case Xor:
 		return a ^ b
+	case Not:
+		return ^a
 	default:
 		return a &^ b
 	}
 }
 
-// Fold sets dst to the combination of all operands in one pass. REQUIRES: op is not AndNot; there are at least two operands,
+// Fold sets dst to the combination of all operands in one pass. REQUIRES: op is And, Or, Xor or Once; there are at least two operands,
 // and none is shorter than dst or overlaps it.
 func Fold(op Op, dst []byte, operands [][]byte) {
 	foldPortable(op, dst, operands, foldFast(op, dst, operands))

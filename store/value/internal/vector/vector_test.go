@@ -40,6 +40,7 @@ func TestCombine(t *testing.T) {
 	for op, each := range map[Op]func(a, b byte) byte{
 		And: func(a, b byte) byte { return a & b }, Or: func(a, b byte) byte { return a | b },
 		Xor: func(a, b byte) byte { return a ^ b }, AndNot: func(a, b byte) byte { return a &^ b },
+		Not: func(a, _ byte) byte { return ^a },
 	} {
 		eachLength(t, func(n int, random func(int) []byte) {
 			a, b, want, fast, portable := random(n), random(n), random(n), random(n), random(n)
