@@ -315,6 +315,13 @@ func TestEndpointForwardsCommands(t *testing.T) {
 			require.Len(t, a.next(), []int{size, len("OK")}[i/20])
 		}
 	})
+	run("command logs", func(t *testing.T, a, _ plainClient) {
+		large := strings.Repeat("x", 2<<20)
+		a.want("OK|OK|OK|OK|2", "COMMANDLOG RESET large-request", "CLIENT SETNAME web", "SET {a}log "+large, "SET {c}log "+large, "COMMANDLOG LEN large-request")
+		for count, want := range map[string]int{"-1": 2, "1": 1} {
+			assert.Equal(t, want, strings.Count(a.do("COMMANDLOG GET "+count+" large-request"), a.Conn().LocalAddr().String()+" web]"))
+		}
+	})
 	run("a long array", func(t *testing.T, a, b plainClient) {
 		member := strings.Repeat("m", 1000)
 		a.want("1", "SADD {a}many-times "+member)
@@ -479,6 +486,8 @@ func TestEndpointOfOneShard(t *testing.T) {
 		c.want("2|2|2", "RPUSH l b a", "SORT l BY * STORE sorted", "DEL l a")
 	}
 	require.Equal(t, "-"+string(resp.ErrCrossSlot), primary.Do("MGET", "a", "b"))
+
+	f.dial(entry).want("0", "CLIENT KILL TYPE master")
 
 	// A frozen primary closes no socket, so only the view tells that its replies will not come.
 	c := f.dial(entry)

@@ -217,7 +217,7 @@ func directives() []*directive {
 			"No warning stops the node."),
 		integer("shutdown-timeout", "", number, 0, math.MaxInt32, 10, mutable,
 			func(v *Values) *int64 { return &v.ShutdownTimeout },
-			"Seconds that a shutdown waits for replicas to catch up."),
+			"Seconds that a shutdown waits for replicas to catch up, and again for the replies of forwarded requests."),
 		shutdownDirective("shutdown-on-sigint", "", mutable|multi,
 			func(v *Values) *ShutdownFlags { return &v.ShutdownOnSigint },
 			"Options of the SHUTDOWN that SIGINT causes."),
