@@ -227,7 +227,7 @@ func (k *link) replied(res result) {
 	case !k.ready:
 		k.loginReplied(reply)
 	case reply[0] == byte(resp.KindPush):
-		k.pushed(Reply(reply).Value().Elems)
+		k.pushed(reply.Value().Elems)
 	case reply[0] == dispatch.LinkDeclined:
 		if reason := resp.Error(reply[1 : len(reply)-2]); reason == dispatch.LinkClosing {
 			k.fail(reason)
