@@ -169,11 +169,9 @@ func lzfDecompress(dst, src []byte) error {
 			return errLZF
 		}
 		if n <= 8 && o-from < 32 { // a wide load would wait for the recent stores that it spans
-			to := dst[o : o+n]
-			for k, c := range dst[from : from+n] {
-				to[k] = c
+			for end := o + n; o < end; o, from = o+1, from+1 { // the ranges may overlap, which repeats the source
+				dst[o] = dst[from]
 			}
-			o += n
 			continue
 		}
 		if n <= 8 && len(dst)-o >= 8 {
