@@ -33,30 +33,32 @@ func (s *Store) checkLocked(st *stripe) {
 		entries++
 		asked += int64(entrySize(b))
 	}
-	table := func(tab *table, from int, p *part) (keys, volatile, sum int64) {
-		deep, least := int32(0), int64(math.MaxInt64)
-		must(len(tab.dir) == 1<<tab.bits, "directory of %d for %d bits", len(tab.dir), tab.bits)
-		for i := from; i < len(tab.dir); {
-			g := st.seg(tab.dir[i])
-			first, n := tab.places(g)
-			must(first == i, "segment %d of slot %d stands at %d", g.prefix, tab.slot, i)
-			must(g.slot == tab.slot && int32(g.space) == tab.space, "segment of another table")
-			must(g.n <= g.cap && segHeader+8*int(g.cap) <= st.tables.Size(tab.dir[i]), "segment overfull")
-			if g.depth == tab.bits {
+	directories := 0
+	table := func(tab *table, space, from int, p *part) (keys, volatile, sum int64) {
+		deep, least, bits, sl := int32(0), int64(math.MaxInt64), st.bitsOf(tab), tab.slot()
+		d := st.directoryOf(tab)
+		for i := from; i < 1<<bits; {
+			r := st.refAt(tab, i)
+			g := st.seg(r)
+			n := 1 << (bits - g.depth)
+			must(int(g.prefix)*n == i, "segment %d of slot %d stands at %d", g.prefix, sl, i)
+			must(g.slot == sl && int(g.space) == space, "segment of another table")
+			must(g.n <= g.cap && segHeader+8*int(g.cap) <= st.tables.Size(r), "segment overfull")
+			if g.depth == bits {
 				deep++
 			}
-			for j := i; j < i+n; j++ {
-				must(tab.dir[j] == tab.dir[i], "directory gap")
-				must(tab.next == nil || j == i || tab.next[len(tab.dir)+j] == never, "a bound beside its place")
+			for j := i + 1; j < i+n; j++ {
+				must(d.refs[j] == r, "directory gap")
+				must(d.next[len(d.refs)+j] == never, "a bound beside its place")
 			}
 			segments++
-			bound, vol, last := tab.bound(g), uint16(0), uint64(0)
+			bound, vol, last := st.bound(tab, g), uint16(0), uint64(0)
 			for _, w := range g.all() {
 				b := st.entryAt(w)
 				key := entryKey(b)
 				h := s.hash(key)
-				must(slot.Of(key) == tab.slot, "key %q in slot %d", key, tab.slot)
-				must(tagOf(h, g.depth) == w>>48 && h>>(64-tab.bits) >= uint64(i) && h>>(64-tab.bits) < uint64(i+n), "key %q at the wrong hash", key)
+				must(slot.Of(key)&s.slotMask == sl, "key %q in slot %d", key, sl)
+				must(tagOf(h, g.depth) == w>>48 && h>>(64-bits) >= uint64(i) && h>>(64-bits) < uint64(i+n), "key %q at the wrong hash", key)
 				must(w>>48 >= last, "words out of order")
 				last = w >> 48
 				must(s.snap != nil || p == nil || entryFlags(b)&flagMark == s.mark, "key %q has a stale mark", key)
@@ -69,20 +71,22 @@ func (s *Store) checkLocked(st *stripe) {
 				}
 				countEntry(b)
 			}
-			must(vol == g.volatile, "slot %d: %d volatile keys counted as %d", tab.slot, vol, g.volatile)
+			must(vol == g.volatile, "slot %d: %d volatile keys counted as %d", sl, vol, g.volatile)
 			keys += int64(g.n)
 			volatile += int64(vol)
 			least = min(least, bound)
 			i += n
 		}
-		must(from > 0 || deep == tab.deep, "slot %d: %d deep segments counted as %d", tab.slot, deep, tab.deep)
-		must(keys == int64(tab.keys), "slot %d: %d keys counted as %d", tab.slot, keys, tab.keys)
-		must(p == nil || tab.next == nil || tab.next[1] == least, "slot %d: least bound %d kept as %d", tab.slot, least, tab.next)
-		if p != nil && p.next != nil {
-			must(p.next[p.position(tab.slot, s.stripeBits)] <= least, "slot %d: its bound is later than its keys", tab.slot)
-		} else {
-			must(p == nil || least == never, "slot %d: bounds without a part's", tab.slot)
+		if d != nil {
+			directories++
+			must(bits > 0 && len(d.refs) == 1<<bits, "directory of %d for %d bits", len(d.refs), bits)
+			must(from > 0 || deep == d.deep, "slot %d: %d deep segments counted as %d", sl, deep, d.deep)
+			must(from > 0 || keys == int64(d.keys), "slot %d: %d keys counted as %d", sl, keys, d.keys)
+			must(d.next[1] == tab.bound, "slot %d: bound %d, but %d in the directory", sl, tab.bound, d.next[1])
 		}
+		must(p == nil || tab.bound == least, "slot %d: least bound %d kept as %d", sl, least, tab.bound)
+		must(p == nil || least == never || p.timed() != nil, "slot %d: a bound in a part that is not timed", sl)
+		must(p == nil || s.hidden(space) || least >= st.nextExpire.Load(), "nextExpire %d is later than %d", st.nextExpire.Load(), least)
 		return
 	}
 	for space := range st.parts {
@@ -91,26 +95,26 @@ func (s *Store) checkLocked(st *stripe) {
 			continue
 		}
 		var keys, volatile, sum int64
-		for _, tab := range p.tables {
-			if tab != nil {
-				k, v, x := table(tab, 0, p)
+		tables := s.tablesOf(p)
+		for i := range tables {
+			if tab := &tables[i]; tab.used() {
+				k, v, x := table(tab, space, 0, p)
 				must(k > 0, "an empty table is kept")
-				must(p.table(tab.slot, s.stripeBits) == tab, "slot %d: its table is unreachable", tab.slot)
-				must(s.occupancyOf(space).next(int(tab.slot), nil) == int(tab.slot), "slot %d is not marked as occupied", tab.slot)
+				must(s.table(p, tab.slot()) == tab, "slot %d: its table is unreachable", tab.slot())
+				must(s.nextOccupied(space, int(tab.slot()), nil) == int(tab.slot()), "slot %d is not marked as occupied", tab.slot())
 				keys, volatile, sum = keys+k, volatile+v, sum+x
 			}
 		}
-		must(keys == p.keys.Load() && volatile == p.volatile.Load() && sum == p.sumExpire.Load(),
-			"space %d: %d keys, %d volatile counted as %d, %d", space, keys, volatile, p.keys.Load(), p.volatile.Load())
-		for _, at := range p.next {
-			must(s.hidden(space) || at >= st.nextExpire.Load() || at == never, "nextExpire %d is later than %d", st.nextExpire.Load(), at)
-		}
+		must(keys == p.keys() && volatile == p.volatile() && (p.timed() == nil || sum == p.timed().sumExpire.Load()),
+			"space %d: %d keys, %d volatile counted as %d, %d", space, keys, volatile, p.keys(), p.volatile())
 	}
 	var garbage int64
 	for _, tab := range st.garbage {
-		k, _, _ := table(tab.table, tab.reaped, nil)
+		k, _, _ := table(&tab.table, tab.space, tab.reaped, nil)
+		must(k == int64(tab.keys), "slot %d: %d detached keys counted as %d", tab.slot(), k, tab.keys)
 		garbage += k
 	}
+	must(directories == len(st.directories)-len(st.freeDirectories), "%d directories of %d handles", directories, len(st.directories))
 	must(garbage == st.garbageKeys.Load(), "%d detached keys counted as %d", garbage, st.garbageKeys.Load())
 	for i := range st.retired.n.Load() {
 		ref, _ := st.retired.at(i)

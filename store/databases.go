@@ -2,19 +2,14 @@ package store
 
 import "github.com/sextantdb/sextant/store/slot"
 
-// A database in use has a part in each stripe where it has keys, with a table pointer and an expiry bound for up to every slot. As
-// much as the parts of exemptDatabases full databases take (4 MB) is a fixed cost of the process: those parts are not counted, and
+// A database in use has a part in each stripe where it has keys, with a table for up to every slot. As much as the parts of
+// exemptDatabases full databases take (4 MB with slots) is a fixed cost of the process: those parts are not counted, and
 // stay when their last key is deleted, so that the next key does not allocate them again. Further parts count as used memory and
 // are freed with their last key, which lets eviction recover them.
-const (
-	exemptDatabases  = 16
-	partBytesPerSlot = 16
-)
+const exemptDatabases = 16
 
 // countedPartBytes is the size of st's parts beyond the exempt ones. REQUIRES: the stripe's lock.
-func (s *Store) countedPartBytes(st *stripe) int64 {
-	return max(st.fixedBytes-exemptDatabases*(partHeaderBytes+int64(partBytesPerSlot*slot.Count)>>s.stripeBits), 0)
-}
+func (s *Store) countedPartBytes(st *stripe) int64 { return max(st.fixedBytes-s.exemptBytes, 0) }
 
 // usedBy is st's current share of UsedBytes. REQUIRES: the stripe's lock.
 func (s *Store) usedBy(st *stripe) int64 {

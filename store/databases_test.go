@@ -9,7 +9,7 @@ import (
 )
 
 func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
-	const databases, stripes, partBytes = 100, 4, partBytesPerSlot * slot.Count / 4
+	const databases, stripes, fullPartBytes = 100, 4, tableBytes * slot.Count / 4
 	key, other := []byte("{k}1"), []byte("{k}2")
 	inEachDB := func(f func(*Txn)) func(*Txn) {
 		return func(x *Txn) {
@@ -45,11 +45,11 @@ func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
 					x.SetString(key, key, 2000)
 					// Give the part the size that it has after keys in all of its slots.
 					_, st := x.tableOf(slot.Of(key))
-					for p := st.parts[x.space].Load(); len(p.tables) < slot.Count/stripes; {
+					for p := st.parts[x.space].Load().slotted(); len(p.tables) < slot.Count/stripes; {
 						s.growPart(st, p)
 					}
 				}))
-				require.Greater(t, s.UsedBytes(), int64((databases-exemptDatabases)*partBytes))
+				require.Greater(t, s.UsedBytes(), int64((databases-exemptDatabases)*fullPartBytes))
 				run(remove)
 				require.Zero(t, s.TotalKeys())
 				require.Zero(t, s.UsedBytes())

@@ -17,7 +17,7 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 		moved, more = moved+n, more || m
 		n, m = st.tables.Defrag(budget, func(r arena.Ref) bool { return t.s.moveSegment(st, r) })
 		moved, more = moved+n, more || m
-		more = st.retired.n.Load() == 0 && st.repack(budget) || more // it would miss retired objects
+		more = st.retired.n.Load() == 0 && t.s.repack(st, budget) || more // it would miss retired objects
 		st.values.trim()
 		if st.entries.Stats().Blocks == 0 {
 			st.entries.Trim()
@@ -42,16 +42,12 @@ func (s *Store) moveEntry(st *stripe, r arena.Ref) bool {
 
 func (s *Store) moveSegment(st *stripe, r arena.Ref) bool {
 	g := st.seg(r)
-	p := st.parts[g.space].Load()
-	if p == nil {
-		return false
-	}
-	tab := p.table(g.slot, s.stripeBits)
+	tab := s.table(st.parts[g.space].Load(), g.slot)
 	if tab == nil {
 		return false
 	}
-	first, _ := tab.places(g)
-	if tab.dir[first] != r {
+	first, linked := st.segmentOf(tab, g.firstHash())
+	if linked != r {
 		return false
 	}
 	st.resizeSegment(tab, first, int(g.n))

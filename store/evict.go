@@ -221,9 +221,9 @@ func (s *Store) Evictable(p Policy) bool {
 
 func (p *part) evictable(by Policy) int64 {
 	if by.volatile() {
-		return p.volatile.Load()
+		return p.volatile()
 	}
-	return p.keys.Load()
+	return p.keys()
 }
 
 // evictable is how many keys of a stripe p may evict.
@@ -253,11 +253,11 @@ func (e *Evictor) Sample(t *Txn, n int) {
 			if p == nil || p.evictable(ev.policy) == 0 {
 				continue
 			}
-			reach := int(p.keys.Load())
+			tables, reach := t.s.tablesOf(p), int(p.keys())
 			if !ev.policy.random() {
-				reach = min(reach, sampleReach*reach/len(p.tables)+1)
+				reach = min(reach, sampleReach*reach/len(tables)+1)
 			}
-			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), p, ev.policy.volatile(), reach, t.s.hiddenSlots.Load())
+			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), tables, ev.policy.volatile(), reach, t.s.hiddenSlots.Load())
 			for _, b := range e.drawn {
 				e.offer(db, b, e.worth(st, b, t.now, ev))
 			}
@@ -288,29 +288,30 @@ const (
 	sampleReach = 2
 )
 
-// sample appends n entries of p, or fewer, but at least one: REQUIRES that there is one. From a random table on, up to reach keys are
+// sample appends n entries of tables, or fewer, but at least one: REQUIRES that there is one. From a random table on, up to reach keys are
 // passed by: as many as there are for a fair draw. The entries are neighbours, whose order is that of their hashes: the memory of n
 // random places would take far longer to come than all else that an eviction does.
-func (st *stripe) sample(into []block, n int, p *part, volatile bool, reach int, hidden *slot.Set) []block {
-	at, left, seen := st.random(len(p.tables)), st.random(reach), 0
+func (st *stripe) sample(into []block, n int, tables []table, volatile bool, reach int, hidden *slot.Set) []block {
+	at, left, seen := st.random(len(tables)), st.random(reach), 0
 	right := sampleRight
-	for tries, i := 0, 0; len(into) < n && i < 3*len(p.tables) && (tries < sampleTries || len(into) == 0); i++ {
-		if i == len(p.tables) && left >= 0 && seen > 0 {
+	for tries, i := 0, 0; len(into) < n && i < 3*len(tables) && (tries < sampleTries || len(into) == 0); i++ {
+		if i == len(tables) && left >= 0 && seen > 0 {
 			left %= seen
 		}
-		tab := p.tables[at]
-		if at++; at == len(p.tables) {
+		tab := &tables[at]
+		if at++; at == len(tables) {
 			at = 0
 		}
-		if tab == nil || volatile && tab.least() == never || hides(hidden, tab.slot) {
+		if !tab.used() || volatile && tab.bound == never || hides(hidden, tab.slot()) {
 			continue
 		}
-		seen += tab.keys
-		if left -= tab.keys; left >= 0 {
+		keys := st.keysOf(tab)
+		seen += keys
+		if left -= keys; left >= 0 {
 			continue
 		}
 		tries++
-		g := st.seg(tab.dir[st.random(len(tab.dir))])
+		g := st.seg(st.refAt(tab, st.random(1<<st.bitsOf(tab))))
 		if volatile && g.volatile == 0 {
 			g = st.volatileSegment(tab, g, &right)
 		}
@@ -335,18 +336,26 @@ func (st *stripe) sample(into []block, n int, p *part, volatile bool, reach int,
 // none. The bounds of expiry times lead there, past all that never had one. Where such keys have gone since, a bound has stayed:
 // right is for how many segments it may yet be set right, so that no sample takes long and the next ones have less to pass by.
 func (st *stripe) volatileSegment(tab *table, g *segment, right *int) *segment {
-	first, n := tab.places(g)
-	for _, part := range [2][2]int{{first + n, len(tab.dir)}, {0, first}} {
-		for i := tab.bounded(part[0]); i < part[1]; i = tab.bounded(i + n) {
-			g := st.seg(tab.dir[i])
+	correct := func(g *segment) {
+		if *right > 0 {
+			*right--
+			st.setBound(tab, g, st.fieldsBound(g))
+		}
+	}
+	d := st.directoryOf(tab)
+	if d == nil {
+		correct(g)
+		return nil
+	}
+	first, n := d.places(g)
+	for _, part := range [2][2]int{{first + n, len(d.refs)}, {0, first}} {
+		for i := d.bounded(part[0]); i < part[1]; i = d.bounded(i + n) {
+			g := st.seg(d.refs[i])
 			if g.volatile > 0 {
 				return g
 			}
-			if *right > 0 {
-				*right--
-				tab.setBound(i, st.fieldsBound(g))
-			}
-			_, n = tab.places(g)
+			correct(g)
+			_, n = d.places(g)
 		}
 	}
 	return nil

@@ -1,42 +1,64 @@
 package store
 
+import "github.com/sextantdb/sextant/store/arena"
+
 // Expiry times are found without an index of keys: each segment (a hundred keys or so) has
 // a lower bound of its keys' expiry times, each table the least of its segments' (a
-// tournament tree), each part one per table. A bound is exact after the segment was looked
+// tournament tree in its directory). A bound is exact after the segment was looked
 // through, and may be too early after keys were deleted or had their time put off; it is
 // never too late. So the cost is 16 bytes per segment, and a look through a segment per
 // bound that has come. The times at which fields of hashes expire are bounded with them: for a
 // segment, the first expiry of a hash's fields is as good as its own (fields.go).
 
 // bound is the lower bound of the expiry times in g.
-func (tab *table) bound(g *segment) int64 {
-	if tab.next == nil {
-		return never
+func (st *stripe) bound(tab *table, g *segment) int64 {
+	d := st.directoryOf(tab)
+	if d == nil {
+		return tab.bound
 	}
-	first, _ := tab.places(g)
-	return tab.next[len(tab.dir)+first]
+	first, _ := d.places(g)
+	return d.next[len(d.refs)+first]
 }
 
-// setBound sets the bound of the segment whose first place is i.
-func (tab *table) setBound(i int, at int64) {
-	i += len(tab.dir)
-	tab.next[i] = at
-	for i >>= 1; i > 0; i >>= 1 {
-		least := min(tab.next[2*i], tab.next[2*i+1])
-		if tab.next[i] == least {
-			return
+// setBound sets the bound of g.
+func (st *stripe) setBound(tab *table, g *segment, at int64) {
+	if d := st.directoryOf(tab); d != nil {
+		i, _ := d.places(g)
+		i += len(d.refs)
+		d.next[i] = at
+		for i >>= 1; i > 0; i >>= 1 {
+			at = min(d.next[2*i], d.next[2*i+1])
+			if d.next[i] == at {
+				return
+			}
+			d.next[i] = at
 		}
-		tab.next[i] = least
 	}
+	tab.bound = at
 }
 
-// bounded is the first place from i on whose segment has a bound; len(tab.dir) if there is none. REQUIRES: tab.next is not nil.
-func (tab *table) bounded(i int) int {
-	n := len(tab.dir)
+// earliest returns the segment of tab with the least bound.
+func (st *stripe) earliest(tab *table) *segment {
+	d := st.directoryOf(tab)
+	if d == nil {
+		return st.seg(st.refAt(tab, 0))
+	}
+	i := 1
+	for i < len(d.refs) {
+		if i *= 2; d.next[i] != d.next[i/2] {
+			i++
+		}
+	}
+	return st.seg(d.refs[i-len(d.refs)])
+}
+
+// bounded is the first place from i on whose segment has a bound; len(d.refs) if there is none.
+func (d *directory) bounded(i int) int {
+	n := len(d.refs)
 	if i >= n {
 		return n
 	}
-	for i += n; tab.next[i] == never; i++ { // on to the right, in as great steps as the tree allows
+	for i += n; d.next[i] == never; i++ { // on to the right, in as great steps as the tree allows
 		for ; i&1 == 1; i /= 2 {
 			if i == 1 {
 				return n
@@ -44,73 +66,44 @@ func (tab *table) bounded(i int) int {
 		}
 	}
 	for i < n {
-		if i *= 2; tab.next[i] == never {
+		if i *= 2; d.next[i] == never {
 			i++
 		}
 	}
 	return i - n
 }
 
-// least is the lower bound over the whole table.
-func (tab *table) least() int64 {
-	if tab.next == nil {
-		return never
-	}
-	return tab.next[1]
-}
-
 // noteExpire keeps counts and bounds right when the expiry time of the key at p changes.
 // The key must be in the table at the time.
-func (p *place) noteExpire(s *Store, from, to int64) {
+func (p *place) noteExpire(from, to int64) {
+	var keys, sum int64
 	if from != NoExpire {
-		p.seg.volatile--
-		p.part.volatile.Add(-1)
-		p.part.sumExpire.Add(-from)
-		if hides(p.st.hidden, p.tab.slot) {
-			p.part.hiddenVolatile.Add(-1)
+		keys, sum = -1, -from
+	}
+	if to != NoExpire {
+		keys, sum = keys+1, sum+to
+		p.lowerBound(to)
+	}
+	t := p.makeTimed()
+	t.sumExpire.Add(sum)
+	if keys != 0 {
+		p.seg.volatile += uint16(keys)
+		t.expiring.Add(keys)
+		if hides(p.st.hidden, p.slot) {
+			p.part.slotted().hiddenVolatile.Add(keys)
 		}
 	}
-	if to == NoExpire {
-		return
-	}
-	p.seg.volatile++
-	p.part.volatile.Add(1)
-	p.part.sumExpire.Add(to)
-	if hides(p.st.hidden, p.tab.slot) {
-		p.part.hiddenVolatile.Add(1)
-	}
-	p.lowerBound(s, to)
 }
 
 // lowerBound keeps the bounds right when the key at p, or a field of its value, expires at `to`.
-func (p *place) lowerBound(s *Store, to int64) {
-	tab := p.tab
-	if tab.next == nil {
-		if tab.next = tab.next0[:]; len(tab.dir) > 1 {
-			tab.next = make([]int64, 2*len(tab.dir))
-			p.st.goBytes += 16 * int64(len(tab.dir)-1)
-		}
-		for i := range tab.next {
-			tab.next[i] = never
-		}
-	}
-	if to >= tab.bound(p.seg) {
+func (p *place) lowerBound(to int64) {
+	if to >= p.st.bound(p.tab, p.seg) {
 		return
 	}
-	first, _ := tab.places(p.seg)
-	tab.setBound(first, to)
-	s.lowerNext(p, to)
-}
-
-func (s *Store) lowerNext(p *place, at int64) {
-	if p.part.next == nil {
-		p.part.resetBounds()
-		p.st.fixedBytes += 8 * int64(len(p.part.next))
-	}
-	i := p.part.position(p.slot, s.stripeBits)
-	p.part.next[i] = min(p.part.next[i], at)
-	if at < p.st.nextExpire.Load() {
-		p.st.nextExpire.Store(at)
+	p.makeTimed() // ActiveExpire skips other parts
+	p.st.setBound(p.tab, p.seg, to)
+	if to < p.st.nextExpire.Load() {
+		p.st.nextExpire.Store(to)
 	}
 }
 
@@ -138,20 +131,24 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 		for db := range t.s.databases {
 			space := int(t.s.spaces[db].Load())
 			p := st.parts[space].Load()
-			if p == nil || p.next == nil {
+			if p == nil || p.timed() == nil {
 				continue
 			}
-			for i := range p.next {
-				for p.next[i] < t.now && (p.tables[i] == nil || !t.s.Hidden(p.tables[i].slot) && !t.s.Held(p.tables[i].slot)) {
+			tables := t.s.tablesOf(p)
+			for i := range tables {
+				tab := &tables[i]
+				for tab.used() && tab.bound < t.now && !t.s.Hidden(tab.slot()) && !t.s.Held(tab.slot()) {
 					if budget <= 0 {
 						more = true
 						return
 					}
-					d, looked := t.expireSegment(st, p, space, i)
+					d, looked := t.expireSegment(st, space, tab)
 					deleted += d
 					budget -= looked
 				}
-				least = min(least, p.next[i])
+				if tab.used() {
+					least = min(least, tab.bound)
+				}
 			}
 		}
 		st.nextExpire.Store(least)
@@ -159,22 +156,13 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 	return deleted, more
 }
 
-// expireSegment looks through the segment of table i with the least bound, deletes what
+// expireSegment looks through the segment of tab with the least bound, deletes what
 // has expired and sets the bound right.
-func (t *Txn) expireSegment(st *stripe, p *part, space, i int) (deleted, looked int) {
-	tab := p.tables[i]
-	if tab == nil || tab.next == nil {
-		p.next[i] = never
-		return 0, 1
+func (t *Txn) expireSegment(st *stripe, space int, tab *table) (deleted, looked int) {
+	g := st.earliest(tab)
+	for _, w := range g.all() {
+		arena.Prefetch(uintptr(st.entryAt(w)))
 	}
-	d := 1
-	for d < len(tab.dir) { // the tree's way down to the least bound
-		if d *= 2; tab.next[d] != tab.next[d/2] {
-			d++
-		}
-	}
-	d -= len(tab.dir)
-	g := st.seg(tab.dir[d])
 	looked = 1 + int(g.n)
 	// Deleting may merge the segment away: collect first. (Most looks find a few.)
 	var due [segMax]uint64
@@ -194,8 +182,7 @@ func (t *Txn) expireSegment(st *stripe, p *part, space, i int) (deleted, looked 
 			least = min(least, at)
 		}
 	}
-	tab.setBound(d, least)
-	p.next[i] = tab.least()
+	st.setBound(tab, g, least)
 	for _, w := range due[:n] {
 		var pl place
 		b := st.entryAt(w)
@@ -256,7 +243,7 @@ func (t *Txn) setExpire(p *place, at int64) {
 	b, old := p.b, entryExpire(p.b)
 	if old != NoExpire && at != NoExpire {
 		put64(b, entryHeader, uint64(at))
-		p.noteExpire(t.s, old, at)
+		p.noteExpire(old, at)
 		return
 	}
 	off, keyLen := keyAt(b)
@@ -284,5 +271,5 @@ func (t *Txn) setExpire(p *place, at int64) {
 	if at != NoExpire {
 		put64(b, entryHeader, uint64(at))
 	}
-	p.noteExpire(t.s, old, at)
+	p.noteExpire(old, at)
 }

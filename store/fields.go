@@ -62,7 +62,7 @@ func (s *Store) noteFields(p *place) {
 		if !s.timed.Load() {
 			s.timed.Store(true)
 		}
-		p.lowerBound(s, at)
+		p.lowerBound(at)
 	}
 }
 

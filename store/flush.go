@@ -19,13 +19,13 @@ func (t *Txn) FlushDB(db int) (n int64) {
 		if p == nil {
 			return
 		}
-		n += p.keys.Load()
-		for _, tab := range p.tables {
-			if tab != nil {
-				t.detach(st, tab)
+		n += p.keys()
+		for _, tab := range t.s.tablesOf(p) {
+			if tab.used() {
+				t.detach(st, space, tab)
 			}
 		}
-		st.dropPart(space)
+		t.s.dropPart(st, space)
 	})
 	t.dirty += n
 	t.noteDatabase(db)
@@ -46,7 +46,7 @@ func (t *Txn) FlushAll() (n int64) {
 func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 	st := &t.s.stripes[sl&t.s.stripeMask]
 	for rec := range st.watches.All() {
-		if slot.OfString(rec.key) == sl {
+		if slot.OfString(rec.key)&t.s.slotMask == sl {
 			var p place
 			if t.s.findKey(&p, int(t.s.spaces[rec.db].Load()), []byte(rec.key)); p.b != nil && !t.expired(p.b) {
 				rec.version++
@@ -54,34 +54,31 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 		}
 	}
 	for db := range t.s.databases {
-		p := st.parts[t.s.spaces[db].Load()].Load()
-		if p == nil {
-			continue
-		}
-		tab := p.table(sl, t.s.stripeBits)
+		space := int(t.s.spaces[db].Load())
+		p := st.parts[space].Load()
+		tab := t.s.table(p, sl)
 		if tab == nil {
 			continue
 		}
-		n += int64(tab.keys)
-		p.keys.Add(-int64(tab.keys))
+		keys := int64(st.keysOf(tab))
+		n += keys
+		p.addKeys(-keys)
 		if hides(st.hidden, sl) {
 			p.addHidden(st, tab, -1)
 		}
-		for i := 0; i < len(tab.dir); {
-			g := st.seg(tab.dir[i])
+		st.eachSegment(tab, 0, func(_ arena.Ref, g *segment) bool {
 			if g.volatile > 0 {
+				p.timed().expiring.Add(-int64(g.volatile))
 				for _, w := range g.all() {
 					if at := entryExpire(st.entryAt(w)); at != NoExpire {
-						p.volatile.Add(-1)
-						p.sumExpire.Add(-at)
+						p.timed().sumExpire.Add(-at)
 					}
 				}
 			}
-			_, k := tab.places(g)
-			i += k
-		}
-		t.s.unlinkTable(st, p, tab)
-		t.detach(st, tab)
+			return true
+		})
+		t.detach(st, space, *tab)
+		t.s.unlinkTable(st, space, sl)
 		t.noteDatabase(db)
 	}
 	t.dirty += n
@@ -90,20 +87,22 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 
 // detached is a table that no space has any more.
 type detached struct {
-	*table
+	table
+	space  int
+	keys   int       // not freed yet
 	heldBy *Snapshot // the snapshot that was running, which may still need its entries
 	walked bool      // it has walked the table
-	reaped int       // Reclaim has freed the segments before this place of dir
+	reaped int       // Reclaim has freed the segments before this place
 }
 
 // detach hands an unlinked table to Reclaim, which retires the entries that a running snapshot still needs.
-func (t *Txn) detach(st *stripe, tab *table) {
-	gone := &detached{table: tab}
-	if sn := t.s.snap; sn != nil && sn.db[tab.space] != unsaved {
+func (t *Txn) detach(st *stripe, space int, tab table) {
+	gone := &detached{table: tab, space: space, keys: st.keysOf(&tab)}
+	if sn := t.s.snap; sn != nil && sn.db[space] != unsaved {
 		gone.heldBy = sn
 	}
 	st.garbage = append(st.garbage, gone)
-	st.garbageKeys.Add(int64(tab.keys))
+	st.garbageKeys.Add(int64(gone.keys))
 }
 
 // SwapDB exchanges two databases, O(watches). REQUIRES: BeginAll.
@@ -163,16 +162,16 @@ func (t *Txn) reclaim(budget int, background bool) (left int64) {
 
 // reap frees entries and segments of a detached table, and reports whether all are freed.
 func (t *Txn) reap(st *stripe, tab *detached, budget *int, background bool) bool {
-	for tab.reaped < len(tab.dir) {
+	for bits := st.bitsOf(&tab.table); tab.reaped < 1<<bits; {
 		if *budget <= 0 {
 			return false
 		}
-		r := tab.dir[tab.reaped]
+		r := st.refAt(&tab.table, tab.reaped)
 		g := st.seg(r)
 		for _, w := range g.all() {
 			b := st.entryAt(w)
-			if sn := t.s.snap; sn == tab.heldBy && sn.needs(b, int(tab.space)) {
-				sn.retire(st, arena.Ref(w&refMask), int(tab.space))
+			if sn := t.s.snap; sn == tab.heldBy && sn.needs(b, tab.space) {
+				sn.retire(st, arena.Ref(w&refMask), tab.space)
 				continue
 			}
 			if st.freeValue(b) != nil {
@@ -190,10 +189,9 @@ func (t *Txn) reap(st *stripe, tab *detached, budget *int, background bool) bool
 			st.lazyFreed.Add(int64(n))
 		}
 		*budget -= n + 1
-		_, places := tab.places(g)
-		tab.reaped += places
+		tab.reaped += 1 << (bits - g.depth)
 		st.freeSegment(r)
 	}
-	t.s.forgetTable(st, tab.table)
+	st.dropDirectory(&tab.table)
 	return true
 }

@@ -1,6 +1,9 @@
 package store
 
-import "github.com/sextantdb/sextant/store/slot"
+import (
+	"github.com/sextantdb/sextant/store/arena"
+	"github.com/sextantdb/sextant/store/slot"
+)
 
 // Hide replaces the set of hidden slots. Their keys are left out of Scan, Keys, RandomKey, VisibleKeys and VisibleCounts, and are
 // neither evicted nor actively expired. Lookups, writes and snapshots still see them. It may be called from any goroutine.
@@ -8,6 +11,9 @@ func (s *Store) Hide(slots slot.Set) {
 	old := s.hiddenSlots.Load()
 	if old == nil && slots.Empty() || old != nil && *old == slots {
 		return
+	}
+	if s.noSlots {
+		panic("store: Hide with Options.NoSlots")
 	}
 	if old == nil {
 		s.keysAtHide.Store(s.totals.keys.Load())
@@ -35,12 +41,13 @@ func (s *Store) recountHidden(st *stripe) {
 		if p == nil {
 			continue
 		}
-		for _, tab := range p.tables {
-			switch {
-			case tab == nil:
-			case hides(now, tab.slot) && !hides(was, tab.slot):
+		tables := s.tablesOf(p)
+		for i := range tables {
+			switch tab := &tables[i]; {
+			case !tab.used():
+			case hides(now, tab.slot()) && !hides(was, tab.slot()):
 				p.addHidden(st, tab, 1)
-			case hides(was, tab.slot) && !hides(now, tab.slot):
+			case hides(was, tab.slot()) && !hides(now, tab.slot()):
 				p.addHidden(st, tab, -1)
 			}
 		}
@@ -49,23 +56,24 @@ func (s *Store) recountHidden(st *stripe) {
 
 // addHidden adds a table's keys to the hidden counts, or subtracts them if sign is -1.
 func (p *part) addHidden(st *stripe, tab *table, sign int64) {
-	p.hiddenKeys.Add(sign * int64(tab.keys))
-	if tab.next == nil {
+	p.slotted().hiddenKeys.Add(sign * int64(st.keysOf(tab)))
+	if p.volatile() == 0 {
 		return
 	}
-	for i := 0; i < len(tab.dir); {
-		g := st.seg(tab.dir[i])
-		p.hiddenVolatile.Add(sign * int64(g.volatile))
-		_, n := tab.places(g)
-		i += n
-	}
+	st.eachSegment(tab, 0, func(_ arena.Ref, g *segment) bool {
+		p.slotted().hiddenVolatile.Add(sign * int64(g.volatile))
+		return true
+	})
 }
 
 // VisibleCounts is DBSize and Expires without the hidden slots. It takes no lock, so concurrent writes make it approximate.
 func (s *Store) VisibleCounts(db int) (keys, expires int64) {
+	if s.noSlots {
+		return s.DBSize(db), s.Expires(db)
+	}
 	s.eachPart(db, func(p *part) {
-		keys += max(p.keys.Load()-p.hiddenKeys.Load(), 0)
-		expires += max(p.volatile.Load()-p.hiddenVolatile.Load(), 0)
+		keys += max(p.keys()-p.slotted().hiddenKeys.Load(), 0)
+		expires += max(p.volatile()-p.slotted().hiddenVolatile.Load(), 0)
 	})
 	return keys, expires
 }

@@ -14,8 +14,10 @@ import (
 
 const t0 = int64(1_700_000_000_000)
 
-func open(t testing.TB) *store.Store {
-	s, err := store.New(store.Options{HashSeed: [2]uint64{3, 4}, RandSeed: 5})
+func open(t testing.TB) *store.Store { return openWith(t, false) }
+
+func openWith(t testing.TB, noSlots bool) *store.Store {
+	s, err := store.New(store.Options{HashSeed: [2]uint64{3, 4}, RandSeed: 5, NoSlots: noSlots})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	return s
@@ -200,12 +202,14 @@ func TestScanReturnsEveryKeyThatStays(t *testing.T) {
 		{"spread", "k%d", 3000, 3000, true},
 		{"one slot, growing", "{hot}%d", 1000, 20_000, true},
 		{"one slot, shrinking", "{hot}%d", 1000, 20_000, false},
+		{"no slots, growing", "k%d", 1000, 20_000, true},
+		{"no slots, shrinking", "k%d", 1000, 20_000, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if arena.Checked {
 				c.churn /= 5
 			}
-			s := open(t)
+			s := openWith(t, strings.HasPrefix(c.name, "no slots"))
 			fillStore(s, c.stay, "stay"+c.format, forever)
 			if !c.growNotStays {
 				fillStore(s, c.churn, c.format, forever)

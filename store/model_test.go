@@ -67,14 +67,15 @@ func itemOfImage(i *store.Image) item {
 
 // images collects a snapshot.
 type images struct {
-	t    *testing.T
-	seen model
+	t       *testing.T
+	seen    model
+	ignored slot.Slot // bits of Image.Slot that the store does not keep
 }
 
 func (c *images) add(i *store.Image) {
 	k := dbKey{i.DB, string(i.Key)}
 	require.NotContains(c.t, c.seen, k, "an entry came out twice")
-	require.Equal(c.t, slot.Of(i.Key), i.Slot)
+	require.Equal(c.t, slot.Of(i.Key)&^c.ignored, i.Slot&^c.ignored)
 	c.seen[k] = itemOfImage(i)
 }
 
@@ -89,6 +90,8 @@ type sim struct {
 	m   model
 	now int64
 	dbs int
+
+	slotMask slot.Slot // the bits of a slot that the store tells apart
 
 	shadow model // what is in the shadow; keys have the numbers of the databases they are for
 
@@ -108,11 +111,15 @@ type watching struct {
 	alive   bool
 }
 
-func newSim(t *testing.T, seed uint64, stripes int) *sim {
-	s, err := store.New(store.Options{PoolObjects: true, Databases: 3, Shadow: true, Stripes: stripes, HashSeed: [2]uint64{seed, 7}, RandSeed: seed})
+func newSim(t *testing.T, seed uint64, stripes int, noSlots bool) *sim {
+	s, err := store.New(store.Options{PoolObjects: true, Databases: 3, Shadow: true, Stripes: stripes, NoSlots: noSlots, HashSeed: [2]uint64{seed, 7}, RandSeed: seed})
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
-	return &sim{t: t, r: rand.New(rand.NewPCG(seed, 1)), s: s, m: model{}, shadow: model{}, now: 1_000_000, dbs: 3}
+	slotMask := slot.Slot(slot.Count - 1)
+	if noSlots {
+		slotMask = slot.Slot(stripes - 1)
+	}
+	return &sim{slotMask: slotMask, t: t, r: rand.New(rand.NewPCG(seed, 1)), s: s, m: model{}, shadow: model{}, now: 1_000_000, dbs: 3}
 }
 
 // key is one of many in one slot, or one of a few anywhere.
@@ -422,10 +429,10 @@ func (z *sim) rare(all func(), db int, key []byte) {
 		z.m = swapped
 	case 2:
 		all()
-		sl := slot.Of(key)
+		sl := slot.Of(key) & z.slotMask
 		x.DropSlot(sl)
 		for id, it := range z.m {
-			if slot.OfString(id.key) == sl {
+			if slot.OfString(id.key)&z.slotMask == sl {
 				if !z.dead(it) {
 					z.touch(id.db, []byte(id.key))
 				}
@@ -452,7 +459,7 @@ func (z *sim) rare(all func(), db int, key []byte) {
 			return
 		}
 		all()
-		z.got = &images{z.t, model{}}
+		z.got = &images{z.t, model{}, ^z.slotMask}
 		z.snap = x.Cut(z.got)
 		z.cut = maps.Clone(z.m)
 		z.slots = z.slots[:0]
@@ -550,7 +557,7 @@ func TestStoreIsTheModel(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			z := newSim(t, uint64(seed), 1<<(seed%4))
+			z := newSim(t, uint64(seed), 1<<(seed%4), seed%3 == 1)
 			for i := range steps {
 				z.step()
 				if i%2000 == 0 {

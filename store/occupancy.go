@@ -23,10 +23,11 @@ func (o *occupancy) add(sl slot.Slot) {
 	}
 }
 
-// next returns the first slot from sl on that may have keys and is in only, or slot.Count. A nil only means all slots.
-func (o *occupancy) next(sl int, only *slot.Set) int {
-	mask := ^uint64(0) << (sl & 63)
-	for i := sl >> 6; i < len(o); i, mask = i+1, ^uint64(0) {
+// nextOccupied returns the first slot from sl on that may have keys in a space and is in only, or slot.Count. A nil only means
+// all slots.
+func (s *Store) nextOccupied(space, sl int, only *slot.Set) int {
+	o, mask := s.occupancyOf(space), ^uint64(0)<<(sl&63)
+	for i := sl >> 6; i <= int(s.slotMask>>6); i, mask = i+1, ^uint64(0) {
 		word := o[i].Load() & mask
 		if word != 0 && only != nil {
 			word &= only[i]
@@ -54,7 +55,7 @@ func (t *Txn) visit(sl slot.Slot) (*table, *stripe) {
 // occupied reports whether any space that shares the bitmap of space has keys in sl.
 func (s *Store) occupied(st *stripe, space int, sl slot.Slot) bool {
 	for i := space % maxOccupancies; i < len(st.parts); i += maxOccupancies {
-		if p := st.parts[i].Load(); p != nil && p.table(sl, s.stripeBits) != nil {
+		if s.table(st.parts[i].Load(), sl) != nil {
 			return true
 		}
 	}

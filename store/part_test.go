@@ -13,26 +13,37 @@ import (
 )
 
 func TestDatabaseWithFewKeysIsSmall(t *testing.T) {
-	for _, keys := range []int{1, 20, 200, 2000} {
-		s, err := New(Options{Databases: 4, Stripes: 64})
+	for _, c := range []struct {
+		noSlots        bool
+		keys, overhead int // at most, per key
+	}{
+		{false, 1, 160}, {false, 200, 90}, {false, 20_000, 45},
+		{true, 1, 72}, {true, 20, 72}, {true, 200, 32}, {true, 20_000, 11},
+	} {
+		s, err := New(Options{Databases: 4, Stripes: 64, NoSlots: c.noSlots})
 		require.NoError(t, err)
 		var x Txn
 		x.BeginAll(s, 1000)
 		for range x.EachDB {
-			for i := range keys {
+			for i := range c.keys {
 				x.SetString([]byte("key:"+strconv.Itoa(i)), []byte("value"), 2000)
 			}
 		}
 		m := x.MemStats()
 		x.End()
 		s.Close()
-		require.LessOrEqual(t, (m.Directories+m.Tables.Block+m.Entries.Block)/4, int64(320*keys), "%d keys", keys)
+		require.LessOrEqual(t, (m.Directories+m.Tables.Block)/4, int64(c.overhead*c.keys), "%+v", c)
 	}
 }
 
 // Databases 0 and maxOccupancies share a bitmap. The number of keys swings, so that parts grow, probe and close gaps.
 func TestSparseKeyspaceMatchesAModel(t *testing.T) {
-	s, err := New(Options{Databases: maxOccupancies + 1, Stripes: 4})
+	t.Run("slots", func(t *testing.T) { compareSparseKeyspace(t, false) })
+	t.Run("no slots", func(t *testing.T) { compareSparseKeyspace(t, true) })
+}
+
+func compareSparseKeyspace(t *testing.T, noSlots bool) {
+	s, err := New(Options{Databases: maxOccupancies + 1, Stripes: 4, NoSlots: noSlots})
 	require.NoError(t, err)
 	defer s.Close()
 	r := rand.New(rand.NewPCG(1, 2))

@@ -1,6 +1,10 @@
 package store
 
-import "github.com/sextantdb/sextant/store/slot"
+import (
+	"math/bits"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
 
 // Flags change how Lookup looks.
 type Flags uint8
@@ -106,6 +110,9 @@ func (t *Txn) RandomKey() (Entry, bool) {
 	return Entry{}, false
 }
 
+// maxDrawBits bounds the correction for shallow segments in nthKey, and so the number of its draws.
+const maxDrawBits = 3
+
 // nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
 func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 	for i := range t.s.stripes {
@@ -114,24 +121,30 @@ func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 		if p == nil {
 			continue
 		}
-		if k := int(p.keys.Load()); n >= k && hidden == nil {
+		if k := int(p.keys()); n >= k && hidden == nil {
 			n -= k
 			continue
 		}
-		for _, tab := range p.tables {
-			if tab == nil || hides(hidden, tab.slot) {
+		tables := t.s.tablesOf(p)
+		for j := range tables {
+			tab := &tables[j]
+			if !tab.used() || hides(hidden, tab.slot()) {
 				continue
 			}
-			if n >= tab.keys {
-				n -= tab.keys
+			if keys := st.keysOf(tab); n >= keys {
+				n -= keys
 				continue
+			}
+			d := st.directoryOf(tab)
+			if d == nil {
+				return Entry{st.entryAt(st.seg(st.refAt(tab, 0)).all()[n]), t, st}
 			}
 			for {
-				// Directory places are equal shares of the hash; taking a segment only as
-				// often as it is full makes the keys equal.
-				g := st.seg(tab.dir[st.random(len(tab.dir))])
-				if j := st.random(max(segMax, int(g.n))); j < int(g.n) || len(tab.dir) == 1 {
-					return Entry{st.entryAt(g.all()[j%int(g.n)]), t, st}
+				// A segment is drawn once per place that it has. Accepting it in proportion to its keys per place makes all
+				// keys equally likely.
+				g := st.seg(d.refs[st.random(len(d.refs))])
+				if k := st.random(max(t.s.segMax, int(g.n)) << min(d.bits-g.depth, maxDrawBits)); k < int(g.n) {
+					return Entry{st.entryAt(g.all()[k]), t, st}
 				}
 			}
 		}
@@ -147,13 +160,13 @@ func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
 // Expired keys are passed over. It locks further stripes as it reaches them, and returns early
 // if one is busy. REQUIRES: the stripe of the cursor's slot is held. fn must not change the store.
 //
-// A cursor is the slot in the low 14 bits and above it a position in the order of hashes
+// A cursor is the slot in the low 14 bits (the stripe, with Options.NoSlots) and above it a position in the order of hashes
 // within the slot, bits reversed: positions are coarse where there are few keys, so that
 // they reverse to small numbers.
 func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uint64 {
-	sl, pos := int(cursor&(slot.Count-1)), reverse(cursor>>14)
-	for occupied := t.s.occupancyOf(t.space); ; sl, pos = sl+1, 0 {
-		next := occupied.next(sl, only)
+	slotBits := bits.Len16(t.s.slotMask)
+	for sl, pos := int(cursor&uint64(t.s.slotMask)), reverse(cursor>>slotBits); ; sl, pos = sl+1, 0 {
+		next := t.s.nextOccupied(t.space, sl, only)
 		if next == slot.Count {
 			return 0
 		}
@@ -166,7 +179,7 @@ func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uin
 		if tab, st := t.visit(slot.Slot(sl)); tab != nil {
 			for {
 				if count <= 0 {
-					return uint64(sl) | reverse(pos)<<14
+					return uint64(sl) | reverse(pos)<<slotBits
 				}
 				var seen int
 				seen, pos = st.scanStep(tab, pos, count, func(b block) {
@@ -189,18 +202,13 @@ func (t *Txn) tableOf(sl slot.Slot) (*table, *stripe) {
 	if invariants {
 		t.requireHeld(sl)
 	}
-	p := st.parts[t.space].Load()
-	if p == nil {
-		return nil, st
-	}
-	return p.table(sl, t.s.stripeBits), st
+	return t.s.table(st.parts[t.space].Load(), sl), st
 }
 
 // Keys visits every key of the current database that has not expired until fn returns
 // false (KEYS). REQUIRES: BeginAll. fn must not change the store.
 func (t *Txn) Keys(fn func(Entry) bool) {
-	occupied := t.s.occupancyOf(t.space)
-	for sl := occupied.next(0, nil); sl < slot.Count; sl = occupied.next(sl+1, nil) {
+	for sl := t.s.nextOccupied(t.space, 0, nil); sl < slot.Count; sl = t.s.nextOccupied(t.space, sl+1, nil) {
 		tab, st := t.visit(slot.Slot(sl))
 		if tab == nil {
 			continue
@@ -234,8 +242,8 @@ func (t *Txn) WalkSlot(sl slot.Slot, pos uint64, n int, fn func(Entry)) (next ui
 
 // CountInSlot is the number of keys of slot sl in the current database.
 func (t *Txn) CountInSlot(sl slot.Slot) int {
-	if tab, _ := t.tableOf(sl); tab != nil {
-		return tab.keys
+	if tab, st := t.tableOf(sl); tab != nil {
+		return st.keysOf(tab)
 	}
 	return 0
 }

@@ -27,7 +27,7 @@ func (st *stripe) repackDue() bool {
 }
 
 // repack continues st's walk for about budget keys and reports whether more remain. REQUIRES: no detached tables.
-func (st *stripe) repack(budget int) (more bool) {
+func (s *Store) repack(st *stripe, budget int) (more bool) {
 	r := &st.repacking
 	if r.limit == 0 {
 		if !st.repackDue() {
@@ -37,12 +37,12 @@ func (st *stripe) repack(budget int) (more bool) {
 		st.listFreeHandles(r.limit)
 	}
 	for ; r.space < len(st.parts); r.space, r.table, r.pos = r.space+1, 0, 0 {
-		for p := st.parts[r.space].Load(); p != nil && r.table < len(p.tables); {
+		for p := st.parts[r.space].Load(); p != nil && r.table < len(s.tablesOf(p)); {
 			if budget <= 0 {
 				return true
 			}
 			seen, next := 0, uint64(0)
-			if tab := p.tables[r.table]; tab != nil {
+			if tab := &s.tablesOf(p)[r.table]; tab.used() {
 				seen, next = st.scanStep(tab, r.pos, budget, st.repackEntry)
 			}
 			if budget, r.pos = budget-seen, next; next == 0 {

@@ -214,24 +214,21 @@ func (w *walker) walkSlot(pos *WalkPos) (done bool) {
 		return drained
 	}
 	for ; pos.space < len(sn.s.spaces); pos.space++ {
-		p := st.parts[pos.space].Load()
-		if p == nil || p.table(sl, sn.s.stripeBits) == nil {
+		if tab := sn.s.table(st.parts[pos.space].Load(), sl); tab == nil {
 			pos.pos = 0
-			continue
-		}
-		if !w.walk(p.table(sl, sn.s.stripeBits), &pos.pos) {
+		} else if !w.walk(tab, pos.space, &pos.pos) {
 			return false
 		}
 	}
 	for _, tab := range st.garbage {
-		if tab.slot != sl || tab.heldBy != sn || tab.walked {
+		if tab.slot() != sl || tab.heldBy != sn || tab.walked {
 			continue
 		}
 		if pos.detached != tab {
 			pos.detached, pos.pos = tab, 0
 		}
-		pos.pos = max(pos.pos, uint64(tab.reaped)<<(64-tab.bits)) // Reclaim has retired the entries before that
-		if !w.walk(tab.table, &pos.pos) {
+		pos.pos = max(pos.pos, uint64(tab.reaped)<<(64-st.bitsOf(&tab.table))) // Reclaim has retired the entries before that
+		if !w.walk(&tab.table, tab.space, &pos.pos) {
 			return false
 		}
 		tab.walked = true
@@ -253,13 +250,13 @@ type walker struct {
 }
 
 // walk goes through tab from pos until its end or the budget's.
-func (w *walker) walk(tab *table, pos *uint64) (done bool) {
+func (w *walker) walk(tab *table, space int, pos *uint64) (done bool) {
 	for {
 		if w.entries <= 0 || w.bytes <= 0 {
 			return false
 		}
 		// Near the budget of bytes go in small steps: each ends at a position.
-		seen, next := w.st.scanStep(tab, *pos, min(w.entries, 16), func(b block) { w.visit(b, w.slot, int(tab.space)) })
+		seen, next := w.st.scanStep(tab, *pos, min(w.entries, 16), func(b block) { w.visit(b, w.slot, space) })
 		if w.large {
 			return false
 		}

@@ -12,19 +12,19 @@ func (t *Txn) StaleKeys() (stale, volatile int64) {
 			if p == nil {
 				continue
 			}
-			n := p.volatile.Load()
+			n := p.volatile()
 			volatile += n
 			if n == 0 || st.nextExpire.Load() >= t.now {
 				continue
 			}
-			sample := st.sample(nil, int(min(n, staleSamples)), p, true, int(p.keys.Load()), nil)
+			sample := st.sample(nil, int(min(n, staleSamples)), t.s.tablesOf(p), true, int(p.keys()), nil)
 			var expired int64
 			for _, b := range sample {
 				if t.expired(b) {
 					expired++
 				}
 			}
-			stale += n * expired / int64(len(sample))
+			stale += n * expired / int64(max(len(sample), 1))
 		}
 	})
 	return stale, volatile

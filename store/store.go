@@ -38,20 +38,28 @@ type Options struct {
 	// size. The caller must then not use an Object after the Txn that stored or found it, nor store it under a second key,
 	// unless it is a Clone. By default Objects are ordinary Go values.
 	PoolObjects bool
+
+	// NoSlots keeps all keys of a stripe in one table, which saves memory outside a cluster. The methods that take a slot, and
+	// Image.Slot in a walk, then treat every key as belonging to the lowest slot of its stripe. Hide and SetHeld must not be used.
+	NoSlots bool
 }
 
 // Store is the keyspace. All access to keys goes through a Txn; Store's own methods need
 // no lock and may be called from anywhere, also while a Txn is open.
 type Store struct {
 	// Immutable after New.
-	databases  int
-	stripeBits uint
-	stripeMask uint16
-	seed       [2]uint64
-	arena      *arena.Arena
-	pool       *pool.Pool
-	stripes    []stripe
-	hints      *[slot.Count]tableHint
+	databases   int
+	stripeBits  uint
+	stripeMask  uint16
+	noSlots     bool
+	slotMask    slot.Slot // selects the bits of a key's slot that choose its table
+	segMax      int       // keys at which a segment splits
+	exemptBytes int64     // of a stripe's parts; see exemptDatabases
+	seed        [2]uint64
+	arena       *arena.Arena
+	pool        *pool.Pool
+	stripes     []stripe
+	hints       []tableHint // by slot & slotMask
 
 	occupancies []occupancy // see occupancyOf
 
@@ -95,13 +103,16 @@ type stripe struct {
 	values  largeValues // payloads beyond inlineMax
 	tables  arena.Heap  // segments of tables
 
+	directories     []directory // by the handle in table.root
+	freeDirectories []uint32    // unused handles
+
 	objects     []value.Object // by handle; nil is free
 	objectSizes []objectSize   // by handle; MemBytes as last asked
 	freeObjects []uint32       // free handles
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
-	goBytes     int64          // tables' directories and headers on Go's heap
-	fixedBytes  int64          // the parts, without their tables; see exemptDatabases
+	goBytes     int64          // of the directories
+	fixedBytes  int64          // of the parts; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
 	visitor      pool.Visitor // scratch
@@ -152,8 +163,14 @@ func New(o Options) (*Store, error) {
 		seed:       o.HashSeed,
 		arena:      arena.NewArena(),
 		stripes:    make([]stripe, o.Stripes),
-		hints:      new([slot.Count]tableHint),
+		noSlots:    o.NoSlots,
+		slotMask:   slot.Count - 1,
+		segMax:     segMax,
 	}
+	if o.NoSlots {
+		s.slotMask, s.segMax = s.stripeMask, smallSegMax
+	}
+	s.hints = make([]tableHint, s.slotMask+1)
 	s.pool = pool.New(s.arena)
 	numbers := o.Databases
 	if o.Shadow {
@@ -164,6 +181,7 @@ func New(o Options) (*Store, error) {
 	for n := o.Stripes; n > 1; n >>= 1 {
 		s.stripeBits++
 	}
+	s.exemptBytes = exemptDatabases * s.maxPartBytes()
 	for i := range s.spaces {
 		s.spaces[i].Store(int32(i))
 	}
@@ -218,13 +236,13 @@ func (s *Store) eachPart(db int, fn func(*part)) {
 
 // DBSize is the number of keys of a database, expired ones not yet removed included.
 func (s *Store) DBSize(db int) (n int64) {
-	s.eachPart(db, func(p *part) { n += p.keys.Load() })
+	s.eachPart(db, func(p *part) { n += p.keys() })
 	return n
 }
 
 // Expires is the number of keys of a database that have an expiry.
 func (s *Store) Expires(db int) (n int64) {
-	s.eachPart(db, func(p *part) { n += p.volatile.Load() })
+	s.eachPart(db, func(p *part) { n += p.volatile() })
 	return n
 }
 
@@ -232,9 +250,11 @@ func (s *Store) Expires(db int) (n int64) {
 func (s *Store) AvgTTL(db int, nowMs int64) int64 {
 	var n, sum int64
 	s.eachPart(db, func(p *part) {
-		v := p.volatile.Load()
-		n += v
-		sum += p.sumExpire.Load() - v*nowMs // wraps and unwraps
+		if t := p.timed(); t != nil {
+			v := t.expiring.Load()
+			n += v
+			sum += t.sumExpire.Load() - v*nowMs // wraps and unwraps
+		}
 	})
 	if n == 0 || sum < 0 {
 		return 0

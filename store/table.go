@@ -10,7 +10,7 @@ import (
 
 // A table holds the keys of one slot of one space in the order of their hashes. It is an
 // extendible hash: a directory, indexed by the hash's first bits, of segments, each a
-// packed array of at most segMax words sorted by hash. So
+// packed array of at most Store.segMax words sorted by hash. A table of one segment has no directory. So
 //
 //   - memory is 8 bytes a key and a few per cent of slack, at any size;
 //   - the work of one insertion or deletion is bounded by one segment (a giant slot grows
@@ -24,31 +24,73 @@ import (
 //
 // The table is guarded by its stripe's lock.
 type table struct {
-	slot  slot.Slot
-	space int32
-	bits  uint8 // len(dir) == 1<<bits
-	deep  int32 // segments whose depth is bits; 0 means that dir can be halved
-	keys  int
-	// dir[i] is the segment of the hashes that begin with i in bits bits. A segment of
-	// less depth stands in several places in a row.
-	dir []arena.Ref
-	// What dir is while there is one segment, so that a slot's first key costs one allocation; here, so that a lookup
-	// finds it in the cache line of what is above.
-	dir0 [1]arena.Ref
-	// next is a tournament tree over the directory: next[len(dir)+i] is a lower bound of
-	// the expiry times in the segment whose first place is i (never elsewhere), next[j] the
-	// lesser of next[2j] and next[2j+1]. nil while no key has an expiry.
-	next []int64
-	// What next is while there is one segment.
-	next0 [2]int64
+	// root is rootUsed, rootDirectory and the slot, above the ref of the only segment or an index of stripe.directories.
+	root uint64
+	// bound is a lower bound of the expiry times in the table.
+	bound int64
 }
 
-// tableBytes is what a table with one segment takes of Go's heap.
-const tableBytes = int64(unsafe.Sizeof(table{}))
+const (
+	rootUsed      = 1 << 63
+	rootDirectory = 1 << 62
+)
+
+func (tab *table) used() bool      { return tab.root != 0 }
+func (tab *table) slot() slot.Slot { return slot.Slot(tab.root>>arena.RefBits) & (slot.Count - 1) }
+
+// bitsOf is the number of hash bits that select a place of tab.
+func (st *stripe) bitsOf(tab *table) uint8 {
+	if d := st.directoryOf(tab); d != nil {
+		return d.bits
+	}
+	return 0
+}
+
+// keysOf is the number of keys in tab.
+func (st *stripe) keysOf(tab *table) int {
+	if d := st.directoryOf(tab); d != nil {
+		return d.keys
+	}
+	return int(st.seg(arena.Ref(tab.root & refMask)).n)
+}
+
+// refAt returns the segment at a place of tab.
+func (st *stripe) refAt(tab *table, at int) arena.Ref {
+	if d := st.directoryOf(tab); d != nil {
+		return d.refs[at]
+	}
+	return arena.Ref(tab.root & refMask)
+}
+
+// segmentOf returns the place of a hash in tab, and the segment there.
+func (st *stripe) segmentOf(tab *table, hash uint64) (at int, r arena.Ref) {
+	if tab.root&rootDirectory == 0 {
+		return 0, arena.Ref(tab.root & refMask)
+	}
+	d := &st.directories[tab.root&refMask]
+	at = int(hash >> (64 - d.bits))
+	return at, d.refs[at]
+}
+
+// eachSegment calls fn for the segments of tab from place from on, until it returns false. fn may free its segment.
+func (st *stripe) eachSegment(tab *table, from int, fn func(r arena.Ref, g *segment) bool) bool {
+	for bits := st.bitsOf(tab); from < 1<<bits; {
+		r := st.refAt(tab, from)
+		g := st.seg(r)
+		from += 1 << (bits - g.depth)
+		if !fn(r, g) {
+			return false
+		}
+	}
+	return true
+}
 
 const (
 	segHeader = 16
-	segMax    = 256
+	// segMax is Store.segMax with slots. Without them a stripe splits its first segment at a few hundred keys, and segments of
+	// up to smallSegMax keys keep it from opening a large slab for each size.
+	segMax      = 256
+	smallSegMax = 96
 	// maxDepth bounds the directory; segments at this depth grow beyond segMax, up to
 	// segLimit keys, which takes 2^32 times as many keys or an attacker who knows the seed.
 	maxDepth = 28
@@ -78,6 +120,9 @@ func (g *segment) words(n int) []uint64 {
 
 func (g *segment) all() []uint64 { return g.words(int(g.n)) }
 
+// firstHash is the lowest hash that belongs in g.
+func (g *segment) firstHash() uint64 { return uint64(g.prefix) << (64 - g.depth) }
+
 // tagOf is the tag of hash h in a segment of the given depth.
 func tagOf(h uint64, depth uint8) uint64 { return h << depth >> 48 }
 
@@ -98,12 +143,12 @@ func search(w []uint64, tag uint64) int {
 type place struct {
 	st    *stripe
 	part  *part
-	tab   *table // nil when the slot has no key
+	tab   *table // nil when the slot has no key; valid until the part gains or loses a table
 	seg   *segment
 	b     block // the entry, nil when absent
 	ref   arena.Ref
 	hash  uint64
-	dir   int // index in tab.dir
+	dir   int // place of seg in tab
 	i     int // index in the segment's words
 	slot  slot.Slot
 	space int
@@ -122,18 +167,12 @@ func (s *Store) findKey(p *place, space int, key []byte) { s.find(p, space, s.Sp
 
 // refind is find for a place whose slot and hash are known.
 func (s *Store) refind(p *place, key []byte) {
-	p.b, p.tab = nil, nil
+	p.b = nil
 	p.part = p.st.parts[p.space].Load()
-	if p.part == nil {
+	if p.tab = s.table(p.part, p.slot&s.slotMask); p.tab == nil {
 		return
 	}
-	tab := p.part.table(p.slot, s.stripeBits)
-	if tab == nil {
-		return
-	}
-	p.tab = tab
-	p.dir = int(p.hash >> (64 - tab.bits)) // a shift by 64 gives 0
-	p.seg = p.st.seg(tab.dir[p.dir])
+	p.seek()
 	tag := tagOf(p.hash, p.seg.depth)
 	w := p.seg.all()
 	p.i = search(w, tag)
@@ -144,6 +183,13 @@ func (s *Store) refind(p *place, key []byte) {
 			return
 		}
 	}
+}
+
+// seek finds the segment of p.hash in p.tab.
+func (p *place) seek() {
+	var r arena.Ref
+	p.dir, r = p.st.segmentOf(p.tab, p.hash)
+	p.seg = p.st.seg(r)
 }
 
 // findRef finds the place of the entry ref, whose key is known to be key; false if no
@@ -165,18 +211,15 @@ func (s *Store) findRef(p *place, key []byte, ref arena.Ref) bool {
 func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	st := p.st
 	if p.tab == nil {
-		tab := &table{slot: p.slot, space: int32(p.space), deep: 1}
-		tab.dir = tab.dir0[:]
-		tab.dir[0] = st.newSegment(tab, 4, segment{})
-		st.goBytes += tableBytes
-		p.part = s.linkTable(st, tab)
-		p.tab, p.dir, p.seg, p.i = tab, 0, st.seg(tab.dir[0]), 0
+		home := p.slot & s.slotMask
+		r := st.newSegment(1, segment{slot: home, space: uint16(p.space)})
+		p.part, p.tab = s.linkTable(st, p.space, table{root: rootUsed | uint64(home)<<arena.RefBits | uint64(r), bound: never})
+		p.dir, p.seg, p.i = 0, st.seg(r), 0
 	}
 	tab := p.tab
-	for p.seg.n >= segMax && p.seg.depth < maxDepth {
+	for int(p.seg.n) >= s.segMax && p.seg.depth < maxDepth {
 		s.split(st, tab, p.dir)
-		p.dir = int(p.hash >> (64 - tab.bits))
-		p.seg = st.seg(tab.dir[p.dir])
+		p.seek()
 		p.i = search(p.seg.all(), tagOf(p.hash, p.seg.depth))
 	}
 	n := int(p.seg.n)
@@ -191,28 +234,38 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	copy(w[p.i+1:], w[p.i:n])
 	w[p.i] = tagOf(p.hash, p.seg.depth)<<48 | uint64(ref)
 	p.ref, p.b = ref, st.entries.At(ref)
-	tab.keys++
-	p.part.keys.Add(1)
-	if hides(st.hidden, tab.slot) {
-		p.part.hiddenKeys.Add(1)
-	}
+	p.count(1)
 	if at != NoExpire {
-		p.noteExpire(s, NoExpire, at)
+		p.noteExpire(NoExpire, at)
+	}
+}
+
+// count adds n to the key counts of p's table and part.
+func (p *place) count(n int) {
+	if d := p.st.directoryOf(p.tab); d != nil {
+		d.keys += n
+	}
+	p.part.addKeys(int64(n))
+	if hides(p.st.hidden, p.slot) {
+		p.part.slotted().hiddenKeys.Add(int64(n))
 	}
 }
 
 // segmentBytes is the size of a segment for n words. Capacities come in four steps per doubling, because each size in use
-// costs every stripe a partly filled slab.
+// costs every stripe a partly filled slab. One or two words, the usual case in a small database, fit exactly.
 func segmentBytes(n int) int {
 	step := max(4, 1<<bits.Len(uint(n))>>3)
+	if n <= 2 {
+		step = 1
+	}
 	return arena.ClassSize(segHeader + 8*((n+step-1)&^(step-1)))
 }
 
-// newSegment allocates a segment with room for n words or a few more, and none in it.
-func (st *stripe) newSegment(tab *table, n int, g segment) arena.Ref {
+// newSegment allocates an empty segment like g, with room for n words or a few more.
+func (st *stripe) newSegment(n int, g segment) arena.Ref {
 	size := segmentBytes(n)
 	r := st.tables.Alloc(size)
-	g.n, g.volatile, g.cap, g.slot, g.space = 0, 0, uint16(min((size-segHeader)/8, segLimit)), tab.slot, uint16(tab.space)
+	g.n, g.volatile, g.cap = 0, 0, uint16(min((size-segHeader)/8, segLimit))
 	*st.seg(r) = g
 	return r
 }
@@ -221,212 +274,63 @@ func (st *stripe) freeSegment(r arena.Ref) {
 	st.tables.Free(r, st.tables.Size(r))
 }
 
-// resizeSegment moves the segment at dir[d] to a block with room for n words.
-func (st *stripe) resizeSegment(tab *table, d, n int) *segment {
-	old := tab.dir[d]
+// resizeSegment moves the segment at a place of tab to a block with room for n words.
+func (st *stripe) resizeSegment(tab *table, at, n int) *segment {
+	old := st.refAt(tab, at)
 	g := st.seg(old)
-	r := st.newSegment(tab, n, *g)
+	r := st.newSegment(n, *g)
 	h := st.seg(r)
 	h.n, h.volatile = g.n, g.volatile
 	copy(h.all(), g.all())
-	tab.point(h, r)
+	st.point(tab, h, r)
 	st.freeSegment(old)
 	return h
 }
 
-// places is where g stands in the directory.
-func (tab *table) places(g *segment) (first, n int) {
-	up := tab.bits - g.depth
-	return int(g.prefix) << up, 1 << up
-}
-
 // point makes g's places refer to r.
-func (tab *table) point(g *segment, r arena.Ref) {
-	first, n := tab.places(g)
+func (st *stripe) point(tab *table, g *segment, r arena.Ref) {
+	d := st.directoryOf(tab)
+	if d == nil {
+		tab.root = tab.root&^refMask | uint64(r)
+		return
+	}
+	first, n := d.places(g)
 	for i := first; i < first+n; i++ {
-		tab.dir[i] = r
+		d.refs[i] = r
 	}
-}
-
-// split divides the segment at dir[d] in two of one depth more.
-func (s *Store) split(st *stripe, tab *table, d int) {
-	old := tab.dir[d]
-	g := st.seg(old)
-	if g.depth == tab.bits {
-		s.grow(st, tab)
-	}
-	depth := g.depth + 1
-	w := g.all()
-	half := search(w, 1<<15) // the tag's first bit is the one that becomes prefix
-	lower := tab.bound(g)
-	for side, part := range [2][]uint64{w[:half], w[half:]} {
-		r := st.newSegment(tab, len(part)+len(part)>>4+1, segment{depth: depth, prefix: g.prefix<<1 | uint32(side)})
-		h := st.seg(r)
-		h.n = uint16(len(part))
-		fields := false // some hash has fields that expire
-		to := h.all()
-		for i, word := range part {
-			b := st.entries.At(arena.Ref(word & refMask))
-			if entryFlags(b)&flagExpire != 0 {
-				h.volatile++
-			}
-			fields = fields || st.fieldExpiry(b) != never
-			word = tagOf(s.hash(entryKey(b)), depth)<<48 | word&refMask
-			// The tag has lost its first bit and got a new last one: equal tags may part.
-			j := i
-			for ; j > 0 && to[j-1]>>48 > word>>48; j-- {
-				to[j] = to[j-1]
-			}
-			to[j] = word
-		}
-		tab.point(h, r)
-		at, _ := tab.places(h)
-		if tab.next != nil {
-			if h.volatile == 0 && !fields {
-				tab.setBound(at, never)
-			} else {
-				tab.setBound(at, lower)
-			}
-		}
-	}
-	if depth == tab.bits {
-		tab.deep += 2
-	}
-	st.freeSegment(old)
-}
-
-// grow doubles the directory.
-func (s *Store) grow(st *stripe, tab *table) {
-	dir := make([]arena.Ref, 2*len(tab.dir))
-	for i, r := range tab.dir {
-		dir[2*i], dir[2*i+1] = r, r
-	}
-	s.setDir(st, tab, dir, func(i int) int { return 2 * i })
-	tab.deep = 0
-}
-
-// setDir replaces the directory; bounds move from place i to place to(i).
-func (s *Store) setDir(st *stripe, tab *table, dir []arena.Ref, to func(i int) int) {
-	st.goBytes += 8 * int64(len(dir)-len(tab.dir))
-	if old := tab.next; old != nil {
-		st.goBytes += 16 * int64(len(dir)-len(tab.dir))
-		tab.next = make([]int64, 2*len(dir))
-		for i := range tab.next {
-			tab.next[i] = never
-		}
-		for i, at := range old[len(tab.dir):] {
-			if j := to(i); at != never {
-				tab.next[len(dir)+j] = min(tab.next[len(dir)+j], at)
-			}
-		}
-		for i := len(dir) - 1; i > 0; i-- {
-			tab.next[i] = min(tab.next[2*i], tab.next[2*i+1])
-		}
-	}
-	tab.dir = dir
-	tab.bits = uint8(bits.Len(uint(len(dir))) - 1)
 }
 
 // remove takes the word of p out of its segment; the entry's block is the caller's. at is
 // the expiry time it had.
 func (s *Store) remove(p *place, at int64) {
-	tab, g := p.tab, p.seg
+	st, tab, g := p.st, p.tab, p.seg
 	if at != NoExpire {
-		p.noteExpire(s, at, NoExpire)
+		p.noteExpire(at, NoExpire)
 	}
 	w := g.all()
 	copy(w[p.i:], w[p.i+1:])
 	g.n--
-	tab.keys--
-	p.part.keys.Add(-1)
-	if hides(p.st.hidden, tab.slot) {
-		p.part.hiddenKeys.Add(-1)
-	}
-	if tab.keys == 0 {
+	p.count(-1)
+	n := int(g.n)
+	if n == 0 && st.keysOf(tab) == 0 {
 		s.dropTable(p)
 		return
 	}
-	n := int(g.n)
-	if g.depth > 0 && n < segMax/4 && s.merge(p.st, tab, p.dir) {
+	if g.depth > 0 && n < s.segMax/4 && s.merge(st, tab, p.dir) {
 		return
 	}
-	if want := n + n>>4 + 1; want < int(g.cap)*3/4 && segmentBytes(want) < p.st.tables.Size(tab.dir[p.dir]) {
-		p.st.resizeSegment(tab, p.dir, want)
+	if want := n + n>>4 + 1; want < int(g.cap)*3/4 && segmentBytes(want) < st.tables.Size(st.refAt(tab, p.dir)) {
+		st.resizeSegment(tab, p.dir, want)
 	}
 }
 
 // dropTable removes the table of p, which has no key left.
 func (s *Store) dropTable(p *place) {
-	for i := 0; i < len(p.tab.dir); {
-		g := p.st.seg(p.tab.dir[i])
-		_, n := p.tab.places(g)
-		p.st.freeSegment(p.tab.dir[i])
-		i += n
-	}
-	s.unlinkTable(p.st, p.part, p.tab)
-	s.forgetTable(p.st, p.tab)
+	p.st.eachSegment(p.tab, 0, func(r arena.Ref, _ *segment) bool {
+		p.st.freeSegment(r)
+		return true
+	})
+	p.st.dropDirectory(p.tab)
+	s.unlinkTable(p.st, p.space, p.tab.slot())
 	p.tab, p.b = nil, nil
-}
-
-// forgetTable ends the accounting of a table's Go memory.
-func (s *Store) forgetTable(st *stripe, tab *table) {
-	st.goBytes -= tableBytes + 8*int64(len(tab.dir)-1)
-	if tab.next != nil {
-		st.goBytes -= 16 * int64(len(tab.dir)-1)
-	}
-}
-
-// merge joins the segment at dir[d] with its sibling if both are small, then halves the
-// directory while it can.
-func (s *Store) merge(st *stripe, tab *table, d int) bool {
-	g := st.seg(tab.dir[d])
-	first, n := tab.places(g)
-	sibling := tab.dir[first^n]
-	h := st.seg(sibling)
-	if h.depth != g.depth || int(g.n)+int(h.n) > segMax/2 {
-		return false
-	}
-	left, right := g, h
-	if g.prefix&1 == 1 {
-		left, right = h, g
-	}
-	lower := min(tab.bound(left), tab.bound(right))
-	leftRef, rightRef := tab.dir[first&^n], tab.dir[first|n]
-	total := int(left.n) + int(right.n)
-	r := st.newSegment(tab, total+total>>4+1, segment{depth: g.depth - 1, prefix: g.prefix >> 1})
-	m := st.seg(r)
-	m.n, m.volatile = uint16(total), left.volatile+right.volatile
-	w := m.all()
-	for i, word := range left.all() {
-		w[i] = word>>49<<48 | word&refMask
-	}
-	for i, word := range right.all() {
-		w[int(left.n)+i] = 1<<63 | word>>49<<48 | word&refMask
-	}
-	if tab.next != nil {
-		tab.setBound(first|n, never)
-		tab.setBound(first&^n, lower)
-	}
-	if g.depth == tab.bits {
-		tab.deep -= 2
-	}
-	tab.point(m, r)
-	st.freeSegment(leftRef)
-	st.freeSegment(rightRef)
-	for tab.deep == 0 && tab.bits > 0 {
-		dir := make([]arena.Ref, len(tab.dir)/2)
-		for i := range dir {
-			dir[i] = tab.dir[2*i]
-		}
-		s.setDir(st, tab, dir, func(i int) int { return i / 2 })
-		for i := 0; i < len(dir); {
-			g := st.seg(dir[i])
-			_, n := tab.places(g)
-			if n == 1 {
-				tab.deep++
-			}
-			i += n
-		}
-	}
-	return true
 }

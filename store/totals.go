@@ -60,7 +60,7 @@ func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
 		st.used.Add(used)
 	}
 	if p := st.parts[space].Load(); p != nil {
-		keys = p.keys.Load()
+		keys = p.keys()
 	}
 	if keys -= st.counted; keys != 0 {
 		st.counted += keys

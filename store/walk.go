@@ -15,8 +15,7 @@ func (st *stripe) entryAt(word uint64) block { return st.entries.At(arena.Ref(wo
 
 // each visits every entry of tab until fn returns false.
 func (st *stripe) each(tab *table, fn func(block) bool) bool {
-	for i := 0; i < len(tab.dir); {
-		g := st.seg(tab.dir[i])
+	return st.eachSegment(tab, 0, func(_ arena.Ref, g *segment) bool {
 		words := g.all()
 		for _, w := range words[:min(scanWarm, len(words))] {
 			arena.Prefetch(uintptr(st.entryAt(w)))
@@ -29,10 +28,8 @@ func (st *stripe) each(tab *table, fn func(block) bool) bool {
 				return false
 			}
 		}
-		_, n := tab.places(g)
-		i += n
-	}
-	return true
+		return true
+	})
 }
 
 // scanWarm is how many entries scanStep asks the memory for before it waits for the first: each lies somewhere else, and a
@@ -42,7 +39,8 @@ const scanWarm = 16
 // scanStep visits the entries whose hash lies in [pos, next): about count of them, within
 // one segment. It returns how many, and next, which is 0 at the end of the table.
 func (st *stripe) scanStep(tab *table, pos uint64, count int, fn func(block)) (seen int, next uint64) {
-	g := st.seg(tab.dir[int(pos>>(64-tab.bits))])
+	_, r := st.segmentOf(tab, pos)
+	g := st.seg(r)
 	fine := g.depth // the position will be a multiple of 2^(64-fine)
 	if n := int(g.n); n > count+count/2+8 {
 		fine += uint8(bits.Len(uint(n / max(count, 8))))
@@ -51,7 +49,7 @@ func (st *stripe) scanStep(tab *table, pos uint64, count int, fn func(block)) (s
 	next = pos&^(step-1) + step
 	w := g.all()
 	from, to := 0, len(w)
-	if first := uint64(g.prefix) << (64 - g.depth); pos > first {
+	if pos > g.firstHash() {
 		from = search(w, tagOf(pos, g.depth))
 	}
 	if fine > g.depth {

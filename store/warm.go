@@ -66,10 +66,10 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 	it := &w.items[w.n]
 	it.st, it.Slot, it.Hash = &s.stripes[spot.Slot&s.stripeMask], spot.Slot, spot.Hash
 	it.space, it.from, it.to = space, w.added-1, w.added
-	arena.Prefetch(uintptr(unsafe.Pointer(&s.hints[spot.Slot])))
-	if p := it.st.parts[space].Load(); p != nil {
-		if tables := p.direct.Load(); tables != 0 {
-			arena.Prefetch(tables + 8*uintptr(spot.Slot>>s.stripeBits))
+	arena.Prefetch(uintptr(unsafe.Pointer(&s.hints[it.Slot&s.slotMask])))
+	if p := it.st.parts[space].Load(); p != nil && !s.noSlots {
+		if tables := p.slotted().direct.Load(); tables != 0 {
+			arena.Prefetch(tables + uintptr(tableBytes)*uintptr(spot.Slot>>s.stripeBits))
 		}
 	}
 	w.last = key
@@ -87,7 +87,7 @@ func (w *Warmer) Run(s *Store) {
 	large := false // many values lie outside their entries
 	for i := range items {
 		it := &items[i]
-		it.hinted = s.hints[it.Slot].prefetch(it.Hash)
+		it.hinted = s.hints[it.Slot&s.slotMask].prefetch(it.Hash)
 	}
 	for i := range items {
 		it := &items[i]
@@ -99,12 +99,18 @@ func (w *Warmer) Run(s *Store) {
 			it.st = nil
 			continue
 		}
-		// The tag depends on the segment's depth, which is not in the cache yet. It is nearly always the directory's, or one less.
-		at, depth := it.Hash>>(64-tab.bits), tab.bits
-		if depth > 0 && tab.dir[at] == tab.dir[at^1] {
-			depth--
+		at, r := it.st.segmentOf(tab, it.Hash)
+		seg := uintptr(it.st.tables.At(r))
+		if d := it.st.directoryOf(tab); d == nil {
+			prefetchSegment(seg, 0, 0)
+		} else {
+			// The tag depends on the segment's depth, which is not in the cache yet. It is nearly always the directory's, or one less.
+			depth := d.bits
+			if r == d.refs[at^1] {
+				depth--
+			}
+			prefetchSegment(seg, tagOf(it.Hash, depth), uint64(d.keys)>>depth)
 		}
-		prefetchSegment(uintptr(it.st.tables.At(tab.dir[at])), tagOf(it.Hash, depth), uint64(tab.keys)>>depth)
 		w.leave(it)
 	}
 	for i := range items {
@@ -113,7 +119,7 @@ func (w *Warmer) Run(s *Store) {
 		if tab == nil {
 			continue
 		}
-		s.hints[it.Slot].update(it.st, tab)
+		s.hints[it.Slot&s.slotMask].update(it.st, tab)
 		b := uintptr(it.entry(tab))
 		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Blocks()
 		w.leave(it)
@@ -177,7 +183,8 @@ func (w *Warmer) prefetchValues(s *Store, items []warm) {
 
 // entry is the first entry that may be the key's, or nil. REQUIRES: the stripe's lock.
 func (it *warm) entry(tab *table) block {
-	g := it.st.seg(tab.dir[it.Hash>>(64-tab.bits)])
+	_, r := it.st.segmentOf(tab, it.Hash)
+	g := it.st.seg(r)
 	tag := tagOf(it.Hash, g.depth)
 	words := g.all()
 	if i := search(words, tag); i < len(words) && words[i]>>48 == tag {
@@ -202,10 +209,8 @@ func (w *Warmer) enter(s *Store, it *warm) *table {
 			*held |= bit
 		}
 	}
-	if p := it.st.parts[it.space].Load(); p != nil {
-		if tab := p.table(it.Slot, s.stripeBits); tab != nil {
-			return tab
-		}
+	if tab := s.table(it.st.parts[it.space].Load(), it.Slot&s.slotMask); tab != nil {
+		return tab
 	}
 	w.leave(it)
 	return nil

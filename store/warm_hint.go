@@ -10,9 +10,9 @@ import (
 // tableHint records where a Warmer last found a slot's table, so that the next one can prefetch it without the stripe's lock.
 // The addresses may be stale and are never dereferenced.
 type tableHint struct {
-	table atomic.Uintptr
-	// root has an address in its upper 56 bits. That is the only segment, followed by its size in units of hintUnit keys, or the
-	// directory, followed by hintDirectory and table.bits.
+	directory atomic.Uintptr
+	// root has an address in its upper 56 bits. That is the only segment, followed by its size in units of hintUnit keys, or
+	// directory.refs, followed by hintDirectory and directory.bits.
 	root atomic.Uint64
 }
 
@@ -23,26 +23,29 @@ const (
 
 // update refreshes the hint. REQUIRES: the stripe's lock.
 func (h *tableHint) update(st *stripe, tab *table) {
-	root := uint64(uintptr(unsafe.Pointer(&tab.dir[0])))<<8 | hintDirectory | uint64(tab.bits)
-	if tab.bits == 0 {
-		root = uint64(uintptr(st.tables.At(tab.dir[0])))<<8 | uint64((tab.keys+hintUnit/2)/hintUnit)
+	var root uint64
+	d := st.directoryOf(tab)
+	if d != nil {
+		root = uint64(uintptr(unsafe.Pointer(&d.refs[0])))<<8 | hintDirectory | uint64(d.bits)
+	} else {
+		g := st.seg(st.refAt(tab, 0))
+		root = uint64(uintptr(unsafe.Pointer(g)))<<8 | uint64((g.n+hintUnit/2)/hintUnit)
 	}
-	if h.root.Load() != root {
+	if address := uintptr(unsafe.Pointer(d)); h.root.Load() != root || h.directory.Load() != address {
 		h.root.Store(root)
-		h.table.Store(uintptr(unsafe.Pointer(tab)))
+		h.directory.Store(address)
 	}
 }
 
-// prefetch requests the table and the next step towards hash. It reports whether that step was the segment.
+// prefetch requests the next step towards hash. It reports whether that step was the segment.
 func (h *tableHint) prefetch(hash uint64) bool {
 	root := h.root.Load()
 	if root == 0 {
 		return false
 	}
-	tab, at, size := h.table.Load(), uintptr(root>>8), root&(hintDirectory-1)
-	arena.Prefetch(tab)
-	arena.Prefetch(tab + unsafe.Offsetof(table{}.dir0)) // tables are not aligned to cache lines
+	at, size := uintptr(root>>8), root&(hintDirectory-1)
 	if root&hintDirectory != 0 {
+		arena.Prefetch(h.directory.Load())
 		arena.Prefetch(at + 8*uintptr(hash>>(64-size)))
 		return false
 	}

@@ -75,7 +75,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 		p.move(ref, oldSize)
 	}
 	if old != sh.expire {
-		p.noteExpire(t.s, old, sh.expire)
+		p.noteExpire(old, sh.expire)
 	}
 	return payload, true
 }

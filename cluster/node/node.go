@@ -165,7 +165,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 
 	n.store, err = store.New(store.Options{
 		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops, v.MaxMemory), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
-		PoolObjects: true,
+		PoolObjects: true, NoSlots: !v.ClusterEnabled,
 	})
 	if err != nil {
 		return nil, err
