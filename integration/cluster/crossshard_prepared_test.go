@@ -50,7 +50,7 @@ func stepRequest(seq, then int, key, user string, others, commands []string) []b
 	e.text(user)
 	e.numbers(2, 1, int(slot.OfString(key)), 0, 0, 0)
 	e.calls(commands)
-	e.numbers(0, 0, 0, 0, 0)
+	e.numbers(0, 0, 0, 0, 0, 0)
 	return e
 }
 

@@ -182,11 +182,24 @@ func TestCrossShardCommands(t *testing.T) {
 		configure(t, c.Nodes[1], "busy-reply-threshold", "20")
 		require.Regexp(t, `^\[1 -ERR Script stopped.* 2 1\]$`, s.do("MULTI;INCR a;EVAL redis.call('INCR','c')repeat(pcall)(type,1)until(false) 1 c;INCR c;INCR b;EXEC"))
 	})
+	run("many endless scripts are stopped", func(t *testing.T, s dialogue) {
+		configure(t, c.Nodes[1], "busy-reply-threshold", "250")
+		const scripts = 200 // with the full limit for each, they would outlast the wait for the results
+		reply := s.do("MULTI;INCR a;" + strings.Repeat("EVAL repeat(type)(1)until(false) 1 c;", scripts) + "EXEC")
+		require.Equal(t, scripts, strings.Count(reply, "Script stopped"))
+	})
 	run("commands without keys run only if the transaction does", func(t *testing.T, s dialogue) {
 		require.Regexp(t, `(?s)^\[OK \[maxmemory 0\] OK .*db0:keys=2.* \[news 0\]\]$`, s.do("MULTI;SET a 1;CONFIG GET maxmemory;SET c 1;INFO keyspace;PUBSUB NUMSUB news;EXEC"))
 		c.Nodes[0].Do("AUTH", "stranger", "wrong")
 		require.Equal(t, "(nil)", s.do("WATCH a;SET a 2;MULTI;GET c;ACL LOG RESET;EXEC"))
 		require.Contains(t, c.Nodes[0].Do("ACL", "LOG"), "stranger")
+	})
+	run("EXEC checks the permission for a command without keys again", func(t *testing.T, s dialogue) {
+		c.AwaitAll("has the user", func(n *proc.Node) bool { return n.Do("ACL", "SETUSER", "revoked", "on", "nopass", "~*", "+@all") == "OK" })
+		require.Equal(t, "QUEUED", s.do("AUTH revoked x;MULTI;SET a 1;SET c 1;CONFIG SET cluster-announce-human-nodename changed"))
+		c.Nodes[0].Must("ACL", "SETUSER", "revoked", "-config")
+		require.Regexp(t, "^-EXECABORT.*NOPERM", s.do("EXEC"))
+		require.Equal(t, "0", s.do("EXISTS a c"))
 	})
 	run("a slot that was left migrating ends the wait", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[0], "cluster-endpoint-retry-timeout", "50")
@@ -416,4 +429,16 @@ func TestBackupHasNoHalfTransaction(t *testing.T) {
 		s.send("MGET " + strings.Join(accounts, " "))
 		require.Zero(t, balance(s.value()), "backup %d", i)
 	}
+}
+
+// The script outlasts both the entry node's usual wait for its shard and the hold on the earlier shard.
+func TestCrossShardReadOutlastsHoldTimeout(t *testing.T) {
+	t.Parallel()
+	c := newShards(t, "--cluster-node-timeout", "2000", "--busy-reply-threshold", "1100")
+	heldLast := "a"
+	if c.Nodes[1].Must("CLUSTER", "MYSHARDID") > c.Nodes[2].Must("CLUSTER", "MYSHARDID") {
+		heldLast = "c"
+	}
+	reply := dialogueWith(t, c.endpoint).do("MULTI;EVAL_RO repeat(type)(1)until(false) 1 " + heldLast + ";INCR a;INCR c;EXEC")
+	require.Regexp(t, `^\[-ERR Script stopped.* 1 1\]$`, reply)
 }

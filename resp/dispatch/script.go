@@ -486,13 +486,13 @@ func (w *worker) ScriptInterrupt(c *command.Ctx) string {
 	}
 	now := d.clock()
 	d.scriptPulse.Store(now)
+	if w.unit != nil {
+		return w.unit.interrupt(now-s.start, d.scriptLimit.Load())
+	}
 	if s.slow == nil {
 		limit := d.scriptLimit.Load()
 		if limit <= 0 || now-s.start < limit {
 			return ""
-		}
-		if w.unit != nil {
-			return unitScriptTimeout
 		}
 		s.slow = d.scriptIsSlow(w, c)
 	}

@@ -73,7 +73,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 // Begin locks the stripes of slots. The commands until End run at nowMs.
 func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 	w := x.w
-	w.nowMs, w.ended, w.room = nowMs, 0, true
+	w.nowMs, w.ended, w.room, w.unit.stops = nowMs, 0, true, 0
 	w.txn.Begin(w.d.store, nowMs, slots...)
 	w.ctx.Effects.Clear()
 	w.ctx.Effects.Off, w.ctx.Effects.Apart = !w.d.sink.Active(), false
@@ -104,7 +104,7 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 // FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
 func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
 	w, c := x.w, &x.client
-	w.unit.code, w.ended = code, 0
+	w.unit.code, w.unit.stopped, w.ended = code, false, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
 		x.out.Error(refusal)
@@ -120,6 +120,9 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 			x.out.Max = limit
 		}
 		w.call(cmd, argv)
+	}
+	if w.unit.stopped {
+		w.unit.stops++
 	}
 	var reply []byte
 	if !x.out.Full() {

@@ -13,13 +13,33 @@ import (
 // the intent, and no client sees its result before they are committed.
 
 // unitCall is the state of an Executor's running command.
-type unitCall struct{ code []byte }
+type unitCall struct {
+	code    []byte
+	stopped bool // it is a script that has reached its time limit
+	stops   uint // the number of earlier such scripts since Begin
+}
+
+// defaultUnitScriptLimit replaces a busy-reply-threshold of 0, because SCRIPT KILL cannot stop a script in an Executor.
+const defaultUnitScriptLimit = int64(5 * time.Second)
 
 // unitScriptTimeout stops a script. Otherwise an endless script in a decided transaction would block the primary, and then each of
 // its successors.
 const unitScriptTimeout = "Script stopped because it ran longer than busy-reply-threshold in a cross-shard transaction."
 
-// PinnedCode returns the code that Executor.CallScript was given, or nil.
+// interrupt returns the reason to stop a script that has run for elapsed nanoseconds, or "". Each stopped script halves the limit
+// of the later ones, so that many endless scripts block the shard for only about twice the threshold.
+func (u *unitCall) interrupt(elapsed, threshold int64) string {
+	if threshold <= 0 {
+		threshold = defaultUnitScriptLimit
+	}
+	if elapsed < threshold>>u.stops {
+		return ""
+	}
+	u.stopped = true
+	return unitScriptTimeout
+}
+
+// PinnedCode returns the code that Executor.Call was given, or nil.
 func (w *worker) PinnedCode() []byte {
 	if w.unit == nil {
 		return nil

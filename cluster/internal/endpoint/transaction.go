@@ -84,15 +84,20 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 			h = choose(u)
 		}
 	}
-	switch spans := len(u.Slots) > 1; {
-	case h != nil:
-		// The handler may act without the dispatcher, and permissions may have changed since the commands were queued.
-		for _, queued := range u.Commands {
-			if err := c.entry.Admit(queued.Cmd, queued.Argv); err != "" {
-				c.reject(cmd, argv, err)
-				return
-			}
+	// A handler may act without the dispatcher, and permissions may have changed since the commands were queued. In a transaction
+	// across slots, Client.RunAlone passes single commands to their handlers.
+	spans := len(u.Slots) > 1
+	for _, queued := range u.Commands {
+		if h == nil && (!spans || e.planOf(queued.Cmd, queued.Argv).handler == nil) {
+			continue
 		}
+		if err := c.entry.Admit(queued.Cmd, queued.Argv); err != "" {
+			c.reject(cmd, argv, err)
+			return
+		}
+	}
+	switch {
+	case h != nil:
 	case !remote:
 		c.runOnEntry(cmd, argv)
 		return

@@ -61,6 +61,8 @@ type Result struct {
 	Err    string
 	// Replies belong to Unit.Ops, or to the result of Unit.Plan. A reply is nil if it was lost in a failure after the decision.
 	Replies [][]byte
+	// ReadTime is how long an aborted attempt took until its last reads were answered, or its plan was complete.
+	ReadTime time.Duration
 }
 
 // part is one shard's share of an attempt.
@@ -90,12 +92,14 @@ type Coordinator struct {
 	others  []*part // the other written shards
 	replies [][]byte
 	left    Limits // after the holds so far
+
+	began, readTime time.Duration // see Result.ReadTime
 }
 
 // Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
 func Coordinate(id ID, u *Unit, net Network, t Timeouts, done func(Result)) {
 	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: map[slot.Slot]*part{}, replies: make([][]byte, len(u.Ops))}
-	if !c.split() {
+	if c.began = net.Now(); !c.split() {
 		c.finish(Result{Status: Retry})
 		return
 	}
@@ -215,12 +219,19 @@ func (c *Coordinator) hold(i int) {
 		r = c.next(p)
 	}
 	r.Kind, r.Then, r.Lock, p.asked = Hold, r.Kind, &p.lock, true
-	p.lock.Limits = c.left
+	p.lock.Limits, p.lock.Extension = c.left, c.timeouts.Extension
 	if r.Then == Decide {
 		c.decide(r)
 		return
 	}
-	c.net.Call(p.Node, r, c.timeouts.Hold, func(got Response) {
+	timeout := c.timeouts.Hold + c.timeouts.Extension
+	if len(p.readAt) > 0 {
+		timeout = max(timeout, c.timeouts.Read)
+	}
+	c.net.Call(p.Node, r, timeout, func(got Response) {
+		if len(got.Reads) > 0 {
+			c.readTime = c.net.Now() - c.began
+		}
 		if got.Status != OK || len(got.Reads) != len(p.readAt) {
 			c.abort(got)
 			return
@@ -238,7 +249,7 @@ func (c *Coordinator) hold(i int) {
 func (c *Coordinator) prepare() {
 	if c.unit.Plan != nil {
 		writes := c.unit.Plan(c.replies)
-		c.replies = make([][]byte, len(writes))
+		c.replies, c.readTime = make([][]byte, len(writes)), c.net.Now()-c.began
 		for i, op := range writes {
 			p := c.bySlot[op.Slot]
 			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
@@ -260,7 +271,7 @@ func (c *Coordinator) prepare() {
 			continue
 		}
 		pending++
-		c.net.Call(p.Node, c.next(p), c.timeouts.Hold, func(got Response) {
+		c.net.Call(p.Node, c.next(p), c.timeouts.Hold+c.timeouts.Extension, func(got Response) {
 			if p.advanced = got.Status == OK; p.advanced {
 				advanced()
 			} else {
@@ -348,7 +359,7 @@ func (c *Coordinator) abort(why Response) {
 	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
 		why.Status = Retry
 	}
-	c.finish(Result{Status: why.Status, Err: why.Err})
+	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime})
 }
 
 func (c *Coordinator) finish(r Result) {

@@ -190,12 +190,11 @@ func (p *Participant) grant() {
 func (p *Participant) acquire(w *waiter) bool {
 	r := w.request
 	granted, wait := p.shard.Acquire(r.ID, r.Lock)
-	now := p.shard.Now()
 	if wait {
 		return false
 	}
 	if granted.Status == OK {
-		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, env: granted.Env, since: now, deadline: now + p.timeouts.Hold}
+		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, env: granted.Env, since: p.shard.Now(), deadline: p.holdDeadline(r.Lock)}
 		p.locked.add(r.Lock)
 	}
 	if granted.Status != OK || r.Then == 0 {
@@ -207,6 +206,11 @@ func (p *Participant) acquire(w *waiter) bool {
 		w.reply(granted)
 	})
 	return true
+}
+
+// holdDeadline returns the time by which the coordinator must send its next request.
+func (p *Participant) holdDeadline(l *Lock) time.Duration {
+	return p.shard.Now() + p.timeouts.Hold + min(l.Extension, p.timeouts.Finish)
 }
 
 // advance performs the step that follows a hold.
@@ -245,7 +249,7 @@ func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
 		reply(Response{Status: Busy})
 		return
 	}
-	h.intent, h.deadline, p.intentBytes = in, p.shard.Now()+p.timeouts.Hold, p.intentBytes+size
+	h.intent, h.deadline, p.intentBytes = in, p.holdDeadline(h.lock), p.intentBytes+size
 	p.commit(RuleCommitIntent, func() { reply(Response{Status: OK}) })
 }
 

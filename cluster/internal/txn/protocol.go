@@ -133,6 +133,8 @@ type Lock struct {
 	Limits  Limits
 	User    string
 	Proto   int
+	// Extension is added to Timeouts.Hold for this unit.
+	Extension time.Duration
 }
 
 // Status is the result of a Request.
@@ -176,6 +178,20 @@ type Timeouts struct {
 	Hold time.Duration
 	// Finish is how long the coordinator waits for the decision, and then for the results.
 	Finish time.Duration
+
+	// Read and Extension apply to one attempt, and may be 0. Read is how long the coordinator waits for a Hold with reads, if that
+	// is longer than Hold. The earlier holds may time out meanwhile, but the answer shows how much time the next attempt needs.
+	// Extension is added to Hold.
+	Read, Extension time.Duration
+}
+
+// Next returns the limits for the attempt after one that ended with r. If its reads were slow enough to let a hold time out, the
+// next attempt gets twice their time.
+func (t Timeouts) Next(r Result) Timeouts {
+	if r.Status == Retry && r.ReadTime > t.Hold/2 {
+		t.Extension = min(max(t.Extension, 2*r.ReadTime), t.Finish)
+	}
+	return t
 }
 
 // TimeoutsFor derives the limits from cluster-node-timeout.

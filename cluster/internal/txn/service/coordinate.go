@@ -126,7 +126,9 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 	timeouts, patience := s.timeouts(), s.node.Settings().RetryFor
 	giveUp := s.now() + patience
 	for delay := time.Millisecond; ; delay = min(2*delay, timeouts.Retry()) {
+		timeouts.Read = min(timeouts.Finish, giveUp-s.now())
 		res := s.attempt(ctx, r, u, timeouts)
+		timeouts = timeouts.Next(res)
 		if res.Status == txn.Busy {
 			giveUp = s.now() + patience
 		} else if res.Status != txn.Retry {

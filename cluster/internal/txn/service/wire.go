@@ -128,6 +128,7 @@ func (c *coder) request(r *txn.Request) {
 	for _, limit := range []*int64{&l.Limits.OperandBytes, &l.Limits.ReadBytes, &l.Limits.LateReadBytes} {
 		number(c, limit, math.MaxInt64/2)
 	}
+	number(c, &l.Extension, math.MaxInt64)
 	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
 		c.bad = true
 	}

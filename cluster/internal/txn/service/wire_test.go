@@ -16,7 +16,7 @@ func FuzzRequest(f *testing.F) {
 		Kind: txn.Hold, Then: txn.Decide, ID: txn.ID{Origin: 1 << 63, Seq: 2}, Slot: 4, Home: 5, Others: []slot.Slot{16383}, Recovery: true, Calls: sampleCalls,
 		Lock: &txn.Lock{
 			Slots: []slot.Slot{5}, Watched: []slot.Slot{5}, Exclusive: true, Reads: sampleCalls, Operands: sampleCalls, Checks: sampleCalls, User: "u", Proto: 3,
-			Grows: true, Scripts: [][]byte{[]byte("return 1")}, Limits: txn.Limits{OperandBytes: 1, ReadBytes: 2, LateReadBytes: 3},
+			Grows: true, Scripts: [][]byte{[]byte("return 1")}, Limits: txn.Limits{OperandBytes: 1, ReadBytes: 2, LateReadBytes: 3}, Extension: 4,
 		},
 	}
 	encoded := encode(sample, (*coder).request)

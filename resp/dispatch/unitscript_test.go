@@ -1,0 +1,14 @@
+package dispatch
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestUnitScriptIsStoppedWithoutThreshold(t *testing.T) {
+	var u unitCall
+	require.Empty(t, u.interrupt(int64(time.Second), 0))
+	require.Equal(t, unitScriptTimeout, u.interrupt(int64(time.Minute), 0))
+}
