@@ -195,7 +195,9 @@ func TestCrossShardCommands(t *testing.T) {
 		require.Contains(t, c.Nodes[0].Do("ACL", "LOG"), "stranger")
 	})
 	run("EXEC checks the permission for a command without keys again", func(t *testing.T, s dialogue) {
-		c.AwaitAll("has the user", func(n *proc.Node) bool { return n.Do("ACL", "SETUSER", "revoked", "on", "nopass", "~*", "+@all") == "OK" })
+		c.AwaitAll("has the user", func(n *proc.Node) bool {
+			return n.Do("ACL", "SETUSER", "revoked", "on", "nopass", "~*", "+@all") == "OK"
+		})
 		require.Equal(t, "QUEUED", s.do("AUTH revoked x;MULTI;SET a 1;SET c 1;CONFIG SET cluster-announce-human-nodename changed"))
 		c.Nodes[0].Must("ACL", "SETUSER", "revoked", "-config")
 		require.Regexp(t, "^-EXECABORT.*NOPERM", s.do("EXEC"))
