@@ -2,12 +2,25 @@ package memory_test
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
+
+// keyspaceBytes is used_memory without the other parts that the test changes. Unlike used_memory_dataset, it includes the tables.
+func keyspaceBytes(t *testing.T, n *proc.Node) int {
+	info := n.Do("INFO", "memory")
+	field := func(name string) int {
+		value, err := strconv.Atoi(proc.Field(info, name))
+		require.NoError(t, err, name)
+		return value
+	}
+	return field("used_memory") - field("mem_slab_slack") - field("used_memory_vm_total") - field("mem_clients_normal")
+}
 
 func TestSmallDatabasesStayCloseToPeerSize(t *testing.T) {
 	const fill = `for db = ARGV[1], ARGV[2] - 1 do
@@ -29,7 +42,7 @@ func TestSmallDatabasesStayCloseToPeerSize(t *testing.T) {
 			var used [2]int
 			for i := range used {
 				n.Must(append([]any{"EVAL", fill, 0, i * half, (i + 1) * half, c.keys}, options...)...)
-				used[i] = n.Number("used_memory_dataset")
+				used[i] = keyspaceBytes(t, n)
 			}
 			name := fmt.Sprint(c.keys, " keys ", options)
 			assert.Greater(t, (used[1]-used[0])/half, c.keys*32, name)
