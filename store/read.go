@@ -92,66 +92,6 @@ func (t *Txn) SetFreq(key []byte, freq uint8) {
 	}
 }
 
-// RandomKey returns a random key of the current database that has not expired, each with
-// the same chance; false if there seems to be none. REQUIRES: BeginAll.
-func (t *Txn) RandomKey() (Entry, bool) {
-	t.requireAll()
-	st := &t.s.stripes[0]
-	hidden := t.s.hiddenSlots.Load()
-	total := int(t.keysOutside(hidden))
-	if total == 0 {
-		return Entry{}, false
-	}
-	for range 100 { // Redis, too, gives up when a replica's keys all seem expired
-		if e := t.nthKey(st.random(total), hidden); t.view == ViewStream || !t.expired(e.b) {
-			return e, true
-		}
-	}
-	return Entry{}, false
-}
-
-// maxDrawBits bounds the correction for shallow segments in nthKey, and so the number of its draws.
-const maxDrawBits = 3
-
-// nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
-func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
-	for i := range t.s.stripes {
-		st := &t.s.stripes[i]
-		p := st.parts[t.space].Load()
-		if p == nil {
-			continue
-		}
-		if k := int(p.keys()); n >= k && hidden == nil {
-			n -= k
-			continue
-		}
-		tables := t.s.tablesOf(p)
-		for j := range tables {
-			tab := &tables[j]
-			if !tab.used() || hides(hidden, tab.slot()) {
-				continue
-			}
-			if keys := st.keysOf(tab); n >= keys {
-				n -= keys
-				continue
-			}
-			d := st.directoryOf(tab)
-			if d == nil {
-				return Entry{st.entryAt(st.seg(st.refAt(tab, 0)).all()[n]), t, st}
-			}
-			for {
-				// A segment is drawn once per place that it has. Accepting it in proportion to its keys per place makes all
-				// keys equally likely.
-				g := st.seg(d.refs[st.random(len(d.refs))])
-				if k := st.random(max(t.s.segMax, int(g.n)) << min(d.bits-g.depth, maxDrawBits)); k < int(g.n) {
-					return Entry{st.entryAt(g.all()[k]), t, st}
-				}
-			}
-		}
-	}
-	panic("store: the key counts are wrong")
-}
-
 // Scan visits some keys of the current database and returns the cursor to go on with, 0 at
 // the end. Every key present from the first call (cursor 0) to the last is visited; a key
 // may be visited twice if a table shrinks meanwhile. About count keys are visited per call.

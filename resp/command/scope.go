@@ -4,8 +4,9 @@ package command
 type Scope uint8
 
 const (
-	ScopeAll      Scope = iota // it needs every stripe
-	ScopeSlot                  // it reads the slot that argv[2] names
-	ScopeCursor                // it calls Txn.Scan with the cursor in argv[1]
-	ScopeKeyCount              // it calls Txn.VisibleKeys
+	ScopeAll       Scope = iota // it needs every stripe
+	ScopeSlot                   // it reads the slot that argv[2] names
+	ScopeCursor                 // it calls Txn.Scan with the cursor in argv[1]
+	ScopeKeyCount               // it calls Txn.VisibleKeys
+	ScopeRandomKey              // it calls Txn.RandomKey
 )

@@ -1,10 +1,24 @@
 package dispatch
 
 import (
+	"math/rand/v2"
+
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
+
+// lockScope locks the stripes of a call that is not routed.
+func (w *worker) lockScope(cmd *command.Command, flags command.Flags) bool {
+	if !w.lock(w.narrow(cmd, flags)) {
+		return false
+	}
+	if cmd.Scope != command.ScopeRandomKey || w.txn.CanDraw(w.client.sess.DB()) {
+		return true
+	}
+	w.txn.End()
+	return w.lock(flags)
+}
 
 // narrow replaces WholeDB in flags by one entry in w.slots if the command's Scope allows it.
 func (w *worker) narrow(cmd *command.Command, flags command.Flags) command.Flags {
@@ -25,6 +39,8 @@ func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 	switch scope {
 	case command.ScopeSlot:
 		return slot.Parse(w.argv[2])
+	case command.ScopeRandomKey:
+		return s.DrawStripe(db, rand.Uint64())
 	case command.ScopeCursor:
 		if !counted {
 			keys = s.DBSize(db)

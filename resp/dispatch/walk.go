@@ -321,7 +321,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		if !w.routeAndLock(c, cmd, flags) {
 			return true
 		}
-	} else if !w.lock(w.narrow(cmd, flags)) {
+	} else if !w.lockScope(cmd, flags) {
 		w.lockFailed(c, cmd)
 		return true
 	} else if w.awaitUnits(c, cmd, flags) {

@@ -190,7 +190,8 @@ func Commands(o Options) []command.Command {
 				History: []string{"6.0.0: TYPE"}},
 		},
 		{
-			Name: "RANDOMKEY", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Reply: "bulk | nil", Run: randomkey,
+			Name: "RANDOMKEY", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeRandomKey,
+			Reply: "bulk | nil", Run: randomkey,
 			Tips: []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 			Doc:  command.Doc{Summary: "Returns the name of a random key.", Complexity: "O(1)"},
 		},

@@ -1,0 +1,106 @@
+package store
+
+import "github.com/sextantdb/sextant/store/slot"
+
+// DrawStripe returns a slot of the stripe that holds a random key of database db. It takes no lock.
+func (s *Store) DrawStripe(db int, random uint64) (sl slot.Slot, ok bool) {
+	n := s.DBSize(db)
+	if n == 0 {
+		return 0, false
+	}
+	n = int64(random % uint64(n))
+	space := s.spaces[db].Load()
+	for i := range s.stripes {
+		if p := s.stripes[i].parts[space].Load(); p != nil {
+			if n -= p.keys(); n < 0 {
+				return slot.Slot(i), true
+			}
+		}
+	}
+	return 0, false
+}
+
+// CanDraw reports whether RandomKey may be called for database db: all stripes are held, or one that has keys, none of them expired
+// or hidden.
+func (t *Txn) CanDraw(db int) bool {
+	st := t.only
+	if st == nil || len(t.s.stripes) == 1 {
+		return t.HoldsAll()
+	}
+	p := st.parts[t.s.spaces[db].Load()].Load()
+	return p != nil && p.keys() > 0 && st.nextExpire.Load() >= t.now && t.s.hiddenSlots.Load() == nil
+}
+
+// RandomKey returns a random key of the current database that has not expired, each with
+// the same chance; false if there seems to be none. It draws from the stripes held. REQUIRES: CanDraw.
+func (t *Txn) RandomKey() (Entry, bool) {
+	if st := t.only; st != nil && len(t.s.stripes) > 1 {
+		p := st.parts[t.space].Load()
+		e, _ := t.nthOfPart(st, p, st.random(int(p.keys())), nil)
+		return e, true
+	}
+	t.requireAll()
+	st := &t.s.stripes[0]
+	hidden := t.s.hiddenSlots.Load()
+	total := int(t.keysOutside(hidden))
+	if total == 0 {
+		return Entry{}, false
+	}
+	for range 100 { // Redis, too, gives up when a replica's keys all seem expired
+		if e := t.nthKey(st.random(total), hidden); t.view == ViewStream || !t.expired(e.b) {
+			return e, true
+		}
+	}
+	return Entry{}, false
+}
+
+// maxDrawBits bounds the correction for shallow segments in nthKey, and so the number of its draws.
+const maxDrawBits = 3
+
+// nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
+func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
+	for i := range t.s.stripes {
+		st := &t.s.stripes[i]
+		p := st.parts[t.space].Load()
+		if p == nil {
+			continue
+		}
+		if k := int(p.keys()); n >= k && hidden == nil {
+			n -= k
+			continue
+		}
+		var e Entry
+		if e, n = t.nthOfPart(st, p, n, hidden); e.b != nil {
+			return e
+		}
+	}
+	panic("store: the key counts are wrong")
+}
+
+// nthOfPart returns a key of the table that holds key number n of p. If p has fewer keys, it returns n less their number.
+func (t *Txn) nthOfPart(st *stripe, p *part, n int, hidden *slot.Set) (e Entry, rest int) {
+	tables := t.s.tablesOf(p)
+	for j := range tables {
+		tab := &tables[j]
+		if !tab.used() || hides(hidden, tab.slot()) {
+			continue
+		}
+		if keys := st.keysOf(tab); n >= keys {
+			n -= keys
+			continue
+		}
+		d := st.directoryOf(tab)
+		if d == nil {
+			return Entry{st.entryAt(st.seg(st.refAt(tab, 0)).all()[n]), t, st}, 0
+		}
+		for {
+			// A segment is drawn once per place that it has. Accepting it in proportion to its keys per place makes all
+			// keys equally likely.
+			g := st.seg(d.refs[st.random(len(d.refs))])
+			if k := st.random(max(t.s.segMax, int(g.n)) << min(d.bits-g.depth, maxDrawBits)); k < int(g.n) {
+				return Entry{st.entryAt(g.all()[k]), t, st}, 0
+			}
+		}
+	}
+	return Entry{}, n
+}
