@@ -2,6 +2,7 @@ package store
 
 import (
 	"math"
+	"unsafe"
 
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
@@ -286,6 +287,8 @@ const (
 	// sampleReach is how many tables of the usual size are passed by at most to find a large one, where the choice among
 	// what is sampled makes up for the rest of the difference.
 	sampleReach = 2
+	// sampleSegments is how many segments of a table compete for one sample.
+	sampleSegments = 4
 )
 
 // sample appends n entries of tables, or fewer, but at least one: REQUIRES that there is one. From a random table on, up to reach keys are
@@ -311,7 +314,7 @@ func (st *stripe) sample(into []block, n int, tables []table, volatile bool, rea
 			continue
 		}
 		tries++
-		g := st.seg(st.refAt(tab, st.random(1<<st.bitsOf(tab))))
+		g := st.drawSegment(tab, volatile)
 		if volatile && g.volatile == 0 {
 			g = st.volatileSegment(tab, g, &right)
 		}
@@ -330,6 +333,34 @@ func (st *stripe) sample(into []block, n int, tables []table, volatile bool, rea
 		}
 	}
 	return into
+}
+
+// drawSegment returns a random segment of tab. It draws a few places and chooses among them in proportion to their keys, or to
+// those with an expiry time. Without that weight, steady eviction empties some segments while others grow, and a new key in a
+// sparse segment is evicted almost at once.
+func (st *stripe) drawSegment(tab *table, volatile bool) *segment {
+	d := st.directoryOf(tab)
+	if d == nil {
+		return st.seg(st.refAt(tab, 0))
+	}
+	var drawn [sampleSegments]*segment
+	for i := range drawn {
+		drawn[i] = st.seg(d.refs[st.random(len(d.refs))])
+		arena.Prefetch(uintptr(unsafe.Pointer(drawn[i])))
+	}
+	chosen, total := drawn[0], 0
+	for _, g := range drawn {
+		keys := g.n
+		if volatile {
+			keys = g.volatile
+		}
+		// A shallow segment is drawn once per place that it has.
+		weight := int(keys) << (maxDrawBits - min(d.bits-g.depth, maxDrawBits))
+		if total += weight; weight > 0 && st.random(total) < weight {
+			chosen = g
+		}
+	}
+	return chosen
 }
 
 // volatileSegment is the first segment behind g, and around the end of the directory, that has a key with an expiry; nil when tab has

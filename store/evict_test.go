@@ -2,11 +2,13 @@ package store_test
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -283,4 +285,42 @@ func TestLRMIgnoresReads(t *testing.T) {
 	right, volatile = evict(t, store.VolatileLRM)
 	require.Greater(t, right, 25)
 	require.Equal(t, 50, volatile)
+}
+
+// Under steady eviction, a new key must survive as long as a uniform draw allows. If the draw ignores how full a segment is, the
+// segments drift apart, and keys that hash to the emptier ones are evicted almost at once.
+func TestSteadyEvictionKeepsRecentKeys(t *testing.T) {
+	const capacity, turnovers = 2000, 30
+	if arena.Checked {
+		t.Skip("needs too many evictions for the checked arena")
+	}
+	for _, p := range []store.Policy{store.AllKeysRandom, store.VolatileRandom, store.AllKeysLFU} {
+		s, err := store.New(store.Options{Databases: 1, Stripes: 1, NoSlots: true, HashSeed: [2]uint64{3, 4}, RandSeed: 5})
+		require.NoError(t, err)
+		t.Cleanup(s.Close)
+		s.SetEviction(p, 10, 1)
+		key := func(i int) []byte { return strconv.AppendInt(nil, int64(i), 10) }
+		var e store.Evictor
+		var checked, lost int
+		all(s, t0, func(x *store.Txn) {
+			for i := range capacity * turnovers {
+				x.SetString(key(i), b("v"), t0+1e9)
+				for s.DBSize(0) > capacity {
+					if e.Wants(p) {
+						e.Sample(x, 5)
+					}
+					if _, victim, ok := e.Best(); ok {
+						x.Evict(victim)
+					}
+				}
+				if i >= capacity*turnovers/2 {
+					if checked++; !x.Exists(key(i - capacity/10)) {
+						lost++
+					}
+				}
+			}
+		})
+		// A uniform draw loses 1 - e^-0.1, or 9.5%, of the keys within a tenth of a turnover.
+		assert.Less(t, float64(lost)/float64(checked), 0.12, p)
+	}
 }

@@ -54,7 +54,7 @@ func (t *Txn) RandomKey() (Entry, bool) {
 	return Entry{}, false
 }
 
-// maxDrawBits bounds the correction for shallow segments in nthKey, and so the number of its draws.
+// maxDrawBits bounds the correction for shallow segments in drawSegment and nthOfPart, and so the number of the latter's draws.
 const maxDrawBits = 3
 
 // nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
