@@ -443,3 +443,35 @@ func stopReader(t *testing.T, stallTimeout time.Duration) {
 	sp, st, want := cut(t, src, Options{})
 	finish(t, sp, st, want)
 }
+
+// Without slots the walk visits each stripe once, so deleted keys must not wait for it to reach theirs.
+func TestDeletedKeysDoNotAccumulateWithoutSlots(t *testing.T) {
+	const keys, size, deletesPerBatch = 24_000, 2000, 40
+	s, err := store.New(store.Options{Databases: 1, NoSlots: true})
+	require.NoError(t, err)
+	t.Cleanup(s.Close)
+	for i := range keys {
+		set(s, 0, fmt.Sprint(i), strings.Repeat("v", size), store.NoExpire)
+	}
+	sp, err := NewSource(s).Begin(ForSave, nowMs, Options{Lockstep: true}, func(*store.Txn) {})
+	require.NoError(t, err)
+	var emitted, deleted int
+	var peak int64
+	require.NoError(t, sp.Read(context.Background(), false, func(in *Stream) error {
+		for {
+			b, err := in.Next(context.Background())
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			require.NoError(t, err)
+			emitted += b.Len()
+			for end := deleted + deletesPerBatch; deleted < end; deleted++ {
+				update(s, 0, fmt.Sprint(deleted), func(x *store.Txn, key []byte) { x.Delete(key) })
+				set(s, 0, fmt.Sprint("new", deleted), strings.Repeat("v", size), store.NoExpire)
+			}
+			peak = max(peak, sp.usage().Entries)
+		}
+	}))
+	require.Equal(t, keys, emitted)
+	require.Less(t, peak, int64(2*backlogBytes))
+}

@@ -67,6 +67,9 @@ const (
 	// smallBatchBytes is the room of a batch of pre-images under a small bound, or if it begins with a shared value.
 	smallBatchBytes = 2 << 10
 
+	// backlogBytes is how much deleted data may wait for the walk to reach its stripe.
+	backlogBytes = 1 << 20
+
 	// queueBatches bounds what the walk is ahead of a reader.
 	queueBatches = 8
 
@@ -124,6 +127,8 @@ type Snapshot struct {
 		slot  int           // the next; slot.Count at the end
 		pos   store.WalkPos // in it
 		batch *Batch        // being filled; may be nil
+
+		drained bool // the last step emitted a backlog of deleted entries
 	}
 
 	shard [shards]shard
@@ -294,7 +299,8 @@ func (sp *Snapshot) next() (*Batch, error) {
 		if w.batch == nil {
 			w.batch = sp.take(walkBatchBytes)
 		}
-		if sl, ok := sp.backlog(); ok {
+		var sl slot.Slot
+		if sl, w.drained = sp.backlog(); w.drained {
 			pos := store.DrainPos()
 			sp.step(sl, &pos)
 		} else if sp.level() == throttled && sp.collect() {
@@ -322,9 +328,11 @@ func (sp *Snapshot) next() (*Batch, error) {
 	return nil, io.EOF
 }
 
-// backlog returns where deleted entries wait that should go before the rest of the walk.
+// backlog returns where deleted entries wait that should go before the rest of the walk. The walk frees only those of the stripe
+// that it is in, and stays in one stripe for long if a slot is large or the store has no slots. So even without memory pressure,
+// a backlog above backlogBytes gets every other step.
 func (sp *Snapshot) backlog() (slot.Slot, bool) {
-	if sp.level() == relaxed {
+	if sp.level() == relaxed && (sp.walk.drained || sp.sn.Retained().Entries <= backlogBytes) {
 		return 0, false
 	}
 	return sp.sn.Backlog()
