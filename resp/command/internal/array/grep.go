@@ -37,7 +37,7 @@ type predicate struct {
 	kind    predicateKind
 	operand []byte
 	regexp  *automaton
-	retried int64 // for a glob pattern, the steps per byte of an element at worst
+	cost    *globCost // of a glob pattern
 }
 
 // search is the predicates and options of ARGREP.
@@ -126,7 +126,7 @@ func (c *call) compile(s *search) (ok bool) {
 			}
 			p.regexp = newAutomaton(program, automataBytes/len(s.predicates))
 		} else if p.kind == globPredicate {
-			p.retried = retriedSteps(p.operand)
+			p.cost = newGlobCost(p.operand, s.matchGlob, &s.budget)
 		} else if s.noCase {
 			p.operand = appendLower(nil, p.operand)
 		}
@@ -134,17 +134,11 @@ func (c *call) compile(s *search) (ok bool) {
 	return true
 }
 
-// retriedSteps estimates the cost of the longest part of a glob pattern that follows a star, which a match can retry at each byte.
-func retriedSteps(pattern []byte) int64 {
-	_, rest, _ := bytes.Cut(pattern, []byte("*"))
-	longest := len(rest)
-	if !bytes.ContainsAny(pattern, `[\`) { // every star is a wildcard
-		longest = 0
-		for part := range bytes.SplitSeq(rest, []byte("*")) {
-			longest = max(longest, len(part))
-		}
+func (s *search) matchGlob(pattern, text []byte) bool {
+	if s.noCase {
+		return glob.MatchFold(pattern, text)
 	}
-	return int64(longest+3) / 4
+	return glob.Match(pattern, text)
 }
 
 func (s *search) matches(element []byte) bool {
@@ -171,12 +165,8 @@ func (s *search) test(p *predicate, element []byte) bool {
 		return s.budget.Spend(1+n/8) && bytes.Contains(element, p.operand)
 	case p.kind == regexpPredicate:
 		return p.regexp.match(element, &s.budget)
-	case !s.budget.Spend(int64(len(p.operand)) + n*p.retried):
-		return false
-	case s.noCase:
-		return glob.MatchFold(p.operand, element)
 	}
-	return glob.Match(p.operand, element)
+	return s.budget.Spend(int64(len(p.operand))+p.cost.steps(element)) && s.matchGlob(p.operand, element)
 }
 
 // appendLower folds only ASCII letters, as Redis does.
