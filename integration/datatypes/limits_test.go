@@ -73,7 +73,10 @@ func TestExpensiveCommandsAreRefused(t *testing.T) {
 			[][]string{one("CF.RESERVE k 510 BUCKETSIZE 255 MAXITERATIONS 65535 EXPANSION 0")},
 			words("CF.INSERT k ITEMS", 100, "a%d"), words("CF.INSERT k ITEMS", 10_000, "%d"), workLimit,
 		},
-		{[][]string{one("BF.RESERVE k 0.01 100 EXPANSION 1")}, words("BF.MADD k", 1000, "a%d"), words("BF.MADD k", 100_000, "%d"), workLimit},
+		{
+			[][]string{one("BF.RESERVE k 1e-300 200")},
+			words("BF.MADD k", 100, "a%d"), append(words("BF.MADD k", 50_000, "same"), "last"), workLimit,
+		},
 	} {
 		name := fmt.Sprintf("%.40q", c.excessive[:min(6, len(c.excessive))])
 		n.Must("DEL", "k", "to")
@@ -85,6 +88,12 @@ func TestExpensiveCommandsAreRefused(t *testing.T) {
 		}
 		require.ErrorContains(t, reply.Err(), c.refusal, name)
 	}
+	// An import is exempt from the limits, and so is the replay of its commands after the restart.
+	send(n, [][]string{
+		one("CLIENT IMPORT-STREAM"),
+		one("CMS.INITBYDIM wide 1000000 5"), words("CMS.MERGE wide 100", 100, "wide"),
+		one("TOPK.RESERVE deep 1 1 4096 0.9"), one("TOPK.INCRBY deep a 100000"),
+	})
 	digest := n.Must("DEBUG", "DIGEST")
 	n.Restart()
 	require.Equal(t, digest, n.Must("DEBUG", "DIGEST"), "the AOF has only the items that were applied")

@@ -97,10 +97,10 @@ func topKAdd(c *command.Ctx) {
 // maxTopKSteps bounds an increment times the depth, because each unit of the increment can draw a random number in each row.
 const maxTopKSteps = 6_400_000
 
-// withinTopKSteps fails the command if an increment is too large for the depth. It accepts any increment that a primary has applied.
+// withinTopKSteps fails the command if an increment is too large for the depth. It accepts any increment that another server has applied.
 func withinTopKSteps(c *command.Ctx, t *value.TopKSketch) bool {
 	_, depth := t.Dimensions()
-	return c.Obeys() || validIncrements(c, bounds{high: maxTopKSteps / int64(depth), malformed: errTopKSteps})
+	return c.Propagated() || validIncrements(c, bounds{high: maxTopKSteps / int64(depth), malformed: errTopKSteps})
 }
 
 func topKIncrBy(c *command.Ctx) {
