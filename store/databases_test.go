@@ -49,7 +49,7 @@ func TestManyDatabasesCountAsUsedMemoryUntilTheyAreEmpty(t *testing.T) {
 						s.growPart(st, p)
 					}
 				}))
-				require.Greater(t, s.UsedBytes(), int64((databases-exemptDatabases)*fullPartBytes))
+				require.Greater(t, s.UsedBytes(), (databases-exemptDatabases)*fullPartBytes)
 				run(remove)
 				require.Zero(t, s.TotalKeys())
 				require.Zero(t, s.UsedBytes())
