@@ -10,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/internal/tsc"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -200,7 +199,8 @@ func New(o Options) *Dispatcher {
 		d.events = noBroadcaster{}
 	}
 	if d.clock == nil {
-		d.clock = tsc.Clock()
+		start := time.Now()
+		d.clock = func() int64 { return int64(time.Since(start)) }
 	}
 	if d.wall = o.NowMs; d.wall == nil {
 		d.wall = func() int64 { return time.Now().UnixMilli() }

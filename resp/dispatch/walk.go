@@ -467,7 +467,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.remember(cmd, argv)
 	}
 	w.ended = w.d.clock()
-	w.count(max(w.ended-start, 0)) // the counters of two processors may differ slightly
+	w.count(w.ended - start)
 	if w.again == nil && w.d.feed.Active() {
 		w.tellMonitors(cmd)
 	}
