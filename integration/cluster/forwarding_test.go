@@ -552,9 +552,28 @@ func TestEndpointDelaysThroughGracefulStop(t *testing.T) {
 	require.Zero(t, entry.Number("endpoint_closed_in_doubt"))
 }
 
+func TestStopDoesNotWaitForFrozenNodesOrClients(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0, "--cluster-node-timeout", "600000", "--shutdown-timeout", "3600")
+	frozen, stopping := f.Nodes[0], f.Nodes[2]
+	deaf := f.dial(stopping)
+	deaf.do("SETRANGE {c}big 1000000 x")
+	deaf.send(slices.Repeat([]string{"GET {c}big"}, 80)...)
+	stopping.Await("unread replies", func() bool { return stopping.Number("mem_clients_normal") > 1<<20 })
+	popper := f.dial(frozen)
+	popper.send("BLPOP {a}q 0")
+	frozen.AwaitInfo("blocked_clients", "1")
+	frozen.Freeze()
+	stopping.Must("LPUSH", "{a}q", "one")
+	stopping.Signal(syscall.SIGTERM)
+	stopping.AwaitExit()
+	frozen.Signal(syscall.SIGCONT)
+	require.Equal(t, "[{a}q one]", popper.next())
+}
+
 func TestStoppingEntryNodeLetsClientsFinish(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 0)
+	f := newForwarding(t, 3, 0, "--cluster-node-timeout", "600000") // the stopped node's slots must not take the cluster down
 	entry := f.Nodes[0]
 	idle, blocked, busy := f.dial(entry), f.dial(entry), f.dial(entry)
 	idle.want("PONG", "PING")

@@ -279,7 +279,7 @@ func (t *ticket) announce() {
 	t.c.out.Raw(out.Bytes())
 }
 
-// CloseLinks declines the unanswered requests of all links, and waits until the entry nodes have closed them or ctx ends. Links
+// CloseLinks declines the unanswered requests of all links, and waits until they have closed or ctx ends. Links
 // that open later are declined too. The loops must be running.
 func (d *Dispatcher) CloseLinks(ctx context.Context) {
 	d.linksClosing.Store(true) // before the links are listed; see startLink

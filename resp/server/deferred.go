@@ -69,8 +69,11 @@ func (c *Conn) SetOwed(on bool) {
 // OnDrained calls f once, on the loop, when all output has been sent. REQUIRES: Pending is not 0.
 func (c *Conn) OnDrained(f func()) { c.drained = f }
 
-// Linger is CloseAfterReply, but discards input until the peer closes its side or the server stops. Closing a socket that still
-// receives input resets it, which destroys the replies in transit. On the loop.
+// lingerMs is how long a lingering connection stays open without traffic. A frozen or unreachable peer never closes its side.
+const lingerMs = 2000
+
+// Linger is CloseAfterReply, but discards input until the peer closes its side, is silent for lingerMs, or the server stops. Closing
+// a socket that still receives input resets it, which destroys the replies in transit. On the loop.
 func (c *Conn) Linger() {
 	c.lingers = true
 	c.UnlimitInput()

@@ -157,6 +157,10 @@ func (l *Loop) checkConnTimeouts(c *Conn, set *Settings) {
 	if c.Pending() > 0 && !l.checkOutput(c, set) {
 		return
 	}
+	if c.lingers && c.Pending() == 0 && l.NowMs-c.lastMs.Load() > lingerMs {
+		c.Close(c.afterReply)
+		return
+	}
 	if set.UnauthTimeout > 0 && c.unauth && l.NowMs-c.createdMs > int64(set.UnauthTimeout)*1000 {
 		l.limitHit(c, ErrUnauthTimeout, 0, int64(set.UnauthTimeout))
 		return

@@ -52,6 +52,7 @@ func (l *loop) open(entry *dispatch.Entry) *conn {
 	l.e.Stats.Clients.Add(1)
 	c := &conn{loop: l, entry: entry, sess: entry.Session(), socket: entry.Conn(), replyMax: initialReplyMax}
 	l.clients[c] = struct{}{}
+	l.e.serving.Add(1)
 	return c
 }
 
@@ -295,6 +296,7 @@ func (c *conn) abandon() {
 	}
 	c.setOwed(false)
 	delete(c.loop.clients, c)
+	c.loop.e.serving.Add(-1)
 	delete(c.loop.trackers, c)
 	c.dropWatches()
 }

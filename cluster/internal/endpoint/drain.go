@@ -25,11 +25,12 @@ type drainState struct {
 	refusing bool // the second phase
 }
 
-// Drain closes all clients, and returns early if ctx ends. The loops must be running.
+// Drain closes all clients, and returns early if ctx ends. It does not wait for a client to read its replies. The loops must be
+// running.
 func (e *Endpoint) Drain(ctx context.Context) {
 	scan := time.NewTicker(drainScanEvery) // there is no signal for a client that becomes idle
 	defer scan.Stop()
-	for began := time.Now(); e.Stats.Clients.Load() > 0; {
+	for began := time.Now(); e.serving.Load() > 0; {
 		e.refusing.Store(time.Since(began) >= drainServeTime)
 		for _, l := range e.loops {
 			// The second Post lets the loop read the requests that have arrived before it looks for idle clients.
@@ -52,7 +53,8 @@ func (l *loop) closeIdle() {
 			if c.setOwed(true); t.blocked {
 				c.Unblock(true)
 			}
-		case t != nil || c.queue.len() > 0:
+		case t != nil || len(c.inFlight) > 0:
+		case c.queue.len() > 0 && (!c.stalled || !l.drain.refusing):
 		case l.drain.refusing || c.idle():
 			c.hangUp()
 		}

@@ -94,7 +94,8 @@ type Endpoint struct {
 	announcer announcer
 	audience  audience
 
-	refusing atomic.Bool // the second phase of Drain has begun
+	serving  atomic.Int64 // clients that have not been abandoned
+	refusing atomic.Bool  // the second phase of Drain has begun
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
