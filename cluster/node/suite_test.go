@@ -83,7 +83,7 @@ func TestMaxmemoryIsKeptByEvicting(t *testing.T) {
 	limit := used() + 100<<10
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit), "maxmemory-policy", "allkeys-lru"))
 	for i := range 2000 {
-		require.Equal(t, "OK", c.do("SETEX", fmt.Sprintf("k%d", i), "10000", "x"), i)
+		require.Equal(t, "OK", c.do("SETEX", fmt.Sprintf("k%d", i), "10000", strings.Repeat("x", 100)), i)
 	}
 	require.Less(t, used(), limit+4096)
 	require.NotEqual(t, "0", c.info("evicted_keys"))
