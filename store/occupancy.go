@@ -23,6 +23,13 @@ func (o *occupancy) add(sl slot.Slot) {
 	}
 }
 
+// addTo adds the slots that may have keys to set.
+func (o *occupancy) addTo(set *slot.Set) {
+	for i := range o {
+		set[i] |= o[i].Load()
+	}
+}
+
 // nextOccupied returns the first slot from sl on that may have keys in a space and is in only, or slot.Count. A nil only means
 // all slots.
 func (s *Store) nextOccupied(space, sl int, only *slot.Set) int {

@@ -63,6 +63,7 @@ type Snapshot struct {
 	sink          Sink
 	db            []int // by space: its database number at the cut, or unsaved
 	keys, expires []int64
+	spaces        []int // those that had keys at the cut
 	now           int64
 
 	usedAtCut    int64
@@ -75,7 +76,7 @@ type Snapshot struct {
 
 	// Owned by the walker's goroutine.
 	txn  Txn
-	done slot.Set
+	done slot.Set // slots that were walked, or had no key at the cut
 }
 
 // unsaved is the database number, at the cut, of a space of the shadow. Its entries are marked
@@ -98,6 +99,16 @@ func (t *Txn) Cut(sink Sink) *Snapshot {
 	for db := range s.databases {
 		sn.db[s.spaces[db].Load()] = db
 		sn.keys[db], sn.expires[db] = s.DBSize(db), s.Expires(db)
+	}
+	var occupied slot.Set
+	for db := range s.spaces {
+		if space := int(s.spaces[db].Load()); s.DBSize(db) > 0 {
+			sn.spaces = append(sn.spaces, space)
+			s.occupancyOf(space).addTo(&occupied)
+		}
+	}
+	for i, word := range occupied {
+		sn.done[i] = ^word
 	}
 	sn.usedAtCut = s.UsedBytes()
 	t.eachStripe(func(st *stripe) { st.retired.holesAtCut = st.holes() })
@@ -173,7 +184,7 @@ func (sn *Snapshot) setMark(st *stripe, b block) {
 
 // WalkPos is where a walk stands within one slot. The zero value is its beginning.
 type WalkPos struct {
-	space    int       // the live table being walked; behind the last: the detached ones
+	space    int       // index in Snapshot.spaces of the live table being walked; past the last: the detached ones
 	pos      uint64    // in its order of hashes
 	detached *detached // the detached table being walked
 
@@ -187,6 +198,9 @@ type WalkPos struct {
 // store. A value larger than maxBytes is emitted whole. The walker calls it for every slot
 // in any order, each until done, from one goroutine.
 func (sn *Snapshot) Walk(sl slot.Slot, pos *WalkPos, maxEntries, maxBytes int, emit func(*Image)) (done bool) {
+	if sn.finished(sl, pos) {
+		return true
+	}
 	sn.txn.Begin(sn.s, sn.now, sl)
 	defer sn.txn.End()
 	w := walker{sn: sn, slot: sl, entries: maxEntries, bytes: maxBytes, emit: emit}
@@ -196,6 +210,9 @@ func (sn *Snapshot) Walk(sl slot.Slot, pos *WalkPos, maxEntries, maxBytes int, e
 // WalkBriefly is Walk that takes no longer than its bounds say: brief is false when somebody has the stripe, or a value larger than
 // maxBytes is next. Then pos is unchanged or before that value, and Walk goes on from there.
 func (sn *Snapshot) WalkBriefly(sl slot.Slot, pos *WalkPos, maxEntries, maxBytes int, emit func(*Image)) (done, brief bool) {
+	if sn.finished(sl, pos) {
+		return true, true
+	}
 	if !sn.txn.TryBeginStripe(sn.s, sn.now, int(sl&sn.s.stripeMask)) {
 		return false, false
 	}
@@ -203,6 +220,11 @@ func (sn *Snapshot) WalkBriefly(sl slot.Slot, pos *WalkPos, maxEntries, maxBytes
 	w := walker{sn: sn, slot: sl, entries: maxEntries, bytes: maxBytes, emit: emit, most: maxBytes}
 	done = w.walkSlot(pos)
 	return done, !w.large
+}
+
+// finished reports whether a walk from pos has nothing to do. Deleted entries can be left, because each is of a slot that is not done.
+func (sn *Snapshot) finished(sl slot.Slot, pos *WalkPos) bool {
+	return !pos.drainOnly && sn.done.Has(sl)
 }
 
 // walkSlot goes on from pos in the walker's slot, whose stripe is held.
@@ -213,10 +235,11 @@ func (w *walker) walkSlot(pos *WalkPos) (done bool) {
 	if drained := w.drain(); !drained || pos.drainOnly {
 		return drained
 	}
-	for ; pos.space < len(sn.s.spaces); pos.space++ {
-		if tab := sn.s.table(st.parts[pos.space].Load(), sl); tab == nil {
+	for ; pos.space < len(sn.spaces); pos.space++ {
+		space := sn.spaces[pos.space]
+		if tab := sn.s.table(st.parts[space].Load(), sl); tab == nil {
 			pos.pos = 0
-		} else if !w.walk(tab, pos.space, &pos.pos) {
+		} else if !w.walk(tab, space, &pos.pos) {
 			return false
 		}
 	}
