@@ -98,7 +98,8 @@ go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
-go test ./integration/compat -count=1 -timeout 0 -endpoint || status=1
+go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
+go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 apps 'sidekiq|celery|rq|django' 3 || status=1

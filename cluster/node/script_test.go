@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 const (
@@ -88,10 +89,14 @@ func TestSlowScriptThatWroteCannotBeKilled(t *testing.T) {
 	s := scriptNode(t)
 	runner := s.dial()
 	// It ends by itself when its time is up: nothing else could end it and leave the node alive.
+	rounds := "40000000"
+	if arena.Checked { // the race detector makes the interpreter many times slower
+		rounds = "8000000"
+	}
 	others := slow(t, s, busyScript, runner, "EVAL", `redis.call('SET', KEYS[1], 'v')
 		local n = 0
-		for i = 1, 40000000 do n = n + i end
-		return 'whole'`, "1", "key")
+		for i = 1, tonumber(ARGV[1]) do n = n + i end
+		return 'whole'`, "1", "key", rounds)
 	assert.True(t, strings.HasPrefix(others[0].do("SCRIPT", "KILL"), "-UNKILLABLE "))
 	assert.True(t, strings.HasPrefix(others[1].do("SCRIPT", "KILL"), "-UNKILLABLE "))
 	assert.Equal(t, "whole", runner.read())

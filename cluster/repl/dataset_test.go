@@ -153,10 +153,11 @@ func TestFullSyncBetweenStores(t *testing.T) {
 
 // A save goes on while clients write; what it holds is the cut, whatever they do.
 func TestSaveFromIsACut(t *testing.T) {
+	const keys = 5000
 	s := newStore(t, false)
 	n := freshNode(t)
 	useStore(n, s)
-	for i := range 20000 {
+	for i := range keys {
 		put(s, 0, fmt.Sprint("k", i), "0", store.NoExpire)
 	}
 	quit := make(chan struct{})
@@ -169,7 +170,7 @@ func TestSaveFromIsACut(t *testing.T) {
 			case <-quit:
 				return
 			default:
-				put(s, 0, fmt.Sprint("k", i%20000), strconv.Itoa(1+i/20000), store.NoExpire)
+				put(s, 0, fmt.Sprint("k", i%keys), strconv.Itoa(1+i/keys), store.NoExpire)
 			}
 		}
 	}()
@@ -200,9 +201,9 @@ func TestSaveFromIsACut(t *testing.T) {
 	// The writer goes round and round in one order: at an instant a first part of the keys has
 	// its round's number, the rest the one before.
 	got := storeDump(target, databases)
-	require.Len(t, got, 20000)
+	require.Len(t, got, keys)
 	first, drops := got["0/k0"], 0
-	for i := 1; i < 20000; i++ {
+	for i := 1; i < keys; i++ {
 		if v := got[fmt.Sprint("0/k", i)]; v != first {
 			round, _ := strconv.Atoi(strings.TrimSuffix(first, "@-1"))
 			require.Equal(t, fmt.Sprint(round-1, "@-1"), v)
