@@ -29,6 +29,9 @@ func (p *Participant) Tick() {
 	}
 }
 
+// Busy reports whether a unit is in progress, so that a time limit may need Tick soon.
+func (p *Participant) Busy() bool { return len(p.holds)+len(p.queue)+len(p.decisions) > 0 }
+
 // inquire asks the home about an intent. Tick asks again until the intent has ended.
 func (p *Participant) inquire(h *hold) {
 	h.asking = true

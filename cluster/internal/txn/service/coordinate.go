@@ -256,6 +256,7 @@ func (n *network) Owner(s slot.Slot) (txn.Owner, bool) {
 func (n *network) Send(node string, r *txn.Request) {
 	if r.Kind == txn.Forget {
 		n.s.finished.add(bus.NodeID([]byte(node)), r.ID)
+		n.s.needTicks()
 		return
 	}
 	n.s.running.spawn(func() { n.s.send(bus.NodeID([]byte(node)), r, n.s.timeouts().Hold) })

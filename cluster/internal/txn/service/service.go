@@ -81,6 +81,8 @@ type Service struct {
 	term     atomic.Pointer[term]     // nil on a replica; written with all stripes held
 	draining atomic.Pointer[slot.Set] // see Drain
 	resume   chan struct{}            // capacity 1: a delayed hold may be possible
+	idle     atomic.Bool              // the next tick is up to idleTick away
+	active   chan struct{}            // capacity 1: idle has been cleared
 
 	ledger struct {
 		sync.Mutex
@@ -99,6 +101,7 @@ func New(n Node, s *store.Store) *Service {
 	var origin [8]byte
 	_, _ = rand.Read(origin[:]) // never fails
 	v := &Service{node: n, store: s, origin: binary.BigEndian.Uint64(origin[:]), epoch: time.Now(), resume: make(chan struct{}, 1)}
+	v.active = make(chan struct{}, 1)
 	v.life, v.stop = context.WithCancel(context.Background())
 	return v
 }
@@ -122,26 +125,6 @@ func (s *Service) Close() {
 
 func (s *Service) timeouts() txn.Timeouts { return txn.TimeoutsFor(s.node.Settings().NodeTimeout) }
 func (s *Service) now() time.Duration     { return time.Since(s.epoch) }
-
-// keepTime gives the participant its ticks.
-func (s *Service) keepTime() {
-	tick := time.NewTimer(0)
-	defer tick.Stop()
-	for {
-		select {
-		case <-s.life.Done():
-			return
-		case <-s.resume:
-			s.term.Load().do((*txn.Participant).Resume)
-		case <-tick.C:
-			timeouts := s.timeouts()
-			s.term.Load().tick(timeouts)
-			s.listeners.expire()
-			s.sendForgets()
-			tick.Reset(timeouts.Retry())
-		}
-	}
-}
 
 // Drain refuses new holds on slots until end is called. One export at a time may use it.
 func (s *Service) Drain(slots *slot.Set) (end func()) {

@@ -83,6 +83,7 @@ func (s *Service) SetTerm(number uint64) {
 	t.participant = txn.NewParticipant(t, inherited, s.timeouts(), 0)
 	context.AfterFunc(t.ctx, t.abandon)
 	s.term.Store(t)
+	s.needTicks()
 }
 
 // do runs f and the callbacks that it causes, unless t is nil or has ended.
@@ -108,14 +109,17 @@ func (t *term) do(f func(*txn.Participant)) bool {
 	return true
 }
 
-func (t *term) tick(timeouts txn.Timeouts) {
+// tick reports whether the participant needs further ticks.
+func (t *term) tick(timeouts txn.Timeouts) (busy bool) {
 	t.do(func(p *txn.Participant) {
 		p.SetTimeouts(timeouts)
 		p.Tick()
 		if held, waiting := p.Counts(); held+waiting > 0 || t.status.Load().Held+t.status.Load().Waiting > 0 {
 			t.status.Store(&Status{Held: held, Waiting: waiting, Prepared: p.Prepared()})
 		}
+		busy = p.Busy()
 	})
+	return busy
 }
 
 // handle gives a request to the participant, and calls reply once. reply must not block.
@@ -134,6 +138,7 @@ func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Respons
 	if !taken {
 		reply(txn.Response{Status: txn.Retry})
 	}
+	s.needTicks()
 }
 
 // abandon answers the open requests after the term has ended.
