@@ -82,6 +82,12 @@ func TestPublisherWaitsForAPeerUntilItsLinkTimesOut(t *testing.T) {
 		n, _ := strconv.Atoi(source.Info(field))
 		return n
 	}
+	// Until a peer's subscriptions have arrived, the source sends it the messages of every channel.
+	source.Await("the subscriptions of both peers", func() bool {
+		before := number("cluster_pubsub_spared")
+		source.Must("PUBLISH", "other", "x")
+		return number("cluster_pubsub_spared") == before+2
+	})
 	const count = 400
 	text := strings.Repeat("x", 100<<10)
 	burstToFrozenPeer := func(count int) <-chan error {
