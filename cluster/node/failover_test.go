@@ -179,3 +179,33 @@ func TestRedirectToThePrimary(t *testing.T) {
 	require.Equal(t, "RESET", w.do("RESET"))
 	require.Equal(t, "-READONLY You can't write against a read only replica.", w.do("SET", "k", "v"))
 }
+
+// A Sentinel's demotion can wait behind its hello until the pause ends. Writes that waited longer must not run before it.
+func TestPausedWritesFollowASentinelsDemotion(t *testing.T) {
+	t.Parallel()
+	for _, loops := range []string{"1", "3"} {
+		p, heir := serve(t, "io-threads", loops), serve(t)
+		operator, sentinel, writers := p.dial(), p.dial(), []*client{p.dial(), p.dial(), p.dial()}
+		blocked := func(n int) {
+			eventually(t, func() bool { return operator.info("blocked_clients") == strconv.Itoa(n) }, "%d paused clients", n)
+		}
+		require.Equal(t, "OK", operator.do("CLIENT", "PAUSE", "1000000", "WRITE"))
+		for _, w := range writers {
+			w.send("SET", "k", "v")
+		}
+		blocked(len(writers))
+		sentinel.send("PUBLISH", "__sentinel__:hello", "hello")
+		blocked(len(writers) + 1)
+		pipeline := [][]string{{"PING"}, {"MULTI"}, {"SLAVEOF", "127.0.0.1", strconv.Itoa(heir.port)}, {"EXEC"}}
+		size := 0
+		for _, words := range pipeline {
+			sentinel.send(words...)
+			size += len(request(words...))
+		}
+		eventually(t, func() bool { return strings.Contains(operator.do("CLIENT", "LIST"), " qbuf="+strconv.Itoa(size)+" ") }, "the pipeline is read")
+		require.Equal(t, "OK", operator.do("CLIENT", "UNPAUSE"))
+		for _, w := range writers {
+			require.Regexp(t, "^-(READONLY|LOADING)", w.read())
+		}
+	}
+}

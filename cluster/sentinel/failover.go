@@ -118,6 +118,7 @@ func (m *Machine) choose(p *primary) {
 	m.tellOf(&r.node, Warning, "+selected-slave", "")
 	p.promoted = r
 	m.enter(p, promoting)
+	m.beginCatchUp(p)
 	m.tellOf(&r.node, Notice, "+failover-state-send-slaveof-noone", "")
 }
 
@@ -162,6 +163,9 @@ func (m *Machine) best(p *primary) *replica {
 }
 
 func (m *Machine) promote(p *primary) {
+	if m.awaitsCatchUp(p) {
+		return
+	}
 	if !m.follow(&p.promoted.node, Addr{}) {
 		if m.now-p.stepSince > p.failoverTimeout {
 			m.abandon(p, "-failover-abort-slave-timeout")
@@ -183,6 +187,7 @@ func (m *Machine) takeOver(p *primary) {
 	m.tellOf(&p.node, Warning, "+failover-state-reconf-slaves", "")
 	m.callReconfigScript(p, "leader", p.addr, p.promoted.addr)
 	m.spread(p)
+	m.demote(p)
 	m.failOver(p)
 }
 

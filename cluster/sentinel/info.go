@@ -26,7 +26,8 @@ type report struct {
 	linked    bool // to whom it follows
 	priority  int
 	offset    uint64
-	announced bool // others may be told of it
+	written   uint64 // of a primary: its replication offset
+	announced bool   // others may be told of it
 }
 
 type hostPort struct {
@@ -61,6 +62,8 @@ func parseReport(info string, before report) report {
 			r.priority = number()
 		case "slave_repl_offset":
 			r.offset, _ = strconv.ParseUint(value, 10, 64)
+		case "master_repl_offset":
+			r.written, _ = strconv.ParseUint(value, 10, 64)
 		case "replica_announced":
 			r.announced = number() != 0
 		default:
@@ -229,6 +232,13 @@ func (m *Machine) follow(n *node, to Addr) bool {
 	if !n.link.connected(n.kind) {
 		return false
 	}
+	m.sendFollow(c, n, to)
+	n.asking = c
+	m.send(c, n, (*Machine).informed, "INFO") // which shows whether it has
+	return true
+}
+
+func (m *Machine) sendFollow(c *conn, n *node, to Addr) {
 	host, port := "NO", "ONE"
 	if to.Port != 0 {
 		host, port = m.host(to), strconv.Itoa(to.Port)
@@ -239,7 +249,4 @@ func (m *Machine) follow(n *node, to Addr) bool {
 	m.send(c, n, nil, "CLIENT", "KILL", "TYPE", "normal")
 	m.send(c, n, nil, "CLIENT", "KILL", "TYPE", "pubsub")
 	m.send(c, n, nil, "EXEC")
-	n.asking = c
-	m.send(c, n, (*Machine).informed, "INFO") // which shows whether it has
-	return true
 }

@@ -254,7 +254,7 @@ func (m *Machine) infoEvery(n *node) Millis {
 	}
 	r := n.of.replicas[n.name]
 	switch {
-	case n.of.step == awaitingPromotion && n.of.promoted == r, r.turn == turnSent, r.turn == turnUnderWay:
+	case n.of.step <= awaitingPromotion && n.of.promoted == r, r.turn == turnSent, r.turn == turnUnderWay:
 		return min(m.times.Info, 100)
 	case n.of.agreed, n.of.step != idle, n.said.lostFor != 0, n.said.role == isPrimary:
 		return min(m.times.Info, 1000)

@@ -22,8 +22,9 @@
 // # Where to find what
 //
 // link.go connects and asks, info.go reads what servers say about themselves, hello.go what other Sentinels say, down.go decides
-// who is down, vote.go who leads, failover.go carries a failover out. options.go is the table of what can be set, and the file;
-// operator.go is what the SENTINEL commands do, script.go runs the scripts that are to be told.
+// who is down, vote.go who leads, failover.go carries a failover out, handover.go handles an old primary that still runs.
+// options.go is the table of what can be set, and the file; operator.go is what the SENTINEL commands do, script.go runs the
+// scripts that are to be told.
 package sentinel
 
 import (
@@ -67,6 +68,7 @@ type Machine struct {
 
 	conns    map[ConnID]*conn
 	lastConn ConnID
+	probes   []probe
 
 	ticked    Millis // the last Tick
 	tilted    bool   // the clock did something odd: look, but do not act
@@ -185,6 +187,7 @@ type primary struct {
 	toldWaiting   Millis // triedAt of which the log knows that the next attempt has to wait
 	forced        bool   // SENTINEL FAILOVER asked for it: no vote is needed
 	promoted      *replica
+	catchUp       catchUp
 }
 
 // replica is one of a primary's.
@@ -241,6 +244,7 @@ const tickEvery Millis = 50
 func (m *Machine) Tick(now Millis) {
 	m.now = now
 	m.checkClock()
+	m.expireProbes()
 	for _, p := range sorted(m.primaries) {
 		m.attend(&p.node)
 		if !m.tilted {

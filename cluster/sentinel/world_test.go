@@ -70,6 +70,7 @@ type host struct {
 	follows  int // port; 0: it is a primary
 	offset   int
 	priority int
+	paused   bool           // CLIENT PAUSE WRITE, without an end
 	hears    map[*pipe]bool // connections that subscribed
 
 	// A Sentinel.
@@ -88,6 +89,7 @@ type pipe struct {
 	early    [][]string // sent before it was open
 	ready    [2]Millis  // when the next bytes may arrive, there and back: a connection keeps its order
 	multi    []string
+	held     bool // behind a PUBLISH at a paused server
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -372,6 +374,9 @@ func (p *pipe) arrive(way int, f func()) {
 
 func (p *pipe) carry(argv []string) {
 	p.arrive(0, func() {
+		if p.held = p.held || p.to.paused && argv[0] == "PUBLISH"; p.held {
+			return
+		}
 		p.to.act(func() { p.reply(p.to.answer(p, argv)) })
 	})
 }
@@ -451,7 +456,7 @@ func (h *host) answer(p *pipe, argv []string) resp.Value {
 func (h *host) info() string {
 	b := fmt.Sprintf("# Server\r\nrun_id:%040d\r\n# Replication\r\n", h.port*1000+h.life)
 	if h.follows == 0 {
-		b += "role:master\r\n"
+		b += fmt.Sprintf("role:master\r\nmaster_repl_offset:%d\r\n", h.offset)
 		i := 0
 		for _, port := range h.w.ports {
 			if r := h.w.hosts[port]; !r.isSentinel() && r.alive && r.follows == h.port {

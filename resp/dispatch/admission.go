@@ -108,7 +108,7 @@ func (d *Dispatcher) swapGatesLocked(mask, closed Gate, holds Holder, patience t
 		d.beginPatience(patience)
 	}
 	if released {
-		p.held.walkAnew()
+		d.retryPausedLocked()
 	}
 }
 

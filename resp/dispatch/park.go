@@ -324,6 +324,9 @@ type pause struct {
 	over  chan struct{} // closed at the end of it; nil: there is none
 	node  Holder        // who in the node holds writes
 	held  aside
+	// sentinels are the connections that wait to publish a Sentinel's hello. They are not in held.
+	sentinels aside
+	draining  int // Sentinel connections that were released and that held still waits for
 }
 
 // aside are clients whose calls were set aside for one reason. Guarded by Dispatcher.mu.
@@ -443,7 +446,7 @@ func (d *Dispatcher) release() {
 	if p.user == 0 && p.node == 0 {
 		d.setGate(GatePause, false)
 	}
-	p.held.walkAnew()
+	d.retryPausedLocked()
 }
 
 // postpone keeps a call back while clients are paused. It reports false when the pause does
@@ -465,7 +468,11 @@ func (w *worker) postpone(c *client, flags command.Flags, argv [][]byte) bool {
 		return false
 	}
 	w.setAside(c, argv)
-	p.held.add(c)
+	if isSentinelHello(argv) {
+		p.sentinels.add(c)
+	} else {
+		p.held.add(c)
+	}
 	return true
 }
 
@@ -498,7 +505,7 @@ func (d *Dispatcher) unhold(c *client) {
 	c.postponed, c.parkedUntil = nil, 0
 	d.Stats.Blocked.Add(-1)
 	d.mu.Lock()
-	for _, held := range []*aside{&d.mu.pause.held, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
+	for _, held := range []*aside{&d.mu.pause.held, &d.mu.pause.sentinels, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
 		held.forget(c)
 	}
 	d.mu.Unlock()

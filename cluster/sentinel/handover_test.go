@@ -1,0 +1,72 @@
+package sentinel
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// watchedPair is a primary and a replica that three Sentinels know. The replica is 100 bytes behind.
+func watchedPair(t *testing.T) (w *world, primary, replica, sentinel *host) {
+	w = newWorld(t, 1)
+	primary, replica = w.server(6001, 0), w.server(6002, 6001)
+	primary.offset, replica.offset = 200, 100
+	for port := 26001; port <= 26003; port++ {
+		sentinel = w.sentinel(port, "monitor m 127.0.0.1 6001 2", "down-after-milliseconds m 8000")
+	}
+	w.run(15000)
+	return w, primary, replica, sentinel
+}
+
+func (h *host) orderFailover() {
+	h.act(func() { require.Empty(h.w.t, h.m.Failover(h.w.now, "m")) })
+}
+
+func TestFailoverOfAPausedPrimaryLosesNoWrite(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	primary.paused = true
+	w.run(3000) // every command connection is now blocked by a hello
+	sentinel.orderFailover()
+	w.run(2000)
+	require.Equal(t, primary.port, replica.follows, "promoted without the primary's last writes")
+	replica.offset = primary.offset
+	w.until(500, "the old primary follows the replica", func() bool { return replica.follows == 0 && primary.follows == replica.port })
+	w.run(200)
+	require.Empty(t, sentinel.m.probes)
+}
+
+func TestAutomaticFailoverDemotesAPausedPrimary(t *testing.T) {
+	w, primary, replica, _ := watchedPair(t)
+	primary.paused = true
+	w.until(30000, "the promotion", func() bool { return replica.follows == 0 })
+	w.until(500, "the demotion", func() bool { return primary.follows == replica.port })
+}
+
+func TestCatchUpIsBounded(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault func(*host)
+		limit Millis
+	}{
+		"the replica stays behind": {func(*host) {}, maxCatchUp + 300},
+		"the primary is stopped":   {(*host).stop, 1300},
+		"the primary is dead":      {(*host).kill, 300},
+	} {
+		w, primary, replica, sentinel := watchedPair(t)
+		c.fault(primary)
+		sentinel.orderFailover()
+		w.until(c.limit, name, func() bool { return replica.follows == 0 })
+	}
+}
+
+func TestStoppedPrimaryGetsNoStaleDemotion(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	primary.stop()
+	sentinel.orderFailover()
+	w.run(15000)
+	require.Zero(t, replica.follows)
+	require.Empty(t, sentinel.m.probes)
+	replica.kill()
+	primary.resume()
+	w.run(1000)
+	require.Zero(t, primary.follows)
+}
