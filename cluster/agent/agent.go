@@ -148,6 +148,7 @@ type Agent struct {
 	outbox   *outbox.Outbox
 	links    Transport
 	pending  map[uint64]func(core.AdminReply)
+	resets   map[uint64]*slot.Set // by token: the slots withheld until a CLUSTER RESET is answered
 	tok      uint64
 	wake     core.Mono
 	sampleAt core.Mono
@@ -209,7 +210,7 @@ func Open(o Options) (*Agent, error) {
 		opt: o, endpoint: o.Endpoint, repaired: loaded.Repaired,
 		inbox: make(chan core.Input, maxInbox), admin: make(chan adminCall, maxAdmin), poke: make(chan struct{}, 1),
 		probe: make(chan probeCall, maxProbes), quit: make(chan struct{}), done: make(chan struct{}),
-		pending: map[uint64]func(core.AdminReply){}, up: map[bus.NodeID]string{},
+		pending: map[uint64]func(core.AdminReply){}, resets: map[uint64]*slot.Set{}, up: map[bus.NodeID]string{},
 	}
 	a.timeout.Store(int64(o.Core.NodeTimeout))
 	a.stats.setFile(file)
@@ -524,6 +525,9 @@ func (a *Agent) feedAdmin(call adminCall) {
 		call.tok.Store(a.tok)
 		call.admin.Tok = a.tok
 		a.pending[a.tok] = call.done
+		if call.admin.Kind == core.AdminReset { // it may wait for the voters, even after its client has gone
+			a.resets[a.tok], call.withheld = call.withheld, nil
+		}
 		a.stepThen(core.Input{Kind: core.InAdmin, Admin: &call.admin}, func() { a.letGo(call.withheld) })
 	}
 }
@@ -600,6 +604,8 @@ func (a *Agent) apply(e *core.Effects) {
 		a.opt.Events(e.Events)
 	}
 	for _, r := range e.Replies {
+		a.letGo(a.resets[r.Tok])
+		delete(a.resets, r.Tok)
 		if done, ok := a.pending[r.Tok]; ok {
 			delete(a.pending, r.Tok)
 			done(r)
@@ -647,6 +653,7 @@ func (a *Agent) reroute(v *topology.View, e Endpoint) {
 	r := newRoutes(v, e, version+1)
 	for _, s := range a.mu.withheld {
 		r.withhold(s)
+		r.noImport.Union(s)
 	}
 	a.routes.Store(r)
 }
@@ -661,6 +668,8 @@ func (a *Agent) withhold(cmd *core.Admin) *slot.Set {
 		return nil
 	case cmd.Kind == core.AdminSetSlotNode:
 		slots = []slot.Slot{cmd.Slot}
+	case needsEmptyNode(cmd.Kind) && cmd.Keys == 0:
+		return a.withholdSlots(new(slot.SetOf(slot.Range{Last: slot.Count - 1})))
 	case cmd.Kind != core.AdminMoveSlots:
 		return nil
 	}
@@ -671,12 +680,21 @@ func (a *Agent) withhold(cmd *core.Admin) *slot.Set {
 	for _, s := range slots {
 		given.Add(s)
 	}
+	return a.withholdSlots(given)
+}
+
+// needsEmptyNode reports whether a primary that has keys refuses this kind of command. Such a command gives all slots away.
+func needsEmptyNode(kind core.AdminKind) bool {
+	return kind == core.AdminReset || kind == core.AdminFlushSlots || kind == core.AdminReplicate
+}
+
+func (a *Agent) withholdSlots(set *slot.Set) *slot.Set {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.withheld = append(a.mu.withheld, given)
+	a.mu.withheld = append(a.mu.withheld, set)
 	now := a.routes.Load()
 	a.reroute(now.view, now.endpoint)
-	return given
+	return set
 }
 
 // letGo ends withhold.

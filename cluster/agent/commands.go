@@ -97,7 +97,7 @@ func Commands(a *Agent) []command.Command {
 				sub("DELSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Unassigns slots of this node.", "O(N), N slots", nil, clusterSlotList(core.AdminDelSlots)),
 				sub("DELSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Unassigns slot ranges of this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminDelSlots)),
 				sub("FAILOVER", "3.0.0", -2, setup, "[options=FORCE|TAKEOVER]", "OK", "Makes this replica the primary of its shard.", "O(1)", nil, clusterFailover),
-				sub("FLUSHSLOTS", "3.0.0", 2, setup, "", "OK", "Unassigns all slots of this node.", "O(1)", nil, clusterFlushSlots),
+				sub("FLUSHSLOTS", "3.0.0", 2, setup|command.WholeDB, "", "OK", "Unassigns all slots of this node.", "O(1)", nil, clusterFlushSlots),
 				sub("FORGET", "3.0.0", 3, setup, id, "OK", "Removes a node from the cluster and keeps it out for a minute.", "O(1)", nil, clusterNode(core.AdminForget)),
 				oneSlot(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Lists up to a given number of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys)),
 				sub("HELP", "5.0.0", 2, command.Loading|command.Stale, "", "[simple...]", "Lists the subcommands.", "O(1)", nil, clusterHelp),
@@ -112,8 +112,8 @@ func Commands(a *Agent) []command.Command {
 				sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes),
 				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Checks whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
 				sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas),
-				sub("REPLICATE", "3.0.0", -3, setup, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
-				sub("RESET", "3.0.0", -2, admin|command.NoScript, "[reset-type=HARD|SOFT]", "OK", "Resets the cluster state of this node.", "O(N), N nodes", nil, clusterReset),
+				sub("REPLICATE", "3.0.0", -3, setup|command.WholeDB, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
+				sub("RESET", "3.0.0", -2, admin|command.NoScript|command.WholeDB, "[reset-type=HARD|SOFT]", "OK", "Resets the cluster state of this node.", "O(N), N nodes", nil, clusterReset),
 				sub("SAVECONFIG", "3.0.0", 2, setup, "", "OK", "Writes the cluster state to disk.", "O(1)", nil, clusterSimple(core.AdminSaveConfig)),
 				sub("SET-CONFIG-EPOCH", "3.0.0", 3, setup, "config-epoch:int", "OK", "Sets the epoch of a node that is still alone.", "O(1)", nil, clusterSetConfigEpoch),
 				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE) [TIMEOUT timeout:int]", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
@@ -153,6 +153,9 @@ func (a *Agent) askWithin(c *command.Ctx, cmd core.Admin, timeoutMs int64) {
 		return
 	}
 	cmd.Keys, cmd.Grouped = c.Txn.Store().TotalKeys(), c.Nested > 0
+	if needsEmptyNode(cmd.Kind) && a.expectsKeys(c) {
+		cmd.Keys++
+	}
 	if c.Nested > 0 || c.Conn == nil {
 		r, ok := a.DoWait(cmd, a.nestedWait())
 		if !ok {

@@ -397,6 +397,38 @@ func TestNoKeyComesAfterTheCount(t *testing.T) {
 	}
 }
 
+// A command that needs an empty node blocks owned and importing slots from the count of the keys until its reply.
+func TestNoKeyComesWhileANodeLeaves(t *testing.T) {
+	g := newGrid(t, 3)
+	g.form(3)
+	m := g.nodes[0]
+	s := newShell(t, m.Agent)
+	other := g.nodes[1].View().Self.String()
+	const owned, imported = 100, slot.Count / 2
+	require.Equal(t, "OK", s.do(fmt.Sprintf("CLUSTER SETSLOT %d IMPORTING %s", imported, other)).Text())
+	admits := func(at slot.Slot) bool {
+		return m.Route(command.RouteQuery{Slot: at, Write: true, Asking: true, Mono: int64(BootTime())}).Kind != command.Refuse
+	}
+	open := func() bool { return admits(owned) && admits(imported) }
+	g.eventually("it serves", open)
+	assert.Contains(t, s.do("CLUSTER REPLICATE "+other).Text(), "must be empty")
+	g.eventually("it serves after a refusal", open)
+
+	m.mu.Lock() // the loop can send nothing, so the voters decide nothing
+	s.between = func() {
+		assert.False(t, admits(owned) || admits(imported))
+		s.host.gone() // the reset continues without its client
+		m.mu.Unlock()
+		g.eventually("the reset", func() bool {
+			assert.False(t, admits(owned) || admits(imported))
+			return len(m.View().Nodes) == 1 && len(m.withheldNow()) == 0
+		})
+		s.host.replies = make(chan func(*resp.Writer), 1)
+		s.host.replies <- (*resp.Writer).OK
+	}
+	s.run(2, true, "CLUSTER", "RESET")
+}
+
 func (a *Agent) withheldNow() []*slot.Set {
 	a.mu.Lock()
 	defer a.mu.Unlock()

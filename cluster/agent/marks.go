@@ -49,6 +49,25 @@ func (a *Agent) totalKeys(t *store.Txn, s slot.Slot) (n int) {
 	return n
 }
 
+// expectsKeys reports whether a write that is already routed here may still create a key: a later command of the client's
+// transaction, or a prepared cross-shard transaction.
+func (a *Agent) expectsKeys(c *command.Ctx) bool {
+	later := false
+	for _, q := range c.Sess.Queue() {
+		cmd := q.Cmd.(*command.Command)
+		if later && cmd.Flags&(command.DenyOOM|command.RunsScript) != 0 {
+			return true
+		}
+		later = later || cmd == c.Cmd
+	}
+	for s := slot.Slot(0); a.opt.InUse != nil && s < slot.Count; s++ {
+		if a.opt.InUse(s) {
+			return true
+		}
+	}
+	return false
+}
+
 // setSlotTimeout parses the TIMEOUT option of SETSLOT, and returns the number of words before it. It answers any error.
 func setSlotTimeout(c *command.Ctx) (words int, ms int64, ok bool) {
 	words = 5

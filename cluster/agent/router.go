@@ -57,6 +57,7 @@ type routes struct {
 	opened    slot.Set
 	giving    *topology.Giving
 	leaving   slot.Set            // of mine, held before they are given away; opened has them too
+	noImport  slot.Set            // counted as empty for a pending command, so ASKING does not open them
 	asks      []ask               // of opened slots, by slot
 	addrs     [][audiences]string // of the nodes, by audience
 }
@@ -237,6 +238,9 @@ func (r *routes) open(mine bool, q command.RouteQuery) (command.Verdict, bool) {
 	case ok && mine && !r.asks[i].importing && r.asks[i].errs[0] != "":
 		return command.Verdict{Kind: command.Migrating, Err: r.asks[i].errs[audienceOf(q)]}, true
 	case ok && !mine && r.asks[i].importing && q.Asking:
+		if r.noImport.Has(q.Slot) {
+			return command.Verdict{Kind: command.Refuse, Err: resp.ErrTryAgain}, true
+		}
 		return command.Verdict{Kind: command.Importing, Err: resp.ErrTryAgain}, true
 	case mine && r.leaving.Has(q.Slot):
 		return command.Verdict{Kind: command.Refuse, Err: resp.ErrTryAgain}, true

@@ -26,8 +26,13 @@ func (m *Machine) adminSlots(a *Admin) {
 			m.reply(a.Tok, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 			return
 		}
-		if m.formed() {
-			m.wantSlots(slotOp{tok: a.Tok, set: slot.SetOf(slot.Range{Last: slot.Count - 1}), from: m.me.row.Shard})
+		if m.isReplica() { // the slots belong to the primary, which may have keys
+			m.reply(a.Tok, "")
+			return
+		}
+		if shard := m.me.row.Shard; m.formed() {
+			mine := m.slots.of(shard)
+			m.wantSlots(slotOp{tok: a.Tok, set: mine, from: shard, counted: mine, giver: shard})
 			return
 		}
 	}

@@ -323,3 +323,22 @@ func (n *net) votersWithout(x *tnode) {
 	n.nodes[1].ok(Admin{Kind: AdminVoters, Voters: []bus.NodeID{n.nodes[1].id, n.nodes[2].id, n.nodes[3].id}})
 	n.until(10*Second, "no voter", func() bool { return x.m.voterIndex(x.id) < 0 && len(x.m.voters) == 3 })
 }
+
+func TestFlushSlotsHoldsTheSlotsUntilTheVotersDecide(t *testing.T) {
+	n, _, _ := sixWithData(t)
+	x := n.nodes[1]
+	const s = slot.Count / 2
+	require.Contains(t, n.walk(x, s), "serves")
+	n.nodes[4].ok(Admin{Kind: AdminFlushSlots})
+	n.run(Second)
+	_, owned := x.view.OwnerOf(s)
+	require.True(t, owned, "a replica has unassigned its primary's slots")
+
+	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFlushSlots, Tok: 1 << 40}})
+	require.True(t, x.view.Giving.Has(s))
+	n.run(Second)
+	require.Equal(t, "OK", x.replies[1<<40].Text)
+	require.Contains(t, n.walk(x, s), "unbound")
+	require.Nil(t, x.view.Giving)
+	x.ok(Admin{Kind: AdminFlushSlots})
+}

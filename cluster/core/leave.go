@@ -95,8 +95,8 @@ func (m *Machine) advance(d *departure) bool {
 	refusal := ""
 	switch {
 	case d.cmd.Kind == AdminReset:
-		if m.me.statAt > d.began { // clients may have written during the wait
-			d.cmd.Keys = m.data.report.Keys
+		if m.me.statAt > d.began { // the driver blocks clients only if it counted no keys, and never blocks a migration
+			d.cmd.Keys = max(d.cmd.Keys, m.data.report.Keys)
 		}
 		if refusal = m.reset(&d.cmd); refusal != "" {
 			m.setLeaving(false)

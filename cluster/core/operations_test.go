@@ -163,13 +163,18 @@ func TestForgottenReplicaLeavesVotersAndInSyncSet(t *testing.T) {
 	n.until(Second, "removed", func() bool { return len(primary.view.Rec.ISR) == 1 })
 }
 
-func TestWaitingResetSeesNewKeys(t *testing.T) {
+func TestWaitingResetSeesNewKeys(t *testing.T) { resetWhileKeysChange(t, 0, 1) }
+
+// Clients were not blocked, so a later count of zero may be out of date.
+func TestWaitingResetRemembersOldKeys(t *testing.T) { resetWhileKeysChange(t, 1, 0) }
+
+func resetWhileKeysChange(t *testing.T, before, after int64) {
 	n, _, _ := sixWithData(t)
 	x := n.nodes[1]
 	n.isolate(1, true) // the FORGET, and the RESET behind it, wait for the voters
 	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminForget, Node: n.nodes[4].id.String(), Tok: 1 << 41}})
-	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminReset, Tok: 1 << 40}})
-	x.local.Keys, x.local.Empty = 1, false
+	x.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminReset, Tok: 1 << 40, Keys: before}})
+	x.local.Keys, x.local.Empty = after, after == 0
 	n.run(3 * Second)
 	require.Contains(t, x.replies[1<<40].Err, "containing keys")
 }

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -8,10 +10,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
@@ -181,4 +185,44 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 	// A StatefulSet that grows again brings the old volumes back.
 	g.Nodes[5].Restart()
 	awaitFormation("member", g.Nodes[5])
+}
+
+func TestResetDropsNoAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 1, 0)
+	n := g.Nodes[0]
+	g.Start(n)
+	awaitFormation("member", n)
+	n.MustRetry("DEL", "k")
+	dial := func() (net.Conn, *resp.Reader) {
+		c, err := net.Dial("tcp", n.Addr())
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		require.NoError(t, c.SetDeadline(time.Now().Add(proc.Patience)))
+		return c, resp.NewReader(c, resp.ReadLimits{})
+	}
+	send := func(c net.Conn, requests string) {
+		_, err := io.WriteString(c, requests)
+		require.NoError(t, err)
+	}
+	read := func(r *resp.Reader, replies int) (last resp.Value) {
+		for range replies {
+			var err error
+			last, err = r.ReadValue()
+			require.NoError(t, err)
+		}
+		return last
+	}
+	operator, toOperator := dial()
+	writer, toWriter := dial()
+
+	send(operator, "MULTI\r\nCLUSTER RESET\r\nSET k v\r\nEXEC\r\n")
+	require.Contains(t, read(toOperator, 4).Elems[0].Text(), "containing keys")
+	send(writer, "DEL k\r\n")
+	require.EqualValues(t, 1, read(toWriter, 1).Int)
+
+	send(operator, "CLUSTER RESET\r\n")
+	send(writer, "SET k v\r\n")
+	reset, set := read(toOperator, 1).Text(), read(toWriter, 1).Text()
+	require.NotEqual(t, reset == "OK", set == "OK", "CLUSTER RESET: %s; SET: %s", reset, set)
 }

@@ -355,6 +355,7 @@ const (
 	HoldHandover  Holder = 1 << iota // the shard is being handed over to a replica
 	HoldShutdown                     // the node is about to end
 	HoldFailover                     // FAILOVER waits for a replica to have everything
+	HoldFlush                        // CLUSTER RESET is about to delete the keys
 	holdPromotion                    // follows GatePromoting
 )
 

@@ -101,7 +101,7 @@ func (c *Controller) derive() State {
 		s.Phase = Following
 	case c.cfg.Cluster && !c.view.Leading:
 		s.Phase = Standby
-	case a.Holds != 0:
+	case a.Holds&^HoldFlush != 0:
 		s.Phase = HandingOver
 	default:
 		s.Phase = Leading
@@ -130,6 +130,9 @@ func (c *Controller) admission() Admission {
 	}
 	if c.handover.held {
 		a.Holds |= HoldHandover
+	}
+	if c.orders.flushing {
+		a.Holds |= HoldFlush
 	}
 	if c.shutdown.stopping {
 		a.Holds |= HoldShutdown

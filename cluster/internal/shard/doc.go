@@ -17,6 +17,7 @@
 //
 //   - A read-only replica admits no write while its journal relays, because the journal would drop it.
 //   - No replica admits a write while the router sends writes to it. These writes wait for the promotion.
+//   - No write is admitted between the order to flush and the end of the flush.
 //   - [State.Leading] implies that the journal records local writes.
 //   - A pause token is reported only while writes are held and have drained.
 //   - In strict mode, a demoted primary fails its waiting replies before it releases them or leads again.

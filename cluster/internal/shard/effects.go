@@ -93,6 +93,7 @@ const (
 	HoldHandover HoldReason = 1 << iota // set by Pause
 	HoldShutdown                        // set by Stop, or by Hold for DEBUG RESTART
 	HoldFailover                        // set by Hold for FAILOVER
+	HoldFlush                           // set by a Role with Flush, which would delete the write
 )
 
 // Verdict is what happens to a client's write.

@@ -129,6 +129,8 @@ func (w *world) check() error {
 		return errDroppedRecord
 	case s.Leading && (w.flushOrdered || w.task.Kind == TaskFlush):
 		return errors.New("a background write is permitted before the flush")
+	case s.Admission.Write() == Admit && (w.flushOrdered || w.task.Kind == TaskFlush):
+		return errors.New("a client write is admitted before the flush")
 	case s.Paused != 0 && s.Paused != w.drained && w.task.Kind != TaskDrain:
 		return errors.New("a pause is reported, but writes have not drained")
 	case w.waiting && !s.HoldsReplies:
