@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
 )
 
 // A stage plays a script with several clients against one server. A line "a: SUBSCRIBE x" has
@@ -52,12 +54,19 @@ func (s *stage) play(script string) (out []string) {
 		a.send(words...)
 		verb := strings.ToUpper(words[0])
 		switch {
-		case verb == "EXEC" || verb == "DISCARD" || verb == "RESET":
+		case verb == "RESET":
+			a.queueing, a.mute = false, false
+		case verb == "EXEC" || verb == "DISCARD":
 			a.queueing = false
 		case verb == "CLIENT" && len(words) > 2 && strings.EqualFold(words[1], "REPLY"):
 			a.mute = strings.EqualFold(words[2], "OFF")
 		}
 		note := line
+		if a.mute && strings.HasSuffix(verb, "SUBSCRIBE") { // without a mark, only the confirmations show that it has run
+			for range words[1:] {
+				note += "\n  " + name + "> " + rawValue(s.t, a.r)
+			}
+		}
 		if a.queueing {
 			note += "\n  " + name + "> " + rawValue(s.t, a.r)
 		}
@@ -77,6 +86,13 @@ func (s *stage) play(script string) (out []string) {
 		out = append(out, note)
 	}
 	return out
+}
+
+// reset ends all subscriptions and tracking. Closing the connections would not wait for that.
+func (s *stage) reset() {
+	for _, name := range s.names {
+		s.play(name + ": RESET")
+	}
 }
 
 func without(names []string, name string) []string {
@@ -137,31 +153,44 @@ func rawValue(t testing.TB, r *bufio.Reader) string {
 	return out
 }
 
-// sameAsRedis plays the scripts of a file against a node and a real server: every byte must agree.
+// earlierReplies maps script lines that Redis 8 answers differently to the replies of Redis 7.2, which Sextant's releases give.
+var earlierReplies = map[string]string{
+	"a: nosuch": "-ERR unknown command 'nosuch', with args beginning with:",
+	"a: CONFIG SET notify-keyspace-events KEAmnq": "-ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - " +
+		"Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
+}
+
+// sameAsRedis plays the scripts of a file against a node, the system's Redis and the pinned Redis. Every byte must agree, apart
+// from earlierReplies.
 func sameAsRedis(t *testing.T, path string) {
 	src, err := os.ReadFile(path)
 	require.NoError(t, err)
-	args := []string{"notify-keyspace-events", ""}
-	ours := serve(t, args...)
-	_, real := realRedis(t, "--notify-keyspace-events", "", "--enable-debug-command", "yes")
-	for _, script := range strings.Split(string(src), "\n---\n") {
+	t.Run("system", func(t *testing.T) { compareScripts(t, proc.Redis(t), string(src)) })
+	t.Run("pinned", func(t *testing.T) { compareScripts(t, proc.PinnedRedis(t), string(src)) })
+}
+
+func compareScripts(t *testing.T, program, scripts string) {
+	ours := serve(t)
+	redis := proc.NewNodeOf(t, program, "--save", "", "--enable-debug-command", "yes").Start()
+	for script := range strings.SplitSeq(scripts, "\n---\n") {
 		title, body, _ := strings.Cut(strings.TrimSpace(script), "\n")
 		t.Run(strings.TrimLeft(title, "# "), func(t *testing.T) {
-			one := &stage{t: t, addr: "127.0.0.1:" + strconv.Itoa(ours.port), clients: map[string]*actor{}}
-			two := &stage{t: t, addr: "127.0.0.1:" + strconv.Itoa(real), clients: map[string]*actor{}}
-			for _, s := range []*stage{one, two} {
+			play := func(port int) []string {
+				s := &stage{t: t, addr: "127.0.0.1:" + strconv.Itoa(port), clients: map[string]*actor{}}
 				c := dialTo(t, "tcp", s.addr)
-				for _, words := range [][]string{{"FLUSHALL"}, {"CONFIG", "SET", "notify-keyspace-events", ""}} {
-					require.Equal(t, "OK", c.do(words...))
+				require.Equal(t, "OK", c.do("FLUSHALL"))
+				require.Equal(t, "OK", c.do("CONFIG", "SET", "notify-keyspace-events", ""))
+				notes := s.play(body)
+				s.reset()
+				return notes
+			}
+			got, want := play(ours.port), play(redis.Port)
+			for i, note := range want {
+				if line, _, _ := strings.Cut(note, "\n"); earlierReplies[line] != "" {
+					want[i] = line + "\n  a> " + earlierReplies[line]
 				}
 			}
-			got, want := one.play(body), two.play(body)
 			require.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"))
-			for _, s := range []*stage{one, two} {
-				for _, a := range s.clients {
-					_ = a.Close()
-				}
-			}
 		})
 	}
 }

@@ -20,17 +20,6 @@ import (
 
 const maxArrayIndex = "18446744073709551614"
 
-// redisWithArrays returns the path of a Redis server that has arrays.
-func redisWithArrays(t *testing.T) string {
-	for _, program := range proc.Peers(t, "redis-server") {
-		if strings.HasPrefix(proc.PeerOf(program), "redis-server=8.8") {
-			return program
-		}
-	}
-	t.Skip("Redis 8.8 is not installed")
-	return ""
-}
-
 // arrayCalls generates calls whose indexes are mostly below span.
 type arrayCalls struct {
 	*rand.Rand
@@ -181,7 +170,7 @@ func doublesPayload(rnd *rand.Rand, n int) string {
 
 func TestArraysAgainstRedis(t *testing.T) {
 	t.Parallel()
-	redis := proc.NewNodeOf(t, redisWithArrays(t), directives...).Start()
+	redis := proc.NewNodeOf(t, proc.PinnedRedis(t), directives...).Start()
 	sextant := proc.NewNode(t, directives...).Start()
 	theirs, ours := redis.Dial(), sextant.Dial()
 	contents := func(keys ...string) (calls [][]string) {

@@ -17,13 +17,7 @@ import (
 )
 
 func startVectorRedis(t testing.TB) *proc.Node {
-	for _, program := range proc.Peers(t, "redis-server") {
-		if strings.Contains(proc.PeerOf(program), "redis-server=8.8") {
-			return proc.NewNodeOf(t, program, directives...).Start()
-		}
-	}
-	t.Skip("Redis 8.8 is not installed")
-	return nil
+	return proc.NewNodeOf(t, proc.PinnedRedis(t), directives...).Start()
 }
 
 // vectorCalls generates commands on a few small sets, for which every search is exact.

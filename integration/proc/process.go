@@ -198,6 +198,18 @@ func Peers(t testing.TB, name string) []string {
 	return found
 }
 
+// PinnedRedis returns the program of the Redis release among Peers. Without it, the test is skipped.
+func PinnedRedis(t testing.TB) string {
+	t.Helper()
+	for _, program := range Peers(t, "redis-server") {
+		if strings.HasPrefix(PeerOf(program), "redis-server=8.8") {
+			return program
+		}
+	}
+	t.Skip("Redis 8.8 is not installed")
+	return ""
+}
+
 // PeerOf is the server and version that a program of Peers belongs to.
 func PeerOf(program string) string { return filepath.Base(filepath.Dir(filepath.Dir(program))) }
 
