@@ -124,8 +124,9 @@ func (t *term) tick(timeouts txn.Timeouts) (busy bool) {
 
 // handle gives a request to the participant, and calls reply once. reply must not block.
 func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Response)) {
-	t := s.term.Load()
+	t, timeouts := s.term.Load(), s.timeouts()
 	taken := t.do(func(p *txn.Participant) {
+		p.SetTimeouts(timeouts) // those of the last tick may be idleTick old
 		if t.requests[r] = reply; len(watches) > 0 {
 			t.watches[r.ID] = watches
 		}
