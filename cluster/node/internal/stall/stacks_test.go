@@ -17,5 +17,7 @@ func TestDumpIsCompleteWithManyGoroutines(t *testing.T) {
 	all := dump()
 	require.Greater(t, len(all), maxStackBytes)
 	require.Equal(t, goroutines, strings.Count(all, "created by github.com/sextantdb/sextant/cluster/node/internal/stall."+t.Name()))
-	require.LessOrEqual(t, len(Stacks()), maxStackBytes)
+	report := Stacks()
+	require.Less(t, len(report), maxStackBytes+100)
+	require.Regexp(t, `\n[1-9]\d* more goroutines are not shown\n$`, report)
 }
