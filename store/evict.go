@@ -1,7 +1,6 @@
 package store
 
 import (
-	"math"
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/arena"
@@ -436,14 +435,13 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 }
 
 // Evict deletes key, if it is still there and the policy in force lets it go: since it was sampled it may have lost its
-// expiry.
+// expiry. A large value counts in UsedBytes until Reclaim has freed it, so the caller should reclaim before it evicts again.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
 	if t.s.Hidden(slot.Of(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
 	t.discardUnseen(&p)
-	p.st.freeDropped(math.MaxInt) // or the caller would evict more keys than necessary
 	t.changed(&p, key)
 	return true
 }

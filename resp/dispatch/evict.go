@@ -69,15 +69,16 @@ func (w *worker) makeRoom() bool {
 		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
 		d.over(k.level > limit)
 	}()
-	for w.reclaim() && d.store.UsedBytes()+d.other() > limit { // deleted data goes before live keys
-		if outOfTime() {
-			k.short = true
-			return true
-		}
-	}
 	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
 		if !d.evicts() {
 			return true
+		}
+		if w.reclaim() { // deleted data, including the rest of a large evicted value, goes before live keys
+			if k.short = outOfTime(); k.short {
+				return true
+			}
+			tries = 0
+			continue
 		}
 		policy := store.Policy(d.limits.policy.Load())
 		suspended := Gate(d.gates.Load())&GateImport != 0

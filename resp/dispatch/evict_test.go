@@ -5,9 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 func storeStrings(s *store.Store, prefix string, n, size int, expireAt int64) {
@@ -52,4 +55,26 @@ func TestFlushedDataIsFreedBeforeKeysAreEvicted(t *testing.T) {
 	x.End()
 	r.d.SetMemory(dispatch.Memory{MaxBytes: 100 << 10, Policy: store.AllKeysLRU, Samples: 5, EvictFor: time.Minute})
 	c.send("SET a 1", "EXISTS live").want("+OK", ":1")
+}
+
+func TestLargeValueIsEvictedInStepsAndSparesOtherKeys(t *testing.T) {
+	const large, small, limit = "{b}large", "{b}small", 1 << 20
+	require.Zero(t, slot.OfString(large)%2, "the first loop must both evict and reclaim, because two loops may evict one key more")
+	for _, evictFor := range []time.Duration{0, time.Minute} {
+		r := newRig(t, nil, nil)
+		o, element := value.NewLargeList(), make([]byte, 8200) // one block each
+		list := value.ListOf(nil, o)
+		for range 5000 {
+			list.Push(element, false, value.UsualLimits())
+		}
+		var x store.Txn
+		x.BeginAll(r.s, 0)
+		expireAt := time.Now().Add(time.Hour).UnixMilli()
+		x.SetObject([]byte(large), o, expireAt)
+		x.SetString([]byte(small), []byte("v"), expireAt+1)
+		x.End()
+		r.d.SetMemory(dispatch.Memory{MaxBytes: limit, Policy: store.VolatileTTL, Samples: 5, EvictFor: evictFor})
+		require.Eventually(t, func() bool { return r.s.Stats().LazyFreed == 1 && r.s.UsedBytes() <= limit }, time.Minute, time.Millisecond)
+		r.dial().send("EXISTS "+large, "EXISTS "+small).want(":0", ":1")
+	}
 }
