@@ -21,8 +21,7 @@ const warmCalls = 4
 // for all of them at a time. A lookup follows three addresses, each found at the one before; done one key
 // after the other, every step waits for main memory. A Warmer takes the first step for all keys,
 // then the second, then the third, and waits for none of them. For several calls of one key it goes on within the key's
-// value, if that is a large one (value.Warmer). (Tried: to gather the addresses of a step and ask for them in one tight loop. That
-// was 5 % slower.)
+// value, if that is a large one (value.Warmer).
 //
 // It changes nothing and its result is only a hint. It takes the stripes' locks for moments,
 // one at a time but with Hold, and leaves keys alone whose stripe is locked. The zero value is ready; it is used by one
@@ -39,6 +38,8 @@ type Warmer struct {
 	last  []byte // the key of the last item
 	calls [WarmMost]value.Foreseen
 	added int // of calls
+
+	lines arena.PrefetchQueue // of the current step
 }
 
 type warm struct {
@@ -66,10 +67,10 @@ func (w *Warmer) Add(s *Store, db int, key []byte, call value.Foreseen) (spot Sp
 	it := &w.items[w.n]
 	it.st, it.Slot, it.Hash = &s.stripes[spot.Slot&s.stripeMask], spot.Slot, spot.Hash
 	it.space, it.from, it.to = space, w.added-1, w.added
-	arena.Prefetch(uintptr(unsafe.Pointer(&s.hints[it.Slot&s.slotMask])))
+	w.lines.Add(uintptr(unsafe.Pointer(&s.hints[it.Slot&s.slotMask])))
 	if p := it.st.parts[space].Load(); p != nil && !s.noSlots {
 		if tables := p.slotted().direct.Load(); tables != 0 {
-			arena.Prefetch(tables + uintptr(tableBytes)*uintptr(spot.Slot>>s.stripeBits))
+			w.lines.Add(tables + uintptr(tableBytes)*uintptr(spot.Slot>>s.stripeBits))
 		}
 	}
 	w.last = key
@@ -84,11 +85,13 @@ func (w *Warmer) Full() bool { return w.added == WarmMost }
 func (w *Warmer) Run(s *Store) {
 	items := w.items[:w.n]
 	w.n, w.added, w.last = 0, 0, nil
+	w.lines.Flush()
 	large := false // many values lie outside their entries
 	for i := range items {
 		it := &items[i]
-		it.hinted = s.hints[it.Slot&s.slotMask].prefetch(it.Hash)
+		it.hinted = s.hints[it.Slot&s.slotMask].prefetch(&w.lines, it.Hash)
 	}
+	w.lines.Flush()
 	for i := range items {
 		it := &items[i]
 		if it.hinted {
@@ -102,17 +105,18 @@ func (w *Warmer) Run(s *Store) {
 		at, r := it.st.segmentOf(tab, it.Hash)
 		seg := uintptr(it.st.tables.At(r))
 		if d := it.st.directoryOf(tab); d == nil {
-			prefetchSegment(seg, 0, 0)
+			prefetchSegment(&w.lines, seg, 0, 0)
 		} else {
 			// The tag depends on the segment's depth, which is not in the cache yet. It is nearly always the directory's, or one less.
 			depth := d.bits
 			if r == d.refs[at^1] {
 				depth--
 			}
-			prefetchSegment(seg, tagOf(it.Hash, depth), uint64(d.keys)>>depth)
+			prefetchSegment(&w.lines, seg, tagOf(it.Hash, depth), uint64(d.keys)>>depth)
 		}
 		w.leave(it)
 	}
+	w.lines.Flush()
 	for i := range items {
 		it := &items[i]
 		tab := w.enter(s, it)
@@ -124,11 +128,12 @@ func (w *Warmer) Run(s *Store) {
 		large = large || it.st.values.stats.Blocks*largeShare > it.st.entries.Blocks()
 		w.leave(it)
 		if b != 0 {
-			arena.Prefetch(b)
-			arena.Prefetch(b + 64)
-			arena.Prefetch(b + 96) // half of the entries of a hundred bytes reach into a third line
+			w.lines.Add(b)
+			w.lines.Add(b + 64)
+			w.lines.Add(b + 96) // half of the entries of a hundred bytes reach into a third line
 		}
 	}
+	w.lines.Flush()
 	if large {
 		w.prefetchValues(s, items)
 	}
@@ -169,15 +174,16 @@ func (w *Warmer) prefetchValues(s *Store, items []warm) {
 			if b := it.entry(tab); b != nil && entryFlags(b)&flagOutline != 0 {
 				off, _ := inlineAt(b)
 				if handle := &it.st.values.blocks[get64(b, off)]; pass == 0 {
-					arena.Prefetch(uintptr(unsafe.Pointer(handle)))
+					w.lines.Add(uintptr(unsafe.Pointer(handle)))
 				} else {
 					for line := range uintptr(4) {
-						arena.Prefetch(uintptr(unsafe.Pointer(*handle)) + 64*line)
+						w.lines.Add(uintptr(unsafe.Pointer(*handle)) + 64*line)
 					}
 				}
 			}
 			w.leave(it)
 		}
+		w.lines.Flush()
 	}
 }
 

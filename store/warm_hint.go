@@ -38,18 +38,18 @@ func (h *tableHint) update(st *stripe, tab *table) {
 }
 
 // prefetch requests the next step towards hash. It reports whether that step was the segment.
-func (h *tableHint) prefetch(hash uint64) bool {
+func (h *tableHint) prefetch(q *arena.PrefetchQueue, hash uint64) bool {
 	root := h.root.Load()
 	if root == 0 {
 		return false
 	}
 	at, size := uintptr(root>>8), root&(hintDirectory-1)
 	if root&hintDirectory != 0 {
-		arena.Prefetch(h.directory.Load())
-		arena.Prefetch(at + 8*uintptr(hash>>(64-size)))
+		q.Add(h.directory.Load())
+		q.Add(at + 8*uintptr(hash>>(64-size)))
 		return false
 	}
-	prefetchSegment(at, tagOf(hash, 0), size*hintUnit)
+	prefetchSegment(q, at, tagOf(hash, 0), size*hintUnit)
 	return true
 }
 
@@ -57,13 +57,14 @@ func (h *tableHint) prefetch(hash uint64) bool {
 const wideSegment = 96
 
 // prefetchSegment requests the header of a segment of about n keys, and the words around the likely position of tag.
-func prefetchSegment(seg uintptr, tag, n uint64) {
+func prefetchSegment(q *arena.PrefetchQueue, seg uintptr, tag, n uint64) {
 	word := seg + segHeader + 8*uintptr(tag*n>>16)
-	arena.Prefetch(seg)
-	arena.Prefetch(word - 32)
-	arena.Prefetch(word + 32)
+	q.Add(seg)
+	q.Add(word - 64)
+	q.Add(word)
+	q.Add(word + 64)
 	if n > wideSegment {
-		arena.Prefetch(word - 96)
-		arena.Prefetch(word + 96)
+		q.Add(word - 128)
+		q.Add(word + 128)
 	}
 }

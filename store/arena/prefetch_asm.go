@@ -6,3 +6,6 @@ package arena
 //
 //go:noescape
 func Prefetch(addr uintptr)
+
+//go:noescape
+func prefetchAll(addrs []uintptr)

@@ -3,3 +3,5 @@
 package arena
 
 func Prefetch(uintptr) {}
+
+func prefetchAll([]uintptr) {}
