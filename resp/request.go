@@ -173,7 +173,20 @@ func Whole(buf []byte, argv [][]byte, lim Limits) (args [][]byte, n int) {
 	}
 	args = argv
 	for range words {
-		size, begin := wholeHeader(buf, at, '$')
+		var size, begin int
+		if at+5 <= len(buf) { // most strings have 1 to 99 bytes, and their headers need no loop
+			h := (*[5]byte)(buf[at:])
+			switch first, second := h[1]-'0', h[2]-'0'; {
+			case h[0] != '$' || first-1 >= 9:
+			case h[2] == '\r' && h[3] == '\n':
+				size, begin = int(first), at+4
+			case second < 10 && h[3] == '\r' && h[4] == '\n':
+				size, begin = int(first*10+second), at+5
+			}
+		}
+		if begin == 0 {
+			size, begin = wholeHeader(buf, at, '$')
+		}
 		end := begin + size
 		if begin == 0 || size > maxBulk || end > len(buf)-2 || buf[end] != '\r' || buf[end+1] != '\n' {
 			return argv, 0

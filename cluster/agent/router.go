@@ -55,6 +55,7 @@ type routes struct {
 	serving   bool
 	readsDown bool
 	opened    slot.Set
+	mine      slot.Set // the slots whose owner is me; unlike owner, it is small enough to stay in the cache
 	giving    *topology.Giving
 	leaving   slot.Set            // of mine, held before they are given away; opened has them too
 	noImport  slot.Set            // counted as empty for a pending command, so ASKING does not open them
@@ -100,6 +101,11 @@ func newRoutes(v *topology.View, e Endpoint, version uint64) *routes {
 	r.single = len(r.asks) == 0 && v.Giving == nil && r.owner[0] != topology.NoOwner && v.Nodes[r.owner[0]].SlotCount == slot.Count
 	if v.Giving != nil {
 		r.withhold(&v.Giving.Hold)
+	}
+	for n, owner := range r.owner {
+		if owner == r.me {
+			r.mine.Add(slot.Slot(n))
+		}
 	}
 	return r
 }
@@ -175,7 +181,10 @@ func (a *Agent) SingleShard() bool { return a.routes.Load().single }
 // decides. It does not allocate for Local.
 func (a *Agent) Route(q command.RouteQuery) command.Verdict {
 	r := a.routes.Load()
-	owner := r.owner[q.Slot&(slot.Count-1)]
+	owner := r.me
+	if !r.mine.Has(q.Slot & (slot.Count - 1)) {
+		owner = r.owner[q.Slot&(slot.Count-1)]
+	}
 	if owner == topology.NoOwner {
 		return command.Verdict{Kind: command.Refuse, Err: resp.ErrClusterDownUnbound}
 	}

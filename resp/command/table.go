@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"sort"
@@ -181,13 +182,31 @@ func (t *Table) FindJournaled(argv [][]byte) (*Command, resp.Error) {
 // Finder is a cache of a Table's recently used commands, by their names as the client spelled them. It belongs to one goroutine.
 type Finder struct {
 	t      *Table
-	recent [64]finderEntry
+	recent [1 << finderBits]finderEntry
 }
+
+const finderBits = 6
 
 type finderEntry struct {
 	cmd  *Command // has no subcommands
-	n    uint8    // bytes of word
-	word [23]byte
+	name packedName
+}
+
+// packedName identifies a name of up to 16 bytes by its length and its first and last bytes, which may overlap.
+type packedName struct{ head, tail, size uint64 }
+
+// packName reports false for a name that is empty or too long.
+func packName(b []byte) (packedName, bool) {
+	n := len(b)
+	switch {
+	case n == 0 || n > 16:
+		return packedName{}, false
+	case n < 4:
+		return packedName{uint64(b[0]) | uint64(b[n/2])<<8, uint64(b[n-1]), uint64(n)}, true
+	case n < 8:
+		return packedName{uint64(binary.LittleEndian.Uint32(b)), uint64(binary.LittleEndian.Uint32(b[n-4:])), uint64(n)}, true
+	}
+	return packedName{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[n-8:]), uint64(n)}, true
 }
 
 // NewFinder returns a Finder in t.
@@ -195,21 +214,18 @@ func NewFinder(t *Table) Finder { return Finder{t: t} }
 
 // Find is Table.Find.
 func (f *Finder) Find(argv [][]byte) (*Command, resp.Error) {
-	name := argv[0]
-	if len(name) > len(finderEntry{}.word) {
+	name, ok := packName(argv[0])
+	if !ok {
 		return f.t.Find(argv)
 	}
-	hash := uint(0)
-	for _, b := range name {
-		hash = hash*37 + uint(b)
-	}
-	e := &f.recent[hash%uint(len(f.recent))]
-	if e.cmd != nil && string(name) == string(e.word[:e.n]) && e.cmd.ArityOK(len(argv)) {
+	const golden = 0x9e3779b97f4a7c15
+	e := &f.recent[(name.head*golden+name.tail)*golden>>(64-finderBits)]
+	if e.name == name && e.cmd.ArityOK(len(argv)) {
 		return e.cmd, ""
 	}
 	c, err := f.t.Find(argv)
 	if err == "" && c.parent == nil && len(c.Sub) == 0 {
-		e.cmd, e.n = c, uint8(copy(e.word[:], name))
+		e.cmd, e.name = c, name
 	}
 	return c, err
 }

@@ -162,6 +162,25 @@ func TestFinderAnswersAsTheTable(t *testing.T) {
 	}
 }
 
+func TestFinderComparesEveryByteOfAName(t *testing.T) {
+	for size := 1; size <= 20; size++ {
+		name := strings.Repeat("A", size)
+		tab, err := command.New(nil, []command.Command{entry(func(c *command.Command) { c.Name = name })})
+		require.NoError(t, err)
+		f := command.NewFinder(tab)
+		others := []string{name[1:], name + "A"}
+		for i := range size {
+			others = append(others, name[:i]+"B"+name[i+1:])
+		}
+		for _, other := range others {
+			_, refusal := f.Find(words(name + " key value"))
+			require.Empty(t, refusal)
+			found, _ := f.Find([][]byte{[]byte(other), []byte("key"), []byte("value")})
+			require.Nil(t, found, "%s after %s", other, name)
+		}
+	}
+}
+
 func TestIDsAreDense(t *testing.T) {
 	tab := table(t)
 	for i, c := range tab.All() {

@@ -265,7 +265,7 @@ func (h *Heap) pickVictim() bool {
 	for range classes {
 		h.scan = (h.scan + 1) % classes
 		c := &h.class[h.scan]
-		if c.excess(h.scan) <= 0 {
+		if c.slabs < 2 || c.excess(h.scan) <= 0 {
 			continue
 		}
 		for b := range c.bin {
