@@ -517,7 +517,7 @@ func (w *worker) settle(dirty int64, base, events int) {
 	}
 	if changed && !ctx.Quiet() && ctx.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
 		if r := &w.request; r.encoded != nil && same(r.argv, ctx.Argv) { // not a nested call, nor that of a client who was woken
-			ctx.Effects.AppendEncoded(w.client.sess.DB(), r.encoded)
+			ctx.Effects.AppendBorrowed(w.client.sess.DB(), r.encoded)
 		} else {
 			ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)
 		}

@@ -1,6 +1,8 @@
 package journal
 
 import (
+	"slices"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
 )
@@ -19,6 +21,10 @@ type Effects struct {
 	Partly bool
 	// Apart says that the commands do not belong together: no MULTI around them.
 	Apart bool
+
+	// borrowed says that Buf is the caller's memory, and own is the buffer that Clear puts back. See AppendBorrowed.
+	borrowed bool
+	own      []byte
 }
 
 // EffectMark says which database a command in Effects.Buf is for and where it ends.
@@ -49,6 +55,20 @@ func (e *Effects) AppendEncoded(db int, encoded []byte) {
 		e.Buf = append(e.Buf, encoded...)
 		e.mark(db, e.Withhold)
 	}
+}
+
+// BorrowFrom is the size from which AppendBorrowed avoids the copy.
+const BorrowFrom = 4 << 10
+
+// AppendBorrowed is AppendEncoded, but refers to a large first command instead of copying it. It never writes to encoded.
+// REQUIRES: encoded stays unchanged while Buf is read, and Buf is not truncated except by Clear.
+func (e *Effects) AppendBorrowed(db int, encoded []byte) {
+	if len(encoded) < BorrowFrom || !e.Empty() || !e.wanted(e.Withhold) {
+		e.AppendEncoded(db, encoded)
+		return
+	}
+	e.borrowed, e.own, e.Buf = true, e.Buf, slices.Clip(encoded)
+	e.mark(db, e.Withhold)
 }
 
 // AppendExcept is Append with withheld in place of e.Withhold.
@@ -92,6 +112,9 @@ func (e *Effects) Empty() bool { return len(e.Marks) == 0 }
 
 // Clear forgets the effects.
 func (e *Effects) Clear() {
+	if e.borrowed {
+		e.borrowed, e.own, e.Buf = false, nil, e.own
+	}
 	e.Buf = e.Buf[:0]
 	e.Marks = e.Marks[:0]
 	e.Withhold, e.Partly = 0, false
@@ -100,8 +123,11 @@ func (e *Effects) Clear() {
 // effectsKept is how many bytes of Buf Shrink leaves.
 const effectsKept = 4 << 20
 
-// Shrink frees an oversized buffer, discarding its effects.
+// Shrink releases a borrowed or oversized buffer, discarding its effects.
 func (e *Effects) Shrink() {
+	if e.borrowed {
+		e.Clear()
+	}
 	if cap(e.Buf) > effectsKept {
 		e.Buf, e.Marks = nil, nil
 	}
