@@ -34,8 +34,9 @@ func (o *occupancy) addTo(set *slot.Set) {
 // all slots.
 func (s *Store) nextOccupied(space, sl int, only *slot.Set) int {
 	o, mask := s.occupancyOf(space), ^uint64(0)<<(sl&63)
-	for i := sl >> 6; i <= int(s.slotMask>>6); i, mask = i+1, ^uint64(0) {
-		word := o[i].Load() & mask
+	words := o[:s.slotMask>>6+1]
+	for i := sl >> 6; i < len(words); i, mask = i+1, ^uint64(0) {
+		word := words[i].Load() & mask
 		if word != 0 && only != nil {
 			word &= only[i]
 		}

@@ -95,6 +95,20 @@ func TestKeyspaceQueriesDoNotNeedEveryStripe(t *testing.T) {
 	require.Equal(t, 20000, found)
 }
 
+func TestAShortScanOfASmallDatabaseDoesNotNeedEveryStripe(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "event-loops", "1")
+	c := s.dial()
+	require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "500"))
+	var other store.Txn
+	other.BeginStripe(s.store, nowMs(), s.store.Stripes()-1)
+	release := sync.OnceFunc(other.End)
+	defer release()
+	eventually(t, func() bool { return strings.Contains(c.do("SCAN", "0"), "key:") }, "the first page")
+	release()
+	require.Equal(t, 500, strings.Count(c.do("SCAN", "0", "MATCH", "*", "COUNT", "1000"), "key:"))
+}
+
 func TestDBSizeNeverSeesHalfATransaction(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "event-loops", "2")

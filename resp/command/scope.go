@@ -10,3 +10,6 @@ const (
 	ScopeKeyCount               // it calls Txn.VisibleKeys
 	ScopeRandomKey              // it calls Txn.RandomKey
 )
+
+// DefaultScanCount is the COUNT of a SCAN call that has none.
+const DefaultScanCount = 10

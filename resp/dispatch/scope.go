@@ -45,11 +45,22 @@ func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 		if !counted {
 			keys = s.DBSize(db)
 		}
-		// A scan of a small database crosses most stripes anyway, and contention should not split it into short pages.
+		// Contention must not split a page that can hold all of a small database.
 		cursor, ok := value.ParseInt(w.argv[1])
-		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && keys >= slot.Count
+		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && (keys >= slot.Count || keys > scanCount(w.argv))
 	default:
 		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all.
 		return slot.Slot(slot.Count - 1 - w.index), counted && w.d.commit.Load() == nil
 	}
+}
+
+// scanCount returns the COUNT of a SCAN call. The command itself rejects an invalid one.
+func scanCount(argv [][]byte) int64 {
+	count := int64(command.DefaultScanCount)
+	for i := 2; i+1 < len(argv); i += 2 {
+		if command.Is(argv[i], "COUNT") {
+			count, _ = value.ParseInt(argv[i+1])
+		}
+	}
+	return count
 }

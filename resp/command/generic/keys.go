@@ -104,7 +104,7 @@ func scan(c *command.Ctx) {
 		c.Fail(resp.ErrInvalidCursor)
 		return
 	}
-	count := int64(10)
+	count := int64(command.DefaultScanCount)
 	var pattern []byte
 	var typ value.Type
 	typed, known := false, false
