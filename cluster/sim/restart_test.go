@@ -114,3 +114,25 @@ func TestPausedNodeDoesNotTakeARestartForAClone(t *testing.T) {
 	}
 	require.True(t, w.until(3*w.p.T, func() bool { return w.unwell() == "" }), w.unwell())
 }
+
+// One of two primaries needs the other's grant. A probation at a new site uses up most of its lease, so it must not wait for its next
+// regular renewal afterwards.
+func TestPrimaryKeepsItsLeaseWhileTheOtherMoves(t *testing.T) {
+	w := newWorld(Plan{Seed: 1, Primaries: 2, Tune: func(p *Params) { *p = calmParams() }}, false)
+	moved, other := w.add(), w.add()
+	moved.start(false)
+	other.start(false)
+	require.True(t, w.form())
+	o := operator{w, stream(1, forFaults)}
+	for range 40 {
+		w.run(w.p.T + o.r.in(0, w.p.T))
+		moved.crash(keepAll, 0, true)
+		down := o.r.in(0, w.p.T/2)
+		w.run(down)
+		moved.start(true)
+		lapsed := w.until(2*w.p.T, func() bool { return !other.serves() })
+		require.False(t, lapsed, "after %d ms of downtime", down/ms)
+		require.True(t, moved.serves())
+	}
+	require.Nil(t, w.bad)
+}
