@@ -353,8 +353,7 @@ func (st *stripe) drawSegment(tab *table, volatile bool) *segment {
 		if volatile {
 			keys = g.volatile
 		}
-		// A shallow segment is drawn once per place that it has.
-		weight := int(keys) << (maxDrawBits - min(d.bits-g.depth, maxDrawBits))
+		weight := d.drawWeight(g, int(keys))
 		if total += weight; weight > 0 && st.random(total) < weight {
 			chosen = g
 		}

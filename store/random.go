@@ -2,6 +2,9 @@ package store
 
 import "github.com/sextantdb/sextant/store/slot"
 
+// RandSeed returns Options.RandSeed, which should seed the numbers passed to DrawStripe.
+func (s *Store) RandSeed() uint64 { return s.randSeed }
+
 // DrawStripe returns a slot of the stripe that holds a random key of database db. It takes no lock.
 func (s *Store) DrawStripe(db int, random uint64) (sl slot.Slot, ok bool) {
 	n := s.DBSize(db)
@@ -20,11 +23,19 @@ func (s *Store) DrawStripe(db int, random uint64) (sl slot.Slot, ok bool) {
 	return 0, false
 }
 
+// oneOfSeveral returns the stripe that t holds if the store has others that t does not hold, and otherwise nil.
+func (t *Txn) oneOfSeveral() *stripe {
+	if len(t.s.stripes) == 1 {
+		return nil
+	}
+	return t.only
+}
+
 // CanDraw reports whether RandomKey may be called for database db: all stripes are held, or one that has keys, none of them expired
 // or hidden.
 func (t *Txn) CanDraw(db int) bool {
-	st := t.only
-	if st == nil || len(t.s.stripes) == 1 {
+	st := t.oneOfSeveral()
+	if st == nil {
 		return t.HoldsAll()
 	}
 	p := st.parts[t.s.spaces[db].Load()].Load()
@@ -34,7 +45,7 @@ func (t *Txn) CanDraw(db int) bool {
 // RandomKey returns a random key of the current database that has not expired, each with
 // the same chance; false if there seems to be none. It draws from the stripes held. REQUIRES: CanDraw.
 func (t *Txn) RandomKey() (Entry, bool) {
-	if st := t.only; st != nil && len(t.s.stripes) > 1 {
+	if st := t.oneOfSeveral(); st != nil {
 		p := st.parts[t.space].Load()
 		e, _ := t.nthOfPart(st, p, st.random(int(p.keys())), nil)
 		return e, true
@@ -54,8 +65,14 @@ func (t *Txn) RandomKey() (Entry, bool) {
 	return Entry{}, false
 }
 
-// maxDrawBits bounds the correction for shallow segments in drawSegment and nthOfPart, and so the number of the latter's draws.
+// maxDrawBits bounds the correction for shallow segments in drawWeight, and so the number of draws in nthOfPart.
 const maxDrawBits = 3
+
+// drawWeight is the weight of a segment that was drawn from d and has the given number of candidate keys. A shallow segment has
+// several directory entries and is drawn more often, so the weight is its keys per entry, scaled by 1<<maxDrawBits.
+func (d *directory) drawWeight(g *segment, keys int) int {
+	return keys << (maxDrawBits - min(d.bits-g.depth, maxDrawBits))
+}
 
 // nthKey is the key number n of the current database. REQUIRES: 0 <= n < keysOutside(hidden).
 func (t *Txn) nthKey(n int, hidden *slot.Set) Entry {
@@ -94,11 +111,10 @@ func (t *Txn) nthOfPart(st *stripe, p *part, n int, hidden *slot.Set) (e Entry, 
 			return Entry{st.entryAt(st.seg(st.refAt(tab, 0)).all()[n]), t, st}, 0
 		}
 		for {
-			// A segment is drawn once per place that it has. Accepting it in proportion to its keys per place makes all
-			// keys equally likely.
+			// Accepting a segment in proportion to its weight makes all keys equally likely.
 			g := st.seg(d.refs[st.random(len(d.refs))])
-			if k := st.random(max(t.s.segMax, int(g.n)) << min(d.bits-g.depth, maxDrawBits)); k < int(g.n) {
-				return Entry{st.entryAt(g.all()[k]), t, st}, 0
+			if k := st.random(max(t.s.segMax, int(g.n)) << maxDrawBits); k < d.drawWeight(g, int(g.n)) {
+				return Entry{st.entryAt(g.all()[k%int(g.n)]), t, st}, 0
 			}
 		}
 	}

@@ -56,6 +56,7 @@ type Store struct {
 	segMax      int       // keys at which a segment splits
 	exemptBytes int64     // of a stripe's parts; see exemptDatabases
 	seed        [2]uint64
+	randSeed    uint64
 	arena       *arena.Arena
 	pool        *pool.Pool
 	stripes     []stripe
@@ -166,6 +167,7 @@ func New(o Options) (*Store, error) {
 		noSlots:    o.NoSlots,
 		slotMask:   slot.Count - 1,
 		segMax:     segMax,
+		randSeed:   o.RandSeed,
 	}
 	if o.NoSlots {
 		s.slotMask, s.segMax = s.stripeMask, smallSegMax

@@ -1,8 +1,6 @@
 package dispatch
 
 import (
-	"math/rand/v2"
-
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -40,7 +38,7 @@ func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 	case command.ScopeSlot:
 		return slot.Parse(w.argv[2])
 	case command.ScopeRandomKey:
-		return s.DrawStripe(db, rand.Uint64())
+		return s.DrawStripe(db, w.random.Uint64())
 	case command.ScopeCursor:
 		if !counted {
 			keys = s.DBSize(db)

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -68,6 +69,7 @@ type worker struct {
 	yielded  bool             // the call gave way to the loop's other clients; see awaitLock
 	spunAt   int64            // mono of the last round in which spinning for a stripe failed
 	known    []store.KnownKey // the keys of the call that foresee has hashed
+	random   rand.PCG         // chooses the stripe of RANDOMKEY
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -87,6 +89,7 @@ var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 func newWorker(d *Dispatcher, index int) *worker {
 	w := &worker{d: d, index: index, finder: command.NewFinder(d.table)}
 	w.prefetch.finder = command.NewFinder(d.table)
+	w.random.Seed(d.store.RandSeed(), uint64(index))
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
