@@ -2,6 +2,7 @@ package commandtest
 
 import (
 	"bytes"
+	"hash/maphash"
 	"slices"
 
 	"github.com/stretchr/testify/require"
@@ -123,12 +124,22 @@ func (b *Bench) instrument(entries []command.Command) []command.Command {
 	return entries
 }
 
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint hashes arguments without allocating. It changes if an argument is replaced or its bytes are overwritten.
+func fingerprint(argv [][]byte) (sum uint64) {
+	for _, arg := range argv {
+		sum = sum*31 + maphash.Bytes(fingerprintSeed, arg)
+	}
+	return sum
+}
+
 // runChecked runs a handler and checks that it leaves its arguments as the dispatcher expects them.
 func (b *Bench) runChecked(c *command.Ctx, run func(*command.Ctx)) {
 	cmd, argv, dirty := c.Cmd, c.Argv, c.Txn.Dirty()
-	original := append(make([][]byte, 0, 32), argv...)
+	original := fingerprint(argv)
 	run(c)
-	unchanged := slices.EqualFunc(original, argv, bytes.Equal)
+	unchanged := fingerprint(argv) == original
 	if len(c.Argv) != len(argv) || &c.Argv[0] != &argv[0] {
 		b.t.Errorf("%s replaced Ctx.Argv, which MONITOR and SLOWLOG show", cmd.FullName())
 	}
