@@ -91,6 +91,10 @@ func (m *Machine) demote(p *primary) {
 			m.close(c)
 			return
 		}
+		// The hellos go first: the demotion disconnects the clients, which then ask any Sentinel for the primary.
+		for _, s := range sorted(p.peers) {
+			m.inquire(&s.node)
+		}
 		m.sendFollow(c, &p.node, to)
 		m.send(c, &p.node, func(m *Machine, _ *node, _ resp.Value) { m.close(c) }, "PING")
 		m.tell(Notice, "+convert-to-slave", fmt.Sprintf("slave %s %s @ %s %s", m.replicaName(old), m.shown(old), p.name, m.shown(to)))

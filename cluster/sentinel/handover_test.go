@@ -42,6 +42,20 @@ func TestAutomaticFailoverDemotesAPausedPrimary(t *testing.T) {
 	w.until(500, "the demotion", func() bool { return primary.follows == replica.port })
 }
 
+// A client that the demotion disconnects must not be sent back to the old primary.
+func TestSentinelsLearnOfThePromotionWithTheDemotion(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	replica.offset = primary.offset
+	sentinel.orderFailover()
+	for end := w.now + 1000; primary.follows != replica.port; w.run(1) {
+		require.Less(t, w.now, end, "no demotion")
+	}
+	w.run(5) // one message delay
+	for port := 26001; port <= 26003; port++ {
+		require.Equal(t, replica.port, w.hosts[port].m.primaries["m"].current().Port, "Sentinel %d", port)
+	}
+}
+
 func TestCatchUpIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault func(*host)
