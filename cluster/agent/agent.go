@@ -697,6 +697,10 @@ func (a *Agent) withholdSlots(set *slot.Set) *slot.Set {
 	return set
 }
 
+// Withholds reports whether a pending command relies on s having no keys here. A writer that bypasses Route calls it while it
+// holds the stripe of s. Any goroutine.
+func (a *Agent) Withholds(s slot.Slot) bool { return a.routes.Load().noImport.Has(s) }
+
 // letGo ends withhold.
 func (a *Agent) letGo(set *slot.Set) {
 	if set == nil {

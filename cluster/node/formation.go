@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/seeds"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store"
 )
 
 // This file drives formation.Machine.
@@ -113,14 +114,39 @@ func (n *Node) runFormation() {
 
 func (n *Node) performFormation(commands []core.Admin) {
 	for _, c := range commands {
-		c.Keys = n.store.TotalKeys()
-		switch reply, _ := n.agent.DoWait(c, formationCommandTimeout); {
+		switch reply := n.submitFormation(c); {
 		case reply.Err != "":
 			n.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
 		case c.Kind == core.AdminForget:
 			n.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}
 	}
+}
+
+// submitFormation returns the machine's reply to c, or the zero reply if none arrives in time.
+func (n *Node) submitFormation(c core.Admin) core.AdminReply {
+	replies := make(chan core.AdminReply, 1)
+	var t store.Txn
+	locks := c.Kind == core.AdminReplicate // no key may arrive between the count and Do, which blocks later writes
+	if locks {
+		t.BeginAll(n.store, nowMs())
+	}
+	c.Keys = n.store.TotalKeys()
+	forget, queued := n.agent.Do(c, func(r core.AdminReply) { replies <- r })
+	if locks {
+		t.End()
+	}
+	if !queued {
+		return core.AdminReply{Err: "too many cluster commands are pending"}
+	}
+	select {
+	case r := <-replies:
+		return r
+	case <-time.After(formationCommandTimeout):
+		forget()
+	case <-n.quit:
+	}
+	return core.AdminReply{}
 }
 
 // publishFormation logs a status when it changes.

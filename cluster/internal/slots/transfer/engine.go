@@ -61,6 +61,7 @@ type Cluster interface {
 	View() *topology.View
 	DoWait(core.Admin, time.Duration) (core.AdminReply, bool)
 	InheritMarks(*topology.Marks) bool
+	Withholds(slot.Slot) bool
 }
 
 // Shard is the node's replication state.

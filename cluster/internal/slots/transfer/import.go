@@ -24,7 +24,10 @@ const (
 	pullAttempts = 40
 )
 
-var errFewDatabases = errors.New("cluster-databases is too low on the target")
+var (
+	errFewDatabases = errors.New("cluster-databases is too low on the target")
+	errWithheld     = errors.New("the target is running a cluster command that needs the slots to be empty")
+)
 
 // importer is the target's end of one attempt. The job's goroutine owns it.
 type importer struct {
@@ -252,6 +255,9 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 		err = write(ctx, m.replayer.Units, db, &only, func(c *command.Ctx) (err error) {
 			if !m.Store.Hidden(s) {
 				return errReassign
+			}
+			if m.cluster.Withholds(s) { // CLUSTER RESET would drop the key after the source has deleted it
+				return errWithheld
 			}
 			before := c.Txn.HeldBytes()
 			for args := 0; err == nil && len(commands) > 0 && next.slot == s && args < value.PieceWords; {
