@@ -450,7 +450,7 @@ func TestColdStartWithoutPositionsPrefersTheLastPrimary(t *testing.T) {
 		require.Nil(t, refusal(c.winner, stats), name)
 		no := refusal(c.loser, stats)
 		require.NotNil(t, no, name)
-		require.Equal(t, c.winner, no.better, name)
+		require.Equal(t, c.winner, no.better.row.ID, name)
 	}
 }
 

@@ -105,7 +105,7 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 			r.floor = 0
 		}
 	}
-	r.leaseEpoch, r.quarantineUntil, r.renewedAt = req.epoch, 0, v.now
+	r.leaseEpoch, r.quarantineUntil, r.renewedAt, r.preferredAt = req.epoch, 0, v.now, nil
 	r.leaseUntil, r.holder, r.holderLife, r.holderSite, r.leaseStat = until, p.row.ID, p.boot, p.site, *req.stat
 	return granted
 }

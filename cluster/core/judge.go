@@ -15,7 +15,7 @@ type voteRefusal struct {
 	num  int64 // see refusalTexts
 	// better is a node that should stand instead. The voter sends it the accepted record, because it may
 	// know only an older one by which it would never stand.
-	better bus.NodeID
+	better *peer
 }
 
 // judgeVote returns nil if the candidate may have the vote.
@@ -93,16 +93,27 @@ func (v *voter) judgeOffset(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	if lacksAllData(&b.Stat, &r.leaseStat) {
 		return &voteRefusal{why: candidateEmpty, wait: v.t() / 2, num: r.leaseStat.Offset}
 	}
+	// Members come last, so that the preference for one does not expire while it is refused as well.
+	if no := v.judgeOutsiders(r, b); no != nil {
+		return no
+	}
 	candidate := historyRank(&b.Stat, &r.leaseStat)
 	for _, q := range v.members.nodes {
-		if q.row.ID == b.Cand.ID || q.row.Shard != b.Shard || !v.liveMember(q, r) {
+		if q.row.ID == b.Cand.ID || q.row.Shard != b.Shard || !v.liveMember(q, r) || v.preferenceExpired(r, b, q) {
 			continue
 		}
 		if sibling := historyRank(&q.stat, &r.leaseStat); sibling > candidate || sibling == candidate && q.stat.Offset > b.Stat.Offset {
-			return &voteRefusal{why: betterSibling, wait: clamp(v.t()/10, 20*Millisecond, 500*Millisecond), num: q.stat.Offset, better: q.row.ID}
+			return &voteRefusal{why: betterSibling, wait: clamp(v.t()/10, 20*Millisecond, 500*Millisecond), num: q.stat.Offset, better: q}
 		}
 	}
-	return v.judgeOutsiders(r, dataCopy{b.Cand.ID, b.Stat})
+	return nil
+}
+
+// preferenceExpired reports whether an in-sync candidate no longer has to yield to q, which has had 2 T to become primary.
+// Voters can hold different records, so the node that this voter prefers may be unable to win.
+func (v *voter) preferenceExpired(r *shardRegister, b *bus.VoteReq, q *peer) bool {
+	since, ok := r.preferredSince(q)
+	return ok && v.now-since > 2*v.t() && r.vouchesFor(b)
 }
 
 // liveMember reports whether q is an in-sync replica that has reported its copy recently and could stand.
@@ -111,9 +122,9 @@ func (v *voter) liveMember(q *peer, r *shardRegister) bool {
 		q.row.ID != r.Rec.Primary.ID && v.copies.mayStand(q, &r.Rec) && r.Rec.Has(v.members.incarnationOf(q))
 }
 
-// judgeOutsiders refuses an in-sync candidate while a node outside the set holds newer data.
-func (v *voter) judgeOutsiders(r *shardRegister, cand dataCopy) *voteRefusal {
-	view := v.copies.shardView(&r.Rec)
+// judgeOutsiders refuses an in-sync candidate while a restarted primary or a node outside the set holds newer data.
+func (v *voter) judgeOutsiders(r *shardRegister, b *bus.VoteReq) *voteRefusal {
+	view, cand := v.copies.shardView(&r.Rec), dataCopy{b.Cand.ID, b.Stat}
 	for _, q := range v.members.nodes {
 		if q.row.ID == cand.id || !v.members.reportsCopy(q, r.Shard) {
 			continue
@@ -123,22 +134,24 @@ func (v *voter) judgeOutsiders(r *shardRegister, cand dataCopy) *voteRefusal {
 		case primary && c.is(bus.StatRestored):
 			return &voteRefusal{why: primaryRestored, wait: v.t() / 4}
 		case !v.copies.outsidersCompete():
-		case primary && c.is(bus.StatLoading|bus.StatResumed):
+		case primary && c.is(bus.StatLoading):
 			if v.worthWaitingFor(r, view, c, cand) {
 				// The first waits are short, because the candidate may still be applying the end of the stream.
 				return &voteRefusal{why: memberLoading, wait: clamp(v.now-q.bornAt, v.tickEvery(), v.t()/4), num: c.stat.Offset}
 			}
-		case !r.Rec.Has(v.members.incarnationOf(q)) && v.copies.mayStand(q, &r.Rec) && view.exceeds(c, cand):
-			return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: c.stat.Offset, better: c.id}
+		case primary && c.is(bus.StatResumed), !r.Rec.Has(v.members.incarnationOf(q)):
+			if v.copies.mayStand(q, &r.Rec) && view.exceeds(c, cand) && !v.preferenceExpired(r, b, q) {
+				return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: c.stat.Offset, better: q}
+			}
 		}
 	}
 	return nil
 }
 
-// worthWaitingFor reports whether a restarted primary that cannot serve yet may hold more than the candidate. If its files have
+// worthWaitingFor reports whether a primary that is loading its files may hold more than the candidate. If its files have
 // no position, a candidate that holds everything up to the last lease waits no longer than for a dead primary.
 func (v *voter) worthWaitingFor(r *shardRegister, view shardView, primary, cand dataCopy) bool {
-	if primary.is(bus.StatLoading) && !v.rules.positionKnown(primary) {
+	if !v.rules.positionKnown(primary) {
 		return v.now-r.renewedAt < v.t() || !holdsAll(&cand.stat, &r.leaseStat)
 	}
 	return view.exceeds(primary, cand)
@@ -169,7 +182,7 @@ func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 			return &voteRefusal{why: memberLoading, wait: v.t() / 4, num: q.stat.Offset}
 		}
 		if !unbeatable && v.copies.mayStand(q, &r.Rec) && v.copies.shardView(&r.Rec).compareCold(v.copies.copyOf(q), cand) > 0 {
-			return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: q.stat.Offset, better: q.row.ID}
+			return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: q.stat.Offset, better: q}
 		}
 	}
 	return nil

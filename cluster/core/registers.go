@@ -79,9 +79,8 @@ type shardRegister struct {
 	votedFor  bus.Member
 	votedLife uint64
 
-	// deferTo is the node with a better copy for whose sake in-sync candidates have been refused since deferAt.
-	deferTo bus.NodeID
-	deferAt Mono
+	// preferredAt is when this voter first refused an in-sync candidate in favor of each node. A new record or lease clears it.
+	preferredAt map[bus.NodeID]Mono
 }
 
 // heldBy reports whether the last lease went to p's current process.
@@ -101,6 +100,22 @@ func (r *shardRegister) promisedOnlyTo(p *peer, epoch uint64) bool {
 // vouchesFor reports whether the candidate is in the accepted in-sync set and has not lost its data.
 func (r *shardRegister) vouchesFor(b *bus.VoteReq) bool {
 	return r.Rec.Has(b.Cand) && !lacksAllData(&b.Stat, &r.leaseStat)
+}
+
+// preferredSince returns when an in-sync candidate was first refused in favor of q's current process, and whether one was.
+func (r *shardRegister) preferredSince(q *peer) (Mono, bool) {
+	at, ok := r.preferredAt[q.row.ID]
+	return at, ok && at >= q.bornAt
+}
+
+// prefer records that an in-sync candidate was refused in favor of q.
+func (r *shardRegister) prefer(q *peer, now Mono) {
+	if r.preferredAt == nil {
+		r.preferredAt = map[bus.NodeID]Mono{}
+	}
+	if _, ok := r.preferredSince(q); !ok {
+		r.preferredAt[q.row.ID] = now
+	}
 }
 
 func (s *voterState) registerIndex(shard bus.ShardID) (int, bool) {

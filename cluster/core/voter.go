@@ -126,7 +126,7 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 	if b.Reason == bus.VoteForce || b.Reason == bus.VoteTakeover {
 		r.denyUntil = v.now + 2*v.t() // let the current primary's lease expire
 	}
-	if no := v.judgeVote(p, r, b); no != nil && !v.deferredTooLong(r, b, no.better) {
+	if no := v.judgeVote(p, r, b); no != nil {
 		v.refuseVote(p, r, b, no)
 		return false
 	}
@@ -150,25 +150,17 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 	return true
 }
 
-// deferredTooLong tracks for how long in-sync candidates have been refused in favor of the node better. After 2 T
-// the voter stops waiting for that node, which may not be eligible by the chosen record.
-func (v *voter) deferredTooLong(r *shardRegister, b *bus.VoteReq, better bus.NodeID) bool {
-	if better.IsZero() || !r.vouchesFor(b) {
-		return false
-	}
-	if r.deferTo != better {
-		r.deferTo, r.deferAt = better, v.now
-	}
-	return v.now-r.deferAt > 2*v.t()
-}
-
 func (v *voter) refuseVote(p *peer, r *shardRegister, b *bus.VoteReq, no *voteRefusal) {
 	v.out.emit(voteRefusedEvent(b, no.why, no.num))
 	v.out.refuse("vote-"+string(no.why), fmt.Sprintf("shard=%s,number=%d", b.Shard.Short(), no.num))
 	left := uint32(clamp(no.wait, Millisecond, 3600*Second) / Millisecond)
 	v.answer(p, &bus.VoteWait{Shard: b.Shard, Epoch: b.Epoch, LeftMs: left, Why: string(no.why), Offset: no.num, Rec: r.Rec})
-	if !no.better.IsZero() {
-		v.out.sendVer(no.better, &bus.Nack{Shard: b.Shard, Why: hintBetterCopy, Rec: r.Rec}, v.ver)
+	if no.better == nil {
+		return
+	}
+	v.out.sendVer(no.better.row.ID, &bus.Nack{Shard: b.Shard, Why: hintBetterCopy, Rec: r.Rec}, v.ver)
+	if r.vouchesFor(b) {
+		r.prefer(no.better, v.now)
 	}
 }
 
@@ -183,7 +175,7 @@ func (v *voter) onAccept(p *peer, b *bus.Accept) {
 		return
 	}
 	if b.Rec.Newer(&r.Rec) || r.Rec.IsZero() {
-		r.Promised, r.Rec, r.deferTo = max(r.Promised, b.Rec.Epoch), b.Rec, bus.NodeID{}
+		r.Promised, r.Rec, r.preferredAt = max(r.Promised, b.Rec.Epoch), b.Rec, nil
 		if !r.heldBy(p) {
 			r.bumpFrom = 0
 		}
