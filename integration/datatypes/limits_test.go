@@ -77,10 +77,6 @@ func TestExpensiveCommandsAreRefused(t *testing.T) {
 			[][]string{one("BF.RESERVE k 1e-300 200")},
 			words("BF.MADD k", 100, "a%d"), append(words("BF.MADD k", 50_000, "same"), "last"), workLimit,
 		},
-		{
-			[][]string{one("BF.RESERVE k 0.01 10 EXPANSION 1"), words("BF.MADD k", 3000, "%d")},
-			words("BF.MEXISTS k", 1000, "a%d"), words("BF.MEXISTS k", 20_000, "a%d"), workLimit,
-		},
 	} {
 		name := fmt.Sprintf("%.40q", c.excessive[:min(6, len(c.excessive))])
 		n.Must("DEL", "k", "to")

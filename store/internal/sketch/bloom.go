@@ -18,12 +18,6 @@ const (
 	// maxBloomSteps bounds the layers of a filter and the probes of a layer. The error rate underflows before either is reached.
 	maxBloomSteps = 1100
 
-	// A filter whose layers grow never has more than ordinaryLayers. With an expansion of 1 it can have a thousand, and a lookup
-	// then costs a cache miss in each. Find screens those layers with screenProbes probes, and counts screenSteps for each.
-	ordinaryLayers = 32
-	screenProbes   = 4
-	screenSteps    = 24
-
 	bloomHeaderBytes = 20
 	bloomLayerBytes  = 53
 
@@ -186,11 +180,6 @@ func (b *Bloom) InsertSteps() int64 { return int64(b.layers[len(b.layers)-1].Pro
 func (b *Bloom) Find(h BloomHash) (found bool, steps int64) {
 	for i := len(b.layers) - 1; i >= 0; i-- {
 		l := &b.layers[i]
-		if i >= ordinaryLayers {
-			if steps += screenSteps; !b.screen(l, h) {
-				continue
-			}
-		}
 		left, modulus := l.Probes, l.modulus()
 		for x := h.first; left > 0; x, left = x+h.step, left-1 {
 			if bit := x % modulus; b.byteAt(l.Offset+bit/8)>>(bit%8)&1 == 0 {
@@ -202,17 +191,6 @@ func (b *Bloom) Find(h BloomHash) (found bool, steps int64) {
 		}
 	}
 	return false, steps
-}
-
-// screen reports whether an item's first bits in a layer are all set. It does not branch on them, so the loads overlap and the
-// outcome is predictable.
-func (b *Bloom) screen(l *BloomLayer, h BloomHash) bool {
-	all, modulus := byte(1), l.modulus()
-	for i := range uint64(min(l.Probes, screenProbes)) {
-		bit := (h.first + i*h.step) % modulus
-		all &= b.byteAt(l.Offset+bit/8) >> (bit % 8)
-	}
-	return all != 0
 }
 
 // Insert adds an item. REQUIRES: Has is false.

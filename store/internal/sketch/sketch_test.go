@@ -100,52 +100,6 @@ func TestBloomKeepsItsErrorRateAsItGrows(t *testing.T) {
 	require.Less(t, float64(falsePositives), 1.2*rate*n)
 }
 
-// layeredBloom returns a filter with an expansion of 1 that holds the items below n.
-func layeredBloom(t testing.TB, capacity uint64, n int) *Bloom {
-	b := new(Bloom)
-	require.NoError(t, b.Init(capacity, 0.01, 1, true, nil))
-	for i := range n {
-		require.NoError(t, b.Insert(b.Hash(item(i)), nil))
-	}
-	return b
-}
-
-func TestBloomWithManyLayers(t *testing.T) {
-	const n = 2000
-	b := layeredBloom(t, 10, n)
-	allSet := func(l BloomLayer, h BloomHash) bool {
-		for i := range uint64(l.Probes) {
-			if bit := (h.first + i*h.step) % l.modulus(); b.byteAt(l.Offset+bit/8)>>(bit%8)&1 == 0 {
-				return false
-			}
-		}
-		return true
-	}
-	for i := range 2 * n {
-		h := b.Hash(item(i))
-		found, steps := b.Find(h)
-		require.Equal(t, slices.ContainsFunc(b.layers, func(l BloomLayer) bool { return allSet(l, h) }), found, i)
-		if !found {
-			require.GreaterOrEqual(t, i, n)
-			require.Greater(t, steps, int64(len(b.layers)-ordinaryLayers)*screenSteps)
-		}
-	}
-}
-
-func BenchmarkBloomMissInManyLayers(b *testing.B) {
-	for _, capacity := range []int{10, 100, 1000} {
-		b.Run(strconv.Itoa(capacity), func(b *testing.B) {
-			f := layeredBloom(b, uint64(capacity), 500*capacity)
-			var total int64
-			for i := 1; b.Loop(); i++ {
-				_, steps := f.Find(f.Hash(item(-i)))
-				total += steps
-			}
-			b.ReportMetric(float64(b.Elapsed())/float64(total), "ns/step")
-		})
-	}
-}
-
 func TestCuckooNeverLosesAnItem(t *testing.T) {
 	for expansion := range uint64(3) {
 		r := rand.New(rand.NewPCG(expansion, 2))
