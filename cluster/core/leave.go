@@ -95,7 +95,7 @@ func (m *Machine) advance(d *departure) bool {
 	refusal := ""
 	switch {
 	case d.cmd.Kind == AdminReset:
-		if m.me.statAt > d.began { // the driver blocks clients only if it counted no keys, and never blocks a migration
+		if m.me.statAt > d.began { // the driver blocks writes only if it counted no keys
 			d.cmd.Keys = max(d.cmd.Keys, m.data.report.Keys)
 		}
 		if refusal = m.reset(&d.cmd); refusal != "" {
