@@ -95,7 +95,7 @@ else
   SEXTANT_EVENT_LOOPS=3 tests loops -run '^Test(KillNine|WholeClusterKilled)' ./cluster/node ./integration/cluster
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
-  tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+  tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs|allocatedBy' --include='*_test.go' . | xargs -n1 dirname | sort -u)
   wait $compute
   # The other tests use a server without profile-guided optimization, but users get one with it.
   SEXTANT_TEST_BINARY=$work/sextant-pgo tests pgo -run '^TestCleanRestartsWithAOFNeedNoFullSync$' ./integration/availability

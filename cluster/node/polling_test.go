@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 // allocatedBy returns the fewest bytes that the process allocated in several runs of f.
@@ -26,12 +27,14 @@ func allocatedBy(f func()) int {
 }
 
 // Every visit of all clients first copies their list, so allocation reveals it without a timer.
-func TestHandshakesAndPollsDoNotListClients(t *testing.T) {
+func TestHandshakesAndPollsAllocateNothingPerClient(t *testing.T) {
 	const clients = 800
 	s := serve(t, "cluster-enabled", "yes", "latency-tracking", "no") // histograms grow with the durations seen
 	c := s.dial()
-	metrics := s.metricsText()
-	polls := map[string]func(){"/metrics": func() { metrics() }}
+	polls := map[string]func(){}
+	if metrics := s.metricsText(); !arena.Checked { // under the race detector, the exporter's pools drop buffers at random
+		polls["/metrics"] = func() { metrics() }
+	}
 	for line := range strings.SplitSeq("INFO clients;INFO memory;INFO stats;INFO replication;HELLO 2;CLIENT SETINFO LIB-NAME x;CLIENT INFO;"+
 		"CLIENT ID;CLIENT LIST ID 1 2;CLUSTER INFO;CLUSTER SLOTS;CLUSTER SHARDS;CLUSTER NODES;MEMORY STATS;MEMORY DOCTOR;ROLE;COMMAND COUNT", ";") {
 		polls[line] = func() { require.NotRegexp(t, "^-", c.do(strings.Fields(line)...)[:1], line) }
