@@ -135,20 +135,16 @@ func (d *Detector) Run(quit <-chan struct{}) {
 
 // check returns true when every loop has made progress and every stripe has been free, and false if quit is closed first.
 func (d *Detector) check(quit <-chan struct{}) bool {
-	advance := func() { d.advanced.Store(int64(d.opts.Now())) }
-	if period := d.opts.Watchdog(); period > 0 {
-		watchdog := time.AfterFunc(period, func() {
-			if d.opts.Watchdog() > 0 {
-				d.opts.Hung()
-			}
-		})
-		defer watchdog.Stop()
-		record := advance
-		advance = func() {
-			record()
-			watchdog.Reset(period)
-		}
+	var stepBegan atomic.Int64
+	stepBegan.Store(int64(d.opts.Now()))
+	advance := func() {
+		now := int64(d.opts.Now())
+		d.advanced.Store(now)
+		stepBegan.Store(now)
 	}
+	done := make(chan struct{})
+	defer close(done)
+	go d.watch(&stepBegan, done)
 	d.advanced.CompareAndSwap(0, int64(d.opts.Now()))
 	if !d.awaitLoops(quit) {
 		return false
@@ -156,6 +152,28 @@ func (d *Detector) check(quit <-chan struct{}) bool {
 	advance()
 	d.path.LockStripes(advance)
 	return true
+}
+
+// watch calls Hung once for each step of a check that outlasts the watchdog's period, until done is closed. The period can change
+// during a step.
+func (d *Detector) watch(stepBegan *atomic.Int64, done <-chan struct{}) {
+	var reported int64 // the start of the last step for which Hung was called
+	for wait := d.interval(); ; {
+		select {
+		case <-done:
+			return
+		case <-time.After(wait):
+		}
+		wait = d.interval()
+		if began, period := stepBegan.Load(), d.opts.Watchdog(); period > 0 && began != reported {
+			if left := time.Duration(began) + period - d.opts.Now(); left > 0 {
+				wait = min(wait, left)
+			} else {
+				reported = began
+				d.opts.Hung()
+			}
+		}
+	}
 }
 
 // progressPoll is how often a check looks at loops that are in a long round. Between two commands a loop only stores a

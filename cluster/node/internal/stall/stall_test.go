@@ -129,3 +129,13 @@ func TestScriptIsExcusedButReportedToTheWatchdog(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchdogThatIsSetDuringAHangReportsIt(t *testing.T) {
+	run(t, func(t *testing.T, _ *Detector, p *fakePath) {
+		p.hang()
+		time.Sleep(3 * interval)
+		p.watchdog.Store(int64(time.Second))
+		time.Sleep(10 * time.Second)
+		require.EqualValues(t, 1, p.hangs.Load())
+	})
+}
