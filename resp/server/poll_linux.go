@@ -159,7 +159,9 @@ func (p *poller) takeWake() bool { return p.woken.Load() && p.woken.Swap(false) 
 
 // Bounds of how a loop sleeps.
 const (
-	briskWaitMs = 1                      // how long it waits with its thread before it parks
+	// briskWaitMs is how long it waits with its thread before it parks. A timeout that ends before the next scheduler tick
+	// makes the kernel reprogram the hardware timer for every wait, which is expensive in a virtual machine.
+	briskWaitMs = 10
 	shortPark   = 300 * time.Microsecond // a parking that ends sooner costs more than it gives others
 	briefWait   = 20 * time.Microsecond  // after one that was shorter the loop looks once more before it waits: clients pay for waking it
 	shortParks  = 3                      // after so many in a row the loop does not park at once any more
