@@ -58,6 +58,7 @@ var law = []pkg{
 	{"resp/client", false, "resp"},
 	{"resp/client/tlstest", false, ""},
 	{"resp/internal/compactmap", true, ""},
+	{"resp/internal/fastclock", false, ""},
 	{"resp/channel", false, "resp resp/glob store/slot resp/internal/prefixmap"},
 	{"resp/tracking", false, "store/slot resp resp/internal/compactmap resp/internal/prefixmap"},
 	{"resp/observe", false, "store/stat"},
@@ -91,7 +92,7 @@ var law = []pkg{
 	{"resp/command/conn", false, "+family resp/tracking"},
 	{"resp/command/users", false, "+family"},
 	{"resp/command/admin", false, "+family resp/command/internal/... resp/observe store/stat resp/glob store/rdb"},
-	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
+	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/internal/fastclock resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
 	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/dispatch resp/session store store/value"},
 
 	{"bus", true, "store/slot"},

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/fastclock"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/resp/tracking"
@@ -199,8 +200,7 @@ func New(o Options) *Dispatcher {
 		d.events = noBroadcaster{}
 	}
 	if d.clock == nil {
-		start := time.Now()
-		d.clock = func() int64 { return int64(time.Since(start)) }
+		d.clock = fastclock.New().Now
 	}
 	if d.wall = o.NowMs; d.wall == nil {
 		d.wall = func() int64 { return time.Now().UnixMilli() }
