@@ -43,7 +43,10 @@ func appendInt(dst []byte, n int64) []byte {
 // appendHeader appends a line of a type byte and a number.
 func appendHeader(dst []byte, kind byte, n int64) []byte {
 	if uint64(n) < 10 {
-		return append(dst, kind, '0'+byte(n), '\r', '\n')
+		return binary.LittleEndian.AppendUint32(dst, uint32(kind)|('0'+uint32(n))<<8|crlf<<16)
+	}
+	if uint64(n) < 100 {
+		return append(dst, kind, '0'+byte(n)/10, '0'+byte(n)%10, '\r', '\n')
 	}
 	return append(appendInt(append(dst, kind), n), '\r', '\n')
 }

@@ -2,7 +2,9 @@ package resp
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/tidwall/redcon"
 )
@@ -163,7 +165,12 @@ const wholeArgs = 64
 // request's length, 0 if it is of another kind, which is for Parser.Next to judge: what Whole takes, Next takes the same way,
 // and AppendCommand makes the same bytes of it again.
 func Whole(buf []byte, argv [][]byte, lim Limits) (args [][]byte, n int) {
-	words, at := wholeHeader(buf, 0, '*')
+	var words, at int
+	if len(buf) >= 4 && binary.LittleEndian.Uint32(buf)&^0xff00 == '*'|crlf<<16 && buf[1]-'0' <= 9 {
+		words, at = int(buf[1]-'0'), 4
+	} else {
+		words, at = wholeHeader(buf, 0, '*')
+	}
 	if words == 0 || words > wholeArgs {
 		return argv, 0
 	}
@@ -171,30 +178,48 @@ func Whole(buf []byte, argv [][]byte, lim Limits) (args [][]byte, n int) {
 	if maxBulk <= 0 {
 		maxBulk = DefaultMaxBulk
 	}
-	args = argv
-	for range words {
-		var size, begin int
-		if at+5 <= len(buf) { // most strings have 1 to 99 bytes, and their headers need no loop
-			h := (*[5]byte)(buf[at:])
-			switch first, second := h[1]-'0', h[2]-'0'; {
-			case h[0] != '$' || first-1 >= 9:
-			case h[2] == '\r' && h[3] == '\n':
-				size, begin = int(first), at+4
-			case second < 10 && h[3] == '\r' && h[4] == '\n':
-				size, begin = int(first*10+second), at+5
-			}
-		}
-		if begin == 0 {
-			size, begin = wholeHeader(buf, at, '$')
-		}
-		end := begin + size
-		if begin == 0 || size > maxBulk || end > len(buf)-2 || buf[end] != '\r' || buf[end+1] != '\n' {
-			return argv, 0
-		}
-		args = append(args, buf[begin:end:end])
-		at = end + 2
+	args = slices.Grow(argv, words)[:len(argv)+words]
+	if n = splitBulks(buf, at, min(maxBulk, len(buf)), args[len(argv):]); n == 0 {
+		return argv, 0
 	}
-	return args, at
+	return args, n
+}
+
+// crlf is a line ending as a little-endian number.
+const crlf = '\r' | '\n'<<8
+
+// splitBulks fills args with the bulk strings of up to maxBulk bytes that begin at buf[start], and returns their end. It returns 0
+// if one is incomplete or not canonical. It calls no function, so that its variables stay in registers.
+//
+//go:noinline
+func splitBulks(buf []byte, start, maxBulk int, args [][]byte) int {
+	buf = slices.Clip(buf) // one bound instead of two
+	at, limit := uint(start), uint(len(buf))
+	for i := range args {
+		if at+4 > limit {
+			return 0
+		}
+		head := binary.LittleEndian.Uint32(buf[at : at+4])
+		size := uint(byte(head>>8) - '0')
+		if byte(head) != '$' || size > 9 {
+			return 0
+		}
+		at += 2
+		for next := uint16(head >> 16); next != crlf; next = binary.LittleEndian.Uint16(buf[at : at+2]) {
+			digit := uint(byte(next) - '0')
+			if at++; digit > 9 || size == 0 || size > uint(maxBulk) || at+2 > limit {
+				return 0
+			}
+			size = size*10 + digit
+		}
+		begin := at + 2
+		end := begin + size
+		if at = end + 2; size > uint(maxBulk) || at > limit || binary.LittleEndian.Uint16(buf[end:at]) != crlf {
+			return 0
+		}
+		args[i] = buf[begin:end:end]
+	}
+	return int(at)
 }
 
 // wholeHeader reads a header line of up to nine digits; end is where it ends, 0 if there is none of that kind.

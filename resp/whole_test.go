@@ -85,3 +85,14 @@ func TestWholeAgreesWithTheParser(t *testing.T) {
 	}
 	require.Greater(t, agreed, 5000)
 }
+
+func FuzzWhole(f *testing.F) {
+	for _, seed := range []string{"*1\r\n$0\r\n\r\n", "*2\r\n$3\r\nGET\r\n$12\r\nabcdefghijkl\r\n", "*1\r\n$01\r\nx\r\n", "*1\r\n$99999999999999999999\r\n"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		if args, n := Whole(wire, nil, Limits{}); n > 0 {
+			require.Equal(t, wire[:n], AppendCommand(nil, args...))
+		}
+	})
+}

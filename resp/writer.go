@@ -180,6 +180,11 @@ func (w *Writer) Uint(n uint64) {
 
 // Bulk writes a bulk string. A nil slice is the empty string; see Null.
 func (w *Writer) Bulk(b []byte) {
+	if n := len(w.buf); w.Max == 0 && n < ChunkBytes && fitsShortBulk(w.buf, b) {
+		n += putShortBulk((*[shortBulkRoom]byte)(w.buf[n:cap(w.buf)]), b)
+		w.buf = w.buf[:n]
+		return
+	}
 	if !w.reserve(len(b)) {
 		return
 	}
@@ -237,20 +242,6 @@ func (w *Writer) Bulks(all [][]byte) {
 
 // bulkFrame is the most bytes that a bulk string has around its content: $, the length, two line ends.
 const bulkFrame = 1 + 20 + 4
-
-// appendBulk writes the length of short strings, most of all replies, without a conversion.
-func appendBulk(dst, b []byte) []byte {
-	switch n := len(b); {
-	case n < 10:
-		dst = append(dst, '$', '0'+byte(n), '\r', '\n')
-	case n < 100:
-		dst = append(dst, '$', '0'+byte(n/10), '0'+byte(n%10), '\r', '\n')
-	default:
-		dst = append(strconv.AppendUint(append(dst, '$'), uint64(n), 10), '\r', '\n')
-	}
-	dst = append(dst, b...)
-	return append(dst, '\r', '\n')
-}
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {

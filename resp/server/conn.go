@@ -74,7 +74,8 @@ type Conn struct {
 	parser      resp.Parser
 	muchIn      bool   // the last read brought batchReadSize or more
 	in          []byte // input kept between turns; begins with the incomplete or not yet executed request
-	cur         []byte // during a turn: input behind the running command
+	cur         []byte // the input of the running turn
+	curUsed     int    // where the running command ends in cur
 	queue       []chunk
 	queueBytes  int    // len of all of queue, without what was sent of queue[0]
 	queueCap    int    // cap of all of queue

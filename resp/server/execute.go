@@ -56,18 +56,22 @@ func (l *Loop) parseAhead(a *ahead, c *Conn, buf []byte) (n int) {
 		return 0
 	}
 	lim := resp.Limits{MaxBulk: l.srv.settings.Load().MaxBulk}
-	for most := len(a.args) + prefetchWords; n < prefetchBatch && len(a.args) < most; n++ {
+	a.next = slices.Grow(a.next, prefetchBatch)
+	room := (*[prefetchBatch]Next)(a.next[len(a.next):cap(a.next)])
+	for most := len(a.args) + prefetchWords; n < prefetchBatch && len(a.args) < most && len(buf) > 0; n++ {
 		from := len(a.args)
 		args, size := resp.Whole(buf, a.args, lim)
 		if size == 0 {
 			break
 		}
 		a.args = args
-		a.next = append(a.next, Next{})
-		next := &a.next[len(a.next)-1]
-		next.Conn, next.Argv, next.n = c, args[from:len(args):len(args)], size
+		next := &room[n]
+		next.Conn = c
+		next.Argv = slices.Clip(args)[from:]
+		next.Note, next.n = Note{}, size
 		buf = buf[size:]
 	}
+	a.next = a.next[:len(a.next)+n]
 	return n
 }
 
@@ -90,7 +94,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 	}
 	l.acquireOutput(c)
 	l.Turn++
-	c.inTurn = true
+	c.inTurn, c.cur = true, buf
 	if len(known) > 0 && !c.unauth {
 		c.parser.Reset() // it may hold partial state for the first of them
 	}
@@ -133,7 +137,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 				}
 			}
 		}
-		c.cur = buf[used:]
+		c.curUsed = used
 		c.mark = c.position()
 		if l.srv.settings.Load().limitsReplies(c.Class()) {
 			c.beginReply()

@@ -110,7 +110,7 @@ func (l *Loop) detach(c *Conn) (*Detached, error) {
 	}
 	d := &Detached{}
 	if c.inTurn {
-		d.Unread = slices.Clone(c.cur)
+		d.Unread = slices.Clone(c.cur[c.curUsed:])
 	} else {
 		d.Unread = slices.Clone(c.in)
 	}
