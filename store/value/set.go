@@ -1,6 +1,9 @@
 package value
 
 import (
+	"bytes"
+	"math/bits"
+	"math/rand/v2"
 	"strconv"
 
 	"github.com/sextantdb/sextant/store/value/internal/intset"
@@ -337,17 +340,20 @@ func FitSet(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 // next is chosen. Every subset of count has the same chance.
 type Sample struct {
 	left, want uint64
-	rnd        func() uint64
+	random     rand.PCG
 }
 
 // NewSample chooses count of n. REQUIRES: count <= n. rnd gives 64 random bits.
 func NewSample(n, count int, rnd func() uint64) Sample {
-	return Sample{uint64(n), uint64(count), rnd}
+	s := Sample{left: uint64(n), want: uint64(count)}
+	s.random.Seed(rnd(), rnd())
+	return s
 }
 
 // Take reports whether the next thing is chosen.
 func (s *Sample) Take() bool {
-	take := s.want > 0 && s.rnd()%s.left < s.want
+	draw, _ := bits.Mul64(s.random.Uint64(), s.left)
+	take := draw < s.want
 	if take {
 		s.want--
 	}
@@ -359,12 +365,31 @@ func (s *Sample) Take() bool {
 func (s *Sample) Done() bool { return s.want == 0 }
 
 // Names is a set of byte strings for temporary use.
-type Names struct{ t *table }
+type Names struct {
+	t *table
+	// Until t is needed, the strings are text[ends[i]:ends[i+1]] for i < few.
+	text [240]byte
+	ends [12]uint8
+	few  int
+}
 
 // Add adds s and reports whether it is new.
 func (n *Names) Add(s []byte) bool {
 	if n.t == nil {
+		for i := range n.few {
+			if string(n.text[n.ends[i]:n.ends[i+1]]) == string(s) {
+				return false
+			}
+		}
+		if used := int(n.ends[n.few]); n.few+1 < len(n.ends) && len(s) <= len(n.text)-used {
+			n.few++
+			n.ends[n.few] = uint8(used + copy(n.text[used:], s))
+			return true
+		}
 		n.t = newTable(Set)
+		for i := range n.few {
+			n.t.set(bytes.Clone(n.text[n.ends[i]:n.ends[i+1]]), nil) // the copy keeps n off the heap
+		}
 	}
 	return n.t.set(s, nil)
 }

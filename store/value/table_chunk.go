@@ -215,14 +215,25 @@ func (t *table) splice(c *chunk, from, end, n int) []byte {
 		rest := c.data()[end:]
 		c.used = uint16(size + d)
 		copy(c.data()[from+n:], rest)
-		offs := c.offs()
-		for i, off := range offs {
-			if int(off) >= end {
-				offs[i] = uint16(int(off) + d)
-			}
-		}
+		shiftOffsets(c.offs(), end, d, size)
 	}
 	return c.data()[from : from+n]
+}
+
+// shiftOffsets adds d to the offsets that are at least from. REQUIRES: neither from nor an offset exceeds limit.
+func shiftOffsets(offs []uint16, from, d, limit int) {
+	const ones, tops = 0x0001000100010001, 0x8000800080008000
+	for ; len(offs) >= 4 && limit < 1<<15; offs = offs[4:] { // four at a time, if their top bits are free to hold a borrow
+		four := (*[8]byte)(unsafe.Pointer(&offs[0]))
+		w := binary.NativeEndian.Uint64(four[:])
+		shifted := (w | tops - uint64(from)*ones) & tops >> 15
+		binary.NativeEndian.PutUint64(four[:], w+shifted*uint64(d))
+	}
+	for i, off := range offs {
+		if int(off) >= from {
+			offs[i] = uint16(int(off) + d)
+		}
+	}
 }
 
 // keepBig gives b a slot among c's big strings and returns its number.

@@ -188,14 +188,18 @@ func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) 
 
 // insert puts a new member into the listpack at its place.
 func (z *SortedSet) insert(member []byte, score float64) {
-	at, end := z.pack.First(), z.pack.End()
+	// A binary search still passes every element once, but parses few scores.
+	at := z.pack.First()
 	var tmp [20]byte
-	for at != end {
-		next := z.pack.Next(at)
-		if s := z.scoreAt(next); s > score || s == score && bytes.Compare(z.pack.Get(at).Bytes(tmp[:]), member) > 0 {
-			break
+	for left := z.pack.Len() / 2; left > 0; {
+		half := left / 2
+		middle := z.pack.Skip(at, 2*half)
+		next := z.pack.Next(middle)
+		if s := z.scoreAt(next); s > score || s == score && bytes.Compare(z.pack.Get(middle).Bytes(tmp[:]), member) > 0 {
+			left = half
+		} else {
+			at, left = z.pack.Next(next), left-half-1
 		}
-		at = z.pack.Next(next)
 	}
 	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
 		z.pack = z.pack.InsertInt(at, n)
@@ -335,7 +339,13 @@ func (z *SortedSet) ScoreRange(lo, hi ScoreBound) (from, to int) {
 
 // countScores counts the members of a large set with scores below bound, or up to it.
 func (z *SortedSet) countScores(bound float64, upTo bool) int {
-	return z.large.s.Search(func(score float64, _ []byte) bool { return score < bound || upTo && score == bound })
+	switch {
+	case !upTo:
+		return z.large.s.CountBefore(bound, nil)
+	case math.IsInf(bound, 1):
+		return z.large.s.Len()
+	}
+	return z.large.s.CountBefore(math.Nextafter(bound, math.Inf(1)), nil)
 }
 
 // skipScores is countScores for a listpack, from the member at a position on. It also returns the position after those members.

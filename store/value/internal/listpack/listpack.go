@@ -42,7 +42,6 @@ const (
 
 	shortString    = 0x80 // the header of a string of up to shortStringMax bytes, plus its length
 	shortStringMax = 63
-	int64Header    = 0xF4
 
 	// EmptyBytes is the size of a listpack without elements.
 	EmptyBytes = headerBytes + 1
@@ -240,63 +239,53 @@ func (p Pack) Seek(i int) int {
 			i += n
 		}
 	}
-	if i >= 0 {
-		at, end := p.First(), p.End()
-		for ; i > 0 && at != end; i-- {
-			at = p.Next(at)
-		}
-		if at == end {
-			return -1
-		}
+	if i < 0 {
+		return p.back(p.End(), -i)
+	}
+	if at := p.Skip(p.First(), i); at != p.End() {
 		return at
 	}
-	at := p.End()
-	for ; i < 0 && at != -1; i++ {
-		at = p.Prev(at)
-	}
-	return at
+	return -1
 }
 
-// Find is the position of the first element equal to s, from the position at on, looking only at every
-// (skip+1)th; -1 when there is none.
-func (p Pack) Find(at int, s []byte, skip int) int {
-	at, _ = p.Search(at, s, skip)
-	return at
-}
-
-// Search is Find that also tells how many elements it looked at in vain.
-func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
-	num, isNum := parseInt(s)
-	// Each position depends on the header before it. Branching on the header lets the processor predict the position instead.
-	for end := p.End(); at < end; before++ {
-		switch n := int(p[at]) - shortString; {
-		case uint(n) > shortStringMax:
-			if v := p.Get(at); v.IsInt() && isNum && v.Int == num || !v.IsInt() && bytes.Equal(v.Str, s) {
-				return at, before
-			}
-			at = p.Next(at)
-		case n != len(s):
-			at += n + 2
-		// Members often share a prefix, so the last byte rules most of them out.
-		case n == 0 || p[at+len(s)] == s[len(s)-1] && string(p[at+1:at+1+n]) == string(s):
-			return at, before
+// Skip returns the position n elements after at, or End() if there are fewer.
+func (p Pack) Skip(at, n int) int {
+	for p = p[:p.End()]; n > 0 && uint(at) < uint(len(p)); n-- {
+		switch c := int(p[at]); {
+		case uint(c-shortString) <= shortStringMax:
+			at += c - shortString + 2
+		case elementBytes[c] != 0:
+			at += int(elementBytes[c])
 		default:
-			at += len(s) + 2
-		}
-		for k := skip; k > 0 && at < end; k-- {
-			switch c := p[at]; {
-			case c < shortString:
-				at += 2
-			case c <= shortString+shortStringMax:
-				at += int(c) - shortString + 2
-			case c == int64Header: // such as an expiry time
-				at += 10
-			default:
-				at = p.Next(at)
-			}
+			head, size := p.longString(at)
+			at += head + size + backBytes(head+size)
 		}
 	}
-	return -1, before
+	return at
+}
+
+// longString returns the sizes of the header and the text of a string that is not short.
+func (p Pack) longString(at int) (head, size int) {
+	if c := int(p[at]); c != 0xF0 {
+		return 2, c&0x0F<<8 | int(p[at+1])
+	}
+	return 5, int(binary.LittleEndian.Uint32(p[at+1:]))
+}
+
+// back returns the position n elements before at, or -1 if there are fewer.
+func (p Pack) back(at, n int) int {
+	for ; n > 0; n-- {
+		if at <= headerBytes {
+			return -1
+		}
+		if c := int(p[at-1]); c < 128 {
+			at -= c + 1
+		} else {
+			size, own := readBack(p[:at])
+			at -= size + own
+		}
+	}
+	return at
 }
 
 // Within reports whether no element is longer than limit as text.

@@ -94,11 +94,7 @@ func (s *Set) Rank(member []byte) (int, float64, bool) {
 	if !ok {
 		return 0, 0, false
 	}
-	return s.rankOf(score, member), score, true
-}
-
-func (s *Set) rankOf(score float64, member []byte) int {
-	return s.Search(func(sc float64, m []byte) bool { return before(sc, m, score, member) })
+	return s.CountBefore(score, member), score, true
 }
 
 // Put gives member a score, adding it if it is not there. It reports whether it was.

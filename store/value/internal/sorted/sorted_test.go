@@ -354,3 +354,11 @@ func TestShortLivedMembersLeaveNoChunks(t *testing.T) {
 	}
 	require.Less(t, s.Bytes(), int64(4*chunkMax))
 }
+
+// before is the order of sorted sets.
+func before(score float64, member []byte, thanScore float64, thanMember []byte) bool {
+	if score != thanScore {
+		return score < thanScore
+	}
+	return bytes.Compare(member, thanMember) < 0
+}

@@ -54,14 +54,6 @@ type kid struct {
 	n     uint32 // members in it
 }
 
-// before is the order of sorted sets.
-func before(score float64, member []byte, thanScore float64, thanMember []byte) bool {
-	if score != thanScore {
-		return score < thanScore
-	}
-	return bytes.Compare(member, thanMember) < 0
-}
-
 // behind reports whether (score, ref) comes after (thanScore, thanMember).
 func (s *Set) behind(score float64, ref uint32, thanScore float64, thanMember []byte) bool {
 	if score != thanScore {
@@ -100,6 +92,12 @@ func (k *kid) refresh() {
 // towards is the index of the subtree that (score, member) is in or belongs to.
 func (s *Set) towards(in *inner, score float64, member []byte) int {
 	lo, hi := 1, in.n // the first kid, from 1 on, that begins behind the member
+	for n := hi - lo; n > 0; n /= 2 {
+		lo += (n - n/2) & mask(in.kids[lo+(n-1)/2].score < score)
+	}
+	if lo == hi || in.kids[lo].score != score {
+		return lo - 1
+	}
 	for lo < hi {
 		m := (lo + hi) / 2
 		if s.behind(in.kids[m].score, in.kids[m].ref, score, member) {
@@ -111,9 +109,42 @@ func (s *Set) towards(in *inner, score float64, member []byte) int {
 	return lo - 1
 }
 
+// mask returns all one bits for true and 0 for false, without a branch.
+func mask(b bool) (m int) {
+	if b {
+		m = 1
+	}
+	return -m
+}
+
+// CountBefore returns the number of members that sort before the given score and member.
+func (s *Set) CountBefore(score float64, member []byte) int {
+	if s.n == 0 {
+		return 0
+	}
+	k, rank := &s.root, 0
+	for k.inner != nil {
+		in := k.inner
+		at := s.towards(in, score, member)
+		for i := range in.kids[:at] {
+			rank += int(in.kids[i].n)
+		}
+		k = &in.kids[at]
+	}
+	return rank + s.indexIn(k.leaf, score, member)
+}
+
 // indexIn is where (score, member) is in the leaf, or belongs.
 func (s *Set) indexIn(l *leaf, score float64, member []byte) int {
-	lo, hi := 0, l.n
+	scores := l.scores()[:l.n]
+	lo := 0
+	for n := len(scores); n > 0; n /= 2 { // a branch on the comparison would be mispredicted every other time
+		lo += (n - n/2) & mask(scores[lo+(n-1)/2] < score)
+	}
+	hi := len(scores)
+	if lo+1 < hi && scores[lo+1] != score { // only equal scores need their members compared
+		hi = lo + 1
+	}
 	for lo < hi {
 		m := (lo + hi) / 2
 		if l.scores()[m] < score || l.scores()[m] == score && bytes.Compare(s.member(l.refs()[m]), member) < 0 {
@@ -389,17 +420,19 @@ func (s *Set) cut(k *kid, height, from, to int) {
 		return
 	}
 	in := k.inner
-	base := 0
-	for i := range in.n {
-		n := int(in.kids[i].n)
-		if from < base+n && to > base {
-			s.cut(&in.kids[i], height-1, max(from-base, 0), min(to-base, n))
-		}
+	first, base := 0, 0
+	for ; base+int(in.kids[first].n) <= from; first++ {
+		base += int(in.kids[first].n)
+	}
+	end := first
+	for ; end < in.n && base < to; end++ {
+		n := int(in.kids[end].n)
+		s.cut(&in.kids[end], height-1, max(from-base, 0), min(to-base, n))
 		base += n
 	}
-	for i := 0; i < in.n; {
-		if !s.mend(in, i) {
-			i++
+	for untouched := in.n - end; first < in.n-untouched; {
+		if !s.mend(in, first) {
+			first++
 		}
 	}
 	k.refresh()
