@@ -43,12 +43,21 @@ func at8(b block, i int) *uint8 { return (*uint8)(unsafe.Add(b, i)) }
 func span(b block, i, n int) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(b, i)), n)
 }
-func get64(b block, i int) uint64    { return binary.LittleEndian.Uint64(span(b, i, 8)) }
-func put64(b block, i int, v uint64) { binary.LittleEndian.PutUint64(span(b, i, 8), v) }
-func get32(b block, i int) uint32    { return binary.LittleEndian.Uint32(span(b, i, 4)) }
-func put32(b block, i int, v uint32) { binary.LittleEndian.PutUint32(span(b, i, 4), v) }
-func get16(b block, i int) uint16    { return binary.LittleEndian.Uint16(span(b, i, 2)) }
-func put16(b block, i int, v uint16) { binary.LittleEndian.PutUint16(span(b, i, 2), v) }
+
+// These use array pointers, because span has run-time checks.
+func get64(b block, i int) uint64 { return binary.LittleEndian.Uint64((*[8]byte)(unsafe.Add(b, i))[:]) }
+func get32(b block, i int) uint32 { return binary.LittleEndian.Uint32((*[4]byte)(unsafe.Add(b, i))[:]) }
+func get16(b block, i int) uint16 { return binary.LittleEndian.Uint16((*[2]byte)(unsafe.Add(b, i))[:]) }
+
+func put64(b block, i int, v uint64) {
+	binary.LittleEndian.PutUint64((*[8]byte)(unsafe.Add(b, i))[:], v)
+}
+func put32(b block, i int, v uint32) {
+	binary.LittleEndian.PutUint32((*[4]byte)(unsafe.Add(b, i))[:], v)
+}
+func put16(b block, i int, v uint16) {
+	binary.LittleEndian.PutUint16((*[2]byte)(unsafe.Add(b, i))[:], v)
+}
 
 func entryType(b block) value.Type    { return value.Type(*at8(b, 0) >> 4) }
 func entryEnc(b block) value.Encoding { return value.Encoding(*at8(b, 0) & 15) }
@@ -61,19 +70,12 @@ func setEntryClock(b block, c uint32) {
 
 // keyAt returns where the key begins and its length.
 func keyAt(b block) (off, n int) {
-	off, n = entryHeader, int(*at8(b, 5))
-	f := entryFlags(b)
-	if f&(flagExpire|flagLongKey) == 0 {
-		return off, n
+	header := (*[entryHeader]byte)(b)
+	off = entryHeader + 8*int(header[1]&flagExpire)
+	if header[1]&flagLongKey == 0 {
+		return off, int(header[5])
 	}
-	if f&flagExpire != 0 {
-		off += 8
-	}
-	if f&flagLongKey != 0 {
-		n = int(get32(b, off))
-		off += 4
-	}
-	return off, n
+	return off + 4, int(get32(b, off))
 }
 
 func entryKey(b block) []byte {
@@ -247,9 +249,23 @@ func (e Entry) Object() value.Object {
 	return e.st.objects[get32(e.b, off)]
 }
 
+// Content returns Encoding, Payload and Object in one step.
+func (e Entry) Content() (value.Encoding, []byte, value.Object) {
+	off, n := inlineAt(e.b)
+	switch f := entryFlags(e.b); {
+	case f&flagObject != 0:
+		o := e.st.objects[get32(e.b, off)]
+		return o.Encoding(), nil, o
+	case f&flagOutline != 0:
+		return entryEnc(e.b), e.st.payload(e.b), nil
+	}
+	return entryEnc(e.b), span(e.b, off, n), nil
+}
+
 // Value returns the value, for reading only. It is valid as long as Payload and Object are.
 func (e Entry) Value() value.Value {
-	return value.Value{Type: e.Type(), Encoding: e.Encoding(), Payload: e.Payload(), Object: e.Object()}
+	enc, payload, o := e.Content()
+	return value.Value{Type: e.Type(), Encoding: enc, Payload: payload, Object: o}
 }
 
 // IdleSeconds is OBJECT IDLETIME: seconds since the last touch, by the LRU clock.

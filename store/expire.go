@@ -202,6 +202,7 @@ func (t *Txn) expireSegment(st *stripe, space int, tab *table) (deleted, looked 
 
 // expire deletes the key at p, whose time has come, and notes it.
 func (t *Txn) expire(p *place) {
+	t.reading = false
 	t.notes = append(t.notes, note{db: t.dbOf(p.space), from: len(t.noteBytes), n: len(entryKey(p.b))})
 	t.noteBytes = append(t.noteBytes, entryKey(p.b)...)
 	p.st.expired.Add(1)

@@ -16,9 +16,6 @@ const (
 	NoStats
 )
 
-// find fills in where key is in the current database, whatever its time says. REQUIRES: the stripe of key's slot is held.
-func (t *Txn) find(p *place, key []byte) { t.s.find(p, t.space, t.spotOf(key), key) }
-
 // locate finds key in the current database, treating an expired one as the view says.
 func (t *Txn) locate(p *place, key []byte) bool {
 	t.find(p, key)
@@ -47,13 +44,14 @@ func (t *Txn) locate(p *place, key []byte) bool {
 
 // Lookup finds key in the current database. Expired keys are treated as the View says.
 func (t *Txn) Lookup(key []byte, f Flags) (Entry, bool) {
-	var p place
-	if !t.locate(&p, key) {
-		if f&NoStats == 0 {
+	p := &t.found
+	if !t.locate(p, key) {
+		if t.located = false; f&NoStats == 0 {
 			t.misses++
 		}
 		return Entry{}, false
 	}
+	t.located = t.knows(key)
 	if f&NoStats == 0 {
 		t.hits++
 	}

@@ -167,18 +167,21 @@ func (s *Store) findKey(p *place, space int, key []byte) { s.find(p, space, s.Sp
 
 // refind is find for a place whose slot and hash are known.
 func (s *Store) refind(p *place, key []byte) {
-	p.b = nil
-	p.part = p.st.parts[p.space].Load()
-	if p.tab = s.table(p.part, p.slot&s.slotMask); p.tab == nil {
+	st := p.st
+	part := st.parts[p.space].Load()
+	tab := s.table(part, p.slot&s.slotMask)
+	if tab == nil {
+		p.b, p.part, p.tab = nil, part, nil
 		return
 	}
-	p.seek()
-	tag := tagOf(p.hash, p.seg.depth)
-	w := p.seg.all()
-	p.i = search(w, tag)
-	for i := p.i; i < len(w) && w[i]>>48 == tag; i++ {
+	dir, r := st.segmentOf(tab, p.hash)
+	g := st.seg(r)
+	p.b, p.part, p.tab, p.seg = nil, part, tab, g
+	tag, w := tagOf(p.hash, g.depth), g.all()
+	p.dir, p.i = dir, search(w, tag)
+	for i := p.i; uint(i) < uint(len(w)) && w[i]>>48 == tag; i++ {
 		ref := arena.Ref(w[i] & refMask)
-		if b := p.st.entries.At(ref); string(entryKey(b)) == string(key) {
+		if b := st.entries.At(ref); string(entryKey(b)) == string(key) {
 			p.b, p.ref, p.i = b, ref, i
 			return
 		}

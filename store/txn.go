@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"runtime"
 	"time"
-	"unsafe"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -42,8 +41,14 @@ type Txn struct {
 	knownLen  int
 	knownSpot Spot
 	upcoming  []KnownKey // see KnowAll
+	nextKnown int        // the index in upcoming of the key that is expected next
+
+	// found is where Lookup last searched. While located is true, that is the known key's place, and no search has followed.
+	found   place
+	located bool
 
 	borrowed bool // see Borrow
+	reading  bool // ExpectReads was called, and nothing has changed since
 
 	hits, misses, dirty int64
 
@@ -238,10 +243,10 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	}
 	t.s, t.now, t.open = s, nowMs, true
 	t.view = ViewPrimary
-	t.dirty = 0
+	t.dirty, t.reading = 0, false
 	t.held, t.only = [MaxStripes / 64]uint64{}, nil
 	t.Forget()
-	t.upcoming = nil
+	t.upcoming, t.nextKnown = nil, 0
 	t.notes, t.touched = t.notes[:0], t.touched[:0]
 	t.fieldNotes = nil
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
@@ -249,30 +254,6 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil
 	}
 	t.SelectDB(0)
-}
-
-// Know tells the Txn where a key belongs that will be looked up, so that it is not computed again. The key is known by where it
-// lies. REQUIRES: key's bytes stay as they are until End or Forget.
-func (t *Txn) Know(key []byte, spot Spot) {
-	t.known, t.knownLen, t.knownSpot = unsafe.SliceData(key), len(key), spot
-}
-
-// Forget undoes Know.
-func (t *Txn) Forget() { t.known, t.knownLen = nil, -1 }
-
-// spotOf is Store.SpotOf for keys of the open Txn.
-func (t *Txn) spotOf(key []byte) Spot {
-	if len(t.upcoming) > 0 && t.upcoming[0].Is(key) {
-		t.Know(key, t.upcoming[0].Spot)
-		t.upcoming = t.upcoming[1:]
-	}
-	if len(key) == t.knownLen && unsafe.SliceData(key) == t.known {
-		if invariants && t.s.SpotOf(key) != t.knownSpot {
-			panic("store: a key's spot was told wrongly, or its bytes have changed since")
-		}
-		return t.knownSpot
-	}
-	return t.s.SpotOf(key)
 }
 
 func (t *Txn) hold(stripe uint16) { t.held[stripe>>6] |= 1 << (stripe & 63) }
@@ -359,30 +340,43 @@ func (t *Txn) eachStripe(fn func(*stripe)) {
 // End unlocks. Everything got from the Txn becomes invalid but the notes (Expired,
 // Touched, Dirty), which stay until the next Begin.
 func (t *Txn) End() {
-	t.settle()
+	if !t.reading || t.dirty != 0 || len(t.edits) > 0 {
+		t.account()
+	}
 	if st := t.only; st != nil {
-		t.publish(st)
-		t.count(st)
-		if !t.borrowed {
-			t.updateTotals()
+		if t.count(st); !t.borrowed {
 			t.unlock(st)
 		}
 	} else {
 		first := true
 		t.eachStripe(func(st *stripe) {
-			t.publish(st)
 			if first {
 				t.count(st)
 				first = false
 			}
+			if !t.borrowed {
+				t.unlock(st)
+			}
 		})
-		if !t.borrowed {
-			t.updateTotals()
-			t.eachStripe(t.unlock)
-		}
 	}
 	t.hits, t.misses = 0, 0
 	t.open = false
+}
+
+// ExpectReads lets End skip the memory accounting, unless a key changes or expires. REQUIRES: nothing has changed yet.
+func (t *Txn) ExpectReads() { t.reading = t.s.snap == nil }
+
+// account publishes what the transaction has changed in memory and key counts.
+func (t *Txn) account() {
+	t.settle()
+	if t.only != nil {
+		t.publish(t.only)
+	} else {
+		t.eachStripe(t.publish)
+	}
+	if !t.borrowed {
+		t.updateTotals()
+	}
 }
 
 func (t *Txn) unlock(st *stripe) {

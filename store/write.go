@@ -22,6 +22,7 @@ func (t *Txn) changing(p *place) {
 // changed tells who must know that key, which is p's, has changed.
 func (t *Txn) changed(p *place, key []byte) {
 	t.dirty++
+	t.reading = false
 	if t.s.evictionNow().policy.lrm() {
 		t.stampModified(p, key)
 	}

@@ -29,6 +29,9 @@ func (o observer) Called(worker int, c *command.Ctx, ns int64) {
 	if f.workload.Active() {
 		f.workload.Record(c, ns)
 	}
+	if ns < 1e6 { // the latency monitor counts whole milliseconds
+		return
+	}
 	event := observe.EventCommand
 	if c.Cmd.Flags&command.Fast != 0 {
 		event = observe.EventFastCommand

@@ -49,7 +49,7 @@ func (w *worker) OutOfMemory() bool {
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
 // on. It reports false when nothing may go that would make room.
 func (w *worker) makeRoom() bool {
-	d, k := w.d, &w.keeper
+	d := w.d
 	limit := d.limits.maxMemory.Load()
 	if limit != 0 {
 		limit += d.limits.allowance.Load()
@@ -58,6 +58,12 @@ func (w *worker) makeRoom() bool {
 		d.over(false)
 		return true
 	}
+	return w.evictDownTo(limit)
+}
+
+// evictDownTo is makeRoom for a node above the limit.
+func (w *worker) evictDownTo(limit int64) bool {
+	d, k := w.d, &w.keeper
 	start, most := d.clock(), d.limits.evictNs.Load()
 	before := d.store.UsedBytes()
 	// The time limit spreads a backlog, as after CONFIG SET maxmemory, over many calls. It must not let writes outrun eviction.

@@ -39,6 +39,9 @@ func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 // prefetchKeys bounds the keys of multi-key commands in one batch. More would push the first ones out of the cache.
 const prefetchKeys = 1024
 
+// hashedKeys is how many keys of a call that was not prefetched are hashed once for routing and all lookups.
+const hashedKeys = 16
+
 // prefetcher is a worker's state for the latest batch of requests.
 type prefetcher struct {
 	finder command.Finder
@@ -109,6 +112,16 @@ func (p *prefetcher) keysOf(note server.Note) []store.KnownKey {
 		return nil
 	}
 	return p.keys[uint16(note[0]>>16):uint16(note[0])]
+}
+
+// hashKeys computes the spots of the leading keys of a call that was not prefetched.
+func (w *worker) hashKeys(argv [][]byte) {
+	refs := w.refs[:min(len(w.refs), len(w.hashed))]
+	for i, r := range refs {
+		w.hashed[i].Key = argv[r.Index]
+		w.hashed[i].Spot = w.d.store.SpotOf(argv[r.Index])
+	}
+	w.known = w.hashed[:len(refs)]
 }
 
 // slotOf returns the slot of key, the call's key number i.

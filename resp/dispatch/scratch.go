@@ -7,6 +7,7 @@ const keptScratch = 2048
 func (w *worker) trimScratch() {
 	w.argv, w.ctx.Argv = nil, nil // they keep the request's buffer alive
 	w.txn.Forget()
+	clear(w.hashed[:])
 	trim(&w.refs)
 	trim(&w.reads)
 	trim(&w.slots)

@@ -68,8 +68,9 @@ type worker struct {
 	prefetch prefetcher
 	yielded  bool             // the call gave way to the loop's other clients; see awaitLock
 	spunAt   int64            // mono of the last round in which spinning for a stripe failed
-	known    []store.KnownKey // the keys of the call that foresee has hashed
-	random   rand.PCG         // chooses the stripe of RANDOMKEY
+	known    []store.KnownKey // the leading keys of the call, from foresee or in hashed
+	hashed   [hashedKeys]store.KnownKey
+	random   rand.PCG // chooses the stripe of RANDOMKEY
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -356,6 +357,9 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	// A script without keys holds no stripe yet, so the sink can become active before it writes.
 	ctx.Effects.Off = c.trusted || !d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
 	ctx.Effects.Withhold = w.script.withheld // 0 but for a Debugger
+	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
+		w.txn.ExpectReads()
+	}
 	mark := c.out.Len()
 	w.call(cmd, argv)
 	if !ctx.Effects.Empty() {
@@ -400,11 +404,11 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	}
 	if cmd.Flags&command.Queued != 0 {
 		for _, q := range c.sess.Queue() {
-			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one); err != "" {
+			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one, true); err != "" {
 				return err
 			}
 		}
-	} else if err := w.add(c, cmd, argv, one); err != "" {
+	} else if err := w.add(c, cmd, argv, one, false); err != "" {
 		return err
 	}
 	if cmd.Flags&(command.Queued|command.Watched) != 0 {
@@ -416,12 +420,16 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	return ""
 }
 
-// add appends the slots of one command's keys. one: all must be the same (cluster mode).
-func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one bool) resp.Error {
+// add appends the slots of one command's keys. one: all must be the same (cluster mode). queued: the command is part of
+// a transaction.
+func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued bool) resp.Error {
 	if !cmd.HasKeys() {
 		return ""
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
+	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {
+		w.hashKeys(argv)
+	}
 	for i, r := range w.refs {
 		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
 		sl := w.slotOf(i, argv[r.Index])
@@ -470,7 +478,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.remember(cmd, argv)
 	}
 	w.ended = w.d.clock()
-	w.count(w.ended - start)
+	w.count(max(w.ended-start, 0))
 	if w.again == nil && w.d.feed.Active() {
 		w.tellMonitors(cmd)
 	}

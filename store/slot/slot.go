@@ -26,9 +26,11 @@ func OfString(key string) Slot { return Of([]byte(key)) }
 // the first '}' after it, or the whole key when there is no such pair or it is empty
 // (contract S36).
 func Tag(key []byte) []byte {
-	open := bytes.IndexByte(key, '{')
-	if open < 0 {
-		return key
+	open := 0
+	if len(key) == 0 || key[0] != '{' {
+		if open = bytes.IndexByte(key, '{'); open < 0 {
+			return key
+		}
 	}
 	if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {
 		return key[open+1 : open+1+n]
