@@ -51,7 +51,8 @@ func (c *Ctx) Typed(e store.Entry, found bool, t value.Type) bool {
 // Hash is the hash of an entry as the client sees it: without the fields that have expired, unless
 // it obeys its primary, whose stream removes them.
 func (c *Ctx) Hash(e store.Entry) value.HashView {
-	return value.HashOf(e.Encoding(), e.Payload(), e.Object(), c.FieldTime())
+	enc, payload, o := e.Content()
+	return value.HashOf(enc, payload, o, c.FieldTime())
 }
 
 // FieldTime is the time as of which the client sees the fields of hashes; 0: all are there.

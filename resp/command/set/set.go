@@ -136,7 +136,7 @@ func Commands(o Options) []command.Command {
 	return entries
 }
 
-func viewOf(e store.Entry) value.SetView { return value.SetOf(e.Encoding(), e.Payload(), e.Object()) }
+func viewOf(e store.Entry) value.SetView { return value.SetOf(e.Content()) }
 
 // open finds the set at key for reading; an empty one when there is none. ok is false when the
 // key holds something else and the error is answered.
@@ -166,23 +166,34 @@ func look(c *command.Ctx, key []byte) (e store.Entry, s value.SetView, found, ok
 // edit is a set being changed by a call.
 type edit struct {
 	value.SetEdit
-	found bool // the set existed
+	found   bool        // the set existed
+	inPlace bool        // it is a large set
+	entry   store.Entry // if inPlace
 }
 
-// change begins to change the set at key, which look has found or not. The Txn counts a large
-// set as changed from here on, a compact one when it is saved.
-func (f family) change(c *command.Ctx, key []byte, e store.Entry, found bool) edit {
-	if !found {
-		return edit{value.EditSet(0, nil, nil, c.Scratch, f.Limits()), false}
+// change begins to change the set at key, which a lookup has found or not. Only save counts as a change.
+func (f family) change(c *command.Ctx, key []byte, e store.Entry, found bool) (ed edit) {
+	var enc value.Encoding
+	var payload []byte
+	var o value.Object
+	if ed.found = found; found {
+		enc, payload, o = e.Content()
 	}
-	if e.Object() != nil {
-		return edit{value.EditSet(value.Hashtable, nil, c.Txn.EditEntry(e, key), c.Scratch, f.Limits()), true}
+	if o != nil {
+		o, ed.inPlace, ed.entry = c.Txn.AmendEntry(e, key), true, e
 	}
-	return edit{value.EditSet(e.Encoding(), e.Payload(), nil, c.Scratch, f.Limits()), true}
+	ed.SetEdit = value.EditSet(enc, payload, o, c.Scratch, f.Limits())
+	if len(payload) > cap(c.Scratch) { // the edit may never be saved
+		c.Scratch = ed.Scratch()
+	}
+	return ed
 }
 
 // save stores what the set at key has become; without a member, the key goes.
 func save(c *command.Ctx, key []byte, e *edit) {
+	if e.inPlace {
+		c.Txn.AmendedEntry(e.entry, key)
+	}
 	if e.Len() == 0 {
 		c.Txn.Delete(key)
 		return

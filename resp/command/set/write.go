@@ -17,69 +17,41 @@ var (
 
 func (f family) sadd(c *command.Ctx) {
 	key, members := c.Argv[1], c.Argv[2:]
-	entry, s, found, ok := look(c, key)
-	if !ok {
-		return
-	}
-	// A call that adds nothing must not count as a change.
-	if found && entry.Object() != nil {
-		e := value.EditSet(value.Hashtable, nil, c.Txn.AmendEntry(entry, key), nil, value.UsualLimits())
-		n := 0
-		for _, m := range members {
-			if e.Add(m) {
-				n++
-			}
-		}
-		if n > 0 {
-			c.Txn.AmendedEntry(entry, key)
-			c.Notify(command.EventSet, "sadd", key)
-		}
-		c.Out.Int(int64(n))
-		return
-	}
-	first := 0
-	for first < len(members) && s.Has(members[first]) {
-		first++
-	}
-	if first == len(members) {
-		c.Out.Int(0)
+	entry, found := c.Write(key)
+	if !c.Typed(entry, found, value.Set) {
 		return
 	}
 	e := f.change(c, key, entry, found)
 	e.Expect(members[0], len(members))
 	n := 0
-	for _, m := range members[first:] {
+	for _, m := range members {
 		if e.Add(m) {
 			n++
 		}
 	}
-	save(c, key, &e)
-	c.Notify(command.EventSet, "sadd", key)
+	if n > 0 {
+		save(c, key, &e)
+		c.Notify(command.EventSet, "sadd", key)
+	}
 	c.Out.Int(int64(n))
 }
 
 func (f family) srem(c *command.Ctx) {
 	key, members := c.Argv[1], c.Argv[2:]
-	entry, s, found, ok := look(c, key)
-	if !ok {
-		return
-	}
-	first := 0
-	for first < len(members) && !s.Has(members[first]) {
-		first++
-	}
-	if first == len(members) {
-		c.Out.Int(0)
+	entry, found := c.Write(key)
+	if !c.Typed(entry, found, value.Set) {
 		return
 	}
 	e := f.change(c, key, entry, found)
 	n := 0
-	for _, m := range members[first:] {
+	for _, m := range members {
 		if e.Remove(m) {
 			n++
 		}
 	}
-	removed(c, key, &e, "srem")
+	if n > 0 {
+		removed(c, key, &e, "srem")
+	}
 	c.Out.Int(int64(n))
 }
 
@@ -108,23 +80,22 @@ func (f family) smove(c *command.Ctx) {
 	if !c.Typed(source, true, value.Set) || !c.Typed(target, targetFound, value.Set) {
 		return
 	}
-	s := viewOf(source)
-	switch {
-	case !s.Has(member):
-		c.Out.Int(0)
-		return
-	case bytes.Equal(from, to):
-		c.Out.Int(1)
+	if bytes.Equal(from, to) {
+		if viewOf(source).Has(member) {
+			c.Out.Int(1)
+		} else {
+			c.Out.Int(0)
+		}
 		return
 	}
-	there := targetFound && viewOf(target).Has(member)
 	e := f.change(c, from, source, true)
-	e.Remove(member)
+	if !e.Remove(member) {
+		c.Out.Int(0)
+		return
+	}
 	removed(c, from, &e, "srem")
-	if !there {
-		target, _, found, _ := look(c, to)
-		e = f.change(c, to, target, found)
-		e.Add(member)
+	target, targetFound = c.Write(to)
+	if e = f.change(c, to, target, targetFound); e.Add(member) {
 		save(c, to, &e)
 		c.Notify(command.EventSet, "sadd", to)
 	}
