@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
-	"slices"
+	"unsafe"
 )
 
 // LZF, the compression of strings inside RDB. A compressed block is a row of items:
@@ -27,8 +27,8 @@ const (
 // lzfCompressor is the match finder's memory, kept between calls so that short strings do not
 // pay for clearing it. One goroutine uses it at a time.
 type lzfCompressor struct {
-	// table maps the hash of three bytes to base + position + 1 of where they were last seen.
-	// Invariant: values <= base belong to earlier inputs and count as empty.
+	// table maps the hash of three bytes to base + position + 1 of where they were last seen. Each input's base is
+	// lzfMaxOffset above all earlier entries, which are therefore out of reach.
 	table [1 << lzfHashBits]uint32
 	base  uint32
 }
@@ -39,67 +39,100 @@ func (c *lzfCompressor) compress(dst, src []byte) ([]byte, bool) {
 	if len(src) <= 4 || uint64(len(src)) >= 1<<31 {
 		return dst, false
 	}
-	if c.base > 1<<32-1-uint32(len(src))-1 {
+	if uint64(c.base)+lzfMaxOffset+uint64(len(src)) >= 1<<32 {
 		clear(c.table[:])
 		c.base = 0
 	}
-	base := c.base
-	c.base += uint32(len(src)) + 1
-
-	out, o := dst[:cap(dst)], len(dst) // out[:o] is written
-	limit := o + len(src) - 4
-	literal := 0 // src[literal:i] is not yet written
-	// misses lets the step grow in data that does not compress, so that such data costs
-	// little; any match sets it back.
-	for i, misses := 0, 0; i+4 <= len(src); {
-		three := binary.LittleEndian.Uint32(src[i:i+4]) << 8
-		slot := &c.table[three*2654435761>>(32-lzfHashBits)]
-		at := int(*slot) - int(base) - 1
-		*slot = base + uint32(i) + 1
-		if at < 0 || i-at > lzfMaxOffset || binary.LittleEndian.Uint32(src[at:at+4])<<8 != three {
-			misses++
-			i += 1 + misses>>5
-			continue
+	c.base += lzfMaxOffset
+	out, limit := dst, len(dst)+len(src)-4
+	for done := 0; done < len(src) && len(out) <= limit; {
+		var o, i, distance int
+		o, done, i, distance = c.compressShort(out[:cap(out)], len(out), src, done)
+		out, done = lzfLiterals(out[:o], src[done:i]), i
+		if distance == 0 {
+			break
 		}
-		misses = 0
-		if run := i - literal; run <= 8 && literal+8 <= len(src) && o+12 <= len(out) { // an empty run is overwritten
-			out[o] = byte(run - 1)
-			binary.LittleEndian.PutUint64(out[o+1:o+9], binary.LittleEndian.Uint64(src[literal:literal+8]))
-			o += run + min(run, 1)
+		n := lzfAlike(src[i-distance:], src[i:min(len(src), i+lzfMaxMatch)])
+		if offset := distance - 1; n < 9 {
+			out = append(out, byte(n-2)<<5|byte(offset>>8), byte(offset))
 		} else {
-			out = slices.Grow(lzfLiterals(out[:o], src[literal:i]), 3)
-			out, o = out[:cap(out)], len(out)
+			out = append(out, 7<<5|byte(offset>>8), byte(n-9), byte(offset))
 		}
-		n := 3
-		if i+11 <= len(src) {
-			n += bits.TrailingZeros64(binary.LittleEndian.Uint64(src[at+3:at+11])^binary.LittleEndian.Uint64(src[i+3:i+11])) / 8
-		}
-		if n == 11 || i+11 > len(src) {
-			n += lzfAlike(src[at+n:], src[i+n:min(len(src), i+lzfMaxMatch)])
-		}
-		if offset, item := i-at-1, out[o:o+3]; n < 9 {
-			item[0], item[1] = byte(n-2)<<5|byte(offset>>8), byte(offset)
-			o += 2
-		} else {
-			item[0], item[1], item[2] = 7<<5|byte(offset>>8), byte(n-9), byte(offset)
-			o += 3
-		}
-		if o > limit {
-			return out[:len(dst)], false
-		}
-		i += n
-		literal = i
-		// The last place of the match is worth remembering; the places between cost more
-		// than they find.
-		if i+2 <= len(src) {
-			last := binary.LittleEndian.Uint32(src[i-2:i+2]) &^ 0xff
-			c.table[last*2654435761>>(32-lzfHashBits)] = base + uint32(i-1) + 1
+		if done += n; done+2 <= len(src) {
+			c.noteEnd(unsafe.SliceData(src), done)
 		}
 	}
-	if out = lzfLiterals(out[:o], src[literal:]); len(out) > limit {
+	c.base += uint32(len(src))
+	if len(out) > limit {
 		return out[:len(dst)], false
 	}
 	return out, true
+}
+
+// compressShort encodes src[from:] at out[o:] while literal runs and matches are short and far from the end of both slices.
+// It makes no calls, so its state stays in registers. It leaves the literals src[done:i] and the match at i to the caller.
+// At the end of src, the distance of that match is 0.
+func (c *lzfCompressor) compressShort(out []byte, o int, src []byte, from int) (written, done, i, distance int) {
+	in, to := unsafe.SliceData(src), unsafe.SliceData(out)
+	for i = from; ; from = i {
+		// The step grows in data that does not compress, so that such data costs little.
+		for step := 32; ; i += step >> 5 {
+			if i+4 > len(src) {
+				return o, from, len(src), 0
+			}
+			three, here := load32(in, i)<<8, c.base+uint32(i)+1
+			slot := &c.table[lzfHash(three)]
+			d := here - *slot
+			*slot = here
+			// One branch tests both the bytes and the distance, because neither is predictable.
+			if (load32(in, i-int(min(d, uint32(i))))<<8^three)|(d-1)/lzfMaxOffset == 0 {
+				distance = int(d)
+				break
+			}
+			step++
+		}
+		run := i - from
+		if run > 16 || i+16 > len(src) || o+20 > len(out) {
+			return o, from, i, distance
+		}
+		differ := load64(in, i+3-distance) ^ load64(in, i+3)
+		if differ == 0 {
+			return o, from, i, distance
+		}
+		*byteAt(to, o) = byte(run - 1) // an empty run is overwritten
+		*wordsAt(to, o+1) = *wordsAt(in, from)
+		o += run + (run+31)>>5
+		n, offset := 3+bits.TrailingZeros64(differ)>>3, distance-1
+		if n < 9 {
+			*byteAt(to, o), *byteAt(to, o+1) = byte((n-2)<<5|offset>>8), byte(offset)
+			o += 2
+		} else {
+			*byteAt(to, o), *byteAt(to, o+1), *byteAt(to, o+2) = byte(7<<5|offset>>8), byte(n-9), byte(offset)
+			o += 3
+		}
+		i += n
+		c.noteEnd(in, i)
+	}
+}
+
+// noteEnd enters the last position of a match in the table. The other positions cost more than they find.
+// REQUIRES: the input has two bytes after end.
+func (c *lzfCompressor) noteEnd(in *byte, end int) {
+	c.table[lzfHash(load32(in, end-2)&^0xff)] = c.base + uint32(end)
+}
+
+// lzfHash hashes the upper three bytes of a word whose lowest byte is zero.
+func lzfHash(three uint32) uint32 { return three * 2654435761 >> (32 - lzfHashBits) }
+
+// These accessors do not check bounds. The LZF loops check them once for each item.
+
+func byteAt(p *byte, i int) *byte      { return (*byte)(unsafe.Add(unsafe.Pointer(p), i)) }
+func wordAt(p *byte, i int) *[8]byte   { return (*[8]byte)(unsafe.Add(unsafe.Pointer(p), i)) }
+func wordsAt(p *byte, i int) *[16]byte { return (*[16]byte)(unsafe.Add(unsafe.Pointer(p), i)) }
+func load64(p *byte, i int) uint64     { return binary.LittleEndian.Uint64(wordAt(p, i)[:]) }
+
+func load32(p *byte, i int) uint32 {
+	return binary.LittleEndian.Uint32((*[4]byte)(unsafe.Add(unsafe.Pointer(p), i))[:])
 }
 
 // lzfAlike is with how many bytes a and b begin alike. REQUIRES: a is not shorter than b.
@@ -130,7 +163,10 @@ var errLZF = errors.New("invalid LZF compressed string")
 // len(dst) bytes.
 func lzfDecompress(dst, src []byte) error {
 	o := 0
-	for i := 0; i < len(src); {
+	for i := 0; ; {
+		if o, i = lzfDecompressShort(dst, o, src, i); i == len(src) {
+			break
+		}
 		ctrl := int(src[i])
 		i++
 		if ctrl < lzfMaxLiteral {
@@ -138,15 +174,7 @@ func lzfDecompress(dst, src []byte) error {
 			if n > len(src)-i || n > len(dst)-o {
 				return errLZF
 			}
-			// Moves of a fixed size need no call. Later items overwrite the excess.
-			if n <= 8 && len(src)-i >= 8 && len(dst)-o >= 8 {
-				binary.LittleEndian.PutUint64(dst[o:o+8], binary.LittleEndian.Uint64(src[i:i+8]))
-			} else if len(src)-i >= lzfMaxLiteral && len(dst)-o >= lzfMaxLiteral {
-				to, from := (*[lzfMaxLiteral]byte)(dst[o:]), (*[lzfMaxLiteral]byte)(src[i:])
-				*(*[16]byte)(to[:]), *(*[16]byte)(to[16:]) = [16]byte(from[:]), [16]byte(from[16:])
-			} else {
-				copy(dst[o:], src[i:i+n])
-			}
+			copy(dst[o:], src[i:i+n])
 			i += n
 			o += n
 			continue
@@ -168,30 +196,7 @@ func lzfDecompress(dst, src []byte) error {
 		if from < 0 || n > len(dst)-o {
 			return errLZF
 		}
-		if n <= 8 && o-from < 32 { // a wide load would wait for the recent stores that it spans
-			for end := o + n; o < end; o, from = o+1, from+1 { // the ranges may overlap, which repeats the source
-				dst[o] = dst[from]
-			}
-			continue
-		}
-		if n <= 8 && len(dst)-o >= 8 {
-			binary.LittleEndian.PutUint64(dst[o:o+8], binary.LittleEndian.Uint64(dst[from:from+8]))
-			o += n
-			continue
-		}
-		if o-from >= 8 && n <= 32 && len(dst)-o >= n+8 {
-			for k := 0; k < n; k += 8 {
-				binary.LittleEndian.PutUint64(dst[o+k:], binary.LittleEndian.Uint64(dst[from+k:]))
-			}
-			o += n
-			continue
-		}
-		if from+n <= o {
-			copy(dst[o:o+n], dst[from:])
-			o += n
-			continue
-		}
-		// The source runs into what is being written, which repeats it. Each copy doubles the part that can be copied.
+		// A source that runs into the output repeats. Each copy doubles the part that can be copied.
 		for end := o + n; o < end; {
 			o += copy(dst[o:end], dst[from:o])
 		}
@@ -200,4 +205,53 @@ func lzfDecompress(dst, src []byte) error {
 		return errLZF
 	}
 	return nil
+}
+
+// lzfDecompressShort decodes src[i:] at dst[o:] up to the first item that is long, invalid, or near the end of either slice.
+// It moves a fixed number of bytes, and later items overwrite the excess. It makes no calls, so its state stays in registers.
+func lzfDecompressShort(dst []byte, o int, src []byte, i int) (written, read int) {
+	in, to := unsafe.SliceData(src), unsafe.SliceData(dst)
+	for i < len(src)-16 && o <= len(dst)-16 {
+		ctrl := int(*byteAt(in, i))
+		if ctrl < lzfMaxLiteral {
+			*wordsAt(to, o) = *wordsAt(in, i+1)
+			if ctrl >= 16 {
+				if i >= len(src)-32 || o > len(dst)-32 {
+					break
+				}
+				*wordsAt(to, o+16) = *wordsAt(in, i+17)
+			}
+			i, o = i+ctrl+2, o+ctrl+1
+			continue
+		}
+		if ctrl < 7<<5 {
+			from := o - (ctrl&0x1f)<<8 - int(*byteAt(in, i+1)) - 1
+			if from < 0 {
+				break
+			}
+			// Single bytes allow the ranges to overlap, and a wide load would wait for the recent stores that it spans.
+			d, s := wordAt(to, o), wordAt(to, from)
+			d[0] = s[0]
+			d[1] = s[1]
+			d[2] = s[2]
+			d[3] = s[3]
+			d[4] = s[4]
+			if ctrl >= 4<<5 {
+				d[5] = s[5]
+				d[6] = s[6]
+				d[7] = s[7]
+			}
+			i, o = i+2, o+ctrl>>5+2
+			continue
+		}
+		n, distance := int(*byteAt(in, i+1))+9, (ctrl&0x1f)<<8+int(*byteAt(in, i+2))+1
+		if distance > o || distance < 8 || n > 64 || o+n+8 > len(dst) {
+			break
+		}
+		for k := o; k < o+n; k += 8 {
+			*wordAt(to, k) = *wordAt(to, k-distance)
+		}
+		i, o = i+3, o+n
+	}
+	return o, i
 }

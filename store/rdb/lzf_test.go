@@ -74,7 +74,7 @@ func TestLZFForgetsEarlierInputs(t *testing.T) {
 		require.NoError(t, lzfDecompress(out, packed))
 		require.Equal(t, text, out)
 	}
-	require.Less(t, c.base, uint32(2000))
+	require.Less(t, c.base, uint32(1<<20))
 }
 
 func TestLZFRefusesWhatIsNotLZF(t *testing.T) {
