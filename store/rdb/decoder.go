@@ -254,6 +254,12 @@ func (d *Decoder) lenOrSpecial() (n uint64, special bool, err error) {
 
 // String reads a string in any of its forms. The bytes are valid until the next call.
 func (d *Decoder) String() ([]byte, error) {
+	if at := d.pos; at < d.end { // the usual string is short and has arrived
+		if n := int(d.window[at]); n < 1<<6 && at+n < d.end {
+			d.pos = at + 1 + n
+			return d.window[at+1 : d.pos : d.pos], nil
+		}
+	}
 	from := d.Offset()
 	n, special, err := d.lenOrSpecial()
 	if err != nil {

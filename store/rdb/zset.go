@@ -41,11 +41,10 @@ func readZSet(d *Decoder, rdbType byte, v *Value) error {
 		return err
 	}
 	if rdbType == TypeZSetListpack {
-		n, ok := value.CheckPack(b)
-		switch {
-		case ok && n == 0:
-			return errEmpty
-		case !ok || !value.CheckZSet(b):
+		if !value.CheckZSet(b) {
+			if n, ok := value.CheckPack(b); ok && n == 0 {
+				return errEmpty
+			}
 			return d.Corrupt(from, "Zset listpack integrity check failed.")
 		}
 		z := value.ZSetOf(b, nil)

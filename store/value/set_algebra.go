@@ -21,7 +21,8 @@ func intBuffer(n int) []int64 {
 	return make([]int64, 0, 2*stackInts)
 }
 
-// Filter makes the set the members of s for which keep reports true. REQUIRES: the set is new, and Begin was called.
+// Filter makes the set the members of s for which keep reports true. It calls keep once for each member, in the order of
+// Each. REQUIRES: the set is new, and Begin was called.
 func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
 	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && s.Len() > compactMax {
 		if s = (SetView{t: s.t.filter(keep)}); s.Len() > compactMax {

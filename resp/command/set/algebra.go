@@ -45,7 +45,21 @@ func intersect(sets []value.SetView, fn func([]byte) bool) {
 	if sets[0].Len() == 0 {
 		return
 	}
-	sets[0].Each(func(m []byte) bool { return !inAll(sets[1:], m) || fn(m) })
+	var second value.SetProbe
+	probeSecond(&second, sets)
+	sets[0].Each(func(m []byte) bool { return !inOthers(&second, sets, m) || fn(m) })
+}
+
+// inOthers reports whether all sets after the first have m. second must have been initialized by probeSecond.
+func inOthers(second *value.SetProbe, sets []value.SetView, m []byte) bool {
+	return len(sets) == 1 || second.Next(m) && inAll(sets[2:], m)
+}
+
+// probeSecond prepares p for looking up the members of the first set in the second, if there is one.
+func probeSecond(p *value.SetProbe, sets []value.SetView) {
+	if len(sets) > 1 {
+		p.Init(sets[0], sets[1])
+	}
 }
 
 func inAll(sets []value.SetView, m []byte) bool {
@@ -159,7 +173,9 @@ func (f family) sinterstore(c *command.Ctx) {
 			e = value.EditSet(0, nil, nil, c.Scratch, f.Limits())
 			e.Begin(value.Listpack)
 		}
-		e.Filter(sets[0], func(m []byte) bool { return inAll(sets[1:], m) })
+		var second value.SetProbe
+		probeSecond(&second, sets)
+		e.Filter(sets[0], func(m []byte) bool { return inOthers(&second, sets, m) })
 		e.PreferInts()
 	}
 	storeResult(c, &e, "sinterstore")
@@ -205,7 +221,9 @@ func (f family) diff(c *command.Ctx, sets []value.SetView, keys [][]byte) value.
 	}
 	if first.Len()*len(sets)/2 <= total {
 		slices.SortStableFunc(others, func(a, b value.SetView) int { return b.Len() - a.Len() })
-		e.Filter(first, func(m []byte) bool { return !inAny(others, m) })
+		var second value.SetProbe
+		probeSecond(&second, sets)
+		e.Filter(first, func(m []byte) bool { return len(others) == 0 || !second.Next(m) && !inAny(others[1:], m) })
 		return e
 	}
 	e.AddAll(first)

@@ -217,10 +217,20 @@ func (co *combination) inter(out *result) {
 // eachCommon visits the members that all inputs have until fn returns false.
 func (co *combination) eachCommon(fn func(member []byte, score float64) bool) {
 	co.bySize()
+	var second value.ZSetProbe
+	probed := co.probeSecond(&second)
 	co.sources[0].each(func(member []byte, score float64) bool {
 		for i := range co.sources[1:] {
 			s := &co.sources[1+i]
-			other, there := s.score(member)
+			other, there := 1.0, false
+			switch {
+			case i > 0 || !probed:
+				other, there = s.score(member)
+			case s.ones:
+				there = second.Has(member)
+			default:
+				other, there = second.Score(member)
+			}
 			if !there {
 				return true
 			}
@@ -228,6 +238,11 @@ func (co *combination) eachCommon(fn func(member []byte, score float64) bool) {
 		}
 		return fn(member, score)
 	})
+}
+
+// probeSecond prepares p for looking up the members of the first input in the second, and reports whether to use it.
+func (co *combination) probeSecond(p *value.ZSetProbe) bool {
+	return len(co.sources) > 1 && co.sources[1].isZSet && p.Init(&co.sources[1].z, co.sources[0].len())
 }
 
 // diff either looks each member of the first input up in the others, or removes the others' members from a copy, whichever
@@ -239,7 +254,15 @@ func (co *combination) diff(out *result) {
 		total += co.sources[i].len()
 	}
 	if first.len()*len(others)/4 <= total {
+		var second value.ZSetProbe
+		probed := co.probeSecond(&second)
+		if probed {
+			others = others[1:]
+		}
 		first.each(func(member []byte, score float64) bool {
+			if probed && second.Has(member) {
+				return true
+			}
 			for i := range others {
 				if others[i].has(member) {
 					return true
@@ -311,13 +334,30 @@ func (f family) zintercard(c *command.Ctx) {
 	if !co.parse(c, 1, wants{limit: true}) {
 		return
 	}
+	c.Out.Int(co.countCommon())
+}
+
+// countCommon counts the members that all inputs have, up to the limit.
+func (co *combination) countCommon() (n int64) {
+	co.bySize()
+	if s := co.sources; len(s) > 1 && s[0].z.Large() != nil && s[1].z.Large() != nil {
+		s[0].z.Large().EachCommon(s[1].z.Large(), func(member []byte) bool {
+			for i := 2; i < len(s); i++ {
+				if !s[i].has(member) {
+					return true
+				}
+			}
+			n++
+			return n != co.limit
+		})
+		return n
+	}
 	for i := range co.sources {
 		co.sources[i].ones = true // skips parsing the scores
 	}
-	n := int64(0)
 	co.eachCommon(func([]byte, float64) bool {
 		n++
 		return n != co.limit
 	})
-	c.Out.Int(n)
+	return n
 }

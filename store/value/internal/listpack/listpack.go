@@ -677,14 +677,8 @@ func Check(b []byte) (n int, err error) {
 	end := len(b) - 1
 	at := headerBytes
 	for at < end {
-		if c := b[at]; c < 0xC0 { // a 7-bit integer or a short string, whose backward length is one byte
-			size := 1 + int(c&0x3F)*int(c>>7)
-			if size >= end-at || int(b[at+size]) != size {
-				return 0, ErrCorrupt
-			}
-			at += size + 1
-			n++
-			continue
+		if at, n = checkShort(b[:end], at, n); at == end {
+			break
 		}
 		size, ok := checkedBytes(b[at:end])
 		if !ok {
@@ -704,6 +698,25 @@ func Check(b []byte) (n int, err error) {
 		return 0, ErrCorrupt
 	}
 	return n, nil
+}
+
+// checkShort skips the well-formed 7-bit integers and short strings from a position on, and adds their number to n. It is not
+// inlined, because the calls in Check would force its variables out of registers.
+//
+//go:noinline
+func checkShort(b []byte, at, n int) (next, count int) {
+	for uint(at) < uint(len(b)) {
+		size := int(b[at]) - (shortString - 1)
+		if size > shortStringMax+1 {
+			break
+		}
+		size = max(size, 1)
+		if back := at + size; uint(back) >= uint(len(b)) || int(b[back]) != size {
+			break
+		}
+		at, n = at+size+1, n+1
+	}
+	return at, n
 }
 
 // checkedBytes is entryBytes for bytes that may be anything; the entry lies within b.

@@ -294,3 +294,27 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float6
 	}
 	return 0
 }
+
+// EachCommon visits the members that other also has, in no particular order, until fn returns false. All sets use one hash
+// function, so it hashes nothing and reads a member only when other has its tag.
+func (s *Set) EachCommon(other *Set, fn func(member []byte) bool) {
+	for place := 0; place < len(s.dir); place += 1 << (s.depth - s.dir[place].depth) {
+		for _, e := range s.dir[place].slots() {
+			if e.ref == 0 {
+				continue
+			}
+			g := other.segmentOf(e.tag)
+			for i, slots := g.home(e.tag), g.slots(); slots[i].ref != 0; i = g.after(i) {
+				if slots[i].tag != e.tag {
+					continue
+				}
+				if member := s.member(e.ref); bytes.Equal(member, other.member(slots[i].ref)) {
+					if !fn(member) {
+						return
+					}
+					break
+				}
+			}
+		}
+	}
+}
