@@ -36,6 +36,9 @@ func (s *Store) nextOccupied(space, sl int, only *slot.Set) int {
 	o, mask := s.occupancyOf(space), ^uint64(0)<<(sl&63)
 	words := o[:s.slotMask>>6+1]
 	for i := sl >> 6; i < len(words); i, mask = i+1, ^uint64(0) {
+		for i%8 == 0 && i+8 < len(words) && allZero((*[8]atomic.Uint64)(words[i:i+8])) {
+			i, mask = i+8, ^uint64(0)
+		}
 		word := words[i].Load() & mask
 		if word != 0 && only != nil {
 			word &= only[i]
@@ -45,6 +48,10 @@ func (s *Store) nextOccupied(space, sl int, only *slot.Set) int {
 		}
 	}
 	return slot.Count
+}
+
+func allZero(w *[8]atomic.Uint64) bool {
+	return w[0].Load()|w[1].Load()|w[2].Load()|w[3].Load()|w[4].Load()|w[5].Load()|w[6].Load()|w[7].Load() == 0
 }
 
 // visit returns the table of sl in the current database for a walk, or nil if the slot is empty or hidden. It clears the bit of

@@ -62,7 +62,7 @@ func Commands(a *Agent) []command.Command {
 	slaves.Doc.Deprecated, slaves.Doc.ReplacedBy = "5.0.0", "`CLUSTER REPLICAS`"
 	const slotNode = "[bulk | nil, int, bulk, {'ip'?: bulk, 'hostname'?: bulk, 'availability-zone'?: bulk}]"
 	slots := sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Lists the slot ranges and the nodes that serve them.",
-		"O(N), N nodes", unstable, clusterSlots)
+		"O(N), N nodes", unstable, new(slotLister).list)
 	slots.Doc.Deprecated, slots.Doc.ReplacedBy = "7.0.0", "`CLUSTER SHARDS`"
 	slots.Doc.History = []string{"4.0.0: node ids", "7.0.0: additional networking metadata"}
 	meet := sub("MEET", "3.0.0", -4, setup, "ip port:int [cluster-bus-port:int@4.0.0]", "OK", "Joins this node and another into one cluster.", "O(1)", nil, clusterMeet)

@@ -67,13 +67,19 @@ func refuseIfRemoved(a *Agent, c *command.Ctx) bool {
 	return removed
 }
 
-func clusterSlots(a *Agent, c *command.Ctx) {
+// slotLister runs CLUSTER SLOTS.
+type slotLister struct {
+	ranges memo[topology.View, []topology.SlotRange]
+}
+
+func (l *slotLister) list(a *Agent, c *command.Ctx) {
 	if refuseIfRemoved(a, c) {
 		return
 	}
-	v := clientView(a, c)
+	v := a.View()
+	ranges := l.ranges.get(v, (*topology.View).Slots)
+	v = v.ForClient(c.Sess.Any(session.IPv6))
 	e := a.routes.Load().endpoint
-	ranges := v.Slots()
 	c.Out.Array(len(ranges))
 	for _, r := range ranges {
 		c.Out.Array(2 + len(r.Nodes))

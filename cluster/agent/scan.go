@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/scancursor"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -18,7 +19,8 @@ import (
 func scanCommand(run func(*command.Ctx)) command.Command {
 	return command.Command{
 		Name: "CLUSTERSCAN", Since: "9.1.0", Group: command.Cluster, Arity: -2, ACL: command.CatKeyspace,
-		Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Keys: []command.KeySpec{command.At(1, command.NotKey)},
+		Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeCursor,
+		Keys: []command.KeySpec{command.At(1, command.NotKey)},
 		Args: "cursor [MATCH pattern:pattern] [COUNT count:int] [TYPE type] [SLOT slot:int]", Reply: "[bulk, [bulk...]]", Run: run,
 		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 		Doc:  command.Doc{Summary: "Iterates over the keys of the whole cluster.", Complexity: "O(N), N keys visited"},
@@ -29,7 +31,8 @@ const anySlot = -1
 
 type scanOptions struct {
 	count           int64
-	pattern         []byte
+	pattern         glob.Matcher
+	filtered        bool // pattern applies
 	typ             value.Type
 	typed           bool
 	slot, matchSlot int // from SLOT and MATCH, or anySlot
@@ -37,7 +40,7 @@ type scanOptions struct {
 
 // parseScanOptions answers any error.
 func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
-	o = scanOptions{count: 10, pattern: []byte("*"), slot: anySlot, matchSlot: anySlot}
+	o = scanOptions{count: 10, slot: anySlot, matchSlot: anySlot}
 	fail := func(err resp.Error) (scanOptions, bool) {
 		c.Fail(err)
 		return o, false
@@ -54,7 +57,7 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 				return fail(resp.ErrSyntax)
 			}
 		case command.Is(option, "MATCH"):
-			o.pattern, o.matchSlot = arg, patternSlot(arg)
+			o.pattern, o.filtered, o.matchSlot = glob.NewMatcher(arg), string(arg) != "*", patternSlot(arg)
 		case command.Is(option, "TYPE"):
 			if o.typ, o.typed = value.ParseType(arg); !o.typed {
 				return fail(resp.Errorf("ERR unknown type name '%.128s'", arg))
@@ -75,17 +78,20 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 }
 
 func (o *scanOptions) matches(e store.Entry) bool {
-	return (!o.typed || e.Type() == o.typ) && (string(o.pattern) == "*" || glob.Match(o.pattern, e.Key()))
+	return (!o.typed || e.Type() == o.typ) && (!o.filtered || o.pattern.Match(e.Key()))
 }
 
 // scanner runs CLUSTERSCAN. Each process orders keys differently, so a cursor of another origin restarts its slot.
-type scanner struct{ origin string }
+type scanner struct {
+	origin string
+	runs   memo[routes, []slot.Range]
+}
 
-func newScanner() scanner { return scanner{scancursor.NewOrigin()} }
+func newScanner() *scanner { return &scanner{origin: scancursor.NewOrigin()} }
 
 func startOf(s slot.Slot) string { return scancursor.Cursor{Slot: s}.String() }
 
-func (s scanner) scan(a *Agent, c *command.Ctx) {
+func (s *scanner) scan(a *Agent, c *command.Ctx) {
 	o, ok := parseScanOptions(c)
 	if !ok {
 		return
@@ -101,7 +107,7 @@ func (s scanner) scan(a *Agent, c *command.Ctx) {
 	case first, only > int(cursor.Slot):
 		writeScanPage(c.Out, startOf(slot.Slot(max(only, 0))), nil)
 	default:
-		s.page(c, a.routes.Load(), &o, cursor, only != anySlot)
+		s.page(c, a.routes.Load, &o, cursor, only != anySlot)
 	}
 }
 
@@ -110,7 +116,8 @@ type linkHost interface{ OverLink() bool }
 
 // page answers one step of a scan. A migrating slot is scanned on its source and then, through ASK, on its target. Keys move in
 // the same direction, so none is missed.
-func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
+func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
+	r, data := current(), c.Txn.Store()
 	link, ok := c.Host.(linkHost)
 	v, _ := r.open(true, command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: ok && link.OverLink()})
 	migrating := v.Kind == command.Migrating
@@ -118,7 +125,7 @@ func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancurs
 		c.Fail(v.Err)
 		return
 	}
-	if c.Txn.Store().Hidden(cursor.Slot) {
+	if data.Hidden(cursor.Slot) {
 		c.Fail(resp.ErrTryAgain)
 		return
 	}
@@ -127,15 +134,14 @@ func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancurs
 	}
 	last := cursor.Slot
 	if !oneSlot && !migrating && !cursor.AtTarget {
-		last = r.endOfRun(last, c.Txn.Store())
+		last = endOfRun(s.runs.get(r, (*routes).localRuns), last, data)
 	}
-	slots := slot.SetOf(slot.Range{First: cursor.Slot, Last: last})
-	keys := make([][]byte, 0, 32)
-	next := c.Txn.Scan(cursor.Position*slot.Count+uint64(cursor.Slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
-		if o.matches(e) {
-			keys = append(keys, e.Key())
-		}
-	})
+	keys, next := o.collect(c.Txn, make([][]byte, 0, 32), cursor, last)
+	// Only the cursor's stripe was held from the start, so keys may have left a later slot before the scan reached it.
+	if last > cursor.Slot && (current() != r || hiddenUpTo(data, cursor.Slot+1, last)) {
+		last = cursor.Slot
+		keys, next = o.collect(c.Txn, keys[:0], cursor, last)
+	}
 	switch {
 	case next != 0:
 		cursor.Origin, cursor.Slot, cursor.Position = s.origin, slot.Slot(next%slot.Count), next/slot.Count
@@ -149,24 +155,49 @@ func (s scanner) page(c *command.Ctx, r *routes, o *scanOptions, cursor scancurs
 	}
 }
 
-// endOfRun extends a range from s over the following slots whose keys are all on this node, and returns its last slot.
-func (r *routes) endOfRun(s slot.Slot, data *store.Store) slot.Slot {
-	end := slot.Slot(slot.Count)
-	for i := range r.asks {
-		if open := r.asks[i].slot; open > s {
-			end = min(end, open)
+// collect appends the matching keys of one page that ends in slot last at the latest. next is the cursor of Txn.Scan.
+func (o *scanOptions) collect(t *store.Txn, keys [][]byte, from scancursor.Cursor, last slot.Slot) (_ [][]byte, next uint64) {
+	var slots slot.Set
+	slots.AddRange(slot.Range{First: from.Slot, Last: last})
+	next = t.Scan(from.Position*slot.Count+uint64(from.Slot), int(min(o.count, math.MaxInt32)), &slots, func(e store.Entry) {
+		if o.matches(e) {
+			keys = append(keys, e.Key())
 		}
+	})
+	return keys, next
+}
+
+// localRuns returns the ranges of this shard's slots that are not in classic migration, in ascending order.
+func (r *routes) localRuns() []slot.Range {
+	var local slot.Set
+	for at := 0; at < slot.Count; {
+		end := r.owner.EndOfRun(at)
+		if owner := r.owner[at]; owner != topology.NoOwner && (owner == r.me || owner == r.primary) {
+			local.AddRange(slot.Range{First: slot.Slot(at), Last: slot.Slot(end)})
+		}
+		at = end + 1
+	}
+	for i := range r.asks {
+		local.Remove(r.asks[i].slot)
+	}
+	return local.Ranges()
+}
+
+// endOfRun extends a range from s over the following slots whose keys are all on this node, and returns its last slot.
+func endOfRun(runs []slot.Range, s slot.Slot, data *store.Store) slot.Slot {
+	i, _ := slices.BinarySearchFunc(runs, s+1, func(r slot.Range, next slot.Slot) int { return int(r.Last) - int(next) })
+	if i == len(runs) || runs[i].First > s+1 {
+		return s
 	}
 	if hidden, ok := data.NextHidden(s + 1); ok {
-		end = min(end, hidden)
+		return min(runs[i].Last, hidden-1)
 	}
-	for s+1 < end {
-		if owner := r.owner[s+1]; owner == topology.NoOwner || owner != r.me && owner != r.primary {
-			break
-		}
-		s = min(slot.Slot(r.owner.EndOfRun(int(s)+1)), end-1)
-	}
-	return s
+	return runs[i].Last
+}
+
+func hiddenUpTo(data *store.Store, first, last slot.Slot) bool {
+	hidden, ok := data.NextHidden(first)
+	return ok && hidden <= last
 }
 
 func writeScanPage(w *resp.Writer, cursor string, keys [][]byte) {

@@ -58,7 +58,7 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 		if v.Kind == command.Refuse {
 			return false
 		}
-		if !w.lock(flags) {
+		if !w.lock(w.narrowRouted(cmd, flags)) {
 			w.lockFailed(c, cmd)
 			return false
 		}

@@ -31,28 +31,43 @@ func (w *worker) narrow(cmd *command.Command, flags command.Flags) command.Flags
 	return flags &^ command.WholeDB
 }
 
+// narrowRouted is narrow for a routed call, whose slot is in w.slots already.
+func (w *worker) narrowRouted(cmd *command.Command, flags command.Flags) command.Flags {
+	if cmd.Scope == command.ScopeCursor && w.pageIsPartial() {
+		return flags &^ command.WholeDB
+	}
+	return flags
+}
+
 func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {
 	s, db := w.d.store, w.client.sess.DB()
-	keys, counted := s.CountedKeys(db)
 	switch scope {
 	case command.ScopeSlot:
 		return slot.Parse(w.argv[2])
 	case command.ScopeRandomKey:
 		return s.DrawStripe(db, w.random.Uint64())
 	case command.ScopeCursor:
-		if !counted {
-			keys = s.DBSize(db)
-		}
-		// Contention must not split a page that can hold all of a small database.
 		cursor, ok := value.ParseInt(w.argv[1])
-		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && (keys >= slot.Count || keys > scanCount(w.argv))
+		return slot.Slot(cursor & (slot.Count - 1)), ok && cursor >= 0 && w.pageIsPartial()
 	default:
+		_, counted := s.CountedKeys(db)
 		// Any one stripe makes Fence wait for the call. A reply that waits for a commit needs the marks of all.
 		return slot.Slot(slot.Count - 1 - w.index), counted && w.d.commit.Load() == nil
 	}
 }
 
-// scanCount returns the COUNT of a SCAN call. The command itself rejects an invalid one.
+// pageIsPartial reports whether a scan may lock stripes as it reaches them. Contention must not split a page that can hold all
+// of a small database.
+func (w *worker) pageIsPartial() bool {
+	s, db := w.d.store, w.client.sess.DB()
+	keys, counted := s.CountedKeys(db)
+	if !counted {
+		keys = s.DBSize(db)
+	}
+	return keys >= slot.Count || keys > scanCount(w.argv)
+}
+
+// scanCount returns the COUNT of a SCAN or CLUSTERSCAN call. The command itself rejects an invalid one.
 func scanCount(argv [][]byte) int64 {
 	count := int64(command.DefaultScanCount)
 	for i := 2; i+1 < len(argv); i += 2 {

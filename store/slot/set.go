@@ -53,9 +53,19 @@ func (s *Set) Remove(n Slot)   { s[n>>6] &^= 1 << (n & 63) }
 
 // AddRange adds every slot of r.
 func (s *Set) AddRange(r Range) {
-	for n, last := int(r.First), int(r.Last); n <= last; n = n | 63 + 1 {
-		s[n>>6] |= ^uint64(0) << (n & 63) & (^uint64(0) >> (63 - min(n|63, last)&63))
+	if r.First > r.Last {
+		return
 	}
+	words, first, last := s[r.First>>6:r.Last>>6+1], ^uint64(0)<<(r.First&63), ^uint64(0)>>(63-r.Last&63)
+	if len(words) == 1 {
+		words[0] |= first & last
+		return
+	}
+	words[0] |= first
+	for i := 1; i < len(words)-1; i++ {
+		words[i] = ^uint64(0)
+	}
+	words[len(words)-1] |= last
 }
 
 // Len is the number of slots in the set.
@@ -67,14 +77,9 @@ func (s *Set) Len() (n int) {
 }
 
 // Empty reports whether the set has no slot.
-func (s *Set) Empty() bool {
-	for _, w := range s {
-		if w != 0 {
-			return false
-		}
-	}
-	return true
-}
+func (s *Set) Empty() bool { return *s == emptySet }
+
+var emptySet Set // immutable
 
 // Union adds every slot of o.
 func (s *Set) Union(o *Set) {

@@ -56,16 +56,17 @@ func (c Cursor) String() string {
 
 // Parse is the inverse of String.
 func Parse(word []byte) (c Cursor, ok bool) {
-	parts := strings.SplitN(string(word), "-", 3)
-	if len(parts) != 3 {
+	origin, rest, _ := strings.Cut(string(word), "-")
+	tag, digits, ok := strings.Cut(rest, "-")
+	if !ok {
 		return Cursor{}, false
 	}
-	if parts[0] != noOrigin {
-		c.Origin, c.AtTarget = strings.CutPrefix(parts[0], atTarget)
+	if origin != noOrigin {
+		c.Origin, c.AtTarget = strings.CutPrefix(origin, atTarget)
 	}
-	position, err := strconv.ParseUint(parts[2], 10, 64)
+	position, err := strconv.ParseUint(digits, 10, 64)
 	c.Slot, c.Position = slot.Of(word), position // the slot by which the call was routed
-	return c, err == nil && c.Slot == slot.OfString(parts[1])
+	return c, err == nil && c.Slot == slot.OfString(tag)
 }
 
 // Number returns the numeric cursor. It fits a double while no slot has more than 65,536 keys. Bits beyond the 64th are the finest

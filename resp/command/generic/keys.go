@@ -86,10 +86,11 @@ func randomkey(c *command.Ctx) {
 func keys(c *command.Ctx) {
 	pattern := c.Argv[1]
 	all := len(pattern) == 1 && pattern[0] == '*'
+	matcher := glob.NewMatcher(pattern)
 	m := c.Out.Defer()
 	n := 0
 	c.Txn.Keys(func(e store.Entry) bool {
-		if all || glob.Match(pattern, e.Key()) {
+		if all || matcher.Match(e.Key()) {
 			c.Out.Bulk(e.Key())
 			n++
 		}
@@ -137,6 +138,7 @@ func scan(c *command.Ctx) {
 		}
 	}
 	found, dead := names(c.Scratch[:0]), names(nil)
+	matcher := glob.NewMatcher(pattern)
 	n := 0
 	// Redis deletes the expired keys that a scan meets. So they must be seen here; what becomes
 	// of them is for the eyes of the client to decide.
@@ -144,7 +146,7 @@ func scan(c *command.Ctx) {
 	c.Txn.SetView(store.ViewStream)
 	cursor = c.Txn.Scan(cursor, int(min(count, math.MaxInt32)), nil, func(e store.Entry) {
 		switch {
-		case pattern != nil && !glob.Match(pattern, e.Key()):
+		case pattern != nil && !matcher.Match(e.Key()):
 		case view != store.ViewStream && expired(c, e):
 			if !inHeldSlot(c, e) {
 				dead.add(e.Key())
