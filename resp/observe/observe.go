@@ -7,6 +7,7 @@ package observe
 
 import (
 	"maps"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,9 @@ type Commands struct {
 type Shard struct {
 	all  *Commands
 	cmds []counters // by command id
-	_    [64]byte   // the next shard's header lies on another cache line
+	// used has a bit for each command that Ran has ever counted, so that totals skip the others.
+	used []atomic.Uint64
+	_    [64]byte // the next shard's header lies on another cache line
 }
 
 type counters struct {
@@ -57,7 +60,7 @@ func NewCommands(names []string, shards int) *Commands {
 	c.percents.Store(defaultPercentiles)
 	c.errors.known.Store(&map[string]*atomic.Int64{})
 	for range shards {
-		c.shards = append(c.shards, &Shard{all: c, cmds: make([]counters, len(names))})
+		c.shards = append(c.shards, &Shard{all: c, cmds: make([]counters, len(names)), used: make([]atomic.Uint64, (len(names)+63)/64)})
 	}
 	return c
 }
@@ -77,7 +80,9 @@ func (c *Commands) SetPercentiles(p []float64) {
 // Ran counts executed calls of command id that took nanos together.
 func (s *Shard) Ran(id int, calls, nanos int64) {
 	k := &s.cmds[id]
-	k.calls.Add(calls)
+	if k.calls.Add(calls) == calls {
+		s.used[id/64].Or(1 << (id % 64))
+	}
 	k.nanos.Add(nanos)
 }
 
@@ -319,12 +324,14 @@ func (e *errorCounts) reset() {
 
 // Micros is the time all calls took, in µs.
 func (c *Commands) Micros() (us int64) {
-	for id := range c.names {
-		var nanos int64
+	for word := range (len(c.names) + 63) / 64 {
+		var used uint64
 		for _, s := range c.shards {
-			nanos += s.cmds[id].nanos.Load()
+			used |= s.used[word].Load()
 		}
-		us += nanos / 1000
+		for ; used != 0; used &= used - 1 {
+			us += c.Stat(64*word + bits.TrailingZeros64(used)).Micros
+		}
 	}
 	return us
 }

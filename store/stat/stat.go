@@ -87,6 +87,7 @@ const (
 
 type field struct {
 	name, help string
+	prefix     string // the name and a colon
 	kind       Kind
 	append     func(dst []byte, r rendering) []byte // appends the value, if there is a single one
 	rows       func(emit func(name, value string))
@@ -169,7 +170,7 @@ func (s *Section) Level(name, help string) *Level {
 // Int registers a number that is computed when asked for. read must be safe to call from
 // any goroutine.
 func (s *Section) Int(name, help string, kind Kind, read func() int64) {
-	s.int(name, help, kind, func(rendering) int64 { return read() })
+	s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, _ rendering) []byte { return appendInt(dst, read()) }})
 }
 
 // Float registers a number printed with prec digits after the point.
@@ -177,10 +178,11 @@ func (s *Section) Float(name, help string, kind Kind, prec int, read func() floa
 	s.float(name, help, kind, prec, func(rendering) float64 { return read() })
 }
 
-func (s *Section) int(name, help string, kind Kind, read func(rendering) int64) {
-	s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, r rendering) []byte {
-		return strconv.AppendInt(dst, read(r), 10)
-	}})
+func appendInt(dst []byte, n int64) []byte {
+	if uint64(n) < 10 { // most fields are zero
+		return append(dst, '0'+byte(n))
+	}
+	return strconv.AppendInt(dst, n, 10)
 }
 
 func (s *Section) float(name, help string, kind Kind, prec int, read func(rendering) float64) {
@@ -201,33 +203,36 @@ func (s *Section) Text(name, help string, read func() string) {
 // rendering is what has been looked up for one rendering, by Sample. There are few, and the last is usually the one wanted.
 type rendering = *[]taken
 
-// taken is a *Sample[T] and its *T.
+// taken is the take of a Sample[T] and its *T.
 type taken struct{ sample, value any }
 
 // Sample is numbers of a section that are looked up together, once a rendering: for what costs
 // more than a few loads.
 type Sample[T any] struct {
 	s    *Section
-	take func() T
+	take *func() T // its address identifies the Sample in a rendering
 }
 
 // Sampled makes a Sample. take must be safe to call from any goroutine.
-func Sampled[T any](s *Section, take func() T) *Sample[T] { return &Sample[T]{s, take} }
+func Sampled[T any](s *Section, take func() T) *Sample[T] { return &Sample[T]{s, &take} }
+
+// In returns a Sample that registers its fields in another section, and is looked up together with p.
+func (p *Sample[T]) In(s *Section) *Sample[T] { return &Sample[T]{s, p.take} }
 
 func (p *Sample[T]) in(r rendering) *T {
 	for _, t := range slices.Backward(*r) {
-		if sample, _ := t.sample.(*Sample[T]); sample == p {
+		if sample, _ := t.sample.(*func() T); sample == p.take {
 			return t.value.(*T)
 		}
 	}
-	v := p.take()
-	*r = append(*r, taken{p, &v})
+	v := (*p.take)()
+	*r = append(*r, taken{p.take, &v})
 	return &v
 }
 
 // Int, Float and Text are Section's, of a number of the Sample.
 func (p *Sample[T]) Int(name, help string, kind Kind, of func(T) int64) {
-	p.s.int(name, help, kind, func(r rendering) int64 { return of(*p.in(r)) })
+	p.s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, r rendering) []byte { return appendInt(dst, of(*p.in(r))) }})
 }
 
 func (p *Sample[T]) Float(name, help string, kind Kind, prec int, of func(T) float64) {
@@ -259,6 +264,7 @@ func (s *Section) add(f field) {
 			panic("stat: field " + f.name + " registered twice in section " + s.name)
 		}
 	}
+	f.prefix = f.name + ":"
 	s.fields = append(s.fields, f)
 }
 
@@ -278,7 +284,8 @@ func (r *Registry) Info(args ...string) []byte { return r.AppendInfo([]byte{}, a
 
 // AppendInfo appends what Info returns to dst.
 func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
-	start, want, samples := len(dst), wanted(args), new([]taken)
+	looked := make([]taken, 0, 16)
+	start, want, samples := len(dst), wanted(args), &looked
 	emit := func(name, value string) {
 		dst = endLine(append(append(append(dst, name...), ':'), value...), len(dst))
 	}
@@ -295,9 +302,9 @@ func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
 			case f.rows != nil:
 				f.rows(emit)
 			case f.append != nil && f.kind != Text: // a number has no line break
-				dst = append(f.append(append(append(dst, f.name...), ':'), samples), "\r\n"...)
+				dst = append(f.append(append(dst, f.prefix...), samples), "\r\n"...)
 			case f.append != nil:
-				dst = append(append(dst, f.name...), ':')
+				dst = append(dst, f.prefix...)
 				dst = endLine(f.append(dst, samples), len(dst))
 			}
 		}
@@ -308,7 +315,7 @@ func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
 // endLine terminates a line of INFO. It replaces line breaks in dst[from:], so that user text cannot start another line.
 func endLine(dst []byte, from int) []byte {
 	for i, c := range dst[from:] {
-		if c == '\r' || c == '\n' {
+		if c <= '\r' && (c == '\r' || c == '\n') {
 			dst[from+i] = ' '
 		}
 	}
@@ -318,7 +325,7 @@ func endLine(dst []byte, from int) []byte {
 // wanted is which sections the INFO arguments name.
 func wanted(args []string) func(*Section) bool {
 	if len(args) == 0 {
-		args = []string{"default"}
+		return func(s *Section) bool { return s.set == Default }
 	}
 	return func(s *Section) bool {
 		for _, a := range args {

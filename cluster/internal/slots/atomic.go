@@ -47,6 +47,15 @@ func (t *Table) InTransit(transit *topology.Transit) slot.Set {
 	return slots
 }
 
+// CountInTransit returns the size of InTransit, and is cheap when that is empty.
+func (t *Table) CountInTransit(transit *topology.Transit) int {
+	if transit.Incoming.Empty() && transit.Outgoing.Empty() && t.logged.Empty() {
+		return 0
+	}
+	slots := t.InTransit(transit)
+	return slots.Len()
+}
+
 // Hidden returns the slots whose keys clients must not see, by the newest view.
 func (t *Table) Hidden(transit *topology.Transit) slot.Set {
 	all := topology.Transit{Incoming: transit.Incoming, Outgoing: t.loggedSlots()}

@@ -164,8 +164,9 @@ func (e *Engine) Register(s *stat.Section) {
 	s.Int("slot_migration_bytes_remaining", "Memory of the keys that the running export has yet to copy.", stat.Gauge,
 		sum(func(j *job) int64 { return j.bytesTotal.Load() - j.bytesDone.Load() }))
 	s.Int("slot_migration_transit_slots", "Slots that are being imported, frozen or trimmed.", stat.Gauge, func() int64 {
-		transit := e.InTransit()
-		return int64(transit.Len())
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return int64(e.table.CountInTransit(e.Ledger.Transit()))
 	})
 	s.Counted("slot_migration_sent_bytes", "Bytes sent to migration targets.", &e.sentBytes)
 	s.Counted("slot_migration_trimmed_keys", "Keys deleted after a completed export or a failed import.", &e.trimmedKeys)

@@ -25,7 +25,7 @@ func (o Overhead) Total() int64 {
 	return o.Startup + o.Backlog + o.Functions + o.Interpreters + o.Users + o.Logs + o.Histograms
 }
 
-func (n *Node) registerMemory(s, stats *stat.Section) {
+func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[store.Stats]) {
 	now := stat.Sampled(s, n.Memory)
 	both := func(name, help string, f func(Memory) int64) {
 		now.Int(name, help, stat.Gauge, f)
@@ -54,7 +54,7 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	engine.Text("used_memory_lua_human", "", func(m lua.Numbers) string { return human(m.EvalVMBytes) })
 	scripts("used_memory_scripts_eval", "bytes of cached scripts", func(m lua.Numbers) int64 { return m.ScriptBytes })
 	scripts("number_of_cached_scripts", "", func(m lua.Numbers) int64 { return m.Scripts })
-	stats.Int("evicted_scripts", "EVAL scripts evicted from the cache", stat.Count, func() int64 { return n.Scripts.Numbers().EvictedScripts })
+	engine.In(stats).Int("evicted_scripts", "EVAL scripts evicted from the cache", stat.Count, func(m lua.Numbers) int64 { return m.EvictedScripts })
 	scripts("number_of_functions", "", func(m lua.Numbers) int64 { return m.Functions })
 	scripts("number_of_libraries", "", func(m lua.Numbers) int64 { return m.Libraries })
 	scripts("used_memory_vm_functions", "bytes of idle Lua VMs for functions", func(m lua.Numbers) int64 { return m.FunctionVMBytes })
@@ -82,7 +82,6 @@ func (n *Node) registerMemory(s, stats *stat.Section) {
 	s.Int("mem_clients_blocked", "bytes of blocked and postponed commands, within mem_clients_normal", stat.Gauge, n.Dispatcher.Stats.BlockedBytes.Load)
 	s.Int("mem_reserve_used", "bytes that client state has grown by since the node became full", stat.Gauge, n.Dispatcher.ReserveUsed)
 	s.Int("mem_tracking_table", "bytes of the keys tracked for client-side caching", stat.Gauge, n.Dispatcher.Tracking().Bytes)
-	keyspace := stat.Sampled(s, n.Store.Stats)
 	keyspace.Int("mem_collection_headers", "bytes of collections on Go's heap", stat.Gauge, func(k store.Stats) int64 { return k.HeapBytes })
 	s.Int("mem_stream_pending", "bytes of the pending entries of consumer groups, within used_memory_dataset", stat.Gauge, n.Store.PendingEntryBytes)
 	now.Int("mem_acl_users", "bytes of ACL users", stat.Gauge, func(m Memory) int64 { return m.Parts.Users })

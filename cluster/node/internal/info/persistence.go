@@ -61,12 +61,11 @@ func (n *Node) registerPersistence(s *stat.Section) {
 }
 
 func (n *Node) registerAOF(s *stat.Section) {
-	gauge := func(name, help string, f func(persist.AOFInfo) int64) {
-		s.Int(name, help, stat.Gauge, func() int64 { return f(n.Persist.AOF.Info()) })
-	}
+	aof := stat.Sampled(s, func() persist.AOFInfo { return n.Persist.AOF.Info() })
+	gauge := func(name, help string, f func(persist.AOFInfo) int64) { aof.Int(name, help, stat.Gauge, f) }
 	status := func(name string, ok func(persist.AOFInfo) bool) {
-		s.Text(name, "", func() string {
-			if ok(n.Persist.AOF.Info()) {
+		aof.Text(name, "", func(i persist.AOFInfo) string {
+			if ok(i) {
 				return "ok"
 			}
 			return "err"
@@ -78,7 +77,7 @@ func (n *Node) registerAOF(s *stat.Section) {
 	gauge("aof_last_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.LastRewriteSeconds })
 	gauge("aof_current_rewrite_time_sec", "", func(i persist.AOFInfo) int64 { return i.CurrentRewriteSeconds })
 	status("aof_last_bgrewrite_status", func(i persist.AOFInfo) bool { return i.LastRewriteOK })
-	s.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func() int64 { return n.Persist.AOF.Info().Rewrites })
+	aof.Int("aof_rewrites", "rewrites of the append only file", stat.Count, func(i persist.AOFInfo) int64 { return i.Rewrites })
 	gauge("aof_rewrites_consecutive_failures", "", func(i persist.AOFInfo) int64 { return i.RewriteFailures })
 	status("aof_last_write_status", func(i persist.AOFInfo) bool { return i.LastWriteOK })
 	gauge("aof_last_cow_size", "peak copy-on-write bytes of the last AOF rewrite", func(i persist.AOFInfo) int64 { return i.LastPeakBytes })

@@ -11,7 +11,7 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-func (n *Node) registerStats(s *stat.Section) {
+func (n *Node) registerStats(s *stat.Section, keyspace *stat.Sample[store.Stats]) {
 	net, d := &n.Server.Stats, &n.Dispatcher.Stats
 	n.registerCalls(s)
 	perSecond := func(of func(*sample) int64) func() int64 { return func() int64 { return n.rates.perSecond(of) } }
@@ -28,7 +28,6 @@ func (n *Node) registerStats(s *stat.Section) {
 	kbps("instantaneous_output_repl_kbps", func(r *sample) int64 { return r.replOut })
 	s.Counted("rejected_connections", "connections turned away at maxclients", &net.Rejected)
 	n.Repl.RegisterStats(s)
-	keyspace := stat.Sampled(s, n.Store.Stats)
 	keyspace.Int("expired_keys", "keys deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredKeys })
 	keyspace.Int("expired_subkeys", "hash fields deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredFields })
 	s.Float("expired_stale_perc", "estimated percentage of keys with a TTL that have expired but are not deleted yet", stat.Gauge, 2, n.StalePercent)
