@@ -260,7 +260,7 @@ func (e *jsonEncoder) number(v vm.Value, f float64) {
 		}
 	}
 	if e.cfg.precision == 14 {
-		e.b = append(e.b, vm.FormatNumber(f)...)
+		e.b = vm.AppendNumber(e.b, f)
 		return
 	}
 	e.b = append(e.b, vm.FormatG(f, e.cfg.precision)...)
@@ -268,9 +268,25 @@ func (e *jsonEncoder) number(v vm.Value, f float64) {
 
 const hexDigits = "0123456789abcdef"
 
+// escaped marks the bytes that the encoder does not copy as they are.
+var escaped = func() (t [256]bool) {
+	for c := range t {
+		t[c] = c < 0x20 || c == 0x7f || c == '"' || c == '\\' || c == '/'
+	}
+	return t
+}()
+
 func (e *jsonEncoder) str(s string) {
-	e.b = append(e.b, '"')
-	for i := range len(s) {
+	plain := 0
+	for plain < len(s) && !escaped[s[plain]] {
+		plain++
+	}
+	if plain == len(s) {
+		e.b = append(append(append(e.b, '"'), s...), '"')
+		return
+	}
+	e.b = append(append(e.b, '"'), s[:plain]...)
+	for i := plain; i < len(s); i++ {
 		switch c := s[i]; c {
 		case '"', '\\', '/':
 			e.b = append(e.b, '\\', c)
@@ -352,12 +368,14 @@ func (d *jsonDecoder) ch(i int) byte {
 }
 
 func (d *jsonDecoder) next() {
-	for c := d.ch(d.at); d.at < len(d.s) && (c == ' ' || c == '\t' || c == '\n' || c == '\r'); c = d.ch(d.at) {
-		d.at++
+	at, c := d.at, d.ch(d.at)
+	for c <= ' ' && (c == ' ' || c == '\t' || c == '\n' || c == '\r') {
+		at++
+		c = d.ch(at)
 	}
-	d.index = d.at
+	d.at, d.index = at, at
 	single := func(t jsonToken) { d.tok = t; d.at++ }
-	switch c := d.ch(d.at); c {
+	switch c {
 	case '{':
 		single(jsonObjectBegin)
 	case '}':
@@ -442,7 +460,7 @@ func strtod(s string) (f float64, n int) {
 		i++
 	}
 	for _, word := range []string{"infinity", "inf", "nan"} {
-		if hasPrefixFold(s[i:], word) {
+		if i < len(s) && s[i] > '9' && hasPrefixFold(s[i:], word) {
 			f, _ = vm.ParseNumber(s[:i+len(word)])
 			return f, i + len(word)
 		}
@@ -489,7 +507,7 @@ func isHex(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20
 func (d *jsonDecoder) str() {
 	d.at++
 	end := d.at
-	for end < len(d.s) && d.s[end] != '"' && d.s[end] != '\\' && d.s[end] != 0 {
+	for s := d.s; uint(end) < uint(len(s)) && s[end] != '"' && s[end] != '\\' && s[end] != 0; {
 		end++
 	}
 	if d.ch(end) == '"' && end < len(d.s) { // nothing to undo in it
@@ -607,7 +625,9 @@ func (d *jsonDecoder) object() vm.Value {
 			d.fail("object key string")
 		}
 		key := d.val
-		if d.next(); d.tok != jsonColon {
+		if d.ch(d.at) == ':' {
+			d.at++
+		} else if d.next(); d.tok != jsonColon {
 			d.fail("colon")
 		}
 		d.next()

@@ -4,27 +4,39 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unsafe"
 )
+
+// builder is a strings.Builder that can start in reused memory.
+type builder struct{ text []byte }
+
+func (b *builder) add(c byte)         { b.text = append(b.text, c) }
+func (b *builder) addString(s string) { b.text = append(b.text, s...) }
 
 // strFormat is string.format, whose conversions are C's.
 func strFormat(c *Call) {
 	format := c.Str(1)
-	var b strings.Builder
+	vm := c.th.vm
+	b := builder{vm.scratch.formatted[:0]}
 	arg := 1
 	for i := 0; i < len(format); i++ {
 		if format[i] != '%' {
-			b.WriteByte(format[i])
+			b.add(format[i])
 			continue
 		}
 		if i++; i < len(format) && format[i] == '%' {
-			b.WriteByte('%')
+			b.add('%')
 			continue
 		}
 		if arg++; arg > len(c.Args) {
 			c.ArgError(arg, "no value")
 		}
-		spec, n := c.parseSpec(format[i:])
-		i += n
+		spec := spec{precision: -1}
+		if i == len(format) || format[i] < 'A' { // a letter is the conversion
+			var n int
+			spec, n = c.parseSpec(format[i:])
+			i += n
+		}
 		conv := byte(0)
 		if i < len(format) {
 			conv = format[i]
@@ -40,7 +52,7 @@ func strFormat(c *Call) {
 			spec.float(&b, c.Num(arg), conv)
 		case 'q':
 			s := c.Str(arg)
-			c.Hold(b.Len() + len(s) + 3*strings.Count(s, "\x00"))
+			c.Hold(len(b.text) + len(s) + 3*strings.Count(s, "\x00"))
 			quote(&b, s)
 		case 's':
 			s := c.Str(arg)
@@ -48,16 +60,21 @@ func strFormat(c *Call) {
 				s = s[:spec.precision]
 			}
 			if spec.precision < 0 && len(s) >= 100 {
-				b.WriteString(s) // as it is, PUC does not format long strings
+				b.addString(s) // as it is, PUC does not format long strings
 			} else {
 				spec.pad(&b, cString(s), false)
 			}
 		default:
 			c.Errorf("invalid option '%%%s' to 'format'", strings.TrimRight(string([]byte{conv}), "\x00"))
 		}
-		c.Hold(b.Len())
+		c.Hold(len(b.text))
 	}
-	c.PushString(b.String())
+	if len(b.text) > len(vm.scratch.formatted) {
+		c.PushString(unsafe.String(unsafe.SliceData(b.text), len(b.text)))
+		return
+	}
+	c.held = 0
+	c.Push1(vm.CloneBytes(b.text))
 }
 
 // spec is flags, width and precision of one conversion.
@@ -107,14 +124,14 @@ func (c *Call) parseSpec(s string) (f spec, n int) {
 }
 
 // pad writes text in its width. zeros: the width is filled with zeros behind the sign.
-func (f *spec) pad(b *strings.Builder, text string, zeros bool) {
+func (f *spec) pad(b *builder, text string, zeros bool) {
 	fill := f.width - len(text)
 	switch {
 	case fill <= 0:
-		b.WriteString(text)
+		b.addString(text)
 	case f.minus:
-		b.WriteString(text)
-		b.WriteString(strings.Repeat(" ", fill))
+		b.addString(text)
+		b.addString(strings.Repeat(" ", fill))
 	case zeros:
 		n := 0
 		if text[0] == '-' || text[0] == '+' || text[0] == ' ' {
@@ -123,12 +140,12 @@ func (f *spec) pad(b *strings.Builder, text string, zeros bool) {
 		if len(text) > n+1 && text[n] == '0' && text[n+1]|0x20 == 'x' {
 			n += 2
 		}
-		b.WriteString(text[:n])
-		b.WriteString(strings.Repeat("0", fill))
-		b.WriteString(text[n:])
+		b.addString(text[:n])
+		b.addString(strings.Repeat("0", fill))
+		b.addString(text[n:])
 	default:
-		b.WriteString(strings.Repeat(" ", fill))
-		b.WriteString(text)
+		b.addString(strings.Repeat(" ", fill))
+		b.addString(text)
 	}
 }
 
@@ -155,21 +172,31 @@ func (f *spec) digits(s string) string {
 	return s
 }
 
-func (f *spec) integer(b *strings.Builder, x float64) {
+func (f *spec) integer(b *builder, x float64) {
 	n := toInt(x)
+	if *f == (spec{precision: -1}) {
+		b.text = strconv.AppendInt(b.text, int64(n), 10)
+		return
+	}
 	digits := strconv.FormatInt(int64(n), 10)
 	digits = strings.TrimPrefix(digits, "-")
 	f.pad(b, f.sign(n < 0)+f.digits(digits), f.zero && f.precision < 0)
 }
 
-func (f *spec) unsigned(b *strings.Builder, x float64, conv byte) {
+func (f *spec) unsigned(b *builder, x float64, conv byte) {
 	var n uint64
 	if x >= 9223372036854775808 {
 		n = uint64(x)
 	} else {
 		n = uint64(toInt(x))
 	}
-	base := map[byte]int{'o': 8, 'u': 10, 'x': 16, 'X': 16}[conv]
+	base := 16
+	switch conv {
+	case 'o':
+		base = 8
+	case 'u':
+		base = 10
+	}
 	digits := f.digits(strconv.FormatUint(n, base))
 	switch {
 	case conv == 'X':
@@ -188,7 +215,7 @@ func (f *spec) unsigned(b *strings.Builder, x float64, conv byte) {
 	f.pad(b, digits, f.zero && f.precision < 0)
 }
 
-func (f *spec) float(b *strings.Builder, x float64, conv byte) {
+func (f *spec) float(b *builder, x float64, conv byte) {
 	if s, special := formatSpecial(x); special {
 		neg := strings.HasPrefix(s, "-")
 		s = f.sign(neg) + strings.TrimPrefix(s, "-")
@@ -249,20 +276,20 @@ func sharpG(x float64, precision int) string {
 }
 
 // quote writes s as a Lua string constant.
-func quote(b *strings.Builder, s string) {
-	b.WriteByte('"')
+func quote(b *builder, s string) {
+	b.add('"')
 	for i := range len(s) {
 		switch ch := s[i]; ch {
 		case '"', '\\', '\n':
-			b.WriteByte('\\')
-			b.WriteByte(ch)
+			b.add('\\')
+			b.add(ch)
 		case '\r':
-			b.WriteString(`\r`)
+			b.addString(`\r`)
 		case 0:
-			b.WriteString(`\000`)
+			b.addString(`\000`)
 		default:
-			b.WriteByte(ch)
+			b.add(ch)
 		}
 	}
-	b.WriteByte('"')
+	b.add('"')
 }

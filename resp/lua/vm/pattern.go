@@ -137,6 +137,41 @@ func (m *matcher) one(s, p, end int) bool {
 	return m.pat[p] == b
 }
 
+// classMasks has, for each byte, bit i set if the byte is in the class 'a'+i. classBits has the bits that name a class.
+var classMasks, classBits = func() (masks [256]uint32, all uint32) {
+	for _, class := range []byte("acdlpsuwxz") {
+		all |= 1 << (class - 'a')
+		for b := range masks {
+			if inClass(byte(b), class) {
+				masks[b] |= 1 << (class - 'a')
+			}
+		}
+	}
+	return masks, all
+}()
+
+// span returns the first position from s on at which the result of one is not want, or the end of the source.
+func (m *matcher) span(s, p, end int, want bool) int {
+	src := m.src
+	if m.pat[p] == '%' {
+		class := m.pat[p+1]
+		if bit := uint32(1) << (class | 0x20 - 'a'); bit&classBits != 0 {
+			stop := bit
+			if want == (class >= 'a') { // a capital letter negates the class
+				stop = 0
+			}
+			for s < len(src) && classMasks[src[s]]&bit != stop {
+				s++
+			}
+			return s
+		}
+	}
+	for s < len(src) && m.one(s, p, end) == want {
+		s++
+	}
+	return s
+}
+
 // match matches the pattern from p at s and returns the end, or -1.
 func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxMatchDepth {
@@ -242,11 +277,7 @@ func (m *matcher) match(s, p int) int {
 
 // most matches the class as often as it can, at least least times.
 func (m *matcher) most(s, p, end, least int) int {
-	n := 0
-	for m.one(s+n, p, end) {
-		n++
-	}
-	for ; n >= least; n-- {
+	for n := m.span(s, p, end, true) - s; n >= least; n-- {
 		if e := m.match(s+n, end+1); e >= 0 {
 			return e
 		}
@@ -351,7 +382,7 @@ func (m *matcher) pushCaptures(from, to int) {
 // candidate returns the first position from s on at which a match can start. It passes over the bytes that a mandatory first
 // character class rejects.
 func (m *matcher) candidate(s int) int {
-	if m.pat == "" || strings.IndexByte("()$", m.pat[0]) >= 0 {
+	if m.pat == "" || m.pat[0] == '(' || m.pat[0] == ')' || m.pat[0] == '$' {
 		return s
 	}
 	if m.pat[0] == '%' && len(m.pat) > 1 && (m.pat[1] == 'b' || m.pat[1] == 'f' || '0' <= m.pat[1] && m.pat[1] <= '9') {
@@ -361,8 +392,7 @@ func (m *matcher) candidate(s int) int {
 	if end < len(m.pat) && (m.pat[end] == '*' || m.pat[end] == '?' || m.pat[end] == '-') {
 		return s
 	}
-	for vm := m.c.th.vm; s < len(m.src) && !m.one(s, 0, end); s++ {
-		vm.step(1)
-	}
-	return s
+	next := m.span(s, 0, end, false)
+	m.c.th.vm.step(next - s)
+	return next
 }

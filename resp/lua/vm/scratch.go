@@ -26,6 +26,8 @@ type scratch struct {
 	funcs    []Func
 	cells    []cell
 	upvalues []*cell
+
+	formatted [scratchStringLen]byte // string.format builds a short result here
 }
 
 // UseScratch lets the next run allocate from memory that Clean reuses. No Value of that run may be used after Clean, so the run

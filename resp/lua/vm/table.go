@@ -399,8 +399,12 @@ func (t *Table) resize(narr, nhash int) {
 		}
 	}
 	for i := len(old) - 1; i >= 0; i-- {
-		if !old[i].val.IsNil() {
-			t.Set(old[i].key, old[i].val)
+		switch n := &old[i]; {
+		case n.val.IsNil():
+		case n.key.isNumber(): // it may belong in the array
+			t.Set(n.key, n.val)
+		default:
+			t.insert(n.key, n.val)
 		}
 	}
 }

@@ -197,7 +197,8 @@ func FormatNumber(f float64) string {
 	if f == math.Trunc(f) && f > -1e14 && f < 1e14 && (f != 0 || !math.Signbit(f)) {
 		return strconv.FormatInt(int64(f), 10)
 	}
-	return FormatG(f, 14)
+	var text [24]byte
+	return string(AppendNumber(text[:0], f))
 }
 
 // FormatG is C's "%.<precision>g".
@@ -230,6 +231,9 @@ const spaces = " \t\n\v\f\r"
 func ParseNumber(s string) (float64, bool) {
 	if n, ok := parseDigits(s); ok {
 		return float64(n), true
+	}
+	if f, ok := parseShortDecimal(s); ok {
+		return f, true
 	}
 	if i := strings.IndexByte(s, 0); i >= 0 {
 		s = s[:i]
