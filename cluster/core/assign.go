@@ -32,6 +32,10 @@ func (m *Machine) adminSlots(a *Admin) {
 		}
 		if shard := m.me.row.Shard; m.formed() {
 			mine := m.slots.of(shard)
+			if why := m.mayGive(); why != "" && !mine.Empty() {
+				m.reply(a.Tok, why)
+				return
+			}
 			m.wantSlots(slotOp{tok: a.Tok, set: mine, from: shard, counted: mine, giver: shard})
 			return
 		}

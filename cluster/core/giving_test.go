@@ -342,3 +342,25 @@ func TestFlushSlotsHoldsTheSlotsUntilTheVotersDecide(t *testing.T) {
 	require.Nil(t, x.view.Giving)
 	x.ok(Admin{Kind: AdminFlushSlots})
 }
+
+// The replica takes over without holding the slots, so a FLUSHSLOTS that is decided later would unassign slots that have keys.
+func TestFlushSlotsIsRefusedDuringAHandover(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	primary, replica := n.nodes[0], n.nodes[3]
+	primary.ok(Admin{Kind: AdminSetSlotNode, Slot: 1, Node: n.nodes[1].id.String()}) // its next proposal needs no prepare
+	n.run(Second)
+	replica.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover}})
+	for !replica.m.leader.hand.at(handReplica, bus.HandoverReady) {
+		n.run(Millisecond)
+	}
+	for _, i := range []int{1, 2, 4, 5} { // only a minority would accept the proposal before the primary releases its lease
+		n.cut[[2]int{primary.i, i}] = true
+	}
+	primary.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFlushSlots, Tok: 1 << 40}})
+	n.run(2 * Millisecond)
+	clear(n.cut)
+	n.run(3 * Second)
+	assert.Contains(t, primary.replies[1<<40].Err, "TRYAGAIN")
+	require.True(t, n.server(7) == replica, "the new primary has lost its slots")
+}
