@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"time"
+
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
@@ -18,19 +20,25 @@ const (
 	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
 )
 
-// reclaim frees one step of deleted data and reports whether there was any.
-func (w *worker) reclaim() bool {
+// reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
+// stripe that a script may hold.
+func (w *worker) reclaim() (freed, locked bool) {
 	s := w.d.store
 	for stripe := range s.Stripes() {
-		if s.Reclaimable(stripe) && w.reach(slot.Slot(stripe)) {
-			left := w.txn.Reclaim(reclaimStep)
-			w.txn.End()
-			if left > 0 || !s.Reclaimable(stripe) { // otherwise a snapshot still needs it
-				return true
-			}
+		if !s.Reclaimable(stripe) {
+			continue
+		}
+		if !w.reach(slot.Slot(stripe)) {
+			locked = true
+			continue
+		}
+		left := w.txn.Reclaim(reclaimStep)
+		w.txn.End()
+		if left > 0 || !s.Reclaimable(stripe) { // otherwise a snapshot still needs it
+			return true, false
 		}
 	}
-	return false
+	return false, locked
 }
 
 // evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
@@ -75,15 +83,26 @@ func (w *worker) evictDownTo(limit int64) bool {
 		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
 		d.over(k.level > limit)
 	}()
+	backoff := lockWaitLeast
 	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
 		if !d.evicts() {
 			return true
 		}
-		if w.reclaim() { // deleted data, including the rest of a large evicted value, goes before live keys
+		// Deleted data, including the rest of a large evicted value, goes before live keys.
+		switch freed, locked := w.reclaim(); {
+		case freed:
 			if k.short = outOfTime(); k.short {
 				return true
 			}
 			tries = 0
+			continue
+		case locked:
+			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
+			if d.store.UsedBytes()+d.other() <= ceiling || w.within || Gate(d.gates.Load())&(GateBusy|GatePause) != 0 {
+				return true
+			}
+			time.Sleep(backoff) // a script does not signal its end
+			backoff = min(2*backoff, lockWaitMost)
 			continue
 		}
 		policy := store.Policy(d.limits.policy.Load())

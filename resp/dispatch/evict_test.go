@@ -2,6 +2,7 @@ package dispatch_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -76,5 +77,44 @@ func TestLargeValueIsEvictedInStepsAndSparesOtherKeys(t *testing.T) {
 		r.d.SetMemory(dispatch.Memory{MaxBytes: limit, Policy: store.VolatileTTL, Samples: 5, EvictFor: evictFor})
 		require.Eventually(t, func() bool { return r.s.Stats().LazyFreed == 1 && r.s.UsedBytes() <= limit }, time.Minute, time.Millisecond)
 		r.dial().send("EXISTS "+large, "EXISTS "+small).want(":0", ":1")
+	}
+}
+
+func TestDeletedDataInAScriptsStripeIsFreedBeforeKeysAreEvicted(t *testing.T) {
+	const large = "{a}large"
+	require.NotZero(t, slot.OfString(large)%2, "the stripe must belong to the stalled loop, so that housekeeping does not free it")
+	for name, excess := range map[string]int64{"a small excess is tolerated": 100 << 10, "a large excess waits": 8 << 20} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, nil, nil)
+			writer, runner := r.dial(), r.dial() // on two loops
+			o, element := value.NewLargeList(), make([]byte, 8200)
+			list := value.ListOf(nil, o)
+			for range 5000 {
+				list.Push(element, false, value.UsualLimits())
+			}
+			writer.send("SET live 1").want("+OK")
+			var held store.Txn // stands for the locks of the script
+			held.Begin(r.s, 0, slot.OfString(large))
+			held.SetObject([]byte(large), o, store.NoExpire)
+			held.End()
+			runner.send("RUNSTALL other")
+			end := <-r.stall
+			held.Begin(r.s, 0, slot.OfString(large))
+			held.Delete([]byte(large))
+			held.End()
+			held.Begin(r.s, 0, slot.OfString(large))
+			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - excess, Policy: store.AllKeysLRU, Samples: 5})
+			release := sync.OnceFunc(func() { held.End(); end <- func() {} })
+			defer release()
+			if excess < 1<<20 {
+				writer.send("SET b 1").want("+OK")
+				release()
+			} else {
+				time.AfterFunc(50*time.Millisecond, release) // the delay only helps to catch an eviction
+				writer.send("SET b 1").want("+OK")
+			}
+			runner.want("+OK")
+			writer.send("EXISTS live").want(":1")
+		})
 	}
 }
