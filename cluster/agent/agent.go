@@ -347,28 +347,36 @@ func (a *Agent) Do(cmd core.Admin, done func(core.AdminReply)) (forget func(), o
 	}, true
 }
 
-// DoWait is Do for those who can wait: at most for the time given. False: it may have been done, or will be.
+// DoWait submits a command and waits for its reply. See Submit.
 func (a *Agent) DoWait(cmd core.Admin, atMost time.Duration) (core.AdminReply, bool) {
+	return a.Submit(cmd)(atMost)
+}
+
+// Submit queues a command without blocking, so the caller may hold stripes. Call wait once for the reply, which is an error if the
+// queue was full. It reports false if atMost passes or the agent closes first. The command may then have run, or may still run.
+func (a *Agent) Submit(cmd core.Admin) (wait func(atMost time.Duration) (core.AdminReply, bool)) {
 	answer := make(chan core.AdminReply, 1)
-	forget, ok := a.Do(cmd, func(r core.AdminReply) { answer <- r })
-	if !ok {
-		return core.AdminReply{Err: string(errBusy)}, true
+	forget, queued := a.Do(cmd, func(r core.AdminReply) { answer <- r })
+	return func(atMost time.Duration) (core.AdminReply, bool) {
+		if !queued {
+			return core.AdminReply{Err: string(errBusy)}, true
+		}
+		timer := time.NewTimer(atMost)
+		defer timer.Stop()
+		select {
+		case r := <-answer:
+			return r, true
+		case <-timer.C:
+			forget()
+		case <-a.done:
+		}
+		select {
+		case r := <-answer: // it came at the same time
+			return r, true
+		default:
+			return core.AdminReply{}, false
+		}
 	}
-	timer := time.NewTimer(atMost)
-	defer timer.Stop()
-	select {
-	case r := <-answer:
-		return r, true
-	case <-timer.C:
-		forget()
-	case <-a.done:
-	}
-	select {
-	case r := <-answer: // it came at the same time
-		return r, true
-	default:
-	}
-	return core.AdminReply{}, false
 }
 
 // nestedWait is how long a command is waited for inside MULTI and scripts, where stripes are held and an

@@ -506,6 +506,20 @@ func TestCommandsAreBounded(t *testing.T) {
 	assert.Equal(t, string(errBusy), r.Err)
 }
 
+// With both a reply and an expired timeout, select chooses at random.
+func TestReplyThatHasArrivedBeatsTheTimeout(t *testing.T) {
+	m := newGrid(t, 1).nodes[0]
+	refused := core.Admin{Kind: core.AdminReplicate, Node: "unknown"}
+	for range 20 {
+		wait := m.Submit(refused)
+		_, ok := m.DoWait(refused, patience) // the loop takes commands in order
+		require.True(t, ok)
+		r, ok := wait(0)
+		require.True(t, ok)
+		require.NotEmpty(t, r.Err)
+	}
+}
+
 // Inside MULTI a command without its majority is given up before the node could be taken for stuck.
 func TestNestedWaitEndsInTime(t *testing.T) {
 	g := newGrid(t, 3)

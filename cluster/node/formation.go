@@ -125,28 +125,18 @@ func (n *Node) performFormation(commands []core.Admin) {
 
 // submitFormation returns the machine's reply to c, or the zero reply if none arrives in time.
 func (n *Node) submitFormation(c core.Admin) core.AdminReply {
-	replies := make(chan core.AdminReply, 1)
 	var t store.Txn
-	locks := c.Kind == core.AdminReplicate // no key may arrive between the count and Do, which blocks later writes
+	locks := c.Kind == core.AdminReplicate // no key may arrive between the count and Submit, which blocks later writes
 	if locks {
 		t.BeginAll(n.store, nowMs())
 	}
 	c.Keys = n.store.TotalKeys()
-	forget, queued := n.agent.Do(c, func(r core.AdminReply) { replies <- r })
+	wait := n.agent.Submit(c)
 	if locks {
 		t.End()
 	}
-	if !queued {
-		return core.AdminReply{Err: "too many cluster commands are pending"}
-	}
-	select {
-	case r := <-replies:
-		return r
-	case <-time.After(formationCommandTimeout):
-		forget()
-	case <-n.quit:
-	}
-	return core.AdminReply{}
+	reply, _ := wait(formationCommandTimeout)
+	return reply
 }
 
 // publishFormation logs a status when it changes.
