@@ -131,6 +131,9 @@ func (in *Instance) Shutdown(ctx context.Context) error {
 // Close stops the node without a snapshot or a handover, and waits until its resources are released.
 // It returns the error that stopped the node, if any, and may be called more than once.
 func (in *Instance) Close() error {
+	if in.node.ending.underWay() { // Shutdown may be draining the endpoint for up to shutdown-timeout
+		in.node.ending.cancelDrain()
+	}
 	in.kill()
 	<-in.done
 	return in.err

@@ -87,7 +87,7 @@ func (n *Node) endpointRerouted(old, now *topology.View) {
 // drainEndpoint lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
 // stopping nodes may each hold a request of the other.
 func (n *Node) drainEndpoint() {
-	ctx, cancel := context.WithTimeout(context.Background(), max(time.Duration(n.ending.patience.Load()), minDrainTime))
+	ctx, cancel := context.WithTimeout(n.ending.drain, max(time.Duration(n.ending.patience.Load()), minDrainTime))
 	defer cancel()
 	n.srv.StopAccepting()
 	var links sync.WaitGroup

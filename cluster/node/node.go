@@ -138,6 +138,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
+	n.ending.drain, n.ending.cancelDrain = context.WithCancel(context.Background())
 	if v.ClusterEnabled {
 		if err := n.loadSharedState(cfg, log); err != nil {
 			return nil, err

@@ -34,6 +34,10 @@ type ending struct {
 	deadlineMs atomic.Int64 // Unix time until which replicas are waited for; 0: none are
 	patience   atomic.Int64 // the time.Duration for which the endpoint may drain
 
+	// drain is the parent context of the endpoint's drain, and cancelDrain ends it for good. Immutable.
+	drain       context.Context
+	cancelDrain context.CancelFunc
+
 	mu      sync.Mutex
 	abort   context.CancelFunc // guarded by mu, like all here; nil: none is under way
 	waiting bool               // it waits for replicas, so it can still be aborted
@@ -258,18 +262,27 @@ func (n *Node) finish(code int) {
 	}
 }
 
-// obey carries out signals: both ask for an orderly end. SIGINT while that is under way, which is a
-// person's second Ctrl-C, ends the node at once; a SIGTERM that init systems repeat does not.
+// duplicateSignalWindow is how long a further SIGTERM counts as the first signal. Service managers signal both the process and its
+// group.
+const duplicateSignalWindow = time.Second
+
+// obey starts a graceful shutdown on SIGINT or SIGTERM. During a shutdown, SIGINT ends the node at once. A repeated SIGTERM ends
+// only the endpoint's drain, when the data is already saved, because init systems repeat it on their own.
 func (n *Node) obey(signals <-chan os.Signal) {
+	var first time.Time
 	for s := range signals {
+		if first.IsZero() || !n.ending.underWay() {
+			first = time.Now()
+		}
 		v := n.cfg.Now()
 		name, flags := "SIGTERM", v.ShutdownOnSigterm
 		if s == syscall.SIGINT {
 			name, flags = "SIGINT", v.ShutdownOnSigint
 		}
 		if n.ending.underWay() {
-			if s == syscall.SIGINT {
+			if s == syscall.SIGINT || n.released() && time.Since(first) >= duplicateSignalWindow {
 				n.log.Warning("You insist... exiting now.")
+				n.ending.cancelDrain()
 				n.finish(1)
 			}
 			continue
@@ -277,5 +290,15 @@ func (n *Node) obey(signals <-chan os.Signal) {
 		n.beginShutdown("Received "+name+" scheduling shutdown...", flags.Options(), func(resp.Error) {
 			n.log.Warning("SIGTERM received but errors trying to shut down the server, check the logs for more information")
 		})
+	}
+}
+
+// released reports whether Stop has begun.
+func (n *Node) released() bool {
+	select {
+	case <-n.quit:
+		return true
+	default:
+		return false
 	}
 }

@@ -571,6 +571,31 @@ func TestStopDoesNotWaitForFrozenNodesOrClients(t *testing.T) {
 	require.Equal(t, "[{a}q one]", popper.next())
 }
 
+func TestSecondSignalEndsTheDrain(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0, "--cluster-node-timeout", "600000", "--shutdown-timeout", "3600")
+	owner := f.Nodes[2]
+	signals := map[*proc.Node]syscall.Signal{f.Nodes[0]: syscall.SIGINT, f.Nodes[1]: syscall.SIGTERM}
+	for entry := range signals {
+		f.dial(entry).send("BLPOP {a}q 0")
+	}
+	owner.AwaitInfo("blocked_clients", "2")
+	owner.Freeze() // the requests stay in transit
+	for entry := range signals {
+		entry.Signal(syscall.SIGTERM)
+	}
+	for entry, second := range signals {
+		entry.Await("the drain", func() bool { return !proc.Listens(entry.Addr()) })
+		require.False(t, entry.HasEnded())
+		entry.Await("the exit", func() bool { // an early SIGTERM counts as a duplicate
+			entry.Signal(second)
+			return entry.HasEnded()
+		})
+		entry.AwaitExit()
+	}
+	owner.Signal(syscall.SIGCONT)
+}
+
 func TestStoppingEntryNodeLetsClientsFinish(t *testing.T) {
 	t.Parallel()
 	f := newForwarding(t, 3, 0, "--cluster-node-timeout", "600000") // the stopped node's slots must not take the cluster down
