@@ -170,6 +170,7 @@ type Evictor struct {
 
 type candidate struct {
 	db    int
+	entry uintptr // its address when sampled, to recognize it cheaply; a key that has moved may be in the pool twice
 	key   []byte
 	worth uint64 // the greater, the sooner it goes
 }
@@ -398,7 +399,7 @@ func (e *Evictor) offer(db int, b block, worth uint64) {
 	key := entryKey(b)
 	at := e.n
 	for i := range e.pool[:e.n] {
-		if e.pool[i].db == db && string(e.pool[i].key) == string(key) {
+		if c := &e.pool[i]; c.entry == uintptr(b) && c.db == db && string(c.key) == string(key) {
 			return
 		}
 		if at == e.n && e.pool[i].worth > worth {
@@ -418,7 +419,7 @@ func (e *Evictor) offer(db int, b block, worth uint64) {
 		e.n++
 	}
 	c := &e.pool[at]
-	c.db, c.worth, c.key = db, worth, append(c.key[:0], key...)
+	c.db, c.entry, c.worth, c.key = db, uintptr(b), worth, append(c.key[:0], key...)
 }
 
 // Best removes and returns the best candidate. The caller begins a Txn on its slot and

@@ -147,6 +147,9 @@ func (st *stripe) freeDying(budget int, background bool) int {
 	return st.visitor.Budget
 }
 
+// AnyReclaimable reports whether any stripe was Reclaimable after its last transaction.
+func (s *Store) AnyReclaimable() bool { return s.totals.unfreed.Load() > 0 }
+
 // Reclaimable reports whether a stripe holds deleted data that Reclaim has not freed yet.
 func (s *Store) Reclaimable(stripe int) bool {
 	st := &s.stripes[stripe]

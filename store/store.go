@@ -128,6 +128,7 @@ type stripe struct {
 
 	garbage     []*detached  // to be freed by Reclaim
 	garbageKeys atomic.Int64 // keys in them
+	unfreed     int64        // len(garbage) + len(dying) at the last End
 
 	retired retiredEntries // for the running snapshot; see retain.go
 	imaged  bool           // the open Txn has produced a pre-image

@@ -9,6 +9,7 @@ type totals struct {
 	keys atomic.Int64 // of stripe.counted
 
 	retired atomic.Int64 // of stripe.retired.counted
+	unfreed atomic.Int64 // of stripe.unfreed
 	_       [64]byte
 }
 
@@ -58,6 +59,10 @@ func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
 	}
 	if used = s.usedBy(st) - st.used.Load(); used != 0 {
 		st.used.Add(used)
+	}
+	if unfreed := int64(len(st.garbage) + len(st.dying)); unfreed != st.unfreed {
+		s.totals.unfreed.Add(unfreed - st.unfreed)
+		st.unfreed = unfreed
 	}
 	if p := st.parts[space].Load(); p != nil {
 		keys = p.keys()

@@ -40,6 +40,7 @@ var law = []pkg{
 	{"store/internal/sparse", true, "store/internal/pool"},
 	{"store/slot", true, "store/internal/keyset"},
 	{"resp/internal/prefixmap", true, "store/slot"}, // before resp, whose rule would match it first
+	{"resp/internal/fastclock", false, ""},
 	{"store/disk", false, ""},
 	{"store/disk/disktest", false, "store/disk"},
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool store/internal/hnsw store/internal/jsondoc store/internal/sketch store/internal/sparse"},
@@ -58,7 +59,6 @@ var law = []pkg{
 	{"resp/client", false, "resp"},
 	{"resp/client/tlstest", false, ""},
 	{"resp/internal/compactmap", true, ""},
-	{"resp/internal/fastclock", false, ""},
 	{"resp/channel", false, "resp resp/glob store/slot resp/internal/prefixmap"},
 	{"resp/tracking", false, "store/slot resp resp/internal/compactmap resp/internal/prefixmap"},
 	{"resp/observe", false, "store/stat"},

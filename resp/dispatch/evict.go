@@ -24,6 +24,9 @@ const (
 // stripe that a script may hold.
 func (w *worker) reclaim() (freed, locked bool) {
 	s := w.d.store
+	if !s.AnyReclaimable() {
+		return false, false
+	}
 	for stripe := range s.Stripes() {
 		if !s.Reclaimable(stripe) {
 			continue

@@ -83,7 +83,7 @@ func (c *Call) resume(t *Thread, args []Value) *Error {
 	vm.cur = th
 
 	room, err := cap(c.rets), co.err
-	c.rets, co.transfer = append(c.rets, co.transfer...), nil
+	c.rets, co.transfer = appendValues(c.rets, co.transfer), nil
 	if co.status == coDead {
 		t.finish()
 	}

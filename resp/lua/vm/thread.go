@@ -128,7 +128,18 @@ func (c *Call) Push(v ...Value) {
 	if len(c.rets)+len(v) > cap(c.rets) {
 		c.th.vm.meter.charge(int64(len(v)) * valueBytes)
 	}
-	c.rets = append(c.rets, v...)
+	c.rets = appendValues(c.rets, v)
+}
+
+// appendValues is append. It avoids the call into the runtime for up to one value.
+func appendValues(to, values []Value) []Value {
+	switch len(values) {
+	case 0:
+		return to
+	case 1:
+		return append(to, values[0])
+	}
+	return append(to, values...)
 }
 
 // Push1 adds one result.
