@@ -61,10 +61,11 @@ type Engine struct {
 	pools            [2]pool // machines for scripts, and for functions
 	made             int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
 
-	bytes    atomic.Int64              // of all scripts and their code; written under mu
-	libs     atomic.Pointer[Libraries] // written under mu
-	cache    scriptCache
-	reserved [128]reserved
+	bytes        atomic.Int64              // of all scripts and their code; written under mu
+	libs         atomic.Pointer[Libraries] // written under mu
+	cache        scriptCache
+	lastReserved atomic.Int32 // the highest index of reserved that has been used
+	reserved     [128]reserved
 }
 
 // New makes an Engine.

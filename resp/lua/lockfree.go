@@ -40,7 +40,11 @@ type reserved struct {
 
 func (e *Engine) reservedFor(h Host) *reserved {
 	if h, ok := h.(LoopHost); ok {
-		return &e.reserved[h.LoopIndex()%len(e.reserved)]
+		i := int32(h.LoopIndex() % len(e.reserved))
+		for last := e.lastReserved.Load(); last < i; last = e.lastReserved.Load() {
+			e.lastReserved.CompareAndSwap(last, i)
+		}
+		return &e.reserved[i]
 	}
 	return &e.reserved[0]
 }
@@ -62,7 +66,7 @@ func (e *Engine) giveReserved(r *reserved, in *interp) {
 }
 
 func (e *Engine) reservedBytes() (n int64) {
-	for i := range e.reserved {
+	for i := range e.lastReserved.Load() + 1 {
 		if r := &e.reserved[i]; r.idle.Load() != nil {
 			n += r.bytes.Load()
 		}

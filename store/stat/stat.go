@@ -88,6 +88,7 @@ const (
 type field struct {
 	name, help string
 	prefix     string // the name and a colon
+	line       string // the whole line, if the value is constant
 	kind       Kind
 	append     func(dst []byte, r rendering) []byte // appends the value, if there is a single one
 	rows       func(emit func(name, value string))
@@ -178,26 +179,26 @@ func (s *Section) Float(name, help string, kind Kind, prec int, read func() floa
 	s.float(name, help, kind, prec, func(rendering) float64 { return read() })
 }
 
-func appendInt(dst []byte, n int64) []byte {
-	if uint64(n) < 10 { // most fields are zero
-		return append(dst, '0'+byte(n))
-	}
-	return strconv.AppendInt(dst, n, 10)
-}
-
 func (s *Section) float(name, help string, kind Kind, prec int, read func(rendering) float64) {
 	s.add(field{name: name, help: help, kind: kind, append: func(dst []byte, r rendering) []byte {
 		f := read(r)
 		if math.IsNaN(f) || math.IsInf(f, 0) {
 			f = 0
 		}
-		return strconv.AppendFloat(dst, f, 'f', prec, 64)
+		return AppendFixed(dst, f, prec)
 	}})
 }
 
 // Text registers a field that INFO shows and /metrics leaves out.
 func (s *Section) Text(name, help string, read func() string) {
 	s.add(field{name: name, help: help, kind: Text, append: func(dst []byte, _ rendering) []byte { return append(dst, read()...) }})
+}
+
+// Constant is Text for a value that never changes.
+func (s *Section) Constant(name, value string) {
+	s.Text(name, "", func() string { return value })
+	f := &s.fields[len(s.fields)-1]
+	f.line = string(endLine([]byte(f.prefix+value), 0))
 }
 
 // rendering is what has been looked up for one rendering, by Sample. There are few, and the last is usually the one wanted.
@@ -299,6 +300,8 @@ func (r *Registry) AppendInfo(dst []byte, args ...string) []byte {
 		dst = append(append(append(dst, "# "...), s.title...), "\r\n"...)
 		for i := range s.fields {
 			switch f := &s.fields[i]; {
+			case f.line != "":
+				dst = append(dst, f.line...)
 			case f.rows != nil:
 				f.rows(emit)
 			case f.append != nil && f.kind != Text: // a number has no line break

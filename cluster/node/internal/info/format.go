@@ -1,8 +1,10 @@
 package info
 
-import "strconv"
+import (
+	"strconv"
 
-func constant(s string) func() string { return func() string { return s } }
+	"github.com/sextantdb/sextant/store/stat"
+)
 
 func zero() int64 { return 0 }
 
@@ -21,18 +23,22 @@ func human(n int64) string {
 			if unit == "B" {
 				return strconv.FormatInt(n, 10) + "B"
 			}
-			return strconv.FormatFloat(f, 'f', 2, 64) + unit
+			return twoDecimals(f, unit)
 		}
 		f /= 1024
 	}
 	return ""
 }
 
+func twoDecimals(f float64, unit string) string {
+	return string(append(stat.AppendFixed(make([]byte, 0, 32), f, 2), unit...))
+}
+
 func percent(part, whole int64) string {
 	if whole <= 0 {
 		return "0.00%"
 	}
-	return strconv.FormatFloat(100*float64(part)/float64(whole), 'f', 2, 64) + "%"
+	return twoDecimals(100*float64(part)/float64(whole), "%")
 }
 
 func ratio(a, b int64) float64 {

@@ -80,7 +80,7 @@ func (n *Node) Register(r *stat.Registry) (cluster *stat.Section) {
 	n.Commands.RegisterErrorstats(r.Section("errorstats", "Errorstats", stat.Default))
 	n.Commands.RegisterLatencystats(r.Section("latencystats", "Latencystats", stat.All))
 	cluster = r.Section("cluster", "Cluster", stat.Default)
-	cluster.Text("cluster_enabled", "", constant(strconv.FormatInt(boolInt(n.Config.Now().ClusterEnabled), 10)))
+	cluster.Constant("cluster_enabled", strconv.FormatInt(boolInt(n.Config.Now().ClusterEnabled), 10))
 	n.registerKeyspace(r.Section("keyspace", "Keyspace", stat.Default))
 	(&keySizes{n: n}).register(r.Section("keysizes", "Keysizes", stat.Asked))
 	r.Section("history", "History", stat.Asked).Rows("rates and gauges of the last hour", n.history.emit)

@@ -44,7 +44,7 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	now.Int("allocator_resident", "bytes the arena holds from the system", stat.Gauge, func(m Memory) int64 { return m.Resident })
 	total := process.SystemMemory()
 	s.Int("total_system_memory", "", stat.Gauge, func() int64 { return total })
-	s.Text("total_system_memory_human", "", constant(human(total)))
+	s.Constant("total_system_memory_human", human(total))
 	engine := stat.Sampled(s, n.Scripts.Numbers)
 	scripts := func(name, help string, f func(lua.Numbers) int64) { engine.Int(name, help, stat.Gauge, f) }
 	vms := func(m lua.Numbers) int64 { return m.EvalVMBytes + m.FunctionVMBytes }
@@ -91,7 +91,7 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	s.Int("mem_buffer_pools", "bytes of free buffers that event loops keep for reuse", stat.Gauge, n.Server.PoolBytes)
 	s.Int("mem_cluster_links", "buffers of the connections with other nodes", stat.Gauge, n.BusMemory)
 	s.Int("mem_aof_buffer", "bytes not yet written to the AOF", stat.Gauge, func() int64 { return n.Persist.AOF.Info().LagBytes })
-	s.Text("mem_allocator", "", constant("sextant-arena"))
+	s.Constant("mem_allocator", "sextant-arena")
 	s.Int("mem_go_heap", "bytes of Go's heap", stat.Gauge, n.GoHeap)
 	s.Int("active_defrag_running", "defragmentation moved a block in the last second", stat.Gauge, func() int64 { return boolInt(n.Dispatcher.Defrag().Running) })
 	keyspace.Int("lazyfree_pending_objects", "flushed keys and very large deleted values that wait to be freed", stat.Gauge, func(k store.Stats) int64 { return k.LazyPending })

@@ -18,28 +18,28 @@ import (
 )
 
 func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
-	s.Text("redis_version", "", constant(config.CompatVersion))
-	s.Text("server_name", "", constant("sextant"))
-	s.Text("sextant_version", "", constant(config.Version))
-	s.Text("redis_git_sha1", "", constant("00000000"))
-	s.Text("redis_git_dirty", "", constant("0"))
-	s.Text("redis_build_id", "", constant(buildID()))
-	s.Text("redis_mode", "", constant(f.Config.Mode()))
+	s.Constant("redis_version", config.CompatVersion)
+	s.Constant("server_name", "sextant")
+	s.Constant("sextant_version", config.Version)
+	s.Constant("redis_git_sha1", "00000000")
+	s.Constant("redis_git_dirty", "0")
+	s.Constant("redis_build_id", buildID())
+	s.Constant("redis_mode", f.Config.Mode())
 	var u unix.Utsname
 	_ = unix.Uname(&u)
-	s.Text("os", "", constant(fmt.Sprintf("%s %s %s", unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Release[:]), unix.ByteSliceToString(u.Machine[:]))))
-	s.Text("arch_bits", "", constant(strconv.Itoa(strconv.IntSize)))
-	s.Text("monotonic_clock", "", constant("POSIX clock_gettime"))
+	s.Constant("os", fmt.Sprintf("%s %s %s", unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Release[:]), unix.ByteSliceToString(u.Machine[:])))
+	s.Constant("arch_bits", strconv.Itoa(strconv.IntSize))
+	s.Constant("monotonic_clock", "POSIX clock_gettime")
 	poller := "go-netpoll"
 	if runtime.GOOS == "linux" {
 		poller = "epoll"
 	}
-	s.Text("multiplexing_api", "", constant(poller))
-	s.Text("go_version", "", constant(runtime.Version()))
+	s.Constant("multiplexing_api", poller)
+	s.Constant("go_version", runtime.Version())
 	pid := int64(os.Getpid())
 	s.Int("process_id", "pid of the node", stat.Gauge, func() int64 { return pid })
 	s.Text("process_supervised", "", func() string { return process.Supervisor(f.Config.Now()) })
-	s.Text("run_id", "", constant(f.RunID))
+	s.Constant("run_id", f.RunID)
 	s.Int("tcp_port", "", stat.Gauge, func() int64 {
 		v := f.Config.Now()
 		return cmp.Or(v.Port, v.TLSPort)
@@ -56,7 +56,7 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 	s.Text("configured_hz", "", func() string { return strconv.FormatInt(f.Config.Now().Hz, 10) })
 	s.Text("lru_clock", "", func() string { return strconv.FormatInt(time.Now().Unix()&(1<<24-1), 10) })
 	executable, _ := os.Executable()
-	s.Text("executable", "", constant(executable))
+	s.Constant("executable", executable)
 	s.Text("config_file", "", func() string {
 		if p := f.Config.File(); p != "" {
 			abs, _ := filepath.Abs(p)
@@ -65,7 +65,7 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 		return ""
 	})
 	s.Int("event_loops", "event loops serving clients", stat.Gauge, func() int64 { return int64(f.Loops) })
-	s.Text("io_threads_active", "", constant(strconv.FormatInt(boolInt(f.Loops > 1), 10)))
+	s.Constant("io_threads_active", strconv.FormatInt(boolInt(f.Loops > 1), 10))
 	s.Text("availability_zone", "", func() string { return f.Config.Now().AvailabilityZone })
 	s.Rows("", func(emit func(a, b string)) {
 		v := f.Config.Now()

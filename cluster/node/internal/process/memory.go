@@ -26,10 +26,8 @@ func ResidentBytes() int64 {
 	if err != nil {
 		return 0
 	}
-	f := strings.Fields(string(buf[:n]))
-	if len(f) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseInt(f[1], 10, 64)
+	_, rest, _ := strings.Cut(string(buf[:n]), " ")
+	resident, _, _ := strings.Cut(rest, " ")
+	pages, _ := strconv.ParseInt(resident, 10, 64)
 	return pages * int64(os.Getpagesize())
 }
