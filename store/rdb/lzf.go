@@ -137,8 +137,9 @@ func load32(p *byte, i int) uint32 {
 
 // lzfAlike is with how many bytes a and b begin alike. REQUIRES: a is not shorter than b.
 func lzfAlike(a, b []byte) (n int) {
+	p, q := unsafe.SliceData(a[:len(b)]), unsafe.SliceData(b)
 	for ; n+8 <= len(b); n += 8 {
-		if differ := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); differ != 0 {
+		if differ := load64(p, n) ^ load64(q, n); differ != 0 {
 			return n + bits.TrailingZeros64(differ)/8
 		}
 	}

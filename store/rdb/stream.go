@@ -47,7 +47,6 @@ func AppendStreamGroups(dst []byte, s *value.StreamLog) []byte {
 }
 
 func (e *Encoder) streamGroups(s *value.StreamLog) {
-	var tmp [value.StreamIDBytes]byte
 	extended := streamType(s) == TypeStreamListpacks5
 	e.Len(uint64(len(s.Groups())))
 	for _, g := range s.Groups() {
@@ -56,7 +55,7 @@ func (e *Encoder) streamGroups(s *value.StreamLog) {
 		e.Len(uint64(g.Read))
 		e.Len(uint64(g.Pending()))
 		for p := g.Walk(value.StreamID{}, value.StreamNoOwner); p.Next(); {
-			e.Raw(p.ID.AppendBytes(tmp[:0]))
+			e.rawID(p.ID)
 			e.Uint64(uint64(p.Time))
 			e.Len(p.Count)
 		}
@@ -70,17 +69,22 @@ func (e *Encoder) streamGroups(s *value.StreamLog) {
 			}
 			e.Len(uint64(c.Pending()))
 			for p := g.Walk(value.StreamID{}, o); p.Next(); {
-				e.Raw(p.ID.AppendBytes(tmp[:0]))
+				e.rawID(p.ID)
 			}
 		}
 		if extended {
 			e.Len(uint64(g.Released()))
-			g.EachReleased(func(id value.StreamID) { e.Raw(id.AppendBytes(tmp[:0])) })
+			g.EachReleased(e.rawID)
 		}
 	}
 	if extended {
 		e.dedup(s.Dedup())
 	}
+}
+
+func (e *Encoder) rawID(id value.StreamID) {
+	e.buf = id.AppendBytes(e.buf)
+	e.maybeFlush()
 }
 
 func (e *Encoder) streamID(id value.StreamID) {

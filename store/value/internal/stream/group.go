@@ -225,10 +225,11 @@ func (g *Group) From(id ID, o Owner) (Pending, bool) {
 // PendingIter walks pending entries. They may be changed and taken out meanwhile.
 type PendingIter struct {
 	Pending
-	g    *Group
-	o    Owner
-	next ID
-	end  bool
+	g     *Group
+	o     Owner
+	next  ID
+	begun bool
+	end   bool
 
 	inGroup, inConsumer place // of the current entry; only hints, because the indexes may change
 }
@@ -240,6 +241,9 @@ func (g *Group) Walk(from ID, o Owner) PendingIter { return PendingIter{g: g, o:
 func (it *PendingIter) Next() bool {
 	if it.end {
 		return false
+	}
+	if it.advanceInPage() {
+		return true
 	}
 	if it.o != NoOwner {
 		pel := &it.g.slots[it.o].pel
@@ -254,6 +258,28 @@ func (it *PendingIter) Next() bool {
 		return false
 	}
 	it.Pending = it.g.pel.at(it.inGroup)
+	next, more := it.ID.Next()
+	it.next, it.end, it.begun = next, !more, true
+	return true
+}
+
+// advanceInPage is Next for the usual case: the current entry is still in its place, and the next one follows it on that page.
+func (it *PendingIter) advanceInPage() bool {
+	at := it.inGroup
+	if !it.begun || at.page >= len(it.g.pel.pages) {
+		return false
+	}
+	entries := it.g.pel.pages[at.page].items
+	if at.item+1 >= len(entries) || entries[at.item].ID != it.ID {
+		return false
+	}
+	following := &entries[at.item+1]
+	if it.o != NoOwner && following.Owner != it.o {
+		return false
+	}
+	it.Pending = *following
+	it.inGroup.item++
+	it.inConsumer.item++
 	next, more := it.ID.Next()
 	it.next, it.end = next, !more
 	return true
