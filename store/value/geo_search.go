@@ -1,6 +1,10 @@
 package value
 
-import "math"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 // Search visits the members of z that lie within the shape until fn returns false. The order is that of Ranges, and of
 // scores within each range. member is valid during the call.
@@ -37,9 +41,15 @@ func (s *GeoShape) searchPack(z *SortedSet, ranges []GeoRange, box geoBox, fn fu
 	}
 	var room [128]candidate
 	candidates := room[:0]
-	for at, end := z.pack.First(), z.pack.End(); at != end; {
+	ahead := append(make([]GeoRange, 0, 9), ranges...) // those that the ascending scores have not passed
+	slices.SortFunc(ahead, func(a, b GeoRange) int { return cmp.Compare(a.Min, b.Min) })
+	for at, end := z.pack.First(), z.pack.End(); at != end && len(ahead) > 0; {
 		next := z.pack.Next(at)
-		if score := z.scoreAt(next); box.contains(GeoPointOf(score)) {
+		score := z.scoreAt(next)
+		for len(ahead) > 0 && score >= ahead[0].Max {
+			ahead = ahead[1:]
+		}
+		if len(ahead) > 0 && score >= ahead[0].Min && box.contains(GeoPointOf(score)) {
 			candidates = append(candidates, candidate{at, score})
 		}
 		at = z.pack.Next(next)
