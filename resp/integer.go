@@ -23,6 +23,10 @@ func appendUint(dst []byte, n uint64) []byte {
 	switch {
 	case n < 10:
 		return append(dst, '0'+byte(n))
+	case n < 100:
+		return append(dst, '0'+byte(n)/10, '0'+byte(n)%10)
+	case n < 1000:
+		return append(dst, '0'+byte(uint32(n)/100), '0'+byte(uint32(n)/10%10), '0'+byte(uint32(n)%10))
 	case n >= 1e8:
 		return binary.LittleEndian.AppendUint64(appendUint(dst, n/1e8), eightDigits(n%1e8)|asciiZeros)
 	}

@@ -245,6 +245,10 @@ const bulkFrame = 1 + 20 + 4
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
+	if len(s) <= shortBulkMax {
+		w.Bulk([]byte(s))
+		return
+	}
 	if !w.reserve(len(s)) {
 		return
 	}

@@ -94,6 +94,9 @@ func (s SetView) Each(fn func(m []byte) bool) {
 	}
 }
 
+// Int returns member number i. REQUIRES: the encoding is Intset.
+func (s *SetView) Int(i int) int64 { return s.ints.At(i) }
+
 // Random is one member, each with the same chance, in scratch (20 bytes) if it is kept as a
 // number. rnd gives 64 random bits. REQUIRES: Len() > 0.
 func (s SetView) Random(rnd func() uint64, scratch []byte) []byte {

@@ -3,6 +3,7 @@ package generic
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
@@ -137,7 +138,7 @@ func scan(c *command.Ctx) {
 			return
 		}
 	}
-	found, dead := names(c.Scratch[:0]), names(nil)
+	found, dead := resp.NewWriter(c.Scratch[:0], resp.RESP2), names(nil)
 	matcher := glob.NewMatcher(pattern)
 	n := 0
 	// Redis deletes the expired keys that a scan meets. So they must be seen here; what becomes
@@ -153,7 +154,7 @@ func scan(c *command.Ctx) {
 			}
 		case typed && (!known || e.Type() != typ):
 		default:
-			found.add(e.Key())
+			found.Bulk(e.Key())
 			n++
 		}
 	})
@@ -162,8 +163,10 @@ func scan(c *command.Ctx) {
 	c.Out.Array(2)
 	c.Out.BulkUint(cursor)
 	c.Out.Array(n)
-	found.each(c.Out.Bulk)
-	c.Scratch = found
+	c.Scratch = found.Bytes()
+	for piece := range slices.Chunk(c.Scratch, resp.ChunkBytes) {
+		c.Out.Raw(piece)
+	}
 }
 
 func expired(c *command.Ctx, e store.Entry) bool {

@@ -196,8 +196,9 @@ func storeResult(c *command.Ctx, e *value.SetEdit, event string) {
 }
 
 // union is the set of the members of all sets.
-func (f family) union(c *command.Ctx, sets []value.SetView) value.SetEdit {
-	e := f.result(c)
+func union(c *command.Ctx, sets []value.SetView, l *value.Limits) value.SetEdit {
+	e := value.EditSet(0, nil, nil, c.Scratch, l)
+	e.Begin(value.Intset)
 	for _, s := range sets {
 		e.AddAll(s)
 	}
@@ -237,21 +238,40 @@ func (f family) diff(c *command.Ctx, sets []value.SetView, keys [][]byte) value.
 }
 
 func answerSet(c *command.Ctx, e *value.SetEdit) {
-	c.Out.Set(e.Len())
-	e.Each(func(m []byte) bool { c.Out.Bulk(m); return true })
+	answerMembers(c, &e.SetView)
 	c.Scratch = e.Scratch()
+}
+
+// replyInts is the size up to which a union of intsets that is not stored stays an intset. Merging is faster than building a
+// table, but each merge rewrites the result.
+const replyInts = 4096
+
+// countInts adds up the sizes of sets, and reports whether all are intsets.
+func countInts(sets []value.SetView) (total int, all bool) {
+	for i := range sets {
+		if sets[i].Encoding() != value.Intset {
+			return 0, false
+		}
+		total += sets[i].Len()
+	}
+	return total, true
 }
 
 func (f family) sunion(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[1:], make([]value.SetView, 0, fewSets)); ok {
-		e := f.union(c, sets)
+		limits := f.Limits()
+		if total, ints := countInts(sets); ints && total > limits.SetIntset && total <= replyInts {
+			limits = new(*limits)
+			limits.SetIntset = total
+		}
+		e := union(c, sets, limits)
 		answerSet(c, &e)
 	}
 }
 
 func (f family) sunionstore(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets)); ok {
-		e := f.union(c, sets)
+		e := union(c, sets, f.Limits())
 		storeResult(c, &e, "sunionstore")
 	}
 }

@@ -42,8 +42,19 @@ func scard(c *command.Ctx) {
 
 func smembers(c *command.Ctx) {
 	if s, ok := open(c, c.Argv[1]); ok {
-		c.Out.Set(s.Len())
+		answerMembers(c, &s)
+	}
+}
+
+func answerMembers(c *command.Ctx, s *value.SetView) {
+	n := s.Len()
+	c.Out.Set(n)
+	if s.Encoding() != value.Intset {
 		s.Each(func(m []byte) bool { c.Out.Bulk(m); return true })
+		return
+	}
+	for i := range n {
+		c.Out.BulkInt(s.Int(i))
 	}
 }
 
