@@ -74,9 +74,20 @@ func readVectorSet(d *Decoder, version int, v *Value) error {
 
 type vectorReader struct {
 	*moduleReader
-	ids     map[uint64]hnsw.ID // of the elements so far, by their ids in the file
+	// The first inOrder elements have the ids 1, 2, ... in the file, as writeVectorSet numbers them. ids has the others so far.
+	inOrder uint64
+	ids     map[uint64]hnsw.ID
 	element hnsw.Element
 	left    uint64 // integers of the element
+}
+
+// find returns the element that has savedID in the file, if it has been read.
+func (r *vectorReader) find(savedID uint64) (hnsw.ID, bool) {
+	if 0 < savedID && savedID <= r.inOrder {
+		return hnsw.ID(savedID - 1), true
+	}
+	id, found := r.ids[savedID]
+	return id, found
 }
 
 func (r *vectorReader) fail(reason string) {
@@ -103,7 +114,7 @@ func (r *vectorReader) read(attributed bool, id hnsw.ID) {
 	r.left = r.uint()
 	savedID, header := r.next(), r.next()
 	layers, version := int(header&0xff)+1, header>>24
-	if _, seen := r.ids[savedID]; seen || version > vectorNodeVersion {
+	if _, seen := r.find(savedID); seen || version > vectorNodeVersion {
 		r.fail("an element has a duplicate id or an unknown version")
 	}
 	e.Links = slices.Grow(e.Links[:0], layers)[:layers]
@@ -111,7 +122,7 @@ func (r *vectorReader) read(attributed bool, id hnsw.ID) {
 		e.Links[layer] = e.Links[layer][:0]
 		n, _ := r.next(), r.next()
 		for ; n > 0 && r.err == nil; n-- {
-			if to, earlier := r.ids[r.next()]; earlier {
+			if to, earlier := r.find(r.next()); earlier {
 				e.Links[layer] = append(e.Links[layer], to)
 			}
 		}
@@ -124,7 +135,11 @@ func (r *vectorReader) read(attributed bool, id hnsw.ID) {
 	for r.left > 0 && r.err == nil {
 		r.next()
 	}
-	r.ids[savedID] = id
+	if uint64(id) == r.inOrder && savedID == r.inOrder+1 {
+		r.inOrder++
+	} else {
+		r.ids[savedID] = id
+	}
 }
 
 func writeVectorSet(e *Encoder, v *Value) {

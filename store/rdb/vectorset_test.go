@@ -2,10 +2,13 @@ package rdb
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/store/internal/hnsw"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -95,4 +98,41 @@ func FuzzVectorSetPayload(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, written, AppendPayload(nil, &again, WriterOptions{}))
 	})
+}
+
+// randomVectorSet returns n elements of 128 dimensions, each linked to up to 16 earlier ones.
+func randomVectorSet(t testing.TB, n int) Value {
+	config, err := hnsw.NewConfig(128, 0, uint64(hnsw.Int8), vectorDefaultM)
+	require.NoError(t, err)
+	s, random := hnsw.New(config), rand.New(rand.NewPCG(1, 1))
+	vector := hnsw.Stored{Components: bytes.Repeat([]byte{1}, 128), Norm: 1, Peak: 1}
+	for i := range n {
+		links := make([]hnsw.ID, vectorDefaultM)
+		for k := range links {
+			links[k] = hnsw.ID(random.IntN(i + 1))
+		}
+		require.NoError(t, s.Append(&hnsw.Element{Name: fmt.Append(nil, "e", i), Vector: vector, Links: [][]hnsw.ID{links}}))
+	}
+	return Value{Type: value.VectorSet, Encoding: value.Raw, Object: value.Vectors{Set: s}}
+}
+
+func TestVectorSetKeepsItsLinks(t *testing.T) {
+	v := randomVectorSet(t, 200)
+	payload := AppendPayload(nil, &v, WriterOptions{})
+	loaded, err := ParsePayload(payload, ReaderOptions{})
+	require.NoError(t, err)
+	for id := range hnsw.ID(200) {
+		require.Equal(t, v.Object.(value.Vectors).Links(id, 0), loaded.Object.(value.Vectors).Links(id, 0))
+	}
+}
+
+func BenchmarkReadVectorSet(b *testing.B) {
+	v := randomVectorSet(b, 50000)
+	payload := AppendPayload(nil, &v, WriterOptions{})
+	b.SetBytes(int64(len(payload)))
+	for b.Loop() {
+		if _, err := ParsePayload(payload, ReaderOptions{}); err != nil {
+			b.Fatal(err)
+		}
+	}
 }

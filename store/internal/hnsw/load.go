@@ -46,6 +46,11 @@ func (s *Set) Append(e *Element) error {
 }
 
 func (s *Set) appendValid(e *Element) {
+	for _, to := range e.Links[0] { // each neighbor's block is a cache miss
+		if to < ID(s.count) {
+			prefetchBlock(s.node(to).links)
+		}
+	}
 	id := s.appendNode(e.Name, e.Attributes, len(e.Links)-1, len(e.Links[0])+1)
 	r := s.editRecord(id)
 	clear(r[copy(r, e.Vector.Components):])
