@@ -128,9 +128,10 @@ func (s *scaling) obstacle(ctx context.Context) (temporary bool, err error) {
 }
 
 // staysSpare holds on a primary without slots that is not about to become a replica by itself, and has not just become one.
+// In a healthy cluster, a waiting node has only not noticed the repair yet.
 func staysSpare(ctx context.Context, r *remote) error {
 	info, _ := r.info(ctx, "CLUSTER", "INFO")
-	if err := formationObstacle(info, "forming", "joining"); err != nil {
+	if err := formationObstacle(info, "forming", "joining", "waiting"); err != nil {
 		return err
 	}
 	nodes, err := r.nodes(ctx)
