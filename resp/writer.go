@@ -252,7 +252,7 @@ func (w *Writer) BulkString(s string) {
 	if !w.reserve(len(s)) {
 		return
 	}
-	w.buf = redcon.AppendBulkString(w.buf, s)
+	w.buf = appendBulk(w.buf, []byte(s)) // the conversion does not copy
 }
 
 // BulkInt writes a number as a bulk string.

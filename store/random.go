@@ -7,8 +7,11 @@ func (s *Store) RandSeed() uint64 { return s.randSeed }
 
 // DrawStripe returns a slot of the stripe that holds a random key of database db. It takes no lock.
 func (s *Store) DrawStripe(db int, random uint64) (sl slot.Slot, ok bool) {
-	n := s.DBSize(db)
-	if n == 0 {
+	n, counted := s.CountedKeys(db)
+	if !counted {
+		n = s.DBSize(db)
+	}
+	if n <= 0 {
 		return 0, false
 	}
 	n = int64(random % uint64(n))

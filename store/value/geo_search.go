@@ -16,7 +16,7 @@ func (s *GeoShape) Search(z *SortedSet, fn func(member []byte, score, metres flo
 		return
 	}
 	for _, r := range ranges {
-		from := z.countScores(r.Min, false)
+		from := z.large.s.CountBefore(r.Min, nil)
 		if from == z.Len() {
 			continue
 		}

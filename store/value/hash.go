@@ -185,15 +185,21 @@ func (h HashView) Each(fn func(field, val []byte) bool) {
 	case h.timed || h.t != nil:
 		h.each(func(field, val []byte, _ int64) bool { return fn(field, val) })
 	case h.p != nil:
-		var d1, d2, field, val []byte // d1 and d2 are room for numbers, once there are some
-		for at, end := h.p.First(), h.p.End(); at != end; {
-			next := h.p.Next(at)
-			field, d1 = textOf(h.p.Get(at), d1)
-			val, d2 = textOf(h.p.Get(next), d2)
-			if !fn(field, val) {
+		var d1, d2 []byte // room for numbers, once there are some
+		for p, at := h.p, h.p.First(); at != p.End(); {
+			field, middle := p.Short(at)
+			if middle == 0 {
+				field, d1 = textOf(p.Get(at), d1)
+				middle = p.Next(at)
+			}
+			val, next := p.Short(middle)
+			if next == 0 {
+				val, d2 = textOf(p.Get(middle), d2)
+				next = p.Next(middle)
+			}
+			if at = next; !fn(field, val) {
 				return
 			}
-			at = h.p.Next(next)
 		}
 	}
 }

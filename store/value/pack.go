@@ -23,9 +23,13 @@ func CheckIntset(b []byte) (int, bool) {
 func EachInPack(b []byte, fn func([]byte) bool) {
 	p := listpack.Pack(b)
 	var digits []byte // room for numbers, once there is one
-	for at, end := p.First(), p.End(); at != end; at = p.Next(at) {
-		var text []byte
-		if text, digits = textOf(p.Get(at), digits); !fn(text) {
+	for at, end := p.First(), p.End(); at != end; {
+		text, next := p.Short(at)
+		if next == 0 {
+			text, digits = textOf(p.Get(at), digits)
+			next = p.Next(at)
+		}
+		if at = next; !fn(text) {
 			return
 		}
 	}

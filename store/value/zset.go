@@ -186,21 +186,27 @@ func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) 
 	return z.large.s.Put(member, score)
 }
 
-// insert puts a new member into the listpack at its place.
-func (z *SortedSet) insert(member []byte, score float64) {
-	// A binary search still passes every element once, but parses few scores.
-	at := z.pack.First()
+// searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member. A binary
+// search still passes the elements, but parses few scores. It starts with short steps, because many ranges are short.
+func (z *SortedSet) searchPack(from packCursor, score float64, member []byte) packCursor {
 	var tmp [20]byte
-	for left := z.pack.Len() / 2; left > 0; {
-		half := left / 2
+	before, at := from.rank, from.at
+	for n, step := z.pack.Len()/2-before, 0; n > 0; step = min(8*step+7, n) {
+		half := min(n/2, step)
 		middle := z.pack.Skip(at, 2*half)
 		next := z.pack.Next(middle)
-		if s := z.scoreAt(next); s > score || s == score && bytes.Compare(z.pack.Get(middle).Bytes(tmp[:]), member) > 0 {
-			left = half
+		if s := z.scoreAt(next); s < score || s == score && bytes.Compare(z.pack.Get(middle).Bytes(tmp[:]), member) < 0 {
+			at, before, n = z.pack.Next(next), before+half+1, n-half-1
 		} else {
-			at, left = z.pack.Next(next), left-half-1
+			n = half
 		}
 	}
+	return packCursor{before, at}
+}
+
+// insert puts a new member into the listpack at its place.
+func (z *SortedSet) insert(member []byte, score float64) {
+	at := z.searchPack(packCursor{at: z.pack.First()}, score, member).at
 	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
 		z.pack = z.pack.InsertInt(at, n)
 	} else {
@@ -319,45 +325,28 @@ type ScoreBound struct {
 
 // ScoreRange is the ranks [from, to) of the members with scores from lo to hi.
 func (z *SortedSet) ScoreRange(lo, hi ScoreBound) (from, to int) {
-	if z.large == nil {
-		from, at := z.skipScores(z.pack.First(), lo.Score, lo.Exclusive)
-		n := 0
-		switch {
-		case math.IsInf(hi.Score, 1) && !hi.Exclusive:
-			n = z.Len() - from
-		case lo.Score <= hi.Score:
-			n, _ = z.skipScores(at, hi.Score, !hi.Exclusive)
-		}
-		return from, from + n
-	}
-	from = z.countScores(lo.Score, lo.Exclusive)
+	start := z.countScores(packCursor{at: z.pack.First()}, lo.Score, lo.Exclusive)
 	if lo.Score > hi.Score {
-		return from, from
+		return start.rank, start.rank
 	}
-	return from, max(from, z.countScores(hi.Score, !hi.Exclusive))
+	return start.rank, max(start.rank, z.countScores(start, hi.Score, !hi.Exclusive).rank)
 }
 
-// countScores counts the members of a large set with scores below bound, or up to it.
-func (z *SortedSet) countScores(bound float64, upTo bool) int {
-	switch {
-	case !upTo:
-		return z.large.s.CountBefore(bound, nil)
-	case math.IsInf(bound, 1):
-		return z.large.s.Len()
-	}
-	return z.large.s.CountBefore(math.Nextafter(bound, math.Inf(1)), nil)
-}
+// packCursor is a rank and, for a listpack, the position of that member.
+type packCursor struct{ rank, at int }
 
-// skipScores is countScores for a listpack, from the member at a position on. It also returns the position after those members.
-func (z *SortedSet) skipScores(at int, bound float64, upTo bool) (n, end int) {
-	for ; at != z.pack.End(); n++ {
-		next := z.pack.Next(at)
-		if s := z.scoreAt(next); !(s < bound || upTo && s == bound) {
-			break
+// countScores returns the place after the scores below bound, or up to it. It searches a listpack only from the given place on.
+func (z *SortedSet) countScores(from packCursor, bound float64, upTo bool) packCursor {
+	if upTo {
+		if math.IsInf(bound, 1) {
+			return packCursor{z.Len(), z.pack.End()}
 		}
-		at = z.pack.Next(next)
+		bound = math.Nextafter(bound, math.Inf(1))
 	}
-	return n, at
+	if z.large == nil {
+		return z.searchPack(from, bound, nil)
+	}
+	return packCursor{rank: z.large.s.CountBefore(bound, nil)}
 }
 
 // LexBound is one end of a range of members of equal score. Least and Most are before and

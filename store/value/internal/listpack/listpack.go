@@ -198,6 +198,16 @@ func (p Pack) Get(at int) Value {
 	return Value{Int: int64(binary.LittleEndian.Uint64(b[1:]))}
 }
 
+// Short returns the element at a position and the position after it, if it is a string of up to 63 bytes. Otherwise next is 0.
+// It is cheaper than Get and Next.
+func (p Pack) Short(at int) (s []byte, next int) {
+	end := at + 1 + int(p[at]) - shortString
+	if p[at]&0xC0 != shortString {
+		return nil, 0
+	}
+	return p[at+1 : end : end], end + 1
+}
+
 // Strings puts elements from the position at on into dst, up to its length and the first one that is kept
 // as a number. It returns how many they are and the position behind them.
 //

@@ -17,9 +17,9 @@ func (p Pack) Search(at int, s []byte, skip int) (found, before int) {
 	if isNum {
 		f.low = int(byte(num))
 	}
-	for ahead := 0; ; ahead = skip + 1 {
+	for ; ; at = p.Skip(at, skip+1) {
 		var compared int
-		at, compared = p.candidate(at, f, ahead, skip)
+		at, compared = p.candidate(at, f, skip)
 		if before += compared; at < 0 {
 			return -1, before
 		}
@@ -38,38 +38,42 @@ type filter struct {
 }
 
 // candidate returns the position of the first element that passes f, or -1, and the number of elements that failed. It ignores
-// ahead elements at first, and skip elements after each failure. It calls no function, so that its variables stay in registers.
+// skip elements after each failure. It calls no function, so that its variables stay in registers.
 //
 //go:noinline
-func (p Pack) candidate(at int, f filter, ahead, skip int) (found, failed int) {
-	for uint(at) < uint(len(p)) {
+func (p Pack) candidate(at int, f filter, skip int) (found, failed int) {
+	for p = p[:p.End()]; uint(at) < uint(len(p)); failed++ {
 		switch c := int(p[at]); {
 		case uint(c-shortString) <= shortStringMax:
-			if c -= shortString; c == f.size && ahead == 0 && p[at+c] == f.last {
-				return at, failed
+			if at += c - shortString + 2; c-shortString == f.size && p[at-2] == f.last {
+				return at - f.size - 2, failed
 			}
-			at += c + 2
 		case c < shortString:
-			if c == f.low && ahead == 0 {
+			if c == f.low {
 				return at, failed
 			}
 			at += 2
-		case c == endMark:
-			return -1, failed
-		case c < 0xE0 || c > 0xF0: // a longer integer
-			if ahead == 0 && int(p[at+1]) == f.low {
+		case elementBytes[c] != 0: // a longer integer
+			if int(p[at+1]) == f.low {
 				return at, failed
 			}
 			at += int(elementBytes[c])
 		default:
 			head, size := p.longString(at)
-			if size == f.size && ahead == 0 {
+			if size == f.size {
 				return at, failed
 			}
 			at += head + size + backBytes(head+size)
 		}
-		if ahead--; ahead < 0 {
-			ahead, failed = skip, failed+1
+		for n := skip; n > 0 && uint(at) < uint(len(p)); n-- { // Skip, which is too large to be inlined
+			if c := int(p[at]); uint(c-shortString) <= shortStringMax {
+				at += c - shortString + 2
+			} else if elementBytes[c] != 0 {
+				at += int(elementBytes[c])
+			} else {
+				head, size := p.longString(at)
+				at += head + size + backBytes(head+size)
+			}
 		}
 	}
 	return -1, failed
