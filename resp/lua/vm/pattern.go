@@ -153,7 +153,13 @@ var classMasks, classBits = func() (masks [256]uint32, all uint32) {
 // span returns the first position from s on at which the result of one is not want, or the end of the source.
 func (m *matcher) span(s, p, end int, want bool) int {
 	src := m.src
-	if m.pat[p] == '%' {
+	switch m.pat[p] {
+	case '[': // each byte costs the length of the set, so the loop must be interruptible
+		for vm := m.c.th.vm; s < len(src) && m.inSet(src[s], p, end-1) == want; s++ {
+			vm.step(1)
+		}
+		return s
+	case '%':
 		class := m.pat[p+1]
 		if bit := uint32(1) << (class | 0x20 - 'a'); bit&classBits != 0 {
 			stop := bit

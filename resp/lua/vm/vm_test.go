@@ -188,6 +188,7 @@ func TestInterrupt(t *testing.T) {
 		"while true do end", "repeat until false", "for i = 1, 1e18 do end", "local function f() return f() end f()", "while true do pcall(error) end",
 		"local t = setmetatable({}, {__index = function(t, k) return t[k + 1] end}) while true do pcall(function() return t[1] end) end",
 		"local co = coroutine.wrap(function() while true do end end) co()", "for k in function() return 1 end do end", "while true do pcall(string.rep, 'x', 10) end",
+		"string.gsub(('x'):rep(1e4), '[ab]', '')", "string.find(('x'):rep(1e4), '[^ab]*')", // a set can be as long as the source
 	} {
 		m := vm.New(0)
 		asked := 0
