@@ -6,6 +6,7 @@ import "github.com/sextantdb/sextant/store/arena"
 // emptied slabs back. more: there is more worth moving. While a stripe has detached tables,
 // whose blocks no lookup finds, it waits for Reclaim.
 func (t *Txn) Defrag(budget int) (moved int, more bool) {
+	t.rearranging()
 	t.settle()
 	t.eachStripe(func(st *stripe) {
 		if st.garbage != nil {

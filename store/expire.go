@@ -123,6 +123,7 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 	if t.view != ViewPrimary {
 		return 0, false
 	}
+	t.rearranging()
 	t.eachStripe(func(st *stripe) {
 		if st.nextExpire.Load() >= t.now {
 			return
@@ -202,7 +203,7 @@ func (t *Txn) expireSegment(st *stripe, space int, tab *table) (deleted, looked 
 
 // expire deletes the key at p, whose time has come, and notes it.
 func (t *Txn) expire(p *place) {
-	t.reading = false
+	t.mutated = true
 	t.notes = append(t.notes, note{db: t.dbOf(p.space), from: len(t.noteBytes), n: len(entryKey(p.b))})
 	t.noteBytes = append(t.noteBytes, entryKey(p.b)...)
 	p.st.expired.Add(1)

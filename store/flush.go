@@ -11,6 +11,7 @@ import (
 // O(slots); Reclaim frees them. REQUIRES: BeginAll.
 func (t *Txn) FlushDB(db int) (n int64) {
 	t.requireAll()
+	t.rearranging()
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	t.eachStripe(func(st *stripe) {
@@ -44,6 +45,7 @@ func (t *Txn) FlushAll() (n int64) {
 // DropSlot removes every key of slot sl in every database, O(databases) but for keys under
 // WATCH; Reclaim frees them.
 func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
+	t.rearranging()
 	st := &t.s.stripes[sl&t.s.stripeMask]
 	for rec := range st.watches.All() {
 		if slot.OfString(rec.key)&t.s.slotMask == sl {
@@ -137,6 +139,7 @@ func (t *Txn) ReclaimNow() {
 }
 
 func (t *Txn) reclaim(budget int, background bool) (left int64) {
+	t.rearranging()
 	t.eachStripe(func(st *stripe) {
 		kept := st.garbage[:0]
 		for _, tab := range st.garbage {

@@ -32,6 +32,16 @@ func (s *Store) Hide(slots slot.Set) {
 	}
 }
 
+// hiddenCountsStale reports whether Hide has left the hidden counts of a held stripe to End.
+func (t *Txn) hiddenCountsStale() (stale bool) {
+	now := t.s.hiddenSlots.Load()
+	if t.only != nil {
+		return t.only.hidden != now
+	}
+	t.eachStripe(func(st *stripe) { stale = stale || st.hidden != now })
+	return stale
+}
+
 // recountHidden moves the counts of the slots that were hidden or revealed since its last call. REQUIRES: the stripe's lock.
 func (s *Store) recountHidden(st *stripe) {
 	was, now := st.hidden, s.hiddenSlots.Load()

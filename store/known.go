@@ -14,8 +14,7 @@ func (k *KnownKey) Is(key []byte) bool {
 }
 
 // Know tells the Txn the spot of a key that will be looked up, so that it is not computed again. The key is recognized by its
-// address. REQUIRES: until End, Forget or the next Know, key's bytes are unchanged and the keyspace is changed only through methods
-// that take a key.
+// address. REQUIRES: key's bytes are unchanged until End, Forget or the next Know.
 func (t *Txn) Know(key []byte, spot Spot) {
 	t.known, t.knownLen, t.knownSpot, t.located = unsafe.SliceData(key), len(key), spot, false
 }
@@ -25,6 +24,9 @@ func (t *Txn) Forget() { t.known, t.knownLen, t.located = nil, -1, false }
 
 // KnowAll is Know for several keys, in the order in which they will probably be looked up. REQUIRES: keys is unchanged until End.
 func (t *Txn) KnowAll(keys []KnownKey) { t.upcoming, t.nextKnown = keys, 0 }
+
+// rearranging must be called before entries are moved, removed or freed other than through find.
+func (t *Txn) rearranging() { t.located, t.mutated = false, true }
 
 func (t *Txn) knows(key []byte) bool {
 	return len(key) == t.knownLen && unsafe.SliceData(key) == t.known

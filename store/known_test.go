@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // One store is told the keys and expects reads, and the other is not. They must not differ in results or in accounting.
@@ -54,4 +56,91 @@ func TestHintsChangeNoResult(t *testing.T) {
 	for seed := range uint64(20000) {
 		require.Equal(t, run(plain, seed), run(hinted, seed), "seed %d", seed)
 	}
+}
+
+func TestLookupOfAKnownKeyAfterAChangeThatNamesNoKey(t *testing.T) {
+	key := b("k")
+	for name, remove := range map[string]func(x *store.Txn){
+		"FlushDB":      func(x *store.Txn) { x.FlushDB(0) },
+		"DropSlot":     func(x *store.Txn) { x.DropSlot(slot.Of(key)) },
+		"ActiveExpire": func(x *store.Txn) { x.Advance(t0 + 2); x.ActiveExpire(100); x.SetView(store.ViewStream) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := open(t)
+			all(s, t0, func(x *store.Txn) {
+				x.Know(key, s.SpotOf(key))
+				x.SetString(key, b("v"), t0+1)
+				require.True(t, x.Touch(key))
+				remove(x)
+				require.False(t, x.Touch(key))
+			})
+		})
+	}
+}
+
+func TestLookupOfAKnownKeyAfterDefrag(t *testing.T) {
+	const keys, keepEvery = 20000, 100
+	name := func(i int) []byte { return fmt.Appendf(nil, "{t}%05d", i) }
+	s := open(t)
+	all(s, t0, func(x *store.Txn) {
+		for i := range keys {
+			x.SetString(name(i), b(strings.Repeat("v", 200)), store.NoExpire)
+		}
+		for i := range keys {
+			if i%keepEvery != 0 {
+				x.Delete(name(i))
+			}
+		}
+		key := name(keys / 2)
+		x.Know(key, s.SpotOf(key))
+		before, _ := x.Lookup(key, 0)
+		for more := true; more; {
+			_, more = x.Defrag(keys)
+		}
+		known, _ := x.Lookup(key, 0)
+		searched, _ := x.Lookup(name(keys/2), 0)
+		require.True(t, before != searched, "the entry has not moved")
+		require.True(t, known == searched, "the lookup returned the old entry")
+	})
+}
+
+func TestReaderUpdatesTheCountsOfSlotsHiddenMeanwhile(t *testing.T) {
+	s, key := open(t), b("k")
+	all(s, t0, func(x *store.Txn) { x.SetString(key, b("v"), store.NoExpire) })
+	var x store.Txn
+	x.Begin(s, t0, slot.Of(key))
+	x.ExpectReads()
+	var hidden slot.Set
+	hidden.Add(slot.Of(key))
+	s.Hide(hidden)
+	x.End()
+	keys, _ := s.VisibleCounts(0)
+	require.Zero(t, keys)
+}
+
+func TestExpiryBeforeExpectReadsIsCounted(t *testing.T) {
+	s, key := open(t), b("k")
+	all(s, t0, func(x *store.Txn) { x.SetString(key, b("v"), t0+1) })
+	all(s, t0+2, func(x *store.Txn) {
+		require.False(t, x.Exists(key))
+		x.ExpectReads()
+	})
+	keys, _ := s.CountedKeys(0)
+	require.Zero(t, keys)
+}
+
+// Only the race detector can fail this test.
+func TestReaderWithoutStripesDoesNotRaceWithCut(t *testing.T) {
+	s := open(t)
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		var x store.Txn
+		x.Begin(s, t0)
+		x.ExpectReads()
+		x.End()
+	})
+	var sn *store.Snapshot
+	all(s, t0, func(x *store.Txn) { sn = x.Cut(nil) })
+	reader.Wait()
+	sn.Abort()
 }

@@ -31,7 +31,7 @@ func (t *Txn) updateTotals() {
 	if keys != 0 {
 		t.s.totals.keys.Add(keys)
 	}
-	if (t.only != nil || t.held != [len(t.held)]uint64{}) && t.s.snap != nil {
+	if t.holdsAny() && t.s.snap != nil {
 		t.updateRetained(used != 0 || t.dirty != 0)
 	}
 }

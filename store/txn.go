@@ -48,7 +48,8 @@ type Txn struct {
 	located bool
 
 	borrowed bool // see Borrow
-	reading  bool // ExpectReads was called, and nothing has changed since
+	reading  bool // see ExpectReads
+	mutated  bool // memory or key counts may have changed since Begin
 
 	hits, misses, dirty int64
 
@@ -243,7 +244,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	}
 	t.s, t.now, t.open = s, nowMs, true
 	t.view = ViewPrimary
-	t.dirty, t.reading = 0, false
+	t.dirty, t.reading, t.mutated = 0, false, false
 	t.held, t.only = [MaxStripes / 64]uint64{}, nil
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
@@ -340,7 +341,7 @@ func (t *Txn) eachStripe(fn func(*stripe)) {
 // End unlocks. Everything got from the Txn becomes invalid but the notes (Expired,
 // Touched, Dirty), which stay until the next Begin.
 func (t *Txn) End() {
-	if !t.reading || t.dirty != 0 || len(t.edits) > 0 {
+	if !t.reading || t.mutated || t.dirty != 0 || t.hiddenCountsStale() {
 		t.account()
 	}
 	if st := t.only; st != nil {
@@ -363,8 +364,11 @@ func (t *Txn) End() {
 	t.open = false
 }
 
-// ExpectReads lets End skip the memory accounting, unless a key changes or expires. REQUIRES: nothing has changed yet.
-func (t *Txn) ExpectReads() { t.reading = t.s.snap == nil }
+// ExpectReads lets End skip the memory accounting, unless the transaction changes or expires a key.
+func (t *Txn) ExpectReads() { t.reading = t.holdsAny() && t.s.snap == nil }
+
+// holdsAny reports whether a stripe is held, without which Store.snap must not be read.
+func (t *Txn) holdsAny() bool { return t.only != nil || t.held != [len(t.held)]uint64{} }
 
 // account publishes what the transaction has changed in memory and key counts.
 func (t *Txn) account() {

@@ -22,7 +22,7 @@ func (t *Txn) changing(p *place) {
 // changed tells who must know that key, which is p's, has changed.
 func (t *Txn) changed(p *place, key []byte) {
 	t.dirty++
-	t.reading = false
+	t.mutated = true
 	if t.s.evictionNow().policy.lrm() {
 		t.stampModified(p, key)
 	}
@@ -284,6 +284,7 @@ func (t *Txn) Amend(key []byte) (value.Object, bool) {
 }
 
 func (t *Txn) amend(p *place) value.Object {
+	t.mutated = true
 	t.changing(p)
 	off, _ := inlineAt(p.b)
 	h := get32(p.b, off)
