@@ -98,6 +98,7 @@ func (a *Applier) Ahead(next [][][]byte) {
 	w.nowMs, w.ended = a.clock(), 0
 	a.next, a.notes, a.at = next, a.notes[:0], 0
 	w.prefetch.begin()
+	clear(w.hashed[:]) // its keys keep earlier requests alive
 	warm := d.store.UsedBytes() > warmFrom
 	for _, argv := range next {
 		var note server.Note
