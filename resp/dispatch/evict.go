@@ -18,6 +18,10 @@ const (
 	compactEvery = 32 << 10
 	compactSteps = 16
 	compactBurst = 8 << 20 // the most evicted bytes that one call compacts for
+
+	// scriptWaitMaxNs bounds a worker's wait for a script that holds deleted data. It is the default busy-reply-threshold, so it
+	// matters where that is 0 or higher.
+	scriptWaitMaxNs = 5e9
 )
 
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
@@ -92,19 +96,27 @@ func (w *worker) evictDownTo(limit int64) bool {
 			return true
 		}
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
-		switch freed, locked := w.reclaim(); {
+		freed, locked := w.reclaim()
+		if !locked {
+			k.scriptWaitNs = 0
+		}
+		switch {
 		case freed:
 			if k.short = outOfTime(); k.short {
 				return true
 			}
 			tries = 0
 			continue
+		case locked && k.scriptWaitNs >= scriptWaitMaxNs: // refuse writes, so that the loop can serve other commands
+			return false
 		case locked:
 			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
 			if d.store.UsedBytes()+d.other() <= ceiling || w.within || Gate(d.gates.Load())&(GateBusy|GatePause) != 0 {
 				return true
 			}
+			began := d.clock()
 			time.Sleep(backoff) // a script does not signal its end
+			k.scriptWaitNs += d.clock() - began
 			backoff = min(2*backoff, lockWaitMost)
 			continue
 		}

@@ -2,12 +2,15 @@ package dispatch_test
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -80,31 +83,38 @@ func TestLargeValueIsEvictedInStepsAndSparesOtherKeys(t *testing.T) {
 	}
 }
 
-func TestDeletedDataInAScriptsStripeIsFreedBeforeKeysAreEvicted(t *testing.T) {
+// stallOnDeletedData starts a script that holds the stripe of a large deleted value, and lowers maxmemory to excess bytes below the
+// memory in use. release ends the script.
+func stallOnDeletedData(r *rig, runner *dialed, excess int64) (release func()) {
 	const large = "{a}large"
-	require.NotZero(t, slot.OfString(large)%2, "the stripe must belong to the stalled loop, so that housekeeping does not free it")
-	for name, excess := range map[string]int64{"a small excess is tolerated": 100 << 10, "a large excess waits": 8 << 20} {
+	require.NotZero(r.t, slot.OfString(large)%2, "the stripe must belong to the stalled loop, so that housekeeping does not free it")
+	o, element := value.NewLargeList(), make([]byte, 8200)
+	list := value.ListOf(nil, o)
+	for range 5000 {
+		list.Push(element, false, value.UsualLimits())
+	}
+	var held store.Txn // stands for the locks of the script
+	held.Begin(r.s, 0, slot.OfString(large))
+	held.SetObject([]byte(large), o, store.NoExpire)
+	held.End()
+	runner.send("RUNSTALL other")
+	end := <-r.stall
+	held.Begin(r.s, 0, slot.OfString(large))
+	held.Delete([]byte(large))
+	held.End()
+	held.Begin(r.s, 0, slot.OfString(large))
+	require.Greater(r.t, r.s.UsedBytes(), excess, "maxmemory must be positive")
+	r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - excess, Policy: store.AllKeysLRU, Samples: 5})
+	return sync.OnceFunc(func() { held.End(); end <- func() {} })
+}
+
+func TestDeletedDataInAScriptsStripeIsFreedBeforeKeysAreEvicted(t *testing.T) {
+	for name, excess := range map[string]int64{"a small excess is tolerated": 100 << 10, "a large excess waits": 4 << 20} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, nil, nil)
 			writer, runner := r.dial(), r.dial() // on two loops
-			o, element := value.NewLargeList(), make([]byte, 8200)
-			list := value.ListOf(nil, o)
-			for range 5000 {
-				list.Push(element, false, value.UsualLimits())
-			}
 			writer.send("SET live 1").want("+OK")
-			var held store.Txn // stands for the locks of the script
-			held.Begin(r.s, 0, slot.OfString(large))
-			held.SetObject([]byte(large), o, store.NoExpire)
-			held.End()
-			runner.send("RUNSTALL other")
-			end := <-r.stall
-			held.Begin(r.s, 0, slot.OfString(large))
-			held.Delete([]byte(large))
-			held.End()
-			held.Begin(r.s, 0, slot.OfString(large))
-			r.d.SetMemory(dispatch.Memory{MaxBytes: r.s.UsedBytes() - excess, Policy: store.AllKeysLRU, Samples: 5})
-			release := sync.OnceFunc(func() { held.End(); end <- func() {} })
+			release := stallOnDeletedData(r, runner, excess)
 			defer release()
 			if excess < 1<<20 {
 				writer.send("SET b 1").want("+OK")
@@ -117,4 +127,23 @@ func TestDeletedDataInAScriptsStripeIsFreedBeforeKeysAreEvicted(t *testing.T) {
 			writer.send("EXISTS live").want(":1")
 		})
 	}
+}
+
+// With busy-reply-threshold 0, a script never closes GateBusy.
+func TestEvictionStopsWaitingForAnEndlessScript(t *testing.T) {
+	start := time.Now()
+	r := newRigWithClock(t, nil, nil, func() int64 { return 200 * int64(time.Since(start)) })
+	writer, runner := r.dial(), r.dial() // on two loops
+	writer.send("SET live 1").want("+OK")
+	release := stallOnDeletedData(r, runner, 4<<20)
+	defer release()
+	// A tick raises the ceiling to the memory in use, which admits one more write.
+	for reply := ""; !strings.HasPrefix(reply, "-"); reply = writer.last {
+		writer.send("SET b" + strconv.Itoa(int(r.s.TotalKeys())) + "{live} 1").read(len("+OK\r\n"))
+	}
+	writer.want(("-" + string(resp.ErrOOM))[len(writer.last):])
+	writer.send("SET c 1", "GET live").want("-"+string(resp.ErrOOM), "$1", "1")
+	release()
+	runner.want("+OK")
+	writer.send("SET c 1", "EXISTS live").want("+OK", ":1")
 }

@@ -45,6 +45,7 @@ type keeper struct {
 	largeAllocs   int64 // Store.LargeAllocations at the last tick
 	residentUntil int64 // see residentNs
 	level         int64 // memory in use after the last eviction or at the last tick
+	scriptWaitNs  int64 // how long eviction has waited for a script without freeing anything
 	evicted       int64 // bytes evicted since compactAfterEviction last worked
 	compacted     int   // the stripe that it worked on
 	evictor       store.Evictor
@@ -69,6 +70,9 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if tick {
 		w.keeper.level = d.store.UsedBytes() + d.other()
+		if !d.store.AnyReclaimable() {
+			w.keeper.scriptWaitNs = 0
+		}
 		w.keeper.large = d.worthPrefetching()
 		w.ctx.Effects.Shrink()
 		w.spare.Shrink()
