@@ -32,10 +32,11 @@ var families = []family{
 		cheap: []string{
 			"EXISTS {t}s$i", "TYPE {t}s$i", "TOUCH {t}s$i", "TTL {t}s$i", "PTTL {t}s$i", "EXPIRETIME {t}s$i", "PEXPIRETIME {t}s$i", "OBJECT ENCODING {t}s$i",
 			"EXPIRE {t}s$i 9999", "PEXPIRE {t}s$i 9999999", "EXPIREAT {t}s$i " + far, "PEXPIREAT {t}s$i " + far + "000", "PERSIST {t}s$i; EXPIRE {t}s$i 9999",
-			"DEL {t}s$i; SET {t}s$i $v", "UNLINK {t}s$i; SET {t}s$i $v", "RENAME and RENAMENX: RENAME {t}s$i {t}x; RENAMENX {t}x {t}s$i",
+			"DEL {t}s$i; SET {t}s$i $v", "UNLINK {t}s$i; SET {t}s$i $v",
 			"RANDOMKEY", "DBSIZE", "SCAN 0", "CLUSTERSCAN 0-{t}-0", "SCAN MATCH: SCAN 0 MATCH *77* COUNT 100",
 		},
-		linear: []string{"KEYS *77*"},
+		ordered: []string{"RENAME and RENAMENX: RENAME {t}s$i {t}x; RENAMENX {t}x {t}s$i"},
+		linear:  []string{"KEYS *77*"},
 	},
 	{
 		kind: "Bitmaps", small: 64, large: 256 << 10, noun: "B",

@@ -51,7 +51,7 @@ type family struct {
 	sizeIsBytes  bool
 	noun         string // what size counts
 	// Units in cheap cost about the same at both sizes, so they are always pipelined. Those in linear are pipelined when small.
-	// Those in ordered come from one client, because $s must rise.
+	// Those in ordered come from one client, because $s must rise or because they fail if event loops interleave them.
 	cheap, linear, ordered []string
 }
 
