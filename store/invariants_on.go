@@ -4,6 +4,7 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -27,9 +28,10 @@ func (t *Txn) requireAll() {
 // checkEvery is how many Ends go by between two looks at everything in a stripe.
 const checkEvery = 4096
 
-// checkStripe checks a stripe now and then.
+// checkStripe checks a stripe now and then. It must not draw from the stripe's generator: background tasks also end
+// transactions, so their timing would change the results of a seeded store.
 func (t *Txn) checkStripe(st *stripe) {
-	if st.random(checkEvery) == 0 {
+	if rand.N(checkEvery) == 0 {
 		t.s.checkLocked(st)
 	}
 }
