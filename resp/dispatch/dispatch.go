@@ -33,7 +33,7 @@ type Options struct {
 	Unconfirmed func(db int, key []byte) bool
 	// Loops is the number of event loops that will call Command.
 	Loops int
-	// Clock returns nanoseconds that only go up, for durations. nil: the system's.
+	// Clock returns nanoseconds, for durations. It may step back by microseconds. nil: the clock that DefaultClockName names.
 	Clock func() int64
 	// NowMs is the time of day in Unix milliseconds, for what is run behind a call and cannot know
 	// how long that took. nil: the system's.
@@ -168,6 +168,9 @@ type Stats struct {
 	BlockingKeys        stat.Level // total_blocking_keys: keys that clients wait for
 	BlockingKeysOnNoKey stat.Level // total_blocking_keys_on_nokey: of them, keys whose end is waited for
 }
+
+// DefaultClockName describes the clock that times commands unless Options.Clock is set.
+func DefaultClockName() string { return fastclock.Name() }
 
 // New returns a Dispatcher that lets everything in; see SetAdmission.
 func New(o Options) *Dispatcher {

@@ -32,6 +32,14 @@ type Clock struct {
 	anchor atomic.Pointer[anchor]
 }
 
+// Name describes the source of a Clock's readings on this machine.
+func Name() string {
+	if hasCounter {
+		return "X86 TSC corrected by POSIX clock_gettime"
+	}
+	return "POSIX clock_gettime"
+}
+
 // New returns a clock that starts at 0.
 func New() *Clock {
 	c := &Clock{start: time.Now()}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -29,7 +30,7 @@ func (f *Frontend) registerServer(s *stat.Section, deadlineMs func() int64) {
 	_ = unix.Uname(&u)
 	s.Constant("os", fmt.Sprintf("%s %s %s", unix.ByteSliceToString(u.Sysname[:]), unix.ByteSliceToString(u.Release[:]), unix.ByteSliceToString(u.Machine[:])))
 	s.Constant("arch_bits", strconv.Itoa(strconv.IntSize))
-	s.Constant("monotonic_clock", "POSIX clock_gettime")
+	s.Constant("monotonic_clock", dispatch.DefaultClockName())
 	poller := "go-netpoll"
 	if runtime.GOOS == "linux" {
 		poller = "epoll"
