@@ -237,11 +237,10 @@ func (f family) change(c *command.Ctx, key []byte, e store.Entry, found bool) ed
 	var o value.Object
 	enc := value.Listpack
 	if found {
-		if enc, o = e.Encoding(), e.Object(); o != nil {
-			o = c.Txn.EditEntry(e, key)
-		} else {
-			payload = e.Payload()
-		}
+		enc, payload, o = e.Content()
+	}
+	if o != nil {
+		o = c.Txn.EditEntry(e, key)
 	}
 	return edit{HashEdit: value.EditHash(enc, payload, o, c.FieldTime(), c.Scratch, f.Limits()), found: found}
 }

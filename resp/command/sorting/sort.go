@@ -203,7 +203,7 @@ func (s *call) read(e store.Entry, from, to int) []element {
 			add(it.Element())
 		}
 	case value.Set:
-		set, i := value.SetOf(e.Encoding(), e.Payload(), e.Object()), 0
+		set, i := value.SetOf(e.Content()), 0
 		set.Each(func(member []byte) bool {
 			if i >= from && i < to {
 				add(member)

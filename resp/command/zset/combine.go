@@ -138,7 +138,7 @@ func (co *combination) parse(c *command.Ctx, at int, w wants) bool {
 		case e.Type() == value.ZSet:
 			s.z, s.isZSet = value.ZSetOf(e.Payload(), e.Object()), true
 		case e.Type() == value.Set:
-			s.set = value.SetOf(e.Encoding(), e.Payload(), e.Object())
+			s.set = value.SetOf(e.Content())
 		default:
 			c.Fail(resp.ErrWrongType)
 			return false
