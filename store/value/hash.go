@@ -100,20 +100,32 @@ func (h *HashView) due() bool { return (h.timed || h.t != nil) && h.now != 0 && 
 // Compact reports whether the hash is one byte string: walking through it all is nothing then.
 func (h HashView) Compact() bool { return h.t == nil }
 
+// HashPlace is the result of Lookup. It holds for an edit of the hash too, until the hash changes.
+type HashPlace struct {
+	Value []byte
+	Found bool
+	at    int // of the field in a listpack, even if it has expired, or -1
+}
+
+// Lookup is Get for a following SetAt, which need not search a listpack again.
+func (h HashView) Lookup(field, scratch []byte) (p HashPlace) {
+	if h.t != nil {
+		if v, at, ok := h.t.get(field); !h.gone(at) {
+			p.Value, p.Found = v, ok
+		}
+		return p
+	}
+	if p.at = h.findAny(field); p.at >= 0 && !h.gone(h.timeAt(p.at)) {
+		p.Value, p.Found = h.p.Get(h.p.Next(p.at)).Bytes(scratch), true
+	}
+	return p
+}
+
 // Get is the value of a field, in scratch (20 bytes) if it is kept as a number, and whether
 // there is such a field.
 func (h HashView) Get(field, scratch []byte) ([]byte, bool) {
-	if h.t != nil {
-		v, at, ok := h.t.get(field)
-		if h.gone(at) {
-			return nil, false
-		}
-		return v, ok
-	}
-	if at := h.find(field); at >= 0 {
-		return h.p.Get(h.p.Next(at)).Bytes(scratch), true
-	}
-	return nil, false
+	p := h.Lookup(field, scratch)
+	return p.Value, p.Found
 }
 
 // Has reports whether there is such a field.
@@ -324,6 +336,15 @@ func (e *HashEdit) Set(field, val []byte) bool {
 
 // SetKeeping is Set for a field that goes on expiring when it would have.
 func (e *HashEdit) SetKeeping(field, val []byte) bool {
+	var p HashPlace
+	if e.t == nil {
+		p.at = e.findAny(field)
+	}
+	return e.SetAt(p, field, val)
+}
+
+// SetAt is SetKeeping for the result of Lookup(field).
+func (e *HashEdit) SetAt(p HashPlace, field, val []byte) bool {
 	if e.t == nil {
 		e.packedTable = e.packedTable || max(len(field), len(val)) > e.limits.HashValue
 		if size := len(field) + len(val); len(e.p)+size > packMax || e.packedTable && !e.limits.fitsPackedTable(1, size) {
@@ -338,7 +359,7 @@ func (e *HashEdit) SetKeeping(field, val []byte) bool {
 		}
 		return e.t.set(field, val)
 	}
-	if at := e.findAny(field); at >= 0 {
+	if at := p.at; at >= 0 {
 		if !e.gone(e.timeAt(at)) {
 			if e.p = e.p.Replace(e.p.Next(at), val); e.overfullPackedTable() {
 				e.convert()

@@ -128,14 +128,8 @@ func (z *SortedSet) Len() int {
 
 // Score finds a member.
 func (z *SortedSet) Score(member []byte) (float64, bool) {
-	if z.large != nil {
-		return z.large.s.Score(member)
-	}
-	at := z.pack.Find(z.pack.First(), member, 1)
-	if at < 0 {
-		return 0, false
-	}
-	return z.scoreAt(z.pack.Next(at)), true
+	p := z.Lookup(member)
+	return p.Score, p.Found
 }
 
 // Has reports whether member is in the set.
@@ -165,25 +159,56 @@ func parsePackScore(b []byte) (float64, bool) {
 	return f, err == nil && !math.IsNaN(f)
 }
 
+// ZSetPlace is the result of Lookup. It holds for a copy of the set too, until either changes.
+type ZSetPlace struct {
+	Score  float64
+	Found  bool
+	cursor packCursor
+}
+
+// Lookup finds a member for a following PutAt or RemoveAt, which need not search a listpack again.
+func (z *SortedSet) Lookup(member []byte) (p ZSetPlace) {
+	if z.large != nil {
+		p.Score, p.Found = z.large.s.Score(member)
+		return p
+	}
+	if at, rank := z.pack.Search(z.pack.First(), member, 1); at >= 0 {
+		p = ZSetPlace{z.scoreAt(z.pack.Next(at)), true, packCursor{rank, at}}
+	}
+	return p
+}
+
 // Put gives member a score, adding it if it is new, and becomes large when the limits say so.
 // It reports whether the member was there. REQUIRES: score is not NaN; a payload is a copy.
 func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) {
-	if z.large == nil {
-		at := z.pack.Find(z.pack.First(), member, 1)
-		switch {
-		case at >= 0:
-			if z.scoreAt(z.pack.Next(at)) != score {
-				z.pack = z.pack.Delete(at, 2)
-				z.insert(member, score)
-			}
-			return true
-		case z.fitsPack(member, l):
-			z.insert(member, score)
-			return false
-		}
+	if z.large != nil {
+		return z.large.s.Put(member, score)
+	}
+	p := z.Lookup(member)
+	z.PutAt(p, member, score, l)
+	return p.Found
+}
+
+// PutAt is Put for the result of Lookup(member).
+func (z *SortedSet) PutAt(p ZSetPlace, member []byte, score float64, l *Limits) {
+	if z.large == nil && !p.Found && !z.fitsPack(member, l) {
 		z.Grow()
 	}
-	return z.large.s.Put(member, score)
+	if z.large != nil {
+		z.large.s.Put(member, score)
+		return
+	}
+	from := packCursor{at: z.pack.First()}
+	if p.Found {
+		if p.Score == score {
+			return
+		}
+		z.pack = z.pack.Delete(p.cursor.at, 2)
+		if p.Score < score {
+			from = p.cursor
+		}
+	}
+	z.insert(from, member, score)
 }
 
 // searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member. A binary
@@ -204,9 +229,9 @@ func (z *SortedSet) searchPack(from packCursor, score float64, member []byte) pa
 	return packCursor{before, at}
 }
 
-// insert puts a new member into the listpack at its place.
-func (z *SortedSet) insert(member []byte, score float64) {
-	at := z.searchPack(packCursor{at: z.pack.First()}, score, member).at
+// insert puts a new member into the listpack at its place, which is not before from.
+func (z *SortedSet) insert(from packCursor, member []byte, score float64) {
+	at := z.searchPack(from, score, member).at
 	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
 		z.pack = z.pack.InsertInt(at, n)
 	} else {
@@ -288,11 +313,20 @@ func (z *SortedSet) Remove(member []byte) bool {
 		_, ok := z.large.s.Remove(member)
 		return ok
 	}
-	at := z.pack.Find(z.pack.First(), member, 1)
-	if at >= 0 {
-		z.pack = z.pack.Delete(at, 2)
+	p := z.Lookup(member)
+	if p.Found {
+		z.RemoveAt(p, member)
 	}
-	return at >= 0
+	return p.Found
+}
+
+// RemoveAt is Remove for the result of Lookup(member). REQUIRES: p.Found.
+func (z *SortedSet) RemoveAt(p ZSetPlace, member []byte) {
+	if z.large != nil {
+		z.large.s.Remove(member)
+		return
+	}
+	z.pack = z.pack.Delete(p.cursor.at, 2)
 }
 
 // RemoveRange takes out the members of ranks from to to-1. REQUIRES: 0 <= from <= to <= Len.
@@ -310,11 +344,8 @@ func (z *SortedSet) Rank(member []byte) (int, float64, bool) {
 	if z.large != nil {
 		return z.large.s.Rank(member)
 	}
-	at, rank := z.pack.Search(z.pack.First(), member, 1)
-	if at < 0 {
-		return 0, 0, false
-	}
-	return rank, z.scoreAt(z.pack.Next(at)), true
+	p := z.Lookup(member)
+	return p.cursor.rank, p.Score, p.Found
 }
 
 // ScoreBound is one end of a range of scores: at Score, which an exclusive bound leaves out.

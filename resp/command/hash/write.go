@@ -104,8 +104,9 @@ func (f family) hincrby(c *command.Ctx) {
 	}
 	var digits [20]byte
 	n := int64(0)
-	if old, is := h.Get(field, digits[:]); is {
-		if n, ok = value.ParseInt(old); !ok {
+	place := h.Lookup(field, digits[:])
+	if place.Found {
+		if n, ok = value.ParseInt(place.Value); !ok {
 			c.Fail(resp.ErrHashNotInteger)
 			return
 		}
@@ -116,7 +117,7 @@ func (f family) hincrby(c *command.Ctx) {
 		return
 	}
 	e := f.change(c, key, entry, found)
-	e.SetKeeping(field, strconv.AppendInt(digits[:0], sum, 10))
+	e.SetAt(place, field, strconv.AppendInt(digits[:0], sum, 10))
 	save(c, key, &e)
 	c.NotifyFields("hincrby", key, field)
 	c.Out.Int(sum)
@@ -141,8 +142,9 @@ func (f family) hincrbyfloat(c *command.Ctx) {
 	}
 	var digits [20]byte
 	var n value.Float
-	if old, is := h.Get(field, digits[:]); is {
-		if n, ok = value.ParseFloat(old); !ok {
+	place := h.Lookup(field, digits[:])
+	if place.Found {
+		if n, ok = value.ParseFloat(place.Value); !ok {
 			c.Fail(resp.ErrHashNotFloat)
 			return
 		}
@@ -154,7 +156,7 @@ func (f family) hincrbyfloat(c *command.Ctx) {
 	}
 	text := sum.AppendTo(nil)
 	e := f.change(c, key, entry, found)
-	e.SetKeeping(field, text)
+	e.SetAt(place, field, text)
 	save(c, key, &e)
 	c.NotifyFields("hincrbyfloat", key, field)
 	c.Out.Bulk(text)

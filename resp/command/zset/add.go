@@ -92,7 +92,8 @@ func (f family) add(c *command.Ctx, o addOptions, pairs [][]byte) {
 	}
 	for i, score := range scores {
 		member := pairs[2*i+1]
-		old, exists := ed.z.Score(member)
+		place := ed.z.Lookup(member)
+		old, exists := place.Score, place.Found
 		if exists && o.nx || !exists && o.xx {
 			continue
 		}
@@ -117,7 +118,7 @@ func (f family) add(c *command.Ctx, o addOptions, pairs [][]byte) {
 			continue
 		}
 		ed.begin()
-		ed.z.Put(member, score, l)
+		ed.z.PutAt(place, member, score, l)
 	}
 	ed.end()
 	if added+updated > 0 {
@@ -150,9 +151,9 @@ func (f family) zrem(c *command.Ctx) {
 	n := int64(0)
 	if ed.found {
 		for _, member := range c.Argv[2:] {
-			if ed.z.Has(member) {
+			if place := ed.z.Lookup(member); place.Found {
 				ed.begin()
-				ed.z.Remove(member)
+				ed.z.RemoveAt(place, member)
 				n++
 			}
 			if ed.z.Len() == 0 {
