@@ -297,25 +297,9 @@ func (s *call) compare(all []element, a, b int) (n int) {
 	return cmp.Or(n, a-b)
 }
 
-// sharedPrefix is the length of the prefix that all ALPHA weights have in common. The sort key starts after it.
-func sharedPrefix(all []element) int {
-	if len(all) == 0 {
-		return 0
-	}
-	prefix := all[0].by
-	for i := 1; i < len(all) && len(prefix) > 0; i++ {
-		by, n := all[i].by, 0
-		for n < min(len(prefix), len(by)) && prefix[n] == by[n] {
-			n++
-		}
-		prefix = prefix[:n]
-	}
-	return len(prefix)
-}
-
 // ordered returns the elements in the order that the call wants, as far as LIMIT leaves them.
 func (s *call) ordered(all []element) []element {
-	skip := sharedPrefix(all)
+	skip := keysort.SharedPrefix(len(all), func(i int) []byte { return all[i].by })
 	s.sorter.Reset(len(all))
 	for i := range all {
 		key := keysort.FloatKey(all[i].weight)

@@ -125,7 +125,7 @@ func (r *result) sorted() []keysort.Item {
 			r.sorter.Add(keysort.FloatKey(e.score), i)
 		}
 	}
-	return r.sorter.First(r.len(), func(a, b int) int { return bytes.Compare(r.member(a), r.member(b)) })
+	return r.sorter.AllByText(r.member)
 }
 
 func (r *result) reply(c *command.Ctx, withScores bool) {

@@ -3,6 +3,7 @@
 package keysort
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -38,6 +39,27 @@ func PrefixKey(b []byte) uint64 {
 	return key
 }
 
+// SharedPrefix returns the length of the prefix that n texts have in common. Their PrefixKey should start after it.
+func SharedPrefix(n int, text func(i int) []byte) int {
+	if n == 0 {
+		return 0
+	}
+	prefix := text(0)
+	for i := 1; i < n && len(prefix) > 0; i++ {
+		if other := text(i); !bytes.HasPrefix(other, prefix) {
+			prefix = prefix[:commonBytes(prefix, other)]
+		}
+	}
+	return len(prefix)
+}
+
+func commonBytes(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
 // Sorter holds the items to sort. It can be reused to avoid allocations.
 type Sorter struct {
 	items, spare []Item
@@ -56,12 +78,34 @@ func (s *Sorter) First(n int, compare func(a, b int) int) []Item {
 	return s.items[:n]
 }
 
+// AllByText returns all items in the order of their keys, and items with equal keys in the order of their texts. The items are
+// valid until Reset, but their keys are not.
+func (s *Sorter) AllByText(text func(index int) []byte) []Item {
+	s.sort(s.items, len(s.items), nil)
+	compare := func(a, b int) int { return bytes.Compare(text(a), text(b)) }
+	for rest := s.items; len(rest) > 1; {
+		n := 1
+		for n < len(rest) && rest[n].Key == rest[0].Key {
+			n++
+		}
+		if ties := rest[:n]; n > 1 {
+			skip := SharedPrefix(n, func(i int) []byte { return text(ties[i].Index) })
+			for i := range ties {
+				ties[i].Key = PrefixKey(text(ties[i].Index)[skip:])
+			}
+			s.sort(ties, n, compare)
+		}
+		rest = rest[n:]
+	}
+	return s.items
+}
+
 const (
 	insertionMax = 24 // items
 	radixBits    = 8
 )
 
-// sort puts the first n of items in their places.
+// sort puts the first n of items in their places. If compare is nil, items with equal keys keep their order.
 func (s *Sorter) sort(items []Item, n int, compare func(a, b int) int) {
 	if len(items) <= insertionMax {
 		insertionSort(items, compare)
@@ -76,7 +120,9 @@ func (s *Sorter) sort(items []Item, n int, compare func(a, b int) int) {
 		return
 	}
 	if low == high {
-		command.SortFirst(items, min(n, len(items)), func(a, b Item) int { return compare(a.Index, b.Index) })
+		if compare != nil {
+			command.SortFirst(items, min(n, len(items)), func(a, b Item) int { return compare(a.Index, b.Index) })
+		}
 		return
 	}
 	// Each level narrows the range of keys by radixBits, which bounds the recursion.
@@ -110,7 +156,7 @@ func (s *Sorter) sort(items []Item, n int, compare func(a, b int) int) {
 func insertionSort(items []Item, compare func(a, b int) int) {
 	for i := 1; i < len(items); i++ {
 		it, j := items[i], i
-		for ; j > 0 && (it.Key < items[j-1].Key || it.Key == items[j-1].Key && compare(it.Index, items[j-1].Index) < 0); j-- {
+		for ; j > 0 && (it.Key < items[j-1].Key || it.Key == items[j-1].Key && compare != nil && compare(it.Index, items[j-1].Index) < 0); j-- {
 			items[j] = items[j-1]
 		}
 		items[j] = it

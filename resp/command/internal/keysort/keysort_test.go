@@ -1,6 +1,7 @@
 package keysort
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"math/rand/v2"
@@ -25,6 +26,33 @@ func TestFirstMatchesComparisonSort(t *testing.T) {
 		slices.SortFunc(want, func(a, b Item) int { return cmp.Or(cmp.Compare(a.Key, b.Key), byIndex(a.Index, b.Index)) })
 		n := min(len(want), r.IntN(2*len(want)+1))
 		require.True(t, slices.Equal(want[:n], s.First(n, byIndex)), "seed %d", seed)
+	}
+}
+
+func TestAllByTextMatchesComparisonSort(t *testing.T) {
+	var s Sorter
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		want := make([]Item, r.IntN(1<<r.IntN(11)))
+		texts := make([][]byte, len(want))
+		keys, prefix := 1+r.Uint64N(1<<r.IntN(8)), bytes.Repeat([]byte{'p'}, r.IntN(20))
+		s.Reset(0)
+		for i := range want {
+			texts[i] = slices.Clone(prefix)
+			for range r.IntN(14) {
+				texts[i] = append(texts[i], "\x00\x00\x00a\xff"[r.IntN(5)]) // PrefixKey pads with zeros too
+			}
+			want[i] = Item{r.Uint64N(keys), i}
+			s.Add(want[i].Key, i)
+		}
+		keyOf := slices.Clone(want)
+		order := func(a, b Item) int {
+			return cmp.Or(cmp.Compare(keyOf[a.Index].Key, keyOf[b.Index].Key), bytes.Compare(texts[a.Index], texts[b.Index]))
+		}
+		got := s.AllByText(func(i int) []byte { return texts[i] })
+		require.True(t, slices.IsSortedFunc(got, order), "seed %d", seed)
+		slices.SortFunc(got, func(a, b Item) int { return a.Index - b.Index })
+		require.True(t, slices.EqualFunc(want, got, func(a, b Item) bool { return a.Index == b.Index }), "seed %d", seed)
 	}
 }
 
