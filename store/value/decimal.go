@@ -14,7 +14,7 @@ var decimalScale = [...]uint64{
 	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
 }
 
-// parsePlainDecimal parses [-]digits.digits with at most 19 digits. It reports false for any other text.
+// parsePlainDecimal parses [-]digits[.digits] with at most 19 digits. It reports false for any other text.
 func parsePlainDecimal(b []byte) (f float64, ok bool) {
 	negative := len(b) > 0 && b[0] == '-'
 	if negative {
@@ -24,6 +24,12 @@ func parsePlainDecimal(b []byte) (f float64, ok bool) {
 	point := 0
 	for ; point < len(b) && b[point]-'0' <= 9; point++ {
 		n = n*10 + uint64(b[point]-'0')
+	}
+	if point == len(b) && point > 0 && point < 20 {
+		if f = float64(n); negative {
+			f = -f
+		}
+		return f, true
 	}
 	if point == 0 || point+1 >= len(b) || b[point] != '.' || len(b) > 20 {
 		return 0, false

@@ -36,7 +36,7 @@ func TestParsePlainDecimalMatchesStrconv(t *testing.T) {
 }
 
 func FuzzParsePlainDecimal(f *testing.F) {
-	for _, text := range []string{"", "-", ".", "1.", ".5", "-0.0", "1.2.3", "1.5e3", "9.999999999999999999", "0.12345678:"} {
+	for _, text := range []string{"", "-", ".", "1.", ".5", "-0.0", "-00", "007", "9999999999999999999", "18446744073709551617", "1.2.3", "1.5e3", "9.999999999999999999", "0.12345678:"} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) { checkPlainDecimal(t, text) })
