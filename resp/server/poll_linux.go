@@ -29,9 +29,9 @@ const acceptsPerRound = 128
 
 // poller is a loop's epoll descriptor, with an eventfd for waking it and timers for its ticks and alarms.
 //
-// A loop with nothing to do sleeps in one of two ways. If Options.Brisk allows it, and while its sleeps are short, it waits
+// A loop with nothing to do sleeps in one of two ways. If Options.Brisk allows it, and while its sleeps are short on average, it waits
 // inside epoll_wait, keeping its thread and its processor of Go's scheduler: what comes is served on the spot, with a warm
-// cache. When nothing has come for briskWaitMs it parks like any goroutine that waits for a socket: another epoll descriptor, which Go's poller
+// cache. Otherwise it parks like any goroutine that waits for a socket: another epoll descriptor, which Go's poller
 // knows, watches this one meanwhile. It watches only then, for every event would wake a thread that waits in Go's poller.
 type poller struct {
 	loop *Loop
@@ -46,8 +46,7 @@ type poller struct {
 
 	// Owned by the loop.
 	table  []watched // by descriptor number
-	short  int       // the last so many parkings were short
-	brief  bool      // the last wait inside epoll_wait was brief
+	brief  bool      // the last wait was brief
 	events [pollEvents]unix.EpollEvent
 	n      int
 	gen    int32
@@ -56,6 +55,8 @@ type poller struct {
 	cipher []byte            // lent to a TLS connection while it encrypts
 
 	vector [maxVector]unix.Iovec // see writeVector
+
+	averageWait time.Duration // exponential moving average
 
 	together *together // nil without io_uring
 
@@ -159,42 +160,43 @@ func (p *poller) takeWake() bool { return p.woken.Load() && p.woken.Swap(false) 
 
 // Bounds of how a loop sleeps.
 const (
-	// briskWaitMs is how long it waits with its thread before it parks. A timeout that ends before the next scheduler tick
+	// briskWaitMs bounds one wait with its thread. A timeout that ends before the next scheduler tick
 	// makes the kernel reprogram the hardware timer for every wait, which is expensive in a virtual machine.
 	briskWaitMs = 10
-	shortPark   = 300 * time.Microsecond // a parking that ends sooner costs more than it gives others
-	briefWait   = 20 * time.Microsecond  // after one that was shorter the loop looks once more before it waits: clients pay for waking it
-	shortParks  = 3                      // after so many in a row the loop does not park at once any more
+	// briskBelow is the average wait below which keeping the thread is cheaper than parking. A parked process also stops the
+	// runtime's monitor thread, which the next file write wakes for several more context switches.
+	briskBelow = briskWaitMs * time.Millisecond / 2
+	briefWait  = 20 * time.Microsecond // after one that was shorter the loop looks once more before it waits: clients pay for waking it
 )
 
-// wait polls, and if nothing is there and block is true sleeps until something is.
+// wait polls, and if nothing is there and block is true sleeps until something is. It may return without an event.
 func (p *poller) wait(block bool) {
 	block = block && !p.woken.Load() // serve may have consumed the event of a wake that came after takeWake
-	brisk := block && p.loop.srv.opts.Brisk && p.short >= shortParks
+	brisk := block && p.loop.srv.opts.Brisk && p.averageWait < briskBelow
 	if !brisk || p.brief {
 		if p.poll(0); p.n > 0 || !block {
 			return
 		}
 	}
-	if brisk {
-		began := time.Now()
-		p.poll(briskWaitMs)
-		p.brief = time.Since(began) < briefWait
-		if p.n > 0 {
-			return
-		}
-	}
-	p.short++
 	began := time.Now()
+	if brisk {
+		p.poll(briskWaitMs)
+	} else {
+		p.park()
+	}
+	waited := time.Since(began)
+	p.brief = waited < briefWait
+	p.averageWait += (min(waited, briskWaitMs*time.Millisecond) - p.averageWait) / 8
+}
+
+// park waits for an event in Go's poller.
+func (p *poller) park() {
 	p.show(unix.EPOLLIN)
 	// Read polls before it parks, in the order that misses no event.
 	if err := p.raw.Read(p.again); err != nil {
 		panic("server: epoll descriptor lost: " + err.Error())
 	}
 	p.show(0)
-	if time.Since(began) > shortPark {
-		p.short = 0
-	}
 }
 
 // show has the outer descriptor report these events of ours.

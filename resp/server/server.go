@@ -21,8 +21,8 @@
 // Request arguments are sub-slices of the loop's one read buffer; only an incomplete rest is copied to the connection. Output
 // buffers are lent for the round. So a command allocates nothing here, and an idle connection holds no buffer.
 //
-// On Linux the loop polls its own epoll descriptor with raw system calls. When nothing is there it waits for a moment inside
-// that call (Options.Brisk), and parks by showing that descriptor to Go's poller when the moment is over. Elsewhere, and for any
+// On Linux the loop polls its own epoll descriptor with raw system calls. When nothing is there it waits inside that call while
+// events are frequent (Options.Brisk), and otherwise parks by showing that descriptor to Go's poller. Elsewhere, and for any
 // net.Conn given to Adopt, two goroutines per connection carry bytes to and from the loop behind the same interface.
 // The build tag "portable" selects that path on Linux, so that it can be tested there.
 //

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"strings"
+	"time"
 )
 
 // literals are the words of a unit that stand for text with spaces.
@@ -42,6 +43,7 @@ func everyday() []workload {
 		{kind: "Server", name: "CLUSTER NODES", unit: "CLUSTER NODES"},
 		{kind: "Server", name: "GET, new connections", unit: "GET {t}s$k", keys: 20000, fill: stringKeys, reconnect: true},
 		{kind: "Server", name: "GET, 2,000 clients", unit: "GET {t}s$k", keys: 20000, fill: stringKeys, clients: 2000},
+		{kind: "Server", name: "SET, 1 ms apart", unit: "SET {t}s$k $v", keys: 20000, fill: stringKeys, clients: 1, pause: time.Millisecond},
 		{kind: "Server", name: "GET over TLS", unit: "GET {t}s$k", keys: 20000, fill: stringKeys, tls: true},
 	}
 	for i := range all {

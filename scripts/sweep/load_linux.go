@@ -105,6 +105,7 @@ func (l *load) close() {
 // run sends units for at least d and returns their number.
 func (l *load) run(d time.Duration) (units int, err error) {
 	for end := time.Now().Add(d); time.Now().Before(end); units += len(l.conns) * l.pipeline {
+		time.Sleep(l.pause)
 		for i := range l.conns {
 			if l.conns[i] == nil {
 				if l.conns[i], err = l.dial(); err != nil {

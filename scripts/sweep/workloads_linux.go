@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // workload is a unit of requests that is repeated on prepared data. All keys have the tag {t}, except those that a unit creates.
@@ -25,7 +26,8 @@ type workload struct {
 	size, keys, valueBytes int
 
 	clients, pipeline int
-	subscribers       int // of the channel news
+	pause             time.Duration // before the clients send their next pipelines
+	subscribers       int           // of the channel news
 	tls, reconnect    bool
 	config            map[string]string
 	warm              int // units before the first round
