@@ -37,7 +37,7 @@ func OpenLog(fsys disk.FS, path string, f File) (*Log, error) {
 }
 
 func newLog(path string, f File, out disk.File, size int64) *Log {
-	return &Log{File: f, Path: path, f: out, size: size}
+	return &Log{File: f, Path: path, f: disk.Uncached(out), size: size}
 }
 
 // Size is the length of the file.
