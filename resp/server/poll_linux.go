@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -172,7 +173,7 @@ const (
 // wait polls, and if nothing is there and block is true sleeps until something is. It may return without an event.
 func (p *poller) wait(block bool) {
 	block = block && !p.woken.Load() // serve may have consumed the event of a wake that came after takeWake
-	brisk := block && p.loop.srv.opts.Brisk && p.averageWait < briskBelow
+	brisk := block && p.keepsThread()
 	if !brisk || p.brief {
 		if p.poll(0); p.n > 0 || !block {
 			return
@@ -187,7 +188,15 @@ func (p *poller) wait(block bool) {
 	waited := time.Since(began)
 	p.brief = waited < briefWait
 	p.averageWait += (min(waited, briskWaitMs*time.Millisecond) - p.averageWait) / 8
+	if !brisk && p.keepsThread() {
+		// The loop may have resumed on the thread that was waiting in Go's poller, and the runtime does not replace that
+		// thread. Yielding starts another, which serves timers, parked loops and the sockets of other goroutines.
+		runtime.Gosched()
+	}
 }
+
+// keepsThread reports whether the next blocking wait is inside epoll_wait.
+func (p *poller) keepsThread() bool { return p.loop.srv.opts.Brisk && p.averageWait < briskBelow }
 
 // park waits for an event in Go's poller.
 func (p *poller) park() {

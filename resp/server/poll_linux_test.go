@@ -3,6 +3,7 @@
 package server
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
@@ -22,4 +23,24 @@ func TestLoopParksAfterTrafficEnds(t *testing.T) {
 		time.Sleep(10 * briskWaitMs * time.Millisecond)
 		return s.Stats.Rounds.Load() == before
 	}, patience, time.Millisecond)
+}
+
+// BenchmarkBurstAfterIdle reports the slowest reply of a burst during which the loop stops parking. The client waits in Go's
+// poller, so a reply takes milliseconds if the loop leaves that poller without a thread.
+func BenchmarkBurstAfterIdle(b *testing.B) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)) // see Options.Brisk
+	c := dial(b, serve(b, newToy(), func(o *Options) { o.Loops = 1 }))
+	var total time.Duration
+	for b.Loop() {
+		time.Sleep(20 * briskWaitMs * time.Millisecond)
+		var slowest time.Duration
+		for range 20 {
+			began := time.Now()
+			c.send("PING\r\n")
+			c.expect("+PONG\r\n")
+			slowest = max(slowest, time.Since(began))
+		}
+		total += slowest
+	}
+	b.ReportMetric(float64(total.Microseconds())/float64(b.N), "µs/slowest-reply")
 }
