@@ -4,13 +4,23 @@ package disk
 // to read its page from the disk.
 const releaseBytes = 4 << 20
 
+// maxReleaseBytes bounds what one Sync frees, because the writer may be waiting for it. Older pages are left to the kernel.
+const maxReleaseBytes = 128 * releaseBytes
+
 // Uncached returns a File that frees the page cache of what each Sync has made durable. The next writes reuse those pages, and
 // so need not reclaim memory or fault it in from the hypervisor. It returns f itself unless OS opened it.
+//
+// What the file already holds stays cached: an earlier process may have failed to sync it, and a later sync does not report that.
 func Uncached(f File) File {
-	if osFile, ok := f.(file); ok {
-		return &uncachedFile{file: osFile}
+	osFile, ok := f.(file)
+	if !ok {
+		return f
 	}
-	return f
+	info, err := osFile.Stat()
+	if err != nil {
+		return f
+	}
+	return &uncachedFile{file: osFile, cursor: releaseCursor{released: info.Size()}}
 }
 
 type uncachedFile struct {
@@ -43,5 +53,5 @@ func (c *releaseCursor) advance(size int64, syncErr error) (from, to int64) {
 	if c.failed = c.failed || syncErr != nil; !c.failed {
 		c.released = max(from, size-size%releaseBytes)
 	}
-	return from, c.released
+	return max(from, c.released-maxReleaseBytes), c.released
 }

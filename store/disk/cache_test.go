@@ -22,8 +22,9 @@ func TestOnlyDurableUnitsAreReleased(t *testing.T) {
 		{size: 2*unit + 1, to: 2 * unit},
 		{size: unit, from: 2 * unit, to: 2 * unit}, // truncated
 		{size: 3 * unit, from: 2 * unit, to: 3 * unit},
-		{size: 5 * unit, err: syscall.EIO, from: 3 * unit, to: 3 * unit},
-		{size: 9 * unit, from: 3 * unit, to: 3 * unit},
+		{size: 1000 * unit, from: 1000*unit - maxReleaseBytes, to: 1000 * unit},
+		{size: 1005 * unit, err: syscall.EIO, from: 1000 * unit, to: 1000 * unit},
+		{size: 1009 * unit, from: 1000 * unit, to: 1000 * unit},
 	} {
 		from, to := c.advance(step.size, step.err)
 		require.Equal(t, [2]int64{step.from, step.to}, [2]int64{from, to}, "step %d", i)
@@ -50,4 +51,10 @@ func TestUncachedFileKeepsItsContent(t *testing.T) {
 	got, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(bytes.Repeat(part, 2), got))
+
+	plain, size, err := OS{}.Append(path)
+	require.NoError(t, err)
+	f = Uncached(plain)
+	require.Equal(t, size, f.(*uncachedFile).cursor.released, "earlier content is not released")
+	require.NoError(t, f.Close())
 }
