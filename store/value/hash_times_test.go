@@ -90,7 +90,10 @@ func TestHashTimesModel(t *testing.T) {
 				model[f] = timedField{v, 0}
 			case 4:
 				v := strconv.Itoa(r.IntN(100000))
-				require.Equal(t, !shown, e.SetKeeping([]byte(f), []byte(v)))
+				// As in HINCRBY, the position comes from the stored hash and is applied to the edit's copy.
+				place := value.HashOf(k.enc, k.payload, k.o, now).Lookup([]byte(f), make([]byte, 0, 20))
+				require.Equal(t, shown, place.Found)
+				require.Equal(t, !shown, e.SetAt(place, []byte(f), []byte(v)))
 				if !shown {
 					has.at = 0
 				}

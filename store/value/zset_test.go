@@ -180,3 +180,29 @@ func TestCheckZSet(t *testing.T) {
 	copy(bad[len(bad)-6:], "nane")
 	assert.False(t, value.CheckZSet(bad))
 }
+
+// As in ZADD and ZREM, a position comes from the stored listpack and is applied to a copy, which may become large.
+func TestSortedSetPlaceHoldsForACopy(t *testing.T) {
+	scores := []float64{0, math.Copysign(0, -1), 1, -1, 0.5, 1 << 63, math.Inf(1), math.Inf(-1)}
+	for seed := range uint64(20) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		l, never := value.Limits{ZSetEntries: 20 + int(seed), ZSetValue: 64}, value.Limits{}
+		z, want := value.NewZSet(nil, 1, 1, &l), value.NewZSet(nil, 1, 1, &never)
+		for range 200 {
+			member, score := []byte(fmt.Sprint(r.IntN(40))), scores[r.IntN(len(scores))]
+			place := z.Lookup(member)
+			require.Equal(t, want.Has(member), place.Found, "seed %d", seed)
+			if z.Large() == nil {
+				z = value.ZSetOf(append([]byte(nil), z.Payload()...), nil)
+			}
+			if place.Found && r.IntN(4) == 0 {
+				z.RemoveAt(place, member)
+				want.Remove(member)
+			} else {
+				z.PutAt(place, member, score, &l)
+				want.Put(member, score, &never)
+			}
+			require.Equal(t, members(&want, 0, false), members(&z, 0, false), "seed %d", seed)
+		}
+	}
+}
