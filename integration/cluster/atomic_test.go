@@ -63,6 +63,16 @@ func (m *slotMove) repeat(n int, statements string) {
 
 func (m *slotMove) fill() { m.repeat(5000, "call('SET', k..i, string.rep('v', 200))") }
 
+func TestRateLimitsACopySmallerThanAFrame(t *testing.T) {
+	t.Parallel()
+	m := newSlotMove(t, 0)
+	m.repeat(20, "call('SET', k..i, string.rep('v', 100))")
+	start := time.Now()
+	m.export(slowRate)
+	awaitJob(m.source, "success")
+	require.Greater(t, time.Since(start), 20*100*time.Second/slowRate)
+}
+
 func TestAtomicMigrationKeepsEveryType(t *testing.T) {
 	t.Parallel()
 	m := newSlotMove(t, 1)

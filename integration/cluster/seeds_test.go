@@ -154,6 +154,9 @@ func TestScaleUpAndDownUnderLoad(t *testing.T) {
 		}
 	}
 	load := countUp(g, 300)
+	for i := range 300 { // more than a minute's copy at the rate below
+		require.NoError(t, load.client.Set(t.Context(), "padding"+strconv.Itoa(i), strings.Repeat("v", 2000), 0).Err())
+	}
 	g.StartNodes(2)
 
 	// The first run is killed during a slow copy.

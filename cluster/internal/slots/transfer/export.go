@@ -161,12 +161,13 @@ func (x *exporter) sendLibraries() error {
 func (x *exporter) copy() error {
 	x.enter(x.job, copying)
 	var queued int64
+	batch := x.batchBytes()
 	for s := range x.job.slots.All {
 		for done := false; !done; {
 			var size int64
 			size, done = x.out.step(s)
 			// Under heavy writes the copy still gets a fair share of the link.
-			if queued += size; queued < int64(min(max(frameBytes/2, x.out.pending()), copyBacklog/2)) {
+			if queued += size; queued < min(max(batch, int64(x.out.pending())), copyBacklog/2) {
 				continue
 			}
 			queued = 0
@@ -179,6 +180,14 @@ func (x *exporter) copy() error {
 		}
 	}
 	return x.drain()
+}
+
+// batchBytes is how much of the copy is sent between two checks of the rate limit.
+func (x *exporter) batchBytes() int64 {
+	if x.job.rate == 0 {
+		return frameBytes / 2
+	}
+	return min(x.job.rate/int64(time.Second/paceInterval)+1, frameBytes/2)
 }
 
 // pace waits for the rate limit and calls idle meanwhile. The limit yields before it would throttle clients.
