@@ -73,6 +73,18 @@ func TestSlowScriptIsKilledFromEveryLoop(t *testing.T) {
 	}
 }
 
+func TestRequestAfterScriptKillIsServed(t *testing.T) {
+	s := scriptNode(t)
+	runner := s.dial()
+	for i := range 8 {
+		// The hashing keeps the script's checks for a kill milliseconds apart.
+		killer := slow(t, s, busyScript, runner, "EVAL", "local s = ('x'):rep(2^13) while true do redis.sha1hex(s) end", "0")[i]
+		require.Equal(t, "OK", killer.do("SCRIPT", "KILL"))
+		require.Equal(t, "PONG", killer.do("PING"))
+		require.Contains(t, runner.read(), "Script killed by user with SCRIPT KILL")
+	}
+}
+
 func TestSlowFunctionIsKilled(t *testing.T) {
 	s := scriptNode(t)
 	runner := s.dial()

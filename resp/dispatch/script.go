@@ -41,7 +41,9 @@ type slowScript struct {
 	eval    bool
 	trusted bool // our primary sent it
 	argv    [][]byte
-	start   int64 // Dispatcher.clock
+	start   int64         // Dispatcher.clock
+	worker  int           // its index
+	ended   chan struct{} // closed once the script no longer holds the busy gate
 
 	// Any goroutine.
 	wrote  atomic.Bool
@@ -532,6 +534,7 @@ func (d *Dispatcher) SetScriptsAllowAll(on bool) { d.scriptsAllowAll.Store(on) }
 func (d *Dispatcher) scriptIsSlow(w *worker, c *command.Ctx) *slowScript {
 	s := &slowScript{
 		name: w.script.rules.Name, eval: w.script.rules.Eval, trusted: w.client.trusted, start: w.script.start,
+		worker: w.index, ended: make(chan struct{}),
 	}
 	for _, a := range c.Argv {
 		s.argv = append(s.argv, append([]byte(nil), a...))
@@ -557,15 +560,34 @@ func (d *Dispatcher) scriptEnded(s *slowScript) {
 		}
 	}
 	d.setGate(GateBusy, len(d.mu.slow) > 0)
+	close(s.ended)
 }
 
-// KillScript implements command.Scripts.
+// killWait bounds the wait for a killed script, which cannot stop in the middle of a command.
+const killWait = time.Second
+
+// KillScript implements command.Scripts. It waits for a script on another loop to end, so that the client's next request does
+// not get BUSY. A script on this loop ends before the loop reads again.
 func (w *worker) KillScript(eval bool) resp.Error {
-	d := w.d
+	s, err := w.d.killableScript(eval)
+	if err != "" {
+		return err
+	}
+	if first := !s.killed.Swap(true); first && s.worker != w.index {
+		select {
+		case <-s.ended:
+		case <-time.After(killWait):
+		}
+	}
+	return ""
+}
+
+// killableScript returns the script that SCRIPT KILL (eval) or FUNCTION KILL stops.
+func (d *Dispatcher) killableScript(eval bool) (*slowScript, resp.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.mu.slow) == 0 {
-		return resp.ErrNotBusy
+		return nil, resp.ErrNotBusy
 	}
 	s := d.mu.slow[0]
 	for _, other := range d.mu.slow {
@@ -576,16 +598,15 @@ func (w *worker) KillScript(eval bool) resp.Error {
 	}
 	switch {
 	case s.trusted:
-		return resp.ErrUnkillableMaster
+		return nil, resp.ErrUnkillableMaster
 	case s.wrote.Load():
-		return resp.ErrUnkillable
+		return nil, resp.ErrUnkillable
 	case eval && !s.eval:
-		return resp.ErrBusyFunction
+		return nil, resp.ErrBusyFunction
 	case !eval && s.eval:
-		return resp.ErrBusyScript
+		return nil, resp.ErrBusyScript
 	}
-	s.killed.Store(true)
-	return ""
+	return s, ""
 }
 
 // SlowScript implements command.Scripts.
