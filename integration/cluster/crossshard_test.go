@@ -335,7 +335,7 @@ func TestCrossShardCommands(t *testing.T) {
 	})
 	run("a hold without a coordinator times out", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[1], "cluster-node-timeout", "1000")
-		c.Nodes[1].Must("CLUSTER", "TXNSTEP", holdRequest(1, "c"))
+		mustStep(c.Nodes[1], holdRequest(1, "c"))
 		require.Equal(t, "OK", s.do("MSET b 1 c 1"))
 	})
 	run("the checker fails without holds", func(t *testing.T, _ dialogue) {
@@ -361,7 +361,7 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 		owner.MustRetry("SET", tag+"evictable", "1")
 		owner.MustRetry("SET", tag+"expired", "1", "PX", 1)
 	}
-	owner.Must("CLUSTER", "TXNSTEP", prepareRequest(1, "c", "default", "INCR c"))
+	mustStep(owner, prepareRequest(1, "c", "default", "INCR c"))
 	owner.Must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
 	owner.AwaitInfo("expired_keys", "1")
 	owner.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", 1)
@@ -372,7 +372,7 @@ func TestPreparedTransactionWithoutItsHome(t *testing.T) {
 
 	owner.Must("BGREWRITEAOF") // the first intent is in the base file, and the second in the log
 	owner.AwaitAOF()
-	owner.Must("CLUSTER", "TXNSTEP", prepareRequest(2, "g", "default", "INCR g"))
+	mustStep(owner, prepareRequest(2, "g", "default", "INCR g"))
 	c.Kill(owner)
 	owner.Start()
 	owner.AwaitInfo("cross_shard_held", "2")

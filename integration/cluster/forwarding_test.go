@@ -463,6 +463,7 @@ func TestEndpointHidesTopologyChanges(t *testing.T) {
 	id := impatient.do("CLIENT ID")
 	impatient.send("XREAD BLOCK 0 STREAMS {a}idle $")
 	entry.AwaitInfo("blocked_clients", "3")
+	f.AwaitReady() // a stall may have removed the successor from the in-sync set
 	f.Kill(first)
 	watcher.want("1", "CLIENT UNBLOCK "+id) // while the command has no owner
 	require.Equal(t, "(nil)", impatient.next())
@@ -621,7 +622,8 @@ func TestStoppingEntryNodeLetsClientsFinish(t *testing.T) {
 
 func TestHandoverWaitsForHeldReplies(t *testing.T) {
 	t.Parallel()
-	f := newForwarding(t, 3, 2, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000", "--cluster-manual-failover-timeout", "60000")
+	f := newForwarding(t, 3, 2, "--cluster-consistency", "strict", "--cluster-node-timeout", "60000", "--cluster-manual-failover-timeout", "60000",
+		"--cluster-strict-ack-timeout", "60000")
 	primary, heir, slow := f.Nodes[0], f.Nodes[1], f.Nodes[2]
 	primary.AwaitInfo("strict_replicas", "2")
 	c := f.dial(heir)

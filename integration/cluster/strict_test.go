@@ -135,13 +135,16 @@ func TestStrictTakesNothingBack(t *testing.T) {
 // copies are asked for.
 func TestStrictReplicaFallsSilent(t *testing.T) {
 	t.Parallel()
-	g := newGrid(t, 6, "--cluster-node-timeout", forever, "--cluster-consistency", "strict", "--cluster-strict-ack-timeout", "300")
+	// No wait outlasts the node timeout. A join that times out is retried after half of it, which a wait must outlast.
+	nodeTimeout := strconv.FormatInt((proc.Patience + 10*time.Second).Milliseconds(), 10)
+	g := newGrid(t, 6, "--cluster-node-timeout", nodeTimeout, "--cluster-consistency", "strict", "--cluster-strict-ack-timeout", "300")
 	g.formOurs(1)
 	p := g.Nodes[0]
 	replica, key := g.ReplicaOf(p), ownedKey(t, p)
 	require.Equal(t, "OK", p.Do("SET", key, 1))
 	require.True(t, strings.HasPrefix(replica.Do("GET", key), "-MOVED"))
 
+	g.AwaitReady() // the write may have removed a slow replica
 	replica.Freeze()
 	began := time.Now()
 	require.Equal(t, "OK", p.Do("SET", key, 2))
@@ -173,7 +176,7 @@ func TestStrictTooFewCopies(t *testing.T) {
 	g.formOurs(1)
 	p := g.Nodes[0]
 	replica, key := g.ReplicaOf(p), ownedKey(t, p)
-	require.Equal(t, "OK", p.Do("SET", key, 1))
+	p.AwaitReply("OK", "SET", key, 1)
 	replica.Freeze()
 	require.Equal(t, "-INDOUBT write outcome unknown", p.Do("SET", key, 2))
 	// A read that arrives while the node is still failing the pending replies gets INDOUBT too.
