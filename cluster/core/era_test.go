@@ -1,0 +1,27 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+func TestRestartDropsTheVoterStateOfAnEarlierEra(t *testing.T) {
+	n, x, _ := sixWithData(t)
+	n.isolate(0, true)
+	n.run(10 * Second)
+	old := x.m.voter.installMsg(n.now)
+	x.ok(Admin{Kind: AdminRecover})
+
+	// This is the state in which releases 0.1.0 and 0.2.0 are left by a delayed INSTALL.
+	x.m.voter.clear()
+	x.m.voter.install(old, configOf(old.Set, old.Weighted))
+	require.Error(t, x.m.Check())
+
+	m, _ := New(x.cfg, Boot{State: &topology.Loaded{Records: x.m.Records()}}, n.now)
+	require.NoError(t, m.Check())
+	require.Equal(t, x.m.voterVer, m.voterVer)
+	require.Empty(t, m.voter.regs)
+}
