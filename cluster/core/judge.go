@@ -166,24 +166,36 @@ func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 	if r.vouchesFor(b) {
 		return v.judgeOffset(r, b)
 	}
-	cand := dataCopy{b.Cand.ID, b.Stat}
-	complete := r.holder == r.Rec.Primary.ID && holdsAll(&b.Stat, &r.leaseStat)
-	if why, left := v.copies.coldWait(&r.Rec, cand, &r.leaseStat, complete); why != "" {
-		return &voteRefusal{why: why, wait: clamp(left, v.t()/4, v.t()), num: int64(r.Rec.Epoch)}
+	rec, cand := v.coldStartRecord(r, b), dataCopy{b.Cand.ID, b.Stat}
+	complete := r.holder == rec.Primary.ID && holdsAll(&b.Stat, &r.leaseStat)
+	if why, left := v.copies.coldWait(rec, cand, &r.leaseStat, complete); why != "" {
+		return &voteRefusal{why: why, wait: clamp(left, v.t()/4, v.t()), num: int64(rec.Epoch)}
 	}
 	// In strict mode a member of any other record, chosen or proposed, had every acknowledged write. No copy is better.
-	listed := func(rec *bus.Rec) bool { return rec.Shard == b.Shard && rec.Has(b.Cand) }
+	listed := func(other *bus.Rec) bool { return other.Shard == b.Shard && other.Has(b.Cand) }
 	unbeatable := v.cfg.Strict && (listed(v.chosen.rec(b.Shard)) || listed(&v.hints.newest) || listed(&v.hints.skipped))
 	for _, q := range v.members.nodes {
 		if q.row.ID == cand.id || !v.members.reportsCopy(q, b.Shard) {
 			continue
 		}
-		if _, in := r.Rec.HasID(q.row.ID); in && q.stat.Flags&bus.StatLoading != 0 {
+		if _, in := rec.HasID(q.row.ID); in && q.stat.Flags&bus.StatLoading != 0 {
 			return &voteRefusal{why: memberLoading, wait: v.t() / 4, num: q.stat.Offset}
 		}
-		if !unbeatable && v.copies.mayStand(q, &r.Rec) && v.copies.shardView(&r.Rec).compareCold(v.copies.copyOf(q), cand) > 0 {
+		if !unbeatable && v.copies.mayStand(q, rec) && v.copies.shardView(rec).compareCold(v.copies.copyOf(q), cand) > 0 {
 			return &voteRefusal{why: betterSibling, wait: v.t() / 10, num: q.stat.Offset, better: q}
 		}
 	}
 	return nil
+}
+
+// coldStartRecord returns the record by which a cold start is judged. A voter that missed an election holds an outdated record.
+// Waiting for that record's members could block the shard, because the other voters rank them as outsiders. A newer chosen
+// record therefore takes precedence, unless it lists the candidate, which must not wait for itself.
+//
+// Strict mode keeps the accepted record: its members may hold acknowledged writes that the candidate has lost.
+func (v *voter) coldStartRecord(r *shardRegister, b *bus.VoteReq) *bus.Rec {
+	if chosen := v.chosen.rec(b.Shard); !v.cfg.Strict && chosen.Newer(&r.Rec) && !chosen.Has(b.Cand) {
+		return chosen
+	}
+	return &r.Rec
 }
