@@ -18,11 +18,12 @@ func TestColdStartWithOutdatedVoter(t *testing.T) {
 		successorIsKnown bool
 		want             RefusalCode
 	}{
-		"the chosen record is newer":        {chosenEpoch: 3, ownOffset: 100},
-		"the voter has an abandoned branch": {chosenEpoch: 3, ownOffset: 200},
-		"a chosen member may return":        {chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
-		"the accepted record is newer":      {chosenEpoch: 1, want: memberAvailable},
-		"strict mode":                       {strict: true, chosenEpoch: 3, want: memberAvailable},
+		"the chosen record is newer":         {chosenEpoch: 3, ownOffset: 100},
+		"the voter has an abandoned branch":  {chosenEpoch: 3, ownOffset: 200},
+		"a chosen member may return":         {chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
+		"the accepted record is newer":       {chosenEpoch: 1, want: memberAvailable},
+		"strict mode":                        {strict: true, chosenEpoch: 3},
+		"a member may return in strict mode": {strict: true, chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := DefaultConfig()

@@ -191,10 +191,8 @@ func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 // coldStartRecord returns the record by which a cold start is judged. A voter that missed an election holds an outdated record.
 // Waiting for that record's members could block the shard, because the other voters rank them as outsiders. A newer chosen
 // record therefore takes precedence, unless it lists the candidate, which must not wait for itself.
-//
-// Strict mode keeps the accepted record: its members may hold acknowledged writes that the candidate has lost.
 func (v *voter) coldStartRecord(r *shardRegister, b *bus.VoteReq) *bus.Rec {
-	if chosen := v.chosen.rec(b.Shard); !v.cfg.Strict && chosen.Newer(&r.Rec) && !chosen.Has(b.Cand) {
+	if chosen := v.chosen.rec(b.Shard); chosen.Newer(&r.Rec) && !chosen.Has(b.Cand) {
 		return chosen
 	}
 	return &r.Rec
