@@ -15,15 +15,16 @@ func TestColdStartWithOutdatedVoter(t *testing.T) {
 		strict           bool
 		chosenEpoch      uint64 // the voter has accepted epoch 2
 		ownOffset        int64  // the candidate is at 100, on another history
+		floor            int64
 		successorIsKnown bool
 		want             RefusalCode
 	}{
-		"the chosen record is newer":         {chosenEpoch: 3, ownOffset: 100},
-		"the voter has an abandoned branch":  {chosenEpoch: 3, ownOffset: 200},
-		"a chosen member may return":         {chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
-		"the accepted record is newer":       {chosenEpoch: 1, want: memberAvailable},
-		"strict mode":                        {strict: true, chosenEpoch: 3},
-		"a member may return in strict mode": {strict: true, chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
+		"the chosen record is newer":        {chosenEpoch: 3, ownOffset: 100},
+		"the voter has an abandoned branch": {chosenEpoch: 3, ownOffset: 200},
+		"a chosen member may return":        {chosenEpoch: 3, successorIsKnown: true, want: memberMayReturn},
+		"the accepted record is newer":      {chosenEpoch: 1, want: memberAvailable},
+		"the candidate is below the floor":  {chosenEpoch: 3, floor: 101, want: memberAvailable},
+		"strict mode":                       {strict: true, chosenEpoch: 3, want: memberAvailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := DefaultConfig()
@@ -39,6 +40,7 @@ func TestColdStartWithOutdatedVoter(t *testing.T) {
 			m.voter.copies.data.report = Local{ReplID: nid(7), Offset: tc.ownOffset}
 			r := m.voter.register(shard)
 			r.Rec = bus.Rec{Shard: shard, Epoch: 2, Primary: m.member(), ISR: []bus.Member{m.member(), successor, bus.NewMember(cand, 1)}}
+			r.floor = tc.floor
 			m.recs = []bus.Rec{{Shard: shard, Epoch: tc.chosenEpoch, Primary: successor, ISR: r.Rec.ISR[1:]}}
 
 			var got RefusalCode

@@ -191,8 +191,12 @@ func (v *voter) judgeCold(r *shardRegister, b *bus.VoteReq) *voteRefusal {
 // coldStartRecord returns the record by which a cold start is judged. A voter that missed an election holds an outdated record.
 // Waiting for that record's members could block the shard, because the other voters rank them as outsiders. A newer chosen
 // record therefore takes precedence, unless it lists the candidate, which must not wait for itself.
+//
+// The accepted record stays in force where its members may hold writes that the candidate has lost: in strict mode, and for a
+// candidate below the floor.
 func (v *voter) coldStartRecord(r *shardRegister, b *bus.VoteReq) *bus.Rec {
-	if chosen := v.chosen.rec(b.Shard); chosen.Newer(&r.Rec) && !chosen.Has(b.Cand) {
+	mayLackWrites := v.cfg.Strict || b.Stat.Offset < r.floor
+	if chosen := v.chosen.rec(b.Shard); !mayLackWrites && chosen.Newer(&r.Rec) && !chosen.Has(b.Cand) {
 		return chosen
 	}
 	return &r.Rec
