@@ -55,7 +55,7 @@ func (m *Machine) Check() error {
 	if m.voter.ver > m.voterVer {
 		return fmt.Errorf("installed version %d above known %d", m.voter.ver, m.voterVer)
 	}
-	if m.voter.ver != 0 && m.voter.superseded(m.voter.ver) {
+	if m.voter.ver != 0 && m.voter.isFromEarlierEra(m.voter.ver) {
 		return fmt.Errorf("installed version %d is from an era before %d", m.voter.ver, m.voterVer)
 	}
 	if m.formed() && m.me.row.Slots != nil {

@@ -308,13 +308,13 @@ func (v *voter) onSetAccept(p *peer, b *bus.SetAccept) {
 	v.answer(p, &bus.SetAccepted{Ver: b.Ver, Ballot: b.Ballot})
 }
 
-// superseded reports whether a version is from an earlier era, whose registers must not be merged with those of the current one.
-func (v *voter) superseded(ver uint64) bool { return Era(ver) < Era(v.chosen.voterVer) }
+// isFromEarlierEra reports whether a version predates the current era. Its registers must not be merged with those of this era.
+func (v *voter) isFromEarlierEra(ver uint64) bool { return Era(ver) < Era(v.chosen.voterVer) }
 
 // mayInstall reports whether b is a valid newer version in which this node has lost no promises.
 func (v *voter) mayInstall(b *bus.Install) bool {
 	voters := configOf(b.Set, b.Weighted).voters
-	if b.Ver <= v.ver || v.superseded(b.Ver) || len(voters) == 0 {
+	if b.Ver <= v.ver || v.isFromEarlierEra(b.Ver) || len(voters) == 0 {
 		return false
 	}
 	if has(voters, v.self) && v.lostPromises(v.cluster, b.Ver) {
@@ -367,7 +367,7 @@ func (v *voter) resendInstall(p *peer, installed uint64) {
 func (v *voter) restart() {
 	if v.ver == 0 { // a torn write has kept only part of an install
 		v.regs, v.slots = nil, bus.SlotReg{}
-	} else if v.superseded(v.ver) { // only in a state file of release 0.1.0 or 0.2.0
+	} else if v.isFromEarlierEra(v.ver) { // only in a state file of release 0.1.0 or 0.2.0
 		v.clear()
 	}
 	v.startedAt, v.slotsAtStart = v.now, v.slots.Ver
