@@ -145,7 +145,7 @@ func TestMigrationRecordsOfTheRelease(t *testing.T) {
 				c.Await("the target has a part of the slot", func() bool {
 					return !strings.Contains(source.Do("CLUSTER", "GETSLOTMIGRATIONS"), "keys_done 0 ")
 				})
-				target.MustRetry("SAVE")
+				target.AwaitReply("OK", "SAVE") // a background save follows the previous move
 				require.Contains(t, target.ReadFile("dump.rdb"), "sextant-migration")
 				c.Kill(target)
 
