@@ -257,6 +257,7 @@ const (
 	RowLeaving                         // is shutting down or being reset, and gives up its vote
 	RowFeatures1                       // supports FeatureLevel1
 	RowEndpoint                        // listens on a cluster endpoint port
+	RowFeatures2                       // supports FeatureLevel2
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The

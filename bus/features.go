@@ -9,12 +9,17 @@ const (
 	FeatureLevel0 FeatureLevel = iota
 	// FeatureLevel1 is the level of release 0.3.0.
 	FeatureLevel1
+	// FeatureLevel2 is the level of release 0.4.0, which orders copies by Position.
+	FeatureLevel2
 )
 
 // FeatureLevel returns the level that the row's node supports. A row carries it in flags, because earlier releases drop
 // unknown fields when they relay a row.
 func (r *Row) FeatureLevel() FeatureLevel {
-	if r.Flags&RowFeatures1 != 0 {
+	switch {
+	case r.Flags&RowFeatures2 != 0:
+		return FeatureLevel2
+	case r.Flags&RowFeatures1 != 0:
 		return FeatureLevel1
 	}
 	return FeatureLevel0

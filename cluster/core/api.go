@@ -231,6 +231,10 @@ type Local struct {
 	Shard bus.ShardID
 	// Floor is bus.LeaseReq.Floor.
 	Floor int64
+	// Marker is the last marker at or before Offset or, with Damaged, Lost.
+	Marker bus.ShardMarker
+	// Unsaved is true while this node keeps data files and they do not durably reach Marker.
+	Unsaved bool
 }
 
 // Effects is what must happen now, in field order.
@@ -408,6 +412,10 @@ type Admin struct {
 	// Shard and MapVersion are the arguments of AdminHandOff.
 	Shard      bus.ShardID
 	MapVersion uint64
+	// Final and Saved are arguments of AdminStopped. Final is the position after the last write, which may precede
+	// PINGs. Saved says that the data files reach it.
+	Final bus.Position
+	Saved bool
 	// Handover makes AdminLeave hand the shard to a replica, not only the vote to other nodes.
 	Handover bool
 	// Grouped: it came in a transaction or a script, and more may follow at once.

@@ -227,7 +227,7 @@ func (m *Machine) announce(p *peer) {
 		p.row.Client = &client
 	}
 	if m.rules.protocol() >= bus.Protocol2 {
-		p.row.Flags |= bus.RowProtocol2 | bus.RowFeatures1
+		p.row.Flags |= bus.RowProtocol2 | bus.RowFeatures1 | m.rules.featureFlags()
 	}
 	if c.Strict {
 		p.row.Flags |= bus.RowStrict

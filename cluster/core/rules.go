@@ -49,8 +49,15 @@ const (
 	RuleFutileRenewal
 	// RuleSeedsAccept has every seed accept the first voter set of a seeded cluster.
 	RuleSeedsAccept
-	// RuleEnd follows the last rule.
+	// RuleEnd follows the rules of release 0.3.0.
 	RuleEnd
+)
+
+// These rules start at RuleEnd, whose value is part of the released API.
+const (
+	// RuleFeatures2 announces bus.FeatureLevel2. Without it, the node elects as release 0.3.0 does.
+	RuleFeatures2 Rule = RuleEnd << iota
+	ruleLimit
 )
 
 // rules holds the switches. In production it is the zero value, in which every rule applies.
@@ -219,6 +226,14 @@ func (r rules) protocol() uint8 {
 		return bus.Protocol1
 	}
 	return bus.Protocol2
+}
+
+// featureFlags announces the feature levels above 1 that this node supports.
+func (r rules) featureFlags() bus.RowFlags {
+	if r.omits(RuleFeatures2) {
+		return 0
+	}
+	return bus.RowFeatures2
 }
 
 // compareVersions: requests and answers count only within one version of the voter configuration (R11).

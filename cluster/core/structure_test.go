@@ -64,5 +64,5 @@ func TestEachSwitchIsReadOnceInRules(t *testing.T) {
 	for id, files := range readIn {
 		require.Equal(t, []string{"rules.go"}, files, id)
 	}
-	require.Equal(t, uint64(ablationEnd)*uint64(RuleEnd), uint64(1)<<len(readIn), "every switch is read")
+	require.Equal(t, uint64(ablationEnd)*uint64(ruleLimit), uint64(1)<<len(readIn), "every switch is read")
 }

@@ -73,6 +73,9 @@ func (m *Machine) publish() {
 	v.Serving, v.NotServing = m.serving()
 	v.Incarnation, v.Complete = m.inc, m.knowsTopology() && !m.dormant()
 	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
+	if v.Leading && m.leader.leads(&v.Rec) {
+		v.Marker = bus.ShardMarker{Shard: v.Shard, Marker: bus.Marker{Era: Era(m.voterVer), Epoch: v.Rec.Epoch, Boot: m.boot}}
+	}
 	m.view, m.effects.View = v, v
 }
 

@@ -149,6 +149,10 @@ type View struct {
 	Leading     bool
 	// IntactSince is the earliest epoch from which a leading node has every write of its shard.
 	IntactSince uint64
+	// Marker is what a leading node must append to its journal before any other write. It is zero unless the shard has a record.
+	Marker bus.ShardMarker
+	// Wait is why this node does not replace its shard's missing primary.
+	Wait ElectionWait
 	// FullCoverage and ReadsWhenDown repeat the two switches, so that routing needs one load.
 	FullCoverage  bool
 	ReadsWhenDown bool

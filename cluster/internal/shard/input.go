@@ -20,6 +20,7 @@ type Config struct {
 type Position struct {
 	ID     bus.ReplID
 	Offset int64
+	Marker bus.ShardMarker // the last one at or before Offset
 }
 
 // Input is an event for [Controller.Step]: one of the types in this file.
@@ -28,7 +29,10 @@ type Input interface {
 }
 
 // View carries the fields of a topology.View. Step it before any request is routed by that view.
-type View struct{ Serving, Leading, MixedReleases bool }
+type View struct {
+	Serving, Leading, MixedReleases bool
+	Marker                          bus.ShardMarker
+}
 
 // Role is a decision of the cluster machine. It replaces an earlier one that is still pending, but keeps its flushes.
 type Role core.RoleChange

@@ -31,7 +31,7 @@ func (in Sample) apply(c *Controller, e *Effects) {
 		files = *c.cfg.Files
 	}
 	if !in.Since.Started { // the voters can rank this copy before it is loaded
-		e.Report = core.Local{Starting: true, Loading: true, Positioned: c.cfg.Files != nil, ReplID: files.ID, Offset: files.Offset}
+		e.Report = core.Local{Starting: true, Loading: true, Positioned: c.cfg.Files != nil, ReplID: files.ID, Offset: files.Offset, Marker: files.Marker}
 		return
 	}
 	l, d := in.Local, &c.copy
@@ -39,7 +39,7 @@ func (in Sample) apply(c *Controller, e *Effects) {
 		d.loadedAt = nil
 	}
 	if d.loadedAt != nil {
-		l.ReplID, l.ReplID2, l.Offset = d.loadedAt.ID, bus.ReplID{}, d.loadedAt.Offset
+		l.ReplID, l.ReplID2, l.Offset, l.Marker = d.loadedAt.ID, bus.ReplID{}, d.loadedAt.Offset, d.loadedAt.Marker
 	}
 	loading := in.Since.Admission.Loading || c.state.Admission.Loading
 	l.Starting, l.Positioned, l.Loading, l.Empty = false, false, l.Loading || loading, l.Keys == 0 && !loading
@@ -47,7 +47,7 @@ func (in Sample) apply(c *Controller, e *Effects) {
 	l.Truncated, l.CannotPersist = d.truncated, c.disk.Error != ""
 	l.Damaged, l.Lost, l.Unchanged = c.state.Damaged, 0, 0
 	if l.Damaged {
-		l.Lost = files.Offset
+		l.Lost, l.Marker = files.Offset, files.Marker
 	}
 	if !loading && in.Since.Term == c.journal.term { // otherwise in.Changes may predate the promotion
 		l.Unchanged = d.unchangedAfter(in.Changes)
