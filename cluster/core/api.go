@@ -269,6 +269,8 @@ type Effects struct {
 	Events []Event
 	// Replies answer admin inputs, possibly of earlier steps.
 	Replies []AdminReply
+	// Sample asks for an InLocal at once, without waiting for Save. The data side must be read after this step.
+	Sample bool
 	// Wake is the earliest deadline: call Step with InTick then.
 	Wake Mono
 }
@@ -418,6 +420,8 @@ type Admin struct {
 	Saved bool
 	// Handover makes AdminLeave hand the shard to a replica, not only the vote to other nodes.
 	Handover bool
+	// CatchUp is how long AdminLeave waits for a replica that is catching up (shutdown-timeout).
+	CatchUp Mono
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
 	// What the data side holds at the moment of the command.

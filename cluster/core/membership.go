@@ -24,6 +24,9 @@ type membership struct {
 	buckets [bus.HashBuckets]uint64
 	changes uint64 // counts the changes of hash
 
+	level2   bool   // the cached result of ordersCopies
+	levelFor uint64 // the value of changes that it is for
+
 	neighbors []*peer // the nodes that this node pings, sorted by ID
 	fullMesh  bool    // neighbors are all other nodes
 }
@@ -280,6 +283,15 @@ func (t *membership) primaryOf(shard bus.ShardID) *peer {
 		}
 	}
 	return nil
+}
+
+// ordersCopies reports whether every member supports bus.FeatureLevel2. A node whose row has not arrived yet does not count.
+func (t *membership) ordersCopies() bool {
+	if t.levelFor != t.changes {
+		t.levelFor = t.changes
+		t.level2 = !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.row.Ver != 0 && p.row.FeatureLevel() < bus.FeatureLevel2 })
+	}
+	return t.level2
 }
 
 // largeMesh reports whether the cluster is a full mesh of enough nodes for traffic to matter.
