@@ -28,10 +28,17 @@ func (n *Node) replDeps() repl.Deps {
 	if n.cfg.Embedded {
 		pause = nil // it would stop the host program
 	}
+	var self func() repl.Member
+	if n.cfg.Now().ClusterEnabled {
+		self = func() repl.Member {
+			view := n.agent.View()
+			return repl.Member{Node: view.Self.String(), Incarnation: view.Incarnation}
+		}
+	}
 	return repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
-		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged,
+		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}
 }

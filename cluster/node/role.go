@@ -182,9 +182,7 @@ func (n *Node) localReport() core.Local {
 		}
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
-		if n.strict != nil {
-			l.InSync, l.Caught, l.Late = n.repl.InSync()
-		}
+		l.InSync, l.Caught, l.Late = n.repl.InSync()
 		s.Changes = n.store.Stats().Changes
 	}
 	return n.shard.step(s).Report

@@ -46,6 +46,8 @@ type Deps struct {
 	// Leads returns "" if this node is the primary of its shard as the given member, or else the reason
 	// why not; see Engine.Expect.
 	Leads func(Member) string
+	// Self returns the member that this node is now, which a replica announces to its primary. If nil, Strict.Self is used.
+	Self func() Member
 	// Strict is nil unless the node is in strict mode.
 	Strict *Strict
 	// Migration applies a slot migration record from the primary or from the append-only file. May be nil.

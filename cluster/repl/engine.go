@@ -127,6 +127,9 @@ func New(d Deps, o Options) (*Engine, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	if d.Self == nil && d.Strict != nil {
+		d.Self = d.Strict.Self
+	}
 	e := &Engine{
 		deps: d, quit: make(chan struct{}), kick: make(chan struct{}, 1),
 		handshakes: map[int64]*handshake{},

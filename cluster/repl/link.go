@@ -76,7 +76,7 @@ type link struct {
 	owesFack atomic.Bool
 	stash    atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
 	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
-	said     atomic.Pointer[Member] // who we have called ourselves since we stream; strict mode only
+	said     atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
 	since atomic.Int64     // Unix ms of the last connection attempt
@@ -519,12 +519,12 @@ func (l *link) appendAck(buf []byte) []byte {
 	f, on := l.e.storage.Fsynced()
 	on = on && f >= 0
 	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	if s := l.e.deps.Strict; s != nil {
-		if on && f < offset && s.Durable() {
-			offset = f
-		}
+	if s := l.e.deps.Strict; s != nil && on && f < offset && s.Durable() {
+		offset = f
+	}
+	if l.e.deps.Self != nil {
 		// The cluster may take us for another member any time: another process has spoken under our name, or Discard came too late.
-		if self := s.Self(); l.said.Load() == nil || *l.said.Load() != self {
+		if self := l.e.deps.Self(); l.said.Load() == nil || *l.said.Load() != self {
 			l.said.Store(&self)
 			buf = resp.AppendCommandStrings(buf, "REPLCONF", identity, self.String())
 		}

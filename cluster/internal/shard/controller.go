@@ -44,7 +44,8 @@ type journalState struct {
 	relaying     bool
 	term         uint64
 	lastTerm     uint64
-	holdsReplies bool // State.HoldsReplies
+	holdsReplies bool            // State.HoldsReplies
+	marker       bus.ShardMarker // the last one that this term has appended
 }
 
 // orders is the part of the cluster machine's decisions that no task has begun.
@@ -66,6 +67,7 @@ type handover struct {
 // New returns a controller in phase Loading.
 func New(cfg Config) *Controller {
 	c := &Controller{cfg: cfg, copy: dataCopy{restoring: cfg.Recovery.RestoredFrom != 0, unchanged: cfg.Recovery.Unchanged}}
+	c.copy.urgency = startupUrgency(cfg)
 	c.state = c.derive()
 	return c
 }
@@ -86,7 +88,7 @@ func (c *Controller) derive() State {
 	s := State{
 		Admission: c.admission(), Started: c.startup == started, Term: c.journal.term,
 		// The cluster elects a node before its journal is promoted, and until then the journal drops records.
-		Leading:      c.view.Leading && c.journal.term != 0 && !c.orders.flushing,
+		Leading:      c.view.Leading && c.journal.term != 0 && !c.orders.flushing && !c.awaitsMarker(),
 		HoldsReplies: c.journal.holdsReplies, Paused: c.handover.drained, Shard: c.orders.shard,
 		Damaged: c.loads&LoadDamaged != 0, Restoring: c.copy.restoring,
 	}
@@ -95,7 +97,7 @@ func (c *Controller) derive() State {
 		s.Phase = Stopping
 	case a.Loading:
 		s.Phase = Loading
-	case a.Promoting:
+	case a.Promoting || c.awaitsMarker():
 		s.Phase = Promoting
 	case a.Replica:
 		s.Phase = Following
@@ -133,6 +135,9 @@ func (c *Controller) admission() Admission {
 	}
 	if c.orders.flushing {
 		a.Holds |= HoldFlush
+	}
+	if c.awaitsMarker() {
+		a.Holds |= HoldMarker
 	}
 	if c.shutdown.stopping {
 		a.Holds |= HoldShutdown
@@ -189,10 +194,10 @@ func (in Journal) apply(c *Controller, e *Effects) {
 	switch {
 	case in.Relaying:
 		e.Demoted = j.term != 0
-		j.relaying, j.term = true, 0
+		j.relaying, j.term, j.marker = true, 0, bus.ShardMarker{}
 	case j.term == 0:
 		if j.relaying {
-			c.upstream = ""
+			c.upstream, c.copy.urgency = "", max(c.copy.urgency, SaveSoon)
 			c.copy.unchanged, c.copy.changes = c.running.Role.Unchanged, in.Changes
 		}
 		j.lastTerm++

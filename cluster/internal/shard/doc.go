@@ -19,6 +19,7 @@
 //   - No replica admits a write while the router sends writes to it. These writes wait for the promotion.
 //   - No write is admitted between the order to flush and the end of the flush.
 //   - [State.Leading] implies that the journal records local writes.
+//   - A primary admits no write before its term's first marker, and appends no marker during a handover's pause.
 //   - A pause token is reported only while writes are held and have drained.
 //   - In strict mode, a demoted primary fails its waiting replies before it releases them or leads again.
 package shard

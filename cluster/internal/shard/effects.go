@@ -34,7 +34,7 @@ type State struct {
 	// Term is not 0 while the journal records local writes. Each promotion begins a higher term.
 	Term uint64
 	// Leading permits background writes, such as the migration ledger's and the removal of foreign keys:
-	// the cluster names this node as the primary, a term is open, and no flush is pending.
+	// the cluster names this node as the primary, a term is open and has its marker, and no flush is pending.
 	Leading bool
 	// HoldsReplies is true in strict mode from the start of a term until the replies that were waiting at
 	// its end have been failed. Replies wait for the in-sync replicas meanwhile.
@@ -56,7 +56,7 @@ type Phase uint8
 const (
 	Stopping    Phase = iota + 1 // writes are held for the final save
 	Loading                      // the data set is incomplete
-	Promoting                    // elected, but the journal still relays
+	Promoting                    // elected, but the journal still relays or lacks the term's marker
 	Following                    // the journal relays
 	Standby                      // the journal does not relay, but the cluster has not named this node as the primary
 	HandingOver                  // writes are held until a replica takes over
@@ -94,6 +94,7 @@ const (
 	HoldShutdown                        // set by Stop, or by Hold for DEBUG RESTART
 	HoldFailover                        // set by Hold for FAILOVER
 	HoldFlush                           // set by a Role with Flush, which would delete the write
+	HoldMarker                          // set until the term's first TaskMark is done
 )
 
 // Verdict is what happens to a client's write.
@@ -128,6 +129,8 @@ type Task struct {
 	Role     core.RoleChange // of TaskPromote and TaskFollow
 	Pause    uint64          // of TaskDrain
 	Shortage uint64          // of TaskFailWrites
+	Marker   bus.ShardMarker // of TaskMark
+	Save     Urgency         // of TaskMark
 }
 
 // TaskKind says what a Task does.
@@ -149,7 +152,7 @@ const (
 	// TaskPromote closes the link to the primary, forks the history and steps Journal. It does nothing
 	// unless the journal relays.
 	TaskPromote
-	// TaskFlush deletes the keys and the migration state, and begins an unrelated history.
+	// TaskFlush deletes the keys, the marker and the migration state, and begins an unrelated history.
 	TaskFlush
 	// TaskFlushFiles empties the data files.
 	TaskFlushFiles
@@ -160,8 +163,10 @@ const (
 	TaskFailWrites
 	// TaskResume reverses TaskDrain. Client writes stay held until it is done.
 	TaskResume
+	// TaskMark appends Task.Marker to the journal, and stores it as Task.Save says.
+	TaskMark
 )
 
 func (k TaskKind) String() string {
-	return [...]string{"none", "start", "fail-replies", "drain", "end-restore", "promote", "flush", "flush-files", "follow", "fail-writes", "resume"}[k]
+	return [...]string{"none", "start", "fail-replies", "drain", "end-restore", "promote", "flush", "flush-files", "follow", "fail-writes", "resume", "mark"}[k]
 }

@@ -136,6 +136,8 @@ type Stay struct{}
 
 // Stopped says that writes have ended and the shutdown can no longer fail. It yields [Effects.Record].
 type Stopped struct {
-	Changes int64 // the store's change count
-	Offset  int64 // the final replication offset
+	Changes int64        // the store's change count
+	Offset  int64        // the final replication offset
+	Final   bus.Position // core.Admin.Final
+	Saved   bool         // core.Admin.Saved
 }

@@ -11,6 +11,7 @@ type dataCopy struct {
 	loadedAt  *Position
 	truncated bool
 	restoring bool
+	urgency   Urgency // of the next marker
 	// unchanged is an epoch after which the shard has accepted no write, or 0. It is valid for as long as
 	// the store's change count equals changes.
 	unchanged uint64

@@ -48,7 +48,11 @@ func (in Stopped) apply(c *Controller, e *Effects) {
 		return
 	}
 	e.Record = &Departure{Led: c.shutdown.led, Unchanged: c.copy.unchangedAfter(in.Changes), Offset: in.Offset}
-	if e.Record.Unchanged != 0 {
-		e.Admin = &core.Admin{Kind: core.AdminStopped, Epoch: int64(e.Record.Unchanged)}
+	stopped := core.Admin{Kind: core.AdminStopped, Epoch: int64(e.Record.Unchanged)}
+	if !c.journal.marker.Marker.IsZero() { // only its author knows where a marker's history ends
+		stopped.Final, stopped.Saved = in.Final, in.Saved
+	}
+	if c.view.Leading || stopped.Epoch != 0 || !stopped.Final.Marker.IsZero() {
+		e.Admin = &stopped
 	}
 }

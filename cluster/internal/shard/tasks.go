@@ -27,6 +27,8 @@ func (c *Controller) due() TaskKind {
 		return TaskStart
 	case j.relaying && j.holdsReplies:
 		return TaskFailReplies
+	case c.markerDue():
+		return TaskMark
 	case h.wanted != 0 && h.wanted != h.drained:
 		return TaskDrain
 	case role != TaskNone && c.copy.restoring:
@@ -72,6 +74,7 @@ func (c *Controller) begin(kind TaskKind) Task {
 		c.copy.restoring = false
 	case TaskFlush:
 		o.flush, c.copy.unchanged = false, 0
+		c.journal.marker, c.copy.urgency = bus.ShardMarker{}, SaveLater
 	case TaskFlushFiles:
 		o.flushFiles = false
 	case TaskPromote:
@@ -80,6 +83,9 @@ func (c *Controller) begin(kind TaskKind) Task {
 		}
 	case TaskFollow:
 		t.Role, o.role, c.copy.unchanged = *o.role, nil, 0
+		c.copy.urgency = SaveSoon // the cluster has not accepted a restore
+	case TaskMark:
+		t.Marker, t.Save, c.copy.urgency = c.view.Marker, c.copy.urgency, SaveLater
 	case TaskFailWrites:
 		t.Shortage, c.failedShortage = c.health.Shortage, c.health.Shortage
 	case TaskNone, TaskStart, TaskFailReplies:
@@ -99,6 +105,10 @@ func (c *Controller) finish(t Task) {
 		c.handover.drained = t.Pause
 	case TaskResume:
 		c.handover.held = false
+	case TaskMark:
+		if c.journal.term != 0 {
+			c.journal.marker = t.Marker
+		}
 	case TaskPromote, TaskFollow:
 		if t.Role.Shard != (bus.ShardID{}) { // the promotion before a flush has no role
 			o.shard = t.Role.Shard
