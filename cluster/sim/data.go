@@ -14,7 +14,7 @@ type keepData uint8
 
 const (
 	keepAll    keepData = iota // a log that was always fsynced, or a clean shutdown
-	keepStale                  // an older snapshot: no proof of completeness
+	keepStale                  // its data files (files.go): no proof of completeness
 	keepNone                   // a memory store
 	keepNoFile                 // neither data nor state file: a new machine
 )
@@ -25,9 +25,10 @@ func (k keepData) String() string {
 
 // op is one entry of a journal.
 type op struct {
-	key  int    // -1 for a PING or a unit
-	val  uint64 // 0 deletes
-	unit *unitEntry
+	key    int    // -1 for a PING, a marker or a unit
+	val    uint64 // 0 deletes
+	unit   *unitEntry
+	marker *bus.ShardMarker
 }
 
 // dataset models a node's keyspace and journal, and its link to a primary (link.go). It makes no decision about
@@ -40,6 +41,7 @@ type dataset struct {
 	changes int64
 	shard   bus.ShardID // the owner of the data, for the checker
 
+	marker          bus.ShardMarker
 	replid, replid2 bus.ReplID
 	second, offset  int64
 	log             []op // the backlog: the entries from base+1 to offset
@@ -82,7 +84,7 @@ func (d *dataset) init(p *proc) {
 func (d *dataset) copyOf(o *dataset) {
 	copy(d.kv, o.kv)
 	d.replaceUnits(o.units.Snapshot())
-	d.keys, d.shard = o.keys, o.shard
+	d.keys, d.shard, d.marker = o.keys, o.shard, o.marker
 	d.replid, d.replid2, d.second, d.offset = o.replid, o.replid2, o.second, o.offset
 	d.log, d.base = slices.Clone(o.log), o.base
 }
@@ -115,7 +117,7 @@ func (d *dataset) boot() {
 // flush deletes all keys.
 func (d *dataset) flush() {
 	clear(d.kv)
-	d.keys, d.units = 0, txn.Ledger{}
+	d.keys, d.units, d.marker = 0, txn.Ledger{}, bus.ShardMarker{}
 	d.changes++
 }
 
@@ -137,18 +139,16 @@ func (d *dataset) fork() {
 func (d *dataset) die(keep keepData) {
 	d.closeLink()
 	if keep == keepAll {
+		d.p.saveNow()
 		return
 	}
 	if !d.p.up {
 		d.p.dataLife++
 	}
-	if keep == keepStale {
-		id := d.newReplID()
-		d.reset(id, d.offset-min(d.offset, 1+int64(d.p.r.n(20))))
-	} else {
-		d.flush()
-		d.reset(bus.ReplID{}, 0)
+	if keep != keepStale {
+		d.p.deleteFiles()
 	}
+	d.copyOf(d.p.files.snapshot)
 	if keep == keepNoFile {
 		d.p.disk.file = nil
 	}
@@ -193,9 +193,12 @@ func (d *dataset) apply(o op) {
 	if k := d.p.w.p.Backlog; len(d.log) > 2*k {
 		d.trim(d.offset - int64(k))
 	}
-	if o.unit != nil {
+	switch {
+	case o.marker != nil:
+		d.setMarker(*o.marker)
+	case o.unit != nil:
 		d.applyUnit(o.unit)
-	} else if o.key >= 0 {
+	case o.key >= 0:
 		d.set(o)
 	}
 }

@@ -21,6 +21,9 @@ func (p *proc) queue(e core.Effects) {
 	if e.Save != nil {
 		p.unsaved = e.Save.Tok
 	}
+	if e.Sample {
+		p.poke()
+	}
 	p.outbox.Add(e, nil)
 }
 

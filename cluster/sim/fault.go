@@ -369,7 +369,7 @@ func (w *World) twin(a *proc, d core.Mono, data, keepCopy bool) {
 	p := w.add()
 	p.disk.file = append([]byte(nil), a.disk.file...)
 	if data {
-		p.data.copyOf(&a.data)
+		p.restore(&a.data)
 		p.settled = a.settled
 	}
 	a.twin, p.twin = p, a

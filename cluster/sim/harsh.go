@@ -199,7 +199,7 @@ func (o operator) rollBack() {
 	w.log("--- %s is rolled back", p)
 	p.crash(keepAll, 0, o.r.pct(30))
 	p.disk.file = img.state
-	p.data.copyOf(&img.data)
+	p.restore(&img.data)
 	promised := w.check.regs[p.id]
 	w.check.reset(p)
 	p.start(w.p.Strict)
@@ -226,7 +226,7 @@ func (o operator) cloneShard() {
 	for _, p := range append(w.replicasOf(primary), primary) {
 		img, clone := p.image(), w.add()
 		clone.disk.file, clone.clone, clone.settled = img.state, true, true
-		clone.data.copyOf(&img.data)
+		clone.restore(&img.data)
 		clones = append(clones, clone)
 	}
 	w.run(w.p.T)

@@ -138,8 +138,7 @@ func (d *dataset) connect(y *proc) {
 // fullSync replaces the data with a snapshot, unless the connection ends first.
 func (d *dataset) fullSync(l *feed) {
 	w, p, s := d.p.w, d.p, &l.y.data
-	kv, units := slices.Clone(s.kv), s.units.Snapshot()
-	keys, offset, id, id2, second := s.keys, s.offset, s.replid, s.replid2, s.second
+	snapshot, offset, id2, second := s.snapshot(), s.offset, s.replid2, s.second
 	took := max(p.r.in(w.p.FullMin, w.p.FullMax), d.slowSync)
 	l.sent, l.heard = offset, w.now+took
 	d.slowSync, p.syncedLife = 0, 0
@@ -152,13 +151,14 @@ func (d *dataset) fullSync(l *feed) {
 			d.unlink()
 			return
 		}
-		copy(d.kv, kv)
-		d.replaceUnits(units)
-		d.reset(id, offset)
-		d.keys, d.replid2, d.second, d.changes = keys, id2, second, d.changes+1
+		d.reset(snapshot.replid, offset)
+		d.copyOf(snapshot)
+		d.setMarker(snapshot.marker)
+		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.shard, d.damaged, d.unpositioned = true, s.shard, false, false
 		l.up, l.heard = true, w.now
 		p.srv.step(shard.Load{Kind: shard.LoadDamaged})
+		p.srv.saveSoon()
 		w.check.applied(l)
 		d.ack(l)
 		p.poke()
@@ -233,9 +233,6 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 // ack reports the replica's offset to the primary's commit tracker.
 func (d *dataset) ack(l *feed) {
 	w := d.p.w
-	if !w.p.Strict && !w.p.Migrations { // nothing waits for it
-		return
-	}
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
 	l.ackLost = false
 	if l.primaryAlive() {

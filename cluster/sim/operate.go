@@ -97,7 +97,7 @@ func (o operator) failover() {
 func (o operator) shutdown() {
 	if p := o.choose(isUp); p != nil {
 		o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
-		p.crash(keepAll, 0, false)
+		p.exit(true)
 	}
 }
 

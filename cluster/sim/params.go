@@ -54,6 +54,8 @@ type Params struct {
 	LoadMax                core.Mono        // a start loads the data for up to this long
 	MixedTimeouts          bool             // some nodes have a node timeout below T
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
+	persistence            persistence
+	saveMax                core.Mono // a background save takes up to this long
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
 	Ablate         core.Ablation
@@ -129,6 +131,7 @@ func drawParams(seed uint64) Params {
 	}
 	p.LoadMax, p.MixedTimeouts = pick(r, 0, 0, p.T/10, 2*p.T), r.pct(30) && p.T >= core.Second
 	p.FsyncAlways = r.pct(25)
+	p.persistence, p.saveMax = pick(r, savePoints, savePoints, appendOnly, memoryOnly), pick(r, p.T/5, 4*p.T)
 	return p
 }
 

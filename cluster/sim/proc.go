@@ -35,14 +35,15 @@ func (c *clock) when(now, d core.Mono) core.Mono {
 // proc is one node: process, clock, disk and data. It does what cluster/agent's loop does:
 // takes waiting inputs in batches and gives their effects to an outbox (driver.go).
 type proc struct {
-	w    *World
-	i    int
-	ip   string
-	r    *rng
-	clk  clock
-	disk disk
-	data dataset
-	srv  *server // of the current or last life
+	w     *World
+	i     int
+	ip    string
+	r     *rng
+	clk   clock
+	disk  disk
+	data  dataset
+	files files
+	srv   *server // of the current or last life
 
 	up       bool
 	life     int       // processes so far
@@ -130,6 +131,7 @@ func (w *World) add() *proc {
 		p.cfg.IP = p.ip
 	}
 	p.data.init(p)
+	p.deleteFiles()
 	w.procs = append(w.procs, p)
 	w.ips[p.ip] = p
 	if len(w.net.lat) < len(w.procs) {
@@ -164,7 +166,6 @@ func (p *proc) start(complete bool) {
 	p.wakeAt = 0
 	p.touched = w.now
 	p.cfg.Seed = p.r.next()
-	p.srv = newServer(p)
 	if w.p.Announce {
 		p.cfg.IP = p.ip
 	}
@@ -172,6 +173,7 @@ func (p *proc) start(complete bool) {
 	// file, and makes its incarnation durable, before the data is touched.
 	complete = complete && p.settled
 	p.settled = complete
+	p.srv = newServer(p)
 	boot := core.Boot{State: loaded, DataComplete: complete, Local: p.srv.report(), WallMs: p.wall()}
 	w.counts.Restarts++
 	m, eff := core.New(p.cfg, boot, p.local())

@@ -29,7 +29,7 @@ func TestOldDirectoryDoesNotDisplaceAMovedNode(t *testing.T) {
 		primary.crash(keepAll, 0, false)
 		img, moved := primary.image(), w.add()
 		moved.disk.file, moved.settled, w.doubled = img.state, true, true
-		moved.data.copyOf(&img.data)
+		moved.restore(&img.data)
 		moved.start(true)
 		require.True(t, w.until(8*w.p.T, moved.serves))
 
@@ -61,7 +61,7 @@ func rollBackAlone(t *testing.T, shrunk bool) {
 	require.Len(t, primary.insp.Rec.ISR, 2-b2i(shrunk))
 
 	o.kill(primary)
-	primary.data.copyOf(&img.data)
+	primary.restore(&img.data)
 	primary.start(true)
 	require.False(t, w.until(3*w.p.T, primary.serves))
 	replica.start(true)

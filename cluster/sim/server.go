@@ -24,6 +24,7 @@ type server struct {
 	units   *unitShard // nil unless the node is a primary in a run with units
 
 	files    *shard.Position // where the data files end; nil if unknown
+	saves    saver
 	loaded   bool
 	working  bool   // the worker is awake
 	shortage uint64 // the last shard.Health.Shortage
@@ -45,17 +46,20 @@ type reply struct {
 func newServer(p *proc) *server {
 	w, d := p.w, &p.data
 	s := &server{p: p, d: d, life: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
+	d.setMarker(d.marker)
 	if !d.replid.IsZero() && !d.unpositioned {
-		s.files = &shard.Position{ID: d.replid, Offset: d.offset}
+		s.files = &shard.Position{ID: d.replid, Offset: d.offset, Marker: d.marker}
 	}
 	d.boot()
-	s.ctl = shard.Ablated{Controller: shard.New(shard.Config{Cluster: true, Strict: w.p.Strict, ReadOnly: true, Files: s.files}), Off: w.p.ablateShard}
+	cfg := shard.Config{Cluster: true, Strict: w.p.Strict, ReadOnly: true, Files: s.files, Recovery: shard.Recovery{Complete: p.settled}}
+	s.ctl = shard.Ablated{Controller: shard.New(cfg), Off: w.p.ablateShard}
 	s.state, s.commits, s.audit = s.ctl.State(), commit.NewState(d), newReplyAudit(p)
 	s.commits.SetMinCopies(w.p.MinCopies)
 	s.commits.SetFsync(w.p.FsyncAlways)
 	if d.loaded > w.now {
 		s.after(d.loaded-w.now, s.finishLoad)
 	}
+	s.runSaves()
 	return s
 }
 
@@ -145,14 +149,22 @@ func (s *server) perform(t shard.Task) {
 		d.flush()
 		d.dropReplicas()
 		d.reset(d.newReplID(), d.offset)
+	case shard.TaskFlushFiles:
+		s.p.deleteFiles()
+	case shard.TaskMark:
+		d.append(op{key: -1, marker: &t.Marker})
+		d.lastWrite = d.offset
+		if t.Save != shard.SaveLater {
+			s.saveSoon()
+		}
 	case shard.TaskFailReplies:
 		s.failReplies()
 		s.commits.EndHold()
 	case shard.TaskFailWrites:
 		s.failReplies()
 		s.commits.Excuse(t.Shortage)
-	case shard.TaskNone, shard.TaskDrain, shard.TaskResume, shard.TaskEndRestore, shard.TaskFlushFiles:
-		// Simulated commands are instantaneous, and the data files have no state of their own.
+	case shard.TaskNone, shard.TaskDrain, shard.TaskResume, shard.TaskEndRestore:
+		// Simulated commands are instantaneous.
 	}
 	s.advance()
 }
@@ -216,7 +228,11 @@ func (s *server) require(set core.InSync) {
 
 // setView runs before requests are routed by v.
 func (s *server) setView(v *topology.View) {
-	s.step(shard.View{Serving: v.Serving, Leading: v.Leading})
+	in := shard.View{Serving: v.Serving, Leading: v.Leading}
+	if !s.p.legacy() {
+		in.Marker = v.Marker
+	}
+	s.step(in)
 	if s.p.w.p.Migrations {
 		s.commits.SetQuorum(commit.OwnQuorum(v))
 		s.advance()
@@ -247,7 +263,7 @@ func (s *server) report() core.Local {
 	d, now := s.d, s.p.w.now
 	l := core.Local{
 		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset, Keys: d.keys,
-		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite),
+		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
 	}
 	if d.link != nil {
 		l.LinkUp, l.FullSync = d.link.up, !d.link.up
@@ -255,7 +271,7 @@ func (s *server) report() core.Local {
 	if d.stuck > now {
 		l.Silent = now - d.stuckSince
 	}
-	if s.p.w.p.Strict && s.state.Started {
+	if s.state.Started {
 		r := s.commits.Report(time.Duration(s.p.local()))
 		l.InSync, l.Caught, l.Late = r.Token, r.Caught, r.Late
 	}

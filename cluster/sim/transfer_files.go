@@ -7,7 +7,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
-// This file adds save points to the model of atomic migration: whole shards crash and restart from their last snapshots. It
+// This file adds durability to the model of atomic migration: whole shards crash and restart from their last snapshots. It
 // applies if Params.snapshots is set.
 
 // moveAblation switches off one rule that keeps an atomic migration durable.
@@ -22,12 +22,8 @@ const (
 	ablateNoReplicaLog                           // only its primary does
 )
 
-// files are a node's last snapshot and its export log.
-type files struct {
-	snapshot dataset
-	cut      core.Mono // when the snapshot began
-	saving   bool
-	// By key.
+// exportLog records, by key, which slots may have left since the last snapshot.
+type exportLog struct {
 	exported  []bool
 	loggedAt  []core.Mono
 	inherited []bool // exported at the last start, and not yet resolved by a primary
@@ -35,52 +31,30 @@ type files struct {
 
 // snapshots is the state of this model.
 type snapshots struct {
-	files    map[*proc]*files
 	saved    map[int]uint64 // by key: a write that was in all files of its shard when it moved
 	diskLost bool           // at most one disk is lost in a run, so that a shard always keeps a file
 }
 
-func (w *World) filesOf(p *proc) *files {
-	s := &w.snapshots
-	if s.files == nil {
-		s.files, s.saved = map[*proc]*files{}, map[int]uint64{}
-	}
-	if s.files[p] == nil {
-		f := &files{exported: make([]bool, w.p.Keys), inherited: make([]bool, w.p.Keys), loggedAt: make([]core.Mono, w.p.Keys)}
-		f.snapshot.init(p)
-		s.files[p] = f
-	}
-	return s.files[p]
+func newExportLog(keys int) exportLog {
+	return exportLog{exported: make([]bool, keys), inherited: make([]bool, keys), loggedAt: make([]core.Mono, keys)}
 }
 
 func (w *World) shardOf(p *proc) (members []*proc) {
 	return slices.DeleteFunc(w.joined(), func(q *proc) bool { return q.insp.Shard != p.insp.Shard })
 }
 
-// save starts a background save unless one is running.
-func (w *World) save(p *proc) {
-	f := w.filesOf(p)
-	if f.saving || !p.data.answers() || p.data.loading {
-		return
-	}
-	var snapshot dataset
-	snapshot.init(p)
-	snapshot.copyOf(&p.data)
-	cut, life, obsolete := w.now, p.life, make([]bool, w.p.Keys)
+// obsoleteExports is called when a save begins. Its result drops the entries that the finished save makes unnecessary.
+func (w *World) obsoleteExports(p *proc) (prune func()) {
+	f, cut, obsolete := &p.files.exports, w.now, make([]bool, w.p.Keys)
 	for key := range obsolete {
 		moving := slices.ContainsFunc(w.actors, func(a *actor) bool { return a.key == key && a.alive() })
 		obsolete[key] = f.exported[key] && !moving && !f.inherited[key] && p.data.transit(key) == stable
 	}
-	f.saving = true
-	w.at(pick(p.r, w.p.T/100, w.p.T/20, w.p.T/5), func() {
-		if f.saving = false; !p.up || p.life != life {
-			return
-		}
-		f.snapshot, f.cut = snapshot, cut
+	return func() {
 		for key := range obsolete {
 			f.exported[key] = f.exported[key] && (!obsolete[key] || f.loggedAt[key] >= cut)
 		}
-	})
+	}
 }
 
 // durableSteps are what the source does between the copy and the freeze.
@@ -106,17 +80,17 @@ func (w *World) durableSteps(source, target *actor) []func() bool {
 			to.data.write(key, copied)
 		}
 		if from.data.kv[key] != copied && from.r.pct(50) { // a save point
-			w.save(from)
+			from.srv.save()
 		}
 		done := true
 		for _, p := range members(to, off == ablateNoReplicaStore) {
-			if f := w.filesOf(p); off != ablateNoStore && (f.cut < copiedAt || f.snapshot.kv[key] != copied || f.snapshot.transit(key) != incoming) {
+			if f := &p.files; off != ablateNoStore && (f.cut < copiedAt || f.snapshot.kv[key] != copied || f.snapshot.transit(key) != incoming) {
 				if done = false; p.data.kv[key] == copied {
-					w.save(p)
+					p.srv.save()
 				}
 			}
 		}
-		if done && off != ablateStoreOnce && w.filesOf(from).snapshot.kv[key] > copied {
+		if done && off != ablateStoreOnce && from.files.snapshot.kv[key] > copied {
 			copiedAt, done = 0, false
 		}
 		return done
@@ -126,7 +100,7 @@ func (w *World) durableSteps(source, target *actor) []func() bool {
 			return false
 		}
 		for _, p := range members(from, off == ablateNoReplicaLog) {
-			f := w.filesOf(p)
+			f := &p.files.exports
 			f.exported[key], f.loggedAt[key] = off != ablateNoExportLog, w.now
 		}
 		return true
@@ -134,7 +108,7 @@ func (w *World) durableSteps(source, target *actor) []func() bool {
 	noteSaved := func() bool {
 		source.saved = from.data.kv[key]
 		for _, p := range w.shardOf(from) {
-			source.saved = min(source.saved, w.filesOf(p).snapshot.kv[key])
+			source.saved = min(source.saved, p.files.snapshot.kv[key])
 		}
 		return true
 	}
@@ -144,13 +118,13 @@ func (w *World) durableSteps(source, target *actor) []func() bool {
 // runSnapshots reaches save points, crashes shards until the given time, and checks invariant 22.
 func (w *World) runSnapshots(r *rng, until core.Mono) {
 	for _, p := range w.joined() {
-		if f := w.filesOf(p); f.cut == 0 || r.pct(3) {
-			w.save(p)
+		if p.files.cut == 0 || r.pct(3) {
+			p.srv.save()
 		}
 		w.yieldToPrimary(p)
 		w.checkSnapshots(p)
 	}
-	if w.now < until && r.pct(4) && !slices.ContainsFunc(w.joined(), func(p *proc) bool { return !p.up || w.filesOf(p).cut == 0 }) {
+	if w.now < until && r.pct(4) && !slices.ContainsFunc(w.joined(), func(p *proc) bool { return !p.up || p.files.cut == 0 }) {
 		w.crashShard(r, w.shardOf(pick(r, w.joined()...)))
 	}
 }
@@ -160,18 +134,14 @@ func (w *World) crashShard(r *rng, members []*proc) {
 	down := r.in(w.p.T/20, w.p.T/2)
 	w.check.excuse(members[0].insp.Shard) // of all guarantees but 22
 	for _, p := range members {
-		f, d := w.filesOf(p), &p.data
+		f, d := &p.files.exports, &p.data
 		p.revive(down, false)
 		if s := &w.snapshots; !s.diskLost && p.isPrimary() && len(members) > 1 && r.pct(40) {
 			p.crash(keepNone, 0, false)
 			s.diskLost = true
-			delete(s.files, p)
 			continue
 		}
 		p.crash(keepStale, 0, false)
-		d.copyOf(&f.snapshot)
-		d.log, d.base = nil, d.offset
-		d.replid2, d.second = bus.ReplID{}, 0 // a file names one history
 		for key, exported := range f.exported {
 			if f.inherited[key] = exported; exported {
 				d.kv[w.p.Keys+key] = outgoing
@@ -188,7 +158,7 @@ func (w *World) crashShard(r *rng, members []*proc) {
 
 // yieldToPrimary ends the inheritance once the node's cleaner, or the stream of its primary, has decided about the keys.
 func (w *World) yieldToPrimary(p *proc) {
-	f, d := w.filesOf(p), &p.data
+	f, d := &p.files.exports, &p.data
 	for key, inherited := range f.inherited {
 		if l := d.link; inherited && l != nil && l.up && l.y.data.offset == d.offset && l.y.data.replid == d.replid {
 			d.kv[w.p.Keys+key] = l.y.data.transit(key)

@@ -31,7 +31,7 @@ func snapshotPlan(seed uint64, off moveAblation) Plan {
 		p.On = [faultKinds]bool{faultSlowFsync: true, faultReplStall: true}
 		p.Migrations, p.snapshots, p.ablateMove = true, true, off
 		p.Strict, p.InPlace, p.ReplicaMigration, p.Encode = true, false, false, false
-		p.Keys, p.ClientEvery = 3, p.T/100
+		p.Keys, p.ClientEvery, p.persistence, p.saveMax = 3, p.T/100, savePoints, p.T/5
 	})
 	pl.Primaries, pl.Replicas, pl.Spares, pl.Foreign, pl.Clients = 3, int(seed%2), 0, false, 4
 	for i := range pl.Faults {

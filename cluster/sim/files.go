@@ -1,0 +1,134 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+)
+
+// This file models the data files. They hold an earlier state of the node's memory, which may belong to an abandoned history.
+
+// persistence is how a node keeps its data.
+type persistence uint8
+
+const (
+	savePoints persistence = iota // a snapshot every few node timeouts
+	appendOnly                    // a log that is synced often; only a failure of the host loses its tail
+	memoryOnly
+)
+
+// files are the durable data of a node.
+type files struct {
+	snapshot *dataset  // immutable
+	cut      core.Mono // when the snapshot began; 0 if there is no file
+	exports  exportLog
+}
+
+// saver is the state of one process's background saves.
+type saver struct {
+	running bool
+	// The files lack a promotion or a full sync while done < wanted.
+	wanted, done int
+}
+
+func (p *proc) deleteFiles() {
+	p.files = files{snapshot: &dataset{}, exports: newExportLog(p.w.p.Keys)}
+	p.files.snapshot.init(p)
+}
+
+// snapshot returns what a file would hold: no backlog, and only one replication ID.
+func (d *dataset) snapshot() *dataset {
+	s := &dataset{p: d.p, kv: slices.Clone(d.kv), keys: d.keys, replid: d.replid, offset: d.offset, base: d.offset, marker: d.marker, shard: d.shard}
+	s.replaceUnits(d.units.Snapshot())
+	return s
+}
+
+// restore replaces the data and the files of a stopped process.
+func (p *proc) restore(from *dataset) {
+	p.data.copyOf(from)
+	p.saveNow()
+}
+
+func (p *proc) saveNow() { p.files.snapshot, p.files.cut = p.data.snapshot(), p.w.now }
+
+// runSaves reaches save points, or syncs the log, for one life.
+func (s *server) runSaves() {
+	every := s.p.w.p.T
+	switch s.p.w.p.persistence {
+	case memoryOnly:
+		return
+	case savePoints:
+		every *= 16
+	case appendOnly:
+	}
+	s.whenRunning(s.r.in(every/8, every), func() {
+		s.save()
+		s.runSaves()
+	})
+}
+
+// saveSoon saves after a promotion or a full sync. Release 0.3.0 waits for the next save point.
+func (s *server) saveSoon() {
+	if s.p.w.p.persistence != memoryOnly && !s.p.legacy() {
+		s.saves.wanted++
+		s.save()
+	}
+}
+
+func (s *server) unsaved() bool { return s.saves.done < s.saves.wanted }
+
+// save starts a background save, unless one is running or the data is incomplete.
+func (s *server) save() {
+	p, w := s.p, s.p.w
+	if s.saves.running || !p.up || !s.loaded || s.d.loading || s.d.damaged {
+		return
+	}
+	snapshot, cut, wanted, pruneExports := s.d.snapshot(), w.now, s.saves.wanted, w.obsoleteExports(p)
+	s.saves.running = true
+	s.whenRunning(w.p.saveMax/pick[core.Mono](s.r, 20, 4, 1), func() {
+		p.files.snapshot, p.files.cut, s.saves.done, s.saves.running = snapshot, cut, wanted, false
+		pruneExports()
+		if s.unsaved() {
+			s.save()
+		}
+	})
+}
+
+// kill ends the process without a final save.
+func (p *proc) kill(hostFails bool) {
+	if !p.up {
+		return
+	}
+	if p.w.p.persistence == appendOnly && !hostFails && !p.srv.unsaved() {
+		p.saveNow()
+	}
+	p.crash(keepStale, 0, hostFails)
+	p.settled = false
+}
+
+// exit ends a shutdown after AdminLeave: the node holds writes, saves, announces its final position and stops.
+func (p *proc) exit(save bool) {
+	s, d := p.srv, &p.data
+	s.step(shard.Stop{})
+	final := bus.Position{Marker: d.marker.Marker, Offset: d.lastWrite}
+	if a := s.step(shard.Stopped{Changes: d.changes, Offset: d.offset, Final: final, Saved: save}).Admin; a != nil && !p.legacy() {
+		tok := p.admin(*a)
+		p.w.until(core.Second, func() bool { _, answered := p.replies[tok]; return answered })
+	}
+	if save {
+		p.crash(keepAll, 0, false)
+	} else {
+		p.kill(false)
+	}
+}
+
+// legacy reports whether p runs release 0.3.0, which neither writes nor reads markers.
+func (p *proc) legacy() bool { return p.cfg.Omit&core.RuleFeatures2 != 0 }
+
+func (d *dataset) setMarker(m bus.ShardMarker) {
+	if d.marker = m; d.p.legacy() {
+		d.marker = bus.ShardMarker{}
+	}
+}
