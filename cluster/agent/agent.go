@@ -67,6 +67,8 @@ type Options struct {
 
 	// Local reads the data side's report. It is called at least ten times a second.
 	Local func() core.Local
+	// InSync, if not nil, gets the replicas that a commit must wait for, in either mode. It takes effect before it returns.
+	InSync func(core.InSync)
 	// Role and Pause tell the data side what to be. They hand the order on and return; the
 	// answer to a Pause comes back through Local.
 	Role  func(core.RoleChange)
@@ -105,7 +107,7 @@ type Options struct {
 
 // Strict is what strict mode asks of the data side. Any goroutine may call its functions.
 type Strict struct {
-	// InSync takes effect before it returns.
+	// InSync is used if Options.InSync is nil.
 	InSync func(core.InSync)
 	// Leads reports whether the data side knows that this node leads: before, what it holds must not be told.
 	Leads func() bool
@@ -193,6 +195,9 @@ func Open(o Options) (*Agent, error) {
 	}
 	if o.WallMs == nil {
 		o.WallMs = func() int64 { return time.Now().UnixMilli() }
+	}
+	if o.InSync == nil && o.Strict != nil {
+		o.InSync = o.Strict.InSync
 	}
 	path := o.File
 	if !filepath.IsAbs(path) {
@@ -550,6 +555,9 @@ func (a *Agent) stepThen(in core.Input, performed func()) {
 	in.WallMs = a.opt.WallMs()
 	e := a.machine.Step(a.opt.Clock(), in)
 	a.wake = e.Wake
+	if e.Sample {
+		a.Poke()
+	}
 	a.batch++
 	a.outbox.Add(e, performed)
 }
@@ -582,8 +590,8 @@ func (d driver) SetLease(l core.Mono)    { d.a.lease.Store(int64(l)) }
 func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
 func (a *Agent) apply(e *core.Effects) {
-	if e.InSync != nil {
-		a.opt.Strict.InSync(*e.InSync)
+	if e.InSync != nil && a.opt.InSync != nil {
+		a.opt.InSync(*e.InSync)
 	}
 	a.lease.Store(int64(e.Lease))
 	if e.View != nil {

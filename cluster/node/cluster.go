@@ -104,7 +104,7 @@ func (n *Node) agentOptions() agent.Options {
 	return agent.Options{
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present,
 		DataComplete: n.boot.Recovery.Complete, RestoredFrom: n.boot.Recovery.RestoredFrom, LedIn: n.boot.Recovery.LedIn,
-		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(),
+		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(), InSync: n.require,
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
 		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields, Removed: n.removed,

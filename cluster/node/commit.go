@@ -1,19 +1,34 @@
 package node
 
 import (
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/persist"
 )
 
 // This file connects the commit tracker to the dispatcher, the server and the AOF.
 
-// replReplies implements repl.Replies.
+// replReplies implements repl.Replies and repl.InSyncObserver.
 type replReplies struct{ n *Node }
 
 func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
 func (r replReplies) Written() int64      { return r.n.aof.Written() }
 func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
+func (r replReplies) InSyncChanged()      { r.n.agent.Poke() }
+
+// require tells the tracker which replicas a commit must wait for.
+func (n *Node) require(s core.InSync) {
+	r := repl.Requirement{Token: s.Tok, Sure: s.Sure, AckTimeout: time.Duration(s.AckTimeout)}
+	for _, m := range s.Members {
+		r.Members = append(r.Members, repl.Member{Node: m.ID.String(), Incarnation: m.Inc})
+	}
+	n.repl.Require(r)
+	n.sampleReplication()
+}
 
 // setQuorum tells the tracker which replicas could succeed this node in async mode.
 func (n *Node) setQuorum(v *topology.View) { n.commits.SetQuorum(commit.OwnQuorum(v)) }

@@ -24,11 +24,6 @@ func (n *Node) newStrict() *repl.Strict {
 	}
 	n.strict = new(strict)
 	return &repl.Strict{
-		Self: func() repl.Member {
-			view := n.agent.View()
-			return repl.Member{Node: view.Self.String(), Incarnation: view.Incarnation}
-		},
-		Changed:  func() { n.agent.Poke() },
 		Discard:  n.discard,
 		Replaced: func() error { return n.lastRun.dropProof(n.cfg.Now()) },
 		Durable:  func() bool { return n.commits.Fsync() },
@@ -40,19 +35,9 @@ func (n *Node) strictAgent() *agent.Strict {
 		return nil
 	}
 	return &agent.Strict{
-		InSync: n.require, Leads: n.commits.Holding,
+		Leads:        n.commits.Holding,
 		ReplicaReads: func() bool { return n.cfg.Now().ClusterStrictReplicaReads == ReplicaReadsStale },
 	}
-}
-
-// require takes the cluster machine's word for who must have what clients are told.
-func (n *Node) require(s core.InSync) {
-	r := repl.Requirement{Token: s.Tok, Sure: s.Sure, AckTimeout: time.Duration(s.AckTimeout)}
-	for _, m := range s.Members {
-		r.Members = append(r.Members, repl.Member{Node: m.ID.String(), Incarnation: m.Inc})
-	}
-	n.repl.Require(r)
-	n.sampleReplication()
 }
 
 // infoStrict is what INFO cluster tells besides.

@@ -18,6 +18,12 @@ type Replies interface {
 	FlushAOF()
 }
 
+// InSyncObserver is an optional interface of Replies.
+type InSyncObserver interface {
+	// InSyncChanged announces a new result of Engine.InSync, in either consistency mode. It must not block.
+	InSyncChanged()
+}
+
 // Commits returns the tracker of the engine's journal. The engine reports its role and its replicas to it.
 func (e *Engine) Commits() *commit.Tracker { return e.commits }
 
@@ -42,7 +48,14 @@ func (h commitHost) Release(total int64) {
 	}
 }
 
-func (h commitHost) ReportChanged() { h.e.deps.Strict.Changed() }
+func (h commitHost) ReportChanged() {
+	if o, ok := h.e.deps.Replies.(InSyncObserver); ok {
+		o.InSyncChanged()
+	}
+	if s := h.e.deps.Strict; s != nil && s.Changed != nil {
+		s.Changed()
+	}
+}
 
 func (h commitHost) Flush(level commit.Level) {
 	if r := h.e.deps.Replies; r != nil {

@@ -16,7 +16,7 @@ type Strict struct {
 	Led func(barrier func() int64)
 	// Committed is optional. It reports that replies up to total, as Stream.Need counts, may leave.
 	Committed func(total int64)
-	// Changed says that InSync has something new to tell.
+	// Changed is optional. It is called like InSyncObserver.InSyncChanged.
 	Changed func()
 	// Discard is called before our data is given up for a copy. After an error it must be kept.
 	Discard func() error
@@ -58,7 +58,7 @@ func (e *Engine) Excuse(shortage uint64) { e.commits.Excuse(shortage) }
 func (e *Engine) Alone() bool { return e.commits.Alone() }
 
 // InSync describes the members of the Requirement with that token, with one bit for each: those that have every
-// write that a client may have seen, and those that have delayed a reply for longer than AckTimeout. Call it
+// committed write, and those that have delayed a commit for AckTimeout. Call it
 // several times per AckTimeout.
 func (e *Engine) InSync() (token uint64, caught, late uint64) {
 	r := e.commits.Report()

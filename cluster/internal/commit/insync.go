@@ -16,24 +16,25 @@ type Requirement struct {
 // Report describes the members of a Requirement, with one bit for each.
 type Report struct {
 	Token  uint64
-	Caught uint64 // has every write that any client may have seen
-	Late   uint64 // has delayed a reply for longer than AckTimeout
+	Caught uint64 // has every committed write, and all that this term inherited
+	Late   uint64 // has delayed a commit for AckTimeout
 }
 
-// inSyncSet is the state of strict mode, in which a reply waits for every replica that may be elected next.
+// inSyncSet tracks the replicas that may be elected next. In strict mode every reply waits for them.
 type inSyncSet struct {
-	required  Requirement
-	minCopies int
+	required Requirement
+	exposed  int64  // offset that a new member needs even if it exceeds acked: inherited, committed alone, or committed in async mode
+	reported Report // the last result of State.Report
 
+	// The other fields apply to strict mode only.
+	minCopies  int
 	holding    bool  // replies wait for the set; true from Lead until EndHold
 	least      int64 // see State.Least
-	exposed    int64 // offset that clients may have seen without the set's acknowledgement
 	acked      int64 // offset that all members have acknowledged in this term, or -1
 	replicated int64 // acked as a total
 	wasAlone   bool  // alone at the last Advance
 
-	reported Report   // the last result of State.Report
-	demand   []sample // Journal.NeededOffset at each Report within AckTimeout, and at the one before
+	demand []sample // Journal.NeededOffset at each Report within AckTimeout, and at the one before
 
 	shortages uint64 // how often the set has fallen below minCopies
 	shortage  uint64 // the number of the current shortage, or 0
@@ -45,10 +46,10 @@ type sample struct {
 	offset int64
 }
 
-// begin starts a term as primary at the given offset.
-func (z *inSyncSet) begin(offset int64) {
-	z.holding, z.exposed, z.acked, z.replicated = true, offset, -1, NoWait
-	z.reported.Caught, z.demand, z.shortage = 0, nil, 0
+// begin starts a term as a strict primary.
+func (z *inSyncSet) begin() {
+	z.holding, z.acked, z.replicated = true, -1, NoWait
+	z.demand, z.shortage = nil, 0
 	z.countCopies()
 }
 
@@ -118,33 +119,41 @@ func (s *State) Lag() (bytes int64, members int) {
 func (s *State) Report(now time.Duration) Report {
 	z := &s.set
 	r := Report{Token: z.required.Token, Caught: s.caught()}
-	z.demand = append(z.demand, sample{now, s.journal.NeededOffset()})
-	for len(z.demand) > 1 && now-z.demand[1].at > z.required.AckTimeout {
-		z.demand = slices.Delete(z.demand, 0, 1)
-	}
-	if old := z.demand[0]; old.offset > z.acked && now-old.at > z.required.AckTimeout {
-		r.Late = ^s.membersAt(old.offset) & (1<<len(z.required.Members) - 1)
+	if z.holding {
+		r.Late = s.delayingReplies(now)
+	} else {
+		r.Late = s.delayingWaits(now)
 	}
 	z.reported = r
 	return r
 }
 
+// delayingReplies returns a bit for each member that has delayed a reply in strict mode for longer than AckTimeout.
+func (s *State) delayingReplies(now time.Duration) uint64 {
+	z := &s.set
+	z.demand = append(z.demand, sample{now, s.journal.NeededOffset()})
+	for len(z.demand) > 1 && now-z.demand[1].at > z.required.AckTimeout {
+		z.demand = slices.Delete(z.demand, 0, 1)
+	}
+	if old := z.demand[0]; old.offset > z.acked && now-old.at > z.required.AckTimeout {
+		return s.membersBehind(old.offset)
+	}
+	return 0
+}
+
 // advanceSet commits what all members have acknowledged. It returns Ready.Report.
 func (s *State) advanceSet() (report bool) {
 	z := &s.set
-	if z.wasAlone && !z.alone() {
+	if z.holding && z.wasAlone && !z.alone() {
 		z.exposed = max(z.exposed, s.journal.Offset())
 	}
 	z.wasAlone = z.alone()
 	report = z.reported.Token != z.required.Token
-	if s.following || !z.mayCommit() {
+	if s.following || z.holding && !z.mayCommit() {
 		return report
 	}
-	all := s.journal.Offset()
-	for _, m := range z.required.Members {
-		all = min(all, s.appliedBy(m))
-	}
-	if all >= max(z.acked, 0) { // a write for the AOF alone raises the total at an unchanged offset
+	// A write for the AOF alone raises the total at an unchanged offset.
+	if all := s.appliedByAll(); z.holding && all >= max(z.acked, 0) {
 		z.acked, z.replicated = all, s.journal.TotalAt(all)
 	}
 	return report || z.reported.Caught != s.caught()
@@ -160,6 +169,20 @@ func (s *State) membersAt(offset int64) (bits uint64) {
 		}
 	}
 	return bits
+}
+
+// membersBehind is the complement of membersAt.
+func (s *State) membersBehind(offset int64) uint64 {
+	return ^s.membersAt(offset) & (1<<len(s.set.required.Members) - 1)
+}
+
+// appliedByAll returns the offset that every member has acknowledged on an open connection, or -1.
+func (s *State) appliedByAll() int64 {
+	all := s.journal.Offset()
+	for _, m := range s.set.required.Members {
+		all = min(all, s.appliedBy(m))
+	}
+	return all
 }
 
 // appliedBy returns the offset that m has acknowledged on an open connection, or -1.

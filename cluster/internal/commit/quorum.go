@@ -9,6 +9,8 @@ import (
 type Quorum struct {
 	Healthy, Failed int // according to the failure detector
 	Electable       int // members that the shard's record allows to be promoted
+	// Identified means that every member names itself on its replication link. A Requirement then replaces the counts.
+	Identified bool
 }
 
 // QuorumOf counts the other members of a primary's shard. It takes every healthy member as electable.
@@ -33,8 +35,37 @@ func QuorumOf(v *topology.View, primary bus.NodeID) (q Quorum) {
 // OwnQuorum is QuorumOf for the node whose view v is, which knows its shard's record.
 func OwnQuorum(v *topology.View) Quorum {
 	q := QuorumOf(v, v.Self)
-	q.Electable = max(len(v.Rec.ISR)-1, 0)
+	q.Electable, q.Identified = 0, v.Supports(bus.FeatureLevel2)
+	for _, m := range v.Rec.ISR {
+		if i, known := v.Find(m.ID); m.ID != v.Self && (!known || !v.Nodes[i].Loading) {
+			q.Electable++
+		}
+	}
 	return q
+}
+
+// reached reports whether enough replicas have acknowledged offset. If every member has named itself, the anonymous
+// replicas are outside the cluster and do not count.
+func (q Quorum) reached(replicas []Replica, offset int64) bool {
+	named := map[string]bool{}
+	for _, r := range replicas {
+		if r.Member.Node != "" {
+			named[r.Member.Node] = true
+		}
+	}
+	var online, acked int
+	for _, r := range replicas {
+		if r.Member.Node == "" && len(named) >= q.Healthy+q.Failed {
+			continue
+		}
+		if r.Applied > 0 { // a connection that has acknowledged nothing, such as one that used SYNC, may never do so
+			online++
+		}
+		if r.Applied >= offset {
+			acked++
+		}
+	}
+	return acked >= q.Needed(online)
 }
 
 // Needed returns how many acknowledgements show that a write will survive a failover, given the number of online

@@ -79,9 +79,10 @@ func NewState(j Journal) *State {
 // that its predecessor never committed, so no data is served until the in-sync set has acknowledged that no-op.
 func (s *State) Lead(barrier func() int64) {
 	s.following = false
+	s.set.exposed, s.set.reported.Caught = s.journal.Offset(), 0
 	if barrier != nil {
 		s.floor = floor{}
-		s.set.begin(s.journal.Offset())
+		s.set.begin()
 		s.set.least = barrier()
 	}
 }
@@ -99,7 +100,7 @@ func (s *State) SetDisk(d Disk) { s.disk = d }
 // Synced records that replies up to total need not wait for the disk. Calls may be out of order.
 func (s *State) Synced(total int64) { s.synced = max(s.synced, total) }
 
-// SetQuorum sets the replicas that Committed requires in async mode.
+// SetQuorum describes the shard of an async primary.
 func (s *State) SetQuorum(q Quorum) { s.quorum = q }
 
 // SetReplica adds or updates an online replica.
@@ -150,6 +151,9 @@ func (s *State) Advance() Ready {
 		result, ended := s.Check(w.Goal)
 		if ended {
 			w.Result, rd.Done = result, append(rd.Done, w)
+			if !s.set.holding && result.Err == nil && w.Goal.Level&Committed != 0 {
+				s.set.exposed = max(s.set.exposed, w.Goal.Offset)
+			}
 		}
 		return ended
 	})

@@ -21,6 +21,9 @@ const (
 	ReplicaSynced
 	// CaughtUp means that every online replica has acknowledged the position.
 	CaughtUp
+	// Background modifies Committed for a wait that blocks no client. In async mode it makes a member late only if that member
+	// stops advancing.
+	Background
 )
 
 var (
@@ -53,6 +56,8 @@ type Waiter struct {
 	Done func(Result)
 	// Result is set when Advance returns the waiter.
 	Result Result
+
+	demand *sample // owned by State; see delayingWaits
 }
 
 // Watch adds a waiter. Advance returns it when the wait has ended.
@@ -103,8 +108,7 @@ func (s *State) committed(g Goal) bool {
 	case s.set.holding:
 		return s.set.replicated >= g.Total
 	}
-	// A connection that has acknowledged nothing, such as one that used SYNC, may never do so.
-	return s.count(g.Offset, false) >= s.quorum.Needed(s.count(1, false))
+	return s.survivesFailover(g.Offset)
 }
 
 // count returns how many replicas have applied offset, or synced it.
