@@ -19,12 +19,12 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 164
-//	ping, 6 node rows                             830
-//	lease request                                 167
-//	vote request                                  183
-//	accept, record of 3 members                   267
-//	node row alone                                111
+//	ping, no news                                 171
+//	ping, 6 node rows                             843
+//	lease request                                 172
+//	vote request                                  189
+//	accept, record of 3 members                   273
+//	node row alone                                112
 //	table hashes (64 buckets)                     633
 //	publish, 16-byte channel, 64-byte payload     141
 package bus
@@ -214,6 +214,8 @@ type Rec struct {
 	// Forced tells that an operator's override or a cold start made this record, not the
 	// rules: data may have been lost (possible_loss).
 	Forced bool
+	// Keepers are former primaries whose data files still count, because no successor has saved since their planned stop or handover.
+	Keepers []NodeID
 }
 
 // Newer reports whether r is ordered after o.
@@ -286,6 +288,7 @@ type Row struct {
 	// Unchanged is the final Stat.Unchanged of a primary that has shut down; otherwise 0.
 	Unchanged uint64
 	Client    *ClientAddr // nil if nothing is overridden; immutable
+	Exit      *Exit       // nil unless the process has announced its end; immutable
 }
 
 // ClientAddr overrides the address that a node shows to clients. Zero fields override nothing.
@@ -338,6 +341,7 @@ const (
 	StatResumed                             // kept its incarnation across a restart, and has neither led nor replicated since
 	StatDamaged                             // its copy is unusable until a full sync replaces it
 	StatSlowDisk                            // has been waiting for a save of its cluster state for a node timeout
+	StatDetached                            // has neither led nor replicated since its start, or since it began a full sync
 )
 
 // Stat is a node's own replication position. It rides on pings, leases and vote requests.
@@ -353,7 +357,13 @@ type Stat struct {
 	Unchanged uint64
 	// Lost, with StatDamaged, is the offset at which the damaged files end; 0 if unknown.
 	Lost int64
+	// Marker is the last marker that the copy has applied. It is zero, and Foreign is true, if that marker is another shard's.
+	Marker  Marker
+	Foreign bool
 }
+
+// Position returns where the copy ends.
+func (s Stat) Position() Position { return Position{s.Marker, s.Offset} }
 
 // SlotSpan gives the slots of one shard.
 type SlotSpan struct {

@@ -40,6 +40,9 @@ type Ping struct {
 	// Open, from a primary to the nodes of its shard, are all its slots in classic migration: whoever succeeds it goes on
 	// with them. nil tells nothing.
 	Open *OpenSlots
+	// Survey and Report are used at FeatureLevel2.
+	Survey *Survey
+	Report *Report
 }
 
 // OpenSlots are the slots that a primary has marked as migrating or importing.
@@ -188,6 +191,8 @@ type VoteReq struct {
 	Released uint64
 	// Overdue is how long ago the candidate's copy exceeded its validity, in nanoseconds; 0 if it has not.
 	Overdue int64
+	// Surveyed says that the candidate compares the copies itself, as it does at FeatureLevel2.
+	Surveyed bool
 }
 
 // VoteAck is a vote; it carries what the voter had accepted.

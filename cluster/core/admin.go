@@ -65,7 +65,7 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.stay()
 		m.reply(a.Tok, "")
 	case AdminStopped:
-		m.follow(func(r *bus.Row) { r.Unchanged = uint64(a.Epoch) })
+		m.follow(func(r *bus.Row) { r.Unchanged, r.Exit = uint64(a.Epoch), m.leader.exitNotice(a) })
 		m.reply(a.Tok, "")
 	case AdminRecover:
 		m.reply(a.Tok, m.recoverQuorum())
@@ -465,6 +465,8 @@ func (m *Machine) failover(a *Admin) {
 	}
 	primary := m.members.find(m.myPrimary())
 	switch {
+	case a.Mode != FailoverPlain && m.leader.notice.active(): // the shard has no primary, and this node may have been the last one
+		primary = nil
 	case !m.isReplica():
 		m.reply(a.Tok, "ERR You should send CLUSTER FAILOVER to a replica")
 		return
@@ -488,7 +490,7 @@ func (m *Machine) failover(a *Admin) {
 		m.takeClaims(primary, reason)
 	default:
 		startAt := m.now
-		if !primary.failed && !primary.suspect && primary.linked {
+		if primary != nil && !primary.failed && !primary.suspect && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.
 			m.leader.requestHandover(primary.row.ID)

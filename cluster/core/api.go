@@ -57,7 +57,7 @@ type Config struct {
 	// Seeded is true with cluster-seeds: the node then proposes the first voter set only after AdminFound. See seeded.go.
 	Seeded bool
 	// ColdGrace is how long a member of the last in-sync set must be silent before a cold
-	// start of a shard may go on without it, in async mode. Default 10 T.
+	// start of a shard may go on without it, in async mode below bus.FeatureLevel2. Default 10 T.
 	ColdGrace Mono
 	// MeshLimit is the number of nodes up to which everyone pings everyone. Default 64.
 	MeshLimit int
@@ -117,7 +117,7 @@ const (
 	AblateColdSilence                              // strict, R4: silence ends a member's right, as in async mode
 	AblateKeepDiscarded                            // strict, R10: who has given its data up is the same member
 	AblateStaticVoters                             // the node supports only protocol 1, in which votes do not follow promotions
-	AblateStaleWins                                // a restarted node's data does not count against a replica's (fresh.go)
+	AblateStaleWins                                // a restarted node's data does not count against a replica's (legacy.go)
 	AblateNoSlotFence                              // a fence is answered without a decision of the voters (handoff.go)
 	ablationEnd
 )
@@ -203,7 +203,7 @@ type Local struct {
 	// Primary: Paused repeats the token of the Pause now in force, 0 when writes flow. Offset
 	// must have been read after the last write before the pause.
 	Paused uint64
-	// Strict mode. InSync repeats the token of the Effects.InSync in force; bit i of Caught and Late is about its member i.
+	// InSync repeats the token of the Effects.InSync in force; bit i of Caught and Late is about its member i.
 	// Caught: it holds all that any reply has told, also before this node led. Late: see InSync.
 	InSync       uint64
 	Caught, Late uint64
@@ -312,8 +312,8 @@ type RoleChange struct {
 // Pause of client writes. Tok 0 releases.
 type Pause struct{ Tok uint64 }
 
-// InSync is who, besides this primary, must acknowledge a write in strict mode. A node that has not been told any must
-// not answer at all as a primary.
+// InSync is who, besides this primary, must acknowledge a commit: in strict mode every write. A strict node that has not
+// been told any must not answer at all as a primary.
 type InSync struct {
 	Tok        uint64
 	Members    []bus.Member // at most maxInSync

@@ -3,7 +3,7 @@ package core
 import "github.com/sextantdb/sextant/bus"
 
 // localData describes this node's own copy of the data: whether it belongs to the shard, how old it is,
-// and whether it is still what its incarnation vouches for. fresh.go compares copies.
+// and whether it is still what its incarnation vouches for. choice.go compares copies.
 type localData struct {
 	*env
 	members *membership  // read only
@@ -56,7 +56,11 @@ func (d *localData) leaveShard() {
 
 // ownCopy removes from a report whatever does not describe a usable copy of this node's shard.
 func (d *localData) ownCopy(l Local) Local {
-	if d.rules.isForeign(d.foreign, l.ReplID) || l.Damaged {
+	foreign := d.rules.isForeign(d.foreign, l.ReplID)
+	if foreign {
+		l.Marker = bus.ShardMarker{}
+	}
+	if foreign || l.Damaged {
 		l.ReplID, l.ReplID2, l.Second, l.Offset, l.Synced, l.LinkUp = bus.ReplID{}, bus.ReplID{}, 0, 0, false, false
 		l.Empty = !l.Damaged // an empty node must not replace damaged files
 		l.Loading = l.Loading && !l.Damaged
@@ -95,7 +99,12 @@ func (d *localData) stat() bus.Stat {
 	s.Flags = flagIf(l.CannotPersist, bus.StatCannotPersist) | flagIf(d.restoring(), bus.StatRestored) |
 		flagIf(d.tooOld || l.Diverged, bus.StatStale) | flagIf(l.LinkUp, bus.StatLinkUp) | flagIf(l.Synced, bus.StatSynced) |
 		flagIf(l.Loading, bus.StatLoading) | flagIf(l.Empty, bus.StatEmpty) | flagIf(d.stalled(), bus.StatStuck) |
-		flagIf(l.Starting && l.Positioned, bus.StatPositioned) | flagIf(d.resumed, bus.StatResumed) | flagIf(l.Damaged, bus.StatDamaged)
+		flagIf(l.Starting && l.Positioned, bus.StatPositioned) | flagIf(d.resumed, bus.StatResumed) | flagIf(l.Damaged, bus.StatDamaged) |
+		flagIf(!d.synced, bus.StatDetached)
+	if l.Marker.Shard == s.Shard {
+		s.Marker = l.Marker.Marker
+	}
+	s.Foreign = s.Marker != l.Marker.Marker
 	if l.Damaged {
 		s.Lost = l.Lost
 	}

@@ -137,7 +137,7 @@ func TestJudgeVote(t *testing.T) {
 // only, and would never stand. What a voter has told it of is enough to stand by, also for a shard
 // of which no record is known.
 func TestABetterSiblingIsTold(t *testing.T) {
-	n := newNet(t, 6, 2*Second)
+	n := newNet(t, 6, 2*Second).legacy()
 	n.create(3, 1)
 	n.run(Second)
 	voter, cand, better := n.nodes[1], n.nodes[3], n.nodes[4]
@@ -185,7 +185,7 @@ func TestABetterSiblingIsTold(t *testing.T) {
 // A member by a record that only a minority of the voters holds: a voter without that record judges it
 // as a cold start, and when its own votes pass the record over it has no right by it any more.
 func TestARecordThatWasPassedOver(t *testing.T) {
-	n := newNet(t, 6, 2*Second)
+	n := newNet(t, 6, 2*Second).legacy()
 	n.create(3, 1)
 	n.run(Second)
 	n.pin(0, 1, 2)
@@ -233,7 +233,7 @@ func TestARecordThatWasPassedOver(t *testing.T) {
 
 // memberless is a cluster, the replica of a shard whose members have all been started anew without proof of their data, and the shard's record.
 func memberless(t *testing.T) (n *net, m *Machine, rec *bus.Rec) {
-	n = newNet(t, 6, 2*Second)
+	n = newNet(t, 6, 2*Second).legacy()
 	n.create(3, 1)
 	n.run(Second)
 	m = n.nodes[3].m
@@ -455,7 +455,7 @@ func TestColdStartWithoutPositionsPrefersTheLastPrimary(t *testing.T) {
 }
 
 // A primary that dies before its replica is in the shard's record, as right after redis-cli --cluster create, is replaced as fast as any,
-// if the replica has all that the voters know the primary to have had; else it has the grace of a cold start to come back.
+// if the replica has all that the voters know the primary to have had; else the shard waits for it.
 func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {
 	for _, has := range []string{"all", "less", "nothing, as the primary"} {
 		t.Run(has, func(t *testing.T) {
@@ -468,7 +468,7 @@ func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {
 			heir.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
 			n.until(5*Second, "known to all", func() bool { return n.agree(4, 4) })
 			heir.ok(Admin{Kind: AdminReplicate, Node: old.id.String()})
-			old.m.leader.inSync.checkAt = Never // no time to enter it
+			old.m.leader.inSync.joinAt = Never // no time to enter it
 			if has == "nothing, as the primary" {
 				n.cut[[2]int{1, 3}], n.cut[[2]int{3, 1}] = true, true
 			} else {
@@ -482,11 +482,11 @@ func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {
 				n.run(Second)
 			}
 			old.kill()
-			took := n.until(40*Second, "replaced", heir.serves)
 			if has == "less" {
-				require.Greater(t, took, 15*Second)
+				n.run(30 * Second)
+				require.Equal(t, old.id, heir.view.Wait.Node)
 			} else {
-				require.Less(t, took, 3*Second)
+				n.until(3*Second, "replaced", heir.serves)
 			}
 		})
 	}

@@ -25,6 +25,9 @@ type election struct {
 	begun  Mono // start of the phase
 	sentAt Mono // last time that the requests were sent
 
+	surveyed     bool // the round follows failover.go, not legacy.go
+	confirmation confirmation
+
 	// By voter index.
 	votes []*bus.VoteAck
 	waits []Mono // when a voter that refused may be asked again; 0 if it has not refused
@@ -52,6 +55,7 @@ const (
 	copyTooOld            // the copy may lack so much that only an operator should promote it
 	restoreWaits          // a restore needs a handover, or cannot succeed
 	notEligible           // an in-sync member or a better copy comes first
+	awaitsCopy            // the survey has not shown that this node may win
 )
 
 // candidacy returns why this node should stand for its shard now, or why it should not. rec is the chosen record.
@@ -75,12 +79,17 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 		return 0, notNeeded // with a higher fence, this node leads again only after an election
 	case l.data.restoring():
 		return l.restoreCandidacy(newest)
+	case l.members.ordersCopies():
+		if rec.Primary.ID != l.self && l.primaryWorks(rec) {
+			return 0, notNeeded
+		}
+		return l.failoverCandidacy()
 	case l.cfg.NoFailover && rec.Primary.ID != l.self && !(rec.IsZero() && l.newShard):
 		return 0, unfit
 	case rec.Primary.ID != l.self && newest.Primary.ID == rec.Primary.ID && l.primaryWorks(rec):
 		return 0, notNeeded
 	}
-	return l.failoverCandidacy(rec, newest)
+	return l.legacyCandidacy(rec, newest)
 }
 
 // newestRecord returns the hint if it is newer than the chosen record rec.
@@ -102,37 +111,11 @@ func (l *leader) restoreCandidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 	return bus.VoteTakeover, noObstacle
 }
 
-// failoverCandidacy is candidacy for a shard without a working primary. newest may never have been chosen (R5),
-// so a node that qualifies only by rec still stands; recordToPropose refuses if the votes confirm newest.
-func (l *leader) failoverCandidacy(rec, newest *bus.Rec) (bus.VoteReason, obstacle) {
-	me, diverged := l.member(), l.data.report.Diverged
-	if l.copies.tooOld(newest) || l.copies.behindDamagedCopy(newest) || diverged && !l.copies.primaryReturned(newest) {
-		if rec.Primary == me && !newest.Has(me) && !diverged { // the proposer of newest may be waiting for this node
-			return bus.VoteSilence, noObstacle
-		}
-		return 0, copyTooOld
-	}
-	if l.rules.eligible(newest, me) {
-		return bus.VoteSilence, noObstacle
-	}
-	if l.copies.coldStartBlocked(newest) != "" {
-		if rec.Has(me) {
-			return bus.VoteSilence, noObstacle
-		}
-		if rec.IsZero() || l.copies.coldStartBlocked(rec) != "" {
-			return 0, notEligible
-		}
-	}
-	if l.copies.emptyBesideBetterCopy(newest) {
-		return 0, notEligible
-	}
-	return bus.VoteCold, noObstacle
-}
-
-// primaryWorks reports whether the primary of rec has kept its incarnation, can serve, and has been heard within T.
+// primaryWorks reports whether the primary of rec has kept its incarnation, can serve, and has been heard within T. A node that
+// has just started gives a stopped primary T to return, so that a shard that restarts as a whole keeps its roles.
 func (l *leader) primaryWorks(rec *bus.Rec) bool {
 	p := l.members.find(rec.Primary.ID)
-	return p != nil && p.statInc <= rec.Primary.Inc && !l.unleasedTooLong(p) &&
+	return p != nil && p.statInc <= rec.Primary.Inc && !l.unleasedTooLong(p) && (p.exit() == nil || !l.data.synced) &&
 		(l.now-max(p.heardAt, l.listeningSince, p.addedAt) < l.t() || !p.suspect && l.catchingUp())
 }
 
@@ -140,14 +123,15 @@ func (l *leader) primaryWorks(rec *bus.Rec) bool {
 const loadGrace = 250 * Millisecond
 
 // unleasedTooLong reports whether the primary p has been without a lease for long enough to be replaced. It may be loading its
-// files or cut off from the voters. A replica that lacks some of its writes gives it a whole node timeout.
+// files or cut off from the voters. A replica that has not replicated from it gives it a whole node timeout.
 func (l *leader) unleasedTooLong(p *peer) bool {
-	if !l.rules.reportsNoLease(p) || !l.data.synced {
+	ordered := l.members.ordersCopies()
+	if !l.rules.reportsNoLease(p) || !l.data.synced && !ordered {
 		return false
 	}
 	grace, c := l.t()/2, l.copies.copyOf(p)
 	switch {
-	case l.data.report.Offset < c.stat.Offset:
+	case !l.data.synced, !ordered && l.data.report.Offset < c.stat.Offset:
 		grace = l.t()
 	case c.is(bus.StatPositioned):
 		grace = min(grace, loadGrace)
@@ -161,22 +145,6 @@ func (l *leader) primaryRestarted(rec *bus.Rec) bool {
 	return p != nil && p != l.me && (p.statInc > rec.Primary.Inc || p.stat.Flags&bus.StatResumed != 0)
 }
 
-// rank counts the live nodes of the shard that should stand before this one: by offset, then the last primary, then by ID.
-// It only staggers the candidates; the voters decide.
-func (l *leader) rank(rec *bus.Rec) (n Mono) {
-	offset := l.data.report.Offset
-	for _, q := range l.members.nodes {
-		if q == l.me || q.row.Shard != rec.Shard || l.members.silent(q) > l.t()/2 || q.statAt == 0 {
-			continue
-		}
-		winsTie := q.row.ID == rec.Primary.ID || rec.Primary.ID != l.self && q.row.ID.Less(l.self)
-		if q.stat.Offset > offset || q.stat.Offset == offset && winsTie {
-			n++
-		}
-	}
-	return n
-}
-
 // campaign advances the current round, or starts one when it is due.
 func (l *leader) campaign(rec *bus.Rec) {
 	switch e := &l.election; e.phase {
@@ -184,9 +152,16 @@ func (l *leader) campaign(rec *bus.Rec) {
 		l.considerStanding(rec)
 	case voting:
 		l.resendVoteRequests(rec)
-		if l.now-e.begun >= backoff(clamp(l.t()/2, 50*Millisecond, Second), e.timeouts) {
+		if e.surveyed {
+			l.confirm(rec)
+		}
+		if e.phase == voting && l.now-e.begun >= l.roundTimeout() {
 			e.timeouts++
-			l.loseRound(lostBecause("a quorum of voters did not reply"), 0)
+			why := "a quorum of voters did not reply"
+			if e.confirmation.seq != 0 {
+				why = "the reports did not confirm this node's copy in time"
+			}
+			l.loseRound(lostBecause(why), 0)
 		}
 	case accepting:
 		if l.now-e.begun >= backoff(l.t(), e.timeouts) {
@@ -198,6 +173,17 @@ func (l *leader) campaign(rec *bus.Rec) {
 	}
 }
 
+// roundTimeout bounds the wait for promises, and the wait for reports after them.
+func (l *leader) roundTimeout() Mono {
+	return backoff(clamp(l.t()/2, 50*Millisecond, Second), l.election.timeouts)
+}
+
+// endSurvey follows a step in which this node had no reason or no ability to stand.
+func (l *leader) endSurvey() {
+	l.survey.stop()
+	l.notice.clear()
+}
+
 func (l *leader) considerStanding(rec *bus.Rec) {
 	e := &l.election
 	reason, blocked := l.candidacy(rec)
@@ -206,13 +192,16 @@ func (l *leader) considerStanding(rec *bus.Rec) {
 		l.out.emit(electionWithheldEvent(l.self, rec.Epoch))
 	}
 	l.data.tooOld = blocked == copyTooOld
+	if blocked != noObstacle && blocked != awaitsCopy {
+		l.endSurvey()
+	}
 	if blocked != noObstacle {
 		e.startAt = 0
 		return
 	}
 	if e.startAt == 0 {
 		e.startAt = l.now
-		if reason == bus.VoteSilence || reason == bus.VoteCold {
+		if automatic(reason) {
 			e.startAt += l.rank(rec) * clamp(l.t()/50, 5*Millisecond, 100*Millisecond)
 		}
 	}
@@ -241,6 +230,7 @@ func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	e, voters := &l.election, l.chosen.voters
 	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
 	e.begun, e.sentAt = l.now, l.now
+	e.surveyed, e.confirmation = automatic(reason) && l.members.ordersCopies(), confirmation{}
 	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
 	l.out.save("self") // the fence is durable by the time the votes arrive (R4)
 	l.out.emit(electionStartedEvent(l.self, e.epoch, reason, l.data.report.Offset, rec))
@@ -276,7 +266,7 @@ func (l *leader) requestVote(voter bus.NodeID, rec *bus.Rec) {
 		return
 	}
 	b := &bus.VoteReq{Shard: l.shard(), Epoch: e.epoch, Cand: l.member(), Reason: e.reason, Stat: l.stat(),
-		Overdue: int64(l.copies.overdue(l.newestRecord(rec)))}
+		Surveyed: e.surveyed, Overdue: int64(l.copies.overdue(l.newestRecord(rec)))}
 	switch {
 	case l.hand.at(handReplica, bus.HandoverGo):
 		b.Released = l.hand.epoch
@@ -370,6 +360,9 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 		l.requestVote(l.self, rec)
 		return
 	}
+	if e.surveyed {
+		return // see confirm
+	}
 	base := l.rules.baseRecord(e.votes, l.chosen.voterConfig)
 	if h := &l.hints; h.newest.Newer(base) && h.newest.Epoch < e.epoch { // had it been chosen, it would be the base
 		h.skipped, h.newest = h.newest, *base
@@ -379,6 +372,12 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 		l.concede(rec, base, loss)
 		return
 	}
+	l.proposeSelf(rec, base, next)
+}
+
+// proposeSelf ends the round of votes by proposing next as the successor of base. rec is the chosen record.
+func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
+	e := &l.election
 	if e.unchanged = base.Epoch; e.reason == bus.VoteHandover && l.hand.unchanged != 0 && !l.data.restoring() {
 		e.unchanged = l.hand.unchanged
 	}
@@ -418,7 +417,7 @@ func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 	if handover && l.handoverOvertaken(base) {
 		return nil, lostBecause(overtaken)
 	}
-	next := &bus.Rec{Shard: l.shard(), Epoch: e.epoch, Primary: me, VoterVer: l.chosen.voterVer, ISR: []bus.Member{me}}
+	next := l.successorOf(base)
 	inSync := l.rules.eligible(base, me)
 	alone := false // the other copies become obsolete
 	switch l.effectiveReason(base, inSync) {
@@ -454,11 +453,11 @@ func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 }
 
 // effectiveReason turns two kinds of election into a takeover, which needs no membership of the in-sync set: FORCE in async
-// mode while the primary is down, and a handover to a restored node.
+// mode, unless it would replace a working primary by a node without a copy, and a handover to a restored node.
 func (l *leader) effectiveReason(base *bus.Rec, inSync bool) bus.VoteReason {
 	reason, p := l.election.reason, l.members.find(base.Primary.ID)
-	primaryDown := p == nil || p.suspect || p.failed
-	if reason == bus.VoteForce && !inSync && !l.cfg.Strict && primaryDown || reason == bus.VoteHandover && l.data.restoring() {
+	primaryDown := p == nil || p.suspect || p.failed || l.notice.active()
+	if reason == bus.VoteForce && !inSync && !l.cfg.Strict && (primaryDown || !l.data.stat().Marker.IsZero()) || reason == bus.VoteHandover && l.data.restoring() {
 		return bus.VoteTakeover
 	}
 	return reason

@@ -93,6 +93,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		}
 		p.boot, p.bornAt, p.twin, p.twinUpTo, p.twinAt = msg.Boot, m.now, behind, p.statInc, 0
 		p.slotVer, p.site, p.unleasedAt, p.saves = 0, msg.Site, 0, 0
+		p.unfinishedLoads++
 		m.tellFails(p)
 	}
 	p.saves = max(p.saves, msg.Saves)
@@ -134,12 +135,11 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 	if p == m.me {
 		return
 	}
-	p.stat, p.statAt = b.Stat, m.now
-	if b.Stat.Flags&bus.StatUnleased == 0 {
-		p.unleasedAt = 0
-	} else if p.unleasedAt == 0 {
-		p.unleasedAt = m.now
+	if p.stat.Flags != b.Stat.Flags {
+		m.viewDirty = m.viewDirty || (p.stat.Flags^b.Stat.Flags)&bus.StatDetached != 0 && p.row.Shard == m.shard()
+		m.leader.checkSetNow()
 	}
+	p.noteStat(b.Stat, m.now)
 	m.youAre(b.YouAre)
 	for i := range b.Bans {
 		m.learnBan(&b.Bans[i])

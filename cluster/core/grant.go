@@ -110,10 +110,12 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 	return granted
 }
 
-// leaseLeft returns for how long the last lease can still be in use. A restart of the holder ends it early.
+// leaseLeft returns for how long the last lease can still be in use. An announced exit or a restart of the holder ends it early.
 func (v *voter) leaseLeft(r *shardRegister) Mono {
 	until := r.leaseUntil
-	if p := v.members.find(r.holder); p != nil && p.boot > r.holderLife {
+	if p := v.members.find(r.holder); p != nil && p.exit() != nil && p.row.Life == r.holderLife {
+		return 0
+	} else if p != nil && p.boot > r.holderLife {
 		// The proof counts only once the new process has reported its copy, which the election must consider.
 		if r.holderSite != 0 && r.holderSite == p.site && v.rules.trustsSite() && p.statAt >= p.bornAt {
 			return 0

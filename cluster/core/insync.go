@@ -6,16 +6,16 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is how a primary maintains the in-sync set of its shard. The set says which nodes may be elected. In async mode silence
-// alone removes no member, and offsets decide between them. In strict mode, no failover loses an acknowledged write:
+// This file is how a primary maintains the in-sync set of its shard. Every member has every committed write. Strict mode commits
+// each write before its reply; async mode commits only the steps of cross-shard transactions and slot migrations.
 //
-//   - The data side holds each reply until all required replicas have acknowledged the write (Effects.InSync).
-//   - A member that delays replies for too long is removed by a new record, and stays required until that is chosen (R2).
-//   - A replica is required first, and enters the set once it has every acknowledged write (R3).
-//   - Only a member can win. A cold start waits until every member has returned without its data (R4).
-//   - A node durably takes a new incarnation before it discards its data for a full sync (R10; see Machine.discard).
+//   - A commit waits until all required replicas have acknowledged it (Effects.InSync).
+//   - A member that delays a commit for too long is removed by a new record, and stays required until that is chosen (R2).
+//   - A replica is required first, and enters the set once it has every committed write (R3).
+//   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see Machine.discard).
 //
-// No clock decides about writes. Leases keep reads fresh in both modes.
+// Async replicas of releases up to 0.3.0 acknowledge anonymously. While the cluster has such a member, a replica joins when its link is up,
+// and stays.
 
 // maxInSync is how many members fit into the bits of Local.
 const maxInSync = 64
@@ -23,11 +23,17 @@ const maxInSync = 64
 type inSyncState struct {
 	checkAt Mono // next check for a change of the set
 
-	// Strict mode only.
 	required InSync     // as last sent to the data side
 	joining  bus.Member // a replica that is required but not yet in the set
 	joinAt   Mono       // since when it is required or, if there is none, the earliest time for the next
 }
+
+// commitsAwaitSet reports whether the data side commits by the in-sync set.
+func (l *leader) commitsAwaitSet() bool {
+	return l.cfg.Strict || l.members.ordersCopies() && !l.data.report.Marker.Marker.IsZero()
+}
+
+func (l *leader) checkSetNow() { l.inSync.checkAt = l.now }
 
 // maintainInSyncSet proposes one change of the set at a time.
 func (l *leader) maintainInSyncSet(rec *bus.Rec) {
@@ -39,9 +45,14 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 			l.changeSet(rec, l.recordWith(rec, id, nil))
 		} else if x, ok := l.memberToAdd(rec); ok {
 			l.changeSet(rec, l.recordWith(rec, x.ID, &x))
+		} else if len(rec.Keepers) > 0 && l.saved() && !l.inHandover() {
+			l.changeSet(rec, l.recordWith(rec, bus.NodeID{}, nil))
 		}
 	}
 }
+
+// saved reports whether this primary's data files hold all that it inherited, or it keeps none.
+func (l *leader) saved() bool { return l.data.stat().Marker == l.marker() && !l.data.report.Unsaved }
 
 // changeSet proposes next, unless this primary has abandoned a round for a higher epoch. Voters that promised that epoch
 // still renew the lease but refuse next, and a pending proposal would block another round, so that round comes first.
@@ -53,12 +64,12 @@ func (l *leader) changeSet(rec, next *bus.Rec) {
 	}
 }
 
-// memberToRemove returns a member that delays replies or is about to, was forgotten, or has moved to another shard.
+// memberToRemove returns a member that delays commits or is about to, is too old, was forgotten, or has moved to another shard.
 func (l *leader) memberToRemove(rec *bus.Rec) (bus.NodeID, bool) {
 	for _, x := range rec.ISR {
 		q := l.members.find(x.ID)
-		stopping := l.cfg.Strict && q != nil && q != l.me && q.leaving() && !l.me.leaving()
-		if stopping || l.dataSideReports(l.data.report.Late, x) {
+		unfit := q != nil && q != l.me && (q.leaving() && !l.me.leaving() || l.exceedsValidity(q))
+		if l.commitsAwaitSet() && (unfit || l.dataSideReports(l.data.report.Late, x)) {
 			return x.ID, true
 		}
 	}
@@ -69,6 +80,11 @@ func (l *leader) memberToRemove(rec *bus.Rec) (bus.NodeID, bool) {
 		}
 	}
 	return bus.NodeID{}, false
+}
+
+// exceedsValidity reports whether an async replica has been without the stream for Config.MaxDataAge.
+func (l *leader) exceedsValidity(q *peer) bool {
+	return !l.cfg.Strict && l.cfg.MaxDataAge > 0 && l.now-max(q.replicatingAt, l.survey.quorumSince) > l.cfg.MaxDataAge
 }
 
 // memberToAdd returns a replica outside the set that holds a whole copy of this primary's history.
@@ -88,12 +104,12 @@ func (l *leader) memberToAdd(rec *bus.Rec) (bus.Member, bool) {
 	return bus.Member{}, false
 }
 
-// readyToJoin reports whether a replica may enter the set now. In strict mode it first makes the replica required, one at a time.
+// readyToJoin reports whether a replica may enter the set now. It first makes the replica required, one at a time.
 func (l *leader) readyToJoin(q *peer, x bus.Member) bool {
 	switch s := &l.inSync; {
-	case !l.rules.joinsAfterCatchUp(l.cfg.Strict):
+	case !l.rules.joinsAfterCatchUp(l.commitsAwaitSet()):
 		return true
-	case q.leaving():
+	case q.leaving(), l.exceedsValidity(q):
 	case x == s.joining:
 		return l.dataSideReports(l.data.report.Caught, x)
 	case s.joining.ID.IsZero() && l.now >= s.joinAt && len(s.required.Members) < maxInSync:
@@ -102,14 +118,14 @@ func (l *leader) readyToJoin(q *peer, x bus.Member) bool {
 	return false
 }
 
-// finishJoin ends a join that has succeeded or timed out. After a timeout the next one waits T/2.
+// finishJoin ends a join that has succeeded or timed out. After a timeout commits get a pause before the next one.
 func (l *leader) finishJoin(rec *bus.Rec) {
 	switch s := &l.inSync; {
 	case s.joining.ID.IsZero():
 	case rec.Has(s.joining):
 		s.joining = bus.Member{}
 	case l.now-s.joinAt > l.ackTimeout():
-		s.joining, s.joinAt = bus.Member{}, l.now+l.t()/2
+		s.joining, s.joinAt = bus.Member{}, l.now+min(l.t()/2, 4*l.ackTimeout())
 	}
 }
 
@@ -117,6 +133,9 @@ func (l *leader) finishJoin(rec *bus.Rec) {
 func (l *leader) recordWith(rec *bus.Rec, id bus.NodeID, x *bus.Member) *bus.Rec {
 	next := &bus.Rec{Shard: rec.Shard, Epoch: rec.Epoch, Seq: rec.Seq + 1, Primary: rec.Primary, VoterVer: l.chosen.voterVer, Forced: rec.Forced,
 		ISR: slices.DeleteFunc(slices.Clone(rec.ISR), func(m bus.Member) bool { return m.ID == id })}
+	if !l.saved() {
+		next.Keepers = rec.Keepers
+	}
 	if x != nil {
 		next.ISR = append(next.ISR, *x)
 	}
@@ -135,7 +154,7 @@ func (l *leader) dataSideReports(bits uint64, x bus.Member) bool {
 // set stays in force after this node stops leading, because replies of its last epoch may still be waiting.
 func (l *leader) publishRequired() {
 	formed, rec, proposed := l.chosen.formed(), l.chosen.myRec(), l.proposal.rec
-	if !l.cfg.Strict || formed && !l.leads(rec) || !formed && l.chosen.isReplica() {
+	if formed && !l.leads(rec) || !formed && l.chosen.isReplica() {
 		return
 	}
 	var members []bus.Member

@@ -20,6 +20,8 @@ type leader struct {
 	copies  *copyJudge
 	marks   *migrationMarks // a handover carries them
 	status  nodeStatus
+	survey  surveyor
+	notice  waitNotice
 	out     *output
 
 	leaderState
@@ -84,6 +86,11 @@ func (l *leader) stat() bus.Stat {
 // leads reports whether rec names this incarnation as the primary, in an epoch that this node has not fenced off.
 func (l *leader) leads(rec *bus.Rec) bool {
 	return !rec.IsZero() && rec.Primary == l.member() && !l.rules.fenced(rec, l.fence)
+}
+
+// marker is what this node appends to the replication stream while it leads.
+func (l *leader) marker() bus.Marker {
+	return bus.Marker{Era: Era(l.chosen.voterVer), Epoch: l.chosen.myRec().Epoch, Boot: l.boot}
 }
 
 // durableFence is the fence to save for the next process. It covers an epoch whose lease was released. While votes are
@@ -180,6 +187,7 @@ func (l *leader) recordChosen(rec *bus.Rec, primaryChanged bool) {
 	}
 	if e := &l.election; primaryChanged {
 		e.startAt, e.losses, e.timeouts = 0, 0, 0
+		l.endSurvey()
 		if e.phase != idle && rec.Epoch >= e.epoch { // another node has won
 			l.abandonRound()
 		}
@@ -194,6 +202,7 @@ func (l *leader) votersChanged() {
 	if l.proposal.rec != nil {
 		l.proposal.acks, l.proposal.sentAt = make([]bool, voters), 0
 	}
+	l.survey.sentAt = 0
 	if e.phase == voting {
 		l.out.seeEpoch(e.epoch) // the new voters may have inherited promises for it
 		e.phase, e.startAt = idle, l.now
@@ -210,6 +219,7 @@ func (l *leader) eraChanged() {
 // shardChanged ends any candidacy in the previous shard.
 func (l *leader) shardChanged() {
 	l.abandonRound()
+	l.endSurvey()
 	l.election.startAt = 0
 }
 
@@ -224,6 +234,7 @@ func (l *leader) restart() {
 // clear drops all state but the given fence, including what this process has observed about its copy.
 func (l *leader) clear(fence uint64) {
 	l.leaderState, l.data.copyStatus = leaderState{fence: fence}, copyStatus{}
+	l.endSurvey()
 }
 
 // needFirstRecord makes this node stand if it is the primary of a shard without a record.
@@ -288,7 +299,7 @@ func (l *leader) propose(rec *bus.Rec) {
 // acceptRequest also asks for a lease, unless this node could not serve under it or has released its lease to a successor.
 func (l *leader) acceptRequest(rec *bus.Rec) *bus.Accept {
 	a := &bus.Accept{Rec: *rec, TSend: int64(l.now), Stat: l.stat(), Duration: int64(l.t())}
-	if l.lease.released || l.data.stuck() || l.data.resumed && rec.Seq > 0 {
+	if l.lease.released || l.data.stuck() || l.me.exit() != nil || l.data.resumed && rec.Seq > 0 {
 		a.TSend = 0
 	}
 	return a

@@ -43,7 +43,7 @@ func (l *leader) expiry() Mono { return l.rules.servesUntil(l.lease.expires) }
 
 // deadline is the time after which this node must not execute commands on its shard's slots.
 func (l *leader) deadline() Mono {
-	if l.dormant() {
+	if l.dormant() || l.me.exit() != nil {
 		return 0
 	}
 	if !l.chosen.formed() {
@@ -115,7 +115,7 @@ func (l *leader) renewLease(rec *bus.Rec) bool {
 
 // withholdsRenewal reports whether this primary could not serve under a lease, or would only delay its successor.
 func (l *leader) withholdsRenewal(rec *bus.Rec) bool {
-	return l.data.stuck() || l.awaitsMembers(rec) || l.yieldsToWorkingDisk(rec) ||
+	return l.data.stuck() || l.me.exit() != nil || l.awaitsMembers(rec) || l.yieldsToWorkingDisk(rec) ||
 		l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.members.available))
 }
 
@@ -195,6 +195,18 @@ func (l *leader) timeoutLowered() {
 func (l *leader) releaseLease() {
 	l.lease.released, l.lease.held, l.out.viewDirty = true, false, true
 	l.out.save("self")
+}
+
+// exitNotice returns what a primary announces at the end of a shutdown, which gives up its lease. It is nil on other nodes.
+func (l *leader) exitNotice(stopped *Admin) *bus.Exit {
+	final := stopped.Final
+	if final.Marker != l.marker() { // the data side knows the offset of the last write only under its own marker
+		final = l.data.stat().Position()
+	}
+	if !l.leads(l.chosen.myRec()) || !l.members.ordersCopies() || final.Marker.IsZero() {
+		return nil
+	}
+	return &bus.Exit{Final: final, Saved: stopped.Saved}
 }
 
 // trackClaimLease runs at each step until the cluster has voters.

@@ -19,8 +19,10 @@
 //	failureDetector  detector.go    suspicions and failure marks
 //	migrationMarks   open.go        the MIGRATING and IMPORTING marks
 //	localData        copy.go        the state of this node's copy of the data
-//	copyJudge        fresh.go       comparisons of copies
+//	copyJudge        peercopy.go    what is known about the copies of other nodes
 //	voter            voter.go       promises, accepted values and granted leases
+//	reporter         report.go      answers to surveys
+//	surveyor         survey.go      the reports by which a candidate chooses a copy (choice.go)
 //	leader           lead.go        elections, the lease, the in-sync set and handovers of this node's shard
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
@@ -72,6 +74,7 @@ type Machine struct {
 	data     localData
 	copies   copyJudge
 	voter    voter
+	reporter reporter
 	leader   leader
 
 	// Joining and gossip.
@@ -372,6 +375,7 @@ func (m *Machine) tick() {
 	m.pauseTimeouts()
 	m.voter.boundLeases()
 	m.members.excuseUnleasedPrimary()
+	m.leader.survey.tick()
 	m.tickMeets()
 	m.members.expireBans()
 	m.tickLinks()
@@ -463,6 +467,12 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 	switch b := msg.Body.(type) {
 	case *bus.Ping:
 		m.onPing(p, b)
+		if b.Survey != nil {
+			m.reporter.onSurvey(p.row.ID, *b.Survey, m.stat())
+		}
+		if b.Report != nil {
+			m.leader.survey.onReport(&msg.Header, b.Stat, b.Report)
+		}
 	case *bus.Buckets:
 		m.onBuckets(p, b)
 	case *bus.Table:
@@ -533,7 +543,7 @@ func (m *Machine) onLocal(l *Local) {
 	} else if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 && !l.Starting {
 		m.stuckChanged()
 	}
-	if was.ReplID != m.me.stat.ReplID || (was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
+	if was.ReplID != m.me.stat.ReplID || was.Marker != m.me.stat.Marker || (was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
 		m.leader.renewNow() // the voters measure my replicas by what my lease says
 	}
 	if was.Flags != m.me.stat.Flags || was.ReplID != m.me.stat.ReplID {
@@ -548,6 +558,13 @@ func (m *Machine) onLocal(l *Local) {
 			}
 		}
 	}
+	if (was.Flags^m.me.stat.Flags)&bus.StatDetached != 0 { // it decides whether this node is shown as in sync
+		m.viewDirty, m.news.pushNow = true, m.news.pushNow || m.isReplica()
+	}
+	if old.InSync != l.InSync || old.Caught != l.Caught || old.Late != l.Late {
+		m.leader.checkSetNow()
+	}
+	m.reporter.sampled(m.me.stat)
 	m.leader.advanceHandover()
 }
 

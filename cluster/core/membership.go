@@ -52,13 +52,16 @@ type peer struct {
 	plainAt Mono // last sign of life from a time when the peer knew of no voters
 
 	// What its last messages said.
-	stat       bus.Stat
-	statAt     Mono
-	statInc    uint64
-	unleasedAt Mono   // since when it reports bus.StatUnleased; 0 if it does not
-	table      uint64 // its table hash
-	ver        uint64 // its version of the voter configuration
-	slotVer    uint64 // the version of the slot map that it has published
+	stat            bus.Stat
+	statAt          Mono
+	statInc         uint64
+	unleasedAt      Mono   // since when it reports bus.StatUnleased; 0 if it does not
+	leasedAt        Mono   // of a primary: when it last was in service
+	replicatingAt   Mono   // when it last led or had a working replication link
+	unfinishedLoads int    // its processes since the last one that was not loading
+	table           uint64 // its table hash
+	ver             uint64 // its version of the voter configuration
+	slotVer         uint64 // the version of the slot map that it has published
 
 	// Its processes; see life.go.
 	boot      uint64 // the newest life heard
@@ -90,6 +93,33 @@ type peer struct {
 
 // leaving reports whether p has announced its shutdown.
 func (p *peer) leaving() bool { return p.row.Flags&bus.RowLeaving != 0 }
+
+// exit returns what p's newest known process announced at its end, or nil.
+func (p *peer) exit() *bus.Exit {
+	if p.row.Life < p.boot {
+		return nil
+	}
+	return p.row.Exit
+}
+
+// noteStat records what p has said about its data at time now.
+func (p *peer) noteStat(stat bus.Stat, now Mono) {
+	p.stat, p.statAt = stat, now
+	if stat.Flags&bus.StatUnleased == 0 {
+		p.unleasedAt = 0
+	} else if p.unleasedAt == 0 {
+		p.unleasedAt = now
+	}
+	if stat.Flags&(bus.StatUnleased|bus.StatStuck|bus.StatDetached) == 0 {
+		p.leasedAt = now
+	}
+	if stat.Flags&bus.StatLinkUp != 0 && stat.Flags&(bus.StatStale|bus.StatStuck) == 0 || p.row.Primary.IsZero() {
+		p.replicatingAt = now
+	}
+	if stat.Flags&bus.StatLoading == 0 {
+		p.unfinishedLoads = 0
+	}
+}
 
 // unserving reports whether p says that its data path is stalled.
 func (p *peer) unserving() bool { return p.stat.Flags&bus.StatStuck != 0 }
@@ -292,6 +322,11 @@ func (t *membership) ordersCopies() bool {
 		t.level2 = !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.row.Ver != 0 && p.row.FeatureLevel() < bus.FeatureLevel2 })
 	}
 	return t.level2
+}
+
+// hasEndpoint reports whether any member can coordinate cross-shard transactions.
+func (t *membership) hasEndpoint() bool {
+	return slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.row.Flags&bus.RowEndpoint != 0 })
 }
 
 // largeMesh reports whether the cluster is a full mesh of enough nodes for traffic to matter.

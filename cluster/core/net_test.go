@@ -55,6 +55,7 @@ type tnode struct {
 	local   Local
 	role    RoleChange
 	pause   uint64
+	inSync  InSync
 	stuckAt Mono // its data path hangs since, 0 = it does not
 	lease   Mono
 	wakeAt  Mono
@@ -89,6 +90,15 @@ func newNet(t testing.TB, nodes int, timeout Mono) *net {
 	n.firstVoters = map[bus.ClusterID][]bus.NodeID{}
 	for range nodes {
 		n.addNode()
+	}
+	return n
+}
+
+// legacy makes every node announce the feature level of release 0.3.0.
+func (n *net) legacy() *net {
+	for _, x := range n.nodes {
+		x.cfg.Omit, x.m.cfg.Omit, x.m.rules.omit = RuleFeatures2, RuleFeatures2, RuleFeatures2
+		x.m.follow(func(r *bus.Row) { r.Flags &^= bus.RowFeatures2 })
 	}
 	return n
 }
@@ -212,6 +222,9 @@ func (x *tnode) perform(e Effects) {
 		}
 	}
 	x.lease = e.Lease
+	if e.InSync != nil {
+		x.inSync = *e.InSync
+	}
 	if e.View != nil {
 		x.view = e.View
 	}
@@ -367,10 +380,19 @@ func (x *tnode) tickData(m *Machine) {
 				x.local.LinkUp = ok
 				if ok {
 					x.local.Offset, x.local.ReplID, x.local.Synced = p.local.Offset, p.local.ReplID, true
-					x.local.Empty, x.local.Keys = p.local.Empty, p.local.Keys
+					x.local.Empty, x.local.Keys, x.local.Marker = p.local.Empty, p.local.Keys, p.local.Marker
 				}
 			} else if x.local.ReplID.IsZero() {
 				x.local.ReplID = bus.NodeID{byte(x.i + 1), 1}
+			}
+			if !x.view.Marker.Marker.IsZero() {
+				x.local.Marker = x.view.Marker
+			}
+			if !x.cfg.Strict { // nothing is committed, so every replica has caught up
+				x.local.InSync, x.local.Caught = x.inSync.Tok, 1<<len(x.inSync.Members)-1
+			}
+			if x.view.Leading {
+				x.local.Floor = x.local.Offset
 			}
 			x.local.Paused = x.pause
 			x.local.Silent = 0

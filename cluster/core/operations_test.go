@@ -68,7 +68,7 @@ func TestRestartedPrimaryWithADeadReplicaServesWithinThreeTimeouts(t *testing.T)
 	}
 }
 
-func TestStaleReplicaWaitsForALoadingPrimary(t *testing.T) {
+func TestOnlyARestartedReplicaWaitsForALoadingPrimary(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		n, primary, replica := sixWithData(t)
 		replica.unfed, primary.local.Offset = true, 200 // after the last lease renewal
@@ -81,6 +81,10 @@ func TestStaleReplicaWaitsForALoadingPrimary(t *testing.T) {
 		loaded := primary.local
 		primary.local = Local{Starting: true, Loading: true}
 		primary.start(false)
+		if !restarted {
+			require.Greater(t, n.until(2200*Millisecond, "the intact replica serves", replica.serves), Second)
+			continue
+		}
 		n.run(25 * Second)
 		require.Nil(t, n.server(0))
 		primary.local = loaded

@@ -158,7 +158,7 @@ func (m *Machine) encode(key string) string {
 	case "self":
 		row := m.me.row
 		row.Flags &^= bus.RowProtocol2 | bus.RowFeatures1 | bus.RowFeatures2 | bus.RowEndpoint | bus.RowLeaving // they describe this process, not the next one
-		row.Unchanged = 0
+		row.Unchanged, row.Exit = 0, nil
 		var forgotten []string
 		for _, id := range m.forgotten {
 			forgotten = append(forgotten, id.String())

@@ -97,27 +97,6 @@ func (r *shardRegister) promisedOnlyTo(p *peer, epoch uint64) bool {
 	return r.bumpFrom != 0 && epoch >= r.bumpFrom && r.heldBy(p)
 }
 
-// vouchesFor reports whether the candidate is in the accepted in-sync set and has not lost its data.
-func (r *shardRegister) vouchesFor(b *bus.VoteReq) bool {
-	return r.Rec.Has(b.Cand) && !lacksAllData(&b.Stat, &r.leaseStat)
-}
-
-// preferredSince returns when an in-sync candidate was first refused in favor of q's current process, and whether one was.
-func (r *shardRegister) preferredSince(q *peer) (Mono, bool) {
-	at, ok := r.preferredAt[q.row.ID]
-	return at, ok && at >= q.bornAt
-}
-
-// prefer records that an in-sync candidate was refused in favor of q.
-func (r *shardRegister) prefer(q *peer, now Mono) {
-	if r.preferredAt == nil {
-		r.preferredAt = map[bus.NodeID]Mono{}
-	}
-	if _, ok := r.preferredSince(q); !ok {
-		r.preferredAt[q.row.ID] = now
-	}
-}
-
 func (s *voterState) registerIndex(shard bus.ShardID) (int, bool) {
 	i := sort.Search(len(s.regs), func(i int) bool { return !s.regs[i].Shard.Less(shard) })
 	return i, i < len(s.regs) && s.regs[i].Shard == shard

@@ -57,6 +57,12 @@ const (
 const (
 	// RuleFeatures2 announces bus.FeatureLevel2. Without it, the node elects as release 0.3.0 does.
 	RuleFeatures2 Rule = RuleEnd << iota
+	// RulePreference has a candidate give way to a higher copy.
+	RulePreference
+	// RuleKeepers counts the files of a primary that has handed over, until its successor has saved.
+	RuleKeepers
+	// RuleCleanStop elects no copy that lacks writes which an async primary saved at a clean stop.
+	RuleCleanStop
 	ruleLimit
 )
 
@@ -108,6 +114,20 @@ func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig) *bus.Rec {
 		base = older
 	}
 }
+
+// givesWay: a candidate lets the node with a higher copy stand first.
+func (r rules) givesWay() bool { return !r.omits(RulePreference) }
+
+// keepers: a handover makes no data less durable.
+func (r rules) keepers(rec *bus.Rec) []bus.NodeID {
+	if r.omits(RuleKeepers) {
+		return nil
+	}
+	return rec.Keepers
+}
+
+// bindsCleanStop: a clean stop loses no acknowledged write.
+func (r rules) bindsCleanStop() bool { return !r.omits(RuleCleanStop) }
 
 // comparesOffsets: voters compare the candidate's copy with the others, unless an operator forces the failover (H4).
 func (r rules) comparesOffsets(reason bus.VoteReason) bool {
@@ -345,8 +365,8 @@ func (r rules) requiredMembers(chosen, proposed *bus.Rec) []bus.Member {
 	return slices.Concat(chosen.ISR, proposed.ISR)
 }
 
-// joinsAfterCatchUp: in strict mode a replica enters the in-sync set only when it has every acknowledged write (R3).
-func (r rules) joinsAfterCatchUp(strict bool) bool { return strict && !r.off(AblateExpandBehind) }
+// joinsAfterCatchUp: where commits wait for the in-sync set, a replica enters it only when it has every committed write (R3).
+func (r rules) joinsAfterCatchUp(awaited bool) bool { return awaited && !r.off(AblateExpandBehind) }
 
 // awaitsSilentMembers: in strict mode a cold start waits for a silent member without a time limit (R4).
 func (r rules) awaitsSilentMembers(strict bool) bool { return strict && !r.off(AblateColdSilence) }

@@ -85,7 +85,7 @@ func (m *Machine) trackSave() {
 		if m.effects.Send[i].Urgent = urgent; urgent {
 			e.Msg.Header = q.performed.headerFor(e.Msg)
 		}
-		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && q.lag(m.now) >= m.tickEvery() {
+		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && !urgent && q.lag(m.now) >= m.tickEvery() {
 			heartbeat := &bus.Ping{Reply: ping.Reply, For: ping.For, Stat: ping.Stat, Suspects: ping.Suspects}
 			m.sent[bus.KindPing]++
 			m.effects.Send = append(m.effects.Send, Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: heartbeat}, Urgent: true})

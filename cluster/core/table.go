@@ -88,6 +88,9 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 	if m.cfg.Strict != (row.Flags&bus.RowStrict != 0) && (p.row.Ver == 0 || (p.row.Flags^row.Flags)&bus.RowStrict != 0) {
 		m.event(EvMixed, row.ID, 0, "the peer has a different cluster-consistency setting; a shard whose primary is not strict can lose acknowledged writes")
 	}
+	if p.row.Exit != nil || row.Exit != nil { // elections rely on it
+		m.save("node." + row.ID.String())
+	}
 	claims := p.row.Slots
 	if p.row = *row; row.Flags&bus.RowFormed != 0 && !m.formed() {
 		p.row.Slots = claims // they are in a map that I have not heard of

@@ -11,7 +11,8 @@ import (
 // A restarted primary hears of a record that a failed candidate left at a minority of the voters.
 // That candidate waits for the primary, so the primary must not wait for it.
 func TestUnchosenRecordDoesNotBarThePrimaryOfRecord(t *testing.T) {
-	_, primary, replica := sixWithData(t)
+	n, primary, replica := sixWithData(t)
+	n.legacy()
 	m := primary.m
 	m.cfg.MaxDataAge = 20 * Second
 	rec := m.rec(m.me.row.Shard)

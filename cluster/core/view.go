@@ -74,8 +74,9 @@ func (m *Machine) publish() {
 	v.Incarnation, v.Complete = m.inc, m.knowsTopology() && !m.dormant()
 	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
 	if v.Leading && m.leader.leads(&v.Rec) {
-		v.Marker = bus.ShardMarker{Shard: v.Shard, Marker: bus.Marker{Era: Era(m.voterVer), Epoch: v.Rec.Epoch, Boot: m.boot}}
+		v.Marker = bus.ShardMarker{Shard: v.Shard, Marker: m.leader.marker()}
 	}
+	v.Wait = m.leader.notice.shown
 	m.view, m.effects.View = v, v
 }
 
@@ -157,6 +158,9 @@ func (m *Machine) holdsCurrentCopy(p *peer) bool {
 		return !m.replicaNode(p)
 	}
 	member, listed := rec.HasID(p.row.ID)
+	if m.members.ordersCopies() && !m.copies.intact(rec, bus.Copy{Member: member, Stat: m.copies.copyOf(p).stat}) && (p.pinging || p == m.me) {
+		return false
+	}
 	return listed && member.Inc >= m.members.incarnationOf(p).Inc && (member == rec.Primary || !m.copies.copyOf(p).is(bus.StatLoading|bus.StatStale|bus.StatDamaged))
 }
 

@@ -22,7 +22,10 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
 	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
 	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
-		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change}}
+		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change},
+		survey: surveyor{env: e, members: members, chosen: chosen, copies: &m.copies, out: out},
+		notice: waitNotice{env: e, members: members, out: out}}
+	m.reporter = reporter{env: e, members: members, voter: &m.voter, out: out}
 	return m
 }
 
@@ -133,11 +136,15 @@ func (m *Machine) leadStep() {
 	}
 	leading := l.syncRole(rec)
 	if leading {
+		l.endSurvey()
 		m.primaryStep(rec)
 		l.considerBump(rec)
 	}
 	if !leading || l.election.phase != idle {
 		l.campaign(rec)
+	}
+	if l.survey.due {
+		l.survey.send(l.stat())
 	}
 	if l.unleasedChanged() { // the replicas need to know at once
 		for _, p := range m.members.neighbors {

@@ -1,0 +1,92 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file applies the rule in choice.go at the two points of an automatic election: before the candidate requests
+// promises, and before it proposes.
+
+// confirmation is the survey that follows a quorum of promises.
+type confirmation struct {
+	seq     uint64 // 0 until a quorum has promised
+	primary bus.Member
+	fenced  bool // surveyor.fenced when the survey was sent
+}
+
+// failoverCandidacy is candidacy for a shard without a working primary.
+func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
+	l.survey.poll()
+	base := l.survey.expectedBase()
+	if base == nil {
+		l.notice.clear()
+		return 0, awaitsCopy
+	}
+	all := l.survey.rank(base, 0)
+	own := all.find(l.self)
+	awaited := all.awaited(own)
+	if own.prospect == never {
+		awaited = cmp.Or(awaited, all.find(base.Primary.ID), own)
+	}
+	if awaited != nil && l.survey.leaseOver() {
+		l.notice.set(all, own, awaited)
+	} else {
+		l.notice.clear()
+	}
+	switch {
+	case awaited != nil:
+		return 0, awaitsCopy
+	case own.intact:
+		return bus.VoteSilence, noObstacle
+	}
+	return bus.VoteCold, noObstacle
+}
+
+// confirm proposes this node if reports that were made after a quorum of promises allow it. Otherwise the round stays
+// open until its timeout, because a further promise can change the base record, and a further report the result.
+func (l *leader) confirm(rec *bus.Rec) {
+	e := &l.election
+	if !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil }) {
+		return
+	}
+	base, c := l.rules.baseRecord(e.votes, l.chosen.voterConfig), &e.confirmation
+	if fenced := l.survey.fenced(base); c.seq == 0 || c.primary != base.Primary || c.fenced != fenced {
+		*c, e.begun = confirmation{l.survey.ask(), base.Primary, fenced}, l.now
+	}
+	l.survey.poll()
+	if _, quorum := l.survey.voterReports(c.seq); !quorum || !l.survey.shardAnswered(c.seq) && l.now-e.begun < l.roundTimeout()/2 {
+		return
+	}
+	if _, blocked := l.candidacy(rec); blocked != noObstacle && blocked != notNeeded {
+		l.loseRound(lostBecause("this node is no longer the best candidate"), l.retryEvery())
+		return
+	}
+	all := l.survey.rank(base, c.seq)
+	if own := all.find(l.self); all.awaited(own) == nil {
+		next := l.successorOf(base)
+		next.ISR, next.Forced = all.nextSet(own), base.Forced || !own.intact || !l.rules.eligible(base, own.member)
+		l.proposeSelf(rec, base, next)
+	}
+}
+
+// successorOf returns the record that follows base with this node as its primary and only member.
+func (l *leader) successorOf(base *bus.Rec) *bus.Rec {
+	e, me := &l.election, l.member()
+	next := &bus.Rec{Shard: l.shard(), Epoch: e.epoch, Primary: me, VoterVer: l.chosen.voterVer, ISR: []bus.Member{me}}
+	if l.data.restoring() || e.reason == bus.VoteTakeover {
+		return next
+	}
+	keepers := slices.Clone(base.Keepers)
+	if p := l.members.find(base.Primary.ID); p != nil && (e.reason == bus.VoteHandover || p.exit() != nil) && !has(keepers, p.row.ID) {
+		keepers = append(keepers, p.row.ID)
+	}
+	for _, id := range keepers {
+		if id != l.self && l.members.find(id) != nil {
+			next.Keepers = append(next.Keepers, id)
+		}
+	}
+	return next
+}

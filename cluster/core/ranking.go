@@ -1,0 +1,139 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// This file turns the answers to a survey into the input of the rule in choice.go.
+
+// maxLoadAttempts is how many consecutive starts a node has to load its files, before elections stop waiting for it.
+const maxLoadAttempts = 3
+
+// rank returns the copies of the shard of rec. Only answers to the survey since or later ones count as reported.
+func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
+	all := &shardCopies{rules: s.rules, rec: rec, strict: s.cfg.Strict, fenced: s.fenced(rec), overdue: true}
+	last, leaseOver := s.lastRenewal(rec, since), s.leaseOver()
+	var stats []bus.Stat
+	for _, p := range s.members.nodes {
+		if p.row.Shard != s.shard() {
+			continue
+		}
+		known, how := s.lastKnown(p, since)
+		c := s.describe(p, rec, known, how, last)
+		if p.row.ID == rec.Primary.ID {
+			all.overdue = s.now-max(p.leasedAt, s.listeningSince) >= s.t()
+			s.applyExit(c, p, rec)
+		}
+		if _, timed := s.freeAt[p.row.ID]; !timed || c.prospect != ready || !leaseOver {
+			s.freeAt[p.row.ID] = s.now
+		}
+		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.t()
+		all.copies, stats = append(all.copies, c), append(stats, known.Stat)
+	}
+	// No operator has placed a seeded node, so it does not take over before it has a copy.
+	all.anyAge = !s.cfg.Strict && s.cfg.MaxDataAge == 0 && (!s.cfg.Seeded || !s.copies.copyOf(s.me).blank())
+	placeUnmarked(all, stats)
+	return all
+}
+
+// fenced reports whether the primary of rec can commit nothing once a quorum has promised a higher epoch. An async
+// commit needs the lease. Strict mode trusts no clock, so the primary's incarnation must have ended.
+func (s *surveyor) fenced(rec *bus.Rec) bool {
+	p := s.members.find(rec.Primary.ID)
+	return !s.cfg.Strict || p == nil || p.row.Shard != rec.Shard || s.members.incarnationOf(p).Inc > rec.Primary.Inc
+}
+
+// lastKnown returns the best description of p's copy.
+func (s *surveyor) lastKnown(p *peer, since uint64) (bus.Copy, evidence) {
+	id := p.row.ID
+	last := bus.Copy{Member: s.members.incarnationOf(p), Stat: s.copies.copyOf(p).stat}
+	a, answered := s.answer(id, since)
+	switch reachable := s.members.reportsCopy(p, s.shard()); {
+	case p == s.me, reachable && since == 0:
+		return last, reported
+	case reachable && answered && a.copy.Member == last.Member:
+		return a.copy, reported
+	case reachable:
+		return last, indirect
+	}
+	reports, _ := s.voterReports(since)
+	for _, r := range slices.DeleteFunc(reports, func(r *bus.Report) bool { return r == nil }) {
+		if i := slices.IndexFunc(r.Copies, func(c bus.Copy) bool { return c.Member.ID == id }); i >= 0 {
+			return r.Copies[i], indirect
+		}
+	}
+	return last, unknown
+}
+
+// describe interprets what is known about p's copy.
+func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence, last lastRenewal) *rankedCopy {
+	data, primary, async := dataCopy{p.row.ID, known.Stat}, p.row.ID == rec.Primary.ID, !s.cfg.Strict
+	c := &rankedCopy{member: known.Member, empty: true, evidence: how}
+	c.binding = async && known.Member == rec.Primary && data.is(bus.StatResumed) && s.rules.bindsCleanStop()
+	if how == unknown {
+		if c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < 2*s.t(); c.binding {
+			c.position = known.Stat.Position()
+		}
+		return c
+	}
+	c.position, c.empty, c.restored = known.Stat.Position(), data.is(bus.StatEmpty), primary && data.is(bus.StatRestored)
+	c.prospect = s.prospectOf(p, data, rec)
+	c.damaged, c.servable = data.is(bus.StatDamaged), !data.is(bus.StatDamaged|bus.StatLoading|bus.StatStuck) && !p.leaving()
+	switch {
+	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), data.is(bus.StatDamaged) && known.Stat.Lost == 0 && !async:
+		c.position, c.evidence, c.binding = bus.Position{}, unknown, false
+	case s.rules.protectsDamagedCopy(data):
+		if c.position.Offset = known.Stat.Lost; async && primary && last.known {
+			c.position = last.floor // async mode may lose the writes since the last renewal
+		}
+	case data.is(bus.StatResumed) && c.position.Offset < last.floor.Offset: // its disk was rolled back
+	default:
+		c.intact = s.copies.intact(rec, known) || !primary && s.couldJoin(p, data, rec, last)
+	}
+	return c
+}
+
+// couldJoin reports whether an async replica outside the set is as good as a member: it was replicating, and lacks at most the
+// writes since the last renewal. With an endpoint it never is, because those could be part of a cross-shard transaction.
+func (s *surveyor) couldJoin(p *peer, data dataCopy, rec *bus.Rec, last lastRenewal) bool {
+	primary, fedAt := s.members.find(rec.Primary.ID), p.replicatingAt
+	if s.cfg.Strict || !last.known || primary == nil || s.members.hasEndpoint() {
+		return false
+	}
+	if p == s.me {
+		fedAt = s.copies.data.fedAt
+	}
+	recent := !data.is(bus.StatDetached|bus.StatStale) && (s.cfg.MaxDataAge == 0 || primary.leasedAt-fedAt <= s.cfg.MaxDataAge)
+	return recent && data.stat.Position().Compare(last.floor) >= 0 || last.empty && data.is(bus.StatEmpty)
+}
+
+func (s *surveyor) prospectOf(p *peer, data dataCopy, rec *bus.Rec) prospect {
+	a, answered := s.answer(p.row.ID, 0)
+	isolated := answered && a.Isolated || !answered && s.members.incarnationOf(p) == rec.Primary // a running primary must show that it is not
+	switch {
+	case data.is(bus.StatDamaged), p.row.Flags&bus.RowNoFailover != 0 && p.row.ID != rec.Primary.ID,
+		data.is(bus.StatStale) && !s.copies.primaryReturned(rec), p.unfinishedLoads > maxLoadAttempts:
+		return never
+	case data.is(bus.StatLoading | bus.StatStuck | bus.StatSlowDisk), p.leaving(), isolated:
+		return later
+	}
+	return ready
+}
+
+// applyExit takes the announced exit of the primary p as its report.
+func (s *surveyor) applyExit(c *rankedCopy, p *peer, rec *bus.Rec) {
+	exit := p.exit()
+	if exit == nil || p.row.Inc != rec.Primary.Inc {
+		return
+	}
+	if c.prospect, c.stopped = never, true; s.cfg.Strict {
+		return
+	}
+	*c = rankedCopy{member: rec.Primary, position: exit.Final, empty: true, evidence: reported, intact: true, stopped: true,
+		binding: exit.Saved && s.rules.bindsCleanStop()}
+	if own := s.copies.data; own.resumed && unchangedAfter(p.row.Unchanged, own.ledIn) {
+		c.position = own.stat().Position() // this node handed over to p, which accepted no write
+	}
+}

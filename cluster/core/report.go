@@ -1,0 +1,61 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// reporter answers surveys.
+type reporter struct {
+	*env
+	members *membership // read only
+	voter   *voter      // read only
+	out     *output
+
+	pending []pendingSurvey // at most one for each node of this shard
+}
+
+// pendingSurvey waits for the data side's next report. The last one may predate writes that this node has acknowledged.
+type pendingSurvey struct {
+	from   bus.NodeID
+	survey bus.Survey
+}
+
+func (r *reporter) onSurvey(from bus.NodeID, survey bus.Survey, stat bus.Stat) {
+	if survey.Shard != r.shard() {
+		r.answer(from, survey, stat)
+		return
+	}
+	r.pending = append(slices.DeleteFunc(r.pending, func(p pendingSurvey) bool { return p.from == from }), pendingSurvey{from, survey})
+	r.out.effects.Sample = true
+}
+
+// sampled follows a report of the data side.
+func (r *reporter) sampled(stat bus.Stat) {
+	for _, p := range r.pending {
+		r.answer(p.from, p.survey, stat)
+	}
+	r.pending = nil
+}
+
+func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
+	v := r.voter
+	report := &bus.Report{Survey: survey, Isolated: !r.members.quorumResponsive(), Voter: v.isMember() && v.ver == v.chosen.voterVer}
+	if reg := v.findRegister(survey.Shard); reg != nil {
+		report.Rec, report.Leased = reg.Rec, v.leaseLeft(reg) > 0 || v.quarantineLeft(reg) > 0
+		report.Floor = bus.Position{Marker: reg.leaseStat.Marker, Offset: reg.floor}
+		report.Empty = reg.leaseStat.Flags&bus.StatEmpty != 0
+	}
+	ping := &bus.Ping{Reply: true, Stat: stat, Report: report}
+	for _, p := range r.members.nodes {
+		if p.row.Shard != survey.Shard || p == r.me || p.row.ID == to || len(ping.Rows) == rowsPerTable {
+			continue
+		}
+		ping.Rows = append(ping.Rows, p.row)
+		if r.members.reportsCopy(p, survey.Shard) {
+			report.Copies = append(report.Copies, bus.Copy{Member: r.members.incarnationOf(p), Stat: p.stat})
+		}
+	}
+	r.out.sendUrgent(to, ping, v.chosen.voterVer, 0)
+}

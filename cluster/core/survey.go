@@ -1,0 +1,156 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// surveyor collects the reports by which a candidate applies the rule in choice.go. It asks while the shard's primary is
+// in doubt, so that only a node that can win requests promises, and asks again once a quorum has promised.
+type surveyor struct {
+	*env
+	members *membership  // read only
+	chosen  *chosenState // read only
+	copies  *copyJudge
+	out     *output
+
+	seq         uint64 // of the last survey
+	quorumSince Mono   // since when this node has reached a quorum without a break
+	surveyState
+}
+
+// surveyState lasts for as long as the primary is in doubt.
+type surveyState struct {
+	first   uint64 // the sequence number of the first survey; 0 if there is none
+	sentAt  Mono
+	due     bool // the last survey has not been sent yet
+	answers map[bus.NodeID]surveyAnswer
+	freeAt  map[bus.NodeID]Mono // since when each node has been ready, with no lease in its way
+}
+
+// surveyAnswer is a node's newest report.
+type surveyAnswer struct {
+	*bus.Report
+	copy     bus.Copy
+	life     uint64
+	voterVer uint64
+	at       Mono
+}
+
+// tick keeps quorumSince. A node that is cut off or paused cannot tell whether others are silent.
+func (s *surveyor) tick() {
+	if s.quorumSince = max(s.quorumSince, s.wokenAt, s.listeningSince); !s.members.quorumResponsive() {
+		s.quorumSince = s.now
+	}
+}
+
+// poll begins a survey if one is due.
+func (s *surveyor) poll() {
+	if s.first == 0 || s.now-s.sentAt >= s.members.resendEvery() {
+		s.ask()
+	}
+}
+
+// ask begins a survey, and returns its sequence number.
+func (s *surveyor) ask() uint64 {
+	s.seq++
+	if s.first == 0 {
+		s.surveyState = surveyState{first: s.seq, answers: map[bus.NodeID]surveyAnswer{}, freeAt: map[bus.NodeID]Mono{}}
+	}
+	s.sentAt, s.due = s.now, true
+	return s.seq
+}
+
+func (s *surveyor) stop() { s.surveyState = surveyState{} }
+
+// send sends the survey that is due to the voters and the shard. stat describes this node.
+func (s *surveyor) send(stat bus.Stat) {
+	s.due = false
+	ping := &bus.Ping{Reply: true, Stat: stat, Survey: &bus.Survey{Shard: s.shard(), Life: s.life, Seq: s.seq}}
+	for _, p := range s.members.nodes {
+		if p.row.Shard == s.shard() || has(s.chosen.voters, p.row.ID) {
+			s.out.sendUrgent(p.row.ID, ping, s.chosen.voterVer, 0)
+		}
+	}
+}
+
+func (s *surveyor) onReport(from *bus.Header, stat bus.Stat, r *bus.Report) {
+	old, known := s.answers[from.From]
+	if q := r.Survey; s.first == 0 || q.Life != s.life || q.Shard != s.shard() || q.Seq < s.first || known && q.Seq < old.Survey.Seq {
+		return
+	}
+	s.answers[from.From] = surveyAnswer{r, bus.Copy{Member: bus.NewMember(from.From, from.Inc), Stat: stat}, from.Boot, from.VoterVer, s.now}
+}
+
+// answer returns a recent report of the node's current process to the survey since or a later one.
+func (s *surveyor) answer(id bus.NodeID, since uint64) (surveyAnswer, bool) {
+	a, ok := s.answers[id]
+	p := s.members.find(id)
+	return a, ok && p != nil && a.Survey.Seq >= since && a.life == p.boot && s.now-a.at <= s.t()/2
+}
+
+// voterReports returns the reports to the survey since or later ones, by voter index.
+func (s *surveyor) voterReports(since uint64) (reports []*bus.Report, quorum bool) {
+	reports = make([]*bus.Report, len(s.chosen.voters))
+	for i, id := range s.chosen.voters {
+		if a, ok := s.answer(id, since); ok && a.Voter && s.rules.compareVersions(a.voterVer, s.chosen.voterVer) == 0 {
+			reports[i] = a.Report
+		}
+	}
+	return reports, s.chosen.isQuorum(func(i int) bool { return reports[i] != nil })
+}
+
+// expectedBase returns the record that an election would build on now, or nil until a quorum has reported.
+func (s *surveyor) expectedBase() *bus.Rec {
+	reports, quorum := s.voterReports(0)
+	if !quorum {
+		return nil
+	}
+	votes := make([]*bus.VoteAck, len(reports))
+	for i, r := range reports {
+		if r != nil {
+			votes[i] = &bus.VoteAck{Rec: r.Rec}
+		}
+	}
+	return s.rules.baseRecord(votes, s.chosen.voterConfig)
+}
+
+// leaseOver reports whether a quorum would vote now.
+func (s *surveyor) leaseOver() bool {
+	reports, _ := s.voterReports(0)
+	return s.chosen.isQuorum(func(i int) bool { return reports[i] != nil && !reports[i].Leased })
+}
+
+// shardAnswered reports whether every running node of the shard has answered the survey since.
+func (s *surveyor) shardAnswered(since uint64) bool {
+	return !slices.ContainsFunc(s.members.nodes, func(p *peer) bool {
+		_, answered := s.answer(p.row.ID, since)
+		return !answered && p.row.Shard == s.shard() && s.members.responsive(p.row.ID) && p.exit() == nil
+	})
+}
+
+// lastRenewal is what the primary told the voters when it last renewed its lease.
+type lastRenewal struct {
+	known bool         // the voters that remember a renewal intersect every quorum
+	floor bus.Position // after its last write
+	empty bool
+}
+
+func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
+	reports, _ := s.voterReports(since)
+	knows := func(i int) bool { return reports[i] != nil && reports[i].Floor.Marker.Compare(firstMarker(rec)) > 0 }
+	if !s.chosen.blocks(knows) {
+		return lastRenewal{}
+	}
+	last := lastRenewal{known: true, empty: true}
+	for i, r := range reports {
+		if !knows(i) {
+			continue
+		}
+		if last.empty = last.empty && r.Empty; r.Floor.Compare(last.floor) > 0 {
+			last.floor = r.Floor
+		}
+	}
+	return last
+}

@@ -1,0 +1,105 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// waitNotice tells operators why this node does not replace its primary.
+type waitNotice struct {
+	*env
+	members *membership // read only
+	out     *output
+
+	cause  waitCause
+	since  Mono
+	logged bool
+	shown  topology.ElectionWait
+}
+
+type waitCause struct {
+	node bus.NodeID
+	code RefusalCode
+	text string
+}
+
+func (w *waitNotice) clear() {
+	w.out.viewDirty = w.out.viewDirty || w.active()
+	w.cause, w.shown = waitCause{}, topology.ElectionWait{}
+}
+
+func (w *waitNotice) active() bool { return !w.shown.Node.IsZero() }
+
+// set records that the candidate own waits for o. It omits the short waits of an ordinary failover, and logs each cause once.
+func (w *waitNotice) set(all *shardCopies, own, o *rankedCopy) {
+	cause := causeOfWait(all, own, o)
+	if cause != w.cause {
+		w.cause, w.since, w.logged = cause, w.now, false
+	}
+	if w.now-w.since < w.retryEvery() {
+		return
+	}
+	notice := topology.ElectionWait{Node: cause.node, Text: fmt.Sprintf("waiting for %s: %s. %s", w.name(cause.node), cause.text, w.waysOut(all, own, o))}
+	w.out.viewStale = w.out.viewStale || notice != w.shown
+	if w.shown = notice; !w.logged {
+		w.logged, w.out.viewDirty = true, true
+		w.out.refuse("election", string(cause.code))
+		w.out.emit(Event{Kind: EvElectionLost, Node: w.self, Epoch: all.rec.Epoch, Refusal: cause.code, Text: notice.Text})
+	}
+}
+
+func causeOfWait(all *shardCopies, own, o *rankedCopy) waitCause {
+	because := func(code RefusalCode, text string) waitCause { return waitCause{o.member.ID, code, text} }
+	switch {
+	case own.prospect == never:
+		return because(notInSet, "the waiting replica has cluster-replica-no-failover set, or has diverged from its primary")
+	case o.restored:
+		return because(primaryRestored, "its data files were replaced for a restore")
+	case o.prospect == ready:
+		return because(betterSibling, "it is the better candidate")
+	case o.prospect == later:
+		return because(memberLoading, "it may hold newer data, but is loading, stalled, stopping or cut off from the voters")
+	case o.damaged:
+		return because(damagedHoldsMore, "its damaged data files may hold newer data")
+	case o.stopped:
+		return because(dataTooOld, "it has shut down and may hold newer data")
+	case o.evidence != unknown:
+		return because(betterSibling, "it holds newer data, but has cluster-replica-no-failover set, has diverged or keeps failing to load")
+	case all.missing(own) == nil:
+		return because(betterCopyMayReturn, "it is unreachable and may hold newer data; the wait ends after two node timeouts")
+	case o.member.ID == all.rec.Primary.ID:
+		return because(dataTooOld, "it was the last primary, is unreachable and may hold newer data")
+	}
+	return because(memberMayReturn, "it is unreachable and may hold newer data")
+}
+
+// waysOut names the best copy that can serve now, and what promoting it would lose.
+func (w *waitNotice) waysOut(all *shardCopies, own, o *rankedCopy) string {
+	best := own
+	for _, c := range all.copies {
+		if c.servable && all.precedence(c, best) > 0 {
+			best = c
+		}
+	}
+	takeover := fmt.Sprintf("CLUSTER FAILOVER TAKEOVER on %s serves that node's copy (%s)", w.name(best.member.ID), best.position)
+	if best == o {
+		return takeover + ", which is the best reachable one"
+	}
+	patient, loss := "Waiting", "any later writes"
+	if o.damaged {
+		patient = "Repairing the files"
+	} else if o.prospect == never {
+		patient = "Bringing that node back"
+	}
+	if o.position.Compare(best.position) > 0 {
+		loss = fmt.Sprintf("the later writes, up to %s", o.position)
+	}
+	return fmt.Sprintf("%s keeps the data that it holds. %s and loses %s", patient, takeover, loss)
+}
+
+func (w *waitNotice) name(id bus.NodeID) string {
+	row := &w.members.find(id).row
+	return fmt.Sprintf("%s (%s:%d)", id.Short(), topology.Word(row.IP), row.Port)
+}
