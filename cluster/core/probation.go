@@ -58,7 +58,7 @@ func (m *Machine) probationStep() {
 	since, wait := pr.clearedAt, m.t()/4
 	quorum := m.quorumOf(func(id bus.NodeID) bool { return id == m.self || has(s.gone, id) })
 	switch {
-	case len(s.gone) == len(m.members.nodes)-1:
+	case len(s.gone) == len(m.members.nodes)-1, pr.proven && quorum && since != 0:
 		wait = 0
 	case pr.proven && since == 0:
 		since, wait = s.askAt, min(wait, Second)
