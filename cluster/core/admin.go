@@ -154,7 +154,7 @@ func (m *Machine) forget(a *Admin) string {
 		return err
 	case p == m.me:
 		return "ERR I tried hard but I can't forget myself..."
-	case m.isReplica() && m.myPrimary() == p.row.ID:
+	case m.isReplica() && m.myPrimary() == p.row.ID && !a.Replaced:
 		return "ERR Can't forget my master!"
 	}
 	m.remove(p.row.ID, m.cfg.BanTime)

@@ -422,6 +422,8 @@ type Admin struct {
 	Handover bool
 	// CatchUp is how long AdminLeave waits for a replica that is catching up (shutdown-timeout).
 	CatchUp Mono
+	// Replaced lets AdminForget remove this node's own primary, which an empty node has replaced.
+	Replaced bool
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
 	// What the data side holds at the moment of the command.
