@@ -1,0 +1,150 @@
+package core
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+)
+
+// threeCopies returns a shard in epoch 5 whose nodes have all restarted with the same files. Node 1 was the primary, and node 2 in sync.
+func threeCopies() *shardCopies {
+	s := &shardCopies{fenced: true}
+	for id := range byte(3) {
+		s.copies = append(s.copies, &rankedCopy{member: bus.NewMember(bus.NodeID{id + 1}, 1), position: positionAt(5, 100), evidence: reported, prospect: ready})
+	}
+	s.rec = &bus.Rec{Epoch: 5, Primary: s.copies[0].member, ISR: []bus.Member{s.copies[0].member, s.copies[1].member}}
+	return s
+}
+
+func positionAt(epoch uint64, offset int64) bus.Position {
+	return bus.Position{Marker: bus.Marker{Epoch: epoch, Boot: 1}, Offset: offset}
+}
+
+func (c *rankedCopy) silence() { *c = rankedCopy{member: c.member, empty: true} }
+
+func (s *shardCopies) winners() (all []*rankedCopy) {
+	for _, c := range s.copies {
+		if c.prospect == ready && s.awaited(c) == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func TestChoosingACopy(t *testing.T) {
+	type shard struct {
+		*shardCopies
+		primary, member, outsider *rankedCopy
+	}
+	// Each case changes the shard and returns the winner, or nil if the shard must wait.
+	for name, arrange := range map[string]func(shard) *rankedCopy{
+		"a tie goes to the last primary":       func(s shard) *rankedCopy { return s.primary },
+		"a tie goes to an intact member first": func(s shard) *rankedCopy { s.member.intact = true; return s.member },
+		"an outsider with more wins":           func(s shard) *rankedCopy { s.outsider.position.Offset++; return s.outsider },
+		"a longer abandoned branch loses":      func(s shard) *rankedCopy { s.member.position = positionAt(4, 900); return s.primary },
+		"an equal copy's load is not awaited":  func(s shard) *rankedCopy { s.primary.prospect = later; return s.member },
+		"the last primary is awaited":          func(s shard) *rankedCopy { s.primary.silence(); return nil },
+		"async mode gives up a silent member":  func(s shard) *rankedCopy { s.member.silence(); return s.primary },
+		"strict mode awaits a silent member":   func(s shard) *rankedCopy { s.strict = true; s.member.silence(); return nil },
+		"a forgotten primary counts as blank":  func(s shard) *rankedCopy { s.copies = s.copies[1:]; return s.member },
+		"validity factor 0 gives up a primary": func(s shard) *rankedCopy { s.anyAge = true; s.primary.silence(); return s.member },
+		"a node that just fell silent delays":  func(s shard) *rankedCopy { s.outsider.silence(); s.outsider.mayReturn = true; return nil },
+		"a relayed position proves nothing":    func(s shard) *rankedCopy { s.primary.evidence, s.primary.prospect = indirect, later; return nil },
+		"a restored primary wins with less": func(s shard) *rankedCopy {
+			s.primary.restored, s.primary.position = true, positionAt(1, 1)
+			return s.primary
+		},
+		"a cold start awaits a higher copy's load": func(s shard) *rankedCopy {
+			s.overdue, s.outsider.prospect, s.outsider.position.Offset = true, later, 101
+			return nil
+		},
+		"an intact member awaits a load only for T": func(s shard) *rankedCopy {
+			s.overdue, s.member.intact, s.primary.prospect, s.primary.position.Offset = true, true, later, 101
+			return s.member
+		},
+		"an intact member must reach a clean stop": func(s shard) *rankedCopy {
+			s.member.intact, s.primary.prospect, s.primary.binding, s.primary.position.Offset = true, never, true, 101
+			return nil
+		},
+		"a keeper is awaited until the successor has saved": func(s shard) *rankedCopy {
+			s.rec.Epoch, s.rec.Keepers = 6, []bus.NodeID{s.outsider.member.ID}
+			s.outsider.silence()
+			return nil
+		},
+		"a report does not vouch while the primary can commit": func(s shard) *rankedCopy {
+			s.strict, s.fenced, s.member.intact, s.member.prospect = true, false, true, never
+			s.primary.silence()
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := threeCopies()
+			if want := arrange(shard{s, s.copies[0], s.copies[1], s.copies[2]}); want == nil {
+				require.Empty(t, s.winners())
+			} else {
+				require.Equal(t, []*rankedCopy{want}, s.winners())
+			}
+		})
+	}
+}
+
+func TestRunningNodesAgreeOnTheHighestCopy(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 5000 {
+		s := threeCopies()
+		s.strict, s.overdue = r.IntN(2) == 0, r.IntN(2) == 0
+		s.rec.Keepers = []bus.NodeID{s.copies[r.IntN(3)].member.ID}
+		for _, c := range s.copies {
+			c.position, c.intact, c.empty = positionAt(3+r.Uint64N(3), r.Int64N(3)), r.IntN(3) == 0, r.IntN(4) == 0
+		}
+		winners := s.winners()
+		require.Len(t, winners, 1)
+		for _, c := range s.copies {
+			require.GreaterOrEqual(t, winners[0].position.Compare(c.position), 0)
+		}
+	}
+}
+
+func TestFormerPrimaryCountsUntilItsSuccessorHasSaved(t *testing.T) {
+	for _, wayOut := range []string{"return", "takeover"} {
+		n, old, successor := sixWithData(t)
+		successor.local.Unsaved = true
+		old.ok(Admin{Kind: AdminLeave, Handover: true})
+		n.run(Second)
+		old.crash()
+		successor.kill()
+		successor.start(false)
+		n.run(20 * Second)
+		require.Equal(t, old.id, successor.view.Wait.Node)
+		require.Regexp(t, `^waiting for \w+ \(127.0.0.1:7000\).* TAKEOVER on \w+ \(127.0.0.1:7003\) .* loses`, successor.lastEvent(EvElectionLost).Text)
+
+		winner := old
+		if wayOut == "return" {
+			old.start(true)
+		} else {
+			winner = successor
+			successor.ok(Admin{Kind: AdminFailover, Mode: FailoverTakeover})
+		}
+		n.until(2*Second, wayOut, func() bool { return winner.serves() && successor.view.Wait.Node.IsZero() })
+	}
+}
+
+func TestAnnouncedExitElectsOnlyACompleteReplica(t *testing.T) {
+	for _, final := range []int64{100, 101} {
+		n, primary, replica := sixWithData(t)
+		primary.ok(Admin{Kind: AdminLeave})
+		primary.ok(Admin{Kind: AdminStopped, Final: bus.Position{Marker: primary.view.Marker.Marker, Offset: final}, Saved: true})
+		require.False(t, primary.serves())
+		n.run(50 * Millisecond)
+		primary.crash()
+		if final == replica.local.Offset {
+			n.until(300*Millisecond, "an election long before the node timeout", replica.serves)
+		} else {
+			n.run(20 * Second)
+			require.Equal(t, primary.id, replica.view.Wait.Node)
+		}
+	}
+}
