@@ -56,8 +56,12 @@ func (n *Node) logTransfer(e transfer.Event) {
 type transferShard struct{ n *Node }
 
 // Commit also waits for the append-only file, so that a shard without replicas survives the crash of its process.
-func (s transferShard) Commit(ctx context.Context) bool {
-	return s.n.commitAsPrimary(ctx, commit.Written|commit.Committed)
+func (s transferShard) Commit(ctx context.Context, frozen bool) bool {
+	level := commit.Written | commit.Committed
+	if !frozen {
+		level |= commit.Background
+	}
+	return s.n.commitAsPrimary(ctx, level)
 }
 
 func (s transferShard) Paused() bool  { return s.n.shard.State().Paused != 0 }

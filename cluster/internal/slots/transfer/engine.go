@@ -67,8 +67,8 @@ type Cluster interface {
 // Shard is the node's replication state.
 type Shard interface {
 	// Commit waits until the journal so far would survive a failover or a crash of the process, and reports whether the node then
-	// still holds its lease.
-	Commit(context.Context) bool
+	// still holds its lease. Unless slots are frozen, no client waits, and a slow replica stays in sync while it advances.
+	Commit(ctx context.Context, frozen bool) bool
 	// Barrier sends the journal to the replicas. In strict mode, no later reply leaves before they have it.
 	Barrier()
 	// Position returns the replication offset, and whether the node is a replica that is streaming from its primary.
@@ -329,7 +329,15 @@ func (e *Engine) awaitRelease(ctx context.Context, slots *slot.Set) error {
 }
 
 func (e *Engine) commit(ctx context.Context) error {
-	if e.Shard.Commit(ctx) {
+	return commitError(ctx, e.Shard.Commit(ctx, false))
+}
+
+func (e *Engine) commitFrozen(ctx context.Context) error {
+	return commitError(ctx, e.Shard.Commit(ctx, true))
+}
+
+func commitError(ctx context.Context, committed bool) error {
+	if committed {
 		return nil
 	}
 	return causeOr(ctx, errors.New("the node has lost its lease"))

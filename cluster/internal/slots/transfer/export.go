@@ -327,7 +327,7 @@ func (x *exporter) prepare(v *topology.View) error {
 	if err := x.call(frame{kind: frameReady, number: v.SlotVer}); err != nil {
 		return err
 	}
-	return x.commit(x.job.ctx)
+	return x.commitFrozen(x.job.ctx)
 }
 
 // drain sends what is queued at this moment.

@@ -213,7 +213,7 @@ func (m *importer) confirm(ctx context.Context, version uint64) error {
 		return err
 	}
 	m.ready = max(m.ready, version)
-	return m.commit(ctx)
+	return m.commitFrozen(ctx)
 }
 
 // loadLibrary loads a function library unless the node has one of that name.
