@@ -15,7 +15,11 @@ func clusterInfo(a *Agent, c *command.Ctx) {
 	if links := a.shown.Load(); links != nil {
 		over = (*links).OverLimit()
 	}
-	text := a.View().InfoText(over)
+	v := a.View()
+	text := v.InfoText(over)
+	if v.Wait.Text != "" {
+		text += "cluster_election_waits_for:" + v.Wait.Node.String() + "\r\ncluster_election_wait:" + v.Wait.Text + "\r\n"
+	}
 	if a.opt.Info != nil {
 		for _, f := range a.opt.Info() {
 			text += f.Name + ":" + f.Value + "\r\n"

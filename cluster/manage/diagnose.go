@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,6 +73,7 @@ func (r *Report) advise(format string, args ...any) {
 
 func (r *Report) judgeStatus(s *Seen) {
 	m := health.Member{ID: s.Want, Addr: s.Addr, Report: &health.Report{ClusterDown: s.Status.Down, NotServing: s.Status.NotServing, WriteError: s.Status.PersistError}}
+	m.Report.Wait = s.Status.Wait
 	if me := Find(s.Nodes, self(s.Nodes)); me != nil {
 		m.Slots = me.Slots
 	}
@@ -82,7 +84,17 @@ func (r *Report) judgeStatus(s *Seen) {
 func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
-		if n.Has("handshake") || Reachable(seen, n.ID) {
+		if n.Has("handshake") {
+			continue
+		}
+		if Reachable(seen, n.ID) {
+			if i := slices.IndexFunc(seen, func(s Seen) bool { return s.answered() && s.Status.WaitsFor == n.ID }); i >= 0 {
+				r.advise("Read the log of %s. %s is %s.", n.Addr(), seen[i].Addr, seen[i].Status.Wait)
+			}
+			continue
+		}
+		if waiter := waitingBeside(seen, view.Nodes, n); waiter != nil { // removing n or promoting just any replica could lose data
+			r.advise("Start %s. %s is %s.", n.Addr(), waiter.Addr, waiter.Status.Wait)
 			continue
 		}
 		remedy := fmt.Sprintf("run: sextant cluster del-node %s %s", view.Addr, n.ID)
@@ -97,6 +109,21 @@ func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 		}
 		r.advise("Start %s. If it is gone for good, %s", n.Addr(), remedy)
 	}
+}
+
+// waitingBeside returns a node that waits for n or else for another node of n's shard, or nil.
+func waitingBeside(seen []Seen, nodes []Node, n *Node) (waiter *Seen) {
+	for i := range seen {
+		s := &seen[i]
+		switch other := Find(nodes, s.Want); {
+		case !s.answered() || s.Status.Wait == "":
+		case s.Status.WaitsFor == n.ID:
+			return s
+		case other != nil && cmp.Or(other.Primary, other.ID) == cmp.Or(n.Primary, n.ID):
+			waiter = s
+		}
+	}
+	return waiter
 }
 
 // quorumLost reports whether all reachable nodes agree that they have no quorum.

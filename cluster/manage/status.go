@@ -18,6 +18,8 @@ type Status struct {
 	NotServing   string // why the node does not serve as a primary
 	PersistError string // the error with which it refuses writes because it cannot persist them
 	InSync       int    // the in-sync copies of its shard, including the primary
+	// Wait says why the node does not take over its shard, with the ways out. WaitsFor is the id of the node that it waits for.
+	Wait, WaitsFor string
 
 	Voters        []string // ids; votes are weighted, so their number does not determine the quorum
 	MissingVoters []string
@@ -45,6 +47,7 @@ func ParseStatus(info map[string]string) Status {
 	s.InSync, _ = strconv.Atoi(info["in_sync"])
 	report := health.ParseReport(info)
 	s.Down, s.NotServing = report.ClusterDown, report.NotServing
+	s.Wait, s.WaitsFor = report.Wait, info["cluster_election_waits_for"]
 	return s
 }
 

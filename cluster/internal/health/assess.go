@@ -75,7 +75,12 @@ func Assess(c Cluster) Verdict {
 		if m.Unreachable != "" {
 			findings = append(findings, m.UnreachableFinding())
 		}
-		findings = append(findings, m.judge(c.find(m.Primary), shard > 0)...)
+		for _, f := range m.judge(c.find(m.Primary), shard > 0) {
+			if slices.Contains(explainedByWait, f.Kind()) && c.waits(m) {
+				f.Advice = ""
+			}
+			findings = append(findings, f)
+		}
 	}
 	findings = slices.Concat(c.Observed, findings, drift(c.Members))
 	if outage := v.Tolerance.Outage; outage != "" {
@@ -127,7 +132,8 @@ func (c *Cluster) Tolerance() tolerance.Cluster {
 		t.Unassigned -= m.Slots.Len()
 		t.Nodes = append(t.Nodes, tolerance.Node{
 			ID: m.ID, Addr: m.Addr, Host: m.Host, Zone: m.Zone, Primary: m.Primary, OwnsSlots: !m.Slots.Empty(), Importing: m.Importing,
-			Votes: m.Votes, Up: m.up(), InSync: m.InSync, NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies,
+			Votes: m.Votes, Up: m.up(), InSync: m.current(c.find(m.Primary)),
+			NoFailover: m.NoFailover || m.unfitToLead(c.find(m.Primary)), MinCopies: m.MinCopies,
 		})
 	}
 	for _, weight := range c.LostVotes {
@@ -162,6 +168,24 @@ func (c *Cluster) shardNumbers() map[string]int {
 }
 
 func (m *Member) up() bool { return !m.Failed && !m.Suspected && m.Unreachable == "" }
+
+// current reports whether m is in sync and, if it is the replica of a working primary, connected to it. primary may be nil.
+func (m *Member) current(primary *Member) bool {
+	return m.InSync && (!m.Replica || !m.report().LinkDown || primary == nil || !primary.works())
+}
+
+// works reports whether a primary can have replicas at present.
+func (m *Member) works() bool { return m.up() && m.InSync && !m.report().Loading }
+
+// waits reports whether a node of m's shard has published why the shard elects no primary.
+func (c *Cluster) waits(m *Member) bool {
+	for i := range c.Members {
+		if o := &c.Members[i]; o.Report != nil && o.Report.Wait != "" && cmp.Or(o.Primary, o.ID) == cmp.Or(m.Primary, m.ID) {
+			return true
+		}
+	}
+	return false
+}
 
 // report returns an empty Report if there is none.
 func (m *Member) report() *Report {

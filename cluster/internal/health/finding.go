@@ -68,6 +68,7 @@ var (
 	RefusesOOM          = Kind{"writes-refused-oom", Down}
 	RefusesMisconf      = Kind{"writes-refused-misconf", Down}
 	RefusesNoReplicas   = Kind{"writes-refused-noreplicas", Down}
+	ElectionWaiting     = Kind{"election-waiting", Degraded} // SlotsUnavailable accompanies it if the shard has slots
 	SlotsOpen           = Kind{"slots-open", Degraded}
 	NodeUnreachable     = Kind{"node-unreachable", Degraded}
 	NodeFailed          = Kind{"node-failed", Degraded}
@@ -102,8 +103,11 @@ var (
 var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
-	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer,
+	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting,
 }
+
+// explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.
+var explainedByWait = []Kind{ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, {"formation-waiting", Degraded}}
 
 // Kind returns the code and severity of f.
 func (f Finding) Kind() Kind { return Kind{f.Code, f.Severity} }

@@ -37,6 +37,7 @@ var ComparedSettings = []string{
 type Report struct {
 	ClusterDown string // why cluster_state is not ok
 	NotServing  string // why it does not serve as a primary
+	Wait        string // see topology.ElectionWait.Text
 	Loading     bool
 	OpenSlots   int    // marked MIGRATING or IMPORTING
 	WriteError  string // the error reply with which it refuses writes, or would as a primary
@@ -92,7 +93,7 @@ func ParseReport(f map[string]string) *Report {
 		NeverUp: f["master_link_down_since_seconds"] == "-1", Diverged: f["slave_diverged"] == "1", LinkError: f[FieldLinkError],
 		UsedMemory: number("used_memory") - number("mem_not_counted_for_evict"), MaxMemory: number("maxmemory"),
 		MemoryLimit: cmp.Or(number(FieldMemoryLimit), number("total_system_memory")),
-		Settings:    map[string]string{}, UsersDigest: f[FieldUsers],
+		Settings:    map[string]string{}, UsersDigest: f[FieldUsers], Wait: f["cluster_election_wait"],
 	}
 	if _, reported := f[FieldLinkError]; reported && r.LinkError == "" && r.NeverUp { // the primary may be waiting out repl-diskless-sync-delay
 		r.Syncing = true

@@ -54,6 +54,9 @@ func (m *Member) Serving() (findings []Finding) {
 	case r.Loading && !r.Syncing:
 		findings = append(findings, NodeLoading.Findingf(m.ID, "%s is loading its data set", m.Addr))
 	}
+	if r.Wait != "" {
+		findings = append(findings, ElectionWaiting.Findingf(m.ID, "%s does not take over its shard, %s", m.Addr, r.Wait))
+	}
 	if r.OpenSlots > 0 {
 		findings = append(findings, SlotsOpen.Findingf(m.ID, "%s has %d slots open for a key-by-key migration", m.Addr, r.OpenSlots))
 	}

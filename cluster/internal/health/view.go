@@ -19,6 +19,7 @@ func FromView(v *topology.View, own Report, minCopies int) Cluster {
 	if !v.Serving {
 		own.NotServing = v.NotServing
 	}
+	own.Wait = v.Wait.Text
 	votes := map[bus.NodeID]int{}
 	for i, weight := range v.VoterWeights {
 		votes[v.Voters[i]] = weight
