@@ -141,7 +141,8 @@ type Agent struct {
 	end   sync.Once
 	work  sync.WaitGroup
 
-	stats counters
+	stats    counters
+	silences silences
 
 	// Owned by the loop (by Open and Start before it runs).
 
@@ -481,10 +482,13 @@ func (a *Agent) hear() {
 func (a *Agent) feed(in core.Input) {
 	a.stats.inputs.Inc()
 	switch in.Kind {
+	case core.InMsg:
+		a.silences.heard(in.From)
 	case core.InLinkUp:
 		a.up[in.From] = in.Addr
 	case core.InLinkDown:
 		delete(a.up, in.From)
+		a.silences.expect(in.From, a.opt.Clock(), true)
 	}
 	a.step(in)
 }
@@ -585,7 +589,7 @@ func (a *Agent) saved(r saveResult) bool {
 type driver struct{ a *Agent }
 
 func (d driver) Save(s *core.Save)       { d.a.saver.requests <- s }
-func (d driver) Send(e *core.Envelope)   { d.a.links.Send(e) }
+func (d driver) Send(e *core.Envelope)   { d.a.send(e) }
 func (d driver) SetLease(l core.Mono)    { d.a.lease.Store(int64(l)) }
 func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
@@ -609,11 +613,12 @@ func (a *Agent) apply(e *core.Effects) {
 		a.links.HangUp()
 	}
 	if e.Peers != nil {
+		a.silences.setPeers(e.Peers)
 		a.links.SetPeers(e.Peers)
 	}
 	for i := range e.Send {
 		if !e.Send[i].Early {
-			a.links.Send(&e.Send[i])
+			a.send(&e.Send[i])
 		}
 	}
 	if len(e.Events) > 0 {

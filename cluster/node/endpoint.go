@@ -20,7 +20,7 @@ const minDrainTime = 2 * time.Second
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func (n *Node) newEndpoint() *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
-		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink,
+		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink, Absent: n.absent,
 		NodeUser:  func() string { return n.cfg.Now().MasterUser },
 		Databases: int(n.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {

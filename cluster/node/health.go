@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -47,7 +49,27 @@ func (n *Node) notReady() string {
 	} else if status.Replica && !status.Synced {
 		return "the replica has not synchronized with its primary yet"
 	}
-	return cmp.Or(n.notJoined(), n.notServing(), n.notLive())
+	return cmp.Or(n.notJoined(), n.notServing(), n.notInSync(), n.notLive())
+}
+
+// notInSync returns why this node is a stale cluster replica, or "".
+func (n *Node) notInSync() string {
+	if n.agent == nil {
+		return ""
+	}
+	v, c := n.agent.View(), health.Contact{Replicating: n.repl.Status().LinkUp}
+	c.BusSilence, c.BusClosed = n.agent.Silence(v.Nodes[v.Me].Primary)
+	return health.StaleReplica(v, c, nodeTimeout(n.cfg.Now()))
+}
+
+// absent reports whether a member without slots has stopped answering. Without a quorum, this node may be the one that is cut off.
+func (n *Node) absent(id bus.NodeID) bool {
+	if silence, _ := n.agent.Silence(id); silence < health.SilenceLimit {
+		return false
+	}
+	v := n.agent.View()
+	i, member := v.Find(id)
+	return member && v.HasQuorum && v.Nodes[i].SlotCount == 0
 }
 
 // replStatus also counts a cluster replica that has not started to follow its primary as a replica.
@@ -69,6 +91,9 @@ func (n *Node) notServing() string {
 	}
 	if v.Role == topology.RolePrimary && !v.Serving {
 		return v.NotServing
+	}
+	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v) {
+		return "" // the endpoint holds requests until the election ends
 	}
 	read := command.RouteQuery{Slot: v.Nodes[v.Primary].Ranges[0].First, ReadOnly: true, Mono: int64(agent.BootTime())}
 	if err := n.agent.Route(read).Err; err.Code() == resp.ErrClusterDown.Code() {

@@ -133,7 +133,7 @@ func (s *sharedState) Membership() shared.Membership {
 	for i := range v.Nodes {
 		if p := &v.Nodes[i]; !p.Handshake {
 			m.Members = append(m.Members, shared.Member{
-				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online,
+				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: s.n.absent(p.ID),
 				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0,
 			})
 		}

@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
@@ -60,6 +61,8 @@ type Deps struct {
 	Connect  func(context.Context, *topology.Node) (Transport, error)
 	// LinkFailed reports the first of a series of failures to open a link.
 	LinkFailed func(node *topology.Node, err error)
+	// Absent reports whether commands over all nodes do without a node that is not marked as failed yet.
+	Absent func(bus.NodeID) bool
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int

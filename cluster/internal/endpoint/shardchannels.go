@@ -120,7 +120,11 @@ func (e *Endpoint) announce() (more bool) {
 		if n := &v.Nodes[i]; !n.Myself && !n.Handshake && n.Health == topology.Online {
 			argv := [][]byte{[]byte("CLUSTER"), []byte("FORWARD"), []byte(strconv.Itoa(dispatch.LinkVersion)), []byte(n.ID.String()),
 				[]byte("SHARDCHANNELS"), []byte(v.Self.String()), bitmap}
-			calls.Go(func() { _, _ = c.ToNode(ctx, n.ID, Call{Argv: argv, Dedicated: true, Idempotent: true}) })
+			calls.Go(func() {
+				ctx, cancel := c.UntilAbsent(ctx, n.ID)
+				defer cancel()
+				_, _ = c.ToNode(ctx, n.ID, Call{Argv: argv, Dedicated: true, Idempotent: true})
+			})
 		}
 	}
 	calls.Wait()

@@ -231,7 +231,13 @@ func onNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoin
 func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) (replies []endpoint.Reply, err error) {
 	call.Idempotent = true
 	all, err := each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
-		return onNode(ctx, c, n.ID, call)
+		ctx, cancel := c.UntilAbsent(ctx, n.ID)
+		defer cancel()
+		reply, err := onNode(ctx, c, n.ID, call)
+		if errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
+			err = nil
+		}
+		return reply, err
 	})
 	for _, reply := range all {
 		if reply != nil {

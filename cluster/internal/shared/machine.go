@@ -31,6 +31,8 @@ type Member struct {
 	ID     bus.NodeID
 	Weight int // 0 unless it is a voter
 	Online bool
+	// Absent marks an online member that gets all messages, but is waited for only if a quorum needs it.
+	Absent bool
 	// Legacy marks a running node of a release without shared state.
 	Legacy bool
 }
@@ -57,8 +59,8 @@ func (c *Membership) quorum(in func(Member) bool) bool {
 	return margin > 0
 }
 
-func (c *Membership) allOnline(in func(Member) bool) bool {
-	return !slices.ContainsFunc(c.Members, func(p Member) bool { return p.Online && !in(p) })
+func (c *Membership) allPresent(in func(Member) bool) bool {
+	return !slices.ContainsFunc(c.Members, func(p Member) bool { return p.Online && !p.Absent && !in(p) })
 }
 
 // Effects are the results of the steps since the last call of Take. The driver saves and applies the register before it sends.
@@ -255,7 +257,7 @@ func (m *Machine) catchUp(behind bool) {
 		m.quorumAt = m.now
 	}
 	vouched := slices.ContainsFunc(m.view.Members, func(p Member) bool { return m.answered[p.ID] && m.heard[p.ID].Synced })
-	m.synced = !behind && (vouched || m.view.allOnline(answered) || m.now >= m.quorumAt+stragglerWait)
+	m.synced = !behind && (vouched || m.view.allPresent(answered) || m.now >= m.quorumAt+stragglerWait)
 }
 
 // query contacts all members while the node catches up. Afterwards it announces the ballot to members that may lack it: a voter to

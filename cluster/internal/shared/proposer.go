@@ -152,7 +152,7 @@ func (m *Machine) prepare(b *batch) {
 	if b.quorumAt == 0 {
 		b.quorumAt = m.now
 	}
-	if !m.view.allOnline(b.replied) && m.now < b.quorumAt+stragglerWait {
+	if !m.view.allPresent(b.replied) && m.now < b.quorumAt+stragglerWait {
 		return
 	}
 	for _, reply := range b.replies {
@@ -213,10 +213,10 @@ func (m *Machine) accept(b *batch) {
 	}
 }
 
-// deliver waits until every online member has the chosen state or a later one. A member that has missed the Accept fetches it.
+// deliver waits until every present member has the chosen state or a later one. A member that has missed the Accept fetches it.
 func (m *Machine) deliver(b *batch) {
 	has := func(p Member) bool { return !m.heard[p.ID].Accepted.less(b.ballot) }
-	if m.view.allOnline(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
+	if m.view.allPresent(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
 		m.finish(nil)
 		return
 	}

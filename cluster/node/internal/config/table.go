@@ -709,7 +709,7 @@ func directives() []*directive {
 			"Strict mode: copies, the primary's included, that must hold a write before it is acknowledged."),
 		integer("cluster-strict-ack-timeout", "", number, 0, math.MaxInt64, 0, mutable,
 			func(v *Values) *int64 { return &v.ClusterStrictAckTimeout },
-			"Strict mode: milliseconds after which a silent replica is dropped from the in-sync set; 0 is a quarter of the node timeout, at most 500."),
+			"Milliseconds for which a replica may delay a commit before it leaves the in-sync set, in either mode; 0 is a quarter of the node timeout, at most 500."),
 		choice("cluster-strict-replica-reads", "", replicaReadsNames, "no", mutable,
 			func(v *Values) *ReplicaReads { return &v.ClusterStrictReplicaReads },
 			"Strict mode: after READONLY, a replica redirects reads to its primary (no), or serves data that may be old or be undone by a failover (stale)."),

@@ -1,0 +1,57 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// SilenceLimit is how long a running node may take to answer a ping on the cluster bus.
+const SilenceLimit = 400 * time.Millisecond
+
+// Contact describes a replica's connections to its primary.
+type Contact struct {
+	Replicating bool
+	BusClosed   bool
+	BusSilence  time.Duration
+}
+
+// StaleReplica returns why the replica whose view v is could not replace its primary without a loss, or "". An in-sync replica needs
+// no link while its primary may have failed, so that clients can reach it during the failover.
+func StaleReplica(v *topology.View, c Contact, nodeTimeout time.Duration) string {
+	if v.Role != topology.RoleReplica || v.Primary < 0 {
+		return ""
+	}
+	primary := &v.Nodes[v.Primary]
+	// A primary that has not failed after two node timeouts is cut off from this node only.
+	failing := (c.BusClosed || c.BusSilence >= SilenceLimit) && c.BusSilence < 2*nodeTimeout
+	switch {
+	case primary.SlotCount > 0 && !v.Nodes[v.Me].InSync:
+		return "the replica is not in its shard's in-sync set"
+	case c.Replicating, failing, !leads(primary):
+		return ""
+	}
+	return "the link to the primary is down"
+}
+
+func leads(primary *topology.Node) bool {
+	return primary.Health != topology.Failed && primary.InSync && !primary.Loading
+}
+
+// FailingOver reports whether primaries have failed, and each of them can be replaced without an operator.
+func FailingOver(v *topology.View) (failing bool) {
+	electable := func(i int) bool {
+		n := &v.Nodes[i]
+		return n.Health == topology.Online && n.InSync && !n.NoFail
+	}
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n.SlotCount > 0 && !leads(n) {
+			if !slices.ContainsFunc(v.Replicas(i), electable) {
+				return false
+			}
+			failing = true
+		}
+	}
+	return failing && v.HasQuorum
+}
