@@ -40,6 +40,16 @@ func sampleData(prefix, version string) (writes, reads [][]string) {
 			add(&writes, 0, "XCFGSET @stream IDMP-DURATION 86400", "XADD @stream IDMP producer a * f v", "XNACK @stream g SILENT IDS 1 1-1")
 			add(&reads, 0, "XADD @stream IDMP producer a * f v", "XLEN @stream", "XPENDING @stream g - + 1")
 		}
+		if version != "0.1.0" && version != beforeNewTypes { // RDB types 28 and 7
+			add(&writes, 0, `JSON.SET @json $ {"a":[]}`, "CMS.INITBYDIM @cms 100 4", "TOPK.RESERVE @topk 3", "TDIGEST.CREATE @digest")
+			for i := range size {
+				add(&writes, i+1, "ARSET @array #0 e#", "ARINSERT @ring #", "JSON.ARRAPPEND @json $.a #.5", "BF.ADD @bloom e#", "CF.ADD @cuckoo e#",
+					"CMS.INCRBY @cms e# #", "TOPK.INCRBY @topk e #", "TDIGEST.ADD @digest #", `VADD @vectors VALUES 2 1 # e# SETATTR {"n":#}`)
+			}
+			add(&reads, 0, "ARGETRANGE @array 0 6000", "ARNEXT @ring", "JSON.GET @json", "BF.CARD @bloom", "BF.MEXISTS @bloom e1 e600 x",
+				"CF.MEXISTS @cuckoo e1 e600 x", "CMS.QUERY @cms e1 e600", "TOPK.LIST @topk WITHCOUNT", "TDIGEST.MAX @digest",
+				"VCARD @vectors", "VEMB @vectors e3", "VGETATTR @vectors e3")
+		}
 	}
 	library := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return 7 end)", prefix)
 	return append(writes, []string{"FUNCTION", "LOAD", library}), append(reads, []string{"FCALL", prefix, "0"})
@@ -91,9 +101,34 @@ func testDataFiles(t *testing.T, version string) {
 				n.Stop()
 				n.Program = binary
 				assert.Equal(t, strconv.Itoa(i+1), n.Start().MustRetry("GET", "runs"))
+				assert.Equal(t, want[2:len(readBase)], mustAll(n, readBase)[2:], "all but the first DBSIZE")
 			}
 		})
 	}
+}
+
+func TestAOFChecksumsAndResumeFileOfTheRelease(t *testing.T) {
+	t.Parallel()
+	proc.EachRelease(t, "0.3.0", func(t *testing.T, version string) {
+		primary := releaseServer(t, version, durable...).Start()
+		replica := releaseServer(t, version, "--appendonly", "yes", "--replicaof", primary.Host, strconv.Itoa(primary.Port)).Start()
+		primary.Must("SET", "key", "original")
+		replica.AwaitCaughtUp(primary)
+		replica.AwaitAOF()
+		for _, replica.Program = range []string{proc.Binary(), primary.Program} {
+			replica.Stop()
+			count := primary.Must("INCR", "count")
+			replica.Start().AwaitReply(count, "GET", "count")
+			assert.Equal(t, 1, primary.Number("sync_full"))
+		}
+
+		primary.Kill()
+		const log = "appendonlydir/appendonly.aof.1.incr.aof"
+		primary.WriteFile(log, strings.Replace(primary.ReadFile(log), "original", "modified", 1))
+		primary.Program = proc.Binary()
+		assert.NotZero(t, primary.Launch().ExitCode())
+		assert.Contains(t, primary.Out.String(), "checksum")
+	})
 }
 
 func TestACLFileOfTheRelease(t *testing.T) {

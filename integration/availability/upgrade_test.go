@@ -55,26 +55,58 @@ func testRollingUpgradeUnderLoad(t *testing.T, version string) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			c, primaries, replicas := releaseCluster(t, version, "--appendonly", "yes", "--cluster-consistency", mode)
-			restart := func(replica, primary *proc.Node) {
-				c.Stop(replica)
-				c.AwaitReplicating(upgrade(replica), primary)
-				c.Await("the replica is in sync", func() bool { return primary.ClusterInfo("in_sync") == "2" })
-				c.requireServing()
+			restartReplica := func(i int, program string) {
+				c.Stop(replicas[i])
+				replicas[i].Program = program
+				c.rejoin(replicas[i], primaries[i])
 			}
-			c.underLoad(func() {
+			roll := func(program string) {
 				for i := range primaries {
-					restart(replicas[i], primaries[i])
-					if version == "0.1.0" {
-						assert.Equal(t, "1", replicas[i].ClusterInfo("cluster_protocol"), "an old node is still a member")
+					if replicas[i].Program != program {
+						restartReplica(i, program)
 					}
 					c.Failover(primaries[i], replicas[i])
-					restart(primaries[i], replicas[i])
+					primaries[i], replicas[i] = replicas[i], primaries[i]
+					restartReplica(i, program)
 				}
 				c.awaitSettled()
-			})
-			c.requireUpgraded()
+			}
+			crashPrimary := func() { // not under load, because async mode may lose the last writes
+				c.write()
+				c.Kill(primaries[0])
+				c.requireServing()
+				primaries[0], replicas[0] = replicas[0], primaries[0]
+				c.rejoin(replicas[0], primaries[0])
+			}
+
+			c.underLoad(func() { restartReplica(0, proc.Binary()) })
+			if version == "0.1.0" {
+				assert.Equal(t, "1", replicas[0].ClusterInfo("cluster_protocol"), "an old node is still a member")
+			}
+			crashPrimary() // the current version replaces the release
+			crashPrimary() // and the reverse
+			c.underLoad(func() { roll(proc.Binary()) })
+			if version == "0.1.0" { // it cannot read the state file of an upgraded cluster
+				c.requireUpgraded()
+				return
+			}
+			crashPrimary()
+			c.underLoad(func() { roll(proc.ReleaseOf(t, version)) })
+			crashPrimary()
 		})
 	}
+}
+
+// rejoin starts a stopped node of any release, and waits until it could replace its primary.
+func (c *cluster) rejoin(replica, primary *proc.Node) {
+	c.T.Helper()
+	id := replica.ID
+	c.AwaitReplicating(replica.Start(), primary)
+	require.Equal(c.T, id, replica.ID)
+	c.Await("the replica is in sync", func() bool {
+		return primary.ClusterInfo("in_sync") == "2" && replica.ClusterInfo("in_sync_member") != "0"
+	})
+	c.requireServing()
 }
 
 func TestColdUpgrade(t *testing.T) {

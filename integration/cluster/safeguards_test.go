@@ -268,7 +268,7 @@ func TestImportIntoAClusterOfTheRelease(t *testing.T) {
 		mustLines(from, "RPUSH done a b c")
 		im := startImport(to, from.Addr(), "--no-verify")
 		im.await("Ready")
-		require.Contains(t, im.Out.String(), "refuses CLIENT IMPORT-STREAM")
+		require.Equal(t, version == "0.2.0", strings.Contains(im.Out.String(), "refuses CLIENT IMPORT-STREAM"))
 		im.Freeze()
 		for i := range 20 {
 			for _, line := range smallWrites {
