@@ -29,10 +29,11 @@ const (
 
 // departure is an AdminLeave, AdminReset or AdminForget that is waiting.
 type departure struct {
-	cmd   Admin
-	step  departureStep
-	began Mono
-	until Mono
+	cmd     Admin
+	step    departureStep
+	began   Mono
+	until   Mono
+	awaited bus.NodeID // the last replica that was logged as catching up
 }
 
 // offer is a primary's invitation to a replica to ask for a handover.
@@ -62,6 +63,13 @@ func (m *Machine) depart(a *Admin) {
 	m.departures = append(m.departures, d)
 }
 
+// mustGiveUpVote reports whether this node is leaving for good, or would leave the other voters without a quorum.
+func (m *Machine) mustGiveUpVote() bool {
+	remains := func(id bus.NodeID) bool { return id != m.self && m.members.responsive(id) }
+	reset := func(d departure) bool { return d.cmd.Kind == AdminReset }
+	return m.me.leaving() && (!m.quorumOf(remains) || slices.ContainsFunc(m.departures, reset))
+}
+
 // stay cancels AdminLeave.
 func (m *Machine) stay() {
 	m.departures = slices.DeleteFunc(m.departures, func(d departure) bool {
@@ -84,9 +92,10 @@ func (m *Machine) departureStep() {
 func (m *Machine) advance(d *departure) bool {
 	patient := func() bool { return m.now < d.until && !d.cmd.Grouped && !m.dormant() && m.members.quorumResponsive() }
 	if d.step == handingShard {
-		if patient() && (m.leader.inHandover() || m.offerHandover()) {
+		if patient() && m.handShard(d) {
 			return false
 		}
+		m.explainKeptShard()
 		d.step, d.until = settling, m.now+voteHandoverWindow
 	}
 	if patient() && (!m.votersSettled() || m.change.deciding() || m.change.installPending(m.voterVer) || m.repliesWaitForMe()) {
@@ -111,11 +120,97 @@ func (m *Machine) advance(d *departure) bool {
 	return true
 }
 
-// repliesWaitForMe reports whether a strict-mode primary that keeps serving still requires this
+// repliesWaitForMe reports whether a primary that keeps serving still requires this
 // leaving node's acknowledgements.
 func (m *Machine) repliesWaitForMe() bool {
 	rec := m.rec(m.me.row.Shard)
-	return m.cfg.Strict && m.me.leaving() && rec.Has(m.member()) && m.members.responsive(rec.Primary.ID) && !m.members.find(rec.Primary.ID).leaving()
+	return m.leader.commitsAwaitSet() && m.me.leaving() && rec.Has(m.member()) && m.members.responsive(rec.Primary.ID) && !m.members.find(rec.Primary.ID).leaving()
+}
+
+// handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
+// Admin.CatchUp, does not count against the handover's own limit.
+func (m *Machine) handShard(d *departure) bool {
+	if m.leader.inHandover() {
+		return true
+	}
+	offered, rec := m.offerHandover(), m.myRec()
+	if m.now-d.began >= d.cmd.CatchUp || !m.leader.leads(rec) || m.data.report.Loading || m.data.stuck() {
+		return offered
+	}
+	var awaited *peer
+	var reason string
+	for _, p := range m.shardPeers() {
+		if why, passes := m.successorObstacle(p, rec); why == "" {
+			return true
+		} else if passes {
+			awaited, reason = p, why
+		}
+	}
+	if awaited == nil {
+		return false
+	}
+	if d.until = m.now + handoverWindow; d.awaited != awaited.row.ID {
+		d.awaited = awaited.row.ID
+		m.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
+	}
+	return true
+}
+
+// explainKeptShard logs for each replica why it has not replaced this stopping primary.
+func (m *Machine) explainKeptShard() {
+	rec := m.myRec()
+	if rec.Primary.ID != m.self {
+		return
+	}
+	for _, p := range m.shardPeers() {
+		why, _ := m.successorObstacle(p, rec)
+		switch {
+		case why != "":
+		case !m.members.quorumResponsive():
+			why = "no quorum of voters is reachable"
+		case m.leader.inHandover(), m.leader.leads(rec) && m.leader.lease.held:
+			why = "the replica has not taken over in time"
+		default:
+			why = "this primary holds no lease"
+		}
+		m.event(EvHandover, p.row.ID, rec.Epoch, "given up, because %s", why)
+	}
+}
+
+// shardPeers lists the other nodes of this node's shard.
+func (m *Machine) shardPeers() []*peer {
+	return slices.DeleteFunc(slices.Clone(m.members.nodes), func(p *peer) bool { return p == m.me || p.row.Shard != m.shard() })
+}
+
+// notJoinedYet is the one obstacle that does not prevent an offer, because the replica repeats its request until it has joined.
+const notJoinedYet = "the replica is not in the in-sync set yet"
+
+// successorObstacle returns why the replica p cannot take over now, or "". passes is true if replication alone removes the obstacle.
+func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
+	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
+	switch data := m.copies.copyOf(p); {
+	case p.row.Flags&bus.RowNoFailover != 0:
+		return "the replica has cluster-replica-no-failover set", false
+	case p.row.Flags&bus.RowProtocol2 == 0:
+		return "the replica runs release 0.1.0", false
+	case !justConnected && !m.members.responsive(p.row.ID):
+		return "the replica is unreachable", false
+	case justConnected, !m.members.reportsCopy(p, rec.Shard):
+		return "the replica has not reported its state yet", true
+	case p.leaving():
+		return "the replica is shutting down", false
+	case data.is(bus.StatCannotPersist):
+		return "the replica cannot write its data files", false
+	case data.is(bus.StatLoading):
+		return "the replica is loading data", true
+	case data.is(bus.StatStuck):
+		return "the replica is stalled", false
+	case !data.is(bus.StatLinkUp), data.is(bus.StatStale | bus.StatDamaged):
+		return "the replica has not synchronized yet", true
+	case !rec.Has(m.members.incarnationOf(p)):
+		return notJoinedYet, true
+	}
+	return "", false
 }
 
 // successors lists the replicas that could take this primary's shard, most advanced first.
@@ -124,9 +219,8 @@ func (m *Machine) successors() (out []*peer) {
 	if !m.leader.leads(rec) || !m.leader.lease.held {
 		return nil
 	}
-	for _, p := range m.members.nodes {
-		if p != m.me && m.members.reportsCopy(p, rec.Shard) && m.copies.mayStand(p, rec) && p.row.Flags&bus.RowProtocol2 != 0 &&
-			p.stat.Flags&(bus.StatLinkUp|bus.StatCannotPersist|bus.StatStale) == bus.StatLinkUp {
+	for _, p := range m.shardPeers() {
+		if why, _ := m.successorObstacle(p, rec); why == "" || why == notJoinedYet {
 			out = append(out, p)
 		}
 	}

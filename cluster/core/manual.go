@@ -258,7 +258,7 @@ func (l *leader) handoverDelay(p *peer, slots slotActivity) string {
 	case formed && !l.lease.held:
 		return "the primary holds no lease"
 	case formed && !l.chosen.myRec().Has(l.members.incarnationOf(p)) && !l.copies.copyOf(p).is(bus.StatRestored):
-		return "the replica is not in the in-sync set yet"
+		return notJoinedYet
 	case l.election.phase != idle:
 		return "the epoch is changing"
 	case slots.giving:

@@ -11,11 +11,15 @@ import (
 // This file decides when the voter configuration changes and which node coordinates the change.
 // weights.go computes the configuration; change.go runs the protocol.
 
+// absentVoteTimeouts is for how many node timeouts an absent node remains the third voter of a single shard.
+const absentVoteTimeouts = 10
+
 // voterPlan caches plannedVoters until the topology changes.
 type voterPlan struct {
 	valid  bool
 	owners uint64 // slotOwners.generation
 	config voterConfig
+	absent *peer // the result of absentVoter, if config relies on it
 }
 
 // protocolSupported is the highest cluster protocol that every known node supports.
@@ -91,26 +95,50 @@ func primariesOf(shards []votingShard) (ids []bus.NodeID) {
 
 // plannedVoters is the configuration that the current topology calls for.
 func (m *Machine) plannedVoters() voterConfig {
-	if !m.plan.valid || m.owners.stale || m.plan.owners != m.owners.generation {
+	if !m.plan.valid || m.owners.stale || m.plan.owners != m.owners.generation || m.plan.absent != nil && !m.expectedBack(m.plan.absent) {
 		m.owners.refresh()
-		m.plan = voterPlan{valid: true, owners: m.owners.generation, config: m.computePlan()}
+		m.plan = voterPlan{valid: true, owners: m.owners.generation}
+		m.plan.config, m.plan.absent = m.computePlan()
 	}
 	return m.plan.config
 }
 
-func (m *Machine) computePlan() voterConfig {
+func (m *Machine) computePlan() (c voterConfig, absent *peer) {
 	shards, witnesses := m.votingShards()
 	lost := func(id bus.NodeID) bool { p := m.members.find(id); return p == nil || p.failed || p.leaving() }
 	mixed := m.protocolSupported() == bus.Protocol1
 	switch {
 	case len(shards) == 0, m.slots.ver == 0, mixed && !m.weighted():
-		return m.voterConfig
+		return m.voterConfig, nil
 	case mixed: // a protocol 1 node has joined
-		return m.configFor(primariesOf(shards))
+		return m.configFor(primariesOf(shards)), nil
 	case !m.cfg.AutoVoters, m.pinned && !slices.ContainsFunc(m.voters, lost):
-		return m.voterConfig
+		return m.voterConfig, nil
+	case len(shards) == 1 && countLive(shards[0].replicas)+countLive(witnesses) == 1:
+		if absent = m.absentVoter(m.members.find(shards[0].primary.id)); absent != nil {
+			witnesses = append(witnesses, nominee{id: absent.row.ID})
+		}
 	}
-	return planVoters(shards, witnesses)
+	return planVoters(shards, witnesses), absent
+}
+
+// absentVoter returns a stopped or failed voter that keeps its vote while a single shard has only two live nodes, or nil.
+// The primary would otherwise vote alone, and if it then failed, the other two nodes would have no quorum.
+//
+// An absent node never regains a vote. Coordinators whose timers or releases differ therefore cannot undo each other's changes.
+func (m *Machine) absentVoter(primary *peer) *peer {
+	for _, id := range m.voters {
+		p := m.members.find(id)
+		if p != nil && p != primary && (p.failed || p.leaving()) && m.expectedBack(p) &&
+			(p.row.Shard == primary.row.Shard || p.row.Flags&bus.RowWitness != 0) {
+			return p
+		}
+	}
+	return nil
+}
+
+func (m *Machine) expectedBack(p *peer) bool {
+	return m.members.silent(p) < absentVoteTimeouts*m.t() && (p != m.me || !m.mustGiveUpVote())
 }
 
 // votersSettled reports whether the configuration in force matches the topology.
@@ -211,6 +239,9 @@ func (m *Machine) dueChange() (next voterConfig, why string, delay Mono) {
 	rank := m.coordinatorRank(m.voterConfig)
 	if next = m.plannedVoters(); !next.sameConfig(m.voterConfig) {
 		delay = rank * 2 * m.retryEvery()
+		if len(next.voters) == 1 && m.mustGiveUpVote() {
+			delay = 0 // the other voters expect this node back, and would not act
+		}
 		if next.sameConfig(c.before) && c.planStamp == m.planStamp() {
 			delay += m.t() // another node has just replaced it: let gossip reconcile the two views
 		}

@@ -22,6 +22,13 @@ type nominee struct {
 	incumbent  bool // votes in the current configuration
 }
 
+func countLive(nodes []nominee) (live int) {
+	for _, n := range nodes {
+		live += b2i(!n.failed)
+	}
+	return live
+}
+
 // votingShard is a shard that owns slots.
 type votingShard struct {
 	primary  nominee

@@ -33,6 +33,20 @@ func TestPlannedStopHandsOver(t *testing.T) {
 	assert.Equal(t, "slave", replica.Info("role"), "NOW opts out of the handover")
 }
 
+func TestPlannedStopWaitsForAFullSync(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, proc.Forever, "--shutdown-timeout", "60")
+	primary, replica := primaries[0], replicas[0]
+	c.Kill(replica)
+	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 2)
+	replica.Start()
+	primary.AwaitInfo("sync_full", "2")
+	c.Stop(primary)
+	assert.Contains(t, primary.ReadFile("log"), "waiting up to shutdown-timeout")
+	assert.NotContains(t, primary.ReadFile("log"), "No replica has taken over")
+	c.requireServing()
+}
+
 func TestStoppingAllNodesTogetherLosesNothing(t *testing.T) {
 	t.Parallel()
 	for name, persistence := range map[string][]string{"rdb": {"--save", "3600 1"}, "aof": {"--appendonly", "yes"}} {

@@ -1,0 +1,101 @@
+package core
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func (x *tnode) leave() { x.ok(Admin{Kind: AdminLeave, Handover: true, CatchUp: 10 * Second}) }
+
+// oneShardOfThree has a 2 s timeout. Node 0 is the primary.
+func oneShardOfThree(t *testing.T) (n *net, a, b, c *tnode) {
+	n = newNet(t, 3, 2*Second)
+	n.create(1, 2)
+	n.run(Second)
+	require.Len(t, n.nodes[0].view.Voters, 3)
+	return n, n.nodes[0], n.nodes[1], n.nodes[2]
+}
+
+func TestThirdVoterKeepsItsVoteThroughARestart(t *testing.T) {
+	for _, announced := range []bool{false, true} {
+		n, a, _, c := oneShardOfThree(t)
+		if announced {
+			c.leave()
+		}
+		c.crash()
+		n.run(18 * Second)
+		a.kill()
+		c.start(announced)
+		n.until(6*Second, "served", func() bool { return n.server(0) != nil })
+	}
+}
+
+func TestPrimaryOfThreeVotesAlone(t *testing.T) {
+	for name, scenario := range map[string]func(n *net, b, c *tnode){
+		"after a long absence":     func(n *net, _, c *tnode) { c.kill(); n.run(22 * Second) },
+		"after a second stop":      func(_ *net, b, c *tnode) { c.leave(); c.kill(); b.leave() },
+		"after a crash and a stop": func(n *net, b, c *tnode) { c.kill(); n.run(10 * Millisecond); b.leave() },
+		"after a reset":            func(_ *net, _, c *tnode) { c.ok(Admin{Kind: AdminReset}); c.kill() },
+		"although the other voter has restarted its timer": func(n *net, b, c *tnode) {
+			c.kill()
+			n.run(10 * Second)
+			b.crash()
+			b.start(true)
+			n.run(20 * Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, a, b, c := oneShardOfThree(t)
+			version := a.view.VoterVer
+			scenario(n, b, c)
+			b.kill()
+			n.run(5 * Second)
+			require.True(t, a.serves())
+			require.Equal(t, version+1, a.view.VoterVer)
+		})
+	}
+}
+
+func TestStoppingPrimaryWaitsForAReplicaThatCatchesUp(t *testing.T) {
+	for _, loading := range []bool{false, true} {
+		n, primary, replica := sixWithData(t)
+		replica.leave()
+		replica.kill()
+		n.run(Second)
+		replica.unfed, replica.local.Loading = true, loading
+		replica.start(false)
+		n.until(Second, "connected", func() bool { return primary.m.members.linkedWith(replica.id) })
+		n.at(8*Second, func() { replica.unfed, replica.local.Loading = false, false })
+		primary.leave()
+		require.True(t, replica.serves())
+		require.NotContains(t, strings.Join(n.events, "\n"), "given up")
+	}
+}
+
+func TestStoppingPrimaryExplainsWhyItKeepsItsShard(t *testing.T) {
+	for why, c := range map[string]struct {
+		prepare func(replica *tnode)
+		wait    Mono
+	}{
+		"is unreachable":           {(*tnode).kill, 0},
+		"is shutting down":         {(*tnode).leave, 0},
+		"cannot write":             {func(x *tnode) { x.local.CannotPersist = true }, 0},
+		"has not synchronized yet": {func(x *tnode) { x.unfed = true }, 10 * Second},
+		"has cluster-replica-no-failover": {func(x *tnode) {
+			x.unfed, x.cfg.NoFailover = true, true
+			x.step(Input{Kind: InReconfig, Config: &x.cfg})
+		}, 0},
+	} {
+		t.Run(why, func(t *testing.T) {
+			n, primary, replica := sixWithData(t)
+			c.prepare(replica)
+			n.run(Second)
+			began := n.now
+			primary.leave()
+			require.InDelta(t, int64(c.wait), int64(n.now-began), float64(300*Millisecond))
+			require.Contains(t, strings.Join(n.events, "\n"), "given up, because the replica "+why)
+		})
+	}
+}
