@@ -68,15 +68,21 @@ func seesReplicas(primaryOf map[string]string) condition {
 	})
 }
 
-// synchronized holds on a replica whose replication link is up, and on a primary.
+// synchronized holds on a replica that is connected and in the in-sync set, and on a primary.
 func synchronized(ctx context.Context, r *remote) error {
 	nodes, err := r.nodes(ctx)
 	if err != nil || !myself(nodes).Replica() {
 		return err
 	}
 	info, err := r.info(ctx, "INFO", "replication")
-	if err != nil || info["master_link_status"] == "up" {
+	if err != nil {
 		return err
+	}
+	if vitals(info).linkUp() {
+		if primary := manage.Find(nodes, myself(nodes).Primary); primary == nil || primary.Slots.Empty() {
+			return nil
+		}
+		return joinedSet(ctx, r)
 	}
 	more, _ := r.info(ctx, "INFO", "health") // only for the reason
 	maps.Copy(info, more)
@@ -89,6 +95,15 @@ func synchronized(ctx context.Context, r *remote) error {
 		return errors.New("it has not synchronized with its primary; check its log and its masterauth")
 	}
 	return errors.New("it has not synchronized with its primary")
+}
+
+// joinedSet holds on a member of the in-sync set. It also holds while there is no set, or no quorum to change it.
+func joinedSet(ctx context.Context, r *remote) error {
+	info, err := r.info(ctx, "CLUSTER", "INFO")
+	if err == nil && info["in_sync_member"] == "0" && info["shard_epoch"] != "0" && !manage.ParseStatus(info).QuorumLost {
+		return errors.New("it is not in its shard's in-sync set yet")
+	}
+	return err
 }
 
 // ready holds on a node that serves requests and is prepared for a failover.

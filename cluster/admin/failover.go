@@ -76,6 +76,29 @@ func PlanFailover(ctx context.Context, opts Options, addr, name string, mode Fai
 	return plan, nil
 }
 
+// AwaitSuccessor waits while the best replica of the primary at addr is catching up. It returns nil at once if waiting
+// cannot help; PlanFailover then gives the reason.
+func AwaitSuccessor(ctx context.Context, opts Options, addr string) error {
+	s := &session{Options: opts}
+	defer s.disconnect()
+	o, err := s.observeAt(ctx, addr)
+	if err != nil {
+		return err
+	}
+	primary := myself(o.nodes)
+	for err == nil {
+		replica := o.bestReplica(primary.ID)
+		if replica == nil || o.inSync(replica) || primary.Slots.Empty() || o.status().QuorumLost {
+			return nil
+		}
+		pause(ctx)
+		if o, err = s.observe(ctx, o.cluster); expired(ctx) {
+			return Errorf("Wait until sextant cluster status shows it as ok.", "timed out: %s is not in sync with its primary", replica.Addr())
+		}
+	}
+	return err
+}
+
 func (o *observation) checkFailover(replica, primary *manage.Node, mode FailoverMode) error {
 	switch {
 	case !o.reachable(replica.ID):

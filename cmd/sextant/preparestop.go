@@ -33,7 +33,7 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 		},
 	}
 	l.flags(c)
-	c.Flags().DurationVar(&timeout, "timeout", 20*time.Second, "time limit for the handover")
+	c.Flags().DurationVar(&timeout, "timeout", 20*time.Second, "time limit for a replica to catch up and take over")
 	c.Flags().DurationVar(&linger, "linger", 5*time.Second, "how long to wait afterwards")
 	return c
 }
@@ -54,6 +54,9 @@ func handOver(ctx context.Context, t *terminal, opts admin.Options, addr string)
 	if len(role.Elems) == 0 || role.Elems[0].Text() != "master" {
 		fmt.Fprintf(t.out, "[OK] %s is not a primary.\n", addr)
 		return nil
+	}
+	if err := admin.AwaitSuccessor(ctx, opts, addr); err != nil {
+		return err
 	}
 	plan, err := admin.PlanFailover(ctx, opts, addr, "", admin.Handover)
 	if err != nil {

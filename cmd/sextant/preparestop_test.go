@@ -15,8 +15,10 @@ func TestPrepareStopDemotesOnlyAPrimary(t *testing.T) {
 	primary := nodes[0]
 	assert.Contains(t, c.ToolFails("prepare-stop", primary.Addr(), "--linger", "0"), "no reachable replica")
 
-	replica := c.Replicate(c.Join(c.StartNodes(1)[0], primary), primary)
-	c.AwaitReady()
+	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 2)
+	replica := c.Join(c.StartNodes(1)[0], primary)
+	replica.MustRetry("CLUSTER", "REPLICATE", primary.ID)
+	primary.Await("knows its replica, which is still waiting for its first sync", func() bool { return primary.View(replica).Replica() })
 	assert.Contains(t, c.Tool("prepare-stop", primary.Addr(), "--linger", "0"), "has replaced")
 	c.AwaitReplicating(primary, replica)
 	assert.Contains(t, c.Tool("prepare-stop", primary.Addr(), "--linger", "0"), "is not a primary")
