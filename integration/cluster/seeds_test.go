@@ -79,6 +79,37 @@ func TestRollingUpdateWithoutVolumesOverTLS(t *testing.T) {
 	require.Equal(t, "before", g.primaries()[0].Do("GET", "written"))
 }
 
+// After an outage one shard has lost the directory of its primary, and another that of its replica.
+func TestOutageWithLostVolumesNeedsNoOperator(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"async", "strict"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			g := seededGrid(t, 3, 1, "--cluster-node-timeout", "2000", "--appendonly", "yes", "--appendfsync", "always",
+				"--cluster-consistency", mode)
+			g.Start(g.Nodes...)
+			awaitFormation("member", g.Nodes...)
+			g.writeKeys("k", 100, 10)
+			primaries := g.primaries()
+			for _, p := range primaries {
+				g.ReplicaOf(p).AwaitCaughtUp(p)
+				g.ReplicaOf(p).AwaitAOF()
+			}
+			want, replica := contentsOf(t, primaries...), g.ReplicaOf(primaries[1])
+			g.Kill(g.Nodes...)
+			emptyDirectory(primaries[0])
+			emptyDirectory(replica)
+			g.Start(g.Nodes...)
+			awaitFormation("member", g.Nodes...)
+			g.AwaitHealthy(replica)
+			require.Equal(t, want, contentsOf(t, g.primaries()...))
+			for _, p := range g.primaries() {
+				p.AwaitInfo("connected_slaves", "1")
+			}
+		})
+	}
+}
+
 // An operator follows the advice of status for a shard whose only node has lost its disk.
 func TestEmptyNodeLeavesALostShardToTheOperator(t *testing.T) {
 	t.Parallel()

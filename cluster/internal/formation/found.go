@@ -142,15 +142,12 @@ func (m *Machine) found(s *step) Status {
 // may have founded the cluster, so all other nodes must be reachable: one of them would know.
 func forgetLostOwners(s *step) (st Status, blocked bool) {
 	v := s.View
-	replaced := func(n *topology.Node) bool {
-		return n.Health != topology.Online && anyNode(v, func(x *topology.Node) bool { return alive(x) && replaces(v, x, n) })
-	}
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		if n.SlotCount == 0 || alive(n) {
 			continue
 		}
-		if replaced(n) && everyNode(v, func(x *topology.Node) bool { return alive(x) || x.Handshake || replaced(x) }) {
+		if hasSuccessor(v, n) && allAccountedFor(v) {
 			s.do(core.Admin{Kind: core.AdminForget, Node: n.ID.String()})
 		}
 		st, blocked = status(Forming, "%s has claimed slots and is unreachable", describe(n)), true

@@ -33,6 +33,7 @@ func (m *Machine) takeRole(s *step) Status {
 	var st Status
 	if m.placed {
 		forgetReplaced(s)
+		forgetAwaited(s)
 		if st = catchUp(s, old); m.ready || st.State == Member {
 			m.ready = true
 			return Status{State: Member}
@@ -215,6 +216,44 @@ func forgetReplaced(s *step) {
 			s.do(core.Admin{Kind: core.AdminForget, Node: old.ID.String()})
 		}
 	}
+}
+
+// forgetAwaited ends an election's wait for a member that has returned with an empty directory. Only a node whose copy the shard
+// relied on does this. An outdated or blank copy leaves the decision to the operator, who may still find the old directory.
+func forgetAwaited(s *step) {
+	v, awaited := s.View, s.node(s.View.Wait.Node)
+	reliedOn := func(n *topology.Node) bool {
+		_, member := v.Rec.HasID(n.ID)
+		return member || slices.Contains(v.Rec.Keepers, n.ID)
+	}
+	if awaited == nil || !v.HasQuorum || !lostDirectory(v, awaited) || !reliedOn(s.me) || s.me.NoFail || s.Keys == 0 && s.me.Offset == 0 {
+		return
+	}
+	// The slots of a forgotten primary appear unassigned, so nothing else may hold up the election.
+	if everyNode(v, func(n *topology.Node) bool { return !reliedOn(n) || heard(n) && !n.Loading || lostDirectory(v, n) }) {
+		s.do(core.Admin{Kind: core.AdminForget, Node: awaited.ID.String(), Replaced: true})
+	}
+}
+
+// lostDirectory reports whether old is down and another node runs in its place. A different member may have been given
+// old's IP address, so without a host name of its own, every missing member must have a successor.
+func lostDirectory(v *topology.View, old *topology.Node) bool {
+	namesakes := 0
+	for i := range v.Nodes {
+		if n := &v.Nodes[i]; n != old && old.Host != "" && n.Host == old.Host && samePort(n, old) {
+			namesakes++
+		}
+	}
+	return hasSuccessor(v, old) && (namesakes == 1 || allAccountedFor(v))
+}
+
+func hasSuccessor(v *topology.View, old *topology.Node) bool {
+	return old.Health != topology.Online && anyNode(v, func(n *topology.Node) bool { return alive(n) && replaces(v, n, old) })
+}
+
+// allAccountedFor reports whether every member is alive or has a successor.
+func allAccountedFor(v *topology.View) bool {
+	return everyNode(v, func(n *topology.Node) bool { return alive(n) || n.Handshake || hasSuccessor(v, n) })
 }
 
 // catchUp returns Member once the cluster can lose any other node without losing data or its quorum because of this one.

@@ -1,0 +1,56 @@
+package formation
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+func TestForgetAwaited(t *testing.T) {
+	const primary, me, sibling, empty, stranger = 0, 1, 2, 3, 4
+	down := func(i int) func(*step) { return func(s *step) { s.View.Nodes[i].Health = topology.Failed } }
+	outsideSet := func(s *step) { s.View.Rec.ISR = s.View.Rec.ISR[:me] }
+	for name, c := range map[string]struct {
+		change  func(*step)
+		forgets bool
+	}{
+		"the primary is replaced":       {func(*step) {}, true},
+		"the shard has no keys":         {func(s *step) { s.Keys = 0 }, true},
+		"the primary is only down":      {func(s *step) { s.View.Nodes[empty].IP = "10.0.0.9" }, false},
+		"it is not suspected yet":       {func(s *step) { s.View.Nodes[primary].Health = topology.Online }, false},
+		"the election does not wait":    {func(s *step) { s.View.Wait.Node = bus.NodeID{} }, false},
+		"this copy is blank":            {func(s *step) { s.Keys, s.me.Offset = 0, 0 }, false},
+		"this copy is outdated":         {outsideSet, false},
+		"this node has handed over":     {func(s *step) { outsideSet(s); s.View.Rec.Keepers = []bus.NodeID{s.me.ID} }, true},
+		"this node must not fail over":  {func(s *step) { s.me.NoFail = true }, false},
+		"another copy is down":          {down(sibling), false},
+		"another copy is loading":       {func(s *step) { s.View.Nodes[sibling].Loading = true }, false},
+		"the address may be reassigned": {down(stranger), false},
+		"the host name identifies it": {func(s *step) {
+			down(stranger)(s)
+			s.View.Nodes[primary].Host, s.View.Nodes[empty].Host = "a", "a"
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := &topology.View{HasQuorum: true}
+			for i, shard := range []byte{1, 1, 1, 2, 3} {
+				id := bus.NodeID{byte(i + 1)}
+				v.Nodes = append(v.Nodes, topology.Node{ID: id, Shard: bus.ShardID{shard}, IP: fmt.Sprint("10.0.0.", i), Port: 6379,
+					Myself: i == me, Linked: i != primary, PongMs: 1, Offset: 100})
+				if i <= sibling {
+					v.Rec.ISR = append(v.Rec.ISR, bus.NewMember(id, 1))
+				}
+			}
+			old := &v.Nodes[primary]
+			old.Health, old.SlotCount, v.Nodes[empty].IP, v.Wait.Node = topology.Failed, 1, old.IP, old.ID
+			s := &step{Input: Input{View: v, Keys: 1}, me: &v.Nodes[me]}
+			c.change(s)
+			forgetAwaited(s)
+			require.Equal(t, c.forgets, len(s.commands) == 1 && s.commands[0].Node == old.ID.String())
+		})
+	}
+}
