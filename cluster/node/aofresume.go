@@ -19,6 +19,7 @@ type resumePoint struct {
 	Offset   int64          `json:"offset"`
 	StreamDB int            `json:"db"`
 	Files    []fileIdentity `json:"files"`
+	Marker   string         `json:"marker,omitempty"`
 }
 
 type fileIdentity struct {
@@ -54,7 +55,7 @@ func (n *Node) saveResumePoint(v *Values, flushed int64) {
 	}
 	var text []byte
 	if err == nil {
-		text, err = json.Marshal(resumePoint{at.ID, at.Offset, at.StreamDB, files})
+		text, err = json.Marshal(resumePoint{at.ID, at.Offset, at.StreamDB, files, at.Marker})
 	}
 	if err == nil {
 		err = os.WriteFile(resumePointPath(v), append(text, '\n'), 0o644) // a torn file does not parse
@@ -78,7 +79,7 @@ func (n *Node) takeResumePoint(v *Values) *rdb.Replication {
 		n.log.Notice("The AOF has changed since the last shutdown, so replication cannot resume from it.")
 		return nil
 	}
-	return &rdb.Replication{ID: p.ID, Offset: p.Offset, StreamDB: p.StreamDB}
+	return &rdb.Replication{ID: p.ID, Offset: p.Offset, StreamDB: p.StreamDB, Marker: p.Marker}
 }
 
 // resumeFromAOF tells replication about the loaded AOF, whose annotations end at position at (nil if unknown).

@@ -61,7 +61,7 @@ func (d debugger) Restart(graceful bool, delay time.Duration) resp.Error {
 		if graceful {
 			n.holdWrites(shard.HoldShutdown, true) // what is saved is everything
 			defer n.holdWrites(shard.HoldShutdown, false)
-			if err := n.saveAtEnd(admin.ShutdownOptions{}); err != nil {
+			if _, err := n.saveAtEnd(admin.ShutdownOptions{}); err != nil {
 				n.log.Warn("DEBUG RESTART failed: {error}", zap.Error(err))
 				return
 			}

@@ -37,6 +37,7 @@ func (n *Node) registerInfo() {
 	cluster := n.info.Register(&n.stats)
 	n.registerWorkload()
 	if n.agent != nil {
+		n.markers.register(n.stats.Section("replication", "Replication", stat.Default))
 		n.infoStrict(cluster)
 		n.migration.register(cluster)
 		n.crossShard.Register(cluster)

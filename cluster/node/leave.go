@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -28,12 +29,17 @@ func (n *Node) leaveCluster(ctx context.Context, o admin.ShutdownOptions) error 
 	if leave == nil {
 		return nil
 	}
+	var catchUp time.Duration
+	if !o.Now {
+		catchUp = time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
+	}
+	leave.CatchUp = core.Mono(catchUp)
 	done := make(chan struct{})
 	if _, queued := n.agent.Do(*leave, func(core.AdminReply) { close(done) }); queued {
 		select {
 		case <-done:
 		case <-n.quit:
-		case <-time.After(leaveTimeout):
+		case <-time.After(catchUp + leaveTimeout):
 		case <-ctx.Done():
 			return errShutdownAborted
 		}
@@ -51,8 +57,9 @@ func (n *Node) leaveCluster(ctx context.Context, o admin.ShutdownOptions) error 
 func ownsSlots(v *topology.View) bool { return v.Nodes[v.Me].SlotCount > 0 }
 
 // finishLeaving runs when the shutdown can no longer fail and writes have ended.
-func (n *Node) finishLeaving() {
-	e := n.shard.step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: n.repl.Stream.Offset()})
+func (n *Node) finishLeaving(final bus.Position, saved bool) {
+	_, offset, marker := n.repl.Stream.Position()
+	e := n.shard.step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: marker.Limit(offset), Final: final, Saved: saved})
 	n.departure.Store(e.Record)
 	if e.Admin != nil {
 		n.agent.DoWait(*e.Admin, leaveTimeout)

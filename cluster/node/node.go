@@ -58,6 +58,7 @@ type Node struct {
 	saver     *persist.Saver
 	loader    *persist.Loader
 	aof       *persist.AOF
+	markers   *markers
 	commits   *commit.Tracker
 	strict    *strict                      // nil in async mode
 	aofNow    derived[persist.AOFSettings] // see aofSettings

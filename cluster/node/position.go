@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -35,7 +36,8 @@ func positionOf(at *rdb.Replication) *shard.Position {
 		return nil
 	}
 	id, _ := bus.ParseNodeID(at.ID)
-	return &shard.Position{ID: id, Offset: at.Offset}
+	marker := journal.ParseMarker(at.Marker)
+	return &shard.Position{ID: id, Offset: marker.Limit(at.Offset), Marker: shardMarker(marker)}
 }
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.

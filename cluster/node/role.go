@@ -92,7 +92,7 @@ func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.A
 	}
 	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
 		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,
-		shard.HoldFlush: dispatch.HoldFlush,
+		shard.HoldFlush: dispatch.HoldFlush, shard.HoldMarker: dispatch.HoldMarker,
 	} {
 		if a.Holds&reason != 0 {
 			d.Holds |= holder
@@ -119,7 +119,10 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 
 // takeView runs for every view, before any request is routed by it.
 func (n *Node) takeView(v *topology.View) {
-	n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1)})
+	e := n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1), Marker: v.Marker})
+	if e.State.Unmarked {
+		n.repl.Stream.SetMarker("")
+	}
 	n.setQuorum(v)
 	n.nextView.Store(v)
 	n.shared.viewChanged()
@@ -132,6 +135,9 @@ func (n *Node) exclusive(f func()) {
 	f()
 	n.sampleReplication() // a new primary must not admit a write before it has counted its replicas
 	e := n.shard.step(shard.Journal{Relaying: n.repl.IsReplica(), Changes: n.store.Stats().Changes})
+	if e.State.Unmarked {
+		n.repl.Stream.SetMarker("")
+	}
 	if n.transfers != nil {
 		n.transfers.SetTerm(e.State.Term)
 		n.crossShard.SetTerm(e.State.Term)
@@ -177,7 +183,8 @@ func (n *Node) localReport() core.Local {
 	if s.Since.Started {
 		st, l := n.repl.Status(), &s.Local
 		*l = core.Local{
-			Offset: st.Offset, Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.commits.Floor(n.repl.Stream.LastWrite()), Silent: core.Mono(n.stall.Duration()),
+			Offset: st.Marker.Limit(st.Offset), Marker: shardMarker(st.Marker), Unsaved: n.markers.unsaved(),
+			Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.commits.Floor(n.repl.Stream.LastWrite()), Silent: core.Mono(n.stall.Duration()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing,
 		}
 		l.ReplID, _ = bus.ParseNodeID(st.ID)

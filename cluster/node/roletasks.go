@@ -50,7 +50,10 @@ func (n *Node) perform(t shard.Task) bool {
 		n.repl.Promote(nil)
 	case shard.TaskFollow:
 		n.follow(t.Role)
+	case shard.TaskMark:
+		n.markers.append(t.Marker, t.Save)
 	case shard.TaskFlush:
+		n.repl.DiscardPosition()
 		n.empty()
 		n.migration.clear()
 		n.repl.ChangeID()

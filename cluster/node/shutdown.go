@@ -139,7 +139,9 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 	if !n.ending.decided(ctx) {
 		return errShutdownAborted
 	}
-	if err := n.saveAtEnd(o); err != nil {
+	before := n.markers.final()
+	saved, err := n.saveAtEnd(o)
+	if err != nil {
 		if !o.Force {
 			return fmt.Errorf("Error trying to save the DB, can't exit: %w", err)
 		}
@@ -148,7 +150,8 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 	if patient {
 		n.ending.patience.Store(int64(limit))
 	}
-	n.finishLeaving()
+	final := n.markers.final()
+	n.finishLeaving(final, saved && final == before)
 	return nil
 }
 
@@ -185,22 +188,23 @@ func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// saveAtEnd saves as SHUTDOWN's words say, and leaves the mark that proves the file complete.
-func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
+// saveAtEnd saves as SHUTDOWN's words say, and leaves the mark that proves the file complete. saved reports that the files
+// which the next start loads hold every write.
+func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 	v := n.cfg.Now()
 	save := o.Save != admin.SaveNever && (o.Save != admin.SaveIfConfigured || len(v.Save) > 0)
 	if !save && !v.AppendOnly {
-		return nil
+		return false, nil
 	}
 	if n.filesAhead() {
-		return nil
+		return false, nil
 	}
 	// A replica applies and acknowledges nothing behind what it saves.
 	thaw := n.repl.Freeze()
 	err := n.endAOF(v, o)
 	if err == nil && save {
 		n.log.Notice("Saving the final RDB snapshot before exiting.")
-		err = n.lastSave()
+		err = n.saveNow(errEnding)
 	}
 	if err == nil && o.Save != admin.SaveNever {
 		if err = n.stampFiles(v); diskFull(err) { // the data is safe without the mark
@@ -211,7 +215,7 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) error {
 	if err != nil {
 		thaw()
 	}
-	return err
+	return err == nil && !n.aof.Waiting(), err
 }
 
 // endAOF makes the append only file durable for good. One whose first base is not complete proves
@@ -238,8 +242,8 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 	return nil
 }
 
-// lastSave saves whatever other snapshot is being read: that one is in vain now.
-func (n *Node) lastSave() error {
+// saveNow saves in the foreground. It aborts any other snapshot with the given reason.
+func (n *Node) saveNow(reason error) error {
 	for {
 		n.saver.Cancel()
 		err := n.saver.Save(context.Background())
@@ -247,7 +251,7 @@ func (n *Node) lastSave() error {
 			return err
 		}
 		if other := n.source.Current(); other != nil {
-			other.Abort(errEnding)
+			other.Abort(reason)
 		}
 		<-n.source.Idle()
 	}

@@ -47,6 +47,7 @@ func (n *Node) replTarget() repl.Target {
 			n.setLoading(shard.LoadSync, on)
 		},
 		Replaced: func() {
+			n.markers.synced()
 			n.resumePersistence()
 			n.disp.Changed(nowMs())
 		},

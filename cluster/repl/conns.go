@@ -17,7 +17,7 @@ type Conn struct {
 // EachConn calls f for every replica by ascending ID, and for the link to our primary, whose
 // ID is 0 and comes first. f must not call the Engine.
 func (e *Engine) EachConn(f func(*Conn)) {
-	offset := e.Stream.Offset()
+	offset, jump := e.Stream.Offset(), e.wall()-e.deps.Now()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if l := e.link; l != nil {
@@ -27,7 +27,7 @@ func (e *Engine) EachConn(f func(*Conn)) {
 		if conn != nil {
 			f(&Conn{
 				Sess: l.sess, Addr: conn.RemoteAddr().String(), LocalAddr: conn.LocalAddr().String(),
-				CreatedMs: l.since.Load(), LastMs: l.lastIO.Load(),
+				CreatedMs: l.since.Load() + jump, LastMs: l.lastIO.Load() + jump,
 			})
 		}
 	}
@@ -37,7 +37,7 @@ func (e *Engine) EachConn(f func(*Conn)) {
 		}
 		c := &Conn{
 			Sess: r.sess, Addr: r.conn.RemoteAddr().String(), LocalAddr: r.conn.LocalAddr().String(),
-			CreatedMs: r.arrived, LastMs: r.ackTime,
+			CreatedMs: r.arrived + jump, LastMs: r.ackTime + jump,
 		}
 		if r.cursor != nil {
 			c.UnsentBytes = max(0, offset-r.cursor.Pos())

@@ -17,7 +17,7 @@ type Deps struct {
 	Listen Listener
 	// Rand is the source of replication IDs and end marks.
 	Rand io.Reader
-	// Now returns the wall clock in Unix milliseconds.
+	// Now returns the wall clock in Unix milliseconds. Timers ignore its jumps.
 	Now func() int64
 	// Pulse drives periodic work, ten times a second. If nil, the Engine uses its own ticker.
 	Pulse <-chan time.Time

@@ -39,6 +39,8 @@ func (l *link) applyFailed(args [][]byte, err error) {
 	e.Counters.ApplyErrors.Inc()
 	e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, name)
 	if first {
+		_, _, marker := e.Stream.Position()
+		e.Stream.SetMarker(marker.ClosedAt(l.batchStart))
 		e.warn(EvDiverged, "The data differs from the primary's after offset %d. This replica does not count as in sync until it has completed a full sync.", l.batchStart)
 	}
 }

@@ -39,7 +39,8 @@ type Engine struct {
 
 	syncFailures syncFailures
 
-	deps    Deps
+	deps    Deps            // Now is monotonic: the wall clock at New, plus the time since
+	wall    func() int64    // immutable: the caller's Deps.Now
 	disp    Dispatcher      // immutable after Start
 	storage Storage         // immutable
 	commits *commit.Tracker // immutable
@@ -130,8 +131,10 @@ func New(d Deps, o Options) (*Engine, error) {
 	if d.Self == nil && d.Strict != nil {
 		d.Self = d.Strict.Self
 	}
+	wall, origin, began := d.Now, d.Now(), time.Now()
+	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
 	e := &Engine{
-		deps: d, quit: make(chan struct{}), kick: make(chan struct{}, 1),
+		deps: d, wall: wall, quit: make(chan struct{}), kick: make(chan struct{}, 1),
 		handshakes: map[int64]*handshake{},
 	}
 	e.disp, e.storage = callbacks{&e.deps}, d.Storage
@@ -269,13 +272,15 @@ type Status struct {
 	Diverged bool
 	History
 	Offset int64
+	// Marker is the last marker at Offset. Copies are compared by Marker.Limit(Offset).
+	Marker journal.Marker
 	Paused bool
 }
 
 // Status reads the state of now.
 func (e *Engine) Status() Status {
 	st := Status{Replica: e.replica.Load(), Paused: e.paused.Load()}
-	st.History, st.Offset = e.Stream.History()
+	st.History, st.Offset, st.Marker = e.Stream.Position()
 	st.Offset, st.Diverged = e.verifiedOffset(st.Offset), e.diverged.Load() != nil
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -476,7 +481,11 @@ func (e *Engine) promoteLocked() {
 	now := e.deps.Now()
 	e.storage.Exclusive(func() {
 		e.dropAll("") // before the first byte of the new history: they must ask for its name
-		if diverged := e.diverged.Swap(nil) != nil; wrote || diverged {
+		diverged := e.diverged.Swap(nil) != nil
+		if _, offset, marker := e.Stream.Position(); marker == journal.Discarded {
+			// Neither a replica nor the AOF may continue from the data that is gone.
+			e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, offset, marker, false)
+		} else if wrote || diverged {
 			e.Stream.ReplaceHistory(History{ID: id, ID2: NoID, Second: -1}, false) // our replicas must copy all
 		} else {
 			e.Stream.ForkHistory(id, false)

@@ -385,7 +385,8 @@ func (g *group) cut(want handshake) rdb.Replication {
 	} else if g.useless() {
 		g.cancel(errNobody) // they have left before the cut
 	}
-	return rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
+	_, _, marker := e.Stream.Position() // Quiesce excludes AppendMarker
+	return rdb.Replication{StreamDB: db, ID: h.ID, Offset: off, Marker: string(marker)}
 }
 
 var errNobody = errors.New("all replicas waiting for the snapshot disconnected")

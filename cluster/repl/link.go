@@ -546,6 +546,7 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	e.mu.Lock()
 	e.downSince = 0
 	e.mu.Unlock()
+	e.reopenMarker()
 	l.synced.Store(true)
 	l.said.Store(nil)
 	l.set(linkConnected)
@@ -691,7 +692,10 @@ func (l *link) apply(p *resp.Parser, buf []byte, kept, next int) (newKept, newNe
 			break
 		}
 		more = true
-		if len(args) > 0 {
+		if l.takesMarker(args) {
+			l.relayMarker(buf[kept:next], buf[next:next+n], args)
+			kept, askAck = next+n, true
+		} else if len(args) > 0 {
 			l.last, l.applied = journal.Span{From: next - kept, To: next + n - kept}, buf[kept:next+n]
 			ack, lasting := l.command(args, ran)
 			askAck = ack || askAck

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -173,7 +174,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 			}
 		}
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
-		e.abandonHistory()
+		e.DiscardPosition()
 		if !e.deps.Target.Empty() {
 			e.flushed.Store(true)
 		}
@@ -192,9 +193,13 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	}
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
 	keys := 0
+	var marker journal.Marker
 	db, _, err := l.parse(src, finish, func(rec *rdb.Record) error {
 		if rec.Kind == rdb.KindKey {
 			keys++
+		} else if rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMarker {
+			marker = e.parseMarker(string(rec.Text))
+			return nil
 		}
 		return ds.Put(rec)
 	})
@@ -213,7 +218,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	}
 	release := e.Quiesce()
 	err = ds.Install(func() {
-		e.Stream.Reset(History{ID: id, ID2: NoID, Second: -1}, offset, true)
+		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, offset, marker, true)
 		e.mu.Lock()
 		e.valid = true
 		e.diverged.Store(nil)
@@ -231,19 +236,11 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
 		if err := s.Replaced(); err != nil {
-			e.abandonHistory() // or the next connection would go on from here
+			e.DiscardPosition() // or the next connection would go on from here
 			return err
 		}
 	}
 	return nil
-}
-
-// abandonHistory says that our data is about to be no one's.
-func (e *Engine) abandonHistory() {
-	e.mu.Lock()
-	e.valid, e.loaded = false, nil
-	e.ancestor.Store(nil)
-	e.mu.Unlock()
 }
 
 // expansion is how many times larger than its RDB a data set is taken to be when the file does
@@ -328,7 +325,7 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 		case rdb.KindAux:
 			n, err := strconv.ParseInt(string(rec.Text), 10, 64)
 			switch {
-			case string(rec.Key) == rdb.AuxMigration:
+			case string(rec.Key) == rdb.AuxMigration, string(rec.Key) == rdb.AuxMarker:
 				if err := put(&rec); err != nil {
 					return 0, 0, err
 				}

@@ -25,7 +25,7 @@ func (e *Engine) position(exact bool) *rdb.Replication {
 		}
 		defer release()
 	}
-	h, off := e.Stream.History()
+	h, off, marker := e.Stream.Position()
 	db, _ := e.Stream.Selected()
 	backlog, _, _, _ := e.Stream.Backlog()
 	e.mu.Lock()
@@ -41,7 +41,7 @@ func (e *Engine) position(exact bool) *rdb.Replication {
 	case replica && !e.valid, e.diverged.Load() != nil, !replica && !backlog:
 		return nil
 	}
-	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off}
+	return &rdb.Replication{StreamDB: db, ID: h.ID, Offset: off, Marker: string(marker)}
 }
 
 // Resume continues where the data that was loaded at the start left off: a replica will ask
@@ -57,13 +57,13 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 	if asReplica {
 		e.valid = true
 		e.commits.Follow()
-		e.Stream.Reset(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, true)
+		e.Stream.ResetMarked(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, e.parseMarker(r.Marker), true)
 		e.Stream.Relay(r.StreamDB)
 		e.replica.Store(true) // a relaying journal drops local writes, so only Promote may let them in
 		return nil
 	}
 	h, _ := e.Stream.History()
-	e.Stream.Reset(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, false)
+	e.Stream.ResetMarked(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, e.parseMarker(r.Marker), false)
 	e.resumed, e.loaded = &r, &loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true}
 	e.lonely = e.deps.Now()
 	return nil
@@ -73,7 +73,7 @@ func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
 // it permits no partial sync, because operators edit and repair these files. Call it before Start.
 func (e *Engine) ResumeOffset(r rdb.Replication) {
 	h, _ := e.Stream.History()
-	e.Stream.Reset(h, r.Offset, false)
+	e.Stream.ResetMarked(h, r.Offset, e.parseMarker(r.Marker), false)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.loaded = &loadedPosition{at: r, id: h.ID, offset: r.Offset}

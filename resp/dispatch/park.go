@@ -357,6 +357,7 @@ const (
 	HoldFailover                     // FAILOVER waits for a replica to have everything
 	HoldFlush                        // CLUSTER RESET is about to delete the keys
 	holdPromotion                    // follows GatePromoting
+	HoldMarker                       // a new primary has yet to append its marker
 )
 
 // Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,

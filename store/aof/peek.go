@@ -75,9 +75,10 @@ type checksumLine struct {
 	crc    uint32
 }
 
-// checksums returns the authentic checksum lines that start in [from, to) and are followed by the text next.
-func (s Source) checksums(key Key, from, to int64, next string) (found []checksumLine, err error) {
-	p, err := s.Read(from, to-from+int64(checksumLineBytes+len(next)))
+// checksums returns the authentic checksum lines that start in [from, to) and are followed by one of the texts in
+// next, which have the same length.
+func (s Source) checksums(key Key, from, to int64, next ...string) (found []checksumLine, err error) {
+	p, err := s.Read(from, to-from+int64(checksumLineBytes+len(next[0])))
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,8 @@ func (s Source) checksums(key Key, from, to int64, next string) (found []checksu
 		if at += i; i < 0 || from+int64(at) >= to {
 			return found, nil
 		}
-		if key.authentic(p[at:], from+int64(at)) && bytes.HasPrefix(p[at+checksumLineBytes:], []byte(next)) {
+		follows := func(text string) bool { return bytes.HasPrefix(p[at+checksumLineBytes:], []byte(text)) }
+		if key.authentic(p[at:], from+int64(at)) && slices.ContainsFunc(next, follows) {
 			crc, _ := parseCRC(p[at:])
 			found = append(found, checksumLine{from + int64(at), crc})
 		}
@@ -101,7 +103,7 @@ func (s Source) PeekPosition() (Position, error) {
 		return Position{}, err
 	}
 	for to := s.Size; key != 0 && to > max(0, s.Size-maxPeekBytes); to -= windowBytes {
-		anchors, err := s.checksums(key, max(0, to-windowBytes), to, positionPrefix)
+		anchors, err := s.checksums(key, max(0, to-windowBytes), to, positionPrefix, markerPrefix)
 		if err != nil {
 			return Position{}, err
 		}

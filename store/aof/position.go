@@ -8,23 +8,30 @@ import (
 
 // Position is a replication position. It is stored as an annotation, which Redis skips:
 //
+//	[#MARK:<marker>]
 //	#REPL:<id>:<offset>[:local]
 //
 // The data before the annotation is at that offset. Each following record in the same file advances
-// the offset by its length, unless the annotation is marked local.
+// the offset by its length, unless the annotation is marked local. A marker applies only to the position on
+// the next line, so a position that an earlier release appends is unmarked.
 type Position struct {
 	ID     string // empty if the position is unknown
 	Offset int64
-	Local  bool // the following records are not part of the replication stream
+	Local  bool   // the following records are not part of the replication stream
+	Marker string // empty if the data is unmarked
 }
 
 const (
 	positionPrefix = "#REPL:"
+	markerPrefix   = "#MARK:"
 	localSuffix    = ":local"
 )
 
 // AppendTo appends the annotation for p to b.
 func (p Position) AppendTo(b []byte) []byte {
+	if p.Marker != "" {
+		b = append(append(append(b, markerPrefix...), p.Marker...), "\r\n"...)
+	}
 	b = strconv.AppendInt(append(append(append(b, positionPrefix...), p.ID...), ':'), p.Offset, 10)
 	if p.Local {
 		b = append(b, localSuffix...)
@@ -39,9 +46,15 @@ func (r *Reader) Position() Position { return r.repl.committed }
 type positionTracker struct {
 	current, committed Position
 	inMulti            bool
+	marker             string // of the previous line
 }
 
 func (t *positionTracker) annotation(line []byte) {
+	marker := t.marker
+	t.marker = ""
+	if text, ok := bytes.CutPrefix(line, []byte(markerPrefix)); ok {
+		t.marker = string(text)
+	}
 	rest, ok := bytes.CutPrefix(line, []byte(positionPrefix))
 	if !ok {
 		return
@@ -53,13 +66,14 @@ func (t *positionTracker) annotation(line []byte) {
 		t.current.Local = true // stop counting: the position must never be too high
 		return
 	}
-	t.current = Position{ID: id, Offset: int64(offset), Local: local}
+	t.current = Position{ID: id, Offset: int64(offset), Local: local, Marker: marker}
 	if !t.inMulti {
 		t.committed = t.current
 	}
 }
 
 func (t *positionTracker) record(argv [][]byte, size int64) {
+	t.marker = ""
 	if t.current.ID == "" {
 		return
 	}

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -14,6 +13,7 @@ type Cursor struct {
 
 	// Guarded by s.mu; of taps only.
 	id      string   // history ID at pos
+	marker  Marker   // at pos
 	shift   int64    // total minus pos
 	detours []detour // not yet taken, in order; none is before pos
 
@@ -28,10 +28,11 @@ type Cursor struct {
 
 // detour is a point where a tap diverges from the replication stream: it reads put, then skips skip bytes.
 type detour struct {
-	at   int64
-	put  []byte
-	skip int64
-	id   string // if set, the history ID from here on
+	at     int64
+	put    []byte
+	skip   int64
+	id     string // if set, the history ID from here on
+	marker Marker // with id
 }
 
 // Tap opens a cursor at the end for a receiver that is not a replica (the append-only file);
@@ -40,7 +41,7 @@ func (s *Stream) Tap() *Cursor {
 	s.lock()
 	defer s.unlock()
 	c := s.attach(s.offset, false)
-	c.id, c.shift = s.history.ID, s.shift
+	c.id, c.marker, c.shift = s.history.ID, s.marking.marker, s.shift
 	s.taps++
 	s.reselect()
 	s.total = s.offset + s.shift
@@ -211,7 +212,9 @@ func (c *Cursor) next() (p []byte, ok bool) {
 			return d.put, true
 		}
 		c.pos += d.skip
-		c.id = cmp.Or(d.id, c.id)
+		if d.id != "" {
+			c.id, c.marker = d.id, d.marker
+		}
 		c.detours = c.detours[1:]
 	}
 	for int(c.pos-c.b.start) >= len(c.b.buf) && c.b.next != nil {

@@ -25,7 +25,16 @@ func (s *Stream) History() (History, int64) {
 
 // Reset moves to offset in history h after the data was replaced. It ends every cursor.
 func (s *Stream) Reset(h History, offset int64, relaying bool) {
+	s.ResetMarked(h, offset, "", relaying)
+}
+
+// ResetMarked is Reset for data whose last marker is m.
+func (s *Stream) ResetMarked(h History, offset int64, m Marker, relaying bool) {
+	if !relaying {
+		m = m.ClosedAt(offset)
+	}
 	s.lock()
+	s.marking = marking{marker: m}
 	s.history, s.shift, s.offset = h, s.shift+s.offset-offset, offset
 	s.putAt, s.putShift = offset, s.shift
 	s.quiet = quietTail{end: offset}
@@ -49,7 +58,8 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 	s.lock()
 	defer s.unlock()
 	s.setHistory(h)
-	s.relaying, s.backlog = relaying, true
+	s.setRelaying(relaying)
+	s.backlog = true
 	s.from = s.offset
 	s.reselect()
 	var kept []*Cursor
@@ -71,7 +81,7 @@ func (s *Stream) ForkHistory(id string, relaying bool) {
 	defer s.unlock()
 	s.setHistory(History{ID: id, ID2: s.history.ID, Second: s.offset + 1})
 	s.reselect()
-	s.relaying = relaying
+	s.setRelaying(relaying)
 	s.updateActive()
 }
 
@@ -114,10 +124,16 @@ func (s *Stream) Cut(cursors []**Cursor) (h History, offset int64, db int) {
 
 // setHistory changes the history. Taps see the new ID when they reach this position. REQUIRES: mu.
 func (s *Stream) setHistory(h History) {
+	s.marking.written = max(s.marking.written, s.lastWrite())
 	s.history, s.quiet = h, quietTail{end: s.offset}
+	s.relabelTaps()
+}
+
+// relabelTaps gives taps the current history ID and marker from this position on. REQUIRES: mu.
+func (s *Stream) relabelTaps() {
 	for _, c := range s.cursors {
 		if !c.replica {
-			c.detours = append(c.detours, detour{at: s.offset, id: h.ID})
+			c.detours = append(c.detours, detour{at: s.offset, id: s.history.ID, marker: s.marking.marker})
 		}
 	}
 }

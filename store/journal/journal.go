@@ -43,6 +43,7 @@ type Stream struct {
 
 	mu       sync.Mutex // guards the fields below; take it with lock, except for the fields of a Cursor
 	history  History
+	marking  marking
 	offset   int64
 	db       int   // database selected for replicas; -1 forces a SELECT
 	tapDB    int   // the same for taps

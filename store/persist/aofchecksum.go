@@ -146,5 +146,5 @@ func (w *commandWriter) finish(at *rdb.Replication) error {
 	if at == nil {
 		return w.file.put(w.file.sum.Seal(nil))
 	}
-	return w.file.put(w.file.sum.Anchor(nil, aof.Position{ID: at.ID, Offset: at.Offset, Local: true}))
+	return w.file.put(w.file.sum.Anchor(nil, aof.Position{ID: at.ID, Offset: at.Offset, Local: true, Marker: at.Marker}))
 }

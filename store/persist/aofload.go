@@ -232,7 +232,7 @@ func (l *aofFile) commands(ctx context.Context, r *aof.Reader) error {
 		}
 		if b.Err != nil {
 			if p := r.Position(); p.ID != "" {
-				l.got.Replication = &rdb.Replication{ID: p.ID, Offset: p.Offset}
+				l.got.Replication = &rdb.Replication{ID: p.ID, Offset: p.Offset, Marker: p.Marker}
 			}
 			return l.end(b, at)
 		}

@@ -217,11 +217,11 @@ func (s *session) prefix(st AOFSettings) error {
 	}
 	var at aof.Position
 	if c, ok := s.tap.(*journal.Cursor); ok && st.Positions {
-		at.Offset = s.at.pos
+		at.Offset, at.Marker = s.at.pos, string(c.Marker())
 		at.ID, at.Local = c.Origin()
 	}
 	if s.firstDB >= 0 {
-		s.annotate(aof.Position{ID: at.ID, Offset: at.Offset, Local: true})
+		s.annotate(aof.Position{ID: at.ID, Offset: at.Offset, Local: true, Marker: at.Marker})
 		db := strconv.Itoa(s.firstDB)
 		s.head, s.firstDB = fmt.Appendf(s.head, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(db), db), -1
 	}

@@ -44,6 +44,7 @@ func NewManager(o Options, j *journal.Stream, settings func() AOFSettings, obser
 func (m *Manager) BGSave(schedule bool) (scheduled bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	yields := m.Saver.checkpointing() // also read below, because a checkpoint may begin or end meanwhile
 	purpose, busy := m.Saver.o.Source.Busy()
 	rewriting := m.AOF.Rewriting() || busy && purpose == snapshot.ForRewrite
 	switch {
@@ -52,7 +53,7 @@ func (m *Manager) BGSave(schedule bool) (scheduled bool, err error) {
 		return true, nil
 	case rewriting:
 		return false, ErrOtherChild
-	case busy || m.pending:
+	case busy && !yields && !m.Saver.checkpointing() || m.pending:
 		return false, ErrInProgress
 	}
 	m.pending = true

@@ -90,7 +90,7 @@ func peekFile(fsys disk.FS, path string) (*rdb.Replication, error) {
 	if err != nil || at.ID == "" {
 		return nil, err
 	}
-	return &rdb.Replication{ID: at.ID, Offset: at.Offset}, nil
+	return &rdb.Replication{ID: at.ID, Offset: at.Offset, Marker: at.Marker}, nil
 }
 
 // peekRDB reads the auxiliary fields, which precede all other records.
@@ -128,6 +128,8 @@ func (f *replFields) take(name, val string) bool {
 	switch strings.ToLower(name) {
 	case "repl-stream-db":
 		f.at.StreamDB, f.hasDB = int(n), true
+	case rdb.AuxMarker:
+		f.at.Marker = val
 	case "repl-id":
 		if len(val) == 40 {
 			f.at.ID, f.hasID = val, true

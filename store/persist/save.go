@@ -88,7 +88,8 @@ var ErrClosed = errors.New("the server is shutting down")
 type Saver struct {
 	o Options
 
-	failed atomic.Bool // the last background save did not end well
+	failed      atomic.Bool // the last background save did not end well
+	checkpoints checkpoints
 
 	mu        sync.Mutex
 	clean     int64 // guarded by mu, like all below: the store's Changes that are on disk
@@ -106,13 +107,15 @@ type Saver struct {
 // job is one save from before its cut to its end.
 type job struct {
 	background bool
+	checkpoint bool // see checkpoints
 	started    time.Time
 	cancel     context.CancelCauseFunc
 	done       chan struct{} // closed at the end
 
 	// Written before the job's snapshot is published under Saver.mu.
-	snap *snapshot.Snapshot
-	cut  time.Time
+	snap   *snapshot.Snapshot
+	cut    time.Time
+	covers uint64 // checkpoints.requested at the cut
 }
 
 // NewSaver returns a Saver that counts everything now in the store as saved.
@@ -161,7 +164,7 @@ func (p *Saver) SavedAsOf() time.Time {
 // REQUIRES: the caller has no Txn open.
 func (p *Saver) Save(ctx context.Context) error {
 	for {
-		err := p.start(ctx, false)
+		err := p.start(ctx, &job{})
 		if !errors.Is(err, ErrOtherChild) {
 			return err
 		}
@@ -177,7 +180,7 @@ func (p *Saver) Save(ctx context.Context) error {
 // the Saver. With schedule, a save that a rewrite of the append-only file is in the way of is
 // done after it, and scheduled is true. REQUIRES: the caller has no Txn open.
 func (p *Saver) Background(schedule bool) (scheduled bool, err error) {
-	err = p.start(context.Background(), true)
+	err = p.start(context.Background(), &job{background: true})
 	if schedule && errors.Is(err, ErrOtherChild) {
 		p.Schedule()
 		return true, nil
@@ -215,6 +218,7 @@ func (p *Saver) Cron() {
 	state := SaveState{Dirty: changes - p.clean, LastSave: p.lastSave, LastTry: p.lastTry, LastFailed: p.failed.Load()}
 	scheduled := p.scheduled && p.job == nil
 	idle := p.job == nil
+	checkpoint := p.CheckpointPending() && len(st.SavePoints) > 0 && !p.o.Now().Before(p.checkpoints.retryAt)
 	p.mu.Unlock()
 	if !idle {
 		return
@@ -222,9 +226,12 @@ func (p *Saver) Cron() {
 	if point, due := Due(st.SavePoints, state, now); due {
 		p.o.Listener(SavePointReached{SavePoint: point})
 	} else if wanted := scheduled || mustRetry(st.SavePoints, state); !wanted || !mayTry(state, now) {
+		if checkpoint && !wanted {
+			_ = p.start(context.Background(), &job{background: true, checkpoint: true}) // the next Cron tries again
+		}
 		return
 	}
-	if p.start(context.Background(), true) == nil && scheduled {
+	if p.start(context.Background(), &job{background: true}) == nil && scheduled {
 		p.mu.Lock()
 		p.scheduled = false
 		p.mu.Unlock()
@@ -309,10 +316,12 @@ func (p *Saver) Wait() {
 }
 
 // start makes the cut and saves, in goroutines of its own when background.
-func (p *Saver) start(ctx context.Context, background bool) error {
+func (p *Saver) start(ctx context.Context, j *job) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	j := &job{background: background, started: p.o.Now(), cancel: cancel, done: make(chan struct{})}
+	background := j.background
+	j.started, j.cancel, j.done = p.o.Now(), cancel, make(chan struct{})
 	p.mu.Lock()
+	p.preemptCheckpoint()
 	refused := error(nil)
 	switch {
 	case p.closed:
@@ -341,7 +350,7 @@ func (p *Saver) start(ctx context.Context, background bool) error {
 	}
 	snap, err := p.o.Source.Begin(snapshot.ForSave, j.started.UnixMilli(),
 		snapshot.Options{MaxPreImageBytes: st.MaxPreImageBytes, Lockstep: background && Lockstep()}, func(*store.Txn) {
-			changes, j.cut = p.o.Store.Stats().Changes, p.o.Now()
+			changes, j.cut, j.covers = p.o.Store.Stats().Changes, p.o.Now(), p.checkpoints.requested.Load()
 			if p.o.Replication != nil {
 				info.Replication = p.o.Replication()
 			}
@@ -413,6 +422,9 @@ func (p *Saver) finish(ctx context.Context, j *job, changes int64, err error) {
 		p.clean, p.savedAsOf = changes, j.cut
 		p.lastSave = now.Unix()
 		p.failed.Store(false)
+		p.checkpoints.done.Store(j.covers)
+	} else if j.checkpoint && !cancelled {
+		p.checkpoints.retryAt = now.Add(retryDelaySeconds * time.Second)
 	} else if j.background && !cancelled {
 		p.failed.Store(true)
 	}

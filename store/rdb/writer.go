@@ -27,6 +27,7 @@ type Replication struct {
 	StreamDB int // the database selected in the stream
 	ID       string
 	Offset   int64
+	Marker   string // the journal's marker at Offset, or ""
 }
 
 const (
@@ -85,6 +86,9 @@ func (w *Writer) Begin(in Info) {
 	w.auxInt("ctime", in.CreatedUnix)
 	w.auxInt("used-mem", in.UsedMemory)
 	if r := in.Replication; r != nil {
+		if r.Marker != "" { // first, so that a reader can stop at the offset
+			w.Aux(AuxMarker, r.Marker)
+		}
 		w.auxInt("repl-stream-db", int64(r.StreamDB))
 		w.Aux("repl-id", r.ID)
 		w.auxInt("repl-offset", r.Offset)

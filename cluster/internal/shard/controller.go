@@ -90,7 +90,7 @@ func (c *Controller) derive() State {
 		// The cluster elects a node before its journal is promoted, and until then the journal drops records.
 		Leading:      c.view.Leading && c.journal.term != 0 && !c.orders.flushing && !c.awaitsMarker(),
 		HoldsReplies: c.journal.holdsReplies, Paused: c.handover.drained, Shard: c.orders.shard,
-		Damaged: c.loads&LoadDamaged != 0, Restoring: c.copy.restoring,
+		Damaged: c.loads&LoadDamaged != 0, Restoring: c.copy.restoring, Unmarked: c.journal.term != 0 && c.view.unmarked(),
 	}
 	switch a := s.Admission; {
 	case c.shutdown.stopping:
@@ -151,12 +151,22 @@ func (c *Controller) admission() Admission {
 // replacingData reports whether a load other than the one at startup leaves the data set incomplete.
 func (c *Controller) replacingData() bool { return c.loads&^LoadAside != 0 }
 
-func (in View) apply(c *Controller, _ *Effects)     { c.view = in }
 func (in Pause) apply(c *Controller, _ *Effects)    { c.handover.wanted = in.Tok }
 func (in Upstream) apply(c *Controller, _ *Effects) { c.upstream = in.Addr }
 func (in ReadOnly) apply(c *Controller, _ *Effects) { c.cfg.ReadOnly = bool(in) }
-func (in Load) apply(c *Controller, _ *Effects)     { c.loads = setBits(c.loads, in.Kind, in.On) }
 func (in Hold) apply(c *Controller, _ *Effects)     { c.holds = setBits(c.holds, in.Reason, in.On) }
+
+func (in View) apply(c *Controller, _ *Effects) {
+	if c.view = in; in.unmarked() {
+		c.journal.marker = bus.ShardMarker{}
+	}
+}
+
+func (in Load) apply(c *Controller, _ *Effects) {
+	if c.loads = setBits(c.loads, in.Kind, in.On); c.loads&LoadSync != 0 {
+		c.copy.loadedAt = nil
+	}
+}
 
 func setBits[T ~uint8](set, bits T, on bool) T {
 	if on {

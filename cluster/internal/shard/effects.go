@@ -36,6 +36,9 @@ type State struct {
 	// Leading permits background writes, such as the migration ledger's and the removal of foreign keys:
 	// the cluster names this node as the primary, a term is open and has its marker, and no flush is pending.
 	Leading bool
+	// Unmarked is true while the node serves without a shard record. The driver clears the journal's marker, which would
+	// misplace these writes.
+	Unmarked bool
 	// HoldsReplies is true in strict mode from the start of a term until the replies that were waiting at
 	// its end have been failed. Replies wait for the in-sync replicas meanwhile.
 	HoldsReplies bool

@@ -24,6 +24,8 @@ func startupUrgency(cfg Config) Urgency {
 	return SaveLater
 }
 
+func (in View) unmarked() bool { return in.Serving && in.Leading && in.Marker.Marker.IsZero() }
+
 // awaitsMarker reports whether the cluster has named this node as the primary and the term lacks its first marker.
 func (c *Controller) awaitsMarker() bool {
 	want, have := c.view.Marker, c.journal.marker

@@ -26,6 +26,11 @@ func (d *dataCopy) unchangedAfter(changes int64) uint64 {
 	return d.unchanged
 }
 
+// movedTo reports whether a marked copy has left loadedAt. It may have replicated between two samples.
+func (d *dataCopy) movedTo(l core.Local) bool {
+	return d.loadedAt != nil && !l.Marker.Marker.IsZero() && (l.Marker != d.loadedAt.Marker || l.Offset != d.loadedAt.Offset)
+}
+
 func (in Sample) apply(c *Controller, e *Effects) {
 	var files Position
 	if c.cfg.Files != nil {
@@ -36,7 +41,7 @@ func (in Sample) apply(c *Controller, e *Effects) {
 		return
 	}
 	l, d := in.Local, &c.copy
-	if l.Synced || l.Loading || c.view.Leading {
+	if l.Synced || l.Loading || c.view.Leading || d.movedTo(l) {
 		d.loadedAt = nil
 	}
 	if d.loadedAt != nil {

@@ -74,7 +74,7 @@ func (c *Controller) begin(kind TaskKind) Task {
 		c.copy.restoring = false
 	case TaskFlush:
 		o.flush, c.copy.unchanged = false, 0
-		c.journal.marker, c.copy.urgency = bus.ShardMarker{}, SaveLater
+		c.journal.marker, c.copy.urgency, c.copy.loadedAt = bus.ShardMarker{}, SaveLater, nil
 	case TaskFlushFiles:
 		o.flushFiles = false
 	case TaskPromote:

@@ -1,0 +1,107 @@
+package node
+
+import (
+	"errors"
+	"math"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/persist"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+var errStoringRestore = errors.New("the restored data must be saved first")
+
+// markers appends a primary's markers and brings the data files up to them. It is safe for concurrent use.
+type markers struct {
+	// Immutable.
+	repl    *repl.Engine
+	files   *persist.Manager
+	config  func() *Values
+	log     *Log
+	spawn   func(func())
+	saveNow func(reason error) error
+
+	syncTo atomic.Int64 // the offset up to which the AOF must be durable
+}
+
+// append performs shard.TaskMark.
+func (m *markers) append(marker bus.ShardMarker, save shard.Urgency) {
+	v := m.config()
+	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
+	if save == shard.SaveLater {
+		m.repl.AppendMarker(marker.String())
+		release()
+		return
+	}
+	if !v.AppendOnly {
+		m.files.Saver.RequestCheckpoint()
+	}
+	m.syncTo.Store(math.MaxInt64) // a report that has the marker must also be unsaved
+	m.syncTo.Store(m.repl.AppendMarker(marker.String()))
+	release()
+	switch {
+	case save == shard.SaveFirst:
+		m.store(v)
+	case v.AppendOnly:
+		m.spawn(func() { m.store(v) }) // under any appendfsync
+	}
+}
+
+func (m *markers) store(v *Values) {
+	var err error
+	if v.AppendOnly {
+		err = m.files.AOF.Flush(true)
+	} else {
+		err = m.saveNow(errStoringRestore)
+	}
+	if err != nil {
+		m.log.Warn("Cannot store this primary's epoch in the data files: {error}", zap.Error(err))
+	}
+}
+
+// synced runs after a full sync, before the stream continues. It saves unless the RDB file came with that sync. The AOF
+// rewrites itself.
+func (m *markers) synced() {
+	m.syncTo.Store(0)
+	v := m.config()
+	if !v.ClusterEnabled || v.AppendOnly {
+		return
+	}
+	saving := m.files.Saving() // that save may hold the replaced data
+	h, offset := m.repl.Stream.History()
+	if at, _ := m.files.Loader.PeekPosition(v.Path(v.DBFilename)); saving || at == nil || at.ID != h.ID || at.Offset != offset {
+		m.files.Saver.RequestCheckpoint()
+	}
+}
+
+// unsaved returns core.Local.Unsaved. Read the marker first.
+func (m *markers) unsaved() bool {
+	if durable, on := m.files.AOF.Fsynced(); on {
+		return durable < m.syncTo.Load()
+	}
+	return len(m.config().Save) > 0 && m.files.Saver.CheckpointPending()
+}
+
+// final returns core.Admin.Final.
+func (m *markers) final() bus.Position {
+	marker, offset := m.repl.Stream.LastMarkedWrite()
+	return bus.Position{Marker: shardMarker(marker).Marker, Offset: offset}
+}
+
+func (m *markers) register(s *stat.Section) {
+	s.Int("repl_marker_epoch", "epoch of the last primary whose marker this copy has applied; 0 if none", stat.Gauge, func() int64 {
+		_, _, marker := m.repl.Stream.Position()
+		return int64(shardMarker(marker).Marker.Epoch)
+	})
+}
+
+func shardMarker(m journal.Marker) bus.ShardMarker {
+	s, _ := bus.ParseShardMarker(m.Name())
+	return s
+}

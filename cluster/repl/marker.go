@@ -1,0 +1,54 @@
+package repl
+
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// AppendMarker starts this primary's part of the stream and returns the new offset. From then on the journal counts every
+// write, with or without replicas. REQUIRES: Quiesce; the node is a primary.
+func (e *Engine) AppendMarker(name string) int64 {
+	e.ensureBacklog()
+	defer e.Stream.Signal()
+	return e.Stream.AppendMarker(resp.AppendCommand(nil, rdb.MarkerCommand(name)...), journal.Marker(name))
+}
+
+// DiscardPosition stops the node from reporting, saving or resuming the position of its data. Call it before deleting that data.
+func (e *Engine) DiscardPosition() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.valid, e.loaded, e.resumed = false, nil, nil
+	e.ancestor.Store(nil)
+	if e.deps.ClusterMode {
+		e.Stream.SetMarker(journal.Discarded)
+	}
+}
+
+// parseMarker reads a marker from a file or from the primary. A standalone node keeps none, because it never appends its own.
+func (e *Engine) parseMarker(text string) journal.Marker {
+	if !e.deps.ClusterMode {
+		return ""
+	}
+	return journal.ParseMarker(text)
+}
+
+// takesMarker reports whether a command of the stream is a marker that applies to this node's data.
+func (l *link) takesMarker(args [][]byte) bool {
+	return rdb.MarkerOf(args) != nil && l.e.deps.ClusterMode && !l.inMulti && l.e.diverged.Load() == nil
+}
+
+// relayMarker appends the units that were applied before a marker, and then its command. REQUIRES: BeginApply.
+func (l *link) relayMarker(before, command []byte, args [][]byte) {
+	if len(before) > 0 {
+		l.append(before)
+	}
+	l.batchStart = l.e.Stream.AppendMarker(command, l.e.parseMarker(string(rdb.MarkerOf(args))))
+}
+
+// reopenMarker lets the offset count again, once a primary has confirmed that the data is a prefix of its own.
+func (e *Engine) reopenMarker() {
+	if _, _, m := e.Stream.Position(); e.diverged.Load() == nil {
+		e.Stream.SetMarker(journal.Marker(m.Name()))
+	}
+}
