@@ -128,9 +128,6 @@ func New(d Deps, o Options) (*Engine, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	if d.Self == nil && d.Strict != nil {
-		d.Self = d.Strict.Self
-	}
 	wall, origin, began := d.Now, d.Now(), time.Now()
 	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
 	e := &Engine{
@@ -161,6 +158,9 @@ func (e *Engine) Attach(d Dispatcher, a Applier) { e.disp, e.deps.Apply = d, a }
 
 // Start begins to work. Follow before it makes a node start as a replica.
 func (e *Engine) Start() {
+	if s := e.deps.Strict; s != nil && e.deps.Self == nil {
+		e.deps.Self = s.Self
+	}
 	if e.deps.Strict != nil && !e.replica.Load() {
 		e.ensureBacklog() // what replicas must acknowledge must be in the stream before they come
 		e.storage.Exclusive(func() {
@@ -172,6 +172,8 @@ func (e *Engine) Start() {
 			}
 			e.mu.Unlock()
 		})
+	} else if e.deps.ClusterMode && !e.replica.Load() {
+		e.storage.Exclusive(e.lead) // a replica is in sync only once it has the loaded data
 	}
 	e.mu.Lock()
 	e.started = true

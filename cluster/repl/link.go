@@ -49,6 +49,9 @@ const (
 	applyBatch = 1024
 
 	ackPeriod = time.Second
+	// progressDelay is how soon an async member acknowledges new data unasked. A GETACK can be stuck behind a backlog, and
+	// the primary removes a member that shows no progress.
+	progressDelay = 100 * time.Millisecond
 )
 
 // link is our connection to one primary, over all reconnects. The goroutine of run owns
@@ -74,6 +77,7 @@ type link struct {
 	read    atomic.Int64
 	// owesFack: the last acknowledgement may have told the primary of more bytes than are on disk, or not yet of all.
 	owesFack atomic.Bool
+	ackTimed atomic.Bool            // ackProgress has started a timer
 	stash    atomic.Pointer[stash]  // what is kept of the stream while a data set is loaded; nil: nothing
 	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
 	said     atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
@@ -476,6 +480,16 @@ func (l *link) askAck() {
 	}
 }
 
+// ackProgress makes an async member acknowledge within progressDelay.
+func (l *link) ackProgress() {
+	if d := &l.e.deps; d.Self != nil && d.Strict == nil && l.ackTimed.CompareAndSwap(false, true) {
+		time.AfterFunc(progressDelay, func() {
+			l.ackTimed.Store(false)
+			l.askAck()
+		})
+	}
+}
+
 // runAcks tells the primary once a second, and when asked, how far we are; while a full sync
 // is taken in, a newline says that we live. announced are the options of this connection's handshake.
 func (l *link) runAcks(announced *Options, ended <-chan struct{}) {
@@ -572,6 +586,7 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 			if kept, next, more, err = l.apply(&p, buf[:end], kept, next); err != nil {
 				return err
 			}
+			l.ackProgress()
 		}
 		if e.deps.Strict != nil { // clients of the primary wait for it
 			ack = l.appendAck(ack[:0])
