@@ -167,6 +167,7 @@ const (
 	InPersisted                  // Effects.Save with Tok is durable (only needed by drivers that save asynchronously)
 	InReconfig                   // Config replaces the changeable parts of the configuration
 	InIgnored                    // Msg came in and is counted, and that is all: DEBUG has made this node deaf to it
+	InPing                       // ping From now, unless the last ping to it is recent
 )
 
 // Input is one thing that happened.

@@ -280,6 +280,10 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 		m.savedTok = max(m.savedTok, in.Tok)
 		m.saves.persisted(in.Tok)
 		m.endLeases()
+	case InPing:
+		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
+			m.ping(p)
+		}
 	case InIgnored:
 		m.received[in.Msg.Kind()]++
 		m.viewStale = true
