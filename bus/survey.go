@@ -22,6 +22,8 @@ type Report struct {
 	Leased bool     // a lease may be running
 	Floor  Position // LeaseReq.Floor of the last renewal; zero if unknown
 	Empty  bool     // the primary held no keys then
+	// SlotsMoved is true if the shard's slots may have changed since the primary read Floor.
+	SlotsMoved bool
 }
 
 // Copy is a node's description of its data, relayed by another node.

@@ -44,7 +44,8 @@ type rankedCopy struct {
 	hadTurn   bool // the node has been free to win for T
 
 	// These only explain a wait.
-	damaged, stopped, servable bool
+	damaged, servable bool
+	exit              *bus.Exit
 }
 
 // compare is the order of copies. Keys decide only between files that have no position.
@@ -62,6 +63,7 @@ type shardCopies struct {
 	rec    *bus.Rec      // the record that the election builds on
 	copies []*rankedCopy // one for each node of the shard; a forgotten node has none
 	strict bool
+	floor  bus.Position // after the last committed write that the voters know of
 
 	// fenced is true if the primary of rec could commit nothing after the reports were made.
 	fenced bool
@@ -103,7 +105,7 @@ func (s *shardCopies) complete(c *rankedCopy) bool {
 }
 
 // missing is the safety condition, and depends on no timeout. It returns a copy that may hold writes which c lacks and the
-// shard must not give up, or nil.
+// shard must not give up, or nil. Of several, it returns one that the others lack too.
 func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 	primary := s.find(s.rec.Primary.ID)
 	switch {
@@ -120,6 +122,10 @@ func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 	}
 	switch {
 	case s.anyAge:
+	case s.strict && s.floor.Offset > 0 && c.position.Compare(s.floor) < 0: // c lacks committed writes, which a former member may have
+		for _, o := range s.copies {
+			needed = append(needed, o.member.ID)
+		}
 	case primary != nil && !s.rules.awaitsSilentMembers(s.strict):
 		needed = append(needed, primary.member.ID)
 	default:
@@ -127,12 +133,17 @@ func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 			needed = append(needed, x.ID)
 		}
 	}
+	var lacked *rankedCopy
 	for _, id := range needed {
-		if o := s.find(id); o != nil && !c.reaches(o) {
+		switch o := s.find(id); {
+		case o == nil || c.reaches(o):
+		case o.evidence != reported:
 			return o
+		case lacked == nil || o.compare(lacked) > 0:
+			lacked = o
 		}
 	}
-	return nil
+	return lacked
 }
 
 // givesWay is the preference: it reports whether c lets o stand first. Only a candidate that would lose data of unknown

@@ -57,6 +57,16 @@ func TestChoosingACopy(t *testing.T) {
 			s.primary.restored, s.primary.position = true, positionAt(1, 1)
 			return s.primary
 		},
+		"a strict candidate below the floor awaits former members": func(s shard) *rankedCopy {
+			s.strict, s.floor = true, positionAt(5, 101)
+			s.outsider.silence()
+			return nil
+		},
+		"an older release's primary beats a marked, abandoned branch": func(s shard) *rankedCopy {
+			s.primary.position, s.member.position, s.outsider.position = bus.Position{Offset: 100}, positionAt(4, 90), positionAt(4, 900)
+			placeUnmarked(s.shardCopies, []bus.Stat{{Offset: 100}, {Offset: 90}, {Offset: 900}})
+			return s.primary
+		},
 		"a cold start awaits a higher copy's load": func(s shard) *rankedCopy {
 			s.overdue, s.outsider.prospect, s.outsider.position.Offset = true, later, 101
 			return nil
@@ -147,4 +157,55 @@ func TestAnnouncedExitElectsOnlyACompleteReplica(t *testing.T) {
 			require.Equal(t, primary.id, replica.view.Wait.Node)
 		}
 	}
+}
+
+func TestAllNodesNameTheSilentMember(t *testing.T) {
+	s := threeCopies()
+	s.strict, s.copies[0].position.Offset = true, 200
+	s.copies[1].silence()
+	require.Same(t, s.copies[1], s.awaited(s.copies[0]))
+	require.Same(t, s.copies[1], s.awaited(s.copies[2]))
+}
+
+func TestVotersRelayTheReportsOfRestartedMembers(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	primary.crash()
+	replica.crash()
+	primary.local.Offset, n.cut[[2]int{primary.i, replica.i}] = 50, true
+	primary.start(false)
+	replica.start(false)
+	n.until(6*Second, "the higher copy serves", replica.serves)
+}
+
+func TestRemovedReplicaIsNotElectedAfterSlotsMoved(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.unfed, primary.local.Offset, primary.local.Late = true, 900, 1
+	n.until(Second, "removed", func() bool { return len(primary.view.Rec.ISR) == 1 })
+	n.nodes[1].ok(Admin{Kind: AdminMoveSlots, Slots: slotsOf(6000, 6000), Node: primary.id.String()})
+	primary.crash()
+	for _, x := range n.nodes[1:] {
+		x.m.voter.register(replica.view.Shard).floor = replica.local.Offset // no renewal has followed the migration
+	}
+	n.run(10 * Second)
+	require.Equal(t, primary.id, replica.view.Wait.Node)
+}
+
+func TestReplicasTakeTurnsToJoin(t *testing.T) {
+	n := newNet(t, 0, 2*Second)
+	n.cfg.Strict = true // the test's data side then reports no replica as caught up
+	for range 3 {
+		n.addNode()
+	}
+	primary, required := n.nodes[0], map[bus.NodeID]bool{}
+	n.check = func(x *tnode) { x.local.InSync, x.local.Caught = x.inSync.Tok, 1<<len(x.inSync.Members)-1 }
+	n.create(1, 2)
+	n.check, primary.local.Caught = nil, 0
+	for _, x := range n.nodes[1:] {
+		x.crash()
+		x.start(false)
+	}
+	n.until(10*Second, "both have had a turn", func() bool {
+		required[primary.m.leader.inSync.joining.ID] = true
+		return required[n.nodes[1].id] && required[n.nodes[2].id]
+	})
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// This file is how a primary maintains the in-sync set of its shard. Every member has every committed write. Strict mode commits
+// This file is how a primary maintains the in-sync set of its shard. Every intact member has every committed write. Strict mode commits
 // each write before its reply; async mode commits only the steps of cross-shard transactions and slot migrations.
 //
 //   - A commit waits until all required replicas have acknowledged it (Effects.InSync).
@@ -26,6 +26,7 @@ type inSyncState struct {
 	required InSync     // as last sent to the data side
 	joining  bus.Member // a replica that is required but not yet in the set
 	joinAt   Mono       // since when it is required or, if there is none, the earliest time for the next
+	timedOut bus.NodeID // the last replica that failed to join; the others go first
 }
 
 // commitsAwaitSet reports whether the data side commits by the in-sync set.
@@ -91,7 +92,9 @@ func (l *leader) exceedsValidity(q *peer) bool {
 func (l *leader) memberToAdd(rec *bus.Rec) (bus.Member, bool) {
 	const replicating = bus.StatSynced | bus.StatLinkUp
 	own := &l.data.report
-	for _, q := range l.members.nodes {
+	last, _ := l.members.index(l.inSync.timedOut)
+	for i := range l.members.nodes {
+		q := l.members.nodes[(last+1+i)%len(l.members.nodes)]
 		if q == l.me || q.row.Shard != rec.Shard || q.suspect || q.statAt == 0 || q.stat.Shard != rec.Shard {
 			continue
 		}
@@ -125,7 +128,7 @@ func (l *leader) finishJoin(rec *bus.Rec) {
 	case rec.Has(s.joining):
 		s.joining = bus.Member{}
 	case l.now-s.joinAt > l.ackTimeout():
-		s.joining, s.joinAt = bus.Member{}, l.now+min(l.t()/2, 4*l.ackTimeout())
+		s.timedOut, s.joining, s.joinAt = s.joining.ID, bus.Member{}, l.now+min(l.t()/2, 4*l.ackTimeout())
 	}
 }
 

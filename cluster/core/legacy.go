@@ -474,21 +474,28 @@ func (r *shardRegister) prefer(q *peer, now Mono) {
 }
 
 // placeUnmarked fits the files of earlier releases into the order of choice.go. One that belongs to a member, or continues the
-// primary's history, competes with the newest marked copies by offset. Any other ranks below them. stats is parallel to all.copies.
+// primary's history, competes with the newest marked copies by offset. Any other ranks below them. If the primary's own data is
+// unmarked, and not just because it has yet to save, the markers of earlier epochs are ignored. stats is parallel to all.copies.
 func placeUnmarked(all *shardCopies, stats []bus.Stat) {
-	view, newest := shardView{rec: all.rec}, bus.Marker{}
-	for i, c := range all.copies {
-		if c.member.ID == all.rec.Primary.ID {
-			view.primary = stats[i].ReplID
+	unmarked := func(i int) bool {
+		return all.copies[i].evidence != unknown && all.copies[i].position.Marker.IsZero() && !stats[i].Foreign
+	}
+	view, oldest, newest := shardView{rec: all.rec}, bus.Marker{}, bus.Marker{}
+	if i := slices.Index(all.copies, all.find(all.rec.Primary.ID)); i >= 0 {
+		if view.primary = stats[i].ReplID; unmarked(i) && !all.copies[i].empty && stats[i].Offset > 0 && len(all.rec.Keepers) == 0 {
+			oldest = firstMarker(all.rec)
 		}
-		if c.position.Marker.Compare(newest) > 0 {
+	}
+	for _, c := range all.copies {
+		if c.position.Marker.Compare(oldest) < 0 {
+			c.position.Marker = bus.Marker{}
+		} else if c.position.Marker.Compare(newest) > 0 {
 			newest = c.position.Marker
 		}
 	}
 	for i, c := range all.copies {
 		// An empty file can only matter as the result of a flush, which any marked copy includes.
-		if c.evidence != unknown && c.position.Marker.IsZero() && !stats[i].Foreign && (!c.empty || newest.IsZero()) &&
-			view.current(dataCopy{c.member.ID, stats[i]}) {
+		if unmarked(i) && (!c.empty || newest.IsZero()) && view.current(dataCopy{c.member.ID, stats[i]}) {
 			c.position.Marker = cmp.Or(newest, bus.Marker{Boot: 1})
 		}
 	}

@@ -15,12 +15,16 @@ const maxLoadAttempts = 3
 func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 	all := &shardCopies{rules: s.rules, rec: rec, strict: s.cfg.Strict, fenced: s.fenced(rec), overdue: true}
 	last, leaseOver := s.lastRenewal(rec, since), s.leaseOver()
+	all.floor = last.floor
 	var stats []bus.Stat
 	for _, p := range s.members.nodes {
 		if p.row.Shard != s.shard() {
 			continue
 		}
 		known, how := s.lastKnown(p, since)
+		if x, listed := rec.HasID(p.row.ID); how == indirect && listed && known.Member.Inc > x.Inc {
+			how = reported // it has acknowledged nothing as a member since, so an outdated position does no harm
+		}
 		c := s.describe(p, rec, known, how, last)
 		if p.row.ID == rec.Primary.ID {
 			all.overdue = s.now-max(p.leasedAt, s.listeningSince) >= s.t()
@@ -42,7 +46,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 // commit needs the lease. Strict mode trusts no clock, so the primary's incarnation must have ended.
 func (s *surveyor) fenced(rec *bus.Rec) bool {
 	p := s.members.find(rec.Primary.ID)
-	return !s.cfg.Strict || p == nil || p.row.Shard != rec.Shard || s.members.incarnationOf(p).Inc > rec.Primary.Inc
+	return !s.cfg.Strict || p == nil || p.row.Shard != rec.Shard || max(p.row.Inc, s.members.incarnationOf(p).Inc) > rec.Primary.Inc
 }
 
 // lastKnown returns the best description of p's copy.
@@ -79,7 +83,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 		return c
 	}
 	c.position, c.empty, c.restored = known.Stat.Position(), data.is(bus.StatEmpty), primary && data.is(bus.StatRestored)
-	c.prospect = s.prospectOf(p, data, rec)
+	c.prospect = s.prospectOf(p, known, rec)
 	c.damaged, c.servable = data.is(bus.StatDamaged), !data.is(bus.StatDamaged|bus.StatLoading|bus.StatStuck) && !p.leaving()
 	switch {
 	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), data.is(bus.StatDamaged) && known.Stat.Lost == 0 && !async:
@@ -96,10 +100,10 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 }
 
 // couldJoin reports whether an async replica outside the set is as good as a member: it was replicating, and lacks at most the
-// writes since the last renewal. With an endpoint it never is, because those could be part of a cross-shard transaction.
+// writes since the last renewal. Those must not be part of a slot migration or a cross-shard transaction.
 func (s *surveyor) couldJoin(p *peer, data dataCopy, rec *bus.Rec, last lastRenewal) bool {
 	primary, fedAt := s.members.find(rec.Primary.ID), p.replicatingAt
-	if s.cfg.Strict || !last.known || primary == nil || s.members.hasEndpoint() {
+	if s.cfg.Strict || !last.known || last.slotsMoved || primary == nil || s.members.hasEndpoint() {
 		return false
 	}
 	if p == s.me {
@@ -109,9 +113,10 @@ func (s *surveyor) couldJoin(p *peer, data dataCopy, rec *bus.Rec, last lastRene
 	return recent && data.stat.Position().Compare(last.floor) >= 0 || last.empty && data.is(bus.StatEmpty)
 }
 
-func (s *surveyor) prospectOf(p *peer, data dataCopy, rec *bus.Rec) prospect {
+func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
+	data := dataCopy{p.row.ID, known.Stat}
 	a, answered := s.answer(p.row.ID, 0)
-	isolated := answered && a.Isolated || !answered && s.members.incarnationOf(p) == rec.Primary // a running primary must show that it is not
+	isolated := answered && a.Isolated || !answered && known.Member == rec.Primary // a running primary must show that it is not
 	switch {
 	case data.is(bus.StatDamaged), p.row.Flags&bus.RowNoFailover != 0 && p.row.ID != rec.Primary.ID,
 		data.is(bus.StatStale) && !s.copies.primaryReturned(rec), p.unfinishedLoads > maxLoadAttempts:
@@ -128,10 +133,10 @@ func (s *surveyor) applyExit(c *rankedCopy, p *peer, rec *bus.Rec) {
 	if exit == nil || p.row.Inc != rec.Primary.Inc {
 		return
 	}
-	if c.prospect, c.stopped = never, true; s.cfg.Strict {
+	if c.prospect, c.exit = never, exit; s.cfg.Strict {
 		return
 	}
-	*c = rankedCopy{member: rec.Primary, position: exit.Final, empty: true, evidence: reported, intact: true, stopped: true,
+	*c = rankedCopy{member: rec.Primary, position: exit.Final, empty: true, evidence: reported, intact: true, exit: exit,
 		binding: exit.Saved && s.rules.bindsCleanStop()}
 	if own := s.copies.data; own.resumed && unchangedAfter(p.row.Unchanged, own.ledIn) {
 		c.position = own.stat().Position() // this node handed over to p, which accepted no write

@@ -63,9 +63,12 @@ type shardRegister struct {
 	leaseEpoch  uint64   // no lease of a higher epoch was granted
 	leaseStat   bus.Stat // the holder's position at the last renewal
 	floor       int64    // LeaseReq.Floor of the last renewal
+	floorAt     Mono     // when this voter received it; 0 if it was inherited
 	renewedAt   Mono
 	requestedAt int64 // the holder's clock at its newest request
 
+	// slotsMovedAt is when this voter last accepted a map that changes the shard's slots; 0 if it has not.
+	slotsMovedAt Mono
 	// quarantineUntil is when leases end that this voter has no record of, for example after a restart.
 	quarantineUntil Mono
 	// denyUntil suspends renewals while an operator forces a failover.

@@ -46,6 +46,7 @@ func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 		report.Rec, report.Leased = reg.Rec, v.leaseLeft(reg) > 0 || v.quarantineLeft(reg) > 0
 		report.Floor = bus.Position{Marker: reg.leaseStat.Marker, Offset: reg.floor}
 		report.Empty = reg.leaseStat.Flags&bus.StatEmpty != 0
+		report.SlotsMoved = reg.slotsMovedAt != 0 && reg.floorAt-reg.slotsMovedAt < r.t()/4
 	}
 	ping := &bus.Ping{Reply: true, Stat: stat, Report: report}
 	for _, p := range r.members.nodes {

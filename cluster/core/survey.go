@@ -132,9 +132,10 @@ func (s *surveyor) shardAnswered(since uint64) bool {
 
 // lastRenewal is what the primary told the voters when it last renewed its lease.
 type lastRenewal struct {
-	known bool         // the voters that remember a renewal intersect every quorum
-	floor bus.Position // after its last write
-	empty bool
+	known      bool         // the voters that remember a renewal intersect every quorum
+	floor      bus.Position // after its last write
+	empty      bool
+	slotsMoved bool // since then
 }
 
 func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
@@ -145,7 +146,7 @@ func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
 	}
 	last := lastRenewal{known: true, empty: true}
 	for i, r := range reports {
-		if !knows(i) {
+		if last.slotsMoved = last.slotsMoved || r != nil && r.SlotsMoved; !knows(i) {
 			continue
 		}
 		if last.empty = last.empty && r.Empty; r.Floor.Compare(last.floor) > 0 {

@@ -221,10 +221,24 @@ func (v *voter) onSlotAccept(p *peer, b *bus.SlotAccept) {
 		}
 		if v.slots.Accepted != b.Ballot || v.slots.Ver != b.Ver { // a repeat costs no fsync
 			v.out.save("slotreg")
+			v.noteMovedSlots(b.Spans)
 		}
 		v.slots, v.slotsAt = bus.SlotReg{Promised: b.Ballot, Accepted: b.Ballot, Ver: b.Ver, Spans: b.Spans}, v.now
 	}
 	v.answer(p, &bus.SlotAccepted{Ballot: b.Ballot, Ver: b.Ver, OK: ok})
+}
+
+// noteMovedSlots compares the accepted slot map with the next one.
+func (v *voter) noteMovedSlots(next []bus.SlotSpan) {
+	owned := make(map[bus.ShardID][]uint16, len(v.slots.Spans))
+	for _, span := range v.slots.Spans {
+		owned[span.Shard] = span.Slots
+	}
+	for _, span := range next {
+		if r := v.findRegister(span.Shard); r != nil && !slices.Equal(span.Slots, owned[span.Shard]) {
+			r.slotsMovedAt = v.now
+		}
+	}
 }
 
 // slotMapInDoubt reports whether this voter restarted with an accepted slot map that it does not know to be chosen. A power

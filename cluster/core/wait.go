@@ -57,13 +57,17 @@ func causeOfWait(all *shardCopies, own, o *rankedCopy) waitCause {
 		return because(notInSet, "the waiting replica has cluster-replica-no-failover set, or has diverged from its primary")
 	case o.restored:
 		return because(primaryRestored, "its data files were replaced for a restore")
+	case o.evidence == indirect:
+		return because(memberMayReturn, "it may hold newer data, and only other nodes can reach it")
 	case o.prospect == ready:
 		return because(betterSibling, "it is the better candidate")
 	case o.prospect == later:
 		return because(memberLoading, "it may hold newer data, but is loading, stalled, stopping or cut off from the voters")
 	case o.damaged:
 		return because(damagedHoldsMore, "its damaged data files may hold newer data")
-	case o.stopped:
+	case o.exit != nil && !o.exit.Saved:
+		return because(dataTooOld, "it has shut down without saving, and any earlier data files may hold newer data")
+	case o.exit != nil:
 		return because(dataTooOld, "it has shut down and may hold newer data")
 	case o.evidence != unknown:
 		return because(betterSibling, "it holds newer data, but has cluster-replica-no-failover set, has diverged or keeps failing to load")
@@ -85,7 +89,7 @@ func (w *waitNotice) waysOut(all *shardCopies, own, o *rankedCopy) string {
 	}
 	takeover := fmt.Sprintf("CLUSTER FAILOVER TAKEOVER on %s serves that node's copy (%s)", w.name(best.member.ID), best.position)
 	if best == o {
-		return takeover + ", which is the best reachable one"
+		return takeover + " and loses any later writes that unreachable nodes hold"
 	}
 	patient, loss := "Waiting", "any later writes"
 	if o.damaged {
@@ -93,7 +97,7 @@ func (w *waitNotice) waysOut(all *shardCopies, own, o *rankedCopy) string {
 	} else if o.prospect == never {
 		patient = "Bringing that node back"
 	}
-	if o.position.Compare(best.position) > 0 {
+	if o.position.Compare(best.position) > 0 && (o.exit == nil || o.exit.Saved) {
 		loss = fmt.Sprintf("the later writes, up to %s", o.position)
 	}
 	return fmt.Sprintf("%s keeps the data that it holds. %s and loses %s", patient, takeover, loss)
