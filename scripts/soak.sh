@@ -3,6 +3,7 @@
 # tests, which apply the same operator sequences to real Sextant and Redis processes.
 #
 #   scripts/soak.sh [duration] [first seed]     e.g. scripts/soak.sh 2h
+#   scripts/soak.sh system [seeds] [first seed] e.g. scripts/soak.sh system 200 1
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 3
@@ -10,9 +11,12 @@
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with three event loops per server, and the comparisons with Redis and
-# Valkey through the endpoint of a replica. The matrix of background jobs and loads follows, then
+# Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
 # every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file and
 # the install tests run last.
+#
+# The whole-system test runs its scenarios and by default 200 seeds, $SOAK_PARALLEL (default: two per CPU) at a time.
+# With one seed, it leaves out the scenarios.
 #
 # The matrix uses 2 GB of data, and needs about 10 GB each of memory and temporary disk space. "cells" is
 # JOBS/LOADS, where each part is a regular expression; see integration/busy for the names.
@@ -60,6 +64,19 @@ deploy() {
   SEXTANT_SOAK=1 go test ./integration/deploy -count=1 -v -timeout 0 -run "$1"
 }
 
+# Runs $1 seeds of the whole-system test, beginning with seed $2.
+system() {
+  local tests=.
+  [ "$1" != 1 ] || tests=TestSeeds
+  debian_tool strace strace || return
+  [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
+  go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
+}
+
+if [ "${1:-}" = system ]; then
+  system "${2:-200}" "${3:-$(date +%s)000}"
+  exit
+fi
 if [ "${1:-}" = deploy ]; then
   deploy "${2:-.}"
   exit
@@ -103,6 +120,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || st
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
 apps 'sidekiq|celery|rq|django' 3 || status=1
+system 200 "$seed" || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
 deploy . || status=1

@@ -41,7 +41,7 @@ packages() { go list ./... | grep -E "$@"; }
 sequential='/(slot|value|glob|core|sentinel|topology|sim|formation|internal/txn|plan|filter|grisu|libm|jsondoc|hnsw)$'
 external='/(manage|rdb|integration/[a-z]+)$'
 allocator='/store(/arena|/internal/pool)?$'
-clusters='/integration/(cluster|availability|busy)$'
+clusters='/integration/(cluster|availability|system|busy)$'
 # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
 race=(-race -gcflags=./cluster/core=-race=false)
 
@@ -61,7 +61,7 @@ compute_jobs() {
 install_tools() {
   debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
   install_renderers || skip "tests of the Helm chart and the Compose file: helm or docker-compose could not be installed"
-  debian_tool strace strace || skip "slow-disk test and the comparison with Redis Cluster: strace could not be installed"
+  debian_tool strace strace || skip "slow-disk test, whole-system test and the comparison with Redis Cluster: strace could not be installed"
   install_node_apps || skip "application test on the endpoint: HAProxy or BullMQ could not be installed"
   # Ubuntu's package unpacks, but holds no browser.
   if [ -z "${SEXTANT_CHROMIUM:-}" ] && ! { debian_tool chromium chromium && chromium --version >/dev/null; }; then
@@ -89,10 +89,11 @@ else
   set +m
   tests cluster -parallel 4 ./integration/cluster
   tests availability ./integration/availability
+  tests system -parallel 4 ./integration/system
   tests busy -parallel 4 ./integration/busy
   tests external -parallel 4 $(packages "$external" | grep -Ev "$clusters")
   tests race "${race[@]}" -p 3 -parallel 3 $(packages -v "$sequential|$external")
-  SEXTANT_EVENT_LOOPS=3 tests loops -run '^Test(KillNine|WholeClusterKilled)' ./cluster/node ./integration/cluster
+  SEXTANT_EVENT_LOOPS=3 tests loops -run '^TestKillNine' ./cluster/node
   tests portable -tags portable ./resp/server ./resp/dispatch
   # The race detector allocates, so allocations are counted without it.
   tests allocations -run Allocat $(grep -rlE 'AllocsPerRun|Mallocs|allocatedBy' --include='*_test.go' . | xargs -n1 dirname | sort -u)

@@ -34,7 +34,7 @@ type outcome struct {
 func TestAgainstRedis(t *testing.T) {
 	t.Parallel()
 	const lanes = 2
-	requireStrace(t)
+	proc.RequireStrace(t)
 	redis := proc.Redis(t)
 	if later, _ := filepath.Glob(filepath.Join(os.Getenv("SEXTANT_PEERS"), "redis-server=*", "bin", "redis-server")); len(later) > 0 {
 		redis = later[0]

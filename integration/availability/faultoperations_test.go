@@ -18,7 +18,7 @@ func (o *operator) offerFaults(offer func(kind, target string, apply func())) {
 			}
 			target := s.tag + []string{" primary", " replica"}[i]
 			if o.restoreDisks == nil { // one node at a time, because strace slows all of its system calls
-				offer("slow disk", target, func() { o.restoreDisks = o.slowDisks(o.nodeTimeout/10, n) })
+				offer("slow disk", target, func() { o.restoreDisks = proc.SlowDisks(o.nodeTimeout/10, n) })
 			}
 			offer("roll back", target, func() { o.rollBack(n) })
 			offer("clone", target, func() { o.runClone(n) })

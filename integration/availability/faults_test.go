@@ -95,33 +95,6 @@ func (c *cluster) startClone(snapshot string) *proc.Node {
 	return clone
 }
 
-// slowDisks delays every fsync of the nodes until undo is called or they exit. It needs strace.
-func (c *cluster) slowDisks(delay time.Duration, nodes ...*proc.Node) (undo func()) {
-	c.T.Helper()
-	var tracers []*proc.Process
-	for _, n := range nodes {
-		tracer := proc.Prepare(c.T, "strace", "-f", "-o", os.DevNull, "-p", strconv.Itoa(n.PID()), "-e", "trace=fsync,fdatasync",
-			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
-		tracer.Start()
-		tracers = append(tracers, tracer)
-	}
-	for _, tracer := range tracers {
-		c.Await("strace attaches", func() bool { return strings.Contains(tracer.Out.String(), " attached") })
-	}
-	return func() {
-		for _, tracer := range tracers {
-			tracer.Signal(syscall.SIGTERM)
-			c.Await("strace detaches", tracer.HasEnded)
-		}
-	}
-}
-
-func requireStrace(t *testing.T) {
-	if out, err := exec.CommandContext(t.Context(), "strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
-		t.Skipf("cannot run strace: %v %s", err, out)
-	}
-}
-
 // partitionable is proc.Isolated for a test that calls cut. It gives each new node an address of its own,
 // and prepares routing table 7, which discards packets. A blackhole route would make connect fail at once,
 // and Redis would then retry without its source address.

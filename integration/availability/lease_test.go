@@ -14,10 +14,10 @@ import (
 
 func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
 	t.Parallel()
-	requireStrace(t)
+	proc.RequireStrace(t)
 	c, primaries, replicas := sixNodes(t, 2*shortTimeout)
 	c.awaitSettled()
-	undo := c.slowDisks(c.nodeTimeout*3/2, c.Nodes[:5]...) // one fsync outlasts a lease
+	undo := proc.SlowDisks(c.nodeTimeout*3/2, c.Nodes[:5]...) // one fsync outlasts a lease
 	c.Stop(replicas[2])                                    // starts a voter change
 	proc.Throughout(2*c.nodeTimeout, func() {
 		for i, primary := range primaries {

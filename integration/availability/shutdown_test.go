@@ -47,19 +47,6 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	c.requireServing()
 }
 
-func TestStoppingAllNodesTogetherLosesNothing(t *testing.T) {
-	t.Parallel()
-	for name, persistence := range map[string][]string{"rdb": {"--save", "3600 1"}, "aof": {"--appendonly", "yes"}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c, _, _ := sixNodes(t, shortTimeout, persistence...)
-			c.underLoad(func() { c.Stop(c.Nodes...) })
-			c.Start(c.Nodes...)
-			c.requireServing()
-		})
-	}
-}
-
 func TestSafeShutdownRefusesWithoutASuccessor(t *testing.T) {
 	t.Parallel()
 	c, nodes := threeNodes(t)

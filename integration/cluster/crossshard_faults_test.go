@@ -221,7 +221,7 @@ func TestCrossShardUnderFaults(t *testing.T) {
 			port := strconv.Itoa(proc.FreePort(t))
 			s := newSplit(t, 6, "--cluster-consistency", "strict", "--cluster-node-timeout", "1000", "--appendonly", "yes",
 				"--event-loops", loops, "--cluster-endpoint-port", port)
-			s.delay.Store(int64(*linkDelay))
+			s.network.Delay(*linkDelay)
 			var endpoints []string
 			for _, n := range s.Nodes {
 				endpoints = append(endpoints, net.JoinHostPort(n.Host, port))

@@ -3,12 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,128 +13,34 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// split is a grid whose nodes have addresses of their own (127.x.y.1, .2, …) and reach each
-// other, for bus and replication alike, only through gates that can be closed: then bytes stand
-// still and nobody is told, as when a switch dies. The test's own clients always get through.
+// split is a grid that can be partitioned.
 type split struct {
 	*grid
-	hosts []string
-	gates []int        // the client ports that nodes announce
-	delay atomic.Int64 // the longest random delay of a message between nodes, in nanoseconds
-
-	mu   sync.Mutex
-	open *sync.Cond
-	side []int // guarded by mu: nodes of different sides do not hear each other
+	network *proc.Network
+	hosts   []string
 }
 
 func newSplit(t testing.TB, n int, directives ...string) *split {
-	s := &split{grid: newGrid(t, 0, directives...), side: make([]int, n), gates: proc.FreePorts(t, n)}
-	s.open = sync.NewCond(&s.mu)
-	prefix := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(255))
+	s := &split{grid: newGrid(t, 0, directives...), network: proc.NewNetwork(t)}
 	args := []string{"create", "--replicas", "1", "--yes"}
-	for i := range n { // before any gate opens: gates look at them from their own goroutines
-		s.hosts = append(s.hosts, prefix+strconv.Itoa(i+1))
+	for range n {
+		p := s.NewNode("--enable-debug-command", "yes")
+		args = append(args, s.network.Attach(p))
+		s.hosts = append(s.hosts, p.Start().Host)
 	}
-	for i, host := range s.hosts {
-		gate := s.gates[i]
-		p := s.NewNode("--enable-debug-command", "yes", "--cluster-announce-ip", host,
-			"--cluster-announce-port", strconv.Itoa(gate), "--cluster-announce-bus-port", strconv.Itoa(gate+proc.Bus))
-		p.Host = host
-		s.gate(i, gate, p.Port)
-		s.gate(i, gate+proc.Bus, p.Port+proc.Bus)
-		p.Start()
-		args = append(args, host+":"+strconv.Itoa(gate))
-	}
-	t.Cleanup(s.heal)
 	s.Tool(args...)
 	s.AwaitReady()
 	return s
 }
 
-// gate lets connections to a port of node i through, as long as both ends are on one side.
-func (s *split) gate(i, outer, inner int) {
-	l, err := net.Listen("tcp", net.JoinHostPort(s.hosts[i], strconv.Itoa(outer)))
-	require.NoError(s.T, err)
-	s.T.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go s.carry(in, i, inner)
-		}
-	}()
-}
-
-func (s *split) carry(in net.Conn, i, port int) {
-	defer in.Close()
-	from, _, _ := net.SplitHostPort(in.RemoteAddr().String())
-	j := -1
-	for k, h := range s.hosts {
-		if h == from {
-			j = k
-		}
-	}
-	s.await(i, j)
-	d := net.Dialer{}
-	if j >= 0 {
-		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)} // the node must see who calls
-	}
-	out, err := d.Dial("tcp", net.JoinHostPort(s.hosts[i], strconv.Itoa(port)))
-	if err != nil {
-		return
-	}
-	defer out.Close()
-	done := make(chan struct{}, 2)
-	pipe := func(to, from net.Conn) {
-		defer func() { done <- struct{}{} }()
-		b := make([]byte, 32<<10)
-		for {
-			n, err := from.Read(b)
-			if most := s.delay.Load(); most > 0 && j >= 0 {
-				time.Sleep(time.Duration(rand.Int64N(most)))
-			}
-			s.await(i, j)
-			if n > 0 {
-				if _, err := to.Write(b[:n]); err != nil {
-					return
-				}
-			}
-			if err != nil {
-				return
-			}
-		}
-	}
-	go pipe(out, in)
-	go pipe(in, out)
-	<-done
-}
-
-// await waits until i and j hear each other; j < 0 is not a node.
-func (s *split) await(i, j int) {
-	s.mu.Lock()
-	for j >= 0 && s.side[i] != s.side[j] {
-		s.open.Wait()
-	}
-	s.mu.Unlock()
-}
-
 // isolate puts nodes on a side of their own.
 func (s *split) isolate(nodes ...int) {
-	s.mu.Lock()
 	for _, i := range nodes {
-		s.side[i] = 1
+		s.network.Isolate(s.Nodes[i])
 	}
-	s.mu.Unlock()
 }
 
-func (s *split) heal() {
-	s.mu.Lock()
-	clear(s.side)
-	s.mu.Unlock()
-	s.open.Broadcast()
-}
+func (s *split) heal() { s.network.Heal() }
 
 // A primary cut off from the others stops serving within the node timeout; its replica takes
 // over; what the old primary had accepted before may be lost (contract S3), what anyone accepts

@@ -36,7 +36,7 @@ func Prepare(t testing.TB, argv ...string) *Process {
 	p := &Process{t: t, Argv: argv, Out: new(Output)}
 	t.Cleanup(func() {
 		p.Kill()
-		if t.Failed() && p.cmd != nil {
+		if t.Failed() && p.cmd != nil && p.Out.String()+p.errors() != "" {
 			t.Logf("the end of what %v printed:\n%s%s", p.Argv, Tail(p.Out.String(), 40), Tail(p.errors(), 40))
 		}
 	})

@@ -1,0 +1,133 @@
+package system
+
+import (
+	"slices"
+	"time"
+)
+
+// This file says which acknowledged writes docs/consistency.md and docs/transactions.md give up. Any other loss is a failure.
+
+// excuse returns why the i-th key of a write may be missing, or "".
+func (w *world) excuse(q *request, i int) string {
+	if len(q.lanes) > 1 && w.mayTear(q) {
+		return "a shard of the transaction restarted from older data"
+	}
+	for _, shard := range q.lanes[i].shards {
+		for _, c := range w.censuses {
+			if !w.strict && w.unreplicated(c, w.groups[shard], q, q.keys[i]) {
+				return "the primary failed before a replica had the write"
+			}
+			if reason := w.destroyed(c, shard, q, q.keys[i]); reason != "" {
+				return reason
+			}
+		}
+	}
+	if _, longest := w.stalls.between(q.sent, q.done.Add(w.timeout)); !w.strict && q.sent.After(w.began) && longest > w.timeout*3/4 {
+		return "the machine paused the primary"
+	}
+	return ""
+}
+
+// unreplicated reports whether a primary failed with the key, and a running node without it could take over.
+func (w *world) unreplicated(c *census, group []*node, q *request, key string) bool {
+	for _, primary := range group {
+		others := except(group, primary)
+		for _, successor := range others {
+			if !canReplace(c.of[successor], c.of[primary]) || !c.of[primary].mayHaveHeld(q, key) || c.of[successor].kept(key) {
+				continue
+			}
+			// The successor must give way to a better replica that it can reach.
+			if !slices.ContainsFunc(others, func(n *node) bool { return c.of[n].kept(key) && !w.disturbed(n) && !w.wasPartitioned(successor) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (w *world) wasPartitioned(n *node) bool {
+	return slices.ContainsFunc(w.faults, func(f *fault) bool { return f.node == n && f.kind == partitioned })
+}
+
+// destroyed returns a reason if a crash erased the key from memory, and left it on no node that the shard had to consult.
+func (w *world) destroyed(c *census, shard int, q *request, key string) string {
+	group := w.groups[shard]
+	if !slices.ContainsFunc(group, func(n *node) bool { return c.of[n].crashed && c.of[n].mayHaveHeld(q, key) }) {
+		return ""
+	}
+	// A census misses the latest writes, but a primary that keeps running has them, and so has a member of a strict in-sync set.
+	if slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || w.strict && c.complete(group)) }) {
+		return ""
+	}
+	holders := filter(group, func(n *node) bool { return c.of[n].kept(key) })
+	switch {
+	case len(holders) == 0 && !w.durable(c, group, q, key):
+		return "no copy survived"
+	case len(holders) > 0 && all(holders, func(n *node) bool { return !c.of[n].awaited && w.stayedAway(n, c.at) }):
+		return "the surviving copies returned too late"
+	}
+	return ""
+}
+
+// durable reports whether the key had to be in some node's files at a census.
+func (w *world) durable(c *census, group []*node, q *request, key string) bool {
+	slow := slices.ContainsFunc(w.faults, func(f *fault) bool { return f.kind == slowDisk && f.overlap(q.done, q.done.Add(2*time.Second)) > 0 })
+	if w.disk == aofAlways || w.disk == aofEverysec && !slow && w.stalls.elapsed(q.done, c.at) > 2*time.Second {
+		return true
+	}
+	// Neither a handover nor a full sync may take a write off the disks.
+	return w.disk != noFiles && slices.ContainsFunc(w.censuses[:slices.Index(w.censuses, c)], func(earlier *census) bool {
+		return slices.ContainsFunc(group, func(n *node) bool { return earlier.of[n].files != nil && earlier.of[n].kept(key) })
+	})
+}
+
+// stayedAway reports whether the shard can have given up on n after a crash. A candidate waits two node timeouts for a silent node.
+// The test allows n half of one to make itself known.
+func (w *world) stayedAway(n *node, crash time.Time) bool {
+	resumed, firstBack := never, never
+	for _, other := range except(w.groups[n.shard], n) {
+		back := crash
+		for _, f := range w.faults {
+			if f.node == other && f.kind == down && !f.from.After(crash) && f.to.After(crash) {
+				back = f.to
+			}
+		}
+		firstBack = earliest(firstBack, back)
+	}
+	for _, q := range w.traffic.history() {
+		if q.outcome == acknowledged && q.lanes[0] == w.lanes[n.shard] && q.sent.After(crash) {
+			resumed = earliest(resumed, q.done)
+		}
+	}
+	return slices.ContainsFunc(w.faults, func(f *fault) bool {
+		silences := f.node == n && (f.kind == down || f.kind == paused) || f.kind == partitioned && f.node.shard == n.shard
+		stalled, _ := w.stalls.between(firstBack, f.to.Add(w.timeout))
+		return silences && f.from.Before(resumed) && f.to.Sub(firstBack)+stalled > w.timeout*3/2
+	})
+}
+
+func earliest(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// mayTear reports whether a shard of a transaction across slots can have lost committed writes:
+// a node crashed, and no member of the in-sync set is known to have kept running.
+func (w *world) mayTear(q *request) bool {
+	if q.lanes[0] == q.lanes[1] || w.disk == aofAlways {
+		return false
+	}
+	for _, shard := range slices.Concat(q.lanes[0].shards, q.lanes[1].shards) {
+		group := w.groups[shard]
+		for _, c := range w.censuses {
+			crashed := slices.ContainsFunc(group, func(n *node) bool { return c.of[n].crashed })
+			survived := slices.ContainsFunc(group, func(n *node) bool { return !w.disturbed(n) && (c.of[n].serving || c.complete(group)) })
+			if crashed && !survived && q.sent.Before(c.at) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,228 @@
+package system
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// operation is a fault or an operator's action. Other operations run between start and end, so both must accept any state of the cluster.
+type operation struct {
+	weight  int
+	applies func(setup) bool // nil for every setup
+	start   starter
+}
+
+type starter func(*world, *rand.Rand) (end func())
+
+var operations = []operation{
+	{4, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.crash(n) }, down)},
+	{4, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.stop(n) }, down)},
+	{2, nil, onNode(anyRole, crashLoop, down)},
+	{2, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.crash(n); w.startSlowly(n) }, slowLoad)},
+	{3, nil, onNode(anyRole, func(w *world, _ *rand.Rand, n *node) { w.pause(n) }, paused)},
+	{2, nil, onNode(anyRole, func(w *world, r *rand.Rand, n *node) { w.slowDisks(w.timeout/oneOf[time.Duration](r, 5, 20), n) }, slowDisk)},
+	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.breakLink(n) }, brokenLink)},
+	{2, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.syncSlowly(n) }, slowLoad)},
+	{4, nil, onNode(isReplica, func(w *world, _ *rand.Rand, n *node) { w.handOver(n) }, handingOver)},
+	{7, nil, outage},
+	{6, func(s setup) bool { return s.proxied }, partition},
+	{3, func(s setup) bool { return s.disk != noFiles }, save},
+	{4, func(s setup) bool { return s.shards > 1 }, reshard},
+	{2, nil, takeBackup},
+	{3, func(s setup) bool { return s.passwords }, changePassword},
+}
+
+func drawOperation(s setup, r *rand.Rand) *operation {
+	var choices []*operation
+	for _, o := range operations {
+		if o.applies == nil || o.applies(s) {
+			choices = append(choices, slices.Repeat([]*operation{&o}, o.weight)...)
+		}
+	}
+	return oneOf(r, choices...)
+}
+
+func nothing() {}
+
+func anyRole(*node) bool { return true }
+
+func isReplica(n *node) bool {
+	return n.shard >= 0 && proc.Field(proc.Text(n.ask([]string{"INFO", "replication"})[0]), "role") == "slave"
+}
+
+// pick returns a responsive node, or nil. It prefers the first shard, so that faults meet there.
+func (w *world) pick(r *rand.Rand, suits func(*node) bool) *node {
+	for _, n := range shuffled(r, slices.Concat(w.nodes, slices.Repeat(w.groups[0], 3))) {
+		if n.responsive() && suits(n) {
+			return n
+		}
+	}
+	return nil
+}
+
+// onNode makes an operation that gives one node a fault of the given kind.
+func onNode(suits func(*node) bool, begin func(*world, *rand.Rand, *node), kind faultKind) starter {
+	return func(w *world, r *rand.Rand) func() {
+		n := w.pick(r, suits)
+		if n == nil {
+			return nothing
+		}
+		begin(w, r, n)
+		if kind == down {
+			return func() { w.start(n) }
+		}
+		return func() { w.end(n, kind) }
+	}
+}
+
+func crashLoop(w *world, r *rand.Rand, n *node) {
+	for range 1 + r.IntN(3) {
+		w.crash(n)
+		w.start(n)
+		w.wait(oneOf(r, 0.03, 0.2, 0.5))
+	}
+}
+
+// outage takes down the first shard or all nodes, and starts them in any order. One may stay down until the operation ends.
+func outage(w *world, r *rand.Rand) func() {
+	victims := w.nodes
+	if r.IntN(3) == 0 {
+		victims = w.groups[0]
+	}
+	if w.disk == snapshots && r.IntN(2) == 0 {
+		save(w, r)
+	}
+	switch r.IntN(5) {
+	case 0:
+		w.crash(victims...)
+	case 1:
+		w.stop(victims...)
+	case 2:
+		for _, n := range shuffled(r, victims) {
+			[]func(...*node){w.crash, w.stop}[r.IntN(2)](n)
+			w.wait(oneOf(r, 0, 0, 0.3, 1.3))
+		}
+	default:
+		w.cutPower(func(*node) float64 { return r.Float64() }, victims...)
+	}
+	gaps := []float64{0, 0, 0, 0.1, 0.3, 2.5}[:oneOf(r, 1, 5, 6)]
+	for _, n := range shuffled(r, victims)[r.IntN(2):] {
+		w.wait(oneOf(r, gaps...))
+		w.start(n)
+	}
+	return func() { w.start(victims...) }
+}
+
+func partition(w *world, r *rand.Rand) func() {
+	first := w.pick(r, anyRole)
+	if first == nil || slices.ContainsFunc(w.nodes, func(n *node) bool { return w.has(n, partitioned) }) {
+		return nothing
+	}
+	return w.partition(append(shuffled(r, except(w.nodes, first))[:r.IntN(len(w.nodes)/2)], first)...)
+}
+
+// save stands in for save points and automatic rewrites, which a short test does not reach.
+func save(w *world, r *rand.Rand) func() {
+	command := "BGSAVE"
+	if w.disk.hasAOF() {
+		command = "BGREWRITEAOF"
+	}
+	for _, n := range filter(shuffled(r, w.nodes)[len(w.nodes)/3:], (*node).responsive) {
+		w.command(n, command)
+		w.wait(0.05)
+	}
+	return nothing
+}
+
+// reshard starts to move a lane to or from the first shard.
+func reshard(w *world, r *rand.Rand) func() {
+	l := oneOf(r, w.movableLanes()...)
+	source, shard := w.primaryOf(l), 0
+	if source != nil && source.shard == 0 {
+		shard = 1 + r.IntN(w.shards-1)
+	}
+	if target := w.primaryOf(w.lanes[shard]); source != nil && target != nil {
+		l.shards = append(l.shards, shard)
+		affect(w.movableLanes()...)
+		w.log(fmt.Sprint("move ", l.tag, " to ", target))
+		w.command(source, proc.Words("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", l.slot(), l.slot(), "NODE", target.ID)...)
+	}
+	return nothing
+}
+
+type backup struct {
+	tool  *proc.Process
+	dir   string
+	began time.Time
+}
+
+func takeBackup(w *world, r *rand.Rand) func() {
+	if entry := w.pick(r, anyRole); entry != nil {
+		b := &backup{dir: w.newDir("backup"), began: time.Now()}
+		source := fmt.Sprint("--from-replicas=", r.IntN(3) == 0)
+		w.log(fmt.Sprint("backup through ", entry, " ", source))
+		b.tool = proc.Prepare(w.t, w.tool("backup", entry.announced, b.dir, source, "--wait", "10s")...)
+		b.tool.Start()
+		w.backups = append(w.backups, b)
+	}
+	return nothing
+}
+
+// changePassword rotates the password with which the nodes log in to each other.
+func changePassword(w *world, r *rand.Rand) func() {
+	password := fmt.Sprint("p", r.Uint32())
+	steps := [][]string{{"ACL", "SETUSER", "default", ">" + password}, {"CONFIG", "SET", "masterauth", password}, {"CONFIG", "SET", "requirepass", password}}
+	if w.endpoint {
+		// The change is shared. It is safe to give up at any step, for example without a quorum.
+		for entry := w.pick(r, anyRole); entry != nil && len(steps) > 0; steps = steps[1:] {
+			reply := proc.Send(entry.entry, entry.Client, steps[0])[0]
+			w.log(fmt.Sprint("endpoint of ", entry, " ", steps[0], ": ", proc.Text(reply)))
+			if reply.Err() != nil {
+				if len(w.faults) == 0 {
+					w.fail("a healthy cluster refuses a password change")
+				}
+				break
+			}
+		}
+		return nothing
+	}
+	w.log("change the password on each node")
+	for _, step := range steps {
+		for _, n := range filter(w.nodes, (*node).Running) {
+			w.end(n, paused)
+			n.MustRetry(step)
+		}
+	}
+	w.cluster.Directives = append(w.cluster.Directives, "--requirepass", password, "--masterauth", password)
+	return nothing
+}
+
+// upgrade replaces the release with the binary under test, on all nodes at once or one by one. The new guarantees hold only
+// afterwards, so one node is down at a time, and other faults begin as soon as the cluster is healthy again.
+func upgrade(w *world, r *rand.Rand) {
+	affect(w.lanes...)
+	for batch := range slices.Chunk(shuffled(r, w.nodes), oneOf(r, 1, 1, 1, len(w.nodes))) {
+		if o := r.IntN(6); o == 0 {
+			takeBackup(w, r)
+		} else if o == 1 && w.shards > 1 {
+			reshard(w, r)
+		}
+		if len(batch) == 1 && r.IntN(4) == 0 {
+			w.crash(batch...)
+		} else {
+			w.stop(batch...)
+		}
+		w.log(fmt.Sprint("upgrade ", batch))
+		for _, n := range batch {
+			n.Program = proc.Binary()
+		}
+		w.start(batch...)
+		w.judgeService()
+		w.awaitHealth()
+	}
+	w.endRound()
+}
