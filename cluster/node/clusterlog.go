@@ -176,6 +176,8 @@ func logRoleChanges(log *Log, old, now *topology.View) {
 		}
 		name, peer := nodeName(now, a.ID), peerFields(now, a.ID)
 		switch {
+		case a.Role == topology.RolePrimary && a.SlotCount == 0 && a.Health != topology.Online:
+			// A replaced primary is listed as a primary while it is down, as in Redis. It has not been promoted.
 		case a.Role == topology.RolePrimary:
 			slots := slotText(a.Ranges)
 			peer = append(peer, zap.Uint64("epoch", a.Epoch), zap.String("slots", slots))

@@ -31,6 +31,7 @@ func TestClusterLogNamesNodes(t *testing.T) {
 	var out strings.Builder
 	log := NewLog(&out, "", "notice", true)
 	logRoleChanges(log, now, now)
+	logRoleChanges(log, now, &topology.View{Nodes: []topology.Node{{ID: b, Health: topology.Failed}}}) // exited after its handover
 	assert.Empty(t, out.String())
 	logRoleChanges(log, old, now)
 	assert.Contains(t, out.String(), "Node 10.0.0.2:7001 (0b000000) is now a replica of 10.0.0.3:7002 (0c000000)")

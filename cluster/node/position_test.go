@@ -6,10 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// A cluster node knows the replication position of the data it loads, and keeps it until it writes.
+// A cluster node knows the replication position of the data it loads, and continues from it under a newer marker.
 func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 	for _, extra := range [][]string{{"aof-use-rdb-preamble", "yes"}, {"aof-use-rdb-preamble", "no"}, {"cluster-consistency", "strict"}} {
 		t.Run(strings.Join(extra, " "), func(t *testing.T) {
@@ -19,13 +20,18 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			c := s.dial()
 			require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 			eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
-			h, offset := s.repl.Stream.History()
-			want := positionOf(&rdb.Replication{ID: h.ID, Offset: offset})
-
-			for _, rewrite := range []bool{false, true, false} {
+			s.awaitMarker(s)
+			require.Equal(t, "OK", c.do("SET", "k", strings.Repeat("v", aof.AnchorBytes)))
+			restart := func(args ...string) {
+				h, offset, marker := s.repl.Stream.Position()
+				want := positionOf(&rdb.Replication{ID: h.ID, Offset: offset, Marker: string(marker)})
 				s = s.again(args...)
 				require.Equal(t, want, s.boot.Files)
-				require.GreaterOrEqual(t, s.repl.Stream.Offset(), offset)
+				require.Positive(t, s.awaitMarker(s).Marker.Compare(want.Marker.Marker))
+				require.Greater(t, s.repl.Stream.Offset(), offset)
+			}
+			for _, rewrite := range []bool{false, true, false} {
+				restart(args...)
 				if rewrite {
 					s.dial().do("BGREWRITEAOF")
 					eventually(t, func() bool { return s.aof.Info().Rewrites == 1 }, "rewritten")
@@ -33,8 +39,7 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			}
 			for range 2 {
 				require.Equal(t, "OK", s.dial().do("SAVE"))
-				s = s.again(append(args, "appendonly", "no")...)
-				require.Equal(t, want, s.boot.Files)
+				restart(append(args, "appendonly", "no")...)
 			}
 		})
 	}

@@ -26,7 +26,9 @@ func TestAOFPositionAtEveryCut(t *testing.T) {
 		for i := range 25 {
 			set := recordOf("SET", "n", strconv.Itoa(i))
 			var e journal.Effects
-			switch rnd.IntN(5) {
+			switch rnd.IntN(6) {
+			case 4:
+				j.AppendMarker([]byte(recordOf("REPLCONF", "GETACK")), journal.Marker(fmt.Sprintf("m%02d", i)))
 			case 0:
 				j.ForkHistory(fmt.Sprint("id", i), replica)
 			case 1:
@@ -46,8 +48,8 @@ func TestAOFPositionAtEveryCut(t *testing.T) {
 				e.AppendEncoded(0, []byte(set))
 				j.Append(&e)
 			}
-			h, offset := j.History()
-			want = append(want, aof.Position{ID: h.ID, Offset: offset})
+			h, offset, marker := j.Position()
+			want = append(want, aof.Position{ID: h.ID, Offset: offset, Marker: string(marker)})
 			if rnd.IntN(3) == 0 {
 				w.aof.WriteNow()
 			}
@@ -59,17 +61,21 @@ func TestAOFPositionAtEveryCut(t *testing.T) {
 			var at aof.Position
 			writes, at = replay(file[:cut])
 			if writes > 0 {
+				require.GreaterOrEqual(t, at.Marker, want[writes-1].Marker)
 				// A transaction that only replicas receive ends with an EXEC that is not in the file.
 				require.GreaterOrEqual(t, at.Offset, want[writes-1].Offset-int64(len(recordOf("EXEC"))))
 			}
 			if writes < len(want) {
 				require.Less(t, at.Offset, want[writes].Offset)
+				require.LessOrEqual(t, at.Marker, want[writes].Marker)
 			} else {
 				require.LessOrEqual(t, at.Offset, j.Offset())
 				require.Equal(t, want[writes-1].ID, at.ID)
 			}
 		}
 		require.Len(t, want, writes)
+		_, at := replay(append(file, "#REPL:old:9\r\n"...))
+		require.Equal(t, aof.Position{ID: "old", Offset: 9}, at, "appended by an earlier release")
 	}
 }
 

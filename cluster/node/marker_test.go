@@ -1,0 +1,113 @@
+package node
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// awaitMarker waits until s reports the current marker of primary.
+func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
+	s.t.Helper()
+	eventually(s.t, func() bool {
+		m = primary.agent.View().Marker
+		return !m.Marker.IsZero() && s.localReport().Marker == m
+	}, "the primary's marker")
+	return m
+}
+
+func (s *testNode) awaitStored(m bus.ShardMarker) {
+	s.t.Helper()
+	eventually(s.t, func() bool {
+		at := s.peekPosition(s.cfg.Now(), 0)
+		return at != nil && at.Marker == m && !s.localReport().Unsaved
+	}, "the marker in the data files")
+}
+
+func TestMarkerIsReplicatedAndStored(t *testing.T) {
+	for _, args := range [][]string{
+		{"save", "3600 1", "repl-diskless-sync", "no"},
+		{"save", "3600 1", "repl-diskless-load", "swapdb", "dual-channel-replication-enabled", "yes"},
+		{"appendonly", "yes", "appendfsync", "no", "repl-diskless-load", "flush-before-load"},
+		{"appendonly", "yes", "aof-use-rdb-preamble", "no", "cluster-consistency", "strict"},
+	} {
+		t.Run(strings.Join(args, " "), func(t *testing.T) {
+			t.Parallel()
+			all := form(t, 1, args...)
+			primary, replica := all[0], all[1]
+			first := replica.awaitMarker(primary)
+			primary.repl.ChangeID()
+			eventually(t, func() bool { st := replica.repl.Status(); return st.LinkUp && st.ID == primary.repl.Status().ID }, "a full sync")
+			replica.awaitStored(first)
+
+			c := replica.dial()
+			c.send("REPLCONF", "GETACK", "*", rdb.AuxMarker, first.Shard.String()+"-0-99-1")
+			require.Equal(t, strconv.FormatUint(first.Marker.Epoch, 10), c.info("repl_marker_epoch"), "a client cannot set it")
+
+			changes := replica.store.Stats().Changes
+			require.Equal(t, "OK", c.do("CLUSTER", "FAILOVER"))
+			second := primary.awaitMarker(replica)
+			require.Positive(t, second.Marker.Compare(first.Marker))
+			replica.awaitStored(second)
+			require.Equal(t, changes, replica.store.Stats().Changes)
+		})
+	}
+}
+
+func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
+	t.Parallel()
+	all := form(t, 1, "save", "3600 1")
+	replica, c := all[1], all[1].dial()
+	replica.awaitMarker(all[0])
+	require.Equal(t, "OK", all[0].dial().do("SET", "k", "v"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "1000000000"))
+	require.Equal(t, "OK", c.do("CLUSTER", "FAILOVER"))
+	marker := replica.awaitMarker(replica)
+	eventually(t, func() bool { return replica.saver.Info().BgsaveInProgress }, "the save")
+	require.True(t, replica.localReport().Unsaved)
+	require.Equal(t, "Background saving started", c.do("BGSAVE"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
+	replica.saver.Cancel()
+	replica.awaitStored(marker)
+}
+
+func TestOtherServersIgnoreMarkers(t *testing.T) {
+	proc.SkipIfShort(t, "builds the earlier releases")
+	check := func(t *testing.T, program string) {
+		s := serve(t, "cluster-enabled", "yes", "appendonly", "yes")
+		c := s.dial()
+		follower := proc.NewNodeOf(t, program, "--save", "", "--replicaof", "127.0.0.1", strconv.Itoa(s.port)).Start()
+		follower.Await("the link", func() bool { return follower.Info("master_link_status") == "up" })
+		require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+		s.awaitMarker(s)
+		eventually(t, func() bool { return c.do("SET", "k", "v") == "OK" }, "the cluster serves")
+		require.Equal(t, "1", c.do("WAIT", "1", "0"))
+		require.Equal(t, "v", follower.Do("GET", "k"))
+		require.Equal(t, "1", c.info("sync_full"))
+		require.NotContains(t, follower.Out.String(), "CRITICAL")
+		require.Equal(t, "OK", c.do("SAVE"))
+		s.Stop()
+		for _, appendOnly := range []string{"yes", "no"} {
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, os.DirFS(s.dir)))
+			reader := proc.NewNodeOf(t, program, "--appendonly", appendOnly).In(dir).Start()
+			reader.Await("the data", func() bool { return reader.Do("GET", "k") == "v" })
+		}
+	}
+	t.Run("redis", func(t *testing.T) { check(t, proc.Redis(t)) })
+	for _, name := range []string{"redis-server", "valkey-server"} {
+		t.Run(name, func(t *testing.T) {
+			for _, program := range proc.Peers(t, name) {
+				check(t, program)
+			}
+		})
+	}
+	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) { check(t, proc.ReleaseOf(t, version)) })
+}

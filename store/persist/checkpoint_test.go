@@ -1,0 +1,32 @@
+package persist
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestFailedCheckpointIsRetriedWithoutStoppingWrites(t *testing.T) {
+	b := newBench(t)
+	b.settings.SavePoints = DefaultSavePoints()
+	cron := func() int64 { b.saver.Cron(); b.saver.Wait(); return b.saver.Info().Saves }
+	b.fs.Fail("create", syscall.EIO)
+	b.saver.RequestCheckpoint()
+	require.EqualValues(t, 1, cron())
+	require.EqualValues(t, 1, cron())
+	require.True(t, b.saver.CheckpointPending())
+	require.False(t, b.saver.Failed())
+	b.fs.Fail("create", nil)
+	b.pass(retryDelaySeconds * time.Second)
+	require.EqualValues(t, 2, cron())
+	require.False(t, b.saver.CheckpointPending())
+}
+
+func TestEarlierSaveDoesNotCompleteACheckpoint(t *testing.T) {
+	b := newBench(t)
+	b.saver.o.FS = syncHook{b.fs, b.saver.RequestCheckpoint}
+	require.NoError(t, b.saver.Save(t.Context()))
+	require.True(t, b.saver.CheckpointPending())
+}
