@@ -125,6 +125,9 @@ func (s *State) Report(now time.Duration) Report {
 		r.Late = s.delayingWaits(now)
 	}
 	z.reported = r
+	if !z.holding {
+		r.Caught &^= r.Late // or a member that was removed could join again while the same wait is pending
+	}
 	return r
 }
 
