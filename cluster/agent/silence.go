@@ -12,10 +12,10 @@ import (
 // only a hint: no decision about data may depend on it.
 type silences struct {
 	mu    sync.Mutex
-	peers map[bus.NodeID]silence // guarded by mu; the nodes that this one keeps a control connection with
+	peers map[bus.NodeID]peerSilence // guarded by mu; the nodes that this one keeps a control connection with
 }
 
-type silence struct {
+type peerSilence struct {
 	since  core.Mono // the first unanswered ping or the loss of the connection; 0 if there is neither
 	closed bool
 }
@@ -23,7 +23,7 @@ type silence struct {
 func (s *silences) setPeers(peers []core.Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := make(map[bus.NodeID]silence, len(peers))
+	next := make(map[bus.NodeID]peerSilence, len(peers))
 	for _, p := range peers {
 		next[p.ID] = s.peers[p.ID]
 	}
@@ -38,15 +38,15 @@ func (s *silences) expect(id bus.NodeID, now core.Mono, closed bool) {
 		if p.since == 0 {
 			p.since = now
 		}
-		s.peers[id] = silence{p.since, p.closed || closed}
+		s.peers[id] = peerSilence{p.since, p.closed || closed}
 	}
 }
 
 func (s *silences) heard(id bus.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.peers[id] != (silence{}) {
-		s.peers[id] = silence{}
+	if s.peers[id] != (peerSilence{}) {
+		s.peers[id] = peerSilence{}
 	}
 }
 
@@ -60,6 +60,16 @@ func (a *Agent) Silence(id bus.NodeID) (d time.Duration, closed bool) {
 		return 0, false
 	}
 	return time.Duration(a.opt.Clock() - p.since), p.closed
+}
+
+// Ping asks a node for a sign of life before its next regular ping, so that Silence is current. It does not block. Any goroutine.
+func (a *Agent) Ping(id bus.NodeID) {
+	if owed, _ := a.Silence(id); owed == 0 {
+		select {
+		case a.inbox <- core.Input{Kind: core.InPing, From: id}:
+		default:
+		}
+	}
 }
 
 func (a *Agent) send(e *core.Envelope) {

@@ -20,7 +20,11 @@ const minDrainTime = 2 * time.Second
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func (n *Node) newEndpoint() *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
-		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink, Absent: n.absent,
+		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink,
+		Absent: func(id bus.NodeID) bool {
+			n.agent.Ping(id)
+			return n.absent(id)
+		},
 		NodeUser:  func() string { return n.cfg.Now().MasterUser },
 		Databases: int(n.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {

@@ -147,6 +147,7 @@ func (s *sharedState) Send(to bus.NodeID, parts []*bus.SharedPart) {
 	if i, member := v.Find(to); !member || v.Nodes[i].FeatureLevel < bus.FeatureLevel1 {
 		return
 	}
+	s.n.agent.Ping(to) // for Member.Absent
 	frames := make([][]byte, len(parts))
 	for i, part := range parts {
 		frames[i] = links.Encode(part)
