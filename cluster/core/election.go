@@ -133,6 +133,8 @@ func (l *leader) unleasedTooLong(p *peer) bool {
 	switch {
 	case !l.data.synced, !ordered && l.data.report.Offset < c.stat.Offset:
 		grace = l.t()
+	case ordered && c.is(bus.StatLoading) && l.now-p.leasedAt >= l.t():
+		return true // a restart must not cost more than staying dead
 	case c.is(bus.StatPositioned):
 		grace = min(grace, loadGrace)
 	}

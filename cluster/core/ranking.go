@@ -86,7 +86,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	c.prospect = s.prospectOf(p, known, rec)
 	c.damaged, c.servable = data.is(bus.StatDamaged), !data.is(bus.StatDamaged|bus.StatLoading|bus.StatStuck) && !p.leaving()
 	switch {
-	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), data.is(bus.StatDamaged) && known.Stat.Lost == 0 && !async:
+	case data.is(bus.StatLoading) && !s.rules.positionKnown(data), s.rules.protectsDamagedCopy(data) && known.Stat.Lost == 0 && !async:
 		c.position, c.evidence, c.binding = bus.Position{}, unknown, false
 	case s.rules.protectsDamagedCopy(data):
 		if c.position.Offset = known.Stat.Lost; async && primary && last.known {
