@@ -15,7 +15,9 @@ type ablation struct {
 	tune   func(*Params)
 	shape  func(*Plan)
 	after  func(*Plan)             // adds faults to the drawn ones
-	within int                     // seeds, from 1
+	within int                     // seeds
+	from   uint64                  // a seed that has shown the violation, where the search starts
+	legacy bool                    // the rule belongs to the election of release 0.3.0
 	stuck  bool                    // only convergence can show it
 	run    func(Plan, bool) Result // nil: the cluster has formed before
 	seenAs string                  // the violation; "": any
@@ -23,16 +25,18 @@ type ablation struct {
 
 var ablations = map[string]ablation{
 	"static-voters": {rule: core.AblateStaticVoters, kinds: []faultKind{faultCrash}, within: 30, shape: operated, run: RunOperations, seenAs: "unavailable"},
-	"stale-wins":    {rule: core.AblateStaleWins, kinds: []faultKind{faultCrash}, within: 30, shape: operated, run: RunOperations, seenAs: "stale copy won"},
-	"no-lives":      {rule: core.AblateNoLives, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
+	"stale-wins": {rule: core.AblateStaleWins, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, shape: script(othersRestart,
+		// The replica n3 misses writes, and returns before its primary.
+		step{0, faultCrash, 3, 0, 150, 0}, step{100, faultCrash, 0, 0, 500, 0})},
+	"no-lives": {rule: core.AblateNoLives, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
 	"recall-alone": {rule: core.AblateRecallAlone, within: 300, shape: twoNodes, after: withLoneTwin,
 		tune:  func(p *Params) { p.Redial = max(p.Redial, 8*(p.LatMax+p.Jitter)) }, // else neither of the two gets a word in
 		kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump, faultFailover, faultCrash, faultPause, faultCut, faultCutBoth, faultIsolate, faultLinkReset}},
 	"any-replica":    {rule: core.AblateAnyReplica, kinds: []faultKind{faultCrashEmpty, faultCrashStale, faultPause, faultIsolate, faultReplicate}, within: 300},
 	"no-incarnation": {rule: core.AblateNoIncarnation, kinds: []faultKind{faultCrashEmpty, faultCrashStale}, within: 300},
-	"any-offset":     {rule: core.AblateAnyOffset, kinds: []faultKind{faultReplStall, faultCrashEmpty, faultPause}, within: 300, tune: calmNet, shape: func(pl *Plan) { pl.Primaries, pl.Replicas = 3, 2 }},
-	"first-record":   {rule: core.AblateFirstRecord, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultPause, faultReplicate, faultCrashEmpty, faultFailover}, within: 300, shape: oneShard},
-	"no-fence": {rule: core.AblateNoFence, kinds: []faultKind{faultFailover}, within: 150, tune: calmNet, shape: script(nil,
+	"any-offset":     {rule: core.AblateAnyOffset, legacy: true, kinds: []faultKind{faultReplStall, faultCrashEmpty, faultPause}, within: 300, tune: calmNet, shape: func(pl *Plan) { pl.Primaries, pl.Replicas = 3, 2 }},
+	"first-record":   {rule: core.AblateFirstRecord, from: 190, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultPause, faultReplicate, faultCrashEmpty, faultFailover}, within: 300, shape: oneShard},
+	"no-fence": {rule: core.AblateNoFence, from: 60, kinds: []faultKind{faultFailover}, within: 150, tune: calmNet, shape: script(nil,
 		// The heir n3 does not reach the voters while n0, which has given its lease back, is started anew. Later it does, and
 		// n0 does not any more.
 		step{0, faultCutBoth, 3, 1, 150, 0}, step{0, faultCutBoth, 3, 2, 150, 0}, step{0, faultFailover, 3, 0, 1, 0},
@@ -61,12 +65,14 @@ var ablations = map[string]ablation{
 		step{300, faultCutBoth, 4, 1, 900, 0}, step{300, faultCutBoth, 4, 2, 900, 0}, step{300, faultCutBoth, 4, 3, 900, 0},
 		step{300, faultCutBoth, 4, 5, 900, 0}, step{300, faultCutBoth, 0, 2, 900, 0}, step{300, faultCutBoth, 0, 5, 900, 0},
 		step{300, faultCutBoth, 0, 1, 35, 0}, step{305, faultVoters, 1, 0, 5, 0b100110})},
-	"no-cluster-id":  {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
-	"no-ban":         {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
-	"found-anew":     {rule: core.AblateFoundAnew, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
-	"shrink-early":   {rule: core.AblateShrinkEarly, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
-	"expand-behind":  {rule: core.AblateExpandBehind, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
-	"cold-silence":   {rule: core.AblateColdSilence, kinds: []faultKind{faultReplStall, faultCrash, faultPause, faultIsolate}, within: 300, tune: strictly},
+	"no-cluster-id": {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
+	"no-ban":        {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
+	"found-anew":    {rule: core.AblateFoundAnew, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
+	"shrink-early":  {rule: core.AblateShrinkEarly, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
+	"expand-behind": {rule: core.AblateExpandBehind, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
+	"cold-silence": {rule: core.AblateColdSilence, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, tune: strictly, shape: script(othersRestart,
+		// The primary n0 loses its data, and its replica n3 returns last.
+		step{100, faultCrash, 3, 0, 590, 0}, step{100, faultCrashEmpty, 0, 0, 10, 0})},
 	"keep-discarded": {rule: core.AblateKeepDiscarded, kinds: []faultKind{faultCrash, faultPause, faultIsolate, faultFailover, faultForce}, within: 300, tune: strictly},
 	"no-slot-fence":  {rule: core.AblateNoSlotFence, kinds: []faultKind{faultClog, faultSlowFsync}, within: 100, seenAs: "told write lost", tune: func(p *Params) { strictly(p); migrating(p) }},
 	"no-slot-ballot": {rule: core.AblateNoSlotBallot, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
@@ -84,6 +90,9 @@ type step struct {
 // leaseHolderCutOff: the primary n0 is cut off from its replica n3, which asks the voters again
 // and again, and at 1.6 T from everyone, so that its lease runs on for about T.
 var leaseHolderCutOff = []step{{0, faultCutBoth, 0, 3, 700, 0}, {160, faultIsolate, 0, 1, 300, 0}}
+
+// othersRestart restarts the nodes outside the first shard at T, so that no voter remembers its floor.
+var othersRestart = []step{{100, faultCrash, 1, 0, 10, 0}, {100, faultCrash, 2, 0, 10, 0}, {100, faultCrash, 4, 0, 10, 0}, {100, faultCrash, 5, 0, 10, 0}}
 
 // script replaces the drawn faults; only who and when else is left to the seed.
 func script(first []step, more ...step) func(*Plan) {
@@ -147,6 +156,9 @@ func planFor(a ablation, seed uint64, off bool) Plan {
 		if a.tune != nil {
 			a.tune(p)
 		}
+		if a.legacy {
+			p.Omit = core.RuleFeatures2
+		}
 		if off {
 			p.Ablate = a.rule
 		}
@@ -177,7 +189,7 @@ func TestAblationsBite(t *testing.T) {
 			if run == nil {
 				run = func(pl Plan, _ bool) Result { return Run(pl) }
 			}
-			for seed := uint64(1); seed <= uint64(a.within); seed++ {
+			for seed := max(a.from, 1); seed <= a.from+uint64(a.within); seed++ {
 				r := run(planFor(a, seed, true), false)
 				if r.Violation == nil || a.seenAs != "" && r.Violation.Name != a.seenAs || !a.stuck && (r.Violation.Name == "not converged" || r.Violation.Name == "not formed") {
 					continue // stuck, perhaps for want of the rule: not what the rule is for

@@ -25,6 +25,8 @@ func (w *World) replicasOf(p *proc) []*proc {
 
 // redisWouldServe is Redis Cluster's rule for the nodes that satisfy in: a majority of the primaries
 // is among them, and every other shard has a replica among them that is in sync or was recently.
+// Two cases differ by design. A primary that has lost data waits for the copies that may hold it, and a single shard,
+// which Redis cannot fail over, needs a quorum of its nodes.
 func (w *World) redisWouldServe(in func(*proc) bool) bool {
 	promotable := func(q *proc) bool {
 		rec := w.check.newest[q.insp.Shard]
@@ -36,38 +38,35 @@ func (w *World) redisWouldServe(in func(*proc) bool) bool {
 		if p == nil || !in(p) && !slices.ContainsFunc(w.replicasOf(p), promotable) {
 			return false
 		}
+		if in(p) && !w.provablyComplete(p.insp.Shard, in) {
+			return false
+		}
 		up += b2i(in(p))
+	}
+	if len(all) == 1 {
+		return w.hasQuorum(in)
 	}
 	return 2*up > len(all)
 }
 
-// connectedPartWouldServe reports whether redisWouldServe holds for some running nodes that all reach each other.
-func (w *World) connectedPartWouldServe() bool {
-	up := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up || p.clone })
-	var search func(part []*proc) bool
-	search = func(part []*proc) bool {
-		if !w.redisWouldServe(func(p *proc) bool { return slices.Contains(part, p) }) {
-			return false
-		}
-		for i, x := range part {
-			for k, y := range part {
-				if !w.net.passes(x, y) {
-					return search(slices.Delete(slices.Clone(part), i, i+1)) || search(slices.Delete(slices.Clone(part), k, k+1))
-				}
-			}
-		}
-		return true
+// servingPart returns running nodes that all reach each other and for which redisWouldServe holds, or nil.
+func (w *World) servingPart(part []*proc) func(*proc) bool {
+	in := func(p *proc) bool { return p.up && !p.clone && slices.Contains(part, p) }
+	if !w.redisWouldServe(in) {
+		return nil
 	}
-	return search(up)
-}
-
-// removalInDoubt reports whether a strict primary's proposal to remove a member may have been chosen, as far as that
-// member can tell across a partition.
-func (w *World) removalInDoubt() bool {
-	return w.p.Strict && w.partitioned > w.now && slices.ContainsFunc(w.check.shards, func(shard bus.ShardID) bool {
-		top := w.check.newest[shard]
-		return slices.ContainsFunc(w.check.raised[shard], func(r bus.Rec) bool { return r.Epoch == top.Epoch && len(r.ISR) < len(top.ISR) })
-	})
+	for i, x := range part {
+		for k, y := range part {
+			if !in(x) || !in(y) || w.net.passes(x, y) {
+				continue
+			}
+			if smaller := w.servingPart(slices.Delete(slices.Clone(part), i, i+1)); smaller != nil {
+				return smaller
+			}
+			return w.servingPart(slices.Delete(slices.Clone(part), k, k+1))
+		}
+	}
+	return in
 }
 
 // lapsed reports whether p leads but its lease has run out.
@@ -82,14 +81,21 @@ func (w *World) slotsServed() (n int) {
 	return n
 }
 
+// loneProbation is how long a process in a new boot waits if no other node can confirm that it is no clone.
+const loneProbation = 8 * core.Second
+
 // requireAvailable runs until the last operation has taken effect. Where Redis Cluster would
 // serve all slots, they must be served within limit, and a primary that was serving must not lose
 // its lease. It reports whether all slots are served.
 func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
-	expected := w.connectedPartWouldServe()
+	part := w.servingPart(w.procs)
+	expected := part != nil
 	// A process that has just started in another boot may be a clone, so it grants no lease for about T.
 	voting := w.redisWouldServe(func(p *proc) bool { return p.up && !p.clone && (!p.hostDied || w.now-p.started > w.p.T) })
 	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !expected || !voting || !wasServed || !p.serves() })
+	if up := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up }); len(up) == 1 && up[0].hostDied {
+		limit += loneProbation
+	}
 	renewed := w.now + w.p.T // a lease that outlasts this was granted after the operation
 	served := w.until(limit, func() bool {
 		if i := slices.IndexFunc(steady, (*proc).lapsed); i >= 0 {
@@ -99,27 +105,42 @@ func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
 			return p.serves() && p.clk.when(w.now, p.lease) <= renewed
 		})
 	})
-	if expected && !served && !w.removalInDoubt() {
+	// A strict primary outside the part may have removed a member since, and acknowledged writes without it.
+	incomplete := func(shard bus.ShardID) bool { return w.p.Strict && !w.provablyComplete(shard, part) }
+	if expected && !served && !slices.ContainsFunc(w.check.shards, incomplete) {
 		w.violated("unavailable", "%d slots served after %d ms where Redis Cluster serves all\n%s", w.slotsServed(), limit/ms, w.dump())
 	}
 	return served
 }
 
-// freshest checks that p, which has just been elected after base, will not overwrite newer data of
-// the shard: neither that of a reachable node nor, unless p was in sync until shortly before, that
-// of the last primary.
-func (c *checker) freshest(p *proc, base *bus.Rec) {
-	w := c.w
-	for _, q := range w.replicasOf(p) {
-		if q.clone || q.data.shard != base.Shard {
-			continue
+func (w *World) newestVoters() voterSet {
+	return w.check.sets[verKey{w.check.first, w.check.topSet[w.check.first]}]
+}
+
+// hasQuorum reports whether the nodes that satisfy in form a quorum of the newest voter set, and of the set that each of them knows.
+func (w *World) hasQuorum(in func(*proc) bool) bool {
+	votes := func(id bus.NodeID) bool { return in(w.byID(id)) }
+	return w.newestVoters().quorum(votes) && !slices.ContainsFunc(w.procs, func(p *proc) bool { return in(p) && !p.voterSet().quorum(votes) })
+}
+
+// provablyComplete reports whether the nodes that satisfy in include those that an election must hear, by every record that may be chosen.
+func (w *World) provablyComplete(shard bus.ShardID, in func(*proc) bool) bool {
+	absent := func(id bus.NodeID) bool { return !in(w.byID(id)) }
+	nodes := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return p.clone || p.insp.Shard != shard })
+	whole := func(p *proc) bool { return in(p) && firstOwed(p.data.lacks(w.check.last[shard])) == nil }
+	if w.p.Strict && !slices.ContainsFunc(nodes, whole) { // the voters' floor may prove the loss
+		return !slices.ContainsFunc(nodes, func(p *proc) bool { return !in(p) })
+	}
+	for _, rec := range w.check.bases(shard, 1<<63) {
+		mayHold := func(id bus.NodeID) bool { g := w.check.regs[id][shard]; return absent(id) || !rec.Newer(&g.Rec) }
+		if top := w.check.newest[shard]; rec.Newer(&top) && !w.newestVoters().quorum(mayHold) {
+			continue // the voters' answers prove that it was not chosen
 		}
-		ahead := q.data.offset > p.data.offset && (p.data.offset == 0 || q.data.replid == p.data.replid) && !slices.Equal(q.data.kv, p.data.kv)
-		foreign := !p.data.empty() && !q.data.empty() && p.data.shard != base.Shard
-		reachable := q.up && w.now-max(q.started, q.grew, q.data.loaded, w.partitioned) > w.p.T/5
-		outlived := w.p.MaxDataAge > 0 && q.servedAt-max(p.fedAt, p.servedAt) > w.p.MaxDataAge+2*w.p.T
-		if (ahead || foreign) && (reachable || q.id == base.Primary.ID && (p.syncedLife != p.life || outlived) && w.now-w.partitioned > w.p.T/5) {
-			w.violated("stale copy won", "%s wins at offset %d; %s holds the shard's data up to %d", p, p.data.offset, q, q.data.offset)
+		intact := slices.ContainsFunc(w.procs, func(p *proc) bool { return in(p) && w.check.intact(p, &rec) })
+		member := w.p.Strict && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool { return absent(x.ID) })
+		if !intact && (member || absent(rec.Primary.ID) || slices.ContainsFunc(rec.Keepers, absent)) {
+			return false
 		}
 	}
+	return true
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -31,17 +32,16 @@ type checker struct {
 	forgotten map[bus.NodeID]core.Mono
 	metAt     core.Mono
 
-	served  map[bus.ShardID]served // last executed command of a shard
-	slotBy  []slotServed           // by key
-	floor   []uint64               // by key: a write that cannot be lost any more
-	ackedBy []uint64               // by key: newest acknowledged write
-	sure    []uint64               // by key: newest write that an answer of strict mode has told
-	moves   []int                  // by key: how often it has gone to another shard
-	taken   bool                   // a TAKEOVER was ordered: it may lose data
-	era     uint64                 // the newest: what is done in others is void
+	served map[bus.ShardID]served // last executed command of a shard
+	slotBy []slotServed           // by key
+	last   map[bus.ShardID]*write // the newest write of each shard that owns slots
+	sure   []uint64               // by key: newest write that an answer of strict mode has told
+	moves  []int                  // by key: how often it has gone to another shard
+	taken  bool                   // a TAKEOVER was ordered: it may lose data
+	era    uint64                 // the newest: what is done in others is void
 
-	handoffs  map[int]handoff           // by key
-	excusedAt map[bus.ShardID]core.Mono // when a shard was last allowed to lose data
+	handoffs map[int]handoff           // by key
+	lostAt   map[bus.ShardID]core.Mono // when a shard last gave up a committed write
 
 	rounds map[round]*ballotBox // votes that candidates have been given
 
@@ -91,9 +91,9 @@ func (c *checker) init(w *World) {
 		regs: map[bus.NodeID]map[bus.ShardID]bus.Register{}, installed: map[bus.NodeID]uint64{}, lives: map[bus.Member]dataLife{},
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
-	c.floor, c.ackedBy, c.sure = make([]uint64, w.p.Keys), make([]uint64, w.p.Keys), make([]uint64, w.p.Keys)
+	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
 	c.moves = make([]int, w.p.Keys)
-	c.handoffs, c.excusedAt = map[int]handoff{}, map[bus.ShardID]core.Mono{}
+	c.handoffs, c.lostAt = map[int]handoff{}, map[bus.ShardID]core.Mono{}
 }
 
 // stepped looks at one step before anything of it is performed.
@@ -123,6 +123,7 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 		c.voterStep(p, &old, e, changed)
 	}
 	if in.Kind == core.InMsg {
+		c.received(p, in)
 		if v, ok := in.Msg.Body.(*bus.VoteAck); ok && in.Msg.VoterVer == old.VoterVer {
 			if box := c.rounds[round{p.i, p.life, v.Epoch}]; box != nil && !w.idIn(box.from, in.From) {
 				box.from, box.recs = append(box.from, in.From), append(box.recs, v.Rec)
@@ -134,8 +135,10 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 			c.rounds[round{p.i, p.life, ev.Epoch}] = &ballotBox{silence: ev.Reason == bus.VoteSilence}
 		}
 	}
+	c.events(p, e)
 	for i := range e.Send {
 		if b, ok := e.Send[i].Msg.Body.(*bus.Accept); ok {
+			c.judge(p, &b.Rec)
 			c.proposed(&b.Rec)
 			c.based(p, &b.Rec, old.Regs)
 		}
@@ -153,7 +156,6 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 			}
 		}
 	}
-	c.events(p, e)
 }
 
 func selfEpoch(v string) (e uint64) {
@@ -170,6 +172,8 @@ func (c *checker) events(p *proc, e *core.Effects) {
 			w.log("%s %s node=%s epoch=%d %s", p, ev.Kind, w.name(ev.Node), ev.Epoch, ev.Text)
 		}
 		switch ev.Kind {
+		case core.EvElectionStarted:
+			p.round = candidacy{epoch: ev.Epoch, reason: ev.Reason}
 		case core.EvElectionWon:
 			w.counts.Elections++
 			if !c.light {
@@ -258,7 +262,6 @@ func (c *checker) proposed(r *bus.Rec) {
 		}
 	}
 	c.raised[r.Shard] = append(c.raised[r.Shard], *r)
-	c.lower(r)
 }
 
 // based: R4 and R5, a winner builds on the highest record that its voters hold, unless too few
@@ -300,25 +303,12 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 			want[x] = true
 		}
 	}
-	ok := len(want) == len(r.ISR)
+	ok := len(want) == len(r.ISR) || !p.electsAsLegacy() // at level 2 the set keeps only the members that have reported
 	for _, x := range r.ISR {
 		ok = ok && want[x]
 	}
 	if !ok {
 		c.w.violated("not based on the highest record", "%s proposes %s of shard %s with %v; its voters hold %s with %v", p, at(r), r.Shard.Short(), c.members(r), at(&top), c.members(&top))
-	}
-}
-
-// lower takes back what is guaranteed when nodes that hold less may lead.
-func (c *checker) lower(r *bus.Rec) {
-	for _, x := range r.ISR {
-		if q := c.holder(x); q != nil {
-			for k := range c.floor {
-				if c.owner[k] == r.Shard && q.data.kv[k] < c.floor[k] {
-					c.floor[k] = q.data.kv[k]
-				}
-			}
-		}
 	}
 }
 
@@ -331,28 +321,10 @@ func (c *checker) holder(x bus.Member) *proc {
 	return q
 }
 
-// mayLead are the members of every record that is decided or may be.
-func (c *checker) mayLead(shard bus.ShardID, below uint64) (out []bus.Member) {
-	add := func(r *bus.Rec) {
-		if r.Epoch >= below {
-			return
-		}
-		for _, x := range r.ISR {
-			known := false
-			for _, y := range out {
-				known = known || x == y
-			}
-			if !known {
-				out = append(out, x)
-			}
-		}
-	}
-	top := c.newest[shard]
-	add(&top)
-	for i := range c.raised[shard] {
-		add(&c.raised[shard][i])
-	}
-	return out
+// bases returns the records below an epoch that are decided or may be.
+func (c *checker) bases(shard bus.ShardID, below uint64) []bus.Rec {
+	all := append(slices.Clone(c.raised[shard]), c.newest[shard])
+	return slices.DeleteFunc(all, func(r bus.Rec) bool { return r.IsZero() || r.Epoch >= below })
 }
 
 // saved looks at records that are durable now: decided values, whoever has learned them.
@@ -444,10 +416,6 @@ func (c *checker) record(p *proc, r *bus.Rec) {
 			}
 		}
 		c.raised[r.Shard] = kept
-		if r.Forced && !top.Forced {
-			c.excuse(r.Shard)
-		}
-		c.lower(r)
 	}
 }
 
@@ -468,16 +436,6 @@ func sameRec(a, b *bus.Rec) bool {
 		}
 	}
 	return true
-}
-
-// excuse forgets what was guaranteed in a shard: an operator's override or a cold start.
-func (c *checker) excuse(shard bus.ShardID) {
-	c.excusedAt[shard] = c.w.now
-	for k := range c.floor {
-		if c.owner[k] == shard {
-			c.floor[k], c.sure[k] = 0, 0
-		}
-	}
 }
 
 // voters: one set a version.
@@ -514,7 +472,10 @@ func (c *checker) begin(era uint64) {
 	clear(c.regs)
 	clear(c.served)
 	clear(c.slotBy)
-	clear(c.floor)
+	clear(c.last)
+	for _, p := range c.w.procs {
+		p.keepsFor = 0
+	}
 	clear(c.sure)
 }
 
@@ -539,6 +500,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 	for i := range v.Spans {
 		c.shards = append(c.shards, v.Spans[i].Shard)
 	}
+	maps.DeleteFunc(c.last, func(s bus.ShardID, _ *write) bool { return !slices.Contains(c.shards, s) })
 	for key := range c.owner {
 		s := c.w.slotOf(key)
 		var to bus.ShardID
@@ -556,14 +518,14 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 }
 
 func (c *checker) movedKey(key int) {
-	c.floor[key], c.sure[key] = 0, 0
+	c.sure[key] = 0
 	c.moves[key]++
 }
 
 // told: an answer of strict mode has left, to a call that was executed under a version of the voter set. What it says is true for good (3.8, I3), unless the key has moved since it was given.
 func (c *checker) told(p *proc, shard bus.ShardID, voters uint64, key int, val uint64, moves int) {
 	top := c.newest[shard]
-	lost := top.Forced && top.Primary.ID != p.id || c.void(voters) // the operator has given up what p still tells
+	lost := c.taken && top.Forced && top.Primary.ID != p.id || c.void(voters) // the operator has given up what p still tells
 	if c.owner[key] == shard && !p.foreign() && !lost && c.moves[key] == moves {
 		c.sure[key] = max(c.sure[key], val)
 	}
@@ -656,41 +618,6 @@ func (c *checker) remembered(p *proc) {
 	}
 }
 
-// applied: a replica holds more. What every node that may lead next holds cannot be lost.
-func (c *checker) applied(l *feed) {
-	if c.light {
-		return
-	}
-	l.x.grew = c.w.now
-	y := l.y
-	if !y.up || y.insp.VoterVer == 0 || c.void(y.insp.VoterVer) || !y.insp.Leading || !y.isPrimary() {
-		return
-	}
-	s := &y.data
-	low := s.offset
-	others := false
-	for _, x := range c.mayLead(y.insp.Shard, 1<<63) {
-		q := c.holder(x)
-		if q == nil || q == y {
-			continue
-		}
-		if !q.data.synced || q.data.replid != s.replid {
-			return
-		}
-		others = true
-		low = min(low, q.data.offset)
-	}
-	if !others {
-		return
-	}
-	for s.guard = max(s.guard, s.base); s.guard < low; s.guard++ {
-		o := s.log[s.guard-s.base]
-		if o.key >= 0 && o.key < len(c.owner) && c.owner[o.key] == y.insp.Shard {
-			c.floor[o.key] = o.val
-		}
-	}
-}
-
 // executing: a data path is about to run a command.
 func (c *checker) executing(p *proc, key int, asking bool) {
 	w, v := c.w, p.view
@@ -719,16 +646,12 @@ func (c *checker) executing(p *proc, key int, asking bool) {
 	if p.data.kv[key] < c.sure[key] && c.owner[key] == v.Shard { // 4, 10
 		w.violated("told write lost", "%s serves key %d from write %d; clients know of write %d", p, key, p.data.kv[key], c.sure[key])
 	}
-	if p.data.kv[key] < c.floor[key] && c.owner[key] == v.Shard { // 20
-		w.violated("write lost", "%s serves key %d from write %d; write %d was on every node that could lead shard %s", p, key, p.data.kv[key], c.floor[key], v.Shard.Short())
-	}
+	c.serving(p)
 }
-
-func (c *checker) acked(p *proc, key int, val uint64) { c.ackedBy[key] = max(c.ackedBy[key], val) }
 
 // calm: nothing has gone wrong at p for d.
 func (c *checker) calm(p *proc, d core.Mono) bool {
-	return p.running() && c.w.now-p.touched > d && p.slow <= c.w.now && p.disk.slow <= c.w.now && p.busy <= c.w.now
+	return p.running() && c.w.now-max(p.touched, p.data.loaded) > d && p.slow <= c.w.now && p.disk.slow <= c.w.now && p.busy <= c.w.now
 }
 
 func (c *checker) calmVoters(p *proc, d core.Mono) bool {
@@ -753,96 +676,25 @@ func (c *checker) won(p *proc, ev core.Event) {
 	}
 	me := bus.NewMember(p.insp.Self, p.insp.Inc)
 	if !rec.Forced && why != bus.VoteNewShard { // R4
-		in := false
-		for _, x := range c.mayLead(rec.Shard, rec.Epoch) {
-			in = in || x == me
-		}
-		if !in {
+		if !slices.ContainsFunc(c.bases(rec.Shard, rec.Epoch), func(r bus.Rec) bool { return r.Has(me) }) {
 			w.violated("winner was not in the set", "%s inc %d wins epoch %d of shard %s (%s); the set of %s was %v", p, me.Inc, rec.Epoch, rec.Shard.Short(), why, at(&base), c.members(&base))
 		}
 	}
-	if w.operated && !w.p.Strict {
-		c.freshest(p, &base)
+	c.judge(p, &rec) // a lone voter sends no proposal
+	old, calm := c.holder(base.Primary), 3*w.p.T
+	switch {
+	case why == bus.VoteTakeover:
+		c.giveUp(rec.Shard, &p.data)
+		for _, q := range w.replicasOf(p) {
+			q.keepsFor = 0
+		}
+	case old == nil || old == p:
+	case why == bus.VoteHandover && !p.electsAsLegacy():
+		old.keepsFor = rec.Epoch
+	case why == bus.VoteSilence && w.p.quiet() && old.serves() && c.calm(old, calm) && c.calmVoters(p, calm) && c.calm(p, calm): // 19
+		w.violated("needless election", "%s wins epoch %d of shard %s while %s serves undisturbed", p, rec.Epoch, rec.Shard.Short(), old)
 	}
-	old := c.holder(base.Primary)
-	calm := 3 * w.p.T
-	switch why {
-	case bus.VoteSilence:
-		if w.p.quiet() && old != nil && old != p && old.serves() && c.calm(old, calm) && c.calmVoters(p, calm) && c.calm(p, calm) { // 19
-			w.violated("needless election", "%s wins epoch %d of shard %s while %s serves undisturbed", p, rec.Epoch, rec.Shard.Short(), old)
-		}
-		if !w.p.quiet() || !c.calmVoters(p, calm) {
-			break
-		}
-		for _, x := range base.ISR { // H4
-			q := c.holder(x)
-			if q == nil || q == p || q == old || !c.calm(q, calm) || q.data.replid != p.data.replid || w.now-q.grew < w.p.T || q.insp.Shard != rec.Shard {
-				continue
-			}
-			if q.data.offset > p.data.offset {
-				w.violated("worse sibling won", "%s wins shard %s at offset %d, %s has had offset %d for %d ms", p, rec.Shard.Short(), p.data.offset, q, q.data.offset, (w.now-q.grew)/ms)
-			}
-		}
-	case bus.VoteHandover:
-		if old != nil && old != p && old.up {
-			for k := range c.floor {
-				if c.owner[k] == rec.Shard && old.data.kv[k] > p.data.kv[k] && c.ackedBy[k] > p.data.kv[k] {
-					w.violated("handover lost a write", "%s lacks write %d of key %d that %s acknowledged", p, old.data.kv[k], k, old)
-				}
-			}
-		}
-	case bus.VoteCold:
-		if !rec.Forced {
-			break // a member by the record that counts
-		}
-		for _, x := range base.ISR {
-			if c.outOfMind(p, x.ID) {
-				continue
-			}
-			if q := c.holder(x); w.p.Strict && q != nil && q != p && !c.mayBeOut(&rec, x) {
-				w.violated("cold start over a member", "%s leads shard %s; %s of the set of %s has all that clients were told", p, rec.Shard.Short(), q, at(&base))
-			} else if q != nil && q != p && c.calm(q, w.p.ColdGrace+3*w.p.T) && w.p.quiet() && q.insp.Shard == rec.Shard && q.data.offset >= p.data.offset {
-				w.violated("cold start over a living member", "%s leads shard %s; %s of the set of %s is here", p, rec.Shard.Short(), q, at(&base))
-			}
-		}
-	}
-	if rec.Forced && !base.Forced || why == bus.VoteCold || why == bus.VoteTakeover {
-		c.excuse(rec.Shard)
-	}
-	for k := range c.floor {
-		if c.owner[k] != rec.Shard {
-			continue
-		}
-		if p.data.kv[k] < c.floor[k] {
-			w.violated("write lost", "%s wins shard %s (%s) with write %d of key %d; write %d was on every node that could lead", p, rec.Shard.Short(), why, p.data.kv[k], k, c.floor[k])
-		}
-		if c.ackedBy[k] > p.data.kv[k] {
-			w.counts.LostWrites++
-			c.ackedBy[k] = p.data.kv[k]
-		}
-	}
-}
-
-// outOfMind: an operator has had a node forgotten, by p or by a voter that it may have asked.
-func (c *checker) outOfMind(p *proc, id bus.NodeID) bool {
-	for _, v := range append(p.insp.Voters[:len(p.insp.Voters):len(p.insp.Voters)], p.id) {
-		if q := c.w.byID(v); q != nil && q.m != nil && q.m.View() != nil {
-			if _, known := q.m.View().Find(id); !known {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// mayBeOut: x is no member by a record before r that may have been decided without anybody's knowing of it.
-func (c *checker) mayBeOut(r *bus.Rec, x bus.Member) bool {
-	for i := range c.raised[r.Shard] {
-		if o := &c.raised[r.Shard][i]; o.Epoch < r.Epoch && !o.Has(x) {
-			return true
-		}
-	}
-	return false
+	p.keepsFor = 0
 }
 
 // reset: a node forgets its promises by an operator's order; core keeps it out of old sets.

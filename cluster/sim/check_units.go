@@ -73,14 +73,14 @@ func (c *checker) forcedMoves() (n int) {
 	return n
 }
 
-// lossless reports whether strict mode has guaranteed all data since the first unit.
+// lossless reports whether every committed write has survived since the first unit.
 func (w *World) lossless() bool {
-	for _, at := range w.check.excusedAt {
+	for _, at := range w.check.lostAt {
 		if at >= w.history.since {
 			return false
 		}
 	}
-	return w.p.Strict && w.check.era == 0 && !w.doubled && w.check.forcedMoves() == w.history.moves
+	return w.check.era == 0 && !w.doubled && w.check.forcedMoves() == w.history.moves
 }
 
 // checkUnits runs after the cluster has converged.
@@ -101,7 +101,9 @@ func (w *World) checkUnits() {
 	w.counts.Histories++
 	g := newDependencies(w)
 	g.checkAtomic()
-	g.checkOrder()
+	if w.p.Strict {
+		g.checkOrder()
+	}
 }
 
 // dependencies is the graph whose edges say that one operation must precede another.
@@ -146,7 +148,7 @@ func (g *dependencies) order(before, after uint64) {
 func (g *dependencies) checkAtomic() {
 	for i, o := range g.operations {
 		switch n := g.survived[i]; {
-		case n != 0 && n != o.writeCount, n == 0 && o.ended != 0 && o.writeCount > 0, n > 0 && o.refused:
+		case n != 0 && n != o.writeCount, n == 0 && o.ended != 0 && o.writeCount > 0 && g.w.p.Strict, n > 0 && o.refused:
 			g.w.violated(unitTorn, "%d of the %d writes of operation %d survive; it began at %d ms, and was answered at %d ms", n, o.writeCount, i, o.began/ms, o.ended/ms)
 		}
 	}

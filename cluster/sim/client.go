@@ -55,7 +55,6 @@ func (c *client) ask(key int, write, asking bool, ip string, hop int, d core.Mon
 				c.home[key] = ip
 				if write {
 					w.counts.Acked++
-					w.check.acked(p, key, a.val)
 				} else {
 					w.counts.Reads++
 				}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -29,6 +30,7 @@ type op struct {
 	val    uint64 // 0 deletes
 	unit   *unitEntry
 	marker *bus.ShardMarker
+	write  *write // nil for a PING or a marker
 }
 
 // dataset models a node's keyspace and journal, and its link to a primary (link.go). It makes no decision about
@@ -39,9 +41,12 @@ type dataset struct {
 	keys    int64
 	units   txn.Ledger
 	changes int64
-	shard   bus.ShardID // the owner of the data, for the checker
+	last    *write // the write that produced these values
 
-	marker          bus.ShardMarker
+	marker    bus.ShardMarker
+	ownMarker bool  // this term has appended marker
+	unmarked  int64 // local entries after the marker of another term; see journal.Marker
+
 	replid, replid2 bus.ReplID
 	second, offset  int64
 	log             []op // the backlog: the entries from base+1 to offset
@@ -50,8 +55,7 @@ type dataset struct {
 	needed          int64 // the offset at the last Need
 	lastWrite       int64 // journal.Stream.LastWrite
 	relaying        bool
-	resumed         bool  // replid comes from the data files, so it must be forked before it is extended
-	guard           int64 // entries up to here are on every node that may lead next
+	resumed         bool // replid comes from the data files, so it must be forked before it is extended
 
 	upstream core.RoleChange // the primary to follow while relaying
 	link     *feed
@@ -84,7 +88,7 @@ func (d *dataset) init(p *proc) {
 func (d *dataset) copyOf(o *dataset) {
 	copy(d.kv, o.kv)
 	d.replaceUnits(o.units.Snapshot())
-	d.keys, d.shard, d.marker = o.keys, o.shard, o.marker
+	d.keys, d.last, d.marker, d.unmarked = o.keys, o.last, o.marker, o.unmarked
 	d.replid, d.replid2, d.second, d.offset = o.replid, o.replid2, o.second, o.offset
 	d.log, d.base = slices.Clone(o.log), o.base
 }
@@ -107,7 +111,6 @@ func (d *dataset) boot() {
 	d.stuck, d.loaded = 0, 0
 	if w := d.p.w; w.p.LoadMax > 0 && !d.empty() {
 		d.loaded = w.now + d.p.r.in(0, w.p.LoadMax)
-		d.p.touched = d.loaded
 	}
 	if d.replid.IsZero() {
 		d.replid = d.newReplID()
@@ -117,7 +120,8 @@ func (d *dataset) boot() {
 // flush deletes all keys.
 func (d *dataset) flush() {
 	clear(d.kv)
-	d.keys, d.units, d.marker = 0, txn.Ledger{}, bus.ShardMarker{}
+	d.keys, d.units, d.last = 0, txn.Ledger{}, nil
+	d.marker, d.unmarked = bus.ShardMarker{}, 0
 	d.changes++
 }
 
@@ -126,13 +130,13 @@ func (d *dataset) reset(id bus.ReplID, offset int64) {
 	d.shift += d.offset - offset
 	d.replid, d.replid2, d.second, d.resumed = id, bus.ReplID{}, 0, false
 	d.offset, d.log, d.base = offset, nil, offset
-	d.needed, d.lastWrite, d.guard = offset, 0, 0
+	d.needed, d.lastWrite = offset, 0
 }
 
 // fork continues the journal under a new ID. The old one stays valid up to the current offset.
 func (d *dataset) fork() {
 	d.replid2, d.second, d.replid = d.replid, d.offset, d.newReplID()
-	d.resumed, d.lastWrite, d.guard = false, 0, d.offset
+	d.resumed, d.lastWrite = false, 0
 }
 
 // die ends the process, or replaces its data files.
@@ -184,18 +188,29 @@ func (d *dataset) append(o op) {
 	if d.resumed {
 		d.fork()
 	}
+	if o.key >= 0 || o.unit != nil {
+		o.write = &write{prev: d.last, count: d.last.length() + 1, op: o, at: d.p.w.now, offset: d.offset + 1}
+	}
+	if d.ownMarker = d.ownMarker || o.marker != nil; !d.ownMarker && !d.marker.Marker.IsZero() {
+		d.unmarked++
+	}
 	d.apply(o)
+	if o.write != nil {
+		d.p.w.check.serving(d.p)
+	}
 }
 
 func (d *dataset) apply(o op) {
 	d.offset++
+	d.last = cmp.Or(o.write, d.last)
 	d.log = append(d.log, o)
 	if k := d.p.w.p.Backlog; len(d.log) > 2*k {
 		d.trim(d.offset - int64(k))
 	}
 	switch {
 	case o.marker != nil:
-		d.setMarker(*o.marker)
+		d.marker, d.unmarked = *o.marker, 0
+		d.readMarker()
 	case o.unit != nil:
 		d.applyUnit(o.unit)
 	case o.key >= 0:

@@ -12,12 +12,15 @@
 //   - proc.go, driver.go: a process, and the driver of its cluster machine
 //   - server.go: the driver of its shard controller and commit tracker
 //   - data.go, link.go, request.go: models of the journal, the replication link and the request path
+//   - files.go: data files, saves, crashes and clean stops
 //   - transfer.go, transfer_files.go: a model of the jobs of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/txn) and their invariants
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
+//   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
+//   - outage.go: outages of a shard or of all nodes, rolling upgrades and rollbacks
 //   - seeded.go: nodes with cluster-seeds, which form and heal their cluster by themselves
 //   - shrink.go: minimizing a failure
 //
@@ -46,8 +49,7 @@
 //	17     Messages from another cluster change nothing.
 //	18     A step sends a bounded number of messages.
 //	19     No election succeeds while a quorum hears the primary.
-//	20     A write that every eligible successor has applied survives. A handover loses no
-//	       acknowledged write. Voters prefer the fresher of two replicas that they hear.
+//	20     Only an election gives up an acknowledged write, and only as "Lost writes" allows.
 //	21     In strict mode, 4 and 10 hold across an atomic migration, and its source serves nothing after the handoff.
 //	22     When shards restart from snapshots, a moved key keeps the write that its source had saved, and
 //	       no primary holds a key that it has given away without knowing so.
@@ -55,23 +57,38 @@
 //	24     No reply leaves before its level: the fsync under appendfsync always, and every member of
 //	       the in-sync set in strict mode. A write also needs cluster-strict-min-in-sync copies.
 //	25     A node does not answer READONLY for a slot that it serves.
-//	26     In strict mode, all writes of a cross-shard unit survive or none does, as its client was told.
+//	26     All writes of a cross-shard unit survive or none does; in strict mode, as its client was told.
 //	27     In strict mode, units and ordinary requests are strictly serializable.
 //	28     After healing, no hold, intent or decision remains.
+//	29     With a quorum and a provably complete copy, a shard serves without an operator. Otherwise it
+//	       names the stopped node that it waits for. With an intact replica, a restart of the primary
+//	       costs at most 1.1 T.
 //
-// Machine.Check also runs after each step. Async mode may lose other writes (Counts.LostWrites),
-// and a takeover or cold start voids 20 for its shard. After quorum recovery, the invariants hold
+// Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
+// lets an election give up. After quorum recovery, the invariants hold
 // in the newest era. Two processes with one node id may both serve for at most 1.5 T (TestTwins),
 // or, with one or two voters, until the older process reaches a peer (TestLoneTwins).
 //
-// RunOperations checks two more while nodes are still down:
-//
-//   - Availability: all slots are served wherever Redis Cluster would serve them. A lease may lapse while
-//     a voter that every quorum needs is on probation after a restart in another boot.
-//   - Freshest copy: a new primary does not overwrite a reachable node's newer data of the same history.
+// RunOperations also checks, while nodes are down, that all slots are served wherever Redis Cluster would serve them and
+// 29 applies. A lease may lapse while a voter that every quorum needs is on probation after a restart in another boot.
 //
 // TestAblationsBite, TestRulesBite and TestShardRulesBite switch rules off one at a time and require a
 // violation for each. TestRulesDecideTheirScenarios requires a different outcome instead.
+//
+// # Lost writes
+//
+// Nodes restart from their files: a snapshot, a log that has lost its tail, or nothing. Each candidate is checked by the
+// writes that it holds, when it proposes itself. It may lack an acknowledged write only in these cases (Counts.LostWrites):
+//
+//   - No node of the shard holds the write, in memory or in usable files.
+//   - The operator has ordered TAKEOVER or, in async mode, FORCE.
+//   - In async mode, the write had not reached an eligible replica. No node that holds it could win instead, has handed
+//     over, or has saved it at a clean stop.
+//   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode, or
+//     the last primary in async mode unless the validity factor is 0.
+//
+// The election of release 0.3.0 breaks this rule (TestOutagesNeedOrderedCopies). While an upgrade run has a node of that
+// release, the rule applies only to planned restarts, to handovers and to intact members in strict mode.
 //
 // # Convergence
 //

@@ -40,7 +40,8 @@ func (p *proc) deleteFiles() {
 
 // snapshot returns what a file would hold: no backlog, and only one replication ID.
 func (d *dataset) snapshot() *dataset {
-	s := &dataset{p: d.p, kv: slices.Clone(d.kv), keys: d.keys, replid: d.replid, offset: d.offset, base: d.offset, marker: d.marker, shard: d.shard}
+	s := &dataset{p: d.p, kv: slices.Clone(d.kv), keys: d.keys, last: d.last}
+	s.replid, s.offset, s.base, s.marker, s.unmarked = d.replid, d.offset, d.offset, d.marker, d.unmarked
 	s.replaceUnits(d.units.Snapshot())
 	return s
 }
@@ -116,8 +117,10 @@ func (p *proc) exit(save bool) {
 	if a := s.step(shard.Stopped{Changes: d.changes, Offset: d.offset, Final: final, Saved: save}).Admin; a != nil && !p.legacy() {
 		tok := p.admin(*a)
 		p.w.until(core.Second, func() bool { _, answered := p.replies[tok]; return answered })
+		p.w.run(50 * ms) // the announcement leaves
 	}
 	if save {
+		p.w.check.exiting(p)
 		p.crash(keepAll, 0, false)
 	} else {
 		p.kill(false)
@@ -127,8 +130,9 @@ func (p *proc) exit(save bool) {
 // legacy reports whether p runs release 0.3.0, which neither writes nor reads markers.
 func (p *proc) legacy() bool { return p.cfg.Omit&core.RuleFeatures2 != 0 }
 
-func (d *dataset) setMarker(m bus.ShardMarker) {
-	if d.marker = m; d.p.legacy() {
-		d.marker = bus.ShardMarker{}
+// readMarker drops the marker if the process does not understand it.
+func (d *dataset) readMarker() {
+	if d.p.legacy() {
+		d.marker, d.unmarked = bus.ShardMarker{}, 0
 	}
 }

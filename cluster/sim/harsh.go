@@ -24,8 +24,9 @@ func HarshPlan(seed uint64) Plan {
 }
 
 func (o operator) harshFault() func() {
-	return pick(o.r, o.partition, o.partition, o.slowDisks, o.restartPrimary, o.rollBack, o.rollBack, o.cloneShard,
-		o.isolateWithLongerTimeout, o.outliveReplica, o.crashInFullSync, o.moveReplica, o.splitVoterChange)
+	return pick(o.r, o.partition, o.partition, o.slowDisks, o.restartPrimary, o.restartAhead, o.rollBack, o.rollBack, o.cloneShard,
+		o.isolateWithLongerTimeout, o.outliveReplica, o.crashInFullSync, o.moveReplica, o.splitVoterChange,
+		o.outageWithSavedReplica, o.outageAfterHandover, o.stopAhead)
 }
 
 // settle starts all nodes and waits until every replica is in sync.
@@ -160,7 +161,7 @@ func (o operator) restartPrimary() {
 	p.start(true)
 	w.run(1)
 	if !w.until(quickRestart, func() bool { return w.slotsServed() == slot.Count }) {
-		w.violated("slow restart", "the shard of %s does not serve %d ms after the restart\n%s", p, quickRestart/ms, w.dump())
+		w.violated(slowRestart, "the shard of %s does not serve %d ms after the restart\n%s", p, quickRestart/ms, w.dump())
 	}
 }
 
@@ -177,6 +178,7 @@ func (p *proc) image() *diskImage {
 }
 
 // rollBack returns a node's volume to an earlier snapshot. In strict mode the rest of the shard may be down meanwhile.
+// The other voters must form a quorum, because only they can tell a rollback from a restart.
 func (o operator) rollBack() {
 	w := o.w
 	primary, replica := o.pair()
@@ -184,17 +186,20 @@ func (o operator) rollBack() {
 		return
 	}
 	p := pick(o.r, primary, primary, replica)
+	if !w.hasQuorum(func(q *proc) bool { return q.up && q != p }) {
+		return
+	}
 	img := p.image()
 	if o.r.pct(50) { // changes every voter's registers
 		primary.admin(core.Admin{Kind: core.AdminBumpEpoch})
 	}
 	w.run(2 * w.p.T)
 	var down []*proc
-	if w.p.Strict && o.r.pct(40) {
+	if w.p.Strict && len(w.check.shards) > 1 && o.r.pct(40) {
 		down = w.replicasOf(p)
 	}
 	for _, q := range down {
-		o.kill(q)
+		q.crash(keepAll, 0, o.r.pct(30))
 	}
 	w.log("--- %s is rolled back", p)
 	p.crash(keepAll, 0, o.r.pct(30))

@@ -51,8 +51,12 @@ func TestRulesBite(t *testing.T) {
 		{"full-sync", core.RuleFullSync, operator.crashInFullSync, "stale copy won"},
 		{"foreign-copy", core.RuleForeignCopy, operator.moveReplica, "stale copy won"},
 		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
+		{"preference", core.RulePreference, operator.outageWithSavedReplica, staleCopyWon},
+		{"keepers", core.RuleKeepers, operator.outageAfterHandover, staleCopyWon},
+		{"clean-stop", core.RuleCleanStop, operator.stopAhead, staleCopyWon},
 	}
-	covered := core.RuleSeedsAccept // TestSeedsMustAcceptTheFirstVoters
+	const legacyRules = core.RuleValidity | core.RuleForeignCopy // they matter only without markers
+	covered := core.RuleSeedsAccept | core.RuleFeatures2         // TestSeedsMustAcceptTheFirstVoters, TestOutagesNeedOrderedCopies
 	for _, c := range scenarioRules {
 		covered |= c.rule
 	}
@@ -60,6 +64,9 @@ func TestRulesBite(t *testing.T) {
 		covered |= c.rule
 		t.Run(c.name, func(t *testing.T) {
 			run := func(seed uint64, omit core.Rule) *Violation {
+				if c.rule&legacyRules != 0 {
+					omit |= core.RuleFeatures2
+				}
 				o := harshCluster(seed, omit)
 				c.fault(o)
 				return o.w.bad
@@ -73,5 +80,5 @@ func TestRulesBite(t *testing.T) {
 			t.Fatal("no invariant breaks without the rule")
 		})
 	}
-	require.Equal(t, core.RuleEnd-1, covered, "a rule has no test")
+	require.Equal(t, core.RuleCleanStop<<1-1, covered, "a rule has no test")
 }

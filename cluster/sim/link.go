@@ -122,7 +122,7 @@ func (d *dataset) connect(y *proc) {
 	if same && d.offset >= s.base && !w.p.FullOnly && d.slowSync == 0 {
 		w.counts.Partials++
 		d.replid, d.replid2, d.second = s.replid, s.replid2, s.second
-		d.synced, l.up, l.sent, d.shard = true, true, d.offset, s.shard
+		d.synced, l.up, l.sent, d.unmarked = true, true, d.offset, 0
 		d.ack(l)
 		p.poke()
 		return
@@ -153,13 +153,13 @@ func (d *dataset) fullSync(l *feed) {
 		}
 		d.reset(snapshot.replid, offset)
 		d.copyOf(snapshot)
-		d.setMarker(snapshot.marker)
+		d.readMarker()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
-		d.synced, d.shard, d.damaged, d.unpositioned = true, s.shard, false, false
+		d.synced, d.damaged, d.unpositioned = true, false, false
 		l.up, l.heard = true, w.now
 		p.srv.step(shard.Load{Kind: shard.LoadDamaged})
 		p.srv.saveSoon()
-		w.check.applied(l)
+		d.p.grew = w.now
 		d.ack(l)
 		p.poke()
 	})
@@ -225,7 +225,7 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 		for _, o := range ops {
 			d.apply(o)
 		}
-		w.check.applied(l)
+		d.p.grew = w.now
 		d.ack(l)
 	})
 }

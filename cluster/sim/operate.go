@@ -11,7 +11,7 @@ import (
 // OperatorPlan draws a cluster on a reliable network for RunOperations.
 func OperatorPlan(seed uint64) Plan {
 	r := stream(seed, forFaults)
-	pl := Plan{Seed: seed, Primaries: pick(r, 2, 3, 3, 3, 4, 5), Replicas: 1, Clients: 2}
+	pl := Plan{Seed: seed, Primaries: pick(r, 1, 2, 3, 3, 3, 4, 5), Replicas: 1, Clients: 2}
 	if pl.Primaries <= 3 {
 		pl.Replicas = pick(r, 1, 1, 2)
 	}
@@ -62,7 +62,7 @@ func RunOperations(pl Plan, traced bool) Result {
 			step = o.harshFault()
 		}
 		step()
-		served = w.requireAvailable(3*w.p.T+2*w.p.LoadMax, served)
+		served = w.requireAvailable(3*w.p.T+w.p.LoadMax, served)
 		w.run(pick(o.r, w.p.T/10, w.p.T/10, w.p.T/2, 2*w.p.T))
 	}
 	return w.result()
@@ -96,19 +96,25 @@ func (o operator) failover() {
 
 func (o operator) shutdown() {
 	if p := o.choose(isUp); p != nil {
-		o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true})
-		p.exit(true)
+		o.stop(p)
 	}
 }
 
-// kill leaves p's data whole, but without proof of that, or empty. Strict mode waits for proof by
-// design, so it is run with a log that is always synced.
+// stop is SHUTDOWN.
+func (o operator) stop(p *proc) {
+	o.call(p, core.Admin{Kind: core.AdminLeave, Handover: true, CatchUp: 2 * o.w.p.T})
+	p.exit(o.w.p.persistence != memoryOnly)
+}
+
+// kill leaves p its files, no data, or a log that was always synced. Only strict mode takes that log as proof.
 func (o operator) kill(p *proc) {
-	keep := keepAll
-	if !o.w.p.Strict {
-		keep, p.settled = pick(o.r, keepAll, keepAll, keepNone), false
+	hostFails, keep := o.r.pct(30), pick(o.r, keepAll, keepAll, keepStale, keepStale, keepNone)
+	if keep == keepStale {
+		p.kill(hostFails)
+	} else if p.up {
+		p.crash(keep, 0, hostFails)
+		p.settled = p.settled && o.w.p.Strict && keep == keepAll
 	}
-	p.crash(keep, 0, o.r.pct(30))
 }
 
 // crash kills up to three nodes at the same instant.

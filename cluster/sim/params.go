@@ -47,7 +47,7 @@ type Params struct {
 	MinCopies              int              // cluster-strict-min-in-sync
 	FsyncAlways            bool             // replies wait for an fsync
 	InPlace                bool             // a full sync throws the old data away first
-	MaxDataAge             core.Mono        // 0 without an operator: every shard must be served again by itself
+	MaxDataAge             core.Mono        // 0 is cluster-replica-validity-factor 0
 	Migrations             bool             // slots move atomically while faults strike
 	snapshots              bool             // and shards restart from their last saves
 	Units                  bool             // clients also run cross-shard units
@@ -56,6 +56,7 @@ type Params struct {
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	persistence            persistence
 	saveMax                core.Mono // a background save takes up to this long
+	upgrading              bool      // nodes change between this release and 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
 	Ablate         core.Ablation
@@ -132,6 +133,7 @@ func drawParams(seed uint64) Params {
 	p.LoadMax, p.MixedTimeouts = pick(r, 0, 0, p.T/10, 2*p.T), r.pct(30) && p.T >= core.Second
 	p.FsyncAlways = r.pct(25)
 	p.persistence, p.saveMax = pick(r, savePoints, savePoints, appendOnly, memoryOnly), pick(r, p.T/5, 4*p.T)
+	p.MaxDataAge = pick(r, 0, 4*p.T, 10*p.T, 10*p.T)
 	return p
 }
 
@@ -143,7 +145,7 @@ func (p *Params) config(i int) core.Config {
 	c.ColdGrace, c.MeshLimit = p.ColdGrace, p.MeshLimit
 	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
-	c.Strict = p.Strict
+	c.Strict, c.Endpoint = p.Strict, p.Units
 	c.Ablate, c.Omit, c.AsyncSaves = p.Ablate, p.Omit, true
 	return c
 }
@@ -195,6 +197,18 @@ func newPlan(seed uint64, timeouts int, tune func(*Params)) Plan {
 		}
 		pl.Faults = append(pl.Faults, Fault{At: at, Kind: kinds[r.n(len(kinds))], A: r.n(nodes), B: r.n(nodes),
 			Dur: r.in(p.T/20, 4*p.T), X: r.next() >> 32})
+	}
+	return pl
+}
+
+// with returns the plan with a further change of its parameters.
+func (pl Plan) with(tune func(*Params)) Plan {
+	first := pl.Tune
+	pl.Tune = func(p *Params) {
+		if first != nil {
+			first(p)
+		}
+		tune(p)
 	}
 	return pl
 }

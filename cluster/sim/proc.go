@@ -83,12 +83,16 @@ type proc struct {
 	sent            uint64
 	epoch           uint64 // greatest epoch it has saved
 	leads           ledger
-	looked          bool                     // insp is newer than what the checker has compared
-	syncedLife      int                      // the last life in which it replicated or served
-	dataLife        int                      // lives of the data set
-	kept            keepData                 // at the last death
-	fedAt, servedAt core.Mono                // last time its primary's stream came, and that it executed a command
-	grew            core.Mono                // last time its data grew by replication
+	looked          bool      // insp is newer than what the checker has compared
+	syncedLife      int       // the last life in which it replicated or served
+	dataLife        int       // lives of the data set
+	kept            keepData  // at the last death
+	fedAt, servedAt core.Mono // last time its primary's stream came, and that it executed a command
+	grew            core.Mono // last time its data grew by replication
+	round           candidacy
+	heard           map[bus.NodeID]core.Mono // the last ping from each node of its shard
+	keepsFor        uint64                   // the epoch that it handed over to, until a successor has saved
+	sawExit         []*server                // the processes that witnessed its last clean stop
 	missed          map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
 }
 
@@ -162,7 +166,7 @@ func (p *proc) start(complete bool) {
 	p.started = p.w.now
 	p.up, p.paused, p.busy, p.inbox, p.looped, p.lazily = true, 0, 0, nil, false, false
 	p.armed = nil
-	p.peers = nil
+	p.peers, p.heard, p.sawExit = nil, map[bus.NodeID]core.Mono{}, nil
 	p.wakeAt = 0
 	p.touched = w.now
 	p.cfg.Seed = p.r.next()
@@ -261,6 +265,7 @@ func (p *proc) pass() {
 	if now >= p.sample {
 		p.sample = now + sampleEvery
 		l := p.srv.report()
+		p.w.check.sampled(p)
 		if l.LinkUp && l.Shard == p.insp.Shard || p.serves() {
 			p.syncedLife = p.life
 		}
@@ -295,7 +300,7 @@ func (p *proc) step(in core.Input) {
 		w.waylay(p, &e)
 	}
 	if p.insp.Shard != shard {
-		p.syncedLife = 0
+		p.syncedLife, p.keepsFor = 0, 0
 	}
 	p.queue(e)
 }

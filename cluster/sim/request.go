@@ -109,11 +109,15 @@ func (s *server) execute(q request) {
 		s.d.write(q.key, w.lastVal)
 	}
 	val, moves, level := s.d.kv[q.key], w.check.moves[q.key], s.audit.levelOf(q)
-	replied := w.ordinary(q.key, found, val)
+	replied, last, revealed := w.ordinary(q.key, found, val), s.d.last, level.total-s.d.shift
 	r := reply{need: max(s.marks[q.key], s.commits.Least()), send: func() {
 		s.audit.sent(level)
 		replied()
+		if q.write {
+			last.acknowledged = true
+		}
 		if v.VoterVer > 0 && w.p.Strict {
+			last.commit(revealed)
 			w.check.told(p, v.Shard, v.VoterVer, q.key, val, moves)
 		}
 		q.answer(answer{v: vDone, val: val})

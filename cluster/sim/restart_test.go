@@ -24,7 +24,7 @@ func inBothModes(t *testing.T, scenario func(t *testing.T, o operator, primary, 
 func TestOldDirectoryDoesNotDisplaceAMovedNode(t *testing.T) {
 	inBothModes(t, func(t *testing.T, o operator, primary, replica *proc) {
 		w := o.w
-		o.kill(replica)
+		replica.crash(keepAll, 0, false)
 		w.run(3 * w.p.T)
 		primary.crash(keepAll, 0, false)
 		img, moved := primary.image(), w.add()
@@ -50,8 +50,8 @@ func rollBackAlone(t *testing.T, shrunk bool) {
 	img := primary.image()
 	primary.data.write(0, 1)
 	w.run(w.p.T)
-	o.kill(replica)
-	o.kill(primary)
+	replica.crash(keepAll, 0, false)
+	primary.crash(keepAll, 0, false)
 	if !shrunk { // otherwise the replica leaves the set, because it does not acknowledge the new term's barrier
 		primary.cfg.AckTimeout = 100 * w.p.T
 	}
@@ -60,7 +60,7 @@ func rollBackAlone(t *testing.T, shrunk bool) {
 	w.run(w.p.T)
 	require.Len(t, primary.insp.Rec.ISR, 2-b2i(shrunk))
 
-	o.kill(primary)
+	primary.crash(keepAll, 0, false)
 	primary.restore(&img.data)
 	primary.start(true)
 	require.False(t, w.until(3*w.p.T, primary.serves))
@@ -135,4 +135,17 @@ func TestPrimaryKeepsItsLeaseWhileTheOtherMoves(t *testing.T) {
 		require.True(t, moved.serves())
 	}
 	require.Nil(t, w.bad)
+}
+
+// A dead node cannot answer the probe of a restarted primary. The probation must not delay the failover.
+func TestQuickRestartBesideADeadNode(t *testing.T) {
+	for seed := uint64(1); seed <= 4; seed++ {
+		o := harshCluster(seed, 0)
+		dead := o.w.procs[5]
+		dead.kill(true)
+		dead.retired = true
+		o.w.run(2 * o.w.p.T)
+		o.restartPrimary()
+		require.Nil(t, o.w.bad, "seed %d", seed)
+	}
 }

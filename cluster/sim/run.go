@@ -504,6 +504,7 @@ func (w *World) dump() string {
 			n := &v.Nodes[i]
 			s += fmt.Sprintf("     %s %s %s primary=%s health=%d linked=%v slots=%v handshake=%v\n", w.name(n.ID), n.ID.Short(), n.Role, w.name(n.Primary), n.Health, n.Linked, n.Ranges, n.Handshake)
 		}
+		s += fmt.Sprintf("     data %v offset=%d %s\n", p.data.marker.Marker, p.data.offset, v.Wait.Text)
 		for _, r := range v.Refusals {
 			s += fmt.Sprintf("     refusal %s %d %s\n", r.Name, r.Count, r.Detail)
 		}

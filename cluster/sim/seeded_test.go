@@ -81,7 +81,7 @@ func TestSeededRollingUpdateWithoutVolumesLosesNothing(t *testing.T) {
 				require.True(t, w.until(10*w.p.T, f.ready), "%v %s\n%s", w.bad, f.unready(), w.dump())
 			}
 			require.Zero(t, w.counts.LostWrites)
-			require.Empty(t, w.check.excusedAt, "a shard has started cold")
+			require.Empty(t, w.check.lostAt, "a shard has started cold")
 			requireSeparateZones(t, f)
 		})
 	}

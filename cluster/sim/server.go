@@ -46,9 +46,9 @@ type reply struct {
 func newServer(p *proc) *server {
 	w, d := p.w, &p.data
 	s := &server{p: p, d: d, life: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
-	d.setMarker(d.marker)
+	d.readMarker()
 	if !d.replid.IsZero() && !d.unpositioned {
-		s.files = &shard.Position{ID: d.replid, Offset: d.offset, Marker: d.marker}
+		s.files = &shard.Position{ID: d.replid, Offset: d.offset - d.unmarked, Marker: d.marker}
 	}
 	d.boot()
 	cfg := shard.Config{Cluster: true, Strict: w.p.Strict, ReadOnly: true, Files: s.files, Recovery: shard.Recovery{Complete: p.settled}}
@@ -136,7 +136,6 @@ func (s *server) perform(t shard.Task) {
 			s.lead()
 			s.reportJournal()
 		}
-		d.shard = t.Role.Shard
 	case shard.TaskFollow:
 		if t.Role.IP != d.upstream.IP {
 			d.unlink()
@@ -153,7 +152,6 @@ func (s *server) perform(t shard.Task) {
 		s.p.deleteFiles()
 	case shard.TaskMark:
 		d.append(op{key: -1, marker: &t.Marker})
-		d.lastWrite = d.offset
 		if t.Save != shard.SaveLater {
 			s.saveSoon()
 		}
@@ -173,6 +171,7 @@ func (s *server) reportJournal() { s.step(shard.Journal{Relaying: s.d.relaying, 
 
 // lead and relay tell the tracker about the journal's mode, as repl.Engine does.
 func (s *server) lead() {
+	s.d.ownMarker = false
 	s.audit.beginTerm()
 	if !s.p.w.p.Strict {
 		s.commits.Lead(nil)
@@ -233,10 +232,8 @@ func (s *server) setView(v *topology.View) {
 		in.Marker = v.Marker
 	}
 	s.step(in)
-	if s.p.w.p.Migrations {
-		s.commits.SetQuorum(commit.OwnQuorum(v))
-		s.advance()
-	}
+	s.commits.SetQuorum(commit.OwnQuorum(v))
+	s.advance()
 }
 
 // advance performs the tracker's effects.
@@ -262,7 +259,7 @@ func (s *server) advance() {
 func (s *server) report() core.Local {
 	d, now := s.d, s.p.w.now
 	l := core.Local{
-		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset, Keys: d.keys,
+		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset - d.unmarked, Keys: d.keys,
 		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
 	}
 	if d.link != nil {

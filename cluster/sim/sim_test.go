@@ -113,6 +113,8 @@ func (c *Counts) add(o *Counts) {
 	c.Handovers += o.Handovers
 	c.Restarts += o.Restarts
 	c.Partials += o.Partials
+	c.ColdStarts += o.ColdStarts
+	c.Waits += o.Waits
 	c.Fulls += o.Fulls
 	c.Virtual += o.Virtual
 }
@@ -326,6 +328,7 @@ func calmParams() Params {
 	p.Backlog, p.Keys, p.ClientEvery = 1000, 16, 10*ms
 	p.DriftPPM, p.Announce, p.AutoVoters, p.FullCoverage, p.ReplicaMigration = 100, true, true, true, true
 	p.MeshLimit, p.ColdGrace, p.LoadMax, p.MixedTimeouts = 64, 10*p.T, 0, false
+	p.MaxDataAge, p.persistence, p.saveMax = 10*p.T, savePoints, p.T/5
 	return p
 }
 

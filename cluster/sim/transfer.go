@@ -65,11 +65,17 @@ func (a *actor) writable() bool { return a.p.admitsWrites() }
 
 // committed returns a condition: what the actor has written by now is replicated, and it still holds its lease.
 func (a *actor) committed() func() bool {
-	s, committed := a.srv, false
+	s, last, offset, committed := a.srv, a.p.data.last, a.p.data.offset, false
 	s.commits.Watch(&commit.Waiter{Goal: s.commits.EndGoal(commit.Committed), Done: func(r commit.Result) { committed = r.Err == nil }})
 	s.syncAOF()
 	s.advance()
-	return func() bool { return committed && a.p.serves() }
+	return func() bool {
+		if !committed || !a.p.serves() {
+			return false
+		}
+		last.commit(offset)
+		return true
+	}
 }
 
 // fence repeats the request until the voters have decided it.
@@ -220,7 +226,7 @@ type handoff struct {
 
 // guaranteed reports whether neither shard has been allowed to lose data since the job began.
 func (c *checker) guaranteed(h handoff) bool {
-	return h.version != 0 && !c.void(h.version) && c.excusedAt[h.from] < h.began && c.excusedAt[h.to] < h.began
+	return h.version != 0 && !c.void(h.version) && c.lostAt[h.from] < h.began && c.lostAt[h.to] < h.began
 }
 
 // changeOwner follows the slot map. What clients were told about a key stays true across a handoff.
@@ -229,7 +235,6 @@ func (c *checker) changeOwner(key int, to bus.ShardID) {
 		c.w.snapshots.saved[key] = h.saved
 	}
 	if h := c.handoffs[key]; h.from == c.owner[key] && h.to == to && c.guaranteed(h) {
-		c.floor[key] = 0
 		c.w.counts.Handoffs++
 	} else {
 		delete(c.handoffs, key)

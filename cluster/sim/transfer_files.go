@@ -132,7 +132,6 @@ func (w *World) runSnapshots(r *rng, until core.Mono) {
 // crashShard restarts all members from their files. The primary may lose its disk.
 func (w *World) crashShard(r *rng, members []*proc) {
 	down := r.in(w.p.T/20, w.p.T/2)
-	w.check.excuse(members[0].insp.Shard) // of all guarantees but 22
 	for _, p := range members {
 		f, d := &p.files.exports, &p.data
 		p.revive(down, false)

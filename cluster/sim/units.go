@@ -192,10 +192,11 @@ func (u *unitShard) Write(wr *txn.Write) ([][]byte, bool) {
 }
 
 func (u *unitShard) Commit(d txn.Durability, done func()) {
-	s := u.s
+	s, last, offset := u.s, u.s.d.last, u.s.d.offset
 	var leased func()
 	leased = func() {
 		if u.leased() {
+			last.commit(offset)
 			done()
 		} else {
 			u.after(s.p.w.p.T/20, leased)

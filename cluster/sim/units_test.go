@@ -16,11 +16,11 @@ func unitPlan(seed uint64, tune func(*Params)) Plan {
 			migrating(p)
 			p.On[faultTakeover] = false
 		}
-		p.Units, p.Strict, p.InPlace, p.Keys = true, seed%8 != 4, seed%2 == 0, min(p.Keys, 16)
+		p.Units, p.Strict, p.InPlace, p.Keys = true, seed%3 != 1, seed%2 == 0, min(p.Keys, 16)
 		p.ClientEvery = max(p.ClientEvery, p.T/30)
 		tune(p)
 	})
-	pl.Primaries, pl.Replicas, pl.Foreign = 3, 1+int(seed%3)/2, false
+	pl.Primaries, pl.Replicas, pl.Foreign = 3, 1+int(seed%5)/3, false
 	for i := range pl.Faults {
 		pl.Faults[i].A %= 3*(1+pl.Replicas) + pl.Spares
 		pl.Faults[i].B %= 3*(1+pl.Replicas) + pl.Spares

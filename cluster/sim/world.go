@@ -145,6 +145,7 @@ type Counts struct {
 	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
 	InDoubt                                                                                             uint64 // held replies that were failed
 	Units, UnitsInDoubt, InheritedIntents, Histories                                                    uint64 // of cross-shard units
+	ColdStarts, Waits                                                                                   uint64 // candidates that were not intact, and outages in which a shard waited for a node
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono
@@ -167,14 +168,14 @@ func (v *Violation) Error() string {
 var ofOneProcess = map[string]bool{
 	"register went back": true, "decided record forgotten": true, "incarnation reused": true, "accepted below a promise": true,
 	"two executors in one epoch": true, "executed after a successor": true, "two leased primaries": true,
-	"write lost": true, "handover lost a write": true, "two proposers in one epoch": true,
+	writeLost: true, staleCopyWon: true, "two proposers in one epoch": true,
 }
 
 // ofOneVoter are those that a voter breaks as well when it is alone in its set: until the older process hears of the newer one,
 // each of the two is a majority.
 var ofOneVoter = map[string]bool{
 	"record decided twice": true, "two primaries in one epoch": true, "slot map decided twice": true, "slot served by two shards": true,
-	"winner was not in the set": true, "not based on the highest record": true,
+	"voter set decided twice": true, "winner was not in the set": true, "not based on the highest record": true,
 }
 
 // traceKept is how many of the last events a violation shows.

@@ -1,0 +1,176 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+)
+
+// This file says which writes an election may give up (invariant 20). It states the contract of "Choosing a copy" in
+// docs/cluster-protocol.md in terms of the writes that each copy holds.
+
+// candidacy is the checker's record of a node's last round.
+type candidacy struct {
+	epoch  uint64
+	reason bus.VoteReason
+	judged bool
+}
+
+// loss is an election whose winner lacks a write.
+type loss struct {
+	*checker
+	winner *proc
+	base   *bus.Rec // the record that it may have built on
+	write  *write   // the oldest such write; a copy without it has no later one
+}
+
+// judge runs when p proposes itself as the primary, because from then on the proposal can be chosen without p.
+func (c *checker) judge(p *proc, rec *bus.Rec) {
+	round, bases := &p.round, c.bases(rec.Shard, rec.Epoch)
+	if round.judged || round.epoch != rec.Epoch || c.void(rec.VoterVer) || c.newest[rec.Shard].Epoch >= rec.Epoch || len(bases) == 0 {
+		return
+	}
+	round.judged = true
+	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil && !c.w.p.waives(p) {
+		var objection string
+		for i := range bases {
+			if objection = (loss{c, p, &bases[i], x}).objection(); objection == "" {
+				break
+			}
+		}
+		if objection != "" {
+			c.w.violated(staleCopyWon, "%s claims epoch %d (%s) without %s, %s", p, rec.Epoch, round.reason, x, objection)
+		}
+	}
+	c.w.counts.ColdStarts += uint64(b2i(round.reason == bus.VoteCold))
+	c.giveUp(rec.Shard, &p.data)
+}
+
+// waives reports whether a run with two releases accepts any result of the winner's election. Release 0.3.0 keeps its
+// promises only in handovers, and in strict mode while a member is intact.
+func (p *Params) waives(winner *proc) bool {
+	why := winner.round.reason
+	return p.upgrading && winner.electsAsLegacy() && why != bus.VoteHandover && (!p.Strict || why == bus.VoteCold)
+}
+
+func (p *proc) electsAsLegacy() bool {
+	return p.legacy() || p.view != nil && !p.view.Supports(bus.FeatureLevel2)
+}
+
+// objection returns why the write must survive, or "".
+func (l loss) objection() string {
+	why, strict := l.winner.round.reason, l.w.p.Strict
+	if why == bus.VoteTakeover || why == bus.VoteForce && !strict {
+		return ""
+	}
+	if l.write.committed && l.intact(l.winner, l.base) {
+		return "although it is in the in-sync set"
+	}
+	unreplicated := !strict && slices.ContainsFunc(l.w.procs, l.lagged)
+	for _, q := range l.w.replicasOf(l.winner) {
+		if !l.survives(q) {
+			continue
+		}
+		var role string
+		switch primary := q.id == l.base.Primary.ID; {
+		case primary && why == bus.VoteHandover:
+			role = "has handed over"
+		case primary && !q.up && slices.Contains(q.sawExit, l.winner.srv):
+			role = "saved it at a clean stop"
+		case unreplicated && l.couldWin(q):
+			role = "could win instead"
+		case unreplicated:
+		case l.needed(q):
+			role = "must be awaited"
+		case !l.silent(q):
+			role = "has not been silent for 2 T"
+		}
+		if role != "" {
+			return "but " + q.String() + " holds it and " + role
+		}
+	}
+	return ""
+}
+
+// survives reports whether q has the write in a usable copy, and the operator has not given q up.
+func (l loss) survives(q *proc) bool {
+	_, known := l.winner.m.View().Find(q.id)
+	return known && !q.clone && q.id != l.winner.id && !q.data.damaged && q.data.holds(l.write)
+}
+
+// intact reports whether q is a member of the set of rec that has lost nothing since it joined.
+func (c *checker) intact(q *proc, rec *bus.Rec) bool {
+	x := bus.NewMember(q.id, q.insp.Inc)
+	return rec.Has(x) && c.holder(x) == q && (c.w.p.Strict || x == rec.Primary || q.syncedLife == q.life)
+}
+
+// lagged reports whether q is an async replica that may take over although the write had not reached it.
+func (l loss) lagged(q *proc) bool {
+	p := &l.w.p
+	if q.insp.Shard != l.base.Shard || q != l.winner && q.data.holds(l.write) && l.w.now-q.grew > p.T || !q.up && l.w.now-q.touched > p.T {
+		return false
+	}
+	lag := l.last[l.base.Shard].at - l.write.at
+	if l.intact(q, l.base) { // random faults can delay its removal for any time
+		return !l.write.committed && (!l.w.operated || p.MaxDataAge == 0 || lag <= p.MaxDataAge+p.ReplTimeout+p.T)
+	}
+	// Without an endpoint, a replica outside the set may lack the writes since the last renewal of the lease.
+	return !p.Units && q.id != l.base.Primary.ID && lag <= p.T+sampleEvery && (q.syncedLife == q.life || l.write.prev == nil)
+}
+
+// couldWin reports whether q has been ready to serve, with nothing in the way of its election.
+func (l loss) couldWin(q *proc) bool {
+	w, d := l.w, 2*l.w.p.T
+	if w.operated && !q.hostDied {
+		d = w.p.T / 4
+	}
+	return w.p.quiet() && l.calm(q, d) && l.calm(l.winner, d) && l.calmVoters(l.winner, d) && w.now-max(q.grew, w.partitioned) > w.p.T/5
+}
+
+// silent reports whether the winner has waited 2 T for q.
+func (l loss) silent(q *proc) bool {
+	p := l.winner
+	return l.w.now-max(p.started, p.heard[q.id]) >= 2*p.cfg.NodeTimeout*98/100 && !l.couldWin(q) // clocks drift
+}
+
+// needed reports whether a shard without an intact copy waits for q without a limit.
+func (l loss) needed(q *proc) bool {
+	member := slices.ContainsFunc(l.base.ISR, func(x bus.Member) bool { return x.ID == q.id })
+	switch p := &l.w.p; {
+	case q.keepsFor != 0:
+		return true
+	case p.Strict:
+		return member
+	default:
+		return p.MaxDataAge > 0 && q.id == l.base.Primary.ID
+	}
+}
+
+// sampled releases the primaries that have handed over, once a successor has saved.
+func (c *checker) sampled(p *proc) {
+	if c.light || !p.srv.state.Leading || p.srv.unsaved() {
+		return
+	}
+	for _, q := range c.w.procs {
+		if q.keepsFor != 0 && q.insp.Shard == p.insp.Shard && q.keepsFor <= p.insp.Rec.Epoch {
+			q.keepsFor = 0
+		}
+	}
+}
+
+// exiting notes the processes that must learn of p's clean stop.
+func (c *checker) exiting(p *proc) {
+	for _, q := range c.w.replicasOf(p) {
+		if c.w.p.quiet() && p.srv.state.Leading && c.calm(q, c.w.p.T) && c.calm(p, c.w.p.T) {
+			p.sawExit = append(p.sawExit, q.srv)
+		}
+	}
+}
+
+// received notes a sign of life.
+func (c *checker) received(p *proc, in *core.Input) {
+	if ping, ok := in.Msg.Body.(*bus.Ping); ok && ping.Stat.Shard == p.insp.Shard && ping.Stat.Flags&bus.StatStuck == 0 {
+		p.heard[in.From] = c.w.now
+	}
+}
