@@ -197,9 +197,6 @@ func Open(o Options) (*Agent, error) {
 	if o.WallMs == nil {
 		o.WallMs = func() int64 { return time.Now().UnixMilli() }
 	}
-	if o.InSync == nil && o.Strict != nil {
-		o.InSync = o.Strict.InSync
-	}
 	path := o.File
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(o.Dir, path)
@@ -594,8 +591,12 @@ func (d driver) SetLease(l core.Mono)    { d.a.lease.Store(int64(l)) }
 func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
 func (a *Agent) apply(e *core.Effects) {
-	if e.InSync != nil && a.opt.InSync != nil {
+	switch {
+	case e.InSync == nil:
+	case a.opt.InSync != nil:
 		a.opt.InSync(*e.InSync)
+	case a.opt.Strict != nil:
+		a.opt.Strict.InSync(*e.InSync)
 	}
 	a.lease.Store(int64(e.Lease))
 	if e.View != nil {
