@@ -209,3 +209,16 @@ func TestReplicasTakeTurnsToJoin(t *testing.T) {
 		return required[n.nodes[1].id] && required[n.nodes[2].id]
 	})
 }
+
+func TestHungReplicaIsNotRequiredAgain(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.stop()
+	primary.local.Offset, primary.local.Late = 200, 1
+	n.until(Second, "removed", func() bool { return len(primary.inSync.Members) == 0 })
+	primary.local.Late = 0
+	removal := primary.inSync.Tok
+	n.run(Second)
+	require.Equal(t, removal, primary.inSync.Tok)
+	replica.resume()
+	n.until(2*Second, "it joins again", func() bool { return len(primary.view.Rec.ISR) == 2 })
+}

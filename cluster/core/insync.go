@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -27,6 +28,9 @@ type inSyncState struct {
 	joining  bus.Member // a replica that is required but not yet in the set
 	joinAt   Mono       // since when it is required or, if there is none, the earliest time for the next
 	timedOut bus.NodeID // the last replica that failed to join; the others go first
+	// owed is this primary's position when a replica last delayed a commit. The replica is not required again before it reports
+	// that position, because a dead or hung one still appears to have a link.
+	owed map[bus.Member]bus.Position
 }
 
 // commitsAwaitSet reports whether the data side commits by the in-sync set.
@@ -39,6 +43,7 @@ func (l *leader) checkSetNow() { l.inSync.checkAt = l.now }
 // maintainInSyncSet proposes one change of the set at a time.
 func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 	l.resendProposal()
+	l.noteLateReplicas()
 	l.finishJoin(rec)
 	if l.proposal.rec == nil && l.election.phase == idle && l.lease.held && l.now >= l.inSync.checkAt {
 		l.inSync.checkAt = l.now + l.tickEvery()
@@ -48,6 +53,23 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 			l.changeSet(rec, l.recordWith(rec, x.ID, &x))
 		} else if len(rec.Keepers) > 0 && l.saved() && !l.inHandover() {
 			l.changeSet(rec, l.recordWith(rec, bus.NodeID{}, nil))
+		}
+	}
+}
+
+func (l *leader) noteLateReplicas() {
+	s := &l.inSync
+	maps.DeleteFunc(s.owed, func(x bus.Member, at bus.Position) bool {
+		q := l.members.find(x.ID)
+		return q == nil || q.statInc != x.Inc || at.Marker != l.data.stat().Marker || q.stat.Offset >= at.Offset
+	})
+	for _, x := range s.required.Members {
+		timedOut := x == s.joining && l.now-s.joinAt > l.ackTimeout()
+		if _, owes := s.owed[x]; !owes && (timedOut || l.dataSideReports(l.data.report.Late, x)) {
+			if s.owed == nil {
+				s.owed = map[bus.Member]bus.Position{}
+			}
+			s.owed[x] = l.data.stat().Position()
 		}
 	}
 }
@@ -115,7 +137,7 @@ func (l *leader) readyToJoin(q *peer, x bus.Member) bool {
 	case q.leaving(), l.exceedsValidity(q):
 	case x == s.joining:
 		return l.dataSideReports(l.data.report.Caught, x)
-	case s.joining.ID.IsZero() && l.now >= s.joinAt && len(s.required.Members) < maxInSync:
+	case s.joining.ID.IsZero() && l.now >= s.joinAt && q.stat.Offset >= s.owed[x].Offset && len(s.required.Members) < maxInSync:
 		s.joining, s.joinAt = x, l.now
 	}
 	return false
