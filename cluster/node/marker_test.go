@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -110,4 +111,16 @@ func TestOtherServersIgnoreMarkers(t *testing.T) {
 		})
 	}
 	proc.EachRelease(t, "0.1.0", func(t *testing.T, version string) { check(t, proc.ReleaseOf(t, version)) })
+}
+
+func TestRestoreStoresItsMarkerWithinTheTask(t *testing.T) {
+	for _, appendOnly := range []string{"yes", "no"} {
+		s := serve(t, "cluster-enabled", "yes", "appendonly", appendOnly, "appendfsync", "no")
+		require.Equal(t, "OK", s.dial().do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+		marker := s.awaitMarker(s)
+		marker.Marker.Epoch++
+		s.perform(shard.Task{Kind: shard.TaskMark, Marker: marker, Save: shard.SaveFirst})
+		require.False(t, s.markers.unsaved())
+		require.Equal(t, marker, s.peekPosition(s.cfg.Now(), 0).Marker)
+	}
 }
