@@ -389,7 +389,8 @@ func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
 	if l.lease.released { // earlier acks no longer amount to a lease
 		l.forgetLeaseAcks()
 	}
-	if e.reason != bus.VoteBump || base.Newer(rec) { // a primary keeps serving while it raises its own epoch
+	sameMembers := base.Primary == rec.Primary && slices.Equal(base.ISR, rec.ISR) // as after an abandoned bump
+	if e.reason != bus.VoteBump || base.Newer(rec) && !sameMembers {              // a primary keeps serving while it raises its own epoch
 		l.fence = max(l.fence, e.epoch) // fence before proposing (R4); startRound has saved it
 	}
 	l.propose(next)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
@@ -81,4 +82,29 @@ func TestRulesBite(t *testing.T) {
 		})
 	}
 	require.Equal(t, core.RuleCleanStop<<1-1, covered, "a rule has no test")
+}
+
+// Slow voters accept a primary's higher epoch after it has abandoned that round. Its next round builds on that record.
+func TestPrimaryServesWhileItRepeatsAnEpochBump(t *testing.T) {
+	o := sixNodes(t, func(*Params) {})
+	w, primaries := o.w, o.w.primaries()
+	fsyncTakes := func(d core.Mono) {
+		for _, p := range w.procs[1:] {
+			p.disk.slow, p.disk.slowAtLeast, p.disk.slowBy = core.Never, d, d
+		}
+	}
+	w.tap = func(m *bus.Msg) {
+		if m.Kind() == bus.KindAccept {
+			w.tap = nil
+			fsyncTakes(3 * w.p.T)
+		}
+	}
+	for range 2 {
+		w.procs[0].admin(core.Admin{Kind: core.AdminBumpEpoch})
+		o.requireSteady(w.p.T, primaries)
+		fsyncTakes(w.p.T / 10)
+		o.requireSteady(5*w.p.T, primaries)
+	}
+	require.Nil(t, w.bad)
+	require.Greater(t, w.procs[0].insp.Rec.Epoch, uint64(1))
 }
