@@ -67,6 +67,11 @@ func TestChoosingACopy(t *testing.T) {
 			placeUnmarked(s.shardCopies, []bus.Stat{{Offset: 100}, {Offset: 90}, {Offset: 900}})
 			return s.primary
 		},
+		"deletions on an unmarked member count": func(s shard) *rankedCopy {
+			s.member.position, s.member.empty, s.member.intact = bus.Position{Offset: 200}, true, true
+			placeUnmarked(s.shardCopies, []bus.Stat{{Offset: 100}, {Offset: 200, Flags: bus.StatEmpty}, {Offset: 100}})
+			return s.member
+		},
 		"a cold start awaits a higher copy's load": func(s shard) *rankedCopy {
 			s.overdue, s.outsider.prospect, s.outsider.position.Offset = true, later, 101
 			return nil

@@ -494,8 +494,9 @@ func placeUnmarked(all *shardCopies, stats []bus.Stat) {
 		}
 	}
 	for i, c := range all.copies {
-		// An empty file can only matter as the result of a flush, which any marked copy includes.
-		if unmarked(i) && (!c.empty || newest.IsZero()) && view.current(dataCopy{c.member.ID, stats[i]}) {
+		// The offset of an empty node may come from before it joined the shard.
+		data := dataCopy{c.member.ID, stats[i]}
+		if unmarked(i) && view.current(data) && (!c.empty || newest.IsZero() || c.intact || data.continues(view.primary)) {
 			c.position.Marker = cmp.Or(newest, bus.Marker{Boot: 1})
 		}
 	}

@@ -92,7 +92,7 @@ func (n *Node) notServing() string {
 	if v.Role == topology.RolePrimary && !v.Serving {
 		return v.NotServing
 	}
-	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v) {
+	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v, n.agent.Silence, nodeTimeout(n.cfg.Now())) {
 		return "" // the endpoint holds requests until the election ends
 	}
 	read := command.RouteQuery{Slot: v.Nodes[v.Primary].Ranges[0].First, ReadOnly: true, Mono: int64(agent.BootTime())}

@@ -517,7 +517,9 @@ func (n *Node) runCron(beat <-chan time.Time) {
 			n.transfers.Tick()
 		}
 		if !n.stopping() && !n.filesAhead() {
-			n.saver.Cron()
+			if !n.repl.Status().Beside { // the RDB file may already be the one that is being loaded
+				n.saver.Cron()
+			}
 			n.aof.Cron()
 		}
 		n.dropIdleCode(round)

@@ -47,6 +47,9 @@ func (n *Node) perform(t shard.Task) bool {
 		n.exclusive(func() {}) // reports the mode in which the load has left the journal
 		n.repl.Start()
 	case shard.TaskPromote:
+		if n.repl.Flushed() {
+			n.keepFiles("hold the copy that an unfinished full sync dropped from memory")
+		}
 		n.repl.Promote(nil)
 	case shard.TaskFollow:
 		n.follow(t.Role)

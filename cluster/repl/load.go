@@ -236,7 +236,7 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
 		if err := s.Replaced(); err != nil {
-			e.DiscardPosition() // or the next connection would go on from here
+			e.abandonHistory() // or the next connection would go on from here
 			return err
 		}
 	}

@@ -16,13 +16,18 @@ func (e *Engine) AppendMarker(name string) int64 {
 
 // DiscardPosition stops the node from reporting, saving or resuming the position of its data. Call it before deleting that data.
 func (e *Engine) DiscardPosition() {
+	e.abandonHistory()
+	if e.deps.ClusterMode {
+		e.Stream.SetMarker(journal.Discarded)
+	}
+}
+
+// abandonHistory makes the next sync a full one. The data keeps its rank in elections.
+func (e *Engine) abandonHistory() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.valid, e.loaded, e.resumed = false, nil, nil
 	e.ancestor.Store(nil)
-	if e.deps.ClusterMode {
-		e.Stream.SetMarker(journal.Discarded)
-	}
 }
 
 // parseMarker reads a marker from a file or from the primary. A standalone node keeps none, because it never appends its own.

@@ -1,7 +1,10 @@
 package availability
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,5 +71,28 @@ func TestReplicaWithAnotherShardsDataIsNotPromoted(t *testing.T) {
 		c.awaitSettled()
 		require.NotEqual(t, "0", moved.Do("DBSIZE"))
 		requireWaitsForPrimary(c, primary, moved, func() { repairReplication(moved) })
+	})
+}
+
+func TestPromotionAfterAnUnfinishedSyncKeepsTheOldFiles(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, shortTimeout, "--save", "3600 1", "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb")
+	primary, replica := primaries[0], replicas[0]
+	c.fillShard(c.tags[0])
+	replica.MustRetry("SAVE")
+	saved, err := os.ReadFile(filepath.Join(replica.Dir, "dump.rdb"))
+	require.NoError(t, err)
+	c.breakReplication(replica)
+	for range 4 {
+		primary.MustRetry("SET", "{"+c.tags[0]+"}overflow", strings.Repeat("x", 1<<20))
+	}
+	primary.MustRetry("CONFIG", "SET", "rdb-key-save-delay", "100000")
+	repairReplication(replica)
+	c.Await("the replica has dropped its data", func() bool { return replica.Info("loading") == "1" })
+	c.Kill(primary)
+	replica.MustRetry("CLUSTER", "FAILOVER", "TAKEOVER")
+	c.Await("the old file is kept", func() bool {
+		kept, _ := os.ReadFile(filepath.Join(replica.Dir, "dump.rdb.replaced", "dump.rdb"))
+		return slices.Equal(saved, kept)
 	})
 }

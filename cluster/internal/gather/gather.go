@@ -25,7 +25,7 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
 	all := handlers{
 		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
 		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
-		"SCRIPT|LOAD": everywhere, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
+		"SCRIPT|LOAD": loadScript, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
 		"SLOWLOG|GET": logGet, "SLOWLOG|LEN": logLen, "SLOWLOG|RESET": logReset, "COMMANDLOG|GET": logGet, "COMMANDLOG|LEN": logLen, "COMMANDLOG|RESET": logReset,
 		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": everywhere,
 	}
@@ -227,10 +227,10 @@ func onNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoin
 	}
 }
 
-// onAllNodes runs an idempotent call on every node that is up. It also returns the replies if one is an error.
-func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) (replies []endpoint.Reply, err error) {
+// onAllNodes runs an idempotent call on every node that is up and not absent. It also returns the replies if one is an error.
+func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) ([]endpoint.Reply, error) {
 	call.Idempotent = true
-	all, err := each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
+	return answered(each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
 		ctx, cancel := c.UntilAbsent(ctx, n.ID)
 		defer cancel()
 		reply, err := onNode(ctx, c, n.ID, call)
@@ -238,7 +238,11 @@ func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) (re
 			err = nil
 		}
 		return reply, err
-	})
+	}))
+}
+
+// answered drops the nodes that gave no reply.
+func answered(all []endpoint.Reply, err error) (replies []endpoint.Reply, _ error) {
 	for _, reply := range all {
 		if reply != nil {
 			replies = append(replies, reply)
@@ -250,8 +254,20 @@ func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) (re
 	return replies, err
 }
 
-// everywhere runs a command that has the same reply on every node.
+// everywhere runs a command that has the same reply on every node. It waits for an absent node, because nothing would repeat the
+// command there, and a revoked user, for example, would remain.
 func everywhere(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	call := u.Call()
+	call.Idempotent = true
+	replies, err := answered(each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) { return onNode(ctx, c, n.ID, call) }))
+	if err == nil {
+		out.Raw(replies[0])
+	}
+	return err
+}
+
+// loadScript does without an absent node, which then answers NOSCRIPT as a restarted one does.
+func loadScript(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	replies, err := onAllNodes(ctx, c, u.Call())
 	if err == nil {
 		out.Raw(replies[0])

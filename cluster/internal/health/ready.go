@@ -4,11 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // SilenceLimit is how long a running node may take to answer a ping on the cluster bus.
 const SilenceLimit = 400 * time.Millisecond
+
+// failoverTimeouts is the number of node timeouts after which a failed primary has been replaced, if it can be.
+const failoverTimeouts = 2
 
 // Contact describes a replica's connections to its primary.
 type Contact struct {
@@ -24,12 +28,14 @@ func StaleReplica(v *topology.View, c Contact, nodeTimeout time.Duration) string
 		return ""
 	}
 	primary := &v.Nodes[v.Primary]
-	// A primary that has not failed after two node timeouts is cut off from this node only.
-	failing := (c.BusClosed || c.BusSilence >= SilenceLimit) && c.BusSilence < 2*nodeTimeout
 	switch {
 	case primary.SlotCount > 0 && !v.Nodes[v.Me].InSync:
 		return "the replica is not in its shard's in-sync set"
-	case c.Replicating, failing, !leads(primary):
+	case !leads(primary):
+		return ""
+	case c.BusSilence >= failoverTimeouts*nodeTimeout: // the link can appear to be up until repl-timeout
+		return "the replica is cut off from its primary"
+	case c.Replicating, c.BusClosed, c.BusSilence >= SilenceLimit:
 		return ""
 	}
 	return "the link to the primary is down"
@@ -39,15 +45,16 @@ func leads(primary *topology.Node) bool {
 	return primary.Health != topology.Failed && primary.InSync && !primary.Loading
 }
 
-// FailingOver reports whether primaries have failed, and each of them can be replaced without an operator.
-func FailingOver(v *topology.View) (failing bool) {
+// FailingOver reports whether primaries have failed, and each of them can be replaced without an operator. silence is
+// agent.Agent.Silence.
+func FailingOver(v *topology.View, silence func(bus.NodeID) (time.Duration, bool), nodeTimeout time.Duration) (failing bool) {
 	electable := func(i int) bool {
 		n := &v.Nodes[i]
 		return n.Health == topology.Online && n.InSync && !n.NoFail
 	}
 	for i := range v.Nodes {
 		if n := &v.Nodes[i]; n.SlotCount > 0 && !leads(n) {
-			if !slices.ContainsFunc(v.Replicas(i), electable) {
+			if silent, _ := silence(n.ID); silent >= failoverTimeouts*nodeTimeout || !slices.ContainsFunc(v.Replicas(i), electable) {
 				return false
 			}
 			failing = true

@@ -23,6 +23,8 @@ func TestReadiness(t *testing.T) {
 		"primary killed":          {contact: Contact{BusClosed: true}, ready: true},
 		"primary hangs":           {contact: Contact{BusSilence: timeout}, ready: true},
 		"primary serves others":   {contact: Contact{BusClosed: true, BusSilence: 2 * timeout}},
+		"packets are dropped":     {contact: Contact{Replicating: true, BusSilence: 2 * timeout}},
+		"the election waits":      {contact: Contact{BusSilence: 2 * timeout}, failed: true, ready: true},
 		"primary failed":          {failed: true, ready: true, failingOver: true},
 		"primary loads":           {loading: true, ready: true, failingOver: true},
 		"no quorum":               {failed: true, noQuorum: true, ready: true},
@@ -36,7 +38,8 @@ func TestReadiness(t *testing.T) {
 			v.Nodes[0].Health = topology.Failed
 		}
 		assert.Equal(t, c.ready, StaleReplica(v, c.contact, timeout) == "", name)
-		assert.Equal(t, c.failingOver, FailingOver(v), name)
+		silence := func(bus.NodeID) (time.Duration, bool) { return c.contact.BusSilence, c.contact.BusClosed }
+		assert.Equal(t, c.failingOver, FailingOver(v, silence, timeout), name)
 	}
 }
 
