@@ -1,6 +1,7 @@
 package availability
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -38,6 +39,7 @@ func TestPlannedStopWaitsForAFullSync(t *testing.T) {
 	c, primaries, replicas := sixNodes(t, proc.Forever, "--shutdown-timeout", "60")
 	primary, replica := primaries[0], replicas[0]
 	c.Kill(replica)
+	require.NoError(t, os.Remove(replica.Path("dump.rdb"))) // from its first sync
 	primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 2)
 	replica.Start()
 	primary.AwaitInfo("sync_full", "2")
