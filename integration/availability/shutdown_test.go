@@ -29,9 +29,12 @@ func TestPlannedStopHandsOver(t *testing.T) {
 		c.requireServing()
 		primary, replica = replica, primary
 	}
+	c.awaitInSync()
+	logged := len(primary.ReadFile("log"))
 	primary.Do("SHUTDOWN", "NOW")
 	c.Await("the primary exits", primary.HasEnded)
-	assert.Equal(t, "slave", replica.Info("role"), "NOW opts out of the handover")
+	assert.NotContains(t, primary.ReadFile("log")[logged:], "Planned failover", "NOW opts out of the handover")
+	c.requireServing() // the announced exit starts an election
 }
 
 func TestPlannedStopWaitsForAFullSync(t *testing.T) {
