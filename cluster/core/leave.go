@@ -134,7 +134,7 @@ func (m *Machine) handShard(d *departure) bool {
 		return true
 	}
 	offered, rec := m.offerHandover(), m.myRec()
-	if m.now-d.began >= d.cmd.CatchUp || !m.leader.leads(rec) || m.data.report.Loading || m.data.stuck() {
+	if m.now-d.began >= d.cmd.CatchUp || !m.mayHandOver(rec) {
 		return offered
 	}
 	var awaited *peer
@@ -156,6 +156,11 @@ func (m *Machine) handShard(d *departure) bool {
 	return true
 }
 
+// mayHandOver reports whether this node leads its shard, and holds the lease or is requesting it.
+func (m *Machine) mayHandOver(rec *bus.Rec) bool {
+	return m.leader.leads(rec) && (m.leader.lease.held || !m.data.report.Loading && !m.data.stuck())
+}
+
 // explainKeptShard logs for each replica why it has not replaced this stopping primary.
 func (m *Machine) explainKeptShard() {
 	rec := m.myRec()
@@ -163,13 +168,13 @@ func (m *Machine) explainKeptShard() {
 		return
 	}
 	for _, p := range m.shardPeers() {
-		why, _ := m.successorObstacle(p, rec)
+		why, passes := m.successorObstacle(p, rec)
 		switch {
-		case why != "":
+		case why != "" && !passes:
 		case !m.members.quorumResponsive():
 			why = "no quorum of voters is reachable"
 		case m.leader.inHandover(), m.leader.leads(rec) && m.leader.lease.held:
-			why = "the replica has not taken over in time"
+			why = cmp.Or(why, "the replica has not taken over in time")
 		default:
 			why = "this primary holds no lease"
 		}
@@ -185,7 +190,7 @@ func (m *Machine) shardPeers() []*peer {
 // notJoinedYet is the one obstacle that does not prevent an offer, because the replica repeats its request until it has joined.
 const notJoinedYet = "the replica is not in the in-sync set yet"
 
-// successorObstacle returns why the replica p cannot take over now, or "". passes is true if replication alone removes the obstacle.
+// successorObstacle returns why the replica p cannot take over now, or "". passes is true if the obstacle may end by itself.
 func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
 	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
 	switch data := m.copies.copyOf(p); {
@@ -204,7 +209,7 @@ func (m *Machine) successorObstacle(p *peer, rec *bus.Rec) (why string, passes b
 	case data.is(bus.StatLoading):
 		return "the replica is loading data", true
 	case data.is(bus.StatStuck):
-		return "the replica is stalled", false
+		return "the replica is stalled", true
 	case !data.is(bus.StatLinkUp), data.is(bus.StatStale | bus.StatDamaged):
 		return "the replica has not synchronized yet", true
 	case !rec.Has(m.members.incarnationOf(p)):

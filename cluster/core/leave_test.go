@@ -81,6 +81,7 @@ func TestStoppingPrimaryExplainsWhyItKeepsItsShard(t *testing.T) {
 	}{
 		"is unreachable":           {(*tnode).kill, 0},
 		"is shutting down":         {(*tnode).leave, 0},
+		"is stalled":               {func(x *tnode) { x.stuckAt = x.n.now }, 10 * Second},
 		"cannot write":             {func(x *tnode) { x.local.CannotPersist = true }, 0},
 		"has not synchronized yet": {func(x *tnode) { x.unfed = true }, 10 * Second},
 		"has cluster-replica-no-failover": {func(x *tnode) {
@@ -98,4 +99,15 @@ func TestStoppingPrimaryExplainsWhyItKeepsItsShard(t *testing.T) {
 			require.Contains(t, strings.Join(n.events, "\n"), "given up, because the replica "+why)
 		})
 	}
+}
+
+func TestStoppingPrimaryNamesALostQuorumFirst(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.unfed = true
+	for _, i := range []int{1, 2, 4} {
+		n.nodes[i].kill()
+	}
+	n.run(Second)
+	primary.leave()
+	require.Contains(t, strings.Join(n.events, "\n"), "given up, because no quorum")
 }
