@@ -51,7 +51,9 @@ type holding struct {
 	crashed  bool // the event erased the memory, and the node did not save it
 	paused   bool
 	isolated bool // on the far side of a partition
-	awaited  bool // the shard must not restart from older data while the node is away
+
+	// The shard must wait for the node rather than lose a write that the node holds and that was acknowledged before this time.
+	awaited time.Time
 }
 
 // mayHaveHeld reports whether the key can have been in the node's memory when the event took effect.
@@ -124,8 +126,14 @@ func (w *world) record(c *census) {
 		}
 		for _, n := range group {
 			h := c.of[n]
-			n.awaited = !failover && (n.awaited || h.serving && !n.Running())
-			h.awaited = n.awaited || w.strict && c.complete(group)
+			if failover {
+				n.awaited = time.Time{}
+			} else if h.serving && !n.Running() {
+				n.awaited = h.from // later writes may belong to its successor's term
+			}
+			if h.awaited = n.awaited; w.strict && c.complete(group) {
+				h.awaited = c.at
+			}
 		}
 	}
 	for n, h := range c.of {

@@ -63,7 +63,7 @@ func (w *world) destroyed(c *census, shard int, q *request, key string) string {
 	switch {
 	case len(holders) == 0 && !w.durable(c, group, q, key):
 		return "no copy survived"
-	case len(holders) > 0 && all(holders, func(n *node) bool { return !c.of[n].awaited && w.stayedAway(n, c.at) }):
+	case len(holders) > 0 && all(holders, func(n *node) bool { return q.done.After(c.of[n].awaited) && w.stayedAway(n, c.at) }):
 		return "the surviving copies returned too late"
 	}
 	return ""
@@ -101,8 +101,12 @@ func (w *world) stayedAway(n *node, crash time.Time) bool {
 	}
 	return slices.ContainsFunc(w.faults, func(f *fault) bool {
 		silences := f.node == n && (f.kind == down || f.kind == paused) || f.kind == partitioned && f.node.shard == n.shard
-		stalled, _ := w.stalls.between(firstBack, f.to.Add(w.timeout))
-		return silences && f.from.Before(resumed) && f.to.Sub(firstBack)+stalled > w.timeout*3/2
+		since := firstBack
+		if since.Equal(crash) { // a node that kept running has counted from the start of the silence
+			since = earliest(f.from, crash)
+		}
+		stalled, _ := w.stalls.between(since, f.to.Add(w.timeout))
+		return silences && f.overlap(crash, resumed) > 0 && f.to.Sub(since)+stalled > w.timeout*3/2
 	})
 }
 

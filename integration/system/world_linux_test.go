@@ -51,8 +51,8 @@ type node struct {
 	shard                     int    // -1 for a witness
 	paused                    atomic.Bool
 
-	last    holding // what the node held when it was paused or went down
-	awaited bool    // see holding.awaited
+	last    holding   // what the node held when it was paused or went down
+	awaited time.Time // see holding.awaited
 }
 
 func (n *node) String() string { return n.name }
@@ -148,7 +148,13 @@ func (w *world) form() {
 		w.log(fmt.Sprintf("%s is %.8s at %s", n, n.ID, n.announced))
 	}
 	if !w.selfForming {
-		w.cluster.MustRun(w.tool(proc.Words("create", "--yes", "--replicas", w.replicas, addrs)...)...)
+		w.within(w.timeout, "cluster create succeeds", func() bool { // its preflight checks time out if the machine stalls
+			out, err := proc.Run(w.tool(proc.Words("create", "--yes", "--replicas", w.replicas, addrs)...)...)
+			if err != nil {
+				w.log(proc.Tail(out, 2))
+			}
+			return err == nil
+		})
 	}
 }
 
@@ -221,7 +227,7 @@ func (w *world) beginRound() {
 		l.shards, l.affected = []int{owner.shard}, never
 	}
 	for _, n := range w.nodes {
-		n.awaited = false
+		n.awaited = time.Time{}
 	}
 	w.round = round{began: time.Now()}
 	w.log(fmt.Sprint("a round begins with the shards ", w.groups))
