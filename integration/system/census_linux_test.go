@@ -48,7 +48,7 @@ type holding struct {
 	serving bool // a primary that accepts requests
 	inSync  int
 
-	crashed  bool // the event erased the memory, and the node did not save it
+	crashed  bool // the event erased the memory, and the node could neither save it nor hand over
 	paused   bool
 	isolated bool // on the far side of a partition
 
@@ -128,7 +128,7 @@ func (w *world) record(c *census) {
 			h := c.of[n]
 			if failover {
 				n.awaited = time.Time{}
-			} else if h.serving && !n.Running() {
+			} else if h.serving && !n.Running() && w.disk != noFiles {
 				n.awaited = h.from // later writes may belong to its successor's term
 			}
 			if h.awaited = n.awaited; w.strict && c.complete(group) {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -81,7 +82,7 @@ func (w *world) end(n *node, kinds ...faultKind) {
 }
 
 // takeDown records what the running ones among nodes hold before and after exit, which must end their processes.
-func (w *world) takeDown(event string, saves bool, nodes []*node, exit func([]*node)) {
+func (w *world) takeDown(event string, lossless bool, nodes []*node, exit func([]*node)) {
 	nodes = filter(nodes, (*node).Running)
 	c := w.takeCensus()
 	w.log(fmt.Sprint(event, " ", nodes))
@@ -91,7 +92,7 @@ func (w *world) takeDown(event string, saves bool, nodes []*node, exit func([]*n
 	exit(nodes)
 	for _, n := range nodes {
 		w.end(n, paused, slowDisk, slowLoad, brokenLink)
-		c.of[n].crashed, c.of[n].files = !saves, w.copyFiles(n)
+		c.of[n].crashed, c.of[n].files = !lossless, w.copyFiles(n)
 	}
 	w.record(c)
 }
@@ -113,7 +114,8 @@ func (w *world) stop(nodes ...*node) {
 	for _, n := range nodes {
 		w.end(n, paused)
 	}
-	w.takeDown("stop", w.disk != noFiles, nodes, func(nodes []*node) {
+	handsOver := len(nodes) == 1 && len(w.faults) == 0
+	w.takeDown("stop", w.disk != noFiles || handsOver, nodes, func(nodes []*node) {
 		var signalled time.Time
 		w.within(w.recoveryLimit(), fmt.Sprint(nodes, " exit"), func() bool {
 			if time.Since(signalled) > 5*time.Second { // a node refuses to stop while it writes its first AOF
@@ -183,7 +185,9 @@ func (w *world) start(nodes ...*node) {
 		n.Launch()
 	}
 	for _, n := range nodes {
-		n.Await("startup", func() bool { return n.HasEnded() || proc.Listens(n.Addr()) })
+		// The port opens before the node is initialized, and a login can wait for a quorum.
+		initialized := regexp.MustCompile(fmt.Sprintf(`\n%d:.* Server initialized`, n.PID()))
+		n.Await("startup", func() bool { return n.HasEnded() || initialized.MatchString(w.logOf(n)) })
 		w.end(n, down)
 	}
 }

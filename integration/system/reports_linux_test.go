@@ -17,8 +17,11 @@ import (
 // This file compares `sextant cluster status` and /readyz with what the test has done and the clients see.
 
 type status struct {
-	State      string // empty if the tool failed
-	Nodes      []struct{ ID, Health string }
+	State string // empty if the tool failed
+	Nodes []struct {
+		ID, Health string
+		Votes      int
+	}
 	Migrations []struct{}
 	Findings   []struct{ Code, Summary string }
 }
@@ -46,8 +49,13 @@ func (w *world) awaitHealthyReports() {
 	for _, n := range w.nodes {
 		w.within(w.recoveryLimit(), n.name+" passes /readyz", n.ready)
 	}
-	w.within(w.recoveryLimit(), "status reports a healthy cluster without migrations", func() bool {
+	w.within(w.recoveryLimit(), "status reports a healthy cluster without migrations, in which all nodes vote", func() bool {
 		s := w.status(w.nodes[0])
+		for _, line := range s.Nodes {
+			if line.Votes == 0 {
+				return false
+			}
+		}
 		return s.State == "healthy" && len(s.Migrations) == 0
 	})
 }
@@ -90,7 +98,7 @@ func (w *world) judgeReports() {
 }
 
 // requireServiceOrReason requires that the shard of the only node that is down serves, or that status says that it waits for that node.
-// A small cluster may also have left all votes with the node.
+// A single shard may also have left all votes with the node.
 func (w *world) requireServiceOrReason(absent *node) {
 	entry := except(w.nodes, absent)[0]
 	w.within(restartLimit*w.timeout, "the shard serves, or status says that it waits for "+absent.name, func() bool {

@@ -121,7 +121,7 @@ type setup struct {
 	passwords       bool
 	proxied         bool          // allows partitions, but a dead node's address then accepts connections
 	release         string        // the release that the cluster starts with, if not the binary under test
-	timeout         time.Duration // the node timeout; 0 is one second
+	timeout         time.Duration // the node timeout; 0 is one second, or two for nine nodes
 }
 
 func drawSetup(r *rand.Rand) setup {

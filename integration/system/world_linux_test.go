@@ -85,6 +85,9 @@ func processes(nodes []*node) (list []*proc.Node) {
 
 // newWorld forms a cluster, starts its clients and begins the first round.
 func newWorld(t *testing.T, s setup) *world {
+	if s.shape == nineNodes { // the cost of heartbeats grows with the square of the nodes
+		s.timeout = cmp.Or(s.timeout, 2*time.Second)
+	}
 	s.timeout = cmp.Or(s.timeout, time.Second)
 	w := &world{setup: s, t: t, cluster: proc.NewCluster(t, s.directives()...)}
 	proc.RequireStrace(t)
@@ -147,15 +150,24 @@ func (w *world) form() {
 		n.Start()
 		w.log(fmt.Sprintf("%s is %.8s at %s", n, n.ID, n.announced))
 	}
-	if !w.selfForming {
-		w.within(w.timeout, "cluster create succeeds", func() bool { // its preflight checks time out if the machine stalls
-			out, err := proc.Run(w.tool(proc.Words("create", "--yes", "--replicas", w.replicas, addrs)...)...)
-			if err != nil {
-				w.log(proc.Tail(out, 2))
-			}
-			return err == nil
-		})
+	if w.witness {
+		w.nodes[0].Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+		w.mustRunTool("add-node", addrs[1], addrs[0], "--yes", "--replica")
+		w.mustRunTool("add-node", addrs[2], addrs[0], "--yes")
+	} else if !w.selfForming {
+		w.mustRunTool(proc.Words("create", "--yes", "--replicas", w.replicas, addrs)...)
 	}
+}
+
+// mustRunTool repeats a tool that fails while the machine stalls, which makes its preflight checks time out.
+func (w *world) mustRunTool(args ...string) {
+	w.within(w.timeout, args[0]+" succeeds", func() bool {
+		out, err := proc.Run(w.tool(args...)...)
+		if err != nil {
+			w.log(proc.Tail(out, 2))
+		}
+		return err == nil
+	})
 }
 
 func (w *world) addNode(directives ...string) *node {
@@ -295,6 +307,12 @@ func (w *world) requireProcesses() {
 }
 
 func (w *world) path(name string) string { return filepath.Join(w.cluster.Dir, name) }
+
+func (w *world) logOf(n *node) string {
+	text, err := os.ReadFile(w.path(n.name + ".log"))
+	require.NoError(w.t, err)
+	return string(text)
+}
 
 func (w *world) newDir(prefix string) string {
 	dir, err := os.MkdirTemp(w.cluster.Dir, prefix+"-")
