@@ -65,13 +65,32 @@ func TestReplicaTakesOverWhileItsRestartedPrimaryLoads(t *testing.T) {
 	})
 }
 
-func TestLoadingPrimaryThatIsAheadIsWaitedFor(t *testing.T) {
+// In async mode a restart costs no more time than staying dead, and the writes that the replica lacks remain on the primary's disk.
+func TestInSyncReplicaReplacesALoadingPrimaryThatIsAhead(t *testing.T) {
+	t.Parallel()
+	c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
+	primary, replica := primaries[0], replicas[0]
+	c.breakReplication(replica)
+	c.fillShard(c.tags[0])
+	c.Kill(primary)
+	launchSlowly(primary, loadDelay)
+	primary.AwaitInfo("loading", "1")
+	replica.AwaitInfo("role", "master")
+	require.Equal(t, "1", primary.Info("loading"))
+	finishLoading(primary)
+	c.AwaitReplicating(primary, replica)
+	require.DirExists(t, primary.Dir+"/dump.rdb.replaced/appendonlydir")
+}
+
+func TestReplicaOutsideTheSetWaitsForALoadingPrimary(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode []string) {
-		c, primaries, replicas := sixNodes(t, shortTimeout, append(mode, durable...)...)
+		c, primaries, replicas := sixNodes(t, shortTimeout, append(append(mode, durable...),
+			"--repl-ping-replica-period", "1", "--cluster-replica-validity-factor", "1")...)
 		primary, replica := primaries[0], replicas[0]
 		c.breakReplication(replica)
 		c.fillShard(c.tags[0])
+		c.Await("the replica leaves the set", func() bool { return proc.Field(replica.Do("CLUSTER", "INFO"), "in_sync_member") == "0" })
 		c.Kill(primary)
 		launchSlowly(primary, loadDelay)
 		primary.AwaitInfo("loading", "1")
