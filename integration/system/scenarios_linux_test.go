@@ -86,7 +86,8 @@ var scenarios = []struct {
 	}},
 	{"primary stops beside a stale replica", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, a, b, _ *node) {
 		w.breakLink(b)
-		w.wait(3)
+		broken := time.Now()
+		proc.Poll(20*w.timeout, func() bool { return w.stalls.elapsed(broken, time.Now()) > 3*w.timeout })
 		w.judgeReports()
 		w.stop(a)
 		w.wait(2)
