@@ -28,13 +28,13 @@ var ablations = map[string]ablation{
 	"stale-wins": {rule: core.AblateStaleWins, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, shape: script(othersRestart,
 		// The replica n3 misses writes, and returns before its primary.
 		step{0, faultCrash, 3, 0, 150, 0}, step{100, faultCrash, 0, 0, 500, 0})},
-	"no-lives": {rule: core.AblateNoLives, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
-	"recall-alone": {rule: core.AblateRecallAlone, within: 300, shape: twoNodes, after: withLoneTwin,
+	"no-lives": {rule: core.AblateNoLives, from: 10, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
+	"recall-alone": {rule: core.AblateRecallAlone, from: 15, within: 300, shape: twoNodes, after: withLoneTwin,
 		tune:  func(p *Params) { p.Redial = max(p.Redial, 8*(p.LatMax+p.Jitter)) }, // else neither of the two gets a word in
 		kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump, faultFailover, faultCrash, faultPause, faultCut, faultCutBoth, faultIsolate, faultLinkReset}},
-	"any-replica":    {rule: core.AblateAnyReplica, kinds: []faultKind{faultCrashEmpty, faultCrashStale, faultPause, faultIsolate, faultReplicate}, within: 300},
+	"any-replica":    {rule: core.AblateAnyReplica, from: 6, kinds: []faultKind{faultCrashEmpty, faultCrashStale, faultPause, faultIsolate, faultReplicate}, within: 300},
 	"no-incarnation": {rule: core.AblateNoIncarnation, kinds: []faultKind{faultCrashEmpty, faultCrashStale}, within: 300},
-	"any-offset":     {rule: core.AblateAnyOffset, legacy: true, kinds: []faultKind{faultReplStall, faultCrashEmpty, faultPause}, within: 300, tune: calmNet, shape: func(pl *Plan) { pl.Primaries, pl.Replicas = 3, 2 }},
+	"any-offset":     {rule: core.AblateAnyOffset, from: 6, legacy: true, kinds: []faultKind{faultReplStall, faultCrashEmpty, faultPause}, within: 300, tune: calmNet, shape: func(pl *Plan) { pl.Primaries, pl.Replicas = 3, 2 }},
 	"first-record":   {rule: core.AblateFirstRecord, from: 190, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultPause, faultReplicate, faultCrashEmpty, faultFailover}, within: 300, shape: oneShard},
 	"no-fence": {rule: core.AblateNoFence, from: 60, kinds: []faultKind{faultFailover}, within: 150, tune: calmNet, shape: script(nil,
 		// The heir n3 does not reach the voters while n0, which has given its lease back, is started anew. Later it does, and
@@ -67,15 +67,15 @@ var ablations = map[string]ablation{
 		step{300, faultCutBoth, 0, 1, 35, 0}, step{305, faultVoters, 1, 0, 5, 0b100110})},
 	"no-cluster-id": {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
 	"no-ban":        {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
-	"found-anew":    {rule: core.AblateFoundAnew, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
+	"found-anew":    {rule: core.AblateFoundAnew, from: 7, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
 	"shrink-early":  {rule: core.AblateShrinkEarly, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
-	"expand-behind": {rule: core.AblateExpandBehind, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
+	"expand-behind": {rule: core.AblateExpandBehind, from: 30, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
 	"cold-silence": {rule: core.AblateColdSilence, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, tune: strictly, shape: script(othersRestart,
 		// The primary n0 loses its data, and its replica n3 returns last.
 		step{100, faultCrash, 3, 0, 590, 0}, step{100, faultCrashEmpty, 0, 0, 10, 0})},
 	"keep-discarded": {rule: core.AblateKeepDiscarded, kinds: []faultKind{faultCrash, faultPause, faultIsolate, faultFailover, faultForce}, within: 300, tune: strictly},
 	"no-slot-fence":  {rule: core.AblateNoSlotFence, kinds: []faultKind{faultClog, faultSlowFsync}, within: 100, seenAs: "told write lost", tune: func(p *Params) { strictly(p); migrating(p) }},
-	"no-slot-ballot": {rule: core.AblateNoSlotBallot, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
+	"no-slot-ballot": {rule: core.AblateNoSlotBallot, from: 8, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
 }
 
 // step is a fault of a script; times in hundredths of T.

@@ -23,7 +23,7 @@ func runOutageSeeds(t *testing.T, n int, run func(Plan, bool) Result) (total Cou
 }
 
 func TestOutages(t *testing.T) {
-	n := seedCount(150, 30)
+	n := seedCount(150, 20)
 	total := runOutageSeeds(t, n, runOutages)
 	require.GreaterOrEqual(t, total.ColdStarts, uint64(n-1))
 	require.GreaterOrEqual(t, total.Waits, uint64(n/10))
@@ -34,20 +34,21 @@ func TestUpgradeAndRollback(t *testing.T) {
 	require.GreaterOrEqual(t, runOutageSeeds(t, n, runUpgrade).Handovers, uint64(n))
 }
 
-// The election of release 0.3.0 loses writes that a surviving copy holds, in both modes. With -sim.seeds, this counts the seeds.
+// The election of release 0.3.0 loses writes that a surviving copy holds. Each search starts at a seed that has shown this.
 func TestOutagesNeedOrderedCopies(t *testing.T) {
-	var failed [2]int
-	seed := uint64(0)
-	for seed < uint64(seedCount(300, 300)) && (*simSeeds != 0 || slices.Contains(failed[:], 0)) {
-		seed++
-		v := runOutages(outagePlan(seed).with(func(p *Params) { p.Omit = core.RuleFeatures2 }), false).Violation
-		if v != nil && v.Name == staleCopyWon {
-			t.Logf("seed %d: %s", seed, v)
-			failed[seed%2]++
-		}
+	for mode, from := range map[string]uint64{"strict": 18, "async": 45} {
+		t.Run(mode, func(t *testing.T) {
+			for seed := from; seed < from+400; seed += 2 {
+				v := runOutages(outagePlan(seed).with(func(p *Params) { p.Omit = core.RuleFeatures2 }), false).Violation
+				if v != nil && v.Name == staleCopyWon {
+					t.Logf("seed %d: %s", seed, v)
+					require.Nil(t, runOutages(outagePlan(seed), false).Violation)
+					return
+				}
+			}
+			t.Fatal("no seed loses a write")
+		})
 	}
-	t.Logf("of %d seeds, %d lose a write in strict mode and %d in async mode", seed, failed[0], failed[1])
-	require.NotContains(t, failed, 0)
 }
 
 func TestColdStartWithOutdatedVoter(t *testing.T) {

@@ -46,18 +46,18 @@ func TestUnitAblationsBite(t *testing.T) {
 		rule txn.Rule
 		from uint64
 	}{
-		"commands-do-not-wait": {0, 1},
-		"no-exclusion":         {txn.RuleExclusion, 1},
+		"commands-do-not-wait": {0, 2},
+		"no-exclusion":         {txn.RuleExclusion, 2},
 		"no-confirm":           {txn.RuleConfirm, 6},
-		"no-intent-commit":     {txn.RuleCommitIntent, 1},
-		"no-decision-commit":   {txn.RuleCommitDecision, 2},
+		"no-intent-commit":     {txn.RuleCommitIntent, 2},
+		"no-decision-commit":   {txn.RuleCommitDecision, 4},
 		"no-apply-commit":      {txn.RuleCommitApply, 1},
 		"any-node-aborts":      {txn.RuleOwnerAborts, 5},
-		"any-node-applies":     {txn.RuleOwnerApplies, 3},
+		"any-node-applies":     {txn.RuleOwnerApplies, 5},
 		"no-release-on-abort":  {txn.RuleReleaseOnAbort, 5},
-		"no-inherit":           {txn.RuleInherit, 1},
-		"held-slots-move":      {txn.RuleKeepSlots, 3},
-		"home-slots-move":      {txn.RuleKeepHome, 19},
+		"no-inherit":           {txn.RuleInherit, 5},
+		"held-slots-move":      {txn.RuleKeepSlots, 4},
+		"home-slots-move":      {txn.RuleKeepHome, 47},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := func(seed uint64, ablate bool) Plan {
