@@ -12,6 +12,7 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 		if st.garbage != nil {
 			return
 		}
+		st.defragDue.Store(false)
 		n, m := st.entries.Defrag(budget, func(r arena.Ref) bool { return t.s.moveEntry(st, r) })
 		moved, more = moved+n, more || m
 		n, m = t.s.compactPooled(st, budget)
@@ -19,6 +20,9 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 		n, m = st.tables.Defrag(budget, func(r arena.Ref) bool { return t.s.moveSegment(st, r) })
 		moved, more = moved+n, more || m
 		more = st.retired.n.Load() == 0 && t.s.repack(st, budget) || more // it would miss retired objects
+		if more || t.s.snap != nil {                                      // a snapshot keeps some blocks from moving
+			st.markDefragDue()
+		}
 		st.values.trim()
 		if st.entries.Stats().Blocks == 0 {
 			st.entries.Trim()

@@ -1,6 +1,10 @@
 package store
 
-import "github.com/sextantdb/sextant/store/arena"
+import (
+	"cmp"
+
+	"github.com/sextantdb/sextant/store/arena"
+)
 
 // Expiry times are found without an index of keys: each segment (a hundred keys or so) has
 // a lower bound of its keys' expiry times, each table the least of its segments' (a
@@ -120,6 +124,21 @@ func (t *Txn) expired(b block) bool {
 // budget keys or a few more; they are noted in Expired and ExpiredFields. more: some are left whose time has come. On a replica
 // (ViewReplica, ViewStream) it does nothing: the primary's deletions come with the stream.
 func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
+	t.eachStripe(func(st *stripe) { st.expiry = expiryCursor{} })
+	return t.ContinueExpiry(budget)
+}
+
+// expiryCursor is the table at which a stripe's pass was interrupted. Guarded by the stripe's lock.
+type expiryCursor struct {
+	db, table int
+	// cutoff is when the pass reached the table, or 0. Later expiries there wait for the next pass, so that a busy table
+	// cannot starve the others.
+	cutoff int64
+}
+
+// ContinueExpiry is ActiveExpire that resumes an interrupted pass over the tables. more is false at the end of the pass, even if
+// further keys have expired since it began.
+func (t *Txn) ContinueExpiry(budget int) (deleted int, more bool) {
 	if t.view != ViewPrimary {
 		return 0, false
 	}
@@ -128,17 +147,12 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 		if st.nextExpire.Load() >= t.now {
 			return
 		}
-		least := int64(never)
-		for db := range t.s.databases {
-			space := int(t.s.spaces[db].Load())
-			p := st.parts[space].Load()
-			if p == nil || p.timed() == nil {
-				continue
-			}
-			tables := t.s.tablesOf(p)
-			for i := range tables {
-				tab := &tables[i]
-				for tab.used() && tab.bound < t.now && !t.s.Hidden(tab.slot()) && !t.s.Held(tab.slot()) {
+		for c := &st.expiry; c.db < t.s.databases; *c = (expiryCursor{db: c.db + 1}) {
+			space, tables := t.s.timedTables(st, c.db)
+			for ; c.table < len(tables); c.table, c.cutoff = c.table+1, 0 {
+				tab := &tables[c.table]
+				c.cutoff = min(cmp.Or(c.cutoff, t.now), t.now)
+				for tab.used() && tab.bound < c.cutoff && !t.s.Hidden(tab.slot()) && !t.s.Held(tab.slot()) {
 					if budget <= 0 {
 						more = true
 						return
@@ -147,14 +161,34 @@ func (t *Txn) ActiveExpire(budget int) (deleted int, more bool) {
 					deleted += d
 					budget -= looked
 				}
-				if tab.used() {
-					least = min(least, tab.bound)
-				}
 			}
 		}
-		st.nextExpire.Store(least)
+		st.expiry = expiryCursor{}
+		st.nextExpire.Store(t.s.leastBound(st))
 	})
 	return deleted, more
+}
+
+// timedTables returns the tables of a database in st, or none if they have never had an expiry time.
+func (s *Store) timedTables(st *stripe, db int) (space int, tables []table) {
+	space = int(s.spaces[db].Load())
+	if p := st.parts[space].Load(); p != nil && p.timed() != nil {
+		tables = s.tablesOf(p)
+	}
+	return space, tables
+}
+
+func (s *Store) leastBound(st *stripe) int64 {
+	least := int64(never)
+	for db := range s.databases {
+		_, tables := s.timedTables(st, db)
+		for i := range tables {
+			if tables[i].used() {
+				least = min(least, tables[i].bound)
+			}
+		}
+	}
+	return least
 }
 
 // expireSegment looks through the segment of tab with the least bound, deletes what

@@ -117,12 +117,15 @@ type stripe struct {
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
 	visitor      pool.Visitor // scratch
+	defragDue    atomic.Bool  // see due.go; also set without the lock
 	compaction   compaction
 	repacking    repacking
 	dropped      pool.Collection // the object that last lost its key in the open Txn; see objects.go
 	dying        []dyingObject   // to be freed by Reclaim
 	dyingBytes   int64           // of their remaining blocks
 	dyingObjects atomic.Int64    // len(dying)
+
+	expiry expiryCursor
 
 	watches watchSet // keys under WATCH
 

@@ -59,6 +59,7 @@ func (s *Store) recount(st *stripe, space int32) (used, keys int64) {
 	}
 	if used = s.usedBy(st) - st.used.Load(); used != 0 {
 		st.used.Add(used)
+		st.markDefragDue()
 	}
 	if unfreed := int64(len(st.garbage) + len(st.dying)); unfreed != st.unfreed {
 		s.totals.unfreed.Add(unfreed - st.unfreed)

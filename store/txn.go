@@ -390,6 +390,9 @@ func (t *Txn) unlock(st *stripe) {
 
 // publish makes the stripe's memory count readable without its lock.
 func (t *Txn) publish(st *stripe) {
+	if t.dirty != 0 {
+		st.markDefragDue()
+	}
 	if st.dropped != nil {
 		st.freeDropped(freeBudget)
 	}

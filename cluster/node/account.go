@@ -30,7 +30,9 @@ func (n *Node) slowOverhead() info.Overhead {
 }
 
 // besidesNow is what counts towards maxmemory beside the keyspace.
-func (n *Node) besidesNow() int64 { return n.besides.Load() + n.liveBytes() }
+func (n *Node) besidesNow() int64 {
+	return n.besides.Load() + n.liveBytes() - n.srv.ClientNoticeBytes()
+}
 
 // weighBesides refreshes the slow part of besidesNow. The cron calls it.
 func (n *Node) weighBesides() {

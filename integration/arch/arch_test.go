@@ -41,6 +41,7 @@ var law = []pkg{
 	{"store/slot", true, "store/internal/keyset"},
 	{"resp/internal/prefixmap", true, "store/slot"}, // before resp, whose rule would match it first
 	{"resp/internal/fastclock", false, ""},
+	{"resp/internal/housekeep", true, ""},
 	{"store/disk", false, ""},
 	{"store/disk/disktest", false, "store/disk"},
 	{"store/value", true, "store/value/internal/... store/arena store/internal/pool store/internal/hnsw store/internal/jsondoc store/internal/sketch store/internal/sparse"},
@@ -92,7 +93,7 @@ var law = []pkg{
 	{"resp/command/conn", false, "+family resp/tracking"},
 	{"resp/command/users", false, "+family"},
 	{"resp/command/admin", false, "+family resp/command/internal/... resp/observe store/stat resp/glob store/rdb"},
-	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/internal/fastclock resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
+	{"resp/dispatch", false, "resp resp/acl resp/internal/compactmap resp/internal/fastclock resp/internal/housekeep resp/server resp/command resp/session resp/channel resp/tracking resp/observe store store/slot store/stat store/value"},
 	{"resp/command/commandtest", false, "resp resp/acl resp/command resp/dispatch resp/session store store/value"},
 
 	{"bus", true, "store/slot"},

@@ -16,7 +16,7 @@ func (c *client) Push(from any, m *channel.Message) {
 		return
 	}
 	loop, _ := from.(*server.Loop)
-	c.conn.PushMessage(loop, m)
+	c.push(loop, m)
 }
 
 // Subscriber returns the subscriptions of the client a handler was called for. REQUIRES: it has

@@ -147,7 +147,7 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	if w.inner != nil {
 		w.inner.tally()
 	}
-	d.tracking.Flush(l)
+	d.flushInvalidations(l)
 	d.shipper.Ship()
 	if p := d.rounds.Load(); p != nil && (*p).RoundEnded() {
 		l.Again()

@@ -68,5 +68,7 @@ func TestCallsOfATurnAreTimedWithoutGaps(t *testing.T) {
 		require.EqualValues(t, second[1]+1, third[1], "one reading a call")
 		watch.now.Add(1_000_000)
 	}
+	require.Zero(t, watch.swept.Load(), "no expire cycle runs before a key is due")
+	c.send("SET a 1 PX 1").want("+OK")
 	require.Eventually(t, func() bool { return watch.swept.Load() > 0 }, time.Minute, time.Millisecond, "expire cycles are told of")
 }

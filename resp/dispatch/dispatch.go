@@ -97,6 +97,7 @@ type Dispatcher struct {
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
 	rounds    atomic.Pointer[Commit]     // who is told when rounds end, or nil
 	limits    limits
+	notices   noticeSources
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
@@ -228,6 +229,10 @@ func New(o Options) *Dispatcher {
 	for i := range max(o.Loops, 1) {
 		d.workers = append(d.workers, newWorker(d, i))
 	}
+	for _, w := range d.workers {
+		w.scheduleHousekeeping()
+	}
+	d.notices.evicting = make([]paddedCount, 1+len(d.workers))
 	d.workers[0].warmer.Hold = len(d.workers) == 1
 	return d
 }

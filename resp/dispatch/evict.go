@@ -76,17 +76,38 @@ func (w *worker) makeRoom() bool {
 	return w.evictDownTo(limit)
 }
 
+// noteLevel records the memory in use, which commands must not raise while housekeeping evicts a backlog.
+func (w *worker) noteLevel() {
+	w.keeper.maxMemory = w.d.limits.maxMemory.Load()
+	w.keeper.level = w.d.store.UsedBytes() + w.d.other()
+}
+
+// listenersBehind reports whether the eviction of a backlog should wait for its notices to be sent.
+func (w *worker) listenersBehind() bool {
+	return w.loop != nil && w.keeper.notices.congested(w.loop.Server().UnsentNoticeBytes(), w.loop.Mono)
+}
+
 // evictDownTo is makeRoom for a node above the limit.
 func (w *worker) evictDownTo(limit int64) bool {
 	d, k := w.d, &w.keeper
 	start, most := d.clock(), d.limits.evictNs.Load()
 	before := d.store.UsedBytes()
+	if k.maxMemory != d.limits.maxMemory.Load() {
+		w.noteLevel() // all that exceeds a new limit is backlog
+	}
 	// The time limit spreads a backlog, as after CONFIG SET maxmemory, over many calls. It must not let writes outrun eviction.
 	ceiling := max(k.level, limit+max(overshootMin, limit/overshootShare))
-	outOfTime := func() bool { return d.clock()-start > most && d.store.UsedBytes()+d.other() <= ceiling }
+	canWait := func() bool { return d.store.UsedBytes()+d.other() <= ceiling }
+	// Once housekeeping has the backlog, a command evicts only what writes have added. A pipeline would otherwise take the time
+	// limit for each of its commands before the loop sends any output.
+	scheduled := k.short && k.scheduler != nil
+	outOfTime := func() bool { return (scheduled || d.clock()-start > most) && canWait() }
+	evicting := d.notices.on(w.loop)
+	evicting.Add(1)
 	defer func() {
+		evicting.Add(-1)
 		w.compactAfterEviction(before - d.store.UsedBytes())
-		k.level = d.store.UsedBytes() + d.other()
+		w.noteLevel()
 		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
 		d.over(k.level > limit)
 	}()
@@ -134,6 +155,10 @@ func (w *worker) evictDownTo(limit int64) bool {
 				return true
 			}
 			continue
+		}
+		if (scheduled || w.listenersBehind()) && canWait() {
+			k.short = true
+			return true
 		}
 		if k.evictor.Wants(policy) {
 			tries++
@@ -195,6 +220,9 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	}
 	w.fireEvents()
 	w.conclude()
+	if gone && w.d.tracking.Prefixes() > 0 {
+		w.d.notices.gathered.Store(true)
+	}
 	return gone, true
 }
 

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
@@ -13,18 +14,16 @@ import (
 // How much of the time between two ticks housekeeping may take. At 10 ticks a second 20 ms
 // are a fifth of one core, and only while there is that much to do.
 const (
-	expireBudgetNs  = 20e6 // with active-expire-effort 1
-	expireEffortNs  = 5e6  // what each further step of it adds
-	tidyBudgetNs    = 5e6
-	tidySliceNs     = 200e3   // of it, between two rounds: what a request may wait for
-	catchUpBudgetNs = 50e6    // replaces tidyBudgetNs while freeing or compaction is behind
-	catchUpSliceNs  = 2e6     // the longest slice then; a slice takes as long as the round before it
-	expireStep      = 256     // keys looked at per lock hold
-	reclaimStep     = 512     // keys freed per lock hold
-	defragStep      = 128     // blocks moved per lock hold
-	releaseStep     = 1 << 20 // bytes given back to the system between two rounds
-	releaseMin      = 8 << 20 // and per tick,
-	releaseShare    = 16      // or this fraction of what is free, if that is more
+	expireBudgetNs = 20e6    // with active-expire-effort 1
+	expireEffortNs = 5e6     // what each further step of it adds
+	tidyBudgetNs   = 5e6     // each for freeing and compaction
+	expireLagMs    = 5000    // expiry is behind when keys are overdue by this much
+	expireStep     = 256     // keys looked at per lock hold
+	reclaimStep    = 512     // keys freed per lock hold
+	defragStep     = 128     // blocks moved per lock hold
+	releaseStep    = 1 << 20 // bytes given back to the system between two rounds
+	releaseMin     = 8 << 20 // and per tick,
+	releaseShare   = 16      // or this fraction of what is free, if that is more
 )
 
 // While large values are being written, some free memory stays resident, so that the next values need no page faults.
@@ -36,26 +35,44 @@ const (
 
 // keeper is where a worker's housekeeping stands. Owned by the worker.
 type keeper struct {
-	stripe        int   // next stripe for tidying
-	todo          int   // stripes to tidy before this tick's tidying is complete
-	tidyNs        int64 // what it has taken in this tick
-	tidiedAt      int64 // when its last slice ended
-	behind        bool  // it may take catchUpBudgetNs
+	scheduler *housekeep.Scheduler // nil unless this is the worker of a loop
+	eviction  *housekeep.Task
+	notices   noticeFlow
+
 	release       int64 // bytes to give back to the system in this tick
 	largeAllocs   int64 // Store.LargeAllocations at the last tick
 	residentUntil int64 // see residentNs
 	level         int64 // memory in use after the last eviction or at the last tick
+	maxMemory     int64 // the limit at the last noteLevel
 	scriptWaitNs  int64 // how long eviction has waited for a script without freeing anything
 	evicted       int64 // bytes evicted since compactAfterEviction last worked
 	compacted     int   // the stripe that it worked on
 	evictor       store.Evictor
-	short         bool // makeRoom ran out of time
+	short         bool // makeRoom has left a backlog to housekeeping
 	large         bool // see worthPrefetching
 }
 
-// Housekeeping implements server.Handler: each loop looks after its share of the stripes.
+// scheduleHousekeeping gives the worker of a loop its tasks, for its share of the stripes.
+func (w *worker) scheduleHousekeeping() {
+	d, k := w.d, &w.keeper
+	var stripes []int
+	for stripe := w.index; stripe < d.store.Stripes(); stripe += len(d.workers) {
+		stripes = append(stripes, stripe)
+	}
+	tidyBudget := func() int64 { return tidyBudgetNs }
+	unlimited := func() int64 { return math.MaxInt64 }
+	k.eviction = &housekeep.Task{Parts: []int{0}, BudgetNs: unlimited, Due: w.evictionDue, Step: w.evictBacklog}
+	k.scheduler = housekeep.New(d.clock,
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: w.expiryDue, Step: w.expire, Ran: d.countExpiry},
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: d.ownExpiryDue, Step: w.expireOwn},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: w.free},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.DefragDue, Step: w.compact},
+		k.eviction)
+}
+
+// Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
-	if w := d.workers[l.Index()]; tick || w.keeper.todo > 0 || w.keeper.release > 0 || w.keeper.short {
+	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.release > 0 || w.keeper.short {
 		w.keep(l, tick)
 	}
 	d.shipper.Ship()
@@ -66,49 +83,45 @@ func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
 }
 
 func (w *worker) keep(l *server.Loop, tick bool) {
-	d := w.d
+	k := &w.keeper
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if tick {
-		w.keeper.level = d.store.UsedBytes() + d.other()
-		if !d.store.AnyReclaimable() {
-			w.keeper.scriptWaitNs = 0
-		}
-		w.keeper.large = d.worthPrefetching()
-		w.ctx.Effects.Shrink()
-		w.spare.Shrink()
-		w.prefetch.begin() // its keys keep input buffers alive
-		w.trimScratch()
-		w.redirectParked()
-		w.expire()
-		w.expireOwn()
-		w.tidy(tidyBudgetNs - w.keeper.tidyNs) // rounds were few since the last tick, so nobody waits
-		w.keeper.todo, w.keeper.tidyNs = (d.store.Stripes()-w.index+len(d.workers)-1)/len(d.workers), 0
-		w.keeper.behind = false
+		w.tick()
 	}
-	slice := int64(tidySliceNs)
-	if w.keeper.behind {
-		slice = min(max(slice, d.clock()-w.keeper.tidiedAt), catchUpSliceNs)
+	if k.short && w.listenersBehind() {
+		l.WakeAt(l.Mono + noticePollNs)
+	} else if k.short {
+		k.eviction.Wake()
 	}
-	if w.tidy(slice); w.keeper.behind && w.keeper.todo > 0 {
-		l.Again()
+	if k.scheduler.Pending() {
+		k.scheduler.Run(l.RoundNs())
+		l.Again() // also after the last slice, to send its notifications
 	}
-	d.tracking.Flush(l)
-	if tick && w.index == 0 {
-		d.tracking.Trim(l)
-		w.planRelease()
-	}
+	w.d.flushInvalidations(l)
 	if w.releaseFree() {
 		l.Again()
 	}
-	if tick && w.index == 0 || w.keeper.short { // nobody may be asking, and still the bound holds (CONFIG SET maxmemory)
-		w.keeper.short = false
-		if Gate(d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
-			w.makeRoom()
-		}
-		if w.keeper.short {
-			l.Again()
-		}
+}
+
+func (w *worker) tick() {
+	d, k := w.d, &w.keeper
+	w.noteLevel()
+	if !d.store.AnyReclaimable() {
+		k.scriptWaitNs = 0
 	}
+	k.large = d.worthPrefetching()
+	w.ctx.Effects.Shrink()
+	w.spare.Shrink()
+	w.prefetch.begin() // its keys keep input buffers alive
+	w.trimScratch()
+	w.redirectParked()
+	if w.index == 0 {
+		d.tracking.Trim(w.loop)
+		d.store.ReviewPool()
+		w.planRelease()
+		k.notices.enforceLimit(w.loop, k.maxMemory)
+	}
+	k.scheduler.Tick()
 }
 
 // planRelease decides how much free memory goes back to the system in this tick.
@@ -125,41 +138,44 @@ func (w *worker) planRelease() {
 	d.store.SetFreeReserve(reserve)
 }
 
-// expire removes keys whose time has come, on a primary.
-func (w *worker) expire() {
+func (w *worker) expiryDue(stripe int) bool {
 	d := w.d
-	if d.view() != store.ViewPrimary || !d.expire.Load() || Gate(d.gates.Load())&(GateLoading|GatePause) != 0 {
-		return
-	}
-	start, budget := d.clock(), d.expireBudget.Load()
-	for stripe := w.index; stripe < d.store.Stripes(); stripe += len(d.workers) {
-		for more := d.store.NextExpire(stripe) <= w.nowMs; more; {
-			if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
-				break // somebody has it, perhaps a script, for long: at the next tick
-			}
-			if Gate(d.gates.Load())&(GateLoading|GatePause) != 0 || d.view() != store.ViewPrimary {
-				w.txn.End() // changed since: whoever fenced after that counts on nothing going on
-				return
-			}
-			_, more = w.txn.ActiveExpire(expireStep)
-			w.publishExpired()
-			w.fireEvents()
-			w.conclude()
-			if d.clock()-start > budget {
-				d.Stats.ExpireStopped.Inc()
-				w.expiredFor(start)
-				return
-			}
-		}
-	}
-	w.expiredFor(start)
+	return d.store.NextExpire(stripe) < w.nowMs &&
+		d.view() == store.ViewPrimary && d.expire.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
 }
 
-// expiredFor counts an expire cycle that began at start.
-func (w *worker) expiredFor(start int64) {
-	spent := w.d.clock() - start
-	w.d.Stats.ExpireNs.Add(spent)
-	w.d.observer.Worked(observe.EventExpireCycle, spent)
+// expire removes some expired keys and hash fields, on a primary.
+func (w *worker) expire(stripe int) housekeep.Result {
+	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+		return housekeep.Locked
+	}
+	if !w.expiryDue(stripe) { // a pause or a demotion may have passed its fence before the lock was taken
+		w.txn.End()
+		return housekeep.Done
+	}
+	_, more := w.txn.ContinueExpiry(expireStep)
+	w.publishExpired()
+	w.fireEvents()
+	w.conclude()
+	return progress(more, w.d.store.NextExpire(stripe) < w.nowMs-expireLagMs)
+}
+
+func progress(more, behind bool) housekeep.Result {
+	switch {
+	case !more:
+		return housekeep.Done
+	case behind:
+		return housekeep.Behind
+	}
+	return housekeep.More
+}
+
+func (d *Dispatcher) countExpiry(ns int64, exhausted bool) {
+	if exhausted {
+		d.Stats.ExpireStopped.Inc()
+	}
+	d.Stats.ExpireNs.Add(ns)
+	d.observer.Worked(observe.EventExpireCycle, ns)
 }
 
 // publishExpired sends the deletions of what the Txn found expired. REQUIRES: stripes held.
@@ -176,34 +192,42 @@ func (w *worker) publishExpired() {
 	}
 }
 
-// tidy frees what was flushed and moves blocks together, for about ns nanoseconds.
-func (w *worker) tidy(ns int64) {
-	d, k := w.d, &w.keeper
-	mine := (d.store.Stripes() - w.index + len(d.workers) - 1) / len(d.workers)
-	for start := d.clock(); k.todo > 0; {
-		if !w.txn.TryBeginStripe(d.store, w.nowMs, w.index+k.stripe*len(d.workers)) {
-			k.behind = false // do not spin while a script holds the stripe
-			return
-		}
-		left := w.txn.Reclaim(reclaimStep)
-		moved, more := w.txn.Defrag(defragStep)
-		if moved > 0 {
-			d.defrag.note(d.clock())
-		}
-		k.behind = k.behind || left > 0 || more && w.txn.Fragmented(d.store.UsedBytes())
-		w.txn.End()
-		if left == 0 && !more {
-			k.stripe = (k.stripe + 1) % mine
-			k.todo--
-		}
-		k.tidiedAt = d.clock()
-		if spent := k.tidiedAt - start; spent > ns {
-			if k.tidyNs += spent; k.tidyNs >= catchUpBudgetNs || k.tidyNs >= tidyBudgetNs && !k.behind {
-				k.todo = 0 // go on with the same stripe at the next tick
-			}
-			return
-		}
+// free frees some deleted data.
+func (w *worker) free(stripe int) housekeep.Result {
+	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+		return housekeep.Locked
 	}
+	defer w.txn.End()
+	return progress(w.txn.Reclaim(reclaimStep) > 0, true)
+}
+
+// compact moves some blocks out of sparse slabs.
+func (w *worker) compact(stripe int) housekeep.Result {
+	d := w.d
+	if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
+		return housekeep.Locked
+	}
+	defer w.txn.End()
+	moved, more := w.txn.Defrag(defragStep)
+	if moved > 0 {
+		d.defrag.note(d.clock())
+	}
+	return progress(more, more && w.txn.Fragmented(d.store.UsedBytes()))
+}
+
+// evictionDue reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
+func (w *worker) evictionDue(int) bool {
+	k := &w.keeper
+	return k.short || w.index == 0 && k.maxMemory > 0 && (k.level > k.maxMemory && w.d.evicts() || w.d.limits.since.Load() != 0)
+}
+
+// evictBacklog evicts for as long as one command may.
+func (w *worker) evictBacklog(int) housekeep.Result {
+	w.keeper.short = false
+	if Gate(w.d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
+		w.makeRoom()
+	}
+	return progress(w.keeper.short && !w.listenersBehind(), false)
 }
 
 // releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -64,37 +65,35 @@ func (l *lot) forget(k waitKey, d *Dispatcher) {
 	}
 }
 
-// expireOwn removes remembered keys whose time has come; some of each stripe, at every tick.
-func (w *worker) expireOwn() {
+func (d *Dispatcher) ownExpiryDue(int) bool { return d.Stats.OwnExpires.Load() > 0 && d.expire.Load() }
+
+// expireOwn removes some remembered keys whose time has come.
+func (w *worker) expireOwn(stripe int) housekeep.Result {
 	d := w.d
-	if d.Stats.OwnExpires.Load() == 0 || !d.expire.Load() {
-		return
+	if !w.reach(slot.Slot(stripe)) {
+		return housekeep.Locked
 	}
-	for stripe := w.index; stripe < d.store.Stripes(); stripe += len(d.workers) {
-		if !w.reach(slot.Slot(stripe)) {
-			continue // at the next tick
+	on := d.ownExpiry.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
+	l, budget := &d.lots[stripe], expireStep
+	for k := range l.own { // another order each time
+		if budget--; budget < 0 {
+			break
 		}
-		on := d.ownExpiry.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
-		l, budget := &d.lots[stripe], expireStep
-		for k := range l.own { // another order each time
-			if budget--; budget < 0 {
-				break
-			}
-			key := []byte(k.key)
-			w.txn.SelectDB(k.db)
-			w.txn.SetView(store.ViewStream)
-			switch {
-			case !d.ownExpiry.Load() || !w.mayExpire(key):
+		key := []byte(k.key)
+		w.txn.SelectDB(k.db)
+		w.txn.SetView(store.ViewStream)
+		switch {
+		case !d.ownExpiry.Load() || !w.mayExpire(key):
+			l.forget(k, d)
+		case on:
+			w.txn.SetView(store.ViewPrimary)
+			if !w.txn.Exists(key) {
 				l.forget(k, d)
-			case on:
-				w.txn.SetView(store.ViewPrimary)
-				if !w.txn.Exists(key) {
-					l.forget(k, d)
-				}
 			}
 		}
-		w.publishExpired()
-		w.fireEvents()
-		w.conclude()
 	}
+	w.publishExpired()
+	w.fireEvents()
+	w.conclude()
+	return housekeep.Done
 }

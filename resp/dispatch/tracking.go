@@ -33,7 +33,7 @@ func (c *client) Broken()          { c.sess.Set(session.TrackBroken) }
 
 func (c *client) Invalidate(from any, m *tracking.Message) {
 	loop, _ := from.(*server.Loop)
-	c.conn.PushMessage(loop, m)
+	c.push(loop, m)
 }
 
 func (d *Dispatcher) receiver(id int64) tracking.Receiver {

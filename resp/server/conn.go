@@ -100,6 +100,7 @@ type Conn struct {
 	}
 	class     atomic.Uint32         // Class; written by the loop
 	counted   atomic.Int64          // its share of Server.clientBytes
+	notices   noticeCount           // its share of Server.notices
 	extra     atomic.Int64          // SetCost; written by the loop
 	keep      atomic.Bool           // SetCost; written by the loop
 	hasPush   atomic.Bool           // mu.bytes is not 0; written under mu

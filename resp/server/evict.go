@@ -80,6 +80,7 @@ func (l *Loop) settle(c *Conn) {
 		}
 		c.account(n)
 	}
+	c.settleNotices(c.Pending())
 }
 
 // weigh counts input that waits to be executed, and reports whether c was evicted for it.

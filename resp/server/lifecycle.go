@@ -60,6 +60,7 @@ func (l *Loop) closeConn(c *Conn, why error) {
 	c.mu.Lock()
 	c.dropPushesLocked()
 	c.mu.Unlock()
+	c.settleNotices(0)
 	if c.receiver != nil {
 		c.receiver.Closed(why)
 	} else {

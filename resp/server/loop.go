@@ -117,6 +117,12 @@ func (l *Loop) WakeAt(mono int64) {
 	l.poll.alarmIn(time.Duration(max(mono-l.Mono, 1)))
 }
 
+// RoundNs returns how long the current round has taken so far. On the loop only.
+func (l *Loop) RoundNs() int64 {
+	_, mono := l.srv.opts.Clock()
+	return mono - l.Mono
+}
+
 // Again starts the next round without blocking in the poller. On the loop only.
 func (l *Loop) Again() { l.again = true }
 

@@ -102,6 +102,7 @@ type Server struct {
 	largePooled atomic.Int64 // capacity of every loop's largePool and hugePool
 
 	clientBytes atomic.Int64 // sum of Conn.counted: see evict.go
+	notices     noticeCount  // sum of Conn.notices
 	futile      atomic.Int64 // of clientBytes, when last nobody could be evicted; 0: try
 	evicting    sync.Mutex   // held by the one who looks whom to evict; under it Server.mu and loops' mailboxes
 	ranking     ranking

@@ -33,6 +33,7 @@ type Pool struct {
 	heap   *arena.Shared
 	moves  atomic.Int64
 	tagged atomic.Int64 // see TaggedBytes
+	freed  atomic.Bool  // see TakeFreed
 
 	loans    loans
 	retained atomic.Int64 // see Retained
@@ -95,7 +96,13 @@ func (p *Pool) free(b *Block) {
 	}
 	b.kill(p.Poison)
 	p.heap.Free(unsafe.Pointer(b), headerBytes+n)
+	if !p.freed.Load() {
+		p.freed.Store(true)
+	}
 }
+
+// TakeFreed reports whether a block was freed since the last call.
+func (p *Pool) TakeFreed() bool { return p.freed.Swap(false) }
 
 // pin registers one more clone of origin.
 func (p *Pool) pin(origin *Owner) *pin {

@@ -74,7 +74,9 @@ func (n *Node) registerMemory(s, stats *stat.Section, keyspace *stat.Sample[stor
 	now.Int("rss_overhead_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Resident })
 	now.Float("mem_fragmentation_ratio", "resident bytes per byte of used_memory", stat.Gauge, 2, func(m Memory) float64 { return ratio(m.RSS, m.Used) })
 	now.Int("mem_fragmentation_bytes", "", stat.Gauge, func(m Memory) int64 { return m.RSS - m.Used })
-	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 { return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) })
+	now.Int("mem_not_counted_for_evict", "buffers that maxmemory leaves out", stat.Gauge, func(m Memory) int64 {
+		return max(0, m.Parts.Backlog-n.Config.Now().ReplBacklogSize) + n.Server.ClientNoticeBytes()
+	})
 	now.Int("mem_replication_backlog", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_total_replication_buffers", "", stat.Gauge, func(m Memory) int64 { return m.Parts.Backlog })
 	now.Int("mem_clients_slaves", "", stat.Gauge, func(m Memory) int64 { return m.Replicas })
