@@ -65,13 +65,27 @@ func (q *Query) Reset() {
 // Select returns the matches of a path in Redis's order. The slice is valid until the next evaluation.
 func (q *Query) Select(root Node, p *Path) ([]Match, error) { return q.run(root, p.steps, false) }
 
+// Each passes the matches of Select to visit, with their indexes, without storing them. It returns their number. An error can
+// follow some visits.
+func (q *Query) Each(root Node, p *Path, visit func(i int, v Node)) (n int, err error) {
+	err = q.stream(root, p.steps, false, func(v Node) {
+		if n >= maxMatches && !q.Unlimited {
+			q.budget, q.err = -1, errTooManyMatches
+			return
+		}
+		visit(n, v)
+		n++
+	})
+	return n, err
+}
+
 // Locate is Select with locations.
 func (q *Query) Locate(root Node, p *Path) ([]Match, error) { return q.run(root, p.steps, true) }
 
 // Vacancy returns the location of the member that a path would add to an object, if there is one. The result has no Node.
 // Only a path of single names and indexes can add a member. REQUIRES: p is not the root.
 func (q *Query) Vacancy(root Node, p *Path) ([]Match, error) {
-	if slices.ContainsFunc(p.steps, func(s step) bool { return s.kind != stepKey }) {
+	if !static(p.steps) {
 		return nil, errNotStatic
 	}
 	last := p.steps[len(p.steps)-1].key
@@ -92,7 +106,19 @@ func (q *Query) Vacancy(root Node, p *Path) ([]Match, error) {
 	return parents, nil
 }
 
+// static reports whether the steps are single names and indexes, which select at most one value.
+func static(steps []step) bool {
+	return !slices.ContainsFunc(steps, func(s step) bool { return s.kind != stepKey })
+}
+
 func (q *Query) run(root Node, steps []step, locating bool) ([]Match, error) {
+	if err := q.stream(root, steps, locating, q.collect); err != nil {
+		return nil, err
+	}
+	return q.matches, nil
+}
+
+func (q *Query) stream(root Node, steps []step, locating bool, found func(Node)) error {
 	q.root, q.matches, q.locating, q.current, q.err = root, q.matches[:0], locating, q.current[:0], nil
 	if q.Unlimited {
 		q.budget = math.MaxInt64 / 2 // leaves room for Allow
@@ -100,13 +126,13 @@ func (q *Query) run(root Node, steps []step, locating bool) ([]Match, error) {
 		q.budget, q.granted = q.budget+baseSteps, true
 	}
 	q.budget += stepsPerPath
-	if q.walk(root, steps); q.budget < 0 {
-		return nil, cmp.Or(q.err, errTooExpensive)
+	if q.walk(root, steps, found); q.budget < 0 {
+		return cmp.Or(q.err, errTooExpensive)
 	}
-	return q.matches, nil
+	return nil
 }
 
-func (q *Query) found(v Node) {
+func (q *Query) collect(v Node) {
 	if !q.Unlimited && (len(q.matches) >= maxMatches || len(q.locations) > maxLocationBytes) {
 		q.budget, q.err = -1, errTooManyMatches
 		return
@@ -120,12 +146,12 @@ func (q *Query) found(v Node) {
 	q.matches = append(q.matches, m)
 }
 
-func (q *Query) walk(v Node, steps []step) {
+func (q *Query) walk(v Node, steps []step, found func(Node)) {
 	if q.budget--; q.budget < 0 {
 		return
 	}
 	if len(steps) == 0 {
-		q.found(v)
+		found(v)
 		return
 	}
 	if v.Kind()&(Array|Object) == 0 {
@@ -133,20 +159,20 @@ func (q *Query) walk(v Node, steps []step) {
 	}
 	switch s, rest := &steps[0], steps[1:]; s.kind {
 	case stepKey:
-		q.walkKey(v, s.key, rest)
+		q.walkKey(v, s.key, rest, found)
 	case stepUnion:
 		for i := 0; i < len(s.union) && q.budget >= 0; i++ {
-			q.walkKey(v, s.union[i], rest)
+			q.walkKey(v, s.union[i], rest, found)
 		}
 	case stepSlice:
 		if v.Kind() == Array {
-			q.walkEntries(v, resolveIndex(s.start, v.Len()), resolveIndex(s.end, v.Len()), s.stride, nil, rest)
+			q.walkEntries(v, resolveIndex(s.start, v.Len()), resolveIndex(s.end, v.Len()), s.stride, nil, rest, found)
 		}
 	case stepAll, stepFilter:
-		q.walkEntries(v, 0, v.Len(), 1, s.filter, rest)
+		q.walkEntries(v, 0, v.Len(), 1, s.filter, rest, found)
 	case stepDescend:
-		q.walk(v, rest)
-		q.walkEntries(v, 0, v.Len(), 1, nil, steps)
+		q.walk(v, rest, found)
+		q.walkEntries(v, 0, v.Len(), 1, nil, steps, found)
 	}
 }
 
@@ -158,33 +184,33 @@ func resolveIndex(index, length int) int {
 	return min(index, length)
 }
 
-func (q *Query) walkKey(v Node, k key, rest []step) {
+func (q *Query) walkKey(v Node, k key, rest []step, found func(Node)) {
 	if !k.named {
 		k.index = resolveIndex(k.index, v.Len())
 	}
 	// A lookup scans an inline container or one chunk.
 	q.budget -= 1 + int64(min(v.Len(), chunkEntries)/bytesPerStep+len(k.name)/bytesPerStep)
 	if child := v.child(k); child.Kind() != 0 {
-		q.enter(child, k, rest)
+		q.enter(child, k, rest, found)
 	}
 }
 
-func (q *Query) walkEntries(v Node, start, end, stride int, filter *condition, rest []step) {
+func (q *Query) walkEntries(v Node, start, end, stride int, filter *condition, rest []step, found func(Node)) {
 	it := v.Entries(start)
 	for i := start; i < end && q.budget >= 0 && it.Next(); i++ {
 		if q.budget--; (stride == 1 || (i-start)%stride == 0) && (filter == nil || q.holds(filter, it.Value)) {
-			q.enter(it.Value, key{name: it.Name, index: i, named: it.object}, rest)
+			q.enter(it.Value, key{name: it.Name, index: i, named: it.object}, rest, found)
 		}
 	}
 }
 
-func (q *Query) enter(child Node, k key, rest []step) {
+func (q *Query) enter(child Node, k key, rest []step, found func(Node)) {
 	parent := len(q.current)
 	if q.locating {
 		q.current = q.current.with(k)
 		q.budget -= int64(len(k.name) / bytesPerStep)
 	}
-	q.walk(child, rest)
+	q.walk(child, rest, found)
 	q.current = q.current[:parent]
 }
 
@@ -201,31 +227,34 @@ func (q *Query) holds(c *condition, v Node) bool {
 	return false
 }
 
-// passes evaluates the operands onto the end of q.matches, and removes them again.
+// passes collects the values of one operand at the end of q.matches, and streams those of the other past them.
 func (q *Query) passes(t *test, v Node) (passed bool) {
 	if t.group != nil {
 		return q.holds(t.group, v)
 	}
 	start, locating := len(q.matches), q.locating
 	q.locating = false
-	q.evaluate(&t.left, v)
-	if middle := len(q.matches); t.operator == "" {
-		passed = middle > start
-	} else {
-		q.evaluate(&t.right, v)
-		passed = q.anyPair(t, q.matches[start:middle], q.matches[middle:]) != (t.operator == "!=")
+	switch {
+	case t.operator == "":
+		q.evaluate(&t.left, v, func(Node) { passed = true })
+	case static(t.left.steps):
+		q.evaluate(&t.left, v, q.collect)
+		q.evaluate(&t.right, v, func(b Node) { passed = passed || q.anyPair(t, q.matches[start:], []Match{{Node: b}}) })
+	default:
+		q.evaluate(&t.right, v, q.collect)
+		q.evaluate(&t.left, v, func(a Node) { passed = passed || q.anyPair(t, []Match{{Node: a}}, q.matches[start:]) })
 	}
 	q.matches, q.locating = q.matches[:start], locating
-	return passed
+	return passed != (t.operator == "!=")
 }
 
-func (q *Query) evaluate(o *operand, v Node) {
+func (q *Query) evaluate(o *operand, v Node, found func(Node)) {
 	if o.literal.Kind() != 0 {
 		v = o.literal
 	} else if o.absolute {
 		v = q.root
 	}
-	q.walk(v, o.steps)
+	q.walk(v, o.steps, found)
 }
 
 func (q *Query) anyPair(t *test, left, right []Match) bool {

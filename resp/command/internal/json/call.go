@@ -156,9 +156,20 @@ func (c *call) parse(text []byte, precision value.JSONPrecision) (v value.JSONPa
 	return v, c.check(err)
 }
 
-func (c *call) selectMatches() (matches []value.JSONMatch, ok bool) {
-	matches, err := c.query.Select(c.root, &c.path)
-	return matches, c.check(err)
+// eachMatch streams the matches of the path. visit may fail the command.
+func (c *call) eachMatch(visit func(i int, v value.JSONNode)) (n int, ok bool) {
+	n, err := c.query.Each(c.root, &c.path, visit)
+	return n, c.Err == "" && c.check(err)
+}
+
+// firstMatch returns the zero node if the path has no match.
+func (c *call) firstMatch() (first value.JSONNode, ok bool) {
+	_, ok = c.eachMatch(func(i int, v value.JSONNode) {
+		if i == 0 {
+			first = v
+		}
+	})
+	return first, ok
 }
 
 func (c *call) locateMatches() (matches []value.JSONMatch, ok bool) {

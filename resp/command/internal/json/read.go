@@ -73,15 +73,11 @@ func (c *call) get() {
 }
 
 func (c *call) printPath(legacy bool) (ok bool) {
-	matches, ok := c.selectMatches()
-	if ok && legacy && len(matches) == 0 {
+	found, ok := c.printMatches(legacy)
+	if ok && !found {
 		c.Fail(errNoPath)
-		return false
 	}
-	if ok {
-		c.printMatches(matches, legacy)
-	}
-	return ok
+	return ok && found
 }
 
 // getSeveral replies with an object that has a member for each distinct path. One JSONPath makes all values arrays.
@@ -111,9 +107,7 @@ func (c *call) getSeveral(paths [][]byte) {
 func (c *call) getExpanded(paths [][]byte, format replyFormat) {
 	c.Out.Array(len(paths))
 	for i := 0; i < len(paths) && c.Err == "" && c.check(c.path.Compile(paths[i])); i++ {
-		if matches, ok := c.selectMatches(); ok {
-			c.writeMatches(matches, func(v value.JSONNode) { c.writeFormatted(v, format) })
-		}
+		c.writeMatches(func(v value.JSONNode) { c.writeFormatted(v, format) })
 	}
 }
 
@@ -126,11 +120,12 @@ func (c *call) mget() {
 	for i := 0; i < len(keys) && c.Err == ""; i++ {
 		if c.lookUp(keys[i]); !c.exists() {
 			c.Out.Null()
-		} else if matches, ok := c.selectMatches(); ok && c.path.Legacy && len(matches) == 0 {
+			continue
+		}
+		c.beginText()
+		if found, ok := c.printMatches(c.path.Legacy); ok && !found {
 			c.Out.Null()
 		} else if ok {
-			c.beginText()
-			c.printMatches(matches, c.path.Legacy)
 			c.endText()
 		}
 	}
@@ -160,22 +155,24 @@ func (c *call) inspect(in inspection, write func(value.JSONNode)) {
 		c.failOrNull(in.noKey)
 		return
 	}
-	switch matches, ok := c.selectMatches(); {
-	case !ok:
-	case !c.path.Legacy:
-		c.writeMatches(matches, func(v value.JSONNode) {
+	if !c.path.Legacy {
+		c.writeMatches(func(v value.JSONNode) {
 			if v.Kind()&in.kinds == 0 {
 				c.Out.Null()
 			} else {
 				write(v)
 			}
 		})
-	case len(matches) == 0:
+		return
+	}
+	switch first, ok := c.firstMatch(); {
+	case !ok:
+	case first.Kind() == 0:
 		c.failOrNull(in.noMatch)
-	case matches[0].Kind()&in.kinds == 0:
+	case first.Kind()&in.kinds == 0:
 		c.Fail(in.wrongKind)
 	default:
-		write(matches[0].Node)
+		write(first)
 	}
 }
 

@@ -70,25 +70,35 @@ func (c *call) writeText(v value.JSONNode) {
 }
 
 // printMatches prints the matches as an array or, for a legacy path, the first of them.
-func (c *call) printMatches(matches []value.JSONMatch, legacy bool) {
+// found is false if a legacy path has none.
+func (c *call) printMatches(legacy bool) (found, ok bool) {
 	p := &c.printer
 	if legacy {
-		p.Print(matches[0].Node)
-		return
+		first, ok := c.firstMatch()
+		p.Print(first)
+		return first.Kind() != 0, ok
 	}
 	p.Open('[')
-	for i := 0; i < len(matches) && !p.Full(); i++ {
-		p.Entry(i)
-		p.Print(matches[i].Node)
-	}
-	p.Close(']', len(matches))
+	n, ok := c.eachMatch(func(i int, v value.JSONNode) {
+		if !p.Full() {
+			p.Entry(i)
+			p.Print(v)
+		}
+	})
+	p.Close(']', n)
+	return true, ok
 }
 
 // writeMatches appends an array with the reply of write for each match.
-func (c *call) writeMatches(matches []value.JSONMatch, write func(value.JSONNode)) {
-	c.Out.Array(len(matches))
-	for i := 0; i < len(matches) && c.withinLimit(); i++ {
-		write(matches[i].Node)
+func (c *call) writeMatches(write func(value.JSONNode)) {
+	mark := c.Out.Defer()
+	n, ok := c.eachMatch(func(_ int, v value.JSONNode) {
+		if c.withinLimit() {
+			write(v)
+		}
+	})
+	if ok {
+		c.Out.EndArray(mark, n)
 	}
 }
 
