@@ -237,3 +237,33 @@ func TestLoadedTDigestKnowsItsOrder(t *testing.T) {
 	require.Equal(t, 3, digest.sorted)
 	require.Equal(t, []Centroid{{1, 1}, {2, 1}, {3, 1}, {3, 2}, {5, 1}}, digest.Distribution().Centroids)
 }
+
+func TestQuantilesInPlaceMatchTheDistribution(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, compression := range []uint64{1, 10, 100, 1000, 4000} {
+		var digest TDigest
+		digest.Init(compression)
+		for i := range 20000 {
+			c := Centroid{float64(r.IntN(500) + i/10), float64(1 + r.IntN(200)/199)}
+			if i > 100 && i%97 != 0 {
+				require.NoError(t, digest.Add([]Centroid{c}))
+				continue
+			}
+			clone := digest.Clone()
+			before := digestOf(&clone)
+			sorted := append(digest.Distribution().Centroids, c)
+			slices.SortStableFunc(sorted, compareCentroids)
+			require.NoError(t, digest.Add([]Centroid{c}))
+			require.Equal(t, before, digestOf(&clone))
+			d := digest.Distribution()
+			require.True(t, slices.Equal(sorted, d.Centroids) || digest.state.Compressions > clone.state.Compressions)
+
+			fractions := []float64{0, 1, 0.5, 1 / d.total, 1 - 1/d.total, r.Float64(), r.Float64(), d.before(r.IntN(len(d.Centroids))) / d.total}
+			got := slices.Clone(fractions)
+			digest.Quantiles(got)
+			for j, q := range fractions {
+				require.Equal(t, d.Quantile(q), got[j], "compression %d, step %d, quantile %v", compression, i, q)
+			}
+		}
+	}
+}

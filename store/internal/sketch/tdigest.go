@@ -30,6 +30,10 @@ type TDigest struct {
 	state TDigestState
 	// sorted is the number of leading centroids that are in order.
 	sorted int
+	// recent is the number of centroids after them that have weight 1 and are in order among themselves.
+	recent int
+	// ranks[i] is the weight of the first (i+1)*rankStride sorted centroids.
+	ranks []float64
 }
 
 // TDigestState is the state of a t-digest apart from its centroids.
@@ -48,6 +52,7 @@ func (s TDigestState) Capacity() int { return 6*int(s.Compression) + 10 }
 
 // Init makes a zero value an empty digest, which allocates memory as it fills. REQUIRES: 0 < compression <= MaxCompression.
 func (t *TDigest) Init(compression uint64) {
+	t.recent, t.ranks = 0, nil
 	t.sorted, t.state = 0, TDigestState{Compression: compression, Min: math.MaxFloat64, Max: -math.MaxFloat64}
 }
 
@@ -82,9 +87,15 @@ func (t *TDigest) mean(i int) float64 {
 	return math.Float64frombits(le.Uint64(t.view(uint64(i) * centroidBytes)))
 }
 
+func (t *TDigest) centroid(i int) Centroid { return centroidAt(t.view(uint64(i) * centroidBytes)) }
+
+func centroidAt(b []byte) Centroid {
+	return Centroid{math.Float64frombits(le.Uint64(b)), math.Float64frombits(le.Uint64(b[8:]))}
+}
+
 func appendCentroids(dst []Centroid, data []byte) []Centroid {
-	for f := fields(data); len(f) > 0; {
-		dst = append(dst, Centroid{f.float(), f.float()})
+	for ; len(data) > 0; data = data[centroidBytes:] {
+		dst = append(dst, centroidAt(data))
 	}
 	return dst
 }
@@ -113,6 +124,7 @@ func (t *TDigest) Append(centroids []Centroid) error {
 			t.sorted++
 		}
 		t.push(c)
+		t.noteRank(t.sorted, t.state.Weight)
 	}
 	return nil
 }
@@ -129,12 +141,15 @@ func (t *TDigest) Add(centroids []Centroid) error {
 		if s.Centroids >= s.Capacity()-1 {
 			t.rewrite(true)
 		}
-		t.push(c)
+		if t.push(c); c.Weight == 1 && t.sorted+t.recent == s.Centroids-1 && t.recent < maxRecent {
+			t.insertRecent(c)
+		}
 		s.Min, s.Max = min(s.Min, c.Mean), max(s.Max, c.Mean)
 		s.Unmerged++
 		s.UnmergedWeight += c.Weight
 	}
-	if s.Centroids-t.sorted > max(minUnsorted, t.sorted/16) { // so that a read has little to sort
+	// Leave a read little or nothing to sort.
+	if n := s.Centroids - t.sorted; n > max(minUnsorted, t.sorted/16) || n > t.recent && n <= maxRecent {
 		t.rewrite(false)
 	}
 	return nil
@@ -162,10 +177,13 @@ func (t *TDigest) rewrite(merge bool) {
 		s.Centroids, s.Unmerged, s.UnmergedWeight = len(centroids), 0, 0
 		s.Compressions++
 	}
+	t.sorted, t.recent, t.ranks = len(centroids), 0, t.ranks[:0]
+	var weight float64
 	for i, c := range centroids {
 		t.put(i, c)
+		weight += c.Weight
+		t.noteRank(i+1, weight)
 	}
-	t.sorted = len(centroids)
 }
 
 // mergeCentroids combines neighbors in place, as long as weight*scale stays within q(1-q) at both ends of the result.
@@ -216,13 +234,17 @@ func (t *TDigest) Distribution() *Distribution {
 }
 
 // Clone returns a copy that shares pages with t.
-func (t *TDigest) Clone() TDigest { return TDigest{t.clone(), t.state, t.sorted} }
+func (t *TDigest) Clone() TDigest {
+	return TDigest{t.clone(), t.state, t.sorted, t.recent, slices.Clone(t.ranks)}
+}
 
 // Len implements Sketch.
 func (t *TDigest) Len() int { return t.state.Centroids * centroidBytes }
 
 // MemBytes implements Sketch.
-func (t *TDigest) MemBytes() int64 { return t.memBytes() + int64(unsafe.Sizeof(*t)) }
+func (t *TDigest) MemBytes() int64 {
+	return t.memBytes() + 8*int64(cap(t.ranks)) + int64(unsafe.Sizeof(*t))
+}
 
 // Header implements Sketch.
 func (t *TDigest) Header() []byte {

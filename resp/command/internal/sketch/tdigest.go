@@ -221,7 +221,11 @@ func tDigestQuantile(c *command.Ctx) {
 			return
 		}
 	}
-	answer(c, t, args, (*value.Distribution).Quantile)
+	t.Quantiles(args)
+	c.Out.Array(len(args))
+	for _, x := range args {
+		c.Out.Double(x)
+	}
 }
 
 func tDigestTrimmedMean(c *command.Ctx) {
