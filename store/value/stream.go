@@ -38,7 +38,14 @@ const (
 var StreamMaxID = stream.MaxID
 
 // NewStream makes an empty stream. Unlike other collections it may stay empty.
-func NewStream() *StreamLog { return &StreamLog{stream.New()} }
+func NewStream() *StreamLog {
+	both := &struct { // one allocation
+		log    StreamLog
+		stream stream.Stream
+	}{stream: *stream.New()}
+	both.log.Stream = &both.stream
+	return &both.log
+}
 
 func (l *StreamLog) Type() Type         { return Stream }
 func (l *StreamLog) Encoding() Encoding { return StreamEncoding }

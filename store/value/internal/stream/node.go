@@ -51,8 +51,8 @@ func (nd *node) setPack(o *pool.Owner, p listpack.Pack) {
 func entryBytes(fields [][]byte, total int) int { return total + 4*len(fields) + 16 }
 
 // newNode makes a node of one entry, with room for that many bytes.
-func newNode(o *pool.Owner, id ID, fields [][]byte, room int) *node {
-	nd := &node{id: id, pack: o.Make(room), live: 1, fields: int32(len(fields) / 2)}
+func newNode(o *pool.Owner, id ID, fields [][]byte, room int) node {
+	nd := node{id: id, pack: o.Make(room), live: 1, fields: int32(len(fields) / 2)}
 	p := listpack.New(nd.pack)
 	p = p.AppendInt(1).AppendInt(0).AppendInt(int64(nd.fields))
 	for i := 0; i < len(fields); i += 2 {

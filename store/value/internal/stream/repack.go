@@ -8,9 +8,13 @@ func Repack(old *Stream) *Stream {
 	s := *old
 	s.gen++ // everything counts as shared, so making it writable copies it
 	s.nodes.shared, s.groupsShared = true, true
-	for k, p := range s.nodes.pages {
-		for i, nd := range p.items {
-			s.replace(place{k, i}, nd.pack)
+	if s.nodes.n == 1 {
+		s.setOnlyNode(*s.tail())
+	} else {
+		for k, p := range s.nodes.pages {
+			for i, nd := range p.items {
+				s.replace(place{k, i}, nd.pack)
+			}
 		}
 	}
 	for _, g := range old.groups {

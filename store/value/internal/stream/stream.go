@@ -128,15 +128,41 @@ func (s *Stream) AddNode(id ID, pack []byte, c NodeCheck) bool {
 	if c.Live == 0 {
 		return true
 	}
-	nd := &node{id: id, pack: append(s.owner.Make(len(pack)), pack...), live: int32(c.Live), dead: int32(c.Dead)}
+	nd := node{id: id, pack: append(s.owner.Make(len(pack)), pack...), live: int32(c.Live), dead: int32(c.Dead)}
 	nd.seekHead()
-	s.mem += nodeBytes
-	s.nodes.add(s.gen, nd, s.onHeap())
+	s.addNode(nd)
 	s.n += c.Live
 	if s.First.IsZero() {
 		s.First = s.edge(false)
 	}
 	return true
+}
+
+// firstNode is a node and an index of it in one allocation. The garbage collector's work for many small streams is
+// proportional to the number of their allocations.
+type firstNode struct {
+	row   [1]*page[*node]
+	page  page[*node]
+	items [1]*node
+	node  node
+}
+
+// addNode adds a node after the last.
+func (s *Stream) addNode(nd node) {
+	if s.mem += nodeBytes; s.nodes.n > 0 {
+		s.nodes.add(s.gen, new(nd), s.onHeap())
+	} else {
+		s.setOnlyNode(nd)
+	}
+}
+
+// setOnlyNode replaces the index with one that holds nd.
+func (s *Stream) setOnlyNode(nd node) {
+	f := &firstNode{node: nd}
+	f.row[0], f.page, f.items[0] = &f.page, page[*node]{gen: s.gen, items: f.items[:]}, &f.node
+	s.nodes.release(s.onHeap())
+	s.nodes = index[*node]{pages: f.row[:], n: 1}
+	s.mem += s.nodes.bytes()
 }
 
 func (s *Stream) tail() *node { return s.nodes.last() }
@@ -207,8 +233,7 @@ func (s *Stream) Append(id ID, fields [][]byte, l *Limits) {
 		room = min(len(nd.pack), l.nodeBytes())
 	}
 	nd := newNode(&s.owner, id, fields, max(room, entryBytes(fields, total))+listpack.EmptyBytes)
-	s.mem += nodeBytes
-	s.nodes.add(s.gen, nd, s.onHeap())
+	s.addNode(nd)
 	s.appended(id)
 }
 
