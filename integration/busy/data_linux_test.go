@@ -169,7 +169,7 @@ func (d *dataset) compareWithFiles(t *testing.T, cutBy time.Time, paths ...strin
 	found := make([]bool, len(d.keys))
 	for _, path := range paths {
 		eachKey(t, path, func(name string, got content) {
-			if name == unrelatedKey {
+			if strings.HasPrefix(name, unrelatedKey) {
 				return
 			}
 			_, number, _ := strings.Cut(name, "}")

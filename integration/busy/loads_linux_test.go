@@ -2,13 +2,16 @@ package busy_test
 
 import (
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 )
 
@@ -26,6 +29,8 @@ var loads = []load{
 	{name: "deletes", run: deleteMost},
 	{name: "flush", run: flushAndRefill},
 	{name: "eviction", prepare: allowEviction, run: evict},
+	{name: "listeners", prepare: allowEviction, run: evictWithListeners},
+	{name: "long-commands", prepare: addVectors, run: runLongCommands},
 	{name: "reconnect-storm", run: reconnect},
 	{name: "publish-burst", prepare: func(c *cell) { c.primary.extraMemory += c.publishQueue }, run: publish},
 }
@@ -127,6 +132,96 @@ func allowEviction(c *cell) {
 }
 
 func evict(c *cell) { c.addKeys(c.newWriter(), c.scale.data/2) }
+
+// evictWithListeners evicts keys while tracking clients and event subscribers listen. None may be disconnected or miss a key.
+func evictWithListeners(c *cell) {
+	const listeners, channel, last = 10, "__keyevent@0__:evicted", unrelatedKey + "last"
+	admin := c.primary.Dial()
+	evicted := func() int {
+		n, _ := strconv.Atoi(proc.Field(c.do(admin, "INFO", "stats").Text(), "evicted_keys"))
+		return n
+	}
+	c.do(admin, "CONFIG", "SET", "notify-keyspace-events", "Ee")
+	var listening sync.WaitGroup
+	var heard [listeners]int
+	for i := range heard {
+		conn := c.primary.Dial()
+		if i%2 == 0 {
+			c.do(conn, "SUBSCRIBE", channel)
+		} else {
+			c.do(conn, "HELLO", "3")
+			c.do(conn, "CLIENT", "TRACKING", "ON", "BCAST")
+		}
+		listening.Go(func() { heard[i] = c.countKeysUntil(conn, last) })
+	}
+	before := evicted()
+	evict(c)
+	want := evicted() - before
+	c.do(admin, "PUBLISH", channel, last)
+	c.do(admin, "SET", last, "")
+	c.do(admin, "DEL", last)
+	listening.Wait()
+	assert.GreaterOrEqual(c.t, slices.Min(heard[:]), want)
+}
+
+// countKeysUntil counts the keys in a listener's events or invalidations, until one names the last key.
+func (c *cell) countKeysUntil(conn *client.Client, last string) (n int) {
+	for {
+		m, err := conn.Receive()
+		if !assert.NoError(c.t, err) {
+			return n
+		}
+		keys := m.Elems[len(m.Elems)-1:]
+		if m.Elems[0].Text() == "invalidate" {
+			keys = keys[0].Elems
+		}
+		if n += len(keys); slices.ContainsFunc(keys, func(key resp.Value) bool { return string(key.Str) == last }) {
+			return n
+		}
+	}
+}
+
+// do sends a request that must succeed. Any goroutine.
+func (c *cell) do(conn *client.Client, argv ...string) resp.Value {
+	reply, err := conn.Do(argv...)
+	assert.NoError(c.t, errorOf(reply, err), argv[0])
+	return reply
+}
+
+const vectors, document = unrelatedKey + "vectors", unrelatedKey + "document"
+
+func addVectors(c *cell) {
+	w := c.newWriter()
+	for i := range c.scale.data >> 16 {
+		w.add("VADD", vectors, "VALUES", "3", "1", strconv.Itoa(c.rand.IntN(100)), strconv.Itoa(c.rand.IntN(100)), strconv.Itoa(i))
+	}
+	w.flush()
+	c.requests.Store(0)
+}
+
+// runLongCommands repeats KEYS, pipelined vector searches, a wildcard read of a document and its RESTORE.
+func runLongCommands(c *cell) {
+	conn := c.primary.Dial()
+	text := "[" + strings.Repeat("0.5,", c.scale.data>>10) + "1]"
+	c.do(conn, "JSON.SET", document, "$", text)
+	payload := string(c.do(conn, "DUMP", document).Str)
+	searches := slices.Repeat([][]string{{"VSIM", vectors, "ELE", "0", "COUNT", "10", "TRUTH"}}, 100)
+	for again := true; again; again = !c.jobDone.Load() && !c.t.Failed() {
+		assert.Len(c.t, c.do(conn, "KEYS", "*vectors").Elems, 1)
+		replies, err := conn.Pipeline(searches)
+		assert.NoError(c.t, err)
+		for _, r := range replies {
+			assert.Len(c.t, r.Elems, 10)
+		}
+		if c.writeBudget -= len(payload); c.writeBudget > 0 {
+			c.do(conn, "RESTORE", document, "0", payload, "REPLACE")
+		}
+		assert.Equal(c.t, len(text), len(c.do(conn, "JSON.GET", document, "$[*]").Str))
+		c.requests.Add(int64(len(replies)))
+		time.Sleep(c.jobTime / 8) // leaves CPU time to the cells that run in parallel
+	}
+	c.do(conn, "DEL", vectors, document)
+}
 
 // reconnect has all clients connect with the handshake of a client library, and then drop their connections, again and again.
 func reconnect(c *cell) {
