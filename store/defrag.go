@@ -20,7 +20,8 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 		n, m = st.tables.Defrag(budget, func(r arena.Ref) bool { return t.s.moveSegment(st, r) })
 		moved, more = moved+n, more || m
 		more = st.retired.n.Load() == 0 && t.s.repack(st, budget) || more // it would miss retired objects
-		if more || t.s.snap != nil {                                      // a snapshot keeps some blocks from moving
+		// A request made during a walk needs another walk. A snapshot keeps some blocks from moving.
+		if more || st.compaction.requested && st.liveObjects > 0 || t.s.snap != nil {
 			st.markDefragDue()
 		}
 		st.values.trim()
