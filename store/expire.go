@@ -80,6 +80,11 @@ func (d *directory) bounded(i int) int {
 // noteExpire keeps counts and bounds right when the expiry time of the key at p changes.
 // The key must be in the table at the time.
 func (p *place) noteExpire(from, to int64) {
+	for _, l := range p.st.keyLists.all() {
+		if l.shows(from) != l.shows(to) {
+			l.toggle(p, l.shows(from))
+		}
+	}
 	var keys, sum int64
 	if from != NoExpire {
 		keys, sum = -1, -from

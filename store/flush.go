@@ -14,6 +14,9 @@ func (t *Txn) FlushDB(db int) (n int64) {
 	t.rearranging()
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
+	for _, l := range t.s.keyLists.all() {
+		l.flushed = l.flushed || l.space == space
+	}
 	t.eachStripe(func(st *stripe) {
 		t.touchWatchedOf(st, db, space)
 		p := st.parts[space].Load()
@@ -138,6 +141,9 @@ func (t *Txn) ReclaimNow() {
 	}
 }
 
+// ReclaimSync is Reclaim for one step of a synchronous flush. It does not add to Stats.LazyFreed.
+func (t *Txn) ReclaimSync(budget int) (left int64) { return t.reclaim(budget, false) }
+
 func (t *Txn) reclaim(budget int, background bool) (left int64) {
 	t.rearranging()
 	t.eachStripe(func(st *stripe) {
@@ -171,30 +177,51 @@ func (t *Txn) reap(st *stripe, tab *detached, budget *int, background bool) bool
 		}
 		r := st.refAt(&tab.table, tab.reaped)
 		g := st.seg(r)
-		for _, w := range g.all() {
-			b := st.entryAt(w)
-			if sn := t.s.snap; sn == tab.heldBy && sn.needs(b, tab.space) {
-				sn.retire(st, arena.Ref(w&refMask), tab.space)
-				continue
+		words, n := g.all(), 0
+		for ; n < len(words) && *budget > 0; n++ { // only large values use up the budget within a segment
+			if g.volatile > 0 && entryFlags(st.entryAt(words[n]))&flagExpire != 0 {
+				g.volatile--
 			}
-			if st.freeValue(b) != nil {
-				dying := len(st.dying)
-				if *budget -= st.freeDropped(max(*budget, 1)); len(st.dying) > dying {
-					st.dying[dying].flushed = true
-				}
-			}
-			st.entries.Free(arena.Ref(w&refMask), entrySize(b))
+			*budget -= t.reapEntry(st, tab, arena.Ref(words[n]&refMask), *budget)
 		}
-		n := int(g.n)
 		tab.keys -= n
 		st.garbageKeys.Add(int64(-n))
 		if background {
 			st.lazyFreed.Add(int64(n))
 		}
-		*budget -= n + 1
+		if *budget -= n + 1; n < len(words) {
+			g.n = uint16(copy(words, words[n:]))
+			if d := st.directoryOf(&tab.table); d != nil {
+				d.keys -= n
+			}
+			return false
+		}
 		tab.reaped += 1 << (bits - g.depth)
 		st.freeSegment(r)
 	}
 	st.dropDirectory(&tab.table)
 	return true
+}
+
+// reapUnitBytes is how much of a large string counts as one key in the budget of Reclaim. Unmapping takes time in proportion to size.
+const reapUnitBytes = 8 << 10
+
+// reapEntry frees or retires an entry of a detached table, and returns the budget that its value has used.
+func (t *Txn) reapEntry(st *stripe, tab *detached, ref arena.Ref, budget int) (used int) {
+	b := st.entries.At(ref)
+	if sn := t.s.snap; sn == tab.heldBy && sn.needs(b, tab.space) {
+		sn.retire(st, ref, tab.space)
+		return 0
+	}
+	if entryFlags(b)&flagOutline != 0 {
+		used = len(st.payload(b)) / reapUnitBytes
+	}
+	if st.freeValue(b) != nil {
+		dying := len(st.dying)
+		if used = st.freeDropped(budget); len(st.dying) > dying {
+			st.dying[dying].flushed = true
+		}
+	}
+	st.entries.Free(ref, entrySize(b))
+	return used
 }

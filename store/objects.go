@@ -15,6 +15,8 @@ const (
 	// attachBudget bounds what SetObject copies off the Go heap, about 8 MB. Defrag moves the rest in steps, so that a very
 	// large value never exists twice.
 	attachBudget = 16 << 10
+	// attachMaxBytes is the size above which all of the move is left to Defrag, because attachBudget would not finish it.
+	attachMaxBytes = 8 << 20
 	// freeBudget is the number of blocks that a command frees for one object.
 	freeBudget = 4096
 	// handleBytes is what an object takes in objects, objectSizes and freeObjects.
@@ -56,7 +58,10 @@ func (st *stripe) putObject(o value.Object) uint32 {
 		if c == st.dropped { // it replaces itself
 			st.dropped = nil
 		}
-		if st.visitor.Budget = attachBudget; !st.visitor.Attach(c, st.pool) {
+		if st.visitor.Budget = attachBudget; c.Owner().Bytes() > attachMaxBytes {
+			st.visitor.Budget = 1
+		}
+		if !st.visitor.Attach(c, st.pool) {
 			st.compaction.requested = true
 		}
 	}

@@ -57,12 +57,23 @@ func allZero(w *[8]atomic.Uint64) bool {
 // visit returns the table of sl in the current database for a walk, or nil if the slot is empty or hidden. It clears the bit of
 // an empty slot. REQUIRES: the slot's stripe is held.
 func (t *Txn) visit(sl slot.Slot) (*table, *stripe) {
-	tab, st := t.tableOf(sl)
-	if tab == nil && t.dirty == 0 && !t.s.occupied(st, t.space, sl) {
-		t.s.occupancyOf(t.space)[sl>>6].And(^(uint64(1) << (sl & 63)))
-	}
+	tab, st := t.visitIn(t.space, sl)
 	if t.s.Hidden(sl) {
 		return nil, st
+	}
+	return tab, st
+}
+
+// visitIn is visit for any space, and includes hidden slots. It clears no bit while a KeyList is detached, which must reach every slot
+// that had keys.
+func (t *Txn) visitIn(space int, sl slot.Slot) (*table, *stripe) {
+	if invariants {
+		t.requireHeld(sl)
+	}
+	st := &t.s.stripes[sl&t.s.stripeMask]
+	tab := t.s.table(st.parts[space].Load(), sl)
+	if tab == nil && t.dirty == 0 && len(t.s.keyLists.all()) == 0 && !t.s.occupied(st, space, sl) {
+		t.s.occupancyOf(space)[sl>>6].And(^(uint64(1) << (sl & 63)))
 	}
 	return tab, st
 }

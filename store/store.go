@@ -87,6 +87,7 @@ type Store struct {
 	held        heldSlots                // see SetHeld
 	keysAtHide  atomic.Int64             // keys of database 0 when hiding began
 	generation  atomic.Uint64            // see Generation
+	keyLists    keyLists
 }
 
 // stripe is the unit of locking. Its mutex guards all that is in it, but for the atomics,
@@ -127,7 +128,8 @@ type stripe struct {
 
 	expiry expiryCursor
 
-	watches watchSet // keys under WATCH
+	watches  watchSet  // keys under WATCH
+	keyLists *keyLists // the store's; immutable
 
 	garbage     []*detached  // to be freed by Reclaim
 	garbageKeys atomic.Int64 // keys in them
@@ -197,6 +199,7 @@ func New(o Options) (*Store, error) {
 		if o.PoolObjects {
 			st.pool = s.pool
 		}
+		st.keyLists = &s.keyLists
 		st.visitor.Attach(&st.values, s.pool)
 		st.parts = make([]atomic.Pointer[part], numbers)
 		st.rand = mix(o.RandSeed+uint64(i)+1, 0x9e3779b97f4a7c15) | 1

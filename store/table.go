@@ -243,8 +243,11 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 	}
 }
 
-// count adds n to the key counts of p's table and part.
+// count adds n to the key counts of p's table and part, when the entry at p is inserted or removed.
 func (p *place) count(n int) {
+	for _, l := range p.st.keyLists.all() {
+		l.toggle(p, n < 0)
+	}
 	if d := p.st.directoryOf(p.tab); d != nil {
 		d.keys += n
 	}

@@ -61,10 +61,15 @@ type Decoder struct {
 	valkey  bool // what came is of Valkey 9 or later
 	stage   pool.Stage
 	json    *value.JSONBuilder // nil until the first document
+
+	canceled func() bool // see ReaderOptions.Canceled
 }
 
 // grown is called after each addition to the collection being read. o is nil while the collection is compact.
 func (d *Decoder) grown(o value.Object) {
+	if d.canceled != nil && d.canceled() {
+		d.end = d.pos // the next read fails
+	}
 	if o != nil && d.stage.Pool != nil {
 		d.stage.Grown(value.Blocks(o))
 	}

@@ -108,7 +108,7 @@ func (p *PayloadParser) Parse(payload []byte, o ReaderOptions) (*Value, error) {
 	d := &p.decoder
 	d.window, d.end, d.noCRC = body, len(body), true
 	d.valkey = version >= valkeyVersion
-	d.limits = o.limits()
+	d.limits, d.canceled = o.limits(), o.Canceled
 	rdbType, err := d.Byte()
 	if err == nil {
 		err = d.read(rdbType, 0, &p.value)

@@ -73,7 +73,7 @@ func (d *Decoder) readMembers(v *Value) error {
 		if !s.Load(m) {
 			return d.Corrupt(at, "a set with the same member twice")
 		}
-		if d.stage.Pool != nil {
+		if d.stage.Pool != nil || d.canceled != nil {
 			_, _, o := s.Result()
 			d.grown(o)
 		}

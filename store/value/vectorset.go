@@ -5,6 +5,7 @@ import "github.com/sextantdb/sextant/store/internal/hnsw"
 // The types through which commands read and edit vector sets.
 type (
 	VectorConfig       = hnsw.Config
+	VectorCursor       = hnsw.Cursor
 	VectorID           = hnsw.ID
 	VectorMatch        = hnsw.Match
 	VectorQuantization = hnsw.Quantization

@@ -1,7 +1,6 @@
 package hnsw
 
 import (
-	"math"
 	"slices"
 )
 
@@ -9,7 +8,7 @@ import (
 func (w *search) insert(id ID, effort int) {
 	layer := min(w.Level(id), w.TopLevel())
 	for start := w.descend(layer); layer >= 0; layer-- {
-		w.explore(start, layer, max(effort, w.M), math.MaxInt)
+		w.explore(start, layer, max(effort, w.M))
 		start = w.best[0]
 		w.connect(id, layer)
 	}

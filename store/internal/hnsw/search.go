@@ -31,32 +31,29 @@ type Query struct {
 	// elements whose links are followed. An error ends the search.
 	Filter       func(attributes []byte) (bool, error)
 	FilterEffort int
+	// FilterBytes is the length of the filter's expression. A long one makes the steps of a Cursor cover fewer elements.
+	FilterBytes int
 }
 
 // Search returns the matches of q, nearest first. REQUIRES: the set is not empty.
 func (s *Set) Search(q Query) ([]Match, error) {
-	w := s.newSearch()
-	defer w.release()
-	w.encoded = s.encode(w.encoded, q.Vector)
-	w.filter = q.Filter
-	effort, budget := max(q.Effort, q.Count), math.MaxInt
-	if q.Filter != nil {
-		budget = q.FilterEffort
+	c := s.Start(q)
+	defer c.Close()
+	for done := false; !done; {
+		done = c.Step()
 	}
-	if q.Exact || min(effort, budget) >= s.count {
-		w.scan(q.Count)
-	} else {
-		w.explore(w.descend(0), 0, effort, budget)
-	}
-	return slices.Clone(w.best[:min(q.Count, len(w.best))]), w.err
+	matches, err := c.Matches()
+	return slices.Clone(matches), err
 }
 
 // search holds the scratch memory of one operation.
 type search struct {
 	*Set
-	encoded record // the vector to search for
-	filter  func(attributes []byte) (bool, error)
-	err     error // of filter
+	encoded     record // the vector to search for
+	filter      func(attributes []byte) (bool, error)
+	err         error // of filter
+	filterBytes int
+	work        int // of the running step; see stepWork
 
 	best     heap     // the nearest matches so far; sorted once a search returns
 	frontier heap     // the complements of the matches to expand, so that the nearest is on top
@@ -108,6 +105,7 @@ func (w *search) offer(m Match, limit int) {
 		var passed bool
 		if attributes := w.Attributes(m.ID()); len(attributes) > 0 && w.err == nil {
 			passed, w.err = w.filter(attributes)
+			w.work += filterWork + attributeWork*(w.filterBytes+len(attributes))
 		}
 		if !passed {
 			return
@@ -125,16 +123,6 @@ func (w *search) improves(m Match, limit int) bool {
 	return len(w.best) < limit || m>>32 < w.best[0]>>32
 }
 
-func (w *search) scan(limit int) {
-	w.best = w.best[:0]
-	for id := ID(0); id < ID(w.count) && w.err == nil; id++ {
-		if m := newMatch(id, w.distance(w.encoded, w.record(id))); w.improves(m, limit) {
-			w.offer(m, limit)
-		}
-	}
-	slices.Sort(w.best)
-}
-
 // descend walks greedily through the layers above the given one, and returns where to start in that layer.
 func (w *search) descend(layer int) Match {
 	nearest := newMatch(w.entry, w.distance(w.encoded, w.record(w.entry)))
@@ -149,32 +137,51 @@ func (w *search) descend(layer int) Match {
 	return nearest
 }
 
-// explore leaves in w.best up to limit near elements of a layer. It follows the links of at most budget elements.
-func (w *search) explore(start Match, layer, limit, budget int) {
+// explore leaves in w.best up to limit near elements of a layer.
+func (w *search) explore(start Match, layer, limit int) {
+	w.enter(start, limit)
+	for more := true; more; {
+		more = w.expand(layer, limit)
+	}
+	w.clearVisited()
+	slices.Sort(w.best)
+}
+
+// enter begins the exploration of a layer.
+func (w *search) enter(start Match, limit int) {
 	if n := w.count/64 + 1; len(w.visited) < n {
 		w.visited = make([]uint64, n+n/4)
 	}
 	w.best, w.frontier, w.touched = w.best[:0], append(w.frontier[:0], ^start), append(w.touched[:0], start.ID())
 	w.visited[start.ID()/64] |= 1 << (start.ID() % 64)
 	w.offer(start, limit)
-	for ; len(w.frontier) > 0 && budget > 0 && w.err == nil; budget-- {
-		next := ^w.frontier.pop()
-		if len(w.best) == limit && next > w.best[0] {
-			break
-		}
-		w.ranked = w.rank(w.ranked[:0], w.encoded, w.visit(w.Links(next.ID(), layer)))
-		for _, m := range w.ranked {
-			if w.improves(m, limit) {
-				prefetchBlock(w.node(m.ID()).links)
-				w.frontier.push(^m)
-				w.offer(m, limit)
-			}
+}
+
+// expand follows the links of the nearest element of the frontier. It reports false when the exploration is complete.
+func (w *search) expand(layer, limit int) bool {
+	if len(w.frontier) == 0 || w.err != nil {
+		return false
+	}
+	next := ^w.frontier.pop()
+	if len(w.best) == limit && next > w.best[0] {
+		return false
+	}
+	w.ranked = w.rank(w.ranked[:0], w.encoded, w.visit(w.Links(next.ID(), layer)))
+	for _, m := range w.ranked {
+		if w.improves(m, limit) {
+			prefetchBlock(w.node(m.ID()).links)
+			w.frontier.push(^m)
+			w.offer(m, limit)
 		}
 	}
+	return true
+}
+
+func (w *search) clearVisited() {
 	for _, id := range w.touched {
 		w.visited[id/64] = 0
 	}
-	slices.Sort(w.best)
+	w.touched = w.touched[:0]
 }
 
 // visit marks elements and returns those that were not marked before. It avoids a branch, which would be unpredictable.

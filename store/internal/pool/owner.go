@@ -38,6 +38,8 @@ func SizeFor(n int) int64 { return int64(arena.ClassSize(headerBytes + n)) }
 
 func (b *Block) pooled() bool { return b.word&flagPooled != 0 }
 
+func (b *Block) gen() uint32 { return uint32(b.word) & (1<<genBits - 1) }
+
 // kill marks b as free and optionally overwrites its content.
 func (b *Block) kill(poison bool) {
 	if data := b.Bytes(); poison {
@@ -69,11 +71,12 @@ func Room(n int) int { return arena.ClassSize(headerBytes+max(n, 1)) - headerByt
 // Owner allocates and frees the blocks of one collection, under the collection's lock. The zero value is detached. It
 // must not move unless Movable says so.
 type Owner struct {
-	pool   *Pool // nil unless attached
-	pin    *pin  // set in a clone that borrows pooled blocks
-	bytes  int64
-	gen    uint32
-	leased bool // clones may exist
+	pool    *Pool // nil unless attached
+	pin     *pin  // set in a clone that borrows pooled blocks
+	bytes   int64
+	gen     uint32
+	wrapped bool // gen has overflowed, so generations are not ordered
+	leased  bool // clones may exist
 	// settled is set after Attach. What a very large collection frees on the Go heap from then on is too much to recycle.
 	settled bool
 	staged  bool // a Stage holds it and no key does; only the goroutine of the Stage writes this
@@ -110,16 +113,14 @@ func (o *Owner) Free(b *Block) {
 		}
 		return
 	}
-	if o.leased && o.Shared(b) {
-		if o.leased = o.pool.retire(o, b); o.leased {
-			return
-		}
+	if o.leased && o.Shared(b) && o.pool.retire(o, b) {
+		return
 	}
 	o.pool.free(b)
 }
 
 // Shared reports whether a clone may read b, in which case it must not be written.
-func (o *Owner) Shared(b *Block) bool { return uint32(b.word)&(1<<genBits-1) != o.gen }
+func (o *Owner) Shared(b *Block) bool { return b.gen() != o.gen }
 
 // Store returns a block whose content is a copy of data. REQUIRES: data is not empty.
 func (o *Owner) Store(data []byte) *Block {
@@ -169,12 +170,13 @@ func (o *Owner) Replace(old, data []byte, spare int) []byte {
 // Clone starts a new generation and returns the Owner for a clone of the collection.
 func (o *Owner) Clone() Owner {
 	o.gen = (o.gen + 1) & (1<<genBits - 1)
-	c := Owner{bytes: o.bytes, gen: o.gen}
+	o.wrapped = o.wrapped || o.gen == 0
+	c := Owner{bytes: o.bytes, gen: o.gen, wrapped: o.wrapped}
 	switch {
 	case o.pool != nil:
 		c.pin, o.leased = o.pool.pin(o), true
 	case o.pin != nil:
-		c.pin = o.pin.lease.pool.pin(o.pin.lease.origin)
+		c.pin = o.pin.lease.pin()
 		runtime.KeepAlive(o)
 	}
 	return c

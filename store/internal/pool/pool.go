@@ -9,14 +9,16 @@
 //   - Attached: it is stored under a key or held by a Stage, and allocates from the Pool. Its holder must Free it.
 //   - Clone: it borrows the blocks of another collection and allocates on the Go heap. It never frees a pooled block.
 //
-// Cloning starts a new generation. Blocks of earlier generations are shared, and both sides copy them before writing. While a
-// clone exists, the shared blocks that the original frees are kept on a lease, until the last clone is released.
+// Cloning starts a new generation. Blocks of earlier generations are shared, and both sides copy them before writing. A shared
+// block that the original frees is kept on a lease, until the last clone that can read it is released.
 //
 // A block must not contain pointers: the collector scans neither kind of block.
 package pool
 
 import (
+	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -39,18 +41,31 @@ type Pool struct {
 	retained atomic.Int64 // see Retained
 
 	mu     sync.Mutex
-	leases map[*Owner]*lease // guarded by mu; by the original's Owner
+	leases map[*Owner]*lease // guarded by mu; the newest, by the original's Owner
 	closed bool              // guarded by mu
 	active int               // guarded by mu; leases whose blocks have not all been freed yet, and one for all loans
 }
 
-// lease keeps the blocks that the clones of one collection may still read.
+// lease keeps the blocks that one clone of a collection, and the clones of that clone, may still read. A retired block is on the newest
+// lease that can read it, so overlapping clones do not accumulate blocks.
 type lease struct {
 	pool   *Pool
 	origin *Owner
+	gen    uint32 // the clone reads only blocks of earlier generations
 
-	clones  int      // guarded by pool.mu
-	retired []*Block // guarded by pool.mu; freed by the original
+	// Guarded by pool.mu.
+	older, newer *lease // of the same origin
+	clones       int
+	retired      []*Block // freed by the original
+}
+
+// keepLocked takes b if l exists and can read it. REQUIRES: pool.mu, and the original freed b after l began.
+func (l *lease) keepLocked(b *Block) bool {
+	if l == nil || b.gen() >= l.gen {
+		return false
+	}
+	l.retired = append(l.retired, b)
+	return true
 }
 
 // pin is one clone's share of a lease. If the clone is dropped without Release, the collector ends it.
@@ -106,15 +121,24 @@ func (p *Pool) TakeFreed() bool { return p.freed.Swap(false) }
 
 // pin registers one more clone of origin.
 func (p *Pool) pin(origin *Owner) *pin {
-	p.mu.Lock()
-	l := p.leases[origin]
-	if l == nil {
-		l = &lease{pool: p, origin: origin}
-		p.leases[origin] = l
-		p.active++
+	l := &lease{pool: p, origin: origin, gen: origin.gen}
+	if origin.wrapped {
+		l.gen = math.MaxUint32
 	}
-	l.clones++
+	p.mu.Lock()
+	if l.older = p.leases[origin]; l.older != nil {
+		l.older.newer = l
+	}
+	p.leases[origin] = l
+	p.active++
 	p.mu.Unlock()
+	return l.pin()
+}
+
+func (l *lease) pin() *pin {
+	l.pool.mu.Lock()
+	l.clones++
+	l.pool.mu.Unlock()
 	h := &pin{lease: l}
 	h.cleanup = runtime.AddCleanup(h, (*lease).unpin, l)
 	return h
@@ -133,7 +157,18 @@ func (l *lease) unpin() {
 	if l.clones--; l.clones > 0 {
 		return
 	}
-	delete(p.leases, l.origin)
+	switch {
+	case l.newer != nil:
+		l.newer.older = l.older
+	case l.older != nil:
+		p.leases[l.origin] = l.older
+	default:
+		delete(p.leases, l.origin)
+	}
+	if l.older != nil {
+		l.older.newer = l.newer
+		l.retired = slices.DeleteFunc(l.retired, l.older.keepLocked)
+	}
 	if len(l.retired) > 0 {
 		p.mu.Unlock()
 		for _, b := range l.retired {
@@ -153,14 +188,14 @@ func (p *Pool) deactivateLocked() {
 	}
 }
 
-// retire puts b on origin's lease. It reports false if origin has no clone left.
+// retire puts b on a lease of origin. It reports false if no clone can read b.
 func (p *Pool) retire(origin *Owner, b *Block) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.leases[origin]
-	if l != nil {
-		l.retired = append(l.retired, b)
-		p.retained.Add(b.Size())
+	if origin.leased = l != nil; !l.keepLocked(b) {
+		return false
 	}
-	return l != nil
+	p.retained.Add(b.Size())
+	return true
 }

@@ -33,6 +33,7 @@ const (
 	compact action = iota
 	copyBorrowed
 	free
+	renew
 )
 
 // Spent reports whether Walk should return.
@@ -45,6 +46,9 @@ func (v *Visitor) Visit(b *Block) *Block {
 	switch {
 	case v.action == free:
 		o.Free(b)
+		return nil
+	case v.action == renew:
+		b.word -= uint64(b.gen())
 		return nil
 	case v.action == copyBorrowed:
 		o.bytes -= b.Size()
@@ -94,6 +98,22 @@ func (v *Visitor) Compact(c Collection, cursor uint64) uint64 { return v.walk(c,
 
 // Free frees blocks of an attached collection, which is unusable from the first call on. Cursors are those of Walk.
 func (v *Visitor) Free(c Collection, cursor uint64) uint64 { return v.walk(c, cursor, free) }
+
+// Renew keeps the generations of a collection that is cloned often from overflowing. When half are used, it restarts them. It reports
+// false if clones prevent that, and the caller should then not add one.
+func Renew(c Collection) bool {
+	o := c.Owner()
+	if o.gen < 1<<(genBits-1) {
+		return true
+	}
+	if o.pool == nil || !o.Movable() {
+		return false
+	}
+	v := Visitor{Budget: math.MaxInt}
+	v.walk(c, 0, renew)
+	o.gen = 1
+	return true
+}
 
 func (v *Visitor) walk(c Collection, cursor uint64, a action) uint64 {
 	v.owner, v.action, v.Budget = c.Owner(), a, max(v.Budget, 1)
