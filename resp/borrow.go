@@ -46,6 +46,26 @@ func (w *Writer) TakePieces() []Piece {
 	return full
 }
 
+// Take moves the output of from to the end of w without copying its completed pieces. If from is Full, w overflows.
+func (w *Writer) Take(from *Writer) {
+	if from.Full() {
+		w.overflowed = true
+	} else if w.reserve(from.Len()) {
+		if len(from.full) > 0 && len(w.buf) > 0 {
+			w.appendPiece(Piece{Bytes: w.buf})
+			w.buf = nil
+		}
+		for _, p := range from.TakePieces() {
+			w.appendPiece(p)
+		}
+		w.buf = append(w.buf, from.buf...)
+	}
+	from.Truncate(0)
+	if from.full, from.overflowed = nil, false; cap(from.buf) > 2*ChunkBytes {
+		from.buf = nil
+	}
+}
+
 func (w *Writer) appendPiece(p Piece) {
 	w.full = append(w.full, p)
 	w.fullLen += len(p.Bytes)

@@ -42,6 +42,9 @@ type client struct {
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
 
+	job      *job                // the command that it is suspended for
+	prepared command.Preparation // for the call that is being repeated
+
 	parkedUntil    int64 // ticket.until of the postponed call, if it was parked before
 	waitedForUnits bool  // the call is being retried for that reason; see scanner
 }
@@ -120,7 +123,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	}
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	if w.turn != l.Turn {
-		w.turn, w.ended = l.Turn, 0
+		w.turn, w.ended, w.turnEnd = l.Turn, 0, 0
 	}
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
@@ -132,6 +135,9 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	}
 	w.noted, w.request = server.Note{}, request{}
 	w.holdReply(c)
+	if w.ended > w.turnEnd {
+		sc.EndTurn()
+	}
 	if now := c.sess.Account(); before != now {
 		sc.SetUnauthenticated(now == nil && !c.isLink.Load())
 	}
@@ -162,6 +168,9 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	d.mu.Unlock()
 	if c.ticket != nil {
 		c.ticket.abandon()
+	}
+	if c.job != nil {
+		c.job.cancel()
 	}
 	if c.forwarding != nil {
 		d.closeForwarding(c)

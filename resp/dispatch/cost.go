@@ -18,7 +18,7 @@ const (
 // INFO does not visit every client.
 type cost struct {
 	session   int64 // Session.Bytes
-	blocked   int64 // bytes of the call that is parked or set aside
+	blocked   int64 // bytes of the call that is parked, set aside or running as a job
 	forwarded int64 // requests and replies of an endpoint client that are in transit
 	watching  int64 // 1 if it watches keys
 	reserved  int64 // state beyond connectionAllowance
@@ -34,7 +34,7 @@ func (c *client) sessionChanged() bool {
 func (c *client) updateCost() {
 	now := cost{session: c.sess.Bytes(), watching: int64(min(c.sess.Watching(), 1)), noEvict: c.sess.Any(session.NoEvict)}
 	now.blocked = callBytes(c.postponed)
-	now.blocked += c.ticket.size()
+	now.blocked += c.ticket.size() + c.job.size()
 	if c.forwarding != nil {
 		now.forwarded = c.forwarding.bytes
 	}

@@ -97,6 +97,7 @@ type rig struct {
 
 	weighed atomic.Int64 // how often memory beside the keys was asked for
 
+	long  longJobs
 	gone  atomic.Int64     // tickets whose Gone was called
 	stall chan chan func() // one per STALL: what is received ends it
 }
@@ -105,6 +106,7 @@ type rig struct {
 func extra(r *rig, tickets chan command.Ticket) []command.Command {
 	doc := command.Doc{Summary: "test", Complexity: "O(1)"}
 	return []command.Command{
+		longCommand(r),
 		{Name: "PARK", Since: "1", Group: command.Generic, Arity: 2, Args: "ms:int", Reply: "simple", Doc: doc, Run: func(c *command.Ctx) {
 			ms, _ := c.Int(1)
 			tickets <- c.Park(command.Park{

@@ -15,6 +15,7 @@
 // Package dispatch also keeps the clients (client.go), parks them (park.go), wakes those that
 // wait for keys (wake.go), applies what a primary sends (applier.go) and does the housekeeping of the keyspace between
 // rounds (keep.go): expiry, eviction, defragmentation.
+// A long command continues as a job between the requests of other clients (job.go, jobqueue.go).
 //
 // node composes it with the server below and with what it sees only as interfaces: Router,
 // Sink, Observer, Events. It must not know families, sockets' details, the cluster or the bus.

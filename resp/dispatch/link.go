@@ -23,6 +23,7 @@ type link struct {
 	addr       []byte       // of the endpoint client
 	name       []byte       // of the endpoint client
 	batchStart int64        // outputEnd when the current batch began
+	batchNs    int64        // spent on the slow commands of the current batch
 	queued     int          // commands of the transaction that are still to come
 	err        resp.Error   // fails the next request that gets a reply
 }
@@ -36,6 +37,13 @@ const maxLinkOutput = 4 << 20
 // maxBatchOutput is the size of a batch's replies at which its other requests are skipped. The entry node must buffer all replies
 // that it has asked for, even if its client does not read them.
 const maxBatchOutput = 4 << 20
+
+// The rest of a batch is also skipped when its commands of slowCommandNs or more have taken maxBatchNs, because the requests of other
+// clients wait behind it.
+const (
+	slowCommandNs = 20e3
+	maxBatchNs    = 8e6
+)
 
 // outputEnd returns the number of bytes that have been written to a connection.
 func outputEnd(sc *server.Conn) int64 { return sc.Sent() + int64(sc.Pending()) }
@@ -141,7 +149,7 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 	case k.queued > 0:
 		k.queued--
 		w.queueFromLink(c, argv)
-	case f.declined || outputEnd(c.conn)-k.batchStart >= maxBatchOutput:
+	case f.declined || outputEnd(c.conn)-k.batchStart >= maxBatchOutput || k.batchNs >= maxBatchNs:
 		f.declined = true
 		s.EndMulti()
 		writeDeclined(c.out, LinkSkipped)
@@ -160,8 +168,8 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 		}
 		if flags&LinkMayWait != 0 {
 			w.serve(c, argv)
-		} else {
-			w.serveOrDecline(c, argv)
+		} else if w.serveOrDecline(c, argv); w.took >= slowCommandNs {
+			k.batchNs += w.took
 		}
 	}
 }
@@ -175,7 +183,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		return
 	}
 	if x.Flags&LinkChained == 0 {
-		f.declined, k.batchStart = false, outputEnd(c.conn)
+		f.declined, k.batchStart, k.batchNs = false, outputEnd(c.conn), 0
 	}
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := nodeAccount, x.Flags&LinkAsNode == 0
@@ -303,6 +311,14 @@ func (d *Dispatcher) CloseLinks(ctx context.Context) {
 func (d *Dispatcher) closeLink(c *client) {
 	if c.conn.Closing() {
 		return
+	}
+	if j := c.job; j != nil {
+		if !j.repeatable() {
+			postLater(c.conn.Do, func() { d.closeLink(c) })
+			return
+		}
+		j.cancel()
+		_ = c.conn.Unsuspend() // a link is closed on doubt
 	}
 	if t := c.ticket; t != nil {
 		won := false

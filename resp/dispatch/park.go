@@ -504,7 +504,7 @@ func (d *Dispatcher) unhold(c *client) {
 	if c.postponed == nil {
 		return
 	}
-	c.postponed, c.parkedUntil = nil, 0
+	c.postponed, c.parkedUntil, c.prepared = nil, 0, nil
 	d.Stats.Blocked.Add(-1)
 	d.mu.Lock()
 	for _, held := range []*aside{&d.mu.pause.held, &d.mu.pause.sentinels, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
@@ -532,7 +532,7 @@ func (w *worker) retry(c *client) {
 	w.ended = 0
 	c.out.Proto = c.sess.Proto()
 	if w.serve(c, argv); c.postponed == nil {
-		c.parkedUntil = 0
+		c.parkedUntil, c.prepared = 0, nil
 	}
 	w.holdReply(c)
 	c.updateCost()

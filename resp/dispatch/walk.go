@@ -57,6 +57,14 @@ type worker struct {
 	ended  int64     // when the call before in this turn ended, on Dispatcher.clock; 0: there was none
 	ran    func()    // see Applier.ApplyWith; nil but for an applier's
 
+	turnEnd int64 // when the running turn is over, on Dispatcher.clock; 0 before its first call
+	took    int64 // by the last call, in ns
+
+	jobs       jobQueue
+	jobBody    resp.Writer // of the job that runs under its command's locks
+	repeated   request     // of the job whose command is running again
+	unfinished bool        // the running call continues as a job, or is to be repeated
+
 	finder   command.Finder
 	done     tally
 	commands atomic.Int64 // calls run; written by the owner, read by anyone
@@ -88,7 +96,7 @@ type tally struct {
 var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
 func newWorker(d *Dispatcher, index int) *worker {
-	w := &worker{d: d, index: index, finder: command.NewFinder(d.table)}
+	w := &worker{d: d, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
 	w.ctx.Host = w
@@ -303,7 +311,7 @@ func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
 
 // execute routes, locks, runs and publishes one unit. It reports false when the gates
 // changed before the stripes were locked: nothing was done then; and when a script must be run
-// again with all stripes.
+// again with all stripes, or a command after its preparation.
 func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) bool {
 	d := w.d
 	ctx := &w.ctx
@@ -362,6 +370,12 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	}
 	mark := c.out.Len()
 	w.call(cmd, argv)
+	if w.unfinished {
+		if w.unfinished = false; c.conn == nil {
+			w.prepareUnlocked()
+			return false
+		}
+	}
 	if !ctx.Effects.Empty() {
 		ctx.Effects.Apart = cmd.Flags&command.TouchesArbitraryKeys != 0
 		c.sess.WriteOffset = w.publish(&ctx.Effects)
@@ -465,7 +479,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	// In a turn a call begins where the one before ended: reading the clock twice costs as much as looking a key up.
 	start := w.ended
 	if start == 0 {
-		start = w.d.clock()
+		if start = w.d.clock(); w.turnEnd == 0 {
+			w.turnEnd = start + turnNs
+		}
 	}
 	if cmd.Flags&command.RunsScript != 0 && w.d.feed.Active() { // before what it calls, and also when it cannot be run
 		w.showMonitors("", argv)
@@ -478,8 +494,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 		w.remember(cmd, argv)
 	}
 	w.ended = w.d.clock()
-	w.count(max(w.ended-start, 0))
-	if w.again == nil && w.d.feed.Active() {
+	if w.took = max(w.ended-start, 0); w.unfinished {
+		w.noteUnfinished()
+	} else if w.count(w.took); w.again == nil && w.d.feed.Active() {
 		w.tellMonitors(cmd)
 	}
 	w.settle(dirty, base, events)
@@ -528,6 +545,8 @@ func (w *worker) settle(dirty int64, base, events int) {
 	}
 	if changed && !ctx.Quiet() && ctx.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
 		if r := &w.request; r.encoded != nil && same(r.argv, ctx.Argv) { // not a nested call, nor that of a client who was woken
+			ctx.Effects.AppendBorrowed(w.client.sess.DB(), r.encoded)
+		} else if r = &w.repeated; r.encoded != nil && same(r.argv, ctx.Argv) {
 			ctx.Effects.AppendBorrowed(w.client.sess.DB(), r.encoded)
 		} else {
 			ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)

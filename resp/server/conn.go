@@ -88,6 +88,7 @@ type Conn struct {
 	holds       []hold // ascending by off and by start
 	softSinceMs int64  // since when above the soft limit; 0: below
 	deferred
+	timesharing
 
 	// mu guards what other goroutines leave for the loop.
 	mu struct {
@@ -104,7 +105,7 @@ type Conn struct {
 	extra     atomic.Int64          // SetCost; written by the loop
 	keep      atomic.Bool           // SetCost; written by the loop
 	hasPush   atomic.Bool           // mu.bytes is not 0; written under mu
-	posted    atomic.Int32          // functions given to Do that did not run yet
+	posted    atomic.Int32          // functions given to Do that did not run yet, plus one while suspended
 	asyncWhy  atomic.Pointer[error] // set once, by CloseAsync or Close
 	lastMs    atomic.Int64          // last time the client sent something; written by the loop
 	inBytes   atomic.Int64          // written by the loop at the end of a turn
@@ -281,17 +282,22 @@ func (c *Conn) Do(f func()) {
 	c.posted.Add(1)
 	c.loop.Post(func() {
 		c.posted.Add(-1)
-		if c.gone {
-			return
-		}
-		c.mark = c.position()
-		c.beginReply()
-		c.inDo = true
-		f()
-		c.endReply()
-		c.inDo = false
-		c.loop.markDirty(c)
+		c.DoNow(f)
 	})
+}
+
+// DoNow is Do without the delay. REQUIRES: called inside a function given to Loop.Post.
+func (c *Conn) DoNow(f func()) {
+	if c.gone {
+		return
+	}
+	c.mark = c.position()
+	c.beginReply()
+	c.inDo = true
+	f()
+	c.endReply()
+	c.inDo = false
+	c.loop.markDirty(c)
 }
 
 // CloseAsync closes the connection, with what is unsent, at the end of its loop's present round. The first reason counts.

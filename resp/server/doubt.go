@@ -52,7 +52,7 @@ func (l *Loop) doubt(err resp.Error) (replies int64) {
 // recant replaces each reply from the first held one on by err. Pushes among them stay.
 func (c *Conn) recant(err resp.Error) (replies int64) {
 	held := bytes.NewBuffer(c.cutOutput(c.holds[0].start))
-	c.holds = nil
+	c.holds, c.doubt = nil, err
 	if c.heldBack {
 		c.heldBack = false
 		c.Resume()

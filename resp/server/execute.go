@@ -94,7 +94,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 	}
 	l.acquireOutput(c)
 	l.Turn++
-	c.inTurn, c.cur = true, buf
+	c.inTurn, c.cur, c.preempted = true, buf, false
 	if len(known) > 0 && !c.unauth {
 		c.parser.Reset() // it may hold partial state for the first of them
 	}
@@ -163,7 +163,7 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 		if c.paused > 0 || c.Closing() || c.detached {
 			break
 		}
-		if executed == turnCommands || c.Out.Len() >= turnOutput {
+		if c.preempted || executed == turnCommands || c.Out.Len() >= turnOutput {
 			if used < len(buf) {
 				l.makeReady(c)
 			}

@@ -60,7 +60,7 @@ func (l *Loop) readable(c *Conn) {
 // recordRead accounts for a read and reports whether it returned data.
 func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	if err != nil {
-		if err == io.EOF && c.owed {
+		if err == io.EOF && c.owed || err != errAgain && c.suspended && c.hasPreemptedInput() {
 			c.halfClose = true
 			c.watchReadable(false)
 		} else if err != errAgain {
@@ -112,6 +112,8 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 	switch {
 	case c.gone || c.detached:
 		c.in = nil
+	case c.inputKept && len(buf)-used <= maxMoved:
+		c.in = append([]byte(nil), buf[used:]...)
 	case own && len(buf)-used > maxMoved:
 		c.in = buf[used:] // moving a long backlog after every turn would take quadratic time
 	case own:
@@ -132,7 +134,7 @@ func (l *Loop) processInput(c *Conn, buf []byte, carried int, known []Next) {
 		l.recycle(c.in)
 		c.in = nil
 	}
-	c.cur = nil
+	c.cur, c.inputKept = nil, false
 	if kept := int64(len(c.in) - c.parser.Taken()); c.inBytes.Load() != kept || c.inCap.Load() != int64(cap(c.in)) {
 		c.inBytes.Store(kept)
 		c.inCap.Store(int64(cap(c.in)))

@@ -149,7 +149,7 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 		return 0, true, true
 	case err != nil:
 		// The replies that arrived before a reset are still readable, and the read after them closes the connection.
-		if c.receiver == nil || !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+		if c.receiver == nil && !c.hasPreemptedInput() || !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
 			c.Close(err)
 		}
 		return 0, false, false

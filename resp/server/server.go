@@ -12,8 +12,8 @@
 //
 //  1. poll: which sockets have something (never blocking while there is work; else parked, without occupying a thread)
 //  2. mail: what other goroutines asked for (Post, Do, Push, CloseAsync)
-//  3. turns: for each readable connection one read and at most 1024 requests; a connection with more input takes another
-//     turn next round, so a long pipeline delays others by one turn
+//  3. turns: for each readable connection one read and at most 1024 requests, or fewer after Conn.EndTurn; a connection
+//     with more input takes another turn next round, so a long pipeline delays others by one turn
 //  4. Handler.BeforeWrite, then one write for each connection with output, then burials (Handler.Closed)
 //  5. Handler.Housekeeping
 //

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"strings"
+	"sync"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -25,14 +26,22 @@ func (f *family) flushMode(c *command.Ctx) (lazy, ok bool) {
 	return false, false
 }
 
-// flushed frees what was detached, unless that is left to housekeeping. The call is always
-// propagated: a replica may hold keys that this node has not.
-func (f *family) flushed(c *command.Ctx, lazy bool) {
-	if !lazy {
-		c.Txn.ReclaimNow()
-	}
+// flushed frees what was detached, unless that is left to housekeeping, and then calls reply. A replica always leaves it, so that its
+// acknowledgements do not wait. The call is always propagated: a replica may hold keys that this node has not.
+func flushed(c *command.Ctx, lazy bool, reply func(*command.Ctx)) {
 	c.Propagate()
+	switch {
+	case lazy || c.Sess.Any(session.Primary):
+		reply(c)
+	case c.Nested > 0:
+		c.Txn.ReclaimNow()
+		reply(c)
+	default:
+		c.RunJob(&flushJob{reply: reply}, command.JobOptions{})
+	}
 }
+
+func replyOK(c *command.Ctx) { c.Out.OK() }
 
 func (f *family) flushAll(c *command.Ctx) {
 	lazy, ok := f.flushMode(c)
@@ -41,16 +50,42 @@ func (f *family) flushAll(c *command.Ctx) {
 	}
 	save := f.Saver.Flushed() // first, because the flush can let a running save finish
 	c.Txn.FlushAll()
-	f.flushed(c, lazy)
-	switch {
-	case save && c.Nested == 0 && c.Conn != nil:
-		// Whoever has the answer has it on disk: the old data will not come back with a restart.
-		wait(c, f.Saver.SaveEmpty)
-	case save:
-		f.Saver.SaveEmpty(func(resp.Error) {})
-		c.Out.OK()
-	default:
-		c.Out.OK()
+	reply := replyOK
+	if save {
+		reply = f.saveEmpty()
+	}
+	flushed(c, lazy, reply)
+}
+
+// saveEmpty starts the save after FLUSHALL, which must happen even if the client leaves. It returns the reply, which waits for the save
+// so that a restart cannot bring the old data back.
+func (f *family) saveEmpty() (reply func(*command.Ctx)) {
+	var mu sync.Mutex
+	var result *resp.Error      // guarded by mu; nil until the save has ended
+	var waiter func(resp.Error) // guarded by mu
+	f.Saver.SaveEmpty(func(err resp.Error) {
+		mu.Lock()
+		result = &err
+		done := waiter
+		mu.Unlock()
+		if done != nil {
+			done(err)
+		}
+	})
+	return func(c *command.Ctx) {
+		if c.Nested > 0 || c.Conn == nil {
+			c.Out.OK()
+			return
+		}
+		wait(c, func(done func(resp.Error)) {
+			mu.Lock()
+			waiter = done
+			err := result
+			mu.Unlock()
+			if err != nil {
+				done(*err)
+			}
+		})
 	}
 }
 
@@ -60,8 +95,7 @@ func (f *family) flushDB(c *command.Ctx) {
 		return
 	}
 	c.Txn.FlushDB(c.Txn.DB())
-	f.flushed(c, lazy)
-	c.Out.OK()
+	flushed(c, lazy, replyOK)
 }
 
 // dbIndex reads a number that Redis keeps in 32 bits.

@@ -102,7 +102,42 @@ func (f family) restore(c *command.Ctx) {
 	}
 }
 
+// prepareBytes is the size from which a payload is decoded without locks, while the event loop serves other clients.
+const prepareBytes = 128 << 10
+
+// decodedPayload is the result of reading the payload of RESTORE.
+type decodedPayload struct {
+	value     *rdb.Value
+	err       error
+	payload   []byte // to propagate
+	rewritten bool   // payload is not the client's
+}
+
+func (f family) decode(parser *rdb.PayloadParser, payload []byte, canceled func() bool) decodedPayload {
+	v, err := parser.Parse(payload, rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum(), Canceled: canceled})
+	if err != nil {
+		return decodedPayload{err: err}
+	}
+	valkey := f.ValkeyDialect != nil && v.TimedFields() && f.ValkeyDialect()
+	rewritten := rdb.Later(payload) || valkey
+	if rewritten { // a replica may be older than the payload's source
+		payload = rdb.AppendPayload(nil, v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
+	}
+	return decodedPayload{value: v, payload: payload, rewritten: rewritten}
+}
+
+// preparedPayload is the command.Preparation of RESTORE.
+type preparedPayload struct {
+	family family
+	decodedPayload
+}
+
+func (p *preparedPayload) Prepare(argv [][]byte, canceled func() bool) {
+	p.decodedPayload = p.family.decode(new(rdb.PayloadParser), argv[3], canceled)
+}
+
 func (f family) restoreValue(c *command.Ctx) {
+	prepared, _ := c.Prepared().(*preparedPayload)
 	o, ok := parseRestore(c)
 	if !ok {
 		return
@@ -121,12 +156,21 @@ func (f family) restoreValue(c *command.Ctx) {
 		c.Fail(resp.ErrInvalidTTL)
 		return
 	}
-	parser := payloadParsers.Get().(*rdb.PayloadParser)
-	defer func() {
-		parser.Release()
-		payloadParsers.Put(parser)
-	}()
-	v, err := parser.Parse(c.Argv[3], rdb.ReaderOptions{Limits: f.limits(), SkipChecksum: f.SkipChecksum != nil && f.SkipChecksum()})
+	var d decodedPayload
+	switch {
+	case prepared != nil:
+		d = prepared.decodedPayload
+	case len(c.Argv[3]) >= prepareBytes && c.Prepare(&preparedPayload{family: f}):
+		return
+	default:
+		parser := payloadParsers.Get().(*rdb.PayloadParser)
+		defer func() {
+			parser.Release()
+			payloadParsers.Put(parser)
+		}()
+		d = f.decode(parser, c.Argv[3], nil)
+	}
+	v, err := d.value, d.err
 	if f.Validated != nil && !errors.Is(err, rdb.ErrPayloadFooter) {
 		f.Validated()
 	}
@@ -160,12 +204,6 @@ func (f family) restoreValue(c *command.Ctx) {
 	if !mortal {
 		at = store.NoExpire
 	}
-	payload := c.Argv[3]
-	valkey := f.ValkeyDialect != nil && v.TimedFields() && f.ValkeyDialect()
-	later := rdb.Later(payload) || valkey
-	if later { // a replica may be older than who made it
-		payload = rdb.AppendPayload(nil, v, rdb.WriterOptions{Compress: f.Compress(), Valkey: valkey})
-	}
 	c.Txn.SetValue(key, (*value.Value)(v), at)
 	if o.idle >= 0 {
 		c.Txn.SetIdle(key, o.idle)
@@ -178,8 +216,8 @@ func (f family) restoreValue(c *command.Ctx) {
 	if existed {
 		c.NotifyOverwritten(key)
 	}
-	if mortal && !o.absTTL || later {
-		propagateRestore(c, at, payload, o.absTTL)
+	if mortal && !o.absTTL || d.rewritten {
+		propagateRestore(c, at, d.payload, o.absTTL)
 	}
 	c.Out.OK()
 }

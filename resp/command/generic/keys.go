@@ -84,22 +84,6 @@ func randomkey(c *command.Ctx) {
 	}
 }
 
-func keys(c *command.Ctx) {
-	pattern := c.Argv[1]
-	all := len(pattern) == 1 && pattern[0] == '*'
-	matcher := glob.NewMatcher(pattern)
-	m := c.Out.Defer()
-	n := 0
-	c.Txn.Keys(func(e store.Entry) bool {
-		if all || matcher.Match(e.Key()) {
-			c.Out.Bulk(e.Key())
-			n++
-		}
-		return !c.Out.Full()
-	})
-	c.Out.EndArray(m, n)
-}
-
 func scan(c *command.Ctx) {
 	cursor, ok := parseCursor(c.Argv[1])
 	if !ok {

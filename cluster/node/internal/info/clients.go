@@ -14,6 +14,7 @@ func (f *Frontend) registerClients(s *stat.Section, bus, watched func() int64) {
 	s.Int("client_recent_max_input_buffer", "largest recent input buffer, bytes", stat.Gauge, func() int64 { in, _ := f.Server.RecentPeaks(); return in })
 	s.Int("client_recent_max_output_buffer", "largest recent output buffer, bytes", stat.Gauge, func() int64 { _, out := f.Server.RecentPeaks(); return out })
 	s.Int("blocked_clients", "clients parked by a blocking command or a pause", stat.Gauge, f.Dispatcher.Stats.Blocked.Load)
+	s.Int("long_command_clients", "clients whose command continues between the requests of others", stat.Gauge, f.Dispatcher.Stats.Jobs.Load)
 	s.Int("tracking_clients", "clients with client-side caching", stat.Gauge, f.trackingGauge((*tracking.Table).Clients))
 	s.Int("pubsub_clients", "clients with subscriptions", stat.Gauge, f.Channels.Clients)
 	s.Int("watching_clients", "clients with watched keys", stat.Gauge, f.Dispatcher.Stats.Watching.Load)

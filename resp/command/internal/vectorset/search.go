@@ -1,12 +1,14 @@
 package vectorset
 
 import (
+	"bytes"
 	"math"
 	"sort"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/internal/vectorset/filter"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -15,6 +17,10 @@ const (
 	defaultSearchEffort = 100
 	// filterEffortPerMatch times COUNT is the default of FILTER-EF.
 	filterEffortPerMatch = 100
+	// maxSearchJobs bounds the clones that the searches of one event loop hold.
+	maxSearchJobs = 64
+	// replyStepBytes is how much of the reply one step writes.
+	replyStepBytes = 16 << 10
 )
 
 // similarityQuery holds the arguments of VSIM.
@@ -22,6 +28,7 @@ type similarityQuery struct {
 	value.VectorQuery
 	epsilon                    float64
 	withScores, withAttributes bool
+	noThread                   bool
 }
 
 func (q *similarityQuery) parseTarget(s value.Vectors, args [][]byte) (rest [][]byte, err resp.Error) {
@@ -57,7 +64,8 @@ func (q *similarityQuery) parseOptions(args [][]byte) resp.Error {
 			q.withAttributes = true
 		case command.Is(option, "TRUTH"):
 			q.Exact = true
-		case command.Is(option, "NOTHREAD"): // always the case
+		case command.Is(option, "NOTHREAD"):
+			q.noThread = true
 		case len(args) == 1:
 			return errSyntax
 		default:
@@ -92,11 +100,11 @@ func (q *similarityQuery) parseOption(option, arg []byte) resp.Error {
 			return "ERR invalid EPSILON"
 		}
 	case command.Is(option, "FILTER"):
-		f, err := filter.Compile(arg)
+		f, err := filter.Compile(bytes.Clone(arg)) // the search may outlive the request's buffer
 		if err != nil {
 			return resp.Errorf("ERR %v", err)
 		}
-		q.Filter = f.Match
+		q.Filter, q.FilterBytes = f.Match, len(arg)
 	default:
 		return errSyntax
 	}
@@ -124,34 +132,58 @@ func vsim(c *command.Ctx) {
 	if q.Count = min(q.Count, s.Len()); q.FilterEffort == 0 {
 		q.FilterEffort = filterEffortPerMatch * q.Count
 	}
-	matches, filterErr := s.Search(q.VectorQuery)
-	if filterErr != nil {
-		c.Fail(resp.Error(filterErr.Error()))
-		return
-	}
-	near := sort.Search(len(matches), func(i int) bool { return float64(matches[i].Distance())/2 > q.epsilon })
-	q.reply(c.Out, s.Vectors, matches[:near])
+	// Redis also drops a threaded search when its client closes the connection.
+	c.RunJob(&searchJob{similarityQuery: q, VectorCursor: s.Start(q.VectorQuery)}, command.JobOptions{Limit: maxSearchJobs, CancelOnEOF: !q.noThread})
 }
 
-func (q *similarityQuery) reply(out *resp.Writer, s value.Vectors, matches []value.VectorMatch) {
-	both, resp3 := q.withScores && q.withAttributes, out.Proto >= resp.RESP3
-	switch {
-	case both && !resp3:
-		out.Array(3 * len(matches))
-	case q.withScores || q.withAttributes:
-		out.Map(len(matches))
-	default:
-		out.Array(len(matches))
+// searchJob is the command.Job of VSIM.
+type searchJob struct {
+	similarityQuery
+	value.VectorCursor
+	written int // matches
+}
+
+func (j *searchJob) Detach(*store.Txn) bool { return j.VectorCursor.Detach() }
+
+func (j *searchJob) Step(_ *store.Txn, body *resp.Writer) int {
+	if !j.VectorCursor.Step() {
+		return command.JobUnlocked
 	}
-	for _, m := range matches {
-		if out.Bulk(s.Name(m.ID())); both && resp3 {
-			out.Array(2)
+	matches, err := j.Matches()
+	if err != nil {
+		return command.JobDone
+	}
+	near := sort.Search(len(matches), func(i int) bool { return float64(matches[i].Distance())/2 > j.epsilon })
+	for end := body.Len() + replyStepBytes; j.written < near; j.written++ {
+		if body.Len() >= end || body.Full() {
+			return command.JobUnlocked
 		}
-		if q.withScores {
-			out.Double(similarity(m.Distance()))
-		}
-		if q.withAttributes {
-			replyAttributes(out, s.Attributes(m.ID()))
-		}
+		j.writeMatch(body, matches[j.written])
+	}
+	return command.JobDone
+}
+
+func (j *searchJob) writeMatch(out *resp.Writer, m value.VectorMatch) {
+	if out.Bulk(j.Set().Name(m.ID())); j.withScores && j.withAttributes && out.Proto >= resp.RESP3 {
+		out.Array(2)
+	}
+	if j.withScores {
+		out.Double(similarity(m.Distance()))
+	}
+	if j.withAttributes {
+		replyAttributes(out, j.Set().Attributes(m.ID()))
+	}
+}
+
+func (j *searchJob) Reply(c *command.Ctx) {
+	switch _, err := j.Matches(); {
+	case err != nil:
+		c.Fail(resp.Error(err.Error()))
+	case j.withScores && j.withAttributes && c.Out.Proto < resp.RESP3:
+		c.Out.Array(3 * j.written)
+	case j.withScores || j.withAttributes:
+		c.Out.Map(j.written)
+	default:
+		c.Out.Array(j.written)
 	}
 }

@@ -1,0 +1,233 @@
+package dispatch
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+const (
+	turnNs = 1e6 // of a client's turn, of a job under its command's locks, and of all detached jobs in one round
+	// forwardedJobNs replaces turnNs for the job of an endpoint's request, whose work is lost if it must move to another link.
+	forwardedJobNs = 4e6
+	// eofGraceNs is the work that a job with CancelOnEOF gets anyway, so that a short command answers a half-closed connection.
+	eofGraceNs = 100e6
+)
+
+// job is a command that continues after its handler has returned. Its client is suspended. If it has no steps, it ends by running the
+// command again. Owned by the client's loop.
+type job struct {
+	command.JobOptions
+	c   *client
+	cmd *command.Command
+	request
+	flags session.Flags // those that applied to this call only
+
+	steps command.Job
+	next  int // the last result of steps.Step
+	body  resp.Writer
+	ns    int64 // spent so far
+
+	preparation command.Preparation
+	canceled    atomic.Bool // also read by the preparation
+}
+
+// size is the memory of a job, which may be nil.
+func (j *job) size() int64 {
+	if j == nil {
+		return 0
+	}
+	n := callBytes(j.argv) + int64(j.body.Len())
+	if j.steps != nil {
+		n += j.steps.Bytes()
+	}
+	return n
+}
+
+// repeatable reports whether the command has had no effect so far.
+func (j *job) repeatable() bool { return j.steps == nil || j.cmd.Flags&command.Write == 0 }
+
+// waitMode says what becomes of a command that takes long.
+type waitMode uint8
+
+const (
+	finishNow waitMode = iota // it keeps its locks
+	suspend                   // its client waits
+	decline                   // the entry node sends it again over a link that may wait
+)
+
+func (w *worker) waitMode(repeatable bool) waitMode {
+	switch f := w.client.forwarding; {
+	case w.ctx.Nested > 0 || w.ctx.InScript || w.client.conn == nil || w.within:
+		return finishNow
+	case f == nil || f.context.Flags&LinkMayWait != 0:
+		return suspend
+	case f.declines && repeatable:
+		return decline
+	}
+	return finishNow
+}
+
+// RunJob implements command.Ctx.RunJob.
+func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
+	ctx, body := &w.ctx, &w.jobBody
+	body.Proto, body.Max, body.Chunk = ctx.Out.Proto, ctx.Out.Max, ctx.Out.Chunk
+	mode, deadline := w.waitMode(ctx.Cmd.Flags&command.Write == 0), w.d.clock()+turnNs
+	if mode == decline {
+		deadline += forwardedJobNs - turnNs
+	}
+	for next := steps.Step(&w.txn, body); next != command.JobDone && !body.Full(); next = steps.Step(&w.txn, body) {
+		switch {
+		case mode == finishNow || w.d.clock() < deadline:
+		case mode == decline || !w.jobs.hasRoom(ctx.Cmd, o.Limit):
+			steps.Close()
+			*body = resp.Writer{}
+			w.runAgain(mode, &job{JobOptions: o})
+			return
+		case steps.Detach(&w.txn):
+			w.suspend(&job{JobOptions: o, steps: steps, next: next, body: *body})
+			*body = resp.Writer{}
+			return
+		default:
+			mode = finishNow
+		}
+	}
+	steps.Reply(ctx)
+	ctx.Out.Take(body)
+	steps.Close()
+}
+
+// Prepare implements command.Ctx.Prepare.
+func (w *worker) Prepare(p command.Preparation) bool {
+	if c := w.client; c.conn == nil && c.sess.Any(session.Primary) && w.ctx.Nested == 1 { // see prepareUnlocked
+		c.prepared, w.unfinished = p, true
+		return true
+	}
+	mode := w.waitMode(true)
+	if mode != finishNow {
+		w.runAgain(mode, &job{JobOptions: command.JobOptions{Limit: 1}, preparation: p})
+	}
+	return mode != finishNow
+}
+
+// Prepared implements command.Ctx.Prepared.
+func (w *worker) Prepared() command.Preparation {
+	p := w.client.prepared
+	w.client.prepared = nil
+	return p
+}
+
+// prepareUnlocked runs the preparation of an Applier, which has its own goroutine and only needs to release the stripes.
+func (w *worker) prepareUnlocked() {
+	w.txn.End()
+	w.client.prepared.Prepare(w.argv, func() bool { return false })
+}
+
+// runAgain ends a call that has had no effect. It is repeated after j, or by the entry node.
+func (w *worker) runAgain(mode waitMode, j *job) {
+	if mode == suspend {
+		w.suspend(j)
+		return
+	}
+	w.unfinished, w.client.forwarding.declined = true, true
+	writeDeclined(w.ctx.Out, LinkMustWait)
+}
+
+func (w *worker) suspend(j *job) {
+	c := w.client
+	j.c, j.cmd, j.argv = c, w.ctx.Cmd, w.argv
+	switch {
+	case !same(w.request.argv, w.argv): // a retried call has its own copy
+	case c.conn.KeepRequest():
+		j.argv, j.encoded = slices.Clone(w.argv), w.request.encoded
+	default:
+		j.argv = cloneArgv(w.argv)
+	}
+	if w.asking {
+		j.flags |= session.AskingOnce
+	}
+	if c.sess.Any(session.ReplySkipping | session.ReplyOff) {
+		j.flags |= session.ReplySkip
+	}
+	if c.sess.Any(session.TrackCaching) {
+		j.flags |= session.TrackCaching
+	}
+	c.job, w.unfinished = j, true
+	c.conn.Suspend()
+	c.updateCost()
+	w.d.Stats.Jobs.Add(1)
+	w.jobs.add(j)
+}
+
+// noteUnfinished replaces the statistics of a call that counts when it ends. Monitors see it when it takes effect.
+func (w *worker) noteUnfinished() {
+	if j := w.client.job; j != nil && j.steps != nil {
+		if j.ns = w.took; w.d.feed.Active() {
+			w.tellMonitors(j.cmd)
+		}
+	}
+}
+
+// finish resumes the client. REQUIRES: called inside a function given to its connection's Do.
+func (j *job) finish() {
+	c := j.c
+	if c.job != j || c.conn.Closing() || c.conn.Doomed() {
+		return
+	}
+	j.leave()
+	doubt := c.conn.Unsuspend()
+	if j.next == command.JobRestart || j.steps == nil {
+		c.sess.Set(j.flags)
+		c.prepared = j.preparation
+		c.postponed, c.asking = j.argv, false
+		c.conn.Pause()
+		c.w.d.Stats.Blocked.Add(1)
+		c.w.repeated = j.request
+		c.w.retry(c)
+		c.w.repeated = request{}
+		return
+	}
+	j.reply(doubt)
+	c.updateCost()
+}
+
+// reply ends the command. The commit that the reply depends on has held back the connection's output since the handler returned.
+func (j *job) reply(doubt resp.Error) {
+	c, w := j.c, j.c.w
+	ctx, mark, silent := &w.ctx, c.out.Len(), j.flags&session.ReplySkip != 0
+	w.client, w.argv = c, j.argv
+	w.txn.Begin(w.d.store, c.conn.Loop().NowMs)
+	w.txn.SelectDB(c.sess.DB())
+	ctx.Reset(j.cmd, j.argv)
+	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
+	if doubt != "" {
+		ctx.Fail(doubt)
+	} else {
+		j.steps.Reply(ctx)
+		c.out.Take(&j.body)
+	}
+	ctx.ReplyBytes = c.out.Len() - mark
+	w.count(j.ns)
+	w.txn.End()
+	if w.parked != nil {
+		w.parked.silent = silent
+	}
+	if w.after(); silent {
+		discardReply(c.out, mark)
+	}
+}
+
+// cancel ends the job without a reply.
+func (j *job) cancel() {
+	j.leave()
+	j.canceled.Store(true)
+	j.c.w.jobs.forget(j)
+}
+
+func (j *job) leave() {
+	j.c.job = nil
+	j.c.w.d.Stats.Jobs.Add(-1)
+}
