@@ -102,7 +102,8 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 
 // Prepare implements command.Ctx.Prepare.
 func (w *worker) Prepare(p command.Preparation) bool {
-	if c := w.client; c.conn == nil && c.sess.Any(session.Primary) && w.ctx.Nested == 1 { // see prepareUnlocked
+	// An Applier repeats the command after prepareUnlocked. A Replayer runs it once, under its caller's locks.
+	if c := w.client; c.conn == nil && c.sess.Any(session.Primary) && !c.replayer && w.ctx.Nested == 1 {
 		c.prepared, w.unfinished = p, true
 		return true
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -197,4 +198,20 @@ func TestPipelinedLargeRestores(t *testing.T) {
 	require.NoError(t, r.d.NewApplier(session.Primary).ApplyWith(restore("c"), func() { applied++ }))
 	require.Equal(t, 1, applied)
 	c.send("GETRANGE c 0 1").want("$2", "cc")
+}
+
+func TestReplayerRestoresLargeValues(t *testing.T) {
+	r := newSlowRig(t)
+	replayer, c := r.d.NewReplayer(), r.dial()
+	for _, key := range []string{"a", "b"} {
+		v := rdb.Value{Type: value.String, Encoding: value.Raw, Payload: []byte(strings.Repeat(key, 200<<10))}
+		argv := [][]byte{[]byte("RESTORE"), []byte(key), []byte("0"), rdb.AppendPayload(nil, &v, rdb.WriterOptions{})}
+		cmd, _ := r.d.Table().FindJournaled(argv)
+		var slots slot.Set
+		slots.Add(slot.OfString(key))
+		var err error
+		require.True(t, replayer.Run(1, 0, &slots, func(*command.Ctx) { err = replayer.Replay(cmd, argv, resp.AppendCommand(nil, argv...)) }))
+		require.NoError(t, err)
+		c.send("GETRANGE "+key+" 0 1").want("$2", key+key)
+	}
 }
