@@ -52,19 +52,22 @@ func backupCommand(t *terminal) *cobra.Command {
 				return printDryRun(t, v.json, nil, steps)
 			}
 			info, err := admin.Backup(ctx, opts, args[0], dir, o)
-			if bar.clear(); err == nil {
-				printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
+			if bar.clear(); err != nil {
+				return err
 			}
-			if err == nil && keep > 0 {
-				err = pruneBackups(dir, keep)
+			if keep > 0 {
+				var warnings []string
+				warnings, err = pruneBackups(dir, keep)
+				info.Warnings = append(info.Warnings, warnings...)
 			}
+			printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
 			return err
 		},
 	}
 	v.flags(c, backupTimeout)
 	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
-	c.Flags().UintVar(&keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` of them")
+	c.Flags().UintVar(&keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
 	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
 	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,26 +15,72 @@ import (
 // rotatedName is the time layout of the directories of backup --keep. The names sort by time.
 const rotatedName = "backup-20060102T150405.000Z"
 
-// pruneBackups deletes the siblings of latest that are older than the newest keep complete backups.
+// keyCounts are the numbers of keys in a backup.
+type keyCounts struct {
+	total  int64
+	shards map[string]int64 // by slot ranges
+}
+
+// readKeyCounts reads a backup's manifest. A damaged manifest counts as having no keys.
+func readKeyCounts(dir string) (keyCounts, error) {
+	text, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
+	var manifest struct {
+		Shards []struct {
+			Slots [][2]int
+			Keys  int64
+		}
+	}
+	counts := keyCounts{shards: map[string]int64{}}
+	if json.Unmarshal(text, &manifest) == nil {
+		for _, shard := range manifest.Shards {
+			counts.total += shard.Keys
+			counts.shards[fmt.Sprint(shard.Slots)] += shard.Keys
+		}
+	}
+	return counts, err
+}
+
+// replacedBy reports whether newer has at least half as many keys, in total and in each shard whose slots are unchanged.
+func (c keyCounts) replacedBy(newer keyCounts) bool {
+	for slots, keys := range newer.shards {
+		if 2*keys < c.shards[slots] {
+			return false
+		}
+	}
+	return 2*newer.total >= c.total
+}
+
+// pruneBackups deletes the siblings of latest that are older than the newest keep complete backups. It keeps, with a warning, a
+// backup that no remaining one replaces, because that may be the last one before a data loss.
 // It ignores names that --keep does not generate, and names later than latest, which may be in progress.
-func pruneBackups(latest string, keep uint) error {
+func pruneBackups(latest string, keep uint) (warnings []string, err error) {
 	parent := filepath.Dir(latest)
 	entries, err := os.ReadDir(parent)
 	if err != nil {
-		return admin.Errorf("", "the backup is saved, but listing the old ones failed: %v", err)
+		return nil, admin.Errorf("", "the backup is saved, but listing the old ones failed: %v", err)
 	}
+	var kept []keyCounts
 	for _, entry := range slices.Backward(entries) {
 		if _, err := time.Parse(rotatedName, entry.Name()); err != nil || !entry.IsDir() || entry.Name() > filepath.Base(latest) {
 			continue
 		}
 		dir := filepath.Join(parent, entry.Name())
-		if keep == 0 {
-			if err := os.RemoveAll(dir); err != nil {
-				return admin.Errorf("", "the backup is saved, but deleting an old one failed: %v", err)
+		switch counts, err := readKeyCounts(dir); {
+		case err != nil && !errors.Is(err, os.ErrNotExist):
+			warnings = append(warnings, fmt.Sprintf("%s is kept, because its manifest is unreadable: %v", dir, err))
+		case uint(len(kept)) < keep:
+			if err == nil {
+				kept = append(kept, counts)
 			}
-		} else if _, err := os.Stat(filepath.Join(dir, "manifest.json")); err == nil {
-			keep--
+		case !slices.ContainsFunc(kept, counts.replacedBy):
+			kept = append(kept, counts)
+			warnings = append(warnings, fmt.Sprintf("%s (%d keys) is kept, because every later backup has fewer than half as many keys "+
+				"in total or in one shard; delete it if no data was lost", dir, counts.total))
+		default:
+			if err := os.RemoveAll(dir); err != nil {
+				return warnings, admin.Errorf("", "the backup is saved, but deleting an old one failed: %v", err)
+			}
 		}
 	}
-	return nil
+	return warnings, nil
 }

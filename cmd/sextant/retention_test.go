@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -30,9 +31,46 @@ func TestPruneBackups(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(parent, b.name, "manifest.json"), nil, 0o600))
 		}
 	}
-	require.NoError(t, pruneBackups(filepath.Join(parent, "backup-20260105T030000.000Z"), 2))
+	_, err := pruneBackups(filepath.Join(parent, "backup-20260105T030000.000Z"), 2)
+	require.NoError(t, err)
 	for _, b := range backups {
 		_, err := os.Stat(filepath.Join(parent, b.name))
 		assert.Equal(t, b.kept, err == nil, b.name)
+	}
+}
+
+func TestPruneKeepsTheLastBackupBeforeALoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		split, first, second int // the slot boundary and the shards' keys from the third backup on
+		kept                 bool
+	}{
+		"all keys lost":     {8000, 0, 0, true},
+		"one shard lost":    {8000, 150, 3, true},
+		"cluster recreated": {9000, 5, 5, true},
+		"slots moved":       {100, 1, 199, false},
+		"some keys deleted": {8000, 60, 60, false},
+	} {
+		parent := t.TempDir()
+		dir := func(day int) string { return filepath.Join(parent, fmt.Sprintf("backup-202601%02dT030000.000Z", day)) }
+		backup := func(day, split, first, second int) []string {
+			require.NoError(t, os.Mkdir(dir(day), 0o700))
+			manifest := fmt.Appendf(nil, `{"shards":[{"slots":[[0,%d]],"keys":%d},{"slots":[[%d,16383]],"keys":%d}]}`, split, first, split+1, second)
+			require.NoError(t, os.WriteFile(filepath.Join(dir(day), "manifest.json"), manifest, 0o600))
+			warnings, err := pruneBackups(dir(day), 2)
+			require.NoError(t, err)
+			return warnings
+		}
+		backup(1, 8000, 100, 100)
+		backup(2, 8000, 100, 100)
+		for day := 3; day <= 6; day++ {
+			assert.Equal(t, c.kept && day > 3, len(backup(day, c.split, c.first, c.second)) == 1, name)
+		}
+		want := []string{dir(2), dir(5), dir(6)}
+		if !c.kept {
+			want = want[1:]
+		}
+		left, err := filepath.Glob(filepath.Join(parent, "*"))
+		require.NoError(t, err)
+		assert.Equal(t, want, left, name)
 	}
 }
