@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -15,6 +17,18 @@ import (
 )
 
 const backupTimeout = 24 * time.Hour
+
+// urlScheme also matches a URL whose slashes were merged by path cleaning. A single letter is a drive.
+var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/`)
+
+// checkLocalPath refuses a URL, which the file system would accept as a relative path. The error omits any credentials in it.
+func checkLocalPath(path string) error {
+	if scheme := urlScheme.FindString(path); scheme != "" {
+		return admin.Errorf("Name a local path, and copy the files to or from remote storage with another tool.",
+			"%s/ URLs are not supported as backup locations", scheme)
+	}
+	return nil
+}
 
 func backupCommand(t *terminal) *cobra.Command {
 	var v verb
@@ -31,6 +45,9 @@ func backupCommand(t *terminal) *cobra.Command {
 				return admin.Errorf("", "--max-pause must be at least 1ms")
 			}
 			dir := args[1]
+			if err := checkLocalPath(dir); err != nil {
+				return err
+			}
 			if keep > 0 {
 				dir = filepath.Join(dir, time.Now().UTC().Format(rotatedName))
 			}
@@ -81,6 +98,9 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 		Short: "Check a backup's slot coverage and checksums, and decode all its values",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if err := checkLocalPath(args[0]); err != nil {
+				return err
+			}
 			bar := &progress{t: t}
 			info, err := admin.VerifyBackup(context.Background(), admin.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}, args[0])
 			if bar.clear(); err == nil {
@@ -117,6 +137,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 			"before anything is written. The cluster must be empty, unless --flush or --replace is given.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if err := cmp.Or(checkLocalPath(args[1]), checkLocalPath(o.UndoDir)); err != nil {
+				return err
+			}
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
 			})

@@ -29,6 +29,9 @@ func importCommand(t *terminal) *cobra.Command {
 			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if err := checkLocalPath(o.UndoDir); err != nil {
+				return err
+			}
 			from, err := source.adopt(from)
 			if err != nil {
 				return err
