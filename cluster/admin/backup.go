@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -119,7 +120,10 @@ func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o B
 	}
 	info := describeBackup(&w.Archive, contents)
 	info.PauseMs = float64(snap.pause.Microseconds()) / 1000
-	for _, shard := range w.Shards {
+	for i, shard := range w.Shards {
+		if snap.cancelled[i] {
+			info.Warnings = append(info.Warnings, "the backup interrupted a background save of "+snap.senders[i].addr)
+		}
 		if o.FromReplicas && shard.Replica == "" && len(shard.Slots) > 0 {
 			info.Warnings = append(info.Warnings, shard.Addr+" has no replica that is in sync, so its shard was read from the primary")
 		}
@@ -132,13 +136,18 @@ const pauseBackoff = 20
 
 func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
+	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
 	for end := time.Now().Add(o.Wait); ; {
 		snap := s.newSnapshot(ctx, c, o.FromReplicas)
+		snap.cancelSaves = last != nil && cancelsLeft > 0 && time.Now().After(cancelFrom)
 		err := snap.take(ctx, cmp.Or(o.MaxPause, DefaultMaxPause))
 		if err == nil {
 			return snap, nil
 		}
-		if snap.close(); !expired(ctx) {
+		if slices.Contains(snap.cancelled, true) {
+			cancelsLeft--
+		}
+		if snap.close(ctx); !expired(ctx) {
 			last = err
 		}
 		if code := errorCode(err); code == resp.NoPerm || code == "ERR" || !time.Now().Before(end) {
@@ -161,7 +170,7 @@ func (s *session) snapshotWithRetry(ctx context.Context, c *cluster, o BackupOpt
 
 // download receives all shards at once, because a node keeps old values in memory for as long as its snapshot is open.
 func (s *session) download(ctx context.Context, snap *snapshot, w *archive.Writer) error {
-	defer snap.close()
+	defer snap.close(ctx)
 	outer := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	var failed atomic.Int32 // one more than the index of the first stream that failed

@@ -29,6 +29,9 @@ type snapshot struct {
 	control, senders, streams []*remote
 	before                    []vitals // the INFO of each sender before the pause
 
+	cancelSaves bool   // the attempt may cancel background saves
+	cancelled   []bool // for each sender, whether it did
+
 	time   time.Time
 	pause  time.Duration
 	shards []archive.Shard
@@ -43,7 +46,7 @@ func (s *session) newSnapshot(ctx context.Context, c *cluster, fromReplicas bool
 		}
 		snap.senders, snap.streams = append(snap.senders, r), append(snap.streams, s.newRemote(r.ip, r.port))
 	}
-	snap.before = make([]vitals, len(snap.senders))
+	snap.before, snap.cancelled = make([]vitals, len(snap.senders)), make([]bool, len(snap.senders))
 	return snap
 }
 
@@ -72,10 +75,11 @@ func (v vitals) snapshotting() bool {
 	return v["rdb_bgsave_in_progress"] == "1" || v["aof_rewrite_in_progress"] == "1"
 }
 
-func (s *snapshot) close() {
+func (s *snapshot) close(ctx context.Context) {
 	for _, r := range s.streams {
 		r.disconnect()
 	}
+	s.restartSaves(ctx)
 }
 
 func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
@@ -83,6 +87,9 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 		return s.cluster.explainUnreachable(err)
 	}
 	if err := onAll(s.control, func(i int, _ *remote) error { return s.onSender(i, s.prepare(ctx, i)) }); err != nil {
+		return err
+	}
+	if err := onAll(s.senders, func(i int, _ *remote) error { return s.cancelOldSave(ctx, i) }); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -111,7 +118,7 @@ func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 				return err
 			}
 			if err = s.awaitSender(ctx, i); err == nil {
-				positions[i], err = startSync(ctx, s.streams[i])
+				positions[i], err = s.startShard(ctx, i)
 			}
 			err = s.onSender(i, err)
 		}
@@ -187,8 +194,8 @@ func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 	if s.before[i], err = s.senders[i].info(ctx, "INFO", "everything"); err != nil {
 		return err
 	}
-	if s.before[i].snapshotting() {
-		return errors.New("another snapshot is in progress")
+	if err := s.checkIdle(ctx, i); err != nil {
+		return err
 	}
 	info, err := control.info(ctx, "INFO", "clients")
 	if err != nil {

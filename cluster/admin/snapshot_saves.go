@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+)
+
+// A node writes one snapshot at a time, and shards that save on their own schedules may never all be idle. A backup therefore
+// cancels background saves once it has waited for savePatience, or for half of BackupOptions.Wait.
+const (
+	savePatience = time.Minute
+	// cancelAttempts bounds the attempts that cancel saves, so that a failing backup cannot keep the nodes from saving.
+	cancelAttempts = 3
+	cancelInterval = 10 * time.Millisecond
+)
+
+// cancellable reports whether BGSAVE CANCEL can end the node's snapshot, if it has one, without affecting a full sync.
+func (v vitals) cancellable() bool {
+	for name, text := range v {
+		if strings.HasPrefix(name, "slave") && attribute(text, "state") == "wait_bgsave" {
+			return false
+		}
+	}
+	return v["server_name"] == "sextant" && v["aof_rewrite_in_progress"] != "1"
+}
+
+// cancelOldSave ends the save of shard i before the pause, because deleting its partial file can take longer than the pause.
+func (s *snapshot) cancelOldSave(ctx context.Context, i int) error {
+	if s.cancelled[i] = s.before[i].snapshotting() && s.senders[i].do(ctx, "BGSAVE", "CANCEL") == nil; !s.cancelled[i] {
+		return nil
+	}
+	for end := time.Now().Add(replyTimeout); time.Now().Before(end); time.Sleep(cancelInterval) { // no command waits for this
+		info, err := s.senders[i].info(ctx, "INFO", "persistence")
+		if err != nil || !vitals(info).snapshotting() || info["rdb_saves"] != s.before[i]["rdb_saves"] {
+			return err
+		}
+	}
+	return errSnapshotting
+}
+
+// startShard is startSync for shard i. It requests the sync before it cancels a save, because a save point that is still due
+// restarts the save as soon as the node is idle.
+func (s *snapshot) startShard(ctx context.Context, i int) (position string, err error) {
+	if !s.cancelSaves || !s.before[i].cancellable() {
+		return startSync(ctx, s.streams[i])
+	}
+	started := make(chan struct{})
+	go func() {
+		defer close(started)
+		position, err = startSync(ctx, s.streams[i])
+	}()
+	for {
+		select {
+		case <-started:
+			return position, err
+		case <-time.After(cancelInterval):
+			if s.senders[i].do(ctx, "BGSAVE", "CANCEL") == nil { // fails if the node is not saving
+				s.cancelled[i] = true
+			}
+		}
+	}
+}
+
+// checkIdle fails if shard i has a snapshot that this attempt cannot cancel.
+func (s *snapshot) checkIdle(ctx context.Context, i int) error {
+	switch {
+	case !s.before[i].snapshotting():
+		return nil
+	case !s.cancelSaves || !s.before[i].cancellable():
+		return errSnapshotting
+	case errorCode(s.senders[i].do(ctx, "BGSAVE", "invalid")) == resp.NoPerm:
+		return fmt.Errorf("%w, and the user needs +bgsave to cancel it", errSnapshotting)
+	}
+	return nil
+}
+
+var errSnapshotting = errors.New("another snapshot is in progress")
+
+// restartSaves repeats the cancelled saves, since a client may have requested them. A node that is already saving refuses.
+func (s *snapshot) restartSaves(ctx context.Context) {
+	_ = onAll(s.senders, func(i int, r *remote) error {
+		if !s.cancelled[i] {
+			return nil
+		}
+		return r.do(context.WithoutCancel(ctx), "BGSAVE", "SCHEDULE")
+	})
+}
