@@ -60,7 +60,7 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			memory.Used -= overwritten[i]
 		}
 		if need > memory.Free() {
-			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, add --ignore-capacity.")
+			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity.")
 			if !l.IgnoreCapacity {
 				return nil, err
 			}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
@@ -24,7 +25,8 @@ type RestoreOptions struct {
 // Restored is the result of a restore.
 type Restored struct {
 	Keys      int64   `json:"keys"`
-	Expired   int64   `json:"expired"` // keys whose expiry time had passed; not counted in Keys
+	Expired   int64   `json:"expired"`           // keys whose expiry time had passed; not counted in Keys
+	Evicted   int64   `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
 	Libraries int     `json:"libraries"`
 	Seconds   float64 `json:"seconds"`
 }
@@ -89,6 +91,9 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 		result, err = s.restoreKeys(ctx, c, contents, o.Flush, &l)
 		done = change{flushed: o.Flush, written: contents, sent: l.keys.Load()}
 	}
+	if err == nil {
+		err = o.checkEvictions(result, existing)
+	}
 	switch {
 	case err != nil && u != nil:
 		return Restored{}, Errorf(u.rollBack(ctx, done), "%v", interruption(ctx, err))
@@ -99,6 +104,18 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 		u.discard()
 	}
 	return result, nil
+}
+
+// checkEvictions decides whether a restore stands although the nodes evicted keys, as they do for the backup of a full cache.
+// A cluster that had keys before gives them up only for at least nine tenths of the backup.
+func (o RestoreOptions) checkEvictions(r Restored, existing int64) error {
+	switch acceptable := existing == 0 || o.Flush && r.Keys >= 9*r.Evicted; {
+	case r.Evicted == 0 || acceptable && o.IgnoreCapacity:
+		return nil
+	case acceptable:
+		return fmt.Errorf("the nodes evicted %d keys during the restore: raise maxmemory, or add --ignore-capacity to accept evictions", r.Evicted)
+	}
+	return fmt.Errorf("the nodes evicted %d keys during the restore: maxmemory is too low", r.Evicted)
 }
 
 // preflight checks that the cluster can take the backup, and returns how many keys it has now.
@@ -206,23 +223,32 @@ func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive
 		return Restored{}, err
 	}
 	s.progress("waiting for replicas", 0, len(rs))
-	err = onAll(rs, func(i int, r *remote) error { return confirmRestore(ctx, r, before[i]) })
-	return Restored{Keys: l.keys.Load() - l.expired, Expired: l.expired, Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds()}, err
+	var evicted atomic.Int64
+	err = onAll(rs, func(i int, r *remote) error {
+		n, err := confirmRestore(ctx, r, before[i])
+		evicted.Add(n)
+		return err
+	})
+	return Restored{
+		Keys: max(l.keys.Load()-l.expired-evicted.Load(), 0), Expired: l.expired, Evicted: evicted.Load(),
+		Libraries: len(contents.Libraries), Seconds: time.Since(began).Seconds(),
+	}, err
 }
 
-// confirmRestore waits until a primary's healthy replicas have all that r has written, and checks that the primary has kept it.
+// confirmRestore waits until a primary's healthy replicas have all that r has written, and returns how many keys it has evicted.
 // before is its INFO from the start.
-func confirmRestore(ctx context.Context, r *remote, before map[string]string) error {
+func confirmRestore(ctx context.Context, r *remote, before vitals) (evicted int64, err error) {
 	if err := awaitReplicas(ctx, r); err != nil {
-		return err
+		return 0, err
 	}
-	switch after, err := r.info(ctx, "INFO"); {
+	after, err := r.info(ctx, "INFO")
+	switch evicted = vitals(after).number("evicted_keys") - before.number("evicted_keys"); {
 	case err != nil:
-		return err
+		return 0, err
 	case after["role"] != "master" || after["master_replid2"] != before["master_replid2"]:
-		return errors.New("its shard failed over during the restore")
-	case after["evicted_keys"] != before["evicted_keys"]:
-		return errors.New("it evicted keys during the restore: maxmemory is too low")
+		return 0, errors.New("its shard failed over during the restore")
+	case evicted < 0:
+		return 0, errors.New("its statistics were reset during the restore, so its evictions are unknown")
 	}
-	return nil
+	return evicted, nil
 }

@@ -143,6 +143,9 @@ func restoreCommand(t *terminal) *cobra.Command {
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
 				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
 			})
+			if done.Evicted > 0 {
+				fmt.Fprintf(t.err, "[WARNING] the nodes evicted %d keys to stay under maxmemory\n", done.Evicted)
+			}
 			switch {
 			case err != nil:
 			case v.json:

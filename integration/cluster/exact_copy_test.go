@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"fmt"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,4 +54,26 @@ func TestBackupInterruptsBackgroundSaves(t *testing.T) {
 		require.Contains(t, backup.Out.String(), "interrupted a background save of "+n.Addr())
 		n.AwaitInfo("rdb_changes_since_last_save", "0")
 	}
+}
+
+func TestRestoreOfAFullCacheReportsEvictions(t *testing.T) {
+	t.Parallel()
+	g, dir := newGrid(t, 3, "--maxmemory-policy", "allkeys-lru", "--repl-backlog-size", "64kb"), t.TempDir()
+	g.formOurs(0)
+	g.writeKeys("k", 1200, 10000)
+	entry, limit := g.Nodes[0].Addr(), g.Nodes[0].Number("used_memory")-1<<20
+	g.Tool("backup", entry, dir)
+	g.configure("FLUSHALL SYNC")
+	g.configure("CONFIG SET maxmemory " + strconv.Itoa(limit))
+	require.Contains(t, g.ToolFails("restore", entry, dir, "--yes"), "--ignore-capacity")
+
+	out := g.Tool("restore", entry, dir, "--yes", "--ignore-capacity")
+	var evicted, restored int
+	_, report, _ := strings.Cut(out, "the nodes evicted")
+	_, err := fmt.Sscanf(report, "%d keys to stay under maxmemory\n[OK] %d keys", &evicted, &restored)
+	require.NoError(t, err, out)
+	require.Equal(t, 1200, evicted+restored)
+	require.Greater(t, restored, 600)
+	g.configure("CONFIG SET maxmemory 0")
+	require.InDelta(t, restored, len(contentsOf(t, g.Nodes...)), 60, "a new connection can evict a few more keys")
 }
