@@ -34,6 +34,7 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 				return err
 			}
 			if f.source.slots.Has(slot.OfString(step.Key.Name)) {
+				f.vectors.observe(step, f.exceptions.Skips(step.Key, c.End))
 				f.replayer.Add(step, c.End)
 			}
 		}
@@ -139,6 +140,7 @@ func (f *follower) recopy(ctx context.Context) error {
 	for keys := f.exceptions.Stale(); len(keys) > 0; {
 		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
 			f.target.store(key, rec)
+			f.vectors.copied(key, rec)
 			f.exceptions.Copied(key, offset)
 			f.status.Recopied++
 		})

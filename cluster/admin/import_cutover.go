@@ -20,7 +20,7 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus) (Imported
 		}
 	}
 	// A rehearsal opens the connections, leaves little to do during the pause, and finds most failures without one.
-	rehearsal, cancel := context.WithTimeout(ctx, replyTimeout)
+	rehearsal, cancel := context.WithTimeout(ctx, max(replyTimeout, im.MaxPause))
 	defer cancel()
 	if _, err := im.complete(rehearsal, s.remotes); err != nil {
 		return Imported{}, err

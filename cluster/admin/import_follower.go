@@ -40,6 +40,7 @@ type follower struct {
 	offset       int64  // all commands up to here are applied or queued in target
 	fullSyncs    int    // since the follower last caught up
 	exceptions   replay.Exceptions
+	vectors      vectorSets
 	replayer     *replay.Replayer
 	verification *verification // nil if none is running
 }
@@ -49,11 +50,13 @@ type barrier struct {
 	ctx    context.Context
 	done   chan ShardStatus // closed if the link breaks first
 	offset int64            // owned by the follower
+	stamp  string           // the source's vectorStamp; owned by the follower
 }
 
 func newFollower(source *sourceShard, target *targetWriter, verify bool, events chan<- string) *follower {
 	f := &follower{source: source, target: target, verifyCopies: verify, events: events, barriers: make(chan *barrier)}
 	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
+	f.vectors.keys = map[replay.Key]bool{}
 	f.status.Addr = source.primary.addr
 	f.publish(phaseConnecting)
 	return f
@@ -120,7 +123,9 @@ func (f *follower) follow(ctx context.Context, batches <-chan []replay.Command) 
 			}
 			err = f.apply(ctx, batch)
 		case p.barrier = <-f.barriers:
-			p.barrier.offset, err = f.source.head(ctx)
+			if p.barrier.stamp, err = f.source.vectorStamp(ctx); err == nil {
+				p.barrier.offset, err = f.source.head(ctx)
+			}
 		case <-wake.C:
 		}
 		if err == nil {
@@ -177,6 +182,7 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 	if b := p.barrier; b == nil || b.ctx.Err() != nil || f.offset < b.offset {
 		return nil
 	}
+	f.vectors.refresh(p.barrier.stamp, &f.exceptions)
 	if err := f.recopy(ctx); err != nil {
 		return err
 	}

@@ -125,8 +125,12 @@ func acknowledge(ctx context.Context, conn *client.Client) {
 
 // synchronize resumes the stream after the last applied command, or else replaces the shard's keys with a snapshot.
 func (f *follower) synchronize(ctx context.Context, conn *client.Client) error {
+	stamp, err := f.source.snapshotStamp(ctx)
+	if err != nil {
+		return err
+	}
 	conn.SetIOTimeout(stallTimeout)
-	err := cmp.Or(conn.Send("PSYNC", cmp.Or(f.history, "?"), strconv.FormatInt(f.offset+1, 10)), conn.Flush())
+	err = cmp.Or(conn.Send("PSYNC", cmp.Or(f.history, "?"), strconv.FormatInt(f.offset+1, 10)), conn.Flush())
 	var reply []string
 	for err == nil && len(reply) == 0 { // empty lines are keepalives
 		var line []byte
@@ -161,7 +165,7 @@ func (f *follower) synchronize(ctx context.Context, conn *client.Client) error {
 	if err := f.loadSnapshot(ctx, conn); err != nil {
 		return err
 	}
-	f.history = reply[1]
+	f.history, f.vectors.stamp = reply[1], stamp
 	if f.verifyCopies {
 		f.verifyRequested.Store(true)
 	}
@@ -188,7 +192,9 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
 				return err
 			}
-			f.target.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
+			key := replay.Key{DB: rec.DB, Name: string(rec.Key)}
+			f.target.store(key, rec)
+			f.vectors.copied(key, rec)
 			f.status.Copied++
 		}
 		if f.target.full() || rec.Kind == rdb.KindEnd {

@@ -130,6 +130,8 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it
 	case want.digest.ExpiresBy(now) || got.ExpiresBy(now+clockSkewMillis):
 		f.exceptions.MarkStale(want.key)
+	case want.repaired && f.vectors.keys[want.key]: // the source may have replaced an element again
+		f.exceptions.MarkStale(want.key)
 	case want.repaired:
 		return Errorf("Check that no other client writes to the target.", "it still differs from the source after a second copy")
 	default:

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -76,4 +77,29 @@ func TestRestoreOfAFullCacheReportsEvictions(t *testing.T) {
 	require.Greater(t, restored, 600)
 	g.configure("CONFIG SET maxmemory 0")
 	require.InDelta(t, restored, len(contentsOf(t, g.Nodes...)), 60, "a new connection can evict a few more keys")
+}
+
+func TestImportCopiesReplacedVectors(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.PinnedRedis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "VADD loaded VALUES 2 1 0 e", "VADD old VALUES 2 1 0 e")
+	im := startImport(to, from.Addr())
+	im.await("Ready")
+	mustLines(from, "VADD added VALUES 2 1 0 e", "RENAME old renamed")
+	from.Must("RESTORE", "restored", 0, from.MustReply("DUMP", "loaded").Text())
+	im.await("1 recopied")
+	keys := []string{"loaded", "added", "renamed", "restored"}
+	for _, key := range keys {
+		mustLines(from, "VADD "+key+" VALUES 2 0 1 e")
+	}
+	im.Signal(syscall.SIGUSR1)
+	im.await("[OK]")
+	for _, key := range keys {
+		var replies []string // two of them are redirections
+		for _, n := range to.Nodes {
+			replies = append(replies, n.Do("VEMB", key, "e"))
+		}
+		require.Contains(t, replies, from.Must("VEMB", key, "e"), key)
+	}
 }

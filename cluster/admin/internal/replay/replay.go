@@ -136,6 +136,8 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		}
 	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):
 		recopy(args[0])
+	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values
+		recopy(args[0])
 	case name == "RESTORE-ASKING" && n > 0: // the target must not take it for its own migration
 		recopy(args[0])
 	default:
