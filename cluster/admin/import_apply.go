@@ -29,7 +29,10 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if f.target.expiries != nil {
 			effect.Steps = replay.ForPlainClient(effect.Steps)
 		}
-		for _, step := range effect.Steps {
+		if !f.sameModules {
+			replay.ForOtherModules(effect.Steps)
+		}
+		for _, step := range f.altered.track(effect.Steps) {
 			if err := f.admit(ctx, &step); err != nil {
 				return err
 			}
@@ -138,9 +141,8 @@ func (f *follower) isModuleCommand(ctx context.Context, name string) bool {
 // recopy copies all stale keys from the source. REQUIRES: nothing is queued for the target.
 func (f *follower) recopy(ctx context.Context) error {
 	for keys := f.exceptions.Stale(); len(keys) > 0; {
-		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
-			f.target.store(key, rec)
-			f.vectors.copied(key, rec)
+		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, dump []byte, offset int64) {
+			f.store(key, rec, replay.Body(dump))
 			f.exceptions.Copied(key, offset)
 			f.status.Recopied++
 		})
@@ -155,7 +157,7 @@ func (f *follower) recopy(ctx context.Context) error {
 	if f.exceptions.Advance(f.offset) > maxAheadBytes {
 		return Errorf("Import when the source has fewer writes.", "the import is too far behind %s", f.status.Addr)
 	}
-	return nil
+	return f.altered.checkLimit()
 }
 
 // wipe deletes the shard's keys in one database of the target, or in replay.AllDatabases.
@@ -164,6 +166,7 @@ func (f *follower) wipe(ctx context.Context, db int) error {
 		return err
 	}
 	err := f.target.wipe(ctx, db, &f.source.slots)
+	f.altered.forget(db)
 	if db == replay.AllDatabases {
 		f.exceptions = replay.Exceptions{}
 	} else {

@@ -41,6 +41,8 @@ type follower struct {
 	fullSyncs    int    // since the follower last caught up
 	exceptions   replay.Exceptions
 	vectors      vectorSets
+	altered      alteredKeys
+	sameModules  bool // see replay.SameModules
 	replayer     *replay.Replayer
 	verification *verification // nil if none is running
 }
@@ -56,7 +58,7 @@ type barrier struct {
 func newFollower(source *sourceShard, target *targetWriter, verify bool, events chan<- string) *follower {
 	f := &follower{source: source, target: target, verifyCopies: verify, events: events, barriers: make(chan *barrier)}
 	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
-	f.vectors.keys = map[replay.Key]bool{}
+	f.vectors.keys, f.altered = map[replay.Key]bool{}, alteredKeys{}
 	f.status.Addr = source.primary.addr
 	f.publish(phaseConnecting)
 	return f

@@ -204,9 +204,9 @@ func (s *sourceShard) locate(ctx context.Context) error {
 // clone returns another client of the same node.
 func (r *remote) clone() *remote { return &remote{addr: r.addr, ip: r.ip, port: r.port, opts: r.opts} }
 
-// fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing) and the
-// replication offset at which it had that state. The offsets ascend.
-func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, offset int64)) (n int, err error) {
+// fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing), its
+// DUMP payload and the replication offset at which it had that state. The offsets ascend.
+func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, dump []byte, offset int64)) (n int, err error) {
 	keys = keys[:min(len(keys), fetchKeys)]
 	if other := slices.IndexFunc(keys, func(key replay.Key) bool { return key.DB != keys[0].DB }); other >= 0 {
 		keys = keys[:other]
@@ -242,7 +242,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if err != nil && (!s.opts.SkipModuleKeys || !errors.Is(err, rdb.ErrModuleValue)) {
 			return 0, Errorf(strings.TrimSpace(moduleAdvice(err)), "%v", err)
 		}
-		visit(key, rec, exec[2].Elems[1].Int)
+		visit(key, rec, exec[0].Str, exec[2].Elems[1].Int)
 	}
 	return n, nil
 }

@@ -98,7 +98,7 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 // expect reads some of keys from the source and returns the rest.
 func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool) ([]replay.Key, error) {
 	v := f.verification
-	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
+	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ []byte, offset int64) {
 		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired})
 	})
 	return keys[n:], err
@@ -124,7 +124,7 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 	case err != nil:
 		return err
 	case got == want.digest:
-		if rec != nil {
+		if rec != nil && f.altered[want.key] == "" {
 			f.status.Verified++
 		}
 	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it

@@ -127,6 +127,7 @@ func importReporter(t *terminal, asJSON, autoCutover bool) func(admin.ImportStat
 }
 
 func printImported(t *terminal, done admin.Imported, asJSON bool) {
+	printLines(t.err, "[WARNING] ", done.Altered)
 	if asJSON {
 		printJSON(t, struct {
 			OK bool `json:"ok"`

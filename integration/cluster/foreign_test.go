@@ -60,20 +60,20 @@ func TestAdoptedDirectoryStaysReadableByValkey(t *testing.T) {
 	}
 }
 
-// buildOpaqueModule compiles a Redis module whose data type Sextant does not have.
-func buildOpaqueModule(t *testing.T) string {
+// buildModule compiles a Redis module in testdata.
+func buildModule(t *testing.T, name string) string {
 	if _, err := exec.LookPath("cc"); err != nil {
 		t.Skip("no C compiler is installed")
 	}
-	library := filepath.Join(t.TempDir(), "opaque.so")
-	out, err := proc.Run("cc", "-shared", "-fPIC", "-o", library, "testdata/opaque.c")
+	library := filepath.Join(t.TempDir(), name+".so")
+	out, err := proc.Run("cc", "-shared", "-fPIC", "-o", library, "testdata/"+name+".c")
 	require.NoError(t, err, out)
 	return library
 }
 
 func TestModuleKeysAreSkippedOnRequest(t *testing.T) {
 	t.Parallel()
-	from, to := startPeer(t, laterPeer(t, "redis"), "--loadmodule", buildOpaqueModule(t)), newGrid(t, 3)
+	from, to := startPeer(t, laterPeer(t, "redis"), "--loadmodule", buildModule(t, "opaque")), newGrid(t, 3)
 	to.formOurs(0)
 	mustLines(from, "SET plain 1", "OPAQUE.SET opaque", "SAVE")
 	door, file := to.Nodes[0].Addr(), filepath.Join(from.Dir, "dump.rdb")

@@ -134,6 +134,10 @@ func (t Table) Translate(db int, argv []string) (e Effect, err error) {
 		if db == e.Steps[0].Key.DB {
 			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
 		}
+	case name == "JSON.MSET" && n%3 == 0: // does not rely on the key positions that the module declares
+		for triple := range slices.Chunk(args, 3) {
+			recopy(triple[0])
+		}
 	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):
 		recopy(args[0])
 	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values
