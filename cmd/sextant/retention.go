@@ -40,18 +40,26 @@ func readKeyCounts(dir string) (keyCounts, error) {
 	return counts, err
 }
 
-// replacedBy reports whether newer has at least half as many keys, in total and in each shard whose slots are unchanged.
-func (c keyCounts) replacedBy(newer keyCounts) bool {
-	for slots, keys := range newer.shards {
-		if 2*keys < c.shards[slots] {
+// replacedBy reports whether, for the total and for each shard, one of newer has at least half as many keys. A backup in which the
+// shard's slots differ is compared by its total. Judging each shard separately bounds the backups that fluctuating shards retain.
+func (c keyCounts) replacedBy(newer []keyCounts) bool {
+	coversTotal := func(n keyCounts) bool { return 2*n.total >= c.total }
+	for slots, keys := range c.shards {
+		coversShard := func(n keyCounts) bool {
+			if later, ok := n.shards[slots]; ok {
+				return 2*later >= keys
+			}
+			return coversTotal(n)
+		}
+		if !slices.ContainsFunc(newer, coversShard) {
 			return false
 		}
 	}
-	return 2*newer.total >= c.total
+	return slices.ContainsFunc(newer, coversTotal)
 }
 
 // pruneBackups deletes the siblings of latest that are older than the newest keep complete backups. It keeps, with a warning, a
-// backup that no remaining one replaces, because that may be the last one before a data loss.
+// backup that the remaining ones do not replace, because that may be the last one before a data loss.
 // It ignores names that --keep does not generate, and names later than latest, which may be in progress.
 func pruneBackups(latest string, keep uint) (warnings []string, err error) {
 	parent := filepath.Dir(latest)
@@ -72,7 +80,7 @@ func pruneBackups(latest string, keep uint) (warnings []string, err error) {
 			if err == nil {
 				kept = append(kept, counts)
 			}
-		case !slices.ContainsFunc(kept, counts.replacedBy):
+		case !counts.replacedBy(kept):
 			kept = append(kept, counts)
 			warnings = append(warnings, fmt.Sprintf("%s (%d keys) is kept, because every later backup has fewer than half as many keys "+
 				"in total or in one shard; delete it if no data was lost", dir, counts.total))

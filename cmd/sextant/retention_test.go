@@ -2,9 +2,12 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -72,5 +75,20 @@ func TestPruneKeepsTheLastBackupBeforeALoss(t *testing.T) {
 		left, err := filepath.Glob(filepath.Join(parent, "*"))
 		require.NoError(t, err)
 		assert.Equal(t, want, left, name)
+	}
+}
+
+func TestPruneIsBoundedWhenShardsFluctuate(t *testing.T) {
+	parent, random, shards := t.TempDir(), rand.New(rand.NewPCG(1, 2)), make([]string, 16)
+	for run := range int64(60) {
+		for i, rank := range random.Perm(len(shards)) { // half of the shards are empty
+			shards[i] = fmt.Sprintf(`{"slots":[[%d,%d]],"keys":%d}`, i, i, rank%2*100)
+		}
+		dir := filepath.Join(parent, time.Unix(run, 0).UTC().Format(rotatedName))
+		require.NoError(t, os.Mkdir(dir, 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "manifest.json"), []byte(`{"shards":[`+strings.Join(shards, ",")+`]}`), 0o600))
+		extra, err := pruneBackups(dir, 2)
+		require.NoError(t, err)
+		require.LessOrEqual(t, len(extra), len(shards)/2)
 	}
 }
