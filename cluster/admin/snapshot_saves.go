@@ -17,6 +17,8 @@ const (
 	// cancelAttempts bounds the attempts that cancel saves, so that a failing backup cannot keep the nodes from saving.
 	cancelAttempts = 3
 	cancelInterval = 10 * time.Millisecond
+	// restartPatience bounds the wait for a node to accept the repeat of a cancelled save.
+	restartPatience = 2 * time.Second
 )
 
 // cancellable reports whether BGSAVE CANCEL can end the node's snapshot, if it has one, without affecting a full sync.
@@ -81,12 +83,17 @@ func (s *snapshot) checkIdle(ctx context.Context, i int) error {
 
 var errSnapshotting = errors.New("another snapshot is in progress")
 
-// restartSaves repeats the cancelled saves, since a client may have requested them. A node that is already saving refuses.
+// restartSaves repeats the cancelled saves, since a client may have requested them. A node refuses while it is saving, and
+// until it has released the snapshot of the closed stream.
 func (s *snapshot) restartSaves(ctx context.Context) {
 	_ = onAll(s.senders, func(i int, r *remote) error {
 		if !s.cancelled[i] {
 			return nil
 		}
-		return r.do(context.WithoutCancel(ctx), "BGSAVE", "SCHEDULE")
+		for end := time.Now().Add(restartPatience); ; time.Sleep(pollInterval) { // no command waits for this
+			if err := r.do(context.WithoutCancel(ctx), "BGSAVE", "SCHEDULE"); errorCode(err) != "ERR" || time.Now().After(end) {
+				return err
+			}
+		}
 	})
 }
