@@ -18,7 +18,7 @@ func TestPrimariesServeWhileTheVotersDisksAreSlow(t *testing.T) {
 	c, primaries, replicas := sixNodes(t, 2*shortTimeout)
 	c.awaitSettled()
 	undo := proc.SlowDisks(c.nodeTimeout*3/2, c.Nodes[:5]...) // one fsync outlasts a lease
-	c.Stop(replicas[2])                                    // starts a voter change
+	c.Stop(replicas[2])                                       // starts a voter change
 	proc.Throughout(2*c.nodeTimeout, func() {
 		for i, primary := range primaries {
 			require.Equal(t, "OK", primary.Do("SET", c.tags[i], "1"))
