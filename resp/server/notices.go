@@ -12,7 +12,7 @@ import (
 // noticeCount is the unsent notices of a connection or of the server, in bytes. Conn.mu guards the writes of a connection's.
 type noticeCount struct {
 	unsent  atomic.Int64 // rises with each push, and falls at the end of a round
-	counted atomic.Int64 // the part of unsent that ClientBytes includes
+	counted atomic.Int64 // their memory, as far as ClientBytes includes it
 }
 
 // PushNotice is PushMessage for a notice.
@@ -41,7 +41,11 @@ func (c *Conn) settleNotices(pending int) {
 	if !c.mu.dropped {
 		unsent = min(c.notices.unsent.Load(), int64(pending+c.mu.bytes))
 	}
-	counted, total := min(unsent, c.counted.Load()), &c.loop.srv.notices
+	memory := unsent
+	if unsent > 0 && pending > 0 { // the unused capacity of the buffers grows with the notices too
+		memory += max(c.outMem.Load()-int64(pending), 0) + c.pushCap.Load()
+	}
+	counted, total := min(memory, c.counted.Load()), &c.loop.srv.notices
 	total.unsent.Add(unsent - c.notices.unsent.Swap(unsent))
 	total.counted.Add(counted - c.notices.counted.Swap(counted))
 }
