@@ -61,7 +61,7 @@ func TestDivergedReplicaIsNotElected(t *testing.T) {
 
 			primary.Kill()
 			replica.Await("the replica declines to stand", func() bool {
-				return strings.Contains(replica.Out.String(), "not starting an election")
+				return replica.ClusterInfo("cluster_election_waits_for") == primary.ID
 			})
 			require.Equal(t, "slave", replica.Info("role"))
 		})

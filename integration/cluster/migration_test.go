@@ -224,6 +224,8 @@ func TestAsyncMigrationWaitsForReplicas(t *testing.T) {
 	m.open()
 	for copies, primary := range []*proc.Node{m.source, m.target} {
 		replica := m.ReplicaOf(primary)
+		// A commit waits only for members of the in-sync set.
+		require.Equal(t, "OK", primary.Do("CONFIG", "SET", "cluster-strict-ack-timeout", proc.Patience.Milliseconds()))
 		replica.Freeze()
 		require.Contains(t, m.migrate(m.target.Port, 700*time.Millisecond, "moved"), "-IOERR")
 		require.Equal(t, "old", m.source.Do("GET", inSlot0("moved")))

@@ -39,6 +39,7 @@ var own = map[string]string{
 	"client_unauthenticated_disconnections": "counter of a bound", "dropped_pushes": "counter of a bound", "io_uring_requests": "of our network", "pubsub_subscription_bytes": "gauge of a bound",
 	"repl_sync_errors": "counter", "repl_last_sync_error": "for the backup tool",
 	"repl_apply_errors": "counter", "repl_buffer_bytes": "gauge of a bound", "repl_handshakes_evicted": "counter of a bound", "repl_link_attempts": "counter",
+	"long_command_clients":  "gauge of a bound",
 	"log_lines_dropped":     "counter of a bound",
 	"repl_replicas_dropped": "counter", "expired_subkeys": "fields that expired, as Redis 7.4 and Valkey 9 count them",
 	"module":                     "names a built-in module",
