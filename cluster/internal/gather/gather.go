@@ -25,9 +25,9 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
 	all := handlers{
 		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
 		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
-		"SCRIPT|LOAD": loadScript, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
+		"SCRIPT|LOAD": onPresentNodes, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
 		"SLOWLOG|GET": logGet, "SLOWLOG|LEN": logLen, "SLOWLOG|RESET": logReset, "COMMANDLOG|GET": logGet, "COMMANDLOG|LEN": logLen, "COMMANDLOG|RESET": logReset,
-		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": everywhere,
+		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": onPresentNodes,
 	}
 	for name, h := range all {
 		e.Handle(name, h)
@@ -266,8 +266,8 @@ func everywhere(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *
 	return err
 }
 
-// loadScript does without an absent node, which then answers NOSCRIPT as a restarted one does.
-func loadScript(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+// onPresentNodes is everywhere for a command that an absent node can miss without harm.
+func onPresentNodes(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	replies, err := onAllNodes(ctx, c, u.Call())
 	if err == nil {
 		out.Raw(replies[0])
