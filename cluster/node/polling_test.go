@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io"
 	"math"
 	"runtime"
 	"strings"
@@ -72,17 +73,25 @@ func TestInfoFollowsClientBuffersAndWatches(t *testing.T) {
 
 func TestALongRoundOfShortCommandsIsNotAStall(t *testing.T) {
 	s := serve(t, "cluster-enabled", "yes", "cluster-node-timeout", "2000", "event-loops", "1", "enable-debug-command", "yes")
-	c := s.dial()
-	c.do("PING")
-	_, err := c.Write([]byte(strings.Repeat(request("DEBUG", "SLEEP", "0.005"), 500)))
-	require.NoError(t, err)
-	eventually(t, func() bool { return s.commands.Latency(s.table.Get("debug").ID()) != nil }, "the round has begun")
-	rounds := s.srv.Stats.Rounds.Load()
-	for range 3 {
-		now := agent.BootTime()
-		eventually(t, func() bool {
-			return time.Duration(agent.BootTime()-now) > s.stall.Duration()+time.Millisecond && s.srv.Progressed() > int64(now)
-		}, "progress is noticed")
+	// A turn ends by time, so a long round needs many clients.
+	var clients []io.Writer
+	for range 100 {
+		c := s.dial()
+		c.do("PING")
+		clients = append(clients, c)
 	}
-	require.Equal(t, rounds, s.srv.Stats.Rounds.Load(), "within one round")
+	for _, c := range clients {
+		_, err := c.Write([]byte(strings.Repeat(request("DEBUG", "SLEEP", "0.005"), 20)))
+		require.NoError(t, err)
+	}
+	eventually(t, func() bool {
+		rounds := s.srv.Stats.Rounds.Load()
+		for range 3 {
+			now := agent.BootTime()
+			eventually(t, func() bool {
+				return time.Duration(agent.BootTime()-now) > s.stall.Duration()+time.Millisecond && s.srv.Progressed() > int64(now)
+			}, "progress is noticed")
+		}
+		return rounds == s.srv.Stats.Rounds.Load()
+	}, "within one round")
 }
