@@ -43,6 +43,8 @@ var scenarios = []struct {
 	}},
 	{"primary is ahead and loads slowly", setup{shape: sixNodes, disk: aofEverysec, timeout: 2 * time.Second}, func(w *world, a, b, _ *node) {
 		w.wait(1) // the clients write enough for a long load
+		// The replica must still be in the set at the crash. Otherwise a strict shard rightly waits for the load.
+		a.Must("CONFIG", "SET", "cluster-strict-ack-timeout", "60000")
 		w.breakLink(b)
 		w.wait(0.04)
 		w.crash(a)
