@@ -227,3 +227,15 @@ func TestHungReplicaIsNotRequiredAgain(t *testing.T) {
 	replica.resume()
 	n.until(2*Second, "it joins again", func() bool { return len(primary.view.Rec.ISR) == 2 })
 }
+
+// A replica with a slow disk proposes late. The primary that its promise has fenced must not elect itself in between.
+func TestTakeoverOutlastsTheFencedPrimary(t *testing.T) {
+	n := newNet(t, 2, 2*Second)
+	n.create(1, 1)
+	n.run(4 * Second)
+	n.lag = map[bus.Kind]Mono{bus.KindAccept: 500 * Millisecond}
+	n.nodes[1].unfed, n.nodes[1].local.LinkUp = true, false
+	n.nodes[0].local.Offset += 100 // rules out a handover
+	n.nodes[1].ok(Admin{Kind: AdminFailover, Mode: FailoverTakeover})
+	n.until(8*Second, "the replica serves", n.nodes[1].serves)
+}

@@ -17,6 +17,7 @@ const (
 	leaseRuns           RefusalCode = "lease-runs"
 	voterRestarted      RefusalCode = "voter-started-lately"
 	slotsUndecided      RefusalCode = "slots-may-have-left"
+	failoverForced      RefusalCode = "forced-failover"
 	shardHasRecord      RefusalCode = "shard-has-a-record"
 	candidateEmpty      RefusalCode = "candidate-is-empty"
 	betterSibling       RefusalCode = "better-sibling"
@@ -38,6 +39,7 @@ var refusalTexts = map[RefusalCode]struct{ text, number string }{
 	leaseRuns:           {"the previous primary's lease has not expired", "%d ms left"},
 	voterRestarted:      {"a restarted voter is waiting for earlier leases to expire", "%d ms left"},
 	slotsUndecided:      {"a slot reassignment is undecided", "slot map version %d"},
+	failoverForced:      {"a forced failover is in progress", "epoch %d"},
 	shardHasRecord:      {"the shard has already elected a primary", "epoch %d"},
 	candidateEmpty:      {"the candidate has no data", "the primary reached offset %d"},
 	betterSibling:       {"another replica has newer data", "offset %d"},

@@ -34,6 +34,8 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 	switch {
 	case b.Reason == bus.VoteNewShard && !r.Rec.IsZero():
 		return &voteRefusal{why: shardHasRecord, wait: v.t(), num: int64(r.Rec.Epoch)}
+	case automatic(b.Reason) && r.Rec.Epoch < r.Promised && r.reservedUntil > v.now:
+		return &voteRefusal{why: failoverForced, wait: r.reservedUntil - v.now, num: int64(r.Promised)}
 	case automatic(b.Reason) && v.belowFloor(r, p, &b.Stat):
 		return &voteRefusal{why: rolledBack, wait: v.t() / 4, num: r.floor}
 	case b.Surveyed:

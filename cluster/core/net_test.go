@@ -26,6 +26,7 @@ type net struct {
 	cfg    Config
 	seed   uint64
 	delay  Mono
+	lag    map[bus.Kind]Mono // added to the delay
 	sent   map[bus.Kind]int
 	bytes  int
 	codec  *bus.Codec
@@ -348,7 +349,7 @@ func (x *tnode) route(e Envelope) {
 		n.t.Fatalf("%v: %v", e.Msg.Kind(), err)
 	}
 	ym := y.m
-	delay := n.delay
+	delay := n.delay + n.lag[e.Msg.Kind()]
 	if n.noise != nil {
 		if n.noise.next()%100 < n.loss {
 			return

@@ -73,6 +73,8 @@ type shardRegister struct {
 	quarantineUntil Mono
 	// denyUntil suspends renewals while an operator forces a failover.
 	denyUntil Mono
+	// reservedUntil is how long the promise to an operator's candidate holds against automatic ones.
+	reservedUntil Mono
 	// bumpFrom is the epoch above which all promises went to the holder; 0 if there are none or others.
 	bumpFrom uint64
 	// savedBy is the last save of a change that a node other than the holder caused.

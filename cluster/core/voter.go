@@ -123,7 +123,8 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 		v.nack(p, r, b.Epoch, staleEpoch)
 		return false
 	}
-	if b.Reason == bus.VoteForce || b.Reason == bus.VoteTakeover {
+	forced := b.Reason == bus.VoteForce || b.Reason == bus.VoteTakeover
+	if forced {
 		r.denyUntil = v.now + 2*v.t() // let the current primary's lease expire
 	}
 	if no := v.judgeVote(p, r, b); no != nil {
@@ -141,6 +142,9 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 		r.bumpFrom = r.Promised
 	}
 	r.votedFor, r.votedLife, r.denyUntil = b.Cand, p.boot, 0
+	if forced {
+		r.reservedUntil = v.now + v.t()/2
+	}
 	if !repeat {
 		v.promise(r, p, b.Epoch)
 		v.out.emit(voteGrantedEvent(b))
