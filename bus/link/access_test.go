@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"crypto/sha256"
 	"io"
 	"net"
@@ -222,4 +223,18 @@ func FuzzExchange(f *testing.F) {
 		require.Error(t, err)
 		require.NoError(t, near.Close())
 	})
+}
+
+func TestProbeOutlastsAStall(t *testing.T) {
+	var stalled atomic.Bool
+	prober := start(t, 1, func(o *Options) {
+		o.Auth = AuthNone
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if !stalled.Swap(true) {
+				return nil, context.DeadlineExceeded
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	})
+	require.NoError(t, prober.Probe(t.Context(), startKeyless(t, 2).addr))
 }

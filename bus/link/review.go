@@ -15,11 +15,15 @@ const (
 	reviewInterval = time.Second
 	maxProbes      = 8  // members probed at once
 	maxDialBacks   = 64 // refused members that wait for a probe
+	probeAttempts  = 3  // of Probe after timeouts: a link to a busy peer is dialed again too
 )
 
 // Probe reports whether this node and the one at addr would accept each other. It creates no link.
 func (n *Net) Probe(ctx context.Context, addr string) error {
 	err := n.probe(ctx, addr, bus.NodeID{})
+	for attempt := 1; attempt < probeAttempts && errors.Is(err, context.DeadlineExceeded); attempt++ {
+		err = n.probe(ctx, addr, bus.NodeID{})
+	}
 	if refused, ok := errors.AsType[*refusal](err); ok && refused.reason == Myself {
 		return nil
 	}
