@@ -38,6 +38,7 @@ type keeper struct {
 	scheduler *housekeep.Scheduler // nil unless this is the worker of a loop
 	eviction  *housekeep.Task
 	notices   noticeFlow
+	data      housekeep.Trend
 
 	release       int64 // bytes to give back to the system in this tick
 	largeAllocs   int64 // Store.LargeAllocations at the last tick
@@ -66,7 +67,7 @@ func (w *worker) scheduleHousekeeping() {
 		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: w.expiryDue, Step: w.expire, Ran: d.countExpiry},
 		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: d.ownExpiryDue, Step: w.expireOwn},
 		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: w.free},
-		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.DefragDue, Step: w.compact},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: w.compactionDue, Step: w.compact},
 		k.eviction)
 }
 
@@ -106,6 +107,7 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 func (w *worker) tick() {
 	d, k := w.d, &w.keeper
 	w.noteLevel()
+	k.data.Sample(d.store.UsedBytes())
 	if !d.store.AnyReclaimable() {
 		k.scriptWaitNs = 0
 	}
@@ -199,6 +201,11 @@ func (w *worker) free(stripe int) housekeep.Result {
 	}
 	defer w.txn.End()
 	return progress(w.txn.Reclaim(reclaimStep) > 0, true)
+}
+
+// compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
+func (w *worker) compactionDue(stripe int) bool {
+	return !w.keeper.data.Shrinking() && w.d.store.DefragDue(stripe)
 }
 
 // compact moves some blocks out of sparse slabs.
