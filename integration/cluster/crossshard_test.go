@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -443,4 +444,25 @@ func TestCrossShardReadOutlastsHoldTimeout(t *testing.T) {
 	}
 	reply := dialogueWith(t, c.endpoint).do("MULTI;EVAL_RO repeat(type)(1)until(false) 1 " + heldLast + ";INCR a;INCR c;EXEC")
 	require.Regexp(t, `^\[-ERR Script stopped.* 1 1\]$`, reply)
+}
+
+func TestPipelineRunsAfterItsClientLeaves(t *testing.T) {
+	t.Parallel()
+	c := newShards(t)
+	s, want := dialogueWith(t, c.endpoint), 0
+	for _, last := range []string{"QUIT", "PING", "BLPOP none 0"} {
+		var pipeline strings.Builder
+		for range 100 {
+			fmt.Fprintf(&pipeline, "SET k%d 1\r\nMSET a%[1]d 1 b%[1]d 1\r\n", want)
+			want += 3
+		}
+		conn, err := net.Dial("tcp", c.endpoint)
+		require.NoError(t, err)
+		_, err = conn.Write([]byte(pipeline.String() + last + "\r\n"))
+		require.NoError(t, err)
+		require.NoError(t, conn.Close())
+		require.Eventually(t, func() bool {
+			return s.do("DBSIZE") == strconv.Itoa(want) && proc.Field(c.Nodes[0].Must("INFO", "everything"), "endpoint_clients") == "1"
+		}, proc.Patience, 20*time.Millisecond, "the writes before %s run, and the connection is closed", last)
+	}
 }

@@ -66,6 +66,10 @@ func (c *Conn) SetOwed(on bool) {
 	}
 }
 
+// hasRequests reports whether received requests are waiting for the server. They run even if the socket fails, so that timing does not
+// decide what becomes of a pipeline whose client does not wait for the replies. The sender on a shared connection has given up on them.
+func (c *Conn) hasRequests() bool { return (c.owed || c.ready) && !c.shared }
+
 // OnDrained calls f once, on the loop, when all output has been sent. REQUIRES: Pending is not 0.
 func (c *Conn) OnDrained(f func()) { c.drained = f }
 

@@ -60,7 +60,7 @@ func (l *Loop) readable(c *Conn) {
 // recordRead accounts for a read and reports whether it returned data.
 func (l *Loop) recordRead(c *Conn, n int, err error) bool {
 	if err != nil {
-		if err == io.EOF && c.owed || err != errAgain && c.suspended && c.hasPreemptedInput() {
+		if err == io.EOF && c.owed || err != errAgain && c.hasRequests() {
 			c.halfClose = true
 			c.watchReadable(false)
 		} else if err != errAgain {

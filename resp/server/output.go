@@ -148,8 +148,13 @@ func (l *Loop) recordWrite(c *Conn, n, size int, err error) (taken int, again, o
 	case err == errAgain:
 		return 0, true, true
 	case err != nil:
-		// The replies that arrived before a reset are still readable, and the read after them closes the connection.
-		if c.receiver == nil && !c.hasPreemptedInput() || !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+		// The input that arrived before a reset is still readable, and the read after it closes the connection.
+		reset := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
+		if reset && c.hasRequests() {
+			c.sentTotal += int64(size) // discards the replies
+			return size, false, true
+		}
+		if !reset || c.receiver == nil {
 			c.Close(err)
 		}
 		return 0, false, false

@@ -46,9 +46,3 @@ func (c *Conn) KeepRequest() bool {
 	c.inputKept = c.inTurn && len(c.loop.Request) > readSize && len(c.in) > 0 && &c.in[0] == &c.cur[0]
 	return c.inputKept
 }
-
-// hasPreemptedInput reports whether requests wait only because other clients were given the loop. They run even if the socket fails, so
-// that timing does not decide what becomes of a pipeline whose client does not wait for the replies.
-func (c *Conn) hasPreemptedInput() bool {
-	return c.preempted && len(c.in) > 0 && (c.ready || c.suspended) && !c.shared && c.Pending() < turnOutput
-}
