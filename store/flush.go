@@ -12,6 +12,9 @@ import (
 func (t *Txn) FlushDB(db int) (n int64) {
 	t.requireAll()
 	t.rearranging()
+	if o := t.reportKeys(); o != nil {
+		o.Flushed(db)
+	}
 	t.s.generation.Add(1)
 	space := int(t.s.spaces[db].Load())
 	for _, l := range t.s.keyLists.all() {
@@ -49,6 +52,9 @@ func (t *Txn) FlushAll() (n int64) {
 // WATCH; Reclaim frees them.
 func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 	t.rearranging()
+	if o := t.reportKeys(); o != nil {
+		o.SlotDropped(sl)
+	}
 	st := &t.s.stripes[sl&t.s.stripeMask]
 	for rec := range st.watches.All() {
 		if slot.OfString(rec.key)&t.s.slotMask == sl {
@@ -116,6 +122,9 @@ func (t *Txn) SwapDB(a, b int) {
 		return
 	}
 	t.requireAll()
+	if o := t.reportKeys(); o != nil {
+		o.Swapped(a, b)
+	}
 	t.s.generation.Add(1)
 	sa, sb := t.s.spaces[a].Load(), t.s.spaces[b].Load()
 	t.eachStripe(func(st *stripe) {

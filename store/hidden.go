@@ -15,6 +15,9 @@ func (s *Store) Hide(slots slot.Set) {
 	if s.noSlots {
 		panic("store: Hide with Options.NoSlots")
 	}
+	if o := s.observer.Load(); o != nil {
+		(*o).SlotsHidden(slots)
+	}
 	if old == nil {
 		s.keysAtHide.Store(s.totals.keys.Load())
 	}

@@ -81,6 +81,8 @@ type Store struct {
 
 	noting atomic.Int64 // who asks for Touched notes: see NoteTouched
 
+	observer atomic.Pointer[Observer] // written with all stripes held
+
 	timed atomic.Bool // there is, or was, a hash with a field that expires
 
 	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none

@@ -65,6 +65,7 @@ type Txn struct {
 	notes, touched         []note
 	noteBytes, touchedKeys []byte
 	scratch                []KeyNote // what Expired and Touched return
+	reported               int       // leading notes of touched that the Observer has had
 }
 
 // maxNotesKept is how much room for notes a Txn keeps from one use to the next.
@@ -248,7 +249,7 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.held, t.only = [MaxStripes / 64]uint64{}, nil
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
-	t.notes, t.touched = t.notes[:0], t.touched[:0]
+	t.notes, t.touched, t.reported = t.notes[:0], t.touched[:0], 0
 	t.fieldNotes = nil
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
 	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
@@ -341,6 +342,9 @@ func (t *Txn) eachStripe(fn func(*stripe)) {
 // End unlocks. Everything got from the Txn becomes invalid but the notes (Expired,
 // Touched, Dirty), which stay until the next Begin.
 func (t *Txn) End() {
+	if len(t.touched) > 0 {
+		t.reportKeys()
+	}
 	if !t.reading || t.mutated || t.dirty != 0 || t.hiddenCountsStale() {
 		t.account()
 	}
