@@ -53,9 +53,14 @@ check_api() {
   go -C scripts/apicheck test . || return
   for release in $releases; do
     have_release "$release" || { skip "apidiff: the git history lacks release $release"; continue; }
-    { unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD"; } ||
+    { unpack_release "$release" "$work/$release" && go -C scripts/apicheck run . "$work/$release" "$PWD" >"$work/$release.added"; } ||
       { echo "The API is not compatible with release $release."; status=1; }
   done
+  if [ $status = 0 ] && have_release "$release"; then # the latest one
+    [ -z "${API_UPDATE:-}" ] || cp "$work/$release.added" scripts/apicheck/added.txt
+    diff -u scripts/apicheck/added.txt "$work/$release.added" ||
+      { echo "A released name stays for ever. Make new names internal, or record them with API_UPDATE=1 scripts/check.sh api."; status=1; }
+  fi
   return $status
 }
 

@@ -1,5 +1,5 @@
 // Command apicheck prints the incompatible changes between the exported APIs of two source trees
-// of one module, and fails if there are any.
+// of one module, and fails if there are any. Otherwise it lists the added names on standard output.
 //
 //	apicheck OLD_DIR NEW_DIR
 //
@@ -29,23 +29,27 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: apicheck OLD_DIR NEW_DIR")
 	}
-	changes, err := incompatibleChanges(os.Args[1], os.Args[2])
+	changes, added, err := compare(os.Args[1], os.Args[2])
 	if err != nil {
 		log.Fatal(err)
 	}
 	if len(changes) > 0 {
 		log.Fatal(strings.Join(changes, "\n"))
 	}
+	for _, name := range added {
+		fmt.Println(name)
+	}
 }
 
-func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
+// compare returns the incompatible changes and the added names.
+func compare(oldDir, newDir string) (changes, added []string, err error) {
 	before, err := load(oldDir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	after, err := load(newDir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, old := range before.Packages {
 		if i := slices.IndexFunc(after.Packages, func(p *types.Package) bool { return p.Path() == old.Path() }); i >= 0 {
@@ -55,10 +59,13 @@ func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
 	for _, c := range apidiff.ModuleChanges(before, after).Changes {
 		if !c.Compatible && !isAccepted(c.Message) {
 			changes = append(changes, c.Message)
+		} else if name, ok := strings.CutSuffix(c.Message, ": added"); ok {
+			added = append(added, strings.TrimPrefix(name, "./"))
 		}
 	}
 	slices.Sort(changes)
-	return changes, nil
+	slices.Sort(added)
+	return changes, added, nil
 }
 
 func isAccepted(message string) bool {

@@ -28,9 +28,17 @@ func TestMovedTypeIsStillCompared(t *testing.T) {
 		"type U struct{ F int }":                     "./p.T.M: removed",
 	} {
 		current := writeModule(t, `import "example.com/m/internal/q"; type T = q.U; func New() *T { return nil }`, moved)
-		changes, err := incompatibleChanges(old, current)
+		changes, _, err := compare(old, current)
 		if got := strings.Join(changes, "\n"); err != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", moved, got, err, want)
 		}
+	}
+}
+
+func TestAddedNamesAreListed(t *testing.T) {
+	current := writeModule(t, "type T struct{ F, g int }; func (T) M() {}; const C = 1", "func Internal() {}")
+	changes, added, err := compare(writeModule(t, "type T struct{}", ""), current)
+	if got, want := strings.Join(added, " "), "p.C p.T.F p.T.M"; err != nil || len(changes) > 0 || got != want {
+		t.Errorf("got %q, %v, %v; want %q", got, changes, err, want)
 	}
 }
