@@ -39,8 +39,23 @@ func (n *Node) replDeps() repl.Deps {
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
+		ShardPeers: n.shardPeers, DataBytes: n.store.UsedBytes,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
 	}
+}
+
+// shardPeers implements repl.Deps.ShardPeers.
+func (n *Node) shardPeers() (ids []string) {
+	if n.agent == nil {
+		return nil
+	}
+	view := n.agent.View()
+	for i := range view.Nodes {
+		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
+			ids = append(ids, peer.ID.String())
+		}
+	}
+	return ids
 }
 
 // primaryChanged updates the configuration and the gates for a new primary; host is "" on promotion.
@@ -170,6 +185,14 @@ func replOptions(v *Values) repl.Options {
 	o.HardLimit, o.SoftLimit, o.SoftTime = l.HardBytes, l.SoftBytes, time.Duration(l.SoftSeconds)*time.Second
 	o.TempDir = v.Dir
 	o.SavePoints = len(v.Save) > 0
+	// A limit that the operator has changed keeps the meaning that it has in Redis.
+	usual := repl.DefaultOptions()
+	o.Tail = repl.TailOptions{
+		Lagging:  v.ReplTail && o.HardLimit == usual.HardLimit && o.SoftLimit == usual.SoftLimit && o.SoftTime == usual.SoftTime,
+		Absent:   v.ReplTail && (o.BacklogBytes == usual.BacklogBytes || v.ReplTailSize > 0),
+		MaxBytes: v.ReplTailSize,
+		Persists: o.SavePoints || v.AppendOnly || !o.DisklessSync,
+	}
 	if o.SavePoints || v.AppendOnly || !v.RDBDelSyncFiles {
 		o.RDBPath = v.Path(v.DBFilename)
 	}

@@ -139,6 +139,7 @@ func TestTemporaryFilesOfDeadProcessesAreRemoved(t *testing.T) {
 		fmt.Sprintf("temp-%d.rdb", dead):                             false,
 		fmt.Sprintf("temp-%d.rdb", os.Getpid()):                      false,
 		fmt.Sprintf("temp-sync-from-%d.rdb", dead):                   false,
+		fmt.Sprintf("temp-sync-tail-%d.rdb", dead):                   false,
 		fmt.Sprintf("temp-sync-to-%d.rdb", dead):                     false,
 		fmt.Sprintf("appendonlydir/temp-rewriteaof-bg-%d.aof", dead): false,
 		fmt.Sprintf("appendonlydir/temp-rewriteaof-%d.aof", dead):    false,

@@ -9,7 +9,7 @@ type Conn struct {
 	Addr, LocalAddr string
 	CreatedMs       int64
 	LastMs          int64 // when the other end last said something
-	// UnsentBytes is what a replica has yet to be sent of the stream. The memory is shared
+	// UnsentBytes is what a replica has yet to be sent of the stream in memory. That memory is shared
 	// by all replicas and the backlog.
 	UnsentBytes int64
 }
@@ -17,7 +17,7 @@ type Conn struct {
 // EachConn calls f for every replica by ascending ID, and for the link to our primary, whose
 // ID is 0 and comes first. f must not call the Engine.
 func (e *Engine) EachConn(f func(*Conn)) {
-	offset, jump := e.Stream.Offset(), e.wall()-e.deps.Now()
+	jump := e.wall() - e.deps.Now()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if l := e.link; l != nil {
@@ -40,7 +40,7 @@ func (e *Engine) EachConn(f func(*Conn)) {
 			CreatedMs: r.arrived + jump, LastMs: r.ackTime + jump,
 		}
 		if r.cursor != nil {
-			c.UnsentBytes = max(0, offset-r.cursor.Pos())
+			c.UnsentBytes, _ = r.cursor.Buffered()
 		}
 		f(c)
 	}

@@ -48,6 +48,10 @@ type Deps struct {
 	Leads func(Member) string
 	// Self returns the member that this node is now, which a replica announces to its primary. If nil, Strict.Self is used.
 	Self func() Member
+	// ShardPeers returns the IDs of the other nodes in this node's shard. It is optional and must not block.
+	ShardPeers func() []string
+	// DataBytes returns the size of the data, from which the tail's limits derive. It is optional.
+	DataBytes func() int64
 	// Strict is nil unless the node is in strict mode.
 	Strict *Strict
 	// Migration applies a slot migration record from the primary or from the append-only file. May be nil.
@@ -95,6 +99,13 @@ func (d *Deps) follows(host string, port int) {
 	if d.Follows != nil {
 		d.Follows(host, port)
 	}
+}
+
+func (d *Deps) shardPeers() []string {
+	if d.ShardPeers == nil {
+		return nil
+	}
+	return d.ShardPeers()
 }
 
 // SaveRequest asks for one RDB. Save may wait until another snapshot has ended, or ctx has.

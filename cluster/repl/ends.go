@@ -83,7 +83,7 @@ func (e *Engine) TellLagging() {
 		}
 		lag := int64(0)
 		if r.state == replicaOnline {
-			lag = (now - r.ackTime) / 1000
+			lag = max(now-r.ackTime, 0) / 1000
 		}
 		lines = append(lines, fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=%s.",
 			r.name(), end-r.ackOff, lag, replicaStateNames[r.state]))

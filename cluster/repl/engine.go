@@ -44,6 +44,7 @@ type Engine struct {
 	disp    Dispatcher      // immutable after Start
 	storage Storage         // immutable
 	commits *commit.Tracker // immutable
+	tail    *tail           // immutable
 	opts    atomic.Pointer[Options]
 
 	member       atomic.Pointer[Member]          // whom our primary must be; nil: anybody
@@ -77,6 +78,7 @@ type Engine struct {
 	promise    promise
 	downSince  int64 // Unix ms the link went down; 0: never was up, or is up
 	replicas   []*Replica
+	absent     absentReplicas
 	nextID     int64
 	resumed    *rdb.Replication // what Resume was told as a primary; nil once we followed somebody
 	loaded     *loadedPosition  // nil if unknown
@@ -145,6 +147,8 @@ func New(d Deps, o Options) (*Engine, error) {
 		return nil, err
 	}
 	e.Stream = journal.New(id, o.BacklogBytes, o.hardLimit(), d.Shipped)
+	e.Stream.OffloadConnected(o.Tail.Lagging)
+	e.tail, e.absent.listen = e.newTail(), d.Listen
 	e.commits = commit.NewTracker(e.Stream, commitHost{e})
 	e.commits.SetMinCopies(o.MinCopies)
 	e.lonely = d.Now()
@@ -177,11 +181,15 @@ func (e *Engine) Start() {
 	}
 	e.mu.Lock()
 	e.started = true
+	if !e.replica.Load() {
+		e.expectReplicasLocked(nil)
+	}
 	l := e.link
 	e.mu.Unlock()
 	e.goes(e.runPump)
 	e.goes(e.runCron)
 	e.goes(e.runSyncs)
+	e.goes(func() { e.tail.run(e.quit) })
 	if l != nil {
 		e.goes(func() { l.run(nil) })
 	}
@@ -223,9 +231,11 @@ func (e *Engine) Configure(o Options) error {
 	}
 	e.opts.Store(&o)
 	e.mu.Lock()
+	e.reviewHoldsLocked()
 	e.refreshGoodLocked()
 	e.mu.Unlock()
 	e.commits.SetMinCopies(o.MinCopies)
+	e.Stream.OffloadConnected(o.Tail.Lagging)
 	e.Stream.SetLimits(o.BacklogBytes, o.hardLimit())
 	e.kickSyncs()
 	return nil
@@ -403,6 +413,12 @@ func (e *Engine) followLocked(host string, port int) {
 	started := e.started
 	resumed := e.resumed
 	e.resumed, e.promise = nil, promise{}
+	if !e.replica.Load() { // the replicas of a demoted node move to the new primary
+		e.absent.clear()
+		for _, r := range e.replicas {
+			r.noResume = true
+		}
+	}
 	e.mu.Unlock()
 	rebranded := false
 	if old != nil {
@@ -496,6 +512,7 @@ func (e *Engine) promoteLocked() {
 		e.link, e.valid, e.downSince, e.lonely = nil, false, 0, now
 		e.replica.Store(false)
 		e.flushed.Store(false)
+		e.expectReplicasLocked(l)
 		e.lead()
 		e.mu.Unlock()
 	})
@@ -577,7 +594,7 @@ func (e *Engine) readerOf(c *Cursor) *Replica {
 func (e *Engine) dropIfLagging(r *Replica) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !r.gone && r.cursor != nil && r.lagsLocked(e.Stream.Offset(), e.opts.Load().hardLimit()) {
+	if !r.gone && r.cursor != nil && r.lagsLocked(e.opts.Load().hardLimit()) {
 		e.dropLaggingLocked(r)
 	}
 }
@@ -586,8 +603,20 @@ func (e *Engine) dropIfLagging(r *Replica) {
 func (e *Engine) dropLaggingLocked(r *Replica) {
 	e.Counters.ReplicasDropped.Inc()
 	e.Counters.OutputLimit.Inc()
+	r.noResume = true
 	e.warn(EvReplicaDropped, "Client %s scheduled to be closed ASAP for overcoming of output buffer limits.", r.name())
 	e.abortLocked(r, "the receiver exceeded client-output-buffer-limit")
+}
+
+// dropIfTailLostLocked drops r if it needed a tail that is gone. REQUIRES: e.mu.
+func (e *Engine) dropIfTailLostLocked(r *Replica) bool {
+	if r.gone || r.cursor == nil || r.cursor.Err() == nil {
+		return false
+	}
+	e.Counters.ReplicasDropped.Inc()
+	e.warn(EvReplicaDropped, "Disconnecting replica %s: %v", r.name(), r.cursor.Err())
+	e.abortLocked(r, r.cursor.Err().Error())
+	return true
 }
 
 const tick = 100 * time.Millisecond
@@ -614,17 +643,17 @@ func (e *Engine) cron(now int64) {
 	e.stepFailover(now)
 	o := e.opts.Load()
 	isReplica := e.replica.Load()
-	offset := e.Stream.Offset()
 	ping, freed, waits := false, false, false
 	e.mu.Lock()
 	for i := 0; i < len(e.replicas); i++ {
 		r := e.replicas[i]
 		waits = waits || r.state == replicaWaitStart
-		if e.expireLocked(r, o, now, offset) {
+		if e.expireLocked(r, o, now) {
 			i--
 		}
 	}
 	e.refreshGoodLocked()
+	e.reviewHoldsLocked()
 	if now-e.lastPing >= o.PingPeriod.Milliseconds() {
 		e.lastPing = now // with or without replicas, as Redis does: none is sent because one came
 		ping = len(e.replicas) > 0 && !isReplica && e.frozen.Load() == 0 && (!e.paused.Load() || e.failover.pings())
@@ -641,6 +670,7 @@ func (e *Engine) cron(now int64) {
 		e.Stream.AppendControl(pingBytes)
 	}
 	e.Ship() // what a loop that does not come to its round's end has appended
+	e.Stream.PollTail()
 	if freed {
 		e.emit(EvBacklog, "Replication backlog freed after %d seconds without connected replicas.", int(o.BacklogTTL.Seconds()))
 	}
@@ -650,7 +680,7 @@ func (e *Engine) cron(now int64) {
 }
 
 // expireLocked drops r if it was silent or lagged too long.
-func (e *Engine) expireLocked(r *Replica, o *Options, now, offset int64) bool {
+func (e *Engine) expireLocked(r *Replica, o *Options, now int64) bool {
 	if r.state == replicaOnline && !r.prePsync && now-r.ackTime > o.Timeout.Milliseconds() {
 		e.Counters.ReplicasDropped.Inc()
 		e.warn(EvReplicaDropped, "Disconnecting timedout replica (streaming sync): %s", r.name())
@@ -666,13 +696,16 @@ func (e *Engine) expireLocked(r *Replica, o *Options, now, offset int64) bool {
 	if r.cursor == nil {
 		return false
 	}
-	lag := offset - r.cursor.Pos()
+	if e.dropIfTailLostLocked(r) {
+		return true
+	}
+	_, lag := r.cursor.Buffered()
 	if o.SoftLimit == 0 || lag <= o.SoftLimit {
 		r.softSince = 0
 	} else if r.softSince == 0 {
 		r.softSince = now
 	}
-	if r.lagsLocked(offset, o.hardLimit()) || r.softSince != 0 && now-r.softSince > o.SoftTime.Milliseconds() {
+	if r.lagsLocked(o.hardLimit()) || r.softSince != 0 && now-r.softSince > o.SoftTime.Milliseconds() {
 		e.dropLaggingLocked(r)
 		return true
 	}

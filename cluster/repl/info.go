@@ -82,6 +82,12 @@ func (e *Engine) RegisterExtra(s *stat.Section) {
 	s.Counted("repl_handshakes_evicted", "unfinished handshakes forgotten", &e.Counters.HandshakesEvicted)
 	e.syncFailures.register(s)
 	s.Int("repl_buffer_bytes", "memory of the stream's blocks", stat.Gauge, e.Stream.HeldBytes)
+	e.tail.register(s)
+	s.Int("repl_tail_absent_replicas", "disconnected replicas for which the stream is kept", stat.Gauge, func() int64 {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return int64(len(e.absent.list))
+	})
 }
 
 func (e *Engine) linkRows(emit func(name, value string)) {
@@ -165,7 +171,7 @@ func (e *Engine) replicaRows(emit func(name, value string)) {
 	for i, r := range e.replicas {
 		lag := int64(0)
 		if r.state == replicaOnline {
-			lag = (now - r.ackTime) / 1000
+			lag = max(now-r.ackTime, 0) / 1000
 		}
 		kind := "" // Redis has one
 		if r.side {

@@ -57,6 +57,8 @@ const (
 // link is our connection to one primary, over all reconnects. The goroutine of run owns
 // everything without a comment.
 type link struct {
+	remoteIP atomic.Pointer[string] // of the last connection
+
 	// Immutable.
 	e       *Engine
 	host    string
@@ -242,6 +244,7 @@ func (l *link) attempt() error {
 		return fmt.Errorf("Error condition on socket for SYNC: %w", err)
 	}
 	conn := &timedConn{Conn: raw, wire: wire.New(raw), l: l}
+	l.remoteIP.Store(new(hostOf(raw.RemoteAddr().String())))
 	l.connMu.Lock()
 	l.conn = raw
 	l.connMu.Unlock()
@@ -553,6 +556,9 @@ func (l *link) appendAck(buf []byte) []byte {
 	return resp.AppendCommand(buf, args...)
 }
 
+// ackBytes is how much a replica applies before it acknowledges unasked. Its primary keeps unacknowledged bytes in memory.
+const ackBytes = 512 << 10
+
 // stream applies what the primary sends until the connection ends. buf[kept:next] was applied
 // but belongs to a transaction that has not ended, buf[next:end] is not applied.
 func (l *link) stream(conn io.Reader, rest []byte) error {
@@ -571,6 +577,7 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	kept, next := 0, 0
 	var p resp.Parser
 	var ack []byte
+	unacked := 0
 	for {
 		for more := true; more; {
 			if l.stopped.Load() {
@@ -593,6 +600,9 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 			if err := l.send(ack); err != nil {
 				return err
 			}
+		} else if unacked >= ackBytes {
+			unacked = 0
+			l.askAck()
 		}
 		if kept == end {
 			kept, next, end = 0, 0, 0
@@ -617,6 +627,7 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 		}
 		n, err := conn.Read(buf[end:])
 		end += n
+		unacked += n
 		if err != nil && n == 0 {
 			var timeout net.Error
 			if errors.As(err, &timeout) && timeout.Timeout() {

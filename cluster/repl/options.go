@@ -75,6 +75,8 @@ type Options struct {
 	HardLimit, SoftLimit int64
 	SoftTime             time.Duration
 
+	Tail TailOptions
+
 	// TempDir is where transfers are spooled (directive dir).
 	TempDir string
 	// RDBPath is the node's RDB file, which an RDB that went through a file becomes (dir, dbfilename). "": none does.
@@ -111,6 +113,8 @@ func (o *Options) Validate() error {
 	switch {
 	case o.BacklogBytes < 1:
 		return errors.New("repl-backlog-size must be 1 or more")
+	case o.Tail.MaxBytes < 0:
+		return errors.New("repl-tail-size must not be negative")
 	case o.BacklogTTL < 0:
 		return errors.New("repl-backlog-ttl must not be negative")
 	case o.PingPeriod <= 0:

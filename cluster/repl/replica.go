@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/bus/wire"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // replicaState is how far a replica is, in INFO's words.
@@ -93,6 +94,9 @@ type Replica struct {
 	softSince int64
 	cursor    *Cursor  // set once, before it is online; of a side channel nil again when the other one has taken over
 	other     *Replica // the other connection of a sync by two; nil: none yet
+
+	hold     *journal.Hold // guarded by e.mu; nil unless the stream is kept for a reconnection
+	noResume bool          // guarded by e.mu; the stream is not to be kept
 }
 
 // name is the replica as log lines call it.
@@ -157,6 +161,7 @@ func (e *Engine) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsy
 	e.nextID++
 	r.id = e.nextID
 	e.replicas = append(e.replicas, r)
+	r.updateHoldLocked()
 	e.trackLocked(r)
 	e.relistLocked()
 	e.refreshGoodLocked()
@@ -180,6 +185,7 @@ func (e *Engine) dropLocked(r *Replica) {
 		return
 	}
 	r.gone = true
+	r.leaveLocked()
 	e.commits.RemoveReplica(r.id)
 	for i := range e.replicas {
 		if e.replicas[i] == r {
@@ -208,7 +214,7 @@ func (e *Engine) dropLocked(r *Replica) {
 // lost is dropLocked for an end that came from outside.
 func (e *Engine) lost(r *Replica) {
 	e.mu.Lock()
-	told := r.gone
+	told := r.gone || e.dropIfTailLostLocked(r)
 	e.dropLocked(r)
 	e.mu.Unlock()
 	switch {
@@ -305,6 +311,9 @@ func (r *Replica) said(args [][]byte) bool {
 	}
 	e.mu.Lock()
 	r.ackOff = max(r.ackOff, off)
+	if r.hold != nil {
+		r.hold.Ack(r.ackOff)
+	}
 	r.fackOff = max(r.fackOff, fack)
 	r.diverged = is(args[len(args)-2], divergedOption)
 	r.ackTime = e.deps.Now()
@@ -396,6 +405,7 @@ func (r *Replica) fullSync() bool {
 	r.state = replicaOnline
 	r.ackTime = e.deps.Now()
 	r.sent.Store(r.cursor.Pos())
+	r.updateHoldLocked()
 	e.trackLocked(r)
 	e.relistLocked()
 	e.refreshGoodLocked()

@@ -156,8 +156,9 @@ func (r *Replica) follow() {
 
 // catchUp sends all there is, waiting as long as the other end does not read. It reports false when r has ended.
 func (r *Replica) catchUp() bool {
+	var buf []byte
 	for {
-		p, ok := r.cursor.Next()
+		p, ok := r.e.tail.next(r.cursor, &buf)
 		if !ok || r.ended() {
 			return false
 		}
@@ -175,8 +176,9 @@ func (r *Replica) catchUp() bool {
 // lagsLocked reports whether r is to be dropped because it lags more than hard bytes. While event loops send to it what
 // they append it does not lag: one write larger than the limit would end every replica else, with an idle connection.
 // REQUIRES: e.mu; r has a cursor.
-func (r *Replica) lagsLocked(end, hard int64) bool {
-	return hard > 0 && r.stuck.Load() && end-r.cursor.Pos() > hard
+func (r *Replica) lagsLocked(hard int64) bool {
+	_, lag := r.cursor.Buffered()
+	return hard > 0 && r.stuck.Load() && lag > hard
 }
 
 // relistLocked tells Ship who is online. REQUIRES: e.mu.

@@ -2,43 +2,21 @@ package repl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 )
 
 // spillBuffers is how many chunks a spill keeps in memory.
 const spillBuffers = 2
 
-// spillFile is the temporary file of a spill.
-type spillFile interface {
-	io.ReaderAt
-	io.WriterAt
-	io.Closer
-}
-
-// spillReserve is the disk space that a spill leaves to saves and the append-only file, or a tenth of a smaller disk.
-const spillReserve = 1 << 30
-
-// reservingFile refuses a write that would use up the reserve.
-type reservingFile struct{ *os.File }
-
-func (f reservingFile) WriteAt(p []byte, at int64) (int, error) {
-	var fs syscall.Statfs_t
-	if syscall.Fstatfs(int(f.Fd()), &fs) == nil && fs.Bavail*uint64(fs.Bsize) < min(spillReserve, fs.Blocks*uint64(fs.Bsize)/10) {
-		return 0, errors.New("the disk is nearly full")
-	}
-	return f.File.WriteAt(p, at)
-}
-
 // spillOptions connect a spill to its snapshot and its replicas.
 type spillOptions struct {
-	create   func() (spillFile, error)
+	create   func() (queueFile, error)
+	dir      string                 // where create puts the files
+	started  func()                 // called at the first write to disk
 	pressure func() <-chan struct{} // see snapshot.Snapshot.Pressure
 	spilled  func(bytes int64)
 	failed   func(error) // called once if the file cannot be written
@@ -46,7 +24,7 @@ type spillOptions struct {
 }
 
 // spill sits between a snapshot and a slow link. Normally it passes the link's backpressure on. While the snapshot is short of
-// memory it queues the output in a temporary file, so that the snapshot advances at the speed of the disk. One goroutine calls
+// memory it queues the output in a diskQueue, so that the snapshot advances at the speed of the disk. One goroutine calls
 // Write and then finish; another sends.
 type spill struct {
 	spillOptions
@@ -56,9 +34,10 @@ type spill struct {
 	done chan struct{} // closed when the sender has ended
 	err  error         // why it ended early; written before done is closed
 
-	// Owned by the writer. The sender reads file after it has taken an extent of it.
-	file    spillFile
-	fileEnd int64
+	disk diskQueue // the writer appends
+
+	// Owned by the writer.
+	diskEnd int64
 	broken  bool // the file cannot be written
 
 	mu     sync.Mutex
@@ -76,6 +55,7 @@ type extent struct {
 // startSpill starts the sender, which stops early when ctx ends.
 func startSpill(ctx context.Context, dst io.Writer, o spillOptions) *spill {
 	s := &spill{spillOptions: o, dst: dst, free: make(chan []byte, spillBuffers), wake: make(chan struct{}, 1), done: make(chan struct{})}
+	s.disk.create = o.create
 	for range spillBuffers {
 		s.free <- nil
 	}
@@ -131,22 +111,22 @@ func (s *spill) put(p []byte) error {
 	}
 }
 
-func (s *spill) putOnDisk(p []byte) (err error) {
-	if s.file == nil {
-		if s.file, err = s.create(); err != nil {
-			return err
-		}
-	}
+func (s *spill) putOnDisk(p []byte) error {
 	s.mu.Lock()
-	if s.onDisk == 0 {
-		s.fileEnd = 0
-	}
+	sent := s.diskEnd - s.onDisk
 	s.mu.Unlock()
-	if _, err := s.file.WriteAt(p, s.fileEnd); err != nil {
+	s.disk.discard(sent)
+	if space, err := measureDisk(s.dir); err == nil && space.spare < 0 {
+		return errDiskReserve
+	}
+	if err := s.disk.append(s.diskEnd, [][]byte{p}); err != nil {
 		return err
 	}
-	s.push(extent{at: s.fileEnd, n: int64(len(p))})
-	s.fileEnd += int64(len(p))
+	if s.diskEnd == 0 {
+		s.started()
+	}
+	s.push(extent{at: s.diskEnd, n: int64(len(p))})
+	s.diskEnd += int64(len(p))
 	s.spilled(int64(len(p)))
 	return nil
 }
@@ -170,18 +150,15 @@ func (s *spill) signal() {
 	}
 }
 
-// pop takes up to one chunk from the queue. closed is meaningful if the queue is empty.
+// pop takes an extent from the queue. closed is meaningful if the queue is empty.
 func (s *spill) pop() (x extent, ok, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.queue) == 0 {
 		return extent{}, false, s.closed
 	}
-	head := &s.queue[0]
-	x = extent{buf: head.buf, at: head.at, n: min(head.n, chunkBytes)}
-	if head.at, head.n = head.at+x.n, head.n-x.n; head.n == 0 {
-		s.queue = slices.Delete(s.queue, 0, 1)
-	}
+	x = s.queue[0]
+	s.queue = slices.Delete(s.queue, 0, 1)
 	return x, true, false
 }
 
@@ -203,15 +180,18 @@ func (s *spill) sendAll(ctx context.Context) error {
 			}
 			s.free <- x.buf
 		default:
-			scratch = slices.Grow(scratch[:0], int(x.n))[:x.n]
-			if _, err := s.file.ReadAt(scratch, x.at); err != nil {
-				return fmt.Errorf("reading the spilled snapshot: %w", err)
-			}
-			s.mu.Lock()
-			s.onDisk -= x.n
-			s.mu.Unlock()
-			if _, err := s.dst.Write(scratch); err != nil {
-				return err
+			for end := x.at + x.n; x.at < end && ctx.Err() == nil; {
+				p, err := s.disk.read(x.at, &scratch)
+				if err != nil {
+					return fmt.Errorf("reading the spilled snapshot: %w", err)
+				}
+				x.at += int64(len(p))
+				s.mu.Lock()
+				s.onDisk -= int64(len(p))
+				s.mu.Unlock()
+				if _, err := s.dst.Write(p); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -225,9 +205,7 @@ func (s *spill) finish() error {
 	s.mu.Unlock()
 	s.signal()
 	<-s.done
-	if s.file != nil {
-		_ = s.file.Close() // nothing in it is needed any more
-	}
+	s.disk.clear()
 	return s.err
 }
 
@@ -238,13 +216,10 @@ const stoppedReplica = 5 * time.Second
 func (g *group) spillOptions() (spillOptions, bool) {
 	e := g.e
 	return spillOptions{
-		create: func() (spillFile, error) {
-			f, err := createRDB(e.opts.Load(), "sync-spill", false)
-			if err != nil {
-				return nil, err
-			}
+		create: func() (queueFile, error) { return e.createQueueFile("sync-spill") },
+		dir:    e.opts.Load().TempDir,
+		started: func() {
 			e.emit(EvFullSync, "The full sync is near snapshot-memory-limit; queueing its output in a temporary file")
-			return reservingFile{f.File}, nil
 		},
 		failed: func(err error) {
 			e.warn(EvFullSync, "Cannot spill the full sync to disk, so writes may wait for the replicas: %v", err)

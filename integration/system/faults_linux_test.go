@@ -279,11 +279,12 @@ func (w *world) breakLink(n *node) {
 	n.MustRetry("CLIENT", "KILL", "TYPE", "master")
 }
 
-// overflowBacklog writes more to a shard than its replication backlog holds, if the shard serves.
+// overflowBacklog writes more to a shard than its replication backlog holds, without a tail on disk, if the shard serves.
 func (w *world) overflowBacklog(shard int) {
 	if primary := w.primaryOf(w.lanes[shard]); primary != nil {
 		write := []string{"SET", w.lanes[shard].tag + "ballast", strings.Repeat("x", 64<<10)}
-		w.log(fmt.Sprint("burst on ", primary, ": ", proc.Text(primary.ask(slices.Repeat([][]string{write}, 40)...)[39])))
+		burst := slices.Concat([][]string{{"CONFIG", "SET", "repl-tail", "no"}}, slices.Repeat([][]string{write}, 40), [][]string{{"CONFIG", "SET", "repl-tail", "yes"}})
+		w.log(fmt.Sprint("burst on ", primary, ": ", proc.Text(primary.ask(burst...)[40])))
 	}
 }
 

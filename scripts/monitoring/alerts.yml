@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps serving full syncs."
-          description: Raise repl-backlog-size or the output buffer limit of replicas.
+          description: The primary's log says why. Check its free disk space, repl-tail-size, repl-backlog-size and the output buffer limit of replicas.
 
       - alert: SextantReplicaDiverged
         expr: increase(sextant_replication_apply_errors_total[1h]) > 0

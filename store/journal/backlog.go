@@ -15,6 +15,7 @@ type block struct {
 	buf   []byte
 	refs  int // cursors standing in it
 	next  *block
+	lent  bool // a cursor that moved to the tail may still be sending from buf, so it is not reused
 }
 
 // EnableBacklog starts retaining history, under newID if that is not empty. It returns false if there is a
@@ -43,6 +44,7 @@ func (s *Stream) DropBacklog(newID string) bool {
 		return false
 	}
 	s.backlog = false
+	s.forgetTail()
 	s.setHistory(History{ID: newID, ID2: NoID, Second: -1})
 	if s.taps == 0 {
 		s.dropBlocks()
@@ -82,6 +84,9 @@ func (s *Stream) HeldBytes() int64 {
 
 // write copies p to the end. REQUIRES: mu.
 func (s *Stream) write(p []byte) {
+	if len(p) > maxBlock {
+		s.noteBurst(int64(len(p)))
+	}
 	for len(p) > 0 {
 		t := s.tail
 		if t == nil || len(t.buf) == cap(t.buf) {
@@ -98,9 +103,13 @@ func (s *Stream) write(p []byte) {
 // grow trims the chain and adds an empty block. It checks lag here, to keep that off the append path.
 // REQUIRES: mu.
 func (s *Stream) grow() *block {
+	s.advanceHolds()
 	s.trim()
+	if s.offloadDue() {
+		s.disk.signal()
+	}
 	for _, c := range s.cursors {
-		if c.replica && s.maxLag > 0 && s.offset-c.pos > s.maxLag && !c.overrun {
+		if c.replica && s.maxLag > 0 && c.counted() > s.maxLag && !c.overrun {
 			c.overrun = true
 			s.overruns = true
 		}
@@ -137,7 +146,10 @@ func (s *Stream) trim() {
 		b := s.head
 		s.head = b.next
 		b.next = nil
-		if len(s.free) < freeBlocks {
+		if b == s.disk.next { // no reader needs the tail, or it would hold this block
+			s.disk.clear()
+		}
+		if len(s.free) < freeBlocks && !b.lent && b.start >= s.disk.storing {
 			s.free = append(s.free, b)
 		}
 	}
@@ -145,6 +157,7 @@ func (s *Stream) trim() {
 
 // dropBlocks discards all bytes. Open cursors keep their own blocks alive. REQUIRES: mu.
 func (s *Stream) dropBlocks() {
+	s.forgetTail()
 	s.head, s.tail, s.free = nil, nil, nil
 	s.from = s.offset
 }

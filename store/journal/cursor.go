@@ -24,6 +24,8 @@ type Cursor struct {
 	overrun bool
 	ended   bool // the stream left its history, or it is closed
 	closed  bool
+	absent  bool  // it is the position of a detached Hold
+	lost    error // see Err
 }
 
 // detour is a point where a tap diverges from the replication stream: it reads put, then skips skip bytes.
@@ -96,7 +98,7 @@ func (s *Stream) TakeOverruns() (overrun []*Cursor) {
 }
 
 // Next returns the bytes from the cursor's place to the end of its block, nil when there are none; they stay valid until
-// Advance passes them. ok is false when the stream left the history the cursor belongs to.
+// Advance passes them. ok is false when the stream left the history the cursor belongs to, or the cursor is InTail.
 func (c *Cursor) Next() (p []byte, ok bool) {
 	c.s.lock()
 	defer c.s.unlock()
@@ -198,7 +200,7 @@ func (c *Cursor) Close() {
 // next is Next. REQUIRES: s.mu.
 func (c *Cursor) next() (p []byte, ok bool) {
 	s := c.s
-	if c.ended {
+	if c.ended || c.inTail() {
 		return nil, false
 	}
 	limit := s.offset
@@ -218,9 +220,7 @@ func (c *Cursor) next() (p []byte, ok bool) {
 		c.detours = c.detours[1:]
 	}
 	for int(c.pos-c.b.start) >= len(c.b.buf) && c.b.next != nil {
-		c.b.refs--
-		c.b = c.b.next
-		c.b.refs++
+		c.nextBlock()
 		s.trim()
 	}
 	at, end := int(c.pos-c.b.start), min(len(c.b.buf), int(limit-c.b.start))

@@ -71,6 +71,7 @@ func (s *Stream) ReplaceHistory(h History, relaying bool) {
 		c.ended = true // it keeps its block until it is closed: it may be being read
 	}
 	s.cursors = kept
+	s.forgetTail()
 	s.trim()
 	s.updateActive()
 }
@@ -101,7 +102,7 @@ func (s *Stream) Resume(id string, pos int64) (c *Cursor, current string, err er
 	case pos+1 > h.Second:
 		return nil, "", fmt.Errorf("Requested offset for second ID was %d, but I can reply up to %d", pos+1, h.Second)
 	}
-	if !s.backlog || pos < s.start() || pos > s.offset {
+	if !s.backlog || pos < s.oldest() || pos > s.offset {
 		return nil, "", ErrNotInBacklog
 	}
 	return s.attach(pos, true), h.ID, nil

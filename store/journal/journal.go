@@ -7,6 +7,11 @@
 // A replica's cursor sees the replication stream. A tap (the append-only file) sees the same bytes except
 // for its detours: it skips PUBLISH, PING and GETACK, and it also receives tap-only writes.
 //
+// # The tail
+//
+// The journal's owner can store the bytes that only lagging replicas need, so that they leave memory; see
+// Stream.Offload. A Hold keeps the stream for a reader that is not connected.
+//
 // # Positions
 //
 // An offset counts replication bytes within one History; it is master_repl_offset. A total also counts
@@ -64,6 +69,7 @@ type Stream struct {
 	cursors  []*Cursor
 	idle     []*Cursor // taps that have read everything
 	scratch  []byte
+	disk     diskTail
 	overruns bool // an overrun has not been collected yet
 }
 
@@ -71,6 +77,7 @@ type Stream struct {
 // send to replicas themselves; otherwise each append is announced on Signals.
 func New(id string, backlogBytes, maxLag int64, shipped bool) *Stream {
 	s := &Stream{wake: make(chan struct{}, 1), shipped: shipped, history: History{ID: id, ID2: NoID, Second: -1}, db: -1, tapDB: -1}
+	s.disk.wake = make(chan struct{}, 1)
 	s.SetLimits(backlogBytes, maxLag)
 	return s
 }

@@ -11,7 +11,6 @@ image:
 # Directives, in redis.conf syntax. A list writes one line per item.
 config:
   cluster-node-timeout: 5000
-  repl-backlog-size: 64mb
   maxmemory-clients: 5%
 
 # The memory request defaults to the limit.

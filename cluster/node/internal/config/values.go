@@ -213,6 +213,8 @@ type Values struct {
 	ReplDisableTCPNodelay        bool
 	ReplBacklogSize              int64
 	ReplBacklogTTL               int64
+	ReplTail                     bool
+	ReplTailSize                 int64
 	MinReplicasToWrite           int64
 	MinReplicasMaxLag            int64
 

@@ -1,0 +1,143 @@
+package repl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/store/journal"
+)
+
+// maxAbsent bounds the disconnected replicas for which a node keeps the stream.
+const maxAbsent = 64
+
+// absentReplica is a replica that is expected to return. With neither a node ID nor a port, it stands for any replica.
+type absentReplica struct {
+	node  string // in a cluster
+	hosts []string
+	port  int
+
+	since int64 // Unix ms
+	hold  *journal.Hold
+}
+
+func (a absentReplica) name() string {
+	if a.port != 0 {
+		return fmt.Sprintf("%s:%d", a.hosts[0], a.port)
+	}
+	return cmp.Or(a.node, "<unknown>")
+}
+
+// is reports whether r is a connection of this replica. REQUIRES: Engine.mu.
+func (a absentReplica) is(r *Replica) bool {
+	switch {
+	case r.rdbOnly:
+		return false
+	case a.node != "" && r.member.Node != "":
+		return a.node == r.member.Node
+	case a.port != 0:
+		return a.port == r.port && slices.Contains(a.hosts, r.address())
+	}
+	return a.node == ""
+}
+
+// absentReplicas decides how long the journal keeps the stream for disconnected replicas. Guarded by Engine.mu.
+type absentReplicas struct {
+	listen Listener
+	list   []absentReplica
+}
+
+// add takes over a.hold, which may be nil.
+func (s *absentReplicas) add(a absentReplica) {
+	if a.hold == nil {
+		return
+	}
+	if len(s.list) == maxAbsent {
+		s.list[0].hold.Release()
+		s.list = slices.Delete(s.list, 0, 1)
+	}
+	s.list = append(s.list, a)
+}
+
+// review releases the holds of replicas that have returned or can no longer resume. shard lists the nodes of this node's shard.
+func (s *absentReplicas) review(connected []*Replica, shard []string, o *Options, now int64) {
+	s.list = slices.DeleteFunc(s.list, func(a absentReplica) bool {
+		why := ""
+		switch err := a.hold.Err(); {
+		case !o.Tail.Absent, slices.ContainsFunc(connected, a.is), a.node != "" && !slices.Contains(shard, a.node):
+		case a.node == "" && a.port == 0 && now-a.since > o.Timeout.Milliseconds(): // there may be no replica
+		case err != nil:
+			why = err.Error()
+		case o.BacklogTTL > 0 && now-a.since > o.BacklogTTL.Milliseconds():
+			why = "it has been away for longer than repl-backlog-ttl"
+		default:
+			return false
+		}
+		if why != "" {
+			s.listen(Event{Kind: EvBacklog, Warning: true, Text: fmt.Sprintf("No longer keeping the replication tail for replica %s: %s", a.name(), why)})
+		}
+		a.hold.Release()
+		return true
+	})
+}
+
+func (s *absentReplicas) clear() {
+	for _, a := range s.list {
+		a.hold.Release()
+	}
+	s.list = nil
+}
+
+// updateHoldLocked makes the journal keep what r has not acknowledged, if r could resume later. Tools that read the stream
+// announce no port. REQUIRES: e.mu.
+func (r *Replica) updateHoldLocked() {
+	wanted := r.e.opts.Load().Tail.Absent && r.state.fed() && r.port != 0 && !r.prePsync && !r.diverged && !r.noResume
+	if r.hold != nil && (!wanted || r.hold.Err() != nil) {
+		r.hold.Release()
+		r.hold = nil
+	}
+	if r.hold == nil && wanted && !r.gone {
+		r.hold = r.cursor.Hold()
+	}
+}
+
+// leaveLocked keeps the stream for r, which has disconnected. REQUIRES: e.mu.
+func (r *Replica) leaveLocked() {
+	if r.updateHoldLocked(); r.hold != nil {
+		r.hold.Detach()
+		r.e.absent.add(absentReplica{node: r.member.Node, hosts: []string{r.address()}, port: r.port, since: r.e.deps.Now(), hold: r.hold})
+		r.hold = nil
+	}
+}
+
+// expectReplicasLocked keeps the stream for the nodes that shared this node's history before it became a primary: the rest of its
+// shard, or outside a cluster the primary of former. former is nil after a restart. REQUIRES: e.mu.
+func (e *Engine) expectReplicasLocked(former *link) {
+	if h, _ := e.Stream.History(); h.ID2 == NoID || !e.opts.Load().Tail.Absent {
+		return
+	}
+	expect := func(a absentReplica) {
+		a.since, a.hold = e.deps.Now(), e.Stream.HoldBacklog()
+		e.absent.add(a)
+	}
+	switch {
+	case e.deps.ClusterMode:
+		for _, node := range e.deps.shardPeers() {
+			expect(absentReplica{node: node})
+		}
+	case former == nil:
+		expect(absentReplica{})
+	default:
+		expect(absentReplica{hosts: []string{former.host, *cmp.Or(former.remoteIP.Load(), &former.host)}, port: former.port})
+	}
+}
+
+// reviewHoldsLocked applies the options and the time to all holds. REQUIRES: e.mu.
+func (e *Engine) reviewHoldsLocked() {
+	for _, r := range e.replicas {
+		r.updateHoldLocked()
+	}
+	if len(e.absent.list) > 0 {
+		e.absent.review(e.replicas, e.deps.shardPeers(), e.opts.Load(), e.deps.Now())
+	}
+}
