@@ -248,6 +248,7 @@ func describeBackup(a *archive.Archive, c *archive.Contents) BackupInfo {
 		warn("the file appears to hold one shard of a cluster: it has no keys in slots " + unsaved.Brief())
 	}
 	info.Warnings = append(info.Warnings, describeSkipped(c.Modules)...)
+	info.Warnings = append(info.Warnings, c.Altered.Warnings()...)
 	if c.InTransit > 0 && a.Format == 0 {
 		warn("slots were moving during this backup, and its files are from different moments: keys may be missing")
 	}

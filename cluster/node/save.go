@@ -28,6 +28,7 @@ func (n *Node) buildPersistence() {
 
 		ValkeyDialect:  n.valkeyDialect,
 		SkipModuleKeys: func() bool { return n.cfg.Now().RDBSkipModuleKeys },
+		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
 	n.markers = &markers{repl: n.repl, files: n.persist, config: n.cfg.Now, log: n.log, spawn: n.goes, saveNow: n.saveNow}

@@ -20,6 +20,25 @@ func (e SkippedModuleData) String() string {
 	return fmt.Sprintf("Skipping the auxiliary RDB data of module type '%s': that module is not supported", e.Module)
 }
 
+// maxAlteredReports bounds the altered keys that one load names.
+const maxAlteredReports = 10_000
+
+// alteredKey reports a key whose value a load has changed.
+type alteredKey struct {
+	warning
+	db          int
+	key, change string
+	last        bool
+}
+
+func (e alteredKey) String() string {
+	text := fmt.Sprintf("Key %.200q in database %d is not loaded exactly: %s.", e.key, e.db, e.change)
+	if e.last {
+		text += " Further such keys are not logged: run sextant cluster verify-backup on the original file to list them."
+	}
+	return text
+}
+
 // ModuleOptions returns o with the handling of module data for one load.
 func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 	const maxReports = 100
@@ -29,6 +48,15 @@ func (l *Loader) ModuleOptions(o rdb.ReaderOptions) rdb.ReaderOptions {
 		if e := (SkippedModuleData{Module: m.Module, Keys: m.IsKey}); !reported[e] && len(reported) < maxReports {
 			reported[e] = true
 			l.o.Listener(e)
+		}
+	}
+	o.HideKeys = l.o.HideUserData != nil && l.o.HideUserData()
+	altered := 0
+	o.Altered = func(rec *rdb.Record) {
+		if altered++; o.HideKeys && altered == 1 {
+			l.o.Listener(alteredKey{db: rec.DB, key: "*redacted*", change: "its JSON text changes", last: true})
+		} else if !o.HideKeys && altered <= maxAlteredReports {
+			l.o.Listener(alteredKey{db: rec.DB, key: string(rec.Key), change: rec.Altered, last: altered == maxAlteredReports})
 		}
 	}
 	return o

@@ -33,6 +33,8 @@ type LoaderOptions struct {
 	Listener Listener // nil: nobody listens
 	// SkipModuleKeys, if set, reports whether to leave out the keys of module types instead of failing.
 	SkipModuleKeys func() bool
+	// HideUserData, if set, reports whether to keep altered and unreadable keys out of events and errors.
+	HideUserData func() bool
 }
 
 // LoadOptions are those of one load. The zero value loads what a primary may serve.

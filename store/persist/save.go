@@ -55,8 +55,9 @@ type Options struct {
 	UsedMemory func() int64
 	// ValkeyDialect reports whether the files must stay readable by Valkey instead of Redis. May be nil.
 	ValkeyDialect func() bool
-	// SkipModuleKeys is passed to the Manager's Loader. May be nil.
+	// SkipModuleKeys and HideUserData are passed to the Manager's Loader. May be nil.
 	SkipModuleKeys func() bool
+	HideUserData   func() bool
 	// Ended is called when a save or a Manager's AOF rewrite has ended and its result is visible. It must not block. May be nil.
 	Ended func()
 }

@@ -61,6 +61,9 @@ type Decoder struct {
 	valkey  bool // what came is of Valkey 9 or later
 	stage   pool.Stage
 	json    *value.JSONBuilder // nil until the first document
+	audit   *value.JSONAudit   // of the current value; nil if the caller cannot report changes
+
+	templates map[uint64]hashTemplate // by id; only a file defines them
 
 	canceled func() bool // see ReaderOptions.Canceled
 }

@@ -5,9 +5,23 @@ import "bytes"
 const (
 	magic = "REDIS"
 
-	// Version is what is written, MaxVersion the newest of Redis that is read (8.8's).
-	Version    = 10
+	// Version is what is written.
+	Version = 10
+	// MaxVersion is the version of Redis 8.8.
+	//
+	// Deprecated: Later versions are read too.
 	MaxVersion = 14
+
+	// The newest versions that are read: those of Redis 8.10 and Valkey 9.2.
+	newestRedis  = 15
+	newestValkey = 81
+
+	// optionalChecksumSince is the Redis version from which a payload may have 0 instead of a checksum. Redis replicates HIMPORT
+	// as RESTORE of such a payload.
+	optionalChecksumSince = 15
+
+	// compressedMagic begins a file that Valkey 9.2 has compressed as a whole.
+	compressedMagic = "VCS"
 
 	// Valkey has versions of its own since 9.0, from 80 on, and says so in the first bytes of a file. In a payload
 	// the number alone tells. Both heads are nine bytes long.
@@ -26,6 +40,7 @@ const (
 
 // Opcodes stand where a type byte could, and say something about the file or the next key.
 const (
+	opHashTemplate = 242 // of Redis 8.10
 	opKeyMeta      = 243 // of Redis 8.6: what modules keep about the next key. Of Valkey 9: slots that were being moved to this node
 	opSlotInfo     = 244 // of Redis 7.4 and Valkey 8: slot, keys in it, keys in it that expire
 	opFunction2    = 245
@@ -76,9 +91,16 @@ const (
 	TypeStreamListpacks5 = 27
 	TypeArray            = 28
 
+	// Hashes with a hashTemplate, which they contain or refer to by id. The values are a listpack or separate strings.
+	typeTemplatePack     = 29
+	typeTemplatePackRef  = 30
+	typeTemplateArray    = 31
+	typeTemplateArrayRef = 32
+
 	// What Valkey means by a number from 22 on, Redis does not: in here valkeyTypes is added.
 	valkeyTypes       = 128
 	TypeHashValkey    = valkeyTypes + 22
+	typePathHash      = valkeyTypes + 23
 	firstOwnOfDialect = 22
 	// Valkey has no form for the types from here on, so Sextant writes Redis's in either dialect.
 	firstInBothDialects = TypeStreamListpacks5
@@ -101,6 +123,7 @@ var typeNames = [...]string{
 	TypeHashTimedOld: "hash-hashtable-md-pre-release", TypeHashListpackOld: "hash-listpack-md-pre-release",
 	TypeHashTimed: "hash-hashtable-md", TypeHashListpackEx: "hash-listpack-md",
 	TypeStreamListpacks4: "stream-v4", TypeStreamListpacks5: "stream-v5", TypeArray: "array", TypeHashValkey: "hash-volatile-items",
+	typePathHash: "path-hash",
 }
 
 const unknownType = "unknown"

@@ -7,9 +7,12 @@ import (
 )
 
 var hashCodec = codec{
-	typ:   value.Hash,
-	reads: []byte{TypeHash, TypeHashZipmap, TypeHashZiplist, TypeHashListpack, TypeHashTimed, TypeHashListpackEx, TypeHashValkey},
-	read:  readHash,
+	typ: value.Hash,
+	reads: []byte{
+		TypeHash, TypeHashZipmap, TypeHashZiplist, TypeHashListpack, TypeHashTimed, TypeHashListpackEx, TypeHashValkey,
+		typeTemplatePack, typeTemplatePackRef, typeTemplateArray, typeTemplateArrayRef,
+	},
+	read: readHash,
 	// The forms of Redis 7.4 are only for hashes with fields that expire: what reads version 10
 	// can read all others.
 	write: func(v *Value) (byte, func(*Encoder, *Value)) {
@@ -85,6 +88,9 @@ func writeHash(e *Encoder, v *Value) {
 
 func readHash(d *Decoder, rdbType byte, v *Value) error {
 	v.Type = value.Hash
+	if rdbType >= typeTemplatePack && rdbType <= typeTemplateArrayRef {
+		return d.readTemplateHash(rdbType, v)
+	}
 	if rdbType == TypeHash || rdbType == TypeHashTimed || rdbType == TypeHashValkey {
 		return d.readFields(rdbType, v)
 	}

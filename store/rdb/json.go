@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"errors"
 	"io"
 
 	"github.com/sextantdb/sextant/store/internal/jsondoc"
@@ -9,6 +10,7 @@ import (
 
 // The versions of the JSON encoding. Redis and Valkey both read jsonText.
 const (
+	jsonTree          = 0
 	jsonTextWithIndex = 2
 	jsonText          = 3
 	jsonCBOR          = 4
@@ -17,11 +19,17 @@ const (
 var jsonCodec = codec{typ: value.JSON, module: &moduleCodec{name: "ReJSON-RL", version: jsonText, read: readJSON, write: writeJSON}}
 
 func readJSON(d *Decoder, version int, v *Value) error {
-	at := d.Offset()
+	at, r := d.Offset(), moduleReader{d: d}
+	if version == jsonTree {
+		text := appendTree(nil, &r, 0)
+		if r.err != nil {
+			return r.err
+		}
+		return parseDocument(d, at, text, false, v)
+	}
 	if version < jsonTextWithIndex || version > jsonCBOR {
 		return unsupportedModuleVersion(at, "ReJSON-RL", version)
 	}
-	r := moduleReader{d: d}
 	if r.expect(moduleString) {
 		r.err = readDocument(d, version == jsonCBOR, v)
 	}
@@ -49,8 +57,20 @@ func readDocument(d *Decoder, isCBOR bool, v *Value) error {
 	if err != nil {
 		return err
 	}
+	return parseDocument(d, at, data, isCBOR, v)
+}
+
+// documentError distinguishes a document that exceeds a limit of Sextant from a damaged one.
+func documentError(d *Decoder, at int64, err error) error {
+	if errors.Is(err, jsondoc.ErrTooDeep) {
+		return &UnsupportedError{Offset: at, Reason: "JSON document: " + err.Error()}
+	}
+	return d.Corrupt(at, "JSON document: %v", err)
+}
+
+func parseDocument(d *Decoder, at int64, data []byte, isCBOR bool, v *Value) (err error) {
 	if d.json == nil {
-		d.json = new(jsondoc.Builder)
+		d.json = &jsondoc.Builder{Audit: d.audit}
 	}
 	if d.json.Reset(); isCBOR {
 		err = d.json.ParseCBOR(data)
@@ -58,7 +78,7 @@ func readDocument(d *Decoder, isCBOR bool, v *Value) error {
 		_, err = d.json.Parse(data, jsondoc.Float64)
 	}
 	if err != nil {
-		return d.Corrupt(at, "JSON document: %v", err)
+		return documentError(d, at, err)
 	}
 	*v = Value(value.JSONValue(d.json.Document()))
 	return nil
@@ -66,11 +86,11 @@ func readDocument(d *Decoder, isCBOR bool, v *Value) error {
 
 func streamDocument(d *Decoder, n uint64, v *Value) error {
 	at, text, large := d.Offset(), stringReader{d: d, left: n}, new(value.LargeJSON)
-	switch err := jsondoc.ParseStream(&large.Doc, &text, func() { d.grown(large) }); {
+	switch err := jsondoc.ParseStream(&large.Doc, &text, d.audit, func() { d.grown(large) }); {
 	case text.err != nil:
 		return text.err
 	case err != nil:
-		return d.Corrupt(at, "JSON document: %v", err)
+		return documentError(d, at, err)
 	case large.Doc.Packed():
 		*v = Value(value.JSONValue(&large.Doc))
 	default: // a staged document must not move

@@ -75,6 +75,16 @@ func ParsePayload(payload []byte, o ReaderOptions) (v Value, err error) {
 	return *parsed, nil
 }
 
+// ParseRecord reads a DUMP payload as a Reader reads a key, and sets Value and Altered. Its errors are those of ParsePayload.
+func ParseRecord(payload []byte, o ReaderOptions) (*Record, error) {
+	p := PayloadParser{decoder: Decoder{audit: new(value.JSONAudit)}}
+	v, err := p.Parse(payload, o)
+	if err != nil {
+		return nil, err
+	}
+	return &Record{Value: *v, Altered: p.decoder.audit.Changes()}, nil
+}
+
 // PayloadParser reads one DUMP payload after another with the same buffers. The zero value is ready. One goroutine uses it
 // at a time.
 type PayloadParser struct {
@@ -140,11 +150,12 @@ func checkFooter(payload []byte, skipChecksum bool) (body []byte, version uint16
 		return nil, 0, ErrPayloadFooter
 	}
 	body = payload[:len(payload)-payloadFooter]
-	if version = binary.LittleEndian.Uint16(payload[len(body):]); version > MaxVersion && version != valkeyVersion {
+	if version = binary.LittleEndian.Uint16(payload[len(body):]); version > newestRedis && (version < valkeyVersion || version > newestValkey) {
 		return nil, 0, ErrPayloadFooter
 	}
-	sum := payload[len(body)+2:]
-	if !skipChecksum && binary.LittleEndian.Uint64(sum) != CRC64(0, payload[:len(body)+2]) {
+	sum := binary.LittleEndian.Uint64(payload[len(body)+2:])
+	omitted := sum == 0 && version >= optionalChecksumSince && version < valkeyVersion
+	if !skipChecksum && !omitted && sum != CRC64(0, payload[:len(body)+2]) {
 		return nil, 0, ErrPayloadFooter
 	}
 	return body, version, nil

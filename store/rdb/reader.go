@@ -34,6 +34,9 @@ type Record struct {
 	Value Value  // of KindKey
 	Text  []byte // the value of a field, the code of a function
 
+	// Altered says how Value differs from the input, which Sextant cannot represent exactly. It is "" for an exact copy.
+	Altered string
+
 	Keys, Expiring uint64
 	Slot           uint16
 }
@@ -53,6 +56,10 @@ type ReaderOptions struct {
 	SkipModuleKeys bool
 	// SkippedModule, when set, is called for each key and non-empty auxiliary record of a module that is left out.
 	SkippedModule func(ModuleData)
+	// Altered, when set, is called for each key with a Record.Altered.
+	Altered func(*Record)
+	// HideKeys keeps the names of keys out of errors.
+	HideKeys bool
 	// Pool, when set to a store's ObjectPool, makes a Reader decode large collections directly into that store's memory. The
 	// next call of Next, or Release, frees an Object that has not been stored there.
 	Pool *pool.Pool
@@ -103,6 +110,7 @@ func NewReader(src io.Reader, o ReaderOptions) *Reader {
 	r.d.noCRC = o.SkipChecksum
 	r.d.limits = o.limits()
 	r.d.stage.Pool = o.Pool
+	r.d.audit = new(value.JSONAudit)
 	return r
 }
 
@@ -136,7 +144,7 @@ func (r *Reader) Next(rec *Record) error {
 	d := r.d
 	rec.Offset = d.Offset()
 	rec.Attributes = Attributes{}
-	rec.Key, rec.Text, rec.Value = nil, nil, Value{}
+	rec.Key, rec.Text, rec.Value, rec.Altered = nil, nil, Value{}, ""
 	for {
 		d.stage.Clear()
 		at := d.Offset()
@@ -209,6 +217,14 @@ func (r *Reader) Next(rec *Record) error {
 				return err
 			}
 			rec.Offset = d.Offset()
+		case opHashTemplate:
+			if d.valkey {
+				return &UnsupportedError{Offset: at, Reason: "the inline commands of Valkey's forkless sync are not supported"}
+			}
+			if err := d.defineTemplate(at); err != nil {
+				return err
+			}
+			rec.Offset = d.Offset()
 		case opKeyMeta:
 			if d.valkey { // those slots have some of their keys, and the rest comes to nobody who reads this
 				return &UnsupportedError{Offset: at, Reason: "the file was saved during a Valkey slot migration: finish or cancel the migration, then save again"}
@@ -222,7 +238,7 @@ func (r *Reader) Next(rec *Record) error {
 			if err := r.readKey(rec); err != nil {
 				return err
 			}
-			err = d.read(op, at, &rec.Value)
+			err = r.readValue(op, at, rec)
 			if refused, ok := errors.AsType[*UnsupportedError](err); ok && refused.module != "" && r.o.SkipModuleKeys {
 				if err := r.skipModule(ModuleData{Module: refused.module, Key: rec.Key, IsKey: true}); err != nil {
 					return err
@@ -245,15 +261,35 @@ func (r *Reader) Next(rec *Record) error {
 	}
 }
 
+// readValue reads the value of rec.Key. An error names the key.
+func (r *Reader) readValue(rdbType byte, at int64, rec *Record) error {
+	if err := r.d.read(rdbType, at, &rec.Value); err != nil {
+		if r.o.HideKeys {
+			return err
+		}
+		return fmt.Errorf("%w, in key %.200q of database %d", err, rec.Key, rec.DB)
+	}
+	if rec.Value.Type == value.JSON {
+		rec.Altered = r.d.audit.Changes()
+		*r.d.audit = value.JSONAudit{}
+		if rec.Altered != "" && r.o.Altered != nil {
+			r.o.Altered(rec)
+		}
+	}
+	return nil
+}
+
 func (r *Reader) head() error {
 	p, err := r.d.take(headBytes)
 	if err != nil {
 		return err
 	}
-	name, oldest, newest := magic, 1, MaxVersion
+	name, oldest, newest := magic, 1, newestRedis
 	if bytes.HasPrefix(p, []byte(valkeyMagic)) {
-		name, oldest, newest = valkeyMagic, valkeyVersion, valkeyVersion
+		name, oldest, newest = valkeyMagic, valkeyVersion, newestValkey
 		r.d.valkey = true
+	} else if bytes.HasPrefix(p, []byte(compressedMagic)) {
+		return &UnsupportedError{Reason: "Valkey's LZ4 and Zstandard file compression is not supported: set rdbcompression no, then save again"}
 	} else if !bytes.HasPrefix(p, []byte(magic)) {
 		return r.d.Corrupt(0, "Wrong signature trying to load DB from file")
 	}

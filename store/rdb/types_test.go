@@ -57,6 +57,7 @@ func bodies() map[byte][]string {
 		TypeStreamListpacks4: {third + sent},
 		TypeStreamListpacks5: {givenBack},
 		TypeArray:            {redisArray},
+		typePathHash:         {"\x00"},
 		TypeHashValkey:       {"\x02\x01a\x01b" + never + "\x01c\xc0\x07\x00\xf0\xef\x4b\x8c\x01\x00\x00"},
 	}
 }
@@ -79,7 +80,7 @@ const (
 
 // refusedTypes are those whose values are not read, and what is said.
 var refusedTypes = map[byte]string{
-	TypeModulePreGA: "module", TypeModule2: "module", TypeHashTimedOld: "", TypeHashListpackOld: "",
+	TypeModulePreGA: "module", TypeModule2: "module", TypeHashTimedOld: "", TypeHashListpackOld: "", typePathHash: "path-hash",
 }
 
 // otherForms are the stream in the first and the third form, which we do not write.

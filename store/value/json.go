@@ -4,6 +4,7 @@ import "github.com/sextantdb/sextant/store/internal/jsondoc"
 
 // The types through which commands read and edit JSON documents.
 type (
+	JSONAudit     = jsondoc.Audit
 	JSONBuilder   = jsondoc.Builder
 	JSONDoc       = jsondoc.Doc
 	JSONEditor    = jsondoc.Editor

@@ -96,6 +96,9 @@ func (c *container) addedMember(d *Doc, buf []byte, entry int, seen *nameFilter)
 
 // Builder creates values, which remain valid until Reset. The zero value is ready for use. It must not be copied.
 type Builder struct {
+	// Audit, if set, receives the changes that parsing makes. Invalid Unicode is then converted instead of refused.
+	Audit *Audit
+
 	doc Doc
 	buf []byte
 
@@ -165,12 +168,22 @@ func (b *Builder) Document() *Doc {
 	return &b.doc
 }
 
-var allowDuplicates = []jsontext.Options{jsontext.AllowDuplicateNames(true)}
+var (
+	allowDuplicates = []jsontext.Options{jsontext.AllowDuplicateNames(true)}
+	allowAnyText    = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
+)
+
+func (b *Builder) options() []jsontext.Options {
+	if b.Audit != nil {
+		return allowAnyText
+	}
+	return allowDuplicates
+}
 
 // Parse reads JSON text. It rounds the floats that are array elements to precision.
 func (b *Builder) Parse(text []byte, precision Precision) (Parsed, error) {
 	b.input, b.target, b.precision, b.depth = *bytes.NewBuffer(text), &b.doc, precision, 0
-	b.decoder.Reset(&b.input, allowDuplicates...)
+	b.decoder.Reset(&b.input, b.options()...)
 	buf, err := b.parseValue(b.buf, 0, Float64)
 	if end := b.decoder.InputOffset(); err == nil && len(bytes.TrimLeft(text[end:], " \t\r\n")) > 0 {
 		err = fmt.Errorf("invalid JSON: trailing characters at offset %d", end)
@@ -184,10 +197,10 @@ func (b *Builder) Parse(text []byte, precision Precision) (Parsed, error) {
 }
 
 // ParseStream fills an empty document from JSON text, of which it buffers only the longest token. It calls grown before each
-// value, and grown may move the document's blocks.
-func ParseStream(d *Doc, text io.Reader, grown func()) (err error) {
-	b := Builder{target: d, grown: grown, precision: Float64}
-	b.decoder.Reset(text, allowDuplicates...)
+// value, and grown may move the document's blocks. audit may be nil; see Builder.Audit.
+func ParseStream(d *Doc, text io.Reader, audit *Audit, grown func()) (err error) {
+	b := Builder{Audit: audit, target: d, grown: grown, precision: Float64}
+	b.decoder.Reset(text, b.options()...)
 	if d.root, err = b.parseValue(nil, 0, Float64); err != nil {
 		return explainSyntax(err)
 	}
@@ -240,15 +253,25 @@ func (b *Builder) parseValue(buf []byte, depth int, precision Precision) ([]byte
 	case 't':
 		return append(buf, tagTrue), nil
 	}
-	return appendNumber(buf, raw, precision)
+	start := len(buf)
+	if buf, err = appendNumber(buf, raw, precision); err == nil && b.Audit != nil {
+		b.auditNumber(raw, Node{b.target, buf[start:]})
+	}
+	return buf, err
 }
 
 // unquote returns the text of a string that the decoder has validated.
 func (b *Builder) unquote(raw []byte) []byte {
+	if b.Audit != nil {
+		raw = b.auditString(raw)
+	}
 	if bytes.IndexByte(raw, '\\') < 0 {
 		return raw[1 : len(raw)-1]
 	}
-	b.unquoted, _ = jsontext.AppendUnquote(b.unquoted[:0], raw)
+	var err error
+	if b.unquoted, err = jsontext.AppendUnquote(b.unquoted[:0], raw); err != nil && b.Audit != nil {
+		b.changed("an unpaired surrogate becomes U+FFFD")
+	}
 	return b.unquoted
 }
 
@@ -266,7 +289,8 @@ func (b *Builder) parseArray(buf []byte, depth int) (_ []byte, err error) {
 func (b *Builder) parseObject(buf []byte, depth int) ([]byte, error) {
 	var c container
 	var seen nameFilter
-	for buf = c.open(buf, Object); b.decoder.PeekKind() != '}'; {
+	members := 0
+	for buf = c.open(buf, Object); b.decoder.PeekKind() != '}'; members++ {
 		name, err := b.decoder.ReadValue()
 		if err != nil {
 			return buf, err
@@ -278,5 +302,8 @@ func (b *Builder) parseObject(buf []byte, depth int) ([]byte, error) {
 		buf = c.addedMember(b.target, buf, entry, &seen)
 	}
 	_, err := b.decoder.ReadToken()
-	return c.close(b.target, buf), err
+	if buf = c.close(b.target, buf); b.Audit != nil && (Node{b.target, buf[c.start:]}).Len() < members {
+		b.changed("members with the same name are reduced to the last one")
+	}
+	return buf, err
 }

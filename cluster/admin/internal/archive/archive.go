@@ -43,6 +43,8 @@ type Contents struct {
 	Unchecked []string // files that have no checksum at all
 	// Modules has an entry for each module type whose data is skipped, with its number of keys.
 	Modules map[string]int64
+	// Altered describes the keys whose values a restore changes.
+	Altered AlteredKeys
 	// SlotBytes is the Footprint of the keys to restore that have not expired.
 	SlotBytes [slot.Count]float64
 
@@ -100,6 +102,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 					return nil
 				}
 				c.Databases[rec.DB] = true
+				c.Altered.add(rec)
 				if c.occupied.Add(at); rec.ExpireAt == 0 || rec.ExpireAt > now {
 					c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
 				}

@@ -1,0 +1,124 @@
+package rdb
+
+import (
+	"bytes"
+
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// hashTemplate is the field names that hashes of Redis 8.10 share. Such hashes are decoded into ordinary ones.
+type hashTemplate [][]byte
+
+// The forms of a template inside a DUMP payload.
+const (
+	templateAsPack = iota
+	templateAsStrings
+)
+
+// defineTemplate reads the record after opHashTemplate.
+func (d *Decoder) defineTemplate(at int64) error {
+	id, err := d.Len()
+	if err != nil {
+		return err
+	}
+	if _, defined := d.templates[id]; defined {
+		return d.Corrupt(at, "hash template %d is defined twice", id)
+	}
+	if d.templates == nil {
+		d.templates = map[uint64]hashTemplate{}
+	}
+	d.templates[id], err = d.readTemplate(templateAsStrings)
+	return err
+}
+
+func (d *Decoder) readTemplate(form uint64) (t hashTemplate, err error) {
+	add := func(name []byte) bool {
+		t = append(t, bytes.Clone(name))
+		return true
+	}
+	switch form {
+	case templateAsPack:
+		err = d.eachInPack(add)
+	case templateAsStrings:
+		var n uint64
+		if n, err = d.Len(); err == nil {
+			err = d.eachString(n, add)
+		}
+	default:
+		err = d.Corrupt(d.Offset(), "unknown form %d of a hash template", form)
+	}
+	return t, err
+}
+
+// eachInPack reads a listpack, and visits its elements until visit returns false.
+func (d *Decoder) eachInPack(visit func([]byte) bool) error {
+	at := d.Offset()
+	pack, err := d.String()
+	if err != nil {
+		return err
+	}
+	if _, ok := value.CheckPack(pack); !ok {
+		return d.Corrupt(at, "Hash listpack integrity check failed.")
+	}
+	value.EachInPack(pack, visit)
+	return nil
+}
+
+// eachString reads and visits n strings, until visit returns false.
+func (d *Decoder) eachString(n uint64, visit func([]byte) bool) error {
+	for range n {
+		if s, err := d.String(); err != nil || !visit(s) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Decoder) readTemplateHash(rdbType byte, v *Value) (err error) {
+	at := d.Offset()
+	var fields hashTemplate
+	if rdbType != typeTemplatePackRef {
+		var idOrForm uint64
+		if idOrForm, err = d.Len(); err != nil {
+			return err
+		}
+		if rdbType == typeTemplateArrayRef {
+			fields = d.templates[idOrForm]
+		} else if fields, err = d.readTemplate(idOrForm); err != nil {
+			return err
+		}
+	}
+	h, values, valid := value.NewHash(d.build, &d.limits), 0, true
+	add := func(val []byte) bool {
+		if valid = values < len(fields) && h.Set(fields[values], val); valid {
+			_, _, o := h.Result()
+			d.grown(o)
+			values++
+		}
+		return valid
+	}
+	if rdbType == typeTemplateArray || rdbType == typeTemplateArrayRef {
+		err = d.eachString(uint64(len(fields)), add)
+	} else {
+		afterID := false
+		err = d.eachInPack(func(element []byte) bool {
+			if afterID {
+				return add(element)
+			}
+			if id, ok := value.ParseInt(element); ok && rdbType == typeTemplatePackRef {
+				fields = d.templates[uint64(id)]
+			}
+			afterID = true
+			return true
+		})
+	}
+	switch {
+	case err != nil:
+		return err
+	case len(fields) == 0:
+		return d.Corrupt(at, "the template of a hash is undefined or empty")
+	case !valid || values < len(fields):
+		return d.Corrupt(at, "a hash does not have one value for each distinct field of its template")
+	}
+	return v.builtHash(d, &h)
+}
