@@ -152,6 +152,9 @@ func (e *Engine) linkRows(emit func(name, value string)) {
 		flag("slave_diverged", true)
 		emit("slave_diverged_command", diverged.command)
 	}
+	if types := l.inexact.String(); types != "" {
+		emit("slave_inexact_types", types)
+	}
 }
 
 func (e *Engine) replicaRows(emit func(name, value string)) {

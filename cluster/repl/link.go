@@ -82,6 +82,8 @@ type link struct {
 	failure  atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
 	said     atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
+	inexact inexactState // any goroutine
+
 	sess  *session.Session // stands for the link in CLIENT LIST; immutable
 	since atomic.Int64     // Unix ms of the last connection attempt
 
@@ -792,6 +794,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	case l.missingDB: // SELECT has failed, so the command would change another database
 		return false, false
 	}
+	l.noteCommand(args[0])
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
 		l.applyFailed(args, err)
 	}

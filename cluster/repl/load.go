@@ -336,6 +336,7 @@ func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rd
 				used = n
 			}
 		case rdb.KindKey, rdb.KindSize, rdb.KindFunction:
+			l.noteType(rec.Value.Type)
 			if err := put(&rec); err != nil {
 				return 0, 0, err
 			}

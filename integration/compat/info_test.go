@@ -37,7 +37,7 @@ var own = map[string]string{
 	"snapshot_retained_bytes": "of our snapshots", "snapshot_spilled_bytes": "of our snapshots", "snapshot_throttled_ms": "of our snapshots",
 	"accept_failures": "counter of a bound", "client_idle_disconnections": "counter of a bound", "client_protocol_errors": "counter of a bound",
 	"client_unauthenticated_disconnections": "counter of a bound", "dropped_pushes": "counter of a bound", "io_uring_requests": "of our network", "pubsub_subscription_bytes": "gauge of a bound",
-	"repl_sync_errors": "counter", "repl_last_sync_error": "for the backup tool",
+	"repl_sync_errors": "counter", "repl_last_sync_error": "for the backup tool", "slave_inexact_types": "for a move from Redis or Valkey",
 	"repl_apply_errors": "counter", "repl_buffer_bytes": "gauge of a bound", "repl_handshakes_evicted": "counter of a bound", "repl_link_attempts": "counter",
 	"long_command_clients":  "gauge of a bound",
 	"log_lines_dropped":     "counter of a bound",
