@@ -113,6 +113,7 @@ go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run TestCrossShardUnits -sim.seed="$seed" -sim.seeds=500 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
+go test ./integration/cluster -count=1 -timeout 0 -run TestImportOfRandomWrites -import.seed="$seed" -import.seeds=20 -import.rounds=20 || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1
 env -u SEXTANT_SOAK SEXTANT_EVENT_LOOPS=3 go test ./integration/... -count=1 -p 1 -timeout 0 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1

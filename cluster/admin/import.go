@@ -15,6 +15,9 @@ const (
 	// DefaultCutoverPause and DefaultHold are the defaults of ImportOptions.MaxPause and Hold.
 	DefaultCutoverPause = 900 * time.Millisecond
 	DefaultHold         = time.Hour
+	// DefaultMaxRecheck and DefaultMaxAltered are the defaults of ImportOptions.MaxRecheck and MaxAltered.
+	DefaultMaxRecheck = 5 * time.Minute
+	DefaultMaxAltered = 1_000_000
 
 	// importAttempts bounds the full copies after target failures, and those of one shard that never catches up.
 	importAttempts = 4
@@ -34,6 +37,9 @@ type ImportOptions struct {
 	MaxPause time.Duration // abandon a cutover that takes longer
 	Hold     time.Duration // how long the source stays paused after the cutover
 
+	MaxRecheck time.Duration // how long a cutover may wait for the verification of changed keys
+	MaxAltered int           // stop if a shard has more keys that cannot be copied exactly
+
 	AutoCutover     bool            // cut over as soon as all shards are ready
 	Cutover, Verify <-chan struct{} // requests; a cutover waits until all shards are ready
 	// Status, if set, is called on the caller's goroutine once a second and for each event.
@@ -45,6 +51,8 @@ type ImportStatus struct {
 	Event  string        `json:"event,omitempty"`
 	Ready  bool          `json:"ready,omitempty"`
 	Shards []ShardStatus `json:"shards,omitempty"`
+
+	CutoverRequested bool `json:"cutover_requested,omitempty"`
 }
 
 // ShardStatus is the progress of one source shard.
@@ -57,6 +65,10 @@ type ShardStatus struct {
 	Recopied int64  `json:"recopied"`  // keys read from the source after the snapshot
 	Verified int64  `json:"verified"`  // keys that the latest verification found equal
 	Repaired int64  `json:"repaired"`  // keys that any verification found different
+
+	Rechecked int64 `json:"rechecked"` // comparisons of changed keys, for a cutover, that found them equal
+	// Unverified counts the keys on which commands were replayed after their last verification. It is -1 if that is unknown.
+	Unverified int `json:"unverified"`
 }
 
 const (
@@ -105,6 +117,7 @@ func PlanImport(ctx context.Context, opts Options, addr, from string, o ImportOp
 	if o.MaxPause < time.Millisecond || o.Hold < o.MaxPause {
 		return nil, Errorf("", "--max-pause must be at least 1ms, and --hold at least as long")
 	}
+	o.MaxRecheck, o.MaxAltered = cmp.Or(o.MaxRecheck, DefaultMaxRecheck), cmp.Or(o.MaxAltered, DefaultMaxAltered)
 	o.Source.SkipModuleKeys = o.Source.SkipModuleKeys || opts.SkipModuleKeys
 	s := &session{Options: opts}
 	defer s.disconnect()
@@ -258,7 +271,7 @@ func (im *importer) attempt(ctx context.Context) (Imported, error) {
 	events := make(chan string, 64)
 	im.followers = nil
 	for _, source := range im.sources {
-		f := newFollower(source, newTargetWriter(im.target, &source.slots), !im.NoVerify, events)
+		f := newFollower(source, newTargetWriter(im.target, &source.slots), &im.ImportOptions, events)
 		im.followers = append(im.followers, f)
 		running.Go(func() { fail(f.run(ctx)) })
 	}
@@ -270,6 +283,7 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	requested, failures := im.AutoCutover, 0
+	rechecked := make(chan struct{}, 1)
 	for {
 		select {
 		case <-ctx.Done():
@@ -285,13 +299,23 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 		case <-im.Cutover:
 			requested, failures = true, 0
 			im.report(ImportStatus{Event: "cutover requested"})
+		case <-rechecked:
 		case <-tick.C:
 		}
 		status := im.status()
+		status.CutoverRequested = requested
 		if im.report(status); !status.Ready || !requested {
 			continue
 		}
-		result, err := im.cutover(ctx, status.Shards)
+		if im.startRechecks(rechecked) {
+			im.report(ImportStatus{Event: fmt.Sprintf("comparing the keys that changed since their verification, for at most %v", im.MaxRecheck)})
+			continue
+		}
+		recheckFor := im.MaxPause / recheckPauseShare
+		if failures == cutoverAttempts-1 { // the comparisons may be why the pause was too long
+			recheckFor = 0
+		}
+		result, err := im.cutover(ctx, status.Shards, recheckFor)
 		if err == nil {
 			return result, nil
 		}
@@ -299,7 +323,9 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 			continue
 		}
 		failures++
-		requested = failures < cutoverAttempts
+		if requested = failures < cutoverAttempts; !requested {
+			im.stopRechecks()
+		}
 		im.report(ImportStatus{Event: fmt.Sprintf("cutover attempt %d of %d failed, the source stays in use: %v", failures, cutoverAttempts, err)})
 		if !requested && im.AutoCutover {
 			return Imported{}, err
@@ -311,7 +337,8 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 func (im *importer) status() ImportStatus {
 	status := ImportStatus{Ready: true}
 	for _, f := range im.followers {
-		verifying := f.verifyRequested.Load()
+		r := f.recheck.Load()
+		verifying := f.verifyRequested.Load() || r != nil && !r.settled.Load()
 		shard := *f.published.Load()
 		if verifying && shard.Phase == phaseReady {
 			shard.Phase = phaseVerifying

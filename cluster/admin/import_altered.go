@@ -1,10 +1,7 @@
 package admin
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
@@ -12,16 +9,14 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
-// maxAlteredKeys bounds a follower's list of altered keys.
-const maxAlteredKeys = 100_000
-
 // alteredKeys are the keys whose values the target cannot represent exactly, each with its first difference.
 type alteredKeys map[replay.Key]string
 
-// track keeps the list exact across steps: it replaces each step that involves an altered key with copies.
-func (a alteredKeys) track(steps []replay.Step) []replay.Step {
+// withCopies replaces each step that involves an altered or copyOnly key with copies. That keeps the list of altered keys exact.
+func (f *follower) withCopies(steps []replay.Step) []replay.Step {
+	replayable := func(key replay.Key) bool { return f.altered[key] == "" && !f.copyOnly[key] }
 	for i, step := range steps {
-		if a[step.Key] == "" && (step.Move == nil || a[step.Move.To] == "") {
+		if replayable(step.Key) && (step.Move == nil || replayable(step.Move.To)) {
 			continue
 		}
 		if steps[i] = (replay.Step{Key: step.Key}); step.Move != nil {
@@ -36,9 +31,9 @@ func (a alteredKeys) forget(db int) {
 	maps.DeleteFunc(a, func(key replay.Key, _ string) bool { return db == replay.AllDatabases || key.DB == db })
 }
 
-func (a alteredKeys) checkLimit() error {
-	if len(a) > maxAlteredKeys {
-		return Errorf("Store long numbers as strings.", "more than %d JSON documents cannot be copied exactly", maxAlteredKeys)
+func (a alteredKeys) checkLimit(limit int) error {
+	if len(a) > limit {
+		return Errorf("Raise --max-altered to accept them.", "more than %d JSON documents cannot be copied exactly", limit)
 	}
 	return nil
 }
@@ -55,42 +50,14 @@ func (a alteredKeys) describeAll() (lines []string) {
 	return lines
 }
 
-// store queues a key's whole state for the target. raw is the source's serialization of rec; see replay.Alteration.
-func (f *follower) store(key replay.Key, rec *rdb.Record, raw []byte) {
+// store queues a key's whole state for the target. rec is nil for a missing key.
+func (f *follower) store(key replay.Key, rec *rdb.Record) {
 	f.target.store(key, rec)
 	f.vectors.copied(key, rec)
-	change, known := replay.Alteration(raw, rec), f.altered[key] != ""
-	if change == "" {
+	f.changes.Remove(key)
+	if known := f.altered[key] != ""; rec == nil || rec.Altered == "" {
 		delete(f.altered, key)
-	} else if f.altered[key] = change; !known && len(f.altered) <= namedRepairs {
+	} else if f.altered[key] = rec.Altered; !known && len(f.altered) <= namedRepairs {
 		f.eventf("warning: %s", f.altered.describe(key))
 	}
-}
-
-// recordTap keeps the bytes of the record that an rdb.Reader is reading through it.
-type recordTap struct {
-	src   io.Reader
-	rec   *rdb.Record // the argument of Reader.Next; nil to keep nothing
-	ended bool        // src has failed or run out, so a decoding error may be due to the connection
-	buf   bytes.Buffer
-	start int64 // the offset of buf in src
-}
-
-func (t *recordTap) Read(p []byte) (int, error) {
-	n, err := t.src.Read(p)
-	t.ended = t.ended || err != nil && (n == 0 || !errors.Is(err, io.EOF))
-	if t.rec != nil {
-		t.buf.Next(int(t.rec.Offset - t.start))
-		t.start = t.rec.Offset
-		t.buf.Write(p[:n])
-	}
-	return n, err
-}
-
-// record returns the bytes of the record that ends at offset end.
-func (t *recordTap) record(end int64) []byte {
-	if t.rec == nil {
-		return nil
-	}
-	return t.buf.Bytes()[t.rec.Offset-t.start : end-t.start]
 }

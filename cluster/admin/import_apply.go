@@ -29,15 +29,14 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if f.target.expiries != nil {
 			effect.Steps = replay.ForPlainClient(effect.Steps)
 		}
-		if !f.sameModules {
-			replay.ForOtherModules(effect.Steps)
-		}
-		for _, step := range f.altered.track(effect.Steps) {
+		f.modules.Adapt(effect.Steps)
+		for _, step := range f.withCopies(effect.Steps) {
 			if err := f.admit(ctx, &step); err != nil {
 				return err
 			}
 			if f.source.slots.Has(slot.OfString(step.Key.Name)) {
 				f.vectors.observe(step, f.exceptions.Skips(step.Key, c.End))
+				f.noteChange(step, c.End)
 				f.replayer.Add(step, c.End)
 			}
 		}
@@ -82,9 +81,16 @@ func (f *follower) send(key replay.Key, handle func([]resp.Value), commands ...[
 		return
 	}
 	f.target.queue(key, func(replies []resp.Value, _ int64) error {
+		f.checkReply(key, commands[0], replies[0])
 		handle(replies)
 		return nil
 	}, commands...)
+}
+
+func (f *follower) checkReply(key replay.Key, argv []string, reply resp.Value) {
+	if f.modules.Doubts(argv[0], reply) {
+		f.exceptions.MarkStale(key)
+	}
 }
 
 // sendProbed queues a command for a target that expires keys itself. The key becomes stale if it may have expired early.
@@ -101,6 +107,7 @@ func (f *follower) sendProbed(key replay.Key, handle func([]resp.Value), argv []
 		if slices.ContainsFunc(replies[:len(probes)], expired) || recheck && replies[0].Int != replies[len(replies)-1].Int {
 			f.exceptions.MarkStale(key)
 		}
+		f.checkReply(key, argv, replies[len(probes)])
 		handle(replies[len(probes):])
 		return nil
 	}, commands...)
@@ -141,8 +148,8 @@ func (f *follower) isModuleCommand(ctx context.Context, name string) bool {
 // recopy copies all stale keys from the source. REQUIRES: nothing is queued for the target.
 func (f *follower) recopy(ctx context.Context) error {
 	for keys := f.exceptions.Stale(); len(keys) > 0; {
-		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, dump []byte, offset int64) {
-			f.store(key, rec, replay.Body(dump))
+		n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
+			f.store(key, rec)
 			f.exceptions.Copied(key, offset)
 			f.status.Recopied++
 		})
@@ -157,7 +164,7 @@ func (f *follower) recopy(ctx context.Context) error {
 	if f.exceptions.Advance(f.offset) > maxAheadBytes {
 		return Errorf("Import when the source has fewer writes.", "the import is too far behind %s", f.status.Addr)
 	}
-	return f.altered.checkLimit()
+	return f.altered.checkLimit(f.maxAltered)
 }
 
 // wipe deletes the shard's keys in one database of the target, or in replay.AllDatabases.
@@ -179,7 +186,10 @@ func (f *follower) wipe(ctx context.Context, db int) error {
 func (f *follower) distrustReads() {
 	f.exceptions.Rewind(f.offset)
 	if f.verification != nil {
-		f.verification = nil
-		f.verifyRequested.Store(true)
+		f.abandonVerification()
+	}
+	if r := f.recheck.Load(); r != nil {
+		r.start, r.passes = -1, 0
+		r.settled.Store(false)
 	}
 }

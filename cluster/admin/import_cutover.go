@@ -10,8 +10,8 @@ import (
 )
 
 // cutover pauses writes on the source and completes the target. On success the source stays paused, so that a client that has not
-// switched yet cannot make a write that the target would miss.
-func (im *importer) cutover(ctx context.Context, shards []ShardStatus) (Imported, error) {
+// switched yet cannot make a write that the target would miss. Rechecks continue for the first recheckFor of the pause.
+func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFor time.Duration) (Imported, error) {
 	s := &session{Options: im.Source}
 	defer s.disconnect()
 	for _, shard := range shards {
@@ -26,6 +26,8 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus) (Imported
 		return Imported{}, err
 	}
 	began := time.Now()
+	im.setPauseDeadline(new(began.Add(recheckFor)))
+	defer im.setPauseDeadline(nil)
 	paused, cancel := context.WithTimeout(ctx, im.MaxPause)
 	defer cancel()
 	shards, err := im.fence(paused, s.remotes)

@@ -25,9 +25,11 @@ const (
 type follower struct {
 	// Safe for concurrent use.
 	verifyCopies    bool
+	maxAltered      int
 	events          chan<- string
 	barriers        chan *barrier
 	verifyRequested atomic.Bool
+	recheck         atomic.Pointer[recheck] // nil unless a cutover is pending
 	published       atomic.Pointer[ShardStatus]
 
 	// Owned by run.
@@ -42,7 +44,9 @@ type follower struct {
 	exceptions   replay.Exceptions
 	vectors      vectorSets
 	altered      alteredKeys
-	sameModules  bool // see replay.SameModules
+	copyOnly     map[replay.Key]bool // keys that differed twice, on which commands are no longer replayed
+	changes      replay.Changes
+	modules      *replay.Modules
 	replayer     *replay.Replayer
 	verification *verification // nil if none is running
 }
@@ -55,10 +59,10 @@ type barrier struct {
 	stamp  string           // the source's vectorStamp; owned by the follower
 }
 
-func newFollower(source *sourceShard, target *targetWriter, verify bool, events chan<- string) *follower {
-	f := &follower{source: source, target: target, verifyCopies: verify, events: events, barriers: make(chan *barrier)}
+func newFollower(source *sourceShard, target *targetWriter, o *ImportOptions, events chan<- string) *follower {
+	f := &follower{source: source, target: target, verifyCopies: !o.NoVerify, maxAltered: o.MaxAltered, events: events, barriers: make(chan *barrier)}
 	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
-	f.vectors.keys, f.altered = map[replay.Key]bool{}, alteredKeys{}
+	f.vectors.keys, f.copyOnly, f.altered = map[replay.Key]bool{}, map[replay.Key]bool{}, alteredKeys{}
 	f.status.Addr = source.primary.addr
 	f.publish(phaseConnecting)
 	return f
@@ -67,6 +71,9 @@ func newFollower(source *sourceShard, target *targetWriter, verify bool, events 
 func (f *follower) publish(phase string) {
 	if f.status.Phase = phase; phase == phaseConnecting || phase == phaseCopying {
 		f.status.LagBytes = -1
+	}
+	if f.status.Unverified = f.changes.Len(); f.changes.Incomplete || !f.verifyCopies {
+		f.status.Unverified = -1
 	}
 	f.published.Store(new(f.status))
 }
@@ -169,8 +176,11 @@ func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
 	if err := f.verify(ctx); err != nil {
 		return err
 	}
+	if err := f.scheduleRecheck(ctx); err != nil {
+		return err
+	}
 	switch {
-	case f.verification != nil:
+	case f.verification != nil && f.verification.recheck == nil:
 		f.publish(phaseVerifying)
 	case p.caughtUp:
 		f.publish(phaseReady)
@@ -184,6 +194,9 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 	if b := p.barrier; b == nil || b.ctx.Err() != nil || f.offset < b.offset {
 		return nil
 	}
+	if v := f.verification; v != nil && v.recheck != nil && v.recheck.pauseDeadline.Load() != nil {
+		return nil
+	}
 	f.vectors.refresh(p.barrier.stamp, &f.exceptions)
 	if err := f.recopy(ctx); err != nil {
 		return err
@@ -195,6 +208,7 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 		return err
 	}
 	f.status.LagBytes = 0
+	f.publish(f.status.Phase)
 	p.barrier.done <- f.status
 	p.barrier = nil
 	return nil

@@ -74,7 +74,7 @@ func (f *follower) link(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.table, f.sameModules = replay.NewTable(commands), replay.SameModules(server)
+	f.table, f.modules = replay.NewTable(commands), replay.NewModules(server)
 	stream := f.source.primary.clone()
 	defer stream.disconnect()
 	if err := stream.do(ctx, "REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
@@ -182,19 +182,16 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 		return err
 	}
 	modules := map[string]int64{}
-	rec, tap := new(rdb.Record), &recordTap{src: body}
-	if f.table["JSON.SET"] > 0 {
-		tap.rec = rec
-	}
-	file := rdb.NewReader(tap, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules)})
+	rec := new(rdb.Record)
+	file := rdb.NewReader(body, rdb.ReaderOptions{Databases: math.MaxInt32, SkipModuleKeys: f.source.opts.SkipModuleKeys, SkippedModule: archive.CountModules(modules)})
 	for rec.Kind != rdb.KindEnd {
 		err := file.Next(rec)
 		if _, ok := errors.AsType[*rdb.UnsupportedError](err); ok {
 			return Errorf(strings.TrimSpace(moduleAdvice(err)), "%s holds unsupported data: %v", f.status.Addr, err)
 		}
-		switch {
-		case err != nil && rec.Kind == rdb.KindKey && rec.Key != nil && !tap.ended:
-			return Errorf("Change or delete it on the source.", "key %q in database %d of %s cannot be copied: %v", rec.Key, rec.DB, f.status.Addr, err)
+		switch corrupt, _ := errors.AsType[*rdb.CorruptError](err); {
+		case corrupt != nil && !errors.Is(err, io.ErrUnexpectedEOF) && rec.Kind == rdb.KindKey && rec.Key != nil:
+			return Errorf("Change or delete it on the source.", "key %q in database %d of %s cannot be copied: %v", rec.Key, rec.DB, f.status.Addr, corrupt)
 		case err != nil:
 			return fmt.Errorf("reading the snapshot: %w", err)
 		case rec.Kind != rdb.KindKey:
@@ -202,11 +199,11 @@ func (f *follower) loadSnapshot(ctx context.Context, conn *client.Client) error 
 			if err := f.target.checkDatabase(ctx, rec.DB); err != nil {
 				return err
 			}
-			f.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec, tap.record(file.Offset()))
+			f.store(replay.Key{DB: rec.DB, Name: string(rec.Key)}, rec)
 			f.status.Copied++
 		}
 		if f.target.full() || rec.Kind == rdb.KindEnd {
-			if err := cmp.Or(f.target.flush(ctx), f.altered.checkLimit()); err != nil {
+			if err := cmp.Or(f.target.flush(ctx), f.altered.checkLimit(f.maxAltered)); err != nil {
 				return err
 			}
 			f.publish(phaseCopying)

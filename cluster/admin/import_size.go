@@ -108,7 +108,7 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 func (m *measurement) ratio(ctx context.Context, s *sourceShard) (float64, error) {
 	var ours, theirs int64
 	for keys := slices.SortedFunc(maps.Keys(m.sample), func(a, b replay.Key) int { return a.DB - b.DB }); len(keys) > 0; {
-		n, err := s.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ []byte, _ int64) {
+		n, err := s.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ int64) {
 			if rec != nil {
 				ours, theirs = ours+archive.Footprint(rec), theirs+m.sample[key]
 			}

@@ -204,13 +204,19 @@ func (s *sourceShard) locate(ctx context.Context) error {
 // clone returns another client of the same node.
 func (r *remote) clone() *remote { return &remote{addr: r.addr, ip: r.ip, port: r.port, opts: r.opts} }
 
-// fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing), its
-// DUMP payload and the replication offset at which it had that state. The offsets ascend.
-func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, dump []byte, offset int64)) (n int, err error) {
+// firstBatch returns a prefix of keys that is in one database.
+func firstBatch(keys []replay.Key) []replay.Key {
 	keys = keys[:min(len(keys), fetchKeys)]
 	if other := slices.IndexFunc(keys, func(key replay.Key) bool { return key.DB != keys[0].DB }); other >= 0 {
 		keys = keys[:other]
 	}
+	return keys
+}
+
+// fetch reads the first few of keys, and returns how many. It calls visit with each key's state (nil if it is missing)
+// and the replication offset at which it had that state. The offsets ascend.
+func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, offset int64)) (n int, err error) {
+	keys = firstBatch(keys)
 	sizes, err := s.sizes(ctx, keys)
 	if err != nil {
 		return 0, err
@@ -242,7 +248,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if err != nil && (!s.opts.SkipModuleKeys || !errors.Is(err, rdb.ErrModuleValue)) {
 			return 0, Errorf(strings.TrimSpace(moduleAdvice(err)), "%v", err)
 		}
-		visit(key, rec, exec[0].Str, exec[2].Elems[1].Int)
+		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
 }
@@ -305,11 +311,12 @@ func decodeKey(key string, dump, expiry resp.Value) (*rdb.Record, error) {
 	if dump.IsNull() || expiry.Int == -2 {
 		return nil, nil
 	}
-	v, err := rdb.ParsePayload(dump.Str, rdb.ReaderOptions{})
+	rec, err := rdb.ParseRecord(dump.Str, rdb.ReaderOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("key %.100q holds unsupported data: %w", key, err)
 	}
-	return &rdb.Record{Key: []byte(key), Value: v, Attributes: rdb.Attributes{ExpireAt: max(expiry.Int, 0)}}, nil
+	rec.Key, rec.ExpireAt = []byte(key), max(expiry.Int, 0)
+	return rec, nil
 }
 
 // scan runs one step of SCAN and returns the keys in slots. The last step returns the cursor "0".

@@ -14,6 +14,8 @@ const (
 	clockSkewMillis = 1000
 	// namedRepairs is how many repaired keys of a shard are reported by name.
 	namedRepairs = 10
+	// maxCopyOnlyKeys bounds follower.copyOnly.
+	maxCopyOnlyKeys = 100_000
 )
 
 // verification is one pass over the source's keys, and then over the target's to find extra ones. It needs no pause: it reads a key
@@ -24,6 +26,10 @@ type verification struct {
 	keys     []replay.Key // scanned, and still to read from the source
 	repaired []replay.Key // found different, and to be compared once more
 	expected []expectation
+
+	recheck   *recheck // set if this is one of its passes, which may have a list of keys instead of a scan
+	scans     bool
+	smallOnly bool
 }
 
 type expectation struct {
@@ -33,18 +39,36 @@ type expectation struct {
 	repaired bool
 }
 
+// startScan starts a verification of all keys. r may be nil.
+func (f *follower) startScan(ctx context.Context, r *recheck) error {
+	source, err := keyTables(ctx, f.source.primary)
+	if err != nil {
+		return err
+	}
+	target, err := keyTables(ctx, f.target.remotes...)
+	if err != nil {
+		return targetError(err)
+	}
+	f.verification, f.changes = &verification{tables: append(source, target...), cursor: "0", recheck: r, scans: true}, replay.Changes{}
+	return nil
+}
+
+// abandonVerification ends the running verification. Its keys remain due.
+func (f *follower) abandonVerification() {
+	if v := f.verification; v.recheck == nil {
+		f.verifyRequested.Store(true)
+	} else if v.scans {
+		f.changes.Incomplete = true
+	}
+	f.verification = nil
+}
+
 // verify advances the verification by one batch of keys. REQUIRES: nothing is queued for the target.
 func (f *follower) verify(ctx context.Context) (err error) {
 	if f.verifyRequested.Load() {
-		source, err := keyTables(ctx, f.source.primary)
-		if err != nil {
+		if err := f.startScan(ctx, nil); err != nil {
 			return err
 		}
-		target, err := keyTables(ctx, f.target.remotes...)
-		if err != nil {
-			return targetError(err)
-		}
-		f.verification = &verification{tables: append(source, target...), cursor: "0"}
 		f.status.Verified = 0
 		f.publish(phaseVerifying) // first, so that the shard never looks ready in between
 		f.verifyRequested.Store(false)
@@ -55,6 +79,8 @@ func (f *follower) verify(ctx context.Context) (err error) {
 		if err = f.recopy(ctx); err == nil {
 			v.repaired, err = f.expect(ctx, v.repaired, true)
 		}
+	case len(v.keys) > 0 && v.smallOnly:
+		v.keys, err = f.expectSmall(ctx, v.keys)
 	case len(v.keys) > 0:
 		v.keys, err = f.expect(ctx, v.keys, false)
 	case len(v.tables) > 0:
@@ -98,7 +124,10 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 // expect reads some of keys from the source and returns the rest.
 func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool) ([]replay.Key, error) {
 	v := f.verification
-	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, _ []byte, offset int64) {
+	n, err := f.source.fetch(ctx, keys, func(key replay.Key, rec *rdb.Record, offset int64) {
+		if rec != nil && rec.Altered != f.altered[key] { // the digest cannot show this, and a copy records it
+			f.exceptions.MarkStale(key)
+		}
 		v.expected = append(v.expected, expectation{key, replay.DigestOf(rec), offset, repaired})
 	})
 	return keys[n:], err
@@ -108,6 +137,7 @@ func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool)
 func (f *follower) queueComparisons() {
 	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.offset; v.expected = v.expected[1:] {
 		want := v.expected[0]
+		f.changes.Remove(want.key)
 		f.replayer.After(want.key, func() {
 			f.target.queue(want.key, func(replies []resp.Value, now int64) error { return f.compare(want, replies, now) },
 				[]string{"DUMP", want.key.Name}, []string{"PEXPIRETIME", want.key.Name})
@@ -124,16 +154,24 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 	case err != nil:
 		return err
 	case got == want.digest:
-		if rec != nil && f.altered[want.key] == "" {
+		switch {
+		case rec == nil || f.altered[want.key] != "":
+		case f.verification.recheck != nil:
+			f.status.Rechecked++
+		default:
 			f.status.Verified++
 		}
 	case f.exceptions.Skips(want.key, want.offset+1): // a newer copy replaces it
 	case want.digest.ExpiresBy(now) || got.ExpiresBy(now+clockSkewMillis):
 		f.exceptions.MarkStale(want.key)
-	case want.repaired && f.vectors.keys[want.key]: // the source may have replaced an element again
+	case f.vectors.keys[want.key]: // the source may have replaced an element
 		f.exceptions.MarkStale(want.key)
+	case want.repaired && !f.copyOnly[want.key] && len(f.copyOnly) < maxCopyOnlyKeys: // its commands may have another effect here
+		f.copyOnly[want.key] = true
+		f.exceptions.MarkStale(want.key)
+		f.verification.repaired = append(f.verification.repaired, want.key)
 	case want.repaired:
-		return Errorf("Check that no other client writes to the target.", "it still differs from the source after a second copy")
+		return Errorf("Check that no other client writes to the target.", "it still differs from the source after it was copied again")
 	default:
 		f.exceptions.MarkStale(want.key)
 		f.verification.repaired = append(f.verification.repaired, want.key)

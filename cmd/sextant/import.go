@@ -29,6 +29,9 @@ func importCommand(t *terminal) *cobra.Command {
 			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if o.MaxRecheck <= 0 || o.MaxAltered <= 0 {
+				return admin.Errorf("", "--max-recheck and --max-altered must be positive")
+			}
 			if err := checkLocalPath(o.UndoDir); err != nil {
 				return err
 			}
@@ -46,7 +49,7 @@ func importCommand(t *terminal) *cobra.Command {
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
-			o.Status = importReporter(t, v.json, o.AutoCutover)
+			o.Status = importReporter(t, v.json)
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Imported], error) {
 				return admin.PlanImport(ctx, opts, args[0], from, o)
 			})
@@ -74,6 +77,8 @@ func importCommand(t *terminal) *cobra.Command {
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as all shards are ready")
 	f.DurationVar(&o.MaxPause, "max-pause", admin.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
 	f.DurationVar(&o.Hold, "hold", admin.DefaultHold, "how long writes on the source stay paused after the cutover")
+	f.DurationVar(&o.MaxRecheck, "max-recheck", admin.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
+	f.IntVar(&o.MaxAltered, "max-altered", admin.DefaultMaxAltered, "stop if a shard has more JSON documents that cannot be copied exactly")
 	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
 	return c
 }
@@ -99,7 +104,7 @@ func requestsBy(ctx context.Context, sig os.Signal) <-chan struct{} {
 }
 
 // importReporter prints events, and the shards whose status has changed, on standard error.
-func importReporter(t *terminal, asJSON, autoCutover bool) func(admin.ImportStatus) {
+func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
 	var last admin.ImportStatus
 	return func(status admin.ImportStatus) {
 		switch {
@@ -114,11 +119,11 @@ func importReporter(t *terminal, asJSON, autoCutover bool) func(admin.ImportStat
 					lag = fmt.Sprintf("%d bytes", s.LagBytes)
 				}
 				if !slices.Contains(last.Shards, s) {
-					fmt.Fprintf(t.err, "  %-21s %-11s lag %s, %d copied, %d commands, %d recopied, %d verified, %d repaired\n",
-						s.Addr, s.Phase, lag, s.Copied, s.Commands, s.Recopied, s.Verified, s.Repaired)
+					fmt.Fprintf(t.err, "  %-21s %-11s lag %s, %d copied, %d commands, %d recopied, %d verified, %d repaired, %d rechecked\n",
+						s.Addr, s.Phase, lag, s.Copied, s.Commands, s.Recopied, s.Verified, s.Repaired, s.Rechecked)
 				}
 			}
-			if status.Ready && !last.Ready && !autoCutover {
+			if status.Ready && !last.Ready && !status.CutoverRequested {
 				fmt.Fprintf(t.err, ">>> Ready. To cut over: kill -USR1 %d\n", os.Getpid())
 			}
 			last = status
@@ -134,6 +139,13 @@ func printImported(t *terminal, done admin.Imported, asJSON bool) {
 			admin.Imported
 		}{true, done})
 		return
+	}
+	for _, s := range done.Shards {
+		if s.Unverified > 0 {
+			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
+		} else if s.Unverified < 0 {
+			fmt.Fprintf(t.err, ">>> %s: all writes were applied, but not all were verified\n", s.Addr)
+		}
 	}
 	fmt.Fprintf(t.out, "[OK] The target is complete; the cutover took %.1f ms. Switch the applications now.\n", done.PauseMs)
 	fmt.Fprintf(t.out, "Writes on the source stay paused until %s, or until CLIENT UNPAUSE on:\n", done.PausedUntil.Format(time.RFC3339))

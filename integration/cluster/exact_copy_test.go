@@ -109,14 +109,13 @@ func TestImportFromAnotherJSONModule(t *testing.T) {
 	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
 	to.formOurs(0)
 	mustLines(from, `JSON.SET cart $ {"pen":1}`, "JSON.SET early $ [25000000000000000001]", "JSON.SET latin $ \"Ren\xe9\"")
-	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes"), `key "latin"`)
+	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes", "--max-altered", "1"), "Raise --max-altered")
 
-	mustLines(from, "DEL latin")
 	im := startImport(to, from.Addr())
 	im.await(`key "early"`, "1 verified", "Ready")
 	mustLines(from, "JSON.DEL cart $.pen", "JSON.SET late $ [1234567890123456.78]", "RENAME early renamed")
 	im.Signal(syscall.SIGUSR1)
-	im.await(`[WARNING] key "late"`, `[WARNING] key "renamed"`, "[OK]")
-	require.Equal(t, 2, strings.Count(im.Out.String(), "[WARNING] key"))
+	im.await(`[WARNING] key "late"`, `[WARNING] key "latin"`, `[WARNING] key "renamed"`, "[OK]")
+	require.Equal(t, 3, strings.Count(im.Out.String(), "[WARNING] key"))
 	require.Contains(t, to.redisCLI(0, "JSON.GET cart\n"), "{}")
 }

@@ -87,12 +87,16 @@ var importWrites = []string{
 
 // writeRandomly writes until the test ends. The returned function waits for some more writes.
 func writeRandomly(t *testing.T, c redis.UniversalClient, prefix string) (more func()) {
+	return writeSeeded(t, c, prefix, 1, importWrites)
+}
+
+func writeSeeded(t *testing.T, c redis.UniversalClient, prefix string, seed uint64, writes []string) (more func()) {
 	var writer sync.WaitGroup
 	var written atomic.Int64
 	writer.Go(func() {
-		for rng, ctx := rand.New(rand.NewPCG(1, 2)), t.Context(); ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
-			fill := strings.NewReplacer("@", fmt.Sprintf(prefix, rng.IntN(8)), "#", strconv.Itoa(rng.IntN(20)))
-			lines := strings.Split(fill.Replace(importWrites[rng.IntN(len(importWrites))]), ";")
+		for rng, ctx := rand.New(rand.NewPCG(seed, 2)), t.Context(); ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
+			fill := strings.NewReplacer("(@", "(@", "@", fmt.Sprintf(prefix, rng.IntN(8)), "#", strconv.Itoa(rng.IntN(20)))
+			lines := strings.Split(fill.Replace(writes[rng.IntN(len(writes))]), ";")
 			pipe := c.Pipeline()
 			if len(lines) > 1 {
 				pipe = c.TxPipeline()
@@ -118,22 +122,40 @@ func writeRandomly(t *testing.T, c redis.UniversalClient, prefix string) (more f
 // contentsOf reads all keys of the running primaries with ordinary commands.
 func contentsOf(t *testing.T, nodes ...*proc.Node) map[string]string {
 	all, ctx := map[string]string{}, context.Background()
-	reads := map[string]string{"string": "GET @", "list": "LRANGE @ 0 -1", "zset": "ZRANGE @ 0 -1 WITHSCORES", "stream": "XRANGE @ - +"}
 	for _, p := range nodes {
 		if p.HasEnded() || p.Info("role") != "master" {
 			continue
 		}
 		c := dial(p)
 		for _, key := range c.Keys(ctx, "*").Val() {
-			switch kind := c.Type(ctx, key).Val(); kind {
+			kind := c.Type(ctx, key).Val()
+			switch kind {
 			case "set":
 				all[key] = fmt.Sprint(slices.Sorted(slices.Values(c.SMembers(ctx, key).Val())))
 			case "hash":
 				all[key] = fmt.Sprint(c.HGetAll(ctx, key).Val())
+				for _, field := range slices.Sorted(slices.Values(c.HKeys(ctx, key).Val())) {
+					if at := c.HPExpireTime(ctx, key, field).Val(); len(at) > 0 && at[0] > 0 {
+						all[key] += fmt.Sprint(" ", field, at)
+					}
+				}
+			case "zset":
+				all[key] = fmt.Sprint(c.ZRangeWithScores(ctx, key, 0, -1).Val())
+			case "vectorset":
+				elements, err := c.Do(ctx, "VRANGE", key, "-", "+").StringSlice()
+				require.NoError(t, err)
+				for _, e := range elements {
+					vector, err := c.Do(ctx, "VEMB", key, e).Float64Slice()
+					require.NoError(t, err)
+					all[key] += fmt.Sprintf("%s %.4f %v ", e, vector, c.Do(ctx, "VGETATTR", key, e).Val())
+				}
 			default:
-				argv := words(reads[kind])
-				argv[1] = key
-				all[key] = fmt.Sprint(c.Do(ctx, argv...).Val())
+				require.Contains(t, typeReads, kind)
+				for _, line := range typeReads[kind] {
+					argv := words(line)
+					argv[1] = key
+					all[key] += fmt.Sprint(c.Do(ctx, argv...).Val())
+				}
 			}
 			all[key] += fmt.Sprint(" expires ", c.Do(ctx, "PEXPIRETIME", key).Val())
 		}

@@ -1,96 +1,125 @@
 package replay
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"math/big"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// SameModules reports whether the module commands of the server with this INFO are known to have the same effect as Sextant's.
-func SameModules(info map[string]string) bool {
-	return strings.HasPrefix(info["redis_version"], "8.8.") // Valkey reports 7.2.4
+// Modules decides which module commands of one source are known to have the same effect on Sextant. One goroutine owns it.
+type Modules struct {
+	valkey  bool
+	redis88 bool // the version that Sextant follows
+	parser  value.JSONBuilder
 }
 
-// ForOtherModules replaces each module command, such as JSON.DEL, with a copy of its key.
-func ForOtherModules(steps []Step) {
+// NewModules returns the Modules of the server with this INFO.
+func NewModules(info map[string]string) *Modules {
+	return &Modules{valkey: info["valkey_version"] != "", redis88: strings.HasPrefix(info["redis_version"], "8.8.")}
+}
+
+// Adapt replaces each module command, such as JSON.DEL, with one that has the same effect, or else with a copy of its key.
+func (m *Modules) Adapt(steps []Step) {
 	for i, step := range steps {
 		if step.Argv != nil && strings.Contains(step.Argv[0], ".") {
-			steps[i].Argv = nil
+			steps[i].Argv = m.equivalent(step.Argv)
 		}
 	}
 }
 
-// jsonTextHeader precedes the text of a document: the id of module type ReJSON-RL in version 3, and the tag of a string.
-const jsonTextHeader = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05"
-
-// Body returns a DUMP payload without its version and checksum.
-func Body(payload []byte) []byte { return payload[:max(len(payload)-footerBytes, 0)] }
-
-const footerBytes = 10
-
-// jsonText returns the text of the document that raw ends with, or nil if the document is not stored as text.
-func jsonText(raw []byte) []byte {
-	for {
-		if _, raw, _ = bytes.Cut(raw, []byte(jsonTextHeader)); len(raw) == 0 {
-			return nil
-		}
-		asString := slices.Concat([]byte{rdb.TypeString}, raw[:len(raw)-1], make([]byte, footerBytes)) // without the module's end marker
-		if v, err := rdb.ParsePayload(asString, rdb.ReaderOptions{SkipChecksum: true}); err == nil {   // else the header was in the key
-			return v.Payload
-		}
+func (m *Modules) equivalent(argv []string) []string {
+	name, key, args := argv[0], argv[1], argv[2:]
+	// The shape of a new filter depends on the source's configuration. The target rejects NOCREATE, and the filter is then copied.
+	insert := func(command string, items []string) []string {
+		return append([]string{command, key, "NOCREATE", "ITEMS"}, items...)
 	}
+	switch name {
+	case "BF.RESERVE", "CF.RESERVE":
+		return nil
+	case "BF.ADD", "BF.MADD":
+		return insert("BF.INSERT", args)
+	case "CF.ADD":
+		return insert("CF.INSERT", args)
+	case "CF.ADDNX":
+		return insert("CF.INSERTNX", args)
+	case "BF.INSERT", "CF.INSERT", "CF.INSERTNX":
+		if at := slices.IndexFunc(args, func(word string) bool { return strings.EqualFold(word, "ITEMS") }); at >= 0 {
+			return insert(name, args[at+1:])
+		}
+		return nil
+	case "CF.DEL", "CMS.INCRBY":
+		return argv
+	}
+	if (m.redis88 || m.commonJSON(name, args)) && !slices.ContainsFunc(jsonValues(name, args), m.parsesDifferently) {
+		return argv
+	}
+	return nil
 }
 
-// Alteration describes the first difference between a JSON document as the source serialized it and as it was decoded into rec.
-// It returns "" if there is none, and for other types. raw is the RDB record, or the Body of the DUMP payload.
-func Alteration(raw []byte, rec *rdb.Record) string {
-	if rec == nil || rec.Value.Type != value.JSON {
-		return ""
+// plainPath matches the paths that consist of simple names and of indexes from the start. Other syntax varies between modules.
+var plainPath = regexp.MustCompile(`^(\.|(\$|\.?[A-Za-z_]\w*)(\.[A-Za-z_]\w*|\[(0|[1-9]\d{0,8}|"[\w:@-]+"|'[\w:@-]+')\])*)$`)
+
+// commonJSON reports whether a command is a JSON write that means the same in the source's module as in Redis 8.8.
+func (m *Modules) commonJSON(name string, args []string) bool {
+	path := "$"
+	if len(args) > 0 {
+		path, args = args[0], args[1:]
 	}
-	text := jsonText(raw)
-	if text == nil {
-		return ""
+	if !plainPath.MatchString(path) {
+		return false
 	}
-	return jsonDifference(text, jsonText(Body(rdb.AppendPayload(nil, &rec.Value, rdb.WriterOptions{}))))
+	switch name {
+	case "JSON.SET", "JSON.ARRAPPEND", "JSON.ARRINSERT", "JSON.ARRPOP", "JSON.TOGGLE", "JSON.NUMINCRBY":
+		return true
+	case "JSON.STRAPPEND": // Valkey ends the string at a NUL
+		return len(args) == 1 && !strings.Contains(args[0], `\u0000`)
+	case "JSON.ARRTRIM": // Valkey does not count from the end
+		return !strings.Contains(strings.Join(args, ""), "-")
+	case "JSON.MERGE":
+		return !m.valkey && len(args) == 1 && !strings.Contains(args[0], "null")
+	case "JSON.DEL", "JSON.FORGET":
+		// Sextant deletes the key with its last top-level entry. It also reorders the members of an object, which Valkey does not.
+		nested := strings.ContainsAny(strings.TrimLeft(path, "$.["), ".[")
+		element := strings.HasSuffix(strings.TrimRight(path, "0123456789]"), "[")
+		return path == "$" || path == "." || nested && (element || !m.valkey)
+	}
+	return false
 }
 
-// jsonDifference ignores white space and the notation of strings and numbers.
-func jsonDifference(source, target []byte) string {
-	if bytes.Equal(source, target) {
-		return ""
-	}
-	from, to := json.NewDecoder(bytes.NewReader(source)), json.NewDecoder(bytes.NewReader(target))
-	from.UseNumber()
-	to.UseNumber()
-	for {
-		a, errA := from.Token()
-		b, errB := to.Token()
-		switch {
-		case errors.Is(errA, io.EOF) && errors.Is(errB, io.EOF):
-			return ""
-		case errA != nil || errB != nil:
-			return "its text changes"
-		case a != b && !sameNumber(a, b):
-			return fmt.Sprintf("%.50q becomes %.50q", fmt.Sprint(a), fmt.Sprint(b))
+// jsonValues returns the arguments that are JSON text.
+func jsonValues(name string, args []string) []string {
+	if len(args) > 1 {
+		switch name {
+		case "JSON.SET", "JSON.MERGE", "JSON.NUMINCRBY", "JSON.NUMMULTBY":
+			return args[1:2]
+		case "JSON.ARRAPPEND", "JSON.ARRINSERT":
+			return args[1:]
 		}
 	}
+	return nil
 }
 
-func sameNumber(a, b json.Token) bool {
-	var exact [2]big.Rat
-	for i, token := range []json.Token{a, b} {
-		number, _ := token.(json.Number)
-		if _, ok := exact[i].SetString(number.String()); !ok {
-			return false
-		}
+// parsesDifferently reports whether the source may get another value from text. Valkey keeps the digits of a number, and Redis
+// does not always choose the nearest float.
+func (m *Modules) parsesDifferently(text string) bool {
+	var audit value.JSONAudit
+	m.parser.Audit = &audit
+	defer m.parser.Reset()
+	_, err := m.parser.Parse([]byte(text), value.JSONFloat64)
+	return err != nil || audit.Changes() != "" || audit.LongFloats && !m.valkey
+}
+
+// Doubts reports whether the target's reply to an adapted command shows that the source may have another result.
+func (m *Modules) Doubts(name string, reply resp.Value) bool {
+	switch name {
+	case "JSON.NUMINCRBY": // Valkey prints a whole float as an integer
+		result := strings.TrimSuffix(reply.Text(), "]")
+		return m.valkey && (strings.HasSuffix(result, ".0") || strings.Contains(result, "e"))
+	case "BF.INSERT", "CF.INSERT", "CF.INSERTNX": // the source's filter may have been allowed to grow further
+		return slices.ContainsFunc(reply.Elems, func(v resp.Value) bool { return v.Err() != nil || v.Int < 0 })
 	}
-	return exact[0].Cmp(&exact[1]) == 0
+	return false
 }

@@ -1,57 +1,64 @@
 package replay
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/store/rdb"
-	"github.com/sextantdb/sextant/store/value"
+	"github.com/sextantdb/sextant/resp"
 )
 
-func TestCommandsOfOtherModulesAreCopied(t *testing.T) {
-	for version, same := range map[string]bool{"8.8.0": true, "7.2.4": false, "8.0.3": false, "8.10.0": false} {
-		require.Equal(t, same, SameModules(map[string]string{"redis_version": version}), version)
-	}
-	table := Table{"JSON.DEL": 1, "JSON.MSET": 1, "INCR": 1}
-	for line, want := range map[string][]Step{
-		"JSON.DEL a $.pen":      {{Key: Key{0, "a"}}},
-		"JSON.MSET a $ 1 b $ 2": {{Key: Key{0, "a"}}, {Key: Key{0, "b"}}},
-		"INCR a.b":              {{Key: Key{0, "a.b"}, Argv: []string{"INCR", "a.b"}}},
+var sources = map[string]map[string]string{
+	"8.8": {"redis_version": "8.8.0"}, "8.10": {"redis_version": "8.10.0"}, "valkey": {"redis_version": "7.2.4", "valkey_version": "9.1.0"},
+}
+
+func adapted(source, line string) string {
+	steps := []Step{{Argv: strings.Fields(line)}}
+	NewModules(sources[source]).Adapt(steps)
+	return strings.Join(steps[0].Argv, " ")
+}
+
+func TestOnlyEquivalentModuleCommandsAreReplayed(t *testing.T) {
+	for replayedFrom, lines := range map[string][]string{
+		"8.8 8.10 valkey": {
+			"INCR a.b", "CMS.INCRBY k a 1", "CF.DEL k a", `JSON.SET k . {"id":"3e4","x":1.5} NX`, `JSON.SET k $.a["b-1"][2] 1`, "JSON.ARRPOP k",
+			"JSON.NUMINCRBY k a.b 1", "JSON.ARRINSERT k .a -1 1 2", "JSON.ARRTRIM k $.a 0 9", "JSON.DEL k", "JSON.DEL k $.a[10]",
+		},
+		"8.8 8.10": {"JSON.DEL k $.a.b1", `JSON.DEL k $.a["1"]`, `JSON.MERGE k $ {"a":1}`},
+		"8.8": {
+			"JSON.DEL k $.pen", "JSON.DEL k pen", "JSON.DEL k $[0]", "JSON.CLEAR k $.a", "JSON.SET k $..a 1", "JSON.SET k $.a[-1] 1",
+			"JSON.TOGGLE k $[?(@.a)].b", "JSON.ARRTRIM k $.a -2 -1", `JSON.STRAPPEND k $ "\u0000"`, `JSON.MERGE k $ {"a":null}`, "TDIGEST.RESET k",
+		},
+		"valkey": {"JSON.SET k $.a 0.10000000000000001"},
+		"":       {"JSON.ARRAPPEND k $ 1 25000000000000000001", `JSON.SET k $ {"a":1,"a":2}`, "JSON.SET k $ \"\xe9\"", "BF.RESERVE k 0.1 9"},
 	} {
-		e, err := table.Translate(0, strings.Fields(line))
-		require.NoError(t, err)
-		ForOtherModules(e.Steps)
-		require.Equal(t, want, e.Steps, line)
+		for _, line := range lines {
+			for source := range sources {
+				if strings.Contains(replayedFrom, source) {
+					require.Equal(t, line, adapted(source, line), source)
+				} else {
+					require.Empty(t, adapted(source, line), source)
+				}
+			}
+		}
 	}
 }
 
-// dumpJSON returns the payload of a module that stores text verbatim.
-func dumpJSON(text string) []byte {
-	s := rdb.AppendPayload(nil, &rdb.Value{Type: value.String, Encoding: value.Raw, Payload: []byte(text)}, rdb.WriterOptions{Compress: true})
-	return slices.Concat([]byte{rdb.TypeModule2}, []byte(jsonTextHeader), Body(s)[1:], make([]byte, 1+footerBytes))
-}
-
-func TestAlteration(t *testing.T) {
-	for text, want := range map[string]string{
-		`7`: "",
-		`{"a": [1.50, 1E2, 0.1], "\u0062": "\/"}`:                  "",
-		`{"wei":25000000000000000001}`:                             `"25000000000000000001" becomes "2.5e19"`,
-		`[` + strings.Repeat("true,", 99) + `1234567890123456.78]`: `"1234567890123456.78" becomes "1234567890123456.8"`,
+func TestReplayDoesNotCreateFilters(t *testing.T) {
+	for line, want := range map[string]string{
+		"BF.MADD k a b":                        "BF.INSERT k NOCREATE ITEMS a b",
+		"CF.ADDNX k a":                         "CF.INSERTNX k NOCREATE ITEMS a",
+		"CF.INSERT k CAPACITY 9 items items a": "CF.INSERT k NOCREATE ITEMS items a",
 	} {
-		dump := dumpJSON(text)
-		v, err := rdb.ParsePayload(dump, rdb.ReaderOptions{SkipChecksum: true})
-		require.NoError(t, err)
-		require.Equal(t, want, Alteration(Body(dump), &rdb.Record{Value: v}), text)
+		require.Equal(t, want, adapted("8.8", line))
 	}
 }
 
-func FuzzJSONText(f *testing.F) {
-	f.Add(`{"a":1}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		jsonDifference(jsonText([]byte(jsonTextHeader+text)), []byte(text))
-		require.Equal(t, text, string(jsonText(Body(dumpJSON(text)))))
-	})
+func TestDoubtfulReplies(t *testing.T) {
+	m := NewModules(sources["valkey"])
+	for result, want := range map[string]bool{"[3]": false, "[3.05]": false, "[3.0]": true, "3.0": true, "1e16": true} {
+		require.Equal(t, want, m.Doubts("JSON.NUMINCRBY", resp.Value{Kind: resp.KindBulk, Str: []byte(result)}), result)
+	}
+	require.True(t, m.Doubts("CF.INSERT", resp.Value{Elems: []resp.Value{{Int: 1}, {Int: -1}}}))
 }

@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
+)
+
+func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "MSET small 1 moved 1 idle 1", "SETRANGE large 2000000 x")
+	im := startImport(to, from.Addr())
+	im.await("Ready")
+	to.redisCLI(0, "INCR small\nINCR moved\nAPPEND large y\n") // the replayed commands now have other results
+	mustLines(from, "INCR small", "RENAME moved renamed", "APPEND large z")
+	im.Signal(syscall.SIGUSR1)
+	im.await("3 repaired, 3 rechecked", "[OK]")
+	require.NotContains(t, im.Out.String(), "not verified")
+	require.True(t, fmt.Sprint(contentsOf(t, from)) == fmt.Sprint(contentsOf(t, to.Nodes...)))
+
+	mustLines(from, "CLIENT UNPAUSE")
+	require.Zero(t, im.Code(proc.Patience))
+	proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
+	im = startImport(to, from.Addr(), "--flush", "--no-undo", "--max-recheck", "1ns")
+	im.await("Ready")
+	mustLines(from, "INCR small", "INCR idle")
+	im.Signal(syscall.SIGUSR1)
+	im.await("2 keys were applied but not verified", "[OK]")
+}
+
+func TestImportCopiesBusyKeysWhoseCommandsDiffer(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
+	to.formOurs(0)
+	writeSeeded(t, dial(from), "%d", 1, []string{`JSON.SET doc $.a {"b":1}`})() // the module ignores the path
+	im := startImport(to, from.Addr(), "--cutover")
+	im.await(`key "doc" differs`, "[OK]")
+	require.Equal(t, map[string]string{"doc": `{"b":1} expires -1`}, contentsOf(t, to.Nodes...))
+}
+
+func TestImportReplaysCommonModuleCommands(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Binary()), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, `JSON.SET j $ {"n":1,"a":[]}`, "BF.ADD bf a", "CF.ADD cf a")
+	im := startImport(to, disguise(t, from))
+	im.await("Ready")
+	mustLines(from, "JSON.NUMINCRBY j $.n 1", "JSON.ARRAPPEND j $.a 1.5", "BF.ADD bf b", "CF.ADD cf b")
+	im.Signal(syscall.SIGUSR1)
+	im.await("4 commands, 0 recopied, 3 verified, 0 repaired, 3 rechecked", "[OK]")
+}
+
+func TestReplicaWarnsOfInexactTypes(t *testing.T) {
+	t.Parallel()
+	follow := func(from *proc.Node, directives ...string) *proc.Node {
+		replica := proc.NewNode(t, append(directives, "--replicaof", "127.0.0.1", strconv.Itoa(from.Port))...).Start()
+		replica.AwaitInfo("master_link_status", "up")
+		return replica
+	}
+	ours := startPeer(t, proc.Binary())
+	mustLines(ours, "VADD v VALUES 2 1 0 e", "JSON.SET j $ 1")
+	exact := follow(ours)
+	ours.Await("is identified", func() bool { return strings.Contains(ours.Do("INFO", "commandstats"), "cmdstat_hello:calls=2") })
+
+	redis := startPeer(t, proc.PinnedRedis(t))
+	mustLines(redis, "ACL SETUSER replica on >secret +ping +psync +replconf")
+	replica := follow(redis, "--masteruser", "replica", "--masterauth", "secret")
+	mustLines(redis, "VADD v VALUES 2 1 0 e")
+	replica.AwaitInfo("slave_inexact_types", "vectorset")
+
+	valkey := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))
+	mustLines(valkey, "JSON.SET account $ [25000000000000000001]", "SAVE")
+	for hide, key := range map[string]string{"no": `"account"`, "yes": `"*redacted*"`} {
+		replica = follow(valkey, "--hide-user-data-from-log", hide)
+		replica.AwaitInfo("slave_inexact_types", "ReJSON-RL")
+		replica.Await("warns", func() bool { return strings.Contains(replica.Out.String(), "Keys of type ReJSON-RL may differ") })
+		require.Contains(t, replica.Out.String(), key+" in database 0 is not loaded exactly")
+	}
+	out, err := proc.Run(proc.Binary(), "cluster", "verify-backup", valkey.Path("dump.rdb"))
+	require.NoError(t, err, out)
+	require.Contains(t, out, `"account" in database 0 is not restored exactly`)
+	require.Empty(t, exact.Info("slave_inexact_types"))
+}
+
+func TestTemplateHashesInAnAOFAndFromAPrimary(t *testing.T) {
+	t.Parallel()
+	noChecksum := strings.Repeat("\x00", 8)
+	snapshot := "REDIS0015\xf2\x07\x01\x01f\xfe\x00\x20\x05saved\x07\x01a\xff" + noChecksum
+	stream := string(resp.AppendCommandStrings(nil, "RESTORE", "logged", "0", "\x1f\x01\x01\x01f\x01b\x0f\x00"+noChecksum, "REPLACE"))
+	primary, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer primary.Close()
+	go func() {
+		conn, err := primary.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		r := resp.NewReader(conn, resp.ReadLimits{})
+		for v, err := r.ReadValue(); err == nil; v, err = r.ReadValue() {
+			if line := strings.Join(v.Texts(), " "); strings.HasPrefix(line, "PSYNC") {
+				fmt.Fprintf(conn, "+FULLRESYNC %040d 0\r\n$%d\r\n%s%s", 1, len(snapshot), snapshot, stream)
+				<-t.Context().Done()
+			} else {
+				fmt.Fprint(conn, "+OK\r\n")
+			}
+		}
+	}()
+	replica := proc.NewNode(t, "--replicaof", "127.0.0.1", strconv.Itoa(primary.Addr().(*net.TCPAddr).Port))
+	restarted := proc.NewNode(t, "--appendonly", "yes")
+	restarted.WriteFile("appendonly.aof", snapshot+stream)
+	for _, n := range []*proc.Node{replica, restarted} {
+		n.Start().Await("has both keys", func() bool { return n.Do("DBSIZE") == "2" })
+		mustLines(n, "REPLICAOF NO ONE")
+		require.Equal(t, map[string]string{"saved": "map[f:a] expires -1", "logged": "map[f:b] expires -1"}, contentsOf(t, n))
+	}
+}
