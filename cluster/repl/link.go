@@ -581,7 +581,7 @@ func (l *link) stream(conn io.Reader, rest []byte) error {
 	var ack []byte
 	unacked := 0
 	for {
-		for more := true; more; {
+		for more := end > 0; more; {
 			if l.stopped.Load() {
 				return l.ctx.Err()
 			}
