@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,5 +73,31 @@ func TestDispatcherAgreesWithTheControllersVerdict(t *testing.T) {
 			s.disp.SetAdmission(dispatchAdmission(shard.Admission{}, 0))
 			require.Equal(t, "OK", c.read(), "%+v", a)
 		}
+	}
+}
+
+// No node holds the lease between the primary's release and the successor's election.
+func TestReadsWaitForAHandover(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"async", "strict"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			nodes := form(t, 1, "cluster-consistency", mode)
+			old, next := nodes[0].dial(), nodes[1].dial()
+			eventually(t, func() bool { return old.do("SET", "k", "v") == "OK" }, "the primary serves")
+			for range 3 {
+				eventually(t, func() bool {
+					return strings.Contains(next.do("CLUSTER", "INFO"), "in_sync_member:1") && next.info("master_link_status") == "up"
+				}, "the replica is in sync")
+				require.Equal(t, "OK", next.do("CLUSTER", "FAILOVER"))
+				reply := "v"
+				for start := time.Now(); reply == "v" && time.Since(start) < time.Minute; {
+					reply = old.do("GET", "k")
+				}
+				require.Contains(t, reply, "MOVED")
+				require.Equal(t, "v", next.do("GET", "k"))
+				old, next = next, old
+			}
+		})
 	}
 }

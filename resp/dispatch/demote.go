@@ -10,6 +10,13 @@ func (d *Dispatcher) handingOver() bool {
 	return d.mu.pause.node&HoldHandover != 0
 }
 
+// changingPrimary reports whether this node holds writes because it is giving up or taking over its shard.
+func (d *Dispatcher) changingPrimary() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.pause.node&(HoldHandover|holdPromotion|HoldMarker) != 0
+}
+
 // Demoted ends the waits that a replica cannot serve. In a cluster, clients that wait for keys are
 // left to the router, which redirects them. All others get err and are disconnected.
 func (d *Dispatcher) Demoted(err resp.Error, nowMs int64) {

@@ -38,8 +38,10 @@ func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags com
 	if v = w.ask(c, cmd.Flags, flags); v.Kind != command.Refuse {
 		return v, version
 	}
+	unleased := v.Err == resp.ErrClusterDown || v.Err == resp.ErrLeaseExpired
 	switch holds := w.d.holds.Load(); {
-	case v.Err == resp.ErrTryAgain && w.d.router.Version() != version: // the holds may be newer than the verdict
+	case unleased && w.d.changingPrimary() && w.postpone(c, flags|command.Write, argv): // a read waits like the writes
+	case (unleased || v.Err == resp.ErrTryAgain) && w.d.router.Version() != version: // the holds may be newer than the verdict
 		return w.route(c, cmd, argv, flags)
 	case holds.handingOff(w.slots[0], v):
 		w.awaitSlot(c, argv, holds, version)
