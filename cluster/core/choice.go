@@ -41,7 +41,7 @@ type rankedCopy struct {
 	binding  bool // it is what an async primary saved at a clean stop, so the winner must reach it
 
 	mayReturn bool // the node is silent, but not yet for 2 T
-	hadTurn   bool // the node has been free to win for T
+	hadTurn   bool // the node has been free to win for surveyor.turn
 
 	// These only explain a wait.
 	damaged, servable bool

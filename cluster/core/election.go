@@ -22,6 +22,7 @@ type election struct {
 	phase  phase
 	epoch  uint64
 	reason bus.VoteReason
+	opened Mono // start of the round
 	begun  Mono // start of the phase
 	sentAt Mono // last time that the requests were sent
 
@@ -231,7 +232,7 @@ func (l *leader) yieldToCandidate() {
 func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	e, voters := &l.election, l.chosen.voters
 	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
-	e.begun, e.sentAt = l.now, l.now
+	e.opened, e.begun, e.sentAt = l.now, l.now, l.now
 	e.surveyed, e.confirmation = automatic(reason) && l.members.ordersCopies(), confirmation{}
 	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
 	l.out.save("self") // the fence is durable by the time the votes arrive (R4)
@@ -296,6 +297,7 @@ func (l *leader) loseRound(why electionLoss, wait Mono) {
 		e.losses++
 	}
 	l.abandonRound()
+	l.survey.noteRound(l.now - e.opened)
 	e.startAt = l.now + wait
 	l.out.emit(electionLostEvent(l.self, e.epoch, why, wait))
 	l.out.refuse("election", fmt.Sprintf("epoch=%d,%s", e.epoch, why.info))

@@ -380,6 +380,7 @@ func (l *leader) onNack(i int, b *bus.Nack, rec *bus.Rec) leaderResult {
 		// One refusal does not end the round. Otherwise two candidates that each refuse the other would both starve.
 		if e.nacks[i] = true; l.roundIsLost() {
 			l.loseRound(lostByNack(why), 0)
+			l.survey.restartTurns()
 		}
 	}
 	rival := b.Promised > rec.Epoch || b.Rec.Epoch == rec.Epoch && b.Rec.Primary != rec.Primary
@@ -424,6 +425,7 @@ func (l *leader) onAcceptAck(i int, b *bus.AcceptAck, rec *bus.Rec) leaderResult
 	p.rec = nil
 	if electing {
 		e.phase, e.timeouts, l.data.resumed = idle, 0, false
+		l.survey.noteRound(l.now - e.opened)
 		l.out.emit(electionWonEvent(chosen, e.reason, l.data.report.Offset, l.now-e.begun))
 	}
 	return leaderResult{chosen: chosen, elected: electing}

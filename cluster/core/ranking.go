@@ -33,7 +33,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 		if _, timed := s.freeAt[p.row.ID]; !timed || c.prospect != ready || !leaseOver {
 			s.freeAt[p.row.ID] = s.now
 		}
-		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.t()
+		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.turn()
 		all.copies, stats = append(all.copies, c), append(stats, known.Stat)
 	}
 	// No operator has placed a seeded node, so it does not take over before it has a copy.
@@ -121,7 +121,7 @@ func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
 	case data.is(bus.StatDamaged), p.row.Flags&bus.RowNoFailover != 0 && p.row.ID != rec.Primary.ID,
 		data.is(bus.StatStale) && !s.copies.primaryReturned(rec), p.unfinishedLoads > maxLoadAttempts:
 		return never
-	case data.is(bus.StatLoading | bus.StatStuck | bus.StatSlowDisk), p.leaving(), isolated:
+	case data.is(bus.StatLoading | bus.StatStuck), data.is(bus.StatSlowDisk) && s.turn() == s.t(), p.leaving(), isolated:
 		return later
 	}
 	return ready

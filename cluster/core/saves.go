@@ -130,11 +130,15 @@ func (m *Machine) pauseTimeouts() {
 	waited := min(m.now-q.checkedAt, q.lag(m.now))
 	q.checkedAt = m.now
 	if q.lag(m.now) > m.tickEvery() {
+		m.leader.survey.noteRound(savesPerRound * q.lag(m.now))
 		for _, began := range []*Mono{&m.leader.election.begun, &m.change.begun, &m.voter.frozenAt} {
 			*began = min(*began+waited, m.now)
 		}
 	}
 }
+
+// savesPerRound counts the consecutive saves of an election: the fence, the promises and the record.
+const savesPerRound = 3
 
 // maxBackoff bounds how often a timeout doubles.
 const maxBackoff = 4

@@ -17,6 +17,8 @@ type surveyor struct {
 
 	seq         uint64 // of the last survey
 	quorumSince Mono   // since when this node has reached a quorum without a break
+	slowRound   Mono   // the longest recent round of this node
+	slowUntil   Mono   // when slowRound is no longer recent
 	surveyState
 }
 
@@ -44,6 +46,25 @@ func (s *surveyor) tick() {
 		s.quorumSince = s.now
 	}
 }
+
+// noteRound records the actual or estimated duration of a round of this node.
+func (s *surveyor) noteRound(took Mono) {
+	if took = min(took, backoff(s.t(), maxBackoff)); took > s.t() && (took > s.slowRound || s.now >= s.slowUntil) {
+		s.slowRound, s.slowUntil = took, s.now+8*took
+	}
+}
+
+// turn is how long a better candidate has to win. It follows the duration of a round, because on slow disks two candidates
+// would otherwise keep revoking each other's promises.
+func (s *surveyor) turn() Mono {
+	if s.now < s.slowUntil {
+		return 3 * s.slowRound
+	}
+	return s.t()
+}
+
+// restartTurns follows a round that a rival has overtaken. If the rival is the better candidate, it gets another turn.
+func (s *surveyor) restartTurns() { clear(s.freeAt) }
 
 // poll begins a survey if one is due.
 func (s *surveyor) poll() {

@@ -277,9 +277,10 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 		return
 	}
 	set := p.voterSet()
-	if p.insp.IsVoter && !set.quorum(func(id bus.NodeID) bool { return c.w.idIn(box.from, id) }) { // its own vote is not a message
+	if p.insp.IsVoter { // its own vote is not a message, and further votes may have followed it
+		needed := !set.quorum(func(id bus.NodeID) bool { return c.w.idIn(box.from, id) })
 		for i := range own {
-			if own[i].Shard == r.Shard {
+			if own[i].Shard == r.Shard && (needed || own[i].Promised == r.Epoch) {
 				if own[i].Rec.Epoch > r.Epoch {
 					return // accepted since: what it had when it voted for itself is not known any more
 				}

@@ -110,3 +110,24 @@ func TestPrimaryServesWhileItRepeatsAnEpochBump(t *testing.T) {
 	require.Nil(t, w.bad)
 	require.Greater(t, w.procs[0].insp.Rec.Epoch, uint64(1))
 }
+
+// An election takes several fsyncs, so the two replicas of a failed primary must wait for each other for longer than T.
+func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
+	for seed := range uint64(seedCount(24, 4)) {
+		pl := HarshPlan(*simSeed + seed)
+		pl.Primaries, pl.Replicas = 3, 2
+		o := beginOperations(pl, *simTrace)
+		primary, _ := o.pair()
+		fsync := pick(o.r, o.w.p.T, 2*o.w.p.T)
+		for _, p := range o.w.procs {
+			if o.r.pct(80) {
+				p.disk.slow, p.disk.slowAtLeast, p.disk.slowBy = core.Never, fsync, fsync
+			}
+		}
+		o.kill(primary)
+		o.w.requireAvailable(3*o.w.p.T+30*fsync, true)
+		if o.w.bad != nil {
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, Result{Violation: o.w.bad}))
+		}
+	}
+}
