@@ -22,7 +22,7 @@ type Observer interface {
 	SlotsHidden(slots slot.Set)
 }
 
-// Observe makes o the store's only observer, for later changes. With nil, writes are free of its cost again. It locks all stripes.
+// Observe makes o the store's only observer, for later changes. A nil o removes the observer. It locks all stripes.
 func (s *Store) Observe(o Observer) {
 	var t Txn
 	t.BeginAll(s, 0)
@@ -35,6 +35,9 @@ func (s *Store) Observe(o Observer) {
 		s.NoteTouched(1)
 	}
 }
+
+// ReportKeys brings the observer up to date within a transaction or a script. A command calls it before it reads derived state.
+func (t *Txn) ReportKeys() { t.reportKeys() }
 
 // reportKeys passes the keys that have changed since its last call to the observer, and returns the observer or nil. A note is
 // taken before the caller edits the value, so keys are reported only at End and before a change to many keys.

@@ -65,7 +65,7 @@ type Txn struct {
 	notes, touched         []note
 	noteBytes, touchedKeys []byte
 	scratch                []KeyNote // what Expired and Touched return
-	reported               int       // leading notes of touched that the Observer has had
+	reported               int       // leading notes of touched already reported to the Observer
 }
 
 // maxNotesKept is how much room for notes a Txn keeps from one use to the next.
@@ -343,7 +343,7 @@ func (t *Txn) eachStripe(fn func(*stripe)) {
 // Touched, Dirty), which stay until the next Begin.
 func (t *Txn) End() {
 	if len(t.touched) > 0 {
-		t.reportKeys()
+		t.ReportKeys()
 	}
 	if !t.reading || t.mutated || t.dirty != 0 || t.hiddenCountsStale() {
 		t.account()

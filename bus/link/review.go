@@ -15,7 +15,7 @@ const (
 	reviewInterval = time.Second
 	maxProbes      = 8  // members probed at once
 	maxDialBacks   = 64 // refused members that wait for a probe
-	probeAttempts  = 3  // of Probe after timeouts: a link to a busy peer is dialed again too
+	probeAttempts  = 3  // attempts that Probe makes when a peer times out
 )
 
 // Probe reports whether this node and the one at addr would accept each other. It creates no link.

@@ -44,7 +44,8 @@ type tnode struct {
 	m       *Machine
 	id      bus.NodeID
 	up      bool
-	unfed   bool // its replication link does not come up
+	unfed   bool  // its replication link does not come up
+	behind  int64 // bytes by which it lags its primary
 	paused  bool
 	held    []func()
 	disk    []byte
@@ -380,7 +381,7 @@ func (x *tnode) tickData(m *Machine) {
 				ok := p != nil && !x.unfed && n.reach(x, p) && !p.paused && p.role.Role == topology.RolePrimary && p.m.inc == x.role.PrimaryInc
 				x.local.LinkUp = ok
 				if ok {
-					x.local.Offset, x.local.ReplID, x.local.Synced = p.local.Offset, p.local.ReplID, true
+					x.local.Offset, x.local.ReplID, x.local.Synced = p.local.Offset-x.behind, p.local.ReplID, true
 					x.local.Empty, x.local.Keys, x.local.Marker = p.local.Empty, p.local.Keys, p.local.Marker
 				}
 			} else if x.local.ReplID.IsZero() {

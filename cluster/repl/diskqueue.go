@@ -23,7 +23,7 @@ type queueFile interface {
 // open files and the space of bytes that have been discarded.
 const (
 	minSegment   = 4 << 20
-	segmentShare = 4
+	segmentShare = 16
 )
 
 var errNotQueued = errors.New("the bytes are no longer on disk")

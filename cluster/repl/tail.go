@@ -41,14 +41,16 @@ func (o TailOptions) budget(disk diskSpace, used, dataBytes int64) tailBudget {
 	if disk.inMemory {
 		limit = cmp.Or(o.MaxBytes, memoryTailLimit)
 	}
-	room := disk.spare + used
+	// The space for a snapshot limits only growth, because a running snapshot has already taken a part of it.
+	keep := max(disk.spare+used, 0)
+	room := keep
 	if o.Persists {
 		room -= dataBytes
 	}
 	if room = max(room, 0); room/2 < limit {
-		return tailBudget{grow: room / 2, keep: room, cause: errDiskReserve}
+		return tailBudget{grow: room / 2, keep: keep, cause: errDiskReserve}
 	}
-	return tailBudget{grow: limit, keep: room, cause: errTailSize}
+	return tailBudget{grow: limit, keep: keep, cause: errTailSize}
 }
 
 // tail does the disk I/O of the journal's tail. Only its own goroutine writes, and replicas read on theirs, so a slow disk never

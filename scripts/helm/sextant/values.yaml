@@ -11,6 +11,8 @@ image:
 # Directives, in redis.conf syntax. A list writes one line per item.
 config:
   cluster-node-timeout: 5000
+  repl-backlog-size: 64mb
+  repl-tail-size: 16gb
   maxmemory-clients: 5%
 
 # The memory request defaults to the limit.
