@@ -27,21 +27,20 @@ type api struct {
 
 // dialect is the words in which redis.* and server.* differ.
 type dialect struct {
-	name         string
-	noArguments  string
-	notStrings   string
-	setReplWords string
-	refusals     map[resp.Error]resp.Error // of calls, when they are others than the one list's
+	name        string
+	noArguments string
+	notStrings  string
+	refusals    map[resp.Error]resp.Error // of calls, when they are others than the one list's
 }
 
 var (
 	redisWords = dialect{
 		name: "redis", noArguments: "Please specify at least one argument for this redis lib call",
-		notStrings: "Lua redis lib command arguments must be strings or integers", setReplWords: "two arguments",
+		notStrings: "Lua redis lib command arguments must be strings or integers",
 	}
 	serverWords = dialect{
 		name: "server", noArguments: "Please specify at least one argument for this call",
-		notStrings: "Command arguments must be strings or integers", setReplWords: "one argument",
+		notStrings: "Command arguments must be strings or integers",
 		refusals: map[resp.Error]resp.Error{
 			resp.ErrScriptUnknown: "ERR Unknown command called from script",
 			resp.ErrScriptArity:   "ERR Wrong number of args calling command from script",
@@ -197,7 +196,7 @@ func (in *api) log(c *vm.Call) {
 	}
 	level := int(n)
 	if level < 0 || level > 3 {
-		in.raise(c, "Invalid debug level.")
+		in.raise(c, "Invalid log level.")
 	}
 	var parts []string
 	size := 0
@@ -260,7 +259,7 @@ func (in *interp) statusReply(c *vm.Call) {
 
 func (in *api) setRepl(c *vm.Call) {
 	if len(c.Args) != 1 {
-		in.raise(c, in.name+".set_repl() requires "+in.setReplWords+".")
+		in.raise(c, in.name+".set_repl() requires one argument.")
 	}
 	n, _ := c.Arg(1).ToNumber()
 	flags := int(n)

@@ -66,7 +66,7 @@ func TestErrorsNameTheTableCalled(t *testing.T) {
 		{"NAME.call('x')", "ERR Unknown Redis command called from script", "ERR Unknown command called from script"},
 		{"NAME.acl_check_cmd('x')", "ERR Invalid command passed to redis.acl_check_cmd()", "ERR Invalid command passed to server.acl_check_cmd()"},
 		{"NAME.setresp()", "ERR redis.setresp() requires one argument.", "ERR server.setresp() requires one argument."},
-		{"NAME.set_repl()", "ERR redis.set_repl() requires two arguments.", "ERR server.set_repl() requires one argument."},
+		{"NAME.set_repl()", "ERR redis.set_repl() requires one argument.", "ERR server.set_repl() requires one argument."},
 	} {
 		for name, want := range map[string]string{"redis": c.redis, "server": c.server} {
 			call := replaceName(c.call, name)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The expected results are those of Redis 8.8. The corpus in testdata is compared with whichever version is installed.
+// The expected results are those of Redis 8.8.
 func TestResultsOfRedis8(t *testing.T) {
 	const marking = "local j = cjson.new() j.decode_array_with_array_mt(true) "
 	for src, want := range map[string]string{

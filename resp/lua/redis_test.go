@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/commandtest"
 	"github.com/sextantdb/sextant/resp/lua"
 )
 
@@ -61,8 +62,8 @@ func chunks(t testing.TB, file string) (pieces, scripts []string) {
 }
 
 // startRedis starts the real server on a socket in a folder of the test's own.
-func startRedis(t testing.TB) func(args ...string) resp.Value {
-	program, err := exec.LookPath("redis-server")
+func startRedis(t testing.TB, program string) func(args ...string) resp.Value {
+	program, err := exec.LookPath(program)
 	if err != nil || testing.Short() {
 		t.Skip("no redis-server, or -short")
 	}
@@ -86,20 +87,27 @@ func startRedis(t testing.TB) func(args ...string) resp.Value {
 	}
 }
 
-// differ are pieces that are meant to differ from Redis 7.0, and why.
+// differ are pieces that are meant to differ from Redis, and why. A reason that names 7.0 applies only to that version.
 var differ = map[string]string{
 	"return string.dump(function() end)": "there is no byte code here; what dump returns cannot be loaded, as in Redis",
 	"return type(os), 1":                 "7.2 has os.clock, 7.0 has no os",
+	"return redis.log(7, 'y')":           "7.0 calls it a debug level",
+	"return redis.set_repl()":            "7.0 asks for two arguments",
 }
 
 // Every piece of the corpus gives what the real Redis gives: values with their order, errors with their text and line.
 func TestLanguageAgainstRedis(t *testing.T) {
-	redis := startRedis(t)
+	t.Run("7.0", func(t *testing.T) { compareLanguage(t, "redis-server", true) })
+	t.Run("8.8", func(t *testing.T) { compareLanguage(t, commandtest.Redis8(t), false) })
+}
+
+func compareLanguage(t *testing.T, program string, is70 bool) {
+	redis := startRedis(t, program)
 	for _, file := range []string{"testdata/language.lua", "testdata/libraries.lua"} {
 		pieces, scripts := chunks(t, file)
 		require.Greater(t, len(pieces), 100)
 		for i, script := range scripts {
-			if differ[pieces[i]] != "" {
+			if why := differ[pieces[i]]; why != "" && (is70 || !strings.Contains(why, "7.0")) {
 				continue
 			}
 			assert.Equal(t, redis("EVAL", script, "0").Text(), eval(t, script), "%s: %s", file, pieces[i])

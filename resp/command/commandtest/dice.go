@@ -11,6 +11,9 @@ import (
 func Seeded(dice *rand.PCG, entries []command.Command) []command.Command {
 	for i := range entries {
 		run := entries[i].Run
+		if run == nil {
+			continue
+		}
 		entries[i].Run = func(c *command.Ctx) {
 			dice.Seed(uint64(c.Txn.Store().Changes()), uint64(c.Txn.Now()))
 			run(c)

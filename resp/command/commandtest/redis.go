@@ -24,7 +24,7 @@ import (
 // redis-server of this machine and compares everything they print: replies in both protocols,
 // what goes into the append only file, keyspace events. A setting ("% name on") sets Redis'
 // directive by directives[name]. Calls in known are not compared; the value says why. If it begins
-// with "~", only their effects are not.
+// with "~", only their effects are not. It then does the same with Redis 8.8, for which a reason that names 7.0 does not count.
 //
 // It is skipped with -short and where there is no redis-server.
 func AgainstRedis(t *testing.T, pattern string, directives, known map[string]string) {
@@ -32,6 +32,14 @@ func AgainstRedis(t *testing.T, pattern string, directives, known map[string]str
 	if err != nil || testing.Short() {
 		t.Skip("no redis-server, or -short")
 	}
+	playScripts(t, program, pattern, directives, known, alike)
+	t.Run("8.8", func(t *testing.T) {
+		t.Parallel()
+		playScripts(t, Redis8(t), pattern, directives, knownInRedis8(known), alikeInRedis8)
+	})
+}
+
+func playScripts(t *testing.T, program, pattern string, directives, known map[string]string, normalize func([]string) string) {
 	files, err := filepath.Glob(pattern)
 	require.NoError(t, err)
 	for _, file := range files {
@@ -45,6 +53,7 @@ func AgainstRedis(t *testing.T, pattern string, directives, known map[string]str
 			t.Run(fmt.Sprintf("%s/RESP%d", name, proto), func(t *testing.T) {
 				t.Parallel()
 				r := startRedis(t, program)
+				r.normalize = normalize
 				for _, s := range steps(string(src)) {
 					r.play(s, proto, directives, known)
 				}
@@ -88,6 +97,8 @@ type redis struct {
 	clients map[string]*wire
 	aof     *os.File
 	aofDB   int
+
+	normalize func(lines []string) string
 }
 
 type wire struct {
@@ -201,7 +212,7 @@ func (r *redis) play(s step, proto int, directives, known map[string]string) {
 	} else if differs {
 		return
 	}
-	assert.Equal(r.t, alike(want), alike(got), "line %d: %s", s.number, s.line)
+	assert.Equal(r.t, r.normalize(want), r.normalize(got), "line %d: %s", s.number, s.line)
 }
 
 // expected is what a script prints as seen in one protocol.
