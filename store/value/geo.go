@@ -128,17 +128,19 @@ func AppendGeohash(dst []byte, p GeoPoint) []byte {
 
 // GeoDistance is the way from a to b along the earth's surface, in metres.
 func GeoDistance(a, b GeoPoint) float64 {
-	v := math.Sin((b.Lon*degree - a.Lon*degree) / 2)
+	v := math.Sin((float64(b.Lon*degree) - float64(a.Lon*degree)) / 2)
 	if v == 0 {
 		return latDistance(a.Lat, b.Lat)
 	}
-	latA, latB := a.Lat*degree, b.Lat*degree
+	latA, latB := float64(a.Lat*degree), float64(b.Lat*degree)
 	u := math.Sin((latB - latA) / 2)
 	h := float64(u*u) + float64(math.Cos(latA)*math.Cos(latB)*v*v)
 	return 2.0 * earthRadius * math.Asin(math.Sqrt(h))
 }
 
-func latDistance(a, b float64) float64 { return earthRadius * math.Abs(b*degree-a*degree) }
+func latDistance(a, b float64) float64 {
+	return earthRadius * math.Abs(float64(b*degree)-float64(a*degree))
+}
 
 // AppendDistance appends a distance with four decimals.
 func AppendDistance(dst []byte, d float64) []byte {
@@ -183,8 +185,8 @@ func Polygon(corners []GeoPoint) GeoShape {
 		least = GeoPoint{min(least.Lon, p.Lon), min(least.Lat, p.Lat)}
 		most = GeoPoint{max(most.Lon, p.Lon), max(most.Lat, p.Lat)}
 		lon, lat := p.Lon*degree, p.Lat*degree
-		x += math.Cos(lat) * math.Cos(lon)
-		y += math.Cos(lat) * math.Sin(lon)
+		x += float64(math.Cos(lat) * math.Cos(lon))
+		y += float64(math.Cos(lat) * math.Sin(lon))
 		z += math.Sin(lat)
 	}
 	nearest := max(least.Lat, min(0, most.Lat)) // to the equator, where a degree is widest

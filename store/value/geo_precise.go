@@ -36,7 +36,7 @@ func (a wide) add(b wide) wide {
 
 func (a wide) mul(b float64) wide {
 	product := float64(a.hi * b)
-	return twoSum(product, math.FMA(a.hi, b, -product)+a.lo*b)
+	return twoSum(product, math.FMA(a.hi, b, -product)+float64(a.lo*b))
 }
 
 func (a wide) div(b float64) wide {

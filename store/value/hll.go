@@ -364,7 +364,7 @@ func (r *HLLRegisters) Count() uint64 {
 // has: the same last digit must come out, so products are rounded before they are added.
 func (h *hllHistogram) estimate() uint64 {
 	const m = float64(hllRegisters)
-	z := m * hllTau((m-float64(h[hllHashBits+1]))/m)
+	z := float64(m * hllTau((m-float64(h[hllHashBits+1]))/m))
 	for j := hllHashBits; j >= 1; j-- {
 		z = (z + float64(h[j])) * 0.5
 	}

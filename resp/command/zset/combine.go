@@ -67,7 +67,7 @@ func (s *source) each(fn func(member []byte, score float64) bool) {
 
 // weighted is score × weight, where 0 × ∞ counts as 0.
 func weighted(score, weight float64) float64 {
-	if p := score * weight; !math.IsNaN(p) {
+	if p := float64(score * weight); !math.IsNaN(p) {
 		return p
 	}
 	return 0
@@ -234,7 +234,7 @@ func (co *combination) eachCommon(fn func(member []byte, score float64) bool) {
 			if !there {
 				return true
 			}
-			score = co.join(score, other*s.weight)
+			score = co.join(score, float64(other*s.weight))
 		}
 		return fn(member, score)
 	})

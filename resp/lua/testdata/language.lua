@@ -406,3 +406,5 @@ local t, k = nil, 1 t[k] = 1
 local a, b = 1, {} a = a + b
 ----
 local fs = {} for k, v, w in ipairs{5, 6} do fs[k] = function() return k, v, w end end for k in pairs{7} do fs[3] = k end return fs[3], fs[2]()
+----
+local r = {} for i, a in ipairs{1, 5.3, 1e17, 123456789012345678} do r[i] = string.format('%.17g %.17g', a % 0.1, a % 1000000007) end return r

@@ -13,7 +13,7 @@ func AppendNumber(dst []byte, f float64) []byte {
 	// A decimal of at most 14 digits that reads back as f is what "%.14g" prints.
 	const scale = 1e6
 	abs := math.Abs(f)
-	scaled := math.Floor(abs*scale + 0.5)
+	scaled := math.Floor(float64(abs*scale) + 0.5)
 	if !(abs >= 1e-4 && abs < 1e8) || scaled/scale != abs {
 		return append(dst, FormatG(f, 14)...)
 	}

@@ -142,7 +142,7 @@ func compute(op token, a, b float64) float64 {
 	case '/':
 		return a / b
 	case '%':
-		return a - math.Floor(a/b)*b
+		return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add, which rounds differently
 	default:
 		return libm.Pow(a, b)
 	}

@@ -90,7 +90,7 @@ func exactPower(x, y float64) (p float64, ok bool) {
 
 func positive(x float64) bool { return x > 0 && x <= math.MaxFloat64 }
 
-func timesLn2(k float64) pair { return pair{k * ln2Head, k * ln2Tail} }
+func timesLn2(k float64) pair { return pair{float64(k * ln2Head), float64(k * ln2Tail)} }
 
 // log splits x into 2^k * c * (1+z), where c comes from a table and z is small.
 func log(x float64) pair {
@@ -98,13 +98,13 @@ func log(x float64) pair {
 	if m < 0.75 {
 		m, k = 2*m, k-1
 	}
-	e := &logTable[int(m*steps+0.5)-firstLogStep]
+	e := &logTable[int(float64(m*steps)+0.5)-firstLogStep]
 	scaled := product(m, e.inverse)
 	z := sum(scaled.hi-1, scaled.lo)
 	h := z.hi
 	square := product(h, h)
-	tail := h * square.hi * (1.0/3 + h*(-1.0/4+h*(1.0/5+h*(-1.0/6+h*(1.0/7+h*(-1.0/8+h*(1.0/9)))))))
-	series := z.add(pair{-square.hi / 2, tail - square.lo/2 - h*z.lo})
+	tail := float64(h * square.hi * (1.0/3 + float64(h*(-1.0/4+float64(h*(1.0/5+float64(h*(-1.0/6+float64(h*(1.0/7+float64(h*(-1.0/8+float64(h*(1.0/9))))))))))))))
+	series := z.add(pair{-square.hi / 2, tail - square.lo/2 - float64(h*z.lo)})
 	return timesLn2(float64(k)).add(e.log).add(series)
 }
 
@@ -113,9 +113,9 @@ func exp(x pair) float64 {
 	n := math.RoundToEven(x.hi * (steps / math.Ln2))
 	r := x.add(timesLn2(-n / steps))
 	h := r.hi
-	tail := h * h * (1.0/2 + h*(1.0/6+h*(1.0/24+h*(1.0/120+h*(1.0/720+h*(1.0/5040))))))
+	tail := float64(h * h * (1.0/2 + float64(h*(1.0/6+float64(h*(1.0/24+float64(h*(1.0/120+float64(h*(1.0/720+float64(h*(1.0/5040))))))))))))
 	base := expTable[int(n)&(steps-1)]
-	mantissa := base.add(base.mul(sum(h, r.lo+h*r.lo+tail))).hi
+	mantissa := base.add(base.mul(sum(h, r.lo+float64(h*r.lo)+tail))).hi
 	return mantissa * math.Float64frombits(uint64(int(n)>>stepBits+1023)<<52)
 }
 

@@ -36,5 +36,5 @@ func (a pair) add(b pair) pair {
 
 func (a pair) mul(b pair) pair {
 	p := product(a.hi, b.hi)
-	return normalized(p.hi, p.lo+a.hi*b.lo+a.lo*b.hi)
+	return normalized(p.hi, p.lo+float64(a.hi*b.lo)+float64(a.lo*b.hi))
 }
