@@ -128,7 +128,7 @@ func readFields(c *command.Ctx, ops []fieldOp) {
 }
 
 // writeFields carries the operations out. The string is edited, and grows to size, with the
-// first operation that changes something; one that overflow refuses does not.
+// first operation that changes something. It grows even if overflow refuses all of them.
 func writeFields(c *command.Ctx, ops []fieldOp, size int) {
 	key := c.Argv[1]
 	e, found := c.Write(key)
@@ -175,5 +175,10 @@ func writeFields(c *command.Ctx, ops []fieldOp, size int) {
 			c.Created(key)
 		}
 		c.Notify(command.EventString, "setbit", key)
+	} else if len(b) < size {
+		if c.Txn.EditString(key, size); !found {
+			c.Created(key)
+		}
+		propagateGrowth(c, ops, size)
 	}
 }

@@ -2,6 +2,7 @@ package bitmap
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command"
@@ -49,4 +50,11 @@ func propagateLater(c *command.Ctx, op *bitOp, dst []byte, keys [][]byte) {
 		step(wordAnd, dst, first)
 		step(wordXor, dst, first)
 	}
+}
+
+// propagateGrowth journals a BITFIELD that has only extended the string to size. It adds 0 to the last field, because releases
+// before 0.4.0 ignore a refused write.
+func propagateGrowth(c *command.Ctx, ops []fieldOp, size int) {
+	last := ops[slices.IndexFunc(ops, func(o fieldOp) bool { return o.writes() && o.at+int64(o.field.Bits) > 8*int64(size-1) })]
+	c.PropagateAs([]byte("BITFIELD"), c.Argv[1], []byte("INCRBY"), fmt.Append(nil, "i", last.field.Bits), fmt.Append(nil, last.at), []byte("0"))
 }

@@ -135,6 +135,9 @@ func (b *Builder) finish(buf []byte) Node {
 // Int returns an integer.
 func (b *Builder) Int(n int64) Node { return b.finish(appendInt(b.buf, n)) }
 
+// Uint returns an integer.
+func (b *Builder) Uint(n uint64) Node { return b.finish(appendUint(b.buf, n)) }
+
 // Float returns a float. REQUIRES: f is finite.
 func (b *Builder) Float(f float64) Node { return b.finish(appendFloat(b.buf, f)) }
 

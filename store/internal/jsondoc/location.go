@@ -3,6 +3,7 @@ package jsondoc
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 )
 
 // key selects an entry of a container.
@@ -36,7 +37,7 @@ func (l Location) cut() (first key, rest Location) {
 	return key{name: l[keyBytes : keyBytes+n], named: true}, l[keyBytes+n:]
 }
 
-// cutLast splits off the last key. REQUIRES: l is not the root.
+// cutLast splits off the last key. The root has the zero key.
 func (l Location) cutLast() (parent Location, last key) {
 	for rest := l; len(rest) > 0; {
 		parent = l[:len(l)-len(rest)]
@@ -51,6 +52,29 @@ func (l Location) Depth() (depth int) {
 		_, l = l.cut()
 	}
 	return depth
+}
+
+// InArray reports whether the value is an element of an array.
+func (l Location) InArray() bool {
+	_, last := l.cutLast()
+	return len(l) > 0 && !last.named
+}
+
+// Path returns a JSONPath that selects only this value, or nil if it would be too long.
+func (l Location) Path() []byte {
+	path := []byte("$")
+	for len(l) > 0 {
+		var k key
+		if k, l = l.cut(); k.named {
+			path = AppendName(path, k.name)
+		} else {
+			path = fmt.Appendf(path, "[%d]", k.index)
+		}
+	}
+	if len(path) > MaxPathBytes {
+		return nil
+	}
+	return path
 }
 
 // Contains reports whether other is l or lies within it.

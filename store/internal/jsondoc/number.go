@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"math/big"
 	"math/bits"
 	"strconv"
 
@@ -67,6 +68,17 @@ func (n Node) Int() (int64, bool) {
 	var word [8]byte
 	unused := 64 - 8*copy(word[:], n.b[1:])
 	return int64(binary.LittleEndian.Uint64(word[:])) << unused >> unused, true
+}
+
+// Exact reports whether n is a signed or unsigned 64-bit integer.
+func (n Node) Exact() bool { return n.b[0] >= tagSmallInt && n.b[0] <= tagUint }
+
+// BigInt returns the value of an integer. REQUIRES: Exact.
+func (n Node) BigInt() *big.Int {
+	if i, ok := n.Int(); ok {
+		return big.NewInt(i)
+	}
+	return new(big.Int).SetUint64(binary.LittleEndian.Uint64(n.b[1:]))
 }
 
 // Float returns the value of any number.

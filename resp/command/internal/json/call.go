@@ -37,10 +37,11 @@ type call struct {
 	unpacked value.JSONDoc    // the copy of a payload that is being edited
 
 	values      []value.JSONNode
-	results     []value.JSONNode // of an update, by match
-	order       []int            // indexes of results, in edit order
-	lastResult  int              // the index of the last match that was updated
-	copiedBytes int64            // see mayCopy
+	located     []value.JSONMatch // by an update
+	results     []value.JSONNode  // of an update, by match
+	order       []int             // indexes of results, in edit order
+	lastResult  int               // the index of the last match that was updated
+	copiedBytes int64             // see mayCopy
 
 	replyStart, replyLimit int
 }
@@ -62,7 +63,7 @@ func (c *call) reset() {
 	const keptBytes, keptItems = 256 << 10, 1024
 	c.builder.Reset()
 	c.query.Reset()
-	c.allowed = nil
+	c.allowed, c.located = nil, nil
 	if c.printer = (value.JSONPrinter{Buf: c.printer.Buf[:0]}); cap(c.printer.Buf) > keptBytes {
 		c.printer.Buf = nil
 	}

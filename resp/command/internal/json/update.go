@@ -3,6 +3,7 @@ package json
 import (
 	"bytes"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
 
@@ -43,7 +44,7 @@ func (c *call) runUpdate(
 	if !ok {
 		return false
 	}
-	c.results, c.order = c.results[:0], c.order[:0]
+	c.located, c.results, c.order = matches, c.results[:0], c.order[:0]
 	for i, m := range matches {
 		var result value.JSONNode
 		if m.Kind()&u.kinds != 0 {
@@ -107,20 +108,23 @@ func intOf(v value.JSONNode) int {
 }
 
 func (c *call) numIncrBy() {
-	c.arithmetic("json.numincrby", func(a, b float64) float64 { return a + b }, func(a, b int64) (int64, bool) {
+	c.arithmetic("json.numincrby", (*big.Int).Add, func(a, b float64) float64 { return a + b }, func(a, b int64) (int64, bool) {
 		sum := a + b
 		return sum, sum > a == (b > 0)
 	})
 }
 
 func (c *call) numMultBy() {
-	c.arithmetic("json.nummultby", func(a, b float64) float64 { return a * b }, func(a, b int64) (int64, bool) {
+	c.arithmetic("json.nummultby", (*big.Int).Mul, func(a, b float64) float64 { return a * b }, func(a, b int64) (int64, bool) {
 		product := a * b
 		return product, a == 0 || product/a == b && (a != -1 || b != math.MinInt64)
 	})
 }
 
-func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints func(a, b int64) (result int64, fits bool)) {
+// arithmetic follows Redis, in which the integers of an array stay exact up to 2^64 - 1, and other integers up to 2^63 - 1.
+func (c *call) arithmetic(
+	event string, wide func(z, a, b *big.Int) *big.Int, floats func(a, b float64) float64, ints func(a, b int64) (result int64, fits bool),
+) {
 	if !c.openPath() {
 		return
 	}
@@ -128,6 +132,7 @@ func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints 
 	if !ok {
 		return
 	}
+	usedWide := false
 	plan := func(m value.JSONMatch) (none value.JSONNode, _ resp.Error) {
 		if operand.Kind()&numbers == 0 {
 			return none, "ERR bad input number"
@@ -136,8 +141,20 @@ func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints 
 		if b, bIsInt := operand.Int(); aIsInt && bIsInt {
 			if result, fits := ints(a, b); fits {
 				return c.builder.Int(result), ""
+			} else if !m.Location.InArray() {
+				return none, errOverflow
 			}
-			return none, errOverflow
+		}
+		if m.Exact() && operand.Exact() && m.Location.InArray() {
+			usedWide = true
+			switch result := wide(new(big.Int), m.BigInt(), operand.BigInt()); {
+			case result.IsInt64():
+				return c.builder.Int(result.Int64()), ""
+			case result.IsUint64():
+				return c.builder.Uint(result.Uint64()), ""
+			case !c.Propagated(): // release 0.3.0 has journaled the command with a float result
+				return none, errOverflow
+			}
 		}
 		if result := floats(m.Float(), operand.Float()); !math.IsInf(result, 0) {
 			return c.builder.Float(result), ""
@@ -148,8 +165,13 @@ func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints 
 	if !c.resp3() {
 		u.noMatch = errNoPath + " or does not contains a number" // Redis's wording
 	}
+	if !c.runUpdate(u, plan, c.replace) {
+		return
+	}
+	if usedWide {
+		c.propagateResults()
+	}
 	switch {
-	case !c.runUpdate(u, plan, c.replace):
 	case c.resp3():
 		c.writeResults(false, c.writeNumber)
 	case c.path.Legacy:
@@ -163,6 +185,23 @@ func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints 
 		}
 		p.Close(']', len(c.results))
 		c.endText()
+	}
+}
+
+// propagateResults journals the numbers that runUpdate has stored, because release 0.3.0 would compute others. It journals the whole
+// document if a number has no path.
+func (c *call) propagateResults() {
+	for _, i := range c.order {
+		path, v := c.located[i].Location.Path(), c.results[i]
+		whole := path == nil
+		if whole {
+			c.lookUp(c.key)
+			path, v = []byte("$"), c.root
+		}
+		c.beginText().Print(v)
+		if c.PropagateAs([]byte("JSON.SET"), c.key, path, c.printer.Buf); whole {
+			return
+		}
 	}
 }
 

@@ -426,7 +426,7 @@ func (s *Stream) Lag(g *Group) (int64, bool) {
 	switch {
 	case s.Added == 0:
 		return 0, true
-	case g.Read != ReadUnknown && !s.HasTombstones(g.Last):
+	case g.Read != ReadUnknown && g.Read <= int64(s.Added) && !s.HasTombstones(g.Last): // ENTRIESREAD and XSETID can make Read too high
 		return int64(s.Added) - g.Read, true
 	}
 	d := s.Distance(g.Last)
