@@ -34,6 +34,8 @@ type collections struct {
 	geo  geo.Options
 	sort sorting.Options
 
+	filters func() *admin.FilterDefaults
+
 	stream streams.Options
 	pub    pubsub.Deps
 	mover  *migrate.Mover // nil in a table that is only read
@@ -56,7 +58,7 @@ func (c collections) commands() [][]command.Command {
 		geo.Commands(c.geo),
 		sorting.Commands(c.sort),
 		streams.Commands(c.stream),
-		admin.BuiltinModules(),
+		admin.ConfiguredModules(c.filters),
 		pubsub.Commands(c.pub),
 		migrate.Commands(c.mover),
 	}
@@ -76,6 +78,8 @@ func (n *Node) collections() collections {
 		hll:  hll.Options{SparseMax: func() int { return int(n.cfg.Now().HLLSparseMaxBytes) }, Rand: rand.Uint64},
 		geo:  geo.Options{Limits: n.limits},
 		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: n.singleShard, Limits: n.limits},
+
+		filters: func() *admin.FilterDefaults { return &n.cfg.Now().Filters },
 
 		stream: streams.Options{Limits: n.limits},
 		pub:    n.pubsubDeps(),

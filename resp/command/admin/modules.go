@@ -11,11 +11,20 @@ import (
 )
 
 // BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
-func BuiltinModules() []command.Command {
+func BuiltinModules() []command.Command { return ConfiguredModules(nil) }
+
+// FilterDefaults are the parameters of Bloom and cuckoo filters that a command does not give.
+type FilterDefaults = sketch.Defaults
+
+// BuiltinFilterDefaults returns those of BuiltinModules.
+func BuiltinFilterDefaults() FilterDefaults { return sketch.Builtin }
+
+// ConfiguredModules is BuiltinModules with other defaults. filters is called on any event loop, and its result must not change.
+func ConfiguredModules(filters func() *FilterDefaults) []command.Command {
 	return slices.Concat(
 		array.Commands(),
 		json.Commands(),
-		sketch.Commands(),
+		sketch.Commands(filters),
 		vectorset.Commands(),
 	)
 }

@@ -216,7 +216,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 	case name == "user" && len(args) >= 1:
 		return c.declare(args)
 	case name == "loadmodule" && len(args) >= 1:
-		return errors.New("Modules are not supported")
+		return c.loadModule(v, args[0], args[1:], in)
 	case name == "sentinel" && !c.Sentinel:
 		return errors.New("sentinel directive while not in sentinel mode")
 	case name == "sentinel" && len(args) > 0:

@@ -45,6 +45,9 @@ func notInTheirs(name string) bool {
 	switch name {
 	case "server-cpulist", "bio-cpulist", "aof-rewrite-cpulist", "bgsave-cpulist":
 		return true // names of 7.4 and later; 7.0 has them with an underscore
+	case "bf-error-rate", "bf-initial-size", "bf-expansion-factor",
+		"cf-initial-size", "cf-bucket-size", "cf-max-iterations", "cf-expansion-factor", "cf-max-expansions":
+		return true // of RedisBloom
 	case "cluster-seeds", "cluster-shards", "cluster-replicas":
 		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",

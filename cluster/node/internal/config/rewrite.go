@@ -64,6 +64,8 @@ func (c *Config) rewritten(old string, all bool) string {
 		case name == "sentinel" && c.Sentinel:
 			name += " " + sentinel.Statement(words[1:]).Kind()
 			at[name] = append(at[name], i)
+		case name == "loadmodule" && len(words) > 1: // directives replace its arguments
+			lines[i] = JoinArgs(words[:2]...)
 		case name != "include" && name != "user" && name != "rename-command":
 			lines[i] = "# ??? " + line
 		}

@@ -743,5 +743,5 @@ func directives() []*directive {
 		text("cluster-bus-secret", "", "", fixed|unlisted|secret, validBusSecret,
 			func(v *Values) *string { return &v.ClusterBusSecret },
 			"Secret of at least 16 characters that all nodes share, for cluster-bus-auth hmac. If it is empty, the bus relies on client passwords."),
-	}, ignoredLaterDirectives()...)
+	}, append(filterDirectives(), ignoredLaterDirectives()...)...)
 }

@@ -1,6 +1,9 @@
 package config
 
-import "github.com/sextantdb/sextant/resp/command"
+import (
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/admin"
+)
 
 // Values is an immutable snapshot of the configuration, with one field per directive.
 type Values struct {
@@ -139,6 +142,7 @@ type Values struct {
 	ListCompressDepth             int64
 	StreamNodeMaxBytes            int64
 	StreamNodeMaxEntries          int64
+	Filters                       admin.FilterDefaults
 	StreamIdmpDuration            int64
 	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64

@@ -12,25 +12,25 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func bloomCommands() []command.Command {
+func bloomCommands(s settings) []command.Command {
 	const (
 		perItem = "O(k) per item for k hash functions in all layers"
 		results = "[bool...]"
 	)
 	g := group{command.Bloom, command.CatBloom}
 	return []command.Command{
-		g.entry("BF.ADD", 3, grow, "key item", "bool", bloomAdd, perItem, "Adds an item to a Bloom filter, which is created if needed."),
+		g.entry("BF.ADD", 3, grow, "key item", "bool", s.bloomAdd, perItem, "Adds an item to a Bloom filter, which is created if needed."),
 		g.entry("BF.CARD", 2, read|fast, "key", "int", bloomCard, "O(1)", "Returns the number of items that were added to a Bloom filter."),
 		g.entry("BF.DEBUG", 2, read|fast, "key", "[bulk...]", bloomDebug, "O(n) for n layers", "Describes the layers of a Bloom filter."),
 		g.entry("BF.EXISTS", 3, read|fast, "key item", "bool", bloomExists, perItem, "Tests whether an item may be in a Bloom filter."),
 		g.entry("BF.INFO", -2, read|fast, "key [field=CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION]", "{simple: int | nil} | [int | nil]", bloomInfo,
 			"O(n) for n layers", "Describes a Bloom filter."),
 		g.entry("BF.INSERT", -4, grow, "key [CAPACITY capacity:int] [ERROR error:double] [EXPANSION expansion:int] [NOCREATE] [NONSCALING] ITEMS item...",
-			results, bloomInsert, perItem, "Adds items to a Bloom filter, which is created with the given parameters if needed."),
+			results, s.bloomInsert, perItem, "Adds items to a Bloom filter, which is created with the given parameters if needed."),
 		g.entry("BF.LOADCHUNK", 4, grow, chunkArgs, "OK", loadChunk[value.BloomFilter], perChunk, "Restores a part of a Bloom filter from BF.SCANDUMP."),
-		g.entry("BF.MADD", -3, grow, "key item...", results, bloomMAdd, perItem, "Adds items to a Bloom filter, which is created if needed."),
+		g.entry("BF.MADD", -3, grow, "key item...", results, s.bloomMAdd, perItem, "Adds items to a Bloom filter, which is created if needed."),
 		g.entry("BF.MEXISTS", -3, read|fast, "key item...", results, bloomMExists, perItem, "Tests whether items may be in a Bloom filter."),
-		g.entry("BF.RESERVE", -4, grow|fast, "key error_rate:double capacity:int [EXPANSION expansion:int] [NONSCALING]", "OK", bloomReserve,
+		g.entry("BF.RESERVE", -4, grow|fast, "key error_rate:double capacity:int [EXPANSION expansion:int] [NONSCALING]", "OK", s.bloomReserve,
 			"O(1)", "Creates a Bloom filter."),
 		g.entry("BF.SCANDUMP", 3, read|fast, "key iterator:int", "[int, bulk]", bloomScanDump, perChunk, "Returns the next part of a Bloom filter."),
 	}
@@ -48,9 +48,10 @@ type bloomOptions struct {
 	capacity, expansion  uint64
 	errorRate            float64
 	nonScaling, noCreate bool
+	configured           bool // the defaults were not Builtin
 }
 
-var bloomDefaults = bloomOptions{capacity: 100, expansion: 2, errorRate: 0.01}
+var bloomDefaults = Builtin.bloom()
 
 // emptyDefaultBloom is copied into new keys, so that creating many filters leaves no garbage. It must not be modified.
 var emptyDefaultBloom = sync.OnceValue(func() value.PackedBloom {
@@ -68,7 +69,7 @@ func (o *bloomOptions) newFilter(budget value.SketchBudget) (*value.BloomFilter,
 	return b, b.Init(o.capacity, min(o.errorRate, maxErrorRate), uint32(o.expansion), !o.nonScaling && o.expansion > 0, budget)
 }
 
-func bloomReserve(c *command.Ctx) {
+func (s settings) bloomReserve(c *command.Ctx) {
 	if len(c.Argv) > 7 {
 		wrongArity(c)
 		return
@@ -97,15 +98,19 @@ func bloomReserve(c *command.Ctx) {
 			c.Fail("Nonscaling filters cannot expand")
 			return
 		}
+	} else if expansion := s.bloom(c).expansion; !o.nonScaling && expansion != o.expansion {
+		o.expansion, o.configured = expansion, true
 	}
 	if vacant[*value.BloomFilter](c, errItemExists) {
 		b, err := o.newFilter(c)
-		create(c, b, err, errBloomCreate)
+		if create(c, b, err, errBloomCreate); err == nil && o.configured {
+			c.PropagateAs(c.Argv[0], c.Argv[1], c.Argv[2], c.Argv[3], []byte("EXPANSION"), decimal(o.expansion))
+		}
 	}
 }
 
 // bloomAdd serves the common case, a large filter with room, without the bookkeeping for growth and for several items.
-func bloomAdd(c *command.Ctx) {
+func (s settings) bloomAdd(c *command.Ctx) {
 	key := c.Argv[1]
 	e, found := c.Write(key)
 	var b *value.BloomFilter
@@ -113,7 +118,7 @@ func bloomAdd(c *command.Ctx) {
 		b, _ = e.Object().(*value.BloomFilter)
 	}
 	if b == nil || !b.HasRoom() {
-		bloomAddToEntry(c, e, found, &bloomDefaults, 2, false)
+		bloomAddToEntry(c, e, found, new(s.bloom(c)), 2, false)
 		return
 	}
 	h := b.Hash(c.Argv[2])
@@ -126,10 +131,10 @@ func bloomAdd(c *command.Ctx) {
 	c.Out.Bool(isNew)
 }
 
-func bloomMAdd(c *command.Ctx) { bloomAddItems(c, &bloomDefaults, 2) }
+func (s settings) bloomMAdd(c *command.Ctx) { bloomAddItems(c, new(s.bloom(c)), 2) }
 
-func bloomInsert(c *command.Ctx) {
-	o := bloomDefaults
+func (s settings) bloomInsert(c *command.Ctx) {
+	o := s.bloom(c)
 	for i, ok := 2, true; i < len(c.Argv)-1; i++ {
 		switch word := c.Argv[i]; {
 		case command.Is(word, "ITEMS"):
@@ -235,7 +240,9 @@ func bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o *bloomOptions,
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Items() != before {
-		if t.commit(c); err != nil { // a replica does not check the limits, and would add the rest
+		if t.commit(c); t.created && o.configured {
+			o.propagate(c, c.Argv[first:end])
+		} else if err != nil { // a replica does not check the limits, and would add the rest
 			c.PropagateAs(c.Argv[:end]...)
 		}
 	}

@@ -23,9 +23,9 @@ const (
 	perChunk  = "O(n) for n bytes of the chunk"
 )
 
-// Commands returns the entries of the family.
-func Commands() []command.Command {
-	return slices.Concat(bloomCommands(), cuckooCommands(), countMinCommands(), topKCommands(), tDigestCommands())
+// Commands returns the entries of the family. If defaults is nil, they use Builtin.
+func Commands(defaults func() *Defaults) []command.Command {
+	return slices.Concat(bloomCommands(defaults), cuckooCommands(defaults), countMinCommands(), topKCommands(), tDigestCommands())
 }
 
 // group is what the commands of one type share.

@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func cuckooCommands() []command.Command {
+func cuckooCommands(s settings) []command.Command {
 	const (
 		perLookup  = "O(n) per item for n layers"
 		perInsert  = "O(n + i) per item for n layers and i iterations"
@@ -18,42 +18,37 @@ func cuckooCommands() []command.Command {
 	)
 	g := group{command.Cuckoo, command.CatCuckoo}
 	return []command.Command{
-		g.entry("CF.ADD", 3, grow, "key item", "bool", cuckooInsertion{}.run, perInsert, "Adds an item to a cuckoo filter, which is created if needed."),
-		g.entry("CF.ADDNX", 3, grow, "key item", "bool", cuckooInsertion{unique: true}.run, perInsert, "Adds an item to a cuckoo filter unless it may be present."),
+		g.entry("CF.ADD", 3, grow, "key item", "bool", cuckooInsertion{settings: s}.run, perInsert, "Adds an item to a cuckoo filter, which is created if needed."),
+		g.entry("CF.ADDNX", 3, grow, "key item", "bool", cuckooInsertion{settings: s, unique: true}.run, perInsert, "Adds an item to a cuckoo filter unless it may be present."),
 		g.entry("CF.COMPACT", 2, shrink, "key", "OK", cuckooCompact, "O(n) for n buckets", "Moves the items of a cuckoo filter to its older layers."),
 		g.entry("CF.COUNT", 3, read|fast, "key item", "int", cuckooCount, perLookup, "Estimates how often an item is in a cuckoo filter."),
 		g.entry("CF.DEL", 3, shrink|fast, "key item", "bool", cuckooDelete, "O(n) for n layers, plus an occasional compaction",
 			"Deletes one occurrence of an item from a cuckoo filter."),
 		g.entry("CF.EXISTS", 3, read|fast, "key item", "bool", cuckooExists, perLookup, "Tests whether an item may be in a cuckoo filter."),
 		g.entry("CF.INFO", 2, read|fast, "key", "{simple: int}", cuckooInfo, "O(1)", "Describes a cuckoo filter."),
-		g.entry("CF.INSERT", -4, grow, insertArgs, "[bool | int...]", cuckooInsertion{array: true}.run, perInsert,
+		g.entry("CF.INSERT", -4, grow, insertArgs, "[bool | int...]", cuckooInsertion{settings: s, array: true}.run, perInsert,
 			"Adds items to a cuckoo filter, which is created with the given capacity if needed."),
-		g.entry("CF.INSERTNX", -4, grow, insertArgs, "[int...]", cuckooInsertion{unique: true, array: true}.run, perInsert,
+		g.entry("CF.INSERTNX", -4, grow, insertArgs, "[int...]", cuckooInsertion{settings: s, unique: true, array: true}.run, perInsert,
 			"Adds items to a cuckoo filter unless they may be present."),
 		g.entry("CF.LOADCHUNK", 4, grow, chunkArgs, "OK", cuckooLoadChunk, perChunk, "Restores a part of a cuckoo filter from CF.SCANDUMP."),
 		g.entry("CF.MEXISTS", -3, read|fast, "key item...", "[bool...]", cuckooMExists, perLookup, "Tests whether items may be in a cuckoo filter."),
 		g.entry("CF.RESERVE", -3, grow|fast, "key capacity:int [BUCKETSIZE bucketsize:int] [MAXITERATIONS maxiterations:int] [EXPANSION expansion:int]",
-			"OK", cuckooReserve, "O(1)", "Creates a cuckoo filter."),
+			"OK", s.cuckooReserve, "O(1)", "Creates a cuckoo filter."),
 		g.entry("CF.SCANDUMP", 3, read|fast, "key iterator:int", "[int, bulk | nil]", cuckooScanDump, perChunk, "Returns the next part of a cuckoo filter."),
 	}
 }
 
 const (
-	cuckooCapacity   = 1024
-	cuckooBucketSize = 2
-	cuckooIterations = 20
-	cuckooExpansion  = 1
-	// cuckooMaxLayers is the number of layers at which a filter refuses further commands that add items.
-	cuckooMaxLayers = 32
 	// cuckooMaxLayersInCommand stops a command that is adding items. Each insertion searches all layers, so repeated items would
-	// otherwise take quadratic time. Neither limit applies to a command that another server has accepted.
+	// otherwise take quadratic time. A higher Defaults.CuckooMaxLayers replaces it. Neither limit applies to a command that
+	// another server has accepted.
 	cuckooMaxLayersInCommand = 1024
 
 	errCuckooCreate   resp.Error = "ERR Could not create filter"
 	errCuckooPosition resp.Error = "Invalid position"
 )
 
-func cuckooReserve(c *command.Ctx) {
+func (s settings) cuckooReserve(c *command.Ctx) {
 	if len(c.Argv)%2 == 0 {
 		wrongArity(c)
 		return
@@ -74,9 +69,10 @@ func cuckooReserve(c *command.Ctx) {
 		}
 		return n
 	}
-	iterations := parse("MAXITERATIONS", cuckooIterations, 1, math.MaxUint16)
-	bucketSize := parse("BUCKETSIZE", cuckooBucketSize, 1, math.MaxUint8)
-	expansion := parse("EXPANSION", cuckooExpansion, 0, maxExpansion)
+	defaults := s.of(c).cuckoo()
+	iterations := parse("MAXITERATIONS", defaults.iterations, 1, math.MaxUint16)
+	bucketSize := parse("BUCKETSIZE", defaults.bucketSize, 1, math.MaxUint8)
+	expansion := parse("EXPANSION", defaults.expansion, 0, maxExpansion)
 	switch {
 	case !ok:
 	case capacity < 2*int64(bucketSize) || capacity > maxCapacity:
@@ -84,32 +80,37 @@ func cuckooReserve(c *command.Ctx) {
 	case vacant[*value.CuckooFilter](c, errItemExists):
 		f := new(value.CuckooFilter)
 		create(c, f, f.Init(uint64(capacity), bucketSize, iterations, expansion, c), errCuckooCreate)
+		if c.Err == "" && defaults != Builtin.cuckoo() {
+			cuckooOptions{uint64(capacity), bucketSize, iterations, expansion}.propagate(c)
+		}
 	}
 }
 
 // cuckooInsertion is one of the four commands that add items.
 type cuckooInsertion struct {
-	unique bool // skip items that may be present
-	array  bool // take options and several items
+	settings settings
+	unique   bool // skip items that may be present
+	array    bool // take options and several items
 }
 
 func (in cuckooInsertion) run(c *command.Ctx) {
-	capacity, missing := uint64(cuckooCapacity), resp.Error("")
+	d := in.settings.of(c)
+	capacity, missing := d.cuckoo().capacity, resp.Error("")
 	if !in.array {
-		in.add(c, 2, capacity, missing)
+		in.add(c, d, 2, capacity, missing)
 		return
 	}
 	var ok bool
 	for i := 2; i < len(c.Argv)-1; i++ {
 		switch word := c.Argv[i]; {
 		case command.Is(word, "ITEMS"):
-			in.add(c, i+1, capacity, missing)
+			in.add(c, d, i+1, capacity, missing)
 			return
 		case command.Is(word, "NOCREATE"):
 			missing = errNotFound
 		case command.Is(word, "CAPACITY"):
 			i++
-			b := bounds{2 * cuckooBucketSize, maxCapacity, "Bad capacity", "Capacity must be in the range [cf-bucket-size * 2, 1073741824]"}
+			b := bounds{2 * max(d.CuckooBucketSize, Builtin.CuckooBucketSize), maxCapacity, "Bad capacity", "Capacity must be in the range [cf-bucket-size * 2, 1073741824]"}
 			if capacity, ok = b.parse(c, i); !ok {
 				return
 			}
@@ -122,18 +123,20 @@ func (in cuckooInsertion) run(c *command.Ctx) {
 }
 
 // add adds the arguments from first on.
-func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missing resp.Error) {
+func (in cuckooInsertion) add(c *command.Ctx, d *Defaults, first int, capacity uint64, missing resp.Error) {
+	o, maxLayers := d.cuckoo(), uint64(d.CuckooMaxLayers)
+	o.capacity = capacity
 	t, ok := openTarget[*value.CuckooFilter](c, missing)
 	switch {
 	case !ok:
 		return
 	case t.created:
 		t.sketch = new(value.CuckooFilter)
-		if err := t.sketch.Init(capacity, cuckooBucketSize, cuckooIterations, cuckooExpansion, c); err != nil {
+		if err := t.sketch.Init(capacity, o.bucketSize, o.iterations, o.expansion, c); err != nil {
 			c.Fail(explain(err, errCuckooCreate))
 			return
 		}
-	case t.sketch.Params().Layers >= cuckooMaxLayers && !c.Propagated():
+	case t.sketch.Params().Layers >= maxLayers && !c.Propagated():
 		c.Fail("Maximum expansions reached")
 		return
 	}
@@ -153,7 +156,7 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		}
 		h := t.sketch.Hash(c.Argv[i])
 		isNew := !in.unique || !t.sketch.Has(h)
-		if i < end && t.sketch.Params().Layers >= cuckooMaxLayersInCommand && !c.Propagated() {
+		if i < end && t.sketch.Params().Layers >= max(cuckooMaxLayersInCommand, maxLayers) && !c.Propagated() {
 			end, err = i, value.ErrSketchFull
 		}
 		if i < end {
@@ -172,7 +175,10 @@ func (in cuckooInsertion) add(c *command.Ctx, first int, capacity uint64, missin
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Params().Items != before {
-		if t.commit(c); end < len(c.Argv) { // a replica does not check those limits, and would add the rest
+		if t.commit(c); t.created && d.cuckoo() != Builtin.cuckoo() {
+			o.propagate(c)
+			c.PropagateAs(c.Argv[:end]...)
+		} else if end < len(c.Argv) { // a replica does not check those limits, and would add the rest
 			c.PropagateAs(c.Argv[:end]...)
 		}
 	}

@@ -10,10 +10,18 @@ import (
 	"github.com/sextantdb/sextant/resp/command/str"
 )
 
-func setup(commandtest.Settings) [][]command.Command {
+func setup(settings commandtest.Settings) [][]command.Command {
 	no := func() bool { return false }
 	return [][]command.Command{
-		sketch.Commands(),
+		sketch.Commands(func() *sketch.Defaults {
+			if !settings.On("configured") {
+				return &sketch.Builtin
+			}
+			return &sketch.Defaults{
+				BloomErrorRate: 0.001, BloomCapacity: 500, BloomExpansion: 4,
+				CuckooCapacity: 4, CuckooBucketSize: 3, CuckooIterations: 5, CuckooExpansion: 2, CuckooMaxLayers: 2,
+			}
+		}),
 		generic.Commands(generic.Options{LFU: no, Compress: no, LazyExpire: no, LazyServerDel: no}),
 		str.Commands(str.Options{MaxBulk: func() int64 { return 512 << 20 }, LazyExpire: no}),
 	}
