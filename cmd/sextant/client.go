@@ -8,11 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,7 +66,7 @@ func clusterArgs(args []string) []string {
 	if at < 0 || at+1 == len(args) || args[at+1] == "help" {
 		return []string{"cluster", "--help"}
 	}
-	return verbFirst(args)
+	return args
 }
 
 // clientFlags holds the flags of sextant cli.
@@ -80,6 +82,10 @@ type clientFlags struct {
 	interval, timeout                      float64
 	lastFromStdin, quotedInput, scan, pipe bool
 	stdinTag, pattern, script              string
+
+	rdb                             string
+	bigKeys, memKeys, latency, stat bool
+	memSamples                      int
 }
 
 func clientCommand(t *terminal) *cobra.Command {
@@ -118,7 +124,7 @@ func (f *clientFlags) define(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.opts.FollowRedirects, "follow-redirects", "c", false, "follow MOVED and ASK redirections")
 	flags.BoolVarP(&f.opts.FailOnError, "fail-on-error", "e", false, "exit with status 1 after an error reply")
 	flags.IntVarP(&f.repeat, "repeat", "r", 1, "run the command this many times; -1 repeats until interrupted")
-	flags.Float64VarP(&f.interval, "interval", "i", 0, "`seconds` between repetitions, or between the pages of --scan")
+	flags.Float64VarP(&f.interval, "interval", "i", 0, "`seconds` between repetitions, pages of --scan, lines of --stat, or 100 pages of --bigkeys")
 	flags.BoolVarP(&f.lastFromStdin, "stdin", "x", false, "read the last argument from standard input")
 	flags.StringVarP(&f.stdinTag, "stdin-tag", "X", "", "replace the argument `tag` with standard input")
 	flags.BoolVar(&f.quotedInput, "quoted-input", false, `interpret quotes and escapes such as \x00 in arguments`)
@@ -131,10 +137,16 @@ func (f *clientFlags) define(flags *pflag.FlagSet) {
 	flags.StringVarP(&f.opts.Style.ReplyDelimiter, "reply-delimiter", "D", "\n", "delimiter after each reply in raw output")
 	flags.StringVar(&f.showPushes, "show-pushes", "", "print RESP3 push messages: `yes` or no (default: on a terminal)")
 	flags.BoolVar(&f.scan, "scan", false, "list the node's keys with SCAN")
-	flags.StringVar(&f.pattern, "pattern", "", "key pattern for --scan")
-	flags.IntVar(&f.count, "count", 10, "COUNT for --scan")
+	flags.StringVar(&f.pattern, "pattern", "", "key pattern for --scan, --bigkeys and --memkeys")
+	flags.IntVar(&f.count, "count", 10, "COUNT for --scan, --bigkeys and --memkeys")
 	flags.BoolVar(&f.pipe, "pipe", false, "stream requests from standard input, for bulk loading")
 	flags.IntVar(&f.pipeTimeout, "pipe-timeout", 30, "`seconds` that --pipe waits for a reply after the input ends; 0 is no limit")
+	flags.StringVar(&f.rdb, "rdb", "", "save a snapshot of the node in `file`; - is standard output")
+	flags.BoolVar(&f.bigKeys, "bigkeys", false, "find the keys with the most elements")
+	flags.BoolVar(&f.memKeys, "memkeys", false, "find the keys that use the most memory")
+	flags.IntVar(&f.memSamples, "memkeys-samples", -1, "like --memkeys, with this SAMPLES for MEMORY USAGE")
+	flags.BoolVar(&f.latency, "latency", false, "measure the round-trip time of PING in milliseconds")
+	flags.BoolVar(&f.stat, "stat", false, "print the keys, memory, clients and requests of the server at intervals")
 	flags.StringVar(&f.script, "eval", "", "run a Lua `file`; the arguments are KEY ... , ARGUMENT ...")
 }
 
@@ -162,6 +174,18 @@ func (f *clientFlags) run(c *cobra.Command, t *terminal, args []string) error {
 
 func (f *clientFlags) dispatch(ctx context.Context, s *cli.Session, t *terminal, argv []string) error {
 	switch {
+	case f.rdb != "":
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // to remove the partial file
+		defer stop()
+		return s.SaveRDB(ctx, f.rdb)
+	case f.bigKeys || f.memKeys || f.memSamples >= 0:
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt) // to print the summary so far
+		defer stop()
+		return s.BigKeys(ctx, cli.KeySurvey{Pattern: f.pattern, Count: f.count, Memory: f.memKeys || f.memSamples >= 0, Samples: f.memSamples})
+	case f.latency:
+		return s.Latency(ctx)
+	case f.stat:
+		return s.Stat(ctx)
 	case f.scan:
 		return s.Scan(ctx, f.pattern, f.count)
 	case f.pipe:

@@ -15,8 +15,9 @@ import (
 
 // entry describes how a command names the node that it contacts first.
 type entry struct {
-	position int  // of the entry among the arguments; those before it are addresses too
-	allNodes bool // every argument is an address
+	position     int  // of the entry among the arguments; those before it are addresses too
+	allNodes     bool // every argument is an address
+	optionalNode bool // another address may follow the entry
 
 	host, url string
 	port      int
@@ -35,6 +36,11 @@ func (l *login) acceptEntry(c *cobra.Command) {
 		if strings.HasPrefix(l.entry.host, "-") {
 			return c.Help()
 		}
+		if c.Root().Annotations[redisSpelling] != "" && l.entry.isAmong(args, func(args []string) bool { return validate(c, args) == nil }) {
+			if err := l.ignoreEntryFlags(); err != nil {
+				return err
+			}
+		}
 		if args, err = l.addresses(args); err != nil {
 			return err
 		}
@@ -43,6 +49,40 @@ func (l *login) acceptEntry(c *cobra.Command) {
 		}
 		return run(c, args)
 	}
+}
+
+// redisSpelling annotates the root command if the user wrote --cluster. redis-cli then ignores the address in -h, -p and -u.
+const redisSpelling = "redis-spelling"
+
+// isAmong reports whether args include the entry node, so that the command needs no address from a flag.
+func (e entry) isAmong(args []string, complete func([]string) bool) bool {
+	if e.position >= len(args) || e.optionalNode && len(args) == 1 {
+		return false
+	}
+	if !complete(args) {
+		args = joinHostPort(slices.Clone(args), e.position)
+	}
+	first := args[e.position]
+	return complete(args) && strings.Contains(first, ":") && !strings.Contains(first, "=") // NODE=W is a weight
+}
+
+// ignoreEntryFlags keeps only the credentials of -u.
+func (l *login) ignoreEntryFlags() (err error) {
+	if l.entry.url != "" {
+		_, err = l.adopt(l.entry.url)
+	}
+	l.entry.host, l.entry.port, l.entry.url = "", 0, ""
+	return err
+}
+
+// joinHostPort replaces redis-cli's two arguments "host port" at an index with one.
+func joinHostPort(args []string, at int) []string {
+	if at+1 < len(args) && !strings.Contains(args[at], ":") {
+		if _, err := strconv.ParseUint(args[at+1], 10, 16); err == nil {
+			return slices.Replace(args, at, at+2, args[at]+":"+args[at+1])
+		}
+	}
+	return args
 }
 
 func (l *login) addresses(args []string) (_ []string, err error) {
@@ -55,10 +95,8 @@ func (l *login) addresses(args []string) (_ []string, err error) {
 		args = slices.Insert(args, at, e.url)
 	case hostFlags:
 		args = slices.Insert(args, at, net.JoinHostPort(cmp.Or(e.host, "127.0.0.1"), strconv.Itoa(cmp.Or(e.port, admin.DefaultPort))))
-	case at+1 < len(args) && !strings.Contains(args[at], ":"): // redis-cli's "host port"
-		if _, err := strconv.ParseUint(args[at+1], 10, 16); err == nil {
-			args = slices.Replace(args, at, at+2, args[at]+":"+args[at+1])
-		}
+	default:
+		args = joinHostPort(args, at)
 	}
 	for i := 0; i < len(args) && (e.allNodes || i <= at); i++ {
 		if args[i], err = l.adopt(args[i]); err != nil {

@@ -13,6 +13,7 @@ import (
 func failoverCommand(t *terminal) *cobra.Command {
 	var v verb
 	var force, takeover bool
+	v.entry.optionalNode = true
 	c := &cobra.Command{
 		Use:   "failover ENTRY [NODE]",
 		Short: "Promote a replica and wait until the cluster agrees",

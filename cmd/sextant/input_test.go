@@ -19,7 +19,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	f := newFleet(t, 1, "--requirepass", "hunter2/?#", "--user", "weak", "on", ">hunter2", "+ping",
 		"--tls-port", strconv.Itoa(tlsPort), "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA)
 	expand := strings.NewReplacer("ADDR", f.Addrs()[0], "PORT", strconv.Itoa(f.Nodes[0].Port), "SECURE", addrOf(tlsPort),
-		"OTHER", tlstest.New(t).Files(t.TempDir(), "other").CA,
+		"SECPORT", strconv.Itoa(tlsPort), "OTHER", tlstest.New(t).Files(t.TempDir(), "other").CA,
 		"TRUST", "--cacert "+files.CA, "IDENTITY", "--cert "+files.Cert+" --key "+files.Key).Replace
 	for line, want := range map[string]string{
 		"cluster call redis://:hunter2%2F%3F%23@ADDR/0 ping":                      "PONG",
@@ -29,6 +29,12 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		"cluster call rediss://default:hunter2/?#@SECURE TRUST IDENTITY ping":     "PONG",
 		"cluster call ADDR -a hunter2/?# --dry-run config set masterauth hunter2": "run CONFIG",
 		"cluster call ADDR -a hunter2/?# --only= ping":                            "no node matches",
+		"redis-cli -p PORT -a hunter2/?# ping":                                    "PONG",
+		"/usr/local/bin/redis-server --help":                                      "Usage: sextant server",
+		"cli -h 127.0.0.1 -p SECPORT -a hunter2/?# --cluster call ADDR ping":      "PONG",
+		"cli -p PORT -a hunter2/?# --cluster call echo a:b":                       "a:b",
+		"-u redis://hunter2/?#@SECURE --cluster call ADDR ping":                   "PONG",
+		"cli -p SECPORT --cluster check 127.0.0.1 PORT":                           "requires a password",
 		"cluster status ADDR":                            "requires a password",
 		"cluster status redis://:hunter2@ADDR --json":    "Check the password",
 		"-a hunter2 cluster check ADDR":                  "Check the password",

@@ -33,11 +33,13 @@ type terminal struct {
 // run finds out which program is meant. A server's arguments pass as they are:
 // they are directives, not flags of ours.
 func run(argv []string, t *terminal) int {
+	if len(argv) > 1 && !invokedAs(argv[0], "") && isProgram(argv[1]) { // a container's command follows the image's entry point
+		argv = argv[1:]
+	}
 	if args, client := clientArgs(argv); client {
 		return runClient(args, t)
 	}
-	argv = slices.Concat(argv[:1], verbFirst(argv[1:]))
-	if args, server := serverArgs(argv); server {
+	if args, server := serverArgs(slices.Concat(argv[:1], verbFirst(argv[1:]))); server {
 		if len(args) == 1 && (args[0] == "-h" || args[0] == "--help") { // only alone, as in redis-server
 			_, _ = io.WriteString(t.out, serverUsage)
 			return 0
@@ -101,6 +103,13 @@ func serverArgs(argv []string) ([]string, bool) {
 func invokedAs(path, program string) bool {
 	name := filepath.Base(path)
 	return strings.HasPrefix(name, "redis-"+program) || strings.HasPrefix(name, "valkey-"+program)
+}
+
+// isProgram reports whether an argument names a program that this binary replaces, rather than a configuration file.
+func isProgram(arg string) bool {
+	dir, name := filepath.Split(arg)
+	_, program, _ := strings.Cut(name, "-")
+	return (dir == "" || filepath.Base(dir) == "bin") && invokedAs(name, "") && slices.Contains([]string{"server", "sentinel", "cli"}, program)
 }
 
 // asSentinel adds what makes a server a Sentinel, unless it is only asked something.

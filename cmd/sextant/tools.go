@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -20,7 +22,10 @@ var errReported = errors.New("")
 // runTools runs everything but the server.
 func runTools(args []string, t *terminal) int {
 	root := tools(t)
-	root.SetArgs(args)
+	if len(args) > 0 && strings.HasPrefix(args[0], "-") && slices.Contains(args, "--cluster") {
+		root.Annotations = map[string]string{redisSpelling: "yes"}
+	}
+	root.SetArgs(verbFirst(args))
 	root.SetIn(t.in)
 	root.SetOut(t.out)
 	root.SetErr(t.err)

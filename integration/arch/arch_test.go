@@ -146,7 +146,7 @@ var law = []pkg{
 	{"cluster/admin/internal/replay", false, "resp store/rdb store/slot store/value"},
 	{"cluster/admin", false, "cluster/internal/health cluster/internal/placement cluster/internal/capacity cluster/internal/tolerance cluster/admin/internal/replay cluster/admin/internal/archive store/rdb store/value cluster/manage resp resp/client store/slot"},
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
-	{"cmd/sextant/internal/cli", false, "resp resp/client resp/command"},
+	{"cmd/sextant/internal/cli", false, "resp resp/client resp/command store/rdb"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/sextantdb/sextant/resp"
 )
 
-// Scan prints the keys that match pattern, one per line.
-func (s *Session) Scan(ctx context.Context, pattern string, count int) error {
-	for cursor := "0"; ; {
+// scanPages passes each page of the keys that match pattern to visit. It pauses after every pagesPerPause pages.
+func (s *Session) scanPages(ctx context.Context, pattern string, count, pagesPerPause int, visit func(keys []resp.Value) error) error {
+	for cursor, pages := "0", 1; ; pages++ {
 		argv := []string{"SCAN", cursor, "COUNT", strconv.Itoa(count)}
 		if pattern != "" {
 			argv = append(argv, "MATCH", pattern)
@@ -29,8 +29,21 @@ func (s *Session) Scan(ctx context.Context, pattern string, count int) error {
 		case len(page.Elems) != 2:
 			return errors.New("SCAN error: the reply is not a cursor and a list of keys")
 		}
+		cursor = page.Elems[0].Text()
+		if err := visit(page.Elems[1].Elems); err != nil || cursor == "0" {
+			return err
+		}
+		if pages%pagesPerPause == 0 && s.pause(ctx) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+// Scan prints the keys that match pattern, one per line.
+func (s *Session) Scan(ctx context.Context, pattern string, count int) error {
+	return s.scanPages(ctx, pattern, count, 1, func(keys []resp.Value) error {
 		var lines []byte
-		for _, key := range page.Elems[1].Elems {
+		for _, key := range keys {
 			if s.opts.Style.Format == Standard {
 				lines = appendQuoted(lines, key.Str)
 			} else {
@@ -38,13 +51,8 @@ func (s *Session) Scan(ctx context.Context, pattern string, count int) error {
 			}
 			lines = append(lines, '\n')
 		}
-		if cursor = page.Elems[0].Text(); cursor == "0" {
-			return s.write(lines)
-		}
-		if err := errors.Join(s.write(lines), s.pause(ctx)); err != nil {
-			return err
-		}
-	}
+		return s.write(lines)
+	})
 }
 
 // Pipe streams the requests in input to the server, and returns the number of error replies.

@@ -175,7 +175,7 @@ var errLostMulti = errors.New("(error) not sent: the connection was lost during 
 func (s *Session) execute(ctx context.Context, argv []string) error {
 	name := strings.ToLower(argv[0])
 	if name == "sync" || name == "psync" {
-		return errors.New("sextant cli does not support SYNC or PSYNC; use sextant cluster backup")
+		return errors.New("sextant cli does not support SYNC or PSYNC; use --rdb or sextant cluster backup")
 	}
 	endsMulti := name == "exec" || name == "discard" || name == "reset"
 	if s.lostMulti {
@@ -296,6 +296,15 @@ func (s *Session) roundTrip(ctx context.Context, argv []string) (resp.Value, err
 		return reply, errShutDown
 	}
 	return reply, ioError(err)
+}
+
+// query is roundTrip for a command whose error reply is a failure.
+func (s *Session) query(ctx context.Context, argv ...string) (resp.Value, error) {
+	reply, err := s.roundTrip(ctx, argv)
+	if err == nil && reply.Err() != nil {
+		err = fmt.Errorf("%s failed: %w", argv[0], reply.Err())
+	}
+	return reply, err
 }
 
 // isOutOfBand reports whether v is a push other than the confirmation of a command such as SUBSCRIBE.
