@@ -371,6 +371,18 @@ const (
 
 // ours are commands that 7.2 does not have, and why we have them.
 var ours = map[string]string{
+	"LMOVEM":             "of Redis 8.10",
+	"BLMOVEM":            "of Redis 8.10",
+	"SUNIONCARD":         "of Redis 8.10",
+	"SDIFFCARD":          "of Redis 8.10",
+	"HIMPORT":            "of Redis 8.10",
+	"HIMPORT|PREPARE":    "of Redis 8.10",
+	"HIMPORT|SET":        "of Redis 8.10",
+	"HIMPORT|DISCARD":    "of Redis 8.10",
+	"HIMPORT|DISCARDALL": "of Redis 8.10",
+	"HIMPORT|HELP":       "of Redis 8.10",
+	"XPEEKGROUP":         cluster,
+
 	"CLUSTERSCAN":          "of Valkey 9.1",
 	"CLIENT|IMPORT-SOURCE": "of Valkey 8.1",
 	"CLIENT|IMPORT-STREAM": "of our import tool",

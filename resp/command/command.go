@@ -3,6 +3,8 @@ package command
 import (
 	"fmt"
 	"strings"
+
+	"github.com/sextantdb/sextant/resp/session"
 )
 
 // Command is one entry of the table: everything the node knows about a command. A fact
@@ -37,6 +39,8 @@ type Command struct {
 	// Refine changes the flags for one call by its words (a script declares what it does); nil:
 	// never. See FlagsOf.
 	Refine func(argv [][]byte, f Flags) Flags
+	// Inline is set if a call refers to state of its session. It returns an equivalent call that another session can run.
+	Inline func(s *session.Session, argv [][]byte) [][]byte
 	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.
 	Module *Module
 	// Run executes the command; see Ctx for what it may do. Nil for a pure container.

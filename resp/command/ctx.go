@@ -204,6 +204,8 @@ type Park struct {
 	// Type is the type that makes one of Keys ready: it holds a value of that type, and was absent
 	// before or, if that is a stream, has been changed.
 	Type value.Type
+	// MinLength, if above 1, makes a list ready whenever a change leaves it with at least so many elements.
+	MinLength int64
 	// Missing says that any change of one of Keys makes it ready, its deletion and a value of
 	// another type too (XREADGROUP, whose group goes with the key).
 	Missing bool
@@ -233,9 +235,9 @@ type Park struct {
 	Bytes int64
 }
 
-// ForChanges reports whether each change of its keys may have what the client waits for. Who waits for something else than
-// a stream waits for a key that is absent.
-func (p *Park) ForChanges() bool { return p.Missing || p.Type == value.Stream }
+// ForChanges reports whether each change of its keys may have what the client waits for. Otherwise the client waits
+// for a key that is absent.
+func (p *Park) ForChanges() bool { return p.Missing || p.Type == value.Stream || p.MinLength > 1 }
 
 // Ticket stands for a parked client.
 type Ticket interface {

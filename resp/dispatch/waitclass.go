@@ -18,12 +18,13 @@ type waitClass struct {
 	cmd                       *command.Command
 	group                     string
 	minIdle                   uint64
+	minLength                 int64
 	valueType                 value.Type
 	missing, asking, readOnly bool
 }
 
 func classOf(t *ticket, q *queue, after value.StreamID) waitClass {
-	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.Type, t.p.Missing, t.asking, t.readOnly}
+	return waitClass{q, after, t.cmd, t.p.Group, t.p.MinIdle, t.p.MinLength, t.p.Type, t.p.Missing, t.asking, t.readOnly}
 }
 
 // classQueue holds the tickets of one class as a ring of places.

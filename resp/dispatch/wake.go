@@ -24,7 +24,7 @@ import (
 //
 // Who waits for a list or a sorted set is served when the key comes to be, and by no other change. Such a client can only wait
 // for an existing key when something of another type was in the way and has been overwritten, and there Redis lets it wait too. A stream has
-// something new for who waits with each change.
+// something new for who waits with each change, and so may a list for a client with command.Park.MinLength.
 //
 // # Who owns a ticket
 //
@@ -342,7 +342,11 @@ func (w *worker) serves(r readyKey, t *ticket) bool {
 		return false
 	}
 	e, ok := w.peek(r)
-	return ok && e.Type() == t.p.Type
+	if ok = ok && e.Type() == t.p.Type; ok && t.p.MinLength > 1 {
+		list := value.ListOf(e.Payload(), e.Object())
+		return int64(list.Len()) >= t.p.MinLength
+	}
+	return ok
 }
 
 func (w *worker) peek(r readyKey) (store.Entry, bool) {

@@ -134,6 +134,17 @@ func TestWakingLooksAtTheKeyAsItIsThen(t *testing.T) {
 	r.nobodyWaits()
 }
 
+func TestWaitingForListLength(t *testing.T) {
+	r := newRig(t, nil, nil)
+	four := r.dial().waits(r, "BLMOVEM k dst LEFT RIGHT 0 EXACTLY 4 BULK")
+	two, c := r.dial().waits(r, "BLMOVEM k dst LEFT RIGHT 0 EXACTLY 2 BULK"), r.dial()
+	c.send("RPUSH k a", "LLEN dst", "RPUSH k b c", "LLEN dst").want(":1", ":0", ":3", ":2")
+	two.want("*2")
+	c.send("RPUSH k d e", "LINSERT k AFTER d x", "LLEN dst").want(":3", ":4", ":6")
+	four.want("*4")
+	r.nobodyWaits()
+}
+
 func TestWaitingEndsInEveryOtherWay(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()

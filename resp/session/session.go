@@ -88,6 +88,8 @@ type Session struct {
 	watches  []Watch          // owner only
 	watched  map[uint32]int32 // owner only; indexes watches[scannedWatches:], see findWatch
 
+	fieldsets *[2]Fieldsets // owner only; nil until first used
+
 	// WriteOffset is the offset of the stream behind this client's last write, for WAIT.
 	// Owner only.
 	WriteOffset int64
@@ -301,7 +303,7 @@ const (
 // SubscriptionBytes is the part of a subscription that counts towards its client. The channel registry counts the rest.
 const SubscriptionBytes = 48
 
-// Bytes is the memory of what the session keeps: its names, queue, watches and subscriptions. Any goroutine.
+// Bytes is the memory of what the session keeps: its names, queue, watches, fieldsets and subscriptions. Any goroutine.
 func (s *Session) Bytes() int64 { return s.bytes.Load() }
 
 // Watches are the keys watched now.

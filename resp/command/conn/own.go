@@ -116,6 +116,7 @@ func (f *family) reset(c *command.Ctx) {
 	}
 	c.Sess.EndMulti()
 	c.DropWatches()
+	c.Sess.Fieldsets(false).Clear()
 	f.Clients.Reset(c)
 	c.Sess.Clear(session.ReadOnly | session.AskingOnce | session.NoEvict | session.NoTouch | session.Redirect | session.ReplyOff | session.ReplySkip | session.ReplySkipping)
 	c.Sess.Select(0)

@@ -126,7 +126,7 @@ func Commands(o Options) []command.Command {
 		entries[i].Group = command.Hash
 		entries[i].ACL = command.CatHash
 	}
-	return entries
+	return append(entries, f.importCommand())
 }
 
 // timeCommands are the entries on the times at which fields expire.

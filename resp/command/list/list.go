@@ -110,6 +110,10 @@ func Commands(o Options) []command.Command {
 			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it.", Complexity: "O(1)"},
 		},
 		{
+			Name: "LMOVEM", Since: "8.10.0", Arity: -5, Flags: write, Args: batchMoveArgs + batchMoveOptions, Reply: "[bulk...] | nil", Run: f.lmovem, Keys: move,
+			Doc: command.Doc{Summary: "Moves several elements from one list to another and returns them.", Complexity: perElement},
+		},
+		{
 			Name: "RPOPLPUSH", Since: "1.2.0", Arity: 3, Flags: write, Args: "source:key destination:key", Reply: "bulk | nil", Run: f.rpoplpush, Keys: move,
 			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another, and returns it.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "LMOVE with RIGHT and LEFT"},
@@ -144,6 +148,11 @@ func Blocking(o Options) []command.Command {
 			Name: "BLMOVE", Since: "6.2.0", Arity: 6, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.blmove, Keys: move,
 			Args: "source:key destination:key (wherefrom=LEFT|RIGHT) (whereto=LEFT|RIGHT) timeout:double",
 			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it. Blocks while the source is empty.", Complexity: "O(1)"},
+		},
+		{
+			Name: "BLMOVEM", Since: "8.10.0", Arity: -6, Flags: write | command.Blocking, Reply: "[bulk...] | nil", Run: f.blmovem, Keys: move,
+			Args: batchMoveArgs + " timeout:double" + batchMoveOptions,
+			Doc:  command.Doc{Summary: "Moves several elements from one list to another and returns them. Blocks while the source is too short.", Complexity: "O(1) for each element"},
 		},
 		{
 			Name: "BRPOPLPUSH", Since: "2.2.0", Arity: 4, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.brpoplpush, Keys: move,

@@ -2,10 +2,8 @@ package set
 
 import (
 	"bytes"
-	"math"
 	"slices"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
@@ -120,31 +118,7 @@ func (f family) sinter(c *command.Ctx) {
 }
 
 func (f family) sintercard(c *command.Ctx) {
-	keys, ok := value.ParseInt(c.Argv[1])
-	switch {
-	case !ok || keys < 1:
-		c.Fail(resp.ErrNumKeysPositive)
-		return
-	case keys > int64(len(c.Argv)-2):
-		c.Fail(resp.ErrKeysGreaterThanArgs)
-		return
-	}
-	limit := int64(0)
-	rest := c.Argv[2+keys:]
-	for i := 0; i < len(rest); i += 2 {
-		if !command.Is(rest[i], "LIMIT") || i+1 == len(rest) {
-			c.Fail(resp.ErrSyntax)
-			return
-		}
-		if limit, ok = value.ParseInt(rest[i+1]); !ok || limit < 0 {
-			c.Fail("ERR LIMIT can't be negative")
-			return
-		}
-	}
-	if limit == 0 {
-		limit = math.MaxInt64
-	}
-	sets, ok := openAll(c, c.Argv[2:2+keys], make([]value.SetView, 0, fewSets))
+	sets, limit, ok := openCounted(c, make([]value.SetView, 0, fewSets), nil)
 	if !ok {
 		return
 	}

@@ -93,6 +93,16 @@ func Commands(o Options) []command.Command {
 			Doc: command.Doc{Summary: "Returns the intersection of sets.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
+			Name: "SUNIONCARD", Since: "8.10.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [APPROX] [LIMIT limit:int]", Reply: "int", Run: f.sunioncard,
+			Keys: []command.KeySpec{command.Counted(1, look)},
+			Doc:  command.Doc{Summary: "Returns or estimates the size of the union of sets, up to a limit.", Complexity: "O(n) for n members of all sets"},
+		},
+		{
+			Name: "SDIFFCARD", Since: "8.10.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.sdiffcard,
+			Keys: []command.KeySpec{command.Counted(1, look)},
+			Doc:  command.Doc{Summary: "Returns the number of members that only the first set has, up to a limit.", Complexity: "O(n) for n members of all sets"},
+		},
+		{
 			Name: "SINTERCARD", Since: "7.0.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.sintercard,
 			Keys: []command.KeySpec{command.Counted(1, look)},
 			Doc:  command.Doc{Summary: "Returns the size of the intersection of sets, up to a limit.", Complexity: "O(n*m) for m sets and n members of the smallest"},

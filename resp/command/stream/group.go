@@ -1,9 +1,6 @@
 package stream
 
 import (
-	"cmp"
-	"math"
-
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -307,19 +304,19 @@ func (ed *groupEdit) deliver(o value.StreamOwner, r *readCall, key []byte, a aft
 	c := ed.c
 	if !a.fresh {
 		putKey(c.Out, key)
-		ed.history(o, a.id, r.count)
+		ed.history(o, a.id, r)
 		ed.changed()
 		return true
 	}
 	var due []value.StreamPending
 	if r.claims {
 		var wait int64
-		due, wait = ed.g.Claimable(c.Txn.Now(), r.minIdle, r.count)
+		due, wait = ed.g.Claimable(c.Txn.Now(), r.minIdle, r.streamCount())
 		r.retryMs = min(r.retryMs, wait)
 	}
 	var room int64 // for new entries
 	if top, any := ed.s.LastEntry(); any && top.Compare(ed.g.Last) > 0 {
-		room = ed.room(o, r, min(cmp.Or(r.count, math.MaxInt64)-int64(len(due)), int64(ed.s.Len())))
+		room = ed.room(o, r, min(r.streamCount()-int64(len(due)), int64(ed.s.Len())))
 		r.withheld = r.withheld || room == 0
 	}
 	if len(due) == 0 && room == 0 {
@@ -342,12 +339,12 @@ func (ed *groupEdit) room(o value.StreamOwner, r *readCall, wanted int64) int64 
 // fresh answers the claimed entries in due, then up to room entries that no consumer of the group has been given yet.
 func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamPending, room int64) {
 	w, s, g := ed.c.Out, ed.s, ed.g
-	mark, n := w.Defer(), len(due)
-	ed.redeliver(o, due)
+	mark, n := w.Defer(), r.putDue(ed, due)
+	ed.redeliver(o, due[:n])
 	most := int64(n) + room
 	from, more := g.Last.Next()
 	for it := s.Range(from, value.StreamMaxID, false); more && int64(n) < most && it.Next(); n++ {
-		if (n-len(due))%headroomBatch == headroomBatch-1 && ed.room(o, r, 1) == 0 {
+		if (n-len(due))%headroomBatch == headroomBatch-1 && ed.room(o, r, 1) == 0 || !r.admit(w, n) {
 			break
 		}
 		switch {
@@ -357,11 +354,7 @@ func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamP
 			g.Read = s.Distance(it.ID)
 		}
 		g.Last = it.ID
-		if r.claims {
-			putClaimed(w, &it, 0, 0)
-		} else {
-			putEntry(w, &it)
-		}
+		r.putNew(w, &it)
 		if r.noAck {
 			continue
 		}
@@ -376,20 +369,16 @@ func (ed *groupEdit) fresh(o value.StreamOwner, r *readCall, due []value.StreamP
 }
 
 // history answers what the consumer has pending behind an id, which counts as delivered again.
-func (ed *groupEdit) history(o value.StreamOwner, behind value.StreamID, count int64) {
+func (ed *groupEdit) history(o value.StreamOwner, behind value.StreamID, r *readCall) {
 	w := ed.c.Out
 	mark, n := w.Defer(), 0
 	from, _ := behind.Next() // there is one, see ids
-	for it := ed.g.Walk(from, o); (count == 0 || int64(n) < count) && it.Next(); n++ {
+	for it := ed.g.Walk(from, o); it.Next() && r.admit(w, n); n++ {
 		p := it.Pending
-		if putOne(w, ed.s, p.ID) {
+		if putHistoryEntry(w, ed.s, p.ID) {
 			p.Time = ed.c.Txn.Now()
 			p.Count = p.Redelivered()
 			ed.g.Put(p)
-		} else { // it was deleted
-			w.Array(2)
-			putID(w, p.ID)
-			w.NullArray()
 		}
 	}
 	w.EndArray(mark, n)

@@ -96,6 +96,8 @@ type readCall struct {
 	minIdle   int64
 	retryMs   int64 // until a pending entry can reach minIdle
 
+	limit    replyLimit
+	dryRun   bool // XPEEKGROUP
 	withheld bool // a new entry was not delivered because the node is full
 }
 
@@ -119,6 +121,14 @@ func (r *readCall) parse(c *command.Ctx, grouped bool) (ok bool) {
 				return false
 			}
 			r.count = max(r.count, 0)
+		case more > 0 && command.Is(word, "MAXCOUNT"):
+			if i++; !parseLimit(c, i, "MAXCOUNT", &r.limit.maxCount) {
+				return false
+			}
+		case more > 0 && command.Is(word, "MAXSIZE"):
+			if i++; !parseLimit(c, i, "MAXSIZE", &r.limit.maxSize) {
+				return false
+			}
 		case more > 0 && command.Is(word, "STREAMS"):
 			r.keys = i + 1
 			if more%2 != 0 {
@@ -153,6 +163,8 @@ func (r *readCall) parse(c *command.Ctx, grouped bool) (ok bool) {
 		c.Fail(resp.ErrSyntax)
 	case grouped && r.group == nil:
 		c.Fail(resp.ErrXReadGroupMissing)
+	case r.limit.maxCount > 0 && r.limit.maxCount < r.count:
+		c.Fail("ERR MAXCOUNT must be greater than or equal to COUNT")
 	default:
 		return true
 	}
@@ -239,8 +251,9 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 	}
 	w := c.Out
 	begin, mark, n := w.Len(), w.Defer(), 0
+	r.limit.begin = begin
 	for i, a := range ids {
-		if r.serve(c, c.Argv[r.keys+i], a) {
+		if !r.limit.reached(w) && r.serve(c, c.Argv[r.keys+i], a) {
 			n++
 		}
 	}
@@ -252,7 +265,7 @@ func (r *readCall) run(c *command.Ctx, grouped bool) {
 	case r.withheld:
 		w.Truncate(begin)
 		c.Fail(command.ErrClientState)
-	case r.blocks && c.Nested == 0:
+	case r.blocks && c.Nested == 0 && !r.dryRun:
 		w.Truncate(begin)
 		r.park(c, ids)
 	default:
@@ -289,6 +302,9 @@ func (r *readCall) park(c *command.Ctx, ids []after) {
 
 // serve answers what there is to read in one of the streams, if anything.
 func (r *readCall) serve(c *command.Ctx, key []byte, a after) bool {
+	if r.dryRun {
+		return r.peek(c, key, a)
+	}
 	if r.group != nil {
 		return r.give(c, key, a)
 	}
@@ -301,7 +317,11 @@ func (r *readCall) serve(c *command.Ctx, key []byte, a after) bool {
 	}
 	putKey(c.Out, key)
 	from, _ := a.id.Next() // there is one, the last entry
-	putRange(c.Out, s, from, value.StreamMaxID, r.count, false)
+	mark, n := c.Out.Defer(), 0
+	for it := s.Range(from, value.StreamMaxID, false); it.Next() && r.admit(c.Out, n); n++ {
+		putEntry(c.Out, &it)
+	}
+	c.Out.EndArray(mark, n)
 	return true
 }
 

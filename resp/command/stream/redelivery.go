@@ -150,13 +150,10 @@ func (r *readCall) retryClaim(c *command.Ctx, p *command.Park) {
 	p.RetryMs = retry
 }
 
-// redeliver gives pending entries to a consumer and adds them to the reply.
+// redeliver gives pending entries to a consumer.
 func (ed *groupEdit) redeliver(o value.StreamOwner, due []value.StreamPending) {
 	now := ed.c.Txn.Now()
 	for _, p := range due {
-		it := ed.s.Range(p.ID, p.ID, false)
-		it.Next()
-		putClaimed(ed.c.Out, &it, max(now-p.Time, 0), p.Count)
 		p.Owner, p.Time, p.Count = o, now, p.Redelivered()
 		ed.put(p)
 		var id idText

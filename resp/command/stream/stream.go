@@ -79,17 +79,23 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "XREAD", Since: "5.0.0", Arity: -4, Flags: command.ReadOnly | command.Blocking, Run: xread,
-			Args:  "[COUNT count:int] [BLOCK milliseconds:int] (streams=STREAMS key... id...)",
+			Args:  readOptions + " (streams=STREAMS key... id...)",
 			Reply: "nil | {bulk: " + entries + "} | [[bulk, " + entries + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 1, -1, 1, 2, look)},
 			Doc:   command.Doc{Summary: "Returns the entries of streams after the given ids, optionally blocking until there are any.", Complexity: "O(n) for n entries answered"},
 		},
 		{
 			Name: "XREADGROUP", Since: "5.0.0", Arity: -7, Flags: command.Write | command.Blocking, Run: xreadgroup,
-			Args:  "(group-block=GROUP group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int@8.4.0] [NOACK] (streams=STREAMS key... id...)",
+			Args:  readGroupArgs,
 			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
 			Doc:   command.Doc{Summary: "Delivers stream entries to a consumer of a group, optionally blocking until there are any.", Complexity: "O(n) for n entries given"},
+		},
+		{
+			Name: "XPEEKGROUP", Since: "8.10.0", Arity: -7, Flags: command.ReadOnly, Run: xpeekgroup, Args: readGroupArgs,
+			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
+			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
+			Doc:   command.Doc{Summary: "Returns what XREADGROUP would deliver, for planning a read across shards. Only in Sextant.", Complexity: "O(n) for n entries", SysCmd: true},
 		},
 		{
 			Name: "XACK", Since: "5.0.0", Arity: -4, Flags: command.Write | command.Fast, Args: "key group id...", Reply: "int", Run: xack, Keys: at(1, update),
@@ -201,3 +207,8 @@ func finish(all []command.Command) []command.Command {
 	}
 	return all
 }
+
+const (
+	readOptions   = "[COUNT count:int] [MAXCOUNT maxcount:int@8.10.0] [MAXSIZE maxsize:int@8.10.0] [BLOCK milliseconds:int]"
+	readGroupArgs = "(group-block=GROUP group consumer) " + readOptions + " [CLAIM min-idle-time:int@8.4.0] [NOACK] (streams=STREAMS key... id...)"
+)

@@ -12,8 +12,8 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// This file plans the commands that take or move single elements. They copy no collection, so the size limit applies only
-// to an element that they move.
+// This file plans the commands that take or move elements. They copy no collection, so the size limit applies only
+// to the elements that they move.
 
 // wait makes the plan block for keys. REQUIRES: the timeout, in the given unit, is valid.
 func (b *builder) wait(c Command, timeoutAt int, unit time.Duration, keys ...[]byte) {
@@ -92,6 +92,48 @@ func (b *builder) moveElement(c Command) {
 		default:
 			return []txn.Op{newOp(c.DB, pop, from), newOp(c.DB, push, to, bulk(element))}, fixed(element)
 		}
+	})
+}
+
+// moveElements turns LMOVEM and BLMOVEM into a pop and a push. It runs the command on a copy of the source's end to find the order.
+func (b *builder) moveElements(c Command) {
+	if _, valid := b.validate(c); !valid {
+		return
+	}
+	from, to, options := c.Argv[1], c.Argv[2], c.Argv[5:]
+	if c.Cmd.Flags&command.Blocking != 0 {
+		b.wait(c, 5, time.Second, from)
+		options = options[1:]
+	}
+	count := int64(1)
+	if len(options) > 0 {
+		count, _ = value.ParseInt(options[1])
+	}
+	pop, first, last := "RPOP", -count, int64(-1)
+	if command.Is(c.Argv[3], "LEFT") {
+		pop, first, last = "LPOP", 0, count-1
+	}
+	b.probe(c.DB, true, "LRANGE", from, decimal(first), decimal(last))
+	b.probe(c.DB, true, "LLEN", to)
+	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
+		end, target := probed[0], probed[1]
+		if isError(end) {
+			return nil, fixed(end)
+		} else if int64(len(end)) > b.maxBytes {
+			return nil, fixed(errorReply(ErrTooLarge))
+		}
+		reply := b.simulate(c, newOp(c.DB, "RPUSH", slices.Insert(bulks(end), 0, from)...))
+		if IsNull(reply) || isError(reply) {
+			return nil, fixed(reply)
+		} else if isError(target) {
+			return nil, fixed(target)
+		}
+		push, moved := "RPUSH", bulks(reply)
+		if command.Is(c.Argv[4], "LEFT") {
+			push = "LPUSH"
+			slices.Reverse(moved)
+		}
+		return []txn.Op{newOp(c.DB, pop, from, decimal(number(reply))), newOp(c.DB, push, slices.Insert(moved, 0, to)...)}, fixed(reply)
 	})
 }
 

@@ -30,6 +30,8 @@ func (b *builder) transaction(r *Request) resp.Error {
 				return resp.Errorf("%s. '%s' cannot be in a transaction across slots, because %s", resp.ErrCrossSlot, c.Cmd.LowerName(), why)
 			}
 			merges[i] = func([][]byte) []byte { return r.RunOnEntry(i) }
+		case r.BelowLevel2 && needsLevel2(c, keys):
+			return errBelowLevel2
 		case !slices.ContainsFunc(keys, func(k command.KeyRef) bool { return c.slot(k) != at }):
 			merges[i] = pick(b.run(c, at, c.Argv))
 		case c.runsScript():
@@ -52,6 +54,14 @@ func (b *builder) transaction(r *Request) resp.Error {
 		return out
 	}
 	return ""
+}
+
+// needsLevel2 reports whether a replica of an earlier release could not run a write that it finds in an intent after a failover.
+func needsLevel2(c Command, keys []command.KeyRef) bool {
+	if c.Cmd.Name == "XREADGROUP" && len(keys) > 0 {
+		return streamOptionsOf(c, keys).limited()
+	}
+	return c.Cmd.Since == "8.10.0" && c.writes()
 }
 
 // whyNotOnEntry returns why the entry node cannot run a command after the unit, or "".

@@ -22,6 +22,7 @@ const (
 	errInseparable = resp.ErrCrossSlot + ". In a transaction across slots, each command must use one slot or split by key, like MSET"
 	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
 	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot store its result in another slot"
+	errBelowLevel2 = resp.ErrCrossSlot + ". In a transaction across slots, the writes of Redis 8.10 need release 0.4.0 or later on every node"
 	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
 	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
 	// ErrReplyTooLarge refuses a unit whose reads return too much, or replaces the reply of a read that follows a write.
@@ -48,6 +49,8 @@ type Request struct {
 	Proto    int
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
 	Scripts [][]byte
+	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
+	BelowLevel2 bool
 	// RunOnEntry runs the command at an index of Commands as if the client had sent it alone, and returns the reply.
 	RunOnEntry func(index int) []byte
 }
@@ -143,6 +146,8 @@ func (b *builder) command(c Command) resp.Error {
 		b.pop(c, keys)
 	case "LMOVE", "BLMOVE", "RPOPLPUSH", "BRPOPLPUSH":
 		b.moveElement(c)
+	case "LMOVEM", "BLMOVEM":
+		b.moveElements(c)
 	case "SMOVE":
 		b.moveMember(c)
 	case "XREAD", "XREADGROUP":
@@ -230,16 +235,20 @@ func (b *builder) planned(c Command, decide func(probed [][]byte) ([]txn.Op, mer
 	b.plan.Unit.Admit = []txn.Call{check(c)}
 }
 
-// validate runs c on empty keys after setup, and returns the reply. If that is an error, it becomes the plan's reply.
-func (b *builder) validate(c Command, setup ...txn.Op) (reply []byte, valid bool) {
-	reply = b.scratch.use(func(s *scratch) []byte {
+// simulate runs c on empty keys after setup, and returns the reply.
+func (b *builder) simulate(c Command, setup ...txn.Op) []byte {
+	return b.scratch.use(func(s *scratch) []byte {
 		for _, op := range setup {
 			s.do(op.DB, op.Argv...)
 		}
 		s.nowMs, s.proto = time.Now().UnixMilli(), b.proto
 		return s.do(c.DB, c.Argv...)
 	})
-	if isError(reply) {
+}
+
+// validate is simulate, but makes an error the plan's reply.
+func (b *builder) validate(c Command, setup ...txn.Op) (reply []byte, valid bool) {
+	if reply = b.simulate(c, setup...); isError(reply) {
 		b.plan.Reply = fixed(reply)
 	}
 	return reply, !isError(reply)
@@ -283,3 +292,28 @@ func bulk(reply []byte) []byte {
 	n, rest := cutHeader(reply)
 	return rest[:min(max(n, 0), int64(len(rest)))]
 }
+
+// cutValue splits off the first of several encoded values, which consist of arrays, strings, integers and nulls.
+func cutValue(values []byte) (first, rest []byte) {
+	n, rest := cutHeader(values)
+	switch {
+	case n < 0 || len(rest) == 0:
+	case values[0] == '$':
+		rest = rest[min(n+2, int64(len(rest))):]
+	case values[0] == '*':
+		for ; n > 0 && len(rest) > 0; n-- {
+			_, rest = cutValue(rest)
+		}
+	}
+	return values[:len(values)-len(rest)], rest
+}
+
+// bulks returns the strings of an array.
+func bulks(reply []byte) (all [][]byte) {
+	for _, rest := cutHeader(reply); len(rest) > 0; _, rest = cutValue(rest) {
+		all = append(all, bulk(rest))
+	}
+	return all
+}
+
+func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }

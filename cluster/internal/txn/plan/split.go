@@ -59,7 +59,12 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 			return fixed(reply)
 		}
 		each(func(at int) [][]byte { return oneStream(c, keys, at) })
-		return parts(b.mergeStreams)
+		return parts(func(replies [][]byte) []byte {
+			if o := streamOptionsOf(c, keys); o.limited() {
+				replies, _ = o.truncate(replies)
+			}
+			return b.mergeStreams(replies)
+		})
 	}
 	return nil
 }

@@ -24,30 +24,17 @@ func (b *builder) mergeStreams(replies [][]byte) []byte {
 	return concat('*', replies)
 }
 
-// streamOptions returns the indexes of the group's name and of the timeout, or 0 for those that are absent.
-func streamOptions(argv [][]byte, keysAt int) (groupAt, timeoutAt int) {
-	for i := 1; i < keysAt-1; i++ {
-		switch {
-		case command.Is(argv[i], "GROUP"):
-			groupAt, i = i+1, i+2
-		case command.Is(argv[i], "BLOCK"):
-			timeoutAt, i = i+1, i+1
-		}
-	}
-	return groupAt, timeoutAt
-}
-
 func (b *builder) readStreams(c Command, keys []command.KeyRef) {
-	groupAt, timeoutAt := streamOptions(c.Argv, keys[0].Index)
+	o := streamOptionsOf(c, keys)
 	if c.Cmd.Name == "XREADGROUP" {
-		b.readGroup(c, keys, c.Argv[groupAt])
+		b.readGroup(c, keys, o)
 	} else {
 		b.plan.Reply = b.split(c, keys)
 	}
-	if timeoutAt == 0 || len(b.plan.Unit.Ops) == 0 {
+	if o.timeoutAt == 0 || len(b.plan.Unit.Ops) == 0 {
 		return
 	}
-	b.wait(c, timeoutAt, time.Millisecond, names(c, keys)...)
+	b.wait(c, o.timeoutAt, time.Millisecond, names(c, keys)...)
 	// "$" means the last entry at the first attempt.
 	last := map[int]int{} // from the index of an id to that of a reply
 	for _, key := range keys {
@@ -70,7 +57,8 @@ func (b *builder) readStreams(c Command, keys []command.KeyRef) {
 }
 
 // readGroup checks every stream first, so that no stream delivers entries to a command that fails.
-func (b *builder) readGroup(c Command, keys []command.KeyRef, group []byte) {
+func (b *builder) readGroup(c Command, keys []command.KeyRef, o streamOptions) {
+	group := c.Argv[o.groupAt]
 	var setup, reads []txn.Op
 	for _, key := range keys {
 		create := [][]byte{[]byte("XGROUP"), []byte("CREATE"), c.Argv[key.Index], group, []byte("$"), []byte("MKSTREAM")}
@@ -80,14 +68,25 @@ func (b *builder) readGroup(c Command, keys []command.KeyRef, group []byte) {
 		return
 	}
 	for _, key := range keys {
-		b.probe(c.DB, true, "XPENDING", c.Argv[key.Index], group, []byte("-"), []byte("+"), []byte("0"))
-		reads = append(reads, txn.Op{Call: txn.Call{DB: c.DB, Argv: oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true})
+		op := txn.Op{Call: txn.Call{DB: c.DB, Argv: oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true}
+		if reads = append(reads, op); o.limited() {
+			op.Argv = append([][]byte{[]byte("XPEEKGROUP")}, op.Argv[1:]...)
+			b.plan.Unit.Ops = append(b.plan.Unit.Ops, op)
+		} else {
+			b.probe(c.DB, true, "XPENDING", c.Argv[key.Index], group, []byte("-"), []byte("+"), []byte("0"))
+		}
 	}
 	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
-		if i := slices.IndexFunc(probed, isError); i >= 0 {
+		writes := reads
+		switch i := slices.IndexFunc(probed, isError); {
+		case i >= 0 && o.limited():
+			return nil, fixed(probed[i])
+		case i >= 0:
 			return reads[i : i+1], pick(0) // it fails with the text that XREADGROUP has
+		case o.limited():
+			writes = o.withCounts(reads, probed)
 		}
-		return reads, func(replies [][]byte) []byte {
+		return writes, func(replies [][]byte) []byte {
 			if slices.ContainsFunc(replies, func(reply []byte) bool { return reply == nil }) {
 				return nil
 			}

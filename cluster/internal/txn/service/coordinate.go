@@ -63,6 +63,7 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 	for _, w := range r.Watches {
 		r.Watched = append(r.Watched, w.Slot)
 	}
+	r.BelowLevel2 = !s.node.View().Supports(bus.FeatureLevel2)
 	p, refusal := s.planner.Plan(&r.Request)
 	switch {
 	case refusal != "":
