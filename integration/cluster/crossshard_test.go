@@ -85,6 +85,8 @@ func randomCommand(r *rand.Rand) string {
 		"LMPOP 3 K K K RIGHT COUNT 2", "ZMPOP 2 K K MAX", "LMPOP 2 K K UP", "BLPOP K K K 0.001", "BRPOP K K x", "BZPOPMIN K K 0.001", "BZMPOP 0.001 2 K K MIN COUNT 2",
 		"XREAD STREAMS K K 0 0", "XREAD COUNT 1 BLOCK 1 STREAMS K K $ 0", "XREAD STREAMS K K + +", "XREADGROUP GROUP g me STREAMS K K > >",
 		"XREADGROUP GROUP g me COUNT 1 STREAMS K K 0 >",
+		"LMOVEM K K LEFT LEFT COUNT 3 BULK", "LMOVEM K K RIGHT LEFT EXACTLY N OBO", "BLMOVEM K K RIGHT RIGHT 0.001 COUNT 2 OBO", "SUNIONCARD 2 K K", "SDIFFCARD 2 K K",
+		"HIMPORT PREPARE s y x;HIMPORT SET K s V V;HGET K x", "HIMPORT PREPARE s x;MULTI;HIMPORT SET K s V;HIMPORT SET K t V;HGET K x;EXEC",
 		"SUNION K K", "SINTER K K", "SDIFF K K", "SINTERCARD 2 K K", "SUNIONSTORE K K K", "SINTERSTORE K K K", "SDIFFSTORE K K K",
 		"ZUNION 2 K K WITHSCORES", "ZINTERCARD 2 K K", "ZUNIONSTORE K 2 K K WEIGHTS 2 3", "ZINTERSTORE K 2 K K", "ZDIFFSTORE K 2 K K", "ZRANGESTORE K K 0 0",
 		"BITOP XOR K K K", "BITOP NOT K K", "PFCOUNT K K", "PFMERGE K K K", "LCS K K", "SORT K ALPHA STORE K", "GEOSEARCHSTORE K K FROMLONLAT 1 1 BYRADIUS 900 km",
@@ -137,6 +139,18 @@ func TestCrossShardCommands(t *testing.T) {
 		n.Must("CONFIG", "SET", name, value)
 		t.Cleanup(func() { n.Must("CONFIG", "SET", name, old) })
 	}
+	run("MAXCOUNT and MAXSIZE stop at the same entry as on one server", func(t *testing.T, s dialogue) {
+		alone, r := dialogueWith(t, proc.NewNode(t).Start().Addr()), rand.New(rand.NewPCG(1, 2))
+		for i := range 60 {
+			proto, limits := 2+i%2, fmt.Sprint(" MAXCOUNT ", 1+r.IntN(30), " MAXSIZE ", 1+r.IntN(20+12*i), " STREAMS a b c ")
+			for _, command := range []string{
+				fmt.Sprintf("HELLO %d;XGROUP CREATE %c g 0 MKSTREAM;XADD %c %d f v", proto, "abc"[i%3], "abc"[r.IntN(3)], i+1),
+				"XREAD" + limits + "0 0 0", "XREADGROUP GROUP g me" + limits + []string{"0 0 0", "0 > 0", "> 0 >", "0 0 0", "> > >"}[i%5],
+			} {
+				require.Equal(t, alone.exact(command, proto), s.exact(command, proto), command)
+			}
+		}
+	})
 	run("replies and data equal those of one server", func(t *testing.T, s dialogue) {
 		alone := dialogueWith(t, proc.NewNode(t, "--databases", "2").Start().Addr())
 		r := rand.New(rand.NewPCG(1, 2))

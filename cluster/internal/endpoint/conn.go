@@ -78,6 +78,9 @@ func (c *conn) Request(argv [][]byte) {
 		c.reject(cmd, argv, p.refusal)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		silent, _ := c.entry.Accept(cmd)
+		if cmd.Inline != nil {
+			argv = cmd.Inline(c.sess, argv)
+		}
 		c.replyInOrder(silent, func() { c.entry.Queue(cmd, argv) })
 	case p.handler != nil:
 		c.takeOver(p.handler, cmd, argv)
@@ -178,7 +181,9 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	}
 	r := c.newRequest(cmd, s, keys)
 	r.read, r.scripts = p.read, l.e.scripts.needed(nil, cmd, argv)
-	if raw := l.events.Request; raw != nil {
+	if cmd.Inline != nil {
+		r.raw = resp.AppendCommand(r.raw, cmd.Inline(c.sess, argv)...)
+	} else if raw := l.events.Request; raw != nil {
 		r.raw = append(r.raw, raw...)
 	} else {
 		r.raw = resp.AppendCommand(r.raw, argv...)

@@ -52,6 +52,8 @@ func (e *Endpoint) planFor(cmd *command.Command) plan {
 		p.place = onOwner
 		p.inPlace = cmd.Flags&(command.RunsScript|command.PubSub) == 0
 	case cmd.Name == "HELP":
+	case top.Name == "HIMPORT":
+		p.stateful = true
 	case cmd.Name == "DEBUG", top.Name == "HOTKEYS":
 		p.place = onShards
 	case cmd.Categories()&command.CatKeyspace != 0, cmd.Flags&command.Write != 0, top.Group == command.Scripting, isWait(cmd):
