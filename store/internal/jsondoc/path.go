@@ -25,6 +25,7 @@ const (
 	stepAll                     // *
 	stepDescend                 // ..
 	stepFilter                  // [?condition]
+	stepCompute                 // the only step of a path that is an expression
 )
 
 type step struct {
@@ -33,13 +34,15 @@ type step struct {
 	union              []key
 	start, end, stride int
 	filter             *condition
+	expr               *expr
 }
 
 // condition is a disjunction of conjunctions.
 type condition [][]test
 
-// test is a parenthesized condition, a comparison or, without an operator, a test that left exists.
+// test is an extended filter, a parenthesized condition, a comparison or, without an operator, a test that left exists.
 type test struct {
+	extended    *expr
 	group       *condition
 	left, right operand
 	operator    string
@@ -61,6 +64,8 @@ type operand struct {
 type Path struct {
 	// Legacy is set unless the path is a JSONPath, which starts with $. Commands use only one match of a legacy path.
 	Legacy bool
+	// Extended is set if the path needs the syntax of Redis 8.10, which release 0.3.0 lacks.
+	Extended bool
 
 	steps []step
 }
@@ -68,7 +73,10 @@ type Path struct {
 // IsRoot reports whether the path has no steps.
 func (p *Path) IsRoot() bool { return len(p.steps) == 0 }
 
-// IsLegacy returns what Compile would set Path.Legacy to.
+// Computed reports whether the path is an expression, whose values have no location. Locate refuses it.
+func (p *Path) Computed() bool { return len(p.steps) == 1 && p.steps[0].kind == stepCompute }
+
+// IsLegacy returns what Compile would set Path.Legacy to for a path that is not extended.
 func IsLegacy(text []byte) bool {
 	return len(text) == 0 || text[0] != '$' || len(text) > 1 && text[1] != '.' && text[1] != '['
 }
@@ -79,17 +87,21 @@ func (p *Path) Compile(text []byte) error {
 		return fmt.Errorf("the path is longer than %d bytes", MaxPathBytes)
 	}
 	r := pathParser{text: text}
-	p.Legacy, p.steps = IsLegacy(text), p.steps[:0]
+	p.Legacy, p.Extended, p.steps = IsLegacy(text), false, p.steps[:0]
 	switch {
 	case string(text) == "." || string(text) == "$":
 		return nil
 	case !utf8.Valid(text):
 		r.fail("UTF-8")
+		return r.err
 	case !p.Legacy:
 		r.pos++
 	}
 	if p.steps = r.steps(p.steps); r.pos < len(text) || len(p.steps) == 0 {
 		r.fail("a name, '.' or '['")
+	}
+	if r.err != nil && p.compileExtended(text) == nil {
+		return nil
 	}
 	return r.err
 }
@@ -100,6 +112,9 @@ type pathParser struct {
 	pos   int
 	depth int
 	err   error
+
+	extended      bool
+	legacy, begun bool // an extended path starts without $; that start has been parsed
 }
 
 func (r *pathParser) fail(expected string) {
@@ -139,14 +154,18 @@ func isNameByte(c byte) bool {
 	return c|0x20 >= 'a' && c|0x20 <= 'z' || isDigit(c) || c >= utf8.RuneSelf || strings.IndexByte("-_`~+#%$^/:", c) >= 0
 }
 
+func (r *pathParser) inName(c byte) bool { return isNameByte(c) && (c != '~' || !r.extended) }
+
 // steps parses as many steps as it can. The first needs no dot.
 func (r *pathParser) steps(steps []step) []step {
-	if c := r.peek(); c == '*' || isNameByte(c) {
+	if c := r.peek(); c == '*' || r.inName(c) {
 		steps = append(steps, r.selector())
 	}
 	for {
 		switch {
 		case r.peek() == '[':
+		case r.extended && r.atCall(true):
+			return steps
 		case r.accept(".."):
 			steps = append(steps, step{kind: stepDescend})
 		case !r.accept("."):
@@ -166,7 +185,7 @@ func (r *pathParser) selector() step {
 		return s
 	}
 	start := r.pos
-	for r.pos < len(r.text) && isNameByte(r.text[r.pos]) {
+	for r.pos < len(r.text) && r.inName(r.text[r.pos]) {
 		r.pos++
 	}
 	if r.pos == start {
@@ -266,9 +285,10 @@ func AppendName(path, name []byte) []byte {
 }
 
 func (r *pathParser) condition() *condition {
-	if r.depth++; r.depth > maxFilterDepth {
-		r.fail(fmt.Sprintf("at most %d levels of filters and parentheses", maxFilterDepth))
+	if r.extended {
+		return &condition{{{extended: r.expression(0)}}}
 	}
+	defer r.nest()()
 	var c condition
 	for more := true; more; more = r.accept("||") {
 		all := []test{r.test()}
@@ -277,7 +297,6 @@ func (r *pathParser) condition() *condition {
 		}
 		c = append(c, all)
 	}
-	r.depth--
 	return &c
 }
 
@@ -300,7 +319,9 @@ func (r *pathParser) operand() operand {
 	literal := func(b ...byte) operand { return operand{literal: Node{b: b}} }
 	switch c := r.peek(); {
 	case c == '@' || c == '$':
-		r.pos++
+		if r.pos++; r.atOperator() {
+			return operand{absolute: c == '$'}
+		}
 		return operand{absolute: c == '$', steps: r.steps(nil)}
 	case c == '"' || c == '\'':
 		return literal(appendInlineText(nil, r.quoted())...)
@@ -313,6 +334,9 @@ func (r *pathParser) operand() operand {
 	}
 	start := r.pos
 	for r.pos < len(r.text) && strings.IndexByte("0123456789+-.eE", r.text[r.pos]) >= 0 {
+		if c := r.text[r.pos]; r.pos > start && (c == '+' || c == '-') && r.text[r.pos-1]|0x20 != 'e' {
+			break // an operator
+		}
 		r.pos++
 	}
 	number, err := appendNumber(nil, r.text[start:r.pos], Float64)

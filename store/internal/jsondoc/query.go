@@ -80,7 +80,12 @@ func (q *Query) Each(root Node, p *Path, visit func(i int, v Node)) (n int, err 
 }
 
 // Locate is Select with locations.
-func (q *Query) Locate(root Node, p *Path) ([]Match, error) { return q.run(root, p.steps, true) }
+func (q *Query) Locate(root Node, p *Path) ([]Match, error) {
+	if p.Computed() {
+		return nil, errNotStatic
+	}
+	return q.run(root, p.steps, true)
+}
 
 // Vacancy returns the location of the member that a path would add to an object, if there is one. The result has no Node.
 // Only a path of single names and indexes can add a member. REQUIRES: p is not the root.
@@ -154,7 +159,7 @@ func (q *Query) walk(v Node, steps []step, found func(Node)) {
 		found(v)
 		return
 	}
-	if v.Kind()&(Array|Object) == 0 {
+	if v.Kind()&(Array|Object) == 0 && steps[0].kind != stepCompute {
 		return
 	}
 	switch s, rest := &steps[0], steps[1:]; s.kind {
@@ -170,6 +175,10 @@ func (q *Query) walk(v Node, steps []step, found func(Node)) {
 		}
 	case stepAll, stepFilter:
 		q.walkEntries(v, 0, v.Len(), 1, s.filter, rest, found)
+	case stepCompute:
+		for _, computed := range q.compute(s.expr, v).nodes {
+			q.walk(computed, nil, found)
+		}
 	case stepDescend:
 		q.walk(v, rest, found)
 		q.walkEntries(v, 0, v.Len(), 1, nil, steps, found)
@@ -235,6 +244,8 @@ func (q *Query) passes(t *test, v Node) (passed bool) {
 	start, locating := len(q.matches), q.locating
 	q.locating = false
 	switch {
+	case t.extended != nil:
+		passed = q.compute(t.extended, v).truth()
 	case t.operator == "":
 		q.evaluate(&t.left, v, func(Node) { passed = true })
 	case static(t.left.steps):

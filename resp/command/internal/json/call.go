@@ -27,6 +27,9 @@ type call struct {
 	printer value.JSONPrinter
 	allowed map[value.Object]bool // see allowSteps
 
+	pathAt   int  // the index of path in Argv
+	computes bool // compile accepts an expression
+
 	// The key that was opened last. root is zero if the key does not exist.
 	key      []byte
 	entry    store.Entry
@@ -37,11 +40,11 @@ type call struct {
 	unpacked value.JSONDoc    // the copy of a payload that is being edited
 
 	values      []value.JSONNode
-	located     []value.JSONMatch // by an update
-	results     []value.JSONNode  // of an update, by match
-	order       []int             // indexes of results, in edit order
-	lastResult  int               // the index of the last match that was updated
-	copiedBytes int64             // see mayCopy
+	usedWide    bool             // an update has computed with integers beyond int64
+	results     []value.JSONNode // of an update, by match
+	order       []int            // indexes of results, in edit order
+	lastResult  int              // the index of the last match that was updated
+	copiedBytes int64            // see mayCopy
 
 	replyStart, replyLimit int
 }
@@ -63,7 +66,7 @@ func (c *call) reset() {
 	const keptBytes, keptItems = 256 << 10, 1024
 	c.builder.Reset()
 	c.query.Reset()
-	c.allowed, c.located = nil, nil
+	c.allowed, c.computes = nil, false
 	if c.printer = (value.JSONPrinter{Buf: c.printer.Buf[:0]}); cap(c.printer.Buf) > keptBytes {
 		c.printer.Buf = nil
 	}
@@ -138,7 +141,12 @@ func (c *call) compile(i int) (ok bool) {
 	if i >= len(c.Argv) {
 		return c.check(c.path.Compile(legacyRoot))
 	}
-	return c.check(c.path.Compile(c.Argv[i]))
+	c.pathAt = i
+	if ok = c.check(c.path.Compile(c.Argv[i])); ok && c.path.Computed() && !c.computes {
+		c.Fail("ERR computed/projection expressions are only supported by JSON.GET/JSON.MGET/JSON.RESP")
+		return false
+	}
+	return ok
 }
 
 // openPath handles the arguments "key [path]".
@@ -175,7 +183,7 @@ func (c *call) firstMatch() (first value.JSONNode, ok bool) {
 
 func (c *call) locateMatches() (matches []value.JSONMatch, ok bool) {
 	matches, err := c.query.Locate(c.root, &c.path)
-	return matches, c.check(err)
+	return matches, c.check(err) && c.mayJournal(matches)
 }
 
 // edit returns the editor of the open key, which must exist. The first edit invalidates root and all nodes below it.

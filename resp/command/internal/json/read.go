@@ -113,7 +113,7 @@ func (c *call) getExpanded(paths [][]byte, format replyFormat) {
 
 func (c *call) mget() {
 	keys := c.Argv[1 : len(c.Argv)-1]
-	if !c.compile(len(c.Argv) - 1) {
+	if c.computes = true; !c.compile(len(c.Argv) - 1) {
 		return
 	}
 	c.Out.Array(len(keys))
@@ -216,7 +216,7 @@ func (c *call) typeOf() {
 }
 
 func (c *call) respValues() {
-	if c.atMost(3) && c.openPath() {
+	if c.computes = true; c.atMost(3) && c.openPath() {
 		c.inspect(inspection{kinds: allKinds, noMatch: errNoPath}, c.writeRESP)
 	}
 }

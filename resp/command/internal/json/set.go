@@ -106,7 +106,7 @@ func (c *call) targets(v value.JSONParsed, size int, o setOptions, outermost boo
 			err = value.ErrJSONTooDeep
 		}
 	}
-	return targets, c.check(err) && c.mayCopy(len(targets), size)
+	return targets, c.check(err) && c.mayCopy(len(targets), size) && c.mayJournal(targets)
 }
 
 func (c *call) set()   { c.setOrMerge("json.set", false) }
@@ -126,6 +126,7 @@ func (c *call) setOrMerge(event string, merge bool) {
 		return
 	case c.path.IsRoot() && !(merge && c.exists()):
 		c.store(c.builder.Document(), event)
+		c.propagateMatches(value.JSONMatch{})
 		c.Out.OK()
 		return
 	}
@@ -146,6 +147,7 @@ func (c *call) setOrMerge(event string, merge bool) {
 		}
 	}
 	c.commit(event)
+	c.propagateMatches(targets...)
 	c.Out.OK()
 }
 
@@ -162,6 +164,7 @@ func (c *call) mset() {
 		targets []value.JSONMatch
 	}
 	assignments := make([]assignment, 0, len(c.Argv)/words)
+	journaled, extended := append(make([][]byte, 0, len(c.Argv)), c.Argv[0]), false
 	for i := 1; i < len(c.Argv); i += words {
 		if !c.compile(i+1) || !c.open(c.Argv[i]) {
 			return
@@ -175,6 +178,16 @@ func (c *call) mset() {
 			return
 		}
 		assignments = append(assignments, assignment{c.Argv[i], v.Node, slices.Clone(targets)})
+		if extended = extended || c.path.Extended; !c.path.Extended {
+			journaled = append(journaled, c.Argv[i:i+words]...)
+			continue
+		}
+		for _, m := range targets {
+			journaled = append(journaled, c.Argv[i], m.Location.Path(), c.Argv[i+2])
+		}
+	}
+	if extended && len(journaled) > 1 {
+		c.PropagateAs(journaled...)
 	}
 	for _, a := range assignments {
 		if c.lookUp(a.key); !c.exists() { // the target is the root
@@ -202,6 +215,7 @@ func (c *call) del() {
 		return
 	}
 	matches = inEditOrder(matches, true)
+	c.propagateMatches(matches...)
 	// As in Redis, the key goes with the last top-level entry.
 	topLevel := 0
 	for _, m := range matches {
@@ -247,5 +261,6 @@ func (c *call) clear() {
 		c.edit().Set(m.Location, m.Node)
 	}
 	c.commit("json.clear")
+	c.propagateMatches(matches...)
 	c.Out.Int(int64(len(matches)))
 }

@@ -44,7 +44,7 @@ func (c *call) runUpdate(
 	if !ok {
 		return false
 	}
-	c.located, c.results, c.order = matches, c.results[:0], c.order[:0]
+	c.usedWide, c.results, c.order = false, c.results[:0], c.order[:0]
 	for i, m := range matches {
 		var result value.JSONNode
 		if m.Kind()&u.kinds != 0 {
@@ -71,12 +71,15 @@ func (c *call) runUpdate(
 	for n, i := range c.order {
 		if n > 0 && bytes.Equal(matches[i].Location, matches[c.order[n-1]].Location) {
 			c.results[i] = c.results[c.order[n-1]]
-		} else {
-			c.results[i] = apply(matches[i], c.results[i])
+		} else if c.results[i] = apply(matches[i], c.results[i]); !c.usedWide {
+			c.propagateMatches(matches[i])
 		}
 	}
 	c.commit(u.event)
 	c.replyLimit = math.MaxInt // the write has happened, so its reply must not become an error
+	if c.usedWide {
+		c.propagateResults(matches)
+	}
 	return true
 }
 
@@ -132,7 +135,6 @@ func (c *call) arithmetic(
 	if !ok {
 		return
 	}
-	usedWide := false
 	plan := func(m value.JSONMatch) (none value.JSONNode, _ resp.Error) {
 		if operand.Kind()&numbers == 0 {
 			return none, "ERR bad input number"
@@ -146,7 +148,7 @@ func (c *call) arithmetic(
 			}
 		}
 		if m.Exact() && operand.Exact() && m.Location.InArray() {
-			usedWide = true
+			c.usedWide = true
 			switch result := wide(new(big.Int), m.BigInt(), operand.BigInt()); {
 			case result.IsInt64():
 				return c.builder.Int(result.Int64()), ""
@@ -165,13 +167,8 @@ func (c *call) arithmetic(
 	if !c.resp3() {
 		u.noMatch = errNoPath + " or does not contains a number" // Redis's wording
 	}
-	if !c.runUpdate(u, plan, c.replace) {
-		return
-	}
-	if usedWide {
-		c.propagateResults()
-	}
 	switch {
+	case !c.runUpdate(u, plan, c.replace):
 	case c.resp3():
 		c.writeResults(false, c.writeNumber)
 	case c.path.Legacy:
@@ -185,23 +182,6 @@ func (c *call) arithmetic(
 		}
 		p.Close(']', len(c.results))
 		c.endText()
-	}
-}
-
-// propagateResults journals the numbers that runUpdate has stored, because release 0.3.0 would compute others. It journals the whole
-// document if a number has no path.
-func (c *call) propagateResults() {
-	for _, i := range c.order {
-		path, v := c.located[i].Location.Path(), c.results[i]
-		whole := path == nil
-		if whole {
-			c.lookUp(c.key)
-			path, v = []byte("$"), c.root
-		}
-		c.beginText().Print(v)
-		if c.PropagateAs([]byte("JSON.SET"), c.key, path, c.printer.Buf); whole {
-			return
-		}
 	}
 }
 
