@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // transaction plans EXEC. PUBLISH, a script without keys and the simplest other commands without keys run in the slot of the first
@@ -61,7 +62,15 @@ func needsLevel2(c Command, keys []command.KeyRef) bool {
 	if c.Cmd.Name == "XREADGROUP" && len(keys) > 0 {
 		return streamOptionsOf(c, keys).limited()
 	}
+	if c.Cmd.Group == command.JSON && c.writes() {
+		return slices.ContainsFunc(c.Argv[2:], isExtendedPath)
+	}
 	return c.Cmd.Since == "8.10.0" && c.writes()
+}
+
+func isExtendedPath(arg []byte) bool {
+	var path value.JSONPath
+	return path.Compile(arg) == nil && path.Extended && !path.Computed()
 }
 
 // whyNotOnEntry returns why the entry node cannot run a command after the unit, or "".
