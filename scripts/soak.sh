@@ -8,12 +8,13 @@
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
 #   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 3
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
+#   scripts/soak.sh arm64
 #
 # After the duration, the simulator runs $SOAK_SEEDS (default 2000) seeds of its operator scenarios.
 # Then the integration tests run with three event loops per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
-# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file and
-# the install tests run last.
+# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the arm64
+# smoke test and the install tests run last.
 #
 # The whole-system test runs its scenarios and by default 200 seeds, $SOAK_PARALLEL (default: two per CPU) at a time.
 # With one seed, it leaves out the scenarios.
@@ -73,6 +74,20 @@ system() {
   go test ./integration/system -count=1 -v -timeout 0 -run $tests -parallel "${SOAK_PARALLEL:-$((2 * $(nproc)))}" -system.seeds="$1" -system.seed="$2"
 }
 
+# Compares the arm64 binary, under emulation, with the native one.
+arm64() (
+  debian_tool qemu-user qemu-aarch64 && dir=$(mktemp -d) || exit
+  trap 'rm -rf "$dir"' EXIT
+  GOARCH=arm64 CGO_ENABLED=0 go build -o "$dir/arm64" ./cmd/sextant || exit
+  printf '#!/bin/bash\nexec qemu-aarch64 %q "$@"\n' "$dir/arm64" >"$dir/sextant"
+  chmod +x "$dir/sextant"
+  go test ./integration/compat -count=1 -v -run '^TestArm64$' -arm64="$dir/sextant"
+)
+
+if [ "${1:-}" = arm64 ]; then
+  arm64
+  exit
+fi
 if [ "${1:-}" = system ]; then
   system "${2:-200}" "${3:-$(date +%s)000}"
   exit
@@ -124,5 +139,6 @@ system 200 "$seed" || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1
 deploy . || status=1
+arm64 || status=1
 scripts/test-install.sh || status=1
 exit $status

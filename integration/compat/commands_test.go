@@ -39,6 +39,7 @@ var described = map[string]string{
 	"hscan docs tokens":       "NOVALUES of 7.4", "zscan docs tokens": "NOSCORES of Valkey 8.1", "set docs tokens": "IFEQ of Valkey 8.1",
 	"geosearch docs tokens": "BYPOLYGON, of Valkey 9", "geosearchstore docs tokens": "the same",
 	"xadd docs tokens": "KEEPREF and its like, of 8.2", "xtrim docs tokens": "the same", "xreadgroup docs tokens": "CLAIM, of 8.4",
+	"xread docs tokens":    "MAXCOUNT and MAXSIZE, of 8.10",
 	"shutdown docs tokens": "SAFE and FAILOVER, of Valkey 9",
 	"zinter docs tokens":   "COUNT, of 8.8", "zinterstore docs tokens": "the same", "zunion docs tokens": "the same", "zunionstore docs tokens": "the same",
 	"cluster|replicate arity": "NO ONE, of Valkey 9", "cluster|replicate docs tokens": "the same", "cluster|setslot docs tokens": "TIMEOUT, of Valkey 8",

@@ -62,6 +62,7 @@ var differences = []struct {
 	{regexp.MustCompile(`^XREAD.* \+( |$)`), regexp.MustCompile(``), regexp.MustCompile(`^-ERR Invalid stream ID`), "the last entry, of 7.4"},
 	{regexp.MustCompile(`^XINFO GROUPS|^XINFO CONSUMERS|^XINFO STREAM .*FULL`), regexp.MustCompile(`^[*%]`), regexp.MustCompile(`^[*%]`), "7.0 makes a consumer only when there is something for it, and does not say when it was active"},
 	{regexp.MustCompile(`^XGROUP CREATECONSUMER`), regexp.MustCompile(`^:0`), regexp.MustCompile(`^:1`), "7.0 makes a consumer only when there is something for it"},
+	{regexp.MustCompile(`^EVAL `), regexp.MustCompile(`Invalid log level`), regexp.MustCompile(`Invalid debug level`), "the wording of 8.8"},
 	{regexp.MustCompile(`^XSETID`), regexp.MustCompile(`current max_deleted_entry_id`), regexp.MustCompile(``), "7.2 keeps the last id above what was deleted"},
 	{regexp.MustCompile(`^B(L|R|Z).* 1E30$|^B(Z|L)MPOP 1E30 `), regexp.MustCompile(`timeout is out of range`), regexp.MustCompile(`timeout is negative`), "7.0 computes with a timeout beyond 64 bits"},
 	{regexp.MustCompile(`^RESTORE`), regexp.MustCompile(`DUMP payload`), regexp.MustCompile(`Bad data format|DUMP payload`), "a payload of rubbish is refused at another point"},

@@ -78,6 +78,9 @@ func TestWrappedSequences(t *testing.T) {
 				for k := 0; same && k < len(x); k++ {
 					same = equal(inside[k], x[k], y[k])
 				}
+				if same && !slices.EqualFunc(x, y, func(a, b []byte) bool { return a[0] == '-' || b[0] != '-' }) {
+					break // 7.0 has refused a later option, so the data differs from here on
+				}
 				if same {
 					continue
 				}
@@ -194,7 +197,7 @@ func TestSequencesReachReplicasAndFiles(t *testing.T) {
 		check := func(name string, r *client, want func() string) {
 			var x, y string
 			for range 20 { // keys expire meanwhile
-				if x, y = want(), state(t, r); x == y {
+				if x, y = want(), state(t, r); x == y || name == "redis" && equalButNegativeLag(x, y) {
 					return
 				}
 				time.Sleep(20 * time.Millisecond)
@@ -232,6 +235,17 @@ func TestSequencesReachReplicasAndFiles(t *testing.T) {
 }
 
 var times = regexp.MustCompile(`(seen-time|active-time)\r\n:-?\d+\r\n`)
+
+// equalButNegativeLag compares two states, except where Redis 7.0 reports a negative lag and we do not.
+func equalButNegativeLag(ours, theirs string) bool {
+	return slices.EqualFunc(strings.Split(ours, "lag\r\n"), strings.Split(theirs, "lag\r\n"), func(a, b string) bool {
+		if strings.HasPrefix(b, ":-") && !strings.HasPrefix(a, ":-") {
+			_, a, _ = strings.Cut(a, "\n")
+			_, b, _ = strings.Cut(b, "\n")
+		}
+		return a == b
+	})
+}
 
 // state is the digest of all data, and what the streams' groups are like.
 func state(t *testing.T, c *client) (all string) {

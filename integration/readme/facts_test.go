@@ -331,6 +331,8 @@ var differences = map[string]string{
 	"ZSCAN arguments":                  "NOSCORES, of Valkey 8.1",
 	"XADD arguments":                   "KEEPREF, DELREF and ACKED, of Redis 8.2",
 	"XADD argument_versions":           "the same",
+	"XREAD arguments":                  "MAXCOUNT and MAXSIZE, of Redis 8.10",
+	"XREAD argument_versions":          "the same",
 	"XREADGROUP arguments":             "CLAIM, of Redis 8.4",
 	"XREADGROUP argument_versions":     "the same",
 	"XTRIM arguments":                  "KEEPREF, DELREF and ACKED, of Redis 8.2",

@@ -185,7 +185,7 @@ func (f *spec) integer(b *builder, x float64) {
 
 func (f *spec) unsigned(b *builder, x float64, conv byte) {
 	var n uint64
-	if x >= 9223372036854775808 {
+	if x >= 1<<63 && x < 1<<64 { // beyond that, the conversion depends on the processor
 		n = uint64(x)
 	} else {
 		n = uint64(toInt(x))

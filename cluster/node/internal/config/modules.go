@@ -32,7 +32,7 @@ func (c *Config) loadModule(v *Values, path string, args []string, in setting) e
 		}
 		return nil
 	case !regexp.MustCompile(bloomModules).MatchString(file):
-		return errors.New("Modules are not supported, except the built-in JSON, Bloom and vector set modules. Remove this line if no client uses the module")
+		return errors.New("Modules are not supported, except the built-in JSON, Bloom and vector set modules")
 	case len(args)%2 != 0:
 		return errArgCount
 	}
