@@ -147,8 +147,8 @@ func TestTailBudget(t *testing.T) {
 		"little data":      {disk: diskSpace{spare: 100 * gb}, grow: 4 * gb, keep: 100 * gb},
 		"much data":        {disk: diskSpace{spare: 100 * gb}, data: 5 * gb, grow: 40 * gb, keep: 100 * gb},
 		"configured":       {options: TailOptions{MaxBytes: gb}, disk: diskSpace{spare: 100 * gb}, grow: gb, keep: 100 * gb},
-		"room for a save":  {options: TailOptions{Persists: true}, disk: diskSpace{spare: 8 * gb}, used: gb, data: 5 * gb, grow: 2 * gb, keep: 4 * gb},
-		"no room for both": {options: TailOptions{Persists: true}, disk: diskSpace{spare: 3 * gb}, used: gb, data: 5 * gb},
+		"room for a save":  {options: TailOptions{Persists: true}, disk: diskSpace{spare: 8 * gb}, used: gb, data: 5 * gb, grow: 2 * gb, keep: 9 * gb},
+		"no room for both": {options: TailOptions{Persists: true}, disk: diskSpace{spare: 3 * gb}, used: gb, data: 5 * gb, keep: 4 * gb},
 		"tmpfs":            {disk: diskSpace{spare: 100 * gb, inMemory: true}, grow: memoryTailLimit, keep: 100 * gb},
 	} {
 		b := test.options.budget(test.disk, test.used, test.data)
