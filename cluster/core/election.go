@@ -297,7 +297,7 @@ func (l *leader) loseRound(why electionLoss, wait Mono) {
 		e.losses++
 	}
 	l.abandonRound()
-	l.survey.noteRound(l.now - e.opened)
+	l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
 	e.startAt = l.now + wait
 	l.out.emit(electionLostEvent(l.self, e.epoch, why, wait))
 	l.out.refuse("election", fmt.Sprintf("epoch=%d,%s", e.epoch, why.info))

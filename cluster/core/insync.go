@@ -32,7 +32,9 @@ type inSyncState struct {
 	// that position, because a dead or hung one still appears to have a link.
 	owed map[bus.Member]bus.Position
 
-	lag lagTracker
+	joinLag, validLag lagLimit
+	successor         bus.NodeID // has asked for a handover
+	successorUntil    Mono
 }
 
 // commitsAwaitSet reports whether the data side commits by the in-sync set.
@@ -45,11 +47,7 @@ func (l *leader) checkSetNow() { l.inSync.checkAt = l.now }
 // maintainInSyncSet proposes one change of the set at a time.
 func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 	l.resendProposal()
-	window := asyncLagWindow
-	if l.cfg.Strict {
-		window = strictLagWindow
-	}
-	l.inSync.lag.sample(l.data.stat().Position(), l.now, window)
+	l.sampleLag()
 	l.noteLateReplicas()
 	l.finishJoin(rec)
 	if l.proposal.rec == nil && l.election.phase == idle && l.lease.held && l.now >= l.inSync.checkAt {
@@ -112,10 +110,9 @@ func (l *leader) memberToRemove(rec *bus.Rec) (bus.NodeID, bool) {
 	return bus.NodeID{}, false
 }
 
-// exceedsValidity reports whether an async replica has been without the stream, or far behind it, for Config.MaxDataAge.
+// exceedsValidity reports whether an async replica has been without the stream for Config.MaxDataAge, or is that far behind.
 func (l *leader) exceedsValidity(q *peer) bool {
-	behind, _ := l.inSync.lag.behind(q.row.ID, q.stat.Offset, l.now)
-	return !l.cfg.Strict && l.cfg.MaxDataAge > 0 && max(behind, l.now-max(q.replicatingAt, l.survey.quorumSince)) > l.cfg.MaxDataAge
+	return !l.cfg.Strict && l.cfg.MaxDataAge > 0 && (l.inSync.validLag.exceededBy(q) || l.now-max(q.replicatingAt, l.survey.quorumSince) > l.cfg.MaxDataAge)
 }
 
 // memberToAdd returns a replica outside the set that holds a whole copy of this primary's history.
@@ -139,9 +136,8 @@ func (l *leader) memberToAdd(rec *bus.Rec) (bus.Member, bool) {
 
 // readyToJoin reports whether a replica may enter the set now. It first makes the replica required, one at a time.
 func (l *leader) readyToJoin(q *peer, x bus.Member) bool {
-	_, behind := l.inSync.lag.behind(x.ID, q.stat.Offset, l.now)
 	switch s := &l.inSync; {
-	case behind && x != s.joining:
+	case x != s.joining && l.tooFarToJoin(q):
 	case !l.rules.joinsAfterCatchUp(l.commitsAwaitSet()):
 		return true
 	case q.leaving(), l.exceedsValidity(q):

@@ -2,41 +2,46 @@ package core
 
 import "github.com/sextantdb/sextant/bus"
 
-// A replica is current if it has reached, within lagSlack bytes, the offset that its primary had one to two windows ago. The strict
-// window is shorter, because replies wait for a replica that joins the in-sync set.
+// The lag at which a replica may join the in-sync set. It is shorter in strict mode, because replies wait for a replica that joins.
 const (
-	lagSlack        = 1 << 20
-	asyncLagWindow  = 2 * Second
-	strictLagWindow = 200 * Millisecond
+	asyncJoinLag  = 2 * Second
+	strictJoinLag = 200 * Millisecond
+	lagSlack      = 1 << 20 // bytes that never count as lag
 )
 
-// lagTracker tells a primary which replicas are still catching up. A link that is up proves nothing, because a replica can resume
-// from the replication tail minutes behind.
-type lagTracker struct {
+// lagLimit remembers a past offset of the primary. A link that is up does not show that a replica is current, because the replica
+// can resume from the replication tail minutes behind.
+type lagLimit struct {
 	marker       bus.Marker // the offsets belong to this term
-	target, next int64      // the primary's offset at the start of the previous and the current window
+	target, next int64      // at the start of the previous and the current window
 	rotateAt     Mono
-	behindSince  map[bus.NodeID]Mono
 }
 
 // sample records the primary's position.
-func (t *lagTracker) sample(own bus.Position, now, window Mono) {
-	switch {
-	case t.behindSince == nil || t.marker != own.Marker:
-		*t = lagTracker{own.Marker, own.Offset, own.Offset, now + window, map[bus.NodeID]Mono{}}
-	case now >= t.rotateAt:
+func (t *lagLimit) sample(own bus.Position, now, window Mono) {
+	if t.marker != own.Marker {
+		*t = lagLimit{marker: own.Marker}
+	}
+	if now >= t.rotateAt {
 		t.target, t.next, t.rotateAt = t.next, own.Offset, now+window
 	}
 }
 
-// behind reports whether a replica with this offset is catching up, and for how long it has been.
-func (t *lagTracker) behind(id bus.NodeID, offset int64, now Mono) (duration Mono, is bool) {
-	if offset+lagSlack >= t.target {
-		delete(t.behindSince, id)
-		return 0, false
+// exceededBy is false for a lag of less than one window, and true for more than two.
+func (t *lagLimit) exceededBy(q *peer) bool { return q.stat.Offset+lagSlack < t.target }
+
+func (l *leader) sampleLag() {
+	own, joinLag := l.data.stat().Position(), asyncJoinLag
+	if l.cfg.Strict {
+		joinLag = strictJoinLag
 	}
-	if _, known := t.behindSince[id]; !known {
-		t.behindSince[id] = now
-	}
-	return now - t.behindSince[id], true
+	l.inSync.joinLag.sample(own, l.now, joinLag)
+	l.inSync.validLag.sample(own, l.now, l.cfg.MaxDataAge)
+}
+
+// tooFarToJoin reports whether a replica must catch up first. A successor need not, because a handover pauses writes for it.
+func (l *leader) tooFarToJoin(q *peer) bool {
+	s := &l.inSync
+	successor := l.me.leaving() || s.successor == q.row.ID && l.now < s.successorUntil
+	return !successor && s.joinLag.exceededBy(q)
 }

@@ -13,16 +13,27 @@ func TestReplicaThatIsCatchingUpIsNotInSync(t *testing.T) {
 	primary, replica := n.nodes[0], n.nodes[3]
 	inSync := func() bool { return primary.view.Rec.Has(replica.m.member()) }
 
-	primary.local.Offset, replica.behind = 1<<30, 1<<29
-	n.run(primary.m.cfg.MaxDataAge)
-	require.True(t, inSync(), "a member may lag for the validity time")
-	n.until(10*Second, "the member is removed", func() bool { return !inSync() })
+	write := func(d Mono) { // 10 MB per second
+		for range d / (100 * Millisecond) {
+			primary.local.Offset += 1e6
+			n.run(100 * Millisecond)
+		}
+	}
+	validity := primary.m.cfg.MaxDataAge
 
-	replica.kill()
-	replica.start(false)
-	n.run(10 * Second)
-	require.True(t, replica.local.LinkUp)
+	write(5 * Second)
+	replica.behind = 50e6
+	write(3 * validity)
+	require.True(t, inSync(), "a member may lag by less than the validity time")
+	replica.behind = primary.local.Offset
+	write(2 * Second)
 	require.False(t, inSync())
-	replica.behind = 0
-	n.until(3*Second, "the replica joins", inSync)
+
+	replica.behind = 50e6
+	write(10 * Second)
+	require.True(t, replica.local.LinkUp)
+	require.False(t, inSync(), "a replica joins only with a short lag")
+	replica.ok(Admin{Kind: AdminFailover})
+	write(2 * Second)
+	require.NotZero(t, primary.pause, "the handover has paused writes")
 }

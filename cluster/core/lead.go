@@ -425,7 +425,7 @@ func (l *leader) onAcceptAck(i int, b *bus.AcceptAck, rec *bus.Rec) leaderResult
 	p.rec = nil
 	if electing {
 		e.phase, e.timeouts, l.data.resumed = idle, 0, false
-		l.survey.noteRound(l.now - e.opened)
+		l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
 		l.out.emit(electionWonEvent(chosen, e.reason, l.data.report.Offset, l.now-e.begun))
 	}
 	return leaderResult{chosen: chosen, elected: electing}

@@ -227,6 +227,7 @@ func (l *leader) onHandoverRequest(p *peer, b *bus.Handover, slots slotActivity)
 		return
 	}
 	if why := l.handoverDelay(p, slots); why != "" { // the replica asks again until its timeout
+		l.inSync.successor, l.inSync.successorUntil = p.row.ID, l.now+l.cfg.HandoverTimeout
 		l.out.refuse("handover", why)
 		return
 	}

@@ -130,7 +130,9 @@ func (m *Machine) pauseTimeouts() {
 	waited := min(m.now-q.checkedAt, q.lag(m.now))
 	q.checkedAt = m.now
 	if q.lag(m.now) > m.tickEvery() {
-		m.leader.survey.noteRound(savesPerRound * q.lag(m.now))
+		if s := &m.leader.survey; s.first != 0 { // the primary is in doubt
+			s.noteRound(savesPerRound*q.lag(m.now), keepEstimatedRound)
+		}
 		for _, began := range []*Mono{&m.leader.election.begun, &m.change.begun, &m.voter.frozenAt} {
 			*began = min(*began+waited, m.now)
 		}

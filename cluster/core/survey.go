@@ -47,11 +47,18 @@ func (s *surveyor) tick() {
 	}
 }
 
-// noteRound records the actual or estimated duration of a round of this node.
-func (s *surveyor) noteRound(took Mono) {
-	if took = min(took, backoff(s.t(), maxBackoff)); took > s.t() && (took > s.slowRound || s.now >= s.slowUntil) {
-		s.slowRound, s.slowUntil = took, s.now+8*took
+// A slow round predicts the next ones, but a slow save may have been a single stall.
+const keepMeasuredRound, keepEstimatedRound = 8, 1
+
+// noteRound records the actual or estimated duration of a round of this node, for keptRounds times that duration.
+func (s *surveyor) noteRound(took, keptRounds Mono) {
+	if took = min(took, backoff(s.t(), maxBackoff)); took <= s.t() {
+		return
 	}
+	if s.now >= s.slowUntil {
+		s.slowRound = 0
+	}
+	s.slowRound, s.slowUntil = max(s.slowRound, took), max(s.slowUntil, s.now+keptRounds*took)
 }
 
 // turn is how long a better candidate has to win. It follows the duration of a round, because on slow disks two candidates
