@@ -32,9 +32,12 @@ func (d *Decoder) defineTemplate(at int64) error {
 }
 
 func (d *Decoder) readTemplate(form uint64) (t hashTemplate, err error) {
+	at, seen, repeated := d.Offset(), map[string]bool{}, false
 	add := func(name []byte) bool {
-		t = append(t, bytes.Clone(name))
-		return true
+		if repeated = seen[string(name)]; !repeated {
+			t, seen[string(name)] = append(t, bytes.Clone(name)), true
+		}
+		return !repeated
 	}
 	switch form {
 	case templateAsPack:
@@ -46,6 +49,9 @@ func (d *Decoder) readTemplate(form uint64) (t hashTemplate, err error) {
 		}
 	default:
 		err = d.Corrupt(d.Offset(), "unknown form %d of a hash template", form)
+	}
+	if repeated {
+		return nil, d.Corrupt(at, "a hash template repeats a field")
 	}
 	return t, err
 }
@@ -118,7 +124,7 @@ func (d *Decoder) readTemplateHash(rdbType byte, v *Value) (err error) {
 	case len(fields) == 0:
 		return d.Corrupt(at, "the template of a hash is undefined or empty")
 	case !valid || values < len(fields):
-		return d.Corrupt(at, "a hash does not have one value for each distinct field of its template")
+		return d.Corrupt(at, "a hash does not have one value for each field of its template")
 	}
 	return v.builtHash(d, &h)
 }

@@ -71,7 +71,8 @@ func TestDamagedTemplatesAreRefused(t *testing.T) {
 		asRecord("\x1f\x00\x01x"):                              "integrity",
 		asRecord("\x1d\x01\x01\x01a" + valuesAsPack):           "one value for each",
 		asRecord("\x1d\x01\x03\x01a\x01b\x01c" + valuesAsPack): "one value for each",
-		asRecord("\x1f\x01\x02\x01a\x01a" + valuesAsStrings):   "one value for each",
+		asRecord("\x1f\x01\x02\x01a\x01a" + valuesAsStrings):   "repeats a field",
+		asRecord("\x1f\x01\x80\x7f\xff\xff\xff\x00\x00"):       "repeats a field", // before it reads the other names
 		"\xf2\x00\x81\x7f\xff\xff\xff\xff\xff\xff\xff":         "unexpected end",
 	} {
 		_, _, err := readAll(strings.NewReader("REDIS0015"+records), ReaderOptions{})

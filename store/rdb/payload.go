@@ -132,6 +132,19 @@ func (p *PayloadParser) Parse(payload []byte, o ReaderOptions) (*Value, error) {
 	return &p.value, nil
 }
 
+// PayloadModule returns the name of the module type in a DUMP payload, or "" for any other type. It does not validate the payload.
+func PayloadModule(payload []byte) string {
+	if len(payload) == 0 || payload[0] != TypeModule2 {
+		return ""
+	}
+	d := Decoder{window: payload, pos: 1, end: len(payload), noCRC: true}
+	id, err := d.Len()
+	if err != nil {
+		return ""
+	}
+	return moduleName(id)
+}
+
 // Later reports whether a payload, which ParsePayload has read, is of a version that not everybody reads who reads ours.
 func Later(payload []byte) bool {
 	return binary.LittleEndian.Uint16(payload[len(payload)-payloadFooter:]) > Version

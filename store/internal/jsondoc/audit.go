@@ -3,6 +3,7 @@ package jsondoc
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strconv"
 	"unicode/utf8"
 )
@@ -48,11 +49,15 @@ func (b *Builder) auditNumber(text []byte, n Node) {
 
 // denotes reports whether text is f printed with at most fullDigits, as 0.10000000000000001 is 0.1. REQUIRES: text parses as f.
 func denotes(text []byte, f float64) bool {
+	if !bytes.ContainsAny(text, ".eE") { // an integer beyond 64 bits
+		return false
+	}
 	var given, printed [32]byte
 	digits := appendSignificant(given[:0], text)
 	for _, precision := range [...]int{-1, min(len(digits), fullDigits) - 1} {
 		if bytes.Equal(digits, appendSignificant(printed[:0], strconv.AppendFloat(printed[:0], f, 'e', precision, 64))) {
-			return true
+			// Zeros before the decimal point count towards fullDigits.
+			return precision < 0 || math.Abs(f) < math.Pow10(fullDigits) || bytes.ContainsAny(text, "eE")
 		}
 	}
 	return false
