@@ -40,6 +40,7 @@ func (n *Node) replDeps() repl.Deps {
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
+		ScanTypes: typeScanner(n.store),
 	}
 }
 

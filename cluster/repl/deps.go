@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Deps are an Engine's dependencies. Listen, Rand, Now, Storage and Target are required.
@@ -40,6 +41,9 @@ type Deps struct {
 	Pause func()
 	// Follows is called with the new primary, or with "" on promotion. It must not change the role.
 	Follows func(host string, port int)
+
+	// ScanTypes visits the type of each key, until ctx ends. visit must not block. May be nil.
+	ScanTypes func(ctx context.Context, visit func(value.Type))
 
 	// ClusterMode refuses REPLICAOF.
 	ClusterMode bool

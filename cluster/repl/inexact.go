@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,26 +20,32 @@ var inexactTypes = [...]struct {
 	typ    value.Type
 	prefix string // of the commands that create such a value
 	reason string
-	except string // the prefix of the primary's versions that are not affected
 }{
-	{value.VectorSet, "VADD", "Redis does not replicate a VADD that replaces an element", ""},
-	{value.JSON, "JSON.", "this replica runs JSON commands as Redis 8.8 does, which can select other elements and round numbers", "8.8."},
-	{value.Bloom, "BF.", "this replica creates filters without the primary's bf-* settings", ""},
-	{value.Cuckoo, "CF.", "this replica creates filters without the primary's cf-* settings", ""},
-	{value.TopK, "TOPK.", "their counters decay at random", ""},
-	{value.TDigest, "TDIGEST.", "Redis also merges their centroids during reads", ""},
+	{value.VectorSet, "VADD", "Redis does not replicate a VADD that replaces an element"},
+	{value.JSON, "JSON.", "this replica can round numbers differently, and paths can select other elements unless the primary is Redis 8.8"},
+	{value.Bloom, "BF.", "this replica creates filters without the primary's bf-* settings"},
+	{value.Cuckoo, "CF.", "this replica creates filters without the primary's cf-* settings"},
+	{value.TopK, "TOPK.", "their counters decay at random"},
+	{value.TDigest, "TDIGEST.", "Redis also merges their centroids during reads"},
 }
 
-// inexactState records, for each of inexactTypes, whether a link has received it and whether it has warned of it.
-type inexactState [len(inexactTypes)]struct{ seen, warned atomic.Bool }
+// inexactState is what a link knows about inexactTypes. It is safe for concurrent use.
+type inexactState struct {
+	types   [len(inexactTypes)]struct{ seen, warned atomic.Bool }
+	pending atomic.Int32   // running checks that may add a warning
+	scan    sync.WaitGroup // the link awaits it, so that no scan outlives the store
+}
 
 // identifyRetry is the delay between attempts to identify a primary that accepts no connection.
 const identifyRetry = 5 * time.Second
 
 func (s *inexactState) String() string {
 	var names []string
-	for i := range s {
-		if s[i].warned.Load() {
+	if s.pending.Load() > 0 {
+		names = append(names, "unknown")
+	}
+	for i := range s.types {
+		if s.types[i].warned.Load() {
 			names = append(names, inexactTypes[i].typ.String())
 		}
 	}
@@ -48,27 +55,57 @@ func (s *inexactState) String() string {
 // noteType is called for each key of a full sync.
 func (l *link) noteType(t value.Type) {
 	for i := range inexactTypes {
-		if inexactTypes[i].typ == t && !l.e.deps.ClusterMode && !l.inexact[i].seen.Swap(true) {
+		if inexactTypes[i].typ == t && !l.e.deps.ClusterMode && !l.inexact.types[i].seen.Swap(true) {
+			l.inexact.pending.Add(1)
 			go l.warnIfInexact(i)
 		}
 	}
 }
 
 // noteCommand is called for each command of the stream.
-func (l *link) noteCommand(name []byte) {
+func (l *link) noteCommand(args [][]byte) {
 	if l.e.deps.ClusterMode { // the primary is Sextant
 		return
 	}
+	startsWith := func(prefix string) bool { return len(args[0]) >= len(prefix) && is(args[0][:len(prefix)], prefix) }
+	restored := ""
+	if len(args) > 3 && startsWith("RESTORE") {
+		restored = rdb.PayloadModule(args[3])
+	}
 	for i := range inexactTypes {
-		if prefix := inexactTypes[i].prefix; len(name) >= len(prefix) && is(name[:len(prefix)], prefix) {
-			l.noteType(inexactTypes[i].typ)
+		if t := &inexactTypes[i]; startsWith(t.prefix) || restored != "" && restored == t.typ.String() {
+			l.noteType(t.typ)
 		}
 	}
 }
 
-// warnIfInexact identifies the primary, and warns if inexactTypes[i] applies to it. It ends with the link at the latest.
+// noteResume is called for a partial sync. If the link starts with one, it has not seen the existing keys, so it scans them.
+func (l *link) noteResume() {
+	if l.e.deps.ClusterMode || l.e.deps.ScanTypes == nil || l.synced.Load() {
+		return
+	}
+	l.inexact.pending.Add(1)
+	l.inexact.scan.Go(func() {
+		defer l.inexact.pending.Add(-1)
+		if hello, err := l.hello(); err != nil || !isSextant(hello) {
+			l.e.deps.ScanTypes(l.ctx, l.noteType)
+		}
+	})
+}
+
+// warnIfInexact warns of inexactTypes[i] unless the primary is known to be Sextant. It ends with the link at the latest.
 func (l *link) warnIfInexact(i int) {
+	t, warned := &inexactTypes[i], &l.inexact.types[i].warned
 	hello, err := l.hello()
+	switch {
+	case l.ctx.Err() != nil:
+	case err != nil:
+		l.e.warn(EvLink, "Cannot identify the primary: %v. Unless it is Sextant, keys of type %s may differ: %s.", err, t.typ, t.reason)
+	case !isSextant(hello):
+		l.e.warn(EvLink, "Keys of type %s may differ from the primary's: %s. Use sextant cluster import for an exact copy.", t.typ, t.reason)
+	}
+	warned.Store(!isSextant(hello))
+	l.inexact.pending.Add(-1)
 	for ; err != nil; hello, err = l.hello() {
 		select {
 		case <-l.ctx.Done():
@@ -76,16 +113,14 @@ func (l *link) warnIfInexact(i int) {
 		case <-time.After(identifyRetry):
 		}
 	}
-	t, version := &inexactTypes[i], fieldOf(hello, "version").Text()
-	// Sextant claims a version of Redis that had no vector sets.
-	sextant := version == rdb.ClaimedVersion && slices.ContainsFunc(fieldOf(hello, "modules").Elems, func(module resp.Value) bool {
+	warned.Store(!isSextant(hello))
+}
+
+// isSextant recognizes Sextant's reply to HELLO, which claims a version of Redis that had no vector sets.
+func isSextant(hello resp.Value) bool {
+	return fieldOf(hello, "version").Text() == rdb.ClaimedVersion && slices.ContainsFunc(fieldOf(hello, "modules").Elems, func(module resp.Value) bool {
 		return fieldOf(module, "name").Text() == "vectorset"
 	})
-	if sextant || t.except != "" && strings.HasPrefix(version, t.except) {
-		return
-	}
-	l.e.warn(EvLink, "Keys of type %s may differ from the primary's: %s. Use sextant cluster import for an exact copy.", t.typ, t.reason)
-	l.inexact[i].warned.Store(true)
 }
 
 // hello returns the primary's reply to HELLO, which every user may run, from a connection of its own.

@@ -135,6 +135,7 @@ func (l *link) set(s linkState) { l.state.Store(int32(s)) }
 // run keeps the link up until stop. prev, if not nil, is the end of the link before this one.
 func (l *link) run(prev <-chan struct{}) {
 	defer close(l.done)
+	defer l.inexact.scan.Wait()
 	if prev != nil {
 		<-prev
 	}
@@ -458,6 +459,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		e.Stream.EnableBacklog("")
 		db, _ := e.Stream.Selected()
 		l.resetApplier(db)
+		l.noteResume()
 		e.emit(EvLinkUp, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return conn, buffered(in), nil
 	case word == "" || hasAnyPrefix(reply, "-NOMASTERLINK", "-LOADING"):
@@ -794,7 +796,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	case l.missingDB: // SELECT has failed, so the command would change another database
 		return false, false
 	}
-	l.noteCommand(args[0])
+	l.noteCommand(args)
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
 		l.applyFailed(args, err)
 	}
