@@ -84,7 +84,8 @@ type Imported struct {
 	PauseMs     float64       `json:"pause_ms"`     // from the start of the write pause until the target was complete
 	PausedUntil time.Time     `json:"paused_until"` // when the source accepts writes again
 	Shards      []ShardStatus `json:"shards"`
-	Altered     []string      `json:"altered,omitempty"` // one line for each key that is not copied exactly
+	Altered     []string      `json:"altered,omitempty"`         // one line for each key that is not copied exactly
+	Unverified  []string      `json:"unverified_keys,omitempty"` // one line for each key that ShardStatus.Unverified counts
 }
 
 // An import treats an error in one of three ways. An *Error ends it. A targetLost starts it over, because the target may lack
@@ -207,6 +208,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 		}
 		for _, f := range im.followers { // they have stopped
 			result.Altered = append(result.Altered, f.altered.describeAll()...)
+			result.Unverified = append(result.Unverified, f.describeUnverified()...)
 		}
 		return result, nil
 	}

@@ -27,13 +27,13 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 	}
 	began := time.Now()
 	im.setPauseDeadline(new(began.Add(recheckFor)))
-	defer im.setPauseDeadline(nil)
 	paused, cancel := context.WithTimeout(ctx, im.MaxPause)
 	defer cancel()
 	shards, err := im.fence(paused, s.remotes)
 	if err == nil {
 		return Imported{PauseMs: float64(time.Since(began).Microseconds()) / 1000, PausedUntil: began.Add(im.Hold).UTC(), Shards: shards}, nil
 	}
+	im.setPauseDeadline(nil) // not after a success, when a difference could no longer be repaired
 	if expired(paused) {
 		err = fmt.Errorf("it did not finish within the --max-pause of %v: %w", im.MaxPause, err)
 	}

@@ -44,8 +44,10 @@ type follower struct {
 	exceptions   replay.Exceptions
 	vectors      vectorSets
 	altered      alteredKeys
-	copyOnly     map[replay.Key]bool // keys that differed twice, on which commands are no longer replayed
+	differed     map[replay.Key]bool // keys that an earlier verification repaired
+	copyOnly     map[replay.Key]bool // keys on which commands are no longer replayed; see repair
 	changes      replay.Changes
+	failures     string // the source's latest replay.PartialFailures
 	modules      *replay.Modules
 	replayer     *replay.Replayer
 	verification *verification // nil if none is running
@@ -62,7 +64,8 @@ type barrier struct {
 func newFollower(source *sourceShard, target *targetWriter, o *ImportOptions, events chan<- string) *follower {
 	f := &follower{source: source, target: target, verifyCopies: !o.NoVerify, maxAltered: o.MaxAltered, events: events, barriers: make(chan *barrier)}
 	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
-	f.vectors.keys, f.copyOnly, f.altered = map[replay.Key]bool{}, map[replay.Key]bool{}, alteredKeys{}
+	f.vectors.keys, f.altered = map[replay.Key]bool{}, alteredKeys{}
+	f.differed, f.copyOnly = map[replay.Key]bool{}, map[replay.Key]bool{}
 	f.status.Addr = source.primary.addr
 	f.publish(phaseConnecting)
 	return f
@@ -72,7 +75,8 @@ func (f *follower) publish(phase string) {
 	if f.status.Phase = phase; phase == phaseConnecting || phase == phaseCopying {
 		f.status.LagBytes = -1
 	}
-	if f.status.Unverified = f.changes.Len(); f.changes.Incomplete || !f.verifyCopies {
+	overflow := f.changes.Overflow != nil || f.verification != nil && f.verification.only != nil
+	if f.status.Unverified = f.changes.Len(); overflow || !f.verifyCopies {
 		f.status.Unverified = -1
 	}
 	f.published.Store(new(f.status))
@@ -196,6 +200,9 @@ func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
 	}
 	if v := f.verification; v != nil && v.recheck != nil && v.recheck.pauseDeadline.Load() != nil {
 		return nil
+	}
+	if err := f.noteFailures(ctx); err != nil {
+		return err
 	}
 	f.vectors.refresh(p.barrier.stamp, &f.exceptions)
 	if err := f.recopy(ctx); err != nil {

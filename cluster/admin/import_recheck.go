@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,7 @@ import (
 )
 
 const (
-	// recheckKeyBytes is the size above which only the first pass of a recheck reads a key, because DUMP blocks the source.
+	// recheckKeyBytes is the size above which the repeated passes of a recheck skip a key, because DUMP blocks the source.
 	recheckKeyBytes = 1 << 20
 	// recheckPauseShare is the inverse of the part of MaxPause that a recheck may use.
 	recheckPauseShare = 4
@@ -42,9 +43,12 @@ func (r *recheck) settle() {
 	}
 }
 
+// expired applies the pause's own deadline during a pause, even if the recheck ran out of time before it.
 func (r *recheck) expired() bool {
-	now, pause := time.Now(), r.pauseDeadline.Load()
-	return now.After(r.deadline) || pause != nil && now.After(*pause)
+	if pause := r.pauseDeadline.Load(); pause != nil {
+		return time.Now().After(*pause)
+	}
+	return time.Now().After(r.deadline)
 }
 
 // startRechecks reports whether it has started them.
@@ -89,6 +93,16 @@ func (f *follower) noteChange(step replay.Step, offset int64) {
 	}
 }
 
+// noteFailures marks all keys as changed if a failed command may have modified one without being replicated.
+func (f *follower) noteFailures(ctx context.Context) error {
+	stats, err := f.source.primary.info(ctx, "INFO", "commandstats")
+	if stamp := replay.PartialFailures(stats); err == nil && stamp != f.failures {
+		f.failures = stamp
+		f.changes.AddUnknown()
+	}
+	return err
+}
+
 // scheduleRecheck starts or abandons a pass. REQUIRES: nothing is queued for the target.
 func (f *follower) scheduleRecheck(ctx context.Context) error {
 	r := f.recheck.Load()
@@ -103,6 +117,9 @@ func (f *follower) scheduleRecheck(ctx context.Context) error {
 		return nil
 	}
 	if r.start < 0 {
+		if err := f.noteFailures(ctx); err != nil {
+			return err
+		}
 		head, err := f.source.head(ctx)
 		if err != nil {
 			return err
@@ -112,23 +129,38 @@ func (f *follower) scheduleRecheck(ctx context.Context) error {
 	if f.offset < r.start {
 		return nil
 	}
-	first, n := r.passes == 0, f.changes.Len()
-	if !first && (n <= fetchKeys || n > r.passKeys/2) {
-		r.settle()
-	}
-	if r.passes, r.passKeys = r.passes+1, n; r.settled.Load() {
-		n = fetchKeys // listing all keys would lengthen the pause
-	}
-	if first && f.changes.Incomplete {
+	return f.startPass(ctx, r)
+}
+
+// startPass compares the recorded keys in the first pass, and scans for any others in the second.
+func (f *follower) startPass(ctx context.Context, r *recheck) error {
+	r.passes++
+	early := !r.settled.Load() && r.pauseDeadline.Load() == nil
+	if early && r.passes == 2 && f.changes.Overflow != nil {
 		r.passKeys = math.MaxInt // at least one more pass follows
 		return f.startScan(ctx, r)
 	}
-	if keys := f.changes.List(n, first); len(keys) > 0 {
+	first, n := early && r.passes == 1, f.changes.Len()
+	if !first && (n <= fetchKeys || n > r.passKeys/2) {
+		r.settle()
+	}
+	if r.passKeys = n; r.settled.Load() {
+		n = fetchKeys // listing all keys would lengthen the pause
+	}
+	if keys := f.changes.List(n, first); len(keys) > 0 || first {
 		f.verification = &verification{keys: keys, recheck: r, smallOnly: !first}
 	} else {
 		r.settle()
 	}
 	return nil
+}
+
+// describeUnverified returns one line for each recorded key that has changed since its last comparison.
+func (f *follower) describeUnverified() (lines []string) {
+	for _, key := range f.changes.List(f.changes.Len(), true) {
+		lines = append(lines, fmt.Sprintf("key %q in database %d was not verified after its last write", key.Name, key.DB))
+	}
+	return lines
 }
 
 // expectSmall is expect for the keys of at most recheckKeyBytes. The others remain unverified.

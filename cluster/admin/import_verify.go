@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
 	"github.com/sextantdb/sextant/resp"
@@ -14,7 +15,7 @@ const (
 	clockSkewMillis = 1000
 	// namedRepairs is how many repaired keys of a shard are reported by name.
 	namedRepairs = 10
-	// maxCopyOnlyKeys bounds follower.copyOnly.
+	// maxCopyOnlyKeys bounds follower.differed and follower.copyOnly.
 	maxCopyOnlyKeys = 100_000
 )
 
@@ -27,8 +28,8 @@ type verification struct {
 	repaired []replay.Key // found different, and to be compared once more
 	expected []expectation
 
-	recheck   *recheck // set if this is one of its passes, which may have a list of keys instead of a scan
-	scans     bool
+	recheck   *recheck          // set if this is one of its passes, which may have a list of keys instead of a scan
+	only      *replay.KeyFilter // the keys that a scan of a recheck compares; otherwise nil
 	smallOnly bool
 }
 
@@ -39,8 +40,11 @@ type expectation struct {
 	repaired bool
 }
 
-// startScan starts a verification of all keys. r may be nil.
+// startScan starts a verification of all keys, or with r, of those in the overflow of f.changes.
 func (f *follower) startScan(ctx context.Context, r *recheck) error {
+	if err := f.noteFailures(ctx); err != nil { // this scan covers the failures so far
+		return err
+	}
 	source, err := keyTables(ctx, f.source.primary)
 	if err != nil {
 		return err
@@ -49,7 +53,12 @@ func (f *follower) startScan(ctx context.Context, r *recheck) error {
 	if err != nil {
 		return targetError(err)
 	}
-	f.verification, f.changes = &verification{tables: append(source, target...), cursor: "0", recheck: r, scans: true}, replay.Changes{}
+	f.verification = &verification{tables: append(source, target...), cursor: "0", recheck: r}
+	if r == nil {
+		f.changes = replay.Changes{}
+	} else {
+		f.verification.only, f.changes.Overflow = f.changes.Overflow, nil
+	}
 	return nil
 }
 
@@ -57,8 +66,9 @@ func (f *follower) startScan(ctx context.Context, r *recheck) error {
 func (f *follower) abandonVerification() {
 	if v := f.verification; v.recheck == nil {
 		f.verifyRequested.Store(true)
-	} else if v.scans {
-		f.changes.Incomplete = true
+	} else if v.only != nil {
+		v.only.Merge(f.changes.Overflow)
+		f.changes.Overflow = v.only
 	}
 	f.verification = nil
 }
@@ -100,6 +110,9 @@ func (f *follower) scanNext(ctx context.Context, v *verification) error {
 	cursor, keys, err := r.scan(ctx, r.db, v.cursor, &f.source.slots)
 	if v.cursor = cursor; cursor == "0" {
 		v.tables = v.tables[1:]
+	}
+	if v.only != nil {
+		keys = slices.DeleteFunc(keys, v.only.Lacks)
 	}
 	if r.remote == f.source.primary {
 		v.keys = keys
@@ -166,17 +179,29 @@ func (f *follower) compare(want expectation, replies []resp.Value, now int64) er
 		f.exceptions.MarkStale(want.key)
 	case f.vectors.keys[want.key]: // the source may have replaced an element
 		f.exceptions.MarkStale(want.key)
-	case want.repaired && !f.copyOnly[want.key] && len(f.copyOnly) < maxCopyOnlyKeys: // its commands may have another effect here
-		f.copyOnly[want.key] = true
-		f.exceptions.MarkStale(want.key)
-		f.verification.repaired = append(f.verification.repaired, want.key)
+	default:
+		return f.repair(want)
+	}
+	return nil
+}
+
+// repair schedules a copy and another comparison of a key that differs. The cause may be that its commands have another effect on
+// the target, so their replay ends at the second difference. In a recheck it ends at the first, because no later pass is certain.
+func (f *follower) repair(want expectation) error {
+	key, v := want.key, f.verification
+	switch distrust := want.repaired || f.differed[key] || v.recheck != nil; {
+	case distrust && !f.copyOnly[key] && len(f.copyOnly) < maxCopyOnlyKeys:
+		f.copyOnly[key] = true
 	case want.repaired:
 		return Errorf("Check that no other client writes to the target.", "it still differs from the source after it was copied again")
-	default:
-		f.exceptions.MarkStale(want.key)
-		f.verification.repaired = append(f.verification.repaired, want.key)
+	case len(f.differed) < maxCopyOnlyKeys:
+		f.differed[key] = true
+	}
+	f.exceptions.MarkStale(key)
+	v.repaired = append(v.repaired, key)
+	if !want.repaired {
 		if f.status.Repaired++; f.status.Repaired <= namedRepairs {
-			f.eventf("key %.100q differs on the target; copying it again", want.key.Name)
+			f.eventf("key %.100q differs on the target; copying it again", key.Name)
 		}
 	}
 	return nil

@@ -140,11 +140,12 @@ func printImported(t *terminal, done admin.Imported, asJSON bool) {
 		}{true, done})
 		return
 	}
+	printLines(t.err, "  ", done.Unverified)
 	for _, s := range done.Shards {
 		if s.Unverified > 0 {
 			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
 		} else if s.Unverified < 0 {
-			fmt.Fprintf(t.err, ">>> %s: all writes were applied, but not all were verified\n", s.Addr)
+			fmt.Fprintf(t.err, ">>> %s: all replicated writes were applied, but not all keys were verified\n", s.Addr)
 		}
 	}
 	fmt.Fprintf(t.out, "[OK] The target is complete; the cutover took %.1f ms. Switch the applications now.\n", done.PauseMs)

@@ -33,9 +33,31 @@ func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
 	proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
 	im = startImport(to, from.Addr(), "--flush", "--no-undo", "--max-recheck", "1ns")
 	im.await("Ready")
-	mustLines(from, "INCR small", "INCR idle")
+	to.redisCLI(0, "INCR small\n")
+	mustLines(from, "INCR small", "APPEND large z")
 	im.Signal(syscall.SIGUSR1)
-	im.await("2 keys were applied but not verified", "[OK]")
+	im.await(`key "large" in database 0 was not verified`, "1 keys were applied but not verified", "[OK]")
+	require.True(t, fmt.Sprint(contentsOf(t, from)) == fmt.Sprint(contentsOf(t, to.Nodes...)), "the pause repairs the small key")
+}
+
+func TestRecheckScansOnlyForUnrecordedChanges(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "MSET early 1 late 1 idle 1")
+	im := startImport(to, from.Addr())
+	im.await("Ready")
+	to.redisCLI(0, "INCR early\nINCR late\n")
+	// The long names fill the record of changed keys.
+	eachLongName := "for i=1,64 do redis.call(ARGV[1],ARGV[2]..i) end"
+	long := strings.Repeat("k", 1<<20)
+	mustLines(from, "INCR early")
+	from.MustReply("EVAL", eachLongName, 0, "INCR", long)
+	mustLines(from, "INCR late")
+	from.MustReply("EVAL", eachLongName, 0, "DEL", long)
+	im.Signal(syscall.SIGUSR1)
+	im.await(`key "early" differs`, `key "late" differs`, "2 repaired, 2 rechecked", "[OK]")
+	require.NotContains(t, im.Out.String(), "not all keys were verified")
 }
 
 func TestImportCopiesBusyKeysWhoseCommandsDiffer(t *testing.T) {
@@ -46,6 +68,19 @@ func TestImportCopiesBusyKeysWhoseCommandsDiffer(t *testing.T) {
 	im := startImport(to, from.Addr(), "--cutover")
 	im.await(`key "doc" differs`, "[OK]")
 	require.Equal(t, map[string]string{"doc": `{"b":1} expires -1`}, contentsOf(t, to.Nodes...))
+}
+
+func TestImportFindsChangesOfFailedCommands(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson")), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "JSON.SET doc $ 1")
+	im := startImport(to, from.Addr())
+	im.await("Ready")
+	require.Contains(t, from.Do("JSON.ARRINSERT", "doc", "$", "2", "0"), "out of bounds")
+	im.Signal(syscall.SIGUSR1)
+	im.await(`key "doc" differs`, "[OK]")
+	require.Equal(t, map[string]string{"doc": "2 expires -1"}, contentsOf(t, to.Nodes...))
 }
 
 func TestImportReplaysCommonModuleCommands(t *testing.T) {
@@ -76,6 +111,22 @@ func TestReplicaWarnsOfInexactTypes(t *testing.T) {
 	mustLines(redis, "ACL SETUSER replica on >secret +ping +psync +replconf")
 	replica := follow(redis, "--masteruser", "replica", "--masterauth", "secret")
 	mustLines(redis, "VADD v VALUES 2 1 0 e")
+	replica.AwaitInfo("slave_inexact_types", "vectorset")
+
+	mustLines(replica, "SAVE")
+	replica.Kill()
+	replica.Start().AwaitInfo("slave_inexact_types", "vectorset")
+	require.Equal(t, "1", redis.Info("sync_full"))
+
+	payload := redis.MustReply("DUMP", "v").Text()
+	mustLines(redis, "DEL v")
+	replica = follow(redis)
+	redis.MustReply("RESTORE", "v", 0, payload)
+	replica.AwaitInfo("slave_inexact_types", "vectorset")
+
+	mustLines(redis, "DEL v")
+	replica = follow(redis, "--masteruser", "replica", "--masterauth", "secret")
+	mustLines(redis, "ACL SETUSER replica resetpass", "VADD v VALUES 2 1 0 e") // the replica cannot identify the primary
 	replica.AwaitInfo("slave_inexact_types", "vectorset")
 
 	valkey := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))

@@ -1,14 +1,49 @@
 package replay
 
-import "slices"
+import (
+	"hash/maphash"
+	"slices"
+)
 
-// maxChangesBytes bounds the memory of one Changes.
-const maxChangesBytes = 64 << 20
+const (
+	// maxChangesBytes bounds the memory of the keys that one Changes records by name.
+	maxChangesBytes = 64 << 20
+	filterBytes     = 16 << 20
+)
+
+var filterSeed = maphash.MakeSeed()
+
+// KeyFilter is a Bloom filter with one hash function. With ten million keys, it has 7% false positives.
+type KeyFilter struct {
+	all  bool // it holds every key
+	bits [filterBytes]byte
+}
+
+func (f *KeyFilter) locate(key Key) (cell *byte, mask byte) {
+	h := maphash.Comparable(filterSeed, key)
+	return &f.bits[h/8%filterBytes], 1 << (h % 8)
+}
+
+// Lacks reports whether key is certainly not in the filter.
+func (f *KeyFilter) Lacks(key Key) bool {
+	cell, mask := f.locate(key)
+	return !f.all && *cell&mask == 0
+}
+
+// Merge adds the keys of other, which may be nil.
+func (f *KeyFilter) Merge(other *KeyFilter) {
+	if other != nil {
+		f.all = f.all || other.all
+		for i := range f.bits {
+			f.bits[i] |= other.bits[i]
+		}
+	}
+}
 
 // Changes are the keys on which commands were replayed since they were last copied or compared. The zero value is empty.
 type Changes struct {
-	// Incomplete means that such keys may be missing, so only a scan of all keys covers them.
-	Incomplete bool
+	// Overflow holds the keys beyond maxChangesBytes, which only a scan can list. It is nil if there are none.
+	Overflow *KeyFilter
 
 	keys  map[Key]bool // true for a large key
 	bytes int
@@ -20,7 +55,11 @@ func (c *Changes) Add(key Key) {
 		return
 	}
 	if c.bytes >= maxChangesBytes {
-		c.Incomplete = true
+		if c.Overflow == nil {
+			c.Overflow = new(KeyFilter)
+		}
+		cell, mask := c.Overflow.locate(key)
+		*cell |= mask
 		return
 	}
 	if c.keys == nil {
@@ -28,6 +67,14 @@ func (c *Changes) Add(key Key) {
 	}
 	c.keys[key] = false
 	c.bytes += len(key.Name) + entryBytes
+}
+
+// AddUnknown records a change that may have affected any key.
+func (c *Changes) AddUnknown() {
+	if c.Overflow == nil {
+		c.Overflow = new(KeyFilter)
+	}
+	c.Overflow.all = true
 }
 
 // Remove records that key was copied, compared or deleted.

@@ -16,9 +16,12 @@ func TestChangesAreBounded(t *testing.T) {
 	}
 	c.Remove(Key{0, name})
 	c.Add(Key{64, name})
-	require.False(t, c.Incomplete)
+	require.Nil(t, c.Overflow)
 	c.Add(Key{65, name})
-	require.True(t, c.Incomplete)
+	merged := new(KeyFilter)
+	require.True(t, merged.Lacks(Key{65, name}))
+	merged.Merge(c.Overflow)
+	require.False(t, merged.Lacks(Key{65, name}))
 
 	c.MarkLarge(Key{1, name})
 	require.Equal(t, 1, c.List(64, true)[0].DB)

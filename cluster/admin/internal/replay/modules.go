@@ -102,9 +102,15 @@ func jsonValues(name string, args []string) []string {
 	return nil
 }
 
+// negativeZero matches -0, which is the integer 0 in Valkey and a float in Redis 8.8.
+var negativeZero = regexp.MustCompile(`-0([\s,\]}]|$)`)
+
 // parsesDifferently reports whether the source may get another value from text. Valkey keeps the digits of a number, and Redis
 // does not always choose the nearest float.
 func (m *Modules) parsesDifferently(text string) bool {
+	if !m.redis88 && negativeZero.MatchString(text) {
+		return true
+	}
 	var audit value.JSONAudit
 	m.parser.Audit = &audit
 	defer m.parser.Reset()
@@ -122,4 +128,16 @@ func (m *Modules) Doubts(name string, reply resp.Value) bool {
 		return slices.ContainsFunc(reply.Elems, func(v resp.Value) bool { return v.Err() != nil || v.Int < 0 })
 	}
 	return false
+}
+
+// PartialFailures returns a text that changes when a command fails that may already have modified a document. valkey-json keeps
+// the changes to the earlier matches of a path, and does not replicate them. stats is the source's INFO commandstats.
+func PartialFailures(stats map[string]string) (stamp string) {
+	for _, name := range []string{"JSON.ARRINSERT", "JSON.NUMINCRBY", "JSON.NUMMULTBY", "JSON.MSET"} {
+		_, rest, _ := strings.Cut(stats["cmdstat_"+name]+stats["cmdstat_"+strings.ToLower(name)], "failed_calls=")
+		if count, _, _ := strings.Cut(rest, ","); count != "" && count != "0" {
+			stamp += name + count
+		}
+	}
+	return stamp
 }

@@ -28,6 +28,7 @@ func TestOnlyEquivalentModuleCommandsAreReplayed(t *testing.T) {
 		"8.8 8.10": {"JSON.DEL k $.a.b1", `JSON.DEL k $.a["1"]`, `JSON.MERGE k $ {"a":1}`},
 		"8.8": {
 			"JSON.DEL k $.pen", "JSON.DEL k pen", "JSON.DEL k $[0]", "JSON.CLEAR k $.a", "JSON.SET k $..a 1", "JSON.SET k $.a[-1] 1",
+			"JSON.SET k $.a -0", "JSON.ARRAPPEND k $ [-0,1]",
 			"JSON.TOGGLE k $[?(@.a)].b", "JSON.ARRTRIM k $.a -2 -1", `JSON.STRAPPEND k $ "\u0000"`, `JSON.MERGE k $ {"a":null}`, "TDIGEST.RESET k",
 		},
 		"valkey": {"JSON.SET k $.a 0.10000000000000001"},

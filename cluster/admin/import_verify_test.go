@@ -1,0 +1,37 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+)
+
+func TestReplayEndsForKeysThatDiffer(t *testing.T) {
+	f := newFollower(&sourceShard{primary: new(remote)}, nil, new(ImportOptions), nil)
+	replayedAfterRepair := func(name string, r *recheck) bool {
+		key := replay.Key{Name: name}
+		f.verification = &verification{recheck: r}
+		require.NoError(t, f.repair(expectation{key: key}))
+		return f.withCopies([]replay.Step{{Key: key, Argv: []string{"INCR", name}}})[0].Argv != nil
+	}
+	require.True(t, replayedAfterRepair("a", nil))
+	require.False(t, replayedAfterRepair("a", nil))
+	require.False(t, replayedAfterRepair("b", new(recheck)))
+	require.ErrorContains(t, f.repair(expectation{key: replay.Key{Name: "b"}, repaired: true}), "still differs")
+}
+
+func TestRecheckStartsWithTheRecordedKeys(t *testing.T) {
+	var f follower
+	for db, name := 0, strings.Repeat("k", 1<<20); f.changes.Overflow == nil; db++ {
+		f.changes.Add(replay.Key{DB: db, Name: name})
+	}
+	recorded := f.changes.Len()
+	require.NoError(t, f.startPass(t.Context(), new(recheck)))
+	require.Len(t, f.verification.keys, recorded)
+	f.abandonVerification()
+	require.Equal(t, recorded, f.changes.Len())
+	require.NotNil(t, f.changes.Overflow)
+}
