@@ -41,6 +41,7 @@ func (n *Node) replDeps() repl.Deps {
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
 		ShardPeers: n.shardPeers, DataBytes: n.store.UsedBytes,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
+		ScanTypes: typeScanner(n.store),
 	}
 }
 
