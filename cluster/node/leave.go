@@ -59,6 +59,9 @@ func ownsSlots(v *topology.View) bool { return v.Nodes[v.Me].SlotCount > 0 }
 // finishLeaving runs when the shutdown can no longer fail and writes have ended.
 func (n *Node) finishLeaving(final bus.Position, saved bool) {
 	_, offset, marker := n.repl.Stream.Position()
+	if n.aof.Waiting() {
+		offset = 0 // the files hold earlier data, which must not rank at this offset
+	}
 	e := n.shard.step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: marker.Limit(offset), Final: final, Saved: saved})
 	n.departure.Store(e.Record)
 	if e.Admin != nil {

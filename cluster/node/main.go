@@ -112,6 +112,10 @@ func compose(cfg *Config, log *Log) (program, error) {
 
 // run is a program's life from construction to exit.
 func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr io.Writer) int {
+	// Signals queue from before the first port or state file is opened.
+	signals := make(chan os.Signal, 4)
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	v := cfg.Now()
 	log.Notice("oO0OoO0OoO0Oo Sextant is starting oO0OoO0OoO0Oo")
 	log.Info("Sextant version={version}, speaks Redis={redis_version}, bits={bits}, pid={process_id}, just started",
@@ -142,9 +146,6 @@ func run(cfg *Config, log *Log, title *process.Title, stdinConfig []byte, stderr
 	if err := process.WritePIDFile(v); err != nil {
 		log.Warn("{error}", zap.Error(err))
 	}
-	signals := make(chan os.Signal, 4)
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go n.obey(signals)
 	if node, ok := n.(*Node); ok {
 		go node.paceCollector(node.pulse.hear())

@@ -66,7 +66,7 @@ func (m *markers) store(v *Values) {
 }
 
 // synced runs after a full sync, before the stream continues. It saves unless the RDB file came with that sync. The AOF
-// rewrites itself.
+// adopts that file or rewrites itself.
 func (m *markers) synced() {
 	m.syncTo.Store(0)
 	v := m.config()

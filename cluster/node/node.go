@@ -59,6 +59,7 @@ type Node struct {
 	loader    *persist.Loader
 	aof       *persist.AOF
 	markers   *markers
+	syncFiles syncFiles
 	commits   *commit.Tracker
 	strict    *strict                      // nil in async mode
 	aofNow    derived[persist.AOFSettings] // see aofSettings
@@ -191,6 +192,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.buildPersistence()
 	n.boot = n.inspectFiles(v)
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
+	n.syncFiles = newSyncFiles(n)
 	if v.ClusterEnabled {
 		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
 			return nil, err
@@ -393,6 +395,9 @@ func (n *Node) Start() error {
 	if err == nil {
 		err = n.startAOF(n.cfg.Now())
 	}
+	if context.Cause(n.loadCtx) != nil {
+		return nil // a shutdown may have interrupted the first base
+	}
 	if err == nil && n.strict != nil {
 		n.commitFollows(n.cfg.Now())
 	}
@@ -516,12 +521,14 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		if n.agent != nil {
 			n.transfers.Tick()
 		}
+		n.syncFiles.autoSave.Lock()
 		if !n.stopping() && !n.filesAhead() {
 			if !n.repl.Status().Beside { // the RDB file may already be the one that is being loaded
 				n.saver.Cron()
 			}
 			n.aof.Cron()
 		}
+		n.syncFiles.autoSave.Unlock()
 		n.dropIdleCode(round)
 		if round%10 == 0 {
 			n.sampleMemory()

@@ -37,7 +37,7 @@ func (n *Node) replDeps() repl.Deps {
 	}
 	return repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
-		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Shipped: true,
+		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Files: &n.syncFiles, Shipped: true,
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
 		ShardPeers: n.shardPeers, DataBytes: n.store.UsedBytes,
 		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
@@ -115,11 +115,12 @@ func (s replStorage) Fsynced() (int64, bool)              { return s.n.aof.Fsync
 func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest) error {
 	n := s.n
 	o := snapshot.Options{MaxPreImageBytes: preImageBound(n.cfg.Now()), Lockstep: persist.Lockstep()}
-	var changes int64
+	defer n.saver.SuspendCheckpoints()()
+	var adopt func(rename func() error) error
 	var migration []byte
 	cut := req.Cut
 	req.Cut = func() rdb.Replication {
-		changes = n.store.Stats().Changes
+		adopt = n.saver.PrepareAdopt()
 		at := cut()
 		migration = n.migration.Snapshot()
 		return at
@@ -133,7 +134,7 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 	if err != nil || req.Rename == nil {
 		return err
 	}
-	return n.saver.Adopt(changes, req.Rename)
+	return adopt(req.Rename)
 }
 
 // writeRDB encodes the snapshot for a full sync.

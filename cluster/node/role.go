@@ -185,7 +185,7 @@ func (n *Node) localReport() core.Local {
 		*l = core.Local{
 			Offset: st.Marker.Limit(st.Offset), Marker: shardMarker(st.Marker), Unsaved: n.markers.unsaved(),
 			Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.commits.Floor(n.repl.Stream.LastWrite()), Silent: core.Mono(n.stall.Duration()),
-			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || n.repl.Flushed(),
+			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || n.repl.Flushed(),
 		}
 		l.ReplID, _ = bus.ParseNodeID(st.ID)
 		l.ReplID2, _ = bus.ParseNodeID(st.ID2)

@@ -38,6 +38,8 @@ type ending struct {
 	drain       context.Context
 	cancelDrain context.CancelFunc
 
+	signalled stopRequest
+
 	mu      sync.Mutex
 	abort   context.CancelFunc // guarded by mu, like all here; nil: none is under way
 	waiting bool               // it waits for replicas, so it can still be aborted
@@ -53,8 +55,13 @@ func (s shutdown) Begin(o admin.ShutdownOptions, failed func(resp.Error)) {
 
 func (s shutdown) Abort() bool {
 	e := &s.n.ending
+	pending := e.signalled.withdraw()
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.abort == nil && pending {
+		s.n.log.Warning("%s", errShutdownAborted)
+		return true
+	}
 	if e.abort == nil || !e.waiting {
 		return false
 	}
@@ -180,11 +187,11 @@ func (n *Node) awaitReplicas(ctx context.Context, limit time.Duration) {
 // awaitInitialAOF waits, at most for limit, for the rewrite that follows a full sync or turns the AOF on.
 func (n *Node) awaitInitialAOF(ctx context.Context, limit time.Duration) {
 	_ = n.aof.Flush(false) // makes the AOF notice a full sync that has just ended
-	if n.aof.Waiting() {
+	if n.aof.Waiting() && !n.filesAhead() {
 		n.log.Notice("Waiting for the initial AOF rewrite before shutting down.")
 		bounded, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		n.changed.await(bounded.Done(), func() bool { return !n.aof.Waiting() })
+		n.changed.await(bounded.Done(), func() bool { return !n.aof.Waiting() || n.filesAhead() })
 	}
 }
 
@@ -201,6 +208,9 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 	}
 	// A replica applies and acknowledges nothing behind what it saves.
 	thaw := n.repl.Freeze()
+	if n.filesAhead() { // a full sync emptied memory just before the link stopped
+		return false, nil
+	}
 	err := n.endAOF(v, o)
 	if err == nil && save {
 		n.log.Notice("Saving the final RDB snapshot before exiting.")
@@ -259,6 +269,7 @@ func (n *Node) saveNow(reason error) error {
 
 // finish ends the node with an exit code; the first one counts. A load under way is given up.
 func (n *Node) finish(code int) {
+	n.ending.signalled.withdraw()
 	n.endLoad(errEnding)
 	select {
 	case n.over <- code:
@@ -270,30 +281,38 @@ func (n *Node) finish(code int) {
 // group.
 const duplicateSignalWindow = time.Second
 
-// obey starts a graceful shutdown on SIGINT or SIGTERM. During a shutdown, SIGINT ends the node at once. A repeated SIGTERM ends
+// obey starts a graceful shutdown on SIGINT or SIGTERM, and retries it until it succeeds.
+// During a shutdown, SIGINT ends the node at once. A repeated SIGTERM ends
 // only the endpoint's drain, when the data is already saved, because init systems repeat it on their own.
 func (n *Node) obey(signals <-chan os.Signal) {
+	pause := func(ctx context.Context, delay time.Duration) {
+		n.log.Warn("The shutdown will be retried within {seconds} seconds. SHUTDOWN ABORT cancels it, and SHUTDOWN FORCE exits even if data is lost.",
+			zap.Int64("seconds", int64(delay.Seconds())))
+		waiting := n.aof.Waiting()
+		n.changed.await(ctx.Done(), func() bool { return waiting && !n.aof.Waiting() })
+	}
 	var first time.Time
 	for s := range signals {
 		if first.IsZero() || !n.ending.underWay() {
 			first = time.Now()
 		}
-		v := n.cfg.Now()
-		name, flags := "SIGTERM", v.ShutdownOnSigterm
-		if s == syscall.SIGINT {
-			name, flags = "SIGINT", v.ShutdownOnSigint
-		}
-		if n.ending.underWay() {
-			if s == syscall.SIGINT || n.released() && time.Since(first) >= duplicateSignalWindow {
-				n.log.Warning("You insist... exiting now.")
-				n.ending.cancelDrain()
-				n.finish(1)
-			}
+		if n.ending.underWay() && (s == syscall.SIGINT || n.released() && time.Since(first) >= duplicateSignalWindow) {
+			n.log.Warning("You insist... exiting now.")
+			n.ending.cancelDrain()
+			n.finish(1)
 			continue
 		}
-		n.beginShutdown("Received "+name+" scheduling shutdown...", flags.Options(), func(resp.Error) {
-			n.log.Warning("SIGTERM received but errors trying to shut down the server, check the logs for more information")
-		})
+		n.ending.signalled.start(func(failed func()) { // joins a shutdown in progress, which may still fail
+			v := n.cfg.Now()
+			name, flags := "SIGTERM", v.ShutdownOnSigterm
+			if s == syscall.SIGINT {
+				name, flags = "SIGINT", v.ShutdownOnSigint
+			}
+			n.beginShutdown("Received "+name+" scheduling shutdown...", flags.Options(), func(resp.Error) {
+				n.log.Warning("SIGTERM received but errors trying to shut down the server, check the logs for more information")
+				failed()
+			})
+		}, pause)
 	}
 }
 

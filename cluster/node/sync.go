@@ -13,14 +13,13 @@ import (
 //
 //	swapdb       parsed from the socket into the store's shadow; exchanged when complete
 //	disabled     received into a file and checked; then loaded into the shadow if the node
-//	             has data and there is memory for both, else in place
+//	             has data and both copies fit (see withinBound), else in place
 //	on-empty-db  parsed from the socket in place if the node has no data, else as disabled
 //	flush-before-load  parsed from the socket in place; whatever the node has is dropped for it
 //
 // Beside the old data clients go on reading (INFO's async_loading) and a primary that dies
 // meanwhile costs nothing; swapdb lets them read only if that data is of the same history, as Redis does. In place
-// they are answered LOADING once it takes longer than loadingPatience. So the default, Redis'
-// "disabled", keeps the old copy for as long as the machine can hold two.
+// they are answered LOADING once it takes longer than loadingPatience.
 
 func loadModes() map[DisklessLoad]repl.LoadMode {
 	return map[DisklessLoad]repl.LoadMode{
@@ -29,10 +28,16 @@ func loadModes() map[DisklessLoad]repl.LoadMode {
 	}
 }
 
+// withinBound reports whether the configuration allows two copies of the data that take bytes together.
+func withinBound(v *Values, bytes int64) bool {
+	return v.ReplDisklessLoad == DisklessLoadSwapDB || v.MaxMemory == 0 || bytes <= v.MaxMemory
+}
+
 // replTarget is the keyspace as the goal of full syncs.
 func (n *Node) replTarget() repl.Target {
 	target := repl.StoreTarget{
-		Store: n.store, Now: nowMs, Room: roomFor, Libraries: n.libraries.replace, Migration: n.migration.replace,
+		Store: n.store, Now: nowMs, Libraries: n.libraries.replace, Migration: n.migration.replace,
+		Room:   func(bytes int64) bool { return withinBound(n.cfg.Now(), n.memoryNow().Used+bytes) && roomFor(bytes) },
 		Limits: func() values.Limits { return limitsOf(n.cfg.Now()) },
 		Policy: func() store.Policy { return n.cfg.Now().MaxMemoryPolicy },
 		Loading: func(how repl.LoadHow, on bool) {
@@ -40,11 +45,10 @@ func (n *Node) replTarget() repl.Target {
 				n.setLoading(shard.LoadAside, on)
 				return
 			}
-			if on && how == repl.LoadInPlace {
-				n.aof.CancelRewrite(errEnding)
-				n.saver.Cancel() // its pre-images would be the whole old data
-			}
 			n.setLoading(shard.LoadSync, on)
+			if on && how == repl.LoadInPlace {
+				n.syncFiles.cancelSaves()
+			}
 		},
 		Replaced: func() {
 			n.markers.synced()

@@ -27,6 +27,8 @@ type Deps struct {
 	Replies Replies
 	// Target receives the data of a full sync.
 	Target Target
+	// Files is optional.
+	Files SyncFiles
 	// Apply executes the primary's commands. Engine.Attach sets it.
 	Apply Applier
 	// Shipped means that writers call Ship after appending, as event loops do. Otherwise a goroutine sends.

@@ -66,6 +66,10 @@ type Engine struct {
 	kick    chan struct{} // capacity 1: fullSync has something to look at
 	running sync.WaitGroup
 
+	// life ends at Close. It bounds the loads that outlast their link.
+	life    context.Context
+	endLife context.CancelFunc
+
 	// roleMu orders changes of role.
 	roleMu sync.Mutex
 
@@ -82,6 +86,7 @@ type Engine struct {
 	nextID     int64
 	resumed    *rdb.Replication // what Resume was told as a primary; nil once we followed somebody
 	loaded     *loadedPosition  // nil if unknown
+	reverted   bool             // see Status.Reverted
 	lonely     int64            // Unix ms since when there is no replica
 	handshakes map[int64]*handshake
 	shakeOrder []int64
@@ -136,6 +141,7 @@ func New(d Deps, o Options) (*Engine, error) {
 		deps: d, wall: wall, quit: make(chan struct{}), kick: make(chan struct{}, 1),
 		handshakes: map[int64]*handshake{},
 	}
+	e.life, e.endLife = context.WithCancel(context.Background())
 	e.disp, e.storage = callbacks{&e.deps}, d.Storage
 	if e.storage == nil {
 		e.storage = callbacks{&e.deps}
@@ -204,6 +210,7 @@ func (e *Engine) Close() {
 	}
 	e.closed = true
 	close(e.quit)
+	e.endLife()
 	l := e.link
 	e.mu.Unlock()
 	if l != nil {
@@ -282,6 +289,8 @@ type Status struct {
 	Syncing, Loading, Beside bool
 	// Diverged: a command of the primary has failed here. Synced is false, and Offset stays before that command.
 	Diverged bool
+	// Reverted: the data was reloaded from files after a failed full sync, and may lack acknowledged writes.
+	Reverted bool
 	History
 	Offset int64
 	// Marker is the last marker at Offset. Copies are compared by Marker.Limit(Offset).
@@ -292,10 +301,10 @@ type Status struct {
 // Status reads the state of now.
 func (e *Engine) Status() Status {
 	st := Status{Replica: e.replica.Load(), Paused: e.paused.Load()}
-	st.History, st.Offset, st.Marker = e.Stream.Position()
-	st.Offset, st.Diverged = e.verifiedOffset(st.Offset), e.diverged.Load() != nil
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	st.History, st.Offset, st.Marker = e.Stream.Position()
+	st.Offset, st.Diverged = e.verifiedOffset(st.Offset), e.diverged.Load() != nil
 	if l := e.link; l != nil {
 		state := linkState(l.state.Load())
 		st.LinkUp = state == linkConnected
@@ -304,6 +313,7 @@ func (e *Engine) Status() Status {
 		st.Beside = l.beside.Load()
 		st.Synced = l.synced.Load() && !st.Diverged
 	}
+	st.Reverted = e.reverted
 	return st
 }
 
@@ -512,6 +522,7 @@ func (e *Engine) promoteLocked() {
 		e.link, e.valid, e.downSince, e.lonely = nil, false, 0, now
 		e.replica.Store(false)
 		e.flushed.Store(false)
+		e.reverted = false
 		e.expectReplicasLocked(l)
 		e.lead()
 		e.mu.Unlock()

@@ -23,7 +23,7 @@ type FileKeeper interface {
 	SyncFailed(err error)
 }
 
-// Flushed reports whether a full sync has removed the data from memory, and neither a complete sync nor a
+// Flushed reports whether a full sync has removed the data from memory, and no complete sync, reload or
 // promotion has followed. The data files are then the node's only copy, and must not be overwritten from memory.
 func (e *Engine) Flushed() bool { return e.flushed.Load() }
 

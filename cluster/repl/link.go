@@ -113,7 +113,7 @@ func newLink(e *Engine, host string, port int) *link {
 	return l
 }
 
-// stop makes run end soon: at most the command being applied is finished.
+// stop makes run end soon: at most the command being applied is finished, or the load of a file that refills empty memory.
 func (l *link) stop() {
 	l.stopped.Store(true)
 	l.cancel()

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -105,7 +105,7 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 		} else if h.ID != id {
 			how = LoadClosed
 		}
-		err = l.load(src, src.finish, how, id, offset)
+		err = l.load(incoming{src: src, finish: src.finish, at: rdb.Replication{ID: id, Offset: offset}}, how)
 	}
 	if err != nil {
 		return nil, err
@@ -163,23 +163,28 @@ func (b *bulk) finish(rest []byte) error {
 	return nil
 }
 
-// load parses src into a data set and makes it ours if finish agrees.
-func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, id string, offset int64) error {
-	e := l.e
-	inPlace := how == LoadInPlace
-	if inPlace {
-		if s := e.deps.Strict; s != nil {
-			if err := s.Discard(); err != nil {
-				return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
-			}
-		}
-		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
-		e.DiscardPosition()
-		if !e.deps.Target.Empty() {
-			e.flushed.Store(true)
-		}
-		l.synced.Store(false)
+// incoming is the snapshot of a full sync.
+type incoming struct {
+	src      io.Reader
+	finish   func(rest []byte) error // checks what follows the RDB
+	at       rdb.Replication         // the ID and offset that the primary announced
+	received bool                    // src is a complete, verified file
+	base     string                  // the path of that file, if it is to become the AOF's base
+}
+
+// load parses a snapshot into a data set and installs it.
+func (l *link) load(in incoming, how LoadHow) error {
+	e, ctx := l.e, l.ctx
+	if err := ctx.Err(); err != nil {
+		return err
 	}
+	inPlace := how == LoadInPlace
+	if s := e.deps.Strict; s != nil && inPlace {
+		if err := s.Discard(); err != nil {
+			return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
+		}
+	}
+	// Elections wait for a loading copy but not for a blank one, so this precedes DiscardPosition.
 	if how == LoadAside {
 		l.beside.Store(true)
 		defer l.beside.Store(false)
@@ -187,51 +192,78 @@ func (l *link) load(src io.Reader, finish func(rest []byte) error, how LoadHow, 
 		l.loading.Store(true)
 		defer l.loading.Store(false)
 	}
+	if inPlace {
+		if in.received {
+			ctx = e.life // this may be the shard's last copy, so a role change waits for it
+		}
+		e.dropAll("this node is loading a full sync from its own primary") // their snapshot would keep the old data in memory
+		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")
+		e.DiscardPosition()
+		if !e.deps.Target.Empty() {
+			e.flushed.Store(true)
+		}
+		l.synced.Store(false)
+	}
 	ds, err := e.deps.Target.Begin(how)
 	if err != nil {
 		return fmt.Errorf("preparing for the data of MASTER: %w", err)
 	}
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
-	keys := 0
-	var marker journal.Marker
-	db, _, err := l.parse(src, finish, func(rec *rdb.Record) error {
-		if rec.Kind == rdb.KindKey {
-			keys++
-		} else if rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMarker {
-			marker = e.parseMarker(string(rec.Text))
-			return nil
-		}
-		return ds.Put(rec)
-	})
-	if err != nil || l.stopped.Load() {
-		if err != nil {
-			e.warn(EvLoad, "Internal error in RDB: %v", err)
+	abandon := func(err error) error {
+		if inPlace {
+			e.abandonInPlace(ds)
 		} else {
-			err = l.ctx.Err()
+			ds.Discard()
 		}
-		ds.Discard()
 		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
 	}
-	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", keys)
+	got, err := l.parse(ctx, in.src, in.finish, ds.Put)
+	if ctx.Err() != nil {
+		return abandon(ctx.Err())
+	}
+	if err != nil {
+		e.warn(EvLoad, "Internal error in RDB: %v", err)
+		return abandon(err)
+	}
+	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", got.keys)
 	if !inPlace {
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Swapping active DB with loaded DB")
 	}
-	release := e.Quiesce()
-	err = ds.Install(func() {
-		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, offset, marker, true)
-		e.mu.Lock()
-		e.valid = true
-		e.diverged.Store(nil)
-		e.flushed.Store(false)
-		e.ancestor.Store(nil)
-		e.Stream.Relay(db)
-		e.mu.Unlock()
-	})
-	release()
-	if err != nil {
-		ds.Discard()
-		return fmt.Errorf("Failed trying to load the MASTER synchronization DB: %w", err)
+	installed := false
+	install := func(cut func()) error {
+		release := e.Quiesce()
+		err := ds.Install(func() {
+			e.Stream.ResetMarked(History{ID: in.at.ID, ID2: NoID, Second: -1}, in.at.Offset, e.parseMarker(got.at.Marker), true)
+			e.mu.Lock()
+			e.valid, e.reverted = true, false
+			e.diverged.Store(nil)
+			e.flushed.Store(false)
+			e.ancestor.Store(nil)
+			e.Stream.Relay(got.at.StreamDB)
+			e.mu.Unlock()
+			cut()
+		})
+		release()
+		if err != nil {
+			return err
+		}
+		installed = true
+		return l.replaced(got.at.StreamDB)
 	}
+	if in.base != "" {
+		err = e.deps.Files.AdoptBase(in.base, install)
+	} else {
+		err = install(func() {})
+	}
+	if !installed {
+		return abandon(err)
+	}
+	return err
+}
+
+// replaced prepares for the stream that follows a full sync, in which db is selected.
+func (l *link) replaced(db int) error {
+	e := l.e
 	e.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
 	if s := e.deps.Strict; s != nil {
@@ -259,20 +291,29 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	defer func() { _ = f.unname() }()
 	out := bufio.NewWriterSize(f, 256<<10)
 	nothing := func(*rdb.Record) error { return nil }
-	_, bytes, err := l.parse(io.TeeReader(src, out), src.finish, nothing)
+	got, err := l.parse(l.ctx, io.TeeReader(src, out), src.finish, nothing)
 	if err != nil {
 		return fmt.Errorf("receiving the RDB from MASTER: %w", err)
 	}
-	if err := out.Flush(); err != nil {
+	if err = out.Flush(); err == nil {
+		err = f.Truncate(got.length) // the parser has also read the end mark
+	}
+	if err != nil {
 		return fmt.Errorf("Write error or short write writing to the DB dump file needed for MASTER <-> REPLICA synchronization: %w", err)
 	}
 	l.preserveFiles(id, offset)
-	if err := l.keepFile(f, o.RDBPath); err != nil {
+	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
+	// A base must record its position, because elections rank the AOF by it.
+	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
+		in.base = f.temp
+	}
+	if err := l.keepFile(f, o.RDBPath, in.base != ""); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
+	bytes := got.usedMemory
 	if bytes == 0 {
 		bytes = expansion * l.read.Load()
 	}
@@ -281,18 +322,21 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	if t.Empty() || !t.CanShadow(bytes) {
 		how = LoadInPlace
 	}
-	return l.load(f, func([]byte) error { return nil }, how, id, offset)
+	return l.load(in, how)
 }
 
 // keepFile makes f, which is whole, the node's RDB file at path: a start without the primary, or without having met it yet, finds
-// the data and its place in the stream.
-func (l *link) keepFile(f *rdbFile, path string) error {
+// the data and its place in the stream. A future AOF base is only synced.
+func (l *link) keepFile(f *rdbFile, path string, base bool) error {
 	if path == "" {
 		return nil
 	}
 	err := f.Sync()
 	if err != nil {
 		return fmt.Errorf("Failed trying to sync the temp DB to disk in MASTER <-> REPLICA synchronization: %w", err)
+	}
+	if base {
+		return nil
 	}
 	rename := func() error { return f.rename(path) }
 	err = l.e.storage.Supersede(rename)
@@ -305,39 +349,55 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 	return nil
 }
 
-// parse reads one RDB and passes its records to put. db is the database selected in the stream
-// that follows, used what the primary's data took there, 0 if it does not say.
-func (l *link) parse(src io.Reader, finish func(rest []byte) error, put func(*rdb.Record) error) (db int, used int64, err error) {
+// rdbSummary describes an RDB.
+type rdbSummary struct {
+	at           rdb.Replication // as far as the file records it
+	keys, length int64
+	usedMemory   int64 // on the primary; 0 if unknown
+}
+
+// parse reads one RDB and passes its records to put.
+func (l *link) parse(ctx context.Context, src io.Reader, finish func(rest []byte) error, put func(*rdb.Record) error) (got rdbSummary, err error) {
 	o := l.e.deps.Target.Reading()
 	r := rdb.NewReader(src, o)
 	defer r.Release()
 	var rec rdb.Record
 	for {
 		if err := r.Next(&rec); err != nil {
-			return 0, 0, err
+			return got, err
 		}
-		if l.stopped.Load() {
-			return 0, 0, l.ctx.Err() // a file would not fail as the connection does
+		if err := ctx.Err(); err != nil {
+			return got, err // a file would not fail as the connection does
 		}
 		switch rec.Kind {
 		case rdb.KindEnd:
-			return db, used, finish(r.Rest())
+			got.length = r.Offset()
+			return got, finish(r.Rest())
 		case rdb.KindAux:
 			n, err := strconv.ParseInt(string(rec.Text), 10, 64)
 			switch {
-			case string(rec.Key) == rdb.AuxMigration, string(rec.Key) == rdb.AuxMarker:
+			case string(rec.Key) == rdb.AuxMarker:
+				got.at.Marker = string(rec.Text)
+			case string(rec.Key) == "repl-id":
+				got.at.ID = string(rec.Text)
+			case string(rec.Key) == rdb.AuxMigration:
 				if err := put(&rec); err != nil {
-					return 0, 0, err
+					return got, err
 				}
 			case err != nil || n < 0:
 			case string(rec.Key) == "repl-stream-db" && n < int64(o.Databases):
-				db = int(n)
+				got.at.StreamDB = int(n)
+			case string(rec.Key) == "repl-offset":
+				got.at.Offset = n
 			case string(rec.Key) == "used-mem":
-				used = n
+				got.usedMemory = n
 			}
 		case rdb.KindKey, rdb.KindSize, rdb.KindFunction:
+			if rec.Kind == rdb.KindKey {
+				got.keys++
+			}
 			if err := put(&rec); err != nil {
-				return 0, 0, err
+				return got, err
 			}
 		}
 	}

@@ -1,8 +1,6 @@
 package availability
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -74,25 +72,36 @@ func TestReplicaWithAnotherShardsDataIsNotPromoted(t *testing.T) {
 	})
 }
 
-func TestPromotionAfterAnUnfinishedSyncKeepsTheOldFiles(t *testing.T) {
+// The primary dies during a sync that has emptied its replica, and returns without data.
+func TestReplicaReloadsItsFilesAfterAnUnfinishedSync(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, shortTimeout, "--save", "3600 1", "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb")
-	primary, replica := primaries[0], replicas[0]
-	c.fillShard(c.tags[0])
-	replica.MustRetry("SAVE")
-	saved, err := os.ReadFile(filepath.Join(replica.Dir, "dump.rdb"))
-	require.NoError(t, err)
-	c.breakReplication(replica)
-	for range 4 {
-		primary.MustRetry("SET", "{"+c.tags[0]+"}overflow", strings.Repeat("x", 1<<20))
+	for _, appendonly := range []string{"no", "yes"} {
+		t.Run("appendonly="+appendonly, func(t *testing.T) {
+			t.Parallel()
+			c, primaries, replicas := sixNodes(t, shortTimeout, "--save", "", "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb")
+			primary, replica := primaries[0], replicas[0]
+			replica.MustRetry("CONFIG", "SET", "appendonly", appendonly)
+			c.fillShard(c.tags[0])
+			replica.AwaitCaughtUp(primary)
+			if appendonly == "yes" {
+				replica.AwaitAOF()
+			} else {
+				replica.MustRetry("SAVE")
+			}
+			keys := replica.Must("DBSIZE")
+			c.breakReplication(replica)
+			for range 4 {
+				primary.MustRetry("SET", "{"+c.tags[0]+"}overflow", strings.Repeat("x", 1<<20))
+			}
+			primary.MustRetry("CONFIG", "SET", "rdb-key-save-delay", "1000000")
+			repairReplication(replica)
+			replica.AwaitInfo("loading", "1")
+			c.Kill(primary)
+			replica.AwaitReply(keys, "DBSIZE")
+			c.requireRefusing(replica, c.tags[0])
+			primary.Start()
+			c.AwaitReplicating(primary, replica)
+			primary.AwaitReply(keys, "DBSIZE")
+		})
 	}
-	primary.MustRetry("CONFIG", "SET", "rdb-key-save-delay", "100000")
-	repairReplication(replica)
-	c.Await("the replica has dropped its data", func() bool { return replica.Info("loading") == "1" })
-	c.Kill(primary)
-	replica.MustRetry("CLUSTER", "FAILOVER", "TAKEOVER")
-	c.Await("the old file is kept", func() bool {
-		kept, _ := os.ReadFile(filepath.Join(replica.Dir, "dump.rdb.replaced", "dump.rdb"))
-		return slices.Equal(saved, kept)
-	})
 }

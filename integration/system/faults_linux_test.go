@@ -116,16 +116,10 @@ func (w *world) stop(nodes ...*node) {
 	}
 	handsOver := len(nodes) == 1 && len(w.faults) == 0
 	w.takeDown("stop", w.disk != noFiles || handsOver, nodes, func(nodes []*node) {
-		var signalled time.Time
-		w.within(w.recoveryLimit(), fmt.Sprint(nodes, " exit"), func() bool {
-			if time.Since(signalled) > 5*time.Second { // a node refuses to stop while it writes its first AOF
-				signalled = time.Now()
-				for _, n := range nodes {
-					n.Signal(syscall.SIGTERM)
-				}
-			}
-			return all(nodes, (*node).HasEnded)
-		})
+		for _, n := range nodes {
+			n.Signal(syscall.SIGTERM)
+		}
+		w.within(w.recoveryLimit(), fmt.Sprint(nodes, " exit"), func() bool { return all(nodes, (*node).HasEnded) })
 		for _, n := range nodes {
 			n.AwaitExit()
 		}

@@ -96,6 +96,7 @@ var scenarios = []struct {
 		w.end(b, brokenLink)
 	}},
 	{"stopped node resumes from the tail", setup{shape: oneShard, disk: snapshots, timeout: 2 * time.Second}, returnToTheTail},
+	{"full sync outlives its source", setup{shape: sixNodes, disk: aofAlways}, outliveTheSource},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all stop with an AOF", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all crash in a rewrite", setup{shape: sixNodes, disk: aofAlways, loops: 3}, func(w *world, a, _, _ *node) {

@@ -18,6 +18,7 @@ type rewrite struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	began  time.Time
+	adopts bool          // the base is an existing file; see AdoptBase
 	done   chan struct{} // closed at the end
 
 	snap       *snapshot.Snapshot // guarded by AOF.mu; nil before the cut
@@ -179,14 +180,20 @@ func (a *AOF) perform(j *rewrite) error {
 		}
 		return err
 	}
-	temp := fmt.Sprintf("temp-rewriteaof-bg-%d.aof", a.o.PID)
+	temp := a.tempBase()
 	// The cut, and what happens under a.mu, is not for a thread of low priority: event loops would wait for it.
 	written := snapshot.Go(!Lockstep(), func() error { return a.writeBase(j.ctx, st, temp, snap, o) })
 	if err := <-written; err != nil {
 		return err
 	}
 	a.o.Listener(AOFBaseWritten{Name: temp})
+	return a.commitBase(j, temp, st.RDBPreamble, next)
+}
 
+func (a *AOF) tempBase() string { return fmt.Sprintf("temp-rewriteaof-bg-%d.aof", a.o.PID) }
+
+// commitBase switches the manifest to the durable base file temp, followed by next.
+func (a *AOF) commitBase(j *rewrite, temp string, isRDB bool, next *aof.Log) error {
 	a.mu.Lock()
 	if err := context.Cause(j.ctx); err != nil {
 		a.mu.Unlock()
@@ -203,12 +210,17 @@ func (a *AOF) perform(j *rewrite) error {
 	if next != nil {
 		keep = next.File.Seq
 	}
-	base, incr, err := a.dir.CommitBase(temp, st.RDBPreamble, keep, initial && next != nil)
+	base, incr, err := a.dir.CommitBase(temp, isRDB, keep, initial && next != nil)
 	if err != nil {
 		_ = a.o.FS.Remove(a.dir.Path(temp))
 		return err
 	}
-	a.o.Listener(AOFRewriteDone{})
+	if j.adopts {
+		a.o.Listener(AOFBaseAdopted{Name: base.Name})
+	} else {
+		a.o.Listener(AOFRewriteDone{})
+		defer a.o.Listener(AOFRewriteFinished{})
+	}
 	a.o.Listener(AOFRenamed{What: "base", From: temp, To: base.Name})
 	if initial && next != nil {
 		a.o.Listener(AOFRenamed{What: "incr", From: a.dir.TempIncr(), To: incr.Name})
@@ -237,7 +249,6 @@ func (a *AOF) perform(j *rewrite) error {
 	if !a.o.Settings().KeepHistory {
 		a.dropHistory()
 	}
-	a.o.Listener(AOFRewriteFinished{})
 	return nil
 }
 
@@ -293,23 +304,7 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 			if a.o.Libraries != nil {
 				o.Libraries = a.o.Libraries()
 			}
-			a.mu.Lock()
-			defer a.mu.Unlock()
-			if refused = context.Cause(j.ctx); refused != nil || next == nil {
-				return
-			}
-			switch {
-			case a.state == AOFOn && a.sess != nil && next.File.Seq != 0:
-				total, db := a.journal.mark()
-				a.sess.rotations = append(a.sess.rotations, &rotation{total: total, log: next, db: db})
-			case a.state == AOFWaiting && a.sess == nil && next.File.Seq == 0:
-				tap, db := a.journal.tap()
-				a.begin(tap, db, next, 0)
-			default:
-				refused = errAOFOff // the state changed since the file was made
-				return
-			}
-			j.sess, j.cutAt = a.sess, a.journal.Total()
+			refused = a.attach(j, next)
 		})
 	release()
 	if err != nil {
@@ -328,6 +323,27 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 	}
 	o.useDialect(a.o.ValkeyDialect, snap.MayHaveTimedFields())
 	return snap, o, nil
+}
+
+// attach sends the commands that follow to next, if it is not nil. REQUIRES: all stripes, with the journal quiesced.
+func (a *AOF) attach(j *rewrite, next *aof.Log) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := context.Cause(j.ctx); err != nil || next == nil {
+		return err
+	}
+	switch {
+	case a.state == AOFOn && a.sess != nil && next.File.Seq != 0:
+		total, db := a.journal.mark()
+		a.sess.rotations = append(a.sess.rotations, &rotation{total: total, log: next, db: db})
+	case a.state == AOFWaiting && a.sess == nil && next.File.Seq == 0:
+		tap, db := a.journal.tap()
+		a.begin(tap, db, next, 0)
+	default:
+		return errAOFOff // the state changed since the file was made
+	}
+	j.sess, j.cutAt = a.sess, a.journal.Total()
+	return nil
 }
 
 // writeBase writes the snapshot to the file temp, which is complete and durable when it succeeds, and gone when
@@ -398,7 +414,9 @@ func (a *AOF) finish(j *rewrite, err error) {
 	case err == nil:
 		a.stats.failed, a.failures = false, 0
 		a.restUntil = now.Add(restTimes * now.Sub(j.began))
-		a.stats.rewrites++
+		if !j.adopts {
+			a.stats.rewrites++
+		}
 	case busy:
 		a.scheduled = true
 	case cancelled:

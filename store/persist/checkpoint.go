@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// checkpoints tracks the saves that the server asks for on its own. Clients do not expect such a save, so it gives way to SAVE
-// and BGSAVE, and its failure does not stop writes.
+// checkpoints tracks the saves that the server asks for on its own. Clients do not expect such a save, so it gives way to SAVE,
+// BGSAVE and full syncs, and its failure does not stop writes.
 type checkpoints struct {
 	requested, done atomic.Uint64 // any successful save completes the requests made before its cut
 	retryAt         time.Time     // guarded by Saver.mu
+	suspended       int           // guarded by Saver.mu; see SuspendCheckpoints
 }
 
 // RequestCheckpoint makes Cron save in the background, while there are save points, until the file is newer than this call.
@@ -18,6 +19,47 @@ func (p *Saver) RequestCheckpoint() { p.checkpoints.requested.Add(1) }
 // CheckpointPending reports whether the file is older than the last RequestCheckpoint. It takes no lock.
 func (p *Saver) CheckpointPending() bool {
 	return p.checkpoints.done.Load() < p.checkpoints.requested.Load()
+}
+
+// SuspendCheckpoints cancels a running checkpoint, and starts none until resume is called. The request stays pending.
+// REQUIRES: as Cancel.
+func (p *Saver) SuspendCheckpoints() (resume func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.checkpoints.suspended++
+	p.preemptCheckpoint()
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.checkpoints.suspended--
+	}
+}
+
+// PrepareAdopt returns Adopt for the snapshot that is being cut. That function also completes the checkpoints requested before the
+// cut. REQUIRES: all stripes.
+func (p *Saver) PrepareAdopt() (adopt func(rename func() error) error) {
+	changes, covers := p.o.Store.Stats().Changes, p.checkpoints.requested.Load()
+	return func(rename func() error) error {
+		completes := false
+		err := p.Adopt(changes, func() error {
+			done := p.checkpoints.done.Load()
+			if completes = covers > done; covers < done { // the current file has a later marker
+				return nil
+			}
+			return rename()
+		})
+		if err != nil || !completes {
+			return err
+		}
+		if err := p.o.FS.SyncDir(p.o.Settings().Dir); err != nil {
+			p.o.Listener(DirSyncFailed{Err: err})
+			return nil // the checkpoint stays pending
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.checkpoints.done.Store(max(covers, p.checkpoints.done.Load()))
+		return nil
+	}
 }
 
 // checkpointing reports whether the running save is a checkpoint.

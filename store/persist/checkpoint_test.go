@@ -30,3 +30,15 @@ func TestEarlierSaveDoesNotCompleteACheckpoint(t *testing.T) {
 	require.NoError(t, b.saver.Save(t.Context()))
 	require.True(t, b.saver.CheckpointPending())
 }
+
+func TestAdoptedSnapshotCompletesEarlierCheckpoints(t *testing.T) {
+	b := newBench(t)
+	rename := func() error { return nil }
+	earlier := b.saver.PrepareAdopt()
+	b.saver.RequestCheckpoint()
+	require.NoError(t, earlier(rename))
+	require.True(t, b.saver.CheckpointPending())
+	require.NoError(t, b.saver.PrepareAdopt()(rename))
+	require.False(t, b.saver.CheckpointPending())
+	require.NoError(t, earlier(func() error { return syscall.EIO }), "an older snapshot is not renamed")
+}

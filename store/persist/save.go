@@ -326,7 +326,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 	switch {
 	case p.closed:
 		refused = ErrClosed
-	case p.job != nil:
+	case p.job != nil, j.checkpoint && p.checkpoints.suspended > 0:
 		refused = ErrInProgress
 	default:
 		p.job = j

@@ -1,0 +1,44 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSignalOutlastsTheInitialAOF(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := launch(t, dir, "--save", "", "--rdb-key-save-delay", "1000000", "--shutdown-timeout", "0")
+	c := p.dial()
+	for i := range 100 {
+		c.do("SET", strings.Repeat("k", i), "v")
+	}
+	c.do("CONFIG", "SET", "appendonly", "yes")
+	p.Signal(syscall.SIGTERM)
+	eventually(t, func() bool { return strings.Contains(p.Out.String(), "will be retried") }, "the shutdown fails")
+	c.send("CONFIG", "SET", "rdb-key-save-delay", "0")
+	require.Zero(t, p.ExitCode())
+	require.Equal(t, "100", launch(t, dir, "--appendonly", "yes").dial().do("DBSIZE"))
+}
+
+func TestStopRequestRetriesUntilWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r stopRequest
+		var attempts atomic.Int64
+		for range 2 { // the second request replaces the first
+			r.start(func(failed func()) { attempts.Add(1); failed() }, func(ctx context.Context, _ time.Duration) { <-ctx.Done() })
+		}
+		time.Sleep((5 + 10 + 20 + 40 + 60 + 1) * time.Second)
+		require.True(t, r.withdraw())
+		time.Sleep(time.Hour)
+		require.EqualValues(t, 2+5, attempts.Load())
+		require.False(t, r.withdraw())
+	})
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPromotionWaitsForAFileThatLoadsInPlace(t *testing.T) {
+	t.Parallel()
+	p, r := primary(t, 100), serve(t)
+	c := r.dial()
+	require.Equal(t, "OK", c.do("SET", "old", "1"))
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "maxmemory", "1", "key-load-delay", "1000000"))
+	follow(t, c, p.port)
+	eventually(t, r.loading, "the replica has no room for two copies")
+	p.Stop()
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "key-load-delay", "1000"))
+	r.repl.Promote(nil)
+	require.Equal(t, "100", c.do("DBSIZE"))
+}
+
+func TestReceivedFileBecomesTheAOFBase(t *testing.T) {
+	t.Parallel()
+	for _, diskless := range []string{"yes", "no"} {
+		p, r := primary(t, 100, "repl-diskless-sync", diskless), serve(t, "appendonly", "yes", "rdb-key-save-delay", "10000000")
+		pc, c := p.dial(), r.dial()
+		require.Equal(t, "OK", c.do("SET", "old", "1"))
+		c.do("BGREWRITEAOF")
+		follow(t, c, p.port)
+		r.awaitCopy(p)
+		require.Equal(t, "0", c.info("aof_rewrites"))
+		at, err := r.aof.PeekPosition()
+		require.NoError(t, err)
+		require.Equal(t, p.repl.Status().ID, at.ID)
+		require.Equal(t, "OK", pc.do("SELECT", "2"))
+		require.Equal(t, "1", pc.do("INCR", "later"))
+		require.Equal(t, "[0 1]", pc.do("WAITAOF", "0", "1", "0"))
+		require.Equal(t, pc.do("DEBUG", "DIGEST"), r.again("appendonly", "yes").dial().do("DEBUG", "DIGEST"))
+	}
+}
+
+func TestFullSyncPreemptsACheckpoint(t *testing.T) {
+	t.Parallel()
+	p := primary(t, 100, "save", "3600 1", "rdb-key-save-delay", "10000000")
+	p.saver.RequestCheckpoint()
+	eventually(t, p.persist.Saving, "the checkpoint runs")
+	r := serve(t, p.replicaOf()...)
+	eventually(t, func() bool { return r.repl.Status().Syncing }, "the sync begins")
+	require.Equal(t, "OK", p.dial().do("CONFIG", "SET", "rdb-key-save-delay", "0"))
+	eventually(t, func() bool { return !p.saver.CheckpointPending() }, "the checkpoint follows")
+}

@@ -1,0 +1,47 @@
+package repl
+
+import (
+	"context"
+
+	"github.com/sextantdb/sextant/store/rdb"
+)
+
+// SyncFiles connects a replica's full syncs to its data files. Only the link's goroutine calls it.
+type SyncFiles interface {
+	// WantsBase reports whether a received file should become the base of the append-only file, instead of the RDB file.
+	WantsBase() bool
+	// AdoptBase has the contract of persist.AOF.AdoptBase.
+	AdoptBase(path string, install func(cut func()) error) error
+	// CanReload reports whether the data files should be reloaded after a sync has emptied memory and failed.
+	CanReload() bool
+	// Reload calls discard, loads those files and passes their position to loaded, while it keeps clients out.
+	// After an error the data set is empty.
+	Reload(ctx context.Context, discard func(), loaded func(rdb.Replication)) error
+}
+
+// abandonInPlace discards a failed load that has replaced the old data, and reloads the data files if possible.
+func (e *Engine) abandonInPlace(ds Dataset) {
+	if !e.flushed.Load() || e.life.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
+		ds.Discard()
+		return
+	}
+	e.warn(EvLoad, "The full sync failed after the old data was flushed. Reloading the data files.")
+	if err := e.deps.Files.Reload(e.life, ds.Discard, e.reloaded); err != nil {
+		e.warn(EvLoad, "Cannot reload the data files: %v", err)
+	}
+}
+
+// reloaded gives reloaded data its rank. Like ResumeOffset, it permits no partial sync.
+func (e *Engine) reloaded(at rdb.Replication) {
+	id := e.newID()
+	defer e.Quiesce()()
+	e.storage.Exclusive(func() {
+		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, at.Offset, e.parseMarker(at.Marker).ClosedAt(at.Offset), true)
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.loaded = &loadedPosition{at: at, id: id, offset: at.Offset}
+		e.ancestor.Store(&at)
+		e.reverted = true
+		e.flushed.Store(false)
+	})
+}
