@@ -88,13 +88,13 @@ func Commands(o Options) []command.Command {
 			Name: "XREADGROUP", Since: "5.0.0", Arity: -7, Flags: command.Write | command.Blocking, Run: xreadgroup,
 			Args:  readGroupArgs,
 			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
-			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
+			Keys:  readGroupKeys(look),
 			Doc:   command.Doc{Summary: "Delivers stream entries to a consumer of a group, optionally blocking until there are any.", Complexity: "O(n) for n entries given"},
 		},
 		{
 			Name: "XPEEKGROUP", Since: "8.10.0", Arity: -7, Flags: command.ReadOnly, Run: xpeekgroup, Args: readGroupArgs,
 			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
-			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
+			Keys:  readGroupKeys(look),
 			Doc:   command.Doc{Summary: "Returns what XREADGROUP would deliver, for planning a read across shards. Only in Sextant.", Complexity: "O(n) for n entries", SysCmd: true},
 		},
 		{
