@@ -68,10 +68,10 @@ func (q *Query) spend(steps int) bool {
 
 // keep adds a value to r.
 func (q *Query) keep(r *result, v Node) {
-	if len(r.nodes) >= maxMatches && !q.Unlimited {
+	if q.held >= maxMatches && !q.Unlimited {
 		q.budget, q.err = -1, errTooManyMatches
 	} else if q.spend(stepsPerStoredValue) {
-		r.nodes = append(r.nodes, v)
+		r.nodes, q.held = append(r.nodes, v), q.held+1
 	}
 }
 
@@ -92,6 +92,7 @@ func (q *Query) someElement(r result, f func(Node) bool) bool {
 
 // compute evaluates e with v as @. The result is meaningless once the budget is spent.
 func (q *Query) compute(e *expr, v Node) (r result) {
+	defer func(held int) { q.held = held }(q.held)
 	if !q.spend(1) {
 		return r
 	}
@@ -112,6 +113,7 @@ func (q *Query) compute(e *expr, v Node) (r result) {
 	args := make([]result, len(e.args))
 	for i, arg := range e.args {
 		args[i] = q.compute(arg, v)
+		q.held += len(args[i].nodes)
 	}
 	if name, isCall := strings.CutSuffix(e.operator, "()"); isCall {
 		return q.call(e, name, args)

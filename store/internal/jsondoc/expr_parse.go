@@ -8,8 +8,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// This file parses the extended syntax of Redis 8.10. Compile tries it only if the basic syntax fails, so a path of an earlier
-// release keeps its meaning.
+// This file parses the extended syntax of Redis 8.10. Compile tries it only if the basic syntax fails or is ambiguous; see
+// Path.PreferBasic.
 
 // expr is an operator or a function with its arguments or, if there is neither, the operand test.left.
 type expr struct {
@@ -33,16 +33,20 @@ const (
 	sumLevel        = 3
 )
 
+// compileExtended leaves p unchanged if it fails.
 func (p *Path) compileExtended(text []byte) error {
 	r := pathParser{text: text, extended: true, legacy: !expressionStart.Match(text)}
 	e := r.expression(sumLevel)
 	if r.peek(); r.pos < len(text) {
 		r.fail("an operator")
 	}
+	if r.err != nil {
+		return r.err
+	}
 	if p.Extended, p.Legacy, p.steps = true, r.legacy, e.left.steps; !e.left.absolute {
 		p.Legacy, p.steps = false, []step{{kind: stepCompute, expr: e}}
 	}
-	return r.err
+	return nil
 }
 
 // nest counts a level of nesting until the result is called.

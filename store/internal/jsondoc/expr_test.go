@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const exprDocument = `{"n":[1,2,6],"s":["ab","é",""],"l":[[1],[1,9],[]],"o":{"x":-1.5,"y":false},"o~":7}`
+const exprDocument = `{"n":[1,2,6],"s":["ab","é",""],"l":[[1],[1,9],[]],"o":{"x":-1.5,"y":false},"o~":7,"m":{"size":2}}`
 
 var exprCases = map[string]string{
 	`$.n[?@ in [2.0,6]]`:                     `2 6`,
@@ -27,6 +27,7 @@ var exprCases = map[string]string{
 	`$.s.sum()`:                              ``,
 	`concat($.s[0], '!')`:                    `"ab!"`,
 	`$["o"]~`:                                `"x" "y"`,
+	`$[?(@ size > 1)].size`:                  `2`,
 	`$.o~`:                                   `7`,
 	`$.n.append($.o.keys())`:                 `1 2 6 ["x","y"]`,
 }
@@ -47,6 +48,22 @@ func TestExpressions(t *testing.T) {
 	require.NoError(t, p.Compile([]byte("$[?$.sum() < 0]")))
 	_, err := new(Query).Select(mustParse(t, "["+strings.Repeat("1,", 5000)+"1]").Root(), &p)
 	require.ErrorIs(t, err, errTooExpensive)
+}
+
+func TestArgumentsShareTheMatchLimit(t *testing.T) {
+	root := mustParse(t, exprDocument).Root()
+	for path, want := range map[string]error{
+		"f($.n[*], $.n[*], $.n[*])":                     errTooManyMatches,
+		"append($.n[*], f($.n[*], $.n[*]))":             errTooManyMatches,
+		"count($.n[*]) + count($.n[*]) + count($.n[*])": nil,
+		"$..[?@ in $.n[*]]":                             nil,
+	} {
+		var p Path
+		require.NoError(t, p.Compile([]byte(path)))
+		q := Query{held: maxMatches - 8}
+		_, err := q.Select(root, &p)
+		require.ErrorIs(t, err, want, path)
+	}
 }
 
 func FuzzExpression(f *testing.F) {

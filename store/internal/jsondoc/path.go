@@ -66,6 +66,8 @@ type Path struct {
 	Legacy bool
 	// Extended is set if the path needs the syntax of Redis 8.10, which release 0.3.0 lacks.
 	Extended bool
+	// PreferBasic makes Compile read "@ in [1]" as release 0.3.0 does: element 1 of the member "in". Journaled commands need it.
+	PreferBasic bool
 
 	steps []step
 }
@@ -100,7 +102,7 @@ func (p *Path) Compile(text []byte) error {
 	if p.steps = r.steps(p.steps); r.pos < len(text) || len(p.steps) == 0 {
 		r.fail("a name, '.' or '['")
 	}
-	if r.err != nil && p.compileExtended(text) == nil {
+	if (r.err != nil || r.ambiguous && !p.PreferBasic) && p.compileExtended(text) == nil {
 		return nil
 	}
 	return r.err
@@ -114,6 +116,7 @@ type pathParser struct {
 	err   error
 
 	extended      bool
+	ambiguous     bool // the basic syntax has read the name of an operator as a member
 	legacy, begun bool // an extended path starts without $; that start has been parsed
 }
 
@@ -320,7 +323,10 @@ func (r *pathParser) operand() operand {
 	switch c := r.peek(); {
 	case c == '@' || c == '$':
 		if r.pos++; r.atOperator() {
-			return operand{absolute: c == '$'}
+			if r.extended {
+				return operand{absolute: c == '$'}
+			}
+			r.ambiguous = true
 		}
 		return operand{absolute: c == '$', steps: r.steps(nil)}
 	case c == '"' || c == '\'':

@@ -46,6 +46,7 @@ type Query struct {
 	current   Location
 	locations []byte // backs the locations of matches; stays valid until Reset
 	budget    int64  // the steps that are left
+	held      int    // the intermediate values of all expressions that are being computed
 	granted   bool   // budget includes baseSteps
 	err       error
 }

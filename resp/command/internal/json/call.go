@@ -46,6 +46,8 @@ type call struct {
 	lastResult  int              // the index of the last match that was updated
 	copiedBytes int64            // see mayCopy
 
+	journalBytes int64 // see fitsJournal
+
 	replyStart, replyLimit int
 }
 
@@ -56,6 +58,7 @@ func handler(run func(*call)) func(*command.Ctx) {
 		c := calls.Get().(*call)
 		c.Ctx, c.replyStart, c.replyLimit = ctx, ctx.Out.Len(), baseReplyBytes
 		c.query.Unlimited, c.copiedBytes = ctx.Propagated(), 0
+		c.path.PreferBasic, c.journalBytes = ctx.Obeys(), 0
 		run(c)
 		c.reset()
 		calls.Put(c)

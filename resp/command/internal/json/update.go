@@ -140,21 +140,24 @@ func (c *call) arithmetic(
 			return none, "ERR bad input number"
 		}
 		a, aIsInt := m.Int()
-		if b, bIsInt := operand.Int(); aIsInt && bIsInt {
+		b, bIsInt := operand.Int()
+		if aIsInt && bIsInt {
 			if result, fits := ints(a, b); fits {
 				return c.builder.Int(result), ""
 			} else if !m.Location.InArray() {
 				return none, errOverflow
 			}
 		}
-		if m.Exact() && operand.Exact() && m.Location.InArray() {
+		// Release 0.3.0 uses floats for an operand from 2^63, and journals the command. Later releases journal the result.
+		replaysFloats := c.Obeys() && (!aIsInt || !bIsInt)
+		if m.Exact() && operand.Exact() && m.Location.InArray() && !replaysFloats {
 			c.usedWide = true
 			switch result := wide(new(big.Int), m.BigInt(), operand.BigInt()); {
 			case result.IsInt64():
 				return c.builder.Int(result.Int64()), ""
 			case result.IsUint64():
 				return c.builder.Uint(result.Uint64()), ""
-			case !c.Propagated(): // release 0.3.0 has journaled the command with a float result
+			case !c.Propagated(): // otherwise the source has stored a float
 				return none, errOverflow
 			}
 		}
