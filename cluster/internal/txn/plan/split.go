@@ -58,7 +58,7 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 		if reply, valid := b.validate(c); !valid {
 			return fixed(reply)
 		}
-		each(func(at int) [][]byte { return oneStream(c, keys, at) })
+		each(func(at int) [][]byte { return b.oneStream(c, keys, at) })
 		return parts(func(replies [][]byte) []byte {
 			if o := streamOptionsOf(c, keys); o.limited() {
 				replies, _ = o.truncate(replies)

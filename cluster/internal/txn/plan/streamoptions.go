@@ -40,6 +40,16 @@ func streamOptionsOf(c Command, keys []command.KeyRef) (o streamOptions) {
 // limited reports whether a limit covers all streams together.
 func (o streamOptions) limited() bool { return o.maxCount > 0 || o.maxSize > 0 }
 
+// sizeLimit returns the option, if one is needed, that keeps the streams of a limited read within readBytes together. It leaves
+// half of readBytes for the last entry of each stream, which can exceed MAXSIZE.
+func (o streamOptions) sizeLimit(readBytes int64, streams int) [][]byte {
+	share := max(readBytes/2/int64(streams), 1)
+	if !o.limited() || o.maxSize > 0 && o.maxSize <= share {
+		return nil
+	}
+	return [][]byte{[]byte("MAXSIZE"), decimal(share)}
+}
+
 // truncate cuts the replies for single streams at the entry where one server would stop. It also returns the entries left in each.
 func (o streamOptions) truncate(replies [][]byte) (kept [][]byte, counts []int64) {
 	const openHeader = len("*0\r\n") // of an aggregate whose length is not known yet

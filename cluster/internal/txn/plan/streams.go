@@ -10,8 +10,9 @@ import (
 )
 
 // oneStream restricts XREAD or XREADGROUP to the key at index at.
-func oneStream(c Command, keys []command.KeyRef, at int) [][]byte {
-	return slices.Concat(c.Argv[:keys[0].Index], [][]byte{c.Argv[at], c.Argv[at+len(keys)]})
+func (b *builder) oneStream(c Command, keys []command.KeyRef, at int) [][]byte {
+	keyword, limit := keys[0].Index-1, streamOptionsOf(c, keys).sizeLimit(readFactor*b.maxBytes, len(keys))
+	return slices.Concat(c.Argv[:keyword], limit, [][]byte{c.Argv[keyword], c.Argv[at], c.Argv[at+len(keys)]})
 }
 
 func (b *builder) mergeStreams(replies [][]byte) []byte {
@@ -68,7 +69,7 @@ func (b *builder) readGroup(c Command, keys []command.KeyRef, o streamOptions) {
 		return
 	}
 	for _, key := range keys {
-		op := txn.Op{Call: txn.Call{DB: c.DB, Argv: oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true}
+		op := txn.Op{Call: txn.Call{DB: c.DB, Argv: b.oneStream(c, keys, key.Index)}, Slot: c.slot(key), Write: true}
 		if reads = append(reads, op); o.limited() {
 			op.Argv = append([][]byte{[]byte("XPEEKGROUP")}, op.Argv[1:]...)
 			b.plan.Unit.Ops = append(b.plan.Unit.Ops, op)
