@@ -2,6 +2,7 @@ package node
 
 import (
 	"math/rand/v2"
+	"sync"
 
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
@@ -34,7 +35,8 @@ type collections struct {
 	geo  geo.Options
 	sort sorting.Options
 
-	filters func() *admin.FilterDefaults
+	filters        func() *admin.FilterDefaults
+	filtersIgnored func()
 
 	stream streams.Options
 	pub    pubsub.Deps
@@ -58,7 +60,7 @@ func (c collections) commands() [][]command.Command {
 		geo.Commands(c.geo),
 		sorting.Commands(c.sort),
 		streams.Commands(c.stream),
-		admin.ConfiguredModules(c.filters),
+		admin.ConfiguredModules(c.filters, c.filtersIgnored),
 		pubsub.Commands(c.pub),
 		migrate.Commands(c.mover),
 	}
@@ -80,6 +82,10 @@ func (n *Node) collections() collections {
 		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: n.singleShard, Limits: n.limits},
 
 		filters: func() *admin.FilterDefaults { return &n.cfg.Now().Filters },
+		filtersIgnored: sync.OnceFunc(func() {
+			n.log.Warning("The AOF or the primary created a filter without parameters, so it has the built-in defaults instead of bf-* and cf-*. " +
+				"If Redis wrote the command, the filter may fill up sooner or be less accurate: use an RDB file or sextant cluster import.")
+		}),
 
 		stream: streams.Options{Limits: n.limits},
 		pub:    n.pubsubDeps(),

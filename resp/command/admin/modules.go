@@ -11,7 +11,7 @@ import (
 )
 
 // BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
-func BuiltinModules() []command.Command { return ConfiguredModules(nil) }
+func BuiltinModules() []command.Command { return ConfiguredModules(nil, nil) }
 
 // FilterDefaults are the parameters of Bloom and cuckoo filters that a command does not give.
 type FilterDefaults = sketch.Defaults
@@ -20,11 +20,12 @@ type FilterDefaults = sketch.Defaults
 func BuiltinFilterDefaults() FilterDefaults { return sketch.Builtin }
 
 // ConfiguredModules is BuiltinModules with other defaults. filters is called on any event loop, and its result must not change.
-func ConfiguredModules(filters func() *FilterDefaults) []command.Command {
+// ignored is called when a journaled command creates a filter with a built-in default in place of a configured one.
+func ConfiguredModules(filters func() *FilterDefaults, ignored func()) []command.Command {
 	return slices.Concat(
 		array.Commands(),
 		json.Commands(),
-		sketch.Commands(filters),
+		sketch.Commands(filters, ignored),
 		vectorset.Commands(),
 	)
 }

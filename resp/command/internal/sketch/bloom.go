@@ -12,7 +12,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func bloomCommands(s settings) []command.Command {
+func bloomCommands(s *settings) []command.Command {
 	const (
 		perItem = "O(k) per item for k hash functions in all layers"
 		results = "[bool...]"
@@ -69,7 +69,7 @@ func (o *bloomOptions) newFilter(budget value.SketchBudget) (*value.BloomFilter,
 	return b, b.Init(o.capacity, min(o.errorRate, maxErrorRate), uint32(o.expansion), !o.nonScaling && o.expansion > 0, budget)
 }
 
-func (s settings) bloomReserve(c *command.Ctx) {
+func (s *settings) bloomReserve(c *command.Ctx) {
 	if len(c.Argv) > 7 {
 		wrongArity(c)
 		return
@@ -103,14 +103,17 @@ func (s settings) bloomReserve(c *command.Ctx) {
 	}
 	if vacant[*value.BloomFilter](c, errItemExists) {
 		b, err := o.newFilter(c)
-		if create(c, b, err, errBloomCreate); err == nil && o.configured {
+		if create(c, b, err, errBloomCreate); err == nil {
+			s.noteCreated(c, false, true)
+		}
+		if err == nil && o.configured {
 			c.PropagateAs(c.Argv[0], c.Argv[1], c.Argv[2], c.Argv[3], []byte("EXPANSION"), decimal(o.expansion))
 		}
 	}
 }
 
 // bloomAdd serves the common case, a large filter with room, without the bookkeeping for growth and for several items.
-func (s settings) bloomAdd(c *command.Ctx) {
+func (s *settings) bloomAdd(c *command.Ctx) {
 	key := c.Argv[1]
 	e, found := c.Write(key)
 	var b *value.BloomFilter
@@ -118,7 +121,7 @@ func (s settings) bloomAdd(c *command.Ctx) {
 		b, _ = e.Object().(*value.BloomFilter)
 	}
 	if b == nil || !b.HasRoom() {
-		bloomAddToEntry(c, e, found, new(s.bloom(c)), 2, false)
+		s.bloomAddToEntry(c, e, found, new(s.bloom(c)), 2, false)
 		return
 	}
 	h := b.Hash(c.Argv[2])
@@ -131,14 +134,14 @@ func (s settings) bloomAdd(c *command.Ctx) {
 	c.Out.Bool(isNew)
 }
 
-func (s settings) bloomMAdd(c *command.Ctx) { bloomAddItems(c, new(s.bloom(c)), 2) }
+func (s *settings) bloomMAdd(c *command.Ctx) { s.bloomAddItems(c, new(s.bloom(c)), 2) }
 
-func (s settings) bloomInsert(c *command.Ctx) {
+func (s *settings) bloomInsert(c *command.Ctx) {
 	o := s.bloom(c)
 	for i, ok := 2, true; i < len(c.Argv)-1; i++ {
 		switch word := c.Argv[i]; {
 		case command.Is(word, "ITEMS"):
-			bloomAddItems(c, &o, i+1)
+			s.bloomAddItems(c, &o, i+1)
 			return
 		case command.Is(word, "NOCREATE"):
 			o.noCreate = true
@@ -173,16 +176,19 @@ func fraction(c *command.Ctx, i int, invalid resp.Error) (float64, bool) {
 	return f, ok
 }
 
-func bloomAddItems(c *command.Ctx, o *bloomOptions, first int) {
+func (s *settings) bloomAddItems(c *command.Ctx, o *bloomOptions, first int) {
 	e, found := c.Write(c.Argv[1])
-	bloomAddToEntry(c, e, found, o, first, true)
+	s.bloomAddToEntry(c, e, found, o, first, true)
 }
 
 // bloomAddToEntry adds the arguments from first on. The reply ends with the error of the first item that cannot be added.
-func bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o *bloomOptions, first int, array bool) {
+func (s *settings) bloomAddToEntry(c *command.Ctx, e store.Entry, found bool, o *bloomOptions, first int, array bool) {
 	if p := packedBloom(e, found); p != nil && p.Room() >= uint64(len(c.Argv)-first) {
 		bloomAddPacked(c, p, c.Argv[first:], array)
 		return
+	}
+	if !found {
+		s.noteCreated(c, false, false)
 	}
 	if !found && *o == bloomDefaults && uint64(len(c.Argv)-first) <= o.capacity {
 		c.Created(c.Argv[1])

@@ -23,9 +23,11 @@ const (
 	perChunk  = "O(n) for n bytes of the chunk"
 )
 
-// Commands returns the entries of the family. If defaults is nil, they use Builtin.
-func Commands(defaults func() *Defaults) []command.Command {
-	return slices.Concat(bloomCommands(defaults), cuckooCommands(defaults), countMinCommands(), topKCommands(), tDigestCommands())
+// Commands returns the entries of the family. If defaults is nil, they use Builtin. Otherwise they call ignored when a journaled
+// command creates a filter without a configured default.
+func Commands(defaults func() *Defaults, ignored func()) []command.Command {
+	s := &settings{defaults, ignored}
+	return slices.Concat(bloomCommands(s), cuckooCommands(s), countMinCommands(), topKCommands(), tDigestCommands())
 }
 
 // group is what the commands of one type share.

@@ -10,7 +10,7 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-func cuckooCommands(s settings) []command.Command {
+func cuckooCommands(s *settings) []command.Command {
 	const (
 		perLookup  = "O(n) per item for n layers"
 		perInsert  = "O(n + i) per item for n layers and i iterations"
@@ -48,7 +48,7 @@ const (
 	errCuckooPosition resp.Error = "Invalid position"
 )
 
-func (s settings) cuckooReserve(c *command.Ctx) {
+func (s *settings) cuckooReserve(c *command.Ctx) {
 	if len(c.Argv)%2 == 0 {
 		wrongArity(c)
 		return
@@ -80,6 +80,9 @@ func (s settings) cuckooReserve(c *command.Ctx) {
 	case vacant[*value.CuckooFilter](c, errItemExists):
 		f := new(value.CuckooFilter)
 		create(c, f, f.Init(uint64(capacity), bucketSize, iterations, expansion, c), errCuckooCreate)
+		if c.Err == "" {
+			s.noteCreated(c, true, true)
+		}
 		if c.Err == "" && defaults != Builtin.cuckoo() {
 			cuckooOptions{uint64(capacity), bucketSize, iterations, expansion}.propagate(c)
 		}
@@ -88,7 +91,7 @@ func (s settings) cuckooReserve(c *command.Ctx) {
 
 // cuckooInsertion is one of the four commands that add items.
 type cuckooInsertion struct {
-	settings settings
+	settings *settings
 	unique   bool // skip items that may be present
 	array    bool // take options and several items
 }
@@ -175,7 +178,10 @@ func (in cuckooInsertion) add(c *command.Ctx, d *Defaults, first int, capacity u
 		c.Out.EndArray(mark, replies)
 	}
 	if t.sketch.Params().Items != before {
-		if t.commit(c); t.created && d.cuckoo() != Builtin.cuckoo() {
+		if t.commit(c); t.created {
+			in.settings.noteCreated(c, true, false)
+		}
+		if t.created && d.cuckoo() != Builtin.cuckoo() {
 			o.propagate(c)
 			c.PropagateAs(c.Argv[:end]...)
 		} else if end < len(c.Argv) { // a replica does not check those limits, and would add the rest

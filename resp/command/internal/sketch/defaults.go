@@ -1,6 +1,7 @@
 package sketch
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp/command"
@@ -23,21 +24,46 @@ var Builtin = Defaults{
 	CuckooCapacity: 1024, CuckooBucketSize: 2, CuckooIterations: 20, CuckooExpansion: 1, CuckooMaxLayers: 32,
 }
 
-// settings returns the configured defaults. nil means Builtin.
-type settings func() *Defaults
+// settings holds the arguments of Commands.
+type settings struct {
+	defaults func() *Defaults
+	ignored  func()
+}
 
-func (s settings) of(c *command.Ctx) *Defaults {
-	if s == nil || c.Propagated() {
+// noteCreated reports a journaled command that creates a filter with a built-in default in place of a configured one.
+func (s *settings) noteCreated(c *command.Ctx, cuckoo, reserved bool) {
+	if s.defaults == nil || !c.Obeys() {
+		return
+	}
+	omits := func(option string) bool {
+		return !slices.ContainsFunc(c.Argv[2:], func(arg []byte) bool { return command.Is(arg, option) })
+	}
+	d, b := s.defaults(), &Builtin
+	differs := d.BloomExpansion != b.BloomExpansion && omits("EXPANSION") && omits("NONSCALING") ||
+		!reserved && (d.BloomCapacity != b.BloomCapacity && omits("CAPACITY") || d.BloomErrorRate != b.BloomErrorRate && omits("ERROR"))
+	if cuckoo {
+		differs = d.CuckooExpansion != b.CuckooExpansion && omits("EXPANSION") ||
+			d.CuckooBucketSize != b.CuckooBucketSize && omits("BUCKETSIZE") ||
+			d.CuckooIterations != b.CuckooIterations && omits("MAXITERATIONS") ||
+			!reserved && d.CuckooCapacity != b.CuckooCapacity && omits("CAPACITY")
+	}
+	if differs {
+		s.ignored()
+	}
+}
+
+func (s *settings) of(c *command.Ctx) *Defaults {
+	if s.defaults == nil || c.Propagated() {
 		return &Builtin
 	}
-	return s()
+	return s.defaults()
 }
 
 func (d *Defaults) bloom() bloomOptions {
 	return bloomOptions{capacity: uint64(d.BloomCapacity), expansion: uint64(d.BloomExpansion), errorRate: d.BloomErrorRate}
 }
 
-func (s settings) bloom(c *command.Ctx) bloomOptions {
+func (s *settings) bloom(c *command.Ctx) bloomOptions {
 	o := s.of(c).bloom()
 	o.configured = o != bloomDefaults
 	return o
