@@ -23,8 +23,8 @@ import (
 // lives; only its reply travels there.
 //
 // Who waits for a list or a sorted set is served when the key comes to be, and by no other change. Such a client can only wait
-// for an existing key when something of another type was in the way and has been overwritten, and there Redis lets it wait too. A stream has
-// something new for who waits with each change, and so may a list for a client with command.Park.MinLength.
+// for an existing key when something of another type was in the way and has been overwritten, and there Redis lets it wait too.
+// Any change can wake a stream reader, or a list reader with command.Park.MinLength.
 //
 // # Who owns a ticket
 //
