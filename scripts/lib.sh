@@ -36,6 +36,9 @@ conda_tool() {
 # install_renderers provides the programs that read the Helm chart and the Compose file.
 install_renderers() { conda_tool kubernetes-helm=4.2.0 && conda_tool docker-compose=5.5.1; }
 
+# install_object_store provides the S3-compatible server of the backup tests.
+install_object_store() { conda_tool minio-server=2025.01.20; }
+
 # go_tool PACKAGE VERSION [conda] puts that version of a Go program on PATH. With "conda", it
 # prefers the prebuilt package of the same name.
 go_tool() {

@@ -62,6 +62,7 @@ install_tools() {
   debian_tool prometheus prometheus || skip "test of the alert rules and the dashboard: prometheus could not be installed"
   install_renderers || skip "tests of the Helm chart and the Compose file: helm or docker-compose could not be installed"
   debian_tool strace strace || skip "slow-disk test, whole-system test and the comparison with Redis Cluster: strace could not be installed"
+  install_object_store || skip "test of backups in a bucket: minio-server could not be installed"
   install_node_apps || skip "application test on the endpoint: HAProxy or BullMQ could not be installed"
   # Ubuntu's package unpacks, but holds no browser.
   if [ -z "${SEXTANT_CHROMIUM:-}" ] && ! { debian_tool chromium chromium && chromium --version >/dev/null; }; then

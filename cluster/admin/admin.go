@@ -21,6 +21,9 @@ type Options struct {
 	Progress func(phase string, done, total int)
 	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
 	SkipModuleKeys bool
+	// Storage and Codec apply to the path of a backup. If nil, backups are plain files on the local file system.
+	Storage Storage
+	Codec   Codec
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

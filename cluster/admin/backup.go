@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,12 +16,35 @@ import (
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
+// Storage holds the files of backups, for example in a bucket.
+type Storage = archive.Storage
+
+// Codec compresses and encrypts the files of backups.
+type Codec = archive.Codec
+
+func (o *Options) location(path string) archive.Location {
+	return archive.Location{Path: path, Storage: o.Storage, Codec: o.Codec}
+}
+
 // BackupOptions bound a backup's effect on clients.
 type BackupOptions struct {
 	MaxPause time.Duration // the longest write pause; 0 means DefaultMaxPause
 	Wait     time.Duration // how long to retry while the cluster is not ready for a snapshot; 0 means not at all
 	// FromReplicas reads each shard from a replica that is in sync, if it has one.
 	FromReplicas bool
+	// Keep, if positive, writes to a new dated subdirectory, and then deletes all but that many backups and the last before a data loss.
+	Keep uint
+
+	dataOnly bool // omit the shared users and settings
+}
+
+// destination returns the directory of a new backup, and its name if it is a subdirectory.
+func (o BackupOptions) destination(dir archive.Location) (_ archive.Location, name string) {
+	if o.Keep == 0 {
+		return dir, ""
+	}
+	name = time.Now().UTC().Format(archive.DatedName)
+	return dir.Sub(name), name
 }
 
 // DefaultMaxPause is the default of BackupOptions.MaxPause.
@@ -37,6 +59,9 @@ type BackupInfo struct {
 	Bytes     int64     `json:"bytes"`
 	PauseMs   float64   `json:"pause_ms,omitempty"` // set by Backup only
 	Warnings  []string  `json:"warnings,omitempty"`
+	Users     int       `json:"users,omitempty"`
+	Settings  int       `json:"settings,omitempty"`
+	Path      string    `json:"path,omitempty"` // set by Backup once the backup is complete, even if deleting old ones fails
 }
 
 // Backup writes a snapshot of all shards, taken at one point in time, to the directory dir.
@@ -47,14 +72,22 @@ func Backup(ctx context.Context, opts Options, addr, dir string, o BackupOptions
 	if err != nil {
 		return BackupInfo{}, err
 	}
-	w, err := archive.Create(dir)
+	at, name := o.destination(s.location(dir))
+	w, err := archive.Create(ctx, at)
 	if err != nil {
 		return BackupInfo{}, Errorf(directoryAdvice, "%v", err)
 	}
 	_, info, err := s.backup(ctx, c, w, o)
 	if err != nil {
-		w.Discard()
+		w.Discard(ctx)
 		return info, Errorf("No backup was written. "+backupAdvice(err), "%v", err)
+	}
+	info.Path, info.Warnings = at.Path, append(info.Warnings, markBackup(ctx, c, info.Time)...)
+	if o.Keep > 0 {
+		warnings, err := archive.Prune(ctx, s.location(dir), name, o.Keep)
+		if info.Warnings = append(info.Warnings, warnings...); err != nil {
+			return info, Errorf("", "the backup is saved, but %v", err)
+		}
 	}
 	return info, nil
 }
@@ -64,7 +97,7 @@ func backupAdvice(err error) string {
 	_, local := errors.AsType[*fs.PathError](err)
 	switch {
 	case local:
-		return "Check the space and the permissions of the backup directory."
+		return "Check the space and the permissions of the backup directory or bucket."
 	case errors.Is(err, rdb.ErrModuleValue):
 		return strings.TrimSpace(moduleAdvice(err))
 	case errorCode(err) == resp.NoPerm:
@@ -73,7 +106,7 @@ func backupAdvice(err error) string {
 	return "See sextant cluster check and the logs of the nodes."
 }
 
-const directoryAdvice = "Name a new or empty directory that you can write to."
+const directoryAdvice = "Name a new or empty directory that you can write to. For a bucket, check the AWS_* variables."
 
 // PreviewBackup describes what Backup would do, without pausing writes or creating a file.
 func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o BackupOptions) (steps []string, err error) {
@@ -83,9 +116,8 @@ func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o Backup
 	if err != nil {
 		return nil, err
 	}
-	if files, err := os.ReadDir(dir); len(files) > 0 {
-		return nil, Errorf(directoryAdvice, "%s is not empty", dir)
-	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+	at, _ := o.destination(s.location(dir))
+	if err := at.CheckEmpty(ctx); err != nil {
 		return nil, Errorf(directoryAdvice, "%v", err)
 	}
 	steps = []string{fmt.Sprintf("pause writes for at most %v", cmp.Or(o.MaxPause, DefaultMaxPause))}
@@ -97,7 +129,7 @@ func PreviewBackup(ctx context.Context, opts Options, addr, dir string, o Backup
 			if o.FromReplicas {
 				from = cmp.Or(c.syncedReplica(ctx, n.ID), from)
 			}
-			steps = append(steps, fmt.Sprintf("%s: save slots %s in %s", from.addr, n.Slots.Brief(), dir))
+			steps = append(steps, fmt.Sprintf("%s: save slots %s in %s", from.addr, n.Slots.Brief(), at.Path))
 		default:
 			return nil, Errorf(listAdvice, "primary %s is unreachable", n.Addr())
 		}
@@ -111,6 +143,13 @@ func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o B
 		return nil, BackupInfo{}, err
 	}
 	w.Time, w.Shards = snap.time, snap.shards
+	var warnings []string
+	if !o.dataOnly {
+		if warnings, err = storeShared(ctx, snap.cluster, w); err != nil {
+			snap.close(ctx)
+			return nil, BackupInfo{}, err
+		}
+	}
 	if err := s.download(ctx, snap, w); err != nil {
 		return nil, BackupInfo{}, err
 	}
@@ -119,6 +158,7 @@ func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o B
 		return nil, BackupInfo{}, err
 	}
 	info := describeBackup(&w.Archive, contents)
+	info.Warnings = append(info.Warnings, warnings...)
 	info.PauseMs = float64(snap.pause.Microseconds()) / 1000
 	for i, shard := range w.Shards {
 		if snap.cancelled[i] {
@@ -222,7 +262,7 @@ func VerifyBackup(ctx context.Context, opts Options, path string) (BackupInfo, e
 }
 
 func (s *session) openBackup(ctx context.Context, path string, allowPartial bool) (contents *archive.Contents, info BackupInfo, err error) {
-	a, err := archive.Open(path)
+	a, err := archive.Open(ctx, s.location(path))
 	if err == nil {
 		contents, err = s.verify(ctx, a, a.Verify)
 	}
@@ -241,6 +281,7 @@ func (s *session) openBackup(ctx context.Context, path string, allowPartial bool
 
 func describeBackup(a *archive.Archive, c *archive.Contents) BackupInfo {
 	info := BackupInfo{Time: a.Time, Shards: len(a.Shards), Keys: c.Keys + c.InTransit, Libraries: len(c.Libraries), Bytes: a.Size()}
+	info.Users, info.Settings = countItems(c.Shared)
 	warn := func(text string) { info.Warnings = append(info.Warnings, text) }
 	if uncovered := a.Uncovered(); !uncovered.Empty() {
 		warn("no shard of the backup owns slots " + uncovered.Brief())

@@ -3,7 +3,9 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/health"
@@ -44,10 +46,17 @@ func (s *session) refresh(ctx context.Context, old *cluster, patience time.Durat
 	c = &cluster{entry: old.entry, remotes: map[string]*remote{}}
 	s.each("querying nodes", []*remote{c.entry}, func(_ int, r *remote) {
 		err = r.retryWhileBusy(ctx, patience, func() (err error) {
-			c.nodes, err = r.nodes(ctx)
+			if c.nodes, err = r.nodes(ctx); err != nil && strings.Contains(err.Error(), "cluster support disabled") {
+				if err = r.leaveEndpoint(ctx); err == nil {
+					c.nodes, err = r.nodes(ctx)
+				}
+			}
 			return err
 		})
 	})
+	if _, advised := errors.AsType[*Error](err); advised {
+		return nil, err
+	}
 	if err != nil {
 		return nil, Errorf(s.advice(err), "%s: %s", c.entry.addr, explain(err))
 	}

@@ -20,6 +20,11 @@ type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
 	LoadOptions
+
+	// By default, a restore adds the backup's shared users that the cluster's shared state lacks, and changes no setting.
+	SkipUsers    bool
+	ReplaceUsers bool // also overwrite the users that the shared state has
+	Settings     bool // apply the backup's shared settings
 }
 
 // Restored is the result of a restore.
@@ -29,6 +34,8 @@ type Restored struct {
 	Evicted   int64   `json:"evicted,omitempty"` // keys that the nodes evicted, with IgnoreCapacity; not counted in Keys
 	Libraries int     `json:"libraries"`
 	Seconds   float64 `json:"seconds"`
+	Users     int     `json:"users,omitempty"`
+	Settings  int     `json:"settings,omitempty"`
 }
 
 // PlanRestore verifies the backup at path and plans to load it into the cluster of the node at addr.
@@ -47,7 +54,11 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan[Restored]{session: s, Warnings: append(info.Warnings, warnings...)}
+	state, err := o.planShared(ctx, c, contents.Shared)
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan[Restored]{session: s, Warnings: slices.Concat(info.Warnings, warnings, state.warnings)}
 	if existing > 0 {
 		if err := plan.planUndo(ctx, c, &o.LoadOptions); err != nil {
 			return nil, err
@@ -62,6 +73,9 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
 	plan.stepf(">>> Load %d keys and %d function libraries from %s into the cluster of %s.", info.Keys, info.Libraries, path, addr)
+	if len(state.items) > 0 {
+		plan.stepf(">>> Restore %s.", describeItems(state.items))
+	}
 	plan.apply = func(ctx context.Context) (Restored, error) {
 		c, err := s.refresh(ctx, c, busyTimeout) // verification and confirmation may have taken long
 		if err == nil {
@@ -70,7 +84,17 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		if err != nil {
 			return Restored{}, err
 		}
-		return s.restoreOrRollBack(ctx, c, contents, o, existing)
+		result, err := s.restoreOrRollBack(ctx, c, contents, o, existing)
+		if err != nil {
+			return result, err
+		}
+		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
+		if err := o.applyShared(ctx, c, contents.Shared, state); err != nil {
+			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
+				"the keys are restored, but restoring the users and settings failed: %v", err)
+		}
+		result.Users, result.Settings = countItems(state.items)
+		return result, nil
 	}
 	return plan, nil
 }

@@ -125,10 +125,10 @@ func (s *session) saveUndo(ctx context.Context, c *cluster, o LoadOptions, keys 
 		u.dir, err = os.MkdirTemp(parent, undoPrefix)
 	}
 	if err == nil {
-		w, err = archive.Create(u.dir)
+		w, err = archive.Create(ctx, archive.Location{Path: u.dir})
 	}
 	if err == nil {
-		u.saved, _, err = s.backup(ctx, c, w, BackupOptions{Wait: undoWait})
+		u.saved, _, err = s.backup(ctx, c, w, BackupOptions{Wait: undoWait, dataOnly: true})
 	}
 	if err != nil {
 		u.discard()

@@ -27,7 +27,7 @@ import (
 func (n *Node) families() [][]command.Command {
 	all := withWorkloadCommands(&n.workload,
 		families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps()))
-	return append(withLocalState(n, all), sharedCommands(n.shared))
+	return append(withLocalState(n, all), sharedCommands(n.shared), backupCommands(n.backup))
 }
 
 // families are the families of a server.
@@ -43,7 +43,7 @@ func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *r
 func DocTable() (*command.Table, error) {
 	all := withWorkloadCommands(new(workload.Recorder),
 		families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{}))
-	return command.New(nil, append(withLocalState(nil, all), sharedCommands(nil), new(watch.Watcher).Commands())...)
+	return command.New(nil, append(withLocalState(nil, all), sharedCommands(nil), backupCommands(nil), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
 	return str.Options{

@@ -45,6 +45,7 @@ func (n *Node) registerInfo() {
 		n.agent.Stats(n.stats.Section("cluster_bus", "Cluster_bus", stat.Everything))
 		n.infoBus(n.stats.Section("cluster_links", "Cluster_links", stat.Everything))
 		n.endpoint.Register(n.stats.Section("endpoint", "Endpoint", stat.Everything), &n.disp.Stats)
+		n.backup.register(n.stats.Section("backup", "Backup", stat.Everything))
 		n.shared.register(n.stats.Section("shared_state", "Shared_state", stat.Everything))
 		n.infoFanout(n.stats.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
 	}

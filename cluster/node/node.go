@@ -74,6 +74,7 @@ type Node struct {
 	transfers *transfer.Engine   // nil outside cluster mode
 	endpoint  *endpoint.Endpoint // nil outside cluster mode
 	shared    *sharedState       // nil outside cluster mode
+	backup    *backupMark        // nil outside cluster mode
 	overlay   *overlay.Overlay   // nil outside cluster mode
 	keyspace  *keyspaceFanout    // nil outside cluster mode
 	units     *dispatch.Units    // of mover
@@ -145,6 +146,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 			return nil, err
 		}
 		v = cfg.Now()
+		n.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", n.goes)
 	}
 	n.begin(cfg, log)
 	defer func() {

@@ -123,6 +123,8 @@ func sharedCommands(s *sharedState) []command.Command {
 				Doc: command.Doc{Summary: "Lists the subcommands.", Complexity: "O(1)"},
 				Run: func(c *command.Ctx) {
 					c.Help("LIST", "    List the shared users, libraries and settings.",
+						"DUMP", "    Return the kind, name and value of each shared user and setting.",
+						"LOAD CHECK|APPLY <kind> <name> <value> [<kind> <name> <value> ...]", "    Validate or write items from DUMP, as one change.",
 						"RELEASE USER|LIBRARY|SETTING <name>", "    Return an item to the control of each node.")
 				},
 			},
@@ -130,6 +132,15 @@ func sharedCommands(s *sharedState) []command.Command {
 				Name: "LIST", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: flags, Run: inCluster((*sharedState).list),
 				Reply: "[{'kind': bulk, 'name': bulk, 'version': int, 'deleted': int}...]",
 				Doc:   command.Doc{Summary: "Lists the shared users, libraries and settings. Only in Sextant.", Complexity: "O(n) for n items"},
+			},
+			{
+				Name: "DUMP", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: flags, Run: inCluster((*sharedState).dump), Reply: "[bulk...]",
+				Doc: command.Doc{Summary: "Returns the shared users and settings, for a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
+			},
+			{
+				Name: "LOAD", Since: "7.2.0", Group: command.Server, Arity: -6, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).load),
+				Args: "(mode=CHECK|APPLY) (item=kind name value)...", Reply: "OK",
+				Doc: command.Doc{Summary: "Validates or writes shared users and settings from a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},
 			{
 				Name: "RELEASE", Since: "7.2.0", Group: command.Server, Arity: 4, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).release),
@@ -172,9 +183,14 @@ func (s *sharedState) release(c *command.Ctx) {
 	if canonical, ok := s.n.cfg.Shared(name); ok && kind == shared.Setting {
 		name = canonical
 	}
+	s.changeAndReply(c, func(d *shared.Draft) []byte { return boolReply(d.Release(kind, name)) })
+}
+
+// changeAndReply parks the client until the change is complete.
+func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
 	ticket := c.Park(command.Park{})
 	s.n.goes(func() {
-		reply, refusal := s.change(context.Background(), func(d *shared.Draft) []byte { return boolReply(d.Release(kind, name)) })
+		reply, refusal := s.change(context.Background(), edit)
 		ticket.Finish(func(w *resp.Writer) {
 			if refusal != "" {
 				w.Error(refusal)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"regexp"
 	"syscall"
 	"time"
 
@@ -18,41 +16,28 @@ import (
 
 const backupTimeout = 24 * time.Hour
 
-// urlScheme also matches a URL whose slashes were merged by path cleaning. A single letter is a drive.
-var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/`)
-
-// checkLocalPath refuses a URL, which the file system would accept as a relative path. The error omits any credentials in it.
-func checkLocalPath(path string) error {
-	if scheme := urlScheme.FindString(path); scheme != "" {
-		return admin.Errorf("Name a local path, and copy the files to or from remote storage with another tool.",
-			"%s/ URLs are not supported as backup locations", scheme)
-	}
-	return nil
-}
+const bucketHelp = "\n\nThe location can be s3://bucket/prefix. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and\n" +
+	"AWS_ENDPOINT_URL for a service other than Amazon S3."
 
 func backupCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.BackupOptions
-	var keep uint
+	storage := storageFlags{writes: true}
 	c := &cobra.Command{
 		Use:   "backup ENTRY directory",
 		Short: "Save all shards at one point in time as RDB files",
 		Long: "Save all shards at one point in time to a new or empty directory: one RDB file per shard and a\n" +
-			"manifest with checksums. Writes pause only until every primary has started its snapshot.",
+			"manifest with checksums. Writes pause only until every primary has started its snapshot." + bucketHelp,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if o.MaxPause < time.Millisecond {
 				return admin.Errorf("", "--max-pause must be at least 1ms")
 			}
-			dir := args[1]
-			if err := checkLocalPath(dir); err != nil {
-				return err
-			}
-			if keep > 0 {
-				dir = filepath.Join(dir, time.Now().UTC().Format(rotatedName))
-			}
-			bar := &progress{t: t}
+			dir, bar := args[1], &progress{t: t}
 			opts, err := v.options(t, bar)
+			if err == nil {
+				err = storage.apply(&opts, dir)
+			}
 			if err != nil {
 				return err
 			}
@@ -69,22 +54,21 @@ func backupCommand(t *terminal) *cobra.Command {
 				return printDryRun(t, v.json, nil, steps)
 			}
 			info, err := admin.Backup(ctx, opts, args[0], dir, o)
-			if bar.clear(); err != nil {
+			if bar.clear(); info.Path == "" {
 				return err
 			}
-			if keep > 0 {
-				var warnings []string
-				warnings, err = pruneBackups(dir, keep)
-				info.Warnings = append(info.Warnings, warnings...)
-			}
 			printBackup(t, info, v.json, fmt.Sprintf("saved; writes paused for %.1f ms", info.PauseMs))
+			if o.Keep > 0 && !v.json {
+				fmt.Fprintln(t.out, "Location: "+info.Path)
+			}
 			return err
 		},
 	}
 	v.flags(c, backupTimeout)
+	storage.add(c)
 	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
-	c.Flags().UintVar(&keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
+	c.Flags().UintVar(&o.Keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
 	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
 	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
@@ -93,16 +77,18 @@ func backupCommand(t *terminal) *cobra.Command {
 
 func verifyBackupCommand(t *terminal) *cobra.Command {
 	var asJSON, skipModuleKeys bool
+	var storage storageFlags
 	c := &cobra.Command{
 		Use:   "verify-backup path",
 		Short: "Check a backup's slot coverage and checksums, and decode all its values",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := checkLocalPath(args[0]); err != nil {
+			bar := &progress{t: t}
+			opts := admin.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}
+			if err := storage.apply(&opts, args[0]); err != nil {
 				return err
 			}
-			bar := &progress{t: t}
-			info, err := admin.VerifyBackup(context.Background(), admin.Options{Progress: bar.set, SkipModuleKeys: skipModuleKeys}, args[0])
+			info, err := admin.VerifyBackup(context.Background(), opts, args[0])
 			if bar.clear(); err == nil {
 				printBackup(t, info, asJSON, "verified")
 			}
@@ -110,6 +96,7 @@ func verifyBackupCommand(t *terminal) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	storage.add(c)
 	moduleFlag(c, &skipModuleKeys)
 	return c
 }
@@ -124,23 +111,31 @@ func printBackup(t *terminal, info admin.BackupInfo, asJSON bool, outcome string
 		return
 	}
 	fmt.Fprintf(t.out, "[OK] %d keys of %d shards (%d bytes) %s.\n", info.Keys, info.Shards, info.Bytes, outcome)
+	printShared(t, info.Users, info.Settings)
+}
+
+func printShared(t *terminal, users, settings int) {
+	if users+settings > 0 {
+		fmt.Fprintf(t.out, "Shared state: %d users and %d settings.\n", users, settings)
+	}
 }
 
 func restoreCommand(t *terminal) *cobra.Command {
 	var v verb
 	var o admin.RestoreOptions
+	var storage storageFlags
 	c := &cobra.Command{
 		Use:   "restore ENTRY path",
 		Short: "Load a backup into a cluster with any number of shards",
 		Long: "Load a backup into a running cluster with any number of shards. The path is a directory written by\n" +
 			"sextant cluster backup or redis-cli --cluster backup, or one RDB file. The whole backup is verified\n" +
-			"before anything is written. The cluster must be empty, unless --flush or --replace is given.",
+			"before anything is written. The cluster must be empty, unless --flush or --replace is given." + bucketHelp,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := cmp.Or(checkLocalPath(args[1]), checkLocalPath(o.UndoDir)); err != nil {
-				return err
-			}
 			done, err := execute(t, &v, func(ctx context.Context, opts admin.Options) (*admin.Plan[admin.Restored], error) {
+				if err := cmp.Or(checkLocalPath(o.UndoDir), storage.apply(&opts, args[1])); err != nil {
+					return nil, err
+				}
 				return admin.PlanRestore(ctx, opts, args[0], args[1], o)
 			})
 			if done.Evicted > 0 {
@@ -155,14 +150,20 @@ func restoreCommand(t *terminal) *cobra.Command {
 				}{true, done})
 			default:
 				fmt.Fprintf(t.out, "[OK] %d keys and %d function libraries restored in %.1f s; %d keys had expired.\n", done.Keys, done.Libraries, done.Seconds, done.Expired)
+				printShared(t, done.Users, done.Settings)
 			}
 			return err
 		},
 	}
 	v.flags(c, backupTimeout)
+	storage.add(c)
 	c.Flags().BoolVar(&o.Flush, "flush", false, "delete all keys and function libraries first")
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
 	exclusiveFlags(c, "flush", "replace")
+	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "do not restore the shared users")
+	c.Flags().BoolVar(&o.ReplaceUsers, "replace-users", false, "also restore the shared users that this cluster has changed or deleted")
+	exclusiveFlags(c, "skip-users", "replace-users")
+	c.Flags().BoolVar(&o.Settings, "settings", false, "restore the shared settings")
 	v.loadFlags(c, &o.LoadOptions)
 	return c
 }

@@ -20,11 +20,11 @@ func TestBackupToolsRefuseURLs(t *testing.T) {
 	entry := g.Nodes[0].Addr()
 	g.Tool("backup", entry, dir)
 	for _, args := range [][]string{
-		{"backup", entry, "s3://bucket/x"},
+		{"backup", entry, "azure://bucket/x"},
 		{"backup", entry, "gs://bucket/x", "--keep", "2"},
 		{"backup", entry, "S3:/bucket/x", "--dry-run"},
 		{"verify-backup", "file://" + dir},
-		{"restore", entry, "s3://bucket/x", "--yes"},
+		{"restore", entry, "azure://bucket/x", "--yes"},
 		{"restore", entry, dir, "--yes", "--undo-dir", "s3://bucket/x"},
 	} {
 		require.Contains(t, g.ToolFails(args...), "URLs are not supported")

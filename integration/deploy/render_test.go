@@ -129,6 +129,20 @@ func TestChartRendersAllFeatures(t *testing.T) {
 	assert.Equal(t, alerts.Groups, objects["PrometheusRule/db-sextant"].Spec.Groups)
 }
 
+func TestOnlyTheJobsGetTheBucketsSecrets(t *testing.T) {
+	const values = "backup.bucket.url=s3://b/db,backup.bucket.existingSecret=s3-keys,backup.bucket.endpoint=https://s3.example," +
+		"backup.encryptTo={age1x},restore.from=s3://b/db/monday,restore.identitySecret=age-key"
+	parts := []string{`"s3-keys"`, `"https://s3.example"`, `"s3://b/db","--keep","7","--encrypt-to","age1x"`,
+		`"s3://b/db/monday","--yes","--identity"`, `"age-key"`, "hook: post-install\n", "--instance-credentials"}
+	for template, want := range map[string][]string{"backup": parts[:3], "restore": slices.Concat(parts[:2], parts[3:6]), "statefulset": nil} {
+		text, err := offlineHelm(t, "template", "db", chart, "--set", values, "--show-only", "templates/"+template+".yaml")
+		require.NoError(t, err)
+		for _, part := range parts {
+			assert.Equal(t, slices.Contains(want, part), strings.Contains(text, part), "%s in %s", part, template)
+		}
+	}
+}
+
 func TestOnlyAConfigChangeRestartsPods(t *testing.T) {
 	annotations := func(values string) map[string]string {
 		return render(t, "--set", values)["StatefulSet/db-sextant"].Spec.Template.Metadata.Annotations
@@ -176,6 +190,8 @@ func TestServerAcceptsTheConfig(t *testing.T) {
 func TestChartRefusesMistakes(t *testing.T) {
 	for values, message := range map[string]string{
 		"replicaCount=6":               "replicaCount",
+		"backup.bucket.url=s3://b/db":  "a bucket needs",
+		"restore.from=monday":          "backup.existingClaim",
 		"shards=0":                     "shards",
 		"auth=null":                    "missing property",
 		"auth.enabled=null":            "missing property",

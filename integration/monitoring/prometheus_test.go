@@ -126,12 +126,13 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 		p.await(name + " or " + name + "_count")
 	}
 	// Alerts about past events are left out: a stall of the test machine can cause such an event.
-	p.await(`absent(ALERTS{severity="critical"} or ALERTS{alertname=~"Sextant(Node.*|NoFailureTolerance|Replication.*|MemoryNearLimit)"})`)
+	p.await(`absent(ALERTS{severity="critical"} or ALERTS{alertname=~"Sextant(Node.*|NoFailureTolerance|Replication.*|MemoryNearLimit|BackupTooOld)"})`)
 
 	full := nodes[owner()]
 	full.Must("CONFIG", "SET", "maxmemory", "1", "notify-keyspace-events", "Kg")
+	full.Must("MARKBACKUP", 1)
 	monitored.Kill()
-	p.awaitAlerts("WritesRefused", "SettingsDiffer", "SentinelPrimaryDown", "SentinelCannotFailOver")
+	p.awaitAlerts("WritesRefused", "SettingsDiffer", "BackupTooOld", "SentinelPrimaryDown", "SentinelCannotFailOver")
 	full.Must("CONFIG", "SET", "maxmemory", "0")
 
 	kill := func(i int) {

@@ -3,12 +3,9 @@ package system
 import (
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
 )
@@ -101,12 +98,7 @@ func judgeBackups(w *world, data keySet) {
 			}
 			continue
 		}
-		files, err := filepath.Glob(filepath.Join(b.dir, "*.rdb"))
-		require.NoError(w.t, err)
-		saved := keySet{}
-		for _, file := range files {
-			maps.Copy(saved, w.readFiles(b.dir, "--dbfilename", filepath.Base(file)))
-		}
+		saved := w.readBackup(b)
 		for _, q := range w.traffic.history() {
 			found := saved.count(q)
 			if found > 0 && found < len(q.keys) && !w.mayTear(q) {

@@ -157,17 +157,20 @@ func reshard(w *world, r *rand.Rand) func() {
 }
 
 type backup struct {
-	tool  *proc.Process
-	dir   string
-	began time.Time
+	tool   *proc.Process
+	dir    string
+	format backupFormat
+	began  time.Time
 }
 
 func takeBackup(w *world, r *rand.Rand) func() {
 	if entry := w.pick(r, anyRole); entry != nil {
-		b := &backup{dir: w.newDir("backup"), began: time.Now()}
-		source := fmt.Sprint("--from-replicas=", r.IntN(3) == 0)
-		w.log(fmt.Sprint("backup through ", entry, " ", source))
-		b.tool = proc.Prepare(w.t, w.tool("backup", entry.announced, b.dir, source, "--wait", "10s")...)
+		choice := r.IntN(12)
+		format, flags := w.newBackupFormat(choice&1 != 0, choice&2 != 0)
+		flags = append(flags, fmt.Sprint("--from-replicas=", choice < 4))
+		b := &backup{dir: w.newDir("backup"), format: format, began: time.Now()}
+		w.log(fmt.Sprint("backup through ", entry, " ", flags))
+		b.tool = proc.Prepare(w.t, append(w.tool("backup", entry.announced, b.dir, "--wait", "10s"), flags...)...)
 		b.tool.Start()
 		w.backups = append(w.backups, b)
 	}

@@ -216,6 +216,15 @@ groups:
           summary: "{{ $labels.name }} differs between the nodes of {{ $labels.job }}."
           description: sextant cluster check names the nodes.
 
+      - alert: SextantBackupTooOld
+        # The limit suits daily backups. The rule applies from a cluster's first backup.
+        expr: time() - max by (job) (sextant_last_backup_timestamp_seconds > 0) > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last complete backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
+          description: Check the schedule and the output of sextant cluster backup.
+
       - alert: SextantCertificateExpiring
         expr: sextant_health_findings{code="certificate-expiring"} > 0
         for: 1h

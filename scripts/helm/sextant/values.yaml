@@ -68,11 +68,25 @@ monitoring:
 backup:
   # A PersistentVolumeClaim for the backups. It turns on the CronJob.
   existingClaim: ""
+  bucket:
+    url: "" # s3://bucket/prefix. It turns on the CronJob, and takes precedence over existingClaim.
+    endpoint: "" # https://host[:port], for a service other than Amazon S3
+    region: ""
+    existingSecret: "" # with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+    instanceCredentials: false # use the IAM role of the service account or the Node instead
+    serviceAccountName: ""
+  encryptTo: [] # age public keys
   schedule: "0 3 * * *"
   keep: 7
   extraArgs: [] # for sextant cluster backup, such as --from-replicas
 
-# The backup, scaling and test Pods.
+# A Job that loads a backup after the install. It uses the claim or the bucket settings of backup.
+restore:
+  from: "" # an s3:// URL, or a directory on the claim
+  identitySecret: "" # a Secret with the age private key in key.txt
+  extraArgs: [] # for sextant cluster restore, such as --settings
+
+# The backup, restore, scaling and test Pods.
 jobs:
   scaleTimeout: 6h
   resources:

@@ -5,9 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"hash"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,7 +18,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Archive is a backup on disk. Reading it takes memory for one value at a time.
+// Archive is a stored backup. Reading it takes memory for one value at a time.
 type Archive struct {
 	Manifest
 	// Progress counts the bytes read or written. Any goroutine may read or reset it.
@@ -27,8 +26,9 @@ type Archive struct {
 	// SkipModuleKeys leaves out the keys of module types, which otherwise make the backup unreadable.
 	SkipModuleKeys bool
 
-	dir    string
-	single bool // one RDB file without an index
+	at     Location
+	names  []string // in the directory
+	single bool     // one RDB file without an index
 }
 
 // Contents is what Verify found.
@@ -39,6 +39,7 @@ type Contents struct {
 	Largest   int64        // bytes of the largest key and value, as stored
 	Databases map[int]bool // those with keys to restore
 	Libraries map[string]string
+	Shared    []Item
 	Conflicts []string // libraries whose code differs between shards; the first shard's is kept
 	Unchecked []string // files that have no checksum at all
 	// Modules has an entry for each module type whose data is skipped, with its number of keys.
@@ -59,12 +60,11 @@ type shardContents struct {
 	ledger          *migrate.Ledger
 }
 
-// Size returns the total size of the RDB files that exist.
-func (a *Archive) Size() (bytes int64) {
+// Size returns the stored size of the files.
+func (a *Archive) Size() int64 {
+	bytes := a.Shared.Bytes
 	for _, s := range a.Shards {
-		if info, err := os.Stat(filepath.Join(a.dir, s.File)); err == nil {
-			bytes += info.Size()
-		}
+		bytes += s.Bytes
 	}
 	return bytes
 }
@@ -84,7 +84,11 @@ func (a *Archive) Verify(ctx context.Context) (*Contents, error) {
 }
 
 func (a *Archive) survey(ctx context.Context) (*Contents, error) {
-	c := &Contents{archive: a, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
+	items, err := a.readShared(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &Contents{archive: a, Shared: items, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
 	now := time.Now().UnixMilli()
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
@@ -186,40 +190,69 @@ func (c *Contents) staleCopy(at slot.Slot, db int, key []byte) bool {
 
 // scan reads one file to its end and checks its checksums.
 func (a *Archive) scan(ctx context.Context, s *Shard, skipped func(rdb.ModuleData), visit func(*rdb.Reader, *rdb.Record) error) error {
-	f, err := openRegular(filepath.Join(a.dir, s.File))
+	return a.read(ctx, File{s.File, s.Bytes, s.SHA256}, func(in io.Reader) error {
+		r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases, SkipModuleKeys: a.SkipModuleKeys, SkippedModule: skipped})
+		for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
+			if err := r.Next(rec); err != nil {
+				return fmt.Errorf("%q: %w", s.File, err)
+			}
+			if err := visit(r, rec); err != nil {
+				return err
+			}
+		}
+		switch rest, err := io.Copy(io.Discard, in); {
+		case err != nil:
+			return fmt.Errorf("%q: %w", s.File, err)
+		case rest > 0 || len(r.Rest()) > 0: // for example an append-only file with an RDB preamble
+			return fmt.Errorf("%q has data after the end of the RDB", s.File)
+		}
+		return nil
+	})
+}
+
+// read passes the decoded contents of a file to consume, which must read them all, and compares the file with the manifest.
+func (a *Archive) read(ctx context.Context, want File, consume func(io.Reader) error) error {
+	f, _, err := a.at.storage().Open(ctx, a.at.join(want.Name))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	sum := sha256.New()
-	in := io.TeeReader(f, io.MultiWriter(sum, meter{ctx, &a.Progress}))
-	r := rdb.NewReader(in, rdb.ReaderOptions{Databases: store.MaxDatabases, SkipModuleKeys: a.SkipModuleKeys, SkippedModule: skipped})
-	for rec := new(rdb.Record); rec.Kind != rdb.KindEnd; {
-		if err := r.Next(rec); err != nil {
-			return fmt.Errorf("%q: %w", s.File, err)
-		}
-		if err := visit(r, rec); err != nil {
-			return err
+	m := a.newMeter(ctx)
+	in := io.NopCloser(io.TeeReader(f, m))
+	if a.at.Codec != nil {
+		if in, err = a.at.Codec.Decode(want.Name, in); err != nil {
+			return fmt.Errorf("%q: %w", want.Name, err)
 		}
 	}
-	switch rest, err := io.Copy(io.Discard, in); {
-	case err != nil:
+	defer func() { _ = in.Close() }()
+	if err := consume(in); err != nil {
 		return err
-	case rest > 0 || len(r.Rest()) > 0: // for example an append-only file with an RDB preamble
-		return fmt.Errorf("%q has data after the end of the RDB", s.File)
-	case a.Format != 0 && (hex.EncodeToString(sum.Sum(nil)) != s.SHA256 || r.Offset() != s.Bytes):
-		return fmt.Errorf("%q does not match the size and SHA-256 checksum in the manifest", s.File)
+	}
+	if a.Format != 0 && m.file(want.Name) != want {
+		return fmt.Errorf("%q does not match the size and SHA-256 checksum in the manifest", want.Name)
 	}
 	return nil
 }
 
-// meter counts bytes, and stops a copy when its context ends.
+// meter counts and hashes the bytes of a file, and stops a copy when its context ends.
 type meter struct {
-	ctx   context.Context
-	bytes *atomic.Int64
+	ctx      context.Context
+	progress *atomic.Int64
+	sum      hash.Hash
+	bytes    int64
 }
 
-func (m meter) Write(p []byte) (int, error) {
-	m.bytes.Add(int64(len(p)))
+func (a *Archive) newMeter(ctx context.Context) *meter {
+	return &meter{ctx: ctx, progress: &a.Progress, sum: sha256.New()}
+}
+
+func (m *meter) Write(p []byte) (int, error) {
+	m.sum.Write(p)
+	m.bytes += int64(len(p))
+	m.progress.Add(int64(len(p)))
 	return len(p), context.Cause(m.ctx)
+}
+
+func (m *meter) file(name string) File {
+	return File{name, m.bytes, hex.EncodeToString(m.sum.Sum(nil))}
 }

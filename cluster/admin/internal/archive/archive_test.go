@@ -17,11 +17,12 @@ const twoKeys = "REDIS0009\xfe\x00" + "\x00\x01b\x011" + "\x00\x01a\x012" + "\xf
 
 func writeBackup(t testing.TB) (dir string, manifest []byte) {
 	dir = t.TempDir()
-	w, err := Create(dir)
+	w, err := Create(t.Context(), Location{Path: dir})
 	require.NoError(t, err)
 	w.Shards = []Shard{{Slots: Ranges{{0, 9999}}}}
 	require.NoError(t, w.Store(t.Context(), 0, bytes.NewBufferString(twoKeys)))
-	_, err = Open(dir)
+	require.NoError(t, w.StoreShared(t.Context(), []Item{{Value: "on"}}))
+	_, err = Open(t.Context(), Location{Path: dir})
 	require.ErrorContains(t, err, "did not finish")
 	_, err = w.Commit(t.Context())
 	require.NoError(t, err)
@@ -31,7 +32,7 @@ func writeBackup(t testing.TB) (dir string, manifest []byte) {
 }
 
 func readKeys(t *testing.T, path string) (keys string, err error) {
-	a, err := Open(path)
+	a, err := Open(t.Context(), Location{Path: path})
 	if err != nil {
 		return "", err
 	}
@@ -71,7 +72,9 @@ func TestAnyDamageIsDetected(t *testing.T) {
 func TestBadManifests(t *testing.T) {
 	dir, manifest := writeBackup(t)
 	for _, c := range [][3]string{
-		{`"format": 1`, `"format": 2`, "reads format 1"},
+		{`"format": 1`, `"format": 3`, "reads formats 1 and 2"},
+		{`"format": 1`, `"format": 2`, "no codec"},
+		{sharedName, "../" + sharedName, "outside the backup"},
 		{"shard-000", "../shard-000", "outside the backup"},
 		{"shard-000", "gone", "no such file"},
 		{" 9999", " 16384", "invalid slot ranges"},
@@ -90,5 +93,19 @@ func FuzzManifest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, manifest []byte) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, manifestName), manifest, 0o600))
 		_, _ = readKeys(t, dir)
+	})
+}
+
+func FuzzSharedFile(f *testing.F) {
+	dir, _ := writeBackup(f)
+	path := filepath.Join(dir, sharedName)
+	intact, err := os.ReadFile(path)
+	require.NoError(f, err)
+	f.Add(intact)
+	f.Add([]byte("[]"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		require.NoError(t, os.WriteFile(path, text, 0o600))
+		_, err := readKeys(t, dir)
+		require.Equal(t, bytes.Equal(text, intact), err == nil)
 	})
 }

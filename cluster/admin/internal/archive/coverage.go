@@ -3,8 +3,7 @@ package archive
 import (
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -30,8 +29,7 @@ func (a *Archive) listsAllFiles() bool {
 			return false
 		}
 	}
-	_, err := os.Stat(filepath.Join(a.dir, shardFile(len(a.Shards))))
-	return err != nil
+	return !slices.Contains(a.names, shardFile(len(a.Shards)))
 }
 
 // Unsaved returns the slots for which a restore would bring nothing back because the backup does not cover them. A single RDB file

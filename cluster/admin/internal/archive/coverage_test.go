@@ -2,8 +2,6 @@ package archive
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,22 +11,21 @@ import (
 
 func TestMissingSlots(t *testing.T) {
 	first, second := Shard{File: shardFile(0), Slots: Ranges{{0, 99}}}, Shard{File: shardFile(1), Slots: Ranges{{100, 16383}}}
-	withSecondFile := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(withSecondFile, second.File), nil, 0o600))
+	withSecondFile := []string{second.File}
 	for name, c := range map[string]struct {
 		manifest Manifest
-		dir      string
+		names    []string
 		missing  int
 	}{
 		"complete":                {Manifest{Format: 1, Shards: []Shard{first, second}, Unassigned: Ranges{}}, withSecondFile, 0},
-		"shard removed":           {Manifest{Format: 1, Shards: []Shard{first}, Unassigned: Ranges{}}, t.TempDir(), 16284},
-		"unassigned slots":        {Manifest{Format: 1, Shards: []Shard{first}, Unassigned: second.Slots}, t.TempDir(), 0},
-		"0.2.0, unassigned slots": {Manifest{Format: 1, Shards: []Shard{first}}, t.TempDir(), 0},
+		"shard removed":           {Manifest{Format: 1, Shards: []Shard{first}, Unassigned: Ranges{}}, nil, 16284},
+		"unassigned slots":        {Manifest{Format: 1, Shards: []Shard{first}, Unassigned: second.Slots}, nil, 0},
+		"0.2.0, unassigned slots": {Manifest{Format: 1, Shards: []Shard{first}}, nil, 0},
 		"0.2.0, unlisted file":    {Manifest{Format: 1, Shards: []Shard{first}}, withSecondFile, 16284},
-		"0.2.0, gap in the files": {Manifest{Format: 1, Shards: []Shard{second}}, t.TempDir(), 100},
-		"redis-cli, primary down": {Manifest{Shards: []Shard{first}}, t.TempDir(), 16284},
+		"0.2.0, gap in the files": {Manifest{Format: 1, Shards: []Shard{second}}, nil, 100},
+		"redis-cli, primary down": {Manifest{Shards: []Shard{first}}, nil, 16284},
 	} {
-		missing := (&Archive{Manifest: c.manifest, dir: c.dir}).Missing()
+		missing := (&Archive{Manifest: c.manifest, names: c.names}).Missing()
 		require.Equal(t, c.missing, missing.Len(), name)
 	}
 }

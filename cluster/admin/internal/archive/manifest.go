@@ -1,16 +1,17 @@
-// Package archive reads and writes cluster backups on disk: one RDB file per shard and a manifest. It knows nothing of connections.
+// Package archive reads and writes cluster backups in a Storage: one RDB file per shard and a manifest. It knows nothing of connections.
 package archive
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/sextantdb/sextant/store/slot"
@@ -20,8 +21,11 @@ const (
 	manifestName = "manifest.json"
 	// nodesName is the index that redis-cli and valkey-cli write.
 	nodesName     = "nodes.json"
-	formatVersion = 1
 	maxIndexBytes = 16 << 20
+
+	plainFormat = 1
+	// encodedFormat has compressed or encrypted files, which releases up to 0.3.0 cannot read.
+	encodedFormat = 2
 )
 
 // Manifest describes a backup. docs/formats.md specifies the format.
@@ -31,6 +35,15 @@ type Manifest struct {
 	Shards []Shard   `json:"shards"`
 	// Unassigned are the slots that had no owner. It is nil in the backups of release 0.2.0 and of other tools.
 	Unassigned Ranges `json:"unassigned"`
+	// Shared holds the shared users and settings, if there were any.
+	Shared File `json:"shared,omitzero"`
+}
+
+// File describes a file as it is stored.
+type File struct {
+	Name   string `json:"file"`
+	Bytes  int64  `json:"bytes"`
+	SHA256 string `json:"sha256"`
 }
 
 // Shard describes one RDB file.
@@ -78,59 +91,89 @@ func (rs Ranges) valid() bool {
 
 var allSlots = Ranges{{0, slot.Count - 1}}
 
-// Open reads the index of the backup at path: a directory with a manifest, a directory written by redis-cli --cluster backup, or
+// Open reads the index of a backup: a directory with a manifest, a directory written by redis-cli --cluster backup, or
 // one RDB file.
-func Open(path string) (*Archive, error) {
-	info, err := os.Stat(path)
-	if err != nil {
+func Open(ctx context.Context, at Location) (*Archive, error) {
+	names, err := at.list(ctx)
+	a := &Archive{at: at, names: names}
+	switch {
+	case len(names) == 0:
+		dir, file := filepath.Split(at.Path)
+		a.at.Path, a.single, a.Shards = dir, true, []Shard{{File: file, Slots: allSlots}}
+		fileErr := a.measure(ctx)
+		if fileErr == nil {
+			return a, nil
+		}
+		if err == nil || errors.Is(err, syscall.ENOTDIR) {
+			err = fmt.Errorf("%s is not a backup, or the backup did not finish: %w", at.Path, fileErr)
+		}
+	case err != nil:
+	case slices.Contains(names, manifestName):
+		a.Manifest, err = readManifest(ctx, at)
+	case slices.Contains(names, nodesName):
+		a.Shards, err = readNodes(ctx, at, names)
+	default:
+		if dated := datedBackups(names); len(dated) > 0 {
+			return nil, fmt.Errorf("%s holds dated backups; name one of them. The newest are %s", at.Path, strings.Join(dated[:min(10, len(dated))], ", "))
+		}
+		err = fmt.Errorf("%s has neither %s nor %s: it is not a backup, or the backup did not finish", at.Path, manifestName, nodesName)
+	}
+	switch {
+	case err != nil:
 		return nil, err
+	case a.Format == encodedFormat && at.Codec == nil:
+		return nil, errors.New("it is compressed or encrypted, and no codec is set")
+	case a.Format == 0:
+		err = a.measure(ctx)
 	}
-	if !info.IsDir() {
-		return &Archive{dir: filepath.Dir(path), single: true, Manifest: Manifest{Shards: []Shard{{File: filepath.Base(path), Slots: allSlots}}}}, nil
-	}
-	a := &Archive{dir: path}
-	switch err = readJSON(filepath.Join(path, manifestName), &a.Manifest); {
-	case errors.Is(err, fs.ErrNotExist):
-		a.Shards, err = readNodes(path)
-	case err == nil && a.Format != formatVersion:
-		err = fmt.Errorf("%s has format %d; this version reads format %d", manifestName, a.Format, formatVersion)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return a, a.validate()
+	return a, cmp.Or(err, a.validate())
 }
 
-func readNodes(dir string) (shards []Shard, err error) {
+func readManifest(ctx context.Context, at Location) (m Manifest, err error) {
+	if err = readJSON(ctx, at, manifestName, &m); err == nil && m.Format != plainFormat && m.Format != encodedFormat {
+		err = fmt.Errorf("%s has format %d; this version reads formats %d and %d", manifestName, m.Format, plainFormat, encodedFormat)
+	}
+	return m, err
+}
+
+// measure finds the file sizes of a backup without a manifest.
+func (a *Archive) measure(ctx context.Context) error {
+	for i, s := range a.Shards {
+		f, size, err := a.at.storage().Open(ctx, a.at.join(s.File))
+		if err != nil {
+			return err
+		}
+		a.Shards[i].Bytes = size
+		_ = f.Close()
+	}
+	return nil
+}
+
+func readNodes(ctx context.Context, at Location, files []string) (shards []Shard, err error) {
 	var nodes []struct {
 		Name, Replicate string
 		Slots           Ranges
 	}
-	if err := readJSON(filepath.Join(dir, nodesName), &nodes); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s has neither %s nor %s: it is not a backup, or the backup did not finish", dir, manifestName, nodesName)
-	} else if err != nil {
-		return nil, err
-	}
-	files, err := os.ReadDir(dir)
-	if err != nil {
+	if err := readJSON(ctx, at, nodesName, &nodes); err != nil {
 		return nil, err
 	}
 	for _, n := range nodes {
 		if n.Replicate != "" {
 			continue
 		}
-		found := slices.DeleteFunc(slices.Clone(files), func(f fs.DirEntry) bool { return !strings.HasSuffix(f.Name(), "-"+n.Name+".rdb") })
+		found := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return !strings.HasSuffix(name, "-"+n.Name+".rdb") })
 		if len(found) != 1 {
 			return nil, fmt.Errorf("expected one RDB file of primary %q, found %d", n.Name, len(found))
 		}
 		// These files are from different moments, so any slot may have moved in between.
-		shards = append(shards, Shard{File: found[0].Name(), Slots: n.Slots, Importing: allSlots})
+		shards = append(shards, Shard{File: found[0], Slots: n.Slots, Importing: allSlots})
 	}
 	return shards, nil
 }
 
-func readJSON[T any](path string, into *T) error {
-	f, err := openRegular(path)
+func readJSON[T any](ctx context.Context, at Location, name string, into *T) error {
+	path := at.join(name)
+	f, _, err := at.storage().Open(ctx, path)
 	if err != nil {
 		return err
 	}
@@ -141,20 +184,15 @@ func readJSON[T any](path string, into *T) error {
 	return nil
 }
 
-// openRegular refuses pipes and devices, which could block and cannot be read twice.
-func openRegular(path string) (*os.File, error) {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%q is not a regular file", path)
-	}
-	return os.Open(path)
-}
-
 func (m *Manifest) validate() error {
 	if len(m.Shards) == 0 || len(m.Shards) > slot.Count {
 		return fmt.Errorf("the backup lists %d shards", len(m.Shards))
 	}
 	if !m.Unassigned.valid() {
 		return errors.New("the unassigned slots have invalid slot ranges")
+	}
+	if name := m.Shared.Name; name != "" && !filepath.IsLocal(name) {
+		return fmt.Errorf("file %q is outside the backup directory", name)
 	}
 	var owned slot.Set
 	for _, s := range m.Shards {

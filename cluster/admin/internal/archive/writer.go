@@ -3,44 +3,64 @@ package archive
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
+	"crypto/rand"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
+	"time"
 )
 
-// pendingName holds the manifest until the backup is complete. Creating it also claims the directory.
-const pendingName = manifestName + ".tmp"
+// discardTimeout bounds the cleanup after a failure, whose cause may be the storage.
+const discardTimeout = 10 * time.Second
 
 // Writer creates a backup. The caller sets Time and Shards, stores each shard, and then commits or discards.
-type Writer struct{ Archive }
+type Writer struct {
+	Archive
+	claim      string // the file that reserves the directory until the backup is complete
+	suffix     string // of the Codec
+	committing bool   // the manifest may exist
+}
 
-// Create begins a backup in dir, which must be empty or not exist.
-func Create(dir string) (*Writer, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+// Create begins a backup in a directory that is empty or does not exist.
+func Create(ctx context.Context, at Location) (*Writer, error) {
+	if err := at.CheckEmpty(ctx); err != nil {
 		return nil, err
 	}
-	if files, err := os.ReadDir(dir); err != nil {
-		return nil, err
-	} else if len(files) > 0 {
-		return nil, fmt.Errorf("%s is not empty", dir)
+	w := &Writer{Archive: Archive{at: at, Manifest: Manifest{Format: plainFormat}}, claim: "pending-" + rand.Text()}
+	if at.Codec != nil && at.Codec.Suffix() != "" {
+		w.Format, w.suffix = encodedFormat, at.Codec.Suffix()
 	}
-	w := &Writer{Archive{dir: dir, Manifest: Manifest{Format: formatVersion}}}
-	_, err := w.write(pendingName, os.O_EXCL, bytes.NewReader(nil))
-	return w, err
+	// Not every object store has conditional writes. Of two concurrent writers, at least one lists the other's claim.
+	err := at.storage().Put(ctx, at.join(w.claim), bytes.NewReader(nil))
+	if err == nil {
+		err = at.checkFiles(ctx, 1)
+	}
+	if err != nil {
+		w.Discard(ctx)
+		return nil, err
+	}
+	return w, nil
 }
 
 // Store writes the RDB file of shard i. Different shards may be stored concurrently.
-func (w *Writer) Store(ctx context.Context, i int, rdb io.Reader) (err error) {
-	s, sum := &w.Shards[i], sha256.New()
-	s.File = shardFile(i)
-	s.Bytes, err = w.write(s.File, os.O_EXCL, io.TeeReader(rdb, io.MultiWriter(sum, meter{ctx, &w.Progress})))
-	s.SHA256 = hex.EncodeToString(sum.Sum(nil))
+func (w *Writer) Store(ctx context.Context, i int, rdb io.Reader) error {
+	f, err := w.write(ctx, shardFile(i), rdb)
+	s := &w.Shards[i]
+	s.File, s.Bytes, s.SHA256 = f.Name, f.Bytes, f.SHA256
 	return err
+}
+
+// write encodes and stores a file. After an error, a read of from may still be pending.
+func (w *Writer) write(ctx context.Context, name string, from io.Reader) (File, error) {
+	stored := from
+	if w.suffix != "" {
+		out, in := io.Pipe()
+		defer func() { _ = out.Close() }()
+		go func() { in.CloseWithError(w.at.Codec.Encode(in, from)) }()
+		name, stored = name+w.suffix, out
+	}
+	m := w.newMeter(ctx)
+	err := w.at.storage().Put(ctx, w.at.join(name), io.TeeReader(stored, m))
+	return m.file(name), err
 }
 
 // Commit reads the files back and writes the manifest, which marks the backup as complete.
@@ -57,38 +77,29 @@ func (w *Writer) Commit(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := w.write(pendingName, os.O_TRUNC, bytes.NewReader(append(text, '\n'))); err != nil {
+	w.committing = true
+	if err := w.at.storage().Put(ctx, w.at.join(manifestName), bytes.NewReader(append(text, '\n'))); err != nil {
 		return nil, err
 	}
-	if err := os.Rename(filepath.Join(w.dir, pendingName), filepath.Join(w.dir, manifestName)); err != nil {
-		return nil, err
-	}
-	dir, err := os.Open(w.dir)
-	if err != nil {
-		return nil, err
-	}
-	return c, errors.Join(dir.Sync(), dir.Close())
+	_ = w.at.storage().Delete(ctx, w.at.join(w.claim)) // readers ignore it, and a bucket may forbid deletions
+	return c, nil
 }
 
-// Discard removes the files of a failed backup, as far as it can.
-func (w *Writer) Discard() {
-	_ = os.Remove(filepath.Join(w.dir, manifestName))
+// Discard removes the files of a failed backup, even if ctx has ended. It stops at the first failure, so that a remaining
+// manifest has all its files, and the claim keeps the directory visible to Prune.
+func (w *Writer) Discard(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
+	defer cancel()
+	var names []string
+	if w.committing {
+		names = append(names, manifestName)
+	}
 	for _, s := range w.Shards {
-		if s.File != "" {
-			_ = os.Remove(filepath.Join(w.dir, s.File))
+		names = append(names, s.File)
+	}
+	for _, name := range append(names, w.Shared.Name, w.claim) {
+		if name != "" && w.at.storage().Delete(ctx, w.at.join(name)) != nil {
+			return
 		}
 	}
-	_ = os.Remove(filepath.Join(w.dir, pendingName))
-}
-
-func (w *Writer) write(name string, flag int, from io.Reader) (int64, error) {
-	f, err := os.OpenFile(filepath.Join(w.dir, name), os.O_WRONLY|os.O_CREATE|flag, 0o600)
-	if err != nil {
-		return 0, err
-	}
-	n, err := io.Copy(f, from)
-	if err == nil {
-		err = f.Sync()
-	}
-	return n, errors.Join(err, f.Close())
 }

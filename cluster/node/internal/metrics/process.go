@@ -35,6 +35,7 @@ var conventionalNames = map[string]struct{ name, help string }{
 	"evicted_keys":                   {"evicted_keys_total", "Keys evicted at maxmemory."},
 	"expired_keys":                   {"expired_keys_total", "Keys deleted because they expired."},
 	"rdb_last_save_time":             {"rdb_last_save_timestamp_seconds", "Time of the last snapshot, or of the start."},
+	"last_backup_time":               {"last_backup_timestamp_seconds", "Time of the last complete backup of the cluster, or 0."},
 	"connected_slaves":               {"connected_replicas", "Replicas connected to this node."},
 	"sync_full":                      {"replication_full_syncs_total", "Full syncs served."},
 	"repl_apply_errors":              {"replication_apply_errors_total", "Replicated commands that failed on this node."},

@@ -9,7 +9,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp/acl"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
 func rulesOf(list *acl.List) map[string]string {
@@ -103,11 +102,5 @@ func (o *Overlay) MayRecover(user *acl.User) bool {
 	o.users.Lock()
 	_, local := o.users.local[user.Name]
 	o.users.Unlock()
-	argv := [][]byte{[]byte("CLUSTER"), []byte("FAILOVER"), []byte("TAKEOVER")}
-	cmd, _ := o.node.Table.FindJournaled(argv)
-	if !local || cmd == nil {
-		return false
-	}
-	why, _ := cmd.Permission(user, argv, new([]command.KeyRef))
-	return why == acl.Allowed
+	return local && o.MayRun(user, "CLUSTER", "FAILOVER", "TAKEOVER")
 }

@@ -90,23 +90,56 @@ securityContext:
 {{- if .Values.tls.existingSecret }} --tls --cacert /tls/ca.crt --cert /tls/tls.crt --key /tls/tls.key{{ end }}
 {{- end }}
 
-{{/* A Pod spec that runs "sextant cluster". It takes root, args and optionally claim, which it mounts at /backups. */}}
+{{/*
+A Pod spec that runs "sextant cluster". It takes root and args, and optionally claim (mounted at /backups), bucket (the values of
+backup.bucket), identity (a Secret, mounted at /identity) and scratch (for a writable /tmp).
+*/}}
 {{- define "sextant.toolPod" -}}
+{{- $bucket := .bucket | default dict -}}
+{{- if and $bucket (not $bucket.existingSecret) (not $bucket.instanceCredentials) -}}
+{{- fail "a bucket needs backup.bucket.existingSecret or backup.bucket.instanceCredentials" -}}
+{{- end -}}
+{{- $args := ternary (append .args "--instance-credentials") .args ($bucket.instanceCredentials | default false) -}}
 {{ include "sextant.podSettings" .root }}
+{{- with $bucket.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 restartPolicy: Never
 containers:
   - name: {{ first .args }}
     {{- include "sextant.containerSettings" .root | nindent 4 }}
-    args: {{ concat (list "cluster") .args (include "sextant.tlsFlags" .root | splitList " " | compact) | toStrings | toJson }}
+    args: {{ concat (list "cluster") $args (include "sextant.tlsFlags" .root | splitList " " | compact) | toStrings | toJson }}
     resources: {{ toJson .root.Values.jobs.resources }}
     env:
       {{- include "sextant.passwordEnv" .root | nindent 6 }}
+      {{- range $name, $value := dict "AWS_ENDPOINT_URL" $bucket.endpoint "AWS_REGION" $bucket.region }}
+      {{- if $value }}
+      - {name: {{ $name }}, value: {{ quote $value }}}
+      {{- end }}
+      {{- end }}
+    {{- with $bucket.existingSecret }}
+    envFrom:
+      - secretRef: {name: {{ quote . }}}
+    {{- end }}
     volumeMounts:
       {{- include "sextant.tlsMount" .root | nindent 6 }}
       {{- if .claim }}
       - {name: backups, mountPath: /backups}
       {{- end }}
+      {{- if .identity }}
+      - {name: identity, mountPath: /identity, readOnly: true}
+      {{- end }}
+      {{- if .scratch }}
+      - {name: scratch, mountPath: /tmp}
+      {{- end }}
 volumes:
+  {{- with .identity }}
+  - name: identity
+    secret: {secretName: {{ quote . }}}
+  {{- end }}
+  {{- if .scratch }}
+  - {name: scratch, emptyDir: {}}
+  {{- end }}
   {{- include "sextant.tlsVolume" .root | nindent 2 }}
   {{- with .claim }}
   - name: backups

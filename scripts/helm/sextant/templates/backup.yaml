@@ -1,6 +1,10 @@
-{{- with .Values.backup.existingClaim }}
+{{- $url := dig "bucket" "url" "" .Values.backup }}
+{{- if or $url .Values.backup.existingClaim }}
 {{- $entry := printf "%s.%s:6379" (include "sextant.name" $) (include "sextant.domain" $) }}
-{{- $args := concat (list "backup" $entry "/backups" "--keep" (int $.Values.backup.keep)) ($.Values.backup.extraArgs | default list) }}
+{{- $args := concat (list "backup" $entry ($url | default "/backups") "--keep" (int $.Values.backup.keep)) ($.Values.backup.extraArgs | default list) }}
+{{- range .Values.backup.encryptTo }}
+{{- $args = concat $args (list "--encrypt-to" .) }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -18,5 +22,5 @@ spec:
           labels:
             {{- include "sextant.releaseLabels" $ | nindent 12 }}
             app.kubernetes.io/component: backup
-        spec: {{- include "sextant.toolPod" (dict "root" $ "args" $args "claim" .) | nindent 10 }}
+        spec: {{- include "sextant.toolPod" (dict "root" $ "args" $args "claim" (and (not $url) .Values.backup.existingClaim) "bucket" (and $url .Values.backup.bucket)) | nindent 10 }}
 {{- end }}

@@ -1,19 +1,17 @@
-package main
+package archive
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io/fs"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/sextantdb/sextant/cluster/admin"
 )
 
-// rotatedName is the time layout of the directories of backup --keep. The names sort by time.
-const rotatedName = "backup-20060102T150405.000Z"
+// DatedName is the time layout of the directories of backup --keep. The names sort by time.
+const DatedName = "backup-20060102T150405.000Z"
 
 // keyCounts are the numbers of keys in a backup.
 type keyCounts struct {
@@ -21,23 +19,23 @@ type keyCounts struct {
 	shards map[string]int64 // by slot ranges
 }
 
-// readKeyCounts reads a backup's manifest. A damaged manifest counts as having no keys.
-func readKeyCounts(dir string) (keyCounts, error) {
-	text, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
-	var manifest struct {
-		Shards []struct {
-			Slots [][2]int
-			Keys  int64
-		}
-	}
+func (m *Manifest) keyCounts() keyCounts {
 	counts := keyCounts{shards: map[string]int64{}}
-	if json.Unmarshal(text, &manifest) == nil {
-		for _, shard := range manifest.Shards {
-			counts.total += shard.Keys
-			counts.shards[fmt.Sprint(shard.Slots)] += shard.Keys
+	for _, shard := range m.Shards {
+		counts.total += shard.Keys
+		counts.shards[fmt.Sprint(shard.Slots)] += shard.Keys
+	}
+	return counts
+}
+
+// datedBackups returns the directories of a listing that have a DatedName, newest first.
+func datedBackups(names []string) (dated []string) {
+	for _, name := range slices.Backward(names) {
+		if _, err := time.Parse(DatedName+"/", name); err == nil {
+			dated = append(dated, strings.TrimSuffix(name, "/"))
 		}
 	}
-	return counts, err
+	return dated
 }
 
 // replacedBy reports whether, for the total and for each shard, one of newer has at least half as many keys. A backup in which the
@@ -58,23 +56,23 @@ func (c keyCounts) replacedBy(newer []keyCounts) bool {
 	return slices.ContainsFunc(newer, coversTotal)
 }
 
-// pruneBackups deletes the siblings of latest that are older than the newest keep complete backups. It keeps, with a warning, a
+// Prune deletes the backups in parent that are older than the newest keep complete backups. It keeps, with a warning, a
 // backup that the remaining ones do not replace, because that may be the last one before a data loss.
 // It ignores names that --keep does not generate, and names later than latest, which may be in progress.
-func pruneBackups(latest string, keep uint) (warnings []string, err error) {
-	parent := filepath.Dir(latest)
-	entries, err := os.ReadDir(parent)
+func Prune(ctx context.Context, parent Location, latest string, keep uint) (warnings []string, err error) {
+	names, err := parent.list(ctx)
 	if err != nil {
-		return nil, admin.Errorf("", "the backup is saved, but listing the old ones failed: %v", err)
+		return nil, fmt.Errorf("listing the old ones failed: %w", err)
 	}
 	var kept []keyCounts
-	for _, entry := range slices.Backward(entries) {
-		if _, err := time.Parse(rotatedName, entry.Name()); err != nil || !entry.IsDir() || entry.Name() > filepath.Base(latest) {
+	for _, name := range datedBackups(names) {
+		if name > latest {
 			continue
 		}
-		dir := filepath.Join(parent, entry.Name())
-		switch counts, err := readKeyCounts(dir); {
-		case err != nil && !errors.Is(err, os.ErrNotExist):
+		at := parent.Sub(name)
+		manifest, err := readManifest(ctx, at)
+		switch dir, counts := at.Path, manifest.keyCounts(); {
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			warnings = append(warnings, fmt.Sprintf("%s is kept, because its manifest is unreadable: %v", dir, err))
 		case uint(len(kept)) < keep:
 			if err == nil {
@@ -85,8 +83,10 @@ func pruneBackups(latest string, keep uint) (warnings []string, err error) {
 			warnings = append(warnings, fmt.Sprintf("%s (%d keys) is kept, because every later backup has fewer than half as many keys "+
 				"in total or in one shard; delete it if no data was lost", dir, counts.total))
 		default:
-			if err := os.RemoveAll(dir); err != nil {
-				return warnings, admin.Errorf("", "the backup is saved, but deleting an old one failed: %v", err)
+			for _, path := range []string{at.join(manifestName), dir + "/"} { // a partly deleted backup must not look complete
+				if err := at.storage().Delete(ctx, path); err != nil {
+					return warnings, fmt.Errorf("deleting an old one failed: %w", err)
+				}
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package archive
 
 import (
 	"fmt"
@@ -12,6 +12,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
+
+func prune(t *testing.T, latest string, keep uint) ([]string, error) {
+	return Prune(t.Context(), Location{Path: filepath.Dir(latest)}, filepath.Base(latest), keep)
+}
 
 func TestPruneBackups(t *testing.T) {
 	parent := t.TempDir()
@@ -31,10 +35,10 @@ func TestPruneBackups(t *testing.T) {
 	for _, b := range backups {
 		require.NoError(t, os.Mkdir(filepath.Join(parent, b.name), 0o700))
 		if b.complete {
-			require.NoError(t, os.WriteFile(filepath.Join(parent, b.name, "manifest.json"), nil, 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(parent, b.name, "manifest.json"), []byte(`{"format":1}`), 0o600))
 		}
 	}
-	_, err := pruneBackups(filepath.Join(parent, "backup-20260105T030000.000Z"), 2)
+	_, err := prune(t, filepath.Join(parent, "backup-20260105T030000.000Z"), 2)
 	require.NoError(t, err)
 	for _, b := range backups {
 		_, err := os.Stat(filepath.Join(parent, b.name))
@@ -57,9 +61,9 @@ func TestPruneKeepsTheLastBackupBeforeALoss(t *testing.T) {
 		dir := func(day int) string { return filepath.Join(parent, fmt.Sprintf("backup-202601%02dT030000.000Z", day)) }
 		backup := func(day, split, first, second int) []string {
 			require.NoError(t, os.Mkdir(dir(day), 0o700))
-			manifest := fmt.Appendf(nil, `{"shards":[{"slots":[[0,%d]],"keys":%d},{"slots":[[%d,16383]],"keys":%d}]}`, split, first, split+1, second)
+			manifest := fmt.Appendf(nil, `{"format":1,"shards":[{"slots":[[0,%d]],"keys":%d},{"slots":[[%d,16383]],"keys":%d}]}`, split, first, split+1, second)
 			require.NoError(t, os.WriteFile(filepath.Join(dir(day), "manifest.json"), manifest, 0o600))
-			warnings, err := pruneBackups(dir(day), 2)
+			warnings, err := prune(t, dir(day), 2)
 			require.NoError(t, err)
 			return warnings
 		}
@@ -84,10 +88,10 @@ func TestPruneIsBoundedWhenShardsFluctuate(t *testing.T) {
 		for i, rank := range random.Perm(len(shards)) { // half of the shards are empty
 			shards[i] = fmt.Sprintf(`{"slots":[[%d,%d]],"keys":%d}`, i, i, rank%2*100)
 		}
-		dir := filepath.Join(parent, time.Unix(run, 0).UTC().Format(rotatedName))
+		dir := filepath.Join(parent, time.Unix(run, 0).UTC().Format(DatedName))
 		require.NoError(t, os.Mkdir(dir, 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "manifest.json"), []byte(`{"shards":[`+strings.Join(shards, ",")+`]}`), 0o600))
-		extra, err := pruneBackups(dir, 2)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "manifest.json"), []byte(`{"format":1,"shards":[`+strings.Join(shards, ",")+`]}`), 0o600))
+		extra, err := prune(t, dir, 2)
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(extra), len(shards)/2)
 	}

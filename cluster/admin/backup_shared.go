@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/resp"
+)
+
+// unavailable reports whether the server lacks a command or denies it to the user.
+func unavailable(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	return errorCode(err) == resp.NoPerm || strings.HasPrefix(string(reply), "ERR unknown ")
+}
+
+// sharedItems returns the shared users and settings from the primary that has their newest version.
+func (c *cluster) sharedItems(ctx context.Context) (items []archive.Item, err error) {
+	_, rs := c.primaries()
+	versions := make([]int64, len(rs))
+	err = onAll(rs, func(i int, r *remote) error {
+		info, err := r.info(ctx, "INFO", "shared_state")
+		versions[i] = vitals(info).number("shared_state_version")
+		return err
+	})
+	if err != nil || len(rs) == 0 || slices.Max(versions) == 0 {
+		return nil, err
+	}
+	r := rs[slices.Index(versions, slices.Max(versions))]
+	reply, err := r.call(ctx, replyTimeout, "SHAREDSTATE", "DUMP")
+	if err != nil {
+		return nil, fmt.Errorf("%s: SHAREDSTATE DUMP: %w", r.addr, err)
+	}
+	for words := reply.Texts(); len(words) >= 3; words = words[3:] {
+		items = append(items, archive.Item{Key: shared.Key{Kind: shared.Kind(words[0]), Name: shared.Text(words[1])}, Value: shared.Text(words[2])})
+	}
+	return items, nil
+}
+
+// storeShared adds the shared users and settings to a backup. It only warns if the user or the release cannot provide them.
+func storeShared(ctx context.Context, c *cluster, w *archive.Writer) (warnings []string, err error) {
+	switch items, err := c.sharedItems(ctx); {
+	case unavailable(err):
+		return []string{fmt.Sprintf("the shared users and settings are not in the backup: %v", err)}, nil
+	case len(items) == 0:
+		return nil, err
+	default:
+		return nil, w.StoreShared(ctx, items)
+	}
+}
+
+// countItems does not count deleted users.
+func countItems(items []archive.Item) (users, settings int) {
+	for _, item := range items {
+		if item.Kind == shared.Setting {
+			settings++
+		} else if item.Value != "" {
+			users++
+		}
+	}
+	return users, settings
+}
+
+// markBackup reports a complete backup to the nodes, for their metrics. One node is enough for the alert.
+func markBackup(ctx context.Context, c *cluster, taken time.Time) (warnings []string) {
+	var marked atomic.Bool
+	err := onAll(c.live(), func(_ int, r *remote) error {
+		r.disconnect() // the connection may have timed out during the transfer
+		_, err := r.call(ctx, queryTimeout, "MARKBACKUP", strconv.FormatInt(taken.Unix(), 10))
+		if err == nil {
+			marked.Store(true)
+		} else if errorCode(err) == "ERR" && unavailable(err) { // this server has no such metric
+			return nil
+		}
+		return err
+	})
+	if err != nil && !marked.Load() {
+		return []string{fmt.Sprintf("the nodes' metrics do not show this backup: %v", err)}
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+)
+
+const defaultUser = "default"
+
+// sharedTarget describes the users and settings of the cluster that a backup is restored into.
+type sharedTarget struct {
+	shared map[shared.Key]shared.Text
+	local  map[shared.Key]shared.Text // the values in effect
+	logins []string                   // the users that the tool and the nodes log in as
+}
+
+// sharedChange is what a restore does with the shared items of a backup.
+type sharedChange struct {
+	items    []archive.Item
+	warnings []string // one for each item that will differ from the backup
+}
+
+func readSharedTarget(ctx context.Context, c *cluster) (t sharedTarget, err error) {
+	t = sharedTarget{map[shared.Key]shared.Text{}, map[shared.Key]shared.Text{}, []string{cmp.Or(c.entry.opts.User, defaultUser)}}
+	items, err := c.sharedItems(ctx)
+	if err != nil {
+		return t, err
+	}
+	for _, item := range items {
+		t.shared[item.Key] = item.Value
+	}
+	for _, r := range c.live() {
+		replies, err := r.pipeline(ctx, [][]string{{"CONFIG", "GET", "*"}, {"ACL", "LIST"}})
+		if err != nil {
+			return t, err
+		}
+		settings := vitals{}
+		settings.add(replies[0])
+		if t.logins = append(t.logins, cmp.Or(settings["masteruser"], defaultUser)); settings["masterauth"] == "" {
+			t.logins = append(t.logins, defaultUser)
+		}
+		for name, value := range settings {
+			t.observe(shared.Setting, name, value)
+		}
+		for _, line := range replies[1].Texts() {
+			name, rules, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
+			t.observe(shared.User, name, rules)
+		}
+	}
+	return t, nil
+}
+
+// mixedValues stands for the value of an item on which the nodes disagree. It matches no user's rules.
+const mixedValues = "(differs between nodes)"
+
+func (t sharedTarget) observe(kind shared.Kind, name, value string) {
+	key := shared.Key{Kind: kind, Name: shared.Text(name)}
+	if other, ok := t.local[key]; ok && string(other) != value {
+		value = mixedValues
+	}
+	t.local[key] = shared.Text(value)
+}
+
+// plan chooses the items to write. It never takes a password or a permission from one of t.logins.
+func (t sharedTarget) plan(saved []archive.Item, o RestoreOptions) (change sharedChange) {
+	for _, item := range saved {
+		name, local := string(item.Name), t.local[item.Key]
+		current, isShared := t.shared[item.Key]
+		warn := func(text string) {
+			if local != item.Value {
+				change.warnings = append(change.warnings, fmt.Sprintf("%s %q %s", item.Kind, name, text))
+			}
+		}
+		switch {
+		case isShared && current == item.Value && local == item.Value:
+		case item.Kind == shared.Setting:
+			differs := fmt.Sprintf("is %q, and %q in the backup; ", local, item.Value)
+			if name == "protected-mode" || strings.HasPrefix(name, "cluster-bus-") {
+				warn(differs + "it is not restored, because it could lock out the nodes")
+			} else if !o.Settings {
+				warn(differs + "--settings restores it")
+			} else {
+				change.items = append(change.items, item)
+			}
+		case o.SkipUsers:
+		case isShared && !o.ReplaceUsers:
+			warn("was changed or deleted in this cluster, and differs from the backup; --replace-users restores it")
+		case !slices.Contains(t.logins, name):
+			change.items = append(change.items, item)
+		default:
+			merged, ok := mergePasswords(local, item.Value)
+			if !ok {
+				warn("differs from the backup and is not restored, because this tool or the nodes log in as it")
+				continue
+			}
+			warn("will accept both its current passwords and those in the backup, because this tool or the nodes log in as it")
+			if merged != local {
+				change.items = append(change.items, archive.Item{Key: item.Key, Value: merged})
+			}
+		}
+	}
+	return change
+}
+
+// mergePasswords adds the saved passwords to a user's current rules. It fails if other rules differ, because a saved password
+// must not gain permissions.
+func mergePasswords(current, saved shared.Text) (merged shared.Text, ok bool) {
+	have, want := strings.Split(string(current), " "), strings.Split(string(saved), " ")
+	merged = current
+	for _, rule := range want {
+		if strings.HasPrefix(rule, "#") && !slices.Contains(have, rule) {
+			merged += shared.Text(" " + rule)
+		}
+	}
+	ignored := func(rule string) bool { return strings.HasPrefix(rule, "#") || rule == "sanitize-payload" }
+	return merged, slices.Equal(slices.DeleteFunc(have, ignored), slices.DeleteFunc(want, ignored))
+}
+
+// planShared plans the change, and has the cluster validate it. It only warns if the user or the server cannot make a change that
+// the operator has not asked for.
+func (o RestoreOptions) planShared(ctx context.Context, c *cluster, saved []archive.Item) (change sharedChange, err error) {
+	if len(saved) == 0 {
+		return change, nil
+	}
+	target, err := readSharedTarget(ctx, c)
+	if err == nil {
+		change = target.plan(saved, o)
+		err = change.send(ctx, c, "CHECK")
+	}
+	switch {
+	case unavailable(err) && !o.Settings && !o.ReplaceUsers:
+		return sharedChange{warnings: []string{fmt.Sprintf("not restored: %s: %v", describeItems(saved), err)}}, nil
+	case err != nil:
+		return change, Errorf("Nothing was changed. To restore only the data, add --skip-users and omit --settings.",
+			"the cluster cannot take the backup's users or settings: %v", err)
+	}
+	return change, nil
+}
+
+// applyShared makes a planned change, unless it is out of date: writing it could then undo a password rotation.
+func (o RestoreOptions) applyShared(ctx context.Context, c *cluster, saved []archive.Item, planned sharedChange) error {
+	if len(planned.items) == 0 {
+		return nil
+	}
+	for _, r := range c.live() {
+		r.disconnect() // the connection may have timed out while the keys were loading
+	}
+	target, err := readSharedTarget(ctx, c)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(target.plan(saved, o).items, planned.items) {
+		return errors.New("another client changed them during the restore")
+	}
+	return planned.send(ctx, c, "APPLY")
+}
+
+func (change sharedChange) send(ctx context.Context, c *cluster, mode string) error {
+	if len(change.items) == 0 {
+		return nil
+	}
+	argv := []string{"SHAREDSTATE", "LOAD", mode}
+	for _, item := range change.items {
+		argv = append(argv, string(item.Kind), string(item.Name), string(item.Value))
+	}
+	_, err := c.entry.call(ctx, loadTimeout, argv...)
+	return err
+}
+
+func describeItems(items []archive.Item) string {
+	texts := make([]string, len(items))
+	for i, item := range items {
+		if texts[i] = fmt.Sprintf("%s %q", item.Kind, item.Name); item.Kind == shared.Setting {
+			texts[i] += fmt.Sprintf(" = %q", item.Value)
+		} else if item.Value == "" {
+			texts[i] += " (deleted)"
+		}
+	}
+	return strings.Join(texts, ", ")
+}

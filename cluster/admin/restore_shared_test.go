@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+)
+
+func TestRestoreKeepsTheLoginsInUse(t *testing.T) {
+	user, setting := shared.Key{Kind: shared.User, Name: "replicator"}, shared.Key{Kind: shared.Setting, Name: "protected-mode"}
+	for _, c := range []struct {
+		key                     shared.Key
+		current, saved, written shared.Text
+	}{
+		{user, "on #a +@all", "on #b +@all", "on #a +@all #b"},
+		{user, "on #a +@all", "on #b -@all +get", ""},
+		{user, "on #a +@all", "off #a +@all", ""},
+		{user, "on #a +@all", "on nopass +@all", ""},
+		{user, "on #a +@all", "", ""},
+		{user, "on nopass +@all", "on #b +@all", ""},
+		{user, mixedValues, "on #b +@all", ""},
+		{setting, "no", "yes", ""},
+	} {
+		target := sharedTarget{local: map[shared.Key]shared.Text{c.key: c.current}, logins: []string{"replicator"}}
+		change := target.plan([]archive.Item{{Key: c.key, Value: c.saved}}, RestoreOptions{ReplaceUsers: true, Settings: true})
+		require.Len(t, change.warnings, 1, c)
+		if c.written == "" {
+			require.Empty(t, change.items, c)
+		} else {
+			require.Equal(t, []archive.Item{{Key: c.key, Value: c.written}}, change.items)
+		}
+	}
+}

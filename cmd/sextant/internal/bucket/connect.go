@@ -1,0 +1,96 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+// Scheme starts the paths of a Bucket.
+const Scheme = "s3://"
+
+// stallTimeout ends a request that transfers nothing. It leaves time for a retry before a node's default repl-timeout.
+const stallTimeout = 30 * time.Second
+
+// New returns the bucket of a URL, configured by the AWS environment variables. It asks the platform for credentials only with
+// instanceCredentials. Its errors do not quote URLs, which may contain keys.
+func New(location string, instanceCredentials bool) (*Bucket, error) {
+	name, _, _ := strings.Cut(strings.TrimPrefix(location, Scheme), "/")
+	if s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":") || strings.Contains(location, "?") {
+		return nil, errors.New("a bucket URL has the form s3://bucket/prefix, without credentials, a port or parameters")
+	}
+	endpoint, err := url.Parse(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
+		return nil, errors.New("AWS_ENDPOINT_URL must have the form https://host[:port] or http://host[:port]")
+	}
+	o := &minio.Options{
+		Secure: endpoint.Scheme == "https", Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		MaxRetries: 1, // see Bucket.retry
+	}
+	if o.Creds, err = findCredentials(instanceCredentials); err != nil {
+		return nil, err
+	}
+	if o.Transport, err = newTransport(); err != nil {
+		return nil, err
+	}
+	core, err := minio.NewCore(endpoint.Host, o)
+	return &Bucket{name: name, core: core}, err
+}
+
+func findCredentials(instance bool) (*credentials.Credentials, error) {
+	if instance {
+		return credentials.NewIAM(""), nil
+	}
+	static := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	if v, err := static.GetWithContext(nil); err != nil || v.AccessKeyID == "" || v.SecretAccessKey == "" {
+		return nil, errors.New("no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add --instance-credentials")
+	}
+	return static, nil
+}
+
+func newTransport() (*http.Transport, error) {
+	t, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
+		if t.TLSClientConfig.RootCAs, err = client.Authorities(file, ""); err != nil {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+	}
+	dial := t.DialContext
+	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return stallConn{conn}, nil
+	}
+	return t, nil
+}
+
+// stallConn fails after stallTimeout without progress in either direction.
+type stallConn struct{ net.Conn }
+
+func (c stallConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTimeout))
+	return c.Conn.Read(p)
+}
+
+func (c stallConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTimeout))
+	return c.Conn.Write(p)
+}

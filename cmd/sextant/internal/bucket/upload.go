@@ -1,0 +1,105 @@
+package bucket
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// abortTimeout bounds the cleanup of a failed upload.
+const abortTimeout = 5 * time.Second
+
+// partSize grows with the number of a part, so that the 10,000 parts that S3 allows hold several terabytes.
+func partSize(number int) int { return 8 << 20 << (number / 1000) }
+
+// readPart fills buffer with a part, which is short at the end of the input.
+func readPart(buffer *bytes.Buffer, from io.Reader, number int) error {
+	buffer.Reset()
+	buffer.Grow(partSize(number) + bytes.MinRead)
+	_, err := buffer.ReadFrom(io.LimitReader(from, int64(partSize(number))))
+	return err
+}
+
+// contentMD5 is the checksum that all S3 servers verify, and that Object Lock requires.
+func contentMD5(data []byte) string {
+	sum := md5.Sum(data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// Put uploads a stream of unknown length. It holds two parts in memory.
+func (b *Bucket) Put(ctx context.Context, path string, from io.Reader) error {
+	first, key := new(bytes.Buffer), b.key(path)
+	if err := readPart(first, from, 1); err != nil {
+		return err
+	}
+	if data := first.Bytes(); len(data) < partSize(1) {
+		return b.retry(ctx, "write", path, func() error {
+			_, err := b.core.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)), contentMD5(data), "",
+				minio.PutObjectOptions{DisableContentSha256: true})
+			return err
+		})
+	}
+	var id string
+	err := b.retry(ctx, "write", path, func() (err error) {
+		id, err = b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err = b.putParts(ctx, path, id, first, from); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = b.retry(ctx, "abort", path, func() error { return b.core.AbortMultipartUpload(ctx, b.name, key, id) })
+	}
+	return err
+}
+
+// putParts sends each part while it reads the next, and completes the upload.
+func (b *Bucket) putParts(ctx context.Context, path, id string, current *bytes.Buffer, from io.Reader) error {
+	var parts []minio.CompletePart
+	var size int64
+	key, sent := b.key(path), make(chan error)
+	for next := new(bytes.Buffer); current.Len() > 0; current, next = next, current {
+		number, data := len(parts)+1, current.Bytes()
+		var part minio.ObjectPart
+		go func() {
+			sent <- b.retry(ctx, "write", path, func() (err error) {
+				part, err = b.core.PutObjectPart(ctx, b.name, key, id, number, bytes.NewReader(data), int64(len(data)),
+					minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
+				return err
+			})
+		}()
+		readErr := readPart(next, from, number+1)
+		if err := cmp.Or(<-sent, readErr); err != nil {
+			return err
+		}
+		parts, size = append(parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), size+int64(len(data))
+	}
+	return b.retry(ctx, "write", path, func() error {
+		_, err := b.core.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})
+		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // an attempt whose response was lost may have succeeded
+			if info, err := b.core.StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil || info.Size == size {
+				return err
+			}
+		}
+		return err
+	})
+}
+
+// abortUploads frees the parts that a killed process has left under prefix, if the credentials allow it. It lists the uploads of
+// the whole bucket, because MinIO does not list them by prefix.
+func (b *Bucket) abortUploads(ctx context.Context, prefix string) {
+	for upload := range b.core.ListIncompleteUploads(ctx, b.name, "", true) {
+		if upload.Err == nil && strings.HasPrefix(upload.Key, prefix) {
+			_ = b.core.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
+)
+
+func TestBackupRestoresTheSharedState(t *testing.T) {
+	t.Parallel()
+	start := func(password string) (g *grid, endpoint string) {
+		g = newGrid(t, 2)
+		port := fmt.Sprint(proc.FreePort(t))
+		g.NewNode("--cluster-endpoint-port", port).Start()
+		g.formOurs(0)
+		for _, n := range g.Nodes {
+			n.Must("CONFIG", "SET", "masterauth", password)
+		}
+		return g, "127.0.0.1:" + port
+	}
+	do := func(addr, user, password, command string) string {
+		return proc.Text(proc.Send(addr, client.Options{Username: user, Password: password, Timeout: proc.Patience}, strings.Fields(command))[0])
+	}
+	from, source := start("old")
+	to, target := start("new")
+	for _, command := range []string{"SET k v", "ACL SETUSER app on >secret ~k +get (~other +set)", "CONFIG SET hz 33", "ACL SETUSER ops on >ops +@all -acl"} {
+		require.Equal(t, "OK", do(source, "", "", command))
+	}
+	require.Equal(t, "0", do(source, "", "", "ACL DELUSER revoked"))
+	require.Contains(t, do(source, "ops", "ops", "SHAREDSTATE DUMP"), "NOPERM")
+	require.Contains(t, do(source, "ops", "ops", "SHAREDSTATE LOAD APPLY user x on"), "NOPERM")
+	require.Contains(t, do(source, "", "", "SHAREDSTATE LOAD APPLY setting hz 44 user x invalid"), "are invalid")
+	require.Contains(t, from.ToolFails("check", proc.NewRoad(t, source).Addr()), "such as "+from.Nodes[2].Addr())
+
+	marked := from.Nodes[0]
+	require.Equal(t, "0", marked.Info("last_backup_time"))
+	require.Contains(t, from.Tool("backup", source, t.TempDir(), "--user", "ops", "-a", "ops"), "not in the backup")
+	marked.Restart()
+	require.Positive(t, marked.Number("last_backup_time"))
+	from.AwaitReady()
+
+	require.Equal(t, "OK", do(source, "", "", "CONFIG SET requirepass old"))
+	require.NotContains(t, do(source, "", "old", "SHAREDSTATE DUMP"), "requirepass")
+	dir := t.TempDir()
+	require.Contains(t, from.Tool("backup", source, dir, "--compress", "-a", "old"), "3 users and 1 settings")
+
+	for _, n := range to.Nodes {
+		n.Must("ACL", "SETUSER", "revoked", "on", ">revoked", "+ping")
+		n.Must("CONFIG", "SET", "requirepass", "new")
+	}
+	restore := func(flags ...string) string {
+		return to.Tool(append([]string{"restore", target, dir, "--yes", "--replace", "-a", "new"}, flags...)...)
+	}
+	restore("--dry-run")
+	require.Contains(t, do(target, "app", "secret", "GET k"), "WRONGPASS")
+	require.Contains(t, restore(), `setting "hz" is "10", and "33" in the backup`)
+	for _, login := range [][2]string{{"app", "secret"}, {"default", "old"}, {"default", "new"}} {
+		require.Equal(t, "v", do(target, login[0], login[1], "GET k"), login)
+	}
+	require.Contains(t, do(target, "revoked", "revoked", "PING"), "WRONGPASS")
+
+	require.Equal(t, "OK", do(target, "", "new", "ACL SETUSER app resetpass >rotated"))
+	require.Contains(t, restore(), "--replace-users")
+	require.Equal(t, "v", do(target, "app", "rotated", "GET k"))
+	restore("--replace-users", "--settings")
+	require.Equal(t, "v", do(target, "app", "secret", "GET k"))
+	require.Equal(t, "[hz 33]", do(to.Nodes[0].Addr(), "", "new", "CONFIG GET hz"))
+}
