@@ -89,7 +89,7 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 			return result, err
 		}
 		// Last, so that a rollback has nothing to undo here, and restored users never see partial data.
-		if err := o.applyShared(ctx, c, contents.Shared, state); err != nil {
+		if err := s.applyShared(ctx, c, o, contents.Shared, state); err != nil {
 			return result, Errorf("See SHAREDSTATE LIST. Remove the cause, then repeat the command with --replace.",
 				"the keys are restored, but restoring the users and settings failed: %v", err)
 		}

@@ -136,7 +136,8 @@ func (o RestoreOptions) planShared(ctx context.Context, c *cluster, saved []arch
 	}
 	switch {
 	case unavailable(err) && !o.Settings && !o.ReplaceUsers:
-		return sharedChange{warnings: []string{fmt.Sprintf("not restored: %s: %v", describeItems(saved), err)}}, nil
+		reason, _, _ := strings.Cut(err.Error(), ", with args") // they include password hashes
+		return sharedChange{warnings: []string{fmt.Sprintf("not restored: %s: %s", describeItems(saved), reason)}}, nil
 	case err != nil:
 		return change, Errorf("Nothing was changed. To restore only the data, add --skip-users and omit --settings.",
 			"the cluster cannot take the backup's users or settings: %v", err)
@@ -145,12 +146,14 @@ func (o RestoreOptions) planShared(ctx context.Context, c *cluster, saved []arch
 }
 
 // applyShared makes a planned change, unless it is out of date: writing it could then undo a password rotation.
-func (o RestoreOptions) applyShared(ctx context.Context, c *cluster, saved []archive.Item, planned sharedChange) error {
+func (s *session) applyShared(ctx context.Context, c *cluster, o RestoreOptions, saved []archive.Item, planned sharedChange) error {
 	if len(planned.items) == 0 {
 		return nil
 	}
-	for _, r := range c.live() {
-		r.disconnect() // the connection may have timed out while the keys were loading
+	s.disconnect() // idle connections may have timed out, and replicas failed, while the keys were loading
+	c, err := s.refreshFromAny(ctx, c)
+	if err != nil {
+		return err
 	}
 	target, err := readSharedTarget(ctx, c)
 	if err != nil {
