@@ -3,6 +3,7 @@ package json
 import (
 	"bytes"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
 
@@ -43,7 +44,7 @@ func (c *call) runUpdate(
 	if !ok {
 		return false
 	}
-	c.results, c.order = c.results[:0], c.order[:0]
+	c.usedWide, c.results, c.order = false, c.results[:0], c.order[:0]
 	for i, m := range matches {
 		var result value.JSONNode
 		if m.Kind()&u.kinds != 0 {
@@ -70,12 +71,15 @@ func (c *call) runUpdate(
 	for n, i := range c.order {
 		if n > 0 && bytes.Equal(matches[i].Location, matches[c.order[n-1]].Location) {
 			c.results[i] = c.results[c.order[n-1]]
-		} else {
-			c.results[i] = apply(matches[i], c.results[i])
+		} else if c.results[i] = apply(matches[i], c.results[i]); !c.usedWide {
+			c.propagateMatches(matches[i])
 		}
 	}
 	c.commit(u.event)
 	c.replyLimit = math.MaxInt // the write has happened, so its reply must not become an error
+	if c.usedWide {
+		c.propagateResults(matches)
+	}
 	return true
 }
 
@@ -107,20 +111,23 @@ func intOf(v value.JSONNode) int {
 }
 
 func (c *call) numIncrBy() {
-	c.arithmetic("json.numincrby", func(a, b float64) float64 { return a + b }, func(a, b int64) (int64, bool) {
+	c.arithmetic("json.numincrby", (*big.Int).Add, func(a, b float64) float64 { return a + b }, func(a, b int64) (int64, bool) {
 		sum := a + b
 		return sum, sum > a == (b > 0)
 	})
 }
 
 func (c *call) numMultBy() {
-	c.arithmetic("json.nummultby", func(a, b float64) float64 { return a * b }, func(a, b int64) (int64, bool) {
+	c.arithmetic("json.nummultby", (*big.Int).Mul, func(a, b float64) float64 { return a * b }, func(a, b int64) (int64, bool) {
 		product := a * b
 		return product, a == 0 || product/a == b && (a != -1 || b != math.MinInt64)
 	})
 }
 
-func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints func(a, b int64) (result int64, fits bool)) {
+// arithmetic follows Redis, in which the integers of an array stay exact up to 2^64 - 1, and other integers up to 2^63 - 1.
+func (c *call) arithmetic(
+	event string, wide func(z, a, b *big.Int) *big.Int, floats func(a, b float64) float64, ints func(a, b int64) (result int64, fits bool),
+) {
 	if !c.openPath() {
 		return
 	}
@@ -136,8 +143,20 @@ func (c *call) arithmetic(event string, floats func(a, b float64) float64, ints 
 		if b, bIsInt := operand.Int(); aIsInt && bIsInt {
 			if result, fits := ints(a, b); fits {
 				return c.builder.Int(result), ""
+			} else if !m.Location.InArray() {
+				return none, errOverflow
 			}
-			return none, errOverflow
+		}
+		if m.Exact() && operand.Exact() && m.Location.InArray() {
+			c.usedWide = true
+			switch result := wide(new(big.Int), m.BigInt(), operand.BigInt()); {
+			case result.IsInt64():
+				return c.builder.Int(result.Int64()), ""
+			case result.IsUint64():
+				return c.builder.Uint(result.Uint64()), ""
+			case !c.Propagated(): // release 0.3.0 has journaled the command with a float result
+				return none, errOverflow
+			}
 		}
 		if result := floats(m.Float(), operand.Float()); !math.IsInf(result, 0) {
 			return c.builder.Float(result), ""
