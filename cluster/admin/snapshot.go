@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/manage"
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -218,25 +216,6 @@ func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 		argv = append(argv, "capa", "eof")
 	}
 	return stream.do(ctx, argv...)
-}
-
-// startSync returns the replication id and offset of the snapshot that r is about to receive.
-func startSync(ctx context.Context, r *remote) (string, error) {
-	conn := r.conn
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	err := cmp.Or(conn.Send("PSYNC", "?", "-1"), conn.Flush())
-	var line []byte
-	for err == nil && len(line) == 0 { // empty lines are keepalives
-		line, err = conn.ReceiveLine()
-	}
-	if err != nil {
-		return "", cmp.Or(ctx.Err(), err)
-	}
-	position, ok := strings.CutPrefix(string(line), "+FULLRESYNC ")
-	if !ok {
-		return "", resp.Error(strings.TrimPrefix(string(line), "-"))
-	}
-	return position, nil
 }
 
 // confirmPosition returns a primary's own line of CLUSTER NODES, provided that it still serves and is still at position.

@@ -49,12 +49,12 @@ func (s *snapshot) cancelOldSave(ctx context.Context, i int) error {
 // restarts the save as soon as the node is idle.
 func (s *snapshot) startShard(ctx context.Context, i int) (position string, err error) {
 	if !s.cancelSaves || !s.before[i].cancellable() {
-		return startSync(ctx, s.streams[i])
+		return s.streams[i].conn.StartFullSync(ctx)
 	}
 	started := make(chan struct{})
 	go func() {
 		defer close(started)
-		position, err = startSync(ctx, s.streams[i])
+		position, err = s.streams[i].conn.StartFullSync(ctx)
 	}()
 	for {
 		select {
