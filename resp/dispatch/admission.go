@@ -75,7 +75,7 @@ func (d *Dispatcher) SetProtectedMode(on bool) { d.setGate(GateProtected, on) }
 
 // MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
 func (w *worker) MixedReleases() bool {
-	return Gate(w.d.gates.Load())&GateMixedReleases != 0 && (!w.client.trusted || w.client.replayer)
+	return Gate(w.d.gates.Load())&GateMixedReleases != 0 && !w.client.policy.anyFormat
 }
 
 // swapGatesLocked gives the gates in mask the values in closed and replaces the holds, in one atomic step. It then

@@ -139,7 +139,7 @@ func (d *Dispatcher) SetMemory(m Memory) {
 // admit is the whole list of reasons to refuse a call before it runs, in Redis' order.
 func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, g Gate) resp.Error {
 	d, s := w.d, &c.sess
-	if c.trusted {
+	if !c.policy.checked {
 		return ""
 	}
 	u := s.User()

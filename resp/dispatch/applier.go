@@ -29,9 +29,14 @@ type Applier struct {
 // NewApplier returns an Applier whose commands run in database 0 until they say SELECT. flag
 // is session.Primary or session.InReplay.
 func (d *Dispatcher) NewApplier(flag session.Flags) *Applier {
-	a := &Applier{w: newWorker(d, len(d.workers)), clock: func() int64 { return time.Now().UnixMilli() }}
+	p := loaderPolicy
+	if flag&session.Primary != 0 {
+		p = primaryPolicy
+	}
+	a := &Applier{clock: func() int64 { return time.Now().UnixMilli() }}
+	a.c = d.newInternalClient(p, &a.out)
+	a.w = a.c.w
 	a.w.warmer.Hold = len(d.workers) == 1
-	a.c = &client{w: a.w, out: &a.out, trusted: true}
 	a.c.sess.Init(0, d.acl.Default(), flag|session.Internal)
 	a.out.Proto = 2
 	return a

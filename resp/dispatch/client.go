@@ -19,14 +19,11 @@ type client struct {
 	sess session.Session
 
 	// Immutable after construction.
-	conn    *server.Conn // nil for an Applier
-	face    command.Conn // conn as handlers see it; nil for an Applier
-	w       *worker
-	out     *resp.Writer
-	trusted bool // the link to our primary, or a loader: no gates, no routing, its effects are not sent on
-	local   bool // see Local
-	// replayer marks the client of a Replayer, which is trusted but brings new data into the shard.
-	replayer bool
+	conn   *server.Conn // nil for an Applier
+	face   command.Conn // conn as handlers see it; nil for an Applier
+	w      *worker
+	out    *resp.Writer
+	policy policy
 
 	isLink  atomic.Bool // forwarding.link is set
 	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone
@@ -52,7 +49,7 @@ type client struct {
 // view is how the client sees expired keys. While clients are paused nothing may change, so
 // keys whose time has come are hidden as on a replica and stay.
 func (c *client) view(d *Dispatcher, gates Gate) store.View {
-	if c.trusted {
+	if c.policy.replays {
 		return store.ViewStream
 	}
 	v := d.view()
@@ -88,7 +85,8 @@ func (f face) SetPubSub(on bool) {
 
 // Opened implements server.Handler.
 func (d *Dispatcher) Opened(sc *server.Conn) {
-	c := &client{conn: sc, face: face{sc}, w: d.workers[sc.Loop().Index()], out: &sc.Out}
+	c := d.workers[sc.Loop().Index()].newClient(connectionPolicy, &sc.Out)
+	c.conn, c.face = sc, face{sc}
 	var f session.Flags
 	if sc.Unix() {
 		f |= session.Unix

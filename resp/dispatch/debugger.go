@@ -23,11 +23,12 @@ type Debugger struct {
 // NewDebugger returns a Debugger for the user, database and protocol of caller. noWrites: what the script writes is refused.
 // clock tells Unix time and CLOCK_BOOTTIME; quit is closed when the node ends.
 func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock func() (nowMs, mono int64), quit <-chan struct{}) *Debugger {
-	g := &Debugger{w: newWorker(d, len(d.workers)), noWrites: noWrites, clock: clock, quit: quit}
-	g.c = &client{w: g.w, out: &g.out}
+	g := &Debugger{noWrites: noWrites, clock: clock, quit: quit}
+	g.c = d.newInternalClient(debuggerPolicy, &g.out)
+	g.w = g.c.w
 	g.c.sess.Init(0, caller.Account(), session.Internal)
 	g.c.sess.Select(caller.DB())
-	g.w.client, g.w.ctx.Sess = g.c, &g.c.sess
+	g.w.ctx.Sess = &g.c.sess
 	return g
 }
 

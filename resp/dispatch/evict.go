@@ -58,7 +58,7 @@ func (d *Dispatcher) SetAllowance(bytes int64) { d.limits.allowance.Store(bytes)
 
 // OutOfMemory reports whether the running call was admitted although no room could be made.
 func (w *worker) OutOfMemory() bool {
-	return !w.room && !w.client.trusted && Gate(w.d.gates.Load())&GateMemory != 0
+	return !w.room && w.client.policy.checked && Gate(w.d.gates.Load())&GateMemory != 0
 }
 
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes

@@ -75,7 +75,7 @@ func (d *Dispatcher) OutOfMemory() bool {
 func (w *worker) Headroom(held, wanted int64) int64 {
 	d := w.d
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || w.client.trusted || !d.evicts() {
+	if limit == 0 || !w.client.policy.checked || !d.evicts() {
 		return wanted
 	}
 	reserve := max(minReserve, limit/reserveShare)
@@ -107,7 +107,7 @@ const volatileShare = 10
 func (w *worker) MayAllocate(bytes int64) bool {
 	d := w.d
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || bytes <= ordinaryGrowth || w.client.trusted || !d.evicts() {
+	if limit == 0 || bytes <= ordinaryGrowth || !w.client.policy.checked || !d.evicts() {
 		return true
 	}
 	room := limit + d.limits.allowance.Load() - d.other()

@@ -61,7 +61,7 @@ const (
 
 func (w *worker) waitMode(repeatable bool) waitMode {
 	switch f := w.client.forwarding; {
-	case w.ctx.Nested > 0 || w.ctx.InScript || w.client.conn == nil || w.within:
+	case w.ctx.Nested > 0 || w.ctx.InScript || !w.client.policy.mayWait || w.within:
 		return finishNow
 	case f == nil || f.context.Flags&LinkMayWait != 0:
 		return suspend
@@ -103,7 +103,7 @@ func (w *worker) RunJob(steps command.Job, o command.JobOptions) {
 // Prepare implements command.Ctx.Prepare.
 func (w *worker) Prepare(p command.Preparation) bool {
 	// An Applier repeats the command after prepareUnlocked. A Replayer runs it once, under its caller's locks.
-	if c := w.client; c.conn == nil && c.sess.Any(session.Primary) && !c.replayer && w.ctx.Nested == 1 {
+	if c := w.client; c.policy.preparesInline && w.ctx.Nested == 1 {
 		c.prepared, w.unfinished = p, true
 		return true
 	}

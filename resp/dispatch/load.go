@@ -45,7 +45,7 @@ func (d *Dispatcher) endPatience() {
 // concernsLoad reports whether a call is one that waits at the beginning of a load. What comes while a script of the same loop
 // runs over its time is not: it could not go on before the script's end, which it may be about to ask for.
 func (w *worker) concernsLoad(c *client, flags command.Flags, g Gate) bool {
-	return !c.trusted && !w.within && (g&GateLoading != 0 || flags&command.NoAsyncLoading != 0)
+	return c.policy.checked && !w.within && (g&GateLoading != 0 || flags&command.NoAsyncLoading != 0)
 }
 
 // awaitLoad sets a call aside, unless the patience with the load has ended meanwhile.

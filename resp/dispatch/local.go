@@ -10,22 +10,21 @@ import (
 // network client, but it cannot wait: a blocking command times out at once, and the dispatcher must not be pausing
 // clients, loading or moving keys. One goroutine owns it.
 type Local struct {
-	client client
+	client *client
 	out    resp.Writer
 }
 
 // NewLocal returns a client that is authenticated as the default user.
 func (d *Dispatcher) NewLocal(id int64, flags session.Flags) *Local {
 	l := &Local{}
-	c := &l.client
-	c.w, c.out, c.local = newWorker(d, len(d.workers)), &l.out, true
-	c.sess.Init(id, d.acl.Default(), flags)
+	l.client = d.newInternalClient(localPolicy, &l.out)
+	l.client.sess.Init(id, d.acl.Default(), flags)
 	return l
 }
 
 // Do runs one request at Unix time nowMs and returns the reply, which is valid until the next call.
 func (l *Local) Do(argv [][]byte, nowMs int64) []byte {
-	c, w := &l.client, l.client.w
+	c, w := l.client, l.client.w
 	l.out.Truncate(0)
 	l.out.Proto = c.sess.Proto()
 	w.nowMs, w.ended = nowMs, 0
@@ -41,7 +40,7 @@ func (l *Local) Session() *session.Session { return &l.client.sess }
 func (l *Local) Host() command.Host { return l.client.w }
 
 // Close discards the client's open transaction and its watches. No script may be running.
-func (l *Local) Close() { l.client.w.discard(&l.client) }
+func (l *Local) Close() { l.client.w.discard(l.client) }
 
 // timedOut is the ticket of a Local client.
 type timedOut struct{}

@@ -10,7 +10,7 @@ import (
 // lock begins the Txn over the stripes that the call needs. If a script holds one, it may return false with nothing locked. The
 // caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
-	if w.client.trusted { // it does not run on an event loop
+	if w.client.policy.replays { // it does not run on an event loop
 		if !w.tryLock(flags) {
 			w.begin(flags)
 		}

@@ -71,7 +71,7 @@ func (d *Dispatcher) LetKeysGo(db int, keys [][]byte) {
 // itself. REQUIRES: stripes held: a key
 // is held under its stripe, so nothing slips through between the look and the call.
 func (w *worker) awaitMove(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) bool {
-	if c.trusted || flags&(command.Write|command.MayReplicate) == 0 {
+	if !c.policy.checked || flags&(command.Write|command.MayReplicate) == 0 {
 		return false
 	}
 	d := w.d
@@ -88,7 +88,7 @@ func (w *worker) awaitMove(c *client, cmd *command.Command, argv [][]byte, flags
 		other, crosses := call.in.Destination(call.cmd, call.argv)
 		wait = wait || m.touches(call.in.DB, call.cmd, call.argv) || crosses && m.touches(other, call.cmd, call.argv)
 	}
-	if wait && c.conn != nil {
+	if wait && c.policy.mayWait {
 		w.setAside(c, argv)
 		m.held.add(c)
 	}
@@ -123,7 +123,7 @@ func (d *Dispatcher) mustAwaitMove(t *ticket) bool {
 type Units struct{ w *worker }
 
 // NewUnits returns a Units.
-func (d *Dispatcher) NewUnits() *Units { return &Units{newWorker(d, len(d.workers))} }
+func (d *Dispatcher) NewUnits() *Units { return &Units{d.newBackgroundWorker()} }
 
 // Run has f work on slots of a database as one unit: with their stripes held, its effects in the
 // stream, its events after. Of its Ctx, f may use Txn, Effects and Notify. False, and f is not run,

@@ -53,7 +53,7 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		w.stays = true
 		return t
 	}
-	if w.client.local {
+	if !w.client.policy.mayWait {
 		p.TimedOut(c.Out)
 		return timedOut{}
 	}
@@ -455,7 +455,7 @@ func (d *Dispatcher) release() {
 // not concern the call. A write that was let through is waited for by the holder's Fence: the
 // gate is looked at again under the stripe's lock (see execute).
 func (w *worker) postpone(c *client, flags command.Flags, argv [][]byte) bool {
-	if c.trusted {
+	if !c.policy.checked {
 		return false
 	}
 	d := w.d

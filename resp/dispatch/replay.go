@@ -11,17 +11,17 @@ import (
 // commands also enter this node's journal. They cause no keyspace events or statistics. One goroutine owns it.
 type Replayer struct {
 	*Units
-	client client
+	client *client
 	out    resp.Writer
 }
 
 // NewReplayer returns a Replayer.
 func (d *Dispatcher) NewReplayer() *Replayer {
-	r := &Replayer{Units: d.NewUnits()}
-	r.client.w, r.client.out, r.client.trusted, r.client.replayer = r.w, &r.out, true, true
+	r := new(Replayer)
+	r.client = d.newInternalClient(replayerPolicy, &r.out)
+	r.Units = &Units{r.client.w}
 	r.client.sess.Init(0, d.acl.Default(), session.Primary|session.Internal)
 	r.out.Proto = 2
-	r.w.client = &r.client
 	r.w.ctx.Sess, r.w.ctx.Out, r.w.ctx.Nested = &r.client.sess, &r.out, 1
 	return r
 }

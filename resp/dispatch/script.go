@@ -54,11 +54,7 @@ type slowScript struct {
 // BeginScript implements command.Scripts: the reasons to refuse a run, in Redis' order.
 func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	d := w.d
-	gates := Gate(d.gates.Load())
-	trusted := w.client.trusted
-	if trusted || w.unit != nil {
-		gates = 0
-	}
+	gates := w.scriptGates()
 	oom := gates&GateMemory != 0 && !w.room
 	r.NoCluster = r.NoCluster && !w.mayUseAnyKey(w.client)
 	if err := refuseScript(r, gates, oom, d); err != "" {
@@ -73,7 +69,7 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	if s.start == 0 {
 		s.start = d.clock()
 	}
-	if d.router != nil && len(w.slots) > 0 && !trusted {
+	if w.client.policy.routed && len(w.slots) > 0 {
 		s.slot = int(w.slots[0])
 	} else {
 		w.admitted = w.admitted[:0]
@@ -81,6 +77,14 @@ func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
 	c.Standing = command.StandingClock{}
 	c.DontPropagate() // its commands propagate themselves
 	return ""
+}
+
+// scriptGates returns the closed gates that apply to the running script.
+func (w *worker) scriptGates() Gate {
+	if !w.client.policy.gatedScripts {
+		return 0
+	}
+	return Gate(w.d.gates.Load())
 }
 
 func refuseScript(r command.ScriptRules, gates Gate, oom bool, d *Dispatcher) resp.Error {
@@ -195,10 +199,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	case cmd.Flags&command.NoScript != 0 && !d.scriptsAllowAll.Load():
 		return resp.ErrScriptDenied
 	}
-	gates := Gate(d.gates.Load())
-	if w.client.trusted || w.unit != nil {
-		gates = 0
-	}
+	gates := w.scriptGates()
 	flags := cmd.FlagsOf(argv)
 	if gates&GateStale != 0 && flags&command.Stale == 0 {
 		return resp.ErrScriptStale
@@ -206,7 +207,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if gates&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
 		return resp.ErrMixedReleases
 	}
-	if u := c.Sess.User(); u != nil && !u.MayAll() && !w.client.trusted {
+	if u := c.Sess.User(); u != nil && !u.MayAll() && w.client.policy.checked {
 		if err := w.permitScript(u, cmd, argv); err != "" {
 			return err
 		}
@@ -353,7 +354,7 @@ func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 		w.script.spread = true
 		d.Stats.MultiSlotScripts.Inc()
 	}
-	if d.router != nil && !w.client.trusted && !anyKey {
+	if w.client.policy.routed && !anyKey {
 		if err := w.confineScript(cmd, argv); err != "" {
 			return err
 		}
@@ -451,7 +452,7 @@ func (w *worker) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
 		return false, false
 	}
 	u := c.Sess.User()
-	if u == nil || w.client.trusted {
+	if u == nil || !w.client.policy.checked {
 		return true, true
 	}
 	why, _ := cmd.PermissionIn(c.Selection(), u, argv, &w.refs)
@@ -533,7 +534,7 @@ func (d *Dispatcher) SetScriptsAllowAll(on bool) { d.scriptsAllowAll.Store(on) }
 // scriptIsSlow closes the gate for everything that has to wait for the script.
 func (d *Dispatcher) scriptIsSlow(w *worker, c *command.Ctx) *slowScript {
 	s := &slowScript{
-		name: w.script.rules.Name, eval: w.script.rules.Eval, trusted: w.client.trusted, start: w.script.start,
+		name: w.script.rules.Name, eval: w.script.rules.Eval, trusted: w.client.policy.replays, start: w.script.start,
 		worker: w.index, ended: make(chan struct{}),
 	}
 	for _, a := range c.Argv {

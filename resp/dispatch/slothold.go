@@ -59,7 +59,7 @@ func (h *slotHolds) handingOff(s slot.Slot, v command.Verdict) bool {
 // awaitSlot postpones a command until the holds or the routes differ from those that it was judged by. A Debugger has no
 // connection and retries by itself.
 func (w *worker) awaitSlot(c *client, argv [][]byte, holds *slotHolds, version uint64) {
-	if c.conn == nil {
+	if !c.policy.mayWait {
 		return
 	}
 	d := w.d

@@ -21,7 +21,7 @@ type Sweeper struct {
 
 // NewSweeper returns a Sweeper.
 func (d *Dispatcher) NewSweeper() *Sweeper {
-	return &Sweeper{w: newWorker(d, len(d.workers))}
+	return &Sweeper{w: d.newBackgroundWorker()}
 }
 
 // Slot deletes every key of sl and sends the deletions to the stream, as long as foreign, asked

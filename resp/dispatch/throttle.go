@@ -34,7 +34,7 @@ func (w *worker) burdensSnapshot(c *client, cmd *command.Command, argv [][]byte,
 
 // awaitSnapshot postpones a call that ThrottleWrites concerns, and reports whether it did. REQUIRES: its stripes are held.
 func (w *worker) awaitSnapshot(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) bool {
-	if c.trusted || c.conn == nil || !w.burdensSnapshot(c, cmd, argv, flags) {
+	if !c.policy.mayWait || !w.burdensSnapshot(c, cmd, argv, flags) {
 		return false
 	}
 	d := w.d

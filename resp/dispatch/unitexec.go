@@ -15,7 +15,7 @@ import (
 // commands. They propagate, notify and wake blocked clients like a client's. It is not safe for concurrent use.
 type Executor struct {
 	w      *worker
-	client client
+	client *client
 	out    resp.Writer
 
 	admitted *acl.User // as the last Admit found it
@@ -24,10 +24,11 @@ type Executor struct {
 
 // NewExecutor returns an Executor.
 func (d *Dispatcher) NewExecutor() *Executor {
-	x := &Executor{w: newWorker(d, len(d.workers))}
-	x.client.w, x.client.out, x.client.local = x.w, &x.out, true
+	x := new(Executor)
+	x.client = d.newInternalClient(executorPolicy, &x.out)
+	x.w = x.client.w
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
-	x.w.client, x.w.unit = &x.client, new(unitCall)
+	x.w.unit = new(unitCall)
 	return x
 }
 
@@ -55,7 +56,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs
-	return w.admit(&x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
+	return w.admit(x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
 }
 
 // UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between
@@ -103,7 +104,7 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 // dropped, because it may contain data that the write has removed. code, if not nil, is the script of EVALSHA or the library of
 // FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
 func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
-	w, c := x.w, &x.client
+	w, c := x.w, x.client
 	w.unit.code, w.unit.stopped, w.ended = code, false, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {

@@ -283,7 +283,7 @@ func (w *worker) awaitUnits(c *client, cmd *command.Command, flags command.Flags
 
 func (w *worker) joinWaiters(c *client, cmd *command.Command, flags command.Flags) bool {
 	d, t := w.d, &w.d.units.mu
-	if c.trusted || flags&command.WholeDB == 0 && !slices.ContainsFunc(w.slots, d.store.Held) {
+	if !c.policy.checked || flags&command.WholeDB == 0 && !slices.ContainsFunc(w.slots, d.store.Held) {
 		return false
 	}
 	scans, flushes := w.wholeDatabaseUse(c, cmd)
@@ -301,7 +301,7 @@ func (w *worker) joinWaiters(c *client, cmd *command.Command, flags command.Flag
 	} else if _, exclusive := d.oldestLocked(HoldExclusive); scans && exclusive && !c.waitedForUnits {
 		join = func() { t.scanners = append(t.scanners, scanner{c, t.seq}) }
 	}
-	if join != nil && c.conn != nil {
+	if join != nil && c.policy.mayWait {
 		w.setAside(c, w.argv)
 		c.conn.LimitInput()
 		join()
@@ -331,7 +331,7 @@ func (w *worker) wholeDatabaseUse(c *client, cmd *command.Command) (scans, flush
 // scriptMeetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
 func (w *worker) scriptMeetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
 	d := w.d
-	if d.units.count.Load() == 0 || w.client.trusted {
+	if d.units.count.Load() == 0 || !w.client.policy.checked {
 		return false
 	}
 	if flags&command.WholeDB != 0 && flags&command.Write != 0 {

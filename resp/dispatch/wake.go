@@ -549,7 +549,7 @@ func (d *Dispatcher) Changed(nowMs int64) {
 	if d.Stats.BlockingKeys.Load() == 0 {
 		return
 	}
-	w := newWorker(d, len(d.workers))
+	w := d.newBackgroundWorker()
 	w.nowMs = nowMs
 	w.txn.BeginAll(d.store, nowMs)
 	for db := range d.store.Databases() {

@@ -104,6 +104,9 @@ func newWorker(d *Dispatcher, index int) *worker {
 	return w
 }
 
+// newBackgroundWorker returns a worker for a goroutine that is not an event loop.
+func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.workers)) }
+
 // LoopIndex lets scripts keep one interpreter per event loop.
 func (w *worker) LoopIndex() int { return w.index }
 
@@ -289,7 +292,7 @@ func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
 // queue takes a command into the transaction. In a cluster it is routed first, so that the
 // client is redirected before EXEC.
 func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
-	if w.d.router != nil && !c.trusted && c.forwarding == nil {
+	if c.policy.routed && c.forwarding == nil {
 		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
 			if v, _ := w.route(c, cmd, argv, cmd.Flags); v.Kind == command.Refuse {
 				return
@@ -324,12 +327,12 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		w.makeWay()
 		d.scripts.Add(1) // before it locks; see noScript
 		defer d.scripts.Add(-1)
-		if c.trusted || d.router == nil && gates&GateMoving != 0 || len(d.workers) > 1 && w.mayUseAnyKey(c) {
+		if c.policy.replays || d.router == nil && gates&GateMoving != 0 || len(d.workers) > 1 && w.mayUseAnyKey(c) {
 			flags |= command.WholeDB // it shall not have to stray: see reachScript
 		}
 		w.whole = flags&command.WholeDB != 0
 	}
-	if d.router != nil && len(w.slots) > 0 && !c.trusted {
+	if c.policy.routed && len(w.slots) > 0 {
 		if !w.routeAndLock(c, cmd, flags) {
 			return true
 		}
@@ -340,7 +343,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		w.txn.End()
 		return true
 	}
-	if Gate(d.gates.Load()) != gates && !c.trusted {
+	if Gate(d.gates.Load()) != gates && c.policy.checked {
 		w.txn.End()
 		return false
 	}
@@ -358,12 +361,12 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
 	}
 	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
-	if c.conn == nil && !c.local {
-		ctx.Nested = 1 // whoever has no connection cannot be parked
+	if !c.policy.mayPark {
+		ctx.Nested = 1
 	}
 	ctx.Effects.Clear()
 	// A script without keys holds no stripe yet, so the sink can become active before it writes.
-	ctx.Effects.Off = c.trusted || !d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
+	ctx.Effects.Off = !c.policy.journaled || !d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
 	ctx.Effects.Withhold = w.script.withheld // 0 but for a Debugger
 	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
 		w.txn.ExpectReads()
@@ -371,7 +374,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	mark := c.out.Len()
 	w.call(cmd, argv)
 	if w.unfinished {
-		if w.unfinished = false; c.conn == nil {
+		if w.unfinished = false; c.policy.preparesInline {
 			w.prepareUnlocked()
 			return false
 		}
@@ -382,7 +385,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	} else if w.ran != nil {
 		w.ran()
 	}
-	if w.txn.TouchedKeys() > 0 && d.ownExpiry.Load() && !c.trusted {
+	if w.txn.TouchedKeys() > 0 && d.ownExpiry.Load() && !c.policy.replays {
 		w.noteOwnExpiry()
 	}
 	w.noteNeed()
@@ -412,7 +415,7 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	if cmd.Flags&command.Unlocked != 0 {
 		return ""
 	}
-	one := w.d.router != nil && !c.trusted
+	one := c.policy.routed
 	if c.forwarding != nil && c.sess.Endpoint() {
 		one = false // route decides whether the unit may span slots
 	}
@@ -599,7 +602,7 @@ func (w *worker) after() {
 
 // Call implements command.Host: one command of a transaction or a script.
 func (w *worker) Call(c *command.Ctx, cmd *command.Command, argv [][]byte) {
-	if !c.InScript && !w.client.trusted { // a script's calls are admitted one by one
+	if !c.InScript && w.client.policy.checked { // a script's calls are admitted one by one
 		if err := w.permitQueued(cmd, argv); err != "" {
 			w.refuse(w.client, cmd, err, err)
 			return
