@@ -72,3 +72,12 @@ func (w *worker) awaitSlot(c *client, argv [][]byte, holds *slotHolds, version u
 		d.mu.slotWaiters.walkAnew()
 	}
 }
+
+// ThrottleWrites makes the writes that would add to the memory of the running snapshot wait, or lets them continue. Other
+// commands, expiry and eviction go on, and so does a running script. The caller may hold stripes.
+func (d *Dispatcher) ThrottleWrites(on bool) {
+	d.changeHolds(func(h *slotHolds) { h.writes = on })
+}
+
+// Frozen reports whether s is among the slots of FreezeSlots.
+func (d *Dispatcher) Frozen(s slot.Slot) bool { return d.holds.Load().freezes(s) }

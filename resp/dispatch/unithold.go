@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -74,8 +73,6 @@ type unitHolds struct {
 	}
 }
 
-const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it did not declare and that a cross-shard transaction holds"
-
 // OnHoldsPossible sets the function that is called when a refused Hold may succeed. It must not block.
 func (d *Dispatcher) OnHoldsPossible(resume func()) {
 	d.units.mu.Lock()
@@ -141,9 +138,6 @@ func (d *Dispatcher) HasHold(s slot.Slot) bool {
 	u := d.units.mu.slots[s]
 	return u != nil && u.holds != [holdModes]int{}
 }
-
-// Frozen reports whether s is among the slots of FreezeSlots.
-func (d *Dispatcher) Frozen(s slot.Slot) bool { return d.holds.Load().freezes(s) }
 
 // Delays reports whether a migration or a snapshot keeps a new hold off s. A MIGRATE in progress also keeps shared holds off,
 // because it deletes its keys without checking for holds. REQUIRES: the stripe is held.
@@ -315,31 +309,4 @@ func (w *worker) drains(cmd *command.Command, s slot.Slot) bool {
 	u := w.d.units.mu.slots[s]
 	return cmd.Scope == command.ScopeSlot && u != nil && u.holds != [holdModes]int{} &&
 		w.d.router.Route(command.RouteQuery{Slot: s, Mono: w.mono}).Kind == command.Migrating
-}
-
-// wholeDatabaseUse reports whether a request reads or writes keys that it does not name. The calls of a script are checked one by
-// one, by scriptMeetsHold.
-func (w *worker) wholeDatabaseUse(c *client, cmd *command.Command) (scans, flushes bool) {
-	for call := range w.d.callsOf(c, cmd, w.argv) {
-		if f := call.cmd.FlagsOf(call.argv); f&command.WholeDB != 0 && call.cmd.Group != command.Scripting {
-			scans, flushes = scans || f&command.ReadOnly != 0, flushes || f&command.Write != 0
-		}
-	}
-	return scans, flushes
-}
-
-// scriptMeetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
-func (w *worker) scriptMeetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
-	d := w.d
-	if d.units.count.Load() == 0 || !w.client.policy.checked {
-		return false
-	}
-	if flags&command.WholeDB != 0 && flags&command.Write != 0 {
-		d.units.mu.Lock()
-		defer d.units.mu.Unlock()
-		_, locked := d.oldestLocked(HoldShared)
-		return locked
-	}
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
-	return slices.ContainsFunc(w.refs, func(r command.KeyRef) bool { return d.held([]slot.Slot{slot.Of(argv[r.Index])}, flags) })
 }
