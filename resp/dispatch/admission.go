@@ -65,24 +65,25 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 		d.elsewhere.Store(new(resp.ErrRedirect(a.Redirect)))
 	}
 	d.trackOwnExpiry(a.Replica && !a.ReadOnly)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.swapGatesLocked(admissionGates, closed, a.Holds, a.LoadPatience)
+	d.barrier.swapGates(admissionGates, closed, allHolders, a.Holds, a.LoadPatience)
 }
 
 // SetProtectedMode applies protected-mode.
-func (d *Dispatcher) SetProtectedMode(on bool) { d.setGate(GateProtected, on) }
+func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.set(GateProtected, on) }
 
 // MixedReleases implements command.FeatureGate. The replication stream and the AOF are never refused.
 func (w *worker) MixedReleases() bool {
 	return Gate(w.d.gates.Load())&GateMixedReleases != 0 && !w.client.policy.anyFormat
 }
 
-// swapGatesLocked gives the gates in mask the values in closed and replaces the holds, in one atomic step. It then
-// retries the commands that waited for the old state. REQUIRES: d.mu.
-func (d *Dispatcher) swapGatesLocked(mask, closed Gate, holds Holder, patience time.Duration) {
-	old, p := Gate(d.gates.Load()), &d.mu.pause
+// swapGates gives the gates in mask the values in closed, and the holders in holdMask those in holds, in one atomic step. It then
+// retries the commands that waited for the old state.
+func (b *barrier) swapGates(mask, closed Gate, holdMask, holds Holder, patience time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old, p := b.gates.closed(), &b.mu.pause
 	next := old&^mask | closed
+	holds |= p.node &^ holdMask
 	if holds &^= holdPromotion; next&GatePromoting != 0 {
 		holds |= holdPromotion
 	}
@@ -91,24 +92,24 @@ func (d *Dispatcher) swapGatesLocked(mask, closed Gate, holds Holder, patience t
 	if mask |= GatePause; p.user != 0 || holds != 0 {
 		closed |= GatePause
 	}
-	loadChanged, loadBegan := (old^next)&loadGates != 0, next&^old&loadGates != 0
-	if loadChanged {
+	loadDiffers, loadBegan := (old^next)&loadGates != 0, next&^old&loadGates != 0
+	if loadDiffers {
 		mask |= GateFresh
 	}
 	if loadBegan {
 		closed |= GateFresh
 	}
-	for !d.gates.CompareAndSwap(uint32(old), uint32(old&^mask|closed)) {
-		old = Gate(d.gates.Load()) // the gates outside mask change without d.mu
+	for !b.gates.CompareAndSwap(uint32(old), uint32(old&^mask|closed)) {
+		old = b.gates.closed() // the gates outside mask change without b.mu
 	}
-	if loadChanged {
-		d.endPatience()
+	if loadDiffers {
+		b.endPatienceLocked()
 	}
 	if loadBegan {
-		d.beginPatience(patience)
+		b.beginPatienceLocked(patience)
 	}
 	if released {
-		d.retryPausedLocked()
+		b.retryPausedLocked()
 	}
 }
 

@@ -51,12 +51,17 @@ const (
 	GateMixedReleases
 )
 
-// setGate closes (on) or opens a gate. Any goroutine.
-func (d *Dispatcher) setGate(g Gate, on bool) {
+// gateWord is the set of closed gates, with viewBits and roleVersionBits. Any goroutine may use it.
+type gateWord struct{ atomic.Uint32 }
+
+func (w *gateWord) closed() Gate { return Gate(w.Load()) }
+
+// set closes (on) or opens a gate.
+func (w *gateWord) set(g Gate, on bool) {
 	if on {
-		d.gates.Or(uint32(g))
+		w.Or(uint32(g))
 	} else {
-		d.gates.And(^uint32(g))
+		w.And(^uint32(g))
 	}
 }
 
@@ -130,7 +135,7 @@ func (d *Dispatcher) SetMemory(m Memory) {
 	d.limits.samples.Store(int32(m.Samples))
 	d.limits.policy.Store(uint32(m.Policy))
 	d.limits.evictNs.Store(int64(m.EvictFor))
-	d.setGate(GateMemory, m.MaxBytes > 0)
+	d.gates.set(GateMemory, m.MaxBytes > 0)
 	if m.MaxBytes == 0 {
 		d.over(false)
 	}

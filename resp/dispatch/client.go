@@ -35,15 +35,15 @@ type client struct {
 	// Owned by the client's loop.
 	forwarding *forwarding // nil on the ordinary port
 	ticket     *ticket     // parked
-	postponed  [][]byte    // the call that was set aside
+	postponed  [][]byte    // the call that waits at the barrier
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
 
 	job      *job                // the command that it is suspended for
 	prepared command.Preparation // for the call that is being repeated
 
-	parkedUntil    int64 // ticket.until of the postponed call, if it was parked before
-	waitedForUnits bool  // the call is being retried for that reason; see scanner
+	parkedUntil  int64 // ticket.until of the postponed call, if it was parked before
+	scanReleased bool  // the running scan has waited for holds once, and ignores newer ones
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so
@@ -173,7 +173,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	if c.forwarding != nil {
 		d.closeForwarding(c)
 	}
-	d.unhold(c)
+	c.dropPostponed()
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)
 	d.endImportStream(&c.sess)

@@ -13,7 +13,7 @@ import (
 //
 // Deprecated: Use SetAdmission or SetProtectedMode.
 func (d *Dispatcher) SetGate(g Gate, on bool) {
-	d.setGate(g, on)
+	d.gates.set(g, on)
 	if g&(GateReadOnly|GatePromoting) != 0 {
 		d.gates.Add(1 << roleVersionShift)
 	}
@@ -24,7 +24,7 @@ func (d *Dispatcher) SetGate(g Gate, on bool) {
 // Deprecated: Use SetAdmission.
 func (d *Dispatcher) SetMisconf(text resp.Error) {
 	d.misconf.Store(&text)
-	d.setGate(GateDisk, text != "")
+	d.gates.set(GateDisk, text != "")
 }
 
 // SetRedirect closes GateRedirect with the primary's address, or opens it with "".
@@ -32,7 +32,7 @@ func (d *Dispatcher) SetMisconf(text resp.Error) {
 // Deprecated: Use SetAdmission.
 func (d *Dispatcher) SetRedirect(addr string) {
 	d.elsewhere.Store(new(resp.ErrRedirect(addr)))
-	d.setGate(GateRedirect, addr != "")
+	d.gates.set(GateRedirect, addr != "")
 }
 
 // SetView says whether clients see the keyspace as a primary's or a replica's.
@@ -59,22 +59,18 @@ func (d *Dispatcher) SetPromoting(on bool) {
 //
 // Deprecated: Use SetAdmission and Fence.
 func (d *Dispatcher) HoldWrites(who Holder, on bool, nowMs int64) {
-	d.mu.Lock()
-	holds := d.mu.pause.node &^ who
+	var holds Holder
 	if on {
-		holds |= who
+		holds = who
 	}
-	d.swapGatesLocked(0, 0, holds, 0)
-	d.mu.Unlock()
+	d.barrier.swapGates(0, 0, who, holds, 0)
 	if on {
 		d.Fence(nowMs)
 	}
 }
 
 func (d *Dispatcher) swapGate(mask, closed Gate, patience time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.swapGatesLocked(mask, closed, d.mu.pause.node, patience)
+	d.barrier.swapGates(mask, closed, 0, 0, patience)
 }
 
 func gateIf(g Gate, on bool) Gate {

@@ -91,7 +91,7 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates     atomic.Uint32 // set of Gate, with viewBits and roleVersionBits
+	gates     gateWord
 	misconf   atomic.Pointer[resp.Error]
 	elsewhere atomic.Pointer[resp.Error] // what GateRedirect answers
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
@@ -121,9 +121,7 @@ type Dispatcher struct {
 
 	linksClosing atomic.Bool // see CloseLinks
 
-	holds atomic.Pointer[slotHolds] // nil: none; written under mu
-
-	units unitHolds // see unithold.go
+	barrier // embedded for its exported methods
 
 	lots []lot // by stripe, guarded by it: see wake.go
 
@@ -133,13 +131,8 @@ type Dispatcher struct {
 	mu struct {
 		sync.Mutex
 		clients map[int64]*client
-		pause   pause
-		moving  moving
-		loading loading
 		logins  logins
 		slow    []*slowScript // scripts that run over their time
-
-		slotWaiters aside // see slothold.go
 	}
 
 	defrag defragTimer
@@ -180,6 +173,7 @@ func New(o Options) *Dispatcher {
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
 		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock, other: o.OtherBytes,
 	}
+	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld}
 	if d.feed = o.Feed; d.feed == nil {
 		d.feed = new(observe.Feed)
 	}

@@ -89,7 +89,7 @@ func (w *worker) serveOrDecline(c *client, argv [][]byte) {
 	if c.postponed == nil {
 		return
 	}
-	w.cancelWait(c)
+	c.cancelWait()
 	w.discard(c)
 	c.forwarding.declined = true
 	writeDeclined(c.out, LinkMustWait)
@@ -97,7 +97,7 @@ func (w *worker) serveOrDecline(c *client, argv [][]byte) {
 
 // singleShard reports whether all slots are routed alike, and no migration copies the effects of some of them.
 func (d *Dispatcher) singleShard() bool {
-	if h := d.holds.Load(); h != nil && h.frozen != (slot.Set{}) {
+	if h := d.barrier.throttles.Load(); h != nil && h.frozen != (slot.Set{}) {
 		return false
 	}
 	return d.endpoint.SingleShard()

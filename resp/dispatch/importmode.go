@@ -41,7 +41,7 @@ func (d *Dispatcher) changeImports(change func(*importState)) {
 	defer s.mu.Unlock()
 	change(s)
 	on := s.configured || s.streams > 0
-	d.setGate(GateImport, on)
+	d.gates.set(GateImport, on)
 	d.SetActiveExpire(!on)
 }
 

@@ -187,7 +187,7 @@ func (j *job) finish() {
 		c.conn.Pause()
 		c.w.d.Stats.Blocked.Add(1)
 		c.w.repeated = j.request
-		c.w.retry(c)
+		c.retry()
 		c.w.repeated = request{}
 		return
 	}

@@ -331,7 +331,7 @@ func (d *Dispatcher) closeLink(c *client) {
 		}
 		t.leave()
 	}
-	d.unhold(c)
+	c.dropPostponed()
 	declineRest(c)
 }
 

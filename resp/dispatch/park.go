@@ -248,7 +248,7 @@ func (t *ticket) walkAnew() {
 	}
 	c.sess.Set(session.Blocked)
 	t.w.d.Stats.Blocked.Add(1)
-	t.w.retry(c)
+	c.retry()
 }
 
 // abandon ends the ticket of a connection that was closed.

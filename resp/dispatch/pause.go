@@ -16,17 +16,18 @@ const (
 	PauseAll
 )
 
-// pause is what is in force. Guarded by Dispatcher.mu.
+// pause is the state of CLIENT PAUSE and of the node's own holds on writes. Guarded by barrier.mu.
 type pause struct {
-	user  PauseMode // CLIENT PAUSE
-	until time.Time
-	timer *time.Timer
-	over  chan struct{} // closed at the end of it; nil: there is none
-	node  Holder        // who in the node holds writes
-	held  aside
-	// sentinels are the connections that wait to publish a Sentinel's hello. They are not in held.
-	sentinels aside
-	draining  int // Sentinel connections that were released and that held still waits for
+	user     PauseMode // CLIENT PAUSE
+	until    time.Time
+	timer    *time.Timer
+	over     chan struct{} // closed when CLIENT PAUSE ends; nil without one
+	node     Holder
+	draining int // Sentinel connections that were released and that the other clients still wait for
+}
+
+func (p *pause) reasons() reasons {
+	return allPaused.when(p.user >= PauseAll) | writesPaused.when(p.user != 0 || p.node != 0)
 }
 
 // Holder is one who may hold writes back independently of the others.
@@ -39,14 +40,16 @@ const (
 	HoldFlush                        // CLUSTER RESET is about to delete the keys
 	holdPromotion                    // follows GatePromoting
 	HoldMarker                       // a new primary has yet to append its marker
+
+	allHolders = ^Holder(0)
 )
 
 // Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,
 // and so does a stricter mode.
-func (d *Dispatcher) Pause(mode PauseMode, ms int64) {
+func (b *barrier) Pause(mode PauseMode, ms int64) {
 	until := time.Now().Add(time.Duration(ms) * time.Millisecond)
-	d.mu.Lock()
-	p := &d.mu.pause
+	b.mu.Lock()
+	p := &b.mu.pause
 	p.user = max(p.user, mode)
 	if until.After(p.until) {
 		p.until = until
@@ -57,29 +60,29 @@ func (d *Dispatcher) Pause(mode PauseMode, ms int64) {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.timer = time.AfterFunc(time.Until(p.until), d.unpauseDue)
-	d.setGate(GatePause, true)
-	d.mu.Unlock()
+	p.timer = time.AfterFunc(time.Until(p.until), b.unpauseDue)
+	b.gates.set(GatePause, true)
+	b.mu.Unlock()
 }
 
 // unpauseDue is Unpause by a timer, which another Pause may have put off after it went off.
-func (d *Dispatcher) unpauseDue() {
-	d.mu.Lock()
-	if p := &d.mu.pause; p.user != 0 && !time.Now().Before(p.until) {
-		d.unpauseLocked()
+func (b *barrier) unpauseDue() {
+	b.mu.Lock()
+	if p := &b.mu.pause; p.user != 0 && !time.Now().Before(p.until) {
+		b.unpauseLocked()
 	}
-	d.mu.Unlock()
+	b.mu.Unlock()
 }
 
 // Unpause ends what Pause began.
-func (d *Dispatcher) Unpause() {
-	d.mu.Lock()
-	d.unpauseLocked()
-	d.mu.Unlock()
+func (b *barrier) Unpause() {
+	b.mu.Lock()
+	b.unpauseLocked()
+	b.mu.Unlock()
 }
 
-func (d *Dispatcher) unpauseLocked() {
-	p := &d.mu.pause
+func (b *barrier) unpauseLocked() {
+	p := &b.mu.pause
 	p.user, p.until = 0, time.Time{}
 	if p.over != nil {
 		close(p.over)
@@ -88,16 +91,19 @@ func (d *Dispatcher) unpauseLocked() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	d.release()
+	if p.node == 0 {
+		b.gates.set(GatePause, false)
+	}
+	b.retryPausedLocked()
 }
 
 // AwaitUnpaused returns once no CLIENT PAUSE is in force, or when done is closed: a replica does
 // not apply what its primary sends during one.
-func (d *Dispatcher) AwaitUnpaused(done <-chan struct{}) {
-	for Gate(d.gates.Load())&GatePause != 0 {
-		d.mu.Lock()
-		over := d.mu.pause.over
-		d.mu.Unlock()
+func (b *barrier) AwaitUnpaused(done <-chan struct{}) {
+	for b.gates.closed()&GatePause != 0 {
+		b.mu.Lock()
+		over := b.mu.pause.over
+		b.mu.Unlock()
 		if over == nil {
 			return
 		}
@@ -110,10 +116,10 @@ func (d *Dispatcher) AwaitUnpaused(done <-chan struct{}) {
 }
 
 // Paused tells the mode in force and how many ms it lasts yet (for INFO).
-func (d *Dispatcher) Paused() (PauseMode, int64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := &d.mu.pause
+func (b *barrier) Paused() (PauseMode, int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := &b.mu.pause
 	if p.user == 0 {
 		if p.node != 0 {
 			return PauseWrites, 0
@@ -123,13 +129,11 @@ func (d *Dispatcher) Paused() (PauseMode, int64) {
 	return p.user, time.Until(p.until).Milliseconds()
 }
 
-// release lets held clients go on as far as the pause in force allows. REQUIRES: d.mu.
-func (d *Dispatcher) release() {
-	p := &d.mu.pause
-	if p.user == 0 && p.node == 0 {
-		d.setGate(GatePause, false)
-	}
-	d.retryPausedLocked()
+// holders returns the parts of the node that hold writes back.
+func (b *barrier) holders() Holder {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.pause.node
 }
 
 // maxSentinelRounds bounds the event loop rounds for which paused clients wait for a Sentinel's pipeline.
@@ -140,24 +144,19 @@ func isSentinelHello(argv [][]byte) bool {
 }
 
 // retryPausedLocked retries the calls that a pause has held. Sentinels go first, because a REPLICAOF may be pipelined behind
-// a hello, and a write that ran before it would be acknowledged and then lost. REQUIRES: d.mu.
-func (d *Dispatcher) retryPausedLocked() {
-	p := &d.mu.pause
-	sentinels := p.sentinels
-	if len(sentinels) == 0 {
-		if p.draining == 0 {
-			p.held.walkAnew()
-		}
-		return
+// a hello, and a write that ran before it would be acknowledged and then lost. REQUIRES: b.mu.
+func (b *barrier) retryPausedLocked() {
+	p := &b.mu.pause
+	sentinels := b.wakeLocked(pauseEnding)
+	if p.draining += len(sentinels); p.draining == 0 {
+		b.wakeLocked(pauseEnded)
 	}
-	p.sentinels.walkAnew()
-	p.draining += len(sentinels)
-	for _, c := range sentinels {
-		afterPipeline(c, maxSentinelRounds, func() {
-			d.mu.Lock()
-			defer d.mu.Unlock()
+	for _, s := range sentinels {
+		afterPipeline(s.c, maxSentinelRounds, func() {
+			b.mu.Lock()
+			defer b.mu.Unlock()
 			if p.draining--; p.draining == 0 {
-				p.held.walkAnew()
+				b.wakeLocked(pauseEnded)
 			}
 		})
 	}

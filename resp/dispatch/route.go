@@ -38,11 +38,11 @@ func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags com
 	if v = w.ask(c, cmd.Flags, flags); v.Kind != command.Refuse {
 		return v, version
 	}
-	switch holds := w.d.holds.Load(); {
+	switch holds := w.d.barrier.throttles.Load(); {
 	case v.Err == resp.ErrTryAgain && w.d.router.Version() != version: // the holds may be newer than the verdict
 		return w.route(c, cmd, argv, flags)
 	case holds.handingOff(w.slots[0], v):
-		w.awaitSlot(c, argv, holds, version)
+		w.awaitHandoff(c, argv, holds, version)
 	default:
 		w.redirect(c, cmd, v.Err)
 	}
@@ -62,17 +62,12 @@ func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Fla
 			w.lockFailed(c, cmd)
 			return false
 		}
-		holds := w.d.holds.Load()
+		holds := w.d.barrier.throttles.Load()
 		if w.d.router.Version() != version || c.forwarding != nil && w.crossesShards(c) {
 			w.txn.End()
 			continue
 		}
-		if holds.delays(w.slots[0], flags) {
-			w.txn.End()
-			w.awaitSlot(c, w.argv, holds, version)
-			return false
-		}
-		if w.awaitUnits(c, cmd, flags) { // before an ASK, which would let the client pass the hold
+		if w.d.barrier.restrictsSlots(holds) && w.awaitSlots(c, cmd, flags, holds, version) {
 			w.txn.End()
 			return false
 		}

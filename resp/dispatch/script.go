@@ -321,7 +321,7 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	if !w.stray(c, at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if d.holds.Load().freezes(at) { // a script cannot wait
+	if d.barrier.throttles.Load().freezes(at) { // a script cannot wait
 		return resp.ErrScriptNotLocal
 	}
 	if d.router.Version() != version { // the slot may have moved before its stripe was taken
@@ -417,7 +417,7 @@ func (w *worker) stray(c *command.Ctx, at slot.Slot) bool {
 		return (len(d.workers) > 1 || d.scripts.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for w.txn.Extend(at, giveUp) {
-		if Gate(d.gates.Load())&GateMoving == 0 || !d.movesWithin(at) {
+		if !d.barrier.movesKeyIn(func(s slot.Slot) bool { return d.store.Stripe(s) == d.store.Stripe(at) }) {
 			return true
 		}
 		w.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
@@ -543,7 +543,7 @@ func (d *Dispatcher) scriptIsSlow(w *worker, c *command.Ctx) *slowScript {
 	s.wrote.Store(w.script.dirty)
 	d.mu.Lock()
 	d.mu.slow = append(d.mu.slow, s)
-	d.setGate(GateBusy, true)
+	d.gates.set(GateBusy, true)
 	d.mu.Unlock()
 	if d.scriptSlow != nil {
 		d.scriptSlow(s.name, (d.clock()-s.start)/1e6)
@@ -560,7 +560,7 @@ func (d *Dispatcher) scriptEnded(s *slowScript) {
 			break
 		}
 	}
-	d.setGate(GateBusy, len(d.mu.slow) > 0)
+	d.gates.set(GateBusy, len(d.mu.slow) > 0)
 	close(s.ended)
 }
 

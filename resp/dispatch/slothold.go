@@ -6,78 +6,66 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// slotHolds are the commands that wait for an atomic slot migration or a snapshot. A published value is immutable.
-type slotHolds struct {
+// throttles are the delays that atomic slot migrations and snapshots ask for. A published value is immutable, and nil is empty.
+type throttles struct {
 	frozen    slot.Set // all commands wait
 	throttled slot.Set // writes wait
 	writes    bool     // see ThrottleWrites
 }
 
 // FreezeSlots replaces the set of slots on which no command runs. If the caller holds their stripes, none is running either.
-func (d *Dispatcher) FreezeSlots(slots *slot.Set) {
-	d.changeHolds(func(h *slotHolds) { h.frozen = *slots })
+func (b *barrier) FreezeSlots(slots *slot.Set) {
+	b.changeThrottles(func(t *throttles) { t.frozen = *slots })
 }
 
 // ThrottleSlots replaces the set of slots whose writes wait. It is backpressure only: a running script may still write.
-func (d *Dispatcher) ThrottleSlots(slots *slot.Set) {
-	d.changeHolds(func(h *slotHolds) { h.throttled = *slots })
+func (b *barrier) ThrottleSlots(slots *slot.Set) {
+	b.changeThrottles(func(t *throttles) { t.throttled = *slots })
 }
 
-func (d *Dispatcher) changeHolds(change func(*slotHolds)) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	next := new(slotHolds)
-	if old := d.holds.Load(); old != nil {
+func (b *barrier) changeThrottles(change func(*throttles)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	next := new(throttles)
+	if old := b.throttles.Load(); old != nil {
 		*next = *old
 	}
-	if change(next); *next == (slotHolds{}) {
+	if change(next); *next == (throttles{}) {
 		next = nil
 	}
-	d.holds.Store(next)
-	d.mu.slotWaiters.walkAnew()
+	b.throttles.Store(next)
+	b.wakeLocked(throttlesChanged)
 }
 
 // Rerouted retries the commands that wait for a slot. Call it after the router's version has changed.
-func (d *Dispatcher) Rerouted() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.mu.slotWaiters.walkAnew()
+func (b *barrier) Rerouted() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.wakeLocked(throttlesChanged)
 }
 
-func (h *slotHolds) freezes(s slot.Slot) bool { return h != nil && h.frozen.Has(s) }
+func (t *throttles) freezes(s slot.Slot) bool { return t != nil && t.frozen.Has(s) }
 
-// delays reports whether a command that was routed here must wait.
-func (h *slotHolds) delays(s slot.Slot, flags command.Flags) bool {
-	return h != nil && (h.frozen.Has(s) || flags&(command.Write|command.MayReplicate) != 0 && h.throttled.Has(s))
+// on returns the migrationReasons of a slot.
+func (t *throttles) on(s slot.Slot) reasons {
+	if t == nil {
+		return 0
+	}
+	return slotFrozen.when(t.frozen.Has(s)) | slotThrottled.when(t.throttled.Has(s))
 }
+
+func (t *throttles) onSnapshot() reasons { return snapshotFull.when(t != nil && t.writes) }
 
 // handingOff reports whether v refuses a frozen slot only because its new owner has not learned of the handoff yet.
-func (h *slotHolds) handingOff(s slot.Slot, v command.Verdict) bool {
-	return h.freezes(s) && v.Err == resp.ErrTryAgain
-}
-
-// awaitSlot postpones a command until the holds or the routes differ from those that it was judged by. A Debugger has no
-// connection and retries by itself.
-func (w *worker) awaitSlot(c *client, argv [][]byte, holds *slotHolds, version uint64) {
-	if !c.policy.mayWait {
-		return
-	}
-	d := w.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	w.setAside(c, argv)
-	c.conn.LimitInput()
-	d.mu.slotWaiters.add(c)
-	if d.holds.Load() != holds || d.router.Version() != version {
-		d.mu.slotWaiters.walkAnew()
-	}
+func (t *throttles) handingOff(s slot.Slot, v command.Verdict) bool {
+	return t.freezes(s) && v.Err == resp.ErrTryAgain
 }
 
 // ThrottleWrites makes the writes that would add to the memory of the running snapshot wait, or lets them continue. Other
 // commands, expiry and eviction go on, and so does a running script. The caller may hold stripes.
-func (d *Dispatcher) ThrottleWrites(on bool) {
-	d.changeHolds(func(h *slotHolds) { h.writes = on })
+func (b *barrier) ThrottleWrites(on bool) {
+	b.changeThrottles(func(t *throttles) { t.writes = on })
 }
 
 // Frozen reports whether s is among the slots of FreezeSlots.
-func (d *Dispatcher) Frozen(s slot.Slot) bool { return d.holds.Load().freezes(s) }
+func (b *barrier) Frozen(s slot.Slot) bool { return b.throttles.Load().freezes(s) }

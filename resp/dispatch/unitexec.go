@@ -91,9 +91,7 @@ func (x *Executor) Writable(despiteClients bool) bool {
 	if gates&GatePause == 0 {
 		return true
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return despiteClients && d.mu.pause.node == 0
+	return despiteClients && d.barrier.holders() == 0
 }
 
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.

@@ -398,8 +398,7 @@ func (w *worker) rerun(t *ticket) {
 	switch {
 	case err != "":
 		w.refuseParked(t, err)
-	case gates&GateMoving != 0 && d.mustAwaitMove(t), // BLMOVE to a key that is being handed over
-		d.held(t.slots, t.cmd.Flags):
+	case d.wakeMustWait(t, gates):
 		w.again = nil
 		t.remove()
 		w.answers = append(w.answers, answer{t: t, anew: true})

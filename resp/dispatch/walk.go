@@ -167,14 +167,14 @@ func (w *worker) walk(c *client, argv [][]byte) {
 	flags := w.flags(c, cmd, argv)
 	for {
 		gates := Gate(w.d.gates.Load())
-		if gates&GateFresh != 0 && w.concernsLoad(c, flags, gates) {
-			if w.awaitLoad(c, argv) {
+		if gates&GateFresh != 0 && w.loadDelays(c, flags, gates) {
+			if w.awaitLoad(c, argv, flags) {
 				return
 			}
 			continue
 		}
 		if refusal = w.admit(c, cmd, argv, flags, gates); refusal != "" {
-			if gates&GatePause != 0 && dependsOnRole(refusal, gates) && w.postpone(c, flags, argv) {
+			if gates&GatePause != 0 && dependsOnRole(refusal, gates) && w.awaitPause(c, argv, flags) {
 				return // whoever is primary may change yet
 			}
 			if w.turnAway(c, cmd, argv, flags, refusal, gates) {
@@ -182,7 +182,7 @@ func (w *worker) walk(c *client, argv [][]byte) {
 			}
 			continue
 		}
-		if gates&GatePause != 0 && w.postpone(c, flags, argv) {
+		if gates&GatePause != 0 && w.awaitPause(c, argv, flags) {
 			return
 		}
 		if s.Any(session.Multi) && cmd.Flags&command.InMulti == 0 {
@@ -339,7 +339,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 	} else if !w.lockScope(cmd, flags) {
 		w.lockFailed(c, cmd)
 		return true
-	} else if w.awaitUnits(c, cmd, flags) {
+	} else if d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
 		w.txn.End()
 		return true
 	}
@@ -347,11 +347,7 @@ func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags c
 		w.txn.End()
 		return false
 	}
-	if gates&GateMoving != 0 && w.awaitMove(c, cmd, argv, flags) {
-		w.txn.End()
-		return true
-	}
-	if h := d.holds.Load(); h != nil && h.writes && w.awaitSnapshot(c, cmd, argv, flags) {
+	if d.barrier.restrictsKeys(gates) && w.awaitKeys(c, cmd, flags, gates) {
 		w.txn.End()
 		return true
 	}
