@@ -3,14 +3,14 @@
 //
 //	find     the entry, or "unknown command"; arity                        (command.Table.Find)
 //	admit    everything that can refuse a call before it runs              (admit.go)
-//	queue    inside MULTI: append, answer QUEUED                           (walk.go)
+//	queue    inside MULTI: append, answer QUEUED                           (multi.go)
 //	route    slots of the keys → local, MOVED, ASK, CROSSSLOT, CLUSTERDOWN (route.go)
 //	lock     the stripes of those slots; the view's version again          (lock.go)
-//	run      the handler, over a store.Txn; nested calls for EXEC          (walk.go)
-//	events   keyspace events, so that those of a key keep their order      (walk.go)
-//	publish  the effects to the Sink, stripes still held                   (walk.go); the Shipper sends them on before the round's replies
+//	run      the handler, over a store.Txn; nested calls for EXEC          (call.go)
+//	events   keyspace events, so that those of a key keep their order      (call.go)
+//	publish  the effects to the Sink, stripes still held                   (request.go); the Shipper sends them on before the round's replies
 //	serve    clients that wait for the keys changed, as units of their own (wake.go)
-//	after    unlocked: statistics                                          (walk.go)
+//	after    unlocked: statistics                                          (call.go)
 //
 // Package dispatch also keeps the clients (client.go), parks them (park.go), wakes those that
 // wait for keys (wake.go), applies what a primary sends (applier.go) and does the housekeeping of the keyspace between

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 )
@@ -176,4 +177,77 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 		return resp.ErrTryAgain
 	}
 	return "" // importing, one key that will be created here, however often a transaction names it
+}
+
+// collect fills w.slots with the slots the call touches. In a cluster they must be one.
+func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Error {
+	w.slots, w.sole, w.channels = w.slots[:0], 0, false
+	noted := w.noted
+	w.noted = server.Note{} // other calls may be collected before this one has ended
+	if k := cmd.SoleKey(); k > 0 && k < len(argv) && cmd.Flags&(command.Unlocked|command.Queued) == 0 {
+		w.sole, w.spot = k, w.spotOf(argv[k], noted)
+		w.slots = append(w.slots, w.spot.Slot)
+		w.refs = append(w.refs[:0], command.KeyRef{Index: k})
+		return ""
+	}
+	if w.known = nil; cmd.Flags&command.RunsScript == 0 { // a slow script lets the loop prefetch another batch
+		w.known = w.prefetch.keysOf(noted)
+	}
+	if cmd.Flags&command.Unlocked != 0 {
+		return ""
+	}
+	one := c.policy.routed
+	if c.forwarding != nil && c.sess.Endpoint() {
+		one = false // route decides whether the unit may span slots
+	}
+	if cmd.Flags&command.Queued != 0 {
+		for _, q := range c.sess.Queue() {
+			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one, true); err != "" {
+				return err
+			}
+		}
+	} else if err := w.add(c, cmd, argv, one, false); err != "" {
+		return err
+	}
+	if cmd.Flags&(command.Queued|command.Watched) != 0 {
+		w.slots = watchedSlots(w.slots, &c.sess)
+	}
+	if f := c.forwarding; f != nil && len(w.slots) == 0 && f.context.Flags&LinkSlot != 0 {
+		w.slots = append(w.slots, f.context.Slot)
+	}
+	return ""
+}
+
+// add appends the slots of one command's keys. one: all must be the same (cluster mode). queued: the command is part of
+// a transaction.
+func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued bool) resp.Error {
+	if !cmd.HasKeys() {
+		return ""
+	}
+	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
+	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {
+		w.hashKeys(argv)
+	}
+	for i, r := range w.refs {
+		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
+		sl := w.slotOf(i, argv[r.Index])
+		if len(w.slots) > 0 {
+			if w.slots[len(w.slots)-1] == sl {
+				continue
+			}
+			if one {
+				return w.apart()
+			}
+		}
+		w.slots = append(w.slots, sl)
+	}
+	return ""
+}
+
+// apart is the error for keys of several slots. That nobody has the first one's is seen before, as in Redis.
+func (w *worker) apart() resp.Error {
+	if v := w.d.router.Route(command.RouteQuery{Slot: w.slots[0]}); v.Err == resp.ErrClusterDownUnbound {
+		return v.Err
+	}
+	return resp.ErrCrossSlot
 }

@@ -1,0 +1,83 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// queue takes a command into the transaction. In a cluster it is routed first, so that the
+// client is redirected before EXEC.
+func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
+	if c.policy.routed && c.forwarding == nil {
+		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
+			if v, _ := w.route(c, cmd, argv, cmd.Flags); v.Kind == command.Refuse {
+				return
+			}
+		} else if err != "" {
+			w.reject(c, cmd, err)
+			return
+		}
+	}
+	if !c.sess.Any(session.DirtyExec | session.DirtyCAS) { // else EXEC will not run it
+		c.sess.Enqueue(cmd, argv)
+	}
+	if c.conn != nil && c.sess.QueueBytes() > int64(c.conn.Loop().Server().Settings().QueryBuffer) {
+		c.conn.Close(server.ErrQueryLimit) // what is queued counts as what is not executed yet
+		return
+	}
+	c.out.Simple("QUEUED")
+}
+
+// discard ends MULTI without running it.
+func (w *worker) discard(c *client) {
+	c.sess.EndMulti()
+	w.unwatch(c)
+}
+
+// unwatch gives the session's watches back to the store.
+func (w *worker) unwatch(c *client) {
+	if c.sess.Watching() == 0 {
+		return
+	}
+	if w.within || !w.giveBack(c.sess.Watches()) {
+		c.w.giveBackLater(c.conn.Loop(), slices.Clone(c.sess.Watches()))
+	}
+	c.sess.DropWatches()
+}
+
+// giveBack ends watches in the store. It reports false when a script holds their stripes.
+func (w *worker) giveBack(watches []session.Watch) bool {
+	w.slots = w.slots[:0]
+	for _, watch := range watches {
+		w.slots = append(w.slots, watch.Seen.(*store.Watch).Slot())
+	}
+	if !w.reach(w.slots...) {
+		return false
+	}
+	for _, watch := range watches {
+		w.txn.Unwatch(watch.Seen.(*store.Watch))
+	}
+	w.txn.End()
+	return true
+}
+
+// giveBackLater is giveBack once the script has ended. w is the loop's worker.
+func (w *worker) giveBackLater(l *server.Loop, watches []session.Watch) {
+	postLater(l.Post, func() {
+		if !w.giveBack(watches) {
+			w.giveBackLater(l, watches)
+		}
+	})
+}
+
+func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
+	for _, watch := range s.Watches() {
+		slots = append(slots, watch.Seen.(*store.Watch).Slot())
+	}
+	return slots
+}

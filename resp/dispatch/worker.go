@@ -1,0 +1,109 @@
+package dispatch
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// worker is what one goroutine needs to walk requests one after the other. It is reused for
+// all of them, so that a request allocates nothing.
+type worker struct {
+	d     *Dispatcher
+	index int // of the loop; len(Dispatcher.workers) for appliers
+
+	// Owned by the worker's goroutine.
+	loop     *server.Loop // nil for appliers; set by whoever begins something
+	nowMs    int64        // Unix time of this round
+	mono     int64        // CLOCK_BOOTTIME of this round, ns
+	ctx      command.Ctx
+	txn      store.Txn
+	refs     []command.KeyRef
+	slots    []slot.Slot
+	sole     int             // index of the call's one key, if it can have no other
+	spot     store.Spot      // where that belongs; slots[0] is its slot
+	noted    server.Note     // what foresee has noted of the call that begins; see collect
+	request  request         // what the client has sent, while that is served
+	channels bool            // slots are, at least in part, those of shard channels
+	spare    command.Effects // scratch of settle
+	events   []keyEvent
+	names    []byte // keys of events
+	tracked  int    // touched notes of the open Txn that noteStale has taken; 0 while none is open
+	reads    []command.KeyRef
+	admitted []movingKey      // the keys that a script declared, if its slot is migrating
+	found    *command.Command // of the call being walked
+
+	stale      []staleKey // to be told when the unit has ended
+	staleNames []byte
+
+	parked *ticket
+	client *client
+	argv   [][]byte // of the unit being run
+	asking bool     // the client said ASKING just before
+	room   bool     // the node was within maxmemory when the call was admitted
+	script scriptRun
+	unit   *unitCall // nil except in an Executor
+	whole  bool      // of the script being run: it came with all stripes
+	inner  *worker   // runs commands while a script of this worker does; see Command
+	within bool      // this worker is another's inner: it must not wait for what that one's script holds
+	turn   uint64    // the loop's, of the call before
+	ended  int64     // when the call before in this turn ended, on Dispatcher.clock; 0: there was none
+	ran    func()    // see Applier.ApplyWith; nil but for an applier's
+
+	turnEnd int64 // when the running turn is over, on Dispatcher.clock; 0 before its first call
+	took    int64 // by the last call, in ns
+
+	jobs       jobQueue
+	jobBody    resp.Writer // of the job that runs under its command's locks
+	repeated   request     // of the job whose command is running again
+	unfinished bool        // the running call continues as a job, or is to be repeated
+
+	finder   command.Finder
+	done     tally
+	commands atomic.Int64 // calls run; written by the owner, read by anyone
+	need     int64        // what the reply being given waits for; 0: nothing. See Commit
+	waits    atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
+	keeper   keeper
+	waker    // see wake.go
+	warmer   store.Warmer
+	prefetch prefetcher
+	yielded  bool             // the call gave way to the loop's other clients; see awaitLock
+	spunAt   int64            // mono of the last round in which spinning for a stripe failed
+	known    []store.KnownKey // the leading keys of the call, from foresee or in hashed
+	hashed   [hashedKeys]store.KnownKey
+	random   rand.PCG // chooses the stripe of RANDOMKEY
+}
+
+// request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
+type request struct {
+	argv    [][]byte
+	encoded []byte
+}
+
+// tally is calls of one command in a row that the counters do not have yet.
+type tally struct {
+	cmd       *command.Command
+	calls, ns int64
+}
+
+var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
+
+func newWorker(d *Dispatcher, index int) *worker {
+	w := &worker{d: d, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
+	w.prefetch.finder = command.NewFinder(d.table)
+	w.random.Seed(d.store.RandSeed(), uint64(index))
+	w.ctx.Host = w
+	w.ctx.Txn = &w.txn
+	return w
+}
+
+// newBackgroundWorker returns a worker for a goroutine that is not an event loop.
+func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.workers)) }
+
+// LoopIndex lets scripts keep one interpreter per event loop.
+func (w *worker) LoopIndex() int { return w.index }
