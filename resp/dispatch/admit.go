@@ -141,8 +141,8 @@ func (d *Dispatcher) SetMemory(m Memory) {
 	}
 }
 
-// admit is the whole list of reasons to refuse a call before it runs, in Redis' order.
-func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, g Gate) resp.Error {
+// refusal is the whole list of reasons to refuse a call before it runs, in Redis' order.
+func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, g Gate) resp.Error {
 	d, s := w.d, &c.sess
 	if !c.policy.checked {
 		return ""

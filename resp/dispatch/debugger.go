@@ -67,8 +67,8 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		gates := Gate(w.d.gates.Load())
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
 			g.out.Error(resp.ErrTryAgain)
-		} else if w.execute(c, cmd, argv, flags, gates) && g.out.Len() == 0 {
-			time.Sleep(lockWaitMost) // a key of it is under way to another node
+		} else if w.run(c, cmd, argv, flags, gates) == postponed {
+			time.Sleep(lockWaitMost) // the barrier can only wake connections
 		}
 	}
 	return scriptReply(&g.out)

@@ -1,16 +1,14 @@
-// Package dispatch walks one request from its words to its reply, and is the only place
-// where that order is written down:
+// Package dispatch takes a request from its arguments to its reply. request.go has the steps in order:
 //
-//	find     the entry, or "unknown command"; arity                        (command.Table.Find)
-//	admit    everything that can refuse a call before it runs              (admit.go)
-//	queue    inside MULTI: append, answer QUEUED                           (multi.go)
-//	route    slots of the keys → local, MOVED, ASK, CROSSSLOT, CLUSTERDOWN (route.go)
-//	lock     the stripes of those slots; the view's version again          (lock.go)
-//	run      the handler, over a store.Txn; nested calls for EXEC          (call.go)
-//	events   keyspace events, so that those of a key keep their order      (call.go)
-//	publish  the effects to the Sink, stripes still held                   (request.go); the Shipper sends them on before the round's replies
-//	serve    clients that wait for the keys changed, as units of their own (wake.go)
-//	after    unlocked: statistics                                          (call.go)
+//	parse    look up the command and check its arity
+//	admit    apply ACLs and gates (admit.go); inside MULTI, queue the command (multi.go)
+//	route    find the slots of the keys, and redirect unless this node serves them (route.go)
+//	lock     lock the stripes of those slots (lock.go), then check the routes and the gates again
+//	execute  run the handler and send its keyspace events (call.go)
+//	journal  append the effects to the Sink, serve the clients that are blocked on the changed keys (wake.go), and unlock
+//	reply    apply CLIENT REPLY; the event loop sends the reply when the Commit allows it
+//
+// A caller's policy (policy.go) says which rules apply to it. The barrier (barrier.go) can postpone a request between the steps.
 //
 // Package dispatch also keeps the clients (client.go), parks them (park.go), wakes those that
 // wait for keys (wake.go), applies what a primary sends (applier.go) and does the housekeeping of the keyspace between

@@ -85,7 +85,7 @@ func (e *Entry) Accept(cmd *command.Command) (silent, caching bool) {
 
 // Admit checks the client's authentication, permissions and mode. It ignores the state of this node's data.
 func (e *Entry) Admit(cmd *command.Command, argv [][]byte) resp.Error {
-	return e.w.admit(e.c, cmd, argv, cmd.Flags, 0)
+	return e.w.refusal(e.c, cmd, argv, cmd.Flags, 0)
 }
 
 // Reject writes and counts a refusal, which also fails an open transaction. cmd is nil for an unknown command.

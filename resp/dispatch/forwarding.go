@@ -85,8 +85,7 @@ func (f *forwarding) decline(out *resp.Writer, err resp.Error) bool {
 
 // serveOrDecline is serve for a request that must not wait, because requests of other clients may be behind it.
 func (w *worker) serveOrDecline(c *client, argv [][]byte) {
-	w.serve(c, argv)
-	if c.postponed == nil {
+	if w.serve(c, argv) != postponed {
 		return
 	}
 	c.cancelWait()

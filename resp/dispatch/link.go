@@ -247,7 +247,7 @@ func (w *worker) loadForLink(c *client, body []byte) {
 func (w *worker) queueFromLink(c *client, argv [][]byte) {
 	cmd, err := w.finder.Find(argv)
 	if err == "" {
-		err = w.admit(c, cmd, argv, cmd.Flags, 0)
+		err = w.refusal(c, cmd, argv, cmd.Flags, 0)
 	}
 	if err == "" && cmd.Flags&command.InMulti != 0 {
 		err = resp.ErrNotInMulti

@@ -16,7 +16,7 @@ func (w *worker) lock(flags command.Flags) bool {
 		}
 		return true
 	}
-	for w.lockOnce(flags) {
+	for w.tryLock(flags) || w.awaitLock(flags) {
 		if flags&command.RunsScript == 0 || !w.d.anyLoopWaits() {
 			return true
 		}
@@ -27,15 +27,24 @@ func (w *worker) lock(flags command.Flags) bool {
 }
 
 // lockFailed schedules the call for the next round, or answers BUSY.
-func (w *worker) lockFailed(c *client, cmd *command.Command) {
-	if w.yielded {
+func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
+	if w.mustYield {
+		w.mustYield = false
 		c.conn.Yield()
-	} else {
-		w.reject(c, cmd, w.d.busyError())
+		return yielded
 	}
+	w.reject(c, cmd, w.d.busyError())
+	return answered
 }
 
-func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) || w.awaitLock(flags) }
+// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see reachScript.
+func (w *worker) scriptLockFlags(c *client, flags command.Flags, gates Gate) command.Flags {
+	if c.policy.replays || w.d.router == nil && gates&GateMoving != 0 || len(w.d.workers) > 1 && w.mayUseAnyKey(c) {
+		flags |= command.WholeDB
+	}
+	w.whole = flags&command.WholeDB != 0
+	return flags
+}
 
 // awaitLock handles contention. While a script runs, a request with keys yields, so that the loop serves its other clients. A call
 // that needs all stripes, or that was postponed earlier, polls instead.
@@ -57,7 +66,7 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 			return false
 		}
 		if flags&command.WholeDB == 0 && same(w.request.argv, w.argv) {
-			w.yielded, w.spunAt = true, w.mono
+			w.mustYield, w.spunAt = true, w.mono
 			return false
 		}
 		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {

@@ -12,15 +12,15 @@ import (
 
 // queue takes a command into the transaction. In a cluster it is routed first, so that the
 // client is redirected before EXEC.
-func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
+func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) outcome {
 	if c.policy.routed && c.forwarding == nil {
 		if err := w.collect(c, cmd, argv); err == "" && len(w.slots) > 0 {
-			if v, _ := w.route(c, cmd, argv, cmd.Flags); v.Kind == command.Refuse {
-				return
+			if _, result := w.route(c, cmd, argv, cmd.Flags); result != proceed {
+				return result
 			}
 		} else if err != "" {
 			w.reject(c, cmd, err)
-			return
+			return answered
 		}
 	}
 	if !c.sess.Any(session.DirtyExec | session.DirtyCAS) { // else EXEC will not run it
@@ -28,9 +28,10 @@ func (w *worker) queue(c *client, cmd *command.Command, argv [][]byte) {
 	}
 	if c.conn != nil && c.sess.QueueBytes() > int64(c.conn.Loop().Server().Settings().QueryBuffer) {
 		c.conn.Close(server.ErrQueryLimit) // what is queued counts as what is not executed yet
-		return
+		return answered
 	}
 	c.out.Simple("QUEUED")
+	return answered
 }
 
 // discard ends MULTI without running it.
@@ -80,4 +81,18 @@ func watchedSlots(slots []slot.Slot, s *session.Session) []slot.Slot {
 		slots = append(slots, watch.Seen.(*store.Watch).Slot())
 	}
 	return slots
+}
+
+// execFlags combines the flags of EXEC with those of the queued commands, so that a transaction is refused wherever one of its
+// commands would be.
+func (w *worker) execFlags(c *client, f command.Flags) command.Flags {
+	for _, q := range c.sess.Queue() {
+		queued := q.Cmd.(*command.Command).FlagsOf(q.Argv)
+		f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript | command.NewFormat)
+		f &= queued | ^(command.Stale | command.Loading)
+	}
+	if f&command.RunsScript != 0 && w.d.router == nil && len(w.d.workers) > 1 {
+		f |= command.WholeDB // a script inside a transaction cannot restart with more stripes; see stray
+	}
+	return f
 }

@@ -63,7 +63,7 @@ func (c *client) retry() {
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
 	w.ended = 0
 	c.out.Proto = c.sess.Proto()
-	if w.serve(c, argv); c.postponed == nil {
+	if w.serve(c, argv) != postponed {
 		c.parkedUntil, c.prepared = 0, nil
 	}
 	w.holdReply(c)

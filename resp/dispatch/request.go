@@ -6,21 +6,273 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 )
 
-// serve walks one request, and drops its reply when the client asked for that (CLIENT REPLY).
-func (w *worker) serve(c *client, argv [][]byte) {
-	s := &c.sess
+// outcome is the result of a step of the request path. A step that does not return proceed leaves no stripe locked.
+type outcome uint8
+
+const (
+	proceed           outcome = iota // continue with the next step
+	answered                         // the request has its reply, or has left a ticket or a job that will give it
+	postponed                        // the barrier delays it
+	yielded                          // a script holds its stripes, so the event loop repeats it in the next round
+	reroute                          // the routes changed before it had its stripes
+	restart                          // it has had no effect, and starts again at admission
+	restartLockingAll                // the same for a script that needs all stripes
+)
+
+// serve takes one request through the whole path: parse, admit, route, lock, execute, journal, reply.
+func (w *worker) serve(c *client, argv [][]byte) outcome {
+	mark, caching := c.out.Len(), c.sess.Any(session.TrackCaching)
+	cmd, flags, result := w.parse(c, argv)
+	for result == proceed {
+		gates := w.d.gates.closed()
+		if result = w.admit(c, cmd, argv, flags, gates); result == proceed {
+			result = w.run(c, cmd, argv, flags, gates)
+		}
+		switch result {
+		case restart:
+			result = proceed
+		case restartLockingAll:
+			result, flags = proceed, flags|command.WholeDB
+		}
+	}
+	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
+		w.finishReply(c, result, mark, caching)
+	}
+	return result
+}
+
+// run is the part of the path after admission. gates are those that admitted the request.
+func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
+	w.client, w.argv = c, argv
+	if err := w.collect(c, cmd, argv); err != "" {
+		w.redirect(c, cmd, err)
+		return answered
+	}
+	if flags&command.RunsScript != 0 {
+		w.makeWay()
+		w.d.scripts.Add(1) // before it locks; see noScript
+		defer w.d.scripts.Add(-1)
+		flags = w.scriptLockFlags(c, flags, gates)
+	}
+
+	result := reroute
+	if !c.policy.routed || len(w.slots) == 0 {
+		result = w.lockUnrouted(c, cmd, flags)
+	}
+	for result == reroute {
+		var r routing
+		if r, result = w.route(c, cmd, argv, flags); result == proceed {
+			result = w.lockRouted(c, cmd, flags, r)
+		}
+	}
+	if result != proceed {
+		return result
+	}
+	// This check under the stripes guarantees that no command that a gate excludes runs after the gate's Fence.
+	if w.d.gates.closed() != gates && c.policy.checked {
+		return w.unlock(restart)
+	}
+	if w.d.barrier.restrictsKeys(gates) && w.awaitKeys(c, cmd, flags, gates) {
+		return w.unlock(postponed)
+	}
+
 	mark := c.out.Len()
+	if result = w.execute(c, cmd, flags, gates); result != proceed {
+		return result
+	}
+	w.journal(c, cmd)
+	w.conclude() // serves the blocked clients and unlocks
+	w.after()
+	if w.script.anew {
+		w.script.anew = false
+		c.out.Truncate(mark)
+		return restartLockingAll
+	}
+	return answered
+}
+
+// parse consumes a preceding ASKING or CLIENT REPLY SKIP, looks up the command and checks its arity.
+func (w *worker) parse(c *client, argv [][]byte) (*command.Command, command.Flags, outcome) {
+	s := &c.sess
 	if s.Any(session.ReplySkip) {
 		s.Clear(session.ReplySkip)
 		s.Set(session.ReplySkipping)
 	}
-	caching := s.Any(session.TrackCaching)
-	w.yielded = false
-	w.walk(c, argv)
-	if w.asking && (w.yielded || s.Any(session.Multi)) { // what ASKING said holds for the transaction that MULTI has begun, to its end
+	if w.asking = s.Any(session.AskingOnce); w.asking {
+		s.Clear(session.AskingOnce)
+	}
+	cmd, refusal := w.finder.Find(argv)
+	if w.found = cmd; refusal != "" {
+		if cmd == nil && crossProtocol(argv[0]) && c.conn != nil {
+			c.conn.Close(ErrCrossProtocol)
+		} else {
+			w.reject(c, cmd, refusal)
+		}
+		return nil, 0, answered
+	}
+	s.SetLastCommand(cmd.LowerNameRef())
+	flags := cmd.FlagsOf(argv)
+	if flags&command.Queued != 0 {
+		flags = w.execFlags(c, flags)
+	}
+	return cmd, flags, proceed
+}
+
+// admit refuses a request, postpones it, queues it in the client's transaction, or lets it proceed.
+func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
+	if gates&GateFresh != 0 && w.loadDelays(c, flags, gates) {
+		if w.awaitLoad(c, argv, flags) {
+			return postponed
+		}
+		return restart
+	}
+	refusal := w.refusal(c, cmd, argv, flags, gates)
+	switch {
+	case gates&GatePause != 0 && (refusal == "" || dependsOnRole(refusal, gates)) && w.awaitPause(c, argv, flags):
+		return postponed
+	case refusal != "":
+		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
+	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
+		return w.queue(c, cmd, argv)
+	}
+	return proceed
+}
+
+// routing is the router's verdict, with the version of the routes that gave it.
+type routing struct {
+	command.Verdict
+	version uint64
+}
+
+// route lets a request proceed if this node serves the collected slots. It takes no lock.
+func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (r routing, _ outcome) {
+	r.version = w.d.router.Version()
+	if r.Verdict = w.ask(c, cmd.Flags, flags); r.Kind != command.Refuse {
+		return r, proceed
+	}
+	switch t := w.d.barrier.throttles.Load(); {
+	case r.Err == resp.ErrTryAgain && w.d.router.Version() != r.version: // t may be newer than the verdict
+		return w.route(c, cmd, argv, flags)
+	case t.handingOff(w.slots[0], r.Verdict):
+		w.awaitHandoff(c, argv, t, r.version)
+		return r, postponed
+	}
+	w.redirect(c, cmd, r.Err)
+	return r, answered
+}
+
+// lockRouted locks the stripes of a routed request, and confirms under them that it may run on this node now.
+func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags, r routing) outcome {
+	scoped := flags
+	if cmd.Scope == command.ScopeCursor && w.pageIsPartial() {
+		scoped &^= command.WholeDB // the slot of the cursor is in w.slots already
+	}
+	if !w.lock(scoped) {
+		return w.lockFailed(c, cmd)
+	}
+	d := w.d
+	t := d.barrier.throttles.Load() // before the version, because a migration unfreezes a slot after it has changed the routes
+	if d.router.Version() != r.version || c.forwarding != nil && w.crossesShards(c) {
+		return w.unlock(reroute)
+	}
+	if d.barrier.restrictsSlots(t) && w.awaitSlots(c, cmd, flags, t, r.version) {
+		return w.unlock(postponed)
+	}
+	w.admitted = w.admitted[:0]
+	if r.Kind == command.Local {
+		return proceed
+	}
+	w.txn.SelectDB(c.sess.DB())
+	w.txn.SetView(c.view(d, d.gates.closed()))
+	if err := w.openSlot(c, cmd, r.Verdict); err != "" {
+		w.noteNeed()
+		w.txn.End()
+		w.redirect(c, cmd, err)
+		return answered
+	}
+	return proceed
+}
+
+// lockUnrouted locks the stripes of a request that needs no route.
+func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Flags) outcome {
+	scoped := flags
+	if cmd.Scope != command.ScopeAll {
+		scoped = w.narrow(cmd, flags)
+	}
+	locked := w.lock(scoped)
+	if locked && cmd.Scope == command.ScopeRandomKey && !w.txn.CanDraw(c.sess.DB()) {
+		w.txn.End()
+		locked = w.lock(flags)
+	}
+	if !locked {
+		return w.lockFailed(c, cmd)
+	}
+	if w.d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
+		return w.unlock(postponed)
+	}
+	return proceed
+}
+
+// unlock releases the stripes of a request that does not proceed.
+func (w *worker) unlock(result outcome) outcome {
+	w.txn.End()
+	return result
+}
+
+// execute runs the handler. REQUIRES: the stripes are held.
+func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, gates Gate) outcome {
+	ctx := &w.ctx
+	w.txn.SelectDB(c.sess.DB())
+	w.txn.SetView(c.view(w.d, gates))
+	if gates&GateImport != 0 {
+		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
+	}
+	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
+	if !c.policy.mayPark {
+		ctx.Nested = 1
+	}
+	ctx.Effects.Clear()
+	// A script without keys holds no stripe yet, so the sink can become active before it writes.
+	ctx.Effects.Off = !c.policy.journaled || !w.d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
+	ctx.Effects.Withhold = w.script.withheld // 0 except in a Debugger
+	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
+		w.txn.ExpectReads()
+	}
+	w.call(cmd, w.argv)
+	if w.unfinished {
+		if w.unfinished = false; c.policy.preparesInline {
+			w.prepareUnlocked()
+			return restart
+		}
+	}
+	return proceed
+}
+
+// journal appends the request's effects, and notes the position that its reply depends on. REQUIRES: the stripes are still held,
+// so that each key's writes are journaled in execution order.
+func (w *worker) journal(c *client, cmd *command.Command) {
+	if e := &w.ctx.Effects; !e.Empty() {
+		e.Apart = cmd.Flags&command.TouchesArbitraryKeys != 0
+		c.sess.WriteOffset = w.publish(e)
+	} else if w.ran != nil {
+		w.ran()
+	}
+	if w.txn.TouchedKeys() > 0 && w.d.ownExpiry.Load() && !c.policy.replays {
+		w.noteOwnExpiry()
+	}
+	if w.d.commit.Load() != nil {
+		w.noteNeed()
+	}
+}
+
+// finishReply applies CLIENT REPLY to the reply that starts at mark. It ends the session flags that last for one request, unless
+// that request will be retried.
+func (w *worker) finishReply(c *client, result outcome, mark int, caching bool) {
+	s := &c.sess
+	if w.asking && (result == yielded || s.Any(session.Multi)) { // ASKING before MULTI lasts for the whole transaction
 		s.Set(session.AskingOnce)
 	}
-	if c.postponed != nil || w.yielded { // the request is retried later, and CLIENT REPLY SKIP applies to the retry
+	if result != answered {
 		if s.Any(session.ReplySkipping) {
 			s.Clear(session.ReplySkipping)
 			s.Set(session.ReplySkip)
@@ -40,77 +292,6 @@ func (w *worker) serve(c *client, argv [][]byte) {
 func discardReply(out *resp.Writer, mark int) {
 	out.SetOverflowed(false)
 	out.Truncate(mark)
-}
-
-// walk is the order of things. The gates are looked at before the call and again under its
-// locks: whoever closes a gate and then fences knows that nothing it keeps out still runs.
-func (w *worker) walk(c *client, argv [][]byte) {
-	s := &c.sess
-	if w.asking = s.Any(session.AskingOnce); w.asking {
-		s.Clear(session.AskingOnce)
-	}
-	cmd, refusal := w.finder.Find(argv)
-	w.found = cmd
-	if refusal != "" {
-		if cmd == nil && crossProtocol(argv[0]) && c.conn != nil {
-			c.conn.Close(ErrCrossProtocol)
-			return
-		}
-		w.reject(c, cmd, refusal)
-		return
-	}
-	s.SetLastCommand(cmd.LowerNameRef())
-	flags := w.flags(c, cmd, argv)
-	for {
-		gates := Gate(w.d.gates.Load())
-		if gates&GateFresh != 0 && w.loadDelays(c, flags, gates) {
-			if w.awaitLoad(c, argv, flags) {
-				return
-			}
-			continue
-		}
-		if refusal = w.admit(c, cmd, argv, flags, gates); refusal != "" {
-			if gates&GatePause != 0 && dependsOnRole(refusal, gates) && w.awaitPause(c, argv, flags) {
-				return // whoever is primary may change yet
-			}
-			if w.turnAway(c, cmd, argv, flags, refusal, gates) {
-				return
-			}
-			continue
-		}
-		if gates&GatePause != 0 && w.awaitPause(c, argv, flags) {
-			return
-		}
-		if s.Any(session.Multi) && cmd.Flags&command.InMulti == 0 {
-			w.queue(c, cmd, argv)
-			return
-		}
-		if w.execute(c, cmd, argv, flags, gates) {
-			return
-		}
-		if w.script.anew {
-			w.script.anew = false
-			flags |= command.WholeDB
-		}
-	}
-}
-
-// flags are the call's, and for EXEC what the queued commands add and take: a transaction that
-// writes is refused where a write is, and one that holds what a stale or loading node refuses
-// is refused there.
-func (w *worker) flags(c *client, cmd *command.Command, argv [][]byte) command.Flags {
-	f := cmd.FlagsOf(argv)
-	if f&command.Queued != 0 {
-		for _, q := range c.sess.Queue() {
-			queued := q.Cmd.(*command.Command).FlagsOf(q.Argv)
-			f |= queued & (command.Write | command.DenyOOM | command.MayReplicate | command.WholeDB | command.RunsScript | command.NewFormat)
-			f &= queued | ^(command.Stale | command.Loading)
-		}
-		if f&command.RunsScript != 0 && w.d.router == nil && len(w.d.workers) > 1 {
-			f |= command.WholeDB // what strays there must be able to begin anew; see stray
-		}
-	}
-	return f
 }
 
 // reject refuses a call before it runs. A transaction that a call is refused in is lost.
@@ -134,86 +315,4 @@ func (w *worker) refuse(c *client, cmd *command.Command, err, text resp.Error) {
 	}
 	w.d.observer.Rejected(w.index, cmd, err)
 	c.out.Error(text)
-}
-
-// execute routes, locks, runs and publishes one unit. It reports false when the gates
-// changed before the stripes were locked: nothing was done then; and when a script must be run
-// again with all stripes, or a command after its preparation.
-func (w *worker) execute(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) bool {
-	d := w.d
-	ctx := &w.ctx
-	w.client, w.argv = c, argv
-	if err := w.collect(c, cmd, argv); err != "" {
-		w.redirect(c, cmd, err)
-		return true
-	}
-	if flags&command.RunsScript != 0 {
-		w.makeWay()
-		d.scripts.Add(1) // before it locks; see noScript
-		defer d.scripts.Add(-1)
-		if c.policy.replays || d.router == nil && gates&GateMoving != 0 || len(d.workers) > 1 && w.mayUseAnyKey(c) {
-			flags |= command.WholeDB // it shall not have to stray: see reachScript
-		}
-		w.whole = flags&command.WholeDB != 0
-	}
-	if c.policy.routed && len(w.slots) > 0 {
-		if !w.routeAndLock(c, cmd, flags) {
-			return true
-		}
-	} else if !w.lockScope(cmd, flags) {
-		w.lockFailed(c, cmd)
-		return true
-	} else if d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
-		w.txn.End()
-		return true
-	}
-	if Gate(d.gates.Load()) != gates && c.policy.checked {
-		w.txn.End()
-		return false
-	}
-	if d.barrier.restrictsKeys(gates) && w.awaitKeys(c, cmd, flags, gates) {
-		w.txn.End()
-		return true
-	}
-	w.txn.SelectDB(c.sess.DB())
-	w.txn.SetView(c.view(d, gates))
-	if gates&GateImport != 0 {
-		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
-	}
-	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
-	if !c.policy.mayPark {
-		ctx.Nested = 1
-	}
-	ctx.Effects.Clear()
-	// A script without keys holds no stripe yet, so the sink can become active before it writes.
-	ctx.Effects.Off = !c.policy.journaled || !d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
-	ctx.Effects.Withhold = w.script.withheld // 0 but for a Debugger
-	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
-		w.txn.ExpectReads()
-	}
-	mark := c.out.Len()
-	w.call(cmd, argv)
-	if w.unfinished {
-		if w.unfinished = false; c.policy.preparesInline {
-			w.prepareUnlocked()
-			return false
-		}
-	}
-	if !ctx.Effects.Empty() {
-		ctx.Effects.Apart = cmd.Flags&command.TouchesArbitraryKeys != 0
-		c.sess.WriteOffset = w.publish(&ctx.Effects)
-	} else if w.ran != nil {
-		w.ran()
-	}
-	if w.txn.TouchedKeys() > 0 && d.ownExpiry.Load() && !c.policy.replays {
-		w.noteOwnExpiry()
-	}
-	w.noteNeed()
-	w.conclude()
-	w.after()
-	if w.script.anew {
-		c.out.Truncate(mark)
-		return false
-	}
-	return true
 }

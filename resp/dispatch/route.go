@@ -33,85 +33,29 @@ func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
 	return w.d.router.Route(w.query(c, cmdFlags, flags))
 }
 
-// route asks the router. If the verdict is Refuse, the call has been answered or postponed.
-func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (v command.Verdict, version uint64) {
-	version = w.d.router.Version()
-	if v = w.ask(c, cmd.Flags, flags); v.Kind != command.Refuse {
-		return v, version
-	}
-	switch holds := w.d.barrier.throttles.Load(); {
-	case v.Err == resp.ErrTryAgain && w.d.router.Version() != version: // the holds may be newer than the verdict
-		return w.route(c, cmd, argv, flags)
-	case holds.handingOff(w.slots[0], v):
-		w.awaitHandoff(c, argv, holds, version)
-	default:
-		w.redirect(c, cmd, v.Err)
-	}
-	return v, version
-}
-
-// routeAndLock asks the router and locks. It reports false when it answered the client
-// instead. The version is compared again under the lock: a slot that moved in between is
-// routed anew.
-func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Flags) bool {
-	for {
-		v, version := w.route(c, cmd, w.argv, flags)
-		if v.Kind == command.Refuse {
-			return false
-		}
-		if !w.lock(w.narrowRouted(cmd, flags)) {
-			w.lockFailed(c, cmd)
-			return false
-		}
-		holds := w.d.barrier.throttles.Load()
-		if w.d.router.Version() != version || c.forwarding != nil && w.crossesShards(c) {
-			w.txn.End()
-			continue
-		}
-		if w.d.barrier.restrictsSlots(holds) && w.awaitSlots(c, cmd, flags, holds, version) {
-			w.txn.End()
-			return false
-		}
-		w.admitted = w.admitted[:0]
-		if v.Kind == command.Local {
-			return true
-		}
-		w.txn.SelectDB(c.sess.DB())
-		w.txn.SetView(c.view(w.d, Gate(w.d.gates.Load())))
-		if err := w.openSlot(c, cmd, v); err != "" {
-			w.noteNeed()
-			w.txn.End()
-			w.redirect(c, cmd, err)
-			return false
-		}
-		return true
-	}
-}
-
-// turnAway answers what admission said, unless the call belongs to another node: then where to
-// go says more to a client of a cluster than why it cannot be done here (a replica's READONLY).
-// It reports false, without answering, if the node may have been elected since it refused the call under gates.
-func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error, gates Gate) bool {
+// refuseOrRedirect answers a request that admission has refused. A redirection takes precedence, because it helps a cluster client
+// more than a replica's READONLY. The request restarts if the node may have been elected since it read gates.
+func (w *worker) refuseOrRedirect(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error, gates Gate) outcome {
 	if w.d.router != nil && why != resp.ErrNoAuth && why != resp.ErrNotInMulti && why.Code() != resp.NoPerm {
 		if err := w.collect(c, cmd, argv); err != "" {
 			w.redirect(c, cmd, err)
-			return true
+			return answered
 		}
 		if len(w.slots) > 0 {
-			if v, _ := w.route(c, cmd, argv, flags); v.Kind == command.Refuse {
-				return true
+			if _, result := w.route(c, cmd, argv, flags); result != proceed {
+				return result
 			}
 		}
 	}
 	if why == resp.ErrReadOnly && (Gate(w.d.gates.Load())^gates)&roleVersionBits != 0 {
-		return false
+		return restart
 	}
 	if why.Code() == resp.Redirect {
 		w.redirect(c, cmd, why)
-		return true
+		return answered
 	}
 	w.reject(c, cmd, why)
-	return true
+	return answered
 }
 
 // redirect answers MOVED, ASK, CROSSSLOT and their like. Unlike other refusals they end a transaction at

@@ -6,37 +6,14 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// lockScope locks the stripes of a call that is not routed.
-func (w *worker) lockScope(cmd *command.Command, flags command.Flags) bool {
-	if !w.lock(w.narrow(cmd, flags)) {
-		return false
-	}
-	if cmd.Scope != command.ScopeRandomKey || w.txn.CanDraw(w.client.sess.DB()) {
-		return true
-	}
-	w.txn.End()
-	return w.lock(flags)
-}
-
-// narrow replaces WholeDB in flags by one entry in w.slots if the command's Scope allows it.
+// narrow replaces WholeDB in flags by one entry in w.slots if the command's Scope allows it. REQUIRES: not ScopeAll.
 func (w *worker) narrow(cmd *command.Command, flags command.Flags) command.Flags {
-	if cmd.Scope == command.ScopeAll {
-		return flags
-	}
 	sl, ok := w.scopeSlot(cmd.Scope)
 	if !ok {
 		return flags
 	}
 	w.slots = append(w.slots, sl)
 	return flags &^ command.WholeDB
-}
-
-// narrowRouted is narrow for a routed call, whose slot is in w.slots already.
-func (w *worker) narrowRouted(cmd *command.Command, flags command.Flags) command.Flags {
-	if cmd.Scope == command.ScopeCursor && w.pageIsPartial() {
-		return flags &^ command.WholeDB
-	}
-	return flags
 }
 
 func (w *worker) scopeSlot(scope command.Scope) (slot.Slot, bool) {

@@ -56,7 +56,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs
-	return w.admit(x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
+	return w.refusal(x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
 }
 
 // UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between

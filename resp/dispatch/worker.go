@@ -63,20 +63,20 @@ type worker struct {
 	repeated   request     // of the job whose command is running again
 	unfinished bool        // the running call continues as a job, or is to be repeated
 
-	finder   command.Finder
-	done     tally
-	commands atomic.Int64 // calls run; written by the owner, read by anyone
-	need     int64        // what the reply being given waits for; 0: nothing. See Commit
-	waits    atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
-	keeper   keeper
-	waker    // see wake.go
-	warmer   store.Warmer
-	prefetch prefetcher
-	yielded  bool             // the call gave way to the loop's other clients; see awaitLock
-	spunAt   int64            // mono of the last round in which spinning for a stripe failed
-	known    []store.KnownKey // the leading keys of the call, from foresee or in hashed
-	hashed   [hashedKeys]store.KnownKey
-	random   rand.PCG // chooses the stripe of RANDOMKEY
+	finder    command.Finder
+	done      tally
+	commands  atomic.Int64 // calls run; written by the owner, read by anyone
+	need      int64        // what the reply being given waits for; 0: nothing. See Commit
+	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
+	keeper    keeper
+	waker     // see wake.go
+	warmer    store.Warmer
+	prefetch  prefetcher
+	mustYield bool             // set by awaitLock for lockFailed
+	spunAt    int64            // mono of the last round in which spinning for a stripe failed
+	known     []store.KnownKey // the leading keys of the call, from foresee or in hashed
+	hashed    [hashedKeys]store.KnownKey
+	random    rand.PCG // chooses the stripe of RANDOMKEY
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
