@@ -3,7 +3,7 @@ package dispatch
 import (
 	"time"
 
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -46,19 +46,6 @@ func (w *worker) reclaim() (freed, locked bool) {
 		}
 	}
 	return false, locked
-}
-
-// evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
-func (d *Dispatcher) evicts() bool {
-	return d.view() == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
-}
-
-// SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.
-func (d *Dispatcher) SetAllowance(bytes int64) { d.limits.allowance.Store(bytes) }
-
-// OutOfMemory reports whether the running call was admitted although no room could be made.
-func (w *worker) OutOfMemory() bool {
-	return !w.room && w.client.policy.checked && Gate(w.d.gates.Load())&GateMemory != 0
 }
 
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
@@ -188,44 +175,6 @@ func (w *worker) evictDownTo(limit int64) bool {
 	return true
 }
 
-// evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
-// replica, in the meantime.
-func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
-	e := &w.ctx.Effects
-	if !w.reach(slot.Of(key)) {
-		return false, true // a script has it; others may go
-	}
-	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.evicts() {
-		w.txn.End()
-		return false, false
-	}
-	if w.d.store.Held(slot.Of(key)) {
-		w.txn.End()
-		return false, true
-	}
-	w.txn.SelectDB(db)
-	e.Clear()
-	e.Off = !w.d.sink.Active()
-	if gone = w.txn.Evict(key); gone {
-		w.d.Stats.Evicted.Inc()
-		e.Append(db, w.d.evictWord(), key)
-		w.note(command.EventEvicted, "evicted", db, key)
-	}
-	if w.txn.HasExpired() { // its time had come
-		w.settleExpired(0, 0)
-		gone = true
-	}
-	if !e.Empty() {
-		w.publish(e)
-	}
-	w.fireEvents()
-	w.conclude()
-	if gone && w.d.tracking.Prefixes() > 0 {
-		w.d.notices.gathered.Store(true)
-	}
-	return gone, true
-}
-
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
 // that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
 func (w *worker) compactAfterEviction(freed int64) {
@@ -240,4 +189,19 @@ func (w *worker) compactAfterEviction(freed int64) {
 		}
 		w.txn.End()
 	}
+}
+
+// evictionDue reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
+func (w *worker) evictionDue(int) bool {
+	k := &w.keeper
+	return k.short || w.index == 0 && k.maxMemory > 0 && (k.level > k.maxMemory && w.d.evicts() || w.d.limits.since.Load() != 0)
+}
+
+// evictBacklog evicts for as long as one command may.
+func (w *worker) evictBacklog(int) housekeep.Result {
+	w.keeper.short = false
+	if Gate(w.d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
+		w.makeRoom()
+	}
+	return progress(w.keeper.short && !w.listenersBehind(), false)
 }

@@ -119,3 +119,8 @@ func (w *worker) MayAllocate(bytes int64) bool {
 	}
 	return bytes <= room
 }
+
+// OutOfMemory reports whether the running call was admitted although no room could be made.
+func (w *worker) OutOfMemory() bool {
+	return !w.room && w.client.policy.checked && Gate(w.d.gates.Load())&GateMemory != 0
+}

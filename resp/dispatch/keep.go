@@ -1,14 +1,13 @@
 package dispatch
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
-	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // How much of the time between two ticks housekeeping may take. At 10 ticks a second 20 ms
@@ -24,13 +23,6 @@ const (
 	releaseStep    = 1 << 20 // bytes given back to the system between two rounds
 	releaseMin     = 8 << 20 // and per tick,
 	releaseShare   = 16      // or this fraction of what is free, if that is more
-)
-
-// While large values are being written, some free memory stays resident, so that the next values need no page faults.
-const (
-	residentMax   = 8 << 20
-	residentShare = 64  // of maxmemory: the share of free memory that the arena of a full node tolerates anyway
-	residentNs    = 1e9 // after the last large allocation
 )
 
 // keeper is where a worker's housekeeping stands. Owned by the worker.
@@ -126,42 +118,6 @@ func (w *worker) tick() {
 	k.scheduler.Tick()
 }
 
-// planRelease decides how much free memory goes back to the system in this tick.
-func (w *worker) planRelease() {
-	d, k := w.d, &w.keeper
-	if n := d.store.LargeAllocations(); n != k.largeAllocs {
-		k.largeAllocs, k.residentUntil = n, w.mono+residentNs
-	}
-	dirty, reserve := d.store.Stats().DirtyBytes, int64(0)
-	if k.release = max(releaseMin, dirty/releaseShare); w.mono < k.residentUntil {
-		reserve = min(residentMax, cmp.Or(d.limits.maxMemory.Load(), math.MaxInt64)/residentShare)
-		k.release = min(k.release, dirty-reserve)
-	}
-	d.store.SetFreeReserve(reserve)
-}
-
-func (w *worker) expiryDue(stripe int) bool {
-	d := w.d
-	return d.store.NextExpire(stripe) < w.nowMs &&
-		d.view() == store.ViewPrimary && d.expire.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
-}
-
-// expire removes some expired keys and hash fields, on a primary.
-func (w *worker) expire(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
-		return housekeep.Locked
-	}
-	if !w.expiryDue(stripe) { // a pause or a demotion may have passed its fence before the lock was taken
-		w.txn.End()
-		return housekeep.Done
-	}
-	_, more := w.txn.ContinueExpiry(expireStep)
-	w.publishExpired()
-	w.fireEvents()
-	w.conclude()
-	return progress(more, w.d.store.NextExpire(stripe) < w.nowMs-expireLagMs)
-}
-
 func progress(more, behind bool) housekeep.Result {
 	switch {
 	case !more:
@@ -170,14 +126,6 @@ func progress(more, behind bool) housekeep.Result {
 		return housekeep.Behind
 	}
 	return housekeep.More
-}
-
-func (d *Dispatcher) countExpiry(ns int64, exhausted bool) {
-	if exhausted {
-		d.Stats.ExpireStopped.Inc()
-	}
-	d.Stats.ExpireNs.Add(ns)
-	d.observer.Worked(observe.EventExpireCycle, ns)
 }
 
 // publishExpired sends the deletions of what the Txn found expired. REQUIRES: stripes held.
@@ -194,57 +142,40 @@ func (w *worker) publishExpired() {
 	}
 }
 
-// free frees some deleted data.
-func (w *worker) free(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
-		return housekeep.Locked
+// evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
+// replica, in the meantime.
+func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
+	e := &w.ctx.Effects
+	if !w.reach(slot.Of(key)) {
+		return false, true // a script has it; others may go
 	}
-	defer w.txn.End()
-	return progress(w.txn.Reclaim(reclaimStep) > 0, true)
-}
-
-// compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
-func (w *worker) compactionDue(stripe int) bool {
-	return !w.keeper.data.Shrinking() && w.d.store.DefragDue(stripe)
-}
-
-// compact moves some blocks out of sparse slabs.
-func (w *worker) compact(stripe int) housekeep.Result {
-	d := w.d
-	if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
-		return housekeep.Locked
+	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.evicts() {
+		w.txn.End()
+		return false, false
 	}
-	defer w.txn.End()
-	moved, more := w.txn.Defrag(defragStep)
-	if moved > 0 {
-		d.defrag.note(d.clock())
+	if w.d.store.Held(slot.Of(key)) {
+		w.txn.End()
+		return false, true
 	}
-	return progress(more, more && w.txn.Fragmented(d.store.UsedBytes()))
-}
-
-// evictionDue reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
-func (w *worker) evictionDue(int) bool {
-	k := &w.keeper
-	return k.short || w.index == 0 && k.maxMemory > 0 && (k.level > k.maxMemory && w.d.evicts() || w.d.limits.since.Load() != 0)
-}
-
-// evictBacklog evicts for as long as one command may.
-func (w *worker) evictBacklog(int) housekeep.Result {
-	w.keeper.short = false
-	if Gate(w.d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
-		w.makeRoom()
+	w.txn.SelectDB(db)
+	e.Clear()
+	e.Off = !w.d.sink.Active()
+	if gone = w.txn.Evict(key); gone {
+		w.d.Stats.Evicted.Inc()
+		e.Append(db, w.d.evictWord(), key)
+		w.note(command.EventEvicted, "evicted", db, key)
 	}
-	return progress(w.keeper.short && !w.listenersBehind(), false)
-}
-
-// releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.
-func (w *worker) releaseFree() (more bool) {
-	k := &w.keeper
-	if k.release > 0 {
-		given := w.d.store.ReleaseFree(releaseStep)
-		if k.release -= given; given < releaseStep {
-			k.release = 0
-		}
+	if w.txn.HasExpired() { // its time had come
+		w.settleExpired(0, 0)
+		gone = true
 	}
-	return k.release > 0
+	if !e.Empty() {
+		w.publish(e)
+	}
+	w.fireEvents()
+	w.conclude()
+	if gone && w.d.tracking.Prefixes() > 0 {
+		w.d.notices.gathered.Store(true)
+	}
+	return gone, true
 }

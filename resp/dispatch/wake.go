@@ -2,12 +2,10 @@ package dispatch
 
 import (
 	"bytes"
-	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/internal/compactmap"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -48,37 +46,6 @@ import (
 // stays parked, at its place, for whoever pushes next: as if the other call had come first.
 // What it would have to wait for because a script holds it, it serves later, when its loop comes round again: see relock.
 
-// waitKey is a key that clients wait for.
-type waitKey struct {
-	db  int
-	key string
-}
-
-// queue is the tickets that wait for one key, first come first. It exists as long as there are
-// any. Guarded by the key's stripe.
-type queue struct {
-	key     string
-	db      int32
-	missing int32      // how many tickets wait for the key's end as well
-	inline  classQueue // most keys have only one class; it may be empty while there are others
-	extra   *classHeap // nil if there is no other class
-	noted   *worker    // who has it among its ready keys last
-}
-
-// Key implements slot.Keyed.
-func (q *queue) Key() (int, string) { return int(q.db), q.key }
-
-func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
-
-// lot is what is kept by key of one stripe. Guarded by it.
-type lot struct {
-	queues  slot.KeySet[*queue]
-	classes compactmap.Map[waitClass, *extraClass]
-	own     map[waitKey]struct{} // see own.go
-
-	listeners map[waitKey][]*listener // see Listen
-}
-
 // readyKey is a key that was changed and has a queue.
 type readyKey struct {
 	id   waitKey
@@ -104,66 +71,6 @@ type answer struct {
 	offset     int64 // the stream's, behind what the call did; 0: it did nothing
 	overflowed bool  // the reply exceeded the client's output limit
 	anew       bool  // no reply: the call walks anew
-}
-
-// enter puts t in the queues of its keys. REQUIRES: the stripes of all keys of its call held.
-func (w *worker) enter(t *ticket) {
-	d := w.d
-	t.seq = d.tickets.Add(1)
-	t.slots = slices.Clone(w.slots)
-	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
-	after := awaitedIDs(&t.p)
-	for _, key := range t.p.Keys {
-		sl := slot.Of(key)
-		if !w.txn.Holds(sl) {
-			panic("dispatch: a call parks for a key that it does not name")
-		}
-		l := &d.lots[d.store.Stripe(sl)]
-		q := l.queues.GetBytes(t.db, key)
-		if q == nil {
-			q = &queue{key: string(key), db: int32(t.db)}
-			l.queues.Add(q)
-			t.bytes += queueBytes + int64(len(key))
-			d.Stats.BlockingKeys.Add(1)
-		}
-		class := l.ofClass(classOf(t, q, after[q.key]))
-		if class.first != nil && class.first.prev.t == t {
-			continue // a key named twice
-		}
-		if class.first == nil && class != &q.inline {
-			t.bytes += extraClassBytes
-		}
-		if t.p.Missing {
-			if q.missing++; q.missing == 1 {
-				d.Stats.BlockingKeysOnNoKey.Add(1)
-			}
-		}
-		t.places = append(t.places, place{t: t})
-		class.pushBack(&t.places[len(t.places)-1])
-	}
-	d.store.NoteTouched(1)
-}
-
-// remove takes t out of its queues. REQUIRES: the stripes of its slots held; it stands in them.
-func (t *ticket) remove() {
-	d := t.w.d
-	for i := range t.places {
-		q := t.places[i].class.q
-		l := &d.lots[d.store.Stripe(slot.OfString(q.key))]
-		l.leave(&t.places[i])
-		if t.p.Missing {
-			if q.missing--; q.missing == 0 {
-				d.Stats.BlockingKeysOnNoKey.Add(-1)
-			}
-		}
-		if q.inline.first == nil && q.extra == nil {
-			l.queues.Delete(q)
-			d.Stats.BlockingKeys.Add(-1)
-		}
-	}
-	t.places = nil
-	d.store.NoteTouched(-1)
-	t.uncount()
 }
 
 // conclude ends a unit that has run and been published: it serves who waits for what the unit
@@ -327,10 +234,6 @@ func (w *worker) serveQueue(r readyKey) bool {
 		}
 	}
 	return true
-}
-
-func (w *worker) queueOf(r readyKey) *queue {
-	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Get(r.id.db, r.id.key)
 }
 
 // serves reports whether what stands at a ready key is what t waits for.
@@ -518,27 +421,6 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 		return command.Verdict{}
 	}
 	return w.ask(t.c, t.cmd.Flags, t.cmd.Flags)
-}
-
-// tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
-func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
-	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
-	for q := range l.queues.All() {
-		for class := range q.classes() {
-			t := class.first.t
-			yes, known := asked[t]
-			if !known {
-				if yes = wanted(t); len(t.places) > 1 {
-					asked[t] = yes
-				}
-			}
-			for e := class.first; yes && e != nil; e = e.later() {
-				all = append(all, e.t)
-			}
-		}
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].seq < all[j].seq })
-	return slices.Compact(all) // those of several keys stand in several queues
 }
 
 // Changed serves clients that wait for keys, after the whole data set was replaced by a way that

@@ -1,0 +1,125 @@
+package dispatch
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/sextantdb/sextant/resp/internal/compactmap"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// waitKey is a key that clients wait for.
+type waitKey struct {
+	db  int
+	key string
+}
+
+// queue is the tickets that wait for one key, first come first. It exists as long as there are
+// any. Guarded by the key's stripe.
+type queue struct {
+	key     string
+	db      int32
+	missing int32      // how many tickets wait for the key's end as well
+	inline  classQueue // most keys have only one class; it may be empty while there are others
+	extra   *classHeap // nil if there is no other class
+	noted   *worker    // who has it among its ready keys last
+}
+
+// Key implements slot.Keyed.
+func (q *queue) Key() (int, string) { return int(q.db), q.key }
+
+func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
+
+// lot is what is kept by key of one stripe. Guarded by it.
+type lot struct {
+	queues  slot.KeySet[*queue]
+	classes compactmap.Map[waitClass, *extraClass]
+	own     map[waitKey]struct{} // see own.go
+
+	listeners map[waitKey][]*listener // see Listen
+}
+
+// enter puts t in the queues of its keys. REQUIRES: the stripes of all keys of its call held.
+func (w *worker) enter(t *ticket) {
+	d := w.d
+	t.seq = d.tickets.Add(1)
+	t.slots = slices.Clone(w.slots)
+	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
+	after := awaitedIDs(&t.p)
+	for _, key := range t.p.Keys {
+		sl := slot.Of(key)
+		if !w.txn.Holds(sl) {
+			panic("dispatch: a call parks for a key that it does not name")
+		}
+		l := &d.lots[d.store.Stripe(sl)]
+		q := l.queues.GetBytes(t.db, key)
+		if q == nil {
+			q = &queue{key: string(key), db: int32(t.db)}
+			l.queues.Add(q)
+			t.bytes += queueBytes + int64(len(key))
+			d.Stats.BlockingKeys.Add(1)
+		}
+		class := l.ofClass(classOf(t, q, after[q.key]))
+		if class.first != nil && class.first.prev.t == t {
+			continue // a key named twice
+		}
+		if class.first == nil && class != &q.inline {
+			t.bytes += extraClassBytes
+		}
+		if t.p.Missing {
+			if q.missing++; q.missing == 1 {
+				d.Stats.BlockingKeysOnNoKey.Add(1)
+			}
+		}
+		t.places = append(t.places, place{t: t})
+		class.pushBack(&t.places[len(t.places)-1])
+	}
+	d.store.NoteTouched(1)
+}
+
+// remove takes t out of its queues. REQUIRES: the stripes of its slots held; it stands in them.
+func (t *ticket) remove() {
+	d := t.w.d
+	for i := range t.places {
+		q := t.places[i].class.q
+		l := &d.lots[d.store.Stripe(slot.OfString(q.key))]
+		l.leave(&t.places[i])
+		if t.p.Missing {
+			if q.missing--; q.missing == 0 {
+				d.Stats.BlockingKeysOnNoKey.Add(-1)
+			}
+		}
+		if q.inline.first == nil && q.extra == nil {
+			l.queues.Delete(q)
+			d.Stats.BlockingKeys.Add(-1)
+		}
+	}
+	t.places = nil
+	d.store.NoteTouched(-1)
+	t.uncount()
+}
+
+func (w *worker) queueOf(r readyKey) *queue {
+	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Get(r.id.db, r.id.key)
+}
+
+// tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
+func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
+	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
+	for q := range l.queues.All() {
+		for class := range q.classes() {
+			t := class.first.t
+			yes, known := asked[t]
+			if !known {
+				if yes = wanted(t); len(t.places) > 1 {
+					asked[t] = yes
+				}
+			}
+			for e := class.first; yes && e != nil; e = e.later() {
+				all = append(all, e.t)
+			}
+		}
+	}
+	sort.Slice(all, func(i, j int) bool { return all[i].seq < all[j].seq })
+	return slices.Compact(all) // those of several keys stand in several queues
+}
