@@ -158,7 +158,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return resp.ErrLoading
 	}
 	if g&GateBusy != 0 && flags&command.AllowBusy == 0 {
-		return d.busyError()
+		return d.scriptMonitor.busyError()
 	}
 	return ""
 }

@@ -108,20 +108,16 @@ type Dispatcher struct {
 
 	expireBudget atomic.Int64 // ns a tick of active expiry may take; see SetExpireEffort
 
-	scriptLimit     atomic.Int64 // see SetScriptLimit, in ns
-	scriptsAllowAll atomic.Bool  // see SetScriptsAllowAll
-	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
-	scriptPulse     atomic.Int64 // clock when a script was last seen running
-	scriptsEnded    atomic.Bool  // see EndScripts
-	scriptSlow      func(name string, ms int64)
-	certUser        func(*session.Session, *x509.Certificate) *acl.Account
-	denied          func(*session.Session, acl.Denial)
+	certUser func(*session.Session, *x509.Certificate) *acl.Account
+	denied   func(*session.Session, acl.Denial)
 
 	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
 
 	linksClosing atomic.Bool // see CloseLinks
 
-	barrier // embedded for its exported methods
+	// These components are embedded for their exported methods.
+	barrier
+	scriptMonitor
 
 	lots []lot // by stripe, guarded by it: see wake.go
 
@@ -132,14 +128,9 @@ type Dispatcher struct {
 		sync.Mutex
 		clients map[int64]*client
 		logins  logins
-		slow    []*slowScript // scripts that run over their time
 	}
 
 	defrag defragTimer
-
-	_       [64]byte     // every script writes the next field
-	scripts atomic.Int64 // calls under way that run a script, from before they lock
-	_       [64]byte
 }
 
 // Stats are the numbers dispatch counts.
@@ -210,7 +201,7 @@ func New(o Options) *Dispatcher {
 	if d.other == nil {
 		d.other = func() int64 { return 0 }
 	}
-	d.scriptSlow = o.ScriptSlow
+	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}

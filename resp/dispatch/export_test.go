@@ -9,7 +9,7 @@ import (
 func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
 
 // Scripts is how many scripts run or are about to.
-func (d *Dispatcher) Scripts() int64 { return d.scripts.Load() }
+func (d *Dispatcher) Scripts() int64 { return d.scriptMonitor.running.Load() }
 
 // Owed is how many keys l's worker serves later because a script holds their stripes. On l.
 func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].owed) }

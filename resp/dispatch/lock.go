@@ -33,7 +33,7 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 		c.conn.Yield()
 		return yielded
 	}
-	w.reject(c, cmd, w.d.busyError())
+	w.reject(c, cmd, w.d.scriptMonitor.busyError())
 	return answered
 }
 
@@ -58,7 +58,7 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	starves := false
 	defer func() {
 		if starves {
-			w.d.starving.Add(-1)
+			w.d.scriptMonitor.starving.Add(-1)
 		}
 	}()
 	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
@@ -71,7 +71,7 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 		}
 		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
 			starves = true
-			w.d.starving.Add(1)
+			w.d.scriptMonitor.starving.Add(1)
 		}
 		time.Sleep(wait)
 		if w.tryLock(flags) {
@@ -83,19 +83,11 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	return true
 }
 
-// makeWay keeps a script from beginning while a call starves: scripts that overlap never leave all stripes free at once. That
-// call waits only for those that run, and gives up when one of them runs over its time.
-func (w *worker) makeWay() {
-	for wait := lockWaitLeast; w.d.starving.Load() > 0 && !w.within; wait = min(2*wait, lockWaitMost) {
-		time.Sleep(wait)
-	}
-}
-
 // noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
-// have its stripes before it begins: it counts in Dispatcher.scripts before it locks, and looks at waits once it has.
+// have its stripes before it begins: it counts in scriptMonitor.running before it locks, and looks at waits once it has.
 func (w *worker) noScript(flags command.Flags) bool {
 	w.waits.Store(true)
-	others := w.d.scripts.Load()
+	others := w.d.scriptMonitor.running.Load()
 	if flags&command.RunsScript != 0 {
 		others--
 	}

@@ -49,9 +49,8 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		return answered
 	}
 	if flags&command.RunsScript != 0 {
-		w.makeWay()
-		w.d.scripts.Add(1) // before it locks; see noScript
-		defer w.d.scripts.Add(-1)
+		w.d.scriptMonitor.begin(!w.within)
+		defer w.d.scriptMonitor.end()
 		flags = w.scriptLockFlags(c, flags, gates)
 	}
 

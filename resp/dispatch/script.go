@@ -112,7 +112,7 @@ func scriptMisconf(err resp.Error) resp.Error {
 func (w *worker) EndScript(c *command.Ctx) (strayed bool) {
 	s := &w.script
 	if s.slow != nil {
-		w.d.scriptEnded(s.slow)
+		w.d.scriptMonitor.removeSlow(s.slow)
 	}
 	c.Sess.Select(s.db)
 	w.txn.SelectDB(s.db)
@@ -175,7 +175,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 		return resp.ErrScriptUnknown
 	case malformed:
 		return resp.ErrScriptArity
-	case cmd.Flags&command.NoScript != 0 && !d.scriptsAllowAll.Load():
+	case cmd.Flags&command.NoScript != 0 && !d.scriptMonitor.allowAll.Load():
 		return resp.ErrScriptDenied
 	}
 	gates := w.scriptGates()
@@ -282,21 +282,26 @@ func (w *worker) ScriptInterrupt(c *command.Ctx) string {
 	if s.anew {
 		return "the script is run again with all stripes"
 	}
-	if d.scriptsEnded.Load() {
+	if d.scriptMonitor.stopping.Load() {
 		c.Effects.Clear()
 		return "Script killed because the node is closing."
 	}
 	now := d.clock()
-	d.scriptPulse.Store(now)
+	d.scriptMonitor.lastSeen.Store(now)
 	if w.unit != nil {
-		return w.unit.interrupt(now-s.start, d.scriptLimit.Load())
+		return w.unit.interrupt(now-s.start, d.scriptMonitor.limitNs.Load())
 	}
 	if s.slow == nil {
-		limit := d.scriptLimit.Load()
+		limit := d.scriptMonitor.limitNs.Load()
 		if limit <= 0 || now-s.start < limit {
 			return ""
 		}
-		s.slow = d.scriptIsSlow(w, c)
+		s.slow = &slowScript{
+			name: s.rules.Name, eval: s.rules.Eval, replayed: w.client.policy.replays, argv: cloneArgv(c.Argv), start: s.start,
+			worker: w.index, ended: make(chan struct{}),
+		}
+		s.slow.wrote.Store(s.dirty)
+		d.scriptMonitor.addSlow(s.slow)
 	}
 	if conn := w.client.conn; conn != nil && now-s.served >= interludeEvery {
 		s.served = now
@@ -323,7 +328,7 @@ const killWait = time.Second
 // KillScript implements command.Scripts. It waits for a script on another loop to end, so that the client's next request does
 // not get BUSY. A script on this loop ends before the loop reads again.
 func (w *worker) KillScript(eval bool) resp.Error {
-	s, err := w.d.killableScript(eval)
+	s, err := w.d.scriptMonitor.killableScript(eval)
 	if err != "" {
 		return err
 	}
@@ -339,11 +344,9 @@ func (w *worker) KillScript(eval bool) resp.Error {
 // SlowScript implements command.Scripts.
 func (w *worker) SlowScript() (command.RunningScript, bool) {
 	d := w.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.mu.slow) == 0 {
+	s := d.scriptMonitor.oldestSlow()
+	if s == nil {
 		return command.RunningScript{}, false
 	}
-	s := d.mu.slow[0]
 	return command.RunningScript{Name: s.name, Eval: s.eval, Argv: s.argv, DurationMs: (d.clock() - s.start) / 1e6}, true
 }

@@ -158,8 +158,8 @@ func (w *worker) stray(c *command.Ctx, at slot.Slot) bool {
 	}
 	giveUp := func() bool {
 		now := d.clock()
-		d.scriptPulse.Store(now)
-		return (len(d.workers) > 1 || d.scripts.Load() > 1) && now >= end // an Executor also runs scripts
+		d.scriptMonitor.lastSeen.Store(now)
+		return (len(d.workers) > 1 || d.scriptMonitor.running.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for w.txn.Extend(at, giveUp) {
 		if !d.barrier.movesKeyIn(func(s slot.Slot) bool { return d.store.Stripe(s) == d.store.Stripe(at) }) {

@@ -1,92 +1,125 @@
 package dispatch
 
 import (
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 )
 
-// slowScript is what others see of a script that runs over its time.
+// scriptMonitor is the state that the scripts of all workers share: their settings, their number, and which of them are slow. Any
+// goroutine may use it.
+type scriptMonitor struct {
+	// Immutable.
+	gates  *gateWord // GateBusy changes under mu
+	clock  func() int64
+	onSlow func(name string, ms int64) // may be nil
+
+	limitNs  atomic.Int64 // see SetScriptLimit
+	allowAll atomic.Bool  // see SetScriptsAllowAll
+	stopping atomic.Bool  // see EndScripts
+	starving atomic.Int64 // commands that need all stripes and have long waited for scripts
+	lastSeen atomic.Int64 // when a script was last seen running
+
+	mu struct {
+		sync.Mutex
+		slow []*slowScript // oldest first
+	}
+
+	_       [64]byte     // every script writes the next field
+	running atomic.Int64 // commands between begin and end
+	_       [64]byte
+}
+
+// begin counts a script before it locks its stripes; see noScript. With maySleep, it first lets starving commands run, because
+// overlapping scripts never leave all stripes free at once. Those commands give up when a script becomes slow.
+func (m *scriptMonitor) begin(maySleep bool) {
+	for wait := lockWaitLeast; maySleep && m.starving.Load() > 0; wait = min(2*wait, lockWaitMost) {
+		time.Sleep(wait) // a command does not signal that it has its stripes
+	}
+	m.running.Add(1)
+}
+
+func (m *scriptMonitor) end() { m.running.Add(-1) }
+
+// slowScript is the shared state of a script that has exceeded busy-reply-threshold.
 type slowScript struct {
 	// Immutable.
-	name    string
-	eval    bool
-	trusted bool // our primary sent it
-	argv    [][]byte
-	start   int64         // Dispatcher.clock
-	worker  int           // its index
-	ended   chan struct{} // closed once the script no longer holds the busy gate
+	name     string
+	eval     bool
+	replayed bool // see policy.replays
+	argv     [][]byte
+	start    int64         // Dispatcher.clock
+	worker   int           // its index
+	ended    chan struct{} // closed once the script no longer holds the busy gate
 
 	// Any goroutine.
 	wrote  atomic.Bool
 	killed atomic.Bool
-	die    atomic.Bool // the node ends: also when it wrote
+	die    atomic.Bool // the node is stopping, so it ends even if it has written
 }
 
-// ScriptAlive reports whether a script was seen running within the last quarter of a second: what seems to hang then does not.
+// ScriptAlive reports whether a script was seen running within the last quarter of a second, so that its loop is not stalled.
 // Any goroutine.
-func (d *Dispatcher) ScriptAlive() bool {
-	return d.scripts.Load() > 0 && d.clock()-d.scriptPulse.Load() < int64(time.Second/4)
+func (m *scriptMonitor) ScriptAlive() bool {
+	return m.running.Load() > 0 && m.clock()-m.lastSeen.Load() < int64(time.Second/4)
 }
 
-// SetScriptLimit sets busy-reply-threshold: how long a script may run before others are told that the node is busy;
-// 0 and less: for ever.
-func (d *Dispatcher) SetScriptLimit(ms int64) { d.scriptLimit.Store(ms * 1e6) }
+// SetScriptLimit sets busy-reply-threshold: how long a script may run before other clients get BUSY.
+// Zero or less means no limit.
+func (m *scriptMonitor) SetScriptLimit(ms int64) { m.limitNs.Store(ms * 1e6) }
 
-// SetScriptsAllowAll lets scripts run what they may not (DEBUG SET-DISABLE-DENY-SCRIPTS).
-func (d *Dispatcher) SetScriptsAllowAll(on bool) { d.scriptsAllowAll.Store(on) }
+// SetScriptsAllowAll lets scripts run commands with the NoScript flag (DEBUG SET-DISABLE-DENY-SCRIPTS).
+func (m *scriptMonitor) SetScriptsAllowAll(on bool) { m.allowAll.Store(on) }
 
-// scriptIsSlow closes the gate for everything that has to wait for the script.
-func (d *Dispatcher) scriptIsSlow(w *worker, c *command.Ctx) *slowScript {
-	s := &slowScript{
-		name: w.script.rules.Name, eval: w.script.rules.Eval, trusted: w.client.policy.replays, start: w.script.start,
-		worker: w.index, ended: make(chan struct{}),
+// addSlow registers a script that has exceeded the time limit, and closes GateBusy.
+func (m *scriptMonitor) addSlow(s *slowScript) {
+	m.mu.Lock()
+	m.mu.slow = append(m.mu.slow, s)
+	m.gates.set(GateBusy, true)
+	m.mu.Unlock()
+	if m.onSlow != nil {
+		m.onSlow(s.name, (m.clock()-s.start)/1e6)
 	}
-	for _, a := range c.Argv {
-		s.argv = append(s.argv, append([]byte(nil), a...))
-	}
-	s.wrote.Store(w.script.dirty)
-	d.mu.Lock()
-	d.mu.slow = append(d.mu.slow, s)
-	d.gates.set(GateBusy, true)
-	d.mu.Unlock()
-	if d.scriptSlow != nil {
-		d.scriptSlow(s.name, (d.clock()-s.start)/1e6)
-	}
-	return s
 }
 
-func (d *Dispatcher) scriptEnded(s *slowScript) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for i, other := range d.mu.slow {
-		if other == s {
-			d.mu.slow = append(d.mu.slow[:i], d.mu.slow[i+1:]...)
-			break
-		}
-	}
-	d.gates.set(GateBusy, len(d.mu.slow) > 0)
+// removeSlow undoes addSlow when the script ends.
+func (m *scriptMonitor) removeSlow(s *slowScript) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.slow = slices.DeleteFunc(m.mu.slow, func(other *slowScript) bool { return other == s })
+	m.gates.set(GateBusy, len(m.mu.slow) > 0)
 	close(s.ended)
 }
 
+// oldestSlow returns the first of the slow scripts, or nil.
+func (m *scriptMonitor) oldestSlow() *slowScript {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.mu.slow) == 0 {
+		return nil
+	}
+	return m.mu.slow[0]
+}
+
 // killableScript returns the script that SCRIPT KILL (eval) or FUNCTION KILL stops.
-func (d *Dispatcher) killableScript(eval bool) (*slowScript, resp.Error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.mu.slow) == 0 {
+func (m *scriptMonitor) killableScript(eval bool) (*slowScript, resp.Error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.mu.slow) == 0 {
 		return nil, resp.ErrNotBusy
 	}
-	s := d.mu.slow[0]
-	for _, other := range d.mu.slow {
+	s := m.mu.slow[0]
+	for _, other := range m.mu.slow {
 		if other.eval == eval {
 			s = other
 			break
 		}
 	}
 	switch {
-	case s.trusted:
+	case s.replayed:
 		return nil, resp.ErrUnkillableMaster
 	case s.wrote.Load():
 		return nil, resp.ErrUnkillable
@@ -98,31 +131,29 @@ func (d *Dispatcher) killableScript(eval bool) (*slowScript, resp.Error) {
 	return s, ""
 }
 
-// DropScripts ends all scripts that run over their time, whatever they have done: the node ends and saves nothing.
-func (d *Dispatcher) DropScripts() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.mu.slow {
+// DropScripts ends all slow scripts, even those that have written. The node must end without saving.
+func (m *scriptMonitor) DropScripts() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.mu.slow {
 		s.die.Store(true)
 	}
 }
 
 // EndScripts interrupts every script from now on, however long it has run. The node must end without saving.
-func (d *Dispatcher) EndScripts() { d.scriptsEnded.Store(true) }
+func (m *scriptMonitor) EndScripts() { m.stopping.Store(true) }
 
-// Busy is what clients are told while a script runs over its time; "" when none does. Any goroutine.
-func (d *Dispatcher) Busy() resp.Error {
-	if Gate(d.gates.Load())&GateBusy == 0 {
+// Busy returns the error that clients get while a script is slow, or "" if none is. Any goroutine.
+func (m *scriptMonitor) Busy() resp.Error {
+	if m.gates.closed()&GateBusy == 0 {
 		return ""
 	}
-	return d.busyError()
+	return m.busyError()
 }
 
-// busyError is what clients are told while scripts run over their time.
-func (d *Dispatcher) busyError() resp.Error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.mu.slow) > 0 && !d.mu.slow[0].eval {
+// busyError returns the BUSY error for the oldest slow script.
+func (m *scriptMonitor) busyError() resp.Error {
+	if s := m.oldestSlow(); s != nil && !s.eval {
 		return resp.ErrBusyFunction
 	}
 	return resp.ErrBusyScript

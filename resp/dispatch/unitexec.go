@@ -180,7 +180,7 @@ func (x *Executor) End() {
 	w.conclude()
 	if x.scripts {
 		x.scripts = false
-		w.d.scripts.Add(-1)
+		w.d.scriptMonitor.end()
 	}
 	w.ctx.Unlocked()
 	w.tally()

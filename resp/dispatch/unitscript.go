@@ -67,9 +67,8 @@ func (x *Executor) SetCaller(name, permissions string) {
 // BeginScripts is Begin for commands that include a script. Event loops then serve other clients instead of waiting for the stripes.
 func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 	d := x.w.d
-	x.w.makeWay()
 	x.scripts = true
-	d.scripts.Add(1) // before it locks; see noScript
+	d.scriptMonitor.begin(true)
 	for x.Begin(nowMs, slots); d.anyLoopWaits(); x.Begin(nowMs, slots) {
 		x.w.txn.End()
 		time.Sleep(lockWaitLeast) // the loop does not signal that it has its stripes
@@ -77,7 +76,7 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 }
 
 // Interrupted reports whether the node is ending without saving, so that a script may have stopped halfway.
-func (x *Executor) Interrupted() bool { return x.w.d.scriptsEnded.Load() }
+func (x *Executor) Interrupted() bool { return x.w.d.scriptMonitor.stopping.Load() }
 
 // confineUnitScript keeps a script within the slot of its declared keys, which the unit holds.
 func (w *worker) confineUnitScript(cmd *command.Command, argv [][]byte) resp.Error {
