@@ -64,7 +64,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 	if a.Redirect != "" {
 		d.elsewhere.Store(new(resp.ErrRedirect(a.Redirect)))
 	}
-	d.trackOwnExpiry(a.Replica && !a.ReadOnly)
+	d.ownExpiry.track(a.Replica && !a.ReadOnly)
 	d.barrier.swapGates(admissionGates, closed, allHolders, a.Holds, a.LoadPatience)
 }
 
@@ -114,8 +114,8 @@ func (b *barrier) swapGates(mask, closed Gate, holdMask, holds Holder, patience 
 }
 
 // view is how ordinary clients see expired keys.
-func (d *Dispatcher) view() store.View {
-	return store.View(Gate(d.gates.Load()) & viewBits >> viewShift)
+func (w *gateWord) view() store.View {
+	return store.View(w.closed() & viewBits >> viewShift)
 }
 
 // dependsOnRole reports whether a refusal may no longer apply when the current pause ends.

@@ -130,7 +130,7 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 		return *d.elsewhere.Load()
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
-		w.room = w.makeRoom()
+		w.room = w.evictor.makeRoom()
 		if c.conn != nil {
 			c.conn.TakePushes() // that keys were evicted comes before the reply
 		}

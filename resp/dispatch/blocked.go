@@ -34,7 +34,6 @@ func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
 type lot struct {
 	queues  slot.KeySet[*queue]
 	classes compactmap.Map[waitClass, *extraClass]
-	own     map[waitKey]struct{} // see own.go
 
 	listeners map[waitKey][]*listener // see Listen
 }

@@ -52,7 +52,7 @@ func (c *client) view(d *Dispatcher, gates Gate) store.View {
 	if c.policy.replays {
 		return store.ViewStream
 	}
-	v := d.view()
+	v := d.gates.view()
 	if v == store.ViewPrimary && gates&GatePause != 0 {
 		return store.ViewReplica
 	}

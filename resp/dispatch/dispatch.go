@@ -80,7 +80,6 @@ type Dispatcher struct {
 	events   Broadcaster
 	clock    func() int64
 	wall     func() int64
-	other    func() int64
 	recount  func()
 	pace     func()
 	fill     func() (more bool)
@@ -101,7 +100,7 @@ type Dispatcher struct {
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
-	ownExpiry atomic.Bool   // see own.go
+	ownExpiry ownExpiry
 	tickets   atomic.Uint64 // counts tickets with keys: their order
 	expire    atomic.Bool   // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
 	imports   importState
@@ -162,7 +161,7 @@ func DefaultClockName() string { return fastclock.Name() }
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
-		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock, other: o.OtherBytes,
+		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock,
 	}
 	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld}
 	if d.feed = o.Feed; d.feed == nil {
@@ -198,8 +197,10 @@ func New(o Options) *Dispatcher {
 	if d.recount = o.Recount; d.recount == nil {
 		d.recount = func() {}
 	}
-	if d.other == nil {
-		d.other = func() int64 { return 0 }
+	d.ownExpiry = ownExpiry{store: o.Store, count: &d.Stats.OwnExpires, keys: make([]map[waitKey]struct{}, o.Store.Stripes())}
+	d.limits = limits{store: o.Store, gates: &d.gates, clock: d.clock, other: o.OtherBytes, overNs: &d.Stats.OverNs}
+	if o.OtherBytes == nil {
+		d.limits.other = func() int64 { return 0 }
 	}
 	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
 	d.certUser = o.CertUser

@@ -5,8 +5,8 @@ import (
 
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/resp/tracking"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -24,10 +24,43 @@ const (
 	scriptWaitMaxNs = 5e9
 )
 
+// evictor enforces maxmemory for one worker, which owns it.
+type evictor struct {
+	host     taskHost
+	store    *store.Store
+	gates    *gateWord
+	clock    func() int64
+	limits   *limits
+	recount  func() // Options.Recount
+	tracking *tracking.Table
+	notices  *noticeSources
+	observer Observer
+
+	scheduled bool // housekeeping calls step
+	enforces  bool // it also evicts while no command does
+	noSleep   bool // its worker has interrupted a script, which cannot end meanwhile
+
+	candidates   store.Evictor
+	flow         noticeFlow
+	backlog      bool  // makeRoom has left work to housekeeping
+	level        int64 // memory in use after the last eviction or at the last tick
+	maxMemory    int64 // the limit at the last noteLevel
+	scriptWaitNs int64 // how long eviction has waited for a script without freeing anything
+	evicted      int64 // bytes evicted since compactAfterEviction last worked
+	compacted    int   // the stripe that it worked on
+}
+
+func (e *evictor) tick() {
+	e.noteLevel()
+	if !e.store.AnyReclaimable() {
+		e.scriptWaitNs = 0
+	}
+}
+
 // reclaim frees one step of deleted data and reports whether it did. If not, locked reports whether there is deleted data in a
 // stripe that a script may hold.
-func (w *worker) reclaim() (freed, locked bool) {
-	s := w.d.store
+func (e *evictor) reclaim() (freed, locked bool) {
+	s := e.store
 	if !s.AnyReclaimable() {
 		return false, false
 	}
@@ -35,12 +68,13 @@ func (w *worker) reclaim() (freed, locked bool) {
 		if !s.Reclaimable(stripe) {
 			continue
 		}
-		if !w.reach(slot.Slot(stripe)) {
+		txn := e.host.lockStripe(stripe)
+		if txn == nil {
 			locked = true
 			continue
 		}
-		left := w.txn.Reclaim(reclaimStep)
-		w.txn.End()
+		left := txn.Reclaim(reclaimStep)
+		txn.End()
 		if left > 0 || !s.Reclaimable(stripe) { // otherwise a snapshot still needs it
 			return true, false
 		}
@@ -50,116 +84,115 @@ func (w *worker) reclaim() (freed, locked bool) {
 
 // makeRoom evicts keys until the node is within maxmemory, or until it has taken as long as it may: then housekeeping goes
 // on. It reports false when nothing may go that would make room.
-func (w *worker) makeRoom() bool {
-	d := w.d
-	limit := d.limits.maxMemory.Load()
+func (e *evictor) makeRoom() bool {
+	limit := e.limits.maxMemory.Load()
 	if limit != 0 {
-		limit += d.limits.allowance.Load()
+		limit += e.limits.allowance.Load()
 	}
-	if limit == 0 || d.store.UsedBytes()+d.other() <= limit || !d.evicts() {
-		d.over(false)
+	if limit == 0 || e.limits.used() <= limit || !e.limits.evicts() {
+		e.limits.setOver(false)
 		return true
 	}
-	return w.evictDownTo(limit)
+	return e.evictDownTo(limit)
 }
 
 // noteLevel records the memory in use, which commands must not raise while housekeeping evicts a backlog.
-func (w *worker) noteLevel() {
-	w.keeper.maxMemory = w.d.limits.maxMemory.Load()
-	w.keeper.level = w.d.store.UsedBytes() + w.d.other()
+func (e *evictor) noteLevel() {
+	e.maxMemory = e.limits.maxMemory.Load()
+	e.level = e.limits.used()
 }
 
 // listenersBehind reports whether the eviction of a backlog should wait for its notices to be sent.
-func (w *worker) listenersBehind() bool {
-	return w.loop != nil && w.keeper.notices.congested(w.loop.Server().UnsentNoticeBytes(), w.loop.Mono)
+func (e *evictor) listenersBehind() bool {
+	l := e.host.eventLoop()
+	return l != nil && e.flow.congested(l.Server().UnsentNoticeBytes(), l.Mono)
 }
 
 // evictDownTo is makeRoom for a node above the limit.
-func (w *worker) evictDownTo(limit int64) bool {
-	d, k := w.d, &w.keeper
-	start, most := d.clock(), d.limits.evictNs.Load()
-	before := d.store.UsedBytes()
-	if k.maxMemory != d.limits.maxMemory.Load() {
-		w.noteLevel() // all that exceeds a new limit is backlog
+func (e *evictor) evictDownTo(limit int64) bool {
+	start, most := e.clock(), e.limits.evictNs.Load()
+	before := e.store.UsedBytes()
+	if e.maxMemory != e.limits.maxMemory.Load() {
+		e.noteLevel() // all that exceeds a new limit is backlog
 	}
 	// The time limit spreads a backlog, as after CONFIG SET maxmemory, over many calls. It must not let writes outrun eviction.
-	ceiling := max(k.level, limit+max(overshootMin, limit/overshootShare))
-	canWait := func() bool { return d.store.UsedBytes()+d.other() <= ceiling }
+	ceiling := max(e.level, limit+max(overshootMin, limit/overshootShare))
+	canWait := func() bool { return e.limits.used() <= ceiling }
 	// Once housekeeping has the backlog, a command evicts only what writes have added. A pipeline would otherwise take the time
 	// limit for each of its commands before the loop sends any output.
-	scheduled := k.short && k.scheduler != nil
-	outOfTime := func() bool { return (scheduled || d.clock()-start > most) && canWait() }
-	evicting := d.notices.on(w.loop)
+	scheduled := e.backlog && e.scheduled
+	outOfTime := func() bool { return (scheduled || e.clock()-start > most) && canWait() }
+	evicting := e.notices.on(e.host.eventLoop())
 	evicting.Add(1)
 	defer func() {
 		evicting.Add(-1)
-		w.compactAfterEviction(before - d.store.UsedBytes())
-		w.noteLevel()
-		d.observer.Worked(observe.EventEvictionCycle, d.clock()-start)
-		d.over(k.level > limit)
+		e.compactAfterEviction(before - e.store.UsedBytes())
+		e.noteLevel()
+		e.observer.Worked(observe.EventEvictionCycle, e.clock()-start)
+		e.limits.setOver(e.level > limit)
 	}()
 	backoff := lockWaitLeast
-	for tries, evicted := 0, 0; d.store.UsedBytes()+d.other() > limit; {
-		if !d.evicts() {
+	for tries, evicted := 0, 0; e.limits.used() > limit; {
+		if !e.limits.evicts() {
 			return true
 		}
 		// Deleted data, including the rest of a large evicted value, goes before live keys.
-		freed, locked := w.reclaim()
+		freed, locked := e.reclaim()
 		if !locked {
-			k.scriptWaitNs = 0
+			e.scriptWaitNs = 0
 		}
 		switch {
 		case freed:
-			if k.short = outOfTime(); k.short {
+			if e.backlog = outOfTime(); e.backlog {
 				return true
 			}
 			tries = 0
 			continue
-		case locked && k.scriptWaitNs >= scriptWaitMaxNs: // refuse writes, so that the loop can serve other commands
+		case locked && e.scriptWaitNs >= scriptWaitMaxNs: // refuse writes, so that the loop can serve other commands
 			return false
 		case locked:
 			// Above the ceiling, wait for the script. Either gate stops writes, and the loop must then serve SCRIPT KILL or a failover.
-			if d.store.UsedBytes()+d.other() <= ceiling || w.within || Gate(d.gates.Load())&(GateBusy|GatePause) != 0 {
+			if e.limits.used() <= ceiling || e.noSleep || e.gates.closed()&(GateBusy|GatePause) != 0 {
 				return true
 			}
-			began := d.clock()
+			began := e.clock()
 			time.Sleep(backoff) // a script does not signal its end
-			k.scriptWaitNs += d.clock() - began
+			e.scriptWaitNs += e.clock() - began
 			backoff = min(2*backoff, lockWaitMost)
 			continue
 		}
-		policy := store.Policy(d.limits.policy.Load())
-		suspended := Gate(d.gates.Load())&GateImport != 0
-		if suspended || tries > 2*d.store.Stripes() || tries == 0 && !d.store.Evictable(policy) { // no search where there is nothing: each call would make it
+		policy := store.Policy(e.limits.policy.Load())
+		suspended := e.gates.closed()&GateImport != 0
+		if suspended || tries > 2*e.store.Stripes() || tries == 0 && !e.store.Evictable(policy) { // no search where there is nothing: each call would make it
 			// Nothing that the policy allows to go. What is held beside the keys may have gone since.
-			if d.recount(); d.store.UsedBytes()+d.other() <= limit {
+			if e.recount(); e.limits.used() <= limit {
 				return true
 			}
-			if !d.tracking.Shed(w.loop) { // clients can read tracked keys again, which is better than refusing a write
+			if !e.tracking.Shed(e.host.eventLoop()) { // clients can read tracked keys again, which is better than refusing a write
 				return false
 			}
-			if k.short = outOfTime(); k.short {
+			if e.backlog = outOfTime(); e.backlog {
 				return true
 			}
 			continue
 		}
-		if (scheduled || w.listenersBehind()) && canWait() {
-			k.short = true
+		if (scheduled || e.listenersBehind()) && canWait() {
+			e.backlog = true
 			return true
 		}
-		if k.evictor.Wants(policy) {
+		if e.candidates.Wants(policy) {
 			tries++
-			// Wait for the stripe (slot n lies in stripe n): it may hold the only evictable keys.
-			if w.reach(slot.Slot(k.evictor.Next(d.store, policy))) {
-				k.evictor.Sample(&w.txn, int(d.limits.samples.Load()))
-				w.txn.End()
+			// Wait for the stripe: it may hold the only evictable keys.
+			if txn := e.host.lockStripe(e.candidates.Next(e.store, policy)); txn != nil {
+				e.candidates.Sample(txn, int(e.limits.samples.Load()))
+				txn.End()
 			}
 		}
-		db, key, ok := k.evictor.Best()
+		db, key, ok := e.candidates.Best()
 		if !ok {
 			continue
 		}
-		gone, allowed := w.evict(db, key)
+		gone, allowed := e.host.evict(db, key)
 		if !allowed {
 			return true
 		}
@@ -168,7 +201,7 @@ func (w *worker) evictDownTo(limit int64) bool {
 		}
 		tries = 0
 		if evicted++; evicted%16 == 0 && outOfTime() {
-			k.short = true
+			e.backlog = true
 			return true
 		}
 	}
@@ -177,31 +210,31 @@ func (w *worker) evictDownTo(limit int64) bool {
 
 // compactAfterEviction applies backpressure when housekeeping cannot keep up with fragmentation. Evicted keys leave holes
 // that only values of the same size can reuse, so the process would grow whenever the sizes in a workload change.
-func (w *worker) compactAfterEviction(freed int64) {
-	s, k := w.d.store, &w.keeper
-	for k.evicted = min(k.evicted+max(freed, 0), compactBurst); k.evicted >= compactEvery; k.evicted -= compactEvery {
-		k.compacted = (k.compacted + 1) % s.Stripes()
-		if !w.txn.TryBeginStripe(s, w.nowMs, k.compacted) {
+func (e *evictor) compactAfterEviction(freed int64) {
+	s := e.store
+	for e.evicted = min(e.evicted+max(freed, 0), compactBurst); e.evicted >= compactEvery; e.evicted -= compactEvery {
+		e.compacted = (e.compacted + 1) % s.Stripes()
+		txn := e.host.tryStripe(e.compacted)
+		if txn == nil {
 			continue
 		}
-		for step, more := 0, true; step < compactSteps && more && w.txn.Fragmented(s.UsedBytes()); step++ {
-			_, more = w.txn.Defrag(defragStep)
+		for step, more := 0, true; step < compactSteps && more && txn.Fragmented(s.UsedBytes()); step++ {
+			_, more = txn.Defrag(defragStep)
 		}
-		w.txn.End()
+		txn.End()
 	}
 }
 
-// evictionDue reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
-func (w *worker) evictionDue(int) bool {
-	k := &w.keeper
-	return k.short || w.index == 0 && k.maxMemory > 0 && (k.level > k.maxMemory && w.d.evicts() || w.d.limits.since.Load() != 0)
+// due reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
+func (e *evictor) due(int) bool {
+	return e.backlog || e.enforces && e.maxMemory > 0 && (e.level > e.maxMemory && e.limits.evicts() || e.limits.since.Load() != 0)
 }
 
-// evictBacklog evicts for as long as one command may.
-func (w *worker) evictBacklog(int) housekeep.Result {
-	w.keeper.short = false
-	if Gate(w.d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
-		w.makeRoom()
+// step evicts for as long as one command may.
+func (e *evictor) step(int) housekeep.Result {
+	e.backlog = false
+	if e.gates.closed()&(GateMemory|GateLoading|GatePause) == GateMemory {
+		e.makeRoom()
 	}
-	return progress(w.keeper.short && !w.listenersBehind(), false)
+	return progress(e.backlog && !e.listenersBehind(), false)
 }

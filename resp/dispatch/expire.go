@@ -1,37 +1,48 @@
 package dispatch
 
 import (
+	"sync/atomic"
+
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/store"
 )
 
-func (w *worker) expiryDue(stripe int) bool {
-	d := w.d
-	return d.store.NextExpire(stripe) < w.nowMs &&
-		d.view() == store.ViewPrimary && d.expire.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
+// expirer removes the expired keys that no command touches. Owned by one event loop.
+type expirer struct {
+	host     taskHost
+	store    *store.Store
+	gates    *gateWord
+	enabled  *atomic.Bool // see SetActiveExpire
+	own      *ownExpiry
+	stats    *Stats
+	observer Observer
 }
 
-// expire removes some expired keys and hash fields, on a primary.
-func (w *worker) expire(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+func (e *expirer) due(stripe int) bool {
+	return e.store.NextExpire(stripe) < e.host.now() &&
+		e.gates.view() == store.ViewPrimary && e.enabled.Load() && e.gates.closed()&(GateLoading|GatePause) == 0
+}
+
+// step removes some expired keys and hash fields, on a primary.
+func (e *expirer) step(stripe int) housekeep.Result {
+	txn := e.host.tryStripe(stripe)
+	if txn == nil {
 		return housekeep.Locked
 	}
-	if !w.expiryDue(stripe) { // a pause or a demotion may have passed its fence before the lock was taken
-		w.txn.End()
+	if !e.due(stripe) { // a pause or a demotion may have passed its fence before the lock was taken
+		txn.End()
 		return housekeep.Done
 	}
-	_, more := w.txn.ContinueExpiry(expireStep)
-	w.publishExpired()
-	w.fireEvents()
-	w.conclude()
-	return progress(more, w.d.store.NextExpire(stripe) < w.nowMs-expireLagMs)
+	_, more := txn.ContinueExpiry(expireStep)
+	e.host.commitExpired()
+	return progress(more, e.store.NextExpire(stripe) < e.host.now()-expireLagMs)
 }
 
-func (d *Dispatcher) countExpiry(ns int64, exhausted bool) {
+func (e *expirer) count(ns int64, exhausted bool) {
 	if exhausted {
-		d.Stats.ExpireStopped.Inc()
+		e.stats.ExpireStopped.Inc()
 	}
-	d.Stats.ExpireNs.Add(ns)
-	d.observer.Worked(observe.EventExpireCycle, ns)
+	e.stats.ExpireNs.Add(ns)
+	e.observer.Worked(observe.EventExpireCycle, ns)
 }

@@ -42,7 +42,7 @@ func (d *Dispatcher) ReserveUsed() int64 {
 
 // stateGrowth is the change of client state since the node became full. REQUIRES: the node is above maxmemory.
 func (d *Dispatcher) stateGrowth() int64 {
-	d.over(true) // makeRoom does not run while clients are paused
+	d.limits.setOver(true) // makeRoom does not run while clients are paused
 	since, now := d.limits.since.Load(), d.stateBytes()
 	b := d.limits.baseline.Load()
 	if b != nil && b.since == since {
@@ -64,10 +64,10 @@ func (d *Dispatcher) Full() bool { return d.limits.since.Load() != 0 && !d.canEv
 func (d *Dispatcher) OutOfMemory() bool {
 	const recently = 30 * time.Second
 	limit, until := d.limits.maxMemory.Load(), d.limits.until.Load()
-	if limit == 0 || !d.evicts() || d.canEvict() {
+	if limit == 0 || !d.limits.evicts() || d.canEvict() {
 		return false
 	}
-	free := limit + d.limits.allowance.Load() - d.store.UsedBytes() - d.other()
+	free := limit + d.limits.allowance.Load() - d.store.UsedBytes() - d.limits.other()
 	return free < 0 || free < limit/100 && until != 0 && d.clock()-until < int64(recently)
 }
 
@@ -75,11 +75,11 @@ func (d *Dispatcher) OutOfMemory() bool {
 func (w *worker) Headroom(held, wanted int64) int64 {
 	d := w.d
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || !w.client.policy.checked || !d.evicts() {
+	if limit == 0 || !w.client.policy.checked || !d.limits.evicts() {
 		return wanted
 	}
 	reserve := max(minReserve, limit/reserveShare)
-	spent := d.store.UsedBytes() + d.other() - d.limits.allowance.Load() - limit // negative below maxmemory
+	spent := d.limits.used() - d.limits.allowance.Load() - limit // negative below maxmemory
 	if spent <= 0 && wanted <= reserve/2-spent || d.canEvict() {
 		return wanted
 	}
@@ -107,10 +107,10 @@ const volatileShare = 10
 func (w *worker) MayAllocate(bytes int64) bool {
 	d := w.d
 	limit := d.limits.maxMemory.Load()
-	if limit == 0 || bytes <= ordinaryGrowth || !w.client.policy.checked || !d.evicts() {
+	if limit == 0 || bytes <= ordinaryGrowth || !w.client.policy.checked || !d.limits.evicts() {
 		return true
 	}
-	room := limit + d.limits.allowance.Load() - d.other()
+	room := limit + d.limits.allowance.Load() - d.limits.other()
 	switch {
 	case !d.canEvict():
 		room -= w.txn.UsedBytes()

@@ -25,24 +25,28 @@ const (
 	releaseShare   = 16      // or this fraction of what is free, if that is more
 )
 
-// keeper is where a worker's housekeeping stands. Owned by the worker.
-type keeper struct {
-	scheduler *housekeep.Scheduler // nil unless this is the worker of a loop
-	eviction  *housekeep.Task
-	notices   noticeFlow
-	data      housekeep.Trend
+// taskHost is what expirer, evictor and tidier need from the worker that runs them.
+type taskHost interface {
+	// now returns the Unix time of the round in milliseconds.
+	now() int64
+	// eventLoop returns nil for a background worker.
+	eventLoop() *server.Loop
+	// tryStripe locks a stripe, or returns nil if it is locked.
+	tryStripe(stripe int) *store.Txn
+	// lockStripe waits for a stripe, or returns nil if a script may hold it.
+	lockStripe(stripe int) *store.Txn
+	// commitExpired journals and announces the deletion of what the open Txn found expired, and unlocks.
+	commitExpired()
+	// evict deletes one key, and journals and announces that. REQUIRES: no stripe is held.
+	evict(db int, key []byte) (gone, allowed bool)
+}
 
-	release       int64 // bytes to give back to the system in this tick
-	largeAllocs   int64 // Store.LargeAllocations at the last tick
-	residentUntil int64 // see residentNs
-	level         int64 // memory in use after the last eviction or at the last tick
-	maxMemory     int64 // the limit at the last noteLevel
-	scriptWaitNs  int64 // how long eviction has waited for a script without freeing anything
-	evicted       int64 // bytes evicted since compactAfterEviction last worked
-	compacted     int   // the stripe that it worked on
-	evictor       store.Evictor
-	short         bool // makeRoom has left a backlog to housekeeping
-	large         bool // see worthPrefetching
+// keeper schedules the housekeeping of one event loop, which owns it.
+type keeper struct {
+	scheduler *housekeep.Scheduler
+	eviction  *housekeep.Task
+	tidier    tidier
+	large     bool // see worthPrefetching
 }
 
 // scheduleHousekeeping gives the worker of a loop its tasks, for its share of the stripes.
@@ -54,18 +58,21 @@ func (w *worker) scheduleHousekeeping() {
 	}
 	tidyBudget := func() int64 { return tidyBudgetNs }
 	unlimited := func() int64 { return math.MaxInt64 }
-	k.eviction = &housekeep.Task{Parts: []int{0}, BudgetNs: unlimited, Due: w.evictionDue, Step: w.evictBacklog}
+	e := &expirer{host: w, store: d.store, gates: &d.gates, enabled: &d.expire, own: &d.ownExpiry, stats: &d.Stats, observer: d.observer}
+	k.tidier = tidier{host: w, store: d.store, clock: d.clock, defrag: &d.defrag}
+	w.evictor.scheduled, w.evictor.enforces = true, w.index == 0
+	k.eviction = &housekeep.Task{Parts: []int{0}, BudgetNs: unlimited, Due: w.evictor.due, Step: w.evictor.step}
 	k.scheduler = housekeep.New(d.clock,
-		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: w.expiryDue, Step: w.expire, Ran: d.countExpiry},
-		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: d.ownExpiryDue, Step: w.expireOwn},
-		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: w.free},
-		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: w.compactionDue, Step: w.compact},
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: e.due, Step: e.step, Ran: e.count},
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: e.ownDue, Step: e.stepOwn},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: k.tidier.free},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: k.tidier.compactionDue, Step: k.tidier.compact},
 		k.eviction)
 }
 
 // Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
-	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.release > 0 || w.keeper.short {
+	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
 		w.keep(l, tick)
 	}
 	d.shipper.Ship()
@@ -81,9 +88,9 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	if tick {
 		w.tick()
 	}
-	if k.short && w.listenersBehind() {
+	if w.evictor.backlog && w.evictor.listenersBehind() {
 		l.WakeAt(l.Mono + noticePollNs)
-	} else if k.short {
+	} else if w.evictor.backlog {
 		k.eviction.Wake()
 	}
 	if k.scheduler.Pending() {
@@ -91,18 +98,15 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 		l.Again() // also after the last slice, to send its notifications
 	}
 	w.d.flushInvalidations(l)
-	if w.releaseFree() {
+	if k.tidier.releaseFree() {
 		l.Again()
 	}
 }
 
 func (w *worker) tick() {
 	d, k := w.d, &w.keeper
-	w.noteLevel()
-	k.data.Sample(d.store.UsedBytes())
-	if !d.store.AnyReclaimable() {
-		k.scriptWaitNs = 0
-	}
+	w.evictor.tick()
+	k.tidier.data.Sample(d.store.UsedBytes())
 	k.large = d.worthPrefetching()
 	w.ctx.Effects.Shrink()
 	w.spare.Shrink()
@@ -112,8 +116,8 @@ func (w *worker) tick() {
 	if w.index == 0 {
 		d.tracking.Trim(w.loop)
 		d.store.ReviewPool()
-		w.planRelease()
-		k.notices.enforceLimit(w.loop, k.maxMemory)
+		k.tidier.planRelease(w.mono, d.limits.maxMemory.Load())
+		w.evictor.flow.enforceLimit(w.loop, w.evictor.maxMemory)
 	}
 	k.scheduler.Tick()
 }
@@ -128,8 +132,24 @@ func progress(more, behind bool) housekeep.Result {
 	return housekeep.More
 }
 
-// publishExpired sends the deletions of what the Txn found expired. REQUIRES: stripes held.
-func (w *worker) publishExpired() {
+func (w *worker) now() int64              { return w.nowMs }
+func (w *worker) eventLoop() *server.Loop { return w.loop }
+
+func (w *worker) tryStripe(stripe int) *store.Txn {
+	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+		return nil
+	}
+	return &w.txn
+}
+
+func (w *worker) lockStripe(stripe int) *store.Txn {
+	if !w.reach(slot.Slot(stripe)) { // slot n lies in stripe n
+		return nil
+	}
+	return &w.txn
+}
+
+func (w *worker) commitExpired() {
 	e := &w.ctx.Effects
 	e.Clear()
 	e.Off = !w.d.sink.Active()
@@ -140,6 +160,8 @@ func (w *worker) publishExpired() {
 		e.Apart = true
 		w.publish(e)
 	}
+	w.fireEvents()
+	w.conclude()
 }
 
 // evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
@@ -149,7 +171,7 @@ func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	if !w.reach(slot.Of(key)) {
 		return false, true // a script has it; others may go
 	}
-	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.evicts() {
+	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.limits.evicts() {
 		w.txn.End()
 		return false, false
 	}

@@ -5,31 +5,42 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
-// limits are what GateMemory compares.
+// limits holds maxmemory and the related settings, and tracks the periods above it. Any goroutine may use it.
 type limits struct {
+	// Immutable.
+	store  *store.Store
+	gates  *gateWord
+	clock  func() int64
+	other  func() int64 // Options.OtherBytes
+	overNs *stat.Counter
+
 	maxMemory atomic.Int64 // bytes; 0: no bound
 	allowance atomic.Int64 // see SetAllowance
 	samples   atomic.Int32 // maxmemory-samples
 	policy    atomic.Uint32
 	onReplica atomic.Bool
 	evictNs   atomic.Int64 // how long a call evicts at most
-	since     atomic.Int64 // when makeRoom did not come to an end; 0: it has
+	since     atomic.Int64 // when the current period above maxmemory began; 0 if there is none
 	until     atomic.Int64 // when the last period above maxmemory ended
 	baseline  atomic.Pointer[baseline]
 }
 
-// over notes whether the node is above maxmemory.
-func (d *Dispatcher) over(is bool) {
-	if is == (d.limits.since.Load() != 0) {
+// used returns the memory that counts towards maxmemory.
+func (l *limits) used() int64 { return l.store.UsedBytes() + l.other() }
+
+// setOver records whether the node is above maxmemory.
+func (l *limits) setOver(over bool) {
+	if over == (l.since.Load() != 0) {
 		return
 	}
-	if now := d.clock(); is {
-		d.limits.since.CompareAndSwap(0, now)
-	} else if since := d.limits.since.Swap(0); since != 0 {
-		d.Stats.OverNs.Add(now - since)
-		d.limits.until.Store(now)
+	if now := l.clock(); over {
+		l.since.CompareAndSwap(0, now)
+	} else if since := l.since.Swap(0); since != 0 {
+		l.overNs.Add(now - since)
+		l.until.Store(now)
 	}
 }
 
@@ -64,13 +75,13 @@ func (d *Dispatcher) SetMemory(m Memory) {
 	d.limits.evictNs.Store(int64(m.EvictFor))
 	d.gates.set(GateMemory, m.MaxBytes > 0)
 	if m.MaxBytes == 0 {
-		d.over(false)
+		d.limits.setOver(false)
 	}
 }
 
 // evicts reports whether this node enforces maxmemory. By default a replica leaves that to its primary.
-func (d *Dispatcher) evicts() bool {
-	return d.view() == store.ViewPrimary || d.limits.onReplica.Load() && Gate(d.gates.Load())&GateLoading == 0
+func (l *limits) evicts() bool {
+	return l.gates.view() == store.ViewPrimary || l.onReplica.Load() && l.gates.closed()&GateLoading == 0
 }
 
 // SetAllowance lets the node exceed maxmemory by bytes before it evicts. Any goroutine.

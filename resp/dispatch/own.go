@@ -1,99 +1,104 @@
 package dispatch
 
 import (
+	"sync/atomic"
+
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
-// On a replica that takes writes (replica-read-only no) keys do not expire: their primary says
-// when they go. It will never say so of the keys that clients gave an expiry time here, so
-// these are remembered, in their stripe's lot, and removed by housekeeping.
+// ownExpiry remembers the keys whose expiry time a client of a writable replica has set. A replica otherwise leaves expiry to its
+// primary, which does not know these keys.
+type ownExpiry struct {
+	store *store.Store
+	count *stat.Level // of keys
 
-// trackOwnExpiry switches the memory of such keys on or off. Any goroutine, also one that holds
-// stripes: a Txn that is under way may miss what it does itself.
-func (d *Dispatcher) trackOwnExpiry(on bool) {
-	if d.ownExpiry.Swap(on) != on {
+	on   atomic.Bool
+	keys []map[waitKey]struct{} // by stripe, and guarded by it
+}
+
+// track starts or stops remembering keys. Any goroutine may call it, even under stripes, but an open Txn may miss its own writes.
+func (o *ownExpiry) track(on bool) {
+	if o.on.Swap(on) != on {
 		n := -1
 		if on {
 			n = 1
 		}
-		d.store.NoteTouched(n)
+		o.store.NoteTouched(n)
 	}
 }
 
-// noteOwnExpiry remembers the keys of the unit just run that have an expiry time, and forgets
-// those that have none. REQUIRES: stripes held, the client is not our primary.
-func (w *worker) noteOwnExpiry() {
-	db, view := w.txn.DB(), w.txn.View()
-	w.txn.SetView(store.ViewStream)
-	for _, n := range w.txn.Touched(0) {
-		if n.Key == nil || n.DB >= w.d.store.Databases() {
+// update remembers the keys that txn changed if they have an expiry time, and forgets them otherwise.
+func (o *ownExpiry) update(txn *store.Txn) {
+	db, view := txn.DB(), txn.View()
+	txn.SetView(store.ViewStream)
+	for _, n := range txn.Touched(0) {
+		if n.Key == nil || n.DB >= o.store.Databases() {
 			continue
 		}
-		l := &w.d.lots[w.d.store.Stripe(slot.Of(n.Key))]
-		if w.txn.SelectDB(n.DB); w.mayExpire(n.Key) {
-			l.remember(waitKey{n.DB, string(n.Key)}, w.d)
+		stripe := o.store.Stripe(slot.Of(n.Key))
+		if txn.SelectDB(n.DB); hasExpiry(txn, n.Key) {
+			o.remember(stripe, waitKey{n.DB, string(n.Key)})
 		} else {
-			l.forget(waitKey{n.DB, string(n.Key)}, w.d)
+			o.forget(stripe, waitKey{n.DB, string(n.Key)})
 		}
 	}
-	w.txn.SelectDB(db)
-	w.txn.SetView(view)
+	txn.SelectDB(db)
+	txn.SetView(view)
 }
 
-// mayExpire reports whether key is there and has an expiry time, come or not. REQUIRES: ViewStream.
-func (w *worker) mayExpire(key []byte) bool {
-	e, ok := w.txn.Lookup(key, store.NoTouch|store.NoStats)
+// hasExpiry reports whether key exists and has an expiry time, even a past one. REQUIRES: ViewStream.
+func hasExpiry(txn *store.Txn, key []byte) bool {
+	e, ok := txn.Lookup(key, store.NoTouch|store.NoStats)
 	return ok && e.ExpireAt() != store.NoExpire
 }
 
-func (l *lot) remember(k waitKey, d *Dispatcher) {
-	if _, known := l.own[k]; !known {
-		if l.own == nil {
-			l.own = map[waitKey]struct{}{}
+func (o *ownExpiry) remember(stripe int, k waitKey) {
+	if _, known := o.keys[stripe][k]; !known {
+		if o.keys[stripe] == nil {
+			o.keys[stripe] = map[waitKey]struct{}{}
 		}
-		l.own[k] = struct{}{}
-		d.Stats.OwnExpires.Add(1)
+		o.keys[stripe][k] = struct{}{}
+		o.count.Add(1)
 	}
 }
 
-func (l *lot) forget(k waitKey, d *Dispatcher) {
-	if _, known := l.own[k]; known {
-		delete(l.own, k)
-		d.Stats.OwnExpires.Add(-1)
+func (o *ownExpiry) forget(stripe int, k waitKey) {
+	if _, known := o.keys[stripe][k]; known {
+		delete(o.keys[stripe], k)
+		o.count.Add(-1)
 	}
 }
 
-func (d *Dispatcher) ownExpiryDue(int) bool { return d.Stats.OwnExpires.Load() > 0 && d.expire.Load() }
+func (e *expirer) ownDue(int) bool { return e.own.count.Load() > 0 && e.enabled.Load() }
 
-// expireOwn removes some remembered keys whose time has come.
-func (w *worker) expireOwn(stripe int) housekeep.Result {
-	d := w.d
-	if !w.reach(slot.Slot(stripe)) {
+// stepOwn removes some remembered keys that have expired.
+func (e *expirer) stepOwn(stripe int) housekeep.Result {
+	txn := e.host.lockStripe(stripe)
+	if txn == nil {
 		return housekeep.Locked
 	}
-	on := d.ownExpiry.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
-	l, budget := &d.lots[stripe], expireStep
-	for k := range l.own { // another order each time
+	o, budget := e.own, expireStep
+	on := o.on.Load() && e.gates.closed()&(GateLoading|GatePause) == 0
+	for k := range o.keys[stripe] { // another order each time
 		if budget--; budget < 0 {
 			break
 		}
 		key := []byte(k.key)
-		w.txn.SelectDB(k.db)
-		w.txn.SetView(store.ViewStream)
+		txn.SelectDB(k.db)
+		txn.SetView(store.ViewStream)
 		switch {
-		case !d.ownExpiry.Load() || !w.mayExpire(key):
-			l.forget(k, d)
+		case !o.on.Load() || !hasExpiry(txn, key):
+			o.forget(stripe, k)
 		case on:
-			w.txn.SetView(store.ViewPrimary)
-			if !w.txn.Exists(key) {
-				l.forget(k, d)
+			txn.SetView(store.ViewPrimary)
+			if !txn.Exists(key) {
+				o.forget(stripe, k)
 			}
 		}
 	}
-	w.publishExpired()
-	w.fireEvents()
-	w.conclude()
+	e.host.commitExpired()
 	return housekeep.Done
 }

@@ -256,8 +256,8 @@ func (w *worker) journal(c *client, cmd *command.Command) {
 	} else if w.ran != nil {
 		w.ran()
 	}
-	if w.txn.TouchedKeys() > 0 && w.d.ownExpiry.Load() && !c.policy.replays {
-		w.noteOwnExpiry()
+	if w.txn.TouchedKeys() > 0 && w.d.ownExpiry.on.Load() && !c.policy.replays {
+		w.d.ownExpiry.update(&w.txn)
 	}
 	if w.d.commit.Load() != nil {
 		w.noteNeed()

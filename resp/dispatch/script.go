@@ -267,7 +267,7 @@ func (w *worker) ScriptRepl(_ *command.Ctx, to command.Targets) {
 func (w *worker) innerWorker() *worker {
 	if w.inner == nil {
 		w.inner = newWorker(w.d, w.index)
-		w.inner.within = true
+		w.inner.within, w.inner.evictor.noSleep = true, true
 	}
 	return w.inner
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
+	"github.com/sextantdb/sextant/store"
 )
 
 // While large values are being written, some free memory stays resident, so that the next values need no page faults.
@@ -14,56 +15,68 @@ const (
 	residentNs    = 1e9 // after the last large allocation
 )
 
+// tidier frees deleted data, compacts the arena and returns free memory to the system. It changes no key. Owned by one event loop.
+type tidier struct {
+	host   taskHost
+	store  *store.Store
+	clock  func() int64
+	defrag *defragTimer
+
+	data          housekeep.Trend // of the size of the data
+	release       int64           // bytes to give back to the system in this tick
+	largeAllocs   int64           // Store.LargeAllocations at the last tick
+	residentUntil int64           // see residentNs
+}
+
 // free frees some deleted data.
-func (w *worker) free(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+func (t *tidier) free(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
 		return housekeep.Locked
 	}
-	defer w.txn.End()
-	return progress(w.txn.Reclaim(reclaimStep) > 0, true)
+	defer txn.End()
+	return progress(txn.Reclaim(reclaimStep) > 0, true)
 }
 
 // compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
-func (w *worker) compactionDue(stripe int) bool {
-	return !w.keeper.data.Shrinking() && w.d.store.DefragDue(stripe)
+func (t *tidier) compactionDue(stripe int) bool {
+	return !t.data.Shrinking() && t.store.DefragDue(stripe)
 }
 
 // compact moves some blocks out of sparse slabs.
-func (w *worker) compact(stripe int) housekeep.Result {
-	d := w.d
-	if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
+func (t *tidier) compact(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
 		return housekeep.Locked
 	}
-	defer w.txn.End()
-	moved, more := w.txn.Defrag(defragStep)
+	defer txn.End()
+	moved, more := txn.Defrag(defragStep)
 	if moved > 0 {
-		d.defrag.note(d.clock())
+		t.defrag.note(t.clock())
 	}
-	return progress(more, more && w.txn.Fragmented(d.store.UsedBytes()))
+	return progress(more, more && txn.Fragmented(t.store.UsedBytes()))
 }
 
 // planRelease decides how much free memory goes back to the system in this tick.
-func (w *worker) planRelease() {
-	d, k := w.d, &w.keeper
-	if n := d.store.LargeAllocations(); n != k.largeAllocs {
-		k.largeAllocs, k.residentUntil = n, w.mono+residentNs
+func (t *tidier) planRelease(nowNs, maxMemory int64) {
+	if n := t.store.LargeAllocations(); n != t.largeAllocs {
+		t.largeAllocs, t.residentUntil = n, nowNs+residentNs
 	}
-	dirty, reserve := d.store.Stats().DirtyBytes, int64(0)
-	if k.release = max(releaseMin, dirty/releaseShare); w.mono < k.residentUntil {
-		reserve = min(residentMax, cmp.Or(d.limits.maxMemory.Load(), math.MaxInt64)/residentShare)
-		k.release = min(k.release, dirty-reserve)
+	dirty, reserve := t.store.Stats().DirtyBytes, int64(0)
+	if t.release = max(releaseMin, dirty/releaseShare); nowNs < t.residentUntil {
+		reserve = min(residentMax, cmp.Or(maxMemory, math.MaxInt64)/residentShare)
+		t.release = min(t.release, dirty-reserve)
 	}
-	d.store.SetFreeReserve(reserve)
+	t.store.SetFreeReserve(reserve)
 }
 
 // releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.
-func (w *worker) releaseFree() (more bool) {
-	k := &w.keeper
-	if k.release > 0 {
-		given := w.d.store.ReleaseFree(releaseStep)
-		if k.release -= given; given < releaseStep {
-			k.release = 0
+func (t *tidier) releaseFree() (more bool) {
+	if t.release > 0 {
+		given := t.store.ReleaseFree(releaseStep)
+		if t.release -= given; given < releaseStep {
+			t.release = 0
 		}
 	}
-	return k.release > 0
+	return t.release > 0
 }

@@ -85,7 +85,7 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
 	gates := Gate(d.gates.Load())
-	if gates&GateLoading != 0 || d.view() != store.ViewPrimary || x.Interrupted() {
+	if gates&GateLoading != 0 || d.gates.view() != store.ViewPrimary || x.Interrupted() {
 		return false
 	}
 	if gates&GatePause == 0 {

@@ -69,6 +69,7 @@ type worker struct {
 	need      int64        // what the reply being given waits for; 0: nothing. See Commit
 	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
 	keeper    keeper
+	evictor   evictor
 	waker     // see wake.go
 	warmer    store.Warmer
 	prefetch  prefetcher
@@ -97,6 +98,10 @@ func newWorker(d *Dispatcher, index int) *worker {
 	w := &worker{d: d, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
+	w.evictor = evictor{
+		host: w, store: d.store, gates: &d.gates, clock: d.clock, limits: &d.limits, recount: d.recount,
+		tracking: d.tracking, notices: &d.notices, observer: d.observer,
+	}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
