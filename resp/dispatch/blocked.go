@@ -3,10 +3,26 @@ package dispatch
 import (
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/resp/internal/compactmap"
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
+
+// blockedClients indexes the clients that wait for keys. It has no lock: each part is guarded by the stripe of its keys. It runs no
+// command; see wake.go for that.
+type blockedClients struct {
+	// Immutable.
+	store   *store.Store
+	stats   *Stats
+	stripes []stripeWaiters
+
+	lastSeq atomic.Uint64 // of the newest ticket
+}
+
+// of returns the waiters in the stripe of s. REQUIRES: it is held.
+func (b *blockedClients) of(s slot.Slot) *stripeWaiters { return &b.stripes[b.store.Stripe(s)] }
 
 // waitKey is a key that clients wait for.
 type waitKey struct {
@@ -22,7 +38,7 @@ type queue struct {
 	missing int32      // how many tickets wait for the key's end as well
 	inline  classQueue // most keys have only one class; it may be empty while there are others
 	extra   *classHeap // nil if there is no other class
-	noted   *worker    // who has it among its ready keys last
+	noted   *waker     // the last to add it to its ready keys
 }
 
 // Key implements slot.Keyed.
@@ -30,33 +46,32 @@ func (q *queue) Key() (int, string) { return int(q.db), q.key }
 
 func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
 
-// lot is what is kept by key of one stripe. Guarded by it.
-type lot struct {
+// stripeWaiters are the waiters for the keys of one stripe, which guards them.
+type stripeWaiters struct {
 	queues  slot.KeySet[*queue]
 	classes compactmap.Map[waitClass, *extraClass]
 
 	listeners map[waitKey][]*listener // see Listen
 }
 
-// enter puts t in the queues of its keys. REQUIRES: the stripes of all keys of its call held.
-func (w *worker) enter(t *ticket) {
-	d := w.d
-	t.seq = d.tickets.Add(1)
-	t.slots = slices.Clone(w.slots)
+// add puts t in the queues of its keys. REQUIRES: txn holds slots, which are those of all keys of its command.
+func (b *blockedClients) add(t *ticket, txn *store.Txn, slots []slot.Slot) {
+	t.seq = b.lastSeq.Add(1)
+	t.slots = slices.Clone(slots)
 	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
 	after := awaitedIDs(&t.p)
 	for _, key := range t.p.Keys {
 		sl := slot.Of(key)
-		if !w.txn.Holds(sl) {
+		if !txn.Holds(sl) {
 			panic("dispatch: a call parks for a key that it does not name")
 		}
-		l := &d.lots[d.store.Stripe(sl)]
+		l := b.of(sl)
 		q := l.queues.GetBytes(t.db, key)
 		if q == nil {
 			q = &queue{key: string(key), db: int32(t.db)}
 			l.queues.Add(q)
 			t.bytes += queueBytes + int64(len(key))
-			d.Stats.BlockingKeys.Add(1)
+			b.stats.BlockingKeys.Add(1)
 		}
 		class := l.ofClass(classOf(t, q, after[q.key]))
 		if class.first != nil && class.first.prev.t == t {
@@ -67,43 +82,42 @@ func (w *worker) enter(t *ticket) {
 		}
 		if t.p.Missing {
 			if q.missing++; q.missing == 1 {
-				d.Stats.BlockingKeysOnNoKey.Add(1)
+				b.stats.BlockingKeysOnNoKey.Add(1)
 			}
 		}
 		t.places = append(t.places, place{t: t})
 		class.pushBack(&t.places[len(t.places)-1])
 	}
-	d.store.NoteTouched(1)
+	b.store.NoteTouched(1)
 }
 
-// remove takes t out of its queues. REQUIRES: the stripes of its slots held; it stands in them.
-func (t *ticket) remove() {
-	d := t.w.d
+// remove takes t out of its queues. REQUIRES: the stripes of its slots are held, and it is queued.
+func (b *blockedClients) remove(t *ticket) {
 	for i := range t.places {
 		q := t.places[i].class.q
-		l := &d.lots[d.store.Stripe(slot.OfString(q.key))]
+		l := b.of(slot.OfString(q.key))
 		l.leave(&t.places[i])
 		if t.p.Missing {
 			if q.missing--; q.missing == 0 {
-				d.Stats.BlockingKeysOnNoKey.Add(-1)
+				b.stats.BlockingKeysOnNoKey.Add(-1)
 			}
 		}
 		if q.inline.first == nil && q.extra == nil {
 			l.queues.Delete(q)
-			d.Stats.BlockingKeys.Add(-1)
+			b.stats.BlockingKeys.Add(-1)
 		}
 	}
 	t.places = nil
-	d.store.NoteTouched(-1)
+	b.store.NoteTouched(-1)
 	t.uncount()
 }
 
-func (w *worker) queueOf(r readyKey) *queue {
-	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Get(r.id.db, r.id.key)
+func (b *blockedClients) queueOf(r readyKey) *queue {
+	return b.of(r.slot).queues.Get(r.id.db, r.id.key)
 }
 
 // tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
-func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
+func (l *stripeWaiters) tickets(wanted func(*ticket) bool) (all []*ticket) {
 	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
 	for q := range l.queues.All() {
 		for class := range q.classes() {

@@ -101,8 +101,7 @@ type Dispatcher struct {
 	connectionState atomic.Int64 // sum of cost.reserved
 
 	ownExpiry ownExpiry
-	tickets   atomic.Uint64 // counts tickets with keys: their order
-	expire    atomic.Bool   // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
+	expire    atomic.Bool // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
 	imports   importState
 
 	expireBudget atomic.Int64 // ns a tick of active expiry may take; see SetExpireEffort
@@ -118,7 +117,7 @@ type Dispatcher struct {
 	barrier
 	scriptMonitor
 
-	lots []lot // by stripe, guarded by it: see wake.go
+	blocked blockedClients
 
 	// Counters are exported for node to register.
 	Stats Stats
@@ -210,7 +209,7 @@ func New(o Options) *Dispatcher {
 	d.lazyExpire, d.lazyEvict = o.LazyExpire, o.LazyEvict
 	d.expire.Store(true)
 	d.SetExpireEffort(1)
-	d.lots = make([]lot, d.store.Stripes())
+	d.blocked = blockedClients{store: o.Store, stats: &d.Stats, stripes: make([]stripeWaiters, o.Store.Stripes())}
 	d.mu.clients = map[int64]*client{}
 	d.tracking = tracking.New(d.receiver)
 	for i := range max(o.Loops, 1) {

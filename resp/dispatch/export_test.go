@@ -24,8 +24,8 @@ func (d *Dispatcher) ParkedTimeouts() (ms []int64) {
 	var x store.Txn
 	x.BeginAll(d.store, 0)
 	defer x.End()
-	for i := range d.lots {
-		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
+	for i := range d.blocked.stripes {
+		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
 			ms = append(ms, t.p.TimeoutMs)
 		}
 	}

@@ -82,7 +82,7 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 			call = c.Argv
 		}
 		t.argv = cloneArgv(call)
-		w.enter(t)
+		w.d.blocked.add(t, &w.txn, w.slots)
 		t.p.Keys, t.p.Again, t.p.After = nil, nil, nil // they alias the read buffer
 	}
 	w.client.updateCost()
@@ -146,7 +146,7 @@ func (t *ticket) claim() (won, later bool) {
 		}
 		won = t.places != nil
 		if won {
-			t.remove()
+			t.w.d.blocked.remove(t)
 		}
 		t.w.txn.End()
 		return won, false

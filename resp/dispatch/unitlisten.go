@@ -19,7 +19,7 @@ func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func())
 		for _, key := range keys {
 			sl, id := slot.Of(key), waitKey{db, string(key)}
 			t.Begin(d.store, 0, sl)
-			l := &d.lots[d.store.Stripe(sl)]
+			l := d.blocked.of(sl)
 			if l.listeners == nil {
 				l.listeners = map[waitKey][]*listener{}
 			}
@@ -39,7 +39,7 @@ func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func())
 }
 
 // notifyListeners reports a changed key. REQUIRES: its stripe is held, and the unit has ended.
-func (w *worker) notifyListeners(l *lot, db int, key []byte) {
+func (w *waker) notifyListeners(l *stripeWaiters, db int, key []byte) {
 	all := l.listeners[waitKey{db, string(key)}]
 	if len(all) == 0 {
 		return

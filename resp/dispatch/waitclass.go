@@ -120,7 +120,7 @@ func (h classHeap) eachDue(i int, last value.StreamID, visit func(*classQueue)) 
 }
 
 // ofClass returns the queue of a class, adding it if necessary. The caller must leave a ticket in it.
-func (l *lot) ofClass(class waitClass) *classQueue {
+func (l *stripeWaiters) ofClass(class waitClass) *classQueue {
 	q := class.q
 	if first := q.inline.first; first != nil && classOf(first.t, q, q.inline.after()) == class {
 		return &q.inline
@@ -142,7 +142,7 @@ func (l *lot) ofClass(class waitClass) *classQueue {
 }
 
 // leave takes p out of its class, and removes an extra class that becomes empty.
-func (l *lot) leave(p *place) {
+func (l *stripeWaiters) leave(p *place) {
 	c := p.class
 	if p.unlink(); c.first != nil || c == &c.q.inline {
 		return

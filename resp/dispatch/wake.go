@@ -53,8 +53,11 @@ type readyKey struct {
 	new  bool // it was absent
 }
 
-// waker is a worker's business with parked clients. Owned by the worker.
+// waker finds the blocked clients that a worker's writes can serve, and collects their replies. Owned by the worker.
 type waker struct {
+	blocked *blockedClients
+	txn     *store.Txn // the worker's
+
 	ready   []readyKey
 	owed    []readyKey  // a script held their stripes; at most one for each queue
 	seen    int         // touched notes of the Txn looked at
@@ -113,7 +116,7 @@ func (w *worker) serveReady() {
 }
 
 // owe puts r among the keys served later. Its queue no longer says that it is noted, so a unit may have brought it twice.
-func (w *worker) owe(r readyKey) {
+func (w *waker) owe(r readyKey) {
 	for i := range w.owed {
 		if o := &w.owed[i]; o.id == r.id {
 			o.new = o.new || r.new
@@ -133,7 +136,7 @@ func (w *worker) serveOwed(l *server.Loop) {
 
 // noteReady appends the keys touched since the last time, of those that have a queue, to
 // w.ready.
-func (w *worker) noteReady() {
+func (w *waker) noteReady() {
 	for _, n := range w.txn.Touched(w.seen) {
 		w.seen++
 		if n.Aside {
@@ -144,7 +147,7 @@ func (w *worker) noteReady() {
 			continue
 		}
 		sl := slot.Of(n.Key)
-		l := &w.d.lots[w.d.store.Stripe(sl)]
+		l := w.blocked.of(sl)
 		if len(l.listeners) > 0 {
 			w.notifyListeners(l, n.DB, n.Key)
 		}
@@ -162,7 +165,7 @@ func (w *worker) noteReady() {
 }
 
 // readyIsNew says of a key that is noted already that it was absent meanwhile.
-func (w *worker) readyIsNew(id waitKey) {
+func (w *waker) readyIsNew(id waitKey) {
 	for _, noted := range [][]readyKey{w.ready, w.owed} {
 		for i := len(noted) - 1; i >= 0; i-- {
 			if noted[i].id == id {
@@ -174,13 +177,13 @@ func (w *worker) readyIsNew(id waitKey) {
 }
 
 // noteDatabase appends all keys of a database that have a queue: longest waiter first.
-func (w *worker) noteDatabase(db int) {
+func (w *waker) noteDatabase(db int) {
 	var all []*queue
-	for i := range w.d.lots {
+	for i := range w.blocked.stripes {
 		if !w.txn.HoldsStripe(i) {
 			continue
 		}
-		for q := range w.d.lots[i].queues.All() {
+		for q := range w.blocked.stripes[i].queues.All() {
 			switch {
 			case int(q.db) != db:
 			case q.noted == w:
@@ -204,14 +207,14 @@ func (w *worker) serveQueue(r readyKey) bool {
 	if (!w.txn.Open() || !w.txn.Holds(r.slot)) && !w.relock(r.slot) {
 		return false
 	}
-	q := w.queueOf(r)
+	q := w.d.blocked.queueOf(r)
 	if q == nil {
 		return true
 	}
-	if q.noted == w {
+	if q.noted == &w.waker {
 		q.noted = nil
 	}
-	last := w.d.tickets.Load()
+	last := w.d.blocked.lastSeq.Load()
 	for next := make(cursors, 0, 4).seek(q, 0, w.lastID(r)); len(next) > 0; {
 		e := next[len(next)-1]
 		next = next[:len(next)-1]
@@ -223,7 +226,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 			if !w.relock(t.slots...) {
 				return false
 			}
-			next = next.seek(w.queueOf(r), t.seq, w.lastID(r))
+			next = next.seek(w.d.blocked.queueOf(r), t.seq, w.lastID(r))
 		default:
 			e = e.later() // rerun removes no ticket but t
 			w.rerun(t)
@@ -237,7 +240,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 }
 
 // serves reports whether what stands at a ready key is what t waits for.
-func (w *worker) serves(r readyKey, t *ticket) bool {
+func (w *waker) serves(r readyKey, t *ticket) bool {
 	if t.p.Missing {
 		return true
 	}
@@ -248,14 +251,14 @@ func (w *worker) serves(r readyKey, t *ticket) bool {
 	return ok && e.Type() == t.p.Type
 }
 
-func (w *worker) peek(r readyKey) (store.Entry, bool) {
+func (w *waker) peek(r readyKey) (store.Entry, bool) {
 	w.txn.SelectDB(r.id.db)
 	w.txn.SetView(store.ViewReplica) // only looking: an expired key is absent, and stays
 	return w.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
 }
 
 // lastID returns the last id of the stream at a ready key, or zero if there is no stream.
-func (w *worker) lastID(r readyKey) value.StreamID {
+func (w *waker) lastID(r readyKey) value.StreamID {
 	if e, ok := w.peek(r); ok {
 		if s, ok := e.Object().(*value.StreamLog); ok {
 			return s.Last
@@ -303,7 +306,7 @@ func (w *worker) rerun(t *ticket) {
 		w.refuseParked(t, err)
 	case d.wakeMustWait(t, gates):
 		w.again = nil
-		t.remove()
+		d.blocked.remove(t)
 		w.answers = append(w.answers, answer{t: t, anew: true})
 		return
 	default:
@@ -318,7 +321,7 @@ func (w *worker) rerun(t *ticket) {
 		ctx.Effects.Apart = false
 		a.offset = w.publish(&ctx.Effects)
 	}
-	t.remove()
+	d.blocked.remove(t)
 	w.answers = append(w.answers, a)
 }
 
@@ -333,7 +336,7 @@ func (w *worker) refuseParked(t *ticket, err resp.Error) {
 }
 
 // takeAnswer moves the contents of w.reply into an answer for t.
-func (w *worker) takeAnswer(t *ticket) answer {
+func (w *waker) takeAnswer(t *ticket) answer {
 	a := answer{t: t, overflowed: w.reply.Full()}
 	if !a.overflowed {
 		a.reply = bytes.Clone(w.reply.Bytes())
@@ -361,7 +364,7 @@ func (w *worker) whereNow(t *ticket) resp.Error {
 }
 
 // sendAnswers sends the replies of calls that were parked. REQUIRES: no stripe held.
-func (w *worker) sendAnswers() {
+func (w *waker) sendAnswers() {
 	for _, a := range w.answers {
 		a.send()
 	}
@@ -396,12 +399,12 @@ func (w *worker) redirectParked() {
 		if !w.reach(slot.Slot(stripe)) {
 			continue // at the next tick
 		}
-		for _, t := range d.lots[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
+		for _, t := range d.blocked.stripes[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
 			v := w.verdict(t)
 			if !endsWait(v) {
 				continue
 			}
-			t.remove()
+			d.blocked.remove(t)
 			w.reply.Max = 0
 			w.refuseParked(t, v.Err)
 			w.answers = append(w.answers, w.takeAnswer(t))
@@ -445,10 +448,10 @@ func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
 	var x store.Txn
 	x.BeginAll(d.store, nowMs)
 	var all []*ticket
-	for i := range d.lots {
-		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
+	for i := range d.blocked.stripes {
+		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
 			if t.places != nil {
-				t.remove()
+				d.blocked.remove(t)
 				all = append(all, t)
 			}
 		}

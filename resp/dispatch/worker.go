@@ -102,6 +102,7 @@ func newWorker(d *Dispatcher, index int) *worker {
 		host: w, store: d.store, gates: &d.gates, clock: d.clock, limits: &d.limits, recount: d.recount,
 		tracking: d.tracking, notices: &d.notices, observer: d.observer,
 	}
+	w.waker = waker{blocked: &d.blocked, txn: &w.txn}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
