@@ -2,11 +2,14 @@ package dispatch_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -112,4 +115,30 @@ func TestHoldsDoNotStarveCommands(t *testing.T) {
 	r.d.Hold(b, dispatch.HoldExclusive)
 	r.d.Release(first)
 	c.want("*0") // a scan does not wait for later holds
+}
+
+// unleased is a router that has no lease at version 0.
+type unleased struct{ version atomic.Uint64 }
+
+func (u *unleased) Version() uint64 { return u.version.Load() }
+
+func (u *unleased) Route(command.RouteQuery) command.Verdict {
+	if u.Version() == 0 {
+		return command.Verdict{Kind: command.Refuse, Err: resp.ErrLeaseExpired}
+	}
+	return command.Verdict{Kind: command.Local}
+}
+
+func TestReadWithoutALeaseWaitsForAHandover(t *testing.T) {
+	router := new(unleased)
+	r := newRig(t, router, nil)
+	r.d.SetAdmission(dispatch.Admission{Holds: dispatch.HoldShutdown})
+	c := r.dial()
+	c.send("LLEN k").want("-" + string(resp.ErrLeaseExpired))
+	r.d.SetAdmission(dispatch.Admission{Holds: dispatch.HoldHandover})
+	c.send("LLEN k")
+	r.awaitBlocked(1)
+	router.version.Add(1)
+	r.d.SetAdmission(dispatch.Admission{})
+	c.want(":0")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The request path consults the barrier at four checkpoints, because the order of waits and refusals is visible to clients. Each
+// The request path consults the barrier at several checkpoints, because the order of waits and refusals is visible to clients. Each
 // await function reports whether the command must wait, and has then postponed it.
 
 // loadDelays reports whether the load that has just begun under gates concerns a command. One that interrupts a slow script is
@@ -27,6 +27,12 @@ func (w *worker) awaitLoad(c *client, argv [][]byte, flags command.Flags) bool {
 // awaitPause is the checkpoint after admission. If a pause begins later, the command sees the changed gates under its stripes.
 func (w *worker) awaitPause(c *client, argv [][]byte, flags command.Flags) bool {
 	return w.await(c, argv, &probe{reasons: pauseReasons, access: accessOf(flags), sentinel: isSentinelHello(argv)})
+}
+
+// awaitPrimary is the checkpoint for a command that the router refuses for lack of a lease. During a change of primary, reads then
+// wait like writes.
+func (w *worker) awaitPrimary(c *client, argv [][]byte) bool {
+	return w.await(c, argv, &probe{reasons: primaryChanging, access: accessAny})
 }
 
 // awaitSlots is the checkpoint after locking. It precedes an ASK, which would let the client bypass a hold. t and version are

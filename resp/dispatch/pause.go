@@ -27,7 +27,8 @@ type pause struct {
 }
 
 func (p *pause) reasons() reasons {
-	return allPaused.when(p.user >= PauseAll) | writesPaused.when(p.user != 0 || p.node != 0)
+	return allPaused.when(p.user >= PauseAll) | writesPaused.when(p.user != 0 || p.node != 0) |
+		primaryChanging.when(p.node&(HoldHandover|holdPromotion|HoldMarker) != 0)
 }
 
 // Holder is one who may hold writes back independently of the others.

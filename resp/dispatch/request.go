@@ -149,8 +149,11 @@ func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags com
 	if r.Verdict = w.ask(c, cmd.Flags, flags); r.Kind != command.Refuse {
 		return r, proceed
 	}
+	unleased := r.Err == resp.ErrClusterDown || r.Err == resp.ErrLeaseExpired
 	switch t := w.d.barrier.throttles.Load(); {
-	case r.Err == resp.ErrTryAgain && w.d.router.Version() != r.version: // t may be newer than the verdict
+	case unleased && w.awaitPrimary(c, argv):
+		return r, postponed
+	case (unleased || r.Err == resp.ErrTryAgain) && w.d.router.Version() != r.version: // the barrier may be newer than the verdict
 		return w.route(c, cmd, argv, flags)
 	case t.handingOff(w.slots[0], r.Verdict):
 		w.awaitHandoff(c, argv, t, r.version)

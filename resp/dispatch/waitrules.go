@@ -14,6 +14,7 @@ const (
 	anyLoadBeginning                     // the same, or one during which the old data is served
 	allPaused                            // CLIENT PAUSE ALL
 	writesPaused                         // CLIENT PAUSE WRITE, or a Holder
+	primaryChanging                      // the router refuses the command while this node gives up or takes over its shard
 	slotFrozen                           // see FreezeSlots
 	slotThrottled                        // see ThrottleSlots
 	slotExclusive                        // a slot of the command has an exclusive Hold
@@ -87,6 +88,7 @@ var waitRules = [...]waitRule{
 	{anyLoadBeginning, accessNoAsyncLoad, loadChanged, false},
 	{allPaused, accessAny, pauseEnded, false},
 	{writesPaused, accessWrite, pauseEnded, false},
+	{primaryChanging, accessAny, pauseEnded, false},
 	{slotFrozen, accessAny, throttlesChanged, true},
 	{slotThrottled, accessWrite, throttlesChanged, true},
 	{slotExclusive, accessAny, slotUnlocked, true},

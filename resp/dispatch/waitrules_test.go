@@ -24,6 +24,7 @@ func TestWaitRules(t *testing.T) {
 		{anyLoadBeginning, "...x....", loadChanged},
 		{allPaused, "xxxxxxxx", pauseEnded},
 		{writesPaused, ".xx...xx", pauseEnded},
+		{primaryChanging, "xxxxxxxx", pauseEnded},
 		{slotFrozen, "xxxxxxxx", throttlesChanged},
 		{slotThrottled, ".xx...xx", throttlesChanged},
 		{slotExclusive, "xxxxxxxx", slotUnlocked},
