@@ -89,7 +89,9 @@ func (w *worker) settle(dirty int64, base, events int) {
 			ctx.Effects.Append(w.client.sess.DB(), ctx.Argv...)
 		}
 	}
-	w.noteStale(w.client.cache.Load())
+	if w.txn.TouchedKeys() > 0 {
+		w.noteStale(w.client.cache.Load())
+	}
 	w.fireEvents()
 }
 

@@ -10,8 +10,8 @@ import (
 const (
 	wordBytes       = int64(unsafe.Sizeof([]byte{}) + unsafe.Sizeof(place{}) + 4) // a word of the call, which may be an awaited key
 	ticketBytes     = int64(unsafe.Sizeof(ticket{})) + 160                        // with its timer
-	queueBytes      = int64(unsafe.Sizeof(queue{})) + 24                          // with its place in lot.queues and an awaited id
-	extraClassBytes = int64(unsafe.Sizeof(extraClass{})) + 192                    // with its place in lot.classes and in a classHeap
+	queueBytes      = int64(unsafe.Sizeof(queue{})) + 24                          // with its place in stripeWaiters.queues and an awaited id
+	extraClassBytes = int64(unsafe.Sizeof(extraClass{})) + 192                    // with its place in stripeWaiters.classes and in a classHeap
 )
 
 // cost is what a client adds to the node's totals beside its connection. The totals are maintained as clients change, so that

@@ -52,9 +52,12 @@ func (w *worker) note(class command.EventClass, event string, db int, key []byte
 // fireEvents publishes the keyspace events noted since the last time. REQUIRES: the stripes of
 // the keys held, or else the events of one key could overtake each other.
 func (w *worker) fireEvents() {
-	if len(w.events) == 0 {
-		return
+	if len(w.events) > 0 { // inlined into the callers
+		w.broadcastEvents()
 	}
+}
+
+func (w *worker) broadcastEvents() {
 	for _, e := range w.events {
 		key := w.names[e.begin:e.end]
 		w.d.events.Keyspace(w.loop, e.class, e.event, e.db, key)

@@ -10,8 +10,12 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQuery {
-	return command.RouteQuery{
+// ask returns the verdict on the collected slots.
+func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
+	if c.forwarding != nil && w.crossesShards(c) {
+		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
+	}
+	return w.d.router.Route(command.RouteQuery{
 		Slot:     w.slots[0],
 		Write:    flags&command.Write != 0,
 		Channels: w.channels,
@@ -22,15 +26,7 @@ func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQu
 		IPv6:     c.sess.Any(session.IPv6),
 		NodeIDs:  c.forwarding != nil,
 		Mono:     w.mono,
-	}
-}
-
-// ask returns the verdict on the collected slots.
-func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
-	if c.forwarding != nil && w.crossesShards(c) {
-		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
-	}
-	return w.d.router.Route(w.query(c, cmdFlags, flags))
+	})
 }
 
 // refuseOrRedirect answers a request that admission has refused. A redirection takes precedence, because it helps a cluster client
