@@ -2,12 +2,10 @@ package dispatch
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
-	"github.com/sextantdb/sextant/store"
 )
 
 // Gate is a state of the node that keeps some commands out. SetAdmission sets those that
@@ -51,12 +49,17 @@ const (
 	GateMixedReleases
 )
 
-// setGate closes (on) or opens a gate. Any goroutine.
-func (d *Dispatcher) setGate(g Gate, on bool) {
+// gateWord is the set of closed gates, with viewBits and roleVersionBits. Any goroutine may use it.
+type gateWord struct{ atomic.Uint32 }
+
+func (w *gateWord) closed() Gate { return Gate(w.Load()) }
+
+// set closes (on) or opens a gate.
+func (w *gateWord) set(g Gate, on bool) {
 	if on {
-		d.gates.Or(uint32(g))
+		w.Or(uint32(g))
 	} else {
-		d.gates.And(^uint32(g))
+		w.And(^uint32(g))
 	}
 }
 
@@ -75,71 +78,10 @@ func (w *worker) sentAway(c *client, cmd *command.Command, flags command.Flags) 
 	return flags&command.Write != 0 || reads && !s.Any(session.ReadOnly)
 }
 
-// limits are what GateMemory compares.
-type limits struct {
-	maxMemory atomic.Int64 // bytes; 0: no bound
-	allowance atomic.Int64 // see SetAllowance
-	samples   atomic.Int32 // maxmemory-samples
-	policy    atomic.Uint32
-	onReplica atomic.Bool
-	evictNs   atomic.Int64 // how long a call evicts at most
-	since     atomic.Int64 // when makeRoom did not come to an end; 0: it has
-	until     atomic.Int64 // when the last period above maxmemory ended
-	baseline  atomic.Pointer[baseline]
-}
-
-// over notes whether the node is above maxmemory.
-func (d *Dispatcher) over(is bool) {
-	if is == (d.limits.since.Load() != 0) {
-		return
-	}
-	if now := d.clock(); is {
-		d.limits.since.CompareAndSwap(0, now)
-	} else if since := d.limits.since.Swap(0); since != 0 {
-		d.Stats.OverNs.Add(now - since)
-		d.limits.until.Store(now)
-	}
-}
-
-// OverMemory is for how long the node has been above maxmemory now, and in all, because eviction could not keep up or nothing
-// may go.
-func (d *Dispatcher) OverMemory() (current, total time.Duration) {
-	if since := d.limits.since.Load(); since != 0 {
-		current = time.Duration(d.clock() - since)
-	}
-	return current, current + time.Duration(d.Stats.OverNs.Load())
-}
-
-// Memory is what maxmemory and its kin say.
-type Memory struct {
-	MaxBytes     int64 // maxmemory; 0: no bound
-	Policy       store.Policy
-	Samples      int           // maxmemory-samples
-	EvictFor     time.Duration // how long one call, or one round of housekeeping, evicts at most
-	LFULogFactor int
-	LFUDecay     int  // minutes
-	OnReplica    bool // replica-ignore-maxmemory no
-}
-
-// SetMemory puts m in force, here and in the store, whose access clocks follow the policy.
-func (d *Dispatcher) SetMemory(m Memory) {
-	d.store.SetEviction(m.Policy, m.LFULogFactor, m.LFUDecay)
-	d.limits.maxMemory.Store(m.MaxBytes)
-	d.tracking.SetMaxBytes((m.MaxBytes + 1) / 2) // tracked keys must not displace all data
-	d.limits.onReplica.Store(m.OnReplica)
-	d.limits.samples.Store(int32(m.Samples))
-	d.limits.policy.Store(uint32(m.Policy))
-	d.limits.evictNs.Store(int64(m.EvictFor))
-	d.setGate(GateMemory, m.MaxBytes > 0)
-	if m.MaxBytes == 0 {
-		d.over(false)
-	}
-}
-
-// admit is the whole list of reasons to refuse a call before it runs, in Redis' order.
-func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, g Gate) resp.Error {
+// refusal is the whole list of reasons to refuse a call before it runs, in Redis' order.
+func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, g Gate) resp.Error {
 	d, s := w.d, &c.sess
-	if c.trusted {
+	if !c.policy.checked {
 		return ""
 	}
 	u := s.User()
@@ -188,7 +130,7 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return *d.elsewhere.Load()
 	}
 	if g&GateMemory != 0 && g&(GatePause|GateBusy) == 0 {
-		w.room = w.makeRoom()
+		w.room = w.evictor.makeRoom()
 		if c.conn != nil {
 			c.conn.TakePushes() // that keys were evicted comes before the reply
 		}
@@ -216,7 +158,7 @@ func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags com
 		return resp.ErrLoading
 	}
 	if g&GateBusy != 0 && flags&command.AllowBusy == 0 {
-		return d.busyError()
+		return d.scriptMonitor.busyError()
 	}
 	return ""
 }

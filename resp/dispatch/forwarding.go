@@ -85,11 +85,10 @@ func (f *forwarding) decline(out *resp.Writer, err resp.Error) bool {
 
 // serveOrDecline is serve for a request that must not wait, because requests of other clients may be behind it.
 func (w *worker) serveOrDecline(c *client, argv [][]byte) {
-	w.serve(c, argv)
-	if c.postponed == nil {
+	if w.serve(c, argv) != postponed {
 		return
 	}
-	w.cancelWait(c)
+	c.cancelWait()
 	w.discard(c)
 	c.forwarding.declined = true
 	writeDeclined(c.out, LinkMustWait)
@@ -97,7 +96,7 @@ func (w *worker) serveOrDecline(c *client, argv [][]byte) {
 
 // singleShard reports whether all slots are routed alike, and no migration copies the effects of some of them.
 func (d *Dispatcher) singleShard() bool {
-	if h := d.holds.Load(); h != nil && h.frozen != (slot.Set{}) {
+	if h := d.barrier.throttles.Load(); h != nil && h.frozen != (slot.Set{}) {
 		return false
 	}
 	return d.endpoint.SingleShard()

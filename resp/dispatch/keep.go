@@ -1,14 +1,13 @@
 package dispatch
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
-	"github.com/sextantdb/sextant/resp/observe"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // How much of the time between two ticks housekeeping may take. At 10 ticks a second 20 ms
@@ -26,31 +25,28 @@ const (
 	releaseShare   = 16      // or this fraction of what is free, if that is more
 )
 
-// While large values are being written, some free memory stays resident, so that the next values need no page faults.
-const (
-	residentMax   = 8 << 20
-	residentShare = 64  // of maxmemory: the share of free memory that the arena of a full node tolerates anyway
-	residentNs    = 1e9 // after the last large allocation
-)
+// taskHost is what expirer, evictor and tidier need from the worker that runs them.
+type taskHost interface {
+	// now returns the Unix time of the round in milliseconds.
+	now() int64
+	// eventLoop returns nil for a background worker.
+	eventLoop() *server.Loop
+	// tryStripe locks a stripe, or returns nil if it is locked.
+	tryStripe(stripe int) *store.Txn
+	// lockStripe waits for a stripe, or returns nil if a script may hold it.
+	lockStripe(stripe int) *store.Txn
+	// commitExpired journals and announces the deletion of what the open Txn found expired, and unlocks.
+	commitExpired()
+	// evict deletes one key, and journals and announces that. REQUIRES: no stripe is held.
+	evict(db int, key []byte) (gone, allowed bool)
+}
 
-// keeper is where a worker's housekeeping stands. Owned by the worker.
+// keeper schedules the housekeeping of one event loop, which owns it.
 type keeper struct {
-	scheduler *housekeep.Scheduler // nil unless this is the worker of a loop
+	scheduler *housekeep.Scheduler
 	eviction  *housekeep.Task
-	notices   noticeFlow
-	data      housekeep.Trend
-
-	release       int64 // bytes to give back to the system in this tick
-	largeAllocs   int64 // Store.LargeAllocations at the last tick
-	residentUntil int64 // see residentNs
-	level         int64 // memory in use after the last eviction or at the last tick
-	maxMemory     int64 // the limit at the last noteLevel
-	scriptWaitNs  int64 // how long eviction has waited for a script without freeing anything
-	evicted       int64 // bytes evicted since compactAfterEviction last worked
-	compacted     int   // the stripe that it worked on
-	evictor       store.Evictor
-	short         bool // makeRoom has left a backlog to housekeeping
-	large         bool // see worthPrefetching
+	tidier    tidier
+	large     bool // see worthPrefetching
 }
 
 // scheduleHousekeeping gives the worker of a loop its tasks, for its share of the stripes.
@@ -62,18 +58,21 @@ func (w *worker) scheduleHousekeeping() {
 	}
 	tidyBudget := func() int64 { return tidyBudgetNs }
 	unlimited := func() int64 { return math.MaxInt64 }
-	k.eviction = &housekeep.Task{Parts: []int{0}, BudgetNs: unlimited, Due: w.evictionDue, Step: w.evictBacklog}
+	e := &expirer{host: w, store: d.store, gates: &d.gates, enabled: &d.expire, own: &d.ownExpiry, stats: &d.Stats, observer: d.observer}
+	k.tidier = tidier{host: w, store: d.store, clock: d.clock, defrag: &d.defrag}
+	w.evictor.scheduled, w.evictor.enforces = true, w.index == 0
+	k.eviction = &housekeep.Task{Parts: []int{0}, BudgetNs: unlimited, Due: w.evictor.due, Step: w.evictor.step}
 	k.scheduler = housekeep.New(d.clock,
-		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: w.expiryDue, Step: w.expire, Ran: d.countExpiry},
-		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: d.ownExpiryDue, Step: w.expireOwn},
-		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: w.free},
-		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: w.compactionDue, Step: w.compact},
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: e.due, Step: e.step, Ran: e.count},
+		&housekeep.Task{Parts: stripes, BudgetNs: d.expireBudget.Load, Due: e.ownDue, Step: e.stepOwn},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: d.store.ReclaimDue, Step: k.tidier.free},
+		&housekeep.Task{Parts: stripes, BudgetNs: tidyBudget, Due: k.tidier.compactionDue, Step: k.tidier.compact},
 		k.eviction)
 }
 
 // Housekeeping implements server.Handler.
 func (d *Dispatcher) Housekeeping(l *server.Loop, tick bool) {
-	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.release > 0 || w.keeper.short {
+	if w := d.workers[l.Index()]; tick || w.keeper.scheduler.Pending() || w.keeper.tidier.release > 0 || w.evictor.backlog {
 		w.keep(l, tick)
 	}
 	d.shipper.Ship()
@@ -89,9 +88,9 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 	if tick {
 		w.tick()
 	}
-	if k.short && w.listenersBehind() {
+	if w.evictor.backlog && w.evictor.listenersBehind() {
 		l.WakeAt(l.Mono + noticePollNs)
-	} else if k.short {
+	} else if w.evictor.backlog {
 		k.eviction.Wake()
 	}
 	if k.scheduler.Pending() {
@@ -99,18 +98,15 @@ func (w *worker) keep(l *server.Loop, tick bool) {
 		l.Again() // also after the last slice, to send its notifications
 	}
 	w.d.flushInvalidations(l)
-	if w.releaseFree() {
+	if k.tidier.releaseFree() {
 		l.Again()
 	}
 }
 
 func (w *worker) tick() {
 	d, k := w.d, &w.keeper
-	w.noteLevel()
-	k.data.Sample(d.store.UsedBytes())
-	if !d.store.AnyReclaimable() {
-		k.scriptWaitNs = 0
-	}
+	w.evictor.tick()
+	k.tidier.data.Sample(d.store.UsedBytes())
 	k.large = d.worthPrefetching()
 	w.ctx.Effects.Shrink()
 	w.spare.Shrink()
@@ -120,46 +116,10 @@ func (w *worker) tick() {
 	if w.index == 0 {
 		d.tracking.Trim(w.loop)
 		d.store.ReviewPool()
-		w.planRelease()
-		k.notices.enforceLimit(w.loop, k.maxMemory)
+		k.tidier.planRelease(w.mono, d.limits.maxMemory.Load())
+		w.evictor.flow.enforceLimit(w.loop, w.evictor.maxMemory)
 	}
 	k.scheduler.Tick()
-}
-
-// planRelease decides how much free memory goes back to the system in this tick.
-func (w *worker) planRelease() {
-	d, k := w.d, &w.keeper
-	if n := d.store.LargeAllocations(); n != k.largeAllocs {
-		k.largeAllocs, k.residentUntil = n, w.mono+residentNs
-	}
-	dirty, reserve := d.store.Stats().DirtyBytes, int64(0)
-	if k.release = max(releaseMin, dirty/releaseShare); w.mono < k.residentUntil {
-		reserve = min(residentMax, cmp.Or(d.limits.maxMemory.Load(), math.MaxInt64)/residentShare)
-		k.release = min(k.release, dirty-reserve)
-	}
-	d.store.SetFreeReserve(reserve)
-}
-
-func (w *worker) expiryDue(stripe int) bool {
-	d := w.d
-	return d.store.NextExpire(stripe) < w.nowMs &&
-		d.view() == store.ViewPrimary && d.expire.Load() && Gate(d.gates.Load())&(GateLoading|GatePause) == 0
-}
-
-// expire removes some expired keys and hash fields, on a primary.
-func (w *worker) expire(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
-		return housekeep.Locked
-	}
-	if !w.expiryDue(stripe) { // a pause or a demotion may have passed its fence before the lock was taken
-		w.txn.End()
-		return housekeep.Done
-	}
-	_, more := w.txn.ContinueExpiry(expireStep)
-	w.publishExpired()
-	w.fireEvents()
-	w.conclude()
-	return progress(more, w.d.store.NextExpire(stripe) < w.nowMs-expireLagMs)
 }
 
 func progress(more, behind bool) housekeep.Result {
@@ -172,16 +132,24 @@ func progress(more, behind bool) housekeep.Result {
 	return housekeep.More
 }
 
-func (d *Dispatcher) countExpiry(ns int64, exhausted bool) {
-	if exhausted {
-		d.Stats.ExpireStopped.Inc()
+func (w *worker) now() int64              { return w.nowMs }
+func (w *worker) eventLoop() *server.Loop { return w.loop }
+
+func (w *worker) tryStripe(stripe int) *store.Txn {
+	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
+		return nil
 	}
-	d.Stats.ExpireNs.Add(ns)
-	d.observer.Worked(observe.EventExpireCycle, ns)
+	return &w.txn
 }
 
-// publishExpired sends the deletions of what the Txn found expired. REQUIRES: stripes held.
-func (w *worker) publishExpired() {
+func (w *worker) lockStripe(stripe int) *store.Txn {
+	if !w.reach(slot.Slot(stripe)) { // slot n lies in stripe n
+		return nil
+	}
+	return &w.txn
+}
+
+func (w *worker) commitExpired() {
 	e := &w.ctx.Effects
 	e.Clear()
 	e.Off = !w.d.sink.Active()
@@ -192,59 +160,44 @@ func (w *worker) publishExpired() {
 		e.Apart = true
 		w.publish(e)
 	}
+	w.fireEvents()
+	w.conclude()
 }
 
-// free frees some deleted data.
-func (w *worker) free(stripe int) housekeep.Result {
-	if !w.txn.TryBeginStripe(w.d.store, w.nowMs, stripe) {
-		return housekeep.Locked
+// evict deletes one key, and reports whether it did. allowed is false when writes were paused, or the node became a
+// replica, in the meantime.
+func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
+	e := &w.ctx.Effects
+	if !w.reach(slot.Of(key)) {
+		return false, true // a script has it; others may go
 	}
-	defer w.txn.End()
-	return progress(w.txn.Reclaim(reclaimStep) > 0, true)
-}
-
-// compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
-func (w *worker) compactionDue(stripe int) bool {
-	return !w.keeper.data.Shrinking() && w.d.store.DefragDue(stripe)
-}
-
-// compact moves some blocks out of sparse slabs.
-func (w *worker) compact(stripe int) housekeep.Result {
-	d := w.d
-	if !w.txn.TryBeginStripe(d.store, w.nowMs, stripe) {
-		return housekeep.Locked
+	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.limits.evicts() {
+		w.txn.End()
+		return false, false
 	}
-	defer w.txn.End()
-	moved, more := w.txn.Defrag(defragStep)
-	if moved > 0 {
-		d.defrag.note(d.clock())
+	if w.d.store.Held(slot.Of(key)) {
+		w.txn.End()
+		return false, true
 	}
-	return progress(more, more && w.txn.Fragmented(d.store.UsedBytes()))
-}
-
-// evictionDue reports whether this loop has a backlog. The first loop also enforces maxmemory while no command does.
-func (w *worker) evictionDue(int) bool {
-	k := &w.keeper
-	return k.short || w.index == 0 && k.maxMemory > 0 && (k.level > k.maxMemory && w.d.evicts() || w.d.limits.since.Load() != 0)
-}
-
-// evictBacklog evicts for as long as one command may.
-func (w *worker) evictBacklog(int) housekeep.Result {
-	w.keeper.short = false
-	if Gate(w.d.gates.Load())&(GateMemory|GateLoading|GatePause) == GateMemory {
-		w.makeRoom()
+	w.txn.SelectDB(db)
+	e.Clear()
+	e.Off = !w.d.sink.Active()
+	if gone = w.txn.Evict(key); gone {
+		w.d.Stats.Evicted.Inc()
+		e.Append(db, w.d.evictWord(), key)
+		w.note(command.EventEvicted, "evicted", db, key)
 	}
-	return progress(w.keeper.short && !w.listenersBehind(), false)
-}
-
-// releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.
-func (w *worker) releaseFree() (more bool) {
-	k := &w.keeper
-	if k.release > 0 {
-		given := w.d.store.ReleaseFree(releaseStep)
-		if k.release -= given; given < releaseStep {
-			k.release = 0
-		}
+	if w.txn.HasExpired() { // its time had come
+		w.settleExpired(0, 0)
+		gone = true
 	}
-	return k.release > 0
+	if !e.Empty() {
+		w.publish(e)
+	}
+	w.fireEvents()
+	w.conclude()
+	if gone && w.d.tracking.Prefixes() > 0 {
+		w.d.notices.gathered.Store(true)
+	}
+	return gone, true
 }

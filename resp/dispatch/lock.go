@@ -10,13 +10,13 @@ import (
 // lock begins the Txn over the stripes that the call needs. If a script holds one, it may return false with nothing locked. The
 // caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
-	if w.client.trusted { // it does not run on an event loop
+	if w.client.policy.replays { // it does not run on an event loop
 		if !w.tryLock(flags) {
 			w.begin(flags)
 		}
 		return true
 	}
-	for w.lockOnce(flags) {
+	for w.tryLock(flags) || w.awaitLock(flags) {
 		if flags&command.RunsScript == 0 || !w.d.anyLoopWaits() {
 			return true
 		}
@@ -27,15 +27,24 @@ func (w *worker) lock(flags command.Flags) bool {
 }
 
 // lockFailed schedules the call for the next round, or answers BUSY.
-func (w *worker) lockFailed(c *client, cmd *command.Command) {
-	if w.yielded {
+func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
+	if w.mustYield {
+		w.mustYield = false
 		c.conn.Yield()
-	} else {
-		w.reject(c, cmd, w.d.busyError())
+		return yielded
 	}
+	w.reject(c, cmd, w.d.scriptMonitor.busyError())
+	return answered
 }
 
-func (w *worker) lockOnce(flags command.Flags) bool { return w.tryLock(flags) || w.awaitLock(flags) }
+// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see reachScript.
+func (w *worker) scriptLockFlags(c *client, flags command.Flags, gates Gate) command.Flags {
+	if c.policy.replays || w.d.router == nil && gates&GateMoving != 0 || len(w.d.workers) > 1 && w.mayUseAnyKey(c) {
+		flags |= command.WholeDB
+	}
+	w.whole = flags&command.WholeDB != 0
+	return flags
+}
 
 // awaitLock handles contention. While a script runs, a request with keys yields, so that the loop serves its other clients. A call
 // that needs all stripes, or that was postponed earlier, polls instead.
@@ -49,7 +58,7 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	starves := false
 	defer func() {
 		if starves {
-			w.d.starving.Add(-1)
+			w.d.scriptMonitor.starving.Add(-1)
 		}
 	}()
 	for wait := lockWaitLeast; !w.noScript(flags); wait = min(2*wait, lockWaitMost) {
@@ -57,12 +66,12 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 			return false
 		}
 		if flags&command.WholeDB == 0 && same(w.request.argv, w.argv) {
-			w.yielded, w.spunAt = true, w.mono
+			w.mustYield, w.spunAt = true, w.mono
 			return false
 		}
 		if !starves && wait == lockWaitMost && flags&command.WholeDB != 0 {
 			starves = true
-			w.d.starving.Add(1)
+			w.d.scriptMonitor.starving.Add(1)
 		}
 		time.Sleep(wait)
 		if w.tryLock(flags) {
@@ -74,19 +83,11 @@ func (w *worker) awaitLock(flags command.Flags) bool {
 	return true
 }
 
-// makeWay keeps a script from beginning while a call starves: scripts that overlap never leave all stripes free at once. That
-// call waits only for those that run, and gives up when one of them runs over its time.
-func (w *worker) makeWay() {
-	for wait := lockWaitLeast; w.d.starving.Load() > 0 && !w.within; wait = min(2*wait, lockWaitMost) {
-		time.Sleep(wait)
-	}
-}
-
 // noScript reports whether no other worker runs a script. Then waits is set, and a script that comes now lets this worker
-// have its stripes before it begins: it counts in Dispatcher.scripts before it locks, and looks at waits once it has.
+// have its stripes before it begins: it counts in scriptMonitor.running before it locks, and looks at waits once it has.
 func (w *worker) noScript(flags command.Flags) bool {
 	w.waits.Store(true)
-	others := w.d.scripts.Load()
+	others := w.d.scriptMonitor.running.Load()
 	if flags&command.RunsScript != 0 {
 		others--
 	}

@@ -5,12 +5,17 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 )
 
-func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQuery {
-	return command.RouteQuery{
+// ask returns the verdict on the collected slots.
+func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
+	if c.forwarding != nil && w.crossesShards(c) {
+		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
+	}
+	return w.d.router.Route(command.RouteQuery{
 		Slot:     w.slots[0],
 		Write:    flags&command.Write != 0,
 		Channels: w.channels,
@@ -21,103 +26,32 @@ func (w *worker) query(c *client, cmdFlags, flags command.Flags) command.RouteQu
 		IPv6:     c.sess.Any(session.IPv6),
 		NodeIDs:  c.forwarding != nil,
 		Mono:     w.mono,
-	}
+	})
 }
 
-// ask returns the verdict on the collected slots.
-func (w *worker) ask(c *client, cmdFlags, flags command.Flags) command.Verdict {
-	if c.forwarding != nil && w.crossesShards(c) {
-		return command.Verdict{Kind: command.Refuse, Err: resp.ErrCrossSlot}
-	}
-	return w.d.router.Route(w.query(c, cmdFlags, flags))
-}
-
-// route asks the router. If the verdict is Refuse, the call has been answered or postponed.
-func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (v command.Verdict, version uint64) {
-	version = w.d.router.Version()
-	if v = w.ask(c, cmd.Flags, flags); v.Kind != command.Refuse {
-		return v, version
-	}
-	unleased := v.Err == resp.ErrClusterDown || v.Err == resp.ErrLeaseExpired
-	switch holds := w.d.holds.Load(); {
-	case unleased && w.d.changingPrimary() && w.postpone(c, flags|command.Write, argv): // a read waits like the writes
-	case (unleased || v.Err == resp.ErrTryAgain) && w.d.router.Version() != version: // the holds may be newer than the verdict
-		return w.route(c, cmd, argv, flags)
-	case holds.handingOff(w.slots[0], v):
-		w.awaitSlot(c, argv, holds, version)
-	default:
-		w.redirect(c, cmd, v.Err)
-	}
-	return v, version
-}
-
-// routeAndLock asks the router and locks. It reports false when it answered the client
-// instead. The version is compared again under the lock: a slot that moved in between is
-// routed anew.
-func (w *worker) routeAndLock(c *client, cmd *command.Command, flags command.Flags) bool {
-	for {
-		v, version := w.route(c, cmd, w.argv, flags)
-		if v.Kind == command.Refuse {
-			return false
-		}
-		if !w.lock(w.narrowRouted(cmd, flags)) {
-			w.lockFailed(c, cmd)
-			return false
-		}
-		holds := w.d.holds.Load()
-		if w.d.router.Version() != version || c.forwarding != nil && w.crossesShards(c) {
-			w.txn.End()
-			continue
-		}
-		if holds.delays(w.slots[0], flags) {
-			w.txn.End()
-			w.awaitSlot(c, w.argv, holds, version)
-			return false
-		}
-		if w.awaitUnits(c, cmd, flags) { // before an ASK, which would let the client pass the hold
-			w.txn.End()
-			return false
-		}
-		w.admitted = w.admitted[:0]
-		if v.Kind == command.Local {
-			return true
-		}
-		w.txn.SelectDB(c.sess.DB())
-		w.txn.SetView(c.view(w.d, Gate(w.d.gates.Load())))
-		if err := w.openSlot(c, cmd, v); err != "" {
-			w.noteNeed()
-			w.txn.End()
-			w.redirect(c, cmd, err)
-			return false
-		}
-		return true
-	}
-}
-
-// turnAway answers what admission said, unless the call belongs to another node: then where to
-// go says more to a client of a cluster than why it cannot be done here (a replica's READONLY).
-// It reports false, without answering, if the node may have been elected since it refused the call under gates.
-func (w *worker) turnAway(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error, gates Gate) bool {
+// refuseOrRedirect answers a request that admission has refused. A redirection takes precedence, because it helps a cluster client
+// more than a replica's READONLY. The request restarts if the node may have been elected since it read gates.
+func (w *worker) refuseOrRedirect(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, why resp.Error, gates Gate) outcome {
 	if w.d.router != nil && why != resp.ErrNoAuth && why != resp.ErrNotInMulti && why.Code() != resp.NoPerm {
 		if err := w.collect(c, cmd, argv); err != "" {
 			w.redirect(c, cmd, err)
-			return true
+			return answered
 		}
 		if len(w.slots) > 0 {
-			if v, _ := w.route(c, cmd, argv, flags); v.Kind == command.Refuse {
-				return true
+			if _, result := w.route(c, cmd, argv, flags); result != proceed {
+				return result
 			}
 		}
 	}
 	if why == resp.ErrReadOnly && (Gate(w.d.gates.Load())^gates)&roleVersionBits != 0 {
-		return false
+		return restart
 	}
 	if why.Code() == resp.Redirect {
 		w.redirect(c, cmd, why)
-		return true
+		return answered
 	}
 	w.reject(c, cmd, why)
-	return true
+	return answered
 }
 
 // redirect answers MOVED, ASK, CROSSSLOT and their like. Unlike other refusals they end a transaction at
@@ -183,4 +117,77 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 		return resp.ErrTryAgain
 	}
 	return "" // importing, one key that will be created here, however often a transaction names it
+}
+
+// collect fills w.slots with the slots the call touches. In a cluster they must be one.
+func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Error {
+	w.slots, w.sole, w.channels = w.slots[:0], 0, false
+	noted := w.noted
+	w.noted = server.Note{} // other calls may be collected before this one has ended
+	if k := cmd.SoleKey(); k > 0 && k < len(argv) && cmd.Flags&(command.Unlocked|command.Queued) == 0 {
+		w.sole, w.spot = k, w.spotOf(argv[k], noted)
+		w.slots = append(w.slots, w.spot.Slot)
+		w.refs = append(w.refs[:0], command.KeyRef{Index: k})
+		return ""
+	}
+	if w.known = nil; cmd.Flags&command.RunsScript == 0 { // a slow script lets the loop prefetch another batch
+		w.known = w.prefetch.keysOf(noted)
+	}
+	if cmd.Flags&command.Unlocked != 0 {
+		return ""
+	}
+	one := c.policy.routed
+	if c.forwarding != nil && c.sess.Endpoint() {
+		one = false // route decides whether the unit may span slots
+	}
+	if cmd.Flags&command.Queued != 0 {
+		for _, q := range c.sess.Queue() {
+			if err := w.add(c, q.Cmd.(*command.Command), q.Argv, one, true); err != "" {
+				return err
+			}
+		}
+	} else if err := w.add(c, cmd, argv, one, false); err != "" {
+		return err
+	}
+	if cmd.Flags&(command.Queued|command.Watched) != 0 {
+		w.slots = watchedSlots(w.slots, &c.sess)
+	}
+	if f := c.forwarding; f != nil && len(w.slots) == 0 && f.context.Flags&LinkSlot != 0 {
+		w.slots = append(w.slots, f.context.Slot)
+	}
+	return ""
+}
+
+// add appends the slots of one command's keys. one: all must be the same (cluster mode). queued: the command is part of
+// a transaction.
+func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued bool) resp.Error {
+	if !cmd.HasKeys() {
+		return ""
+	}
+	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
+	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {
+		w.hashKeys(argv)
+	}
+	for i, r := range w.refs {
+		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
+		sl := w.slotOf(i, argv[r.Index])
+		if len(w.slots) > 0 {
+			if w.slots[len(w.slots)-1] == sl {
+				continue
+			}
+			if one {
+				return w.apart()
+			}
+		}
+		w.slots = append(w.slots, sl)
+	}
+	return ""
+}
+
+// apart is the error for keys of several slots. That nobody has the first one's is seen before, as in Redis.
+func (w *worker) apart() resp.Error {
+	if v := w.d.router.Route(command.RouteQuery{Slot: w.slots[0]}); v.Err == resp.ErrClusterDownUnbound {
+		return v.Err
+	}
+	return resp.ErrCrossSlot
 }

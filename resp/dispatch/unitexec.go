@@ -15,7 +15,7 @@ import (
 // commands. They propagate, notify and wake blocked clients like a client's. It is not safe for concurrent use.
 type Executor struct {
 	w      *worker
-	client client
+	client *client
 	out    resp.Writer
 
 	admitted *acl.User // as the last Admit found it
@@ -24,10 +24,11 @@ type Executor struct {
 
 // NewExecutor returns an Executor.
 func (d *Dispatcher) NewExecutor() *Executor {
-	x := &Executor{w: newWorker(d, len(d.workers))}
-	x.client.w, x.client.out, x.client.local = x.w, &x.out, true
+	x := new(Executor)
+	x.client = d.newInternalClient(executorPolicy, &x.out)
+	x.w = x.client.w
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
-	x.w.client, x.w.unit = &x.client, new(unitCall)
+	x.w.unit = new(unitCall)
 	return x
 }
 
@@ -55,7 +56,7 @@ func (x *Executor) Admit(nowMs int64, user string, db int, argv [][]byte, grows 
 	s.SetAccount(account)
 	s.Select(db)
 	w.nowMs = nowMs
-	return w.admit(&x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
+	return w.refusal(x.client, cmd, argv, flags, Gate(w.d.gates.Load()))
 }
 
 // UnitFlags returns the flags of a command in a cross-shard unit. Those of a script do not depend on its code, which differs between
@@ -84,15 +85,13 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
 	gates := Gate(d.gates.Load())
-	if gates&GateLoading != 0 || d.view() != store.ViewPrimary || x.Interrupted() {
+	if gates&GateLoading != 0 || d.gates.view() != store.ViewPrimary || x.Interrupted() {
 		return false
 	}
 	if gates&GatePause == 0 {
 		return true
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return despiteClients && d.mu.pause.node == 0
+	return despiteClients && d.barrier.holders() == 0
 }
 
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.
@@ -103,7 +102,7 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 // dropped, because it may contain data that the write has removed. code, if not nil, is the script of EVALSHA or the library of
 // FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
 func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
-	w, c := x.w, &x.client
+	w, c := x.w, x.client
 	w.unit.code, w.unit.stopped, w.ended = code, false, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
@@ -181,7 +180,7 @@ func (x *Executor) End() {
 	w.conclude()
 	if x.scripts {
 		x.scripts = false
-		w.d.scripts.Add(-1)
+		w.d.scriptMonitor.end()
 	}
 	w.ctx.Unlocked()
 	w.tally()
