@@ -44,7 +44,7 @@ type probe struct {
 	slots   []slot.Slot
 
 	sentinel bool // with pauseReasons: it is a Sentinel's hello
-	// With migrationReasons: what the command was routed by. Newer throttles must not let it pass, because a slot is
+	// With migrationReasons: the values read when the command was routed. Newer throttles must not let it pass, because a slot is
 	// unfrozen when it has a new owner.
 	throttles *throttles
 	version   uint64
@@ -70,7 +70,7 @@ func (b *barrier) check(p *probe, c *client) (rule waitRule, delayed bool) {
 	} else if on.event == pauseEnded && p.sentinel {
 		on.event = pauseEnding
 	}
-	b.mu.queue.push(waiter{c, on, b.mu.holds.seq})
+	b.mu.queue.push(c, on, b.mu.holds.seq)
 	if rule.reason&migrationReasons != 0 && (b.throttles.Load() != p.throttles || b.router.Version() != p.version) {
 		b.wakeLocked(throttlesChanged) // the event came before the command was queued
 	}
@@ -102,10 +102,7 @@ func (b *barrier) activeLocked(p *probe) (active reasons, held slot.Slot) {
 
 // wakeLocked retries the commands that wait for e, oldest first, and returns them.
 func (b *barrier) wakeLocked(e event) []waiter {
-	if !b.mu.queue.has(wakeup{event: e}) {
-		return nil
-	}
-	woken := b.mu.queue.take(func(w waiter) bool { return w.event == e })
+	woken := b.mu.queue.take(wakeup{event: e})
 	for _, w := range woken {
 		w.c.conn.Do(w.c.retry)
 	}
@@ -116,7 +113,7 @@ func (b *barrier) wakeLocked(e event) []waiter {
 func (b *barrier) dequeue(c *client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.mu.queue.take(func(w waiter) bool { return w.c == c })
+	b.mu.queue.remove(c)
 	if b.holdCount.Load() > 0 {
 		b.notifyHoldsPossibleLocked()
 	}

@@ -36,6 +36,7 @@ type client struct {
 	forwarding *forwarding // nil on the ordinary port
 	ticket     *ticket     // parked
 	postponed  [][]byte    // the call that waits at the barrier
+	waitsFor   wakeup      // of that call; guarded by barrier.mu
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
 

@@ -9,7 +9,7 @@ type policy struct {
 	journaled bool // the request path journals the effects of its commands
 	mayWait   bool // it has a connection, which an event loop can suspend and resume
 
-	// mayPark lets handlers call Park, which times out at once without mayWait. Otherwise they behave as inside MULTI.
+	// mayPark lets handlers call Park, which times out at once without mayWait. Without mayPark, they behave as inside MULTI.
 	mayPark bool
 	// gatedScripts applies the gates to each call of a script.
 	gatedScripts bool

@@ -158,34 +158,23 @@ func (b *barrier) releaseLocked(h *Hold) {
 	}
 	delete(t.all, h)
 	b.countHoldLocked(h, -1)
-	if len(q.waiters) == 0 {
+	if len(q.lists) == 0 {
 		return
 	}
-	var unlocked slot.Set
-	due := q.has(wakeup{event: allUnlocked}) && !t.total.locked()
+	var released []waiter
+	if !t.total.locked() {
+		released = q.take(wakeup{event: allUnlocked})
+	}
 	for _, s := range h.slots {
-		if q.has(wakeup{slotUnlocked, s}) && !t.slots[s].locked() {
-			unlocked.Add(s)
-			due = true
+		if !t.slots[s].locked() {
+			released = append(released, q.take(wakeup{slotUnlocked, s})...)
 		}
 	}
-	var oldest uint64
-	if q.has(wakeup{event: olderHoldsEnded}) {
-		oldest, due = t.oldestExclusive(), true
+	if scans := (wakeup{event: olderHoldsEnded}); q.has(scans) {
+		released = append(released, q.takeBefore(scans, t.oldestExclusive())...)
 	}
-	if !due {
-		return
-	}
-	released := func(w waiter) bool {
-		switch w.event {
-		case slotUnlocked:
-			return unlocked.Has(w.slot)
-		case allUnlocked:
-			return !t.total.locked()
-		}
-		return w.event == olderHoldsEnded && w.lastHold < oldest
-	}
-	for _, w := range q.take(released) {
+	slices.SortFunc(released, byArrival)
+	for _, w := range released {
 		b.retryReleasedLocked(w)
 	}
 }

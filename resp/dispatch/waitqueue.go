@@ -1,7 +1,10 @@
 package dispatch
 
 import (
+	"cmp"
+	"math"
 	"slices"
+	"sort"
 
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -17,36 +20,57 @@ type waiter struct {
 	c *client
 	wakeup
 	lastHold uint64 // the sequence number of the newest Hold when it arrived
+	arrival  uint64 // orders the waiters of different wakeups
 }
 
-// waitQueue lists the postponed commands in arrival order. The zero value is empty.
+// waitQueue holds the postponed commands. It is indexed by wakeup, so that an event costs time only for its own waiters.
+// The zero value is empty.
 type waitQueue struct {
-	waiters []waiter
-	counts  counts[wakeup] // of waiters, so that an event without any needs no search
+	lists    map[wakeup][]waiter // oldest first, and never empty
+	arrivals uint64
 }
 
-func (q *waitQueue) push(w waiter) {
-	q.waiters = append(q.waiters, w)
-	q.counts.add(w.wakeup, 1)
-}
-
-func (q *waitQueue) has(on wakeup) bool { return q.counts[on] > 0 }
-
-// take removes the matching waiters and returns them, oldest first.
-func (q *waitQueue) take(match func(waiter) bool) (taken []waiter) {
-	q.waiters = slices.DeleteFunc(q.waiters, func(w waiter) bool {
-		if !match(w) {
-			return false
-		}
-		taken = append(taken, w)
-		q.counts.add(w.wakeup, -1)
-		return true
-	})
-	if len(q.waiters) == 0 {
-		trim(&q.waiters)
+func (q *waitQueue) push(c *client, on wakeup, lastHold uint64) {
+	if q.lists == nil {
+		q.lists = map[wakeup][]waiter{}
 	}
-	return taken
+	q.arrivals++
+	q.lists[on], c.waitsFor = append(q.lists[on], waiter{c, on, lastHold, q.arrivals}), on
 }
+
+func (q *waitQueue) has(on wakeup) bool { return len(q.lists[on]) > 0 }
+
+// take removes and returns the waiters of a wakeup.
+func (q *waitQueue) take(on wakeup) []waiter { return q.takeBefore(on, math.MaxUint64) }
+
+// takeBefore is take for those that arrived before the given hold.
+func (q *waitQueue) takeBefore(on wakeup, hold uint64) []waiter {
+	list := q.lists[on]
+	n := sort.Search(len(list), func(i int) bool { return list[i].lastHold >= hold })
+	q.replace(on, list[n:])
+	return list[:n:n]
+}
+
+// remove does nothing if c has been taken. It searches from the end, because a link cancels its wait at once.
+func (q *waitQueue) remove(c *client) {
+	list := q.lists[c.waitsFor]
+	for i, w := range slices.Backward(list) {
+		if w.c == c {
+			q.replace(c.waitsFor, slices.Delete(list, i, i+1))
+			return
+		}
+	}
+}
+
+func (q *waitQueue) replace(on wakeup, list []waiter) {
+	if len(list) == 0 {
+		delete(q.lists, on)
+	} else {
+		q.lists[on] = list
+	}
+}
+
+func byArrival(a, b waiter) int { return cmp.Compare(a.arrival, b.arrival) }
 
 // counts is a multiset. It stores only positive counts.
 type counts[K comparable] map[K]int

@@ -55,15 +55,18 @@ func TestWaitRules(t *testing.T) {
 func TestWaitQueueKeepsArrivalOrder(t *testing.T) {
 	var q waitQueue
 	paused, held := wakeup{event: pauseEnded}, wakeup{slotUnlocked, 7}
-	all := []waiter{{nil, paused, 0}, {nil, held, 1}, {nil, paused, 2}, {nil, held, 3}}
-	for _, w := range all {
-		q.push(w)
+	var all []waiter
+	for i, on := range []wakeup{paused, held, paused, held, held} {
+		all = append(all, waiter{new(client), on, uint64(i), uint64(i + 1)})
+		q.push(all[i].c, on, all[i].lastHold)
 	}
-	require.Equal(t, []waiter{all[0], all[2]}, q.take(func(w waiter) bool { return w.wakeup == paused }))
+	require.Equal(t, []waiter{all[0], all[2]}, q.take(paused))
 	require.False(t, q.has(paused))
-	require.True(t, q.has(held))
-	require.Equal(t, []waiter{all[1], all[3]}, q.take(func(waiter) bool { return true }))
-	require.Empty(t, q.counts)
+	q.remove(all[0].c)
+	q.remove(all[3].c)
+	require.Equal(t, all[1:2], q.takeBefore(held, 4))
+	require.Equal(t, all[4:], q.take(held))
+	require.Empty(t, q.lists)
 }
 
 func TestUnfreezingDoesNotAdmitACommandWithAnOldRoute(t *testing.T) {
