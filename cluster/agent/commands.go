@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
@@ -52,24 +53,34 @@ func Commands(a *Agent) []command.Command {
 		c.Scope = command.ScopeSlot
 		return c
 	}
+	reports := func(c command.Command) command.Command {
+		c.Dist.Traits |= dist.Reports
+		return c
+	}
+	text := func(c command.Command) command.Command {
+		c.Dist.Traits |= dist.Text
+		return reports(c)
+	}
 	sub := func(name, since string, arity int, flags command.Flags, args, reply, summary, complexity string,
 		tips []string, run func(*Agent, *command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: arity, Flags: flags, Args: args,
 			Reply: reply, Tips: tips, Doc: command.Doc{Summary: summary, Complexity: complexity}, Run: on(run)}
 	}
 	const id = "node-id"
-	slaves := sub("SLAVES", "3.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas)
+	slaves := reports(sub("SLAVES", "3.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas))
 	slaves.Doc.Deprecated, slaves.Doc.ReplacedBy = "5.0.0", "`CLUSTER REPLICAS`"
 	const slotNode = "[bulk | nil, int, bulk, {'ip'?: bulk, 'hostname'?: bulk, 'availability-zone'?: bulk}]"
-	slots := sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Lists the slot ranges and the nodes that serve them.",
-		"O(N), N nodes", unstable, new(slotLister).list)
+	slots := reports(sub("SLOTS", "3.0.0", 2, command.Loading|command.Stale, "", "[[int, int, "+slotNode+"...]...]", "Lists the slot ranges and the nodes that serve them.",
+		"O(N), N nodes", unstable, new(slotLister).list))
 	slots.Doc.Deprecated, slots.Doc.ReplacedBy = "7.0.0", "`CLUSTER SHARDS`"
 	slots.Doc.History = []string{"4.0.0: node ids", "7.0.0: additional networking metadata"}
 	meet := sub("MEET", "3.0.0", -4, setup, "ip port:int [cluster-bus-port:int@4.0.0]", "OK", "Joins this node and another into one cluster.", "O(1)", nil, clusterMeet)
 	meet.Doc.History = []string{"4.0.0: the port of the bus"}
+	voters := sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Lists or sets the nodes that vote on failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters)
+	voters.Dist.ReportsIf = func(argv [][]byte) bool { return len(argv) == 2 }
 	perClient := func(name, since string, flags command.Flags, summary string, run func(*command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Cluster, Arity: 1, Flags: flags, Reply: "OK",
-			ACL: command.CatConnection, Doc: command.Doc{Summary: summary, Complexity: "O(1)"}, Run: run}
+			ACL: command.CatConnection, Doc: command.Doc{Summary: summary, Complexity: "O(1)"}, Run: run, Dist: dist.Spec{Traits: dist.Session}}
 	}
 	// Outside of a cluster they mean something to those alone who let a replica send them to its primary.
 	chooses := func(run func(*command.Ctx)) func(*command.Ctx) {
@@ -92,37 +103,37 @@ func Commands(a *Agent) []command.Command {
 				sub("ADDSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Assigns unassigned slots to this node.", "O(N), N slots", nil, clusterSlotList(core.AdminAddSlots)),
 				sub("ADDSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Assigns unassigned slot ranges to this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminAddSlots)),
 				sub("BUMPEPOCH", "3.0.0", 2, setup, "", "simple", "Requests a higher epoch for this node's shard.", "O(1)", unstable, clusterBumpEpoch),
-				sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the voting nodes that suspect a node.", "O(N), N reports", unstable, clusterFailureReports),
-				oneSlot(sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys)),
+				reports(sub("COUNT-FAILURE-REPORTS", "3.0.0", 3, admin, id, "int", "Counts the voting nodes that suspect a node.", "O(N), N reports", unstable, clusterFailureReports)),
+				oneSlot(reports(sub("COUNTKEYSINSLOT", "3.0.0", 3, command.Stale|command.WholeDB, "slot:int", "int", "Counts this node's keys in a slot.", "O(1)", nil, clusterCountKeys))),
 				sub("DELSLOTS", "3.0.0", -3, setup, "slot:int...", "OK", "Unassigns slots of this node.", "O(N), N slots", nil, clusterSlotList(core.AdminDelSlots)),
 				sub("DELSLOTSRANGE", "7.0.0", -4, setup, "(range=start-slot:int end-slot:int)...", "OK", "Unassigns slot ranges of this node.", "O(N), N slots", nil, clusterSlotRanges(core.AdminDelSlots)),
 				sub("FAILOVER", "3.0.0", -2, setup, "[options=FORCE|TAKEOVER]", "OK", "Makes this replica the primary of its shard.", "O(1)", nil, clusterFailover),
 				sub("FLUSHSLOTS", "3.0.0", 2, setup|command.WholeDB, "", "OK", "Unassigns all slots of this node.", "O(1)", nil, clusterFlushSlots),
 				sub("FORGET", "3.0.0", 3, setup, id, "OK", "Removes a node from the cluster and keeps it out for a minute.", "O(1)", nil, clusterNode(core.AdminForget)),
-				oneSlot(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Lists up to a given number of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys)),
+				oneSlot(reports(sub("GETKEYSINSLOT", "3.0.0", 4, command.Stale|command.WholeDB, "slot:int count:int", "[bulk...]", "Lists up to a given number of this node's keys in a slot.", "O(N), N keys asked for", unstable, clusterGetKeys))),
 				sub("HELP", "5.0.0", 2, command.Loading|command.Stale, "", "[simple...]", "Lists the subcommands.", "O(1)", nil, clusterHelp),
-				sub("INFO", "3.0.0", 2, command.Stale, "", "bulk", "Returns the state of the cluster as this node sees it.", "O(1)", unstable, clusterInfo),
-				sub("KEYSLOT", "3.0.0", 3, command.Stale, "key:string", "int", "Computes the slot of a key.", "O(N), N bytes of the key", nil, clusterKeySlot),
-				sub("LINKS", "7.0.0", 2, command.Stale, "", "[{'direction': 'to' | 'from', 'node': bulk, 'create-time': int, 'events': bulk, "+
-					"'send-buffer-allocated': int, 'send-buffer-used': int}...]", "Lists the connections to other nodes.", "O(N), N nodes", unstable, clusterLinks),
+				text(sub("INFO", "3.0.0", 2, command.Stale, "", "bulk", "Returns the state of the cluster as this node sees it.", "O(1)", unstable, clusterInfo)),
+				reports(sub("KEYSLOT", "3.0.0", 3, command.Stale, "key:string", "int", "Computes the slot of a key.", "O(N), N bytes of the key", nil, clusterKeySlot)),
+				reports(sub("LINKS", "7.0.0", 2, command.Stale, "", "[{'direction': 'to' | 'from', 'node': bulk, 'create-time': int, 'events': bulk, "+
+					"'send-buffer-allocated': int, 'send-buffer-used': int}...]", "Lists the connections to other nodes.", "O(N), N nodes", unstable, clusterLinks)),
 				meet,
 				sub("MOVESLOTSRANGE", "7.2.0", -5, setup|command.WholeDB, "node-id (range=start-slot:int end-slot:int)...", "OK", "Assigns slot ranges to a primary atomically. Only in Sextant.", "O(N), N slots", nil, clusterMoveSlots),
-				sub("MYID", "3.0.0", 2, command.Stale, "", "bulk", "Returns this node's id.", "O(1)", nil, clusterMyID),
-				sub("MYSHARDID", "7.2.0", 2, command.Stale, "", "bulk", "Returns the id of this node's shard.", "O(1)", unstable, clusterMyShardID),
-				sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes),
+				reports(sub("MYID", "3.0.0", 2, command.Stale, "", "bulk", "Returns this node's id.", "O(1)", nil, clusterMyID)),
+				reports(sub("MYSHARDID", "7.2.0", 2, command.Stale, "", "bulk", "Returns the id of this node's shard.", "O(1)", unstable, clusterMyShardID)),
+				text(sub("NODES", "3.0.0", 2, command.Stale, "", "bulk", "Lists the nodes as this node sees them.", "O(N), N nodes", unstable, clusterNodes)),
 				sub("PROBE", "7.2.0", -4, admin, "ip port:int [cluster-bus-port:int]", "[bulk, bulk]", "Checks whether this node can reach the client and bus port of an address. Only in Sextant.", "O(1)", unstable, clusterProbe),
-				sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas),
+				reports(sub("REPLICAS", "5.0.0", 3, admin, id, "[bulk...]", "Lists the replicas of a primary.", "O(N), N replicas", unstable, clusterReplicas)),
 				sub("REPLICATE", "3.0.0", -3, setup|command.WholeDB, "(target=node-id|(no-one=NO ONE))", "OK", "Makes this node a replica of a primary, or an empty primary.", "O(1)", nil, clusterReplicate),
 				sub("RESET", "3.0.0", -2, admin|command.NoScript|command.WholeDB, "[reset-type=HARD|SOFT]", "OK", "Resets the cluster state of this node.", "O(N), N nodes", nil, clusterReset),
 				sub("SAVECONFIG", "3.0.0", 2, setup, "", "OK", "Writes the cluster state to disk.", "O(1)", nil, clusterSimple(core.AdminSaveConfig)),
 				sub("SET-CONFIG-EPOCH", "3.0.0", 3, setup, "config-epoch:int", "OK", "Sets the epoch of a node that is still alone.", "O(1)", nil, clusterSetConfigEpoch),
 				sub("SETSLOT", "3.0.0", -4, setup|command.WholeDB, "slot:int (subcommand=IMPORTING importing|MIGRATING migrating|NODE node|STABLE) [TIMEOUT timeout:int]", "OK", "Opens, closes or moves a slot.", "O(1)", nil, clusterSetSlot),
-				sub("SHARDS", "7.0.0", 2, command.Loading|command.Stale, "", "[{'slots': [int...], 'nodes': [{'id': bulk, 'port'?: int, 'tls-port'?: int, "+
+				reports(sub("SHARDS", "7.0.0", 2, command.Loading|command.Stale, "", "[{'slots': [int...], 'nodes': [{'id': bulk, 'port'?: int, 'tls-port'?: int, "+
 					"'ip': bulk, 'endpoint': bulk, 'hostname'?: bulk, 'role': 'master' | 'replica', 'replication-offset': int, "+
-					"'health': 'fail' | 'loading' | 'online', 'availability-zone'?: bulk}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards),
+					"'health': 'fail' | 'loading' | 'online', 'availability-zone'?: bulk}...]}...]", "Lists the shards with their slots and nodes.", "O(N), N nodes", unstable, clusterShards)),
 				slaves,
 				slots,
-				sub("VOTERS", "7.2.0", -2, admin, "[voters=AUTO|RECOVER|node-id...]", "OK | [bulk...]", "Lists or sets the nodes that vote on failovers. Only in Sextant.", "O(N), N nodes", unstable, clusterVoters),
+				voters,
 			}},
 	}
 }

@@ -44,6 +44,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -164,6 +165,7 @@ func Commands(m *Mover) []command.Command {
 	one.Rule, several.Rule = keysOf, func(_ [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) { return refs, true }
 	return []command.Command{{
 		Name: "MIGRATE", Since: "2.6.0", Group: command.Generic, Arity: -6, Flags: command.Write | command.HandsOver, ACL: command.CatKeyspace | command.CatDangerous,
+		Dist: dist.Spec{Split: dist.Refuse},
 		Keys: []command.KeySpec{one, several}, Tips: []string{"nondeterministic_output"},
 		Args: "host port:int (key-selector=key|(empty-string='\"\"')) destination-db:int timeout:int [COPY@3.0.0] [REPLACE@3.0.0] " +
 			"[authentication=AUTH auth:string@4.0.7|AUTH2@6.0.0 (auth2=username password)] [KEYS keys:key@3.0.6...]",

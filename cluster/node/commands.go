@@ -25,25 +25,28 @@ import (
 
 // families are the node's families, as New puts them into the table.
 func (n *Node) families() [][]command.Command {
-	all := withWorkloadCommands(&n.workload,
-		families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps()))
-	return append(withLocalState(n, all), sharedCommands(n.shared))
+	all := families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps())
+	return append(all, diagnosticCommands(n, &n.workload), sharedCommands(n.shared))
 }
 
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, ag *agent.Agent, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(more.commands(),
-		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(), endpoint.Extend(service.Extend(transfer.Extend(agent.Commands(ag), more.transfers), more.crossShard), more.endpoint),
+		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(),
+		agent.Commands(ag), transfer.Commands(more.transfers), service.Commands(more.crossShard), endpoint.Commands(more.endpoint),
 		script.Commands(sc), users.Commands(us),
 	)
+}
+
+func diagnosticCommands(n *Node, r *workload.Recorder) []command.Command {
+	return []command.Command{r.HotKeysCommand(), r.SlotStatsCommand(), localStateCommand(n)}
 }
 
 // DocTable returns the combined command table of a server and a Sentinel, for documentation and tests. Its
 // handlers must not be called.
 func DocTable() (*command.Table, error) {
-	all := withWorkloadCommands(new(workload.Recorder),
-		families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{}))
-	return command.New(nil, append(withLocalState(nil, all), sharedCommands(nil), new(watch.Watcher).Commands())...)
+	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{})
+	return command.New(nil, append(all, diagnosticCommands(nil, new(workload.Recorder)), sharedCommands(nil), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
 	return str.Options{

@@ -1,26 +1,22 @@
 package node
 
 import (
-	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// withLocalState adds CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. n is nil for
+// localStateCommand returns CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. n is nil for
 // the documentation.
-func withLocalState(n *Node, families [][]command.Command) [][]command.Command {
-	for _, family := range families {
-		if i := slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" }); i >= 0 {
-			family[i].Sub = append(family[i].Sub, command.Command{
-				Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
-				Args: "(part=SLOTS|PATTERNS|HISTORY)", Reply: "[int...] | [bulk...]", Run: n.localState,
-				Doc: command.Doc{Summary: "Returns this node's visible slots, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
-			})
-		}
+func localStateCommand(n *Node) command.Command {
+	return command.Command{
+		Container: "CLUSTER", Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
+		Dist: dist.Spec{Traits: dist.Reports},
+		Args: "(part=SLOTS|PATTERNS|HISTORY)", Reply: "[int...] | [bulk...]", Run: n.localState,
+		Doc: command.Doc{Summary: "Returns this node's visible slots, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots or patterns"},
 	}
-	return families
 }
 
 func (n *Node) localState(c *command.Ctx) {

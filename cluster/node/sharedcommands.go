@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -19,9 +20,7 @@ const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction 
 
 // handle makes the endpoint's commands change the shared state.
 func (s *sharedState) handle(e *endpoint.Endpoint) {
-	for _, name := range overlay.Commands {
-		e.Handle(name, s.run)
-	}
+	e.Handle(endpoint.Strategy{Place: dist.SharedState}, s.run)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler {
 		if slices.ContainsFunc(u.Commands, s.changes) {
 			return s.run
@@ -31,7 +30,7 @@ func (s *sharedState) handle(e *endpoint.Endpoint) {
 }
 
 func (s *sharedState) changes(c endpoint.Command) bool {
-	return c.Cmd.Parent() != nil && slices.Contains(overlay.Commands, c.Cmd.FullName()) && !s.n.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
+	return c.Cmd.Dist.Place == dist.SharedState && !s.n.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
 }
 
 // run makes one change of a command or of a whole transaction.
@@ -128,11 +127,13 @@ func sharedCommands(s *sharedState) []command.Command {
 			},
 			{
 				Name: "LIST", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: flags, Run: inCluster((*sharedState).list),
+				Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 				Reply: "[{'kind': bulk, 'name': bulk, 'version': int, 'deleted': int}...]",
 				Doc:   command.Doc{Summary: "Lists the shared users, libraries and settings. Only in Sextant.", Complexity: "O(n) for n items"},
 			},
 			{
 				Name: "RELEASE", Since: "7.2.0", Group: command.Server, Arity: 4, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).release),
+				Dist: dist.Spec{Place: dist.Entry},
 				Args: "(kind=USER|LIBRARY|SETTING) name", Reply: "int",
 				Doc: command.Doc{Summary: "Returns a shared item to the control of each node. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},

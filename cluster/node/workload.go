@@ -1,27 +1,9 @@
 package node
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/cluster/node/internal/workload"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/stat"
 )
-
-// withWorkloadCommands adds HOTKEYS and CLUSTER SLOT-STATS to a server's families.
-func withWorkloadCommands(r *workload.Recorder, families [][]command.Command) [][]command.Command {
-	for _, family := range families {
-		for i := range family {
-			if c := &family[i]; c.Name == "CLUSTER" {
-				c.Sub = append(c.Sub, r.SlotStatsCommand())
-				slices.SortFunc(c.Sub, func(a, b command.Command) int { return strings.Compare(a.Name, b.Name) })
-			}
-		}
-	}
-	return append(families, []command.Command{r.HotKeysCommand()})
-}
 
 // registerWorkload connects slot statistics and the command logs to their directives and to CONFIG RESETSTAT.
 func (n *Node) registerWorkload() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
@@ -20,6 +21,7 @@ func (e *Engine) Commands() []command.Command {
 	return []command.Command{
 		{
 			Name: "PSYNC", Since: "2.8.0", Group: command.Server, Arity: -3,
+			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoMulti | command.NoScript,
 			Args:  "replicationid offset:int", Reply: "none",
 			Doc: command.Doc{Summary: "Starts a partial or full synchronization. Used by replicas.", Complexity: "O(n) for n bytes to send"},
@@ -27,6 +29,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "SYNC", Since: "1.0.0", Group: command.Server, Arity: 1,
+			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoMulti | command.NoScript,
 			Reply: "none",
 			Doc:   command.Doc{Summary: "Starts a full synchronization with the legacy protocol. Used by replicas.", Complexity: "O(n) for n bytes to send"},
@@ -34,6 +37,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "REPLCONF", Since: "3.0.0", Group: command.Server, Arity: -1,
+			Dist:  dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 			Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
 			Reply: "OK",
 			Doc:   command.Doc{Summary: "Reports a replica's settings and offset to its primary. Used by replicas.", Complexity: "O(1)", SysCmd: true},
@@ -41,6 +45,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "ROLE", Since: "2.8.12", Group: command.Server, Arity: 1,
+			Dist:  dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 			Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.InSentinel,
 			Reply: "['master', int, [[bulk, bulk, bulk]...]] | " +
 				"['slave', bulk, int, 'connect' | 'connecting' | 'handshake' | 'sync' | 'connected', int]",
@@ -50,6 +55,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "REPLICAOF", Since: "5.0.0", Group: command.Server, Arity: 3,
+			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoScript | command.Stale,
 			Args:  replicaofArgs, Reply: "simple",
 			Doc: command.Doc{Summary: "Makes the node a replica of another, or with NO ONE a primary.", Complexity: "O(1)"},
@@ -57,6 +63,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "SLAVEOF", Since: "1.0.0", Group: command.Server, Arity: 3,
+			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.NoAsyncLoading | command.Admin | command.NoScript | command.Stale,
 			Args:  replicaofArgs, Reply: "simple",
 			Doc: command.Doc{Summary: "Makes the node a replica of another, or with NO ONE a primary.", Complexity: "O(1)", Deprecated: "5.0.0", ReplacedBy: "`REPLICAOF`"},
@@ -64,6 +71,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "FAILOVER", Since: "6.2.0", Group: command.Server, Arity: -1,
+			Dist:  dist.Spec{Place: dist.NodePort},
 			Flags: command.Admin | command.NoScript | command.Stale,
 			Args:  "[target=TO host port:int [FORCE]] [ABORT] [TIMEOUT milliseconds:int]", Reply: "OK",
 			Doc: command.Doc{Summary: "Promotes a replica and makes this node its replica, without losing a write.", Complexity: "O(1)"},
@@ -71,6 +79,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "WAIT", Since: "3.0.0", Group: command.Generic, Arity: 3,
+			Dist: dist.Spec{Place: dist.WrittenShards, Merge: dist.Min, Traits: dist.Session},
 			Args: "numreplicas:int timeout:int", Reply: "int", ACL: command.CatConnection,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			Doc:  command.Doc{Summary: "Waits until a number of replicas have received all earlier writes of this connection.", Complexity: "O(1)"},
@@ -78,6 +87,7 @@ func (e *Engine) Commands() []command.Command {
 		},
 		{
 			Name: "WAITAOF", Since: "7.2.0", Group: command.Generic, Arity: 4, Flags: command.NoScript,
+			Dist: dist.Spec{Place: dist.WrittenShards, Merge: dist.MinEach, Traits: dist.Session},
 			Args: "numlocal:int numreplicas:int timeout:int", Reply: "[int, int]", ACL: command.CatConnection,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			Doc:  command.Doc{Summary: "Waits until all earlier writes of this connection are in the append-only files of this node and a number of replicas.", Complexity: "O(1)"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/sentinel"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
@@ -28,10 +29,11 @@ func doc(summary, complexity string) command.Doc {
 
 // Commands are the entries of the family.
 func (w *Watcher) Commands() []command.Command {
+	reports := dist.Spec{Traits: dist.Reports}
 	change := "Depends on the file that is written."
 	replaced := command.Doc{Summary: "Describes the replicas of a primary.", Complexity: "O(n) for n replicas", Deprecated: "5.0.0", ReplacedBy: "`SENTINEL REPLICAS`"}
 	sub := []command.Command{
-		{Name: "CKQUORUM", Since: "2.8.4", Arity: 3, Args: named, Reply: "simple", Run: w.quorum,
+		{Name: "CKQUORUM", Since: "2.8.4", Arity: 3, Args: named, Reply: "simple", Run: w.quorum, Dist: reports,
 			Doc: doc("Checks whether enough Sentinels are reachable to declare a primary down and to authorize its failover.", "O(n) for n Sentinels")},
 		{Name: "CONFIG", Since: "6.2.0", Arity: -4, Args: "(action=SET (set=parameter value)...|GET parameter...)", Reply: "OK | " + fieldsReply, Run: w.config,
 			Doc: command.Doc{Summary: "Changes or returns options of this Sentinel.", Complexity: "O(n) for n options",
@@ -42,45 +44,45 @@ func (w *Watcher) Commands() []command.Command {
 			Doc: doc("Promotes a replica without asking other Sentinels, whether or not the primary is down.", change)},
 		{Name: "FLUSHCONFIG", Since: "2.8.4", Arity: 2, Reply: "OK", Run: w.flush,
 			Doc: doc("Writes the state into the configuration file.", "O(1)")},
-		{Name: "GET-MASTER-ADDR-BY-NAME", Since: "2.8.4", Arity: 3, Args: named, Reply: "[bulk, bulk] | nil", Run: w.address,
+		{Name: "GET-MASTER-ADDR-BY-NAME", Since: "2.8.4", Arity: 3, Args: named, Reply: "[bulk, bulk] | nil", Run: w.address, Dist: reports,
 			Doc: doc("Returns host and port of a primary.", "O(1)")},
-		{Name: "GET-PRIMARY-ADDR-BY-NAME", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: "[bulk, bulk] | nil", Run: w.address,
+		{Name: "GET-PRIMARY-ADDR-BY-NAME", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: "[bulk, bulk] | nil", Run: w.address, Dist: reports,
 			Doc: doc("Returns host and port of a primary.", "O(1)")},
 		{Name: "HELP", Since: "6.2.0", Arity: 2, Flags: command.Loading | command.Stale | command.InSentinel | command.OnlySentinel, Reply: "[simple...]", Run: help,
 			Doc: doc("Lists the subcommands.", "O(1)")},
-		{Name: "INFO-CACHE", Since: "3.2.0", Arity: -3, Args: "nodename...", Reply: "[bulk | [[int, bulk | nil]...]...]", Run: w.infoCache,
+		{Name: "INFO-CACHE", Since: "3.2.0", Arity: -3, Args: "nodename...", Reply: "[bulk | [[int, bulk | nil]...]...]", Run: w.infoCache, Dist: reports,
 			Doc: doc("Returns the last INFO of primaries and their replicas, with its age.", "O(n) for n servers")},
 		{Name: "IS-MASTER-DOWN-BY-ADDR", Since: "2.8.4", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
 			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
 		{Name: "IS-PRIMARY-DOWN-BY-ADDR", Since: "8.0.0", Arity: 6, Args: "ip port:int current-epoch:int runid", Reply: "[int, bulk, int]", Run: w.isDown,
 			Doc: doc("Reports whether a primary is down, and votes for a leader. Used between Sentinels.", "O(1)")},
-		{Name: "MASTER", Since: "2.8.4", Arity: 3, Args: named, Reply: fieldsReply, Run: w.primary,
+		{Name: "MASTER", Since: "2.8.4", Arity: 3, Args: named, Reply: fieldsReply, Run: w.primary, Dist: reports,
 			Doc: doc("Describes a primary.", "O(1)")},
-		{Name: "MASTERS", Since: "2.8.4", Arity: 2, Reply: listReply, Run: w.primaries,
+		{Name: "MASTERS", Since: "2.8.4", Arity: 2, Reply: listReply, Run: w.primaries, Dist: reports,
 			Doc: doc("Describes all primaries that are watched.", "O(n) for n primaries")},
 		{Name: "MONITOR", Since: "2.8.4", Arity: 6, Args: "name ip port:int quorum:int", Reply: "OK", Run: w.monitor,
 			Doc: doc("Begins to watch a primary.", "O(1)")},
-		{Name: "MYID", Since: "6.2.0", Arity: 2, Reply: "bulk", Run: w.myID,
+		{Name: "MYID", Since: "6.2.0", Arity: 2, Reply: "bulk", Run: w.myID, Dist: reports,
 			Doc: doc("Returns the id of this Sentinel.", "O(1)")},
-		{Name: "PENDING-SCRIPTS", Since: "2.8.4", Arity: 2, Reply: "[{bulk: bulk | [bulk...]}...]", Run: w.pendingScripts,
+		{Name: "PENDING-SCRIPTS", Since: "2.8.4", Arity: 2, Reply: "[{bulk: bulk | [bulk...]}...]", Run: w.pendingScripts, Dist: reports,
 			Doc: doc("Lists the scripts that run or are to run.", "O(n) for n scripts")},
-		{Name: "PRIMARIES", Since: "8.0.0", Arity: 2, Reply: listReply, Run: w.primaries,
+		{Name: "PRIMARIES", Since: "8.0.0", Arity: 2, Reply: listReply, Run: w.primaries, Dist: reports,
 			Doc: doc("Describes all primaries that are watched.", "O(n) for n primaries")},
-		{Name: "PRIMARY", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: fieldsReply, Run: w.primary,
+		{Name: "PRIMARY", Since: "8.0.0", Arity: 3, Args: "primary-name", Reply: fieldsReply, Run: w.primary, Dist: reports,
 			Doc: doc("Describes a primary.", "O(1)")},
 		{Name: "REMOVE", Since: "2.8.4", Arity: 3, Args: named, Reply: "OK", Run: w.remove,
 			Doc: doc("Stops watching a primary.", "O(1)")},
-		{Name: "REPLICAS", Since: "5.0.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas),
+		{Name: "REPLICAS", Since: "5.0.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas), Dist: reports,
 			Doc: doc("Describes the replicas of a primary.", "O(n) for n replicas")},
 		{Name: "RESET", Since: "2.8.4", Arity: 3, Args: "pattern:pattern", Reply: "int", Run: w.reset,
 			Doc: doc("Forgets and rediscovers the replicas and the other Sentinels of the primaries whose names match.", "O(n) for n primaries")},
-		{Name: "SENTINELS", Since: "2.8.4", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Peers),
+		{Name: "SENTINELS", Since: "2.8.4", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Peers), Dist: reports,
 			Doc: doc("Describes the other Sentinels that watch a primary.", "O(n) for n Sentinels")},
 		{Name: "SET", Since: "2.8.4", Arity: -5, Args: "master-name (data=option value)...", Reply: "OK", Run: w.set,
 			Doc: doc("Changes options of a primary.", "O(1)")},
 		{Name: "SIMULATE-FAILURE", Since: "3.2.0", Arity: -3, Args: "(mode=CRASH-AFTER-ELECTION|CRASH-AFTER-PROMOTION|HELP)...", Reply: "OK | [bulk...]", Run: w.simulate,
 			Doc: doc("Crashes this Sentinel at a given stage of a failover, for tests.", "O(1)")},
-		{Name: "SLAVES", Since: "2.8.0", Arity: 3, Args: named, Reply: listReply, Run: w.list((*sentinel.Machine).Replicas), Doc: replaced},
+		{Name: "SLAVES", Since: "2.8.0", Arity: 3, Args: named, Reply: listReply, Dist: reports, Run: w.list((*sentinel.Machine).Replicas), Doc: replaced},
 	}
 	for i := range sub {
 		sub[i].Group = command.Sentinel

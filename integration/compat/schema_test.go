@@ -79,6 +79,25 @@ func (s *schemaScript) client(who string) *client {
 
 var braces = regexp.MustCompile(`\{\w+\}`)
 
+// scriptLine is a call in the notation that alone.txt describes.
+type scriptLine struct {
+	who, until    string
+	argv          [][]byte
+	fails, unread bool
+}
+
+func parseScriptLine(t *testing.T, text string) (l scriptLine) {
+	text, l.fails = strings.CutPrefix(text, "! ")
+	text, l.until, _ = strings.Cut(text, " => ")
+	if first, rest, _ := strings.Cut(text, " "); strings.ContainsAny(first, "&>") {
+		l.who, l.unread, text = first[:len(first)-1], strings.HasSuffix(first, "&"), rest
+	}
+	var ok bool
+	l.argv, ok = resp.SplitArgs([]byte(text), nil)
+	require.True(t, ok, text)
+	return l
+}
+
 func (s *schemaScript) play(file string) {
 	text, err := os.ReadFile(file)
 	require.NoError(s.t, err)
@@ -87,31 +106,21 @@ func (s *schemaScript) play(file string) {
 			continue
 		}
 		at := file + ":" + strconv.Itoa(n+1)
-		line, fails := strings.CutPrefix(line, "! ")
-		line, until, waits := strings.Cut(line, " => ")
-		who, call, unread := strings.Cut(line, "& ")
-		if unread = unread && !strings.Contains(who, " "); !unread {
-			var other bool
-			if who, call, other = strings.Cut(line, "> "); !other || strings.Contains(who, " ") {
-				who, call = "", line
-			}
-		}
-		argv, ok := resp.SplitArgs([]byte(call), nil)
-		require.True(s.t, ok, at)
-		words := make([]string, len(argv))
-		for i, w := range argv {
+		l := parseScriptLine(s.t, line)
+		words := make([]string, len(l.argv))
+		for i, w := range l.argv {
 			words[i] = braces.ReplaceAllStringFunc(string(w), func(w string) string { return s.known(w[1 : len(w)-1]) })
 		}
 		var reply []byte
-		c := s.client(who)
-		if unread {
+		c := s.client(l.who)
+		if l.unread {
 			_, err := c.Write(resp.AppendCommandStrings(nil, words...))
 			require.NoError(s.t, err, at)
 			continue
 		}
 		matched := proc.Poll(proc.Patience, func() bool {
 			reply = c.do(s.t, [][]string{words})[0]
-			return !waits || regexp.MustCompile(s.filled(until)).Match(reply)
+			return regexp.MustCompile(s.filled(l.until)).Match(reply)
 		})
 		require.True(s.t, matched, "%s: %s still answers %q", at, line, reply)
 		if reply[0] == '(' && !bytes.HasSuffix(reply, []byte("\r\n")) { // a big number starts with the same byte
@@ -121,7 +130,7 @@ func (s *schemaScript) play(file string) {
 			continue
 		}
 		fit := fits(s.t, words, reply, s.proto)
-		assert.Equal(s.t, !fails, fit, "%s: %s answers %q", at, line, reply)
+		assert.Equal(s.t, !l.fails, fit, "%s: %s answers %q", at, line, reply)
 		if cmd := entryOf(words); fit && cmd != nil {
 			s.seen[cmd.FullName()] = true
 		}

@@ -173,12 +173,16 @@ func TestWritesNeedTheDirectiveAndTheACL(t *testing.T) {
 		"SET a b", "getdel other", "FLUSHALL", "TIME", `EVAL "return 1" 0`, "CONFIG SET http-console-writes yes", "ACL SETUSER x",
 		"PUBLISH a b", "CLIENT KILL ID 1", "SHUTDOWN", "SORT a STORE b", "DEBUG SLEEP 0",
 		`EVAL_RO "return redis.call('SLOWLOG', 'RESET')" 0`, "EVALSHA_RO 0 0", "FCALL_RO f 0",
+		"ACL LOG reset", "CLUSTER MIGRATION CANCEL ALL", "CLUSTER VOTERS AUTO",
 	} {
 		require.Equal(t, http.StatusForbidden, status(admin, line), line)
 	}
 	require.Equal(t, http.StatusForbidden, admin.change(admin.open("string", "other", ""), "delete", ""))
 	require.Equal(t, `"b"`, admin.run(`get "\x6fther"`).Output)
 	require.Contains(t, admin.run("INFO server").Output, "\nredis_version:")
+	for _, line := range []string{"ACL LOG", "ACL LOG 1", "CLUSTER TRANSACTIONS", "CLUSTER MIGRATION STATUS ALL", "CLUSTER VOTERS"} {
+		require.Equal(t, http.StatusOK, status(admin, line), line)
+	}
 	require.True(t, admin.run("NOSUCH").Failed)
 	require.True(t, admin.run("KEYS *").Confirm)
 

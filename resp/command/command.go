@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/session"
 )
 
@@ -47,6 +48,10 @@ type Command struct {
 	Run func(*Ctx)
 	// Sub are the subcommands of a container.
 	Sub []Command
+	// Container makes the entry a subcommand of the command with this name, which another family may declare.
+	Container string
+	// Dist says how a cluster distributes the command. New fills in what follows from the other fields.
+	Dist dist.Spec
 
 	// The rest is derived by New and immutable afterwards.
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"sort"
 	"strings"
 
@@ -35,17 +36,12 @@ func (e *RenameError) Error() string { return e.Why }
 // themselves or each other, naming the entry and the contradiction.
 func New(renames []Rename, families ...[]Command) (*Table, error) {
 	t := &Table{byName: map[string]*Command{}}
-	for _, family := range families {
-		for i := range family {
-			c := &family[i]
-			if err := t.adopt(c, nil); err != nil {
-				return nil, err
-			}
-			if t.byName[c.Name] != nil {
-				return nil, fmt.Errorf("command %s: entered twice", c.Name)
-			}
-			t.byName[c.Name] = c
-			t.commands = append(t.commands, c)
+	if err := t.collect(families); err != nil {
+		return nil, err
+	}
+	for _, c := range t.commands {
+		if err := t.adopt(c, nil); err != nil {
+			return nil, err
 		}
 	}
 	t.original = maps.Clone(t.byName)
@@ -79,6 +75,32 @@ func New(renames []Rename, families ...[]Command) (*Table, error) {
 	return t, nil
 }
 
+// collect enters the top-level commands, and adds the entries that name a Container to its subcommands.
+func (t *Table) collect(families [][]Command) error {
+	var subs []Command
+	for _, family := range families {
+		for i := range family {
+			switch c := &family[i]; {
+			case c.Container != "":
+				subs = append(subs, *c)
+			case t.byName[c.Name] != nil:
+				return fmt.Errorf("command %s: entered twice", c.Name)
+			default:
+				t.byName[c.Name] = c
+				t.commands = append(t.commands, c)
+			}
+		}
+	}
+	for _, sub := range subs {
+		c := t.byName[sub.Container]
+		if c == nil || len(c.Sub) == 0 {
+			return fmt.Errorf("command %s|%s: no such container", sub.Container, sub.Name)
+		}
+		c.Sub = append(slices.Clip(c.Sub), sub)
+	}
+	return nil
+}
+
 func (t *Table) number(c *Command) {
 	c.id = len(t.all)
 	t.all = append(t.all, c)
@@ -106,6 +128,7 @@ func (t *Table) adopt(c, parent *Command) error {
 	c.deriveFromModule()
 	c.deriveCategories()
 	c.deriveSoleKey()
+	c.deriveDistribution()
 	if err := c.check(); err != nil {
 		return err
 	}

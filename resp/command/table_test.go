@@ -188,3 +188,20 @@ func TestIDsAreDense(t *testing.T) {
 	}
 	assert.Equal(t, len(tab.All()), tab.Len())
 }
+
+func TestFamilyDeclaresSubcommandOfAnother(t *testing.T) {
+	sub := func(container, name string) []command.Command {
+		return []command.Command{entry(func(c *command.Command) { c.Container, c.Name, c.Arity = container, name, -4 })}
+	}
+	box := func() []command.Command {
+		return []command.Command{entry(func(c *command.Command) { c.Name, c.Run, c.Sub = "BOX", nil, sub("", "PUT") })}
+	}
+	tab, err := command.New(nil, sub("BOX", "ADD"), box())
+	require.NoError(t, err)
+	assert.Same(t, tab.Get("box"), tab.Get("box|add").Parent())
+	assert.Nil(t, tab.Get("add"))
+	_, err = command.New(nil, box(), sub("BOX", "PUT"))
+	assert.ErrorContains(t, err, "entered twice")
+	_, err = command.New(nil, sub("BOX", "ADD"))
+	assert.ErrorContains(t, err, "no such container")
+}

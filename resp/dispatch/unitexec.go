@@ -3,6 +3,7 @@ package dispatch
 import (
 	"bytes"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -158,8 +159,7 @@ func (x *Executor) find(db int, argv [][]byte, write bool) (*command.Command, re
 // Executable reports whether an Executor can run a command: it must need no connection and use only the slots of its keys. The
 // patterns of SORT do, because its session is not that of an endpoint client.
 func Executable(cmd *command.Command) bool {
-	switch cmd.FullName() {
-	case "PING", "ECHO", "TIME", "SELECT", "UNWATCH", "PUBLISH", "SPUBLISH":
+	if cmd.Dist.Has(dist.Portable) {
 		return true
 	}
 	const special = command.WholeDB | command.HandsOver | command.Unlocked | command.InMulti | command.PubSub

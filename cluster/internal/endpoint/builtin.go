@@ -3,15 +3,14 @@ package endpoint
 import (
 	"context"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 )
 
 // addBuiltins adds the handlers that this package provides. Later calls of Handle replace them.
 func (e *Endpoint) addBuiltins() {
-	for _, name := range []string{"SAVE", "BGSAVE", "BGREWRITEAOF", "CLIENT|PAUSE", "CLIENT|UNPAUSE"} {
-		e.Handle(name, onPrimaries(func(_, next Reply) Reply { return next }))
-	}
-	e.Handle("LASTSAVE", onPrimaries(func(oldest, next Reply) Reply {
+	e.Handle(Strategy{dist.PrimariesInTurn, dist.Same}, onPrimaries(func(_, next Reply) Reply { return next }))
+	e.Handle(Strategy{dist.PrimariesInTurn, dist.Min}, onPrimaries(func(oldest, next Reply) Reply {
 		if next.Value().Int < oldest.Value().Int {
 			return next
 		}

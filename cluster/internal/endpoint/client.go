@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -440,11 +441,10 @@ func (k *Link) Close() { k.client.loop.events.Post(k.link.close) }
 
 // isRead reports whether running cmd twice has the effect of running it once.
 func isRead(cmd *command.Command) bool {
-	return cmd.Flags&(command.ReadOnly|command.Write) == command.ReadOnly || cmd.Name == "WATCH" ||
-		cmd.Parent() == nil && (cmd.Name == "PING" || cmd.Name == "SELECT")
+	return cmd.Flags&(command.ReadOnly|command.Write) == command.ReadOnly || cmd.Dist.Has(dist.Reports|dist.Repeatable)
 }
 
-func isWait(cmd *command.Command) bool { return cmd.Name == "WAIT" || cmd.Name == "WAITAOF" }
+func isWait(cmd *command.Command) bool { return cmd.Dist.Place == dist.WrittenShards }
 
 // mayBlock reports whether a request can hold up its link for an unbounded time.
 func mayBlock(cmd *command.Command, argv [][]byte) bool {

@@ -2,28 +2,27 @@ package endpoint
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Extend adds CLUSTER FORWARD to the cluster family. e is nil outside cluster mode.
-func Extend(family []command.Command, e *Endpoint) []command.Command {
-	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
-	cluster.Sub = append(cluster.Sub, command.Command{
-		Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
+// Commands returns CLUSTER FORWARD. e is nil outside cluster mode.
+func Commands(e *Endpoint) []command.Command {
+	return []command.Command{{
+		Container: "CLUSTER", Name: "FORWARD", Since: "7.2.0", Group: command.Cluster, Arity: -4, Reply: "int | OK",
 		Args:  "version:int node-id [announcement=SHARDCHANNELS subscriber-id slots]",
 		Flags: command.Admin | command.Loading | command.Stale | command.AllowBusy | command.NoScript | command.NoMulti,
 		Doc:   command.Doc{Summary: "Opens the internal connection over which an endpoint forwards requests. Only in Sextant.", Complexity: "O(1)"},
+		Dist:  dist.Spec{Traits: dist.Session},
 		Run:   e.acceptLink,
-	})
-	return family
+	}}
 }
 
 func (e *Endpoint) acceptLink(c *command.Ctx) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -74,7 +75,7 @@ func (c *conn) Request(argv [][]byte) {
 		return
 	}
 	switch p := l.e.planOf(cmd, argv); {
-	case p.place == nowhere && p.handler == nil:
+	case p.place == nowhere:
 		c.reject(cmd, argv, p.refusal)
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		silent, _ := c.entry.Accept(cmd)
@@ -84,7 +85,7 @@ func (c *conn) Request(argv [][]byte) {
 		c.replyInOrder(silent, func() { c.entry.Queue(cmd, argv) })
 	case p.handler != nil:
 		c.takeOver(p.handler, cmd, argv)
-	case p.place == onEntry && cmd.Name == "SSUBSCRIBE":
+	case p.place == onEntry && cmd.Dist.Hook == dist.ShardSubscribe:
 		c.subscribeToShards(argv)
 	case p.place == onEntry:
 		c.runOnEntry(cmd, argv)
@@ -116,14 +117,13 @@ func (c *conn) runOnEntry(cmd *command.Command, argv [][]byte) {
 	if !c.awaitQueue() {
 		return
 	}
-	resets := cmd.Name == "RESET" && cmd.Parent() == nil
 	out := &c.socket.Out
 	mark := out.Len()
-	if c.entry.Run(argv); resets {
+	if c.entry.Run(argv); cmd.Dist.Hook == dist.Reset {
 		c.dropWatches()
 	}
 	c.syncTracking()
-	if cmd.Name == "TRACKING" && c.sess.Any(session.TrackBroadcast) && bytes.HasSuffix(out.From(mark), []byte("+OK\r\n")) {
+	if cmd.Dist.Hook == dist.Tracking && c.sess.Any(session.TrackBroadcast) && bytes.HasSuffix(out.From(mark), []byte("+OK\r\n")) {
 		out.Truncate(out.Len() - len("+OK\r\n"))
 		c.start(confirmBroadcast, &Unit{Commands: []Command{{Cmd: cmd}}}, false, false)
 	}

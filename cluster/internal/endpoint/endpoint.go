@@ -89,7 +89,7 @@ type Endpoint struct {
 	disp       *dispatch.Dispatcher
 	loops      []*loop
 	plans      []plan // by command id
-	handlers   map[string]Handler
+	handlers   map[Strategy]Handler
 	crossSlot  Handler
 	intercepts []func(*Unit) Handler
 
@@ -107,7 +107,7 @@ type Endpoint struct {
 
 // New returns an endpoint, to which handlers can be added until Start.
 func New(deps Deps) *Endpoint {
-	e := &Endpoint{deps: deps, handlers: map[string]Handler{}}
+	e := &Endpoint{deps: deps, handlers: map[Strategy]Handler{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.announcer.wake = make(chan struct{}, 1)
 	e.addBuiltins()

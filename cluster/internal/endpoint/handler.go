@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
@@ -44,8 +45,17 @@ type Watch struct {
 	asking bool // the owner redirected the WATCH with ASK
 }
 
-// Handle makes h take over the command with this full name, such as "SCAN" or "CONFIG|SET", outside transactions.
-func (e *Endpoint) Handle(name string, h Handler) { e.handlers[name] = h }
+// Strategy is the part of a table entry that selects a Handler.
+type Strategy struct {
+	Place dist.Place
+	Merge dist.Merge
+}
+
+// StrategyOf returns the strategy of a command.
+func StrategyOf(cmd *command.Command) Strategy { return Strategy{cmd.Dist.Place, cmd.Dist.Merge} }
+
+// Handle makes h take over the commands with a strategy, outside transactions.
+func (e *Endpoint) Handle(s Strategy, h Handler) { e.handlers[s] = h }
 
 // HandleCrossSlot makes h take over the units that span slots while no single shard can run them. Without it they get CROSSSLOT.
 func (e *Endpoint) HandleCrossSlot(h Handler) { e.crossSlot = h }

@@ -1,11 +1,12 @@
 package endpoint
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
-// place says where a command runs.
+// place says where a command runs if no handler takes it over.
 type place uint8
 
 const (
@@ -16,7 +17,7 @@ const (
 	nowhere
 )
 
-// plan is how the endpoint treats a command.
+// plan is how the endpoint treats a command. It derives from Command.Dist at startup.
 type plan struct {
 	place    place
 	handler  Handler    // takes it over outside transactions
@@ -37,44 +38,32 @@ func (e *Endpoint) planOf(cmd *command.Command, argv [][]byte) *plan {
 }
 
 func (e *Endpoint) planFor(cmd *command.Command) plan {
-	p := plan{handler: e.handlers[cmd.FullName()], read: isRead(cmd)}
-	top := cmd
-	if cmd.Parent() != nil {
-		top = cmd.Parent()
-	}
-	keyed := cmd.HasKeys() && cmd.Flags&(command.Unlocked|command.WhileSubscribed) == 0
-	switch p.refusal = refusalOf(top, cmd); {
-	case p.refusal != "":
-		p.place = nowhere
-	case cmd.Group == command.Transactions:
+	d := &cmd.Dist
+	p := plan{handler: e.handlers[StrategyOf(cmd)], read: isRead(cmd), stateful: d.Has(dist.Local)}
+	switch d.Place {
+	case dist.Entry, dist.OnlyShard:
+	case dist.Owner:
+		p.place, p.inPlace = onOwner, cmd.Flags&(command.RunsScript|command.PubSub) == 0
+	case dist.Transaction:
 		p.place = inSession
-	case keyed:
+	case dist.ClusterPort:
+		p.place, p.refusal = nowhere, resp.ErrClusterDisabled // clients detect a standalone server by this text
+	case dist.NodePort:
+		p.place = nowhere
+		p.refusal = resp.Errorf("ERR '%s' concerns one node, so it is not available on the cluster endpoint. Use the node's own port.", cmd.LowerName())
+	case dist.AnyShard:
 		p.place = onOwner
-		p.inPlace = cmd.Flags&(command.RunsScript|command.PubSub) == 0
-	case cmd.Name == "HELP":
-	case top.Name == "HIMPORT":
-		p.stateful = true
-	case cmd.Name == "DEBUG", top.Name == "HOTKEYS":
-		p.place = onShards
-	case cmd.Categories()&command.CatKeyspace != 0, cmd.Flags&command.Write != 0, top.Group == command.Scripting, isWait(cmd):
-		p.place = onShards
+		fallthrough
 	default:
-		p.stateful = top.Name != "PING" && (cmd.Flags&command.WhileSubscribed != 0 || top.Name == "CLIENT" || cmd.Flags&command.NoAuth != 0)
+		if p.handler == nil && cmd.Run != nil {
+			p.place, p.refusal = nowhere, resp.Errorf("ERR '%s' is not implemented on the cluster endpoint", cmd.LowerName())
+			return p
+		}
+	}
+	if d.Has(dist.Sharded) {
+		p.place = onShards
 	}
 	return p
-}
-
-// refusalOf returns why a command cannot work on the endpoint, or "".
-func refusalOf(top, cmd *command.Command) resp.Error {
-	if top.Group == command.Cluster || top.Name == "TRIMSLOTS" {
-		return resp.ErrClusterDisabled // clients detect a standalone server by this text
-	}
-	switch cmd.FullName() {
-	case "SYNC", "PSYNC", "REPLCONF", "REPLICAOF", "SLAVEOF", "FAILOVER", "SHUTDOWN", "MONITOR", "SCRIPT|DEBUG",
-		"CLIENT|IMPORT-SOURCE", "CLIENT|IMPORT-STREAM":
-		return resp.Errorf("ERR '%s' concerns one node, so it is not available on the cluster endpoint. Use the node's own port.", cmd.LowerName())
-	}
-	return ""
 }
 
 func errNeedsOneShard(cmd *command.Command) resp.Error {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"sync"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
@@ -36,16 +37,16 @@ type scriptCache struct {
 
 // observe learns from a command that the client may run, and returns the script that the command needs, or nil.
 func (s *scriptCache) observe(cmd *command.Command, argv [][]byte) *script {
-	switch cmd.FullName() {
-	case "EVAL", "EVAL_RO":
+	switch cmd.Dist.Script {
+	case dist.ByText:
 		s.add(argv[1])
-	case "SCRIPT|LOAD":
+	case dist.LoadsScript:
 		s.add(argv[2])
-	case "SCRIPT|FLUSH":
+	case dist.FlushesScripts:
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.byID, s.bytes = nil, 0
-	case "EVALSHA", "EVALSHA_RO":
+	case dist.ByDigest:
 		return s.find(argv[1])
 	}
 	return nil
@@ -96,7 +97,7 @@ func (s *scriptCache) add(body []byte) {
 
 // needed appends the script that a command needs, if any.
 func (s *scriptCache) needed(scripts []*script, cmd *command.Command, argv [][]byte) []*script {
-	if cmd.Flags&command.RunsScript != 0 || cmd.Group == command.Scripting {
+	if cmd.Dist.Script != 0 {
 		if found := s.observe(cmd, argv); found != nil {
 			return append(scripts, found)
 		}

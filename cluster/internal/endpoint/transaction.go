@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -21,27 +22,27 @@ const watchBytes = 96
 
 // transaction handles MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
-	multi := c.sess.Any(session.Multi)
+	hook, multi := cmd.Dist.Hook, c.sess.Any(session.Multi)
 	switch {
-	case cmd.Name == "MULTI" && !multi:
+	case hook == dist.Multi && !multi:
 		ran := false
 		if c.replyInOrder(false, func() { ran = c.entry.TryRun(argv) }); !ran {
 			c.runOnEntry(cmd, argv)
 		}
-	case cmd.Name == "EXEC" && multi && !c.sess.Any(session.DirtyExec):
+	case hook == dist.Exec && multi && !c.sess.Any(session.DirtyExec):
 		c.exec(cmd, argv)
-	case cmd.Name == "WATCH" && !multi:
+	case hook == dist.Watch && !multi:
 		c.takeOver(watch, cmd, argv)
 	case !c.awaitQueue():
-	case cmd.Name == "WATCH":
+	case hook == dist.Watch:
 		if silent, _ := c.entry.Accept(cmd); !silent {
 			c.socket.Write(errorReply(resp.ErrWatchInMulti))
 		}
-	case cmd.Name == "EXEC" && multi:
+	case hook == dist.Exec && multi:
 		c.dropWatches()
 		c.endMulti(cmd, errorReply(resp.ErrExecAbort))
 	default:
-		if cmd.Name == "UNWATCH" || cmd.Name == "DISCARD" && multi {
+		if hook == dist.Unwatch || hook == dist.Discard && multi {
 			c.dropWatches()
 		}
 		c.entry.Run(argv)

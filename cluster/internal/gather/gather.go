@@ -10,8 +10,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -23,32 +23,45 @@ const (
 // Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write.
 func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
 	all := handlers{
-		"SCAN": scan, "KEYS": keys, "DBSIZE": dbSize, "RANDOMKEY": randomKey, "FLUSHDB": flush, "FLUSHALL": flush, "INFO": info,
-		"PUBSUB|CHANNELS": channels, "PUBSUB|SHARDCHANNELS": channels, "PUBSUB|NUMSUB": numSub, "PUBSUB|SHARDNUMSUB": numSub, "PUBSUB|NUMPAT": numPat,
-		"SCRIPT|LOAD": onPresentNodes, "SCRIPT|FLUSH": everywhere, "SCRIPT|EXISTS": scriptExists, "SCRIPT|KILL": kill, "FUNCTION|KILL": kill,
-		"SLOWLOG|GET": logGet, "SLOWLOG|LEN": logLen, "SLOWLOG|RESET": logReset, "COMMANDLOG|GET": logGet, "COMMANDLOG|LEN": logLen, "COMMANDLOG|RESET": logReset,
-		"ACL|LOAD": everywhere, "ACL|SAVE": everywhere, "CONFIG|REWRITE": everywhere, "CONFIG|RESETSTAT": onPresentNodes,
+		{Place: dist.AnyShard, Merge: dist.Same}:             onAnyShard,
+		{Place: dist.AllSlots, Merge: dist.Same}:             flush,
+		{Place: dist.AllSlots, Merge: dist.Sum}:              dbSize,
+		{Place: dist.AllSlots, Merge: dist.Union}:            keys,
+		{Place: dist.AllSlots, Merge: dist.Random}:           randomKey,
+		{Place: dist.AllSlots, Merge: dist.Cursor}:           scan,
+		{Place: dist.Primaries, Merge: dist.Same}:            logReset,
+		{Place: dist.Primaries, Merge: dist.Sum}:             logLen,
+		{Place: dist.Primaries, Merge: dist.Newest}:          logGet,
+		{Place: dist.Primaries, Merge: dist.Info}:            info,
+		{Place: dist.Primaries, Merge: dist.MinEach}:         scriptExists,
+		{Place: dist.Primaries, Merge: dist.AnySuccess}:      firstSuccess,
+		{Place: dist.Primaries, Merge: dist.RunningScript}:   functionStats,
+		{Place: dist.AllNodes, Merge: dist.Same}:             everywhere,
+		{Place: dist.PresentNodes, Merge: dist.Same}:         onPresentNodes,
+		{Place: dist.PresentNodes, Merge: dist.AnySuccess}:   kill,
+		{Place: dist.PresentNodes, Merge: dist.Union}:        channels,
+		{Place: dist.PresentNodes, Merge: dist.SumByName}:    numSub,
+		{Place: dist.PresentNodes, Merge: dist.PatternCount}: numPat,
 	}
-	for name, h := range all {
-		e.Handle(name, h)
+	for strategy, h := range all {
+		e.Handle(strategy, h)
 	}
-	e.Handle("WAIT", waiter{strict}.wait)
-	e.Handle("WAITAOF", waiter{strict}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.Min}, waiter{strict, endpoint.Reply(":0\r\n")}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.MinEach}, waiter{strict, endpoint.Reply("*2\r\n:0\r\n:0\r\n")}.wait)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler { return all.forTransaction(u, view().Size) })
 }
 
-// handlers are by the full name of their command.
-type handlers map[string]endpoint.Handler
+type handlers map[endpoint.Strategy]endpoint.Handler
 
 // forTransaction takes over a transaction of only these commands, unless the only shard can run it atomically. Some clients wrap
 // every pipeline in MULTI.
 func (all handlers) forTransaction(u *endpoint.Unit, shards int) endpoint.Handler {
 	needed := shards > 1
 	for _, c := range u.Commands {
-		if all[c.Cmd.FullName()] == nil {
+		if all[endpoint.StrategyOf(c.Cmd)] == nil {
 			return nil
 		}
-		needed = needed || c.Cmd.Categories()&command.CatKeyspace == 0
+		needed = needed || c.Cmd.Dist.Place != dist.AllSlots && c.Cmd.Dist.Place != dist.AnyShard
 	}
 	if !needed || len(u.Commands) == 0 || len(u.Watches) > 0 {
 		return nil
@@ -60,7 +73,7 @@ func (all handlers) inTurn(ctx context.Context, c *endpoint.Client, u *endpoint.
 	out.Array(len(u.Commands))
 	for i, next := range u.Commands {
 		mark := out.Len()
-		err := all[next.Cmd.FullName()](ctx, c, &endpoint.Unit{Commands: u.Commands[i : i+1]}, out)
+		err := all[endpoint.StrategyOf(next.Cmd)](ctx, c, &endpoint.Unit{Commands: u.Commands[i : i+1]}, out)
 		if refusal, ok := errors.AsType[resp.Error](err); ok {
 			out.Truncate(mark)
 			out.Error(refusal)
@@ -271,6 +284,25 @@ func onPresentNodes(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, o
 	replies, err := onAllNodes(ctx, c, u.Call())
 	if err == nil {
 		out.Raw(replies[0])
+	}
+	return err
+}
+
+// onAnyShard asks the owner of slot 0, so that successive calls see the same shard.
+func onAnyShard(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	reply, err := c.ToSlot(ctx, 0, u.Call())
+	out.Raw(reply)
+	return err
+}
+
+// firstSuccess fails only if the command fails on every primary.
+func firstSuccess(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	replies, err := onPrimaries(ctx, c, u.Call())
+	for _, reply := range replies {
+		if reply != nil && reply.Err() == nil {
+			out.Raw(reply)
+			return nil
+		}
 	}
 	return err
 }

@@ -45,6 +45,22 @@ func kill(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	return nil
 }
 
+// functionStats prefers the reply of a primary that is running a function.
+func functionStats(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+	call := u.Call()
+	call.Dedicated = true // a shared link may be waiting for the function
+	replies, err := onPrimaries(ctx, c, call)
+	if err != nil {
+		return err
+	}
+	busy := slices.IndexFunc(replies, func(r endpoint.Reply) bool {
+		running, found := r.Value().Get("running_script")
+		return found && !running.IsNull()
+	})
+	out.Raw(replies[max(busy, 0)])
+	return nil
+}
+
 // Libraries returns the names of the function libraries of all shards.
 func Libraries(ctx context.Context, c *endpoint.Client) (names []string, err error) {
 	shards, err := c.Shards()

@@ -16,7 +16,10 @@ import (
 const errWritesInDoubt resp.Error = "INDOUBT A failover may have lost earlier writes of this connection. Check or repeat them."
 
 // waiter implements WAIT and WAITAOF, which reply with the lowest counts of the shards that the client has written to.
-type waiter struct{ strict bool }
+type waiter struct {
+	strict      bool
+	unconfirmed endpoint.Reply // the reply in which all counts are 0
+}
 
 func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	writes := c.Writes()
@@ -33,10 +36,6 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	}
 	call := u.Call()
 	call.Idempotent = true
-	unconfirmed := endpoint.Reply(":0\r\n")
-	if u.Commands[0].Cmd.Name == "WAITAOF" {
-		unconfirmed = endpoint.Reply("*2\r\n:0\r\n:0\r\n")
-	}
 	var mu sync.Mutex
 	histories := map[bus.ShardID]history{} // of the primaries that have answered; guarded by mu
 	replies, err := each(shards, func(s endpoint.Shard) (endpoint.Reply, error) {
@@ -45,7 +44,7 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 		}
 		reply, h, ok := waitOnShard(ctx, c, s.ID, call)
 		if !ok {
-			return unconfirmed, ctx.Err()
+			return w.unconfirmed, ctx.Err()
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -68,7 +67,7 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 			next.List = append(next.List, endpoint.Write{Shard: id, Node: h.node, Epoch: h.epoch, ReplID: h.replID, Offset: h.offset})
 		}
 		if c.SetWrites(next); next.InDoubt {
-			replies = append(replies, unconfirmed)
+			replies = append(replies, w.unconfirmed)
 		}
 	}
 	lowestCounts(replies).AppendTo(out)

@@ -23,6 +23,8 @@ type Unit struct {
 	// Plan, if not nil, makes the unit a planned one: Ops only read, and Plan derives the writes from their replies while all
 	// slots are held. It may write only to slots of Ops that have Write set.
 	Plan func(replies [][]byte) []Op
+	// Guards are only for a unit without a Plan.
+	Guards []Guard
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
 	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
@@ -144,9 +146,10 @@ func (c *Coordinator) split() bool {
 // rule does not involve shards, so neither does the effect of the limits.
 func (c *Coordinator) assignOps() {
 	u, written, lateReads := c.unit, map[slot.Slot]bool{}, int64(0)
+	guarding := u.guardReads()
 	for i, op := range u.Ops {
 		p := c.bySlot[op.Slot]
-		if u.Plan != nil || !op.Write && !written[op.Slot] {
+		if u.Plan != nil || guarding[i] || !op.Write && !written[op.Slot] {
 			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
 			continue
 		}
@@ -215,7 +218,8 @@ func (c *Coordinator) hold(i int) {
 		return
 	}
 	p, r := c.parts[i], &Request{ID: c.id}
-	if i == len(c.parts)-1 && c.unit.Plan == nil && (p != c.home || i == 0) {
+	known := c.unit.Plan == nil && len(c.unit.Guards) == 0
+	if i == len(c.parts)-1 && known && (p != c.home || i == 0) {
 		r = c.next(p)
 	}
 	r.Kind, r.Then, r.Lock, p.asked = Hold, r.Kind, &p.lock, true
@@ -255,6 +259,8 @@ func (c *Coordinator) prepare() {
 			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
 		}
 		c.chooseHome()
+	} else if len(c.unit.Guards) > 0 {
+		c.applyGuards()
 	}
 	pending := 1
 	advanced := func() {

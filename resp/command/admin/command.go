@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
@@ -14,13 +15,15 @@ func (f *family) commandEntry() command.Command {
 	entry := func(name, since string, arity int, args, reply string, tips []string, run func(*command.Ctx), d command.Doc) command.Command {
 		return command.Command{
 			Name: name, Since: since, Arity: arity, Flags: flags, ACL: command.CatConnection,
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 			Args: args, Reply: reply, Tips: tips, Run: run, Doc: d,
 		}
 	}
 	const info = "[[bulk, int, <simple>, int, int, int, <simple>, <bulk>, <any>, <any> | [any...]] | nil...]"
 	e := command.Command{
 		Name: "COMMAND", Since: "2.8.13", Arity: -1, Flags: flags, ACL: command.CatConnection, Tips: varyingOrder, Reply: info, Run: f.command,
-		Doc: doc("Describes every command.", "O(n) for n commands"),
+		Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+		Doc:  doc("Describes every command.", "O(n) for n commands"),
 		Sub: []command.Command{
 			entry("COUNT", "2.8.13", 2, "", "int", nil, f.commandCount, doc("Returns the number of commands.", "O(1)")),
 			entry("DOCS", "7.0.0", -2, "[command-name...]", "{bulk: {bulk: any}}", varyingOrder, f.commandDocs,

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/observe"
 )
@@ -14,6 +15,7 @@ func (f *family) commandlogEntry() command.Command {
 	return container("COMMANDLOG", since, "the logs of slow and large commands",
 		command.Command{
 			Name: "GET", Since: since, Arity: 4, Flags: flags, Args: "count:int " + kind, Reply: "[[int, int, int, [bulk...], bulk, bulk]...]",
+			Dist: dist.Spec{Place: dist.Primaries, Merge: dist.Newest, Traits: dist.Reports},
 			Tips: []string{"request_policy:all_nodes", "nondeterministic_output"}, Run: f.commandlogGet,
 			Doc: doc("Returns the newest entries of a command log.", "O(n) for n entries returned"),
 		},
@@ -27,12 +29,14 @@ func (f *family) commandlogEntry() command.Command {
 			"    Delete all entries."),
 		command.Command{
 			Name: "LEN", Since: since, Arity: 3, Flags: flags, Args: kind, Reply: "int",
+			Dist: dist.Spec{Place: dist.Primaries, Merge: dist.Sum, Traits: dist.Reports},
 			Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"}, Run: f.commandlogLen,
 			Doc: doc("Returns the number of entries in a command log.", "O(1)"),
 		},
 		command.Command{
 			Name: "RESET", Since: since, Arity: 3, Flags: flags, Args: kind, Reply: "OK", Tips: everyNode, Run: f.commandlogReset,
-			Doc: doc("Deletes all entries of a command log.", "O(n) for n entries"),
+			Dist: dist.Spec{Place: dist.Primaries},
+			Doc:  doc("Deletes all entries of a command log.", "O(n) for n entries"),
 		},
 	)
 }

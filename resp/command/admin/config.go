@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -9,6 +10,7 @@ func (f *family) configEntry() command.Command {
 	return container("CONFIG", "2.0.0", "the configuration",
 		command.Command{
 			Name: "GET", Since: "2.0.0", Arity: -3, Flags: operator | always, Args: "parameter...", Reply: "{bulk: bulk}", Run: f.configGet,
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 			Doc: command.Doc{Summary: "Returns the values of the directives that match the patterns.", Complexity: "O(n) for n directives",
 				History: []string{"7.0.0: Added the ability to pass multiple pattern parameters in one call"}},
 		},
@@ -23,15 +25,18 @@ func (f *family) configEntry() command.Command {
 			"    Write the configuration to its file."),
 		command.Command{
 			Name: "RESETSTAT", Since: "2.0.0", Arity: 2, Flags: operator | always, Reply: "OK", Tips: everyNode,
-			Run: func(c *command.Ctx) { f.Stats.Reset(); c.Out.OK() },
-			Doc: doc("Resets the statistics that INFO reports.", "O(1)"),
+			Dist: dist.Spec{Place: dist.PresentNodes},
+			Run:  func(c *command.Ctx) { f.Stats.Reset(); c.Out.OK() },
+			Doc:  doc("Resets the statistics that INFO reports.", "O(1)"),
 		},
 		command.Command{
 			Name: "REWRITE", Since: "2.8.0", Arity: 2, Flags: operator | always, Reply: "OK", Tips: everyNode, Run: f.configRewrite,
-			Doc: doc("Writes the current configuration to its file.", "O(1)"),
+			Dist: dist.Spec{Place: dist.AllNodes},
+			Doc:  doc("Writes the current configuration to its file.", "O(1)"),
 		},
 		command.Command{
 			Name: "SET", Since: "2.0.0", Arity: -4, Flags: operator | always, Args: "(data=parameter value)...", Reply: "OK", Tips: everyNode, Run: f.configSet,
+			Dist: dist.Spec{Place: dist.SharedState},
 			Doc: command.Doc{Summary: "Changes directives, all or none.", Complexity: "O(n) for n directives",
 				History: []string{"7.0.0: Added the ability to set multiple parameters in one call."}},
 		},
@@ -84,7 +89,8 @@ func (f *family) moduleEntry() command.Command {
 	load := func(name, since, args string, arity int, summary string, err resp.Error) command.Command {
 		return command.Command{
 			Name: name, Since: since, Arity: arity, Flags: disk | command.Protected, Args: args, Reply: "OK",
-			Doc: doc(summary, "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry},
+			Doc:  doc(summary, "O(1)"),
 			Run: func(c *command.Ctx) {
 				if permitted(c, f.AllowModule, "MODULE", "enable-module-command") {
 					c.Fail(err)
@@ -99,8 +105,9 @@ func (f *family) moduleEntry() command.Command {
 			"    Return the built-in command sets that Redis provides as modules."),
 		command.Command{
 			Name: "LIST", Since: "4.0.0", Arity: 2, Flags: operator, Reply: "[any...]", Tips: varyingOrder,
-			Run: func(c *command.Ctx) { f.Table().WriteModules(c.Out) },
-			Doc: doc("Returns the built-in command sets that Redis provides as modules.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Run:  func(c *command.Ctx) { f.Table().WriteModules(c.Out) },
+			Doc:  doc("Returns the built-in command sets that Redis provides as modules.", "O(1)"),
 		},
 		load("LOAD", "4.0.0", "path [arg...]", -3, "Refused: modules are not supported.", unsupported),
 		load("LOADEX", "7.0.0", "path [CONFIG (configs=name value)]... [ARGS args...]", -3, "Refused: modules are not supported.", unsupported),

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
@@ -22,6 +23,7 @@ import (
 func (f *family) debugEntry() command.Command {
 	return command.Command{
 		Name: "DEBUG", Since: "1.0.0", Arity: -2, Flags: operator | always | command.Protected | command.WholeDB,
+		Dist: dist.Spec{Place: dist.OnlyShard},
 		Args: "subcommand [arg...]", Reply: "any | none", Run: f.debug,
 		Doc: command.Doc{Summary: "Inspects the node or injects faults, for tests.", Complexity: "Depends on subcommand.", SysCmd: true},
 	}

@@ -1,6 +1,9 @@
 package admin
 
-import "github.com/sextantdb/sextant/resp/command"
+import (
+	"github.com/sextantdb/sextant/internal/dist"
+	"github.com/sextantdb/sextant/resp/command"
+)
 
 // family are the handlers. Immutable.
 type family struct{ Deps }
@@ -59,67 +62,80 @@ func Commands(d Deps) []command.Command {
 		f.moduleEntry(),
 		{
 			Name: "BGREWRITEAOF", Since: "1.0.0", Arity: 1, Flags: disk, Reply: "simple", Run: f.rewriteAOF,
-			Doc: doc("Rewrites the append only file to its shortest form in the background.", "O(1)"),
+			Dist: dist.Spec{Place: dist.PrimariesInTurn},
+			Doc:  doc("Rewrites the append only file to its shortest form in the background.", "O(1)"),
 		},
 		{
 			Name: "BGSAVE", Since: "1.0.0", Arity: -1, Flags: disk, Args: "[operation=SCHEDULE@3.2.2|CANCEL]", Reply: "simple", Run: f.bgsave,
-			Doc: command.Doc{Summary: "Saves a snapshot in the background.", Complexity: "O(1)", History: []string{"3.2.2: Added the SCHEDULE option."}},
+			Dist: dist.Spec{Place: dist.PrimariesInTurn},
+			Doc:  command.Doc{Summary: "Saves a snapshot in the background.", Complexity: "O(1)", History: []string{"3.2.2: Added the SCHEDULE option."}},
 		},
 		{
 			Name: "DBSIZE", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.Fast | command.WholeDB, Scope: command.ScopeKeyCount,
+			Dist:  dist.Spec{Place: dist.AllSlots, Merge: dist.Sum},
 			Reply: "int", ACL: command.CatKeyspace, Run: dbsize,
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"},
 			Doc:  doc("Returns the number of keys of the database.", "O(1)"),
 		},
 		{
 			Name: "FLUSHALL", Since: "1.0.0", Arity: -1, Flags: command.Write | command.WholeDB, Args: "[flush-type=ASYNC@4.0.0|SYNC@6.2.0]", Reply: "OK",
-			ACL: dangerous, Tips: everyShard, Run: f.flushAll,
+			Dist: dist.Spec{Place: dist.AllSlots},
+			ACL:  dangerous, Tips: everyShard, Run: f.flushAll,
 			Doc: command.Doc{Summary: "Removes every key of every database.", Complexity: "O(n) for n keys",
 				History: []string{"4.0.0: Added the ASYNC flushing mode modifier.", "6.2.0: Added the SYNC flushing mode modifier."}},
 		},
 		{
 			Name: "FLUSHDB", Since: "1.0.0", Arity: -1, Flags: command.Write | command.WholeDB, Args: "[flush-type=ASYNC@4.0.0|SYNC@6.2.0]", Reply: "OK",
-			ACL: dangerous, Tips: everyShard, Run: f.flushDB,
+			Dist: dist.Spec{Place: dist.AllSlots},
+			ACL:  dangerous, Tips: everyShard, Run: f.flushDB,
 			Doc: command.Doc{Summary: "Removes every key of the database.", Complexity: "O(n) for n keys",
 				History: []string{"4.0.0: Added the ASYNC flushing mode modifier.", "6.2.0: Added the SYNC flushing mode modifier."}},
 		},
 		{
 			Name: "INFO", Since: "1.0.0", Arity: -1, Flags: always | command.InSentinel, Args: "[section...]", Reply: "bulk",
-			ACL: command.CatDangerous, Tips: shardsSpecial, Run: f.info,
+			Dist: dist.Spec{Place: dist.Primaries, Merge: dist.Info, Traits: dist.Reports | dist.Text},
+			ACL:  command.CatDangerous, Tips: shardsSpecial, Run: f.info,
 			Doc: command.Doc{Summary: "Returns the node's state and statistics as name:value lines.", Complexity: "O(1)",
 				History: []string{"7.0.0: Added support for taking multiple section arguments."}},
 		},
 		{
 			Name: "LASTSAVE", Since: "1.0.0", Arity: 1, Flags: always | command.Fast, Reply: "int", Tips: varyingContent,
-			ACL: command.CatAdmin | command.CatDangerous, Run: func(c *command.Ctx) { c.Out.Int(f.Saver.LastSave()) },
+			Dist: dist.Spec{Place: dist.PrimariesInTurn, Merge: dist.Min, Traits: dist.Reports},
+			ACL:  command.CatAdmin | command.CatDangerous, Run: func(c *command.Ctx) { c.Out.Int(f.Saver.LastSave()) },
 			Doc: doc("Returns the Unix time of the last successful save.", "O(1)"),
 		},
 		{
 			Name: "LOLWUT", Since: "5.0.0", Arity: -1, Flags: command.ReadOnly | command.Fast, Args: "[VERSION version:int]", Reply: "bulk", Run: f.lolwut,
-			Doc: doc("Shows a sextant and the version.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Text},
+			Doc:  doc("Shows a sextant and the version.", "O(1)"),
 		},
 		{
 			Name: "MONITOR", Since: "1.0.0", Arity: 1, Flags: operator | always, Reply: "OK | none", Run: f.monitor,
-			Doc: doc("Streams every command that the node runs, until RESET or the end of the connection.", "O(1)"),
+			Dist: dist.Spec{Place: dist.NodePort, Traits: dist.Session},
+			Doc:  doc("Streams every command that the node runs, until RESET or the end of the connection.", "O(1)"),
 		},
 		{
 			Name: "SAVE", Since: "1.0.0", Arity: 1, Flags: disk | command.NoMulti, Reply: "OK", Run: f.save,
-			Doc: doc("Saves a snapshot and replies when it is on disk.", "O(n) for n keys"),
+			Dist: dist.Spec{Place: dist.PrimariesInTurn},
+			Doc:  doc("Saves a snapshot and replies when it is on disk.", "O(n) for n keys"),
 		},
 		{
 			Name: "SHUTDOWN", Since: "1.0.0", Arity: -1, Flags: operator | always | command.NoMulti | command.InSentinel | command.AllowBusy,
+			Dist: dist.Spec{Place: dist.NodePort},
 			Args: "[save-selector=NOSAVE|SAVE] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] [SAFE@9.0.0] [FAILOVER@9.0.0]", Reply: "OK | none", Run: f.shutdown,
 			Doc: command.Doc{Summary: "Stops the node, after saving if that is requested or configured.", Complexity: "O(n) for n keys, when saving",
 				History: []string{"7.0.0: Added the NOW, FORCE and ABORT modifiers."}},
 		},
 		{
 			Name: "SWAPDB", Since: "4.0.0", Arity: 3, Flags: command.Write | command.Fast | command.WholeDB, Args: "index1:int index2:int", Reply: "OK",
-			ACL: dangerous, Run: f.swapDB,
+			Dist: dist.Spec{Place: dist.OnlyShard},
+			ACL:  dangerous, Run: f.swapDB,
 			Doc: doc("Exchanges two databases.", "O(n) for n clients that watch or wait for keys of them"),
 		},
 		{
 			Name: "TIME", Since: "2.6.0", Arity: 1, Flags: always | command.Fast, Reply: "[bulk, bulk]", Tips: varyingContent, Run: f.time,
-			Doc: doc("Returns the node's clock: Unix seconds, and microseconds.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Portable},
+			Doc:  doc("Returns the node's clock: Unix seconds, and microseconds.", "O(1)"),
 		},
 	}
 	for i := range entries {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -17,6 +18,7 @@ func (f *family) slowlogEntry() command.Command {
 	return container("SLOWLOG", "2.2.12", "the slow log",
 		command.Command{
 			Name: "GET", Since: "2.2.12", Arity: -2, Flags: flags, Args: "[count:int]", Reply: "[[int, int, int, [bulk...], bulk, bulk]...]",
+			Dist: dist.Spec{Place: dist.Primaries, Merge: dist.Newest, Traits: dist.Reports},
 			Tips: []string{"request_policy:all_nodes", "nondeterministic_output"}, Run: f.slowlogGet,
 			Doc: command.Doc{Summary: "Returns the newest slow commands.", Complexity: "O(n) for n entries returned",
 				History: []string{"4.0.0: Added client IP address, port and name to the reply."}},
@@ -31,14 +33,16 @@ func (f *family) slowlogEntry() command.Command {
 			"    Delete all entries."),
 		command.Command{
 			Name: "LEN", Since: "2.2.12", Arity: 2, Flags: flags, Reply: "int",
+			Dist: dist.Spec{Place: dist.Primaries, Merge: dist.Sum, Traits: dist.Reports},
 			Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
 			Run:  func(c *command.Ctx) { c.Out.Int(int64(f.Slowlog.Len())) },
 			Doc:  doc("Returns the number of entries in the slow log.", "O(1)"),
 		},
 		command.Command{
 			Name: "RESET", Since: "2.2.12", Arity: 2, Flags: flags, Reply: "OK", Tips: everyNode,
-			Run: func(c *command.Ctx) { f.Slowlog.Reset(); c.Out.OK() },
-			Doc: doc("Deletes all entries of the slow log.", "O(n) for n entries"),
+			Dist: dist.Spec{Place: dist.Primaries},
+			Run:  func(c *command.Ctx) { f.Slowlog.Reset(); c.Out.OK() },
+			Doc:  doc("Deletes all entries of the slow log.", "O(n) for n entries"),
 		},
 	)
 }
@@ -103,12 +107,14 @@ func (f *family) latencyEntry() command.Command {
 	return container("LATENCY", "2.8.13", "latency",
 		command.Command{
 			Name: "DOCTOR", Since: "2.8.13", Arity: 2, Flags: flags, Reply: "bulk", Tips: nodesSpecial,
-			Run: func(c *command.Ctx) { c.Out.Verbatim("txt", f.Latency.Doctor(c.Txn.Now()/1000)) },
-			Doc: doc("Returns a readable report on latency spikes.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text},
+			Run:  func(c *command.Ctx) { c.Out.Verbatim("txt", f.Latency.Doctor(c.Txn.Now()/1000)) },
+			Doc:  doc("Returns a readable report on latency spikes.", "O(1)"),
 		},
 		command.Command{
 			Name: "GRAPH", Since: "2.8.13", Arity: 3, Flags: flags, Args: "event", Reply: "bulk", Tips: nodesSpecial, Run: f.latencyGraph,
-			Doc: doc("Draws the latency spikes of an event.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text},
+			Doc:  doc("Draws the latency spikes of an event.", "O(1)"),
 		},
 		help("2.8.13", 0,
 			"DOCTOR",
@@ -125,19 +131,23 @@ func (f *family) latencyEntry() command.Command {
 			"    Return how long the commands, or all commands, took."),
 		command.Command{
 			Name: "HISTOGRAM", Since: "7.0.0", Arity: -2, Flags: flags, Args: "[command...]", Reply: "{bulk: {bulk: int | {int: int}}}", Tips: nodesSpecial,
-			Run: f.latencyHistogram,
-			Doc: doc("Returns how long commands took, as cumulative distributions.", "O(n) for n commands"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Run:  f.latencyHistogram,
+			Doc:  doc("Returns how long commands took, as cumulative distributions.", "O(n) for n commands"),
 		},
 		command.Command{
 			Name: "HISTORY", Since: "2.8.13", Arity: 3, Flags: flags, Args: "event", Reply: "[[int, int]...]", Tips: nodesSpecial, Run: f.latencyHistory,
-			Doc: doc("Returns time and latency of the spikes of an event.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Doc:  doc("Returns time and latency of the spikes of an event.", "O(1)"),
 		},
 		command.Command{
 			Name: "LATEST", Since: "2.8.13", Arity: 2, Flags: flags, Reply: "[[bulk, int, int, int]...]", Tips: nodesSpecial, Run: f.latencyLatest,
-			Doc: doc("Returns the latest spike of every event.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Doc:  doc("Returns the latest spike of every event.", "O(1)"),
 		},
 		command.Command{
 			Name: "RESET", Since: "2.8.13", Arity: -2, Flags: flags, Args: "[event...]", Reply: "int",
+			Dist: dist.Spec{Place: dist.Entry},
 			Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum"}, Run: f.latencyReset,
 			Doc: doc("Deletes the latency samples of events.", "O(1)"),
 		},
@@ -233,8 +243,9 @@ func (f *family) memoryEntry() command.Command {
 	return container("MEMORY", "4.0.0", "memory",
 		command.Command{
 			Name: "DOCTOR", Since: "4.0.0", Arity: 2, Reply: "bulk", Tips: shardsSpecial,
-			Run: func(c *command.Ctx) { s := f.Memory.Stats(); c.Out.Verbatim("txt", s.doctor()) },
-			Doc: doc("Returns a readable report on memory.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text},
+			Run:  func(c *command.Ctx) { s := f.Memory.Stats(); c.Out.Verbatim("txt", s.doctor()) },
+			Doc:  doc("Returns a readable report on memory.", "O(1)"),
 		},
 		help("4.0.0", 0,
 			"DOCTOR",
@@ -250,18 +261,21 @@ func (f *family) memoryEntry() command.Command {
 			"    number is always exact."),
 		command.Command{
 			Name: "MALLOC-STATS", Since: "4.0.0", Arity: 2, Reply: "bulk", Tips: shardsSpecial,
-			Run: func(c *command.Ctx) { c.Out.Verbatim("txt", f.Memory.AllocatorStats()) },
-			Doc: doc("Returns the statistics of the memory allocator.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text},
+			Run:  func(c *command.Ctx) { c.Out.Verbatim("txt", f.Memory.AllocatorStats()) },
+			Doc:  doc("Returns the statistics of the memory allocator.", "O(1)"),
 		},
 		command.Command{
 			Name: "PURGE", Since: "4.0.0", Arity: 2, Reply: "OK", Tips: everyShard,
-			Run: func(c *command.Ctx) { f.Memory.Purge(); c.Out.OK() },
-			Doc: doc("Releases free memory to the operating system.", "O(n) for n bytes"),
+			Dist: dist.Spec{Place: dist.Entry},
+			Run:  func(c *command.Ctx) { f.Memory.Purge(); c.Out.OK() },
+			Doc:  doc("Releases free memory to the operating system.", "O(n) for n bytes"),
 		},
 		command.Command{
 			Name: "STATS", Since: "4.0.0", Arity: 2, Reply: "{bulk: any}", Tips: shardsSpecial,
-			Run: func(c *command.Ctx) { s := f.Memory.Stats(); s.write(c.Out) },
-			Doc: doc("Returns how memory is used.", "O(1)"),
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+			Run:  func(c *command.Ctx) { s := f.Memory.Stats(); s.write(c.Out) },
+			Doc:  doc("Returns how memory is used.", "O(1)"),
 		},
 		command.Command{
 			Name: "USAGE", Since: "4.0.0", Arity: -3, Flags: command.ReadOnly, Args: "key [SAMPLES count:int]", Reply: "int | nil",

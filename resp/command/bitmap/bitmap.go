@@ -3,7 +3,10 @@
 // table; nobody else uses it. It must not know the other families, dispatch or the cluster.
 package bitmap
 
-import "github.com/sextantdb/sextant/resp/command"
+import (
+	"github.com/sextantdb/sextant/internal/dist"
+	"github.com/sextantdb/sextant/resp/command"
+)
 
 // Options are the settings the family reads.
 type Options struct {
@@ -52,6 +55,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "BITOP", Since: "2.6.0", Arity: -4, Flags: write, Reply: "int", Run: bitop,
+			Dist: dist.Spec{Split: dist.Copy},
 			Args: "(operation=AND|OR|XOR|NOT|diff@8.2.0=DIFF|diff1@8.2.0=DIFF1|andor@8.2.0=ANDOR|one@8.2.0=ONE) destkey:key key...",
 			Keys: []command.KeySpec{command.At(2, command.OW|command.Update), command.Span(3, -1, 1, look)},
 			Doc: command.Doc{Summary: "Stores the result of a bitwise operation on strings.", Complexity: "O(n) for n bytes in all strings",

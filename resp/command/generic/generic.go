@@ -5,6 +5,7 @@
 package generic
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -82,20 +83,24 @@ func Commands(o Options) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "DEL", Since: "1.0.0", Arity: -2, Flags: command.Write, Args: "key...", Reply: "int", Run: del, Keys: allRemoved, Tips: multiShard,
-			Doc: command.Doc{Summary: "Deletes keys.", Complexity: "O(n) for n keys, and for the elements of large collections"},
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
+			Doc:  command.Doc{Summary: "Deletes keys.", Complexity: "O(n) for n keys, and for the elements of large collections"},
 		},
 		{
 			Name: "UNLINK", Since: "4.0.0", Arity: -2, Flags: command.Write | command.Fast, Args: "key...", Reply: "int", Run: del, Keys: allRemoved, Tips: multiShard,
-			Doc: command.Doc{Summary: "Deletes keys, freeing large values later.", Complexity: "O(1) for each key"},
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
+			Doc:  command.Doc{Summary: "Deletes keys, freeing large values later.", Complexity: "O(1) for each key"},
 		},
 		{
 			Name: "EXISTS", Since: "1.0.0", Arity: -2, Flags: readFast, Args: "key...", Reply: "int", Run: exists, Keys: allMeta, Tips: multiShard,
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
 			Doc: command.Doc{Summary: "Counts which of the keys exist; a key named twice counts twice.", Complexity: "O(n) for n keys",
 				History: []string{"3.0.3: several keys"}},
 		},
 		{
 			Name: "TOUCH", Since: "3.2.1", Arity: -2, Flags: readFast, Args: "key...", Reply: "int", Run: touch, Keys: allMeta, Tips: multiShard,
-			Doc: command.Doc{Summary: "Renews the access time of keys and counts those that exist.", Complexity: "O(n) for n keys"},
+			Dist: dist.Spec{Split: dist.SumByKey, Traits: dist.Relaxable},
+			Doc:  command.Doc{Summary: "Renews the access time of keys and counts those that exist.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "TYPE", Since: "1.0.0", Arity: 2, Flags: readFast, Args: "key", Reply: "simple", Run: typeOf, Keys: oneMeta,
@@ -139,23 +144,27 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "RENAME", Since: "1.0.0", Arity: 3, Flags: command.Write, Args: "key newkey:key", Reply: "OK", Run: rename,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.At(1, source), command.At(2, replace)},
 			Doc:  command.Doc{Summary: "Renames a key, replacing any key with the new name.", Complexity: "O(1), and freeing what was replaced"},
 		},
 		{
 			Name: "RENAMENX", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key newkey:key", Reply: "int", Run: renamenx,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.At(1, source), command.At(2, command.OW|command.Insert)},
 			Doc: command.Doc{Summary: "Renames a key if the new name is not in use.", Complexity: "O(1)",
 				History: []string{"3.2.0: no error when both names are the same"}},
 		},
 		{
 			Name: "COPY", Since: "6.2.0", Arity: -3, Flags: command.Write | command.DenyOOM, Reply: "int", Run: f.copy,
+			Dist: dist.Spec{Split: dist.Copy, Traits: dist.OtherKeys},
 			Args: "source:key destination:key [DB destination-db:int] [REPLACE]",
 			Keys: []command.KeySpec{command.At(1, look), command.At(2, replace)},
 			Doc:  command.Doc{Summary: "Copies the value of a key to another key.", Complexity: "O(n) for n elements or bytes"},
 		},
 		{
 			Name: "MOVE", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key db:int", Reply: "int", Run: f.move,
+			Dist: dist.Spec{Traits: dist.OtherKeys},
 			Keys: []command.KeySpec{command.At(1, command.RW|command.ReadsValue|command.Update)},
 			Doc:  command.Doc{Summary: "Moves a key to another database.", Complexity: "O(1)"},
 		},
@@ -179,11 +188,13 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "KEYS", Since: "1.0.0", Arity: 2, Flags: command.ReadOnly | command.WholeDB, ACL: command.CatDangerous, Args: "pattern:pattern",
+			Dist:  dist.Spec{Place: dist.AllSlots, Merge: dist.Union},
 			Reply: "[bulk...]", Run: keys, Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"},
 			Doc: command.Doc{Summary: "Lists the keys whose names match a pattern.", Complexity: "O(n) for n keys in the database"},
 		},
 		{
 			Name: "SCAN", Since: "2.8.0", Arity: -2, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeCursor,
+			Dist: dist.Spec{Place: dist.AllSlots, Merge: dist.Cursor},
 			Args: "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type@6.0.0]", Reply: "[bulk, [bulk...]]", Run: scan,
 			Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 			Doc: command.Doc{Summary: "Scans the keys of the database with a cursor.", Complexity: "O(1) for a call with few keys, O(n) for all calls over n keys",
@@ -191,6 +202,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "RANDOMKEY", Since: "1.0.0", Arity: 1, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeRandomKey,
+			Dist:  dist.Spec{Place: dist.AllSlots, Merge: dist.Random},
 			Reply: "bulk | nil", Run: randomkey,
 			Tips: []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 			Doc:  command.Doc{Summary: "Returns the name of a random key.", Complexity: "O(1)"},

@@ -4,6 +4,7 @@
 package geo
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -71,6 +72,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "GEOSEARCHSTORE", Since: "6.2.0", Arity: -8, Flags: write, Reply: "int", Run: f.geosearchstore,
+			Dist: dist.Spec{Split: dist.Copy},
 			Args: "destination:key source:key " + from + " " + by + order + limit + " [STOREDIST]",
 			Keys: []command.KeySpec{command.At(1, replace), command.At(2, look)},
 			Doc: command.Doc{Summary: "Stores the locations within a circle, a box or a polygon under another key.", Complexity: nearby,
@@ -78,6 +80,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "GEORADIUS", Since: "3.2.0", Arity: -6, Flags: write, Reply: "int | " + found, Run: f.georadius,
+			Dist: dist.Spec{Split: dist.Copy},
 			Args: "key " + byPlace + with + limit62 + order + store,
 			Keys: storeKeys(look, replace, 6),
 			Doc: command.Doc{Summary: "Returns or stores the locations within a radius of a point.", Complexity: nearby,
@@ -91,6 +94,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "GEORADIUSBYMEMBER", Since: "3.2.0", Arity: -5, Flags: write, Reply: "int | " + found, Run: f.georadiusbymember,
+			Dist: dist.Spec{Split: dist.Copy},
 			Args: "key " + byName + with + limit + order + store,
 			Keys: storeKeys(look, replace, 5),
 			Doc: command.Doc{Summary: "Returns or stores the locations within a radius of a member.", Complexity: nearby,

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
@@ -21,7 +22,8 @@ func (f family) importCommand() command.Command {
 	subs := []command.Command{
 		{
 			Name: "PREPARE", Arity: -4, Args: "fieldset-name field...", Reply: "OK", Run: prepareFieldset, Tips: allShards,
-			Doc: command.Doc{Summary: "Names a list of hash fields for this connection.", Complexity: "O(n log n) for n fields"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Names a list of hash fields for this connection.", Complexity: "O(n log n) for n fields"},
 		},
 		{
 			Name: "SET", Arity: -5, Flags: command.Write | command.DenyOOM, Args: "key fieldset-name value...", Reply: "OK", Run: f.importHash,
@@ -30,11 +32,13 @@ func (f family) importCommand() command.Command {
 		},
 		{
 			Name: "DISCARD", Arity: 3, Args: "fieldset-name", Reply: "int", Run: discardFieldsets, Tips: allShards,
-			Doc: command.Doc{Summary: "Removes a fieldset of this connection.", Complexity: "O(1)"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Removes a fieldset of this connection.", Complexity: "O(1)"},
 		},
 		{
 			Name: "DISCARDALL", Arity: 2, Reply: "int", Run: discardFieldsets, Tips: allShards,
-			Doc: command.Doc{Summary: "Removes all fieldsets of this connection.", Complexity: "O(n) for n fieldsets"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Removes all fieldsets of this connection.", Complexity: "O(n) for n fieldsets"},
 		},
 		{
 			Name: "HELP", Arity: 2, Flags: command.Loading | command.Stale, Reply: "[simple...]", Run: importHelp,

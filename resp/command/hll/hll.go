@@ -4,6 +4,7 @@
 package hll
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -37,12 +38,14 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "PFCOUNT", Since: "2.8.9", Arity: -2, Flags: command.ReadOnly | command.MayReplicate, Args: "key...", Reply: "int", Run: pfcount,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, command.RW|command.ReadsValue)},
 			Doc: command.Doc{Summary: "Estimates the number of distinct elements in the union of HyperLogLogs.",
 				Complexity: "O(1) for one key whose count is kept, O(n) with a large constant for n keys"},
 		},
 		{
 			Name: "PFMERGE", Since: "2.8.9", Arity: -2, Flags: write, Args: "destkey:key [sourcekey:key]...", Reply: "OK", Run: f.pfmerge,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{
 				command.At(1, command.RW|command.ReadsValue|command.Insert), command.Span(2, -1, 1, look),
 			},
@@ -55,7 +58,8 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "PFSELFTEST", Since: "2.8.9", Arity: 1, Flags: command.Admin, Reply: "OK", Run: f.pfselftest,
-			Doc: command.Doc{Summary: "Runs the HyperLogLog self-test.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
+			Dist: dist.Spec{Place: dist.Entry},
+			Doc:  command.Doc{Summary: "Runs the HyperLogLog self-test.", Complexity: "O(1), of a fraction of a second", SysCmd: true},
 		},
 	}
 	for i := range entries {

@@ -4,6 +4,7 @@
 package list
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -66,6 +67,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "LMPOP", Since: "7.0.0", Arity: -4, Flags: command.Write, Args: "numkeys:int key... (where=LEFT|RIGHT) [COUNT count:int]", Reply: popped, Run: f.lmpop,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Keys: []command.KeySpec{command.Counted(1, takeOut)},
 			Doc:  command.Doc{Summary: "Pops elements from the first non-empty list.", Complexity: "O(k+m) for k keys and m elements"},
 		},
@@ -106,15 +108,18 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "LMOVE", Since: "6.2.0", Arity: 5, Flags: write, Reply: "bulk | nil", Run: f.lmove, Keys: move,
+			Dist: dist.Spec{Split: dist.MoveElement},
 			Args: "source:key destination:key (wherefrom=LEFT|RIGHT) (whereto=LEFT|RIGHT)",
 			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it.", Complexity: "O(1)"},
 		},
 		{
 			Name: "LMOVEM", Since: "8.10.0", Arity: -5, Flags: write, Args: batchMoveArgs + batchMoveOptions, Reply: "[bulk...] | nil", Run: f.lmovem, Keys: move,
-			Doc: command.Doc{Summary: "Moves several elements from one list to another and returns them.", Complexity: perElement},
+			Dist: dist.Spec{Split: dist.MoveElements},
+			Doc:  command.Doc{Summary: "Moves several elements from one list to another and returns them.", Complexity: perElement},
 		},
 		{
 			Name: "RPOPLPUSH", Since: "1.2.0", Arity: 3, Flags: write, Args: "source:key destination:key", Reply: "bulk | nil", Run: f.rpoplpush, Keys: move,
+			Dist: dist.Spec{Split: dist.MoveElement},
 			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another, and returns it.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "LMOVE with RIGHT and LEFT"},
 		},
@@ -132,30 +137,36 @@ func Blocking(o Options) []command.Command {
 	return finish([]command.Command{
 		{
 			Name: "BLPOP", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Blocking, Args: "key... timeout:double", Reply: "nil | [bulk, bulk]", Run: f.blpop, Keys: keys,
-			Doc: command.Doc{Summary: "Pops the first element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
+			Dist: dist.Spec{Split: dist.PopFirst},
+			Doc:  command.Doc{Summary: "Pops the first element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
 		},
 		{
 			Name: "BRPOP", Since: "2.0.0", Arity: -3, Flags: command.Write | command.Blocking, Args: "key... timeout:double", Reply: "nil | [bulk, bulk]", Run: f.brpop, Keys: keys,
-			Doc: command.Doc{Summary: "Pops the last element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
+			Dist: dist.Spec{Split: dist.PopFirst},
+			Doc:  command.Doc{Summary: "Pops the last element of the first non-empty list. Blocks while all are empty.", Complexity: "O(k) for k keys", History: fractions},
 		},
 		{
 			Name: "BLMPOP", Since: "7.0.0", Arity: -5, Flags: command.Write | command.Blocking, Reply: popped, Run: f.blmpop,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Args: "timeout:double numkeys:int key... (where=LEFT|RIGHT) [COUNT count:int]",
 			Keys: []command.KeySpec{command.Counted(2, takeOut)},
 			Doc:  command.Doc{Summary: "Pops elements from the first non-empty list. Blocks while all are empty.", Complexity: "O(k+m) for k keys and m elements"},
 		},
 		{
 			Name: "BLMOVE", Since: "6.2.0", Arity: 6, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.blmove, Keys: move,
+			Dist: dist.Spec{Split: dist.MoveElement},
 			Args: "source:key destination:key (wherefrom=LEFT|RIGHT) (whereto=LEFT|RIGHT) timeout:double",
 			Doc:  command.Doc{Summary: "Moves an element from one list to another and returns it. Blocks while the source is empty.", Complexity: "O(1)"},
 		},
 		{
 			Name: "BLMOVEM", Since: "8.10.0", Arity: -6, Flags: write | command.Blocking, Reply: "[bulk...] | nil", Run: f.blmovem, Keys: move,
+			Dist: dist.Spec{Split: dist.MoveElements},
 			Args: batchMoveArgs + " timeout:double" + batchMoveOptions,
 			Doc:  command.Doc{Summary: "Moves several elements from one list to another and returns them. Blocks while the source is too short.", Complexity: "O(1) for each element"},
 		},
 		{
 			Name: "BRPOPLPUSH", Since: "2.2.0", Arity: 4, Flags: write | command.Blocking, Reply: "bulk | nil", Run: f.brpoplpush, Keys: move,
+			Dist: dist.Spec{Split: dist.MoveElement},
 			Args: "source:key destination:key timeout:double",
 			Doc: command.Doc{Summary: "Moves the last element of a list to the front of another and returns it. Blocks while the source is empty.", Complexity: "O(1)",
 				Deprecated: "6.2.0", ReplacedBy: "BLMOVE with RIGHT and LEFT", History: fractions},

@@ -7,6 +7,7 @@ package pubsub
 import (
 	"bytes"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
@@ -62,35 +63,43 @@ func Commands(d Deps) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "SUBSCRIBE", Since: "2.0.0", Arity: -2, Flags: subscribe | command.InSentinel, Channels: command.ListensTo, Args: "channel...", Reply: confirmation, Run: f.subscribe(channel.Channel),
-			Doc: command.Doc{Summary: "Subscribes to channels.", Complexity: "O(n) for n channels"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Subscribes to channels.", Complexity: "O(n) for n channels"},
 		},
 		{
 			Name: "UNSUBSCRIBE", Since: "2.0.0", Arity: -1, Flags: subscribe | command.InSentinel, Args: "[channel...]", Reply: confirmation, Run: f.unsubscribe(channel.Channel),
-			Doc: command.Doc{Summary: "Unsubscribes from the given channels, or from all.", Complexity: "O(n) for n channels"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Unsubscribes from the given channels, or from all.", Complexity: "O(n) for n channels"},
 		},
 		{
 			Name: "PSUBSCRIBE", Since: "2.0.0", Arity: -2, Flags: subscribe | command.InSentinel, Channels: command.ListensToPatterns, Args: "pattern:pattern...", Reply: confirmation, Run: f.subscribe(channel.Pattern),
-			Doc: command.Doc{Summary: "Subscribes to all channels that match a pattern.", Complexity: "O(n) for n patterns"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Subscribes to all channels that match a pattern.", Complexity: "O(n) for n patterns"},
 		},
 		{
 			Name: "PUNSUBSCRIBE", Since: "2.0.0", Arity: -1, Flags: subscribe | command.InSentinel, Args: "[pattern:pattern...]", Reply: confirmation, Run: f.unsubscribe(channel.Pattern),
-			Doc: command.Doc{Summary: "Unsubscribes from the given patterns, or from all.", Complexity: "O(n) for n patterns"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Unsubscribes from the given patterns, or from all.", Complexity: "O(n) for n patterns"},
 		},
 		{
 			Name: "SSUBSCRIBE", Since: "7.0.0", Arity: -2, Flags: subscribe, Keys: names, Channels: command.ListensTo, Args: "shardchannel...", Reply: confirmation, Run: f.subscribe(channel.Shard),
-			Doc: command.Doc{Summary: "Subscribes to shard channels.", Complexity: "O(n) for n shard channels"},
+			Dist: dist.Spec{Place: dist.Entry, Hook: dist.ShardSubscribe, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Subscribes to shard channels.", Complexity: "O(n) for n shard channels"},
 		},
 		{
 			Name: "SUNSUBSCRIBE", Since: "7.0.0", Arity: -1, Flags: subscribe, Keys: names, Args: "[shardchannel...]", Reply: confirmation, Run: f.unsubscribe(channel.Shard),
-			Doc: command.Doc{Summary: "Unsubscribes from the given shard channels, or from all.", Complexity: "O(n) for n shard channels"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Doc:  command.Doc{Summary: "Unsubscribes from the given shard channels, or from all.", Complexity: "O(n) for n shard channels"},
 		},
 		{
 			Name: "PUBLISH", Since: "2.0.0", Arity: 3, Flags: publish | command.InSentinel, Channels: command.PublishesTo, Args: "channel message", Reply: "int", Run: f.publish,
-			Doc: command.Doc{Summary: "Sends a message to the subscribers of a channel.", Complexity: "O(n+m) for n listeners and m patterns of any client"},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Portable},
+			Doc:  command.Doc{Summary: "Sends a message to the subscribers of a channel.", Complexity: "O(n+m) for n listeners and m patterns of any client"},
 		},
 		{
 			Name: "SPUBLISH", Since: "7.0.0", Arity: 3, Flags: publish, Keys: name, Channels: command.PublishesTo, Args: "shardchannel message", Reply: "int", Run: f.spublish,
-			Doc: command.Doc{Summary: "Sends a message to the subscribers of a shard channel.", Complexity: "O(n) for n listeners"},
+			Dist: dist.Spec{Traits: dist.Portable},
+			Doc:  command.Doc{Summary: "Sends a message to the subscribers of a shard channel.", Complexity: "O(n) for n listeners"},
 		},
 		{
 			Name: "PUBSUB", Since: "2.8.0", Arity: -2,
@@ -98,7 +107,8 @@ func Commands(d Deps) []command.Command {
 			Sub: []command.Command{
 				{
 					Name: "CHANNELS", Since: "2.8.0", Arity: -2, Flags: always, Args: "[pattern:pattern]", Reply: "[bulk...]", Run: f.names(channel.Channel),
-					Doc: command.Doc{Summary: "Lists the channels that have subscribers.", Complexity: "O(n) for n such channels"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.Union, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Lists the channels that have subscribers.", Complexity: "O(n) for n such channels"},
 				},
 				{
 					Name: "HELP", Since: "6.2.0", Arity: 2, Flags: command.Loading | command.Stale, Reply: "[simple...]", Run: help,
@@ -106,19 +116,23 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "NUMPAT", Since: "2.8.0", Arity: 2, Flags: always, Reply: "int", Run: f.numPat,
-					Doc: command.Doc{Summary: "Counts the patterns that have subscribers.", Complexity: "O(1)"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.PatternCount, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Counts the patterns that have subscribers.", Complexity: "O(1)"},
 				},
 				{
 					Name: "NUMSUB", Since: "2.8.0", Arity: -2, Flags: always, Args: "[channel...]", Reply: "[any...]", Run: f.numSub(channel.Channel),
-					Doc: command.Doc{Summary: "Counts the subscribers of channels, excluding pattern subscribers.", Complexity: "O(n) for n channels"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.SumByName, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Counts the subscribers of channels, excluding pattern subscribers.", Complexity: "O(n) for n channels"},
 				},
 				{
 					Name: "SHARDCHANNELS", Since: "7.0.0", Arity: -2, Flags: always, Args: "[pattern:pattern]", Reply: "[bulk...]", Run: f.names(channel.Shard),
-					Doc: command.Doc{Summary: "Lists the shard channels that have subscribers.", Complexity: "O(n) for n such channels"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.Union, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Lists the shard channels that have subscribers.", Complexity: "O(n) for n such channels"},
 				},
 				{
 					Name: "SHARDNUMSUB", Since: "7.0.0", Arity: -2, Flags: always, Args: "[shardchannel...]", Reply: "[any...]", Run: f.numSub(channel.Shard),
-					Doc: command.Doc{Summary: "Counts the subscribers of shard channels.", Complexity: "O(n) for n shard channels"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.SumByName, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Counts the subscribers of shard channels.", Complexity: "O(n) for n shard channels"},
 				},
 			},
 		},

@@ -19,6 +19,7 @@
 package script
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
@@ -59,32 +60,38 @@ func Commands(d Deps) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "EVAL", Since: "2.6.0", Arity: -3, Flags: writers, Keys: rw, Args: "script " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.eval(c, false) }, Refine: f.evalFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByText},
+			Run:  func(c *command.Ctx) { f.eval(c, false) }, Refine: f.evalFlags,
 			Doc: command.Doc{Summary: "Runs a Lua script.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVAL_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "script " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.eval(c, true) }, Refine: f.evalFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByText},
+			Run:  func(c *command.Ctx) { f.eval(c, true) }, Refine: f.evalFlags,
 			Doc: command.Doc{Summary: "Runs a Lua script that writes nothing.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVALSHA", Since: "2.6.0", Arity: -3, Flags: writers, Keys: rw, Args: "sha1 " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.evalSHA(c, false) }, Refine: f.evalSHAFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByDigest},
+			Run:  func(c *command.Ctx) { f.evalSHA(c, false) }, Refine: f.evalSHAFlags,
 			Doc: command.Doc{Summary: "Runs a cached Lua script by its SHA1.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVALSHA_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "sha1 " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.evalSHA(c, true) }, Refine: f.evalSHAFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByDigest},
+			Run:  func(c *command.Ctx) { f.evalSHA(c, true) }, Refine: f.evalSHAFlags,
 			Doc: command.Doc{Summary: "Runs a cached Lua script that writes nothing by its SHA1.", Complexity: "That of the script"},
 		},
 		{
 			Name: "FCALL", Since: "7.0.0", Arity: -3, Flags: writers, Keys: rw, Args: "function " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.fcall(c, false) }, Refine: f.fcallFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByFunction},
+			Run:  func(c *command.Ctx) { f.fcall(c, false) }, Refine: f.fcallFlags,
 			Doc: command.Doc{Summary: "Runs a function of a library.", Complexity: "That of the function"},
 		},
 		{
 			Name: "FCALL_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "function " + args, Reply: "any | nil",
-			Run: func(c *command.Ctx) { f.fcall(c, true) }, Refine: f.fcallFlags,
+			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByFunction},
+			Run:  func(c *command.Ctx) { f.fcall(c, true) }, Refine: f.fcallFlags,
 			Doc: command.Doc{Summary: "Runs a function of a library that writes nothing.", Complexity: "That of the function"},
 		},
 		{
@@ -93,16 +100,19 @@ func Commands(d Deps) []command.Command {
 			Sub: []command.Command{
 				{
 					Name: "DEBUG", Since: "3.2.0", Arity: 3, Flags: command.NoScript, ACL: command.CatScripting, Reply: "OK",
+					Dist: dist.Spec{Place: dist.NodePort, Traits: dist.Session},
 					Args: "(mode=YES|SYNC|NO)", Run: scriptDebug,
 					Doc: command.Doc{Summary: "Chooses whether the next scripts of the client are debugged.", Complexity: "O(1)"},
 				},
 				{
 					Name: "EXISTS", Since: "2.6.0", Arity: -3, Flags: command.NoScript, ACL: command.CatScripting, Args: "sha1...", Reply: "[int...]",
+					Dist: dist.Spec{Place: dist.Primaries, Merge: dist.MinEach, Traits: dist.Reports | dist.Sharded},
 					Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"}, Run: f.scriptExists,
 					Doc: command.Doc{Summary: "Returns whether each of the given scripts is cached.", Complexity: "O(n) for n scripts asked for"},
 				},
 				{
 					Name: "FLUSH", Since: "2.6.0", Arity: -2, Flags: command.NoScript, ACL: command.CatScripting, Args: "[flush-type@6.2.0=ASYNC|SYNC]", Reply: "OK",
+					Dist: dist.Spec{Place: dist.AllNodes, Script: dist.FlushesScripts, Traits: dist.Sharded},
 					Tips: allNodes, Run: f.scriptFlush,
 					Doc: command.Doc{Summary: "Empties the script cache.", Complexity: "O(n) for n scripts",
 						History: []string{"6.2.0: Added the ASYNC and SYNC flushing mode modifiers."}},
@@ -113,17 +123,20 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "2.6.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
-					Run: func(c *command.Ctx) { kill(c, true) },
-					Doc: command.Doc{Summary: "Stops a long-running script that has not written.", Complexity: "O(1)"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
+					Run:  func(c *command.Ctx) { kill(c, true) },
+					Doc:  command.Doc{Summary: "Stops a long-running script that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LOAD", Since: "2.6.0", Arity: 3, Flags: command.NoScript | command.Stale, ACL: command.CatScripting, Args: "script", Reply: "bulk",
+					Dist: dist.Spec{Place: dist.PresentNodes, Script: dist.LoadsScript, Traits: dist.Sharded},
 					Tips: allNodes, Run: f.scriptLoad,
 					Doc: command.Doc{Summary: "Caches a script and returns its SHA1.", Complexity: "O(n) for n bytes of script"},
 				},
 				{
 					Name: "SHOW", Since: "8.0.0", Arity: 3, Flags: command.NoScript, ACL: command.CatScripting, Args: "sha1", Reply: "bulk", Run: f.scriptShow,
-					Doc: command.Doc{Summary: "Returns the text of a cached script.", Complexity: "O(1)"},
+					Dist: dist.Spec{Place: dist.Primaries, Merge: dist.AnySuccess, Traits: dist.Reports | dist.Sharded},
+					Doc:  command.Doc{Summary: "Returns the text of a cached script.", Complexity: "O(1)"},
 				},
 			},
 		},
@@ -133,17 +146,20 @@ func Commands(d Deps) []command.Command {
 			Sub: []command.Command{
 				{
 					Name: "DELETE", Since: "7.0.0", Arity: 3, Flags: library, ACL: command.CatScripting, Args: "library-name", Reply: "OK", Tips: allShards,
-					Run: f.functionDelete,
-					Doc: command.Doc{Summary: "Deletes a library with its functions.", Complexity: "O(1)"},
+					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
+					Run:  f.functionDelete,
+					Doc:  command.Doc{Summary: "Deletes a library with its functions.", Complexity: "O(1)"},
 				},
 				{
 					Name: "DUMP", Since: "7.0.0", Arity: 2, Flags: command.NoScript, ACL: command.CatScripting, Reply: "bulk", Run: f.functionDump,
-					Doc: command.Doc{Summary: "Returns all libraries as one payload.", Complexity: "O(n) for n libraries"},
+					Dist: dist.Spec{Place: dist.AnyShard, Traits: dist.Reports},
+					Doc:  command.Doc{Summary: "Returns all libraries as one payload.", Complexity: "O(n) for n libraries"},
 				},
 				{
 					Name: "FLUSH", Since: "7.0.0", Arity: -2, Flags: library, ACL: command.CatScripting, Args: "[flush-type=ASYNC|SYNC]", Reply: "OK", Tips: allShards,
-					Run: f.functionFlush,
-					Doc: command.Doc{Summary: "Deletes all libraries.", Complexity: "O(n) for n functions"},
+					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
+					Run:  f.functionFlush,
+					Doc:  command.Doc{Summary: "Deletes all libraries.", Complexity: "O(n) for n functions"},
 				},
 				{
 					Name: "HELP", Since: "7.0.0", Arity: 2, Flags: command.Loading | command.Stale, ACL: command.CatScripting, Reply: "[simple...]", Run: functionHelp,
@@ -151,26 +167,31 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "OK", Tips: one,
-					Run: func(c *command.Ctx) { kill(c, false) },
-					Doc: command.Doc{Summary: "Stops a long-running function that has not written.", Complexity: "O(1)"},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.AnySuccess, Traits: dist.Sharded},
+					Run:  func(c *command.Ctx) { kill(c, false) },
+					Doc:  command.Doc{Summary: "Stops a long-running function that has not written.", Complexity: "O(1)"},
 				},
 				{
 					Name: "LIST", Since: "7.0.0", Arity: -2, Flags: command.NoScript, ACL: command.CatScripting, Args: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+					Dist:  dist.Spec{Place: dist.AnyShard, Traits: dist.Reports},
 					Reply: "[{bulk: any}...]", Tips: varying, Run: f.functionList,
 					Doc: command.Doc{Summary: "Lists libraries and their functions.", Complexity: "O(n) for n functions"},
 				},
 				{
 					Name: "LOAD", Since: "7.0.0", Arity: -3, Flags: library | command.DenyOOM, ACL: command.CatScripting, Args: "[REPLACE] function-code", Reply: "bulk",
+					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
 					Tips: allShards, Run: f.functionLoad,
 					Doc: command.Doc{Summary: "Loads a function library from its source code.", Complexity: "O(1) for the load, and what the code does"},
 				},
 				{
 					Name: "RESTORE", Since: "7.0.0", Arity: -3, Flags: library | command.DenyOOM, ACL: command.CatScripting,
+					Dist: dist.Spec{Place: dist.SharedState, Traits: dist.Sharded},
 					Args: "serialized-value [policy=FLUSH|APPEND|REPLACE]", Reply: "OK", Tips: allShards, Run: f.functionRestore,
 					Doc: command.Doc{Summary: "Restores function libraries from a payload.", Complexity: "O(n) for n libraries"},
 				},
 				{
 					Name: "STATS", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "{bulk: any}",
+					Dist: dist.Spec{Place: dist.Primaries, Merge: dist.RunningScript, Traits: dist.Reports},
 					Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: f.functionStats,
 					Doc: command.Doc{Summary: "Returns the running function and the number of functions.", Complexity: "O(1)"},
 				},

@@ -4,6 +4,7 @@
 package set
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
@@ -52,6 +53,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "SMOVE", Since: "1.0.0", Arity: 4, Flags: writeFast, Args: "source:key destination:key member", Reply: "int", Run: f.smove,
+			Dist: dist.Spec{Split: dist.MoveMember},
 			Keys: []command.KeySpec{command.At(1, take), command.At(2, command.RW|command.Insert)},
 			Doc:  command.Doc{Summary: "Moves a member from one set to another.", Complexity: "O(1)"},
 		},
@@ -89,46 +91,55 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "SINTER", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sinter,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
 			Doc: command.Doc{Summary: "Returns the intersection of sets.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SUNIONCARD", Since: "8.10.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [APPROX] [LIMIT limit:int]", Reply: "int", Run: f.sunioncard,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Counted(1, look)},
 			Doc:  command.Doc{Summary: "Returns or estimates the size of the union of sets, up to a limit.", Complexity: "O(n) for n members of all sets"},
 		},
 		{
 			Name: "SDIFFCARD", Since: "8.10.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.sdiffcard,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Counted(1, look)},
 			Doc:  command.Doc{Summary: "Returns the number of members that only the first set has, up to a limit.", Complexity: "O(n) for n members of all sets"},
 		},
 		{
 			Name: "SINTERCARD", Since: "7.0.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.sintercard,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Counted(1, look)},
 			Doc:  command.Doc{Summary: "Returns the size of the intersection of sets, up to a limit.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SINTERSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sinterstore,
+			Dist: dist.Spec{Split: dist.Copy, Traits: dist.ReplacesFirstKey},
 			Keys: []command.KeySpec{command.At(1, command.RW|command.Update), sources},
 			Doc:  command.Doc{Summary: "Stores the intersection of sets.", Complexity: "O(n*m) for m sets and n members of the smallest"},
 		},
 		{
 			Name: "SUNION", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sunion,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
 			Doc: command.Doc{Summary: "Returns the union of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SUNIONSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sunionstore,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.At(1, replace), sources},
 			Doc:  command.Doc{Summary: "Stores the union of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SDIFF", Since: "1.0.0", Arity: -2, Flags: command.ReadOnly, Args: "key...", Reply: "<bulk>", Run: f.sdiff,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)}, Tips: unordered,
 			Doc: command.Doc{Summary: "Returns the difference of sets.", Complexity: "O(n) for n members of all sets together"},
 		},
 		{
 			Name: "SDIFFSTORE", Since: "1.0.0", Arity: -3, Flags: write, Args: "destination:key key...", Reply: "int", Run: f.sdiffstore,
+			Dist: dist.Spec{Split: dist.Copy},
 			Keys: []command.KeySpec{command.At(1, replace), sources},
 			Doc:  command.Doc{Summary: "Stores the difference of sets.", Complexity: "O(n) for n members of all sets together"},
 		},

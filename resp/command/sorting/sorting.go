@@ -14,6 +14,7 @@ package sorting
 import (
 	"bytes"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -48,6 +49,7 @@ func Commands(o Options) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "SORT", Since: "1.0.0", Arity: -2, Flags: command.Write | command.DenyOOM, Run: f.sort,
+			Dist: dist.Spec{Split: dist.Copy, Traits: dist.OtherKeys},
 			Args: args + " [STORE destination:key]", Reply: "[bulk | nil...] | int",
 			Keys: []command.KeySpec{command.At(1, look), patterns, command.Unknown(command.OW|command.Update, destination)},
 			Doc: command.Doc{Summary: "Sorts a list, set or sorted set by its elements or by other keys, and returns or stores the result.",

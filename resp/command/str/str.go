@@ -3,7 +3,10 @@
 // the other families, dispatch or the cluster.
 package str
 
-import "github.com/sextantdb/sextant/resp/command"
+import (
+	"github.com/sextantdb/sextant/internal/dist"
+	"github.com/sextantdb/sextant/resp/command"
+)
 
 // Options are the settings the family reads. The functions are called for single calls, on
 // any event loop, and give what CONFIG SET last said.
@@ -49,6 +52,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "MSETEX", Since: "8.4.0", Arity: -4, Flags: write, Reply: "int", Run: msetex,
+			Dist: dist.Spec{Split: dist.SetWithOptions},
 			Args: "numkeys:int (key value)... [condition=NX|XX] " + expiration + "KEEPTTL]",
 			Keys: []command.KeySpec{{Access: command.OW | command.Update, Index: 1, Find: command.FindKeyNum, First: 1, Step: 2}},
 			Tips: []string{"request_policy:multi_shard", "response_policy:agg_min"},
@@ -114,18 +118,21 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "MGET", Since: "1.0.0", Arity: -2, Flags: readFast, Args: "key...", Reply: "[bulk | nil...]", Run: mget,
+			Dist: dist.Spec{Split: dist.ConcatByKey, Traits: dist.Relaxable},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, look)},
 			Tips: []string{"request_policy:multi_shard"},
 			Doc:  command.Doc{Summary: "Returns the strings at several keys, nil for those that hold none.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "MSET", Since: "1.0.1", Arity: -3, Flags: write, Args: "(data=key value)...", Reply: "OK", Run: mset,
+			Dist: dist.Spec{Split: dist.SetByKey, Traits: dist.Relaxable},
 			Keys: []command.KeySpec{command.Span(1, -1, 2, replace)},
 			Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 			Doc:  command.Doc{Summary: "Sets several keys to strings atomically.", Complexity: "O(n) for n keys"},
 		},
 		{
 			Name: "MSETNX", Since: "1.0.1", Arity: -3, Flags: write, Args: "(data=key value)...", Reply: "int", Run: msetnx,
+			Dist: dist.Spec{Split: dist.SetIfAbsent},
 			Keys: []command.KeySpec{command.Span(1, -1, 2, command.OW|command.Insert)},
 			Doc:  command.Doc{Summary: "Sets several keys to strings if none of them exists.", Complexity: "O(n) for n keys"},
 		},
@@ -183,6 +190,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "LCS", Since: "7.0.0", Arity: -3, Flags: command.ReadOnly, Run: f.lcs,
+			Dist:  dist.Spec{Split: dist.Copy},
 			Args:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:int] [WITHMATCHLEN]",
 			Reply: "bulk | int | {bulk: int | [[[int, int], [int, int]] | [[int, int], [int, int], int]...]}",
 			Keys:  []command.KeySpec{command.Span(1, 2, 1, look)},

@@ -4,6 +4,7 @@
 package stream
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -79,6 +80,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "XREAD", Since: "5.0.0", Arity: -4, Flags: command.ReadOnly | command.Blocking, Run: xread,
+			Dist:  dist.Spec{Split: dist.ReadStreams},
 			Args:  readOptions + " (streams=STREAMS key... id...)",
 			Reply: "nil | {bulk: " + entries + "} | [[bulk, " + entries + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 1, -1, 1, 2, look)},
@@ -86,6 +88,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "XREADGROUP", Since: "5.0.0", Arity: -7, Flags: command.Write | command.Blocking, Run: xreadgroup,
+			Dist:  dist.Spec{Split: dist.ReadGroup},
 			Args:  readGroupArgs,
 			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
@@ -93,6 +96,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "XPEEKGROUP", Since: "8.10.0", Arity: -7, Flags: command.ReadOnly, Run: xpeekgroup, Args: readGroupArgs,
+			Dist:  dist.Spec{Split: dist.Copy},
 			Reply: "nil | {bulk: " + delivered + "} | [[bulk, " + delivered + "]...]",
 			Keys:  []command.KeySpec{command.After("STREAMS", 4, -1, 1, 2, look)},
 			Doc:   command.Doc{Summary: "Returns what XREADGROUP would deliver, for planning a read across shards. Only in Sextant.", Complexity: "O(n) for n entries", SysCmd: true},

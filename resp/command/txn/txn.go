@@ -7,6 +7,7 @@ package txn
 import (
 	"bytes"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
@@ -19,27 +20,32 @@ func Commands() []command.Command {
 	entries := []command.Command{
 		{
 			Name: "MULTI", Since: "1.2.0", Arity: 1, Flags: any | command.Fast | command.AllowBusy | command.InMulti, Reply: "OK", Run: multi,
-			Doc: command.Doc{Summary: "Begins a transaction. Later commands are queued for EXEC.", Complexity: "O(1)"},
+			Dist: dist.Spec{Place: dist.Transaction, Hook: dist.Multi, Traits: dist.Session},
+			Doc:  command.Doc{Summary: "Begins a transaction. Later commands are queued for EXEC.", Complexity: "O(1)"},
 		},
 		{
 			Name: "EXEC", Since: "1.2.0", Arity: 1, Reply: "[any...] | nil", Run: exec,
+			Dist:  dist.Spec{Place: dist.Transaction, Hook: dist.Exec, Traits: dist.Session},
 			Flags: any | command.SkipSlowlog | command.InMulti | command.Queued | command.Watched,
 			Doc: command.Doc{Summary: "Runs the queued commands atomically, unless a watched key has changed.",
 				Complexity: "That of the commands queued"},
 		},
 		{
 			Name: "DISCARD", Since: "2.0.0", Arity: 1, Reply: "OK", Run: discard,
+			Dist:  dist.Spec{Place: dist.Transaction, Hook: dist.Discard, Traits: dist.Session},
 			Flags: any | command.Fast | command.AllowBusy | command.InMulti | command.Watched,
 			Doc:   command.Doc{Summary: "Discards the queued commands and stops watching all keys.", Complexity: "O(n) for n commands queued"},
 		},
 		{
 			Name: "WATCH", Since: "2.2.0", Arity: -2, Flags: any | command.Fast | command.AllowBusy | command.InMulti, Args: "key...", Reply: "OK", Run: watch,
+			Dist: dist.Spec{Place: dist.Transaction, Hook: dist.Watch, Traits: dist.Session | dist.Repeatable},
 			Keys: []command.KeySpec{command.Span(1, -1, 1, command.RO)},
 			Doc:  command.Doc{Summary: "Watches keys, so that the next EXEC fails if any of them changes.", Complexity: "O(1) for each key"},
 		},
 		{
 			Name: "UNWATCH", Since: "2.2.0", Arity: 1, Flags: any | command.Fast | command.AllowBusy | command.Watched, Reply: "OK", Run: unwatch,
-			Doc: command.Doc{Summary: "Stops watching all keys.", Complexity: "O(n) for n keys watched"},
+			Dist: dist.Spec{Place: dist.Transaction, Hook: dist.Unwatch, Traits: dist.Session | dist.Portable},
+			Doc:  command.Doc{Summary: "Stops watching all keys.", Complexity: "O(n) for n keys watched"},
 		},
 	}
 	for i := range entries {

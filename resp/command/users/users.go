@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -46,22 +47,27 @@ func Commands(d Deps) []command.Command {
 		Sub: []command.Command{
 			{
 				Name: "CAT", Since: "6.0.0", Arity: -2, Flags: everyone, Args: "[category]", Reply: "[bulk...]", Run: f.cat,
-				Doc: command.Doc{Summary: "Lists the categories, or the commands of one.", Complexity: "O(n) for n categories or commands"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Lists the categories, or the commands of one.", Complexity: "O(n) for n categories or commands"},
 			},
 			{
 				Name: "DELUSER", Since: "6.0.0", Arity: -3, Flags: operator, Args: "username...", Reply: "int", Tips: everywhere, Run: f.delUser,
-				Doc: command.Doc{Summary: "Deletes users and ends their connections.", Complexity: "O(n) for n connections, for each user"},
+				Dist: dist.Spec{Place: dist.SharedState},
+				Doc:  command.Doc{Summary: "Deletes users and ends their connections.", Complexity: "O(n) for n connections, for each user"},
 			},
 			{
 				Name: "DRYRUN", Since: "7.0.0", Arity: -4, Flags: operator, Args: "username command [arg...]", Reply: "OK | bulk", Run: f.dryRun,
-				Doc: command.Doc{Summary: "Checks whether a user may run a command, without running it.", Complexity: "O(1)"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Checks whether a user may run a command, without running it.", Complexity: "O(1)"},
 			},
 			{
 				Name: "GENPASS", Since: "6.0.0", Arity: -2, Flags: everyone, Args: "[bits:int]", Reply: "bulk", Run: f.genPass,
-				Doc: command.Doc{Summary: "Generates a random password.", Complexity: "O(1)"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Generates a random password.", Complexity: "O(1)"},
 			},
 			{
 				Name: "GETUSER", Since: "6.0.0", Arity: 3, Flags: operator, Args: "username", Reply: "{bulk: any} | nil", Run: f.getUser,
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
 				Doc: command.Doc{Summary: "Returns the rules of a user.", Complexity: "O(n) for n passwords and rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and changed the format of key and channel patterns from a list to their rule representation."}},
 			},
@@ -71,14 +77,17 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "LIST", Since: "6.0.0", Arity: 2, Flags: operator, Reply: "[bulk...]", Run: f.list,
-				Doc: command.Doc{Summary: "Lists all users with their rules, as lines of an ACL file.", Complexity: "O(n) for n users"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Lists all users with their rules, as lines of an ACL file.", Complexity: "O(n) for n users"},
 			},
 			{
 				Name: "LOAD", Since: "6.0.0", Arity: 2, Flags: operator, Reply: "OK", Run: f.load,
-				Doc: command.Doc{Summary: "Reads all users from the ACL file.", Complexity: "O(n) for n users"},
+				Dist: dist.Spec{Place: dist.AllNodes},
+				Doc:  command.Doc{Summary: "Reads all users from the ACL file.", Complexity: "O(n) for n users"},
 			},
 			{
 				Name: "LOG", Since: "6.0.0", Arity: -2, Flags: operator, Args: "[operation=count:int|RESET]", Run: f.log,
+				Dist: dist.Spec{Place: dist.Entry, ReportsIf: readsLog},
 				Reply: "[{'count': int, 'reason': bulk, 'context': bulk, 'object': bulk, 'username': bulk, 'age-seconds': double, 'client-info': bulk, " +
 					"'entry-id': int, 'timestamp-created': int, 'timestamp-last-updated': int}...] | OK",
 				Doc: command.Doc{Summary: "Lists recently denied commands and logins.", Complexity: "O(n) for n entries",
@@ -86,20 +95,24 @@ func Commands(d Deps) []command.Command {
 			},
 			{
 				Name: "SAVE", Since: "6.0.0", Arity: 2, Flags: operator, Reply: "OK", Tips: everywhere, Run: f.save,
-				Doc: command.Doc{Summary: "Writes all users into the ACL file.", Complexity: "O(n) for n users"},
+				Dist: dist.Spec{Place: dist.AllNodes},
+				Doc:  command.Doc{Summary: "Writes all users into the ACL file.", Complexity: "O(n) for n users"},
 			},
 			{
 				Name: "SETUSER", Since: "6.0.0", Arity: -3, Flags: operator, Args: "username [rule...]", Reply: "OK", Tips: everywhere, Run: f.setUser,
+				Dist: dist.Spec{Place: dist.SharedState},
 				Doc: command.Doc{Summary: "Creates a user or changes its permissions.", Complexity: "O(n) for n rules",
 					History: []string{"6.2.0: Added Pub/Sub channel patterns.", "7.0.0: Added selectors and key based permissions."}},
 			},
 			{
 				Name: "USERS", Since: "6.0.0", Arity: 2, Flags: operator, Reply: "[bulk...]", Run: f.users,
-				Doc: command.Doc{Summary: "Lists the names of all users.", Complexity: "O(n) for n users"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Lists the names of all users.", Complexity: "O(n) for n users"},
 			},
 			{
 				Name: "WHOAMI", Since: "6.0.0", Arity: 2, Flags: everyone, Reply: "bulk | nil", Run: whoAmI,
-				Doc: command.Doc{Summary: "Returns the name of the connection's user.", Complexity: "O(1)"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Returns the name of the connection's user.", Complexity: "O(1)"},
 			},
 		},
 	}
@@ -423,3 +436,6 @@ func help(c *command.Ctx) {
 		"    Return the name of this connection's user.",
 	)
 }
+
+// readsLog reports whether a call of ACL LOG leaves the log unchanged.
+func readsLog(argv [][]byte) bool { return len(argv) == 2 || !command.Is(argv[2], "RESET") }

@@ -4,6 +4,7 @@
 package zset
 
 import (
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -145,6 +146,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "ZRANGESTORE", Since: "6.2.0", Arity: -5, Flags: write, Reply: "int", Run: f.zrangestore,
+			Dist: dist.Spec{Split: dist.Copy},
 			Args: "dst:key src:key min max [sortby=BYSCORE|BYLEX] [REV] [LIMIT offset:int count:int]",
 			Keys: []command.KeySpec{command.At(1, replace), command.At(2, look)},
 			Doc:  command.Doc{Summary: "Stores the members of a sorted set within a range under another key.", Complexity: "O(log(n)+m) for n members and m stored"},
@@ -159,6 +161,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "ZMPOP", Since: "7.0.0", Arity: -4, Flags: command.Write, Reply: popped, Run: f.zmpop,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Args: "numkeys:int key... (where=MIN|MAX) [COUNT count:int]", Keys: []command.KeySpec{command.Counted(1, takeOut)},
 			Doc: command.Doc{Summary: "Pops members from the first non-empty sorted set.", Complexity: "O(k)+O(m*log(n)) for k keys, n members and m removed"},
 		},
@@ -175,31 +178,38 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "ZUNION", Since: "6.2.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key..." + aggregate + " [WITHSCORES]", Reply: pairs, Run: f.zunion, Keys: counted,
-			Doc: command.Doc{Summary: "Returns the union of sorted sets and sets.", Complexity: "O(n)+O(m*log(m)) for n members in all and m in the union"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Returns the union of sorted sets and sets.", Complexity: "O(n)+O(m*log(m)) for n members in all and m in the union"},
 		},
 		{
 			Name: "ZUNIONSTORE", Since: "2.0.0", Arity: -4, Flags: write, Args: "destination:key numkeys:int key..." + aggregate, Reply: "int", Run: f.zunionstore, Keys: stored,
-			Doc: command.Doc{Summary: "Stores the union of sorted sets and sets.", Complexity: "O(n)+O(m*log(m)) for n members in all and m in the union"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Stores the union of sorted sets and sets.", Complexity: "O(n)+O(m*log(m)) for n members in all and m in the union"},
 		},
 		{
 			Name: "ZINTER", Since: "6.2.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key..." + aggregate + " [WITHSCORES]", Reply: pairs, Run: f.zinter, Keys: counted,
-			Doc: command.Doc{Summary: "Returns the intersection of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the smallest of k sets and m in the intersection"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Returns the intersection of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the smallest of k sets and m in the intersection"},
 		},
 		{
 			Name: "ZINTERSTORE", Since: "2.0.0", Arity: -4, Flags: write, Args: "destination:key numkeys:int key..." + aggregate, Reply: "int", Run: f.zinterstore, Keys: stored,
-			Doc: command.Doc{Summary: "Stores the intersection of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the smallest of k sets and m in the intersection"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Stores the intersection of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the smallest of k sets and m in the intersection"},
 		},
 		{
 			Name: "ZINTERCARD", Since: "7.0.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [LIMIT limit:int]", Reply: "int", Run: f.zintercard, Keys: counted,
-			Doc: command.Doc{Summary: "Returns the size of the intersection of sorted sets and sets.", Complexity: "O(n*k) for n members in the smallest of k sets"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Returns the size of the intersection of sorted sets and sets.", Complexity: "O(n*k) for n members in the smallest of k sets"},
 		},
 		{
 			Name: "ZDIFF", Since: "6.2.0", Arity: -3, Flags: command.ReadOnly, Args: "numkeys:int key... [WITHSCORES]", Reply: pairs, Run: f.zdiff, Keys: counted,
-			Doc: command.Doc{Summary: "Returns the difference of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the first of k sets and m in the difference"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Returns the difference of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the first of k sets and m in the difference"},
 		},
 		{
 			Name: "ZDIFFSTORE", Since: "6.2.0", Arity: -4, Flags: write, Args: "destination:key numkeys:int key...", Reply: "int", Run: f.zdiffstore, Keys: stored,
-			Doc: command.Doc{Summary: "Stores the difference of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the first of k sets and m in the difference"},
+			Dist: dist.Spec{Split: dist.Copy},
+			Doc:  command.Doc{Summary: "Stores the difference of sorted sets and sets.", Complexity: "O(n*k)+O(m*log(m)) for n members in the first of k sets and m in the difference"},
 		},
 	})
 }
@@ -212,16 +222,19 @@ func Blocking(o Options) []command.Command {
 	return finish([]command.Command{
 		{
 			Name: "BZPOPMIN", Since: "5.0.0", Arity: -3, Flags: fast, Args: "key... timeout:double", Reply: "nil | [bulk, bulk, double]", Run: f.bzpopmin, Keys: keys,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Doc: command.Doc{Summary: "Pops the lowest-scoring member of the first non-empty sorted set. Blocks while all are empty.", Complexity: "O(log(n)) for n members",
 				History: []string{"6.0.0: fractions of seconds"}},
 		},
 		{
 			Name: "BZPOPMAX", Since: "5.0.0", Arity: -3, Flags: fast, Args: "key... timeout:double", Reply: "nil | [bulk, bulk, double]", Run: f.bzpopmax, Keys: keys,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Doc: command.Doc{Summary: "Pops the highest-scoring member of the first non-empty sorted set. Blocks while all are empty.", Complexity: "O(log(n)) for n members",
 				History: []string{"6.0.0: fractions of seconds"}},
 		},
 		{
 			Name: "BZMPOP", Since: "7.0.0", Arity: -5, Flags: command.Write | command.Blocking, Reply: popped, Run: f.bzmpop,
+			Dist: dist.Spec{Split: dist.PopFirst},
 			Args: "timeout:double numkeys:int key... (where=MIN|MAX) [COUNT count:int]", Keys: []command.KeySpec{command.Counted(2, takeOut)},
 			Doc: command.Doc{Summary: "Pops members from the first non-empty sorted set. Blocks while all are empty.", Complexity: "O(k)+O(m*log(n)) for k keys, n members and m removed"},
 		},

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -22,43 +23,35 @@ type Command struct {
 	// Protected means that the node may accept the call only from loopback, as it does with enable-debug-command local.
 	Protected bool
 	Keys      [][]byte
+	// Dist is that of the command's table entry. Without it, the console goes by Name.
+	Dist *dist.Spec
 }
 
-// inspections are the commands without the read-only flag that change nothing. Any other command counts as a write.
-var inspections = strings.Fields(`ping echo time info role lastsave command
-	acl|cat acl|dryrun acl|genpass acl|getuser acl|list acl|users acl|whoami client|getname client|id client|info client|list
-	cluster|count-failure-reports cluster|countkeysinslot cluster|getkeysinslot cluster|getslotmigrations cluster|info cluster|keyslot
-	cluster|links cluster|myid cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slot-stats cluster|slots
-	command|count command|docs command|getkeys command|getkeysandflags command|info command|list commandlog|get commandlog|len config|get
-	function|dump function|list function|stats hotkeys|get latency|doctor latency|graph latency|histogram latency|history latency|latest
-	memory|doctor memory|malloc-stats memory|stats module|list pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels
-	pubsub|shardnumsub script|exists script|show sharedstate|list slowlog|get slowlog|len`)
-
-// connectionCommands need a connection that outlives one command, or would change its user or protocol.
-var connectionCommands = strings.Fields(`auth hello reset quit select asking readonly readwrite multi exec discard watch unwatch wait waitaof
-	subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe monitor sync psync replconf script|debug
-	client|caching client|capa client|import-source client|import-stream client|no-evict client|no-touch client|reply client|setinfo
-	client|setname client|tracking`)
-
-// readOnlyScripts cannot write keys, but can run commands such as CLUSTER FORGET.
-var readOnlyScripts = []string{"eval_ro", "evalsha_ro", "fcall_ro"}
-
-// reports reply with lines of text, which are shown without quotes.
-var reports = strings.Fields(`info lolwut client|info client|list cluster|info cluster|nodes latency|doctor latency|graph memory|doctor memory|malloc-stats`)
-
-func (c Command) inspects() bool {
-	return slices.Contains(inspections, c.Name) || strings.HasSuffix(c.Name, "|help")
+// describe returns a Command whose Dist has the traits of this call.
+func (s *server) describe(args [][]byte) (Command, error) {
+	call, err := s.Describe(args)
+	if err != nil {
+		return call, err
+	}
+	if call.Dist == nil {
+		call.Dist = legacySpec(call.Name)
+	}
+	spec := *call.Dist
+	spec.Traits = spec.TraitsOf(args)
+	call.Dist = &spec
+	return call, nil
 }
 
+// mayWrite includes read-only scripts, because they can run commands such as CLUSTER FORGET.
 func (c Command) mayWrite() bool {
-	return !c.ReadOnly && !c.inspects() || slices.Contains(readOnlyScripts, c.Name)
+	return !c.ReadOnly && !c.Dist.Has(dist.Reports) || c.Dist.Script != 0
 }
 
 // check decides whether the console may send the call. The node then applies the user's ACL.
 func (c Command) check(writes, local bool) error {
 	name := strings.ToUpper(strings.ReplaceAll(c.Name, "|", " "))
 	switch {
-	case slices.Contains(connectionCommands, c.Name):
+	case c.Dist.Has(dist.Session):
 		return statusError{http.StatusBadRequest, name + " is not available here, because each command runs on its own connection."}
 	case !writes && c.mayWrite():
 		return errWritesOff
@@ -95,14 +88,14 @@ func (s *server) command(r *http.Request, in commandRequest) (commandReply, erro
 	if s.Describe == nil {
 		return commandReply{}, statusError{http.StatusNotFound, "This node has no command line."}
 	}
-	call, err := s.Describe(args)
+	call, err := s.describe(args)
 	if err != nil {
 		return commandReply{Output: formatReply(resp.Value{Kind: resp.KindError, Str: []byte(err.Error())}), Failed: true}, nil
 	}
 	if err := call.check(s.Settings().Writes, isLocal(r)); err != nil {
 		return commandReply{}, err
 	}
-	if call.Dangerous && !call.inspects() && !in.Confirmed {
+	if call.Dangerous && !call.Dist.Has(dist.Reports) && !in.Confirmed {
 		return commandReply{Confirm: true}, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), queryTimeout)
@@ -111,7 +104,7 @@ func (s *server) command(r *http.Request, in commandRequest) (commandReply, erro
 	if err != nil && call.mayWrite() {
 		err = withUnknownOutcome(err)
 	}
-	if reply.Kind == resp.KindBulk && slices.Contains(reports, call.Name) {
+	if reply.Kind == resp.KindBulk && call.Dist.Has(dist.Text) {
 		reply.Kind = resp.KindVerbatim
 	}
 	return commandReply{Node: at.Addr, Output: formatReply(reply), Failed: reply.Err() != nil}, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -27,10 +28,10 @@ const (
 	rangeArgs = "(range=start-slot:int end-slot:int)..."
 )
 
-// Extend adds the engine's commands to the cluster family. e is nil outside cluster mode.
-func Extend(family []command.Command, e *Engine) []command.Command {
+// Commands returns the engine's commands. e is nil outside cluster mode.
+func Commands(e *Engine) []command.Command {
 	entry := func(name string, arity int, flags command.Flags, args, reply, summary, complexity string, run func(*Engine, *command.Ctx)) command.Command {
-		return command.Command{Name: name, Since: "7.2.0", Group: command.Cluster, Arity: arity, Flags: flags, Args: args, Reply: reply,
+		return command.Command{Container: "CLUSTER", Name: name, Since: "7.2.0", Group: command.Cluster, Arity: arity, Flags: flags, Args: args, Reply: reply,
 			Doc: command.Doc{Summary: summary, Complexity: complexity}, Run: func(c *command.Ctx) {
 				if e == nil {
 					c.Fail(resp.ErrClusterDisabled)
@@ -46,20 +47,24 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 	trimSlots := entry("TRIMSLOTS", -5, deletes, "RANGES numranges:int "+rangeArgs, "OK",
 		"Deletes the keys of slots that this node does not serve.", "O(N), N keys", (*Engine).trimSlots)
 	flushSlot.ACL, trimSlots.ACL = command.CatKeyspace, command.CatKeyspace|command.CatDangerous
-	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
-	cluster.Sub = append(cluster.Sub,
+	trimSlots.Container = ""
+	list := entry("GETSLOTMIGRATIONS", 2, admin, "", valkeyStatusReply, "Lists running and recent atomic slot migrations.", "O(N), N jobs",
+		func(e *Engine, c *command.Ctx) { e.list(c.Out, anyJob, report.valkey) })
+	list.Dist.Traits = dist.Reports
+	migration := entry("MIGRATION", -4, admin, "(subcommand=IMPORT "+rangeArgs+"|CANCEL (cancel=ID task-id|ALL)|STATUS (status=ID task-id|ALL))",
+		"bulk | int | "+redisStatusReply, "Starts, cancels or lists atomic slot migrations to this node.", "O(N), N slots or jobs", (*Engine).migration)
+	migration.Dist.ReportsIf = func(argv [][]byte) bool { return command.Is(argv[2], "STATUS") }
+	return []command.Command{
 		entry("CANCELSLOTMIGRATIONS", 2, admin, "", "OK", "Cancels this node's slot exports.", "O(N), N jobs", (*Engine).cancelExports),
 		flushSlot,
-		entry("GETSLOTMIGRATIONS", 2, admin, "", valkeyStatusReply, "Lists running and recent atomic slot migrations.", "O(N), N jobs",
-			func(e *Engine, c *command.Ctx) { e.list(c.Out, anyJob, report.valkey) }),
+		list,
 		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int] [NOEVICT])...", "OK",
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
-		entry("MIGRATION", -4, admin, "(subcommand=IMPORT "+rangeArgs+"|CANCEL (cancel=ID task-id|ALL)|STATUS (status=ID task-id|ALL))",
-			"bulk | int | "+redisStatusReply, "Starts, cancels or lists atomic slot migrations to this node.", "O(N), N slots or jobs", (*Engine).migration),
+		migration,
 		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG) job-id sender-id receiver-id "+rangeArgs, "OK",
 			"Opens the internal connection of an atomic slot migration. Only in Sextant.", "O(N), N slots", (*Engine).transferSlots),
-	)
-	return append(family, trimSlots)
+		trimSlots,
+	}
 }
 
 func anyJob(*job) bool { return true }

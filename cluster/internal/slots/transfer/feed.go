@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -90,7 +91,7 @@ func (f *feed) forwards(db int, encoded []byte) bool {
 		}
 	}
 	switch {
-	case reachesOtherKeys(cmd):
+	case cmd.Dist.Has(dist.OtherKeys):
 	case behind == 0:
 		return false
 	case behind == len(f.refs):
@@ -101,11 +102,6 @@ func (f *feed) forwards(db int, encoded []byte) bool {
 		f.stale[string(f.argv[ref.Index])] = struct{}{}
 	}
 	return false
-}
-
-// reachesOtherKeys reports whether cmd may use keys by pattern or in another database.
-func reachesOtherKeys(cmd *command.Command) bool {
-	return cmd.Name == "SORT" || cmd.Name == "COPY" || cmd.Name == "MOVE"
 }
 
 func (f *feed) isStale(key []byte) bool {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -20,7 +21,7 @@ type operand struct {
 	probe   int  // index of its first probe
 }
 
-// compute plans any other command, such as RENAME or ZUNIONSTORE: it copies the keys to a scratch store, runs the command there,
+// compute plans a command such as RENAME or ZUNIONSTORE: it copies the keys to a scratch store, runs the command there,
 // and writes back the keys that have changed.
 func (b *builder) compute(c Command, keys []command.KeyRef) {
 	operands := b.operands(c, keys)
@@ -73,7 +74,7 @@ func (b *builder) operands(c Command, keys []command.KeyRef) (all []*operand) {
 func overwrites(cmd *command.Command, key command.KeyRef) bool {
 	switch cmd.Group {
 	case command.Generic, command.Set, command.SortedSet, command.Bitmap, command.Geo:
-		return key.Access&command.OW != 0 || cmd.Name == "SINTERSTORE" && key.Index == 1
+		return key.Access&command.OW != 0 || cmd.Dist.Has(dist.ReplacesFirstKey) && key.Index == 1
 	}
 	return false
 }

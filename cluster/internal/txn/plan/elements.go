@@ -3,7 +3,6 @@ package plan
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
@@ -37,9 +36,9 @@ func (b *builder) pop(c Command, keys []command.KeyRef) {
 	if !valid {
 		return
 	}
-	before, after := slices.Clone(c.Argv[:keys[0].Index]), c.Argv[keys[len(keys)-1].Index+1:]
+	before, after := slices.Clone(c.Argv[:keys[0].Index]), afterKeys(c, keys)
 	timeoutAt := len(c.Argv) - 1
-	if strings.HasSuffix(c.Cmd.Name, "MPOP") {
+	if c.Cmd.Keys[0].Find == command.FindKeyNum {
 		before[len(before)-1], timeoutAt = one, 1
 	}
 	if c.Cmd.Flags&command.Blocking != 0 {
@@ -66,7 +65,7 @@ func (b *builder) moveElement(c Command) {
 	}
 	from, to := c.Argv[1], c.Argv[2]
 	index, pop, push := "-1", "RPOP", "LPUSH"
-	if strings.HasSuffix(c.Cmd.Name, "MOVE") {
+	if len(c.Argv) > 4 { // the call names the ends
 		if command.Is(c.Argv[3], "LEFT") {
 			index, pop = "0", "LPOP"
 		}

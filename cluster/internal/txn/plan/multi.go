@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -20,6 +21,7 @@ func (b *builder) transaction(r *Request) resp.Error {
 		anchor = r.Watched[0]
 	}
 	merges := make([]merge, len(r.Commands))
+	var written writeSet
 	for i, c := range r.Commands {
 		keys, at := keysOf(c), anchor
 		if len(keys) > 0 {
@@ -37,6 +39,11 @@ func (b *builder) transaction(r *Request) resp.Error {
 			merges[i] = pick(b.run(c, at, c.Argv))
 		case c.runsScript():
 			return errScript
+		case c.Cmd.Dist.Split == dist.SetPaths && !r.BelowLevel2:
+			if written.overlaps(r.Commands[:i], c) { // the dry run would not see that write
+				return errAfterWrite
+			}
+			merges[i] = b.setPaths(c)
 		default:
 			if merges[i] = b.split(c, keys); merges[i] == nil {
 				return errInseparable
@@ -59,7 +66,7 @@ func (b *builder) transaction(r *Request) resp.Error {
 
 // needsLevel2 reports whether a replica of an earlier release could not run a write that it finds in an intent after a failover.
 func needsLevel2(c Command, keys []command.KeyRef) bool {
-	if c.Cmd.Name == "XREADGROUP" && len(keys) > 0 {
+	if c.Cmd.Dist.Split == dist.ReadGroup && len(keys) > 0 {
 		return streamOptionsOf(c, keys).limited()
 	}
 	if c.Cmd.Group == command.JSON && c.writes() {
@@ -76,16 +83,14 @@ func isExtendedPath(arg []byte) bool {
 // whyNotOnEntry returns why the entry node cannot run a command after the unit, or "".
 func whyNotOnEntry(cmd *command.Command) string {
 	switch {
-	case cmd.Name == "HELP":
-		return ""
 	case cmd.Flags&command.HandsOver != 0:
 		return "it moves keys to another server"
-	case cmd.Categories()&command.CatKeyspace != 0, cmd.Flags&command.Write != 0, cmd.Name == "DEBUG":
-		return "it covers all shards"
-	case cmd.Name == "WAIT", cmd.Name == "WAITAOF":
+	case !cmd.Dist.Has(dist.Sharded) && cmd.Flags&command.Write == 0:
+		return ""
+	case cmd.Dist.Place == dist.WrittenShards:
 		return "it would not cover the transaction's own writes. Send it after EXEC"
 	case cmd.Group == command.Scripting:
 		return "it concerns the scripts of all shards. Send it before MULTI"
 	}
-	return ""
+	return "it covers all shards"
 }

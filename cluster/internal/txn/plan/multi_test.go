@@ -6,9 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/list"
+	"github.com/sextantdb/sextant/resp/command/script"
 	"github.com/sextantdb/sextant/resp/command/stream"
 )
 
@@ -32,5 +34,30 @@ func TestIntentsHoldOnlyWritesThatAllMembersKnow(t *testing.T) {
 			_, refusal := p.Plan(&Request{Multi: true, BelowLevel2: mixed, Commands: []Command{{Cmd: cmd, Argv: argv}}})
 			require.Equal(t, isNew && mixed, refusal != "", line)
 		}
+	}
+}
+
+func TestJSONMSetIsSplitOnlyIfItsDryRunIsValid(t *testing.T) {
+	table, err := command.New(nil, script.Commands(script.Deps{}), admin.BuiltinModules())
+	require.NoError(t, err)
+	p := New(table, 1, func() int64 { return 1 << 20 })
+	defer p.Close()
+	parse := func(line string) Command {
+		argv := bytes.Fields([]byte(line))
+		cmd, _ := table.Find(argv)
+		return Command{Cmd: cmd, Argv: argv}
+	}
+	mset := parse("JSON.MSET a $ 1 b $ 2")
+	for earlier, want := range map[string]resp.Error{
+		"JSON.GET a": "", "JSON.DEL {a}x": "", "EVAL_RO x 1 a": "", "JSON.DEL b": errAfterWrite, "EVAL x 1 {a}x": errAfterWrite,
+	} {
+		_, refusal := p.Plan(&Request{Multi: true, Commands: []Command{parse(earlier), mset}})
+		require.Equal(t, want, refusal, earlier)
+	}
+	for _, mixed := range []bool{false, true} {
+		plan, _ := p.Plan(&Request{BelowLevel2: mixed, Commands: []Command{mset}})
+		require.Equal(t, mixed, len(plan.Unit.Operands) > 0, "documents are copied only for an earlier release")
+		_, refusal := p.Plan(&Request{Multi: true, BelowLevel2: mixed, Commands: []Command{mset}})
+		require.Equal(t, mixed, refusal != "")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -23,6 +24,7 @@ const (
 	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
 	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot store its result in another slot"
 	errBelowLevel2 = resp.ErrCrossSlot + ". In a transaction across slots, the writes of Redis 8.10 need release 0.4.0 or later on every node"
+	errAfterWrite  = resp.ErrCrossSlot + ". In a transaction, a JSON.MSET across slots cannot follow a write to one of its keys: use JSON.SET"
 	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
 	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
 	// ErrReplyTooLarge refuses a unit whose reads return too much, or replaces the reply of a read that follows a write.
@@ -123,7 +125,7 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	if r.Multi {
 		refusal = b.transaction(r)
 	} else {
-		refusal = b.command(r.Commands[0])
+		refusal = b.command(r.Commands[0], r.BelowLevel2)
 	}
 	if refusal != "" {
 		return nil, refusal
@@ -131,7 +133,7 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	return &b.plan, ""
 }
 
-func (b *builder) command(c Command) resp.Error {
+func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 	keys := keysOf(c)
 	switch {
 	case c.runsScript():
@@ -141,27 +143,33 @@ func (b *builder) command(c Command) resp.Error {
 	case c.Cmd.FlagsOf(c.Argv)&command.WholeDB != 0:
 		return errPattern
 	}
-	switch c.Cmd.Name {
-	case "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "LMPOP", "ZMPOP", "BLMPOP", "BZMPOP":
-		b.pop(c, keys)
-	case "LMOVE", "BLMOVE", "RPOPLPUSH", "BRPOPLPUSH":
-		b.moveElement(c)
-	case "LMOVEM", "BLMOVEM":
-		b.moveElements(c)
-	case "SMOVE":
-		b.moveMember(c)
-	case "XREAD", "XREADGROUP":
-		b.readStreams(c, keys)
-	default:
-		if merge := b.split(c, keys); merge != nil {
-			b.plan.Reply, b.plan.Splittable = merge, c.Cmd.Name != "MSETEX"
-		} else if c.Cmd.Name == "MSETNX" || c.Cmd.Name == "MSETEX" {
+	switch c.Cmd.Dist.Split {
+	case dist.Copy:
+		b.compute(c, keys)
+	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey:
+		b.plan.Reply, b.plan.Splittable = b.split(c, keys), c.Cmd.Dist.Has(dist.Relaxable)
+	case dist.SetWithOptions, dist.SetIfAbsent:
+		if b.plan.Reply = b.split(c, keys); b.plan.Reply == nil {
 			b.setIf(c, keys)
-		} else if c.Cmd.Flags&command.Blocking != 0 {
-			return errUnsupported
-		} else {
-			b.compute(c, keys)
 		}
+	case dist.SetPaths:
+		if belowLevel2 { // an owner may lack the dry run
+			b.compute(c, keys)
+		} else {
+			b.plan.Reply = b.setPaths(c)
+		}
+	case dist.ReadStreams, dist.ReadGroup:
+		b.readStreams(c, keys)
+	case dist.PopFirst:
+		b.pop(c, keys)
+	case dist.MoveElement:
+		b.moveElement(c)
+	case dist.MoveElements:
+		b.moveElements(c)
+	case dist.MoveMember:
+		b.moveMember(c)
+	default:
+		return errUnsupported
 	}
 	return ""
 }
@@ -203,7 +211,7 @@ func check(c Command) txn.Call {
 		for _, key := range keysOf(c) {
 			argv[key.Index] = c.Argv[key.Index]
 		}
-		if c.Cmd.Name == "FCALL" || c.Cmd.Name == "FCALL_RO" {
+		if c.Cmd.Dist.Script == dist.ByFunction {
 			argv[1] = c.Argv[1] // the shard looks up the function's library
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -34,27 +35,27 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 		}
 	}
 	name := c.Argv[0]
-	switch c.Cmd.Name {
-	case "MGET":
-		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at]} })
+	switch c.Cmd.Dist.Split {
+	case dist.ConcatByKey:
+		each(func(at int) [][]byte { return append([][]byte{name, c.Argv[at]}, afterKeys(c, keys)...) })
 		return parts(func(replies [][]byte) []byte { return concat('*', replies) })
-	case "DEL", "UNLINK", "EXISTS", "TOUCH":
+	case dist.SumByKey:
 		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at]} })
 		return parts(sum)
-	case "MSET":
+	case dist.SetByKey:
 		if len(c.Argv)%2 == 0 {
-			return fixed(errorReply(resp.ErrWrongArgs("mset")))
+			return fixed(errorReply(resp.ErrWrongArgs(c.Cmd.LowerName())))
 		}
 		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at], c.Argv[at+1]} })
 		return fixed(replyOK)
-	case "MSETEX":
+	case dist.SetWithOptions:
 		options, ok := msetexOptions(c, keys)
 		if !ok || slices.ContainsFunc(options, isCondition) {
 			return nil
 		}
 		each(func(at int) [][]byte { return append([][]byte{name, one, c.Argv[at], c.Argv[at+1]}, options...) })
 		return parts(pick(0))
-	case "XREAD":
+	case dist.ReadStreams:
 		if reply, valid := b.validate(c); !valid {
 			return fixed(reply)
 		}
@@ -69,21 +70,32 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 	return nil
 }
 
+func afterKeys(c Command, keys []command.KeyRef) [][]byte { return c.Argv[keys[len(keys)-1].Index+1:] }
+
 // wordBytes is the memory that an argument takes besides its text.
 const wordBytes = 24
 
 // repeatedBytes returns the size of the copies of c's options that splitting it by key makes.
 func repeatedBytes(c Command) int64 {
-	if c.Cmd.Name != "MSETEX" && c.Cmd.Name != "XREAD" && c.Cmd.Name != "XREADGROUP" {
+	how := c.Cmd.Dist.Split
+	if how == 0 {
 		return 0
 	}
 	keys := keysOf(c)
 	if len(keys) == 0 {
 		return 0
 	}
-	options := c.Argv[:keys[0].Index]
-	if c.Cmd.Name == "MSETEX" {
+	var options [][]byte
+	switch how {
+	case dist.ConcatByKey:
+		options = afterKeys(c, keys)
+	case dist.SetWithOptions:
 		options, _ = msetexOptions(c, keys)
+	case dist.ReadStreams, dist.ReadGroup:
+		options = c.Argv[:keys[0].Index]
+	}
+	if len(options) == 0 {
+		return 0
 	}
 	return int64(len(keys)-1) * (txn.Size([]txn.Call{{Argv: options}}) + int64(len(options))*wordBytes)
 }
@@ -121,7 +133,7 @@ func isCondition(word []byte) bool { return command.Is(word, "NX") || command.Is
 func (b *builder) setIf(c Command, keys []command.KeyRef) {
 	var options [][]byte
 	sample, complete := c, len(c.Argv)%2 == 1
-	if c.Cmd.Name == "MSETEX" {
+	if c.Cmd.Dist.Split == dist.SetWithOptions {
 		if options, complete = msetexOptions(c, keys); complete {
 			sample.Argv = append([][]byte{c.Argv[0], one, one, one}, options...)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -26,7 +27,7 @@ func (b *builder) mergeStreams(replies [][]byte) []byte {
 
 func (b *builder) readStreams(c Command, keys []command.KeyRef) {
 	o := streamOptionsOf(c, keys)
-	if c.Cmd.Name == "XREADGROUP" {
+	if c.Cmd.Dist.Split == dist.ReadGroup {
 		b.readGroup(c, keys, o)
 	} else {
 		b.plan.Reply = b.split(c, keys)

@@ -6,17 +6,18 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// Extend adds the subcommands of cross-shard transactions to CLUSTER. s is nil outside cluster mode.
-func Extend(family []command.Command, s *Service) []command.Command {
+// Commands returns the CLUSTER subcommands of cross-shard transactions. s is nil outside cluster mode.
+func Commands(s *Service) []command.Command {
 	entry := func(name string, arity int, flags command.Flags, args, reply, summary, complexity string, run func(*Service, *command.Ctx)) command.Command {
 		return command.Command{
-			Name: name, Since: "7.2.0", Group: command.Cluster, Arity: arity, Args: args, Reply: reply,
+			Container: "CLUSTER", Name: name, Since: "7.2.0", Group: command.Cluster, Arity: arity, Args: args, Reply: reply,
 			Flags: command.Admin | command.Stale | command.NoScript | flags,
 			Doc:   command.Doc{Summary: summary + " Only in Sextant.", Complexity: complexity},
 			Run: func(c *command.Ctx) {
@@ -31,18 +32,18 @@ func Extend(family []command.Command, s *Service) []command.Command {
 		}
 	}
 	const internal = command.NoMulti | command.SkipSlowlog
-	cluster := &family[slices.IndexFunc(family, func(c command.Command) bool { return c.Name == "CLUSTER" })]
-	cluster.Sub = append(cluster.Sub,
+	list := entry("TRANSACTIONS", 2, 0, "", "[{'id': bulk, 'age-ms': int, 'home-slot': int, 'slots': [int...], 'commands': [bulk...]}...]",
+		"Lists the prepared cross-shard transactions of this primary.", "O(N), N transactions", (*Service).list)
+	list.Dist.Traits = dist.Reports
+	return []command.Command{
 		entry("RESOLVE", 4, command.NoMulti, "id (outcome=COMMIT|ABORT)", "OK",
 			"Applies or discards a prepared cross-shard transaction on this shard.", "That of its commands", (*Service).resolve),
-		entry("TRANSACTIONS", 2, 0, "", "[{'id': bulk, 'age-ms': int, 'home-slot': int, 'slots': [int...], 'commands': [bulk...]}...]",
-			"Lists the prepared cross-shard transactions of this primary.", "O(N), N transactions", (*Service).list),
+		list,
 		entry("TXNSTEP", -3, internal, "request...", "bulk",
 			"Runs one internal step of a cross-shard transaction.", "That of its commands", (*Service).step),
 		entry("TXNWAIT", -5, internal, "token db:int name...", "OK",
 			"Waits for the keys of a blocking command on another node to change.", "O(N), N keys", (*Service).awaitKeys),
-	)
-	return family
+	}
 }
 
 // park runs work outside the event loop and answers the client with the function that it returns.

@@ -7,61 +7,45 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// scriptCall says how a call refers to a script.
-type scriptCall uint8
-
-const (
-	noScript   scriptCall = iota
-	byText                // EVAL
-	byDigest              // EVALSHA
-	byFunction            // FCALL
-	byPattern             // SORT with a pattern is not a script, but also checks permissions while it runs
-)
-
-// classify returns how c refers to a script, and the digest or function name in lower case.
-func (s *Service) classify(c txn.Call) (_ scriptCall, name string) {
-	cmd, refusal := s.disp.Table().Find(c.Argv)
-	switch {
+// classify returns how c refers to a script, if it runs one, and the digest or function name in lower case. needsEnv is also set for
+// SORT with a pattern, which checks permissions while it runs, as a script does.
+func (s *Service) classify(c txn.Call) (_ dist.Script, name string, needsEnv bool) {
+	switch cmd, refusal := s.disp.Table().Find(c.Argv); {
 	case refusal != "":
-		return noScript, ""
-	case cmd.Flags&command.RunsScript != 0:
-	case cmd.FlagsOf(c.Argv)&command.WholeDB != 0:
-		return byPattern, ""
+		return 0, "", false
+	case cmd.Flags&command.RunsScript == 0:
+		return 0, "", cmd.FlagsOf(c.Argv)&command.WholeDB != 0
+	case cmd.Dist.Script == dist.ByText:
+		return dist.ByText, "", true
 	default:
-		return noScript, ""
+		return cmd.Dist.Script, string(bytes.ToLower(c.Argv[1])), true
 	}
-	switch cmd.Name {
-	case "EVALSHA", "EVALSHA_RO":
-		return byDigest, string(bytes.ToLower(c.Argv[1]))
-	case "FCALL", "FCALL_RO":
-		return byFunction, string(bytes.ToLower(c.Argv[1]))
-	}
-	return byText, ""
 }
 
 // pinScripts returns the environment of the scripts among l.Checks, or nil if none needs one. REQUIRES: they have just been admitted.
 func (t *term) pinScripts(l *txn.Lock) (env *txn.ScriptEnv) {
 	var sent map[string][]byte
 	for _, c := range l.Checks {
-		kind, name := t.s.classify(c)
-		if kind != noScript && env == nil {
+		kind, name, needsEnv := t.s.classify(c)
+		if needsEnv && env == nil {
 			env = &txn.ScriptEnv{
 				Scripts: map[string][]byte{}, Libraries: map[string][]byte{}, User: []byte(l.User), Permissions: []byte(t.exec.Permissions()),
 			}
 			sent = byDigests(l.Scripts)
 		}
 		switch {
-		case kind == byDigest && sent[name] != nil:
+		case kind == dist.ByDigest && sent[name] != nil:
 			env.Scripts[name] = sent[name]
-		case kind == byDigest && env.Scripts[name] == nil:
+		case kind == dist.ByDigest && env.Scripts[name] == nil:
 			if code := t.s.node.Script(name); code != nil {
 				env.Scripts[name] = code
 			}
-		case kind == byFunction && env.Libraries[name] == nil:
+		case kind == dist.ByFunction && env.Libraries[name] == nil:
 			if code := t.s.node.Library(name); code != nil {
 				env.Libraries[name] = code
 			}
@@ -84,10 +68,10 @@ func (s *Service) codeOf(c txn.Call, env *txn.ScriptEnv) []byte {
 	if env == nil {
 		return nil
 	}
-	switch kind, name := s.classify(c); kind {
-	case byDigest:
+	switch kind, name, _ := s.classify(c); kind {
+	case dist.ByDigest:
 		return env.Scripts[name]
-	case byFunction:
+	case dist.ByFunction:
 		return env.Libraries[name]
 	default:
 		return nil
@@ -109,6 +93,6 @@ func (t *term) begin(nowMs int64, slots []slot.Slot, calls []txn.Call, env *txn.
 }
 
 func (s *Service) runsScript(c txn.Call) bool {
-	kind, _ := s.classify(c)
-	return kind != noScript && kind != byPattern
+	kind, _, _ := s.classify(c)
+	return kind != 0
 }

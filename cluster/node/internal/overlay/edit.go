@@ -14,14 +14,9 @@ import (
 	"github.com/sextantdb/sextant/store"
 )
 
-// Commands are the full names of the commands that Edit evaluates.
-var Commands = []string{
-	"ACL|SETUSER", "ACL|DELUSER", "CONFIG|SET", "FUNCTION|LOAD", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|RESTORE",
-}
-
 const errMixedSettings resp.Error = "ERR CONFIG SET on the cluster endpoint cannot combine shared and node-specific directives"
 
-// Call is one of Commands with its arguments.
+// Call is a command that changes the shared state, with its arguments.
 type Call struct {
 	Cmd  *command.Command
 	Argv [][]byte

@@ -3,6 +3,7 @@ package workload
 import (
 	"math"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
@@ -15,12 +16,14 @@ func (r *Recorder) HotKeysCommand() command.Command {
 	const since = "8.6.0"
 	sub := func(name, reply, summary string, run func(*command.Ctx)) command.Command {
 		return command.Command{Name: name, Since: since, Group: command.Server, Arity: 2, Flags: command.Admin | command.NoScript, Reply: reply,
-			Tips: []string{"request_policy:special"}, Doc: command.Doc{Summary: summary, Complexity: "O(1)"}, Run: run}
+			Tips: []string{"request_policy:special"}, Doc: command.Doc{Summary: summary, Complexity: "O(1)"}, Run: run,
+			Dist: dist.Spec{Place: dist.OnlyShard}}
 	}
 	get := sub("GET", "nil | [{bulk: int | [bulk | int | [int...]...]}]", "Returns the keys that used the most CPU time or network traffic.", r.hotKeysGet)
 	get.Tips = []string{"nondeterministic_output", "request_policy:special", "response_policy:special"}
+	get.Dist.Traits = dist.Reports
 	help := sub("HELP", "[simple...]", "Lists the subcommands.", hotKeysHelp)
-	help.Flags, help.Tips = command.Loading|command.Stale, nil
+	help.Flags, help.Tips, help.Dist.Place = command.Loading|command.Stale, nil, dist.Entry
 	start := sub("START", "OK", "Starts tracking hot keys. METRICS is required.", r.hotKeysStart)
 	start.Arity = -2 // as in Redis, the handler reports a missing METRICS
 	start.Args = "[metrics=METRICS count:int [CPU] [NET]] [COUNT k:int] [DURATION seconds:int] [SAMPLE ratio:int] [slots=SLOTS count:int slot:int...]"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
@@ -16,7 +17,8 @@ import (
 // SlotStatsCommand returns the SLOT-STATS subcommand of CLUSTER.
 func (r *Recorder) SlotStatsCommand() command.Command {
 	return command.Command{
-		Name: "SLOT-STATS", Since: "8.2.0", Group: command.Cluster, Arity: -4, Flags: command.Loading | command.Stale | command.WholeDB,
+		Container: "CLUSTER", Name: "SLOT-STATS", Since: "8.2.0", Group: command.Cluster, Arity: -4, Flags: command.Loading | command.Stale | command.WholeDB,
+		Dist:  dist.Spec{Traits: dist.Reports},
 		Args:  "(filter=(slotsrange=SLOTSRANGE start-slot:int end-slot:int)|(orderby=ORDERBY metric [LIMIT limit:int] [order=ASC|DESC])) [DETAILED] [BUDGET keys:int]",
 		Reply: "[[int, {bulk: int}]...]", Tips: []string{"nondeterministic_output", "request_policy:all_shards"}, Run: r.slotStats,
 		Doc: command.Doc{Summary: "Returns usage statistics for the slots of this shard.", Complexity: "O(N log N), N slots"},

@@ -1,7 +1,10 @@
 // Package json is the family of JSON commands. Its replies follow Redis 8.8. It knows no other family.
 package json
 
-import "github.com/sextantdb/sextant/resp/command"
+import (
+	"github.com/sextantdb/sextant/internal/dist"
+	"github.com/sextantdb/sextant/resp/command"
+)
 
 var module = command.Module{Name: "ReJSON", Version: 80800}
 
@@ -38,6 +41,10 @@ func Commands() []command.Command {
 		c.Keys = keys
 		return c
 	}
+	split := func(how dist.Split, c command.Command, keys command.KeySpec) command.Command {
+		c.Dist.Split = how
+		return withKeys(c, keys)
+	}
 	debug := withKeys(entry("JSON.DEBUG", -2, 0, "", "", nil, "", "A container for commands that inspect JSON documents."))
 	debug.Run, debug.Sub = nil, []command.Command{
 		withKeys(entry("HELP", 2, read, "", "[simple...]", (*call).debugHelp, "O(1)", "Describes the subcommands.")),
@@ -64,14 +71,16 @@ func Commands() []command.Command {
 		entry("JSON.GET", -2, read, "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path...]", "nil | bulk | [[any...]...]",
 			(*call).get, perResult, "Returns values as JSON text."),
 		entry("JSON.MERGE", -4, grow, "key path value [FORMAT format]", "OK | nil", (*call).merge, perChange, "Applies a merge patch to values."),
-		withKeys(entry("JSON.MGET", -3, read, "key... path", "[bulk | nil...]", (*call).mget, perResult,
+		split(dist.ConcatByKey, entry("JSON.MGET", -3, read, "key... path", "[bulk | nil...]", (*call).mget, perResult,
 			"Returns the values at a path in several documents."), command.Span(1, -2, 1, reads)),
-		withKeys(entry("JSON.MSET", -4, grow, "(triplet=key path value)...", "OK", (*call).mset, perChange,
+		split(dist.SetPaths, entry("JSON.MSET", -4, grow, "(triplet=key path value)...", "OK", (*call).mset, perChange,
 			"Sets values in several documents atomically."), command.Span(1, -1, 3, updates)),
 		entry("JSON.NUMINCRBY", 4, shrink, "key path value:double", numbers, (*call).numIncrBy, perMatch, "Adds to numbers."),
 		entry("JSON.NUMMULTBY", 4, shrink, "key path value:double", numbers, (*call).numMultBy, perMatch, "Multiplies numbers."),
 		entry("JSON.OBJKEYS", -2, read, "key [path]", "nil | [bulk | nil | [bulk...]...]", (*call).objKeys, perResult, "Returns the member names of objects."),
 		entry("JSON.OBJLEN", -2, read, "key [path]", lengths, (*call).objLen, perMatch, "Returns the numbers of members of objects."),
+		split(dist.Copy, entry("JSON.PEEKMSET", -4, read, "(triplet=key path value)...", "OK", (*call).mset, perMatch,
+			"Returns what JSON.MSET would, and changes nothing. Only in Sextant."), command.Span(1, -1, 3, reads)),
 		entry("JSON.RESP", -2, read, "key [path]", "any", (*call).respValues, perResult, "Returns values as nested replies."),
 		entry("JSON.SET", -4, grow, "key path value [condition=NX|XX] [FORMAT format] [FPHA type]", "OK | nil", (*call).set, perChange,
 			"Sets values, creating the document or a member if needed."),

@@ -186,6 +186,10 @@ func (c *call) mset() {
 			journaled = append(journaled, c.Argv[i], m.Location.Path(), c.Argv[i+2])
 		}
 	}
+	if c.Cmd.Flags&command.Write == 0 { // JSON.PEEKMSET
+		c.Out.OK()
+		return
+	}
 	if extended && len(journaled) > 1 {
 		c.PropagateAs(journaled...)
 	}

@@ -5,6 +5,7 @@ package sketch
 import (
 	"slices"
 
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -48,6 +49,7 @@ func (g group) entry(name string, arity int, flags command.Flags, args, reply st
 
 // withSources adds the keys that a merge reads.
 func withSources(c command.Command) command.Command {
+	c.Dist.Split = dist.Copy
 	c.Keys = append(c.Keys, command.Counted(2, reads))
 	return c
 }
