@@ -51,12 +51,12 @@ var refusals = map[dist.Place]string{
 	dist.NodePort: "concerns one node", dist.ClusterPort: string(resp.ErrClusterDisabled), dist.OnlyShard: "covers all shards",
 }
 
-// varies matches the calls whose replies also differ between two standalone servers, or between two nodes. Only their form is checked.
+// varies matches the calls whose replies depend on chance, time or the node that answers. Only their form is checked.
 var varies = regexp.MustCompile(`^(` + strings.Join([]string{
 	`RANDOMKEY|[SZV]RANDMEMBER|HRANDFIELD|ACL GENPASS|LOLWUT|SCAN|VLINKS|VINFO`,                   // chance and hash seeds
 	`TIME|LASTSAVE|H?P?TTL|OBJECT IDLETIME|XINFO CONSUMERS|XINFO .* FULL|XPENDING .* \+|ACL LOG$`, // clocks
 	`HELLO|INFO|ROLE|CLIENT (ID|INFO|LIST)|CONFIG GET \*|BGREWRITEAOF|MEMORY (STATS|DOCTOR|MALLOC-STATS)`,
-	`(SLOW|COMMAND)LOG (GET|LEN)|LATENCY`,
+	`(SLOW|COMMAND)LOG (GET|LEN)|LATENCY|SHAREDSTATE (LIST|RELEASE)`,
 }, "|") + `)( |$)`)
 
 type shardComparison struct {

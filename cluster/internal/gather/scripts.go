@@ -45,12 +45,12 @@ func kill(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.W
 	return nil
 }
 
-// functionStats prefers the reply of a primary that is running a function.
+// functionStats prefers the reply of a node that is running a function. It ignores a node that refuses, such as one that is loading.
 func functionStats(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	call := u.Call()
 	call.Dedicated = true // a shared link may be waiting for the function
-	replies, err := onPrimaries(ctx, c, call)
-	if err != nil {
+	replies, err := onAllNodes(ctx, c, call)
+	if replies = slices.DeleteFunc(replies, func(r endpoint.Reply) bool { return r.Err() != nil }); len(replies) == 0 {
 		return err
 	}
 	busy := slices.IndexFunc(replies, func(r endpoint.Reply) bool {

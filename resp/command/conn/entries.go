@@ -43,13 +43,13 @@ func Commands(d Deps) []command.Command {
 		},
 		{
 			Name: "QUIT", Since: "1.0.0", Arity: -1, Flags: auth | command.InMulti | command.WhileSubscribed, Reply: "OK", Run: quit,
-			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session | dist.Local},
+			Dist: dist.Spec{Place: dist.Entry, Traits: dist.Session},
 			Doc: command.Doc{Summary: "Closes the connection.", Complexity: "O(1)", Deprecated: "7.2.0",
 				ReplacedBy: "just closing the connection"},
 		},
 		{
 			Name: "RESET", Since: "6.2.0", Arity: 1, Flags: auth | command.InMulti | command.Watched | command.WhileSubscribed, Reply: "RESET", Run: f.reset,
-			Dist: dist.Spec{Place: dist.Entry, Hook: dist.Reset, Traits: dist.Session | dist.Local},
+			Dist: dist.Spec{Place: dist.Entry, Hook: dist.Reset, Traits: dist.Session},
 			Doc:  command.Doc{Summary: "Resets the connection to its initial state.", Complexity: "O(1)"},
 		},
 		{

@@ -191,7 +191,7 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "STATS", Since: "7.0.0", Arity: 2, Flags: command.NoScript | command.AllowBusy, ACL: command.CatScripting, Reply: "{bulk: any}",
-					Dist: dist.Spec{Place: dist.Primaries, Merge: dist.RunningScript, Traits: dist.Reports},
+					Dist: dist.Spec{Place: dist.PresentNodes, Merge: dist.RunningScript, Traits: dist.Reports},
 					Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: f.functionStats,
 					Doc: command.Doc{Summary: "Returns the running function and the number of functions.", Complexity: "O(1)"},
 				},
