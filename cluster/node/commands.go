@@ -26,7 +26,7 @@ import (
 // families are the node's families, as New puts them into the table.
 func (n *Node) families() [][]command.Command {
 	all := families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps())
-	return append(all, diagnosticCommands(n, &n.workload), sharedCommands(n.shared))
+	return append(all, diagnosticCommands(n, &n.workload), sharedCommands(n.shared), backupCommands(n.backup))
 }
 
 // families are the families of a server.
@@ -46,7 +46,7 @@ func diagnosticCommands(n *Node, r *workload.Recorder) []command.Command {
 // handlers must not be called.
 func DocTable() (*command.Table, error) {
 	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{})
-	return command.New(nil, append(all, diagnosticCommands(nil, new(workload.Recorder)), sharedCommands(nil), new(watch.Watcher).Commands())...)
+	return command.New(nil, append(all, diagnosticCommands(nil, new(workload.Recorder)), sharedCommands(nil), backupCommands(nil), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
 	return str.Options{

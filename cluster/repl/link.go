@@ -115,7 +115,7 @@ func newLink(e *Engine, host string, port int) *link {
 	return l
 }
 
-// stop makes run end soon: at most the command being applied is finished.
+// stop makes run end soon: at most the command being applied is finished, or the load of a file that refills empty memory.
 func (l *link) stop() {
 	l.stopped.Store(true)
 	l.cancel()
@@ -137,6 +137,7 @@ func (l *link) set(s linkState) { l.state.Store(int32(s)) }
 // run keeps the link up until stop. prev, if not nil, is the end of the link before this one.
 func (l *link) run(prev <-chan struct{}) {
 	defer close(l.done)
+	defer l.inexact.scan.Wait()
 	if prev != nil {
 		<-prev
 	}
@@ -461,6 +462,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 		e.Stream.EnableBacklog("")
 		db, _ := e.Stream.Selected()
 		l.resetApplier(db)
+		l.noteResume()
 		e.emit(EvLinkUp, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return conn, buffered(in), nil
 	case word == "" || hasAnyPrefix(reply, "-NOMASTERLINK", "-LOADING"):
@@ -805,7 +807,7 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 	case l.missingDB: // SELECT has failed, so the command would change another database
 		return false, false
 	}
-	l.noteCommand(args[0])
+	l.noteCommand(args)
 	if err := e.deps.Apply.Apply(args, ran); err != nil {
 		l.applyFailed(args, err)
 	}
