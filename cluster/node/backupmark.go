@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/stat"
@@ -40,6 +41,7 @@ func (m *backupMark) register(section *stat.Section) {
 func backupCommands(m *backupMark) []command.Command {
 	return []command.Command{{
 		Name: "MARKBACKUP", Since: "7.2.0", Group: command.Server, Arity: 2, Args: "unix-time-seconds", Reply: "OK", Run: m.run,
+		Dist:  dist.Spec{Place: dist.NodePort},
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Loading | command.Stale,
 		Doc:   command.Doc{Summary: "Records the time of the cluster's last backup, for monitoring. Only in Sextant.", Complexity: "O(1)"},
 	}}

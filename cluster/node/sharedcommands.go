@@ -135,10 +135,12 @@ func sharedCommands(s *sharedState) []command.Command {
 			},
 			{
 				Name: "DUMP", Since: "7.2.0", Group: command.Server, Arity: 2, Flags: flags, Run: inCluster((*sharedState).dump), Reply: "[bulk...]",
-				Doc: command.Doc{Summary: "Returns the shared users and settings, for a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
+				Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports},
+				Doc:  command.Doc{Summary: "Returns the shared users and settings, for a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},
 			{
 				Name: "LOAD", Since: "7.2.0", Group: command.Server, Arity: -6, Flags: flags | command.NoMulti, Run: inCluster((*sharedState).load),
+				Dist: dist.Spec{Place: dist.Entry},
 				Args: "(mode=CHECK|APPLY) (item=kind name value)...", Reply: "OK",
 				Doc: command.Doc{Summary: "Validates or writes shared users and settings from a backup. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 			},
