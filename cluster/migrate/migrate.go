@@ -44,9 +44,9 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )

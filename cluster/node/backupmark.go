@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/stat"
 )
 

@@ -3,9 +3,9 @@ package node
 import (
 	"strconv"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // localStateCommand returns CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. n is nil for

@@ -11,9 +11,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/internal/commit"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/sentinel"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store/stat"
 	"github.com/sextantdb/sextant/store/value"

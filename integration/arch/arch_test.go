@@ -30,7 +30,7 @@ type pkg struct {
 
 // law is the import table that docs/architecture.md describes, lowest layers first.
 var law = []pkg{
-	{"internal/dist", true, ""},
+	{"resp/command/dist", true, ""},
 	{"store/stat", false, ""},
 	{"store/arena", false, ""},
 	{"store/internal/pool", false, "store/arena"},
@@ -124,7 +124,7 @@ var law = []pkg{
 	{"cluster/repl", false, "cluster/internal/commit cluster/internal/peers store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
 	{"cluster/fanout", false, "bus resp/channel store/stat"},
 	{"cluster/migrate", false, "cluster/internal/commit cluster/internal/peers cluster/topology bus store/value store store/rdb store/slot resp resp/client resp/command resp/session"},
-	{"cluster/console", false, "internal/dist cluster/internal/health cluster/internal/peers bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot store/value cluster/topology"},
+	{"cluster/console", false, "resp/command/dist cluster/internal/health cluster/internal/peers bus cluster/core cluster/internal/tolerance resp resp/acl resp/client store/slot store/value cluster/topology"},
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
@@ -243,7 +243,7 @@ func (p pkg) allows(target string) bool {
 	if strings.HasPrefix(target, p.path+"/internal") {
 		return true
 	}
-	if target == "internal/dist" && (p.path == "resp/command" || p.allows("resp/command")) { // it is part of a table entry
+	if target == "resp/command/dist" && (p.path == "resp/command" || p.allows("resp/command")) { // it is part of a table entry
 		return true
 	}
 	words := strings.Fields(p.may)

@@ -1,6 +1,6 @@
 package command
 
-import "github.com/sextantdb/sextant/internal/dist"
+import "github.com/sextantdb/sextant/resp/command/dist"
 
 // deriveDistribution fills in the parts of Dist that follow from the rest of the entry.
 func (c *Command) deriveDistribution() {

@@ -3,8 +3,8 @@ package endpoint
 import (
 	"context"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // addBuiltins adds the handlers that this package provides. Later calls of Handle replace them.

@@ -10,8 +10,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -61,12 +61,18 @@ func (all handlers) forTransaction(u *endpoint.Unit, shards int) endpoint.Handle
 		if all[endpoint.StrategyOf(c.Cmd)] == nil {
 			return nil
 		}
-		needed = needed || c.Cmd.Dist.Place != dist.AllSlots && c.Cmd.Dist.Place != dist.AnyShard
+		needed = needed || !onePrimaryAnswers(c.Cmd.Dist)
 	}
 	if !needed || len(u.Commands) == 0 || len(u.Watches) > 0 {
 		return nil
 	}
 	return all.inTurn
+}
+
+// onePrimaryAnswers reports whether the primary of the only shard gives the same reply as the command's handler.
+func onePrimaryAnswers(d dist.Spec) bool {
+	return d.Place == dist.AllSlots || d.Place == dist.AnyShard || d.Merge == dist.RunningScript ||
+		d.Place == dist.Primaries && d.Merge == dist.AnySuccess
 }
 
 func (all handlers) inTurn(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {

@@ -57,7 +57,10 @@ func functionStats(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, ou
 		running, found := r.Value().Get("running_script")
 		return found && !running.IsNull()
 	})
-	out.Raw(replies[max(busy, 0)])
+	if busy < 0 { // a spare or a lagging replica may lack libraries
+		return onAnyShard(ctx, c, u, out)
+	}
+	out.Raw(replies[busy])
 	return nil
 }
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"

@@ -4,8 +4,8 @@
 package bitmap
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // Options are the settings the family reads.

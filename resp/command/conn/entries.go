@@ -1,8 +1,8 @@
 package conn
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // Commands are the entries of the family.

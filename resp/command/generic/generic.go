@@ -5,8 +5,8 @@
 package generic
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/value"
 )
 

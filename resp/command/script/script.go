@@ -19,9 +19,9 @@
 package script
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/value"

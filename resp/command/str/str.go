@@ -4,8 +4,8 @@
 package str
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // Options are the settings the family reads. The functions are called for single calls, on

@@ -7,9 +7,9 @@ package txn
 import (
 	"bytes"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 )

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // maxOutputBytes is how much of a reply the command line shows.
@@ -23,7 +23,7 @@ type Command struct {
 	// Protected means that the node may accept the call only from loopback, as it does with enable-debug-command local.
 	Protected bool
 	Keys      [][]byte
-	// Dist is that of the command's table entry. Without it, the console goes by Name.
+	// Dist comes from the table entry. If it is nil, the console classifies the command by Name.
 	Dist *dist.Spec
 }
 

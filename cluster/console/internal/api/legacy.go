@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/internal/dist"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // A program that embeds the console may describe a call without Command.Dist, as in release 0.3.0. These lists keep that release's

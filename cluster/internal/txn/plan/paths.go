@@ -49,7 +49,8 @@ type writeSet struct {
 	slots   slot.Set // of scripts, which may use undeclared keys
 }
 
-// overlaps reports whether one of the earlier commands may change a key of c. Each call's earlier must extend that of the last.
+// overlaps reports whether one of the earlier commands may change a key of c.
+// The previous call's slice must be a prefix of earlier.
 func (w *writeSet) overlaps(earlier []Command, c Command) bool {
 	if w.keys == nil {
 		w.keys = map[string]bool{}

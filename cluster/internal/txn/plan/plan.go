@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -143,7 +143,11 @@ func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 	case c.Cmd.FlagsOf(c.Argv)&command.WholeDB != 0:
 		return errPattern
 	}
-	switch c.Cmd.Dist.Split {
+	split := c.Cmd.Dist.Split
+	if belowLevel2 && c.Cmd.Group == command.GroupJSON { // an owner may lack the dry run or the path's syntax
+		split = dist.Copy
+	}
+	switch split {
 	case dist.Copy:
 		b.compute(c, keys)
 	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey:
@@ -153,11 +157,7 @@ func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 			b.setIf(c, keys)
 		}
 	case dist.SetPaths:
-		if belowLevel2 { // an owner may lack the dry run
-			b.compute(c, keys)
-		} else {
-			b.plan.Reply = b.setPaths(c)
-		}
+		b.plan.Reply = b.setPaths(c)
 	case dist.ReadStreams, dist.ReadGroup:
 		b.readStreams(c, keys)
 	case dist.PopFirst:

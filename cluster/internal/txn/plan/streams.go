@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // oneStream restricts XREAD or XREADGROUP to the key at index at.

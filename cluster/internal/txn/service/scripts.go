@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -3,9 +3,9 @@ package workload
 import (
 	"math"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"

@@ -2,8 +2,8 @@
 package json
 
 import (
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 var module = command.Module{Name: "ReJSON", Version: 80800}

@@ -5,8 +5,8 @@ package sketch
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/internal/dist"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 var module = command.Module{Name: "bf", Version: 80800}

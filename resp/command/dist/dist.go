@@ -1,4 +1,4 @@
-// Package dist is the vocabulary in which a command's table entry says how a cluster distributes it. The endpoint, the planner of
+// Package dist defines the fields of a table entry that say how a cluster distributes a command. The endpoint, the planner of
 // cross-shard transactions, slot migration, the console and the manual read these fields instead of command names. The package
 // has no dependencies and implements none of the strategies that it names.
 package dist
