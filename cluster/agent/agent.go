@@ -26,6 +26,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/outbox"
+	"github.com/sextantdb/sextant/cluster/internal/route"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
@@ -650,7 +651,7 @@ func (a *Agent) publish(v *topology.View) {
 		a.opt.Publishing(v)
 	}
 	old := a.routes.Load() // only the loop changes what it was made of
-	if old != nil && old.same(v, a.endpoint) {
+	if old != nil && old.endpoint == a.endpoint && old.Matches(v) {
 		a.view.Store(v)
 		return
 	}
@@ -662,7 +663,7 @@ func (a *Agent) publish(v *topology.View) {
 	a.mu.Unlock()
 	a.view.Store(v)
 	if a.opt.Rerouted != nil && old != nil {
-		a.opt.Rerouted(old.view, v)
+		a.opt.Rerouted(old.View(), v)
 	}
 }
 
@@ -672,12 +673,7 @@ func (a *Agent) reroute(v *topology.View, e Endpoint) {
 	if old := a.routes.Load(); old != nil {
 		version = old.version
 	}
-	r := newRoutes(v, e, version+1)
-	for _, s := range a.mu.withheld {
-		r.withhold(s)
-		r.noImport.Union(s)
-	}
-	a.routes.Store(r)
+	a.routes.Store(&routes{route.New(v, a.routeOptions(e), a.mu.withheld...), version + 1, e})
 }
 
 // withhold keeps clients from the slots of this node that cmd gives away and that have no keys, until the
@@ -715,13 +711,13 @@ func (a *Agent) withholdSlots(set *slot.Set) *slot.Set {
 	defer a.mu.Unlock()
 	a.mu.withheld = append(a.mu.withheld, set)
 	now := a.routes.Load()
-	a.reroute(now.view, now.endpoint)
+	a.reroute(now.View(), now.endpoint)
 	return set
 }
 
 // Withholds reports whether a pending command relies on s having no keys here. A writer that bypasses Route calls it while it
 // holds the stripe of s. Any goroutine.
-func (a *Agent) Withholds(s slot.Slot) bool { return a.routes.Load().noImport.Has(s) }
+func (a *Agent) Withholds(s slot.Slot) bool { return a.routes.Load().Withholds(s) }
 
 // letGo ends withhold.
 func (a *Agent) letGo(set *slot.Set) {
@@ -732,7 +728,7 @@ func (a *Agent) letGo(set *slot.Set) {
 	defer a.mu.Unlock()
 	a.mu.withheld = slices.DeleteFunc(a.mu.withheld, func(s *slot.Set) bool { return s == set })
 	now := a.routes.Load()
-	a.reroute(now.view, now.endpoint)
+	a.reroute(now.View(), now.endpoint)
 }
 
 // fail stops serving at once, answers whoever waits, and tells why.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,7 +20,7 @@ func nodeID(n byte) (id bus.NodeID) { id[0] = n; return id }
 // replicates 1. Slot 50 migrates from 1 to 2 and slot 150 from 2 to 1. Slot 200 is nobody's.
 func testView(me int) *topology.View {
 	v := &topology.View{
-		Self: nodeID(byte(me)), Me: me - 1, State: topology.StateOK, Serving: me != 3, FullCoverage: true, Owner: noOwners(),
+		Self: nodeID(byte(me)), Me: me - 1, State: topology.StateOK, Serving: me != 3, FullCoverage: true, Owner: (*topology.SlotTable)(slices.Repeat([]uint16{topology.NoOwner}, slot.Count)),
 		Nodes: []topology.Node{
 			{ID: nodeID(1), IP: "10.0.0.1", Host: "one.example", Port: 7001},
 			{ID: nodeID(2), IP: "10.0.0.2", Port: 7002},

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/scancursor"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
@@ -119,7 +118,7 @@ type linkHost interface{ OverLink() bool }
 func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
 	r, data := current(), c.Txn.Store()
 	link, ok := c.Host.(linkHost)
-	v, _ := r.open(true, command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: ok && link.OverLink()})
+	v, _ := r.Open(true, &command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: ok && link.OverLink()})
 	migrating := v.Kind == command.Migrating
 	if cursor.AtTarget && migrating {
 		c.Fail(v.Err)
@@ -134,7 +133,7 @@ func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, c
 	}
 	last := cursor.Slot
 	if !oneSlot && !migrating && !cursor.AtTarget {
-		last = endOfRun(s.runs.get(r, (*routes).localRuns), last, data)
+		last = endOfRun(s.runs.get(r, (*routes).LocalRuns), last, data)
 	}
 	keys, next := o.collect(c.Txn, make([][]byte, 0, 32), cursor, last)
 	// Only the cursor's stripe was held from the start, so keys may have left a later slot before the scan reached it.
@@ -165,22 +164,6 @@ func (o *scanOptions) collect(t *store.Txn, keys [][]byte, from scancursor.Curso
 		}
 	})
 	return keys, next
-}
-
-// localRuns returns the ranges of this shard's slots that are not in classic migration, in ascending order.
-func (r *routes) localRuns() []slot.Range {
-	var local slot.Set
-	for at := 0; at < slot.Count; {
-		end := r.owner.EndOfRun(at)
-		if owner := r.owner[at]; owner != topology.NoOwner && (owner == r.me || owner == r.primary) {
-			local.AddRange(slot.Range{First: slot.Slot(at), Last: slot.Slot(end)})
-		}
-		at = end + 1
-	}
-	for i := range r.asks {
-		local.Remove(r.asks[i].slot)
-	}
-	return local.Ranges()
 }
 
 // endOfRun extends a range from s over the following slots whose keys are all on this node, and returns its last slot.

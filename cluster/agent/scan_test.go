@@ -22,25 +22,28 @@ func emptyStore(t *testing.T) *store.Store {
 	return data
 }
 
+func routesOf(v *topology.View) *routes { return routing(v, EndpointIP, 0, nil).routes.Load() }
+
 func TestScanRunsMatchASlotBySlotWalk(t *testing.T) {
 	rnd, data := rand.New(rand.NewPCG(1, 2)), emptyStore(t)
 	for range 20 {
-		r := &routes{owner: new(topology.SlotTable), me: 0, primary: []uint16{1, topology.NoOwner}[rnd.IntN(2)]}
+		v := testView([]int{1, 3}[rnd.IntN(2)])
+		v.OpenSlots = nil
 		var open, hidden slot.Set
 		owner := uint16(0)
 		for s := range slot.Slot(slot.Count) {
-			switch r.owner[s] = owner; rnd.IntN(500) {
+			switch v.Owner[s] = owner; rnd.IntN(500) {
 			case 0, 1, 2:
 				owner = []uint16{0, 1, 2, topology.NoOwner}[rnd.IntN(4)]
 			case 3:
-				r.asks = append(r.asks, ask{slot: s})
+				v.OpenSlots = append(v.OpenSlots, topology.Open{Slot: s})
 				open.Add(s)
 			case 4:
 				hidden.Add(s)
 			}
 		}
 		data.Hide(hidden)
-		runs, want := r.localRuns(), slot.Slot(slot.Count-1)
+		runs, want := routesOf(v).LocalRuns(), slot.Slot(slot.Count-1)
 		for s := want; ; s-- {
 			if got := endOfRun(runs, s, data); got != want {
 				t.Fatalf("the run from slot %d ends at %d, want %d", s, got, want)
@@ -48,7 +51,7 @@ func TestScanRunsMatchASlotBySlotWalk(t *testing.T) {
 			if s == 0 {
 				break
 			}
-			if o := r.owner[s]; o == topology.NoOwner || o != r.me && o != r.primary || open.Has(s) || hidden.Has(s) {
+			if o := v.Owner[s]; o == topology.NoOwner || int(o) != v.Me && int(o) != v.Primary || open.Has(s) || hidden.Has(s) {
 				want = s - 1
 			}
 		}
@@ -62,13 +65,13 @@ func TestScanPageSkipsNoSlotThatLeftMeanwhile(t *testing.T) {
 		next   string
 	}{
 		"no change":  {func(_ *store.Store, r *routes) *routes { return r }, scancursor.Edge},
-		"new routes": {func(_ *store.Store, r *routes) *routes { return &routes{owner: r.owner} }, startOf(first + 1)},
+		"new routes": {func(_ *store.Store, r *routes) *routes { return routesOf(r.View()) }, startOf(first + 1)},
 		"hidden slot": {func(s *store.Store, r *routes) *routes {
 			s.Hide(slot.SetOf(slot.Range{First: 200, Last: 200}))
 			return r
 		}, startOf(first + 1)},
 	} {
-		data, r, loads := emptyStore(t), &routes{owner: new(topology.SlotTable), primary: topology.NoOwner}, 0
+		data, r, loads := emptyStore(t), routesOf(&topology.View{Owner: new(topology.SlotTable), Nodes: make([]topology.Node, 1)}), 0
 		current := func() *routes {
 			if loads++; loads > 1 {
 				return test.change(data, r)
