@@ -1,12 +1,16 @@
 package sim
 
 import (
+	"strings"
+
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/route"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
-// This file models the path of a request through the dispatcher, the router and the AOF.
+// This file models the path of a request through the dispatcher and the AOF, around the production router.
 
 type request struct {
 	key           int
@@ -66,37 +70,46 @@ func (s *server) refuseReadOnly(q request, version uint8) {
 	}
 }
 
-// route models agent.Agent.Route. vDone means that the request runs here.
+// route acts on the router's verdict, as the dispatcher does. vDone means that the request runs here.
 func (s *server) route(q request) answer {
-	p, v := s.p, s.p.view
-	if v == nil {
+	p := s.p
+	if p.view == nil {
 		return answer{v: vDown}
 	}
-	sl := p.w.slotOf(q.key)
-	owner, ok := v.OwnerOf(sl)
-	if !ok || v.State != topology.StateOK {
-		return answer{v: vDown}
-	}
-	local := owner == v.Me
-	if o, open := v.OpenSlot(sl); open {
-		switch {
-		case local && !o.Importing && s.d.kv[q.key] == 0:
-			if i, ok := v.Find(o.Peer); ok {
-				return answer{v: vAsk, ip: v.Nodes[i].IP}
-			}
-		case !local && o.Importing && q.asking:
-			local = true
-		}
-	}
-	switch {
-	case !local:
-		return answer{v: vMoved, ip: v.Nodes[owner].IP}
-	case !v.Serving, p.local() >= p.lease, p.w.p.Strict && !s.commits.Holding():
-		return answer{v: vDown}
+	query := command.RouteQuery{Slot: p.w.slotOf(q.key), Write: q.write, Asking: q.asking, Mono: int64(p.local())}
+	switch v := s.routingTable().Route(&query, p.lease); {
+	case v.Kind == command.Refuse, v.Kind == command.Migrating && s.d.kv[q.key] == 0:
+		return parseRefusal(string(v.Err))
 	case s.d.transit(q.key) == outgoing:
 		return answer{v: vDown} // the slot is frozen, and this client gives up first
 	}
 	return answer{v: vDone}
+}
+
+// routingTable returns the table of the current view. Like the agent, it keeps a table for as long as that matches.
+func (s *server) routingTable() *route.Table {
+	v := s.p.view
+	if s.routes == nil || s.routedBy != v && !s.routes.Matches(v) {
+		s.routes = route.New(v, route.Options{
+			Host:   func(n *topology.Node) string { return n.IP },
+			Strict: s.p.w.p.Strict, Leads: s.commits.Holding, ReplicaReads: func() bool { return false },
+		})
+	}
+	s.routedBy = v
+	return s.routes
+}
+
+// parseRefusal reads an error as a cluster client does.
+func parseRefusal(text string) answer {
+	code, _, _ := strings.Cut(text, " ")
+	ip, _, _ := strings.Cut(text[strings.LastIndexByte(text, ' ')+1:], ":")
+	switch code {
+	case "MOVED":
+		return answer{v: vMoved, ip: ip}
+	case "ASK":
+		return answer{v: vAsk, ip: ip}
+	}
+	return answer{v: vDown}
 }
 
 func (s *server) execute(q request) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/route"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -22,6 +23,9 @@ type server struct {
 	commits *commit.State
 	audit   replyAudit
 	units   *unitShard // nil unless the node is a primary in a run with units
+
+	routes   *route.Table
+	routedBy *topology.View // the last view that routes was compared with
 
 	files    *shard.Position // where the data files end; nil if unknown
 	saves    saver
