@@ -18,7 +18,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -117,28 +116,7 @@ func (s *sharedState) viewChanged() {
 }
 
 func (s *sharedState) Membership() shared.Membership {
-	v := s.n.nextView.Load()
-	m := shared.Membership{Self: v.Self, Cluster: v.Cluster, NodeTimeout: nodeTimeout(s.n.cfg.Now()), InUse: v.Endpoints > 0}
-	if v.VoterVer == 0 {
-		return m
-	}
-	m.Members = make([]shared.Member, 0, len(v.Nodes))
-	weights := make(map[bus.NodeID]int, len(v.Voters))
-	for i, id := range v.Voters {
-		weights[id] = v.VoterWeights[i]
-		if _, known := v.Find(id); !known {
-			m.Members = append(m.Members, shared.Member{ID: id, Weight: weights[id]})
-		}
-	}
-	for i := range v.Nodes {
-		if p := &v.Nodes[i]; !p.Handshake {
-			m.Members = append(m.Members, shared.Member{
-				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: s.n.absent(p.ID),
-				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0,
-			})
-		}
-	}
-	return m
+	return shared.MembershipOf(s.n.nextView.Load(), nodeTimeout(s.n.cfg.Now()), s.n.absent)
 }
 
 // Send drops a message that the link cannot take, because the protocol repeats it.

@@ -118,7 +118,7 @@ var law = []pkg{
 	{"cluster/internal/txn/plan", false, "cluster/internal/txn resp resp/acl resp/command resp/dispatch store store/slot store/value"},
 	{"cluster/internal/txn/service", false, "bus cluster/internal/txn cluster/internal/txn/plan cluster/topology resp resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
 	{"cluster/internal/txn", true, "store/slot"},
-	{"cluster/sim", true, "cluster/internal/route resp/command cluster/internal/txn cluster/internal/formation cluster/internal/commit cluster/internal/shard cluster/internal/slots cluster/core cluster/internal/outbox cluster/topology bus store/slot"},
+	{"cluster/sim", true, "cluster/internal/shared cluster/internal/route resp/command cluster/internal/txn cluster/internal/formation cluster/internal/commit cluster/internal/shard cluster/internal/slots cluster/core cluster/internal/outbox cluster/topology bus store/slot"},
 	{"cluster/agent/internal/redisconf", true, "cluster/core cluster/manage cluster/topology bus store/slot"},
 	{"cluster/agent", false, "cluster/agent/internal/redisconf cluster/internal/route cluster/core cluster/internal/outbox cluster/internal/scancursor cluster/topology bus bus/link resp resp/command resp/glob resp/session store store/disk store/slot store/stat store/value"},
 	{"cluster/repl", false, "cluster/internal/commit cluster/internal/peers store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
@@ -140,7 +140,7 @@ var law = []pkg{
 	{"cluster/internal/endpoint", false, "bus cluster/internal/peers cluster/topology resp resp/channel resp/command resp/dispatch resp/server resp/session store/slot store/stat"},
 	{"cluster/internal/gather", false, "bus cluster/internal/endpoint cluster/internal/scancursor cluster/topology resp resp/command store/slot store/value"},
 	{"cluster/internal/scancursor", false, "store/slot"},
-	{"cluster/internal/shared", false, "bus"},
+	{"cluster/internal/shared", true, "bus cluster/core cluster/topology"},
 	{"cluster/node/internal/overlay", false, "cluster/internal/shared cluster/node/internal/config resp resp/acl resp/command resp/command/admin resp/command/script resp/command/users resp/lua resp/session store"},
 	{"cluster/node", false, "..."},
 	{"cluster/admin/internal/archive", false, "cluster/migrate store store/arena store/rdb store/slot"},
@@ -171,7 +171,7 @@ var outside = []struct{ pkg, homes, why string }{
 }
 
 // shells are the files of pure packages that add a lock and a clock around the pure part.
-var shells = map[string]bool{"cluster/internal/commit/tracker.go": true}
+var shells = map[string]bool{"cluster/internal/commit/tracker.go": true, "cluster/internal/shared/replica.go": true}
 
 // banned are imports a pure package may not have, and why.
 var banned = map[string]string{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 const (
@@ -45,6 +46,31 @@ type Membership struct {
 	NodeTimeout time.Duration
 	// InUse says that a member has an endpoint. Otherwise a node with an empty register sends nothing until it is told of a state.
 	InUse bool
+}
+
+// MembershipOf derives the membership from a view of the cluster. absent supplies Member.Absent.
+func MembershipOf(v *topology.View, nodeTimeout time.Duration, absent func(bus.NodeID) bool) Membership {
+	m := Membership{Self: v.Self, Cluster: v.Cluster, NodeTimeout: nodeTimeout, InUse: v.Endpoints > 0}
+	if v.VoterVer == 0 {
+		return m
+	}
+	m.Members = make([]Member, 0, len(v.Nodes))
+	weights := make(map[bus.NodeID]int, len(v.Voters))
+	for i, id := range v.Voters {
+		weights[id] = v.VoterWeights[i]
+		if _, known := v.Find(id); !known {
+			m.Members = append(m.Members, Member{ID: id, Weight: weights[id]})
+		}
+	}
+	for i := range v.Nodes {
+		if p := &v.Nodes[i]; !p.Handshake {
+			m.Members = append(m.Members, Member{
+				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: absent(p.ID),
+				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0,
+			})
+		}
+	}
+	return m
 }
 
 func (c *Membership) quorum(in func(Member) bool) bool {
