@@ -178,3 +178,15 @@ func TestSharedStateOverridesLocalState(t *testing.T) {
 	n.Restart()
 	require.Regexp(t, "^-NOAUTH", entry.Do("PING"))
 }
+
+func TestSharedStateOutlivesItsOnlyVoter(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	voter := c.ReplicaOf(c.Nodes[0])
+	c.Nodes[0].Must("CLUSTER", "VOTERS", voter.ID)
+	c.AwaitAll("the pinned voter", func(n *proc.Node) bool { return n.Do("CLUSTER", "VOTERS") == "["+voter.ID+"]" })
+	c.at(0).Must("ACL", "SETUSER", "before")
+	c.Stop(voter)
+	c.at(1).Must("ACL", "SETUSER", "later")
+	require.Equal(t, "[before default later]", c.at(1).Do("ACL", "USERS"))
+}

@@ -46,6 +46,10 @@ type Membership struct {
 	NodeTimeout time.Duration
 	// InUse says that a member has an endpoint. Otherwise a node with an empty register sends nothing until it is told of a state.
 	InUse bool
+	// VoterVersion is the version of the members' weights.
+	VoterVersion uint64
+	// Complete says that the node knows all members, so that any other node has been forgotten.
+	Complete bool
 }
 
 // MembershipOf derives the membership from a view of the cluster. absent supplies Member.Absent.
@@ -54,6 +58,7 @@ func MembershipOf(v *topology.View, nodeTimeout time.Duration, absent func(bus.N
 	if v.VoterVer == 0 {
 		return m
 	}
+	m.VoterVersion, m.Complete = v.VoterVer, v.Complete
 	m.Members = make([]Member, 0, len(v.Nodes))
 	weights := make(map[bus.NodeID]int, len(v.Voters))
 	for i, id := range v.Voters {
@@ -83,6 +88,10 @@ func (c *Membership) quorum(in func(Member) bool) bool {
 		}
 	}
 	return margin > 0
+}
+
+func (c *Membership) isVoter() bool {
+	return slices.ContainsFunc(c.Members, func(p Member) bool { return p.ID == c.Self && p.Weight > 0 })
 }
 
 func (c *Membership) allPresent(in func(Member) bool) bool {
@@ -116,6 +125,9 @@ type Machine struct {
 	fetchAt  time.Duration       // earliest next Fetch
 	fetches  int                 // sent without an answer
 
+	chosen     Ballot        // the last ballot of this process that was chosen
+	outdatedAt time.Duration // since when the state has not listed just the current voters; 0 if it does
+
 	queue []*Proposal
 	batch *batch // nil: nothing is being proposed
 }
@@ -129,7 +141,7 @@ func NewMachine(saved Register, seed uint64) *Machine {
 
 func (m *Machine) restart() {
 	m.heard, m.answered = map[bus.NodeID]Message{}, map[bus.NodeID]bool{}
-	m.nonce, m.synced, m.quorumAt = m.rng.Uint64(), false, 0
+	m.nonce, m.synced, m.quorumAt, m.chosen = m.rng.Uint64(), false, 0, Ballot{}
 }
 
 // Register returns the current register.
@@ -292,7 +304,7 @@ func (m *Machine) query() {
 	if m.now < m.queryAt {
 		return
 	}
-	voter := slices.ContainsFunc(m.view.Members, func(p Member) bool { return p.ID == m.view.Self && p.Weight > 0 })
+	voter := m.view.isVoter()
 	for _, p := range m.view.Members {
 		asks := m.CatchingUp() && !m.answered[p.ID]
 		announces := (voter || p.Weight > 0) && m.heard[p.ID].Accepted.less(m.register.Accepted)

@@ -23,6 +23,7 @@ type simulation struct {
 	flight  []packet
 	loss    float64
 	next    int
+	voters  uint64   // the version of the weights
 	acked   []string // changes that were acknowledged
 	refused []string // changes that were reported as not applied
 }
@@ -43,7 +44,7 @@ type packet struct {
 }
 
 func newSimulation(t *testing.T, seed uint64, weights ...int) *simulation {
-	s := &simulation{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1}
+	s := &simulation{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, voters: 1}
 	for i, weight := range weights {
 		s.nodes = append(s.nodes, &simNode{id: bus.NodeID{byte(i)}, weight: weight, disk: Register{}.Encode()})
 	}
@@ -63,7 +64,7 @@ func (s *simulation) start(i int) {
 
 // tick gives each node its own, partly wrong, idea of which members are online.
 func (s *simulation) tick(i int) {
-	view := Membership{Self: s.nodes[i].id, Cluster: 1, NodeTimeout: time.Second, InUse: true}
+	view := Membership{Self: s.nodes[i].id, Cluster: 1, NodeTimeout: time.Second, InUse: true, VoterVersion: s.voters, Complete: true}
 	for k, n := range s.nodes {
 		online := n.m != nil
 		if k != i && s.rng.Float64() < s.loss/8 {
@@ -200,6 +201,46 @@ func TestAMinorityChangesNothingAndDoesNotCatchUp(t *testing.T) {
 	s.run(10*time.Second, func() {})
 	require.Equal(t, []string{"1"}, s.refused)
 	require.True(t, s.nodes[0].m.CatchingUp())
+}
+
+// replacedVoters has acknowledged one change, after which node 0 has become the only voter.
+func replacedVoters(t *testing.T) *simulation {
+	s := newSimulation(t, 1, 1, 1, 1)
+	s.propose(1)
+	s.run(time.Second, func() {})
+	s.voters, s.nodes[1].weight, s.nodes[2].weight = 2, 0, 0
+	return s
+}
+
+func TestFormerVotersMayStopAfterTheHandover(t *testing.T) {
+	s := replacedVoters(t)
+	s.tick(1)
+	require.True(t, s.nodes[1].m.handingOver())
+	s.run(300*time.Millisecond, func() {})
+	require.False(t, s.nodes[1].m.handingOver())
+	s.nodes[1].m, s.nodes[2].m = nil, nil
+	s.start(0)
+	s.propose(0)
+	s.run(time.Second, func() {})
+	require.Equal(t, []string{"1", "2"}, s.acked)
+}
+
+func TestLostFormerVotersBlockChanges(t *testing.T) {
+	for remedy, apply := range map[string]func(*simulation){
+		"restart": func(s *simulation) { s.start(1) },
+		"forget":  func(s *simulation) { s.nodes = s.nodes[:1] },
+		"new era": func(s *simulation) { s.voters = 1 << 62 },
+	} {
+		s := replacedVoters(t)
+		s.nodes[1].m, s.nodes[2].m = nil, nil
+		s.propose(0)
+		s.run(10*time.Second, func() {})
+		require.Equal(t, []string{"2"}, s.refused)
+		apply(s)
+		s.propose(0)
+		s.run(time.Second, func() {})
+		require.Equal(t, []string{"1", "3"}, s.acked, remedy)
+	}
 }
 
 func TestAChangeDoesNotSendTheOtherValues(t *testing.T) {

@@ -15,6 +15,7 @@ type Proposal struct {
 	Edit func(*Draft) []byte
 
 	deadline time.Duration
+	internal bool // it comes from followVoters, is alone in its batch, and has no Outcome
 }
 
 // Outcome ends a proposal. Without Err, a quorum has saved the change.
@@ -71,12 +72,17 @@ func (b *batch) replied(p Member) bool {
 
 // Propose queues a change.
 func (m *Machine) Propose(p *Proposal) {
-	p.deadline = m.now + 2*m.view.NodeTimeout + 5*time.Second
-	m.queue = append(m.queue, p)
+	m.enqueue(p)
 	m.advance()
 }
 
+func (m *Machine) enqueue(p *Proposal) {
+	p.deadline = m.now + 2*m.view.NodeTimeout + 5*time.Second
+	m.queue = append(m.queue, p)
+}
+
 func (m *Machine) propose() {
+	m.followVoters()
 	if m.batch == nil && len(m.queue) > 0 {
 		m.batch, m.queue = &batch{proposals: m.queue, edits: map[uint64][]Outcome{}}, nil
 	}
@@ -85,6 +91,9 @@ func (m *Machine) propose() {
 	case b == nil:
 		return
 	case b.phase == Query:
+	case b.proposals[0].internal && m.outdatedAt == 0 && b.phase != Accept: // another proposer was faster
+		m.finish(ErrNoQuorum)
+		return
 	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
 		m.finish(ErrNoQuorum)
 		return
@@ -146,7 +155,8 @@ func (m *Machine) prepare(b *batch) {
 		return
 	}
 	m.broadcast(b, resendEvery, b.granted)
-	if !m.view.quorum(b.granted) {
+	voters := m.nextVoters()
+	if !m.view.jointQuorum(voters, b.granted) {
 		return
 	}
 	if b.quorumAt == 0 {
@@ -164,6 +174,7 @@ func (m *Machine) prepare(b *batch) {
 		}
 	}
 	m.edit(b)
+	b.state.Voters = voters
 	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
 	b.enter(Accept)
 }
@@ -203,7 +214,8 @@ func (m *Machine) edit(b *batch) {
 }
 
 func (m *Machine) accept(b *batch) {
-	if m.view.quorum(b.granted) {
+	if m.view.jointQuorum(b.state.Voters, b.granted) {
+		m.chosen = b.ballot
 		m.adopt(b.ballot, b.state)
 		b.phase, b.quorumAt, b.resendAt = Query, m.now, m.now+resendEvery
 		return
@@ -216,7 +228,7 @@ func (m *Machine) accept(b *batch) {
 // deliver waits until every present member has the chosen state or a later one. A member that has missed the Accept fetches it.
 func (m *Machine) deliver(b *batch) {
 	has := func(p Member) bool { return !m.heard[p.ID].Accepted.less(b.ballot) }
-	if m.view.allPresent(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
+	if b.proposals[0].internal || m.view.allPresent(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
 		m.finish(nil)
 		return
 	}
@@ -236,7 +248,9 @@ func (m *Machine) finish(err error) {
 			outcome = b.outcomes[i]
 			outcome.Problem = problem
 		}
-		m.effects.Done = append(m.effects.Done, outcome)
+		if !p.internal {
+			m.effects.Done = append(m.effects.Done, outcome)
+		}
 	}
 	m.batch = nil
 	m.propose()

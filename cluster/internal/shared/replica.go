@@ -21,6 +21,8 @@ const (
 	idleTick = time.Second
 	// retryEvery paces the attempts to save or apply a state after a failure.
 	retryEvery = 2 * time.Second
+	// handoverTimeout bounds AwaitHandover.
+	handoverTimeout = 2 * time.Second
 )
 
 // ErrStopped ends the proposals of a node that shuts down.
@@ -65,13 +67,15 @@ type Replica struct {
 	started  time.Time
 	inbox    chan received
 	requests chan request
-	wake     chan struct{} // capacity 1
-	stopped  chan struct{} // closed when Run ends
+	wake     chan struct{}      // capacity 1
+	stopped  chan struct{}      // closed when Run ends
+	handover chan chan struct{} // Run closes each request when the node is no longer handing over
 	status   atomic.Pointer[Status]
 
 	// Owned by Run.
 	machine           *Machine
 	waiting           map[*Proposal]chan Outcome
+	leaving           []chan struct{} // requests from handover
 	applied           Ballot
 	saveErr, applyErr error
 	retryAt           time.Time
@@ -87,6 +91,7 @@ func NewReplica(host Host, m *Machine) *Replica {
 	r := &Replica{
 		host: host, machine: m, started: time.Now(), waiting: map[*Proposal]chan Outcome{},
 		inbox: make(chan received, 1024), requests: make(chan request), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
+		handover: make(chan chan struct{}),
 	}
 	r.parts.open = map[bus.NodeID][]byte{}
 	r.status.Store(&Status{})
@@ -120,6 +125,21 @@ func (r *Replica) Change(ctx context.Context, edit func(*Draft) []byte) Outcome 
 		case <-ctx.Done():
 			return Outcome{Err: ctx.Err()}
 		}
+	}
+}
+
+// AwaitHandover waits briefly until the state no longer depends on a vote that the node has given up. Call it before a shutdown.
+func (r *Replica) AwaitHandover() {
+	done, timeout := make(chan struct{}), time.After(handoverTimeout)
+	for requests := r.handover; ; requests = nil {
+		select {
+		case requests <- done:
+			continue
+		case <-done:
+		case <-r.stopped:
+		case <-timeout:
+		}
+		return
 	}
 }
 
@@ -182,12 +202,21 @@ func (r *Replica) Run(quit <-chan struct{}) {
 				in = <-r.inbox
 				r.machine.Receive(in.from, in.msg)
 			}
+		case done := <-r.handover:
+			r.tick()
+			r.leaving = append(r.leaving, done)
 		case q := <-r.requests:
 			r.tick()
 			r.waiting[q.proposal] = q.done
 			r.machine.Propose(q.proposal)
 		}
 		for r.perform(r.machine.Take()) {
+		}
+		if len(r.leaving) > 0 && !r.machine.handingOver() {
+			for _, done := range r.leaving {
+				close(done)
+			}
+			r.leaving = nil
 		}
 		if r.machine.Busy() {
 			timer.Reset(busyTick)

@@ -2,8 +2,8 @@
 // replication and their file. It does not know what the values mean, or how messages travel.
 //
 // The state is one register, changed with CASPaxos. Every member is an acceptor, and a quorum is a quorum of the cluster's voters.
-// A proposer also waits for every member that is online, so that any node can serve a change once it is acknowledged, and so that a
-// change of voters finds the state in place. Machine is the protocol, and Replica drives it.
+// A proposer also waits for every member that is online, so that any node can serve a change once it is acknowledged.
+// Machine is the protocol, and Replica drives it.
 package shared
 
 import (
@@ -70,6 +70,8 @@ type State struct {
 	Entries []Entry `json:"entries,omitempty"` // sorted by key
 	// Proposers has the round of each member's last change, by which a retried proposal finds that it has taken effect.
 	Proposers map[string]uint64 `json:"proposers,omitempty"`
+	// Voters are the configurations whose quorums decide, oldest first; see voters.go. Release 0.3.0 drops them.
+	Voters []Config `json:"voters,omitempty"`
 }
 
 func search(entries []Entry, k Key) (int, bool) {
