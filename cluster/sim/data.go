@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -154,7 +155,7 @@ func (d *dataset) die(keep keepData) {
 	}
 	d.copyOf(d.p.files.snapshot)
 	if keep == keepNoFile {
-		d.p.disk.file = nil
+		d.p.disk.file, d.p.disk.shared = nil, shared.Register{}
 	}
 	d.p.leads = ledger{}
 }

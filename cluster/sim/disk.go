@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -21,6 +22,8 @@ type disk struct {
 	all         []topology.Record
 	at          map[string]int
 	blank       bool // at scale: nobody will read it
+
+	shared shared.Register // nodes.conf.shared
 }
 
 // compactSlack is how far a generation may outgrow four times its beginning.

@@ -15,6 +15,7 @@
 //   - files.go: data files, saves, crashes and clean stops
 //   - transfer.go, transfer_files.go: a model of the jobs of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/txn) and their invariants
+//   - shared.go: the shared state (cluster/internal/shared) and its invariants
 //   - net.go, disk.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
@@ -63,6 +64,10 @@
 //	29     With a quorum and a provably complete copy, a shard serves without an operator. Otherwise it
 //	       names the stopped node that it waits for. With an intact replica, a restart of the primary
 //	       costs at most 1.1 T.
+//	30     Unless a quorum was recovered by force, acknowledged changes of the shared state form one sequence.
+//	       A change takes effect at most once, and a refused one never.
+//	31     A node that has caught up has each change that the voters it knows acknowledged before it started.
+//	32     After healing, all nodes have the same shared state, and a change succeeds.
 //
 // Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
 // lets an election give up. After quorum recovery, the invariants hold

@@ -56,6 +56,8 @@ type Params struct {
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	persistence            persistence
 	saveMax                core.Mono // a background save takes up to this long
+	sharedState            bool      // clients also change the shared state
+	sharedLegacy           int       // so many nodes treat it as release 0.3.0 does
 	upgrading              bool      // nodes change between this release and 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
@@ -145,7 +147,7 @@ func (p *Params) config(i int) core.Config {
 	c.ColdGrace, c.MeshLimit = p.ColdGrace, p.MeshLimit
 	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
-	c.Strict, c.Endpoint = p.Strict, p.Units
+	c.Strict, c.Endpoint = p.Strict, p.Units || p.sharedState
 	c.Ablate, c.Omit, c.AsyncSaves = p.Ablate, p.Omit, true
 	return c
 }

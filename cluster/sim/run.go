@@ -37,6 +37,7 @@ func newWorld(pl Plan, traced bool) *World {
 	w.net = network{w: w, r: stream(pl.Seed, forNet)}
 	w.check.init(w)
 	w.snapshots.saved = map[int]uint64{}
+	w.shared = sharedHistory{r: stream(pl.Seed, forShared), chosen: map[uint64]string{}}
 	w.now = core.Second
 	return w
 }
@@ -58,6 +59,9 @@ func play(pl Plan, traced bool) *World {
 	if w.p.Units {
 		w.startUnits()
 	}
+	if w.p.sharedState {
+		w.runSharedChanges()
+	}
 	w.run(2 * w.p.T)
 	for _, f := range pl.Faults {
 		w.at(f.At, func() { w.strike(f) })
@@ -71,6 +75,9 @@ func play(pl Plan, traced bool) *World {
 	}
 	if w.bad == nil && w.p.Units {
 		w.checkUnits()
+	}
+	if w.bad == nil && w.p.sharedState {
+		w.checkShared()
 	}
 	return w
 }

@@ -22,7 +22,8 @@ type server struct {
 	state   shard.State // the controller's last state
 	commits *commit.State
 	audit   replyAudit
-	units   *unitShard // nil unless the node is a primary in a run with units
+	units   *unitShard     // nil unless the node is a primary in a run with units
+	shared  *sharedReplica // nil unless Params.sharedState is set
 
 	routes   *route.Table
 	routedBy *topology.View // the last view that routes was compared with
@@ -64,6 +65,9 @@ func newServer(p *proc) *server {
 		s.after(d.loaded-w.now, s.finishLoad)
 	}
 	s.runSaves()
+	if w.p.sharedState {
+		s.shared = newSharedReplica(s)
+	}
 	return s
 }
 
@@ -238,6 +242,9 @@ func (s *server) setView(v *topology.View) {
 	s.step(in)
 	s.commits.SetQuorum(commit.OwnQuorum(v))
 	s.advance()
+	if s.shared != nil {
+		s.shared.wake(0)
+	}
 }
 
 // advance performs the tracker's effects.

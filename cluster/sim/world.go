@@ -57,6 +57,7 @@ const (
 
 	forMigrations uint64 = 1 << 32
 	forUnits      uint64 = 1 << 31 // and the next
+	forShared     uint64 = 1 << 30
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
 
@@ -86,6 +87,7 @@ func (q *events) Pop() any {
 type World struct {
 	actors    []*actor // of atomic migrations
 	snapshots snapshots
+	shared    sharedHistory
 
 	history    history // of a run with units
 	unitFaults *rng
@@ -149,6 +151,8 @@ type Counts struct {
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono
+
+	sharedChanges uint64 // acknowledged
 }
 
 // Violation is a broken invariant.

@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// This file runs the production machine of the shared state (cluster/internal/shared) beside the cluster machine, and checks
+// invariants 30 to 32. It applies if Params.sharedState is set. Each change appends a unique token to one entry, the log.
+
+const (
+	sharedLost     = "shared change lost"
+	sharedRepeated = "shared change repeated"
+	sharedRefused  = "refused shared change applied"
+	sharedStale    = "stale shared state after catching up"
+	sharedStuck    = "shared state not converged"
+)
+
+// sharedHistory is what the clients of the shared state have been told.
+type sharedHistory struct {
+	r       *rng
+	log     string            // the longest acknowledged log
+	chosen  map[uint64]string // by voter version: the longest log that it has acknowledged
+	refused []string
+}
+
+func sharedLog(s shared.State) string {
+	e, _ := s.Get(shared.Setting, "log")
+	return string(e.Value)
+}
+
+// sharedReplica drives the machine for one life of a process, as shared.Replica does.
+type sharedReplica struct {
+	p       *proc
+	srv     *server
+	m       *shared.Machine
+	view    *topology.View
+	members shared.Membership // of view
+	saving  bool
+	inputs  []func() // wait for the save
+	tickAt  core.Mono
+	tokens  map[*shared.Proposal]string
+	owed    map[uint64]string // sharedHistory.chosen at the start; nil once the node has caught up
+}
+
+func newSharedReplica(s *server) *sharedReplica {
+	h := &s.p.w.shared
+	return &sharedReplica{p: s.p, srv: s, m: shared.NewMachine(s.p.disk.shared, h.r.next()), tokens: map[*shared.Proposal]string{}, owed: maps.Clone(h.chosen)}
+}
+
+// ignoresVoters reports whether the node behaves like release 0.3.0, which neither records nor forwards voter configurations.
+func (r *sharedReplica) ignoresVoters() bool { return r.p.i < r.p.w.p.sharedLegacy }
+
+// wake schedules a step, unless an earlier one is due.
+func (r *sharedReplica) wake(d core.Mono) {
+	at := r.p.w.now + d
+	if r.tickAt != 0 && r.tickAt <= at {
+		return
+	}
+	r.tickAt = at
+	r.srv.whenRunning(d, func() {
+		if r.tickAt == at {
+			r.tickAt = 0
+			r.step()
+		}
+	})
+}
+
+func (r *sharedReplica) step(inputs ...func()) {
+	p, w := r.p, r.p.w
+	if r.inputs = append(r.inputs, inputs...); r.saving || p.view == nil {
+		return
+	}
+	if r.view != p.view {
+		r.view, r.members = p.view, shared.MembershipOf(p.view, time.Duration(p.cfg.NodeTimeout), func(bus.NodeID) bool { return false })
+		if r.ignoresVoters() {
+			r.members.VoterVersion = 0
+		}
+	}
+	r.m.Tick(time.Duration(p.local()), r.members)
+	for _, input := range r.inputs {
+		input()
+	}
+	r.inputs = nil
+	e := r.m.Take()
+	if !e.Save {
+		r.perform(e)
+		return
+	}
+	took := w.shared.r.in(0, w.p.FsyncMax)
+	if p.disk.slow > w.now {
+		took += w.shared.r.in(0, p.disk.slowBy)
+	}
+	r.saving = true
+	r.srv.whenRunning(took, func() {
+		r.saving, p.disk.shared = false, r.m.Register()
+		r.perform(e)
+		r.step()
+	})
+}
+
+func (r *sharedReplica) perform(e shared.Effects) {
+	for _, out := range e.Send {
+		r.send(out)
+	}
+	for _, outcome := range e.Done {
+		r.checkOutcome(outcome)
+	}
+	r.checkCaughtUp()
+	if r.m.Busy() {
+		r.wake(20 * ms)
+	} else {
+		r.wake(core.Second)
+	}
+}
+
+// send may lose or reorder a message. These messages do not use the connections of the cluster machine.
+func (r *sharedReplica) send(out shared.Envelope) {
+	w, from, cluster := r.p.w, r.view.Self, r.view.Cluster
+	to, delay := w.byID(out.To), core.Mono(0)
+	if to != r.p {
+		if to == nil || !to.up || !w.net.passes(r.p, to) || w.phase == faulty && w.shared.r.pct(w.p.LossPct) {
+			return
+		}
+		delay = w.net.delay(r.p, to)
+	}
+	peer := to.srv.shared
+	if out.State != nil && peer.ignoresVoters() {
+		out.State = new(*out.State)
+		out.State.Voters = nil
+	}
+	to.srv.whenRunning(delay, func() {
+		peer.step(func() {
+			if _, member := peer.view.Find(from); member && peer.view.Cluster == cluster {
+				peer.m.Receive(from, out.Message)
+			}
+		})
+	})
+}
+
+func (r *sharedReplica) propose() (token string) {
+	token = fmt.Sprintf("<%d>", r.p.w.token())
+	change := &shared.Proposal{Edit: func(d *shared.Draft) []byte {
+		log := sharedLog(d.State) + token
+		d.Set(shared.Setting, "log", log)
+		return []byte(log)
+	}}
+	r.tokens[change] = token
+	r.step(func() { r.m.Propose(change) })
+	return token
+}
+
+// checkOutcome checks invariant 30.
+func (r *sharedReplica) checkOutcome(o shared.Outcome) {
+	w, h := r.p.w, &r.p.w.shared
+	token, log := r.tokens[o.Proposal], string(o.Reply)
+	delete(r.tokens, o.Proposal)
+	w.log("%s ends shared change %s under voters %d: %v", r.p, token, r.view.VoterVer, o.Err)
+	if errors.Is(o.Err, shared.ErrNoQuorum) {
+		h.refused = append(h.refused, token)
+	}
+	if o.Err != nil || r.view.Cluster != w.home {
+		return
+	}
+	w.counts.sharedChanges++
+	switch {
+	case strings.Count(log, token) != 1:
+		w.violated(sharedRepeated, "%s acknowledges %s", r.p, log)
+	case strings.HasPrefix(h.log, log):
+	case strings.HasPrefix(log, h.log), w.check.era != 0:
+		h.log = log
+	default:
+		w.violated(sharedLost, "%s acknowledges %s after %s", r.p, log, h.log)
+	}
+	if voters := r.m.Register().State.Voters; len(voters) == 1 && len(log) > len(h.chosen[voters[0].Version]) {
+		h.chosen[voters[0].Version] = log
+	}
+}
+
+// checkCaughtUp checks invariant 31.
+func (r *sharedReplica) checkCaughtUp() {
+	w := r.p.w
+	if r.owed == nil || r.m.CatchingUp() || r.view.VoterVer == 0 || r.view.Cluster != w.home {
+		return
+	}
+	if log, owed := sharedLog(r.m.Register().State), r.owed[r.view.VoterVer]; !strings.HasPrefix(log, owed) && w.check.era == 0 {
+		w.violated(sharedStale, "%s has %s; %s was acknowledged before it started", r.p, log, owed)
+	}
+	r.owed = nil
+}
+
+// runSharedChanges proposes changes at random nodes while faults strike.
+func (w *World) runSharedChanges() {
+	if w.phase != faulty {
+		return
+	}
+	r := w.shared.r
+	if p := pick(r, w.procs...); p.data.answers() && p.view != nil && p.view.Cluster == w.home && p.view.VoterVer > 0 {
+		p.srv.shared.propose()
+	}
+	w.at(r.in(w.p.T/20, w.p.T/2), w.runSharedChanges)
+}
+
+// checkShared checks invariant 32.
+func (w *World) checkShared() {
+	const patience = 30 * core.Second
+	first := w.joined()[0].srv.shared
+	agreed := func() bool {
+		return !slices.ContainsFunc(w.joined(), func(p *proc) bool {
+			return p.srv.shared.m.Busy() || p.disk.shared.Accepted != first.m.Register().Accepted
+		})
+	}
+	converged := w.until(patience, agreed)
+	token := first.propose()
+	if !converged || !w.until(patience, func() bool { return strings.Contains(w.shared.log, token) && agreed() }) {
+		w.violated(sharedStuck, "%s has voters %v\n%s", first.p, first.m.Register().State.Voters, w.dump())
+	}
+	for _, token := range w.shared.refused {
+		if strings.Contains(w.shared.log, token) {
+			w.violated(sharedRefused, "%s is in %s", token, w.shared.log)
+		}
+	}
+}
