@@ -39,6 +39,13 @@ func TestSharedStateFollowsVoterChanges(t *testing.T) {
 	require.Greater(t, runSeeds(t, n, func(seed uint64) Plan { return voterChangePlan(seed, 0) }).sharedChanges, uint64(10*n))
 }
 
+// In this seed nine nodes compete, and slow disks and links make a ballot take about half a second.
+func TestSharedStateProgressesUnderContention(t *testing.T) {
+	r := Run(sharedPlan(102))
+	require.Nil(t, r.Violation)
+	require.Greater(t, r.Counts.sharedChanges, uint64(20))
+}
+
 // Release 0.3.0 is safe only while the voters stay the same, so these runs pin them.
 func TestSharedStateWithLegacyMembers(t *testing.T) {
 	n := seedCount(20, 4)
@@ -52,7 +59,7 @@ func TestSharedStateWithLegacyMembers(t *testing.T) {
 
 // The search starts at a seed that is known to lose a change.
 func TestSharedStateNeedsJointConsensus(t *testing.T) {
-	for seed := uint64(23); seed < 500; seed++ {
+	for seed := uint64(37); seed < 500; seed++ {
 		if v := Run(voterChangePlan(seed, 3)).Violation; v != nil && v.Name == sharedLost {
 			require.Nil(t, Run(voterChangePlan(seed, 0)).Violation, "seed %d fails with the rule too", seed)
 			t.Logf("seed %d: %.200s", seed, v.Error())

@@ -18,6 +18,8 @@ const (
 	maxTransferDoublings = 3
 	// stragglerWait is how long a read waits for online members after it has a quorum.
 	stragglerWait = 500 * time.Millisecond
+	// maxBackoff bounds the delay after a lost ballot. It is shorter than the deadline of any proposal.
+	maxBackoff = 4 * time.Second
 )
 
 // Errors of a proposal.
@@ -125,8 +127,10 @@ type Machine struct {
 	fetchAt  time.Duration       // earliest next Fetch
 	fetches  int                 // sent without an answer
 
-	chosen     Ballot        // the last ballot of this process that was chosen
-	outdatedAt time.Duration // since when the state has not listed just the current voters; 0 if it does
+	chosen Ballot // the last ballot of this process that was chosen
+	// While the state does not list just the current voters; see followVoters.
+	turnsFrom time.Duration // when the first voter's turn begins; otherwise 0
+	rivals    int           // ballots of other nodes meanwhile
 
 	queue []*Proposal
 	batch *batch // nil: nothing is being proposed
@@ -235,6 +239,7 @@ func (m *Machine) answer(from bus.NodeID, request Message) {
 func (m *Machine) promise(b Ballot) {
 	if m.register.Promised.less(b) {
 		m.register.Promised, m.effects.Save = b, true
+		m.yieldTurn(b)
 	}
 }
 

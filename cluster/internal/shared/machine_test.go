@@ -243,6 +243,15 @@ func TestLostFormerVotersBlockChanges(t *testing.T) {
 	}
 }
 
+func TestRecordingVotersDoesNotOvertakeALegacyProposer(t *testing.T) {
+	s := newSimulation(t, 1, 1, 1, 1)
+	m, legacy := s.nodes[0].m, Ballot{1, s.nodes[1].id.String()}
+	m.Receive(s.nodes[1].id, Message{Op: Accept, Ballot: legacy, State: &State{Version: 1}})
+	require.Equal(t, legacy, m.Register().Promised)
+	s.run(2*time.Second, func() {})
+	require.Len(t, m.Register().State.Voters, 1)
+}
+
 func TestAChangeDoesNotSendTheOtherValues(t *testing.T) {
 	s := newSimulation(t, 1, 1, 1, 1)
 	s.nodes[0].m.Propose(&Proposal{Edit: func(d *Draft) []byte {

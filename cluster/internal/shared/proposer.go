@@ -36,6 +36,7 @@ type batch struct {
 	ballot       Ballot
 	phase        Op            // Prepare, Accept, or Query once the state is chosen; empty during a backoff
 	attempts     int           // ballots used so far
+	beganAt      time.Duration // of this ballot
 	resendAt     time.Duration // or the end of the backoff
 	quorumAt     time.Duration // when this phase reached a quorum; 0 before
 	replies      map[bus.NodeID]Message
@@ -91,7 +92,7 @@ func (m *Machine) propose() {
 	case b == nil:
 		return
 	case b.phase == Query:
-	case b.proposals[0].internal && m.outdatedAt == 0 && b.phase != Accept: // another proposer was faster
+	case b.proposals[0].internal && b.attempts > 0 && b.ballot.less(m.register.Promised): // see yieldTurn
 		m.finish(ErrNoQuorum)
 		return
 	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
@@ -102,7 +103,7 @@ func (m *Machine) propose() {
 		return
 	case b.phase == "" && m.now >= b.resendAt:
 		b.ballot = Ballot{max(m.register.Promised.Round, b.highest.Round) + 1, m.view.Self.String()}
-		b.attempts++
+		b.attempts, b.beganAt = b.attempts+1, m.now
 		m.promise(b.ballot) // saved first, so that a later process cannot reuse the ballot
 		b.enter(Prepare)
 	case b.phase == "":
@@ -119,13 +120,15 @@ func (m *Machine) propose() {
 	}
 }
 
-// backOff abandons a ballot if another has overtaken it.
+// backOff abandons a ballot if another has overtaken it. The delay scales with the time that the ballot took, so that competing
+// proposers also get through with slow disks or links.
 func (m *Machine) backOff(b *batch) bool {
 	if !b.ballot.less(b.highest) && !b.ballot.less(m.register.Promised) {
 		return false
 	}
 	b.enter("")
-	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(10*time.Millisecond<<min(b.attempts, 6))))
+	window := max(m.now-b.beganAt, 10*time.Millisecond) << min(b.attempts, 6)
+	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(min(window, maxBackoff))))
 	return true
 }
 

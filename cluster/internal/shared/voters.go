@@ -2,6 +2,7 @@ package shared
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
 )
@@ -9,6 +10,9 @@ import (
 // The cluster changes its voters without regard to this register, and quorums of two configurations need not intersect. The
 // register therefore follows by joint consensus: a state lists the configurations that decide about it and its successor. A
 // proposer appends the cluster's current configuration, and drops the earlier ones once it knows that such a state was chosen.
+
+// maxTurnDoublings bounds the growth of turnLength.
+const maxTurnDoublings = 4
 
 // Config is a voter configuration.
 type Config struct {
@@ -83,23 +87,37 @@ func latestVersion(configs []Config) uint64 {
 func (m *Machine) followVoters() {
 	s := &m.register.State
 	if s.Version == 0 || len(s.Voters) <= 1 && latestVersion(s.Voters) >= m.view.VoterVersion {
-		m.outdatedAt = 0
+		m.turnsFrom, m.rivals = 0, 0
 		return
 	}
-	if m.outdatedAt == 0 {
-		m.outdatedAt = m.now
+	if m.turnsFrom == 0 {
+		m.turnsFrom = m.now
+		if len(s.Voters) != 1 { // the state has changed, not the view, and its proposer may still be collecting replies
+			m.turnsFrom += m.turnLength()
+		}
 	}
 	if m.batch != nil || len(m.queue) > 0 || !m.mayFollowVoters() {
 		return
 	}
-	turn := m.outdatedAt
+	turn := m.turnsFrom
 	for _, p := range m.view.Members {
-		if p.ID == m.view.Self && (p.Weight > 0 && m.now >= turn || len(s.Voters) > 1 && m.register.Accepted == m.chosen) {
+		if p.ID == m.view.Self && (p.Weight > 0 && m.now >= turn || len(s.Voters) > 1 && m.register.Promised == m.chosen) {
 			m.enqueue(&Proposal{Edit: func(*Draft) []byte { return nil }, internal: true})
 		}
 		if p.Online && p.Weight > 0 {
-			turn += transferEvery
+			turn += m.turnLength()
 		}
+	}
+}
+
+func (m *Machine) turnLength() time.Duration { return transferEvery << min(m.rivals, maxTurnDoublings) }
+
+// yieldTurn gives the ballot of another node time to finish, because it updates the configurations too. That time grows until a
+// ballot fits into it.
+func (m *Machine) yieldTurn(b Ballot) {
+	if m.turnsFrom != 0 && b.Node != m.view.Self.String() {
+		m.turnsFrom = m.now + m.turnLength()
+		m.rivals++
 	}
 }
 
