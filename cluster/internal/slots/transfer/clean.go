@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/slots"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -148,7 +149,7 @@ func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*co
 			}
 			err := write(term, c.units, 0, &only, func(unit *command.Ctx) (err error) {
 				if !c.mayDelete(s) {
-					return errReassign
+					return protocol.ErrReassign
 				}
 				deleted, err = step(unit, s)
 				return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -63,19 +64,6 @@ func Extend(family []command.Command, e *Engine) []command.Command {
 }
 
 func anyJob(*job) bool { return true }
-
-// unsupported explains why the cluster cannot migrate atomically, or returns "".
-func unsupported(v *topology.View) resp.Error {
-	switch {
-	case v.SlotVer == 0:
-		return "TRYAGAIN Atomic slot migration needs voters, which are chosen when all slots are assigned."
-	case v.Protocol < int(bus.Protocol2) && !v.VotersSettled: // for example just after the cluster was created
-		return "TRYAGAIN Atomic slot migration is unavailable until the voter configuration has settled."
-	case v.Protocol < int(bus.Protocol2):
-		return "ERR Atomic slot migration needs cluster protocol 2. Upgrade or forget all nodes of release 0.1.0."
-	}
-	return ""
-}
 
 func (e *Engine) migrateSlots(c *command.Ctx) {
 	jobs, refusal := parseExports(e.cluster.View(), c.Argv[2:])
@@ -133,7 +121,7 @@ func parseExports(v *topology.View, args [][]byte) (jobs []*job, _ resp.Error) {
 		}
 		jobs = append(jobs, j)
 	}
-	return jobs, unsupported(v)
+	return jobs, protocol.Unsupported(v)
 }
 
 // parseValkeyRanges reads ranges up to the first word that is not a number.
@@ -278,8 +266,8 @@ func (e *Engine) startImport(c *command.Ctx) resp.Error {
 		return resp.Errorf("ERR slot has no owner: %d", first)
 	case owner == v.Me:
 		return "ERR this node is already the owner of the slot range"
-	case unsupported(v) != "":
-		return unsupported(v)
+	case protocol.Unsupported(v) != "":
+		return protocol.Unsupported(v)
 	}
 	j := newJob(false, v.Nodes[owner].ID, slots)
 	if refusal := e.register(j); refusal != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -53,9 +54,9 @@ func TestMigrateSlotsArguments(t *testing.T) {
 func TestOldProtocolIsBlamedOnlyOnceVotersHaveSettled(t *testing.T) {
 	v := twoShards()
 	v.Protocol = 1
-	require.Contains(t, unsupported(v), "TRYAGAIN")
+	require.Contains(t, protocol.Unsupported(v), "TRYAGAIN")
 	v.VotersSettled = true
-	require.Contains(t, unsupported(v), "release 0.1.0")
+	require.Contains(t, protocol.Unsupported(v), "release 0.1.0")
 }
 
 func FuzzMigrateSlots(f *testing.F) {

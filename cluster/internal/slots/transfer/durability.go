@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -99,17 +100,17 @@ func (x *exporter) storeCopy() error {
 }
 
 func (x *exporter) awaitStored() error {
-	request := frame{kind: frameSync, number: syncVolatile}
+	request := protocol.Frame{Kind: protocol.FrameSync, Number: protocol.SyncVolatile}
 	if x.Files.Persistent() {
-		request.number = syncPersistent
+		request.Number = protocol.SyncPersistent
 	}
 	if err := x.call(request); err != nil {
 		return err
 	}
-	if x.lastAck != ackLegacy {
-		return x.forwardUntil(func() (bool, error) { return x.lastAck == ackStored, nil })
+	if x.lastAck != protocol.AckLegacy {
+		return x.forwardUntil(func() (bool, error) { return x.lastAck == protocol.AckStored, nil })
 	}
-	if request.number == syncVolatile {
+	if request.Number == protocol.SyncVolatile {
 		return nil
 	}
 	return x.forwardDuring(x.spawn(func() error { return x.saveLegacyTarget(x.job) }))
@@ -133,7 +134,7 @@ func (x *exporter) forwardUntil(done func() (bool, error)) error {
 		if err := x.drain(); err != nil {
 			return err
 		}
-		if err := x.call(frame{kind: frameCommands}); err != nil {
+		if err := x.call(protocol.Frame{Kind: protocol.FrameCommands}); err != nil {
 			return err
 		}
 	}
@@ -144,7 +145,7 @@ func (e *Engine) saveLegacyTarget(j *job) error {
 	v := e.cluster.View()
 	at, known := v.Find(j.peer)
 	if !known {
-		return errNoTarget
+		return protocol.ErrNoTarget
 	}
 	c, err := e.Dial(j.ctx, &v.Nodes[at])
 	if err != nil {
@@ -186,10 +187,10 @@ func (x *exporter) logExport() error {
 	}))
 }
 
-// storeImport answers frameSync. Later acknowledgements report the progress.
+// storeImport answers FrameSync. Later acknowledgements report the progress.
 func (m *importer) storeImport(ctx context.Context, request uint64) error {
 	m.enter(m.job, catchingUp)
-	if request == syncCommit {
+	if request == protocol.SyncCommit {
 		return m.commit(ctx)
 	}
 	if m.storing != nil {
@@ -200,7 +201,7 @@ func (m *importer) storeImport(ctx context.Context, request uint64) error {
 	m.tail = false
 	m.storing = m.spawn(func() error {
 		return m.withReplicas(m.attempt, m.job, roleStore, func() error {
-			if request != syncPersistent && !m.Files.Persistent() {
+			if request != protocol.SyncPersistent && !m.Files.Persistent() {
 				return nil
 			}
 			if err := m.Files.Store(m.attempt); err != nil {
@@ -209,7 +210,7 @@ func (m *importer) storeImport(ctx context.Context, request uint64) error {
 			return nil
 		})
 	})
-	if request == syncLegacy {
+	if request == protocol.SyncLegacy {
 		limit := legacyStoreTimeout
 		if m.Files.Logged() { // release 0.2.0 waits for an fsync too
 			limit = peerTimeout
@@ -224,13 +225,13 @@ func (m *importer) storeImport(ctx context.Context, request uint64) error {
 // progress returns the number of the next acknowledgement.
 func (m *importer) progress() (uint64, error) {
 	if m.storing == nil {
-		return ackStoring, nil
+		return protocol.AckStoring, nil
 	}
 	finished, err := m.storing.within(0)
 	if finished {
-		return ackStored, err
+		return protocol.AckStored, err
 	}
-	return ackStoring, nil
+	return protocol.AckStoring, nil
 }
 
 // syncTail syncs the writes that arrived after the copy was stored. If the disk is slow, appendfsync covers them instead.
@@ -301,11 +302,11 @@ func (e *Engine) requestOfReplica(ctx context.Context, j *job, replica *topology
 	}
 	context.AfterFunc(ctx, func() { _ = l.conn.Close() })
 	offset, _ := e.Shard.Position()
-	if err := l.send(frame{kind: frameSync, number: uint64(max(offset, 0))}); err != nil {
+	if err := l.send(protocol.Frame{Kind: protocol.FrameSync, Number: uint64(max(offset, 0))}); err != nil {
 		return err
 	}
 	for {
-		if f, err := l.receive(); err != nil || f.kind == frameAck && f.number == ackStored {
+		if f, err := l.receive(); err != nil || f.Kind == protocol.FrameAck && f.Number == protocol.AckStored {
 			return err
 		}
 	}
@@ -320,14 +321,14 @@ func (e *Engine) servePrimary(l *link, role string, slots slot.Set) error {
 	if role == roleLog {
 		unpin, err := e.pin(slots)
 		defer unpin()
-		if err == nil && l.send(frame{kind: frameAck, number: ackStored}) == nil {
+		if err == nil && l.send(protocol.Frame{Kind: protocol.FrameAck, Number: protocol.AckStored}) == nil {
 			_, _ = l.receive() // returns when the job has ended
 		}
 		return err
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	storing := e.spawn(func() error { return e.storeReplica(ctx, int64(request.number)) })
+	storing := e.spawn(func() error { return e.storeReplica(ctx, int64(request.Number)) })
 	for {
 		finished, err := storing.within(time.Second)
 		switch {
@@ -336,9 +337,9 @@ func (e *Engine) servePrimary(l *link, role string, slots slot.Set) error {
 		case err != nil:
 			return fmt.Errorf("cannot store the copy: %w", err)
 		case finished:
-			_ = l.send(frame{kind: frameAck, number: ackStored})
+			_ = l.send(protocol.Frame{Kind: protocol.FrameAck, Number: protocol.AckStored})
 			return nil
-		case l.send(frame{kind: frameAck, number: ackStoring}) != nil:
+		case l.send(protocol.Frame{Kind: protocol.FrameAck, Number: protocol.AckStoring}) != nil:
 			return nil
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
 	"github.com/sextantdb/sextant/cluster/internal/slots"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/client"
@@ -44,11 +45,7 @@ const (
 
 var (
 	errCancelled = errors.New("cancelled by the operator")
-	errDemoted   = errors.New("the node is no longer a primary")
 	errShutdown  = errors.New("the node is shutting down")
-	errFlushed   = errors.New("the data set was flushed or reloaded")
-	errReassign  = errors.New("the slots were reassigned or opened by another command")
-	errNoTarget  = errors.New("the target is not a primary of this cluster")
 	errSnapshot  = errors.New("a snapshot is in progress")
 	errUnits     = errors.New("a cross-shard transaction on these slots has not ended; see CLUSTER TRANSACTIONS")
 	errPaused    = errors.New("clients waited too long for the target or a replica")
@@ -174,7 +171,7 @@ func New(d Deps) *Engine {
 	e.log.wake, e.exports.pinned = make(chan struct{}, 1), map[*slot.Set]struct{}{}
 	e.life, e.stop = context.WithCancelCause(context.Background())
 	e.term, e.endTerm = context.WithCancelCause(e.life)
-	e.endTerm(errDemoted)
+	e.endTerm(protocol.ErrDemoted)
 	return e
 }
 
@@ -209,7 +206,7 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 	if term == e.termNumber {
 		return false
 	}
-	e.endTerm(errDemoted)
+	e.endTerm(protocol.ErrDemoted)
 	if e.termNumber = term; term != 0 {
 		e.term, e.endTerm = context.WithCancelCause(e.life)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -62,7 +63,7 @@ func (e *Engine) export(j *job, l *link) (err error) {
 	v := e.cluster.View()
 	at, known := v.Find(j.peer)
 	if !known || v.Nodes[at].Role != topology.RolePrimary {
-		return errNoTarget
+		return protocol.ErrNoTarget
 	}
 	if l == nil {
 		if l, err = e.dial(j, &v.Nodes[at]); err != nil {
@@ -115,13 +116,13 @@ func (x *exporter) begin() error {
 	if err != nil {
 		return err
 	}
-	if err := x.call(frame{kind: frameBegin, number: x.cluster.View().SlotVer, payload: x.target[:]}); err != nil {
+	if err := x.call(protocol.Frame{Kind: protocol.FrameBegin, Number: x.cluster.View().SlotVer, Payload: x.target[:]}); err != nil {
 		return err
 	}
 	x.measure()
-	size := frame{kind: frameSize, number: uint64(x.job.bytesTotal.Load())}
+	size := protocol.Frame{Kind: protocol.FrameSize, Number: uint64(x.job.bytesTotal.Load())}
 	if x.job.noEvict {
-		size.payload = []byte(sizeNoEvict)
+		size.Payload = []byte(sizeNoEvict)
 	}
 	return x.call(size)
 }
@@ -150,7 +151,7 @@ func (x *exporter) sendLibraries() error {
 	for _, code := range x.Libraries() {
 		if !x.libraries[string(code)] {
 			x.libraries[string(code)] = true
-			if err := x.send(frame{kind: frameLibrary, payload: code}); err != nil {
+			if err := x.send(protocol.Frame{Kind: protocol.FrameLibrary, Payload: code}); err != nil {
 				return err
 			}
 		}
@@ -198,7 +199,7 @@ func (x *exporter) pace(idle func() error) error {
 			err = idle()
 		}
 		if err == nil {
-			err = x.send(frame{kind: frameCommands}) // a keepalive, by which the source also learns of errors
+			err = x.send(protocol.Frame{Kind: protocol.FrameCommands}) // a keepalive, by which the source also learns of errors
 		}
 		if err != nil {
 			return err
@@ -247,7 +248,7 @@ func (x *exporter) commitBothShards() error {
 	if err := x.commit(ctx); err != nil {
 		return err
 	}
-	return x.call(frame{kind: frameSync, number: syncCommit})
+	return x.call(protocol.Frame{Kind: protocol.FrameSync, Number: protocol.SyncCommit})
 }
 
 // handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
@@ -316,15 +317,15 @@ func countKeys(t *store.Txn, slots *slot.Set) (n int64) {
 // fence of any successor is a later version.
 func (x *exporter) prepare(v *topology.View) error {
 	if !v.ShardOwns(v.Shard, &x.job.slots) || v.Opened.Intersects(&x.job.slots) {
-		return errReassign
+		return protocol.ErrReassign
 	}
-	if refusal := unsupported(v); refusal != "" {
+	if refusal := protocol.Unsupported(v); refusal != "" {
 		return refusal
 	}
 	if err := cmp.Or(x.sendLibraries(), x.drain()); err != nil {
 		return err
 	}
-	if err := x.call(frame{kind: frameReady, number: v.SlotVer}); err != nil {
+	if err := x.call(protocol.Frame{Kind: protocol.FrameReady, Number: v.SlotVer}); err != nil {
 		return err
 	}
 	return x.commitFrozen(x.job.ctx)
@@ -333,7 +334,7 @@ func (x *exporter) prepare(v *topology.View) error {
 // drain sends what is queued at this moment.
 func (x *exporter) drain() (err error) {
 	if x.Store.Generation() != x.generation {
-		return errFlushed
+		return protocol.ErrFlushed
 	}
 	chunks := x.out.take()
 	for i := range chunks {
@@ -352,7 +353,7 @@ func (x *exporter) sendChunk(c *chunk) (err error) {
 	} else {
 		x.charge(len(c.commands) - c.changes)
 		x.forwarded += int64(c.changes)
-		err = x.send(frame{frameCommands, uint64(c.db), c.commands})
+		err = x.send(protocol.Frame{Kind: protocol.FrameCommands, Number: uint64(c.db), Payload: c.commands})
 	}
 	if err == nil {
 		x.job.keysDone.Add(c.keys)
@@ -364,7 +365,7 @@ func (x *exporter) sendChunk(c *chunk) (err error) {
 func (x *exporter) sendLarge(c *chunk) error {
 	x.pieces = x.pieces[:0]
 	flush := func() error {
-		err := x.send(frame{frameCommands, uint64(c.db), x.pieces})
+		err := x.send(protocol.Frame{Kind: protocol.FrameCommands, Number: uint64(c.db), Payload: x.pieces})
 		x.charge(len(x.pieces))
 		x.out.sentPiece(len(x.pieces))
 		if x.pieces = x.pieces[:0]; err != nil {
@@ -386,21 +387,21 @@ func (x *exporter) sendLarge(c *chunk) error {
 	return flush()
 }
 
-func (x *exporter) send(f frame) error {
+func (x *exporter) send(f protocol.Frame) error {
 	if _, known := x.cluster.View().Find(x.job.peer); !known { // a forgotten node keeps its lease for a while
-		return errNoTarget
+		return protocol.ErrNoTarget
 	}
 	if err := x.link.send(f); err != nil {
 		return err
 	}
 	x.unacked++
-	x.sentBytes.Add(int64(headerBytes + len(f.payload)))
+	x.sentBytes.Add(int64(headerBytes + len(f.Payload)))
 	x.job.backlog.Store(int64(x.out.pending()))
 	return x.awaitAcks(window)
 }
 
 // call sends f and waits until the target has acknowledged everything.
-func (x *exporter) call(f frame) error {
+func (x *exporter) call(f protocol.Frame) error {
 	if err := x.send(f); err != nil {
 		return err
 	}
@@ -413,10 +414,10 @@ func (x *exporter) awaitAcks(atMost int) error {
 		if err != nil {
 			return err
 		}
-		if f.kind != frameAck {
-			return fmt.Errorf("unexpected frame %q from the target", f.kind)
+		if f.Kind != protocol.FrameAck {
+			return fmt.Errorf("unexpected frame %q from the target", f.Kind)
 		}
-		x.lastAck = f.number
+		x.lastAck = f.Number
 		x.stalled.Reset(pauseTimeout)
 		x.job.ackedAt.Store(time.Now().Unix())
 	}

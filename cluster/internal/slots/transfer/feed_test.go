@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -141,12 +142,12 @@ func FuzzFrames(f *testing.F) {
 	table, moving := testTable(f), oneSlot(slot.OfString("a"))
 	for _, text := range []string{"SET a 1", "SET b 1", "GET a", "MSET a 1 b 2", "KEYS *", "NOSUCH"} {
 		var wire bytes.Buffer
-		require.NoError(f, writeFrame(&wire, frame{kind: frameCommands, payload: resp.AppendCommandStrings(nil, strings.Fields(text)...)}))
+		require.NoError(f, writeFrame(&wire, protocol.Frame{Kind: protocol.FrameCommands, Payload: resp.AppendCommandStrings(nil, strings.Fields(text)...)}))
 		f.Add(wire.Bytes())
 	}
 	f.Fuzz(func(t *testing.T, wire []byte) {
 		var c call
-		if got, err := readFrame(bytes.NewReader(wire), new(bytes.Buffer)); err != nil || c.parse(table, got.payload, &moving) != nil {
+		if got, err := readFrame(bytes.NewReader(wire), new(bytes.Buffer)); err != nil || c.parse(table, got.Payload, &moving) != nil {
 			return
 		}
 		require.NotZero(t, c.cmd.Flags&command.Write)

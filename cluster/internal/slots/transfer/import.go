@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -53,7 +54,7 @@ func (e *Engine) pull(j *job) error {
 		v := e.cluster.View()
 		owner, owned := v.OwnerOf(first)
 		if !owned || owner == v.Me {
-			return errReassign
+			return protocol.ErrReassign
 		}
 		e.update(j, func(s *status) { s.phase, s.peer = connecting, v.Nodes[owner].ID })
 		l, err := e.dial(j, &v.Nodes[owner])
@@ -72,7 +73,7 @@ func (e *Engine) pull(j *job) error {
 
 // permanent reports whether another attempt would fail for the same reason.
 func permanent(err error) bool {
-	return errors.Is(err, errNoMemory) || errors.Is(err, errWouldEvict) || errors.Is(err, errFewDatabases) || errors.Is(err, errFlushed)
+	return errors.Is(err, errNoMemory) || errors.Is(err, errWouldEvict) || errors.Is(err, errFewDatabases) || errors.Is(err, protocol.ErrFlushed)
 }
 
 // receive runs the target's end of j. A nil result means that this shard owns the slots.
@@ -116,45 +117,45 @@ func (m *importer) serve(l *link) error {
 		if err != nil {
 			return err
 		}
-		if err := l.send(frame{kind: frameAck, number: progress}); err != nil {
+		if err := l.send(protocol.Frame{Kind: protocol.FrameAck, Number: progress}); err != nil {
 			return err
 		}
 	}
 }
 
-func (m *importer) handle(ctx context.Context, f frame) error {
+func (m *importer) handle(ctx context.Context, f protocol.Frame) error {
 	switch {
-	case m.job.claims == (f.kind == frameBegin): // it comes first, and once
-	case f.kind == frameBegin:
+	case m.job.claims == (f.Kind == protocol.FrameBegin): // it comes first, and once
+	case f.Kind == protocol.FrameBegin:
 		return m.begin(ctx, f)
 	case m.Store.Generation() != m.generation:
-		return errFlushed
-	case f.kind == frameSize:
-		return m.admit(f.number, string(f.payload) == sizeNoEvict)
-	case f.kind == frameLibrary:
-		return m.loadLibrary(ctx, f.payload)
-	case f.kind == frameCommands && f.number >= uint64(m.Store.Databases()):
-		return fmt.Errorf("%w: the slots have keys in database %d", errFewDatabases, f.number)
-	case f.kind == frameCommands:
-		return m.apply(ctx, int(f.number), f.payload)
-	case f.kind == frameSync:
-		return m.storeImport(ctx, f.number)
-	case f.kind == frameReady:
-		return m.confirm(ctx, f.number)
+		return protocol.ErrFlushed
+	case f.Kind == protocol.FrameSize:
+		return m.admit(f.Number, string(f.Payload) == sizeNoEvict)
+	case f.Kind == protocol.FrameLibrary:
+		return m.loadLibrary(ctx, f.Payload)
+	case f.Kind == protocol.FrameCommands && f.Number >= uint64(m.Store.Databases()):
+		return fmt.Errorf("%w: the slots have keys in database %d", errFewDatabases, f.Number)
+	case f.Kind == protocol.FrameCommands:
+		return m.apply(ctx, int(f.Number), f.Payload)
+	case f.Kind == protocol.FrameSync:
+		return m.storeImport(ctx, f.Number)
+	case f.Kind == protocol.FrameReady:
+		return m.confirm(ctx, f.Number)
 	}
-	return fmt.Errorf("unexpected frame %q %d from the source", f.kind, f.number)
+	return fmt.Errorf("unexpected frame %q %d from the source", f.Kind, f.Number)
 }
 
 func (m *importer) awaitMap(ctx context.Context, version uint64) error {
 	return await(ctx, func() bool { return m.cluster.View().SlotVer >= version })
 }
 
-func (m *importer) begin(ctx context.Context, f frame) error {
+func (m *importer) begin(ctx context.Context, f protocol.Frame) error {
 	j := m.job
-	if m.shard = m.cluster.View().Shard; !bytes.Equal(f.payload, m.shard[:]) {
+	if m.shard = m.cluster.View().Shard; !bytes.Equal(f.Payload, m.shard[:]) {
 		return errors.New("the node has moved to another shard")
 	}
-	if err := m.awaitMap(ctx, f.number); err != nil {
+	if err := m.awaitMap(ctx, f.Number); err != nil {
 		return err
 	}
 	if err := m.awaitRelease(ctx, &j.slots); err != nil {
@@ -190,9 +191,9 @@ func (m *importer) checkOwner() error {
 	at, known := v.Find(m.job.peer)
 	switch {
 	case v.Shard != m.shard || v.Role != topology.RolePrimary:
-		return errDemoted
+		return protocol.ErrDemoted
 	case !known || v.Nodes[at].Shard == m.shard || !v.ShardOwns(v.Nodes[at].Shard, &m.job.slots) || v.Opened.Intersects(&m.job.slots):
-		return errReassign
+		return protocol.ErrReassign
 	}
 	return nil
 }
@@ -254,7 +255,7 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 		only := oneSlot(s)
 		err = write(ctx, m.replayer.Units, db, &only, func(c *command.Ctx) (err error) {
 			if !m.Store.Hidden(s) {
-				return errReassign
+				return protocol.ErrReassign
 			}
 			if m.cluster.Withholds(s) { // CLUSTER RESET would drop the key after the source has deleted it
 				return errWithheld

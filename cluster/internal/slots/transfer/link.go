@@ -12,39 +12,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // wireVersion is the version of the frames; docs/formats.md specifies them.
 const wireVersion = "1"
-
-type frameKind byte
-
-const (
-	frameBegin    frameKind = 'B' // number: the source's map version; payload: the target's shard id
-	frameSize     frameKind = 'Z' // number: the memory that the keys take; payload: empty or sizeNoEvict
-	frameLibrary  frameKind = 'L' // payload: the code of a function library
-	frameCommands frameKind = 'C' // number: the database; payload: RESP commands
-	frameSync     frameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see syncLegacy
-	frameReady    frameKind = 'R' // like frameSync; number: the map version of the handoff
-	frameAck      frameKind = '+' // number: see ackLegacy
-	frameError    frameKind = '-' // payload: the reason; ends the job
-)
-
-// The numbers of frameSync from a source. Release 0.2.0 sends 0 and ignores the number.
-const (
-	syncLegacy     = iota
-	syncVolatile   // start to store the copy if the target is persistent
-	syncPersistent // start to store the copy, because the source is persistent
-	syncCommit     // store nothing
-)
-
-// The numbers of frameAck. Release 0.2.0 sends 0 and ignores the number.
-const (
-	ackLegacy = iota
-	ackStoring
-	ackStored // the last request to store is complete
-)
 
 // The roles that CLUSTER TRANSFERSLOTS gives to its receiver.
 const (
@@ -72,12 +45,6 @@ const (
 	// lingerTimeout bounds the attempt to tell the other node why a job failed.
 	lingerTimeout = time.Second
 )
-
-type frame struct {
-	kind    frameKind
-	number  uint64
-	payload []byte // when received, valid until the next frame
-}
 
 // link is the connection between the two ends of a job. The job's goroutine owns it.
 type link struct {
@@ -137,8 +104,8 @@ func (l *link) arm() error {
 	return context.Cause(l.ctx)
 }
 
-func (l *link) send(f frame) error {
-	if len(f.payload) > maxFrameBytes {
+func (l *link) send(f protocol.Frame) error {
+	if len(f.Payload) > maxFrameBytes {
 		return errors.New("a command exceeds 2 GiB")
 	}
 	if err := l.arm(); err != nil {
@@ -151,16 +118,16 @@ func (l *link) send(f frame) error {
 	return nil
 }
 
-func (l *link) receive() (frame, error) {
+func (l *link) receive() (protocol.Frame, error) {
 	if err := l.arm(); err != nil {
-		return frame{}, err
+		return protocol.Frame{}, err
 	}
 	f, err := readFrame(l.in, &l.payload)
 	if err != nil {
 		return f, l.lost(err)
 	}
-	if f.kind == frameError {
-		return f, &peerError{l.peer, string(f.payload)}
+	if f.Kind == protocol.FrameError {
+		return f, &peerError{l.peer, string(f.Payload)}
 	}
 	return f, nil
 }
@@ -175,32 +142,32 @@ func (e *Engine) hangUp(l *link, reason error) {
 	l.unwatch()
 	e.workers.Go(func() {
 		_ = l.conn.SetDeadline(time.Now().Add(lingerTimeout))
-		if reason != nil && !l.torn && writeFrame(l.conn, frame{kind: frameError, payload: []byte(reason.Error())}) == nil {
+		if reason != nil && !l.torn && writeFrame(l.conn, protocol.Frame{Kind: protocol.FrameError, Payload: []byte(reason.Error())}) == nil {
 			_, _ = io.Copy(io.Discard, l.conn) // closing with unread input would reset the connection and lose the frame
 		}
 		_ = l.conn.Close()
 	})
 }
 
-func writeFrame(w io.Writer, f frame) error {
-	header := append(make([]byte, 0, headerBytes), byte(f.kind))
-	header = binary.BigEndian.AppendUint64(header, f.number)
-	buffers := net.Buffers{binary.BigEndian.AppendUint32(header, uint32(len(f.payload))), f.payload}
+func writeFrame(w io.Writer, f protocol.Frame) error {
+	header := append(make([]byte, 0, headerBytes), byte(f.Kind))
+	header = binary.BigEndian.AppendUint64(header, f.Number)
+	buffers := net.Buffers{binary.BigEndian.AppendUint32(header, uint32(len(f.Payload))), f.Payload}
 	_, err := buffers.WriteTo(w)
 	return err
 }
 
 // readFrame grows payload only as bytes arrive, whatever the header announces.
-func readFrame(r io.Reader, payload *bytes.Buffer) (frame, error) {
+func readFrame(r io.Reader, payload *bytes.Buffer) (protocol.Frame, error) {
 	var header [headerBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return frame{}, err
+		return protocol.Frame{}, err
 	}
 	size := binary.BigEndian.Uint32(header[9:])
 	if size > maxFrameBytes {
-		return frame{}, errors.New("the frame is too large")
+		return protocol.Frame{}, errors.New("the frame is too large")
 	}
 	payload.Reset()
 	_, err := io.CopyN(payload, r, int64(size))
-	return frame{frameKind(header[0]), binary.BigEndian.Uint64(header[1:]), payload.Bytes()}, err
+	return protocol.Frame{Kind: protocol.FrameKind(header[0]), Number: binary.BigEndian.Uint64(header[1:]), Payload: payload.Bytes()}, err
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/capacity"
 )
 
-// sizeNoEvict is the payload of frameSize if the target must not evict before the handoff. The source has to ask for this, because
+// sizeNoEvict is the payload of FrameSize if the target must not evict before the handoff. The source has to ask for this, because
 // a client that does not split its jobs could otherwise not move slots into a full cache. Release 0.2.0 ignores the payload.
 const sizeNoEvict = "noevict"
 

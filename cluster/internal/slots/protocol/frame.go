@@ -1,0 +1,38 @@
+package protocol
+
+// Frame is a message between the two ends of a job; docs/formats.md specifies its encoding.
+type Frame struct {
+	Kind    FrameKind
+	Number  uint64
+	Payload []byte // when received, valid until the next frame
+}
+
+// FrameKind is the type of a Frame.
+type FrameKind byte
+
+// The kinds of frames.
+const (
+	FrameBegin    FrameKind = 'B' // number: the source's map version; payload: the target's shard id
+	FrameSize     FrameKind = 'Z' // number: the memory that the keys take; payload: empty or "noevict"
+	FrameLibrary  FrameKind = 'L' // payload: the code of a function library
+	FrameCommands FrameKind = 'C' // number: the database; payload: RESP commands
+	FrameSync     FrameKind = 'S' // acknowledged when the target's replicas have all earlier frames; number: see SyncLegacy
+	FrameReady    FrameKind = 'R' // like FrameSync; number: the map version of the handoff
+	FrameAck      FrameKind = '+' // number: see AckLegacy
+	FrameError    FrameKind = '-' // payload: the reason; ends the job
+)
+
+// The numbers of FrameSync from a source. Release 0.2.0 sends 0 and ignores the number.
+const (
+	SyncLegacy     = iota
+	SyncVolatile   // start to store the copy if the target is persistent
+	SyncPersistent // start to store the copy, because the source is persistent
+	SyncCommit     // store nothing
+)
+
+// The numbers of FrameAck. Release 0.2.0 sends 0 and ignores the number.
+const (
+	AckLegacy = iota
+	AckStoring
+	AckStored // the last request to store is complete
+)
