@@ -1,4 +1,8 @@
-// Package protocol holds the pure part of atomic slot migration.
+// Package protocol makes the decisions of atomic slot migration: the steps of a job at its source and its target, and the contents
+// of the export log. docs/cluster-protocol.md specifies the protocol.
+//
+// The package is pure, and knows nothing of keys or connections. A driver performs one Action of a Machine at a time, and reports
+// its result. Package transfer is the server's driver, and the simulator has another.
 package protocol
 
 import (
@@ -7,6 +11,19 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+)
+
+// Rule names a durability rule, so that the simulator can switch it off. The server switches none off.
+type Rule uint8
+
+// A handoff is proposed only after both shards have the move on disk. These rules apply before the freeze, while the source keeps
+// forwarding writes.
+const (
+	RuleStore        Rule = iota + 1 // the target's data files hold the copy
+	RuleReplicaStore                 // so do those of its replicas
+	RuleStoreAgain                   // they store it again if the source has saved newer writes meanwhile
+	RuleExportLog                    // the source's export log names the slots
+	RuleReplicaLog                   // so do those of its replicas
 )
 
 // Reasons for which a job fails.
@@ -28,4 +45,20 @@ func Unsupported(v *topology.View) resp.Error {
 		return "ERR Atomic slot migration needs cluster protocol 2. Upgrade or forget all nodes of release 0.1.0."
 	}
 	return ""
+}
+
+// replicas returns the replicas of this node that must have a move on disk.
+func replicas(v *topology.View) (nodes []*topology.Node) {
+	for _, i := range v.Replicas(v.Me) {
+		if replica := &v.Nodes[i]; replica.Health != topology.Failed && !replica.Witness {
+			nodes = append(nodes, replica)
+		}
+	}
+	return nodes
+}
+
+// IsLiveReplica reports whether a job must keep waiting for the disk of a replica.
+func IsLiveReplica(v *topology.View, id bus.NodeID) bool {
+	at, known := v.Find(id)
+	return known && v.Nodes[at].Primary == v.Self && v.Nodes[at].Health != topology.Failed
 }

@@ -7,19 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// A handoff is proposed only after both shards have the move on disk: the target's data files hold the copy, and the source's
-// export log names the slots. Both happen before the freeze, while the source keeps forwarding writes.
+// This file performs the actions that put a move on disk; see protocol.Rule.
 
 const (
-	// storeRounds bounds how often the target stores the copy because the source has saved newer writes meanwhile. A source that
-	// saves continuously would otherwise never finish.
-	storeRounds = 3
 	// tailTimeout bounds the part of the freeze that the target spends on syncing the last writes to its append-only file.
 	tailTimeout = time.Second
 	// legacyStoreTimeout bounds how long a source of release 0.2.0 is kept waiting for the copy to be stored. It forwards no writes
@@ -33,18 +28,13 @@ const (
 
 // Files are the node's data files and its export log.
 type Files interface {
-	// Persistent reports whether the node has an append-only file or save points, or has saved on request.
-	Persistent() bool
-	// Logged reports whether the node has an append-only file.
-	Logged() bool
+	protocol.Files
 	// Exist reports whether a data file exists or is being written.
 	Exist() bool
 	// Store returns when the data files durably hold all earlier changes. Without an append-only file it saves a snapshot.
 	Store(context.Context) error
 	// ScheduleSave starts a background save as soon as possible, if the node has save points.
 	ScheduleSave()
-	// AsOf returns a time before which all changes are durable, or zero.
-	AsOf() time.Time
 	// ReadExports returns the export log, or fs.ErrNotExist.
 	ReadExports() ([]byte, error)
 	// WriteExports durably replaces the export log. nil removes it.
@@ -72,6 +62,9 @@ func (t *task) within(d time.Duration) (finished bool, _ error) {
 	case <-t.done:
 		return true, t.err
 	default:
+		if d == 0 {
+			return false, nil
+		}
 	}
 	select {
 	case <-t.done:
@@ -79,41 +72,6 @@ func (t *task) within(d time.Duration) (finished bool, _ error) {
 	case <-time.After(d):
 		return false, nil
 	}
-}
-
-// storeCopy returns when the target shard's data files hold the slots at least as recently as this node's files do.
-func (x *exporter) storeCopy() error {
-	for range storeRounds {
-		began := time.Now()
-		if err := x.drain(); err != nil {
-			return err
-		}
-		forwarded := x.forwarded
-		if err := x.awaitStored(); err != nil {
-			return err
-		}
-		if err := x.drain(); err != nil || x.forwarded == forwarded || !x.Files.AsOf().After(began) {
-			return err
-		}
-	}
-	return nil
-}
-
-func (x *exporter) awaitStored() error {
-	request := protocol.Frame{Kind: protocol.FrameSync, Number: protocol.SyncVolatile}
-	if x.Files.Persistent() {
-		request.Number = protocol.SyncPersistent
-	}
-	if err := x.call(request); err != nil {
-		return err
-	}
-	if x.lastAck != protocol.AckLegacy {
-		return x.forwardUntil(func() (bool, error) { return x.lastAck == protocol.AckStored, nil })
-	}
-	if request.Number == protocol.SyncVolatile {
-		return nil
-	}
-	return x.forwardDuring(x.spawn(func() error { return x.saveLegacyTarget(x.job) }))
 }
 
 func (x *exporter) forwardDuring(t *task) error {
@@ -176,10 +134,10 @@ func (e *Engine) saveLegacyTarget(j *job) error {
 }
 
 // logExport puts the slots in the export logs of the shard until the job ends.
-func (x *exporter) logExport() error {
+func (x *exporter) logExport(replicas []*topology.Node) error {
 	j := x.job
 	return x.forwardDuring(x.spawn(func() error {
-		return x.withReplicas(j.ctx, j, roleLog, func() error {
+		return x.withReplicas(j.ctx, j, replicas, roleLog, func() error {
 			unpin, err := x.pin(j.slots)
 			context.AfterFunc(j.ctx, unpin)
 			return err
@@ -187,21 +145,10 @@ func (x *exporter) logExport() error {
 	}))
 }
 
-// storeImport answers FrameSync. Later acknowledgements report the progress.
-func (m *importer) storeImport(ctx context.Context, request uint64) error {
-	m.enter(m.job, catchingUp)
-	if request == protocol.SyncCommit {
-		return m.commit(ctx)
-	}
-	if m.storing != nil {
-		if finished, _ := m.storing.within(0); !finished {
-			return errors.New("the source asked twice to store the copy")
-		}
-	}
-	m.tail = false
+func (m *importer) startStore(local bool, replicas []*topology.Node) {
 	m.storing = m.spawn(func() error {
-		return m.withReplicas(m.attempt, m.job, roleStore, func() error {
-			if request != protocol.SyncPersistent && !m.Files.Persistent() {
+		return m.withReplicas(m.attempt, m.job, replicas, roleStore, func() error {
+			if !local {
 				return nil
 			}
 			if err := m.Files.Store(m.attempt); err != nil {
@@ -210,48 +157,23 @@ func (m *importer) storeImport(ctx context.Context, request uint64) error {
 			return nil
 		})
 	})
-	if request == protocol.SyncLegacy {
-		limit := legacyStoreTimeout
-		if m.Files.Logged() { // release 0.2.0 waits for an fsync too
-			limit = peerTimeout
-		}
-		if finished, _ := m.storing.within(limit); !finished {
-			m.Listen(Event{Kind: NotStored, Job: m.job.id, Peer: m.cluster.View().Self.String(), Err: errors.New("the source runs release 0.2.0")})
-		}
-	}
-	return m.commit(ctx)
 }
 
-// progress returns the number of the next acknowledgement.
-func (m *importer) progress() (uint64, error) {
-	if m.storing == nil {
-		return protocol.AckStoring, nil
+func (m *importer) delayLegacySource() {
+	limit := legacyStoreTimeout
+	if m.Files.Logged() { // release 0.2.0 waits for an fsync too
+		limit = peerTimeout
 	}
-	finished, err := m.storing.within(0)
-	if finished {
-		return protocol.AckStored, err
+	if finished, _ := m.storing.within(limit); !finished {
+		m.Listen(Event{Kind: NotStored, Job: m.job.id, Peer: m.cluster.View().Self.String(), Err: errors.New("the source runs release 0.2.0")})
 	}
-	return protocol.AckStoring, nil
 }
 
-// syncTail syncs the writes that arrived after the copy was stored. If the disk is slow, appendfsync covers them instead.
-func (m *importer) syncTail(ctx context.Context) error {
-	if !m.tail || !m.Files.Logged() {
-		return nil
-	}
-	m.tail = false
-	_, err := m.spawn(func() error { return m.Files.Store(ctx) }).within(tailTimeout)
-	return err
-}
-
-// withReplicas runs own while the replicas of this node carry out role, and waits for all of them.
-func (e *Engine) withReplicas(ctx context.Context, j *job, role string, own func() error) error {
+// withReplicas runs own while replicas carry out role, and waits for all of them.
+func (e *Engine) withReplicas(ctx context.Context, j *job, replicas []*topology.Node, role string, own func() error) error {
 	var tasks []*task
-	v := e.cluster.View()
-	for _, i := range v.Replicas(v.Me) {
-		if replica := &v.Nodes[i]; replica.Health != topology.Failed && !replica.Witness {
-			tasks = append(tasks, e.spawn(func() error { return e.askReplica(ctx, j, replica, role) }))
-		}
+	for _, replica := range replicas {
+		tasks = append(tasks, e.spawn(func() error { return e.askReplica(ctx, j, replica, role) }))
 	}
 	if err := own(); err != nil {
 		return err
@@ -270,7 +192,7 @@ func (e *Engine) askReplica(ctx context.Context, j *job, replica *topology.Node,
 	ctx, cancel := context.WithCancelCause(ctx)
 	request := e.spawn(func() error { return e.requestOfReplica(ctx, j, replica, role) })
 	for finished := false; !finished; finished, _ = request.within(retryInterval) {
-		if !isLiveReplica(e.cluster.View(), replica.ID) {
+		if !protocol.IsLiveReplica(e.cluster.View(), replica.ID) {
 			cancel(errors.New("it has failed or left the shard"))
 		}
 	}
@@ -287,11 +209,6 @@ func (e *Engine) askReplica(ctx context.Context, j *job, replica *topology.Node,
 		e.Listen(Event{Kind: NotStored, Job: j.id, Peer: replica.ID.String(), Err: err})
 	}
 	return nil
-}
-
-func isLiveReplica(v *topology.View, id bus.NodeID) bool {
-	at, known := v.Find(id)
-	return known && v.Nodes[at].Primary == v.Self && v.Nodes[at].Health != topology.Failed
 }
 
 // requestOfReplica leaves the connection open until ctx ends.

@@ -1,5 +1,6 @@
 // Package transfer runs slot migration on one node. It performs the decisions of package slots for both migration methods, keeps
-// the migration ledger current, and runs the jobs of atomic migration. The MIGRATE command is in package migrate.
+// the migration ledger current, and performs the actions of package protocol for the jobs of atomic migration. The MIGRATE command
+// is in package migrate.
 //
 // In a job, the source copies slots to the target, which keeps them hidden; it then freezes them and has the voters change their
 // owner. docs/cluster-protocol.md specifies the protocol. Jobs exist only in memory. What must survive a failover or restart is
@@ -14,6 +15,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,7 +161,7 @@ type Engine struct {
 	term       context.Context // cancelled when that term ends
 	endTerm    context.CancelCauseFunc
 	transit    slot.Set // as of the last refresh
-	exports    exports
+	exports    protocol.Exports
 	jobs       []*job // oldest first
 	// overdrawn is set while the incoming slots may exceed maxmemory; see overdraw.
 	overdrawn bool
@@ -168,7 +170,7 @@ type Engine struct {
 // New returns an Engine that can follow views. Attach must precede all other use.
 func New(d Deps) *Engine {
 	e := &Engine{Deps: d, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
-	e.log.wake, e.exports.pinned = make(chan struct{}, 1), map[*slot.Set]struct{}{}
+	e.log.wake = make(chan struct{}, 1)
 	e.life, e.stop = context.WithCancelCause(context.Background())
 	e.term, e.endTerm = context.WithCancelCause(e.life)
 	e.endTerm(protocol.ErrDemoted)
@@ -242,7 +244,7 @@ func (e *Engine) refresh() {
 	defer e.mu.Unlock()
 	t := e.Ledger.Transit()
 	if all := t.Slots(); all != e.transit {
-		e.transit, e.exports.changedAt = all, time.Now()
+		e.transit, e.exports.ChangedAt = all, time.Now()
 	}
 	if e.overdrawn && t.Incoming.Empty() {
 		e.overdrawn = false
@@ -276,7 +278,7 @@ func (e *Engine) idleSince() (changedAt time.Time, idle bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	x, logged := &e.exports, e.table.Logged()
-	return x.changedAt, e.transit.Empty() && logged.Empty() && len(x.pinned) == 0 && len(e.runningLocked()) == 0
+	return x.ChangedAt, e.transit.Empty() && logged.Empty() && !x.Pinned() && len(e.runningLocked()) == 0
 }
 
 // Exporting reports whether Observe needs the effects of commands.
@@ -325,21 +327,6 @@ func (e *Engine) awaitRelease(ctx context.Context, slots *slot.Set) error {
 	})
 }
 
-func (e *Engine) commit(ctx context.Context) error {
-	return commitError(ctx, e.Shard.Commit(ctx, false))
-}
-
-func (e *Engine) commitFrozen(ctx context.Context) error {
-	return commitError(ctx, e.Shard.Commit(ctx, true))
-}
-
-func commitError(ctx context.Context, committed bool) error {
-	if committed {
-		return nil
-	}
-	return causeOr(ctx, errors.New("the node has lost its lease"))
-}
-
 // ask sends a command to the cluster machine. After an error it may still take effect.
 func (e *Engine) ask(cmd core.Admin) error {
 	reply, answered := e.cluster.DoWait(cmd, pauseTimeout)
@@ -352,15 +339,22 @@ func (e *Engine) ask(cmd core.Admin) error {
 	return nil
 }
 
-// outcome returns a view in which a handoff at version has either been chosen or become impossible. It ignores cancellation and
-// demotion, because neither decides the handoff.
-func (e *Engine) outcome(version uint64) (*topology.View, error) {
-	for e.cluster.View().SlotVer <= version && e.ask(core.Admin{Kind: core.AdminFenceSlots}) != nil {
-		if err := sleep(e.life, retryInterval); err != nil {
-			return nil, err
+// performCommon performs an action that both ends of a job use.
+func (e *Engine) performCommon(ctx context.Context, j *job, a protocol.Action) error {
+	switch a.Op {
+	case protocol.AwaitRelease:
+		return e.awaitRelease(ctx, &j.slots)
+	case protocol.Commit, protocol.CommitFrozen:
+		if e.Shard.Commit(ctx, a.Op == protocol.CommitFrozen) {
+			return nil
 		}
+		return causeOr(ctx, errors.New("the node has lost its lease"))
+	case protocol.Fence:
+		return e.ask(core.Admin{Kind: core.AdminFenceSlots})
+	case protocol.Backoff:
+		return sleep(e.life, retryInterval)
 	}
-	return e.cluster.View(), nil
+	panic(fmt.Sprintf("transfer: unexpected operation %d", a.Op))
 }
 
 func await(ctx context.Context, done func() bool) error {

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -29,11 +28,11 @@ type exporter struct {
 	job        *job
 	link       *link
 	out        *feed
-	target     bus.ShardID
-	generation uint64 // of the store when the copy began
+	cleanups   []func() // run in reverse order when the job ends
+	generation uint64   // of the store when the copy began
 	libraries  map[string]bool
 	unacked    int
-	lastAck    uint64               // the number of the last acknowledgement
+	lastAck    protocol.Frame
 	forwarded  int64                // bytes of writes sent
 	encoder    value.CommandEncoder // of large values
 	pieces     []byte               // its output
@@ -45,36 +44,76 @@ type exporter struct {
 
 // export runs the source's end of j. l is nil unless the target has connected.
 func (e *Engine) export(j *job, l *link) (err error) {
+	x := &exporter{Engine: e, job: j, link: l, libraries: map[string]bool{}}
 	defer func() {
-		if l != nil {
-			e.hangUp(l, err)
+		for _, cleanup := range slices.Backward(x.cleanups) {
+			cleanup()
+		}
+		if x.link != nil {
+			e.hangUp(x.link, err)
 		}
 	}()
 	select {
 	case e.turn <- struct{}{}:
-		defer func() { <-e.turn }()
+		x.atEnd(func() { <-e.turn })
 	case <-j.ctx.Done():
 		return context.Cause(j.ctx)
 	}
-	if err := e.awaitRelease(j.ctx, &j.slots); err != nil {
-		return err
+	machine := protocol.NewSource(protocol.Job{Slots: &j.slots, Peer: j.peer, Files: e.Files})
+	for {
+		a := machine.Next(protocol.Input{Err: err, View: e.cluster.View(), Frame: x.lastAck, Now: time.Now(), Forwarded: x.forwarded})
+		if a.Op == protocol.Finish {
+			return a.Err
+		}
+		err = x.perform(a)
 	}
-	e.enter(j, connecting)
-	v := e.cluster.View()
-	at, known := v.Find(j.peer)
-	if !known || v.Nodes[at].Role != topology.RolePrimary {
-		return protocol.ErrNoTarget
+}
+
+func (x *exporter) atEnd(cleanup func()) { x.cleanups = append(x.cleanups, cleanup) }
+
+func (x *exporter) perform(a protocol.Action) error {
+	j := x.job
+	switch a.Op {
+	case protocol.Connect:
+		return x.connect(a.Peer)
+	case protocol.Call:
+		return x.call(a.Frame)
+	case protocol.Copy:
+		return x.copyAll()
+	case protocol.Flush:
+		return x.drain()
+	case protocol.AwaitStored:
+		return x.forwardUntil(func() (bool, error) { return x.lastAck.Number == protocol.AckStored, nil })
+	case protocol.SaveLegacyTarget:
+		return x.forwardDuring(x.spawn(func() error { return x.saveLegacyTarget(j) }))
+	case protocol.LogExport:
+		return x.logExport(a.Replicas)
+	case protocol.Commit:
+		ctx, cancel := context.WithTimeoutCause(j.ctx, peerTimeout, errors.New("timed out waiting for a replica or the append-only file"))
+		defer cancel()
+		return x.performCommon(ctx, j, a)
+	case protocol.Converge:
+		return x.converge()
+	case protocol.DrainTransactions:
+		x.atEnd(x.Units.Drain(&j.slots))
+		return x.awaitUnits()
+	case protocol.Freeze:
+		return x.freeze()
+	case protocol.SendLibraries:
+		return x.sendLibraries()
+	case protocol.Propose:
+		return x.ask(core.Admin{Kind: core.AdminHandOff, Slots: slices.Collect(j.slots.All), Shard: a.Shard, MapVersion: a.Version})
 	}
-	if l == nil {
-		if l, err = e.dial(j, &v.Nodes[at]); err != nil {
+	return x.performCommon(j.ctx, j, a)
+}
+
+func (x *exporter) connect(target *topology.Node) (err error) {
+	x.enter(x.job, connecting)
+	if x.link == nil {
+		if x.link, err = x.dial(x.job, target); err != nil {
 			return err
 		}
 	}
-	x := &exporter{Engine: e, job: j, link: l, target: v.Nodes[at].Shard, libraries: map[string]bool{}}
-	return x.run()
-}
-
-func (x *exporter) run() error {
 	x.stalled = time.AfterFunc(pauseTimeout, func() {
 		if x.throttled.Load() {
 			x.job.cancel(errPaused)
@@ -82,19 +121,18 @@ func (x *exporter) run() error {
 	})
 	x.out = newFeed(x.Store, x.disp.Table(), x.throttle)
 	x.feed.Store(x.out)
-	defer func() {
+	x.atEnd(func() {
 		x.feed.Store(nil)
 		x.out.close()
 		x.stalled.Stop()
 		x.job.backlog.Store(0)
 		x.settle(x.job)
-	}()
-	for _, step := range []func() error{x.begin, x.sendLibraries, x.copy, x.catchUp, x.handOff} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
+	})
+	// Commands that began before the feed existed record no effects. This waits for them, and for a reload.
+	return write(x.job.ctx, x.disp.NewUnits(), 0, &allSlots, func(*command.Ctx) error {
+		x.generation = x.Store.Generation()
+		return nil
+	})
 }
 
 func (x *exporter) throttle(on bool) {
@@ -107,18 +145,17 @@ func (x *exporter) throttle(on bool) {
 	x.disp.ThrottleSlots(slots)
 }
 
-func (x *exporter) begin() error {
-	// Commands that began before the feed existed record no effects. This waits for them, and for a reload.
-	err := write(x.job.ctx, x.disp.NewUnits(), 0, &allSlots, func(*command.Ctx) error {
-		x.generation = x.Store.Generation()
-		return nil
-	})
-	if err != nil {
-		return err
+func (x *exporter) copyAll() error {
+	for _, step := range []func() error{x.sendSize, x.sendLibraries, x.copy} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
-	if err := x.call(protocol.Frame{Kind: protocol.FrameBegin, Number: x.cluster.View().SlotVer, Payload: x.target[:]}); err != nil {
-		return err
-	}
+	x.enter(x.job, catchingUp)
+	return nil
+}
+
+func (x *exporter) sendSize() error {
 	x.measure()
 	size := protocol.Frame{Kind: protocol.FrameSize, Number: uint64(x.job.bytesTotal.Load())}
 	if x.job.noEvict {
@@ -218,14 +255,7 @@ func (x *exporter) charge(n int) {
 	}
 }
 
-// catchUp does all that can be done before the freeze.
-func (x *exporter) catchUp() error {
-	x.enter(x.job, catchingUp)
-	for _, step := range []func() error{x.storeCopy, x.logExport, x.commitBothShards} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
+func (x *exporter) converge() error {
 	x.out.converge()
 	// Single writes larger than the limit can keep the backlog above it, so stop when it no longer shrinks.
 	for before := x.out.pending(); before > handoffBacklog; {
@@ -241,23 +271,9 @@ func (x *exporter) catchUp() error {
 	return x.awaitAcks(0)
 }
 
-// commitBothShards lets the replicas of both sides catch up, so that the commits of the freeze are short.
-func (x *exporter) commitBothShards() error {
-	ctx, cancel := context.WithTimeoutCause(x.job.ctx, peerTimeout, errors.New("timed out waiting for a replica or the append-only file"))
-	defer cancel()
-	if err := x.commit(ctx); err != nil {
-		return err
-	}
-	return x.call(protocol.Frame{Kind: protocol.FrameSync, Number: protocol.SyncCommit})
-}
-
-// handOff freezes the slots and has the voters decide. A nil result means that the target owns them.
-func (x *exporter) handOff() error {
+// freeze blocks the clients of the slots, and fails the job if that lasts for pauseTimeout.
+func (x *exporter) freeze() error {
 	j := x.job
-	defer x.Units.Drain(&j.slots)()
-	if err := x.awaitUnits(); err != nil {
-		return err
-	}
 	err := x.changeTransit(j.ctx, func(txn *store.Txn, t *topology.Transit) error {
 		j.keysDone.Store(countKeys(txn, &j.slots)) // forwarded writes have created and deleted keys too
 		x.claim(j)
@@ -268,23 +284,12 @@ func (x *exporter) handOff() error {
 		return err
 	}
 	x.enter(j, handingOff)
-	frozenAt := time.Now()
-	defer x.update(j, func(s *status) { s.pause = time.Since(frozenAt) })
-	defer time.AfterFunc(pauseTimeout, func() { j.cancel(errPaused) }).Stop()
-	for { // an unrelated change of the slot map costs another round
-		v := x.cluster.View()
-		if err := x.prepare(v); err != nil {
-			return err
-		}
-		refusal := x.ask(core.Admin{Kind: core.AdminHandOff, Slots: slices.Collect(j.slots.All), Shard: x.target, MapVersion: v.SlotVer})
-		after, err := x.outcome(v.SlotVer)
-		switch {
-		case refusal == nil:
-			return nil
-		case err != nil || after.ShardOwns(x.target, &j.slots):
-			return err
-		}
-	}
+	frozenAt, timeout := time.Now(), time.AfterFunc(pauseTimeout, func() { j.cancel(errPaused) })
+	x.atEnd(func() {
+		timeout.Stop()
+		x.update(j, func(s *status) { s.pause = time.Since(frozenAt) })
+	})
+	return nil
 }
 
 // awaitUnits waits until no cross-shard transaction uses the slots. Ordinary clients are not affected.
@@ -311,24 +316,6 @@ func countKeys(t *store.Txn, slots *slot.Set) (n int64) {
 		}
 	}
 	return n
-}
-
-// prepare makes a handoff at v's map version safe. Both primaries confirm their leases after that version was decided, so the
-// fence of any successor is a later version.
-func (x *exporter) prepare(v *topology.View) error {
-	if !v.ShardOwns(v.Shard, &x.job.slots) || v.Opened.Intersects(&x.job.slots) {
-		return protocol.ErrReassign
-	}
-	if refusal := protocol.Unsupported(v); refusal != "" {
-		return refusal
-	}
-	if err := cmp.Or(x.sendLibraries(), x.drain()); err != nil {
-		return err
-	}
-	if err := x.call(protocol.Frame{Kind: protocol.FrameReady, Number: v.SlotVer}); err != nil {
-		return err
-	}
-	return x.commitFrozen(x.job.ctx)
 }
 
 // drain sends what is queued at this moment.
@@ -417,7 +404,7 @@ func (x *exporter) awaitAcks(atMost int) error {
 		if f.Kind != protocol.FrameAck {
 			return fmt.Errorf("unexpected frame %q from the target", f.Kind)
 		}
-		x.lastAck = f.Number
+		x.lastAck = f
 		x.stalled.Reset(pauseTimeout)
 		x.job.ackedAt.Store(time.Now().Unix())
 	}

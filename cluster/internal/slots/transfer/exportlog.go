@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The export log tells a restarted node which keys in its data files it may have given away. A slot enters the log before its
-// handoff is proposed, and leaves it once the data files are newer than the end of the migration. At startup the node treats the
-// logged slots as outgoing, so the cleaner fences and then deletes the keys of those that its shard no longer owns.
+// This file reads and writes the export log. protocol.Exports decides what it holds.
 
 // exportLogInterval is how often a non-empty export log is compared with the data files.
 const exportLogInterval = 200 * time.Millisecond
@@ -73,30 +71,6 @@ type exportLog struct {
 	exists bool
 }
 
-// exports are the reasons for which slots must be in the export log.
-type exports struct {
-	pinned    map[*slot.Set]struct{} // a job on this node or on its primary is about to freeze them
-	seen      slot.Set               // they were outgoing since the log was last written
-	changedAt time.Time              // the last change of these sets or of the slots in transit
-}
-
-// next returns what the log must hold, if it holds logged now and the data files have all changes before filesAsOf. unresolved are
-// the outgoing slots and those that the log named at startup. It drops the idle slots in owned: if they are reassigned by force
-// while the node is down, its files have the only copy of their keys.
-func (x *exports) next(logged, unresolved, owned slot.Set, filesAsOf time.Time) slot.Set {
-	active := unresolved
-	for slots := range x.pinned {
-		active.Union(slots)
-	}
-	if active.Empty() && filesAsOf.After(x.changedAt) {
-		return slot.Set{}
-	}
-	logged.Union(&x.seen)
-	logged.Subtract(&owned)
-	active.Union(&logged)
-	return active
-}
-
 // loadExports reads the log. An unreadable log counts as empty, which keeps all keys.
 func (e *Engine) loadExports() {
 	text, err := e.Files.ReadExports()
@@ -113,7 +87,7 @@ func (e *Engine) loadExports() {
 	e.log.slots, e.log.exists = slots, true
 	e.mu.Lock()
 	e.table.SetLogged(slots)
-	e.exports.changedAt = time.Now()
+	e.exports.ChangedAt = time.Now()
 	e.mu.Unlock()
 	e.refresh()
 }
@@ -121,14 +95,13 @@ func (e *Engine) loadExports() {
 // pin keeps slots in the export log until unpin is called. They are on disk if the error is nil.
 func (e *Engine) pin(slots slot.Set) (unpin func(), _ error) {
 	e.mu.Lock()
-	e.exports.pinned[&slots] = struct{}{}
+	e.exports.Pin(&slots)
 	e.mu.Unlock()
 	defer wake(e.log.wake)
 	return func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		delete(e.exports.pinned, &slots)
-		e.exports.changedAt = time.Now()
+		e.exports.Unpin(&slots, time.Now())
 	}, e.writeExports()
 }
 
@@ -137,7 +110,7 @@ func (e *Engine) pin(slots slot.Set) (unpin func(), _ error) {
 func (e *Engine) logOutgoing() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.exports.seen.Union(&e.Ledger.Transit().Outgoing)
+	e.exports.Observe(&e.Ledger.Transit().Outgoing)
 	wake(e.log.wake)
 }
 
@@ -150,17 +123,7 @@ func (e *Engine) writeExports() error {
 		asOf = e.Files.AsOf()
 	}
 	e.mu.Lock()
-	in, seen, unresolved := e.inputLocked(), e.exports.seen, e.table.Logged()
-	unresolved.Union(&in.Transit.Outgoing)
-	var owned slot.Set
-	if in.Leads() { // a replica's view can lag
-		for s := range l.slots.All {
-			if in.View.MyShardOwns(s) {
-				owned.Add(s)
-			}
-		}
-	}
-	next := e.exports.next(l.slots, unresolved, owned, asOf)
+	next, observed := e.exports.Plan(&e.table, e.inputLocked(), l.slots, asOf)
 	e.mu.Unlock()
 	if next != l.slots || l.exists && next.Empty() {
 		if err := e.Files.WriteExports(encodeExports(e.cluster.View().Shard, &next)); err != nil {
@@ -170,7 +133,7 @@ func (e *Engine) writeExports() error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.exports.seen.Subtract(&seen)
+	e.exports.Written(&observed)
 	return nil
 }
 
@@ -203,10 +166,10 @@ func (e *Engine) yieldToPrimary() {
 	logged := e.table.Logged()
 	e.mu.Unlock()
 	v := e.cluster.View()
-	if logged.Empty() || v.Role != topology.RoleReplica || v.Primary < 0 {
+	if logged.Empty() {
 		return
 	}
-	if offset, following := e.Shard.Position(); following && offset >= v.Nodes[v.Primary].Offset {
+	if offset, following := e.Shard.Position(); protocol.CaughtUp(v, offset, following) {
 		e.dropLogged()
 		e.refresh()
 	}
@@ -216,5 +179,5 @@ func (e *Engine) dropLogged() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.table.DropLogged()
-	e.exports.changedAt = time.Now()
+	e.exports.ChangedAt = time.Now()
 }

@@ -1,13 +1,11 @@
 package transfer
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -18,15 +16,12 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-const (
-	// syncBytes is how far an import runs ahead of the target's replicas.
-	syncBytes = 2 << 20
-	// pullAttempts bounds the attempts of CLUSTER MIGRATION IMPORT. With the growing delay they take about three minutes.
-	pullAttempts = 40
-)
+// pullAttempts bounds the attempts of CLUSTER MIGRATION IMPORT. With the growing delay they take about three minutes.
+const pullAttempts = 40
 
 var (
 	errFewDatabases = errors.New("cluster-databases is too low on the target")
+	errFrameTimeout = errors.New("timed out waiting for a replica, an fsync, a pause or the slot map")
 	errWithheld     = errors.New("the target is running a cluster command that needs the slots to be empty")
 )
 
@@ -35,16 +30,16 @@ type importer struct {
 	*Engine
 	job        *job
 	attempt    context.Context // ends with the connection
+	endAttempt context.CancelFunc
 	replayer   *dispatch.Replayer
-	shard      bus.ShardID
-	generation uint64 // of the store when the import began
-	ready      uint64 // the last map version at which the source may propose the handoff; 0 if none
-	unsynced   int
-	noEvict    bool  // the job fails rather than evict before the handoff
-	reserve    int64 // the evictable bytes that the import must leave to the node
+	link       *link
+	frame      protocol.Frame // the last one received
+	deadline   time.Time      // for handling it
+	generation uint64         // of the store when the import began
+	noEvict    bool           // the job fails rather than evict before the handoff
+	reserve    int64          // the evictable bytes that the import must leave to the node
 	next       call
 	storing    *task // the last request to store the copy
-	tail       bool  // writes were applied after that request
 }
 
 // pull runs a job that was started at the target. As in Redis, it retries and follows a failover of the source.
@@ -79,98 +74,97 @@ func permanent(err error) bool {
 // receive runs the target's end of j. A nil result means that this shard owns the slots.
 func (e *Engine) receive(j *job, l *link) error {
 	attempt, end := context.WithCancel(j.ctx)
-	m := &importer{Engine: e, job: j, attempt: attempt, replayer: e.disp.NewReplayer()}
+	m := &importer{Engine: e, job: j, attempt: attempt, endAttempt: end, link: l, replayer: e.disp.NewReplayer()}
 	defer e.settle(j)
 	defer j.reserved.Store(0)
 	defer j.received.Store(0)
-	err := m.serve(l)
-	end()
-	e.hangUp(l, err)
-	if m.ready == 0 {
-		return err
+	machine := protocol.NewTarget(protocol.Job{Slots: &j.slots, Peer: j.peer, Files: e.Files})
+	a := machine.Next(m.input(nil))
+	for a.Op != protocol.Finish {
+		a = machine.Next(m.input(m.perform(a)))
 	}
-	// The decision is usually on its way, and a fence would disturb the next job's handoff.
-	patience, cancel := context.WithTimeout(e.life, retryInterval)
+	return a.Err
+}
+
+func (m *importer) input(err error) protocol.Input {
+	in := protocol.Input{Err: err, View: m.cluster.View(), Frame: m.frame, Flushed: m.Store.Generation() != m.generation}
+	if m.storing != nil {
+		in.Stored, in.StoreErr = m.storing.within(0)
+	}
+	return in
+}
+
+func (m *importer) perform(a protocol.Action) (err error) {
+	ctx, cancel := context.WithDeadlineCause(m.job.ctx, m.deadline, errFrameTimeout)
 	defer cancel()
-	_ = m.awaitMap(patience, m.ready+1)
-	if v, undecided := e.outcome(m.ready); undecided != nil || v.ShardOwns(m.shard, &j.slots) {
-		return undecided
+	switch a.Op {
+	case protocol.Receive:
+		err = m.receiveFrame()
+	case protocol.Reply:
+		err = m.link.send(a.Frame)
+	case protocol.AwaitMap:
+		err = m.awaitMap(ctx, a.Version)
+	case protocol.AwaitServing:
+		_ = m.ask(core.Admin{Kind: core.AdminPrepareImport}) // the election of a new shard can outlast the reply
+		err = await(ctx, func() bool { v := m.cluster.View(); return v.Serving && v.State == topology.StateOK })
+	case protocol.CheckWritable:
+		err = m.replayer.Refusal()
+	case protocol.MarkIncoming:
+		err = m.markIncoming(ctx)
+	case protocol.Apply:
+		err = m.applyFrame(ctx, a.Frame)
+	case protocol.StartStore:
+		m.startStore(a.Local, a.Replicas)
+	case protocol.DelayLegacySource:
+		m.delayLegacySource()
+	case protocol.SyncTail:
+		_, err = m.spawn(func() error { return m.Files.Store(ctx) }).within(tailTimeout)
+	case protocol.HangUp:
+		m.endAttempt()
+		m.hangUp(m.link, a.Err)
+	case protocol.AwaitDecision:
+		patience, cancel := context.WithTimeout(m.life, retryInterval)
+		defer cancel()
+		err = m.awaitMap(patience, a.Version)
+	default:
+		err = m.performCommon(ctx, m.job, a)
 	}
 	return err
 }
 
-// serve handles frames until the connection ends. Only the slot map tells whether the job succeeded.
-func (m *importer) serve(l *link) error {
-	for {
-		f, err := l.receive()
-		if err != nil {
-			return err
-		}
-		m.job.ackedAt.Store(time.Now().Unix())
-		ctx, cancel := context.WithTimeoutCause(m.job.ctx, peerTimeout, errors.New("timed out waiting for a replica, an fsync, a pause or the slot map"))
-		err = m.handle(ctx, f)
-		cancel()
-		if err != nil {
-			return err
-		}
-		progress, err := m.progress()
-		if err != nil {
-			return err
-		}
-		if err := l.send(protocol.Frame{Kind: protocol.FrameAck, Number: progress}); err != nil {
-			return err
-		}
+func (m *importer) receiveFrame() (err error) {
+	if m.frame, err = m.link.receive(); err != nil {
+		return err
 	}
+	m.job.ackedAt.Store(time.Now().Unix())
+	m.deadline = time.Now().Add(peerTimeout)
+	switch m.frame.Kind {
+	case protocol.FrameSync:
+		m.enter(m.job, catchingUp)
+	case protocol.FrameReady:
+		m.enter(m.job, handingOff)
+	}
+	return nil
 }
 
-func (m *importer) handle(ctx context.Context, f protocol.Frame) error {
+func (m *importer) applyFrame(ctx context.Context, f protocol.Frame) error {
 	switch {
-	case m.job.claims == (f.Kind == protocol.FrameBegin): // it comes first, and once
-	case f.Kind == protocol.FrameBegin:
-		return m.begin(ctx, f)
-	case m.Store.Generation() != m.generation:
-		return protocol.ErrFlushed
 	case f.Kind == protocol.FrameSize:
 		return m.admit(f.Number, string(f.Payload) == sizeNoEvict)
 	case f.Kind == protocol.FrameLibrary:
 		return m.loadLibrary(ctx, f.Payload)
-	case f.Kind == protocol.FrameCommands && f.Number >= uint64(m.Store.Databases()):
+	case f.Number >= uint64(m.Store.Databases()):
 		return fmt.Errorf("%w: the slots have keys in database %d", errFewDatabases, f.Number)
-	case f.Kind == protocol.FrameCommands:
-		return m.apply(ctx, int(f.Number), f.Payload)
-	case f.Kind == protocol.FrameSync:
-		return m.storeImport(ctx, f.Number)
-	case f.Kind == protocol.FrameReady:
-		return m.confirm(ctx, f.Number)
 	}
-	return fmt.Errorf("unexpected frame %q %d from the source", f.Kind, f.Number)
+	return m.apply(ctx, int(f.Number), f.Payload)
 }
 
 func (m *importer) awaitMap(ctx context.Context, version uint64) error {
 	return await(ctx, func() bool { return m.cluster.View().SlotVer >= version })
 }
 
-func (m *importer) begin(ctx context.Context, f protocol.Frame) error {
+func (m *importer) markIncoming(ctx context.Context) error {
 	j := m.job
-	if m.shard = m.cluster.View().Shard; !bytes.Equal(f.Payload, m.shard[:]) {
-		return errors.New("the node has moved to another shard")
-	}
-	if err := m.awaitMap(ctx, f.Number); err != nil {
-		return err
-	}
-	if err := m.awaitRelease(ctx, &j.slots); err != nil {
-		return err
-	}
-	if err := m.checkOwner(); err != nil {
-		return err
-	}
-	_ = m.ask(core.Admin{Kind: core.AdminPrepareImport}) // the election of a new shard can outlast the reply
-	if err := await(ctx, func() bool { v := m.cluster.View(); return v.Serving && v.State == topology.StateOK }); err != nil {
-		return err
-	}
-	if err := m.replayer.Refusal(); err != nil {
-		return err
-	}
 	m.enter(j, copying)
 	return m.changeTransit(ctx, func(txn *store.Txn, t *topology.Transit) error {
 		for s := range j.slots.All {
@@ -183,38 +177,6 @@ func (m *importer) begin(ctx context.Context, f protocol.Frame) error {
 		t.Incoming.Union(&j.slots)
 		return nil
 	})
-}
-
-// checkOwner verifies that the slots are the source's to give.
-func (m *importer) checkOwner() error {
-	v := m.cluster.View()
-	at, known := v.Find(m.job.peer)
-	switch {
-	case v.Shard != m.shard || v.Role != topology.RolePrimary:
-		return protocol.ErrDemoted
-	case !known || v.Nodes[at].Shard == m.shard || !v.ShardOwns(v.Nodes[at].Shard, &m.job.slots) || v.Opened.Intersects(&m.job.slots):
-		return protocol.ErrReassign
-	}
-	return nil
-}
-
-// confirm promises to keep the copy until a map version after version is decided.
-func (m *importer) confirm(ctx context.Context, version uint64) error {
-	m.enter(m.job, handingOff)
-	if err := m.awaitMap(ctx, version); err != nil {
-		return err
-	}
-	if err := m.checkOwner(); err != nil {
-		return err
-	}
-	if err := m.replayer.Refusal(); err != nil {
-		return err
-	}
-	if err := m.syncTail(ctx); err != nil {
-		return err
-	}
-	m.ready = max(m.ready, version)
-	return m.commitFrozen(ctx)
 }
 
 // loadLibrary loads a function library unless the node has one of that name.
@@ -247,7 +209,6 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 	if !m.replayer.MakeRoom(nowMs()) {
 		return errNoMemory
 	}
-	m.unsynced, m.tail = m.unsynced+len(commands), true
 	next, table := &m.next, m.disp.Table()
 	err := next.parse(table, commands, &m.job.slots)
 	for err == nil && len(commands) > 0 {
@@ -274,9 +235,5 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 			return err
 		})
 	}
-	if err != nil || m.unsynced < syncBytes {
-		return err
-	}
-	m.unsynced = 0
-	return m.commit(ctx)
+	return err
 }

@@ -1,0 +1,136 @@
+package protocol
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// StoreRounds bounds how often the target stores the copy because the source has saved newer writes meanwhile. A source that
+// saves continuously would otherwise never finish.
+const StoreRounds = 3
+
+// source has the states of an export, in the order in which they occur.
+type source struct {
+	Machine
+	Job
+	target bus.ShardID
+
+	// The current round of storing the copy.
+	round      int
+	began      time.Time
+	forwarded  int64
+	persistent bool
+
+	version uint64 // the map version of the handoff
+	chosen  bool   // the voters have confirmed it
+}
+
+// NewSource returns the machine of the node that exports the slots.
+func NewSource(j Job) *Machine {
+	s := &source{Job: j}
+	s.next, s.abort = s.start, func(in Input) Action { return finish(in.Err) }
+	return &s.Machine
+}
+
+func call(kind FrameKind, number uint64) Action {
+	return Action{Op: Call, Frame: Frame{Kind: kind, Number: number}}
+}
+
+func (s *source) start(Input) Action { return s.run(s.connect, Action{Op: AwaitRelease}) }
+
+func (s *source) connect(in Input) Action {
+	at, known := in.View.Find(s.Peer)
+	if !known || in.View.Nodes[at].Role != topology.RolePrimary {
+		return finish(ErrNoTarget)
+	}
+	s.target = in.View.Nodes[at].Shard
+	return s.run(s.copy, Action{Op: Connect, Peer: &in.View.Nodes[at]})
+}
+
+func (s *source) copy(in Input) Action {
+	begin := call(FrameBegin, in.View.SlotVer)
+	begin.Frame.Payload = s.target[:]
+	return s.run(s.beginRound, begin, Action{Op: Copy})
+}
+
+func (s *source) beginRound(in Input) Action {
+	s.round, s.began = s.round+1, in.Now
+	return s.run(s.requestStore, Action{Op: Flush})
+}
+
+func (s *source) requestStore(in Input) Action {
+	if s.forwarded, s.persistent = in.Forwarded, s.Files.Persistent(); s.persistent {
+		return s.run(s.awaitStored, call(FrameSync, SyncPersistent))
+	}
+	return s.run(s.awaitStored, call(FrameSync, SyncVolatile))
+}
+
+func (s *source) awaitStored(in Input) Action {
+	switch {
+	case in.Frame.Number != AckLegacy:
+		return s.run(s.endRound, Action{Op: AwaitStored}, Action{Op: Flush})
+	case s.persistent:
+		return s.run(s.endRound, Action{Op: SaveLegacyTarget}, Action{Op: Flush})
+	}
+	return s.run(s.endRound, Action{Op: Flush})
+}
+
+// endRound repeats the round if this node's files may hold a write to the slots that the target's files lack.
+func (s *source) endRound(in Input) Action {
+	savedNewer := in.Forwarded != s.forwarded && s.Files.AsOf().After(s.began)
+	if savedNewer && s.round < StoreRounds && s.Off != RuleStoreAgain {
+		return s.beginRound(in)
+	}
+	return s.logExport(in)
+}
+
+func (s *source) logExport(in Input) Action {
+	if s.Off == RuleExportLog {
+		return s.freeze(in)
+	}
+	log := Action{Op: LogExport}
+	if s.Off != RuleReplicaLog {
+		log.Replicas = replicas(in.View)
+	}
+	return s.run(s.freeze, log)
+}
+
+// freeze first lets the replicas of both shards catch up, so that the commits during the freeze are short.
+func (s *source) freeze(Input) Action {
+	return s.run(s.prepare, Action{Op: Commit}, call(FrameSync, SyncCommit), Action{Op: Converge}, Action{Op: DrainTransactions}, Action{Op: Freeze})
+}
+
+// prepare makes a handoff at the current map version safe. Both primaries confirm their leases after that version was decided, so
+// the fence of any successor is a later version.
+func (s *source) prepare(in Input) Action {
+	v := in.View
+	if !v.ShardOwns(v.Shard, s.Slots) || v.Opened.Intersects(s.Slots) {
+		return finish(ErrReassign)
+	}
+	if refusal := Unsupported(v); refusal != "" {
+		return finish(refusal)
+	}
+	s.version = v.SlotVer
+	return s.run(s.propose, Action{Op: SendLibraries}, Action{Op: Flush}, call(FrameReady, s.version), Action{Op: CommitFrozen})
+}
+
+func (s *source) propose(Input) Action {
+	return s.try(s.proposed, Action{Op: Propose, Shard: s.target, Version: s.version})
+}
+
+func (s *source) proposed(in Input) Action {
+	s.chosen = in.Err == nil
+	return s.resolve(in.View, s.version, s.resolved)
+}
+
+func (s *source) resolved(in Input) Action {
+	switch {
+	case s.chosen:
+		return finish(nil)
+	case in.Err != nil || in.View.ShardOwns(s.target, s.Slots):
+		return finish(in.Err)
+	}
+	return s.prepare(in) // an unrelated change of the slot map came first
+}
