@@ -110,7 +110,8 @@ wait $simulator || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestOutages$|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run TestCrossShardUnits -sim.seed="$seed" -sim.seeds=500 || status=1
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState' \
+  -sim.seed="$seed" -sim.seeds=500 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
 go test ./cmd/sextant -count=1 -run RollingRestart || status=1

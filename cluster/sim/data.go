@@ -44,6 +44,8 @@ type dataset struct {
 	changes int64
 	last    *write // the write that produced these values
 
+	generation int // counts the flushes
+
 	marker    bus.ShardMarker
 	ownMarker bool  // this term has appended marker
 	unmarked  int64 // local entries after the marker of another term; see journal.Marker
@@ -121,6 +123,7 @@ func (d *dataset) boot() {
 // flush deletes all keys.
 func (d *dataset) flush() {
 	clear(d.kv)
+	d.generation++
 	d.keys, d.units, d.last = 0, txn.Ledger{}, nil
 	d.marker, d.unmarked = bus.ShardMarker{}, 0
 	d.changes++
@@ -223,6 +226,7 @@ func (d *dataset) set(o op) {
 	had := d.kv[o.key] != 0
 	d.kv[o.key] = o.val
 	if o.key >= d.p.w.p.Keys {
+		d.p.srv.migrator.transitChanged()
 		return
 	}
 	d.changes++

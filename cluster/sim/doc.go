@@ -1,7 +1,8 @@
 // Package sim runs the production state machines on a virtual network, clocks, disks and processes: the
 // cluster machine (cluster/core), the shard controller (cluster/internal/shard), the commit tracker
-// (cluster/internal/commit), the slot table (cluster/internal/slots) and formation from seeds
-// (cluster/internal/formation). A run is single-threaded and
+// (cluster/internal/commit), routing (cluster/internal/route), the slot table and migration jobs
+// (cluster/internal/slots and its protocol), the shared state (cluster/internal/shared) and formation
+// from seeds (cluster/internal/formation). A run is single-threaded and
 // determined by its seed. Product code must not import this package, which uses no sockets, files,
 // goroutines or real time.
 //
@@ -13,7 +14,7 @@
 //   - server.go: the driver of its shard controller and commit tracker
 //   - data.go, link.go, request.go: models of the journal, the replication link and the request path
 //   - files.go: data files, saves, crashes and clean stops
-//   - transfer.go, transfer_files.go: a model of the jobs of atomic slot migration
+//   - transfer.go, transfer_job.go, transfer_files.go: the driver of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/internal/txn) and their invariants
 //   - shared.go: the shared state (cluster/internal/shared) and its invariants
 //   - net.go, disk.go, client.go: the environment
@@ -53,7 +54,8 @@
 //	20     Only an election gives up an acknowledged write, and only as "Lost writes" allows.
 //	21     In strict mode, 4 and 10 hold across an atomic migration, and its source serves nothing after the handoff.
 //	22     When shards restart from snapshots, a moved key keeps the write that its source had saved, and
-//	       no primary holds a key that it has given away without knowing so.
+//	       no primary holds a key that it has given away without knowing so. This excludes saves during the
+//	       last round of storing the copy, and the loss of a disk after a job has skipped an unavailable replica.
 //	23     No client write or background write is admitted while the journal relays.
 //	24     No reply leaves before its level: the fsync under appendfsync always, and every member of
 //	       the in-sync set in strict mode. A write also needs cluster-strict-min-in-sync copies.
@@ -77,7 +79,7 @@
 // RunOperations also checks, while nodes are down, that all slots are served wherever Redis Cluster would serve them and
 // 29 applies. A lease may lapse while a voter that every quorum needs is on probation after a restart in another boot.
 //
-// TestAblationsBite, TestRulesBite and TestShardRulesBite switch rules off one at a time and require a
+// The tests whose names end in Bite switch rules off one at a time and require a
 // violation for each. TestRulesDecideTheirScenarios requires a different outcome instead.
 //
 // # Lost writes

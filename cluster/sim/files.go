@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // This file models the data files. They hold an earlier state of the node's memory, which may belong to an abandoned history.
@@ -23,7 +24,7 @@ const (
 type files struct {
 	snapshot *dataset  // immutable
 	cut      core.Mono // when the snapshot began; 0 if there is no file
-	exports  exportLog
+	exports  slot.Set  // the export log
 }
 
 // saver is the state of one process's background saves.
@@ -34,7 +35,7 @@ type saver struct {
 }
 
 func (p *proc) deleteFiles() {
-	p.files = files{snapshot: &dataset{}, exports: newExportLog(p.w.p.Keys)}
+	p.files = files{snapshot: &dataset{}}
 	p.files.snapshot.init(p)
 }
 
@@ -86,11 +87,10 @@ func (s *server) save() {
 	if s.saves.running || !p.up || !s.loaded || s.d.loading || s.d.damaged {
 		return
 	}
-	snapshot, cut, wanted, pruneExports := s.d.snapshot(), w.now, s.saves.wanted, w.obsoleteExports(p)
+	snapshot, cut, wanted := s.d.snapshot(), w.now, s.saves.wanted
 	s.saves.running = true
 	s.whenRunning(w.p.saveMax/pick[core.Mono](s.r, 20, 4, 1), func() {
 		p.files.snapshot, p.files.cut, s.saves.done, s.saves.running = snapshot, cut, wanted, false
-		pruneExports()
 		if s.unsaved() {
 			s.save()
 		}

@@ -152,7 +152,10 @@ func (d *dataset) fullSync(l *feed) {
 			return
 		}
 		d.reset(snapshot.replid, offset)
-		d.copyOf(snapshot)
+		moving := d.inTransit() || snapshot.inTransit()
+		if d.copyOf(snapshot); moving {
+			p.srv.migrator.transitChanged()
+		}
 		d.readMarker()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.damaged, d.unpositioned = true, false, false

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 )
 
@@ -62,7 +63,7 @@ type Params struct {
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
 	Ablate         core.Ablation
-	ablateMove     moveAblation
+	ablateMove     protocol.Rule
 	ablateShard    shard.Rule
 	ablateUnit     txn.Rule
 	ablateUnitWait bool // ordinary requests ignore holds

@@ -80,7 +80,7 @@ func (s *server) route(q request) answer {
 	switch v := s.routingTable().Route(&query, p.lease); {
 	case v.Kind == command.Refuse, v.Kind == command.Migrating && s.d.kv[q.key] == 0:
 		return parseRefusal(string(v.Err))
-	case s.d.transit(q.key) == outgoing:
+	case s.migrator != nil && s.migrator.frozen(q.key):
 		return answer{v: vDown} // the slot is frozen, and this client gives up first
 	}
 	return answer{v: vDone}

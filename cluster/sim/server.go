@@ -14,16 +14,17 @@ import (
 // server runs the production shard controller and commit tracker for one life of a process. Like cluster/node, it
 // only passes inputs to them and performs their effects.
 type server struct {
-	p       *proc
-	d       *dataset
-	life    int
-	r       *rng
-	ctl     shard.Ablated
-	state   shard.State // the controller's last state
-	commits *commit.State
-	audit   replyAudit
-	units   *unitShard     // nil unless the node is a primary in a run with units
-	shared  *sharedReplica // nil unless Params.sharedState is set
+	p        *proc
+	d        *dataset
+	life     int
+	r        *rng
+	ctl      shard.Ablated
+	state    shard.State // the controller's last state
+	commits  *commit.State
+	audit    replyAudit
+	units    *unitShard     // nil unless the node is a primary in a run with units
+	shared   *sharedReplica // nil unless Params.sharedState is set
+	migrator *migrator      // nil unless Params.Migrations is set
 
 	routes   *route.Table
 	routedBy *topology.View // the last view that routes was compared with
@@ -65,6 +66,9 @@ func newServer(p *proc) *server {
 		s.after(d.loaded-w.now, s.finishLoad)
 	}
 	s.runSaves()
+	if w.p.Migrations {
+		s.migrator = newMigrator(s)
+	}
 	if w.p.sharedState {
 		s.shared = newSharedReplica(s)
 	}
@@ -97,6 +101,9 @@ func (s *server) step(in shard.Input) shard.Effects {
 	s.state = e.State
 	s.p.w.check.published(s.p, e.State)
 	s.followTerm()
+	if s.migrator != nil && e.State.Term != old.Term {
+		s.migrator.changeTerm()
+	}
 	if e.State.Phase != old.Phase {
 		s.p.w.log("%s is %s", s.p, e.State.Phase)
 	}

@@ -1,118 +1,209 @@
 package sim
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
-// This file adds durability to the model of atomic migration: whole shards crash and restart from their last snapshots. It
-// applies if Params.snapshots is set.
+// This file puts migrations on the simulated disks. If Params.snapshots is set, it also restarts whole shards from their last
+// snapshots, and checks invariant 22.
 
-// moveAblation switches off one rule that keeps an atomic migration durable.
-type moveAblation uint8
+func timeOf(t core.Mono) time.Time { return time.Unix(0, int64(t)) }
 
-// The rules are those of cluster/internal/slots/transfer/durability.go.
-const (
-	ablateNoStore        moveAblation = iota + 1 // the target does not save before the handoff
-	ablateNoReplicaStore                         // only its primary saves
-	ablateStoreOnce                              // it does not save again if the source has saved newer writes
-	ablateNoExportLog                            // the source does not log the slots
-	ablateNoReplicaLog                           // only its primary does
-)
+// Persistent implements protocol.Files. Nodes with slow saves count as volatile, or few jobs would reach their handoff.
+func (m *migrator) Persistent() bool {
+	p := &m.p.w.p
+	return p.persistence != memoryOnly && p.saveMax < p.T
+}
 
-// exportLog records, by key, which slots may have left since the last snapshot.
+func (m *migrator) Logged() bool    { return m.p.w.p.persistence == appendOnly }
+func (m *migrator) AsOf() time.Time { return timeOf(m.p.files.cut) }
+
+// store saves until the data files hold all earlier changes.
+func (m *migrator) store() progress {
+	began := m.p.w.now
+	return func() error {
+		if m.p.files.cut > began {
+			return nil
+		}
+		if m.p.w.now > began {
+			m.save()
+		}
+		return errPending
+	}
+}
+
+func (j *job) startStore(a protocol.Action) {
+	own, offset := result(nil), j.d.offset
+	if a.Local {
+		own = j.store()
+	}
+	j.stored = j.withReplicas(a.Replicas, own, func(m *migrator) progress { return m.storeAt(offset) })
+}
+
+func (m *migrator) following() bool { return m.d.link != nil && m.d.link.up }
+
+// storeAt has a replica save once it has reached offset.
+func (m *migrator) storeAt(offset int64) progress {
+	var stored progress
+	return func() error {
+		switch {
+		case !m.Persistent():
+			return nil
+		case stored != nil:
+			return stored()
+		case !m.following():
+			return errRefused
+		case m.d.offset >= offset:
+			stored = m.store()
+		}
+		return errPending
+	}
+}
+
+// withReplicas returns a condition: own has ended, and each replica has served the request or is unable to.
+func (j *job) withReplicas(replicas []*topology.Node, own progress, request func(*migrator) progress) func() bool {
+	w, tasks := j.p.w, []progress{own}
+	skip := func() { w.snapshots.skipped[j.p.view.Shard] = true }
+	for _, p := range w.shardOf(j.p) {
+		if p != j.p && (!p.up || !protocol.IsLiveReplica(j.p.view, p.id)) {
+			skip()
+		}
+	}
+	for _, n := range replicas {
+		if p := w.byID(n.ID); p != nil && p.up {
+			srv, task := p.srv, request(p.srv.migrator)
+			tasks = append(tasks, func() error {
+				if !p.up || p.srv != srv || !protocol.IsLiveReplica(j.p.view, n.ID) {
+					return errClosed
+				}
+				return task()
+			})
+		}
+	}
+	return func() bool {
+		tasks = slices.DeleteFunc(tasks, func(task progress) bool {
+			err := task()
+			ended := !errors.Is(err, errPending)
+			if ended && err != nil {
+				skip()
+			}
+			return ended
+		})
+		return len(tasks) == 0
+	}
+}
+
+// exportLog is a process's state of files.exports.
 type exportLog struct {
-	exported  []bool
-	loggedAt  []core.Mono
-	inherited []bool // exported at the last start, and not yet resolved by a primary
+	protocol.Exports
+	pins     []*job
+	observed bool // a replica has seen outgoing slots since the last write
+	writing  bool
 }
 
-// snapshots is the state of this model.
+// pin keeps the slots of j in the log until j ends, and waits until they are on disk.
+func (m *migrator) pin(j *job) progress {
+	m.log.Pin(&j.slots)
+	m.log.pins = append(m.log.pins, j)
+	return waitFor(func() bool {
+		m.writeLog()
+		return !m.log.writing && m.p.files.exports.Intersects(&j.slots)
+	})
+}
+
+// transitChanged follows each change of a transit state in the journal or by a full sync.
+func (m *migrator) transitChanged() {
+	if m.log.ChangedAt = timeOf(m.p.w.now); m.d.relaying {
+		m.log.Observe(&m.input().Transit.Outgoing)
+		m.log.observed = true
+		m.writeLog()
+	}
+}
+
+func (m *migrator) dropLogged() {
+	m.table.DropLogged()
+	m.log.ChangedAt = timeOf(m.p.w.now)
+}
+
+func (m *migrator) maintainLog() {
+	m.log.pins = slices.DeleteFunc(m.log.pins, func(j *job) bool {
+		if !j.alive() {
+			m.log.Unpin(&j.slots, timeOf(m.p.w.now))
+		}
+		return !j.alive()
+	})
+	if logged := m.table.Logged(); !logged.Empty() && protocol.CaughtUp(m.p.view, m.d.offset, m.following()) {
+		m.dropLogged()
+	}
+	if m.log.observed || !m.p.files.exports.Empty() {
+		m.writeLog()
+	}
+}
+
+func (m *migrator) writeLog() {
+	if m.log.writing || !m.loaded {
+		return
+	}
+	p, asOf := m.p, m.AsOf()
+	if p.files.cut == 0 && !m.saves.running { // there is no data file
+		asOf = timeOf(p.w.now)
+	}
+	next, observed := m.log.Plan(&m.table, m.input(), p.files.exports, asOf)
+	if m.log.observed = false; next == p.files.exports {
+		m.log.Written(&observed)
+	} else {
+		m.replaceLog(next, observed)
+	}
+}
+
+func (m *migrator) replaceLog(next, observed slot.Set) {
+	m.log.writing = true
+	m.whenRunning(m.r.in(0, m.p.w.p.FsyncMax), func() {
+		m.p.files.exports, m.log.writing = next, false
+		m.log.Written(&observed)
+	})
+}
+
+// snapshots is the state of invariant 22.
 type snapshots struct {
-	saved    map[int]uint64 // by key: a write that was in all files of its shard when it moved
-	diskLost bool           // at most one disk is lost in a run, so that a shard always keeps a file
-}
-
-func newExportLog(keys int) exportLog {
-	return exportLog{exported: make([]bool, keys), inherited: make([]bool, keys), loggedAt: make([]core.Mono, keys)}
+	saved map[int]uint64 // by key: a write that was in all files of its shard when it moved
+	// A shard always keeps a file with each move: a run loses at most one disk, and none in a shard where a job has continued
+	// without a replica that was down or not synchronized.
+	diskLost bool
+	skipped  map[bus.ShardID]bool
 }
 
 func (w *World) shardOf(p *proc) (members []*proc) {
 	return slices.DeleteFunc(w.joined(), func(q *proc) bool { return q.insp.Shard != p.insp.Shard })
 }
 
-// obsoleteExports is called when a save begins. Its result drops the entries that the finished save makes unnecessary.
-func (w *World) obsoleteExports(p *proc) (prune func()) {
-	f, cut, obsolete := &p.files.exports, w.now, make([]bool, w.p.Keys)
-	for key := range obsolete {
-		moving := slices.ContainsFunc(w.actors, func(a *actor) bool { return a.key == key && a.alive() })
-		obsolete[key] = f.exported[key] && !moving && !f.inherited[key] && p.data.transit(key) == stable
+// auditAction notes what the source's shard has saved, until the copy is stored or the last round of that begins. It also reaches
+// a save point during some rounds.
+func (j *job) auditAction() {
+	w, h, op := j.p.w, &j.audit, j.action.Op
+	if !w.p.snapshots || h.stored {
+		return
 	}
-	return func() {
-		for key := range obsolete {
-			f.exported[key] = f.exported[key] && (!obsolete[key] || f.loggedAt[key] >= cut)
+	if h.rounds < protocol.StoreRounds && op != protocol.Call {
+		h.saved = j.d.kv[j.key]
+		for _, p := range w.shardOf(j.p) {
+			h.saved = min(h.saved, p.files.snapshot.kv[j.key])
 		}
 	}
-}
-
-// durableSteps are what the source does between the copy and the freeze.
-func (w *World) durableSteps(source, target *actor) []func() bool {
-	if !w.p.snapshots {
-		return nil
+	if op == protocol.Call && j.action.Frame.Kind == protocol.FrameSync {
+		if h.rounds++; j.r.pct(50) {
+			j.whenRunning(j.r.in(0, w.p.saveMax), j.save)
+		}
 	}
-	from, to, key, off := source.p, target.p, source.key, w.p.ablateMove
-	var copied uint64
-	var copiedAt core.Mono
-	members := func(p *proc, primaryOnly bool) []*proc {
-		if primaryOnly {
-			return []*proc{p}
-		}
-		return w.shardOf(p)
-	}
-	stored := func() bool {
-		if copiedAt == 0 {
-			if !target.alive() || !target.writable() || !to.data.answers() || !w.net.passes(from, to) {
-				return false
-			}
-			copied, copiedAt = from.data.kv[key], w.now
-			to.data.write(key, copied)
-		}
-		if from.data.kv[key] != copied && from.r.pct(50) { // a save point
-			from.srv.save()
-		}
-		done := true
-		for _, p := range members(to, off == ablateNoReplicaStore) {
-			if f := &p.files; off != ablateNoStore && (f.cut < copiedAt || f.snapshot.kv[key] != copied || f.snapshot.transit(key) != incoming) {
-				if done = false; p.data.kv[key] == copied {
-					p.srv.save()
-				}
-			}
-		}
-		if done && off != ablateStoreOnce && from.files.snapshot.kv[key] > copied {
-			copiedAt, done = 0, false
-		}
-		return done
-	}
-	logged := func() bool {
-		if slices.ContainsFunc(w.shardOf(from), func(p *proc) bool { return !p.data.answers() }) {
-			return false
-		}
-		for _, p := range members(from, off == ablateNoReplicaLog) {
-			f := &p.files.exports
-			f.exported[key], f.loggedAt[key] = off != ablateNoExportLog, w.now
-		}
-		return true
-	}
-	noteSaved := func() bool {
-		source.saved = from.data.kv[key]
-		for _, p := range w.shardOf(from) {
-			source.saved = min(source.saved, p.files.snapshot.kv[key])
-		}
-		return true
-	}
-	return []func() bool{stored, noteSaved, logged}
+	h.stored = op == protocol.LogExport || op == protocol.Commit
 }
 
 // runSnapshots reaches save points, crashes shards until the given time, and checks invariant 22.
@@ -121,7 +212,6 @@ func (w *World) runSnapshots(r *rng, until core.Mono) {
 		if p.files.cut == 0 || r.pct(3) {
 			p.srv.save()
 		}
-		w.yieldToPrimary(p)
 		w.checkSnapshots(p)
 	}
 	if w.now < until && r.pct(4) && !slices.ContainsFunc(w.joined(), func(p *proc) bool { return !p.up || p.files.cut == 0 }) {
@@ -133,36 +223,19 @@ func (w *World) runSnapshots(r *rng, until core.Mono) {
 func (w *World) crashShard(r *rng, members []*proc) {
 	down := r.in(w.p.T/20, w.p.T/2)
 	for _, p := range members {
-		f, d := &p.files.exports, &p.data
 		p.revive(down, false)
-		if s := &w.snapshots; !s.diskLost && p.isPrimary() && len(members) > 1 && r.pct(40) {
+		if s := &w.snapshots; !s.diskLost && !s.skipped[p.insp.Shard] && p.isPrimary() && len(members) > 1 && r.pct(40) {
 			p.crash(keepNone, 0, false)
 			s.diskLost = true
 			continue
 		}
 		p.crash(keepStale, 0, false)
-		for key, exported := range f.exported {
-			if f.inherited[key] = exported; exported {
-				d.kv[w.p.Keys+key] = outgoing
-			}
-		}
 	}
 	for key, owner := range w.check.owner { // clients may overwrite a lost write before checkSnapshots sees it
 		saved := w.snapshots.saved[key]
 		if owner == members[0].insp.Shard && !slices.ContainsFunc(members, func(p *proc) bool { return p.data.kv[key] >= saved }) {
 			w.violated("saved write lost", "no file of shard %s has write %d of key %d", owner.Short(), saved, key)
 		}
-	}
-}
-
-// yieldToPrimary ends the inheritance once the node's cleaner, or the stream of its primary, has decided about the keys.
-func (w *World) yieldToPrimary(p *proc) {
-	f, d := &p.files.exports, &p.data
-	for key, inherited := range f.inherited {
-		if l := d.link; inherited && l != nil && l.up && l.y.data.offset == d.offset && l.y.data.replid == d.replid {
-			d.kv[w.p.Keys+key] = l.y.data.transit(key)
-		}
-		f.inherited[key] = inherited && d.transit(key) != stable
 	}
 }
 
@@ -175,7 +248,7 @@ func (w *World) checkSnapshots(p *proc) {
 	}
 	for key, owner := range w.check.owner {
 		switch value, mine := p.data.kv[key], owner == p.view.Shard; {
-		case p.data.transit(key) != stable || owner == bus.ShardID{}:
+		case p.srv.migrator.inTransit(key) || owner == bus.ShardID{}:
 		case !mine && value != 0:
 			w.violated("stale key after a move", "%s has write %d of key %d, which shard %s owns", p, value, key, owner.Short())
 		case mine && value < w.snapshots.saved[key]:

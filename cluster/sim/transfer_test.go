@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 )
 
 // migrating leaves out the two faults that reassign a slot by force, which gives up its keys.
@@ -25,7 +27,7 @@ func TestAtomicMigration(t *testing.T) {
 }
 
 // snapshotPlan moves slots while whole shards restart from their snapshots. No other fault loses data.
-func snapshotPlan(seed uint64, off moveAblation) Plan {
+func snapshotPlan(seed uint64, off protocol.Rule) Plan {
 	pl := newPlan(seed, 20, func(p *Params) {
 		calmNet(p)
 		p.On = [faultKinds]bool{faultSlowFsync: true, faultReplStall: true}
@@ -52,19 +54,20 @@ func TestMigrationWithSnapshots(t *testing.T) {
 func TestMigrationAblationsBite(t *testing.T) {
 	const lost, stale = "saved write lost", "stale key after a move"
 	for name, a := range map[string]struct {
-		rule   moveAblation
+		rule   protocol.Rule
 		seenAs string
+		from   uint64 // the search starts at a seed that is known to show it
 	}{
-		"no-store":         {ablateNoStore, lost},
-		"no-replica-store": {ablateNoReplicaStore, lost},
-		"store-once":       {ablateStoreOnce, lost},
-		"no-export-log":    {ablateNoExportLog, stale},
-		"no-replica-log":   {ablateNoReplicaLog, stale},
+		"no-store":         {protocol.RuleStore, lost, 2},
+		"no-replica-store": {protocol.RuleReplicaStore, lost, 21},
+		"store-once":       {protocol.RuleStoreAgain, lost, 8},
+		"no-export-log":    {protocol.RuleExportLog, stale, 2},
+		"no-replica-log":   {protocol.RuleReplicaLog, stale, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(200) {
-				if v := Run(snapshotPlan(seed+1, a.rule)).Violation; v != nil && v.Name == a.seenAs && Run(snapshotPlan(seed+1, 0)).Violation == nil {
-					t.Logf("seed %d: %.200s", seed+1, v.Error())
+			for seed := a.from; seed < a.from+200; seed++ {
+				if v := Run(snapshotPlan(seed, a.rule)).Violation; v != nil && v.Name == a.seenAs && Run(snapshotPlan(seed, 0)).Violation == nil {
+					t.Logf("seed %d: %.200s", seed, v.Error())
 					return
 				}
 			}

@@ -51,8 +51,8 @@ type unitShard struct {
 	s        *server
 	term     uint64
 	locks    map[txn.ID]*txn.Lock
-	waiting  []func()       // ordinary requests on held slots
-	draining map[int]*actor // by key: the export that refuses new holds
+	waiting  []func()     // ordinary requests on held slots
+	draining map[int]*job // by key: the export that refuses new holds
 }
 
 // followTerm replaces the participant when the term has changed.
@@ -67,7 +67,7 @@ func (s *server) followTerm() {
 	if s.units = nil; term == 0 {
 		return
 	}
-	u := &unitShard{s: s, term: term, locks: map[txn.ID]*txn.Lock{}, draining: map[int]*actor{}}
+	u := &unitShard{s: s, term: term, locks: map[txn.ID]*txn.Lock{}, draining: map[int]*job{}}
 	inherited, timeouts := s.d.units.Snapshot(), w.unitTimeouts()
 	timeouts.Hold = pick(s.r, timeouts.Hold/8, timeouts.Hold, timeouts.Hold, 2*timeouts.Hold) // safety must not depend on it
 	w.counts.InheritedIntents += uint64(len(inherited.Intents))
@@ -229,15 +229,13 @@ func (u *unitShard) Call(r *txn.Request, done func(txn.Response)) {
 }
 
 // drained makes an export refuse new holds on its key, and reports whether no unit uses the key any more.
-func (a *actor) drained() bool {
-	u := a.srv.units
+func (j *job) drained() bool {
+	u := j.units
 	if u == nil {
 		return true
 	}
-	var moving slot.Set
-	moving.Add(a.p.w.slotOf(a.key))
-	u.draining[a.key] = a
-	return !u.Uses(&moving)
+	u.draining[j.key] = j
+	return !u.Uses(&j.slots)
 }
 
 // disturb sometimes fails a primary right after it has journaled a step of a unit. Random faults rarely hit that moment.

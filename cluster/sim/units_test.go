@@ -53,11 +53,11 @@ func TestUnitAblationsBite(t *testing.T) {
 		"no-decision-commit":   {txn.RuleCommitDecision, 4},
 		"no-apply-commit":      {txn.RuleCommitApply, 1},
 		"any-node-aborts":      {txn.RuleOwnerAborts, 5},
-		"any-node-applies":     {txn.RuleOwnerApplies, 5},
-		"no-release-on-abort":  {txn.RuleReleaseOnAbort, 5},
-		"no-inherit":           {txn.RuleInherit, 5},
-		"held-slots-move":      {txn.RuleKeepSlots, 4},
-		"home-slots-move":      {txn.RuleKeepHome, 47},
+		"any-node-applies":     {txn.RuleOwnerApplies, 7},
+		"no-release-on-abort":  {txn.RuleReleaseOnAbort, 6},
+		"no-inherit":           {txn.RuleInherit, 6},
+		"held-slots-move":      {txn.RuleKeepSlots, 5},
+		"home-slots-move":      {txn.RuleKeepHome, 57},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := func(seed uint64, ablate bool) Plan {

@@ -85,7 +85,6 @@ func (q *events) Pop() any {
 
 // World is one run: true time, the event heap, and everything that lives in it.
 type World struct {
-	actors    []*actor // of atomic migrations
 	snapshots snapshots
 	shared    sharedHistory
 

@@ -119,7 +119,7 @@ var law = []pkg{
 	{"cluster/internal/txn/plan", false, "cluster/internal/txn resp resp/acl resp/command resp/dispatch store store/slot store/value"},
 	{"cluster/internal/txn/service", false, "bus cluster/internal/txn cluster/internal/txn/plan cluster/topology resp resp/command resp/dispatch store store/rdb store/slot store/stat store/value"},
 	{"cluster/internal/txn", true, "store/slot"},
-	{"cluster/sim", true, "cluster/internal/shared cluster/internal/route resp/command cluster/internal/txn cluster/internal/formation cluster/internal/commit cluster/internal/shard cluster/internal/slots cluster/core cluster/internal/outbox cluster/topology bus store/slot"},
+	{"cluster/sim", true, "cluster/internal/slots/protocol cluster/internal/shared cluster/internal/route resp/command cluster/internal/txn cluster/internal/formation cluster/internal/commit cluster/internal/shard cluster/internal/slots cluster/core cluster/internal/outbox cluster/topology bus store/slot"},
 	{"cluster/agent/internal/redisconf", true, "cluster/core cluster/manage cluster/topology bus store/slot"},
 	{"cluster/agent", false, "cluster/agent/internal/redisconf cluster/internal/route cluster/core cluster/internal/outbox cluster/internal/scancursor cluster/topology bus bus/link resp resp/command resp/glob resp/session store store/disk store/slot store/stat store/value"},
 	{"cluster/repl", false, "cluster/internal/commit cluster/internal/peers store store/journal store/disk store/slot store/stat store/value store/snapshot store/rdb resp resp/client resp/command resp/session bus/wire"},
