@@ -500,6 +500,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 	if v.Ver <= c.topMap[k.cluster] || p.foreign() {
 		return
 	}
+	previous := c.topMap[k.cluster]
 	c.topMap[k.cluster] = v.Ver
 	c.shards = nil
 	for i := range v.Spans {
@@ -517,7 +518,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 			}
 		}
 		if to != c.owner[key] {
-			c.changeOwner(key, to)
+			c.changeOwner(key, to, previous)
 		}
 	}
 }

@@ -196,8 +196,11 @@ func (c *checker) guaranteed(h handoff) bool {
 	return h.version != 0 && !c.void(h.version) && c.lostAt[h.from] < h.began && c.lostAt[h.to] < h.began
 }
 
-// changeOwner follows the slot map. What clients were told about a key stays true across a handoff.
-func (c *checker) changeOwner(key int, to bus.ShardID) {
+// changeOwner follows the slot map from its previous version. What clients were told about a key stays true across a handoff.
+func (c *checker) changeOwner(key int, to bus.ShardID, previous uint64) {
+	if c.handoffs[key].version < previous { // that proposal was fenced, so an operator has reassigned the slot
+		delete(c.handoffs, key)
+	}
 	if h := c.handoffs[key]; h.saved > c.w.snapshots.saved[key] && h.to == to {
 		c.w.snapshots.saved[key] = h.saved
 	}
