@@ -12,6 +12,7 @@ image:
 config:
   cluster-node-timeout: 5000
   repl-backlog-size: 64mb
+  repl-tail-size: 16gb
   maxmemory-clients: 5%
 
 # The memory request defaults to the limit.

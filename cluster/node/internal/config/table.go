@@ -573,10 +573,16 @@ func directives() []*directive {
 			"Enable Nagle's algorithm on connections to replicas: fewer packets, more lag."),
 		integer("repl-backlog-size", "", memory, 1, math.MaxInt64, 1048576, mutable,
 			func(v *Values) *int64 { return &v.ReplBacklogSize },
-			"Size of the backlog kept for partial resynchronization."),
+			"Size of the backlog kept in memory for partial resynchronization. With any value but the default, no tail is kept for disconnected replicas unless repl-tail-size is set."),
 		integer("repl-backlog-ttl", "", number, 0, math.MaxInt64, 3600, mutable,
 			func(v *Values) *int64 { return &v.ReplBacklogTTL },
-			"Seconds without replicas after which the backlog is freed; 0 disables this. A cluster node never frees it."),
+			"Seconds without replicas after which the backlog is freed; 0 disables this. A cluster node never frees it. Also how long any node keeps the tail for a disconnected replica."),
+		flag("repl-tail", "", true, mutable,
+			func(v *Values) *bool { return &v.ReplTail },
+			"Keep the replication stream on disk for replicas that lag or are disconnected, so that they need no full sync."),
+		integer("repl-tail-size", "", memory, 0, math.MaxInt64, 0, mutable,
+			func(v *Values) *int64 { return &v.ReplTailSize },
+			"Disk space for the replication tail; 0 is eight times the data, and 4gb at least. Free space also limits it."),
 		integer("min-replicas-to-write", "min-slaves-to-write", number, 0, math.MaxInt32, 0, mutable,
 			func(v *Values) *int64 { return &v.MinReplicasToWrite },
 			"Refuse writes unless this many replicas are within min-replicas-max-lag; 0 disables the check."),
@@ -743,5 +749,5 @@ func directives() []*directive {
 		text("cluster-bus-secret", "", "", fixed|unlisted|secret, validBusSecret,
 			func(v *Values) *string { return &v.ClusterBusSecret },
 			"Secret of at least 16 characters that all nodes share, for cluster-bus-auth hmac. If it is empty, the bus relies on client passwords."),
-	}, ignoredLaterDirectives()...)
+	}, append(filterDirectives(), ignoredLaterDirectives()...)...)
 }
