@@ -294,11 +294,6 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 			top = box.recs[i]
 		}
 	}
-	for i := range own { // the candidate also knows its own register if the other votes were a quorum
-		if own[i].Shard == r.Shard {
-			box.from, box.recs = append(box.from, p.id), append(box.recs, own[i].Rec)
-		}
-	}
 	mayHold := func(id bus.NodeID) bool { i := slices.Index(box.from, id); return i < 0 || !top.Newer(&box.recs[i]) }
 	if top.IsZero() || !set.quorum(mayHold) {
 		return // it may be passed over
