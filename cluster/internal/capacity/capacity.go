@@ -12,6 +12,7 @@ import (
 const (
 	jobsPerMaxMemory       = 32
 	allowancesPerMaxMemory = 20
+	marginsPerMaxMemory    = 100 // see Overdraft
 )
 
 // Node is the memory of a primary, in bytes.
@@ -49,13 +50,25 @@ func (n Node) MigrationRoom() int64 {
 // JobBytes returns the size of one migration job for a node that has to evict. It fits into the Allowance.
 func (n Node) JobBytes() int64 { return n.Max / jobsPerMaxMemory }
 
-// Allowance returns by how many bytes a node may exceed maxmemory while it imports size bytes. The node then evicts after the handoff
-// instead of during the copy, so a job that fails has evicted nothing.
-func (n Node) Allowance(size int64) int64 {
-	if n.Evicts(size) == 0 {
+// Allowance returns by how many bytes a node may exceed maxmemory while it imports. The node then evicts after the handoff instead
+// of during the copy, so a job that fails has evicted nothing. It also applies while the data seems to fit, because the memory that
+// a command needs is known only after it has run.
+func (n Node) Allowance() int64 {
+	if n.Evictable == 0 {
 		return 0
 	}
 	return n.Max / allowancesPerMaxMemory
+}
+
+// Overdraft returns by how many bytes a node may exceed maxmemory while a NOEVICT job adds a frame of size bytes to received bytes.
+// A job that may fill the Allowance gets a margin, so that it is Outgrown before the node evicts, even if the frame needs more memory
+// than its size.
+func (n Node) Overdraft(received, size int64) int64 {
+	allowance := n.Allowance()
+	if allowance == 0 || received+2*size <= allowance {
+		return allowance
+	}
+	return allowance + n.Max/marginsPerMaxMemory + min(size, allowance)
 }
 
 // WouldEvict begins the message of a NOEVICT job that a target refuses because it exceeds JobRoom. The cluster tools look for it.
@@ -72,8 +85,8 @@ func (n Node) JobRoom() int64 {
 
 // Outgrown reports whether the node would have to evict for imports that hold received bytes, if it stored size more bytes.
 func (n Node) Outgrown(received, size int64) bool {
-	allowance := n.Allowance(size)
-	return allowance > 0 && received > allowance && size > n.Free()+allowance
+	allowance := n.Allowance()
+	return allowance > 0 && max(received, size) > allowance && size > n.Free()+allowance
 }
 
 // Split divides slots, in ascending order, into parts of at most limit bytes. A larger slot forms a part of its own.

@@ -43,6 +43,19 @@ func TestJobsFitIntoFreeMemoryAndTheAllowance(t *testing.T) {
 	}
 }
 
+func TestAGrowingJobIsOutgrownBeforeTheNodeEvicts(t *testing.T) {
+	for free := int64(0); free < 1000; free += 7 {
+		for size := int64(10); size < 1000; size += 13 {
+			n, cost := Node{Max: 10000, Used: 10000 - free, Evictable: 5000}, size+size/6
+			for received := int64(0); !n.Outgrown(received, size); received += cost {
+				limit := n.Max + n.Overdraft(received, size)
+				n.Used += cost
+				require.LessOrEqual(t, n.Used, limit, "%d bytes free, frames of %d bytes", free, size)
+			}
+		}
+	}
+}
+
 func TestSplit(t *testing.T) {
 	sizes, slots := []int64{4, 4, 4, 0, 30, 1}, slot.SetOf(slot.Range{Last: 5})
 	var got []string

@@ -36,7 +36,7 @@ func (m *importer) admit(size uint64, noEvict bool) error {
 	if room := before.JobRoom() - received; need > room && noEvict {
 		return fmt.Errorf("%w: the job needs %d bytes and %d fit without eviction. %s", errWouldEvict, need, max(room, 0), evictAdvice)
 	}
-	m.overdraw(memory.Allowance(need))
+	m.overdraw(memory.Allowance())
 	m.noEvict = noEvict
 	m.reserve = memory.Evictable / 4 // half of what admission leaves; the rest allows for writes to the slots during the copy
 	return nil
@@ -66,15 +66,20 @@ func (e *Engine) overdraw(bytes int64) {
 func (m *importer) checkRoom(size int64) error {
 	m.job.reserved.Add(-size)
 	memory := m.Memory()
-	if size <= memory.Free() {
+	if memory.Max == 0 {
 		return nil
 	}
-	m.overdraw(memory.Allowance(size))
-	if received := m.receivedBytes(); m.noEvict && memory.Outgrown(received, size) {
+	received := m.receivedBytes()
+	if m.noEvict && memory.Outgrown(received, size) {
 		return fmt.Errorf("%w: its memory is full after %d bytes of the copy. %s", errWouldEvict, received, evictAdvice)
 	}
 	if room := max(memory.Free()+max(memory.Evictable-m.reserve, 0), 0); size > room {
 		return fmt.Errorf("%w: %d more bytes are needed and %d are available", errNoMemory, size, room)
+	}
+	if m.noEvict {
+		m.overdraw(memory.Overdraft(received, size))
+	} else {
+		m.overdraw(memory.Allowance())
 	}
 	return nil
 }
