@@ -36,7 +36,7 @@ func newWorld(pl Plan, traced bool) *World {
 	w := &World{plan: pl, p: pl.params(), ids: map[bus.NodeID]*proc{}, ips: map[string]*proc{}, codec: bus.NewCodec(), traced: traced}
 	w.net = network{w: w, r: stream(pl.Seed, forNet)}
 	w.check.init(w)
-	w.snapshots = snapshots{saved: map[int]uint64{}, skipped: map[bus.ShardID]bool{}}
+	w.snapshots = snapshots{saved: map[int]uint64{}, skipped: map[bus.ShardID]bus.Position{}}
 	w.shared = sharedHistory{r: stream(pl.Seed, forShared), chosen: map[uint64]string{}}
 	w.now = core.Second
 	return w

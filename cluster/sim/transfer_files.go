@@ -71,7 +71,8 @@ func (m *migrator) storeAt(offset int64) progress {
 // withReplicas returns a condition: own has ended, and each replica has served the request or is unable to.
 func (j *job) withReplicas(replicas []*topology.Node, own progress, request func(*migrator) progress) func() bool {
 	w, tasks := j.p.w, []progress{own}
-	skip := func() { w.snapshots.skipped[j.p.view.Shard] = true }
+	position := bus.Position{Marker: j.d.marker.Marker, Offset: j.d.offset}
+	skip := func() { w.snapshots.skipped[j.p.view.Shard] = position }
 	for _, p := range w.shardOf(j.p) {
 		if p != j.p && (!p.up || !protocol.IsLiveReplica(j.p.view, p.id)) {
 			skip()
@@ -176,9 +177,9 @@ func (m *migrator) replaceLog(next, observed slot.Set) {
 type snapshots struct {
 	saved map[int]uint64 // by key: a write that was in all files of its shard when it moved
 	// A shard always keeps a file with each move: a run loses at most one disk, and none in a shard where a job has continued
-	// without a replica that was down or not synchronized.
+	// without a replica that was down or not synchronized, until that replica has caught up and saved.
 	diskLost bool
-	skipped  map[bus.ShardID]bool
+	skipped  map[bus.ShardID]bus.Position // the primary's position at the last such request
 }
 
 func (w *World) shardOf(p *proc) (members []*proc) {
@@ -219,12 +220,21 @@ func (w *World) runSnapshots(r *rng, until core.Mono) {
 	}
 }
 
+// savedAfterSkip reports whether the files of all members are past the last request that a replica has missed.
+func (w *World) savedAfterSkip(members []*proc) bool {
+	at, skipped := w.snapshots.skipped[members[0].insp.Shard]
+	return !skipped || !slices.ContainsFunc(members, func(p *proc) bool {
+		file := p.files.snapshot
+		return bus.Position{Marker: file.marker.Marker, Offset: file.offset}.Compare(at) <= 0
+	})
+}
+
 // crashShard restarts all members from their files. The primary may lose its disk.
 func (w *World) crashShard(r *rng, members []*proc) {
-	down := r.in(w.p.T/20, w.p.T/2)
+	down, mayLoseDisk := r.in(w.p.T/20, w.p.T/2), w.savedAfterSkip(members)
 	for _, p := range members {
 		p.revive(down, false)
-		if s := &w.snapshots; !s.diskLost && !s.skipped[p.insp.Shard] && p.isPrimary() && len(members) > 1 && r.pct(40) {
+		if s := &w.snapshots; !s.diskLost && mayLoseDisk && p.isPrimary() && len(members) > 1 && r.pct(40) {
 			p.crash(keepNone, 0, false)
 			s.diskLost = true
 			continue
