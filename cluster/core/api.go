@@ -226,6 +226,9 @@ type Local struct {
 	Damaged bool
 	// Lost is bus.Stat.Lost.
 	Lost int64
+	// SharedPending is the first voter version that the shared state has yet to follow, or 0 if it depends on no voters.
+	// Departures wait while that version or a later one is in force.
+	SharedPending uint64
 	// FullSync is true while a replica receives a full copy.
 	FullSync bool
 	// Shard is RoleChange.Shard of the last role that the data side has taken; zero if unknown.
@@ -479,13 +482,15 @@ const (
 	EvMixed   // another node is in strict mode and this one is not, or the other way round
 	EvRestore // replaced data files are, or are not, served
 	EvForfeit // this node's copy no longer counts as complete
+	// EvSharedTimeout reports that a departure has stopped waiting for the shared state.
+	EvSharedTimeout
 )
 
 var eventNames = [...]string{
 	"node-added", "node-removed", "node-address", "node-suspect", "node-reported", "node-failed", "node-back", "cluster-state",
 	"cluster-id", "voter-set", "formation", "election-started", "election-won", "election-lost", "vote-granted",
 	"vote-refused", "lease-lost", "lease-held", "role", "record", "slot-map", "slots-lost", "epoch", "handover",
-	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore", "forfeit",
+	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore", "forfeit", "shared-timeout",
 }
 
 func (k EventKind) String() string { return eventNames[k] }

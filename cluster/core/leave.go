@@ -17,6 +17,10 @@ const (
 	leaveNotice = 100 * Millisecond
 	// voteHandoverWindow bounds the wait for one configuration change.
 	voteHandoverWindow = Second
+	// sharedWindow bounds the wait of a reset or a removal for the shared state. A shutdown waits for the rest of Admin.CatchUp,
+	// and at least minSharedWindow.
+	sharedWindow    = 10 * Second
+	minSharedWindow = 2 * Second
 )
 
 type departureStep uint8
@@ -101,6 +105,9 @@ func (m *Machine) advance(d *departure) bool {
 	if patient() && (!m.votersSettled() || m.change.deciding() || m.change.installPending(m.voterVer) || m.repliesWaitForMe()) {
 		return false
 	}
+	if d.step == settling && m.awaitsSharedState(d) {
+		return false
+	}
 	refusal := ""
 	switch {
 	case d.cmd.Kind == AdminReset:
@@ -118,6 +125,22 @@ func (m *Machine) advance(d *departure) bool {
 	}
 	m.reply(d.cmd.Tok, refusal)
 	return true
+}
+
+// awaitsSharedState reports whether d waits for the shared state, which needs the former voters until it has followed a voter change.
+func (m *Machine) awaitsSharedState(d *departure) bool {
+	pending := m.data.report.SharedPending
+	if pending == 0 || m.voterVer < pending || d.cmd.Grouped || m.dormant() || !m.members.quorumResponsive() {
+		return false
+	}
+	limit := d.began + sharedWindow
+	if d.cmd.Kind == AdminLeave {
+		limit = max(d.began+d.cmd.CatchUp, d.until+minSharedWindow)
+	}
+	if m.now >= limit {
+		m.event(EvSharedTimeout, m.self, m.epoch, "changes to it may fail until the former voters return or are forgotten")
+	}
+	return m.now < limit
 }
 
 // repliesWaitForMe reports whether a primary that keeps serving still requires this

@@ -111,3 +111,31 @@ func TestStoppingPrimaryNamesALostQuorumFirst(t *testing.T) {
 	primary.leave()
 	require.Contains(t, strings.Join(n.events, "\n"), "given up, because no quorum")
 }
+
+func TestDeparturesWaitForTheSharedState(t *testing.T) {
+	const token = 1 << 40
+	for _, kind := range []AdminKind{AdminLeave, AdminReset, AdminForget} {
+		for _, end := range []string{"followed", "timeout", "abort"} {
+			if end == "abort" && kind != AdminLeave {
+				continue
+			}
+			n, _, b, c := oneShardOfThree(t)
+			c.local.SharedPending = c.view.VoterVer
+			n.run(Second)
+			c.step(Input{Kind: InAdmin, Admin: &Admin{Kind: kind, Tok: token, Node: b.id.String(), CatchUp: 10 * Second}})
+			n.run(8 * Second)
+			require.NotContains(t, c.replies, uint64(token), "command %d", kind)
+			switch end {
+			case "followed":
+				c.local.SharedPending = c.view.VoterVer + 1
+			case "timeout":
+				n.run(2 * Second)
+			case "abort":
+				c.ok(Admin{Kind: AdminStay})
+			}
+			n.run(1500 * Millisecond)
+			require.Contains(t, c.replies, uint64(token), "command %d, %s", kind, end)
+			require.Equal(t, end == "abort", c.replies[token].Err != "")
+		}
+	}
+}

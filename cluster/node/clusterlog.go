@@ -48,6 +48,7 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvEpoch:           {logging.Notice, "Config epoch collision with {node}: {text}"},
 	core.EvHandover:        {logging.Notice, "Planned failover with {node}: {text}"},
 	core.EvReplicaMigrated: {logging.Notice, "Migrating to orphaned master {id}: {text}"},
+	core.EvSharedTimeout:   {logging.Warning, "Timed out waiting for the shared state to follow a voter change: {text}"},
 	core.EvReset:           {logging.Notice, "Cluster state reset ({text})"},
 	core.EvDropped:         {logging.Verbose, "Ignored a message from {node}: {text}"},
 	core.EvRefusal:         {logging.Verbose, "Cluster operation refused: {text}"},

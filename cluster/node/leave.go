@@ -44,7 +44,6 @@ func (n *Node) leaveCluster(ctx context.Context, o admin.ShutdownOptions) error 
 			return errShutdownAborted
 		}
 	}
-	n.shared.replica.Load().AwaitHandover()
 	left := shard.Left{OwnsSlots: ownsSlots(n.agent.View())}
 	if err := n.shard.step(left).Err; err != nil {
 		return err

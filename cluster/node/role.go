@@ -192,5 +192,9 @@ func (n *Node) localReport() core.Local {
 		l.InSync, l.Caught, l.Late = n.repl.InSync()
 		s.Changes = n.store.Stats().Changes
 	}
-	return n.shard.step(s).Report
+	report := n.shard.step(s).Report
+	if r := n.shared.replica.Load(); r != nil {
+		report.SharedPending = r.Status().PendingVoterVersion
+	}
+	return report
 }

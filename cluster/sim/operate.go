@@ -42,6 +42,7 @@ func beginOperations(pl Plan, traced bool) operator {
 		w.add().start(false)
 	}
 	w.form()
+	w.home = w.procs[0].view.Cluster
 	w.phase, w.operated = faulty, true
 	w.addClients()
 	w.run(2 * w.p.T)
@@ -63,6 +64,9 @@ func RunOperations(pl Plan, traced bool) Result {
 		}
 		step()
 		served = w.requireAvailable(3*w.p.T+w.p.LoadMax, served)
+		if served && w.p.sharedState {
+			w.requireSharedChange(o.choose((*proc).serves))
+		}
 		w.run(pick(o.r, w.p.T/10, w.p.T/10, w.p.T/2, 2*w.p.T))
 	}
 	return w.result()

@@ -58,7 +58,7 @@ type Params struct {
 	persistence            persistence
 	saveMax                core.Mono // a background save takes up to this long
 	sharedState            bool      // clients also change the shared state
-	sharedLegacy           int       // so many nodes treat it as release 0.3.0 does
+	sharedLegacy           int       // the number of nodes that treat it as release 0.3.0 does
 	upgrading              bool      // nodes change between this release and 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule

@@ -290,7 +290,11 @@ func (s *server) report() core.Local {
 		r := s.commits.Report(time.Duration(s.p.local()))
 		l.InSync, l.Caught, l.Late = r.Token, r.Caught, r.Late
 	}
-	return s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
+	l = s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
+	if s.shared != nil {
+		l.SharedPending = s.shared.pending
+	}
+	return l
 }
 
 // isPrimary reports whether p's journal records local writes.

@@ -23,6 +23,7 @@ const (
 	sharedRefused  = "refused shared change applied"
 	sharedStale    = "stale shared state after catching up"
 	sharedStuck    = "shared state not converged"
+	sharedBlocked  = "shared change blocked"
 )
 
 // sharedHistory is what the clients of the shared state have been told.
@@ -46,6 +47,7 @@ type sharedReplica struct {
 	view    *topology.View
 	members shared.Membership // of view
 	saving  bool
+	pending uint64   // shared.Status.PendingVoterVersion
 	inputs  []func() // wait for the save
 	tickAt  core.Mono
 	tokens  map[*shared.Proposal]string
@@ -82,6 +84,11 @@ func (r *sharedReplica) step(inputs ...func()) {
 	}
 	if r.view != p.view {
 		r.view, r.members = p.view, shared.MembershipOf(p.view, time.Duration(p.cfg.NodeTimeout), func(bus.NodeID) bool { return false })
+		for i, member := range r.members.Members {
+			if q := w.ids[member.ID]; q != nil && q.i < w.p.sharedLegacy {
+				r.members.Members[i].NoHandover = true
+			}
+		}
 		if r.ignoresVoters() {
 			r.members.VoterVersion = 0
 		}
@@ -109,6 +116,7 @@ func (r *sharedReplica) step(inputs ...func()) {
 }
 
 func (r *sharedReplica) perform(e shared.Effects) {
+	r.pending = r.m.PendingVoterVersion()
 	for _, out := range e.Send {
 		r.send(out)
 	}
@@ -159,10 +167,18 @@ func (r *sharedReplica) propose() (token string) {
 	return token
 }
 
+// proposeNothing is a command that is rejected or has no effect.
+func (r *sharedReplica) proposeNothing() {
+	r.step(func() { r.m.Propose(&shared.Proposal{Edit: func(*shared.Draft) []byte { return nil }}) })
+}
+
 // checkOutcome checks invariant 30.
 func (r *sharedReplica) checkOutcome(o shared.Outcome) {
 	w, h := r.p.w, &r.p.w.shared
 	token, log := r.tokens[o.Proposal], string(o.Reply)
+	if token == "" { // see proposeNothing
+		return
+	}
 	delete(r.tokens, o.Proposal)
 	w.log("%s ends shared change %s under voters %d: %v", r.p, token, r.view.VoterVer, o.Err)
 	if errors.Is(o.Err, shared.ErrNoQuorum) {
@@ -208,6 +224,14 @@ func (w *World) runSharedChanges() {
 		p.srv.shared.propose()
 	}
 	w.at(r.in(w.p.T/20, w.p.T/2), w.runSharedChanges)
+}
+
+// requireSharedChange requires that p accepts a change, although other nodes may be away.
+func (w *World) requireSharedChange(p *proc) {
+	token := p.srv.shared.propose()
+	if !w.until(10*w.p.T, func() bool { return strings.Contains(w.shared.log, token) }) {
+		w.violated(sharedBlocked, "%s has voters %v\n%s", p, p.disk.shared.State.Voters, w.dump())
+	}
 }
 
 // checkShared checks invariant 32.

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
 )
 
 // sharedPlan changes the shared state under the faults of a seed, and under voter changes.
@@ -67,4 +70,49 @@ func TestSharedStateNeedsJointConsensus(t *testing.T) {
 		}
 	}
 	t.Fatal("no seed shows a violation")
+}
+
+func TestSharedStateDuringOperations(t *testing.T) {
+	for seed := range uint64(seedCount(4, 1)) {
+		pl := OperatorPlan(*simSeed + seed).with(func(p *Params) { p.sharedState = true })
+		if r := RunOperations(pl, *simTrace); r.Violation != nil {
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, r))
+		}
+	}
+}
+
+// Each operation returns the node that must accept a change while the departed nodes are away.
+func TestSharedStateAfterPlannedDepartures(t *testing.T) {
+	reset := core.Admin{Kind: core.AdminReset, Hard: true}
+	pin := func(o operator, p *proc) {
+		o.call(p, core.Admin{Kind: core.AdminVoters, Voters: []bus.NodeID{p.id}})
+		o.w.run(pick(o.r, 0, 5*core.Second))
+	}
+	for name, operation := range map[string]func(o operator, a, b, c *proc) *proc{
+		"stop both replicas":      func(o operator, a, b, c *proc) *proc { o.stop(b); o.stop(c); return a },
+		"reset both replicas":     func(o operator, a, b, c *proc) *proc { b.admin(reset); o.call(c, reset); return a },
+		"remove both replicas":    func(o operator, a, b, c *proc) *proc { o.remove(b); o.remove(c); return a },
+		"stop one, reset one":     func(o operator, a, b, c *proc) *proc { o.stop(b); o.call(c, reset); return a },
+		"stop the pinned voter":   func(o operator, a, b, _ *proc) *proc { pin(o, b); o.stop(b); return a },
+		"reset the pinned voter":  func(o operator, a, b, _ *proc) *proc { pin(o, b); o.call(b, reset); return a },
+		"stop the primary of two": func(o operator, a, b, c *proc) *proc { o.remove(c); o.stop(a); return b },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(seedCount(12, 4)) {
+				pl := OperatorPlan(seed).with(func(p *Params) { p.sharedState, p.sharedLegacy = true, int(seed%3) })
+				pl.Primaries, pl.Replicas, pl.Clients = 1, 2, 0
+				o := beginOperations(pl, false)
+				w, primary := o.w, o.choose((*proc).serves)
+				replicas := w.replicasOf(primary)
+				if first := replicas[0].srv.shared; seed%2 == 0 {
+					first.propose()
+				} else {
+					first.proposeNothing()
+				}
+				w.run(w.p.T)
+				w.requireSharedChange(operation(o, primary, replicas[0], replicas[1]))
+				require.Nil(t, w.bad, "seed %d", seed)
+			}
+		})
+	}
 }

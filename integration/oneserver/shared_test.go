@@ -113,6 +113,21 @@ func TestJoiningNodeDoesNotForwardForEarlyLogins(t *testing.T) {
 	require.Regexp(t, "^-CLUSTERDOWN", ask(t, early, "GET", "{06S}"))
 }
 
+func TestChangesContinueAfterTheOnlyVoterLeaves(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	require.Contains(t, c.at(0).Do("ACL", "SETUSER", "app", "bad"), "Syntax error") // records the voters in an empty state
+	for i, leave := range []func(*proc.Node){
+		func(n *proc.Node) { n.Must("CLUSTER", "RESET", "HARD") },
+		func(n *proc.Node) { n.Stop() },
+	} {
+		voter := c.Nodes[3+i]
+		voter.MustRetry("CLUSTER", "VOTERS", voter.ID)
+		leave(voter)
+		require.Equal(t, "OK", c.at(0).Do("ACL", "SETUSER", "app", fmt.Sprintf("~%d:*", i)))
+	}
+}
+
 func TestConcurrentChangesAreAllKept(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)

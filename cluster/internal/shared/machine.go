@@ -38,6 +38,8 @@ type Member struct {
 	Absent bool
 	// Legacy marks a running node of a release without shared state.
 	Legacy bool
+	// NoHandover marks a node of release 0.3.0, which leaves without waiting for the state to follow a voter change.
+	NoHandover bool
 }
 
 // Membership is a node's view of a cluster. Members includes the node itself, and is empty until the cluster has voters.
@@ -73,7 +75,7 @@ func MembershipOf(v *topology.View, nodeTimeout time.Duration, absent func(bus.N
 		if p := &v.Nodes[i]; !p.Handshake {
 			m.Members = append(m.Members, Member{
 				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: absent(p.ID),
-				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0,
+				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0, NoHandover: p.FeatureLevel == bus.FeatureLevel1,
 			})
 		}
 	}
@@ -127,7 +129,8 @@ type Machine struct {
 	fetchAt  time.Duration       // earliest next Fetch
 	fetches  int                 // sent without an answer
 
-	chosen Ballot // the last ballot of this process that was chosen
+	chosen      Ballot // the last ballot of this process that was chosen
+	votersSince Ballot // the last ballot that changed the voters in this process's register
 	// While the state does not list just the current voters; see followVoters.
 	turnsFrom time.Duration // when the first voter's turn begins; otherwise 0
 	rivals    int           // ballots of other nodes meanwhile
@@ -145,7 +148,7 @@ func NewMachine(saved Register, seed uint64) *Machine {
 
 func (m *Machine) restart() {
 	m.heard, m.answered = map[bus.NodeID]Message{}, map[bus.NodeID]bool{}
-	m.nonce, m.synced, m.quorumAt, m.chosen = m.rng.Uint64(), false, 0, Ballot{}
+	m.nonce, m.synced, m.quorumAt, m.chosen, m.votersSince = m.rng.Uint64(), false, 0, Ballot{}, Ballot{}
 }
 
 // Register returns the current register.
@@ -156,8 +159,8 @@ func (m *Machine) CatchingUp() bool {
 	return !m.synced && len(m.view.Members) > 0 && (m.view.InUse || m.register.State.Version > 0)
 }
 
-// Busy reports whether the machine is waiting for replies, and needs frequent ticks.
-func (m *Machine) Busy() bool { return m.batch != nil || m.CatchingUp() }
+// Busy reports whether the machine is waiting for replies or for its turn, and needs frequent ticks.
+func (m *Machine) Busy() bool { return m.batch != nil || m.CatchingUp() || m.handingOver() }
 
 // Take returns the effects and clears them.
 func (m *Machine) Take() (e Effects) {
@@ -247,6 +250,9 @@ func (m *Machine) promise(b Ballot) {
 // acknowledged under a lower ballot, and because only the reply to an Accept counts toward its quorum.
 func (m *Machine) adopt(b Ballot, s State) {
 	if m.register.Accepted.less(b) {
+		if old := m.register.State.Voters; len(old) != len(s.Voters) || latestVersion(old) != latestVersion(s.Voters) {
+			m.votersSince = b
+		}
 		m.register.Accepted, m.register.State, m.effects.Save = b, s, true
 		m.promise(b)
 	}

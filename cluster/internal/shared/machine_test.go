@@ -1,6 +1,7 @@
 package shared
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -26,6 +27,7 @@ type simulation struct {
 	voters  uint64   // the version of the weights
 	acked   []string // changes that were acknowledged
 	refused []string // changes that were reported as not applied
+	refusal error    // of the last such change
 }
 
 type simNode struct {
@@ -113,11 +115,12 @@ func (s *simulation) perform(i int) {
 	for _, outcome := range e.Done {
 		token := n.tokens[outcome.Proposal]
 		delete(n.tokens, outcome.Proposal)
-		switch outcome.Err {
-		case nil:
+		switch {
+		case outcome.Err == nil:
 			require.Equal(s.t, strconv.Itoa(slices.Index(logOf(register.State), token)+1), string(outcome.Reply), "the reply of change %s", token)
 			s.acked = append(s.acked, token)
-		case ErrNoQuorum:
+		case errors.Is(outcome.Err, ErrNoQuorum):
+			s.refusal = outcome.Err
 			s.refused = append(s.refused, token)
 		}
 	}
@@ -225,6 +228,33 @@ func TestFormerVotersMayStopAfterTheHandover(t *testing.T) {
 	require.Equal(t, []string{"1", "2"}, s.acked)
 }
 
+func TestAnEmptyStateFollowsTheVoters(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	s.nodes[0].m.Propose(&Proposal{Edit: func(*Draft) []byte { return []byte("0") }})
+	s.run(time.Second, func() {})
+	s.voters, s.nodes[0].weight, s.nodes[1].weight = 2, 0, 1
+	s.run(time.Second, func() {})
+	s.nodes[0].m = nil
+	s.propose(1)
+	s.run(time.Second, func() {})
+	require.Contains(t, s.acked, "1")
+}
+
+func TestAFormerVoterHandsOverWithoutWaitingForATurn(t *testing.T) {
+	s := replacedVoters(t)
+	s.run(300*time.Millisecond, func() {
+		s.nodes[0].m.turnsFrom = time.Hour // like release 0.3.0, it starts no round
+		for _, n := range s.nodes[1:] {
+			if n.m != nil && n.m.PendingVoterVersion() > s.voters {
+				require.Equal(t, []Config{n.m.view.config()}, s.nodes[0].m.Register().State.Voters)
+				n.m = nil
+			}
+		}
+	})
+	require.Nil(t, s.nodes[1].m)
+	require.Nil(t, s.nodes[2].m)
+}
+
 func TestLostFormerVotersBlockChanges(t *testing.T) {
 	for remedy, apply := range map[string]func(*simulation){
 		"restart": func(s *simulation) { s.start(1) },
@@ -236,6 +266,7 @@ func TestLostFormerVotersBlockChanges(t *testing.T) {
 		s.propose(0)
 		s.run(10*time.Second, func() {})
 		require.Equal(t, []string{"2"}, s.refused)
+		require.ErrorContains(t, s.refusal, fmt.Sprintf("FORGET: %s %s", s.nodes[1].id, s.nodes[2].id))
 		apply(s)
 		s.propose(0)
 		s.run(time.Second, func() {})

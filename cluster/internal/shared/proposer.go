@@ -96,7 +96,7 @@ func (m *Machine) propose() {
 		m.finish(ErrNoQuorum)
 		return
 	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
-		m.finish(ErrNoQuorum)
+		m.finish(m.noQuorum(b.replied))
 		return
 	case m.now >= b.proposals[0].deadline:
 		m.finish(ErrInDoubt)

@@ -21,8 +21,6 @@ const (
 	idleTick = time.Second
 	// retryEvery paces the attempts to save or apply a state after a failure.
 	retryEvery = 2 * time.Second
-	// handoverTimeout bounds AwaitHandover.
-	handoverTimeout = 2 * time.Second
 )
 
 // ErrStopped ends the proposals of a node that shuts down.
@@ -49,6 +47,8 @@ type Status struct {
 	SyncedWith bus.ClusterID
 	// Problem is why the state is not saved or not completely applied.
 	Problem string
+	// PendingVoterVersion is the value of core.Local.SharedPending.
+	PendingVoterVersion uint64
 }
 
 type received struct {
@@ -67,15 +67,13 @@ type Replica struct {
 	started  time.Time
 	inbox    chan received
 	requests chan request
-	wake     chan struct{}      // capacity 1
-	stopped  chan struct{}      // closed when Run ends
-	handover chan chan struct{} // Run closes each request when the node is no longer handing over
+	wake     chan struct{} // capacity 1
+	stopped  chan struct{} // closed when Run ends
 	status   atomic.Pointer[Status]
 
 	// Owned by Run.
 	machine           *Machine
 	waiting           map[*Proposal]chan Outcome
-	leaving           []chan struct{} // requests from handover
 	applied           Ballot
 	saveErr, applyErr error
 	retryAt           time.Time
@@ -91,7 +89,6 @@ func NewReplica(host Host, m *Machine) *Replica {
 	r := &Replica{
 		host: host, machine: m, started: time.Now(), waiting: map[*Proposal]chan Outcome{},
 		inbox: make(chan received, 1024), requests: make(chan request), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
-		handover: make(chan chan struct{}),
 	}
 	r.parts.open = map[bus.NodeID][]byte{}
 	r.status.Store(&Status{})
@@ -125,21 +122,6 @@ func (r *Replica) Change(ctx context.Context, edit func(*Draft) []byte) Outcome 
 		case <-ctx.Done():
 			return Outcome{Err: ctx.Err()}
 		}
-	}
-}
-
-// AwaitHandover waits briefly until the state no longer depends on a vote that the node has given up. Call it before a shutdown.
-func (r *Replica) AwaitHandover() {
-	done, timeout := make(chan struct{}), time.After(handoverTimeout)
-	for requests := r.handover; ; requests = nil {
-		select {
-		case requests <- done:
-			continue
-		case <-done:
-		case <-r.stopped:
-		case <-timeout:
-		}
-		return
 	}
 }
 
@@ -202,21 +184,12 @@ func (r *Replica) Run(quit <-chan struct{}) {
 				in = <-r.inbox
 				r.machine.Receive(in.from, in.msg)
 			}
-		case done := <-r.handover:
-			r.tick()
-			r.leaving = append(r.leaving, done)
 		case q := <-r.requests:
 			r.tick()
 			r.waiting[q.proposal] = q.done
 			r.machine.Propose(q.proposal)
 		}
 		for r.perform(r.machine.Take()) {
-		}
-		if len(r.leaving) > 0 && !r.machine.handingOver() {
-			for _, done := range r.leaving {
-				close(done)
-			}
-			r.leaving = nil
 		}
 		if r.machine.Busy() {
 			timer.Reset(busyTick)
@@ -266,7 +239,7 @@ func (r *Replica) perform(e Effects) (stepped bool) {
 }
 
 func (r *Replica) publish() *Status {
-	now := &Status{State: r.machine.Register().State, CatchingUp: r.machine.CatchingUp()}
+	now := &Status{State: r.machine.Register().State, CatchingUp: r.machine.CatchingUp(), PendingVoterVersion: r.machine.PendingVoterVersion()}
 	if r.machine.synced {
 		now.SyncedWith = r.machine.Register().Cluster
 	}

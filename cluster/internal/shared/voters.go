@@ -1,14 +1,16 @@
 package shared
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
 // The cluster changes its voters without regard to this register, and quorums of two configurations need not intersect. The
-// register therefore follows by joint consensus: a state lists the configurations that decide about it and its successor. A
+// register therefore follows by joint consensus: a state lists the configurations whose quorums must accept it and its successor. A
 // proposer appends the cluster's current configuration, and drops the earlier ones once it knows that such a state was chosen.
 
 // maxTurnDoublings bounds the growth of turnLength.
@@ -31,7 +33,8 @@ func (c *Membership) config() Config {
 }
 
 // quorumOf reports whether the members that satisfy in are a quorum of config. If a replaced configuration has lost its quorum to
-// CLUSTER FORGET, all of its remaining voters are enough.
+// CLUSTER FORGET, all of its remaining voters are enough. It needs no quorum while one of its voters with NoHandover is offline, because
+// a rolling upgrade would otherwise block changes.
 func (c *Membership) quorumOf(config Config, in func(Member) bool) bool {
 	var total, remaining, have int
 	for _, weight := range config.Weights {
@@ -39,6 +42,9 @@ func (c *Membership) quorumOf(config Config, in func(Member) bool) bool {
 	}
 	for _, p := range c.Members {
 		weight := config.Weights[p.ID.String()]
+		if weight > 0 && p.NoHandover && !p.Online && config.Version < c.VoterVersion {
+			return true
+		}
 		if remaining += weight; in(p) {
 			have += weight
 		}
@@ -82,11 +88,19 @@ func latestVersion(configs []Config) uint64 {
 	return configs[len(configs)-1].Version
 }
 
+// votersOutdated reports whether a state exists and does not list just the current voters. A ballot records voters even if its edits
+// change nothing.
+func (m *Machine) votersOutdated() bool {
+	s := &m.register.State
+	return (s.Version > 0 || len(s.Voters) > 0) && (len(s.Voters) > 1 || latestVersion(s.Voters) < m.view.VoterVersion)
+}
+
 // followVoters queues a proposal that changes only the configurations, so that replaced voters are not needed for long. The voters
-// take turns, in the order of Members, to avoid competing ballots.
+// take turns, in the order of Members, to avoid competing ballots. A former voter has the first turn too, because it may be waiting
+// to leave, and voters of release 0.3.0 do not use theirs.
 func (m *Machine) followVoters() {
 	s := &m.register.State
-	if s.Version == 0 || len(s.Voters) <= 1 && latestVersion(s.Voters) >= m.view.VoterVersion {
+	if !m.votersOutdated() {
 		m.turnsFrom, m.rivals = 0, 0
 		return
 	}
@@ -99,15 +113,25 @@ func (m *Machine) followVoters() {
 	if m.batch != nil || len(m.queue) > 0 || !m.mayFollowVoters() {
 		return
 	}
+	if m.hasTurn() || len(s.Voters) > 1 && m.register.Promised == m.chosen {
+		m.enqueue(&Proposal{Edit: func(*Draft) []byte { return nil }, internal: true})
+	}
+}
+
+func (m *Machine) hasTurn() bool {
 	turn := m.turnsFrom
+	if !m.view.isVoter() {
+		return m.now >= turn && slices.ContainsFunc(m.recordedVoters(), func(c Config) bool { return c.Weights[m.view.Self.String()] > 0 })
+	}
 	for _, p := range m.view.Members {
-		if p.ID == m.view.Self && (p.Weight > 0 && m.now >= turn || len(s.Voters) > 1 && m.register.Promised == m.chosen) {
-			m.enqueue(&Proposal{Edit: func(*Draft) []byte { return nil }, internal: true})
+		if p.ID == m.view.Self {
+			break
 		}
 		if p.Online && p.Weight > 0 {
 			turn += m.turnLength()
 		}
 	}
+	return m.now >= turn
 }
 
 func (m *Machine) turnLength() time.Duration { return transferEvery << min(m.rivals, maxTurnDoublings) }
@@ -131,8 +155,36 @@ func (m *Machine) mayFollowVoters() bool {
 	return m.view.jointQuorum(m.nextVoters(), answers)
 }
 
-// handingOver reports whether the node has lost its vote, and a possible change of the state's voters may still need it.
+// handingOver reports whether changes may still need replaced voters, and enough members are online to end that. It ends when a
+// quorum has a state that lists only the current voters.
 func (m *Machine) handingOver() bool {
-	listed := slices.ContainsFunc(m.recordedVoters(), func(c Config) bool { return c.Weights[m.view.Self.String()] > 0 })
-	return listed && !m.view.isVoter() && m.mayFollowVoters()
+	informed := func(p Member) bool { return p.ID == m.view.Self || !m.heard[p.ID].Accepted.less(m.votersSince) }
+	return len(m.recordedVoters()) > 0 && (m.votersOutdated() || !m.view.quorum(informed)) && m.mayFollowVoters()
+}
+
+// PendingVoterVersion returns the value of core.Local.SharedPending.
+func (m *Machine) PendingVoterVersion() uint64 {
+	switch {
+	case len(m.recordedVoters()) == 0:
+		return 0
+	case m.handingOver():
+		return m.view.VoterVersion
+	}
+	return m.view.VoterVersion + 1
+}
+
+// noQuorum returns ErrNoQuorum. If only replaced configurations lack a quorum, it names their missing voters, because the cluster
+// itself reports no fault.
+func (m *Machine) noQuorum(replied func(Member) bool) error {
+	var missing []string
+	lacking := slices.DeleteFunc(slices.Clone(m.recordedVoters()), func(c Config) bool { return m.view.quorumOf(c, replied) })
+	for _, p := range m.view.Members {
+		if id := p.ID.String(); !replied(p) && slices.ContainsFunc(lacking, func(c Config) bool { return c.Weights[id] > 0 }) {
+			missing = append(missing, id)
+		}
+	}
+	if len(missing) == 0 || !m.view.quorum(replied) {
+		return ErrNoQuorum
+	}
+	return fmt.Errorf("%w. Restart these former voters, or remove them with CLUSTER FORGET: %s", ErrNoQuorum, strings.Join(missing, " "))
 }

@@ -59,7 +59,9 @@ var alarms = map[core.EventKind]string{
 	core.EvEra:     "Voters were replaced without a quorum",
 	core.EvMixed:   "Nodes disagree on strict mode",
 	core.EvForfeit: "The data files are damaged or outdated",
-	core.EvRestore: "Data files were replaced",
+
+	core.EvSharedTimeout: "The shared state has not followed a voter change",
+	core.EvRestore:       "Data files were replaced",
 }
 
 // Observe records a view and the events that led to it.
