@@ -19,14 +19,11 @@ type client struct {
 	sess session.Session
 
 	// Immutable after construction.
-	conn    *server.Conn // nil for an Applier
-	face    command.Conn // conn as handlers see it; nil for an Applier
-	w       *worker
-	out     *resp.Writer
-	trusted bool // the link to our primary, or a loader: no gates, no routing, its effects are not sent on
-	local   bool // see Local
-	// replayer marks the client of a Replayer, which is trusted but brings new data into the shard.
-	replayer bool
+	conn   *server.Conn // nil for an Applier
+	face   command.Conn // conn as handlers see it; nil for an Applier
+	w      *worker
+	out    *resp.Writer
+	policy policy
 
 	isLink  atomic.Bool // forwarding.link is set
 	waiting atomic.Bool // parked for data: set on the loop, cleared by whoever ends the ticket, read by anyone
@@ -38,24 +35,25 @@ type client struct {
 	// Owned by the client's loop.
 	forwarding *forwarding // nil on the ordinary port
 	ticket     *ticket     // parked
-	postponed  [][]byte    // the call that was set aside
+	postponed  [][]byte    // the call that waits at the barrier
+	waitsFor   wakeup      // of that call; guarded by barrier.mu
 	asking     bool        // it came with ASKING
 	cost       cost        // as last published
 
 	job      *job                // the command that it is suspended for
 	prepared command.Preparation // for the call that is being repeated
 
-	parkedUntil    int64 // ticket.until of the postponed call, if it was parked before
-	waitedForUnits bool  // the call is being retried for that reason; see scanner
+	parkedUntil  int64 // ticket.until of the postponed call, if it was parked before
+	scanReleased bool  // the running scan has waited for holds once, and ignores newer ones
 }
 
 // view is how the client sees expired keys. While clients are paused nothing may change, so
 // keys whose time has come are hidden as on a replica and stay.
 func (c *client) view(d *Dispatcher, gates Gate) store.View {
-	if c.trusted {
+	if c.policy.replays {
 		return store.ViewStream
 	}
-	v := d.view()
+	v := d.gates.view()
 	if v == store.ViewPrimary && gates&GatePause != 0 {
 		return store.ViewReplica
 	}
@@ -88,7 +86,8 @@ func (f face) SetPubSub(on bool) {
 
 // Opened implements server.Handler.
 func (d *Dispatcher) Opened(sc *server.Conn) {
-	c := &client{conn: sc, face: face{sc}, w: d.workers[sc.Loop().Index()], out: &sc.Out}
+	c := d.workers[sc.Loop().Index()].newClient(connectionPolicy, &sc.Out)
+	c.conn, c.face = sc, face{sc}
 	var f session.Flags
 	if sc.Unix() {
 		f |= session.Unix
@@ -175,7 +174,7 @@ func (d *Dispatcher) Closed(sc *server.Conn, why error) {
 	if c.forwarding != nil {
 		d.closeForwarding(c)
 	}
-	d.unhold(c)
+	c.dropPostponed()
 	c.w.discard(c)
 	d.EndMonitor(&c.sess)
 	d.endImportStream(&c.sess)

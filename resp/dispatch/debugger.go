@@ -23,11 +23,12 @@ type Debugger struct {
 // NewDebugger returns a Debugger for the user, database and protocol of caller. noWrites: what the script writes is refused.
 // clock tells Unix time and CLOCK_BOOTTIME; quit is closed when the node ends.
 func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock func() (nowMs, mono int64), quit <-chan struct{}) *Debugger {
-	g := &Debugger{w: newWorker(d, len(d.workers)), noWrites: noWrites, clock: clock, quit: quit}
-	g.c = &client{w: g.w, out: &g.out}
+	g := &Debugger{noWrites: noWrites, clock: clock, quit: quit}
+	g.c = d.newInternalClient(debuggerPolicy, &g.out)
+	g.w = g.c.w
 	g.c.sess.Init(0, caller.Account(), session.Internal)
 	g.c.sess.Select(caller.DB())
-	g.w.client, g.w.ctx.Sess = g.c, &g.c.sess
+	g.w.ctx.Sess = &g.c.sess
 	return g
 }
 
@@ -66,8 +67,8 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		gates := Gate(w.d.gates.Load())
 		if gates&(GatePause|GateLoading|GateBusy) != 0 { // a pause that is none of the clients'
 			g.out.Error(resp.ErrTryAgain)
-		} else if w.execute(c, cmd, argv, flags, gates) && g.out.Len() == 0 {
-			time.Sleep(lockWaitMost) // a key of it is under way to another node
+		} else if w.run(c, cmd, argv, flags, gates) == postponed {
+			time.Sleep(lockWaitMost) // the barrier can only wake connections
 		}
 	}
 	return scriptReply(&g.out)

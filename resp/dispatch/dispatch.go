@@ -80,7 +80,6 @@ type Dispatcher struct {
 	events   Broadcaster
 	clock    func() int64
 	wall     func() int64
-	other    func() int64
 	recount  func()
 	pace     func()
 	fill     func() (more bool)
@@ -91,7 +90,7 @@ type Dispatcher struct {
 
 	lazyExpire, lazyEvict func() bool
 
-	gates     atomic.Uint32 // set of Gate, with viewBits and roleVersionBits
+	gates     gateWord
 	misconf   atomic.Pointer[resp.Error]
 	elsewhere atomic.Pointer[resp.Error] // what GateRedirect answers
 	commit    atomic.Pointer[Commit]     // nil: replies wait for nothing
@@ -101,31 +100,24 @@ type Dispatcher struct {
 
 	connectionState atomic.Int64 // sum of cost.reserved
 
-	ownExpiry atomic.Bool   // see own.go
-	tickets   atomic.Uint64 // counts tickets with keys: their order
-	expire    atomic.Bool   // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
+	ownExpiry ownExpiry
+	expire    atomic.Bool // active expiry on (DEBUG SET-ACTIVE-EXPIRE)
 	imports   importState
 
 	expireBudget atomic.Int64 // ns a tick of active expiry may take; see SetExpireEffort
 
-	scriptLimit     atomic.Int64 // see SetScriptLimit, in ns
-	scriptsAllowAll atomic.Bool  // see SetScriptsAllowAll
-	starving        atomic.Int64 // calls that scripts have kept from all stripes for long; see makeWay
-	scriptPulse     atomic.Int64 // clock when a script was last seen running
-	scriptsEnded    atomic.Bool  // see EndScripts
-	scriptSlow      func(name string, ms int64)
-	certUser        func(*session.Session, *x509.Certificate) *acl.Account
-	denied          func(*session.Session, acl.Denial)
+	certUser func(*session.Session, *x509.Certificate) *acl.Account
+	denied   func(*session.Session, acl.Denial)
 
 	loginExempt atomic.Pointer[func(*acl.User) bool] // nil unless logins are suspended; written under mu
 
 	linksClosing atomic.Bool // see CloseLinks
 
-	holds atomic.Pointer[slotHolds] // nil: none; written under mu
+	// These components are embedded for their exported methods.
+	barrier
+	scriptMonitor
 
-	units unitHolds // see unithold.go
-
-	lots []lot // by stripe, guarded by it: see wake.go
+	blocked blockedClients
 
 	// Counters are exported for node to register.
 	Stats Stats
@@ -133,20 +125,10 @@ type Dispatcher struct {
 	mu struct {
 		sync.Mutex
 		clients map[int64]*client
-		pause   pause
-		moving  moving
-		loading loading
 		logins  logins
-		slow    []*slowScript // scripts that run over their time
-
-		slotWaiters aside // see slothold.go
 	}
 
 	defrag defragTimer
-
-	_       [64]byte     // every script writes the next field
-	scripts atomic.Int64 // calls under way that run a script, from before they lock
-	_       [64]byte
 }
 
 // Stats are the numbers dispatch counts.
@@ -178,8 +160,9 @@ func DefaultClockName() string { return fastclock.Name() }
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
-		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock, other: o.OtherBytes,
+		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock,
 	}
+	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld}
 	if d.feed = o.Feed; d.feed == nil {
 		d.feed = new(observe.Feed)
 	}
@@ -213,10 +196,12 @@ func New(o Options) *Dispatcher {
 	if d.recount = o.Recount; d.recount == nil {
 		d.recount = func() {}
 	}
-	if d.other == nil {
-		d.other = func() int64 { return 0 }
+	d.ownExpiry = ownExpiry{store: o.Store, count: &d.Stats.OwnExpires, keys: make([]map[waitKey]struct{}, o.Store.Stripes())}
+	d.limits = limits{store: o.Store, gates: &d.gates, clock: d.clock, other: o.OtherBytes, overNs: &d.Stats.OverNs}
+	if o.OtherBytes == nil {
+		d.limits.other = func() int64 { return 0 }
 	}
-	d.scriptSlow = o.ScriptSlow
+	d.scriptMonitor = scriptMonitor{gates: &d.gates, clock: d.clock, onSlow: o.ScriptSlow}
 	d.certUser = o.CertUser
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
@@ -224,7 +209,7 @@ func New(o Options) *Dispatcher {
 	d.lazyExpire, d.lazyEvict = o.LazyExpire, o.LazyEvict
 	d.expire.Store(true)
 	d.SetExpireEffort(1)
-	d.lots = make([]lot, d.store.Stripes())
+	d.blocked = blockedClients{store: o.Store, stats: &d.Stats, stripes: make([]stripeWaiters, o.Store.Stripes())}
 	d.mu.clients = map[int64]*client{}
 	d.tracking = tracking.New(d.receiver)
 	for i := range max(o.Loops, 1) {

@@ -9,7 +9,7 @@ import (
 func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
 
 // Scripts is how many scripts run or are about to.
-func (d *Dispatcher) Scripts() int64 { return d.scripts.Load() }
+func (d *Dispatcher) Scripts() int64 { return d.scriptMonitor.running.Load() }
 
 // Owed is how many keys l's worker serves later because a script holds their stripes. On l.
 func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].owed) }
@@ -24,8 +24,8 @@ func (d *Dispatcher) ParkedTimeouts() (ms []int64) {
 	var x store.Txn
 	x.BeginAll(d.store, 0)
 	defer x.End()
-	for i := range d.lots {
-		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
+	for i := range d.blocked.stripes {
+		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
 			ms = append(ms, t.p.TimeoutMs)
 		}
 	}

@@ -247,7 +247,7 @@ func (w *worker) loadForLink(c *client, body []byte) {
 func (w *worker) queueFromLink(c *client, argv [][]byte) {
 	cmd, err := w.finder.Find(argv)
 	if err == "" {
-		err = w.admit(c, cmd, argv, cmd.Flags, 0)
+		err = w.refusal(c, cmd, argv, cmd.Flags, 0)
 	}
 	if err == "" && cmd.Flags&command.InMulti != 0 {
 		err = resp.ErrNotInMulti
@@ -331,7 +331,7 @@ func (d *Dispatcher) closeLink(c *client) {
 		}
 		t.leave()
 	}
-	d.unhold(c)
+	c.dropPostponed()
 	declineRest(c)
 }
 

@@ -3,7 +3,6 @@ package dispatch
 import (
 	"bytes"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,7 +52,7 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 		w.stays = true
 		return t
 	}
-	if w.client.local {
+	if !w.client.policy.mayWait {
 		p.TimedOut(c.Out)
 		return timedOut{}
 	}
@@ -83,7 +82,7 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 			call = c.Argv
 		}
 		t.argv = cloneArgv(call)
-		w.enter(t)
+		w.d.blocked.add(t, &w.txn, w.slots)
 		t.p.Keys, t.p.Again, t.p.After = nil, nil, nil // they alias the read buffer
 	}
 	w.client.updateCost()
@@ -147,7 +146,7 @@ func (t *ticket) claim() (won, later bool) {
 		}
 		won = t.places != nil
 		if won {
-			t.remove()
+			t.w.d.blocked.remove(t)
 		}
 		t.w.txn.End()
 		return won, false
@@ -249,7 +248,7 @@ func (t *ticket) walkAnew() {
 	}
 	c.sess.Set(session.Blocked)
 	t.w.d.Stats.Blocked.Add(1)
-	t.w.retry(c)
+	c.retry()
 }
 
 // abandon ends the ticket of a connection that was closed.
@@ -304,246 +303,4 @@ func (d *Dispatcher) unblock(c *client, err resp.Error, closing bool) bool {
 		}
 	})
 	return true
-}
-
-// PauseMode says which calls wait while clients are paused.
-type PauseMode uint8
-
-const (
-	// PauseWrites holds back what may change the data set or the stream.
-	PauseWrites PauseMode = iota + 1
-	// PauseAll holds back everything.
-	PauseAll
-)
-
-// pause is what is in force. Guarded by Dispatcher.mu.
-type pause struct {
-	user  PauseMode // CLIENT PAUSE
-	until time.Time
-	timer *time.Timer
-	over  chan struct{} // closed at the end of it; nil: there is none
-	node  Holder        // who in the node holds writes
-	held  aside
-	// sentinels are the connections that wait to publish a Sentinel's hello. They are not in held.
-	sentinels aside
-	draining  int // Sentinel connections that were released and that held still waits for
-}
-
-// aside are clients whose calls were set aside for one reason. Guarded by Dispatcher.mu.
-type aside []*client
-
-func (a *aside) add(c *client) { *a = append(*a, c) }
-
-func (a *aside) forget(c *client) {
-	if i := slices.Index(*a, c); i >= 0 {
-		*a = slices.Delete(*a, i, i+1)
-	}
-}
-
-// walkAnew has all the calls begin again, as if they had just come.
-func (a *aside) walkAnew() {
-	for _, c := range *a {
-		c.conn.Do(func() { c.w.retry(c) })
-	}
-	*a = nil
-}
-
-// Holder is one who may hold writes back independently of the others.
-type Holder uint8
-
-const (
-	HoldHandover  Holder = 1 << iota // the shard is being handed over to a replica
-	HoldShutdown                     // the node is about to end
-	HoldFailover                     // FAILOVER waits for a replica to have everything
-	HoldFlush                        // CLUSTER RESET is about to delete the keys
-	holdPromotion                    // follows GatePromoting
-	HoldMarker                       // a new primary has yet to append its marker
-)
-
-// Pause holds clients back for ms milliseconds (CLIENT PAUSE). A longer pause in force stays,
-// and so does a stricter mode.
-func (d *Dispatcher) Pause(mode PauseMode, ms int64) {
-	until := time.Now().Add(time.Duration(ms) * time.Millisecond)
-	d.mu.Lock()
-	p := &d.mu.pause
-	p.user = max(p.user, mode)
-	if until.After(p.until) {
-		p.until = until
-	}
-	if p.over == nil {
-		p.over = make(chan struct{})
-	}
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	p.timer = time.AfterFunc(time.Until(p.until), d.unpauseDue)
-	d.setGate(GatePause, true)
-	d.mu.Unlock()
-}
-
-// unpauseDue is Unpause by a timer, which another Pause may have put off after it went off.
-func (d *Dispatcher) unpauseDue() {
-	d.mu.Lock()
-	if p := &d.mu.pause; p.user != 0 && !time.Now().Before(p.until) {
-		d.unpauseLocked()
-	}
-	d.mu.Unlock()
-}
-
-// Unpause ends what Pause began.
-func (d *Dispatcher) Unpause() {
-	d.mu.Lock()
-	d.unpauseLocked()
-	d.mu.Unlock()
-}
-
-func (d *Dispatcher) unpauseLocked() {
-	p := &d.mu.pause
-	p.user, p.until = 0, time.Time{}
-	if p.over != nil {
-		close(p.over)
-		p.over = nil
-	}
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	d.release()
-}
-
-// AwaitUnpaused returns once no CLIENT PAUSE is in force, or when done is closed: a replica does
-// not apply what its primary sends during one.
-func (d *Dispatcher) AwaitUnpaused(done <-chan struct{}) {
-	for Gate(d.gates.Load())&GatePause != 0 {
-		d.mu.Lock()
-		over := d.mu.pause.over
-		d.mu.Unlock()
-		if over == nil {
-			return
-		}
-		select {
-		case <-over:
-		case <-done:
-			return
-		}
-	}
-}
-
-// Paused tells the mode in force and how many ms it lasts yet (for INFO).
-func (d *Dispatcher) Paused() (PauseMode, int64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := &d.mu.pause
-	if p.user == 0 {
-		if p.node != 0 {
-			return PauseWrites, 0
-		}
-		return 0, 0
-	}
-	return p.user, time.Until(p.until).Milliseconds()
-}
-
-// release lets held clients go on as far as the pause in force allows. REQUIRES: d.mu.
-func (d *Dispatcher) release() {
-	p := &d.mu.pause
-	if p.user == 0 && p.node == 0 {
-		d.setGate(GatePause, false)
-	}
-	d.retryPausedLocked()
-}
-
-// postpone keeps a call back while clients are paused. It reports false when the pause does
-// not concern the call. A write that was let through is waited for by the holder's Fence: the
-// gate is looked at again under the stripe's lock (see execute).
-func (w *worker) postpone(c *client, flags command.Flags, argv [][]byte) bool {
-	if c.trusted {
-		return false
-	}
-	d := w.d
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := &d.mu.pause
-	mode := p.user
-	if p.node != 0 {
-		mode = max(mode, PauseWrites)
-	}
-	if mode == 0 || mode == PauseWrites && flags&(command.Write|command.MayReplicate) == 0 {
-		return false
-	}
-	w.setAside(c, argv)
-	if isSentinelHello(argv) {
-		p.sentinels.add(c)
-	} else {
-		p.held.add(c)
-	}
-	return true
-}
-
-// setAside keeps a call until retry. On the client's loop.
-func (w *worker) setAside(c *client, argv [][]byte) {
-	c.postponed, c.asking = cloneArgv(argv), w.asking
-	c.updateCost()
-	c.conn.Pause()
-	if c.isLink.Load() {
-		c.conn.LimitInput() // the requests of many clients together must not reach the query buffer limit
-	}
-	c.sess.Set(session.Blocked)
-	w.d.Stats.Blocked.Add(1)
-}
-
-// cloneArgv copies a call into one buffer.
-func cloneArgv(argv [][]byte) [][]byte {
-	buf, own := bytes.Join(argv, nil), make([][]byte, len(argv))
-	for i, word := range argv {
-		own[i], buf = buf[:len(word):len(word)], buf[len(word):]
-	}
-	return own
-}
-
-// unhold forgets the postponed call of a connection that was closed. On the client's loop.
-func (d *Dispatcher) unhold(c *client) {
-	if c.postponed == nil {
-		return
-	}
-	c.postponed, c.parkedUntil, c.prepared = nil, 0, nil
-	d.Stats.Blocked.Add(-1)
-	d.mu.Lock()
-	for _, held := range []*aside{&d.mu.pause.held, &d.mu.pause.sentinels, &d.mu.moving.held, &d.mu.loading.held, &d.mu.slotWaiters} {
-		held.forget(c)
-	}
-	d.mu.Unlock()
-	d.forgetWaiter(c)
-}
-
-// retry runs a postponed call. On the client's loop.
-func (w *worker) retry(c *client) {
-	argv := c.postponed
-	if argv == nil {
-		return
-	}
-	c.postponed = nil
-	c.conn.UnlimitInput()
-	if c.asking {
-		c.sess.Set(session.AskingOnce)
-	}
-	c.sess.Clear(session.Blocked)
-	w.d.Stats.Blocked.Add(-1)
-	l := c.conn.Loop()
-	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
-	w.ended = 0
-	c.out.Proto = c.sess.Proto()
-	if w.serve(c, argv); c.postponed == nil {
-		c.parkedUntil, c.prepared = 0, nil
-	}
-	w.holdReply(c)
-	c.updateCost()
-	c.conn.Resume()
-}
-
-// cancelWait undoes setAside. On the client's loop.
-func (w *worker) cancelWait(c *client) {
-	w.d.unhold(c)
-	c.sess.Clear(session.Blocked | session.AskingOnce)
-	c.updateCost()
-	c.conn.UnlimitInput()
-	c.conn.Resume()
 }

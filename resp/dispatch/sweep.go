@@ -21,7 +21,7 @@ type Sweeper struct {
 
 // NewSweeper returns a Sweeper.
 func (d *Dispatcher) NewSweeper() *Sweeper {
-	return &Sweeper{w: newWorker(d, len(d.workers))}
+	return &Sweeper{w: d.newBackgroundWorker()}
 }
 
 // Slot deletes every key of sl and sends the deletions to the stream, as long as foreign, asked
@@ -40,7 +40,7 @@ func (s *Sweeper) sweep(db int, sl slot.Slot, nowMs int64, foreign func() bool) 
 		w.txn.Begin(d.store, nowMs, sl)
 		w.txn.SelectDB(db)
 		w.txn.SetView(store.ViewStream)
-		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.view() != store.ViewPrimary || !foreign() {
+		if Gate(d.gates.Load())&(GatePause|GateLoading) != 0 || d.gates.view() != store.ViewPrimary || !foreign() {
 			w.txn.End()
 			return deleted
 		}

@@ -2,12 +2,10 @@ package dispatch
 
 import (
 	"bytes"
-	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/internal/compactmap"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
@@ -23,8 +21,8 @@ import (
 // lives; only its reply travels there.
 //
 // Who waits for a list or a sorted set is served when the key comes to be, and by no other change. Such a client can only wait
-// for an existing key when something of another type was in the way and has been overwritten, and there Redis lets it wait too. A stream has
-// something new for who waits with each change, and so may a list for a client with command.Park.MinLength.
+// for an existing key when something of another type was in the way and has been overwritten, and there Redis lets it wait too.
+// Any change can wake a stream reader, or a list reader with command.Park.MinLength.
 //
 // # Who owns a ticket
 //
@@ -48,37 +46,6 @@ import (
 // stays parked, at its place, for whoever pushes next: as if the other call had come first.
 // What it would have to wait for because a script holds it, it serves later, when its loop comes round again: see relock.
 
-// waitKey is a key that clients wait for.
-type waitKey struct {
-	db  int
-	key string
-}
-
-// queue is the tickets that wait for one key, first come first. It exists as long as there are
-// any. Guarded by the key's stripe.
-type queue struct {
-	key     string
-	db      int32
-	missing int32      // how many tickets wait for the key's end as well
-	inline  classQueue // most keys have only one class; it may be empty while there are others
-	extra   *classHeap // nil if there is no other class
-	noted   *worker    // who has it among its ready keys last
-}
-
-// Key implements slot.Keyed.
-func (q *queue) Key() (int, string) { return int(q.db), q.key }
-
-func (q *queue) id() waitKey { return waitKey{int(q.db), q.key} }
-
-// lot is what is kept by key of one stripe. Guarded by it.
-type lot struct {
-	queues  slot.KeySet[*queue]
-	classes compactmap.Map[waitClass, *extraClass]
-	own     map[waitKey]struct{} // see own.go
-
-	listeners map[waitKey][]*listener // see Listen
-}
-
 // readyKey is a key that was changed and has a queue.
 type readyKey struct {
 	id   waitKey
@@ -86,8 +53,11 @@ type readyKey struct {
 	new  bool // it was absent
 }
 
-// waker is a worker's business with parked clients. Owned by the worker.
+// waker finds the blocked clients that a worker's writes can serve, and collects their replies. Owned by the worker.
 type waker struct {
+	blocked *blockedClients
+	txn     *store.Txn // the worker's
+
 	ready   []readyKey
 	owed    []readyKey  // a script held their stripes; at most one for each queue
 	seen    int         // touched notes of the Txn looked at
@@ -104,66 +74,6 @@ type answer struct {
 	offset     int64 // the stream's, behind what the call did; 0: it did nothing
 	overflowed bool  // the reply exceeded the client's output limit
 	anew       bool  // no reply: the call walks anew
-}
-
-// enter puts t in the queues of its keys. REQUIRES: the stripes of all keys of its call held.
-func (w *worker) enter(t *ticket) {
-	d := w.d
-	t.seq = d.tickets.Add(1)
-	t.slots = slices.Clone(w.slots)
-	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
-	after := awaitedIDs(&t.p)
-	for _, key := range t.p.Keys {
-		sl := slot.Of(key)
-		if !w.txn.Holds(sl) {
-			panic("dispatch: a call parks for a key that it does not name")
-		}
-		l := &d.lots[d.store.Stripe(sl)]
-		q := l.queues.GetBytes(t.db, key)
-		if q == nil {
-			q = &queue{key: string(key), db: int32(t.db)}
-			l.queues.Add(q)
-			t.bytes += queueBytes + int64(len(key))
-			d.Stats.BlockingKeys.Add(1)
-		}
-		class := l.ofClass(classOf(t, q, after[q.key]))
-		if class.first != nil && class.first.prev.t == t {
-			continue // a key named twice
-		}
-		if class.first == nil && class != &q.inline {
-			t.bytes += extraClassBytes
-		}
-		if t.p.Missing {
-			if q.missing++; q.missing == 1 {
-				d.Stats.BlockingKeysOnNoKey.Add(1)
-			}
-		}
-		t.places = append(t.places, place{t: t})
-		class.pushBack(&t.places[len(t.places)-1])
-	}
-	d.store.NoteTouched(1)
-}
-
-// remove takes t out of its queues. REQUIRES: the stripes of its slots held; it stands in them.
-func (t *ticket) remove() {
-	d := t.w.d
-	for i := range t.places {
-		q := t.places[i].class.q
-		l := &d.lots[d.store.Stripe(slot.OfString(q.key))]
-		l.leave(&t.places[i])
-		if t.p.Missing {
-			if q.missing--; q.missing == 0 {
-				d.Stats.BlockingKeysOnNoKey.Add(-1)
-			}
-		}
-		if q.inline.first == nil && q.extra == nil {
-			l.queues.Delete(q)
-			d.Stats.BlockingKeys.Add(-1)
-		}
-	}
-	t.places = nil
-	d.store.NoteTouched(-1)
-	t.uncount()
 }
 
 // conclude ends a unit that has run and been published: it serves who waits for what the unit
@@ -206,7 +116,7 @@ func (w *worker) serveReady() {
 }
 
 // owe puts r among the keys served later. Its queue no longer says that it is noted, so a unit may have brought it twice.
-func (w *worker) owe(r readyKey) {
+func (w *waker) owe(r readyKey) {
 	for i := range w.owed {
 		if o := &w.owed[i]; o.id == r.id {
 			o.new = o.new || r.new
@@ -226,7 +136,7 @@ func (w *worker) serveOwed(l *server.Loop) {
 
 // noteReady appends the keys touched since the last time, of those that have a queue, to
 // w.ready.
-func (w *worker) noteReady() {
+func (w *waker) noteReady() {
 	for _, n := range w.txn.Touched(w.seen) {
 		w.seen++
 		if n.Aside {
@@ -237,7 +147,7 @@ func (w *worker) noteReady() {
 			continue
 		}
 		sl := slot.Of(n.Key)
-		l := &w.d.lots[w.d.store.Stripe(sl)]
+		l := w.blocked.of(sl)
 		if len(l.listeners) > 0 {
 			w.notifyListeners(l, n.DB, n.Key)
 		}
@@ -255,7 +165,7 @@ func (w *worker) noteReady() {
 }
 
 // readyIsNew says of a key that is noted already that it was absent meanwhile.
-func (w *worker) readyIsNew(id waitKey) {
+func (w *waker) readyIsNew(id waitKey) {
 	for _, noted := range [][]readyKey{w.ready, w.owed} {
 		for i := len(noted) - 1; i >= 0; i-- {
 			if noted[i].id == id {
@@ -267,13 +177,13 @@ func (w *worker) readyIsNew(id waitKey) {
 }
 
 // noteDatabase appends all keys of a database that have a queue: longest waiter first.
-func (w *worker) noteDatabase(db int) {
+func (w *waker) noteDatabase(db int) {
 	var all []*queue
-	for i := range w.d.lots {
+	for i := range w.blocked.stripes {
 		if !w.txn.HoldsStripe(i) {
 			continue
 		}
-		for q := range w.d.lots[i].queues.All() {
+		for q := range w.blocked.stripes[i].queues.All() {
 			switch {
 			case int(q.db) != db:
 			case q.noted == w:
@@ -297,14 +207,14 @@ func (w *worker) serveQueue(r readyKey) bool {
 	if (!w.txn.Open() || !w.txn.Holds(r.slot)) && !w.relock(r.slot) {
 		return false
 	}
-	q := w.queueOf(r)
+	q := w.d.blocked.queueOf(r)
 	if q == nil {
 		return true
 	}
-	if q.noted == w {
+	if q.noted == &w.waker {
 		q.noted = nil
 	}
-	last := w.d.tickets.Load()
+	last := w.d.blocked.lastSeq.Load()
 	for next := make(cursors, 0, 4).seek(q, 0, w.lastID(r)); len(next) > 0; {
 		e := next[len(next)-1]
 		next = next[:len(next)-1]
@@ -316,7 +226,7 @@ func (w *worker) serveQueue(r readyKey) bool {
 			if !w.relock(t.slots...) {
 				return false
 			}
-			next = next.seek(w.queueOf(r), t.seq, w.lastID(r))
+			next = next.seek(w.d.blocked.queueOf(r), t.seq, w.lastID(r))
 		default:
 			e = e.later() // rerun removes no ticket but t
 			w.rerun(t)
@@ -329,12 +239,8 @@ func (w *worker) serveQueue(r readyKey) bool {
 	return true
 }
 
-func (w *worker) queueOf(r readyKey) *queue {
-	return w.d.lots[w.d.store.Stripe(r.slot)].queues.Get(r.id.db, r.id.key)
-}
-
 // serves reports whether what stands at a ready key is what t waits for.
-func (w *worker) serves(r readyKey, t *ticket) bool {
+func (w *waker) serves(r readyKey, t *ticket) bool {
 	if t.p.Missing {
 		return true
 	}
@@ -349,14 +255,14 @@ func (w *worker) serves(r readyKey, t *ticket) bool {
 	return ok
 }
 
-func (w *worker) peek(r readyKey) (store.Entry, bool) {
+func (w *waker) peek(r readyKey) (store.Entry, bool) {
 	w.txn.SelectDB(r.id.db)
 	w.txn.SetView(store.ViewReplica) // only looking: an expired key is absent, and stays
 	return w.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
 }
 
 // lastID returns the last id of the stream at a ready key, or zero if there is no stream.
-func (w *worker) lastID(r readyKey) value.StreamID {
+func (w *waker) lastID(r readyKey) value.StreamID {
 	if e, ok := w.peek(r); ok {
 		if s, ok := e.Object().(*value.StreamLog); ok {
 			return s.Last
@@ -395,17 +301,16 @@ func (w *worker) rerun(t *ticket) {
 	w.txn.SetView(c.view(d, gates))
 	w.again, w.stays = t, false
 	// The unit that woke it has made room already.
-	err := w.admit(c, t.cmd, t.argv, t.cmd.Flags, gates&^GateMemory)
+	err := w.refusal(c, t.cmd, t.argv, t.cmd.Flags, gates&^GateMemory)
 	if err == "" {
 		err = w.whereNow(t)
 	}
 	switch {
 	case err != "":
 		w.refuseParked(t, err)
-	case gates&GateMoving != 0 && d.mustAwaitMove(t), // BLMOVE to a key that is being handed over
-		d.held(t.slots, t.cmd.Flags):
+	case d.wakeMustWait(t, gates):
 		w.again = nil
-		t.remove()
+		d.blocked.remove(t)
 		w.answers = append(w.answers, answer{t: t, anew: true})
 		return
 	default:
@@ -420,7 +325,7 @@ func (w *worker) rerun(t *ticket) {
 		ctx.Effects.Apart = false
 		a.offset = w.publish(&ctx.Effects)
 	}
-	t.remove()
+	d.blocked.remove(t)
 	w.answers = append(w.answers, a)
 }
 
@@ -435,7 +340,7 @@ func (w *worker) refuseParked(t *ticket, err resp.Error) {
 }
 
 // takeAnswer moves the contents of w.reply into an answer for t.
-func (w *worker) takeAnswer(t *ticket) answer {
+func (w *waker) takeAnswer(t *ticket) answer {
 	a := answer{t: t, overflowed: w.reply.Full()}
 	if !a.overflowed {
 		a.reply = bytes.Clone(w.reply.Bytes())
@@ -463,7 +368,7 @@ func (w *worker) whereNow(t *ticket) resp.Error {
 }
 
 // sendAnswers sends the replies of calls that were parked. REQUIRES: no stripe held.
-func (w *worker) sendAnswers() {
+func (w *waker) sendAnswers() {
 	for _, a := range w.answers {
 		a.send()
 	}
@@ -498,12 +403,12 @@ func (w *worker) redirectParked() {
 		if !w.reach(slot.Slot(stripe)) {
 			continue // at the next tick
 		}
-		for _, t := range d.lots[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
+		for _, t := range d.blocked.stripes[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
 			v := w.verdict(t)
 			if !endsWait(v) {
 				continue
 			}
-			t.remove()
+			d.blocked.remove(t)
 			w.reply.Max = 0
 			w.refuseParked(t, v.Err)
 			w.answers = append(w.answers, w.takeAnswer(t))
@@ -525,27 +430,6 @@ func (w *worker) verdict(t *ticket) command.Verdict {
 	return w.ask(t.c, t.cmd.Flags, t.cmd.Flags)
 }
 
-// tickets returns the tickets of the classes whose first ticket is wanted, oldest first.
-func (l *lot) tickets(wanted func(*ticket) bool) (all []*ticket) {
-	asked := map[*ticket]bool{} // wanted takes time for each key of a ticket, so it must not run for each again
-	for q := range l.queues.All() {
-		for class := range q.classes() {
-			t := class.first.t
-			yes, known := asked[t]
-			if !known {
-				if yes = wanted(t); len(t.places) > 1 {
-					asked[t] = yes
-				}
-			}
-			for e := class.first; yes && e != nil; e = e.later() {
-				all = append(all, e.t)
-			}
-		}
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].seq < all[j].seq })
-	return slices.Compact(all) // those of several keys stand in several queues
-}
-
 // Changed serves clients that wait for keys, after the whole data set was replaced by a way that
 // does not go through dispatch (a full sync). Any goroutine.
 func (d *Dispatcher) Changed(nowMs int64) {
@@ -553,7 +437,7 @@ func (d *Dispatcher) Changed(nowMs int64) {
 	if d.Stats.BlockingKeys.Load() == 0 {
 		return
 	}
-	w := newWorker(d, len(d.workers))
+	w := d.newBackgroundWorker()
 	w.nowMs = nowMs
 	w.txn.BeginAll(d.store, nowMs)
 	for db := range d.store.Databases() {
@@ -568,10 +452,10 @@ func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
 	var x store.Txn
 	x.BeginAll(d.store, nowMs)
 	var all []*ticket
-	for i := range d.lots {
-		for _, t := range d.lots[i].tickets(func(*ticket) bool { return true }) {
+	for i := range d.blocked.stripes {
+		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
 			if t.places != nil {
-				t.remove()
+				d.blocked.remove(t)
 				all = append(all, t)
 			}
 		}

@@ -1,0 +1,88 @@
+package dispatch
+
+import (
+	"bytes"
+
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+// await reports whether the barrier delays a command, and then postpones it. A caller without mayWait must retry by itself.
+func (w *worker) await(c *client, argv [][]byte, p *probe) bool {
+	if !c.policy.mayWait {
+		return c.policy.checked && w.d.barrier.blocks(p)
+	}
+	rule, delayed := w.d.barrier.check(p, c)
+	if !delayed {
+		return false
+	}
+	// The retry may be posted already, but it runs on this goroutine.
+	c.postponed, c.asking = cloneArgv(argv), w.asking
+	c.updateCost()
+	c.conn.Pause()
+	if rule.backpressure || c.isLink.Load() { // the requests of a link's many clients must not reach the query buffer limit
+		c.conn.LimitInput()
+	}
+	c.sess.Set(session.Blocked)
+	w.d.Stats.Blocked.Add(1)
+	return true
+}
+
+// cloneArgv copies a call into one buffer.
+func cloneArgv(argv [][]byte) [][]byte {
+	buf, own := bytes.Join(argv, nil), make([][]byte, len(argv))
+	for i, word := range argv {
+		own[i], buf = buf[:len(word):len(word)], buf[len(word):]
+	}
+	return own
+}
+
+// dropPostponed forgets the postponed command, if there is one. On the client's loop.
+func (c *client) dropPostponed() {
+	if c.postponed == nil {
+		return
+	}
+	c.postponed, c.parkedUntil, c.prepared = nil, 0, nil
+	c.w.d.Stats.Blocked.Add(-1)
+	c.w.d.barrier.dequeue(c)
+}
+
+// retry runs a postponed call. On the client's loop.
+func (c *client) retry() {
+	w, argv := c.w, c.postponed
+	if argv == nil {
+		return
+	}
+	c.postponed = nil
+	c.conn.UnlimitInput()
+	if c.asking {
+		c.sess.Set(session.AskingOnce)
+	}
+	c.sess.Clear(session.Blocked)
+	w.d.Stats.Blocked.Add(-1)
+	l := c.conn.Loop()
+	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
+	w.ended = 0
+	c.out.Proto = c.sess.Proto()
+	if w.serve(c, argv) != postponed {
+		c.parkedUntil, c.prepared = 0, nil
+	}
+	w.holdReply(c)
+	c.updateCost()
+	c.conn.Resume()
+}
+
+// retryScan is retry for a scan whose holds have ended.
+func (c *client) retryScan() {
+	c.scanReleased = true
+	c.retry()
+	c.scanReleased = false
+}
+
+// cancelWait undoes await. On the client's loop.
+func (c *client) cancelWait() {
+	c.dropPostponed()
+	c.sess.Clear(session.Blocked | session.AskingOnce)
+	c.updateCost()
+	c.conn.UnlimitInput()
+	c.conn.Resume()
+}

@@ -1,0 +1,320 @@
+package dispatch
+
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/session"
+)
+
+// outcome is the result of a step of the request path. A step that does not return proceed leaves no stripe locked.
+type outcome uint8
+
+const (
+	proceed           outcome = iota // continue with the next step
+	answered                         // the request has its reply, or has left a ticket or a job that will give it
+	postponed                        // the barrier delays it
+	yielded                          // a script holds its stripes, so the event loop repeats it in the next round
+	reroute                          // the routes changed before it had its stripes
+	restart                          // it has had no effect, and starts again at admission
+	restartLockingAll                // the same for a script that needs all stripes
+)
+
+// serve takes one request through the whole path: parse, admit, route, lock, execute, journal, reply.
+func (w *worker) serve(c *client, argv [][]byte) outcome {
+	mark, caching := c.out.Len(), c.sess.Any(session.TrackCaching)
+	cmd, flags, result := w.parse(c, argv)
+	for result == proceed {
+		gates := w.d.gates.closed()
+		if result = w.admit(c, cmd, argv, flags, gates); result == proceed {
+			result = w.run(c, cmd, argv, flags, gates)
+		}
+		switch result {
+		case restart:
+			result = proceed
+		case restartLockingAll:
+			result, flags = proceed, flags|command.WholeDB
+		}
+	}
+	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
+		w.finishReply(c, result, mark, caching)
+	}
+	return result
+}
+
+// run is the part of the path after admission. gates are those that admitted the request.
+func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
+	w.client, w.argv = c, argv
+	if err := w.collect(c, cmd, argv); err != "" {
+		w.redirect(c, cmd, err)
+		return answered
+	}
+	if flags&command.RunsScript != 0 {
+		w.d.scriptMonitor.begin(!w.within)
+		defer w.d.scriptMonitor.end()
+		flags = w.scriptLockFlags(c, flags, gates)
+	}
+
+	result := reroute
+	if !c.policy.routed || len(w.slots) == 0 {
+		result = w.lockUnrouted(c, cmd, flags)
+	}
+	for result == reroute {
+		var r routing
+		if r, result = w.route(c, cmd, argv, flags); result == proceed {
+			result = w.lockRouted(c, cmd, flags, r)
+		}
+	}
+	if result != proceed {
+		return result
+	}
+	// This check under the stripes guarantees that no command that a gate excludes runs after the gate's Fence.
+	if w.d.gates.closed() != gates && c.policy.checked {
+		return w.unlock(restart)
+	}
+	if w.d.barrier.restrictsKeys(gates) && w.awaitKeys(c, cmd, flags, gates) {
+		return w.unlock(postponed)
+	}
+
+	mark := c.out.Len()
+	if result = w.execute(c, cmd, flags, gates); result != proceed {
+		return result
+	}
+	w.journal(c, cmd)
+	w.conclude() // serves the blocked clients and unlocks
+	w.after()
+	if w.script.anew {
+		w.script.anew = false
+		c.out.Truncate(mark)
+		return restartLockingAll
+	}
+	return answered
+}
+
+// parse consumes a preceding ASKING or CLIENT REPLY SKIP, looks up the command and checks its arity.
+func (w *worker) parse(c *client, argv [][]byte) (*command.Command, command.Flags, outcome) {
+	s := &c.sess
+	if s.Any(session.ReplySkip) {
+		s.Clear(session.ReplySkip)
+		s.Set(session.ReplySkipping)
+	}
+	if w.asking = s.Any(session.AskingOnce); w.asking {
+		s.Clear(session.AskingOnce)
+	}
+	cmd, refusal := w.finder.Find(argv)
+	if w.found = cmd; refusal != "" {
+		if cmd == nil && crossProtocol(argv[0]) && c.conn != nil {
+			c.conn.Close(ErrCrossProtocol)
+		} else {
+			w.reject(c, cmd, refusal)
+		}
+		return nil, 0, answered
+	}
+	s.SetLastCommand(cmd.LowerNameRef())
+	flags := cmd.FlagsOf(argv)
+	if flags&command.Queued != 0 {
+		flags = w.execFlags(c, flags)
+	}
+	return cmd, flags, proceed
+}
+
+// admit refuses a request, postpones it, queues it in the client's transaction, or lets it proceed.
+func (w *worker) admit(c *client, cmd *command.Command, argv [][]byte, flags command.Flags, gates Gate) outcome {
+	if gates&GateFresh != 0 && w.loadDelays(c, flags, gates) {
+		if w.awaitLoad(c, argv, flags) {
+			return postponed
+		}
+		return restart
+	}
+	refusal := w.refusal(c, cmd, argv, flags, gates)
+	switch {
+	case gates&GatePause != 0 && (refusal == "" || dependsOnRole(refusal, gates)) && w.awaitPause(c, argv, flags):
+		return postponed
+	case refusal != "":
+		return w.refuseOrRedirect(c, cmd, argv, flags, refusal, gates)
+	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
+		return w.queue(c, cmd, argv)
+	}
+	return proceed
+}
+
+// routing is the router's verdict, with the version of the routes that gave it.
+type routing struct {
+	command.Verdict
+	version uint64
+}
+
+// route lets a request proceed if this node serves the collected slots. It takes no lock.
+func (w *worker) route(c *client, cmd *command.Command, argv [][]byte, flags command.Flags) (r routing, _ outcome) {
+	r.version = w.d.router.Version()
+	if r.Verdict = w.ask(c, cmd.Flags, flags); r.Kind != command.Refuse {
+		return r, proceed
+	}
+	unleased := r.Err == resp.ErrClusterDown || r.Err == resp.ErrLeaseExpired
+	switch t := w.d.barrier.throttles.Load(); {
+	case unleased && w.awaitPrimary(c, argv):
+		return r, postponed
+	case (unleased || r.Err == resp.ErrTryAgain) && w.d.router.Version() != r.version: // the barrier may be newer than the verdict
+		return w.route(c, cmd, argv, flags)
+	case t.handingOff(w.slots[0], r.Verdict):
+		w.awaitHandoff(c, argv, t, r.version)
+		return r, postponed
+	}
+	w.redirect(c, cmd, r.Err)
+	return r, answered
+}
+
+// lockRouted locks the stripes of a routed request, and confirms under them that it may run on this node now.
+func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags, r routing) outcome {
+	scoped := flags
+	if cmd.Scope == command.ScopeCursor && w.pageIsPartial() {
+		scoped &^= command.WholeDB // the slot of the cursor is in w.slots already
+	}
+	if !w.lock(scoped) {
+		return w.lockFailed(c, cmd)
+	}
+	d := w.d
+	t := d.barrier.throttles.Load() // before the version, because a migration unfreezes a slot after it has changed the routes
+	if d.router.Version() != r.version || c.forwarding != nil && w.crossesShards(c) {
+		return w.unlock(reroute)
+	}
+	if d.barrier.restrictsSlots(t) && w.awaitSlots(c, cmd, flags, t, r.version) {
+		return w.unlock(postponed)
+	}
+	w.admitted = w.admitted[:0]
+	if r.Kind == command.Local {
+		return proceed
+	}
+	w.txn.SelectDB(c.sess.DB())
+	w.txn.SetView(c.view(d, d.gates.closed()))
+	if err := w.openSlot(c, cmd, r.Verdict); err != "" {
+		w.noteNeed()
+		w.txn.End()
+		w.redirect(c, cmd, err)
+		return answered
+	}
+	return proceed
+}
+
+// lockUnrouted locks the stripes of a request that needs no route.
+func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Flags) outcome {
+	scoped := flags
+	if cmd.Scope != command.ScopeAll {
+		scoped = w.narrow(cmd, flags)
+	}
+	locked := w.lock(scoped)
+	if locked && cmd.Scope == command.ScopeRandomKey && !w.txn.CanDraw(c.sess.DB()) {
+		w.txn.End()
+		locked = w.lock(flags)
+	}
+	if !locked {
+		return w.lockFailed(c, cmd)
+	}
+	if w.d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
+		return w.unlock(postponed)
+	}
+	return proceed
+}
+
+// unlock releases the stripes of a request that does not proceed.
+func (w *worker) unlock(result outcome) outcome {
+	w.txn.End()
+	return result
+}
+
+// execute runs the handler. REQUIRES: the stripes are held.
+func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, gates Gate) outcome {
+	ctx := &w.ctx
+	w.txn.SelectDB(c.sess.DB())
+	w.txn.SetView(c.view(w.d, gates))
+	if gates&GateImport != 0 {
+		w.txn.SetView(importView(w.txn.View(), &c.sess, flags))
+	}
+	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, c.out, c.face, 0
+	if !c.policy.mayPark {
+		ctx.Nested = 1
+	}
+	ctx.Effects.Clear()
+	// A script without keys holds no stripe yet, so the sink can become active before it writes.
+	ctx.Effects.Off = !c.policy.journaled || !w.d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
+	ctx.Effects.Withhold = w.script.withheld // 0 except in a Debugger
+	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
+		w.txn.ExpectReads()
+	}
+	w.call(cmd, w.argv)
+	if w.unfinished {
+		if w.unfinished = false; c.policy.preparesInline {
+			w.prepareUnlocked()
+			return restart
+		}
+	}
+	return proceed
+}
+
+// journal appends the request's effects, and notes the position that its reply depends on. REQUIRES: the stripes are still held,
+// so that each key's writes are journaled in execution order.
+func (w *worker) journal(c *client, cmd *command.Command) {
+	if e := &w.ctx.Effects; !e.Empty() {
+		e.Apart = cmd.Flags&command.TouchesArbitraryKeys != 0
+		c.sess.WriteOffset = w.publish(e)
+	} else if w.ran != nil {
+		w.ran()
+	}
+	if w.txn.TouchedKeys() > 0 && w.d.ownExpiry.on.Load() && !c.policy.replays {
+		w.d.ownExpiry.update(&w.txn)
+	}
+	if w.d.commit.Load() != nil {
+		w.noteNeed()
+	}
+}
+
+// finishReply applies CLIENT REPLY to the reply that starts at mark. It ends the session flags that last for one request, unless
+// that request will be retried.
+func (w *worker) finishReply(c *client, result outcome, mark int, caching bool) {
+	s := &c.sess
+	if w.asking && (result == yielded || s.Any(session.Multi)) { // ASKING before MULTI lasts for the whole transaction
+		s.Set(session.AskingOnce)
+	}
+	if result != answered {
+		if s.Any(session.ReplySkipping) {
+			s.Clear(session.ReplySkipping)
+			s.Set(session.ReplySkip)
+		}
+		return
+	}
+	if caching && !s.Any(session.Multi) && (w.found == nil || w.found.Flags&command.KeepsCaching == 0) {
+		s.Clear(session.TrackCaching)
+	}
+	if s.Any(session.ReplySkipping | session.ReplyOff) {
+		s.Clear(session.ReplySkipping)
+		discardReply(c.out, mark)
+	}
+}
+
+// discardReply removes the reply that starts at mark. A discarded reply does not count toward the output limit.
+func discardReply(out *resp.Writer, mark int) {
+	out.SetOverflowed(false)
+	out.Truncate(mark)
+}
+
+// reject refuses a call before it runs. A transaction that a call is refused in is lost.
+func (w *worker) reject(c *client, cmd *command.Command, err resp.Error) {
+	s := &c.sess
+	if cmd != nil && cmd.Flags&command.Queued != 0 { // outside MULTI too, as Redis
+		w.discard(c)
+		w.refuse(c, cmd, err, resp.ErrExecAbortBecause(err))
+		return
+	}
+	if s.Any(session.Multi) {
+		s.Set(session.DirtyExec)
+	}
+	w.refuse(c, cmd, err, err)
+}
+
+// refuse counts err and answers text.
+func (w *worker) refuse(c *client, cmd *command.Command, err, text resp.Error) {
+	if c.forwarding != nil && c.forwarding.decline(c.out, err) {
+		return
+	}
+	w.d.observer.Rejected(w.index, cmd, err)
+	c.out.Error(text)
+}

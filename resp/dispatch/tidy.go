@@ -1,0 +1,82 @@
+package dispatch
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/sextantdb/sextant/resp/internal/housekeep"
+	"github.com/sextantdb/sextant/store"
+)
+
+// While large values are being written, some free memory stays resident, so that the next values need no page faults.
+const (
+	residentMax   = 8 << 20
+	residentShare = 64  // of maxmemory: the share of free memory that the arena of a full node tolerates anyway
+	residentNs    = 1e9 // after the last large allocation
+)
+
+// tidier frees deleted data, compacts the arena and returns free memory to the system. It changes no key. Owned by one event loop.
+type tidier struct {
+	host   taskHost
+	store  *store.Store
+	clock  func() int64
+	defrag *defragTimer
+
+	data          housekeep.Trend // of the size of the data
+	release       int64           // bytes to give back to the system in this tick
+	largeAllocs   int64           // Store.LargeAllocations at the last tick
+	residentUntil int64           // see residentNs
+}
+
+// free frees some deleted data.
+func (t *tidier) free(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
+		return housekeep.Locked
+	}
+	defer txn.End()
+	return progress(txn.Reclaim(reclaimStep) > 0, true)
+}
+
+// compactionDue waits for the end of a mass deletion, during which compaction would move the remaining keys many times.
+func (t *tidier) compactionDue(stripe int) bool {
+	return !t.data.Shrinking() && t.store.DefragDue(stripe)
+}
+
+// compact moves some blocks out of sparse slabs.
+func (t *tidier) compact(stripe int) housekeep.Result {
+	txn := t.host.tryStripe(stripe)
+	if txn == nil {
+		return housekeep.Locked
+	}
+	defer txn.End()
+	moved, more := txn.Defrag(defragStep)
+	if moved > 0 {
+		t.defrag.note(t.clock())
+	}
+	return progress(more, more && txn.Fragmented(t.store.UsedBytes()))
+}
+
+// planRelease decides how much free memory goes back to the system in this tick.
+func (t *tidier) planRelease(nowNs, maxMemory int64) {
+	if n := t.store.LargeAllocations(); n != t.largeAllocs {
+		t.largeAllocs, t.residentUntil = n, nowNs+residentNs
+	}
+	dirty, reserve := t.store.Stats().DirtyBytes, int64(0)
+	if t.release = max(releaseMin, dirty/releaseShare); nowNs < t.residentUntil {
+		reserve = min(residentMax, cmp.Or(maxMemory, math.MaxInt64)/residentShare)
+		t.release = min(t.release, dirty-reserve)
+	}
+	t.store.SetFreeReserve(reserve)
+}
+
+// releaseFree gives one step of free memory back to the system and reports whether more is due in this tick.
+func (t *tidier) releaseFree() (more bool) {
+	if t.release > 0 {
+		given := t.store.ReleaseFree(releaseStep)
+		if t.release -= given; given < releaseStep {
+			t.release = 0
+		}
+	}
+	return t.release > 0
+}
