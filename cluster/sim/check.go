@@ -496,6 +496,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 	if v.Ver <= c.topMap[k.cluster] || p.foreign() {
 		return
 	}
+	previous := c.topMap[k.cluster]
 	c.topMap[k.cluster] = v.Ver
 	c.shards = nil
 	for i := range v.Spans {
@@ -513,7 +514,7 @@ func (c *checker) slots(p *proc, text string, v *bus.SlotMap) {
 			}
 		}
 		if to != c.owner[key] {
-			c.changeOwner(key, to)
+			c.changeOwner(key, to, previous)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -42,6 +43,8 @@ type dataset struct {
 	units   txn.Ledger
 	changes int64
 	last    *write // the write that produced these values
+
+	generation int // counts the flushes
 
 	marker    bus.ShardMarker
 	ownMarker bool  // this term has appended marker
@@ -120,6 +123,7 @@ func (d *dataset) boot() {
 // flush deletes all keys.
 func (d *dataset) flush() {
 	clear(d.kv)
+	d.generation++
 	d.keys, d.units, d.last = 0, txn.Ledger{}, nil
 	d.marker, d.unmarked = bus.ShardMarker{}, 0
 	d.changes++
@@ -154,7 +158,7 @@ func (d *dataset) die(keep keepData) {
 	}
 	d.copyOf(d.p.files.snapshot)
 	if keep == keepNoFile {
-		d.p.disk.file = nil
+		d.p.disk.file, d.p.disk.shared = nil, shared.Register{}
 	}
 	d.p.leads = ledger{}
 }
@@ -222,6 +226,7 @@ func (d *dataset) set(o op) {
 	had := d.kv[o.key] != 0
 	d.kv[o.key] = o.val
 	if o.key >= d.p.w.p.Keys {
+		d.p.srv.migrator.transitChanged()
 		return
 	}
 	d.changes++

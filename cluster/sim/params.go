@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 )
 
@@ -56,11 +57,13 @@ type Params struct {
 	Harsh                  bool             // RunOperations also injects the faults of harsh.go
 	persistence            persistence
 	saveMax                core.Mono // a background save takes up to this long
+	sharedState            bool      // clients also change the shared state
+	sharedLegacy           int       // the number of nodes that treat it as release 0.3.0 does
 	upgrading              bool      // nodes change between this release and 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
 	Ablate         core.Ablation
-	ablateMove     moveAblation
+	ablateMove     protocol.Rule
 	ablateShard    shard.Rule
 	ablateUnit     txn.Rule
 	ablateUnitWait bool // ordinary requests ignore holds
@@ -145,7 +148,7 @@ func (p *Params) config(i int) core.Config {
 	c.ColdGrace, c.MeshLimit = p.ColdGrace, p.MeshLimit
 	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
-	c.Strict, c.Endpoint = p.Strict, p.Units
+	c.Strict, c.Endpoint = p.Strict, p.Units || p.sharedState
 	c.Ablate, c.Omit, c.AsyncSaves = p.Ablate, p.Omit, true
 	return c
 }

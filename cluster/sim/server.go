@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/route"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -13,15 +14,20 @@ import (
 // server runs the production shard controller and commit tracker for one life of a process. Like cluster/node, it
 // only passes inputs to them and performs their effects.
 type server struct {
-	p       *proc
-	d       *dataset
-	life    int
-	r       *rng
-	ctl     shard.Ablated
-	state   shard.State // the controller's last state
-	commits *commit.State
-	audit   replyAudit
-	units   *unitShard // nil unless the node is a primary in a run with units
+	p        *proc
+	d        *dataset
+	life     int
+	r        *rng
+	ctl      shard.Ablated
+	state    shard.State // the controller's last state
+	commits  *commit.State
+	audit    replyAudit
+	units    *unitShard     // nil unless the node is a primary in a run with units
+	shared   *sharedReplica // nil unless Params.sharedState is set
+	migrator *migrator      // nil unless Params.Migrations is set
+
+	routes   *route.Table
+	routedBy *topology.View // the last view that routes was compared with
 
 	files    *shard.Position // where the data files end; nil if unknown
 	saves    saver
@@ -60,6 +66,12 @@ func newServer(p *proc) *server {
 		s.after(d.loaded-w.now, s.finishLoad)
 	}
 	s.runSaves()
+	if w.p.Migrations {
+		s.migrator = newMigrator(s)
+	}
+	if w.p.sharedState {
+		s.shared = newSharedReplica(s)
+	}
 	return s
 }
 
@@ -89,6 +101,9 @@ func (s *server) step(in shard.Input) shard.Effects {
 	s.state = e.State
 	s.p.w.check.published(s.p, e.State)
 	s.followTerm()
+	if s.migrator != nil && e.State.Term != old.Term {
+		s.migrator.changeTerm()
+	}
 	if e.State.Phase != old.Phase {
 		s.p.w.log("%s is %s", s.p, e.State.Phase)
 	}
@@ -234,6 +249,9 @@ func (s *server) setView(v *topology.View) {
 	s.step(in)
 	s.commits.SetQuorum(commit.OwnQuorum(v))
 	s.advance()
+	if s.shared != nil {
+		s.shared.wake(0)
+	}
 }
 
 // advance performs the tracker's effects.
@@ -272,7 +290,11 @@ func (s *server) report() core.Local {
 		r := s.commits.Report(time.Duration(s.p.local()))
 		l.InSync, l.Caught, l.Late = r.Token, r.Caught, r.Late
 	}
-	return s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
+	l = s.step(shard.Sample{Since: s.state, Local: l, Changes: d.changes}).Report
+	if s.shared != nil {
+		l.SharedPending = s.shared.pending
+	}
+	return l
 }
 
 // isPrimary reports whether p's journal records local writes.

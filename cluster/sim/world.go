@@ -57,6 +57,7 @@ const (
 
 	forMigrations uint64 = 1 << 32
 	forUnits      uint64 = 1 << 31 // and the next
+	forShared     uint64 = 1 << 30
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
 
@@ -84,8 +85,8 @@ func (q *events) Pop() any {
 
 // World is one run: true time, the event heap, and everything that lives in it.
 type World struct {
-	actors    []*actor // of atomic migrations
 	snapshots snapshots
+	shared    sharedHistory
 
 	history    history // of a run with units
 	unitFaults *rng
@@ -149,6 +150,8 @@ type Counts struct {
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono
 	ConvergedIn                                                                                         core.Mono
+
+	sharedChanges uint64 // acknowledged
 }
 
 // Violation is a broken invariant.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	maxTransferDoublings = 3
 	// stragglerWait is how long a read waits for online members after it has a quorum.
 	stragglerWait = 500 * time.Millisecond
+	// maxBackoff bounds the delay after a lost ballot. It is shorter than the deadline of any proposal.
+	maxBackoff = 4 * time.Second
 )
 
 // Errors of a proposal.
@@ -35,6 +38,8 @@ type Member struct {
 	Absent bool
 	// Legacy marks a running node of a release without shared state.
 	Legacy bool
+	// NoHandover marks a node of release 0.3.0, which leaves without waiting for the state to follow a voter change.
+	NoHandover bool
 }
 
 // Membership is a node's view of a cluster. Members includes the node itself, and is empty until the cluster has voters.
@@ -45,6 +50,36 @@ type Membership struct {
 	NodeTimeout time.Duration
 	// InUse says that a member has an endpoint. Otherwise a node with an empty register sends nothing until it is told of a state.
 	InUse bool
+	// VoterVersion is the version of the members' weights.
+	VoterVersion uint64
+	// Complete says that the node knows all members, so that any other node has been forgotten.
+	Complete bool
+}
+
+// MembershipOf derives the membership from a view of the cluster. absent supplies Member.Absent.
+func MembershipOf(v *topology.View, nodeTimeout time.Duration, absent func(bus.NodeID) bool) Membership {
+	m := Membership{Self: v.Self, Cluster: v.Cluster, NodeTimeout: nodeTimeout, InUse: v.Endpoints > 0}
+	if v.VoterVer == 0 {
+		return m
+	}
+	m.VoterVersion, m.Complete = v.VoterVer, v.Complete
+	m.Members = make([]Member, 0, len(v.Nodes))
+	weights := make(map[bus.NodeID]int, len(v.Voters))
+	for i, id := range v.Voters {
+		weights[id] = v.VoterWeights[i]
+		if _, known := v.Find(id); !known {
+			m.Members = append(m.Members, Member{ID: id, Weight: weights[id]})
+		}
+	}
+	for i := range v.Nodes {
+		if p := &v.Nodes[i]; !p.Handshake {
+			m.Members = append(m.Members, Member{
+				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: absent(p.ID),
+				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0, NoHandover: p.FeatureLevel == bus.FeatureLevel1,
+			})
+		}
+	}
+	return m
 }
 
 func (c *Membership) quorum(in func(Member) bool) bool {
@@ -57,6 +92,10 @@ func (c *Membership) quorum(in func(Member) bool) bool {
 		}
 	}
 	return margin > 0
+}
+
+func (c *Membership) isVoter() bool {
+	return slices.ContainsFunc(c.Members, func(p Member) bool { return p.ID == c.Self && p.Weight > 0 })
 }
 
 func (c *Membership) allPresent(in func(Member) bool) bool {
@@ -90,6 +129,12 @@ type Machine struct {
 	fetchAt  time.Duration       // earliest next Fetch
 	fetches  int                 // sent without an answer
 
+	chosen      Ballot // the last ballot of this process that was chosen
+	votersSince Ballot // the last ballot that changed the voters in this process's register
+	// While the state does not list just the current voters; see followVoters.
+	turnsFrom time.Duration // when the first voter's turn begins; otherwise 0
+	rivals    int           // ballots of other nodes meanwhile
+
 	queue []*Proposal
 	batch *batch // nil: nothing is being proposed
 }
@@ -103,7 +148,7 @@ func NewMachine(saved Register, seed uint64) *Machine {
 
 func (m *Machine) restart() {
 	m.heard, m.answered = map[bus.NodeID]Message{}, map[bus.NodeID]bool{}
-	m.nonce, m.synced, m.quorumAt = m.rng.Uint64(), false, 0
+	m.nonce, m.synced, m.quorumAt, m.chosen, m.votersSince = m.rng.Uint64(), false, 0, Ballot{}, Ballot{}
 }
 
 // Register returns the current register.
@@ -114,8 +159,8 @@ func (m *Machine) CatchingUp() bool {
 	return !m.synced && len(m.view.Members) > 0 && (m.view.InUse || m.register.State.Version > 0)
 }
 
-// Busy reports whether the machine is waiting for replies, and needs frequent ticks.
-func (m *Machine) Busy() bool { return m.batch != nil || m.CatchingUp() }
+// Busy reports whether the machine is waiting for replies or for its turn, and needs frequent ticks.
+func (m *Machine) Busy() bool { return m.batch != nil || m.CatchingUp() || m.handingOver() }
 
 // Take returns the effects and clears them.
 func (m *Machine) Take() (e Effects) {
@@ -197,6 +242,7 @@ func (m *Machine) answer(from bus.NodeID, request Message) {
 func (m *Machine) promise(b Ballot) {
 	if m.register.Promised.less(b) {
 		m.register.Promised, m.effects.Save = b, true
+		m.yieldTurn(b)
 	}
 }
 
@@ -204,6 +250,9 @@ func (m *Machine) promise(b Ballot) {
 // acknowledged under a lower ballot, and because only the reply to an Accept counts toward its quorum.
 func (m *Machine) adopt(b Ballot, s State) {
 	if m.register.Accepted.less(b) {
+		if old := m.register.State.Voters; len(old) != len(s.Voters) || latestVersion(old) != latestVersion(s.Voters) {
+			m.votersSince = b
+		}
 		m.register.Accepted, m.register.State, m.effects.Save = b, s, true
 		m.promise(b)
 	}
@@ -266,7 +315,7 @@ func (m *Machine) query() {
 	if m.now < m.queryAt {
 		return
 	}
-	voter := slices.ContainsFunc(m.view.Members, func(p Member) bool { return p.ID == m.view.Self && p.Weight > 0 })
+	voter := m.view.isVoter()
 	for _, p := range m.view.Members {
 		asks := m.CatchingUp() && !m.answered[p.ID]
 		announces := (voter || p.Weight > 0) && m.heard[p.ID].Accepted.less(m.register.Accepted)

@@ -1,6 +1,7 @@
 package shared
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,8 +24,10 @@ type simulation struct {
 	flight  []packet
 	loss    float64
 	next    int
+	voters  uint64   // the version of the weights
 	acked   []string // changes that were acknowledged
 	refused []string // changes that were reported as not applied
+	refusal error    // of the last such change
 }
 
 type simNode struct {
@@ -43,7 +46,7 @@ type packet struct {
 }
 
 func newSimulation(t *testing.T, seed uint64, weights ...int) *simulation {
-	s := &simulation{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1}
+	s := &simulation{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, voters: 1}
 	for i, weight := range weights {
 		s.nodes = append(s.nodes, &simNode{id: bus.NodeID{byte(i)}, weight: weight, disk: Register{}.Encode()})
 	}
@@ -63,7 +66,7 @@ func (s *simulation) start(i int) {
 
 // tick gives each node its own, partly wrong, idea of which members are online.
 func (s *simulation) tick(i int) {
-	view := Membership{Self: s.nodes[i].id, Cluster: 1, NodeTimeout: time.Second, InUse: true}
+	view := Membership{Self: s.nodes[i].id, Cluster: 1, NodeTimeout: time.Second, InUse: true, VoterVersion: s.voters, Complete: true}
 	for k, n := range s.nodes {
 		online := n.m != nil
 		if k != i && s.rng.Float64() < s.loss/8 {
@@ -112,11 +115,12 @@ func (s *simulation) perform(i int) {
 	for _, outcome := range e.Done {
 		token := n.tokens[outcome.Proposal]
 		delete(n.tokens, outcome.Proposal)
-		switch outcome.Err {
-		case nil:
+		switch {
+		case outcome.Err == nil:
 			require.Equal(s.t, strconv.Itoa(slices.Index(logOf(register.State), token)+1), string(outcome.Reply), "the reply of change %s", token)
 			s.acked = append(s.acked, token)
-		case ErrNoQuorum:
+		case errors.Is(outcome.Err, ErrNoQuorum):
+			s.refusal = outcome.Err
 			s.refused = append(s.refused, token)
 		}
 	}
@@ -200,6 +204,83 @@ func TestAMinorityChangesNothingAndDoesNotCatchUp(t *testing.T) {
 	s.run(10*time.Second, func() {})
 	require.Equal(t, []string{"1"}, s.refused)
 	require.True(t, s.nodes[0].m.CatchingUp())
+}
+
+// replacedVoters has acknowledged one change, after which node 0 has become the only voter.
+func replacedVoters(t *testing.T) *simulation {
+	s := newSimulation(t, 1, 1, 1, 1)
+	s.propose(1)
+	s.run(time.Second, func() {})
+	s.voters, s.nodes[1].weight, s.nodes[2].weight = 2, 0, 0
+	return s
+}
+
+func TestFormerVotersMayStopAfterTheHandover(t *testing.T) {
+	s := replacedVoters(t)
+	s.tick(1)
+	require.True(t, s.nodes[1].m.handingOver())
+	s.run(300*time.Millisecond, func() {})
+	require.False(t, s.nodes[1].m.handingOver())
+	s.nodes[1].m, s.nodes[2].m = nil, nil
+	s.start(0)
+	s.propose(0)
+	s.run(time.Second, func() {})
+	require.Equal(t, []string{"1", "2"}, s.acked)
+}
+
+func TestAnEmptyStateFollowsTheVoters(t *testing.T) {
+	s := newSimulation(t, 1, 1, 0)
+	s.nodes[0].m.Propose(&Proposal{Edit: func(*Draft) []byte { return []byte("0") }})
+	s.run(time.Second, func() {})
+	s.voters, s.nodes[0].weight, s.nodes[1].weight = 2, 0, 1
+	s.run(time.Second, func() {})
+	s.nodes[0].m = nil
+	s.propose(1)
+	s.run(time.Second, func() {})
+	require.Contains(t, s.acked, "1")
+}
+
+func TestAFormerVoterHandsOverWithoutWaitingForATurn(t *testing.T) {
+	s := replacedVoters(t)
+	s.run(300*time.Millisecond, func() {
+		s.nodes[0].m.turnsFrom = time.Hour // like release 0.3.0, it starts no round
+		for _, n := range s.nodes[1:] {
+			if n.m != nil && n.m.PendingVoterVersion() > s.voters {
+				require.Equal(t, []Config{n.m.view.config()}, s.nodes[0].m.Register().State.Voters)
+				n.m = nil
+			}
+		}
+	})
+	require.Nil(t, s.nodes[1].m)
+	require.Nil(t, s.nodes[2].m)
+}
+
+func TestLostFormerVotersBlockChanges(t *testing.T) {
+	for remedy, apply := range map[string]func(*simulation){
+		"restart": func(s *simulation) { s.start(1) },
+		"forget":  func(s *simulation) { s.nodes = s.nodes[:1] },
+		"new era": func(s *simulation) { s.voters = 1 << 62 },
+	} {
+		s := replacedVoters(t)
+		s.nodes[1].m, s.nodes[2].m = nil, nil
+		s.propose(0)
+		s.run(10*time.Second, func() {})
+		require.Equal(t, []string{"2"}, s.refused)
+		require.ErrorContains(t, s.refusal, fmt.Sprintf("FORGET: %s %s", s.nodes[1].id, s.nodes[2].id))
+		apply(s)
+		s.propose(0)
+		s.run(time.Second, func() {})
+		require.Equal(t, []string{"1", "3"}, s.acked, remedy)
+	}
+}
+
+func TestRecordingVotersDoesNotOvertakeALegacyProposer(t *testing.T) {
+	s := newSimulation(t, 1, 1, 1, 1)
+	m, legacy := s.nodes[0].m, Ballot{1, s.nodes[1].id.String()}
+	m.Receive(s.nodes[1].id, Message{Op: Accept, Ballot: legacy, State: &State{Version: 1}})
+	require.Equal(t, legacy, m.Register().Promised)
+	s.run(2*time.Second, func() {})
+	require.Len(t, m.Register().State.Voters, 1)
 }
 
 func TestAChangeDoesNotSendTheOtherValues(t *testing.T) {

@@ -15,6 +15,7 @@ type Proposal struct {
 	Edit func(*Draft) []byte
 
 	deadline time.Duration
+	internal bool // it comes from followVoters, is alone in its batch, and has no Outcome
 }
 
 // Outcome ends a proposal. Without Err, a quorum has saved the change.
@@ -35,6 +36,7 @@ type batch struct {
 	ballot       Ballot
 	phase        Op            // Prepare, Accept, or Query once the state is chosen; empty during a backoff
 	attempts     int           // ballots used so far
+	beganAt      time.Duration // of this ballot
 	resendAt     time.Duration // or the end of the backoff
 	quorumAt     time.Duration // when this phase reached a quorum; 0 before
 	replies      map[bus.NodeID]Message
@@ -71,12 +73,17 @@ func (b *batch) replied(p Member) bool {
 
 // Propose queues a change.
 func (m *Machine) Propose(p *Proposal) {
-	p.deadline = m.now + 2*m.view.NodeTimeout + 5*time.Second
-	m.queue = append(m.queue, p)
+	m.enqueue(p)
 	m.advance()
 }
 
+func (m *Machine) enqueue(p *Proposal) {
+	p.deadline = m.now + 2*m.view.NodeTimeout + 5*time.Second
+	m.queue = append(m.queue, p)
+}
+
 func (m *Machine) propose() {
+	m.followVoters()
 	if m.batch == nil && len(m.queue) > 0 {
 		m.batch, m.queue = &batch{proposals: m.queue, edits: map[uint64][]Outcome{}}, nil
 	}
@@ -85,15 +92,18 @@ func (m *Machine) propose() {
 	case b == nil:
 		return
 	case b.phase == Query:
-	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
+	case b.proposals[0].internal && b.attempts > 0 && b.ballot.less(m.register.Promised): // see yieldTurn
 		m.finish(ErrNoQuorum)
+		return
+	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
+		m.finish(m.noQuorum(b.replied))
 		return
 	case m.now >= b.proposals[0].deadline:
 		m.finish(ErrInDoubt)
 		return
 	case b.phase == "" && m.now >= b.resendAt:
 		b.ballot = Ballot{max(m.register.Promised.Round, b.highest.Round) + 1, m.view.Self.String()}
-		b.attempts++
+		b.attempts, b.beganAt = b.attempts+1, m.now
 		m.promise(b.ballot) // saved first, so that a later process cannot reuse the ballot
 		b.enter(Prepare)
 	case b.phase == "":
@@ -110,13 +120,15 @@ func (m *Machine) propose() {
 	}
 }
 
-// backOff abandons a ballot if another has overtaken it.
+// backOff abandons a ballot if another has overtaken it. The delay scales with the time that the ballot took, so that competing
+// proposers also get through with slow disks or links.
 func (m *Machine) backOff(b *batch) bool {
 	if !b.ballot.less(b.highest) && !b.ballot.less(m.register.Promised) {
 		return false
 	}
 	b.enter("")
-	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(10*time.Millisecond<<min(b.attempts, 6))))
+	window := max(m.now-b.beganAt, 10*time.Millisecond) << min(b.attempts, 6)
+	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(min(window, maxBackoff))))
 	return true
 }
 
@@ -146,7 +158,8 @@ func (m *Machine) prepare(b *batch) {
 		return
 	}
 	m.broadcast(b, resendEvery, b.granted)
-	if !m.view.quorum(b.granted) {
+	voters := m.nextVoters()
+	if !m.view.jointQuorum(voters, b.granted) {
 		return
 	}
 	if b.quorumAt == 0 {
@@ -164,6 +177,7 @@ func (m *Machine) prepare(b *batch) {
 		}
 	}
 	m.edit(b)
+	b.state.Voters = voters
 	b.base, b.whole, b.delta = m.register.Accepted, new(b.state), b.state.delta(m.register.State.Version)
 	b.enter(Accept)
 }
@@ -203,7 +217,8 @@ func (m *Machine) edit(b *batch) {
 }
 
 func (m *Machine) accept(b *batch) {
-	if m.view.quorum(b.granted) {
+	if m.view.jointQuorum(b.state.Voters, b.granted) {
+		m.chosen = b.ballot
 		m.adopt(b.ballot, b.state)
 		b.phase, b.quorumAt, b.resendAt = Query, m.now, m.now+resendEvery
 		return
@@ -216,7 +231,7 @@ func (m *Machine) accept(b *batch) {
 // deliver waits until every present member has the chosen state or a later one. A member that has missed the Accept fetches it.
 func (m *Machine) deliver(b *batch) {
 	has := func(p Member) bool { return !m.heard[p.ID].Accepted.less(b.ballot) }
-	if m.view.allPresent(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
+	if b.proposals[0].internal || m.view.allPresent(has) || m.now >= b.quorumAt+m.view.NodeTimeout+transferEvery {
 		m.finish(nil)
 		return
 	}
@@ -236,7 +251,9 @@ func (m *Machine) finish(err error) {
 			outcome = b.outcomes[i]
 			outcome.Problem = problem
 		}
-		m.effects.Done = append(m.effects.Done, outcome)
+		if !p.internal {
+			m.effects.Done = append(m.effects.Done, outcome)
+		}
 	}
 	m.batch = nil
 	m.propose()

@@ -47,6 +47,8 @@ type Status struct {
 	SyncedWith bus.ClusterID
 	// Problem is why the state is not saved or not completely applied.
 	Problem string
+	// PendingVoterVersion is the value of core.Local.SharedPending.
+	PendingVoterVersion uint64
 }
 
 type received struct {
@@ -237,7 +239,7 @@ func (r *Replica) perform(e Effects) (stepped bool) {
 }
 
 func (r *Replica) publish() *Status {
-	now := &Status{State: r.machine.Register().State, CatchingUp: r.machine.CatchingUp()}
+	now := &Status{State: r.machine.Register().State, CatchingUp: r.machine.CatchingUp(), PendingVoterVersion: r.machine.PendingVoterVersion()}
 	if r.machine.synced {
 		now.SyncedWith = r.machine.Register().Cluster
 	}
