@@ -131,6 +131,10 @@ func importReporter(t *terminal, asJSON bool) func(admin.ImportStatus) {
 	}
 }
 
+// maxUnverifiedLines bounds the keys that the text output names.
+const maxUnverifiedLines = 100
+
+// printImported prints the result before the unverified keys, because writes are paused until the operator acts on it.
 func printImported(t *terminal, done admin.Imported, asJSON bool) {
 	printLines(t.err, "[WARNING] ", done.Altered)
 	if asJSON {
@@ -140,7 +144,6 @@ func printImported(t *terminal, done admin.Imported, asJSON bool) {
 		}{true, done})
 		return
 	}
-	printLines(t.err, "  ", done.Unverified)
 	for _, s := range done.Shards {
 		if s.Unverified > 0 {
 			fmt.Fprintf(t.err, ">>> %s: the latest writes to %d keys were applied but not verified\n", s.Addr, s.Unverified)
@@ -152,5 +155,10 @@ func printImported(t *terminal, done admin.Imported, asJSON bool) {
 	fmt.Fprintf(t.out, "Writes on the source stay paused until %s, or until CLIENT UNPAUSE on:\n", done.PausedUntil.Format(time.RFC3339))
 	for _, s := range done.Shards {
 		fmt.Fprintln(t.out, "  "+s.Addr)
+	}
+	shown := min(len(done.Unverified), maxUnverifiedLines)
+	printLines(t.err, ">>> ", done.Unverified[:shown])
+	if more := len(done.Unverified) - shown; more > 0 {
+		fmt.Fprintf(t.err, ">>> %d more keys were not verified\n", more)
 	}
 }

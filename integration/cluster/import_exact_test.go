@@ -36,7 +36,7 @@ func TestCutoverVerifiesKeysThatChangedSinceReady(t *testing.T) {
 	to.redisCLI(0, "INCR small\n")
 	mustLines(from, "INCR small", "APPEND large z")
 	im.Signal(syscall.SIGUSR1)
-	im.await(`key "large" in database 0 was not verified`, "1 keys were applied but not verified", "[OK]")
+	im.await("1 keys were applied but not verified", "[OK]", `key "large" in database 0 was not verified`)
 	require.True(t, fmt.Sprint(contentsOf(t, from)) == fmt.Sprint(contentsOf(t, to.Nodes...)), "the pause repairs the small key")
 }
 
