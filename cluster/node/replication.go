@@ -116,7 +116,8 @@ func (s replStorage) Fsynced() (int64, bool)              { return s.n.aof.Fsync
 func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest) error {
 	n := s.n
 	o := snapshot.Options{MaxPreImageBytes: preImageBound(n.cfg.Now()), Lockstep: persist.Lockstep()}
-	defer n.saver.SuspendCheckpoints()()
+	resumeCheckpoints := n.saver.SuspendCheckpoints()
+	defer resumeCheckpoints()
 	var adopt func(rename func() error) error
 	var migration []byte
 	cut := req.Cut
@@ -127,6 +128,9 @@ func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest
 		return at
 	}
 	write := func(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req repl.SaveRequest) error {
+		if req.Rename == nil { // this sync completes no checkpoint, and may drain to a slow replica long after its snapshot
+			resumeCheckpoints()
+		}
 		info := rdb.Info{CreatedUnix: time.Now().Unix(), UsedMemory: n.memoryNow().Used, Replication: &at, Migration: string(migration)}
 		info.ValkeyDialect = n.valkeyDialect() // the replica may restart from this file
 		return n.writeRDB(ctx, w, snap, in, info, req)

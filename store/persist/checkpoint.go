@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -11,6 +12,7 @@ type checkpoints struct {
 	requested, done atomic.Uint64 // any successful save completes the requests made before its cut
 	retryAt         time.Time     // guarded by Saver.mu
 	suspended       int           // guarded by Saver.mu; see SuspendCheckpoints
+	preempted       uint64        // guarded by Saver.mu; requested, when SuspendCheckpoints last cancelled a checkpoint
 }
 
 // RequestCheckpoint makes Cron save in the background, while there are save points, until the file is newer than this call.
@@ -21,18 +23,21 @@ func (p *Saver) CheckpointPending() bool {
 	return p.checkpoints.done.Load() < p.checkpoints.requested.Load()
 }
 
-// SuspendCheckpoints cancels a running checkpoint, and starts none until resume is called. The request stays pending.
-// REQUIRES: as Cancel.
+// SuspendCheckpoints starts no checkpoint until resume is first called. It cancels a running one, but only once per request, so that
+// repeated full syncs cannot starve it. The request stays pending. REQUIRES: as Cancel.
 func (p *Saver) SuspendCheckpoints() (resume func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.checkpoints.suspended++
-	p.preemptCheckpoint()
-	return func() {
+	if request := p.checkpoints.requested.Load(); p.job != nil && p.job.checkpoint && p.checkpoints.preempted < request {
+		p.checkpoints.preempted = request
+		p.preemptCheckpoint()
+	}
+	return sync.OnceFunc(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.checkpoints.suspended--
-	}
+	})
 }
 
 // PrepareAdopt returns Adopt for the snapshot that is being cut. That function also completes the checkpoints requested before the

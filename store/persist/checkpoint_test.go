@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store"
 )
 
 func TestFailedCheckpointIsRetriedWithoutStoppingWrites(t *testing.T) {
@@ -41,4 +43,24 @@ func TestAdoptedSnapshotCompletesEarlierCheckpoints(t *testing.T) {
 	require.NoError(t, b.saver.PrepareAdopt()(rename))
 	require.False(t, b.saver.CheckpointPending())
 	require.NoError(t, earlier(func() error { return syscall.EIO }), "an older snapshot is not renamed")
+}
+
+func TestSyncsPreemptACheckpointOncePerRequest(t *testing.T) {
+	b := newBench(t)
+	b.settings.SavePoints = DefaultSavePoints()
+	b.settings.Pace.Micros = time.Hour.Microseconds
+	var txn store.Txn
+	txn.BeginAll(b.store, 0)
+	txn.SetString([]byte("k"), []byte("v"), store.NoExpire)
+	txn.End()
+	defer b.saver.Cancel()
+	for range 2 {
+		b.saver.RequestCheckpoint()
+		for _, survives := range []bool{false, true, true} {
+			b.saver.Cron()
+			require.True(t, b.saver.checkpointing())
+			b.saver.SuspendCheckpoints()()
+			require.Equal(t, survives, b.saver.checkpointing())
+		}
+	}
 }
