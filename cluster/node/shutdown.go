@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,11 +41,21 @@ type ending struct {
 
 	signalled stopRequest
 
-	mu      sync.Mutex
-	abort   context.CancelFunc // guarded by mu, like all here; nil: none is under way
-	waiting bool               // it waits for replicas, so it can still be aborted
-	failed  []func(resp.Error) // told when it does not come to the end
+	mu       sync.Mutex
+	abort    context.CancelFunc // guarded by mu, like all here; nil: none is under way
+	waiting  bool               // it waits for replicas, so it can still be aborted
+	skipAOF  context.CancelFunc // ends the attempt's wait for the initial AOF
+	requests []shutdownRequest  // unanswered; the attempt uses the options of the first
 }
+
+// shutdownRequest is one call of beginShutdown.
+type shutdownRequest struct {
+	why     string
+	options admin.ShutdownOptions
+	failed  func(resp.Error)
+}
+
+func (r shutdownRequest) skipsAOF() bool { return r.options.Now || r.options.Force }
 
 func (s shutdown) Begin(o admin.ShutdownOptions, failed func(resp.Error)) {
 	if o.Save == admin.SaveNever {
@@ -55,18 +66,19 @@ func (s shutdown) Begin(o admin.ShutdownOptions, failed func(resp.Error)) {
 
 func (s shutdown) Abort() bool {
 	e := &s.n.ending
-	pending := e.signalled.withdraw()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.abort == nil && pending {
-		s.n.log.Warning("%s", errShutdownAborted)
+	return e.signalled.withdrawIf(func(pending bool) bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.abort == nil && pending {
+			s.n.log.Warning("%s", errShutdownAborted)
+			return true
+		}
+		if e.abort == nil || !e.waiting {
+			return false
+		}
+		e.abort()
 		return true
-	}
-	if e.abort == nil || !e.waiting {
-		return false
-	}
-	e.abort()
-	return true
+	})
 }
 
 // underWay reports whether an orderly end has begun.
@@ -85,22 +97,36 @@ func (e *ending) decided(ctx context.Context) bool {
 }
 
 // beginShutdown starts the orderly end on a goroutine of its own. failed is told when it did not
-// come to that. Who asks while one is under way waits for the same.
+// come to that. A request joins a running attempt; if that has other options and fails, the request gets its own attempt.
 func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(resp.Error)) {
 	e := &n.ending
 	e.mu.Lock()
-	e.failed = append(e.failed, failed)
-	if e.abort != nil {
-		e.mu.Unlock()
-		return
+	defer e.mu.Unlock()
+	e.requests = append(e.requests, shutdownRequest{why, o, failed})
+	n.serveShutdownsLocked()
+}
+
+// serveShutdownsLocked starts or shortens an attempt for the unanswered requests. REQUIRES: ending.mu.
+func (n *Node) serveShutdownsLocked() {
+	e := &n.ending
+	if e.abort == nil && len(e.requests) > 0 {
+		n.attemptShutdownLocked(e.requests[0])
 	}
+	if slices.ContainsFunc(e.requests, shutdownRequest.skipsAOF) {
+		e.skipAOF()
+	}
+}
+
+// attemptShutdownLocked starts an attempt. REQUIRES: ending.mu.
+func (n *Node) attemptShutdownLocked(first shutdownRequest) {
+	e := &n.ending
 	ctx, cancel := context.WithCancel(context.Background())
-	e.abort, e.waiting = cancel, true
-	e.mu.Unlock()
-	n.log.Notice("%s", why)
+	aofWait, skipAOF := context.WithCancel(ctx)
+	e.abort, e.skipAOF, e.waiting = cancel, skipAOF, true
 	go func() {
 		defer cancel()
-		err := n.shutDown(ctx, o)
+		n.log.Notice("%s", first.why)
+		err := n.shutDown(ctx, aofWait, first.options)
 		if err == nil {
 			n.finish(0)
 			return
@@ -111,18 +137,26 @@ func (n *Node) beginShutdown(why string, o admin.ShutdownOptions, failed func(re
 		}
 		n.cancelShutdown()
 		e.mu.Lock()
-		told := e.failed
-		e.abort, e.failed = nil, nil
+		var refused, rest []shutdownRequest
+		for _, r := range e.requests {
+			if ctx.Err() != nil || r.options == first.options {
+				refused = append(refused, r)
+			} else {
+				rest = append(rest, r)
+			}
+		}
+		e.abort, e.requests = nil, rest
+		n.serveShutdownsLocked()
 		e.mu.Unlock()
-		for _, failed := range told {
-			failed(resp.ErrShutdown)
+		for _, r := range refused {
+			r.failed(resp.ErrShutdown)
 		}
 	}()
 }
 
 // shutDown waits for the replicas and saves. While it works no write is accepted, so that
 // what is on disk and at the replicas at the end is everything.
-func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
+func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) error {
 	for n.cronPaused.Load() { // DEBUG PAUSE-CRON: a shutdown is periodic work too
 		select {
 		case <-ctx.Done():
@@ -136,7 +170,7 @@ func (n *Node) shutDown(ctx context.Context, o admin.ShutdownOptions) error {
 	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
 	patient := !o.Now && limit > 0
 	if patient && !o.Force {
-		n.awaitInitialAOF(ctx, limit)
+		n.awaitInitialAOF(aofWait, limit)
 	}
 	n.shard.step(shard.Stop{})
 	n.disp.Fence(nowMs())
@@ -207,8 +241,8 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 		return false, nil
 	}
 	// A replica applies and acknowledges nothing behind what it saves.
-	thaw := n.repl.Freeze()
-	if n.filesAhead() { // a full sync emptied memory just before the link stopped
+	thaw := n.freezeUnlessLoading()
+	if thaw == nil || n.filesAhead() { // a full sync emptied memory just before the link stopped
 		return false, nil
 	}
 	err := n.endAOF(v, o)
@@ -226,6 +260,22 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 		thaw()
 	}
 	return err == nil && !n.aof.Waiting(), err
+}
+
+// freezeUnlessLoading freezes replication. It returns nil if a load begins first, because Freeze would wait for its end.
+// The node must then stop, which cancels the load.
+func (n *Node) freezeUnlessLoading() (thaw func()) {
+	result, frozen := make(chan func(), 1), make(chan struct{})
+	go func() {
+		result <- n.repl.Freeze()
+		close(frozen)
+	}()
+	n.changed.await(frozen, n.loading)
+	select {
+	case thaw = <-result:
+	default:
+	}
+	return thaw
 }
 
 // endAOF makes the append only file durable for good. One whose first base is not complete proves

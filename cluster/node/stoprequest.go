@@ -48,14 +48,19 @@ func (r *stopRequest) start(attempt func(failed func()), pause func(ctx context.
 	try(stopRetryFirst)
 }
 
-// withdraw prevents further attempts, and reports whether a request was pending.
-func (r *stopRequest) withdraw() bool {
+// withdraw prevents further attempts.
+func (r *stopRequest) withdraw() { r.withdrawIf(func(bool) bool { return true }) }
+
+// withdrawIf withdraws any request if allow returns true, and returns that result. No attempt starts while allow runs.
+func (r *stopRequest) withdrawIf(allow func(pending bool) bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cancel == nil {
+	if !allow(r.cancel != nil) {
 		return false
 	}
-	r.cancel()
-	r.cancel = nil
+	if r.cancel != nil {
+		r.cancel()
+		r.cancel = nil
+	}
 	return true
 }

@@ -36,9 +36,33 @@ func TestStopRequestRetriesUntilWithdrawn(t *testing.T) {
 			r.start(func(failed func()) { attempts.Add(1); failed() }, func(ctx context.Context, _ time.Duration) { <-ctx.Done() })
 		}
 		time.Sleep((5 + 10 + 20 + 40 + 60 + 1) * time.Second)
-		require.True(t, r.withdraw())
+		r.withdraw()
 		time.Sleep(time.Hour)
 		require.EqualValues(t, 2+5, attempts.Load())
-		require.False(t, r.withdraw())
+		require.False(t, r.withdrawIf(func(pending bool) bool { return pending }))
+	})
+}
+
+func TestForceOverridesAWaitingShutdown(t *testing.T) {
+	t.Parallel()
+	s := primary(t, 100, "rdb-key-save-delay", "10000000", "shutdown-timeout", "1000")
+	c := s.dial()
+	require.Equal(t, "OK", c.do("CONFIG", "SET", "appendonly", "yes"))
+	c.send("SHUTDOWN")
+	eventually(t, func() bool { return strings.Contains(s.out.String(), "Waiting for the initial AOF") }, "the shutdown waits")
+	s.dial().send("SHUTDOWN", "FORCE")
+	eventually(t, func() bool { return len(s.Over()) > 0 }, "the node exits")
+	require.Zero(t, <-s.Over())
+}
+
+func TestRefusedAbortKeepsTheSignal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Node{ending: ending{abort: func() {}}} // in the final save
+		var attempts atomic.Int64
+		n.ending.signalled.start(func(failed func()) { attempts.Add(1); failed() }, func(ctx context.Context, _ time.Duration) { <-ctx.Done() })
+		defer n.ending.signalled.withdraw()
+		require.False(t, shutdown{n}.Abort())
+		time.Sleep(stopRetryFirst + time.Second)
+		require.EqualValues(t, 2, attempts.Load())
 	})
 }
