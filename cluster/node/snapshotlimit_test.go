@@ -138,6 +138,8 @@ func TestTemporaryFilesOfDeadProcessesAreRemoved(t *testing.T) {
 	stays := map[string]bool{
 		fmt.Sprintf("temp-%d.rdb", dead):                             false,
 		fmt.Sprintf("temp-%d.rdb", os.Getpid()):                      false,
+		fmt.Sprintf("temp-sync-base-%d.rdb", dead):                   false,
+		fmt.Sprintf("temp-sync-old-%d.rdb", dead):                    false,
 		fmt.Sprintf("temp-sync-from-%d.rdb", dead):                   false,
 		fmt.Sprintf("temp-sync-tail-%d.rdb", dead):                   false,
 		fmt.Sprintf("temp-sync-to-%d.rdb", dead):                     false,

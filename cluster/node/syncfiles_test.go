@@ -50,3 +50,13 @@ func TestFullSyncPreemptsACheckpoint(t *testing.T) {
 	require.Equal(t, "OK", p.dial().do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 	eventually(t, func() bool { return !p.saver.CheckpointPending() }, "the checkpoint follows")
 }
+
+func TestStopDuringTheLoadKeepsTheReceivedFile(t *testing.T) {
+	t.Parallel()
+	p, r := primary(t, 1000), serve(t, "appendonly", "yes", "key-load-delay", "100000")
+	follow(t, r.dial(), p.port)
+	eventually(t, r.loading, "the replica loads")
+	p.Stop()
+	require.Nil(t, r.freezeUnlessLoading(), "a shutdown does not wait for the load")
+	require.Equal(t, "1000", r.again().dial().do("DBSIZE"))
+}

@@ -18,10 +18,16 @@ type rdbFile struct {
 	temp string    // its name while it has only this one; "" when it has none, or its final one
 }
 
+// freeTempName returns the temporary name for a purpose, and removes any file that an earlier process with our ID left there.
+func freeTempName(o *Options, purpose string) string {
+	name := filepath.Join(o.TempDir, fmt.Sprintf("temp-%s-%d.rdb", purpose, os.Getpid()))
+	_ = os.Remove(name)
+	return name
+}
+
 // createRDB opens an empty one for writing and reading. There may be one of each purpose at a time.
 func createRDB(o *Options, purpose string, keep bool) (*rdbFile, error) {
-	name := filepath.Join(o.TempDir, fmt.Sprintf("temp-%s-%d.rdb", purpose, os.Getpid()))
-	_ = os.Remove(name) // left by a process before us that had our pid
+	name := freeTempName(o, purpose)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return nil, err

@@ -169,7 +169,8 @@ type incoming struct {
 	finish   func(rest []byte) error // checks what follows the RDB
 	at       rdb.Replication         // the ID and offset that the primary announced
 	received bool                    // src is a complete, verified file
-	base     string                  // the path of that file, if it is to become the AOF's base
+	base     string                  // a hard link to that file, if it is to become the AOF's base
+	rejected func()                  // called if the content cannot be loaded, before any reload; may be nil
 }
 
 // load parses a snapshot into a data set and installs it.
@@ -182,6 +183,9 @@ func (l *link) load(in incoming, how LoadHow) error {
 	if s := e.deps.Strict; s != nil && inPlace {
 		if err := s.Discard(); err != nil {
 			return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
+		}
+		if err := ctx.Err(); err != nil { // Discard waits for the disk
+			return err
 		}
 	}
 	// Elections wait for a loading copy but not for a blank one, so this precedes DiscardPosition.
@@ -210,6 +214,9 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
 	abandon := func(err error) error {
+		if in.rejected != nil && !errors.Is(err, context.Canceled) {
+			in.rejected()
+		}
 		if inPlace {
 			e.abandonInPlace(ds)
 		} else {
@@ -305,9 +312,14 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 	in := incoming{src: f, finish: func([]byte) error { return nil }, at: rdb.Replication{ID: id, Offset: offset}, received: true}
 	// A base must record its position, because elections rank the AOF by it.
 	if files := l.e.deps.Files; files != nil && files.WantsBase() && got.at.ID == id && got.at.Offset == offset {
-		in.base = f.temp
+		in.base = tempLink(o, "sync-base", f.temp) // without a link, the AOF is rewritten
+		defer removeLink(in.base)
 	}
-	if err := l.keepFile(f, o.RDBPath, in.base != ""); err != nil {
+	if old := tempLink(o, "sync-old", o.RDBPath); old != "" {
+		defer removeLink(old)
+		in.rejected = func() { l.restoreFile(f, old, o.RDBPath) }
+	}
+	if err := l.keepFile(f, o.RDBPath); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -326,17 +338,14 @@ func (l *link) loadFile(src *bulk, id string, offset int64) error {
 }
 
 // keepFile makes f, which is whole, the node's RDB file at path: a start without the primary, or without having met it yet, finds
-// the data and its place in the stream. A future AOF base is only synced.
-func (l *link) keepFile(f *rdbFile, path string, base bool) error {
+// the data and its place in the stream.
+func (l *link) keepFile(f *rdbFile, path string) error {
 	if path == "" {
 		return nil
 	}
 	err := f.Sync()
 	if err != nil {
 		return fmt.Errorf("Failed trying to sync the temp DB to disk in MASTER <-> REPLICA synchronization: %w", err)
-	}
-	if base {
-		return nil
 	}
 	rename := func() error { return f.rename(path) }
 	err = l.e.storage.Supersede(rename)

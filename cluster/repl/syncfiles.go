@@ -2,13 +2,14 @@ package repl
 
 import (
 	"context"
+	"os"
 
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // SyncFiles connects a replica's full syncs to its data files. Only the link's goroutine calls it.
 type SyncFiles interface {
-	// WantsBase reports whether a received file should become the base of the append-only file, instead of the RDB file.
+	// WantsBase reports whether a received file should also become the base of the append-only file.
 	WantsBase() bool
 	// AdoptBase has the contract of persist.AOF.AdoptBase.
 	AdoptBase(path string, install func(cut func()) error) error
@@ -17,6 +18,42 @@ type SyncFiles interface {
 	// Reload calls discard, loads those files and passes their position to loaded, while it keeps clients out.
 	// After an error the data set is empty.
 	Reload(ctx context.Context, discard func(), loaded func(rdb.Replication)) error
+}
+
+// tempLink returns a temporary hard link to path, or "" if there is no such file or it cannot be linked.
+func tempLink(o *Options, purpose, path string) string {
+	name := freeTempName(o, purpose)
+	if os.Link(path, name) != nil {
+		return ""
+	}
+	return name
+}
+
+// removeLink removes the result of tempLink, unless it has been renamed.
+func removeLink(name string) {
+	if name != "" {
+		_ = os.Remove(name)
+	}
+}
+
+// restoreFile renames old back to path, unless a save has already replaced the rejected file there.
+func (l *link) restoreFile(rejected *rdbFile, old, path string) {
+	err := l.e.storage.Supersede(func() error {
+		received, err := rejected.Stat()
+		if err != nil {
+			return err
+		}
+		if current, err := os.Stat(path); err != nil || !os.SameFile(received, current) {
+			return err
+		}
+		return os.Rename(old, path)
+	})
+	if err == nil {
+		err = syncName(path)
+	}
+	if err != nil {
+		l.e.warn(EvLoad, "Cannot restore the previous RDB file: %v", err)
+	}
 }
 
 // abandonInPlace discards a failed load that has replaced the old data, and reloads the data files if possible.
