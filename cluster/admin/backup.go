@@ -34,6 +34,8 @@ type BackupOptions struct {
 	FromReplicas bool
 	// Keep, if positive, writes to a new dated subdirectory, and then deletes all but that many backups and the last before a data loss.
 	Keep uint
+	// SkipUsers omits the shared users, and with them all password hashes.
+	SkipUsers bool
 
 	dataOnly bool // omit the shared users and settings
 }
@@ -72,11 +74,16 @@ func Backup(ctx context.Context, opts Options, addr, dir string, o BackupOptions
 	if err != nil {
 		return BackupInfo{}, err
 	}
+	fields, err := c.entry.info(ctx, "CLUSTER", "INFO")
+	if err != nil {
+		return BackupInfo{}, fmt.Errorf("%s: CLUSTER INFO: %w", addr, err)
+	}
 	at, name := o.destination(s.location(dir))
 	w, err := archive.Create(ctx, at)
 	if err != nil {
 		return BackupInfo{}, Errorf(directoryAdvice, "%v", err)
 	}
+	w.Cluster = fields["cluster_id"]
 	_, info, err := s.backup(ctx, c, w, o)
 	if err != nil {
 		w.Discard(ctx)
@@ -145,7 +152,7 @@ func (s *session) backup(ctx context.Context, c *cluster, w *archive.Writer, o B
 	w.Time, w.Shards = snap.time, snap.shards
 	var warnings []string
 	if !o.dataOnly {
-		if warnings, err = storeShared(ctx, snap.cluster, w); err != nil {
+		if warnings, err = storeShared(ctx, snap.cluster, w, o.SkipUsers); err != nil {
 			snap.close(ctx)
 			return nil, BackupInfo{}, err
 		}

@@ -45,15 +45,25 @@ func (c *cluster) sharedItems(ctx context.Context) (items []archive.Item, err er
 }
 
 // storeShared adds the shared users and settings to a backup. It only warns if the user or the release cannot provide them.
-func storeShared(ctx context.Context, c *cluster, w *archive.Writer) (warnings []string, err error) {
-	switch items, err := c.sharedItems(ctx); {
-	case unavailable(err):
+func storeShared(ctx context.Context, c *cluster, w *archive.Writer, skipUsers bool) (warnings []string, err error) {
+	items, err := c.sharedItems(ctx)
+	if unavailable(err) {
 		return []string{fmt.Sprintf("the shared users and settings are not in the backup: %v", err)}, nil
-	case len(items) == 0:
-		return nil, err
-	default:
-		return nil, w.StoreShared(ctx, items)
 	}
+	items = slices.DeleteFunc(items, func(item archive.Item) bool { return skipUsers && item.Kind == shared.User })
+	if len(items) == 0 {
+		return nil, err
+	}
+	if err := w.StoreShared(ctx, items); err != nil {
+		return nil, err
+	}
+	hasPassword := func(item archive.Item) bool {
+		return item.Kind == shared.User && strings.Contains(string(item.Value), " #")
+	}
+	if !strings.HasSuffix(w.Shared.Name, ".age") && slices.ContainsFunc(items, hasPassword) {
+		warnings = []string{"the backup has unencrypted password hashes, which can give access to the cluster bus; add --encrypt-to or --skip-users"}
+	}
+	return warnings, nil
 }
 
 // countItems does not count deleted users.

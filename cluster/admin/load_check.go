@@ -25,6 +25,8 @@ type loadCheck struct {
 	sizes   *manage.SlotLoads // the memory that the keys need
 	unsaved slot.Set          // the slots that the data does not cover
 	flush   bool
+	nextMax int64  // the maxmemory that takes effect after the load, or 0
+	advice  string // added to the advice for a memory shortage
 	// overwritten, if set, returns for each primary the memory of the keys that the load replaces.
 	overwritten func(context.Context, *cluster) ([]int64, error)
 }
@@ -43,6 +45,10 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			}
 		}
 		memory, need := info.memory(), int64(l.sizes.Sum(&nodes[i].Slots))
+		if l.nextMax > 0 && (memory.Max == 0 || l.nextMax < memory.Max) {
+			memory.Max = l.nextMax
+			warnings = append(warnings, fmt.Sprintf("the maxmemory of %s drops to %s after the load; evictions from then on are not counted", r.addr, megabytes(l.nextMax)))
+		}
 		if memory.Used += info.backlogGrowth(need); l.flush {
 			memory.Used -= info.dataBytes()
 		}
@@ -60,7 +66,7 @@ func (l *loadCheck) run(ctx context.Context, c *cluster) (warnings []string, err
 			memory.Used -= overwritten[i]
 		}
 		if need > memory.Free() {
-			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity.")
+			err := shortage(r.addr, need, memory.Free(), "Raise maxmemory or add shards. If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."+l.advice)
 			if !l.IgnoreCapacity {
 				return nil, err
 			}

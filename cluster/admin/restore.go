@@ -20,10 +20,11 @@ type RestoreOptions struct {
 	Replace bool // overwrite the keys and libraries that the backup has, and keep the others
 	Flush   bool // delete all keys and libraries first
 	LoadOptions
+	Wait time.Duration // how long to wait for the cluster to be reachable and healthy; 0 means not at all
 
-	// By default, a restore adds the backup's shared users that the cluster's shared state lacks, and changes no setting.
+	// By default, a restore adds the backup's shared users that the cluster lacks, and changes no setting.
 	SkipUsers    bool
-	ReplaceUsers bool // also overwrite the users that the shared state has
+	ReplaceUsers bool // also overwrite or delete the users that differ from the backup
 	Settings     bool // apply the backup's shared settings
 }
 
@@ -42,12 +43,16 @@ type Restored struct {
 func PlanRestore(ctx context.Context, opts Options, addr, path string, o RestoreOptions) (*Plan[Restored], error) {
 	s := &session{Options: opts}
 	defer s.disconnect()
-	c, err := s.inspect(ctx, addr, busyTimeout)
+	c, err := s.awaitTarget(ctx, addr, o.Wait)
 	if err != nil {
 		return nil, err
 	}
 	contents, info, err := s.openBackup(ctx, path, o.AllowPartial)
 	if err != nil {
+		return nil, err
+	}
+	s.disconnect() // idle connections may have timed out during the verification
+	if c, err = s.refresh(ctx, c, busyTimeout); err != nil {
 		return nil, err
 	}
 	existing, warnings, err := o.preflight(ctx, c, contents)
@@ -77,7 +82,7 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		plan.stepf(">>> Restore %s.", describeItems(state.items))
 	}
 	plan.apply = func(ctx context.Context) (Restored, error) {
-		c, err := s.refresh(ctx, c, busyTimeout) // verification and confirmation may have taken long
+		c, err := s.refresh(ctx, c, busyTimeout) // the confirmation may have taken long
 		if err == nil {
 			existing, _, err = o.preflight(ctx, c, contents)
 		}
@@ -99,6 +104,23 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	return plan, nil
 }
 
+// awaitTarget polls until the cluster is healthy. After wait, it returns the last result, even if that is an unhealthy cluster.
+func (s *session) awaitTarget(ctx context.Context, addr string, wait time.Duration) (*cluster, error) {
+	for end := time.Now().Add(wait); ; {
+		c, err := s.inspect(ctx, addr, busyTimeout)
+		if err == nil && manage.Check(c.seen).OK() || !time.Now().Before(end) {
+			return c, err
+		}
+		s.disconnect()
+		s.progress("waiting for a healthy cluster", 0, 1)
+		select {
+		case <-ctx.Done():
+			return nil, interruption(ctx, ctx.Err())
+		case <-time.After(time.Second):
+		}
+	}
+}
+
 func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *archive.Contents, o RestoreOptions, existing int64) (Restored, error) {
 	var u *undo
 	if !o.NoUndo {
@@ -106,6 +128,7 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 		if u, err = s.saveUndo(ctx, c, o.LoadOptions, existing); err != nil {
 			return Restored{}, err
 		}
+		s.disconnect() // idle connections may have timed out during the copy
 	}
 	var result Restored
 	done := change{}
@@ -148,6 +171,7 @@ func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *arc
 		return 0, nil, err
 	}
 	check := loadCheck{LoadOptions: o.LoadOptions, sizes: (*manage.SlotLoads)(&contents.SlotBytes), unsaved: contents.Unsaved(), flush: o.Flush}
+	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
 	if o.Replace && keys > 0 {
 		check.overwritten = func(ctx context.Context, c *cluster) ([]int64, error) {
 			return sendPerKey(ctx, c, contents, func(rec *rdb.Record) []string { return []string{"MEMORY", "USAGE", string(rec.Key)} })
@@ -175,7 +199,8 @@ func (o RestoreOptions) checkTarget(ctx context.Context, c *cluster, contents *a
 		}
 		for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
 			if limit, err := strconv.ParseInt(r.setting(ctx, name), 10, 64); err == nil && contents.Largest > limit {
-				return 0, Errorf("Nothing was changed. Raise "+name+" on all nodes.", "the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.addr, limit)
+				return 0, Errorf("Nothing was changed. Raise "+name+" on all nodes."+limitsAdvice(contents.Shared),
+					"the backup has a value of %d bytes, but %s accepts only %d", contents.Largest, r.addr, limit)
 			}
 		}
 		if o.Flush || o.Replace || len(contents.Libraries) == 0 {

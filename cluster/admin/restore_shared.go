@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/resp"
 )
 
 const defaultUser = "default"
@@ -24,7 +26,7 @@ type sharedTarget struct {
 // sharedChange is what a restore does with the shared items of a backup.
 type sharedChange struct {
 	items    []archive.Item
-	warnings []string // one for each item that will differ from the backup
+	warnings []string // one for each item that will differ from the backup, or that overrides a local user
 }
 
 func readSharedTarget(ctx context.Context, c *cluster) (t sharedTarget, err error) {
@@ -36,7 +38,8 @@ func readSharedTarget(ctx context.Context, c *cluster) (t sharedTarget, err erro
 	for _, item := range items {
 		t.shared[item.Key] = item.Value
 	}
-	for _, r := range c.live() {
+	nodes, holders := c.live(), map[string]int{}
+	for _, r := range nodes {
 		replies, err := r.pipeline(ctx, [][]string{{"CONFIG", "GET", "*"}, {"ACL", "LIST"}})
 		if err != nil {
 			return t, err
@@ -52,6 +55,12 @@ func readSharedTarget(ctx context.Context, c *cluster) (t sharedTarget, err erro
 		for _, line := range replies[1].Texts() {
 			name, rules, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
 			t.observe(shared.User, name, rules)
+			holders[name]++
+		}
+	}
+	for name, count := range holders {
+		if count < len(nodes) {
+			t.observe(shared.User, name, mixedValues)
 		}
 	}
 	return t, nil
@@ -68,7 +77,8 @@ func (t sharedTarget) observe(kind shared.Kind, name, value string) {
 	t.local[key] = shared.Text(value)
 }
 
-// plan chooses the items to write. It never takes a password or a permission from one of t.logins.
+// plan chooses the items to write. Without ReplaceUsers, it only adds users that the target neither has nor has deleted.
+// It never takes a password or a permission from one of t.logins.
 func (t sharedTarget) plan(saved []archive.Item, o RestoreOptions) (change sharedChange) {
 	for _, item := range saved {
 		name, local := string(item.Name), t.local[item.Key]
@@ -77,6 +87,10 @@ func (t sharedTarget) plan(saved []archive.Item, o RestoreOptions) (change share
 			if local != item.Value {
 				change.warnings = append(change.warnings, fmt.Sprintf("%s %q %s", item.Kind, name, text))
 			}
+		}
+		overrides := ""
+		if !isShared && local != "" {
+			overrides = "; it becomes shared, and overrides the nodes' own configuration until SHAREDSTATE RELEASE USER " + name
 		}
 		switch {
 		case isShared && current == item.Value && local == item.Value:
@@ -89,21 +103,22 @@ func (t sharedTarget) plan(saved []archive.Item, o RestoreOptions) (change share
 			} else {
 				change.items = append(change.items, item)
 			}
-		case o.SkipUsers:
-		case isShared && !o.ReplaceUsers:
-			warn("was changed or deleted in this cluster, and differs from the backup; --replace-users restores it")
+		case o.SkipUsers, !isShared && local == item.Value:
+		case (isShared || local != "") && !o.ReplaceUsers:
+			warn("differs from the backup and is left unchanged; see --replace-users")
 		case !slices.Contains(t.logins, name):
+			if overrides != "" {
+				warn("is replaced" + overrides)
+			}
 			change.items = append(change.items, item)
 		default:
 			merged, ok := mergePasswords(local, item.Value)
-			if !ok {
+			if !ok || merged == local {
 				warn("differs from the backup and is not restored, because this tool or the nodes log in as it")
 				continue
 			}
-			warn("will accept both its current passwords and those in the backup, because this tool or the nodes log in as it")
-			if merged != local {
-				change.items = append(change.items, archive.Item{Key: item.Key, Value: merged})
-			}
+			warn("will accept both its current passwords and those in the backup, because this tool or the nodes log in as it" + overrides)
+			change.items = append(change.items, archive.Item{Key: item.Key, Value: merged})
 		}
 	}
 	return change
@@ -136,8 +151,7 @@ func (o RestoreOptions) planShared(ctx context.Context, c *cluster, saved []arch
 	}
 	switch {
 	case unavailable(err) && !o.Settings && !o.ReplaceUsers:
-		reason, _, _ := strings.Cut(err.Error(), ", with args") // they include password hashes
-		return sharedChange{warnings: []string{fmt.Sprintf("not restored: %s: %s", describeItems(saved), reason)}}, nil
+		return sharedChange{warnings: []string{fmt.Sprintf("not restored: %s: %s", describeItems(saved), err)}}, nil
 	case err != nil:
 		return change, Errorf("Nothing was changed. To restore only the data, add --skip-users and omit --settings.",
 			"the cluster cannot take the backup's users or settings: %v", err)
@@ -174,7 +188,35 @@ func (change sharedChange) send(ctx context.Context, c *cluster, mode string) er
 		argv = append(argv, string(item.Kind), string(item.Name), string(item.Value))
 	}
 	_, err := c.entry.call(ctx, loadTimeout, argv...)
+	if reply, ok := errors.AsType[resp.Error](err); ok {
+		reason, _, _ := strings.Cut(string(reply), ", with args") // they include password hashes
+		return resp.Error(reason)
+	}
 	return err
+}
+
+// savedSettings returns the settings of a backup that have one of the names.
+func savedSettings(saved []archive.Item, names ...string) []archive.Item {
+	return slices.DeleteFunc(slices.Clone(saved), func(item archive.Item) bool {
+		return item.Kind != shared.Setting || !slices.Contains(names, string(item.Name))
+	})
+}
+
+// restoredMaxmemory returns the limit that the restore sets after the load, or 0.
+func (o RestoreOptions) restoredMaxmemory(saved []archive.Item) (limit int64) {
+	if items := savedSettings(saved, "maxmemory"); o.Settings && len(items) > 0 {
+		limit, _ = strconv.ParseInt(string(items[0].Value), 10, 64) // planShared rejects an invalid value
+	}
+	return limit
+}
+
+// limitsAdvice names the saved limits, for an error about one of the target's limits.
+func limitsAdvice(saved []archive.Item) string {
+	limits := savedSettings(saved, "maxmemory", "maxmemory-policy", "proto-max-bulk-len", "client-query-buffer-limit")
+	if len(limits) == 0 {
+		return ""
+	}
+	return " The backup has " + describeItems(limits) + ". With --settings, the keys must fit under both the current and the saved limits."
 }
 
 func describeItems(items []archive.Item) string {

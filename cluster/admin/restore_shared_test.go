@@ -34,3 +34,30 @@ func TestRestoreKeepsTheLoginsInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreOnlyAddsUsersByDefault(t *testing.T) {
+	key := shared.Key{Kind: shared.User, Name: "app"}
+	for _, c := range []struct {
+		current, saved  shared.Text
+		items, warnings int
+	}{
+		{"", "on #a", 1, 0},
+		{"", "", 0, 0},
+		{"on #a", "on #a", 0, 0},
+		{"on #b", "on #a", 0, 1},
+		{"on #b", "", 0, 1},
+		{mixedValues, "on #a", 0, 1},
+	} {
+		target := sharedTarget{local: map[shared.Key]shared.Text{key: c.current}}
+		change := target.plan([]archive.Item{{Key: key, Value: c.saved}}, RestoreOptions{})
+		require.Len(t, change.items, c.items, c)
+		require.Len(t, change.warnings, c.warnings, c)
+	}
+}
+
+func TestRestoreErrorsOmitPasswordHashes(t *testing.T) {
+	change := sharedChange{items: []archive.Item{{Key: shared.Key{Kind: shared.User, Name: "app"}, Value: "on #hash"}}}
+	err := change.send(t.Context(), &cluster{entry: startRedis(t, &session{})}, "CHECK")
+	require.True(t, unavailable(err), err)
+	require.NotContains(t, err.Error(), "#hash")
+}

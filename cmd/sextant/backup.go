@@ -69,6 +69,7 @@ func backupCommand(t *terminal) *cobra.Command {
 	moduleFlag(c, &v.skipModuleKeys)
 	_ = c.Flags().MarkHidden("yes") // accepted like everywhere else, but a backup asks nothing
 	c.Flags().UintVar(&o.Keep, "keep", 0, "write to a new dated subdirectory, then delete all but the newest `N` and the last before a data loss")
+	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "omit the shared users and their password hashes")
 	c.Flags().DurationVar(&o.MaxPause, "max-pause", admin.DefaultMaxPause, "longest write pause, enforced by the nodes")
 	c.Flags().BoolVar(&o.FromReplicas, "from-replicas", false, "read each shard from a replica, or from the primary if no replica is in sync")
 	c.Flags().DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for a failover or another snapshot to end")
@@ -161,9 +162,10 @@ func restoreCommand(t *terminal) *cobra.Command {
 	c.Flags().BoolVar(&o.Replace, "replace", false, "overwrite keys that are in the backup and keep all others")
 	exclusiveFlags(c, "flush", "replace")
 	c.Flags().BoolVar(&o.SkipUsers, "skip-users", false, "do not restore the shared users")
-	c.Flags().BoolVar(&o.ReplaceUsers, "replace-users", false, "also restore the shared users that this cluster has changed or deleted")
+	c.Flags().BoolVar(&o.ReplaceUsers, "replace-users", false, "also overwrite or delete the users that differ from the backup; this can restore revoked passwords")
 	exclusiveFlags(c, "skip-users", "replace-users")
 	c.Flags().BoolVar(&o.Settings, "settings", false, "restore the shared settings")
+	c.Flags().DurationVar(&o.Wait, "wait", 0, "how long to wait for the cluster to be reachable and healthy")
 	v.loadFlags(c, &o.LoadOptions)
 	return c
 }

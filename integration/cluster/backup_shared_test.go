@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/admin"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -47,7 +49,14 @@ func TestBackupRestoresTheSharedState(t *testing.T) {
 	require.Equal(t, "OK", do(source, "", "", "CONFIG SET requirepass old"))
 	require.NotContains(t, do(source, "", "old", "SHAREDSTATE DUMP"), "requirepass")
 	dir := t.TempDir()
-	require.Contains(t, from.Tool("backup", source, dir, "--compress", "-a", "old"), "3 users and 1 settings")
+	out := from.Tool("backup", source, dir, "--compress", "-a", "old")
+	require.Contains(t, out, "3 users and 1 settings")
+	require.Contains(t, out, "unencrypted password hashes")
+	parent := t.TempDir()
+	out = from.Tool("backup", source, parent, "--keep", "1", "--skip-users", "-a", "old")
+	require.Contains(t, out, "0 users and 1 settings")
+	require.NotContains(t, out, "hashes")
+	require.Contains(t, to.Tool("backup", target, parent, "--keep", "1"), "backups of another cluster")
 
 	for _, n := range to.Nodes {
 		n.Must("ACL", "SETUSER", "revoked", "on", ">revoked", "+ping")
@@ -58,16 +67,66 @@ func TestBackupRestoresTheSharedState(t *testing.T) {
 	}
 	restore("--dry-run")
 	require.Contains(t, do(target, "app", "secret", "GET k"), "WRONGPASS")
-	require.Contains(t, restore(), `setting "hz" is "10", and "33" in the backup`)
+	out = restore()
+	for _, warning := range []string{`setting "hz" is "10", and "33" in the backup`, `user "default" differs`, `user "revoked" differs`} {
+		require.Contains(t, out, warning)
+	}
+	require.Equal(t, "v", do(target, "app", "secret", "GET k"))
+	require.Contains(t, do(target, "default", "old", "PING"), "WRONGPASS")
+	require.Equal(t, "PONG", do(target, "revoked", "revoked", "PING"))
+
+	require.Contains(t, restore("--replace-users"), "SHAREDSTATE RELEASE USER default")
 	for _, login := range [][2]string{{"app", "secret"}, {"default", "old"}, {"default", "new"}} {
 		require.Equal(t, "v", do(target, login[0], login[1], "GET k"), login)
 	}
 	require.Contains(t, do(target, "revoked", "revoked", "PING"), "WRONGPASS")
 
 	require.Equal(t, "OK", do(target, "", "new", "ACL SETUSER app resetpass >rotated"))
-	require.Contains(t, restore(), "--replace-users")
+	require.Contains(t, restore(), `user "app" differs`)
 	require.Equal(t, "v", do(target, "app", "rotated", "GET k"))
 	restore("--replace-users", "--settings")
 	require.Equal(t, "v", do(target, "app", "secret", "GET k"))
 	require.Equal(t, "[hz 33]", do(to.Nodes[0].Addr(), "", "new", "CONFIG GET hz"))
+
+	require.Equal(t, "OK", do(source, "", "old", "CONFIG SET maxmemory 1kb"))
+	dir = t.TempDir()
+	from.Tool("backup", source, dir, "-a", "old")
+	require.Contains(t, to.ToolFails("restore", target, dir, "--yes", "--replace", "--settings", "-a", "new"), `setting "maxmemory" = "1024"`)
+}
+
+// hookCodec copies files unchanged, and calls itself before it reads one.
+type hookCodec func()
+
+func (hookCodec) Suffix() string { return ".zst" }
+
+func (hookCodec) Encode(to io.Writer, from io.Reader) error {
+	_, err := io.Copy(to, from)
+	return err
+}
+
+func (hook hookCodec) Decode(_ string, from io.Reader) (io.ReadCloser, error) {
+	hook()
+	return io.NopCloser(from), nil
+}
+
+func TestRestoreWaitsAndReconnects(t *testing.T) {
+	t.Parallel()
+	g, dir := newGrid(t, 3), t.TempDir()
+	g.formOurs(0)
+	entry := g.Nodes[0]
+	_, err := admin.Backup(t.Context(), admin.Options{Codec: hookCodec(func() {})}, entry.Addr(), dir, admin.BackupOptions{MaxPause: proc.Patience, Wait: proc.Patience})
+	require.NoError(t, err)
+
+	entry.Must("ACL", "SETUSER", "default", "-cluster")
+	_, err = admin.PlanRestore(t.Context(), admin.Options{
+		Progress: func(phase string, _, _ int) {
+			if phase == "waiting for a healthy cluster" {
+				entry.Must("ACL", "SETUSER", "default", "+cluster")
+			}
+		},
+		Codec: hookCodec(func() { // like an idle timeout during the verification
+			proc.Send(entry.Addr(), client.Options{Timeout: proc.Patience}, []string{"CLIENT", "KILL", "TYPE", "normal"})
+		}),
+	}, entry.Addr(), dir, admin.RestoreOptions{Wait: proc.Patience})
+	require.NoError(t, err)
 }

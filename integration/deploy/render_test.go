@@ -126,15 +126,19 @@ func TestChartRendersAllFeatures(t *testing.T) {
 	var alerts struct{ Groups []alertGroup }
 	require.NoError(t, yaml.Unmarshal(text, &alerts))
 	require.NotEmpty(t, alerts.Groups)
-	assert.Equal(t, alerts.Groups, objects["PrometheusRule/db-sextant"].Spec.Groups)
+	assert.Equal(t, alerts.Groups, render(t, "--set", "monitoring.alertRules=true")["PrometheusRule/db-sextant"].Spec.Groups)
+	groups := objects["PrometheusRule/db-sextant"].Spec.Groups
+	require.Len(t, groups, len(alerts.Groups)+1)
+	assert.Contains(t, groups[len(alerts.Groups)].Rules[0].Expr, `sextant_last_backup_timestamp_seconds{job="sextant-default-db"}) == 0`)
 }
 
 func TestOnlyTheJobsGetTheBucketsSecrets(t *testing.T) {
 	const values = "backup.bucket.url=s3://b/db,backup.bucket.existingSecret=s3-keys,backup.bucket.endpoint=https://s3.example," +
 		"backup.encryptTo={age1x},restore.from=s3://b/db/monday,restore.identitySecret=age-key"
 	parts := []string{`"s3-keys"`, `"https://s3.example"`, `"s3://b/db","--keep","7","--encrypt-to","age1x"`,
-		`"s3://b/db/monday","--yes","--identity"`, `"age-key"`, "hook: post-install\n", "--instance-credentials"}
-	for template, want := range map[string][]string{"backup": parts[:3], "restore": slices.Concat(parts[:2], parts[3:6]), "statefulset": nil} {
+		`"s3://b/db/monday","--yes","--wait","30m","--identity"`, `"age-key"`, "hook: post-install\n", "backoffLimit: 0\n",
+		"TMPDIR, value: /tmp", "--instance-credentials"}
+	for template, want := range map[string][]string{"backup": parts[:3], "restore": slices.Concat(parts[:2], parts[3:8]), "statefulset": nil} {
 		text, err := offlineHelm(t, "template", "db", chart, "--set", values, "--show-only", "templates/"+template+".yaml")
 		require.NoError(t, err)
 		for _, part := range parts {

@@ -37,6 +37,8 @@ type Manifest struct {
 	Unassigned Ranges `json:"unassigned"`
 	// Shared holds the shared users and settings, if there were any.
 	Shared File `json:"shared,omitzero"`
+	// Cluster is the ID of the source. It is empty for Redis and Valkey, and in the backups of releases up to 0.3.0.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // File describes a file as it is stored.

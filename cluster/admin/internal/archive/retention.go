@@ -13,6 +13,9 @@ import (
 // DatedName is the time layout of the directories of backup --keep. The names sort by time.
 const DatedName = "backup-20060102T150405.000Z"
 
+// abandonedAfter is the age at which an incomplete backup that may belong to another cluster is deleted.
+const abandonedAfter = 24 * time.Hour
+
 // keyCounts are the numbers of keys in a backup.
 type keyCounts struct {
 	total  int64
@@ -58,37 +61,78 @@ func (c keyCounts) replacedBy(newer []keyCounts) bool {
 
 // Prune deletes the backups in parent that are older than the newest keep complete backups. It keeps, with a warning, a
 // backup that the remaining ones do not replace, because that may be the last one before a data loss.
-// It ignores names that --keep does not generate, and names later than latest, which may be in progress.
+// It ignores other clusters' backups, names that --keep does not generate, and names later than latest, which may be in progress.
 func Prune(ctx context.Context, parent Location, latest string, keep uint) (warnings []string, err error) {
 	names, err := parent.list(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("listing the old ones failed: %w", err)
 	}
-	var kept []keyCounts
+	r := retention{keep: keep}
 	for _, name := range datedBackups(names) {
 		if name > latest {
 			continue
 		}
 		at := parent.Sub(name)
 		manifest, err := readManifest(ctx, at)
-		switch dir, counts := at.Path, manifest.keyCounts(); {
-		case err != nil && !errors.Is(err, fs.ErrNotExist):
-			warnings = append(warnings, fmt.Sprintf("%s is kept, because its manifest is unreadable: %v", dir, err))
-		case uint(len(kept)) < keep:
-			if err == nil {
-				kept = append(kept, counts)
-			}
-		case !counts.replacedBy(kept):
-			kept = append(kept, counts)
-			warnings = append(warnings, fmt.Sprintf("%s (%d keys) is kept, because every later backup has fewer than half as many keys "+
-				"in total or in one shard; delete it if no data was lost", dir, counts.total))
-		default:
-			for _, path := range []string{at.join(manifestName), dir + "/"} { // a partly deleted backup must not look complete
-				if err := at.storage().Delete(ctx, path); err != nil {
-					return warnings, fmt.Errorf("deleting an old one failed: %w", err)
-				}
+		if name == latest {
+			r.cluster = manifest.Cluster
+		}
+		if reason := r.add(name, &manifest, err); reason != "" {
+			warnings = append(warnings, at.Path+" "+reason)
+		}
+	}
+	if len(r.foreign) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s has backups of another cluster, which are neither counted nor deleted: %s",
+			parent.Path, strings.Join(r.foreign, ", ")))
+		recent := time.Now().Add(-abandonedAfter).UTC().Format(DatedName)
+		r.incomplete = slices.DeleteFunc(r.incomplete, func(name string) bool { return name > recent })
+	}
+	for _, name := range slices.Concat(r.replaced, r.incomplete) {
+		at := parent.Sub(name)
+		for _, path := range []string{at.join(manifestName), at.Path + "/"} { // a partly deleted backup must not look complete
+			if err := at.storage().Delete(ctx, path); err != nil {
+				return warnings, fmt.Errorf("deleting an old one failed: %w", err)
 			}
 		}
 	}
 	return warnings, nil
+}
+
+// retention classifies backups, newest first.
+type retention struct {
+	keep    uint
+	cluster string
+
+	kept       []keyCounts
+	keptShared bool // one of kept has shared users or settings
+
+	replaced, incomplete, foreign []string
+}
+
+// add takes the result of reading a manifest. It returns the reason if the backup is kept as an exception.
+func (r *retention) add(name string, m *Manifest, err error) (reason string) {
+	counts, full := m.keyCounts(), uint(len(r.kept)) >= r.keep
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if full {
+			r.incomplete = append(r.incomplete, name)
+		}
+		return ""
+	case err != nil:
+		return fmt.Sprintf("is kept, because its manifest is unreadable: %v", err)
+	case m.Cluster != "" && m.Cluster != r.cluster:
+		r.foreign = append(r.foreign, name)
+		return ""
+	case !full:
+	case !counts.replacedBy(r.kept):
+		reason = fmt.Sprintf("(%d keys) is kept, because every later backup has fewer than half as many keys "+
+			"in total or in one shard; delete it if no data was lost", counts.total)
+	case m.Shared.Name != "" && !r.keptShared:
+		reason = "is kept, because no later backup has shared users or settings; delete it if you do not need them"
+	default:
+		r.replaced = append(r.replaced, name)
+		return ""
+	}
+	r.kept, r.keptShared = append(r.kept, counts), r.keptShared || m.Shared.Name != ""
+	return reason
 }

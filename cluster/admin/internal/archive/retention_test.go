@@ -96,3 +96,40 @@ func TestPruneIsBoundedWhenShardsFluctuate(t *testing.T) {
 		require.LessOrEqual(t, len(extra), len(shards)/2)
 	}
 }
+
+func TestPruneKeepsSharedStateAndOtherClusters(t *testing.T) {
+	const plain, withUsers = `{"format":1,"cluster":"a"}`, `{"format":1,"cluster":"a","shared":{"file":"shared.json"}}`
+	parent, latest := t.TempDir(), ""
+	var want []string
+	for _, b := range []struct {
+		hoursAgo int
+		manifest string
+		kept     bool
+	}{
+		{30, "", false},
+		{9, `{"format":1}`, false},
+		{8, `{"format":1,"cluster":"b"}`, true},
+		{7, withUsers, false},
+		{6, withUsers, true},
+		{5, plain, false},
+		{4, "", true}, // cluster b may be writing it
+		{3, plain, true},
+		{2, `{"format":1,"cluster":"b"}`, true},
+		{1, plain, true},
+	} {
+		latest = filepath.Join(parent, time.Now().Add(-time.Duration(b.hoursAgo)*time.Hour).UTC().Format(DatedName))
+		require.NoError(t, os.Mkdir(latest, 0o700))
+		if b.manifest != "" {
+			require.NoError(t, os.WriteFile(filepath.Join(latest, manifestName), []byte(b.manifest), 0o600))
+		}
+		if b.kept {
+			want = append(want, latest)
+		}
+	}
+	warnings, err := prune(t, latest, 2)
+	require.NoError(t, err)
+	assert.Len(t, warnings, 2)
+	left, err := filepath.Glob(filepath.Join(parent, "*"))
+	require.NoError(t, err)
+	assert.Equal(t, want, left)
+}

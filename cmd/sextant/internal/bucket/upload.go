@@ -16,8 +16,9 @@ import (
 // abortTimeout bounds the cleanup of a failed upload.
 const abortTimeout = 5 * time.Second
 
-// partSize grows with the number of a part, so that the 10,000 parts that S3 allows hold several terabytes.
-func partSize(number int) int { return 8 << 20 << (number / 1000) }
+// partSize is constant for the first 64 GiB, because Cloudflare R2 requires equal parts. It then doubles every 256 parts up to
+// 1 GiB, so that the 10,000 parts that S3 allows hold more than 500 GiB.
+func partSize(number int) int { return 8 << 20 << min(max(number-8192+255, 0)/256, 7) }
 
 // readPart fills buffer with a part, which is short at the end of the input.
 func readPart(buffer *bytes.Buffer, from io.Reader, number int) error {

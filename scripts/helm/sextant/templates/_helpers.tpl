@@ -112,6 +112,9 @@ containers:
     resources: {{ toJson .root.Values.jobs.resources }}
     env:
       {{- include "sextant.passwordEnv" .root | nindent 6 }}
+      {{- if .scratch }}
+      - {name: TMPDIR, value: /tmp}
+      {{- end }}
       {{- range $name, $value := dict "AWS_ENDPOINT_URL" $bucket.endpoint "AWS_REGION" $bucket.region }}
       {{- if $value }}
       - {name: {{ $name }}, value: {{ quote $value }}}

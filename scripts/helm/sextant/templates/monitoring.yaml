@@ -29,4 +29,15 @@ metadata:
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   groups: {{- (.Files.Get "files/alerts.yml" | fromYaml).groups | required "files/alerts.yml must link to scripts/monitoring/alerts.yml" | toYaml | nindent 4 }}
+    {{- if or (dig "bucket" "url" "" .Values.backup) .Values.backup.existingClaim }}
+    - name: sextant-backup-schedule
+      rules:
+        - alert: SextantBackupMissing
+          expr: max by (job) (sextant_last_backup_timestamp_seconds{job="sextant-{{ .Release.Namespace }}-{{ .Release.Name }}"}) == 0
+          for: 26h
+          labels: {severity: warning}
+          annotations:
+            summary: No node of {{ .Release.Namespace }}/{{ .Release.Name }} has recorded a complete backup.
+            description: Check the logs of the CronJob {{ include "sextant.name" . }}-backup.
+    {{- end }}
 {{- end }}

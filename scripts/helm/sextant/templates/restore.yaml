@@ -1,4 +1,4 @@
-{{- /* This hook runs only after an install, so that an upgrade never restores again. Its retries wait for the cluster to form. */}}
+{{- /* This hook runs only after an install, so that an upgrade never restores again. A retry would start from partial data. */}}
 {{- $restore := .Values.restore | default dict }}
 {{- with $restore.from }}
 {{- $inBucket := hasPrefix "s3://" . }}
@@ -7,7 +7,7 @@
 {{- $claim = required "restore.from must be an s3:// URL, or a directory on backup.existingClaim" $.Values.backup.existingClaim }}
 {{- end }}
 {{- $entry := printf "%s.%s:6379" (include "sextant.name" $) (include "sextant.domain" $) }}
-{{- $args := list "restore" $entry (ternary . (printf "/backups/%s" .) $inBucket) "--yes" }}
+{{- $args := list "restore" $entry (ternary . (printf "/backups/%s" .) $inBucket) "--yes" "--wait" "30m" }}
 {{- if $restore.identitySecret }}
 {{- $args = concat $args (list "--identity" "/identity/key.txt") }}
 {{- end }}
@@ -22,7 +22,7 @@ metadata:
     helm.sh/hook: post-install
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
-  backoffLimit: 6
+  backoffLimit: 0
   template:
     metadata:
       labels:
