@@ -50,6 +50,7 @@ function print_table(table, title, last,    r, s, key, value, threaded, ours, le
       if (s == 2 || lead < least) least = lead
       if (count[key 1] && (lead = paired(table, ours, key 1)) < least) least = lead
     }
+    if (table == "cost" && row[table, r] ~ /CPU/) least = 1 / least # higher is better in every row
     printf " %.2f |\n", least
     if (table == "cpu" || table == "time") {
       label[++bars] = row[table, r] (table == "cpu" ? ": CPU" : "")
@@ -81,6 +82,6 @@ END {
   print_table("cpu", "Server CPU per request, µs", "Ratio")
   print_table("rate", "Requests per second", "Ratio")
   print_table("time", "Latency and duration", "Ratio")
-  print_table("cost", "Cost of a feature for SET in Sextant", "On / Off")
+  print_table("cost", "Cost of a feature for SET in Sextant", "Efficiency when on")
   draw()
 }

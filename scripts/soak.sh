@@ -48,8 +48,13 @@ fuzz() {
 }
 
 # Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards.
+# The name "manual" selects the manual's long examples. The Java one needs Jedis and its dependencies on CLASSPATH.
 apps() (
-  install_apps && go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2"
+  install_apps || exit
+  failed=0
+  go test ./integration/apps -count=1 -v -timeout 0 -apps="$1" -apps.shards="$2" || failed=1
+  [[ ! manual =~ $1 ]] || go test ./integration/readme -count=1 -v -timeout 0 -run TestLong -long || failed=1
+  exit $failed
 )
 
 if [ "${1:-}" = apps ]; then

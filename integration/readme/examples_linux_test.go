@@ -1,0 +1,101 @@
+package readme
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/node"
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// codeBlocks returns the contents of a page's code blocks whose fence has the given label.
+func codeBlocks(t *testing.T, page, label string) []string {
+	return captures("(?s)\n```"+label+"\n(.*?)```", read(t, page))
+}
+
+// eachCodeBlock runs a subtest for each code block of the manual that has the label.
+func eachCodeBlock(t *testing.T, label string, test func(t *testing.T, block string)) {
+	pages, err := fs.Glob(repository, "docs/*.md")
+	require.NoError(t, err)
+	found := false
+	for _, page := range pages {
+		for _, block := range codeBlocks(t, page, label) {
+			found = true
+			t.Run(filepath.Base(page), func(t *testing.T) { test(t, block) })
+		}
+	}
+	require.True(t, found, "no code block has the label %q", label)
+}
+
+// output runs a program that must succeed, and returns its standard output.
+func output(t *testing.T, stdin string, argv ...string) string {
+	t.Helper()
+	p := proc.Prepare(t, argv...)
+	p.Stdin, p.Err = strings.NewReader(stdin), new(proc.Output)
+	p.Start()
+	require.Zero(t, p.Code(5*proc.Patience))
+	return p.Out.String()
+}
+
+// TestCommandExamples follows the README's quick start on free ports, and runs the manual's commands on that cluster:
+// blocks labelled "redis" on the endpoint, and blocks labelled "redis node" on the ordinary port.
+func TestCommandExamples(t *testing.T) {
+	proc.SkipIfShort(t, "starts a cluster")
+	port, endpoint := strconv.Itoa(proc.FreeRow(t, 6)), strconv.Itoa(proc.FreeRow(t, 6))
+	quickStart := captures(`(?m)^go run \./cmd/sextant ([^#\n]+)`, read(t, "README.md"))
+	require.Len(t, quickStart, 2)
+	argv := func(line string) []string {
+		return append([]string{proc.Binary()}, strings.Fields(strings.ReplaceAll(line, "11000", endpoint))...)
+	}
+	up := proc.Prepare(t, append(argv(quickStart[0]), "--json", "--dir", t.TempDir(), "--port", port,
+		"--", "--cluster-endpoint-port", endpoint, "--http-port", "0")...)
+	up.Serve(proc.Patience, func() bool { return strings.Contains(up.Out.String(), `"up"`) })
+	defer func() {
+		up.Signal(syscall.SIGINT)
+		assert.Zero(t, up.Code(proc.Patience))
+	}()
+	require.Equal(t, "OK\n", output(t, "", argv(quickStart[1])...))
+
+	eachCodeBlock(t, "redis", func(t *testing.T, block string) { runSession(t, endpoint, block) })
+	eachCodeBlock(t, "redis node", func(t *testing.T, block string) { runSession(t, port, block) })
+}
+
+// runSession sends a block to sextant cli. In a block with "> " prompts, the other lines are the exact replies.
+// In any other block, every line is a command that must succeed.
+func runSession(t *testing.T, port, block string) {
+	cli := []string{proc.Binary(), "cli", "--no-raw", "-p", port}
+	if commands := captures(`(?m)^> (.*\n)`, block); commands != nil {
+		replies := captures(`(?m)^([^>].*\n)`, block)
+		assert.Equal(t, strings.Join(replies, ""), output(t, strings.Join(commands, ""), cli...))
+		return
+	}
+	replies := output(t, block, cli...)
+	assert.NotEmpty(t, replies)
+	assert.NotContains(t, replies, "(error)")
+}
+
+func TestConfigurationExamplesLoad(t *testing.T) {
+	eachCodeBlock(t, "conf", func(t *testing.T, block string) {
+		_, err := node.Load([]string{"-"}, os.TempDir(), strings.NewReader("cluster-enabled yes\n"+block))
+		assert.NoError(t, err)
+	})
+}
+
+func TestShellExamplesUseExistingFlags(t *testing.T) {
+	eachCodeBlock(t, "sh", func(t *testing.T, block string) {
+		for _, line := range captures(`sextant cluster ([^#\n]+)`, strings.ReplaceAll(block, "\\\n", "")) {
+			name := strings.Fields(line)[0]
+			help := output(t, "", proc.Binary(), "cluster", name, "--help")
+			assert.Contains(t, help, "sextant cluster "+name)
+			assert.Subset(t, captures(` (--[a-z-]+)`, help), captures(` (--[a-z-]+)`, line), line)
+		}
+	})
+}

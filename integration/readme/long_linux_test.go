@@ -1,0 +1,95 @@
+package readme
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+var long = flag.Bool("long", false, "run the examples that are slow or need client libraries")
+
+// startLongExample starts three shards with a replica each, and spare nodes outside the cluster.
+// It returns the endpoint port of the first node.
+func startLongExample(t *testing.T, spares int) (c *proc.Cluster, endpoint string) {
+	if !*long {
+		t.Skip("run scripts/soak.sh apps manual")
+	}
+	c, endpoint = proc.NewCluster(t, "--cluster-node-timeout", "15000"), strconv.Itoa(proc.FreePort(t))
+	first := proc.FreeRow(t, 6+spares)
+	start := func(directives ...string) {
+		n := c.NewNode(directives...)
+		n.Port = first + len(c.Nodes) - 1 // ascending as in the manual, because scale keeps the lowest addresses
+		n.Start()
+	}
+	start("--cluster-endpoint-port", endpoint)
+	for range 5 {
+		start()
+	}
+	c.Create(1)
+	c.AwaitHealthy(c.Nodes[0])
+	for range spares {
+		start()
+	}
+	return c, endpoint
+}
+
+// TestLongClientPrograms runs each program of docs/clients.md on a healthy cluster, and again during a failover
+// with the default node timeout.
+func TestLongClientPrograms(t *testing.T) {
+	for _, language := range []struct{ label, file, run string }{
+		{"go", "main.go", "go run"},
+		{"python", "example.py", "python3"},
+		{"js", "example.cjs", "node"},
+		{"java", "Example.java", "java"},
+	} {
+		t.Run(language.label, func(t *testing.T) {
+			t.Parallel()
+			c, endpoint := startLongExample(t, 0)
+			if language.label == "java" && exec.Command("javap", "redis.clients.jedis.RedisClient").Run() != nil {
+				t.Skip("needs a JDK, and Jedis with its dependencies on CLASSPATH")
+			}
+			ports := []string{"11000", endpoint}
+			for i, n := range c.Nodes {
+				ports = append(ports, strconv.Itoa(7000+i), strconv.Itoa(n.Port))
+			}
+			programs := codeBlocks(t, "docs/clients.md", language.label)
+			require.Len(t, programs, 1)
+			file := filepath.Join(t.TempDir(), language.file)
+			require.NoError(t, os.WriteFile(file, []byte(strings.NewReplacer(ports...).Replace(programs[0])), 0o600))
+			argv := append(strings.Fields(language.run), file)
+			require.Equal(t, "hello\n1 2\n", output(t, "", argv...))
+
+			owner := c.Nodes[2]
+			require.Equal(t, "hello", owner.Do("GET", "greeting"))
+			c.Kill(owner)
+			require.Equal(t, "hello\n1 2\n", output(t, "", argv...))
+		})
+	}
+}
+
+// TestLongReshardingPage runs the commands of docs/resharding.md in order.
+func TestLongReshardingPage(t *testing.T) {
+	c, endpoint := startLongExample(t, 2)
+	output(t, "MSET a 1 b 2 c 3\n", proc.Binary(), "cli", "-p", endpoint)
+	names := []string{"SOURCE_ID", c.Nodes[0].ID, "TARGET_ID", c.Nodes[1].ID, "NODE_ID", c.Nodes[6].ID}
+	for i, n := range c.Nodes {
+		names = append(names, fmt.Sprintf("10.0.0.%d:6379", i+1), n.Addr())
+	}
+	script := strings.NewReplacer(names...).Replace(strings.Join(codeBlocks(t, "docs/resharding.md", "sh"), ""))
+	require.NotContains(t, script, "10.0.", "an address has no test node")
+	commands := captures(`(?m)^sextant cluster ([^#\n]+)`, script)
+	require.NotEmpty(t, commands)
+	for _, line := range commands {
+		c.Tool(append(strings.Fields(line), "--yes")...)
+		require.Equal(t, "1\n2\n3\n", output(t, "MGET a b c\n", proc.Binary(), "cli", "-p", endpoint), line)
+	}
+}
