@@ -144,7 +144,7 @@ func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 		return errPattern
 	}
 	split := c.Cmd.Dist.Split
-	if belowLevel2 && c.Cmd.Group == command.GroupJSON { // an owner may lack the dry run or the path's syntax
+	if belowLevel2 && c.Cmd.Group == command.JSON { // an owner may lack the dry run or the path's syntax
 		split = dist.Copy
 	}
 	switch split {
