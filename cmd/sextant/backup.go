@@ -182,5 +182,5 @@ func (v *verb) loadFlags(c *cobra.Command, o *admin.LoadOptions) {
 }
 
 func moduleFlag(c *cobra.Command, skip *bool) {
-	c.Flags().BoolVar(skip, "skip-module-keys", false, "ignore the keys whose type belongs to a module, instead of failing")
+	c.Flags().BoolVar(skip, "skip-module-keys", false, "ignore the keys whose type belongs to an unsupported module, instead of failing")
 }

@@ -448,7 +448,7 @@ func directives() []*directive {
 			"Format of hash field expiry in data files, which Redis and Valkey store differently. auto uses Valkey's once the node has loaded a Valkey file."),
 		flag("rdb-skip-module-keys", "", false, mutable,
 			func(v *Values) *bool { return &v.RDBSkipModuleKeys },
-			"Leave out the keys of module types when loading a snapshot, instead of failing."),
+			"Leave out the keys of unsupported modules when loading a snapshot, instead of failing."),
 		flag("rdb-del-sync-files", "", false, mutable,
 			func(v *Values) *bool { return &v.RDBDelSyncFiles },
 			"Delete snapshots made for replication when neither snapshots nor the append only file are on."),
