@@ -95,7 +95,7 @@ func (n *Node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
 		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
 		Known:            func(name []byte) bool { return n.table.Get(string(name)) != nil },
-		ClusterDatabases: n.clusterDatabases(),
+		ClusterDatabases: clusterDatabases(v),
 		Loaded:           func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{
 			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: v.MaxMemoryPolicy,

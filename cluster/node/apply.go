@@ -4,13 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/bus/link"
-	"github.com/sextantdb/sextant/cluster/agent"
-	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -35,9 +31,7 @@ func (n *Node) bindConfig() {
 	n.watchProcess()
 	n.watchDispatch()
 	n.watchMonitoring()
-	if n.agent != nil {
-		n.watchCluster()
-	}
+	n.mode.watchConfig()
 }
 
 func (n *Node) watchListeners() {
@@ -159,27 +153,4 @@ func (n *Node) watchMonitoring() {
 	config.Watch(c, func(v *Values) int64 { return v.LatencyMonitorThreshold }, n.latency.SetThreshold)
 	config.Watch(c, func(v *Values) bool { return v.LatencyTracking }, n.commands.SetTracking)
 	config.Watch(c, func(v *Values) []float64 { return v.LatencyTrackingInfoPercentiles }, n.commands.SetPercentiles)
-}
-
-func (n *Node) watchCluster() {
-	c := n.cfg
-	config.Watch(c, func(v *Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { n.wire.net.SetBudget(link.PubSub, bytes) })
-
-	type membership struct {
-		core     core.Config
-		endpoint agent.Endpoint
-	}
-	// The bus keeps listening where it started, even if its port was derived from a client port that changes.
-	openBusPort := int64(busPort(c.Now()))
-	config.Watch(c, func(v *Values) membership {
-		pinned := *v
-		pinned.ClusterPort = openBusPort
-		return membership{coreConfig(&pinned, 0), preferredEndpoint(v)}
-	}, func(m membership) { n.agent.Reconfigure(m.core, m.endpoint) })
-
-	type linkTiming struct{ heartbeat, deadAfter time.Duration }
-	config.Watch(c, func(v *Values) (t linkTiming) {
-		t.heartbeat, t.deadAfter = linkTimes(v)
-		return t
-	}, func(t linkTiming) { n.wire.net.SetTimes(t.heartbeat, t.deadAfter) })
 }

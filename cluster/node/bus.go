@@ -21,12 +21,17 @@ import (
 // wire joins the agent and its connections: messages become frames and frames messages.
 // It is the agent's Transport and the connections' Owner.
 type wire struct {
-	n      *Node
-	net    *link.Net
+	log    *Log
+	agent  *clusterAgent
 	codecs sync.Pool // of *bus.Codec; frames of different nodes come at once
 
-	listeners []net.Listener // immutable after openBus
-	access    *link.Access   // likewise; nil with a secret or TLS
+	// Immutable after open.
+	net       *link.Net
+	relay     *relay
+	listeners []net.Listener
+	access    *link.Access // nil with a secret or TLS
+
+	badFrames stat.Counter
 
 	deaf    atomic.Uint64 // a bit for each bus.Kind that is not listened to (DEBUG DROP-CLUSTER-PACKET-FILTER)
 	hangsUp atomic.Bool   // and then the link is closed (DEBUG CLOSE-CLUSTER-LINK-ON-PACKET-DROP)
@@ -36,20 +41,24 @@ type wire struct {
 	frame []byte
 }
 
-// openBus listens on the bus port and makes the connections' owner. Nothing is dialed or
-// accepted before the agent starts.
-func (n *Node) openBus(v *Values) error {
+func newWire(log *Log, a *clusterAgent) *wire {
+	w := &wire{log: log, agent: a}
+	w.codecs.New = func() any { return bus.NewCodec() }
+	return w
+}
+
+// open listens on the bus port. Nothing is dialed or accepted before the agent starts.
+func (w *wire) open(v *Values, certs *tlsconf.Provider, guard busGuard, r *relay) error {
 	if busPort(v) > 65535 {
 		return fmt.Errorf("Port number too high for cluster mode: the cluster bus would be on port %d. Use a port below 55536, or set cluster-port.", busPort(v))
 	}
-	w := &wire{n: n}
-	w.codecs.New = func() any { return bus.NewCodec() }
-	view := n.agent.View()
+	w.relay = r
+	view := w.agent.View()
 	o := link.Options{
 		Self:             link.Identity{ID: view.Self, Cluster: view.Cluster},
 		Owner:            w,
-		Events:           n.linkEvent,
-		Locate:           n.locate,
+		Events:           w.linkEvent,
+		Locate:           w.agent.locate,
 		Seed:             randomUint64(),
 		HandshakeTimeout: min(3*time.Second, max(nodeTimeout(v), time.Second)),
 		LocalAddr:        v.BindSourceAddr,
@@ -61,12 +70,12 @@ func (n *Node) openBus(v *Values) error {
 		o.Auth, o.Secret = link.AuthHMAC, []byte(v.ClusterBusSecret)
 	}
 	if tlsconf.BusEnabled(v) {
-		o.Auth, o.TLS, o.DialTLS = link.AuthTLS, n.tls.Bus(), n.tls.Dial
+		o.Auth, o.TLS, o.DialTLS = link.AuthTLS, certs.Bus(), certs.Dial
 	}
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error
 	if o.Auth == link.AuthNone {
-		if w.access, err = n.busAccess(v); err != nil {
+		if w.access, err = guard.access(v); err != nil {
 			return err
 		}
 		o.Access = w.access
@@ -74,7 +83,6 @@ func (n *Node) openBus(v *Values) error {
 	if w.net, err = link.New(o); err != nil {
 		return err
 	}
-	n.wire = w
 	return w.listen(v)
 }
 
@@ -120,6 +128,16 @@ func (w *wire) serve() {
 	}
 }
 
+func (w *wire) close() {
+	if w.net == nil {
+		return
+	}
+	w.net.Close()
+	for _, l := range w.listeners {
+		_ = l.Close() // still open if the node never started
+	}
+}
+
 func (w *wire) Identify(self bus.NodeID, cluster bus.ClusterID) {
 	w.net.Identify(link.Identity{ID: self, Cluster: cluster})
 }
@@ -161,7 +179,7 @@ func (w *wire) Send(e *core.Envelope) {
 		frame, err := codec.Append(nil, e.Msg) // the connections keep the frame
 		w.codecs.Put(codec)
 		if err != nil {
-			w.n.log.Warn("Cannot encode a cluster bus message of type {kind}: {error}", zap.Stringer("kind", e.Msg.Kind()), zap.Error(err))
+			w.log.Warn("Cannot encode a cluster bus message of type {kind}: {error}", zap.Stringer("kind", e.Msg.Kind()), zap.Error(err))
 			return
 		}
 		w.last, w.frame = e.Msg, frame
@@ -183,12 +201,10 @@ func (w *wire) Links() (out []agent.Link) {
 	return out
 }
 
-// linkMemory is what Links need.
-func (n *Node) linkMemory() (bytes int64) {
-	if n.wire != nil {
-		for _, i := range n.wire.net.Links() {
-			bytes += i.Allocated
-		}
+// memory returns the size of the connections' buffers.
+func (w *wire) memory() (bytes int64) {
+	for _, i := range w.net.Links() {
+		bytes += i.Allocated
 	}
 	return bytes
 }
@@ -201,9 +217,9 @@ func (w *wire) Frame(from link.Peer, purpose link.Purpose, frame []byte) {
 	m, err := codec.Decode(frame)
 	w.codecs.Put(codec)
 	if err != nil {
-		w.n.badFrames.Inc()
-		if w.n.badFrames.Load() == 1 {
-			w.n.log.Warn("Invalid cluster bus frame from {peer_id} ({peer_addr}): {error}. Further ones are only counted, in cluster_bad_frames",
+		w.badFrames.Inc()
+		if w.badFrames.Load() == 1 {
+			w.log.Warn("Invalid cluster bus frame from {peer_id} ({peer_addr}): {error}. Further ones are only counted, in cluster_bad_frames",
 				zap.Stringer("peer_id", from.ID), zap.String("peer_addr", from.Addr), zap.Error(err))
 		}
 		return
@@ -212,66 +228,68 @@ func (w *wire) Frame(from link.Peer, purpose link.Purpose, frame []byte) {
 		return
 	}
 	if purpose == link.ForPubSub {
-		w.n.heard(from, m)
+		if !w.relay.receive(from, m) {
+			w.badFrames.Inc()
+		}
 		return
 	}
 	if int(m.Kind()) >= bus.Kinds { // valid only on a pub/sub connection
-		w.n.badFrames.Inc()
+		w.badFrames.Inc()
 		return
 	}
-	w.n.agent.Receive(from.ID, from.IP, m)
+	w.agent.Receive(from.ID, from.IP, m)
 }
 
-func (w *wire) LinkUp(p link.Peer) { w.n.agent.LinkUp(p.ID, p.IP) }
+func (w *wire) LinkUp(p link.Peer) { w.agent.LinkUp(p.ID, p.IP) }
 func (w *wire) LinkDown(p link.Peer, why error) {
-	w.n.log.Detail("Cluster bus connection with {peer_id} ({peer_addr}) lost: {error}",
+	w.log.Detail("Cluster bus connection with {peer_id} ({peer_addr}) lost: {error}",
 		zap.Stringer("peer_id", p.ID), zap.String("peer_addr", p.Addr), zap.Error(why))
-	w.n.agent.LinkDown(p.ID)
+	w.agent.LinkDown(p.ID)
 }
 
-func (n *Node) linkEvent(e link.Event) {
+func (w *wire) linkEvent(e link.Event) {
 	switch e.Kind {
 	case link.Unauthenticated:
-		n.log.Notice("The cluster bus has no authentication (no cluster-bus-secret or password). It accepts new nodes from loopback addresses and, unless protected mode applies, from private ones")
+		w.log.Notice("The cluster bus has no authentication (no cluster-bus-secret or password). It accepts new nodes from loopback addresses and, unless protected mode applies, from private ones")
 	case link.MessagesDropped:
-		n.fanout.Stats.Dropped.Add(int64(e.Frames))
-		n.log.Warn("Dropping published messages for node {peer_id}, which is not reading them ({bytes} bytes were queued): {error}",
+		w.relay.fanout.Stats.Dropped.Add(int64(e.Frames))
+		w.log.Warn("Dropping published messages for node {peer_id}, which is not reading them ({bytes} bytes were queued): {error}",
 			zap.Stringer("peer_id", e.Node), zap.Int("bytes", e.Bytes), zap.Error(e.Err))
 	case link.Rejected:
 		if e.Reason == link.Silent { // somebody looked whether the port answers, as `cluster create` does
-			n.log.Detail("Cluster bus connection with {peer_addr} closed before the handshake: {error}",
+			w.log.Detail("Cluster bus connection with {peer_addr} closed before the handshake: {error}",
 				zap.String("peer_addr", e.Host), zap.Error(e.Err))
 			return
 		}
-		n.log.Warn("Cluster bus connection with {peer_addr} failed: {error}", zap.String("peer_addr", e.Host), zap.Error(e.Err))
+		w.log.Warn("Cluster bus connection with {peer_addr} failed: {error}", zap.String("peer_addr", e.Host), zap.Error(e.Err))
 	}
 }
 
-func (n *Node) busConnections() int64 {
-	if n.wire == nil {
+func (w *wire) connections() int64 {
+	if w.net == nil { // the server counts descriptors before the bus opens
 		return 0
 	}
-	return n.wire.net.Stats.Links.Load()
+	return w.net.Stats.Links.Load()
 }
 
-func (n *Node) infoBus(s *stat.Section) {
-	w := &n.wire.net.Stats
-	s.Counted("cluster_frames_in", "frames received on the bus", &w.FramesIn)
-	s.Counted("cluster_frames_out", "frames sent on the bus", &w.FramesOut)
-	s.Counted("cluster_bytes_in", "bytes received on the bus", &w.BytesIn)
-	s.Counted("cluster_bytes_out", "bytes sent on the bus", &w.BytesOut)
-	s.Counted("cluster_dials", "bus connections dialed", &w.Dials)
-	s.Counted("cluster_dial_failures", "dials that failed", &w.DialFails)
-	s.Counted("cluster_accepts", "bus connections accepted", &w.Accepts)
+func (w *wire) register(s *stat.Section) {
+	st := &w.net.Stats
+	s.Counted("cluster_frames_in", "frames received on the bus", &st.FramesIn)
+	s.Counted("cluster_frames_out", "frames sent on the bus", &st.FramesOut)
+	s.Counted("cluster_bytes_in", "bytes received on the bus", &st.BytesIn)
+	s.Counted("cluster_bytes_out", "bytes sent on the bus", &st.BytesOut)
+	s.Counted("cluster_dials", "bus connections dialed", &st.Dials)
+	s.Counted("cluster_dial_failures", "dials that failed", &st.DialFails)
+	s.Counted("cluster_accepts", "bus connections accepted", &st.Accepts)
 	s.Int("cluster_rejects", "bus connections refused", stat.Count, func() (sum int64) {
-		for i := range w.Rejects {
-			sum += w.Rejects[i].Load()
+		for i := range st.Rejects {
+			sum += st.Rejects[i].Load()
 		}
 		return sum
 	})
-	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because of a wrong secret", &w.Rejects[link.BadProof])
-	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &w.Rejects[link.WrongAuth])
-	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &w.DroppedBytes)
-	s.Int("cluster_bus_keyless_members", "members admitted without bus authentication because they run release 0.1.0", stat.Gauge, n.wire.keylessMembers)
-	s.Counted("cluster_bad_frames", "malformed bus frames", &n.badFrames)
+	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because of a wrong secret", &st.Rejects[link.BadProof])
+	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &st.Rejects[link.WrongAuth])
+	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &st.DroppedBytes)
+	s.Int("cluster_bus_keyless_members", "members admitted without bus authentication because they run release 0.1.0", stat.Gauge, w.keylessMembers)
+	s.Counted("cluster_bad_frames", "malformed bus frames", &w.badFrames)
 }

@@ -16,13 +16,21 @@ import (
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
 )
 
 // keyFileSuffix follows cluster-config-file in the name of the bus keyring.
 const keyFileSuffix = ".keys"
 
-// busAccess extends the node's passwords and protected mode to a bus without a secret or TLS.
-func (n *Node) busAccess(v *Values) (*link.Access, error) {
+// busGuard extends the node's passwords and protected mode to a bus without a secret or TLS.
+type busGuard struct {
+	env
+	agent *clusterAgent
+	acl   *acl.List
+	table *command.Table
+}
+
+func (g busGuard) access(v *Values) (*link.Access, error) {
 	path := v.Path(v.ClusterConfigFile) + keyFileSuffix
 	keys, err := loadKeyring(path)
 	if err != nil {
@@ -32,12 +40,12 @@ func (n *Node) busAccess(v *Values) (*link.Access, error) {
 	save := func(encoded []byte) error {
 		err := config.ReplaceFile(path, string(encoded))
 		if err != nil && !failing {
-			n.log.Warn("Cannot save the cluster bus keys, will retry: {error}", zap.Error(err))
+			g.log.Warn("Cannot save the cluster bus keys, will retry: {error}", zap.Error(err))
 		}
 		failing = err != nil
 		return err
 	}
-	return &link.Access{Policy: n.busPolicy, Members: n.busMembers, Keys: keys, Save: save}, nil
+	return &link.Access{Policy: g.policy, Members: g.members, Keys: keys, Save: save}, nil
 }
 
 func loadKeyring(path string) (*link.Keyring, error) {
@@ -51,9 +59,9 @@ func loadKeyring(path string) (*link.Keyring, error) {
 	return link.ParseKeyring(encoded)
 }
 
-// busPolicy admits peers that know masterauth or the password of a user who may add nodes.
-func (n *Node) busPolicy() link.Policy {
-	v, def := n.cfg.Now(), n.acl.Default().User()
+// policy admits peers that know masterauth or the password of a user who may add nodes.
+func (g busGuard) policy() link.Policy {
+	v, def := g.cfg.Now(), g.acl.Default().User()
 	p := link.Policy{Protected: v.ProtectedMode && def.NoPass}
 	add := func(hash [sha256.Size]byte) {
 		if !slices.Contains(p.Passwords, hash) {
@@ -63,8 +71,8 @@ func (n *Node) busPolicy() link.Policy {
 	if v.MasterAuth != "" {
 		add(sha256.Sum256([]byte(v.MasterAuth)))
 	}
-	for _, u := range append([]*acl.User{def}, n.acl.Users()...) {
-		if !n.mayAddNodes(u) {
+	for _, u := range append([]*acl.User{def}, g.acl.Users()...) {
+		if !g.mayAddNodes(u) {
 			continue
 		}
 		for _, text := range u.Passwords() {
@@ -73,19 +81,19 @@ func (n *Node) busPolicy() link.Policy {
 			}
 		}
 	}
-	p.Required = v.ClusterBusAuth != BusAuthNone && (!def.Open() || !n.mayAddNodes(def) && len(p.Passwords) > 0)
+	p.Required = v.ClusterBusAuth != BusAuthNone && (!def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
 	return p
 }
 
-func (n *Node) mayAddNodes(u *acl.User) bool {
-	meet := n.table.Get("cluster|meet")
+func (g busGuard) mayAddNodes(u *acl.User) bool {
+	meet := g.table.Get("cluster|meet")
 	return u.Enabled && (u.MayAll() || meet != nil && slices.ContainsFunc(u.Selectors(), func(s *acl.Selector) bool {
 		return s.MayRun(meet.ID(), nil)
 	}))
 }
 
-func (n *Node) busMembers() []link.Target {
-	nodes := n.agent.View().Nodes
+func (g busGuard) members() []link.Target {
+	nodes := g.agent.View().Nodes
 	members := make([]link.Target, 0, len(nodes))
 	for i := range nodes {
 		if m := &nodes[i]; !m.Myself && !m.Handshake {

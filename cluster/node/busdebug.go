@@ -48,17 +48,20 @@ func busFilter(word string) (mask uint64, err resp.Error) {
 	return 0, resp.ErrNotInteger
 }
 
-func (d debugger) DropBusPackets(word string) resp.Error {
+// busDebugger implements the DEBUG subcommands that act on the bus. wire is nil outside cluster mode.
+type busDebugger struct{ wire *wire }
+
+func (d busDebugger) DropBusPackets(word string) resp.Error {
 	mask, err := busFilter(word)
-	if err == "" && d.n.wire != nil {
-		d.n.wire.deaf.Store(mask)
+	if err == "" && d.wire != nil {
+		d.wire.deaf.Store(mask)
 	}
 	return err
 }
 
-func (d debugger) CloseOnDrop(on bool) {
-	if d.n.wire != nil {
-		d.n.wire.hangsUp.Store(on)
+func (d busDebugger) CloseOnDrop(on bool) {
+	if d.wire != nil {
+		d.wire.hangsUp.Store(on)
 	}
 }
 
@@ -68,7 +71,7 @@ func (w *wire) ignored(from link.Peer, purpose link.Purpose, m *bus.Msg) bool {
 		return false
 	}
 	if purpose == link.ForControl {
-		w.n.agent.Ignore(m)
+		w.agent.Ignore(m)
 	}
 	if w.hangsUp.Load() {
 		w.net.Break(from.Serial, from.ID, purpose)
@@ -76,13 +79,13 @@ func (w *wire) ignored(from link.Peer, purpose link.Purpose, m *bus.Msg) bool {
 	return true
 }
 
-func (d debugger) KillBusLinks(direction, node string) resp.Error {
-	w := d.n.wire
+func (d busDebugger) KillBusLinks(direction, node string) resp.Error {
+	w := d.wire
 	if w == nil {
 		return errNoBus
 	}
 	id, ok := bus.ParseNodeID(node)
-	view := d.n.agent.View()
+	view := w.agent.View()
 	known := false
 	for i := range view.Nodes {
 		known = known || view.Nodes[i].ID == id

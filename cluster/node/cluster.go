@@ -3,17 +3,13 @@ package node
 import (
 	"fmt"
 	"math"
-	"os"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
-	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // busPort is where the bus listens: cluster-port, else port + 10000.
@@ -97,38 +93,17 @@ func preferredEndpoint(v *Values) agent.Endpoint {
 	return agent.EndpointIP
 }
 
-func (n *Node) agentOptions() agent.Options {
-	v := n.cfg.Now()
-	_, err := os.Stat(v.Path(v.DBFilename))
-	present := err == nil || v.AppendOnly && n.aof.Present()
-	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present,
-		DataComplete: n.boot.Recovery.Complete, RestoredFrom: n.boot.Recovery.RestoredFrom, LedIn: n.boot.Recovery.LedIn,
-		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(), InSync: n.require,
-		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },
-		Publishing: n.takeView, Rerouting: n.transfers.SetView, Tombstones: n.migration.Tombstones, Conflict: n.transfers.Conflict,
-		Local: n.localReport, Events: n.onClusterEvents, Info: n.formationFields, Removed: n.removed,
-		InUse: func(s slot.Slot) bool { return n.disp.HasHold(s) },
-		Role:  func(r core.RoleChange) { n.shard.step(shard.Role(r)) },
-		Pause: func(p core.Pause) { n.shard.step(shard.Pause(p)) },
-		Fatal: func(err error) {
-			n.log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
-			n.finish(1)
-		},
-	}
-}
+// shardMembership tells replication where this node stands in the current view.
+type shardMembership struct{ view func() *topology.View }
 
-// clusterDatabases is cluster-databases, or 0 outside cluster mode.
-func (n *Node) clusterDatabases() int {
-	if n.agent == nil {
-		return 0
-	}
-	return int(n.cfg.Now().ClusterDatabases)
+func (s shardMembership) self() repl.Member {
+	v := s.view()
+	return repl.Member{Node: v.Self.String(), Incarnation: v.Incarnation}
 }
 
 // leads answers a replica that asks whether this node is the member it must follow.
-func (n *Node) leads(m repl.Member) string {
-	v := n.agent.View()
+func (s shardMembership) leads(m repl.Member) string {
+	v := s.view()
 	switch self := v.Self.String(); {
 	case m.Node != self:
 		return "this is node " + self
@@ -140,10 +115,21 @@ func (n *Node) leads(m repl.Member) string {
 	return ""
 }
 
-// leadsHook is leads in cluster mode; the agent does not exist yet when replication is built.
-func (n *Node) leadsHook() func(repl.Member) string {
-	if !n.cfg.Now().ClusterEnabled {
-		return nil
+// peers implements repl.Deps.ShardPeers.
+func (s shardMembership) peers() (ids []string) {
+	view := s.view()
+	for i := range view.Nodes {
+		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
+			ids = append(ids, peer.ID.String())
+		}
 	}
-	return n.leads
+	return ids
+}
+
+// clusterDatabases is cluster-databases, or 0 outside cluster mode.
+func clusterDatabases(v *Values) int {
+	if !v.ClusterEnabled {
+		return 0
+	}
+	return int(v.ClusterDatabases)
 }

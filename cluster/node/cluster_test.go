@@ -205,9 +205,9 @@ func TestDebugOfTheBus(t *testing.T) {
 	require.Equal(t, "-ERR value is not an integer or out of range", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "nosuch"))
 	require.Equal(t, "OK", ac.do("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "2"))
 	require.Equal(t, "OK", ac.do("DEBUG", "CLOSE-CLUSTER-LINK-ON-PACKET-DROP", "1"))
-	dropped := a.wire.net.Stats.FramesIn.Load()
+	dropped := a.cluster().wire.net.Stats.FramesIn.Load()
 	require.Equal(t, "OK", bc.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(a.port)))
-	eventually(t, func() bool { return a.wire.net.Stats.FramesIn.Load() > dropped+1 }, "it meets again and again")
+	eventually(t, func() bool { return a.cluster().wire.net.Stats.FramesIn.Load() > dropped+1 }, "it meets again and again")
 	require.Contains(t, ac.do("CLUSTER", "INFO"), "cluster_known_nodes:1\r\n")
 	eventually(t, func() bool {
 		return strings.Contains(ac.do("CLUSTER", "INFO"), "cluster_stats_messages_meet_received:")
@@ -221,7 +221,7 @@ func TestDebugOfTheBus(t *testing.T) {
 	require.Equal(t, "-ERR Cannot free cluster link(s) to myself", ac.do("DEBUG", "CLUSTERLINK", "KILL", "ALL", ac.do("CLUSTER", "MYID")))
 	require.Equal(t, "-ERR Unknown direction up", ac.do("DEBUG", "CLUSTERLINK", "KILL", "up", id))
 	serials := func() (all []uint64) {
-		for _, l := range a.wire.net.Links() {
+		for _, l := range a.cluster().wire.net.Links() {
 			all = append(all, l.Serial)
 		}
 		return all
@@ -254,7 +254,7 @@ func TestHumanNamesAreInEveryLog(t *testing.T) {
 	all := form(t, 3, "cluster-node-timeout", "1000")
 	require.Equal(t, "OK", all[2].dial().do("CONFIG", "SET", "cluster-announce-human-nodename", "blue"))
 	eventually(t, func() bool {
-		view := all[0].agent.View()
+		view := all[0].cluster().agent.View()
 		return slices.ContainsFunc(view.Nodes, func(n topology.Node) bool { return n.Name == "blue" })
 	}, "it is known")
 	all[2].Stop()

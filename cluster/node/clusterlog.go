@@ -60,19 +60,20 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvRestore:         {logging.Warning, "Restore: {text}"},
 }
 
-// clusterEvents logs events. It runs on the agent's loop, after the resulting View was published.
-func (n *Node) clusterEvents(events []core.Event) {
+// clusterEvents logs events and adds them to the console's timeline. It runs on the agent's loop, after the resulting View was published.
+func (c *clusterMode) clusterEvents(events []core.Event) {
 	var v *topology.View
-	if n.agent != nil { // nil while it is opened
-		v = n.agent.View()
+	if c.agent.Agent != nil { // nil while it is opened
+		v = c.agent.View()
 	}
 	for _, e := range events {
 		level := clusterLevel(v, e)
-		if !n.log.Enabled(level) {
+		if !c.log.Enabled(level) {
 			continue
 		}
-		n.log.Emit(level, clusterMessage(v, e), clusterFields(v, e)...)
+		c.log.Emit(level, clusterMessage(v, e), clusterFields(v, e)...)
 	}
+	c.updateTimeline(events)
 }
 
 // clusterFields returns the fields of an event for structured logs. They hold the codes that CLUSTER INFO shows.

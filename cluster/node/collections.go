@@ -4,9 +4,6 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
-	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -41,10 +38,6 @@ type collections struct {
 	stream streams.Options
 	pub    pubsub.Deps
 	mover  *migrate.Mover // nil in a table that is only read
-
-	transfers  *transfer.Engine // nil outside cluster mode
-	crossShard *service.Service
-	endpoint   *endpoint.Endpoint // nil outside cluster mode
 }
 
 func (c collections) commands() [][]command.Command {
@@ -66,10 +59,10 @@ func (c collections) commands() [][]command.Command {
 	}
 }
 
-func (n *Node) collections() collections {
+func (n *Node) collections(p modeParts) collections {
 	return collections{
-		mover: n.mover, transfers: n.transfers, crossShard: n.crossShard, endpoint: n.endpoint,
-		hash: hash.Options{Limits: n.limits, Rand: rand.Uint64},
+		mover: n.mover,
+		hash:  hash.Options{Limits: n.limits, Rand: rand.Uint64},
 		set: sets.Options{
 			Limits: n.limits, Rand: rand.Uint64,
 			LazyServerDel: func() bool { return n.cfg.Now().LazyfreeLazyServerDel },
@@ -79,7 +72,7 @@ func (n *Node) collections() collections {
 		bits: bitmap.Options{MaxBulk: n.maxBulk},
 		hll:  hll.Options{SparseMax: func() int { return int(n.cfg.Now().HLLSparseMaxBytes) }, Rand: rand.Uint64},
 		geo:  geo.Options{Limits: n.limits},
-		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: n.singleShard, Limits: n.limits},
+		sort: sorting.Options{Cluster: n.cfg.Now().ClusterEnabled, SingleShard: p.singleShard, Limits: n.limits},
 
 		filters: func() *admin.FilterDefaults { return &n.cfg.Now().Filters },
 		filtersIgnored: sync.OnceFunc(func() {
@@ -88,7 +81,7 @@ func (n *Node) collections() collections {
 		}),
 
 		stream: streams.Options{Limits: n.limits},
-		pub:    n.pubsubDeps(),
+		pub:    n.pubsubDeps(p),
 	}
 }
 

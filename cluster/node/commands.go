@@ -5,10 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
-	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/node/internal/workload"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/cluster/watch"
@@ -24,29 +21,28 @@ import (
 )
 
 // families are the node's families, as New puts them into the table.
-func (n *Node) families() [][]command.Command {
-	all := families(n.strOptions(), n.genericOptions(), n.connDeps(n.role), n.adminDeps(), n.repl, n.agent, n.collections(), n.scriptDeps(), n.userDeps())
-	return append(all, diagnosticCommands(n, &n.workload), sharedCommands(n.shared), backupCommands(n.backup))
+func (n *Node) families(p modeParts) [][]command.Command {
+	all := families(n.strOptions(), n.genericOptions(p), n.connDeps(n.role), n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(), n.userDeps())
+	return append(all, diagnosticCommands(&n.workload))
 }
 
 // families are the families of a server.
-func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, ag *agent.Agent, more collections, sc script.Deps, us users.Deps) [][]command.Command {
-	return append(more.commands(),
+func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, cl clusterCommands, more collections, sc script.Deps, us users.Deps) [][]command.Command {
+	return append(append(more.commands(), cl.families()...),
 		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(),
-		agent.Commands(ag), transfer.Commands(more.transfers), service.Commands(more.crossShard), endpoint.Commands(more.endpoint),
 		script.Commands(sc), users.Commands(us),
 	)
 }
 
-func diagnosticCommands(n *Node, r *workload.Recorder) []command.Command {
-	return []command.Command{r.HotKeysCommand(), r.SlotStatsCommand(), localStateCommand(n)}
+func diagnosticCommands(r *workload.Recorder) []command.Command {
+	return []command.Command{r.HotKeysCommand(), r.SlotStatsCommand()}
 }
 
 // DocTable returns the combined command table of a server and a Sentinel, for documentation and tests. Its
 // handlers must not be called.
 func DocTable() (*command.Table, error) {
-	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), nil, collections{}, script.Deps{}, users.Deps{})
-	return command.New(nil, append(all, diagnosticCommands(nil, new(workload.Recorder)), sharedCommands(nil), backupCommands(nil), new(watch.Watcher).Commands())...)
+	all := families(str.Options{}, generic.Options{}, conn.Deps{}, admin.Deps{}, new(repl.Engine), clusterCommands{}, collections{}, script.Deps{}, users.Deps{})
+	return command.New(nil, append(all, diagnosticCommands(new(workload.Recorder)), new(watch.Watcher).Commands())...)
 }
 func (n *Node) strOptions() str.Options {
 	return str.Options{
@@ -55,7 +51,7 @@ func (n *Node) strOptions() str.Options {
 	}
 }
 
-func (n *Node) genericOptions() generic.Options {
+func (n *Node) genericOptions(p modeParts) generic.Options {
 	return generic.Options{
 		Cluster:       n.cfg.Now().ClusterEnabled && n.cfg.Now().Databases == 1,
 		LFU:           func() bool { return n.cfg.Now().MaxMemoryPolicy.LFU() },
@@ -67,7 +63,7 @@ func (n *Node) genericOptions() generic.Options {
 		SkipChecksum:  n.noChecksum.Load,
 		Busy:          n.stall.LongWork,
 		ValkeyDialect: n.valkeyDialect,
-		DiscardCopy:   n.migration.discardCopy,
+		DiscardCopy:   p.discardCopy,
 		Validated:     n.payloadsValidated.Inc,
 		Refused:       func(why error) { n.log.Warn("RESTORE refused a payload: {error}", zap.Error(why)) },
 	}
@@ -81,18 +77,18 @@ func (n *Node) role() string {
 	return "master"
 }
 
-func (n *Node) adminDeps() admin.Deps {
+func (n *Node) adminDeps(p modeParts) admin.Deps {
 	v := n.cfg.Now()
 	return admin.Deps{
 		Table: func() *command.Table { return n.table }, Stats: &n.stats, Config: n.cfg, Saver: saver{n},
-		Shutdown: shutdown{n}, Debug: debugger{n}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
+		Shutdown: shutdown{n}, Debug: debugger{n, busDebugger{p.commands.wire}}, Memory: memoryAdmin{n}, Slowlog: n.slowlog, Latency: n.latency,
 		LargeRequests: n.largeRequests, LargeReplies: n.largeReplies,
 		Monitor:    func(c *command.Ctx) error { return n.disp.Monitor(c) },
 		Commands:   func() *observe.Commands { return n.commands },
 		NowMicros:  func() int64 { return time.Now().UnixMicro() },
-		Loading:    n.filling,
+		Loading:    n.shard.filling,
 		AllowDebug: v.EnableDebugCommand, AllowModule: v.EnableModuleCommand, ClusterMode: v.ClusterEnabled,
-		Version: CompatVersion, SingleShard: n.singleShard, EndpointInfo: endpoint.StandaloneInfo,
+		Version: CompatVersion, SingleShard: p.singleShard, EndpointInfo: endpoint.StandaloneInfo,
 		LazyFlush: func() bool { return n.cfg.Now().LazyfreeLazyUserFlush },
 	}
 }

@@ -1,12 +1,7 @@
 package node
 
 import (
-	"time"
-
-	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
-	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/persist"
 )
 
@@ -18,20 +13,7 @@ type replReplies struct{ n *Node }
 func (r replReplies) Release(total int64) { r.n.srv.Release(total) }
 func (r replReplies) Written() int64      { return r.n.aof.Written() }
 func (r replReplies) FlushAOF()           { r.n.aof.Commit() }
-func (r replReplies) InSyncChanged()      { r.n.agent.Poke() }
-
-// require tells the tracker which replicas a commit must wait for.
-func (n *Node) require(s core.InSync) {
-	r := repl.Requirement{Token: s.Tok, Sure: s.Sure, AckTimeout: time.Duration(s.AckTimeout)}
-	for _, m := range s.Members {
-		r.Members = append(r.Members, repl.Member{Node: m.ID.String(), Incarnation: m.Inc})
-	}
-	n.repl.Require(r)
-	n.sampleReplication()
-}
-
-// setQuorum tells the tracker which replicas could succeed this node in async mode.
-func (n *Node) setQuorum(v *topology.View) { n.commits.SetQuorum(commit.OwnQuorum(v)) }
+func (r replReplies) InSyncChanged()      { r.n.mode.poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {
@@ -39,11 +21,11 @@ func (n *Node) commitFollows(v *Values) {
 	defer n.fullDisk.mu.Unlock()
 	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load()
 	n.commits.SetFsync(fsync)
-	if !v.AppendOnly && n.strict == nil {
+	if !v.AppendOnly && !n.strict {
 		n.disp.SetCommit(nil, false)
 		return
 	}
-	n.disp.SetCommit(&groupCommit{n.commits, n}, fsync || n.strict != nil)
+	n.disp.SetCommit(&groupCommit{n.commits, n}, fsync || n.strict)
 	n.aof.Commit() // the writer reads the policy again
 }
 

@@ -11,14 +11,11 @@ import (
 )
 
 // openConsole serves http-port.
-func (n *Node) openConsole(v *Values) error {
+func (n *Node) openConsole(v *Values, p modeParts) error {
 	if v.HTTPPort == 0 {
 		return nil
 	}
-	from := console.Sources{Metrics: n.metricsText(), Value: n.stats.Value, Live: n.notLive, Ready: n.notReady}
-	if n.agent != nil {
-		from.View = n.agent.View
-	}
+	from := console.Sources{Metrics: n.metricsText(p), Value: n.stats.Value, Live: n.notLive, Ready: n.notReady, View: p.view}
 	var err error
 	n.console, err = n.serveHTTP(v, from)
 	return err

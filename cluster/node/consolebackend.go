@@ -8,7 +8,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/console"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -19,7 +18,7 @@ func (f *front) consoleSettings() console.Settings {
 		Network: "tcp", Addr: clientAddr(v), SelfTLS: tlsOnly, PreferTLS: peerConfig(v).UsesTLS(peers.Member), TLS: f.tls.Dial(),
 		SourceAddr: v.BindSourceAddr, CertRequired: tlsOnly && v.TLSAuthClients == TLSAuthYes,
 		Hosts:     append(strings.Fields(v.HTTPAllowedHosts), v.HTTPBind, v.ClusterAnnounceHostname),
-		MinCopies: f.requiredCopies(), Sentinel: f.mode == "sentinel", Writes: v.HTTPConsoleWrites,
+		MinCopies: f.requiredCopies(), Sentinel: f.modeName == "sentinel", Writes: v.HTTPConsoleWrites,
 	}
 	if name, err := os.Hostname(); err == nil {
 		s.Hosts = append(s.Hosts, name)
@@ -54,17 +53,7 @@ func (f *front) describeCall(argv [][]byte) (console.Command, error) {
 	return call, nil
 }
 
-// onClusterEvents and onReroute run on the agent's loop.
-func (n *Node) onClusterEvents(events []core.Event) {
-	n.clusterEvents(events)
-	n.updateTimeline(events)
-}
-
-func (n *Node) onReroute(old, now *topology.View) {
-	n.reroute(old, now)
-	n.updateTimeline(nil)
-}
-
+// updateTimeline runs on the agent's loop.
 func (n *Node) updateTimeline(events []core.Event) {
 	if n.console == nil {
 		return

@@ -16,65 +16,63 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 // This file connects cross-shard transactions to the node and its endpoint.
 
-// newCrossShard returns nil outside cluster mode.
-func (n *Node) newCrossShard() *service.Service {
-	if !n.cfg.Now().ClusterEnabled {
-		return nil
-	}
-	return service.New(crossShardNode{n}, n.store)
+// crossShardNode implements service.Node.
+type crossShardNode struct {
+	cfg      *Config
+	agent    *clusterAgent
+	commits  *commit.Tracker
+	scripts  *lua.Engine
+	endpoint *endpoint.Endpoint
 }
 
-// crossShardNode implements service.Node.
-type crossShardNode struct{ n *Node }
-
-func (c crossShardNode) Settings() service.Settings {
-	v, e := c.n.cfg.Now(), c.n.endpointSettings()
+func (c *crossShardNode) Settings() service.Settings {
+	v := c.cfg.Now()
+	e := endpointSettings(v)
 	return service.Settings{
 		NodeTimeout: nodeTimeout(v), RetryFor: e.RetryFor, Strict: e.Strict,
 		MaxBytes: v.ClusterCrossShardMaxSize, Split: v.ClusterCrossShardSplit,
 	}
 }
 
-func (c crossShardNode) View() *topology.View { return c.n.agent.View() }
-func (c crossShardNode) Waits() bool          { return c.n.strict != nil || c.n.commits.Fsync() }
+func (c *crossShardNode) View() *topology.View { return c.agent.View() }
+func (c *crossShardNode) Waits() bool          { return isStrict(c.cfg.Now()) || c.commits.Fsync() }
 
-func (c crossShardNode) Leased() bool {
-	return c.n.agent.View().Serving && agent.BootTime() < c.n.agent.Lease()
+func (c *crossShardNode) Leased() bool { return c.agent.leased() }
+
+func (c *crossShardNode) Route(s slot.Slot) command.Verdict {
+	return c.agent.Route(command.RouteQuery{Slot: s, Write: true, Mono: int64(agent.BootTime())})
 }
 
-func (c crossShardNode) Route(s slot.Slot) command.Verdict {
-	return c.n.agent.Route(command.RouteQuery{Slot: s, Write: true, Mono: int64(agent.BootTime())})
-}
-
-func (c crossShardNode) Commit(ctx context.Context, durable bool) error {
+func (c *crossShardNode) Commit(ctx context.Context, durable bool) error {
 	level := commit.Committed
 	if durable {
 		level |= commit.Written
 	}
-	return c.n.commits.Wait(ctx, level)
+	return c.commits.Wait(ctx, level)
 }
 
-func (c crossShardNode) Script(digest string) []byte {
-	if s := c.n.scripts.Find([]byte(digest)); s != nil {
+func (c *crossShardNode) Script(digest string) []byte {
+	if s := c.scripts.Find([]byte(digest)); s != nil {
 		return []byte(s.Body)
 	}
 	return nil
 }
 
-func (c crossShardNode) Library(function string) []byte {
-	if f := c.n.scripts.Libraries().Function([]byte(function)); f != nil {
+func (c *crossShardNode) Library(function string) []byte {
+	if f := c.scripts.Libraries().Function([]byte(function)); f != nil {
 		return []byte(f.Library.Code)
 	}
 	return nil
 }
 
-func (c crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) service.Delivery {
-	return delivery(c.n.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
+func (c *crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte) service.Delivery {
+	return delivery(c.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
 }
 
 func stepCall(argv [][]byte) endpoint.Call {
@@ -87,10 +85,10 @@ func delivery(reply endpoint.Reply, err error) service.Delivery {
 }
 
 // crossShardFindings reports a prepared transaction that has outlasted a failover of its home.
-func (n *Node) crossShardFindings() []health.Finding {
-	status := n.crossShard.Status()
+func (c *clusterMode) crossShardFindings() []health.Finding {
+	status := c.crossShard.Status()
 	age := status.OldestPrepared()
-	if age < 2*nodeTimeout(n.cfg.Now()) {
+	if age < 2*nodeTimeout(c.cfg.Now()) {
 		return nil
 	}
 	return []health.Finding{{
@@ -100,8 +98,10 @@ func (n *Node) crossShardFindings() []health.Finding {
 	}}
 }
 
-// serveCrossSlot is the endpoint's handler of units that span slots.
-func (n *Node) serveCrossSlot(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
+// crossSlotHandler is the endpoint's handler of units that span slots.
+type crossSlotHandler struct{ service *service.Service }
+
+func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	for _, cmd := range u.Commands {
@@ -112,7 +112,7 @@ func (n *Node) serveCrossSlot(ctx context.Context, c *endpoint.Client, u *endpoi
 			return delivery(w.Link.Do(ctx, stepCall(argv)))
 		}})
 	}
-	reply, err := n.crossShard.Serve(ctx, r)
+	reply, err := h.service.Serve(ctx, r)
 	out.Raw(reply)
 	c.Untracked(u)
 	return err

@@ -14,9 +14,7 @@ import (
 func (n *Node) discardDamagedLoad() error {
 	n.setLoading(shard.LoadDamaged, true)
 	n.empty()
-	if n.transfers != nil {
-		n.migration.clear()
-	}
+	n.migration.clear()
 	return n.libraries.replace(nil)
 }
 

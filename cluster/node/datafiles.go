@@ -62,7 +62,7 @@ func (f *dataFiles) Store(ctx context.Context) error {
 		switch {
 		case f.AsOf().After(began):
 			return nil
-		case n.filling(), n.stopping():
+		case n.shard.filling(), n.stopping():
 		case v.AppendOnly:
 			if done, err := f.syncLog(v, saving); done || err != nil {
 				return err

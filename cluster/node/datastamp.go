@@ -67,7 +67,7 @@ func sampleFile(w io.Writer, path string) error {
 
 // inspectFiles describes the data files to the shard controller, before they are loaded.
 func (n *Node) inspectFiles(v *Values) shard.Config {
-	cfg := shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict != nil, ReadOnly: v.ReplicaReadOnly}
+	cfg := shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly}
 	last, files := n.lastRun.read(v), shard.Files{AppendOnly: v.AppendOnly, HasAOF: n.loadsAOF(v)}
 	files.Stamp, _ = n.fileStamp(v) // the load reports errors
 	if last.Departure != nil {
@@ -149,7 +149,7 @@ func (n *Node) changeDir(old, v *Values) error {
 		n.log.Warn("The AOF stays in {dir} until appendonly is turned off and on again. Do that before restarting with the new dir.",
 			zap.String("dir", old.Dir))
 	}
-	if n.agent != nil {
+	if v.ClusterEnabled {
 		n.log.Warn("{file} stays in {dir}. Stop the node and move the file before restarting with the new dir.",
 			zap.String("file", v.ClusterConfigFile), zap.String("dir", old.Dir))
 	}

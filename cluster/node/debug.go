@@ -14,7 +14,10 @@ import (
 )
 
 // debugger implements the DEBUG subcommands that act on the node.
-type debugger struct{ n *Node }
+type debugger struct {
+	n *Node
+	busDebugger
+}
 
 func (d debugger) Sleep(t time.Duration)        { time.Sleep(t) }
 func (d debugger) SetActiveExpire(on bool)      { d.n.disp.SetActiveExpire(on) }

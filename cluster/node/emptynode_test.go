@@ -38,7 +38,7 @@ func TestImportFailsWhileACommandNeedsAnEmptyNode(t *testing.T) {
 	// The command reports no keys, as if it had counted before the import. It is pending until its callback returns.
 	finish := make(chan struct{})
 	defer close(finish)
-	_, queued := spare.agent.Do(core.Admin{Kind: core.AdminReplicate, Node: "unknown"}, func(core.AdminReply) { <-finish })
+	_, queued := spare.cluster().agent.Do(core.Admin{Kind: core.AdminReplicate, Node: "unknown"}, func(core.AdminReply) { <-finish })
 	require.True(t, queued)
 	eventually(t, func() bool {
 		return strings.Contains(source.do("CLUSTER", "GETSLOTMIGRATIONS"), "needs the slots to be empty")

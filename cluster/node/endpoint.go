@@ -11,64 +11,47 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 // minDrainTime is how long a stopping node waits for forwarded requests if it does not wait for shutdown-timeout.
 const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
-func (n *Node) newEndpoint() *endpoint.Endpoint {
+func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() bool) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
-		View: n.agent.View, Settings: n.endpointSettings, Connect: n.connectLink,
-		Absent: func(id bus.NodeID) bool {
-			n.agent.Ping(id)
-			return n.absent(id)
+		View:     func() *topology.View { return a.View() }, // the agent is not open yet
+		Settings: func() endpoint.Settings { return endpointSettings(e.cfg.Now()) },
+		Connect: func(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
+			if !mayForward() {
+				return endpoint.Transport{}, errors.New("this node has not yet received the cluster's users")
+			}
+			return dialer.connectLink(ctx, member)
 		},
-		NodeUser:  func() string { return n.cfg.Now().MasterUser },
-		Databases: int(n.cfg.Now().Databases),
+		Absent: func(id bus.NodeID) bool {
+			a.Ping(id)
+			return a.absent(id)
+		},
+		NodeUser:  func() string { return e.cfg.Now().MasterUser },
+		Databases: int(e.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
-			n.log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
+			e.log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
 		},
 	})
 }
 
-func (n *Node) endpointHooks() *dispatch.Endpoint {
-	return &dispatch.Endpoint{Open: n.endpoint.Open, SingleShard: n.singleShard, Offset: n.repl.Stream.Offset, Subscriptions: n.keyspace}
-}
-
 // singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so
 // it cannot handle such a unit.
-func (n *Node) singleShard() bool {
-	return n.agent != nil && n.agent.SingleShard() && !n.transfers.Exporting()
+func (c *clusterMode) singleShard() bool {
+	return c.agent.SingleShard() && !c.transfers.Exporting()
 }
 
-func (n *Node) endpointSettings() endpoint.Settings {
-	v := n.cfg.Now()
+func endpointSettings(v *Values) endpoint.Settings {
 	nodeTimeout := time.Duration(min(v.ClusterNodeTimeout, time.Hour.Milliseconds())) * time.Millisecond
 	retryFor := time.Duration(v.ClusterEndpointRetryTimeout) * time.Millisecond
 	if retryFor == 0 {
 		retryFor = max(4*nodeTimeout, 10*time.Second)
 	}
-	return endpoint.Settings{Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: n.strict != nil}
-}
-
-func (n *Node) connectLink(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
-	if !n.shared.mayForward() {
-		return endpoint.Transport{}, errors.New("this node has not yet received the cluster's users")
-	}
-	to, login, err := n.memberEndpoint(member)
-	if err != nil {
-		return endpoint.Transport{}, err
-	}
-	t := endpoint.Transport{TLS: to.TLS, Login: login}
-	to.TLS = nil // the event loop's socket does the handshake
-	t.Conn, err = to.Connect(ctx)
-	return t, err
-}
-
-func (n *Node) shardSubscribers(channel []byte, f func(bus.NodeID)) {
-	n.endpoint.ShardSubscribers(channel, f)
+	return endpoint.Settings{Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: isStrict(v)}
 }
 
 // endpointPorts returns the ports to listen on, 0 for none.
@@ -80,22 +63,25 @@ func endpointPorts(v *Values) (plain, tls int) {
 }
 
 // endpointRerouted is called on the agent's loop when slots may have another owner.
-func (n *Node) endpointRerouted(old, now *topology.View) {
-	n.endpoint.ViewChanged()
-	if units := n.endpoint.Stats.MultiSlot.Load() + n.disp.Stats.MultiSlotScripts.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
-		n.log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
+func (c *clusterMode) endpointRerouted(old, now *topology.View) {
+	c.endpoint.ViewChanged()
+	if units := c.endpoint.Stats.MultiSlot.Load() + c.disp.Stats.MultiSlotScripts.Load(); units > 0 && old != nil && old.Size == 1 && now.Size > 1 {
+		c.log.Warn("The cluster now has several shards, and endpoint clients have used keys of several slots in one command, "+
 			"transaction or script {units} times. Such scripts now fail, and other such requests fail or take longer.", zap.Int64("units", units))
 	}
 }
 
-// drainEndpoint lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
+// drain lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
 // stopping nodes may each hold a request of the other.
-func (n *Node) drainEndpoint() {
-	ctx, cancel := context.WithTimeout(n.ending.drain, max(time.Duration(n.ending.patience.Load()), minDrainTime))
+func (c *clusterMode) drain(ctx context.Context, patience time.Duration) {
+	if c.srv == nil { // New failed before attach
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(patience, minDrainTime))
 	defer cancel()
-	n.srv.StopAccepting()
+	c.srv.StopAccepting()
 	var links sync.WaitGroup
-	links.Go(func() { n.disp.CloseLinks(ctx) })
-	n.endpoint.Drain(ctx)
+	links.Go(func() { c.disp.CloseLinks(ctx) })
+	c.endpoint.Drain(ctx)
 	links.Wait()
 }

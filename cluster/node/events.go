@@ -102,9 +102,7 @@ func (n *Node) replEvent(e repl.Event) {
 		level = logging.Warning
 	}
 	n.log.Emit(level, e.Text, eventFields("replication", e.Kind.String())...)
-	if n.agent != nil {
-		n.agent.Poke()
-	}
+	n.mode.poke()
 	if e.Kind == repl.EvReplicaOnline || e.Kind == repl.EvReplicaLost {
 		n.refreshGates() // min-replicas-to-write
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 // reportFindings adds a component's findings to INFO health, and thereby to sextant cluster status and check, the console and the
-// metrics. Any goroutine may call source, which must not block. REQUIRES: the process does not serve yet.
-func (f *front) reportFindings(source func() []health.Finding) {
-	f.findings = append(f.findings, source)
+// metrics. Any goroutine may call a source, which must not block. REQUIRES: the process does not serve yet.
+func (f *front) reportFindings(sources ...func() []health.Finding) {
+	f.findings = append(f.findings, sources...)
 }
 
 // healthReport returns what a tool would read from this process's INFO.
@@ -58,18 +58,7 @@ func (n *Node) healthFields(emit func(name, value string)) {
 	if limit := n.pacing.cgroup.Load(); limit > 0 && limit < process.SystemMemory() {
 		emit(health.FieldMemoryLimit, strconv.FormatInt(limit, 10))
 	}
-	if n.agent == nil {
-		return
-	}
-	v := n.agent.View()
-	emit(health.FieldOpenSlots, strconv.Itoa(len(v.OpenSlots)))
-	if v.Nodes[v.Me].Witness { // it serves no client, so its users and settings may differ
-		return
-	}
-	emit(health.FieldUsers, health.DigestUsers(health.ParseUsers(n.acl.Lines())))
-	for _, name := range health.ComparedSettings {
-		emit(name, n.cfg.Get([][]byte{[]byte(name)})[0].Value)
-	}
+	n.mode.healthFields(emit)
 }
 
 // writeError returns the error with which the node refuses writes for a lasting reason, or "".

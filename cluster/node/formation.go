@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,13 +16,25 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/formation"
 	"github.com/sextantdb/sextant/cluster/internal/health"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/seeds"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store"
 )
 
-// This file drives formation.Machine.
+// formationDriver runs a formation.Machine.
+type formationDriver struct {
+	// Immutable.
+	env
+	agent *clusterAgent
+	store *store.Store
+	shard *shardDriver
+	tls   *tlsconf.Provider
+
+	published atomic.Pointer[formation.Status] // written by run
+}
 
 // formationCommandTimeout exceeds the time for which CLUSTER FORGET waits for the voters.
 const formationCommandTimeout = 3 * time.Second
@@ -32,27 +45,27 @@ func shapeOf(v *Values) formation.Shape {
 	return formation.Shape{Shards: int(v.ClusterShards), Replicas: int(v.ClusterReplicas)}
 }
 
-// formationStatus returns the zero status for a node without seeds.
-func (n *Node) formationStatus() formation.Status {
-	if !seeded(n.cfg.Now()) {
+// status returns the zero status for a node without seeds.
+func (f *formationDriver) status() formation.Status {
+	if !seeded(f.cfg.Now()) {
 		return formation.Status{}
 	}
-	if st := n.formation.Load(); st != nil {
+	if st := f.published.Load(); st != nil {
 		return *st
 	}
-	return formation.Status{State: formation.Forming, Reason: "the node is starting", Stray: n.store.TotalKeys() > 0}
+	return formation.Status{State: formation.Forming, Reason: "the node is starting", Stray: f.store.TotalKeys() > 0}
 }
 
-func (n *Node) formationFields() []topology.Field {
-	if st := n.formationStatus(); st.State != "" {
-		return seeds.Fields(st, shapeOf(n.cfg.Now()))
+func (f *formationDriver) fields() []topology.Field {
+	if st := f.status(); st.State != "" {
+		return seeds.Fields(st, shapeOf(f.cfg.Now()))
 	}
 	return nil
 }
 
-// formationFindings reports a node that is not a member yet, with the operator's choices if it depends on one.
-func (n *Node) formationFindings() []health.Finding {
-	st := n.formationStatus()
+// findings reports a node that is not a member yet, with the operator's choices if it depends on one.
+func (f *formationDriver) findings() []health.Finding {
+	st := f.status()
 	if st.Reason == "" || st.State == formation.Syncing { // the health model has its own findings for replicas
 		return nil
 	}
@@ -64,16 +77,13 @@ func (n *Node) formationFindings() []health.Finding {
 }
 
 // removed reports whether a seeded member has been reset. The view shows that before the next step does.
-func (n *Node) removed() bool {
-	state := n.formationStatus().State
-	return state == formation.Removed || (state == formation.Member || state == formation.Syncing) && n.agent.View().VoterVer == 0
+func (f *formationDriver) removed() bool {
+	state := f.status().State
+	return state == formation.Removed || (state == formation.Member || state == formation.Syncing) && f.agent.View().VoterVer == 0
 }
 
-// notJoined returns why a node with seeds is not a working member of its cluster, or "".
-func (n *Node) notJoined() string { return n.formationStatus().Reason }
-
-// runFormation steps the machine until the node stops. Surveys run beside it, because a seed may take seconds to time out.
-func (n *Node) runFormation() {
+// run steps the machine until the node stops. Surveys run beside it, because a seed may take seconds to time out.
+func (f *formationDriver) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var (
@@ -84,25 +94,25 @@ func (n *Node) runFormation() {
 	)
 	surveys := make(chan *formation.Survey, 1)
 	for {
-		changed, v := n.changed.next(), n.cfg.Now()
+		changed, v := f.shard.changed.next(), f.cfg.Now()
 		var due <-chan time.Time
-		if seeded(v) && !n.stopping() { // otherwise wait for a change of either
-			now, view := agent.BootTime(), n.agent.View()
+		if seeded(v) && f.shard.State().Phase != shard.Stopping { // otherwise wait for a change of either
+			now, view := agent.BootTime(), f.agent.View()
 			out := machine.Step(formation.Input{
-				Now: now, NodeTimeout: core.Mono(nodeTimeout(v)), Shape: shapeOf(v), View: view, Keys: n.store.TotalKeys(), Survey: survey,
+				Now: now, NodeTimeout: core.Mono(nodeTimeout(v)), Shape: shapeOf(v), View: view, Keys: f.store.TotalKeys(), Survey: survey,
 			})
-			n.publishFormation(out.Status)
+			f.publish(out.Status)
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {
 				surveying = true
-				surveyor := n.surveyor(v, view, machine.Skips(view))
-				n.goes(func() { surveys <- surveyor.Survey(ctx, seedEntries(v)) })
+				surveyor := f.surveyor(v, view, machine.Skips(view))
+				f.spawn(func() { surveys <- surveyor.Survey(ctx, seedEntries(v)) })
 			}
-			n.performFormation(out.Commands)
+			f.perform(out.Commands)
 			due, changed = time.After(time.Duration(out.StepIn)), nil
 		}
 		survey = nil
 		select {
-		case <-n.quit:
+		case <-f.quit:
 			return
 		case <-changed:
 		case <-due:
@@ -112,26 +122,26 @@ func (n *Node) runFormation() {
 	}
 }
 
-func (n *Node) performFormation(commands []core.Admin) {
+func (f *formationDriver) perform(commands []core.Admin) {
 	for _, c := range commands {
-		switch reply := n.submitFormation(c); {
+		switch reply := f.submit(c); {
 		case reply.Err != "":
-			n.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
+			f.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
 		case c.Kind == core.AdminForget:
-			n.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
+			f.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}
 	}
 }
 
-// submitFormation returns the machine's reply to c, or the zero reply if none arrives in time.
-func (n *Node) submitFormation(c core.Admin) core.AdminReply {
+// submit returns the machine's reply to c, or the zero reply if none arrives in time.
+func (f *formationDriver) submit(c core.Admin) core.AdminReply {
 	var t store.Txn
 	locks := c.Kind == core.AdminReplicate // no key may arrive between the count and Submit, which blocks later writes
 	if locks {
-		t.BeginAll(n.store, nowMs())
+		t.BeginAll(f.store, nowMs())
 	}
-	c.Keys = n.store.TotalKeys()
-	wait := n.agent.Submit(c)
+	c.Keys = f.store.TotalKeys()
+	wait := f.agent.Submit(c)
 	if locks {
 		t.End()
 	}
@@ -139,19 +149,19 @@ func (n *Node) submitFormation(c core.Admin) core.AdminReply {
 	return reply
 }
 
-// publishFormation logs a status when it changes.
-func (n *Node) publishFormation(st formation.Status) {
-	if old := n.formation.Swap(&st); old != nil && *old == st {
+// publish logs a status when it changes.
+func (f *formationDriver) publish(st formation.Status) {
+	if old := f.published.Swap(&st); old != nil && *old == st {
 		return
 	}
 	text := zap.String("reason", strings.TrimSpace(st.Reason+". "+st.Advice))
 	switch st.State {
 	case formation.Member:
-		n.log.Notice("Cluster formation: this node is a member")
+		f.log.Notice("Cluster formation: this node is a member")
 	case formation.Waiting, formation.Removed:
-		n.log.Warn("Cluster formation: {reason}", text)
+		f.log.Warn("Cluster formation: {reason}", text)
 	default:
-		n.log.Info("Cluster formation: {reason}", text)
+		f.log.Info("Cluster formation: {reason}", text)
 	}
 }
 
@@ -169,14 +179,14 @@ func seedEntries(v *Values) (entries []seeds.Entry) {
 	return entries
 }
 
-func (n *Node) surveyor(v *Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
+func (f *formationDriver) surveyor(v *Values, view *topology.View, skip func(string, uint16) bool) *seeds.Surveyor {
 	isIPv4 := func(addr string) bool { return !strings.Contains(addr, ":") }
 	s := &seeds.Surveyor{
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: peerConfig(v).NodeCredentials(), Skip: skip,
 		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
 	}
 	if seedsUseTLS(v) {
-		s.Endpoint.TLS = n.tls.Dial()
+		s.Endpoint.TLS = f.tls.Dial()
 	}
 	return s
 }

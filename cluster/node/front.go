@@ -32,12 +32,12 @@ import (
 // counted of that.
 type front struct {
 	// Immutable once it serves.
-	cfg     *Config
-	log     *Log
-	mode    string // redis_mode
-	runID   string
-	started time.Time
-	loops   int
+	cfg      *Config
+	log      *Log
+	modeName string // redis_mode
+	runID    string
+	started  time.Time
+	loops    int
 
 	stats    stat.Registry
 	acl      *acl.List
@@ -71,7 +71,7 @@ type front struct {
 // begin makes what needs nothing else.
 func (f *front) begin(cfg *Config, log *Log) {
 	v := cfg.Now()
-	f.cfg, f.log, f.mode, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(v)
+	f.cfg, f.log, f.modeName, f.runID, f.started, f.loops = cfg, log, cfg.Mode(), randomHex(20), time.Now(), loopCount(v)
 	f.acl, f.aclLog, f.feed = acl.NewList(), acl.NewLog(aclLogMax(v)), new(observe.Feed)
 	f.slowlog, f.latency = observe.NewSlowlog(v.SlowlogLogSlowerThan, v.SlowlogMaxLen), observe.NewLatency(v.LatencyMonitorThreshold)
 	f.largeRequests = observe.NewSlowlog(v.CommandlogRequestLargerThan, v.CommandlogLargeRequestMaxLen)
@@ -95,7 +95,7 @@ func (f *front) connDeps(role func() string) conn.Deps {
 		ImportMode:        func() bool { return f.cfg.Now().ImportMode },
 		Table:             func() *command.Table { return f.table },
 		BeginImportStream: func(s *session.Session) { f.disp.BeginImportStream(s) },
-		Node:              conn.Node{Version: CompatVersion, Mode: f.mode, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
+		Node:              conn.Node{Version: CompatVersion, Mode: f.modeName, Role: role, Zone: func() string { return f.cfg.Now().AvailabilityZone }},
 	}
 }
 

@@ -262,3 +262,5 @@ func write(t testing.TB, dir, name, text string) string {
 func conf(t testing.TB, lines ...string) string {
 	return write(t, t.TempDir(), "redis.conf", strings.Join(lines, "\n"))
 }
+
+func (s *testNode) cluster() *clusterMode { return s.mode.(*clusterMode) }

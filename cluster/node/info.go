@@ -27,8 +27,8 @@ func (n *Node) registerInfo() {
 		DefragKeyMoves:     func() int64 { return n.mem().Entries.Moves },
 		StalePercent:       n.stalePercent,
 		WatchedKeys:        func() int64 { return int64(n.mem().Watched) },
-		BusConnections:     n.busConnections,
-		BusMemory:          n.linkMemory,
+		BusConnections:     n.mode.busConnections,
+		BusMemory:          n.mode.busMemory,
 		ShutdownDeadlineMs: n.ending.deadlineMs.Load,
 		Loading:            n.loading,
 		Stopping:           n.stopping,
@@ -36,19 +36,7 @@ func (n *Node) registerInfo() {
 	}
 	cluster := n.info.Register(&n.stats)
 	n.registerWorkload()
-	if n.agent != nil {
-		n.markers.register(n.stats.Section("replication", "Replication", stat.Default))
-		n.infoStrict(cluster)
-		n.migration.register(cluster)
-		n.crossShard.Register(cluster)
-		n.reportFindings(n.crossShardFindings)
-		n.agent.Stats(n.stats.Section("cluster_bus", "Cluster_bus", stat.Everything))
-		n.infoBus(n.stats.Section("cluster_links", "Cluster_links", stat.Everything))
-		n.endpoint.Register(n.stats.Section("endpoint", "Endpoint", stat.Everything), &n.disp.Stats)
-		n.backup.register(n.stats.Section("backup", "Backup", stat.Everything))
-		n.shared.register(n.stats.Section("shared_state", "Shared_state", stat.Everything))
-		n.infoFanout(n.stats.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
-	}
+	n.mode.register(&n.stats, cluster)
 	n.registerHealth(n.healthFields)
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/resp/channel"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // A subscriber on the ordinary port gets the keyspace events of its node. A subscriber on the endpoint gets those of each key's
@@ -17,16 +16,17 @@ import (
 // keyspaceFanout carries keyspace events to the other entry nodes.
 type keyspaceFanout struct {
 	*fanout.Fanout
+	agent     *clusterAgent
+	shard     *shardDriver
 	congested atomic.Pointer[func(ready func())] // from the last event that filled a queue
 }
 
-func (n *Node) newKeyspaceFanout() *keyspaceFanout {
-	links := keyspaceLinks{pubLinks{n}}
-	return &keyspaceFanout{Fanout: fanout.New(fanout.Options{
+func newKeyspaceFanout(a *clusterAgent, role *shardDriver, links keyspaceLinks, channels *channel.Registry) *keyspaceFanout {
+	return &keyspaceFanout{agent: a, shard: role, Fanout: fanout.New(fanout.Options{
 		Links: links, Flow: links,
-		Deliver: func(name, payload []byte, _ bool) { n.channels.PublishTo(channel.EndpointClients, nil, name, payload) },
+		Deliver: func(name, payload []byte, _ bool) { channels.PublishTo(channel.EndpointClients, nil, name, payload) },
 		Peers: func(_ bool, f func(bus.NodeID)) {
-			v := n.agent.View()
+			v := a.View()
 			for i := range v.Nodes {
 				if p := &v.Nodes[i]; p.Endpoint && i != v.Me && mayReceive(p) {
 					f(p.ID)
@@ -108,37 +108,30 @@ func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
 }
 
 // mayHaveRemoteSubscribers reports whether other nodes may want this node's events.
-func (e events) mayHaveRemoteSubscribers() bool {
-	if e.n.agent == nil || e.n.agent.View().Endpoints == 0 {
+func (e *events) mayHaveRemoteSubscribers() bool {
+	if e.remote == nil || e.remote.agent.View().Endpoints == 0 {
 		return false
 	}
-	a := &e.n.shard.State().Admission
+	a := &e.remote.shard.State().Admission
 	return !a.Replica && !a.Loading
 }
 
 // publish sends one event about key. Replicas, and the other side of a migration, repeat the events of the key's primary, so endpoint
 // clients do not get theirs.
-func (e events) publish(from any, key, name, payload []byte) {
-	n := e.n
-	if !e.mayHaveRemoteSubscribers() || !n.servesKey(key) {
-		n.channels.PublishTo(channel.NodeClients, from, name, payload)
+func (e *events) publish(from any, key, name, payload []byte) {
+	if !e.mayHaveRemoteSubscribers() || !e.remote.agent.servesKey(key) {
+		e.channels.PublishTo(channel.NodeClients, from, name, payload)
 		return
 	}
-	n.channels.Publish(from, name, payload)
-	if await := n.keyspace.Offer(name, payload, false); await != nil {
-		n.keyspace.congested.Store(new(await))
+	e.channels.Publish(from, name, payload)
+	if await := e.remote.Offer(name, payload, false); await != nil {
+		e.remote.congested.Store(new(await))
 	}
-}
-
-// servesKey consults both views, because requests are routed by a view just before it is published.
-func (n *Node) servesKey(key []byte) bool {
-	s, v, next := slot.Of(key), n.agent.View(), n.nextView.Load()
-	return v.MyShardOwns(s) || v.Opened.Has(s) || next.MyShardOwns(s) || next.Opened.Has(s)
 }
 
 // Congested implements dispatch.ThrottlingBroadcaster.
-func (e events) Congested() func(ready func()) {
-	if k := e.n.keyspace; k != nil && k.congested.Load() != nil {
+func (e *events) Congested() func(ready func()) {
+	if k := e.remote; k != nil && k.congested.Load() != nil {
 		if await := k.congested.Swap(nil); await != nil {
 			return *await
 		}

@@ -11,19 +11,16 @@ import (
 	"github.com/sextantdb/sextant/resp/command/admin"
 )
 
-// leaveTimeout is reached only if the cluster agent hangs, for example in fsync.
-const leaveTimeout = 10 * time.Second
+// agentTimeout is reached only if the cluster agent hangs, for example in fsync.
+const agentTimeout = 10 * time.Second
 
 // farewellLinger lets the bus send the node's last row before the links close.
 const farewellLinger = 50 * time.Millisecond
 
-// leaveCluster hands this node's shard and vote over before a shutdown. The cluster machine bounds the wait.
-func (n *Node) leaveCluster(ctx context.Context, o admin.ShutdownOptions) error {
-	if n.agent == nil {
-		return nil
-	}
-	v := n.agent.View()
-	leave := n.shard.step(shard.Leave{
+// leave hands this node's shard and vote over before a shutdown. The cluster machine bounds the wait.
+func (c *clusterMode) leave(ctx context.Context, o admin.ShutdownOptions) error {
+	v := c.agent.View()
+	leave := c.shard.step(shard.Leave{
 		Epoch: v.Rec.Epoch, OwnsSlots: ownsSlots(v), Now: o.Now, Failover: o.Failover, Safe: o.Safe, Force: o.Force,
 	}).Admin
 	if leave == nil {
@@ -31,25 +28,25 @@ func (n *Node) leaveCluster(ctx context.Context, o admin.ShutdownOptions) error 
 	}
 	var catchUp time.Duration
 	if !o.Now {
-		catchUp = time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
+		catchUp = time.Duration(c.cfg.Now().ShutdownTimeout) * time.Second
 	}
 	leave.CatchUp = core.Mono(catchUp)
 	done := make(chan struct{})
-	if _, queued := n.agent.Do(*leave, func(core.AdminReply) { close(done) }); queued {
+	if _, queued := c.agent.Do(*leave, func(core.AdminReply) { close(done) }); queued {
 		select {
 		case <-done:
-		case <-n.quit:
-		case <-time.After(catchUp + leaveTimeout):
+		case <-c.quit:
+		case <-time.After(catchUp + agentTimeout):
 		case <-ctx.Done():
 			return errShutdownAborted
 		}
 	}
-	left := shard.Left{OwnsSlots: ownsSlots(n.agent.View())}
-	if err := n.shard.step(left).Err; err != nil {
+	left := shard.Left{OwnsSlots: ownsSlots(c.agent.View())}
+	if err := c.shard.step(left).Err; err != nil {
 		return err
 	}
 	if left.OwnsSlots && leave.Handover {
-		n.log.Notice("No replica has taken over: this node's slots are unavailable until it restarts or is replaced.")
+		c.log.Notice("No replica has taken over: this node's slots are unavailable until it restarts or is replaced.")
 	}
 	return nil
 }
@@ -65,14 +62,14 @@ func (n *Node) finishLeaving(final bus.Position, saved bool) {
 	e := n.shard.step(shard.Stopped{Changes: n.store.Stats().Changes, Offset: marker.Limit(offset), Final: final, Saved: saved})
 	n.departure.Store(e.Record)
 	if e.Admin != nil {
-		n.agent.DoWait(*e.Admin, leaveTimeout)
-		time.Sleep(farewellLinger) // the bus does not report when a message has been written
+		_ = n.mode.submit(*e.Admin) // the node stops in any case
+		time.Sleep(farewellLinger)  // the bus does not report when a message has been written
 	}
 }
 
 // cancelShutdown resumes service after a shutdown has failed or was aborted.
 func (n *Node) cancelShutdown() {
 	if stay := n.shard.step(shard.Stay{}).Admin; stay != nil {
-		n.agent.DoWait(*stay, leaveTimeout)
+		_ = n.mode.submit(*stay) // fails only if the agent hangs
 	}
 }

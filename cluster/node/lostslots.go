@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/slots"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -15,7 +16,8 @@ const maxInvalidationRest = 500 * time.Millisecond
 // lostSlots invalidates what clients have cached from slots whose writes this node no longer sees. The deletion of the keys is not
 // enough: it can come much later or never, and it misses the cached absence of a key.
 type lostSlots struct {
-	n *Node
+	spawn func(func())
+	disp  *dispatch.Dispatcher // immutable after clusterMode.attach
 
 	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	frozen  slot.Set   // already invalidated, and unreadable since
@@ -33,7 +35,7 @@ func (l *lostSlots) froze(frozen slot.Set) {
 
 // rerouted runs once requests are routed by now.
 func (l *lostSlots) rerouted(old, now *topology.View) {
-	if l.n.disp.Tracking().Active() {
+	if l.disp.Tracking().Active() {
 		lost := slots.LessCovered(old, now)
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -42,12 +44,12 @@ func (l *lostSlots) rerouted(old, now *topology.View) {
 }
 
 func (l *lostSlots) addLocked(slots slot.Set) {
-	if slots.Subtract(&l.frozen); slots.Empty() || !l.n.disp.Tracking().Active() {
+	if slots.Subtract(&l.frozen); slots.Empty() || !l.disp.Tracking().Active() {
 		return
 	}
 	if l.pending.Union(&slots); !l.running {
 		l.running = true
-		l.n.goes(l.run)
+		l.spawn(l.run)
 	}
 }
 
@@ -60,9 +62,9 @@ func (l *lostSlots) run() {
 		if slots.Empty() {
 			return
 		}
-		l.n.disp.Fence(nowMs()) // the reads that were admitted before the change are in the table now
+		l.disp.Fence(nowMs()) // the reads that were admitted before the change are in the table now
 		began := time.Now()
-		l.n.disp.Tracking().Abandon(func(key string) bool { return slots.Has(slot.OfString(key)) })
+		l.disp.Tracking().Abandon(func(key string) bool { return slots.Has(slot.OfString(key)) })
 		time.Sleep(min(3*time.Since(began), maxInvalidationRest)) // slots that move one by one must not keep a core busy
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
-		m = primary.agent.View().Marker
+		m = primary.cluster().agent.View().Marker
 		return !m.Marker.IsZero() && s.localReport().Marker == m
 	}, "the primary's marker")
 	return m

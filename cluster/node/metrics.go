@@ -11,7 +11,7 @@ import (
 // exportMetrics returns the function that renders /metrics.
 func (f *front) exportMetrics(notLive, notReady func() string, view func() *topology.View, more ...metrics.Source) func() []byte {
 	exporter := metrics.New(append(more, metrics.Process{
-		Version: config.Version, Mode: f.mode, Stats: &f.stats, Commands: f.commands, NotLive: notLive, NotReady: notReady,
+		Version: config.Version, Mode: f.modeName, Stats: &f.stats, Commands: f.commands, NotLive: notLive, NotReady: notReady,
 	}, metrics.Health{Own: f.healthReport, View: view, MinCopies: f.requiredCopies})...)
 	return func() []byte {
 		text, err := exporter.Text()
@@ -22,14 +22,9 @@ func (f *front) exportMetrics(notLive, notReady func() string, view func() *topo
 	}
 }
 
-func (n *Node) metricsText() func() []byte {
+func (n *Node) metricsText(p modeParts) func() []byte {
 	sources := []metrics.Source{metrics.Data{Store: n.store, Persist: n.persist, Repl: n.replStatus}}
-	var view func() *topology.View
-	if n.agent != nil {
-		view = n.agent.View
-		sources = append(sources, metrics.Cluster{View: n.agent.View, Failovers: n.failovers.Load})
-	}
-	return n.exportMetrics(n.notLive, n.notReady, view, sources...)
+	return n.exportMetrics(n.notLive, n.notReady, p.view, append(sources, p.metrics...)...)
 }
 
 // requiredCopies returns how many nodes a shard needs to accept writes.
@@ -42,11 +37,4 @@ func (f *front) requiredCopies() int {
 		copies = max(copies, v.ClusterStrictMinInSync)
 	}
 	return int(copies)
-}
-
-// countFailover counts a change of view that promotes this node within its shard.
-func (n *Node) countFailover(old, now *topology.View) {
-	if old.Role == topology.RoleReplica && now.Role == topology.RolePrimary && old.Shard == now.Shard {
-		n.failovers.Inc()
-	}
 }

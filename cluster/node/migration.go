@@ -1,62 +1,27 @@
 package node
 
 import (
-	"context"
-	"sync/atomic"
-	"time"
-
-	"go.uber.org/zap"
-
-	"github.com/sextantdb/sextant/cluster/agent"
-	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
-	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/store/stat"
 )
 
-// migration connects slot migration to the node. Outside cluster mode the ledger stays empty, and Node.transfers is nil.
+// migration is the state of slot migrations and transactions that travels with the data. Outside cluster mode it is the zero value.
 type migration struct {
 	*migrate.Ledger
-	n    *Node
-	lost lostSlots
-
-	deniedAtMs atomic.Int64 // when an ACL refusal was last logged
-}
-
-func newMigration(n *Node) *migration {
-	self := func() string { return n.agent.Self().String() }
-	return &migration{n: n, lost: lostSlots{n: n}, Ledger: migrate.NewLedger(self, func(e *command.Effects) { n.repl.Stream.Append(e) })}
-}
-
-// cluster returns the Mover's view of this node, or nil outside cluster mode.
-func (m *migration) cluster() *migrate.Cluster {
-	if m.n.agent == nil {
-		return nil
-	}
-	return &migrate.Cluster{Ledger: m.Ledger, View: m.n.agent.View, Strict: m.n.strict != nil, Commit: m.commit, Denied: m.denied}
-}
-
-func (m *migration) register(s *stat.Section) {
-	s.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, m.Len)
-	m.n.transfers.Register(s)
-}
-
-func (m *migration) denied(target string, refusal error) {
-	if now, last := nowMs(), m.deniedAtMs.Load(); now-last > time.Minute.Milliseconds() && m.deniedAtMs.CompareAndSwap(last, now) {
-		m.n.log.Warn("MIGRATE to {target} is not fully protected against failovers: \"{error}\". Allow WAIT and CLIENT SETNAME, LIST and KILL on the target.",
-			zap.String("target", target), zap.String("error", refusal.Error()))
-	}
+	transfers  *transfer.Engine
+	crossShard *service.Service
 }
 
 // apply applies a record from the replication stream or a data file.
 func (m *migration) apply(record []byte, fromPrimary bool) error {
-	if m.n.transfers == nil {
+	if m.transfers == nil {
 		return nil
 	}
-	if own, err := m.n.crossShard.Apply(record); own || err != nil {
+	if own, err := m.crossShard.Apply(record); own || err != nil {
 		return err
 	}
-	return m.n.transfers.Apply(record, fromPrimary)
+	return m.transfers.Apply(record, fromPrimary)
 }
 
 // load applies the record of an RDB file.
@@ -64,44 +29,33 @@ func (m *migration) load(record []byte) error { return m.apply(record, false) }
 
 // replace installs the record of a full sync.
 func (m *migration) replace(record []byte) error {
-	if m.n.transfers == nil {
+	if m.transfers == nil {
 		return nil
 	}
-	m.n.crossShard.Clear()
-	own, err := m.n.crossShard.Apply(record)
+	m.crossShard.Clear()
+	own, err := m.crossShard.Apply(record)
 	if err != nil {
 		return err
 	}
 	if own {
 		record = nil // the primary has no migration state, so this node must drop its own
 	}
-	return m.n.transfers.Replace(record)
+	return m.transfers.Replace(record)
 }
 
-// clear forgets the state that belongs to the data. REQUIRES: cluster mode.
+// clear forgets the state that belongs to the data.
 func (m *migration) clear() {
-	m.n.transfers.Clear()
-	m.n.crossShard.Clear()
+	if m.transfers == nil {
+		return
+	}
+	m.transfers.Clear()
+	m.crossShard.Clear()
 }
 
 // Snapshot returns the record for a snapshot of the data, or nil. REQUIRES: all stripes are held.
 func (m *migration) Snapshot() []byte {
-	if m.n.crossShard == nil {
+	if m.crossShard == nil {
 		return nil
 	}
-	return m.n.crossShard.Snapshot(m.Ledger.Snapshot())
-}
-
-func (m *migration) discardCopy(c *command.Ctx, key []byte) bool {
-	return m.n.transfers != nil && m.n.transfers.DiscardCopy(c, key)
-}
-
-// commit implements migrate.Cluster.Commit.
-func (m *migration) commit(ctx context.Context) bool {
-	return m.n.commitAsPrimary(ctx, commit.Committed)
-}
-
-// commitAsPrimary waits for level, and reports whether the node then still holds its lease.
-func (n *Node) commitAsPrimary(ctx context.Context, level commit.Level) bool {
-	return n.commits.Wait(ctx, level) == nil && n.agent.View().Serving && agent.BootTime() < n.agent.Lease()
+	return m.crossShard.Snapshot(m.Ledger.Snapshot())
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -16,23 +17,16 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/console"
-	"github.com/sextantdb/sextant/cluster/fanout"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
-	"github.com/sextantdb/sextant/cluster/internal/endpoint"
-	"github.com/sextantdb/sextant/cluster/internal/formation"
-	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
-	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
-	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
-	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
@@ -42,7 +36,6 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
-	"github.com/sextantdb/sextant/store/stat"
 	values "github.com/sextantdb/sextant/store/value"
 )
 
@@ -51,8 +44,7 @@ type Node struct {
 	front
 
 	// Immutable after New.
-	fanout    *fanout.Fanout // nil outside cluster mode
-	rerouted  chan struct{}  // capacity 1: slots may have another owner; nil outside cluster mode
+	mode      mode // standalone until New has built the cluster, so earlier components must not bind its methods
 	source    *snapshot.Source
 	persist   *persist.Manager // owns saver, loader and aof
 	saver     *persist.Saver
@@ -61,28 +53,18 @@ type Node struct {
 	markers   *markers
 	syncFiles syncFiles
 	commits   *commit.Tracker
-	strict    *strict                      // nil in async mode
+	strict    bool                         // see isStrict
 	aofNow    derived[persist.AOFSettings] // see aofSettings
 	limitsNow derived[values.Limits]       // see limits
-	agent     *agent.Agent                 // nil outside cluster mode
-	wire      *wire                        // nil outside cluster mode
 	shard     *shardDriver
 	boot      shard.Config // the data files as they were before the load
 	pulse     pulse
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
 	migration *migration
-	transfers *transfer.Engine   // nil outside cluster mode
-	endpoint  *endpoint.Endpoint // nil outside cluster mode
-	shared    *sharedState       // nil outside cluster mode
-	backup    *backupMark        // nil outside cluster mode
-	overlay   *overlay.Overlay   // nil outside cluster mode
-	keyspace  *keyspaceFanout    // nil outside cluster mode
-	units     *dispatch.Units    // of mover
-	quit      chan struct{}      // closed when the node stops
-	over      chan int           // takes the exit code once
-
-	crossShard *service.Service // immutable; nil outside cluster mode
+	units     *dispatch.Units // of mover
+	quit      chan struct{}   // closed when the node stops
+	over      chan int        // takes the exit code once
 
 	saveDelay    func() int64 // rdb-key-save-delay
 	startupBytes int64
@@ -92,22 +74,18 @@ type Node struct {
 	changed, aofWrote notifier
 
 	// Counters and small states; atomics, any goroutine.
-	failovers    stat.Counter // see countFailover
-	badFrames    stat.Counter // cluster_bad_frames
 	sample       sampler
 	peak         memoryPeak
 	info         *info.Node
 	oomScore     process.OOMScore
 	besides      atomic.Int64 // see weighBesides
 	pacing       pacing
-	weighedMs    atomic.Int64                  // Unix time
-	nextView     atomic.Pointer[topology.View] // the view that is published next, or was last
+	weighedMs    atomic.Int64 // Unix time
 	cronPaused   atomic.Bool
 	noChecksum   atomic.Bool
 	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
 	lastRun      shutdownRecord
-	departure    atomic.Pointer[shard.Departure]  // set by a clean shutdown, stored by release
-	formation    atomic.Pointer[formation.Status] // set by runFormation
+	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
 	kept         keptFiles
 	fullDisk     fullDisk
 	libraries    libraries
@@ -142,13 +120,14 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n := &Node{quit: make(chan struct{}), over: make(chan int, 1), loadPatience: loadingPatience}
 	n.ending.drain, n.ending.cancelDrain = context.WithCancel(context.Background())
+	var savedShared savedSharedState
 	if v.ClusterEnabled {
-		if err := n.loadSharedState(cfg, log); err != nil {
+		if savedShared, err = loadSharedState(cfg, log); err != nil {
 			return nil, err
 		}
 		v = cfg.Now()
-		n.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", n.goes)
 	}
+	n.mode, n.strict = standalone{channel.New(nil)}, isStrict(v)
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -158,15 +137,10 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
 	}
-	n.stall = n.newStallDetector(pulseEvery, func() {
-		if n.agent != nil {
-			n.agent.Poke() // the cluster protocol may have given the node up
-		}
-	})
+	n.stall = n.newStallDetector(pulseEvery, func() { n.mode.poke() }) // the cluster protocol may have given the node up
 	if err = n.pulse.start(); err != nil {
 		return nil, err
 	}
-	n.newChannels(v.ClusterEnabled)
 
 	n.store, err = store.New(store.Options{
 		Databases: int(v.Databases), Shadow: true, Stripes: stripeCount(n.loops, v.MaxMemory), HashSeed: [2]uint64{randomUint64(), randomUint64()}, RandSeed: randomUint64(),
@@ -180,10 +154,8 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.source.Ended = n.changed.notify
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
-	n.libraries = libraries{n.scripts, n.restoreLibraries} // set first, because later components bind its methods
-	n.migration = newMigration(n)
-	n.crossShard = n.newCrossShard()
-	n.transfers = n.newTransfers()
+	n.libraries = libraries{n.scripts, func() { n.mode.restoreLibraries() }} // set first, because later components bind its methods
+	n.migration = new(migration)
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
@@ -196,21 +168,22 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	if v.ClusterEnabled {
-		if n.agent, err = agent.Open(n.agentOptions()); err != nil {
+		cluster, err := newClusterMode(n.clusterDeps(v, savedShared))
+		if err != nil {
 			return nil, err
 		}
-		n.endpoint = n.newEndpoint()
-		gather.Register(n.endpoint, n.agent.View, v.ClusterConsistency == ConsistencyStrict)
-		n.shared.handle(n.endpoint)
+		n.mode = cluster
 	}
-	n.mover = n.newMover()
-	if err := n.makeTable(n.families()); err != nil {
+	parts := n.mode.parts()
+	n.channels, n.workload.View = parts.channels, parts.view
+	n.mover = n.newMover(parts.mover)
+	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
 	}
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}
-	n.buildDispatch(v)
+	n.buildDispatch(v, parts.keyspace)
 	n.repl.Attach(replDispatcher{n}, replApplier{n.disp.NewApplier(session.Primary)})
 	serverOptions := n.serverOptions(v)
 	serverOptions.SpareFiles = n.spareFiles
@@ -221,17 +194,14 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.srv.Listen(); err != nil {
 		return nil, err
 	}
-	if n.agent != nil {
-		n.endpoint.Attach(n.disp, n.srv)
-		if err := n.openBus(v); err != nil {
-			return nil, err
-		}
-		n.shared.attach()
+	if err := n.mode.attach(requestPath{n.table, n.disp, n.srv}); err != nil {
+		return nil, err
 	}
-	n.reportFindings(n.formationFindings)
+	n.loadACL = parts.loadACL // only for ACL LOAD: attach has applied the shared users to the first load
+	n.reportFindings(parts.findings...)
 	n.registerInfo()
 	n.bindConfig()
-	if err := n.openConsole(v); err != nil {
+	if err := n.openConsole(v, parts); err != nil {
 		return nil, err
 	}
 	if !cfg.Embedded { // the host's heap must not count towards maxmemory
@@ -239,6 +209,20 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		n.startupBytes = goHeap()
 	}
 	return n, nil
+}
+
+func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
+	_, err := os.Stat(v.Path(v.DBFilename))
+	return clusterDeps{
+		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
+		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts,
+		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers,
+		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: err == nil || n.loadsAOF(v),
+		files: newDataFiles(n), migration: n.migration,
+		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
+		overheadBytes: n.besidesNow, stalledFor: n.stall.Duration, sampleReplication: n.sampleReplication,
+		topologyChanged: n.workload.TopologyChanged, updateTimeline: n.updateTimeline, exit: n.finish,
+	}
 }
 
 // notYet refuses what the configuration asks for and this version cannot do: nobody shall
@@ -257,29 +241,20 @@ func notYet(v *Values) error {
 	return nil
 }
 
-func (n *Node) buildDispatch(v *Values) {
+func (n *Node) buildDispatch(v *Values, remote *keyspaceFanout) {
 	o := dispatch.Options{
 		Table: n.table, Store: n.store, ACL: n.acl, Sink: n.repl.Stream, Shipper: n.repl, Observer: observer{&n.front}, Loops: n.loops, Feed: n.feed,
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
-		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: events{n}, Denied: n.denied, Fill: n.source.Gaps.Fill,
+		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: &events{n.cfg, n.channels, remote}, Denied: n.denied, Fill: n.source.Gaps.Fill,
 		CertUser: n.certUser, Pace: n.awaitCollector,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
 				zap.Int64("elapsed_ms", ms), zap.String("script", name))
 		},
 	}
-	if n.agent != nil {
-		o.Router, o.Unconfirmed = n.agent, n.migration.Unconfirmed
-		o.Endpoint = n.endpointHooks()
-		o.Sink = &clusterSink{n.repl.Stream, n.transfers}
-	}
+	n.mode.extendDispatch(&o)
 	n.disp = dispatch.New(o)
-	if n.agent != nil {
-		n.transfers.Attach(n.agent, n.disp)
-		n.crossShard.Attach(n.disp)
-		n.endpoint.HandleCrossSlot(n.serveCrossSlot)
-	}
 	n.units = n.disp.NewUnits()
 	n.disp.Tracking().SetMax(v.TrackingTableMaxKeys)
 	n.disp.SetMemory(memoryLimits(v))
@@ -371,27 +346,20 @@ func (n *Node) Start() error {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
 	}
 	n.shard.enforce(n.admit)
-	if n.endpoint != nil {
-		n.endpoint.Start()
-	}
+	n.mode.beforeServing()
 	n.srv.Start()
 	beat := n.pulse.hear()
 	n.pulse.call(n.srv.Probe)
 	n.pulse.call(n.stall.Pulse)
-	if n.agent != nil {
-		n.pulse.call(n.wire.net.Pulse)
-		n.agent.Start(n.wire) // a loading node votes, and its shard knows that it is coming
-		n.wire.serve()
-		n.goes(func() { n.shared.replica.Load().Run(n.quit) })
-	}
+	n.mode.start()
 	n.goes(n.pulse.run)
 	loaded, err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
-	n.restoreLibraries() // the AOF may have replaced them
+	n.mode.restoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
-	if err == nil && n.agent != nil && (!n.shard.State().Restoring || loaded.Truncated) {
+	if err == nil && n.boot.Cluster && (!n.shard.State().Restoring || loaded.Truncated) {
 		err = n.lastRun.dropDeparture(n.cfg.Now())
 	}
 	if err == nil {
@@ -400,7 +368,7 @@ func (n *Node) Start() error {
 	if context.Cause(n.loadCtx) != nil {
 		return nil // a shutdown may have interrupted the first base
 	}
-	if err == nil && n.strict != nil {
+	if err == nil && n.strict {
 		n.commitFollows(n.cfg.Now())
 	}
 	if err == nil {
@@ -416,11 +384,7 @@ func (n *Node) Start() error {
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })
-	if n.agent != nil {
-		n.goes(n.runShardChannels)
-		n.goes(n.transfers.ClaimLoaded)
-		n.goes(n.runFormation)
-	}
+	n.mode.loaded()
 	n.ready(v)
 	return nil
 }
@@ -438,7 +402,7 @@ func (n *Node) goes(f func()) {
 // becomes its base, because whoever switches on more safety does not mean to lose everything.
 func (n *Node) load() (shard.Loaded, error) {
 	v := n.cfg.Now()
-	replica := v.ReplicaOf.Host != "" || n.agent != nil && n.isReplicaInView()
+	replica := v.ReplicaOf.Host != "" || n.isReplicaInView()
 	if v.AppendOnly {
 		got, err := n.loadAOF(n.loadCtx)
 		if err == nil {
@@ -490,8 +454,8 @@ func (n *Node) savePace() persist.Pace {
 
 // isReplicaInView reports whether the cluster sees this node as a replica.
 func (n *Node) isReplicaInView() bool {
-	view := n.agent.View()
-	return view.Primary >= 0 && view.Primary != view.Me
+	view := n.mode.view()
+	return view != nil && view.Primary >= 0 && view.Primary != view.Me
 }
 
 func (f *front) ready(v *Values) {
@@ -520,9 +484,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		n.refreshGates()
 		n.weighBesides()
 		n.info.SampleRates()
-		if n.agent != nil {
-			n.transfers.Tick()
-		}
+		n.mode.tick()
 		n.syncFiles.autoSave.Lock()
 		if !n.stopping() && !n.filesAhead() {
 			if !n.repl.Status().Beside { // the RDB file may already be the one that is being loaded
@@ -549,32 +511,14 @@ func (n *Node) release() {
 		n.console.Close()
 	}
 	if n.srv != nil {
-		if n.endpoint != nil {
-			n.drainEndpoint()
-		}
+		n.mode.drain(n.ending.drain, time.Duration(n.ending.patience.Load()))
 		n.stopServer()
 	}
-	if n.crossShard != nil {
-		n.crossShard.Close()
-	}
-	if n.endpoint != nil {
-		n.endpoint.Close()
-	}
+	n.mode.closeRequests()
 	if n.mover != nil {
 		n.mover.Close()
 	}
-	if n.transfers != nil {
-		n.transfers.Close()
-	}
-	if n.agent != nil {
-		n.agent.Close()
-	}
-	if n.wire != nil {
-		n.wire.net.Close()
-		for _, l := range n.wire.listeners {
-			_ = l.Close() // still open if the node never started
-		}
-	}
+	n.mode.close()
 	if n.repl != nil {
 		n.repl.Close()
 	}

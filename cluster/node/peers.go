@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
 	respclient "github.com/sextantdb/sextant/resp/client"
 )
@@ -26,9 +28,15 @@ func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
 	}
 }
 
+// memberDialer connects to the client ports of other members.
+type memberDialer struct {
+	cfg *Config
+	tls *tlsconf.Provider
+}
+
 // dialMember connects to a member of the cluster and logs in as this node.
-func (n *Node) dialMember(ctx context.Context, member *topology.Node) (*respclient.Client, error) {
-	to, login, err := n.memberEndpoint(member)
+func (m memberDialer) dialMember(ctx context.Context, member *topology.Node) (*respclient.Client, error) {
+	to, login, err := m.memberEndpoint(member)
 	if err != nil {
 		return nil, err
 	}
@@ -36,12 +44,24 @@ func (n *Node) dialMember(ctx context.Context, member *topology.Node) (*respclie
 }
 
 // memberEndpoint returns how this node reaches a member and logs in to it.
-func (n *Node) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
-	v := n.cfg.Now()
-	config, d := peerConfig(v), peers.Dialer{TLS: n.tls.Dial(), SourceAddr: v.BindSourceAddr}
+func (m memberDialer) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
+	v := m.cfg.Now()
+	config, d := peerConfig(v), peers.Dialer{TLS: m.tls.Dial(), SourceAddr: v.BindSourceAddr}
 	if config.UsesTLS(peers.Member) {
 		d.Mode = peers.RequireTLS
 	}
 	to, err := d.Endpoint(member)
 	return to, config.NodeCredentials(), err
+}
+
+// connectLink opens a connection for the endpoint's forwarded requests.
+func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (endpoint.Transport, error) {
+	to, login, err := m.memberEndpoint(member)
+	if err != nil {
+		return endpoint.Transport{}, err
+	}
+	t := endpoint.Transport{TLS: to.TLS, Login: login}
+	to.TLS = nil // the event loop's socket does the handshake
+	t.Conn, err = to.Connect(ctx)
+	return t, err
 }

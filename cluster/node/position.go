@@ -42,10 +42,10 @@ func positionOf(at *rdb.Replication) *shard.Position {
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
 func (n *Node) canReplace(err error) bool {
-	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) {
+	v := n.mode.view()
+	if v == nil || !errors.Is(err, persist.ErrDamaged) {
 		return false
 	}
-	v := n.agent.View()
 	for i := range v.Nodes {
 		if i != v.Me && v.Nodes[i].Shard == v.Shard && !v.Rec.IsZero() {
 			return true

@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/persist"
@@ -28,35 +29,18 @@ func (n *Node) replDeps() repl.Deps {
 	if n.cfg.Embedded {
 		pause = nil // it would stop the host program
 	}
-	var self func() repl.Member
-	if n.cfg.Now().ClusterEnabled {
-		self = func() repl.Member {
-			view := n.agent.View()
-			return repl.Member{Node: view.Self.String(), Incarnation: view.Incarnation}
-		}
-	}
-	return repl.Deps{
+	d := repl.Deps{
 		Listen: n.replEvent, Rand: rand.Reader, Now: nowMs, Pulse: n.pulse.hear(),
 		Storage: replStorage{n}, Replies: replReplies{n}, Target: n.replTarget(), Files: &n.syncFiles, Shipped: true,
-		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged, Self: self,
-		ShardPeers: n.shardPeers, DataBytes: n.store.UsedBytes,
-		ClusterMode: n.cfg.Now().ClusterEnabled, Leads: n.leadsHook(), Strict: n.newStrict(), Migration: n.migration.apply,
+		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged,
+		DataBytes: n.store.UsedBytes, ClusterMode: n.cfg.Now().ClusterEnabled, Strict: n.newStrict(), Migration: n.migration.apply,
 		ScanTypes: typeScanner(n.store),
 	}
-}
-
-// shardPeers implements repl.Deps.ShardPeers.
-func (n *Node) shardPeers() (ids []string) {
-	if n.agent == nil {
-		return nil
+	if d.ClusterMode {
+		m := shardMembership{func() *topology.View { return n.mode.view() }}
+		d.Self, d.Leads, d.ShardPeers = m.self, m.leads, m.peers
 	}
-	view := n.agent.View()
-	for i := range view.Nodes {
-		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
-			ids = append(ids, peer.ID.String())
-		}
-	}
-	return ids
+	return d
 }
 
 // primaryChanged updates the configuration and the gates for a new primary; host is "" on promotion.

@@ -7,11 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
@@ -44,6 +41,12 @@ func newShardDriver(cfg shard.Config, log *Log, changed *notifier) *shardDriver 
 
 // State returns the current state, which the caller must not modify. It takes no lock.
 func (d *shardDriver) State() *shard.State { return d.state.Load() }
+
+// filling reports whether the data set is being loaded, in place or beside the old data.
+func (d *shardDriver) filling() bool {
+	a := d.State().Admission
+	return a.Loading || a.LoadingAside
+}
 
 // enforce passes the current admission state, and every later one, to admit.
 func (d *shardDriver) enforce(admit func(shard.Admission)) {
@@ -117,17 +120,6 @@ func (n *Node) holdWrites(reason shard.HoldReason, on bool) {
 	}
 }
 
-// takeView runs for every view, before any request is routed by it.
-func (n *Node) takeView(v *topology.View) {
-	e := n.shard.step(shard.View{Serving: v.Serving, Leading: v.Leading, MixedReleases: !v.Supports(bus.FeatureLevel1), Marker: v.Marker})
-	if e.State.Unmarked {
-		n.repl.Stream.SetMarker("")
-	}
-	n.setQuorum(v)
-	n.nextView.Store(v)
-	n.shared.viewChanged()
-}
-
 // exclusive runs f, which may change the journal's mode, with every stripe held.
 func (n *Node) exclusive(f func()) {
 	var t store.Txn
@@ -138,10 +130,7 @@ func (n *Node) exclusive(f func()) {
 	if e.State.Unmarked {
 		n.repl.Stream.SetMarker("")
 	}
-	if n.transfers != nil {
-		n.transfers.SetTerm(e.State.Term)
-		n.crossShard.SetTerm(e.State.Term)
-	}
+	n.mode.setTerm(e.State.Term)
 	if err := n.oomScore.Apply(n.cfg.Now(), e.State.Admission.Replica); err != nil {
 		n.log.Warn("{error}", zap.Error(err))
 	}
@@ -161,7 +150,7 @@ func (n *Node) refreshGates() {
 func (n *Node) sampleReplication() {
 	h := shard.Health{Seq: n.shard.samples.Add(1)}
 	h.Stale, h.FewReplicas = n.repl.Stale(), !n.repl.EnoughReplicas()
-	if n.strict != nil {
+	if n.strict {
 		h.Shortage, _ = n.commits.Shortage()
 	}
 	n.shard.step(h)
@@ -175,26 +164,4 @@ func (n *Node) sampleDisk() {
 		d.Error = string(resp.ErrMisconfAOF(config.Strerror(err).Error()))
 	}
 	n.shard.step(d)
-}
-
-// localReport describes the data to the cluster machine. It runs on the agent's loop.
-func (n *Node) localReport() core.Local {
-	s := shard.Sample{Since: *n.shard.State()}
-	if s.Since.Started {
-		st, l := n.repl.Status(), &s.Local
-		*l = core.Local{
-			Offset: st.Marker.Limit(st.Offset), Marker: shardMarker(st.Marker), Unsaved: n.markers.unsaved(),
-			Second: st.Second, Keys: n.store.TotalKeys(), Floor: n.commits.Floor(n.repl.Stream.LastWrite()), Silent: core.Mono(n.stall.Duration()),
-			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || n.repl.Flushed(),
-		}
-		l.ReplID, _ = bus.ParseNodeID(st.ID)
-		l.ReplID2, _ = bus.ParseNodeID(st.ID2)
-		l.InSync, l.Caught, l.Late = n.repl.InSync()
-		s.Changes = n.store.Stats().Changes
-	}
-	report := n.shard.step(s).Report
-	if r := n.shared.replica.Load(); r != nil {
-		report.SharedPending = r.Status().PendingVoterVersion
-	}
-	return report
 }

@@ -18,10 +18,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
-	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
-	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -32,9 +31,14 @@ const loginPatience = 2 * time.Second
 
 // sharedState is the node's shared.Host.
 type sharedState struct {
-	n       *Node
-	path    string
-	saved   shared.Register                // as it was at startup
+	// Immutable.
+	env
+	savedSharedState
+	agent   *clusterAgent
+	links   pubLinks
+	filling func() bool
+
+	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
 	// loginsFrom is the cluster whose users all endpoint clients have been checked against. It is set by attach.
 	loginsFrom atomic.Pointer[bus.ClusterID]
@@ -44,24 +48,35 @@ type sharedState struct {
 	wasOpen bool          // logins were possible before the current suspension
 }
 
+func newSharedState(e env, from savedSharedState, a *clusterAgent, links pubLinks, filling func() bool) *sharedState {
+	return &sharedState{env: e, savedSharedState: from, agent: a, links: links, filling: filling, cluster: from.saved.Cluster}
+}
+
+// savedSharedState is the node's copy as it was at startup, and the overlay that has applied its settings.
+type savedSharedState struct {
+	path    string
+	saved   shared.Register
+	overlay *overlay.Overlay
+}
+
 // loadSharedState reads the node's copy and applies its settings, from which the node is then built.
-func (n *Node) loadSharedState(cfg *Config, log *Log) error {
+func loadSharedState(cfg *Config, log *Log) (savedSharedState, error) {
 	v := cfg.Now()
-	s := &sharedState{n: n, path: v.Path(v.ClusterConfigFile) + ".shared"}
+	s := savedSharedState{path: v.Path(v.ClusterConfigFile) + ".shared"}
 	file, err := os.ReadFile(s.path)
 	if err == nil {
 		s.saved, err = shared.Decode(file)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("Cannot read %s: %w. Remove the file to fetch the shared state from the other nodes.", s.path, err)
+		return s, fmt.Errorf("Cannot read %s: %w. Remove the file to fetch the shared state from the other nodes.", s.path, err)
 	}
-	s.cluster, n.shared, n.overlay = s.saved.Cluster, s, overlay.New(cfg, s.saved.State)
+	s.overlay = overlay.New(cfg, s.saved.State)
 	var names []string
 	for _, e := range s.saved.State.Of(shared.Setting) {
 		names = append(names, string(e.Name))
 	}
 	if len(names) == 0 {
-		return nil
+		return s, nil
 	}
 	now := cfg.Now()
 	if now.LogLevel != v.LogLevel || logging.FormatOf(now) != logging.FormatOf(v) {
@@ -72,39 +87,30 @@ func (n *Node) loadSharedState(cfg *Config, log *Log) error {
 		process.CapMaxClients(cfg, log, reservedFiles(now))
 	}
 	log.Info("These directives were set through the cluster endpoint and override the configuration: {directives}", zap.String("directives", strings.Join(names, " ")))
-	return nil
+	return s, nil
 }
 
 // attach applies the saved users and libraries, and suspends logins if the node has to catch up.
-func (s *sharedState) attach() {
-	n := s.n
-	n.overlay.Attach(overlay.Node{
-		Table: n.table, Users: n.acl, Scripts: n.scripts, NewScripts: n.newScripts, Loading: n.filling,
-		Enforce: func(change acl.Change) { n.enforce(nil, change) },
-		Exclusive: func(f func()) {
-			var t store.Txn
-			t.BeginAll(n.store, nowMs())
-			defer t.End()
-			f()
-		},
-	})
-	n.reportFindings(s.findings)
-	n.loadACL = n.overlay.LoadUsers
+func (s *sharedState) attach(disp *dispatch.Dispatcher, to overlay.Node) {
+	s.disp = disp
+	s.overlay.Attach(to)
 	s.loginsFrom.Store(new(bus.ClusterID))
 	r := shared.NewReplica(s, shared.NewMachine(s.saved, randomUint64()))
 	if s.wasOpen = !r.Status().CatchingUp; !s.wasOpen { // no client can log in before the node has caught up
-		s.loginsFrom.Store(new(n.nextView.Load().Cluster))
+		s.loginsFrom.Store(new(s.agent.nextView.Load().Cluster))
 	}
 	s.replica.Store(r)
 }
 
-// restoreLibraries follows each load of a data set.
-func (n *Node) restoreLibraries() {
-	if n.overlay == nil {
-		return
-	}
-	if err := n.overlay.RestoreLibraries(); err != nil {
-		n.log.Warn("The shared function libraries conflict with those of the data set: {error}", zap.Error(err))
+func (s *sharedState) replicate() { s.replica.Load().Run(s.quit) }
+
+func (s *sharedState) receive(from bus.NodeID, part *bus.SharedPart) bool {
+	return s.replica.Load().Receive(from, part)
+}
+
+func (s *sharedState) restoreLibraries() {
+	if err := s.overlay.RestoreLibraries(); err != nil {
+		s.log.Warn("The shared function libraries conflict with those of the data set: {error}", zap.Error(err))
 	}
 }
 
@@ -116,21 +122,21 @@ func (s *sharedState) viewChanged() {
 }
 
 func (s *sharedState) Membership() shared.Membership {
-	return shared.MembershipOf(s.n.nextView.Load(), nodeTimeout(s.n.cfg.Now()), s.n.absent)
+	return shared.MembershipOf(s.agent.nextView.Load(), nodeTimeout(s.cfg.Now()), s.agent.absent)
 }
 
 // Send drops a message that the link cannot take, because the protocol repeats it.
 func (s *sharedState) Send(to bus.NodeID, parts []*bus.SharedPart) {
-	v, links := s.n.agent.View(), pubLinks{s.n}
+	v := s.agent.View()
 	if i, member := v.Find(to); !member || v.Nodes[i].FeatureLevel < bus.FeatureLevel1 {
 		return
 	}
-	s.n.agent.Ping(to) // for Member.Absent
+	s.agent.Ping(to) // for Member.Absent
 	frames := make([][]byte, len(parts))
 	for i, part := range parts {
-		frames[i] = links.Encode(part)
+		frames[i] = s.links.Encode(part)
 	}
-	s.n.wire.net.QueueBounded(to, frames)
+	s.links.wire.net.QueueBounded(to, frames)
 }
 
 func (s *sharedState) Save(contents string) error { return config.ReplaceFile(s.path, contents) }
@@ -138,28 +144,27 @@ func (s *sharedState) Save(contents string) error { return config.ReplaceFile(s.
 func (s *sharedState) Apply(r shared.Register) error {
 	if r.Cluster != s.cluster { // reverting could lock out the operator who has reset the node
 		s.cluster = r.Cluster
-		s.n.overlay.Forget()
+		s.overlay.Forget()
 	}
-	return s.n.overlay.Apply(r.State)
+	return s.overlay.Apply(r.State)
 }
 
 func (s *sharedState) Changed(old, now shared.Status) {
-	n := s.n
 	if now.State.Version != old.State.Version {
-		n.log.Info("The shared users, libraries and settings are at version {version}.", zap.Uint64("version", now.State.Version))
+		s.log.Info("The shared users, libraries and settings are at version {version}.", zap.Uint64("version", now.State.Version))
 	}
 	if now.Problem != "" && now.Problem != old.Problem {
-		n.log.Warn("The shared state is not fully in effect: {error}", zap.String("error", now.Problem))
+		s.log.Warn("The shared state is not fully in effect: {error}", zap.String("error", now.Problem))
 	}
 	switch {
 	case now.CatchingUp && !old.CatchingUp:
-		n.disp.SuspendLogins(loginPatience, n.overlay.MayRecover)
+		s.disp.SuspendLogins(loginPatience, s.overlay.MayRecover)
 	case old.CatchingUp && !now.CatchingUp:
 		if s.wasOpen {
 			s.closeEarlyLogins(now.State)
 		}
 		s.wasOpen = true
-		defer n.disp.ResumeLogins()
+		defer s.disp.ResumeLogins()
 	}
 	if now.SyncedWith != old.SyncedWith {
 		s.loginsFrom.Store(&now.SyncedWith)
@@ -169,13 +174,13 @@ func (s *sharedState) Changed(old, now shared.Status) {
 // mayForward reports false between a join and closeEarlyLogins. The owner of a key trusts the entry node's login, and until then
 // a client may have logged in with a password that the cluster does not accept.
 func (s *sharedState) mayForward() bool {
-	v := s.n.nextView.Load()
+	v := s.agent.nextView.Load()
 	return !v.Nodes[v.Me].Endpoint || v.VoterVer == 0 || *s.loginsFrom.Load() == v.Cluster
 }
 
 // closeEarlyLogins disconnects the endpoint clients that logged in before the node joined, as a user that the cluster defines.
 func (s *sharedState) closeEarlyLogins(state shared.State) {
-	s.n.disp.Each(func(sess *session.Session, c *server.Conn) bool {
+	s.disp.Each(func(sess *session.Session, c *server.Conn) bool {
 		if account := sess.Account(); account != nil && sess.Endpoint() {
 			if _, defined := state.Get(shared.User, account.Name); defined {
 				c.CloseAsync(server.ErrClosedByServer)

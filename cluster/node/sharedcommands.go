@@ -30,7 +30,7 @@ func (s *sharedState) handle(e *endpoint.Endpoint) {
 }
 
 func (s *sharedState) changes(c endpoint.Command) bool {
-	return c.Cmd.Dist.Place == dist.SharedState && !s.n.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
+	return c.Cmd.Dist.Place == dist.SharedState && !s.overlay.IsLocal(overlay.Call{Cmd: c.Cmd, Argv: c.Argv})
 }
 
 // run makes one change of a command or of a whole transaction.
@@ -56,7 +56,7 @@ func (s *sharedState) run(ctx context.Context, c *endpoint.Client, u *endpoint.U
 			reply.Array(len(calls))
 		}
 		for _, call := range calls {
-			s.n.overlay.Edit(d, call, reply)
+			s.overlay.Edit(d, call, reply)
 		}
 		return reply.Bytes()
 	})
@@ -73,7 +73,7 @@ func (s *sharedState) setLocally(call overlay.Call, out *resp.Writer) error {
 	if params == nil {
 		return resp.ErrSyntax
 	}
-	if err := s.n.cfg.Set(params, s.n.filling(), false); err != "" {
+	if err := s.cfg.Set(params, s.filling(), false); err != "" {
 		return err
 	}
 	out.OK()
@@ -81,7 +81,7 @@ func (s *sharedState) setLocally(call overlay.Call, out *resp.Writer) error {
 }
 
 func (s *sharedState) change(ctx context.Context, edit func(*shared.Draft) []byte) (reply []byte, refusal resp.Error) {
-	switch v := s.n.agent.View(); {
+	switch v := s.agent.View(); {
 	case !v.Supports(bus.FeatureLevel1):
 		return nil, resp.ErrMixedReleases
 	case v.VoterVer == 0:
@@ -183,7 +183,7 @@ func (s *sharedState) release(c *command.Ctx) {
 		c.Fail(resp.ErrSyntax)
 		return
 	}
-	if canonical, ok := s.n.cfg.Shared(name); ok && kind == shared.Setting {
+	if canonical, ok := s.cfg.Shared(name); ok && kind == shared.Setting {
 		name = canonical
 	}
 	s.changeAndReply(c, func(d *shared.Draft) []byte { return boolReply(d.Release(kind, name)) })
@@ -192,7 +192,7 @@ func (s *sharedState) release(c *command.Ctx) {
 // changeAndReply parks the client until the change is complete.
 func (s *sharedState) changeAndReply(c *command.Ctx, edit func(*shared.Draft) []byte) {
 	ticket := c.Park(command.Park{})
-	s.n.goes(func() {
+	s.spawn(func() {
 		reply, refusal := s.change(context.Background(), edit)
 		ticket.Finish(func(w *resp.Writer) {
 			if refusal != "" {

@@ -12,7 +12,7 @@ import (
 
 // permits fails the call unless its user may also run an equivalent command, so that rules such as "+@all -acl" stay effective.
 func (s *sharedState) permits(c *command.Ctx, equivalent ...string) bool {
-	if account := c.Sess.Account(); account != nil && !s.n.overlay.MayRun(account.User(), equivalent...) {
+	if account := c.Sess.Account(); account != nil && !s.overlay.MayRun(account.User(), equivalent...) {
 		c.Fail(resp.Errorf("NOPERM This command also needs the permission to run '%s'", strings.Join(equivalent[:2], "|")))
 		return false
 	}
@@ -23,7 +23,7 @@ func (s *sharedState) dump(c *command.Ctx) {
 	if !s.permits(c, "acl", "list") || !s.permits(c, "config", "get", "*") {
 		return
 	}
-	words := s.n.overlay.Dump(s.status().State)
+	words := s.overlay.Dump(s.status().State)
 	c.Out.Array(len(words))
 	for _, word := range words {
 		c.Out.BulkString(word)
@@ -44,9 +44,9 @@ func (s *sharedState) load(c *command.Ctx) {
 		return
 	}
 	s.changeAndReply(c, func(d *shared.Draft) []byte {
-		err := s.n.overlay.Load(d.Edit(), words) // on a copy first, so that an invalid item changes nothing
+		err := s.overlay.Load(d.Edit(), words) // on a copy first, so that an invalid item changes nothing
 		if err == "" && apply {
-			err = s.n.overlay.Load(d, words)
+			err = s.overlay.Load(d, words)
 		}
 		reply := resp.NewWriter(nil, 2)
 		if err != "" {

@@ -164,7 +164,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	if err := n.leaveCluster(ctx, o); err != nil {
+	if err := n.mode.leave(ctx, o); err != nil {
 		return err
 	}
 	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second

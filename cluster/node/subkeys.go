@@ -8,11 +8,11 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
-var _ dispatch.FieldBroadcaster = events{}
+var _ dispatch.FieldBroadcaster = (*events)(nil)
 
 // Fields publishes a hash event on Redis 8.8's subkey channels.
-func (e events) Fields(from any, event string, db int, key []byte, fields [][]byte) {
-	classes := e.n.cfg.Now().NotifyKeyspaceEvents
+func (e *events) Fields(from any, event string, db int, key []byte, fields [][]byte) {
+	classes := e.cfg.Now().NotifyKeyspaceEvents
 	var list []byte
 	for _, field := range fields {
 		list = fmt.Appendf(list, ",%d:%s", len(field), field)

@@ -65,9 +65,3 @@ func (n *Node) replTarget() repl.Target {
 
 // filesAhead reports whether the data files hold more than memory does, so that no automatic save may replace them.
 func (n *Node) filesAhead() bool { return n.loading() || n.repl.Flushed() }
-
-// filling is loading, or that a full sync is being loaded beside the data.
-func (n *Node) filling() bool {
-	a := n.shard.State().Admission
-	return a.Loading || a.LoadingAside
-}

@@ -7,9 +7,6 @@ import (
 
 // registerWorkload connects slot statistics and the command logs to their directives and to CONFIG RESETSTAT.
 func (n *Node) registerWorkload() {
-	if n.agent != nil {
-		n.workload.View = n.agent.View
-	}
 	n.stats.Section("stats", "Stats", stat.Default).OnReset(n.workload.ResetSlots)
 	n.workload.EnableSlots(n.cfg.Now().ClusterSlotStatsEnabled)
 	config.Watch(n.cfg, func(v *Values) config.SlotStats { return v.ClusterSlotStatsEnabled }, n.workload.EnableSlots)

@@ -1,0 +1,250 @@
+package node
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/sextantdb/sextant/bus/link"
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/gather"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/internal/txn/service"
+	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
+	"github.com/sextantdb/sextant/cluster/repl"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// clusterDeps is all that cluster mode uses of the node. Every field is required.
+type clusterDeps struct {
+	env
+	tls     *tlsconf.Provider
+	acl     *acl.List
+	pulse   *pulse
+	store   *store.Store
+	scripts *lua.Engine
+	repl    *repl.Engine
+	commits *commit.Tracker
+	shard   *shardDriver
+	markers *markers
+
+	// The files, as they were before the load.
+	savedShared savedSharedState
+	recovery    shard.Recovery
+	dataPresent bool
+
+	files     transfer.Files
+	migration *migration
+
+	newScripts        func() *lua.Engine
+	enforceACL        func(acl.Change)
+	overheadBytes     func() int64 // memory that counts towards maxmemory beside the keyspace
+	stalledFor        func() time.Duration
+	sampleReplication func()
+	topologyChanged   func()             // called on the agent's loop
+	updateTimeline    func([]core.Event) // called on the agent's loop
+	exit              func(code int)
+}
+
+// clusterMode is the mode of a cluster member. It builds the cluster's components, and passes the events of the node and of the
+// agent on to them. No component refers back to it.
+type clusterMode struct {
+	// Immutable.
+	clusterDeps
+	strict     bool
+	agent      *clusterAgent
+	wire       *wire
+	shared     *sharedState
+	endpoint   *endpoint.Endpoint // exists whether or not it listens for clients
+	relay      *relay
+	crossShard *service.Service
+	ledger     *migrate.Ledger
+	lost       *lostSlots
+	transfers  *transfer.Engine
+	formation  *formationDriver
+	backup     *backupMark
+
+	requestPath // immutable after attach
+
+	failovers stat.Counter // promotions of this node within its shard
+	inDoubt   atomic.Int64 // held replies that were replaced with an error
+}
+
+// newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
+func newClusterMode(d clusterDeps) (*clusterMode, error) {
+	v, a, dialer := d.cfg.Now(), new(clusterAgent), memberDialer{d.cfg, d.tls}
+	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
+	c.wire = newWire(d.log, a)
+	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
+	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward)
+	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint.ShardSubscribers, c.shared.receive)
+	c.crossShard = service.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
+	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
+	c.lost = &lostSlots{spawn: d.spawn}
+	c.transfers = c.newTransfers(dialer)
+	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
+	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
+	*d.migration = migration{c.ledger, c.transfers, c.crossShard}
+
+	var err error
+	if a.Agent, err = agent.Open(c.agentOptions()); err != nil { // last, because it passes the first view to the components
+		return nil, err
+	}
+	gather.Register(c.endpoint, a.View, c.strict)
+	c.shared.handle(c.endpoint)
+	c.endpoint.HandleCrossSlot(crossSlotHandler{c.crossShard}.serve)
+	return c, nil
+}
+
+// clusterCommands are the receivers of the cluster's commands. Every table has those commands; with the zero value, they reply that
+// cluster mode is disabled.
+type clusterCommands struct {
+	agent      *agent.Agent
+	transfers  *transfer.Engine
+	crossShard *service.Service
+	endpoint   *endpoint.Endpoint
+	local      *localState
+	shared     *sharedState
+	backup     *backupMark
+	wire       *wire // for DEBUG
+}
+
+func (c clusterCommands) families() [][]command.Command {
+	return [][]command.Command{
+		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
+		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup),
+	}
+}
+
+func (c *clusterMode) parts() modeParts {
+	r := c.relay
+	return modeParts{
+		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace}, keyspace: r.keyspace,
+		commands: clusterCommands{
+			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
+			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
+			shared: c.shared, backup: c.backup, wire: c.wire,
+		},
+		mover: c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
+		view:     c.agent.View,
+		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
+		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings},
+	}
+}
+
+// extendDispatch adds routing, the endpoint and slot exports to the request path.
+func (c *clusterMode) extendDispatch(o *dispatch.Options) {
+	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
+	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
+	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
+}
+
+// attach gives the components the request path, and opens the bus port.
+func (c *clusterMode) attach(p requestPath) error {
+	c.requestPath, c.lost.disp = p, p.disp
+	c.transfers.Attach(c.agent.Agent, p.disp)
+	c.crossShard.Attach(p.disp)
+	c.endpoint.Attach(p.disp, p.srv)
+	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: p.table}, c.relay); err != nil {
+		return err
+	}
+	c.shared.attach(p.disp, overlay.Node{
+		Table: p.table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
+		Exclusive: func(f func()) {
+			var t store.Txn
+			t.BeginAll(c.store, nowMs())
+			defer t.End()
+			f()
+		},
+	})
+	return nil
+}
+
+// register adds the INFO fields.
+func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
+	c.markers.register(r.Section("replication", "Replication", stat.Default))
+	c.infoStrict(cluster)
+	cluster.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, c.ledger.Len)
+	c.transfers.Register(cluster)
+	c.crossShard.Register(cluster)
+	c.agent.Stats(r.Section("cluster_bus", "Cluster_bus", stat.Everything))
+	c.wire.register(r.Section("cluster_links", "Cluster_links", stat.Everything))
+	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
+	c.backup.register(r.Section("backup", "Backup", stat.Everything))
+	c.shared.register(r.Section("shared_state", "Shared_state", stat.Everything))
+	c.relay.register(r.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
+}
+
+// watchConfig passes CONFIG SET on to the agent and the bus.
+func (c *clusterMode) watchConfig() {
+	config.Watch(c.cfg, func(v *Values) int { return int(v.ClusterLinkSendbufLimit) }, func(bytes int) { c.wire.net.SetBudget(link.PubSub, bytes) })
+
+	type membership struct {
+		core     core.Config
+		endpoint agent.Endpoint
+	}
+	// The bus keeps listening where it started, even if its port was derived from a client port that changes.
+	openBusPort := int64(busPort(c.cfg.Now()))
+	config.Watch(c.cfg, func(v *Values) membership {
+		pinned := *v
+		pinned.ClusterPort = openBusPort
+		return membership{coreConfig(&pinned, 0), preferredEndpoint(v)}
+	}, func(m membership) { c.agent.Reconfigure(m.core, m.endpoint) })
+
+	type linkTiming struct{ heartbeat, deadAfter time.Duration }
+	config.Watch(c.cfg, func(v *Values) (t linkTiming) {
+		t.heartbeat, t.deadAfter = linkTimes(v)
+		return t
+	}, func(t linkTiming) { c.wire.net.SetTimes(t.heartbeat, t.deadAfter) })
+}
+
+// beforeServing runs before the server accepts clients.
+func (c *clusterMode) beforeServing() { c.endpoint.Start() }
+
+// start joins the bus before the data is loaded, so that a loading node votes and its shard knows that it is coming.
+func (c *clusterMode) start() {
+	c.pulse.call(c.wire.net.Pulse)
+	c.agent.Start(c.wire)
+	c.wire.serve()
+	c.spawn(c.shared.replicate)
+}
+
+// loaded starts the work that needs the data and the node's role.
+func (c *clusterMode) loaded() {
+	c.spawn(func() { c.relay.run(c.disp, c.quit) })
+	c.spawn(c.transfers.ClaimLoaded)
+	c.spawn(c.formation.run)
+}
+
+// tick runs ten times a second.
+func (c *clusterMode) tick() { c.transfers.Tick() }
+
+// closeRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
+// New, so attach and start may not have run.
+func (c *clusterMode) closeRequests() {
+	c.crossShard.Close()
+	c.endpoint.Close()
+}
+
+// close ends the other components, when no request can use them any more.
+func (c *clusterMode) close() {
+	c.transfers.Close()
+	c.agent.Close()
+	c.wire.close()
+}
+
+// restoreLibraries follows each load of a data set.
+func (c *clusterMode) restoreLibraries() { c.shared.restoreLibraries() }

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// This file has the cluster's part of the probes and of INFO health.
+
+// view returns the current topology. A standalone node has none, and returns nil.
+func (c *clusterMode) view() *topology.View { return c.agent.View() }
+
+func (c *clusterMode) busConnections() int64 { return c.wire.connections() }
+func (c *clusterMode) busMemory() int64      { return c.wire.memory() }
+
+// catchingUp reports whether the shared state has yet to be fetched from a quorum.
+func (c *clusterMode) catchingUp() bool { return c.shared.status().CatchingUp }
+
+// notReady returns why the node is not a working member of its cluster, or "".
+func (c *clusterMode) notReady() string {
+	return cmp.Or(c.formation.status().Reason, c.notServing(), c.notInSync())
+}
+
+// notServing returns why the cluster keeps this node from serving its shard's slots, or "". A node that has not joined a cluster
+// counts as serving, so that tools can reach it.
+func (c *clusterMode) notServing() string {
+	v := c.agent.View()
+	if v.VoterVer == 0 || v.Primary < 0 || v.Nodes[v.Primary].SlotCount == 0 {
+		return ""
+	}
+	if v.Role == topology.RolePrimary && !v.Serving {
+		return v.NotServing
+	}
+	if v.State != topology.StateOK && v.Nodes[v.Me].Endpoint && health.FailingOver(v, c.agent.Silence, nodeTimeout(c.cfg.Now())) {
+		return "" // the endpoint holds requests until the election ends
+	}
+	read := command.RouteQuery{Slot: v.Nodes[v.Primary].Ranges[0].First, ReadOnly: true, Mono: int64(agent.BootTime())}
+	if err := c.agent.Route(read).Err; err.Code() == resp.ErrClusterDown.Code() {
+		return "the cluster is down: " + cmp.Or(v.Reason, "this primary has no lease")
+	}
+	return ""
+}
+
+// notInSync returns why this node is a stale cluster replica, or "".
+func (c *clusterMode) notInSync() string {
+	v, contact := c.agent.View(), health.Contact{Replicating: c.repl.Status().LinkUp}
+	contact.BusSilence, contact.BusClosed = c.agent.Silence(v.Nodes[v.Me].Primary)
+	return health.StaleReplica(v, contact, nodeTimeout(c.cfg.Now()))
+}
+
+// healthFields emits the inputs of the health model that only a cluster has.
+func (c *clusterMode) healthFields(emit func(name, value string)) {
+	v := c.agent.View()
+	emit(health.FieldOpenSlots, strconv.Itoa(len(v.OpenSlots)))
+	if v.Nodes[v.Me].Witness { // it serves no client, so its users and settings may differ
+		return
+	}
+	emit(health.FieldUsers, health.DigestUsers(health.ParseUsers(c.acl.Lines())))
+	for _, name := range health.ComparedSettings {
+		emit(name, c.cfg.Get([][]byte{[]byte(name)})[0].Value)
+	}
+}

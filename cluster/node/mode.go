@@ -1,0 +1,125 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/channel"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/resp/command/pubsub"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store/stat"
+)
+
+// env is the part of the process that any component may use. It is immutable.
+type env struct {
+	cfg   *Config
+	log   *Log
+	spawn func(func())    // starts a goroutine that Node.Stop waits for
+	quit  <-chan struct{} // closed when the node stops
+}
+
+// mode is what differs between a standalone server and a member of a cluster. clusterMode documents the methods.
+type mode interface {
+	// Construction, in this order.
+	parts() modeParts
+	extendDispatch(*dispatch.Options)
+	attach(requestPath) error
+	register(r *stat.Registry, cluster *stat.Section)
+	watchConfig()
+
+	// Lifecycle, in this order.
+	beforeServing()
+	start()
+	loaded()
+	tick()
+	leave(context.Context, admin.ShutdownOptions) error
+	drain(ctx context.Context, patience time.Duration)
+	closeRequests()
+	close()
+
+	// Changes of the node's role and data.
+	poke()
+	submit(core.Admin) error
+	perform(shard.Task)
+	setTerm(term uint64)
+	restoreLibraries()
+
+	// Status.
+	view() *topology.View
+	catchingUp() bool
+	notReady() string
+	healthFields(emit func(name, value string))
+	busConnections() int64
+	busMemory() int64
+}
+
+// modeParts are a mode's inputs to the node's other components. Those components accept nil for every field except channels
+// and singleShard.
+type modeParts struct {
+	channels               *channel.Registry
+	others, endpointOthers pubsub.Others
+	keyspace               *keyspaceFanout
+
+	commands    clusterCommands
+	mover       *migrate.Cluster
+	singleShard func() bool
+	discardCopy func(c *command.Ctx, key []byte) bool
+	loadACL     func(file, text string) ([]acl.Change, error)
+
+	view     func() *topology.View
+	metrics  []metrics.Source
+	findings []func() []health.Finding
+}
+
+// requestPath is built from a mode's parts, so the mode receives it after its own construction.
+type requestPath struct {
+	table *command.Table
+	disp  *dispatch.Dispatcher
+	srv   *server.Server
+}
+
+// standalone is the mode of a node without a cluster.
+type standalone struct{ channels *channel.Registry }
+
+func (s standalone) parts() modeParts {
+	return modeParts{channels: s.channels, singleShard: func() bool { return false }}
+}
+
+func (standalone) perform(t shard.Task) {
+	panic(fmt.Sprintf("node: role task %d outside cluster mode", t.Kind))
+}
+
+func (standalone) extendDispatch(*dispatch.Options)                   {}
+func (standalone) attach(requestPath) error                           { return nil }
+func (standalone) register(*stat.Registry, *stat.Section)             {}
+func (standalone) watchConfig()                                       {}
+func (standalone) beforeServing()                                     {}
+func (standalone) start()                                             {}
+func (standalone) loaded()                                            {}
+func (standalone) tick()                                              {}
+func (standalone) leave(context.Context, admin.ShutdownOptions) error { return nil }
+func (standalone) drain(context.Context, time.Duration)               {}
+func (standalone) closeRequests()                                     {}
+func (standalone) close()                                             {}
+func (standalone) poke()                                              {}
+func (standalone) submit(core.Admin) error                            { return resp.ErrClusterDisabled }
+func (standalone) setTerm(uint64)                                     {}
+func (standalone) restoreLibraries()                                  {}
+func (standalone) view() *topology.View                               { return nil }
+func (standalone) catchingUp() bool                                   { return false }
+func (standalone) notReady() string                                   { return "" }
+func (standalone) healthFields(func(name, value string))              {}
+func (standalone) busConnections() int64                              { return 0 }
+func (standalone) busMemory() int64                                   { return 0 }
