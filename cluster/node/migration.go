@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
+	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/stat"
@@ -19,6 +20,8 @@ type migration struct {
 	*migrate.Ledger
 	n    *Node
 	lost lostSlots
+
+	metadata *metadata.Set // immutable after New; unusable outside cluster mode
 
 	deniedAtMs atomic.Int64 // when an ACL refusal was last logged
 }
@@ -53,10 +56,7 @@ func (m *migration) apply(record []byte, fromPrimary bool) error {
 	if m.n.transfers == nil {
 		return nil
 	}
-	if own, err := m.n.crossShard.Apply(record); own || err != nil {
-		return err
-	}
-	return m.n.transfers.Apply(record, fromPrimary)
+	return m.metadata.Apply(record, fromPrimary)
 }
 
 // load applies the record of an RDB file.
@@ -67,29 +67,18 @@ func (m *migration) replace(record []byte) error {
 	if m.n.transfers == nil {
 		return nil
 	}
-	m.n.crossShard.Clear()
-	own, err := m.n.crossShard.Apply(record)
-	if err != nil {
-		return err
-	}
-	if own {
-		record = nil // the primary has no migration state, so this node must drop its own
-	}
-	return m.n.transfers.Replace(record)
+	return m.metadata.Replace(record)
 }
 
 // clear forgets the state that belongs to the data. REQUIRES: cluster mode.
-func (m *migration) clear() {
-	m.n.transfers.Clear()
-	m.n.crossShard.Clear()
-}
+func (m *migration) clear() { m.metadata.Clear() }
 
 // Snapshot returns the record for a snapshot of the data, or nil. REQUIRES: all stripes are held.
 func (m *migration) Snapshot() []byte {
 	if m.n.crossShard == nil {
 		return nil
 	}
-	return m.n.crossShard.Snapshot(m.Ledger.Snapshot())
+	return m.metadata.Snapshot()
 }
 
 func (m *migration) discardCopy(c *command.Ctx, key []byte) bool {

@@ -184,6 +184,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.migration = newMigration(n)
 	n.crossShard = n.newCrossShard()
 	n.transfers = n.newTransfers()
+	n.migration.metadata = newMetadata(n.transfers, n.crossShard)
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))

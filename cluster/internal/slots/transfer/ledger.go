@@ -60,6 +60,9 @@ func (e *Engine) Replace(record []byte) error {
 	return e.Apply(record, true)
 }
 
+// Snapshot returns the ledger as one record, or nil if it is empty. REQUIRES: all stripes are held.
+func (e *Engine) Snapshot() []byte { return e.Ledger.Snapshot() }
+
 // Clear empties the ledger on this node only, because its data is being replaced.
 func (e *Engine) Clear() {
 	e.Ledger.Clear()

@@ -1,47 +1,24 @@
 package service
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
-	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The ledger travels in the shard's migration records, which already reach the replicas, the AOF and RDB files.
-
-// envelope is the part of a migration record that belongs to this package. Units is always the first field.
-type envelope struct {
-	Units *txn.Record `json:"units"`
-	// Writer is present if the record also has migration state.
-	Writer *string `json:"writer,omitempty"`
-}
-
-var envelopePrefix = []byte(`{"units":`)
+// SectionName names the ledger in the shard's replicated metadata.
+const SectionName = "units"
 
 func encodeRecord(r *txn.Record) []byte {
-	b, _ := json.Marshal(envelope{Units: r}) // cannot fail for these field types
+	b, _ := json.Marshal(r) // cannot fail for these field types
 	return b
 }
 
-func recordCommand(r *txn.Record) [][]byte { return rdb.MigrationCommand(encodeRecord(r)) }
-
-// decodeRecord returns the zero value for a migration record that says nothing about units.
-func decodeRecord(encoded []byte) (e envelope, err error) {
-	if !bytes.HasPrefix(encoded, envelopePrefix) {
-		return e, nil
-	}
-	if err := json.Unmarshal(encoded, &e); err != nil {
-		return envelope{}, fmt.Errorf("invalid record of cross-shard transactions: %w", err)
-	}
-	if r := e.Units; r != nil && (slices.ContainsFunc(r.Intents, invalidIntent) || slices.ContainsFunc(r.Decisions, invalidDecision)) {
-		return envelope{}, fmt.Errorf("invalid record of cross-shard transactions: %.100s", encoded)
-	}
-	return e, nil
-}
+func recordCommand(r *txn.Record) [][]byte { return metadata.Command(SectionName, encodeRecord(r)) }
 
 func invalidSlots(home slot.Slot, others []slot.Slot) bool {
 	return len(others) == 0 || max(home, slices.Max(others)) >= slot.Count
@@ -53,14 +30,17 @@ func invalidIntent(in *txn.Intent) bool {
 
 func invalidDecision(d *txn.Decision) bool { return d == nil || invalidSlots(d.Home, d.Others) }
 
-// Apply applies a migration record from the primary or from a data file. It reports whether the record has no other content, as
-// all have except snapshots.
-func (s *Service) Apply(encoded []byte) (own bool, err error) {
-	e, err := decodeRecord(encoded)
-	if e.Units != nil {
-		s.record(e.Units)
+// Apply implements metadata.Section.
+func (s *Service) Apply(value []byte) error {
+	var r txn.Record
+	if err := json.Unmarshal(value, &r); err != nil {
+		return fmt.Errorf("invalid record of cross-shard transactions: %w", err)
 	}
-	return e.Units != nil && e.Writer == nil, err
+	if slices.ContainsFunc(r.Intents, invalidIntent) || slices.ContainsFunc(r.Decisions, invalidDecision) {
+		return fmt.Errorf("invalid record of cross-shard transactions: %.100s", value)
+	}
+	s.record(&r)
+	return nil
 }
 
 func (s *Service) record(r *txn.Record) {
@@ -69,7 +49,7 @@ func (s *Service) record(r *txn.Record) {
 	s.ledger.Apply(r)
 }
 
-// Clear empties the ledger on this node only, because its data is being replaced.
+// Clear implements metadata.Section.
 func (s *Service) Clear() {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()
@@ -88,16 +68,11 @@ func (s *Service) ledgerSnapshot() *txn.Record {
 	return s.ledger.Snapshot()
 }
 
-// Snapshot adds the ledger to the snapshot of the migration state, which may be nil. REQUIRES: all stripes are held.
-func (s *Service) Snapshot(migration []byte) []byte {
+// Snapshot implements metadata.Section.
+func (s *Service) Snapshot() []byte {
 	r := s.ledgerSnapshot()
 	if len(r.Intents)+len(r.Decisions) == 0 {
-		return migration
+		return nil
 	}
-	own := encodeRecord(r)
-	if len(migration) == 0 {
-		return own
-	}
-	own[len(own)-1] = ',' // joins the two JSON objects
-	return append(own, migration[1:]...)
+	return encodeRecord(r)
 }

@@ -45,17 +45,15 @@ func FuzzRecord(f *testing.F) {
 	}
 	var source, target Service
 	source.record(sample)
-	snapshot := source.Snapshot([]byte(`{"writer":"","reset":true}`))
-	own, err := target.Apply(snapshot)
-	require.NoError(f, err)
-	require.False(f, own, "the record also has migration state")
+	snapshot := source.Snapshot()
+	require.NoError(f, target.Apply(snapshot))
 	require.Equal(f, sample, target.ledgerSnapshot())
 	f.Add(snapshot)
-	f.Add([]byte(`{"units":{"intents":[null]}}`))
+	f.Add([]byte(`{"intents":[null]}`))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		var s Service
-		if _, err := s.Apply(b); err == nil {
-			s.Snapshot(nil)
+		if s.Apply(b) == nil {
+			s.Snapshot()
 		}
 	})
 }
