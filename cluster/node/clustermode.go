@@ -40,14 +40,12 @@ type clusterDeps struct {
 	commits *commit.Tracker
 	shard   *shardDriver
 	markers *markers
+	files   transfer.Files
 
 	// The files, as they were before the load.
 	savedShared savedSharedState
 	recovery    shard.Recovery
 	dataPresent bool
-
-	files     transfer.Files
-	migration *migration
 
 	newScripts        func() *lua.Engine
 	enforceACL        func(acl.Change)
@@ -97,7 +95,6 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
-	*d.migration = migration{c.ledger, c.transfers, c.crossShard}
 
 	var err error
 	if a.Agent, err = agent.Open(c.agentOptions()); err != nil { // last, because it passes the first view to the components
@@ -133,6 +130,7 @@ func (c *clusterMode) parts() modeParts {
 	r := c.relay
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace}, keyspace: r.keyspace,
+		metadata: newMetadata(c.transfers, c.crossShard),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},

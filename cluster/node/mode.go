@@ -65,13 +65,14 @@ type mode interface {
 	busMemory() int64
 }
 
-// modeParts are a mode's inputs to the node's other components. Those components accept nil for every field except channels
-// and singleShard.
+// modeParts are a mode's inputs to the node's other components. Those components accept nil for every field except channels,
+// metadata and singleShard.
 type modeParts struct {
 	channels               *channel.Registry
 	others, endpointOthers pubsub.Others
 	keyspace               *keyspaceFanout
 
+	metadata    shardMetadata
 	commands    clusterCommands
 	mover       *migrate.Cluster
 	singleShard func() bool
@@ -94,7 +95,7 @@ type requestPath struct {
 type standalone struct{ channels *channel.Registry }
 
 func (s standalone) parts() modeParts {
-	return modeParts{channels: s.channels, singleShard: func() bool { return false }}
+	return modeParts{channels: s.channels, metadata: noMetadata{}, singleShard: func() bool { return false }}
 }
 
 func (standalone) perform(t shard.Task) {

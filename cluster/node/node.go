@@ -61,7 +61,7 @@ type Node struct {
 	pulse     pulse
 	console   *console.Console // nil: http-port is 0
 	mover     *migrate.Mover
-	migration *migration
+	migration migration
 	units     *dispatch.Units // of mover
 	quit      chan struct{}   // closed when the node stops
 	over      chan int        // takes the exit code once
@@ -155,7 +155,6 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	n.saveDelay = func() int64 { return cfg.Now().RDBKeySaveDelay }
 	n.scripts = n.newScripts()
 	n.libraries = libraries{n.scripts, func() { n.mode.restoreLibraries() }} // set first, because later components bind its methods
-	n.migration = new(migration)
 	n.loadCtx, n.endLoad = context.WithCancelCause(context.Background())
 
 	n.repl, err = repl.New(n.replDeps(), replOptions(v))
@@ -175,7 +174,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 		n.mode = cluster
 	}
 	parts := n.mode.parts()
-	n.channels, n.workload.View = parts.channels, parts.view
+	n.channels, n.migration.metadata, n.workload.View = parts.channels, parts.metadata, parts.view
 	n.mover = n.newMover(parts.mover)
 	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
@@ -216,9 +215,8 @@ func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps 
 	return clusterDeps{
 		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
 		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts,
-		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers,
+		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n),
 		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: err == nil || n.loadsAOF(v),
-		files: newDataFiles(n), migration: n.migration,
 		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		overheadBytes: n.besidesNow, stalledFor: n.stall.Duration, sampleReplication: n.sampleReplication,
 		topologyChanged: n.workload.TopologyChanged, updateTimeline: n.updateTimeline, exit: n.finish,
