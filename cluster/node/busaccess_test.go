@@ -49,7 +49,7 @@ func TestChangingPasswordsKeepsMembersConnected(t *testing.T) {
 	for _, password := range []string{"first", "second", ""} {
 		for i := range nodes {
 			nodes[i] = nodes[i].again("cluster-enabled", "yes", "requirepass", password, "masterauth", password)
-			eventually(t, func() bool { return nodes[i].busConnections() > 0 }, "node %d rejoins with password %q", i, password)
+			eventually(t, func() bool { return nodes[i].mode.busConnections() > 0 }, "node %d rejoins with password %q", i, password)
 		}
 	}
 }
@@ -73,5 +73,5 @@ func TestBusPasswordAcrossAnUpgrade(t *testing.T) {
 	require.Zero(t, old.Code(patience))
 	upgraded := build(t, dir, port, directives...)
 	require.NoError(t, upgraded.Start())
-	eventually(t, func() bool { return c.info("cluster_bus_keyless_members") == "0" && upgraded.busConnections() > 0 }, "the member authenticates")
+	eventually(t, func() bool { return c.info("cluster_bus_keyless_members") == "0" && upgraded.mode.busConnections() > 0 }, "the member authenticates")
 }

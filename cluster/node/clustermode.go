@@ -58,7 +58,7 @@ type clusterDeps struct {
 }
 
 // clusterMode is the mode of a cluster member. It builds the cluster's components, and passes the events of the node and of the
-// agent on to them. No component refers back to it.
+// agent on to them. The components know it only through callbacks.
 type clusterMode struct {
 	// Immutable.
 	clusterDeps

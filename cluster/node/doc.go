@@ -19,7 +19,8 @@
 //	commands.go, apply.go            the command table and the reactions to CONFIG SET
 //	save.go, aof.go, commit.go       persistence, and the replies that wait for it
 //	replication.go, sync.go          replication
-//	cluster.go, bus.go               the cluster state machine and its transport
+//	mode.go, clustermode.go          what differs in a cluster, and the components that only a cluster has
+//	clusterrole.go, bus.go           the cluster state machine's inputs, effects and transport
 //	health.go, findings.go           the probes, and the node's input to the health model
 //	shutdown.go, leave.go            graceful shutdown
 //	shutdownrecord.go, datastamp.go  what a shutdown proves to the next start

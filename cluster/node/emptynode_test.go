@@ -56,7 +56,7 @@ func TestFormationCountsTheKeyOfARunningWrite(t *testing.T) {
 	var write store.Txn
 	write.Begin(spare.store, nowMs(), at)
 	replies := make(chan core.AdminReply, 1)
-	go func() { replies <- spare.submitFormation(core.Admin{Kind: core.AdminReplicate, Node: id}) }()
+	go func() { replies <- spare.cluster().formation.submit(core.Admin{Kind: core.AdminReplicate, Node: id}) }()
 	eventually(t, func() bool {
 		var other store.Txn
 		if !other.TryBegin(spare.store, nowMs(), 0) {

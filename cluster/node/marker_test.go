@@ -19,7 +19,7 @@ func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
 		m = primary.cluster().agent.View().Marker
-		return !m.Marker.IsZero() && s.localReport().Marker == m
+		return !m.Marker.IsZero() && s.cluster().localReport().Marker == m
 	}, "the primary's marker")
 	return m
 }
@@ -28,7 +28,7 @@ func (s *testNode) awaitStored(m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
 		at := s.peekPosition(s.cfg.Now(), 0)
-		return at != nil && at.Marker == m && !s.localReport().Unsaved
+		return at != nil && at.Marker == m && !s.cluster().localReport().Unsaved
 	}, "the marker in the data files")
 }
 
@@ -72,7 +72,7 @@ func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	require.Equal(t, "OK", c.do("CLUSTER", "FAILOVER"))
 	marker := replica.awaitMarker(replica)
 	eventually(t, func() bool { return replica.saver.Info().BgsaveInProgress }, "the save")
-	require.True(t, replica.localReport().Unsaved)
+	require.True(t, replica.cluster().localReport().Unsaved)
 	require.Equal(t, "Background saving started", c.do("BGSAVE"))
 	require.Equal(t, "OK", c.do("CONFIG", "SET", "rdb-key-save-delay", "0"))
 	replica.saver.Cancel()
