@@ -112,6 +112,22 @@ func (b *blockedClients) remove(t *ticket) {
 	t.uncount()
 }
 
+// removeAll empties the queues and returns their tickets. REQUIRES: no stripe is held.
+func (b *blockedClients) removeAll(nowMs int64) (all []*ticket) {
+	var txn store.Txn
+	txn.BeginAll(b.store, nowMs)
+	defer txn.End()
+	for i := range b.stripes {
+		for _, t := range b.stripes[i].tickets(func(*ticket) bool { return true }) {
+			if t.places != nil {
+				b.remove(t)
+				all = append(all, t)
+			}
+		}
+	}
+	return all
+}
+
 func (b *blockedClients) queueOf(r readyKey) *queue {
 	return b.of(r.slot).queues.Get(r.id.db, r.id.key)
 }

@@ -33,7 +33,7 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	w.ended = w.d.clock()
 	if w.took = max(w.ended-start, 0); w.unfinished {
 		w.noteUnfinished()
-	} else if w.count(w.took); w.again == nil && w.d.feed.Active() {
+	} else if w.count(w.took); w.waker.again == nil && w.d.feed.Active() {
 		w.tellMonitors(cmd)
 	}
 	w.settle(dirty, base, events)
@@ -42,16 +42,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 // count tells the statistics of a call that took ns. A call that parked for keys counts when it
 // ends, with the time of all its runs.
 func (w *worker) count(ns int64) {
-	t := w.again
-	if t == nil && w.parked != nil && w.parked.keyed() {
-		t = w.parked
-	}
-	if t != nil {
-		t.ns += ns
-		if t != w.again || w.stays {
-			return
-		}
-		ns = t.ns
+	ns, done := w.waker.totalTime(ns)
+	if !done {
+		return
 	}
 	if w.done.cmd != w.ctx.Cmd {
 		w.tally()
@@ -127,12 +120,8 @@ func (w *worker) settleExpired(base, events int) {
 // after does what must wait until the stripes are unlocked.
 func (w *worker) after() {
 	w.ctx.Unlocked()
-	if t := w.parked; t != nil {
-		w.parked = nil
-		t.start()
-		if t.c.forwarding != nil {
-			t.announce()
-		}
+	if w.waker.parked != nil {
+		w.waker.startParked()
 	}
 }
 

@@ -3,7 +3,6 @@ package dispatch
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -82,30 +81,12 @@ func (d *Dispatcher) wakeMustWait(t *ticket, gates Gate) bool {
 	})
 }
 
-const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it did not declare and that a cross-shard transaction holds"
-
-// scriptMeetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
-func (w *worker) scriptMeetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
-	b := &w.d.barrier
-	if b.holdCount.Load() == 0 || !w.client.policy.checked {
-		return false
-	}
-	if flags&command.WholeDB != 0 && flags&command.Write != 0 {
-		return b.blocks(&probe{reasons: holdReasons, access: accessFlush})
-	}
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
-	return slices.ContainsFunc(w.refs, func(r command.KeyRef) bool {
-		s := slot.Of(argv[r.Index])
-		return w.d.store.Held(s) && b.blocks(&probe{reasons: holdReasons, access: accessOf(flags), slots: []slot.Slot{s}})
-	})
-}
-
 // suspectedHolds returns holdReasons unless no hold can concern a command. It takes no lock. REQUIRES: the stripes are held.
 func (d *Dispatcher) suspectedHolds(slots []slot.Slot, flags command.Flags) reasons {
 	return holdReasons.when(d.barrier.holdCount.Load() != 0 && (flags&command.WholeDB != 0 || slices.ContainsFunc(slots, d.store.Held)))
 }
 
-// keyspaceAccess returns how a request uses keys that it does not name. scriptMeetsHold checks the calls of a script instead.
+// keyspaceAccess returns how a request uses keys that it does not name. The scriptRunner checks the calls of a script instead.
 func (w *worker) keyspaceAccess(c *client, cmd *command.Command) (a access) {
 	for call := range w.d.callsOf(c, cmd, w.argv) {
 		f := call.cmd.FlagsOf(call.argv)

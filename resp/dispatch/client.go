@@ -117,7 +117,7 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	c := sc.Context.(*client)
 	l := sc.Loop()
 	w := c.w
-	if w.script.on { // it runs over its time, and lets the loop serve others in between
+	if w.scriptRunner.on { // it runs over its time, and lets the loop serve others in between
 		w = w.innerWorker()
 	}
 	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono

@@ -35,10 +35,10 @@ func (d *Dispatcher) NewDebugger(caller *session.Session, noWrites bool, clock f
 // Begin refuses a run, or makes ready for it, as BeginScript does.
 func (g *Debugger) Begin(r command.ScriptRules) resp.Error {
 	w := g.w
-	if err := refuseScript(r, Gate(w.d.gates.Load()), false, w.d); err != "" {
+	if err := w.scriptRunner.refuseRun(r, Gate(w.d.gates.Load()), false); err != "" {
 		return err
 	}
-	w.script = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, apart: true}
+	w.scriptRunner.scriptRun = scriptRun{rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, apart: true}
 	return ""
 }
 
@@ -51,7 +51,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 	w.nowMs, w.mono = g.clock()
 	w.ended = 0
 	cmd, refusal := w.d.table.Find(argv)
-	err := w.admitScript(&w.ctx, cmd, refusal != "", argv)
+	err := w.scriptRunner.admitCall(&w.ctx, cmd, refusal != "", argv)
 	if err == "" && g.noWrites && cmd.FlagsOf(argv)&(command.Write|command.MayReplicate) != 0 {
 		err = resp.ErrDebugWrites
 	}
@@ -61,7 +61,7 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 		return g.out.Bytes()
 	}
 	w.ctx.InScript, w.ctx.Standing = true, command.StandingClock{}
-	g.out.Max = w.script.rules.MemoryLimit
+	g.out.Max = w.scriptRunner.rules.MemoryLimit
 	for flags := cmd.FlagsOf(argv); g.out.Len() == 0 && !g.out.Full(); {
 		w.d.AwaitUnpaused(g.quit)
 		gates := Gate(w.d.gates.Load())
@@ -78,4 +78,4 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 func (g *Debugger) Allowed(argv [][]byte) (ok, known bool) { return g.w.ScriptAllowed(&g.w.ctx, argv) }
 
 // SetTargets says where what the script writes from now on goes.
-func (g *Debugger) SetTargets(to command.Targets) { g.w.script.withheld = command.ToAll &^ to }
+func (g *Debugger) SetTargets(to command.Targets) { g.w.scriptRunner.withheld = command.ToAll &^ to }

@@ -212,8 +212,9 @@ func New(o Options) *Dispatcher {
 	d.blocked = blockedClients{store: o.Store, stats: &d.Stats, stripes: make([]stripeWaiters, o.Store.Stripes())}
 	d.mu.clients = map[int64]*client{}
 	d.tracking = tracking.New(d.receiver)
-	for i := range max(o.Loops, 1) {
-		d.workers = append(d.workers, newWorker(d, i))
+	d.workers = make([]*worker, max(o.Loops, 1))
+	for i := range d.workers {
+		d.workers[i] = newWorker(d, i)
 	}
 	for _, w := range d.workers {
 		w.scheduleHousekeeping()

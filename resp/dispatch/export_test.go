@@ -12,7 +12,7 @@ func (d *Dispatcher) SomeoneWaits() bool { return d.anyLoopWaits() }
 func (d *Dispatcher) Scripts() int64 { return d.scriptMonitor.running.Load() }
 
 // Owed is how many keys l's worker serves later because a script holds their stripes. On l.
-func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].owed) }
+func (d *Dispatcher) Owed(l *server.Loop) int { return len(d.workers[l.Index()].waker.owed) }
 
 // EffectsBytes is the memory that l's worker keeps for effects. On l.
 func (d *Dispatcher) EffectsBytes(l *server.Loop) int {

@@ -3,7 +3,6 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -116,32 +115,4 @@ func (w *worker) crossesShards(c *client) bool {
 		}
 	}
 	return false
-}
-
-const (
-	errScriptSlots    resp.Error = "ERR With several shards, a script may only use the slot of its declared keys. Give its keys a common hash tag, or use one shard."
-	errScriptKeyspace resp.Error = "ERR With several shards, a script cannot use commands that cover the whole keyspace"
-)
-
-// confineScript keeps an endpoint client's script within its slot. Whether another slot is on this node depends on the slot map,
-// so allowing it would let a reshard break the application.
-func (w *worker) confineScript(cmd *command.Command, argv [][]byte) resp.Error {
-	if !w.client.sess.Endpoint() {
-		return ""
-	}
-	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
-		return errScriptKeyspace
-	}
-	return w.requireScriptSlot(cmd, argv)
-}
-
-// requireScriptSlot refuses a script's call that has a key outside the slot of the declared keys.
-func (w *worker) requireScriptSlot(cmd *command.Command, argv [][]byte) resp.Error {
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], true)
-	for _, r := range w.refs {
-		if int(slot.Of(argv[r.Index])) != w.script.slot {
-			return errScriptSlots
-		}
-	}
-	return ""
 }

@@ -213,8 +213,8 @@ func (j *job) reply(doubt resp.Error) {
 	ctx.ReplyBytes = c.out.Len() - mark
 	w.count(j.ns)
 	w.txn.End()
-	if w.parked != nil {
-		w.parked.silent = silent
+	if w.waker.parked != nil {
+		w.waker.parked.silent = silent
 	}
 	if w.after(); silent {
 		discardReply(c.out, mark)

@@ -112,7 +112,9 @@ func (w *worker) tick() {
 	w.spare.Shrink()
 	w.prefetch.begin() // its keys keep input buffers alive
 	w.trimScratch()
-	w.redirectParked()
+	if d := w.d; d.router != nil && d.Stats.BlockingKeys.Load() != 0 && !d.handingOver() {
+		w.waker.redirect(len(d.workers))
+	}
 	if w.index == 0 {
 		d.tracking.Trim(w.loop)
 		d.store.ReviewPool()

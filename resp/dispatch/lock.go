@@ -37,12 +37,12 @@ func (w *worker) lockFailed(c *client, cmd *command.Command) outcome {
 	return answered
 }
 
-// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see reachScript.
+// scriptLockFlags adds WholeDB for a script that could not safely lock more stripes later; see scriptRunner.lockCall.
 func (w *worker) scriptLockFlags(c *client, flags command.Flags, gates Gate) command.Flags {
 	if c.policy.replays || w.d.router == nil && gates&GateMoving != 0 || len(w.d.workers) > 1 && w.mayUseAnyKey(c) {
 		flags |= command.WholeDB
 	}
-	w.whole = flags&command.WholeDB != 0
+	w.scriptRunner.whole = flags&command.WholeDB != 0
 	return flags
 }
 

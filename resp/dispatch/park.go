@@ -16,7 +16,7 @@ import (
 // Of the others, whoever moves state away from parked decides how it is woken.
 type ticket struct {
 	// Immutable once the stripes of the call that parked are unlocked.
-	w      *worker // of the client
+	w      *waker // of the client's worker
 	c      *client
 	p      command.Park
 	cmd    *command.Command
@@ -46,35 +46,35 @@ const (
 	ended
 )
 
-// Park implements command.Host.
-func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
+// park suspends the client of the running command. A woken command that parks again keeps its ticket.
+func (w *waker) park(c *command.Ctx, p command.Park) command.Ticket {
 	if t := w.again; t != nil {
 		w.stays = true
 		return t
 	}
-	if !w.client.policy.mayWait {
+	if !w.cur.client.policy.mayWait {
 		p.TimedOut(c.Out)
 		return timedOut{}
 	}
-	if len(p.Keys) > 0 && !w.MayKeep(parkBytes(c.Argv, p.Keys)) {
+	if len(p.Keys) > 0 && !w.host.MayKeep(parkBytes(c.Argv, p.Keys)) {
 		c.Fail(command.ErrClientState)
 		return timedOut{}
 	}
-	if f := w.client.forwarding; f != nil {
+	if f := w.cur.client.forwarding; f != nil {
 		f.shorten(&p)
 	}
 	until := w.keepDeadline(&p)
 	t := &ticket{
-		w: w, c: w.client, p: p, until: until, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.asking, readOnly: w.client.sess.Any(session.ReadOnly),
-		silent: w.client.sess.Any(session.ReplySkipping | session.ReplyOff),
+		w: w, c: w.cur.client, p: p, until: until, bytes: p.Bytes, cmd: c.Cmd, db: c.Txn.DB(), asking: w.cur.asking, readOnly: w.cur.client.sess.Any(session.ReadOnly),
+		silent: w.cur.client.sess.Any(session.ReplySkipping | session.ReplyOff),
 	}
 	w.parked = t
-	w.client.ticket = t
-	w.client.waiting.Store(p.Data || len(p.Keys) > 0)
-	w.client.sess.Set(session.Blocked)
-	w.client.conn.Pause()
+	w.cur.client.ticket = t
+	w.cur.client.waiting.Store(p.Data || len(p.Keys) > 0)
+	w.cur.client.sess.Set(session.Blocked)
+	w.cur.client.conn.Pause()
 	if p.TimeoutMs > 0 {
-		w.d.Stats.BlockedInTime.Add(1)
+		w.stats.BlockedInTime.Add(1)
 	}
 	if len(p.Keys) > 0 {
 		call := p.Again
@@ -82,22 +82,44 @@ func (w *worker) Park(c *command.Ctx, p command.Park) command.Ticket {
 			call = c.Argv
 		}
 		t.argv = cloneArgv(call)
-		w.d.blocked.add(t, &w.txn, w.slots)
+		w.blocked.add(t, &w.cur.txn, w.cur.slots)
 		t.p.Keys, t.p.Again, t.p.After = nil, nil, nil // they alias the read buffer
 	}
-	w.client.updateCost()
-	w.d.Stats.Blocked.Add(1) // last: whom it counts is in all queues
+	w.cur.client.updateCost()
+	w.stats.Blocked.Add(1) // last: whom it counts is in all queues
 	return t
 }
 
+// startParked starts the wait of the command that has just parked. REQUIRES: there is one, and no stripe is held.
+func (w *waker) startParked() {
+	t := w.parked
+	w.parked = nil
+	t.start()
+	if t.c.forwarding != nil {
+		t.announce()
+	}
+}
+
+// totalTime returns the time of all runs of the command whose latest run took ns. done is false while it waits for keys.
+func (w *waker) totalTime(ns int64) (total int64, done bool) {
+	t := w.again
+	if t == nil {
+		if t = w.parked; t == nil || !t.keyed() {
+			return ns, true
+		}
+	}
+	t.ns += ns
+	return t.ns, t == w.again && !w.stays
+}
+
 // keepDeadline returns when the timeout of p ends, or 0. A call that was parked before it had to wait for its slot keeps its deadline.
-func (w *worker) keepDeadline(p *command.Park) int64 {
+func (w *waker) keepDeadline(p *command.Park) int64 {
 	const ms = int64(time.Millisecond)
 	if p.TimeoutMs <= 0 || p.TimeoutMs > math.MaxInt64/2/ms {
 		return 0
 	}
-	now := w.d.clock()
-	if until := w.client.parkedUntil; until != 0 {
+	now := w.clock()
+	if until := w.cur.client.parkedUntil; until != 0 {
 		p.TimeoutMs = max(min(p.TimeoutMs, (until-now+ms-1)/ms), p.RetryMs+1)
 	}
 	return now + p.TimeoutMs*ms
@@ -141,14 +163,14 @@ func (t *ticket) keyed() bool { return t.seq != 0 }
 // stripes.
 func (t *ticket) claim() (won, later bool) {
 	if t.keyed() {
-		if !t.w.reach(t.slots...) {
+		if !t.w.host.reach(t.slots...) {
 			return false, true
 		}
 		won = t.places != nil
 		if won {
-			t.w.d.blocked.remove(t)
+			t.w.blocked.remove(t)
 		}
-		t.w.txn.End()
+		t.w.cur.txn.End()
 		return won, false
 	}
 	won = t.state.CompareAndSwap(parked, ended)
@@ -175,7 +197,7 @@ func (t *ticket) end(timedOut func(w *resp.Writer), err resp.Error, closing bool
 	if won {
 		t.wakeNow(func(w *resp.Writer) {
 			if err == "" && t.keyed() {
-				t.observe("")
+				t.w.host.countUnserved(t, "")
 			}
 			if err == "" {
 				timedOut(w)
@@ -189,22 +211,12 @@ func (t *ticket) end(timedOut func(w *resp.Writer), err resp.Error, closing bool
 // unblocked answers that the client was woken by force.
 func (t *ticket) unblocked(w *resp.Writer, err resp.Error, closing bool) {
 	if t.keyed() {
-		t.observe(err)
+		t.w.host.countUnserved(t, err)
 	}
 	w.Error(err)
 	if closing {
 		t.c.conn.CloseAfterReply()
 	}
-}
-
-// observe counts a call for keys that ended without being run to its end.
-func (t *ticket) observe(err resp.Error) {
-	ctx := &t.w.ctx
-	ctx.Reset(t.cmd, t.argv)
-	ctx.Sess, ctx.Conn, ctx.Err = &t.c.sess, t.c.face, err
-	t.w.commands.Add(1)
-	t.w.d.observer.Called(t.w.index, ctx, t.ns)
-	t.w.d.observer.Ran(t.w.index, t.cmd, 1, t.ns)
 }
 
 // wake sends the reply of a ticket that has ended. Any goroutine.
@@ -227,13 +239,13 @@ func (t *ticket) wakeNow(reply func(w *resp.Writer)) {
 		t.c.updateCost()
 	}
 	if text := out.From(mark); !t.keyed() && len(text) > 0 && text[0] == '-' {
-		t.w.d.observer.Failed(t.w.index, t.cmd, resp.Error(bytes.TrimSpace(text[1:])))
+		t.w.observer.Failed(t.w.cur.index, t.cmd, resp.Error(bytes.TrimSpace(text[1:])))
 	}
 	if t.silent {
 		discardReply(out, mark)
 	}
 	if t.keyed() || t.p.Data || t.cmd.Flags&command.Write != 0 {
-		t.w.d.hold(t.c)
+		t.w.host.holdWoken(t.c)
 	}
 	t.c.conn.Resume()
 }
@@ -247,7 +259,7 @@ func (t *ticket) walkAnew() {
 		c.sess.Set(session.ReplySkip)
 	}
 	c.sess.Set(session.Blocked)
-	t.w.d.Stats.Blocked.Add(1)
+	t.w.stats.Blocked.Add(1)
 	c.retry()
 }
 
@@ -275,32 +287,8 @@ func (t *ticket) leave() {
 func (t *ticket) uncount() {
 	t.c.waiting.Store(false)
 	t.c.sess.Clear(session.Blocked)
-	t.w.d.Stats.Blocked.Add(-1)
+	t.w.stats.Blocked.Add(-1)
 	if t.p.TimeoutMs > 0 {
-		t.w.d.Stats.BlockedInTime.Add(-1)
+		t.w.stats.BlockedInTime.Add(-1)
 	}
-}
-
-// Unblock wakes a client parked for data as if its time had run out, or with err when that is
-// not empty (CLIENT UNBLOCK). It reports whether the client was parked so. Any goroutine; the
-// answer is sure only about the moment of asking.
-func (d *Dispatcher) Unblock(id int64, err resp.Error) bool {
-	c := d.find(id)
-	if c != nil && c.isEntry() && c.waiting.Load() {
-		c.conn.Do(func() { c.forwarding.forwarder.Unblock(err != "") })
-		return true
-	}
-	return c != nil && d.unblock(c, err, false)
-}
-
-func (d *Dispatcher) unblock(c *client, err resp.Error, closing bool) bool {
-	if !c.waiting.Load() {
-		return false
-	}
-	c.conn.Do(func() {
-		if t := c.ticket; t != nil && (t.p.Data || t.keyed()) {
-			t.end(t.p.TimedOut, err, closing)
-		}
-	})
-	return true
 }

@@ -82,8 +82,8 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	w.journal(c, cmd)
 	w.conclude() // serves the blocked clients and unlocks
 	w.after()
-	if w.script.anew {
-		w.script.anew = false
+	if w.scriptRunner.anew {
+		w.scriptRunner.anew = false
 		c.out.Truncate(mark)
 		return restartLockingAll
 	}
@@ -180,7 +180,7 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 	if d.barrier.restrictsSlots(t) && w.awaitSlots(c, cmd, flags, t, r.version) {
 		return w.unlock(postponed)
 	}
-	w.admitted = w.admitted[:0]
+	w.scriptRunner.admitted = w.scriptRunner.admitted[:0]
 	if r.Kind == command.Local {
 		return proceed
 	}
@@ -236,7 +236,7 @@ func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, g
 	ctx.Effects.Clear()
 	// A script without keys holds no stripe yet, so the sink can become active before it writes.
 	ctx.Effects.Off = !c.policy.journaled || !w.d.sink.Active() && (flags&command.RunsScript == 0 || len(w.slots) > 0)
-	ctx.Effects.Withhold = w.script.withheld // 0 except in a Debugger
+	ctx.Effects.Withhold = w.scriptRunner.withheld // 0 except in a Debugger
 	if flags&(command.ReadOnly|command.RunsScript) == command.ReadOnly {
 		w.txn.ExpectReads()
 	}

@@ -101,7 +101,7 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 			if w.hasKey(v, key) {
 				here++
 				if v.Kind == command.Migrating && cmd.Flags&command.RunsScript != 0 {
-					w.admitted = append(w.admitted, movingKey{db, string(key)})
+					w.scriptRunner.admitted = append(w.scriptRunner.admitted, movingKey{db, string(key)})
 				}
 			} else {
 				missing++

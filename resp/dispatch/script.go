@@ -1,16 +1,56 @@
 package dispatch
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/stat"
 )
 
-// scriptRun is the script a worker runs. It is part of the worker and used again.
-type scriptRun struct {
+// scriptHost is the part of the request path that a script's calls use.
+type scriptHost interface {
+	Call(c *command.Ctx, cmd *command.Command, argv [][]byte)
+	permitScript(u *acl.User, cmd *command.Command, argv [][]byte) resp.Error
+	mayUseAnyKey(c *client) bool
+	hasKey(v command.Verdict, key []byte) bool
+}
+
+// scriptRunner implements command.Scripts for one worker. It admits, routes and locks each call of a script, and interrupts slow
+// scripts. A script cannot wait, so the runner refuses a call that the barrier would delay.
+type scriptRunner struct {
+	// Immutable.
+	host         scriptHost
+	cur          *callState
+	finder       *command.Finder
+	store        *store.Store
+	router       Router // nil outside cluster mode
+	gates        *gateWord
+	misconf      *atomic.Pointer[resp.Error]
+	barrier      *barrier
+	monitor      *scriptMonitor
+	observer     Observer
+	multiSlot    *stat.Counter
+	clock        func() int64
+	severalLoops bool
+
+	// Owned by the worker's goroutine. The request path sets these before the script begins.
+	whole    bool        // all stripes are held
+	admitted []movingKey // the declared keys, if their slot is migrating
+	unit     *unitCall   // nil except in an Executor
+
 	// Owned by the worker's goroutine.
+	scriptRun
+	refs []command.KeyRef // of the call being admitted
+}
+
+var _ command.Scripts = (*worker)(nil)
+
+// scriptRun is the state of one run of a script.
+type scriptRun struct {
 	on       bool
 	rules    command.ScriptRules
 	readOnly bool            // no writes may come
@@ -31,49 +71,47 @@ type scriptRun struct {
 }
 
 // BeginScript implements command.Scripts: the reasons to refuse a run, in Redis' order.
-func (w *worker) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
-	d := w.d
-	gates := w.scriptGates()
-	oom := gates&GateMemory != 0 && !w.room
-	r.NoCluster = r.NoCluster && !w.mayUseAnyKey(w.client)
-	if err := refuseScript(r, gates, oom, d); err != "" {
+func (s *scriptRunner) BeginScript(c *command.Ctx, r command.ScriptRules) resp.Error {
+	gates := s.closedGates()
+	oom := gates&GateMemory != 0 && !s.cur.room
+	r.NoCluster = r.NoCluster && !s.anyKeyAllowed()
+	if err := s.refuseRun(r, gates, oom); err != "" {
 		return err
 	}
-	s := &w.script
 	out := s.out
-	*s = scriptRun{
+	s.scriptRun = scriptRun{
 		on: true, rules: r, readOnly: r.ReadOnlyCall || !r.Compat && r.NoWrites, oom: oom && !(!r.Compat && r.AllowOOM),
-		db: c.Sess.DB(), slot: -1, start: w.ended, out: out,
+		db: c.Sess.DB(), slot: -1, start: s.cur.ended, out: out,
 	}
 	if s.start == 0 {
-		s.start = d.clock()
+		s.start = s.clock()
 	}
-	if w.client.policy.routed && len(w.slots) > 0 {
-		s.slot = int(w.slots[0])
+	if s.cur.client.policy.routed && len(s.cur.slots) > 0 {
+		s.slot = int(s.cur.slots[0])
 	} else {
-		w.admitted = w.admitted[:0]
+		s.admitted = s.admitted[:0]
 	}
 	c.Standing = command.StandingClock{}
 	c.DontPropagate() // its commands propagate themselves
 	return ""
 }
 
-// scriptGates returns the closed gates that apply to the running script.
-func (w *worker) scriptGates() Gate {
-	if !w.client.policy.gatedScripts {
+// closedGates returns the closed gates that apply to the running script.
+func (s *scriptRunner) closedGates() Gate {
+	if !s.cur.client.policy.gatedScripts {
 		return 0
 	}
-	return Gate(w.d.gates.Load())
+	return Gate(s.gates.Load())
 }
 
-func refuseScript(r command.ScriptRules, gates Gate, oom bool, d *Dispatcher) resp.Error {
+func (s *scriptRunner) refuseRun(r command.ScriptRules, gates Gate, oom bool) resp.Error {
 	if r.Compat {
 		if gates&GateStale != 0 {
 			return resp.ErrMasterDown
 		}
 		return ""
 	}
-	if r.NoCluster && d.router != nil {
+	if r.NoCluster && s.router != nil {
 		return resp.ErrScriptNoCluster
 	}
 	if gates&GateStale != 0 && !r.AllowStale {
@@ -84,7 +122,7 @@ func refuseScript(r command.ScriptRules, gates Gate, oom bool, d *Dispatcher) re
 			return resp.ErrScriptReadOnly
 		}
 		if gates&GateDisk != 0 {
-			return scriptMisconf(*d.misconf.Load())
+			return scriptMisconf(*s.misconf.Load())
 		}
 		if r.ReadOnlyCall {
 			return resp.ErrScriptWriteRO
@@ -109,15 +147,14 @@ func scriptMisconf(err resp.Error) resp.Error {
 }
 
 // EndScript implements command.Scripts.
-func (w *worker) EndScript(c *command.Ctx) (strayed bool) {
-	s := &w.script
+func (s *scriptRunner) EndScript(c *command.Ctx) (strayed bool) {
 	if s.slow != nil {
-		w.d.scriptMonitor.removeSlow(s.slow)
+		s.monitor.removeSlow(s.slow)
 	}
 	c.Sess.Select(s.db)
-	w.txn.SelectDB(s.db)
+	s.cur.txn.SelectDB(s.db)
 	s.on, s.slow, s.withheld = false, nil, 0
-	w.ended = 0
+	s.cur.ended = 0
 	if cap(s.out.Bytes()) > keptReply {
 		s.out.Swap(nil)
 	}
@@ -129,30 +166,29 @@ func (w *worker) EndScript(c *command.Ctx) (strayed bool) {
 const keptReply = 64 << 10
 
 // CallScript implements command.Scripts.
-func (w *worker) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
-	s := &w.script
+func (s *scriptRunner) CallScript(c *command.Ctx, argv [][]byte, proto int) []byte {
 	s.out.Truncate(0)
 	s.out.Proto = proto
 	if s.anew { // this run counts for nothing any more
 		s.out.Error(resp.ErrScriptCrossSlot)
 		return s.out.Bytes()
 	}
-	cmd, refusal := w.finder.Find(argv)
-	defer w.txn.Forget() // the next call's arguments reuse the memory of these
-	if err := w.admitScript(c, cmd, refusal != "", argv); err != "" {
-		w.d.observer.Rejected(w.index, cmd, err)
+	cmd, refusal := s.finder.Find(argv)
+	defer s.cur.txn.Forget() // the next call's arguments reuse the memory of these
+	if err := s.admitCall(c, cmd, refusal != "", argv); err != "" {
+		s.observer.Rejected(s.cur.index, cmd, err)
 		s.out.Error(err)
 		return s.out.Bytes()
 	}
 	out := c.Out
 	c.Out, c.InScript = &s.out, true
 	c.Effects.Withhold = s.withheld
-	w.ended = 0 // the time since the last call is the script's own
+	s.cur.ended = 0 // the time since the last call is the script's own
 	s.out.Max = s.rules.MemoryLimit
-	w.Call(c, cmd, argv)
+	s.host.Call(c, cmd, argv)
 	c.Effects.Withhold = 0
 	c.Out, c.InScript = out, false
-	w.txn.SelectDB(c.Sess.DB())
+	s.cur.txn.SelectDB(c.Sess.DB())
 	return scriptReply(&s.out)
 }
 
@@ -167,18 +203,17 @@ func scriptReply(out *resp.Writer) []byte {
 	return out.Bytes()
 }
 
-// admitScript is the whole list of reasons to refuse a call of a script, in Redis' order.
-func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed bool, argv [][]byte) resp.Error {
-	d, s := w.d, &w.script
+// admitCall is the whole list of reasons to refuse a call of a script, in Redis' order.
+func (s *scriptRunner) admitCall(c *command.Ctx, cmd *command.Command, malformed bool, argv [][]byte) resp.Error {
 	switch {
 	case cmd == nil:
 		return resp.ErrScriptUnknown
 	case malformed:
 		return resp.ErrScriptArity
-	case cmd.Flags&command.NoScript != 0 && !d.scriptMonitor.allowAll.Load():
+	case cmd.Flags&command.NoScript != 0 && !s.monitor.allowAll.Load():
 		return resp.ErrScriptDenied
 	}
-	gates := w.scriptGates()
+	gates := s.closedGates()
 	flags := cmd.FlagsOf(argv)
 	if gates&GateStale != 0 && flags&command.Stale == 0 {
 		return resp.ErrScriptStale
@@ -186,8 +221,8 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if gates&GateMixedReleases != 0 && flags&command.NewFormat != 0 {
 		return resp.ErrMixedReleases
 	}
-	if u := c.Sess.User(); u != nil && !u.MayAll() && w.client.policy.checked {
-		if err := w.permitScript(u, cmd, argv); err != "" {
+	if u := c.Sess.User(); u != nil && !u.MayAll() && s.cur.client.policy.checked {
+		if err := s.host.permitScript(u, cmd, argv); err != "" {
 			return err
 		}
 	}
@@ -199,7 +234,7 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 		case gates&GateReadOnly != 0:
 			return resp.ErrReadOnly
 		case gates&GateDisk != 0:
-			return *d.misconf.Load()
+			return *s.misconf.Load()
 		case gates&GateReplicas != 0:
 			return resp.ErrNoReplicas
 		}
@@ -207,18 +242,18 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 	if s.oom && !s.dirty && flags&command.DenyOOM != 0 {
 		return resp.ErrOOM
 	}
-	if flags&(command.Write|command.MayReplicate) != 0 && w.effectsOverLimit(len(c.Effects.Buf)) {
+	if flags&(command.Write|command.MayReplicate) != 0 && s.effectsOverLimit(len(c.Effects.Buf)) {
 		return resp.ErrScriptWritesTooLong
 	}
-	if w.unit != nil {
-		if err := w.confineUnitScript(cmd, argv); err != "" {
+	if s.unit != nil {
+		if err := s.confineToUnit(cmd, argv); err != "" {
 			return err
 		}
 	} else if !s.apart {
-		if err := w.reachScript(c, cmd, argv, flags); err != "" {
+		if err := s.lockCall(c, cmd, argv, flags); err != "" {
 			return err
 		}
-		if w.scriptMeetsHold(cmd, argv, flags) {
+		if s.meetsHold(cmd, argv, flags) {
 			return errScriptHeld
 		}
 	}
@@ -234,80 +269,68 @@ func (w *worker) admitScript(c *command.Ctx, cmd *command.Command, malformed boo
 // effectsOverLimit reports whether a script has buffered too many writes for the AOF, replicas, or blocked and tracking
 // clients. They leave at its end, so rewriting one key in a loop would use unbounded memory. The allowance of twice the data set
 // lets a script load or delete any amount of data.
-func (w *worker) effectsOverLimit(effects int) bool {
-	s := &w.script
-	over := func() bool { return int64(max(effects, w.txn.NoteBytes())-s.rules.MemoryLimit) > 2*s.dataPeak }
+func (s *scriptRunner) effectsOverLimit(effects int) bool {
+	over := func() bool { return int64(max(effects, s.cur.txn.NoteBytes())-s.rules.MemoryLimit) > 2*s.dataPeak }
 	if s.rules.MemoryLimit == 0 || !over() {
 		return false
 	}
-	s.dataPeak = max(s.dataPeak, w.d.store.UsedBytes(), w.txn.UsedBytes())
+	s.dataPeak = max(s.dataPeak, s.store.UsedBytes(), s.cur.txn.UsedBytes())
 	return over()
 }
 
 // ScriptAllowed implements command.Scripts.
-func (w *worker) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
-	cmd, _ := w.d.table.Find(argv)
+func (s *scriptRunner) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
+	cmd, _ := s.finder.Find(argv)
 	if cmd == nil {
 		return false, false
 	}
 	u := c.Sess.User()
-	if u == nil || !w.client.policy.checked {
+	if u == nil || !s.cur.client.policy.checked {
 		return true, true
 	}
-	why, _ := cmd.PermissionIn(c.Selection(), u, argv, &w.refs)
+	why, _ := cmd.PermissionIn(c.Selection(), u, argv, &s.refs)
 	return why == acl.Allowed, true
 }
 
 // ScriptRepl implements command.Scripts.
-func (w *worker) ScriptRepl(_ *command.Ctx, to command.Targets) {
-	w.script.withheld = command.ToAll &^ to
-}
-
-// innerWorker is the worker that runs commands while a script of w does.
-func (w *worker) innerWorker() *worker {
-	if w.inner == nil {
-		w.inner = newWorker(w.d, w.index)
-		w.inner.within, w.inner.evictor.noSleep = true, true
-	}
-	return w.inner
+func (s *scriptRunner) ScriptRepl(_ *command.Ctx, to command.Targets) {
+	s.withheld = command.ToAll &^ to
 }
 
 // interludeEvery is how often a script over its time lets its loop serve others.
 const interludeEvery = int64(time.Millisecond)
 
 // ScriptInterrupt implements command.Scripts.
-func (w *worker) ScriptInterrupt(c *command.Ctx) string {
-	s := &w.script
-	d := w.d
+func (s *scriptRunner) ScriptInterrupt(c *command.Ctx) string {
 	if s.anew {
 		return "the script is run again with all stripes"
 	}
-	if d.scriptMonitor.stopping.Load() {
+	if s.monitor.stopping.Load() {
 		c.Effects.Clear()
 		return "Script killed because the node is closing."
 	}
-	now := d.clock()
-	d.scriptMonitor.lastSeen.Store(now)
-	if w.unit != nil {
-		return w.unit.interrupt(now-s.start, d.scriptMonitor.limitNs.Load())
+	now := s.clock()
+	s.monitor.lastSeen.Store(now)
+	if s.unit != nil {
+		return s.unit.interrupt(now-s.start, s.monitor.limitNs.Load())
 	}
 	if s.slow == nil {
-		limit := d.scriptMonitor.limitNs.Load()
+		limit := s.monitor.limitNs.Load()
 		if limit <= 0 || now-s.start < limit {
 			return ""
 		}
 		s.slow = &slowScript{
-			name: s.rules.Name, eval: s.rules.Eval, replayed: w.client.policy.replays, argv: cloneArgv(c.Argv), start: s.start,
-			worker: w.index, ended: make(chan struct{}),
+			name: s.rules.Name, eval: s.rules.Eval, replayed: s.cur.client.policy.replays, argv: cloneArgv(c.Argv), start: s.start,
+			worker: s.cur.index, ended: make(chan struct{}),
 		}
 		s.slow.wrote.Store(s.dirty)
-		d.scriptMonitor.addSlow(s.slow)
+		s.monitor.addSlow(s.slow)
 	}
-	if conn := w.client.conn; conn != nil && now-s.served >= interludeEvery {
+	if conn := s.cur.client.conn; conn != nil && now-s.served >= interludeEvery {
 		s.served = now
-		client, argv := w.client, w.argv
+		client, argv := s.cur.client, s.cur.argv
 		conn.Loop().Interlude()
-		w.client, w.argv = client, argv
+		s.cur.client, s.cur.argv = client, argv
 	}
 	if s.slow.die.Load() {
 		c.Effects.Clear() // the node ends without saving: nothing of it shall remain anywhere
@@ -327,14 +350,14 @@ const killWait = time.Second
 
 // KillScript implements command.Scripts. It waits for a script on another loop to end, so that the client's next request does
 // not get BUSY. A script on this loop ends before the loop reads again.
-func (w *worker) KillScript(eval bool) resp.Error {
-	s, err := w.d.scriptMonitor.killableScript(eval)
+func (s *scriptRunner) KillScript(eval bool) resp.Error {
+	slow, err := s.monitor.killableScript(eval)
 	if err != "" {
 		return err
 	}
-	if first := !s.killed.Swap(true); first && s.worker != w.index {
+	if first := !slow.killed.Swap(true); first && slow.worker != s.cur.index {
 		select {
-		case <-s.ended:
+		case <-slow.ended:
 		case <-time.After(killWait):
 		}
 	}
@@ -342,11 +365,10 @@ func (w *worker) KillScript(eval bool) resp.Error {
 }
 
 // SlowScript implements command.Scripts.
-func (w *worker) SlowScript() (command.RunningScript, bool) {
-	d := w.d
-	s := d.scriptMonitor.oldestSlow()
-	if s == nil {
+func (s *scriptRunner) SlowScript() (command.RunningScript, bool) {
+	slow := s.monitor.oldestSlow()
+	if slow == nil {
 		return command.RunningScript{}, false
 	}
-	return command.RunningScript{Name: s.name, Eval: s.eval, Argv: s.argv, DurationMs: (d.clock() - s.start) / 1e6}, true
+	return command.RunningScript{Name: slow.name, Eval: slow.eval, Argv: slow.argv, DurationMs: (s.clock() - slow.start) / 1e6}, true
 }

@@ -10,100 +10,103 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// reachScript takes the stripes a call of a script needs and the script did not come with.
-func (w *worker) reachScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
-	d := w.d
-	anyKey := w.mayUseAnyKey(w.client)
-	if anyKey && !w.script.spread && w.confineScript(cmd, argv) != "" {
-		w.script.spread = true
-		d.Stats.MultiSlotScripts.Inc()
+// anyKeyAllowed reports whether the script may span slots. The first test saves other clients an indirect call.
+func (s *scriptRunner) anyKeyAllowed() bool {
+	return s.cur.client.sess.Endpoint() && s.host.mayUseAnyKey(s.cur.client)
+}
+
+// lockCall takes the stripes a call of a script needs and the script did not come with.
+func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+	anyKey := s.anyKeyAllowed()
+	if anyKey && !s.spread && s.confineToSlot(cmd, argv) != "" {
+		s.spread = true
+		s.multiSlot.Inc()
 	}
-	if w.client.policy.routed && !anyKey {
-		if err := w.confineScript(cmd, argv); err != "" {
+	if s.cur.client.policy.routed && !anyKey {
+		if err := s.confineToSlot(cmd, argv); err != "" {
 			return err
 		}
-		if err := w.routeScript(c, cmd, argv, flags); err != "" {
+		if err := s.routeCall(c, cmd, argv, flags); err != "" {
 			return err
 		}
-	} else if !w.whole && cmd.HasKeys() {
+	} else if !s.whole && cmd.HasKeys() {
 		if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-			if at := w.hashKey(argv[k]); !w.txn.Holds(at) && !w.stray(c, at) {
+			if at := s.hashKey(argv[k]); !s.cur.txn.Holds(at) && !s.stray(c, at) {
 				return resp.ErrScriptCrossSlot
 			}
 		} else {
-			w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
-			for _, r := range w.refs {
-				if !w.stray(c, slot.Of(argv[r.Index])) {
+			s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
+			for _, r := range s.refs {
+				if !s.stray(c, slot.Of(argv[r.Index])) {
 					return resp.ErrScriptCrossSlot
 				}
 			}
 		}
 	}
-	if !w.whole && flags&command.WholeDB != 0 {
-		for stripe := range d.store.Stripes() {
-			if !w.stray(c, slot.Slot(stripe)) {
+	if !s.whole && flags&command.WholeDB != 0 {
+		for stripe := range s.store.Stripes() {
+			if !s.stray(c, slot.Slot(stripe)) {
 				return resp.ErrScriptCrossSlot
 			}
 		}
 	}
-	if anyKey && !w.mayUseAnyKey(w.client) { // a migration began before the stripes were taken
-		return w.reachScript(c, cmd, argv, flags)
+	if anyKey && !s.anyKeyAllowed() { // a migration began before the stripes were taken
+		return s.lockCall(c, cmd, argv, flags)
 	}
 	return ""
 }
 
-// routeScript lets a script touch only keys that are here and whose stripe it holds, or can have.
-func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
-	s, d := &w.script, w.d
+// routeCall lets a script touch only keys that are here and whose stripe it holds, or can have.
+func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
 	if !cmd.HasKeys() {
 		return ""
 	}
-	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], true)
-	if len(w.refs) == 0 {
+	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
+	if len(s.refs) == 0 {
 		return ""
 	}
-	at := w.hashKey(argv[w.refs[0].Index])
-	for _, r := range w.refs[1:] {
+	at := s.hashKey(argv[s.refs[0].Index])
+	for _, r := range s.refs[1:] {
 		if slot.Of(argv[r.Index]) != at {
 			return resp.ErrScriptKeysApart(cmd.LowerName())
 		}
 	}
 	crosses := dbCall{c.Selection(), cmd, argv}.crossesDatabases()
-	if int(at) == s.slot && (crosses || w.txn.DB() != s.db) {
+	if int(at) == s.slot && (crosses || s.cur.txn.DB() != s.db) {
 		// Routing looked for the script's keys only in the database where it began.
-		v := d.router.Route(command.RouteQuery{Slot: at, Asking: w.asking, Mono: w.mono})
-		if (v.Kind == command.Migrating || v.Kind == command.Importing) && (crosses || !w.scriptKeysHere(v, argv)) {
+		v := s.router.Route(command.RouteQuery{Slot: at, Asking: s.cur.asking, Mono: s.cur.mono})
+		if (v.Kind == command.Migrating || v.Kind == command.Importing) && (crosses || !s.keysHere(v, argv)) {
 			return scriptRoute(resp.ErrTryAgain, cmd)
 		}
 	}
 	if int(at) == s.slot && s.slow == nil {
 		// Routed with the script, and its stripe has been held since.
-		if len(w.admitted) > 0 && !w.scriptKeysHere(command.Verdict{Kind: command.Migrating}, argv) {
+		if len(s.admitted) > 0 && !s.keysHere(command.Verdict{Kind: command.Migrating}, argv) {
 			return resp.ErrScriptNotLocal
 		}
 		return ""
 	}
-	version := d.router.Version()
-	v := d.router.Route(command.RouteQuery{
+	version := s.router.Version()
+	v := s.router.Route(command.RouteQuery{
 		Slot: at, Write: flags&(command.Write|command.MayReplicate) != 0, ReadOnly: c.Sess.Any(session.ReadOnly),
-		Asking: w.asking, Several: len(w.refs) > 1, Mono: w.mono,
+		Asking: s.cur.asking, Several: len(s.refs) > 1, Mono: s.cur.mono,
 	})
 	if v.Kind == command.Refuse {
 		return scriptRoute(v.Err, cmd)
 	}
-	if !s.rules.Compat && !s.rules.AnyCrossSlot && !w.txn.Holds(at) {
+	if !s.rules.Compat && !s.rules.AnyCrossSlot && !s.cur.txn.Holds(at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if !w.stray(c, at) {
+	if !s.stray(c, at) {
 		return resp.ErrScriptCrossSlot
 	}
-	if d.barrier.throttles.Load().freezes(at) { // a script cannot wait
+	if s.barrier.throttles.Load().freezes(at) { // a script cannot wait
 		return resp.ErrScriptNotLocal
 	}
-	if d.router.Version() != version { // the slot may have moved before its stripe was taken
-		return w.routeScript(c, cmd, argv, flags)
+	if s.router.Version() != version { // the slot may have moved before its stripe was taken
+		return s.routeCall(c, cmd, argv, flags)
 	}
-	if v.Kind != command.Local && (crosses || !w.scriptKeysHere(v, argv)) {
+	if v.Kind != command.Local && (crosses || !s.keysHere(v, argv)) {
 		return scriptRoute(v.Err, cmd)
 	}
 	if !s.rules.Compat && !s.rules.AnyCrossSlot {
@@ -115,11 +118,11 @@ func (w *worker) routeScript(c *command.Ctx, cmd *command.Command, argv [][]byte
 	return ""
 }
 
-// scriptKeysHere reports whether all keys of a script's call in an open slot are on this node. An undeclared key that is missing
-// may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, w.refs are the call's.
-func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
-	for _, r := range w.refs {
-		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !w.hasKey(v, key) && !slices.Contains(w.admitted, movingKey{w.txn.DB(), string(key)}) {
+// keysHere reports whether all keys of a script's call in an open slot are on this node. An undeclared key that is missing
+// may have been migrated, and must not be created a second time. REQUIRES: the stripe is held, s.refs are the call's.
+func (s *scriptRunner) keysHere(v command.Verdict, argv [][]byte) bool {
+	for _, r := range s.refs {
+		if key := argv[r.Index]; r.Access&command.NotKey == 0 && !s.host.hasKey(v, key) && !slices.Contains(s.admitted, movingKey{s.cur.txn.DB(), string(key)}) {
 			return false
 		}
 	}
@@ -127,9 +130,9 @@ func (w *worker) scriptKeysHere(v command.Verdict, argv [][]byte) bool {
 }
 
 // hashKey returns the slot of a key in a script's call, and saves the Txn from hashing that key again.
-func (w *worker) hashKey(key []byte) slot.Slot {
-	spot := w.d.store.SpotOf(key)
-	w.txn.Know(key, spot)
+func (s *scriptRunner) hashKey(key []byte) slot.Slot {
+	spot := s.store.SpotOf(key)
+	s.cur.txn.Know(key, spot)
 	return spot.Slot
 }
 
@@ -146,26 +149,25 @@ const (
 // scripts that write come with less than all) two could lock each other out: one that has waited too long and has not written is
 // run again with all stripes, one that has gets an error. From its next run on such a script comes with all (EndScript), so
 // that this happens once.
-func (w *worker) stray(c *command.Ctx, at slot.Slot) bool {
-	if w.txn.Holds(at) {
+func (s *scriptRunner) stray(c *command.Ctx, at slot.Slot) bool {
+	if s.cur.txn.Holds(at) {
 		return true
 	}
-	s, d := &w.script, w.d
-	s.strayed = len(d.workers) > 1
-	end := d.clock() + int64(strayWait)
+	s.strayed = s.severalLoops
+	end := s.clock() + int64(strayWait)
 	if s.dirty || c.Nested > 0 {
-		end = d.clock() + int64(strayWaitWrote)
+		end = s.clock() + int64(strayWaitWrote)
 	}
 	giveUp := func() bool {
-		now := d.clock()
-		d.scriptMonitor.lastSeen.Store(now)
-		return (len(d.workers) > 1 || d.scriptMonitor.running.Load() > 1) && now >= end // an Executor also runs scripts
+		now := s.clock()
+		s.monitor.lastSeen.Store(now)
+		return (s.severalLoops || s.monitor.running.Load() > 1) && now >= end // an Executor also runs scripts
 	}
-	for w.txn.Extend(at, giveUp) {
-		if !d.barrier.movesKeyIn(func(s slot.Slot) bool { return d.store.Stripe(s) == d.store.Stripe(at) }) {
+	for s.cur.txn.Extend(at, giveUp) {
+		if !s.barrier.movesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
 			return true
 		}
-		w.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
+		s.cur.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
 		if giveUp() {
 			break
 		}
@@ -188,4 +190,50 @@ func scriptRoute(err resp.Error, cmd *command.Command) resp.Error {
 		return resp.ErrScriptUnstable(cmd.LowerName())
 	}
 	return resp.ErrScriptNotLocal
+}
+
+const (
+	errScriptSlots    resp.Error = "ERR With several shards, a script may only use the slot of its declared keys. Give its keys a common hash tag, or use one shard."
+	errScriptKeyspace resp.Error = "ERR With several shards, a script cannot use commands that cover the whole keyspace"
+)
+
+// confineToSlot keeps an endpoint client's script within its slot. Whether another slot is on this node depends on the slot map,
+// so allowing it would let a reshard break the application.
+func (s *scriptRunner) confineToSlot(cmd *command.Command, argv [][]byte) resp.Error {
+	if !s.cur.client.sess.Endpoint() {
+		return ""
+	}
+	if cmd.Flags&command.WholeDB != 0 && cmd.Categories()&command.CatKeyspace != 0 {
+		return errScriptKeyspace
+	}
+	return s.requireSlot(cmd, argv)
+}
+
+// requireSlot refuses a script's call that has a key outside the slot of the declared keys.
+func (s *scriptRunner) requireSlot(cmd *command.Command, argv [][]byte) resp.Error {
+	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
+	for _, r := range s.refs {
+		if int(slot.Of(argv[r.Index])) != s.slot {
+			return errScriptSlots
+		}
+	}
+	return ""
+}
+
+const errScriptHeld resp.Error = "ERR Script attempted to access a slot that it did not declare and that a cross-shard transaction holds"
+
+// meetsHold refuses a script's call on a held slot, because a script cannot wait. REQUIRES: the call's stripes are held.
+func (s *scriptRunner) meetsHold(cmd *command.Command, argv [][]byte, flags command.Flags) bool {
+	b := s.barrier
+	if b.holdCount.Load() == 0 || !s.cur.client.policy.checked {
+		return false
+	}
+	if flags&command.WholeDB != 0 && flags&command.Write != 0 {
+		return b.blocks(&probe{reasons: holdReasons, access: accessFlush})
+	}
+	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
+	return slices.ContainsFunc(s.refs, func(r command.KeyRef) bool {
+		at := slot.Of(argv[r.Index])
+		return s.store.Held(at) && b.blocks(&probe{reasons: holdReasons, access: accessOf(flags), slots: []slot.Slot{at}})
+	})
 }

@@ -29,7 +29,7 @@ func (d *Dispatcher) NewExecutor() *Executor {
 	x.client = d.newInternalClient(executorPolicy, &x.out)
 	x.w = x.client.w
 	x.client.sess.Init(0, d.acl.Default(), session.Internal)
-	x.w.unit = new(unitCall)
+	x.w.scriptRunner.unit = new(unitCall)
 	return x
 }
 
@@ -75,7 +75,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 // Begin locks the stripes of slots. The commands until End run at nowMs.
 func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 	w := x.w
-	w.nowMs, w.ended, w.room, w.unit.stops = nowMs, 0, true, 0
+	w.nowMs, w.ended, w.room, w.scriptRunner.unit.stops = nowMs, 0, true, 0
 	w.txn.Begin(w.d.store, nowMs, slots...)
 	w.ctx.Effects.Clear()
 	w.ctx.Effects.Off, w.ctx.Effects.Apart = !w.d.sink.Active(), false
@@ -104,7 +104,7 @@ func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 // FCALL. REQUIRES: Begin, or for a script BeginScripts and SetCaller.
 func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, limit int) []byte {
 	w, c := x.w, x.client
-	w.unit.code, w.unit.stopped, w.ended = code, false, 0
+	w.scriptRunner.unit.code, w.scriptRunner.unit.stopped, w.ended = code, false, 0
 	x.out.Proto, x.out.Max = proto, 0
 	if cmd, refusal := x.find(db, argv, write); refusal != "" {
 		x.out.Error(refusal)
@@ -121,8 +121,8 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 		}
 		w.call(cmd, argv)
 	}
-	if w.unit.stopped {
-		w.unit.stops++
+	if w.scriptRunner.unit.stopped {
+		w.scriptRunner.unit.stops++
 	}
 	var reply []byte
 	if !x.out.Full() {
@@ -184,7 +184,7 @@ func (x *Executor) End() {
 	}
 	w.ctx.Unlocked()
 	w.tally()
-	w.argv, w.ctx.Argv, w.unit.code = nil, nil, nil
+	w.argv, w.ctx.Argv, w.scriptRunner.unit.code = nil, nil, nil
 	w.ctx.Effects.Shrink()
 }
 

@@ -13,20 +13,24 @@ type listener struct{ changed func() }
 // Listen calls changed whenever a write leaves one of keys in existence, until stop is called. changed runs under the key's stripe
 // and must not block. Neither Listen nor stop may be called on an event loop.
 func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func()) {
+	return d.blocked.listen(db, keys, changed)
+}
+
+func (b *blockedClients) listen(db int, keys [][]byte, changed func()) (stop func()) {
 	me := &listener{changed}
 	edit := func(noting int, change func([]*listener) []*listener) {
 		var t store.Txn
 		for _, key := range keys {
 			sl, id := slot.Of(key), waitKey{db, string(key)}
-			t.Begin(d.store, 0, sl)
-			l := d.blocked.of(sl)
+			t.Begin(b.store, 0, sl)
+			l := b.of(sl)
 			if l.listeners == nil {
 				l.listeners = map[waitKey][]*listener{}
 			}
 			if l.listeners[id] = change(l.listeners[id]); len(l.listeners[id]) == 0 {
 				delete(l.listeners, id)
 			}
-			d.store.NoteTouched(noting)
+			b.store.NoteTouched(noting)
 			t.End()
 		}
 	}

@@ -40,11 +40,11 @@ func (u *unitCall) interrupt(elapsed, threshold int64) string {
 }
 
 // PinnedCode returns the code that Executor.Call was given, or nil.
-func (w *worker) PinnedCode() []byte {
-	if w.unit == nil {
+func (s *scriptRunner) PinnedCode() []byte {
+	if s.unit == nil {
 		return nil
 	}
-	return w.unit.code
+	return s.unit.code
 }
 
 // Permissions returns what SetCaller needs to act as a user, or "" if the user may do everything. Admit must have accepted the user.
@@ -78,10 +78,10 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 // Interrupted reports whether the node is ending without saving, so that a script may have stopped halfway.
 func (x *Executor) Interrupted() bool { return x.w.d.scriptMonitor.stopping.Load() }
 
-// confineUnitScript keeps a script within the slot of its declared keys, which the unit holds.
-func (w *worker) confineUnitScript(cmd *command.Command, argv [][]byte) resp.Error {
+// confineToUnit keeps a script within the slot of its declared keys, which the unit holds.
+func (s *scriptRunner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if cmd.Flags&command.WholeDB != 0 {
 		return errScriptKeyspace
 	}
-	return w.requireScriptSlot(cmd, argv)
+	return s.requireSlot(cmd, argv)
 }

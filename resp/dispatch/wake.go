@@ -53,11 +53,21 @@ type readyKey struct {
 	new  bool // it was absent
 }
 
-// waker finds the blocked clients that a worker's writes can serve, and collects their replies. Owned by the worker.
+// waker parks a worker's clients, and serves the blocked clients of any worker that this worker's writes have made ready.
 type waker struct {
-	blocked *blockedClients
-	txn     *store.Txn // the worker's
+	// Immutable.
+	host     wakeHost
+	cur      *callState
+	store    *store.Store
+	blocked  *blockedClients
+	stats    *Stats
+	observer Observer
+	clock    func() int64 // Options.Clock
+	wall     func() int64 // Options.NowMs
 
+	// Owned by the worker's goroutine.
+	parked  *ticket      // of the running command, until startParked
+	oneSlot [1]slot.Slot // see only
 	ready   []readyKey
 	owed    []readyKey  // a script held their stripes; at most one for each queue
 	seen    int         // touched notes of the Txn looked at
@@ -76,25 +86,28 @@ type answer struct {
 	anew       bool  // no reply: the call walks anew
 }
 
-// conclude ends a unit that has run and been published: it serves who waits for what the unit
-// changed, and unlocks.
-func (w *worker) conclude() {
-	if w.txn.TouchedKeys() == 0 {
-		w.txn.End()
-		return
-	}
-	w.noteStale(nil) // what no call has done
+// serveTouched serves the clients that wait for the keys that the open Txn has changed, and unlocks.
+func (w *waker) serveTouched() {
 	w.ready, w.seen = w.ready[:0], 0
 	w.noteReady()
 	w.serveReady()
 }
 
+// serveAll treats all keys as changed. REQUIRES: no stripe is held.
+func (w *waker) serveAll() {
+	w.cur.txn.BeginAll(w.store, w.cur.nowMs)
+	for db := range w.store.Databases() {
+		w.noteDatabase(db)
+	}
+	w.serveReady()
+}
+
 // serveReady serves the queues of w.ready, and of what becomes ready by that, and unlocks.
-func (w *worker) serveReady() {
+func (w *waker) serveReady() {
 	if len(w.ready) > 0 {
 		// What the unit pushed may have expired while it ran.
-		w.nowMs = max(w.nowMs, w.d.wall())
-		w.txn.Advance(w.nowMs)
+		w.cur.nowMs = max(w.cur.nowMs, w.wall())
+		w.cur.txn.Advance(w.cur.nowMs)
 	}
 	owes := len(w.owed) > 0
 	for i := 0; i < len(w.ready); i++ {
@@ -103,16 +116,15 @@ func (w *worker) serveReady() {
 		}
 	}
 	clear(w.ready)
-	if w.txn.Open() {
-		w.txn.End()
+	if w.cur.txn.Open() {
+		w.cur.txn.End()
 	}
 	if !owes && len(w.owed) > 0 {
-		l := w.loop
+		l := w.cur.loop
 		postLater(l.Post, func() { w.serveOwed(l) })
 	}
-	w.tracked = 0
+	w.cur.tracked = 0
 	w.sendAnswers()
-	w.tellStale()
 }
 
 // owe puts r among the keys served later. Its queue no longer says that it is noted, so a unit may have brought it twice.
@@ -127,17 +139,18 @@ func (w *waker) owe(r readyKey) {
 }
 
 // serveOwed is serveReady for the keys whose stripes a script held. On l, outside of calls.
-func (w *worker) serveOwed(l *server.Loop) {
-	w.loop, w.nowMs, w.mono = l, l.NowMs, l.Mono
-	w.ended = 0
+func (w *waker) serveOwed(l *server.Loop) {
+	w.cur.loop, w.cur.nowMs, w.cur.mono = l, l.NowMs, l.Mono
+	w.cur.ended = 0
 	w.ready, w.owed = append(w.ready[:0], w.owed...), w.owed[:0]
 	w.serveReady()
+	w.host.tellStale()
 }
 
 // noteReady appends the keys touched since the last time, of those that have a queue, to
 // w.ready.
 func (w *waker) noteReady() {
-	for _, n := range w.txn.Touched(w.seen) {
+	for _, n := range w.cur.txn.Touched(w.seen) {
 		w.seen++
 		if n.Aside {
 			continue
@@ -180,7 +193,7 @@ func (w *waker) readyIsNew(id waitKey) {
 func (w *waker) noteDatabase(db int) {
 	var all []*queue
 	for i := range w.blocked.stripes {
-		if !w.txn.HoldsStripe(i) {
+		if !w.cur.txn.HoldsStripe(i) {
 			continue
 		}
 		for q := range w.blocked.stripes[i].queues.All() {
@@ -203,18 +216,18 @@ func (w *waker) noteDatabase(db int) {
 }
 
 // serveQueue runs the calls that wait for r, each at most once. It reports false when it could not go on; then no stripe is held.
-func (w *worker) serveQueue(r readyKey) bool {
-	if (!w.txn.Open() || !w.txn.Holds(r.slot)) && !w.relock(r.slot) {
+func (w *waker) serveQueue(r readyKey) bool {
+	if (!w.cur.txn.Open() || !w.cur.txn.Holds(r.slot)) && !w.relock(w.only(r.slot)...) {
 		return false
 	}
-	q := w.d.blocked.queueOf(r)
+	q := w.blocked.queueOf(r)
 	if q == nil {
 		return true
 	}
-	if q.noted == &w.waker {
+	if q.noted == w {
 		q.noted = nil
 	}
-	last := w.d.blocked.lastSeq.Load()
+	last := w.blocked.lastSeq.Load()
 	for next := make(cursors, 0, 4).seek(q, 0, w.lastID(r)); len(next) > 0; {
 		e := next[len(next)-1]
 		next = next[:len(next)-1]
@@ -222,11 +235,11 @@ func (w *worker) serveQueue(r readyKey) bool {
 		case t.seq > last:
 			return true
 		case !w.serves(r, t): // nor the rest of its class
-		case !w.txn.Holds(t.slots...):
+		case !w.cur.txn.Holds(t.slots...):
 			if !w.relock(t.slots...) {
 				return false
 			}
-			next = next.seek(w.d.blocked.queueOf(r), t.seq, w.lastID(r))
+			next = next.seek(w.blocked.queueOf(r), t.seq, w.lastID(r))
 		default:
 			e = e.later() // rerun removes no ticket but t
 			w.rerun(t)
@@ -256,9 +269,9 @@ func (w *waker) serves(r readyKey, t *ticket) bool {
 }
 
 func (w *waker) peek(r readyKey) (store.Entry, bool) {
-	w.txn.SelectDB(r.id.db)
-	w.txn.SetView(store.ViewReplica) // only looking: an expired key is absent, and stays
-	return w.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
+	w.cur.txn.SelectDB(r.id.db)
+	w.cur.txn.SetView(store.ViewReplica) // only looking: an expired key is absent, and stays
+	return w.cur.txn.Lookup([]byte(r.id.key), store.NoTouch|store.NoStats)
 }
 
 // lastID returns the last id of the stream at a ready key, or zero if there is no stream.
@@ -271,71 +284,64 @@ func (w *waker) lastID(r readyKey) value.StreamID {
 	return value.StreamID{}
 }
 
+// only returns a list of one slot, valid until the next call. A new list would escape to the heap through the host.
+func (w *waker) only(s slot.Slot) []slot.Slot {
+	w.oneSlot[0] = s
+	return w.oneSlot[:]
+}
+
 // relock lets go of the stripes held and locks others. It reports false, and has locked nothing, when a script holds some of
 // them and this is a loop's worker: its loop would serve nobody until the script ends.
-func (w *worker) relock(slots ...slot.Slot) bool {
-	if w.txn.Open() {
-		w.txn.End()
+func (w *waker) relock(slots ...slot.Slot) bool {
+	if w.cur.txn.Open() {
+		w.cur.txn.End()
 	}
-	w.seen, w.tracked = 0, 0
-	if w.loop == nil {
-		w.txn.Begin(w.d.store, w.nowMs, slots...)
+	w.seen, w.cur.tracked = 0, 0
+	if w.cur.loop == nil {
+		w.cur.txn.Begin(w.store, w.cur.nowMs, slots...)
 		return true
 	}
-	return w.reach(slots...)
+	return w.host.reach(slots...)
 }
 
 // rerun runs the call of a parked client again. Either it answers, and the ticket ends, or it
 // parks again, and nothing has changed. REQUIRES: the stripes of its slots held.
-func (w *worker) rerun(t *ticket) {
-	d, ctx, c := w.d, &w.ctx, t.c
-	client, argv, asking := w.client, w.argv, w.asking
-	defer func() { w.client, w.argv, w.asking = client, argv, asking }() // eviction happens in the middle of a walk
-	gates := Gate(d.gates.Load())
-	w.client, w.argv, w.asking = c, t.argv, t.asking
-	w.reply.Proto, w.reply.Max = c.sess.Proto(), c.conn.ReplyLimit()
-	ctx.Sess, ctx.Out, ctx.Conn, ctx.Nested = &c.sess, &w.reply, c.face, 0
-	ctx.Effects.Clear()
-	ctx.Effects.Off = !d.sink.Active()
-	w.txn.SelectDB(t.db)
-	w.txn.SetView(c.view(d, gates))
+func (w *waker) rerun(t *ticket) {
+	cur, ctx := w.cur, &w.cur.ctx
+	client, argv, asking := cur.client, cur.argv, cur.asking
+	defer func() { cur.client, cur.argv, cur.asking = client, argv, asking }() // eviction wakes clients in the middle of a request
+	cur.client, cur.argv, cur.asking = t.c, t.argv, t.asking
+	w.reply.Proto, w.reply.Max = t.c.sess.Proto(), t.c.conn.ReplyLimit()
 	w.again, w.stays = t, false
-	// The unit that woke it has made room already.
-	err := w.refusal(c, t.cmd, t.argv, t.cmd.Flags, gates&^GateMemory)
-	if err == "" {
-		err = w.whereNow(t)
-	}
-	switch {
-	case err != "":
-		w.refuseParked(t, err)
-	case d.wakeMustWait(t, gates):
-		w.again = nil
-		d.blocked.remove(t)
+	refusal, mustWait := w.host.runWoken(t, &w.reply)
+	w.again = nil
+	if mustWait {
+		w.blocked.remove(t)
 		w.answers = append(w.answers, answer{t: t, anew: true})
 		return
-	default:
-		w.call(t.cmd, t.argv)
 	}
-	w.again = nil
+	if refusal != "" {
+		w.refuseParked(t, refusal)
+	}
 	if w.stays {
 		return
 	}
 	a := w.takeAnswer(t)
 	if !ctx.Effects.Empty() {
 		ctx.Effects.Apart = false
-		a.offset = w.publish(&ctx.Effects)
+		a.offset = w.host.publish(&ctx.Effects)
 	}
-	d.blocked.remove(t)
+	w.blocked.remove(t)
 	w.answers = append(w.answers, a)
 }
 
 // refuseParked writes the reason why a parked call cannot run to w.reply.
-func (w *worker) refuseParked(t *ticket, err resp.Error) {
+func (w *waker) refuseParked(t *ticket, err resp.Error) {
 	if t.c.isLink.Load() && retryable(err) {
 		writeDeclined(&w.reply, err)
 		return
 	}
-	w.d.observer.Rejected(w.index, t.cmd, err)
+	w.observer.Rejected(w.cur.index, t.cmd, err)
 	w.reply.Error(err)
 }
 
@@ -350,21 +356,6 @@ func (w *waker) takeAnswer(t *ticket) answer {
 		w.reply.Swap(nil)
 	}
 	return a
-}
-
-// whereNow routes the call being run again: "" is here. REQUIRES: stripes held.
-func (w *worker) whereNow(t *ticket) resp.Error {
-	if w.d.router == nil {
-		return ""
-	}
-	switch v := w.verdict(t); v.Kind {
-	case command.Refuse:
-		return v.Err
-	case command.Local:
-		return ""
-	default:
-		return w.openSlot(t.c, t.cmd, v)
-	}
 }
 
 // sendAnswers sends the replies of calls that were parked. REQUIRES: no stripe held.
@@ -392,77 +383,26 @@ func (a answer) send() {
 	})
 }
 
-// redirectParked tells clients that wait for keys which this node does not serve any more where
-// to go.
-func (w *worker) redirectParked() {
-	d := w.d
-	if d.router == nil || d.Stats.BlockingKeys.Load() == 0 || d.handingOver() {
-		return
-	}
-	for stripe := w.index; stripe < d.store.Stripes(); stripe += len(d.workers) {
-		if !w.reach(slot.Slot(stripe)) {
+// redirect ends the waits for keys that this node no longer serves. Each of the loops checks its share of the stripes.
+func (w *waker) redirect(loops int) {
+	for stripe := w.cur.index; stripe < w.store.Stripes(); stripe += loops {
+		if !w.host.reach(w.only(slot.Slot(stripe))...) {
 			continue // at the next tick
 		}
-		for _, t := range d.blocked.stripes[stripe].tickets(func(t *ticket) bool { return endsWait(w.verdict(t)) }) {
-			v := w.verdict(t)
+		for _, t := range w.blocked.stripes[stripe].tickets(func(t *ticket) bool { return endsWait(w.host.verdict(t)) }) {
+			v := w.host.verdict(t)
 			if !endsWait(v) {
 				continue
 			}
-			d.blocked.remove(t)
+			w.blocked.remove(t)
 			w.reply.Max = 0
 			w.refuseParked(t, v.Err)
 			w.answers = append(w.answers, w.takeAnswer(t))
 		}
-		w.txn.End()
+		w.cur.txn.End()
 		w.sendAnswers()
 	}
 }
 
 // endsWait reports whether a verdict unblocks a client. TRYAGAIN does not: a redirection follows when the slot has moved.
 func endsWait(v command.Verdict) bool { return v.Kind == command.Refuse && v.Err != resp.ErrTryAgain }
-
-// verdict is what the router says about the slot a ticket waits in: in a cluster it is one.
-func (w *worker) verdict(t *ticket) command.Verdict {
-	w.asking = t.asking
-	if w.collect(t.c, t.cmd, t.argv) != "" || len(w.slots) == 0 {
-		return command.Verdict{}
-	}
-	return w.ask(t.c, t.cmd.Flags, t.cmd.Flags)
-}
-
-// Changed serves clients that wait for keys, after the whole data set was replaced by a way that
-// does not go through dispatch (a full sync). Any goroutine.
-func (d *Dispatcher) Changed(nowMs int64) {
-	d.AllStale(nil)
-	if d.Stats.BlockingKeys.Load() == 0 {
-		return
-	}
-	w := d.newBackgroundWorker()
-	w.nowMs = nowMs
-	w.txn.BeginAll(d.store, nowMs)
-	for db := range d.store.Databases() {
-		w.noteDatabase(db)
-	}
-	w.serveReady()
-}
-
-// UnblockAll wakes every client parked for data with err and closes it: the node changed its
-// role. When it has returned none is served any more that was parked before.
-func (d *Dispatcher) UnblockAll(err resp.Error, nowMs int64) {
-	var x store.Txn
-	x.BeginAll(d.store, nowMs)
-	var all []*ticket
-	for i := range d.blocked.stripes {
-		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
-			if t.places != nil {
-				d.blocked.remove(t)
-				all = append(all, t)
-			}
-		}
-	}
-	x.End()
-	for _, t := range all {
-		t.wake(func(w *resp.Writer) { t.unblocked(w, err, true) })
-	}
-	d.each(func(c *client) { d.unblock(c, err, true) })
-}

@@ -14,17 +14,13 @@ import (
 // worker is what one goroutine needs to walk requests one after the other. It is reused for
 // all of them, so that a request allocates nothing.
 type worker struct {
-	d     *Dispatcher
-	index int // of the loop; len(Dispatcher.workers) for appliers
+	d *Dispatcher
 
 	// Owned by the worker's goroutine.
-	loop     *server.Loop // nil for appliers; set by whoever begins something
-	nowMs    int64        // Unix time of this round
-	mono     int64        // CLOCK_BOOTTIME of this round, ns
-	ctx      command.Ctx
-	txn      store.Txn
+	callState
+	scriptRunner // embedded, because handlers look for command.Scripts in their Host
+
 	refs     []command.KeyRef
-	slots    []slot.Slot
 	sole     int             // index of the call's one key, if it can have no other
 	spot     store.Spot      // where that belongs; slots[0] is its slot
 	noted    server.Note     // what foresee has noted of the call that begins; see collect
@@ -33,27 +29,16 @@ type worker struct {
 	spare    command.Effects // scratch of settle
 	events   []keyEvent
 	names    []byte // keys of events
-	tracked  int    // touched notes of the open Txn that noteStale has taken; 0 while none is open
 	reads    []command.KeyRef
-	admitted []movingKey      // the keys that a script declared, if its slot is migrating
 	found    *command.Command // of the call being walked
 
 	stale      []staleKey // to be told when the unit has ended
 	staleNames []byte
 
-	parked *ticket
-	client *client
-	argv   [][]byte // of the unit being run
-	asking bool     // the client said ASKING just before
-	room   bool     // the node was within maxmemory when the call was admitted
-	script scriptRun
-	unit   *unitCall // nil except in an Executor
-	whole  bool      // of the script being run: it came with all stripes
-	inner  *worker   // runs commands while a script of this worker does; see Command
-	within bool      // this worker is another's inner: it must not wait for what that one's script holds
-	turn   uint64    // the loop's, of the call before
-	ended  int64     // when the call before in this turn ended, on Dispatcher.clock; 0: there was none
-	ran    func()    // see Applier.ApplyWith; nil but for an applier's
+	inner  *worker // runs commands while a script of this worker does; see Command
+	within bool    // this worker is another's inner: it must not wait for what that one's script holds
+	turn   uint64  // the loop's, of the call before
+	ran    func()  // see Applier.ApplyWith; nil but for an applier's
 
 	turnEnd int64 // when the running turn is over, on Dispatcher.clock; 0 before its first call
 	took    int64 // by the last call, in ns
@@ -70,7 +55,7 @@ type worker struct {
 	waits     atomic.Bool  // it waits for stripes, or is about to; see noScript. Written by the owner, read by anyone
 	keeper    keeper
 	evictor   evictor
-	waker     // see wake.go
+	waker     waker
 	warmer    store.Warmer
 	prefetch  prefetcher
 	mustYield bool             // set by awaitLock for lockFailed
@@ -78,6 +63,25 @@ type worker struct {
 	known     []store.KnownKey // the leading keys of the call, from foresee or in hashed
 	hashed    [hashedKeys]store.KnownKey
 	random    rand.PCG // chooses the stripe of RANDOMKEY
+}
+
+// callState describes the command that a worker is running. The worker shares it with its scriptRunner and its waker.
+type callState struct {
+	index int // of the loop; len(Dispatcher.workers) for background workers. Immutable
+
+	// Owned by the worker's goroutine.
+	loop    *server.Loop // nil for background workers
+	nowMs   int64        // Unix time of this round
+	mono    int64        // CLOCK_BOOTTIME of this round, ns
+	ctx     command.Ctx
+	txn     store.Txn
+	slots   []slot.Slot // of the request's keys
+	client  *client
+	argv    [][]byte // of the request
+	asking  bool     // the client sent ASKING just before
+	room    bool     // the node was within maxmemory when the request was admitted
+	ended   int64    // when the previous call of this turn ended, on Dispatcher.clock; 0 if there was none
+	tracked int      // touched notes of txn that noteStale has read; 0 while it is closed
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -95,14 +99,21 @@ type tally struct {
 var delWord, unlinkWord = []byte("DEL"), []byte("UNLINK")
 
 func newWorker(d *Dispatcher, index int) *worker {
-	w := &worker{d: d, index: index, finder: command.NewFinder(d.table), jobs: newJobQueue()}
+	w := &worker{d: d, callState: callState{index: index}, finder: command.NewFinder(d.table), jobs: newJobQueue()}
 	w.prefetch.finder = command.NewFinder(d.table)
 	w.random.Seed(d.store.RandSeed(), uint64(index))
 	w.evictor = evictor{
 		host: w, store: d.store, gates: &d.gates, clock: d.clock, limits: &d.limits, recount: d.recount,
 		tracking: d.tracking, notices: &d.notices, observer: d.observer,
 	}
-	w.waker = waker{blocked: &d.blocked, txn: &w.txn}
+	w.waker = waker{
+		host: w, cur: &w.callState, store: d.store, blocked: &d.blocked, stats: &d.Stats, observer: d.observer, clock: d.clock, wall: d.wall,
+	}
+	w.scriptRunner = scriptRunner{
+		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates, misconf: &d.misconf,
+		barrier: &d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
+		severalLoops: len(d.workers) > 1,
+	}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
 	return w
@@ -113,3 +124,12 @@ func (d *Dispatcher) newBackgroundWorker() *worker { return newWorker(d, len(d.w
 
 // LoopIndex lets scripts keep one interpreter per event loop.
 func (w *worker) LoopIndex() int { return w.index }
+
+// innerWorker is the worker that runs commands while a script of w does.
+func (w *worker) innerWorker() *worker {
+	if w.inner == nil {
+		w.inner = newWorker(w.d, w.index)
+		w.inner.within, w.inner.evictor.noSleep = true, true
+	}
+	return w.inner
+}
