@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -227,14 +228,8 @@ func (s *session) download(ctx context.Context, snap *snapshot, w *archive.Write
 		s.progress(fmt.Sprintf("receiving shards (%d MiB)", mebibytes(w.Progress.Load())), int(done.Load()), len(snap.streams))
 	}
 	return reporting(report, func() error {
-		err := onAll(snap.streams, func(i int, r *remote) error {
-			conn := r.conn
-			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			conn.SetIOTimeout(stallTimeout)
-			_, body, err := conn.ReceiveBulk(nil)
-			if err == nil {
-				err = w.Store(ctx, i, body)
-			}
+		err := onAll(snap.streams, func(i int, _ *remote) error {
+			err := snap.links[i].ReceiveSnapshot(ctx, func(body io.Reader) error { return w.Store(ctx, i, body) })
 			if err != nil && failed.CompareAndSwap(0, int32(i)+1) {
 				cancel(err)
 			}

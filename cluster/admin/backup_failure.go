@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 
+	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/cluster/manage"
 )
 
@@ -52,7 +53,7 @@ func syncFailure(before, after vitals, infoErr, err error) string {
 	case after["rdb_last_bgsave_status"] == "err":
 		return "the node could not write the snapshot to its disk; see its log"
 	case timeout != nil && timeout.Timeout():
-		return fmt.Sprintf("no data arrived for %v, although the node answers", stallTimeout)
+		return fmt.Sprintf("no data arrived for %v, although the node answers", follow.StallTimeout)
 	}
 	return fmt.Sprintf("the connection ended (%v), and the node is running and reports no failure", err)
 }

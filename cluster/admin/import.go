@@ -228,7 +228,7 @@ func (im *importer) abandon(ctx context.Context, u *undo) (advice string) {
 	defer cancel()
 	complete := len(im.followers) > 0
 	for _, f := range im.followers {
-		if f.history == "" {
+		if f.pos.History == "" {
 			complete = false
 			continue
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -43,7 +43,7 @@ func (f *follower) apply(ctx context.Context, commands []replay.Command) error {
 		if effect.Flush || len(effect.Steps) > 0 {
 			f.status.Commands++
 		}
-		if f.offset = c.End; f.target.full() || f.replayer.Full() {
+		if f.pos.Offset = c.End; f.target.full() || f.replayer.Full() {
 			if err := f.flush(ctx); err != nil {
 				return err
 			}
@@ -161,7 +161,7 @@ func (f *follower) recopy(ctx context.Context) error {
 		}
 		keys = keys[n:]
 	}
-	if f.exceptions.Advance(f.offset) > maxAheadBytes {
+	if f.exceptions.Advance(f.pos.Offset) > maxAheadBytes {
 		return Errorf("Import when the source has fewer writes.", "the import is too far behind %s", f.status.Addr)
 	}
 	return f.altered.checkLimit(f.maxAltered)
@@ -184,7 +184,7 @@ func (f *follower) wipe(ctx context.Context, db int) error {
 
 // distrustReads discards what was read ahead of the stream, because the next primary may lack those writes.
 func (f *follower) distrustReads() {
-	f.exceptions.Rewind(f.offset)
+	f.exceptions.Rewind(f.pos.Offset)
 	if f.verification != nil {
 		f.abandonVerification()
 	}

@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // follower keeps the target's copy of one source shard current.
 //
-// Each key on the target is in one of three states. Normally it has the source's value at offset, and commands are replayed on it.
+// Each key on the target is in one of three states. Normally it has the source's value at pos, and commands are replayed on it.
 // A stale key has an unknown value, and waits to be read from the source. It is then ahead: it has the value at a later offset,
 // and commands up to that offset are skipped. So each command takes effect exactly once.
 type follower struct {
@@ -37,10 +38,10 @@ type follower struct {
 	target       *targetWriter
 	status       ShardStatus
 	table        replay.Table
-	history      string // the replication id; "" without a complete snapshot
-	db           int    // selected in the stream
-	offset       int64  // all commands up to here are applied or queued in target
-	fullSyncs    int    // since the follower last caught up
+	pos          follow.Position // all commands up to here are applied or queued in target
+	db           int             // selected in the stream
+	syncStamp    string          // the source's snapshotStamp before the latest PSYNC
+	fullSyncs    int             // since the follower last caught up
 	exceptions   replay.Exceptions
 	vectors      vectorSets
 	altered      alteredKeys
@@ -107,7 +108,7 @@ func (f *follower) drain(ctx context.Context) (ShardStatus, error) {
 	}
 }
 
-// pacing is the schedule of one call of follow.
+// pacing is the schedule of one call of Consume.
 type pacing struct {
 	head                 int64 // the source's offset at the last poll
 	caughtUp             bool  // the follower is less than one headInterval behind
@@ -115,9 +116,13 @@ type pacing struct {
 	barrier              *barrier
 }
 
-// follow applies the stream. It returns nil when batches is closed.
-func (f *follower) follow(ctx context.Context, batches <-chan []replay.Command) (err error) {
-	p := &pacing{head: f.offset + 1}
+// Consume implements follow.Consumer.
+func (f *follower) Consume(ctx context.Context, batches <-chan []replay.Command) (err error) {
+	// Redis 7.0 lacks NO-TOUCH, which keeps our reads out of the eviction statistics.
+	if _, err := f.source.primary.exchange(ctx, replyTimeout, []string{"CLIENT", "NO-TOUCH", "ON"}); err != nil {
+		return err
+	}
+	p := &pacing{head: f.pos.Offset + 1}
 	defer func() {
 		if p.barrier != nil {
 			close(p.barrier.done)
@@ -165,14 +170,14 @@ func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
 		p.nextRecopy = time.Now().Add(max(pollInterval, recopyBackoff*time.Since(began)))
 	}
 	if time.Now().After(p.nextPoll) {
-		p.caughtUp = f.offset >= p.head
+		p.caughtUp = f.pos.Offset >= p.head
 		if err := f.target.check(ctx); err != nil {
 			return err
 		}
 		if p.head, err = f.source.head(ctx); err != nil {
 			return err
 		}
-		f.status.LagBytes, p.nextPoll = max(p.head-f.offset, 0), time.Now().Add(headInterval)
+		f.status.LagBytes, p.nextPoll = max(p.head-f.pos.Offset, 0), time.Now().Add(headInterval)
 	}
 	if p.caughtUp {
 		f.fullSyncs = 0
@@ -195,7 +200,7 @@ func (f *follower) maintain(ctx context.Context, p *pacing) (err error) {
 }
 
 func (f *follower) passBarrier(ctx context.Context, p *pacing) error {
-	if b := p.barrier; b == nil || b.ctx.Err() != nil || f.offset < b.offset {
+	if b := p.barrier; b == nil || b.ctx.Err() != nil || f.pos.Offset < b.offset {
 		return nil
 	}
 	if v := f.verification; v != nil && v.recheck != nil && v.recheck.pauseDeadline.Load() != nil {

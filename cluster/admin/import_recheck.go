@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 )
 
 const (
@@ -126,7 +126,7 @@ func (f *follower) scheduleRecheck(ctx context.Context) error {
 		}
 		r.start = head
 	}
-	if f.offset < r.start {
+	if f.pos.Offset < r.start {
 		return nil
 	}
 	return f.startPass(ctx, r)

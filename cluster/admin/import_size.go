@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"

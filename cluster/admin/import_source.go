@@ -9,7 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
@@ -30,9 +31,8 @@ type sourceShard struct {
 	slots     slot.Set
 	databases []int // in use when the import was planned
 
-	primary  *remote
-	replicas []string // the candidates after a failover
-	history  string   // the primary's replication id
+	primary *remote
+	locator follow.Locator
 }
 
 // surveySource returns the shards of the source and their number of keys.
@@ -65,7 +65,7 @@ func surveySource(ctx context.Context, opts *Options, addr string) (shards []*so
 			shard := &sourceShard{opts: opts, clustered: true, primary: rs[i], slots: n.Slots}
 			for j := range c.nodes {
 				if c.nodes[j].Primary == n.ID {
-					shard.addCandidate(c.nodes[j].Addr())
+					shard.locator.AddCandidate(c.nodes[j].Addr())
 				}
 			}
 			shards = append(shards, shard)
@@ -139,7 +139,7 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	if info["role"] != "master" {
-		return 0, fmt.Errorf("it is a replica of %s", primaryOf(info))
+		return 0, fmt.Errorf("it is a replica of %s", follow.PrimaryOf(info))
 	}
 	if s.clustered {
 		if err := checkOwner(ctx, s.primary, &s.slots); errors.Is(err, errSlotsChanged) {
@@ -150,52 +150,30 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 	}
 	for name, text := range info {
 		if port := attribute(text, "port"); strings.HasPrefix(name, "slave") && port != "" && port != "0" {
-			s.addCandidate(net.JoinHostPort(attribute(text, "ip"), port))
+			s.locator.AddCandidate(net.JoinHostPort(attribute(text, "ip"), port))
 		}
 	}
-	s.history = info["master_replid"]
+	s.locator.History = info["master_replid"]
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
 }
 
-func primaryOf(info map[string]string) string {
-	return net.JoinHostPort(info["master_host"], info["master_port"])
-}
-
-func (s *sourceShard) addCandidate(addr string) {
-	if !slices.Contains(s.replicas, addr) {
-		s.replicas = append(s.replicas, addr)
-	}
-}
-
-// locate finds the shard's primary. In a cluster that is the owner of its slots. Otherwise it is the primary that continues the
-// known replication history, or the one that the previous primary now follows. Failing that, it is still the previous primary.
+// locate finds the shard's primary. If no node qualifies, it keeps the previous one.
 func (s *sourceShard) locate(ctx context.Context) error {
 	nodes := &session{Options: *s.opts}
 	defer nodes.disconnect()
-	successor := ""
-	for _, addr := range append([]string{s.primary.addr}, s.replicas...) {
-		r, err := nodes.resolve(ctx, addr)
-		if err != nil {
-			continue
+	probed := map[string]*remote{}
+	probe := func(addr string) (_ map[string]string, err error) {
+		if probed[addr], err = nodes.resolve(ctx, addr); err != nil {
+			return nil, err
 		}
-		info, err := r.info(ctx, "INFO", "replication")
-		if err != nil {
-			continue
-		}
-		if info["role"] != "master" {
-			if s.addCandidate(primaryOf(info)); addr == s.primary.addr {
-				successor = primaryOf(info)
-			}
-			continue
-		}
-		found := addr == successor || info["master_replid"] == s.history || info["master_replid2"] == s.history
-		if s.clustered {
-			found = checkOwner(ctx, r, &s.slots) == nil
-		}
-		if found {
-			s.primary = r.clone()
-			break
-		}
+		return probed[addr].info(ctx, "INFO", "replication")
+	}
+	var ownsSlots func(string) bool
+	if s.clustered {
+		ownsSlots = func(addr string) bool { return checkOwner(ctx, probed[addr], &s.slots) == nil }
+	}
+	if addr := s.locator.Locate(s.primary.addr, probe, ownsSlots); addr != "" {
+		s.primary = probed[addr].clone()
 	}
 	_, err := s.head(ctx)
 	return err

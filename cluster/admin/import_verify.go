@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -148,7 +148,7 @@ func (f *follower) expect(ctx context.Context, keys []replay.Key, repaired bool)
 
 // queueComparisons queues a read from the target for each expectation that the stream has reached.
 func (f *follower) queueComparisons() {
-	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.offset; v.expected = v.expected[1:] {
+	for v := f.verification; v != nil && len(v.expected) > 0 && v.expected[0].offset <= f.pos.Offset; v.expected = v.expected[1:] {
 		want := v.expected[0]
 		f.changes.Remove(want.key)
 		f.replayer.After(want.key, func() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/admin/internal/replay"
+	"github.com/sextantdb/sextant/cluster/internal/follow/replay"
 )
 
 func TestReplayEndsForKeysThatDiffer(t *testing.T) {

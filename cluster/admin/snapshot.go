@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
+	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/cluster/manage"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -25,7 +26,8 @@ type snapshot struct {
 	// For each primary: a connection to it, a connection to the node that sends its snapshot (the primary or a replica), and a
 	// second one to that node, which carries the RDB after take.
 	control, senders, streams []*remote
-	before                    []vitals // the INFO of each sender before the pause
+	links                     []follow.Link // over streams; set by prepare
+	before                    []vitals      // the INFO of each sender before the pause
 
 	cancelSaves bool   // the attempt may cancel background saves
 	cancelled   []bool // for each sender, whether it did
@@ -45,6 +47,7 @@ func (s *session) newSnapshot(ctx context.Context, c *cluster, fromReplicas bool
 		snap.senders, snap.streams = append(snap.senders, r), append(snap.streams, s.newRemote(r.ip, r.port))
 	}
 	snap.before, snap.cancelled = make([]vitals, len(snap.senders)), make([]bool, len(snap.senders))
+	snap.links = make([]follow.Link, len(snap.streams))
 	return snap
 }
 
@@ -109,7 +112,7 @@ func (s *snapshot) take(ctx context.Context, maxPause time.Duration) error {
 }
 
 func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
-	positions, selves := make([]string, len(s.control)), make([]*manage.Node, len(s.control))
+	positions, selves := make([]follow.Position, len(s.control)), make([]*manage.Node, len(s.control))
 	err := onAll(s.control, func(i int, r *remote) (err error) {
 		if err = r.do(ctx, "CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"); err == nil {
 			if err = awaitTransactions(ctx, r); err != nil {
@@ -211,15 +214,15 @@ func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 	if err := s.awaitSender(catchUp, i); err != nil { // a replica that lags would use up the pause
 		return err
 	}
-	argv := []string{"REPLCONF", "rdb-only", "1"}
-	if status.Protocol > 0 { // Redis and Valkey would delay a diskless sync by seconds
-		argv = append(argv, "capa", "eof")
+	if err := stream.connect(ctx); err != nil {
+		return err
 	}
-	return stream.do(ctx, argv...)
+	s.links[i], err = follow.OpenSnapshot(ctx, stream.conn, status.Protocol > 0) // Redis and Valkey would delay a diskless sync by seconds
+	return err
 }
 
 // confirmPosition returns a primary's own line of CLUSTER NODES, provided that it still serves and is still at position.
-func confirmPosition(ctx context.Context, r *remote, position string) (*manage.Node, error) {
+func confirmPosition(ctx context.Context, r *remote, position follow.Position) (*manage.Node, error) {
 	nodes, err := r.nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -240,7 +243,7 @@ func confirmPosition(ctx context.Context, r *remote, position string) (*manage.N
 		return nil, errors.New("it is no longer a primary")
 	case status.NotServing != "" && (!me.Slots.Empty() || len(me.Importing) > 0):
 		return nil, errors.New("it is not serving: " + status.NotServing)
-	case info["master_replid"]+" "+info["master_repl_offset"] != position:
+	case info["master_replid"] != position.History || info["master_repl_offset"] != strconv.FormatInt(position.Offset, 10):
 		return nil, errors.New("its replication offset advanced during the pause")
 	case vitals(shard).number("cross_shard_prepared") > 0:
 		return nil, errPrepared

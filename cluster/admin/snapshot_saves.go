@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/follow"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -45,16 +46,16 @@ func (s *snapshot) cancelOldSave(ctx context.Context, i int) error {
 	return errSnapshotting
 }
 
-// startShard is startSync for shard i. It requests the sync before it cancels a save, because a save point that is still due
+// startShard starts the snapshot of shard i. It requests the sync before it cancels a save, because a save point that is still due
 // restarts the save as soon as the node is idle.
-func (s *snapshot) startShard(ctx context.Context, i int) (position string, err error) {
+func (s *snapshot) startShard(ctx context.Context, i int) (position follow.Position, err error) {
 	if !s.cancelSaves || !s.before[i].cancellable() {
-		return s.streams[i].conn.StartFullSync(ctx)
+		return s.links[i].StartSnapshot(ctx)
 	}
 	started := make(chan struct{})
 	go func() {
 		defer close(started)
-		position, err = s.streams[i].conn.StartFullSync(ctx)
+		position, err = s.links[i].StartSnapshot(ctx)
 	}()
 	for {
 		select {
