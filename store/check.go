@@ -3,8 +3,6 @@ package store
 import (
 	"fmt"
 	"math"
-
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Check panics if the data structures of the stripes held contradict themselves. It looks
@@ -57,7 +55,7 @@ func (s *Store) checkLocked(st *stripe) {
 				b := st.entryAt(w)
 				key := entryKey(b)
 				h := s.hash(key)
-				must(slot.Of(key)&s.slotMask == sl, "key %q in slot %d", key, sl)
+				must(s.Slot(key)&s.slotMask == sl, "key %q in slot %d", key, sl)
 				must(tagOf(h, g.depth) == w>>48 && h>>(64-bits) >= uint64(i) && h>>(64-bits) < uint64(i+n), "key %q at the wrong hash", key)
 				must(w>>48 >= last, "words out of order")
 				last = w >> 48

@@ -36,7 +36,7 @@ func (t *Txn) Defrag(budget int) (moved int, more bool) {
 func (s *Store) moveEntry(st *stripe, r arena.Ref) bool {
 	b := st.entries.At(r)
 	var p place
-	if !s.findRef(&p, entryKey(b), r) {
+	if !s.findRef(&p, st, entryKey(b), r) {
 		return false
 	}
 	size := entrySize(b)

@@ -438,7 +438,7 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 // expiry. A large value counts in UsedBytes until Reclaim has freed it, so the caller should reclaim before it evicts again.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
-	if t.s.Hidden(slot.Of(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
+	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.evictionNow().policy.volatile() && entryFlags(p.b)&flagExpire == 0 {
 		return false
 	}
 	t.discardUnseen(&p)

@@ -57,7 +57,7 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 	}
 	st := &t.s.stripes[sl&t.s.stripeMask]
 	for rec := range st.watches.All() {
-		if slot.OfString(rec.key)&t.s.slotMask == sl {
+		if t.s.Groups().OfString(rec.key)&t.s.slotMask == sl {
 			var p place
 			if t.s.findKey(&p, int(t.s.spaces[rec.db].Load()), []byte(rec.key)); p.b != nil && !t.expired(p.b) {
 				rec.version++

@@ -14,7 +14,7 @@ type Spot struct {
 }
 
 // SpotOf finds out where key belongs.
-func (s *Store) SpotOf(key []byte) Spot { return Spot{slot.Of(key), s.hash(key)} }
+func (s *Store) SpotOf(key []byte) Spot { return Spot{s.Groups().Of(key), s.hash(key)} }
 
 // mix multiplies to 128 bits and folds: each bit of both operands reaches the whole result.
 func mix(a, b uint64) uint64 {

@@ -125,5 +125,5 @@ func (t *Txn) keysOutside(hidden *slot.Set) int64 {
 	return n
 }
 
-// Generation changes whenever a whole database is flushed or swapped.
+// Generation changes whenever a whole database is flushed or swapped, and with the key groups.
 func (s *Store) Generation() uint64 { return s.generation.Load() }

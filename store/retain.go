@@ -34,7 +34,7 @@ func (sn *Snapshot) needs(b block, space int) bool {
 
 // BurdensSnapshot reports whether a write to a key of database db may add to the memory of the running snapshot.
 func (t *Txn) BurdensSnapshot(db int, key []byte) bool {
-	if !t.Holds(slot.Of(key)) {
+	if !t.Holds(t.s.Slot(key)) {
 		return true
 	}
 	sn := t.s.snap
@@ -71,7 +71,7 @@ func (w *walker) drain() (done bool) {
 		}
 		ref, space := r.at(0)
 		b := w.st.entries.At(ref)
-		if w.visit(b, slot.Of(entryKey(b)), space); w.large {
+		if w.visit(b, w.sn.s.Slot(entryKey(b)), space); w.large {
 			return false
 		}
 		w.st.freeRetired()

@@ -62,6 +62,8 @@ type Store struct {
 	stripes     []stripe
 	hints       []tableHint // by slot & slotMask
 
+	groups keyGroups
+
 	occupancies []occupancy // see occupancyOf
 
 	totals totals
@@ -132,6 +134,8 @@ type stripe struct {
 
 	watches  watchSet  // keys under WATCH
 	keyLists *keyLists // the store's; immutable
+
+	regrouping *Regrouping // nil unless the key groups are about to change
 
 	garbage     []*detached  // to be freed by Reclaim
 	garbageKeys atomic.Int64 // keys in them

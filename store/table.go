@@ -197,10 +197,12 @@ func (p *place) seek() {
 
 // findRef finds the place of the entry ref, whose key is known to be key; false if no
 // space's table holds it (it has been detached).
-func (s *Store) findRef(p *place, key []byte, ref arena.Ref) bool {
-	p.slot = slot.Of(key)
+func (s *Store) findRef(p *place, st *stripe, key []byte, ref arena.Ref) bool {
+	p.slot = s.Slot(key)
 	p.hash = s.hash(key)
-	p.st = &s.stripes[p.slot&s.stripeMask]
+	if p.st = &s.stripes[p.slot&s.stripeMask]; p.st != st { // it was detached before the key groups changed
+		return false
+	}
 	for space := range p.st.parts {
 		p.space = space
 		if s.refind(p, key); p.b != nil && p.ref == ref {
@@ -245,6 +247,9 @@ func (s *Store) insert(p *place, ref arena.Ref, at int64) {
 
 // count adds n to the key counts of p's table and part, when the entry at p is inserted or removed.
 func (p *place) count(n int) {
+	if r := p.st.regrouping; r != nil {
+		r.note(p.space, entryKey(p.b), n > 0)
+	}
 	for _, l := range p.st.keyLists.all() {
 		l.toggle(p, n < 0)
 	}

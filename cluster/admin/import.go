@@ -266,6 +266,10 @@ func (im *importer) attempt(ctx context.Context) (Imported, error) {
 	if err := onAll(rs, func(_ int, r *remote) error { return resetTarget(ctx, r) }); err != nil {
 		return Imported{}, err
 	}
+	groups, err := im.target.keyGroups(ctx)
+	if err != nil {
+		return Imported{}, targetError(err)
+	}
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
@@ -273,7 +277,7 @@ func (im *importer) attempt(ctx context.Context) (Imported, error) {
 	events := make(chan string, 64)
 	im.followers = nil
 	for _, source := range im.sources {
-		f := newFollower(source, newTargetWriter(im.target, &source.slots), &im.ImportOptions, events)
+		f := newFollower(source, newTargetWriter(im.target, &source.slots, groups), &im.ImportOptions, events)
 		im.followers = append(im.followers, f)
 		running.Go(func() { fail(f.run(ctx)) })
 	}

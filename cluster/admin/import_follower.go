@@ -65,6 +65,7 @@ type barrier struct {
 func newFollower(source *sourceShard, target *targetWriter, o *ImportOptions, events chan<- string) *follower {
 	f := &follower{source: source, target: target, verifyCopies: !o.NoVerify, maxAltered: o.MaxAltered, events: events, barriers: make(chan *barrier)}
 	f.replayer = replay.NewReplayer(&f.exceptions, f.send)
+	f.replayer.Groups = f.target.groups
 	f.vectors.keys, f.altered = map[replay.Key]bool{}, alteredKeys{}
 	f.differed, f.copyOnly = map[replay.Key]bool{}, map[replay.Key]bool{}
 	f.status.Addr = source.primary.addr

@@ -28,11 +28,15 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 		info, _ := r.readInfo(ctx) // the check reports an error
 		return info.memory().Max > 0
 	})
+	groups, err := im.target.keyGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, source := range im.sources {
 		if check.unsaved.Subtract(&source.slots); !limited {
 			continue
 		}
-		err := source.estimate(ctx, check.sizes)
+		err := source.estimate(ctx, groups, check.sizes)
 		if source.primary.disconnect(); err != nil {
 			warnings = append(warnings, "the size of "+source.primary.addr+" is not checked: "+explain(err))
 		}
@@ -43,12 +47,12 @@ func (im *importer) checkLoad(ctx context.Context) (warnings []string, err error
 
 // estimate adds the memory that the shard's keys need on the target to sizes. Measured keys count in their own slots. The rest of
 // the shard's memory is spread evenly over its slots. A sample of values converts the source's bytes to the target's.
-func (s *sourceShard) estimate(ctx context.Context, sizes *manage.SlotLoads) error {
+func (s *sourceShard) estimate(ctx context.Context, groups *slot.Groups, sizes *manage.SlotLoads) error {
 	info, err := s.primary.readInfo(ctx)
 	if err != nil {
 		return err
 	}
-	m := measurement{sample: map[replay.Key]int64{}}
+	m := measurement{sample: map[replay.Key]int64{}, groups: groups, grouped: map[slot.Slot]float64{}}
 	dbs, keys := keyspace(info)
 	for _, db := range dbs {
 		if err := m.scan(ctx, s, db); err != nil {
@@ -59,12 +63,16 @@ func (s *sourceShard) estimate(ctx context.Context, sizes *manage.SlotLoads) err
 	if err != nil {
 		return err
 	}
-	var rest float64
+	var rest, grouped float64
+	for at, bytes := range m.grouped { // a group is assumed to have the same share of the unmeasured keys
+		bytes *= max(float64(keys)/float64(m.keys), 1)
+		sizes[at], grouped = sizes[at]+ratio*bytes, grouped+bytes
+	}
 	if m.keys >= measuredKeys && m.keys < keys {
 		// The average misses rare large keys, and used_memory_dataset leaves out the source's overhead for each key.
 		measured := m.bytes.Sum(&s.slots)
 		byAverage := (measured - m.large) / float64(m.keys) * float64(keys-m.keys)
-		rest = max(byAverage, float64(info.number("used_memory_dataset"))-measured) / float64(s.slots.Len())
+		rest = max(byAverage, float64(info.number("used_memory_dataset"))-measured-grouped) / float64(s.slots.Len())
 	}
 	for at := range s.slots.All {
 		sizes[at] += ratio * (m.bytes[at] + rest)
@@ -79,6 +87,9 @@ type measurement struct {
 	large   float64              // the bytes of the keys above sampledBytes
 	sample  map[replay.Key]int64 // some of the other keys
 	sampled int64                // their bytes
+
+	groups  *slot.Groups          // of the target
+	grouped map[slot.Slot]float64 // the bytes of their keys, which are not in bytes
 }
 
 func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
@@ -92,8 +103,13 @@ func (m *measurement) scan(ctx context.Context, s *sourceShard, db int) error {
 			return err
 		}
 		for i, key := range keys {
-			m.bytes[slot.OfString(key.Name)] += float64(max(sizes[i], 0))
-			if sizes[i] > sampledBytes {
+			at, grouped := m.groups.Match([]byte(key.Name))
+			if grouped {
+				m.grouped[at] += float64(max(sizes[i], 0))
+			} else {
+				m.bytes[slot.OfString(key.Name)] += float64(max(sizes[i], 0))
+			}
+			if sizes[i] > sampledBytes && !grouped {
 				m.large += float64(sizes[i])
 			} else if sizes[i] > 0 && len(m.sample) < fetchKeys && m.sampled < sampleBytes {
 				m.sample[key], m.sampled = sizes[i], m.sampled+sizes[i]

@@ -95,6 +95,7 @@ func (l *targetLane) use(key replay.Key) {
 type targetWriter struct {
 	remotes         []*remote
 	lanes           []*targetLane // parallel to remotes
+	groups          *slot.Groups  // of the target
 	owners          [slot.Count]*targetLane
 	commands, bytes int // queued in all lanes
 	payload         []byte
@@ -181,7 +182,7 @@ func (w *targetWriter) checkDatabase(ctx context.Context, db int) error {
 }
 
 func (w *targetWriter) queue(key replay.Key, handle replyHandler, commands ...[]string) {
-	l := w.owners[slot.OfString(key.Name)]
+	l := w.owners[w.groups.OfString(key.Name)]
 	l.use(key)
 	l.commands, l.requests = append(l.commands, commands...), append(l.requests, request{key.Name, len(commands), handle})
 	w.commands += len(commands)

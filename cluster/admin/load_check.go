@@ -101,9 +101,15 @@ func checkWritable(ctx context.Context, r *remote, owned *slot.Set, flush bool) 
 	if owned.Empty() {
 		return nil
 	}
+	groups, err := r.keyGroups(ctx)
+	if err != nil {
+		return err
+	}
 	key := "0"
-	for i := 1; !owned.Has(slot.OfString(key)); i++ {
-		key = strconv.Itoa(i)
+	for i := 1; !owned.Has(groups.OfString(key)); i++ {
+		if key = strconv.Itoa(i); groups != nil {
+			key = " " + key // no prefix has a space
+		}
 	}
 	probes := [][]string{{"RESTORE", key, "0", "", "REPLACE"}, {"WAIT", "invalid", "1"}}
 	if flush {

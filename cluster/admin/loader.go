@@ -62,6 +62,10 @@ func (l *lane) flush() {
 // sum of each primary's integer replies. It does not follow redirections or reconnect: after a failover in async mode, acknowledged
 // writes may be missing.
 func sendPerKey(ctx context.Context, c *cluster, contents *archive.Contents, command func(*rdb.Record) []string) (sums []int64, _ error) {
+	groups, err := c.keyGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
 	nodes, rs := c.primaries()
 	sums = make([]int64, len(rs))
 	ctx, fail := context.WithCancelCause(ctx)
@@ -81,7 +85,8 @@ func sendPerKey(ctx context.Context, c *cluster, contents *archive.Contents, com
 			}
 		})
 	}
-	err := contents.EachKey(ctx, func(s slot.Slot, rec *rdb.Record) error {
+	err = contents.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
+		s := groups.Of(rec.Key)
 		to := owners[s]
 		if to == nil {
 			return fmt.Errorf("slot %d has no owner", s)

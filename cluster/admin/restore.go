@@ -74,6 +74,10 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 	} else if existing > 0 {
 		plan.warnf("the cluster has %d keys; those that are also in the backup will be overwritten", existing)
 	}
+	groups, err := plan.planKeyGroups(ctx, c, contents.KeyGroups, existing > 0 && !o.Flush)
+	if err != nil {
+		return nil, err
+	}
 	if !info.Time.IsZero() {
 		path += " (taken " + info.Time.Format(time.RFC3339) + ")"
 	}
@@ -89,7 +93,7 @@ func PlanRestore(ctx context.Context, opts Options, addr, path string, o Restore
 		if err != nil {
 			return Restored{}, err
 		}
-		result, err := s.restoreOrRollBack(ctx, c, contents, o, existing)
+		result, err := s.restoreOrRollBack(ctx, c, contents, groups, o, existing)
 		if err != nil {
 			return result, err
 		}
@@ -121,7 +125,7 @@ func (s *session) awaitTarget(ctx context.Context, addr string, wait time.Durati
 	}
 }
 
-func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *archive.Contents, o RestoreOptions, existing int64) (Restored, error) {
+func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *archive.Contents, groups []string, o RestoreOptions, existing int64) (Restored, error) {
 	var u *undo
 	if !o.NoUndo {
 		var err error
@@ -135,7 +139,7 @@ func (s *session) restoreOrRollBack(ctx context.Context, c *cluster, contents *a
 	err := restoreLibraries(ctx, c, contents, o.Flush) // first, because a node may reject one
 	if err == nil {
 		var l restorer
-		result, err = s.restoreKeys(ctx, c, contents, o.Flush, &l)
+		result, err = s.restoreKeys(ctx, c, contents, groups, o.Flush, &l)
 		done = change{flushed: o.Flush, written: contents, sent: l.keys.Load()}
 	}
 	if err == nil {
@@ -247,13 +251,16 @@ func restoreLibraries(ctx context.Context, c *cluster, contents *archive.Content
 	return nil
 }
 
-func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, flush bool, l *restorer) (Restored, error) {
+func (s *session) restoreKeys(ctx context.Context, c *cluster, contents *archive.Contents, groups []string, flush bool, l *restorer) (Restored, error) {
 	began := time.Now()
 	_, rs := c.primaries()
 	if flush {
 		if err := onPrimaries(ctx, c, "FLUSHALL", "SYNC"); err != nil {
 			return Restored{}, err
 		}
+	}
+	if err := addKeyGroups(ctx, c, groups); err != nil {
+		return Restored{}, err
 	}
 	before := make([]map[string]string, len(rs))
 	err := onAll(rs, func(i int, r *remote) (err error) {

@@ -520,7 +520,7 @@ func clusterGetKeys(a *Agent, c *command.Ctx) {
 	c.Out.EndArray(mark, sent)
 }
 
-func clusterKeySlot(_ *Agent, c *command.Ctx) { c.Out.Int(int64(slot.Of(c.Argv[2]))) }
+func clusterKeySlot(_ *Agent, c *command.Ctx) { c.Out.Int(int64(c.Txn.Store().Slot(c.Argv[2]))) }
 
 func clusterHelp(_ *Agent, c *command.Ctx) { c.Help(strings.Split(helpText, "\n")...) }
 

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"bytes"
 	"math"
 	"slices"
 
@@ -56,7 +55,7 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 				return fail(resp.ErrSyntax)
 			}
 		case command.Is(option, "MATCH"):
-			o.pattern, o.filtered, o.matchSlot = glob.NewMatcher(arg), string(arg) != "*", patternSlot(arg)
+			o.pattern, o.filtered, o.matchSlot = glob.NewMatcher(arg), string(arg) != "*", patternSlot(c.Txn.Store().Groups(), arg)
 		case command.Is(option, "TYPE"):
 			if o.typ, o.typed = value.ParseType(arg); !o.typed {
 				return fail(resp.Errorf("ERR unknown type name '%.128s'", arg))
@@ -193,12 +192,9 @@ func writeScanPage(w *resp.Writer, cursor string, keys [][]byte) {
 }
 
 // patternSlot returns the slot of all keys that match a glob pattern, or anySlot.
-func patternSlot(pattern []byte) int {
-	literal := pattern
-	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
-		if literal = pattern[:i]; len(slot.Tag(literal)) == len(literal) {
-			return anySlot
-		}
+func patternSlot(g *slot.Groups, pattern []byte) int {
+	if s, ok := g.OfPattern(pattern); ok {
+		return int(s)
 	}
-	return int(slot.Of(literal))
+	return anySlot
 }

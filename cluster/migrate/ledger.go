@@ -29,6 +29,7 @@ type Ledger struct {
 	mu     sync.Mutex // taken after stripes and before the stream's lock
 	writer string     // the primary that last changed keys
 	keys   map[slot.Slot]map[dbKey]struct{}
+	groups *slot.Groups
 	marks  topology.Marks // last written by this node; zero on a replica
 }
 
@@ -46,7 +47,7 @@ func NewLedger(self func() string, journal func(*command.Effects)) *Ledger {
 func (l *Ledger) Unconfirmed(db int, key []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, ok := l.keys[slot.Of(key)][dbKey{db, string(key)}]
+	_, ok := l.keys[l.groups.Of(key)][dbKey{db, string(key)}]
 	return ok
 }
 
@@ -111,16 +112,29 @@ func (l *Ledger) applyLocked(r *record) {
 
 func (l *Ledger) changeLocked(db int, add, remove [][]byte) {
 	for _, key := range add {
-		s := slot.Of(key)
+		s := l.groups.Of(key)
 		if l.keys[s] == nil {
 			l.keys[s] = make(map[dbKey]struct{})
 		}
 		l.keys[s][dbKey{db, string(key)}] = struct{}{}
 	}
 	for _, key := range remove {
-		s := slot.Of(key)
+		s := l.groups.Of(key)
 		if delete(l.keys[s], dbKey{db, string(key)}); len(l.keys[s]) == 0 {
 			delete(l.keys, s)
+		}
+	}
+}
+
+// SetGroups sets the key groups that decide the slots of the unconfirmed keys.
+func (l *Ledger) SetGroups(g *slot.Groups) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.keys
+	l.groups, l.keys = g, map[slot.Slot]map[dbKey]struct{}{}
+	for _, keys := range old {
+		for key := range keys {
+			l.changeLocked(key.db, [][]byte{[]byte(key.name)}, nil)
 		}
 	}
 }

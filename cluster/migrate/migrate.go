@@ -307,8 +307,8 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 	tracked := cl != nil && !r.copy && len(r.keys) > 0
 	if tracked {
 		v := cl.View()
-		h.mark, h.open = v.OpenSlot(slot.Of(r.keys[0])) // in a cluster all keys share a slot
-		if v.Role == topology.RoleReplica {             // demoted since the call was routed: the transfer will fail its lease check
+		h.mark, h.open = v.OpenSlot(c.Txn.Store().Slot(r.keys[0])) // in a cluster all keys share a slot
+		if v.Role == topology.RoleReplica {                        // demoted since the call was routed: the transfer will fail its lease check
 			h.mark.Importing, h.open = true, true
 		}
 	}
@@ -326,7 +326,7 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 			continue
 		}
 		h.items = append(h.items, it)
-		h.slots.Add(slot.Of(key))
+		h.slots.Add(c.Txn.Store().Slot(key))
 	}
 	return h
 }

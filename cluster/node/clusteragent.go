@@ -16,6 +16,8 @@ type clusterAgent struct {
 	*agent.Agent // nil until agent.Open returns, then immutable
 
 	nextView atomic.Pointer[topology.View] // the view that is published next, or was last
+
+	groups func() *slot.Groups // immutable
 }
 
 // leased reports whether this node is a primary with a valid lease.
@@ -33,7 +35,7 @@ func (a *clusterAgent) absent(id bus.NodeID) bool {
 
 // servesKey consults both views, because requests are routed by a view just before it is published.
 func (a *clusterAgent) servesKey(key []byte) bool {
-	s, v, next := slot.Of(key), a.View(), a.nextView.Load()
+	s, v, next := a.groups().Of(key), a.View(), a.nextView.Load()
 	return v.MyShardOwns(s) || v.Opened.Has(s) || next.MyShardOwns(s) || next.Opened.Has(s)
 }
 

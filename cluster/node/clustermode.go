@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/health"
+	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
@@ -74,6 +75,7 @@ type clusterMode struct {
 	transfers  *transfer.Engine
 	formation  *formationDriver
 	backup     *backupMark
+	groups     *keygroups.Service
 
 	requestPath // immutable after attach
 
@@ -83,7 +85,7 @@ type clusterMode struct {
 
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
 func newClusterMode(d clusterDeps) (*clusterMode, error) {
-	v, a, dialer := d.cfg.Now(), new(clusterAgent), memberDialer{d.cfg, d.tls}
+	v, a, dialer := d.cfg.Now(), &clusterAgent{groups: d.store.Groups}, memberDialer{d.cfg, d.tls}
 	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
 	c.wire = newWire(d.log, a)
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
@@ -91,7 +93,9 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint.ShardSubscribers, c.shared.receive)
 	c.crossShard = service.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
-	c.lost = &lostSlots{spawn: d.spawn}
+	c.lost = &lostSlots{spawn: d.spawn, groups: d.store.Groups}
+	c.groups = c.newKeyGroups()
+	c.shared.groups = c.groups
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
@@ -116,13 +120,14 @@ type clusterCommands struct {
 	local      *localState
 	shared     *sharedState
 	backup     *backupMark
+	groups     *keygroups.Service
 	wire       *wire // for DEBUG
 }
 
 func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
-		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup),
+		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), keygroups.Commands(c.groups),
 	}
 }
 
@@ -130,16 +135,16 @@ func (c *clusterMode) parts() modeParts {
 	r := c.relay
 	return modeParts{
 		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace}, keyspace: r.keyspace,
-		metadata: newMetadata(c.transfers, c.crossShard),
+		metadata: newMetadata(c.transfers, c.crossShard, c.groups),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
-			shared: c.shared, backup: c.backup, wire: c.wire,
+			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups,
 		},
 		mover: c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
 		view:     c.agent.View,
 		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings},
+		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings, c.groups.Findings},
 	}
 }
 
@@ -147,6 +152,7 @@ func (c *clusterMode) parts() modeParts {
 func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
+	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
 }
 
@@ -168,6 +174,7 @@ func (c *clusterMode) attach(p requestPath) error {
 			f()
 		},
 	})
+	c.groups.Attach(p.disp)
 	return nil
 }
 
@@ -181,6 +188,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.agent.Stats(r.Section("cluster_bus", "Cluster_bus", stat.Everything))
 	c.wire.register(r.Section("cluster_links", "Cluster_links", stat.Everything))
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
+	c.groups.Register(r.Section("key_groups", "Key_groups", stat.Everything))
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
 	c.shared.register(r.Section("shared_state", "Shared_state", stat.Everything))
 	c.relay.register(r.Section("cluster_pubsub", "Cluster_pubsub", stat.Everything))
@@ -223,6 +231,7 @@ func (c *clusterMode) start() {
 // loaded starts the work that needs the data and the node's role.
 func (c *clusterMode) loaded() {
 	c.spawn(func() { c.relay.run(c.disp, c.quit) })
+	c.groups.Start()
 	c.spawn(c.transfers.ClaimLoaded)
 	c.spawn(c.formation.run)
 }
@@ -233,6 +242,7 @@ func (c *clusterMode) tick() { c.transfers.Tick() }
 // closeRequests ends the components that run client requests, after the server has stopped. Like close, it also follows a failed
 // New, so attach and start may not have run.
 func (c *clusterMode) closeRequests() {
+	c.groups.Close()
 	c.crossShard.Close()
 	c.endpoint.Close()
 }

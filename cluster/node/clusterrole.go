@@ -28,7 +28,7 @@ func (c *clusterMode) agentOptions() agent.Options {
 		DataComplete: c.recovery.Complete, RestoredFrom: c.recovery.RestoredFrom, LedIn: c.recovery.LedIn,
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
 		Pulse: c.pulse.hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.cfg.Now().ClusterAllowPubsubshardWhenDown },
-		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.transfers.Conflict,
+		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Info: c.formation.fields, Removed: c.formation.removed,
 		InUse: func(s slot.Slot) bool { return c.disp.HasHold(s) },
 		Role:  func(r core.RoleChange) { c.shard.step(shard.Role(r)) },

@@ -16,8 +16,9 @@ const maxInvalidationRest = 500 * time.Millisecond
 // lostSlots invalidates what clients have cached from slots whose writes this node no longer sees. The deletion of the keys is not
 // enough: it can come much later or never, and it misses the cached absence of a key.
 type lostSlots struct {
-	spawn func(func())
-	disp  *dispatch.Dispatcher // immutable after clusterMode.attach
+	spawn  func(func())
+	groups func() *slot.Groups
+	disp   *dispatch.Dispatcher // immutable after clusterMode.attach
 
 	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	frozen  slot.Set   // already invalidated, and unreadable since
@@ -64,7 +65,7 @@ func (l *lostSlots) run() {
 		}
 		l.disp.Fence(nowMs()) // the reads that were admitted before the change are in the table now
 		began := time.Now()
-		l.disp.Tracking().Abandon(func(key string) bool { return slots.Has(slot.OfString(key)) })
+		l.disp.Tracking().Abandon(func(key string) bool { return slots.Has(l.groups().OfString(key)) })
 		time.Sleep(min(3*time.Since(began), maxInvalidationRest)) // slots that move one by one must not keep a core busy
 	}
 }

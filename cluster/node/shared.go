@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/health"
+	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
@@ -37,6 +39,7 @@ type sharedState struct {
 	agent   *clusterAgent
 	links   pubLinks
 	filling func() bool
+	groups  *keygroups.Service
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
@@ -118,6 +121,7 @@ func (s *sharedState) restoreLibraries() {
 func (s *sharedState) viewChanged() {
 	if r := s.replica.Load(); r != nil {
 		r.Wake()
+		s.groups.Wake()
 	}
 }
 
@@ -146,7 +150,7 @@ func (s *sharedState) Apply(r shared.Register) error {
 		s.cluster = r.Cluster
 		s.overlay.Forget()
 	}
-	return s.overlay.Apply(r.State)
+	return cmp.Or(s.groups.Accepted(r.State), s.overlay.Apply(r.State))
 }
 
 func (s *sharedState) Changed(old, now shared.Status) {

@@ -20,7 +20,7 @@ func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},
 		Files:      c.files, Froze: c.lost.froze, Dial: dialer.dialMember, Memory: c.memoryForImport,
-		Units: c.crossShard,
+		Units: c.crossShard, Groups: c.groups,
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
-	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/snapshot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -214,7 +213,7 @@ func (d *storeDataset) Put(rec *rdb.Record) error {
 		defer d.pace()
 	}
 	t := &d.txn
-	t.Begin(d.t.Store, d.t.Now(), slot.Of(rec.Key))
+	t.BeginKey(d.t.Store, d.t.Now(), rec.Key)
 	defer t.End()
 	t.SetView(store.ViewStream) // keys whose time has come stay until the primary deletes them
 	if d.how == LoadInPlace {

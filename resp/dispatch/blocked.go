@@ -61,7 +61,7 @@ func (b *blockedClients) add(t *ticket, txn *store.Txn, slots []slot.Slot) {
 	t.places = make([]place, 0, len(t.p.Keys)) // never grows: places point to each other
 	after := awaitedIDs(&t.p)
 	for _, key := range t.p.Keys {
-		sl := slot.Of(key)
+		sl := b.store.Slot(key)
 		if !txn.Holds(sl) {
 			panic("dispatch: a call parks for a key that it does not name")
 		}
@@ -95,7 +95,7 @@ func (b *blockedClients) add(t *ticket, txn *store.Txn, slots []slot.Slot) {
 func (b *blockedClients) remove(t *ticket) {
 	for i := range t.places {
 		q := t.places[i].class.q
-		l := b.of(slot.OfString(q.key))
+		l := b.of(b.store.Groups().OfString(q.key))
 		l.leave(&t.places[i])
 		if t.p.Missing {
 			if q.missing--; q.missing == 0 {

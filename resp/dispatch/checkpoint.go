@@ -114,7 +114,7 @@ func (w *worker) mayUseMovingKey(c *client, cmd *command.Command, flags command.
 	if flags&command.WholeDB != 0 {
 		return len(m.keys) > 0
 	}
-	if flags&command.RunsScript != 0 && m.inSlot(func(s slot.Slot) bool { return w.txn.Holds(s) }) {
+	if flags&command.RunsScript != 0 && m.inSlot(w.d.store.Groups(), func(s slot.Slot) bool { return w.txn.Holds(s) }) {
 		return true
 	}
 	for call := range w.d.callsOf(c, cmd, w.argv) {

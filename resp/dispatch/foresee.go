@@ -59,7 +59,11 @@ func (p *prefetcher) begin() {
 const (
 	spotted = 1 << 32 // the slot and the hash of the only key
 	listed  = 1 << 33 // a range of prefetcher.keys, and the batch
+
+	epochShift = 40 // the bits from here on have callState.groupsEpoch
 )
+
+func (w *worker) noteEpoch() uint64 { return uint64(w.groupsEpoch) << epochShift }
 
 // foresee queues the keys of a call for prefetching. The note saves hashing them again.
 func (w *worker) foresee(db int, argv [][]byte) server.Note {
@@ -77,7 +81,7 @@ func (w *worker) foresee(db int, argv [][]byte) server.Note {
 			elements[i] = argv[k+1+i]
 		}
 		spot := w.warm(db, argv[k], elements)
-		return server.Note{spotted | uint64(spot.Slot), spot.Hash}
+		return server.Note{w.noteEpoch() | spotted | uint64(spot.Slot), spot.Hash}
 	}
 	from := len(p.keys)
 	p.refs, _ = cmd.KeysOf(argv, p.refs[:0], false)
@@ -87,7 +91,7 @@ func (w *worker) foresee(db int, argv [][]byte) server.Note {
 		known := &p.keys[len(p.keys)-1]
 		known.Key, known.Spot = key, w.warm(db, key, [2][]byte{})
 	}
-	return server.Note{listed | uint64(from)<<16 | uint64(len(p.keys)), p.batch}
+	return server.Note{w.noteEpoch() | listed | uint64(from)<<16 | uint64(len(p.keys)), p.batch}
 }
 
 func (w *worker) warm(db int, key []byte, elements [2][]byte) store.Spot {
@@ -129,5 +133,5 @@ func (w *worker) slotOf(i int, key []byte) slot.Slot {
 	if i < len(w.known) && w.known[i].Is(key) {
 		return w.known[i].Spot.Slot
 	}
-	return slot.Of(key)
+	return w.d.store.Slot(key)
 }

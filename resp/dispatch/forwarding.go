@@ -9,7 +9,7 @@ import (
 // The cluster endpoint has two sides. The entry node passes the requests of an endpoint client to a Forwarder (entry.go), which
 // sends them over a link to the owner of their slot (link.go). This file has what both sides share.
 
-// Endpoint is what the dispatcher needs from the cluster endpoint. All fields are required.
+// Endpoint is what the dispatcher needs from the cluster endpoint. All fields but Advisor are required.
 type Endpoint struct {
 	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
 	Open func(*Entry) Forwarder
@@ -19,6 +19,7 @@ type Endpoint struct {
 	Offset func() int64
 	// Subscriptions is told of the subscriptions of endpoint clients.
 	Subscriptions channel.Watcher
+	Advisor       ScriptAdvisor
 }
 
 // forwarding is the state of an endpoint client or of a link. Owned by the client's loop.

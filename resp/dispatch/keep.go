@@ -170,14 +170,14 @@ func (w *worker) commitExpired() {
 // replica, in the meantime.
 func (w *worker) evict(db int, key []byte) (gone, allowed bool) {
 	e := &w.ctx.Effects
-	if !w.reach(slot.Of(key)) {
+	if !w.reach(w.d.store.Slot(key)) {
 		return false, true // a script has it; others may go
 	}
 	if Gate(w.d.gates.Load())&GatePause != 0 || !w.d.limits.evicts() {
 		w.txn.End()
 		return false, false
 	}
-	if w.d.store.Held(slot.Of(key)) {
+	if at := w.d.store.Slot(key); !w.txn.Holds(at) || w.d.store.Held(at) { // the key groups may have changed
 		w.txn.End()
 		return false, true
 	}

@@ -30,9 +30,9 @@ func (m movingKeys) namedBy(db int, cmd *command.Command, argv [][]byte) bool {
 }
 
 // inSlot reports whether the slot of a moving key matches.
-func (m movingKeys) inSlot(match func(slot.Slot) bool) bool {
+func (m movingKeys) inSlot(g *slot.Groups, match func(slot.Slot) bool) bool {
 	for k := range m.keys {
-		if match(slot.OfString(k.key)) {
+		if match(g.OfString(k.key)) {
 			return true
 		}
 	}
@@ -63,11 +63,11 @@ func (b *barrier) LetKeysGo(db int, keys [][]byte) {
 }
 
 // movesKeyIn reports whether the slot of a moving key matches. REQUIRES: the stripes of the matching slots are held.
-func (b *barrier) movesKeyIn(match func(slot.Slot) bool) bool {
+func (b *barrier) movesKeyIn(g *slot.Groups, match func(slot.Slot) bool) bool {
 	if b.gates.closed()&GateMoving == 0 {
 		return false
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.mu.moving.inSlot(match)
+	return b.mu.moving.inSlot(g, match)
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp/internal/housekeep"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -38,7 +37,7 @@ func (o *ownExpiry) update(txn *store.Txn) {
 		if n.Key == nil || n.DB >= o.store.Databases() {
 			continue
 		}
-		stripe := o.store.Stripe(slot.Of(n.Key))
+		stripe := o.store.Stripe(o.store.Slot(n.Key))
 		if txn.SelectDB(n.DB); hasExpiry(txn, n.Key) {
 			o.remember(stripe, waitKey{n.DB, string(n.Key)})
 		} else {
@@ -90,7 +89,7 @@ func (e *expirer) stepOwn(stripe int) housekeep.Result {
 		txn.SelectDB(k.db)
 		txn.SetView(store.ViewStream)
 		switch {
-		case !o.on.Load() || !hasExpiry(txn, key):
+		case !o.on.Load() || !txn.Holds(o.store.Slot(key)) || !hasExpiry(txn, key):
 			o.forget(stripe, k)
 		case on:
 			txn.SetView(store.ViewPrimary)

@@ -7,7 +7,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -130,14 +129,14 @@ func (w *worker) soleStripe(argv [][]byte) (stripe int, ok bool) {
 	}
 	s := w.d.store
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-		return s.Stripe(slot.Of(argv[k])), true
+		return s.Stripe(s.Slot(argv[k])), true
 	}
 	if w.refs, ok = cmd.KeysOf(argv, w.refs[:0], false); !ok || len(w.refs) == 0 {
 		return 0, false
 	}
-	stripe = s.Stripe(slot.Of(argv[w.refs[0].Index]))
+	stripe = s.Stripe(s.Slot(argv[w.refs[0].Index]))
 	for _, r := range w.refs[1:] {
-		if s.Stripe(slot.Of(argv[r.Index])) != stripe {
+		if s.Stripe(s.Slot(argv[r.Index])) != stripe {
 			return 0, false
 		}
 	}
@@ -147,13 +146,14 @@ func (w *worker) soleStripe(argv [][]byte) (stripe int, ok bool) {
 // run plans and applies a prefix of stream and returns its length. The other goroutines start after the first planning step. It
 // applies nothing if blocked or tracking clients are waiting for changes.
 func (p *parallel) run(owner *Applier, stream []byte) int {
+	epoch := owner.w.d.store.GroupsEpoch()
 	size, more := p.plan(owner.w, stream)
 	if !more {
 		return 0
 	}
 	p.txn.BeginAll(owner.w.d.store, owner.clock())
 	defer p.txn.End()
-	if p.txn.NotesTouched() {
+	if p.txn.NotesTouched() || owner.w.d.store.GroupsEpoch() != epoch {
 		return 0
 	}
 	var helpers sync.WaitGroup

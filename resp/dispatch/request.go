@@ -17,6 +17,7 @@ const (
 	reroute                          // the routes changed before it had its stripes
 	restart                          // it has had no effect, and starts again at admission
 	restartLockingAll                // the same for a script that needs all stripes
+	rehash                           // the same after a change of the key groups
 )
 
 // serve takes one request through the whole path: parse, admit, route, lock, execute, journal, reply.
@@ -33,6 +34,10 @@ func (w *worker) serve(c *client, argv [][]byte) outcome {
 			result = proceed
 		case restartLockingAll:
 			result, flags = proceed, flags|command.WholeDB
+		case rehash: // the patterns of SORT may now leave its slot
+			if result, flags = proceed, flags|cmd.FlagsOf(argv); flags&command.Queued != 0 {
+				flags = w.execFlags(c, flags)
+			}
 		}
 	}
 	if w.asking || caching || c.sess.Any(session.ReplySkipping|session.ReplyOff) {
@@ -85,6 +90,10 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if w.scriptRunner.anew {
 		w.scriptRunner.anew = false
 		c.out.Truncate(mark)
+		if w.resendTo != "" {
+			w.reject(c, cmd, w.resendTo)
+			return answered
+		}
 		return restartLockingAll
 	}
 	return answered
@@ -173,6 +182,14 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 		return w.lockFailed(c, cmd)
 	}
 	d := w.d
+	if w.staleSlots(d.store) {
+		return w.unlock(rehash)
+	}
+	if d.store.HasOtherGroups() && w.requestFenced(c, cmd) {
+		w.txn.End()
+		w.redirect(c, cmd, errRegrouping)
+		return answered
+	}
 	t := d.barrier.throttles.Load() // before the version, because a migration unfreezes a slot after it has changed the routes
 	if d.router.Version() != r.version || c.forwarding != nil && w.crossesShards(c) {
 		return w.unlock(reroute)
@@ -208,6 +225,9 @@ func (w *worker) lockUnrouted(c *client, cmd *command.Command, flags command.Fla
 	}
 	if !locked {
 		return w.lockFailed(c, cmd)
+	}
+	if w.staleSlots(w.d.store) {
+		return w.unlock(rehash)
 	}
 	if w.d.barrier.restrictsSlots(nil) && w.awaitSlots(c, cmd, flags, nil, 0) {
 		return w.unlock(postponed)

@@ -92,6 +92,9 @@ func (w *worker) openSlot(c *client, cmd *command.Command, v command.Verdict) re
 		db, cmd, argv := call.in.DB, call.cmd, call.argv
 		w.txn.SelectDB(db)
 		refs, _ := cmd.KeysOf(argv, nil, false)
+		if c.sess.Endpoint() {
+			refs = RoutingKeys(w.d.store.Groups(), cmd, argv, refs)
+		}
 		for _, r := range refs {
 			key := argv[r.Index]
 			if here+missing == 0 {
@@ -124,6 +127,9 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	w.slots, w.sole, w.channels = w.slots[:0], 0, false
 	noted := w.noted
 	w.noted = server.Note{} // other calls may be collected before this one has ended
+	if (noted[0]^w.noteEpoch())>>epochShift != 0 {
+		noted = server.Note{}
+	}
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) && cmd.Flags&(command.Unlocked|command.Queued) == 0 {
 		w.sole, w.spot = k, w.spotOf(argv[k], noted)
 		w.slots = append(w.slots, w.spot.Slot)
@@ -165,12 +171,18 @@ func (w *worker) add(c *client, cmd *command.Command, argv [][]byte, one, queued
 		return ""
 	}
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], one || c.isLink.Load())
+	if c.sess.Endpoint() {
+		w.refs = RoutingKeys(w.d.store.Groups(), cmd, argv, w.refs)
+	}
 	if len(w.known) == 0 && !queued && cmd.Flags&command.RunsScript == 0 {
 		w.hashKeys(argv)
 	}
 	for i, r := range w.refs {
 		w.channels = w.channels || r.Access&command.NotKey != 0 && cmd.Flags&command.ReadOnly == 0 // not a scan cursor
 		sl := w.slotOf(i, argv[r.Index])
+		if r.Access&command.NotKey != 0 {
+			sl = SlotOf(nil, argv, r)
+		}
 		if len(w.slots) > 0 {
 			if w.slots[len(w.slots)-1] == sl {
 				continue

@@ -17,6 +17,7 @@ type scriptHost interface {
 	permitScript(u *acl.User, cmd *command.Command, argv [][]byte) resp.Error
 	mayUseAnyKey(c *client) bool
 	hasKey(v command.Verdict, key []byte) bool
+	fenced(cmd *command.Command, argv [][]byte) bool
 }
 
 // scriptRunner implements command.Scripts for one worker. It admits, routes and locks each call of a script, and interrupts slow
@@ -35,6 +36,7 @@ type scriptRunner struct {
 	observer     Observer
 	multiSlot    *stat.Counter
 	clock        func() int64
+	advisor      ScriptAdvisor // may be nil
 	severalLoops bool
 
 	// Owned by the worker's goroutine. The request path sets these before the script begins.
@@ -44,7 +46,8 @@ type scriptRunner struct {
 
 	// Owned by the worker's goroutine.
 	scriptRun
-	refs []command.KeyRef // of the call being admitted
+	refs     []command.KeyRef // of the call being admitted
+	declared []command.KeyRef // in scriptArgv
 }
 
 var _ command.Scripts = (*worker)(nil)
@@ -68,6 +71,13 @@ type scriptRun struct {
 	served   int64       // when the loop last served others
 	slow     *slowScript // set from busy-reply-threshold on
 	out      resp.Writer
+
+	// For an endpoint client; see scriptslot.go.
+	scriptArgv [][]byte
+	firstKey   []byte     // decides the slot
+	unbound    bool       // it has declared no key, and has had no effect
+	repeatable bool       // the entry node can send it elsewhere
+	resendTo   resp.Error // with anew, the reason for declining it
 }
 
 // BeginScript implements command.Scripts: the reasons to refuse a run, in Redis' order.
@@ -90,6 +100,10 @@ func (s *scriptRunner) BeginScript(c *command.Ctx, r command.ScriptRules) resp.E
 		s.slot = int(s.cur.slots[0])
 	} else {
 		s.admitted = s.admitted[:0]
+	}
+	if c.Sess.Endpoint() || s.unit != nil {
+		s.findFirstKey(c)
+		s.repeatable = c.Nested == 0 && s.cur.client.isLink.Load()
 	}
 	c.Standing = command.StandingClock{}
 	c.DontPropagate() // its commands propagate themselves
@@ -154,6 +168,7 @@ func (s *scriptRunner) EndScript(c *command.Ctx) (strayed bool) {
 	c.Sess.Select(s.db)
 	s.cur.txn.SelectDB(s.db)
 	s.on, s.slow, s.withheld = false, nil, 0
+	s.scriptArgv, s.firstKey = nil, nil
 	s.cur.ended = 0
 	if cap(s.out.Bytes()) > keptReply {
 		s.out.Swap(nil)

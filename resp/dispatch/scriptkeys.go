@@ -17,8 +17,13 @@ func (s *scriptRunner) anyKeyAllowed() bool {
 
 // lockCall takes the stripes a call of a script needs and the script did not come with.
 func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+	if s.unbound {
+		if err := s.bind(c, cmd, argv, flags); err != "" {
+			return err
+		}
+	}
 	anyKey := s.anyKeyAllowed()
-	if anyKey && !s.spread && s.confineToSlot(cmd, argv) != "" {
+	if anyKey && s.confineToSlot(cmd, argv) != "" && !s.spread {
 		s.spread = true
 		s.multiSlot.Inc()
 	}
@@ -37,7 +42,7 @@ func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]b
 		} else {
 			s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 			for _, r := range s.refs {
-				if !s.stray(c, slot.Of(argv[r.Index])) {
+				if !s.stray(c, SlotOf(s.store.Groups(), argv, r)) {
 					return resp.ErrScriptCrossSlot
 				}
 			}
@@ -50,8 +55,12 @@ func (s *scriptRunner) lockCall(c *command.Ctx, cmd *command.Command, argv [][]b
 			}
 		}
 	}
-	if anyKey && !s.anyKeyAllowed() { // a migration began before the stripes were taken
+	if anyKey && !s.anyKeyAllowed() || s.cur.staleSlots(s.store) { // a migration or a regrouping came before the stripes were taken
+		s.cur.txn.Forget()
 		return s.lockCall(c, cmd, argv, flags)
+	}
+	if s.store.HasOtherGroups() && s.cur.client.policy.routed && s.host.fenced(cmd, argv) {
+		return errRegrouping
 	}
 	return ""
 }
@@ -66,8 +75,11 @@ func (s *scriptRunner) routeCall(c *command.Ctx, cmd *command.Command, argv [][]
 		return ""
 	}
 	at := s.hashKey(argv[s.refs[0].Index])
+	if s.refs[0].Access&command.NotKey != 0 {
+		at = SlotOf(nil, argv, s.refs[0])
+	}
 	for _, r := range s.refs[1:] {
-		if slot.Of(argv[r.Index]) != at {
+		if SlotOf(s.store.Groups(), argv, r) != at {
 			return resp.ErrScriptKeysApart(cmd.LowerName())
 		}
 	}
@@ -164,7 +176,7 @@ func (s *scriptRunner) stray(c *command.Ctx, at slot.Slot) bool {
 		return (s.severalLoops || s.monitor.running.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for s.cur.txn.Extend(at, giveUp) {
-		if !s.barrier.movesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
+		if !s.barrier.movesKeyIn(s.store.Groups(), func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
 			return true
 		}
 		s.cur.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe
@@ -213,8 +225,8 @@ func (s *scriptRunner) confineToSlot(cmd *command.Command, argv [][]byte) resp.E
 func (s *scriptRunner) requireSlot(cmd *command.Command, argv [][]byte) resp.Error {
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true)
 	for _, r := range s.refs {
-		if int(slot.Of(argv[r.Index])) != s.slot {
-			return errScriptSlots
+		if int(SlotOf(s.store.Groups(), argv, r)) != s.slot {
+			return s.outsideSlot(argv[r.Index])
 		}
 	}
 	return ""
@@ -233,7 +245,7 @@ func (s *scriptRunner) meetsHold(cmd *command.Command, argv [][]byte, flags comm
 	}
 	s.refs, _ = cmd.KeysOf(argv, s.refs[:0], false)
 	return slices.ContainsFunc(s.refs, func(r command.KeyRef) bool {
-		at := slot.Of(argv[r.Index])
+		at := SlotOf(s.store.Groups(), argv, r)
 		return s.store.Held(at) && b.blocks(&probe{reasons: holdReasons, access: accessOf(flags), slots: []slot.Slot{at}})
 	})
 }

@@ -147,7 +147,7 @@ func (x *Executor) find(db int, argv [][]byte, write bool) (*command.Command, re
 	w.refs, _ = cmd.KeysOf(argv, w.refs[:0], false)
 	w.slots = w.slots[:0]
 	for _, r := range w.refs {
-		w.slots = append(w.slots, slot.Of(argv[r.Index]))
+		w.slots = append(w.slots, w.d.store.Slot(argv[r.Index]))
 	}
 	if !w.txn.Holds(w.slots...) {
 		return nil, resp.ErrCrossSlot

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // listener is the owner's side of a blocking command across shards. Unlike a parked client it takes nothing.
@@ -17,11 +16,11 @@ func (d *Dispatcher) Listen(db int, keys [][]byte, changed func()) (stop func())
 }
 
 func (b *blockedClients) listen(db int, keys [][]byte, changed func()) (stop func()) {
-	me := &listener{changed}
+	me, groups := &listener{changed}, b.store.Groups() // stop must visit the same stripes
 	edit := func(noting int, change func([]*listener) []*listener) {
 		var t store.Txn
 		for _, key := range keys {
-			sl, id := slot.Of(key), waitKey{db, string(key)}
+			sl, id := groups.Of(key), waitKey{db, string(key)}
 			t.Begin(b.store, 0, sl)
 			l := b.of(sl)
 			if l.listeners == nil {

@@ -159,7 +159,7 @@ func (w *waker) noteReady() {
 			w.noteDatabase(n.DB)
 			continue
 		}
-		sl := slot.Of(n.Key)
+		sl := w.store.Slot(n.Key)
 		l := w.blocked.of(sl)
 		if len(l.listeners) > 0 {
 			w.notifyListeners(l, n.DB, n.Key)
@@ -211,7 +211,7 @@ func (w *waker) noteDatabase(db int) {
 	})
 	for _, q := range all {
 		q.noted = w
-		w.ready = append(w.ready, readyKey{q.id(), slot.OfString(q.key), true})
+		w.ready = append(w.ready, readyKey{q.id(), w.store.Groups().OfString(q.key), true})
 	}
 }
 

@@ -82,6 +82,8 @@ type callState struct {
 	room    bool     // the node was within maxmemory when the request was admitted
 	ended   int64    // when the previous call of this turn ended, on Dispatcher.clock; 0 if there was none
 	tracked int      // touched notes of txn that noteStale has read; 0 while it is closed
+
+	groupsEpoch uint32 // of the store, at the last staleSlots
 }
 
 // request is the words of a call and, unless nil, the bytes that the stream would have for them. See server.Loop.Request.
@@ -113,6 +115,9 @@ func newWorker(d *Dispatcher, index int) *worker {
 		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates, misconf: &d.misconf,
 		barrier: &d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
 		severalLoops: len(d.workers) > 1,
+	}
+	if d.endpoint != nil {
+		w.advisor = d.endpoint.Advisor
 	}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn

@@ -322,12 +322,11 @@ func (l *load) key(t *store.Txn, rec *rdb.Record) error {
 		}
 		return nil
 	}
-	sl := slot.Of(rec.Key)
-	if l.o.Drop != nil && l.o.Drop(sl) {
+	if l.o.Drop != nil && l.o.Drop(l.Loader.o.Store.Slot(rec.Key)) {
 		l.got.Foreign++
 		return nil
 	}
-	t.Begin(l.Loader.o.Store, l.nowMs, sl)
+	t.BeginKey(l.Loader.o.Store, l.nowMs, rec.Key)
 	t.SetView(store.ViewStream)
 	t.SelectDB(rec.DB)
 	existed := rec.Insert(t, l.o.Policy.LFU())

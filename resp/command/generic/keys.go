@@ -10,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -160,7 +159,9 @@ func expired(c *command.Ctx, e store.Entry) bool {
 
 // inHeldSlot reports whether a cross-shard transaction holds the slot of e. The transaction runs at an earlier time, at which e
 // may not have expired.
-func inHeldSlot(c *command.Ctx, e store.Entry) bool { return c.Txn.Store().Held(slot.Of(e.Key())) }
+func inHeldSlot(c *command.Ctx, e store.Entry) bool {
+	return c.Txn.Store().Held(c.Txn.Store().Slot(e.Key()))
+}
 
 // names is a list of names in one piece of memory, each after its length.
 type names []byte

@@ -10,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/internal/keysort"
 	"github.com/sextantdb/sextant/store"
-	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -170,8 +169,8 @@ func (f family) elsewhere(c *command.Ctx, pattern []byte) bool {
 	if !f.Cluster || f.SingleShard != nil && (c.Obeys() || c.Sess.Endpoint() && f.SingleShard() && !c.MixedReleases()) {
 		return false
 	}
-	sl, ok := patternSlot(pattern)
-	return !ok || sl != slot.Of(c.Argv[1])
+	sl, ok := c.Txn.Store().Groups().OfPattern(pattern)
+	return !ok || sl != c.Txn.Store().Slot(c.Argv[1])
 }
 
 // readsAll reports whether the caller may read any key: a pattern may find any.

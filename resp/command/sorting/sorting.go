@@ -26,6 +26,8 @@ type Options struct {
 	Cluster bool
 	// SingleShard, if not nil, reports whether one shard owns all slots.
 	SingleShard func() bool
+	// Groups, if not nil, returns the key groups.
+	Groups func() *slot.Groups
 	// Limits are the thresholds of compact forms, as CONFIG SET last said.
 	Limits func() *value.Limits
 }
@@ -44,7 +46,7 @@ func Commands(o Options) []command.Command {
 	if !o.Cluster {
 		patterns.Anywhere = makesKeys
 	} else if o.SingleShard != nil {
-		patterns.Anywhere = leavesSlot
+		patterns.Anywhere = f.leavesSlot
 	}
 	entries := []command.Command{
 		{
@@ -99,11 +101,15 @@ func makesKeys(argv [][]byte) (makes bool) {
 }
 
 // leavesSlot reports whether a call has patterns that make keys outside the slot of the sorted key.
-func leavesSlot(argv [][]byte) (leaves bool) {
+func (f family) leavesSlot(argv [][]byte) (leaves bool) {
+	var groups *slot.Groups
+	if f.Groups != nil {
+		groups = f.Groups()
+	}
 	eachOption(argv, func(word []byte, more [][]byte) {
 		if (command.Is(word, "BY") || command.Is(word, "GET")) && bytes.IndexByte(more[0], '*') >= 0 {
-			sl, ok := patternSlot(more[0])
-			leaves = leaves || !ok || sl != slot.Of(argv[1])
+			sl, ok := groups.OfPattern(more[0])
+			leaves = leaves || !ok || sl != groups.Of(argv[1])
 		}
 	})
 	return leaves
@@ -121,24 +127,4 @@ func destination(argv [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) 
 		refs = append(refs, command.KeyRef{Index: at, Access: command.OW | command.Update})
 	}
 	return refs, true
-}
-
-// patternSlot is the slot of all keys that a pattern makes; ok is false when they may be in
-// different ones: the hash tag must come before any wildcard.
-func patternSlot(pattern []byte) (sl slot.Slot, ok bool) {
-	tag := -1
-	for i, c := range pattern {
-		switch {
-		case c == '*' || c == '?' || c == '[' || c == '\\':
-			return 0, false
-		case c == '{' && tag == -1:
-			tag = i
-		case c == '}' && tag >= 0:
-			if i > tag+1 {
-				return slot.Of(pattern[:i+1]), true
-			}
-			tag = -2 // an empty tag is none
-		}
-	}
-	return slot.Of(pattern), true
 }

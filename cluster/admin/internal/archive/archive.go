@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/internal/keygroup"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
@@ -40,8 +41,9 @@ type Contents struct {
 	Databases map[int]bool // those with keys to restore
 	Libraries map[string]string
 	Shared    []Item
-	Conflicts []string // libraries whose code differs between shards; the first shard's is kept
-	Unchecked []string // files that have no checksum at all
+	KeyGroups *slot.Groups // the newest in any file
+	Conflicts []string     // libraries whose code differs between shards; the first shard's is kept
+	Unchecked []string     // files that have no checksum at all
 	// Modules has an entry for each module type whose data is skipped, with its number of keys.
 	Modules map[string]int64
 	// Altered describes the keys whose values a restore changes.
@@ -58,6 +60,7 @@ type shardContents struct {
 	keys, inTransit int64
 	slots           slot.Set
 	ledger          *migrate.Ledger
+	groups          *slot.Groups // by which the keys of its file are in its slots
 }
 
 // Size returns the stored size of the files.
@@ -89,13 +92,13 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		return nil, err
 	}
 	c := &Contents{archive: a, Shared: items, Databases: map[int]bool{}, Libraries: map[string]string{}, Modules: map[string]int64{}}
-	now := time.Now().UnixMilli()
+	now, groupsSeq := time.Now().UnixMilli(), uint64(0)
 	for _, s := range a.Shards {
 		found, importing := shardContents{slots: s.Slots.set(), ledger: migrate.NewLedger(nil, nil)}, s.Importing.set()
 		err := a.scan(ctx, &s, CountModules(c.Modules), func(r *rdb.Reader, rec *rdb.Record) (err error) {
 			switch {
 			case rec.Kind == rdb.KindKey:
-				at := slot.Of(rec.Key)
+				at := found.groups.Of(rec.Key)
 				switch {
 				case found.slots.Has(at):
 					found.keys++
@@ -114,6 +117,13 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
 			case rec.Kind == rdb.KindAux && string(rec.Key) == rdb.AuxMigration:
+				var state keygroup.State
+				if state, err = keygroup.InMetadata(rec.Text); err != nil {
+					return err
+				}
+				if found.groups = state.Groups; state.Seq > groupsSeq {
+					c.KeyGroups, groupsSeq = state.Groups, state.Seq
+				}
 				_, err = found.ledger.Apply(rec.Text)
 			case rec.Kind == rdb.KindEnd && r.Unchecked() && a.Format == 0:
 				c.Unchecked = append(c.Unchecked, s.File)
@@ -164,7 +174,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				slots.Subtract(&c.shards[i].slots)
 			}
 			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
-				at := slot.Of(rec.Key)
+				at := c.shards[i].groups.Of(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
 					return nil
 				}

@@ -23,6 +23,8 @@ type Sender func(key Key, handle func(replies []resp.Value), commands ...[]strin
 // A Move names no data: the Replayer takes it from the target's copy of the first key, so it never has to read the second key from
 // the source. The steps on the second key wait for that reply, while those on other keys proceed.
 type Replayer struct {
+	Groups *slot.Groups // of the target
+
 	exceptions *Exceptions
 	send       Sender
 	waiting    []task       // in stream order
@@ -83,7 +85,7 @@ func (r *Replayer) Add(s Step, offset int64) {
 	switch m := s.Move; {
 	case m == nil:
 		r.After(s.Key, func() { r.apply(s.Key, s.Argv, offset) })
-	case m.Both != nil && slot.OfString(s.Key.Name) == slot.OfString(m.To.Name):
+	case m.Both != nil && r.Groups.OfString(s.Key.Name) == r.Groups.OfString(m.To.Name):
 		r.schedule(task{keys: []Key{s.Key, m.To}, run: func() { r.moveWithinSlot(s, offset) }})
 	default:
 		r.moveAcrossSlots(s, offset)

@@ -20,6 +20,7 @@ type call struct {
 	encoded []byte
 	slot    slot.Slot
 
+	groups   *slot.Groups     // set before parse
 	foreseen []value.Foreseen // scratch
 }
 
@@ -38,7 +39,7 @@ func (c *call) parse(table *command.Table, b []byte, slots *slot.Set) error {
 	const forbidden = command.RunsScript | command.HandsOver | command.Admin
 	valid := len(c.refs) > 0 && c.cmd.Flags&(command.Write|command.MayReplicate) != 0 && c.cmd.Flags&forbidden == 0
 	for i, ref := range c.refs {
-		s := slot.Of(c.argv[ref.Index])
+		s := c.groups.Of(c.argv[ref.Index])
 		valid = valid && slots.Has(s) && (i == 0 || s == c.slot)
 		c.slot = s
 	}

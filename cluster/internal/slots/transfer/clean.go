@@ -166,7 +166,7 @@ func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*co
 func (e *Engine) mayDelete(s slot.Slot) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.table.MayDelete(e.inputLocked(), s)
+	return !e.Groups.Changing() && e.table.MayDelete(e.inputLocked(), s)
 }
 
 // deleteSome deletes about stepKeys keys of s from the first database that has any, which it leaves selected, and returns them.

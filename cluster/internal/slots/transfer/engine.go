@@ -26,6 +26,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -86,6 +87,14 @@ type Units interface {
 	Uses(slots *slot.Set) bool
 }
 
+// Groups are the node's key groups. The engine may hold its lock when it calls them.
+type Groups interface {
+	// Changing reports whether keys may still change their slots.
+	Changing() bool
+	// RefuseMove returns why no migration may begin, or "".
+	RefuseMove() resp.Error
+}
+
 // Event reports the start or end of a job, the work of the cleaner, or a gap in its durability.
 type Event struct {
 	Kind             EventKind
@@ -119,6 +128,7 @@ type Deps struct {
 	Files  Files
 	Shard  Shard
 	Units  Units
+	Groups Groups
 	Listen func(Event)
 	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)
@@ -279,6 +289,14 @@ func (e *Engine) idleSince() (changedAt time.Time, idle bool) {
 	defer e.mu.Unlock()
 	x, logged := &e.exports, e.table.Logged()
 	return x.ChangedAt, e.transit.Empty() && logged.Empty() && !x.Pinned() && len(e.runningLocked()) == 0
+}
+
+// Busy reports whether a migration is running, or has left keys to delete.
+func (e *Engine) Busy() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	transit := e.table.InTransit(e.Ledger.Transit())
+	return !transit.Empty() || len(e.runningLocked()) > 0
 }
 
 // Exporting reports whether Observe needs the effects of commands.

@@ -81,7 +81,7 @@ func (f *feed) forwards(db int, encoded []byte) bool {
 	if f.refs, _ = cmd.KeysOf(f.argv, f.refs[:0], false); len(f.refs) == 0 {
 		return false
 	}
-	if s := slot.Of(f.argv[f.refs[0].Index]); int(s) != f.slot {
+	if s := f.store.Slot(f.argv[f.refs[0].Index]); int(s) != f.slot {
 		return f.copied.Has(s)
 	}
 	behind := 0

@@ -210,12 +210,13 @@ func (m *importer) apply(ctx context.Context, db int, commands []byte) error {
 		return errNoMemory
 	}
 	next, table := &m.next, m.disp.Table()
+	next.groups = m.Store.Groups()
 	err := next.parse(table, commands, &m.job.slots)
 	for err == nil && len(commands) > 0 {
 		s := next.slot
 		only := oneSlot(s)
 		err = write(ctx, m.replayer.Units, db, &only, func(c *command.Ctx) (err error) {
-			if !m.Store.Hidden(s) {
+			if !m.Store.Hidden(s) || next.groups != m.Store.Groups() {
 				return protocol.ErrReassign
 			}
 			if m.cluster.Withholds(s) { // CLUSTER RESET would drop the key after the source has deleted it

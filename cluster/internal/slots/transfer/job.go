@@ -75,6 +75,9 @@ func newJob(exporting bool, peer bus.NodeID, slots slot.Set) *job {
 func (e *Engine) register(jobs ...*job) resp.Error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if refusal := e.Groups.RefuseMove(); refusal != "" {
+		return refusal
+	}
 	running := e.runningLocked()
 	for _, j := range jobs {
 		if len(running) >= maxJobs {

@@ -78,7 +78,7 @@ func (e *Engine) inheritMarks(marks *topology.Marks) error {
 
 // DiscardCopy is Ledger.DiscardCopy for the slots that this shard owns.
 func (e *Engine) DiscardCopy(c *command.Ctx, key []byte) bool {
-	return e.cluster.View().MyShardOwns(slot.Of(key)) && e.Ledger.DiscardCopy(c, key)
+	return e.cluster.View().MyShardOwns(e.Store.Slot(key)) && e.Ledger.DiscardCopy(c, key)
 }
 
 // ticker is the state of the periodic work. The caller of Tick owns it.

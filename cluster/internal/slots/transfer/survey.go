@@ -39,7 +39,7 @@ func (e *Engine) ClaimLoaded() {
 
 // survey looks for keys in the slots of other shards, and reports them to the cluster machine.
 func (e *Engine) survey() {
-	if !e.loadReported.Load() {
+	if !e.loadReported.Load() || e.Groups.Changing() {
 		return
 	}
 	e.mu.Lock()

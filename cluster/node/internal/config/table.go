@@ -609,6 +609,7 @@ func directives() []*directive {
 		integer("cluster-endpoint-tls-port", "", number, 0, 65535, 0, fixed|unlisted,
 			func(v *Values) *int64 { return &v.ClusterEndpointTLSPort },
 			"Like cluster-endpoint-port, for clients over TLS."),
+		keyGroupDirective(),
 		flag("cluster-endpoint-parallel", "", false, mutable|unlisted,
 			func(v *Values) *bool { return &v.ClusterEndpointParallel },
 			"Let the endpoint run a pipeline on several shards at once. Only the requests for one slot then keep their order."),

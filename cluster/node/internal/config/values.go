@@ -3,6 +3,7 @@ package config
 import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Values is an immutable snapshot of the configuration, with one field per directive.
@@ -230,6 +231,7 @@ type Values struct {
 	ClusterPort                     int64
 	ClusterEndpointPort             int64
 	ClusterEndpointTLSPort          int64
+	ClusterKeyGroups                *slot.Groups
 	ClusterEndpointParallel         bool
 	ClusterEndpointRetryTimeout     int64
 	ClusterDatabases                int64

@@ -45,6 +45,11 @@ func (r *Recorder) Record(c *command.Ctx, nanos int64) {
 	}
 	first := (*keys)[0]
 	sl := slot.Of(c.Argv[first.Index])
+	if c.Txn != nil && c.Txn.Store() != nil && first.Access&command.NotKey == 0 {
+		if grouped, ok := c.Txn.Store().Groups().Match(c.Argv[first.Index]); ok {
+			sl = grouped
+		}
+	}
 	if counters := r.slots.counting.Load(); counters != nil {
 		counters[sl].add(used)
 	}

@@ -1,0 +1,162 @@
+package keygroup
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+const (
+	// VoteTimeout is how long a change waits for the shards. It allows for a failover and a scan of a large shard.
+	VoteTimeout = 2 * time.Minute
+	// publishDelay is how long a node leaves it to the author of a step to publish it.
+	publishDelay = 2 * time.Second
+	// maxMovedKeys bounds the pause in which the only shard moves keys between its slots.
+	maxMovedKeys = 500_000
+)
+
+// Machine is one node's knowledge of the groups.
+type Machine struct {
+	known     State // the newest chosen state of the node's cluster
+	inherited State // from the data files of another cluster
+	register  Register
+	authored  uint64 // the newest step that this node has learned from its own proposal
+
+	// The steps at the last call of Next, and since when they have not changed.
+	steps [2]uint64
+	since time.Duration
+}
+
+// SetCluster names the node's cluster. It precedes every other input.
+func (m *Machine) SetCluster(id bus.ClusterID) {
+	if cluster := id.String(); cluster != m.known.Cluster {
+		old := m.Stored()
+		*m = Machine{known: State{Cluster: cluster}}
+		m.Learn(old)
+	}
+}
+
+// Learn takes a chosen state, from the primary or a data file. A node never returns to an earlier state.
+func (m *Machine) Learn(s State) {
+	switch {
+	case s.Cluster == m.known.Cluster:
+		if s.Seq > m.known.Seq {
+			m.known = s
+		}
+	case s.Seq > 0 && (s.Cluster != m.inherited.Cluster || s.Seq > m.inherited.Seq):
+		m.inherited = s
+	}
+	if m.known.Committed {
+		m.inherited = State{}
+	}
+}
+
+// Accepted takes the node's copy of the register.
+func (m *Machine) Accepted(r Register) {
+	m.register = r
+	m.Learn(r.Chosen)
+}
+
+// Completed takes the result of the node's own proposal.
+func (m *Machine) Completed(r Result) {
+	m.Learn(r.Head)
+	m.authored = r.Head.Seq
+}
+
+// Emptied says that the node has no keys, so that the groups of another cluster no longer matter.
+func (m *Machine) Emptied() { m.inherited = State{} }
+
+// Known returns the newest chosen state.
+func (m *Machine) Known() State { return m.known }
+
+// Inherited returns the groups of another cluster's data files, which the node uses and proposes until its cluster has its own.
+func (m *Machine) Inherited() *slot.Groups { return m.inherited.Groups }
+
+// Stored returns the state whose groups the node's store and data files must have.
+func (m *Machine) Stored() State {
+	if m.inherited.Groups != nil {
+		return m.inherited
+	}
+	return m.known
+}
+
+// Others returns the groups other than installed that some node may be using. With several shards, the node must not serve a key
+// whose slot differs under one of them.
+func (m *Machine) Others(installed *slot.Groups) []*slot.Groups {
+	others := []*slot.Groups{m.known.Groups, m.Stored().Groups}
+	if c := m.known.Change; c != nil {
+		others = append(others, c.Groups)
+	}
+	return slices.DeleteFunc(others, installed.Equal)
+}
+
+// Changing reports whether keys may still change their slots. The node must not move slots or delete their keys meanwhile.
+func (m *Machine) Changing(installed *slot.Groups) bool {
+	return m.known.Change != nil || !installed.Equal(m.Stored().Groups)
+}
+
+// Action is what a node does next.
+type Action uint8
+
+// The actions.
+const (
+	Idle    Action = iota // nothing until the next input
+	Wait                  // call Next again soon
+	Install               // rehash the store by the groups of Stored
+	Publish               // propose Edit without an Op
+	Inspect               // commit Known to the shard's journal, count the keys that would move, and Vote with the result of Judge
+	Abort                 // Vote with TimedOut
+)
+
+// TimedOut ends a change after VoteTimeout.
+func TimedOut() *Refusal { return &Refusal{"a shard did not answer in time", true} }
+
+// Next returns the most urgent action. installed are the groups of the store.
+func (m *Machine) Next(now time.Duration, v *topology.View, installed *slot.Groups) Action {
+	r, change, shard := &m.register, m.known.Change, v.Shard.String()
+	if steps := [2]uint64{m.known.Seq, r.Head.Seq}; steps != m.steps {
+		m.steps, m.since = steps, now
+	}
+	unpublished := max(m.known.Seq, r.Head.Seq) > r.Chosen.Seq
+	switch {
+	case !installed.Equal(m.Stored().Groups):
+		return Install
+	case unpublished && (m.authored > r.Chosen.Seq || now-m.since >= publishDelay):
+		return Publish
+	case unpublished:
+		return Wait
+	case change == nil:
+		return Idle
+	case now-m.since >= VoteTimeout:
+		return Abort
+	case v.Serving && v.SlotVer >= change.MapVersion && slices.Contains(change.Shards, shard) && !slices.Contains(r.Ready, shard):
+		return Inspect
+	}
+	return Wait
+}
+
+// Inspection is what a primary has found after it learned of a change.
+type Inspection struct {
+	Migrating bool  // an atomic migration is running, or has left keys to delete
+	Keys      int64 // whose slot would change
+	Example   string
+}
+
+// Judge returns why a shard refuses c, or nil.
+func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
+	switch {
+	case found.Migrating || v.SlotVer != c.MapVersion || len(v.OpenSlots) > 0 || v.Giving != nil:
+		return &Refusal{"slots are being moved", true}
+	case !v.Supports(bus.FeatureLevel2):
+		return &Refusal{"a node runs a release before 0.4.0", true}
+	case len(c.Shards) > 1 && found.Keys > 0:
+		return &Refusal{Reason: fmt.Sprintf("existing keys such as %.100q would change their slot, which needs a single shard. Delete them first", found.Example)}
+	case found.Keys > maxMovedKeys:
+		return &Refusal{Reason: fmt.Sprintf("more than %d keys would change their slot. Add longer prefixes first, to move them in parts", maxMovedKeys)}
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package keygroup
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// presets are groups for the default key names of libraries. The first word is the name.
+var presets = [][]string{
+	{"bee-queue", "bq:"},
+	{"bottleneck", "b_"},
+	{"bull", "bull:"},
+	{"cacheops", "as:", "asp:", "conj:", "q:", "schemes:"},
+	{"celery", "_kombu.", "celery", "unacked"},
+	{"channels", "asgi"},
+	{"dramatiq", "dramatiq"},
+	{"resque", "resque:"},
+	{"rq", "rq:"},
+	{"rsmq", "rsmq:"},
+	{"sidekiq", "queue:", "queues"},
+}
+
+// Add returns g with the group that words define: a name and prefixes, or the name of a preset.
+func Add(g *slot.Groups, words []string) (*slot.Groups, error) {
+	if len(words) > 1 {
+		return g.With(words[0], words[1:]...)
+	}
+	var names []string
+	for _, p := range presets {
+		if slices.Equal(p[:1], words) {
+			return Add(g, p)
+		}
+		names = append(names, p[0])
+	}
+	return nil, fmt.Errorf("a key group needs a name and prefixes, or one of the presets %s", strings.Join(names, ", "))
+}
+
+// Prefix returns the start of key that a group would use: a preset's prefix, or else the key up to its first separator or digit.
+func Prefix(key []byte) []byte {
+	if _, n := presetOf(key); n > 0 {
+		return key[:n]
+	}
+	key = key[:min(len(key), 64)]
+	switch i := bytes.IndexAny(key, ":./|_0123456789 "); {
+	case i < 0:
+		return key
+	case key[i] == ' ' || key[i] >= '0' && key[i] <= '9':
+		return key[:i]
+	default:
+		return key[:i+1]
+	}
+}
+
+func presetOf(key []byte) (preset []string, prefixLen int) {
+	for _, p := range presets {
+		for _, prefix := range p[1:] {
+			if len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
+				return p, len(prefix)
+			}
+		}
+	}
+	return nil, 0
+}
+
+// Join returns g with a group that has both keys, and that group's line. It fails if they belong to different groups already.
+func Join(g *slot.Groups, a, b []byte) (_ *slot.Groups, line string, ok bool) {
+	words := []string{strings.Trim(strings.NewReplacer("{", "", "}", "").Replace(string(Prefix(a))), ":./|_")}
+	if words[0] == "" {
+		words[0] = "keys"
+	}
+	for _, key := range [][]byte{a, b} {
+		if _, grouped := g.Match(key); grouped {
+			continue
+		}
+		if p, _ := presetOf(key); p != nil {
+			words = append(words, p[1:]...)
+			words[0] = p[0]
+		} else {
+			words = append(words, string(Prefix(key)))
+		}
+	}
+	if existing := lineOf(g, a) + lineOf(g, b); existing != "" {
+		words[0], _, _ = strings.Cut(existing, " ")
+	}
+	joined, err := g.With(words[0], words[1:]...)
+	if err != nil || joined.Of(a) != joined.Of(b) {
+		return g, "", false
+	}
+	return joined, lineOf(joined, a), true
+}
+
+// lineOf returns the line of the group that has key, or "".
+func lineOf(g *slot.Groups, key []byte) string {
+	if s, grouped := g.Match(key); grouped {
+		for _, line := range g.Lines() {
+			if name, _, _ := strings.Cut(line, " "); slot.OfString(name) == s {
+				return line
+			}
+		}
+	}
+	return ""
+}
+
+// Missing returns the lines of wanted that g does not fully contain.
+func Missing(g, wanted *slot.Groups) []string {
+	return slices.DeleteFunc(wanted.Lines(), func(line string) bool {
+		with, err := g.WithLines([]string{line})
+		return err == nil && with.Equal(g)
+	})
+}

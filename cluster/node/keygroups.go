@@ -1,0 +1,38 @@
+package node
+
+import (
+	"context"
+	"strings"
+
+	"go.uber.org/zap"
+
+	keygroups "github.com/sextantdb/sextant/cluster/internal/keygroup/service"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func (c *clusterMode) newKeyGroups() *keygroups.Service {
+	primary := &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits}
+	return keygroups.New(keygroups.Deps{
+		Store: c.store, Configured: c.cfg.Now().ClusterKeyGroups, View: c.agent.nextView.Load,
+		Change: func(ctx context.Context, edit func(*shared.Draft) []byte) shared.Outcome {
+			return c.shared.replica.Load().Change(ctx, edit)
+		},
+		Commit:    func(ctx context.Context) bool { return primary.Commit(ctx, false) },
+		Migrating: func() bool { return c.transfers.Busy() },
+		Loading:   c.shard.filling, Spawn: c.spawn,
+		Installed: func(g *slot.Groups) {
+			c.ledger.SetGroups(g)
+			c.log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))
+		},
+	})
+}
+
+// slotConflict returns why a client may not reassign or open slots now. A key-by-key migration that has begun may finish.
+func (c *clusterMode) slotConflict(slots *slot.Set) resp.Error {
+	if refusal := c.groups.RefuseMove(); refusal != "" && len(c.agent.View().OpenSlots) == 0 {
+		return refusal
+	}
+	return c.transfers.Conflict(slots)
+}

@@ -1,0 +1,117 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file adapts the request path to key groups, which can change while requests run.
+
+const errRegrouping resp.Error = "TRYAGAIN The key group of this key is being changed"
+
+// SlotOf returns the slot of an argument. Groups apply to keys, but not to shard channels or scan cursors.
+func SlotOf(g *slot.Groups, argv [][]byte, r command.KeyRef) slot.Slot {
+	if r.Access&command.NotKey != 0 {
+		g = nil
+	}
+	return g.Of(argv[r.Index])
+}
+
+// RoutingKeys reduces the keys of an endpoint client's command to those that decide where it runs. Libraries also pass timestamps,
+// ids and empty strings as the keys of a script. So a script is routed by its grouped keys if it has any, and a lone empty key does
+// not count.
+func RoutingKeys(g *slot.Groups, cmd *command.Command, argv [][]byte, refs []command.KeyRef) []command.KeyRef {
+	if cmd.Flags&command.RunsScript == 0 {
+		return refs
+	}
+	if len(refs) == 1 && len(argv[refs[0].Index]) == 0 {
+		return refs[:0]
+	}
+	grouped := refs[:0]
+	for _, r := range refs {
+		if _, ok := g.Match(argv[r.Index]); ok {
+			grouped = append(grouped, r)
+		}
+	}
+	if len(grouped) == 0 {
+		return refs
+	}
+	return grouped
+}
+
+// staleSlots reports whether the key groups have changed since its last call, so that the slots must be computed again.
+// A false result holds while the caller keeps a stripe.
+func (c *callState) staleSlots(s *store.Store) bool {
+	was := c.groupsEpoch
+	c.groupsEpoch = s.GroupsEpoch()
+	return c.groupsEpoch != was
+}
+
+func namesAmbiguousKey(s *store.Store, cmd *command.Command, argv [][]byte) bool {
+	refs, _ := cmd.KeysOf(argv, nil, false)
+	return slices.ContainsFunc(refs, func(r command.KeyRef) bool { return s.Ambiguous(argv[r.Index]) })
+}
+
+// fenced reports whether a command names a key that another shard may own under other key groups.
+func (w *worker) fenced(cmd *command.Command, argv [][]byte) bool {
+	return namesAmbiguousKey(w.d.store, cmd, argv) && !w.d.singleShard()
+}
+
+// requestFenced is fenced for the running request, which may be a transaction.
+func (w *worker) requestFenced(c *client, cmd *command.Command) bool {
+	for call := range w.d.callsOf(c, cmd, w.argv) {
+		if w.fenced(call.cmd, call.argv) {
+			return true
+		}
+	}
+	return false
+}
+
+// Ambiguous reports whether a command names a key whose group is being changed.
+func (x *Executor) Ambiguous(argv [][]byte) bool {
+	if !x.w.d.store.HasOtherGroups() {
+		return false
+	}
+	cmd, refusal := x.w.finder.Find(argv)
+	return refusal == "" && namesAmbiguousKey(x.w.d.store, cmd, argv)
+}
+
+// CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.
+func (b *barrier) CurrentWriters() (ended func() bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	newest := b.mu.holds.seq
+	return func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.mu.holds.oldestExclusive() > newest
+	}
+}
+
+// Regroup finishes r on a node of any role, and calls installed before it unlocks. The blocked commands that name a moved key start
+// again, and clients that cache such keys get invalidations.
+func (u *Units) Regroup(nowMs int64, r *store.Regrouping, installed func()) {
+	d := u.w.d
+	var txn store.Txn
+	txn.BeginAll(d.store, nowMs)
+	var moved []*ticket
+	for i := range d.blocked.stripes {
+		for _, t := range d.blocked.stripes[i].tickets(func(*ticket) bool { return true }) {
+			if t.places != nil && slices.ContainsFunc(t.argv, r.Moves) {
+				d.blocked.remove(t)
+				moved = append(moved, t)
+			}
+		}
+	}
+	r.Finish(&txn)
+	installed()
+	txn.End()
+	for _, t := range moved {
+		t.c.conn.Do(t.walkAnew)
+	}
+	d.tracking.Abandon(func(key string) bool { return r.Moves([]byte(key)) })
+}

@@ -1,0 +1,90 @@
+package dispatch
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// An endpoint client's script that declares no key gets its slot from the first key that it uses. If this node cannot serve that
+// slot at once, it abandons the run, which has had no effect, and the entry node sends the script to the slot's owner.
+
+const linkScriptSlot = "TRYAGAIN the script uses slot "
+
+// LinkScriptSlot returns the slot to which a declined script must be sent, if reason names one.
+func LinkScriptSlot(reason resp.Error) (slot.Slot, bool) {
+	digits, ok := strings.CutPrefix(string(reason), linkScriptSlot)
+	s, valid := slot.Parse([]byte(digits))
+	return s, ok && valid
+}
+
+// ScriptAdvisor proposes key groups for scripts that use several slots. first is the key that decided a script's slot, and other is
+// a key in another slot. Any goroutine may call the methods.
+type ScriptAdvisor interface {
+	// Observe records an access that works because there is only one shard. declared says whether the script declared other.
+	Observe(first, other []byte, declared bool)
+	// Advise returns a sentence to append to an error, or "".
+	Advise(first, other []byte) string
+}
+
+// findFirstKey notes the key that has routed an endpoint client's script.
+func (s *scriptRunner) findFirstKey(c *command.Ctx) {
+	s.declared, _ = c.Cmd.KeysOf(c.Argv, s.declared[:0], false)
+	s.refs = RoutingKeys(s.store.Groups(), c.Cmd, c.Argv, append(s.refs[:0], s.declared...))
+	s.scriptArgv, s.firstKey, s.unbound = c.Argv, nil, len(s.refs) == 0
+	if !s.unbound {
+		s.firstKey = c.Argv[s.refs[0].Index]
+	}
+}
+
+// bind gives an unbound script the slot of a call's first key, if the call has one.
+func (s *scriptRunner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte, flags command.Flags) resp.Error {
+	if s.refs, _ = cmd.KeysOf(argv, s.refs[:0], true); len(s.refs) == 0 {
+		s.unbound = !writes(flags) // after PUBLISH, it cannot run again
+		return ""
+	}
+	s.unbound, s.firstKey = false, bytes.Clone(argv[s.refs[0].Index])
+	at := SlotOf(s.store.Groups(), argv, s.refs[0])
+	switch {
+	case s.anyKeyAllowed():
+	case !s.repeatable || s.gates.closed()&GateMixedReleases != 0:
+		return ""
+	case !s.servesNow(at) || !s.stray(c, at) || !s.servesNow(at): // the last check is under the stripe
+		s.anew, s.resendTo = true, resp.Error(linkScriptSlot+strconv.Itoa(int(at)))
+		return resp.ErrScriptNotLocal
+	}
+	s.slot = int(at)
+	return ""
+}
+
+// servesNow reports whether the script may use a slot without waiting. An open slot needs declared keys.
+func (s *scriptRunner) servesNow(at slot.Slot) bool {
+	delayed := int(at) != s.slot && (s.store.Held(at) || s.barrier.throttles.Load().on(at) != 0) // else the barrier has admitted it
+	return !delayed && !s.store.Ambiguous(s.firstKey) &&
+		s.router.Route(command.RouteQuery{Slot: at, Write: !s.readOnly, Mono: s.cur.mono}).Kind == command.Local
+}
+
+// outsideSlot returns the error for a call whose key is not in the script's slot.
+func (s *scriptRunner) outsideSlot(key []byte) resp.Error {
+	switch {
+	case s.advisor == nil || s.firstKey == nil:
+	case s.unit == nil && s.anyKeyAllowed():
+		s.advisor.Observe(s.firstKey, key, s.declares(key))
+	default:
+		return errScriptSlots + resp.Error(s.advisor.Advise(s.firstKey, key))
+	}
+	return errScriptSlots
+}
+
+// maxSearchedKeys bounds the work for each call. A script with more declared keys is assumed to declare all that it uses.
+const maxSearchedKeys = 64
+
+func (s *scriptRunner) declares(key []byte) bool {
+	return len(s.declared) > maxSearchedKeys ||
+		slices.ContainsFunc(s.declared, func(r command.KeyRef) bool { return bytes.Equal(s.scriptArgv[r.Index], key) })
+}
