@@ -114,12 +114,23 @@ install_node_apps() {
     npm_tool bullmq@6.9.0 ioredis@6.2.0 socket.io@4.8.4 socket.io-client@4.8.4 @socket.io/redis-adapter@8.3.0
 }
 
+# debian_python PACKAGE PROGRAM puts a program on PATH that runs Debian's Python with that package.
+debian_python() {
+  local usr=$tools/$1/root/usr
+  debian_tool "$1" "$2" && mkdir -p "$usr/bin" || return 1
+  printf '#!/bin/bash\nPYTHONPATH=%q PATH=%q exec python3 "$@"\n' "$usr/lib/python3/dist-packages" "$usr/bin:/usr/bin" >"$usr/bin/$2"
+  chmod +x "$usr/bin/$2"
+}
+
 # install_apps provides all applications of integration/apps.
 install_apps() {
-  local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr
-  install_node_apps || return 1
+  local python=$tools/python-apps ruby=$tools/ruby-sidekiq/root/usr queues
+  npm_tool bull@4.16.5 bee-queue@2.0.0 node-resque@9.7.1 rsmq@0.12.4 bottleneck@2.19.5 && queues=$NODE_PATH && install_node_apps || return 1
+  NODE_PATH+=:$queues
+  debian_python python3-channels-redis channels-python && debian_python python3-django-cacheops cacheops-python || return 1
   [ -x "$python/bin/python3" ] || conda_install "$python" celery=5.6 rq=2.4 django=6.0 redis-py=7.4 || return 1
   PATH=$python/bin:$PATH
+  python3 -c 'import dramatiq' 2>/dev/null || python3 -m pip install -q --retries 0 dramatiq==2.2.1 || skip "Dramatiq: pip could not install it"
   # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
   # shellcheck disable=SC2016 # the wrapper expands PATH

@@ -6,7 +6,7 @@
 #   scripts/soak.sh system [seeds] [first seed] e.g. scripts/soak.sh system 200 1
 #   scripts/soak.sh matrix [cells] [seed]       e.g. scripts/soak.sh matrix 'sync|backup/flush'
 #   scripts/soak.sh fuzz [duration] [targets]   e.g. scripts/soak.sh fuzz 5m AOF
-#   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 3
+#   scripts/soak.sh apps [names] [shards]       e.g. scripts/soak.sh apps 'sidekiq|celery' 1
 #   scripts/soak.sh deploy [tests]              e.g. scripts/soak.sh deploy Compose
 #   scripts/soak.sh arm64
 #
@@ -47,7 +47,7 @@ fuzz() {
   return $failed
 }
 
-# Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards.
+# Runs the applications whose name matches $1 on the endpoint of a cluster with $2 shards (default: 3).
 # The name "manual" selects the manual's long examples. The Java one needs Jedis and its dependencies on CLASSPATH.
 apps() (
   install_apps || exit
@@ -58,7 +58,7 @@ apps() (
 )
 
 if [ "${1:-}" = apps ]; then
-  apps "${2:-.}" "${3:-1}"
+  apps "${2:-.}" "${3:-3}"
   exit
 fi
 
@@ -130,7 +130,7 @@ wait $simulator || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestOutages$|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState' \
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups' \
   -sim.seed="$seed" -sim.seeds=500 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=20 || status=1
 go test ./integration/cluster -count=1 -timeout 0 -run TestCrossShardUnderFaults -crossshard.rounds=3 -crossshard.delay=10ms || status=1
@@ -141,7 +141,7 @@ go test ./integration/compat -count=1 -timeout 0 -sequences 3000 || status=1
 go test ./integration/compat -count=1 -timeout 0 -sequences 3000 -endpoint || status=1
 go test ./integration/memory -count=1 -v -timeout 0 || status=1
 apps . 1 || status=1
-apps 'sidekiq|celery|rq|django' 3 || status=1
+apps '^[^m]' 3 || status=1 # all but "manual"
 system 200 "$seed" || status=1
 matrix "" "$seed" || status=1
 fuzz 10s . || status=1

@@ -105,11 +105,11 @@ type targetWriter struct {
 }
 
 // newTargetWriter returns a writer for slots, all of which must have a reachable primary in c.
-func newTargetWriter(c *cluster, slots *slot.Set) *targetWriter {
-	w := &targetWriter{}
+func newTargetWriter(c *cluster, slots *slot.Set, groups *slot.Groups) *targetWriter {
+	w := &targetWriter{groups: groups}
 	nodes, rs := c.primaries()
 	for i, n := range nodes {
-		if n.Slots.Intersects(slots) {
+		if n.Slots.Intersects(slots) || groups != nil && !n.Slots.Empty() { // a group can take a key to any shard
 			l := &targetLane{slots: n.Slots}
 			w.remotes, w.lanes = append(w.remotes, rs[i].clone()), append(w.lanes, l)
 			for _, s := range slotList(&n.Slots) {

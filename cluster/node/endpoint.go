@@ -31,6 +31,7 @@ func newEndpoint(e env, a *clusterAgent, dialer memberDialer, mayForward func() 
 			a.Ping(id)
 			return a.absent(id)
 		},
+		Groups:    a.groups,
 		NodeUser:  func() string { return e.cfg.Now().MasterUser },
 		Databases: int(e.cfg.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {

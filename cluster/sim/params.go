@@ -58,8 +58,10 @@ type Params struct {
 	persistence            persistence
 	saveMax                core.Mono // a background save takes up to this long
 	sharedState            bool      // clients also change the shared state
-	sharedLegacy           int       // the number of nodes that treat it as release 0.3.0 does
-	upgrading              bool      // nodes change between this release and 0.3.0
+	keyGroups              bool      // those changes are of the key groups
+	ablateGroups           groupsRule
+	sharedLegacy           int  // the number of nodes that treat it as release 0.3.0 does
+	upgrading              bool // nodes change between this release and 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
 	Ablate         core.Ablation

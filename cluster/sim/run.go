@@ -59,7 +59,9 @@ func play(pl Plan, traced bool) *World {
 	if w.p.Units {
 		w.startUnits()
 	}
-	if w.p.sharedState {
+	if w.p.keyGroups {
+		w.startKeyGroups()
+	} else if w.p.sharedState {
 		w.runSharedChanges()
 	}
 	w.run(2 * w.p.T)
@@ -75,6 +77,9 @@ func play(pl Plan, traced bool) *World {
 	}
 	if w.bad == nil && w.p.Units {
 		w.checkUnits()
+	}
+	if w.bad == nil && w.p.keyGroups {
+		w.checkKeyGroups()
 	}
 	if w.bad == nil && w.p.sharedState {
 		w.checkShared()

@@ -50,13 +50,16 @@ type sharedReplica struct {
 	pending uint64   // shared.Status.PendingVoterVersion
 	inputs  []func() // wait for the save
 	tickAt  core.Mono
+	groups  groupsNode
 	tokens  map[*shared.Proposal]string
 	owed    map[uint64]string // sharedHistory.chosen at the start; nil once the node has caught up
 }
 
 func newSharedReplica(s *server) *sharedReplica {
 	h := &s.p.w.shared
-	return &sharedReplica{p: s.p, srv: s, m: shared.NewMachine(s.p.disk.shared, h.r.next()), tokens: map[*shared.Proposal]string{}, owed: maps.Clone(h.chosen)}
+	r := &sharedReplica{p: s.p, srv: s, m: shared.NewMachine(s.p.disk.shared, h.r.next()), tokens: map[*shared.Proposal]string{}, owed: maps.Clone(h.chosen)}
+	r.groups.sharedReplica = r
+	return r
 }
 
 // ignoresVoters reports whether the node behaves like release 0.3.0, which neither records nor forwards voter configurations.
@@ -122,6 +125,7 @@ func (r *sharedReplica) perform(e shared.Effects) {
 	}
 	for _, outcome := range e.Done {
 		r.checkOutcome(outcome)
+		r.groups.completed(outcome)
 	}
 	r.checkCaughtUp()
 	if r.m.Busy() {

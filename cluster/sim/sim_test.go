@@ -115,6 +115,7 @@ func (c *Counts) add(o *Counts) {
 	c.Partials += o.Partials
 	c.ColdStarts += o.ColdStarts
 	c.Waits += o.Waits
+	c.regroupings += o.regroupings
 	c.sharedChanges += o.sharedChanges
 	c.Fulls += o.Fulls
 	c.Virtual += o.Virtual

@@ -133,7 +133,7 @@ func (m *migrator) clean() {
 // start runs one end of a job. It returns nil if the node is not a primary, or has a job for the key.
 func (m *migrator) start(machine func(protocol.Job) *protocol.Machine, key int, peer bus.NodeID) *job {
 	w := m.p.w
-	if !m.p.isPrimary() || !m.d.answers() || m.jobs[key] != nil {
+	if !m.p.isPrimary() || !m.d.answers() || m.jobs[key] != nil || w.p.keyGroups && m.shared.groups.changing() {
 		return nil
 	}
 	j := &job{migrator: m, key: key, term: m.state.Term, generation: m.d.generation, deadline: w.now + m.r.in(w.p.T/20, 3*w.p.T)}

@@ -87,6 +87,7 @@ func (q *events) Pop() any {
 type World struct {
 	snapshots snapshots
 	shared    sharedHistory
+	groups    groupsWorld
 
 	history    history // of a run with units
 	unitFaults *rng
@@ -152,6 +153,7 @@ type Counts struct {
 	ConvergedIn                                                                                         core.Mono
 
 	sharedChanges uint64 // acknowledged
+	regroupings   uint64 // by any node
 }
 
 // Violation is a broken invariant.

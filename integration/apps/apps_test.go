@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -44,23 +43,43 @@ const (
 
 type application struct {
 	name     string
+	preset   string // of the key group that it gets with several shards
 	delivery delivery
 	// installed succeeds if the application's libraries are present.
 	installed, producer, worker []string
 }
 
 var applications = []application{
-	{"sidekiq", popped, []string{"sidekiq-ruby", "-e", `require "sidekiq"`}, []string{"sidekiq-ruby", "sidekiq_app.rb"},
+	{"sidekiq", "sidekiq", popped, []string{"sidekiq-ruby", "-e", `require "sidekiq"`}, []string{"sidekiq-ruby", "sidekiq_app.rb"},
 		[]string{"sidekiq-ruby", "-e", `load Gem.bin_path("sidekiq", "sidekiq")`, "--", "-r", "./sidekiq_app.rb"}},
-	{"celery", popped, []string{"python3", "-c", "import celery, redis"}, []string{"python3", "celery_app.py"},
+	{"celery", "celery", popped, []string{"python3", "-c", "import celery, redis"}, []string{"python3", "celery_app.py"},
 		[]string{"python3", "-m", "celery", "-A", "celery_app", "worker"}},
-	{"rq", popped, []string{"python3", "-c", "import rq"}, []string{"python3", "rq_app.py"}, []string{"python3", "-m", "rq.cli", "worker"}},
-	{"django", stored, []string{"python3", "-c", "import django, redis"}, []string{"python3", "django_app.py", "produce"},
+	{"rq", "rq", popped, []string{"python3", "-c", "import rq"}, []string{"python3", "rq_app.py"}, []string{"python3", "-m", "rq.cli", "worker"}},
+	{"django", "", stored, []string{"python3", "-c", "import django, redis"}, []string{"python3", "django_app.py", "produce"},
 		[]string{"python3", "django_app.py", "work"}},
-	{"bullmq", atLeastOnce, []string{"node", "-e", `require.resolve("bullmq")`}, []string{"node", "bullmq_app.cjs", "produce"},
-		[]string{"node", "bullmq_app.cjs", "work"}},
-	{"socketio", broadcast, []string{"node", "-e", `require.resolve("socket.io")`}, []string{"node", "socketio_app.cjs", "produce"},
+	{"dramatiq", "dramatiq", popped, []string{"python3", "-c", "import dramatiq"}, []string{"python3", "dramatiq_app.py"},
+		[]string{"python3", "-m", "dramatiq", "dramatiq_app", "--processes", "1"}},
+	debianApplication("channels", popped),
+	debianApplication("cacheops", broadcast),
+	nodeApplication("bullmq", "bull", atLeastOnce),
+	nodeApplication("bull", "bull", atLeastOnce),
+	nodeApplication("bee-queue", "bee-queue", atLeastOnce),
+	nodeApplication("node-resque", "resque", popped),
+	nodeApplication("rsmq", "rsmq", atLeastOnce),
+	nodeApplication("bottleneck", "bottleneck", broadcast),
+	{"socketio", "", broadcast, []string{"node", "-e", `require.resolve("socket.io")`}, []string{"node", "socketio_app.cjs", "produce"},
 		[]string{"node", "socketio_app.cjs", "work"}},
+}
+
+func nodeApplication(name, preset string, d delivery) application {
+	file := name + "_app.cjs"
+	return application{name, preset, d, []string{"node", "-e", `require.resolve("` + name + `")`}, []string{"node", file, "produce"}, []string{"node", file, "work"}}
+}
+
+// debianApplication runs on the Python that install_apps provides for it.
+func debianApplication(name string, d delivery) application {
+	python, file := name+"-python", name+"_app.py"
+	return application{name, name, d, []string{python, "-c", "import django, redis"}, []string{python, file, "produce"}, []string{python, file, "work"}}
 }
 
 func TestApplications(t *testing.T) {
@@ -79,9 +98,9 @@ func testApplication(t *testing.T, app application) {
 			t.Skipf("%v: %v; scripts/soak.sh apps installs it", argv, err)
 		}
 	}
-	c := startCluster(t, *shards)
+	c := startCluster(t, *shards, app.preset)
 	r := &run{t: t, app: app, dir: t.TempDir()}
-	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "APP_SHARDS=" + strconv.Itoa(*shards), "PYTHONDONTWRITEBYTECODE=1"}
+	env := []string{"REDIS_URL=" + c.url, "RQ_REDIS_URL=" + c.url, "APP_DIR=" + r.dir, "PYTHONDONTWRITEBYTECODE=1"}
 	r.producer, r.worker = proc.Prepare(t, app.producer...), proc.Prepare(t, app.worker...)
 	r.producer.Env, r.worker.Env = env, env
 
@@ -105,7 +124,7 @@ func testApplication(t *testing.T, app application) {
 		r.awaitProgress()
 	})
 	if *shards > 1 {
-		c.reshard()
+		c.reshard(app.preset)
 		r.awaitProgress()
 	}
 	c.restartEach(r.awaitProgress)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const haproxyConfig = `defaults
@@ -33,7 +34,7 @@ type cluster struct {
 	replicas int // per shard
 }
 
-func startCluster(t *testing.T, shards int) *cluster {
+func startCluster(t *testing.T, shards int, preset string) *cluster {
 	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes", "--cluster-node-timeout", "1000")}
 	if shards < 3 {
 		c.replicas = 2
@@ -42,7 +43,11 @@ func startCluster(t *testing.T, shards int) *cluster {
 	config := fmt.Sprintf(haproxyConfig, addr)
 	for i := range shards * (1 + c.replicas) {
 		port := strconv.Itoa(proc.FreePort(t))
-		c.NewNode("--cluster-endpoint-port", port).Start()
+		directives := []string{"--cluster-endpoint-port", port}
+		if shards > 1 && preset != "" {
+			directives = append(directives, "--cluster-key-group", preset)
+		}
+		c.NewNode(directives...).Start()
 		config += fmt.Sprintf("  server node%d 127.0.0.1:%s check inter 100ms rise 1\n", i, port)
 	}
 	c.Create(c.replicas)
@@ -87,13 +92,22 @@ func (c *cluster) killPrimary(meanwhile func()) {
 	c.awaitInSync()
 }
 
-// reshard moves nearly all slots of the busiest shard to the least busy one.
-func (c *cluster) reshard() {
+// reshard moves nearly all slots of the busiest shard to the least busy one, and then the group's slot to another shard.
+func (c *cluster) reshard(group string) {
 	c.T.Helper()
 	primaries := c.primaries()
 	from, to := primaries[0], primaries[len(primaries)-1]
 	c.AwaitHealthy(from)
 	c.Tool("reshard", from.Addr(), "--from", from.ID, "--to", to.ID, "--slots", strconv.Itoa(16384/len(primaries)-100), "--yes")
+	if group == "" {
+		return
+	}
+	s := slot.OfString(group)
+	owns := func(n *proc.Node) bool { return n.View(n).Slots.Has(s) }
+	i := slices.IndexFunc(primaries, owns)
+	from, to = primaries[i], primaries[(i+1)%len(primaries)]
+	from.MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", s, s, "NODE", to.ID)
+	c.Await("the group's move", func() bool { return owns(to) })
 }
 
 // restartEach is a rolling restart with SIGTERM, on which a primary hands its shard over.

@@ -35,6 +35,7 @@ var operations = []operation{
 	{3, func(s setup) bool { return s.disk != noFiles }, save},
 	{4, func(s setup) bool { return s.shards > 1 }, reshard},
 	{2, nil, takeBackup},
+	{2, nil, changeKeyGroups},
 	{3, func(s setup) bool { return s.passwords }, changePassword},
 }
 

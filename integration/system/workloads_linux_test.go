@@ -56,7 +56,12 @@ func newLanes(shards int) (lanes []*lane) {
 	return lanes
 }
 
-func (l *lane) slot() int { return int(slot.OfString(l.tag)) }
+func (l *lane) slot() int {
+	if l.tag == groupedLane {
+		return int(slot.OfString(laneGroup))
+	}
+	return int(slot.OfString(l.tag))
+}
 
 func (w *world) movableLanes() []*lane { return w.lanes[w.shards:] }
 

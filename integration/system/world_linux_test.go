@@ -103,6 +103,7 @@ func newWorld(t *testing.T, s setup) *world {
 	w.form()
 	t.Cleanup(w.saveViews)
 	w.lanes = newLanes(s.shards)
+	w.addLaneGroup()
 	w.awaitHealth()
 	w.beginRound()
 	w.startClients()

@@ -18,6 +18,7 @@ type barrier struct {
 	gates    *gateWord                    // GateFresh, GatePause and GateMoving change under mu
 	router   Router                       // nil outside cluster mode
 	markHeld func(s slot.Slot, held bool) // see store.Store.SetHeld
+	groups   func() *slot.Groups
 
 	// Written under mu.
 	throttles atomic.Pointer[throttles] // nil if there are none

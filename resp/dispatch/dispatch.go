@@ -162,7 +162,7 @@ func New(o Options) *Dispatcher {
 		table: o.Table, store: o.Store, acl: o.ACL, router: o.Router, endpoint: o.Endpoint, retained: o.Unconfirmed,
 		sink: o.Sink, shipper: o.Shipper, observer: o.Observer, events: o.Events, clock: o.Clock,
 	}
-	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld}
+	d.barrier = barrier{gates: &d.gates, router: o.Router, markHeld: o.Store.SetHeld, groups: o.Store.Groups}
 	if d.feed = o.Feed; d.feed == nil {
 		d.feed = new(observe.Feed)
 	}

@@ -63,11 +63,11 @@ func (b *barrier) LetKeysGo(db int, keys [][]byte) {
 }
 
 // movesKeyIn reports whether the slot of a moving key matches. REQUIRES: the stripes of the matching slots are held.
-func (b *barrier) movesKeyIn(g *slot.Groups, match func(slot.Slot) bool) bool {
+func (b *barrier) movesKeyIn(match func(slot.Slot) bool) bool {
 	if b.gates.closed()&GateMoving == 0 {
 		return false
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.mu.moving.inSlot(g, match)
+	return b.mu.moving.inSlot(b.groups(), match)
 }

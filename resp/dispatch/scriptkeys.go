@@ -176,7 +176,7 @@ func (s *scriptRunner) stray(c *command.Ctx, at slot.Slot) bool {
 		return (s.severalLoops || s.monitor.running.Load() > 1) && now >= end // an Executor also runs scripts
 	}
 	for s.cur.txn.Extend(at, giveUp) {
-		if !s.barrier.movesKeyIn(s.store.Groups(), func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
+		if !s.barrier.movesKeyIn(func(other slot.Slot) bool { return s.store.Stripe(other) == s.store.Stripe(at) }) {
 			return true
 		}
 		s.cur.txn.Retract(at) // a key there is under way to another node; at its end that needs the stripe

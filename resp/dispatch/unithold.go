@@ -132,7 +132,7 @@ func (b *barrier) Delays(s slot.Slot, write bool) bool {
 	if write {
 		a |= accessWrite | accessSnapshot
 	}
-	return (t.on(s) | t.onSnapshot()).delay(a) || b.movesKeyIn(b.store.Groups(), func(at slot.Slot) bool { return at == s })
+	return (t.on(s) | t.onSnapshot()).delay(a) || b.movesKeyIn(func(at slot.Slot) bool { return at == s })
 }
 
 // countHoldLocked adds h to the counts (delta 1) or removes it (-1).

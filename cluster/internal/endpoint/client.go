@@ -314,6 +314,9 @@ func (c *Client) route(ctx context.Context, s slot.Slot, a attempt) (result, err
 		if res.resume != nil {
 			a.raw = res.resume
 		}
+		if at, bound := dispatch.LinkScriptSlot(res.reason); bound {
+			s, a.context.Slot = at, at
+		}
 		to = to.after(res.reason)
 		a.dedicated = a.dedicated || to.mayWait
 		if err := backoff.waitAfter(ctx, res.reason, to.immediate()); err != nil {

@@ -154,7 +154,7 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 		return
 	}
 	u := &Unit{Commands: []Command{{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}}}
-	u.findSlots()
+	u.findSlots(c.loop.e.deps.Groups())
 	c.loop.e.scripts.needed(nil, cmd, argv) // a handler may never forward SCRIPT LOAD or SCRIPT FLUSH as it is
 	silent, caching := c.entry.Accept(cmd)
 	c.start(h, u, silent, c.untracked(caching))
@@ -216,12 +216,13 @@ const (
 )
 
 func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys keySpread) {
+	groups := l.e.deps.Groups()
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
-		return slot.Of(argv[k]), oneSlot
+		return groups.Of(argv[k]), oneSlot
 	}
 	l.refs, _ = cmd.KeysOf(argv, l.refs[:0], true)
-	for _, r := range l.refs {
-		if at := slot.Of(argv[r.Index]); keys == noKeys {
+	for _, r := range dispatch.RoutingKeys(groups, cmd, argv, l.refs) {
+		if at := dispatch.SlotOf(groups, argv, r); keys == noKeys {
 			s, keys = at, oneSlot
 		} else if at != s {
 			return s, severalSlots

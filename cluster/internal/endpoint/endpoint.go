@@ -32,6 +32,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -58,6 +59,7 @@ type Transport struct {
 type Deps struct {
 	View     func() *topology.View
 	Settings func() Settings
+	Groups   func() *slot.Groups
 	Connect  func(context.Context, *topology.Node) (Transport, error)
 	// LinkFailed reports the first of a series of failures to open a link.
 	LinkFailed func(node *topology.Node, err error)

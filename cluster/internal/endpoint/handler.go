@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -85,15 +86,15 @@ func (u *Unit) firstSlot() slot.Slot {
 }
 
 // findSlots sets u.Slots.
-func (u *Unit) findSlots() {
+func (u *Unit) findSlots(groups *slot.Groups) {
 	var refs []command.KeyRef
 	for _, c := range u.Commands {
 		if c.Cmd.Flags&(command.Unlocked|command.WhileSubscribed) != 0 {
 			continue
 		}
 		refs, _ = c.Cmd.KeysOf(c.Argv, refs[:0], true)
-		for _, r := range refs {
-			u.Slots = append(u.Slots, slot.Of(c.Argv[r.Index]))
+		for _, r := range dispatch.RoutingKeys(groups, c.Cmd, c.Argv, refs) {
+			u.Slots = append(u.Slots, dispatch.SlotOf(groups, c.Argv, r))
 		}
 	}
 	for _, w := range u.Watches {

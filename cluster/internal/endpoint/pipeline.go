@@ -401,7 +401,7 @@ func (c *conn) handOver(r *request) {
 		cmd, _ := e.table.Find(argv)
 		u.Commands, rest = append(u.Commands, Command{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}), rest[n:]
 	}
-	u.findSlots()
+	u.findSlots(e.deps.Groups())
 	c.start(e.crossSlot, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
 	c.task.request = r
 }
@@ -421,6 +421,10 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		c.answer(r, result{reply: errorReply(reason)})
 		return
 	}
+	s, bound := dispatch.LinkScriptSlot(reason)
+	if bound {
+		r.slot = s
+	}
 	if r.to = r.to.after(reason); !first && c.queue.at(0) != r {
 		return // an earlier request sets the pace
 	}
@@ -428,7 +432,7 @@ func (c *conn) failed(r *request, reason resp.Error) {
 		c.hangUp()
 		return
 	}
-	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
+	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, bound || r.to.immediate())
 	if !ok {
 		e.Stats.TimedOut.Inc()
 		c.answer(r, result{reply: errorReply(finalError(reason))})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp"
@@ -78,7 +79,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 			refusal = resp.Errorf("ERR on the cluster endpoint, '%s' cannot be in a transaction that uses keys, because it concerns the connection", queued.LowerName())
 		}
 	}
-	u.findSlots()
+	u.findSlots(e.deps.Groups())
 	var h Handler
 	for _, choose := range e.intercepts {
 		if h == nil {
@@ -213,11 +214,11 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 // watch is the Handler of WATCH. It needs no atomicity, so it is split by slot.
 func watch(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
 	argv := u.Commands[0].Argv
-	bySlot := map[slot.Slot][][]byte{}
+	bySlot, groups := map[slot.Slot][][]byte{}, c.loop.e.deps.Groups()
 	for _, key := range argv[1:] {
-		bySlot[slot.Of(key)] = append(bySlot[slot.Of(key)], key)
+		bySlot[groups.Of(key)] = append(bySlot[groups.Of(key)], key)
 	}
-	for _, s := range u.Slots {
+	for _, s := range slices.Sorted(maps.Keys(bySlot)) {
 		a := c.prepare(Call{Argv: append([][]byte{argv[0]}, bySlot[s]...)})
 		a.pinned = true
 		res, err := c.route(ctx, s, a)

@@ -1,8 +1,7 @@
 const { Queue, Worker } = require('bullmq');
 const { url, record, report, produce } = require('./harness.cjs');
 
-// With several shards, BullMQ's scripts need a hash tag.
-const options = { connection: { url }, ...(process.env.APP_SHARDS !== '1' && { prefix: '{bull}' }) };
+const options = { connection: { url } };
 
 if (process.argv[2] === 'produce') {
   const queue = new Queue('jobs', options).on('error', report);

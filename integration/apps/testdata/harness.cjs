@@ -24,4 +24,7 @@ async function produce(submit) {
   }
 }
 
-module.exports = { url: process.env.REDIS_URL, record, report, produce };
+const url = process.env.REDIS_URL;
+const { hostname: host, port } = new URL(url);
+
+module.exports = { url, host, port, record, report, produce, sleep };

@@ -61,9 +61,17 @@ func typeNames() (names []string) {
 // value reads one page of a key from its owner.
 func (s *server) value(ctx context.Context, user credentials, in valueRequest) (valuePage, error) {
 	for count := int64(pageSize); ; count /= 10 {
-		page, owner, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) (valuePage, error) { return readValue(c, in, count) })
+		page, owner, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) (valuePage, error) {
+			page, err := readValue(c, in, count)
+			if page.Slot = slot.Of(in.Key); err == nil && s.view != nil { // the key may belong to a key group
+				if reply, err := c.do("CLUSTER", "KEYSLOT", string(in.Key)); err == nil {
+					page.Slot = slot.Slot(reply.Int)
+				}
+			}
+			return page, err
+		})
 		if !errors.Is(err, errTooLarge) || count == 1 {
-			page.Node, page.Slot = owner.Addr, slot.Of(in.Key)
+			page.Node = owner.Addr
 			return page, err
 		}
 	}

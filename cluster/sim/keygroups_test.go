@@ -1,0 +1,38 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// keyGroupsPlan returns a plan with several shards. In every other seed, slots also migrate.
+func keyGroupsPlan(seed uint64, off groupsRule) Plan {
+	for ; ; seed += 1 << 32 {
+		pl := newPlan(seed, 12, func(p *Params) {
+			migrating(p)
+			p.sharedState, p.keyGroups, p.ablateGroups, p.Migrations, p.Encode = true, true, off, seed%2 == 0, false
+		})
+		if pl.Clients = 0; pl.Primaries > 1 {
+			return pl
+		}
+	}
+}
+
+func TestKeyGroups(t *testing.T) {
+	n := seedCount(12, 4)
+	total := runSeeds(t, n, func(seed uint64) Plan { return keyGroupsPlan(seed, 0) })
+	t.Logf("%d seeds: %d regroupings, %d handoffs, %d elections", n, total.regroupings, total.Handoffs, total.Elections)
+	require.Greater(t, total.regroupings, uint64(n))
+}
+
+func TestKeyGroupRulesAreNeeded(t *testing.T) {
+	for _, off := range []groupsRule{ruleFenceKeys, ruleCountKeys} {
+		var found *Violation
+		for seed := uint64(1); found == nil && seed < 60; seed += 2 {
+			found = Run(keyGroupsPlan(seed, off)).Violation
+		}
+		require.NotNil(t, found, "rule %d", off)
+		require.Equal(t, groupsStranded, found.Name)
+	}
+}
