@@ -20,7 +20,7 @@ import (
 // aofSettings is what the append only file asks for at every write.
 func (n *Node) aofSettings(v *Values) persist.AOFSettings {
 	st := *n.aofNow.from(v, n.aofSettingsOf)
-	if st.Fsync == persist.FsyncAlways && n.fullDisk.relaxed.Load() {
+	if st.Fsync == persist.FsyncAlways && n.files.FsyncRelaxed() {
 		st.Fsync = persist.FsyncEverySec
 	}
 	return st
@@ -56,13 +56,7 @@ func (o aofObserver) Wrote() {
 	o.n.aofWrote.notify()
 }
 
-func (o aofObserver) Complete(complete bool) {
-	if complete {
-		o.n.markAlways()
-	} else if err := o.n.lastRun.dropProof(o.n.cfg.Now()); err != nil {
-		o.n.log.Warn("{error}", zap.Error(err))
-	}
-}
+func (o aofObserver) Complete(complete bool) { o.n.files.AOFComplete(complete) }
 
 func (o aofObserver) Latency(event string, took time.Duration) {
 	observer{&o.n.front}.Worked(event, took.Nanoseconds())
@@ -115,7 +109,7 @@ func (n *Node) startAOF(v *Values) error {
 		return nil
 	}
 	if !n.shard.State().Damaged { // else resumePersistence starts it
-		if err := n.openAOF(v); err != nil {
+		if err := n.openAOF(); err != nil {
 			return err
 		}
 	}
@@ -147,12 +141,12 @@ func (n *Node) switchAOF(v *Values) error {
 func (n *Node) fsyncChanged(v *Values) error {
 	if !v.AppendOnly || v.AppendFsync != FsyncAlways {
 		// Before anything is acknowledged that the mark would vouch for.
-		if err := n.renewProof(v); err != nil {
+		if err := n.files.RenewProof(); err != nil {
 			return err
 		}
 	}
 	n.commitFollows(v)
-	n.goes(func() { n.markAlways() })
+	n.goes(n.files.MarkAlways)
 	return nil
 }
 

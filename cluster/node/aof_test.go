@@ -386,7 +386,10 @@ func TestAppendOnlyFileAsProof(t *testing.T) {
 	require.True(t, run("always", func(s *testNode) { require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "everysec")) }))
 	require.False(t, run("everysec", func(s *testNode) {
 		require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "always"))
-		eventually(t, func() bool { return new(shutdownRecord).read(s.cfg.Now()).Proof == shard.ProofAlways }, "the mark")
+		eventually(t, func() bool {
+			proof, _ := os.ReadFile(proofPath(s.cfg.Now()))
+			return string(proof) == shard.ProofAlways
+		}, "the mark")
 	}))
 	require.True(t, run("always", crash))
 }

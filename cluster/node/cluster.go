@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"math"
-	"os"
 	"time"
 
 	"go.uber.org/zap"
@@ -99,10 +98,8 @@ func preferredEndpoint(v *Values) agent.Endpoint {
 
 func (n *Node) agentOptions() agent.Options {
 	v := n.cfg.Now()
-	_, err := os.Stat(v.Path(v.DBFilename))
-	present := err == nil || v.AppendOnly && n.aof.Present()
 	return agent.Options{
-		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: present,
+		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: n.files.HasData(),
 		DataComplete: n.boot.Recovery.Complete, RestoredFrom: n.boot.Recovery.RestoredFrom, LedIn: n.boot.Recovery.LedIn,
 		Core: coreConfig(v, randomUint64()), Endpoint: preferredEndpoint(v), Strict: n.strictAgent(), InSync: n.require,
 		Pulse: n.pulse.hear(), Rerouted: n.onReroute, ChannelsDown: func() bool { return n.cfg.Now().ClusterAllowPubsubshardWhenDown },

@@ -35,9 +35,9 @@ func (n *Node) setQuorum(v *topology.View) { n.commits.SetQuorum(commit.OwnQuoru
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {
-	n.fullDisk.mu.Lock()
-	defer n.fullDisk.mu.Unlock()
-	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load()
+	n.commitMu.Lock()
+	defer n.commitMu.Unlock()
+	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.files.FsyncRelaxed()
 	n.commits.SetFsync(fsync)
 	if !v.AppendOnly && n.strict == nil {
 		n.disp.SetCommit(nil, false)

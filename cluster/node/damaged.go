@@ -1,10 +1,38 @@
 package node
 
 import (
+	"errors"
+
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/store/persist"
 )
+
+// canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
+func (n *Node) canReplace(err error) bool {
+	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) {
+		return false
+	}
+	v := n.agent.View()
+	for i := range v.Nodes {
+		if i != v.Me && v.Nodes[i].Shard == v.Shard && !v.Rec.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// loadOrAwaitCopy loads the data files. If they are damaged, the node waits for a full sync instead.
+func (n *Node) loadOrAwaitCopy() (shard.Loaded, error) {
+	loaded, err := n.load()
+	if !n.canReplace(err) {
+		return loaded, err
+	}
+	n.log.Warn("The data files are damaged: {error}. This node serves no data until it has copied another node of its shard. "+
+		"If the shard has no other copy, stop this node and repair the files.", zap.Error(err))
+	return shard.Loaded{}, n.discardDamagedLoad()
+}
 
 // discardDamagedLoad prepares the node for a full sync after its load has failed with persist.ErrDamaged. That
 // includes an error from AOF.Bad, which load returns too.
@@ -21,25 +49,12 @@ func (n *Node) discardDamagedLoad() error {
 }
 
 // resumePersistence ends the state that discardDamagedLoad began, once the data in memory is authoritative
-// and keepFiles has run. It does nothing on any other node.
+// and the damaged files are kept. It does nothing on any other node.
 func (n *Node) resumePersistence() {
 	if !n.shard.State().Damaged {
 		return
 	}
-	v := n.cfg.Now()
-	if err := n.lastRun.dropProof(v); err != nil {
-		n.log.Warn("{error}", zap.Error(err))
-	}
-	if !n.loadsAOF(v) {
-		n.saver.Schedule() // a diskless sync leaves the damaged RDB file in place
-	}
-	n.setLoading(shard.LoadDamaged, false)
-	n.log.Notice("The damaged data has been replaced.")
-	err := n.aof.DiscardBadManifest()
-	if err == nil && v.AppendOnly {
-		err = n.aof.Enable()
-	}
-	if err != nil {
+	if err := n.files.ReplaceDamaged(func() { n.setLoading(shard.LoadDamaged, false) }); err != nil {
 		n.log.Warn("The append only file cannot be restarted: {error}. Exiting.", zap.Error(err))
 		n.finish(1)
 	}

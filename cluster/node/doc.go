@@ -6,9 +6,8 @@
 // The package builds the components, gives them their inputs and performs their effects; none of them
 // imports it. cluster/internal/shard decides the role and which commands are admitted,
 // cluster/internal/commit when a reply may leave, and cluster/internal/slots which keys may be deleted.
-// This package itself decides the order of startup and shutdown, which data files to load or keep, and
-// what to do on a full disk. Configuration, logging, process management, INFO and TLS are in packages
-// under internal.
+// This package itself decides the order of startup and shutdown. The rules for data files, configuration,
+// logging, process management, INFO and TLS are in packages under internal.
 //
 // # Reading order
 //
@@ -22,7 +21,7 @@
 //	cluster.go, bus.go               the cluster state machine and its transport
 //	health.go, findings.go           the probes, and the node's input to the health model
 //	shutdown.go, leave.go            graceful shutdown
-//	shutdownrecord.go, datastamp.go  what a shutdown proves to the next start
+//	files.go, damaged.go             the inputs and effects of internal/datadir
 //
 // # Lifecycle
 //

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -69,8 +70,8 @@ func eventFields(component, event string) []zap.Field {
 func (n *Node) persistEvent(e persist.Event) {
 	level := [...]zapcore.Level{persist.Debug: logging.Debug, persist.Notice: logging.Notice, persist.Warning: logging.Warning}[e.Level()]
 	n.log.Emit(level, e.String(), persistFields(e)...)
-	if err := writeError(e); diskFull(err) {
-		n.goes(func() { n.releaseKeptIfFull(err) }) // the caller may be an event loop, and deleting large files is slow
+	if err := datadir.WriteError(e); datadir.IsFull(err) {
+		n.goes(func() { n.files.ReleaseKeptIfFull(err) }) // the caller may be an event loop, and deleting large files is slow
 	}
 }
 

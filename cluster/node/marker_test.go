@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -27,8 +28,11 @@ func (s *testNode) awaitMarker(primary *testNode) (m bus.ShardMarker) {
 func (s *testNode) awaitStored(m bus.ShardMarker) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
-		at := s.peekPosition(s.cfg.Now(), 0)
-		return at != nil && at.Marker == m && !s.localReport().Unsaved
+		if s.localReport().Unsaved { // first, because End flushes the AOF
+			return false
+		}
+		at := datadir.PositionOf(s.files.End())
+		return at != nil && at.Marker == m
 	}, "the marker in the data files")
 }
 
@@ -121,6 +125,6 @@ func TestRestoreStoresItsMarkerWithinTheTask(t *testing.T) {
 		marker.Marker.Epoch++
 		s.perform(shard.Task{Kind: shard.TaskMark, Marker: marker, Save: shard.SaveFirst})
 		require.False(t, s.markers.unsaved())
-		require.Equal(t, marker, s.peekPosition(s.cfg.Now(), 0).Marker)
+		require.Equal(t, marker, datadir.PositionOf(s.files.End()).Marker)
 	}
 }

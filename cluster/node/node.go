@@ -27,6 +27,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
@@ -104,12 +105,11 @@ type Node struct {
 	nextView     atomic.Pointer[topology.View] // the view that is published next, or was last
 	cronPaused   atomic.Bool
 	noChecksum   atomic.Bool
-	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
-	lastRun      shutdownRecord
+	loadPatience time.Duration                    // loadingPatience, unless a test changes it before Start
 	departure    atomic.Pointer[shard.Departure]  // set by a clean shutdown, stored by release
 	formation    atomic.Pointer[formation.Status] // set by runFormation
-	kept         keptFiles
-	fullDisk     fullDisk
+	files        datadir.Dir
+	commitMu     sync.Mutex // serializes commitFollows
 	libraries    libraries
 	scripts      *lua.Engine // immutable
 	ending       ending
@@ -192,7 +192,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
-	n.boot = n.inspectFiles(v)
+	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict != nil, ReadOnly: v.ReplicaReadOnly})
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	if v.ClusterEnabled {
@@ -392,7 +392,7 @@ func (n *Node) Start() error {
 	n.restoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
 	if err == nil && n.agent != nil && (!n.shard.State().Restoring || loaded.Truncated) {
-		err = n.lastRun.dropDeparture(n.cfg.Now())
+		err = n.files.DropDeparture()
 	}
 	if err == nil {
 		err = n.startAOF(n.cfg.Now())
@@ -404,7 +404,7 @@ func (n *Node) Start() error {
 		n.commitFollows(n.cfg.Now())
 	}
 	if err == nil {
-		err = n.renewProof(n.cfg.Now())
+		err = n.files.RenewProof()
 	}
 	if err != nil {
 		return err
@@ -445,7 +445,7 @@ func (n *Node) load() (shard.Loaded, error) {
 			n.resumeFromAOF(v, got.Replication, got.Failed == 0, replica)
 		}
 		if !errors.Is(err, persist.ErrNoAOF) {
-			return shard.Loaded{At: positionOf(got.Replication), Truncated: got.Truncated}, err
+			return shard.Loaded{At: datadir.PositionOf(got.Replication), Truncated: got.Truncated}, err
 		}
 	}
 	var libs collector
@@ -475,7 +475,7 @@ func (n *Node) load() (shard.Loaded, error) {
 			n.repl.Stream.Append(&dead)
 		}
 	}
-	return shard.Loaded{At: positionOf(got.Replication)}, nil
+	return shard.Loaded{At: datadir.PositionOf(got.Replication)}, nil
 }
 
 // loadPace is key-load-delay, as it stands at each key.
@@ -582,7 +582,7 @@ func (n *Node) release() {
 		_ = n.persist.Close() // failures are logged
 	}
 	if d := n.departure.Load(); d != nil {
-		n.recordDeparture(*d)
+		n.files.RecordDeparture(*d)
 	}
 	n.pulse.close()
 	n.background.Wait()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -24,7 +25,7 @@ func TestLoadedPositionSurvivesRestarts(t *testing.T) {
 			require.Equal(t, "OK", c.do("SET", "k", strings.Repeat("v", aof.AnchorBytes)))
 			restart := func(args ...string) {
 				h, offset, marker := s.repl.Stream.Position()
-				want := positionOf(&rdb.Replication{ID: h.ID, Offset: offset, Marker: string(marker)})
+				want := datadir.PositionOf(&rdb.Replication{ID: h.ID, Offset: offset, Marker: string(marker)})
 				s = s.again(args...)
 				require.Equal(t, want, s.boot.Files)
 				require.Positive(t, s.awaitMarker(s).Marker.Compare(want.Marker.Marker))

@@ -48,7 +48,7 @@ func (n *Node) perform(t shard.Task) bool {
 		n.repl.Start()
 	case shard.TaskPromote:
 		if n.repl.Flushed() {
-			n.keepFiles("hold the copy that an unfinished full sync dropped from memory")
+			n.files.Keep("hold the copy that an unfinished full sync dropped from memory")
 		}
 		n.repl.Promote(nil)
 	case shard.TaskFollow:
@@ -63,7 +63,7 @@ func (n *Node) perform(t shard.Task) bool {
 	case shard.TaskFlushFiles:
 		n.emptyFiles()
 	case shard.TaskEndRestore:
-		if err := n.lastRun.dropDeparture(n.cfg.Now()); err != nil {
+		if err := n.files.DropDeparture(); err != nil {
 			n.log.Warn("{error}", zap.Error(err))
 		}
 	case shard.TaskDrain:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
@@ -16,7 +17,6 @@ import (
 )
 
 func (n *Node) buildPersistence() {
-	n.removeTempFiles()
 	n.source.Throttle = func(on bool) { n.disp.ThrottleWrites(on) }
 	n.persist = persist.NewManager(persist.Options{
 		Store: n.store, Source: n.source, FS: n.cfg.Disk, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent, Ended: n.changed.notify,
@@ -31,6 +31,7 @@ func (n *Node) buildPersistence() {
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
+	n.files.Open(n.cfg.Disk, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
 	n.markers = &markers{repl: n.repl, files: n.persist, config: n.cfg.Now, log: n.log, spawn: n.goes, saveNow: n.saveNow}
 }
 
@@ -158,7 +159,7 @@ func (n *Node) empty() {
 // emptyFiles makes empty durable, so that a restart does not bring the old keys back. The saver logs a failure.
 func (n *Node) emptyFiles() {
 	if n.shard.State().Damaged {
-		n.keepFiles("are damaged")
+		n.files.KeepDamaged()
 		n.resumePersistence()
 	}
 	var e command.Effects
@@ -166,8 +167,7 @@ func (n *Node) emptyFiles() {
 	n.repl.Stream.Append(&e)
 	n.aof.Commit()
 	n.saver.Cancel()
-	v := n.cfg.Now()
-	if _, err := os.Stat(v.Path(v.DBFilename)); err == nil {
+	if n.files.HasRDB() {
 		_ = n.saver.Save(context.Background())
 	}
 }

@@ -251,10 +251,7 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 		err = n.saveNow(errEnding)
 	}
 	if err == nil && o.Save != admin.SaveNever {
-		if err = n.stampFiles(v); diskFull(err) { // the data is safe without the mark
-			n.log.Warn("The next start will count as one after a crash: {error}", zap.Error(err))
-			err = nil
-		}
+		err = n.files.MarkComplete()
 	}
 	if err != nil {
 		thaw()
@@ -298,7 +295,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 		n.log.Warn("Fail to fsync the AOF file: {error}.", zap.Error(config.Strerror(err)))
 		return fmt.Errorf("the AOF file: %w", err)
 	}
-	n.saveResumePoint(v, end)
+	n.saveResumePoint(end)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"regexp"
@@ -15,6 +16,10 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/store/disk"
 )
+
+func recordPath(v *Values) string { return v.Path(v.ClusterConfigFile) + ".shutdown" }
+func proofPath(v *Values) string  { return v.Path(v.DBFilename) + ".complete" }
+func keptDir(v *Values) string    { return v.Path(v.DBFilename) + ".replaced" }
 
 // stoppedClusterNode returns a cluster node that has saved one key and shut down, and its directives.
 func stoppedClusterNode(t *testing.T) (*testNode, []string) {
@@ -50,7 +55,9 @@ func TestShutdownFilesOfTheReleasesAreRead(t *testing.T) {
 			t.Parallel()
 			s, args := stoppedClusterNode(t)
 			v := s.cfg.Now()
-			fingerprint := readRecordFile(v).Fingerprint
+			data, err := os.ReadFile(v.Path(v.DBFilename))
+			require.NoError(t, err)
+			fingerprint := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%d\n%s%s", len(data), data, data)))
 			require.NoError(t, os.Remove(recordPath(v)))
 			info, err := os.Stat(v.Path(v.DBFilename))
 			require.NoError(t, err)
@@ -97,26 +104,13 @@ func TestStandaloneRunRetractsTheClustersAlwaysProof(t *testing.T) {
 	require.False(t, s.again("appendonly", "yes").again(args...).boot.Recovery.Complete)
 }
 
-func TestRetractingAProofKeepsAPendingRestore(t *testing.T) {
-	v := &Values{Dir: t.TempDir(), ClusterEnabled: true, ClusterConfigFile: "nodes.conf", DBFilename: "dump.rdb"}
-	s := &shutdownRecord{record: shard.Record{Proof: "stamp", Departure: &shard.Departure{Fingerprint: "f", Led: 3}}}
-	require.NoError(t, s.dropProof(v))
-	text, err := os.ReadFile(recordPath(v))
-	require.NoError(t, err)
-	require.JSONEq(t, `{"appendonly":false,"fingerprint":"f","led":3,"unchanged":0,"offset":0}`, string(text))
-	require.NoError(t, s.dropDeparture(v))
-	require.NoFileExists(t, recordPath(v))
-}
-
-func storedProof(s *testNode) string { return new(shutdownRecord).read(s.cfg.Now()).Proof }
-
 // CONFIG SET appendonly publishes the directive before it enables the AOF.
 func TestNoAlwaysProofBeforeTheAOFIsEnabled(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "appendfsync", "always")
 	s.cfg.Change(func(v *Values) { v.AppendOnly = true })
-	s.markAlways()
-	require.Empty(t, storedProof(s))
+	s.files.MarkAlways()
+	require.NoFileExists(t, proofPath(s.cfg.Now()))
 }
 
 func TestNoAlwaysProofAfterThePolicyHasChangedAgain(t *testing.T) {
@@ -132,10 +126,10 @@ func TestNoAlwaysProofAfterThePolicyHasChangedAgain(t *testing.T) {
 	eventually(t, func() bool { return d.writing.Load() > 0 }, "the write hangs")
 
 	var marking sync.WaitGroup
-	marking.Go(s.markAlways)
-	time.Sleep(50 * time.Millisecond) // no signal shows that markAlways waits for the disk; if it is late, the test still passes
+	marking.Go(s.files.MarkAlways)
+	time.Sleep(50 * time.Millisecond) // no signal shows that MarkAlways waits for the disk; if it is late, the test still passes
 	require.Equal(t, "OK", s.dial().do("CONFIG", "SET", "appendfsync", "everysec"))
 	resume()
 	marking.Wait()
-	require.Empty(t, storedProof(s))
+	require.NoFileExists(t, proofPath(s.cfg.Now()))
 }

@@ -31,7 +31,7 @@ type gatedFile struct {
 
 func (d gatedSaves) Create(path string) (disk.File, error) {
 	f, err := d.OS.Create(path)
-	if err != nil || !tempRDBName.MatchString(filepath.Base(path)) {
+	if err != nil || filepath.Ext(path) != ".rdb" {
 		return f, err
 	}
 	return gatedFile{f, d.open}, nil

@@ -25,7 +25,7 @@ func (n *Node) newStrict() *repl.Strict {
 	n.strict = new(strict)
 	return &repl.Strict{
 		Discard:  n.discard,
-		Replaced: func() error { return n.lastRun.dropProof(n.cfg.Now()) },
+		Replaced: n.files.DropProof,
 		Durable:  func() bool { return n.commits.Fsync() },
 	}
 }

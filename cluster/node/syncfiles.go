@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -16,6 +17,7 @@ type syncFiles struct {
 	autoSave sync.Mutex
 
 	files  *persist.Manager
+	dir    *datadir.Dir
 	shard  *shardDriver
 	config func() *Values
 
@@ -29,7 +31,7 @@ type syncFiles struct {
 
 func newSyncFiles(n *Node) syncFiles {
 	return syncFiles{
-		files: n.persist, shard: n.shard, config: n.cfg.Now, loadAOF: n.loadAOF, libraries: n.libraries,
+		files: n.persist, dir: &n.files, shard: n.shard, config: n.cfg.Now, loadAOF: n.loadAOF, libraries: n.libraries,
 		clear: func() error {
 			n.empty()
 			n.migration.clear()
@@ -60,22 +62,9 @@ func (s *syncFiles) AdoptBase(path string, install func(cut func()) error) error
 	return s.files.AOF.AdoptBase(path, install)
 }
 
-func (s *syncFiles) usesAOF(v *Values) bool { return v.AppendOnly && s.files.AOF.Present() }
-
 // CanReload is false on a standalone node, which stays empty as Redis does.
 func (s *syncFiles) CanReload() bool {
-	v := s.config()
-	if !v.ClusterEnabled {
-		return false
-	}
-	var at *rdb.Replication // stays nil if the files cannot be read
-	if s.usesAOF(v) {
-		_ = s.files.AOF.Flush(false) // failures are logged
-		at, _ = s.files.AOF.PeekPosition()
-	} else {
-		at, _ = s.files.Loader.PeekPosition(v.Path(v.DBFilename))
-	}
-	return reloadable(positionOf(at), s.shard.State())
+	return s.config().ClusterEnabled && reloadable(datadir.PositionOf(s.dir.End()), s.shard.State())
 }
 
 // reloadable reports whether files that end at a position are a usable copy of the node's current shard.
@@ -105,7 +94,7 @@ func (s *syncFiles) load(ctx context.Context) (*rdb.Replication, error) {
 		return nil, err
 	}
 	v := s.config()
-	if s.usesAOF(v) {
+	if s.dir.LoadsAOF() {
 		got, err := s.loadAOF(ctx)
 		s.libraries.replaced()
 		return got.Replication, err

@@ -130,6 +130,7 @@ var law = []pkg{
 	{"cluster/watch", false, "cluster/sentinel resp resp/client resp/command resp/glob store/stat store/value"},
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
+	{"cluster/node/internal/datadir", false, "cluster/internal/shard cluster/node/internal/logging cluster/topology bus store/aof store/disk store/journal store/persist store/rdb"},
 	{"cluster/node/internal/memlimit", false, ""},
 	{"cluster/node/internal/seeds", false, "cluster/internal/formation cluster/internal/peers cluster/manage cluster/topology bus"},
 	{"cluster/node/internal/stall", false, ""},
@@ -163,7 +164,7 @@ var sets = map[string]string{
 var outside = []struct{ pkg, homes, why string }{
 	{"github.com/tidwall/redcon", "resp resp/server", "the wire format of requests is resp's"},
 	{"github.com/hashicorp/go-msgpack", "bus", "the wire format of the bus is bus's"},
-	{"go.uber.org/zap", "cluster/node cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
+	{"go.uber.org/zap", "cluster/node cluster/node/internal/datadir cluster/node/internal/logging cluster/node/internal/process cluster/node/internal/tlsconf", "packages emit typed events; node writes the log"},
 	{"github.com/prometheus", "cluster/node/internal/metrics", "packages count with store/stat, which keeps the library off the hot path"},
 	{"github.com/spf13/cobra", "cmd/sextant", "the command line is cmd's"},
 	{"github.com/minio", "cmd/sextant/internal/bucket", "nodes never access a bucket"},

@@ -20,7 +20,7 @@ func (a *AOF) Paths() (paths []string) {
 }
 
 // WithFiles calls f with the manifest and all data files, while no rewrite can rename or delete them. It lists
-// the directory of the real file system, so it also works if the manifest is damaged.
+// the directory, so it also works if the manifest is damaged. An FS without a ReadDir method must wrap the real one.
 func (a *AOF) WithFiles(f func(paths []string) error) error {
 	a.dirMu.Lock()
 	defer a.dirMu.Unlock()
@@ -32,7 +32,13 @@ func (a *AOF) WithFiles(f func(paths []string) error) error {
 			named[file.Name] = true
 		}
 	}
-	entries, err := os.ReadDir(dir)
+	readDir := os.ReadDir
+	if lister, ok := a.o.FS.(interface {
+		ReadDir(string) ([]os.DirEntry, error)
+	}); ok {
+		readDir = lister.ReadDir
+	}
+	entries, err := readDir(dir)
 	if err != nil {
 		return err
 	}
