@@ -525,7 +525,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		}
 		n.syncFiles.autoSave.Lock()
 		if !n.stopping() && !n.filesAhead() {
-			if !n.repl.Status().Beside { // the RDB file may already be the one that is being loaded
+			if !n.repl.Status().Beside && !n.repl.FileAhead() {
 				n.saver.Cron()
 			}
 			n.aof.Cron()

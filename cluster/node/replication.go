@@ -108,9 +108,15 @@ func (d replDispatcher) CommandName(argv [][]byte) string {
 // replStorage implements repl.Storage.
 type replStorage struct{ n *Node }
 
-func (s replStorage) Exclusive(f func())                  { s.n.exclusive(f) }
-func (s replStorage) Supersede(rename func() error) error { return s.n.saver.Supersede(rename) }
-func (s replStorage) Fsynced() (int64, bool)              { return s.n.aof.Fsynced() }
+func (s replStorage) Exclusive(f func())     { s.n.exclusive(f) }
+func (s replStorage) Fsynced() (int64, bool) { return s.n.aof.Fsynced() }
+
+// Supersede also excludes a save point that has passed its checks but has not started.
+func (s replStorage) Supersede(rename func() error) error {
+	s.n.syncFiles.autoSave.Lock()
+	defer s.n.syncFiles.autoSave.Unlock()
+	return s.n.saver.Supersede(rename)
+}
 
 // Save writes the snapshot for a full sync.
 func (s replStorage) Save(ctx context.Context, w io.Writer, req repl.SaveRequest) error {

@@ -191,6 +191,9 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	if patient {
 		n.ending.patience.Store(int64(limit))
 	}
+	if !saved && n.repl.FileAhead() {
+		return nil // as during a load, the position in memory does not describe the files
+	}
 	final := n.markers.final()
 	n.finishLeaving(final, saved && final == before)
 	return nil
@@ -244,6 +247,12 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 	thaw := n.freezeUnlessLoading()
 	if thaw == nil || n.filesAhead() { // a full sync emptied memory just before the link stopped
 		return false, nil
+	}
+	if save && o.Save == admin.SaveIfConfigured && n.repl.FileAhead() {
+		n.log.Notice("Skipping the final RDB snapshot, because a full sync has superseded the data in memory.")
+		if save = false; !v.AppendOnly {
+			return false, nil
+		}
 	}
 	err := n.endAOF(v, o)
 	if err == nil && save {

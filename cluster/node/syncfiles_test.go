@@ -60,3 +60,30 @@ func TestStopDuringTheLoadKeepsTheReceivedFile(t *testing.T) {
 	require.Nil(t, r.freezeUnlessLoading(), "a shutdown does not wait for the load")
 	require.Equal(t, "1000", r.again().dial().do("DBSIZE"))
 }
+
+func TestShutdownDuringALoadBesideTheOldData(t *testing.T) {
+	t.Parallel()
+	for name, wantKeys := range map[string]string{"default": "1000", "appendonly": "1000", "SAVE": "1", "promoted": "1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := primary(t, 1000)
+			r := serve(t, "save", "3600 1", "key-load-delay", "100000", "appendonly", map[bool]string{true: "yes", false: "no"}[name == "appendonly"])
+			c := r.dial()
+			require.Equal(t, "OK", c.do("SET", "old", "1"))
+			follow(t, c, p.port)
+			eventually(t, func() bool { return r.repl.Status().Beside }, "the replica loads")
+			p.Stop()
+			var words []string
+			switch name {
+			case "SAVE":
+				words = []string{name}
+			case "promoted":
+				r.repl.Promote(nil)
+			}
+			r.shutDownCleanly(words...)
+			r = r.again()
+			require.Equal(t, wantKeys, r.dial().do("DBSIZE"))
+			require.Equal(t, wantKeys == "1", r.boot.Recovery.Complete)
+		})
+	}
+}

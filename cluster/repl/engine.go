@@ -59,8 +59,9 @@ type Engine struct {
 	good         atomic.Int32
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
 
-	diverged atomic.Pointer[divergence] // nil unless a command of the primary has failed; see diverge.go
-	flushed  atomic.Bool                // see Flushed
+	diverged atomic.Pointer[divergence]   // nil unless a command of the primary has failed; see diverge.go
+	flushed  atomic.Bool                  // see Flushed
+	received atomic.Pointer[receivedFile] // see FileAhead
 
 	quit    chan struct{} // closed by Close
 	kick    chan struct{} // capacity 1: fullSync has something to look at

@@ -214,8 +214,11 @@ func (l *link) load(in incoming, how LoadHow) error {
 	}
 	e.emit(EvLoad, "MASTER <-> REPLICA sync: Loading DB in memory")
 	abandon := func(err error) error {
-		if in.rejected != nil && !errors.Is(err, context.Canceled) {
-			in.rejected()
+		if in.received && !errors.Is(err, context.Canceled) {
+			e.received.Store(nil)
+			if in.rejected != nil {
+				in.rejected()
+			}
 		}
 		if inPlace {
 			e.abandonInPlace(ds)
@@ -245,6 +248,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 			e.valid, e.reverted = true, false
 			e.diverged.Store(nil)
 			e.flushed.Store(false)
+			e.received.Store(nil)
 			e.ancestor.Store(nil)
 			e.Stream.Relay(got.at.StreamDB)
 			e.mu.Unlock()
@@ -347,8 +351,14 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 	if err != nil {
 		return fmt.Errorf("Failed trying to sync the temp DB to disk in MASTER <-> REPLICA synchronization: %w", err)
 	}
-	rename := func() error { return f.rename(path) }
-	err = l.e.storage.Supersede(rename)
+	received := l.e.receivedAt(path)
+	err = l.e.storage.Supersede(func() error {
+		if err := f.rename(path); err != nil {
+			return err
+		}
+		l.e.received.Store(&received)
+		return nil
+	})
 	if err != nil {
 		return fmt.Errorf("Failed trying to rename the temp DB into %s in MASTER <-> REPLICA synchronization: %w", filepath.Base(path), err)
 	}

@@ -20,6 +20,24 @@ type SyncFiles interface {
 	Reload(ctx context.Context, discard func(), loaded func(rdb.Replication)) error
 }
 
+// receivedFile is an RDB file that a full sync has stored but not installed, with the position of the older data in memory.
+type receivedFile struct {
+	path, id string
+	offset   int64
+}
+
+func (e *Engine) receivedAt(path string) receivedFile {
+	h, offset := e.Stream.History()
+	return receivedFile{path, h.ID, offset}
+}
+
+// FileAhead reports whether a full sync has stored an RDB file that supersedes the data in memory, so that no automatic save may
+// replace it. That ends when the file is installed or rejected, or when a promotion or a partial sync continues the data in memory.
+func (e *Engine) FileAhead() bool {
+	f := e.received.Load()
+	return f != nil && e.IsReplica() && *f == e.receivedAt(e.opts.Load().RDBPath)
+}
+
 // tempLink returns a temporary hard link to path, or "" if there is no such file or it cannot be linked.
 func tempLink(o *Options, purpose, path string) string {
 	name := freeTempName(o, purpose)
