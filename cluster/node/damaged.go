@@ -11,10 +11,10 @@ import (
 
 // canReplace reports whether err means damaged data files that another node of the shard may be able to replace.
 func (n *Node) canReplace(err error) bool {
-	if n.agent == nil || !errors.Is(err, persist.ErrDamaged) {
+	v := n.mode.view()
+	if v == nil || !errors.Is(err, persist.ErrDamaged) {
 		return false
 	}
-	v := n.agent.View()
 	for i := range v.Nodes {
 		if i != v.Me && v.Nodes[i].Shard == v.Shard && !v.Rec.IsZero() {
 			return true
@@ -42,9 +42,7 @@ func (n *Node) loadOrAwaitCopy() (shard.Loaded, error) {
 func (n *Node) discardDamagedLoad() error {
 	n.setLoading(shard.LoadDamaged, true)
 	n.empty()
-	if n.transfers != nil {
-		n.migration.clear()
-	}
+	n.migration.clear()
 	return n.libraries.replace(nil)
 }
 

@@ -25,7 +25,7 @@ func fileSettings(v *Values) datadir.Settings {
 func newDataFiles(n *Node) *datadir.MigrationFiles {
 	return &datadir.MigrationFiles{
 		Dir: &n.files, Changed: n.changed.next,
-		Busy:      func() bool { return n.filling() || n.stopping() },
+		Busy:      func() bool { return n.shard.filling() || n.stopping() },
 		Restoring: func() bool { return n.shard.State().Restoring },
 	}
 }
