@@ -246,6 +246,7 @@ func (t *Txn) expire(p *place) {
 	t.notes = append(t.notes, note{db: t.dbOf(p.space), from: len(t.noteBytes), n: len(entryKey(p.b))})
 	t.noteBytes = append(t.noteBytes, entryKey(p.b)...)
 	p.st.expired.Add(1)
+	*t.s.versionOf(p.slot)++
 	if t.touch {
 		t.noteTouched(t.dbOf(p.space), entryKey(p.b), true)
 	}

@@ -56,6 +56,7 @@ func (t *Txn) DropSlot(sl slot.Slot) (n int64) {
 		o.SlotDropped(sl)
 	}
 	st := &t.s.stripes[sl&t.s.stripeMask]
+	*t.s.versionOf(sl)++
 	for rec := range st.watches.All() {
 		if slot.OfString(rec.key)&t.s.slotMask == sl {
 			var p place

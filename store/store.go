@@ -128,7 +128,8 @@ type stripe struct {
 	dyingBytes   int64           // of their remaining blocks
 	dyingObjects atomic.Int64    // len(dying)
 
-	expiry expiryCursor
+	expiry   expiryCursor
+	versions slotVersions
 
 	watches  watchSet  // keys under WATCH
 	keyLists *keyLists // the store's; immutable

@@ -22,6 +22,7 @@ func (t *Txn) changing(p *place) {
 // changed tells who must know that key, which is p's, has changed.
 func (t *Txn) changed(p *place, key []byte) {
 	t.dirty++
+	*t.s.versionOf(p.slot)++
 	t.mutated = true
 	if t.s.evictionNow().policy.lrm() {
 		t.stampModified(p, key)
@@ -270,7 +271,7 @@ func (t *Txn) placeOf(e Entry, key []byte) place {
 
 // AmendedEntry: see AmendEntry.
 func (t *Txn) AmendedEntry(e Entry, key []byte) {
-	t.changed(&place{st: e.st, space: t.space}, key)
+	t.changed(&place{st: e.st, space: t.space, slot: t.spotOf(key).Slot}, key)
 }
 
 // Amend is Edit for a change that may turn out to be none, or one that WATCH and Dirty should not

@@ -103,6 +103,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	gather.Register(c.endpoint, a.View, c.strict)
 	c.shared.handle(c.endpoint)
 	c.endpoint.HandleCrossSlot(crossSlotHandler{c.crossShard}.serve)
+	c.endpoint.HandlePipelines(endpoint.Pipelines{Reserve: c.crossShard.Reserve, Run: crossSlotHandler{c.crossShard}.servePipeline})
 	return c, nil
 }
 
@@ -147,6 +148,7 @@ func (c *clusterMode) parts() modeParts {
 func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
+	o.Endpoint.Copied = c.transfers.Copied
 	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
 }
 

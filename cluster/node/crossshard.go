@@ -45,8 +45,14 @@ func (c *crossShardNode) Waits() bool          { return isStrict(c.cfg.Now()) ||
 
 func (c *crossShardNode) Leased() bool { return c.agent.leased() }
 
-func (c *crossShardNode) Route(s slot.Slot) command.Verdict {
-	return c.agent.Route(command.RouteQuery{Slot: s, Write: true, Mono: int64(agent.BootTime())})
+func (c *crossShardNode) Route(slots ...slot.Slot) (v command.Verdict, last slot.Slot) {
+	now := int64(agent.BootTime())
+	for _, last = range slots {
+		if v = c.agent.Route(command.RouteQuery{Slot: last, Write: true, Mono: now}); v.Kind != command.Local {
+			break
+		}
+	}
+	return v, last
 }
 
 func (c *crossShardNode) Commit(ctx context.Context, durable bool) error {
@@ -116,4 +122,12 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	out.Raw(reply)
 	c.Untracked(u)
 	return err
+}
+
+func (h crossSlotHandler) servePipeline(ctx context.Context, c *endpoint.Client, commands []endpoint.Command, slots []slot.Slot) ([][]byte, error) {
+	r := &service.Request{Request: plan.Request{User: c.User(), Proto: c.Proto(), Commands: make([]plan.Command, len(commands))}, Client: c}
+	for i, cmd := range commands {
+		r.Commands[i] = plan.Command(cmd)
+	}
+	return h.service.ServePipeline(ctx, r, slots)
 }

@@ -51,7 +51,10 @@ func endpointSettings(v *Values) endpoint.Settings {
 	if retryFor == 0 {
 		retryFor = max(4*nodeTimeout, 10*time.Second)
 	}
-	return endpoint.Settings{Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: isStrict(v)}
+	return endpoint.Settings{
+		Parallel: v.ClusterEndpointParallel, RetryFor: retryFor, NodeTimeout: nodeTimeout, Strict: isStrict(v),
+		Split: v.ClusterCrossShardSplit, MaxBytes: v.ClusterCrossShardMaxSize,
+	}
 }
 
 // endpointPorts returns the ports to listen on, 0 for none.

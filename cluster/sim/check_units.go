@@ -16,11 +16,12 @@ const (
 
 // operation is a unit or an ordinary request, as its client saw it.
 type operation struct {
-	number       uint64
-	began, ended core.Mono // ended is 0 unless the client received a result
-	refused      bool      // the client was told that it had no effect
-	writeCount   int
-	reads        []op
+	number          uint64
+	began, ended    core.Mono // ended is 0 unless the client received a result
+	refused         bool      // the client was told that it had no effect
+	writeCount      int
+	followsPrevious bool // it comes after the previous operation in a pipeline
+	reads           []op
 }
 
 // version is one executed write.
@@ -64,6 +65,7 @@ func (w *World) startUnits() {
 	w.history = history{versions: map[uint64]version{}, since: w.now, moves: w.check.forcedMoves()}
 	w.unitFaults = stream(w.plan.Seed, forUnits+1)
 	w.runUnits(stream(w.plan.Seed, forUnits))
+	w.runRuns(stream(w.plan.Seed, forUnits+2))
 }
 
 func (c *checker) forcedMoves() (n int) {
@@ -161,7 +163,9 @@ func (g *dependencies) checkOrder() {
 		if o.ended == 0 {
 			continue
 		}
-		answered = append(answered, o)
+		if answered = append(answered, o); o.followsPrevious {
+			g.order(o.number-1, o.number)
+		}
 		for _, read := range o.reads {
 			if next, replaced := g.next[read]; replaced {
 				g.order(o.number, next)

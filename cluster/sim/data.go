@@ -37,12 +37,13 @@ type op struct {
 // dataset models a node's keyspace and journal, and its link to a primary (link.go). It makes no decision about
 // roles or replies; see server. It implements commit.Journal, with one offset per op.
 type dataset struct {
-	p       *proc
-	kv      []uint64 // by key: the write it holds, 0 = absent; then the transit state of each key
-	keys    int64
-	units   txn.Ledger
-	changes int64
-	last    *write // the write that produced these values
+	p        *proc
+	kv       []uint64 // by key: the write it holds, 0 = absent; then the transit state of each key
+	versions []uint64 // by key: counts its changes
+	keys     int64
+	units    txn.Ledger
+	changes  int64
+	last     *write // the write that produced these values
 
 	generation int // counts the flushes
 
@@ -84,7 +85,7 @@ func (d *dataset) Need() int64 {
 
 func (d *dataset) init(p *proc) {
 	d.p = p
-	d.kv = make([]uint64, 2*p.w.p.Keys)
+	d.kv, d.versions = make([]uint64, 2*p.w.p.Keys), make([]uint64, 2*p.w.p.Keys)
 }
 
 // copyOf takes another process's data as it lies on disk.
@@ -225,6 +226,7 @@ func (d *dataset) apply(o op) {
 func (d *dataset) set(o op) {
 	had := d.kv[o.key] != 0
 	d.kv[o.key] = o.val
+	d.versions[o.key]++
 	if o.key >= d.p.w.p.Keys {
 		d.p.srv.migrator.transitChanged()
 		return

@@ -66,6 +66,7 @@ type Params struct {
 	ablateMove     protocol.Rule
 	ablateShard    shard.Rule
 	ablateUnit     txn.Rule
+	ablateRead     readRule
 	ablateUnitWait bool // ordinary requests ignore holds
 	ablateHold     bool // replies ignore the commit tracker
 }

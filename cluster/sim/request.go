@@ -90,6 +90,7 @@ func (s *server) route(q request) answer {
 func (s *server) routingTable() *route.Table {
 	v := s.p.view
 	if s.routes == nil || s.routedBy != v && !s.routes.Matches(v) {
+		s.routeChanges++
 		s.routes = route.New(v, route.Options{
 			Host:   func(n *topology.Node) string { return n.IP },
 			Strict: s.p.w.p.Strict, Leads: s.commits.Holding, ReplicaReads: func() bool { return false },

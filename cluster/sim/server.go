@@ -26,8 +26,10 @@ type server struct {
 	shared   *sharedReplica // nil unless Params.sharedState is set
 	migrator *migrator      // nil unless Params.Migrations is set
 
-	routes   *route.Table
-	routedBy *topology.View // the last view that routes was compared with
+	routes       *route.Table
+	routeChanges uint64            // counts the values of routes
+	epochs       map[string]uint64 // see txn.Network.Epoch
+	routedBy     *topology.View    // the last view that routes was compared with
 
 	files    *shard.Position // where the data files end; nil if unknown
 	saves    saver

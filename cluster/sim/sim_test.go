@@ -107,6 +107,8 @@ func (c *Counts) add(o *Counts) {
 	c.Handoffs += o.Handoffs
 	c.Units += o.Units
 	c.UnitsInDoubt += o.UnitsInDoubt
+	c.ValidatedReads += o.ValidatedReads
+	c.Pipelines += o.Pipelines
 	c.InheritedIntents += o.InheritedIntents
 	c.Histories += o.Histories
 	c.Inherited += o.Inherited

@@ -50,6 +50,7 @@ type unitShard struct {
 	*txn.Participant
 	s        *server
 	term     uint64
+	epoch    uint64
 	locks    map[txn.ID]*txn.Lock
 	waiting  []func()     // ordinary requests on held slots
 	draining map[int]*job // by key: the export that refuses new holds
@@ -67,7 +68,7 @@ func (s *server) followTerm() {
 	if s.units = nil; term == 0 {
 		return
 	}
-	u := &unitShard{s: s, term: term, locks: map[txn.ID]*txn.Lock{}, draining: map[int]*job{}}
+	u := &unitShard{s: s, term: term, epoch: w.token() << 32, locks: map[txn.ID]*txn.Lock{}, draining: map[int]*job{}}
 	inherited, timeouts := s.d.units.Snapshot(), w.unitTimeouts()
 	timeouts.Hold = pick(s.r, timeouts.Hold/8, timeouts.Hold, timeouts.Hold, 2*timeouts.Hold) // safety must not depend on it
 	w.counts.InheritedIntents += uint64(len(inherited.Intents))
@@ -93,6 +94,7 @@ func (u *unitShard) tick() {
 	})
 }
 
+func (u *unitShard) Epoch() uint64      { return u.epoch + u.s.routeChanges }
 func (u *unitShard) Now() time.Duration { return time.Duration(u.s.p.local()) }
 
 func (w *World) keyOf(s slot.Slot) int {

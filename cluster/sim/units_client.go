@@ -17,6 +17,7 @@ type unitNetwork struct{ s *server }
 
 func (n unitNetwork) Now() time.Duration              { return time.Duration(n.s.p.local()) }
 func (n unitNetwork) After(d time.Duration, f func()) { n.s.whenRunning(core.Mono(d), f) }
+func (n unitNetwork) Epoch(node string) uint64        { return n.s.epochs[node] }
 func (n unitNetwork) Cancelled() bool                 { return false }
 
 func (n unitNetwork) Owner(s slot.Slot) (txn.Owner, bool) {
@@ -35,9 +36,14 @@ func (n unitNetwork) Send(node string, r *txn.Request) { n.Call(node, r, 0, func
 
 func (n unitNetwork) Call(node string, r *txn.Request, timeout time.Duration, done func(txn.Response)) {
 	from, w := n.s, n.s.p.w
+	if from.epochs == nil {
+		from.epochs = map[string]uint64{}
+	}
 	answer := func(got txn.Response) {
 		if first := done; first != nil {
-			done = nil
+			if done = nil; got.Epoch != 0 {
+				from.epochs[node] = got.Epoch
+			}
 			first(got)
 		}
 	}
@@ -48,14 +54,19 @@ func (n unitNetwork) Call(node string, r *txn.Request, timeout time.Duration, do
 	}
 	n.After(timeout, func() { answer(txn.Response{Status: txn.Lost}) })
 	s := to.srv
-	w.carry(from, s, func() {
+	deliver := func() {
 		reply := func(got txn.Response) { w.carry(s, from, func() { answer(got) }) }
 		if s.units == nil {
 			reply(txn.Response{Status: txn.Retry})
 		} else {
 			s.units.Handle(r, reply)
 		}
-	})
+	}
+	if r.Kind == txn.Hold && r.Lock.Order == txn.AtOnce && w.unitFaults.pct(10) { // an inquiry may overtake it
+		from.whenRunning(w.unitFaults.in(0, core.Mono(timeout)), func() { w.carry(from, s, deliver) })
+	} else {
+		w.carry(from, s, deliver)
+	}
 }
 
 // carry runs deliver on to, unless the message is lost.
@@ -81,15 +92,25 @@ func (w *World) runUnits(r *rng) {
 	w.at(r.in(w.p.T/50, w.p.T/5), func() { w.runUnits(r) })
 }
 
+// unitReadBytes is a limit that no unit reaches.
+const unitReadBytes = 1 << 20
+
+func (w *World) drawKeys(r *rng) (keys []int) {
+	first, step := r.n(w.p.Keys), 1+r.n(max(w.p.Keys/4, 1))
+	for i := range 2 + r.n(3) {
+		keys = append(keys, (first+i*step)%w.p.Keys)
+	}
+	return keys
+}
+
 // startUnit draws a unit that reads and writes two to four keys. Every write also returns the value that it replaces.
 func (w *World) startUnit(r *rng, s *server) {
-	o, u := w.history.begin(w.now), &txn.Unit{}
+	o, u := w.history.begin(w.now), &txn.Unit{MaxReadBytes: unitReadBytes}
 	readOnly, planned := r.pct(25), r.pct(30)
 	var writes []txn.Op
 	var readKeys, writeKeys []int
-	first, step := r.n(w.p.Keys), 1+r.n(max(w.p.Keys/4, 1))
-	for i := range 2 + r.n(3) {
-		key, write := (first+i*step)%w.p.Keys, !readOnly && r.pct(75)
+	for _, key := range w.drawKeys(r) {
+		write := !readOnly && r.pct(75)
 		read := txn.Op{Call: unitCall(verbRead, key, o.number), Slot: w.slotOf(key), Write: write}
 		change := txn.Op{Call: unitCall(verbWrite, key, o.number), Slot: w.slotOf(key), Write: true}
 		if readKeys = append(readKeys, key); write {
@@ -111,7 +132,7 @@ func (w *World) startUnit(r *rng, s *server) {
 	}
 	var attempt func(left int)
 	attempt = func(left int) {
-		txn.Coordinate(txn.ID{Origin: uint64(s.p.i), Seq: w.token()}, u, unitNetwork{s}, w.unitTimeouts(), func(res txn.Result) {
+		txn.Coordinate(txn.ID{Origin: uint64(s.p.i), Seq: w.token()}, u, pick(r, txn.InTurn, txn.AtOnce), unitNetwork{s}, w.unitTimeouts(), func(res txn.Result) {
 			switch {
 			case res.Status == txn.OK && planned:
 				o.observe(readKeys, probed)

@@ -37,6 +37,7 @@ func TestCrossShardUnits(t *testing.T) {
 	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
 	require.Positive(t, total.InheritedIntents)
 	require.Positive(t, total.Handoffs)
+	require.Greater(t, min(total.ValidatedReads, total.Pipelines), uint64(5*n))
 }
 
 // The search starts at a seed that showed the violation when it was recorded, and continues if the protocol has changed.
@@ -44,20 +45,24 @@ func TestCrossShardUnits(t *testing.T) {
 func TestUnitAblationsBite(t *testing.T) {
 	for name, a := range map[string]struct {
 		rule txn.Rule
+		read readRule
 		from uint64
 	}{
-		"commands-do-not-wait": {0, 2},
-		"no-exclusion":         {txn.RuleExclusion, 2},
-		"no-confirm":           {txn.RuleConfirm, 6},
-		"no-intent-commit":     {txn.RuleCommitIntent, 2},
-		"no-decision-commit":   {txn.RuleCommitDecision, 4},
-		"no-apply-commit":      {txn.RuleCommitApply, 1},
-		"any-node-aborts":      {txn.RuleOwnerAborts, 5},
-		"any-node-applies":     {txn.RuleOwnerApplies, 7},
-		"no-release-on-abort":  {txn.RuleReleaseOnAbort, 6},
-		"no-inherit":           {txn.RuleInherit, 6},
-		"held-slots-move":      {txn.RuleKeepSlots, 5},
-		"home-slots-move":      {txn.RuleKeepHome, 57},
+		"commands-do-not-wait":  {0, 0, 2},
+		"no-exclusion":          {txn.RuleExclusion, 0, 2},
+		"no-confirm":            {txn.RuleConfirm, 0, 6},
+		"no-intent-commit":      {txn.RuleCommitIntent, 0, 2},
+		"no-decision-commit":    {txn.RuleCommitDecision, 0, 4},
+		"no-apply-commit":       {txn.RuleCommitApply, 0, 1},
+		"any-node-aborts":       {txn.RuleOwnerAborts, 0, 5},
+		"any-node-applies":      {txn.RuleOwnerApplies, 0, 7},
+		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 6},
+		"no-inherit":            {txn.RuleInherit, 0, 6},
+		"held-slots-move":       {txn.RuleKeepSlots, 0, 5},
+		"home-slots-move":       {txn.RuleKeepHome, 0, 57},
+		"reads-ignore-versions": {0, readComparesVersions, 2},
+		"reads-ignore-holds":    {0, readRespectsHolds, 2},
+		"no-epoch":              {txn.RuleEpoch, 0, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := func(seed uint64, ablate bool) Plan {
@@ -65,7 +70,7 @@ func TestUnitAblationsBite(t *testing.T) {
 					calmNet(p)
 					p.On, p.Encode = [faultKinds]bool{faultCrash: true}, false
 					if p.FaultEvery = 10 * p.T; ablate {
-						p.ablateUnit, p.ablateUnitWait = a.rule, a.rule == 0
+						p.ablateUnit, p.ablateRead, p.ablateUnitWait = a.rule, a.read, a.rule == 0 && a.read == 0
 					}
 				})
 			}

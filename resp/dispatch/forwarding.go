@@ -9,12 +9,14 @@ import (
 // The cluster endpoint has two sides. The entry node passes the requests of an endpoint client to a Forwarder (entry.go), which
 // sends them over a link to the owner of their slot (link.go). This file has what both sides share.
 
-// Endpoint is what the dispatcher needs from the cluster endpoint. All fields are required.
+// Endpoint is what the dispatcher needs from the cluster endpoint. All fields but Copied are required.
 type Endpoint struct {
 	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
 	Open func(*Entry) Forwarder
 	// SingleShard reports whether one shard owns all slots and none of them is being moved.
 	SingleShard func() bool
+	// Copied reports whether a migration has begun to copy a slot.
+	Copied func(slot.Slot) bool
 	// Offset returns the end of the replication stream.
 	Offset func() int64
 	// Subscriptions is told of the subscriptions of endpoint clients.
@@ -26,6 +28,7 @@ type forwarding struct {
 	context  LinkContext // of the next request; zero for an endpoint client
 	declines bool        // a request that cannot run here now is declined instead of refused
 	declined bool        // one has been, so the rest of its batch must not run
+	held     bool        // the last postponed request waited for a held slot
 
 	// Of an endpoint client.
 	entry     Entry
@@ -90,7 +93,11 @@ func (w *worker) serveOrDecline(c *client, argv [][]byte) {
 	c.cancelWait()
 	w.discard(c)
 	c.forwarding.declined = true
-	writeDeclined(c.out, LinkMustWait)
+	if f := c.forwarding; f.held && f.context.Flags&LinkReportHolds != 0 {
+		writeDeclined(c.out, LinkHeld)
+	} else {
+		writeDeclined(c.out, LinkMustWait)
+	}
 }
 
 // singleShard reports whether all slots are routed alike, and no migration copies the effects of some of them.
@@ -109,9 +116,13 @@ func (w *worker) crossesShards(c *client) bool {
 	if !c.sess.Endpoint() {
 		return false
 	}
+	f := c.forwarding
+	if f.link.exceedsVersioned(w.slots) {
+		return true
+	}
 	for _, s := range w.slots {
 		if s != w.slots[0] {
-			return !w.d.singleShard()
+			return !w.d.singleShard() && (f.context.Flags&LinkSpan == 0 || !w.ownsAll())
 		}
 	}
 	return false

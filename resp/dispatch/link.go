@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // link is a connection over which an entry node forwards the requests of its endpoint clients. Each request gets exactly one
@@ -26,6 +27,9 @@ type link struct {
 	batchNs    int64        // spent on the slow commands of the current batch
 	queued     int          // commands of the transaction that are still to come
 	err        resp.Error   // fails the next request that gets a reply
+
+	confined  bool      // the current batch has a version request
+	versioned *slot.Set // the slots of that request
 }
 
 // nodeAccount has all permissions. It is in no list of users, so it never changes.
@@ -158,6 +162,8 @@ func (w *worker) serveLink(c *client, argv [][]byte) {
 		c.out.Error(resp.ErrExecAbortBecause(k.err))
 	case k.err != "":
 		c.out.Error(k.err)
+	case len(argv) == 2 && string(argv[0]) == linkVersionWord:
+		w.serveVersion(c, argv[1])
 	default:
 		flags := f.context.Flags
 		if flags&LinkAsking != 0 {
@@ -183,7 +189,7 @@ func (w *worker) setLinkContext(c *client, word []byte) {
 		return
 	}
 	if x.Flags&LinkChained == 0 {
-		f.declined, k.batchStart, k.batchNs = false, outputEnd(c.conn), 0
+		f.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(c.conn), 0, false
 	}
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := nodeAccount, x.Flags&LinkAsNode == 0

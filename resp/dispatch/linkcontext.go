@@ -23,6 +23,8 @@ const (
 
 	// LinkMustWait declines a request that would have to wait, unless it has LinkMayWait.
 	LinkMustWait resp.Error = "TRYAGAIN the request would have to wait"
+	// LinkHeld replaces LinkMustWait after LinkReportHolds if the request would wait for a transaction on one of its slots.
+	LinkHeld resp.Error = "TRYAGAIN a transaction holds the slot"
 	// LinkSkipped declines a request that follows a declined one in its batch, or too many bytes of replies.
 	LinkSkipped resp.Error = "TRYAGAIN the rest of the batch was skipped"
 	// LinkClosing declines every unanswered request. The node discards all further input, and the entry node closes the link.
@@ -45,6 +47,12 @@ const (
 	LinkAllWrites                       // WAIT covers all writes of the node so far
 	LinkAsNode                          // they run with all permissions instead of as LinkContext.User
 	LinkNoEvict                         // as after CLIENT NO-EVICT ON
+)
+
+// Release 0.3.0 ignores these flags.
+const (
+	LinkReportHolds LinkFlags = 1 << 14 // see LinkHeld
+	LinkSpan        LinkFlags = 1 << 15 // they may use any slots that the receiver owns
 )
 
 // LinkContext says on whose behalf and how the following requests of a link run.

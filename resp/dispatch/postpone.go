@@ -15,6 +15,9 @@ func (w *worker) await(c *client, argv [][]byte, p *probe) bool {
 	if !delayed {
 		return false
 	}
+	if c.forwarding != nil {
+		c.forwarding.held = rule.until == slotUnlocked
+	}
 	// The retry may be posted already, but it runs on this goroutine.
 	c.postponed, c.asking = cloneArgv(argv), w.asking
 	c.updateCost()

@@ -70,6 +70,9 @@ func (c *Conn) SetOwed(on bool) {
 // decide what becomes of a pipeline whose client does not wait for the replies. The sender on a shared connection has given up on them.
 func (c *Conn) hasRequests() bool { return (c.owed || c.ready) && !c.shared }
 
+// MoreInput reports whether input follows the running request. REQUIRES: called inside Handler.Command.
+func (c *Conn) MoreInput() bool { return c.curUsed < len(c.cur) }
+
 // OnDrained calls f once, on the loop, when all output has been sent. REQUIRES: Pending is not 0.
 func (c *Conn) OnDrained(f func()) { c.drained = f }
 

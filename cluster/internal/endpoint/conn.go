@@ -22,16 +22,18 @@ type conn struct {
 	socket *server.Conn
 
 	// The pipeline; see pipeline.go.
-	queue     fifo[*request]      // accepted requests whose replies are not written yet
-	unsent    int                 // index in queue from which requests have not been sent
-	inFlight  []flight            // links with unanswered requests of this client
-	routedBy  *topology.SlotTable // the slot map that those were sent by
-	replyMax  int                 // decaying maximum of the reply sizes
-	recalling bool                // a request of the queue was not answered, and others may still be in flight
-	retrying  bool                // a request of the queue has failed
-	stalled   bool                // see stall
-	retry     retryState
-	timer     *time.Timer // delays the next attempt
+	queue      fifo[*request]      // accepted requests whose replies are not written yet
+	unsent     int                 // index in queue from which requests have not been sent
+	inFlight   []flight            // links with unanswered requests of this client
+	routedBy   *topology.SlotTable // the slot map that those were sent by
+	replyMax   int                 // decaying maximum of the reply sizes
+	recalling  bool                // a request of the queue was not answered, and others may still be in flight
+	retrying   bool                // a request of the queue has failed
+	stalled    bool                // see stall
+	collecting bool                // see collect
+	scatter    *scatter            // nothing else is in flight meanwhile
+	retry      retryState
+	timer      *time.Timer // delays the next attempt
 
 	task    *task // the running handler; nothing is in flight meanwhile
 	paused  bool
@@ -59,6 +61,12 @@ func (l *loop) open(entry *dispatch.Entry) *conn {
 
 // Request implements dispatch.Forwarder.
 func (c *conn) Request(argv [][]byte) {
+	if c.request(argv); c.paused || !c.socket.MoreInput() {
+		c.flush()
+	}
+}
+
+func (c *conn) request(argv [][]byte) {
 	l := c.loop
 	if l.refresh(); c.mustWait() {
 		return
@@ -164,11 +172,17 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	l := c.loop
 	s, keys := l.slotOf(cmd, argv)
-	if keys == severalSlots && !l.single {
-		c.takeOver(l.e.forwardUnit, cmd, argv)
-		return
+	spans, plain := keys == severalSlots && !l.single, p.inPlace && keys != noKeys && usesOnlyItsKeys(cmd, argv)
+	var split dist.Split
+	if spans {
+		if split = c.splitOf(p, cmd, argv); split == 0 && (!plain || !shareShard(l.view, l.slots)) {
+			c.takeOver(l.e.forwardUnit, cmd, argv)
+			return
+		}
 	}
-	if p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
+	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || l.e.deps.Settings().formsRuns(p.read))
+	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
 		if done := c.runInPlace(p, argv); done {
 			if keys == severalSlots && !c.paused {
 				l.e.Stats.MultiSlot.Inc()
@@ -176,7 +190,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 			return
 		}
 	}
-	if keys == severalSlots {
+	if keys == severalSlots && !spans {
 		l.e.Stats.MultiSlot.Inc()
 	}
 	r := c.newRequest(cmd, s, keys)
@@ -187,6 +201,23 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		r.raw = append(r.raw, raw...)
 	} else {
 		r.raw = resp.AppendCommand(r.raw, argv...)
+	}
+	if spans {
+		r.slots, r.flags = append(r.slots, l.slots...), r.flags|dispatch.LinkSpan
+		if r.splits = cmd.Dist.Has(dist.Relaxable); int64(len(r.raw)) <= min(l.e.deps.Settings().MaxBytes, maxQueuedBytes) {
+			r.split = split
+		}
+	}
+	switch reads := cmd.Flags&(command.ReadOnly|command.Write|command.MayReplicate) == command.ReadOnly; {
+	case reads && r.split != 0:
+		r.tries = splitTries
+	case plain && keys == oneSlot && len(r.raw) < bulkBytes:
+		if r.holdable = isBrief(cmd) && reads == r.read; reads {
+			r.tries = 1
+		}
+	}
+	if joins {
+		c.collect()
 	}
 	c.enqueue(r)
 }
@@ -215,16 +246,19 @@ const (
 	severalSlots
 )
 
+// slotOf returns the slot of the first key. With severalSlots, it leaves the slot of each key in l.slots.
 func (l *loop) slotOf(cmd *command.Command, argv [][]byte) (s slot.Slot, keys keySpread) {
 	if k := cmd.SoleKey(); k > 0 && k < len(argv) {
 		return slot.Of(argv[k]), oneSlot
 	}
 	l.refs, _ = cmd.KeysOf(argv, l.refs[:0], true)
+	l.slots = l.slots[:0]
 	for _, r := range l.refs {
-		if at := slot.Of(argv[r.Index]); keys == noKeys {
+		at := slot.Of(argv[r.Index])
+		if l.slots = append(l.slots, at); keys == noKeys {
 			s, keys = at, oneSlot
 		} else if at != s {
-			return s, severalSlots
+			keys = severalSlots
 		}
 	}
 	return s, keys

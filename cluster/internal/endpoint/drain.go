@@ -53,7 +53,7 @@ func (l *loop) closeIdle() {
 			if c.setOwed(true); t.blocked {
 				c.Unblock(true)
 			}
-		case t != nil || len(c.inFlight) > 0:
+		case t != nil || len(c.inFlight) > 0 || c.scatter != nil:
 		case c.queue.len() > 0 && (!c.stalled || !l.drain.refusing):
 		case l.drain.refusing || c.idle():
 			c.hangUp()

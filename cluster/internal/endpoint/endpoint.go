@@ -5,8 +5,8 @@
 // # Two paths
 //
 // A request that needs one round trip stays on the client's event loop (pipeline.go). It runs in place if this node owns its slot,
-// and otherwise travels over a link that all clients of the loop share. Any other request is taken over by a [Handler], which
-// runs on a goroutine while the client's later requests wait.
+// and otherwise travels over a link that all clients of the loop share. So do reads on several shards (scatter.go).
+// Any other request is taken over by a [Handler], which runs on a goroutine while the client's later requests wait.
 //
 // # Retries
 //
@@ -45,6 +45,10 @@ type Settings struct {
 	NodeTimeout time.Duration
 	// Strict makes a shortage of replicas a reason to retry.
 	Strict bool
+	// Split runs MGET, MSET and their like on each shard independently.
+	Split bool
+	// MaxBytes bounds the requests and the replies of a scatter.
+	MaxBytes int64
 }
 
 // Transport is a connection to another node's client port, before the TLS handshake and the login.
@@ -77,6 +81,8 @@ type Stats struct {
 	TimedOut  stat.Counter // requests that failed after Settings.RetryFor
 	InDoubt   stat.Counter // clients closed because the outcome of a write was unknown
 	MultiSlot stat.Counter // units with keys in several slots, sent to the only shard
+
+	ReadConflicts stat.Counter // scatters whose replies were discarded
 }
 
 // Endpoint is the entry side of one node.
@@ -91,6 +97,7 @@ type Endpoint struct {
 	plans      []plan // by command id
 	handlers   map[Strategy]Handler
 	crossSlot  Handler
+	pipelines  Pipelines
 	intercepts []func(*Unit) Handler
 
 	scripts   scriptCache

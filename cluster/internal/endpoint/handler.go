@@ -175,6 +175,9 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 		c.finishExec(t.unit, reply)
 	}
 	if t.request != nil {
+		if n := t.request.counted; n > 0 && Reply(reply).Err() == nil {
+			reply = appendInteger(nil, n+integer(reply))
+		}
 		c.answer(t.request, result{reply: reply, owned: true})
 	} else if c.loop.drain.begun && bytes.Equal(reply, errorReply(resp.ErrUnblocked)) {
 		c.hangUp()

@@ -16,6 +16,7 @@ func (e *Endpoint) Register(s *stat.Section, inbound *dispatch.Stats) {
 	s.Int("endpoint_inbound_links", "connections over which endpoints forward requests to this node", stat.Gauge, inbound.Links.Load)
 	s.Counted("endpoint_forwarded", "requests sent over a link, including retries", &st.Forwarded)
 	s.Counted("endpoint_retries", "attempts repeated because of a failover, a migration or a lost link", &st.Retried)
+	s.Counted("endpoint_read_conflicts", "reads on several shards that were repeated because a slot changed, was held or was unavailable", &st.ReadConflicts)
 	s.Counted("endpoint_timeouts", "requests that failed after cluster-endpoint-retry-timeout", &st.TimedOut)
 	s.Counted("endpoint_closed_in_doubt", "clients disconnected because the outcome of a write was unknown", &st.InDoubt)
 	s.Counted("endpoint_multislot_units", "commands, transactions and scripts that used several slots of the only shard",

@@ -254,6 +254,8 @@ func (r *request) complete(k *link, res result) {
 	r.noteOutcome(k, res)
 	if r.link = nil; r.call != nil {
 		r.call.finish(k, res)
+	} else if r.part != nil {
+		r.part.completed(res)
 	} else {
 		r.conn.completed(r, k, res)
 	}

@@ -25,7 +25,7 @@ type lane uint8
 
 const (
 	laneFast    lane = iota // pipelined requests; the owner declines those that would wait
-	laneWaiting             // the requests that it declined for that reason
+	laneWaiting             // the requests that it declined for that reason, except for a held slot; see heldLink
 	laneBulk                // large requests, and those of a client whose recent replies were large
 	laneCalls               // the calls of handlers, which must get through while a script holds up the fast lane
 	lanes
@@ -38,6 +38,7 @@ type peer struct {
 
 	links     map[*link]struct{}
 	byLane    [lanes]*link
+	held      []*link    // see heldLink
 	idle      []*link    // pooled dedicated links, oldest first
 	failure   resp.Error // of the last attempt to open a link; empty if it succeeded
 	redialAt  int64
@@ -62,6 +63,9 @@ type loop struct {
 
 	free      []*request
 	refs      []command.KeyRef
+	scatters  fifo[*scatter] // free
+	slots     []slot.Slot    // see slotOf
+	argv      [][]byte       // see words
 	scratch   []byte
 	forwarded int64 // not yet in Stats
 }
@@ -121,6 +125,9 @@ func (l *loop) tick() {
 	keep := len(l.free) / 2
 	clear(l.free[keep:])
 	l.free = l.free[:keep]
+	if l.argv, l.slots = nil, nil; l.scatters.len() > 0 {
+		l.scatters.pop()
+	}
 	if keep > 0 || len(l.trackers) > 0 || slices.ContainsFunc(l.byIndex, func(p *peer) bool { return len(p.links) > 0 }) {
 		l.needTick()
 	}
@@ -141,8 +148,8 @@ func (l *loop) maintain() {
 				doomed = append(doomed, k)
 			}
 		}
-		for _, k := range p.idle {
-			if l.events.Mono-k.idleFrom > int64(idleFor) {
+		for _, k := range slices.Concat(p.idle, p.held) {
+			if k.sent.len() == 0 && l.events.Mono-k.idleFrom > int64(idleFor) {
 				doomed = append(doomed, k)
 			}
 		}
@@ -208,6 +215,7 @@ func (p *peer) forget(k *link) {
 	if i := slices.Index(p.byLane[:], k); i >= 0 {
 		p.byLane[i] = nil
 	}
+	p.held = slices.DeleteFunc(p.held, func(other *link) bool { return other == k })
 	if i := slices.Index(p.idle, k); i >= 0 {
 		p.idle = slices.Delete(p.idle, i, i+1)
 	}

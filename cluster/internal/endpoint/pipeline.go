@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -21,6 +22,7 @@ import (
 //     the requests for one slot still take one link.
 //  3. After a request has been skipped or has failed, none is sent until all are back. After a failure, the queue is then sent one
 //     request at a time until it is empty.
+//  4. A run (span.go) starts when all earlier requests are answered, and no later one is sent until it has ended.
 
 // Bounds of what one client has in transit. When one is reached, its further requests wait in its connection.
 const (
@@ -35,7 +37,7 @@ const (
 const bulkBytes = 256 << 10
 
 const (
-	requestBytes   = 192     // memory of a request without its buffers
+	requestBytes   = 256     // memory of a request without its buffers
 	maxPooledBytes = 4 << 10 // of each buffer that a free request keeps
 	maxPooled      = 1024    // free requests of a loop
 	accountingStep = 4 << 10 // a client's memory is reported when it has changed by this much
@@ -51,6 +53,7 @@ type request struct {
 	writesTo *topology.Node // the receiver of an unanswered write, in the view at the time of sending
 
 	call *callState // set for a handler's request, which uses none of the fields below
+	part *part      // set for a request of a scatter, which uses only conn
 
 	conn   *conn
 	slot   slot.Slot
@@ -59,10 +62,17 @@ type request struct {
 	read   bool
 	silent bool
 	to     redirect
-	spread bool // the only shard has declined it because a migration has begun; see handOver
+	spread bool // it needs a transaction across shards; see handOver
 	done   bool
 	reply  []byte   // if it is long, or done before an earlier request
 	rest   [][]byte // see result.rest
+
+	slots    []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
+	splits   bool        // a transaction across shards would split it by key
+	split    dist.Split  // how a scatter divides it; 0 if it cannot
+	tries    int8        // how many more scatters of reads it may join
+	holdable bool        // it may join a run with writes
+	counted  int64       // see keepDeclined
 }
 
 // flight counts a client's unanswered requests on a link.
@@ -82,7 +92,7 @@ func (l *loop) newRequest() *request {
 
 func (l *loop) recycle(r *request) {
 	if len(l.free) < maxPooled && cap(r.raw) <= maxPooledBytes && cap(r.reply) <= maxPooledBytes {
-		*r = request{raw: r.raw[:0], reply: r.reply[:0]}
+		*r = request{raw: r.raw[:0], reply: r.reply[:0], slots: r.slots[:0]}
 		l.free = append(l.free, r)
 	}
 }
@@ -262,7 +272,7 @@ func (c *conn) advance() {
 // sendQueued sends requests as far as the rules above allow. It returns false if one of them failed at once.
 func (c *conn) sendQueued() bool {
 	l := c.loop
-	for ; c.unsent < c.queue.len() && c.timer == nil && c.task == nil; c.unsent++ {
+	for ; c.unsent < c.queue.len() && c.timer == nil && c.task == nil && c.scatter == nil && !c.collecting; c.unsent++ {
 		r := c.queue.at(c.unsent)
 		if r.done {
 			continue
@@ -274,8 +284,14 @@ func (c *conn) sendQueued() bool {
 			c.stall()
 			break
 		}
-		if r.spread {
-			c.handOver(r)
+		crosses := r.spread || len(r.slots) > 0 && !shareShard(l.view, r.slots)
+		if len(c.inFlight) == 0 && !r.spread && c.startRun(r, crosses) {
+			break
+		}
+		if crosses {
+			if len(c.inFlight) == 0 {
+				c.handOver(r)
+			}
 			break
 		}
 		p := l.owner(r.slot)
@@ -311,6 +327,11 @@ func (c *conn) linkTo(p *peer, r *request) *link {
 	switch {
 	case c.sess.Any(session.Tracking):
 		return c.pin(p)
+	case r.to.held:
+		if k := p.heldLink(r); k != nil {
+			return k
+		}
+		r.to.mayWait = false
 	case r.to.mayWait:
 		return p.shared(laneWaiting)
 	case max(len(r.raw), c.replyMax) >= bulkBytes && p != c.loop.self: // see mayOvertake
@@ -321,7 +342,7 @@ func (c *conn) linkTo(p *peer, r *request) *link {
 
 func (c *conn) send(r *request, k *link, f *flight) {
 	x := c.linkContext()
-	x.Flags, x.Slot, x.Queued = x.Flags|r.flags, r.slot, r.queued
+	x.Flags, x.Slot, x.Queued = x.Flags|r.flags|dispatch.LinkReportHolds, r.slot, r.queued
 	if r.to.asking {
 		x.Flags |= dispatch.LinkAsking
 	}
@@ -355,7 +376,7 @@ func (c *conn) completed(r *request, k *link, res result) {
 	switch {
 	case res.reply != nil:
 		c.retry.attempts = 0
-		c.replyMax = max(res.size(), c.replyMax-c.replyMax/8)
+		c.noteReply(res.size())
 		c.answer(r, res)
 	case res.lost && !r.read:
 		c.closeInDoubt()
@@ -366,6 +387,8 @@ func (c *conn) completed(r *request, k *link, res result) {
 	}
 	c.advance()
 }
+
+func (c *conn) noteReply(size int) { c.replyMax = max(size, c.replyMax-c.replyMax/8) }
 
 func (c *conn) answer(r *request, res result) {
 	reply := res.reply
@@ -414,7 +437,9 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	}
 	first := !c.retrying
 	c.retrying = true
-	if r.spread = reason == resp.ErrCrossSlot && e.crossSlot != nil; r.spread {
+	// A command waits for one held slot at a time, so one with many slots could starve. A transaction queues for all of them.
+	queues := reason == dispatch.LinkHeld && r.splits
+	if r.spread = (reason == resp.ErrCrossSlot || queues) && e.crossSlot != nil; r.spread {
 		return
 	}
 	if !e.mayRetry(reason) {
@@ -427,6 +452,9 @@ func (c *conn) failed(r *request, reason resp.Error) {
 	if e.refusing.Load() && c.queue.at(0) == r {
 		c.hangUp()
 		return
+	}
+	if r.to.held {
+		c.retry.since = time.Now() // the wait for a hold has no limit
 	}
 	delay, ok := c.retry.next(time.Now(), e.deps.Settings().RetryFor, r.to.immediate())
 	if !ok {

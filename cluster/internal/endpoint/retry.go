@@ -77,13 +77,14 @@ type redirect struct {
 	node    bus.NodeID
 	asking  bool
 	mayWait bool
+	held    bool // a transaction holds its slot
 }
 
 // after returns the destination that follows a declined attempt.
 func (to redirect) after(reason resp.Error) redirect {
 	switch code := reason.Code(); {
-	case reason == dispatch.LinkMustWait:
-		to.mayWait = true
+	case reason == dispatch.LinkMustWait || reason == dispatch.LinkHeld:
+		to.mayWait, to.held = true, reason == dispatch.LinkHeld
 		return to
 	case code == "MOVED" || code == "ASK":
 		id, _ := bus.ParseNodeID(string(reason[strings.LastIndexByte(string(reason), ' ')+1:]))

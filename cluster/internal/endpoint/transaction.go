@@ -105,7 +105,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	case refusal != "":
 		c.reject(cmd, argv, refusal)
 		return
-	case len(u.Watches) > 0 || selects || spans && !l.single:
+	case len(u.Watches) > 0 || selects || spans && !l.single && !u.fitsOneShard(l.view):
 		h = e.forwardUnit
 	default:
 		c.forwardExec(cmd, u, read)
@@ -126,10 +126,16 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 
 // forwardExec sends a transaction through the pipeline.
 func (c *conn) forwardExec(cmd *command.Command, u *Unit, read bool) {
-	if len(u.Slots) > 1 {
-		c.loop.e.Stats.MultiSlot.Inc()
-	}
 	r := c.newRequest(cmd, u.firstSlot(), keySpread(min(len(u.Slots), int(severalSlots))))
+	if len(u.Slots) > 1 && c.loop.single {
+		c.loop.e.Stats.MultiSlot.Inc()
+	} else if len(u.Slots) > 1 {
+		r.slots, r.flags = u.Slots, r.flags|dispatch.LinkSpan
+		r.splits = !slices.ContainsFunc(u.Commands, func(q Command) bool {
+			_, keys := c.loop.slotOf(q.Cmd, q.Argv)
+			return keys == severalSlots && !q.Cmd.Dist.Has(dist.Relaxable)
+		})
+	}
 	for _, queued := range u.Commands {
 		r.raw = resp.AppendCommand(r.raw, queued.Argv...)
 		r.scripts = c.loop.e.scripts.needed(r.scripts, queued.Cmd, queued.Argv)
@@ -153,6 +159,9 @@ func (c *conn) finishExec(u *Unit, reply []byte) {
 // forwardUnit is the Handler of the units that one shard can run, but that do not fit the pipeline.
 func (e *Endpoint) forwardUnit(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
 	spans := len(u.Slots) > 1
+	if spans && !e.hasOneShard() && u.fitsOneShard(c.View()) {
+		spans, c.context.Flags = false, c.context.Flags|dispatch.LinkSpan
+	}
 	var reply Reply
 	var err error
 	switch {

@@ -48,6 +48,8 @@ type Network interface {
 	After(d time.Duration, f func())
 	// Owner returns the current owner of s, if it has one.
 	Owner(s slot.Slot) (Owner, bool)
+	// Epoch returns Response.Epoch of a hold that node has granted earlier, or 0.
+	Epoch(node string) uint64
 	// Call sends r at most once, and calls done once. The status is Lost after timeout.
 	Call(node string, r *Request, timeout time.Duration, done func(Response))
 	// Send is Call without an answer.
@@ -63,8 +65,11 @@ type Result struct {
 	Err    string
 	// Replies belong to Unit.Ops, or to the result of Unit.Plan. A reply is nil if it was lost in a failure after the decision.
 	Replies [][]byte
-	// ReadTime is how long an aborted attempt took until its last reads were answered, or its plan was complete.
+	// ReadTime is how long an aborted attempt took until its last reads were answered, its plan was complete, or a large
+	// intent timed out.
 	ReadTime time.Duration
+	// Blocked is that of the Response that ended the attempt.
+	Blocked []slot.Slot
 }
 
 // part is one shard's share of an attempt.
@@ -99,13 +104,17 @@ type Coordinator struct {
 }
 
 // Coordinate starts an attempt to run u, and calls done when it has ended. Each attempt needs a new id.
-func Coordinate(id ID, u *Unit, net Network, t Timeouts, done func(Result)) {
-	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: map[slot.Slot]*part{}, replies: make([][]byte, len(u.Ops))}
+func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(Result)) {
+	c := &Coordinator{id: id, unit: u, net: net, timeouts: t, done: done, bySlot: make(map[slot.Slot]*part, min(len(u.Ops), slot.Count)), replies: make([][]byte, len(u.Ops))}
 	if c.began = net.Now(); !c.split() {
 		c.finish(Result{Status: Retry})
 		return
 	}
-	c.hold(0)
+	if order == Pipelined || order == AtOnce && c.mayHoldAtOnce() {
+		c.holdAtOnce(order)
+	} else {
+		c.hold(0)
+	}
 }
 
 // split assigns the unit to shards, and reports whether all its slots have an owner.
@@ -145,15 +154,16 @@ func (c *Coordinator) split() bool {
 // assignOps decides when each op runs, and sets the limits. A read runs with the hold unless it follows a write to its slot. That
 // rule does not involve shards, so neither does the effect of the limits.
 func (c *Coordinator) assignOps() {
-	u, written, lateReads := c.unit, map[slot.Slot]bool{}, int64(0)
+	u, written, lateReads := c.unit, slot.Set{}, int64(0)
 	guarding := u.guardReads()
 	for i, op := range u.Ops {
 		p := c.bySlot[op.Slot]
-		if u.Plan != nil || guarding[i] || !op.Write && !written[op.Slot] {
+		if u.Plan != nil || guarding[i] || !op.Write && !written.Has(op.Slot) {
 			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
 			continue
 		}
-		p.calls, p.callAt, written[op.Slot] = append(p.calls, op.Call), append(p.callAt, i), true
+		p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
+		written.Add(op.Slot)
 		if !op.Write {
 			lateReads++
 		}
@@ -240,13 +250,18 @@ func (c *Coordinator) hold(i int) {
 			c.abort(got)
 			return
 		}
-		c.collect(p.readAt, got.Reads)
-		for _, reply := range got.Reads {
-			c.left.ReadBytes -= int64(len(reply))
-		}
-		p.advanced, c.left.OperandBytes = r.Then != 0, c.left.OperandBytes-got.OperandBytes
+		c.held(p, r, got)
 		c.hold(i + 1)
 	})
+}
+
+// held records the answer to a granted hold.
+func (c *Coordinator) held(p *part, r *Request, got Response) {
+	c.collect(p.readAt, got.Reads)
+	for _, reply := range got.Reads {
+		c.left.ReadBytes -= int64(len(reply))
+	}
+	p.advanced, c.left.OperandBytes = r.Then != 0, c.left.OperandBytes-got.OperandBytes
 }
 
 // prepare runs while all slots are held. It has every shard except the home confirm or prepare.
@@ -278,6 +293,9 @@ func (c *Coordinator) prepare() {
 		}
 		pending++
 		c.net.Call(p.Node, c.next(p), c.timeouts.Hold+c.timeouts.Extension, func(got Response) {
+			if got.Status == Lost && Size(p.calls) > LargeBytes {
+				c.readTime = c.net.Now() - c.began
+			}
 			if p.advanced = got.Status == OK; p.advanced {
 				advanced()
 			} else {
@@ -365,7 +383,7 @@ func (c *Coordinator) abort(why Response) {
 	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
 		why.Status = Retry
 	}
-	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime})
+	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Blocked: why.Blocked})
 }
 
 func (c *Coordinator) finish(r Result) {

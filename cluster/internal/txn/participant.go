@@ -45,6 +45,8 @@ type Write struct {
 // that took them has returned, and never after the term has ended.
 type Shard interface {
 	Now() time.Duration
+	// Epoch is far apart for different terms, and grows whenever a slot may have changed its owner.
+	Epoch() uint64
 	// Serves reports whether the node owns s and has its lease.
 	Serves(s slot.Slot) bool
 	// Acquire checks that the shard can run the unit, makes other commands on the slots wait, and runs the reads. With wait set it
@@ -102,6 +104,8 @@ type Participant struct {
 	holds       map[ID]*hold
 	locked      lockTable
 	queue       []*waiter // in order of arrival
+	awaited     lockTable // by queue
+	aborts      uint64    // reported in this term
 	regrant     bool      // a waiter may be able to proceed
 	intentBytes int64
 	decisions   map[ID]*decision
@@ -110,7 +114,7 @@ type Participant struct {
 
 // NewParticipant takes over the ledger of a new primary, which must not serve before it returns. off is 0 outside the simulator.
 func NewParticipant(s Shard, inherited *Record, t Timeouts, off Rule) *Participant {
-	p := &Participant{shard: s, timeouts: t, off: off, holds: map[ID]*hold{}, locked: lockTable{}, decisions: map[ID]*decision{}}
+	p := &Participant{shard: s, timeouts: t, off: off, holds: map[ID]*hold{}, decisions: map[ID]*decision{}}
 	for _, in := range inherited.Intents {
 		h := &hold{id: in.ID, lock: &Lock{Exclusive: true}, since: s.Now(), intent: in}
 		if off != RuleInherit {
@@ -135,7 +139,7 @@ func (p *Participant) Handle(r *Request, reply func(Response)) {
 	switch r.Kind {
 	case Hold:
 		p.enqueue(r, reply)
-	case Confirm, Prepare, Decide:
+	case Confirm, Prepare, Decide, Run:
 		p.advance(r.Kind, r, reply)
 	case Apply:
 		p.apply(r, reply)
@@ -148,7 +152,7 @@ func (p *Participant) Handle(r *Request, reply func(Response)) {
 	case Inquire:
 		p.answer(r, reply)
 	default:
-		reply(Response{Status: Failed, Err: "ERR unknown request for a cross-shard unit"})
+		reply(Response{Status: Failed, Err: "ERR unknown step of a cross-shard transaction"})
 	}
 }
 
@@ -167,22 +171,33 @@ func (p *Participant) enqueue(r *Request, reply func(Response)) {
 		reply(Response{Status: Busy})
 		return
 	}
-	p.queue, p.regrant = append(p.queue, &waiter{r, reply, p.shard.Now() + p.timeouts.queue()}), true
+	p.offer(&waiter{r, reply, p.shard.Now() + p.timeouts.queue()})
 }
 
-// grant serves the queue. A waiter does not overtake an earlier one that it conflicts with.
+// offer grants a hold, or adds it to the end of the queue. It does not overtake a waiter that it conflicts with.
+func (p *Participant) offer(w *waiter) {
+	switch l := w.request.Lock; {
+	case (p.off == RuleExclusion || !p.locked.conflicts(l) && !p.awaited.conflicts(l)) && p.acquire(w):
+	case l.Order != InTurn:
+		w.reply(Response{Status: Busy})
+	default:
+		p.awaited.add(l)
+		p.queue = append(p.queue, w)
+	}
+}
+
+// grant serves the queue.
 func (p *Participant) grant() {
 	for p.regrant {
-		p.regrant = false
-		queue, ahead := p.queue, lockTable{}
-		p.queue = nil
+		queue := p.queue
+		p.queue, p.regrant = queue[:0], false
 		for _, w := range queue {
-			l := w.request.Lock
-			if p.off != RuleExclusion && (p.locked.conflicts(l) || ahead.conflicts(l)) || !p.acquire(w) {
-				ahead.add(l)
-				p.queue = append(p.queue, w)
-			}
+			p.awaited.remove(w.request.Lock)
 		}
+		for _, w := range queue {
+			p.offer(w)
+		}
+		clear(queue[len(p.queue):])
 	}
 }
 
@@ -196,6 +211,7 @@ func (p *Participant) acquire(w *waiter) bool {
 	if granted.Status == OK {
 		p.holds[r.ID] = &hold{id: r.ID, lock: r.Lock, nowMs: granted.NowMs, env: granted.Env, since: p.shard.Now(), deadline: p.holdDeadline(r.Lock)}
 		p.locked.add(r.Lock)
+		granted.Epoch = p.shard.Epoch() + p.aborts
 	}
 	if granted.Status != OK || r.Then == 0 {
 		w.reply(granted)
@@ -226,12 +242,14 @@ func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
 		p.prepare(h, r, reply)
 	case step == Decide && h.lock.Exclusive:
 		p.decide(h, r, reply)
+	case step == Run && h.lock.Exclusive:
+		p.runPart(h, r, reply)
 	case step == Confirm:
 		p.release(h)
 		p.shard.Commit(Visible, func() { reply(Response{Status: OK}) })
 	default:
 		p.release(h)
-		reply(Response{Status: Failed, Err: "ERR invalid step of a cross-shard unit"})
+		reply(Response{Status: Failed, Err: "ERR invalid step of a cross-shard transaction"})
 	}
 }
 
@@ -335,7 +353,12 @@ func (p *Participant) dequeue(leaves func(*waiter) bool) {
 			return false
 		}
 		p.regrant = true
-		w.reply(Response{Status: Busy})
+		l, refusal := w.request.Lock, Response{Status: Busy}
+		p.awaited.remove(l)
+		if i := p.locked.firstConflict(l); i >= 0 {
+			refusal.Blocked = l.Slots[i : i+1]
+		}
+		w.reply(refusal)
 		return true
 	})
 }
@@ -366,8 +389,8 @@ func (p *Participant) commit(rule Rule, done func()) {
 
 // Uses reports whether a unit needs one of slots to stay on this shard.
 func (p *Participant) Uses(slots *slot.Set) bool {
-	for s := range p.locked {
-		if slots.Has(s) && p.off != RuleKeepSlots {
+	for _, h := range p.holds {
+		if slices.ContainsFunc(h.lock.Slots, slots.Has) && p.off != RuleKeepSlots {
 			return true
 		}
 	}
@@ -383,32 +406,33 @@ func (p *Participant) Uses(slots *slot.Set) bool {
 func (p *Participant) Counts() (held, waiting int) { return len(p.holds), len(p.queue) }
 
 // lockTable has the number of shared locks on each slot, or a negative number for exclusive ones.
-type lockTable map[slot.Slot]int
+type lockTable [slot.Count]int32
 
 // exclusiveWeight outweighs any number of shared locks.
 const exclusiveWeight = -2 * MaxHolds
 
-func (l *Lock) weight() int {
+func (l *Lock) weight() int32 {
 	if l.Exclusive {
 		return exclusiveWeight
 	}
 	return 1
 }
 
-func (t lockTable) conflicts(l *Lock) bool {
-	return len(t) > 0 && slices.ContainsFunc(l.Slots, func(s slot.Slot) bool { return t[s] < 0 || t[s] > 0 && l.Exclusive })
+func (t *lockTable) conflicts(l *Lock) bool { return t.firstConflict(l) >= 0 }
+
+// firstConflict returns an index in l.Slots, or -1.
+func (t *lockTable) firstConflict(l *Lock) int {
+	return slices.IndexFunc(l.Slots, func(s slot.Slot) bool { return t[s] < 0 || t[s] > 0 && l.Exclusive })
 }
 
-func (t lockTable) add(l *Lock) {
+func (t *lockTable) add(l *Lock) {
 	for _, s := range l.Slots {
 		t[s] += l.weight()
 	}
 }
 
-func (t lockTable) remove(l *Lock) {
+func (t *lockTable) remove(l *Lock) {
 	for _, s := range l.Slots {
-		if t[s] -= l.weight(); t[s] == 0 {
-			delete(t, s)
-		}
+		t[s] -= l.weight()
 	}
 }

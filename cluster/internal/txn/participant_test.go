@@ -17,6 +17,7 @@ type journalShard struct {
 }
 
 func (s *journalShard) Now() time.Duration               { return s.now }
+func (*journalShard) Epoch() uint64                      { return 1 }
 func (*journalShard) Serves(slot.Slot) bool              { return true }
 func (*journalShard) Acquire(ID, *Lock) (Response, bool) { return Response{Status: OK}, false }
 func (*journalShard) Inherit(*Intent)                    {}

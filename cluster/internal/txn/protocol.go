@@ -82,7 +82,7 @@ type Limits struct {
 // Kind is the type of a Request.
 type Kind uint8
 
-// A Hold, Confirm, Prepare or Decide is sent at most once for an ID. The others may be repeated.
+// A Hold, Confirm, Prepare or Decide is sent at most once for an ID. A Run is repeated only after Busy. The others may be repeated.
 const (
 	Hold    Kind = iota + 1 // take Lock
 	Confirm                 // release the hold, and answer OK if its reads were current and survive a failover
@@ -92,6 +92,7 @@ const (
 	Release                 // drop the hold and the intent
 	Forget                  // drop the decision
 	Inquire                 // answer OK if the unit was decided, or else prevent that and answer Aborted
+	Run                     // run Calls of a pipeline, and release the hold
 )
 
 // Request is a message to a participant.
@@ -135,6 +136,8 @@ type Lock struct {
 	Proto   int
 	// Extension is added to Timeouts.Hold for this unit.
 	Extension time.Duration
+	// Order is that of the attempt. Only a hold InTurn waits for its slots.
+	Order Order
 }
 
 // Status is the result of a Request.
@@ -170,6 +173,11 @@ type Response struct {
 	NowMs int64
 	// Env is set by Shard.Acquire if the unit has a script on that shard. It is not sent.
 	Env *ScriptEnv
+	// Epoch comes with a granted hold. It changes when this primary reports an abort, and whenever another may have reported one
+	// for its slots. Release 0.3.0 leaves it 0.
+	Epoch uint64
+	// Blocked has the slot, if there is one, for which a Hold has waited in vain.
+	Blocked []slot.Slot
 }
 
 // Timeouts are the time limits of the protocol. Safety does not depend on them.
@@ -191,6 +199,19 @@ func (t Timeouts) Next(r Result) Timeouts {
 	if r.Status == Retry && r.ReadTime > t.Hold/2 {
 		t.Extension = min(max(t.Extension, 2*r.ReadTime), t.Finish)
 	}
+	return t
+}
+
+// LargeBytes is the size from which the time to transfer and journal a unit matters.
+const LargeBytes = 1 << 20
+
+// ForSize returns the limits for the first attempt of u, which allow for 10 MB per second.
+func (t Timeouts) ForSize(u *Unit) Timeouts {
+	var bytes int64
+	for _, op := range u.Ops {
+		bytes += Size([]Call{op.Call})
+	}
+	t.Extension = min(time.Duration(bytes/LargeBytes)*100*time.Millisecond, t.Finish)
 	return t
 }
 
@@ -233,4 +254,6 @@ const (
 	RuleKeepSlots
 	// RuleKeepHome keeps the home slot of a decision from moving.
 	RuleKeepHome
+	// RuleEpoch changes the epoch with each reported abort, so that a hold that arrives after it leads to no decision.
+	RuleEpoch
 )

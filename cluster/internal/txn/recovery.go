@@ -58,6 +58,9 @@ func (p *Participant) answer(r *Request, reply func(Response)) {
 		reply(Response{Status: Retry})
 		return
 	}
+	if p.off != RuleEpoch {
+		p.aborts++
+	}
 	p.commit(RuleCommitAbort, func() { reply(Response{Status: Aborted}) })
 }
 

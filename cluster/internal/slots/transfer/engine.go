@@ -284,6 +284,17 @@ func (e *Engine) idleSince() (changedAt time.Time, idle bool) {
 // Exporting reports whether Observe needs the effects of commands.
 func (e *Engine) Exporting() bool { return e.feed.Load() != nil }
 
+// Copied reports whether the running export has begun to copy s. The result is stable under the stripe of s.
+func (e *Engine) Copied(s slot.Slot) bool {
+	f := e.feed.Load()
+	if f == nil {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.slot == int(s) || f.copied.Has(s)
+}
+
 // Observe passes the effects of a command to the running export. REQUIRES: the stripes of the changed keys are held.
 func (e *Engine) Observe(effects *command.Effects) {
 	if f := e.feed.Load(); f != nil {

@@ -18,6 +18,7 @@ var (
 func (b *builder) split(c Command, keys []command.KeyRef) merge {
 	first := len(b.plan.Unit.Ops)
 	each := func(part func(at int) [][]byte) {
+		b.reserve(len(keys))
 		for _, key := range keys {
 			b.run(c, c.slot(key), part(key.Index))
 		}
@@ -68,6 +69,12 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 		})
 	}
 	return nil
+}
+
+// reserve makes room for n calls of run.
+func (b *builder) reserve(n int) {
+	u := &b.plan.Unit
+	u.Ops, u.Checks = slices.Grow(u.Ops, n), slices.Grow(u.Checks, n)
 }
 
 func afterKeys(c Command, keys []command.KeyRef) [][]byte { return c.Argv[keys[len(keys)-1].Index+1:] }

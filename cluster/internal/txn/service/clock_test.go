@@ -33,13 +33,13 @@ func (n *isolatedPrimary) Settings() Settings {
 	n.settingsReads.Add(1)
 	return Settings{NodeTimeout: time.Duration(n.nodeTimeout.Load())}
 }
-func (n *isolatedPrimary) View() *topology.View             { return &n.view }
-func (*isolatedPrimary) Route(slot.Slot) command.Verdict    { return command.Verdict{} }
-func (*isolatedPrimary) Leased() bool                       { return true }
-func (*isolatedPrimary) Waits() bool                        { return false }
-func (*isolatedPrimary) Commit(context.Context, bool) error { return nil }
-func (*isolatedPrimary) Script(string) []byte               { return nil }
-func (*isolatedPrimary) Library(string) []byte              { return nil }
+func (n *isolatedPrimary) View() *topology.View                          { return &n.view }
+func (*isolatedPrimary) Route(...slot.Slot) (command.Verdict, slot.Slot) { return command.Verdict{}, 0 }
+func (*isolatedPrimary) Leased() bool                                    { return true }
+func (*isolatedPrimary) Waits() bool                                     { return false }
+func (*isolatedPrimary) Commit(context.Context, bool) error              { return nil }
+func (*isolatedPrimary) Script(string) []byte                            { return nil }
+func (*isolatedPrimary) Library(string) []byte                           { return nil }
 func (*isolatedPrimary) Send(context.Context, bus.NodeID, [][]byte) Delivery {
 	return Delivery{NotRun: true}
 }

@@ -124,18 +124,42 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 // run repeats attempts until one has a result. It waits for busy slots as an ordinary command does, and for an unavailable shard
 // until a failover should have ended.
 func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
-	timeouts, patience := s.timeouts(), s.node.Settings().RetryFor
+	timeouts, patience := s.timeouts().ForSize(u), s.node.Settings().RetryFor
 	giveUp := s.now() + patience
-	for delay := time.Millisecond; ; delay = min(2*delay, timeouts.Retry()) {
+	// During an outage the queue may stand still. An overdue unit then finds out for itself whether its shards are available.
+	overdue := func() bool { return giveUp < s.now() && s.now() < time.Duration(s.outageUntil.Load()) }
+	var ticket *txn.Ticket
+	defer func() { s.admission.leave(ticket) }()
+	for first, delay := true, time.Millisecond; ; first, delay = false, min(2*delay, timeouts.Retry()) {
+		order := txn.InTurn
+		if v := s.node.View(); ticket == nil {
+			ticket = newTicket(v, u)
+			if s.admission.enter(ctx, ticket, timeouts.Hold, overdue) && first && v.Supports(bus.FeatureLevel2) {
+				order = txn.AtOnce
+			}
+			if first && !overdue() {
+				giveUp = s.now() + patience
+			}
+		}
+		if ctx.Err() != nil {
+			return txn.Result{Status: txn.Retry}
+		}
 		timeouts.Read = min(timeouts.Finish, giveUp-s.now())
-		res := s.attempt(ctx, r, u, timeouts)
+		res := s.attempt(ctx, r, u, order, timeouts)
 		timeouts = timeouts.Next(res)
-		if res.Status == txn.Busy {
-			giveUp = s.now() + patience
-		} else if res.Status != txn.Retry {
+		switch res.Status {
+		case txn.Busy: // it keeps its place
+			if giveUp = s.now() + patience; len(res.Blocked) > 0 {
+				s.admission.blocked(ticket, res.Blocked[0])
+			}
+		case txn.Retry: // the units behind it may not need the unavailable shard
+			s.outageUntil.Store(int64(s.now() + timeouts.Finish))
+			s.admission.leave(ticket)
+			ticket = nil
+		default:
 			return res
 		}
-		if s.now() > giveUp || sleep(ctx, delay) != nil {
+		if s.now() > giveUp || order == txn.InTurn && sleep(ctx, delay) != nil {
 			return res
 		}
 		s.retries.Inc()
@@ -185,6 +209,7 @@ type network struct {
 	client context.Context
 	*Request
 	view   *topology.View // for the holds, so that a shard has one primary
+	owners []txn.Owner    // saves an allocation for each slot
 	events chan func()
 	ended  chan struct{}
 
@@ -193,10 +218,10 @@ type network struct {
 	running  int
 }
 
-func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, t txn.Timeouts) (res txn.Result) {
+func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order txn.Order, t txn.Timeouts) (res txn.Result) {
 	n := &network{s: s, client: ctx, Request: r, view: s.node.View(), events: make(chan func()), ended: make(chan struct{})}
 	defer close(n.ended)
-	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, n, t, func(r txn.Result) { res = r })
+	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, order, n, t, func(r txn.Result) { res = r })
 	for n.view = nil; res.Status == 0; {
 		if len(n.starting) == 1 && n.running == 0 { // handing it to another goroutine would cost two thread wake-ups
 			only := n.starting[0]
@@ -230,6 +255,8 @@ func (n *network) post(f func()) {
 func (n *network) Now() time.Duration { return n.s.now() }
 func (n *network) Cancelled() bool    { return n.client.Err() != nil }
 
+func (n *network) Epoch(node string) uint64 { return n.s.admission.epoch(node) }
+
 func (n *network) After(d time.Duration, f func()) {
 	n.running++
 	time.AfterFunc(d, func() { n.post(f) })
@@ -251,7 +278,11 @@ func (n *network) Owner(s slot.Slot) (txn.Owner, bool) {
 	if owner == nil {
 		return txn.Owner{}, false
 	}
-	return txn.Owner{Shard: string(owner.Shard[:]), Node: string(owner.ID[:])}, true
+	i := slices.IndexFunc(n.owners, func(o txn.Owner) bool { return o.Node == string(owner.ID[:]) })
+	if i < 0 {
+		i, n.owners = len(n.owners), append(n.owners, txn.Owner{Shard: string(owner.Shard[:]), Node: string(owner.ID[:])})
+	}
+	return n.owners[i], true
 }
 
 func (n *network) Send(node string, r *txn.Request) {
@@ -273,6 +304,9 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 			got = n.sendWatched(to, r, timeout)
 		} else {
 			got = n.s.send(to, r, timeout)
+		}
+		if r.Kind == txn.Hold {
+			n.s.admission.noteHold(node, got)
 		}
 		return func() { done(got) }
 	})

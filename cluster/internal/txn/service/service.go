@@ -41,8 +41,8 @@ type Settings struct {
 type Node interface {
 	Settings() Settings
 	View() *topology.View
-	// Route is the router's verdict on a write to s now.
-	Route(s slot.Slot) command.Verdict
+	// Route is the router's verdict on a write to each slot now. It stops at the first that is not Local, and returns that slot.
+	Route(slots ...slot.Slot) (command.Verdict, slot.Slot)
 	// Leased reports whether the node is a primary with a valid lease.
 	Leased() bool
 	// Waits reports whether ordinary replies wait for a commit.
@@ -88,12 +88,14 @@ type Service struct {
 		sync.Mutex
 		txn.Ledger
 	}
-	finished  finishedUnits
-	queues    waitQueues
-	blocked   stat.Level
-	listeners listeners
+	admission   admission
+	outageUntil atomic.Int64 // shortly after an attempt last found a shard unavailable, on the clock of now
+	finished    finishedUnits
+	queues      waitQueues
+	blocked     stat.Level
+	listeners   listeners
 
-	completed, retries, inDoubt, inquiries stat.Counter
+	completed, pipelines, retries, inDoubt, inquiries stat.Counter
 }
 
 // New returns a Service that can load a ledger. Attach must precede all other use.
@@ -147,6 +149,9 @@ func (s *Service) Register(section *stat.Section) {
 	gauge("cross_shard_waiting", "cross-shard transactions that wait for slots on this primary", func(t *Status) int64 { return int64(t.Waiting) })
 	section.Int("cross_shard_prepared", "cross-shard transactions that this shard has prepared and not applied", stat.Gauge, func() int64 {
 		intents, _ := s.ledgerLen()
+		if t := s.term.Load(); t != nil {
+			return int64(intents) + t.pipelineCount.Load() // a backup waits for both
+		}
 		return int64(intents)
 	})
 	gauge("cross_shard_oldest_prepared_ms", "how long this primary has held its oldest prepared transaction",
@@ -156,6 +161,8 @@ func (s *Service) Register(section *stat.Section) {
 		return int64(decisions)
 	})
 	section.Int("cross_shard_blocked_clients", "clients of this endpoint that wait for keys of several slots", stat.Gauge, s.blocked.Load)
+	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge, s.admission.waiting)
+	section.Int("cross_shard_pipelines", "parts of pipelines with writes that this node has run on several shards at once", stat.Count, s.pipelines.Load)
 	section.Int("cross_shard_completed", "cross-shard transactions that this node has coordinated", stat.Count, s.completed.Load)
 	section.Int("cross_shard_retries", "attempts that this node has abandoned and repeated", stat.Count, s.retries.Load)
 	section.Int("cross_shard_in_doubt", "clients disconnected because the result of their transaction was unknown", stat.Count, s.inDoubt.Load)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +22,7 @@ import (
 // leasePoll is the interval at which a commit checks for the return of a lease, which has no signal.
 const leasePoll = 5 * time.Millisecond
 
-// handoverWait bounds AwaitCommits.
+// handoverWait bounds each wait of AwaitCommits.
 const handoverWait = 250 * time.Millisecond
 
 // smallReply is the size up to which a reply is built regardless of the limits.
@@ -35,10 +36,12 @@ type term struct {
 	// Immutable.
 	s      *Service
 	number uint64
+	epoch  uint64
 	ctx    context.Context // cancelled with all stripes held, so it is stable under any stripe
 	end    context.CancelFunc
 
-	status atomic.Pointer[Status]
+	status        atomic.Pointer[Status]
+	pipelineCount atomic.Int64 // len(pipelines)
 
 	mu          sync.Mutex // guards the fields below
 	participant *txn.Participant
@@ -48,6 +51,8 @@ type term struct {
 	watches     map[txn.ID][]watch                  // of the Hold requests that have not been answered
 	commits     map[chan struct{}]struct{}          // each is closed when its wait has ended
 	requests    map[*txn.Request]func(txn.Response) // that have not been answered
+	pipelines   map[txn.ID]chan struct{}            // exclusive holds of pipelines; each is closed at its release
+	handingOver bool                                // AwaitCommits waits for the pipelines
 	unshipped   bool                                // the journal has a write that no commit will send to the replicas
 	deferred    []func()                            // callbacks to run before mu is released
 }
@@ -77,6 +82,7 @@ func (s *Service) SetTerm(number uint64) {
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
 	t.ctx, t.end = context.WithCancel(s.life)
 	t.requests = map[*txn.Request]func(txn.Response){}
+	t.epoch, t.pipelines = rand.Uint64(), map[txn.ID]chan struct{}{}
 	t.status.Store(new(Status))
 	inherited := s.ledgerSnapshot()
 	t.holdHomes(inherited)
@@ -155,8 +161,11 @@ func (t *term) abandon() {
 
 func (t *term) Now() time.Duration { return t.s.now() }
 
+func (t *term) Epoch() uint64 { return t.epoch + t.exec.RoutesVersion() }
+
 func (t *term) Serves(s slot.Slot) bool {
-	return t.s.node.Route(s).Kind != command.Refuse && !t.s.disp.Frozen(s) && t.s.node.Leased()
+	v, _ := t.s.node.Route(s)
+	return v.Kind != command.Refuse && !t.s.disp.Frozen(s) && t.s.node.Leased()
 }
 
 // transient reports whether a refusal ends with a failover or a load.
@@ -181,6 +190,15 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	defer t.exec.End()
 	r.NowMs = time.Now().UnixMilli() // no command on these stripes has seen a later time
 	t.exec.Txn().Advance(r.NowMs)
+	if l.Order == txn.Pipelined && l.Exclusive { // before the check for a pause, so that a backup cannot miss it
+		t.pipelines[id] = make(chan struct{})
+		t.pipelineCount.Add(1)
+		defer func() {
+			if r.Status != txn.OK {
+				t.Release(id)
+			}
+		}()
+	}
 	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
 		return r, false
 	}
@@ -211,14 +229,14 @@ func (t *term) available(l *txn.Lock) (_ txn.Status, why string) {
 	if t.ctx.Err() != nil {
 		return txn.Retry, ""
 	}
+	if v, s := t.s.node.Route(l.Slots...); v.Kind == command.Refuse {
+		return txn.Retry, ""
+	} else if v.Kind != command.Local { // not Busy, for which the coordinator waits without a limit
+		return txn.Retry, fmt.Sprintf(errOpenSlot, s)
+	}
 	draining := t.s.draining.Load()
 	for _, s := range l.Slots {
-		switch kind := t.s.node.Route(s).Kind; {
-		case kind == command.Refuse:
-			return txn.Retry, ""
-		case kind != command.Local: // not Busy, for which the coordinator waits without a limit
-			return txn.Retry, fmt.Sprintf(errOpenSlot, s)
-		case draining != nil && draining.Has(s), t.s.disp.Delays(s, l.Exclusive):
+		if draining != nil && draining.Has(s) || t.s.disp.Delays(s, l.Exclusive) {
 			return txn.Busy, ""
 		}
 	}
@@ -265,7 +283,14 @@ func (t *term) Inherit(in *txn.Intent) {
 	t.holds[in.ID] = t.s.disp.Hold(in.Slots, dispatch.HoldExclusive)
 }
 
-func (t *term) Release(id txn.ID) { t.release(t.holds, id) }
+func (t *term) Release(id txn.ID) {
+	t.release(t.holds, id)
+	if released := t.pipelines[id]; released != nil {
+		delete(t.pipelines, id)
+		t.pipelineCount.Add(-1)
+		close(released)
+	}
+}
 
 func (t *term) release(holds map[txn.ID]*dispatch.Hold, id txn.ID) {
 	if h := holds[id]; h != nil {
@@ -291,7 +316,8 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	}
 	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
-	if t.ctx.Err() != nil || !t.exec.Writable(w.Recovery) || !t.s.node.Leased() {
+	writable := t.exec.Writable(w.Recovery) || t.handingOver && t.pipelines[w.ID] != nil && t.exec.Primary()
+	if t.ctx.Err() != nil || !writable || !t.s.node.Leased() {
 		return nil, false
 	}
 	results = make([][]byte, len(w.Calls))
@@ -308,7 +334,9 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
-		t.exec.Journal(recordCommand(w.Record))
+		if t.exec.Journals() {
+			t.exec.Journal(recordCommand(w.Record))
+		}
 	}
 	if w.Release {
 		t.Release(w.ID)
@@ -342,19 +370,24 @@ func (t *term) Commit(d txn.Durability, done func()) {
 
 // AwaitCommits gives the steps that have been journaled a moment to commit and answer. Call it when a handover has paused writes:
 // after the handover their results would be lost, and their clients disconnected.
+// Pipelines that hold slots may still run meanwhile, because their other shards do not wait.
 func (s *Service) AwaitCommits() {
 	var pending []chan struct{}
 	t := s.term.Load()
-	t.do(func(*txn.Participant) { pending = slices.Collect(maps.Keys(t.commits)) })
-	limit := time.NewTimer(handoverWait)
-	defer limit.Stop()
-	for _, finished := range pending {
-		select {
-		case <-finished:
-		case <-limit.C:
-			return
+	await := func() {
+		limit := time.After(handoverWait)
+		for _, finished := range pending {
+			select {
+			case <-finished:
+			case <-limit:
+				return
+			}
 		}
 	}
+	t.do(func(*txn.Participant) { t.handingOver, pending = true, slices.Collect(maps.Values(t.pipelines)) })
+	await()
+	t.do(func(*txn.Participant) { t.handingOver, pending = false, slices.Collect(maps.Keys(t.commits)) })
+	await()
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {

@@ -129,6 +129,9 @@ func (c *coder) request(r *txn.Request) {
 		number(c, limit, math.MaxInt64/2)
 	}
 	number(c, &l.Extension, math.MaxInt64)
+	if c.optional(l.Order != txn.InTurn) {
+		number(c, &l.Order, uint64(txn.Pipelined))
+	}
 	if c.reading && (len(l.Slots) == 0 || l.Proto < 2) {
 		c.bad = true
 	}
@@ -140,6 +143,15 @@ func (c *coder) response(r *txn.Response) {
 	number(c, &r.OperandBytes, math.MaxInt64)
 	list(c, &r.Reads, c.bytes)
 	list(c, &r.Results, c.bytes)
+	if c.optional(true) {
+		number(c, &r.Epoch, math.MaxUint64)
+		list(c, &r.Blocked, c.slot)
+	}
+}
+
+// optional reports whether to code the trailing fields, which release 0.3.0 lacks.
+func (c *coder) optional(write bool) bool {
+	return c.reading && len(c.buf) > 0 || !c.reading && write
 }
 
 func encode[T any](v *T, layout func(*coder, *T)) []byte {

@@ -1,0 +1,113 @@
+package endpoint
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file decides which requests with several slots can do without a transaction across shards.
+
+// usesOnlyItsKeys reports whether a command needs nothing but the keys that it names.
+func usesOnlyItsKeys(cmd *command.Command, argv [][]byte) bool {
+	return dispatch.Executable(cmd) && cmd.FlagsOf(argv)&(command.RunsScript|command.WholeDB) == 0
+}
+
+// shareShard reports whether one shard owns all slots and can run a request on them.
+func shareShard(v *topology.View, slots []slot.Slot) bool {
+	return v.Supports(bus.FeatureLevel2) && v.Owner != nil &&
+		!slices.ContainsFunc(slots, func(s slot.Slot) bool { return v.Owner[s] != v.Owner[slots[0]] })
+}
+
+// fitsOneShard reports whether a transaction can be forwarded as it is.
+func (u *Unit) fitsOneShard(v *topology.View) bool {
+	return u.Multi && shareShard(v, u.Slots) && !slices.ContainsFunc(u.Commands, func(c Command) bool { return !usesOnlyItsKeys(c.Cmd, c.Argv) })
+}
+
+// mayScatter reports whether the client's requests may be sent to several shards at once.
+func (c *conn) mayScatter() bool {
+	l := c.loop
+	return !l.single && l.view.Supports(bus.FeatureLevel2) && !c.sess.Any(session.Tracking)
+}
+
+// splitOf returns how a scatter divides a command, or 0 if it cannot.
+func (c *conn) splitOf(p *plan, cmd *command.Command, argv [][]byte) dist.Split {
+	if !cmd.Dist.Has(dist.Relaxable) || !c.mayScatter() || (len(argv)-1)%wordsPerKey(cmd.Dist.Split) != 0 ||
+		!p.read && !c.loop.e.deps.Settings().Split {
+		return 0
+	}
+	return cmd.Dist.Split
+}
+
+func wordsPerKey(how dist.Split) int {
+	if how == dist.SetByKey {
+		return 2
+	}
+	return 1
+}
+
+// A run is a series of queued requests that are sent to all their shards at once. It takes two round trips, so it pays off from
+// this many steps in turn. A run with writes costs more, and delays other clients.
+const minReadSteps, minWriteSteps = 3, 8
+
+// formsRuns reports whether reads, or writes, with one slot form runs. When a node fails during a run with writes, later writes can
+// take effect without earlier ones, which strict mode rules out.
+func (s Settings) formsRuns(read bool) bool { return !s.Parallel && (read || !s.Strict) }
+
+// nextRun returns the number of leading unsent requests that match, and the round trips that they would take in turn.
+func (c *conn) nextRun(match func(*request) bool) (n, steps int) {
+	var last *peer
+	for ; c.unsent+n < c.queue.len(); n++ {
+		r := c.queue.at(c.unsent + n)
+		if r.done || r.spread || !match(r) {
+			break
+		}
+		if p := c.loop.owner(r.slot); r.split != 0 && !shareShard(c.loop.view, r.slots) {
+			steps += minReadSteps
+		} else if p != last {
+			last, steps = p, steps+1
+		}
+	}
+	return n, steps
+}
+
+// startRun tries to start a run with the next request, and reports whether it did. crosses says that this request has keys on
+// several shards. REQUIRES: the earlier requests are answered.
+func (c *conn) startRun(first *request, crosses bool) bool {
+	if c.retrying || !crosses && c.queue.len()-c.unsent < minReadSteps || !c.mayScatter() {
+		return false
+	}
+	set := c.loop.e.deps.Settings()
+	if !crosses && !set.formsRuns(true) {
+		return false
+	}
+	if first.holdable && set.formsRuns(false) && c.startWriteRun() {
+		return true
+	}
+	if first.split != 0 && !first.read {
+		return crosses && set.Split && c.startScatter(1, false)
+	}
+	n, steps := c.nextRun(func(r *request) bool { return r.tries > 0 })
+	return steps >= minReadSteps && c.startScatter(n, !set.Split || n > 1 && !set.Parallel)
+}
+
+// collect delays sending until the requests that the client has sent together are queued, so that they can form a run.
+func (c *conn) collect() {
+	if !c.collecting {
+		c.collecting = true
+		c.loop.events.Post(c.flush) // the rest of the input may be incomplete
+	}
+}
+
+func (c *conn) flush() {
+	if c.collecting {
+		c.collecting = false
+		c.advance()
+	}
+}

@@ -1,0 +1,125 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// A ticket is admitted when fewer than this many are ahead of it for each slot. A second writer waits on the shard, so that the slot
+// is not idle for a round trip.
+const writerDepth, readerDepth = 2, 64
+
+// Queue is an entry node's admission control. Units wait here in order of arrival, where waiting has no cost and no time limit, so
+// the shards' queues stay short under overload. Safety does not depend on it. It is not safe for concurrent use.
+type Queue struct {
+	bySlot   map[slot.Slot][]*Ticket
+	admitted lockTable
+	waiting  int
+}
+
+// Ticket is a unit's place in a Queue.
+type Ticket struct {
+	// Lock has the distinct slots of the unit.
+	Lock Lock
+	// First are those of them on the shard that it holds first. It queues only for these, so it delays no unit that it would not
+	// delay on that shard.
+	First []slot.Slot
+	// Admit is called once. uncontended says that no admitted unit conflicts with this one.
+	Admit func(uncontended bool)
+
+	behind   int // slots of First for which it is too far back
+	admitted bool
+}
+
+func (t *Ticket) depth() int {
+	if t.Lock.Exclusive {
+		return writerDepth
+	}
+	return readerDepth
+}
+
+// Waiting returns the number of tickets that have not been admitted.
+func (q *Queue) Waiting() int { return q.waiting }
+
+// Enter adds t, and may admit it at once.
+func (q *Queue) Enter(t *Ticket) {
+	if q.bySlot == nil {
+		q.bySlot = map[slot.Slot][]*Ticket{}
+	}
+	q.waiting++
+	q.link(t)
+}
+
+// Leave removes t, whether or not it was admitted.
+func (q *Queue) Leave(t *Ticket) {
+	if t.admitted {
+		q.admitted.remove(&t.Lock)
+	} else {
+		q.waiting--
+	}
+	q.unlink(t)
+}
+
+// Blocked reports that an attempt of t could not get s. It and its neighbours that need s then queue only for s, so that they do not
+// delay the users of their other slots.
+func (q *Queue) Blocked(t *Ticket, s slot.Slot) {
+	for _, shared := range t.First {
+		for _, other := range slices.Clone(q.bySlot[shared]) {
+			if !slices.Contains(other.Lock.Slots, s) {
+				continue
+			}
+			if i := slices.Index(q.bySlot[s], other); i < 0 {
+				q.unlink(other)
+				other.First = []slot.Slot{s}
+				q.link(other)
+			} else if len(other.First) > 1 { // it keeps its place
+				other.First = slices.DeleteFunc(slices.Clone(other.First), func(at slot.Slot) bool { return at == s })
+				q.unlink(other)
+				other.First, other.behind = []slot.Slot{s}, min(i/other.depth(), 1)
+				q.check(other)
+			}
+		}
+	}
+}
+
+func (q *Queue) link(t *Ticket) {
+	t.behind = 0
+	for _, s := range t.First {
+		line := append(q.bySlot[s], t)
+		if q.bySlot[s] = line; len(line) > t.depth() {
+			t.behind++
+		}
+	}
+	q.check(t)
+}
+
+func (q *Queue) unlink(t *Ticket) {
+	for _, s := range t.First {
+		line := q.bySlot[s]
+		if len(line) == 1 {
+			delete(q.bySlot, s)
+			continue
+		}
+		i := slices.Index(line, t)
+		line = slices.Delete(line, i, i+1)
+		q.bySlot[s] = line
+		for _, depth := range [...]int{writerDepth, readerDepth} {
+			if i < depth && depth <= len(line) && line[depth-1].depth() == depth {
+				line[depth-1].behind--
+				q.check(line[depth-1])
+			}
+		}
+	}
+}
+
+func (q *Queue) check(t *Ticket) {
+	if t.behind > 0 || t.admitted {
+		return
+	}
+	uncontended := !q.admitted.conflicts(&t.Lock)
+	q.admitted.add(&t.Lock)
+	q.waiting--
+	t.admitted = true
+	t.Admit(uncontended)
+}
