@@ -17,9 +17,9 @@ func (r replReplies) InSyncChanged()      { r.n.mode.poke() }
 
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *Node) commitFollows(v *Values) {
-	n.fullDisk.mu.Lock()
-	defer n.fullDisk.mu.Unlock()
-	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.fullDisk.relaxed.Load()
+	n.commitMu.Lock()
+	defer n.commitMu.Unlock()
+	fsync := v.AppendOnly && v.AppendFsync == FsyncAlways && !n.files.FsyncRelaxed()
 	n.commits.SetFsync(fsync)
 	if !v.AppendOnly && !n.strict {
 		n.disp.SetCommit(nil, false)

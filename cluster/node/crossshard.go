@@ -45,8 +45,14 @@ func (c *crossShardNode) Waits() bool          { return isStrict(c.cfg.Now()) ||
 
 func (c *crossShardNode) Leased() bool { return c.agent.leased() }
 
-func (c *crossShardNode) Route(s slot.Slot) command.Verdict {
-	return c.agent.Route(command.RouteQuery{Slot: s, Write: true, Mono: int64(agent.BootTime())})
+func (c *crossShardNode) Route(slots ...slot.Slot) (v command.Verdict, last slot.Slot) {
+	now := int64(agent.BootTime())
+	for _, last = range slots {
+		if v = c.agent.Route(command.RouteQuery{Slot: last, Write: true, Mono: now}); v.Kind != command.Local {
+			break
+		}
+	}
+	return v, last
 }
 
 func (c *crossShardNode) Commit(ctx context.Context, durable bool) error {
@@ -105,7 +111,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	for _, cmd := range u.Commands {
-		r.Commands = append(r.Commands, plan.Command(cmd))
+		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})
 	}
 	for _, w := range u.Watches {
 		r.Watches = append(r.Watches, service.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) service.Delivery {
@@ -116,4 +122,12 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	out.Raw(reply)
 	c.Untracked(u)
 	return err
+}
+
+func (h crossSlotHandler) servePipeline(ctx context.Context, c *endpoint.Client, commands []endpoint.Command, slots []slot.Slot) ([][]byte, error) {
+	r := &service.Request{Request: plan.Request{User: c.User(), Proto: c.Proto(), Commands: make([]plan.Command, len(commands))}, Client: c}
+	for i, cmd := range commands {
+		r.Commands[i] = plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB}
+	}
+	return h.service.ServePipeline(ctx, r, slots)
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/migrate"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/info"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -83,11 +83,10 @@ type Node struct {
 	weighedMs    atomic.Int64 // Unix time
 	cronPaused   atomic.Bool
 	noChecksum   atomic.Bool
-	loadPatience time.Duration // loadingPatience, unless a test changes it before Start
-	lastRun      shutdownRecord
+	loadPatience time.Duration                   // loadingPatience, unless a test changes it before Start
 	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
-	kept         keptFiles
-	fullDisk     fullDisk
+	files        datadir.Dir
+	commitMu     sync.Mutex // serializes commitFollows
 	libraries    libraries
 	scripts      *lua.Engine // immutable
 	ending       ending
@@ -163,7 +162,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	}
 	n.commits = n.repl.Commits()
 	n.buildPersistence()
-	n.boot = n.inspectFiles(v)
+	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.shard = newShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
 	if v.ClusterEnabled {
@@ -211,12 +210,11 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 }
 
 func (n *Node) clusterDeps(v *Values, savedShared savedSharedState) clusterDeps {
-	_, err := os.Stat(v.Path(v.DBFilename))
 	return clusterDeps{
 		env: env{cfg: n.cfg, log: n.log, spawn: n.goes, quit: n.quit},
 		tls: n.tls, acl: n.acl, pulse: &n.pulse, store: n.store, scripts: n.scripts,
 		repl: n.repl, commits: n.commits, shard: n.shard, markers: n.markers, files: newDataFiles(n),
-		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: err == nil || n.loadsAOF(v),
+		savedShared: savedShared, recovery: n.boot.Recovery, dataPresent: n.files.HasData(),
 		newScripts: n.newScripts, enforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		overheadBytes: n.besidesNow, stalledFor: n.stall.Duration, sampleReplication: n.sampleReplication,
 		topologyChanged: n.workload.TopologyChanged, updateTimeline: n.updateTimeline, exit: n.finish,
@@ -358,7 +356,7 @@ func (n *Node) Start() error {
 	n.mode.restoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
 	if err == nil && n.boot.Cluster && (!n.shard.State().Restoring || loaded.Truncated) {
-		err = n.lastRun.dropDeparture(n.cfg.Now())
+		err = n.files.DropDeparture()
 	}
 	if err == nil {
 		err = n.startAOF(n.cfg.Now())
@@ -370,7 +368,7 @@ func (n *Node) Start() error {
 		n.commitFollows(n.cfg.Now())
 	}
 	if err == nil {
-		err = n.renewProof(n.cfg.Now())
+		err = n.files.RenewProof()
 	}
 	if err != nil {
 		return err
@@ -407,7 +405,7 @@ func (n *Node) load() (shard.Loaded, error) {
 			n.resumeFromAOF(v, got.Replication, got.Failed == 0, replica)
 		}
 		if !errors.Is(err, persist.ErrNoAOF) {
-			return shard.Loaded{At: positionOf(got.Replication), Truncated: got.Truncated}, err
+			return shard.Loaded{At: datadir.PositionOf(got.Replication), Truncated: got.Truncated}, err
 		}
 	}
 	var libs collector
@@ -437,7 +435,7 @@ func (n *Node) load() (shard.Loaded, error) {
 			n.repl.Stream.Append(&dead)
 		}
 	}
-	return shard.Loaded{At: positionOf(got.Replication)}, nil
+	return shard.Loaded{At: datadir.PositionOf(got.Replication)}, nil
 }
 
 // loadPace is key-load-delay, as it stands at each key.
@@ -485,7 +483,7 @@ func (n *Node) runCron(beat <-chan time.Time) {
 		n.mode.tick()
 		n.syncFiles.autoSave.Lock()
 		if !n.stopping() && !n.filesAhead() {
-			if !n.repl.Status().Beside { // the RDB file may already be the one that is being loaded
+			if !n.repl.Status().Beside && !n.repl.FileAhead() {
 				n.saver.Cron()
 			}
 			n.aof.Cron()
@@ -524,7 +522,7 @@ func (n *Node) release() {
 		_ = n.persist.Close() // failures are logged
 	}
 	if d := n.departure.Load(); d != nil {
-		n.recordDeparture(*d)
+		n.files.RecordDeparture(*d)
 	}
 	n.pulse.close()
 	n.background.Wait()

@@ -21,7 +21,7 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 		dir, name string
 		limit     int
 	}{
-		{"cluster/node", "Node", 146},
+		{"cluster/node", "Node", 127},
 		{"cluster/node", "front", 31}, // embedded in Node
 		{"resp/dispatch", "Dispatcher", 96},
 	} {
@@ -41,7 +41,7 @@ func TestCentralTypesGainNoMethods(t *testing.T) {
 func TestComponentsDoNotPointToTheNode(t *testing.T) {
 	// The embedding API, and the node's own implementations of other packages' interfaces.
 	allowed := []string{
-		"Instance", "aofObserver", "dataFiles", "debugger", "groupCommit", "memoryAdmin", "moduleTarget",
+		"Instance", "aofObserver", "debugger", "groupCommit", "memoryAdmin", "moduleTarget",
 		"replDispatcher", "replReplies", "replStorage", "saver", "shutdown",
 	}
 	var holders []string

@@ -1,6 +1,8 @@
 package slot
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +21,7 @@ const (
 type Groups struct {
 	names   map[string]string // by prefix
 	byFirst [256][]prefixRule // by first byte, longest first
+	digest  uint64
 }
 
 type prefixRule struct {
@@ -34,7 +37,17 @@ func newGroups(names map[string]string) *Groups {
 	for _, prefix := range slices.Backward(slices.Sorted(maps.Keys(names))) {
 		g.byFirst[prefix[0]] = append(g.byFirst[prefix[0]], prefixRule{prefix, OfString(names[prefix])})
 	}
+	sum := sha256.Sum256([]byte(strings.Join(g.Lines(), "\n")))
+	g.digest = binary.BigEndian.Uint64(sum[:])
 	return g
+}
+
+// Digest identifies the groups between nodes. It is 0 if there are none.
+func (g *Groups) Digest() uint64 {
+	if g == nil {
+		return 0
+	}
+	return g.digest
 }
 
 func (g *Groups) byPrefix() map[string]string {
@@ -119,7 +132,9 @@ func (g *Groups) Without(name string) *Groups {
 }
 
 // Equal reports whether both have the same groups.
-func (g *Groups) Equal(other *Groups) bool { return maps.Equal(g.byPrefix(), other.byPrefix()) }
+func (g *Groups) Equal(other *Groups) bool {
+	return g == other || maps.Equal(g.byPrefix(), other.byPrefix())
+}
 
 // Lines returns "NAME PREFIX..." for each group, sorted.
 func (g *Groups) Lines() []string {

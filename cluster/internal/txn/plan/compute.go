@@ -13,6 +13,7 @@ import (
 
 // operand is a key of a command that runs on copies.
 type operand struct {
+	groups  *slot.Groups
 	db      int
 	key     []byte
 	copied  bool // otherwise the command only asks whether it exists
@@ -27,7 +28,7 @@ func (b *builder) compute(c Command, keys []command.KeyRef) {
 	operands := b.operands(c, keys)
 	for _, o := range operands {
 		if o.grows {
-			b.plan.Unit.Grows = append(b.plan.Unit.Grows, slot.Of(o.key))
+			b.plan.Unit.Grows = append(b.plan.Unit.Grows, b.groups.Of(o.key))
 		}
 		if !o.copied {
 			o.probe = b.probe(o.db, o.written, "EXISTS", o.key)
@@ -59,7 +60,7 @@ func (b *builder) operands(c Command, keys []command.KeyRef) (all []*operand) {
 		}
 		id := name{db, string(c.Argv[ref.Index])}
 		if seen[id] == nil {
-			seen[id] = &operand{db: db, key: c.Argv[ref.Index]}
+			seen[id] = &operand{groups: b.groups, db: db, key: c.Argv[ref.Index]}
 			all = append(all, seen[id])
 		}
 		o := seen[id]
@@ -120,12 +121,12 @@ func (b *builder) evaluate(s *scratch, c Command, operands []*operand, probed []
 func (s *scratch) rebuild(o *operand) txn.Op {
 	dump := s.do(o.db, []byte("DUMP"), o.key)
 	if IsNull(dump) {
-		return newOp(o.db, "DEL", o.key)
+		return newOp(o.groups, o.db, "DEL", o.key)
 	}
 	return restore(o, dump, s.do(o.db, []byte("PEXPIRETIME"), o.key))
 }
 
 // restore takes the replies to DUMP and PEXPIRETIME.
 func restore(o *operand, dump, expireAt []byte) txn.Op {
-	return newOp(o.db, "RESTORE", o.key, strconv.AppendInt(nil, max(number(expireAt), 0), 10), bulk(dump), []byte("REPLACE"), []byte("ABSTTL"))
+	return newOp(o.groups, o.db, "RESTORE", o.key, strconv.AppendInt(nil, max(number(expireAt), 0), 10), bulk(dump), []byte("REPLACE"), []byte("ABSTTL"))
 }

@@ -29,7 +29,7 @@ func (b *builder) setPaths(c Command) merge {
 	var guard txn.Guard
 	for _, part := range parts {
 		guard.Reads = append(guard.Reads, b.probe(c.DB, false, "JSON.PEEKMSET", part[1:]...))
-		guard.Writes = append(guard.Writes, b.run(c, slot.Of(part[1]), part))
+		guard.Writes = append(guard.Writes, b.run(c, b.groups.Of(part[1]), part))
 	}
 	b.plan.Unit.Guards = append(b.plan.Unit.Guards, guard)
 	return func(replies [][]byte) []byte {

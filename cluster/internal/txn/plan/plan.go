@@ -40,6 +40,8 @@ type Command struct {
 	Cmd  *command.Command
 	Argv [][]byte
 	DB   int
+
+	groups *slot.Groups // set by Plan
 }
 
 // Request is a command, or a transaction with the slots of its watched keys.
@@ -49,6 +51,7 @@ type Request struct {
 	Watched  []slot.Slot
 	User     string
 	Proto    int
+	Groups   *slot.Groups
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
 	Scripts [][]byte
 	// BelowLevel2 says that a member of the cluster lacks the commands and options of Redis 8.10.
@@ -106,17 +109,19 @@ type builder struct {
 	plan     Plan
 	proto    int
 	maxBytes int64
+	groups   *slot.Groups
 }
 
 // Plan returns the plan for r, or the error that the client gets.
 func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
-	b := &builder{Planner: p, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
+	b := &builder{Planner: p, groups: r.Groups, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
 	b.plan.Unit = txn.Unit{
 		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Proto: r.Proto,
 		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
 	}
 	var size int64
-	for _, c := range r.Commands {
+	for i, c := range r.Commands {
+		r.Commands[i].groups = r.Groups
 		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > b.maxBytes {
 			return nil, ErrTooLarge
 		}
@@ -179,8 +184,6 @@ func keysOf(c Command) []command.KeyRef {
 	return refs
 }
 
-func (c Command) slot(key command.KeyRef) slot.Slot { return slot.Of(c.Argv[key.Index]) }
-
 func (c Command) writes() bool {
 	return dispatch.UnitFlags(c.Cmd, c.Argv)&(command.Write|command.MayReplicate) != 0
 }
@@ -191,7 +194,7 @@ func (c Command) runsScript() bool { return c.Cmd.Flags&command.RunsScript != 0 
 func (b *builder) run(c Command, at slot.Slot, argv [][]byte) int {
 	u := &b.plan.Unit
 	u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: argv}, Slot: at, Write: c.writes()})
-	u.Checks = append(u.Checks, txn.Op{Call: check(Command{c.Cmd, argv, c.DB}), Slot: at})
+	u.Checks = append(u.Checks, txn.Op{Call: check(Command{Cmd: c.Cmd, Argv: argv, DB: c.DB}), Slot: at})
 	return len(u.Ops) - 1
 }
 
@@ -220,15 +223,15 @@ func check(c Command) txn.Call {
 
 // probe adds a read of a planned unit, and returns the index of its reply. The first of args is the key.
 func (b *builder) probe(db int, mayWrite bool, name string, args ...[]byte) int {
-	op := newOp(db, name, args...)
+	op := newOp(b.groups, db, name, args...)
 	op.Write = mayWrite
 	b.plan.Unit.Ops = append(b.plan.Unit.Ops, op)
 	return len(b.plan.Unit.Ops) - 1
 }
 
 // newOp returns a write whose first argument is its key.
-func newOp(db int, name string, args ...[]byte) txn.Op {
-	return txn.Op{Call: txn.Call{DB: db, Argv: append([][]byte{[]byte(name)}, args...)}, Slot: slot.Of(args[0]), Write: true}
+func newOp(g *slot.Groups, db int, name string, args ...[]byte) txn.Op {
+	return txn.Op{Call: txn.Call{DB: db, Argv: append([][]byte{[]byte(name)}, args...)}, Slot: g.Of(args[0]), Write: true}
 }
 
 // planned completes a unit whose writes depend on its probes. decide returns the writes, and the function that gives the reply from

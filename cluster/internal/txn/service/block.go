@@ -11,7 +11,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/txn/plan"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // A blocking command across shards never waits inside a unit. It waits for a notice that one of its keys has changed, which takes
@@ -121,7 +120,7 @@ func (s *Service) pollOwners(ctx context.Context, db int, keys [][]byte, ready c
 	for {
 		v := s.node.View()
 		for _, key := range keys {
-			if owner := ownerOf(v, slot.Of(key)); owner != nil && !polling[owner.ID] {
+			if owner := ownerOf(v, s.store.Slot(key)); owner != nil && !polling[owner.ID] {
 				polling[owner.ID] = true
 				s.running.spawn(func() {
 					s.poll(owner.ID, token, db, keys)

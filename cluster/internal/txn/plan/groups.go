@@ -1,0 +1,28 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+func (c Command) slot(key command.KeyRef) slot.Slot { return dispatch.SlotOf(c.groups, c.Argv, key) }
+
+// SameSlots reports whether the keys of r have the same slots under g as under r.Groups.
+func (r *Request) SameSlots(g *slot.Groups) bool {
+	return g == r.Groups || !slices.ContainsFunc(r.Commands, func(c Command) bool {
+		return slices.ContainsFunc(keysOf(c), func(k command.KeyRef) bool { return g.Of(c.Argv[k.Index]) != r.Groups.Of(c.Argv[k.Index]) })
+	})
+}
+
+// HasSlots reports whether each command's keys are in the slot with the same index.
+func (r *Request) HasSlots(slots []slot.Slot) bool {
+	for i, c := range r.Commands {
+		if slices.ContainsFunc(keysOf(c), func(k command.KeyRef) bool { return dispatch.SlotOf(r.Groups, c.Argv, k) != slots[i] }) {
+			return false
+		}
+	}
+	return true
+}
