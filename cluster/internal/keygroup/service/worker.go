@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/internal/keygroup"
 	"github.com/sextantdb/sextant/cluster/internal/metadata"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
@@ -168,15 +169,11 @@ func (s *Service) addMissing() {
 		switch {
 		case len(s.missing()) == 0:
 			return
-		case v.VoterVer == 0 || v.Assigned == 0 || s.Changing():
+		case v.VoterVer == 0 || v.Assigned == 0 || v.State != topology.StateOK || s.Changing():
 			s.sleep(changed, proposeEvery)
 			continue
 		case attempts > 0 || !v.Nodes[v.Me].Owns(0): // one node goes first
 			s.sleep(nil, proposeEvery)
-		default:
-			for end := time.Now().Add(proposeEvery); keygroup.MayPropose(s.deps.View()) != nil && time.Now().Before(end) && s.life.Err() == nil; {
-				s.sleep(nil, pollEvery)
-			}
 		}
 		lines := s.missing()
 		if len(lines) == 0 {

@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// takeJob declares one key, and derives another.
+const takeJob = `EVAL "return redis.call('incr', 'jobs:' .. redis.call('incr', KEYS[1]))" 1 jobs:id`
+
+func TestKeyGroupsOnSeveralShards(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0, "--cluster-key-group", "bull", "--cluster-key-group", "mail", "in:", "out:")
+	a, b := f.dial(f.Nodes[0]), f.dial(f.Nodes[1])
+	b.want("OK|[bull bull: mail in: out:]", "SET bull:early 1", "KEYGROUP LIST")
+
+	require.Contains(t, a.do(takeJob), "KEYGROUP ADD jobs jobs:")
+	require.Contains(t, a.do("KEYGROUP ADD jobs jobs:"), `"jobs:id" would change`)
+	blocked, watcher := f.dial(f.Nodes[2]), f.dial(f.Nodes[2])
+	blocked.send("BLPOP jobs:wait 0")
+	watcher.want("OK", "WATCH jobs:1")
+	a.want("1|OK", "DEL jobs:id", "KEYGROUP ADD jobs jobs:")
+	b.want("1|1", takeJob, "RPUSH jobs:wait x")
+	require.Equal(t, "[jobs:wait x]", blocked.next())
+	watcher.want("OK|QUEUED|(nil)", "MULTI", "DEL jobs:1", "EXEC")
+	require.Contains(t, a.do("KEYGROUP DEL jobs"), "would change")
+	a.want("1", `EVAL "return redis.call('get', KEYS[2])" 3 1700000000 jobs:1 ""`)
+	a.want("OK|OK|[1 2 3]", "MSET in:{a} 1 {b} 2 {c} 3", "RENAME {c} out:{c}", "MGET in:{a} {b} out:{c}")
+	a.want("1|[1]", "RPUSH jobs:list 1", "SORT jobs:list GET jobs:*")
+	for _, tag := range []string{"{a}", "{b}", "{c}"} {
+		const script = `EVAL "pcall(redis.call, 'incr', ARGV[1]) return redis.call('incr', ARGV[1])" `
+		b.want("2|4|4", script+"0 n"+tag, script+`1 "" n`+tag, "GET n"+tag)
+	}
+
+	// A write that races with a change either prevents it or arrives in the new slot.
+	for i := range 12 {
+		key := fmt.Sprint("race", i, ":k")
+		a.send(fmt.Sprintf("KEYGROUP ADD r%d race%d:", i, i))
+		for range i * i {
+			b.want("(nil)", "GET "+key)
+		}
+		b.want("OK", []string{"SET ", "MSET {a} 1 {b} 2 "}[i%2]+key+" v")
+		require.Regexp(t, "^OK|would change", a.next())
+		a.want("v|1", "GET "+key, "DEL "+key)
+	}
+
+	backup, to := filepath.Join(t.TempDir(), "backup"), newForwarding(t, 3, 0)
+	f.Tool("backup", f.Nodes[0].Addr(), backup)
+	to.Tool("restore", to.Nodes[0].Addr(), backup, "--yes")
+	queries := []string{"KEYGROUP LIST", "DBSIZE", "MGET bull:early in:{a} jobs:1", takeJob}
+	to.dial(to.Nodes[1]).want(a.do(queries...), queries...)
+
+	source := startPeer(t, proc.Redis(t))
+	source.Must("MSET", "jobs:id", 7, "in:{a}", "imported", "plain", 1)
+	to.Tool("import", to.Nodes[0].Addr(), "--from", source.Addr(), "--yes", "--flush", "--cutover", "--max-pause", "20s")
+	to.dial(to.Nodes[1]).want("1|[1 imported]|4", takeJob, "MGET jobs:8 in:{a}", "DBSIZE")
+}
+
+func TestKeyGroupsBeforeSecondShard(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 2, "--appendonly", "yes")
+	primary, replica, away := f.Nodes[0], f.Nodes[1], f.Nodes[2]
+	second, c := f.Join(f.add(), primary), f.dial(replica)
+	c.want("1", takeJob)
+	require.Equal(t, "[jobs jobs:]", primary.Do("KEYGROUP", "PROPOSALS"))
+	move := []any{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot.OfString("jobs"), slot.OfString("jobs"), "NODE", second.ID}
+	require.Contains(t, primary.Do(move...), "KEYGROUP ADD jobs jobs:")
+
+	f.Stop(away)
+	var stop atomic.Bool
+	var writer sync.WaitGroup
+	jobs := 1
+	writer.Go(func() {
+		for ; !stop.Load(); jobs++ {
+			reply := proc.Send(f.addr(primary), client.Options{}, []string{"EVAL", strings.Split(takeJob, `"`)[1], "1", "jobs:id"})
+			assert.Equal(t, "1", proc.Text(reply[0]))
+		}
+	})
+	replies := c.do("KEYGROUP ADD jobs jobs:", "KEYGROUP DEL jobs", "KEYGROUP ADD jobs jobs:")
+	stop.Store(true)
+	writer.Wait()
+	require.Equal(t, "OK|OK|OK", replies)
+	hasAll := func(n *proc.Node) {
+		n.AwaitReply(strconv.Itoa(jobs+1), "CLUSTER", "COUNTKEYSINSLOT", slot.OfString("jobs"))
+	}
+	for _, n := range []*proc.Node{primary, replica, away.Start()} {
+		hasAll(n)
+	}
+
+	// A data file brings its groups to a new cluster.
+	primary.Must("SAVE")
+	clone := proc.NewCluster(t).NewNode()
+	clone.WriteFile("dump.rdb", primary.ReadFile("dump.rdb"))
+	hasAll(clone.Start())
+	clone.MustRetry("CLUSTER", "ADDSLOTSRANGE", 0, slot.OfString("jobs")-1, slot.OfString("jobs")+1, slot.Count-1)
+	clone.AwaitReply("[jobs jobs:]", "KEYGROUP", "LIST")
+
+	primary.AwaitReply("OK", move...)
+	primary.AwaitReply("0", "DBSIZE")
+	second.Restart()
+	hasAll(second)
+	c.want("1", takeJob)
+}
