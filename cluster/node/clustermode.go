@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/core"
@@ -155,6 +156,7 @@ func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
+	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }
 	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
 }
 

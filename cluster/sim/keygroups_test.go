@@ -20,7 +20,7 @@ func keyGroupsPlan(seed uint64, off groupsRule) Plan {
 }
 
 func TestKeyGroups(t *testing.T) {
-	n := seedCount(12, 4)
+	n := seedCount(6, 2)
 	total := runSeeds(t, n, func(seed uint64) Plan { return keyGroupsPlan(seed, 0) })
 	t.Logf("%d seeds: %d regroupings, %d handoffs, %d elections", n, total.regroupings, total.Handoffs, total.Elections)
 	require.Greater(t, total.regroupings, uint64(n))

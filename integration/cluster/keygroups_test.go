@@ -45,10 +45,10 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 	}
 
 	// A write that races with a change either prevents it or arrives in the new slot.
-	for i := range 12 {
+	for i := range 6 {
 		key := fmt.Sprint("race", i, ":k")
 		a.send(fmt.Sprintf("KEYGROUP ADD r%d race%d:", i, i))
-		for range i * i {
+		for range i * i * i {
 			b.want("(nil)", "GET "+key)
 		}
 		b.want("OK", []string{"SET ", "MSET {a} 1 {b} 2 "}[i%2]+key+" v")

@@ -9,7 +9,7 @@ import (
 // The cluster endpoint has two sides. The entry node passes the requests of an endpoint client to a Forwarder (entry.go), which
 // sends them over a link to the owner of their slot (link.go). This file has what both sides share.
 
-// Endpoint is what the dispatcher needs from the cluster endpoint. All fields but Copied and Advisor are required.
+// Endpoint is what the dispatcher needs from the cluster endpoint. All fields but Copied, Advisor and ResendsScripts are required.
 type Endpoint struct {
 	// Open returns the Forwarder of a new endpoint client. It is called on the client's loop.
 	Open func(*Entry) Forwarder
@@ -22,6 +22,8 @@ type Endpoint struct {
 	// Subscriptions is told of the subscriptions of endpoint clients.
 	Subscriptions channel.Watcher
 	Advisor       ScriptAdvisor
+	// ResendsScripts reports whether all entry nodes understand LinkScriptSlot.
+	ResendsScripts func() bool
 }
 
 // forwarding is the state of an endpoint client or of a link. Owned by the client's loop.

@@ -71,13 +71,13 @@ func (w *worker) requestFenced(c *client, cmd *command.Command) bool {
 	return false
 }
 
-// Ambiguous reports whether a command names a key whose group is being changed.
+// Ambiguous reports whether a command may use a key whose group is being changed.
 func (x *Executor) Ambiguous(argv [][]byte) bool {
 	if !x.w.d.store.HasOtherGroups() {
 		return false
 	}
 	cmd, refusal := x.w.finder.Find(argv)
-	return refusal == "" && namesAmbiguousKey(x.w.d.store, cmd, argv)
+	return refusal == "" && (cmd.Flags&command.RunsScript != 0 || namesAmbiguousKey(x.w.d.store, cmd, argv))
 }
 
 // CurrentWriters returns a function that reports whether the exclusive holds that exist now have ended.

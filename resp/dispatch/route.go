@@ -158,7 +158,7 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 	if cmd.Flags&(command.Queued|command.Watched) != 0 {
 		w.slots = watchedSlots(w.slots, &c.sess)
 	}
-	if f := c.forwarding; f != nil && len(w.slots) == 0 && f.context.Flags&LinkSlot != 0 {
+	if f := c.forwarding; f != nil && len(w.slots) == 0 && (f.context.Flags&LinkSlot != 0 || cmd.Flags&command.RunsScript != 0 && c.sess.Endpoint()) {
 		w.slots = append(w.slots, f.context.Slot)
 	}
 	return ""

@@ -37,6 +37,7 @@ type scriptRunner struct {
 	multiSlot    *stat.Counter
 	clock        func() int64
 	advisor      ScriptAdvisor // may be nil
+	resends      func() bool   // see Endpoint.ResendsScripts
 	severalLoops bool
 
 	// Owned by the worker's goroutine. The request path sets these before the script begins.

@@ -51,8 +51,8 @@ func (s *scriptRunner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte,
 	s.unbound, s.firstKey = false, bytes.Clone(argv[s.refs[0].Index])
 	at := SlotOf(s.store.Groups(), argv, s.refs[0])
 	switch {
-	case s.anyKeyAllowed():
-	case !s.repeatable || s.gates.closed()&GateMixedReleases != 0:
+	case s.anyKeyAllowed() && s.stray(c, at) && s.anyKeyAllowed():
+	case !s.repeatable || s.resends == nil || !s.resends():
 		return ""
 	case !s.servesNow(at) || !s.stray(c, at) || !s.servesNow(at): // the last check is under the stripe
 		s.anew, s.resendTo = true, resp.Error(linkScriptSlot+strconv.Itoa(int(at)))

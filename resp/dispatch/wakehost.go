@@ -3,7 +3,6 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/store/slot"
 )
 
 // wakeHost is the part of the request path that a waker uses.
@@ -60,6 +59,9 @@ func (w *worker) runWoken(t *ticket, out *resp.Writer) (refusal resp.Error, must
 func (w *worker) routeWoken(t *ticket) resp.Error {
 	if w.d.router == nil {
 		return ""
+	}
+	if w.d.store.HasOtherGroups() && w.fenced(t.cmd, t.argv) { // BLMOVE could create such a key
+		return errRegrouping
 	}
 	switch v := w.verdict(t); v.Kind {
 	case command.Refuse:

@@ -117,7 +117,7 @@ func newWorker(d *Dispatcher, index int) *worker {
 		severalLoops: len(d.workers) > 1,
 	}
 	if d.endpoint != nil {
-		w.advisor = d.endpoint.Advisor
+		w.advisor, w.resends = d.endpoint.Advisor, d.endpoint.ResendsScripts
 	}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn
