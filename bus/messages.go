@@ -672,6 +672,10 @@ func NewBody(k Kind) Body {
 		return new(SharedPart)
 	case KindKeyspace:
 		return new(Keyspace)
+	case KindTicket:
+		return new(Ticket)
+	case KindCensus:
+		return new(Census)
 	}
 	return nil
 }

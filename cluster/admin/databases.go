@@ -113,7 +113,10 @@ func (r *remote) contentsOf(ctx context.Context, slots *slot.Set) (map[slot.Slot
 	}
 	dbs, _ := keyspace(info)
 	if vitals(info).number("migrate_unconfirmed_keys") > 0 { // an empty database may have deletions to migrate
-		n, _ := strconv.Atoi(r.setting(ctx, "cluster-databases"))
+		n, _ := strconv.Atoi(r.setting(ctx, "databases"))
+		if n > 1 && errorCode(r.checkDatabases(ctx, 1)) == "ERR" { // the shard keeps to database 0
+			n = 1
+		}
 		for db := range n {
 			if !slices.Contains(dbs, db) {
 				dbs = append(dbs, db)

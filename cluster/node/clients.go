@@ -84,6 +84,7 @@ func fill(info *conn.Info, s *session.Session, c *server.Conn, now int64) {
 		ReplyBufBytes: b.Obl, OutBytes: b.Obl, QueuedReplies: b.Oll, QueuedBytes: b.Omem,
 		TotalBytes: c.Memory(),
 		Closing:    s.Has(session.Closing),
+		Endpoint:   c.Endpoint(), Link: c.Shared(), InProcess: c.Addr() == server.PipeAddr,
 	}
 	info.Channels, info.Patterns, info.ShardChannels = s.Subscriptions()
 }

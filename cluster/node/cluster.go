@@ -126,10 +126,10 @@ func (s shardMembership) peers() (ids []string) {
 	return ids
 }
 
-// clusterDatabases is cluster-databases, or 0 outside cluster mode.
+// clusterDatabases is the number of databases, or 0 outside cluster mode.
 func clusterDatabases(v *Values) int {
 	if !v.ClusterEnabled {
 		return 0
 	}
-	return int(v.ClusterDatabases)
+	return int(v.Databases)
 }

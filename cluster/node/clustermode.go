@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/gather"
 	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/identity"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
@@ -65,6 +66,7 @@ type clusterMode struct {
 	strict     bool
 	agent      *clusterAgent
 	wire       *wire
+	tickets    *identity.Tickets
 	shared     *sharedState
 	endpoint   *endpoint.Endpoint // exists whether or not it listens for clients
 	relay      *relay
@@ -83,12 +85,14 @@ type clusterMode struct {
 
 // newClusterMode builds the components and opens the cluster state file. It starts no goroutine.
 func newClusterMode(d clusterDeps) (*clusterMode, error) {
-	v, a, dialer := d.cfg.Now(), new(clusterAgent), memberDialer{d.cfg, d.tls}
+	v, a := d.cfg.Now(), new(clusterAgent)
 	c := &clusterMode{clusterDeps: d, strict: isStrict(v), agent: a}
 	c.wire = newWire(d.log, a)
+	c.tickets = identity.New(identityHost{d.cfg, a, d.acl, pubLinks{c.wire}, d.enforceACL})
+	dialer := memberDialer{d.cfg, d.tls, c.tickets}
 	c.shared = newSharedState(d.env, d.savedShared, a, pubLinks{c.wire}, d.shard.filling)
 	c.endpoint = newEndpoint(d.env, a, dialer, c.shared.mayForward)
-	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint.ShardSubscribers, c.shared.receive)
+	c.relay = newRelay(a, pubLinks{c.wire}, d.shard, c.endpoint.ShardSubscribers, c.shared.receive, c.tickets)
 	c.crossShard = service.New(&crossShardNode{cfg: d.cfg, agent: a, commits: d.commits, scripts: d.scripts, endpoint: c.endpoint}, d.store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.repl.Stream.Append(e) })
 	c.lost = &lostSlots{spawn: d.spawn}
@@ -102,7 +106,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	}
 	gather.Register(c.endpoint, a.View, c.strict)
 	c.shared.handle(c.endpoint)
-	c.endpoint.HandleCrossSlot(crossSlotHandler{c.crossShard}.serve)
+	c.endpoint.HandleCrossSlot(crossSlotHandler{c.crossShard, d.acl, c.relay.census}.serve)
 	return c, nil
 }
 
@@ -129,7 +133,8 @@ func (c clusterCommands) families() [][]command.Command {
 func (c *clusterMode) parts() modeParts {
 	r := c.relay
 	return modeParts{
-		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace}, keyspace: r.keyspace,
+		channels: r.channels, others: r.fanout, endpointOthers: endpointOthers{r.fanout, r.keyspace, r.census}, keyspace: r.keyspace,
+		tickets:  c.tickets,
 		metadata: newMetadata(c.transfers, c.crossShard),
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
@@ -139,7 +144,7 @@ func (c *clusterMode) parts() modeParts {
 		mover: c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
 		view:     c.agent.View,
 		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings},
+		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings, c.durabilityFindings},
 	}
 }
 
@@ -147,6 +152,7 @@ func (c *clusterMode) parts() modeParts {
 func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
+	o.Endpoint.SoleDatabase = soleDatabase(c.cfg.Now(), c.store, c.view)
 	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
 }
 
@@ -159,7 +165,7 @@ func (c *clusterMode) attach(p requestPath) error {
 	if err := c.wire.open(c.cfg.Now(), c.tls, busGuard{env: c.env, agent: c.agent, acl: c.acl, table: p.table}, c.relay); err != nil {
 		return err
 	}
-	c.shared.attach(p.disp, overlay.Node{
+	c.shared.attach(p.disp, c.tickets.IsMember, overlay.Node{
 		Table: p.table, Users: c.acl, Scripts: c.scripts, NewScripts: c.newScripts, Loading: c.shard.filling, Enforce: c.enforceACL,
 		Exclusive: func(f func()) {
 			var t store.Txn
@@ -179,7 +185,9 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	c.transfers.Register(cluster)
 	c.crossShard.Register(cluster)
 	c.agent.Stats(r.Section("cluster_bus", "Cluster_bus", stat.Everything))
-	c.wire.register(r.Section("cluster_links", "Cluster_links", stat.Everything))
+	links := r.Section("cluster_links", "Cluster_links", stat.Everything)
+	c.wire.register(links)
+	links.Int("cluster_login_tickets", "logins that members have announced to this node in the last ten seconds", stat.Gauge, c.tickets.Len)
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
 	c.backup.register(r.Section("backup", "Backup", stat.Everything))
 	c.shared.register(r.Section("shared_state", "Shared_state", stat.Everything))
@@ -218,6 +226,7 @@ func (c *clusterMode) start() {
 	c.agent.Start(c.wire)
 	c.wire.serve()
 	c.spawn(c.shared.replicate)
+	c.spawn(func() { c.relay.census.Run(c.quit) })
 }
 
 // loaded starts the work that needs the data and the node's role.

@@ -22,7 +22,9 @@ import (
 
 // families are the node's families, as New puts them into the table.
 func (n *Node) families(p modeParts) [][]command.Command {
-	all := families(n.strOptions(), n.genericOptions(p), n.connDeps(n.role), n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(), n.userDeps())
+	connections := n.connDeps(n.role)
+	connections.Users = memberUsers{connections.Users, p.tickets}
+	all := families(n.strOptions(), n.genericOptions(p), connections, n.adminDeps(p), n.repl, p.commands, n.collections(p), n.scriptDeps(), n.userDeps())
 	return append(all, diagnosticCommands(&n.workload))
 }
 

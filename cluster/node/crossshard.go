@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/agent"
+	"github.com/sextantdb/sextant/cluster/internal/census"
 	"github.com/sextantdb/sextant/cluster/internal/commit"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
 	"github.com/sextantdb/sextant/cluster/internal/health"
@@ -15,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/txn/service"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store/slot"
@@ -98,12 +100,29 @@ func (c *clusterMode) crossShardFindings() []health.Finding {
 	}}
 }
 
+// durabilityFindings warns that the shards' snapshots, which are from different times, could each hold a part of a transaction.
+func (c *clusterMode) durabilityFindings() []health.Finding {
+	if c.cfg.Now().AppendOnly || !c.crossShard.HasWritten() {
+		return nil
+	}
+	return []health.Finding{{
+		Code: "cross-shard-writes-without-aof", Severity: health.Warning, ClusterWide: true,
+		Summary: "cross-shard writes run without an AOF, so an outage of all nodes of a shard can leave a transaction half applied",
+		Advice:  "Run CONFIG SET appendonly yes on the endpoint. For a cache, set cluster-cross-shard-split yes instead.",
+	}}
+}
+
 // crossSlotHandler is the endpoint's handler of units that span slots.
-type crossSlotHandler struct{ service *service.Service }
+type crossSlotHandler struct {
+	service *service.Service
+	users   *acl.List
+	census  *census.Census
+}
 
 func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
+	r.Caller = scriptCaller{h.census, h.users, r.User}
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command(cmd))
 	}
@@ -116,4 +135,21 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	out.Raw(reply)
 	c.Untracked(u)
 	return err
+}
+
+// scriptCaller implements plan.Caller.
+type scriptCaller struct {
+	*census.Census
+	users *acl.List
+	name  string
+}
+
+func (c scriptCaller) Account() *acl.Account {
+	permissions := "nocommands"
+	if account := c.users.Get(c.name); account != nil {
+		if u := account.User(); u != nil {
+			permissions = u.Permissions()
+		}
+	}
+	return c.users.Detached(c.name, permissions)
 }

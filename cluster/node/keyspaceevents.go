@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/fanout"
+	"github.com/sextantdb/sextant/cluster/internal/census"
 	"github.com/sextantdb/sextant/resp/channel"
 )
 
@@ -81,11 +82,14 @@ func (k *keyspaceFanout) Vanished(kind channel.Kind, name string) {
 	}
 }
 
-// endpointOthers confirms a subscription when both fan-outs have announced it.
+// endpointOthers confirms a subscription when both fan-outs and the census have announced it.
 type endpointOthers struct {
 	*fanout.Fanout
 	keyspace *keyspaceFanout
+	census   *census.Census
 }
+
+func (o endpointOthers) Remote(name []byte, sharded bool) int { return o.census.Remote(name, sharded) }
 
 func eventNames(kind channel.Kind, names [][]byte) [][]byte {
 	return slices.DeleteFunc(slices.Clone(names), func(name []byte) bool { return !mayMatchEvents(kind, string(name)) })
@@ -93,17 +97,22 @@ func eventNames(kind channel.Kind, names [][]byte) [][]byte {
 
 func (o endpointOthers) Claim(kind channel.Kind, names [][]byte) func(ready func()) {
 	messages, events := o.Fanout.Claim(kind, names), o.keyspace.Claim(kind, eventNames(kind, names))
+	return awaitBoth(o.census.Claim(kind, names), awaitBoth(messages, events))
+}
+
+func awaitBoth(first, second func(ready func())) func(ready func()) {
 	switch {
-	case events == nil:
-		return messages
-	case messages == nil:
-		return events
+	case first == nil:
+		return second
+	case second == nil:
+		return first
 	}
-	return func(ready func()) { messages(func() { events(ready) }) }
+	return func(ready func()) { first(func() { second(ready) }) }
 }
 
 func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
 	o.Fanout.Release(kind, names)
+	o.census.Release(kind, names)
 	o.keyspace.Release(kind, eventNames(kind, names))
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/health"
+	"github.com/sextantdb/sextant/cluster/internal/identity"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
@@ -56,6 +57,9 @@ type mode interface {
 	setTerm(term uint64)
 	restoreLibraries()
 
+	// replicaLogin implements repl.Deps.Login.
+	replicaLogin(ctx context.Context, primary string) (user, password string)
+
 	// Status.
 	view() *topology.View
 	catchingUp() bool
@@ -72,6 +76,7 @@ type modeParts struct {
 	others, endpointOthers pubsub.Others
 	keyspace               *keyspaceFanout
 
+	tickets     *identity.Tickets
 	metadata    shardMetadata
 	commands    clusterCommands
 	mover       *migrate.Cluster
@@ -124,3 +129,5 @@ func (standalone) notReady() string                                   { return "
 func (standalone) healthFields(func(name, value string))              {}
 func (standalone) busConnections() int64                              { return 0 }
 func (standalone) busMemory() int64                                   { return 0 }
+
+func (standalone) replicaLogin(context.Context, string) (user, password string) { return "", "" }

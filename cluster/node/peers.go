@@ -3,8 +3,11 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/endpoint"
+	"github.com/sextantdb/sextant/cluster/internal/identity"
 	"github.com/sextantdb/sextant/cluster/internal/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -30,8 +33,31 @@ func (f *front) peerTLS(p peers.Purpose) func() *tls.Config {
 
 // memberDialer connects to the client ports of other members.
 type memberDialer struct {
-	cfg *Config
-	tls *tlsconf.Provider
+	cfg     *Config
+	tls     *tlsconf.Provider
+	tickets *identity.Tickets
+}
+
+// ticketFor returns credentials for one login by this node's identity, or an error of package identity.
+func ticketFor(ctx context.Context, tickets *identity.Tickets, member *topology.Node) (peers.Credentials, error) {
+	if member.FeatureLevel == 0 { // its release may not be known yet
+		return peers.Credentials{}, identity.ErrUnanswered
+	} else if member.FeatureLevel < bus.FeatureLevel2 {
+		return peers.Credentials{}, identity.ErrDeclined
+	}
+	password, err := tickets.Request(ctx, member.ID)
+	return peers.Credentials{User: identity.User, Password: password}, err
+}
+
+func (c *clusterMode) replicaLogin(ctx context.Context, primary string) (user, password string) {
+	id, _ := bus.ParseNodeID(primary)
+	v := c.agent.View()
+	if i, member := v.Find(id); member {
+		if ticket, err := ticketFor(ctx, c.tickets, &v.Nodes[i]); err == nil {
+			return ticket.User, ticket.Password
+		}
+	}
+	return "", ""
 }
 
 // dialMember connects to a member of the cluster and logs in as this node.
@@ -40,10 +66,13 @@ func (m memberDialer) dialMember(ctx context.Context, member *topology.Node) (*r
 	if err != nil {
 		return nil, err
 	}
+	if ticket, err := ticketFor(ctx, m.tickets, member); err == nil {
+		login = ticket
+	}
 	return to.Dial(ctx, login, peers.DefaultTimeout)
 }
 
-// memberEndpoint returns how this node reaches a member and logs in to it.
+// memberEndpoint returns how this node reaches a member, and the credentials to use without a ticket.
 func (m memberDialer) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
 	v := m.cfg.Now()
 	config, d := peerConfig(v), peers.Dialer{TLS: m.tls.Dial(), SourceAddr: v.BindSourceAddr}
@@ -62,6 +91,12 @@ func (m memberDialer) connectLink(ctx context.Context, member *topology.Node) (e
 	}
 	t := endpoint.Transport{TLS: to.TLS, Login: login}
 	to.TLS = nil // the event loop's socket does the handshake
-	t.Conn, err = to.Connect(ctx)
-	return t, err
+	if t.Conn, err = to.Connect(ctx); err != nil {
+		return t, err
+	}
+	ticket, err := ticketFor(ctx, m.tickets, member)
+	if t.RetryLogin = !errors.Is(err, identity.ErrDeclined); err == nil {
+		t.Login = ticket
+	}
+	return t, nil
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/fanout"
+	"github.com/sextantdb/sextant/cluster/internal/census"
+	"github.com/sextantdb/sextant/cluster/internal/identity"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -21,16 +23,19 @@ type relay struct {
 	channels *channel.Registry
 	fanout   *fanout.Fanout
 	keyspace *keyspaceFanout
+	census   *census.Census
+	tickets  *identity.Tickets
 	shared   func(bus.NodeID, *bus.SharedPart) bool // the shared state uses the same connections
 	rerouted chan struct{}                          // capacity 1: slots may have another owner
 }
 
 func newRelay(a *clusterAgent, links pubLinks, role *shardDriver, shardSubscribers func([]byte, func(bus.NodeID)),
-	shared func(bus.NodeID, *bus.SharedPart) bool) *relay {
-	r := &relay{agent: a, links: links, shared: shared, rerouted: make(chan struct{}, 1)}
+	shared func(bus.NodeID, *bus.SharedPart) bool, tickets *identity.Tickets) *relay {
+	r := &relay{agent: a, links: links, shared: shared, tickets: tickets, rerouted: make(chan struct{}, 1)}
 	r.fanout = fanout.New(fanout.Options{Links: links, Flow: links, Peers: r.peers, ShardSubscribers: shardSubscribers, Deliver: r.deliver})
 	r.channels = channel.New(r.fanout)
 	r.keyspace = newKeyspaceFanout(a, role, keyspaceLinks{links}, r.channels)
+	r.census = census.New(censusLinks{links}, r.channels)
 	return r
 }
 
@@ -67,6 +72,11 @@ func (r *relay) receive(from link.Peer, m *bus.Msg) bool {
 	switch b := m.Body.(type) {
 	case *bus.SharedPart:
 		return r.shared(from.ID, b)
+	case *bus.Ticket:
+		return r.tickets.Receive(from.ID, b)
+	case *bus.Census:
+		r.census.Receive(from.ID, from.Serial, b)
+		return true
 	case *bus.Keyspace:
 		return r.keyspace.received(from.ID, from.Serial, b)
 	default:
@@ -94,6 +104,7 @@ func (r *relay) run(disp *dispatch.Dispatcher, quit <-chan struct{}) {
 		case <-tick.C:
 			r.fanout.Tidy()
 			r.keyspace.Tidy()
+			r.tickets.Review()
 			continue
 		case <-r.rerouted:
 		}
@@ -119,6 +130,7 @@ func (r *relay) register(s *stat.Section) {
 	s.Counted("cluster_pubsub_announced", "subscription updates sent to other nodes", &f.Announced)
 	s.Counted("cluster_pubsub_waits", "subscriptions that waited for acknowledgement by other nodes", &f.Waits)
 	s.Counted("cluster_pubsub_unanswered", "nodes that did not acknowledge a subscription in time", &f.Unanswered)
+	s.Int("cluster_pubsub_remote_counts", "subscriber counts that this node stores for other nodes", stat.Gauge, r.census.Len)
 }
 
 // pubLinks are the bus' pub/sub connections as fanout sees them.
@@ -143,6 +155,15 @@ func (l pubLinks) SendOver(serial uint64, to bus.NodeID, frame []byte) bool {
 	return l.wire.net.SendAhead(serial, to, frame)
 }
 
+// SendControl sends a short message ahead of the published ones. With serial 0 it opens a connection.
+func (l pubLinks) SendControl(serial uint64, to bus.NodeID, m bus.Body) {
+	if frame := l.Encode(m); serial == 0 {
+		l.wire.net.QueueBounded(to, [][]byte{frame})
+	} else {
+		l.SendOver(serial, to, frame)
+	}
+}
+
 func (l pubLinks) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 	return l.wire.net.Queue(to, frames)
 }
@@ -156,4 +177,18 @@ func (l pubLinks) Busy(id bus.NodeID, within time.Duration) bool {
 func (l pubLinks) Standing(id bus.NodeID) uint64 { return l.wire.net.Serial(id, link.ForPubSub) }
 func (l pubLinks) Break(serial uint64, id bus.NodeID) {
 	l.wire.net.Break(serial, id, link.ForPubSub)
+}
+
+// censusLinks implements census.Links.
+type censusLinks struct{ pubLinks }
+
+// Peers includes nodes without an endpoint, because they run the scripts and transactions of endpoint clients.
+func (l censusLinks) Peers() (ids []bus.NodeID) {
+	v := l.wire.agent.View()
+	for i := 0; v.Endpoints > 0 && i < len(v.Nodes); i++ {
+		if p := &v.Nodes[i]; i != v.Me && p.Linked && p.FeatureLevel >= bus.FeatureLevel2 {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
 }

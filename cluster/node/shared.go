@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -40,6 +41,8 @@ type sharedState struct {
 
 	disp    *dispatch.Dispatcher           // set by attach
 	replica atomic.Pointer[shared.Replica] // set by attach
+	// mayLogInEarly selects the users that need not wait for the node to catch up. It is set by attach.
+	mayLogInEarly func(*acl.User) bool
 	// loginsFrom is the cluster whose users all endpoint clients have been checked against. It is set by attach.
 	loginsFrom atomic.Pointer[bus.ClusterID]
 
@@ -91,8 +94,9 @@ func loadSharedState(cfg *Config, log *Log) (savedSharedState, error) {
 }
 
 // attach applies the saved users and libraries, and suspends logins if the node has to catch up.
-func (s *sharedState) attach(disp *dispatch.Dispatcher, to overlay.Node) {
+func (s *sharedState) attach(disp *dispatch.Dispatcher, isMember func(*acl.User) bool, to overlay.Node) {
 	s.disp = disp
+	s.mayLogInEarly = func(u *acl.User) bool { return isMember(u) || s.overlay.MayRecover(u) }
 	s.overlay.Attach(to)
 	s.loginsFrom.Store(new(bus.ClusterID))
 	r := shared.NewReplica(s, shared.NewMachine(s.saved, randomUint64()))
@@ -158,7 +162,7 @@ func (s *sharedState) Changed(old, now shared.Status) {
 	}
 	switch {
 	case now.CatchingUp && !old.CatchingUp:
-		s.disp.SuspendLogins(loginPatience, s.overlay.MayRecover)
+		s.disp.SuspendLogins(loginPatience, s.mayLogInEarly)
 	case old.CatchingUp && !now.CatchingUp:
 		if s.wasOpen {
 			s.closeEarlyLogins(now.State)

@@ -15,7 +15,7 @@ import (
 // newTransfers returns the engine of atomic slot migration.
 func (c *clusterMode) newTransfers(dialer memberDialer) *transfer.Engine {
 	return transfer.New(transfer.Deps{
-		Store: c.store, Ledger: c.ledger, Listen: c.logTransfer,
+		Store: c.store, Ledger: c.ledger, Listen: c.logTransfer, SoleDatabase: soleDatabase(c.cfg.Now(), c.store, c.view),
 		Libraries:  func() [][]byte { return c.scripts.Libraries().Codes() },
 		HasLibrary: func(code []byte) bool { return c.scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.shard, repl: c.repl, commits: c.commits},

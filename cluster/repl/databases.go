@@ -11,7 +11,7 @@ func (e *Engine) databases() int { return e.deps.Target.Reading().Databases }
 // following writes to the wrong database, and still be eligible for promotion. Release 0.1.0 announces nothing and has one.
 func (e *Engine) checkDatabases(h *handshake) resp.Error {
 	has := max(h.databases, 1)
-	if !e.deps.ClusterMode || !h.ours || h.rdbOnly || h.side || has >= e.databases() {
+	if !e.deps.ClusterMode || !h.ours || h.rdbOnly || h.side || has >= e.databases() || e.deps.SoleDatabase != nil && e.deps.SoleDatabase() {
 		return ""
 	}
 	return resp.Errorf("ERR cluster-databases is %d on the primary but only %d on the replica", e.databases(), has)

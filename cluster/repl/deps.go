@@ -52,6 +52,10 @@ type Deps struct {
 	// Leads returns "" if this node is the primary of its shard as the given member, or else the reason
 	// why not; see Engine.Expect.
 	Leads func(Member) string
+	// Login, if not nil, returns credentials for one connection to the member with a node id. An empty password selects masterauth.
+	Login func(ctx context.Context, node string) (user, password string)
+	// SoleDatabase, if not nil, reports whether the node keeps to database 0, so that a replica needs no other.
+	SoleDatabase func() bool
 	// Self returns the member that this node is now, which a replica announces to its primary. If nil, Strict.Self is used.
 	Self func() Member
 	// ShardPeers returns the IDs of the other nodes in this node's shard. It is optional and must not block.

@@ -134,8 +134,8 @@ func (l *link) hello() (resp.Value, error) {
 	}
 	defer conn.Close()
 	c := respclient.New(conn, respclient.Options{})
-	if o.MasterAuth != "" {
-		if err := peers.Login(ctx, c, peers.Credentials{User: o.MasterUser, Password: o.MasterAuth}); err != nil {
+	if login := l.credentials(o); login.Password != "" {
+		if err := peers.Login(ctx, c, login); err != nil {
 			return resp.Value{}, err
 		}
 	}

@@ -318,10 +318,20 @@ func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	return nil
 }
 
+// credentials returns the login for one connection to the primary.
+func (l *link) credentials(o *Options) peers.Credentials {
+	if m := l.e.member.Load(); m != nil && l.e.deps.Login != nil {
+		if user, password := l.e.deps.Login(l.ctx, m.Node); password != "" {
+			return peers.Credentials{User: user, Password: password}
+		}
+	}
+	return peers.Credentials{User: o.MasterUser, Password: o.MasterAuth}
+}
+
 // introduce says who we are and, in a cluster, whom we expect. send writes to the connection that in reads.
 func (l *link) introduce(send func([]byte) error, in *bufio.Reader, o *Options) error {
-	if o.MasterAuth != "" {
-		reply, err := ask(send, in, peers.Credentials{User: o.MasterUser, Password: o.MasterAuth}.Command()...)
+	if login := l.credentials(o); login.Password != "" {
+		reply, err := ask(send, in, login.Command()...)
 		if err != nil {
 			return err
 		}

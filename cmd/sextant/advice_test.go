@@ -73,7 +73,7 @@ func TestReplicationUserFromAnACLFile(t *testing.T) {
 	rules := "user copier on >secret -@all +psync +sync +replconf +ping +cluster|syncslots +select +@write ~* -flushall -flushdb -swapdb\n" +
 		"user app on >other ~* +@read +@search +ts.add -@timeseries -ft.dropindex\n"
 	require.NoError(t, os.WriteFile(users, []byte(rules), 0o600))
-	f := newFleet(t, 3, "--aclfile", users, "--masteruser", "copier", "--masterauth", "secret")
+	f := newFleet(t, 3, "--aclfile", users, "--cluster-identity-login", "no", "--masteruser", "copier", "--masterauth", "secret")
 	f.create(0)
 	require.True(t, f.acceptsAllWrites())
 	source, target := f.Nodes[0], f.Nodes[1]

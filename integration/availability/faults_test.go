@@ -45,7 +45,7 @@ func finishLoading(n *proc.Node) {
 func (c *cluster) breakReplication(n *proc.Node) {
 	n.T.Helper()
 	primary := n.Info("master_port")
-	n.MustRetry("CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong")
+	n.MustRetry("CONFIG", "SET", "cluster-identity-login", "no", "masteruser", "unknown", "masterauth", "wrong")
 	n.MustRetry("CLIENT", "KILL", "TYPE", "master")
 	c.AwaitAll("has lost its replica", func(other *proc.Node) bool {
 		return strconv.Itoa(other.Port) != primary || other.Info("connected_slaves") == "0"

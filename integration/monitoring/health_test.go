@@ -90,7 +90,7 @@ func TestAllViewsGiveOneVerdict(t *testing.T) {
 	assert.Regexp(t, `maxmemory-policy differs.*"allkeys-lru" on `+replica.Addr()+`;.*ACL user "app" differs`, status.Warnings)
 
 	replica.Stop()
-	replica.Directives = append(replica.Directives, "--masteruser", "unknown", "--masterauth", "wrong")
+	replica.Directives = append(replica.Directives, "--cluster-identity-login", "no", "--masteruser", "unknown", "--masterauth", "wrong")
 	replica.Start()
 	status = expect("degraded", "replica-never-synchronized", replica)
 	assert.Contains(t, fmt.Sprint(status.Advice), "masterauth")

@@ -32,7 +32,7 @@ func startEndpoints(t *testing.T) (nodes []*node, primary, replica *node) {
 }
 
 func lockOut(primary, replica *node) {
-	replica.Must("CONFIG", "SET", "masteruser", "retired", "masterauth", "outdated")
+	replica.Must("CONFIG", "SET", "cluster-identity-login", "no", "masteruser", "retired", "masterauth", "outdated")
 	primary.Must("CLIENT", "KILL", "TYPE", "replica")
 }
 

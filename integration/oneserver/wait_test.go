@@ -29,7 +29,7 @@ func TestWaitDoesNotConfirmWritesThatAFailoverLost(t *testing.T) {
 	require.Equal(t, "1", ask(t, confirmed, "WAIT", 1, 0))
 
 	// The replica cannot log in again, so it misses the next writes.
-	replica.Must("CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong")
+	replica.Must("CONFIG", "SET", "cluster-identity-login", "no", "masteruser", "unknown", "masterauth", "wrong")
 	primary.Must("CLIENT", "KILL", "TYPE", "replica")
 	replica.AwaitInfo("master_link_status", "down")
 	require.Equal(t, "OK", ask(t, unwaited, "SET", "{06S}lost1", "v"))

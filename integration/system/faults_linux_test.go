@@ -260,14 +260,15 @@ func (w *world) slowDisks(delay time.Duration, nodes ...*node) {
 // breakLink keeps a node from logging in to its primary. The cluster bus is not affected.
 func (w *world) breakLink(n *node) {
 	f := w.beginSetting(brokenLink, n, "masteruser", "")
-	n.MustRetry("CONFIG", "SET", "masteruser", "retired")
+	broken, usual := []string{"masteruser", "retired", "cluster-identity-login", "no"}, []string{"cluster-identity-login", "yes"}
 	if !w.passwords { // a node logs in only if it has a password
-		n.MustRetry("CONFIG", "SET", "masterauth", "outdated")
-		restoreUser := f.undo
-		f.undo = func() {
-			if restoreUser(); n.Running() {
-				n.MustRetry("CONFIG", "SET", "masterauth", "")
-			}
+		broken, usual = append(broken, "masterauth", "outdated"), append(usual, "masterauth", "")
+	}
+	n.MustRetry("CONFIG", "SET", broken)
+	restoreUser := f.undo
+	f.undo = func() {
+		if restoreUser(); n.Running() {
+			n.MustRetry("CONFIG", "SET", usual)
 		}
 	}
 	n.MustRetry("CLIENT", "KILL", "TYPE", "master")

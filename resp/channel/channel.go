@@ -66,7 +66,8 @@ type Watcher interface {
 type Registry struct {
 	// Immutable after New.
 	seed    maphash.Seed
-	watcher Watcher // may be nil
+	watcher Watcher            // may be nil
+	changed func(Kind, string) // see OnChange
 
 	channels [2]table // Channel and Shard
 	patterns patterns
@@ -150,7 +151,7 @@ func SubscriptionBytes(k Kind, length int) int64 {
 
 // New makes an empty registry. w may be nil.
 func New(w Watcher) *Registry {
-	r := &Registry{seed: maphash.MakeSeed(), watcher: w}
+	r := &Registry{seed: maphash.MakeSeed(), watcher: w, changed: func(Kind, string) {}}
 	return r
 }
 
@@ -227,6 +228,9 @@ func (r *Registry) Bytes() int64 { return r.bytes.Load() }
 
 // Subscribers returns how many subscribe to the name itself, patterns left out.
 func (r *Registry) Subscribers(k Kind, name []byte) int {
+	if k == Pattern {
+		return r.patterns.subscribers(name)
+	}
 	st := r.stripe(k, name)
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -277,6 +281,7 @@ func (r *Registry) EachSubscriber(k Kind, name string, f func(*Subscriber)) {
 
 // add makes s a subscriber of a name.
 func (r *Registry) add(k Kind, name string, s *Subscriber) *membership {
+	defer r.changed(k, name)
 	if k == Pattern {
 		p := &r.patterns
 		p.mu.Lock()
@@ -318,6 +323,7 @@ func (e *members) join(s *Subscriber) *membership {
 // remove undoes add. Another subscriber may reuse m as soon as it returns.
 func (r *Registry) remove(k Kind, m *membership) {
 	name := m.of.name
+	defer r.changed(k, name)
 	if k == Pattern {
 		p := &r.patterns
 		p.mu.Lock()

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -34,6 +36,18 @@ func (s Selection) After(c *Command, argv [][]byte) Selection {
 func (s Selection) Destination(c *Command, argv [][]byte) (db int, ok bool) {
 	db, ok = s.named(argv, c.destinationWord(argv))
 	return db, ok && db != s.DB
+}
+
+// NamesDatabase reports whether an argument of the call is a database other than 0.
+func (c *Command) NamesDatabase(argv [][]byte) bool {
+	names := func(word int) bool {
+		db, ok := Selection{Databases: math.MaxInt}.named(argv, word)
+		return ok && db != 0
+	}
+	if c.lower == "select" || c.lower == "swapdb" {
+		return names(1) || names(2)
+	}
+	return names(c.destinationWord(argv))
 }
 
 // destinationWord returns the position of the destination database, or 0.

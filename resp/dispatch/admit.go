@@ -109,6 +109,9 @@ func (w *worker) refusal(c *client, cmd *command.Command, argv [][]byte, flags c
 			return err
 		}
 	}
+	if d.endpoint != nil && d.endpoint.withholdsDatabase(s.DB(), cmd, argv) {
+		return errSoleDatabase
+	}
 	if s.Any(session.Subscribed | session.Monitor | session.Replica) {
 		switch {
 		case s.Any(session.Subscribed) && s.Proto() == resp.RESP2 && flags&command.WhileSubscribed == 0:

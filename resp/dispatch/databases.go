@@ -3,6 +3,7 @@ package dispatch
 import (
 	"iter"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -43,4 +44,11 @@ func (d *Dispatcher) callsOf(c *client, cmd *command.Command, argv [][]byte) ite
 			}
 		}
 	}
+}
+
+const errSoleDatabase = resp.ErrDBIndexOutOfRange + ": a member of this shard has one database; see cluster-databases"
+
+// withholdsDatabase reports whether SoleDatabase refuses a call in database db. e may be nil.
+func (e *Endpoint) withholdsDatabase(db int, cmd *command.Command, argv [][]byte) bool {
+	return e != nil && e.SoleDatabase != nil && (db != 0 && writes(cmd.Flags) || cmd.NamesDatabase(argv)) && e.SoleDatabase()
 }

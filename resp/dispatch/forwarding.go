@@ -19,6 +19,8 @@ type Endpoint struct {
 	Offset func() int64
 	// Subscriptions is told of the subscriptions of endpoint clients.
 	Subscriptions channel.Watcher
+	// SoleDatabase, if not nil, reports whether clients must keep to database 0 for now.
+	SoleDatabase func() bool
 }
 
 // forwarding is the state of an endpoint client or of a link. Owned by the client's loop.

@@ -27,7 +27,8 @@ type scriptRunner struct {
 	cur          *callState
 	finder       *command.Finder
 	store        *store.Store
-	router       Router // nil outside cluster mode
+	router       Router    // nil outside cluster mode
+	endpoint     *Endpoint // likewise
 	gates        *gateWord
 	misconf      *atomic.Pointer[resp.Error]
 	barrier      *barrier
@@ -180,6 +181,11 @@ func (s *scriptRunner) CallScript(c *command.Ctx, argv [][]byte, proto int) []by
 		s.out.Error(err)
 		return s.out.Bytes()
 	}
+	if s.unit != nil && s.unit.intercept != nil {
+		if reply := s.unit.intercept(c.Sess.DB(), cmd, argv); reply != nil {
+			return reply
+		}
+	}
 	out := c.Out
 	c.Out, c.InScript = &s.out, true
 	c.Effects.Withhold = s.withheld
@@ -225,6 +231,9 @@ func (s *scriptRunner) admitCall(c *command.Ctx, cmd *command.Command, malformed
 		if err := s.host.permitScript(u, cmd, argv); err != "" {
 			return err
 		}
+	}
+	if s.cur.client.policy.checked && s.endpoint.withholdsDatabase(c.Sess.DB(), cmd, argv) {
+		return errSoleDatabase
 	}
 	if s.readOnly && flags&(command.Write|command.MayReplicate) != 0 {
 		return resp.ErrScriptWrite

@@ -1,9 +1,11 @@
 package dispatch
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -17,6 +19,8 @@ type unitCall struct {
 	code    []byte
 	stopped bool // it is a script that has reached its time limit
 	stops   uint // the number of earlier such scripts since Begin
+
+	intercept func(db int, cmd *command.Command, argv [][]byte) []byte // see Sandbox
 }
 
 // defaultUnitScriptLimit replaces a busy-reply-threshold of 0, because SCRIPT KILL cannot stop a script in an Executor.
@@ -64,6 +68,16 @@ func (x *Executor) SetCaller(name, permissions string) {
 	x.client.sess.SetAccount(account)
 }
 
+// Sandbox replaces SetCaller in a private store with one stripe, where scripts may use any slot. intercept sees each call that the
+// account may make, and returns the reply, or nil to let the call run.
+func (x *Executor) Sandbox(account *acl.Account, intercept func(db int, cmd *command.Command, argv [][]byte) []byte) {
+	x.client.sess.SetAccount(cmp.Or(account, nodeAccount))
+	x.w.scriptRunner.unit.intercept = intercept
+}
+
+// TimedOut reports whether the last Call was a script that reached its time limit.
+func (x *Executor) TimedOut() bool { return x.w.scriptRunner.unit.stopped }
+
 // BeginScripts is Begin for commands that include a script. Event loops then serve other clients instead of waiting for the stripes.
 func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 	d := x.w.d
@@ -80,6 +94,9 @@ func (x *Executor) Interrupted() bool { return x.w.d.scriptMonitor.stopping.Load
 
 // confineToUnit keeps a script within the slot of its declared keys, which the unit holds.
 func (s *scriptRunner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
+	if s.unit.intercept != nil {
+		return ""
+	}
 	if cmd.Flags&command.WholeDB != 0 {
 		return errScriptKeyspace
 	}

@@ -112,7 +112,7 @@ func newWorker(d *Dispatcher, index int) *worker {
 	w.scriptRunner = scriptRunner{
 		host: w, cur: &w.callState, finder: &w.finder, store: d.store, router: d.router, gates: &d.gates, misconf: &d.misconf,
 		barrier: &d.barrier, monitor: &d.scriptMonitor, observer: d.observer, multiSlot: &d.Stats.MultiSlotScripts, clock: d.clock,
-		severalLoops: len(d.workers) > 1,
+		endpoint: d.endpoint, severalLoops: len(d.workers) > 1,
 	}
 	w.ctx.Host = w
 	w.ctx.Txn = &w.txn

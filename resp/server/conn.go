@@ -42,7 +42,8 @@ type Conn struct {
 	localAddr string
 	unix, tls bool
 	endpoint  bool
-	receiver  Receiver // of an outbound connection; nil for a client
+	isShared  atomic.Bool // shared, for other goroutines
+	receiver  Receiver    // of an outbound connection; nil for a client
 	cert      *x509.Certificate
 	createdMs int64
 	sock      socket

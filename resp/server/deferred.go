@@ -1,6 +1,10 @@
 package server
 
-import "github.com/sextantdb/sextant/resp"
+import (
+	"math/rand/v2"
+
+	"github.com/sextantdb/sextant/resp"
+)
 
 // This file supports a handler that replies after Command has returned, while it goes on accepting requests.
 
@@ -89,3 +93,13 @@ func (c *Conn) CloseOnDoubt() { c.noRecant = true }
 
 // Endpoint reports whether the client connected to Options.EndpointPort or Options.EndpointTLSPort. Any goroutine.
 func (c *Conn) Endpoint() bool { return c.endpoint }
+
+// setEndpoint must precede any use of the id. The ids of endpoint clients start at a random number, so that they differ between
+// nodes. They stay below 2^53, which JavaScript clients can represent.
+func (c *Conn) setEndpoint(on bool) {
+	if c.endpoint = on; on {
+		base := &c.loop.srv.endpointIDs
+		base.CompareAndSwap(0, 1<<48+rand.Uint64N(1<<52))
+		c.id += base.Load()
+	}
+}

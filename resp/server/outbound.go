@@ -38,6 +38,9 @@ func (l *Loop) Attach(ctx context.Context, nc net.Conn, conf *tls.Config, r Rece
 	return nil
 }
 
+// PipeAddr is the address of the client end of a Pipe.
+const PipeAddr = "endpoint:0"
+
 // Pipe is Attach for a connection to this server itself. accept is called on l with the server's end, after Handler.Opened and
 // before any request.
 func (l *Loop) Pipe(ctx context.Context, r Receiver, accept func(*Conn)) error {
@@ -51,7 +54,7 @@ func (l *Loop) Pipe(ctx context.Context, r Receiver, accept func(*Conn)) error {
 		return err
 	}
 	s := l.srv
-	c := s.newConn(l, sock, "endpoint:0", "endpoint:0", true)
+	c := s.newConn(l, sock, PipeAddr, PipeAddr, true)
 	if !l.postOpen(func() {
 		s.open.Add(1) // maxclients must not keep the node from reaching itself
 		s.Stats.Connected.Add(1)
@@ -94,7 +97,13 @@ func socketPair() (ends [2]net.Conn, err error) {
 
 // SetShared marks a connection that carries the requests of other clients. It is exempt from output limits and the idle timeout,
 // which apply to each of those clients instead. On the loop.
-func (c *Conn) SetShared() { c.shared, c.noIdle = true, true }
+func (c *Conn) SetShared() {
+	c.shared, c.noIdle = true, true
+	c.isShared.Store(true)
+}
+
+// Shared reports whether SetShared has been called. Any goroutine.
+func (c *Conn) Shared() bool { return c.isShared.Load() }
 
 // BoundSharedReplies applies the limit of a normal client to each further reply of a shared connection. A longer reply is replaced
 // by substitute, and the connection stays open. nil removes the bound. On the loop.

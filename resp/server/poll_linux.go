@@ -638,7 +638,7 @@ func (l *Loop) accepted(ln *listener, fd int, peer netip.AddrPort) {
 	}
 	to := s.nextLoop()
 	c := s.newConn(to, &fdSocket{num: fd, poll: to.poll}, addr, local, isUnix)
-	c.endpoint = ln.endpoint
+	c.setEndpoint(ln.endpoint)
 	if to == l {
 		l.adoptFD(c)
 		return

@@ -92,8 +92,11 @@ type Server struct {
 	settings atomic.Pointer[Settings]
 	released atomic.Int64 // see Release
 	nextID   atomic.Uint64
-	turn     atomic.Uint64 // round robin over loops
-	open     atomic.Int64  // connections accepted and not closed
+
+	endpointIDs atomic.Uint64 // see Conn.setEndpoint
+
+	turn atomic.Uint64 // round robin over loops
+	open atomic.Int64  // connections accepted and not closed
 
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
@@ -455,7 +458,7 @@ func (s *Server) adoptStream(nc net.Conn, endpoint bool) error {
 	sock := newStreamSocket(nc)
 	l := s.nextLoop()
 	c := s.newConn(l, sock, peerName(nc.RemoteAddr(), nc.LocalAddr()), peerName(nc.LocalAddr(), nc.LocalAddr()), nc.LocalAddr().Network() == "unix")
-	c.endpoint = endpoint
+	c.setEndpoint(endpoint)
 	if tc, ok := nc.(*tls.Conn); ok {
 		c.setTLS(tc)
 	}

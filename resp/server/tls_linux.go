@@ -151,7 +151,7 @@ func (s *Server) adoptTLS(tc *tls.Conn, under *carrier, endpoint bool) {
 	sock := &tlsSocket{fdSocket: fdSocket{num: fd, poll: l.poll}, tc: tc, carrier: under, more: true}
 	under.Conn, under.sock = nil, &sock.fdSocket
 	c := s.newConn(l, sock, peer, local, false)
-	c.endpoint = endpoint
+	c.setEndpoint(endpoint)
 	c.setTLS(tc)
 	if !l.postOpen(func() {
 		l.adoptFD(c)

@@ -86,6 +86,7 @@ type Client struct {
 	unblock   chan struct{}
 
 	untracked [][]byte // see Untracked; owned by the handler until it returns
+	closing   bool     // see CloseAfterReply; likewise
 }
 
 // NodeClient returns a Client that acts as this node, for work that no endpoint client waits for. It may be used after Attach.
@@ -106,6 +107,12 @@ func (c *conn) client(untracked bool) *Client {
 
 // User is the name of the client's user.
 func (c *Client) User() string { return c.context.User }
+
+// ID is the client's CLIENT ID.
+func (c *Client) ID() int64 { return c.conn.sess.ID }
+
+// CloseAfterReply closes the client's connection behind the handler's reply.
+func (c *Client) CloseAfterReply() { c.closing = true }
 
 // DB is the client's database.
 func (c *Client) DB() int { return c.context.DB }

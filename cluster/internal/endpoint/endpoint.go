@@ -52,6 +52,8 @@ type Transport struct {
 	Conn  net.Conn
 	TLS   *tls.Config // nil for plain text
 	Login peers.Credentials
+	// RetryLogin says that the next connection will have other credentials, so a refusal of these is not final.
+	RetryLogin bool
 }
 
 // Deps is what the endpoint needs from the node. All fields are required.

@@ -182,6 +182,10 @@ func (c *conn) finish(t *task, reply []byte, err error) {
 	} else if !t.silent {
 		write(c.socket, reply)
 	}
+	if t.client.closing {
+		c.hangUp()
+		return
+	}
 	for _, keys := range t.invalidations {
 		c.entry.Invalidate(keys)
 	}

@@ -21,6 +21,7 @@ type link struct {
 	socket  *server.Conn // nil until it is attached
 	login   []byte       // the requests that open the link
 	logins  int          // their replies that are still to come
+	retry   bool         // Transport.RetryLogin
 	ready   bool
 	closed  bool
 	backlog []byte // requests that wait for the login
@@ -77,6 +78,7 @@ func (p *peer) newLink(shared bool) *link {
 		} else {
 			var t Transport
 			if t, err = l.e.deps.Connect(ctx, &node); err == nil {
+				k.retry = t.RetryLogin
 				k.login, k.logins = loginRequests(t.Login, node.ID.String()) // the loop reads them after Attach
 				err = l.events.Attach(ctx, t.Conn, t.TLS, k)
 			}
@@ -135,6 +137,8 @@ func (k *link) loginReplied(reply Reply) {
 	case failed && k.logins > 0 && refusal.Code() == "ERR":
 		// The node has no password. If it needs one after all, the next reply says so.
 	case failed && (slices.Contains([]string{"TRYAGAIN", "LOADING", "BUSY"}, refusal.Code()) || refusal == resp.ErrMaxClientsBus):
+		k.refused("CLUSTERDOWN", refusal)
+	case failed && k.retry && refusal.Code() != "ERR":
 		k.refused("CLUSTERDOWN", refusal)
 	case failed:
 		k.refused("ERR", refusal)

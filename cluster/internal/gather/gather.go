@@ -42,6 +42,9 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool) {
 		{Place: dist.PresentNodes, Merge: dist.Union}:         channels,
 		{Place: dist.PresentNodes, Merge: dist.SumByName}:     numSub,
 		{Place: dist.PresentNodes, Merge: dist.PatternCount}:  numPat,
+		{Place: dist.EntryNodes, Merge: dist.ClientLines}:     listClients,
+		{Place: dist.EntryNodes, Merge: dist.ClientsKilled}:   killClients,
+		{Place: dist.EntryNodes, Merge: dist.Sum}:             unblockClient,
 	}
 	for strategy, h := range all {
 		e.Handle(strategy, h)
@@ -249,15 +252,21 @@ func onNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoin
 // onAllNodes runs an idempotent call on every node that is up and not absent. It also returns the replies if one is an error.
 func onAllNodes(ctx context.Context, c *endpoint.Client, call endpoint.Call) ([]endpoint.Reply, error) {
 	call.Idempotent = true
-	return answered(each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) {
-		ctx, cancel := c.UntilAbsent(ctx, n.ID)
-		defer cancel()
-		reply, err := onNode(ctx, c, n.ID, call)
-		if errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
-			err = nil
-		}
-		return reply, err
-	}))
+	return answered(each(c.View().Nodes, func(n topology.Node) (endpoint.Reply, error) { return onPresentNode(ctx, c, n.ID, call) }))
+}
+
+// sendFunc is onNode or onPresentNode.
+type sendFunc func(context.Context, *endpoint.Client, bus.NodeID, endpoint.Call) (endpoint.Reply, error)
+
+// onPresentNode is onNode, but also does without an absent node.
+func onPresentNode(ctx context.Context, c *endpoint.Client, id bus.NodeID, call endpoint.Call) (endpoint.Reply, error) {
+	ctx, cancel := c.UntilAbsent(ctx, id)
+	defer cancel()
+	reply, err := onNode(ctx, c, id, call)
+	if errors.Is(context.Cause(ctx), endpoint.ErrAbsent) {
+		err = nil
+	}
+	return reply, err
 }
 
 // answered drops the nodes that gave no reply.

@@ -23,6 +23,8 @@ type Unit struct {
 	// Plan, if not nil, makes the unit a planned one: Ops only read, and Plan derives the writes from their replies while all
 	// slots are held. It may write only to slots of Ops that have Write set.
 	Plan func(replies [][]byte) []Op
+	// PlannedReads is the number of reads among the ops that Plan returns.
+	PlannedReads int64
 	// Guards are only for a unit without a Plan.
 	Guards []Guard
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
@@ -145,7 +147,7 @@ func (c *Coordinator) split() bool {
 // assignOps decides when each op runs, and sets the limits. A read runs with the hold unless it follows a write to its slot. That
 // rule does not involve shards, so neither does the effect of the limits.
 func (c *Coordinator) assignOps() {
-	u, written, lateReads := c.unit, map[slot.Slot]bool{}, int64(0)
+	u, written, lateReads := c.unit, map[slot.Slot]bool{}, c.unit.PlannedReads
 	guarding := u.guardReads()
 	for i, op := range u.Ops {
 		p := c.bySlot[op.Slot]

@@ -107,4 +107,8 @@ type Info struct {
 	WantsWrite bool
 	// Closing says that the connection is to be closed as soon as possible (flag A).
 	Closing bool
+
+	Endpoint  bool // it is connected to the cluster endpoint
+	Link      bool // it carries the requests of endpoint clients
+	InProcess bool // its other end is this node
 }

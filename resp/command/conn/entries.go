@@ -82,7 +82,7 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "KILL", Since: "2.4.0", Arity: -3, Flags: admin, Reply: "OK | int", Run: f.kill,
-					Dist: dist.Spec{Place: dist.Entry, Traits: dist.Local},
+					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientsKilled, Traits: dist.Local},
 					Args: "(filter=old-format@-2.8.12|(new-format=ID client-id:int@2.8.12...|TYPE (client-type@2.8.12=NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)|USER username|ADDR addr|LADDR laddr@6.2.0|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + ")...)",
 					Doc: command.Doc{Summary: "Closes the connections that match an address or all given filters.", Complexity: "O(n) for n connections",
 						History: []string{"2.8.12: Added new filter format.", "2.8.12: ID option.", "3.2.0: Added MASTER type in for TYPE option.",
@@ -90,7 +90,7 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "LIST", Since: "2.4.0", Arity: -2, Flags: admin, Reply: "bulk", Tips: varying, Run: f.list,
-					Dist: dist.Spec{Place: dist.Entry, Traits: dist.Reports | dist.Text | dist.Local},
+					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.ClientLines, Traits: dist.Reports | dist.Text | dist.Local},
 					Args: "[TYPE (client-type@5.0.0=NORMAL|MASTER|REPLICA|PUBSUB)] [ID client-id:int@6.2.0...] " +
 						"[filter=USER username|ADDR addr|LADDR laddr|SKIPME (skipme=YES|NO)|MAXAGE maxage:int|" + laterFilterArgs + "]...",
 					Doc: command.Doc{Summary: "Describes the connections, one per line.", Complexity: "O(n) for n connections",
@@ -167,7 +167,7 @@ func Commands(d Deps) []command.Command {
 				},
 				{
 					Name: "UNBLOCK", Since: "5.0.0", Arity: -3, Flags: admin, Args: "client-id:int [unblock-type=TIMEOUT|ERROR]", Reply: "int", Run: f.unblock,
-					Dist: dist.Spec{Place: dist.Entry, Traits: dist.Local},
+					Dist: dist.Spec{Place: dist.EntryNodes, Merge: dist.Sum, Traits: dist.Local},
 					Doc:  command.Doc{Summary: "Wakes a connection that waits in a blocking command.", Complexity: "O(1)"},
 				},
 				{

@@ -38,11 +38,24 @@ func (k *clientFilter) matches(i *Info, me int64) bool {
 	return true
 }
 
-// eachMatch visits the matching clients in order of id. To its clients the endpoint is a primary, so they do not see the
-// connection to this node's own primary.
+// visibleTo selects the connections that the caller may list, kill or unblock. An endpoint client sees neither the links, which
+// carry other clients' requests, nor the connection to this node's primary. From another node it sees only endpoint clients, because
+// other ids are not unique in the cluster.
+func (f *family) visibleTo(me *session.Session) predicate {
+	if !me.Endpoint() {
+		return func(*Info) bool { return true }
+	}
+	if own := new(Info); f.Clients.Get(me.ID, own) && own.Link && !own.InProcess {
+		return func(i *Info) bool { return i.Endpoint }
+	}
+	return func(i *Info) bool { return !i.Link && !i.Sess.Has(session.Primary) }
+}
+
+// eachMatch visits the matching clients in order of id.
 func (f *family) eachMatch(k clientFilter, me *session.Session, visit func(*Info)) {
+	visible := f.visibleTo(me)
 	try := func(i *Info) bool {
-		if k.matches(i, me.ID) && !(me.Endpoint() && i.Sess.Has(session.Primary)) {
+		if visible(i) && k.matches(i, me.ID) {
 			visit(i)
 		}
 		return true

@@ -76,8 +76,9 @@ func (f *family) list(c *command.Ctx) {
 	switch {
 	case byID && !slices.ContainsFunc(args[1:], notInt): // Redis's form lists clients in the order given
 		var info Info
+		visible := f.visibleTo(c.Sess)
 		for _, word := range args[1:] {
-			if id, _ := parseInt(word); f.Clients.Get(id, &info) {
+			if id, _ := parseInt(word); f.Clients.Get(id, &info) && visible(&info) {
 				add(&info)
 			}
 		}
@@ -274,7 +275,9 @@ func (f *family) unblock(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	if f.Clients.Unblock(id, withError) {
+	var info Info
+	hidden := f.Clients.Get(id, &info) && !f.visibleTo(c.Sess)(&info)
+	if !hidden && f.Clients.Unblock(id, withError) {
 		c.Out.Int(1)
 	} else {
 		c.Out.Int(0)

@@ -44,6 +44,7 @@ const (
 	SharedState                      // the users, libraries and settings that the voters store
 	NodePort                         // refused, because it concerns one node
 	ClusterPort                      // refused as a standalone server refuses it
+	EntryNodes                       // all nodes with an endpoint
 )
 
 // Merge says how the replies of several nodes become one.
@@ -63,6 +64,8 @@ const (
 	Info                       // the entry node's text, with the keyspace section of all shards
 	PatternCount               // the number of distinct subscribed patterns
 	RunningScript              // the reply of a node that runs a script, if there is one
+	ClientLines                // the lines of CLIENT LIST
+	ClientsKilled              // the count of CLIENT KILL, which may include the caller
 )
 
 // Split says how a call runs if its keys are in several slots.

@@ -137,6 +137,10 @@ func (p *preparedPayload) Prepare(argv [][]byte, canceled func() bool) {
 }
 
 func (f family) restoreValue(c *command.Ctx) {
+	if isWriteBack(c) {
+		f.writeBack(c)
+		return
+	}
 	prepared, _ := c.Prepared().(*preparedPayload)
 	o, ok := parseRestore(c)
 	if !ok {

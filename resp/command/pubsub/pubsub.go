@@ -48,6 +48,11 @@ type throttlingOthers interface {
 	Offer(name, payload []byte, sharded bool) (await func(ready func()))
 }
 
+// countingOthers know the subscribers of the other nodes.
+type countingOthers interface {
+	Remote(name []byte, sharded bool) int
+}
+
 type family struct{ Deps }
 
 // Commands are the entries of the family.
@@ -285,8 +290,12 @@ func (f *family) spublish(c *command.Ctx) {
 	f.pass(c, true, int64(n))
 }
 
-// pass hands a message on to other nodes, and replies with the number of local receivers.
+// pass hands a message on to other nodes, and replies with the number of receivers. Only for an endpoint client or a cross-shard
+// transaction does that include the other nodes'.
 func (f *family) pass(c *command.Ctx, sharded bool, receivers int64) {
+	if others, ok := f.EndpointOthers.(countingOthers); ok && (c.Sess.Endpoint() || c.Sess.Has(session.Internal)) {
+		receivers += int64(others.Remote(c.Argv[1], sharded))
+	}
 	switch others := f.Others.(type) {
 	case nil:
 		c.Propagate()

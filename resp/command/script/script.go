@@ -60,37 +60,37 @@ func Commands(d Deps) []command.Command {
 	entries := []command.Command{
 		{
 			Name: "EVAL", Since: "2.6.0", Arity: -3, Flags: writers, Keys: rw, Args: "script " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByText},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByText},
 			Run:  func(c *command.Ctx) { f.eval(c, false) }, Refine: f.evalFlags,
 			Doc: command.Doc{Summary: "Runs a Lua script.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVAL_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "script " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByText},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByText},
 			Run:  func(c *command.Ctx) { f.eval(c, true) }, Refine: f.evalFlags,
 			Doc: command.Doc{Summary: "Runs a Lua script that writes nothing.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVALSHA", Since: "2.6.0", Arity: -3, Flags: writers, Keys: rw, Args: "sha1 " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByDigest},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByDigest},
 			Run:  func(c *command.Ctx) { f.evalSHA(c, false) }, Refine: f.evalSHAFlags,
 			Doc: command.Doc{Summary: "Runs a cached Lua script by its SHA1.", Complexity: "That of the script"},
 		},
 		{
 			Name: "EVALSHA_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "sha1 " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByDigest},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByDigest},
 			Run:  func(c *command.Ctx) { f.evalSHA(c, true) }, Refine: f.evalSHAFlags,
 			Doc: command.Doc{Summary: "Runs a cached Lua script that writes nothing by its SHA1.", Complexity: "That of the script"},
 		},
 		{
 			Name: "FCALL", Since: "7.0.0", Arity: -3, Flags: writers, Keys: rw, Args: "function " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByFunction},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByFunction},
 			Run:  func(c *command.Ctx) { f.fcall(c, false) }, Refine: f.fcallFlags,
 			Doc: command.Doc{Summary: "Runs a function of a library.", Complexity: "That of the function"},
 		},
 		{
 			Name: "FCALL_RO", Since: "7.0.0", Arity: -3, Flags: readers, Keys: ro, Args: "function " + args, Reply: "any | nil",
-			Dist: dist.Spec{Split: dist.Refuse, Script: dist.ByFunction},
+			Dist: dist.Spec{Split: dist.Copy, Script: dist.ByFunction},
 			Run:  func(c *command.Ctx) { f.fcall(c, true) }, Refine: f.fcallFlags,
 			Doc: command.Doc{Summary: "Runs a function of a library that writes nothing.", Complexity: "That of the function"},
 		},

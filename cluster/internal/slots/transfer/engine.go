@@ -122,6 +122,8 @@ type Deps struct {
 	Listen func(Event)
 	// Froze receives each change of the frozen slots, under the engine's lock.
 	Froze func(slot.Set)
+	// SoleDatabase, if not nil, reports whether the node must keep to database 0.
+	SoleDatabase func() bool
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
 	// Libraries returns the code of the function libraries.

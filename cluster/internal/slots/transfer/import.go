@@ -153,7 +153,7 @@ func (m *importer) applyFrame(ctx context.Context, f protocol.Frame) error {
 		return m.admit(f.Number, string(f.Payload) == sizeNoEvict)
 	case f.Kind == protocol.FrameLibrary:
 		return m.loadLibrary(ctx, f.Payload)
-	case f.Number >= uint64(m.Store.Databases()):
+	case f.Number >= uint64(m.Store.Databases()), f.Number > 0 && m.SoleDatabase != nil && m.SoleDatabase():
 		return fmt.Errorf("%w: the slots have keys in database %d", errFewDatabases, f.Number)
 	}
 	return m.apply(ctx, int(f.Number), f.Payload)

@@ -3,31 +3,79 @@ package plan
 import (
 	"bytes"
 	"slices"
-	"strconv"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// operand is a key of a command that runs on copies.
+// This file plans the commands that run on copies: it copies their keys to a scratch store, runs them there, and writes back the
+// keys that have changed.
+
+type keyName struct {
+	db  int
+	key string
+}
+
+// operand is a key of the commands that run on copies.
 type operand struct {
 	db      int
 	key     []byte
-	copied  bool // otherwise the command only asks whether it exists
+	slot    slot.Slot
+	copied  bool // otherwise the commands only ask whether it exists
 	written bool
 	grows   bool // it may receive data
 	probe   int  // index of its first probe
 }
 
-// compute plans a command such as RENAME or ZUNIONSTORE: it copies the keys to a scratch store, runs the command there,
-// and writes back the keys that have changed.
-func (b *builder) compute(c Command, keys []command.KeyRef) {
-	operands := b.operands(c, keys)
-	for _, o := range operands {
+// copies are commands that run on the same scratch store.
+type copies struct {
+	*builder
+	commands []Command
+	operands []*operand
+	byName   map[keyName]*operand
+	timedOut bool // in an earlier attempt, whose holds have therefore expired
+}
+
+// outcome is the result of one command on copies.
+type outcome struct {
+	reply    []byte
+	messages []txn.Op // that a script has published
+}
+
+// compute plans a single command, such as RENAME, ZUNIONSTORE or EVAL.
+func (b *builder) compute(c Command) {
+	cp := b.copyKeys(c)
+	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
+		writes, outcomes, failure := cp.evaluate(probed)
+		if failure != "" {
+			return nil, fixed(errorReply(failure))
+		}
+		return append(writes, outcomes[0].messages...), fixed(outcomes[0].reply)
+	})
+}
+
+// copyKeys adds the probes that fetch the keys of commands.
+func (b *builder) copyKeys(commands ...Command) *copies {
+	cp, u := &copies{builder: b, commands: commands, byName: map[keyName]*operand{}}, &b.plan.Unit
+	for _, c := range commands {
+		b.eachKey(c, func(name keyName, ref command.KeyRef) {
+			o := cp.byName[name]
+			if o == nil {
+				o = &operand{db: name.db, key: c.Argv[ref.Index], slot: c.slot(ref)}
+				cp.byName[name], cp.operands = o, append(cp.operands, o)
+			}
+			writes := (c.Cmd.Flags&command.Write != 0 || c.runsScript()) && ref.Access&command.RO == 0
+			o.copied = o.copied || !overwrites(c.Cmd, ref)
+			o.written, o.grows = o.written || writes, o.grows || writes && ref.Access&command.Delete == 0
+		})
+	}
+	for _, o := range cp.operands {
 		if o.grows {
-			b.plan.Unit.Grows = append(b.plan.Unit.Grows, slot.Of(o.key))
+			u.Grows = append(u.Grows, o.slot)
 		}
 		if !o.copied {
 			o.probe = b.probe(o.db, o.written, "EXISTS", o.key)
@@ -35,97 +83,134 @@ func (b *builder) compute(c Command, keys []command.KeyRef) {
 		}
 		o.probe = b.probe(o.db, o.written, "DUMP", o.key)
 		b.probe(o.db, o.written, "PEXPIRETIME", o.key)
-		b.plan.Unit.Operands = append(b.plan.Unit.Operands, txn.Op{Call: txn.Call{DB: o.db, Argv: [][]byte{o.key}}, Slot: b.plan.Unit.Ops[o.probe].Slot})
+		u.Operands = append(u.Operands, txn.Op{Call: txn.Call{DB: o.db, Argv: [][]byte{o.key}}, Slot: o.slot})
 	}
-	b.planned(c, func(probed [][]byte) (writes []txn.Op, _ merge) {
-		reply := b.scratch.use(func(s *scratch) (reply []byte) {
-			writes, reply = b.evaluate(s, c, operands, probed)
-			return reply
-		})
-		return writes, fixed(reply)
-	})
+	return cp
 }
 
-func (b *builder) operands(c Command, keys []command.KeyRef) (all []*operand) {
-	type name struct {
-		db  int
-		key string
-	}
-	seen := map[name]*operand{}
+// eachKey visits the keys of c in their databases. The key of MOVE is in two.
+func (b *builder) eachKey(c Command, visit func(keyName, command.KeyRef)) {
+	keys := keysOf(c)
+	other, crosses := command.Selection{DB: c.DB, Databases: b.scratch.databases}.Destination(c.Cmd, c.Argv)
 	for i, ref := range keys {
-		db := c.DB
-		if other, ok := (command.Selection{DB: db, Databases: b.scratch.databases}).Destination(c.Cmd, c.Argv); ok && i == len(keys)-1 {
-			db = other
+		key, isTarget := string(c.Argv[ref.Index]), crosses && i == len(keys)-1
+		if !isTarget || i == 0 {
+			visit(keyName{c.DB, key}, ref)
 		}
-		id := name{db, string(c.Argv[ref.Index])}
-		if seen[id] == nil {
-			seen[id] = &operand{db: db, key: c.Argv[ref.Index]}
-			all = append(all, seen[id])
+		if isTarget {
+			visit(keyName{other, key}, ref)
 		}
-		o := seen[id]
-		o.copied = o.copied || !overwrites(c.Cmd, ref)
-		o.written = o.written || c.Cmd.Flags&command.Write != 0 && ref.Access&command.RO == 0
-		o.grows = o.grows || o.written && ref.Access&command.Delete == 0
 	}
-	return all
 }
 
-// overwrites reports whether a command is known to replace a key without reading its value.
+// overwrites reports whether a command is known to replace or delete a key without reading its value.
 func overwrites(cmd *command.Command, key command.KeyRef) bool {
 	switch cmd.Group {
 	case command.Generic, command.Set, command.SortedSet, command.Bitmap, command.Geo:
-		return key.Access&command.OW != 0 || cmd.Dist.Has(dist.ReplacesFirstKey) && key.Index == 1
+		return key.Access&command.OW != 0 || cmd.Dist.Has(dist.ReplacesFirstKey) && key.Index == 1 ||
+			cmd.Dist.Split == dist.SumByKey && key.Access&command.Delete != 0
 	}
 	return false
 }
 
-// evaluate returns the writes and the reply of c.
-func (b *builder) evaluate(s *scratch, c Command, operands []*operand, probed [][]byte) (writes []txn.Op, reply []byte) {
-	before := make([]txn.Op, len(operands))
-	for i, o := range operands {
-		var failure []byte
+// evaluate runs the commands. After a failure, the request must have no effect.
+func (cp *copies) evaluate(probed [][]byte) (writes []txn.Op, outcomes []outcome, failure resp.Error) {
+	if cp.timedOut {
+		return nil, nil, errScriptTime
+	}
+	failed := cp.scratch.use(func(s *scratch) []byte {
+		before, failed := cp.load(s, probed)
+		if failed != nil {
+			return failed
+		}
+		box := &sandbox{copies: cp, scratch: s, events: map[keyName][][]byte{}}
+		if outcomes = box.run(cp.clock(probed)); box.failure == "" {
+			writes = box.changes(before)
+		}
+		failure, cp.timedOut = box.failure, box.failure == errScriptTime
+		return nil
+	})
+	if failed != nil {
+		failure = resp.Error(bytes.TrimSpace(failed[1:]))
+	}
+	return writes, outcomes, failure
+}
+
+// load fills s. It returns the state of each written operand, or an error reply.
+func (cp *copies) load(s *scratch, probed [][]byte) (before []keyState, failure []byte) {
+	before = make([]keyState, len(cp.operands))
+	for i, o := range cp.operands {
 		switch found := probed[o.probe]; {
 		case isError(found):
 			failure = found
 		case o.copied && !IsNull(found):
-			failure = s.do(o.db, restore(o, found, probed[o.probe+1]).Argv...)
+			failure = s.do(o.db, stateOf(found, probed[o.probe+1]).restore(o).Argv...)
 		case !o.copied && number(found) > 0:
-			failure = s.do(o.db, []byte("SET"), o.key, b.scratch.placeholder)
+			failure = s.do(o.db, []byte("SET"), o.key, cp.scratch.placeholder)
 		}
 		if isError(failure) {
 			return nil, failure
 		}
 		if o.written {
-			before[i] = s.rebuild(o)
+			before[i] = s.state(o)
 		}
 	}
-	s.proto = b.proto
-	reply = s.do(c.DB, c.Argv...)
-	var size int64
-	for i, o := range operands {
+	return before, nil
+}
+
+// clock returns the time at which the commands run. Only the owner decides that a key has expired, so the time precedes the expiry
+// of every copy.
+func (cp *copies) clock(probed [][]byte) int64 {
+	if !cp.request.Multi && !cp.commands[0].runsScript() { // no other command with several keys reads the clock
+		return beforeAnyExpiry
+	}
+	nowMs := time.Now().UnixMilli()
+	for _, o := range cp.operands {
+		if o.copied && number(probed[o.probe+1]) > 0 {
+			nowMs = min(nowMs, number(probed[o.probe+1])-1)
+		}
+	}
+	return nowMs
+}
+
+// keyState is a key's value as DUMP returns it, and its expiry time or 0. The payload of a missing key is empty.
+type keyState struct {
+	payload  []byte
+	expireAt int64
+}
+
+// stateOf takes the replies to DUMP and PEXPIRETIME.
+func stateOf(dump, expireAt []byte) keyState { return keyState{bulk(dump), max(number(expireAt), 0)} }
+
+func (s *scratch) state(o *operand) keyState {
+	return stateOf(s.do(o.db, []byte("DUMP"), o.key), s.do(o.db, []byte("PEXPIRETIME"), o.key))
+}
+
+// restore returns the write that gives o this state on any release.
+func (k keyState) restore(o *operand) txn.Op {
+	if len(k.payload) == 0 {
+		return newOp(o.db, "DEL", o.key)
+	}
+	return newOp(o.db, "RESTORE", o.key, decimal(k.expireAt), k.payload, []byte("REPLACE"), []byte("ABSTTL"))
+}
+
+// changes returns the writes that give the owners' keys the state of the copies.
+func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
+	for i, o := range x.operands {
 		if !o.written {
 			continue
 		}
-		if after := s.rebuild(o); !slices.EqualFunc(before[i].Argv, after.Argv, bytes.Equal) {
-			writes, size = append(writes, after), size+txn.Size([]txn.Call{after.Call})
+		after, events := x.state(o), x.events[keyName{o.db, string(o.key)}]
+		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
+			continue
+		}
+		write := after.restore(o)
+		if !x.request.BelowLevel2 {
+			write = newOp(o.db, "RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
+		}
+		if writes = append(writes, write); !x.spend(o.key, after.payload) {
+			return nil
 		}
 	}
-	if size > b.maxBytes {
-		return nil, errorReply(ErrTooLarge)
-	}
-	return writes, reply
-}
-
-// rebuild returns the write that gives the owner's key the state that it has in s.
-func (s *scratch) rebuild(o *operand) txn.Op {
-	dump := s.do(o.db, []byte("DUMP"), o.key)
-	if IsNull(dump) {
-		return newOp(o.db, "DEL", o.key)
-	}
-	return restore(o, dump, s.do(o.db, []byte("PEXPIRETIME"), o.key))
-}
-
-// restore takes the replies to DUMP and PEXPIRETIME.
-func restore(o *operand, dump, expireAt []byte) txn.Op {
-	return newOp(o.db, "RESTORE", o.key, strconv.AppendInt(nil, max(number(expireAt), 0), 10), bulk(dump), []byte("REPLACE"), []byte("ABSTTL"))
+	return writes
 }

@@ -20,37 +20,47 @@ func (b *builder) transaction(r *Request) resp.Error {
 	} else if len(r.Watched) > 0 {
 		anchor = r.Watched[0]
 	}
-	merges := make([]merge, len(r.Commands))
-	var written writeSet
-	for i, c := range r.Commands {
-		keys, at := keysOf(c), anchor
-		if len(keys) > 0 {
-			at = c.slot(keys[0])
-		}
-		switch {
-		case !dispatch.Executable(c.Cmd):
-			if why := whyNotOnEntry(c.Cmd); why != "" {
-				return resp.Errorf("%s. '%s' cannot be in a transaction across slots, because %s", resp.ErrCrossSlot, c.Cmd.LowerName(), why)
-			}
-			merges[i] = func([][]byte) []byte { return r.RunOnEntry(i) }
-		case r.BelowLevel2 && needsLevel2(c, keys):
+	if slices.ContainsFunc(r.Commands, Command.dependent) {
+		if r.BelowLevel2 {
 			return errBelowLevel2
-		case !slices.ContainsFunc(keys, func(k command.KeyRef) bool { return c.slot(k) != at }):
-			merges[i] = pick(b.run(c, at, c.Argv))
-		case c.runsScript():
-			return errScript
-		case c.Cmd.Dist.Split == dist.SetPaths && !r.BelowLevel2:
-			if written.overlaps(r.Commands[:i], c) { // the dry run would not see that write
-				return errAfterWrite
-			}
-			merges[i] = b.setPaths(c)
-		default:
-			if merges[i] = b.split(c, keys); merges[i] == nil {
-				return errInseparable
-			}
+		}
+		return b.dependentTransaction(anchor)
+	}
+	merges := make([]merge, len(r.Commands))
+	for i := range merges {
+		var refusal resp.Error
+		if merges[i], refusal = b.queued(i, anchor); refusal != "" {
+			return refusal
 		}
 	}
-	b.plan.Reply = func(replies [][]byte) []byte {
+	b.plan.Reply = array(merges)
+	return ""
+}
+
+// queued adds the calls of the request's command i, which must not be dependent.
+func (b *builder) queued(i int, anchor slot.Slot) (merge, resp.Error) {
+	r := b.request
+	c := r.Commands[i]
+	switch keys := keysOf(c); {
+	case !dispatch.Executable(c.Cmd):
+		if why := whyNotOnEntry(c.Cmd); why != "" {
+			return nil, resp.Errorf("%s. '%s' cannot be in a transaction across slots, because %s", resp.ErrCrossSlot, c.Cmd.LowerName(), why)
+		}
+		return func([][]byte) []byte { return r.RunOnEntry(i) }, ""
+	case r.BelowLevel2 && needsLevel2(c, keys):
+		return nil, errBelowLevel2
+	case len(keys) == 0:
+		return pick(b.run(c, anchor, c.Argv)), ""
+	case c.spans(keys):
+		return b.split(c, keys), ""
+	default:
+		return pick(b.run(c, c.slot(keys[0]), c.Argv)), ""
+	}
+}
+
+// array returns the reply of EXEC.
+func array(merges []merge) merge {
+	return func(replies [][]byte) []byte {
 		out := header('*', len(merges))
 		for _, merge := range merges {
 			reply := merge(replies)
@@ -61,7 +71,6 @@ func (b *builder) transaction(r *Request) resp.Error {
 		}
 		return out
 	}
-	return ""
 }
 
 // needsLevel2 reports whether a replica of an earlier release could not run a write that it finds in an intent after a failover.

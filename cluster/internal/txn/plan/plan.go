@@ -19,12 +19,9 @@ import (
 
 // The refusals. Each starts like Redis's, which some clients match.
 const (
-	errScript      = resp.ErrCrossSlot + ". A script cannot span shards: give its keys a common hash tag, or use one shard"
-	errInseparable = resp.ErrCrossSlot + ". In a transaction across slots, each command must use one slot or split by key, like MSET"
 	errUnsupported = resp.ErrCrossSlot + ". This command cannot span shards: give its keys a common hash tag"
-	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot store its result in another slot"
-	errBelowLevel2 = resp.ErrCrossSlot + ". In a transaction across slots, the writes of Redis 8.10 need release 0.4.0 or later on every node"
-	errAfterWrite  = resp.ErrCrossSlot + ". In a transaction, a JSON.MSET across slots cannot follow a write to one of its keys: use JSON.SET"
+	errPattern     = resp.ErrCrossSlot + ". SORT with a pattern cannot pass its result to another slot"
+	errBelowLevel2 = resp.ErrCrossSlot + ". Across slots, this request needs release 0.4.0 or later on every node"
 	// ErrTooLarge refuses a unit whose arguments or operands exceed the limit.
 	ErrTooLarge = resp.ErrCrossSlot + ", and their data exceeds cluster-cross-shard-max-size: give them a common hash tag"
 	// ErrReplyTooLarge refuses a unit whose reads return too much, or replaces the reply of a read that follows a write.
@@ -55,6 +52,8 @@ type Request struct {
 	BelowLevel2 bool
 	// RunOnEntry runs the command at an index of Commands as if the client had sent it alone, and returns the reply.
 	RunOnEntry func(index int) []byte
+	// Caller is required if a command runs a script.
+	Caller Caller
 }
 
 // Plan is the way to run a Request.
@@ -103,6 +102,7 @@ func (p *Planner) Close() { p.scratch.close() }
 // builder collects the plan of one request.
 type builder struct {
 	*Planner
+	request  *Request
 	plan     Plan
 	proto    int
 	maxBytes int64
@@ -110,7 +110,7 @@ type builder struct {
 
 // Plan returns the plan for r, or the error that the client gets.
 func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
-	b := &builder{Planner: p, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
+	b := &builder{Planner: p, request: r, proto: r.Proto, maxBytes: min(p.limit(), math.MaxInt64/2/readFactor)}
 	b.plan.Unit = txn.Unit{
 		Watched: r.Watched, Scripts: r.Scripts, User: r.User, Proto: r.Proto,
 		MaxOperandBytes: b.maxBytes, MaxReadBytes: readFactor * b.maxBytes,
@@ -125,7 +125,7 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	if r.Multi {
 		refusal = b.transaction(r)
 	} else {
-		refusal = b.command(r.Commands[0], r.BelowLevel2)
+		refusal = b.command(r.Commands[0])
 	}
 	if refusal != "" {
 		return nil, refusal
@@ -133,14 +133,14 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	return &b.plan, ""
 }
 
-func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
-	keys := keysOf(c)
+func (b *builder) command(c Command) resp.Error {
+	keys, belowLevel2 := keysOf(c), b.request.BelowLevel2
 	switch {
-	case c.runsScript():
-		return errScript
+	case c.runsScript() && belowLevel2:
+		return errBelowLevel2
 	case !dispatch.Executable(c.Cmd) || len(keys) == 0:
 		return errUnsupported
-	case c.Cmd.FlagsOf(c.Argv)&command.WholeDB != 0:
+	case dispatch.UnitFlags(c.Cmd, c.Argv)&command.WholeDB != 0:
 		return errPattern
 	}
 	split := c.Cmd.Dist.Split
@@ -149,7 +149,7 @@ func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 	}
 	switch split {
 	case dist.Copy:
-		b.compute(c, keys)
+		b.compute(c)
 	case dist.ConcatByKey, dist.SumByKey, dist.SetByKey:
 		b.plan.Reply, b.plan.Splittable = b.split(c, keys), c.Cmd.Dist.Has(dist.Relaxable)
 	case dist.SetWithOptions, dist.SetIfAbsent:
@@ -157,7 +157,7 @@ func (b *builder) command(c Command, belowLevel2 bool) resp.Error {
 			b.setIf(c, keys)
 		}
 	case dist.SetPaths:
-		b.plan.Reply = b.setPaths(c)
+		b.setPaths(c)
 	case dist.ReadStreams, dist.ReadGroup:
 		b.readStreams(c, keys)
 	case dist.PopFirst:
@@ -180,6 +180,11 @@ func keysOf(c Command) []command.KeyRef {
 }
 
 func (c Command) slot(key command.KeyRef) slot.Slot { return slot.Of(c.Argv[key.Index]) }
+
+// spans reports whether keys are in several slots.
+func (c Command) spans(keys []command.KeyRef) bool {
+	return len(keys) > 1 && slices.ContainsFunc(keys[1:], func(k command.KeyRef) bool { return c.slot(k) != c.slot(keys[0]) })
+}
 
 func (c Command) writes() bool {
 	return dispatch.UnitFlags(c.Cmd, c.Argv)&(command.Write|command.MayReplicate) != 0
@@ -233,14 +238,18 @@ func newOp(db int, name string, args ...[]byte) txn.Op {
 
 // planned completes a unit whose writes depend on its probes. decide returns the writes, and the function that gives the reply from
 // theirs. Every shard that is probed admits the client's own command.
-func (b *builder) planned(c Command, decide func(probed [][]byte) ([]txn.Op, merge)) {
+func (b *builder) planned(c Command, decide step) {
+	b.decideBy(decide)
+	b.plan.Unit.Admit = []txn.Call{check(c)}
+}
+
+func (b *builder) decideBy(decide step) {
 	var reply merge
 	b.plan.Unit.Plan = func(probed [][]byte) (writes []txn.Op) {
 		writes, reply = decide(probed)
 		return writes
 	}
 	b.plan.Reply = func(replies [][]byte) []byte { return reply(replies) }
-	b.plan.Unit.Admit = []txn.Call{check(c)}
 }
 
 // simulate runs c on empty keys after setup, and returns the reply.
@@ -250,7 +259,12 @@ func (b *builder) simulate(c Command, setup ...txn.Op) []byte {
 			s.do(op.DB, op.Argv...)
 		}
 		s.nowMs, s.proto = time.Now().UnixMilli(), b.proto
-		return s.do(c.DB, c.Argv...)
+		if !b.request.Multi {
+			return s.do(c.DB, c.Argv...)
+		}
+		s.exec.Begin(s.nowMs, onlyStripe) // a blocking command may give another null reply in a transaction
+		defer s.exec.End()
+		return s.exec.Call(c.DB, b.proto, c.Argv, nil, true, 0)
 	})
 }
 

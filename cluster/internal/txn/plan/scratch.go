@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -22,12 +23,17 @@ const (
 	reclaimStep     = 4096
 )
 
+// onlyStripe locks all of a scratch store.
+var onlyStripe = []slot.Slot{0}
+
 // scratch is a private keyspace with the server's commands.
 type scratch struct {
-	store  *store.Store
-	client *dispatch.Local
-	nowMs  int64
-	proto  int
+	store    *store.Store
+	client   *dispatch.Local
+	exec     *dispatch.Executor
+	recorder recorder
+	nowMs    int64
+	proto    int
 }
 
 func (s *scratch) do(db int, argv ...[]byte) []byte {
@@ -78,7 +84,9 @@ func (p *scratchPool) use(f func(*scratch) []byte) []byte {
 		if err != nil {
 			return errorReply(resp.Errorf("ERR cannot create a scratch store: %v", err))
 		}
-		s = &scratch{store: st, client: dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList()}).NewLocal(0, 0)}
+		s = &scratch{store: st}
+		d := dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList(), Events: &s.recorder})
+		s.client, s.exec = d.NewLocal(0, 0), d.NewExecutor()
 	}
 	s.nowMs, s.proto = beforeAnyExpiry, resp.RESP2
 	reply := f(s)

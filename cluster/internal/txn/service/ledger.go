@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
@@ -47,6 +48,16 @@ func (s *Service) record(r *txn.Record) {
 	s.ledger.Lock()
 	defer s.ledger.Unlock()
 	s.ledger.Apply(r)
+	if len(r.Intents)+len(r.Decisions) > 0 {
+		s.ledger.lastWrite = time.Now()
+	}
+}
+
+// HasWritten reports whether this node has stored a part of a write to several shards within the last hour.
+func (s *Service) HasWritten() bool {
+	s.ledger.Lock()
+	defer s.ledger.Unlock()
+	return time.Since(s.ledger.lastWrite) < time.Hour
 }
 
 // Clear implements metadata.Section.

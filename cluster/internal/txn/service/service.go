@@ -87,6 +87,7 @@ type Service struct {
 	ledger struct {
 		sync.Mutex
 		txn.Ledger
+		lastWrite time.Time // of an intent or a decision
 	}
 	finished  finishedUnits
 	queues    waitQueues

@@ -39,6 +39,7 @@ type Config struct {
 	Sentinel       bool
 	Statements     []sentinel.Statement
 	statementLines []string // their locations
+	namesDatabases bool     // the configuration has a cluster-databases line
 	// UserLines returns the arguments of the user lines that CONFIG REWRITE writes. If it is nil,
 	// the existing lines are kept. Immutable once the node serves.
 	UserLines func() []string

@@ -203,6 +203,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 				return errors.New("Unbalanced quotes in configuration line")
 			}
 		}
+		c.namesDatabases = c.namesDatabases || name == "cluster-databases"
 		return d.set(v, args, in)
 	}
 	switch {
@@ -267,6 +268,9 @@ func split(line string) (words []string, ok bool) {
 	return words, ok
 }
 
+// endpointDatabases replaces the default of cluster-databases on a node with an endpoint, whose clients expect a standalone server.
+const endpointDatabases = 16
+
 // validate runs the checks that involve more than one directive.
 func (c *Config) validate(v *Values) error {
 	if v.LogFile != "" {
@@ -279,7 +283,9 @@ func (c *Config) validate(v *Values) error {
 	if v.ClusterEnabled && v.ReplicaOf.Host != "" {
 		return &FatalError{fatalHead + "replicaof directive not allowed in cluster mode\n"}
 	}
-	if v.ClusterEnabled {
+	if v.ClusterEnabled && v.ClusterEndpointPort+v.ClusterEndpointTLSPort > 0 && v.ClusterDatabases == 1 && !c.namesDatabases {
+		v.Databases = endpointDatabases
+	} else if v.ClusterEnabled {
 		if v.Databases > 1 && v.ClusterDatabases == 1 {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: Changing databases number from %d to 1 since we are in cluster mode", v.Databases))
 		}

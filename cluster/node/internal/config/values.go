@@ -264,6 +264,7 @@ type Values struct {
 	ClusterShards             int64
 	ClusterReplicas           int64
 	ClusterWitness            bool
+	ClusterIdentityLogin      bool
 	ClusterCrossShardMaxSize  int64
 	ClusterCrossShardSplit    bool
 	ClusterStrictMinInSync    int64

@@ -187,7 +187,7 @@ func (c *call) mset() {
 		}
 	}
 	if c.Cmd.Flags&command.Write == 0 { // JSON.PEEKMSET
-		c.Out.OK()
+		c.Out.Int(max(c.copiedBytes, c.journalBytes))
 		return
 	}
 	if extended && len(journaled) > 1 {

@@ -1,0 +1,39 @@
+package bus
+
+// These kinds travel only on pub/sub connections, between nodes of FeatureLevel2.
+const (
+	KindTicket Kind = 130 + iota
+	KindCensus
+)
+
+// Ticket announces one login to the receiver's client port, or answers that announcement.
+type Ticket struct {
+	_struct  bool   `codec:",toarray"`
+	Hash     []byte // SHA-256 of the password that the login will present
+	Open     bool   // the sender's default user needs no password
+	Reply    bool
+	Accepted bool
+}
+
+// Census updates the sender's subscriber counts, or acknowledges the update Seq. Counts hold only for their connection.
+type Census struct {
+	_struct bool `codec:",toarray"`
+	Seq     uint64
+	Reply   bool
+	Reset   bool // drop the earlier counts
+	Counts  []SubscriberCount
+}
+
+// SubscriberCount is the number of subscribers of a pattern, or of the channel with a hash.
+type SubscriberCount struct {
+	_struct bool   `codec:",toarray"`
+	Channel uint64 // 0 for a pattern
+	Pattern []byte
+	Count   uint32
+}
+
+func (*Ticket) Kind() Kind { return KindTicket }
+func (*Census) Kind() Kind { return KindCensus }
+
+func (*Ticket) sealed() {}
+func (*Census) sealed() {}

@@ -1,0 +1,202 @@
+// Package identity lets a member log in to another member's client port by its identity on the cluster bus, whatever the users and
+// passwords are. The member draws a one-time password, the ticket, announces its hash over the bus, and presents it in AUTH. The
+// package relies on the bus to authenticate the announcement; docs/security.md gives the argument.
+package identity
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/resp/acl"
+)
+
+// User is the user name in the AUTH of a member. No ACL user can have it, because it contains a space.
+const User = "cluster member"
+
+const (
+	lifetime    = 10 * time.Second // of a ticket
+	maxTickets  = 1 << 16          // that have been announced to this node and have not expired
+	resendAfter = 250 * time.Millisecond
+	sends       = 4
+)
+
+// The errors of Request.
+var (
+	ErrDeclined   = errors.New("the login requires a password")
+	ErrUnanswered = errors.New("the member does not answer on the cluster bus")
+)
+
+// Host is the node. Any goroutine may call its methods, which must not block.
+type Host interface {
+	// Send may drop the message.
+	Send(to bus.NodeID, m *bus.Ticket)
+	// Members lists the other members.
+	Members() []bus.NodeID
+	// TrustsBus reports whether this node uses and accepts tickets.
+	TrustsBus() bool
+	// Open reports whether the default user needs no password.
+	Open() bool
+	// Revoke closes the connections of a deleted account.
+	Revoke(acl.Change)
+}
+
+type ticket struct {
+	account *acl.Account // nil once the ticket is used, so that a repeated announcement does not renew it
+	expires time.Time
+}
+
+type request struct {
+	to   bus.NodeID
+	hash string
+}
+
+// Tickets is both sides of the protocol. It is safe for concurrent use.
+type Tickets struct {
+	host Host
+
+	mu       sync.Mutex // guards the fields below
+	users    *acl.List  // private, so that no ACL command reaches it
+	accounts map[bus.NodeID]*acl.Account
+	byHash   map[string]ticket
+	requests map[request]chan bool // capacity 1
+}
+
+// New returns Tickets without calling the host.
+func New(h Host) *Tickets {
+	return &Tickets{
+		host: h, users: acl.NewList(), accounts: map[bus.NodeID]*acl.Account{}, byHash: map[string]ticket{}, requests: map[request]chan bool{},
+	}
+}
+
+func hashOf(password []byte) string {
+	sum := sha256.Sum256(password)
+	return string(sum[:])
+}
+
+// Request returns a password with which User can log in to a member once.
+func (t *Tickets) Request(ctx context.Context, to bus.NodeID) (string, error) {
+	if !t.host.TrustsBus() {
+		return "", ErrDeclined
+	}
+	password := rand.Text()
+	r, answer := request{to, hashOf([]byte(password))}, make(chan bool, 1)
+	t.mu.Lock()
+	t.requests[r] = answer
+	t.mu.Unlock()
+	defer func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.requests, r)
+	}()
+	for range sends {
+		t.host.Send(to, &bus.Ticket{Hash: []byte(r.hash), Open: t.host.Open()})
+		select {
+		case accepted := <-answer:
+			if !accepted {
+				return "", ErrDeclined
+			}
+			return password, nil
+		case <-ctx.Done():
+			return "", ErrUnanswered
+		case <-time.After(resendAfter):
+		}
+	}
+	return "", ErrUnanswered
+}
+
+// Receive handles a message, and reports whether it is valid. REQUIRES: the bus has identified the sender as a member.
+func (t *Tickets) Receive(from bus.NodeID, m *bus.Ticket) bool {
+	switch {
+	case len(m.Hash) != sha256.Size:
+		return false
+	case m.Reply:
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		select {
+		case t.requests[request{from, string(m.Hash)}] <- m.Accepted:
+		default:
+		}
+	default:
+		t.host.Send(from, &bus.Ticket{Hash: m.Hash, Reply: true, Accepted: t.host.TrustsBus() && t.accept(from, m)})
+	}
+	return true
+}
+
+// accept declines a newcomer that has no password while this node has one, because it would serve this node's data to any client.
+func (t *Tickets) accept(from bus.NodeID, m *bus.Ticket) bool {
+	exposes := m.Open && !t.host.Open()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if exposes && t.accounts[from] == nil || len(t.byHash) >= maxTickets {
+		return false
+	}
+	if _, repeated := t.byHash[string(m.Hash)]; !repeated {
+		t.byHash[string(m.Hash)] = ticket{t.accountLocked(from), time.Now().Add(lifetime)}
+	}
+	return true
+}
+
+func (t *Tickets) accountLocked(id bus.NodeID) *acl.Account {
+	if t.accounts[id] == nil {
+		change, err := t.users.SetUser("member:"+id.String(), []string{"on", "allkeys", "allchannels", "allcommands"})
+		if err != nil {
+			panic("identity: " + err.Error())
+		}
+		t.accounts[id] = change.Account
+	}
+	return t.accounts[id]
+}
+
+// Redeem uses up a ticket, and returns the account of its member.
+func (t *Tickets) Redeem(password []byte) (*acl.Account, bool) {
+	hash := hashOf(password)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	found := t.byHash[hash]
+	if found.account == nil || found.account.User() == nil || time.Now().After(found.expires) {
+		return nil, false
+	}
+	t.byHash[hash] = ticket{expires: found.expires}
+	return found.account, true
+}
+
+// IsMember reports whether u came from Redeem.
+func (t *Tickets) IsMember(u *acl.User) bool {
+	account := t.users.Get(u.Name)
+	return account != nil && account.User() == u
+}
+
+// Len returns the number of stored tickets.
+func (t *Tickets) Len() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return int64(len(t.byHash))
+}
+
+// Review drops expired tickets and disconnects the nodes that are no longer members. Call it about once a second.
+func (t *Tickets) Review() {
+	t.mu.Lock()
+	now, open, former := time.Now(), t.host.Open(), maps.Clone(t.accounts)
+	maps.DeleteFunc(t.byHash, func(_ string, k ticket) bool { return now.After(k.expires) })
+	for _, id := range t.host.Members() {
+		if delete(former, id); open { // it is no newcomer if this node gets a password later
+			t.accountLocked(id)
+		}
+	}
+	var revoked []acl.Change
+	for id, account := range former {
+		change, _ := t.users.Delete(account.Name)
+		revoked = append(revoked, change)
+		delete(t.accounts, id)
+	}
+	t.mu.Unlock()
+	for _, change := range revoked {
+		t.host.Revoke(change)
+	}
+}

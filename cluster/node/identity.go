@@ -1,0 +1,58 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/internal/identity"
+	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
+	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/conn"
+)
+
+// identityHost implements identity.Host.
+type identityHost struct {
+	cfg    *Config
+	agent  *clusterAgent
+	acl    *acl.List
+	links  pubLinks
+	revoke func(acl.Change)
+}
+
+func (h identityHost) Open() bool               { return h.acl.Default().User().Open() }
+func (h identityHost) Revoke(change acl.Change) { h.revoke(change) }
+
+func (h identityHost) Send(to bus.NodeID, m *bus.Ticket) {
+	h.links.SendControl(h.links.Standing(to), to, m)
+}
+
+func (h identityHost) Members() (ids []bus.NodeID) {
+	nodes := h.agent.View().Nodes
+	for i := range nodes {
+		if !nodes[i].Myself {
+			ids = append(ids, nodes[i].ID)
+		}
+	}
+	return ids
+}
+
+// TrustsBus is false if the bus admits peers that the passwords would keep out, or if a member could not send AUTH.
+func (h identityHost) TrustsBus() bool {
+	v := h.cfg.Now()
+	return v.ClusterIdentityLogin && (v.ClusterBusAuth != BusAuthNone || tlsconf.BusEnabled(v)) && h.links.wire.keylessMembers() == 0 &&
+		!slices.ContainsFunc(h.cfg.Renames, func(r command.Rename) bool { return command.Is([]byte(r.From), "AUTH") })
+}
+
+// memberUsers adds the logins of members to the node's users.
+type memberUsers struct {
+	conn.Users
+	tickets *identity.Tickets // nil outside cluster mode
+}
+
+func (u memberUsers) Authenticate(name, password []byte) (*acl.Account, bool) {
+	if u.tickets != nil && string(name) == identity.User {
+		return u.tickets.Redeem(password)
+	}
+	return u.Users.Authenticate(name, password)
+}
