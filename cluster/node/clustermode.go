@@ -106,7 +106,9 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	}
 	gather.Register(c.endpoint, a.View, c.strict)
 	c.shared.handle(c.endpoint)
-	c.endpoint.HandleCrossSlot(crossSlotHandler{c.crossShard, d.acl, c.relay.census}.serve)
+	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census}
+	c.endpoint.HandleCrossSlot(crossSlot.serve)
+	c.endpoint.HandlePipelines(endpoint.Pipelines{Reserve: c.crossShard.Reserve, Run: crossSlot.servePipeline})
 	return c, nil
 }
 
@@ -153,6 +155,7 @@ func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
 	o.Endpoint.SoleDatabase = soleDatabase(c.cfg.Now(), c.store, c.view)
+	o.Endpoint.Copied = c.transfers.Copied
 	o.Sink = &clusterSink{c.repl.Stream, c.transfers}
 }
 

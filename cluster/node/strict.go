@@ -17,7 +17,7 @@ func (n *Node) newStrict() *repl.Strict {
 	}
 	return &repl.Strict{
 		Discard:  func() error { return n.mode.submit(core.Admin{Kind: core.AdminDiscard}) },
-		Replaced: func() error { return n.lastRun.dropProof(n.cfg.Now()) },
+		Replaced: n.files.DropProof,
 		Durable:  func() bool { return n.commits.Fsync() },
 	}
 }

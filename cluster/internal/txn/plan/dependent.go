@@ -115,7 +115,7 @@ func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
 			if refusal != "" {
 				return refusal
 			}
-			steps[i] = b.include(c, &alone.plan, c.writes() || written.overlaps(c))
+			steps[i] = b.include(&alone.plan, c.writes() || written.overlaps(c))
 		}
 		if c := commands[i]; c.writes() {
 			written.add(c, c.usesWholeSlot())
@@ -143,12 +143,12 @@ func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
 	return ""
 }
 
-// include adds the plan that c would have alone. If that is a list of calls and late is set, they run after the decision.
-func (b *builder) include(c Command, p *Plan, late bool) step {
+// include adds the plan that a command would have alone. If that is a list of calls and late is set, they run after the decision.
+func (b *builder) include(p *Plan, late bool) step {
 	u, own := &b.plan.Unit, &p.Unit
 	u.Checks, u.Admit, u.Grows = append(u.Checks, own.Checks...), append(u.Admit, own.Admit...), append(u.Grows, own.Grows...)
 	if own.Plan == nil && late {
-		b.reserve(c, own.Ops)
+		b.holdFor(own.Ops)
 		return func([][]byte) ([]txn.Op, merge) { return own.Ops, p.Reply }
 	}
 	first := len(u.Ops)
@@ -161,16 +161,12 @@ func (b *builder) include(c Command, p *Plan, late bool) step {
 	}
 }
 
-// reserve adds the probes that hold the keys of c for its calls. A probe without a key holds a whole slot.
-func (b *builder) reserve(c Command, calls []txn.Op) {
-	u, keys := &b.plan.Unit, dataKeys(c)
-	if !c.writes() {
-		u.PlannedReads += int64(len(calls))
-	}
-	if len(calls) > 0 && (len(keys) == 0 || c.usesWholeSlot()) {
-		u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: [][]byte{[]byte("PING")}}, Slot: calls[0].Slot, Write: true})
-	}
-	for _, key := range keys {
-		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
+// holdFor adds probes that do nothing but hold the slots of calls that run after the decision.
+func (b *builder) holdFor(calls []txn.Op) {
+	u, ping := &b.plan.Unit, [][]byte{[]byte("PING")}
+	for _, op := range calls {
+		if u.Ops = append(u.Ops, txn.Op{Call: txn.Call{Argv: ping}, Slot: op.Slot, Write: true}); !op.Write {
+			u.PlannedReads++
+		}
 	}
 }
