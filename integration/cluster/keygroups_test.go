@@ -26,6 +26,7 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 	a, b := f.dial(f.Nodes[0]), f.dial(f.Nodes[1])
 	b.want("OK|[bull bull: mail in: out:]", "SET bull:early 1", "KEYGROUP LIST")
 
+	require.Contains(t, a.do(`EVAL "return redis.call('get', 'bq:1')" 2 bq:wait bq:active`), "KEYGROUP ADD bee-queue bq:")
 	require.Contains(t, a.do(takeJob), "KEYGROUP ADD jobs jobs:")
 	require.Contains(t, a.do("KEYGROUP ADD jobs jobs:"), `"jobs:id" would change`)
 	blocked, watcher := f.dial(f.Nodes[2]), f.dial(f.Nodes[2])

@@ -21,7 +21,10 @@ type Endpoint struct {
 	Offset func() int64
 	// Subscriptions is told of the subscriptions of endpoint clients.
 	Subscriptions channel.Watcher
-	Advisor       ScriptAdvisor
+	// SoleDatabase, if not nil, reports whether clients must keep to database 0 for now.
+	SoleDatabase func() bool
+	// Advisor proposes key groups.
+	Advisor ScriptAdvisor
 	// ResendsScripts reports whether all entry nodes understand LinkScriptSlot.
 	ResendsScripts func() bool
 }

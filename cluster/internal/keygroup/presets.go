@@ -112,3 +112,11 @@ func Missing(g, wanted *slot.Groups) []string {
 		return err == nil && with.Equal(g)
 	})
 }
+
+// Advice returns a sentence for an error, which names the group that keeps two keys together, or "".
+func Advice(g *slot.Groups, a, b []byte) string {
+	if joined, line, ok := Join(g, a, b); ok && !joined.Equal(g) {
+		return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
+	}
+	return ""
+}

@@ -23,8 +23,8 @@ type Unit struct {
 	// Plan, if not nil, makes the unit a planned one: Ops only read, and Plan derives the writes from their replies while all
 	// slots are held. It may write only to slots of Ops that have Write set.
 	Plan func(replies [][]byte) []Op
-	// Guards are only for a unit without a Plan.
-	Guards []Guard
+	// PlannedReads is the number of reads among the ops that Plan returns.
+	PlannedReads int64
 	// Watched, Grows, Operands and Checks are distributed to the shards' locks by slot; see Lock.
 	Watched, Grows   []slot.Slot
 	Operands, Checks []Op
@@ -154,11 +154,10 @@ func (c *Coordinator) split() bool {
 // assignOps decides when each op runs, and sets the limits. A read runs with the hold unless it follows a write to its slot. That
 // rule does not involve shards, so neither does the effect of the limits.
 func (c *Coordinator) assignOps() {
-	u, written, lateReads := c.unit, slot.Set{}, int64(0)
-	guarding := u.guardReads()
+	u, written, lateReads := c.unit, slot.Set{}, c.unit.PlannedReads
 	for i, op := range u.Ops {
 		p := c.bySlot[op.Slot]
-		if u.Plan != nil || guarding[i] || !op.Write && !written.Has(op.Slot) {
+		if u.Plan != nil || !op.Write && !written.Has(op.Slot) {
 			p.lock.Reads, p.readAt = append(p.lock.Reads, op.Call), append(p.readAt, i)
 			continue
 		}
@@ -228,7 +227,7 @@ func (c *Coordinator) hold(i int) {
 		return
 	}
 	p, r := c.parts[i], &Request{ID: c.id}
-	known := c.unit.Plan == nil && len(c.unit.Guards) == 0
+	known := c.unit.Plan == nil
 	if i == len(c.parts)-1 && known && (p != c.home || i == 0) {
 		r = c.next(p)
 	}
@@ -274,8 +273,6 @@ func (c *Coordinator) prepare() {
 			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
 		}
 		c.chooseHome()
-	} else if len(c.unit.Guards) > 0 {
-		c.applyGuards()
 	}
 	pending := 1
 	advanced := func() {

@@ -18,7 +18,7 @@ const (
 
 // mayHoldAtOnce reports whether the calls of all shards are known and small, and each shard has answered its last request.
 func (c *Coordinator) mayHoldAtOnce() bool {
-	return len(c.parts) > 1 && c.unit.Plan == nil && len(c.unit.Guards) == 0 && c.timeouts.Extension == 0 &&
+	return len(c.parts) > 1 && c.unit.Plan == nil && c.timeouts.Extension == 0 &&
 		!slices.ContainsFunc(c.parts, func(p *part) bool { return c.net.Epoch(p.Node) == 0 })
 }
 

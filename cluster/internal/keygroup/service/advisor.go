@@ -42,10 +42,7 @@ func (a *Advisor) Observe(first, other []byte, declared bool) {
 
 // Advise implements dispatch.ScriptAdvisor.
 func (a *Advisor) Advise(first, other []byte) string {
-	if _, line, ok := keygroup.Join(a.groups(), first, other); ok {
-		return " To keep these keys together, run KEYGROUP ADD " + line + " (or set cluster-key-group)."
-	}
-	return ""
+	return keygroup.Advice(a.groups(), first, other)
 }
 
 // proposals returns the groups that would keep the observed scripts in one slot. With onlyRequired, it leaves out the scripts that

@@ -89,7 +89,7 @@ func (b *builder) moveElement(c Command) {
 		case number(element) > b.maxBytes:
 			return nil, fixed(errorReply(ErrTooLarge))
 		default:
-			return []txn.Op{newOp(b.groups, c.DB, pop, from), newOp(b.groups, c.DB, push, to, bulk(element))}, fixed(element)
+			return []txn.Op{b.newOp(c.DB, pop, from), b.newOp(c.DB, push, to, bulk(element))}, fixed(element)
 		}
 	})
 }
@@ -121,7 +121,7 @@ func (b *builder) moveElements(c Command) {
 		} else if int64(len(end)) > b.maxBytes {
 			return nil, fixed(errorReply(ErrTooLarge))
 		}
-		reply := b.simulate(c, newOp(b.groups, c.DB, "RPUSH", slices.Insert(bulks(end), 0, from)...))
+		reply := b.simulate(c, b.newOp(c.DB, "RPUSH", slices.Insert(bulks(end), 0, from)...))
 		if IsNull(reply) || isError(reply) {
 			return nil, fixed(reply)
 		} else if isError(target) {
@@ -132,13 +132,13 @@ func (b *builder) moveElements(c Command) {
 			push = "LPUSH"
 			slices.Reverse(moved)
 		}
-		return []txn.Op{newOp(b.groups, c.DB, pop, from, decimal(number(reply))), newOp(b.groups, c.DB, push, slices.Insert(moved, 0, to)...)}, fixed(reply)
+		return []txn.Op{b.newOp(c.DB, pop, from, decimal(number(reply))), b.newOp(c.DB, push, slices.Insert(moved, 0, to)...)}, fixed(reply)
 	})
 }
 
 func (b *builder) moveMember(c Command) {
 	from, to, member := c.Argv[1], c.Argv[2], c.Argv[3]
-	b.plan.Unit.Grows = []slot.Slot{b.groups.Of(to)}
+	b.plan.Unit.Grows = []slot.Slot{b.request.Groups.Of(to)}
 	b.probe(c.DB, true, "SCARD", from)
 	b.probe(c.DB, true, "SCARD", to)
 	b.probe(c.DB, true, "SISMEMBER", from, member)
@@ -151,7 +151,7 @@ func (b *builder) moveMember(c Command) {
 		case number(isMember) == 0:
 			return nil, fixed(isMember)
 		default:
-			return []txn.Op{newOp(b.groups, c.DB, "SREM", from, member), newOp(b.groups, c.DB, "SADD", to, member)}, fixed(isMember)
+			return []txn.Op{b.newOp(c.DB, "SREM", from, member), b.newOp(c.DB, "SADD", to, member)}, fixed(isMember)
 		}
 	})
 }

@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/internal/keygroup"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store/slot"
@@ -25,4 +27,14 @@ func (r *Request) HasSlots(slots []slot.Slot) bool {
 		}
 	}
 	return true
+}
+
+// groupAdvice names the group that would let a script use an undeclared key.
+func (cp *copies) groupAdvice(key []byte) resp.Error {
+	for _, o := range cp.operands[:min(len(cp.operands), 4)] { // the first may be an empty string or a number
+		if advice := keygroup.Advice(cp.request.Groups, o.key, key); advice != "" {
+			return resp.Error("." + advice)
+		}
+	}
+	return ""
 }

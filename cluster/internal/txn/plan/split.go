@@ -155,7 +155,7 @@ func (b *builder) setIf(c Command, keys []command.KeyRef) {
 	var writes []txn.Op
 	for _, key := range keys {
 		b.probe(c.DB, true, "EXISTS", c.Argv[key.Index])
-		writes = append(writes, newOp(b.groups, c.DB, "SET", append([][]byte{c.Argv[key.Index], c.Argv[key.Index+1]}, options...)...))
+		writes = append(writes, b.newOp(c.DB, "SET", append([][]byte{c.Argv[key.Index], c.Argv[key.Index+1]}, options...)...))
 	}
 	b.planned(c, func(exists [][]byte) ([]txn.Op, merge) {
 		if slices.ContainsFunc(exists, func(reply []byte) bool { return number(reply) > 0 != mustExist }) {

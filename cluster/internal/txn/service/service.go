@@ -87,6 +87,7 @@ type Service struct {
 	ledger struct {
 		sync.Mutex
 		txn.Ledger
+		lastWrite time.Time // of an intent or a decision
 	}
 	admission   admission
 	outageUntil atomic.Int64 // shortly after an attempt last found a shard unavailable, on the clock of now
