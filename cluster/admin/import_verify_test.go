@@ -10,7 +10,7 @@ import (
 )
 
 func TestReplayEndsForKeysThatDiffer(t *testing.T) {
-	f := newFollower(&sourceShard{primary: new(remote)}, nil, new(ImportOptions), nil)
+	f := newFollower(&sourceShard{primary: new(remote)}, new(targetWriter), new(ImportOptions), nil)
 	replayedAfterRepair := func(name string, r *recheck) bool {
 		key := replay.Key{Name: name}
 		f.verification = &verification{recheck: r}
