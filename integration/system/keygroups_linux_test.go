@@ -13,7 +13,7 @@ const groupedLane, laneGroup = "{e}", "f"
 // changeKeyGroups adds or removes a group without keys. Faults may interrupt or prevent that.
 func changeKeyGroups(w *world, r *rand.Rand) func() {
 	changes := [][]string{{"KEYGROUP", "ADD", "bull"}, {"KEYGROUP", "DEL", "bull"}}
-	if n, change := w.pick(r, anyRole), oneOf(r, changes...); n != nil {
+	if n, change := w.pick(r, anyRole), changes[r.IntN(2)]; n != nil {
 		w.log(n.name + ": KEYGROUP " + change[1] + ": " + proc.Text(n.ask(change)[0]))
 	}
 	return nothing

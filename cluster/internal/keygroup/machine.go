@@ -16,7 +16,7 @@ const (
 	// publishDelay is how long a node leaves it to the author of a step to publish it.
 	publishDelay = 2 * time.Second
 	// maxMovedKeys bounds the pause in which the only shard moves keys between its slots.
-	maxMovedKeys = 500_000
+	maxMovedKeys = 250_000
 )
 
 // Machine is one node's knowledge of the groups.
