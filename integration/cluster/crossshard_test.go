@@ -92,6 +92,7 @@ func randomCommand(r *rand.Rand) string {
 		"ZUNION 2 K K WITHSCORES", "ZINTERCARD 2 K K", "ZUNIONSTORE K 2 K K WEIGHTS 2 3", "ZINTERSTORE K 2 K K", "ZDIFFSTORE K 2 K K", "ZRANGESTORE K K 0 0",
 		"BITOP XOR K K K", "BITOP NOT K K", "PFCOUNT K K", "PFMERGE K K K", "LCS K K", "SORT K ALPHA STORE K", "GEOSEARCHSTORE K K FROMLONLAT 1 1 BYRADIUS 900 km",
 		"MULTI;INCR K;LPUSH K V;PING;MGET K K;DEL K K;EXEC", "MULTI;MSET K V K V;SELECT 1;APPEND K V;SELECT 0;BLPOP K 0;EXEC",
+		"EVAL " + appendScript + " 2 K K V", "MOVE K 1", "LRANGE K 0 -1", "GET K",
 		"WATCH K K;SET K V;MULTI;STRLEN K;SET K V;EXEC", "WATCH a b;MULTI;EXEC",
 		"MULTI;GET K;EVAL " + appendScript + " 1 K V;GET K;EVALSHA " + digest(appendScript) + " 1 K V;EVAL_RO return{KEYS,#ARGV} 1 K V;EVAL return(1) 0;EXEC",
 		"MULTI;SET K V;COMMAND GETKEYS GET K;ACL WHOAMI;EVALSHA " + digest("unknown") + " 1 K;FCALL unknown 1 K;EVAL ( 1 K;MGET a b;EXEC",
@@ -109,6 +110,17 @@ func randomCommand(r *rand.Rand) string {
 		b.WriteString(word + " ")
 	}
 	return b.String()
+}
+
+// randomTransaction returns a MULTI of random commands whose replies have a fixed order.
+func randomTransaction(r *rand.Rand) string {
+	commands := []string{"MULTI"}
+	for n := 2 + r.IntN(5); len(commands) < n; {
+		if c := randomCommand(r); !strings.Contains(c, ";") && !slices.Contains([]string{"SUNION", "SINTER", "SDIFF"}, strings.Fields(c)[0]) {
+			commands = append(commands, c)
+		}
+	}
+	return strings.Join(commands, ";") + ";EXEC"
 }
 
 // exact returns the encoding of the last reply to commands, with the members of sets in order.
@@ -158,8 +170,11 @@ func TestCrossShardCommands(t *testing.T) {
 		for _, proto := range []int{2, 3} {
 			s.do(fmt.Sprint("HELLO ", proto))
 			alone.do(fmt.Sprint("HELLO ", proto))
-			for range 400 {
+			for i := range 600 {
 				command := randomCommand(r)
+				if i%3 == 0 {
+					command = randomTransaction(r)
+				}
 				require.Equal(t, alone.exact(command, proto), s.exact(command, proto), command)
 				const state = "MULTI;TYPE a;TYPE b;TYPE c;TYPE f;PEXPIRETIME a;PEXPIRETIME b;PEXPIRETIME c;SELECT 1;MGET a b c f;SELECT 0;MGET a b c f;EXEC"
 				if r.IntN(8) == 0 {
@@ -170,9 +185,7 @@ func TestCrossShardCommands(t *testing.T) {
 	})
 	run("refusals do not depend on the shard", func(t *testing.T, s dialogue) {
 		for _, keys := range []string{"b c", "b f"} {
-			require.Regexp(t, "^-CROSSSLOT.*hash tag, or use one shard", s.do("EVAL return 2 "+keys))
-			require.Regexp(t, "^-CROSSSLOT.*split by key", s.do("MULTI;SET a 1;RENAME "+keys+";EXEC"))
-			require.Regexp(t, "^-CROSSSLOT.*hash tag, or use one shard", s.do("MULTI;SET a 1;EVAL return 2 "+keys+";EXEC"))
+			require.Regexp(t, "^-EXECABORT.*declared keys", s.do("MULTI;SET a 1;EVAL redis.pcall('GET','a') 2 "+keys+";EXEC"))
 			require.Regexp(t, "^-EXECABORT.*'dbsize' covers all shards", s.do("MULTI;SET a 1;MGET "+keys+";DBSIZE;EXEC"))
 			require.Regexp(t, "^-CROSSSLOT.*'migrate'.*because", s.do("MULTI;SET a 1;MIGRATE 127.0.0.1 1 b 0 1;EXEC"))
 			require.Equal(t, "0", s.do("EXISTS a"))

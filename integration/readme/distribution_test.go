@@ -61,6 +61,7 @@ var generatedCells = map[string]selector{
 	"written":       placed(dist.WrittenShards),
 	"all nodes":     placed(dist.AllNodes),
 	"present nodes": placed(dist.PresentNodes),
+	"entry nodes":   placed(dist.EntryNodes),
 	"shared state":  placed(dist.SharedState),
 	"node port":     placed(dist.NodePort),
 	"cluster port":  placed(dist.ClusterPort),

@@ -27,7 +27,7 @@ type workload struct {
 var workloads = []workload{
 	{"writes", 120 * time.Millisecond, func(w *world) []*lane { return w.lanes[1:] }, singleWrite},
 	{"fast writes", 15 * time.Millisecond, func(w *world) []*lane { return w.lanes[:1] }, singleWrite},
-	{"transactions", 120 * time.Millisecond, (*world).movableLanes, transaction},
+	{"transactions", 120 * time.Millisecond, (*world).movableLanes, anyTransaction},
 	{"reads", 200 * time.Millisecond, (*world).movableLanes, func(_ *world, l *lane) *request {
 		return &request{lanes: []*lane{l}, commands: [][]string{{"EXISTS", l.tag}}}
 	}},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/command/list"
@@ -48,11 +47,10 @@ func TestJSONMSetIsSplitOnlyIfItsDryRunIsValid(t *testing.T) {
 		return Command{Cmd: cmd, Argv: argv}
 	}
 	mset := parse("JSON.MSET a $ 1 b $ 2")
-	for earlier, want := range map[string]resp.Error{
-		"JSON.GET a": "", "JSON.DEL {a}x": "", "EVAL_RO x 1 a": "", "JSON.DEL b": errAfterWrite, "EVAL x 1 {a}x": errAfterWrite,
+	for earlier, copied := range map[string]bool{
+		"JSON.GET a": false, "JSON.DEL {a}x": false, "EVAL_RO x 1 a": false, "JSON.DEL b": true, "EVAL x 1 {a}x": true,
 	} {
-		_, refusal := p.Plan(&Request{Multi: true, Commands: []Command{parse(earlier), mset}})
-		require.Equal(t, want, refusal, earlier)
+		require.Equal(t, []bool{copied, copied, false}, chooseCopies([]Command{parse(earlier), mset, parse("JSON.DEL a")}), earlier)
 	}
 	for _, mixed := range []bool{false, true} {
 		plan, _ := p.Plan(&Request{BelowLevel2: mixed, Commands: []Command{mset}})

@@ -1,0 +1,69 @@
+package census
+
+import (
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/resp/channel"
+)
+
+type connection struct {
+	serial atomic.Uint64
+	hung   atomic.Bool
+}
+
+type end struct {
+	*connection
+	to **Census
+}
+
+func (end) Peers() []bus.NodeID          { return []bus.NodeID{{}} }
+func (e end) Standing(bus.NodeID) uint64 { return e.serial.Load() }
+
+func (e end) SendControl(_ uint64, id bus.NodeID, m bus.Body) {
+	if !e.hung.Load() {
+		e.serial.CompareAndSwap(0, 1)
+		(*e.to).Receive(id, e.serial.Load(), m.(*bus.Census))
+	}
+}
+
+func TestCountsPrecedeTheConfirmationAndFollowTheConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a, b *Census
+		conn := new(connection)
+		a, b = New(end{conn, &b}, channel.New(nil)), New(end{conn, &a}, channel.New(nil))
+		go a.Run(t.Context().Done())
+		go b.Run(t.Context().Done())
+		subscribe := func(k channel.Kind, names ...[]byte) time.Duration {
+			start, confirmed := time.Now(), make(chan struct{})
+			a.Claim(k, names)(func() { close(confirmed) })
+			<-confirmed
+			return time.Since(start)
+		}
+		names := make([][]byte, 2*updateBytes/countBytes+1)
+		for i := range names {
+			names[i] = []byte(strconv.Itoa(i))
+		}
+		require.Zero(t, subscribe(channel.Channel, names...))
+		require.EqualValues(t, len(names), b.Len())
+
+		conn.hung.Store(true)
+		require.InDelta(t, patience, subscribe(channel.Pattern, []byte("1*")), float64(tick))
+		require.Zero(t, subscribe(channel.Channel, names[1]), "only one subscription waits for a hung peer")
+		a.Release(channel.Channel, names[2:])
+		conn.hung.Store(false)
+		time.Sleep(2 * restartAfter)
+		require.Equal(t, []int{3, 0, 0}, []int{b.Remote(names[1], false), b.Remote(names[1], true), b.Remote(names[2], false)})
+
+		conn.hung.Store(true)
+		conn.serial.Store(0)
+		time.Sleep(2 * tick)
+		require.Zero(t, b.Len())
+	})
+}
