@@ -63,6 +63,10 @@ func (c *crossShardNode) Commit(ctx context.Context, durable bool) error {
 	return c.commits.Wait(ctx, level)
 }
 
+func (c *crossShardNode) Committed() bool {
+	return c.commits.Reached(commit.Committed | commit.Written)
+}
+
 func (c *crossShardNode) Script(digest string) []byte {
 	if s := c.scripts.Find([]byte(digest)); s != nil {
 		return []byte(s.Body)

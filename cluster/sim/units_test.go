@@ -50,19 +50,19 @@ func TestUnitAblationsBite(t *testing.T) {
 	}{
 		"commands-do-not-wait":  {0, 0, 2},
 		"no-exclusion":          {txn.RuleExclusion, 0, 2},
-		"no-confirm":            {txn.RuleConfirm, 0, 6},
+		"no-confirm":            {txn.RuleConfirm, 0, 8},
 		"no-intent-commit":      {txn.RuleCommitIntent, 0, 2},
 		"no-decision-commit":    {txn.RuleCommitDecision, 0, 4},
-		"no-apply-commit":       {txn.RuleCommitApply, 0, 1},
-		"any-node-aborts":       {txn.RuleOwnerAborts, 0, 5},
-		"any-node-applies":      {txn.RuleOwnerApplies, 0, 7},
-		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 6},
-		"no-inherit":            {txn.RuleInherit, 0, 6},
+		"no-apply-commit":       {txn.RuleCommitApply, 0, 2},
+		"any-node-aborts":       {txn.RuleOwnerAborts, 0, 7},
+		"any-node-applies":      {txn.RuleOwnerApplies, 0, 8},
+		"no-release-on-abort":   {txn.RuleReleaseOnAbort, 0, 7},
+		"no-inherit":            {txn.RuleInherit, 0, 8},
 		"held-slots-move":       {txn.RuleKeepSlots, 0, 5},
-		"home-slots-move":       {txn.RuleKeepHome, 0, 57},
+		"home-slots-move":       {txn.RuleKeepHome, 0, 91},
 		"reads-ignore-versions": {0, readComparesVersions, 2},
-		"reads-ignore-holds":    {0, readRespectsHolds, 2},
-		"no-epoch":              {txn.RuleEpoch, 0, 2},
+		"reads-ignore-holds":    {0, readRespectsHolds, 72},
+		"no-epoch":              {txn.RuleEpoch, 0, 11},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := func(seed uint64, ablate bool) Plan {

@@ -246,16 +246,16 @@ func TestCrossShardCommands(t *testing.T) {
 	run("a step may exceed proto-max-bulk-len", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[1], "proto-max-bulk-len", "1mb")
 		value := strings.Repeat("x", 600<<10)
-		require.Equal(t, "OK", s.do("MSET c "+value+" k "+value))
+		require.Equal(t, "OK", s.do("MSET b 1 c "+value+" k "+value))
 	})
 	run("the replies of reads are bounded, wherever the slots are", func(t *testing.T, s dialogue) {
 		configure(t, c.Nodes[0], "cluster-cross-shard-max-size", "1024")
 		s.do("SADD c member;SETRANGE k 10000 x;SETRANGE b 10000 x;SETRANGE f 10000 x")
-		for _, other := range []string{"k", "f"} {
-			require.Regexp(t, "^-ERR The reply is too large", s.do("MGET b "+other))
-			require.Regexp(t, "^-EXECABORT.*too large", s.do("MULTI;INCR {"+other+"}n;GET b;GET b;EXEC"))
-			require.Regexp(t, `^\[10002 -ERR The reply is too large.* 10002 -ERR The reply is too large.*\]$`,
-				s.do("MULTI;SETRANGE b 10001 x;GET b;SETRANGE "+other+" 10001 x;GET "+other+";EXEC"))
+		for _, other := range []string{"k", "f"} { // with a, the request crosses shards
+			require.Regexp(t, "^-ERR The reply is too large", s.do("MGET a b "+other))
+			require.Regexp(t, "^-EXECABORT.*too large", s.do("MULTI;INCR {"+other+"}n;GET a;GET b;GET b;EXEC"))
+			require.Regexp(t, `^\[10002 -ERR The reply is too large.* 10002 -ERR The reply is too large.* 0\]$`,
+				s.do("MULTI;SETRANGE b 10001 x;GET b;SETRANGE "+other+" 10001 x;GET "+other+";EXISTS a;EXEC"))
 			require.Equal(t, "0", s.do("EXISTS {"+other+"}n"))
 		}
 		require.Regexp(t, `^\[1 0 -ERR The reply is too large.* 1\]$`, s.do("MULTI;INCR a;SADD c member;SRANDMEMBER c -100000;INCR g;EXEC"))
@@ -287,9 +287,10 @@ func TestCrossShardCommands(t *testing.T) {
 	run("a shard that refuses leaves all unchanged", func(t *testing.T, s dialogue) {
 		s.do("SADD f member;SADD k member")
 		configure(t, c.Nodes[1], "maxmemory", "1")
-		for _, command := range []string{"RENAME f c", "RENAMENX f c", "SMOVE f c member", "RENAME k c"} {
+		for _, command := range []string{"RENAME f c", "RENAMENX f c", "SMOVE f c member"} {
 			require.Regexp(t, "^-OOM", s.do(command), command)
 		}
+		require.Equal(t, "OK", s.do("RENAME k c;RENAME c k"), "within a shard, nothing is copied")
 		require.Equal(t, "OK", s.do("RENAME k f"), "a full shard can give data away")
 		require.Regexp(t, "^-EXECABORT.*OOM", s.do("MULTI;SET a 1;EVAL "+appendScript+" 1 c x;EXEC"))
 		require.Regexp(t, "^-OOM", s.do("MSET a 1 b 1 c 1"))

@@ -77,4 +77,9 @@ func (k *link) exceedsVersioned(slots []slot.Slot) bool {
 }
 
 // RoutesVersion returns a number that grows whenever a slot may have another owner.
-func (x *Executor) RoutesVersion() uint64 { return x.w.d.router.Version() }
+func (x *Executor) RoutesVersion() uint64 {
+	if router := x.w.d.router; router != nil {
+		return router.Version()
+	}
+	return 0
+}

@@ -94,9 +94,6 @@ func (x *Executor) Primary() bool {
 	return d.gates.closed()&GateLoading == 0 && d.gates.view() == store.ViewPrimary && !x.Interrupted()
 }
 
-// Journals reports whether Journal has an effect. REQUIRES: Begin.
-func (x *Executor) Journals() bool { return !x.w.ctx.Effects.Off }
-
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.
 func (x *Executor) Txn() *store.Txn { return &x.w.txn }
 

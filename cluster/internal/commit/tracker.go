@@ -106,6 +106,15 @@ func (t *Tracker) Wait(ctx context.Context, level Level) error {
 	return t.WaitFor(ctx, g)
 }
 
+// Reached reports whether Wait would succeed at once.
+func (t *Tracker) Reached(level Level) bool {
+	t.mu.Lock()
+	g := t.state.EndGoal(level)
+	t.mu.Unlock()
+	r, ended := t.Check(g)
+	return ended && r.Err == nil
+}
+
 // WaitFor is Wait for any goal.
 func (t *Tracker) WaitFor(ctx context.Context, g Goal) error {
 	if err := ctx.Err(); err != nil {

@@ -181,7 +181,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || l.e.deps.Settings().formsRuns(p.read))
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || l.formsRuns(p.read))
 	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
 		if done := c.runInPlace(p, argv); done {
 			if keys == severalSlots && !c.paused {

@@ -61,6 +61,8 @@ type loop struct {
 	drain    drainState
 	ticking  bool
 
+	writeRunsFrom int64 // see pauseWriteRuns
+
 	free      []*request
 	refs      []command.KeyRef
 	scatters  fifo[*scatter] // free

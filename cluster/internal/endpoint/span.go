@@ -58,7 +58,13 @@ const minReadSteps, minWriteSteps = 3, 8
 
 // formsRuns reports whether reads, or writes, with one slot form runs. When a node fails during a run with writes, later writes can
 // take effect without earlier ones, which strict mode rules out.
-func (s Settings) formsRuns(read bool) bool { return !s.Parallel && (read || !s.Strict) }
+func (l *loop) formsRuns(read bool) bool {
+	if !read && l.events.Mono < l.writeRunsFrom {
+		return false
+	}
+	set := l.e.deps.Settings()
+	return !set.Parallel && (read || !set.Strict)
+}
 
 // nextRun returns the number of leading unsent requests that match, and the round trips that they would take in turn.
 func (c *conn) nextRun(match func(*request) bool) (n, steps int) {
@@ -84,10 +90,10 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 		return false
 	}
 	set := c.loop.e.deps.Settings()
-	if !crosses && !set.formsRuns(true) {
+	if !crosses && !c.loop.formsRuns(true) {
 		return false
 	}
-	if first.holdable && set.formsRuns(false) && c.startWriteRun() {
+	if first.holdable && c.loop.formsRuns(false) && c.startWriteRun() {
 		return true
 	}
 	if first.split != 0 && !first.read {

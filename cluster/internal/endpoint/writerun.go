@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -25,6 +26,11 @@ func (e *Endpoint) HandlePipelines(p Pipelines) { e.pipelines = p }
 func isBrief(cmd *command.Command) bool {
 	return cmd.Flags&command.Fast != 0 || cmd.Flags&command.Write != 0 && (cmd.Group == command.String || cmd.Dist.Split != 0 && cmd.Group == command.Generic)
 }
+
+// pauseWriteRuns follows a conflict. Pipelines that overlap are cheaper in turn, where they do not wait for each other's holds.
+func (l *loop) pauseWriteRuns() { l.writeRunsFrom = l.events.Mono + int64(writeRunPause) }
+
+const writeRunPause = 500 * time.Millisecond
 
 // startWriteRun tries to start a run with writes, and reports whether it did. Each request gets one try.
 func (c *conn) startWriteRun() bool {
@@ -49,6 +55,7 @@ func (c *conn) startWriteRun() bool {
 	}
 	release := e.pipelines.Reserve(slots)
 	if release == nil {
+		c.loop.pauseWriteRuns()
 		return false
 	}
 	u := &Unit{Commands: make([]Command, n)}
@@ -61,6 +68,9 @@ func (c *conn) startWriteRun() bool {
 		defer release()
 		replies, err := e.pipelines.Run(ctx, client, u.Commands, slots)
 		c.loop.events.Post(func() {
+			if replies == nil {
+				c.loop.pauseWriteRuns()
+			}
 			for i, reply := range replies {
 				if reply != nil && !c.closed {
 					c.noteReply(len(reply))

@@ -135,6 +135,11 @@ func (c *Coordinator) split() bool {
 		p.lock.Watched = append(p.lock.Watched, s)
 	}
 	slices.SortFunc(c.parts, func(a, b *part) int { return cmp.Compare(a.Shard, b.Shard) })
+	for _, p := range c.parts {
+		if n := len(p.lock.Slots); p.lock.Exclusive {
+			p.calls, p.callAt, p.lock.Checks = make([]Call, 0, n), make([]int, 0, n), slices.Grow(p.lock.Checks, n)
+		}
+	}
 	c.assignOps()
 	for _, s := range u.Grows {
 		c.bySlot[s].lock.Grows = true

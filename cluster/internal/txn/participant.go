@@ -353,14 +353,23 @@ func (p *Participant) dequeue(leaves func(*waiter) bool) {
 			return false
 		}
 		p.regrant = true
-		l, refusal := w.request.Lock, Response{Status: Busy}
-		p.awaited.remove(l)
-		if i := p.locked.firstConflict(l); i >= 0 {
-			refusal.Blocked = l.Slots[i : i+1]
-		}
-		w.reply(refusal)
+		p.awaited.remove(w.request.Lock)
+		w.reply(Response{Status: Busy, Blocked: p.blocker(w)})
 		return true
 	})
+}
+
+// blocker returns a slot of w that one unit has held for all of w's wait, or nil if the queue was merely long.
+func (p *Participant) blocker(w *waiter) []slot.Slot {
+	l := w.request.Lock
+	if i := p.locked.firstConflict(l); i >= 0 {
+		for _, h := range p.holds {
+			if h.since <= w.deadline-p.timeouts.queue() && slices.Contains(h.lock.Slots, l.Slots[i]) {
+				return l.Slots[i : i+1]
+			}
+		}
+	}
+	return nil
 }
 
 func (p *Participant) release(h *hold) {

@@ -47,7 +47,14 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 		if len(c.Argv)%2 == 0 {
 			return fixed(errorReply(resp.ErrWrongArgs(c.Cmd.LowerName())))
 		}
-		each(func(at int) [][]byte { return [][]byte{name, c.Argv[at], c.Argv[at+1]} })
+		b.reserve(len(keys))
+		u, words := &b.plan.Unit, make([][3][]byte, 2*len(keys))
+		for i, key := range keys {
+			at, call, check := c.slot(key), &words[2*i], &words[2*i+1] // a permission does not depend on the value
+			*call, *check = [3][]byte{name, c.Argv[key.Index], c.Argv[key.Index+1]}, [3][]byte{name, c.Argv[key.Index]}
+			u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: call[:]}, Slot: at, Write: true})
+			u.Checks = append(u.Checks, txn.Op{Call: txn.Call{DB: c.DB, Argv: check[:]}, Slot: at})
+		}
 		return fixed(replyOK)
 	case dist.SetWithOptions:
 		options, ok := msetexOptions(c, keys)

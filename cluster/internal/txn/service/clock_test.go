@@ -36,6 +36,7 @@ func (n *isolatedPrimary) Settings() Settings {
 func (n *isolatedPrimary) View() *topology.View                          { return &n.view }
 func (*isolatedPrimary) Route(...slot.Slot) (command.Verdict, slot.Slot) { return command.Verdict{}, 0 }
 func (*isolatedPrimary) Leased() bool                                    { return true }
+func (*isolatedPrimary) Committed() bool                                 { return false }
 func (*isolatedPrimary) Waits() bool                                     { return false }
 func (*isolatedPrimary) Commit(context.Context, bool) error              { return nil }
 func (*isolatedPrimary) Script(string) []byte                            { return nil }

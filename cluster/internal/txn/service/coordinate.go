@@ -149,9 +149,11 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		timeouts = timeouts.Next(res)
 		switch res.Status {
 		case txn.Busy: // it keeps its place
-			if giveUp = s.now() + patience; len(res.Blocked) > 0 {
+			if len(res.Blocked) > 0 {
 				s.admission.blocked(ticket, res.Blocked[0])
+				s.awaitSlot(ctx, r, res.Blocked[0])
 			}
+			giveUp = s.now() + patience
 		case txn.Retry: // the units behind it may not need the unavailable shard
 			s.outageUntil.Store(int64(s.now() + timeouts.Finish))
 			s.admission.leave(ticket)
@@ -162,6 +164,15 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		if s.now() > giveUp || order == txn.InTurn && sleep(ctx, delay) != nil {
 			return res
 		}
+		s.retries.Inc()
+	}
+}
+
+// awaitSlot waits until a long hold has ended. Unlike another attempt, it neither holds nor queues for any other slot.
+func (s *Service) awaitSlot(ctx context.Context, r *Request, at slot.Slot) {
+	ping := txn.Op{Call: txn.Call{Argv: [][]byte{[]byte("PING")}}, Slot: at}
+	probe := &txn.Unit{Ops: []txn.Op{ping}, Proto: r.Proto, MaxReadBytes: smallReply}
+	for ctx.Err() == nil && len(s.attempt(ctx, r, probe, txn.InTurn, s.timeouts()).Blocked) > 0 {
 		s.retries.Inc()
 	}
 }

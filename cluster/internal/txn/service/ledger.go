@@ -1,9 +1,11 @@
 package service
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/internal/metadata"
 	"github.com/sextantdb/sextant/cluster/internal/txn"
@@ -14,8 +16,37 @@ import (
 const SectionName = "units"
 
 func encodeRecord(r *txn.Record) []byte {
+	if len(r.Intents) == 1 && r.Intents[0].Env == nil && len(r.Decisions)+len(r.Ended) == 0 {
+		return encodeIntent(r.Intents[0])
+	}
 	b, _ := json.Marshal(r) // cannot fail for these field types
 	return b
+}
+
+// encodeIntent encodes the most frequent large record without reflection.
+func encodeIntent(in *txn.Intent) []byte {
+	b := make([]byte, 0, 160+48*len(in.Calls)+int(txn.Size(in.Calls))*4/3)
+	separate := func(i int) {
+		if i > 0 {
+			b = append(b, ',')
+		}
+	}
+	b = fmt.Appendf(b, `{"intents":[{"id":"%s","home":%d,"time":%d,"proto":%d,"limit":%d,"slots":[`, in.ID, in.Home, in.NowMs, in.Proto, in.LateReadBytes)
+	for i, s := range in.Slots {
+		separate(i)
+		b = strconv.AppendInt(b, int64(s), 10)
+	}
+	b = append(b, `],"calls":[`...)
+	for i, c := range in.Calls {
+		separate(i)
+		b = append(strconv.AppendInt(append(b, `{"db":`...), int64(c.DB), 10), `,"argv":[`...)
+		for k, arg := range c.Argv {
+			separate(k)
+			b = append(base64.StdEncoding.AppendEncode(append(b, '"'), arg), '"')
+		}
+		b = append(b, "]}"...)
+	}
+	return append(b, "]}]}"...)
 }
 
 func recordCommand(r *txn.Record) [][]byte { return metadata.Command(SectionName, encodeRecord(r)) }

@@ -49,6 +49,8 @@ type Node interface {
 	Waits() bool
 	// Commit waits until the journal so far would survive a failover, and if durable is set a crash of the process.
 	Commit(ctx context.Context, durable bool) error
+	// Committed reports whether a durable Commit would not have to wait.
+	Committed() bool
 	// Script returns the cached script with a SHA-1, and Library the code of the library with a function, or nil.
 	Script(digest string) []byte
 	Library(function string) []byte
@@ -196,37 +198,4 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// runGroup is a sync.WaitGroup that refuses work after close.
-type runGroup struct {
-	mu     sync.RWMutex
-	closed bool
-	wg     sync.WaitGroup
-}
-
-// enter reports whether the caller may work. If so, it must call wg.Done.
-func (g *runGroup) enter() bool {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	if !g.closed {
-		g.wg.Add(1)
-	}
-	return !g.closed
-}
-
-func (g *runGroup) spawn(f func()) {
-	if g.enter() {
-		go func() {
-			defer g.wg.Done()
-			f()
-		}()
-	}
-}
-
-func (g *runGroup) close() {
-	g.mu.Lock()
-	g.closed = true
-	g.mu.Unlock()
-	g.wg.Wait()
 }

@@ -45,6 +45,7 @@ type term struct {
 
 	mu          sync.Mutex // guards the fields below
 	participant *txn.Participant
+	warmer      store.Warmer
 	exec        *dispatch.Executor
 	holds       map[txn.ID]*dispatch.Hold
 	homes       map[txn.ID]*dispatch.Hold           // of decisions
@@ -314,6 +315,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if h := t.holds[w.ID]; h != nil {
 		slots = h.Slots()
 	}
+	t.prefetch(w.Calls)
 	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
 	writable := t.exec.Writable(w.Recovery) || t.handingOver && t.pipelines[w.ID] != nil && t.exec.Primary()
@@ -334,9 +336,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
-		if t.exec.Journals() {
-			t.exec.Journal(recordCommand(w.Record))
-		}
+		t.exec.Journal(recordCommand(w.Record))
 	}
 	if w.Release {
 		t.Release(w.ID)
@@ -344,8 +344,18 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	return results, true
 }
 
+// prefetch loads the keys of the leading calls into the processor's cache. The first argument is nearly always a key.
+func (t *term) prefetch(calls []txn.Call) {
+	for _, c := range calls[:min(len(calls), store.WarmMost)] {
+		if len(c.Argv) > 1 && c.DB < t.s.store.Databases() {
+			t.warmer.Add(t.s.store, c.DB, c.Argv[1], [2][]byte{})
+		}
+	}
+	t.warmer.Run(t.s.store)
+}
+
 func (t *term) Commit(d txn.Durability, done func()) {
-	if d == txn.Visible && !t.s.node.Waits() {
+	if d == txn.Visible && !t.s.node.Waits() || t.s.node.Committed() && t.s.node.Leased() && t.ctx.Err() == nil {
 		t.deferred = append(t.deferred, done)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/store/slot"
@@ -96,6 +97,13 @@ func (c *coder) call(call *txn.Call) {
 	}
 }
 
+func (c *coder) calls(calls *[]txn.Call) {
+	if !c.reading {
+		c.buf = slices.Grow(c.buf, int(txn.Size(*calls))+8*len(*calls)+64)
+	}
+	list(c, calls, c.call)
+}
+
 func (c *coder) request(r *txn.Request) {
 	number(c, &r.Kind, math.MaxUint8)
 	number(c, &r.Then, math.MaxUint8)
@@ -104,7 +112,7 @@ func (c *coder) request(r *txn.Request) {
 	c.slot(&r.Slot)
 	c.slot(&r.Home)
 	list(c, &r.Others, c.slot)
-	list(c, &r.Calls, c.call)
+	c.calls(&r.Calls)
 	if r.Kind == txn.Forget {
 		list(c, &r.Also, c.id)
 	}
@@ -122,7 +130,7 @@ func (c *coder) request(r *txn.Request) {
 	list(c, &l.Watched, c.slot)
 	list(c, &l.Reads, c.call)
 	list(c, &l.Operands, c.call)
-	list(c, &l.Checks, c.call)
+	c.calls(&l.Checks)
 	c.flag(&l.Grows)
 	list(c, &l.Scripts, c.bytes)
 	for _, limit := range []*int64{&l.Limits.OperandBytes, &l.Limits.ReadBytes, &l.Limits.LateReadBytes} {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,4 +57,15 @@ func FuzzRecord(f *testing.F) {
 			s.Snapshot()
 		}
 	})
+}
+
+func TestIntentSurvivesItsEncoding(t *testing.T) {
+	r := &txn.Record{Intents: []*txn.Intent{{
+		ID: txn.ID{Origin: 1, Seq: 2}, Home: 3, Slots: []slot.Slot{4, 5}, NowMs: 6, Proto: 3, LateReadBytes: 7,
+		Calls: []txn.Call{sampleCalls[0], sampleCalls[0]},
+	}}}
+	require.Equal(t, 8, reflect.TypeFor[txn.Intent]().NumField(), "add the new field to encodeIntent")
+	var s Service
+	require.NoError(t, s.Apply(encodeRecord(r)))
+	require.Equal(t, r, s.ledgerSnapshot())
 }
