@@ -257,14 +257,11 @@ func (t *Txn) AmendEntry(e Entry, key []byte) value.Object {
 
 // placeOf is as much of the place of e, which Lookup found under key, as changing and changed need.
 func (t *Txn) placeOf(e Entry, key []byte) place {
-	p := place{st: e.st, b: e.b, space: t.space}
+	p := place{st: e.st, b: e.b, space: t.space, slot: t.spotOf(key).Slot}
 	if invariants {
 		if t.s.findKey(&p, t.space, key); p.b != e.b {
 			panic("store: an entry is to be edited that has changed")
 		}
-	}
-	if t.s.snap != nil {
-		p.slot = t.spotOf(key).Slot
 	}
 	return p
 }

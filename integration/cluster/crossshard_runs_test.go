@@ -71,7 +71,7 @@ func TestPipelinesKeepTheirOrderAcrossShards(t *testing.T) {
 	var writes, reads [][]string
 	for i, tag := range strings.Repeat("abc", 5) {
 		key := fmt.Sprintf("{%c}%d", tag, i)
-		writes, reads = append(writes, []string{"HINCRBY", key, "n", "1"}), append(reads, []string{"HGET", key, "n"})
+		writes, reads = append(writes, []string{"INCR", key}), append(reads, []string{"GET", key})
 	}
 	slices.Reverse(reads)
 	numbers := func(c *client.Client, commands [][]string) (all []int64) {

@@ -61,7 +61,7 @@ type loop struct {
 	drain    drainState
 	ticking  bool
 
-	writeRunsFrom int64 // see pauseWriteRuns
+	writeRunsFrom, writeRunPause int64 // see pauseWriteRuns
 
 	free      []*request
 	refs      []command.KeyRef

@@ -28,9 +28,19 @@ func isBrief(cmd *command.Command) bool {
 }
 
 // pauseWriteRuns follows a conflict. Pipelines that overlap are cheaper in turn, where they do not wait for each other's holds.
-func (l *loop) pauseWriteRuns() { l.writeRunsFrom = l.events.Mono + int64(writeRunPause) }
-
-const writeRunPause = 500 * time.Millisecond
+// The pause grows while the conflicts go on.
+func (l *loop) pauseWriteRuns() {
+	const least, most = int64(time.Second / 2), int64(8 * time.Second)
+	switch since := l.events.Mono - l.writeRunsFrom; {
+	case since < 0:
+		return
+	case since < l.writeRunPause:
+		l.writeRunPause = min(4*l.writeRunPause, most)
+	default:
+		l.writeRunPause = least
+	}
+	l.writeRunsFrom = l.events.Mono + l.writeRunPause
+}
 
 // startWriteRun tries to start a run with writes, and reports whether it did. Each request gets one try.
 func (c *conn) startWriteRun() bool {

@@ -35,7 +35,9 @@ func (s *Service) ServePipeline(ctx context.Context, r *Request, slots []slot.Sl
 		s.inDoubt.Inc()
 		return nil, ErrInDoubt
 	}
-	if res.Status == txn.OK && !slices.ContainsFunc(res.Replies, func(reply []byte) bool { return reply == nil }) {
+	if slices.ContainsFunc(res.Replies, func(reply []byte) bool { return reply == nil }) {
+		s.interrupted.Inc()
+	} else if res.Status == txn.OK {
 		s.pipelines.Inc()
 	}
 	return res.Replies, nil

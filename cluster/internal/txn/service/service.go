@@ -97,7 +97,7 @@ type Service struct {
 	blocked     stat.Level
 	listeners   listeners
 
-	completed, pipelines, retries, inDoubt, inquiries stat.Counter
+	completed, pipelines, interrupted, retries, inDoubt, inquiries stat.Counter
 }
 
 // New returns a Service that can load a ledger. Attach must precede all other use.
@@ -165,6 +165,7 @@ func (s *Service) Register(section *stat.Section) {
 	section.Int("cross_shard_blocked_clients", "clients of this endpoint that wait for keys of several slots", stat.Gauge, s.blocked.Load)
 	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge, s.admission.waiting)
 	section.Int("cross_shard_pipelines", "parts of pipelines with writes that this node has run on several shards at once", stat.Count, s.pipelines.Load)
+	section.Int("cross_shard_pipelines_interrupted", "such parts that lost a hold, so that some commands ran late", stat.Count, s.interrupted.Load)
 	section.Int("cross_shard_completed", "cross-shard transactions that this node has coordinated", stat.Count, s.completed.Load)
 	section.Int("cross_shard_retries", "attempts that this node has abandoned and repeated", stat.Count, s.retries.Load)
 	section.Int("cross_shard_in_doubt", "clients disconnected because the result of their transaction was unknown", stat.Count, s.inDoubt.Load)

@@ -22,7 +22,7 @@ import (
 // leasePoll is the interval at which a commit checks for the return of a lease, which has no signal.
 const leasePoll = 5 * time.Millisecond
 
-// handoverWait bounds each wait of AwaitCommits.
+// handoverWait bounds the wait for commits in AwaitCommits.
 const handoverWait = 250 * time.Millisecond
 
 // smallReply is the size up to which a reply is built regardless of the limits.
@@ -384,8 +384,8 @@ func (t *term) Commit(d txn.Durability, done func()) {
 func (s *Service) AwaitCommits() {
 	var pending []chan struct{}
 	t := s.term.Load()
-	await := func() {
-		limit := time.After(handoverWait)
+	await := func(most time.Duration) {
+		limit := time.After(most)
 		for _, finished := range pending {
 			select {
 			case <-finished:
@@ -395,9 +395,9 @@ func (s *Service) AwaitCommits() {
 		}
 	}
 	t.do(func(*txn.Participant) { t.handingOver, pending = true, slices.Collect(maps.Values(t.pipelines)) })
-	await()
+	await(s.timeouts().Hold)
 	t.do(func(*txn.Participant) { t.handingOver, pending = false, slices.Collect(maps.Keys(t.commits)) })
-	await()
+	await(handoverWait)
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {
