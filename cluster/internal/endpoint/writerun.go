@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -24,6 +25,21 @@ func (e *Endpoint) HandlePipelines(p Pipelines) { e.pipelines = p }
 // isBrief reports whether a command may be part of such a run, in which it cannot yield to other clients.
 func isBrief(cmd *command.Command) bool {
 	return cmd.Flags&command.Fast != 0 || cmd.Flags&command.Write != 0 && (cmd.Group == command.String || cmd.Dist.Split != 0 && cmd.Group == command.Generic)
+}
+
+// pauseWriteRuns follows a conflict. Pipelines that overlap are cheaper in turn, where they do not wait for each other's holds.
+// The pause grows while the conflicts go on.
+func (l *loop) pauseWriteRuns() {
+	const least, most = int64(time.Second / 2), int64(8 * time.Second)
+	switch since := l.events.Mono - l.writeRunsFrom; {
+	case since < 0:
+		return
+	case since < l.writeRunPause:
+		l.writeRunPause = min(4*l.writeRunPause, most)
+	default:
+		l.writeRunPause = least
+	}
+	l.writeRunsFrom = l.events.Mono + l.writeRunPause
 }
 
 // startWriteRun tries to start a run with writes, and reports whether it did. Each request gets one try.
@@ -49,6 +65,7 @@ func (c *conn) startWriteRun() bool {
 	}
 	release := e.pipelines.Reserve(slots)
 	if release == nil {
+		c.loop.pauseWriteRuns()
 		return false
 	}
 	u := &Unit{Commands: make([]Command, n)}
@@ -61,6 +78,9 @@ func (c *conn) startWriteRun() bool {
 		defer release()
 		replies, err := e.pipelines.Run(ctx, client, u.Commands, slots)
 		c.loop.events.Post(func() {
+			if replies == nil {
+				c.loop.pauseWriteRuns()
+			}
 			for i, reply := range replies {
 				if reply != nil && !c.closed {
 					c.noteReply(len(reply))

@@ -49,6 +49,8 @@ type Node interface {
 	Waits() bool
 	// Commit waits until the journal so far would survive a failover, and if durable is set a crash of the process.
 	Commit(ctx context.Context, durable bool) error
+	// Committed reports whether a durable Commit would not have to wait.
+	Committed() bool
 	// Script returns the cached script with a SHA-1, and Library the code of the library with a function, or nil.
 	Script(digest string) []byte
 	Library(function string) []byte
@@ -96,7 +98,7 @@ type Service struct {
 	blocked     stat.Level
 	listeners   listeners
 
-	completed, pipelines, retries, inDoubt, inquiries stat.Counter
+	completed, pipelines, interrupted, retries, inDoubt, inquiries stat.Counter
 }
 
 // New returns a Service that can load a ledger. Attach must precede all other use.
@@ -164,6 +166,7 @@ func (s *Service) Register(section *stat.Section) {
 	section.Int("cross_shard_blocked_clients", "clients of this endpoint that wait for keys of several slots", stat.Gauge, s.blocked.Load)
 	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge, s.admission.waiting)
 	section.Int("cross_shard_pipelines", "parts of pipelines with writes that this node has run on several shards at once", stat.Count, s.pipelines.Load)
+	section.Int("cross_shard_pipelines_interrupted", "such parts that lost a hold, so that some commands ran late", stat.Count, s.interrupted.Load)
 	section.Int("cross_shard_completed", "cross-shard transactions that this node has coordinated", stat.Count, s.completed.Load)
 	section.Int("cross_shard_retries", "attempts that this node has abandoned and repeated", stat.Count, s.retries.Load)
 	section.Int("cross_shard_in_doubt", "clients disconnected because the result of their transaction was unknown", stat.Count, s.inDoubt.Load)
@@ -197,37 +200,4 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// runGroup is a sync.WaitGroup that refuses work after close.
-type runGroup struct {
-	mu     sync.RWMutex
-	closed bool
-	wg     sync.WaitGroup
-}
-
-// enter reports whether the caller may work. If so, it must call wg.Done.
-func (g *runGroup) enter() bool {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	if !g.closed {
-		g.wg.Add(1)
-	}
-	return !g.closed
-}
-
-func (g *runGroup) spawn(f func()) {
-	if g.enter() {
-		go func() {
-			defer g.wg.Done()
-			f()
-		}()
-	}
-}
-
-func (g *runGroup) close() {
-	g.mu.Lock()
-	g.closed = true
-	g.mu.Unlock()
-	g.wg.Wait()
 }

@@ -22,7 +22,7 @@ import (
 // leasePoll is the interval at which a commit checks for the return of a lease, which has no signal.
 const leasePoll = 5 * time.Millisecond
 
-// handoverWait bounds each wait of AwaitCommits.
+// handoverWait bounds the wait for commits in AwaitCommits.
 const handoverWait = 250 * time.Millisecond
 
 // smallReply is the size up to which a reply is built regardless of the limits.
@@ -45,6 +45,7 @@ type term struct {
 
 	mu          sync.Mutex // guards the fields below
 	participant *txn.Participant
+	warmer      store.Warmer
 	exec        *dispatch.Executor
 	holds       map[txn.ID]*dispatch.Hold
 	homes       map[txn.ID]*dispatch.Hold           // of decisions
@@ -314,6 +315,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if h := t.holds[w.ID]; h != nil {
 		slots = h.Slots()
 	}
+	t.prefetch(w.Calls)
 	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
 	writable := t.exec.Writable(w.Recovery) || t.handingOver && t.pipelines[w.ID] != nil && t.exec.Primary()
@@ -334,9 +336,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
-		if t.exec.Journals() {
-			t.exec.Journal(recordCommand(w.Record))
-		}
+		t.exec.Journal(recordCommand(w.Record))
 	}
 	if w.Release {
 		t.Release(w.ID)
@@ -344,8 +344,18 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	return results, true
 }
 
+// prefetch loads the keys of the leading calls into the processor's cache. The first argument is nearly always a key.
+func (t *term) prefetch(calls []txn.Call) {
+	for _, c := range calls[:min(len(calls), store.WarmMost)] {
+		if len(c.Argv) > 1 && c.DB < t.s.store.Databases() {
+			t.warmer.Add(t.s.store, c.DB, c.Argv[1], [2][]byte{})
+		}
+	}
+	t.warmer.Run(t.s.store)
+}
+
 func (t *term) Commit(d txn.Durability, done func()) {
-	if d == txn.Visible && !t.s.node.Waits() {
+	if d == txn.Visible && !t.s.node.Waits() || t.s.node.Committed() && t.s.node.Leased() && t.ctx.Err() == nil {
 		t.deferred = append(t.deferred, done)
 		return
 	}
@@ -374,8 +384,8 @@ func (t *term) Commit(d txn.Durability, done func()) {
 func (s *Service) AwaitCommits() {
 	var pending []chan struct{}
 	t := s.term.Load()
-	await := func() {
-		limit := time.After(handoverWait)
+	await := func(most time.Duration) {
+		limit := time.After(most)
 		for _, finished := range pending {
 			select {
 			case <-finished:
@@ -385,9 +395,9 @@ func (s *Service) AwaitCommits() {
 		}
 	}
 	t.do(func(*txn.Participant) { t.handingOver, pending = true, slices.Collect(maps.Values(t.pipelines)) })
-	await()
+	await(s.timeouts().Hold)
 	t.do(func(*txn.Participant) { t.handingOver, pending = false, slices.Collect(maps.Keys(t.commits)) })
-	await()
+	await(handoverWait)
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {
