@@ -68,6 +68,8 @@ type Result struct {
 	// ReadTime is how long an aborted attempt took until its last reads were answered, its plan was complete, or a large
 	// intent timed out.
 	ReadTime time.Duration
+	// Elapsed is how long an aborted attempt took in all.
+	Elapsed time.Duration
 	// Blocked is that of the Response that ended the attempt.
 	Blocked []slot.Slot
 }
@@ -385,7 +387,7 @@ func (c *Coordinator) abort(why Response) {
 	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
 		why.Status = Retry
 	}
-	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Blocked: why.Blocked})
+	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Elapsed: c.net.Now() - c.began, Blocked: why.Blocked})
 }
 
 func (c *Coordinator) finish(r Result) {

@@ -194,8 +194,11 @@ type Timeouts struct {
 }
 
 // Next returns the limits for the attempt after one that ended with r. If its reads were slow enough to let a hold time out, the
-// next attempt gets twice their time.
+// next attempt gets twice their time. A large or slow unit that has used up its extension also gets twice its time.
 func (t Timeouts) Next(r Result) Timeouts {
+	if r.Status == Retry && t.Extension > 0 && r.Elapsed >= t.Hold+t.Extension {
+		t.Extension = min(2*r.Elapsed, t.Finish)
+	}
 	if r.Status == Retry && r.ReadTime > t.Hold/2 {
 		t.Extension = min(max(t.Extension, 2*r.ReadTime), t.Finish)
 	}
