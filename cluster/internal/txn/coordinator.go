@@ -68,6 +68,8 @@ type Result struct {
 	// ReadTime is how long an aborted attempt took until its last reads were answered, its plan was complete, or a large
 	// intent timed out.
 	ReadTime time.Duration
+	// Elapsed is how long an aborted attempt took in all.
+	Elapsed time.Duration
 	// Blocked is that of the Response that ended the attempt.
 	Blocked []slot.Slot
 }
@@ -135,6 +137,11 @@ func (c *Coordinator) split() bool {
 		p.lock.Watched = append(p.lock.Watched, s)
 	}
 	slices.SortFunc(c.parts, func(a, b *part) int { return cmp.Compare(a.Shard, b.Shard) })
+	for _, p := range c.parts {
+		if n := len(p.lock.Slots); p.lock.Exclusive {
+			p.calls, p.callAt, p.lock.Checks = make([]Call, 0, n), make([]int, 0, n), slices.Grow(p.lock.Checks, n)
+		}
+	}
 	c.assignOps()
 	for _, s := range u.Grows {
 		c.bySlot[s].lock.Grows = true
@@ -380,7 +387,7 @@ func (c *Coordinator) abort(why Response) {
 	if why.Status != Busy && why.Status != Changed && why.Status != Failed {
 		why.Status = Retry
 	}
-	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Blocked: why.Blocked})
+	c.finish(Result{Status: why.Status, Err: why.Err, ReadTime: c.readTime, Elapsed: c.net.Now() - c.began, Blocked: why.Blocked})
 }
 
 func (c *Coordinator) finish(r Result) {
