@@ -84,6 +84,9 @@ func TestPipelinesKeepTheirOrderAcrossShards(t *testing.T) {
 	}
 	writer, reader := dialogueWith(t, c.endpoint), dialogueWith(t, c.endpoint)
 	for round := range int64(300) {
+		if round == 50 {
+			writer.do("CLIENT NO-TOUCH ON") // its writes now run in turn, so only the versions protect the reader
+		}
 		written := make(chan []int64, 1)
 		go func() { written <- numbers(writer.Client, writes) }()
 		for round > 0 && len(written) == 0 {
