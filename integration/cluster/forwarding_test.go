@@ -513,6 +513,7 @@ func TestEndpointOfOneShard(t *testing.T) {
 	if owner.Info("role") != "master" {
 		owner = f.Nodes[1]
 	}
+	owner.Must("KEYGROUP", "DISMISS")
 	owner.MustRetry("CLUSTER", "SETSLOT", 1, "MIGRATING", newcomer.ID)
 	c.want("OK|OK|2|[2 1]|OK|QUEUED|QUEUED|[3 2]|3", "SET a 0", "MSET a 1 b 1", "INCR a", "MGET a b", "MULTI", "INCR a", "INCR b", "EXEC", "GET a")
 	c.want("OK|OK|QUEUED|[3]", "WATCH a", "MULTI", "INCR b", "EXEC")
