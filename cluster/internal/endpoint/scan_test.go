@@ -60,3 +60,11 @@ func FuzzReplyScanner(f *testing.F) {
 		}
 	})
 }
+
+func FuzzWords(f *testing.F) {
+	f.Add([]byte("MSET  $1\r\n 0123456789ab"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		argv := bytes.Split(append(text, 'x'), []byte(" "))
+		require.Equal(t, argv, new(loop).words(resp.AppendCommand(nil, argv...)))
+	})
+}

@@ -50,11 +50,15 @@ const (
 	splitTries = 2
 )
 
-// words returns the arguments of an encoded command, until its next call.
+// words returns the arguments of a command, until its next call. REQUIRES: raw is as resp.AppendCommand encodes it.
 func (l *loop) words(raw []byte) [][]byte {
-	var n int
-	if l.argv, n = resp.Whole(raw, l.argv[:0], resp.Limits{MaxBulk: len(raw)}); n == 0 {
-		l.argv, _, _ = new(resp.Parser).Next(raw, nil, resp.Limits{MaxBulk: len(raw)})
+	l.argv = l.argv[:0]
+	for at := bytes.IndexByte(raw, '\n') + 1; at < len(raw); {
+		size := 0
+		for at++; raw[at] != '\r'; at++ {
+			size = 10*size + int(raw[at]-'0')
+		}
+		l.argv, at = append(l.argv, raw[at+2:][:size:size]), at+size+4
 	}
 	return l.argv
 }
