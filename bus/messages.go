@@ -68,6 +68,8 @@ type Meet struct {
 	Slots   int  // slots assigned in the sender's view
 	Tok     uint64
 	YouAre  string // the address the receiver was met at
+	// ClusterName is the sender's cluster-name. Releases before 0.4.0 leave it nil.
+	ClusterName *string
 }
 
 // MeetAck answers. Refuse, when not empty, says why they stay apart.
@@ -82,6 +84,8 @@ type MeetAck struct {
 	YouAre  string
 	// Known: the receiver's slots are what the cluster's map gives to its shard already, or unassigned.
 	Known bool
+	// ClusterName is as in Meet.
+	ClusterName *string
 }
 
 // Buckets carries the 64 bucket hashes when the table hashes differ.

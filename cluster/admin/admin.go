@@ -61,6 +61,8 @@ type Node struct {
 	Zone    string `json:"zone,omitempty"`
 	Witness bool   `json:"witness,omitempty"` // a primary that only votes
 
+	Hostname string `json:"hostname,omitempty"` // cluster-announce-hostname
+
 	// SlotSummary is Slots, abbreviated if there are many ranges.
 	SlotSummary string `json:"-"`
 }

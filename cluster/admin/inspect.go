@@ -152,7 +152,7 @@ func myself(nodes []manage.Node) *manage.Node {
 
 // describe converts n, one of nodes, to a result.
 func describe(nodes []manage.Node, n *manage.Node) Node {
-	out := Node{Addr: n.Addr(), ID: n.ID, Role: "primary", Slots: n.Slots.String(), SlotSummary: n.Slots.Brief(), Zone: n.Zone, Witness: n.Witness}
+	out := Node{Addr: n.Addr(), ID: n.ID, Role: "primary", Slots: n.Slots.String(), SlotSummary: n.Slots.Brief(), Zone: n.Zone, Witness: n.Witness, Hostname: n.Name}
 	if n.Replica() {
 		out.Role = "replica"
 		if primary := manage.Find(nodes, n.Primary); primary != nil {

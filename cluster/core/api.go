@@ -56,6 +56,8 @@ type Config struct {
 	AutoVoters bool
 	// Seeded is true with cluster-seeds: the node then proposes the first voter set only after AdminFound. See seeded.go.
 	Seeded bool
+	// ClusterName must be equal on two nodes for one to join the other.
+	ClusterName string
 	// ColdGrace is how long a member of the last in-sync set must be silent before a cold
 	// start of a shard may go on without it, in async mode below bus.FeatureLevel2. Default 10 T.
 	ColdGrace Mono

@@ -435,6 +435,9 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	}
 	switch b := msg.Body.(type) {
 	case *bus.Meet:
+		if m.refuseByName(msg, b) {
+			return
+		}
 		if m.probation.active && !m.isOlder() { // an operator's command, like CLUSTER MEET on this node
 			m.endProbation()
 		}

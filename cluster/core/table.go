@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
@@ -179,7 +181,7 @@ func (m *Machine) sendMeet(x *meet) {
 	x.nextAt = m.now + x.pause
 	m.sent[bus.KindMeet]++
 	m.effects.Send = append(m.effects.Send, Envelope{IP: x.ip, CPort: x.cport, Msg: &bus.Msg{Header: m.header(m.voterVer), Body: &bus.Meet{
-		Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: x.tok, YouAre: x.ip}}})
+		Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: x.tok, YouAre: x.ip, ClusterName: new(m.cfg.ClusterName)}}})
 }
 
 func (m *Machine) tickMeets() {
@@ -307,7 +309,8 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 			m.startMeet(addr, b.Row.Port, b.Row.CPort)
 		}
 	}
-	m.send(msg.From, &bus.MeetAck{Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: b.Tok, Refuse: refuse, YouAre: addr, Known: known})
+	m.send(msg.From, &bus.MeetAck{Row: m.me.row, Lone: m.lone(), Formed: m.ofFormed(), Slots: m.claimed(), Tok: b.Tok, Refuse: refuse, YouAre: addr, Known: known,
+		ClusterName: new(m.cfg.ClusterName)})
 }
 
 func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
@@ -324,9 +327,7 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 		m.rejoin = slotList(&claims)
 	}
 	adopt, refuse := mayJoin(m.cluster, msg.Cluster, m.ofFormed(), b.Formed, mine, b.Slots)
-	if b.Refuse != "" {
-		refuse = b.Refuse
-	}
+	refuse = cmp.Or(b.Refuse, m.nameConflict(msg, b.ClusterName, b.Row.Host), refuse)
 	if refuse != "" {
 		m.refuse("meet", refuse)
 		return

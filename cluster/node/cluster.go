@@ -71,7 +71,7 @@ func coreConfig(v *Values, seed uint64) core.Config {
 	c.DriftPPM = v.ClusterMaxClockDriftPPM
 	c.NoFailover = v.ClusterReplicaNoFailover
 	c.Witness = v.ClusterWitness
-	c.Seeded = seeded(v)
+	c.Seeded, c.ClusterName = seeded(v), v.ClusterName
 	c.Endpoint = v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0
 	c.FullCoverage = v.ClusterRequireFullCoverage
 	c.ReadsDown = v.ClusterAllowReadsWhenDown

@@ -45,9 +45,9 @@ func (n *Node) formationStatus() formation.Status {
 
 func (n *Node) formationFields() []topology.Field {
 	if st := n.formationStatus(); st.State != "" {
-		return seeds.Fields(st, shapeOf(n.cfg.Now()))
+		return append(seeds.Fields(st, shapeOf(n.cfg.Now())), affiliation(n.cfg.Now()).Fields()...)
 	}
-	return nil
+	return affiliation(n.cfg.Now()).Fields()
 }
 
 // formationFindings reports a node that is not a member yet, with the operator's choices if it depends on one.
@@ -157,6 +157,10 @@ func (n *Node) publishFormation(st formation.Status) {
 
 func seedsUseTLS(v *Values) bool { return v.Port == 0 || peerConfig(v).UsesTLS(peers.Member) }
 
+func affiliation(v *Values) seeds.Affiliation {
+	return seeds.Affiliation{Name: v.ClusterName, Hostname: v.ClusterAnnounceHostname, Seeds: seedEntries(v)}
+}
+
 func seedEntries(v *Values) (entries []seeds.Entry) {
 	own := uint16(v.Port)
 	if seedsUseTLS(v) {
@@ -174,6 +178,9 @@ func (n *Node) surveyor(v *Values, view *topology.View, skip func(string, uint16
 	s := &seeds.Surveyor{
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: peerConfig(v).NodeCredentials(), Skip: skip,
 		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
+	}
+	if s.Affiliation = affiliation(v); view.VoterVer > 0 {
+		s.Cluster = view.Cluster.String()
 	}
 	if seedsUseTLS(v) {
 		s.Endpoint.TLS = n.tls.Dial()

@@ -49,6 +49,7 @@ import (
 // Node is one running server.
 type Node struct {
 	front
+	secretFiles *secretFiles // immutable after New
 
 	// Immutable after New.
 	fanout    *fanout.Fanout // nil outside cluster mode
@@ -207,6 +208,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.makeTable(n.families()); err != nil {
 		return nil, err
 	}
+	n.secretFiles = newSecretFiles(&n.front, func() bool { return n.overlay != nil && n.overlay.SharesDefaultUser() })
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}
@@ -413,6 +415,7 @@ func (n *Node) Start() error {
 	loaded.Changes = n.store.Stats().Changes
 	n.shard.step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients
+	n.goes(func() { n.secretFiles.run(n.quit) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

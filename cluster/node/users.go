@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp"
@@ -56,6 +57,9 @@ func (f *front) loadUsers(v *Values) error {
 		}
 		return lines
 	}
+	if v.RequirePassFile != "" { // CONFIG REWRITE may have saved an earlier password in a user line
+		f.acl.RequirePass(v.RequirePass)
+	}
 	if v.ACLFile == "" {
 		return nil
 	}
@@ -69,6 +73,13 @@ func (f *front) readACLFile(name string) ([]acl.Change, error) {
 	text, err := config.ReadText(f.cfg.Now().Path(name))
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
+	}
+	return f.applyACLFile(name, text)
+}
+
+func (f *front) applyACLFile(name, text string) ([]acl.Change, error) {
+	if v := f.cfg.Now(); v.RequirePassFile != "" && v.RequirePass != "" {
+		text = secrets.WithPassword(text, v.RequirePass)
 	}
 	if f.loadACL != nil {
 		return f.loadACL(name, text)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -40,7 +41,15 @@ func renderStatus(s *admin.ClusterStatus) string {
 
 func renderNodes(w io.Writer, nodes []admin.NodeStatus) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "SHARD\tADDRESS\tID\tROLE\tHEALTH\tZONE\tVOTES\tSLOTS\tVERSION\tKEYS\tMEMORY\tOPS/S\tLAG")
+	named := slices.ContainsFunc(nodes, func(n admin.NodeStatus) bool { return n.Hostname != "" })
+	nameCell := func(hostname string) string { // the first label, which is a Pod's name
+		if !named {
+			return ""
+		}
+		name, _, _ := strings.Cut(hostname, ".")
+		return cmp.Or(printable(name), "-") + "\t"
+	}
+	fmt.Fprintln(table, "SHARD\t"+nameCell("NAME")+"ADDRESS\tID\tROLE\tHEALTH\tZONE\tVOTES\tSLOTS\tVERSION\tKEYS\tMEMORY\tOPS/S\tLAG")
 	orDash := func(n int) string {
 		if n == 0 {
 			return "-"
@@ -51,7 +60,7 @@ func renderNodes(w io.Writer, nodes []admin.NodeStatus) {
 		if n.Witness {
 			n.Role = "witness"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%.8s\t%s\t%s\t%s\t%d\t%s\t%s\n", orDash(n.Shard), printable(n.Addr), n.ID, n.Role, n.Health,
+		fmt.Fprintf(table, "%s\t%s\t%.8s\t%s\t%s\t%s\t%d\t%s\t%s\n", orDash(n.Shard), nameCell(n.Hostname)+printable(n.Addr), n.ID, n.Role, n.Health,
 			cmp.Or(printable(n.Zone), "-"), n.Votes, orDash(n.SlotCount), usageCells(n.Usage))
 	}
 	_ = table.Flush() // w is in memory

@@ -151,6 +151,13 @@ func (l *login) complete(t *terminal) error {
 	if err := l.readPassword(t, "REDISCLI_AUTH", "password"); err != nil {
 		return err
 	}
+	if file := os.Getenv("SEXTANT_PASSWORD_FILE"); file != "" && l.pass == "" {
+		password, err := os.ReadFile(file)
+		if err != nil {
+			return admin.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
+		}
+		l.pass = string(password)
+	}
 	return l.readCertificates()
 }
 

@@ -260,3 +260,16 @@ func TestResetDropsNoAcknowledgedWrite(t *testing.T) {
 	reset, set := read(toOperator, 1).Text(), read(toWriter, 1).Text()
 	require.NotEqual(t, reset == "OK", set == "OK", "CLUSTER RESET: %s; SET: %s", reset, set)
 }
+
+func TestNodeJoinsOnlyAClusterOfItsName(t *testing.T) {
+	t.Parallel()
+	g := seededGrid(t, 1, 0, "--cluster-name", "production")
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	n := g.NewNode("--cluster-name", "staging")
+	g.Start(n)
+	n.AwaitOutput("its cluster-name is")
+	require.Equal(t, "1", n.ClusterInfo("cluster_known_nodes"))
+	n.Must("CONFIG", "SET", "cluster-name", "production")
+	n.Await("the join", func() bool { return n.ClusterInfo("cluster_id") == g.Nodes[0].ClusterInfo("cluster_id") })
+}

@@ -3,6 +3,7 @@ package acl
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -13,6 +14,8 @@ import (
 type List struct {
 	// def is the account of the default user, which is never another.
 	def *Account
+	// Aliases, if set, returns the passwords of the default user that a given password stands for. Immutable once clients log in.
+	Aliases func(password []byte) [][]byte
 
 	mu       sync.RWMutex
 	catalog  *Catalog            // guarded by mu; set once, before rules name commands
@@ -122,7 +125,7 @@ func (l *List) Authenticate(name, password []byte) (*Account, bool) {
 		(&User{passwords: make([]hash, 1)}).Accepts(password)
 		return nil, false
 	}
-	ok := u.Accepts(password)
+	ok := u.Accepts(password) || a == l.def && l.Aliases != nil && slices.ContainsFunc(l.Aliases(password), u.Accepts)
 	return a, ok && u.Enabled
 }
 

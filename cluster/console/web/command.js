@@ -1,7 +1,7 @@
 // The command line. Its history stays in memory, because commands can contain passwords.
 import {call} from './api.js';
 import {badge, card, dialog, fill, h, select} from './dom.js';
-import {model} from './model.js';
+import {labelOf, model} from './model.js';
 
 const maxEntries = 100;
 let kept = {}; // the output and the history of one login
@@ -10,7 +10,7 @@ export function commandPage() {
   if (kept.token !== sessionStorage.token) kept = {token: sessionStorage.token, log: h('div.terminal', {role: 'log'}), history: []};
   const {log, history} = kept, {cluster, nodes, writes} = model.overview;
   const db = h('input', {type: 'number', min: 0, max: 9999, value: 0});
-  const node = select('Node', [['', 'Route by key'], ...nodes.toSorted((a, b) => a.addr.localeCompare(b.addr)).map(n => [n.id, n.addr])]);
+  const node = select('Node', [['', 'Route by key'], ...nodes.toSorted((a, b) => a.addr.localeCompare(b.addr)).map(n => [n.id, labelOf(n)])]);
   let position = history.length, queue = Promise.resolve();
 
   function print(request) {

@@ -27,7 +27,8 @@ const fold = combine => values => values.reduce((a, b) => (a == null || b == nul
 export const sum = fold((a, b) => a + b);
 export const max = fold(Math.max);
 export const mayQuery = () => Boolean(model.overview?.user || model.overview?.guest);
-export const addrOf = id => model.overview.nodes.find(n => n.id === id)?.addr ?? id.slice(0, 8);
+export const labelOf = n => (n.name ? `${n.name} (${n.addr})` : n.addr);
+export const addrOf = id => labelOf(model.overview.nodes.find(n => n.id === id) ?? {addr: id.slice(0, 8)});
 
 function shardsOf({nodes, cluster}) {
   const shards = [...new Set(nodes.map(n => n.shard))].map(id => {

@@ -286,6 +286,9 @@ func (c *Config) validate(v *Values) error {
 		v.Databases = v.ClusterDatabases
 	}
 	v.Hz = min(max(v.Hz, 1), 500)
+	if err := c.loadPasswordFile(v); err != nil {
+		return &FatalError{fatalHead + err.Error() + "\n"}
+	}
 	return nil
 }
 

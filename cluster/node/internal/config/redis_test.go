@@ -48,6 +48,8 @@ func notInTheirs(name string) bool {
 	case "bf-error-rate", "bf-initial-size", "bf-expansion-factor",
 		"cf-initial-size", "cf-bucket-size", "cf-max-iterations", "cf-expansion-factor", "cf-max-expansions":
 		return true // of RedisBloom
+	case "cluster-name", "requirepass-file", "requirepass-overlap", "aclfile-auto-reload":
+		return true
 	case "cluster-seeds", "cluster-shards", "cluster-replicas":
 		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -60,4 +61,11 @@ func seedsDirective(name string, f directiveFlags, at func(*Values) *[]string, d
 			return []string{JoinArgs(*at(v)...)}, true
 		},
 	}
+}
+
+func validClusterName(s string) error {
+	if len(s) > 255 || validNodename(s) != nil {
+		return errors.New("a cluster name has at most 255 letters, digits, hyphens, underscores and dots")
+	}
+	return nil
 }

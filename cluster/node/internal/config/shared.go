@@ -9,7 +9,7 @@ import (
 // nodeSpecific lists the directives that describe one node: its addresses, files, placement and process. A trailing * matches any
 // suffix.
 var nodeSpecific = []string{
-	"availability-zone", "bind", "bind-source-addr", "cluster-announce-*",
+	"availability-zone", "bind", "bind-source-addr", "cluster-announce-*", "cluster-name",
 	"cluster-replica-no-failover", "cluster-seeds", "dbfilename", "dir", "http-*", "huge-pages", "oom-score-adj*", "port",
 	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
 }

@@ -94,6 +94,9 @@ type Values struct {
 	// Security
 
 	RequirePass            string
+	RequirePassFile        string
+	RequirePassOverlap     int64
+	ACLFileAutoReload      bool
 	MasterAuth             string
 	MasterUser             string
 	ACLFile                string
@@ -260,6 +263,7 @@ type Values struct {
 
 	ClusterConsistency        Consistency
 	ClusterVoters             string
+	ClusterName               string
 	ClusterSeeds              []string
 	ClusterShards             int64
 	ClusterReplicas           int64

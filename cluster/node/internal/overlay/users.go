@@ -104,3 +104,11 @@ func (o *Overlay) MayRecover(user *acl.User) bool {
 	o.users.Unlock()
 	return local && o.MayRun(user, "CLUSTER", "FAILOVER", "TAKEOVER")
 }
+
+// SharesDefaultUser reports whether the shared state defines the default user, as it does after a shared change of requirepass.
+func (o *Overlay) SharesDefaultUser() bool {
+	o.users.Lock()
+	defer o.users.Unlock()
+	_, defined := o.users.applied[acl.DefaultName]
+	return defined
+}

@@ -1,5 +1,5 @@
 // Package seeds resolves cluster-seeds and asks each address about its cluster. It uses CLUSTER INFO and CLUSTER NODES, so a seed
-// may run an earlier release. It decides nothing: cluster/internal/formation interprets the answers.
+// may run an earlier release. It rejects the answers of other clusters' nodes, and cluster/internal/formation interprets the rest.
 package seeds
 
 import (
@@ -73,6 +73,9 @@ type Surveyor struct {
 	// PreferIPv6 selects the family for a name that has addresses of both, which lead to the same nodes.
 	PreferIPv6 bool
 	Skip       func(ip string, port uint16) bool
+
+	Affiliation Affiliation
+	Cluster     string // the ID of the cluster that the node has joined, or ""
 }
 
 // Survey resolves the entries and asks all their addresses.
@@ -148,16 +151,25 @@ func (s *Surveyor) ask(ctx context.Context, seed *formation.Seed) (formation.Rep
 		}
 		texts[i] = reply.Text()
 	}
-	return parseReport(texts[0], texts[1], s.Self)
+	r, err := parseReport(texts[0], texts[1], s.Self)
+	if err == nil && r.Cluster != s.Cluster {
+		err = s.Affiliation.check(seed, parseAffiliation(parseInfo(texts[1])), s.Cluster != "")
+	}
+	return r, err
+}
+
+func parseInfo(text string) map[string]string {
+	info := map[string]string{}
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		info[name] = value
+	}
+	return info
 }
 
 // parseReport reads the replies to CLUSTER NODES and CLUSTER INFO.
 func parseReport(nodesText, infoText string, caller bus.NodeID) (r formation.Report, err error) {
-	info := map[string]string{}
-	for line := range strings.Lines(infoText) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
-	}
+	info := parseInfo(infoText)
 	voters, ours := info["cluster_voter_set_version"]
 	if !ours {
 		return r, errors.New("it is not a Sextant node")

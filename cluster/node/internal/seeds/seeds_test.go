@@ -39,6 +39,7 @@ func TestReportRoundTrip(t *testing.T) {
 func FuzzReport(f *testing.F) {
 	f.Add(nodesText, "cluster_voter_set_version:0\r\n")
 	f.Fuzz(func(t *testing.T, nodes, info string) {
+		parseAffiliation(parseInfo(info))
 		r, err := parseReport(nodes, info, id(callerID))
 		require.True(t, err != nil || !r.ID.IsZero())
 	})

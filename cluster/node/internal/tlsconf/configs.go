@@ -21,6 +21,8 @@ type configs struct {
 	warnings []string
 	expiries []Expiry
 
+	peerError error // see checkAsPeer
+
 	settings *Settings // what they were built from
 	material material
 }
@@ -64,6 +66,9 @@ func buildConfigs(v *Settings, m material) (*configs, error) {
 		warnings = append(warnings, "tls-auth-clients-user has no effect while tls-auth-clients is no")
 	}
 	s := &configs{settings: v, material: m, warnings: warnings, expiries: m.expiries(), clients: base.Clone(), bus: base.Clone(), dial: base.Clone()}
+	if s.peerError = checkAsPeer(v, own, outward, trusted); s.peerError != nil {
+		s.warnings = append(s.warnings, "TLS: "+s.peerError.Error())
+	}
 	s.clients.ClientAuth = [...]tls.ClientAuthType{
 		config.TLSAuthNo: tls.NoClientCert, config.TLSAuthYes: tls.RequireAndVerifyClientCert, config.TLSAuthOptional: tls.VerifyClientCertIfGiven,
 	}[v.authClients]

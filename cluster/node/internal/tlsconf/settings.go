@@ -4,8 +4,9 @@ import "github.com/sextantdb/sextant/cluster/node/internal/config"
 
 // Settings are the directives that a Provider uses. The zero value disables TLS.
 type Settings struct {
-	enabled    bool
-	peersUseCA bool // replication or the bus verifies its peers
+	enabled      bool
+	peersUseCA   bool // replication or the bus verifies its peers
+	cluster, bus bool // the node is in cluster mode; its bus uses TLS
 
 	certFile, keyFile, keyPass                   string
 	clientCertFile, clientKeyFile, clientKeyPass string
@@ -24,7 +25,7 @@ func SettingsOf(v *config.Values) Settings {
 		return Settings{}
 	}
 	return Settings{
-		enabled: true, peersUseCA: v.TLSReplication || BusEnabled(v),
+		enabled: true, peersUseCA: v.TLSReplication || BusEnabled(v), cluster: v.ClusterEnabled, bus: BusEnabled(v),
 		certFile: v.TLSCertFile, keyFile: v.TLSKeyFile, keyPass: v.TLSKeyFilePass,
 		clientCertFile: v.TLSClientCertFile, clientKeyFile: v.TLSClientKeyFile, clientKeyPass: v.TLSClientKeyFilePass,
 		caFile: v.TLSCACertFile, caDir: v.TLSCACertDir,

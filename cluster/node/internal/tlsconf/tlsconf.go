@@ -2,6 +2,7 @@
 package tlsconf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -23,6 +24,8 @@ type Provider struct {
 	log     *logging.Log
 	current atomic.Pointer[configs] // nil while TLS is disabled; written under mu
 
+	reloadError atomic.Pointer[error] // written under mu
+
 	mu         sync.Mutex
 	stopReload context.CancelFunc // guarded by mu
 }
@@ -40,7 +43,12 @@ func (p *Provider) load(v *Settings) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Outside a cluster, CONFIG SET may be preparing the node for a primary with another authority.
+	if err := checkRenewal(p.current.Load(), s); err != nil && v.cluster {
+		return err
+	}
 	p.stopReload()
+	p.reloadError.Store(nil)
 	p.current.Store(s)
 	if s == nil {
 		return nil
@@ -70,6 +78,9 @@ func (p *Provider) runReload(ctx context.Context, v *Settings) {
 		}
 		s, err := newConfigs(v)
 		p.mu.Lock()
+		if err = cmp.Or(err, checkRenewal(p.current.Load(), s)); ctx.Err() == nil {
+			p.reloadError.Store(&err)
+		}
 		switch {
 		case ctx.Err() != nil: // superseded while reading
 		case err != nil:

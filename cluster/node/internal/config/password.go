@@ -1,0 +1,51 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/sextantdb/sextant/resp/command/admin"
+)
+
+// ReadPassword returns the exact contents of a password file. An empty file is an error, because it would turn authentication off.
+func ReadPassword(path string) (string, error) {
+	contents, err := os.ReadFile(path)
+	if err == nil && strings.TrimSpace(string(contents)) == "" {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return string(contents), err
+}
+
+func masterAuthFollows(v *Values) bool { return v.MasterAuth == "" || v.MasterAuth == v.RequirePass }
+
+func (c *Config) loadPasswordFile(v *Values) error {
+	if c.Sentinel && (v.RequirePassFile != "" || v.ACLFileAutoReload) {
+		return errors.New("requirepass-file and aclfile-auto-reload are not supported in Sentinel mode")
+	}
+	if v.RequirePassFile == "" {
+		return nil
+	}
+	password, err := ReadPassword(v.Path(v.RequirePassFile))
+	if err != nil {
+		return fmt.Errorf("Cannot read requirepass-file: %w", err)
+	}
+	if masterAuthFollows(v) {
+		v.MasterAuth = password
+	}
+	v.RequirePass = password
+	return nil
+}
+
+// SetPassword applies new contents of requirepass-file.
+func SetPassword(c *Config, password string) error {
+	params := []admin.Param{{Name: "requirepass", Value: password}}
+	if masterAuthFollows(c.Now()) {
+		params = append(params, admin.Param{Name: "masterauth", Value: password})
+	}
+	if refusal := c.Set(params, false, false); refusal != "" {
+		return refusal
+	}
+	return nil
+}
