@@ -65,7 +65,7 @@ fi
 # Runs the tests of integration/deploy whose name matches $1. They need unprivileged user namespaces.
 deploy() {
   local package
-  install_renderers || return
+  install_renderers && debian_tool strace strace || return
   for package in etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-client=1.34.3; do conda_tool "$package" || return; done
   SEXTANT_SOAK=1 go test ./integration/deploy -count=1 -v -timeout 0 -run "$1"
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,12 +43,13 @@ func newSecretFiles(f *front, overridden func() bool) *secretFiles {
 	return s
 }
 
+// reloadFindings omits the problem's text, which may quote an ACL rule: the HTTP port shows findings without a login.
 func reloadFindings(directive, problem string) []health.Finding {
 	if problem == "" {
 		return nil
 	}
 	return []health.Finding{{Code: "reload-failed", Severity: health.Warning, Summary: "cannot reload " + directive + "; the node's log has the reason",
-		Advice: "Correct the file before the node restarts."}}
+		Advice: "Remove the cause before the node restarts."}}
 }
 
 func passwordFile(f *front, v *Values, overridden func() bool) *secrets.File {
@@ -76,7 +78,7 @@ func aclFile(f *front, v *Values) *secrets.File {
 	file := &secrets.File{Directive: "aclfile"}
 	file.Read = func() (string, error) { return config.ReadText(v.Path(v.ACLFile)) }
 	file.Apply = func(text string) error {
-		if text == "" && v.RequirePassFile == "" {
+		if strings.TrimSpace(text) == "" && v.RequirePassFile == "" {
 			return errors.New("an empty file would turn authentication off")
 		}
 		changes, err := f.applyACLFile(v.ACLFile, text)

@@ -36,8 +36,29 @@ type release struct {
 }
 
 func (r *release) install(t *testing.T, values string) {
-	t.Cleanup(func() { _, _ = r.api.run("helm", "uninstall", r.name) }) // frees the CPU for the next release
-	r.api.must(t, "helm", "install", r.name, chart, "--wait", "--timeout", patience.String(), "--set", values)
+	r.startInstall(t, chart, values)()
+}
+
+// startInstall returns a function that waits for the installation.
+func (r *release) startInstall(t *testing.T, chart, values string) (wait func()) {
+	t.Cleanup(r.uninstall)
+	done := make(chan error, 1)
+	go func() {
+		_, err := r.api.run("helm", "install", r.name, chart, "--wait", "--timeout", patience.String(), "--set", values)
+		done <- err
+	}()
+	return func() {
+		require.NoError(t, <-done)
+		r.connect(t)
+	}
+}
+
+// uninstall frees the CPU for the next release.
+func (r *release) uninstall() {
+	_, _ = r.api.run("kubectl", "delete", "statefulsets,jobs", "--selector=app.kubernetes.io/instance="+r.name)
+}
+
+func (r *release) connect(t *testing.T) {
 	s, err := get[secret](r.api, corePath+"/secrets/"+r.name)
 	require.NoError(t, err)
 	r.password = string(s.Data["password"])
@@ -183,6 +204,7 @@ func (r *release) scale(t *testing.T, shards int) {
 	after := addresses(r.pods(t))
 	kept := min(len(before), len(after))
 	assert.Equal(t, before[:kept], after[:kept], "scaling restarts no Pod")
+	r.awaitSettled(t)
 	for _, n := range r.awaitHealthy(t).Nodes {
 		if n.Role == "primary" {
 			assert.InDelta(t, 16384/shards, n.SlotCount, 2)

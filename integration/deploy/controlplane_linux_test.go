@@ -158,6 +158,7 @@ type pod struct {
 type condition struct{ Type, Status string }
 
 type container struct {
+	Image string
 	Args  []string
 	Env   []envVar
 	Ports []struct {
@@ -178,7 +179,10 @@ type envVar struct {
 	Name, Value string
 	ValueFrom   struct {
 		FieldRef     *struct{ FieldPath string }
-		SecretKeyRef *struct{ Name, Key string }
+		SecretKeyRef *struct {
+			Name, Key string
+			Optional  bool
+		}
 	}
 }
 

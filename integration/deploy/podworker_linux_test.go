@@ -24,6 +24,11 @@ type podWorker struct {
 	pod     pod
 	log     proc.Output
 	started atomic.Pointer[containerSpec] // nil until the sandbox exists
+	pid     atomic.Int64                  // of the container; 0 until it starts
+
+	// Owned by the caller of report.
+	ready                     bool
+	startedAt, readyChangedAt time.Time
 
 	// A send on crash kills the container, which then restarts at once in the same sandbox.
 	crash    chan struct{}
@@ -46,7 +51,7 @@ func (c *containerSpec) command(args ...string) *exec.Cmd {
 }
 
 func newPodWorker(ctx context.Context, s *standIn, p pod) *podWorker {
-	w := &podWorker{standIn: s, pod: p, crash: make(chan struct{})}
+	w := &podWorker{standIn: s, pod: p, crash: make(chan struct{}), readyChangedAt: time.Now()}
 	w.killed, w.kill = context.WithCancel(ctx)
 	w.deleted, w.markDeleted = context.WithCancel(w.killed)
 	return w
@@ -76,11 +81,20 @@ func (w *podWorker) run() {
 }
 
 func (w *podWorker) runSandbox() error {
+	binary, pulled := w.standIn.images.Load(w.pod.Spec.Containers[0].Image)
+	for ; ; time.Sleep(syncInterval) {
+		if _, held := w.standIn.held.Load(w.pod.Metadata.Name); pulled && !held {
+			break
+		} else if w.deleted.Err() != nil {
+			return nil
+		}
+	}
 	box, err := w.standIn.network.newSandbox()
 	if err != nil {
 		return err
 	}
 	defer box.close()
+	box.binary = binary.(string)
 	spec, err := w.resolve(box)
 	if err != nil {
 		return err
@@ -107,6 +121,8 @@ func (w *podWorker) runContainer(spec *containerSpec) error {
 	if err := proc.Start(cmd); err != nil {
 		return err
 	}
+	w.pid.Store(int64(cmd.Process.Pid))
+	w.startedAt = time.Now()
 	defer context.AfterFunc(w.deleted, func() {
 		w.preStop(spec)
 		_ = cmd.Process.Signal(syscall.SIGTERM)
@@ -183,10 +199,14 @@ func (w *podWorker) probe(ctx context.Context, p *probe, passing bool, changed f
 }
 
 func (w *podWorker) report(phase string, ready bool) {
+	if ready != w.ready {
+		w.ready, w.readyChangedAt = ready, time.Now()
+	}
 	status := map[bool]string{true: "True", false: "False"}[ready]
 	_, err := w.standIn.api.request(http.MethodPatch, w.path()+"/status", fmt.Sprintf(`{"metadata": {"uid": %q}, "status": {
-		"phase": %q, "podIP": %q, "podIPs": [{"ip": %[3]q}], "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
-		w.pod.Metadata.UID, phase, w.started.Load().sandbox.ip, status, time.Now().UTC().Format(time.RFC3339)))
+		"phase": %q, "podIP": %q, "podIPs": [{"ip": %[3]q}], "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}],
+		"containerStatuses": [{"name": "sextant", "state": {"running": {"startedAt": %q}}}]}}`,
+		w.pod.Metadata.UID, phase, w.started.Load().sandbox.ip, status, w.readyChangedAt.UTC().Format(time.RFC3339), w.startedAt.UTC().Format(time.RFC3339)))
 	if err != nil && w.deleted.Err() == nil {
 		w.standIn.t.Logf("reporting the status: %v", err)
 	}
@@ -224,7 +244,9 @@ func (w *podWorker) resolve(box *sandbox) (*containerSpec, error) {
 func (w *podWorker) envValue(v envVar, ip string) (string, error) {
 	if ref := v.ValueFrom.SecretKeyRef; ref != nil {
 		s, err := get[secret](w.standIn.api, corePath+"/secrets/"+ref.Name)
-		if err == nil && s.Data[ref.Key] == nil {
+		if ref.Optional {
+			err = nil
+		} else if err == nil && s.Data[ref.Key] == nil {
 			err = fmt.Errorf("the Secret %s has no key %s", ref.Name, ref.Key)
 		}
 		return string(s.Data[ref.Key]), err
@@ -261,9 +283,21 @@ func (w *podWorker) volumeDir(v volume, dir string) (string, error) {
 	case v.EmptyDir == nil:
 		err = fmt.Errorf("the stand-in does not support the type of volume %s", v.Name)
 	}
-	err = errors.Join(err, os.Mkdir(dir, 0o700))
+	err = errors.Join(err, os.MkdirAll(dir, 0o700))
 	for name, data := range files.Data {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+		err = errors.Join(err, os.WriteFile(dir+"/..next", data, 0o600), os.Rename(dir+"/..next", filepath.Join(dir, name)))
 	}
 	return dir, err
+}
+
+// refreshSecrets updates the mounted Secrets, as each kubelet does at a time of its own.
+func (w *podWorker) refreshSecrets() error {
+	for _, v := range w.pod.Spec.Volumes {
+		if v.Secret != nil {
+			if _, err := w.volumeDir(v, filepath.Join(w.started.Load().sandbox.dir, "volume-"+v.Name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -58,6 +58,9 @@ func output(ctx context.Context, env []string, argv ...string) (string, error) {
 // offlineHelm runs helm without the user's Kubernetes configuration.
 func offlineHelm(t *testing.T, args ...string) (string, error) {
 	need(t, "helm")
+	if args[0] != "show" { // a later --set overrides it
+		args = slices.Insert(slices.Clone(args), 1, "--set=auth.password=secret")
+	}
 	return output(t.Context(), []string{"KUBECONFIG=" + os.DevNull}, append([]string{"helm"}, args...)...)
 }
 
@@ -116,7 +119,8 @@ func TestChartLints(t *testing.T) {
 func TestChartRendersAllFeatures(t *testing.T) {
 	objects := render(t, "--set", allFeatures)
 	assert.Equal(t, []string{
-		"ConfigMap/db-sextant", "CronJob/db-sextant-backup", "Pod/db-sextant-check", "PodDisruptionBudget/db-sextant",
+		"ConfigMap/db-sextant", "CronJob/db-sextant-backup", "Job/db-sextant-scale", "Job/db-sextant-shape",
+		"Pod/db-sextant-check", "PodDisruptionBudget/db-sextant",
 		"PrometheusRule/db-sextant", "Secret/db-sextant", "Service/db-sextant", "Service/db-sextant-endpoint",
 		"Service/db-sextant-headless", "ServiceMonitor/db-sextant", "StatefulSet/db-sextant",
 	}, slices.Sorted(maps.Keys(objects)))
@@ -156,6 +160,23 @@ func TestOnlyAConfigChangeRestartsPods(t *testing.T) {
 	assert.NotEqual(t, before, annotations("config.timeout=60"))
 }
 
+func TestOptionalSettings(t *testing.T) {
+	plain, err := offlineHelm(t, "template", "db", chart)
+	require.NoError(t, err)
+	changed, err := offlineHelm(t, "template", "db", chart, "--api-versions=security.openshift.io/v1", "--set",
+		"shards=1,resources.limits.memory=8Gi,auth.aclSecret=users,serviceAccount.create=true,extraVolumes[0].name=extra,"+
+			"networkPolicy.enabled=true,networkPolicy.clients[0].podSelector.matchLabels.app=shop")
+	require.NoError(t, err)
+	for _, part := range []string{"65532", "256Mi"} {
+		assert.Contains(t, plain, part)
+		assert.NotContains(t, changed, part)
+	}
+	for _, part := range []string{"cannot fail over", "/acl/users.acl", `serviceAccountName: "db-sextant"`, `{"name":"extra"}`, `{"app":"shop"}`} {
+		assert.NotContains(t, plain, part)
+		assert.Contains(t, changed, part)
+	}
+}
+
 func TestMaxmemoryFollowsTheLimit(t *testing.T) {
 	for limit, want := range map[string]string{"1000Mi": "629145600", "1.5G": "900000000", "50000000000": "30000000000", `"2e9"`: "1200000000"} {
 		assert.Contains(t, renderConfig(t, "resources: {limits: {memory: "+limit+"}}"), "\nmaxmemory "+want+"\n", limit)
@@ -193,17 +214,19 @@ func TestServerAcceptsTheConfig(t *testing.T) {
 
 func TestChartRefusesMistakes(t *testing.T) {
 	for values, message := range map[string]string{
-		"replicaCount=6":               "replicaCount",
-		"backup.bucket.url=s3://b/db":  "a bucket needs",
-		"restore.from=monday":          "backup.existingClaim",
-		"shards=0":                     "shards",
-		"auth=null":                    "missing property",
-		"auth.enabled=null":            "missing property",
-		"persistence.enabled=null":     "missing property",
-		"resources.limits.memory=512m": "use a size such as",
-		"resources.limits=null":        "resources.limits.memory or config.maxmemory",
-		"config.port=7000":             "the chart sets this directive",
-		"config.requirepass=x":         "the chart sets this directive",
+		"replicaCount=6":                      "replicaCount",
+		"backup.bucket.url=s3://b/db":         "a bucket needs",
+		"restore.from=monday":                 "backup.existingClaim",
+		"auth.password=":                      "each rendering would generate",
+		"auth.enabled=false,auth.aclSecret=a": "needs auth.enabled",
+		"shards=0":                            "shards",
+		"auth=null":                           "missing property",
+		"auth.enabled=null":                   "missing property",
+		"persistence.enabled=null":            "missing property",
+		"resources.limits.memory=512m":        "use a size such as",
+		"resources.limits=null":               "resources.limits.memory or config.maxmemory",
+		"config.port=7000":                    "the chart sets this directive",
+		"config.requirepass=x":                "the chart sets this directive",
 	} {
 		_, err := offlineHelm(t, "template", "db", chart, "--set", values)
 		assert.ErrorContains(t, err, message, values)

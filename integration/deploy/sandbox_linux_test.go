@@ -78,13 +78,14 @@ func (n *network) resolve(addr string) string {
 type sandbox struct {
 	network *network
 	ip      string
+	binary  string
 	dir     string
 	holder  *exec.Cmd // keeps the namespace alive between containers
 }
 
 func (n *network) newSandbox() (*sandbox, error) {
 	id := int(n.sandboxes.Add(1))
-	s := &sandbox{network: n, ip: fmt.Sprintf("10.244.%d.%d", 1+id/200, 1+id%200), dir: filepath.Join(n.dir, strconv.Itoa(id))}
+	s := &sandbox{network: n, binary: n.binary, ip: fmt.Sprintf("10.244.%d.%d", 1+id/200, 1+id%200), dir: filepath.Join(n.dir, strconv.Itoa(id))}
 	s.holder = exec.Command("unshare", "--net", "sh", "-c", "echo; exec sleep infinity")
 	created, err := s.holder.StdoutPipe()
 	if err != nil {
@@ -131,7 +132,7 @@ exec unshare --root="$root" --wd=/data "$@"`
 // command returns a process that runs argv in the sandbox, as a container of the image would.
 func (s *sandbox) command(argv, env []string, mounts []mount) *exec.Cmd {
 	args := []string{"--net", "--target", strconv.Itoa(s.holder.Process.Pid), "unshare", "--mount", "sh", "-ec", enterImage, "sh",
-		filepath.Join(s.dir, "root"), s.network.binary, filepath.Join(s.network.dir, "names")}
+		filepath.Join(s.dir, "root"), s.binary, filepath.Join(s.network.dir, "names")}
 	for _, m := range mounts {
 		args = append(args, m.source, m.target, strconv.FormatBool(m.readOnly))
 	}

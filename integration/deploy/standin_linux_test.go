@@ -11,8 +11,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sextantdb/sextant/cluster/node"
 )
 
 // syncInterval is how often the stand-in lists the objects. Polling keeps it free of a watch client.
@@ -28,6 +31,10 @@ type standIn struct {
 
 	listening map[string]bool // Service addresses; owned by the sync loop
 
+	images   sync.Map               // the binary of each image; a Pod with another image stays pending
+	held     sync.Map               // the names of Pods that stay pending
+	staleDNS atomic.Pointer[string] // an additional line of the hosts file
+
 	mu struct {
 		sync.Mutex
 		workers  map[string]*podWorker // by Pod UID, including deleted Pods
@@ -38,6 +45,7 @@ type standIn struct {
 func startStandIn(t *testing.T, api *controlPlane) *standIn {
 	s := &standIn{t: t, api: api, network: newNetwork(t), volumes: t.TempDir(), listening: map[string]bool{}}
 	s.mu.workers = map[string]*podWorker{}
+	s.images.Store("sextant:"+node.Release(), s.network.binary)
 	t.Cleanup(s.tasks.Wait)
 	s.tasks.Go(func() {
 		for ctx := api.ctx; ctx.Err() == nil; time.Sleep(syncInterval) {
@@ -136,6 +144,9 @@ func (s *standIn) syncServices(ctx context.Context) error {
 		return err
 	}
 	var hosts []string
+	if line := s.staleDNS.Load(); line != nil {
+		hosts = append(hosts, *line)
+	}
 	backends := map[string][]string{}
 	for _, svc := range services {
 		name := svc.Metadata.Name + "." + namespace + ".svc.cluster.local"

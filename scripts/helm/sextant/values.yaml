@@ -1,4 +1,5 @@
 # The StatefulSet has shards * (1 + replicasPerShard) Pods. An upgrade that changes either value moves the data.
+# One shard needs two replicas to fail over.
 shards: 3
 replicasPerShard: 1
 
@@ -15,10 +16,11 @@ config:
   repl-tail-size: 16gb
   maxmemory-clients: 5%
 
-# The memory request defaults to the limit.
+# With exactly these values, a Pod requests 256Mi, so that the cluster fits a laptop. With any others, the memory request
+# defaults to the limit.
 resources:
   requests:
-    cpu: 500m
+    cpu: 100m
   limits:
     memory: 2Gi
 # maxmemory as a share of the memory limit. The rest is for snapshots, replica buffers and the runtime.
@@ -26,10 +28,13 @@ maxmemoryPercent: 60
 
 auth:
   enabled: true
-  # Without password or existingSecret, the chart generates a password at the first install.
+  # Without password or existingSecret, the chart generates a password at the first install. helm template needs one of them.
   password: ""
   existingSecret: ""
   secretKey: password
+  # A Secret with an ACL file. The default user keeps the password above. The nodes reload both Secrets without a restart.
+  aclSecret: ""
+  aclKey: users.acl
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. It turns on TLS for clients, replication and the cluster bus.
@@ -59,6 +64,21 @@ spread:
 
 disruptionBudget:
   enabled: true
+
+# An admission policy that refuses to remove Pods with kubectl scale. It needs Kubernetes 1.30 and cluster-wide permissions.
+scaleGuard:
+  enabled: false
+
+serviceAccount:
+  create: false
+  name: "" # default: the StatefulSet's name if create is true, otherwise the namespace's default account
+  annotations: {}
+
+# Only the release's Pods may reach the cluster bus. The lists hold NetworkPolicy peers; an empty one admits the namespace.
+networkPolicy:
+  enabled: false
+  clients: []
+  monitoring: [] # for the metrics and the console
 
 monitoring:
   # These need the Prometheus Operator. The alert rules cover all Sextant jobs, so enable them in one release.
@@ -98,11 +118,15 @@ jobs:
 
 # How long a stopping Pod redirects clients after its handover.
 lingerSeconds: 5
-# This must cover the handover, lingerSeconds and the final save.
-terminationGracePeriodSeconds: 120
+# This must cover the handover, lingerSeconds and the final save, and after kubectl scale the draining of a shard.
+terminationGracePeriodSeconds: 3600
 # The pause between two Pods of a rolling update, during which clients learn the new topology.
 minReadySeconds: 5
 clusterDomain: cluster.local
+
+# For the server Pods.
+extraVolumes: []
+extraVolumeMounts: []
 
 podAnnotations: {}
 podLabels: {}
@@ -110,6 +134,7 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+# On OpenShift, the chart omits the IDs that are 65532, so that the platform assigns them.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

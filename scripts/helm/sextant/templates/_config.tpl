@@ -37,7 +37,7 @@
 {{- if not (hasKey .Values.config "maxmemory") -}}
 {{- $_ = set $defaults "maxmemory" (div (mul (include "sextant.memoryLimit" .) .Values.maxmemoryPercent) 100) -}}
 {{- end -}}
-{{- $elsewhere := list "cluster-shards" "cluster-replicas" "cluster-announce-ip" "cluster-announce-hostname" "availability-zone" "requirepass" "masterauth" "primaryauth" "tls-port" "http-tls" "cluster-endpoint-port" "cluster-endpoint-tls-port" -}}
+{{- $elsewhere := list "cluster-name" "requirepass-file" "cluster-shards" "cluster-replicas" "cluster-announce-ip" "cluster-announce-hostname" "availability-zone" "requirepass" "masterauth" "primaryauth" "tls-port" "http-tls" "cluster-endpoint-port" "cluster-endpoint-tls-port" -}}
 {{- range $name, $value := .Values.config -}}
 {{- if or (hasKey $fixed (lower $name)) (has (lower $name) $elsewhere) -}}
 {{- fail (printf "config.%s: the chart sets this directive; see values.yaml for the matching value" $name) -}}

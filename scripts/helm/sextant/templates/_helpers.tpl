@@ -23,6 +23,46 @@
 shards={{ int .Values.shards }},replicas={{ int .Values.replicasPerShard }}
 {{- end }}
 
+{{- define "sextant.shapeWarning" -}}
+{{- if eq (include "sextant.shape" .) "shards=1,replicas=1" -}}
+WARNING: One shard with one replica cannot fail over, because one Pod of two is no quorum. Set replicasPerShard=2.
+{{- end -}}
+{{- end }}
+
+{{/* Not empty if the chart is rendered without a cluster, as by helm template. A cluster returns a list even if it has no items. */}}
+{{- define "sextant.offline" -}}
+{{ if not (lookup "v1" "Service" .Release.Namespace "") }}true{{ end }}
+{{- end }}
+
+{{/*
+Not empty if the StatefulSet exists, but none of its running containers has ever been ready. A Pod that became unready after its
+container had started may hold data that is only in memory.
+*/}}
+{{- define "sextant.neverReady" -}}
+{{- $name := include "sextant.name" . -}}
+{{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- if and $current (not (dig "status" "readyReplicas" 0 $current)) -}}
+{{- $never := true -}}
+{{- range until (int $current.spec.replicas) -}}
+{{- $status := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "status" dict -}}
+{{- range $container := $status.containerStatuses -}}
+{{- $started := dig "state" "running" "startedAt" "" $container -}}
+{{- range $status.conditions -}}
+{{- if and $started (eq .type "Ready") (or (eq .status "True") (gt .lastTransitionTime $started)) -}}
+{{- $never = false -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{ if $never }}true{{ end }}
+{{- end -}}
+{{- end }}
+
+{{/* helm upgrade --reuse-values omits the values that the installed chart lacks, so newer ones are read as (.Values.a).b. */}}
+{{- define "sextant.serviceAccountName" -}}
+{{ (.Values.serviceAccount).name | default (ternary "" (include "sextant.name" .) (not (.Values.serviceAccount).create)) }}
+{{- end }}
+
 {{- define "sextant.secretName" -}}
 {{ .Values.auth.existingSecret | default (include "sextant.name" .) }}
 {{- end }}
@@ -47,7 +87,13 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "sextant.podSettings" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-{{- range $field, $value := dict "securityContext" .Values.podSecurityContext "imagePullSecrets" .Values.image.pullSecrets "nodeSelector" .Values.nodeSelector "tolerations" .Values.tolerations "priorityClassName" .Values.priorityClassName }}
+{{- $security := .Values.podSecurityContext | default dict }}
+{{- range list "runAsUser" "runAsGroup" "fsGroup" }}
+{{- if and ($.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (get $security . | int) 65532) }}
+{{- $security = omit $security . }}
+{{- end }}
+{{- end }}
+{{- range $field, $value := dict "securityContext" $security "imagePullSecrets" .Values.image.pullSecrets "nodeSelector" .Values.nodeSelector "tolerations" .Values.tolerations "priorityClassName" .Values.priorityClassName }}
 {{- if $value }}
 {{ $field }}: {{ toJson $value }}
 {{- end }}
@@ -64,12 +110,12 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* sextant cli and the cluster tools read this variable, also under kubectl exec. */}}
+{{/* The cluster tools read this variable. A hook may run before the Secret exists. */}}
 {{- define "sextant.passwordEnv" -}}
 {{- if .Values.auth.enabled -}}
 - name: REDISCLI_AUTH
   valueFrom:
-    secretKeyRef: {name: {{ include "sextant.secretName" . | quote }}, key: {{ .Values.auth.secretKey | quote }}}
+    secretKeyRef: {name: {{ include "sextant.secretName" . | quote }}, key: {{ .Values.auth.secretKey | quote }}, optional: true}
 {{- end }}
 {{- end }}
 
@@ -92,7 +138,7 @@ securityContext:
 
 {{/*
 A Pod spec that runs "sextant cluster". It takes root and args, and optionally claim (mounted at /backups), bucket (the values of
-backup.bucket), identity (a Secret, mounted at /identity) and scratch (for a writable /tmp).
+backup.bucket), identity (a Secret, mounted at /identity), scratch (for a writable /tmp) and early (for a hook before an upgrade).
 */}}
 {{- define "sextant.toolPod" -}}
 {{- $bucket := .bucket | default dict -}}
@@ -101,7 +147,9 @@ backup.bucket), identity (a Secret, mounted at /identity) and scratch (for a wri
 {{- end -}}
 {{- $args := ternary (append .args "--instance-credentials") .args ($bucket.instanceCredentials | default false) -}}
 {{ include "sextant.podSettings" .root }}
-{{- with $bucket.serviceAccountName }}
+{{- /* An early hook may run before the chart has created its account. */}}
+{{- $account := ternary (include "sextant.serviceAccountName" .root) "" (not (and .early (.root.Values.serviceAccount).create)) }}
+{{- with $bucket.serviceAccountName | default $account }}
 serviceAccountName: {{ quote . }}
 {{- end }}
 restartPolicy: Never

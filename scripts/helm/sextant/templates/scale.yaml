@@ -1,31 +1,44 @@
 {{- /*
-This hook moves the data when an upgrade changes the cluster's shape: before the StatefulSet shrinks, or after it grows.
-Helm deletes the Job when it succeeds, so an existing Job means that the last attempt must be resumed.
+These hooks declare the cluster's shape, and the nodes move the data. "scale" runs before Pods can be removed, and waits until they
+are drained; a rollback runs that of its target revision. "shape" runs once the Pods exist.
+
+An upgrade skips them if it can see that the shape stays, so that it works on a cluster that the Jobs cannot reach. Helm deletes a
+Job when it succeeds, so an existing Job is a request that this upgrade must supersede.
 */}}
 {{- $name := include "sextant.name" . }}
 {{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $unfinished := lookup "batch/v1" "Job" .Release.Namespace (printf "%s-scale" $name) }}
-{{- $currentPods := dig "spec" "replicas" 0 $current | int }}
-{{- $shrinks := lt (include "sextant.pods" . | int) $currentPods }}
-{{- $reshapes := ne (dig "metadata" "annotations" "sextant/shape" "" $current) (include "sextant.shape" .) }}
-{{- if and $current (or $shrinks $reshapes $unfinished) }}
-{{- $entry := printf "%s-0.%s:6379" $name (include "sextant.headlessHost" .) }}
-{{- $args := list "scale" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
+{{- $reshapes := or (ne (dig "metadata" "annotations" "sextant/shape" "" $current) (include "sextant.shape" .)) (gt (dig "spec" "replicas" 0 $current | int) (include "sextant.pods" . | int)) }}
+{{- $unfinished := or (lookup "batch/v1" "Job" .Release.Namespace (print $name "-scale")) (lookup "batch/v1" "Job" .Release.Namespace (print $name "-shape")) }}
+{{- $recreates := include "sextant.neverReady" . }}
+{{- $before := dict "name" "scale" "early" true "hook" "pre-rollback" "flags" (list "--wait" "drained" "--if-formed") }}
+{{- $after := dict "name" "shape" "hook" "post-install,post-rollback" "flags" (list "--wait" (ternary "none" "settled" (not (and $current $reshapes)))) }}
+{{- if or $reshapes $unfinished $recreates }}
+{{- $_ := set $after "hook" (print $after.hook ",post-upgrade") }}
+{{- if not $recreates }}
+{{- $_ = set $before "hook" "pre-rollback,pre-upgrade" }}
+{{- end }}
+{{- end }}
+{{- $entry := printf "%s.%s:6379" $name (include "sextant.domain" .) }}
+{{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
+{{- range list $before $after }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-scale
-  namespace: {{ .Release.Namespace | quote }}
-  labels: {{- include "sextant.labels" . | nindent 4 }}
+  name: {{ $name }}-{{ .name }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "sextant.labels" $ | nindent 4 }}
   annotations:
-    helm.sh/hook: {{ ternary "pre-upgrade" "post-upgrade" $shrinks }}
+    helm.sh/hook: {{ .hook }}
+    helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  backoffLimit: 3
+  {{- /* A retry would declare again, perhaps over a later request. */}}
+  backoffLimit: 0
   template:
     metadata:
       labels:
-        {{- include "sextant.releaseLabels" . | nindent 8 }}
+        {{- include "sextant.releaseLabels" $ | nindent 8 }}
         app.kubernetes.io/component: scale
-    spec: {{- include "sextant.toolPod" (dict "root" . "args" $args) | nindent 6 }}
+    spec: {{- include "sextant.toolPod" (dict "root" $ "args" (concat $args .flags) "early" .early) | nindent 6 }}
 {{- end }}

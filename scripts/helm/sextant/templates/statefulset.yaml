@@ -3,6 +3,20 @@
 {{- /* From 1.35, Kubernetes copies the Node's zone label to the Pod. */}}
 {{- $byZone = semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version }}
 {{- end }}
+{{- $aclKey := .Values.auth.aclKey | default "users.acl" }}
+{{- if and .Values.auth.aclSecret (not .Values.auth.enabled) }}
+{{- fail "auth.aclSecret needs auth.enabled" }}
+{{- end }}
+{{- $resources := deepCopy .Values.resources }}
+{{- if eq (toJson $resources) `{"limits":{"memory":"2Gi"},"requests":{"cpu":"100m"}}` }}
+{{- $_ := set $resources.requests "memory" "256Mi" }}
+{{- end }}
+{{- /* A quarter of the grace period, and at least 95 seconds, remain for the final save. */}}
+{{- $grace := int .Values.terminationGracePeriodSeconds }}
+{{- $stopTimeout := sub $grace (add .Values.lingerSeconds (max 95 (div $grace 4))) | max 20 }}
+{{- with include "sextant.shapeWarning" . }}
+# {{ . }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -25,7 +39,10 @@ spec:
       annotations: {{- merge (dict "checksum/config" (include "sextant.config" . | sha256sum)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "sextant.podSettings" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      {{- with include "sextant.serviceAccountName" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      terminationGracePeriodSeconds: {{ $grace }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
       {{- end }}
@@ -49,11 +66,22 @@ spec:
             - $(POD_NAME).{{ include "sextant.headlessHost" . }}
             - --availability-zone
             - $(FAILURE_DOMAIN)
+            {{- if not (hasKey .Values.config "cluster-announce-human-nodename") }}
+            - --cluster-announce-human-nodename
+            - $(POD_NAME)
+            {{- end }}
+            {{- /* These are not in the ConfigMap, which a container of release 0.3.0 reads if it restarts during an upgrade. */}}
+            - --cluster-name
+            - {{ include "sextant.name" . }}.{{ .Release.Namespace }}
             {{- if .Values.auth.enabled }}
-            - --requirepass
-            - $(REDISCLI_AUTH)
-            - --masterauth
-            - $(REDISCLI_AUTH)
+            - --requirepass-file
+            - /auth/{{ .Values.auth.secretKey }}
+            {{- end }}
+            {{- if .Values.auth.aclSecret }}
+            - --aclfile
+            - /acl/{{ $aclKey }}
+            - --aclfile-auto-reload
+            - "yes"
             {{- end }}
           env:
             - name: POD_IP
@@ -62,7 +90,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: FAILURE_DOMAIN
               valueFrom: {fieldRef: {fieldPath: "{{ ternary "metadata.labels['topology.kubernetes.io/zone']" "spec.nodeName" $byZone }}"}}
-            {{- include "sextant.passwordEnv" . | nindent 12 }}
+            {{- if .Values.auth.enabled }}
+            - {name: SEXTANT_PASSWORD_FILE, value: /auth/{{ .Values.auth.secretKey }}}
+            {{- end }}
           ports:
             - {name: client, containerPort: 6379}
             - {name: bus, containerPort: 16379}
@@ -74,7 +104,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: {{ printf "/usr/bin/sextant cluster prepare-stop 127.0.0.1:6379 --linger %ds%s" (int .Values.lingerSeconds) (include "sextant.tlsFlags" .) | splitList " " | toJson }}
+                command: {{ printf "/usr/bin/sextant cluster prepare-stop 127.0.0.1:6379 --timeout %ds --linger %ds%s" $stopTimeout (int .Values.lingerSeconds) (include "sextant.tlsFlags" .) | splitList " " | toJson }}
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
@@ -86,12 +116,36 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 12
-          resources: {{ toJson .Values.resources }}
+          resources: {{ toJson $resources }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/sextant, readOnly: true}
             {{- include "sextant.tlsMount" . | nindent 12 }}
+            {{- if .Values.auth.enabled }}
+            - {name: auth, mountPath: /auth, readOnly: true}
+            {{- end }}
+            {{- if .Values.auth.aclSecret }}
+            - {name: acl, mountPath: /acl, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
+        {{- if .Values.auth.enabled }}
+        - name: auth
+          secret:
+            secretName: {{ include "sextant.secretName" . | quote }}
+            items: [{key: {{ quote .Values.auth.secretKey }}, path: {{ quote .Values.auth.secretKey }}}]
+        {{- end }}
+        {{- with .Values.auth.aclSecret }}
+        - name: acl
+          secret:
+            secretName: {{ quote . }}
+            items: [{key: {{ quote $aclKey }}, path: {{ quote $aclKey }}}]
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
         - name: config
           configMap: {name: {{ include "sextant.name" . }}}
         {{- include "sextant.tlsVolume" . | nindent 8 }}
