@@ -81,7 +81,7 @@ func aclFile(f *front, v *Values) *secrets.File {
 		if strings.TrimSpace(text) == "" && v.RequirePassFile == "" {
 			return errors.New("an empty file would turn authentication off")
 		}
-		changes, err := f.applyACLFile(v.ACLFile, text)
+		changes, err := applyACLFile(f, v.ACLFile, text)
 		for _, change := range changes {
 			f.enforce(nil, change)
 		}

@@ -164,7 +164,7 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	if err := n.leaveCluster(ctx, o); err != nil {
+	if err := n.mode.leave(ctx, o); err != nil {
 		return err
 	}
 	limit := time.Duration(n.cfg.Now().ShutdownTimeout) * time.Second
@@ -190,6 +190,9 @@ func (n *Node) shutDown(ctx, aofWait context.Context, o admin.ShutdownOptions) e
 	}
 	if patient {
 		n.ending.patience.Store(int64(limit))
+	}
+	if !saved && n.repl.FileAhead() {
+		return nil // as during a load, the position in memory does not describe the files
 	}
 	final := n.markers.final()
 	n.finishLeaving(final, saved && final == before)
@@ -245,16 +248,19 @@ func (n *Node) saveAtEnd(o admin.ShutdownOptions) (saved bool, _ error) {
 	if thaw == nil || n.filesAhead() { // a full sync emptied memory just before the link stopped
 		return false, nil
 	}
+	if save && o.Save == admin.SaveIfConfigured && n.repl.FileAhead() {
+		n.log.Notice("Skipping the final RDB snapshot, because a full sync has superseded the data in memory.")
+		if save = false; !v.AppendOnly {
+			return false, nil
+		}
+	}
 	err := n.endAOF(v, o)
 	if err == nil && save {
 		n.log.Notice("Saving the final RDB snapshot before exiting.")
 		err = n.saveNow(errEnding)
 	}
 	if err == nil && o.Save != admin.SaveNever {
-		if err = n.stampFiles(v); diskFull(err) { // the data is safe without the mark
-			n.log.Warn("The next start will count as one after a crash: {error}", zap.Error(err))
-			err = nil
-		}
+		err = n.files.MarkComplete()
 	}
 	if err != nil {
 		thaw()
@@ -298,7 +304,7 @@ func (n *Node) endAOF(v *Values, o admin.ShutdownOptions) error {
 		n.log.Warn("Fail to fsync the AOF file: {error}.", zap.Error(config.Strerror(err)))
 		return fmt.Errorf("the AOF file: %w", err)
 	}
-	n.saveResumePoint(v, end)
+	n.saveResumePoint(end)
 	return nil
 }
 

@@ -74,10 +74,10 @@ func (f *front) readACLFile(name string) ([]acl.Change, error) {
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
 	}
-	return f.applyACLFile(name, text)
+	return applyACLFile(f, name, text)
 }
 
-func (f *front) applyACLFile(name, text string) ([]acl.Change, error) {
+func applyACLFile(f *front, name, text string) ([]acl.Change, error) {
 	if v := f.cfg.Now(); v.RequirePassFile != "" && v.RequirePass != "" {
 		text = secrets.WithPassword(text, v.RequirePass)
 	}
