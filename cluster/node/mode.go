@@ -78,6 +78,7 @@ type modeParts struct {
 	singleShard func() bool
 	discardCopy func(c *command.Ctx, key []byte) bool
 	loadACL     func(file, text string) ([]acl.Change, error)
+	sharedLogin func() bool // whether the shared state defines the default user
 
 	view     func() *topology.View
 	metrics  []metrics.Source

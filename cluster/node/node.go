@@ -179,7 +179,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
 	}
-	n.secretFiles = newSecretFiles(&n.front, func() bool { return n.overlay != nil && n.overlay.SharesDefaultUser() })
+	n.secretFiles = newSecretFiles(&n.front, parts.sharedLogin)
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}

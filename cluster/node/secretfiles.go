@@ -24,7 +24,7 @@ type secretFiles struct {
 }
 
 // newSecretFiles must precede loadUsers, so that it misses no change. overridden reports whether the shared state defines the
-// default user.
+// default user, and is nil on a standalone node.
 func newSecretFiles(f *front, overridden func() bool) *secretFiles {
 	s, v := &secretFiles{log: f.log}, f.cfg.Now()
 	if v.RequirePassFile != "" {
@@ -60,7 +60,7 @@ func passwordFile(f *front, v *Values, overridden func() bool) *secrets.File {
 	}
 	file := &secrets.File{Directive: "requirepass-file"}
 	file.Read = func() (string, error) {
-		if overridden() {
+		if overridden != nil && overridden() {
 			return "", errPasswordShared
 		}
 		return config.ReadPassword(v.Path(v.RequirePassFile))
