@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,8 +17,8 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 )
 
-// quick shortens the pauses that only clients need.
-const quick = "minReadySeconds=0,lingerSeconds=1,"
+// quick omits the pause between two Pods of a rolling update.
+const quick = "minReadySeconds=0,"
 
 // TestOperationsOnKubernetes runs each operation on a release of its own.
 func TestOperationsOnKubernetes(t *testing.T) {
@@ -36,7 +37,8 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		{"wrong-install", 3, 1, (*release).repairWrongInstall},
 		{"stale-dns", 2, 0, (*release).ignoreStaleDNS},
 		{"secrets", 2, 1, (*release).changeSecrets},
-		{"old-chart", 3, 1, (*release).upgradeOldChart},
+		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=true") }},
+		{"old-chart-memory", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=false") }},
 		{"rollback", 3, 1, (*release).undoScaleOut},
 		{"failed-upgrade", 3, 0, (*release).supersedeFailedUpgrade},
 		{"template", 2, 0, (*release).scaleByTemplate},
@@ -190,11 +192,11 @@ func (r *release) changeSecrets(t *testing.T) {
 	})
 }
 
-func (r *release) upgradeOldChart(t *testing.T) {
-	r.images.Store("sextant:0.3.0", proc.ReleaseOf(t, "0.3.0"))
+func (r *release) upgradeOldChart(t *testing.T, values string) {
+	r.images.Store("sextant:0.3.0-dev", proc.ReleaseOf(t, "0.3.0")) // that commit's appVersion
 	dir := t.TempDir()
 	require.NoError(t, shell(`cd ../..; git archive "$(sed -n 's/^0.3.0 //p' scripts/releases.txt)" scripts | tar -x --no-same-owner -C "$1"`, dir))
-	r.startInstall(t, dir+"/scripts/helm/sextant", r.values("config.slowlog-max-len=77"))()
+	r.startInstall(t, dir+"/scripts/helm/sextant", r.values(values, "config.slowlog-max-len=77"))()
 	slots := func() (ranges []string) {
 		for _, n := range r.awaitHealthy(t).Nodes {
 			ranges = append(ranges, n.Slots)
@@ -338,6 +340,23 @@ func (r *release) formWithSlowDisk(t *testing.T) {
 
 func (r *release) drainNodes(t *testing.T) {
 	r.install(t, r.values("persistence.enabled=false")) // the stand-in's volumes cannot move
+	r.underLoad(t, "both copies on one Node", func(t *testing.T) {
+		primary, replica := r.shard(t)
+		r.mustTool(t, "shape", "--pause", "--yes")
+		r.api.must(t, "kubectl", "cordon", "--selector=kubernetes.io/hostname!="+primary.Spec.NodeName)
+		r.api.must(t, "kubectl", "delete", "pod", replica.Metadata.Name)
+		await(t, "all Pods are ready", func() bool {
+			return len(slices.DeleteFunc(r.pods(t), func(p pod) bool { return !isReady(p) })) == 6
+		})
+		r.api.must(t, "kubectl", "uncordon", "--selector=kubernetes.io/hostname")
+		await(t, "the cluster is degraded", func() bool {
+			status, _ := r.tool(t, "status", "--json")
+			return strings.Contains(status, "shape-degraded")
+		})
+		r.mustTool(t, "shape", "--resume", "--yes")
+		r.awaitSettled(t)
+		r.assertZonesDiffer(t)
+	})
 	r.underLoad(t, "three Nodes in turn", func(t *testing.T) {
 		for _, node := range []string{"node-a", "node-b", "node-c"} {
 			r.api.must(t, "kubectl", "drain", node, "--delete-emptydir-data", "--timeout", patience.String(), "--pod-selector=app.kubernetes.io/instance="+r.name)
