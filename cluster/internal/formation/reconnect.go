@@ -35,6 +35,10 @@ func (m *Machine) reconnect(s *step) Status {
 			}
 		}
 	}
+	// Nodes that were forgotten together still know each other.
+	if !v.HasQuorum && slices.ContainsFunc(strangers, func(x *Seed) bool { return x.Report.Serving && !x.Report.KnowsCaller }) {
+		acquainted = false
+	}
 	// A node that is forgotten while it runs stays out. One that starts among strangers was replaced while it was down.
 	// It meets every such seed, because only a MEET lifts a member's ban.
 	if m.ready || len(strangers) == 0 || acquainted && !m.returned {
