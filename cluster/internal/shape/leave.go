@@ -1,0 +1,83 @@
+package shape
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// This file has the rules for nodes that retire or stop.
+
+// evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If that has failed,
+// another shard gives up its last replica, because the alternative is to lose data.
+func (l *layout) evacuate() (s *Step) {
+	i := slices.IndexFunc(l.serving, l.endangered)
+	if i < 0 {
+		return nil
+	}
+	g := l.serving[i]
+	targets := slices.DeleteFunc(slices.Clone(l.kept), l.endangered)
+	if len(targets) > 0 {
+		to := slices.MinFunc(targets, bySlots)
+		s = move(g, to, share(targets)-to.slots())
+	}
+	if t := l.bestTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
+		s = replicate(t.node, g)
+	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.Last.Text == s.Text && l.record.Last.Error != "") {
+		s = replicate(t.node, g)
+	}
+	if s == nil {
+		return l.awaitNodes()
+	}
+	s.urgent = true
+	return s
+}
+
+func canLead(n *node) bool { return n.InSync && !n.NoFail }
+
+func (l *layout) replaceRetiring() *Step {
+	for _, g := range l.kept {
+		if !l.retiring(g.primary) || len(g.staying) == 0 {
+			continue
+		}
+		if heir := first(g.staying, canLead); heir != nil {
+			return &Step{Kind: Promote, Actor: heir, Text: "hand the shard of " + name(g.primary) + " to " + name(heir)}
+		}
+		if g.synced() {
+			return wait("a replica of " + name(g.primary) + " that may fail over")
+		}
+		return awaitSync(g)
+	}
+	return nil
+}
+
+// forgetRetired removes a retiring node once it has stopped. Until then a later declaration can use it again.
+func (l *layout) forgetRetired() *Step {
+	n := first(l.nodes, func(n *node) bool { return n.Health == topology.Failed && l.retiring(n) })
+	if n == nil || !l.drained() {
+		return nil
+	}
+	return &Step{Kind: Forget, Actor: l.serving[0].primary, Target: n, Text: "forget " + name(n)}
+}
+
+// needed reports whether a stopping node must keep running, and to which replica it should hand its shard. It is not needed if
+// waiting cannot help, as when the whole cluster stops.
+func (l *layout) needed(me *node) (needed bool, heir *node) {
+	i := slices.IndexFunc(l.serving, func(g *group) bool { return g.primary.Shard == me.Shard })
+	if i < 0 || !l.stopping(me) || len(l.staying) == 0 || !l.view.HasQuorum {
+		return false, nil
+	}
+	g := l.serving[i]
+	if me != g.primary {
+		return me.InSync && l.endangered(g), nil
+	}
+	running := slices.DeleteFunc(slices.Clone(g.live), func(n *node) bool { return l.stopping(n) || n.NoFail })
+	return len(running) > 0 || l.endangered(g), cmp.Or(first(g.staying, canLead), first(running, canLead))
+}
+
+// RestartsInPlace reports whether this node's shard is meant to be down while the node restarts, because it has no replicas by design.
+func (p *Plan) RestartsInPlace(v *topology.View) bool {
+	me := &v.Nodes[v.Me]
+	return p.Spec.Replicas == 0 && me.SlotCount > 0 && len(v.Replicas(v.Me)) == 0 && !slices.Contains(p.Record.Retiring, name(me))
+}

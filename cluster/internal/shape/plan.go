@@ -1,0 +1,192 @@
+package shape
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// Kind is what the actor of a Step does.
+type Kind uint8
+
+// The kinds of steps. Those from Drain on change only the record.
+const (
+	Wait          Kind = iota // there is no actor
+	Replicate                 // become a replica of Target
+	Detach                    // become an empty primary
+	Promote                   // take over from the primary
+	Forget                    // remove Target from the cluster
+	Move                      // migrate Slots to Target
+	Drain                     // mark the actor's shard as draining
+	Regroup                   // the same, but fail unless the other shards have room without evicting
+	EndDrain                  // clear Record.Draining
+	EndResharding             // clear Record.Resharding
+)
+
+// Step is one change, or the reason why none is possible.
+type Step struct {
+	Kind          Kind
+	Text          string
+	Actor, Target *topology.Node
+	Slots         []slot.Slot
+	Rate          int64
+
+	urgent  bool // it saves a shard whose copies are all stopping
+	patient bool // its cause may pass by itself, as during a rolling update
+
+	// What it was planned under.
+	spec              Spec
+	version, revision uint64
+}
+
+// Command returns the command for the actor's cluster machine, if the step is one.
+func (s *Step) Command() (c core.Admin, ok bool) {
+	kinds := map[Kind]core.AdminKind{Replicate: core.AdminReplicate, Detach: core.AdminDetach, Promote: core.AdminFailover, Forget: core.AdminForget}
+	if c.Kind, ok = kinds[s.Kind]; s.Target != nil {
+		c.Node = s.Target.ID.String()
+	}
+	return c, ok
+}
+
+// State is the value of cluster_shape_state.
+type State string
+
+// The states of a cluster.
+const (
+	Settled  State = "settled"
+	Changing State = "changing"
+	Waiting  State = "waiting" // for a node, for an operator, or to repeat a failed step
+	Paused   State = "paused"
+)
+
+// Plan is the result of Next.
+type Plan struct {
+	Record Record
+	Spec   Spec // the target; its Shards differ from the record's after a manual reshard
+	State  State
+	// Next describes the running or next step, or what the cluster waits for. It is "" if nothing remains to do.
+	Next string
+	// Problem is how the cluster falls short of the target, or "".
+	Problem string
+	// Drained is true if the retiring nodes may be stopped.
+	Drained bool
+	// Needed is true if this node has announced a stop, and must keep running. It should hand its shard to Heir, unless that is nil.
+	Needed bool
+	Heir   *topology.Node
+
+	step  *Step // nil if nothing remains to do
+	ready bool  // step may be claimed
+}
+
+// Next plans one step. defaultReplicas applies until a shape is declared.
+func Next(v *topology.View, r Record, defaultReplicas int) Plan {
+	l := arrange(v, r, defaultReplicas)
+	s := l.next()
+	p := Plan{Record: r, Spec: l.spec, State: Settled, Problem: l.problem(), Drained: l.drained(), step: s}
+	p.Needed, p.Heir = l.needed(&v.Nodes[v.Me])
+	if s != nil {
+		s.spec, s.version, s.revision, s.patient = l.spec, r.Version, r.revision, s.patient || l.outdated()
+		if !s.urgent {
+			s.Rate = r.Rate
+		}
+		p.State, p.Next, p.ready = Changing, s.Text, s.Kind != Wait
+	}
+	switch locked, urgent := alive(find(v, r.Holder)), s != nil && s.urgent; {
+	case r.Paused && !urgent:
+		p.State, p.ready = Paused, false
+	case locked && r.Manual && !urgent:
+		p.State, p.Next, p.ready = Changing, "wait for sextant cluster scale", false
+	case locked && !r.Manual:
+		p.State, p.Next, p.ready = Changing, r.Last.Text, false
+	case s != nil && s.Kind == Wait && !s.patient:
+		p.State = Waiting
+	}
+	if r.Last.Error != "" && r.Last.Text == p.Next {
+		if p.Problem != "" {
+			p.Problem += ", and "
+		}
+		if p.Problem += "the next step has failed: " + r.Last.Error; p.ready {
+			p.State = Waiting
+		}
+	}
+	return p
+}
+
+// next applies the rules in order of priority. Replica rules precede slot moves, so a new shard is complete before it gets data.
+func (l *layout) next() *Step {
+	for _, rule := range []func() *Step{
+		l.awaitCluster, l.evacuate, l.chooseDraining, l.fill, l.drain, l.replaceRetiring, l.forgetRetired, l.addShard, l.awaitCopies,
+		l.separate, l.balance, l.regroup,
+	} {
+		if s := rule(); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+func wait(what string) *Step { return &Step{Text: "wait for " + what} }
+
+// awaitSync is a wait that needs no operator.
+func awaitSync(g *group) *Step {
+	return &Step{Text: "wait for the replicas of " + name(g.primary) + " to synchronize", patient: true}
+}
+
+func (l *layout) awaitCluster() *Step {
+	switch v := l.view; {
+	case !v.Complete || !v.HasQuorum:
+		return wait("a quorum")
+	case !v.Supports(bus.FeatureLevel2):
+		return wait("the upgrade of all members")
+	case v.Assigned < slot.Count || slices.ContainsFunc(l.serving, func(g *group) bool { return !alive(g.primary) }):
+		return wait("all slots to be served")
+	case len(l.staying) == 0 || len(l.serving) == 0:
+		return wait("a node that stays")
+	}
+	return nil
+}
+
+// awaitCopies lets the later rules assume that every kept shard is complete.
+func (l *layout) awaitCopies() *Step {
+	for _, g := range l.kept {
+		if len(g.staying) < l.copies() {
+			return l.awaitNodes()
+		}
+	}
+	for _, g := range l.kept {
+		if !g.synced() {
+			return awaitSync(g)
+		}
+	}
+	return nil
+}
+
+func (l *layout) awaitNodes() *Step {
+	return wait(fmt.Sprintf("more nodes: %d are available, and the shape needs %d", len(l.staying), l.spec.Shards*l.copies()))
+}
+
+// outdated reports whether the view may not show the last step yet.
+func (l *layout) outdated() bool {
+	last := l.record.Last
+	n := find(l.view, last.Node)
+	return l.view.SlotVer < last.MapVersion || alive(n) && n.Shard.String() == last.Left
+}
+
+func (l *layout) problem() string {
+	for _, g := range l.serving {
+		if alive(g.primary) && len(g.live) < l.copies() {
+			return fmt.Sprintf("%s has %d of %d replicas", name(g.primary), len(g.live)-1, l.spec.Replicas)
+		}
+	}
+	if g := l.crowded(); g != nil {
+		return "copies of the shard of " + name(g.primary) + " share a zone or host"
+	}
+	if len(l.serving) < l.spec.Shards && len(l.staying) < l.spec.Shards*l.copies() {
+		return fmt.Sprintf("the cluster has %d of %d shards", len(l.serving), l.spec.Shards)
+	}
+	return ""
+}

@@ -1,0 +1,68 @@
+package shape
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// This file has the rules that move slots.
+
+// chooseDraining records which surplus shard goes, so that a failure during the drain does not change the choice.
+func (l *layout) chooseDraining() *Step {
+	switch {
+	case len(l.record.Draining) > 0 && (len(l.draining) == 0 || len(l.kept) == 0):
+		return &Step{Kind: EndDrain, Actor: l.staying[0], Text: "finish draining"}
+	case len(l.kept) <= l.spec.Shards:
+		return nil
+	}
+	worth := func(g *group) []int { return []int{len(g.staying), rank(!l.retiring(g.primary)), g.slots()} }
+	g := slices.MinFunc(l.kept, func(a, b *group) int { return slices.Compare(worth(a), worth(b)) })
+	return &Step{Kind: Drain, Actor: g.primary, Text: "drain the shard of " + name(g.primary)}
+}
+
+// drain waits until the target has a spare copy for the slots, unless only the drain can free a node for that.
+func (l *layout) drain() *Step {
+	if len(l.draining) == 0 {
+		return nil
+	}
+	from, to := l.draining[0], slices.MinFunc(l.kept, bySlots)
+	if count(to.live, inSync) < min(l.copies(), 2, len(from.live)) {
+		if len(to.live) > 1 {
+			return awaitSync(to)
+		}
+		if len(l.staying) < l.spec.Shards*l.copies() {
+			return l.awaitNodes()
+		}
+	}
+	return move(from, to, share(l.kept)-to.slots())
+}
+
+// balance evens out the slots at the end of a change. It tolerates the rounding of sextant cluster rebalance.
+func (l *layout) balance() *Step {
+	if !l.record.Resharding {
+		return nil
+	}
+	from, to := slices.MaxFunc(l.kept, bySlots), slices.MinFunc(l.kept, bySlots)
+	if to.slots() > 0 && from.slots()-to.slots() <= 2 {
+		return &Step{Kind: EndResharding, Actor: l.staying[0], Text: "finish resharding"}
+	}
+	return move(from, to, min(from.slots()-slot.Count/len(l.kept), share(l.kept)-to.slots()))
+}
+
+func bySlots(a, b *group) int { return a.slots() - b.slots() }
+
+// share is the number of slots per group, rounded up.
+func share(groups []*group) int { return (slot.Count + len(groups) - 1) / len(groups) }
+
+// move takes up to limit slots. They form one job, because each job may cost the target a snapshot.
+func move(from, to *group, limit int) *Step {
+	owned := slot.SetOf(from.primary.Ranges...)
+	slots := slices.Collect(owned.All)
+	slots = slots[:min(limit, len(slots))]
+	return &Step{
+		Kind: Move, Actor: from.primary, Target: to.primary, Slots: slots,
+		Text: fmt.Sprintf("move %d slots from %s to %s", len(slots), name(from.primary), name(to.primary)),
+	}
+}
