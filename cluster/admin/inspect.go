@@ -239,7 +239,7 @@ func grace(report *manage.Report) time.Duration {
 		case health.ReplicaSyncing:
 			limit = syncGrace
 		case health.SlotsUnavailable, health.ClusterDown, health.NotServing, health.NodeCutOff, health.QuorumLost, health.RefusesNoReplicas,
-			health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading:
+			health.ReplicaLinkDown, health.ReplicaNeverSynced, health.NodeLoading, health.ShapeDegraded:
 			limit = max(limit, checkGrace)
 		}
 	}

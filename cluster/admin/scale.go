@@ -38,6 +38,7 @@ type Scaled struct {
 type scaling struct {
 	*session
 	ScaleOptions
+	shape   ShapeStatus   // when planning began
 	cluster *cluster      // the latest snapshot
 	nodes   []manage.Node // at the time of planning, without witnesses, in the order of host names
 
@@ -61,6 +62,12 @@ func PlanScale(ctx context.Context, opts Options, addr string, o ScaleOptions) (
 	}
 	s.decide()
 	plan := &Plan[Scaled]{session: s.session, apply: s.apply}
+	if s.shape.State != "" {
+		plan.apply = s.applyAndDeclare
+		if s.shape.Problem != "" {
+			plan.stepf("the nodes repair the shape: %s", s.shape.Problem)
+		}
+	}
 	return plan, s.describe(ctx, plan)
 }
 
@@ -71,6 +78,7 @@ func (s *scaling) awaitNodes(ctx context.Context, addr string) (err error) {
 		return err
 	}
 	info, _ := s.cluster.entry.info(ctx, "CLUSTER", "INFO")
+	s.shape = vitals(info).shape()
 	seeded, began := info["cluster_formation_state"] != "", time.Now()
 	if info["cluster_formation_state"] == "removed" {
 		return Errorf("Name a node that stays in the cluster.", "%s has been removed from its cluster", addr)
@@ -271,12 +279,18 @@ func (s *scaling) apply(ctx context.Context) (result Scaled, err error) {
 			return Scaled{}, Errorf(advice, "%v", err)
 		}
 	}
+	result.Nodes = s.members()
+	return result, nil
+}
+
+// members describes the nodes that have stayed.
+func (s *scaling) members() (nodes []Node) {
 	for _, n := range s.nodes {
 		if now := manage.Find(s.cluster.nodes, n.ID); now != nil {
-			result.Nodes = append(result.Nodes, describe(s.cluster.nodes, now))
+			nodes = append(nodes, describe(s.cluster.nodes, now))
 		}
 	}
-	return result, nil
+	return nodes
 }
 
 // update takes a new snapshot through a node that stays, and fails if one of those is unreachable.

@@ -37,6 +37,9 @@ func Diagnose(seen []Seen) *Report {
 		}
 		r.advise("%s has not joined a cluster. %s", view.Addr, remedy)
 		return r
+	case view.Status.Seeded && !slices.ContainsFunc(seen, func(s Seen) bool { return len(s.Status.Voters) > 0 }):
+		r.advise("The cluster is still forming. Start the missing nodes; cluster_formation_reason in CLUSTER INFO says what each node waits for.")
+		return r
 	case quorumLost(seen):
 		lost := health.QuorumLost.Findingf("", "the cluster has lost its quorum; missing voters: %s", missing)
 		r.Findings, r.Problems = slices.Insert(r.Findings, 0, lost), slices.Insert(r.Problems, 0, lost.Summary)

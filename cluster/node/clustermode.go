@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -73,6 +74,7 @@ type clusterMode struct {
 	lost       *lostSlots
 	transfers  *transfer.Engine
 	formation  *formationDriver
+	shape      *reconcile.Reconciler
 	backup     *backupMark
 
 	requestPath // immutable after attach
@@ -94,6 +96,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.lost = &lostSlots{spawn: d.spawn}
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
+	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
 
 	var err error
@@ -116,13 +119,14 @@ type clusterCommands struct {
 	local      *localState
 	shared     *sharedState
 	backup     *backupMark
+	shape      *reconcile.Reconciler
 	wire       *wire // for DEBUG
 }
 
 func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
-		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup),
+		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), reconcile.Commands(c.shape),
 	}
 }
 
@@ -134,12 +138,12 @@ func (c *clusterMode) parts() modeParts {
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
-			shared: c.shared, backup: c.backup, wire: c.wire,
+			shared: c.shared, backup: c.backup, wire: c.wire, shape: c.shape,
 		},
 		mover: c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
 		view:     c.agent.View,
 		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings},
+		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings},
 	}
 }
 
@@ -178,6 +182,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	cluster.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, c.ledger.Len)
 	c.transfers.Register(cluster)
 	c.crossShard.Register(cluster)
+	c.shape.Register(cluster)
 	c.agent.Stats(r.Section("cluster_bus", "Cluster_bus", stat.Everything))
 	c.wire.register(r.Section("cluster_links", "Cluster_links", stat.Everything))
 	c.endpoint.Register(r.Section("endpoint", "Endpoint", stat.Everything), &c.disp.Stats)
@@ -225,6 +230,7 @@ func (c *clusterMode) loaded() {
 	c.spawn(func() { c.relay.run(c.disp, c.quit) })
 	c.spawn(c.transfers.ClaimLoaded)
 	c.spawn(c.formation.run)
+	c.spawn(func() { c.shape.Run(c.quit) })
 }
 
 // tick runs ten times a second.

@@ -100,6 +100,7 @@ func (f *formationDriver) run() {
 			now, view := agent.BootTime(), f.agent.View()
 			out := machine.Step(formation.Input{
 				Now: now, NodeTimeout: core.Mono(nodeTimeout(v)), Shape: shapeOf(v), View: view, Keys: f.store.TotalKeys(), Survey: survey,
+				Disposable: v.ClusterDisposableData,
 			})
 			f.publish(out.Status)
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {
@@ -127,6 +128,8 @@ func (f *formationDriver) perform(commands []core.Admin) {
 		switch reply := f.submit(c); {
 		case reply.Err != "":
 			f.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
+		case c.Kind == core.AdminMoveSlots:
+			f.log.Warn("Taking {slots} slots without their data, because cluster-disposable-data is set", zap.Int("slots", len(c.Slots)))
 		case c.Kind == core.AdminForget:
 			f.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}

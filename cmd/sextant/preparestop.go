@@ -13,13 +13,15 @@ import (
 
 func prepareStopCommand(t *terminal) *cobra.Command {
 	var l login
+	var drain bool
 	var timeout, linger time.Duration
 	c := &cobra.Command{
 		Use:   "prepare-stop ENTRY",
 		Short: "Hand over the node's shard, and give clients time to follow",
 		Long: "If the node is a primary, hand its shard to a replica, without asking for confirmation. Then wait, even\n" +
 			"after a failure, while the node redirects its clients. Run this before stopping a node whose address\n" +
-			"disappears with it, such as a container: a client that has not been redirected waits for a timeout.",
+			"disappears with it, such as a container: a client that has not been redirected waits for a timeout.\n\n" +
+			"With cluster-seeds, if all copies of the shard are stopping, wait until other nodes have its data.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := l.complete(t); err != nil {
@@ -29,11 +31,19 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			defer time.Sleep(linger) // no signal says that all clients have followed
+			switch announced, err := admin.AnnounceStop(ctx, opts, args[0], drain, linger); {
+			case err != nil:
+				return err
+			case announced:
+				fmt.Fprintf(t.out, "[OK] %s is ready to stop.\n", args[0])
+				return nil
+			}
 			return handOver(ctx, t, opts, args[0])
 		},
 	}
 	l.flags(c)
-	c.Flags().DurationVar(&timeout, "timeout", 20*time.Second, "time limit for a replica to catch up and take over")
+	c.Flags().DurationVar(&timeout, "timeout", 20*time.Second, "time limit for a replica to catch up and take over, or for a drain")
+	c.Flags().BoolVar(&drain, "drain", false, "with cluster-seeds, move the slots away even if the cluster has no replicas")
 	c.Flags().DurationVar(&linger, "linger", 5*time.Second, "how long to wait afterwards")
 	return c
 }

@@ -79,6 +79,7 @@ type Input struct {
 	Now         core.Mono
 	NodeTimeout core.Mono
 	Shape       Shape
+	Disposable  bool // cluster-disposable-data
 	View        *topology.View
 	Keys        int64
 	Survey      *Survey // nil unless one has ended since the last step

@@ -12,7 +12,7 @@ import (
 )
 
 // This file is a node that has joined a cluster. It becomes a replica, and forgets the dead members that it replaces. It never takes
-// slots, and replicates only a live primary, so it cannot take over a shard whose data may return.
+// slots, and replicates only a live primary, so it cannot take over a shard whose data may return. disposable.go has the exception.
 
 // turnTime is how long a new node waits for each node that is placed before it. That node may be a spare primary, and never act.
 const turnTime = core.Second
@@ -29,6 +29,7 @@ func (m *Machine) takeRole(s *step) Status {
 		}
 		return status(Joining, "waiting for the cluster's topology from another member")
 	}
+	recoverQuorum(s)
 	old := predecessors(v, s.me)
 	var st Status
 	if m.placed {
@@ -117,6 +118,9 @@ func (m *Machine) becomeReplica(s *step, old []*topology.Node) Status {
 		if primary = m.neediestPrimary(s); primary == nil {
 			return status(Joining, "other new nodes are being placed first")
 		}
+	}
+	if restartShard(s, primary) {
+		return status(Joining, "taking the slots of %s without their data", describe(primary))
 	}
 	if !alive(primary) {
 		return awaitPrimary(s, primary)

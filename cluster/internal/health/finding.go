@@ -99,6 +99,9 @@ var (
 	ObserverLimited = Kind{"observer-limited", Warning}
 )
 
+// ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.
+var ShapeDegraded = Kind{"shape-degraded", Degraded}
+
 // Kinds lists the kinds that the rules produce.
 var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,

@@ -41,8 +41,8 @@ func (l *layout) replaceRetiring() *Step {
 		if !l.retiring(g.primary) || len(g.staying) == 0 {
 			continue
 		}
-		if heir := first(g.staying, canLead); heir != nil {
-			return &Step{Kind: Promote, Actor: heir, Text: "hand the shard of " + name(g.primary) + " to " + name(heir)}
+		if successor := first(g.staying, canLead); successor != nil {
+			return &Step{Kind: Promote, Actor: successor, Text: "hand the shard of " + name(g.primary) + " to " + name(successor)}
 		}
 		if g.synced() {
 			return wait("a replica of " + name(g.primary) + " that may fail over")
@@ -63,7 +63,7 @@ func (l *layout) forgetRetired() *Step {
 
 // needed reports whether a stopping node must keep running, and to which replica it should hand its shard. It is not needed if
 // waiting cannot help, as when the whole cluster stops.
-func (l *layout) needed(me *node) (needed bool, heir *node) {
+func (l *layout) needed(me *node) (needed bool, successor *node) {
 	i := slices.IndexFunc(l.serving, func(g *group) bool { return g.primary.Shard == me.Shard })
 	if i < 0 || !l.stopping(me) || len(l.staying) == 0 || !l.view.HasQuorum {
 		return false, nil

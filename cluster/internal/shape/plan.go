@@ -39,8 +39,8 @@ type Step struct {
 	patient bool // its cause may pass by itself, as during a rolling update
 
 	// What it was planned under.
-	spec              Spec
-	version, revision uint64
+	spec, declared Spec
+	revision       uint64
 }
 
 // Command returns the command for the actor's cluster machine, if the step is one.
@@ -74,9 +74,10 @@ type Plan struct {
 	Problem string
 	// Drained is true if the retiring nodes may be stopped.
 	Drained bool
-	// Needed is true if this node has announced a stop, and must keep running. It should hand its shard to Heir, unless that is nil.
-	Needed bool
-	Heir   *topology.Node
+	// Stopping is true if this node has announced a stop, and Needed if it must keep running for now.
+	Stopping, Needed bool
+	// Successor is the replica to which it should hand its shard, or nil.
+	Successor *topology.Node
 
 	step  *Step // nil if nothing remains to do
 	ready bool  // step may be claimed
@@ -87,9 +88,10 @@ func Next(v *topology.View, r Record, defaultReplicas int) Plan {
 	l := arrange(v, r, defaultReplicas)
 	s := l.next()
 	p := Plan{Record: r, Spec: l.spec, State: Settled, Problem: l.problem(), Drained: l.drained(), step: s}
-	p.Needed, p.Heir = l.needed(&v.Nodes[v.Me])
+	p.Stopping = l.stopping(&v.Nodes[v.Me])
+	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
 	if s != nil {
-		s.spec, s.version, s.revision, s.patient = l.spec, r.Version, r.revision, s.patient || l.outdated()
+		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || l.outdated()
 		if !s.urgent {
 			s.Rate = r.Rate
 		}

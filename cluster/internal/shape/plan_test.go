@@ -209,7 +209,7 @@ func TestRestartingReplicaIsNotReplacedAtOnce(t *testing.T) {
 func TestStoppingNodes(t *testing.T) {
 	m := newModel(t, "ab bc ca")
 	m.stop(4)
-	require.Equal(t, &m.v.Nodes[5], m.run().Heir)
+	require.Equal(t, &m.v.Nodes[5], m.run().Successor)
 	m.stop(5)
 	require.True(t, m.plan().Needed)
 	m.edit(Pause(true))

@@ -107,7 +107,7 @@ func (r *Record) encode() string {
 	return string(text)
 }
 
-// Declare replaces the declaration with the given version. Repeating a declaration keeps its version.
+// Declare replaces the declaration with the given version. Repeating a shape supersedes earlier requests, but does not interrupt a step.
 func Declare(v *topology.View, version uint64, spec Spec, rate int64) Edit {
 	var names []string
 	for _, n := range dataNodes(v) {
@@ -119,8 +119,8 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64) Edit {
 		if r.Version != version {
 			return ErrSuperseded
 		}
-		if r.Spec != spec {
-			r.Version, r.Spec, r.Draining, r.Last.Error = version+1, spec, nil, ""
+		if r.Version++; r.Spec != spec {
+			r.Spec, r.Draining, r.Last.Error = spec, nil, ""
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || v.Size != spec.Shards
 		return nil
@@ -135,13 +135,15 @@ func Pause(paused bool) Edit {
 	}
 }
 
-// Hold takes the lock for a tool that has planned under the given version. A running step is cancelled.
+// Hold takes the lock for a tool that has planned under the given version. It cancels a running step, unless its actor is stopping.
 func Hold(self bus.NodeID, version uint64) Edit {
 	return func(r *Record) error {
 		if r.Version != version {
 			return ErrSuperseded
 		}
-		r.Holder, r.Manual = self.String(), true
+		if r.Holder == "" || !slices.Contains(r.Stopping, r.Holder) {
+			r.Holder, r.Manual = self.String(), true
+		}
 		return nil
 	}
 }
@@ -219,5 +221,5 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 }
 
 func (s *Step) superseded(r *Record) bool {
-	return !s.urgent && (r.Version != s.version || r.Paused || r.Rate != s.Rate)
+	return !s.urgent && (r.Spec != s.declared || r.Paused || r.Rate != s.Rate)
 }

@@ -71,18 +71,25 @@ func Commands(e *Engine) []command.Command {
 func anyJob(*job) bool { return true }
 
 func (e *Engine) migrateSlots(c *command.Ctx) {
-	jobs, refusal := parseExports(e.cluster.View(), c.Argv[2:])
+	if _, refusal := e.startExports(c.Argv[2:]); refusal != "" {
+		c.Fail(refusal)
+		return
+	}
+	c.Out.OK()
+}
+
+func (e *Engine) startExports(args [][]byte) ([]*job, resp.Error) {
+	jobs, refusal := parseExports(e.cluster.View(), args)
 	if refusal == "" {
 		refusal = e.register(jobs...)
 	}
 	if refusal != "" {
-		c.Fail(refusal)
-		return
+		return nil, refusal
 	}
 	for _, j := range jobs {
 		e.start(j, func() error { return e.export(j, nil) })
 	}
-	c.Out.OK()
+	return jobs, ""
 }
 
 // parseExports reads the arguments of CLUSTER MIGRATESLOTS, with Valkey's errors.

@@ -43,6 +43,7 @@ type job struct {
 	term      context.Context
 	ctx       context.Context // a child of term
 	cancel    context.CancelCauseFunc
+	result    chan error // capacity 1; written when the job has finished
 
 	status // written by the job's goroutine under Engine.mu
 
@@ -68,7 +69,7 @@ func newJob(exporting bool, peer bus.NodeID, slots slot.Set) *job {
 	var id bus.NodeID
 	_, _ = rand.Read(id[:]) // never fails
 	now := time.Now()
-	return &job{id: id.String(), exporting: exporting, slots: slots, created: now, status: status{peer: peer, updated: now}}
+	return &job{id: id.String(), exporting: exporting, slots: slots, created: now, result: make(chan error, 1), status: status{peer: peer, updated: now}}
 }
 
 // register adds all of jobs or none. The caller must start each one.
@@ -143,6 +144,7 @@ func (e *Engine) start(j *job, run func() error) {
 		}
 		e.Listen(event)
 		e.update(j, func(s *status) { s.phase, s.message = end, message })
+		j.result <- err
 	})
 }
 

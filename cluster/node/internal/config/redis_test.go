@@ -48,7 +48,7 @@ func notInTheirs(name string) bool {
 	case "bf-error-rate", "bf-initial-size", "bf-expansion-factor",
 		"cf-initial-size", "cf-bucket-size", "cf-max-iterations", "cf-expansion-factor", "cf-max-expansions":
 		return true // of RedisBloom
-	case "cluster-seeds", "cluster-shards", "cluster-replicas":
+	case "cluster-seeds", "cluster-shards", "cluster-replicas", "cluster-disposable-data":
 		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",
 		"cluster-slot-stats-enabled", "import-mode", "cluster-databases":

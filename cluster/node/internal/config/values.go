@@ -263,6 +263,7 @@ type Values struct {
 	ClusterSeeds              []string
 	ClusterShards             int64
 	ClusterReplicas           int64
+	ClusterDisposableData     bool
 	ClusterWitness            bool
 	ClusterCrossShardMaxSize  int64
 	ClusterCrossShardSplit    bool

@@ -1,0 +1,275 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/sextantdb/sextant/cluster/manage"
+)
+
+// shapePoll is the pause between two readings of the shape. The nodes do not push their progress.
+const shapePoll = 200 * time.Millisecond
+
+// Shape is the size of a self-forming cluster.
+type Shape struct {
+	Shards   int `json:"shards"`
+	Replicas int `json:"replicas"` // per shard
+	Spares   int `json:"spares"`   // further nodes
+}
+
+func (s Shape) nodes() int { return s.Shards*(1+s.Replicas) + s.Spares }
+
+// ShapeStatus is a cluster's target shape and its progress. It is zero if the cluster cannot have one yet.
+type ShapeStatus struct {
+	Version int64 `json:"version"`
+	Shape
+	Rate     int64  `json:"rate"`
+	State    string `json:"state"` // "settled", "changing", "waiting" or "paused"
+	NextStep string `json:"next_step,omitempty"`
+	Problem  string `json:"problem,omitempty"`
+	Drained  bool   `json:"drained"` // the nodes beyond the shape may be stopped
+}
+
+// ShapeOptions are the request of PlanShape.
+type ShapeOptions struct {
+	Shape
+	Rate int64 // of slot migrations, in bytes per second; 0 is unlimited
+	// Until ends the wait. If the wait fails before the cluster is drained, the declaration is withdrawn.
+	Until func(ShapeStatus) bool
+	// IfFormed makes the plan empty if there is no cluster, or if a member is too old and no node has to leave.
+	IfFormed bool
+}
+
+func (v vitals) shape() ShapeStatus {
+	n := func(field string) int64 { return v.number("cluster_shape_" + field) }
+	return ShapeStatus{
+		Version: n("version"), Shape: Shape{int(n("shards")), int(n("replicas")), int(n("spares"))}, Rate: n("rate"), Drained: n("drained") == 1,
+		State: v["cluster_shape_state"], NextStep: v["cluster_shape_next_step"], Problem: v["cluster_shape_problem"],
+	}
+}
+
+func (st ShapeStatus) pending() string {
+	if st.Problem != "" {
+		return fmt.Sprintf("%s: %s (%s)", st.State, st.NextStep, st.Problem)
+	}
+	return st.State + ": " + st.NextStep
+}
+
+// shapeEntry is a node that may restart at another address while a command waits.
+type shapeEntry struct {
+	*session
+	addr   string
+	remote *remote // nil while addr does not resolve
+}
+
+// read returns CLUSTER INFO.
+func (e *shapeEntry) read(ctx context.Context) (_ vitals, err error) {
+	if e.remote == nil || e.remote.conn == nil {
+		if e.remote, err = e.resolve(ctx, e.addr); err != nil {
+			return nil, err
+		}
+	}
+	info, err := e.remote.info(ctx, "CLUSTER", "INFO")
+	if errorCode(err) == "ERR" && e.remote.leaveEndpoint(ctx) == nil {
+		return e.remote.info(ctx, "CLUSTER", "INFO")
+	}
+	return info, err
+}
+
+func (e *shapeEntry) failure(err error) error {
+	if _, advised := errors.AsType[*Error](err); advised {
+		return err
+	}
+	return Errorf(e.advice(err), "%s: %s", e.addr, explain(err))
+}
+
+func (r *remote) shapeCommand(ctx context.Context, action string, numbers ...int64) error {
+	argv := []string{"CLUSTER", "SHAPE", action}
+	for _, n := range numbers {
+		argv = append(argv, strconv.FormatInt(n, 10))
+	}
+	return r.do(ctx, argv...)
+}
+
+func (r *remote) declare(ctx context.Context, replaces int64, s Shape, rate int64) error {
+	return r.shapeCommand(ctx, "SET", replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate)
+}
+
+func sleepFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return !expired(ctx)
+}
+
+// noShape explains why a node reports no shape.
+func (e *shapeEntry) noShape(info vitals) error {
+	if info["cluster_formation_state"] == "" {
+		return Errorf("Use sextant cluster scale.", "%s has no cluster-seeds", e.addr)
+	}
+	return Errorf("", "the cluster has no shape yet: %s", cmp.Or(info["cluster_formation_reason"], "a member runs release 0.3.0 or earlier, or there is no quorum"))
+}
+
+// ReadShape returns the shape of the cluster of the node at addr. Unless paused is nil, it first pauses or resumes the reconciliation.
+func ReadShape(ctx context.Context, opts Options, addr string, paused *bool) (ShapeStatus, error) {
+	e := &shapeEntry{session: &session{Options: opts}, addr: addr}
+	defer e.disconnect()
+	info, err := e.read(ctx)
+	if err == nil && info.shape().State == "" {
+		return ShapeStatus{}, e.noShape(info)
+	}
+	if err == nil && paused != nil {
+		if err = e.remote.shapeCommand(ctx, map[bool]string{true: "PAUSE", false: "RESUME"}[*paused]); err == nil {
+			info, err = e.read(ctx)
+		}
+	}
+	if err != nil {
+		return ShapeStatus{}, e.failure(err)
+	}
+	return info.shape(), nil
+}
+
+// PlanShape plans to declare the shape of the self-forming cluster of the node at addr. The nodes then make the change.
+func PlanShape(ctx context.Context, opts Options, addr string, o ShapeOptions) (*Plan[ShapeStatus], error) {
+	if o.Shards < 1 || o.Replicas < 0 || o.Spares < 0 || o.Rate < 0 {
+		return nil, Errorf("", "a shape needs at least one shard, and no number may be negative")
+	}
+	e := &shapeEntry{session: &session{Options: opts}, addr: addr}
+	defer e.disconnect()
+	plan := &Plan[ShapeStatus]{session: e.session, apply: func(context.Context) (ShapeStatus, error) { return ShapeStatus{}, nil }}
+	old, err := e.awaitShape(ctx, o)
+	if err != nil || old.State == "" {
+		return plan, err
+	}
+	c, err := e.refresh(ctx, &cluster{entry: e.remote}, 0)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkShrink(ctx, c, o.Shards, plan); err != nil {
+		return nil, err
+	}
+	if o.Shards > 1 {
+		plan.warnOfMultiSlotUnits(ctx, c)
+	}
+	plan.stepf("declare shape version %d: shards %d, replicas %d, spares %d", old.Version+1, o.Shards, o.Replicas, o.Spares)
+	if dataNodes(c) > o.nodes() {
+		plan.stepf("the nodes after the first %d, in the order of host names, retire", o.nodes())
+	}
+	plan.apply = func(ctx context.Context) (ShapeStatus, error) { return e.change(ctx, old, o) }
+	return plan, nil
+}
+
+func dataNodes(c *cluster) int {
+	return len(slices.DeleteFunc(slices.Clone(c.nodes), func(n manage.Node) bool { return n.Witness || n.Has("handshake") }))
+}
+
+// awaitShape waits until the cluster can have a declared shape. It returns zero if IfFormed applies.
+func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none ShapeStatus, _ error) {
+	for {
+		info, err := e.read(ctx)
+		switch absent := e.remote == nil || errors.Is(err, syscall.ECONNREFUSED) || info["cluster_formation_state"] == "forming"; {
+		case info.shape().State != "":
+			return info.shape(), nil
+		case absent && o.IfFormed:
+			return none, nil
+		case errorCode(err) != "" && !isBusy(err):
+			return none, e.failure(err)
+		case err != nil:
+			err = e.failure(err)
+		case info["cluster_formation_state"] == "":
+			return none, e.noShape(info)
+		case o.IfFormed && info["cluster_formation_state"] == "member":
+			c, err := e.refresh(ctx, &cluster{entry: e.remote}, 0)
+			if err == nil && dataNodes(c) > o.nodes() {
+				err = Errorf("Upgrade all nodes first, and remove nodes afterwards.", "%v", e.noShape(info))
+			}
+			return none, err
+		default:
+			err = e.noShape(info)
+		}
+		if e.progress("waiting: "+err.Error(), 0, 1); !sleepFor(ctx, time.Second) {
+			return none, err
+		}
+	}
+}
+
+// checkShrink fails unless the keys fit into fewer shards. The nodes choose which shards stay, so it checks each.
+func checkShrink(ctx context.Context, c *cluster, shards int, plan *Plan[ShapeStatus]) (err error) {
+	primaries := slices.DeleteFunc(slices.Clone(c.nodes), func(n manage.Node) bool { return n.Slots.Empty() })
+	if len(primaries) <= shards {
+		return nil
+	}
+	infos, total := make([]vitals, len(primaries)), int64(0)
+	for i, n := range primaries {
+		if !c.reachable(n.ID) {
+			return Errorf("Repair the cluster before you remove shards.", "%s is unreachable", n.Addr())
+		}
+		if infos[i], err = c.remotes[n.ID].readInfo(ctx); err != nil {
+			return err
+		}
+		total += infos[i].dataBytes()
+	}
+	for i, info := range infos {
+		need, memory := total/int64(shards)-info.dataBytes(), info.memory()
+		if memory.Used += info.backlogGrowth(need); need > memory.MigrationRoom() {
+			return shortage(primaries[i].Addr(), need, memory.MigrationRoom(), "Raise maxmemory, or keep more shards.")
+		}
+		if evicted := memory.Evicts(need); evicted > 0 {
+			plan.warnf("%s will evict about %s of keys if its shard stays", primaries[i].Addr(), megabytes(evicted))
+		}
+	}
+	return nil
+}
+
+// change declares the shape and waits. Every attempt names the old version, so at most one takes effect.
+func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions) (ShapeStatus, error) {
+	for drained, reason := false, "the node does not answer"; ; {
+		info, _ := e.read(ctx)
+		switch st := info.shape(); {
+		case st.State == "":
+		case st.Version <= old.Version:
+			err := e.remote.declare(ctx, old.Version, o.Shape, o.Rate)
+			if code := errorCode(err); code == "ERR" || code == "NOPERM" {
+				return st, Errorf("", "%v", err)
+			} else if err != nil {
+				reason = explain(err)
+			}
+		case st.Shape != o.Shape:
+			return st, Errorf("", "this request is superseded by shape version %d", st.Version)
+		case o.Until == nil || o.Until(st):
+			return st, nil
+		default:
+			drained, reason = st.Drained, st.pending()
+		}
+		switch e.progress(reason, 0, 1); {
+		case sleepFor(ctx, shapePoll):
+		case drained || old.Shape == o.Shape:
+			return ShapeStatus{}, Errorf("The nodes continue; see sextant cluster status.", "the shape was not reached; %s", reason)
+		default:
+			return ShapeStatus{}, Errorf(e.withdraw(ctx, old), "the surplus nodes were not drained; %s", reason)
+		}
+	}
+}
+
+// withdraw declares the old shape again, and describes the result. It tries both versions, because the declaration may be in doubt.
+func (e *shapeEntry) withdraw(ctx context.Context, old ShapeStatus) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
+	defer cancel()
+	_, err := e.read(ctx)
+	if err == nil {
+		if err = e.remote.declare(ctx, old.Version, old.Shape, old.Rate); errorCode(err) == "SUPERSEDED" {
+			err = e.remote.declare(ctx, old.Version+1, old.Shape, old.Rate)
+		}
+	}
+	if err != nil {
+		return fmt.Sprintf("The request was not withdrawn: %s. See sextant cluster shape %s.", explain(err), e.addr)
+	}
+	return "The request is withdrawn, and the cluster returns to its previous shape."
+}

@@ -1,0 +1,185 @@
+// Package reconcile runs the planner of cluster/internal/shape on one node, performs that node's steps, and serves CLUSTER SHAPE. It
+// does not choose steps.
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/shape"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/client"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The intervals between two plans on a node with and without cluster-seeds. The planner's delays need a clock in any case.
+const (
+	planEvery = 100 * time.Millisecond
+	idleEvery = 2 * time.Second
+)
+
+// Local is the node's configuration and condition.
+type Local struct {
+	Seeded      bool
+	Placed      bool // formation has given it a role, and it is not shutting down
+	Replicas    int  // cluster-replicas
+	NodeTimeout time.Duration
+}
+
+// Deps connect a Reconciler to its node. All are required.
+type Deps struct {
+	Log    *logging.Log
+	Spawn  func(func())
+	Local  func() Local
+	View   func() *topology.View
+	Shared func() *shared.Replica
+	// Submit passes a command to the cluster machine.
+	Submit func(core.Admin) core.AdminReply
+	// Export runs an atomic migration to its end.
+	Export    func(ctx context.Context, to bus.NodeID, slots slot.Set, rate int64) error
+	Dial      func(context.Context, *topology.Node) (*client.Client, error)
+	DataBytes func() int64
+}
+
+// Reconciler is safe for concurrent use.
+type Reconciler struct {
+	deps    Deps
+	started time.Time
+
+	cached atomic.Pointer[cachedPlan]
+	// The leases of CLUSTER SHAPE STOPPING and HOLD, in nanoseconds since started.
+	stoppingUntil, holdingUntil atomic.Int64
+	stepping                    atomic.Bool // written by Run
+}
+
+type planInput struct {
+	view     *topology.View
+	status   *shared.Status
+	replicas int
+}
+
+type cachedPlan struct {
+	input planInput
+	plan  shape.Plan
+}
+
+// New returns a Reconciler that does nothing before Run.
+func New(d Deps) *Reconciler { return &Reconciler{deps: d, started: time.Now()} }
+
+func (r *Reconciler) now() int64 { return int64(time.Since(r.started)) }
+
+// plan returns nil unless the node has seeds and belongs to a cluster.
+func (r *Reconciler) plan() *shape.Plan {
+	local, replica := r.deps.Local(), r.deps.Shared()
+	if !local.Seeded || replica == nil {
+		return nil
+	}
+	in := planInput{r.deps.View(), replica.Status(), local.Replicas}
+	if !in.view.Complete || in.status.CatchingUp {
+		return nil
+	}
+	c := r.cached.Load()
+	if c == nil || c.input != in {
+		c = &cachedPlan{in, shape.Next(in.view, shape.Read(in.status.State), in.replicas)}
+		r.cached.Store(c)
+	}
+	return &c.plan
+}
+
+func (r *Reconciler) activity() shape.Activity {
+	now := r.now()
+	return shape.Activity{Stopping: now < r.stoppingUntil.Load(), Holding: now < r.holdingUntil.Load(), Stepping: r.stepping.Load()}
+}
+
+// announce is a shape.Edit. It reads the activity when it is applied, so that it cannot undo a later announcement.
+func (r *Reconciler) announce(record *shape.Record) error {
+	return shape.Announce(r.deps.View(), r.activity())(record)
+}
+
+// change succeeds once a quorum has the edit, even if some member cannot save it.
+func (r *Reconciler) change(ctx context.Context, e shape.Edit) error {
+	outcome := r.deps.Shared().Change(ctx, e.Apply)
+	if outcome.Err == nil && outcome.Reply != nil {
+		return errors.New(string(outcome.Reply))
+	}
+	return outcome.Err
+}
+
+// Run reconciles until quit is closed.
+func (r *Reconciler) Run(quit <-chan struct{}) {
+	var machine shape.Machine
+	for {
+		p, local, v := r.plan(), r.deps.Local(), r.deps.View()
+		switch {
+		case p == nil:
+		case !p.Record.Shows(v.Self, r.activity()):
+			_ = r.change(context.Background(), r.announce) // repeated until the record agrees
+		case local.Placed:
+			if s := machine.Start(p, core.Mono(r.now()), core.Mono(local.NodeTimeout)); s != nil {
+				r.runStep(s, quit)
+			}
+		}
+		delay := idleEvery
+		if local.Seeded {
+			delay = planEvery
+		}
+		select {
+		case <-quit:
+			return
+		case <-time.After(delay):
+		}
+	}
+}
+
+// runStep claims and performs a step. If it leaves the lock behind, the next announcement releases it.
+func (r *Reconciler) runStep(s *shape.Step, quit <-chan struct{}) {
+	r.stepping.Store(true)
+	defer r.stepping.Store(false)
+	if r.change(context.Background(), s.Claim()) != nil {
+		return
+	}
+	if p := r.plan(); p == nil || !p.Confirms(s) {
+		return
+	}
+	text := zap.String("step", s.Text)
+	r.deps.Log.Info("Cluster shape: {step}", text)
+	ctx, cancel := context.WithCancel(context.Background())
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		r.watch(ctx, s, quit)
+	})
+	err := r.perform(ctx, s)
+	cancelled := ctx.Err() != nil
+	cancel()
+	watcher.Wait()
+	if err != nil && cancelled {
+		return
+	}
+	if err != nil {
+		r.deps.Log.Warn("Cluster shape: cannot {step}: {error}", text, zap.Error(err))
+	}
+	_ = r.change(context.Background(), s.Release(r.deps.View(), err))
+}
+
+// watch returns when s has ended or must be cancelled.
+func (r *Reconciler) watch(ctx context.Context, s *shape.Step, quit <-chan struct{}) {
+	for p := r.plan(); p != nil && !p.Cancels(s); p = r.plan() {
+		select {
+		case <-quit:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(planEvery):
+		}
+	}
+}
