@@ -127,7 +127,7 @@ trap 'kill -- -$simulator 2>/dev/null || true' EXIT
 status=0
 go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
 wait $simulator || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestOutages$|TestUpgradeAndRollback' \
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState' \

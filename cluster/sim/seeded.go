@@ -24,6 +24,8 @@ type fleet struct {
 	status []formation.Status
 	wiped  []bool
 	moves  int // addresses given out
+
+	shapeSteps int // performed by all nodes
 }
 
 // surveyTimeout is how long a survey waits for a seed that does not answer.
@@ -53,17 +55,21 @@ type seeder struct {
 	surveying  bool
 	surveyedAt core.Mono
 	stepAt     core.Mono
+	reconciler *reconciler // nil before the first life
 }
 
 // drive steps the machine of p's current life, for the rest of the run.
 func (f *fleet) drive(p *proc, s *seeder) {
 	f.w.at(100*ms, func() {
 		if s.life != p.life {
-			s = &seeder{life: p.life}
+			s = &seeder{life: p.life, reconciler: &reconciler{f: f, p: p}}
 			f.status[p.i] = formation.Status{}
 		}
 		if f.w.now >= s.stepAt {
 			f.step(p, s, nil)
+		}
+		if f.w.p.sharedState && s.reconciler != nil {
+			s.reconciler.tick()
 		}
 		f.drive(p, s)
 	})

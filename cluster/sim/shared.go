@@ -52,11 +52,14 @@ type sharedReplica struct {
 	tickAt  core.Mono
 	tokens  map[*shared.Proposal]string
 	owed    map[uint64]string // sharedHistory.chosen at the start; nil once the node has caught up
+
+	callbacks map[*shared.Proposal]func(shared.Outcome) // of the changes that have no token
 }
 
 func newSharedReplica(s *server) *sharedReplica {
 	h := &s.p.w.shared
-	return &sharedReplica{p: s.p, srv: s, m: shared.NewMachine(s.p.disk.shared, h.r.next()), tokens: map[*shared.Proposal]string{}, owed: maps.Clone(h.chosen)}
+	return &sharedReplica{p: s.p, srv: s, m: shared.NewMachine(s.p.disk.shared, h.r.next()), tokens: map[*shared.Proposal]string{}, owed: maps.Clone(h.chosen),
+		callbacks: map[*shared.Proposal]func(shared.Outcome){}}
 }
 
 // ignoresVoters reports whether the node behaves like release 0.3.0, which neither records nor forwards voter configurations.
@@ -122,6 +125,10 @@ func (r *sharedReplica) perform(e shared.Effects) {
 	}
 	for _, outcome := range e.Done {
 		r.checkOutcome(outcome)
+		if done := r.callbacks[outcome.Proposal]; done != nil {
+			delete(r.callbacks, outcome.Proposal)
+			r.srv.whenRunning(0, func() { done(outcome) })
+		}
 	}
 	r.checkCaughtUp()
 	if r.m.Busy() {

@@ -208,6 +208,14 @@ groups:
           summary: "{{ $labels.instance }} could not hold its shard after a failover."
           description: Give it the memory and the maxmemory of its primary.
 
+      - alert: SextantShapeDegraded
+        expr: max by (job) (sextant_health_findings{code="shape-degraded"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} lacks replicas or shards, or has copies of a shard in one zone."
+          description: sextant cluster status shows the next step, or what the repair waits for.
+
       - alert: SextantSettingsDiffer
         expr: count by (job, name) (count by (job, name, value) (sextant_setting_info)) > 1
         for: 30m

@@ -91,7 +91,7 @@ func Next(v *topology.View, r Record, defaultReplicas int) Plan {
 	p.Stopping = l.stopping(&v.Nodes[v.Me])
 	p.Needed, p.Successor = l.needed(&v.Nodes[v.Me])
 	if s != nil {
-		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || l.outdated()
+		s.spec, s.declared, s.revision, s.patient = l.spec, r.Spec, r.revision, s.patient || !s.urgent && l.outdated()
 		if !s.urgent {
 			s.Rate = r.Rate
 		}

@@ -232,7 +232,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add(`{"version":1,"shards":-1}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		d := shared.State{}.Edit()
-		d.Set(entryKind, entryName, text)
+		d.Set(shared.Shape, entryName, text)
 		require.True(t, Next(newModel(t, "aa bc b").v, Read(d.State), 1).Spec.Valid())
 	})
 }

@@ -18,11 +18,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The key of the record in the shared state.
-const (
-	entryKind shared.Kind = "shape"
-	entryName             = "cluster"
-)
+// entryName names the record in the shared state.
+const entryName = "cluster"
 
 // ErrSuperseded means that the record has changed since a request or a step was planned.
 var ErrSuperseded = errors.New("a later request has changed the declared shape")
@@ -75,7 +72,7 @@ type Attempt struct {
 
 // Read returns the record in a state. One that this release cannot interpret is paused.
 func Read(s shared.State) (r Record) {
-	e, exists := s.Get(entryKind, entryName)
+	e, exists := s.Get(shared.Shape, entryName)
 	if exists && (json.Unmarshal([]byte(e.Value), &r) != nil || r.Version > 0 && !r.Valid()) {
 		r = Record{Paused: true}
 	}
@@ -94,7 +91,7 @@ func (e Edit) Apply(d *shared.Draft) []byte {
 		return []byte(err.Error())
 	}
 	if after := r.encode(); after != before {
-		d.Set(entryKind, entryName, after)
+		d.Set(shared.Shape, entryName, after)
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func (m *Machine) Register() Register { return m.register }
 
 // CatchingUp reports whether the node may lack a change that was acknowledged before it started or joined.
 func (m *Machine) CatchingUp() bool {
-	return !m.synced && len(m.view.Members) > 0 && (m.view.InUse || m.register.State.Version > 0)
+	return !m.synced && len(m.view.Members) > 0 && (m.view.InUse || m.register.State.affectsClients())
 }
 
 // Busy reports whether the machine is waiting for replies or for its turn, and needs frequent ticks.

@@ -26,6 +26,7 @@ const (
 	User    Kind = "user"
 	Library Kind = "library"
 	Setting Kind = "setting"
+	Shape   Kind = "shape" // see cluster/internal/shape
 )
 
 // Text is a string of arbitrary bytes, which JSON carries in base64.
@@ -91,6 +92,11 @@ func (s State) Of(kind Kind) []Entry {
 	first, _ := search(s.Entries, Key{Kind: kind})
 	end, _ := search(s.Entries, Key{Kind: kind + "\x00"})
 	return s.Entries[first:end]
+}
+
+// affectsClients reports whether the state has been used for more than the cluster's shape.
+func (s State) affectsClients() bool {
+	return s.Version > 0 && (len(s.Entries) != 1 || s.Entries[0].Kind != Shape)
 }
 
 // Bytes is the size of the names and values.

@@ -1,0 +1,100 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/internal/formation"
+	"github.com/sextantdb/sextant/cluster/internal/shape"
+	"github.com/sextantdb/sextant/cluster/internal/shared"
+)
+
+// This file runs the production shape planner (cluster/internal/shape) in a fleet, on the production machine of the shared state.
+// Slots change their owner without their keys; transfer.go covers the copy.
+
+// reconciler drives the planner for one life of a process, like cluster/node/internal/reconcile.
+type reconciler struct {
+	f       *fleet
+	p       *proc
+	machine shape.Machine
+	busy    bool // a change of the record or a step is in progress
+}
+
+func (f *fleet) shapePlan(p *proc) *shape.Plan {
+	return new(shape.Next(p.view, shape.Read(p.srv.shared.m.Register().State), f.shape.Replicas))
+}
+
+// changeShape calls done with the result, unless the process ends first.
+func changeShape(p *proc, e shape.Edit, done func(ok bool)) {
+	r, proposal := p.srv.shared, &shared.Proposal{Edit: e.Apply}
+	r.callbacks[proposal] = func(o shared.Outcome) { done(o.Err == nil && o.Reply == nil) }
+	r.step(func() { r.m.Propose(proposal) })
+}
+
+func (r *reconciler) tick() {
+	p := r.p
+	if state := r.f.status[p.i].State; r.busy || !p.data.answers() || state != formation.Member && state != formation.Syncing {
+		return
+	}
+	r.sweep()
+	plan := r.f.shapePlan(p)
+	if !plan.Record.Shows(p.id, shape.Activity{}) {
+		r.finish(shape.Announce(p.view, shape.Activity{}))
+	} else if s := r.machine.Start(plan, p.local(), p.cfg.NodeTimeout); s != nil {
+		r.busy = true
+		changeShape(p, s.Claim(), func(ok bool) {
+			if r.busy = ok && r.f.shapePlan(p).Confirms(s); r.busy {
+				r.perform(s)
+			}
+		})
+	}
+}
+
+// sweep deletes the keys of a drained primary, as the end of a migration does.
+func (r *reconciler) sweep() {
+	if p := r.p; p.view.Nodes[p.view.Me].SlotCount == 0 && p.data.keys > 0 && p.srv.state.Leading && p.admitsWrites() {
+		for key := range p.w.p.Keys {
+			p.data.write(key, 0)
+		}
+	}
+}
+
+func (r *reconciler) finish(e shape.Edit) {
+	r.busy = true
+	changeShape(r.p, e, func(bool) { r.busy = false })
+}
+
+func (r *reconciler) perform(s *shape.Step) {
+	p := r.p
+	p.w.log("%s performs: %s", p, s.Text)
+	r.f.shapeSteps++
+	r.checkSpareCopy(s)
+	c, isCommand := s.Command()
+	if s.Kind == shape.Move {
+		c.Kind, c.Slots, isCommand = core.AdminMoveSlots, s.Slots, true
+	}
+	var token uint64
+	if isCommand {
+		token = p.admin(c)
+	}
+	p.srv.whenRunning(r.f.r.in(50*ms, p.w.p.T/2), func() {
+		var err error
+		if refusal := p.replies[token].Err; isCommand && refusal != "" {
+			err = errors.New(refusal)
+		}
+		r.finish(s.Release(p.view, err))
+	})
+}
+
+// checkSpareCopy requires that a synchronized replica leaves two members behind, by their own views. They may have failed since.
+func (r *reconciler) checkSpareCopy(s *shape.Step) {
+	p, v := r.p, r.p.view
+	if s.Kind != shape.Replicate && s.Kind != shape.Detach || !s.Actor.InSync || v.Primary < 0 || v.Nodes[v.Primary].SlotCount == 0 {
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(p.w.procs), func(q *proc) bool { return q == p || q.view != nil && q.view.Shard != v.Shard })
+	if len(others) < 2 {
+		p.w.violated("last spare copy given up", "%s: %s\n%s", p, s.Text, p.w.dump())
+	}
+}
