@@ -42,7 +42,7 @@ type ShapeOptions struct {
 	Rate int64 // of slot migrations, in bytes per second; 0 is unlimited
 	// Until ends the wait. If the wait fails before the cluster is drained, the declaration is withdrawn.
 	Until func(ShapeStatus) bool
-	// IfFormed makes the plan empty if there is no cluster, or if a member is too old and no node has to leave.
+	// IfFormed makes the plan empty if there is no cluster, or if it cannot take a declaration and no node has to leave.
 	IfFormed bool
 }
 
@@ -114,7 +114,7 @@ func (e *shapeEntry) noShape(info vitals) error {
 	if info["cluster_formation_state"] == "" {
 		return Errorf("Use sextant cluster scale.", "%s has no cluster-seeds", e.addr)
 	}
-	return Errorf("", "the cluster has no shape yet: %s", cmp.Or(info["cluster_formation_reason"], "a member runs release 0.3.0 or earlier, or there is no quorum"))
+	return Errorf("", "the cluster cannot take a shape at present: %s", cmp.Or(info["cluster_formation_reason"], "a member runs release 0.3.0 or earlier, or there is no quorum"))
 }
 
 // ReadShape returns the shape of the cluster of the node at addr. Unless paused is nil, it first pauses or resumes the reconciliation.
@@ -175,7 +175,7 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 	for {
 		info, err := e.read(ctx)
 		switch absent := e.remote == nil || errors.Is(err, syscall.ECONNREFUSED) || info["cluster_formation_state"] == "forming"; {
-		case info.shape().State != "":
+		case info.shape().State != "" && info["cluster_quorum"] != "lost":
 			return info.shape(), nil
 		case absent && o.IfFormed:
 			return none, nil
@@ -185,10 +185,10 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 			err = e.failure(err)
 		case info["cluster_formation_state"] == "":
 			return none, e.noShape(info)
-		case o.IfFormed && info["cluster_formation_state"] == "member":
+		case o.IfFormed:
 			c, err := e.refresh(ctx, &cluster{entry: e.remote}, 0)
 			if err == nil && dataNodes(c) > o.nodes() {
-				err = Errorf("Upgrade all nodes first, and remove nodes afterwards.", "%v", e.noShape(info))
+				err = Errorf("Upgrade or repair the cluster first, and remove nodes afterwards.", "%v", e.noShape(info))
 			}
 			return none, err
 		default:
@@ -230,7 +230,7 @@ func checkShrink(ctx context.Context, c *cluster, shards int, plan *Plan[ShapeSt
 
 // change declares the shape and waits. Every attempt names the old version, so at most one takes effect.
 func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions) (ShapeStatus, error) {
-	for drained, reason := false, "the node does not answer"; ; {
+	for drained, reason := false, "declaring the shape"; ; {
 		info, _ := e.read(ctx)
 		switch st := info.shape(); {
 		case st.State == "":

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"go.uber.org/zap"
+
 	"github.com/sextantdb/sextant/cluster/internal/formation"
 	"github.com/sextantdb/sextant/cluster/internal/shard"
 	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
@@ -11,9 +13,16 @@ import (
 // newReconciler builds the component that keeps the cluster's shape after f has formed it.
 func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
 	return reconcile.New(reconcile.Deps{
-		Log: f.log, Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
+		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
 		DataBytes: f.store.UsedBytes,
 		View:      func() *topology.View { return f.agent.View() }, // the agent is opened later
+		Listen: func(e reconcile.Event) {
+			if step := zap.String("step", e.Step); e.Err != nil {
+				f.log.Warn("Cluster shape: cannot {step}: {error}", step, zap.Error(e.Err))
+			} else {
+				f.log.Info("Cluster shape: {step}", step)
+			}
+		},
 		Local: func() reconcile.Local {
 			v, state := f.cfg.Now(), f.status().State
 			return reconcile.Local{

@@ -40,13 +40,8 @@ func TestDeclaredShapeIsReachedDespiteFaults(t *testing.T) {
 		}
 		w.run(15 * w.p.T) // until no declaration is pending
 		unsettled := func(p *proc) bool { plan := f.shapePlan(p); return plan.State != shape.Settled || !plan.Drained }
-		members := func() []*proc { // retiring nodes that were down have been forgotten
-			return slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool {
-				return slices.ContainsFunc(w.primaries(), func(q *proc) bool { _, known := q.view.Find(p.id); return !known })
-			})
-		}
-		settled := w.until(100*core.Second, func() bool { w.run(w.p.T); return !slices.ContainsFunc(members(), unsettled) })
-		plan, steps := f.shapePlan(members()[0]), f.shapeSteps
+		settled := w.until(100*core.Second, func() bool { w.run(w.p.T); return !slices.ContainsFunc(w.procs, unsettled) })
+		plan, steps := f.shapePlan(w.procs[0]), f.shapeSteps
 		require.True(t, settled, "seed %d: %v %+v\n%s", seed, w.bad, plan, w.dump())
 		w.run(5 * w.p.T)
 		require.Nil(t, w.bad, "seed %d", seed)

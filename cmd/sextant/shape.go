@@ -96,7 +96,7 @@ func (v *shapeVerb) print(t *terminal, s admin.ShapeStatus) {
 			admin.ShapeStatus
 		}{true, s})
 	case s.State == "":
-		fmt.Fprintln(t.out, "[OK] Nothing was declared: the cluster is not running, has not formed, or has a member of an earlier release.")
+		fmt.Fprintln(t.out, "[OK] Nothing was declared: the cluster is not running, has not formed, has no quorum, or has a member of an earlier release.")
 	default:
 		fmt.Fprintf(t.out, "Shape version %d is %s: %s with %s each, and %s.\n", s.Version, s.State,
 			counted(s.Shards, "shard"), counted(s.Replicas, "replica"), counted(s.Spares, "spare node"))

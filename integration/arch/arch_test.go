@@ -133,7 +133,7 @@ var law = []pkg{
 	{"cluster/node/internal/config", false, "cluster/sentinel resp resp/acl resp/command resp/command/admin resp/glob resp/observe store store/disk store/value"},
 	{"cluster/node/internal/logging", false, "cluster/node/internal/config"},
 	{"cluster/node/internal/memlimit", false, ""},
-	{"cluster/node/internal/reconcile", false, "cluster/core cluster/internal/capacity cluster/internal/health cluster/internal/peers cluster/internal/shape cluster/internal/shared cluster/node/internal/logging cluster/topology bus resp resp/client resp/command store/slot store/stat"},
+	{"cluster/node/internal/reconcile", false, "cluster/core cluster/internal/capacity cluster/internal/health cluster/internal/peers cluster/internal/shape cluster/internal/shared cluster/topology bus resp resp/client resp/command store/slot store/stat"},
 	{"cluster/node/internal/seeds", false, "cluster/internal/formation cluster/internal/peers cluster/manage cluster/topology bus"},
 	{"cluster/node/internal/stall", false, ""},
 	{"cluster/node/internal/process", false, "cluster/node/internal/config cluster/node/internal/logging"},

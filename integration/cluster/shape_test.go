@@ -28,7 +28,7 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	want := contentsOf(t, g.primaries()...)
 
 	g.Tool("shape", entry.Addr(), "--pause")
-	job := proc.Prepare(t, proc.Binary(), append([]string{"cluster"}, declare("1")...)...)
+	job := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, declare("1")...)...)
 	job.Start()
 	entry.Await("the declaration", func() bool { return entry.ClusterInfo("cluster_shape_shards") == "1" })
 	require.Contains(t, g.Tool("status", entry.Addr()), "next step towards shape version 1: drain")

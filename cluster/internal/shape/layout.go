@@ -46,7 +46,7 @@ func arrange(v *topology.View, r Record, defaultReplicas int) *layout {
 			l.serving, l.draining = append(l.serving, g), append(l.draining, g)
 		case g.slots() > 0:
 			l.serving, l.kept = append(l.serving, g), append(l.kept, g)
-		case r.Resharding: // at other times an empty primary is the operator's
+		case r.Version > 0: // without a declaration, an empty primary is the operator's
 			empty = append(empty, g)
 		}
 	}

@@ -24,7 +24,7 @@ func (l *layout) evacuate() (s *Step) {
 	}
 	if t := l.bestTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
 		s = replicate(t.node, g)
-	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.Last.Text == s.Text && l.record.Last.Error != "") {
+	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.EvacuationFailed) {
 		s = replicate(t.node, g)
 	}
 	if s == nil {
@@ -53,12 +53,18 @@ func (l *layout) replaceRetiring() *Step {
 }
 
 // forgetRetired removes a retiring node once it has stopped. Until then a later declaration can use it again.
-func (l *layout) forgetRetired() *Step {
-	n := first(l.nodes, func(n *node) bool { return n.Health == topology.Failed && l.retiring(n) })
+func (l *layout) forgetRetired() *Step { return l.forget(true) }
+
+// forgetSilent removes a retiring node that has not announced its stop. It may only be cut off, and would then need a restart to join
+// again, so this step is the last and has a long delay.
+func (l *layout) forgetSilent() *Step { return l.forget(false) }
+
+func (l *layout) forget(announced bool) *Step {
+	n := first(l.nodes, func(n *node) bool { return n.Health == topology.Failed && l.retiring(n) && l.stopping(n) == announced })
 	if n == nil || !l.drained() {
 		return nil
 	}
-	return &Step{Kind: Forget, Actor: l.serving[0].primary, Target: n, Text: "forget " + name(n)}
+	return &Step{Kind: Forget, Actor: l.serving[0].primary, Target: n, Text: "forget " + name(n), silent: !announced}
 }
 
 // needed reports whether a stopping node must keep running, and to which replica it should hand its shard. It is not needed if

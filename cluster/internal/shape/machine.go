@@ -9,6 +9,8 @@ const (
 	settleTime = 500 * core.Millisecond
 	// patientTimeouts replaces it, in node timeouts, for a step whose cause may pass by itself.
 	patientTimeouts = 2
+	// silentTimeouts replaces it for forgetSilent.
+	silentTimeouts = 20
 	// maxRetryDoublings bounds the delay before a step is repeated.
 	maxRetryDoublings = 7
 )
@@ -38,6 +40,9 @@ func (m *Machine) Start(p *Plan, now, nodeTimeout core.Mono) *Step {
 	delay := settleTime << min(m.attempts, maxRetryDoublings)
 	if s.patient {
 		delay = max(delay, patientTimeouts*nodeTimeout)
+	}
+	if s.silent {
+		delay = max(delay, silentTimeouts*nodeTimeout)
 	}
 	if now-m.since < delay {
 		return nil

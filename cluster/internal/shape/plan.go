@@ -37,6 +37,7 @@ type Step struct {
 
 	urgent  bool // it saves a shard whose copies are all stopping
 	patient bool // its cause may pass by itself, as during a rolling update
+	silent  bool // Target may still be running
 
 	// What it was planned under.
 	spec, declared Spec
@@ -122,7 +123,7 @@ func Next(v *topology.View, r Record, defaultReplicas int) Plan {
 func (l *layout) next() *Step {
 	for _, rule := range []func() *Step{
 		l.awaitCluster, l.evacuate, l.chooseDraining, l.fill, l.drain, l.replaceRetiring, l.forgetRetired, l.addShard, l.awaitCopies,
-		l.separate, l.balance, l.regroup,
+		l.separate, l.balance, l.regroup, l.forgetSilent,
 	} {
 		if s := rule(); s != nil {
 			return s

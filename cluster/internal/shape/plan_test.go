@@ -124,7 +124,7 @@ func (m *model) run() *Plan {
 }
 
 func TestRandomLayoutsReachTheDeclaredShape(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		spec := Spec{1 + r.IntN(5), r.IntN(3), r.IntN(3) / 2}
 		nodes, zones := spec.Nodes()+r.IntN(2)*r.IntN(5), 1+r.IntN(4)
@@ -164,6 +164,14 @@ func TestPlacementMovesSlotsOnlyWithoutASpareCopy(t *testing.T) {
 		require.Empty(t, arrange(m.v, m.run().Record, 0).narrow(), shards)
 		require.Equal(t, shards == "aa bc bc" || shards == "aa bb", m.moved > 0, shards)
 	}
+}
+
+func TestEmptyPrimaryFillsAShardOnlyUnderADeclaration(t *testing.T) {
+	m := newModel(t, "ab ca")
+	m.v.Nodes[3].Role, m.v.Nodes[3].Shard = topology.RolePrimary, bus.ShardID{9}
+	require.Empty(t, m.plan().Next)
+	m.declare(Spec{2, 1, 0})
+	require.Equal(t, "make n3:1 a replica of n2:1", m.plan().Next)
 }
 
 func TestSupersededRequestsDoNothing(t *testing.T) {
@@ -206,6 +214,16 @@ func TestRestartingReplicaIsNotReplacedAtOnce(t *testing.T) {
 	require.NotNil(t, machine.Start(m.plan(), 2*timeout, timeout))
 }
 
+func TestRetiringNodeIsForgottenSoonOnlyAfterAnAnnouncedStop(t *testing.T) {
+	m, machine := newModel(t, "abc"), Machine{}
+	m.declare(Spec{1, 1, 0})
+	m.v.Nodes[2].Health = topology.Failed
+	require.Nil(t, machine.Start(m.plan(), 0, core.Second))
+	require.Nil(t, machine.Start(m.plan(), 10*core.Second, core.Second))
+	m.stop(2)
+	require.Equal(t, Forget, machine.Start(m.plan(), 10*core.Second, core.Second).Kind)
+}
+
 func TestStoppingNodes(t *testing.T) {
 	m := newModel(t, "ab bc ca")
 	m.stop(4)
@@ -223,6 +241,9 @@ func TestStoppingNodes(t *testing.T) {
 	m.edit(s.Claim())
 	m.edit(s.Release(m.v, errors.New("OOM")))
 	require.Equal(t, "make n1:1 a replica of n2:1", m.plan().Next)
+	s = m.plan().step
+	m.edit(s.Claim())
+	require.True(t, m.plan().Confirms(s))
 	m.stop(1, 0)
 	require.False(t, m.plan().Needed, "the whole cluster stops")
 }

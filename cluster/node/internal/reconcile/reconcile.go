@@ -9,13 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/internal/shape"
 	"github.com/sextantdb/sextant/cluster/internal/shared"
-	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
@@ -35,9 +32,15 @@ type Local struct {
 	NodeTimeout time.Duration
 }
 
+// Event reports the start of a step or, with Err, its failure.
+type Event struct {
+	Step string
+	Err  error
+}
+
 // Deps connect a Reconciler to its node. All are required.
 type Deps struct {
-	Log    *logging.Log
+	Listen func(Event)
 	Spawn  func(func())
 	Local  func() Local
 	View   func() *topology.View
@@ -150,8 +153,7 @@ func (r *Reconciler) runStep(s *shape.Step, quit <-chan struct{}) {
 	if p := r.plan(); p == nil || !p.Confirms(s) {
 		return
 	}
-	text := zap.String("step", s.Text)
-	r.deps.Log.Info("Cluster shape: {step}", text)
+	r.deps.Listen(Event{Step: s.Text})
 	ctx, cancel := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -166,7 +168,7 @@ func (r *Reconciler) runStep(s *shape.Step, quit <-chan struct{}) {
 		return
 	}
 	if err != nil {
-		r.deps.Log.Warn("Cluster shape: cannot {step}: {error}", text, zap.Error(err))
+		r.deps.Listen(Event{Step: s.Text, Err: err})
 	}
 	_ = r.change(context.Background(), s.Release(r.deps.View(), err))
 }
