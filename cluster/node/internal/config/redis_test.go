@@ -50,7 +50,7 @@ func notInTheirs(name string) bool {
 		return true // of RedisBloom
 	case "cluster-name", "requirepass-file", "requirepass-overlap", "aclfile-auto-reload":
 		return true
-	case "cluster-seeds", "cluster-shards", "cluster-replicas":
+	case "cluster-seeds", "cluster-shards", "cluster-replicas", "cluster-disposable-data":
 		return true
 	case "commandlog-request-larger-than", "commandlog-large-request-max-len", "commandlog-reply-larger-than", "commandlog-large-reply-max-len",
 		"cluster-slot-stats-enabled", "import-mode", "cluster-databases":

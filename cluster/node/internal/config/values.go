@@ -267,6 +267,7 @@ type Values struct {
 	ClusterSeeds              []string
 	ClusterShards             int64
 	ClusterReplicas           int64
+	ClusterDisposableData     bool
 	ClusterWitness            bool
 	ClusterCrossShardMaxSize  int64
 	ClusterCrossShardSplit    bool

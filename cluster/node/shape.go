@@ -1,0 +1,34 @@
+package node
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/sextantdb/sextant/cluster/internal/formation"
+	"github.com/sextantdb/sextant/cluster/internal/shard"
+	"github.com/sextantdb/sextant/cluster/internal/slots/transfer"
+	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
+	"github.com/sextantdb/sextant/cluster/topology"
+)
+
+// newReconciler builds the component that keeps the cluster's shape after f has formed it.
+func newReconciler(f *formationDriver, shared *sharedState, transfers *transfer.Engine, dialer memberDialer) *reconcile.Reconciler {
+	return reconcile.New(reconcile.Deps{
+		Spawn: f.spawn, Shared: shared.replica.Load, Submit: f.submit, Export: transfers.Export, Dial: dialer.dialMember,
+		DataBytes: f.store.UsedBytes,
+		View:      func() *topology.View { return f.agent.View() }, // the agent is opened later
+		Listen: func(e reconcile.Event) {
+			if step := zap.String("step", e.Step); e.Err != nil {
+				f.log.Warn("Cluster shape: cannot {step}: {error}", step, zap.Error(e.Err))
+			} else {
+				f.log.Info("Cluster shape: {step}", step)
+			}
+		},
+		Local: func() reconcile.Local {
+			v, state := f.cfg.Now(), f.status().State
+			return reconcile.Local{
+				Seeded: seeded(v), Replicas: int(v.ClusterReplicas), NodeTimeout: nodeTimeout(v),
+				Placed: (state == formation.Member || state == formation.Syncing) && f.shard.State().Phase != shard.Stopping,
+			}
+		},
+	})
+}
