@@ -336,6 +336,9 @@ func (r *release) formWithSlowDisk(t *testing.T) {
 		r.awaitSettled(t)
 		r.assertZonesDiffer(t)
 	})
+	r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--wait", "--timeout", patience.String(), "--set", "spares=1")
+	require.Len(t, r.pods(t), 7)
+	assert.Equal(t, "1", r.clusterInfo(r.pods(t)[6], "cluster_shape_spares"))
 }
 
 func (r *release) drainNodes(t *testing.T) {

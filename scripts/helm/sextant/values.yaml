@@ -1,7 +1,9 @@
-# The StatefulSet has shards * (1 + replicasPerShard) Pods. An upgrade that changes either value moves the data.
+# The StatefulSet has shards * (1 + replicasPerShard) + spares Pods. An upgrade that changes these values moves the data.
 # One shard needs two replicas to fail over.
 shards: 3
 replicasPerShard: 1
+# With a spare Pod, the cluster separates the copies of a shard without moving slots.
+spares: 0
 
 image:
   repository: sextant

@@ -16,11 +16,11 @@
 {{- end }}
 
 {{- define "sextant.pods" -}}
-{{ mul .Values.shards (add1 .Values.replicasPerShard) }}
+{{ mul .Values.shards (add1 .Values.replicasPerShard) | add (int .Values.spares) }}
 {{- end }}
 
 {{- define "sextant.shape" -}}
-shards={{ int .Values.shards }},replicas={{ int .Values.replicasPerShard }}
+shards={{ int .Values.shards }},replicas={{ int .Values.replicasPerShard }}{{ with .Values.spares }},spares={{ int . }}{{ end }}
 {{- end }}
 
 {{- define "sextant.shapeWarning" -}}

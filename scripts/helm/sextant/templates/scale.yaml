@@ -19,7 +19,7 @@ Job when it succeeds, so an existing Job is a request that this upgrade must sup
 {{- end }}
 {{- end }}
 {{- $entry := printf "%s.%s:6379" $name (include "sextant.domain" .) }}
-{{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
+{{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--spares" (int .Values.spares) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
 {{- range list $before $after }}
 ---
 apiVersion: batch/v1
