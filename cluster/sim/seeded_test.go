@@ -170,6 +170,27 @@ func TestReplacedNodeRejoinsWithItsOldDisk(t *testing.T) {
 	})
 }
 
+func TestNodesThatWereForgottenTogetherRejoin(t *testing.T) {
+	eachFleet(t, 3, 1, 0, nil, func(t *testing.T, f *fleet) {
+		w := f.w
+		var restores []func()
+		for _, primary := range w.primaries()[:2] {
+			p := w.replicasOf(primary)[0]
+			old, id := slices.Clone(p.disk.file), p.id
+			f.wipe(p, false)
+			restores = append(restores, func() {
+				f.wipe(p, false)
+				delete(w.ids, p.id)
+				p.disk.file, p.id, w.ids[id] = old, id, p
+			})
+		}
+		require.True(t, f.converge(), w.bad)
+		for _, restore := range restores {
+			restore()
+		}
+	})
+}
+
 // rivalFounders lets two nodes that cannot reach each other claim the only shard, while the seed's gossip is slow.
 func rivalFounders(seed uint64, omit core.Rule) *Violation {
 	f := quietFleet(seed, 1, 1, 1, func(p *Params) { p.Omit, p.T = omit, 4*core.Second })
