@@ -65,7 +65,7 @@ fi
 # Runs the tests of integration/deploy whose name matches $1. They need unprivileged user namespaces.
 deploy() {
   local package
-  install_renderers || return
+  install_renderers && debian_tool strace strace || return
   for package in etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-client=1.34.3; do conda_tool "$package" || return; done
   SEXTANT_SOAK=1 go test ./integration/deploy -count=1 -v -timeout 0 -run "$1"
 }
@@ -127,7 +127,7 @@ trap 'kill -- -$simulator 2>/dev/null || true' EXIT
 status=0
 go test ./integration/availability -count=1 -v -timeout 0 -diff.duration="$duration" -diff.seed="$seed" -diff.steps=40 || status=1
 wait $simulator || status=1
-go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestOutages$|TestUpgradeAndRollback' \
+go test ./cluster/sim -count=1 -timeout 0 -run 'TestOperations|TestHarshOperations|TestStrict|TestSmallClusters|TestSeededFormation|TestDeclaredShape|TestOutages$|TestUpgradeAndRollback' \
   -sim.seed="$seed" -sim.seeds="${SOAK_SEEDS:-2000}" -sim.keep="$SOAK_DIR" || status=1
 go test ./cluster/sim -count=1 -timeout 0 || status=1
 go test ./cluster/sim -count=1 -timeout 0 -run 'TestCrossShardUnits|TestAtomicMigration|TestMigrationWithSnapshots|TestSharedState|TestKeyGroups' \

@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
 	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
+	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
 	"github.com/sextantdb/sextant/cluster/repl"
 	"github.com/sextantdb/sextant/resp/acl"
@@ -77,6 +78,7 @@ type clusterMode struct {
 	lost       *lostSlots
 	transfers  *transfer.Engine
 	formation  *formationDriver
+	shape      *reconcile.Reconciler
 	backup     *backupMark
 	groups     *keygroups.Service
 
@@ -103,6 +105,7 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.shared.groups = c.groups
 	c.transfers = c.newTransfers(dialer)
 	c.formation = &formationDriver{env: d.env, agent: a, store: d.store, shard: d.shard, tls: d.tls}
+	c.shape = newReconciler(c.formation, c.shared, c.transfers, dialer)
 	c.backup = loadBackupMark(v.Path(v.ClusterConfigFile)+".lastbackup", d.spawn)
 
 	var err error
@@ -128,6 +131,7 @@ type clusterCommands struct {
 	shared     *sharedState
 	backup     *backupMark
 	groups     *keygroups.Service
+	shape      *reconcile.Reconciler
 	wire       *wire // for DEBUG
 }
 
@@ -135,6 +139,7 @@ func (c clusterCommands) families() [][]command.Command {
 	return [][]command.Command{
 		agent.Commands(c.agent), transfer.Commands(c.transfers), service.Commands(c.crossShard), endpoint.Commands(c.endpoint),
 		{localStateCommand(c.local)}, sharedCommands(c.shared), backupCommands(c.backup), keygroups.Commands(c.groups),
+		reconcile.Commands(c.shape),
 	}
 }
 
@@ -147,12 +152,13 @@ func (c *clusterMode) parts() modeParts {
 		commands: clusterCommands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local:  &localState{agent: c.agent, store: c.store, stream: c.repl.Stream, channels: r.channels},
-			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups,
+			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape,
 		},
-		mover: c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
+		sharedLogin: c.shared.overlay.SharesDefaultUser,
+		mover:       c.moverCluster(), singleShard: c.singleShard, discardCopy: c.transfers.DiscardCopy, loadACL: c.shared.overlay.LoadUsers,
 		view:     c.agent.View,
 		metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.crossShardFindings, c.durabilityFindings, c.groups.Findings},
+		findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.groups.Findings},
 	}
 }
 
@@ -196,6 +202,7 @@ func (c *clusterMode) register(r *stat.Registry, cluster *stat.Section) {
 	cluster.Int("migrate_unconfirmed_keys", "keys that a migration target may hold a stale copy of", stat.Gauge, c.ledger.Len)
 	c.transfers.Register(cluster)
 	c.crossShard.Register(cluster)
+	c.shape.Register(cluster)
 	c.agent.Stats(r.Section("cluster_bus", "Cluster_bus", stat.Everything))
 	links := r.Section("cluster_links", "Cluster_links", stat.Everything)
 	c.wire.register(links)
@@ -248,6 +255,7 @@ func (c *clusterMode) loaded() {
 	c.groups.Start()
 	c.spawn(c.transfers.ClaimLoaded)
 	c.spawn(c.formation.run)
+	c.spawn(func() { c.shape.Run(c.quit) })
 }
 
 // tick runs ten times a second.

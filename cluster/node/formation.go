@@ -57,10 +57,11 @@ func (f *formationDriver) status() formation.Status {
 }
 
 func (f *formationDriver) fields() []topology.Field {
+	fields := affiliation(f.cfg.Now()).Fields()
 	if st := f.status(); st.State != "" {
-		return seeds.Fields(st, shapeOf(f.cfg.Now()))
+		return append(seeds.Fields(st, shapeOf(f.cfg.Now())), fields...)
 	}
-	return nil
+	return fields
 }
 
 // findings reports a node that is not a member yet, with the operator's choices if it depends on one.
@@ -100,6 +101,7 @@ func (f *formationDriver) run() {
 			now, view := agent.BootTime(), f.agent.View()
 			out := machine.Step(formation.Input{
 				Now: now, NodeTimeout: core.Mono(nodeTimeout(v)), Shape: shapeOf(v), View: view, Keys: f.store.TotalKeys(), Survey: survey,
+				Disposable: v.ClusterDisposableData,
 			})
 			f.publish(out.Status)
 			if !surveying && (surveyedAt == 0 || now-surveyedAt >= out.SurveyEvery) {
@@ -127,6 +129,8 @@ func (f *formationDriver) perform(commands []core.Admin) {
 		switch reply := f.submit(c); {
 		case reply.Err != "":
 			f.log.Detail("Cluster formation will repeat a refused step: {error}", zap.String("error", reply.Err))
+		case c.Kind == core.AdminMoveSlots:
+			f.log.Warn("Taking {slots} slots without their data, because cluster-disposable-data is set", zap.Int("slots", len(c.Slots)))
 		case c.Kind == core.AdminForget:
 			f.log.Info("Forgetting node {peer_id}, which an empty node has replaced", zap.String("peer_id", c.Node))
 		}
@@ -167,6 +171,10 @@ func (f *formationDriver) publish(st formation.Status) {
 
 func seedsUseTLS(v *Values) bool { return v.Port == 0 || peerConfig(v).UsesTLS(peers.Member) }
 
+func affiliation(v *Values) seeds.Affiliation {
+	return seeds.Affiliation{Name: v.ClusterName, Hostname: v.ClusterAnnounceHostname, Seeds: seedEntries(v)}
+}
+
 func seedEntries(v *Values) (entries []seeds.Entry) {
 	own := uint16(v.Port)
 	if seedsUseTLS(v) {
@@ -184,6 +192,9 @@ func (f *formationDriver) surveyor(v *Values, view *topology.View, skip func(str
 	s := &seeds.Surveyor{
 		Self: view.Self, Endpoint: peers.Endpoint{SourceAddr: v.BindSourceAddr}, Login: peerConfig(v).NodeCredentials(), Skip: skip,
 		Lookup: net.DefaultResolver.LookupNetIP, PreferIPv6: !isIPv4(v.ClusterAnnounceIP) || !slices.ContainsFunc(v.Bind, isIPv4),
+	}
+	if s.Affiliation = affiliation(v); view.VoterVer > 0 {
+		s.Cluster = view.Cluster.String()
 	}
 	if seedsUseTLS(v) {
 		s.Endpoint.TLS = f.tls.Dial()

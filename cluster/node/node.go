@@ -42,6 +42,7 @@ import (
 // Node is one running server.
 type Node struct {
 	front
+	secretFiles *secretFiles // immutable after New
 
 	// Immutable after New.
 	mode      mode // standalone until New has built the cluster, so earlier components must not bind its methods
@@ -178,6 +179,7 @@ func New(cfg *Config, log *Log) (_ *Node, err error) {
 	if err := n.makeTable(n.families(parts)); err != nil {
 		return nil, err
 	}
+	n.secretFiles = newSecretFiles(&n.front, parts.sharedLogin)
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}
@@ -377,6 +379,7 @@ func (n *Node) Start() error {
 	loaded.Changes = n.store.Stats().Changes
 	n.shard.step(loaded)
 	n.performTasks() // starts replication, applies the role and admits clients
+	n.goes(func() { n.secretFiles.run(n.quit) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

@@ -97,7 +97,7 @@ func tools(t *terminal) *cobra.Command {
 			}
 			return c.Help()
 		}}
-	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), scaleCommand(t), upCommand(t))
+	cluster.AddCommand(createCommand(t), checkCommand(t), fixCommand(t), addNodeCommand(t), delNodeCommand(t), reshardCommand(t), rebalanceCommand(t), scaleCommand(t), shapeCommand(t), upCommand(t))
 	cluster.AddCommand(backupCommand(t), verifyBackupCommand(t), restoreCommand(t), importCommand(t))
 	cluster.AddCommand(statusCommand(t), failoverCommand(t), callCommand(t), rollingRestartCommand(t), prepareStopCommand(t))
 	root.AddCommand(cluster, clientCommand(t), versionCommand(t))
@@ -150,6 +150,13 @@ func (l *login) options(t *terminal, bar *progress) (admin.Options, error) {
 func (l *login) complete(t *terminal) error {
 	if err := l.readPassword(t, "REDISCLI_AUTH", "password"); err != nil {
 		return err
+	}
+	if file := os.Getenv("SEXTANT_PASSWORD_FILE"); file != "" && l.pass == "" {
+		password, err := os.ReadFile(file)
+		if err != nil {
+			return admin.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
+		}
+		l.pass = string(password)
 	}
 	return l.readCertificates()
 }

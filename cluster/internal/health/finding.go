@@ -99,11 +99,14 @@ var (
 	ObserverLimited = Kind{"observer-limited", Warning}
 )
 
+// ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.
+var ShapeDegraded = Kind{"shape-degraded", Degraded}
+
 // Kinds lists the kinds that the rules produce.
 var Kinds = []Kind{
 	SlotsUnavailable, ClusterDown, NotServing, RefusesOOM, RefusesMisconf, RefusesNoReplicas, SlotsOpen, NodeUnreachable, NodeFailed,
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
-	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting,
+	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

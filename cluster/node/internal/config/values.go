@@ -95,6 +95,9 @@ type Values struct {
 	// Security
 
 	RequirePass            string
+	RequirePassFile        string
+	RequirePassOverlap     int64
+	ACLFileAutoReload      bool
 	MasterAuth             string
 	MasterUser             string
 	ACLFile                string
@@ -262,9 +265,11 @@ type Values struct {
 
 	ClusterConsistency        Consistency
 	ClusterVoters             string
+	ClusterName               string
 	ClusterSeeds              []string
 	ClusterShards             int64
 	ClusterReplicas           int64
+	ClusterDisposableData     bool
 	ClusterWitness            bool
 	ClusterIdentityLogin      bool
 	ClusterCrossShardMaxSize  int64
