@@ -65,6 +65,7 @@ type round struct {
 // ballotBox is what a candidate can know when it proposes.
 type ballotBox struct {
 	silence bool
+	own     *bus.Rec // the candidate's register when it voted for itself, which takes no message
 	from    []bus.NodeID
 	recs    []bus.Rec
 }
@@ -134,13 +135,19 @@ func (c *checker) stepped(p *proc, in *core.Input, e *core.Effects) {
 		if ev.Kind == core.EvElectionStarted { // an epoch may be tried twice: only the last round's votes count
 			c.rounds[round{p.i, p.life, ev.Epoch}] = &ballotBox{silence: ev.Reason == bus.VoteSilence}
 		}
+		if box := c.rounds[round{p.i, p.life, ev.Epoch}]; box != nil && ev.Kind == core.EvVoteGranted && ev.Node == p.id {
+			box.own = &bus.Rec{}
+			if i := slices.IndexFunc(old.Regs, func(r bus.Register) bool { return r.Shard == p.insp.Shard }); i >= 0 {
+				*box.own = old.Regs[i].Rec
+			}
+		}
 	}
 	c.events(p, e)
 	for i := range e.Send {
 		if b, ok := e.Send[i].Msg.Body.(*bus.Accept); ok {
 			c.judge(p, &b.Rec)
 			c.proposed(&b.Rec)
-			c.based(p, &b.Rec, old.Regs)
+			c.based(p, &b.Rec)
 		}
 	}
 	if !changed {
@@ -266,7 +273,7 @@ func (c *checker) proposed(r *bus.Rec) {
 
 // based: R4 and R5, a winner builds on the highest record that its voters hold, unless too few
 // can hold it for it to have been chosen.
-func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
+func (c *checker) based(p *proc, r *bus.Rec) {
 	k := round{p.i, p.life, r.Epoch}
 	box := c.rounds[k]
 	if r.Seq != 0 || box == nil || r.Primary.ID != p.insp.Self || c.void(r.VoterVer) {
@@ -277,16 +284,8 @@ func (c *checker) based(p *proc, r *bus.Rec, own []bus.Register) {
 		return
 	}
 	set := p.voterSet()
-	if p.insp.IsVoter { // its own vote is not a message, and further votes may have followed it
-		needed := !set.quorum(func(id bus.NodeID) bool { return c.w.idIn(box.from, id) })
-		for i := range own {
-			if own[i].Shard == r.Shard && (needed || own[i].Promised == r.Epoch) {
-				if own[i].Rec.Epoch > r.Epoch {
-					return // accepted since: what it had when it voted for itself is not known any more
-				}
-				box.from, box.recs = append(box.from, p.id), append(box.recs, own[i].Rec)
-			}
-		}
+	if box.own != nil {
+		box.from, box.recs = append(box.from, p.id), append(box.recs, *box.own)
 	}
 	var top bus.Rec
 	for i := range box.recs {
