@@ -26,6 +26,9 @@ func TestEveryDataCommandHasAWorkload(t *testing.T) {
 	const data = command.CatString | command.CatBitmap | command.CatHash | command.CatList | command.CatSet | command.CatSortedSet |
 		command.CatHyperLogLog | command.CatGeo | command.CatStream | command.CatKeyspace
 	for _, c := range commands.All() {
+		if c.Since == "8.10.0" { // neither peer has these commands, so there is no ratio to measure
+			continue
+		}
 		name, _, _ := strings.Cut(strings.ToLower(c.FullName()), "|")
 		assert.True(t, c.ACL&data == 0 || len(c.Keys) == 0 || measured[name], "%s needs a unit in commands_linux.go", name)
 	}
