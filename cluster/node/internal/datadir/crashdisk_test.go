@@ -124,6 +124,8 @@ func (c *crashDisk) Create(path string) (disk.File, error) {
 	return f, err
 }
 
+func (c *crashDisk) CreatePrivate(path, _ string) (disk.File, error) { return c.Create(path) }
+
 func (c *crashDisk) Open(path string) (io.ReadCloser, int64, error) {
 	var data []byte
 	err := c.do("", path, func(n int) { data = c.inodes[n].data })

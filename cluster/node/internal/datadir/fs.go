@@ -20,6 +20,8 @@ type tree interface {
 	// Link creates a hard link. It follows a symbolic link at from.
 	Link(from, to string) error
 	RemoveAll(path string) error
+	// CreatePrivate creates a new file that will replace target. It has target's permissions, or else only its owner may use it.
+	CreatePrivate(path, target string) (disk.File, error)
 }
 
 type fileInfo struct {
@@ -47,6 +49,17 @@ func (osTree) Link(from, to string) error {
 		return err
 	}
 	return os.Link(file, to)
+}
+
+func (osTree) CreatePrivate(path, target string) (disk.File, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(target); err == nil {
+		_ = file.Chmod(info.Mode().Perm()) // some file systems have no modes
+	}
+	return file, nil
 }
 
 // fileSystem performs all file operations of this package.
@@ -80,8 +93,11 @@ func (f fileSystem) readFile(path string) ([]byte, error) {
 	return io.ReadAll(file)
 }
 
-func (f fileSystem) writeFile(path string, content []byte, fsync bool) error {
-	file, err := f.Create(path)
+// createFunc creates an empty file, and chooses its permissions.
+type createFunc func(path string) (disk.File, error)
+
+func writeFile(create createFunc, path string, content []byte, fsync bool) error {
+	file, err := create(path)
 	if err != nil {
 		return err
 	}
@@ -92,12 +108,19 @@ func (f fileSystem) writeFile(path string, content []byte, fsync bool) error {
 }
 
 // replaceDurably replaces a file atomically, or removes it if text is empty. The caller serializes calls for one path.
-func (f fileSystem) replaceDurably(path, text string) error {
+func (f fileSystem) replaceDurably(path, text string) error { return f.replace(f.Create, path, text) }
+
+// replacePrivately is replaceDurably with the permissions of CreatePrivate instead of those of a data file.
+func (f fileSystem) replacePrivately(path, text string) error {
+	return f.replace(func(temp string) (disk.File, error) { return f.CreatePrivate(temp, path) }, path, text)
+}
+
+func (f fileSystem) replace(create createFunc, path, text string) error {
 	if text == "" {
 		return f.removeDurably(path)
 	}
 	temp := fmt.Sprintf("%s.temp-%d", path, os.Getpid())
-	err := f.writeFile(temp, []byte(text), true)
+	err := writeFile(create, temp, []byte(text), true)
 	if err == nil {
 		err = f.Rename(temp, path)
 	}

@@ -101,5 +101,5 @@ func (f *MigrationFiles) ReadExports() ([]byte, error) {
 }
 
 func (f *MigrationFiles) WriteExports(text []byte) error {
-	return f.Dir.fs.replaceDurably(f.Dir.exports, string(text))
+	return f.Dir.fs.replacePrivately(f.Dir.exports, string(text))
 }
