@@ -86,7 +86,7 @@ func start(t *testing.T, disk *crashDisk, v Settings, p *promises) (*server, sha
 		}
 	}, s), discardLog)
 	for name := range s.read(v.Dir, "") {
-		require.NotRegexp(t, `temp-(\d|previous|rewrite)|\.new`, name, "a temporary file is left")
+		require.NotRegexp(t, `temp-(\d|previous|rewrite|sync)|\.new`, name, "a temporary file is left")
 	}
 	s.checkKept()
 	exports, _ := s.migrationFiles().ReadExports()
@@ -255,6 +255,45 @@ func (s *server) fullSync() {
 	s.acknowledge(false)
 }
 
+// primarySnapshot returns an RDB file with one key more than the server has.
+func (s *server) primarySnapshot() []byte {
+	v := Settings{Dir: "/", DBFilename: "dump.rdb", StateFile: "/nodes.conf"}
+	primary, _ := start(s.t, newCrashDisk(), v, &promises{kept: []generation{{}}, exports: []string{""}})
+	defer primary.close()
+	for primary.store.TotalKeys() <= s.store.TotalKeys() {
+		primary.addKey()
+	}
+	primary.save()
+	return []byte(primary.dataFiles()[v.DBFilename])
+}
+
+// syncFromFile is fullSync through a received file, which becomes the RDB file and the AOF's base. It repeats the file operations
+// of loadFile in cluster/repl, which does not use a disk.FS.
+func (s *server) syncFromFile() {
+	s.save()
+	v := s.settings()
+	temp := func(purpose string) string { return v.path("temp-sync-" + purpose + "-9999999.rdb") }
+	file, err := s.fs.Create(temp("from"))
+	s.must(err)
+	_, err = file.Write(s.primarySnapshot())
+	s.must(err)
+	s.keep(s.dataFiles(), func() { s.KeepIfDiverged(nil, func(*rdb.Replication) bool { return false }) })
+	s.must(s.fs.Link(temp("from"), temp("base")))
+	_ = s.fs.Link(v.rdbPath(), temp("old")) // there may be no RDB file
+	s.must(errors.Join(file.Sync(), file.Close()))
+	s.must(s.files.Saver.Supersede(func() error { return s.fs.Rename(temp("from"), v.rdbPath()) }))
+	s.must(s.fs.SyncDir(v.Dir))
+	s.must(s.aof.AdoptBase(temp("base"), func(cut func()) error {
+		s.addKey()
+		s.journal.Reset(journal.History{ID: strings.Repeat("c", 40)}, 0, false)
+		cut()
+		return s.DropProof()
+	}))
+	require.False(s.t, s.aof.Waiting(), "the AOF has not adopted the file")
+	s.acknowledge(true)
+	s.must(errors.Join(s.fs.RemoveAll(temp("old")), s.fs.RemoveAll(temp("base"))))
+}
+
 // repair replaces damaged files with a primary's data.
 func (s *server) repair() {
 	s.keep(s.promised.damaged, s.KeepDamaged)
@@ -301,6 +340,8 @@ func lifecycle(t *testing.T, v Settings) (points []crashPoint) {
 		s.must(s.migrationFiles().WriteExports([]byte(text)))
 		s.promise(func(p *promises) { p.exports = []string{text} })
 	}
+	s.syncFromFile()
+	s.write()
 	s.fullSync()
 	s.fullSync()
 	if !v.AppendOnly { // with an AOF, this is SHUTDOWN FORCE before the new base exists

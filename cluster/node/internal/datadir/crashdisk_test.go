@@ -176,8 +176,11 @@ func (c *crashDisk) Truncate(path string, size int64) error {
 }
 
 func (c *crashDisk) Rename(from, to string) error {
-	if filepath.Dir(from) != filepath.Dir(to) {
-		return syscall.EXDEV
+	if filepath.Dir(from) != filepath.Dir(to) { // each directory needs its own sync
+		return c.do("move", from, func(n int) {
+			c.bind(to, names{filepath.Base(to): n})
+			c.bind(from, names{filepath.Base(from): 0})
+		})
 	}
 	return c.do("rename", from, func(n int) { c.bind(to, names{filepath.Base(from): 0, filepath.Base(to): n}) })
 }
