@@ -161,7 +161,7 @@ var law = []pkg{
 	{"cluster/local", false, "cluster/admin cluster/manage cluster/node resp resp/client"},
 	{"cmd/sextant/internal/bucket", false, "resp/client"},
 	{"cmd/sextant/internal/codec", false, ""},
-	{"cmd/sextant/internal/cli", false, "resp resp/client resp/command store/rdb"},
+	{"cmd/sextant/internal/cli", false, "cluster/admin resp resp/client resp/command"},
 	{"cmd/sextant", false, "cluster/admin cluster/local cluster/manage cluster/node resp/client"},
 }
 

@@ -8,13 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"time"
 
-	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/cluster/admin"
 )
-
-// syncSilence ends a transfer from a server that sends neither data nor keepalives.
-const syncSilence = 5 * time.Minute
 
 // SaveRDB writes a snapshot of the server to path, or to the output if path is "-". It replaces a regular file only after a
 // complete transfer.
@@ -39,23 +35,10 @@ func (s *Session) SaveRDB(ctx context.Context, path string) error {
 
 func (s *Session) receiveSnapshot(ctx context.Context, w io.Writer) (int64, error) {
 	defer s.Close()
-	// A server that refuses one of these options can still send the snapshot.
-	for _, option := range [][]string{{"REPLCONF", "capa", "eof"}, {"REPLCONF", "rdb-only", "1"}, {"REPLCONF", "version", rdb.ReadsValkey}} {
-		if _, err := s.roundTrip(ctx, option); err != nil {
-			return 0, err
-		}
-	}
-	conn := s.conn
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	conn.SetIOTimeout(syncSilence)
-	if _, err := conn.StartFullSync(ctx); err != nil {
+	if err := s.connect(ctx); err != nil {
 		return 0, err
 	}
-	_, body, err := conn.ReceiveBulk(nil)
-	if err != nil {
-		return 0, err
-	}
-	return io.Copy(w, body)
+	return admin.CopySnapshot(ctx, s.conn, w)
 }
 
 // replaceFile writes a temporary file and renames it to path. It writes directly to a device or a pipe.
