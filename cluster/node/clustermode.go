@@ -116,7 +116,6 @@ func newClusterMode(d clusterDeps) (*clusterMode, error) {
 	c.shared.handle(c.endpoint)
 	crossSlot := crossSlotHandler{c.crossShard, d.acl, c.relay.census}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)
-	c.endpoint.HandlePipelines(endpoint.Pipelines{Reserve: c.crossShard.Reserve, Run: crossSlot.servePipeline})
 	return c, nil
 }
 

@@ -163,11 +163,3 @@ func (c scriptCaller) Account() *acl.Account {
 	}
 	return c.users.Detached(c.name, permissions)
 }
-
-func (h crossSlotHandler) servePipeline(ctx context.Context, c *endpoint.Client, commands []endpoint.Command, slots []slot.Slot) ([][]byte, error) {
-	r := &service.Request{Request: plan.Request{User: c.User(), Proto: c.Proto(), Commands: make([]plan.Command, len(commands))}, Client: c}
-	for i, cmd := range commands {
-		r.Commands[i] = plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB}
-	}
-	return h.service.ServePipeline(ctx, r, slots)
-}

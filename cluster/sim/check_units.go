@@ -16,12 +16,11 @@ const (
 
 // operation is a unit or an ordinary request, as its client saw it.
 type operation struct {
-	number          uint64
-	began, ended    core.Mono // ended is 0 unless the client received a result
-	refused         bool      // the client was told that it had no effect
-	writeCount      int
-	followsPrevious bool // it comes after the previous operation in a pipeline
-	reads           []op
+	number       uint64
+	began, ended core.Mono // ended is 0 unless the client received a result
+	refused      bool      // the client was told that it had no effect
+	writeCount   int
+	reads        []op
 }
 
 // version is one executed write.
@@ -163,9 +162,7 @@ func (g *dependencies) checkOrder() {
 		if o.ended == 0 {
 			continue
 		}
-		if answered = append(answered, o); o.followsPrevious {
-			g.order(o.number-1, o.number)
-		}
+		answered = append(answered, o)
 		for _, read := range o.reads {
 			if next, replaced := g.next[read]; replaced {
 				g.order(o.number, next)

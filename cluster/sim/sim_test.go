@@ -108,7 +108,6 @@ func (c *Counts) add(o *Counts) {
 	c.Units += o.Units
 	c.UnitsInDoubt += o.UnitsInDoubt
 	c.ValidatedReads += o.ValidatedReads
-	c.Pipelines += o.Pipelines
 	c.InheritedIntents += o.InheritedIntents
 	c.Histories += o.Histories
 	c.Inherited += o.Inherited

@@ -1,13 +1,8 @@
 package sim
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/sextantdb/sextant/cluster/internal/txn"
-)
-
-// This file has the requests that use several shards without a transaction: a model of the endpoint's validated reads, and
-// pipelines on the production coordinator.
+// This file models the endpoint's validated reads.
 
 // readRule names a rule of validated reads, for ablation.
 type readRule uint8
@@ -76,45 +71,13 @@ func (w *World) startRead(from *server, keys []int) {
 	}
 }
 
-// startPipeline runs one command on each key. Each is an operation of its own. If all have run, they must have run in order.
-func (w *World) startPipeline(r *rng, s *server, keys []int) {
-	u, ops := new(txn.Unit), make([]*operation, len(keys))
-	for i, key := range keys {
-		verb := verbRead
-		if ops[i] = w.history.begin(w.now); r.pct(75) {
-			verb, ops[i].writeCount = verbWrite, 1
-		}
-		u.Ops = append(u.Ops, txn.Op{Call: unitCall(verb, key, ops[i].number), Slot: w.slotOf(key), Write: verb == verbWrite})
-	}
-	u.MaxReadBytes = unitReadBytes
-	txn.Coordinate(txn.ID{Origin: uint64(s.p.i), Seq: w.token()}, u, txn.Pipelined, unitNetwork{s}, w.unitTimeouts(), func(res txn.Result) {
-		if res.Status == txn.Lost {
-			return
-		}
-		whole := res.Status == txn.OK && !slices.ContainsFunc(res.Replies, func(reply []byte) bool { return reply == nil })
-		for i, o := range ops {
-			if o.refused = res.Status != txn.OK || res.Replies[i] == nil; !o.refused {
-				o.observe(keys[i:], res.Replies[i:i+1])
-				o.ended, o.followsPrevious = w.now, whole && i > 0
-			}
-		}
-		if whole {
-			w.counts.Pipelines++
-		}
-	})
-}
-
-// runRuns starts a read or a pipeline on a random node from time to time, until the cluster is healed.
+// runRuns starts a read on a random node from time to time, until the cluster is healed.
 func (w *World) runRuns(r *rng) {
 	if w.phase == healed {
 		return
 	}
 	if p := pick(r, w.members()...); p.data.answers() && p.view != nil && p.view.Cluster == w.home {
-		if keys := w.drawKeys(r); r.pct(25) {
-			w.startPipeline(r, p.srv, keys)
-		} else {
-			w.startRead(p.srv, keys)
-		}
+		w.startRead(p.srv, w.drawKeys(r))
 	}
 	w.at(r.in(w.p.T/50, w.p.T/10), func() { w.runRuns(r) })
 }

@@ -37,7 +37,7 @@ func TestCrossShardUnits(t *testing.T) {
 	require.GreaterOrEqual(t, total.Histories, uint64(n/4))
 	require.Positive(t, total.InheritedIntents)
 	require.Positive(t, total.Handoffs)
-	require.Greater(t, min(total.ValidatedReads, total.Pipelines), uint64(5*n))
+	require.Greater(t, total.ValidatedReads, uint64(5*n))
 }
 
 // The search starts at a seed that showed the violation when it was recorded, and continues if the protocol has changed.

@@ -146,7 +146,7 @@ type Counts struct {
 	Steps, Messages, Acked, Reads, Refused, Elections, Handovers, Restarts, Partials, Fulls, LostWrites uint64
 	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
 	InDoubt                                                                                             uint64 // held replies that were failed
-	Units, UnitsInDoubt, InheritedIntents, Histories, ValidatedReads, Pipelines                         uint64 // of cross-shard units
+	Units, UnitsInDoubt, InheritedIntents, Histories, ValidatedReads                                    uint64 // of cross-shard units
 	ColdStarts, Waits                                                                                   uint64 // candidates that were not intact, and outages in which a shard waited for a node
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono

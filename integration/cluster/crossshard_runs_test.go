@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -84,9 +85,6 @@ func TestPipelinesKeepTheirOrderAcrossShards(t *testing.T) {
 	}
 	writer, reader := dialogueWith(t, c.endpoint), dialogueWith(t, c.endpoint)
 	for round := range int64(300) {
-		if round == 50 {
-			writer.do("CLIENT NO-TOUCH ON") // its writes now run in turn, so only the versions protect the reader
-		}
 		written := make(chan []int64, 1)
 		go func() { written <- numbers(writer.Client, writes) }()
 		for round > 0 && len(written) == 0 {
@@ -96,5 +94,22 @@ func TestPipelinesKeepTheirOrderAcrossShards(t *testing.T) {
 		}
 		require.Equal(t, slices.Repeat([]int64{round + 1}, len(writes)), <-written)
 	}
-	require.Positive(t, c.Nodes[0].Number("cross_shard_pipelines"))
+}
+
+func TestPipelinedWritesDoNotOvertakeAStalledShard(t *testing.T) {
+	t.Parallel()
+	c := newShards(t, "--cluster-node-timeout", "15000")
+	first, second, s := c.Nodes[2], c.Nodes[1], dialogueWith(t, c.endpoint)
+	second.Freeze()
+	for i, tag := range strings.Repeat("ac", 10) {
+		require.NoError(t, s.Send("SET", fmt.Sprintf("{%c}%d", tag, i), "x"))
+	}
+	require.NoError(t, s.Flush())
+	first.Await("has the pipeline", func() bool { return first.Number("cross_shard_held") > 0 || first.Info("db0") != "" })
+	first.Must("PING") // its reply to the entry node has left
+	first.Freeze()
+	defer first.Signal(syscall.SIGCONT)
+	second.Signal(syscall.SIGCONT)
+	second.AwaitReply("x", "GET", "{c}1")
+	require.Equal(t, "1", second.Do("DBSIZE"))
 }

@@ -85,13 +85,14 @@ func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 // REQUIRES: Begin.
 func (x *Executor) Writable(despiteClients bool) bool {
 	d := x.w.d
-	return x.Primary() && (d.gates.closed()&GatePause == 0 || despiteClients && d.barrier.holders() == 0)
-}
-
-// Primary is Writable without regard to any pause. REQUIRES: Begin.
-func (x *Executor) Primary() bool {
-	d := x.w.d
-	return d.gates.closed()&GateLoading == 0 && d.gates.view() == store.ViewPrimary && !x.Interrupted()
+	gates := Gate(d.gates.Load())
+	if gates&GateLoading != 0 || d.gates.view() != store.ViewPrimary || x.Interrupted() {
+		return false
+	}
+	if gates&GatePause == 0 {
+		return true
+	}
+	return despiteClients && d.barrier.holders() == 0
 }
 
 // Txn returns the open transaction, for lookups that change nothing. REQUIRES: Begin.

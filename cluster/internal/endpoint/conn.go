@@ -181,7 +181,7 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 		}
 	}
 	// Several requests may form a run. A request for this node then joins it, instead of waiting for the earlier ones.
-	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || l.formsRuns(p.read))
+	joins := plain && (c.collecting || c.socket.MoreInput()) && c.mayScatter() && (spans || p.read && !l.e.deps.Settings().Parallel)
 	if !spans && !(joins && c.queue.len() > 0) && p.inPlace && keys != noKeys && l.owner(s) == l.self && !c.sess.Any(session.Tracking) {
 		if done := c.runInPlace(p, argv); done {
 			if keys == severalSlots && !c.paused {
@@ -211,10 +211,8 @@ func (c *conn) forward(p *plan, cmd *command.Command, argv [][]byte) {
 	switch reads := cmd.Flags&(command.ReadOnly|command.Write|command.MayReplicate) == command.ReadOnly; {
 	case reads && r.split != 0:
 		r.tries = splitTries
-	case plain && keys == oneSlot && len(r.raw) < bulkBytes:
-		if r.holdable = isBrief(cmd) && reads == r.read; reads {
-			r.tries = 1
-		}
+	case reads && plain && keys == oneSlot && len(r.raw) < bulkBytes:
+		r.tries = 1
 	}
 	if joins {
 		c.collect()

@@ -101,7 +101,6 @@ type Endpoint struct {
 	plans      []plan // by command id
 	handlers   map[Strategy]Handler
 	crossSlot  Handler
-	pipelines  Pipelines
 	intercepts []func(*Unit) Handler
 
 	scripts   scriptCache

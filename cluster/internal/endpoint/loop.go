@@ -61,8 +61,6 @@ type loop struct {
 	drain    drainState
 	ticking  bool
 
-	writeRunsFrom, writeRunPause int64 // see pauseWriteRuns
-
 	free      []*request
 	refs      []command.KeyRef
 	scatters  fifo[*scatter] // free

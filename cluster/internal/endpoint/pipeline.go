@@ -67,12 +67,11 @@ type request struct {
 	reply  []byte   // if it is long, or done before an earlier request
 	rest   [][]byte // see result.rest
 
-	slots    []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
-	splits   bool        // a transaction across shards would split it by key
-	split    dist.Split  // how a scatter divides it; 0 if it cannot
-	tries    int8        // how many more scatters of reads it may join
-	holdable bool        // it may join a run with writes
-	counted  int64       // see keepDeclined
+	slots   []slot.Slot // with LinkSpan: those of a transaction, or that of each key of a command
+	splits  bool        // a transaction across shards would split it by key
+	split   dist.Split  // how a scatter divides it; 0 if it cannot
+	tries   int8        // how many more scatters of reads it may join
+	counted int64       // see keepDeclined
 }
 
 // flight counts a client's unanswered requests on a link.

@@ -52,26 +52,16 @@ func wordsPerKey(how dist.Split) int {
 	return 1
 }
 
-// A run is a series of queued requests that are sent to all their shards at once. It takes two round trips, so it pays off from
-// this many steps in turn. A run with writes costs more, and delays other clients.
-const minReadSteps, minWriteSteps = 3, 8
+// A run is a series of queued reads that are sent to all their shards at once. It takes two round trips, so it pays off from this many
+// steps in turn. Writes form no runs: if a node stalled, a later write could take effect before an earlier one.
+const minReadSteps = 3
 
-// formsRuns reports whether reads, or writes, with one slot form runs. When a node fails during a run with writes, later writes can
-// take effect without earlier ones, which strict mode rules out.
-func (l *loop) formsRuns(read bool) bool {
-	if !read && l.events.Mono < l.writeRunsFrom {
-		return false
-	}
-	set := l.e.deps.Settings()
-	return !set.Parallel && (read || !set.Strict)
-}
-
-// nextRun returns the number of leading unsent requests that match, and the round trips that they would take in turn.
-func (c *conn) nextRun(match func(*request) bool) (n, steps int) {
+// nextRun returns the number of leading unsent requests that may join a run, and the round trips that they would take in turn.
+func (c *conn) nextRun() (n, steps int) {
 	var last *peer
 	for ; c.unsent+n < c.queue.len(); n++ {
 		r := c.queue.at(c.unsent + n)
-		if r.done || r.spread || !match(r) {
+		if r.done || r.spread || r.tries <= 0 {
 			break
 		}
 		if p := c.loop.owner(r.slot); r.split != 0 && !shareShard(c.loop.view, r.slots) {
@@ -90,16 +80,13 @@ func (c *conn) startRun(first *request, crosses bool) bool {
 		return false
 	}
 	set := c.loop.e.deps.Settings()
-	if !crosses && !c.loop.formsRuns(true) {
+	if !crosses && set.Parallel {
 		return false
-	}
-	if first.holdable && c.loop.formsRuns(false) && c.startWriteRun() {
-		return true
 	}
 	if first.split != 0 && !first.read {
 		return crosses && set.Split && c.startScatter(1, false)
 	}
-	n, steps := c.nextRun(func(r *request) bool { return r.tries > 0 })
+	n, steps := c.nextRun()
 	return steps >= minReadSteps && c.startScatter(n, !set.Split || n > 1 && !set.Parallel)
 }
 

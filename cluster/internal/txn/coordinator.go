@@ -112,8 +112,8 @@ func Coordinate(id ID, u *Unit, order Order, net Network, t Timeouts, done func(
 		c.finish(Result{Status: Retry})
 		return
 	}
-	if order == Pipelined || order == AtOnce && c.mayHoldAtOnce() {
-		c.holdAtOnce(order)
+	if order == AtOnce && c.mayHoldAtOnce() {
+		c.holdAtOnce()
 	} else {
 		c.hold(0)
 	}

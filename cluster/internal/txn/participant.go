@@ -139,7 +139,7 @@ func (p *Participant) Handle(r *Request, reply func(Response)) {
 	switch r.Kind {
 	case Hold:
 		p.enqueue(r, reply)
-	case Confirm, Prepare, Decide, Run:
+	case Confirm, Prepare, Decide:
 		p.advance(r.Kind, r, reply)
 	case Apply:
 		p.apply(r, reply)
@@ -242,8 +242,6 @@ func (p *Participant) advance(step Kind, r *Request, reply func(Response)) {
 		p.prepare(h, r, reply)
 	case step == Decide && h.lock.Exclusive:
 		p.decide(h, r, reply)
-	case step == Run && h.lock.Exclusive:
-		p.runPart(h, r, reply)
 	case step == Confirm:
 		p.release(h)
 		p.shard.Commit(Visible, func() { reply(Response{Status: OK}) })

@@ -82,7 +82,7 @@ type Limits struct {
 // Kind is the type of a Request.
 type Kind uint8
 
-// A Hold, Confirm, Prepare or Decide is sent at most once for an ID. A Run is repeated only after Busy. The others may be repeated.
+// A Hold, Confirm, Prepare or Decide is sent at most once for an ID. The others may be repeated.
 const (
 	Hold    Kind = iota + 1 // take Lock
 	Confirm                 // release the hold, and answer OK if its reads were current and survive a failover
@@ -92,7 +92,6 @@ const (
 	Release                 // drop the hold and the intent
 	Forget                  // drop the decision
 	Inquire                 // answer OK if the unit was decided, or else prevent that and answer Aborted
-	Run                     // run Calls of a pipeline, and release the hold
 )
 
 // Request is a message to a participant.

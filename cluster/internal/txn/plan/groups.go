@@ -19,16 +19,6 @@ func (r *Request) SameSlots(g *slot.Groups) bool {
 	})
 }
 
-// HasSlots reports whether each command's keys are in the slot with the same index.
-func (r *Request) HasSlots(slots []slot.Slot) bool {
-	for i, c := range r.Commands {
-		if slices.ContainsFunc(keysOf(c), func(k command.KeyRef) bool { return dispatch.SlotOf(r.Groups, c.Argv, k) != slots[i] }) {
-			return false
-		}
-	}
-	return true
-}
-
 // groupAdvice names the group that would let a script use an undeclared key.
 func (cp *copies) groupAdvice(key []byte) resp.Error {
 	for _, o := range cp.operands[:min(len(cp.operands), 4)] { // the first may be an empty string or a number

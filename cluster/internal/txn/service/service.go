@@ -98,7 +98,7 @@ type Service struct {
 	blocked     stat.Level
 	listeners   listeners
 
-	completed, pipelines, interrupted, retries, inDoubt, inquiries stat.Counter
+	completed, retries, inDoubt, inquiries stat.Counter
 }
 
 // New returns a Service that can load a ledger. Attach must precede all other use.
@@ -152,9 +152,6 @@ func (s *Service) Register(section *stat.Section) {
 	gauge("cross_shard_waiting", "cross-shard transactions that wait for slots on this primary", func(t *Status) int64 { return int64(t.Waiting) })
 	section.Int("cross_shard_prepared", "cross-shard transactions that this shard has prepared and not applied", stat.Gauge, func() int64 {
 		intents, _ := s.ledgerLen()
-		if t := s.term.Load(); t != nil {
-			return int64(intents) + t.pipelineCount.Load() // a backup waits for both
-		}
 		return int64(intents)
 	})
 	gauge("cross_shard_oldest_prepared_ms", "how long this primary has held its oldest prepared transaction",
@@ -165,8 +162,6 @@ func (s *Service) Register(section *stat.Section) {
 	})
 	section.Int("cross_shard_blocked_clients", "clients of this endpoint that wait for keys of several slots", stat.Gauge, s.blocked.Load)
 	section.Int("cross_shard_queued", "transactions of this endpoint that wait for its earlier ones on the same slots", stat.Gauge, s.admission.waiting)
-	section.Int("cross_shard_pipelines", "parts of pipelines with writes that this node has run on several shards at once", stat.Count, s.pipelines.Load)
-	section.Int("cross_shard_pipelines_interrupted", "such parts that lost a hold, so that some commands ran late", stat.Count, s.interrupted.Load)
 	section.Int("cross_shard_completed", "cross-shard transactions that this node has coordinated", stat.Count, s.completed.Load)
 	section.Int("cross_shard_retries", "attempts that this node has abandoned and repeated", stat.Count, s.retries.Load)
 	section.Int("cross_shard_in_doubt", "clients disconnected because the result of their transaction was unknown", stat.Count, s.inDoubt.Load)

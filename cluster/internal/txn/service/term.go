@@ -40,8 +40,7 @@ type term struct {
 	ctx    context.Context // cancelled with all stripes held, so it is stable under any stripe
 	end    context.CancelFunc
 
-	status        atomic.Pointer[Status]
-	pipelineCount atomic.Int64 // len(pipelines)
+	status atomic.Pointer[Status]
 
 	mu          sync.Mutex // guards the fields below
 	participant *txn.Participant
@@ -52,8 +51,6 @@ type term struct {
 	watches     map[txn.ID][]watch                  // of the Hold requests that have not been answered
 	commits     map[chan struct{}]struct{}          // each is closed when its wait has ended
 	requests    map[*txn.Request]func(txn.Response) // that have not been answered
-	pipelines   map[txn.ID]chan struct{}            // exclusive holds of pipelines; each is closed at its release
-	handingOver bool                                // AwaitCommits waits for the pipelines
 	unshipped   bool                                // the journal has a write that no commit will send to the replicas
 	deferred    []func()                            // callbacks to run before mu is released
 }
@@ -83,7 +80,7 @@ func (s *Service) SetTerm(number uint64) {
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
 	t.ctx, t.end = context.WithCancel(s.life)
 	t.requests = map[*txn.Request]func(txn.Response){}
-	t.epoch, t.pipelines = rand.Uint64(), map[txn.ID]chan struct{}{}
+	t.epoch = rand.Uint64()
 	t.status.Store(new(Status))
 	inherited := s.ledgerSnapshot()
 	t.holdHomes(inherited)
@@ -191,15 +188,6 @@ func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
 	defer t.exec.End()
 	r.NowMs = time.Now().UnixMilli() // no command on these stripes has seen a later time
 	t.exec.Txn().Advance(r.NowMs)
-	if l.Order == txn.Pipelined && l.Exclusive { // before the check for a pause, so that a backup cannot miss it
-		t.pipelines[id] = make(chan struct{})
-		t.pipelineCount.Add(1)
-		defer func() {
-			if r.Status != txn.OK {
-				t.Release(id)
-			}
-		}()
-	}
 	if r.Status, r.Err = t.available(l); r.Status != txn.OK {
 		return r, false
 	}
@@ -287,14 +275,7 @@ func (t *term) Inherit(in *txn.Intent) {
 	t.holds[in.ID] = t.s.disp.Hold(in.Slots, dispatch.HoldExclusive)
 }
 
-func (t *term) Release(id txn.ID) {
-	t.release(t.holds, id)
-	if released := t.pipelines[id]; released != nil {
-		delete(t.pipelines, id)
-		t.pipelineCount.Add(-1)
-		close(released)
-	}
-}
+func (t *term) Release(id txn.ID) { t.release(t.holds, id) }
 
 func (t *term) release(holds map[txn.ID]*dispatch.Hold, id txn.ID) {
 	if h := holds[id]; h != nil {
@@ -321,8 +302,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	t.prefetch(w.Calls)
 	t.begin(w.NowMs, slots, w.Calls, w.Env)
 	defer t.exec.End()
-	writable := t.exec.Writable(w.Recovery) || t.handingOver && t.pipelines[w.ID] != nil && t.exec.Primary()
-	if t.ctx.Err() != nil || !writable || !t.s.node.Leased() {
+	if t.ctx.Err() != nil || !t.exec.Writable(w.Recovery) || !t.s.node.Leased() {
 		return nil, false
 	}
 	results = make([][]byte, len(w.Calls))
@@ -383,24 +363,19 @@ func (t *term) Commit(d txn.Durability, done func()) {
 
 // AwaitCommits gives the steps that have been journaled a moment to commit and answer. Call it when a handover has paused writes:
 // after the handover their results would be lost, and their clients disconnected.
-// Pipelines that hold slots may still run meanwhile, because their other shards do not wait.
 func (s *Service) AwaitCommits() {
 	var pending []chan struct{}
 	t := s.term.Load()
-	await := func(most time.Duration) {
-		limit := time.After(most)
-		for _, finished := range pending {
-			select {
-			case <-finished:
-			case <-limit:
-				return
-			}
+	t.do(func(*txn.Participant) { pending = slices.Collect(maps.Keys(t.commits)) })
+	limit := time.NewTimer(handoverWait)
+	defer limit.Stop()
+	for _, finished := range pending {
+		select {
+		case <-finished:
+		case <-limit.C:
+			return
 		}
 	}
-	t.do(func(*txn.Participant) { t.handingOver, pending = true, slices.Collect(maps.Values(t.pipelines)) })
-	await(s.timeouts().Hold)
-	t.do(func(*txn.Participant) { t.handingOver, pending = false, slices.Collect(maps.Keys(t.commits)) })
-	await(handoverWait)
 }
 
 func (t *term) Call(r *txn.Request, done func(txn.Response)) {

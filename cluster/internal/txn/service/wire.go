@@ -138,7 +138,7 @@ func (c *coder) request(r *txn.Request) {
 	}
 	number(c, &l.Extension, math.MaxInt64)
 	if c.optional(l.Order != txn.InTurn || l.Groups != 0) {
-		number(c, &l.Order, uint64(txn.Pipelined))
+		number(c, &l.Order, uint64(txn.AtOnce))
 	}
 	if c.optional(l.Groups != 0) {
 		number(c, &l.Groups, math.MaxUint64)
