@@ -55,6 +55,10 @@ func TestEntryNodesActAsOne(t *testing.T) {
 		require.ElementsMatch(t, []string{"sadd", "b", "rename_from", "rename_to"}, heard)
 		require.Contains(t, c.Tool("status", c.Nodes[0].Addr()), "without an AOF")
 	})
+	t.Run("a client cannot send a write-back", func(t *testing.T) {
+		replies := here.Send(proc.Words("MULTI"), proc.Words("EXISTS", "a"), proc.Words("RESTORE", "b", 0, "", "EVENTS"), proc.Words("EXEC"))
+		require.Equal(t, "[0 -ERR syntax error]", proc.Text(replies[3]))
+	})
 	t.Run("a script across slots has the caller's permissions", func(t *testing.T) {
 		here.Must("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+eval")
 		c.AwaitAll("has the user", func(n *proc.Node) bool { return n.Do("AUTH", "reader", "x") == "OK" })
@@ -96,4 +100,13 @@ func TestMembersNeedNoCommonPassword(t *testing.T) {
 	c.Nodes[1].MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 7365, 7365, "NODE", primary.ID)
 	replica.AwaitReply("2", "DBSIZE")
 	require.Contains(t, primary.Do("AUTH", "cluster member", "guess"), "WRONGPASS")
+}
+
+func TestScriptOnCopiesPublishesOnlyInHeldSlots(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-key-group", "jobs", "job:")
+	c.AwaitAll("has the group", func(n *proc.Node) bool { return n.Do("CLUSTER", "KEYSLOT", "job:1") == n.Do("CLUSTER", "KEYSLOT", "job:2") })
+	script := proc.Words("EVAL", "return redis.call('spublish', KEYS[1], 1)", 1, "job:1")
+	replies := c.at(0).Send(proc.Words("MULTI"), script, proc.Words("RENAME", "job:1", "a"), proc.Words("EXEC"))
+	require.Regexp(t, "^-EXECABORT.*CROSSSLOT", proc.Text(replies[3]))
 }

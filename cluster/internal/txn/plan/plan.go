@@ -121,6 +121,9 @@ func (p *Planner) Plan(r *Request) (*Plan, resp.Error) {
 	var size int64
 	for i, c := range r.Commands {
 		r.Commands[i].groups = r.Groups
+		if c.Cmd.LowerName() == "restore" && len(c.Argv) > 4 { // the owner must not take a client's "EVENTS" for a write-back
+			c.Argv[4] = bytes.ToLower(c.Argv[4])
+		}
 		if size += txn.Size([]txn.Call{{Argv: c.Argv}}) + repeatedBytes(c); size > b.maxBytes {
 			return nil, ErrTooLarge
 		}

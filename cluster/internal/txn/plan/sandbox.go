@@ -113,6 +113,8 @@ func (x *sandbox) intercept(db int, cmd *command.Command, argv [][]byte) []byte 
 	x.eachKey(c, func(name keyName, ref command.KeyRef) {
 		if at = c.slot(ref); !x.declared[name] {
 			x.fail(errUndeclared(name.key) + x.groupAdvice([]byte(name.key)))
+		} else if at != x.byName[name].slot { // a shard channel does not follow its key into a group, so its slot is not held
+			x.fail(errUndeclared(name.key))
 		}
 	})
 	publishes := cmd.Flags&command.PubSub != 0
