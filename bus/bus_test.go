@@ -231,9 +231,11 @@ func TestRecOrder(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	r := rand.New(rand.NewPCG(3, 4))
 	c := NewCodec()
-	for k := Kind(1); int(k) < Kinds; k++ {
-		frame, _ := c.Append(nil, sample(r, k))
-		f.Add(frame)
+	for k := range 256 {
+		if NewBody(Kind(k)) != nil {
+			frame, _ := c.Append(nil, sample(r, Kind(k)))
+			f.Add(frame)
+		}
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		m, err := c.Decode(frame)

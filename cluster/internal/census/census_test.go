@@ -1,6 +1,7 @@
 package census
 
 import (
+	"bytes"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/resp/channel"
+	"github.com/sextantdb/sextant/resp/glob"
 )
 
 type connection struct {
@@ -65,5 +67,24 @@ func TestCountsPrecedeTheConfirmationAndFollowTheConnection(t *testing.T) {
 		conn.serial.Store(0)
 		time.Sleep(2 * tick)
 		require.Zero(t, b.Len())
+	})
+}
+
+// Each word of updates is a count and a pattern.
+func FuzzPatternCounts(f *testing.F) {
+	f.Add([]byte("1a* 2ab* 1 3[a\\ 0a* 1*c 0x 0"), []byte("abc"))
+	f.Fuzz(func(t *testing.T, updates, name []byte) {
+		c, model, want := New(nil, channel.New(nil)), map[string]int{}, 0
+		for i, word := range bytes.Fields(updates) {
+			e := bus.SubscriberCount{Pattern: word[1:], Count: uint32(word[0] % 4)}
+			require.True(t, c.update(bus.NodeID{}, 1, &bus.Census{Reset: i == 0, Counts: []bus.SubscriberCount{e}}))
+			model[string(e.Pattern)] = int(e.Count)
+		}
+		for pattern, n := range model {
+			if glob.Match(pattern, name) {
+				want += n
+			}
+		}
+		require.Equal(t, want, c.Remote(name, false))
 	})
 }

@@ -85,3 +85,15 @@ func TestWhoIsDeclined(t *testing.T) {
 	b.distrusts = true
 	require.ErrorIs(t, request(), ErrDeclined)
 }
+
+func FuzzTicket(f *testing.F) {
+	f.Add([]byte(hashOf(nil)), []byte{}, false, false)
+	f.Add([]byte(hashOf(nil)), []byte{}, false, true)
+	f.Add([]byte{}, []byte{}, false, false)
+	f.Fuzz(func(t *testing.T, hash, password []byte, open, reply bool) {
+		_, b := pair()
+		b.Receive(peerID, &bus.Ticket{Hash: hash, Open: open, Reply: reply, Accepted: true})
+		_, ok := b.Redeem(password)
+		require.Equal(t, hashOf(password) == string(hash) && !open && !reply, ok)
+	})
+}
