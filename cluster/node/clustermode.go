@@ -166,6 +166,7 @@ func (c *clusterMode) extendDispatch(o *dispatch.Options) {
 	o.Router, o.Unconfirmed = c.agent.Agent, c.ledger.Unconfirmed
 	o.Endpoint = &dispatch.Endpoint{Open: c.endpoint.Open, SingleShard: c.singleShard, Offset: c.repl.Stream.Offset, Subscriptions: c.relay.keyspace}
 	o.Endpoint.SoleDatabase = soleDatabase(c.cfg.Now(), c.store, c.view)
+	o.Endpoint.MemberUser = c.tickets.ExpectedUser
 	o.Endpoint.Copied = c.transfers.Copied
 	o.Endpoint.Advisor = &c.groups.Advisor
 	o.Endpoint.ResendsScripts = func() bool { return c.agent.View().Supports(bus.FeatureLevel2) }

@@ -290,8 +290,9 @@ func (l *link) handshake(in *bufio.Reader, o *Options) error {
 	if err != nil {
 		return err
 	}
+	needsTicket := e.deps.Login != nil && hasAnyPrefix(reply, "-DENIED")
 	// One that cannot save its data set needs its replicas more than ever.
-	if reply[0] != '+' && !hasAnyPrefix(reply, "-NOAUTH", "-NOPERM", "-MISCONF", "-ERR operation not permitted") {
+	if reply[0] != '+' && !needsTicket && !hasAnyPrefix(reply, "-NOAUTH", "-NOPERM", "-MISCONF", "-ERR operation not permitted") {
 		return fmt.Errorf("Error reply to PING from master: '%s'", reply)
 	}
 	e.emit(EvLink, "Master replied to PING, replication can continue...")

@@ -105,8 +105,39 @@ func TestMembersNeedNoCommonPassword(t *testing.T) {
 func TestScriptOnCopiesPublishesOnlyInHeldSlots(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0, "--cluster-key-group", "jobs", "job:")
-	c.AwaitAll("has the group", func(n *proc.Node) bool { return n.Do("CLUSTER", "KEYSLOT", "job:1") == n.Do("CLUSTER", "KEYSLOT", "job:2") })
+	c.AwaitAll("has the group", func(n *proc.Node) bool {
+		return n.Do("CLUSTER", "KEYSLOT", "job:1") == n.Do("CLUSTER", "KEYSLOT", "job:2")
+	})
 	script := proc.Words("EVAL", "return redis.call('spublish', KEYS[1], 1)", 1, "job:1")
 	replies := c.at(0).Send(proc.Words("MULTI"), script, proc.Words("RENAME", "job:1", "a"), proc.Words("EXEC"))
 	require.Regexp(t, "^-EXECABORT.*CROSSSLOT", proc.Text(replies[3]))
+}
+
+func TestProtectedModeAdmitsOnlyMembers(t *testing.T) {
+	t.Parallel()
+	if !proc.Isolated(t) {
+		return
+	}
+	c := startCluster(t, 1, "--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "10000", "--protected-mode", "no", "--masterauth", "bus",
+		"--bind", "127.0.0.1", proc.IsolatedAddress, "--bind-source-addr", proc.IsolatedAddress, "--cluster-announce-ip", "127.0.0.1")
+	primary, replica := c.Nodes[0], c.ReplicaOf(c.Nodes[0])
+	for _, n := range c.Nodes {
+		n.Must("CONFIG", "SET", "protected-mode", "yes", "masterauth", "")
+	}
+	primary.Must("CLIENT", "KILL", "TYPE", "replica")
+	c.at(1).Must("MSET", "a", 1, "b", 2, "c", 3)
+	replica.AwaitReply("1", "DBSIZE")
+	c.Nodes[1].MustRetry("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 7365, 7365, "NODE", primary.ID)
+	replica.AwaitReply("2", "DBSIZE")
+
+	for _, port := range []int{primary.Port, c.at(0).Port} {
+		remote := proc.NewNodeAt(t, port)
+		remote.Host = proc.IsolatedAddress
+		for _, first := range [][]string{{"PING"}, {"RESET"}, {"GET", "a"}, {"AUTH", "default", "x"}, {"AUTH", "cluster member", "guess"}} {
+			for _, reply := range remote.Send(first, proc.Words("DEL", "b")) {
+				require.Regexp(t, "^-(DENIED|WRONGPASS|IOERR)", proc.Text(reply), first)
+			}
+		}
+	}
+	require.Equal(t, "2", primary.Do("GET", "b"))
 }

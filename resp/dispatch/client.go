@@ -38,6 +38,7 @@ type client struct {
 	postponed  [][]byte    // the call that waits at the barrier
 	waitsFor   wakeup      // of that call; guarded by barrier.mu
 	asking     bool        // it came with ASKING
+	denied     bool        // protected mode applies while it has no user
 	cost       cost        // as last published
 
 	job      *job                // the command that it is suspended for
@@ -127,10 +128,13 @@ func (d *Dispatcher) Command(sc *server.Conn, argv [][]byte) {
 	before := c.sess.Account()
 	c.out.Proto = c.sess.Proto()
 	w.noted, w.request.argv, w.request.encoded = l.Note, argv, l.Request
-	if c.forwarding == nil {
-		w.serve(c, argv)
-	} else {
+	switch {
+	case c.forwarding != nil:
 		w.serveForwarding(c, argv)
+	case before == nil && c.denied:
+		w.serveDenied(c, argv)
+	default:
+		w.serve(c, argv)
 	}
 	w.noted, w.request = server.Note{}, request{}
 	w.holdReply(c)

@@ -23,6 +23,8 @@ type Endpoint struct {
 	Subscriptions channel.Watcher
 	// SoleDatabase, if not nil, reports whether clients must keep to database 0 for now.
 	SoleDatabase func() bool
+	// MemberUser, if not nil, returns the user name of a login by node identity, or "" if the node expects none.
+	MemberUser func() string
 	// Advisor proposes key groups.
 	Advisor ScriptAdvisor
 	// ResendsScripts reports whether all entry nodes understand LinkScriptSlot.

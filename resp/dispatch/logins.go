@@ -75,8 +75,8 @@ func (d *Dispatcher) awaitLoginsLocked(c *client) bool {
 func (d *Dispatcher) loginImplicitly(c *client) {
 	sc, def := c.conn, d.acl.Default()
 	if d.gates.Load()&uint32(GateProtected) != 0 && def.User().NoPass && !sc.Loopback() {
-		sc.Out.Error(resp.ErrDenied)
-		sc.CloseAfterReply()
+		d.deny(c)
+		return
 	}
 	var account *acl.Account
 	if def.User().Open() {

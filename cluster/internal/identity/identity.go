@@ -166,6 +166,14 @@ func (t *Tickets) Redeem(password []byte) (*acl.Account, bool) {
 	return found.account, true
 }
 
+// ExpectedUser returns User if another member could log in with a ticket, and otherwise "".
+func (t *Tickets) ExpectedUser() string {
+	if t.host.TrustsBus() && len(t.host.Members()) > 0 {
+		return User
+	}
+	return ""
+}
+
 // IsMember reports whether u came from Redeem.
 func (t *Tickets) IsMember(u *acl.User) bool {
 	account := t.users.Get(u.Name)

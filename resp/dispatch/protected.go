@@ -1,0 +1,54 @@
+package dispatch
+
+import (
+	"time"
+
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
+)
+
+// Protected mode must not split a cluster whose default user loses its password. A remote connection to the ordinary port therefore
+// gets one chance to log in as a member.
+
+// memberLoginTimeout is how long such a connection stays open without a login.
+const memberLoginTimeout = 5 * time.Second
+
+// deny applies protected mode to a new connection.
+func (d *Dispatcher) deny(c *client) {
+	c.denied = true
+	c.conn.SetUnauthenticated(true)
+	if d.memberUser(c) == "" {
+		c.closeIfDenied()
+	} else {
+		time.AfterFunc(memberLoginTimeout, func() { c.conn.Do(c.closeIfDenied) })
+	}
+}
+
+// memberUser returns the name with which a member may log in on c's port, or "".
+func (d *Dispatcher) memberUser(c *client) string {
+	if d.endpoint == nil || d.endpoint.MemberUser == nil || c.conn.Endpoint() {
+		return ""
+	}
+	return d.endpoint.MemberUser()
+}
+
+func (c *client) closeIfDenied() {
+	if c.sess.Account() == nil && !c.isLink.Load() {
+		c.out.Error(resp.ErrDenied)
+		c.conn.CloseAfterReply()
+	}
+}
+
+// serveDenied runs a member's AUTH, and refuses any other request.
+func (w *worker) serveDenied(c *client, argv [][]byte) {
+	switch user := w.d.memberUser(c); {
+	case len(argv) == 1 && command.Is(argv[0], "PING"): // a replica sends it before AUTH
+		c.out.Error(resp.ErrDenied)
+		return
+	case len(argv) == 3 && command.Is(argv[0], "AUTH") && user != "" && string(argv[1]) == user:
+		if w.serve(c, argv) != answered {
+			return
+		}
+	}
+	c.closeIfDenied()
+}
