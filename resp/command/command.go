@@ -40,6 +40,8 @@ type Command struct {
 	// Refine changes the flags for one call by its words (a script declares what it does); nil:
 	// never. See FlagsOf.
 	Refine func(argv [][]byte, f Flags) Flags
+	// Pattern is set if the command lists key names, and obeys Ctx.OnlySlots. It returns a call's glob pattern, or nil.
+	Pattern func(argv [][]byte) []byte
 	// Inline is set if a call refers to state of its session. It returns an equivalent call that another session can run.
 	Inline func(s *session.Session, argv [][]byte) [][]byte
 	// Module is set if Redis implements the command in a module. Subcommands inherit it. See NewFormat.

@@ -4,6 +4,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -39,6 +40,8 @@ type Ctx struct {
 	ErrCounted bool
 	// InScript says that a script made the call.
 	InScript bool
+	// OnlySlots, if not nil, has all keys that match Command.Pattern. Txn may lack the stripes of other slots.
+	OnlySlots *slot.Set
 	// Standing is what TIME tells the running script.
 	Standing StandingClock
 	// Effects collects what must reach the append only file and the replicas.

@@ -209,7 +209,7 @@ func (s *scriptRunner) CallScript(c *command.Ctx, argv [][]byte, proto int) []by
 	s.out.Max = s.rules.MemoryLimit
 	s.host.Call(c, cmd, argv)
 	c.Effects.Withhold = 0
-	c.Out, c.InScript = out, false
+	c.Out, c.InScript, c.OnlySlots = out, false, nil
 	s.cur.txn.SelectDB(c.Sess.DB())
 	return scriptReply(&s.out)
 }
@@ -269,6 +269,11 @@ func (s *scriptRunner) admitCall(c *command.Ctx, cmd *command.Command, malformed
 	}
 	if flags&(command.Write|command.MayReplicate) != 0 && s.effectsOverLimit(len(c.Effects.Buf)) {
 		return resp.ErrScriptWritesTooLong
+	}
+	if cmd.Pattern != nil {
+		if err := s.confinePattern(c, cmd.Pattern(argv)); err != "" || c.OnlySlots != nil {
+			return err
+		}
 	}
 	if s.unit != nil {
 		if err := s.confineToUnit(cmd, argv); err != "" {

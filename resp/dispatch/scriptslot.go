@@ -48,8 +48,11 @@ func (s *scriptRunner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte,
 		s.unbound = !writes(flags) // after PUBLISH, it cannot run again
 		return ""
 	}
-	s.unbound, s.firstKey = false, bytes.Clone(argv[s.refs[0].Index])
-	at := SlotOf(s.store.Groups(), argv, s.refs[0])
+	return s.bindTo(c, argv[s.refs[0].Index], SlotOf(s.store.Groups(), argv, s.refs[0]))
+}
+
+func (s *scriptRunner) bindTo(c *command.Ctx, key []byte, at slot.Slot) resp.Error {
+	s.unbound, s.firstKey = false, bytes.Clone(key)
 	switch {
 	case s.anyKeyAllowed() && s.stray(c, at) && s.anyKeyAllowed():
 	case !s.repeatable || s.resends == nil || !s.resends():
@@ -59,6 +62,29 @@ func (s *scriptRunner) bind(c *command.Ctx, cmd *command.Command, argv [][]byte,
 		return resp.ErrScriptNotLocal
 	}
 	s.slot = int(at)
+	return ""
+}
+
+// confinePattern sets c.OnlySlots if only keys of an endpoint script's own slot can match pattern. Such a call of KEYS or SCAN
+// needs no other shard or stripe.
+func (s *scriptRunner) confinePattern(c *command.Ctx, pattern []byte) resp.Error {
+	if len(pattern) == 0 || s.scriptArgv == nil || s.unit != nil && s.unit.intercept != nil {
+		return ""
+	}
+	groups := s.store.Groups()
+	at, ok := groups.OfPattern(pattern)
+	if ok && s.unbound && s.unit == nil {
+		if err := s.bindTo(c, pattern, at); err != "" {
+			return err
+		}
+	}
+	if !ok || int(at) != s.slot || !s.cur.txn.Holds(at) || groups != s.store.Groups() {
+		return ""
+	}
+	// An open slot has keys on two shards. A transaction's hold keeps its slots closed.
+	if s.unit != nil || s.router.Route(command.RouteQuery{Slot: at, ReadOnly: true, Mono: s.cur.mono}).Kind == command.Local {
+		c.OnlySlots = new(slot.SetOf(slot.Range{First: at, Last: at}))
+	}
 	return ""
 }
 

@@ -189,13 +189,13 @@ func Commands(o Options) []command.Command {
 		{
 			Name: "KEYS", Since: "1.0.0", Arity: 2, Flags: command.ReadOnly | command.WholeDB, ACL: command.CatDangerous, Args: "pattern:pattern",
 			Dist:  dist.Spec{Place: dist.AllSlots, Merge: dist.Union},
-			Reply: "[bulk...]", Run: keys, Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"},
+			Reply: "[bulk...]", Run: keys, Pattern: keysPattern, Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"},
 			Doc: command.Doc{Summary: "Lists the keys whose names match a pattern.", Complexity: "O(n) for n keys in the database"},
 		},
 		{
 			Name: "SCAN", Since: "2.8.0", Arity: -2, Flags: command.ReadOnly | command.TouchesArbitraryKeys | command.WholeDB, Scope: command.ScopeCursor,
 			Dist: dist.Spec{Place: dist.AllSlots, Merge: dist.Cursor},
-			Args: "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type@6.0.0]", Reply: "[bulk, [bulk...]]", Run: scan,
+			Args: "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type@6.0.0]", Reply: "[bulk, [bulk...]]", Run: scan, Pattern: scanPattern,
 			Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 			Doc: command.Doc{Summary: "Scans the keys of the database with a cursor.", Complexity: "O(1) for a call with few keys, O(n) for all calls over n keys",
 				History: []string{"6.0.0: TYPE"}},

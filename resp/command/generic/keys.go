@@ -128,7 +128,7 @@ func scan(c *command.Ctx) {
 	// of them is for the eyes of the client to decide.
 	view := c.Txn.View()
 	c.Txn.SetView(store.ViewStream)
-	cursor = c.Txn.Scan(cursor, int(min(count, math.MaxInt32)), nil, func(e store.Entry) {
+	cursor = c.Txn.Scan(cursor, int(min(count, math.MaxInt32)), c.OnlySlots, func(e store.Entry) {
 		switch {
 		case pattern != nil && !matcher.Match(e.Key()):
 		case view != store.ViewStream && expired(c, e):

@@ -25,6 +25,10 @@ type keysJob struct {
 }
 
 func keys(c *command.Ctx) {
+	if c.OnlySlots != nil {
+		keysInSlots(c)
+		return
+	}
 	pattern := bytes.Clone(c.Argv[1])
 	c.RunJob(&keysJob{KeyList: c.Txn.ListKeys(), pattern: pattern, matcher: glob.NewMatcher(pattern)}, command.JobOptions{Limit: maxKeysJobs})
 }
