@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/admin/internal/archive"
 	"github.com/sextantdb/sextant/cluster/internal/keygroup"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
@@ -58,6 +59,27 @@ func (p *Plan[T]) planKeyGroups(ctx context.Context, c *cluster, saved *slot.Gro
 		}
 	}
 	return add, nil
+}
+
+// sizeForTarget counts the keys of a backup in the slots that they will have in c, where a group can put all of them on one shard.
+func sizeForTarget(ctx context.Context, c *cluster, contents *archive.Contents, keepsKeys bool) error {
+	add, err := new(Plan[Restored]).planKeyGroups(ctx, c, contents.KeyGroups, keepsKeys)
+	if err != nil {
+		return err
+	}
+	groups, err := c.keyGroups(ctx)
+	if err == nil {
+		groups, err = groups.WithLines(add)
+	}
+	if err != nil {
+		return err
+	}
+	if !groups.Equal(contents.KeyGroups) {
+		for _, r := range c.remotes { // idle connections may time out while the files are read
+			r.disconnect()
+		}
+	}
+	return contents.SizeBy(ctx, groups)
 }
 
 // addKeyGroups returns when every primary uses the groups.

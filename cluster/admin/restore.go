@@ -174,6 +174,9 @@ func (o RestoreOptions) preflight(ctx context.Context, c *cluster, contents *arc
 	if keys, err = o.checkTarget(ctx, c, contents); err != nil {
 		return 0, nil, err
 	}
+	if err := sizeForTarget(ctx, c, contents, keys > 0 && !o.Flush); err != nil {
+		return 0, nil, err
+	}
 	check := loadCheck{LoadOptions: o.LoadOptions, sizes: (*manage.SlotLoads)(&contents.SlotBytes), unsaved: contents.Unsaved(), flush: o.Flush}
 	check.nextMax, check.advice = o.restoredMaxmemory(contents.Shared), limitsAdvice(contents.Shared)
 	if o.Replace && keys > 0 {

@@ -53,14 +53,15 @@ type Contents struct {
 
 	archive  *Archive
 	shards   []shardContents
-	occupied slot.Set // the slots that have keys
+	occupied slot.Set     // the slots that have keys
+	sizedBy  *slot.Groups // the groups of SlotBytes
 }
 
 type shardContents struct {
 	keys, inTransit int64
 	slots           slot.Set
 	ledger          *migrate.Ledger
-	groups          *slot.Groups // by which the keys of its file are in its slots
+	groups          keygroup.State // of its file
 }
 
 // Size returns the stored size of the files.
@@ -98,7 +99,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		err := a.scan(ctx, &s, CountModules(c.Modules), func(r *rdb.Reader, rec *rdb.Record) (err error) {
 			switch {
 			case rec.Kind == rdb.KindKey:
-				at := found.groups.Of(rec.Key)
+				at := found.slotOf(rec.Key)
 				switch {
 				case found.slots.Has(at):
 					found.keys++
@@ -110,9 +111,8 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				}
 				c.Databases[rec.DB] = true
 				c.Altered.add(rec)
-				if c.occupied.Add(at); rec.ExpireAt == 0 || rec.ExpireAt > now {
-					c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
-				}
+				c.occupied.Add(at)
+				c.addSize(at, rec, now)
 				c.Largest = max(c.Largest, r.Offset()-rec.Offset)
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
@@ -121,8 +121,8 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				if state, err = keygroup.InMetadata(rec.Text); err != nil {
 					return err
 				}
-				if found.groups = state.Groups; state.Seq > groupsSeq {
-					c.KeyGroups, groupsSeq = state.Groups, state.Seq
+				if found.groups = state; state.Seq > groupsSeq {
+					c.KeyGroups, c.sizedBy, groupsSeq = state.Groups, state.Groups, state.Seq
 				}
 				_, err = found.ledger.Apply(rec.Text)
 			case rec.Kind == rdb.KindEnd && r.Unchecked() && a.Format == 0:
@@ -174,7 +174,7 @@ func (c *Contents) EachKey(ctx context.Context, visit func(slot.Slot, *rdb.Recor
 				slots.Subtract(&c.shards[i].slots)
 			}
 			err := c.archive.scan(ctx, &s, nil, func(_ *rdb.Reader, rec *rdb.Record) error {
-				at := c.shards[i].groups.Of(rec.Key)
+				at := c.shards[i].slotOf(rec.Key)
 				if rec.Kind != rdb.KindKey || !slots.Has(at) || inTransit && c.staleCopy(at, rec.DB, rec.Key) {
 					return nil
 				}

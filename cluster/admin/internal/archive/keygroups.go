@@ -1,0 +1,38 @@
+package archive
+
+import (
+	"context"
+	"time"
+
+	"github.com/sextantdb/sextant/store/rdb"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// slotOf returns the slot in which the shard had a key. After a failover, a replica can receive a key of a new group before it
+// learns that the proposal was committed.
+func (s *shardContents) slotOf(key []byte) slot.Slot {
+	at := s.groups.Groups.Of(key)
+	if change := s.groups.Change; change != nil && !s.slots.Has(at) && s.slots.Has(change.Groups.Of(key)) {
+		return change.Groups.Of(key)
+	}
+	return at
+}
+
+func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
+	if rec.ExpireAt == 0 || rec.ExpireAt > nowMs {
+		c.SlotBytes[at] = max(c.SlotBytes[at], slotFootprint) + float64(Footprint(rec))
+	}
+}
+
+// SizeBy computes SlotBytes for a cluster with these key groups. It reads the files again if the groups differ from the last ones.
+func (c *Contents) SizeBy(ctx context.Context, groups *slot.Groups) error {
+	if groups.Equal(c.sizedBy) {
+		return nil
+	}
+	c.sizedBy, c.SlotBytes = groups, [slot.Count]float64{}
+	now := time.Now().UnixMilli()
+	return c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
+		c.addSize(groups.Of(rec.Key), rec, now)
+		return nil
+	})
+}
