@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -113,4 +115,67 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 	second.Restart()
 	hasAll(second)
 	c.want("1", takeJob)
+}
+
+// Dramatiq, Channels and Bull list their keys in scripts.
+func TestScriptListsKeysOfItsSlot(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0)
+	c := f.dial(f.Nodes[0])
+	const (
+		keys = `EVAL "return redis.call('keys', ARGV[1])" `
+		scan = `EVAL "return redis.call('scan', 0, 'match', ARGV[1])" `
+	)
+	c.want("OK|OK", "KEYGROUP ADD dramatiq", "MSET dramatiq:acks.1 1 dramatiq:other 1 {a}1 1 {b}1 1 {c}1 1")
+	for _, start := range []string{"dramatiq:acks.", "{a}", "{b}", "{c}"} {
+		for _, args := range []string{"0 " + start + "*", "1 " + start + " " + start + "*"} {
+			c.want("["+start+"1]|[0 ["+start+"1]]", keys+args, scan+args)
+		}
+	}
+	c.want("OK|QUEUED|QUEUED|[OK [dramatiq:acks.1]]", "MULTI", "MSET {a}1 2 {b}1 2", keys+"1 dramatiq dramatiq:a*", "EXEC")
+	for _, args := range []string{"0 *", "1 dramatiq drama*", "1 dramatiq {a}*"} {
+		require.Contains(t, c.do(keys+args), "whole keyspace")
+		require.Contains(t, c.do(scan+args), "whole keyspace")
+	}
+	f.Nodes[0].Must("CLUSTER", "SETSLOT", slot.OfString("b"), "MIGRATING", f.Nodes[1].ID)
+	require.Contains(t, c.do(keys+"1 {b}1 {b}*"), "whole keyspace", "an open slot's keys may be on two shards")
+}
+
+func TestKeyGroupIsJournaledBeforeItsKeys(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0, "--appendonly", "yes")
+	c, tags := f.dial(f.Nodes[0]), []string{"b", "c", "a"} // by shard
+	for i, n := range f.Nodes {
+		key := "{" + tags[(i+1)%3] + "}" // n redirects it until it has the group
+		c.send("KEYGROUP ADD " + tags[i] + " " + key)
+		burst := slices.Repeat([][]string{{"SET", key, "first", "NX"}}, 20_000)
+		n.Await("accepts the key", func() bool { return n.Send(burst...)[len(burst)-1].Err() == nil })
+		require.Equal(t, "OK", c.next())
+		files, err := filepath.Glob(n.Path("appendonlydir/*.incr.aof"))
+		require.NoError(t, err)
+		n.Await("writes the key", func() bool {
+			log, err := os.ReadFile(files[0])
+			require.NoError(t, err)
+			before, _, found := strings.Cut(string(log), "first")
+			if found {
+				require.Contains(t, before, fmt.Sprintf(`"seq":%d,`, 2*i+2))
+			}
+			return found
+		})
+	}
+}
+
+func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
+	t.Parallel()
+	f := newForwarding(t, 3, 0)
+	c, backup := f.dial(f.Nodes[0]), filepath.Join(t.TempDir(), "backup")
+	for _, tag := range []string{"{a}", "{b}", "{c}"} {
+		c.want("8000001", "SETRANGE bull:"+tag+" 8000000 x")
+	}
+	f.Tool("backup", f.Nodes[0].Addr(), backup)
+	c.want("OK|OK", "FLUSHALL SYNC", "KEYGROUP ADD bull")
+	for _, n := range f.Nodes {
+		n.Must("CONFIG", "SET", "repl-backlog-size", "1mb", "maxmemory", "20mb")
+	}
+	require.Contains(t, f.ToolFails("restore", f.Nodes[0].Addr(), backup, "--yes"), "If the estimate is wrong")
 }

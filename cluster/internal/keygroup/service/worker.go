@@ -76,15 +76,19 @@ func (w *worker) run() {
 		if !v.Leading {
 			w.journaled = 0
 		}
+		// A step precedes the keys that are written under it, because a reader of the journal may lack the shared state.
+		recorded := !v.Leading || w.journaled == known.Seq || w.journal(known)
 		limit := pollEvery
 		switch action { // Next repeats an action that has failed
 		case keygroup.Idle:
-			if w.cancelScan(); !v.Leading || w.journaled == known.Seq || w.journal(known) {
+			if w.cancelScan(); recorded {
 				limit = 0
 			}
 		case keygroup.Wait:
 		case keygroup.Install:
-			w.install()
+			if recorded {
+				w.install()
+			}
 		case keygroup.Publish:
 			_, _ = w.submit(nil)
 		case keygroup.Inspect:
