@@ -39,7 +39,10 @@ func TestKeyGroupsOnSeveralShards(t *testing.T) {
 	require.Equal(t, "[jobs:wait x]", blocked.next())
 	watcher.want("OK|QUEUED|(nil)", "MULTI", "DEL jobs:1", "EXEC")
 	require.Contains(t, a.do("KEYGROUP DEL jobs"), "would change")
-	a.want("1", `EVAL "return redis.call('get', KEYS[2])" 3 1700000000 jobs:1 ""`)
+	a.want("1", `EVAL "return redis.call('get', KEYS[2] .. 1)" 4 1700000000 jobs: "" `+strings.Repeat("a1", 16))
+	for i, other := range []string{"{a}n", "{b}n", "{c}n", "user1"} {
+		a.want(fmt.Sprintf("[%d 1]", i+1), `EVAL "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}" 2 jobs:n `+other)
+	}
 	a.want("OK|OK|[1 2 3]", "MSET in:{a} 1 {b} 2 {c} 3", "RENAME {c} out:{c}", "MGET in:{a} {b} out:{c}")
 	a.want("1|[1]", "RPUSH jobs:list 1", "SORT jobs:list GET jobs:*")
 	for _, tag := range []string{"{a}", "{b}", "{c}"} {

@@ -22,8 +22,8 @@ func SlotOf(g *slot.Groups, argv [][]byte, r command.KeyRef) slot.Slot {
 }
 
 // RoutingKeys reduces the keys of an endpoint client's command to those that decide where it runs. Libraries also pass timestamps,
-// ids and empty strings as the keys of a script. So a script is routed by its grouped keys if it has any, and a lone empty key does
-// not count.
+// ids and empty strings as the keys of a script. Those do not count beside grouped keys, nor does a lone empty key. Any other key
+// counts, because the script would fail on it after its earlier writes.
 func RoutingKeys(g *slot.Groups, cmd *command.Command, argv [][]byte, refs []command.KeyRef) []command.KeyRef {
 	if cmd.Flags&command.RunsScript == 0 {
 		return refs
@@ -31,16 +31,31 @@ func RoutingKeys(g *slot.Groups, cmd *command.Command, argv [][]byte, refs []com
 	if len(refs) == 1 && len(argv[refs[0].Index]) == 0 {
 		return refs[:0]
 	}
-	grouped := refs[:0]
+	ungrouped := func(r command.KeyRef) bool {
+		_, ok := g.Match(argv[r.Index])
+		return !ok
+	}
+	values := 0
 	for _, r := range refs {
-		if _, ok := g.Match(argv[r.Index]); ok {
-			grouped = append(grouped, r)
+		if ungrouped(r) {
+			if values++; !looksLikeValue(argv[r.Index]) {
+				return refs
+			}
 		}
 	}
-	if len(grouped) == 0 {
+	if values == 0 || values == len(refs) {
 		return refs
 	}
-	return grouped
+	return slices.DeleteFunc(refs, ungrouped)
+}
+
+// looksLikeValue reports whether word is empty, a number, or a message id of RSMQ.
+func looksLikeValue(word []byte) bool {
+	const idBytes = 32
+	return !slices.ContainsFunc(word, func(b byte) bool {
+		digit, letter := '0' <= b && b <= '9', 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z'
+		return !digit && (!letter || len(word) != idBytes)
+	})
 }
 
 // staleSlots reports whether the key groups have changed since its last call, so that the slots must be computed again.
