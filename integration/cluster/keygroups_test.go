@@ -107,6 +107,10 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 
 	// A data file brings its groups to a new cluster.
 	primary.Must("SAVE")
+	loading := proc.NewCluster(t).NewNode("--key-load-delay", "2000000000")
+	loading.WriteFile("dump.rdb", primary.ReadFile("dump.rdb"))
+	loading.Launch().AwaitOutput("The key groups are now [jobs jobs:]")
+	f.Kill(loading)
 	clone := proc.NewCluster(t).NewNode()
 	clone.WriteFile("dump.rdb", primary.ReadFile("dump.rdb"))
 	hasAll(clone.Start())

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/internal/health"
@@ -45,6 +46,10 @@ type Service struct {
 	life   context.Context
 	stop   context.CancelFunc
 	worker *worker // set by Attach
+
+	// startup guards the worker until Start. It is taken before stripes.
+	startup sync.Mutex
+	started atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -116,6 +121,9 @@ func (s *Service) Apply(value []byte) error {
 	err := json.Unmarshal(value, &state)
 	if err == nil {
 		s.update(func(m *keygroup.Machine) { m.Learn(state) })
+		if !s.started.Load() && s.Changing() {
+			s.deps.Spawn(s.installDuringLoad) // the caller may hold a stripe
+		}
 	}
 	return err
 }

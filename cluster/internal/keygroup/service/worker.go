@@ -41,8 +41,20 @@ func (s *Service) Attach(d *dispatch.Dispatcher) {
 	s.worker.install()
 }
 
+// installDuringLoad installs groups that only the data files have. After the load, that would need a list of all their keys.
+func (s *Service) installDuringLoad() {
+	s.startup.Lock()
+	defer s.startup.Unlock()
+	if !s.started.Load() {
+		s.worker.install()
+	}
+}
+
 // Start installs the groups of the loaded data files, and starts the background work.
 func (s *Service) Start() {
+	s.startup.Lock()
+	defer s.startup.Unlock()
+	s.started.Store(true)
 	if s.deps.Store.TotalKeys() > 0 {
 		s.update(func(*keygroup.Machine) { s.mu.reserving = false })
 	}
