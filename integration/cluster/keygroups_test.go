@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -151,25 +151,23 @@ func TestScriptListsKeysOfItsSlot(t *testing.T) {
 func TestKeyGroupIsJournaledBeforeItsKeys(t *testing.T) {
 	t.Parallel()
 	f := newForwarding(t, 3, 0, "--appendonly", "yes")
-	c, tags := f.dial(f.Nodes[0]), []string{"b", "c", "a"} // by shard
-	for i, n := range f.Nodes {
-		key := "{" + tags[(i+1)%3] + "}" // n redirects it until it has the group
-		c.send("KEYGROUP ADD " + tags[i] + " " + key)
-		burst := slices.Repeat([][]string{{"SET", key, "first", "NX"}}, 20_000)
-		n.Await("accepts the key", func() bool { return n.Send(burst...)[len(burst)-1].Err() == nil })
-		require.Equal(t, "OK", c.next())
-		files, err := filepath.Glob(n.Path("appendonlydir/*.incr.aof"))
-		require.NoError(t, err)
-		n.Await("writes the key", func() bool {
-			log, err := os.ReadFile(files[0])
-			require.NoError(t, err)
-			before, _, found := strings.Cut(string(log), "first")
-			if found {
-				require.Contains(t, before, fmt.Sprintf(`"seq":%d,`, 2*i+2))
-			}
-			return found
-		})
-	}
+	owner, late, c := f.Nodes[0], f.Nodes[1], f.dial(f.Nodes[2])
+	late.Must("CLIENT", "PAUSE", 600_000, "WRITE") // a paused primary cannot journal, and so cannot vote
+	c.send("KEYGROUP ADD b {a}")
+	twoVotes := regexp.MustCompile(`ready\W+[0-9a-f]{40}\W+[0-9a-f]{40}`)
+	owner.Await("has voted", func() bool {
+		state, _ := os.ReadFile(owner.Path("nodes.conf.shared")) // it may not exist yet
+		return twoVotes.Match(state)
+	})
+	owner.Must("CLIENT", "PAUSE", 600_000, "WRITE")
+	late.Must("CLIENT", "UNPAUSE")
+	require.Equal(t, "OK", c.next())
+	owner.AwaitReply("[b {a}]", "KEYGROUP", "LIST")
+	owner.Await("accepts the key", func() bool {
+		return owner.Send([]string{"CLIENT", "UNPAUSE"}, []string{"SET", "{a}", "first"})[1].Err() == nil
+	})
+	owner.Stop()
+	require.Regexp(t, `(?s)"seq":2,.*first`, owner.ReadFile("appendonlydir/appendonly.aof.1.incr.aof"))
 }
 
 func TestRestoreChecksCapacityByTargetGroups(t *testing.T) {
