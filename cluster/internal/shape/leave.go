@@ -9,7 +9,10 @@ import (
 
 // This file has the rules for nodes that retire or stop.
 
-// evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If that has failed,
+// evacuationAttempts allows for failures that pass, such as a handover in the target shard.
+const evacuationAttempts = 3
+
+// evacuate saves a shard whose copies are all stopping. It gives the shard a spare node, or else moves its slots. If that keeps failing,
 // another shard gives up its last replica, because the alternative is to lose data.
 func (l *layout) evacuate() (s *Step) {
 	i := slices.IndexFunc(l.serving, l.endangered)
@@ -24,7 +27,7 @@ func (l *layout) evacuate() (s *Step) {
 	}
 	if t := l.bestTransfer(g, min(l.copies(), 2)); t != nil && l.canSpare(t.from, t.node) && slices.Contains(l.kept, g) {
 		s = replicate(t.node, g)
-	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.EvacuationFailed) {
+	} else if t := l.bestTransfer(g, 1); t != nil && (s == nil || l.record.FailedEvacuations >= evacuationAttempts) {
 		s = replicate(t.node, g)
 	}
 	if s == nil {

@@ -237,11 +237,14 @@ func TestStoppingNodes(t *testing.T) {
 
 	m = newModel(t, "ab bc")
 	m.stop(2, 3)
-	s := m.plan().step
-	m.edit(s.Claim())
-	m.edit(s.Release(m.v, errors.New("OOM")))
+	for range 3 {
+		s := m.plan().step
+		require.Equal(t, Move, s.Kind)
+		m.edit(s.Claim())
+		m.edit(s.Release(m.v, errors.New("OOM")))
+	}
 	require.Equal(t, "make n1:1 a replica of n2:1", m.plan().Next)
-	s = m.plan().step
+	s := m.plan().step
 	m.edit(s.Claim())
 	require.True(t, m.plan().Confirms(s))
 	m.stop(1, 0)

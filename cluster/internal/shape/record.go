@@ -52,8 +52,8 @@ type Record struct {
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
 	Draining []string `json:"draining,omitempty"` // IDs of the shards that give up their slots
-	// EvacuationFailed is true if the last step that ended could not move the slots of a stopping shard.
-	EvacuationFailed bool `json:"evacuation_failed,omitempty"`
+	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
+	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
 	Holder string  `json:"holder,omitempty"` // ID of the node that has the lock; void while that node is down
 	Manual bool    `json:"manual,omitempty"` // the lock is held for sextant cluster scale
@@ -167,7 +167,9 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.Holder, r.Manual = "", false
 		}
 		r.Stopping = slices.DeleteFunc(r.Stopping, func(id string) bool { return id == self || find(v, id) == nil })
-		r.EvacuationFailed = r.EvacuationFailed && len(r.Stopping) > 0
+		if len(r.Stopping) == 0 {
+			r.FailedEvacuations = 0
+		}
 		if a.Stopping {
 			r.Stopping = append(r.Stopping, self)
 		}
@@ -205,7 +207,9 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			return nil
 		}
 		r.Holder, r.Last.MapVersion, r.Last.Error = "", v.SlotVer, ""
-		r.EvacuationFailed = s.urgent && s.Kind == Move && failure != nil
+		if r.FailedEvacuations++; !s.urgent || s.Kind != Move || failure == nil {
+			r.FailedEvacuations = 0
+		}
 		switch {
 		case s.superseded(r):
 		case failure != nil:
