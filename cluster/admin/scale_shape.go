@@ -39,7 +39,7 @@ func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
 		err = cause
 	}
 	if err == nil {
-		err = holder.declare(ctx, s.shape.Version, s.reached(len(result.Nodes)), s.Move.Rate)
+		err = holder.declare(ctx, s.shape.Version, s.reached(len(result.Nodes)), s.Move.Rate, false)
 	}
 	_ = hold(context.WithoutCancel(ctx), 0) // otherwise it expires
 	if err != nil {

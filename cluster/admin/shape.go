@@ -44,6 +44,8 @@ type ShapeOptions struct {
 	Until func(ShapeStatus) bool
 	// IfFormed makes the plan empty if there is no cluster, or if it cannot take a declaration and no node has to leave.
 	IfFormed bool
+	// Adopt moves no slots to repair a placement from before the first declaration.
+	Adopt bool
 }
 
 func (v vitals) shape() ShapeStatus {
@@ -97,8 +99,12 @@ func (r *remote) shapeCommand(ctx context.Context, action string, numbers ...int
 	return r.do(ctx, argv...)
 }
 
-func (r *remote) declare(ctx context.Context, replaces int64, s Shape, rate int64) error {
-	return r.shapeCommand(ctx, "SET", replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate)
+func (r *remote) declare(ctx context.Context, replaces int64, s Shape, rate int64, adopt bool) error {
+	action := "SET"
+	if adopt {
+		action = "ADOPT"
+	}
+	return r.shapeCommand(ctx, action, replaces, int64(s.Shards), int64(s.Replicas), int64(s.Spares), rate)
 }
 
 func sleepFor(ctx context.Context, d time.Duration) bool {
@@ -235,7 +241,7 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 		switch st := info.shape(); {
 		case st.State == "":
 		case st.Version <= old.Version:
-			err := e.remote.declare(ctx, old.Version, o.Shape, o.Rate)
+			err := e.remote.declare(ctx, old.Version, o.Shape, o.Rate, o.Adopt)
 			if code := errorCode(err); code == "ERR" || code == "NOPERM" {
 				return st, Errorf("", "%v", err)
 			} else if err != nil {
@@ -264,8 +270,8 @@ func (e *shapeEntry) withdraw(ctx context.Context, old ShapeStatus) string {
 	defer cancel()
 	_, err := e.read(ctx)
 	if err == nil {
-		if err = e.remote.declare(ctx, old.Version, old.Shape, old.Rate); errorCode(err) == "SUPERSEDED" {
-			err = e.remote.declare(ctx, old.Version+1, old.Shape, old.Rate)
+		if err = e.remote.declare(ctx, old.Version, old.Shape, old.Rate, true); errorCode(err) == "SUPERSEDED" {
+			err = e.remote.declare(ctx, old.Version+1, old.Shape, old.Rate, true)
 		}
 	}
 	if err != nil {

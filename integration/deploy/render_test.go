@@ -160,6 +160,12 @@ func TestOnlyAConfigChangeRestartsPods(t *testing.T) {
 	assert.NotEqual(t, before, annotations("config.timeout=60"))
 }
 
+func TestRenderedHooksAdoptTheCluster(t *testing.T) {
+	text, err := offlineHelm(t, "template", "db", chart, "--show-only", "templates/scale.yaml")
+	require.NoError(t, err)
+	assert.Equal(t, 2, strings.Count(text, `"--adopt"`))
+}
+
 func TestOptionalSettings(t *testing.T) {
 	plain, err := offlineHelm(t, "template", "db", chart)
 	require.NoError(t, err)

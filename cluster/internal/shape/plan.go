@@ -25,6 +25,7 @@ const (
 	Regroup                   // the same, but fail unless the other shards have room without evicting
 	EndDrain                  // clear Record.Draining
 	EndResharding             // clear Record.Resharding
+	EndAdoption               // clear Record.KeepPlacement
 )
 
 // Step is one change, or the reason why none is possible.

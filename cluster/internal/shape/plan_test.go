@@ -166,6 +166,25 @@ func TestPlacementMovesSlotsOnlyWithoutASpareCopy(t *testing.T) {
 	}
 }
 
+func TestAdoptionMovesSlotsOnlyForLaterFaults(t *testing.T) {
+	spec := Spec{2, 1, 0}
+	m := newModel(t, "aa bb")
+	adopt := func() *Plan {
+		require.Empty(t, m.edit(Adopt(m.v, Read(m.state).Version, spec, 0)))
+		return m.run()
+	}
+	adopt()
+	require.NotEmpty(t, adopt().Problem)
+	require.Zero(t, m.moved)
+	m.declare(spec)
+	require.Empty(t, adopt().Problem)
+
+	m = newModel(t, "ab ba")
+	adopt()
+	m.v.Nodes[1].Zone, m.v.Nodes[3].Zone = "a", "b"
+	require.Empty(t, adopt().Problem)
+}
+
 func TestEmptyPrimaryFillsAShardOnlyUnderADeclaration(t *testing.T) {
 	m := newModel(t, "ab ca")
 	m.v.Nodes[3].Role, m.v.Nodes[3].Shard = topology.RolePrimary, bus.ShardID{9}

@@ -48,6 +48,8 @@ type Record struct {
 	Paused bool  `json:"paused,omitempty"`
 	// Resharding permits slot moves, until the declared shards exist and have equal shares.
 	Resharding bool `json:"resharding,omitempty"`
+	// KeepPlacement forbids slot moves for the placement that an adopted cluster already had. It ends once the placement is good.
+	KeepPlacement bool `json:"keep_placement,omitempty"`
 
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
@@ -122,6 +124,20 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64) Edit {
 			r.Spec, r.Draining, r.Last.Error = spec, nil, ""
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || v.Size != spec.Shards
+		r.KeepPlacement = false
+		return nil
+	}
+}
+
+// Adopt is Declare for a tool that cannot tell an upgrade from a request. It moves no slots of a cluster that has the shards already.
+func Adopt(v *topology.View, version uint64, spec Spec, rate int64) Edit {
+	declare := Declare(v, version, spec, rate)
+	return func(r *Record) error {
+		keep := (r.Version == 0 || r.KeepPlacement) && v.Size == spec.Shards
+		if err := declare(r); err != nil {
+			return err
+		}
+		r.KeepPlacement = keep
 		return nil
 	}
 }
@@ -220,6 +236,8 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			r.Draining = nil
 		case s.Kind == EndResharding:
 			r.Resharding = false
+		case s.Kind == EndAdoption:
+			r.KeepPlacement = false
 		}
 		return nil
 	}

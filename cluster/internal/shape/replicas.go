@@ -180,10 +180,12 @@ func (l *layout) separate() *Step {
 func (l *layout) regroup() *Step {
 	g := l.crowded()
 	switch {
+	case g == nil && l.record.KeepPlacement:
+		return &Step{Kind: EndAdoption, Actor: l.staying[0], Text: "finish adopting the cluster"}
 	case g == nil:
 		return nil
-	case l.record.Spec != l.spec:
-		return wait("a spare node, or a declared shape, which permits slot moves")
+	case l.record.Spec != l.spec || l.record.KeepPlacement:
+		return wait("a spare node, or a declaration with sextant cluster shape, which permits slot moves")
 	}
 	return &Step{Kind: Regroup, Actor: g.primary, patient: true, Text: "drain the shard of " + name(g.primary) + ", and build it again in separate zones"}
 }

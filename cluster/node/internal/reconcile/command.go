@@ -22,7 +22,7 @@ func Commands(r *Reconciler) []command.Command {
 	return []command.Command{{
 		Container: "CLUSTER", Name: "SHAPE", Since: "7.2.0", Group: command.Cluster, Arity: -3,
 		Flags: command.Admin | command.NoScript | command.NoMulti | command.Stale | command.Loading,
-		Args:  "(action=SET|PAUSE|RESUME|HOLD|STOPPING|LEAVING) [number:int]...", Reply: "OK",
+		Args:  "(action=SET|ADOPT|PAUSE|RESUME|HOLD|STOPPING|LEAVING) [number:int]...", Reply: "OK",
 		Doc: command.Doc{Summary: "Changes the declared shape of a self-forming cluster. Only in Sextant.", Complexity: "O(n) for n bytes of shared state"},
 		Run: r.serve,
 	}}
@@ -83,10 +83,13 @@ func (r *Reconciler) request(action string, n []int64) (shape.Edit, resp.Error) 
 		return nil, "CLUSTERDOWN The cluster has not formed yet, or has no quorum"
 	case !v.Supports(bus.FeatureLevel2):
 		return nil, "ERR A member runs a release without a declared shape"
-	case action == "SET" && len(n) == 5:
+	case (action == "SET" || action == "ADOPT") && len(n) == 5:
 		spec := shape.Spec{Shards: int(n[1]), Replicas: int(n[2]), Spares: int(n[3])}
 		if !spec.Valid() {
 			return nil, "ERR The shape is out of range"
+		}
+		if action == "ADOPT" {
+			return shape.Adopt(v, uint64(n[0]), spec, n[4]), ""
 		}
 		return shape.Declare(v, uint64(n[0]), spec, n[4]), ""
 	case (action == "PAUSE" || action == "RESUME") && len(n) == 0:

@@ -20,6 +20,10 @@ Job when it succeeds, so an existing Job is a request that this upgrade must sup
 {{- end }}
 {{- $entry := printf "%s.%s:6379" $name (include "sextant.domain" .) }}
 {{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--spares" (int .Values.spares) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
+{{- /* These may be part of an upgrade from a release without a declared shape, which must move no slots. */}}
+{{- if or (include "sextant.offline" .) (not $reshapes) }}
+{{- $args = append $args "--adopt" }}
+{{- end }}
 {{- range list $before $after }}
 ---
 apiVersion: batch/v1
