@@ -26,6 +26,7 @@ func (c *clusterMode) newKeyGroups() *keygroups.Service {
 			c.ledger.SetGroups(g)
 			c.log.Info("The key groups are now [{groups}]", zap.String("groups", strings.Join(g.Lines(), ", ")))
 		},
+		WasSharded: func() bool { return c.shape.WasSharded() },
 	})
 }
 

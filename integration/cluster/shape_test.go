@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
 func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
@@ -52,6 +53,39 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	g.Tool(declare("2", "--wait", "settled")...)
 	require.Len(t, g.primaries(), 2)
 	require.Equal(t, want, contentsOf(t, g.primaries()...))
+}
+
+// The repair passes through one shard, where a script can use several slots. The nodes need TLS and a login for all its steps.
+func TestTwoShardsAreSeparatedOnRequest(t *testing.T) {
+	t.Parallel()
+	f := tlstest.New(t).Files(t.TempDir(), "node")
+	g := seededGrid(t, 2, 1, "--cluster-node-timeout", "2000", "--requirepass", "secret", "--masterauth", "secret", "--tls-cluster", "yes",
+		"--tls-replication", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA)
+	g.Directives = g.Directives[:len(g.Directives)-len(g.Nodes)]
+	var endpoint string
+	for _, n := range g.Nodes {
+		secure := strconv.Itoa(proc.FreePort(t))
+		n.Client.Password, endpoint = "secret", strconv.Itoa(proc.FreePort(t))
+		n.Directives = []string{"--tls-port", secure, "--cluster-endpoint-port", endpoint}
+		g.Directives = append(g.Directives, "127.0.0.1:"+secure)
+	}
+	g.Start(g.Nodes...)
+	awaitFormation("member", g.Nodes...)
+	entry := g.Nodes[0]
+	send := func(argv ...string) string { return proc.Text(proc.Send("127.0.0.1:"+endpoint, entry.Client, argv)[0]) }
+	entry.Await("a write to both shards", func() bool { return send("MSET", "a", "1", "b", "2") == "OK" })
+	for _, n := range g.Nodes {
+		n.Must("CONFIG", "SET", "availability-zone", n.Must("CLUSTER", "MYSHARDID"))
+	}
+	g.AwaitAll("the bad placement", func(n *proc.Node) bool { return n.ClusterInfo("cluster_shape_state") == "waiting" })
+	declare := []string{"shape", entry.Addr(), "--pass", "secret", "--shards", "2", "--replicas", "1", "--yes"}
+	require.Contains(t, g.Tool(append(declare, "--adopt")...), "wait for a spare node")
+
+	g.Tool(declare...)
+	entry.Await("a script on one shard", func() bool { return send("EVAL", "return redis.call('EXISTS', 'y:1')", "1", "x:1") == "0" })
+	g.Tool(append(declare, "--wait", "settled", "--timeout", proc.Patience.String())...)
+	require.Len(t, g.primaries(), 2)
+	require.Equal(t, "[1 2]", send("MGET", "a", "b"))
 }
 
 func TestDisposableShardReturnsEmpty(t *testing.T) {

@@ -146,6 +146,7 @@ func TestRandomLayoutsReachTheDeclaredShape(t *testing.T) {
 		m.declare(spec)
 		p := m.run()
 		require.True(t, p.State == Settled && p.Drained && p.Problem == "", "seed %d: %+v after %q", seed, p, m.steps)
+		require.False(t, p.Record.WasSharded)
 		l := arrange(m.v, p.Record, 0)
 		require.Len(t, l.serving, spec.Shards)
 		for _, g := range l.serving {

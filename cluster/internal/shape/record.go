@@ -48,6 +48,8 @@ type Record struct {
 	Paused bool  `json:"paused,omitempty"`
 	// Resharding permits slot moves, until the declared shards exist and have equal shares.
 	Resharding bool `json:"resharding,omitempty"`
+	// WasSharded is true if the cluster has had several shards during this resharding.
+	WasSharded bool `json:"was_sharded,omitempty"`
 	// KeepPlacement forbids slot moves for the placement that an adopted cluster already had. It ends once the placement is good.
 	KeepPlacement bool `json:"keep_placement,omitempty"`
 
@@ -207,7 +209,7 @@ func (s *Step) Claim() Edit {
 			r.Last.Node, r.Last.Left = r.Holder, s.Actor.Shard.String()
 		}
 		if s.Kind == Move {
-			r.Resharding = true
+			r.Resharding, r.WasSharded = true, r.WasSharded || s.Actor.SlotCount < slot.Count
 			if r.Version == 0 { // an evacuated shard returns with its nodes
 				r.Version, r.Spec = 1, s.spec
 			}
@@ -235,7 +237,7 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		case s.Kind == EndDrain:
 			r.Draining = nil
 		case s.Kind == EndResharding:
-			r.Resharding = false
+			r.Resharding, r.WasSharded = false, false
 		case s.Kind == EndAdoption:
 			r.KeepPlacement = false
 		}

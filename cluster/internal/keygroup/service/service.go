@@ -35,6 +35,8 @@ type Deps struct {
 	// Installed reports new groups of the store, with all stripes held.
 	Installed func(*slot.Groups)
 	Spawn     func(func())
+	// WasSharded reports whether a single shard is only a stage of a repair, so that no script can depend on it.
+	WasSharded func() bool
 }
 
 // Service is safe for concurrent use.
@@ -145,7 +147,7 @@ func (s *Service) RefuseMove() resp.Error {
 		return "TRYAGAIN The key groups are being changed"
 	case s.known().Groups != nil && !v.Supports(bus.FeatureLevel2):
 		return "ERR Slots cannot move while the cluster has key groups and a node runs a release before 0.4.0"
-	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load():
+	case v.Nodes[v.Me].SlotCount == slot.Count && !s.Advisor.dismissed.Load() && !s.deps.WasSharded():
 		if lines := s.Advisor.proposals(true); len(lines) > 0 {
 			return resp.Errorf("ERR Scripts use undeclared keys in several slots, and would fail with a second shard. First run KEYGROUP ADD %s (or KEYGROUP DISMISS on this node)",
 				strings.Join(lines, " and KEYGROUP ADD "))

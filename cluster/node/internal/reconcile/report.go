@@ -20,6 +20,12 @@ func (r *Reconciler) reported() *shape.Plan {
 	return nil
 }
 
+// WasSharded reports whether the running change began with several shards. It takes no lock.
+func (r *Reconciler) WasSharded() bool {
+	c := r.cached.Load()
+	return c != nil && c.plan.Record.WasSharded
+}
+
 // Fields returns the additions to CLUSTER INFO.
 func (r *Reconciler) Fields() (fields []topology.Field) {
 	p := r.reported()
