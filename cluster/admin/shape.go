@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"syscall"
@@ -44,6 +45,10 @@ type ShapeOptions struct {
 	Until func(ShapeStatus) bool
 	// IfFormed makes the plan empty if there is no cluster, or if it cannot take a declaration and no node has to leave.
 	IfFormed bool
+	// Seeds is a host:port that resolves to all nodes, even unready ones. IfFormed asks them before it concludes that there is no cluster.
+	Seeds string
+	// LoginWait is how long to retry a rejected password, which the nodes may not have reloaded yet.
+	LoginWait time.Duration
 	// Adopt moves no slots to repair a placement from before the first declaration.
 	Adopt bool
 }
@@ -165,26 +170,34 @@ func PlanShape(ctx context.Context, opts Options, addr string, o ShapeOptions) (
 		plan.warnOfMultiSlotUnits(ctx, c)
 	}
 	plan.stepf("declare shape version %d: shards %d, replicas %d, spares %d", old.Version+1, o.Shards, o.Replicas, o.Spares)
-	if dataNodes(c) > o.nodes() {
+	if dataNodes(c.nodes) > o.nodes() {
 		plan.stepf("the nodes after the first %d, in the order of host names, retire", o.nodes())
 	}
 	plan.apply = func(ctx context.Context) (ShapeStatus, error) { return e.change(ctx, old, o) }
 	return plan, nil
 }
 
-func dataNodes(c *cluster) int {
-	return len(slices.DeleteFunc(slices.Clone(c.nodes), func(n manage.Node) bool { return n.Witness || n.Has("handshake") }))
+func dataNodes(nodes []manage.Node) int {
+	names := map[string]bool{} // a replaced node has the name of its successor
+	for _, n := range nodes {
+		if !n.Witness && !n.Has("handshake") {
+			names[fmt.Sprint(cmp.Or(n.Name, n.ID), ":", n.Port)] = true
+		}
+	}
+	return len(names)
 }
 
 // awaitShape waits until the cluster can have a declared shape. It returns zero if IfFormed applies.
 func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none ShapeStatus, _ error) {
-	for {
+	for began := time.Now(); ; {
 		info, err := e.read(ctx)
 		switch absent := e.remote == nil || errors.Is(err, syscall.ECONNREFUSED) || info["cluster_formation_state"] == "forming"; {
 		case info.shape().State != "" && info["cluster_quorum"] != "lost":
 			return info.shape(), nil
 		case absent && o.IfFormed:
-			return none, nil
+			return none, e.checkSeeds(ctx, o)
+		case errorCode(err) == "WRONGPASS" && time.Since(began) < o.LoginWait:
+			err = e.failure(err)
 		case errorCode(err) != "" && !isBusy(err):
 			return none, e.failure(err)
 		case err != nil:
@@ -193,7 +206,7 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 			return none, e.noShape(info)
 		case o.IfFormed:
 			c, err := e.refresh(ctx, &cluster{entry: e.remote}, 0)
-			if err == nil && dataNodes(c) > o.nodes() {
+			if err == nil && dataNodes(c.nodes) > o.nodes() {
 				err = Errorf("Upgrade or repair the cluster first, and remove nodes afterwards.", "%v", e.noShape(info))
 			}
 			return none, err
@@ -204,6 +217,35 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 			return none, err
 		}
 	}
+}
+
+// checkSeeds fails if a seed belongs to a cluster that the shape would shrink. A load balancer also refuses connections during an
+// outage. The seeds never get the declaration, because a stale address may lead to another cluster.
+func (e *shapeEntry) checkSeeds(ctx context.Context, o ShapeOptions) error {
+	if o.Seeds == "" {
+		return nil
+	}
+	host, port, err := net.SplitHostPort(o.Seeds)
+	if err != nil {
+		return Errorf("Name the seeds as host:port.", "%v", err)
+	}
+	ips, err := net.DefaultResolver.LookupHost(ctx, host)
+	if dns, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !dns.IsNotFound) {
+		return Errorf("Try again.", "cannot tell whether the cluster exists: %v", err)
+	}
+	for _, ip := range ips {
+		seed, err := e.resolve(ctx, net.JoinHostPort(ip, port))
+		if err != nil {
+			return err
+		}
+		nodes, err := seed.nodes(ctx)
+		hasSlots := slices.ContainsFunc(nodes, func(n manage.Node) bool { return !n.Slots.Empty() })
+		mayHaveSlots := err != nil && !errors.Is(err, syscall.ECONNREFUSED)
+		if hasSlots && dataNodes(nodes) > o.nodes() || mayHaveSlots && len(ips) > o.nodes() {
+			return Errorf("Repair the cluster first, and remove nodes afterwards.", "%s is unavailable, so the surplus nodes cannot be drained", e.addr)
+		}
+	}
+	return nil
 }
 
 // checkShrink fails unless the keys fit into fewer shards. The nodes choose which shards stay, so it checks each.

@@ -54,6 +54,8 @@ func shapeCommand(t *terminal) *cobra.Command {
 	f.Float64Var(&v.megabytes, "rate", 0, "limit of slot migrations in MB per second (default: none)")
 	f.StringVar(&v.wait, "wait", "drained", "what to wait for: none, drained or settled")
 	f.BoolVar(&v.goal.IfFormed, "if-formed", false, "do nothing if ENTRY is not running or its cluster has not formed, instead of waiting")
+	f.StringVar(&v.goal.Seeds, "seeds", "", "with --if-formed, a host:port of all nodes; fail if ENTRY is unavailable and their cluster would shrink")
+	f.DurationVar(&v.goal.LoginWait, "login-wait", 0, "how long to retry a password that the nodes may not have reloaded yet")
 	f.BoolVar(&v.goal.Adopt, "adopt", false, "move no slots to repair a placement from before the first declaration")
 	f.BoolVar(&v.pause, "pause", false, "cancel the running step, and start no other")
 	f.BoolVar(&v.resume, "resume", false, "end a pause")

@@ -26,6 +26,7 @@ func TestPasswordAndACLFilesAreReloaded(t *testing.T) {
 
 	n.WriteFile("password", "new")
 	n.WriteFile("users", "user app on >two +ping")
+	g.Tool("shape", n.Addr(), "--shards", "1", "--replicas", "0", "--yes", "--pass", "new", "--login-wait", proc.Patience.String())
 	n.Await("the reload", func() bool { return accepts("default", "new") && accepts("app", "two") })
 	require.False(t, accepts("app", "one"))
 	n.AwaitReply("[masterauth new]", "CONFIG", "GET", "masterauth") // logs in with the old password

@@ -22,11 +22,15 @@ func TestDeclaredShapeSurvivesScalingAndStops(t *testing.T) {
 	g.Start(g.Nodes[:3]...)
 	entry.Await("two more nodes", func() bool { return entry.ClusterInfo("cluster_known_nodes") == "3" })
 	require.NotContains(t, g.ToolFails("check", entry.Addr()), "cluster fix")
-	require.Contains(t, g.Tool(declare("1", "--if-formed")...), "Nothing was declared")
+	require.Contains(t, g.Tool(declare("1", "--if-formed", "--seeds", entry.Addr())...), "Nothing was declared")
 	g.Start(g.Nodes[3])
 	awaitFormation("member", g.Nodes...)
 	g.writeKeys("k", 200, 10)
 	want := contentsOf(t, g.primaries()...)
+
+	unavailable := []string{"shape", "127.0.0.1:" + strconv.Itoa(proc.FreePort(t)), "--if-formed", "--seeds", entry.Addr(), "--replicas", "1", "--shards"}
+	require.Contains(t, g.ToolFails(append(unavailable, "1")...), "cannot be drained")
+	require.Contains(t, g.Tool(append(unavailable, "2")...), "Nothing was declared")
 
 	g.Tool("shape", entry.Addr(), "--pause")
 	job := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, declare("1")...)...)

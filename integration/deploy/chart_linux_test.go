@@ -233,6 +233,7 @@ func (r *release) scenario(t *testing.T, name string, step func(*testing.T)) {
 }
 
 func TestChartOnKubernetes(t *testing.T) {
+	t.Parallel()
 	if !isolated(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm") {
 		return
 	}

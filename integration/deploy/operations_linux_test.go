@@ -22,6 +22,7 @@ const quick = "minReadySeconds=0,"
 
 // TestOperationsOnKubernetes runs each operation on a release of its own.
 func TestOperationsOnKubernetes(t *testing.T) {
+	t.Parallel()
 	if os.Getenv("SEXTANT_SOAK") != "" {
 		proc.ReleaseOf(t, "0.3.0") // the build may need the network
 	}
@@ -138,6 +139,8 @@ func (r *release) repairWrongInstall(t *testing.T) {
 	})
 	assert.NotContains(t, r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--dry-run=server"), "recreate.yaml",
 		"an upgrade during an outage keeps the Pods")
+	_, err = r.api.run("helm", "upgrade", r.name, chart, "--reuse-values", "--timeout=30s", "--set", "shards=2")
+	assert.ErrorContains(t, err, "pre-upgrade hooks failed", "a scale-in during an outage is refused")
 }
 
 func (r *release) ignoreStaleDNS(t *testing.T) {

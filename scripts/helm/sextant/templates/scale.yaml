@@ -10,16 +10,16 @@ Job when it succeeds, so an existing Job is a request that this upgrade must sup
 {{- $reshapes := or (ne (dig "metadata" "annotations" "sextant/shape" "" $current) (include "sextant.shape" .)) (gt (dig "spec" "replicas" 0 $current | int) (include "sextant.pods" . | int)) }}
 {{- $unfinished := or (lookup "batch/v1" "Job" .Release.Namespace (print $name "-scale")) (lookup "batch/v1" "Job" .Release.Namespace (print $name "-shape")) }}
 {{- $recreates := include "sextant.neverReady" . }}
-{{- $before := dict "name" "scale" "early" true "hook" "pre-rollback" "flags" (list "--wait" "drained" "--if-formed") }}
+{{- $before := dict "name" "scale" "early" true "hook" "pre-rollback" "flags" (list "--wait" "drained" "--if-formed" "--seeds" (print (include "sextant.headlessHost" .) ":6379")) }}
 {{- $after := dict "name" "shape" "hook" "post-install,post-rollback" "flags" (list "--wait" (ternary "none" "settled" (not (and $current $reshapes)))) }}
 {{- if or $reshapes $unfinished $recreates }}
 {{- $_ := set $after "hook" (print $after.hook ",post-upgrade") }}
-{{- if not $recreates }}
+{{- if or $reshapes (not $recreates) }}
 {{- $_ = set $before "hook" "pre-rollback,pre-upgrade" }}
 {{- end }}
 {{- end }}
 {{- $entry := printf "%s.%s:6379" $name (include "sextant.domain" .) }}
-{{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--spares" (int .Values.spares) "--timeout" .Values.jobs.scaleTimeout "--yes" }}
+{{- $args := list "shape" $entry "--shards" (int .Values.shards) "--replicas" (int .Values.replicasPerShard) "--spares" (int .Values.spares) "--timeout" .Values.jobs.scaleTimeout "--login-wait" "3m" "--yes" }}
 {{- /* These may be part of an upgrade from a release without a declared shape, which must move no slots. */}}
 {{- if or (include "sextant.offline" .) (not $reshapes) }}
 {{- $args = append $args "--adopt" }}
