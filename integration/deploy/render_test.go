@@ -166,6 +166,14 @@ func TestRenderedHooksAdoptTheCluster(t *testing.T) {
 	assert.Equal(t, 2, strings.Count(text, `"--adopt"`))
 }
 
+func TestChartWarnsOfUnguardedShardsWithoutReplicas(t *testing.T) {
+	for values, warns := range map[string]bool{"replicasPerShard=0": true, "replicasPerShard=0,scaleGuard.enabled=true": false, "shards=3": false} {
+		text, err := offlineHelm(t, "template", "db", chart, "--set", values)
+		require.NoError(t, err)
+		assert.Equal(t, warns, strings.Contains(text, "does not drain"), values)
+	}
+}
+
 func TestOptionalSettings(t *testing.T) {
 	plain, err := offlineHelm(t, "template", "db", chart)
 	require.NoError(t, err)

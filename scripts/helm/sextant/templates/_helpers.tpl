@@ -26,6 +26,8 @@ shards={{ int .Values.shards }},replicas={{ int .Values.replicasPerShard }}{{ wi
 {{- define "sextant.shapeWarning" -}}
 {{- if eq (include "sextant.shape" .) "shards=1,replicas=1" -}}
 WARNING: One shard with one replica cannot fail over, because one Pod of two is no quorum. Set replicasPerShard=2.
+{{- else if not (or (int .Values.replicasPerShard) (.Values.scaleGuard).enabled) -}}
+WARNING: kubectl scale does not drain a shard without replicas. Set scaleGuard.enabled=true to refuse it.
 {{- end -}}
 {{- end }}
 
