@@ -124,6 +124,7 @@ attach() { if [ -d "$1" ]; then mkdir -p "$root$2"; else touch "$root$2"; fi; mo
 mkdir -p "$root"; mount -t tmpfs image "$root"; mkdir -p "$root/usr/bin" "$root/etc" "$root/data"
 attach "$binary" ` + entrypoint + `
 attach "$names" /names; ln -s /names/hosts "$root/etc/hosts"; echo "nameserver 127.0.0.1" >"$root/etc/resolv.conf"
+echo "hosts: files" >"$root/etc/nsswitch.conf" # an unknown name is not found, as with a working DNS server
 for dir in /dev /proc /lib /lib64; do [ ! -d $dir ] || attach $dir $dir; done
 while [ "$1" != -- ]; do attach "$1" "$2"; [ "$3" = false ] || mount -o remount,bind,ro "$root$2"; shift 3; done; shift
 mount -o remount,ro "$root"
