@@ -97,6 +97,7 @@ var scenarios = []struct {
 	}},
 	{"stopped node resumes from the tail", setup{shape: oneShard, disk: snapshots, timeout: 2 * time.Second}, returnToTheTail},
 	{"members have no common password", setup{shape: sixNodes, disk: aofEverysec, endpoint: true, passwords: true}, failOverWithoutACommonPassword},
+	{"primary restarts while the shape changes", setup{shape: selfForming, disk: aofEverysec, endpoint: true, passwords: true}, restartDuringReshaping},
 	{"full sync outlives its source", setup{shape: sixNodes, disk: aofAlways}, outliveTheSource},
 	{"all stop with snapshots", setup{shape: sixNodes, disk: snapshots}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
 	{"all stop with an AOF", setup{shape: sixNodes, disk: aofEverysec}, func(w *world, _, _, _ *node) { w.stop(w.nodes...) }},
