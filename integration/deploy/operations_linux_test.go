@@ -36,6 +36,7 @@ func TestOperationsOnKubernetes(t *testing.T) {
 		run              func(*release, *testing.T)
 	}{
 		{"wrong-install", 3, 1, (*release).repairWrongInstall},
+		{"unready", 1, 0, (*release).keepUnreadyPods},
 		{"stale-dns", 2, 0, (*release).ignoreStaleDNS},
 		{"secrets", 2, 1, (*release).changeSecrets},
 		{"old-chart", 3, 1, func(r *release, t *testing.T) { r.upgradeOldChart(t, "persistence.enabled=true") }},
@@ -102,10 +103,28 @@ func (r *release) awaitOutput(t *testing.T, ordinal int, text string) (w *podWor
 	return w
 }
 
+func (r *release) upgradeRecreatesPods(t *testing.T) bool {
+	return strings.Contains(r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--dry-run=server"), "recreate.yaml")
+}
+
+// keepUnreadyPods has Pods that all run but have never been ready, as while they load after an outage.
+func (r *release) keepUnreadyPods(t *testing.T) {
+	t.Cleanup(r.uninstall)
+	r.api.must(t, "helm", "install", r.name, chart, "--no-hooks", "--set", r.values("clusterDomain=wrong.invalid"))
+	r.api.must(t, "kubectl", "wait", "--for=create", "pod/"+r.name+"-0", "--timeout", patience.String())
+	r.api.must(t, "kubectl", "wait", "--for=jsonpath={.status.containerStatuses[0].state.running.startedAt}", "pod/"+r.name+"-0", "--timeout", patience.String())
+	require.False(t, isReady(r.pods(t)[0]))
+	assert.False(t, r.upgradeRecreatesPods(t))
+}
+
 func (r *release) repairWrongInstall(t *testing.T) {
 	t.Cleanup(r.uninstall)
 	_, err := r.api.run("helm", "install", r.name, chart, "--wait", "--timeout=5s", "--set", r.values("image.tag=missing"))
 	require.Error(t, err)
+	for _, policy := range []string{"Delete", "Retain"} {
+		r.api.must(t, "kubectl", "patch", "statefulset", r.name, "--patch", `{"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "`+policy+`"}}}`)
+		assert.Equal(t, policy == "Retain", r.upgradeRecreatesPods(t), policy)
+	}
 	// Three of these six Pods fit the Nodes.
 	_, err = r.api.run("helm", "upgrade", r.name, chart, "--wait", "--timeout=20s", "--set", quick+"resources.requests.cpu=40")
 	require.Error(t, err)
@@ -137,8 +156,7 @@ func (r *release) repairWrongInstall(t *testing.T) {
 	await(t, "no Pod is ready", func() bool {
 		return r.api.must(t, "kubectl", "get", "statefulset", r.name, "--output=jsonpath={.status.readyReplicas}") == ""
 	})
-	assert.NotContains(t, r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--dry-run=server"), "recreate.yaml",
-		"an upgrade during an outage keeps the Pods")
+	assert.False(t, r.upgradeRecreatesPods(t), "an upgrade during an outage keeps the Pods")
 	_, err = r.api.run("helm", "upgrade", r.name, chart, "--reuse-values", "--timeout=30s", "--set", "shards=2")
 	assert.ErrorContains(t, err, "pre-upgrade hooks failed", "a scale-in during an outage is refused")
 }

@@ -37,18 +37,22 @@ WARNING: kubectl scale does not drain a shard without replicas. Set scaleGuard.e
 {{- end }}
 
 {{/*
-Not empty if the StatefulSet exists, but none of its running containers has ever been ready. A Pod that became unready after its
-container had started may hold data that is only in memory.
+Not empty if a container of the StatefulSet is not running, and none of the others has ever been ready. A Pod that became unready after
+its container had started may hold data that is only in memory. If all are running, they may be loading after an outage.
 */}}
 {{- define "sextant.neverReady" -}}
 {{- $name := include "sextant.name" . -}}
 {{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- if and $current (not (dig "status" "readyReplicas" 0 $current)) -}}
 {{- $never := true -}}
+{{- $running := 0 -}}
 {{- range until (int $current.spec.replicas) -}}
 {{- $status := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "status" dict -}}
 {{- range $container := $status.containerStatuses -}}
 {{- $started := dig "state" "running" "startedAt" "" $container -}}
+{{- if and $started (eq $container.name "sextant") -}}
+{{- $running = add1 $running -}}
+{{- end -}}
 {{- range $status.conditions -}}
 {{- if and $started (eq .type "Ready") (or (eq .status "True") (gt .lastTransitionTime $started)) -}}
 {{- $never = false -}}
@@ -56,7 +60,7 @@ container had started may hold data that is only in memory.
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{ if $never }}true{{ end }}
+{{ if and $never (lt $running (int $current.spec.replicas)) }}true{{ end }}
 {{- end -}}
 {{- end }}
 

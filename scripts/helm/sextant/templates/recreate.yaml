@@ -1,8 +1,9 @@
 {{- /*
 A rolling update waits for each Pod to become ready, and no Pod is ready before all have started, so it cannot repair a wrong first
-install. This hook has the StatefulSet's name: Helm deletes both, and the upgrade creates all Pods again. The claims remain.
+install. This hook has the StatefulSet's name: Helm deletes both, and the upgrade creates all Pods again. The claims must remain.
 */}}
-{{- if include "sextant.neverReady" . }}
+{{- $policy := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sextant.name" .) | dig "spec" "persistentVolumeClaimRetentionPolicy" dict }}
+{{- if and (include "sextant.neverReady" .) (ne (get $policy "whenDeleted") "Delete") }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
