@@ -157,8 +157,10 @@ func (r *release) repairWrongInstall(t *testing.T) {
 		return r.api.must(t, "kubectl", "get", "statefulset", r.name, "--output=jsonpath={.status.readyReplicas}") == ""
 	})
 	assert.False(t, r.upgradeRecreatesPods(t), "an upgrade during an outage keeps the Pods")
-	_, err = r.api.run("helm", "upgrade", r.name, chart, "--reuse-values", "--timeout=30s", "--set", "shards=2")
+	r.api.must(t, "kubectl", "delete", "service", r.name) // unlike a real Service without ready Pods, the stand-in's accepts connections
+	_, err = r.api.run("helm", "upgrade", r.name, chart, "--reuse-values", "--timeout=90s", "--set", "shards=2")
 	assert.ErrorContains(t, err, "pre-upgrade hooks failed", "a scale-in during an outage is refused")
+	assert.Equal(t, "1", r.api.must(t, "kubectl", "get", "job", r.name+"-scale", "--output=jsonpath={.status.failed}"))
 }
 
 func (r *release) ignoreStaleDNS(t *testing.T) {
