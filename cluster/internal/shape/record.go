@@ -48,12 +48,16 @@ type Record struct {
 	Paused bool  `json:"paused,omitempty"`
 	// Resharding permits slot moves, until the declared shards exist and have equal shares.
 	Resharding bool `json:"resharding,omitempty"`
+	// WasSharded is true if the cluster has had several shards during this resharding.
+	WasSharded bool `json:"was_sharded,omitempty"`
+	// KeepPlacement forbids slot moves for the placement that an adopted cluster already had. It ends once the placement is good.
+	KeepPlacement bool `json:"keep_placement,omitempty"`
 
 	Retiring []string `json:"retiring,omitempty"` // names of the nodes beyond Spec.Nodes
 	Stopping []string `json:"stopping,omitempty"` // IDs of the nodes that have announced a stop
 	Draining []string `json:"draining,omitempty"` // IDs of the shards that give up their slots
-	// EvacuationFailed is true if the last step that ended could not move the slots of a stopping shard.
-	EvacuationFailed bool `json:"evacuation_failed,omitempty"`
+	// FailedEvacuations counts the consecutive steps that could not move the slots of a stopping shard.
+	FailedEvacuations int `json:"failed_evacuations,omitempty"`
 
 	Holder string  `json:"holder,omitempty"` // ID of the node that has the lock; void while that node is down
 	Manual bool    `json:"manual,omitempty"` // the lock is held for sextant cluster scale
@@ -122,6 +126,20 @@ func Declare(v *topology.View, version uint64, spec Spec, rate int64) Edit {
 			r.Spec, r.Draining, r.Last.Error = spec, nil, ""
 		}
 		r.Rate, r.Retiring, r.Resharding = rate, retiring, r.Resharding || v.Size != spec.Shards
+		r.KeepPlacement = false
+		return nil
+	}
+}
+
+// Adopt is Declare for a tool that cannot tell an upgrade from a request. It moves no slots of a cluster that has the shards already.
+func Adopt(v *topology.View, version uint64, spec Spec, rate int64) Edit {
+	declare := Declare(v, version, spec, rate)
+	return func(r *Record) error {
+		keep := (r.Version == 0 || r.KeepPlacement) && v.Size == spec.Shards
+		if err := declare(r); err != nil {
+			return err
+		}
+		r.KeepPlacement = keep
 		return nil
 	}
 }
@@ -167,7 +185,9 @@ func Announce(v *topology.View, a Activity) Edit {
 			r.Holder, r.Manual = "", false
 		}
 		r.Stopping = slices.DeleteFunc(r.Stopping, func(id string) bool { return id == self || find(v, id) == nil })
-		r.EvacuationFailed = r.EvacuationFailed && len(r.Stopping) > 0
+		if len(r.Stopping) == 0 {
+			r.FailedEvacuations = 0
+		}
 		if a.Stopping {
 			r.Stopping = append(r.Stopping, self)
 		}
@@ -189,7 +209,7 @@ func (s *Step) Claim() Edit {
 			r.Last.Node, r.Last.Left = r.Holder, s.Actor.Shard.String()
 		}
 		if s.Kind == Move {
-			r.Resharding = true
+			r.Resharding, r.WasSharded = true, r.WasSharded || s.Actor.SlotCount < slot.Count
 			if r.Version == 0 { // an evacuated shard returns with its nodes
 				r.Version, r.Spec = 1, s.spec
 			}
@@ -205,7 +225,9 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 			return nil
 		}
 		r.Holder, r.Last.MapVersion, r.Last.Error = "", v.SlotVer, ""
-		r.EvacuationFailed = s.urgent && s.Kind == Move && failure != nil
+		if r.FailedEvacuations++; !s.urgent || s.Kind != Move || failure == nil {
+			r.FailedEvacuations = 0
+		}
 		switch {
 		case s.superseded(r):
 		case failure != nil:
@@ -215,7 +237,9 @@ func (s *Step) Release(v *topology.View, failure error) Edit {
 		case s.Kind == EndDrain:
 			r.Draining = nil
 		case s.Kind == EndResharding:
-			r.Resharding = false
+			r.Resharding, r.WasSharded = false, false
+		case s.Kind == EndAdoption:
+			r.KeepPlacement = false
 		}
 		return nil
 	}
