@@ -78,6 +78,7 @@ func TestTwoShardsAreSeparatedOnRequest(t *testing.T) {
 	entry := g.Nodes[0]
 	send := func(argv ...string) string { return proc.Text(proc.Send("127.0.0.1:"+endpoint, entry.Client, argv)[0]) }
 	entry.Await("a write to both shards", func() bool { return send("MSET", "a", "1", "b", "2") == "OK" })
+	g.AwaitAll("a replica in each shard", func(n *proc.Node) bool { return n.ClusterInfo("cluster_shape_state") == "settled" })
 	for _, n := range g.Nodes {
 		n.Must("CONFIG", "SET", "availability-zone", n.Must("CLUSTER", "MYSHARDID"))
 	}
