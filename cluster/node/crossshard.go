@@ -133,6 +133,7 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	r := &service.Request{Request: plan.Request{Multi: u.Multi, User: c.User(), Proto: c.Proto()}, Client: c}
 	r.Scripts, r.RunOnEntry = c.Scripts(u), func(i int) []byte { return c.RunAlone(ctx, u.Commands[i]) }
 	r.Caller = scriptCaller{h.census, h.users, r.User}
+	r.Commands = make([]plan.Command, 0, len(u.Commands))
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})
 	}

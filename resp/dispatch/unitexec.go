@@ -18,10 +18,14 @@ type Executor struct {
 	w      *worker
 	client *client
 	out    resp.Writer
+	spare  []byte // unused memory for short replies
 
 	admitted *acl.User // as the last Admit found it
 	scripts  bool      // the stripes were locked by BeginScripts
 }
+
+// maxPackedReply is the length up to which replies share an allocation.
+const maxPackedReply = 32
 
 // NewExecutor returns an Executor.
 func (d *Dispatcher) NewExecutor() *Executor {
@@ -126,7 +130,14 @@ func (x *Executor) Call(db, proto int, argv [][]byte, code []byte, write bool, l
 	}
 	var reply []byte
 	if !x.out.Full() {
-		reply = bytes.Clone(x.out.Bytes())
+		if n := x.out.Len(); n > maxPackedReply {
+			reply = bytes.Clone(x.out.Bytes())
+		} else {
+			if len(x.spare) <= n {
+				x.spare = make([]byte, 16*maxPackedReply)
+			}
+			reply, x.spare = append(x.spare[:0:n], x.out.Bytes()...), x.spare[n:]
+		}
 	}
 	if discardReply(&x.out, 0); x.out.Cap() > keptReply {
 		x.out.Swap(nil)
@@ -164,6 +175,9 @@ func Executable(cmd *command.Command) bool {
 	const special = command.WholeDB | command.HandsOver | command.Unlocked | command.InMulti | command.PubSub
 	return cmd.HasKeys() && cmd.Flags&special == 0
 }
+
+// Journals reports whether a replica, the AOF or another reader receives the effects. REQUIRES: Begin.
+func (x *Executor) Journals() bool { return !x.w.ctx.Effects.Off }
 
 // Journal adds a command to the unit's effects without running it. REQUIRES: Begin.
 func (x *Executor) Journal(argv [][]byte) { x.w.ctx.Effects.Append(x.w.txn.DB(), argv...) }

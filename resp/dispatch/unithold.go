@@ -33,7 +33,7 @@ type Hold struct {
 func (h *Hold) Slots() []slot.Slot { return h.slots }
 
 // holdCounts counts holds by mode.
-type holdCounts [holdModes]int
+type holdCounts [holdModes]int32
 
 func (n holdCounts) locked() bool { return n[HoldShared]+n[HoldExclusive] > 0 }
 
@@ -42,13 +42,16 @@ type holdTable struct {
 	all   map[*Hold]struct{}
 	seq   uint64 // of the newest hold
 	total holdCounts
-	slots map[slot.Slot]holdCounts // only slots that have holds
+	slots *[slot.Count]holdCounts // nil until the first hold
 }
 
 // on returns the reasons that the holds of s give.
 func (t *holdTable) on(s slot.Slot) reasons {
-	n, held := t.slots[s]
-	return slotExclusive.when(n[HoldExclusive] > 0) | slotShared.when(n[HoldShared] > 0) | slotHeld.when(held)
+	if t.slots == nil {
+		return 0
+	}
+	n := t.slots[s]
+	return slotExclusive.when(n[HoldExclusive] > 0) | slotShared.when(n[HoldShared] > 0) | slotHeld.when(n != holdCounts{})
 }
 
 // anySlot returns the reasons that apply to commands on the whole database.
@@ -79,6 +82,9 @@ func (b *barrier) OnHoldsPossible(resume func()) {
 func (b *barrier) MayHold(slots []slot.Slot) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if len(b.mu.queue.lists)+len(b.mu.retrying) == 0 {
+		return true
+	}
 	awaited := func(on wakeup) bool { return b.mu.queue.has(on) || b.mu.retrying[on] > 0 }
 	return !awaited(wakeup{event: allUnlocked}) &&
 		!slices.ContainsFunc(slots, func(s slot.Slot) bool { return awaited(wakeup{slotUnlocked, s}) })
@@ -90,7 +96,7 @@ func (b *barrier) Hold(slots []slot.Slot, mode HoldMode) *Hold {
 	defer b.mu.Unlock()
 	t := &b.mu.holds
 	if t.all == nil {
-		t.all, t.slots = map[*Hold]struct{}{}, map[slot.Slot]holdCounts{}
+		t.all, t.slots = map[*Hold]struct{}{}, new([slot.Count]holdCounts)
 	}
 	t.seq++
 	h := &Hold{slots: slots, mode: mode, seq: t.seq}
@@ -136,18 +142,13 @@ func (b *barrier) Delays(s slot.Slot, write bool) bool {
 }
 
 // countHoldLocked adds h to the counts (delta 1) or removes it (-1).
-func (b *barrier) countHoldLocked(h *Hold, delta int) {
+func (b *barrier) countHoldLocked(h *Hold, delta int32) {
 	t := &b.mu.holds
-	b.holdCount.Add(int32(delta))
+	b.holdCount.Add(delta)
 	t.total[h.mode] += delta
 	for _, s := range h.slots {
-		n := t.slots[s]
-		if n[h.mode] += delta; n == (holdCounts{}) {
-			delete(t.slots, s)
-		} else {
-			t.slots[s] = n
-		}
-		b.markHeld(s, n.locked())
+		t.slots[s][h.mode] += delta
+		b.markHeld(s, t.slots[s].locked())
 	}
 }
 

@@ -162,7 +162,7 @@ func (c *conn) takeOver(h Handler, cmd *command.Command, argv [][]byte) {
 		return
 	}
 	u := &Unit{Commands: []Command{{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}}}
-	u.findSlots(c.loop.e.deps.Groups())
+	u.findSlots(c.loop)
 	c.loop.e.scripts.needed(nil, cmd, argv) // a handler may never forward SCRIPT LOAD or SCRIPT FLUSH as it is
 	silent, caching := c.entry.Accept(cmd)
 	c.start(h, u, silent, c.untracked(caching))

@@ -86,14 +86,15 @@ func (u *Unit) firstSlot() slot.Slot {
 }
 
 // findSlots sets u.Slots.
-func (u *Unit) findSlots(groups *slot.Groups) {
-	var refs []command.KeyRef
+func (u *Unit) findSlots(l *loop) {
+	groups := l.e.deps.Groups()
 	for _, c := range u.Commands {
 		if c.Cmd.Flags&(command.Unlocked|command.WhileSubscribed) != 0 {
 			continue
 		}
-		refs, _ = c.Cmd.KeysOf(c.Argv, refs[:0], true)
-		for _, r := range dispatch.RoutingKeys(groups, c.Cmd, c.Argv, refs) {
+		l.refs, _ = c.Cmd.KeysOf(c.Argv, l.refs[:0], true)
+		u.Slots = slices.Grow(u.Slots, len(l.refs))
+		for _, r := range dispatch.RoutingKeys(groups, c.Cmd, c.Argv, l.refs) {
 			u.Slots = append(u.Slots, dispatch.SlotOf(groups, c.Argv, r))
 		}
 	}

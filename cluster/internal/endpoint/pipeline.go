@@ -423,7 +423,7 @@ func (c *conn) handOver(r *request) {
 		cmd, _ := e.table.Find(argv)
 		u.Commands, rest = append(u.Commands, Command{Cmd: cmd, Argv: cloneArgv(argv), DB: c.sess.DB()}), rest[n:]
 	}
-	u.findSlots(e.deps.Groups())
+	u.findSlots(c.loop)
 	c.start(e.crossSlot, u, r.silent, r.flags&dispatch.LinkUntracked != 0)
 	c.task.request = r
 }

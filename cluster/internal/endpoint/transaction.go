@@ -79,7 +79,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 			refusal = resp.Errorf("ERR on the cluster endpoint, '%s' cannot be in a transaction that uses keys, because it concerns the connection", queued.LowerName())
 		}
 	}
-	u.findSlots(e.deps.Groups())
+	u.findSlots(c.loop)
 	var h Handler
 	for _, choose := range e.intercepts {
 		if h == nil {

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -14,6 +15,8 @@ type Op struct {
 	Slot slot.Slot
 	// Write is set if the call changes data. In a planned unit, it means that the plan may change the slot.
 	Write bool
+	// Joins is set for a check whose arguments may be appended to an earlier check of the same command.
+	Joins bool
 }
 
 // Unit is work that must be atomic. A Coordinator does not modify it.
@@ -81,11 +84,28 @@ type part struct {
 	readAt   []int // for each of lock.Reads, its index in Unit.Ops
 	calls    []Call
 	callAt   []int // for each of calls, its index in Result.Replies
+	joining  bool  // the last of lock.Checks has Op.Joins
 	asked    bool  // it may have a hold or an intent
 	advanced bool  // it has confirmed or prepared
 }
 
 func (p *part) slot() slot.Slot { return p.lock.Slots[0] }
+
+func (p *part) addCheck(op Op) {
+	l := &p.lock
+	if op.Joins && p.joining {
+		if last := &l.Checks[len(l.Checks)-1]; last.DB == op.DB && bytes.Equal(last.Argv[0], op.Argv[0]) {
+			last.Argv = append(last.Argv, op.Argv[1:]...)
+			return
+		}
+	}
+	if p.joining = op.Joins; op.Joins && len(l.Checks) == 0 {
+		op.Argv = append(make([][]byte, 0, 2*len(l.Slots)+1), op.Argv...)
+	} else {
+		op.Argv = slices.Clip(op.Argv) // an append must not modify the unit
+	}
+	l.Checks = append(l.Checks, op.Call)
+}
 
 // Coordinator runs one attempt. It is not safe for concurrent use.
 type Coordinator struct {
@@ -139,7 +159,7 @@ func (c *Coordinator) split() bool {
 	slices.SortFunc(c.parts, func(a, b *part) int { return cmp.Compare(a.Shard, b.Shard) })
 	for _, p := range c.parts {
 		if n := len(p.lock.Slots); p.lock.Exclusive {
-			p.calls, p.callAt, p.lock.Checks = make([]Call, 0, n), make([]int, 0, n), slices.Grow(p.lock.Checks, n)
+			p.calls, p.callAt = make([]Call, 0, n), make([]int, 0, n)
 		}
 	}
 	c.assignOps()
@@ -151,8 +171,7 @@ func (c *Coordinator) split() bool {
 		l.Operands = append(l.Operands, op.Call)
 	}
 	for _, op := range u.Checks {
-		l := &c.bySlot[op.Slot].lock
-		l.Checks = append(l.Checks, op.Call)
+		c.bySlot[op.Slot].addCheck(op)
 	}
 	c.chooseHome()
 	return true
@@ -192,6 +211,7 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	i := slices.IndexFunc(c.parts, func(p *part) bool { return p.Shard == owner.Shard })
 	if i < 0 {
 		lock := Lock{Checks: slices.Clip(c.unit.Admit), Scripts: c.unit.Scripts, User: c.unit.User, Proto: c.unit.Proto}
+		lock.Slots = make([]slot.Slot, 0, min(len(c.unit.Ops), 64))
 		i, c.parts = len(c.parts), append(c.parts, &part{Owner: owner, lock: lock})
 	}
 	p := c.parts[i]

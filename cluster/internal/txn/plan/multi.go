@@ -26,6 +26,7 @@ func (b *builder) transaction(r *Request) resp.Error {
 		}
 		return b.dependentTransaction(anchor)
 	}
+	b.reserve(len(r.Commands))
 	merges := make([]merge, len(r.Commands))
 	for i := range merges {
 		var refusal resp.Error
@@ -61,7 +62,7 @@ func (b *builder) queued(i int, anchor slot.Slot) (merge, resp.Error) {
 // array returns the reply of EXEC.
 func array(merges []merge) merge {
 	return func(replies [][]byte) []byte {
-		out := header('*', len(merges))
+		out := slices.Grow(header('*', len(merges)), len(replyOK)*len(merges))
 		for _, merge := range merges {
 			reply := merge(replies)
 			if reply == nil {

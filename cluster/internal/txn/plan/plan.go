@@ -182,7 +182,11 @@ func (b *builder) command(c Command) resp.Error {
 }
 
 func keysOf(c Command) []command.KeyRef {
-	refs, _ := c.Cmd.KeysOf(c.Argv, nil, true)
+	var refs []command.KeyRef
+	if c.Cmd.Dist.Has(dist.Relaxable) {
+		refs = make([]command.KeyRef, 0, len(c.Argv)/2)
+	}
+	refs, _ = c.Cmd.KeysOf(c.Argv, refs, true)
 	return refs
 }
 

@@ -53,7 +53,7 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 			at, call, check := c.slot(key), &words[2*i], &words[2*i+1] // a permission does not depend on the value
 			*call, *check = [3][]byte{name, c.Argv[key.Index], c.Argv[key.Index+1]}, [3][]byte{name, c.Argv[key.Index]}
 			u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: call[:]}, Slot: at, Write: true})
-			u.Checks = append(u.Checks, txn.Op{Call: txn.Call{DB: c.DB, Argv: check[:]}, Slot: at})
+			u.Checks = append(u.Checks, txn.Op{Call: txn.Call{DB: c.DB, Argv: check[:]}, Slot: at, Joins: true})
 		}
 		return fixed(replyOK)
 	case dist.SetWithOptions:
@@ -92,7 +92,7 @@ const wordBytes = 24
 // repeatedBytes returns the size of the copies of c's options that splitting it by key makes.
 func repeatedBytes(c Command) int64 {
 	how := c.Cmd.Dist.Split
-	if how == 0 {
+	if how == 0 || how == dist.SetByKey || how == dist.SumByKey {
 		return 0
 	}
 	keys := keysOf(c)

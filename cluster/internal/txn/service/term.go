@@ -168,7 +168,7 @@ func (t *term) Serves(s slot.Slot) bool {
 
 // transient reports whether a refusal ends with a failover or a load.
 func transient(err resp.Error) bool {
-	return slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
+	return err != "" && slices.Contains([]string{"READONLY", "LOADING", "MASTERDOWN"}, err.Code())
 }
 
 func (t *term) Acquire(id txn.ID, l *txn.Lock) (r txn.Response, wait bool) {
@@ -319,7 +319,9 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
-		t.exec.Journal(recordCommand(w.Record))
+		if t.exec.Journals() {
+			t.exec.Journal(recordCommand(w.Record))
+		}
 	}
 	if w.Release {
 		t.Release(w.ID)

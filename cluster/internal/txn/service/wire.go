@@ -19,6 +19,7 @@ type coder struct {
 	buf     []byte
 	reading bool
 	bad     bool
+	words   [][]byte // unused memory for the arguments of decoded calls
 }
 
 type unsigned interface {
@@ -91,20 +92,30 @@ func (c *coder) id(id *txn.ID) {
 
 func (c *coder) call(call *txn.Call) {
 	number(c, &call.DB, math.MaxInt32)
-	list(c, &call.Argv, c.bytes)
-	if c.reading && len(call.Argv) == 0 {
-		c.bad = true
+	if n := c.length(len(call.Argv)); c.reading {
+		if len(c.words) < n {
+			c.words = make([][]byte, max(n, min(len(c.buf)/16, 64)))
+		}
+		call.Argv, c.words, c.bad = c.words[:n:n], c.words[n:], c.bad || n == 0
+	}
+	for i := range call.Argv {
+		c.bytes(&call.Argv[i])
 	}
 }
 
-func (c *coder) calls(calls *[]txn.Call) {
-	if !c.reading {
-		c.buf = slices.Grow(c.buf, int(txn.Size(*calls))+8*len(*calls)+64)
+// sizeHint estimates the length of an encoded request.
+func sizeHint(r *txn.Request) int {
+	n := int(txn.Size(r.Calls)) + 8*len(r.Calls) + 96
+	if l := r.Lock; l != nil {
+		n += int(txn.Size(l.Checks)) + 8*len(l.Checks) + 4*len(l.Slots)
 	}
-	list(c, calls, c.call)
+	return n
 }
 
 func (c *coder) request(r *txn.Request) {
+	if !c.reading {
+		c.buf = slices.Grow(c.buf, sizeHint(r))
+	}
 	number(c, &r.Kind, math.MaxUint8)
 	number(c, &r.Then, math.MaxUint8)
 	c.id(&r.ID)
@@ -112,7 +123,7 @@ func (c *coder) request(r *txn.Request) {
 	c.slot(&r.Slot)
 	c.slot(&r.Home)
 	list(c, &r.Others, c.slot)
-	c.calls(&r.Calls)
+	list(c, &r.Calls, c.call)
 	if r.Kind == txn.Forget {
 		list(c, &r.Also, c.id)
 	}
@@ -130,7 +141,7 @@ func (c *coder) request(r *txn.Request) {
 	list(c, &l.Watched, c.slot)
 	list(c, &l.Reads, c.call)
 	list(c, &l.Operands, c.call)
-	c.calls(&l.Checks)
+	list(c, &l.Checks, c.call)
 	c.flag(&l.Grows)
 	list(c, &l.Scripts, c.bytes)
 	for _, limit := range []*int64{&l.Limits.OperandBytes, &l.Limits.ReadBytes, &l.Limits.LateReadBytes} {
@@ -149,6 +160,9 @@ func (c *coder) request(r *txn.Request) {
 }
 
 func (c *coder) response(r *txn.Response) {
+	if !c.reading {
+		c.buf = slices.Grow(c.buf, 32+8*len(r.Results))
+	}
 	number(c, &r.Status, uint64(txn.Lost))
 	c.text(&r.Err)
 	number(c, &r.OperandBytes, math.MaxInt64)
@@ -166,7 +180,7 @@ func (c *coder) optional(write bool) bool {
 }
 
 func encode[T any](v *T, layout func(*coder, *T)) []byte {
-	c := coder{buf: make([]byte, 0, 256)}
+	var c coder
 	layout(&c, v)
 	return c.buf
 }
