@@ -30,7 +30,11 @@ func (d *Dispatcher) Foresee(l *server.Loop, next []server.Next) {
 	}
 	w.prefetch.begin()
 	for i := range next {
-		next[i].Note = w.foresee(next[i].Conn.Context.(*client).sess.DB(), next[i].Argv)
+		c := next[i].Conn.Context.(*client)
+		if c.forwarding != nil && c.forwarding.link == nil && !d.singleShard() {
+			continue // most keys of an endpoint client are on other nodes
+		}
+		next[i].Note = w.foresee(c.sess.DB(), next[i].Argv)
 	}
 	w.warmer.Run(d.store)
 	w.ended = 0 // the time this took is no call's

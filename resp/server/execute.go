@@ -10,6 +10,7 @@ const (
 	prefetchBatch    = 32        // requests prefetched together; the last connection of a batch may add as many again
 	prefetchWords    = 96        // arguments that end a batch early: more keys would not stay in the cache
 	prefetchArgs     = 6         // arguments from which a single request is prefetched
+	prefetchMaxArgs  = 2048      // arguments above which a request is not prefetched
 	verbatimFrom     = 4 << 10   // bytes from which checking a request's encoding is cheaper than encoding it again
 	turnCommands     = 1024      // requests executed per turn
 	turnOutput       = 256 << 10 // output that ends a turn
@@ -130,6 +131,12 @@ func (l *Loop) turn(c *Conn, buf []byte, known []Next) (used int) {
 			}
 			if cap(argv) > cap(l.argv) && cap(argv) <= turnCommands {
 				l.argv = argv[:0]
+			}
+			if len(argv) >= prefetchArgs && len(argv) <= prefetchMaxArgs && !c.unauth { // parseAhead stops at a request with many arguments
+				l.deep.reset()
+				l.deep.next = append(l.deep.next, Next{Conn: c, Argv: argv})
+				l.prefetch(l.deep.next)
+				l.Note = l.deep.next[0].Note
 			}
 			if n >= verbatimFrom {
 				if _, size := resp.Whole(buf[start:used], argv[:0], lim); size == n { // it finds the same arguments

@@ -228,3 +228,10 @@ func TestWhatIsParsedAheadIsExecutedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestForeseesARequestWithManyArguments(t *testing.T) {
+	h := &seer{toy: newToy()}
+	dial(t, serve(t, h, nil)).send(request(slices.Repeat([]string{"ECHO"}, 200)...))
+	eventually(t, "it has run", func() bool { return slices.Contains(h.lines(), "ECHO") })
+	require.Equal(t, []string{"foresee ECHO", "ECHO"}, h.lines())
+}
