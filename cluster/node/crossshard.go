@@ -87,6 +87,10 @@ func (c *crossShardNode) Send(ctx context.Context, to bus.NodeID, argv [][]byte)
 	return delivery(c.endpoint.NodeClient().ToNode(ctx, to, stepCall(argv)))
 }
 
+func (c *crossShardNode) Begin(to bus.NodeID, argv [][]byte, timeout time.Duration, done func(service.Delivery)) {
+	c.endpoint.Begin(to, argv, timeout, func(reply endpoint.Reply, err error) { done(delivery(reply, err)) })
+}
+
 func stepCall(argv [][]byte) endpoint.Call {
 	return endpoint.Call{Argv: argv, AsNode: true, Dedicated: true}
 }

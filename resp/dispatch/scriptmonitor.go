@@ -23,6 +23,9 @@ type scriptMonitor struct {
 	starving atomic.Int64 // commands that need all stripes and have long waited for scripts
 	lastSeen atomic.Int64 // when a script was last seen running
 
+	begun     atomic.Bool  // a script has begun since the last WithoutScripts
+	quietFrom atomic.Int64 // when WithoutScripts may succeed again
+
 	mu struct {
 		sync.Mutex
 		slow []*slowScript // oldest first
@@ -38,6 +41,9 @@ type scriptMonitor struct {
 func (m *scriptMonitor) begin(maySleep bool) {
 	for wait := lockWaitLeast; maySleep && m.starving.Load() > 0; wait = min(2*wait, lockWaitMost) {
 		time.Sleep(wait) // a command does not signal that it has its stripes
+	}
+	if !m.begun.Load() {
+		m.begun.Store(true)
 	}
 	m.running.Add(1)
 }

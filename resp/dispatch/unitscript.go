@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/resp"
@@ -87,6 +88,25 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 		x.w.txn.End()
 		time.Sleep(lockWaitLeast) // the loop does not signal that it has its stripes
 	}
+}
+
+// WithoutScripts runs f on the event loop of c and delays new scripts meanwhile, so that f may wait for stripes. It returns false
+// instead if a script is running or has run within the last second. REQUIRES: c holds no stripe, and f runs no script.
+func (d *Dispatcher) WithoutScripts(c *command.Ctx, f func()) bool {
+	w, m := c.Host.(*worker), &d.scriptMonitor
+	if w.within || !slices.Contains(d.workers, w) {
+		return false
+	}
+	if m.begun.Load() {
+		m.begun.Store(false)
+		m.quietFrom.Store(w.mono + int64(time.Second))
+	}
+	if w.mono < m.quietFrom.Load() || !w.noScript(0) {
+		return false
+	}
+	defer w.waits.Store(false)
+	f()
+	return true
 }
 
 // Interrupted reports whether the node is ending without saving, so that a script may have stopped halfway.

@@ -353,18 +353,14 @@ func (c *Client) try(ctx context.Context, a attempt) (result, error) {
 		return result{}, err
 	}
 	done := make(chan result, 1)
-	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, done: done}}
+	r := &request{raw: a.raw, scripts: a.scripts, call: &callState{task: c.task, done: func(res result) { done <- res }}}
 	l := c.loop
 	l.events.Post(func() { c.send(r, a) })
 	select {
 	case res := <-done:
 		return res, nil
 	case <-ctx.Done():
-		l.events.Post(func() {
-			if k := r.link; k != nil && !k.shared { // closing the link ends a blocked command
-				k.close()
-			}
-		})
+		l.events.Post(r.abandon)
 		return result{}, ctx.Err()
 	case <-l.e.ctx.Done():
 		return result{}, l.e.ctx.Err()
@@ -379,7 +375,7 @@ func (c *Client) send(r *request, a attempt) {
 		p := l.byID[a.node]
 		switch {
 		case p == nil || c.conn != nil && c.conn.closed:
-			r.call.done <- result{reason: errUnknownNode}
+			r.call.done(result{reason: errUnknownNode})
 			return
 		case a.pinned:
 			k = c.conn.pin(p)

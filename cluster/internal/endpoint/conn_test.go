@@ -20,7 +20,7 @@ func TestExecOfClosedClientIsNotSentWithoutItsWatches(t *testing.T) {
 
 	c.abandon()
 	done := make(chan result, 1)
-	k.send(&request{raw: []byte(execRequest), call: &callState{done: done}}, new(dispatch.LinkContext))
+	k.send(&request{raw: []byte(execRequest), call: &callState{done: func(res result) { done <- res }}}, new(dispatch.LinkContext))
 
 	require.Empty(t, p.idle)
 	require.Len(t, done, 1)

@@ -48,8 +48,8 @@ type link struct {
 type callState struct {
 	conn    *conn
 	task    *task
-	done    chan<- result // has room for the result; nil if it is of no interest
-	release bool          // the link returns to the pool afterwards
+	done    func(result) // must not block; nil if the result is of no interest
+	release bool         // the link returns to the pool afterwards
 	parked  bool
 	resume  []byte
 }
@@ -280,7 +280,7 @@ func (s *callState) finish(k *link, res result) {
 			res.reply = bytes.Clone(res.reply)
 		}
 		res.link, res.parked, res.resume = k, s.parked, s.resume
-		s.done <- res
+		s.done(res)
 	} else if res.reply.Err() != nil {
 		k.close() // its session is not in the state that the client needs
 	}

@@ -197,6 +197,6 @@ func (k *link) unblock(withError bool) {
 		argv[3] = "ERROR"
 	}
 	k.retired = true // the command may arrive late, and must not hit the link's next user
-	r := &request{raw: resp.AppendCommandStrings(nil, argv...), call: &callState{done: make(chan result, 1)}}
+	r := &request{raw: resp.AppendCommandStrings(nil, argv...), call: &callState{done: func(result) {}}}
 	k.peer.shared(laneCalls).send(r, &dispatch.LinkContext{Flags: dispatch.LinkAsNode})
 }

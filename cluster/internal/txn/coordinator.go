@@ -15,7 +15,8 @@ type Op struct {
 	Slot slot.Slot
 	// Write is set if the call changes data. In a planned unit, it means that the plan may change the slot.
 	Write bool
-	// Joins is set for a check whose arguments may be appended to an earlier check of the same command.
+	// Joins is set for a check whose arguments may be appended to the previous check. Both must be parts of one client
+	// command, because an ACL selector has to allow all keys of a check.
 	Joins bool
 }
 

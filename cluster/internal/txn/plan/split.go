@@ -53,7 +53,7 @@ func (b *builder) split(c Command, keys []command.KeyRef) merge {
 			at, call, check := c.slot(key), &words[2*i], &words[2*i+1] // a permission does not depend on the value
 			*call, *check = [3][]byte{name, c.Argv[key.Index], c.Argv[key.Index+1]}, [3][]byte{name, c.Argv[key.Index]}
 			u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: c.DB, Argv: call[:]}, Slot: at, Write: true})
-			u.Checks = append(u.Checks, txn.Op{Call: txn.Call{DB: c.DB, Argv: check[:]}, Slot: at, Joins: true})
+			u.Checks = append(u.Checks, txn.Op{Call: txn.Call{DB: c.DB, Argv: check[:]}, Slot: at, Joins: !b.request.Multi})
 		}
 		return fixed(replyOK)
 	case dist.SetWithOptions:

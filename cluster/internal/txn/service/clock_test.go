@@ -45,6 +45,10 @@ func (*isolatedPrimary) Send(context.Context, bus.NodeID, [][]byte) Delivery {
 	return Delivery{NotRun: true}
 }
 
+func (*isolatedPrimary) Begin(_ bus.NodeID, _ [][]byte, _ time.Duration, done func(Delivery)) {
+	done(Delivery{NotRun: true})
+}
+
 // clockRig is a Service on the simulated time of a synctest bubble.
 type clockRig struct {
 	*Service

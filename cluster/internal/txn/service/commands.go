@@ -83,6 +83,9 @@ func (s *Service) step(c *command.Ctx) {
 			watches = append(watches, watch{seen, seen.Slot()})
 		}
 	}
+	if s.stepInline(c, r, watches) {
+		return
+	}
 	ticket := c.Park(command.Park{})
 	c.AfterUnlock(func() {
 		s.running.spawn(func() {

@@ -231,33 +231,26 @@ type network struct {
 	*Request
 	view   *topology.View // for the holds, so that a shard has one primary
 	owners []txn.Owner    // saves an allocation for each slot
+	// events has room for a callback from each shard. The coordinator never waits for more, so a sender does not block.
 	events chan func()
-	ended  chan struct{}
-
-	// Each operation blocks, and returns the callback with its result.
-	starting []func() func()
-	running  int
+	local  func() // a call to this node, which runs after those to other nodes have been sent
 }
 
 func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order txn.Order, t txn.Timeouts) (res txn.Result) {
-	n := &network{s: s, client: ctx, Request: r, view: s.node.View(), events: make(chan func()), ended: make(chan struct{})}
-	defer close(n.ended)
+	v := s.node.View()
+	n := &network{s: s, client: ctx, Request: r, view: v, events: make(chan func(), min(len(v.Nodes), len(u.Ops)+len(u.Watched)))}
 	txn.Coordinate(txn.ID{Origin: s.origin, Seq: s.attempts.Add(1)}, u, order, n, t, func(r txn.Result) { res = r })
 	for n.view = nil; res.Status == 0; {
-		if len(n.starting) == 1 && n.running == 0 { // handing it to another goroutine would cost two thread wake-ups
-			only := n.starting[0]
-			n.starting = n.starting[:0]
-			only()()
+		if local := n.local; local != nil {
+			n.local = nil
+			local()
+		}
+		if len(n.events) > 0 { // a result counts even if the node is stopping
+			(<-n.events)()
 			continue
 		}
-		for _, operation := range n.starting {
-			n.running++
-			s.running.spawn(func() { n.post(operation()) })
-		}
-		n.starting = n.starting[:0]
 		select {
 		case f := <-n.events:
-			n.running--
 			f()
 		case <-s.life.Done():
 			return txn.Result{Status: txn.Lost}
@@ -266,21 +259,13 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order tx
 	return res
 }
 
-func (n *network) post(f func()) {
-	select {
-	case n.events <- f:
-	case <-n.ended:
-	}
-}
-
 func (n *network) Now() time.Duration { return n.s.now() }
 func (n *network) Cancelled() bool    { return n.client.Err() != nil }
 
 func (n *network) Epoch(node string) uint64 { return n.s.admission.epoch(node) }
 
 func (n *network) After(d time.Duration, f func()) {
-	n.running++
-	time.AfterFunc(d, func() { n.post(f) })
+	time.AfterFunc(d, func() { n.events <- f })
 }
 
 func ownerOf(v *topology.View, s slot.Slot) *topology.Node {
@@ -326,18 +311,29 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	if len(r.Calls) > 0 {
 		n.Client.NoteWrite(bus.NodeID([]byte(node)))
 	}
-	n.starting = append(n.starting, func() func() {
-		var got txn.Response
-		if to := bus.NodeID([]byte(node)); r.Kind == txn.Hold && len(r.Lock.Watched) > 0 {
-			got = n.sendWatched(to, r, timeout)
-		} else {
-			got = n.s.send(to, r, timeout)
-		}
+	answered := func(got txn.Response) {
 		if r.Kind == txn.Hold {
 			n.s.admission.noteHold(node, got)
 		}
-		return func() { done(got) }
-	})
+		done(got)
+	}
+	post := func(got txn.Response) { n.events <- func() { answered(got) } }
+	switch to := bus.NodeID([]byte(node)); {
+	case r.Kind == txn.Hold && len(r.Lock.Watched) > 0:
+		n.s.running.spawn(func() { post(n.sendWatched(to, r, timeout)) })
+	case to != n.s.node.View().Self:
+		n.s.node.Begin(to, stepCommand(r), timeout, func(d Delivery) { n.events <- func() { answered(d.response()) } })
+	case n.local != nil: // a slot has moved to this node during the attempt
+		n.s.running.spawn(func() { post(n.s.send(to, r, timeout)) })
+	default:
+		n.local = func() {
+			if answer := n.s.submit(r); len(answer) > 0 {
+				post(<-answer)
+			} else {
+				n.s.running.spawn(func() { post(n.s.await(answer, timeout)) })
+			}
+		}
+	}
 }
 
 // sendWatched sends a Hold on the connection that has the watches. A watch fails if its slot has moved or its connection is lost.
@@ -357,22 +353,29 @@ func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Durati
 
 // send delivers a request to a participant, which may be this node's.
 func (s *Service) send(to bus.NodeID, r *txn.Request, timeout time.Duration) txn.Response {
+	if to == s.node.View().Self {
+		return s.await(s.submit(r), timeout)
+	}
 	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
-	if to != s.node.View().Self {
-		return s.node.Send(ctx, to, stepCommand(r)).response()
-	}
+	return s.node.Send(ctx, to, stepCommand(r)).response()
+}
+
+// submit gives a request to this node's participant.
+func (s *Service) submit(r *txn.Request) <-chan txn.Response {
 	answer := make(chan txn.Response, 1)
 	s.handle(r, nil, func(got txn.Response) { answer <- got })
-	if len(answer) > 0 { // it counts even if a script has outlasted the timeout
-		return <-answer
-	}
+	return answer
+}
+
+func (s *Service) await(answer <-chan txn.Response, timeout time.Duration) txn.Response {
 	select {
 	case got := <-answer:
 		return got
-	case <-ctx.Done():
-		return txn.Response{Status: txn.Lost}
+	case <-time.After(timeout):
+	case <-s.life.Done():
 	}
+	return txn.Response{Status: txn.Lost}
 }
 
 // stepChunk is the lowest proto-max-bulk-len. A step has the commands of one shard, so its size depends on where the slots are.

@@ -56,6 +56,8 @@ type Node interface {
 	Library(function string) []byte
 	// Send runs a command that may park on another node, as this node's user.
 	Send(ctx context.Context, to bus.NodeID, argv [][]byte) Delivery
+	// Begin is Send that does not wait. It calls done once, at the latest after timeout. done must not block.
+	Begin(to bus.NodeID, argv [][]byte, timeout time.Duration, done func(Delivery))
 }
 
 // Delivery is the result of sending a command to a node.

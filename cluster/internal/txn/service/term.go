@@ -52,6 +52,7 @@ type term struct {
 	commits     map[chan struct{}]struct{}          // each is closed when its wait has ended
 	requests    map[*txn.Request]func(txn.Response) // that have not been answered
 	unshipped   bool                                // the journal has a write that no commit will send to the replicas
+	slow        bool                                // see hasSlowLocked
 	deferred    []func()                            // callbacks to run before mu is released
 }
 
@@ -84,6 +85,7 @@ func (s *Service) SetTerm(number uint64) {
 	t.status.Store(new(Status))
 	inherited := s.ledgerSnapshot()
 	t.holdHomes(inherited)
+	t.slow = len(inherited.Intents) > 0
 	t.participant = txn.NewParticipant(t, inherited, s.timeouts(), 0)
 	context.AfterFunc(t.ctx, t.abandon)
 	s.term.Store(t)
@@ -101,6 +103,12 @@ func (t *term) do(f func(*txn.Participant)) bool {
 		return false
 	}
 	f(t.participant)
+	t.flushLocked()
+	return true
+}
+
+// flushLocked runs the deferred callbacks and sends the journal.
+func (t *term) flushLocked() {
 	for i := 0; i < len(t.deferred); i++ {
 		t.deferred[i]()
 	}
@@ -110,7 +118,6 @@ func (t *term) do(f func(*txn.Participant)) bool {
 		t.unshipped = false
 		t.exec.Ship()
 	}
-	return true
 }
 
 // tick reports whether the participant needs further ticks.
@@ -128,22 +135,27 @@ func (t *term) tick(timeouts txn.Timeouts) (busy bool) {
 
 // handle gives a request to the participant, and calls reply once. reply must not block.
 func (s *Service) handle(r *txn.Request, watches []watch, reply func(txn.Response)) {
-	t, timeouts := s.term.Load(), s.timeouts()
-	taken := t.do(func(p *txn.Participant) {
-		p.SetTimeouts(timeouts) // those of the last tick may be idleTick old
-		if t.requests[r] = reply; len(watches) > 0 {
-			t.watches[r.ID] = watches
-		}
-		p.Handle(r, func(got txn.Response) {
-			delete(t.watches, r.ID)
-			delete(t.requests, r)
-			reply(got)
-		})
+	t, slow := s.term.Load(), s.mayBeSlow(r)
+	taken := t.do(func(*txn.Participant) {
+		t.slow = t.hasSlowLocked() || slow
+		t.handleLocked(r, watches, reply)
 	})
 	if !taken {
 		reply(txn.Response{Status: txn.Retry})
 	}
-	s.needTicks()
+}
+
+func (t *term) handleLocked(r *txn.Request, watches []watch, reply func(txn.Response)) {
+	t.participant.SetTimeouts(t.s.timeouts()) // those of the last tick may be idleTick old
+	if t.requests[r] = reply; len(watches) > 0 {
+		t.watches[r.ID] = watches
+	}
+	t.participant.Handle(r, func(got txn.Response) {
+		delete(t.watches, r.ID)
+		delete(t.requests, r)
+		reply(got)
+	})
+	t.s.needTicks()
 }
 
 // abandon answers the open requests after the term has ended.
