@@ -176,9 +176,6 @@ func Executable(cmd *command.Command) bool {
 	return cmd.HasKeys() && cmd.Flags&special == 0
 }
 
-// Journals reports whether a replica, the AOF or another reader receives the effects. REQUIRES: Begin.
-func (x *Executor) Journals() bool { return !x.w.ctx.Effects.Off }
-
 // Journal adds a command to the unit's effects without running it. REQUIRES: Begin.
 func (x *Executor) Journal(argv [][]byte) { x.w.ctx.Effects.Append(x.w.txn.DB(), argv...) }
 

@@ -331,9 +331,7 @@ func (t *term) Write(w *txn.Write) (results [][]byte, ok bool) {
 	if w.Record != nil {
 		t.s.record(w.Record)
 		t.holdHomes(w.Record)
-		if t.exec.Journals() {
-			t.exec.Journal(recordCommand(w.Record))
-		}
+		t.exec.Journal(recordCommand(w.Record))
 	}
 	if w.Release {
 		t.Release(w.ID)
