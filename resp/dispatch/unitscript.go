@@ -91,10 +91,17 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 }
 
 // WithoutScripts runs f on the event loop of c and delays new scripts meanwhile, so that f may wait for stripes. It returns false
-// instead if a script is running or has run within the last second. REQUIRES: c holds no stripe, and f runs no script.
+// instead if a script is running or has run within the last second, if c has locked a slot, or if the node is above maxmemory.
+// REQUIRES: c is not a WholeDB command, and f runs no script.
 func (d *Dispatcher) WithoutScripts(c *command.Ctx, f func()) bool {
 	w, m := c.Host.(*worker), &d.scriptMonitor
 	if w.within || !slices.Contains(d.workers, w) {
+		return false
+	}
+	if len(w.slots) > 0 { // LinkSlot locks a stripe even for a command without keys
+		return false
+	}
+	if d.limits.since.Load() != 0 { // each Executor.Admit in f would evict until its time limit
 		return false
 	}
 	if m.begun.Load() {
