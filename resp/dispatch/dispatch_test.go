@@ -107,8 +107,8 @@ func extra(r *rig, tickets chan command.Ticket) []command.Command {
 	doc := command.Doc{Summary: "test", Complexity: "O(1)"}
 	return []command.Command{
 		longCommand(r),
-		inlineCommand(r, "INLINE"),
-		inlineCommand(r, "INLINEKEY", command.At(1, command.RO)),
+		inlineCommand("INLINE"),
+		inlineCommand("INLINEKEY", command.At(1, command.RO)),
 		{Name: "PARK", Since: "1", Group: command.Generic, Arity: 2, Args: "ms:int", Reply: "simple", Doc: doc, Run: func(c *command.Ctx) {
 			ms, _ := c.Int(1)
 			tickets <- c.Park(command.Park{

@@ -9,11 +9,11 @@ import (
 )
 
 // inlineCommand replies 1 if WithoutScripts runs its function, and otherwise 0.
-func inlineCommand(r *rig, name string, keys ...command.KeySpec) command.Command {
+func inlineCommand(name string, keys ...command.KeySpec) command.Command {
 	cmd := command.Command{
 		Name: name, Since: "1", Group: command.Generic, Arity: 1, Reply: "int", Doc: command.Doc{Summary: "test", Complexity: "O(1)"},
 		Run: func(c *command.Ctx) {
-			if !r.d.WithoutScripts(c, func() { c.Out.Int(1) }) {
+			if !dispatch.WithoutScripts(c, func() { c.Out.Int(1) }) {
 				c.Out.Int(0)
 			}
 		},

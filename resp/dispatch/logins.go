@@ -75,7 +75,7 @@ func (d *Dispatcher) awaitLoginsLocked(c *client) bool {
 func (d *Dispatcher) loginImplicitly(c *client) {
 	sc, def := c.conn, d.acl.Default()
 	if d.gates.Load()&uint32(GateProtected) != 0 && def.User().NoPass && !sc.Loopback() {
-		d.deny(c)
+		c.deny(d.endpoint)
 		return
 	}
 	var account *acl.Account

@@ -14,22 +14,22 @@ import (
 const memberLoginTimeout = 5 * time.Second
 
 // deny applies protected mode to a new connection.
-func (d *Dispatcher) deny(c *client) {
+func (c *client) deny(e *Endpoint) {
 	c.denied = true
 	c.conn.SetUnauthenticated(true)
-	if d.memberUser(c) == "" {
+	if e.memberUser(c) == "" {
 		c.closeIfDenied()
 	} else {
 		time.AfterFunc(memberLoginTimeout, func() { c.conn.Do(c.closeIfDenied) })
 	}
 }
 
-// memberUser returns the name with which a member may log in on c's port, or "".
-func (d *Dispatcher) memberUser(c *client) string {
-	if d.endpoint == nil || d.endpoint.MemberUser == nil || c.conn.Endpoint() {
+// memberUser returns the name with which a member may log in on c's port, or "". e may be nil.
+func (e *Endpoint) memberUser(c *client) string {
+	if e == nil || e.MemberUser == nil || c.conn.Endpoint() {
 		return ""
 	}
-	return d.endpoint.MemberUser()
+	return e.MemberUser()
 }
 
 func (c *client) closeIfDenied() {
@@ -41,7 +41,7 @@ func (c *client) closeIfDenied() {
 
 // serveDenied runs a member's AUTH, and refuses any other request.
 func (w *worker) serveDenied(c *client, argv [][]byte) {
-	switch user := w.d.memberUser(c); {
+	switch user := w.d.endpoint.memberUser(c); {
 	case len(argv) == 1 && command.Is(argv[0], "PING"): // a replica sends it before AUTH
 		c.out.Error(resp.ErrDenied)
 		return

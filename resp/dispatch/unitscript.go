@@ -93,8 +93,9 @@ func (x *Executor) BeginScripts(nowMs int64, slots []slot.Slot) {
 // WithoutScripts runs f on the event loop of c and delays new scripts meanwhile, so that f may wait for stripes. It returns false
 // instead if a script is running or has run within the last second, if c has locked a slot, or if the node is above maxmemory.
 // REQUIRES: c is not a WholeDB command, and f runs no script.
-func (d *Dispatcher) WithoutScripts(c *command.Ctx, f func()) bool {
-	w, m := c.Host.(*worker), &d.scriptMonitor
+func WithoutScripts(c *command.Ctx, f func()) bool {
+	w := c.Host.(*worker)
+	d, m := w.d, &w.d.scriptMonitor
 	if w.within || !slices.Contains(d.workers, w) {
 		return false
 	}

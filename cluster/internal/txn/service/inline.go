@@ -6,6 +6,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/internal/txn"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/dispatch"
 )
 
 // The steps of small writes run on the event loop that receives them, which saves two thread wakeups for each.
@@ -40,7 +41,7 @@ func (s *Service) stepInline(c *command.Ctx, r *txn.Request, watches []watch) bo
 	if t.ctx.Err() != nil || t.hasSlowLocked() { // a step may also grant the waiting holds of other units
 		return false
 	}
-	return s.disp.WithoutScripts(c, func() {
+	return dispatch.WithoutScripts(c, func() {
 		var ticket command.Ticket // guarded by t.mu
 		t.handleLocked(r, watches, func(got txn.Response) {
 			if reply := encode(&got, (*coder).response); ticket == nil {
