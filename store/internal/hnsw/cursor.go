@@ -32,7 +32,7 @@ type Cursor struct {
 // Start begins a search. The caller must Close it. REQUIRES: the set is not empty.
 func (s *Set) Start(q Query) Cursor {
 	w := s.newSearch()
-	w.encoded, w.filter, w.best = s.encode(w.encoded, q.Vector), q.Filter, w.best[:0]
+	w.encoded, w.filter, w.best = s.Encode(w.encoded, q.Vector), q.Filter, w.best[:0]
 	c := Cursor{w: w, count: q.Count, effort: max(q.Effort, q.Count), budget: math.MaxInt}
 	if q.Filter != nil {
 		c.budget, w.filterBytes = q.FilterEffort, q.FilterBytes

@@ -12,7 +12,7 @@ const (
 	accumulators = 4
 )
 
-// distance returns the cosine distance of two records, from 0 to 2. It is symmetric. Replicas must build the same graph, so every
+// distance returns the distance of two records, by default the cosine one. It is symmetric. Replicas must build the same graph, so every
 // platform rounds alike: the explicit conversions in this package prevent fused multiply-add.
 func (s *Set) distance(a, b record) float32 {
 	var d float32
@@ -30,6 +30,8 @@ func (s *Set) distance(a, b record) float32 {
 		d = float32(2*differing) / float32(s.Dim)
 	}
 	switch {
+	case s.metric != cosine:
+		return s.scaleDistance(d, a, b)
 	case d < 0:
 		return 0
 	case d <= 2:

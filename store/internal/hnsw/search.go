@@ -10,14 +10,18 @@ import (
 type Match uint64
 
 func newMatch(id ID, distance float32) Match {
-	return Match(math.Float32bits(distance))<<32 | Match(id)
+	b := math.Float32bits(distance)
+	return Match(b^(uint32(int32(b)>>31)|1<<31))<<32 | Match(id) // also orders negative distances
 }
 
 // ID is the element.
 func (m Match) ID() ID { return ID(m) }
 
-// Distance is the cosine distance, from 0 to 2.
-func (m Match) Distance() float32 { return math.Float32frombits(uint32(m >> 32)) }
+// Distance is in the set's metric. A cosine distance is from 0 to 2.
+func (m Match) Distance() float32 {
+	b := uint32(m >> 32)
+	return math.Float32frombits(b ^ (uint32(int32(^b)>>31) | 1<<31))
+}
 
 // Query describes a search for the nearest elements.
 type Query struct {

@@ -79,6 +79,7 @@ type Set struct {
 	rows    []*pool.Block // the first rows of the projection matrix, or nil for a default row; see AppendRow
 
 	entry      ID // where searches start: the lowest ID of the highest level
+	metric     metric
 	attributed int
 }
 

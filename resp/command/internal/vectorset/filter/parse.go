@@ -1,4 +1,5 @@
-// Package filter compiles and evaluates the FILTER expressions of VSIM, which test the top-level fields of a JSON object.
+// Package filter compiles and evaluates the FILTER expressions of VSIM, which test the top-level fields of a JSON object, and
+// the expressions of search indexes.
 package filter
 
 import (
@@ -41,6 +42,7 @@ const (
 	opDivide
 	opModulo
 	opPower
+	opCall
 )
 
 // instruction is a step of a postfix program.
@@ -61,7 +63,7 @@ var operators = []struct {
 	{"==", opEqual, 2}, {"!=", opNotEqual, 2}, {"<=", opLessEqual, 2}, {"<", opLess, 2}, {">=", opGreaterEqual, 2}, {">", opGreater, 2},
 	{"in", opIn, 2},
 	{"+", opAdd, 3}, {"-", opSubtract, 3},
-	{"**", opPower, 5},
+	{"**", opPower, 5}, {"^", opPower, 5},
 	{"*", opMultiply, 4}, {"/", opDivide, 4}, {"%", opModulo, 4},
 }
 
@@ -69,6 +71,8 @@ type parser struct {
 	*Filter
 	rest []byte
 	err  error
+
+	search *searchDialect // nil for VSIM
 }
 
 // Compile parses an expression. The result aliases it.
@@ -114,7 +118,7 @@ func (p *parser) expression(precedence, depth int) bool {
 		for i < len(operators) && !p.accept(operators[i].text) {
 			i++
 		}
-		if i == len(operators) || operators[i].precedence < precedence {
+		if i == len(operators) || operators[i].precedence < precedence || operators[i].text == "^" && p.search == nil {
 			p.rest = before
 			return true
 		}
@@ -137,6 +141,8 @@ func (p *parser) unary(depth int) (ok bool) {
 		return p.expression(0, depth+1) && p.accept(")")
 	case p.accept("not") || p.accept("!"):
 		step.op, ok = opNot, p.unary(depth+1)
+	case p.search != nil:
+		step, ok = p.searchOperand(depth)
 	case p.accept("."):
 		step, ok = instruction{op: opField, field: p.field()}, true
 	case p.accept("["):
