@@ -1,0 +1,168 @@
+package ft
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+)
+
+// The sizes of segments bound the time of one step of Maintain.
+const (
+	openDocs, openBytes     = 4096, 2 << 20
+	packedDocs, packedBytes = 1 << 15, 4 << 20
+	// A segment is rewritten when more than one part in deadShare is deleted.
+	deadShare = 10
+)
+
+// Maintain does one step of background work, and reports whether more may remain.
+func (x *Index) Maintain() (more bool) {
+	defer x.publishMemory()
+	if x.untidy = x.untidy && x.compact(); x.untidy {
+		return true
+	}
+	for _, v := range x.vectors {
+		more = v.linkSome() || more
+	}
+	return more
+}
+
+// compact rewrites one segment or merges two. It reports false if there was nothing to do.
+func (x *Index) compact() bool {
+	closed := x.parts[:len(x.parts)-1]
+	first, n, most := 0, 0, 0
+	for i, p := range closed {
+		gain := p.reclaimable()
+		if p.open != nil {
+			gain = p.bytes
+		}
+		if gain > most {
+			first, n, most = i, 1, gain
+		}
+	}
+	for i := 0; n == 0 && i+1 < len(closed); i++ {
+		if a, b := closed[i], closed[i+1]; a.count < 2*b.count && a.count+b.count <= packedDocs && a.bytes+b.bytes <= packedBytes {
+			first, n = i, 2
+		}
+	}
+	if n == 0 {
+		return false
+	}
+	var merged []*part
+	if p := newPart(pack(x.def, closed[first:first+n])); p.count > 0 {
+		merged = append(merged, p)
+		x.account(p, 1)
+	}
+	for _, p := range closed[first : first+n] {
+		x.account(p, -1)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.parts = slices.Replace(x.parts, first, first+n, merged...)
+	return true
+}
+
+// packInput is a segment that pack reads.
+type packInput struct {
+	*part
+	renumbered []uint16 // by live document
+	remaining  []uint32 // terms, in order
+}
+
+func identity(n int) []uint32 {
+	order := make([]uint32, n)
+	for i := range order {
+		order[i] = uint32(i)
+	}
+	return order
+}
+
+// pack returns a packed segment with the live documents of consecutive parts.
+func pack(d *Definition, parts []*part) *segment {
+	s, inputs := newSegment(d), make([]packInput, len(parts))
+	s.open = nil
+	for i, p := range parts {
+		in := packInput{p, make([]uint16, len(p.docs)), identity(len(p.terms.ends))}
+		if inputs[i] = in; p.open != nil {
+			slices.SortFunc(in.remaining, func(a, b uint32) int { return bytes.Compare(p.terms.at(int(a)), p.terms.at(int(b))) })
+		}
+		s.copyDocuments(in)
+	}
+	s.copyTerms(inputs)
+	for i, c := range s.numbers {
+		order := identity(len(c.values))
+		slices.SortFunc(order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
+		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order}
+	}
+	for i := range s.sortKeys {
+		s.sortKeys[i].trim()
+	}
+	s.docs = slices.Clone(s.docs)
+	s.keys.trim()
+	s.terms.trim()
+	s.postings.trim()
+	return s
+}
+
+func (s *segment) copyDocuments(in packInput) {
+	s.docs = slices.Grow(s.docs, in.count)
+	for doc := range in.live.all {
+		in.renumbered[doc] = uint16(len(s.docs))
+		s.docs = append(s.docs, in.docs[doc])
+		s.keys.add(in.keys.at(doc))
+		for i := range in.sortKeys {
+			if c := &in.sortKeys[i]; len(c.ends) > 0 {
+				s.sortKeys[i].add(c.at(doc))
+			}
+		}
+	}
+	for i, c := range in.numbers {
+		for j, doc := range c.docs {
+			if in.live.has(int(doc)) {
+				s.numbers[i].add(int(in.renumbered[doc]), c.values[j])
+			}
+		}
+	}
+}
+
+func (s *segment) copyTerms(inputs []packInput) {
+	size := 0
+	for _, in := range inputs {
+		size += len(in.postings.data)
+	}
+	s.postings.data = make([]byte, 0, size+size/16)
+	for list := postingList(nil); ; list = list[:0] {
+		var term []byte
+		for _, in := range inputs {
+			if len(in.remaining) > 0 && (term == nil || bytes.Compare(in.terms.at(int(in.remaining[0])), term) < 0) {
+				term = in.terms.at(int(in.remaining[0]))
+			}
+		}
+		if term == nil {
+			return
+		}
+		var last uint16
+		for i, in := range inputs {
+			if len(in.remaining) == 0 || !bytes.Equal(in.terms.at(int(in.remaining[0])), term) {
+				continue
+			}
+			for doc, place := range in.list(int(in.remaining[0])).all {
+				if in.live.has(doc) {
+					list, last = list.with(int(in.renumbered[doc]-last), place), in.renumbered[doc]
+				}
+			}
+			inputs[i].remaining = in.remaining[1:]
+		}
+		if len(list) > 0 {
+			s.terms.add(term)
+			s.postings.add(list)
+		}
+	}
+}
+
+// list returns the postings of a term. REQUIRES: the segment is packed, or the caller is the writer or holds Index.mu.
+func (s *segment) list(term int) postingList {
+	if s.open != nil {
+		return s.open.lists[term].postingList
+	}
+	return s.postings.at(term)
+}

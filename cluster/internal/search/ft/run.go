@@ -1,0 +1,178 @@
+package ft
+
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/resp/command/expr"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// hit is a document that matches a query.
+type hit struct {
+	view            *view
+	doc             int
+	score, distance float64
+}
+
+func (h *hit) entry() *docEntry { return &h.view.docs[h.doc] }
+func (h *hit) key() []byte      { return h.view.keys.at(h.doc) }
+
+// execution is a query on one node.
+type execution struct {
+	snapshot
+	request  *Request
+	stats    *Stats
+	expanded map[string]bool // the terms that patterns have matched
+	ranges   map[*vectorQuery]*rangeMatches
+
+	// Scratch memory.
+	floats []float64
+	paths  value.JSONQuery
+}
+
+// Result is one node's part of an answer.
+type Result struct {
+	single bool  // see Scope.Single; the rows have not entered the pipeline
+	total  int   // the rows that passed the filters of the first phase
+	rows   []row // the best rows of the first phase, or its partial groups
+}
+
+// Run executes a query and the first phase of its pipeline. If stats is nil, it ranks by the documents in scope.
+func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
+	e := &execution{request: r, stats: stats, ranges: map[*vectorQuery]*rangeMatches{}}
+	if e.take(x, sc); r.ranked && stats == nil {
+		e.stats = e.localStats()
+	}
+	for _, q := range r.ranges {
+		e.ranges[q] = e.findRange(q)
+	}
+	first := r.phases[0]
+	if sc.Single && r.knn == nil {
+		first = &phase{count: unlimited}
+	}
+	var result *Result
+	if first.grouping == nil && len(first.steps) == 0 && first.count != unlimited {
+		result = e.selectBest(first)
+	} else {
+		c := e.collect(first, r.sources)
+		result = &Result{total: c.total, rows: c.partial()}
+	}
+	if e.err != nil {
+		return nil, e.err
+	}
+	for i := range result.rows {
+		result.rows[i].hit = hit{}
+	}
+	result.single = sc.Single
+	return result, nil
+}
+
+// collect passes the matches through a phase, with the given columns filled.
+func (e *execution) collect(p *phase, columns []int) *collector {
+	c := newCollector(&e.meter, e.request, p)
+	var r row
+	visit := func(h hit) {
+		if r.hit = h; e.fill(&r, columns) {
+			c.add(&r)
+		}
+	}
+	if e.request.knn != nil {
+		e.eachNeighbor(visit)
+		return c
+	}
+	var sheet scoreSheet
+	for i := range e.views {
+		v := &e.views[i]
+		matches := e.match(e.request.root, v, v.live)
+		if p.count == 0 && len(p.steps) == 0 {
+			c.total += matches.count()
+		} else {
+			e.eachScored(v, matches, &sheet, visit)
+		}
+		matches.release()
+	}
+	return c
+}
+
+// selectBest sorts by the sort keys alone, and loads the other columns only for the best rows. If concurrent writes have removed
+// or demoted too many of those, it starts again with more.
+func (e *execution) selectBest(p *phase) *Result {
+	var keys []int
+	for _, k := range p.order {
+		keys = append(keys, k.column)
+	}
+	for wider := *p; ; wider.count = 2*wider.count + spareCandidates {
+		c := e.collect(&wider, keys)
+		var worst row
+		complete := c.total == len(c.best.items) && e.request.knn == nil || !c.best.full() || p.count == 0
+		if !complete {
+			worst = row{key: c.best.items[0].key, values: slices.Clone(c.best.items[0].values)}
+		}
+		result, certain := &Result{total: c.total, rows: c.best.items[:0]}, 0
+		for i := range c.best.items {
+			r := &c.best.items[i]
+			if e.hold(-r.size()); !e.fill(r, e.request.sources) {
+				result.total--
+				continue
+			}
+			if e.hold(r.size()); !complete && p.compare(r, &worst) <= 0 {
+				certain++
+			}
+			result.rows = append(result.rows, *r)
+		}
+		if complete && e.request.knn == nil || certain >= p.offset+p.count || complete && result.total == c.total || e.err != nil {
+			return result
+		}
+		for i := range result.rows {
+			e.hold(-result.rows[i].size())
+		}
+	}
+}
+
+// fill sets columns of a row from its hit. It reports false if the document had to be loaded and no longer matches.
+func (e *execution) fill(r *row, columns []int) bool {
+	all := e.request.columns
+	if r.key = r.hit.key(); r.values == nil {
+		r.values = make([]expr.Value, len(all))
+	}
+	if slices.ContainsFunc(columns, func(i int) bool { return all[i].kind >= loadedColumn }) {
+		ok := e.load(r.key, r.hit.entry().slot, func(src Source) { e.loadColumns(r, columns, src) })
+		if ok && e.index.hash(e.doc.data) != r.hit.entry().fingerprint {
+			r.hit, ok = e.retest()
+		}
+		if !ok {
+			return false
+		}
+	}
+	for _, i := range columns {
+		if all[i].kind < loadedColumn {
+			r.values[i] = e.indexedValue(&all[i], &r.hit)
+		}
+	}
+	return true
+}
+
+// retest evaluates the query for e.doc, which has changed since the snapshot.
+func (e *execution) retest() (h hit, ok bool) {
+	d := e.index.def
+	if !d.admits(&e.doc) {
+		return h, false
+	}
+	for q, m := range e.ranges {
+		delete(m.distances, string(e.doc.key))
+		if distance, found := e.distanceTo(q); found && distance <= q.radius {
+			m.distances[string(e.doc.key)] = distance
+		}
+	}
+	s := newSegment(d)
+	s.add(d, &e.doc, 0, e.index.hash(e.doc.data))
+	h.view = &newPart(s).view
+	matches := e.match(e.request.root, h.view, h.view.live)
+	defer matches.release()
+	if ok = matches.has(0); ok && e.request.knn != nil {
+		h.distance, ok = e.distanceTo(e.request.knn)
+	}
+	h.score = e.scoreOne(h)
+	s.open, s.terms = nil, blobs{} // a row that keeps the hit needs only its columns
+	return h, ok
+}

@@ -1,0 +1,135 @@
+package ft
+
+import (
+	"math"
+	"slices"
+	"sort"
+)
+
+// The parameters of BM25.
+const bm25K1, bm25B = 1.2, 0.75
+
+// Stats holds the inputs of BM25 that depend on all documents. The zero value is empty.
+type Stats struct {
+	docs, words int
+	terms       map[string]int // the documents that contain each term of the query
+}
+
+// Add adds the statistics of other slots.
+func (s *Stats) Add(o *Stats) {
+	if s.terms == nil {
+		s.terms = map[string]int{}
+	}
+	s.docs, s.words = s.docs+o.docs, s.words+o.words
+	for term, n := range o.terms {
+		s.terms[term] += n
+	}
+}
+
+// Stats returns this node's share of the statistics for a query.
+func (x *Index) Stats(r *Request, sc Scope) (*Stats, error) {
+	e := &execution{request: r}
+	e.take(x, sc)
+	s := e.localStats()
+	return s, e.err
+}
+
+func (e *execution) localStats() *Stats {
+	s, counted := &Stats{terms: map[string]int{}}, map[string]*view{}
+	for i := range e.views {
+		v := &e.views[i]
+		s.docs, s.words = s.docs+v.count, s.words+v.length
+		e.request.root.eachWord(func(n *node) {
+			e.eachTerm(n, v, func(term string, list postingList) {
+				if counted[term] == v {
+					return
+				}
+				docs, last := 0, -1
+				for doc := range list.all {
+					if doc != last && v.live.has(doc) {
+						docs, last = docs+1, doc
+					}
+				}
+				s.terms[term], counted[term] = s.terms[term]+docs, v
+			})
+		})
+	}
+	return s
+}
+
+// scoreSheet holds the scores of the matches in one segment.
+type scoreSheet struct {
+	docs  []int
+	total []float64
+	leaf  []float64 // of the leaf that is being scored
+}
+
+// eachScored visits the matches in a segment. Without ranking, a match has its document's score.
+func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit func(hit)) {
+	if e.request.ranked {
+		n := matches.count()
+		sheet.docs = slices.AppendSeq(slices.Grow(sheet.docs[:0], n), matches.all)
+		sheet.total, sheet.leaf = append(sheet.total[:0], make([]float64, n)...), append(sheet.leaf[:0], make([]float64, n)...)
+		e.addScores(sheet, e.request.root, v, matches, 1)
+	}
+	i := 0
+	for doc := range matches.all {
+		h := hit{view: v, doc: doc, score: float64(v.docs[doc].score)}
+		if e.request.ranked {
+			h.score *= sheet.total[i]
+		}
+		if i++; e.spend(16*len(e.request.columns)+16) != nil {
+			return
+		}
+		visit(h)
+	}
+}
+
+func (e *execution) scoreOne(h hit) (score float64) {
+	one := borrowBitset(h.view.live)
+	defer one.release()
+	one.add(h.doc)
+	e.eachScored(h.view, one, &scoreSheet{}, func(h hit) { score = h.score })
+	return score
+}
+
+// addScores adds the scores of n to those documents of within that match it.
+func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset, weight float64) {
+	if weight *= n.weight; within == nil || n.kind == notNode || e.spend(len(sheet.docs)) != nil {
+		return
+	}
+	if n.kind == andNode && n != e.request.root {
+		within = e.match(n, v, within)
+		defer within.release()
+	}
+	for _, child := range n.children {
+		e.addScores(sheet, child, v, within, weight)
+	}
+	if !n.text {
+		return
+	}
+	// A leaf scores its best term. A sum would count a word twice, and its rounding would depend on the order of the terms.
+	e.eachTerm(n, v, func(term string, list postingList) {
+		containing := float64(max(e.stats.terms[term], 1))
+		all := max(float64(e.stats.docs), containing)
+		idf, average := math.Log(1+(all-containing+0.5)/(containing+0.5)), float64(max(e.stats.words, 1))/all
+		at, frequency := 0, 0.0
+		for doc, place := range list.all {
+			if !within.has(doc) || n.fields != nil && !n.fields[e.textID(place)] {
+				continue
+			}
+			if sheet.docs[at] != doc {
+				if at, frequency = at+1, 0; sheet.docs[at] != doc {
+					at += sort.SearchInts(sheet.docs[at:], doc)
+				}
+			}
+			frequency += e.index.def.weights[e.textID(place)]
+			saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
+			sheet.leaf[at] = max(sheet.leaf[at], idf*frequency*(bm25K1+1)/(frequency+saturation))
+		}
+	})
+	for i, score := range sheet.leaf {
+		sheet.total[i] += float64(weight * score)
+	}
+	clear(sheet.leaf)
+}

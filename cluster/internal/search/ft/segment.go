@@ -1,0 +1,307 @@
+package ft
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"sort"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// The first byte of a term says what follows.
+const (
+	wordTerm    = "w"
+	stemTerm    = "s" // the stem of a word that differs from it
+	tagTerm     = "t" // a field and a tag
+	presentTerm = "p" // a field with INDEXMISSING
+)
+
+func (f *Field) term(kind string) string { return kind + string([]byte{byte(f.id >> 8), byte(f.id)}) }
+
+// The first columns of segment.numbers. One for each field follows.
+const (
+	expiryColumn = iota
+	staleColumn
+	fieldColumns
+)
+
+// segment indexes consecutive writes. Its slices are only appended to, so a copy of their headers is a snapshot. A packed segment
+// is immutable and has a constant number of pointers, so it costs the garbage collector almost nothing.
+type segment struct {
+	docs     []docEntry
+	keys     blobs
+	numbers  []numberColumn
+	sortKeys []blobs // by field; a value follows a marker byte, so that it differs from a missing one
+
+	terms blobs // sorted if the segment is packed
+	// postings has the occurrences of each term of a packed segment, and open those of any other.
+	postings blobs
+	open     *openPostings
+}
+
+type docEntry struct {
+	version     uint64 // ascends through the whole index
+	fingerprint uint64 // of Document.data
+	length      uint32 // in words
+	weight      uint32 // its approximate share of the segment's memory
+	score       float32
+	slot        slot.Slot
+}
+
+// blobs is a list of byte strings.
+type blobs struct {
+	data []byte
+	ends []uint32
+}
+
+func (b *blobs) at(i int) []byte {
+	start, end := uint32(0), b.ends[i]
+	if i > 0 {
+		start = b.ends[i-1]
+	}
+	return b.data[start:end:end]
+}
+
+// add ends an entry with s.
+func (b *blobs) add(s []byte) {
+	b.data = append(b.data, s...)
+	b.ends = append(b.ends, uint32(len(b.data)))
+}
+
+func (b *blobs) size() int { return cap(b.data) + 4*cap(b.ends) }
+func (b *blobs) trim()     { b.data, b.ends = slices.Clone(b.data), slices.Clone(b.ends) }
+
+// numberColumn has any number of values for each document, in the order of the documents.
+type numberColumn struct {
+	docs   []uint16
+	values []float64
+	order  []uint32 // the positions by ascending value; nil unless the segment is packed
+}
+
+func (c *numberColumn) add(doc int, f float64) {
+	c.docs, c.values = append(c.docs, uint16(doc)), append(c.values, f)
+}
+
+func (c *numberColumn) first(doc int) (float64, bool) {
+	if doc < len(c.docs) && int(c.docs[doc]) == doc && (doc == 0 || int(c.docs[doc-1]) != doc) {
+		return c.values[doc], true
+	}
+	if i, found := slices.BinarySearch(c.docs, uint16(doc)); found {
+		return c.values[i], true
+	}
+	return 0, false
+}
+
+// between visits the values from low to high, inclusive.
+func (c *numberColumn) between(low, high float64, visit func(doc int, f float64)) {
+	if c.order == nil {
+		for i, f := range c.values {
+			if f >= low && f <= high {
+				visit(int(c.docs[i]), f)
+			}
+		}
+		return
+	}
+	for _, i := range c.order[sort.Search(len(c.order), func(i int) bool { return c.values[c.order[i]] >= low }):] {
+		if c.values[i] > high {
+			return
+		}
+		visit(int(c.docs[i]), c.values[i])
+	}
+}
+
+// postingList has two varints for each occurrence of a term: the increase of the document's number, and the place, which is the
+// word's position followed by Definition.fieldBits bits of its field.
+type postingList []byte
+
+func (p postingList) with(increase int, place uint64) postingList {
+	return binary.AppendUvarint(binary.AppendUvarint(p, uint64(increase)), place)
+}
+
+func (p postingList) all(yield func(doc int, place uint64) bool) {
+	for doc, i := 0, 0; i < len(p); {
+		increase, place, n, m := uint64(p[i]), uint64(p[i+1]), 1, 1
+		if increase|place >= 0x80 {
+			increase, n = binary.Uvarint(p[i:])
+			place, m = binary.Uvarint(p[i+n:])
+		}
+		if doc, i = doc+int(increase), i+n+m; !yield(doc, place) {
+			return
+		}
+	}
+}
+
+// openPostings are the postings of a segment that is not packed. Index.mu guards them.
+type openPostings struct {
+	ids   map[string]int32
+	lists []openList
+	bytes int
+	term  []byte // scratch memory
+}
+
+type openList struct {
+	postingList
+	lastDoc  int32
+	stem     int32     // the term of the word's stem in language, or -1
+	language *language // nil until the word is stemmed
+}
+
+func newSegment(d *Definition) *segment {
+	return &segment{
+		numbers: make([]numberColumn, fieldColumns+len(d.Fields)), sortKeys: make([]blobs, len(d.Fields)),
+		open: &openPostings{ids: map[string]int32{}},
+	}
+}
+
+func (s *segment) size() int {
+	n := int(unsafe.Sizeof(*s)) + cap(s.docs)*int(unsafe.Sizeof(docEntry{})) + s.keys.size() + s.terms.size() + s.postings.size()
+	for i := range s.numbers {
+		c := &s.numbers[i]
+		n += int(unsafe.Sizeof(*c)) + 2*cap(c.docs) + 8*cap(c.values) + 4*cap(c.order)
+	}
+	for i := range s.sortKeys {
+		n += int(unsafe.Sizeof(blobs{})) + s.sortKeys[i].size()
+	}
+	if s.open != nil {
+		n += s.open.bytes + cap(s.open.term) + cap(s.open.lists)*int(unsafe.Sizeof(openList{}))
+	}
+	return n
+}
+
+func (s *segment) find(version uint64) (doc int, found bool) {
+	doc = sort.Search(len(s.docs), func(i int) bool { return s.docs[i].version >= version })
+	return doc, doc < len(s.docs) && s.docs[doc].version == version
+}
+
+func (s *segment) intern(prefix string, text []byte) int32 {
+	o := s.open
+	o.term = append(append(o.term[:0], prefix...), text...)
+	id, found := o.ids[string(o.term)]
+	if !found {
+		id = int32(len(o.lists))
+		o.ids[string(o.term)], o.lists = id, append(o.lists, openList{})
+		o.bytes += mapEntryBytes + len(o.term)
+		s.terms.add(o.term)
+	}
+	return id
+}
+
+// post records an occurrence in the document that is being added.
+func (s *segment) post(term int32, place uint64) {
+	l := &s.open.lists[term]
+	before := cap(l.postingList)
+	l.postingList, l.lastDoc = l.with(len(s.docs)-int(l.lastDoc), place), int32(len(s.docs))
+	s.open.bytes += cap(l.postingList) - before
+}
+
+// add appends a document that d admits.
+func (s *segment) add(d *Definition, doc *Document, version, fingerprint uint64) {
+	const entryWeight, valueGap = 64, 100 // the gap keeps a phrase within one value
+	id, lang, position := len(s.docs), d.language, 0
+	e := docEntry{version: version, fingerprint: fingerprint, slot: doc.slot, score: float32(d.score), weight: uint32(entryWeight + len(doc.key))}
+	if v := doc.first(d.languageInput); v != nil {
+		lang = cmp.Or(findLanguage(string(v)), lang)
+	}
+	if v := doc.first(d.scoreInput); v != nil {
+		if f, ok := parseNumber(string(v)); ok {
+			e.score = float32(min(max(f, 0), math.MaxFloat32))
+		}
+	}
+	for input, v := range doc.values {
+		if input&^emptyArray >= len(d.Fields) {
+			break
+		}
+		f := &d.Fields[input&^emptyArray]
+		if f.has(indexMissing) {
+			s.post(s.intern(f.term(presentTerm), nil), 0)
+		}
+		if input != f.id || f.Type == Vector {
+			continue
+		}
+		e.weight += uint32(valueHeader + len(v))
+		s.addSortKey(f, v)
+		switch {
+		case f.Type == Numeric || f.Type == Geo:
+			number, _ := f.number(v)
+			s.numbers[fieldColumns+f.id].add(id, number)
+		case f.has(noIndex):
+		case f.Type == Tag:
+			s.addTags(f, v)
+		case f.Type == Text:
+			words := s.addText(d, f, lang, v, position)
+			e.length += uint32(words)
+			position += words + valueGap
+		}
+	}
+	for i := range d.Fields {
+		s.addSortKey(&d.Fields[i], nil)
+	}
+	for column, at := range [...]int64{expiryColumn: doc.expiresAt, staleColumn: doc.staleAt} {
+		if at != 0 {
+			s.numbers[column].add(id, float64(at))
+		}
+	}
+	s.keys.add(doc.key)
+	s.docs = append(s.docs, e)
+}
+
+// addSortKey keeps the first value of a sortable field. v is nil if there is none.
+func (s *segment) addSortKey(f *Field, v []byte) {
+	c := &s.sortKeys[f.id]
+	switch {
+	case !f.has(sortable) || f.Type == Numeric || len(c.ends) > len(s.docs):
+		return
+	case v == nil:
+	case f.has(unnormalized):
+		c.data = append(append(c.data, 0), v...)
+	default:
+		c.data = appendFolded(append(c.data, 0), v)
+	}
+	c.add(nil)
+}
+
+func (s *segment) addTags(f *Field, v []byte) {
+	var scratch [64]byte
+	for more := true; more; {
+		tag := v
+		if more = f.separator != ""; more {
+			tag, v, more = bytes.Cut(v, []byte(f.separator))
+			tag = bytes.Trim(tag, blanks)
+		}
+		if !f.has(caseSensitive) {
+			tag = appendFolded(scratch[:0], tag)
+		}
+		if len(tag) > 0 || f.has(indexEmpty) {
+			s.post(s.intern(f.term(tagTerm), tag), 0)
+		}
+	}
+}
+
+func (s *segment) addText(d *Definition, f *Field, lang *language, text []byte, position int) (words int) {
+	add := func(word []byte) {
+		term, place := s.intern(wordTerm, word), uint64((position+words)<<d.fieldBits|f.textID)
+		s.post(term, place)
+		if words++; f.has(noStem) || len(word) < minStemBytes {
+			return
+		}
+		if s.open.lists[term].language != lang {
+			id := int32(-1)
+			if stem := lang.stem(string(word)); stem != string(word) {
+				id = s.intern(stemTerm, []byte(stem))
+			}
+			s.open.lists[term].stem, s.open.lists[term].language = id, lang
+		}
+		if stem := s.open.lists[term].stem; stem >= 0 {
+			s.post(stem, place)
+		}
+	}
+	if len(text) == 0 && f.has(indexEmpty) {
+		add(nil)
+	}
+	d.eachWord(text, add)
+	return words
+}

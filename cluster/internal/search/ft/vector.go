@@ -1,0 +1,171 @@
+package ft
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/x448/float16"
+
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// The types of a vector's components, in the order of componentNames.
+const (
+	typeFloat32 = iota
+	typeFloat64
+	typeFloat16
+	typeBFloat16
+	typeInt8
+	typeUint8
+)
+
+// The metrics, in the order of metricNames.
+const (
+	metricL2 = iota
+	metricIP
+	metricCosine
+)
+
+var (
+	componentNames = []string{"FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"}
+	componentBytes = []int{4, 8, 2, 2, 1, 1}
+	metricNames    = []string{"L2", "IP", "COSINE"}
+)
+
+type vectorOptions struct {
+	graph                        bool
+	component, dim, metric       int
+	m, buildEffort, searchEffort int
+}
+
+func parseVectorOptions(a *arguments) vectorOptions {
+	const maxM, maxBuildEffort = 512, 4096
+	if a.accept("SVS-VAMANA") {
+		a.fail(Unsupported(a.option))
+	}
+	o := vectorOptions{graph: a.choice("FLAT", "HNSW") == 1, component: -1, metric: -1, m: 16, buildEffort: 200, searchEffort: 10}
+	a.each(a.list(), func() {
+		switch a.keyword() {
+		case "TYPE":
+			o.component = a.choice(componentNames...)
+		case "DIM":
+			o.dim = a.integer(1, MaxDimensions)
+		case "DISTANCE_METRIC":
+			o.metric = a.choice(metricNames...)
+		case "M":
+			o.m = a.integer(1, maxM)
+		case "EF_CONSTRUCTION":
+			o.buildEffort = a.integer(1, maxBuildEffort)
+		case "EF_RUNTIME":
+			o.searchEffort = a.integer(1, MaxResults)
+		case "INITIAL_CAP", "BLOCK_SIZE", "EPSILON":
+			a.float(0, math.MaxFloat64)
+		default:
+			a.unknown()
+		}
+	})
+	if o.component < 0 || o.metric < 0 || o.dim == 0 {
+		a.fail(errors.New("Missing mandatory parameter: a vector field needs TYPE, DIM and DISTANCE_METRIC"))
+	}
+	return o
+}
+
+// at returns a component of a blob.
+func (o *vectorOptions) at(blob []byte, i int) float64 {
+	switch o.component {
+	case typeFloat32:
+		return float32At(blob, i)
+	case typeFloat64:
+		return math.Float64frombits(binary.LittleEndian.Uint64(blob[8*i:]))
+	case typeFloat16:
+		return float64(float16.Frombits(binary.LittleEndian.Uint16(blob[2*i:])).Float32())
+	case typeBFloat16:
+		return float64(math.Float32frombits(uint32(binary.LittleEndian.Uint16(blob[2*i:])) << 16))
+	case typeInt8:
+		return float64(int8(blob[i]))
+	case typeUint8:
+		return float64(blob[i])
+	}
+	panic("ft: unknown component type")
+}
+
+func float32At(blob []byte, i int) float64 {
+	return float64(math.Float32frombits(binary.LittleEndian.Uint32(blob[4*i:])))
+}
+
+func decodeVector[F float32 | float64](o *vectorOptions, dst []F, blob []byte) []F {
+	dst = slices.Grow(dst[:0], o.dim)[:o.dim]
+	for i := range dst {
+		if o.component == typeFloat32 { // avoids a call
+			dst[i] = F(float32At(blob, i))
+		} else {
+			dst[i] = F(o.at(blob, i))
+		}
+	}
+	return dst
+}
+
+func (o *vectorOptions) check(blob []byte) error {
+	if want := o.dim * componentBytes[o.component]; len(blob) != want {
+		return fmt.Errorf("vector blob size (%d) does not match index's expected size (%d)", len(blob), want)
+	}
+	for i := range o.dim {
+		if !(math.Abs(o.at(blob, i)) <= math.MaxFloat32) {
+			return errors.New("vector has a component that is not a finite 32-bit number")
+		}
+	}
+	return nil
+}
+
+func (o *vectorOptions) fromJSON(array value.JSONNode) ([]byte, error) {
+	if array.Len() != o.dim {
+		return nil, fmt.Errorf("Invalid vector length. Expected %d, got %d", o.dim, array.Len())
+	}
+	size := componentBytes[o.component]
+	blob := make([]byte, 0, o.dim*size+8)
+	for it := array.Entries(0); it.Next(); {
+		if !isJSONNumber(it.Value) {
+			return nil, fmt.Errorf("Invalid vector element at index %d", len(blob)/size)
+		}
+		f := it.Value.Float()
+		word := uint64(math.Float32bits(float32(f)))
+		switch o.component {
+		case typeFloat64:
+			word = math.Float64bits(f)
+		case typeFloat16:
+			word = uint64(float16.Fromfloat32(float32(f)).Bits())
+		case typeBFloat16:
+			word = (word + 0x7fff + word>>16&1) >> 16 // rounds to even
+		case typeInt8:
+			word = uint64(int64(min(max(f, math.MinInt8), math.MaxInt8)))
+		case typeUint8:
+			word = uint64(min(max(f, 0), math.MaxUint8))
+		}
+		blob = binary.LittleEndian.AppendUint64(blob, word)[:len(blob)+size]
+	}
+	return blob, nil
+}
+
+// distance is the exact distance that a client sees.
+func (o *vectorOptions) distance(a, b []float64) (d float64) {
+	if b = b[:len(a)]; o.metric == metricL2 {
+		for i, x := range a {
+			d += float64((x - b[i]) * (x - b[i]))
+		}
+	} else {
+		var ab, aa, bb float64
+		for i, x := range a {
+			ab, aa, bb = ab+float64(x*b[i]), aa+float64(x*x), bb+float64(b[i]*b[i])
+		}
+		if d = 1 - ab; o.metric == metricCosine && aa*bb > 0 {
+			d = max(1-ab/math.Sqrt(aa*bb), 0)
+		}
+	}
+	if o.component == typeFloat64 {
+		return d
+	}
+	return float64(float32(d))
+}

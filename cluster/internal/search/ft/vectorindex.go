@@ -1,0 +1,120 @@
+package ft
+
+import (
+	"bytes"
+	"encoding/binary"
+	"sync"
+
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// quantizedDim is the dimension from which a graph stores one byte per component.
+const quantizedDim = 128
+
+// vectorIndex finds candidates by approximate distance. The exact vectors are only in the documents.
+//
+// An element's name is the key followed by the vector's number within the document. Its attributes are the document's version and
+// slot, so a write that keeps the vector does not change the graph.
+type vectorIndex struct {
+	field *Field // immutable
+
+	// The writer changes the sets under mu, and reads them without it. No other lock is taken under mu.
+	mu       sync.RWMutex
+	graph    value.Vectors
+	unlinked value.Vectors // all vectors of a FLAT field, and those that wait for Maintain
+
+	// The writer's scratch memory.
+	floats       []float32
+	name, record []byte
+}
+
+func newVectorIndex(f *Field) *vectorIndex {
+	c := value.VectorConfig{Dim: f.vector.dim, M: max(f.vector.m, value.VectorMinM)}
+	if f.vector.graph && c.Dim >= quantizedDim {
+		c.Quantization = value.VectorInt8
+	}
+	v := &vectorIndex{field: f, graph: value.NewVectors(c), unlinked: value.NewVectors(c)}
+	for _, set := range [...]value.Vectors{v.graph, v.unlinked} {
+		switch f.vector.metric {
+		case metricL2:
+			set.UseL2()
+		case metricIP:
+			set.UseInnerProduct()
+		}
+	}
+	return v
+}
+
+func (v *vectorIndex) size() int64 { return v.graph.MemBytes() + v.unlinked.MemBytes() }
+
+const ordinalBytes = 4
+
+// find looks up a vector of a key, and leaves the element's name in name.
+func (v *vectorIndex) find(name *[]byte, key []byte, ordinal int) (value.Vectors, value.VectorID, bool) {
+	*name = binary.BigEndian.AppendUint32(append((*name)[:0], key...), uint32(ordinal))
+	if id, found := v.graph.Find(*name); found {
+		return v.graph, id, true
+	}
+	id, found := v.unlinked.Find(*name)
+	return v.unlinked, id, found
+}
+
+// put replaces the vectors of a key.
+func (v *vectorIndex) put(doc *Document, version uint64) {
+	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, 10), version), doc.slot)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	ordinal := 0
+	for input, blob := range doc.values {
+		if input != v.field.id {
+			continue
+		}
+		v.floats = decodeVector(&v.field.vector, v.floats, blob)
+		v.record = v.graph.Encode(v.record, v.floats)
+		set, id, found := v.find(&v.name, doc.key, ordinal)
+		if ordinal++; found && bytes.Equal(set.Record(id), v.record) {
+			set.SetAttributes(id, attributes)
+			continue
+		} else if found {
+			set.Remove(id)
+		}
+		v.unlinked.AddRecord(v.name, v.record, attributes, 0)
+	}
+	for ; ; ordinal++ {
+		set, id, found := v.find(&v.name, doc.key, ordinal)
+		if !found {
+			return
+		}
+		set.Remove(id)
+	}
+}
+
+func decodeAttributes(b []byte) (version uint64, s slot.Slot) {
+	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint16(b[8:])
+}
+
+// backlog is the number of vectors that are not in the graph yet.
+func (v *vectorIndex) backlog() int {
+	if !v.field.vector.graph {
+		return 0
+	}
+	return v.unlinked.Len()
+}
+
+// linkSome moves vectors to the graph for about a millisecond, and reports whether more remain.
+func (v *vectorIndex) linkSome() bool {
+	const stepCost = 8 << 20
+	if v.backlog() == 0 {
+		return false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	effort := v.field.vector.buildEffort
+	for cost := int64(0); cost < stepCost && v.backlog() > 0; cost += v.graph.PutCost(effort) {
+		id := value.VectorID(v.unlinked.Len() - 1)
+		v.graph.AddRecord(v.unlinked.Name(id), v.unlinked.Record(id), v.unlinked.Attributes(id), effort)
+		v.unlinked.Remove(id)
+	}
+	return v.backlog() > 0
+}
