@@ -116,6 +116,9 @@ func BenchmarkFashion(b *testing.B) {
 		}
 		s.reportWrites(b, "insert", docs[:n])
 		s.reportWrites(b, "overwrite", docs[n:])
+		s.reportQueries(b, "knn", 10*queries, func(i int) [][]byte {
+			return argv("SEARCH '*=>[KNN 10 @v $q EF_RUNTIME 100]' NOCONTENT DIALECT 2 PARAMS 2 q", blobOf(images[2*n+i%queries]...))
+		})
 		for _, percent := range []float64{0.1, 1, 10, 50, 100} {
 			passing, name := int(float64(n)*percent/100), fmt.Sprintf("knn-%v%%", percent)
 			s.reportQueries(b, name, 5*queries, func(i int) [][]byte { return knnArgs(passing, images[2*n+i%queries], "EF_RUNTIME 100") })

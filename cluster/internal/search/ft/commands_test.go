@@ -155,3 +155,15 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// A panic in a stemmer would stop the server.
+func FuzzStemmers(f *testing.F) {
+	for _, word := range strings.Fields("generously häusern книгами والكتابات kitaplarımızdan மரங்களில் informações házaknak l'été") {
+		f.Add(word)
+	}
+	f.Fuzz(func(t *testing.T, word string) {
+		for _, l := range languages {
+			require.Equal(t, word == "", l.stem(word) == "", l.name)
+		}
+	})
+}

@@ -9,7 +9,7 @@ import (
 // The sizes of segments bound the time of one step of Maintain.
 const (
 	openDocs, openBytes     = 4096, 2 << 20
-	packedDocs, packedBytes = 1 << 15, 4 << 20
+	packedDocs, packedBytes = 1 << 15, 8 << 20 // postingList admits no more documents
 	// A segment is rewritten when more than one part in deadShare is deleted.
 	deadShare = 10
 )
@@ -91,7 +91,7 @@ func pack(d *Definition, parts []*part) *segment {
 	for i, c := range s.numbers {
 		order := identity(len(c.values))
 		slices.SortFunc(order, func(a, b uint32) int { return cmp.Compare(c.values[a], c.values[b]) })
-		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order}
+		s.numbers[i] = numberColumn{slices.Clone(c.docs), slices.Clone(c.values), order, c.irregular}
 	}
 	for i := range s.sortKeys {
 		s.sortKeys[i].trim()

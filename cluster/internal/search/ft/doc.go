@@ -2,7 +2,7 @@
 // and knows neither the store nor the cluster.
 //
 // An Index is a list of segments in write order. Only the last one grows. A deletion clears a bit, and Maintain rewrites and merges
-// segments. A query reads a snapshot of the list, so it does not delay writes, except while it searches a vector field.
+// segments. A query reads a snapshot of the list, and takes locks only for short steps.
 //
 // A query over several shards has three steps: sum Index.Stats if the Request needs them, call Index.Run on each shard, and pass the
 // results to Request.Merge. All errors are of type resp.Error.

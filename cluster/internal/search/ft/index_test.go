@@ -74,12 +74,12 @@ func TestChangedDocumentsAreTestedAgain(t *testing.T) {
 func TestQueriesMissNothingDuringOverwrites(t *testing.T) {
 	s := newShard(t, "i SCHEMA t TEXT n NUMERIC v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
 	s.openDocs = 16
-	write := func(i int) {
-		s.hset(fmt.Sprint("k", i%50), "t", fmt.Sprint("always w", i), "n", fmt.Sprint(i%50), "v", blobOf(float64(i%50), float64(i%3)/100))
+	write := func(i, round int) {
+		s.hset(fmt.Sprint("k", i), "t", fmt.Sprint("always w", round), "n", fmt.Sprint(i), "v", blobOf(float64(i), float64(round%3)/100))
 		s.Maintain()
 	}
-	for i := range 50 {
-		write(i)
+	for i := range 600 { // several batches of a scan
+		write(i, 0)
 	}
 	var stop atomic.Bool
 	var writer sync.WaitGroup
@@ -87,11 +87,11 @@ func TestQueriesMissNothingDuringOverwrites(t *testing.T) {
 	defer stop.Store(true)
 	writer.Go(func() {
 		for i := 0; !stop.Load(); i++ {
-			write(i)
+			write(i%5, i)
 		}
 	})
-	for range 200 {
-		for query, total := range map[string]string{"alw*": "50", "always=>[KNN 3 @v $q]": "3", "@n<4=>[KNN 3 @v $q]": "3", "@v:[VECTOR_RANGE 10 $q]": "4"} {
+	for range 100 {
+		for query, total := range map[string]string{"alw*": "600", "always=>[KNN 3 @v $q]": "3", "@n<4=>[KNN 3 @v $q]": "3", "@v:[VECTOR_RANGE 10 $q]": "4"} {
 			require.Equal(t, "["+total+" k0 [n 0] k1 [n 1]]", s.ask(t, "SEARCH '"+query+"' SORTBY n LIMIT 0 2 RETURN 1 n DIALECT 2 PARAMS 2 q", blobOf(0, 0)), query)
 		}
 	}

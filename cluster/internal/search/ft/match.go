@@ -81,14 +81,23 @@ func (e *execution) matchLeaf(n *node, v *view, within bitset) (out bitset) {
 	case termNode, patternNode:
 		e.eachTerm(n, v, func(_ string, list postingList) {
 			for doc, place := range list.all {
-				if n.fields == nil || n.fields[e.textID(place)] {
+				if within.has(doc) && (n.fields == nil || n.fields[e.textID(place)]) {
 					add(doc)
 				}
 			}
 		})
 		return out
 	case numberNode:
-		v.numbers[fieldColumns+n.field.id].between(n.low, n.high, func(doc int, _ float64) { add(doc) })
+		c := &v.numbers[fieldColumns+n.field.id]
+		if c.irregular || c.order != nil && 2*len(c.span(n.low, n.high)) <= within.count() {
+			c.between(n.low, n.high, func(doc int, _ float64) { add(doc) })
+			break
+		}
+		for doc := range within.all {
+			if doc < len(c.values) && c.values[doc] >= n.low && c.values[doc] <= n.high {
+				add(doc)
+			}
+		}
 	case geoNode:
 		for _, cell := range n.circle.Ranges(nil) {
 			v.numbers[fieldColumns+n.field.id].between(cell.Min, cell.Max, func(doc int, hash float64) {

@@ -1,13 +1,9 @@
 package ft
 
 import (
-	"bytes"
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // vectorQuery is a KNN clause or a VECTOR_RANGE.
@@ -27,30 +23,7 @@ const (
 	spareCandidates = 8
 	// minEffort keeps recall high with the default EF_RUNTIME.
 	minEffort = 64
-	// lookupCost is the time to find a vector by its key, in bytes of vectors compared.
-	lookupCost = 8 << 10
 )
-
-// candidate is a vector of a document, with its approximate distance.
-type candidate struct {
-	key      []byte
-	version  uint64
-	slot     slot.Slot
-	distance float64
-}
-
-// vectorSearch finds the nearest of the allowed documents.
-type vectorSearch struct {
-	*execution
-	*vectorQuery
-	vectors *vectorIndex
-	allowed []bitset // by view
-	passing int      // the documents in allowed
-	found   []candidate
-	// horizon is the distance up to which found is complete, and infinite if it has all candidates.
-	horizon     float64
-	approximate bool // the graph was used
-}
 
 // nearest visits documents in the order of their approximate distances, with each one loaded into e.doc, until the rest cannot be
 // among the results. visit reports whether the document matches.
@@ -62,17 +35,14 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 	}
 	limit := minEffort
 	if q.k != unlimited {
-		limit = max(2*(q.k+spareCandidates), minEffort)
+		limit = 2 * (q.k + spareCandidates)
 	}
 	best := topList[float64]{limit: q.k, compare: func(a, b *float64) int { return cmp.Compare(*a, *b) }}
 	seen, bound, spare := map[string]bool{}, q.radius, 0
 	margin := 0.0 // twice the largest error of an approximate distance so far
 	for ; s.passing > 0 && q.k > 0 && e.err == nil; limit *= 4 {
 		s.findCandidates(limit)
-		for _, c := range s.found {
-			if c.distance > s.horizon {
-				break
-			}
+		for _, c := range s.found.items {
 			if spare >= spareCandidates && c.distance-margin > bound || e.err != nil {
 				return
 			}
@@ -80,7 +50,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 				continue
 			}
 			seen[string(c.key)] = true
-			if e.hold(4 * (mapEntryBytes + len(c.key))); !e.load(c.key, c.slot, nil) {
+			if e.hold(2 * (mapEntryBytes + len(c.key))); !e.load(c.key, c.slot, nil) {
 				continue
 			}
 			_, unchanged := e.unchanged(c.version)
@@ -91,7 +61,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 			if unchanged {
 				margin = max(margin, 2*math.Abs(d-c.distance))
 			}
-			if best.full() || d > bound {
+			if unchanged && (best.full() || d > bound) {
 				spare++
 			}
 			if ok && d <= bound && visit(c, d) {
@@ -101,7 +71,7 @@ func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candi
 			}
 		}
 		// A graph search does not follow a long run of nearly equal distances to its end.
-		if math.IsInf(s.horizon, 1) || s.approximate && best.full() && spare > 4*q.k+1024 {
+		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > 4*q.k+1024 {
 			return
 		}
 	}
@@ -127,97 +97,6 @@ func (e *execution) distanceTo(q *vectorQuery) (d float64, ok bool) {
 		}
 	}
 	return d, ok
-}
-
-// findCandidates fills s.found with about limit candidates, by the cheapest of three methods.
-func (s *vectorSearch) findCandidates(limit int) {
-	v := s.vectors
-	s.found, s.horizon = slices.Grow(s.found[:0], min(limit, s.passing)), math.Inf(1)
-	v.mu.RLock()
-	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
-	effort, linked := max(limit, s.effort), v.graph.Len()
-	compared := effort * v.graph.M / 2 * max(linked/s.passing, 1)
-	if s.approximate = !s.scan && 2*compared < linked; !s.approximate {
-		compared = linked
-	}
-	if each := v.graph.Dim + 512; s.passing*(lookupCost+each) < (compared+v.unlinked.Len())*each {
-		v.mu.RUnlock()
-		s.approximate = false
-		s.lookUpAllowed(limit)
-	} else {
-		if s.searchSet(v.graph, limit, effort, !s.approximate); s.approximate && len(s.found) < limit {
-			s.found, s.approximate = s.found[:0], false
-			s.searchSet(v.graph, limit, effort, true)
-		}
-		s.searchSet(v.unlinked, limit, effort, true)
-		v.mu.RUnlock()
-	}
-	slices.SortFunc(s.found, func(a, b candidate) int { return cmp.Compare(a.distance, b.distance) })
-}
-
-// admit is the filter of a search. A vector that is newer than the snapshot passes, and its document is tested once it is loaded.
-func (s *vectorSearch) admit(attributes []byte) (bool, error) {
-	version, at := decodeAttributes(attributes)
-	if version > s.version {
-		return s.Slots == nil || s.Slots.Has(at), nil
-	}
-	i, doc, found := s.locate(version)
-	return found && s.allowed[i].has(doc), nil
-}
-
-// searchSet appends the nearest elements of a set. REQUIRES: vectors.mu.
-func (s *vectorSearch) searchSet(set value.Vectors, limit, effort int, exact bool) {
-	if set.Len() == 0 {
-		return
-	}
-	c := set.Start(value.VectorQuery{Vector: s.approx, Count: limit, Effort: effort, Exact: exact, Filter: s.admit, FilterEffort: math.MaxInt})
-	defer c.Close()
-	for !c.Step() {
-		if s.spend(1<<14) != nil {
-			return
-		}
-	}
-	matches, err := c.Matches()
-	s.fail(err)
-	for _, m := range matches {
-		name := set.Name(m.ID())
-		version, at := decodeAttributes(set.Attributes(m.ID()))
-		s.found = append(s.found, candidate{bytes.Clone(name[:len(name)-ordinalBytes]), version, at, float64(m.Distance())})
-	}
-	if len(matches) == limit {
-		s.horizon = min(s.horizon, float64(matches[limit-1].Distance()))
-	}
-}
-
-// lookUpAllowed compares the vectors of the allowed documents, which is fastest for a narrow filter.
-func (s *vectorSearch) lookUpAllowed(limit int) {
-	v := s.vectors
-	best := topList[candidate]{items: s.found, limit: limit, compare: func(a, b *candidate) int { return cmp.Compare(a.distance, b.distance) }}
-	record := v.graph.Encode(nil, s.approx)
-	var name []byte
-	var c candidate
-	for i, allowed := range s.allowed {
-		for doc := range allowed.all {
-			if s.spend(256) != nil {
-				return
-			}
-			key := s.views[i].keys.at(doc)
-			v.mu.RLock()
-			for ordinal := 0; ordinal == 0 || s.index.def.JSON; ordinal++ {
-				set, id, found := v.find(&name, key, ordinal)
-				if !found {
-					break
-				}
-				version, at := decodeAttributes(set.Attributes(id))
-				c = candidate{key, version, at, float64(set.DistanceTo(id, record))}
-				best.offer(&c)
-			}
-			v.mu.RUnlock()
-		}
-	}
-	if s.found = best.items; best.full() {
-		s.horizon = best.items[0].distance
-	}
 }
 
 // rangeMatches is the documents within a VECTOR_RANGE.

@@ -15,6 +15,7 @@ func ParseAggregate(d *Definition, args [][]byte) (*Request, error) {
 			p.bind("__score", p.addScore())
 		}
 	})
+	sorted, limited := false, false // since the last GROUPBY
 	for p.more() {
 		switch p.keyword() {
 		case "ADDSCORES":
@@ -39,15 +40,24 @@ func ParseAggregate(d *Definition, args [][]byte) (*Request, error) {
 			})
 		case "GROUPBY":
 			p.parseGroup()
+			sorted, limited = false, false
 		case "SORTBY":
 			p.parseSort()
+			if sorted = true; p.accept("MAX") {
+				p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
+				limited = true
+			}
 		case "LIMIT":
 			p.limit(p.integer(0, math.MaxInt), p.integer(0, math.MaxInt))
+			limited = true
 		case "WITHCURSOR":
 			p.parseCursor()
 		default:
 			p.commonOption()
 		}
+	}
+	if sorted && !limited && !p.r.Cursor {
+		p.limit(0, defaultCount)
 	}
 	return p.finish()
 }
@@ -127,9 +137,6 @@ func (p *planner) parseSort() {
 		last.order, last.arranged = nil, true
 		p.each(keys, func() { last.order = append(last.order, sortKey{p.nextProperty(), p.descending()}) })
 	})
-	if p.accept("MAX") {
-		p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
-	}
 }
 
 func (p *planner) parseGroup() {

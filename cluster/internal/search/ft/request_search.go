@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// defaultCount is the LIMIT of FT.SEARCH, and of a sorted FT.AGGREGATE without a cursor.
+const defaultCount = 10
+
 type searchOptions struct {
 	noContent, scores, sortKeys bool
 	returned                    []string
@@ -16,7 +19,7 @@ type searchOptions struct {
 
 // ParseSearch parses the arguments of FT.SEARCH, starting with the name of the index.
 func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
-	p, o := newPlanner(d, args), searchOptions{count: 10}
+	p, o := newPlanner(d, args), searchOptions{count: defaultCount}
 	for p.more() {
 		switch p.keyword() {
 		case "NOCONTENT":

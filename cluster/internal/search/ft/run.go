@@ -1,6 +1,7 @@
 package ft
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/sextantdb/sextant/resp/command/expr"
@@ -72,7 +73,9 @@ func (e *execution) collect(p *phase, columns []int) *collector {
 	c := newCollector(&e.meter, e.request, p)
 	var r row
 	visit := func(h hit) {
-		if r.hit = h; e.fill(&r, columns) {
+		if r.hit = h; e.outranked(c, &h) {
+			c.total++
+		} else if e.fill(&r, columns) {
 			c.add(&r)
 		}
 	}
@@ -92,6 +95,27 @@ func (e *execution) collect(p *phase, columns []int) *collector {
 		matches.release()
 	}
 	return c
+}
+
+// outranked reports whether a score or an indexed number shows that c would only count a hit, so that it needs no row.
+func (e *execution) outranked(c *collector, h *hit) bool {
+	if !c.best.full() || c.count == 0 || len(c.steps) > 0 || len(c.order) != 1 {
+		return false
+	}
+	k, worst := c.order[0], &c.best.items[0]
+	by := &e.request.columns[k.column]
+	x, known := h.score, by.kind == scoreColumn
+	if by.kind == indexedColumn && by.field.Type == Numeric {
+		x, known = h.view.numbers[fieldColumns+by.field.id].first(h.doc)
+	}
+	if !known {
+		return false
+	}
+	bound := floatOf(&worst.values[k.column])
+	if k.descending {
+		x, bound = -x, -bound
+	}
+	return x > bound || x == bound && bytes.Compare(h.key(), worst.key) > 0
 }
 
 // selectBest sorts by the sort keys alone, and loads the other columns only for the best rows. If concurrent writes have removed

@@ -74,7 +74,10 @@ func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit
 	}
 	i := 0
 	for doc := range matches.all {
-		h := hit{view: v, doc: doc, score: float64(v.docs[doc].score)}
+		h := hit{view: v, doc: doc, score: float64(float32(e.index.def.score))}
+		if e.index.def.scoreInput >= 0 { // avoids a cache miss otherwise
+			h.score = float64(v.docs[doc].score)
+		}
 		if e.request.ranked {
 			h.score *= sheet.total[i]
 		}

@@ -77,17 +77,19 @@ func (b *blobs) trim()     { b.data, b.ends = slices.Clone(b.data), slices.Clone
 
 // numberColumn has any number of values for each document, in the order of the documents.
 type numberColumn struct {
-	docs   []uint16
-	values []float64
-	order  []uint32 // the positions by ascending value; nil unless the segment is packed
+	docs      []uint16
+	values    []float64
+	order     []uint32 // the positions by ascending value; nil unless the segment is packed
+	irregular bool     // the position of some value differs from the number of its document
 }
 
 func (c *numberColumn) add(doc int, f float64) {
+	c.irregular = c.irregular || doc != len(c.docs)
 	c.docs, c.values = append(c.docs, uint16(doc)), append(c.values, f)
 }
 
 func (c *numberColumn) first(doc int) (float64, bool) {
-	if doc < len(c.docs) && int(c.docs[doc]) == doc && (doc == 0 || int(c.docs[doc-1]) != doc) {
+	if !c.irregular && doc < len(c.values) {
 		return c.values[doc], true
 	}
 	if i, found := slices.BinarySearch(c.docs, uint16(doc)); found {
@@ -106,30 +108,38 @@ func (c *numberColumn) between(low, high float64, visit func(doc int, f float64)
 		}
 		return
 	}
-	for _, i := range c.order[sort.Search(len(c.order), func(i int) bool { return c.values[c.order[i]] >= low }):] {
-		if c.values[i] > high {
-			return
-		}
+	for _, i := range c.span(low, high) {
 		visit(int(c.docs[i]), c.values[i])
 	}
 }
 
-// postingList has two varints for each occurrence of a term: the increase of the document's number, and the place, which is the
-// word's position followed by Definition.fieldBits bits of its field.
+// span returns the part of order from low to high.
+func (c *numberColumn) span(low, high float64) []uint32 {
+	order := c.order[sort.Search(len(c.order), func(i int) bool { return c.values[c.order[i]] >= low }):]
+	return order[:sort.Search(len(order), func(i int) bool { return c.values[order[i]] > high })]
+}
+
+// postingList has two numbers for each occurrence of a term. The increase of the document's number has 7 bits, or 15 if the
+// lowest bit is set. The place is a varint: the word's position followed by Definition.fieldBits bits of its field.
 type postingList []byte
 
 func (p postingList) with(increase int, place uint64) postingList {
-	return binary.AppendUvarint(binary.AppendUvarint(p, uint64(increase)), place)
+	if increase < 1<<7 {
+		return binary.AppendUvarint(append(p, byte(increase<<1)), place)
+	}
+	return binary.AppendUvarint(append(p, byte(increase<<1|1), byte(increase>>7)), place)
 }
 
 func (p postingList) all(yield func(doc int, place uint64) bool) {
 	for doc, i := 0, 0; i < len(p); {
-		increase, place, n, m := uint64(p[i]), uint64(p[i+1]), 1, 1
-		if increase|place >= 0x80 {
-			increase, n = binary.Uvarint(p[i:])
-			place, m = binary.Uvarint(p[i+n:])
+		long := int(p[i] & 1) // a branch would be unpredictable
+		doc += int(p[i]>>1) | int(p[i+1])<<7&-long
+		i += 1 + long
+		place, n := uint64(p[i]), 1
+		if place >= 0x80 {
+			place, n = binary.Uvarint(p[i:])
 		}
-		if doc, i = doc+int(increase), i+n+m; !yield(doc, place) {
+		if i += n; !yield(doc, place) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ type snapshot struct {
 	meter
 	index   *Index
 	version uint64
+	stored  int // the documents of the index, also those out of scope
 	// The first indexed views are those of the index. The others hold current copies of hashes with expired fields.
 	views   []view
 	indexed int
@@ -29,7 +30,7 @@ func (s *snapshot) take(x *Index, sc Scope) {
 	outside := x.occupied
 	for _, p := range x.parts {
 		v := p.view
-		if v.count == 0 {
+		if s.stored += v.count; v.count == 0 {
 			continue
 		}
 		if p.shared.Store(true); v.open != nil {

@@ -113,6 +113,9 @@ func (o *vectorOptions) check(blob []byte) error {
 		return fmt.Errorf("vector blob size (%d) does not match index's expected size (%d)", len(blob), want)
 	}
 	for i := range o.dim {
+		if o.component == typeFloat32 && blob[4*i+3]&0x7f != 0x7f { // the exponent is not the greatest
+			continue
+		}
 		if !(math.Abs(o.at(blob, i)) <= math.MaxFloat32) {
 			return errors.New("vector has a component that is not a finite 32-bit number")
 		}

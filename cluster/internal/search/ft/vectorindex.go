@@ -23,10 +23,17 @@ type vectorIndex struct {
 	mu       sync.RWMutex
 	graph    value.Vectors
 	unlinked value.Vectors // all vectors of a FLAT field, and those that wait for Maintain
+	replaced *replacement  // the empty end of a list
 
 	// The writer's scratch memory.
 	floats       []float32
 	name, record []byte
+}
+
+// replacement is a key whose vector has changed. Only the searches that were running then keep it alive.
+type replacement struct {
+	key  []byte
+	next *replacement
 }
 
 func newVectorIndex(f *Field) *vectorIndex {
@@ -34,7 +41,7 @@ func newVectorIndex(f *Field) *vectorIndex {
 	if f.vector.graph && c.Dim >= quantizedDim {
 		c.Quantization = value.VectorInt8
 	}
-	v := &vectorIndex{field: f, graph: value.NewVectors(c), unlinked: value.NewVectors(c)}
+	v := &vectorIndex{field: f, graph: value.NewVectors(c), unlinked: value.NewVectors(c), replaced: new(replacement)}
 	for _, set := range [...]value.Vectors{v.graph, v.unlinked} {
 		switch f.vector.metric {
 		case metricL2:
@@ -65,7 +72,7 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 	attributes := binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(make([]byte, 0, 10), version), doc.slot)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	ordinal := 0
+	ordinal, changed := 0, false
 	for input, blob := range doc.values {
 		if input != v.field.id {
 			continue
@@ -80,6 +87,11 @@ func (v *vectorIndex) put(doc *Document, version uint64) {
 			set.Remove(id)
 		}
 		v.unlinked.AddRecord(v.name, v.record, attributes, 0)
+		changed = changed || found
+	}
+	if changed {
+		*v.replaced = replacement{bytes.Clone(doc.key), new(replacement)}
+		v.replaced = v.replaced.next
 	}
 	for ; ; ordinal++ {
 		set, id, found := v.find(&v.name, doc.key, ordinal)

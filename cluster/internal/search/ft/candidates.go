@@ -1,0 +1,160 @@
+package ft
+
+import (
+	"cmp"
+	"math"
+	"sort"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// The work of a search is counted in bytes of vectors compared. A search holds the lock of the vectors for a bounded time, so
+// that a scan does not stall the writer.
+const (
+	lookupCost    = 8 << 10 // of finding a vector by its key
+	scanBatchCost = 128 << 10
+	maxGraphSteps = 256 // of a value.VectorCursor; a longer search becomes a scan
+)
+
+// candidate is a vector of a document, with its approximate distance.
+type candidate struct {
+	key      []byte
+	version  uint64
+	slot     slot.Slot
+	distance float64
+}
+
+// vectorSearch finds the nearest vectors of the allowed documents.
+type vectorSearch struct {
+	*execution
+	*vectorQuery
+	vectors *vectorIndex
+	allowed []bitset // by view
+	passing int      // the documents in allowed
+
+	found       topList[candidate] // may have duplicates
+	approximate bool               // the graph was used
+
+	// Scratch memory.
+	record, name []byte
+	next         candidate
+}
+
+// findCandidates leaves the nearest candidates in s.found, sorted. It uses the cheapest of three methods.
+func (s *vectorSearch) findCandidates(limit int) {
+	v := s.vectors
+	s.found = topList[candidate]{limit: limit, compare: func(a, b *candidate) int { return cmp.Compare(a.distance, b.distance) }}
+	s.found.items, s.record = make([]candidate, 0, minEffort), v.graph.Encode(s.record, s.approx)
+	defer sort.Sort(&s.found)
+	v.mu.RLock()
+	linked, unlinked, replaced := v.graph.Len(), v.unlinked.Len(), v.replaced
+	v.mu.RUnlock()
+
+	// A graph search compares about M/2 vectors for each one that it keeps, and keeps only those that pass the filter.
+	effort, each := max(limit, s.effort, minEffort), len(s.record)+512
+	compared := effort * v.graph.M / 2 * max(linked/s.passing, 1)
+	if s.approximate = !s.scan && 2*compared < linked; !s.approximate {
+		compared = linked
+	}
+	if s.passing*(lookupCost+each) < (compared+unlinked)*each {
+		s.approximate = false
+		for i := 0; i < len(s.allowed) && s.err == nil; i++ {
+			for doc := range s.allowed[i].all {
+				s.lookUp(s.views[i].keys.at(doc))
+			}
+		}
+		return
+	}
+	// Vectors move from unlinked to the graph, so this order misses only those that are replaced meanwhile.
+	s.scanSet(v.unlinked, 1+scanBatchCost/each)
+	if s.approximate = s.approximate && s.searchGraph(effort); !s.approximate {
+		s.scanSet(v.graph, 1+scanBatchCost/each)
+	}
+	v.mu.RLock()
+	end := v.replaced
+	v.mu.RUnlock()
+	for ; replaced != end; replaced = replaced.next {
+		s.lookUp(replaced.key)
+	}
+}
+
+// admits is the filter of a search. A vector that is newer than the snapshot passes, and its document is tested once it is loaded.
+func (s *vectorSearch) admits(attributes []byte) bool {
+	version, at := decodeAttributes(attributes)
+	if version > s.version {
+		return s.Slots == nil || s.Slots.Has(at)
+	}
+	i, doc, found := s.locate(version)
+	return found && s.allowed[i].has(doc)
+}
+
+// offer adds an element to s.found if it is near enough and allowed. REQUIRES: vectors.mu.
+func (s *vectorSearch) offer(set value.Vectors, id value.VectorID, distance float32) {
+	full := s.found.full()
+	if full && float64(distance) >= s.found.items[0].distance || !s.admits(set.Attributes(id)) {
+		return
+	}
+	name := set.Name(id)
+	version, at := decodeAttributes(set.Attributes(id))
+	s.next = candidate{append(s.next.key[:0], name[:len(name)-ordinalBytes]...), version, at, float64(distance)}
+	if s.found.offer(&s.next); !full {
+		s.hold(int(unsafe.Sizeof(s.next)) + len(name))
+		s.next.key = nil
+	}
+}
+
+// scanSet compares all elements. It runs backward, because a removal between two batches moves the last element to a lower ID.
+func (s *vectorSearch) scanSet(set value.Vectors, batch int) {
+	for end := unlimited; end > 0 && s.spend(scanBatchCost/16) == nil; end -= batch {
+		s.vectors.mu.RLock()
+		end = min(end, set.Len())
+		for id := value.VectorID(max(end-batch, 0)); int(id) < end; id++ {
+			s.offer(set, id, set.DistanceTo(id, s.record))
+		}
+		s.vectors.mu.RUnlock()
+	}
+}
+
+// searchGraph reports false, and adds nothing, if the graph yields too few candidates or takes too long.
+func (s *vectorSearch) searchGraph(effort int) bool {
+	s.vectors.mu.RLock()
+	defer s.vectors.mu.RUnlock()
+	graph := s.vectors.graph
+	if graph.Len() == 0 {
+		return false
+	}
+	q := value.VectorQuery{Vector: s.approx, Count: s.found.limit, Effort: effort, FilterEffort: math.MaxInt}
+	if s.passing != s.stored {
+		q.Filter = func(attributes []byte) (bool, error) { return s.admits(attributes), nil }
+	}
+	c := graph.Start(q)
+	defer c.Close()
+	for steps := 0; !c.Step(); steps++ {
+		if s.spend(1<<14) != nil || steps == maxGraphSteps {
+			return false
+		}
+	}
+	matches, err := c.Matches()
+	if s.fail(err); len(matches) < q.Count {
+		return false
+	}
+	for _, m := range matches {
+		s.offer(graph, m.ID(), m.Distance())
+	}
+	return true
+}
+
+// lookUp compares the vectors of a key.
+func (s *vectorSearch) lookUp(key []byte) {
+	s.vectors.mu.RLock()
+	defer s.vectors.mu.RUnlock()
+	for ordinal := 0; (ordinal == 0 || s.index.def.JSON) && s.spend(256) == nil; ordinal++ {
+		set, id, found := s.vectors.find(&s.name, key, ordinal)
+		if !found {
+			return
+		}
+		s.offer(set, id, set.DistanceTo(id, s.record))
+	}
+}
