@@ -1,0 +1,158 @@
+package ft
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// vectorQuery is a KNN clause or a VECTOR_RANGE.
+type vectorQuery struct {
+	field  *Field
+	exact  []float64
+	approx []float32
+	k      int     // unlimited for a range
+	radius float64 // infinite for KNN
+	effort int
+	scan   bool   // HYBRID_POLICY ADHOC_BF
+	alias  string // the name of the distance
+}
+
+const (
+	// spareCandidates is how many more candidates than results a search reads at least.
+	spareCandidates = 8
+	// minEffort keeps recall high with the default EF_RUNTIME.
+	minEffort = 64
+)
+
+// nearest visits documents in the order of their approximate distances, with each one loaded into e.doc, until the rest cannot be
+// among the results. visit reports whether the document matches.
+func (e *execution) nearest(q *vectorQuery, allowed []bitset, visit func(c candidate, distance float64) bool) {
+	s := vectorSearch{execution: e, vectorQuery: q, allowed: allowed}
+	s.vectors = e.index.vectors[slices.IndexFunc(e.index.vectors, func(v *vectorIndex) bool { return v.field.id == q.field.id })]
+	for _, b := range allowed {
+		s.passing += b.count()
+	}
+	limit := minEffort
+	if q.k != unlimited {
+		limit = 2 * (q.k + spareCandidates)
+	}
+	best := topList[float64]{limit: q.k, compare: func(a, b *float64) int { return cmp.Compare(*a, *b) }}
+	seen, bound, spare := map[string]bool{}, q.radius, 0
+	margin := 0.0 // twice the largest error of an approximate distance so far
+	for ; s.passing > 0 && q.k > 0 && e.err == nil; limit *= 4 {
+		s.findCandidates(limit)
+		for _, c := range s.found.items {
+			if spare >= spareCandidates && c.distance-margin > bound || e.err != nil {
+				return
+			}
+			if seen[string(c.key)] {
+				continue
+			}
+			seen[string(c.key)] = true
+			if e.hold(2 * (mapEntryBytes + len(c.key))); !e.load(c.key, c.slot, nil) {
+				continue
+			}
+			_, unchanged := e.unchanged(c.version)
+			if !unchanged && !e.index.def.admits(&e.doc) {
+				continue
+			}
+			d, ok := e.distanceTo(q)
+			if unchanged {
+				margin = max(margin, 2*math.Abs(d-c.distance))
+			}
+			if unchanged && (best.full() || d > bound) {
+				spare++
+			}
+			if ok && d <= bound && visit(c, d) {
+				if best.offer(&d); best.full() {
+					bound = best.items[0]
+				}
+			}
+		}
+		// A graph search does not follow a long run of nearly equal distances to its end.
+		if !s.approximate && !s.found.full() || s.approximate && best.full() && spare > 4*q.k+1024 {
+			return
+		}
+	}
+}
+
+// unchanged returns the document of a version, and whether e.doc equals it.
+func (e *execution) unchanged(version uint64) (hit, bool) {
+	i, doc, found := e.locate(version)
+	if !found {
+		return hit{}, false
+	}
+	h := hit{view: &e.views[i], doc: doc}
+	return h, h.entry().fingerprint == e.index.hash(e.doc.data)
+}
+
+// distanceTo returns the distance of the nearest vector of e.doc, if it has any. REQUIRES: the document is valid.
+func (e *execution) distanceTo(q *vectorQuery) (d float64, ok bool) {
+	d = math.Inf(1)
+	for input, blob := range e.doc.values {
+		if input == q.field.id {
+			e.floats = decodeVector(&q.field.vector, e.floats, blob)
+			d, ok = min(d, q.field.vector.distance(q.exact, e.floats)), true
+		}
+	}
+	return d, ok
+}
+
+// rangeMatches is the documents within a VECTOR_RANGE.
+type rangeMatches struct {
+	distances map[string]float64 // by key
+	docs      map[*view][]int    // nil if a document is newer than the snapshot, so that only its key identifies it
+}
+
+func (e *execution) findRange(q *vectorQuery) *rangeMatches {
+	m := &rangeMatches{map[string]float64{}, map[*view][]int{}}
+	allowed := make([]bitset, len(e.views))
+	for i := range e.views {
+		allowed[i], m.docs[&e.views[i]] = e.views[i].live, nil
+	}
+	e.nearest(q, allowed, func(c candidate, d float64) bool {
+		m.distances[string(c.key)] = d
+		if i, doc, found := e.locate(c.version); found && m.docs != nil {
+			m.docs[&e.views[i]] = append(m.docs[&e.views[i]], doc)
+		} else {
+			m.docs = nil
+		}
+		return true
+	})
+	return m
+}
+
+func (m *rangeMatches) each(v *view, visit func(doc int)) {
+	docs, known := m.docs[v]
+	for _, doc := range docs {
+		visit(doc)
+	}
+	for doc := 0; !known && doc < len(v.docs); doc++ {
+		if _, ok := m.distances[string(v.keys.at(doc))]; ok {
+			visit(doc)
+		}
+	}
+}
+
+// eachNeighbor visits matches of a KNN query, among which are the k nearest.
+func (e *execution) eachNeighbor(visit func(hit)) {
+	allowed := make([]bitset, len(e.views))
+	for i := range e.views {
+		if allowed[i] = e.views[i].live; e.request.root.kind != allNode {
+			allowed[i] = e.match(e.request.root, &e.views[i], allowed[i])
+		}
+	}
+	e.nearest(e.request.knn, allowed, func(c candidate, d float64) bool {
+		h, ok := e.unchanged(c.version)
+		if ok {
+			h.distance, h.score = d, e.scoreOne(h)
+		} else {
+			h, ok = e.retest()
+		}
+		if ok {
+			visit(h)
+		}
+		return ok
+	})
+}
